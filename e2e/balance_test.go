@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -15,12 +16,12 @@ import (
 
 // Five nodes share targets of which one has half of a node's share. They lend each other
 // some, until none has more than 1.05 times the mean. That costs no slot, nor does it
-// with -changes while nodes join, leave and restart. When the busiest one is killed,
+// with -changes while nodes join, leave and restart. When the one with that target is killed,
 // nobody gets much too much.
 func TestLoadIsEvenedOutWithoutCostingASlot(t *testing.T) {
 	t.Parallel()
 	u := newUneven(t, 6)
-	u.prepare([]string{"a", "b", "c", "d", "e", "f"}, "--cluster.balance=on")
+	u.prepare([]string{"a", "b", "c", "d", "e", "f"})
 	names := []string{"a", "b", "c", "d", "e"}
 	from := u.join(names...)
 	u.becomesEven(names...)
@@ -30,16 +31,18 @@ func TestLoadIsEvenedOutWithoutCostingASlot(t *testing.T) {
 	}
 	u.flawless(from, all)
 
-	victim, _ := u.busiest(names...)
+	largest := u.book.of("t0")
+	victim := largest[len(largest)-1].by
 	at := u.node(victim).kill()
 	names = u.running()
-	u.until(time.Minute, "no survivor has more than 1.6 times the mean", func() bool {
-		_, worst := u.busiest(names...)
-		if worst <= 1.6 {
-			t.Logf("%s after the death of %s the busiest has %.2f times the mean", time.Since(at).Round(time.Second), victim, worst)
-		}
-		return worst <= 1.6
+	var worst float64
+	u.until(time.Minute, "survivors have scraped all targets", func() bool {
+		worst = u.worst(names...)
+		return !math.IsInf(worst, 1)
 	})
+	if t.Logf("after the death of %s the busiest has %.2f times the new mean", victim, worst); worst > 1.6 {
+		t.Error("that is too much")
+	}
 	u.wait(unevenEvery)
 	u.join(victim) // it delivers what it had
 	u.flawless(at.Add(unevenEvery+5*time.Second), all)
@@ -56,7 +59,7 @@ func (u *uneven) change() []string {
 	u.join("f")
 	u.leave("b")
 	for _, name := range u.running() {
-		u.restart(name, "", "--cluster.balance=on")
+		u.restart(name, "")
 	}
 	return u.running()
 }
@@ -74,10 +77,8 @@ func TestRollingUpgradeToEvenLoadAndBackMissesNothing(t *testing.T) {
 		u.node(name).program = old
 	}
 	from := u.join(names...)
-	for _, flag := range []string{"--cluster.balance=advise", "--cluster.balance=on"} {
-		for _, name := range names {
-			u.restart(name, "", flag)
-		}
+	for _, name := range names {
+		u.restart(name, "")
 	}
 	u.becomesEven(names...)
 	if u.lent(names...) == 0 {
@@ -106,7 +107,7 @@ func TestNodeOfAlloysKindEndsLoans(t *testing.T) {
 	t.Parallel()
 	u := newUneven(t, 3)
 	names := []string{"a", "b", "c"}
-	u.prepare(names, "--cluster.balance=on")
+	u.prepare(names)
 	from := u.join(names...)
 	u.becomesEven(names...)
 	u.flawless(from, all)

@@ -114,17 +114,16 @@ func showUneven(w http.ResponseWriter, r *http.Request) {
 	io.WriteString(w, b.String())
 }
 
-// prepare gives nodes their configuration, and flags that older versions do not know.
-func (u *uneven) prepare(names []string, flags ...string) {
+// prepare gives nodes their configuration.
+func (u *uneven) prepare(names []string) {
 	u.t.Helper()
 	var targets strings.Builder
 	for n := range unevenTargets {
 		fmt.Fprintf(&targets, "    {\"__address__\" = \"%s:9101\", \"__metrics_path__\" = \"/t%d\", \"instance\" = \"t%d\"},\n", u.host, n, n)
 	}
 	for _, name := range names {
-		d := u.node(name)
-		d.newer = flags
-		d.configure(fmt.Sprintf(`prometheus.scrape "uneven" {
+		u.node(name).newer = nil // the default balances
+		u.node(name).configure(fmt.Sprintf(`prometheus.scrape "uneven" {
   targets = [
 %s  ]
   scrape_interval = "%s"
@@ -172,13 +171,11 @@ func (u *uneven) running() (names []string) {
 	return names
 }
 
-// restart ends a node as a service is ended, and starts it as another program, with
-// other flags for balance.
-func (u *uneven) restart(name, program string, flags ...string) {
+// restart ends a node as a service is ended, and starts it as another program.
+func (u *uneven) restart(name, program string) {
 	u.t.Helper()
 	u.leave(name)
 	u.node(name).program = program
-	u.prepare([]string{name}, flags...)
 	u.join(name)
 }
 
@@ -201,23 +198,20 @@ func (u *uneven) becomesEven(names ...string) {
 	}()
 	u.until(10*time.Minute, "the load is even", func() bool {
 		u.wait(time.Second)
-		_, worst := u.busiest(names...)
-		return worst <= 1.05
+		return u.worst(names...) <= 1.05
 	})
 }
 
-// busiest returns the node that has most, over the mean.
-func (u *uneven) busiest(names ...string) (name string, worst float64) {
-	loads, sum := u.book.loads(time.Now()), 0
-	for _, n := range slices.Sorted(maps.Keys(loads)) {
-		if sum += loads[n]; name == "" || loads[n] > loads[name] {
-			name = n
-		}
+// worst returns what the busiest node has, over the mean.
+func (u *uneven) worst(names ...string) float64 {
+	loads, sum, most := u.book.loads(time.Now()), 0, 0
+	for _, load := range loads {
+		sum, most = sum+load, max(most, load)
 	}
 	if !slices.Equal(slices.Sorted(maps.Keys(loads)), names) {
-		return name, math.Inf(1) // some have not sent anything yet, or some that are gone have
+		return math.Inf(1) // some have not sent anything yet, or some that are gone have
 	}
-	return name, float64(loads[name]*len(names)) / float64(sum)
+	return float64(most*len(names)) / float64(sum)
 }
 
 // paused returns why nothing moves, as the adviser says.

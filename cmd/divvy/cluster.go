@@ -66,7 +66,7 @@ func defaultClusterConfig() ClusterConfig {
 		Peers: lookup.Config{Providers: map[string]lookup.Provider{kube.Name: kube.Provider()}},
 		Self:  lookup.Self{Interfaces: defaultInterfaces()},
 
-		Balance: advice.Advise,
+		Balance: advice.On,
 	}
 }
 
@@ -108,7 +108,7 @@ func (c *ClusterTLS) flags(fs *pflag.FlagSet) {
 // the host, and empty items of lists do not count.
 func (c *ClusterConfig) settle() {
 	c.Node.Name = cmp.Or(c.Node.Name, hostName())
-	c.Balance = cmp.Or(c.Balance, advice.Advise)
+	c.Balance = cmp.Or(c.Balance, advice.On)
 	c.Peers.Join = items(c.Peers.Join)
 	if c.Self.Interfaces = items(c.Self.Interfaces); len(c.Self.Interfaces) == 0 {
 		c.Self.Interfaces = defaultInterfaces()

@@ -125,6 +125,7 @@ type Advice struct {
 	Loads   []Share // of each node now, a Giant's whole load included
 	Moves   []Move
 	Giants  []Giant
+	Busy    []string // nodes for whose sake the moves are made, the busiest first; others give only to make room
 	Full    []string // nodes that are short of memory
 }
 
@@ -142,10 +143,13 @@ func Plan(nodes []Node) Advice {
 	if len(nodes) == 1 || advice.Worst <= Trigger {
 		return advice
 	}
+	advice.Busy = p.busy()
 	before := p.excess()
 	p.placeRocks()
 	p.shed()
-	p.moveRocks()
+	if p.moveRocks(0.1); p.moved == 0 {
+		p.moveRocks(0.02) // only the giver can take what is in the way, once the rock has left it
+	}
 	after := p.busiest(func(n *node) Load { return n.has })
 	part := float64(p.moved) / float64(p.targets)
 	relieves := before-p.excess() >= worth*part || advice.Worst-after.has.of(after.fair) >= part/2
@@ -283,6 +287,17 @@ func (p *plan) note(name string, r Run, share float64) {
 // busiest returns the node with the greatest load, as a multiple of its share.
 func (p *plan) busiest(load func(*node) Load) *node {
 	return slices.MaxFunc(p.nodes, func(a, b *node) int { return cmp.Compare(load(a).of(a.fair), load(b).of(b.fair)) })
+}
+
+// busy returns the names of the nodes that have enough to give, the busiest first.
+func (p *plan) busy() (names []string) {
+	byLoad := func(a, b *node) int { return cmp.Compare(b.has.of(b.fair), a.has.of(a.fair)) }
+	for _, n := range slices.SortedStableFunc(slices.Values(p.nodes), byLoad) {
+		if n.has.of(n.fair) > start {
+			names = append(names, n.Name)
+		}
+	}
+	return names
 }
 
 // excess returns the load above what is to be, as a part of all load.

@@ -186,7 +186,7 @@ func TestLogsBecomeEvenToo(t *testing.T) {
 
 func BenchmarkPlan100NodesMillionTargets(b *testing.B) {
 	w := newWorld(1, 100, 1_000_000, "zipf 0.8", 0.9)
-	nodes := Survey(w.view, w.now, w.targets)
+	nodes := Survey(w.view, w.now, w.now, w.targets)
 	for b.Loop() {
 		Plan(nodes)
 	}

@@ -93,8 +93,9 @@ func (p *plan) bestExchange(from *node, limit float64) (best *rock, to *node, ba
 }
 
 // moveRocks moves rocks where they are to be, if there is room by now, or if two
-// nodes can exchange theirs. Those of the busiest nodes come first.
-func (p *plan) moveRocks() {
+// nodes can exchange theirs. Those of the busiest nodes come first. A node has room
+// if it then has less, by margin, than the giver has now.
+func (p *plan) moveRocks(margin float64) {
 	slices.SortStableFunc(p.rocks, func(a, b *rock) int { return cmp.Compare(b.at.has.of(b.at.fair), a.at.has.of(a.at.fair)) })
 	for again := true; again; {
 		again = false
@@ -102,13 +103,13 @@ func (p *plan) moveRocks() {
 			if !r.goes() || !r.movable() || p.left() <= 0 {
 				continue
 			}
-			if p.fits(r, nil) {
+			if p.fits(r, nil, margin) {
 				p.give(r.at, r.arc, r.run+1, r.goal)
 				again = true
 				continue
 			}
 			i := slices.IndexFunc(p.rocks, func(o *rock) bool {
-				return o.at == r.goal && o.goal == r.at && o.movable() && p.fits(r, o)
+				return o.at == r.goal && o.goal == r.at && o.movable() && p.fits(r, o, margin)
 			})
 			if i >= 0 {
 				back := p.rocks[i]
@@ -121,14 +122,14 @@ func (p *plan) moveRocks() {
 }
 
 // fits reports whether a rock can move now, while another one comes back.
-func (p *plan) fits(r, back *rock) bool {
+func (p *plan) fits(r, back *rock, margin float64) bool {
 	load, targets := r.arc.part(r.run + 1)
 	returned, more := Load{}, 0
 	if back != nil {
 		returned, more = back.arc.part(back.run + 1)
 	}
 	before := r.at.has.of(r.at.fair)
-	limit := max(until+0.015, min(before, p.worst)-0.1)
+	limit := max(until+0.015, min(before, p.worst)-margin)
 	return targets+more <= max(p.left(), 2) &&
 		r.goal.has.Plus(load).minus(returned).of(r.goal.fair) <= limit &&
 		r.at.has.minus(load).Plus(returned).of(r.at.fair) <= max(limit, before)

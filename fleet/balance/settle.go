@@ -20,12 +20,12 @@ type Outcome struct {
 // maxPlans is how many plans Settle makes at most: an hour's.
 const maxPlans = 60
 
-// Settle follows plans, one a minute from t on, until nothing moves any more.
+// Settle follows plans, one a minute from a change of nodes at t on, until nothing moves any more.
 // capacities are those of Node, by name.
 func Settle(view owner.View, t time.Time, costs []Cost, capacities map[string]float64) Outcome {
-	o := Outcome{View: view}
+	o, changed := Outcome{View: view}, t
 	for {
-		nodes := Survey(o.View, t, costs)
+		nodes := Survey(o.View, t, changed, costs)
 		for i := range nodes {
 			nodes[i].Capacity = capacities[nodes[i].Name]
 		}

@@ -26,7 +26,7 @@ type Cost struct {
 type placed struct {
 	Cost
 	token owner.Key
-	since time.Time // when the token was lent; zero: it is its owner's own
+	held  bool // see Arc
 }
 
 // after returns how far key is behind the token before: keys of one arc ascend by it,
@@ -34,10 +34,12 @@ type placed struct {
 func (p *placed) after() uint64 { return uint64(p.Key - p.token - 1) }
 
 // Survey returns what each member that serves at t owns of these targets, by name.
-func Survey(view owner.View, t time.Time, costs []Cost) []Node {
+// What was lent within an hour stays, unless that was before changed, when a node last came
+// or went: it was placed for another cluster.
+func Survey(view owner.View, t, changed time.Time, costs []Cost) []Node {
 	var nodes []Node
 	for _, m := range view.Members() {
-		if !t.Before(m.From) && (m.Until.IsZero() || t.Before(m.Until)) {
+		if m.Serves(t) {
 			nodes = append(nodes, Node{Name: m.Name})
 		}
 	}
@@ -47,17 +49,17 @@ func Survey(view owner.View, t time.Time, costs []Cost) []Node {
 		i, found := slices.BinarySearchFunc(nodes, m.Name, func(n Node, name string) int { return cmp.Compare(n.Name, name) })
 		if ok && found {
 			token, since := view.Token(c.Key, t)
-			owned[i] = append(owned[i], placed{c, token, since})
+			owned[i] = append(owned[i], placed{c, token, since.After(changed) && t.Sub(since) < held})
 		}
 	}
 	for i := range nodes {
-		nodes[i].Arcs = arcsOf(owned[i], t)
+		nodes[i].Arcs = arcsOf(owned[i])
 	}
 	return nodes
 }
 
 // arcsOf returns the arcs of one node's targets.
-func arcsOf(list []placed, t time.Time) (arcs []Arc) {
+func arcsOf(list []placed) (arcs []Arc) {
 	slices.SortFunc(list, func(a, b placed) int { return cmp.Or(cmp.Compare(a.token, b.token), cmp.Compare(a.after(), b.after())) })
 	total := Load{}
 	for i := range list {
@@ -66,7 +68,7 @@ func arcsOf(list []placed, t time.Time) (arcs []Arc) {
 	heavy := false // the run before is one target
 	for i, p := range list {
 		if i == 0 || p.token != list[i-1].token {
-			arcs = append(arcs, Arc{Held: !p.since.IsZero() && t.Sub(p.since) < held})
+			arcs = append(arcs, Arc{Held: p.held})
 			heavy = true
 		}
 		a := &arcs[len(arcs)-1]

@@ -96,7 +96,7 @@ func (v View) RingKey(key, foreign Key, t time.Time) Key {
 		return key
 	}
 	for _, i := range v.foreign {
-		if v.members[i].serves(t) {
+		if v.members[i].Serves(t) {
 			return foreign
 		}
 	}

@@ -22,8 +22,8 @@ type loan struct {
 	name int // whose: the n-th name; -1: the holder is no member
 }
 
-// counts reports whether t is in the loan's window.
-func (l *loan) counts(t time.Time) bool {
+// Counts reports whether t is in the loan's window.
+func (l *Loan) Counts(t time.Time) bool {
 	return !t.Before(l.From) && (l.Until.IsZero() || t.Before(l.Until))
 }
 

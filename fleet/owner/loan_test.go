@@ -32,7 +32,7 @@ func dumbBorrower(v View, loans []Loan, key Key, t time.Time) string {
 	best, who := uint64(0), ""
 	since, borrowed := time.Time{}, false
 	serves := func(name string) bool {
-		return slices.ContainsFunc(v.members, func(m Member) bool { return m.Name == name && m.serves(t) })
+		return slices.ContainsFunc(v.members, func(m Member) bool { return m.Name == name && m.Serves(t) })
 	}
 	for _, l := range loans {
 		if t.Before(l.From) || !l.Until.IsZero() && !t.Before(l.Until) || !serves(l.Holder) {

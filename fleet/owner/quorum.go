@@ -99,7 +99,7 @@ func (v View) below(t time.Time) (since time.Time, below bool) {
 func (v View) Size(t time.Time) int {
 	n := 0
 	for _, m := range v.members {
-		if m.serves(t) {
+		if m.Serves(t) {
 			n++
 		}
 	}

@@ -112,13 +112,13 @@ func (v View) ownerBut(key Key, t time.Time, name string) (m Member, at int) {
 		n := v.ring.names[at]
 		if n&lent != 0 {
 			l := &v.loans[n-lent]
-			if !l.counts(t) {
+			if !l.Counts(t) {
 				continue
 			}
 			n = uint32(l.name)
 		}
 		for _, m := range v.members[v.lives[n]:v.lives[n+1]] {
-			if m.serves(t) && m.Name != name {
+			if m.Serves(t) && m.Name != name {
 				return m, at
 			}
 		}
@@ -126,7 +126,7 @@ func (v View) ownerBut(key Key, t time.Time, name string) (m Member, at int) {
 	return Member{}, -1
 }
 
-// serves reports whether t is in the member's window.
-func (m Member) serves(t time.Time) bool {
+// Serves reports whether t is in the member's window.
+func (m Member) Serves(t time.Time) bool {
 	return !t.Before(m.From) && (m.Until.IsZero() || t.Before(m.Until))
 }

@@ -39,7 +39,7 @@ func (t *timeline) rememberLoans(view owner.View, now time.Time) (list []owner.L
 // gifts returns what nodes gave each other after from and up to to, so that the load is
 // even: an event for each node that gave something. Where a node came or went at the same
 // time, that says it all.
-func gifts(view owner.View, from, to time.Time, keys func() []owner.Key) (events []Event) {
+func (t *timeline) gifts(view owner.View, from, to time.Time, keys func() []owner.Key) (events []Event) {
 	var dates []time.Time
 	for _, l := range view.Loans() {
 		dates = append(dates, l.From, l.Until)
@@ -61,37 +61,65 @@ func gifts(view owner.View, from, to time.Time, keys func() []owner.Key) (events
 				given[a.Name][b.Name]++
 			}
 		}
+		var busy []string
+		if t.busy != nil {
+			busy = t.busy(date)
+		}
 		for _, node := range slices.Sorted(maps.Keys(given)) {
-			events = append(events, gift(node, given[node], date))
+			events = append(events, gift(node, given[node], date, busy))
 		}
 	}
 	return events
 }
 
-// gift returns what a node gave to others at a date.
-func gift(node string, given map[string]int, date time.Time) Event {
+// gift returns what a node gave to others at a date. If it was not busy itself, it made room
+// for targets of one that was.
+func gift(node string, given map[string]int, date time.Time, busy []string) Event {
 	e := Event{At: date, Date: date, Node: node, Kind: eventBalanced}
 	for _, n := range given {
 		e.Moved += n
 	}
-	e.Text = fmt.Sprintf("%s was busy and gave %s to %s", node, words.Count(e.Moved, "target"), words.List(slices.Sorted(maps.Keys(given))))
+	gave := fmt.Sprintf("gave %s to %s", words.Count(e.Moved, "target"), words.List(slices.Sorted(maps.Keys(given))))
+	switch {
+	case slices.Contains(busy, node):
+		e.Busy, e.Text = node, fmt.Sprintf("%s was busy and %s", node, gave)
+	case len(busy) > 0:
+		e.Busy, e.Text = busy[0], fmt.Sprintf("%s %s to make room, because %s was busy", node, gave, busy[0])
+	default:
+		e.Text = node + " " + gave
+	}
 	return e
 }
 
-// lent says why a key that was lent is where it is, or "" if it was not. Since, previous
-// and self are those of history.since.
+// lent says why a key that was lent is where it is, or "" if it was not. p has Since and
+// Previous of history.since.
 func (h *history) lent(key owner.Key, p *Placement, now time.Time) string {
 	_, lent := h.view.Token(key, now)
-	busy := p.Previous != "" && slices.ContainsFunc(h.events, func(e Event) bool {
-		return e.Kind == eventBalanced && e.Node == p.Previous && e.Date.Equal(p.Since)
+	i := slices.IndexFunc(h.events, func(e Event) bool {
+		return e.Busy != "" && e.Node == p.Previous && e.Date.Equal(p.Since)
 	})
-	switch {
-	case busy && lent.IsZero():
-		return fmt.Sprintf("here again since %s, because %s was busy", words.Time(p.Since), p.Previous)
-	case busy:
-		return fmt.Sprintf("here since %s, lent, because %s was busy", words.Time(p.Since), p.Previous)
-	case !lent.IsZero():
+	if i < 0 && lent.IsZero() {
+		return ""
+	}
+	if i < 0 {
 		return fmt.Sprintf("lent since %s, so that the load is even", words.Time(lent))
 	}
-	return ""
+	cause := h.events[i].Busy + " was busy"
+	if h.events[i].Busy != p.Previous {
+		cause += " and " + p.Previous + " made room"
+	}
+	if lent.IsZero() {
+		return fmt.Sprintf("here again since %s, because %s", words.Time(p.Since), cause)
+	}
+	return fmt.Sprintf("here since %s, lent, because %s", words.Time(p.Since), cause)
+}
+
+// loansOf returns the loans that count at a time: of equal tokens, the youngest.
+func loansOf(view owner.View, now time.Time) (list []Loan) {
+	for _, l := range view.Loans() {
+		if l.Counts(now) {
+			list = append(list, Loan{l.At, l.Holder, l.Since})
+		}
+	}
+	return slices.CompactFunc(list, func(a, b Loan) bool { return a.Token == b.Token })
 }

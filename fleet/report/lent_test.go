@@ -12,11 +12,12 @@ import (
 )
 
 // Targets that a busy node lends say so, and so does the timeline, once. When they are back,
-// that has a reason, too.
+// that has a reason, too: it names the node that was busy, not the one that gave them.
 func TestTargetsThatWereLentSayWhy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTown(t, "a", "b", "c")
 		w.know(func(string) []string { return hosts(60) })
+		w.busy = []string{"b"}
 		stop := w.run()
 		defer stop()
 		time.Sleep(7 * time.Second)
@@ -57,11 +58,14 @@ func TestTargetsThatWereLentSayWhy(t *testing.T) {
 		if want := []string{fmt.Sprintf("b was busy and gave %s to a", words.Count(moved, "target"))}; moved < len(loans) || !slices.Equal(events, want) {
 			t.Errorf("%d targets moved by %d loans; it says %q", moved, len(loans), events)
 		}
+		if got := w.houses["c"].Fleet(t.Context()).Loans; len(got) != len(loans) {
+			t.Errorf("the fleet has %d loans; want %d", len(got), len(loans))
+		}
 		date = time.Now().Add(5 * time.Second).Round(0)
 		for i := range loans {
 			loans[i].Until = date
 		}
-		if back, _ := told("here again since %s, because a was busy"); back != moved {
+		if back, _ := told("here again since %s, because b was busy and a made room"); back != moved {
 			t.Errorf("%d targets came back; want %d", back, moved)
 		}
 	})

@@ -79,8 +79,9 @@ type Event struct {
 	Node  string    `json:"node"` // whom it is about
 	Kind  string    `json:"kind"` // joining, joined, leaving, left, died, fenced, returned, conflict, reloaded, refused, skipped, balanced
 	Text  string    `json:"text"`
-	Moved int       `json:"moved"`         // targets that changed hands with it; -1: not known
-	Date  time.Time `json:"date,omitzero"` // at which owners change with it
+	Moved int       `json:"moved"`          // targets that changed hands with it; -1: not known
+	Date  time.Time `json:"date,omitzero"`  // at which owners change with it
+	Busy  string    `json:"busy,omitempty"` // of kind balanced: the node that had too much, if that is known
 }
 
 // Fleet is what the nodes said, and the answer of /api/v0/fleet/status.
@@ -88,13 +89,21 @@ type Fleet struct {
 	At       time.Time  `json:"at"`
 	Asked    string     `json:"asked"` // the node that asked the others
 	Cluster  string     `json:"cluster"`
-	Nodes    []Node     `json:"nodes"`  // by name
-	Silent   []Silent   `json:"silent"` // who gave no answer in time
+	Nodes    []Node     `json:"nodes"`           // by name
+	Silent   []Silent   `json:"silent"`          // who gave no answer in time
+	Loans    []Loan     `json:"loans,omitempty"` // that count now
 	Quorum   Quorum     `json:"quorum"`
 	Coverage []Coverage `json:"coverage"` // by component
 	Drift    []Drift    `json:"drift"`
 	Verdict  []string   `json:"verdict"`  // all that is wrong, the worst first; empty: all is well
 	Problems []Problem  `json:"problems"` // the same, each with what it is about
+}
+
+// A Loan is a token of the ring that a node has beside those of its name.
+type Loan struct {
+	Token  owner.Key `json:"token,string"`
+	Holder string    `json:"holder"`
+	Since  time.Time `json:"since"`
 }
 
 // A Problem is something that is wrong with the fleet.

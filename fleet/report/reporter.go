@@ -38,6 +38,8 @@ type Config struct {
 	Peers func() []Peer                                                       // all lives of nodes that are known
 	Ask   func(ctx context.Context, node string, body []byte) ([]byte, error) // what Answer of another node returns
 
+	Busy func(date time.Time) []string // for whose sake targets are lent at a date, the busiest node first; may be nil
+
 	Registry prometheus.Registerer // of divvy_fleet_…; nil: there are no metrics
 	Now      func() time.Time      // wall clock; nil: time.Now
 }
@@ -101,7 +103,7 @@ func New(cfg Config) *Reporter {
 	if cfg.Now == nil {
 		cfg.Now = func() time.Time { return time.Now().Round(0) }
 	}
-	r := &Reporter{cfg: cfg, found: cell.New(findings{}), stale: make(chan struct{}, 1)}
+	r := &Reporter{cfg: cfg, times: timeline{busy: cfg.Busy}, found: cell.New(findings{}), stale: make(chan struct{}, 1)}
 	if cfg.Registry != nil {
 		cfg.Registry.MustRegister(newMeters(r.found), newLoadMeters(r))
 	}
@@ -184,7 +186,7 @@ func (r *Reporter) Problems(ctx context.Context) []Problem {
 func (r *Reporter) judge(heard hearing[Node]) Fleet {
 	found := r.found.Load()
 	f := Fleet{
-		At: r.cfg.Now(), Asked: r.cfg.Self, Cluster: r.cfg.Cluster,
+		At: r.cfg.Now(), Asked: r.cfg.Self, Cluster: r.cfg.Cluster, Loans: loansOf(r.cfg.View.Load(), r.cfg.Now()),
 		Nodes: heard.values(), Silent: nonNil(heard.silent), Quorum: quorumOf(r.cfg.View.Load(), r.cfg.Now()),
 		Coverage: nonNil(found.coverage), Drift: describeDrift(found.drift, heard.values()), Verdict: []string{},
 	}

@@ -24,7 +24,7 @@ const (
 	eventReloaded = "reloaded" // runs another configuration
 	eventRefused  = "refused"  // was given a configuration that is wrong
 	eventSkipped  = "skipped"  // did not scrape a target at a time that was its own
-	eventBalanced = "balanced" // was busy, and gave some of its targets to others
+	eventBalanced = "balanced" // gave some of its targets to others, so that the load is even
 )
 
 const (
@@ -36,6 +36,8 @@ const (
 // A timeline is what has happened in the cluster as this node saw it. Any
 // number of goroutines may use it.
 type timeline struct {
+	busy func(time.Time) []string // see Config
+
 	mu     sync.Mutex
 	events []Event                 // oldest first
 	peers  []Peer                  // when they were last looked at
@@ -92,7 +94,7 @@ func (t *timeline) follow(self string, peers []Peer, view owner.View, now time.T
 	t.mu.Unlock()
 	events := compare(before, peers, now)
 	if !last.IsZero() {
-		events = append(events, gifts(view, last, now, keys)...)
+		events = append(events, t.gifts(view, last, now, keys)...)
 	}
 	if len(events) == 0 {
 		return

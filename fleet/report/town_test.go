@@ -35,6 +35,7 @@ type town struct {
 	t      *testing.T
 	names  []string
 	houses map[string]*house
+	busy   []string // by every plan
 }
 
 // A house is one node of a town.
@@ -75,7 +76,7 @@ func newTown(t *testing.T, names ...string) *town {
 		h.Reporter = New(Config{
 			Self: name, Cluster: "town", View: h.view, Registry: h.registry,
 			Describe: h.describe, ConfigHash: h.hash, Targets: h.list, Census: h.census, Discovered: h.discovered, Origins: h.origins,
-			Scrapes: h.scrapes, Peers: h.known, Ask: h.ask,
+			Scrapes: h.scrapes, Peers: h.known, Ask: h.ask, Busy: func(time.Time) []string { return w.busy },
 		})
 		w.houses[name] = h
 	}

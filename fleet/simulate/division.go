@@ -46,20 +46,18 @@ type Death struct {
 	OfMean  float64 `json:"ofMean"`  // of that one
 }
 
-// balance fills in what plans make of the ring's division, and what deaths do before and
+// balance fills in what plans make of the division, and what deaths do before and
 // after. The shares are by name, as nodes are.
-func (d *Division) balance(nodes []Node, targets []Target) {
-	members, names, capacities := make([]owner.Member, len(nodes)), make([]string, len(nodes)), map[string]float64{}
+func (d *Division) balance(view owner.View, nodes []Node, targets []Target) {
+	names, capacities := make([]string, len(nodes)), map[string]float64{}
 	for i, n := range nodes {
-		members[i].Name, names[i] = n.Name, n.Name
-		capacities[n.Name] = n.Capacity
+		names[i], capacities[n.Name] = n.Name, n.Capacity
 	}
 	costs := make([]balance.Cost, len(targets))
 	for i, t := range targets {
 		samples := cmp.Or(t.Samples, 1)
 		costs[i] = balance.Cost{Key: t.Key, Load: balance.Load{samples, samples / t.Interval.Seconds()}}
 	}
-	view := owner.NewView(members...)
 	o := balance.Settle(view, start, costs, capacities)
 	d.Balanced = Balanced{OfMean: o.Worst, Plans: o.Plans, Moved: o.Moved}
 	_, deaths := balance.Deaths(view, start, costs, names, capacities)
@@ -88,7 +86,7 @@ type Share struct {
 }
 
 // divide returns how nodes share out the targets.
-func divide(nodes []Node, targets []Target, owners []string) Division {
+func divide(view owner.View, nodes []Node, targets []Target, owners []string) Division {
 	d := Division{Targets: len(targets), Shares: make([]Share, len(nodes))}
 	nodes = slices.SortedFunc(slices.Values(nodes), func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
 	index := map[string]int{}
@@ -109,7 +107,7 @@ func divide(nodes []Node, targets []Target, owners []string) Division {
 	}
 	if len(nodes) > 0 {
 		d.compare()
-		d.balance(nodes, targets)
+		d.balance(view, nodes, targets)
 	}
 	return d
 }

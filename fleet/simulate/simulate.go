@@ -15,7 +15,7 @@ type Node struct {
 	Name string `json:"name"`
 
 	// Capacity is the node's fair share of the load, as a multiple of the
-	// others'; 0 is 1. Shares of work are judged by it; it moves no target.
+	// others'; 0 is 1. Shares of work are judged by it; only balancing moves targets for it.
 	Capacity float64 `json:"capacity,omitempty"`
 }
 
@@ -67,7 +67,8 @@ func (t Timings) defaulted() Timings {
 
 // Config is what is played.
 type Config struct {
-	Nodes   []Node // that serve at the start
+	Nodes   []Node       // that serve at the start
+	Loans   []owner.Loan // that they have then, without dates; each counts while its holder serves
 	Targets []Target
 	Events  []Event // in any order
 	Timings Timings
@@ -115,14 +116,16 @@ func Run(cfg Config) (Result, error) {
 	for _, n := range nodes {
 		capacity[n.Name] = n.Capacity
 	}
-	owners := ownersOf(nodes, cfg.Targets)
-	result := Result{Start: divide(nodes, cfg.Targets, owners)}
+	view := viewOf(nodes, cfg.Loans)
+	owners := ownersOf(view, cfg.Targets)
+	result := Result{Start: divide(view, nodes, cfg.Targets, owners)}
 	for i, e := range cfg.Events {
 		capacity[e.Node] = cmp.Or(e.Capacity, capacity[e.Node])
 		nodes = apply(nodes, e, capacity)
 		before := owners
-		owners = ownersOf(nodes, cfg.Targets)
-		step := Step{Event: e, Settled: w.settled[i].Sub(start), After: divide(nodes, cfg.Targets, owners)}
+		view = viewOf(nodes, cfg.Loans)
+		owners = ownersOf(view, cfg.Targets)
+		step := Step{Event: e, Settled: w.settled[i].Sub(start), After: divide(view, nodes, cfg.Targets, owners)}
 		step.Moves = movesOf(before, owners)
 		for _, m := range step.Moves {
 			step.Moved += m.Targets
@@ -174,14 +177,17 @@ func apply(nodes []Node, e Event, capacity map[string]float64) []Node {
 	return rest
 }
 
-// ownersOf returns the owner of each target among nodes when nothing changes;
-// "" where there is none.
-func ownersOf(nodes []Node, targets []Target) []string {
+// viewOf returns the View of nodes when nothing changes.
+func viewOf(nodes []Node, loans []owner.Loan) owner.View {
 	members := make([]owner.Member, len(nodes))
 	for i, n := range nodes {
 		members[i].Name = n.Name
 	}
-	view := owner.NewView(members...)
+	return owner.NewView(members...).WithLoans(loans)
+}
+
+// ownersOf returns the owner of each target; "" where there is none.
+func ownersOf(view owner.View, targets []Target) []string {
 	owners := make([]string, len(targets))
 	for i, t := range targets {
 		m, _ := view.Owner(t.Key, start)

@@ -261,3 +261,19 @@ func TestSlotsEqualTheDumbOnes(t *testing.T) {
 		}
 	}
 }
+
+// A fleet that has evened out its load is played as it is, and a restart gives the loans back.
+func TestLoansOfTheFleetCountWhileTheirHolderServes(t *testing.T) {
+	cfg := Config{Nodes: []Node{{Name: "a"}, {Name: "b"}}, Events: []Event{{Do: Leave, Node: "b"}, {At: time.Minute, Do: Join, Node: "b"}}}
+	cfg.Targets, _ = Targets(20, Target{Interval: time.Second})
+	for _, target := range cfg.Targets {
+		cfg.Loans = append(cfg.Loans, owner.Loan{At: target.Key, Holder: "b"})
+	}
+	r, err := Run(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.Start.Shares[1].Targets != 20 || r.Steps[0].Moved != 20 || r.Steps[1].Moved != 20 || r.Start.Balanced.OfMean > 1.05 {
+		t.Errorf("got %+v", r)
+	}
+}

@@ -176,7 +176,7 @@ func (w *world) publish(facts []fact) {
 				members = append(members, m)
 			}
 		}
-		view = view.With(members...)
+		view = view.With(members...).WithLoans(w.cfg.Loans)
 		w.editions = append(w.editions, edition{f.at, view})
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/fleet/report/words"
 	"github.com/divvy-collector/divvy/fleet/simulate"
@@ -46,8 +47,8 @@ func newSimulate(s *session) *cobra.Command {
 			"since the start. A node joins or leaves by a date five seconds ahead, and a restart is a leave and a join\n" +
 			"seven seconds later. What a death costs is the worst case.\n\n" +
 			"A file of targets holds groups as HTTP service discovery gives them, or one URL on each line. A capacity\n" +
-			"behind a node's name, as in d@2, says that twice as much would be fair; shares are judged by it, and no\n" +
-			"target moves because of it.",
+			"behind a node's name, as in d@2, says that twice as much would be fair; shares are judged by it, and\n" +
+			"balancing follows it.",
 		Example: "  divvy fleet simulate --nodes 3 --targets 1000 --events \"60s:join d,120s:leave a,180s:kill b\"\n" +
 			"  divvy fleet simulate --nodes a,b,c --targets targets.json --interval 15s --series 800 --events 0s:kill:a\n" +
 			"  divvy fleet simulate --addr divvy-0:12345 --events \"0s:join divvy-3\"",
@@ -83,7 +84,7 @@ func (pl *play) config(ctx context.Context) (cfg simulate.Config, err error) {
 		return cfg, fmt.Errorf("read --events: %w", err)
 	}
 	if pl.nodes == "" {
-		cfg.Nodes, err = pl.askNodes(ctx)
+		cfg.Nodes, cfg.Loans, err = pl.askNodes(ctx)
 	} else if cfg.Nodes, err = simulate.ParseNodes(pl.nodes); err != nil {
 		err = fmt.Errorf("read --nodes: %w", err)
 	}
@@ -115,26 +116,32 @@ func (pl *play) readTargets() ([]simulate.Target, error) {
 	return list, nil
 }
 
-// askNodes returns the nodes of the running fleet that take part. Who is silent
-// may take part or not, so what would be played then is not the fleet.
-func (pl *play) askNodes(ctx context.Context) ([]simulate.Node, error) {
+// askNodes returns the nodes of the running fleet that take part, and their loans. Who is
+// silent may take part or not, so what would be played then is not the fleet.
+func (pl *play) askNodes(ctx context.Context) (nodes []simulate.Node, loans []owner.Loan, err error) {
 	var f report.Fleet
 	if _, err := pl.node.ask(ctx, question{path: "status"}, &f); err != nil {
-		return nil, fmt.Errorf("%w; or give --nodes", err)
-	}
-	var nodes []simulate.Node
-	for _, n := range f.Nodes {
-		if n.State == "participant" {
-			nodes = append(nodes, simulate.Node{Name: n.Name})
-		}
+		return nil, nil, fmt.Errorf("%w; or give --nodes", err)
 	}
 	for _, s := range f.Silent {
-		return nil, fmt.Errorf("%s gives no answer (%s): the fleet is not known as a whole; give --nodes", s.Name, s.Reason)
+		return nil, nil, fmt.Errorf("%s gives no answer (%s): the fleet is not known as a whole; give --nodes", s.Name, s.Reason)
 	}
-	if len(nodes) == 0 {
-		return nil, errors.New("no node of the running fleet takes part; give --nodes")
+	serving := slices.DeleteFunc(f.Nodes, func(n report.Node) bool { return n.State != "participant" })
+	if len(serving) == 0 {
+		return nil, nil, errors.New("no node of the running fleet takes part; give --nodes")
 	}
-	return nodes, nil
+	smallest := slices.MinFunc(serving, func(a, b report.Node) int { return cmp.Compare(a.Load.Capacity, b.Load.Capacity) }).Load.Capacity
+	for _, n := range serving {
+		node := simulate.Node{Name: n.Name}
+		if smallest > 0 { // all have a memory limit
+			node.Capacity = float64(n.Load.Capacity) / float64(smallest)
+		}
+		nodes = append(nodes, node)
+	}
+	for _, l := range f.Loans {
+		loans = append(loans, owner.Loan{At: l.Token, Holder: l.Holder})
+	}
+	return nodes, loans, nil
 }
 
 // askTargets returns the targets that the running fleet shares out. Those of
@@ -317,7 +324,7 @@ func (p paper) division(d simulate.Division) {
 			row = append(row, cells(fmt.Sprintf("%.2fx", s.Balanced), heir(s.BalancedDeath))...)
 		}
 		if s.Capacity > 0 {
-			row[1].text = fmt.Sprintf("%g", s.Capacity)
+			row[1].text = fmt.Sprintf("%.3g", s.Capacity)
 		}
 		if owned := d.Targets - d.Unowned; owned > 0 {
 			row[3].text = fmt.Sprintf("%.1f %%", 100*float64(s.Targets)/float64(owned))

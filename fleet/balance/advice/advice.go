@@ -4,8 +4,9 @@
 // also to the nodes, each of which announces its part by itself.
 //
 //	{"want":"load"}                              what the node carries: a holding
-//	{"want":"arcs"}                              the same, arc by arc; only if somebody has too much
+//	{"want":"arcs","date":…}                     the same, arc by arc; only if somebody has too much
 //	{"want":"lend","date":…,"take":…,"leave":…}  what the node says to that: a roster.Reply
+//	{"want":"note","date":…,"busy":…}            nothing: the node can now tell people why targets moved
 //
 // The adviser is no coordinator: it keeps nothing that matters, half a plan is a valid
 // state, and two advisers at once cost some moves and no slot.
@@ -17,7 +18,6 @@ package advice
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -38,7 +38,7 @@ type Mode string
 
 // Modes.
 const (
-	Off    Mode = "off"    // it does nothing
+	Off    Mode = "off"    // it makes no plans, and ends its own loans
 	Advise Mode = "advise" // it tells people what it would do
 	On     Mode = "on"     // it does it
 )
@@ -74,9 +74,6 @@ const (
 	ahead    = 10 * time.Second // from a plan to its date: two leads
 	soon     = 30 * time.Second // after a change for which no plan is made at least
 	horizon  = 24 * time.Hour   // up to which dates are looked for
-	minGain  = 0.02             // by which some plans in a row must lower the worst load
-	maxVain  = 10               // plans in a row that do not
-	respite  = time.Hour        // after them
 )
 
 // An Adviser is this node's part in evening loads out. Its methods may be called by
@@ -87,7 +84,7 @@ type Adviser struct {
 
 	mu    sync.Mutex
 	state *balance.State // nil: this node is not the adviser, or knows nothing yet
-	vain  vain           // belongs to Run
+	cause cause          // of the last plan
 }
 
 // New returns an Adviser that asks nobody before Run.
@@ -109,24 +106,58 @@ func (a *Adviser) State() *balance.State {
 
 // Run makes a plan each minute while this node is the adviser, until ctx is done.
 func (a *Adviser) Run(ctx context.Context) {
-	if a.cfg.Mode == Off {
-		return
-	}
-	ticker := time.NewTicker(every)
-	defer ticker.Stop()
-	for {
+	var past memory
+	for wait := every; ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-time.After(wait):
 		}
 		var state *balance.State
-		if a.leads() {
-			state = a.round(ctx)
+		switch wait = every; {
+		case a.cfg.Mode == Off:
+			a.giveBack()
+		case a.leads():
+			state, wait = a.round(ctx, &past)
+			a.warn(a.State(), state)
+		default:
+			past = memory{}
 		}
 		a.mu.Lock()
 		a.state = state
 		a.mu.Unlock()
+	}
+}
+
+// giveBack ends the loans that this node has from a life in another mode.
+func (a *Adviser) giveBack() {
+	if held := a.held(a.cfg.View.Load()); len(held) > 0 {
+		a.cfg.Lend(time.Now().Round(0).Add(ahead), nil, held)
+	}
+}
+
+// held returns the tokens that are lent to this node without an end.
+func (a *Adviser) held(view owner.View) (tokens []owner.Key) {
+	for _, l := range view.Loans() {
+		if l.Holder == a.cfg.Self && l.Until.IsZero() {
+			tokens = append(tokens, l.At)
+		}
+	}
+	return tokens
+}
+
+// warn logs what no placement can solve, when it begins.
+func (a *Adviser) warn(before, now *balance.State) {
+	before = cmp.Or(before, &balance.State{})
+	for _, g := range now.Giants {
+		if !slices.ContainsFunc(before.Giants, func(known balance.Heavy) bool { return known.URL == g.URL }) {
+			a.cfg.Log.Warn("a target is more than the fair share of a node; make it smaller, or run fewer and larger nodes",
+				"target", g.URL, "node", g.Node, "series", g.Series, "shares", fmt.Sprintf("%.1f", g.Share))
+		}
+	}
+	if now.Room.Missing > before.Room.Missing {
+		a.cfg.Log.Warn("the cluster is short of memory; add nodes, or give each more memory",
+			"series_without_room", now.Room.Series, "missing_nodes", now.Room.Missing)
 	}
 }
 
@@ -138,175 +169,9 @@ func (a *Adviser) leads() bool {
 		lends[p.Name] = p.Lends
 	}
 	for _, m := range a.cfg.View.Load().Members() {
-		if lends[m.Name] && serves(m, now) {
+		if lends[m.Name] && m.Serves(now) {
 			return m.Name == a.cfg.Self && !m.Peer
 		}
 	}
 	return false
-}
-
-// serves reports whether a member takes part at a time.
-func serves(m owner.Member, t time.Time) bool {
-	return !t.Before(m.From) && (m.Until.IsZero() || t.Before(m.Until))
-}
-
-// round asks all nodes, makes a plan, and follows it if it may.
-func (a *Adviser) round(ctx context.Context) *balance.State {
-	now, view := time.Now().Round(0), a.cfg.View.Load()
-	holdings, err := a.ask(ctx, view, now, wantLoad)
-	advice := balance.Plan(nodesOf(holdings))
-	if err == nil && advice.Worst > balance.Trigger {
-		holdings, err = a.ask(ctx, view, now, wantArcs)
-		advice = balance.Plan(nodesOf(holdings))
-	}
-	if err != nil {
-		return &balance.State{At: now, Moves: []balance.Pair{}, Giants: []balance.Heavy{}, Loads: []balance.Share{}, Paused: cmp.Or(a.obstacle(view, now), err.Error())}
-	}
-	state := advice.State(now, a.cfg.Name)
-	state.Room = roomOf(holdings)
-	state.Paused = cmp.Or(a.obstacle(view, now), disagreement(holdings))
-	if a.cfg.Mode != On || state.Paused != "" || len(advice.Moves) == 0 {
-		return &state
-	}
-	if !a.vain.tries(now, advice.Worst) {
-		state.Paused = "the last plans did not help; the next one is made within an hour"
-		return &state
-	}
-	state.Acts = true
-	a.follow(ctx, advice.Moves, now.Add(ahead))
-	return &state
-}
-
-// obstacle says what is in the way of moves, or "".
-func (a *Adviser) obstacle(view owner.View, now time.Time) string {
-	for _, p := range a.cfg.Peers() {
-		if !p.Lends {
-			return fmt.Sprintf("%s knows no loans: it runs an older version, or other software", p.Name)
-		}
-	}
-	switch {
-	case !view.Admits(now):
-		return "too few nodes serve"
-	case len(view.Dates(now.Add(-a.settling()), now.Add(horizon))) > 0:
-		return "nodes or targets have just moved, or are about to"
-	}
-	return ""
-}
-
-// settling returns how long after a change it is known what all targets cost: each has
-// been scraped by its new owner.
-func (a *Adviser) settling() time.Duration {
-	longest := 0.0 // interval, seconds
-	for _, c := range a.cfg.Costs() {
-		if c.SamplesPerSecond > 0 {
-			longest = max(longest, float64(c.Series)/c.SamplesPerSecond)
-		}
-	}
-	return max(soon, time.Duration((longest+5)*float64(time.Second)))
-}
-
-// A vain counts plans that did not help.
-type vain struct {
-	mark  float64 // the worst load when counting began
-	count int
-	until time.Time // no plan is made before
-}
-
-// tries reports whether a plan is to be made although the worst load is still so high.
-func (v *vain) tries(now time.Time, worst float64) bool {
-	if now.Before(v.until) {
-		return false
-	}
-	if v.count == 0 || worst < v.mark-minGain {
-		v.mark, v.count = worst, 0
-	}
-	if v.count++; v.count > maxVain {
-		v.count, v.until = 0, now.Add(respite)
-		return false
-	}
-	return true
-}
-
-// A part is what a plan wants of one node.
-type part struct {
-	Want  string      `json:"want"`
-	Date  time.Time   `json:"date,omitzero"`
-	Take  []owner.Key `json:"take,omitempty"`  // tokens that it is to have
-	Leave []owner.Key `json:"leave,omitempty"` // up to which others are to have its keys
-}
-
-// follow tells each node its part. One that refuses leaves its keys where they are.
-func (a *Adviser) follow(ctx context.Context, moves []balance.Move, date time.Time) {
-	parts := map[string]*part{}
-	of := func(node string) *part {
-		if parts[node] == nil {
-			parts[node] = &part{Want: wantLend, Date: date}
-		}
-		return parts[node]
-	}
-	targets := 0
-	for _, m := range moves {
-		of(m.To).Take = append(of(m.To).Take, m.At)
-		of(m.From).Leave = append(of(m.From).Leave, m.At)
-		targets += m.Targets
-	}
-	a.cfg.Log.Info("load is evened out", "targets", targets, "loans", len(moves), "date", date)
-	var wg sync.WaitGroup
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	for node, p := range parts {
-		wg.Go(func() {
-			reply, err := askFor[string](ctx, a, node, p)
-			if err != nil || reply != roster.Taken.String() {
-				a.cfg.Log.Warn("a node takes no part in evening out the load", "node", node, "reply", reply, "err", err)
-			}
-			a.meters.count(reply, err)
-		})
-	}
-	wg.Wait()
-}
-
-// askFor asks a node, which may be this one.
-func askFor[T any](ctx context.Context, a *Adviser, node string, p *part) (answer T, err error) {
-	question, err := json.Marshal(p)
-	if err != nil {
-		return answer, err
-	}
-	var text []byte
-	if node == a.cfg.Self {
-		text, err = a.Answer(ctx, node, question)
-	} else {
-		text, err = a.cfg.Ask(ctx, node, question)
-	}
-	if err == nil {
-		err = json.Unmarshal(text, &answer)
-	}
-	return answer, err
-}
-
-// ask returns what all nodes own that serve, by name, as far as it is wanted.
-func (a *Adviser) ask(ctx context.Context, view owner.View, now time.Time, want string) ([]holding, error) {
-	var holdings []holding
-	for _, m := range view.Members() {
-		if serves(m, now) {
-			holdings = append(holdings, holding{Name: m.Name})
-		}
-	}
-	errs := make([]error, len(holdings))
-	var wg sync.WaitGroup
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	for i := range holdings {
-		h := &holdings[i]
-		wg.Go(func() {
-			name := h.Name
-			*h, errs[i] = askFor[holding](ctx, a, name, &part{Want: want})
-			h.Name = name
-		})
-	}
-	wg.Wait()
-	if i := slices.IndexFunc(errs, func(err error) bool { return err != nil }); i >= 0 {
-		return nil, fmt.Errorf("%s does not say what it owns: %w", holdings[i].Name, errs[i])
-	}
-	return holdings, nil
 }

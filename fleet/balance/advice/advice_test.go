@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,8 +33,9 @@ type town struct {
 	configs  map[string]string
 	memory   map[string][2]int64 // that a node may use, and uses
 	silent   string              // a node that answers nobody
+	bytes    atomic.Int64        // of questions and answers
 
-	mu sync.Mutex // held while loans change
+	mu sync.Mutex // held while loans or targets change
 }
 
 func newTown(nodes, targets int, mode Mode) *town {
@@ -58,6 +60,8 @@ func (w *town) adviser(name string, mode Mode) *Adviser {
 	return New(Config{
 		Self: name, Mode: mode, View: w.view, Log: slog.New(slog.DiscardHandler),
 		Costs: func() []status.Cost {
+			w.mu.Lock()
+			defer w.mu.Unlock()
 			view, now := w.view.Load(), time.Now()
 			return slices.DeleteFunc(slices.Clone(w.targets), func(c status.Cost) bool {
 				m, _ := view.Owner(c.Key, now)
@@ -78,7 +82,9 @@ func (w *town) adviser(name string, mode Mode) *Adviser {
 			if node == w.silent {
 				return nil, errors.New("no answer")
 			}
-			return w.advisers[node].Answer(ctx, name, question)
+			answer, err := w.advisers[node].Answer(ctx, name, question)
+			w.bytes.Add(int64(len(question) + len(answer)))
+			return answer, err
 		},
 		Lend: func(date time.Time, take, giveUp []owner.Key) roster.Reply { return w.lend(name, date, take, giveUp) },
 	})
@@ -103,13 +109,16 @@ func (w *town) lend(name string, date time.Time, take, giveUp []owner.Key) roste
 }
 
 // run lets all advisers run for a while.
-func (w *town) run(t *testing.T, d time.Duration) {
+func (w *town) run(t *testing.T, d time.Duration) { w.during(t, func() { time.Sleep(d) }) }
+
+// during lets all advisers run until f returns.
+func (w *town) during(t *testing.T, f func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	for _, a := range w.advisers {
 		wg.Go(func() { a.Run(ctx) })
 	}
-	time.Sleep(d)
+	f()
 	cancel()
 	wg.Wait()
 }
@@ -126,7 +135,7 @@ func (w *town) worst() float64 {
 	for _, l := range load {
 		most = max(most, l)
 	}
-	return float64(most) * float64(len(w.advisers)) / float64(total)
+	return float64(most) * float64(w.view.Load().Size(time.Now())) / float64(total)
 }
 
 func TestLoadBecomesEvenAndThenNothingMoves(t *testing.T) {
@@ -186,6 +195,7 @@ func TestNothingMovesWhileSomethingIsInTheWay(t *testing.T) {
 		w.lends, w.silent = func(node string) bool { return node != "node-3" }, "node-3"
 	})
 	f("node-0 and node-2 run different configurations", func(w *town) { w.configs["node-2"] = "new" })
+	f("node-2 runs with --cluster.balance=advise", func(w *town) { w.advisers["node-2"] = w.adviser("node-2", Advise) })
 	f("are about to", func(w *town) {
 		members := slices.Clone(w.view.Load().Members())
 		members[4].Until = time.Now().Add(time.Hour)

@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -12,16 +13,10 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// What an adviser wants.
-const (
-	wantLoad = "load"
-	wantArcs = "arcs"
-	wantLend = "lend"
-)
-
 // A holding is what a node owns.
 type holding struct {
 	Name     string        `json:"-"`
+	Mode     Mode          `json:"mode"`        // "": its version does not say
 	View     uint64        `json:"view,string"` // digest
 	Config   string        `json:"config"`      // hash
 	Capacity int64         `json:"capacity"`    // bytes of memory; 0: there is no limit
@@ -30,31 +25,56 @@ type holding struct {
 	Arcs     []balance.Arc `json:"arcs,omitempty"`
 }
 
+// full reports whether the node is short of memory.
+func (h holding) full() bool { return partOf(h.Used, h.Capacity) > balance.FullAt }
+
+// A cause is why targets move at a date.
+type cause struct {
+	date time.Time
+	busy []string // see balance.Advice
+}
+
+// Busy returns for whose sake targets move at a date, the busiest node first; nothing unless
+// that is the date of the last plan.
+func (a *Adviser) Busy(date time.Time) []string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.cause.date.Equal(date) {
+		return nil
+	}
+	return a.cause.busy
+}
+
 // Answer answers the adviser: see member.Answer.
-func (a *Adviser) Answer(_ context.Context, _ string, question []byte) ([]byte, error) {
-	var p part
-	if err := json.Unmarshal(question, &p); err != nil {
+func (a *Adviser) Answer(_ context.Context, _ string, text []byte) ([]byte, error) {
+	var q question
+	if err := json.Unmarshal(text, &q); err != nil {
 		return nil, fmt.Errorf("decode question: %w", err)
 	}
-	switch p.Want {
+	switch q.Want {
 	case wantLoad, wantArcs:
-		return json.Marshal(a.holding(p.Want == wantArcs))
+		return json.Marshal(a.holding(q))
+	case wantNote:
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.cause = cause{q.Date, q.Busy}
+		return json.Marshal("")
 	case wantLend:
 		if a.cfg.Mode != On {
 			return nil, fmt.Errorf("--cluster.balance is %s here", a.cfg.Mode)
 		}
-		if len(p.Take) > 0 && partOf(a.cfg.Used(), a.cfg.Capacity()) > balance.FullAt {
+		if len(q.Take) > 0 && partOf(a.cfg.Used(), a.cfg.Capacity()) > balance.FullAt {
 			return json.Marshal(roster.Full.String())
 		}
-		return json.Marshal(a.cfg.Lend(p.Date, p.Take, a.givenUp(p.Leave)).String())
+		return json.Marshal(a.cfg.Lend(q.Date, q.Take, a.givenUp(q.Leave)).String())
 	}
-	return nil, fmt.Errorf("%q is not known to this version", p.Want)
+	return nil, fmt.Errorf("%q is not known to this version", q.Want)
 }
 
 // holding returns what this node owns, arc by arc if that is wanted.
-func (a *Adviser) holding(arcs bool) holding {
+func (a *Adviser) holding(q question) holding {
 	now, view := time.Now().Round(0), a.cfg.View.Load()
-	h := holding{View: view.Digest(now), Config: a.cfg.ConfigHash(), Capacity: a.cfg.Capacity(), Used: a.cfg.Used()}
+	h := holding{Mode: a.cfg.Mode, View: view.Digest(now), Config: a.cfg.ConfigHash(), Capacity: a.cfg.Capacity(), Used: a.cfg.Used()}
 	var costs []balance.Cost
 	stays := balance.Load{}
 	for _, c := range a.cfg.Costs() {
@@ -65,7 +85,7 @@ func (a *Adviser) holding(arcs bool) holding {
 			stays = stays.Plus(load)
 		}
 	}
-	for _, n := range balance.Survey(view, now, costs) {
+	for _, n := range balance.Survey(view, now, q.Date, costs) {
 		if n.Name == a.cfg.Self {
 			h.Arcs = append(n.Arcs, balance.Fixed(stays))
 		}
@@ -75,7 +95,7 @@ func (a *Adviser) holding(arcs bool) holding {
 			h.Load = h.Load.Plus(r.Load)
 		}
 	}
-	if !arcs {
+	if q.Want != wantArcs {
 		h.Arcs = nil
 	}
 	return h
@@ -83,20 +103,22 @@ func (a *Adviser) holding(arcs bool) holding {
 
 // givenUp returns which loans of this node end when it leaves some of its keys to
 // others: those that others take over, and those without which all would be the same,
-// because the token after them is this node's, too.
-func (a *Adviser) givenUp(leave []owner.Key) (list []owner.Key) {
+// because the arc after them is this node's, too, and stays whole.
+func (a *Adviser) givenUp(leave []owner.Key) []owner.Key {
 	now, view := time.Now().Round(0), a.cfg.View.Load()
-	for _, l := range view.Loans() {
-		if l.Holder != a.cfg.Self || !l.Until.IsZero() {
-			continue
-		}
-		next, _ := view.Owner(l.At+1, now)
-		token, _ := view.Token(l.At+1, now)
-		if slices.Contains(leave, l.At) || next.Name == a.cfg.Self && !slices.Contains(leave, token) {
-			list = append(list, l.At)
-		}
+	cut := map[owner.Key]bool{} // arcs by their tokens
+	for _, key := range leave {
+		token, _ := view.Token(key, now)
+		cut[token] = true
 	}
-	return list
+	return slices.DeleteFunc(a.held(view), func(at owner.Key) bool {
+		if slices.Contains(leave, at) {
+			return false
+		}
+		next, _ := view.Owner(at+1, now)
+		token, _ := view.Token(at+1, now)
+		return next.Name != a.cfg.Self || cut[token]
+	})
 }
 
 // partOf returns which part of its memory a node uses; 0: that is not known.
@@ -140,6 +162,8 @@ func disagreement(holdings []holding) string {
 			return fmt.Sprintf("%s and %s do not see the same cluster", holdings[0].Name, h.Name)
 		case h.Config != holdings[0].Config:
 			return fmt.Sprintf("%s and %s run different configurations", holdings[0].Name, h.Name)
+		case holdings[0].Mode == On && cmp.Or(h.Mode, On) != On:
+			return fmt.Sprintf("%s runs with --cluster.balance=%s", h.Name, h.Mode)
 		}
 	}
 	return ""

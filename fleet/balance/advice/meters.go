@@ -3,14 +3,16 @@ package advice
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/divvy-collector/divvy/fleet/balance"
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 )
 
 // meters are the metrics of an Adviser. What is about all nodes is told by the adviser
 // alone.
 type meters struct {
-	a     *Adviser
-	parts *prometheus.CounterVec
+	a            *Adviser
+	parts, plans *prometheus.CounterVec
+	moved        prometheus.Counter
 
 	load, paused, giants, loans, full, needed *prometheus.Desc
 }
@@ -20,6 +22,10 @@ func newMeters(a *Adviser) *meters {
 		a: a,
 		parts: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "divvy_balance_parts_total", Help: "Nodes that this one asked to even out the load, by what they said."}, []string{"reply"}),
+		plans: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "divvy_balance_plans_total", Help: "Plans that this node made for the cluster, by result: even, moved, advised, paused or stuck."}, []string{"result"}),
+		moved: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "divvy_balance_moved_targets_total", Help: "Targets and logs that the plans of this node moved."}),
 		load: prometheus.NewDesc("divvy_balance_load_ratio",
 			"Load of a node; 1 is its fair share. One node tells it for all.", []string{"node"}, nil),
 		paused: prometheus.NewDesc("divvy_balance_paused",
@@ -43,9 +49,28 @@ func (m *meters) count(reply string, err error) {
 	m.parts.WithLabelValues(reply).Inc()
 }
 
+// plan notes what came of a plan.
+func (m *meters) plan(s *balance.State) {
+	result := "even"
+	switch {
+	case s.Acts:
+		result = "moved"
+		m.moved.Add(float64(max(s.Targets, 0)))
+	case s.Paused != "":
+		result = "paused"
+	case s.Targets > 0:
+		result = "advised"
+	case s.Worst > balance.Trigger:
+		result = "stuck"
+	}
+	m.plans.WithLabelValues(result).Inc()
+}
+
 // Describe sends the descriptions.
 func (m *meters) Describe(ch chan<- *prometheus.Desc) {
 	m.parts.Describe(ch)
+	m.plans.Describe(ch)
+	m.moved.Describe(ch)
 	for _, d := range []*prometheus.Desc{m.load, m.paused, m.giants, m.loans, m.full, m.needed} {
 		ch <- d
 	}
@@ -54,16 +79,12 @@ func (m *meters) Describe(ch chan<- *prometheus.Desc) {
 // Collect sends what is known.
 func (m *meters) Collect(ch chan<- prometheus.Metric) {
 	m.parts.Collect(ch)
+	m.plans.Collect(ch)
+	m.moved.Collect(ch)
 	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 	}
-	loans := 0
-	for _, l := range m.a.cfg.View.Load().Loans() {
-		if l.Holder == m.a.cfg.Self && l.Until.IsZero() {
-			loans++
-		}
-	}
-	gauge(m.loans, float64(loans))
+	gauge(m.loans, float64(len(m.a.held(m.a.cfg.View.Load()))))
 	s := m.a.State()
 	if s == nil {
 		return

@@ -1,0 +1,94 @@
+package advice
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/balance"
+	"github.com/divvy-collector/divvy/fleet/member/roster"
+	"github.com/divvy-collector/divvy/fleet/owner"
+)
+
+// What an adviser wants.
+const (
+	wantLoad = "load"
+	wantArcs = "arcs"
+	wantLend = "lend"
+	wantNote = "note"
+)
+
+// A question is what the adviser wants of one node.
+type question struct {
+	Want  string      `json:"want"`
+	Date  time.Time   `json:"date,omitzero"`   // of the plan; for arcs, when a node last came or went
+	Take  []owner.Key `json:"take,omitempty"`  // tokens that it is to have
+	Leave []owner.Key `json:"leave,omitempty"` // up to which others are to have its keys
+	Busy  []string    `json:"busy,omitempty"`  // see balance.Advice
+}
+
+// ask asks a node, which may be this one.
+func ask[T any](ctx context.Context, a *Adviser, node string, q question) (answer T, err error) {
+	text, err := json.Marshal(q)
+	if err != nil {
+		return answer, err
+	}
+	if node == a.cfg.Self {
+		text, err = a.Answer(ctx, node, text)
+	} else {
+		text, err = a.cfg.Ask(ctx, node, text)
+	}
+	if err == nil {
+		err = json.Unmarshal(text, &answer)
+	}
+	return answer, err
+}
+
+// survey returns what the nodes own, as far as q wants it.
+func (a *Adviser) survey(ctx context.Context, nodes []string, q question) ([]holding, error) {
+	holdings, errs := make([]holding, len(nodes)), make([]error, len(nodes))
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	var wg sync.WaitGroup
+	for i, node := range nodes {
+		wg.Go(func() {
+			holdings[i], errs[i] = ask[holding](ctx, a, node, q)
+			holdings[i].Name = node
+		})
+	}
+	wg.Wait()
+	if i := slices.IndexFunc(errs, func(err error) bool { return err != nil }); i >= 0 {
+		return nil, fmt.Errorf("%s does not say what it owns: %w", nodes[i], errs[i])
+	}
+	return holdings, nil
+}
+
+// follow tells each node its part of a plan, and the cause.
+func (a *Adviser) follow(ctx context.Context, nodes []string, advice balance.Advice, date time.Time) {
+	take, leave := map[string][]owner.Key{}, map[string][]owner.Key{}
+	for _, m := range advice.Moves {
+		take[m.To], leave[m.From] = append(take[m.To], m.At), append(leave[m.From], m.At)
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, node := range nodes {
+		wg.Go(func() { // a node that misses this names no cause
+			_, _ = ask[string](ctx, a, node, question{Want: wantNote, Date: date, Busy: advice.Busy})
+		})
+		if len(take[node])+len(leave[node]) == 0 {
+			continue
+		}
+		wg.Go(func() {
+			reply, err := ask[string](ctx, a, node, question{Want: wantLend, Date: date, Take: take[node], Leave: leave[node]})
+			if err != nil || reply != roster.Taken.String() {
+				a.cfg.Log.Warn("a node takes no part in evening out the load", "node", node, "reply", reply, "err", err)
+			}
+			a.meters.count(reply, err)
+		})
+	}
+	wg.Wait()
+}

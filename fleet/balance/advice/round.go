@@ -1,0 +1,99 @@
+package advice
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/balance"
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+// round asks all nodes, makes a plan, and follows it if it may. It returns how long to wait
+// for the next round.
+func (a *Adviser) round(ctx context.Context, past *memory) (*balance.State, time.Duration) {
+	now, view := time.Now().Round(0), a.cfg.View.Load()
+	past.meet(view, now)
+	obstacle, wait := a.obstacle(view, now)
+	holdings, advice, err := a.plan(ctx, past, now)
+	state := advice.State(now, a.cfg.Name)
+	defer a.meters.plan(&state)
+	if err != nil {
+		state.Loads, state.Paused = []balance.Share{}, cmp.Or(obstacle, err.Error())
+		return &state, wait
+	}
+	state.Room, state.Paused = roomOf(holdings), cmp.Or(obstacle, disagreement(holdings))
+	switch {
+	case a.cfg.Mode != On || state.Paused != "":
+	case advice.Worst <= balance.Trigger:
+		past.vain = vain{}
+	case len(advice.Moves) == 0:
+	case !past.vain.tries(now, advice.Worst):
+		state.Paused = "the last plans did not help; the next one is made within an hour"
+	default:
+		state.Acts = true
+		date := time.Now().Add(ahead).Truncate(time.Millisecond) // as dates travel
+		a.cfg.Log.Info("load is evened out", "targets", state.Targets, "loans", len(advice.Moves), "busy", advice.Busy, "date", date)
+		a.follow(ctx, past.nodes, advice, date)
+	}
+	return &state, wait
+}
+
+// plan asks the nodes for their loads. It asks for their arcs, which are a hundred times the
+// bytes, only if a node has too much and something has changed since it last did.
+func (a *Adviser) plan(ctx context.Context, past *memory, now time.Time) ([]holding, balance.Advice, error) {
+	loads, err := a.survey(ctx, past.nodes, question{Want: wantLoad})
+	advice := balance.Plan(nodesOf(loads))
+	if err != nil || advice.Worst <= balance.Trigger {
+		return loads, advice, err
+	}
+	if past.last.holdsFor(loads, now) {
+		return loads, past.last.advice, nil
+	}
+	arcs, err := a.survey(ctx, past.nodes, question{Want: wantArcs, Date: past.changed})
+	if advice = balance.Plan(nodesOf(arcs)); err == nil {
+		past.last = lastPlan{now, loads, advice}
+	}
+	return arcs, advice, err
+}
+
+// obstacle says what is in the way of moves, or "", and when to look again.
+func (a *Adviser) obstacle(view owner.View, now time.Time) (string, time.Duration) {
+	for _, p := range a.cfg.Peers() {
+		if !p.Lends {
+			return fmt.Sprintf("%s knows no loans: it runs an older version, or other software", p.Name), every
+		}
+	}
+	if !view.Admits(now) {
+		return "too few nodes serve", every
+	}
+	since := now.Add(-settling(a.cfg.Costs()))
+	if dates := view.Dates(since, now.Add(horizon)); len(dates) > 0 {
+		return "nodes or targets have just moved, or are about to", min(every, dates[len(dates)-1].Sub(since)+time.Second)
+	}
+	return "", every
+}
+
+// settling returns how long after a change it is known what targets cost: their new owners
+// have scraped 99 in 100 series. So a small target with an interval of hours delays nothing.
+func settling(costs []status.Cost) time.Duration {
+	series, left := map[time.Duration]int{}, 0 // by interval
+	for _, c := range costs {
+		if c.Shared && c.SamplesPerSecond > 0 {
+			series[time.Duration(math.Round(float64(c.Series)/c.SamplesPerSecond))*time.Second] += c.Series
+			left += c.Series
+		}
+	}
+	few := left / 100
+	for _, interval := range slices.Sorted(maps.Keys(series)) {
+		if left -= series[interval]; left <= few {
+			return max(soon, interval+5*time.Second)
+		}
+	}
+	return soon
+}
