@@ -3,6 +3,7 @@ package deliver
 import (
 	"context"
 	"sync"
+	"time"
 )
 
 // dispatch reads the log in order and hands each record to the sender of its lane,
@@ -28,6 +29,9 @@ func (e *Endpoint) next(ctx context.Context) (parcel, bool) {
 		items, err := e.signal.Open(entry.Record)
 		if err == nil {
 			p := parcel{Entry: entry, items: items, came: e.turns.begin(entry)}
+			if e.cfg.Wait != nil && entry.Seq >= e.begin {
+				p.due = time.Now().Add(e.cfg.Wait(entry.Record))
+			}
 			return p, e.room.take(ctx, len(entry.Payload))
 		}
 		e.cfg.Log.Error("discard a record of the log", "err", err, "kind", entry.Kind, "bytes", len(entry.Payload))
@@ -69,6 +73,9 @@ func (e *Endpoint) stretch(ctx context.Context, first parcel) (_ parcel, ok bool
 func (e *Endpoint) serve(ctx context.Context, ln *lane) {
 	resent := true // what comes may have been sent by an earlier process
 	for {
+		if e.cfg.Wait != nil {
+			ln.gather(ctx, e.limit(), e.ending)
+		}
 		list := ln.take(ctx, e.limit(), e.cfg.Merges, e.turns.until.Load())
 		if len(list) == 0 {
 			return
@@ -88,6 +95,7 @@ func (e *Endpoint) serve(ctx context.Context, ln *lane) {
 		}
 		e.turns.end(done)
 		e.log.Ack(done...)
+		clear(list) // the lane still has the array
 		signal(e.acked)
 	}
 }

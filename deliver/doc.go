@@ -1,5 +1,5 @@
 // Package deliver brings what is on disk to a receiver, whatever the signal: it is
-// the one engine under metrics, profiles and logs.
+// the one engine under metrics, profiles, logs and OTLP.
 //
 //	records ─► queue.Log ─► dispatch ─► lanes ─► Signal.Post ─► what the answer means
 //	                                                 taken      acknowledge

@@ -28,6 +28,14 @@ type Config struct {
 	// Came returns when a record was appended, Unix ms; 0: nobody knows. Nil: it does not
 	// matter. With it, Until has what came later wait.
 	Came func(queue.Record) int64
+
+	// Wait returns how long a record may wait from now on for others to fill its request. Nil:
+	// none does. Nor do those of an earlier process.
+	Wait func(queue.Record) time.Duration
+
+	// NoSearch leaves it to the Signal when a request is taken apart: see Divide. A search
+	// would double items at a receiver that stores whatever it gets again.
+	NoSearch bool
 }
 
 // Settings are what may be changed while an Endpoint runs.

@@ -3,6 +3,7 @@ package deliver
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/divvy-collector/divvy/queue"
 )
@@ -11,7 +12,8 @@ import (
 type parcel struct {
 	queue.Entry
 	items int
-	came  int64 // see turns
+	came  int64     // see turns
+	due   time.Time // see Config.Wait
 }
 
 // A lane is what waits for one sender: records in the order of the log. One
@@ -20,6 +22,7 @@ type lane struct {
 	mu      sync.Mutex
 	waiting []parcel
 	items   int
+	due     time.Time // the earliest of those that came since it was empty
 	ended   bool
 
 	filled chan struct{} // signal to take: there is something, or the end
@@ -61,6 +64,9 @@ func (ln *lane) tryPut(p parcel, capacity int) bool {
 	if ln.items >= capacity || len(ln.waiting) >= capacity {
 		return false
 	}
+	if len(ln.waiting) == 0 || p.due.Before(ln.due) {
+		ln.due = p.due
+	}
 	ln.waiting = append(ln.waiting, p)
 	ln.items += p.items
 	return true
@@ -72,6 +78,31 @@ func (ln *lane) end() {
 	ln.ended = true
 	ln.mu.Unlock()
 	signal(ln.filled)
+}
+
+// gather waits until a record is due or limit items wait; no longer than until the lane has
+// ended, hurry is closed or ctx is done.
+func (ln *lane) gather(ctx context.Context, limit int, hurry <-chan struct{}) {
+	for {
+		ln.mu.Lock()
+		empty, done, wait := len(ln.waiting) == 0, ln.ended || ln.items >= limit, time.Until(ln.due)
+		ln.mu.Unlock()
+		if done || !empty && wait <= 0 {
+			return
+		}
+		var due <-chan time.Time
+		if !empty {
+			due = time.After(wait)
+		}
+		select {
+		case <-ln.filled:
+		case <-due:
+		case <-hurry:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // take returns the records of the next request: one, or where they are of the

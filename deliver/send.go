@@ -3,6 +3,7 @@ package deliver
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/divvy-collector/divvy/queue"
@@ -84,10 +85,14 @@ func (e *Endpoint) deliver(ctx context.Context, b batch, resent bool) (whole boo
 			return false, nil
 		case a.Outcome == Taken, a.Outcome == Stored:
 			return whole, nil
+		case a.Outcome == Kept:
+			return false, nil
+		case a.Outcome == Divide:
+			return false, e.deliverEach(ctx, e.cut(b))
 		case a.Outcome == Rejected, last:
 			e.giveUp(&search{refused: []refusal{{e.cut(b), a}}})
 			return false, nil
-		case !a.Unheard && v.searchIsDue():
+		case !a.Unheard && !e.cfg.NoSearch && v.searchIsDue():
 			whole = false
 			if b = e.search(ctx, b, a, &v); b.empty() {
 				return false, nil
@@ -120,6 +125,16 @@ func (e *Endpoint) deliverInParts(ctx context.Context, p []Piece, resent bool) e
 			return err
 		}
 		p = p[n:]
+	}
+	return nil
+}
+
+// deliverEach sends each piece as a record of its own, which may be cut again.
+func (e *Endpoint) deliverEach(ctx context.Context, p []Piece) error {
+	for one := range slices.Chunk(p, 1) {
+		if _, err := e.deliver(ctx, batch{records: e.whole(batch{pieces: one})}, false); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -168,7 +183,7 @@ func (e *Endpoint) post(ctx context.Context, b batch, try Try) Answer {
 		if e.health.take() {
 			e.cfg.Log.Info("the receiver takes " + e.cfg.Items + " again")
 		}
-	case Refused, TooLarge, Rejected:
+	case Refused, TooLarge, Rejected, Divide, Kept:
 		e.load.refused.Add(1)
 	}
 	return a

@@ -68,11 +68,13 @@ const (
 	Stored                  // something in it is refused, and the rest is stored
 	TooLarge                // send less at a time
 	Rejected                // the request is refused, whatever is in it: never send it again
+	Divide                  // send each piece in a request of its own; Cut must return several
+	Kept                    // the Signal keeps it elsewhere, and sends it from there
 )
 
 // String names the outcome in tests and logs.
 func (o Outcome) String() string {
-	return [...]string{"taken", "failed", "barred", "refused", "stored", "too large", "rejected"}[o]
+	return [...]string{"taken", "failed", "barred", "refused", "stored", "too large", "rejected", "divide", "kept"}[o]
 }
 
 // A Blame is what a refusal is about, as far as the receiver tells. It makes a

@@ -1,6 +1,7 @@
 package deliver
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -50,6 +51,23 @@ func (e *Endpoint) Status(t Totals, now time.Time) Status {
 	}
 	if h.noLog != "" {
 		s.Err = h.noLog
+	}
+	return s
+}
+
+// Plus returns the state of two endpoints that people see as one, under the name of s.
+func (s Status) Plus(o Status) Status {
+	s.Backlog, s.Bytes, s.Apart = s.Backlog+o.Backlog, s.Bytes+o.Bytes, s.Apart+o.Apart
+	s.Sent, s.SentBytes, s.Retried = s.Sent+o.Sent, s.SentBytes+o.SentBytes, s.Retried+o.Retried
+	s.Dropped = maps.Clone(s.Dropped)
+	for reason, n := range o.Dropped {
+		s.Dropped[reason] += n
+	}
+	if o.Lag > s.Lag {
+		s.Lag, s.Oldest = o.Lag, o.Oldest
+	}
+	if s.Err == "" {
+		s.Err, s.FailingSince, s.Refused, s.LastError = o.Err, o.FailingSince, o.Refused, cmp.Or(o.LastError, s.LastError)
 	}
 	return s
 }
