@@ -44,7 +44,8 @@ lint: ## check without the tests
 # Packages that link every exporter, every way of discovery or the OpenTelemetry Collector.
 # The race detector has all that it runs compiled a second time, which takes too long for
 # those trees.
-LINKS_ALL = cmd/divvy components components/exporter components/finders components/otelcol convert examples metrics/otlp otel otel/balance otel/spanmetrics
+LINKS_ALL = cmd/divvy components components/exporter components/finders components/otelcol convert examples metrics/otlp otel \
+  $(addprefix otel/,balance batch detect export hostinfo spanlogs spanmetrics)
 RACED ?= $(filter-out $(addprefix %/,$(LINKS_ALL)),$(PACKAGES))
 
 race: ## short tests under the race detector (wants a C compiler); RACED= names other packages

@@ -28,6 +28,21 @@ var shared = map[reflect.Type]string{
 	reflect.TypeFor[listen.GRPC]():         "grpc-server",
 	reflect.TypeFor[kubernetes.Client]():   "kubernetes-client",
 	reflect.TypeFor[kubernetes.Selector](): "kubernetes-selector",
+	reflect.TypeFor[struct {
+		F0 *bool `alloy:"enabled,attr,optional"`
+	}](): "switch", // as otelcol derives it
+}
+
+// derivedDefaults returns those of an otelcol kind, from the table that its tests hold it to.
+func derivedDefaults(t *testing.T, kind string) map[string]string {
+	defaults := map[string]string{}
+	for line := range strings.Lines(file(t, "otelcol/testdata/arguments.tsv")) {
+		f := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
+		if f[0] == kind && !slices.Contains([]string{`""`, "[]", "{}"}, f[5]) {
+			defaults[reference.Argument{Within: f[1], Name: f[2]}.Path()] = f[5]
+		}
+	}
+	return defaults
 }
 
 // The reference has a page for every kind, with all arguments, their types and defaults,
@@ -35,7 +50,7 @@ var shared = map[reflect.Type]string{
 func TestReferenceIsComplete(t *testing.T) {
 	var pages []reference.Page
 	for _, kind := range All() {
-		pages = append(pages, reference.Page{Name: kind.Name, Arguments: kind.Arguments(), Exports: kind.Exports})
+		pages = append(pages, reference.Page{Name: kind.Name, Arguments: kind.Arguments(), Exports: kind.Exports, Defaults: derivedDefaults(t, kind.Name)})
 	}
 	first := len(pages)
 	for fields, name := range shared {

@@ -19,11 +19,18 @@ func (s *sender) some(ctx context.Context, n int) {
 }
 
 // The receiver is away, and divvy is killed again and again. What a sender was told is taken
-// arrives.
+// arrives, also behind a processor that makes batches.
 func TestOtelKillsWithoutReceiverLoseNothing(t *testing.T) {
 	t.Parallel()
 	o := newOtelWorld(t)
-	o.configure(o.toInbox() + o.takes("", "otelcol.exporter.otlp.inbox"))
+	o.configure(o.toInbox() + o.takes("", "otelcol.processor.batch.slow") + `
+otelcol.processor.batch "slow" {
+  timeout = "5s"
+
+  output {
+    traces = [otelcol.exporter.otlp.inbox.input]
+  }
+}`)
 	o.inbox.close()
 	a, b := o.overGRPC("a"), o.overHTTP("b")
 	for range *kills {

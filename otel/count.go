@@ -1,37 +1,85 @@
 package otel
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"maps"
+	"sync"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/otel/wire"
+	"github.com/divvy-collector/divvy/queue"
+)
 
 // failedPrefix begins the names of the metrics that say how much was not delivered. An
 // exporter of the library counts each attempt, which would wake people up while data
 // wait on disk; a Store counts what is given up.
 const failedPrefix = "otelcol_exporter_send_failed_"
 
-// failedMetrics are the ends of those names, by kind of record.
-var failedMetrics = map[uint8]string{kindMetrics: "metric_points", kindLogs: "log_records", kindTraces: "spans"}
+// A tally counts what becomes of the data of a Store.
+type tally struct {
+	failed map[wire.Signal]*prometheus.CounterVec
 
-// count registers the metrics of a Store.
-func (s *Store) count() {
-	reg := s.cfg.Registry
-	if reg == nil {
-		return
-	}
-	s.failed = map[uint8]*prometheus.CounterVec{}
-	for kind, name := range failedMetrics {
-		s.failed[kind] = prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: failedPrefix + name + "_total", Help: "Items that were given up, by reason: what the receiver answered, or unreadable.",
+	mu     sync.Mutex
+	totals deliver.Totals
+}
+
+// newTally registers the metrics of a Store that has these logs.
+func newTally(reg prometheus.Registerer, logs deliver.Endpoints) *tally {
+	t := &tally{failed: map[wire.Signal]*prometheus.CounterVec{}, totals: deliver.Totals{Dropped: map[string]int64{}}}
+	metrics := promauto.With(reg)
+	for _, signal := range wire.Signals {
+		t.failed[signal] = metrics.NewCounterVec(prometheus.CounterOpts{
+			Name: failedPrefix + signal.Items() + "_total", Help: "Items that were given up, by reason: what the receiver answered, or unreadable.",
 		}, []string{"reason"})
-		reg.MustRegister(s.failed[kind])
 	}
-	reg.MustRegister(
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "otelcol_exporter_queue_size", Help: "Requests that wait on disk for the receiver.",
-		}, func() float64 { return float64(s.queue.Stats().Records) }),
-		prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "divvy_otel_log_dropped_items_total", Help: "Items lost to the cap of the log.",
-		}, func() float64 { return float64(s.queue.Stats().DroppedItems + s.queue.Apart().DroppedItems) }),
-		prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "divvy_otel_log_damaged_records_total", Help: "Requests in the log that were found damaged.",
-		}, func() float64 { return float64(s.queue.Stats().DamagedRecords) }),
-	)
+	sum := func(of func(queue.Stats) int64) func() float64 {
+		return func() (n float64) {
+			for _, e := range logs {
+				n += float64(of(e.Stats()))
+			}
+			return n
+		}
+	}
+	metrics.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "otelcol_exporter_queue_size", Help: "Requests that wait on disk for the receiver.",
+	}, sum(func(s queue.Stats) int64 { return s.Records }))
+	metrics.NewCounterFunc(prometheus.CounterOpts{
+		Name: "divvy_otel_log_dropped_items_total", Help: "Items lost to the cap of the log.",
+	}, sum(func(s queue.Stats) int64 { return s.DroppedItems }))
+	metrics.NewCounterFunc(prometheus.CounterOpts{
+		Name: "divvy_otel_log_damaged_records_total", Help: "Requests in the log that were found damaged.",
+	}, sum(func(s queue.Stats) int64 { return s.DamagedRecords }))
+	return t
+}
+
+// sent counts a request that the receiver has taken, but for some items.
+func (t *tally) sent(r wire.Request, rejected int) {
+	if rejected > 0 {
+		t.dropped(r.Signal, rejected, "partial_success")
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.totals.Sent += int64(r.Items - rejected)
+	t.totals.SentBytes += int64(len(r.Body))
+}
+
+// dropped counts items that are given up.
+func (t *tally) dropped(signal wire.Signal, items int, reason string) {
+	if c := t.failed[signal]; c != nil {
+		c.WithLabelValues(reason).Add(float64(items))
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.totals.Dropped[reason] += int64(items)
+}
+
+// read returns the totals.
+func (t *tally) read() deliver.Totals {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	totals := t.totals
+	totals.Dropped = maps.Clone(totals.Dropped)
+	return totals
 }

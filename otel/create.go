@@ -9,9 +9,12 @@ import (
 	"go.opentelemetry.io/collector/connector"
 	"go.opentelemetry.io/collector/exporter"
 	"go.opentelemetry.io/collector/extension"
+	"go.opentelemetry.io/collector/pdata/plog"
 	"go.opentelemetry.io/collector/pipeline"
 	"go.opentelemetry.io/collector/processor"
 	"go.opentelemetry.io/collector/receiver"
+
+	"github.com/divvy-collector/divvy/otel/wire"
 )
 
 // A made component is one object for each signal, or one in all.
@@ -19,6 +22,18 @@ type made struct {
 	parts []component.Component
 	in    Input // what it takes; a receiver takes nothing
 	err   error
+}
+
+// A Posting is the factory of an exporter that sends requests as a Store has them.
+type Posting struct {
+	component.Factory // of its configuration
+	Create            func(exporter.Settings, component.Config) (Poster, error)
+}
+
+// A Poster is such an exporter.
+type Poster interface {
+	component.Component
+	Post(context.Context, wire.Request) Reply
 }
 
 // keep adds a part, unless the component does not have the signal.
@@ -43,6 +58,10 @@ func create(f component.Factory, id component.ID, t component.TelemetrySettings,
 		m.processor(f, processor.Settings{ID: id, TelemetrySettings: t}, cfg, next)
 	case connector.Factory:
 		m.connector(f, connector.Settings{ID: id, TelemetrySettings: t}, cfg, next)
+	case Posting:
+		if p, err := f.Create(exporter.Settings{ID: id, TelemetrySettings: t}, cfg); m.keep(p, err) {
+			m.in.Encoded = p.Post
+		}
 	case exporter.Factory:
 		m.exporter(f, exporter.Settings{ID: id, TelemetrySettings: t}, cfg)
 	case extension.Factory:
@@ -85,13 +104,23 @@ func (m *made) processor(f processor.Factory, s processor.Settings, cfg componen
 			m.in.Traces = p.ConsumeTraces
 		}
 	}
+	if f.Type().String() != "memory_limiter" { // it alone refuses for a while
+		m.in = Input{Metrics: final(m.in.Metrics), Logs: final(m.in.Logs), Traces: final(m.in.Traces)}
+	}
 }
 
-// connector makes a component that takes whatever it can make metrics of: those that
-// there are make nothing else.
+// connector makes a component that turns traces into logs, or whatever it can into metrics:
+// those that there are make nothing else. The first kind runs without an output, too: people
+// use it so to discard traces.
 func (m *made) connector(f connector.Factory, s connector.Settings, cfg component.Config, next Input) {
 	ctx := context.Background()
-	metrics, _, _ := next.consumers()
+	if next.Logs == nil {
+		next.Logs = func(context.Context, plog.Logs) error { return nil }
+	}
+	metrics, logs, _ := next.consumers()
+	if c, err := f.CreateTracesToLogs(ctx, s, cfg, logs); m.keep(c, err) {
+		m.in.Traces = c.ConsumeTraces
+	}
 	if metrics == nil {
 		return
 	}

@@ -12,6 +12,9 @@
 // before, since the new one may want its port. Where data go may change without any of
 // that: an Outlet is told of its new targets.
 //
+// No component holds data that are not on disk, where that can be helped: batches wait in the
+// Store (see Batch), and a Journal has a copy of what a sampler holds.
+//
 // Invariant: what a Store has taken survives kill -9, until the receiver has it or has
 // refused it.
 // Invariant: nobody sends to a component that has not started, or that is told to stop.

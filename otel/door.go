@@ -12,6 +12,8 @@ import (
 	"go.opentelemetry.io/collector/pdata/plog"
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.opentelemetry.io/collector/pdata/ptrace"
+
+	"github.com/divvy-collector/divvy/otel/wire"
 )
 
 // An Input takes data of the three signals, which are its own from then on. Those
@@ -20,6 +22,9 @@ type Input struct {
 	Metrics consumer.ConsumeMetricsFunc
 	Logs    consumer.ConsumeLogsFunc
 	Traces  consumer.ConsumeTracesFunc
+
+	// Encoded takes what a Store has on disk as it is. Nil: that is decoded for the others.
+	Encoded func(context.Context, wire.Request) Reply
 }
 
 // A Door leads to an Input that may be replaced while data come. Any number of
@@ -110,6 +115,41 @@ func (d *Door) Logs(ctx context.Context, data plog.Logs) error {
 // Traces hands over traces.
 func (d *Door) Traces(ctx context.Context, data ptrace.Traces) error {
 	return through(ctx, d, data, func(in *Input) consumer.ConsumeTracesFunc { return in.Traces })
+}
+
+// Post hands over an encoded request.
+func (d *Door) Post(ctx context.Context, request wire.Request) Reply {
+	r, err := d.enter(ctx)
+	if err != nil {
+		return replyOf(err)
+	}
+	defer r.calls.Done()
+	if r.Encoded != nil {
+		return r.Encoded(ctx, request)
+	}
+	return replyOf(r.Decode(ctx, request))
+}
+
+// Decode gives the data of a request to the function for their signal.
+func (in Input) Decode(ctx context.Context, r wire.Request) error {
+	switch r.Signal {
+	case wire.Metrics:
+		return decode(ctx, r, (&pmetric.ProtoUnmarshaler{}).UnmarshalMetrics, in.Metrics)
+	case wire.Logs:
+		return decode(ctx, r, (&plog.ProtoUnmarshaler{}).UnmarshalLogs, in.Logs)
+	}
+	return decode(ctx, r, (&ptrace.ProtoUnmarshaler{}).UnmarshalTraces, in.Traces)
+}
+
+func decode[D any](ctx context.Context, r wire.Request, read func([]byte) (D, error), take func(context.Context, D) error) error {
+	if take == nil {
+		return consumererror.NewPermanent(fmt.Errorf("the exporter takes no %s", r.Signal))
+	}
+	data, err := read(r.Body)
+	if err != nil {
+		return consumererror.NewPermanent(fmt.Errorf("decode %s: %w", r.Signal, err))
+	}
+	return take(ctx, data)
 }
 
 func through[D any, F ~func(context.Context, D) error](ctx context.Context, d *Door, data D, choose func(*Input) F) error {

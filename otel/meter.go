@@ -29,6 +29,13 @@ func silent() component.TelemetrySettings {
 var perPeer = attribute.NewDenyKeysFilter("net.sock.peer.addr", "net.sock.peer.port", "network.peer.address", "network.peer.port",
 	"client.address", "client.port", "http.client_ip", "server.address", "server.port", "net.host.name", "net.host.port", "http.host")
 
+// Metrics that our exporters share with those of the library. A registry wants one description
+// for each name, so view gives it.
+const (
+	SentPrefix = "otelcol_exporter_sent_"
+	InFlight   = "otelcol_exporter_in_flight_requests"
+)
+
 // view returns which of a component's metrics there are, and with which attributes.
 func view(c Config) metric.View {
 	return func(i metric.Instrument) (metric.Stream, bool) {
@@ -38,6 +45,11 @@ func view(c Config) metric.View {
 		}
 		if c.Stored && strings.HasPrefix(i.Name, failedPrefix) {
 			s.Aggregation = metric.AggregationDrop{}
+		}
+		if strings.HasPrefix(i.Name, SentPrefix) {
+			s.Description = "Items that the receiver has taken."
+		} else if i.Name == InFlight {
+			s.Description = "Requests that are under way."
 		}
 		return s, true
 	}

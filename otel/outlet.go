@@ -81,11 +81,35 @@ func fan[D interface{ CopyTo(D) }](ctx context.Context, data D, empty func() D, 
 			errs = append(errs, err)
 		}
 	}
+	if len(errs) == 0 {
+		return nil
+	}
 	all := errors.Join(errs...)
 	if len(errs) < 2 || !slices.ContainsFunc(errs, func(err error) bool { return !consumererror.IsPermanent(err) }) {
-		return all
+		return downstream{all}
 	}
-	return errors.New(all.Error()) // or one that is permanent would speak for the others
+	return downstream{errors.New(all.Error())} // or one that is permanent would speak for the others
+}
+
+// A downstream is the error of a target, as a component hears of it.
+type downstream struct{ error }
+
+// Unwrap returns what the target has said.
+func (d downstream) Unwrap() error { return d.error }
+
+// final returns a processor whose own errors are permanent: a statement that fails on some data
+// fails on them again, and their sender would be stuck with them.
+func final[D any](process func(context.Context, D) error) func(context.Context, D) error {
+	if process == nil {
+		return nil
+	}
+	return func(ctx context.Context, data D) error {
+		err := process(ctx, data)
+		if _, passed := errors.AsType[downstream](err); err == nil || passed {
+			return err
+		}
+		return consumererror.NewPermanent(err)
+	}
 }
 
 // consumers returns in as the components of the library want it.

@@ -121,7 +121,7 @@ func (r *Runner) Run(ctx context.Context) error {
 
 // begin starts a component.
 func (r *Runner) begin(ctx context.Context, b Blueprint) (made, error) {
-	h := host{extensions: map[component.ID]component.Component{HTTPAnswers.ID: answers{}}, report: r.cfg.Report, ports: &r.ports}
+	h := host{extensions: map[component.ID]component.Component{}, report: r.cfg.Report, ports: &r.ports}
 	for _, e := range b.Extensions {
 		if err := e.await(ctx); err != nil {
 			return made{}, err
@@ -171,7 +171,8 @@ func (h host) Report(e *componentstatus.Event) {
 // An Extension is a component that others use by its ID, such as one that checks
 // passwords.
 type Extension struct {
-	ID component.ID
+	ID    component.ID
+	Needs Needs // of exporters that use it
 
 	made    made
 	log     *slog.Logger

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -16,6 +17,10 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
+	"go.opentelemetry.io/collector/client"
+
+	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/vfs"
 )
 
@@ -27,9 +32,11 @@ type rig struct {
 	registry *prometheus.Registry
 	stop     func()
 
-	mu   sync.Mutex
-	fail error    // what the exporter says
-	got  []string // names of what it has delivered
+	mu    sync.Mutex
+	fail  error                                              // what the exporter says
+	got   []string                                           // names of what it has delivered
+	sizes []int                                              // items of each request with them
+	judge func(tenant string, names []string) deliver.Answer // nil: it takes all
 }
 
 var (
@@ -42,15 +49,10 @@ func newRig(t *testing.T, disk *vfs.Mem, fail error) *rig {
 	t.Helper()
 	g := &rig{t: t, disk: disk, registry: prometheus.NewRegistry(), fail: fail}
 	exporter := NewDoor("exporter")
-	exporter.Open(Input{
-		Traces: func(ctx context.Context, d ptrace.Traces) error { return g.export(ctx, nameOf(d)) },
-		Metrics: func(ctx context.Context, d pmetric.Metrics) error {
-			return g.export(ctx, d.ResourceMetrics().At(0).ScopeMetrics().At(0).Metrics().At(0).Name())
-		},
-	})
+	exporter.Open(Input{Encoded: g.post})
 	g.Store = NewStore(StoreConfig{
 		URL: "next:4317", Dir: "log", FS: disk, Registry: g.registry, Drain: time.Minute, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
-	}, exporter, StoreSettings{Lanes: 10, MinBackoff: 5 * time.Second, MaxBackoff: 30 * time.Second})
+	}, exporter, StoreSettings{Lanes: 10, MinBackoff: 5 * time.Second, MaxBackoff: 30 * time.Second, Needs: Needs{Headers: []string{"tenant"}}})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- g.Run(ctx) }()
@@ -63,8 +65,42 @@ func newRig(t *testing.T, disk *vfs.Mem, fail error) *rig {
 	return g
 }
 
-// export is what the exporter does.
-func (g *rig) export(ctx context.Context, name string) error {
+// post is what the exporter does. Names of a tenant's items begin with the tenant.
+func (g *rig) post(ctx context.Context, r wire.Request) Reply {
+	tenant := strings.Join(client.FromContext(ctx).Metadata.Get("tenant"), "")
+	var names []string
+	err := Input{
+		Traces: func(_ context.Context, d ptrace.Traces) error {
+			for _, r := range d.ResourceSpans().All() {
+				for _, span := range r.ScopeSpans().At(0).Spans().All() {
+					names = append(names, tenant+span.Name())
+				}
+			}
+			return nil
+		},
+		Metrics: func(_ context.Context, d pmetric.Metrics) error {
+			for _, r := range d.ResourceMetrics().All() {
+				names = append(names, tenant+r.ScopeMetrics().At(0).Metrics().At(0).Name())
+			}
+			return nil
+		},
+	}.Decode(ctx, r)
+	if err != nil || len(names) != r.Items {
+		g.t.Errorf("a request of %d items has %d: %v", r.Items, len(names), err)
+	}
+	g.mu.Lock()
+	judge := g.judge
+	g.mu.Unlock()
+	if judge != nil {
+		if a := judge(tenant, names); a.Outcome != deliver.Taken {
+			return Reply{Answer: a}
+		}
+	}
+	return replyOf(g.export(ctx, names))
+}
+
+// export delivers items, unless the receiver fails.
+func (g *rig) export(ctx context.Context, names []string) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.fail == errSilent {
@@ -74,7 +110,7 @@ func (g *rig) export(ctx context.Context, name string) error {
 		return ctx.Err()
 	}
 	if g.fail == nil {
-		g.got = append(g.got, name)
+		g.got, g.sizes = append(g.got, names...), append(g.sizes, len(names))
 	}
 	return g.fail
 }
@@ -181,12 +217,12 @@ func TestDamagedRecordCostsOnlyItself(t *testing.T) {
 // flip changes one byte of a text in the files of a disk.
 func flip(t *testing.T, disk *vfs.Mem, text string) {
 	t.Helper()
-	names, err := disk.List("log/otlp")
+	names, err := disk.List("log/traces")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range names {
-		f, err := disk.Create("log/otlp/"+name, false)
+		f, err := disk.Create("log/traces/"+name, false)
 		if err != nil {
 			t.Fatal(err)
 		}

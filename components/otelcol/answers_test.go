@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 )
@@ -51,4 +52,24 @@ otelcol.exporter.otlphttp "out" {
 	if want := slices.Repeat([]string{"POST /v1/traces"}, 5); !slices.Equal(got(), want) {
 		t.Errorf("the receiver was asked for %q; want %q", got(), want)
 	}
+}
+
+// A sender is asked to try again only where that can help. Behind batches it hears of nothing else.
+func TestAStatementThatFailsIsNoReasonToSendAgain(t *testing.T) {
+	f := func(first string, want int) {
+		t.Helper()
+		b := newBackend(t)
+		start(t, t.TempDir(), b.config(first, "", `otelcol.processor.batch "x" { output { traces = [otelcol.processor.transform.x.input] } }
+otelcol.processor.transform "x" { error_mode = "propagate"; statements { trace = ["merge_maps(span.attributes, ParseJSON(span.name), \"upsert\")"] }; output { traces = OUT } }`))
+		send(t, b.in, "traces", "{}")
+		resp, err := http.Post(fmt.Sprintf("http://%s/v1/traces", b.in), "application/json", strings.NewReader(checkout))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if resp.Body.Close(); resp.StatusCode != want {
+			t.Errorf("with %s first the answer is %s; want %d", first, resp.Status, want)
+		}
+	}
+	f("processor.transform", http.StatusInternalServerError)
+	f("processor.batch", http.StatusOK)
 }

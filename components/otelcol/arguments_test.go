@@ -166,7 +166,7 @@ func (k *kind) standard(p place, f field) any {
 func equalDefault(documented string, got any) bool {
 	documented = strings.Trim(documented, `"`)
 	v := reflect.ValueOf(got)
-	if !v.IsValid() || v.IsZero() || (v.Kind() == reflect.Slice || v.Kind() == reflect.Map) && v.Len() == 0 {
+	if !v.IsValid() || v.IsZero() || got == "[REDACTED]" || (v.Kind() == reflect.Slice || v.Kind() == reflect.Map) && v.Len() == 0 {
 		return slices.Contains([]string{"", "0", "false", "0s", "[]", "{}", "0MiB", "null"}, documented)
 	}
 	text := fmt.Sprint(got)
@@ -204,6 +204,8 @@ var samples = []struct{ name, typ, value string }{
 	{name: "limit", value: `"1MiB"`}, {name: "spike_limit", value: `"1MiB"`},
 	{name: "exponential_histogram_max_size", value: "7"}, // the manual has a wrong type
 	{name: "error_mode", value: `"ignore"`}, {name: "min", value: "9"}, {name: "cache_max_size", value: "7"}, {name: "decision_cache", value: "{}"}, {name: "context", value: `"resource"`},
+	{name: "fingerprint_size", value: `"1KiB"`}, {name: "max_log_size", value: `"1MiB"`}, {name: "socket_buffer_size", value: `"1MiB"`},
+	{name: "operators", value: `[{type = "noop"}]`}, {name: "metadata_operators", value: `[{type = "noop"}]`}, {typ: "map(list", value: `{"a" = ["b"]}`},
 	{typ: "capsule", value: "handler"}, {typ: "list(duration", value: `["1s"]`}, {typ: "list(map", value: "[{}]"},
 	{typ: "list(num", value: "[1]"}, {typ: "list(int", value: "[1]"}, {typ: "list", value: `["x"]`},
 	{typ: "map", value: `{"a" = "b"}`}, {typ: "bool", value: "true"}, {typ: "dur", value: `"7s"`},
@@ -212,8 +214,8 @@ var samples = []struct{ name, typ, value string }{
 
 // deviations from the manual by block and name, with the reason.
 var deviations = map[string]string{
+	"sort_by.ascending":                          "it is in a list, where this test does not look",
 	".decision_cache":                            "sizes of zero stand for none",
-	"client_auth.password":                       "it is hidden",
 	"header.action":                              whenMade,
 	".output_paths":                              whenMade,
 	".verbosity":                                 whenMade,
@@ -231,7 +233,6 @@ var deviations = map[string]string{
 	".database_name_attribute":                   whenMade,
 	".database_name_attributes":                  whenMade,
 	".initial_value":                             "auto is zero",
-	".keep_alives_enabled":                       whenMade,
 	".latency_histogram_buckets":                 whenMade,
 	".max_request_body_size":                     whenMade,
 	".metrics_flush_interval":                    whenMade,
@@ -249,6 +250,23 @@ var deviations = map[string]string{
 	"server_parameters.timeout":                  whenMade,
 	"tls.max_version":                            whenMade,
 	"tls.min_version":                            whenMade,
+
+	".grant_type":                        whenMade,
+	".signature_algorithm":               whenMade,
+	".location":                          whenMade,
+	".max_octets":                        whenMade,
+	".max_log_size":                      whenMade,
+	"tcp.max_log_size":                   whenMade,
+	"async.max_queue_length":             whenMade,
+	"async.processors":                   whenMade,
+	"async.readers":                      whenMade,
+	"db_sanitizer.sanitize_span_name":    whenMade,
+	"url_sanitizer.sanitize_span_name":   whenMade,
+	"ordering_criteria.top_n":            whenMade,
+	"sort_by.location":                   whenMade,
+	"thrift_http.compression_algorithms": whenMade,
+	"thrift_http.max_request_body_size":  whenMade,
+	"multiline.line_end_pattern":         "over UDP one that matches nothing",
 }
 
 // whenMade is the reason of defaults that the component sets itself when it is made.

@@ -5,12 +5,15 @@ import (
 	"reflect"
 	"sync"
 
+	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/headerssetterextension"
+	"go.opentelemetry.io/collector/component"
+
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/otel"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// An extension is one component of otelcol.auth, which others use.
+// An extension is one component of otelcol.auth or otelcol.storage, which others use.
 type extension struct {
 	kind   *kind
 	env    kinds.Env
@@ -30,14 +33,32 @@ func (e *extension) Update(args any) error {
 	if err != nil || e.last != nil && reflect.DeepEqual(m, e.last) {
 		return err
 	}
+	placeStorage(cfg, e.env.Dir)
 	next, err := otel.NewExtension(e.kind.factory(), e.env.ID, e.env.Log, cfg)
 	if err != nil {
 		return err
 	}
-	e.last = m
+	e.last, next.Needs = m, needsOf(cfg)
 	e.wanted.Set(next)
 	e.env.Export(handlerExports{Handler{next}})
 	return nil
+}
+
+// needsOf returns what an extension reads of the sender of data.
+func needsOf(cfg component.Config) (needs otel.Needs) {
+	setter, ok := cfg.(*headerssetterextension.Config)
+	if !ok {
+		return needs
+	}
+	for _, h := range setter.HeadersConfig {
+		if h.FromContext != nil {
+			needs.Headers = append(needs.Headers, *h.FromContext)
+		}
+		if h.FromAttribute != nil {
+			needs.Attributes = append(needs.Attributes, *h.FromAttribute)
+		}
+	}
+	return needs
 }
 
 // Run runs the extension, and each that replaces it.

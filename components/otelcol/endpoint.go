@@ -27,6 +27,23 @@ func withPort(v any) (any, error) {
 	return nil, fmt.Errorf("%q has no port; write for example %q", addr, net.JoinHostPort(host, "4317"))
 }
 
+// toDial gives the endpoint of a gRPC client the port that gRPC uses where there is none. The
+// library wants it written; Alloy does not. After a bare name such as "tempo" it was forgotten.
+func toDial(v any) (any, error) {
+	text := fmt.Sprint(v)
+	addr := text
+	for _, scheme := range []string{"http://", "https://", "dns:///"} {
+		addr = strings.TrimPrefix(addr, scheme)
+	}
+	switch {
+	case strings.HasPrefix(text, "http") && addr != text && strings.Contains(addr, "/"):
+		return nil, fmt.Errorf("%q has a path, which gRPC has not: write host:port, or use otelcol.exporter.otlphttp", text)
+	case (addr != text || strings.Contains(addr, ".")) && !strings.ContainsAny(addr, ":/"):
+		return text + ":443", nil
+	}
+	return withPort(v)
+}
+
 // withScheme refuses a URL that cannot be asked. The library notices that with the first
 // request.
 func withScheme(v any) (any, error) {

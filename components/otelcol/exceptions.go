@@ -20,6 +20,8 @@ type exception struct {
 
 var text, secret = reflect.TypeFor[string](), reflect.TypeFor[alloytypes.Secret]()
 
+var objects = reflect.TypeFor[[]map[string]any]()
+
 // exceptions by the type that has the field, for all components that share it, or by
 // component and place.
 var exceptions = map[string]exception{
@@ -35,9 +37,13 @@ var exceptions = map[string]exception{
 	"confighttp.ClientConfig.read_buffer_size":               {typ: text, convert: inBytes},
 	"confighttp.ClientConfig.write_buffer_size":              {typ: text, convert: inBytes},
 	"confighttp.ServerConfig.max_request_body_size":          {typ: text, convert: inBytes},
+	"confighttp.ServerConfig.idle_timeout":                   {standard: "1m"},
+	"confighttp.ServerConfig.read_header_timeout":            {standard: "1m"},
+	"confighttp.ServerConfig.write_timeout":                  {standard: "30s"},
+	"confighttp.ServerConfig.keep_alives_enabled":            {standard: true},
 	"confighttp.ServerConfig.auth":                           {typ: reflect.TypeFor[Handler](), convert: authenticator},
 	"configtls.ClientConfig.server_name_override":            {name: "server_name"},
-	"configgrpc.ClientConfig.endpoint":                       {convert: withPort},
+	"configgrpc.ClientConfig.endpoint":                       {convert: toDial},
 	"confignet.AddrConfig.endpoint":                          {convert: withPort},
 	"confignet.TCPAddrConfig.endpoint":                       {convert: withPort},
 	"confighttp.ClientConfig.endpoint":                       {convert: withScheme},
@@ -45,6 +51,11 @@ var exceptions = map[string]exception{
 	"regexp.Config.cacheenabled":                       {name: "cache_enabled"},
 	"regexp.Config.cachemaxnumentries":                 {name: "cache_max_num_entries"},
 	"filterconfig.MatchProperties.log_severity_number": {name: "log_severity"},
+
+	"adapter.BaseConfig.operators": {typ: objects},
+	"helper.BasicConfig.id":        {hidden: true},
+	"helper.BasicConfig.type":      {hidden: true},
+	"helper.WriterConfig.output":   {hidden: true},
 
 	// what no component here can be: see carried
 	"configgrpc.ClientConfig.middlewares":       {hidden: true},
@@ -56,25 +67,22 @@ var exceptions = map[string]exception{
 	"otlphttpexporter.Config.profiles_endpoint": {hidden: true},
 
 	// of one component
-	"otlpreceiver.Config.protocols":                  {hoisted: true},
-	"otelcol.receiver.otlp grpc.endpoint":            {standard: "0.0.0.0:4317", convert: withPort},
-	"otelcol.receiver.otlp http.endpoint":            {standard: "0.0.0.0:4318", convert: withPort},
-	"otelcol.receiver.otlp http.idle_timeout":        {standard: "1m"},
-	"otelcol.receiver.otlp http.read_header_timeout": {standard: "1m"},
-	"otelcol.receiver.otlp http.write_timeout":       {standard: "30s"},
-	"batchprocessor.Config.send_batch_size":          {standard: 2000},
-	"batchprocessor.Config.send_batch_max_size":      {standard: 3000},
-	"memorylimiter.Config.limit_mib":                 {name: "limit", typ: text, convert: inMebibytes},
-	"memorylimiter.Config.spike_limit_mib":           {name: "spike_limit", typ: text, convert: inMebibytes},
-	"filterprocessor.Config.metric_conditions":       {name: "metric_conditions"},
-	"filterprocessor.Config.log_conditions":          {name: "log_conditions"},
-	"filterprocessor.Config.trace_conditions":        {name: "trace_conditions"},
-	"tailsamplingprocessor.Config.decision_cache":    {typ: reflect.TypeFor[map[string]any]()},
-	"transformprocessor.Config.trace_statements":     {name: "trace_statements"},
-	"transformprocessor.Config.metric_statements":    {name: "metric_statements"},
-	"transformprocessor.Config.log_statements":       {name: "log_statements"},
-	"transformprocessor.Config.profile_statements":   {hidden: true},
-	"otelcol.processor.probabilistic_sampler mode":   {standard: "proportional"},
+	"otlpreceiver.Config.protocols":                {hoisted: true},
+	"otelcol.receiver.otlp grpc.endpoint":          {standard: "0.0.0.0:4317", convert: withPort},
+	"otelcol.receiver.otlp http.endpoint":          {standard: "0.0.0.0:4318", convert: withPort},
+	"batchprocessor.Config.send_batch_size":        {standard: 2000},
+	"batchprocessor.Config.send_batch_max_size":    {standard: 3000},
+	"memorylimiter.Config.limit_mib":               {name: "limit", typ: text, convert: inMebibytes},
+	"memorylimiter.Config.spike_limit_mib":         {name: "spike_limit", typ: text, convert: inMebibytes},
+	"filterprocessor.Config.metric_conditions":     {name: "metric_conditions"},
+	"filterprocessor.Config.log_conditions":        {name: "log_conditions"},
+	"filterprocessor.Config.trace_conditions":      {name: "trace_conditions"},
+	"tailsamplingprocessor.Config.decision_cache":  {typ: reflect.TypeFor[map[string]any]()},
+	"transformprocessor.Config.trace_statements":   {name: "trace_statements"},
+	"transformprocessor.Config.metric_statements":  {name: "metric_statements"},
+	"transformprocessor.Config.log_statements":     {name: "log_statements"},
+	"transformprocessor.Config.profile_statements": {hidden: true},
+	"otelcol.processor.probabilistic_sampler mode": {standard: "proportional"},
 
 	"otelcol.exporter.loadbalancing protocol.otlp.sending_queue":    {name: "queue"},
 	"otelcol.exporter.loadbalancing protocol.otlp.retry_on_failure": {name: "retry"},
@@ -83,9 +91,20 @@ var exceptions = map[string]exception{
 	"intervalprocessor.Config.pass_through":           {name: "passthrough"},
 	"cumulativetodeltaprocessor.Config.max_staleness": {standard: "0s"},
 	"otelcol.receiver.zipkin endpoint":                {standard: "0.0.0.0:9411", convert: withPort},
-	"otelcol.receiver.zipkin idle_timeout":            {standard: "1m"},
-	"otelcol.receiver.zipkin read_header_timeout":     {standard: "1m"},
-	"otelcol.receiver.zipkin write_timeout":           {standard: "30s"},
+
+	"oauth2clientauthextension.Config.expiry_buffer":            {standard: "0s"},
+	"syslog.BaseConfig.protocol":                                {standard: "rfc5424"},
+	"syslog.Config.on_error":                                    {standard: "send"},
+	"fileconsumer.Config.fingerprint_size":                      {standard: "1KiB"},
+	"matcher.Sort.ascending":                                    {standard: true},
+	"fileconsumer.HeaderConfig.metadata_operators":              {typ: objects},
+	"jaegerreceiver.Config.remote_sampling":                     {hidden: true},
+	"jaegerreceiver.ServerConfigUDP.max_packet_size":            {typ: text, convert: inBytes, standard: 65 << 10},
+	"jaegerreceiver.ServerConfigUDP.socket_buffer_size":         {typ: text, convert: inBytes},
+	"otelcol.receiver.jaeger protocols.grpc.endpoint":           {standard: "0.0.0.0:14250", convert: withPort},
+	"otelcol.receiver.jaeger protocols.thrift_http.endpoint":    {standard: "0.0.0.0:14268", convert: withPort},
+	"otelcol.receiver.jaeger protocols.thrift_binary.endpoint":  {standard: "0.0.0.0:6832", convert: withPort},
+	"otelcol.receiver.jaeger protocols.thrift_compact.endpoint": {standard: "0.0.0.0:6831", convert: withPort},
 }
 
 // An addition is an attribute that the language has in another block than the library.

@@ -21,6 +21,7 @@ import (
 	"github.com/divvy-collector/divvy/components/delivery"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/balance"
+	"github.com/divvy-collector/divvy/otel/export"
 	"github.com/divvy-collector/divvy/otel/members"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -34,6 +35,7 @@ type balancing struct {
 	Attributes []string                                                 `mapstructure:"routing_attributes"`
 	Queue      configoptional.Optional[exporterhelper.QueueBatchConfig] `mapstructure:"sending_queue"`
 	Retry      configretry.BackOffConfig                                `mapstructure:"retry"`
+	OnFailure  configretry.BackOffConfig                                `mapstructure:"retry_on_failure"` // the name in Alloy; its manual has the other
 	Protocol   struct {
 		OTLP otlpexporter.Config `mapstructure:"otlp"`
 	} `mapstructure:"protocol"`
@@ -79,7 +81,8 @@ func (b *balancing) Validate() error {
 
 // newBalancing returns the documented defaults.
 func newBalancing() component.Config {
-	b := &balancing{Routing: string(balance.ByTrace), Retry: configretry.NewDefaultBackOffConfig(), Queue: configoptional.Default(exporterhelper.NewDefaultQueueConfig())}
+	b := &balancing{Routing: string(balance.ByTrace), Queue: configoptional.Default(exporterhelper.NewDefaultQueueConfig())}
+	b.Retry, b.OnFailure = configretry.NewDefaultBackOffConfig(), configretry.NewDefaultBackOffConfig()
 	b.Protocol.OTLP = *otlpexporter.NewFactory().CreateDefaultConfig().(*otlpexporter.Config)
 	b.Protocol.OTLP.ClientConfig.Endpoint = "member:4317" // each has its own
 	b.Resolver = resolvers{
@@ -112,7 +115,7 @@ type balancer struct {
 func (k *kind) balancer(env kinds.Env, args any) (kinds.Instance[any], error) {
 	b := &balancer{kind: k, env: env, finder: cell.New[finder](nil), to: cell.New(balance.Members{})}
 	b.engine = balance.New(balance.Config{
-		Name: env.ID, Dir: env.Dir, Factory: of(otlpexporter.NewFactory), Members: b.to,
+		Name: env.ID, Dir: env.Dir, Factory: export.GRPC, Members: b.to,
 		Log: env.Log, Registry: env.Registry, Drain: env.Drain, Live: env.Live, Flow: env.Flow,
 	}, balance.Settings{})
 	b.Component = delivery.Component{Engine: b.engine, ID: env.ID, Items: "items"}
@@ -134,14 +137,14 @@ func (b *balancer) Update(args any) error {
 	exporter := func(address string) otel.Blueprint {
 		own := maps.Clone(otlp)
 		own["endpoint"], own["sending_queue"], own["retry_on_failure"] = address, values{"enabled": false}, values{"enabled": false}
-		cfg, err := (&kind{factory: of(otlpexporter.NewFactory)}).decode(own)
+		cfg, err := (&kind{factory: export.GRPC}).decode(own)
 		if err != nil {
 			b.env.Log.Error("cannot send to a member", "address", address, "err", err)
 		}
 		return otel.Blueprint{Config: cfg, Extensions: extensions}
 	}
 	b.engine.Configure(balance.Settings{
-		Keys: balance.Keys{Routing: balance.Routing(c.Routing), Attributes: c.Attributes}, Store: queueing(m, otlp), Exporter: exporter,
+		Keys: balance.Keys{Routing: balance.Routing(c.Routing), Attributes: c.Attributes}, Store: queueing(m, otlp, extensions), Exporter: exporter,
 	})
 	if b.last == nil || !reflect.DeepEqual(b.last["resolver"], m["resolver"]) {
 		b.finder.Set(c.Resolver.finder(b.env))
@@ -152,13 +155,15 @@ func (b *balancer) Update(args any) error {
 
 // queueing returns what is said about queues and retries, for all members or in the block
 // of the protocol.
-func queueing(m, otlp values) otel.StoreSettings {
-	p := plan{values: values{"sending_queue": otlp["sending_queue"], "retry_on_failure": otlp["retry_on_failure"]}}
+func queueing(m, otlp values, extensions []*otel.Extension) otel.StoreSettings {
+	p := plan{extensions: extensions, values: values{"sending_queue": otlp["sending_queue"], "retry_on_failure": otlp["retry_on_failure"]}}
 	if m["sending_queue"] != nil {
 		p.values["sending_queue"] = m["sending_queue"]
 	}
-	if m["retry"] != nil {
-		p.values["retry_on_failure"] = m["retry"]
+	for _, name := range []string{"retry", "retry_on_failure"} {
+		if m[name] != nil {
+			p.values["retry_on_failure"] = m[name]
+		}
 	}
 	return p.settings()
 }

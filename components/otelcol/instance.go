@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"go.opentelemetry.io/collector/exporter/otlphttpexporter"
-
 	"github.com/divvy-collector/divvy/components/delivery"
 	"github.com/divvy-collector/divvy/otel"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
@@ -33,9 +31,6 @@ type plan struct {
 // plan returns what args say.
 func (k *kind) plan(args any) (otel.Blueprint, plan, otel.Targets, error) {
 	cfg, m, err := k.configure(args)
-	if c, ok := cfg.(*otlphttpexporter.Config); ok {
-		c.ClientConfig.Middlewares = append(c.ClientConfig.Middlewares, otel.HTTPAnswers)
-	}
 	v := reflect.ValueOf(args)
 	var to otel.Targets
 	if f := v.FieldByName("Output"); f.IsValid() {
@@ -61,6 +56,8 @@ func (k *kind) build(env kinds.Env, args any) (kinds.Instance[any], error) {
 	switch {
 	case k.stored:
 		return k.store(env, i)
+	case k.samples:
+		return newSampler(env, i), nil
 	case !k.is("receiver"):
 		env.Export(consumerExports{Consumer{i.runner.Door()}})
 	}
@@ -78,6 +75,17 @@ func (i *instance) report(err error) {
 
 // Run runs the component.
 func (i *instance) Run(ctx context.Context) error { return i.runner.Run(ctx) }
+
+// begin runs the component until end is called, which waits for it, whether or not ctx is done.
+func (i *instance) begin(ctx context.Context) (end func()) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	var wg sync.WaitGroup
+	wg.Go(func() { _ = i.Run(ctx) })
+	return func() {
+		cancel()
+		wg.Wait()
+	}
+}
 
 // Update replaces the component, unless only its outputs have changed.
 func (i *instance) Update(args any) error {
@@ -119,14 +127,14 @@ func (p plan) endpoint() string {
 func (p plan) settings() otel.StoreSettings {
 	queue, _ := p.values["sending_queue"].(values)
 	retry, _ := p.values["retry_on_failure"].(values)
-	s := otel.StoreSettings{Lanes: 10, MinBackoff: 5 * time.Second, MaxBackoff: 30 * time.Second}
+	s := otel.StoreSettings{Lanes: 10, MinBackoff: 5 * time.Second, MaxBackoff: 30 * time.Second, Needs: otel.NeedsOf(p.extensions)}
 	if n, ok := queue["num_consumers"].(int64); ok {
 		s.Lanes = int(n)
 	}
-	if d, ok := retry["initial_interval"].(time.Duration); ok {
+	if d, ok := retry["initial_interval"].(time.Duration); ok && d > 0 {
 		s.MinBackoff = d
 	}
-	if d, ok := retry["max_interval"].(time.Duration); ok {
+	if d, ok := retry["max_interval"].(time.Duration); ok && d > 0 {
 		s.MaxBackoff = d
 	}
 	return s
@@ -135,11 +143,7 @@ func (p plan) settings() otel.StoreSettings {
 // Run takes and delivers until ctx is done, then delivers what is left. The component
 // outlives the store, which needs it for that.
 func (e *exporter) Run(ctx context.Context) error {
-	beside, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	defer cancel()
-	wg.Go(func() { _ = e.instance.Run(beside) })
+	defer e.instance.begin(ctx)()
 	return e.store.Run(ctx)
 }
 

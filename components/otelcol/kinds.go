@@ -10,6 +10,7 @@
 package otelcol
 
 import (
+	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -18,24 +19,36 @@ import (
 	"github.com/open-telemetry/opentelemetry-collector-contrib/connector/servicegraphconnector"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/bearertokenauthextension"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/headerssetterextension"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/oauth2clientauthextension"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/attributesprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/cumulativetodeltaprocessor"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/deltatocumulativeprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/filterprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/groupbyattrsprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/intervalprocessor"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/metricstarttimeprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/probabilisticsamplerprocessor"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/redactionprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/spanprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/tailsamplingprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/transformprocessor"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/filelogreceiver"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/fluentforwardreceiver"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/jaegerreceiver"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/syslogreceiver"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/tcplogreceiver"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/zipkinreceiver"
 	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/exporter/debugexporter"
-	"go.opentelemetry.io/collector/exporter/otlpexporter"
-	"go.opentelemetry.io/collector/exporter/otlphttpexporter"
-	"go.opentelemetry.io/collector/processor/batchprocessor"
+	"go.opentelemetry.io/collector/featuregate"
 	"go.opentelemetry.io/collector/processor/memorylimiterprocessor"
 
 	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/batch"
+	"github.com/divvy-collector/divvy/otel/detect"
+	"github.com/divvy-collector/divvy/otel/export"
+	"github.com/divvy-collector/divvy/otel/hostinfo"
+	"github.com/divvy-collector/divvy/otel/spanlogs"
 	"github.com/divvy-collector/divvy/otel/spanmetrics"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -47,6 +60,7 @@ type kind struct {
 	factory  func() component.Factory
 	compiles bool // reads expressions when it is made, so that only then mistakes are found
 	stored   bool // has a store of ours before it, instead of a queue of its own
+	samples  bool // keeps spans in memory for long, so it has a journal of ours before it
 	balances bool // is our balancer: see balancing
 	shape    func() *shape
 }
@@ -57,25 +71,39 @@ func carried() []*kind {
 		{name: "otelcol.auth.basic", factory: of(basicAuth)},
 		{name: "otelcol.auth.bearer", factory: of(bearertokenauthextension.NewFactory)},
 		{name: "otelcol.auth.headers", factory: of(headerssetterextension.NewFactory)},
+		{name: "otelcol.auth.oauth2", factory: of(oauth2clientauthextension.NewFactory)},
+		{name: "otelcol.auth.sigv4", factory: of(sigV4)},
+		{name: "otelcol.connector.host_info", factory: of(hostinfo.NewFactory)},
 		{name: "otelcol.connector.servicegraph", factory: of(servicegraphconnector.NewFactory)},
+		{name: "otelcol.connector.spanlogs", factory: of(spanlogs.NewFactory)},
 		{name: "otelcol.connector.spanmetrics", factory: of(spanmetrics.NewFactory)},
 		{name: "otelcol.exporter.debug", factory: of(debugexporter.NewFactory)},
 		{name: "otelcol.exporter.loadbalancing", factory: of(balancingFactory), balances: true},
-		{name: "otelcol.exporter.otlp", factory: of(otlpexporter.NewFactory), stored: true},
-		{name: "otelcol.exporter.otlphttp", factory: of(otlphttpexporter.NewFactory), stored: true},
+		{name: "otelcol.exporter.otlp", factory: export.GRPC, stored: true},
+		{name: "otelcol.exporter.otlphttp", factory: export.HTTP, stored: true},
 		{name: "otelcol.processor.attributes", factory: of(attributesprocessor.NewFactory), compiles: true},
-		{name: "otelcol.processor.batch", factory: of(batchprocessor.NewFactory)},
+		{name: "otelcol.processor.batch", factory: of(batch.NewFactory)},
 		{name: "otelcol.processor.cumulativetodelta", factory: of(cumulativetodeltaprocessor.NewFactory)},
+		{name: "otelcol.processor.deltatocumulative", factory: of(deltatocumulativeprocessor.NewFactory)},
 		{name: "otelcol.processor.filter", factory: of(filterprocessor.NewFactory), compiles: true},
 		{name: "otelcol.processor.groupbyattrs", factory: of(groupbyattrsprocessor.NewFactory)},
 		{name: "otelcol.processor.interval", factory: of(intervalprocessor.NewFactory)},
 		{name: "otelcol.processor.memory_limiter", factory: of(memorylimiterprocessor.NewFactory)},
+		{name: "otelcol.processor.metric_start_time", factory: of(metricstarttimeprocessor.NewFactory)},
 		{name: "otelcol.processor.probabilistic_sampler", factory: of(probabilisticsamplerprocessor.NewFactory), compiles: true},
+		{name: "otelcol.processor.redaction", factory: of(redactionprocessor.NewFactory), compiles: true},
+		{name: "otelcol.processor.resourcedetection", factory: detection},
 		{name: "otelcol.processor.span", factory: of(spanprocessor.NewFactory), compiles: true},
-		{name: "otelcol.processor.tail_sampling", factory: of(tailsamplingprocessor.NewFactory), compiles: true},
+		{name: "otelcol.processor.tail_sampling", factory: of(tailsamplingprocessor.NewFactory), compiles: true, samples: true},
 		{name: "otelcol.processor.transform", factory: of(transformprocessor.NewFactory), compiles: true},
+		{name: "otelcol.receiver.filelog", factory: ofLines(filelogreceiver.NewFactory), compiles: true},
+		{name: "otelcol.receiver.fluentforward", factory: of(fluentforwardreceiver.NewFactory)},
+		{name: "otelcol.receiver.jaeger", factory: of(jaegerreceiver.NewFactory)},
 		{name: "otelcol.receiver.otlp", factory: of(otel.OTLP)},
+		{name: "otelcol.receiver.syslog", factory: ofLines(syslogreceiver.NewFactory), compiles: true},
+		{name: "otelcol.receiver.tcplog", factory: ofLines(tcplogreceiver.NewFactory), compiles: true},
 		{name: "otelcol.receiver.zipkin", factory: of(zipkinreceiver.NewFactory)},
+		{name: "otelcol.storage.file", factory: of(fileStorage)},
 	}
 }
 
@@ -84,9 +112,27 @@ func of[F component.Factory](f func() F) func() component.Factory {
 	return func() component.Factory { return f() }
 }
 
+// ofLines is of for receivers of lines, with what the library has only behind feature gates:
+// two documented arguments, and passing a line on before it is noted as read.
+func ofLines[F component.Factory](f func() F) func() component.Factory {
+	return func() component.Factory {
+		for _, gate := range []string{"filelog.allowFileDeletion", "filelog.allowHeaderMetadataParsing", "stanza.synchronousLogEmitter"} {
+			if err := featuregate.GlobalRegistry().Set(gate, true); err != nil {
+				panic("BUG: " + err.Error())
+			}
+		}
+		return f()
+	}
+}
+
+// detection returns the factory of a processor that looks at this machine.
+func detection() component.Factory {
+	return detect.NewFactory(detect.Machine{Getenv: os.Getenv, Metadata: "http://169.254.169.254", Kubernetes: apiServer})
+}
+
 // Kinds returns every component of the namespace, in the order of the manual.
 func Kinds() []kinds.Kind {
-	all := []kinds.Kind{exporterLoki(), exporterPrometheus(), processorK8sAttributes(), receiverLoki(), receiverPrometheus()}
+	all := []kinds.Kind{exporterLoki(), exporterPrometheus(), processorDiscovery(), processorK8sAttributes(), receiverLoki(), receiverPrometheus()}
 	for _, k := range carried() {
 		all = append(all, k.describe())
 	}
@@ -100,7 +146,7 @@ func (k *kind) is(namespace string) bool { return strings.HasPrefix(k.name, "ote
 // derive makes the type of the arguments.
 func (k *kind) derive() *shape {
 	more := []reflect.StructField{{Name: "Metrics", Type: reflect.TypeFor[*debugMetrics](), Tag: `alloy:"debug_metrics,block,optional"`}}
-	if !k.is("auth") && !k.is("exporter") {
+	if !k.is("auth") && !k.is("storage") && !k.is("exporter") {
 		more = append(more, reflect.StructField{Name: "Output", Type: reflect.TypeFor[*output](), Tag: `alloy:"output,block"`})
 	}
 	t, _ := unwrap(reflect.TypeOf(k.factory().CreateDefaultConfig()))
@@ -116,7 +162,7 @@ func (k *kind) describe() kinds.Kind {
 		Check: func(args any) error { _, _, err := k.configure(args); return err },
 	}
 	switch {
-	case k.is("auth"):
+	case k.is("auth"), k.is("storage"):
 		d.Exports, d.Build = reflect.TypeFor[handlerExports](), k.extension
 		return d.Kind()
 	case k.is("receiver"):

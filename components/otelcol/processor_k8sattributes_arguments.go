@@ -212,19 +212,22 @@ func selector(list []filterBlock) string {
 
 // pods returns which pods are followed, and where.
 func (a podArguments) pods() (attributes.Pods, error) {
-	var from kube.Config
-	if a.Auth == "kubeConfig" {
-		from.File = clientcmd.NewDefaultClientConfigLoadingRules().GetDefaultFilename()
-	}
-	api, err := from.REST()
-	if err != nil {
-		return attributes.Pods{}, err
-	}
-	if a.Auth == "none" {
-		api = rest.AnonymousClientConfig(api)
-	}
+	api, err := apiServer(a.Auth)
 	return attributes.Pods{
 		API: api, Namespace: a.Filter.Namespace, Node: a.Filter.Node,
 		Labels: selector(a.Filter.Labels), Selector: selector(a.Filter.Fields),
-	}, nil
+	}, err
+}
+
+// apiServer returns how to reach Kubernetes with an auth_type.
+func apiServer(auth string) (*rest.Config, error) {
+	var from kube.Config
+	if auth == "kubeConfig" {
+		from.File = clientcmd.NewDefaultClientConfigLoadingRules().GetDefaultFilename()
+	}
+	api, err := from.REST()
+	if err == nil && auth == "none" {
+		api = rest.AnonymousClientConfig(api)
+	}
+	return api, err
 }

@@ -97,7 +97,9 @@ func (o opened) Run(ctx context.Context) error {
 			return nil
 		},
 		Traces: func(_ context.Context, d ptrace.Traces) error {
-			o.to.add(d.ResourceSpans().At(0).ScopeSpans().At(0).Spans().At(0).Name())
+			for _, r := range d.ResourceSpans().All() {
+				o.to.add(r.ScopeSpans().At(0).Spans().At(0).Name())
+			}
 			return nil
 		},
 	})

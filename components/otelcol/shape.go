@@ -14,6 +14,8 @@ import (
 	"go.opentelemetry.io/collector/config/configgrpc"
 	"go.opentelemetry.io/collector/config/confighttp"
 	"go.opentelemetry.io/collector/config/configopaque"
+
+	"github.com/divvy-collector/divvy/otel/detect"
 )
 
 // A shape is what the language knows of a struct of a component's configuration: a type
@@ -114,7 +116,7 @@ func (d *deriver) all(t reflect.Type, key []string) {
 // one adds the field f, whose type in the configuration is t.
 func (d *deriver) one(f field, t reflect.Type, optional bool, x exception) {
 	many := t.Kind() == reflect.Slice && t != headers && isBlock(t.Elem())
-	if many {
+	if many && x.typ == nil {
 		f.name = singular(f.name)
 	}
 	if x.name != "" {
@@ -129,6 +131,8 @@ func (d *deriver) one(f field, t reflect.Type, optional bool, x exception) {
 	case t == reflect.TypeFor[configauth.Config]():
 		f.name, f.convert = "auth", authenticator
 		d.add(f, reflect.TypeFor[*Handler](), "attr,optional")
+	case t == reflect.TypeFor[detect.Switches]():
+		d.block(f, structOf(detect.Attributes(strings.TrimSuffix(d.path, ".")), t.Elem()), false, false)
 	case many || isBlock(t):
 		d.block(f, t, optional, many)
 	default:
@@ -156,6 +160,15 @@ func (d *deriver) block(f field, t reflect.Type, optional, many bool) {
 		typ = reflect.SliceOf(f.block.typ)
 	}
 	d.add(f, typ, "block,optional")
+}
+
+// structOf returns the struct that stands for a map with these keys.
+func structOf(keys []string, elem reflect.Type) reflect.Type {
+	fields := make([]reflect.StructField, len(keys))
+	for i, key := range keys {
+		fields[i] = reflect.StructField{Name: fmt.Sprint("F", i), Type: elem, Tag: reflect.StructTag(fmt.Sprintf("mapstructure:%q", key))}
+	}
+	return reflect.StructOf(fields)
 }
 
 var (

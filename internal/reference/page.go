@@ -7,6 +7,7 @@
 package reference
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"reflect"
@@ -19,6 +20,10 @@ type Page struct {
 	Name      string
 	Arguments reflect.Type // struct with alloy tags
 	Exports   reflect.Type // the same, or nil
+
+	// Defaults are those that the types do not tell, as they are written, by the innermost
+	// block and the name: "tls > insecure".
+	Defaults map[string]string
 }
 
 const (
@@ -33,7 +38,7 @@ func (p Page) Update(old string, shared map[reflect.Type]string) (text string, m
 	if intro == "" {
 		intro, missing = "# "+p.Name, []string{"what it is for"}
 	}
-	w := writer{shared: shared, meanings: meanings}
+	w := writer{shared: shared, meanings: meanings, defaults: p.Defaults}
 	w.WriteString(intro + "\n")
 	w.section(arguments, p.Arguments)
 	if p.Exports != nil {
@@ -69,6 +74,7 @@ type writer struct {
 	strings.Builder
 	shared   map[reflect.Type]string
 	meanings map[string]string
+	defaults map[string]string
 	missing  []string
 }
 
@@ -97,7 +103,7 @@ func (w *writer) section(heading string, t reflect.Type) {
 		if meaning == "" {
 			w.missing = append(w.missing, strings.ToLower(strings.Trim(heading, "# "))+": "+a.Path())
 		}
-		fmt.Fprintf(w, "| `%s` | %s | %s | %s |\n", a.Name, w.kind(a), initial(heading, a), meaning)
+		fmt.Fprintf(w, "| `%s` | %s | %s | %s |\n", a.Name, w.kind(a), w.initial(heading, a), meaning)
 	}
 	w.WriteString(more)
 }
@@ -131,7 +137,8 @@ func (w *writer) kind(a Argument) string {
 }
 
 // initial is the default of a, as it is written in the language.
-func initial(heading string, a Argument) string {
+func (w *writer) initial(heading string, a Argument) string {
+	innermost := Argument{Within: a.Within[strings.LastIndex(a.Within, " ")+1:], Name: a.Name}
 	switch {
 	case heading == exports:
 		return ""
@@ -140,7 +147,7 @@ func initial(heading string, a Argument) string {
 	case a.Block || reflect.ValueOf(&a.Default).Elem().IsNil():
 		return ""
 	}
-	text := literal(a.Default)
+	text := cmp.Or(w.defaults[innermost.Path()], literal(a.Default))
 	if text == "" || len(text) > 200 {
 		return ""
 	}

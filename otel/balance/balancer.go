@@ -137,13 +137,23 @@ func (b *Balancer) Run(ctx context.Context) error {
 	}
 }
 
-// end takes nothing more, and has each member's log deliver what is left.
+// end takes nothing more, and has each member's log deliver what is left. Those who have left
+// come first and give theirs to the others: this node is one of them, if it leaves a cluster.
 func (b *Balancer) end() {
 	b.door.Close()
+	var all sync.WaitGroup
+	if left := b.arrange(b.cfg.Members.Load(), time.Now()); len(b.now.Load().doors) > 0 {
+		for _, m := range left {
+			all.Go(func() {
+				m.lead(b.input())
+				m.end()
+			})
+		}
+		all.Wait()
+	}
 	b.mu.Lock()
 	list := slices.Collect(maps.Values(b.members))
 	b.mu.Unlock()
-	var all sync.WaitGroup
 	for _, m := range list {
 		all.Go(m.end)
 	}

@@ -87,7 +87,7 @@ func (s *site) factory() component.Factory {
 // start runs a Balancer that keeps its logs in dir, until stop is called.
 func (s *site) start(t *testing.T, dir string) (b *Balancer, stop func()) {
 	b = New(Config{
-		Name: "test", Dir: dir, Factory: s.factory, Members: s.members, Registry: prometheus.NewRegistry(), Log: slog.New(slog.DiscardHandler),
+		Name: "test", Dir: dir, Drain: time.Minute, Factory: s.factory, Members: s.members, Registry: prometheus.NewRegistry(), Log: slog.New(slog.DiscardHandler),
 	}, Settings{
 		Keys:     Keys{Routing: ByTrace},
 		Store:    otel.StoreSettings{Lanes: 2, MinBackoff: 100 * time.Millisecond, MaxBackoff: time.Second},
@@ -199,6 +199,24 @@ func TestLogOfAGoneMemberIsGivenAway(t *testing.T) {
 		}
 		if list := b.Status(); len(list) != 2 || list[0].Name != "10.0.0.2:4317" {
 			t.Errorf("members are %+v", list)
+		}
+	})
+}
+
+// A node stops at the date of its leave, with spans for itself that it takes no more.
+func TestANodeThatLeavesGivesAwayWhatWaitsForItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(owner.Member{Name: "self", Until: time.Now().Add(500 * time.Millisecond)}, owner.Member{Name: "other"})
+		s.down["self"] = true
+		b, stop := s.start(t, t.TempDir())
+		for i := range uint64(20) {
+			if err := b.Door().Traces(t.Context(), span(i, i)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(500 * time.Millisecond)
+		if stop(); len(s.spans) != 20 {
+			t.Errorf("%d of 20 spans have arrived", len(s.spans))
 		}
 	})
 }

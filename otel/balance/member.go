@@ -72,8 +72,7 @@ func (m *member) serve(address string, b *Balancer) {
 	}
 	m.address, m.given = address, false
 	if opens {
-		d := m.runner.Door()
-		m.gate.Open(otel.Input{Metrics: d.Metrics, Logs: d.Logs, Traces: d.Traces})
+		m.gate.Open(otel.Input{Encoded: m.runner.Door().Post})
 	}
 }
 

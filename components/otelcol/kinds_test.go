@@ -1,0 +1,182 @@
+package otelcol
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// A backend is a receiver of OTLP in JSON, and a server for tokens. It notes each request as
+// text, with its headers.
+type backend struct {
+	inbox
+	t   *testing.T
+	url string
+	in  any // the address that divvy listens at
+}
+
+func newBackend(t *testing.T) *backend {
+	b := &backend{t: t, in: free(t, 1)[0]}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		b.add(fmt.Sprintf("%v %s", r.Header, body))
+		w.Header().Set("Content-Type", "application/json")
+		io.WriteString(w, `{"access_token": "ticket", "token_type": "Bearer"}`)
+	}))
+	t.Cleanup(server.Close)
+	b.url = server.URL
+	return b
+}
+
+// config completes text, in which IN is where to listen, OUT the exporter and URL the backend.
+// If there is a component first, a receiver of OTLP sends to it.
+func (b *backend) config(first, client, text string) string {
+	if first != "" {
+		text += fmt.Sprintf(`
+otelcol.receiver.otlp "in" {
+	http {
+		endpoint         = IN
+		include_metadata = true
+	}
+	output {
+		traces  = [otelcol.%[1]s.x.input]
+		metrics = [otelcol.%[1]s.x.input]
+	}
+}`, first)
+	}
+	return strings.NewReplacer("IN", fmt.Sprintf("%q", b.in), "OUT", "[otelcol.exporter.otlphttp.x.input]", "URL", strconv.Quote(b.url), "; ", "\n").Replace(text + `
+otelcol.exporter.otlphttp "x" {
+	encoding = "json"
+	client { endpoint = URL; compression = "none"; ` + client + ` }
+}`)
+}
+
+// gets waits until requests have had all of these texts.
+func (b *backend) gets(want ...string) {
+	b.t.Helper()
+	for _, text := range want {
+		until(b.t, func() bool { return strings.Contains(fmt.Sprint(b.list()), text) }, func() string { return fmt.Sprintf("%s is not in %s", text, b.list()) })
+	}
+}
+
+func pair(key, value string) string {
+	return fmt.Sprintf(`{"key":%q,"value":{"stringValue":%q}}`, key, value)
+}
+
+// checkout has a span with a parent, and behind it the root.
+var checkout = `{"resourceSpans": [{"resource": {"attributes": [` + pair("service.name", "shop") + `,` + pair("host.id", "h1") + `]}, "scopeSpans": [{"spans": [
+	{"name": "pay", "traceId": "01020304050607080102030405060708", "parentSpanId": "0102030405060708", "events": [{"attributes": [` + pair("card", "4111") + `]}]},
+	{"name": "check out", "traceId": "01020304050607080102030405060708", "endTimeUnixNano": "12", "status": {"code": 2}, "attributes": [` + pair("card", "4111") + `]}]}]}]}`
+
+func TestProcessorsAndConnectorsDoTheirWork(t *testing.T) {
+	f := func(kind, arguments, signal, body string, want ...string) {
+		t.Run(kind, func(t *testing.T) {
+			b := newBackend(t)
+			start(t, t.TempDir(), b.config(kind, "", fmt.Sprintf(`otelcol.%s "x" { %s; output { metrics = OUT; logs = OUT; traces = OUT } }`, kind, arguments)))
+			post(t, b.in, signal, body)
+			b.gets(want...)
+		})
+	}
+	sums := func(temporality int, start string) string {
+		return fmt.Sprintf(`{"resourceMetrics": [{"scopeMetrics": [{"metrics": [{"name": "m", "sum": {"isMonotonic": true, "aggregationTemporality": %d,
+			"dataPoints": [{"asDouble": 3, "timeUnixNano": "10"}, {"asDouble": 4, "startTimeUnixNano": %q, "timeUnixNano": "20"}]}}]}]}]}`, temporality, start)
+	}
+	const trace = "tid=01020304050607080102030405060708"
+	t.Setenv("OTEL_RESOURCE_ATTRIBUTES", "zone=eu,host.id=other")
+	f("processor.resourcedetection", `detectors = ["env", "system"]; override = false; system { hostname_sources = ["os"]; resource_attributes { host.arch { enabled = true } } }`,
+		"traces", checkout, pair("zone", "eu"), pair("host.id", "h1"), pair("host.arch", runtime.GOARCH))
+	f("processor.discovery", `targets = [{"__address__" = "127.0.0.1:80", "team" = "a"}]`, "traces", checkout, pair("host.id", "h1")+","+pair("team", "a")+"]")
+	f("processor.redaction", `allow_all_keys = true; blocked_values = ["4[0-9]+"]`, "traces", checkout, pair("card", "****"))
+	f("processor.deltatocumulative", "", "metrics", sums(1, "10"), `"asDouble":7`)
+	f("processor.metric_start_time", "", "metrics", sums(2, "0"), `"startTimeUnixNano":"10","timeUnixNano":"20"`)
+	f("connector.host_info", `metrics_flush_interval = "10ms"`, "traces", checkout, "traces_host_info", pair("grafana.host.id", "h1"))
+	f("connector.spanlogs", `roots = true; span_attributes = ["card"]; labels = ["svc"]`, "traces", checkout,
+		`"span=\"check out\" dur=12ns status=Error card=4111 svc=shop `+trace+`"`, pair("traces", "root")+","+pair("svc", "shop"))
+	f("connector.spanlogs", `processes = true; events = true; event_attributes = ["card"]`, "traces", checkout,
+		`"svc=shop `+trace+`"`, `"span=pay dur=0ns svc=shop `+trace+` card=4111"`)
+}
+
+func TestReceiversTakeTheirProtocols(t *testing.T) {
+	f := func(kind, arguments, message, want string) {
+		t.Run(kind, func(t *testing.T) {
+			b := newBackend(t)
+			start(t, t.TempDir(), b.config("", "", fmt.Sprintf(`otelcol.receiver.%s "x" { %s; output { logs = OUT; traces = OUT } }`, kind, arguments)))
+			var conn net.Conn
+			var err error
+			until(t, func() bool { conn, err = net.Dial("tcp", b.in.(string)); return err == nil }, func() string { return err.Error() })
+			defer conn.Close()
+			io.WriteString(conn, message)
+			b.gets(want)
+		})
+	}
+	f("tcplog", `listen_address = IN; operators = [{type = "json_parser"}]`, `{"a": "b"}`+"\n", pair("a", "b"))
+	f("syslog", `tcp { listen_address = IN }`, "<34>1 2026-01-02T03:04:05Z host su - - - failed\n", pair("appname", "su"))
+	f("fluentforward", `endpoint = IN`, "\x93\xa3app\x01\x81\xa3log\xa5hello", `"body":{"stringValue":"hello"}`)
+	long := func(field string) string { return "\x0a\x00" + field + "\x00\x00\x00\x00\x00\x00\x00\x01" }
+	thrift := "\x0c\x00\x01\x0b\x00\x01\x00\x00\x00\x04shop\x00" + "\x0f\x00\x02\x0c\x00\x00\x00\x01" + // the process, and a list of one span
+		long("\x01") + long("\x02") + long("\x03") + long("\x04") + "\x0b\x00\x05\x00\x00\x00\x03pay\x08\x00\x07\x00\x00\x00\x01" + long("\x08") + long("\x09") + "\x00\x00"
+	f("jaeger", `protocols { thrift_http { endpoint = IN } }`,
+		fmt.Sprintf("POST /api/traces HTTP/1.1\r\nHost: x\r\nContent-Type: application/x-thrift\r\nContent-Length: %d\r\n\r\n%s", len(thrift), thrift), `"name":"pay"`)
+}
+
+func TestExportersLogIn(t *testing.T) {
+	f := func(kind, arguments, want string) {
+		t.Run(kind, func(t *testing.T) {
+			b := newBackend(t)
+			start(t, t.TempDir(), b.config("processor.batch", "auth = otelcol.auth."+kind+".x.handler",
+				fmt.Sprintf(`otelcol.auth.%s "x" { %s }; otelcol.processor.batch "x" { metadata_keys = ["user-agent"]; output { traces = OUT } }`, kind, arguments)))
+			post(t, b.in, "traces", checkout)
+			b.gets(want)
+		})
+	}
+	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	t.Setenv("AWS_ACCESS_KEY_ID", "id")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "key")
+	f("oauth2", `client_id = "a"; client_secret = "b"; token_url = URL`, "Authorization:[Bearer ticket]")
+	f("sigv4", `region = "eu-west-1"; service = "xray"`, "/eu-west-1/xray/aws4_request")
+	f("headers", `header { key = "X-Scope-OrgID"; from_context = "user-agent" }`, "X-Scope-Orgid:[Go-http-client/1.1]")
+}
+
+func TestFilelogGoesOnWhereItWasAfterARestart(t *testing.T) {
+	b, dir, file := newBackend(t), t.TempDir(), filepath.Join(t.TempDir(), "app.log")
+	lines := ""
+	reader := b.config("", "", fmt.Sprintf(`otelcol.storage.file "x" { }
+otelcol.receiver.filelog "x" { include = [%q]; start_at = "beginning"; storage = otelcol.storage.file.x.handler; output { logs = OUT } }`, file))
+	for _, name := range []string{"before", "after"} {
+		lines += name + "\n"
+		if err := os.WriteFile(file, []byte(lines), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		n := start(t, dir, reader)
+		b.gets(name)
+		n.stop()
+	}
+	readings := regexp.MustCompile(`"observedTimeUnixNano":"\d+","body":{"stringValue":"(before|after)`).FindAllString(fmt.Sprint(b.list()), -1)
+	if slices.Sort(readings); len(slices.Compact(readings)) != 2 {
+		t.Errorf("a line was read again: %s", b.list())
+	}
+}
+
+func TestAnEndpointOfGRPCWithoutAPortHas443(t *testing.T) {
+	f := func(endpoint string, want any) {
+		t.Helper()
+		if got, err := toDial(endpoint); got != want {
+			t.Errorf("%s: %v, %v; want %v", endpoint, got, err, want)
+		}
+	}
+	f("otlp.example.org", "otlp.example.org:443")
+	f("https://gateway", "https://gateway:443")
+	f("http://tempo:4317", "http://tempo:4317")
+	f("unix:///run/otlp.sock", "unix:///run/otlp.sock")
+	f("http://tempo:4318/v1/traces", nil)
+}

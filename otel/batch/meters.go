@@ -1,0 +1,45 @@
+package batch
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.opentelemetry.io/collector/processor"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric"
+)
+
+// meters are the metrics that the collector's processor has.
+type meters struct {
+	of           metric.MeasurementOption
+	full, late   metric.Int64Counter
+	items, bytes metric.Int64Histogram
+}
+
+func newMeters(set processor.Settings) (*meters, error) {
+	const prefix = "otelcol_processor_batch_"
+	meter := set.MeterProvider.Meter("divvy")
+	m := &meters{of: metric.WithAttributes(attribute.String("processor", set.ID.String()))}
+	sizes := slices.Concat([]float64{10, 25, 50, 75, 100, 250, 500, 750}, prometheus.LinearBuckets(1000, 1000, 10), []float64{2e4, 3e4, 5e4, 1e5})
+	var errs [4]error
+	m.full, errs[0] = meter.Int64Counter(prefix+"batch_size_trigger_send", metric.WithDescription("Batches that reached send_batch_size."))
+	m.late, errs[1] = meter.Int64Counter(prefix+"timeout_trigger_send", metric.WithDescription("Batches that the timeout ended."))
+	m.items, errs[2] = meter.Int64Histogram(prefix+"batch_send_size", metric.WithDescription("Items in a batch."), metric.WithExplicitBucketBoundaries(sizes...))
+	m.bytes, errs[3] = meter.Int64Histogram(prefix+"batch_send_size_bytes", metric.WithDescription("Bytes in a batch."),
+		metric.WithExplicitBucketBoundaries(prometheus.ExponentialBuckets(128, 2, 18)...))
+	open, err := meter.Int64Gauge(prefix+"metadata_cardinality", metric.WithDescription("Batches that are filled at a time: one for all senders."))
+	if err == nil {
+		open.Record(context.Background(), 1, m.of)
+	}
+	return m, errors.Join(append(errs[:], err)...)
+}
+
+// count notes a batch that has ended.
+func (m *meters) count(b batch, cause metric.Int64Counter) {
+	ctx := context.Background()
+	cause.Add(ctx, 1, m.of)
+	m.items.Record(ctx, int64(b.items), m.of)
+	m.bytes.Record(ctx, int64(b.bytes), m.of)
+}

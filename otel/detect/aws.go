@@ -1,0 +1,139 @@
+package detect
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"path"
+	"strings"
+
+	"github.com/aws/aws-sdk-go-v2/aws/arn"
+	"github.com/aws/aws-sdk-go-v2/aws/retry"
+	"github.com/aws/aws-sdk-go-v2/feature/ec2/imds"
+	"go.uber.org/zap"
+)
+
+// imds returns the client of EC2's service for metadata.
+func (p *probe) imds() *imds.Client {
+	return imds.New(imds.Options{
+		Endpoint: cmp.Or(p.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT"), p.Metadata),
+		Retryer:  retry.NewStandard(func(o *retry.StandardOptions) { o.MaxAttempts, o.MaxBackoff = p.cfg.EC2.Attempts, p.cfg.EC2.MaxBackoff }),
+	})
+}
+
+// read returns a text of that service.
+func read(ctx context.Context, c *imds.Client, path string) (string, error) {
+	page, err := c.GetMetadata(ctx, &imds.GetMetadataInput{Path: path})
+	if err != nil {
+		return "", err
+	}
+	defer page.Content.Close()
+	text, err := io.ReadAll(page.Content)
+	return string(text), err
+}
+
+// tag returns a tag of the instance, or with "" the names of all.
+func (p *probe) tag(ctx context.Context, c *imds.Client, name string) string {
+	text, err := read(ctx, c, path.Join("tags/instance", name))
+	if err != nil {
+		p.log.Warn("cannot read tags of the EC2 instance; allow tags in its metadata options", zap.Error(err))
+	}
+	return text
+}
+
+func (p *probe) ec2(ctx context.Context) (found, error) {
+	c := p.imds()
+	id, err := c.GetInstanceIdentityDocument(ctx, nil)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errElsewhere, err)
+	}
+	f := found{
+		"cloud.provider": "aws", "cloud.platform": "aws_ec2", "cloud.region": id.Region, "cloud.availability_zone": id.AvailabilityZone,
+		"cloud.account.id": id.AccountID, "host.id": id.InstanceID, "host.image.id": id.ImageID, "host.type": id.InstanceType,
+	}
+	if f["host.name"], err = read(ctx, c, "hostname"); err != nil || len(p.cfg.EC2.Tags) == 0 {
+		return f, err
+	}
+	for name := range strings.FieldsSeq(p.tag(ctx, c, "")) {
+		if matches(p.cfg.EC2.Tags, name) {
+			f["ec2.tag."+name] = p.tag(ctx, c, name)
+		}
+	}
+	return f, nil
+}
+
+// eks knows Amazon's clusters by their version, such as v1.33.1-eks-7308294.
+func (p *probe) eks(ctx context.Context) (found, error) {
+	if !p.inKubernetes() {
+		return nil, errElsewhere
+	}
+	var version struct{ GitVersion string }
+	if err := p.api(ctx, "serviceAccount", "/version", &version); err != nil || !strings.Contains(version.GitVersion, "-eks-") {
+		return nil, cmp.Or(err, errElsewhere)
+	}
+	f, d := found{"cloud.provider": "aws", "cloud.platform": "aws_eks"}, p.cfg.detectors()["eks"]
+	if d.wants("k8s.cluster.name") {
+		f["k8s.cluster.name"] = p.tag(ctx, p.imds(), "aws:eks:cluster-name")
+	}
+	if d.wants("cloud.account.id") {
+		id, err := p.imds().GetInstanceIdentityDocument(ctx, nil)
+		if err != nil {
+			p.log.Warn("cannot read the account of the EC2 instance; let pods reach its metadata", zap.Error(err))
+			return f, nil
+		}
+		f["cloud.account.id"] = id.AccountID
+	}
+	return f, nil
+}
+
+// ecs describes the task, and the logs of its other containers.
+func (p *probe) ecs(ctx context.Context) (found, error) {
+	base := cmp.Or(p.Getenv("ECS_CONTAINER_METADATA_URI_V4"), p.Getenv("ECS_CONTAINER_METADATA_URI"))
+	if base == "" {
+		return nil, errElsewhere
+	}
+	type container struct {
+		DockerID, Type, KnownStatus, LogDriver string
+		LogOptions                             map[string]string
+	}
+	var self container
+	var task struct {
+		Cluster, TaskARN, Family, Revision, AvailabilityZone, LaunchType string
+		Containers                                                       []container
+	}
+	if err := cmp.Or(getJSON(ctx, direct(), base, &self), getJSON(ctx, direct(), base+"/task", &task)); err != nil {
+		return nil, err
+	}
+	id, err := arn.Parse(task.TaskARN)
+	if !arn.IsARN(task.Cluster) {
+		task.Cluster = fmt.Sprintf("arn:%s:ecs:%s:%s:cluster/%s", id.Partition, id.Region, id.AccountID, task.Cluster)
+	}
+	f := found{
+		"cloud.provider": "aws", "cloud.platform": "aws_ecs", "cloud.region": id.Region, "cloud.availability_zone": task.AvailabilityZone, "cloud.account.id": id.AccountID,
+		"aws.ecs.cluster.arn": task.Cluster, "aws.ecs.launchtype": strings.ToLower(task.LaunchType),
+		"aws.ecs.task.arn": task.TaskARN, "aws.ecs.task.id": path.Base(id.Resource), "aws.ecs.task.family": task.Family, "aws.ecs.task.revision": task.Revision,
+	}
+	for _, c := range task.Containers {
+		if o := c.LogOptions; c.DockerID != self.DockerID && c.Type == "NORMAL" && c.KnownStatus == "RUNNING" && c.LogDriver == "awslogs" {
+			group := fmt.Sprintf("arn:%s:logs:%s:%s:log-group:%s", id.Partition, o["awslogs-region"], id.AccountID, o["awslogs-group"])
+			f.list("aws.log.group.names", o["awslogs-group"])
+			f.list("aws.log.group.arns", group)
+			f.list("aws.log.stream.names", o["awslogs-stream"])
+			f.list("aws.log.stream.arns", group+":log-stream:"+o["awslogs-stream"])
+		}
+	}
+	return f, err
+}
+
+func (p *probe) lambda(context.Context) (found, error) {
+	v := func(name string) string { return p.Getenv("AWS_LAMBDA_" + name) }
+	if v("FUNCTION_NAME") == "" {
+		return nil, errElsewhere
+	}
+	return found{
+		"cloud.provider": "aws", "cloud.platform": "aws_lambda", "cloud.region": p.Getenv("AWS_REGION"),
+		"faas.name": v("FUNCTION_NAME"), "faas.version": v("FUNCTION_VERSION"), "faas.instance": v("LOG_STREAM_NAME"), "faas.max_memory": v("FUNCTION_MEMORY_SIZE"),
+		"aws.log.group.names": []any{v("LOG_GROUP_NAME")}, "aws.log.stream.names": []any{v("LOG_STREAM_NAME")},
+	}, nil
+}

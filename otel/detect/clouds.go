@@ -1,0 +1,181 @@
+package detect
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"path"
+	"strings"
+	"time"
+
+	"sigs.k8s.io/yaml"
+)
+
+// get returns the body of a page.
+func get(ctx context.Context, c *http.Client, url string, header http.Header) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(req.Header, header)
+	resp, err := c.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(resp.Body, 4<<20))
+	if resp.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("get %s: %s: %.300s", url, resp.Status, body)
+	}
+	return body, err
+}
+
+// getJSON decodes a page.
+func getJSON(ctx context.Context, c *http.Client, url string, to any) error {
+	body, err := get(ctx, c, url, nil)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(body, to)
+}
+
+// direct returns a client for services beside the machine, which no proxy reaches.
+func direct() *http.Client {
+	return &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: (&net.Dialer{Timeout: 2 * time.Second}).DialContext}}
+}
+
+// metadata decodes a page of the cloud's service, in JSON or YAML. All clouds have it at one
+// address, and only the right one has the page.
+func (p *probe) metadata(ctx context.Context, path string, header http.Header, to any) error {
+	body, err := get(ctx, direct(), p.Metadata+path, header)
+	if err == nil && json.Unmarshal(body, to) != nil {
+		err = yaml.Unmarshal(body, to)
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", errElsewhere, err)
+	}
+	return nil
+}
+
+func (p *probe) azure(ctx context.Context) (found, error) {
+	var vm struct {
+		Name, Location, Zone, VMID, VMSize, VMScaleSetName, SubscriptionID, ResourceGroupName string
+
+		OSProfile struct{ ComputerName string }
+		TagsList  []struct{ Name, Value string }
+	}
+	err := p.metadata(ctx, "/metadata/instance/compute?api-version=2020-09-01&format=json", http.Header{"Metadata": {"true"}}, &vm)
+	f := found{
+		"cloud.provider": "azure", "cloud.platform": "azure.vm", "cloud.region": vm.Location, "cloud.availability_zone": vm.Zone,
+		"cloud.account.id": vm.SubscriptionID, "host.id": vm.VMID, "host.name": cmp.Or(vm.OSProfile.ComputerName, vm.Name),
+		"azure.vm.name": vm.Name, "azure.vm.size": vm.VMSize, "azure.vm.scaleset.name": vm.VMScaleSetName, "azure.resourcegroup.name": vm.ResourceGroupName,
+	}
+	for _, tag := range vm.TagsList {
+		if matches(p.cfg.Azure.Tags, tag.Name) {
+			f["azure.tag."+tag.Name] = tag.Value
+		}
+	}
+	return f, err
+}
+
+// aks takes the name of the cluster from that of the nodes' group: MC_group_cluster_location.
+func (p *probe) aks(ctx context.Context) (found, error) {
+	if !p.inKubernetes() {
+		return nil, errElsewhere
+	}
+	vm, err := p.azure(ctx)
+	name := vm["azure.resourcegroup.name"].(string)
+	if parts := strings.Split(name, "_"); len(parts) == 4 && strings.EqualFold(parts[0], "mc") {
+		name = parts[2]
+	}
+	return found{"cloud.provider": "azure", "cloud.platform": "azure.aks", "k8s.cluster.name": name}, err
+}
+
+func (p *probe) digitalOcean(ctx context.Context) (found, error) {
+	var droplet struct {
+		ID               json.Number `json:"droplet_id"`
+		Hostname, Region string
+	}
+	err := p.metadata(ctx, "/metadata/v1.json", nil, &droplet)
+	return found{"cloud.provider": "digitalocean", "cloud.region": droplet.Region, "host.id": droplet.ID.String(), "host.name": droplet.Hostname}, err
+}
+
+func (p *probe) hetzner(ctx context.Context) (found, error) {
+	var server struct {
+		ID               int64  `json:"instance-id"`
+		Zone             string `json:"availability-zone"`
+		Hostname, Region string
+	}
+	err := p.metadata(ctx, "/hetzner/v1/metadata", nil, &server)
+	return found{
+		"cloud.provider": "hetzner", "cloud.platform": "hetzner.cloud_server", "cloud.region": server.Region, "cloud.availability_zone": server.Zone,
+		"host.id": fmt.Sprint(server.ID), "host.name": server.Hostname,
+	}, err
+}
+
+func (p *probe) heroku(context.Context) (found, error) {
+	v := func(name string) string { return p.Getenv("HEROKU_" + name) }
+	if v("DYNO_ID")+v("APP_ID") == "" {
+		return nil, errElsewhere
+	}
+	return found{
+		"cloud.provider": "heroku", "service.instance.id": v("DYNO_ID"), "service.name": v("APP_NAME"), "service.version": v("RELEASE_VERSION"),
+		"heroku.app.id": v("APP_ID"), "heroku.release.commit": v("SLUG_COMMIT"), "heroku.release.creation_timestamp": v("RELEASE_CREATED_AT"),
+	}, nil
+}
+
+// gcp tells Google's platforms apart by their variables.
+func (p *probe) gcp(ctx context.Context) (found, error) {
+	base, header := p.Metadata+"/computeMetadata/v1/", http.Header{"Metadata-Flavor": {"Google"}}
+	project, err := get(ctx, direct(), base+"project/project-id", header)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errElsewhere, err)
+	}
+	instance := func(name string) string {
+		text, _ := get(ctx, direct(), base+"instance/"+name, header) // each platform lacks some
+		return string(text)
+	}
+	last := func(name string) string { // of projects/1/zones/europe-west1-b
+		_, end := path.Split(instance(name))
+		return end
+	}
+	f, v := found{"cloud.provider": "gcp", "cloud.account.id": string(project)}, p.Getenv
+	serverless := func(platform, name, version string) {
+		maps.Copy(f, found{"cloud.platform": platform, "cloud.region": last("region"), "faas.name": v(name), "faas.version": v(version), "faas.instance": cmp.Or(v("GAE_INSTANCE"), instance("id"))})
+	}
+	switch location := instance("attributes/cluster-location"); {
+	case p.inKubernetes() && location != "":
+		maps.Copy(f, found{"cloud.platform": "gcp_kubernetes_engine", "k8s.cluster.name": instance("attributes/cluster-name"), "host.id": instance("id"), "host.name": instance("name")})
+		if strings.Count(location, "-") == 1 {
+			f["cloud.region"] = location
+		} else {
+			f["cloud.availability_zone"] = location
+		}
+	case v("FUNCTION_TARGET") != "":
+		serverless("gcp_cloud_functions", "K_SERVICE", "K_REVISION")
+	case v("K_CONFIGURATION") != "":
+		serverless("gcp_cloud_run", "K_SERVICE", "K_REVISION")
+	case v("CLOUD_RUN_JOB") != "":
+		serverless("gcp_cloud_run", "CLOUD_RUN_JOB", "")
+		f["gcp.cloud_run.job.execution"], f["gcp.cloud_run.job.task_index"] = v("CLOUD_RUN_EXECUTION"), v("CLOUD_RUN_TASK_INDEX")
+	case v("GAE_SERVICE") != "":
+		serverless("gcp_app_engine", "GAE_SERVICE", "GAE_VERSION")
+		f["cloud.availability_zone"] = last("zone")
+	default:
+		zone, name := last("zone"), instance("name")
+		maps.Copy(f, found{
+			"cloud.platform": "gcp_compute_engine", "cloud.availability_zone": zone, "cloud.region": zone[:max(strings.LastIndex(zone, "-"), 0)],
+			"host.id": instance("id"), "host.name": name, "host.type": instance("machine-type"), "gcp.gce.instance.name": name, "gcp.gce.instance.hostname": instance("hostname"),
+		})
+		// projects/1/zones/europe-west1-b/instanceGroupManagers/web, or the same with regions
+		if by := strings.Split(instance("attributes/created-by"), "/"); len(by) == 6 && by[4] == "instanceGroupManagers" {
+			f["gcp.gce.instance.group_manager.name"], f["gcp.gce.instance.group_manager."+strings.TrimSuffix(by[2], "s")] = by[5], by[3]
+		}
+	}
+	return f, ctx.Err()
+}

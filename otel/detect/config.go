@@ -1,0 +1,157 @@
+package detect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"go.opentelemetry.io/collector/component"
+)
+
+// Config says which detectors run, and has a block for each.
+type Config struct {
+	Detectors []string      `mapstructure:"detectors"` // of two that find an attribute the first counts
+	Override  bool          `mapstructure:"override"`  // attributes that data have are replaced
+	Timeout   time.Duration `mapstructure:"timeout"`
+	Strict    bool          `mapstructure:"fail_on_missing_metadata"` // a platform that is not there is an error
+
+	AKS   Block `mapstructure:"aks"`
+	Azure struct {
+		Block `mapstructure:",squash"`
+		Tags  []*regexp.Regexp `mapstructure:"tags"`
+	} `mapstructure:"azure"`
+	DigitalOcean Block `mapstructure:"digitalocean"`
+	Docker       Block `mapstructure:"docker"`
+	EC2          struct {
+		Block      `mapstructure:",squash"`
+		Tags       []*regexp.Regexp `mapstructure:"tags"`
+		FromIMDS   bool             `mapstructure:"tags_from_imds"` // no effect: they always are
+		Attempts   int              `mapstructure:"max_attempts"`
+		MaxBackoff time.Duration    `mapstructure:"max_backoff"`
+	} `mapstructure:"ec2"`
+	ECS Block `mapstructure:"ecs"`
+	EKS struct {
+		Block `mapstructure:",squash"`
+		Node  string `mapstructure:"node_from_env_var"` // no effect
+	} `mapstructure:"eks"`
+	GCP     Block      `mapstructure:"gcp"`
+	Heroku  Block      `mapstructure:"heroku"`
+	Hetzner Block      `mapstructure:"hetzner"`
+	Kubeadm Kubernetes `mapstructure:"kubeadm"`
+	Node    struct {
+		Kubernetes `mapstructure:",squash"`
+		Variable   string `mapstructure:"node_from_env_var"`
+	} `mapstructure:"kubernetes_node"`
+	Lambda Block `mapstructure:"lambda"`
+	System struct {
+		Block   `mapstructure:",squash"`
+		Sources []string `mapstructure:"hostname_sources"`
+	} `mapstructure:"system"`
+}
+
+// A Block is what every detector is told.
+type Block struct {
+	Switches Switches `mapstructure:"resource_attributes"`
+}
+
+// Switches turn attributes on or off, by name.
+type Switches map[string]struct {
+	Enabled *bool `mapstructure:"enabled"`
+}
+
+// Kubernetes is the block of a detector that asks an API server.
+type Kubernetes struct {
+	Block `mapstructure:",squash"`
+	Auth  string `mapstructure:"auth_type"` // none, serviceAccount or kubeConfig
+}
+
+func newConfig() component.Config {
+	c := &Config{Detectors: []string{"env"}, Override: true, Timeout: 5 * time.Second}
+	c.EC2.Attempts, c.EC2.MaxBackoff = 3, 20*time.Second
+	c.Kubeadm.Auth, c.Node.Auth, c.Node.Variable = "none", "none", "K8S_NODE_NAME"
+	c.System.Sources = []string{"dns", "os"}
+	return c
+}
+
+// Validate reports all mistakes.
+func (c *Config) Validate() error {
+	var errs []error
+	among := func(argument string, known []string, written ...string) {
+		for _, name := range written {
+			if !slices.Contains(known, name) {
+				errs = append(errs, fmt.Errorf("%s: divvy has no %q; it has %s", argument, name, strings.Join(known, ", ")))
+			}
+		}
+	}
+	logins := []string{"none", "serviceAccount", "kubeConfig"}
+	among("detectors", slices.Sorted(maps.Keys(c.detectors())), c.Detectors...)
+	among("system::hostname_sources", []string{"dns", "os", "cname", "lookup"}, c.System.Sources...)
+	among("kubeadm::auth_type", logins, c.Kubeadm.Auth)
+	among("kubernetes_node::auth_type", logins, c.Node.Auth)
+	if c.Timeout <= 0 {
+		errs = append(errs, errors.New("'timeout' must be positive"))
+	}
+	return errors.Join(errs...)
+}
+
+// A detector finds attributes of one platform.
+type detector struct {
+	find func(*probe, context.Context) (found, error)
+	Block
+	on, off string // attributes that have a switch, by its default
+}
+
+// detectors returns all that there are, by name.
+func (c *Config) detectors() map[string]detector {
+	const (
+		cloud  = "cloud.provider cloud.platform "
+		region = cloud + "cloud.region "
+		zone   = region + "cloud.account.id cloud.availability_zone "
+		host   = "host.id host.name "
+		faas   = "faas.instance faas.name faas.version "
+		logs   = "aws.log.group.names aws.log.stream.names "
+	)
+	under := func(prefix, names string) string { return prefix + strings.ReplaceAll(names, " ", " "+prefix) + " " }
+	return map[string]detector{
+		"aks": {(*probe).aks, c.AKS, cloud, "k8s.cluster.name"},
+		"azure": {(*probe).azure, c.Azure.Block,
+			region + host + "cloud.account.id " + under("azure.", "resourcegroup.name vm.name vm.scaleset.name vm.size"), "cloud.availability_zone"},
+		"digitalocean": {(*probe).digitalOcean, c.DigitalOcean, host + "cloud.provider cloud.region", ""},
+		"docker":       {(*probe).docker, c.Docker, "host.name os.type", ""},
+		"ec2":          {(*probe).ec2, c.EC2.Block, zone + host + "host.image.id host.type", ""},
+		"ecs": {(*probe).ecs, c.ECS,
+			zone + logs + "aws.log.group.arns aws.log.stream.arns " + under("aws.ecs.", "cluster.arn launchtype task.arn task.family task.id task.revision"), ""},
+		"eks": {(*probe).eks, c.EKS.Block, cloud, "cloud.account.id k8s.cluster.name"},
+		"env": {find: (*probe).env},
+		"gcp": {(*probe).gcp, c.GCP,
+			zone + host + faas + "host.type k8s.cluster.name " + under("gcp.cloud_run.job.", "execution task_index") + under("gcp.gce.instance.group_manager.", "name region zone"),
+			"faas.id gcp.gce.instance.hostname gcp.gce.instance.name"},
+		"heroku": {(*probe).heroku, c.Heroku,
+			"cloud.provider " + under("heroku.", "app.id dyno.id release.commit release.creation_timestamp") + under("service.", "instance.id name version"), ""},
+		"hetzner":         {(*probe).hetzner, c.Hetzner, region + host + "cloud.availability_zone", ""},
+		"kubeadm":         {(*probe).kubeadm, c.Kubeadm.Block, "k8s.cluster.name k8s.cluster.uid", ""},
+		"kubernetes_node": {(*probe).node, c.Node.Block, "k8s.node.name k8s.node.uid", ""},
+		"lambda":          {(*probe).lambda, c.Lambda, region + faas + logs + "faas.max_memory", ""},
+		"system": {(*probe).system, c.System.Block, "host.name os.type",
+			under("host.", "arch id interface ip mac") + under("host.cpu.", "cache.l2.size family model.id model.name stepping vendor.id") + under("os.", "build.id description name version")},
+	}
+}
+
+// Attributes returns those of a detector that have a switch, in order.
+func Attributes(name string) []string {
+	d := new(Config).detectors()[name]
+	return slices.Sorted(strings.FieldsSeq(d.on + " " + d.off))
+}
+
+// wants reports whether an attribute is switched on. Those without a switch are, such as tags.
+func (d detector) wants(attribute string) bool {
+	if s := d.Switches[attribute]; s.Enabled != nil {
+		return *s.Enabled
+	}
+	return !slices.Contains(strings.Fields(d.off), attribute)
+}

@@ -1,0 +1,139 @@
+// Package detect is otelcol.processor.resourcedetection: it finds out once where divvy runs,
+// and adds that to the resources of all data. The collector's processor links the whole
+// clients of EC2 and Compute Engine, over 40 MB; this one asks the services for metadata.
+//
+// A detector finds nothing on another platform than its own. If it fails on its own, the
+// processor does not start: data without the attributes would be other series.
+package detect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"regexp"
+	"slices"
+	"sync"
+
+	"go.opentelemetry.io/collector/component"
+	"go.opentelemetry.io/collector/consumer"
+	"go.opentelemetry.io/collector/pdata/pcommon"
+	"go.opentelemetry.io/collector/pdata/plog"
+	"go.opentelemetry.io/collector/pdata/pmetric"
+	"go.opentelemetry.io/collector/pdata/ptrace"
+	"go.opentelemetry.io/collector/processor"
+	"go.opentelemetry.io/collector/processor/processorhelper"
+	"go.uber.org/zap"
+	"k8s.io/client-go/rest"
+)
+
+// A Machine is what detectors ask, beside the operating system.
+type Machine struct {
+	Getenv     func(name string) string
+	Metadata   string // URL of the cloud's service for metadata
+	Kubernetes func(auth string) (*rest.Config, error)
+}
+
+// NewFactory returns the factory of one processor.
+func NewFactory(m Machine) processor.Factory {
+	p, level := &probe{Machine: m}, component.StabilityLevelBeta
+	return processor.NewFactory(component.MustNewType("resourcedetection"), newConfig,
+		processor.WithMetrics(func(ctx context.Context, set processor.Settings, cfg component.Config, next consumer.Metrics) (processor.Metrics, error) {
+			return processorhelper.NewMetrics(ctx, set, cfg, next, func(_ context.Context, d pmetric.Metrics) (pmetric.Metrics, error) {
+				addTo(d.ResourceMetrics().All(), p)
+				return d, nil
+			}, p.atStart(set, cfg))
+		}, level),
+		processor.WithLogs(func(ctx context.Context, set processor.Settings, cfg component.Config, next consumer.Logs) (processor.Logs, error) {
+			return processorhelper.NewLogs(ctx, set, cfg, next, func(_ context.Context, d plog.Logs) (plog.Logs, error) {
+				addTo(d.ResourceLogs().All(), p)
+				return d, nil
+			}, p.atStart(set, cfg))
+		}, level),
+		processor.WithTraces(func(ctx context.Context, set processor.Settings, cfg component.Config, next consumer.Traces) (processor.Traces, error) {
+			return processorhelper.NewTraces(ctx, set, cfg, next, func(_ context.Context, d ptrace.Traces) (ptrace.Traces, error) {
+				addTo(d.ResourceSpans().All(), p)
+				return d, nil
+			}, p.atStart(set, cfg))
+		}, level),
+	)
+}
+
+// A probe runs the detectors once for all signals, and keeps what they have found.
+type probe struct {
+	Machine
+	cfg        *Config
+	log        *zap.Logger
+	once       sync.Once
+	attributes pcommon.Map
+}
+
+// found are attributes: texts, numbers and lists. Empty ones are left out.
+type found map[string]any
+
+// errElsewhere says that divvy does not run on the platform of a detector.
+var errElsewhere = errors.New("this is another platform")
+
+// atStart has the first part of the processor that starts run the detectors.
+func (p *probe) atStart(set processor.Settings, cfg component.Config) processorhelper.Option {
+	p.cfg, p.log = cfg.(*Config), set.Logger
+	return processorhelper.WithStart(func(ctx context.Context, _ component.Host) (err error) {
+		p.once.Do(func() { p.attributes, err = p.detect(ctx) })
+		return err
+	})
+}
+
+// detect runs the detectors at the same time, so that one that hangs costs the others nothing.
+func (p *probe) detect(ctx context.Context) (pcommon.Map, error) {
+	ctx, cancel := context.WithTimeout(ctx, p.cfg.Timeout)
+	defer cancel()
+	all, names := p.cfg.detectors(), p.cfg.Detectors
+	results, errs := make([]found, len(names)), make([]error, len(names))
+	var wg sync.WaitGroup
+	for i, name := range names {
+		wg.Go(func() {
+			switch f, err := all[name].find(p, ctx); {
+			case err == nil:
+				results[i] = f
+			case errors.Is(err, errElsewhere) && !p.cfg.Strict:
+				p.log.Info("a detector finds nothing", zap.String("detector", name), zap.Error(err))
+			default:
+				errs[i] = fmt.Errorf("run the detector %s: %w", name, err)
+			}
+		})
+	}
+	wg.Wait()
+	attributes := pcommon.NewMap()
+	for i, f := range results {
+		for _, key := range slices.Sorted(maps.Keys(f)) {
+			if _, has := attributes.Get(key); !has && f[key] != "" && all[names[i]].wants(key) {
+				errs = append(errs, attributes.PutEmpty(key).FromRaw(f[key]))
+			}
+		}
+	}
+	return attributes, errors.Join(errs...)
+}
+
+// addTo adds what was found to resources.
+func addTo[R interface{ Resource() pcommon.Resource }](resources iter.Seq2[int, R], p *probe) {
+	for _, r := range resources {
+		to := r.Resource().Attributes()
+		for key, v := range p.attributes.All() {
+			if _, has := to.Get(key); !has || p.cfg.Override {
+				v.CopyTo(to.PutEmpty(key))
+			}
+		}
+	}
+}
+
+// list adds a value to an attribute that is a list.
+func (f found) list(key, value string) {
+	before, _ := f[key].([]any)
+	f[key] = append(before, value)
+}
+
+// matches reports whether a tag is wanted.
+func matches(patterns []*regexp.Regexp, tag string) bool {
+	return slices.ContainsFunc(patterns, func(r *regexp.Regexp) bool { return r.MatchString(tag) })
+}

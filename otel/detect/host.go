@@ -1,0 +1,128 @@
+package detect
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"net/url"
+	"os"
+	"runtime"
+	"strings"
+
+	"github.com/moby/moby/client"
+	"github.com/shirou/gopsutil/v4/cpu"
+	"github.com/shirou/gopsutil/v4/host"
+	"go.opentelemetry.io/otel/sdk/resource"
+)
+
+// env reads OTEL_RESOURCE_ATTRIBUTES: name=value, with commas between.
+func (p *probe) env(context.Context) (found, error) {
+	f := found{}
+	for pair := range strings.SplitSeq(cmp.Or(p.Getenv("OTEL_RESOURCE_ATTRIBUTES"), p.Getenv("OTEL_RESOURCE")), ",") {
+		if strings.TrimSpace(pair) == "" {
+			continue
+		}
+		name, value, ok := strings.Cut(pair, "=")
+		value, err := url.QueryUnescape(strings.TrimSpace(value))
+		if name = strings.TrimSpace(name); !ok || name == "" || err != nil {
+			return nil, fmt.Errorf("read OTEL_RESOURCE_ATTRIBUTES: %q is not name=value; write a comma as %%2C and a percent sign as %%25", pair)
+		}
+		f[name] = value
+	}
+	return f, nil
+}
+
+// system asks the operating system. Only the name must be known.
+func (p *probe) system(ctx context.Context) (found, error) {
+	name, err := hostname(ctx, p.cfg.System.Sources)
+	f := found{"host.name": name, "os.type": runtime.GOOS, "host.arch": runtime.GOARCH}
+	if len(p.cfg.System.Switches) == 0 {
+		return f, err // the others are off
+	}
+	r, _ := resource.New(ctx, resource.WithHostID(), resource.WithOSDescription())
+	for _, a := range r.Attributes() {
+		f[string(a.Key)] = a.Value.AsString()
+	}
+	f["os.name"], _, f["os.version"], _ = host.PlatformInformationWithContext(ctx)
+	f["os.build.id"], _ = host.KernelVersionWithContext(ctx)
+	if list, _ := cpu.InfoWithContext(ctx); len(list) > 0 {
+		c := list[0]
+		maps.Copy(f, found{
+			"host.cpu.vendor.id": c.VendorID, "host.cpu.family": c.Family, "host.cpu.model.id": c.Model, "host.cpu.model.name": c.ModelName,
+			"host.cpu.stepping": fmt.Sprint(c.Stepping), "host.cpu.cache.l2.size": c.CacheSize,
+		})
+	}
+	f.addInterfaces()
+	return f, err
+}
+
+// addInterfaces adds those that are up and lead to other machines.
+func (f found) addInterfaces() {
+	list, _ := net.Interfaces()
+	for _, i := range list {
+		if i.Flags&(net.FlagUp|net.FlagLoopback) != net.FlagUp {
+			continue
+		}
+		f.list("host.interface", i.Name)
+		f.list("host.mac", strings.ToUpper(strings.ReplaceAll(i.HardwareAddr.String(), ":", "-")))
+		addrs, _ := i.Addrs()
+		for _, a := range addrs {
+			ip, _, _ := strings.Cut(a.String(), "/")
+			f.list("host.ip", ip)
+		}
+	}
+}
+
+// hostname returns the name of this machine from the first source that knows it.
+func hostname(ctx context.Context, sources []string) (string, error) {
+	own, err := os.Hostname()
+	if err != nil || len(sources) == 0 {
+		return own, err
+	}
+	for _, source := range sources {
+		var name string
+		switch source {
+		case "os":
+			name = own
+		case "cname":
+			name, _ = net.DefaultResolver.LookupCNAME(ctx, own)
+		case "lookup":
+			name = reverseName(ctx, own)
+		case "dns": // the resolver reads /etc/hosts first
+			if name, _ = net.DefaultResolver.LookupCNAME(ctx, own); name == "" {
+				name = reverseName(ctx, own)
+			}
+		}
+		if name != "" {
+			return strings.TrimSuffix(name, "."), nil
+		}
+	}
+	return "", fmt.Errorf(`resolve the name %s: none of hostname_sources knows it; add "os"`, own)
+}
+
+// reverseName returns the name of an address of a host, or "".
+func reverseName(ctx context.Context, host string) string {
+	addrs, _ := net.DefaultResolver.LookupHost(ctx, host)
+	for _, addr := range addrs {
+		if names, _ := net.DefaultResolver.LookupAddr(ctx, addr); len(names) > 0 {
+			return names[0]
+		}
+	}
+	return ""
+}
+
+// docker asks the daemon about its machine.
+func (p *probe) docker(ctx context.Context) (found, error) {
+	c, err := client.New(client.WithTLSClientConfigFromEnv(), client.WithHost(cmp.Or(p.Getenv("DOCKER_HOST"), client.DefaultDockerHost)))
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	answer, err := c.Info(ctx, client.InfoOptions{})
+	if client.IsErrConnectionFailed(err) {
+		err = fmt.Errorf("%w: %w", errElsewhere, err)
+	}
+	return found{"host.name": answer.Info.Name, "os.type": answer.Info.OSType}, err
+}

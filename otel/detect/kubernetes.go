@@ -1,0 +1,60 @@
+package detect
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"strings"
+
+	"k8s.io/client-go/rest"
+	"sigs.k8s.io/yaml"
+)
+
+func (p *probe) inKubernetes() bool { return p.Getenv("KUBERNETES_SERVICE_HOST") != "" }
+
+// api decodes a page of the API server.
+func (p *probe) api(ctx context.Context, auth, path string, to any) error {
+	cfg, err := p.Kubernetes(auth)
+	if err != nil {
+		return err
+	}
+	c, err := rest.HTTPClientFor(cfg)
+	if err != nil {
+		return err
+	}
+	return getJSON(ctx, c, strings.TrimSuffix(cfg.Host, "/")+path, to)
+}
+
+// An object is what detectors read of nodes, namespaces and ConfigMaps.
+type object struct {
+	Metadata struct{ UID string }
+	Data     map[string]string
+}
+
+func (p *probe) node(ctx context.Context) (found, error) {
+	name := p.Getenv(p.cfg.Node.Variable)
+	if name == "" {
+		return nil, fmt.Errorf("the variable %s is empty; set it to spec.nodeName of the pod", p.cfg.Node.Variable)
+	}
+	var node object
+	err := p.api(ctx, p.cfg.Node.Auth, "/api/v1/nodes/"+url.PathEscape(name), &node)
+	return found{"k8s.node.name": name, "k8s.node.uid": node.Metadata.UID}, err
+}
+
+// kubeadm asks only for what is wanted, since each attribute takes a right of its own.
+func (p *probe) kubeadm(ctx context.Context) (f found, err error) {
+	const system = "/api/v1/namespaces/kube-system"
+	var namespace, settings object
+	var cluster struct{ ClusterName string }
+	d := p.cfg.detectors()["kubeadm"]
+	if d.wants("k8s.cluster.uid") {
+		err = p.api(ctx, p.cfg.Kubeadm.Auth, system, &namespace)
+	}
+	if err == nil && d.wants("k8s.cluster.name") {
+		err = p.api(ctx, p.cfg.Kubeadm.Auth, system+"/configmaps/kubeadm-config", &settings)
+	}
+	if err == nil {
+		err = yaml.Unmarshal([]byte(settings.Data["ClusterConfiguration"]), &cluster)
+	}
+	return found{"k8s.cluster.uid": namespace.Metadata.UID, "k8s.cluster.name": cluster.ClusterName}, err
+}

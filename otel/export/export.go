@@ -1,0 +1,108 @@
+// Package export sends requests of OTLP over gRPC and HTTP, and says what the answers mean.
+// Configuration, connections and authentication are those of the collector's exporters. These
+// themselves would decode and encode each request again, and give up what can be delivered
+// later or in parts.
+//
+// An exporter makes one attempt; the otel.Store before it repeats.
+package export
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"net/url"
+	"time"
+
+	"go.opentelemetry.io/collector/exporter"
+	"go.opentelemetry.io/collector/pdata/ptrace/ptraceotlp"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric"
+	"go.uber.org/zap"
+	"golang.org/x/time/rate"
+
+	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/wire"
+)
+
+// A reporter counts requests under the names that the collector's exporters use, and logs what
+// receivers remark.
+type reporter struct {
+	set    exporter.Settings
+	flying metric.Int64UpDownCounter
+	sent   map[wire.Signal]metric.Int64Counter
+	rarely rate.Sometimes
+}
+
+func newReporter(set exporter.Settings) (*reporter, error) {
+	r := &reporter{set: set, sent: map[wire.Signal]metric.Int64Counter{}, rarely: rate.Sometimes{Interval: time.Minute}}
+	meter := set.MeterProvider.Meter("divvy")
+	var err error
+	for _, s := range wire.Signals {
+		if r.sent[s], err = meter.Int64Counter(otel.SentPrefix + s.Items()); err != nil {
+			return nil, err
+		}
+	}
+	r.flying, err = meter.Int64UpDownCounter(otel.InFlight)
+	return r, err
+}
+
+// report calls send, which sends a request to a place.
+func (r *reporter) report(ctx context.Context, request wire.Request, to *url.URL, send func() (deliver.Answer, remark)) otel.Reply {
+	id := attribute.String("exporter", r.set.ID.String())
+	bySignal := metric.WithAttributes(id, attribute.String("data_type", request.Signal.String()))
+	r.flying.Add(ctx, 1, bySignal)
+	answer, said := send()
+	r.flying.Add(ctx, -1, bySignal)
+	if answer.Outcome != deliver.Taken {
+		return otel.Reply{Answer: answer}
+	}
+	rejected := int(min(max(said.rejected, 0), int64(request.Items)))
+	if said != (remark{}) {
+		r.rarely.Do(func() {
+			r.set.Logger.Warn("the receiver has taken a request with a remark",
+				zap.Stringer("signal", request.Signal), zap.Int("rejected_items", rejected), zap.String("remark", short(said.text)))
+		})
+	}
+	labels := []attribute.KeyValue{id, attribute.String("server.address", to.Hostname())}
+	if to.Port() != "" {
+		labels = append(labels, attribute.String("server.port", to.Port()))
+	}
+	if to.Path != "" {
+		labels = append(labels, attribute.String("url.path", to.Path))
+	}
+	r.sent[request.Signal].Add(ctx, int64(request.Items-rejected), metric.WithAttributes(labels...))
+	return otel.Reply{Rejected: rejected}
+}
+
+// short returns what a receiver has said as it can be logged.
+func short(text string) string { return deliver.Text([]byte(text[:min(len(text), deliver.MaxText)])) }
+
+// A remark is what a receiver says of a request that it has taken: a partial success.
+type remark struct {
+	rejected int64 // items
+	text     string
+}
+
+// remarkOf reads an answer in protobuf, which has the same fields for all signals.
+func remarkOf(body []byte) remark {
+	r := ptraceotlp.NewExportResponse()
+	if r.UnmarshalProto(body) != nil {
+		return remark{}
+	}
+	return remark{r.PartialSuccess().RejectedSpans(), r.PartialSuccess().ErrorMessage()}
+}
+
+// remarkOfJSON reads an answer in JSON, where each signal names the number differently.
+func remarkOfJSON(body []byte) remark {
+	var r struct {
+		PartialSuccess struct {
+			RejectedSpans, RejectedLogRecords, RejectedDataPoints json.Number
+			ErrorMessage                                          string
+		}
+	}
+	_ = json.Unmarshal(body, &r) // the status has said that it is taken
+	p := r.PartialSuccess
+	n, _ := cmp.Or(p.RejectedSpans, p.RejectedLogRecords, p.RejectedDataPoints).Int64()
+	return remark{n, p.ErrorMessage}
+}

@@ -1,0 +1,74 @@
+package export
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+	"unicode/utf8"
+
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/divvy-collector/divvy/deliver"
+)
+
+// told returns what matters of an answer.
+func told(a deliver.Answer) string {
+	text := a.Outcome.String()
+	if a.Broken {
+		text += ", broken"
+	}
+	if a.RetryAfter > 0 {
+		text += ", wait " + a.RetryAfter.String()
+	}
+	return text
+}
+
+func TestOverGRPCOnlyAWrongRequestIsGivenUp(t *testing.T) {
+	f := func(want string, s *status.Status) {
+		t.Helper()
+		if got := told(answerOfGRPC(s.Err())); got != want {
+			t.Errorf("%v: %s; want %s", s, got, want)
+		}
+	}
+	later, _ := status.New(codes.Unavailable, "").WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(7 * time.Second)})
+	f("taken", nil)
+	f("failed, wait 7s", later)
+	f("failed", status.New(codes.ResourceExhausted, "RATE_LIMITED: ingestion rate limit exceeded"))
+	f("failed, broken", status.New(codes.Internal, ""))
+	f("too large", status.New(codes.ResourceExhausted, "grpc: received message larger than max (5 vs. 4)"))
+	f("barred", status.New(codes.Unauthenticated, ""))
+	f("rejected", status.New(codes.InvalidArgument, ""))
+}
+
+func TestOverHTTPOnlyAWrongRequestIsGivenUp(t *testing.T) {
+	f := func(want string, code int, header http.Header, body string) {
+		t.Helper()
+		if a, r := answerOfHTTP(code, header, []byte(body)); fmt.Sprint(told(a), " ", r, " ", a.Text) != want {
+			t.Errorf("%d %q: %s %v %s; want %s", code, body, told(a), r, a.Text, want)
+		}
+	}
+	f("taken {0 } ", 204, nil, "")
+	f("taken {3 old} ", 200, nil, "\n\x07\x08\x03\x12\x03old")
+	f("taken {3 old} ", 200, http.Header{"Content-Type": {"application/json"}}, `{"partialSuccess": {"rejectedDataPoints": "3", "errorMessage": "old"}}`)
+	f("failed, wait 7s {0 } 429 Too Many Requests", 429, http.Header{"Retry-After": {"7"}}, "")
+	f("failed, broken {0 } 500 Internal Server Error: oops", 500, nil, "oops")
+	f("too large {0 } 413 Request Entity Too Large", 413, nil, "")
+	f("too large {0 } 400 Bad Request: http: request body too large", 400, nil, "http: request body too large")
+	f("barred {0 } 415 Unsupported Media Type", 415, nil, "")
+	f("rejected {0 } 400 Bad Request: no name", 400, nil, "\x08\x03\x12\x07no name")
+}
+
+func FuzzAnswerOfHTTP(f *testing.F) {
+	f.Add(200, "application/json", []byte(`{"partialSuccess": {"rejectedSpans": 1e99}}`))
+	f.Add(400, "", []byte("\x12\x01\xff"))
+	f.Fuzz(func(t *testing.T, code int, typ string, body []byte) {
+		a, _ := answerOfHTTP(code, http.Header{"Content-Type": {typ}}, body)
+		if (a.Outcome == deliver.Taken) != (code/100 == 2) || !utf8.ValidString(a.Text) {
+			t.Errorf("%d is read as %+v", code, a)
+		}
+	})
+}

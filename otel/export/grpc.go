@@ -1,0 +1,122 @@
+package export
+
+import (
+	"context"
+	"net/url"
+	"strings"
+	"time"
+
+	"go.opentelemetry.io/collector/component"
+	"go.opentelemetry.io/collector/config/configgrpc"
+	"go.opentelemetry.io/collector/exporter"
+	"go.opentelemetry.io/collector/exporter/otlpexporter"
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/mem"
+	"google.golang.org/grpc/status"
+
+	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/wire"
+)
+
+// GRPC returns the factory of otelcol.exporter.otlp.
+func GRPC() component.Factory {
+	return otel.Posting{Factory: otlpexporter.NewFactory(), Create: func(set exporter.Settings, cfg component.Config) (otel.Poster, error) {
+		r, err := newReporter(set)
+		return &overGRPC{reporter: r, cfg: cfg.(*otlpexporter.Config)}, err
+	}}
+}
+
+type overGRPC struct {
+	*reporter
+	cfg  *otlpexporter.Config
+	conn *grpc.ClientConn
+}
+
+// Start makes the connection, which dials with the first request.
+func (e *overGRPC) Start(ctx context.Context, host component.Host) (err error) {
+	redial := backoff.DefaultConfig
+	redial.MaxDelay = 5 * time.Second // gRPC would notice the end of an outage two minutes late
+	e.conn, err = e.cfg.ClientConfig.ToClientConn(ctx, host.GetExtensions(), e.set.TelemetrySettings,
+		configgrpc.WithGrpcDialOption(grpc.WithUserAgent(deliver.UserAgent())),
+		configgrpc.WithGrpcDialOption(grpc.WithConnectParams(grpc.ConnectParams{Backoff: redial, MinConnectTimeout: 20 * time.Second})))
+	return err
+}
+
+// Shutdown closes the connection.
+func (e *overGRPC) Shutdown(context.Context) error {
+	if e.conn == nil {
+		return nil
+	}
+	return e.conn.Close()
+}
+
+// Post sends a request once.
+func (e *overGRPC) Post(ctx context.Context, r wire.Request) otel.Reply {
+	if timeout := e.cfg.TimeoutConfig.Timeout; timeout > 0 {
+		var cancel func()
+		ctx, cancel = context.WithTimeout(ctx, timeout)
+		defer cancel()
+	}
+	return e.report(ctx, r, &url.URL{Host: e.cfg.ClientConfig.Endpoint}, func() (deliver.Answer, remark) {
+		var body []byte
+		err := e.conn.Invoke(ctx, r.Signal.Method(), r.Body, &body, grpc.ForceCodecV2(encoded{}), grpc.WaitForReady(e.cfg.ClientConfig.WaitForReady))
+		return answerOfGRPC(err), remarkOf(body)
+	})
+}
+
+// answerOfGRPC says what the error of a call means. The specification gives up more: a wrong
+// password or a rate limit says nothing about the request, so here that waits.
+func answerOfGRPC(err error) deliver.Answer {
+	if err == nil {
+		return deliver.Answer{Outcome: deliver.Taken}
+	}
+	s := status.Convert(err)
+	a := deliver.Answer{Outcome: deliver.Failed, Code: "otlp_" + s.Code().String(), Text: short(deliver.Reason(0, "", err))}
+	for _, detail := range s.Details() {
+		if info, ok := detail.(*errdetails.RetryInfo); ok {
+			a.RetryAfter = min(info.GetRetryDelay().AsDuration(), time.Hour)
+		}
+	}
+	switch s.Code() {
+	case codes.Unauthenticated, codes.PermissionDenied, codes.Unimplemented, codes.NotFound:
+		a.Outcome = deliver.Barred
+	case codes.InvalidArgument, codes.FailedPrecondition, codes.AlreadyExists:
+		a.Outcome = deliver.Rejected
+	case codes.Internal, codes.Unknown:
+		a.Broken = true
+	case codes.ResourceExhausted:
+		if tooLarge(s.Message()) {
+			a.Outcome = deliver.TooLarge
+		}
+	default:
+		a.Unheard = a.RetryAfter <= 0
+	}
+	return a
+}
+
+// tooLarge reports whether a refusal is about the size of the request, in the words of gRPC
+// for Go and Java and of net/http.
+func tooLarge(text string) bool {
+	return strings.Contains(text, "larger than max") || strings.Contains(text, "exceeds maximum size") || strings.Contains(text, "request body too large")
+}
+
+// encoded is the codec of messages that are bytes already.
+type encoded struct{}
+
+// Marshal returns v, a []byte.
+func (encoded) Marshal(v any) (mem.BufferSlice, error) {
+	return mem.BufferSlice{mem.SliceBuffer(v.([]byte))}, nil
+}
+
+// Unmarshal copies data to v, a *[]byte.
+func (encoded) Unmarshal(data mem.BufferSlice, v any) error {
+	*v.(*[]byte) = data.Materialize()
+	return nil
+}
+
+// Name is empty, so that the content type is plain application/grpc.
+func (encoded) Name() string { return "" }

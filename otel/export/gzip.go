@@ -1,0 +1,76 @@
+package export
+
+import (
+	"bytes"
+	"io"
+	"sync"
+
+	"github.com/klauspost/compress/gzip"
+	"google.golang.org/grpc/encoding"
+	_ "google.golang.org/grpc/encoding/gzip" // registers itself before, and is replaced
+)
+
+// gRPC has one compressor for each name, which must be set before anything runs. Its own gzip
+// takes half of the time of forwarding; this one takes much less, for receivers too.
+func init() { encoding.RegisterCompressor(fastGzip{}) }
+
+type fastGzip struct{}
+
+var writers, readers sync.Pool // of *gzip.Writer and *gzip.Reader
+
+// Name returns the name in the protocol.
+func (fastGzip) Name() string { return "gzip" }
+
+// Compress returns what compresses to w until it is closed. It never fails.
+func (fastGzip) Compress(w io.Writer) (io.WriteCloser, error) {
+	z, ok := writers.Get().(*gzip.Writer)
+	if !ok {
+		z = gzip.NewWriter(nil)
+	}
+	z.Reset(w)
+	return writer{z}, nil
+}
+
+type writer struct{ *gzip.Writer }
+
+// Close writes the rest.
+func (w writer) Close() error {
+	defer writers.Put(w.Writer)
+	return w.Writer.Close()
+}
+
+// Decompress returns what r has.
+func (fastGzip) Decompress(r io.Reader) (io.Reader, error) {
+	z, ok := readers.Get().(*gzip.Reader)
+	if !ok {
+		z = new(gzip.Reader)
+	}
+	if err := z.Reset(r); err != nil {
+		return nil, err
+	}
+	return &reader{z}, nil
+}
+
+type reader struct{ z *gzip.Reader } // nil: all is read
+
+// Read gives the decompressor back at the end.
+func (r *reader) Read(p []byte) (int, error) {
+	if r.z == nil {
+		return 0, io.EOF
+	}
+	n, err := r.z.Read(p)
+	if err == io.EOF {
+		readers.Put(r.z)
+		r.z = nil
+	}
+	return n, err
+}
+
+// gzipped returns body compressed.
+func gzipped(body []byte) []byte {
+	out := bytes.NewBuffer(make([]byte, 0, len(body)/4)) // a Buffer takes everything
+	w, _ := fastGzip{}.Compress(out)
+	_, _ = w.Write(body)
+	_ = w.Close()
+	return out.Bytes()
+}

@@ -1,0 +1,144 @@
+package export
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"go.opentelemetry.io/collector/component"
+	"go.opentelemetry.io/collector/config/configcompression"
+	"go.opentelemetry.io/collector/consumer/consumererror"
+	"go.opentelemetry.io/collector/exporter"
+	"go.opentelemetry.io/collector/exporter/otlphttpexporter"
+	"go.opentelemetry.io/collector/pdata/plog"
+	"go.opentelemetry.io/collector/pdata/pmetric"
+	"go.opentelemetry.io/collector/pdata/ptrace"
+	"google.golang.org/genproto/googleapis/rpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/wire"
+)
+
+// HTTP returns the factory of otelcol.exporter.otlphttp.
+func HTTP() component.Factory {
+	return otel.Posting{Factory: otlphttpexporter.NewFactory(), Create: func(set exporter.Settings, cfg component.Config) (otel.Poster, error) {
+		r, err := newReporter(set)
+		return &overHTTP{reporter: r, cfg: cfg.(*otlphttpexporter.Config)}, err
+	}}
+}
+
+type overHTTP struct {
+	component.ShutdownFunc
+	*reporter
+	cfg    *otlphttpexporter.Config
+	client *http.Client
+}
+
+// Start makes the client.
+func (e *overHTTP) Start(ctx context.Context, host component.Host) (err error) {
+	cfg := e.cfg.ClientConfig // ToClient changes it
+	if e.client, err = cfg.ToClient(ctx, host.GetExtensions(), e.set.TelemetrySettings); err != nil {
+		return err
+	}
+	e.client.CheckRedirect = func(next *http.Request, before []*http.Request) error {
+		if next.Method != http.MethodPost || len(before) >= 10 {
+			return errors.New("the receiver redirects to this page, as for a login: correct endpoint or the credentials")
+		}
+		return nil
+	}
+	return nil
+}
+
+// Post sends a request once.
+func (e *overHTTP) Post(ctx context.Context, r wire.Request) otel.Reply {
+	req, err := e.request(ctx, r)
+	if err != nil {
+		outcome := deliver.Barred
+		if consumererror.IsPermanent(err) {
+			outcome = deliver.Rejected
+		}
+		return otel.Reply{Answer: deliver.Answer{Outcome: outcome, Code: deliver.UnreadableReason, Text: deliver.Reason(0, "", err)}}
+	}
+	return e.report(ctx, r, req.URL, func() (deliver.Answer, remark) {
+		resp, err := e.client.Do(req)
+		if err != nil {
+			return deliver.Reply{Err: err}.Answer(deliver.Failed, deliver.Unnamed), remark{}
+		}
+		defer resp.Body.Close()
+		body, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10)) // the status decides
+		return answerOfHTTP(resp.StatusCode, resp.Header, body)
+	})
+}
+
+// request returns r as it is sent.
+func (e *overHTTP) request(ctx context.Context, r wire.Request) (req *http.Request, err error) {
+	base := &e.cfg.ClientConfig
+	to := map[wire.Signal]string{wire.Metrics: e.cfg.MetricsEndpoint, wire.Logs: e.cfg.LogsEndpoint, wire.Traces: e.cfg.TracesEndpoint}[r.Signal]
+	if to == "" && base.Endpoint == "" {
+		return nil, fmt.Errorf("there is no URL for %s: set endpoint or %[1]s_endpoint", r.Signal)
+	}
+	to = cmp.Or(to, strings.TrimSuffix(base.Endpoint, "/")+"/v1/"+r.Signal.String())
+	header := http.Header{"Content-Type": {"application/x-protobuf"}, "User-Agent": {deliver.UserAgent()}}
+	if e.cfg.Encoding == otlphttpexporter.EncodingJSON {
+		header.Set("Content-Type", "application/json")
+		if r.Body, err = inJSON(ctx, r); err != nil {
+			return nil, err
+		}
+	}
+	if base.Compression == configcompression.TypeGzip && base.CompressionParams.Level == 0 { // else the client compresses
+		header.Set("Content-Encoding", "gzip")
+		r.Body = gzipped(r.Body)
+	}
+	if req, err = http.NewRequestWithContext(ctx, http.MethodPost, to, bytes.NewReader(r.Body)); err == nil {
+		req.Header = header
+	}
+	return req, err
+}
+
+// inJSON returns the body of r in JSON.
+func inJSON(ctx context.Context, r wire.Request) (body []byte, err error) {
+	keep := func(text []byte, err error) error {
+		body = text
+		return err
+	}
+	err = otel.Input{
+		Metrics: func(_ context.Context, d pmetric.Metrics) error {
+			return keep((&pmetric.JSONMarshaler{}).MarshalMetrics(d))
+		},
+		Logs: func(_ context.Context, d plog.Logs) error { return keep((&plog.JSONMarshaler{}).MarshalLogs(d)) },
+		Traces: func(_ context.Context, d ptrace.Traces) error {
+			return keep((&ptrace.JSONMarshaler{}).MarshalTraces(d))
+		},
+	}.Decode(ctx, r)
+	return body, err
+}
+
+// answerOfHTTP says what an answer means.
+func answerOfHTTP(code int, header http.Header, body []byte) (deliver.Answer, remark) {
+	r := deliver.Reply{Status: code, Text: short(string(body)), RetryAfter: deliver.RetryAfter(header.Get("Retry-After"), time.Now())}
+	if s := new(status.Status); proto.Unmarshal(body, s) == nil && s.Message != "" {
+		r.Text = short(s.Message)
+	}
+	outcome := r.Outcome()
+	switch {
+	case outcome == deliver.Taken && strings.HasPrefix(header.Get("Content-Type"), "application/json"):
+		return deliver.Answer{}, remarkOfJSON(body)
+	case outcome == deliver.Taken:
+		return deliver.Answer{}, remarkOf(body)
+	case code == http.StatusUnsupportedMediaType: // about encoding or compression, which people can change
+		outcome = deliver.Barred
+	case outcome == deliver.Refused && tooLarge(r.Text):
+		outcome = deliver.TooLarge
+	case outcome == deliver.Refused:
+		outcome = deliver.Rejected
+	}
+	return r.Answer(outcome, deliver.Unnamed), remark{}
+}

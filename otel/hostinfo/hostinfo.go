@@ -1,0 +1,128 @@
+// Package hostinfo is otelcol.connector.host_info: the gauge traces_host_info has a point for
+// each host that has sent spans in the last interval. Grafana Cloud counts hosts by it.
+package hostinfo
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"go.opentelemetry.io/collector/component"
+	"go.opentelemetry.io/collector/connector"
+	"go.opentelemetry.io/collector/consumer"
+	"go.opentelemetry.io/collector/pdata/pcommon"
+	"go.opentelemetry.io/collector/pdata/pmetric"
+	"go.opentelemetry.io/collector/pdata/ptrace"
+	"go.uber.org/zap"
+)
+
+// Config says how hosts are told apart.
+type Config struct {
+	Identifiers []string      `mapstructure:"host_identifiers"` // attributes of resources; the first that is there counts
+	Interval    time.Duration `mapstructure:"metrics_flush_interval"`
+}
+
+// Validate reports all mistakes.
+func (c *Config) Validate() error {
+	var errs []error
+	if len(c.Identifiers) == 0 {
+		errs = append(errs, errors.New("'host_identifiers' needs at least one name"))
+	}
+	if c.Interval <= 0 {
+		errs = append(errs, errors.New("'metrics_flush_interval' must be positive"))
+	}
+	return errors.Join(errs...)
+}
+
+const name = "hostinfoconnector"
+
+// NewFactory returns the factory of the connector.
+func NewFactory() connector.Factory {
+	return connector.NewFactory(component.MustNewType(name),
+		func() component.Config { return &Config{Identifiers: []string{"host.id"}, Interval: time.Minute} },
+		connector.WithTracesToMetrics(func(_ context.Context, set connector.Settings, cfg component.Config, next consumer.Metrics) (connector.Traces, error) {
+			return &counter{cfg: cfg.(*Config), next: next, log: set.Logger, stop: make(chan struct{}), hosts: map[string]bool{}}, nil
+		}, component.StabilityLevelStable))
+}
+
+// A counter notes the hosts that spans come from.
+type counter struct {
+	cfg     *Config
+	next    consumer.Metrics
+	log     *zap.Logger
+	stop    chan struct{}
+	running sync.WaitGroup
+
+	mu    sync.Mutex
+	hosts map[string]bool // since the last flush
+}
+
+// Capabilities says that spans stay as they are.
+func (*counter) Capabilities() consumer.Capabilities { return consumer.Capabilities{} }
+
+// ConsumeTraces notes hosts.
+func (c *counter) ConsumeTraces(_ context.Context, d ptrace.Traces) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, r := range d.ResourceSpans().All() {
+		for _, name := range c.cfg.Identifiers {
+			if id, ok := r.Resource().Attributes().Get(name); ok {
+				c.hosts[id.AsString()] = true
+				break
+			}
+		}
+	}
+	return nil
+}
+
+// Start begins to flush after each interval.
+func (c *counter) Start(ctx context.Context, _ component.Host) error {
+	c.running.Go(func() {
+		for tick := time.Tick(c.cfg.Interval); ; {
+			select {
+			case <-c.stop:
+				return
+			case <-tick:
+			}
+			if err := c.flush(ctx); err != nil {
+				c.log.Warn("the next component refuses the metric of hosts", zap.Error(err))
+			}
+		}
+	})
+	return nil
+}
+
+// Shutdown flushes a last time.
+func (c *counter) Shutdown(ctx context.Context) error {
+	close(c.stop)
+	c.running.Wait()
+	return c.flush(ctx)
+}
+
+// flush sends a point for each host, and forgets them.
+func (c *counter) flush(ctx context.Context) error {
+	c.mu.Lock()
+	hosts := slices.Sorted(maps.Keys(c.hosts))
+	clear(c.hosts)
+	c.mu.Unlock()
+	if len(hosts) == 0 {
+		return nil
+	}
+	d, now := pmetric.NewMetrics(), pcommon.NewTimestampFromTime(time.Now())
+	scope := d.ResourceMetrics().AppendEmpty().ScopeMetrics().AppendEmpty()
+	scope.Scope().SetName(name)
+	m := scope.Metrics().AppendEmpty()
+	m.SetName("traces_host_info")
+	points := m.SetEmptyGauge().DataPoints()
+	for _, host := range hosts {
+		p := points.AppendEmpty()
+		p.Attributes().PutStr("grafana.host.id", host)
+		p.SetIntValue(1)
+		p.SetStartTimestamp(now)
+		p.SetTimestamp(now)
+	}
+	return c.next.ConsumeMetrics(ctx, d)
+}

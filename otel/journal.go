@@ -1,0 +1,145 @@
+package otel
+
+import (
+	"context"
+	"iter"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.opentelemetry.io/collector/consumer/consumererror"
+	"go.opentelemetry.io/collector/pdata/ptrace"
+
+	"github.com/divvy-collector/divvy/otel/wire"
+	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/vfs"
+)
+
+// A Journal keeps a copy on disk of the spans that a sampler has in memory. After a crash the
+// next process gives them to its sampler again.
+//
+//	spans ─► log ─► sampler
+//	          └──► forgotten after the hold, or when the sampler has ended in order
+//
+// Invariant: kill -9 loses no span that the sampler was given less than the hold before.
+//
+// Limitation: spans that the sampler passed on in the seconds before a crash are passed on twice.
+type Journal struct {
+	cfg  queue.Config
+	door *Door // to those who send
+	next *Door // to the sampler
+	hold atomic.Int64
+}
+
+// NewJournal returns a Journal in dir, before the sampler behind next.
+func NewJournal(dir string, log *slog.Logger, next *Door) *Journal {
+	return &Journal{cfg: queue.Config{FS: vfs.OS(), Dir: dir, Log: log}, door: NewDoor(next.name), next: next}
+}
+
+// Hold says how long the sampler keeps a span at most.
+func (j *Journal) Hold(d time.Duration) { j.hold.Store(int64(d)) }
+
+// Door leads through the Journal.
+func (j *Journal) Door() *Door { return j.door }
+
+// Run takes spans until ctx is done. Then it calls end, which returns once the sampler has
+// passed on all that it had.
+func (j *Journal) Run(ctx context.Context, end func()) error {
+	log := j.open(ctx)
+	if log == nil {
+		j.door.Close()
+		end()
+		return nil
+	}
+	in := Input{Traces: func(ctx context.Context, d ptrace.Traces) error { return j.take(ctx, log, d) }}
+	var keeping sync.WaitGroup
+	keeping.Go(func() { log.Run(ctx) })
+	uncancelled := context.WithoutCancel(ctx)
+	j.replay(uncancelled, log, in)
+	j.door.Open(in)
+	pending := j.forget(ctx, log)
+	j.door.Close()
+	end()
+	log.Ack(pending...)
+	for e := range rest(uncancelled, log) {
+		log.Ack(e.Seq)
+	}
+	keeping.Wait()
+	return log.Close()
+}
+
+// open opens the log, again and again while the last process holds it; nil: ctx is done.
+func (j *Journal) open(ctx context.Context) *queue.Log {
+	for told := false; ; told = true {
+		log, err := queue.Open(j.cfg)
+		if err == nil {
+			return log
+		}
+		if !told {
+			j.cfg.Log.Error("cannot open the log of spans, trying again", "err", err)
+		}
+		select {
+		case <-time.After(lastRetry):
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// take writes spans to the log, and passes them on.
+func (j *Journal) take(ctx context.Context, log *queue.Log, d ptrace.Traces) error {
+	if d.SpanCount() == 0 {
+		return nil
+	}
+	body, err := (&ptrace.ProtoMarshaler{}).MarshalTraces(d)
+	if err != nil {
+		return consumererror.NewPermanent(err)
+	}
+	now, e := time.Now().UnixMilli(), entry{Request: wire.Request{Signal: wire.Traces, Items: d.SpanCount(), Body: body}}
+	if err := log.Append(e.records(queue.Record{MinTime: now, MaxTime: now + time.Duration(j.hold.Load()).Milliseconds()}, e.Items)...); err != nil {
+		return err
+	}
+	return j.next.Traces(ctx, d)
+}
+
+// replay takes once more what the last process has left.
+func (j *Journal) replay(ctx context.Context, log *queue.Log, in Input) {
+	for e := range rest(ctx, log) {
+		if err := in.Decode(ctx, wire.Request{Signal: wire.Traces, Body: e.Payload}); err != nil {
+			j.cfg.Log.Warn("the sampler refuses spans of the last process; they are discarded", "spans", e.Items, "err", err)
+		}
+		log.Ack(e.Seq)
+	}
+}
+
+// forget acknowledges each record after its hold, until ctx is done. It returns the one that
+// it has read and not acknowledged, if any.
+func (j *Journal) forget(ctx context.Context, log *queue.Log) (pending []uint64) {
+	for {
+		e, err := log.Next(ctx)
+		if err != nil {
+			return nil
+		}
+		select {
+		case <-time.After(waitOf(e.Record)):
+			log.Ack(e.Seq)
+		case <-ctx.Done():
+			return []uint64{e.Seq}
+		}
+	}
+}
+
+// rest yields the records that are in the log now. An empty one marks their end, since Next
+// would wait for ever if the last of them is damaged.
+func rest(ctx context.Context, log *queue.Log) iter.Seq[queue.Entry] {
+	return func(yield func(queue.Entry) bool) {
+		end := log.End()
+		for err := log.Append(queue.Record{Kind: uint8(wire.Traces)}); err == nil; {
+			var e queue.Entry
+			if e, err = log.Next(ctx); err == nil && (!yield(e) || e.Seq >= end) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,76 @@
+package otel
+
+import (
+	"context"
+	"encoding/json"
+	"hash/crc32"
+	"maps"
+	"slices"
+
+	"go.opentelemetry.io/collector/client"
+)
+
+// Needs names what an exporter must know of the sender of data, such as the header with the
+// tenant. A Store keeps that with the data, and nothing else about the sender.
+type Needs struct {
+	Headers    []string // of the sender's request
+	Attributes []string // that authentication has found out
+}
+
+// NeedsOf returns all that some extensions need.
+func NeedsOf(list []*Extension) (all Needs) {
+	for _, e := range list {
+		all.Headers, all.Attributes = append(all.Headers, e.Needs.Headers...), append(all.Attributes, e.Needs.Attributes...)
+	}
+	return all
+}
+
+// An origin is the values of Needs for one request: a sender in JSON, or "" if there are none.
+type origin string
+
+// A sender is a decoded origin.
+type sender struct {
+	Headers    map[string][]string `json:"headers,omitempty"`
+	Attributes map[string]any      `json:"attributes,omitempty"`
+}
+
+// originOf returns what is needed of the request that ctx belongs to.
+func (n Needs) originOf(ctx context.Context) origin {
+	if len(n.Headers)+len(n.Attributes) == 0 {
+		return ""
+	}
+	info, s := client.FromContext(ctx), sender{map[string][]string{}, map[string]any{}}
+	for _, name := range n.Headers {
+		if values := info.Metadata.Get(name); len(values) > 0 {
+			s.Headers[name] = values
+		}
+	}
+	for _, name := range n.Attributes {
+		if info.Auth != nil {
+			s.Attributes[name] = info.Auth.GetAttribute(name)
+		}
+	}
+	if len(s.Headers)+len(s.Attributes) == 0 {
+		return ""
+	}
+	text, _ := json.Marshal(s) // the authenticators here find only texts
+	return origin(text)
+}
+
+// restore returns a context that says of the sender what o does.
+func (o origin) restore(ctx context.Context) context.Context {
+	var s sender
+	if o == "" || json.Unmarshal([]byte(o), &s) != nil {
+		return ctx
+	}
+	return client.NewContext(ctx, client.Info{Metadata: client.NewMetadata(s.Headers), Auth: s})
+}
+
+// lane returns a number that equal origins share; 0 for none.
+func (o origin) lane() uint64 { return uint64(crc32.ChecksumIEEE([]byte(o))) }
+
+// GetAttribute returns what authentication has found out: see client.AuthData.
+func (s sender) GetAttribute(name string) any { return s.Attributes[name] }
+
+// GetAttributeNames returns the names that GetAttribute knows.
+func (s sender) GetAttributeNames() []string { return slices.Sorted(maps.Keys(s.Attributes)) }

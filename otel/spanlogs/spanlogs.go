@@ -1,0 +1,138 @@
+// Package spanlogs is otelcol.connector.spanlogs: log lines about spans, by which people find
+// traces.
+//
+//	span=checkout dur=1200ns status=Error svc=shop tid=7bba9f33312b3dbb8b2c2c62bb7abe2d
+package spanlogs
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/go-logfmt/logfmt"
+	"go.opentelemetry.io/collector/component"
+	"go.opentelemetry.io/collector/connector"
+	"go.opentelemetry.io/collector/consumer"
+	"go.opentelemetry.io/collector/pdata/pcommon"
+	"go.opentelemetry.io/collector/pdata/plog"
+	"go.opentelemetry.io/collector/pdata/ptrace"
+)
+
+// Config says which lines there are, and what is in them.
+type Config struct {
+	Spans             bool     `mapstructure:"spans"`
+	Roots             bool     `mapstructure:"roots"`
+	Processes         bool     `mapstructure:"processes"` // a line where the spans of another trace begin
+	Events            bool     `mapstructure:"events"`
+	SpanAttributes    []string `mapstructure:"span_attributes"`
+	ProcessAttributes []string `mapstructure:"process_attributes"` // of the resource
+	EventAttributes   []string `mapstructure:"event_attributes"`
+	Labels            []string `mapstructure:"labels"` // keys of a line that are attributes of its record, too
+	Keys              Keys     `mapstructure:"overrides"`
+}
+
+// Keys are what the fixed parts of a line are called.
+type Keys struct {
+	Kind     string `mapstructure:"logs_instance_tag"` // an attribute: span, root, process or event
+	Service  string `mapstructure:"service_key"`
+	Span     string `mapstructure:"span_name_key"`
+	Status   string `mapstructure:"status_key"`
+	Duration string `mapstructure:"duration_key"`
+	Trace    string `mapstructure:"trace_id_key"`
+}
+
+// NewFactory returns the factory of the connector.
+func NewFactory() connector.Factory {
+	type stateless struct {
+		component.StartFunc
+		component.ShutdownFunc
+		consumer.Traces
+	}
+	return connector.NewFactory(component.MustNewType("spanlogs"),
+		func() component.Config { return &Config{Keys: Keys{"traces", "svc", "span", "status", "dur", "tid"}} },
+		connector.WithTracesToLogs(func(_ context.Context, _ connector.Settings, cfg component.Config, next consumer.Logs) (connector.Traces, error) {
+			in, err := consumer.NewTraces(func(ctx context.Context, d ptrace.Traces) error {
+				if logs := cfg.(*Config).logs(d); logs.LogRecordCount() > 0 {
+					return next.ConsumeLogs(ctx, logs)
+				}
+				return nil
+			})
+			return stateless{Traces: in}, err
+		}, component.StabilityLevelStable))
+}
+
+// logs returns the lines about d.
+func (c *Config) logs(d ptrace.Traces) plog.Logs {
+	logs := plog.NewLogs()
+	to := logs.ResourceLogs().AppendEmpty().ScopeLogs().AppendEmpty().LogRecords()
+	for _, r := range d.ResourceSpans().All() {
+		for _, scope := range r.ScopeSpans().All() {
+			for i, span := range scope.Spans().All() {
+				if c.Processes && (i == 0 || scope.Spans().At(i-1).TraceID() != span.TraceID()) {
+					c.write(to, "process", c.withProcess(pcommon.NewMap(), r.Resource(), span))
+				}
+				c.writeSpan(to, r.Resource(), span)
+			}
+		}
+	}
+	return logs
+}
+
+// writeSpan adds the lines about one span.
+func (c *Config) writeSpan(to plog.LogRecordSlice, r pcommon.Resource, span ptrace.Span) {
+	if c.Spans {
+		c.write(to, "span", c.fields(r, span))
+	}
+	if c.Roots && span.ParentSpanID().IsEmpty() {
+		c.write(to, "root", c.fields(r, span))
+	}
+	if c.Events {
+		for _, event := range span.Events().All() {
+			c.write(to, "event", with(c.fields(r, span), event.Attributes(), c.EventAttributes))
+		}
+	}
+}
+
+// fields returns what a line says of a span, in order.
+func (c *Config) fields(r pcommon.Resource, span ptrace.Span) pcommon.Map {
+	m := pcommon.NewMap()
+	m.PutStr(c.Keys.Span, span.Name())
+	m.PutStr(c.Keys.Duration, fmt.Sprintf("%dns", int64(span.EndTimestamp()-span.StartTimestamp())))
+	if code := span.Status().Code(); code != ptrace.StatusCodeUnset {
+		m.PutStr(c.Keys.Status, code.String())
+	}
+	return c.withProcess(with(m, span.Attributes(), c.SpanAttributes), r, span)
+}
+
+// withProcess adds the service and the trace to m.
+func (c *Config) withProcess(m pcommon.Map, r pcommon.Resource, span ptrace.Span) pcommon.Map {
+	m.PutStr(c.Keys.Service, "")
+	if service, ok := r.Attributes().Get("service.name"); ok {
+		m.PutStr(c.Keys.Service, service.AsString())
+	}
+	with(m, r.Attributes(), c.ProcessAttributes).PutStr(c.Keys.Trace, span.TraceID().String())
+	return m
+}
+
+// with adds to m those of the named attributes that are there.
+func with(m, from pcommon.Map, names []string) pcommon.Map {
+	for _, name := range names {
+		if v, ok := from.Get(name); ok {
+			v.CopyTo(m.PutEmpty(name))
+		}
+	}
+	return m
+}
+
+// write adds a record whose body is fields in logfmt.
+func (c *Config) write(to plog.LogRecordSlice, kind string, fields pcommon.Map) {
+	var line strings.Builder
+	encoder := logfmt.NewEncoder(&line)
+	for key, v := range fields.All() {
+		_ = encoder.EncodeKeyval(key, v.AsString()) // a field with an empty key is left out
+	}
+	record := to.AppendEmpty()
+	record.Body().SetStr(line.String())
+	record.Attributes().PutStr(c.Keys.Kind, kind)
+	with(record.Attributes(), fields, c.Labels)
+}

@@ -1,0 +1,130 @@
+// Package wire has requests of OTLP in protobuf, and halves them without decoding. It is pure.
+//
+//	request ─1─► resource ─2─► scope ─2─► span, log record
+//	                                 └2─► metric ─5, 7, 9, 10, 11─► data ─1─► data point
+//
+// The numbers are those of the fields. A request has no other field than its resources, so
+// two requests behind each other are one.
+//
+// Invariant: the halves of a request have its items, in order, each with its resource, scope
+// and metric.
+package wire
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+// A Signal is a kind of telemetry. Its value is the kind of its records on disk.
+type Signal uint8
+
+// Signals.
+const (
+	Metrics Signal = 'm'
+	Logs    Signal = 'l'
+	Traces  Signal = 't'
+)
+
+// Signals lists them.
+var Signals = [...]Signal{Metrics, Logs, Traces}
+
+// String returns the name that the signal has in paths and configurations.
+func (s Signal) String() string { return s.choose("metrics", "logs", "traces") }
+
+// Items returns what the collector's metrics call its items.
+func (s Signal) Items() string { return s.choose("metric_points", "log_records", "spans") }
+
+// Method returns the method of gRPC that takes it.
+func (s Signal) Method() string {
+	return "/opentelemetry.proto.collector." + s.choose("metrics.v1.Metrics", "logs.v1.Logs", "trace.v1.Trace") + "Service/Export"
+}
+
+func (s Signal) choose(metrics, logs, traces string) string {
+	switch s {
+	case Metrics:
+		return metrics
+	case Logs:
+		return logs
+	}
+	return traces
+}
+
+// A Request is encoded data of one signal.
+type Request struct {
+	Signal Signal
+	Items  int // spans, log records or data points
+	Body   []byte
+}
+
+// Halve returns r in two parts, or r alone if it has less than two items.
+func (r Request) Halve() []Request {
+	way := path{{1}, {2}, {2}}
+	if r.Signal == Metrics {
+		way = append(way, path{{5, 7, 9, 10, 11}, {1}}...)
+	}
+	n := way.count(r.Body)
+	if n < 2 {
+		return []Request{r}
+	}
+	head, tail := way.split(r.Body, n/2)
+	return []Request{{r.Signal, n / 2, head}, {r.Signal, n - n/2, tail}}
+}
+
+// A path leads from a message to its items: at each depth, by one of some fields.
+type path [][]protowire.Number
+
+// walk calls f with each field of message, as far as it is well-formed. inner is the message
+// in a field of the path, else nil.
+func (p path) walk(message []byte, f func(n protowire.Number, field, inner []byte)) {
+	for len(message) > 0 {
+		n, typ, length := protowire.ConsumeField(message)
+		if length < 0 {
+			return
+		}
+		var inner []byte
+		if typ == protowire.BytesType && slices.Contains(p[0], n) {
+			_, _, tag := protowire.ConsumeTag(message)
+			inner, _ = protowire.ConsumeBytes(message[tag:])
+		}
+		f(n, message[:length], inner)
+		message = message[length:]
+	}
+}
+
+// count returns how many items a message has.
+func (p path) count(message []byte) (items int) {
+	if len(p) == 0 {
+		return 1
+	}
+	p.walk(message, func(_ protowire.Number, _, inner []byte) {
+		if inner != nil {
+			items += p[1:].count(inner)
+		}
+	})
+	return items
+}
+
+// split returns a message with its first items, and with the others. Both have all fields
+// that are not on the path.
+func (p path) split(message []byte, first int) (head, tail []byte) {
+	p.walk(message, func(n protowire.Number, field, inner []byte) {
+		if inner == nil {
+			head, tail = append(head, field...), append(tail, field...)
+			return
+		}
+		items := p[1:].count(inner)
+		switch {
+		case first <= 0:
+			tail = append(tail, field...)
+		case items <= first:
+			head = append(head, field...)
+		default:
+			a, b := p[1:].split(inner, first)
+			head = protowire.AppendBytes(protowire.AppendTag(head, n, protowire.BytesType), a)
+			tail = protowire.AppendBytes(protowire.AppendTag(tail, n, protowire.BytesType), b)
+		}
+		first -= items
+	})
+	return head, tail
+}
