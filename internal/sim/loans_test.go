@@ -285,12 +285,17 @@ func TestARollingRestartGivesEveryKeyBack(t *testing.T) {
 // may be what it dies of.
 func TestLoansComeBackAfterACrashOnce(t *testing.T) {
 	each(t, 20, func(seed uint64) string {
-		w := New(calm(seed))
+		c := calm(seed)
+		c.Loss = 0 // see takeBack in package roster
+		w := New(c)
 		w.begin(3)
 		n := w.Node("node-1")
 		n.roster.Lend(n.clock(), n.clock().Add(5*time.Second), w.keys[:5], nil)
 		n.act()
 		w.Run(11 * time.Minute)
+		if got := w.lent(); got != 5 {
+			return fmt.Sprintf("%d loans before any crash", got)
+		}
 		for _, want := range []int{5, 0} {
 			w.Node("node-1").Kill()
 			w.Run(10 * time.Second)
@@ -320,5 +325,25 @@ func TestLoansInAStormEndInOneView(t *testing.T) {
 			w.Run(tickEvery)
 		}
 		return w.disagreement()
+	})
+}
+
+// Messages are up to two seconds late, and one in twenty is lost. Loans have the date that the
+// adviser gives them.
+func TestLoansInAStormMissAndDoubleNothing(t *testing.T) {
+	each(t, 60, func(seed uint64) string {
+		rnd := rand.New(rand.NewPCG(seed, 9))
+		c := calm(seed)
+		c.Delay, c.Loss = 2*time.Second, 0.05
+		w := New(c)
+		w.begin(5)
+		w.Run(30 * time.Second)
+		settled := w.Now()
+		for range 10 {
+			w.lendIn(rnd, 10*time.Second)
+			w.Run(12 * time.Second)
+		}
+		w.Run(20 * time.Second)
+		return w.flawless(settled)
 	})
 }

@@ -223,7 +223,8 @@ func (r *Roster) endVoid(now time.Time) {
 
 // takeBack lets a life that joins for the first time have the loans that its
 // node's former life had at its end. So a restart moves keys away and back, and
-// no others. Peers remember that life for a minute.
+// no others. Peers remember that life for a minute, and tell of it in the first exchange. If
+// that is lost with every peer, the node begins without loans, and a plan lends it new ones.
 func (r *Roster) takeBack() {
 	lives := r.named(r.cfg.Name)
 	if len(lives) == 0 || r.self.Loans.Seq > 1 || len(r.strangers()) > 0 {
