@@ -85,6 +85,9 @@ func (e *Endpoint) Remember(s Status, now time.Time) {
 	e.past.Add(p)
 }
 
+// Trouble says why the endpoint does not do its work, or "", and since when that is so.
+func (e *Endpoint) Trouble() (why string, since time.Time) { return e.health.why(e, time.Now()) }
+
 // The endpoints of one component answer together.
 type Endpoints []*Endpoint
 
@@ -108,9 +111,8 @@ func (list Endpoints) Opened() bool {
 // Health returns the reason why an endpoint does not do its work, or nil, and since
 // when that is so; zero if there are none.
 func (list Endpoints) Health() (since time.Time, err error) {
-	now := time.Now()
 	for _, e := range list {
-		why, at := e.health.why(e, now)
+		why, at := e.Trouble()
 		if why != "" {
 			return at, fmt.Errorf("endpoint %s: %s", e.cfg.Key(), why)
 		}

@@ -31,17 +31,14 @@ func replyOf(err error) Reply {
 	return Reply{Answer: a}
 }
 
-// A receipt is the last request that the receiver has taken.
-type receipt struct {
-	at     time.Time
-	origin origin
-}
+// barredFor is how old a request must be to be put aside because its origin is not let in.
+const barredFor = 10 * time.Minute
 
 // judge says what to do with records that the receiver has not taken.
 //
-// What is joined shares no fate: each record is judged alone before it is given up or put
-// aside. An internal error may be an outage or the request's fault, and no answer tells which.
-// So such a request is never given up at once: it moves to Store.failing, and others go on.
+// Each record is sent alone before it is given up or put aside. An internal error may be an
+// outage or the request's fault, and a refused login an outage or a sender's expired token. No
+// answer tells which, so such a request is put aside: it is kept, and others go on.
 func (b *backlog) judge(ctx context.Context, recs []queue.Record, try deliver.Try, a deliver.Answer) deliver.Answer {
 	e, _ := entryOf(recs[0])
 	switch {
@@ -52,20 +49,24 @@ func (b *backlog) judge(ctx context.Context, recs []queue.Record, try deliver.Tr
 		a.Outcome = deliver.Divide
 	case a.Outcome == deliver.TooLarge && len(e.Halve()) > 1:
 		a.Outcome = deliver.Divide
-	case a.Outcome == deliver.TooLarge, a.Outcome == deliver.Barred && b.takesOthers(e.origin):
+	case a.Outcome == deliver.TooLarge:
 		a.Outcome = deliver.Rejected
-	case len(recs) == 1 && a.Broken && try.Before >= b.retries() && b.store.failing.append(ctx, recs[0]) == nil:
+	case len(recs) == 1 && b.holdsUp(recs[0], e.origin, try, a) && b.store.backlog(asideFolder).append(ctx, recs[0]) == nil:
 		b.asides.Add(1)
 		a.Outcome = deliver.Kept
 	}
 	return a
 }
 
-// takesOthers reports whether the receiver lets other senders in than o. Then it is the tenant
-// or the token of that sender that is wrong, which waiting does not mend.
-func (b *backlog) takesOthers(o origin) bool {
-	last := b.taken.Load()
-	return o != "" && last != nil && last.origin != o && time.Since(last.at) < time.Minute
+// holdsUp reports whether a record has been in the way of others for long enough.
+func (b *backlog) holdsUp(rec queue.Record, o origin, try deliver.Try, a deliver.Answer) bool {
+	switch {
+	case b.isAside():
+		return (a.Broken || a.Outcome == deliver.Barred) && try.Before >= 3 // it goes behind the others
+	case a.Outcome == deliver.Barred:
+		return o != "" && time.Since(time.UnixMilli(rec.MinTime)) > barredFor
+	}
+	return a.Broken && try.Before >= b.retries()
 }
 
 // retries returns how often a request is sent again after internal errors before it is put
@@ -75,10 +76,7 @@ func (b *backlog) retries() int {
 	if b.signal != wire.Metrics {
 		doubled = min(doubled, 2)
 	}
-	switch {
-	case b == b.store.failing:
-		return 3 // then it goes behind the others
-	case b.store.failing.endpoint.Stats().Records > 0:
+	if b.store.aside() > 0 {
 		return doubled // the receiver is known to fail on some
 	}
 	return 4 + doubled

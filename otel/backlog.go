@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"go.opentelemetry.io/collector/consumer/consumererror"
-
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/queue"
@@ -22,67 +20,56 @@ const (
 	maxJoined = 2 << 20        // bytes of a request of several records: half of what gRPC takes by default
 	maxItems  = 3000           // of such a request, unless a Batch says otherwise
 	wholeRoom = 1 << 20        // a full request, in the parts that Open counts
-	keepFor   = 24 * time.Hour // requests that make the receiver fail
+	keepFor   = 24 * time.Hour // requests that were put aside
 )
 
 // A backlog is one log of a Store, and the deliver.Signal of it. Records that wait in a lane
-// go into one request. Metrics of a sender use one lane, since receivers refuse samples that
+// go into one request. Metrics use one lane, since receivers refuse samples that
 // are older than what they have.
 type backlog struct {
 	store    *Store
-	signal   wire.Signal // 0: this is Store.failing
-	dir      string
+	folder   string
+	signal   wire.Signal // 0: it has what was put aside
 	endpoint *deliver.Endpoint
-	wanted   chan struct{} // closed by want
-	want     func()        // has run open the log
 
 	turn         atomic.Uint64 // picks the lane of data without a Batch
 	items, bytes atomic.Int64  // of a request of several records at most
-	taken        atomic.Pointer[receipt]
-	asides       atomic.Int32 // requests put into Store.failing since then
+	asides       atomic.Int32  // requests that were put aside since the receiver took one
 }
 
-func newBacklog(s *Store, name string, signal wire.Signal) *backlog {
+func newBacklog(s *Store, folder string) *backlog {
+	b := &backlog{store: s, folder: folder, signal: signalOf(folder)}
 	cfg := deliver.Config{
-		Place: deliver.Place{Name: name, URL: s.cfg.URL}, Root: s.cfg.Dir, FS: s.cfg.FS, Log: s.cfg.Log,
-		Items: "items", MaxFlight: maxFlight, Merges: uint8(signal), Wait: waitOf, NoSearch: true,
+		Place: deliver.Place{Name: folder, URL: s.cfg.URL}, Root: s.cfg.Dir, FS: s.cfg.FS, Log: s.cfg.Log,
+		Items: "items", MaxFlight: maxFlight, Merges: uint8(b.signal), Wait: waitOf, NoSearch: true,
 	}
-	if signal != 0 {
-		cfg.Log, cfg.Drain = cfg.Log.With("signal", signal), s.cfg.Drain
+	if !b.isAside() {
+		cfg.Log, cfg.Drain = cfg.Log.With("signal", b.signal.String()), s.cfg.Drain
 	}
-	b := &backlog{store: s, signal: signal, dir: cfg.Dir(cfg.Root), wanted: make(chan struct{})}
-	b.want = sync.OnceFunc(func() { close(b.wanted) })
+	if folder != folderOf(b.signal, "") {
+		cfg.MaxFlight /= 8 // there may be many
+	}
 	b.endpoint = deliver.New(cfg, b, deliver.Settings{})
 	b.items.Store(maxItems)
+	b.configure(*s.settings.Load())
 	return b
 }
+
+func (b *backlog) isAside() bool { return b.folder == asideFolder }
 
 // configure replaces the settings, and forgets which requests were too large.
 func (b *backlog) configure(to StoreSettings) {
 	s := deliver.Settings{Capacity: 2 * wholeRoom, MaxItems: wholeRoom, MinBackoff: to.MinBackoff, MaxBackoff: to.MaxBackoff}
-	if b.signal == 0 {
+	if b.isAside() {
 		s.MaxAge = keepFor
 	}
 	b.bytes.Store(maxJoined)
 	b.endpoint.Configure(s)
 }
 
-func (b *backlog) isWanted() bool {
-	select {
-	case <-b.wanted:
-		return true
-	default:
-		return false
-	}
-}
-
-// run opens the log once it is wanted, delivers until ctx is done, and then what is left.
+// run opens the log, delivers until ctx is done, and then what is left.
 func (b *backlog) run(ctx context.Context) {
-	select {
-	case <-b.wanted:
-	case <-ctx.Done():
-	}
-	if !b.isWanted() || b.endpoint.Open(ctx) == nil {
+	if b.endpoint.Open(ctx) == nil {
 		return
 	}
 	defer b.endpoint.Close()
@@ -95,16 +82,9 @@ func (b *backlog) run(ctx context.Context) {
 	delivery.Wait()
 }
 
-// take writes a request to the log, unless encoding it has failed.
-func (b *backlog) take(ctx context.Context, items int, body []byte, err error) error {
-	if err != nil {
-		return consumererror.NewPermanent(err)
-	}
-	if items == 0 {
-		return nil
-	}
+// take writes an entry to the log.
+func (b *backlog) take(ctx context.Context, e entry) error {
 	settings, now := b.store.settings.Load(), time.Now().UnixMilli()
-	e := entry{wire.Request{Signal: b.signal, Items: items, Body: body}, settings.Needs.originOf(ctx)}
 	batch, batched := ctx.Value(batchKey{}).(Batch)
 	if batch.MaxItems = cmp.Or(batch.MaxItems, math.MaxInt32); batched {
 		b.items.Store(int64(batch.MaxItems))
@@ -113,7 +93,7 @@ func (b *backlog) take(ctx context.Context, items int, body []byte, err error) e
 		batch.Number, batch.Wait = b.turn.Add(1), 0
 	}
 	if b.signal == wire.Metrics {
-		batch.Number = e.origin.lane()
+		batch.Number = 0
 	}
 	lanes := uint64(min(max(settings.Lanes, 1), math.MaxUint16))
 	head := queue.Record{Lane: uint16(batch.Number % lanes), Lanes: uint16(lanes), MinTime: now, MaxTime: now + batch.Wait.Milliseconds()}
@@ -122,7 +102,7 @@ func (b *backlog) take(ctx context.Context, items int, body []byte, err error) e
 
 // append writes records to the log, once that is open.
 func (b *backlog) append(ctx context.Context, recs ...queue.Record) error {
-	if b.want(); !b.endpoint.IsOpen() {
+	if !b.endpoint.IsOpen() {
 		select {
 		case <-b.endpoint.Opened():
 		case <-time.After(patience):
@@ -148,7 +128,6 @@ func (b *backlog) Post(ctx context.Context, recs []queue.Record, try deliver.Try
 	if r.Outcome != deliver.Taken {
 		return b.judge(ctx, recs, try, r.Answer)
 	}
-	b.taken.Store(&receipt{time.Now(), e.origin})
 	b.asides.Store(0)
 	b.store.tally.sent(e.Request, r.Rejected)
 	return r.Answer

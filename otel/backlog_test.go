@@ -168,14 +168,32 @@ func TestDataKeepTheirTenantThroughAKill(t *testing.T) {
 	})
 }
 
-func TestATenantThatIsNotLetInHoldsNobodyUp(t *testing.T) {
-	judged(t, deliver.Answer{Outcome: deliver.Barred}, func(tenant string, _ []string) bool { return tenant == "bad" }, func(g *rig) {
-		for _, name := range numbered("", 30) {
-			for _, tenant := range []string{"bad", "a", "b"} {
-				g.spans(from(g.t.Context(), tenant), name)
+// Whether it is over its limit or not let in, and for a moment or for an hour.
+func TestATenantThatIsRefusedHoldsNobodyUpAndLosesNothing(t *testing.T) {
+	f := func(outcome deliver.Outcome, d time.Duration) {
+		var well atomic.Bool
+		judged(t, deliver.Answer{Outcome: outcome}, func(tenant string, _ []string) bool { return tenant == "a" && !well.Load() }, func(g *rig) {
+			for _, name := range numbered("", 50) {
+				g.spans(from(g.t.Context(), "a"), name)
+				g.spans(from(g.t.Context(), "b"), name)
 			}
+			g.has(time.Second, numbered("b", 50))
+			time.Sleep(d)
+			well.Store(true)
+			g.has(2*time.Minute, numbered("a", 50), numbered("b", 50))
+		})
+	}
+	f(deliver.Failed, time.Hour)
+	f(deliver.Barred, time.Second)
+	f(deliver.Barred, time.Hour)
+}
+
+func TestTokensThatHaveExpiredLetNewOnesPass(t *testing.T) {
+	judged(t, deliver.Answer{Outcome: deliver.Barred}, func(token string, _ []string) bool { return token[0] == 'o' }, func(g *rig) {
+		for _, token := range append(numbered("old", 1000), numbered("new", 100)...) {
+			g.spans(from(g.t.Context(), token), "")
 		}
-		g.has(time.Minute, numbered("a", 30), numbered("b", 30))
+		g.has(barredFor+2*time.Minute, numbered("new", 100))
 	})
 }
 

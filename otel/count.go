@@ -25,8 +25,8 @@ type tally struct {
 	totals deliver.Totals
 }
 
-// newTally registers the metrics of a Store that has these logs.
-func newTally(reg prometheus.Registerer, logs deliver.Endpoints) *tally {
+// newTally registers the metrics of a Store that has these backlogs.
+func newTally(reg prometheus.Registerer, backlogs func() []*backlog) *tally {
 	t := &tally{failed: map[wire.Signal]*prometheus.CounterVec{}, totals: deliver.Totals{Dropped: map[string]int64{}}}
 	metrics := promauto.With(reg)
 	for _, signal := range wire.Signals {
@@ -36,8 +36,8 @@ func newTally(reg prometheus.Registerer, logs deliver.Endpoints) *tally {
 	}
 	sum := func(of func(queue.Stats) int64) func() float64 {
 		return func() (n float64) {
-			for _, e := range logs {
-				n += float64(of(e.Stats()))
+			for _, b := range backlogs() {
+				n += float64(of(b.endpoint.Stats()))
 			}
 			return n
 		}

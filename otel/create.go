@@ -49,8 +49,8 @@ func (m *made) keep(part component.Component, err error) bool {
 
 // create makes the component that f makes of cfg. It starts nothing. Nothing is made for
 // signals that next does not take.
-func create(f component.Factory, id component.ID, t component.TelemetrySettings, cfg component.Config, next Input) (made, error) {
-	var m made
+func create(f component.Factory, id component.ID, t component.TelemetrySettings, cfg component.Config, next Input) (m made, err error) {
+	defer caught(&err)
 	switch f := f.(type) {
 	case receiver.Factory:
 		m.receiver(f, receiver.Settings{ID: id, TelemetrySettings: t}, cfg, next)
@@ -151,11 +151,24 @@ func (m *made) exporter(f exporter.Factory, s exporter.Settings, cfg component.C
 // start starts all parts, or none.
 func (m made) start(ctx context.Context, host component.Host) error {
 	for i, part := range m.parts {
-		if err := part.Start(ctx, host); err != nil {
+		if err := startPart(ctx, part, host); err != nil {
 			return errors.Join(err, made{parts: m.parts[:i+1]}.stop(ctx))
 		}
 	}
 	return nil
+}
+
+func startPart(ctx context.Context, part component.Component, host component.Host) (err error) {
+	defer caught(&err)
+	return part.Start(ctx, host)
+}
+
+// caught turns a panic into an error. Some components make channels and tickers of arguments
+// that they have not checked, and a reload must not end the process.
+func caught(err *error) {
+	if r := recover(); r != nil {
+		*err = fmt.Errorf("a number or a duration may be zero or negative that must not be (%v)", r)
+	}
 }
 
 // stop ends what has been started, and waits for it.
@@ -168,12 +181,18 @@ func (m made) stop(ctx context.Context) error {
 }
 
 // Check reports what the component would refuse when it is made of cfg, such as an
-// expression that does not parse. It starts nothing.
+// expression that does not parse. A processor runs for a moment, since a sampler reads its
+// policies only then; nothing else is started.
 func Check(f component.Factory, cfg component.Config) error {
 	nothing := &Outlet{}
 	door := []*Door{NewDoor("nobody")}
 	nothing.Set(Targets{door, door, door})
 	m, err := create(f, component.NewID(f.Type()), silent(), cfg, nothing.input())
-	_ = m.stop(context.Background()) // what was not started has nothing to lose
+	if _, processes := f.(processor.Factory); processes && err == nil {
+		if err := m.start(context.Background(), host{report: func(error) {}}); err != nil {
+			return err
+		}
+	}
+	_ = m.stop(context.Background()) // it has no data to lose
 	return err
 }

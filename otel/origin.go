@@ -3,10 +3,10 @@ package otel
 import (
 	"context"
 	"encoding/json"
-	"hash/crc32"
 	"maps"
 	"slices"
 
+	"github.com/cespare/xxhash/v2"
 	"go.opentelemetry.io/collector/client"
 )
 
@@ -66,8 +66,11 @@ func (o origin) restore(ctx context.Context) context.Context {
 	return client.NewContext(ctx, client.Info{Metadata: client.NewMetadata(s.Headers), Auth: s})
 }
 
-// lane returns a number that equal origins share; 0 for none.
-func (o origin) lane() uint64 { return uint64(crc32.ChecksumIEEE([]byte(o))) }
+// buckets is how many backlogs the origins of one signal share. Senders choose their origins,
+// so there cannot be one for each.
+const buckets = 64
+
+func (o origin) bucket() uint64 { return xxhash.Sum64String(string(o)) % buckets }
 
 // GetAttribute returns what authentication has found out: see client.AuthData.
 func (s sender) GetAttribute(name string) any { return s.Attributes[name] }

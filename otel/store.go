@@ -1,19 +1,23 @@
 package otel
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"maps"
+	"path"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"go.opentelemetry.io/collector/consumer/consumererror"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.opentelemetry.io/collector/pdata/plog"
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
-	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -40,22 +44,25 @@ type StoreSettings struct {
 }
 
 // A Store keeps data on disk until an exporter has delivered them. Each signal has a backlog
-// of its own, so a receiver that lacks one signal still gets the others.
+// of its own, and so has each tenant but for chance: what a receiver refuses of one holds up
+// no other. A backlog is opened when there is something for it.
 //
-//	otlp/     metrics; from older versions, records of any signal
+//	otlp/       metrics; from older versions, records of any signal
 //	logs/
 //	traces/
-//	failing/  requests of any signal that made the receiver fail: see backlog.judge
-//
-// The first is always open; the others are opened when there is something for them.
+//	traces-17/  those with an origin, by its bucket; the same for the others
+//	failing/    requests of any signal that were put aside: see backlog.judge
 type Store struct {
 	cfg      StoreConfig
 	settings atomic.Pointer[StoreSettings]
 	door     *Door // to those who send
 	next     *Door // to the exporter
 	tally    *tally
+	first    *backlog // otlp, which is always there; people see all backlogs under its name
 
-	metrics, logs, traces, failing *backlog
+	mu       sync.Mutex
+	backlogs map[string]*backlog // by folder
+	begin    func(*backlog)      // runs one; set by Run
 }
 
 // NewStore returns a Store before the exporter behind next.
@@ -64,26 +71,48 @@ func NewStore(cfg StoreConfig, next *Door, settings StoreSettings) *Store {
 		cfg.FS = vfs.OS()
 	}
 	s := &Store{cfg: cfg, door: NewDoor(next.name), next: next}
-	s.metrics, s.logs, s.traces = newBacklog(s, "otlp", wire.Metrics), newBacklog(s, "logs", wire.Logs), newBacklog(s, "traces", wire.Traces)
-	s.failing = newBacklog(s, "failing", 0)
-	s.tally = newTally(cfg.Registry, s.endpoints())
-	s.Configure(settings)
+	s.settings.Store(&settings)
+	s.first = newBacklog(s, firstFolder)
+	s.backlogs = map[string]*backlog{firstFolder: s.first}
+	s.tally = newTally(cfg.Registry, s.all)
 	return s
 }
 
-func (s *Store) backlogs() []*backlog { return []*backlog{s.metrics, s.logs, s.traces, s.failing} }
-
-func (s *Store) endpoints() (list deliver.Endpoints) {
-	for _, b := range s.backlogs() {
-		list = append(list, b.endpoint)
+// backlog returns the one in a folder, and runs it if it is new. Run must be running.
+func (s *Store) backlog(folder string) *backlog {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.backlogs[folder] == nil {
+		s.backlogs[folder] = newBacklog(s, folder)
+		s.begin(s.backlogs[folder])
 	}
-	return list
+	return s.backlogs[folder]
+}
+
+// all returns the backlogs, those of signals first.
+func (s *Store) all() []*backlog {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.SortedFunc(maps.Values(s.backlogs), func(a, b *backlog) int {
+		return cmp.Or(cmp.Compare(b.signal, a.signal), cmp.Compare(a.folder, b.folder))
+	})
+}
+
+// aside returns how many items were put aside and still wait.
+func (s *Store) aside() int64 {
+	s.mu.Lock()
+	b := s.backlogs[asideFolder]
+	s.mu.Unlock()
+	if b == nil {
+		return 0
+	}
+	return b.endpoint.Stats().Items
 }
 
 // Configure replaces the settings.
 func (s *Store) Configure(to StoreSettings) {
 	s.settings.Store(&to)
-	for _, b := range s.backlogs() {
+	for _, b := range s.all() {
 		b.configure(to)
 	}
 }
@@ -95,39 +124,40 @@ func (s *Store) Door() *Door { return s.door }
 //
 //	open the logs ─► take and deliver … ctx is done ─► take nothing ─► drain ─► close the logs
 func (s *Store) Run(ctx context.Context) error {
-	for _, b := range []*backlog{s.logs, s.traces, s.failing} {
-		if files, _ := s.cfg.FS.List(b.dir); len(files) > 0 {
-			b.want()
+	beginAside, endAside := group()
+	defer endAside() // last: the others put requests there while they drain
+	begin, end := group()
+	defer end()
+	s.begin = func(b *backlog) {
+		if b.isAside() {
+			beginAside(b.run)
+		} else {
+			begin(b.run)
 		}
 	}
-	s.metrics.want()
-	defer running(s.failing)() // ends last: the others put requests there while they drain
-	defer running(s.metrics, s.logs, s.traces)()
+	for _, folder := range folders() {
+		if files, _ := s.cfg.FS.List(path.Join(s.cfg.Dir, folder)); len(files) > 0 {
+			s.backlog(folder)
+		}
+	}
+	s.begin(s.first)
 	s.door.Open(s.input())
 	defer s.door.Close()
-	look := time.NewTicker(status.PointEvery)
-	defer look.Stop()
-	for {
+	for look := time.Tick(status.PointEvery); ; {
 		select {
 		case <-ctx.Done():
 			return nil
-		case now := <-look.C:
-			s.metrics.endpoint.Remember(s.status(now), now)
+		case now := <-look:
+			s.first.endpoint.Remember(s.status(now), now)
 		}
 	}
 }
 
-// running runs backlogs until end is called, which waits for them.
-func running(list ...*backlog) (end func()) {
+// group returns what runs functions, and what ends them all and waits for them.
+func group() (begin func(func(context.Context)), end func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
-	for _, b := range list {
-		wg.Go(func() { b.run(ctx) })
-	}
-	return func() {
-		cancel()
-		wg.Wait()
-	}
+	return func(f func(context.Context)) { wg.Go(func() { f(ctx) }) }, func() { cancel(); wg.Wait() }
 }
 
 // input takes data by writing them to a backlog.
@@ -136,46 +166,29 @@ func (s *Store) input() Input {
 		Metrics: func(ctx context.Context, d pmetric.Metrics) error {
 			watchMetrics(s.cfg.Live, s.cfg.Flow, d)
 			body, err := (&pmetric.ProtoMarshaler{}).MarshalMetrics(d)
-			return s.metrics.take(ctx, d.DataPointCount(), body, err)
+			return s.take(ctx, wire.Request{Signal: wire.Metrics, Items: d.DataPointCount(), Body: body}, err)
 		},
 		Logs: func(ctx context.Context, d plog.Logs) error {
 			watchLogs(s.cfg.Live, s.cfg.Flow, d)
 			body, err := (&plog.ProtoMarshaler{}).MarshalLogs(d)
-			return s.logs.take(ctx, d.LogRecordCount(), body, err)
+			return s.take(ctx, wire.Request{Signal: wire.Logs, Items: d.LogRecordCount(), Body: body}, err)
 		},
 		Traces: func(ctx context.Context, d ptrace.Traces) error {
 			watchTraces(s.cfg.Live, s.cfg.Flow, d)
 			body, err := (&ptrace.ProtoMarshaler{}).MarshalTraces(d)
-			return s.traces.take(ctx, d.SpanCount(), body, err)
+			return s.take(ctx, wire.Request{Signal: wire.Traces, Items: d.SpanCount(), Body: body}, err)
 		},
 	}
 }
 
-// Status returns the state of the Store: people see all backlogs as one endpoint.
-func (s *Store) Status() []deliver.Status { return []deliver.Status{s.status(time.Now())} }
-
-func (s *Store) status(now time.Time) deliver.Status {
-	sum := s.metrics.endpoint.Status(s.tally.read(), now)
-	for _, b := range []*backlog{s.logs, s.traces} {
-		sum = sum.Plus(b.endpoint.Status(deliver.Totals{}, now))
+// take writes a request to its backlog, unless encoding it has failed.
+func (s *Store) take(ctx context.Context, r wire.Request, err error) error {
+	if err != nil {
+		return consumererror.NewPermanent(err)
 	}
-	sum.Apart += s.failing.endpoint.Stats().Items
-	return sum
-}
-
-// History returns the last hour.
-func (s *Store) History(name string) []status.Point { return s.endpoints().History(name) }
-
-// Opened reports whether what is taken survives a crash, and Status knows all that waits.
-func (s *Store) Opened() bool {
-	return s.metrics.endpoint.IsOpen() && !slices.ContainsFunc(s.backlogs(), func(b *backlog) bool { return b.isWanted() && !b.endpoint.IsOpen() })
-}
-
-// Health returns the reason why something is not delivered, or nil, and since when.
-func (s *Store) Health() (since time.Time, err error) {
-	list := deliver.Endpoints{s.metrics.endpoint, s.logs.endpoint, s.traces.endpoint}
-	if s.failing.endpoint.Stats().Records > 0 {
-		list = append(list, s.failing.endpoint)
+	if r.Items == 0 {
+		return nil
 	}
-	return list.Health()
+	o := s.settings.Load().Needs.originOf(ctx)
+	return s.backlog(folderOf(r.Signal, o)).take(ctx, entry{r, o})
 }

@@ -191,6 +191,9 @@ func (r row) sample() string {
 	if strings.HasPrefix(r.Default, `"`) {
 		return r.Default
 	}
+	if r.Name == "compression" {
+		return `"gzip"`
+	}
 	if r.Name == "endpoint" {
 		return `"http://x:1"`
 	}

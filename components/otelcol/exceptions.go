@@ -1,8 +1,11 @@
 package otelcol
 
 import (
+	"errors"
 	"fmt"
 	"reflect"
+	"slices"
+	"time"
 
 	"github.com/alecthomas/units"
 	"github.com/grafana/alloy/syntax/alloytypes"
@@ -93,9 +96,14 @@ var exceptions = map[string]exception{
 	"otelcol.receiver.zipkin endpoint":                {standard: "0.0.0.0:9411", convert: withPort},
 
 	"oauth2clientauthextension.Config.expiry_buffer":            {standard: "0s"},
-	"syslog.BaseConfig.protocol":                                {standard: "rfc5424"},
-	"syslog.Config.on_error":                                    {standard: "send"},
+	"syslog.BaseConfig.protocol":                                {standard: "rfc5424", convert: oneOf("rfc5424", "rfc3164")},
+	"syslog.Config.on_error":                                    {standard: "send", convert: oneOf("send", "drop", "send_quiet", "drop_quiet")},
 	"fileconsumer.Config.fingerprint_size":                      {standard: "1KiB"},
+	"fileconsumer.Config.poll_interval":                         {convert: positive},
+	"fileconsumer.Config.start_at":                              {convert: oneOf("beginning", "end")},
+	"fileconsumer.Config.compression":                           {convert: oneOf("", "gzip", "auto")},
+	"oauth2clientauthextension.Config.token_url":                {convert: withScheme},
+	"headerssetterextension.HeaderConfig.action":                {standard: "upsert"},
 	"matcher.Sort.ascending":                                    {standard: true},
 	"fileconsumer.HeaderConfig.metadata_operators":              {typ: objects},
 	"jaegerreceiver.Config.remote_sampling":                     {hidden: true},
@@ -136,6 +144,24 @@ var additions = map[string][]addition{
 
 // authenticator makes the block auth of a configuration of a handler.
 func authenticator(v any) (any, error) { return values{"authenticator": v}, nil }
+
+// positive refuses a duration that no ticker can have.
+func positive(v any) (any, error) {
+	if v.(time.Duration) <= 0 {
+		return nil, errors.New("must be positive")
+	}
+	return v, nil
+}
+
+// oneOf refuses all other texts, and names these.
+func oneOf(known ...string) func(any) (any, error) {
+	return func(v any) (any, error) {
+		if !slices.Contains(known, v.(string)) {
+			return nil, fmt.Errorf("%q is not known; use one of %q", v, known)
+		}
+		return v, nil
+	}
+}
 
 func inBytes(v any) (any, error)     { return size(v, 1) }
 func inMebibytes(v any) (any, error) { return size(v, 1<<20) }

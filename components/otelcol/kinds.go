@@ -35,7 +35,6 @@ import (
 	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/filelogreceiver"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/fluentforwardreceiver"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/jaegerreceiver"
-	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/syslogreceiver"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/tcplogreceiver"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/zipkinreceiver"
 	"go.opentelemetry.io/collector/component"
@@ -100,7 +99,7 @@ func carried() []*kind {
 		{name: "otelcol.receiver.fluentforward", factory: of(fluentforwardreceiver.NewFactory)},
 		{name: "otelcol.receiver.jaeger", factory: of(jaegerreceiver.NewFactory)},
 		{name: "otelcol.receiver.otlp", factory: of(otel.OTLP)},
-		{name: "otelcol.receiver.syslog", factory: ofLines(syslogreceiver.NewFactory), compiles: true},
+		{name: "otelcol.receiver.syslog", factory: ofLines(syslog), compiles: true},
 		{name: "otelcol.receiver.tcplog", factory: ofLines(tcplogreceiver.NewFactory), compiles: true},
 		{name: "otelcol.receiver.zipkin", factory: of(zipkinreceiver.NewFactory)},
 		{name: "otelcol.storage.file", factory: of(fileStorage)},

@@ -1,8 +1,10 @@
 package otelcol
 
 import (
+	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -13,7 +15,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.opentelemetry.io/collector/confmap"
+	"go.opentelemetry.io/collector/pdata/ptrace"
+
+	"github.com/divvy-collector/divvy/otel"
 )
 
 // A backend is a receiver of OTLP in JSON, and a server for tokens. It notes each request as
@@ -179,4 +188,71 @@ func TestAnEndpointOfGRPCWithoutAPortHas443(t *testing.T) {
 	f("http://tempo:4317", "http://tempo:4317")
 	f("unix:///run/otlp.sock", "unix:///run/otlp.sock")
 	f("http://tempo:4318/v1/traces", nil)
+}
+
+func TestSyslogListensForUDPBesideTCP(t *testing.T) {
+	b := newBackend(t)
+	start(t, t.TempDir(), b.config("", "", `otelcol.receiver.syslog "x" { tcp { listen_address = IN }; udp { listen_address = IN }; output { logs = OUT } }`))
+	conn, err := net.Dial("udp", b.in.(string))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	until(t, func() bool {
+		io.WriteString(conn, "<34>1 2026-01-02T03:04:05Z host su - - - failed\n")
+		return len(b.list()) > 0
+	}, func() string { return "nothing arrives" })
+	b.gets(pair("appname", "su"))
+}
+
+// Each number and duration is set to zero and below. The component refuses it, or runs.
+func TestNoNumberEndsTheProcess(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "app.log")
+	if err := os.WriteFile(file, []byte("a line\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for name, rest := range map[string]string{
+		"connector.host_info": "@", "connector.servicegraph": "@", "connector.spanmetrics": "histogram { explicit { } }; @", "processor.batch": "@",
+		"processor.cumulativetodelta": "@", "processor.deltatocumulative": "@", "processor.interval": "@", "processor.metric_start_time": "@",
+		"processor.tail_sampling": `policy { name = "a"; type = "always_sample" }; @`,
+		"receiver.filelog":        fmt.Sprintf(`include = [%q]; start_at = "beginning"; @`, file),
+		"receiver.jaeger":         `protocols { thrift_compact { endpoint = "127.0.0.1:PORT"; @ } }`,
+		"receiver.syslog":         `udp { listen_address = "127.0.0.1:PORT"; async { @ } }`,
+	} {
+		k, ran := described()["otelcol."+name], 0
+		_, port, _ := net.SplitHostPort(free(t, 1)[0].(string))
+		for _, p := range k.shape().places(place{}) {
+			for _, f := range p.shape.fields {
+				for _, value := range []string{"0", "-1", "1", `"0s"`, `"-1s"`, `"1s"`} {
+					cfg, err := k.try(nil, strings.NewReplacer("@", f.name+" = "+value, "PORT", port, "; ", "\n").Replace(rest))
+					if err == nil && confmap.Validate(cfg) == nil {
+						runBriefly(t, k, cfg)
+						ran++
+					}
+				}
+			}
+		}
+		if ran == 0 {
+			t.Errorf("%s never ran", name)
+		}
+	}
+}
+
+// runBriefly starts a component, gives it a trace if it has started, and ends it.
+func runBriefly(t *testing.T, k *kind, cfg any) {
+	nowhere, next, started := otel.NewDoor("nowhere"), &otel.Outlet{}, make(chan error, 100)
+	nowhere.Close()
+	next.Set(otel.Targets{Metrics: []*otel.Door{nowhere}, Logs: []*otel.Door{nowhere}, Traces: []*otel.Door{nowhere}})
+	r := otel.NewRunner(otel.Config{
+		Name: k.name, Factory: k.factory, Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry(), Next: next, Report: func(err error) { started <- err },
+	}, otel.Blueprint{Config: cfg})
+	ctx, cancel := context.WithCancel(t.Context())
+	var wg sync.WaitGroup
+	wg.Go(func() { r.Run(ctx) })
+	if <-started == nil {
+		d, _ := (&ptrace.JSONUnmarshaler{}).UnmarshalTraces([]byte(checkout))
+		r.Door().Traces(ctx, d)
+	}
+	cancel()
+	wg.Wait()
 }

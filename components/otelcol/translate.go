@@ -158,6 +158,12 @@ var (
 	ordinal = regexp.MustCompile(`\[\d+\]|\b\d+\b`)
 )
 
+// plainer rewrites messages of the library that name its own fields, or leave the remedy out.
+var plainer = strings.NewReplacer(
+	"no TokenURL", "no token_url", "no ClientID", "no client_id", "no ClientSecret", "no client_secret",
+	"greater or equal to send_batch_size", "greater or equal to send_batch_size, or 0; it is 3000 by default",
+)
+
 // explain returns an error of the library with the names of the language, one
 // kinds.Mistake for each line.
 func (s *shape) explain(err error) error {
@@ -166,7 +172,7 @@ func (s *shape) explain(err error) error {
 	}
 	var errs []error
 	text := strings.TrimPrefix(err.Error(), "decoding failed due to the following error(s):")
-	for line := range strings.Lines(text) {
+	for line := range strings.Lines(plainer.Replace(text)) {
 		if line = strings.TrimSpace(line); line == "" {
 			continue
 		}

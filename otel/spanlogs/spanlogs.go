@@ -8,6 +8,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/go-logfmt/logfmt"
 	"go.opentelemetry.io/collector/component"
@@ -132,6 +133,7 @@ func (c *Config) write(to plog.LogRecordSlice, kind string, fields pcommon.Map) 
 		_ = encoder.EncodeKeyval(key, v.AsString()) // a field with an empty key is left out
 	}
 	record := to.AppendEmpty()
+	record.SetObservedTimestamp(pcommon.NewTimestampFromTime(time.Now()))
 	record.Body().SetStr(line.String())
 	record.Attributes().PutStr(c.Keys.Kind, kind)
 	with(record.Attributes(), fields, c.Labels)

@@ -161,7 +161,7 @@ func due(message string, t reflect.Type) string {
 	case "consumer":
 		what = "an input, such as otelcol.exporter.otlp.default.input"
 	case "handler":
-		what = "a handler, such as otelcol.auth.basic.default.handler"
+		what = "a handler, such as otelcol.auth.basic.default.handler or otelcol.storage.file.default.handler"
 	case "target":
 		what = `a target, such as {"__address__" = "localhost:9090"}`
 	}

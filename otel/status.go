@@ -1,0 +1,54 @@
+package otel
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+// Status returns the state of the Store: people see all backlogs as one endpoint.
+func (s *Store) Status() []deliver.Status { return []deliver.Status{s.status(time.Now())} }
+
+func (s *Store) status(now time.Time) deliver.Status {
+	sum := s.first.endpoint.Status(s.tally.read(), now)
+	for _, b := range s.all() {
+		if b != s.first && !b.isAside() {
+			sum = sum.Plus(b.endpoint.Status(deliver.Totals{}, now))
+		}
+	}
+	sum.Apart += s.aside()
+	return sum
+}
+
+// History returns the last hour.
+func (s *Store) History(name string) []status.Point {
+	return deliver.Endpoints{s.first.endpoint}.History(name)
+}
+
+// Opened reports whether what is taken survives a crash, and Status knows all that waits.
+func (s *Store) Opened() bool {
+	return s.first.endpoint.IsOpen() && !slices.ContainsFunc(s.all(), func(b *backlog) bool { return !b.endpoint.IsOpen() })
+}
+
+// Health returns the reason why something is not delivered, or nil, and since when.
+func (s *Store) Health() (since time.Time, err error) {
+	for _, b := range s.all() {
+		why, at := b.endpoint.Trouble()
+		switch {
+		case why == "" && at.After(since):
+			since = at
+		case why == "":
+		case b.folder == folderOf(b.signal, ""):
+			return at, fmt.Errorf("%s: %s", b.signal, why)
+		case b.endpoint.IsOpen() && b.endpoint.Stats().Records == 0: // it may never get anything again
+		case b.isAside():
+			return at, fmt.Errorf("requests that were put aside: %s", why)
+		default:
+			return at, fmt.Errorf("%s of a tenant: %s", b.signal, why)
+		}
+	}
+	return since, nil
+}
