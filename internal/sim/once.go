@@ -20,6 +20,7 @@ type Duties struct {
 	workers map[*Node]*worker
 	killed  map[*Node]bool
 	disks   map[string]map[owner.Key]int // what a host remembers of its own work
+	unsent  map[string][]func()          // of that, what arrives only if the host runs again
 	arrived map[owner.Key][]int          // how often each item arrived
 	idle    int                          // looks at which a task was nobody's
 	twice   int                          // or of several nodes
@@ -36,7 +37,7 @@ type worker struct {
 func (w *World) Work() *Duties {
 	d := &Duties{
 		w: w, workers: map[*Node]*worker{}, killed: map[*Node]bool{},
-		disks: map[string]map[owner.Key]int{}, arrived: map[owner.Key][]int{},
+		disks: map[string]map[owner.Key]int{}, unsent: map[string][]func(){}, arrived: map[owner.Key][]int{},
 	}
 	var look func()
 	look = func() {
@@ -69,6 +70,12 @@ func (d *Duties) look(n *Node) {
 			d.disks[n.Host] = map[owner.Key]int{}
 		}
 	}
+	if n.alive {
+		for _, arrive := range d.unsent[n.Host] {
+			arrive()
+		}
+		delete(d.unsent, n.Host)
+	}
 	if n.alive && !n.lease.Use(n.clock()) {
 		return
 	}
@@ -97,11 +104,7 @@ func (d *Duties) perform(n *Node, acts []once.Act) {
 		case once.End:
 			d.pass(n, a.Key)
 			delete(k.runs, a.Key)
-			d.w.after(writeTime, func() {
-				if !d.killed[n] && !n.paused {
-					d.perform(n, k.agenda.Ended(a.Key, state(d.disks[n.Host][a.Key])))
-				}
-			})
+			d.end(n, a.Key)
 		case once.Tell:
 			for range 2 { // notes may come twice
 				to := d.w.Node(a.Peer)
@@ -113,6 +116,19 @@ func (d *Duties) perform(n *Node, acts []once.Act) {
 			}
 		}
 	}
+}
+
+// end tells the agenda that a task has stopped, once that is written and the process runs.
+func (d *Duties) end(n *Node, key owner.Key) {
+	d.w.after(writeTime, func() {
+		switch {
+		case d.killed[n]:
+		case n.paused:
+			d.end(n, key)
+		default:
+			d.perform(n, d.workers[n].agenda.Ended(key, state(d.disks[n.Host][key])))
+		}
+	})
 }
 
 func state(next int) []byte { return binary.LittleEndian.AppendUint64(nil, uint64(next)) }
@@ -127,16 +143,20 @@ func (d *Duties) pass(n *Node, key owner.Key) {
 		return
 	}
 	d.disks[n.Host][key] = to
-	d.w.after(ackTime, func() {
-		if d.killed[n] && d.workers[n].agenda.Ours(key) { // what it had handed over its next process sends
-			return
-		}
+	arrive := func() {
 		for len(d.arrived[key]) < to {
 			d.arrived[key] = append(d.arrived[key], 0)
 		}
 		for i := from; i < to; i++ {
 			d.arrived[key][i]++
 		}
+	}
+	d.w.after(ackTime, func() {
+		if d.killed[n] && d.workers[n].agenda.Ours(key) { // what it had handed over its next process sends
+			d.unsent[n.Host] = append(d.unsent[n.Host], arrive)
+			return
+		}
+		arrive()
 		d.workers[n].agenda.Copy(key, state(to))
 	})
 }
