@@ -179,20 +179,3 @@ func (m made) stop(ctx context.Context) error {
 	}
 	return errors.Join(errs...)
 }
-
-// Check reports what the component would refuse when it is made of cfg, such as an
-// expression that does not parse. A processor runs for a moment, since a sampler reads its
-// policies only then; nothing else is started.
-func Check(f component.Factory, cfg component.Config) error {
-	nothing := &Outlet{}
-	door := []*Door{NewDoor("nobody")}
-	nothing.Set(Targets{door, door, door})
-	m, err := create(f, component.NewID(f.Type()), silent(), cfg, nothing.input())
-	if _, processes := f.(processor.Factory); processes && err == nil {
-		if err := m.start(context.Background(), host{report: func(error) {}}); err != nil {
-			return err
-		}
-	}
-	_ = m.stop(context.Background()) // it has no data to lose
-	return err
-}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/grafana/alloy/syntax"
 	"github.com/grafana/alloy/syntax/ast"
 	"github.com/grafana/alloy/syntax/diag"
 
@@ -202,7 +203,7 @@ func (s *stage) problem(n *node, ds diag.Diagnostics) {
 	if len(ds) == 0 {
 		return
 	}
-	if n.pending == "" {
+	if n.pending == "" && !(s.dry && onlyWired(n)) {
 		if n.pending = s.p.unexported(n, s.dry); n.pending != "" {
 			n.health = ds[0].Message
 		}
@@ -217,6 +218,23 @@ func (s *stage) problem(n *node, ds diag.Diagnostics) {
 			s.report(diag.Diagnostics{d})
 		}
 	}
+}
+
+// onlyWired reports whether n is of a derived kind, and refers only to inputs and handlers of
+// others. The check of such a kind does not look into them, so its verdict stands.
+func onlyWired(n *node) bool {
+	for _, ref := range n.Refs {
+		to := n.frame.find(ref.To)
+		if to.Role != graph.Component || to.Kind.Exports == nil {
+			return false
+		}
+		for f := range to.Kind.Exports.Fields() {
+			if !f.Type.Implements(reflect.TypeFor[syntax.Capsule]()) || f.Type.Implements(reflect.TypeFor[syntax.ConvertibleIntoCapsule]()) {
+				return false
+			}
+		}
+	}
+	return n.Kind.Check != nil
 }
 
 // doubt notes what can only be judged where the configuration runs.

@@ -206,7 +206,7 @@ var samples = []struct{ name, typ, value string }{
 	{name: "max_recv_msg_size", value: `"1MiB"`}, {name: "max_request_body_size", value: `"1MiB"`},
 	{name: "limit", value: `"1MiB"`}, {name: "spike_limit", value: `"1MiB"`},
 	{name: "exponential_histogram_max_size", value: "7"}, // the manual has a wrong type
-	{name: "error_mode", value: `"ignore"`}, {name: "min", value: "9"}, {name: "cache_max_size", value: "7"}, {name: "decision_cache", value: "{}"}, {name: "context", value: `"resource"`},
+	{name: "error_mode", value: `"ignore"`}, {name: "min", value: `"INFO"`}, {name: "cache_max_size", value: "7"}, {name: "decision_cache", value: "{}"}, {name: "context", value: `"resource"`},
 	{name: "fingerprint_size", value: `"1KiB"`}, {name: "max_log_size", value: `"1MiB"`}, {name: "socket_buffer_size", value: `"1MiB"`},
 	{name: "operators", value: `[{type = "noop"}]`}, {name: "metadata_operators", value: `[{type = "noop"}]`}, {typ: "map(list", value: `{"a" = ["b"]}`},
 	{typ: "capsule", value: "handler"}, {typ: "list(duration", value: `["1s"]`}, {typ: "list(map", value: "[{}]"},

@@ -13,25 +13,42 @@ import (
 	"google.golang.org/grpc/credentials"
 )
 
+// passwords is the library's configuration, but it may have both blocks.
+type passwords basicauthextension.Config
+
+// Validate checks the side that sends, or says that there is no side.
+func (p *passwords) Validate() error {
+	if p.ClientAuth == nil && p.Htpasswd != nil {
+		return nil
+	}
+	return (&basicauthextension.Config{ClientAuth: p.ClientAuth}).Validate()
+}
+
 // basicAuth makes the library's extension for passwords. There it either sends a password or
-// checks those of others; the same username and password do both here, as in Alloy.
+// checks those of others. Here it does both, as in Alloy: without htpasswd it lets in who has
+// the password that it sends.
 func basicAuth() library.Factory {
 	f := basicauthextension.NewFactory()
 	create := func(ctx context.Context, s library.Settings, cfg component.Config) (library.Extension, error) {
-		sends, err := f.Create(ctx, s, cfg)
-		user := cfg.(*basicauthextension.Config).ClientAuth
-		if err != nil || user == nil || user.Username == "" || user.Password == "" {
-			return sends, err
+		user, list := cfg.(*passwords).ClientAuth, cfg.(*passwords).Htpasswd
+		if list == nil && user.Username != "" && user.Password != "" {
+			sum := sha1.Sum([]byte(user.Password))
+			list = &basicauthextension.HtpasswdSettings{Inline: user.Username + ":{SHA}" + base64.StdEncoding.EncodeToString(sum[:])}
 		}
-		sum := sha1.Sum([]byte(user.Password))
-		list := &basicauthextension.HtpasswdSettings{Inline: user.Username + ":{SHA}" + base64.StdEncoding.EncodeToString(sum[:])}
+		if user == nil || list == nil {
+			return f.Create(ctx, s, &basicauthextension.Config{ClientAuth: user, Htpasswd: list})
+		}
+		sends, err := f.Create(ctx, s, &basicauthextension.Config{ClientAuth: user})
+		if err != nil {
+			return nil, err
+		}
 		checks, err := f.Create(ctx, s, &basicauthextension.Config{Htpasswd: list})
 		if err != nil {
 			return nil, err
 		}
 		return password{sends.(sender), checks.(checker)}, nil
 	}
-	return library.NewFactory(f.Type(), f.CreateDefaultConfig, create, component.StabilityLevelBeta)
+	return library.NewFactory(f.Type(), func() component.Config { return &passwords{} }, create, component.StabilityLevelBeta)
 }
 
 // A sender adds a password to requests.

@@ -1,10 +1,14 @@
 package otelcol
 
 import (
+	"reflect"
+	"slices"
+
 	"github.com/grafana/alloy/syntax"
 	"go.opentelemetry.io/collector/component"
 
 	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/wire"
 )
 
 // A Consumer is the capsule around what takes data: the export `input`, and the elements
@@ -48,6 +52,20 @@ type output struct {
 	Metrics []Consumer `alloy:"metrics,attr,optional"`
 	Logs    []Consumer `alloy:"logs,attr,optional"`
 	Traces  []Consumer `alloy:"traces,attr,optional"`
+}
+
+// outputOf returns the block output of derived arguments; an empty one if they have none.
+func outputOf(args any) *output {
+	if f := reflect.ValueOf(args).FieldByName("Output"); f.IsValid() && !f.IsNil() {
+		return f.Interface().(*output)
+	}
+	return &output{}
+}
+
+// signals returns those for which a target is written.
+func (o *output) signals() []wire.Signal {
+	written := map[wire.Signal][]Consumer{wire.Metrics: o.Metrics, wire.Logs: o.Logs, wire.Traces: o.Traces}
+	return slices.DeleteFunc(slices.Clone(wire.Signals[:]), func(s wire.Signal) bool { return len(written[s]) == 0 })
 }
 
 // targets returns where data go; a null in a list is left out.

@@ -1,6 +1,7 @@
 package otelcol
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"net/url"
@@ -36,6 +37,8 @@ func toDial(v any) (any, error) {
 		addr = strings.TrimPrefix(addr, scheme)
 	}
 	switch {
+	case text == "":
+		return nil, errors.New(`it is empty; write for example "tempo:4317"`)
 	case strings.HasPrefix(text, "http") && addr != text && strings.Contains(addr, "/"):
 		return nil, fmt.Errorf("%q has a path, which gRPC has not: write host:port, or use otelcol.exporter.otlphttp", text)
 	case (addr != text || strings.Contains(addr, ".")) && !strings.ContainsAny(addr, ":/"):

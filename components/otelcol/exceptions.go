@@ -1,13 +1,8 @@
 package otelcol
 
 import (
-	"errors"
-	"fmt"
 	"reflect"
-	"slices"
-	"time"
 
-	"github.com/alecthomas/units"
 	"github.com/grafana/alloy/syntax/alloytypes"
 )
 
@@ -51,9 +46,11 @@ var exceptions = map[string]exception{
 	"confignet.TCPAddrConfig.endpoint":                       {convert: withPort},
 	"confighttp.ClientConfig.endpoint":                       {convert: withScheme},
 
-	"regexp.Config.cacheenabled":                       {name: "cache_enabled"},
-	"regexp.Config.cachemaxnumentries":                 {name: "cache_max_num_entries"},
-	"filterconfig.MatchProperties.log_severity_number": {name: "log_severity"},
+	"configretry.BackOffConfig.max_elapsed_time":        {convert: unlimited},
+	"filterconfig.LogSeverityNumberMatchProperties.min": {typ: text, convert: severity},
+	"regexp.Config.cacheenabled":                        {name: "cache_enabled"},
+	"regexp.Config.cachemaxnumentries":                  {name: "cache_max_num_entries"},
+	"filterconfig.MatchProperties.log_severity_number":  {name: "log_severity"},
 
 	"adapter.BaseConfig.operators": {typ: objects},
 	"helper.BasicConfig.id":        {hidden: true},
@@ -136,50 +133,8 @@ var additions = map[string][]addition{
 		{"database_name_attribute", []string{"database_name_attributes"}, text, func(v any) (any, error) { return []any{v}, nil }},
 	},
 	"otelcol.processor.transform statements": {
-		{"trace", []string{"trace_statements"}, reflect.TypeFor[[]string](), anyList},
-		{"metric", []string{"metric_statements"}, reflect.TypeFor[[]string](), anyList},
-		{"log", []string{"log_statements"}, reflect.TypeFor[[]string](), anyList},
+		{"trace", []string{"trace_statements"}, reflect.TypeFor[[]string](), oneGroup},
+		{"metric", []string{"metric_statements"}, reflect.TypeFor[[]string](), oneGroup},
+		{"log", []string{"log_statements"}, reflect.TypeFor[[]string](), oneGroup},
 	},
-}
-
-// authenticator makes the block auth of a configuration of a handler.
-func authenticator(v any) (any, error) { return values{"authenticator": v}, nil }
-
-// positive refuses a duration that no ticker can have.
-func positive(v any) (any, error) {
-	if v.(time.Duration) <= 0 {
-		return nil, errors.New("must be positive")
-	}
-	return v, nil
-}
-
-// oneOf refuses all other texts, and names these.
-func oneOf(known ...string) func(any) (any, error) {
-	return func(v any) (any, error) {
-		if !slices.Contains(known, v.(string)) {
-			return nil, fmt.Errorf("%q is not known; use one of %q", v, known)
-		}
-		return v, nil
-	}
-}
-
-func inBytes(v any) (any, error)     { return size(v, 1) }
-func inMebibytes(v any) (any, error) { return size(v, 1<<20) }
-
-// size returns a text such as "4MiB" in units of so many bytes.
-func size(v any, unit units.Base2Bytes) (any, error) {
-	n, err := units.ParseBase2Bytes(fmt.Sprint(v))
-	if err != nil || n < 0 {
-		return nil, fmt.Errorf(`%q is no size; write for example "4MiB"`, v)
-	}
-	return int64(n / unit), nil
-}
-
-// anyList returns a list of texts as it comes from a file.
-func anyList(v any) (any, error) {
-	var list []any
-	for _, text := range v.([]string) {
-		list = append(list, text)
-	}
-	return list, nil
 }

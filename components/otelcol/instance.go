@@ -31,12 +31,8 @@ type plan struct {
 // plan returns what args say.
 func (k *kind) plan(args any) (otel.Blueprint, plan, otel.Targets, error) {
 	cfg, m, err := k.configure(args)
-	v := reflect.ValueOf(args)
-	var to otel.Targets
-	if f := v.FieldByName("Output"); f.IsValid() {
-		to = f.Interface().(*output).targets()
-	}
-	p := plan{m, handlers(v), [3]bool{len(to.Metrics) > 0, len(to.Logs) > 0, len(to.Traces) > 0}}
+	to := outputOf(args).targets()
+	p := plan{m, handlers(reflect.ValueOf(args)), [3]bool{len(to.Metrics) > 0, len(to.Logs) > 0, len(to.Traces) > 0}}
 	return otel.Blueprint{Config: cfg, Extensions: p.extensions}, p, to, err
 }
 

@@ -23,6 +23,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
 	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/pipeline"
 )
 
 // A backend is a receiver of OTLP in JSON, and a server for tokens. It notes each request as
@@ -105,6 +106,9 @@ func TestProcessorsAndConnectorsDoTheirWork(t *testing.T) {
 	f("processor.resourcedetection", `detectors = ["env", "system"]; override = false; system { hostname_sources = ["os"]; resource_attributes { host.arch { enabled = true } } }`,
 		"traces", checkout, pair("zone", "eu"), pair("host.id", "h1"), pair("host.arch", runtime.GOARCH))
 	f("processor.discovery", `targets = [{"__address__" = "127.0.0.1:80", "team" = "a"}]`, "traces", checkout, pair("host.id", "h1")+","+pair("team", "a")+"]")
+	f("processor.attributes", "", "traces", checkout, pair("card", "4111"))
+	f("processor.transform", `trace_statements { context = "span"; statements = ["set(name, \"a\")"] }; statements { trace = ["set(span.name, Concat([span.name, \"b\"], \"\"))"] }`,
+		"traces", checkout, `"name":"ab"`)
 	f("processor.redaction", `allow_all_keys = true; blocked_values = ["4[0-9]+"]`, "traces", checkout, pair("card", "****"))
 	f("processor.deltatocumulative", "", "metrics", sums(1, "10"), `"asDouble":7`)
 	f("processor.metric_start_time", "", "metrics", sums(2, "0"), `"startTimeUnixNano":"10","timeUnixNano":"20"`)
@@ -151,6 +155,7 @@ func TestExportersLogIn(t *testing.T) {
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
 	t.Setenv("AWS_ACCESS_KEY_ID", "id")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "key")
+	f("basic", `client_auth { username = "u"; password = "p" }; htpasswd { inline = "other:secret" }`, "Authorization:[Basic dTpw]")
 	f("oauth2", `client_id = "a"; client_secret = "b"; token_url = URL`, "Authorization:[Bearer ticket]")
 	f("sigv4", `region = "eu-west-1"; service = "xray"`, "/eu-west-1/xray/aws4_request")
 	f("headers", `header { key = "X-Scope-OrgID"; from_context = "user-agent" }`, "X-Scope-Orgid:[Go-http-client/1.1]")
@@ -255,4 +260,18 @@ func runBriefly(t *testing.T, k *kind, cfg any) {
 	}
 	cancel()
 	wg.Wait()
+}
+
+func TestArgumentsNeedToFitOnlyTheSignalsThatHaveAnOutput(t *testing.T) {
+	f := func(output string, valid bool) {
+		t.Helper()
+		text := newBackend(t).config("", "", `otelcol.processor.attributes "x" {
+			include { match_type = "strict"; span_names = ["pay"] }; action { key = "card"; action = "delete" }; output { `+output+` } }`)
+		if err := pipeline.Validate(pipeline.Config{Kinds: Kinds()}, map[string][]byte{"a.alloy": []byte(text)}); (err == nil) != valid {
+			t.Errorf("with the output %q: %v", output, err)
+		}
+	}
+	f("traces = OUT", true)
+	f("", true)
+	f("traces = OUT; logs = OUT", false)
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/grafana/alloy/syntax/alloytypes"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/attributesprocessor"
 	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/confmap"
 
@@ -75,9 +76,13 @@ func below(m values, key []string) values {
 	return m
 }
 
+// put sets a value. Blocks that the language has in two forms follow each other.
 func put(m values, key []string, value any) {
-	last := len(key) - 1
-	below(m, key[:last])[key[last]] = value
+	in, name := below(m, key[:len(key)-1]), key[len(key)-1]
+	if before, ok := in[name].([]any); ok {
+		value = append(before, value.([]any)...)
+	}
+	in[name] = value
 }
 
 // reveal returns a value of the language as the library wants it.
@@ -111,7 +116,7 @@ func (k *kind) configure(args any) (component.Config, values, error) {
 		cfg, err = k.decode(own)
 	}
 	if err == nil && k.compiles {
-		err = otel.Check(k.factory(), cfg)
+		err = otel.Check(k.factory, cfg, outputOf(args).signals()...)
 	}
 	return cfg, m, k.shape().explain(err)
 }
@@ -120,6 +125,9 @@ func (k *kind) decode(m values) (component.Config, error) {
 	cfg := k.factory().CreateDefaultConfig()
 	if err := confmap.NewFromStringMap(m).Unmarshal(cfg); err != nil {
 		return nil, err
+	}
+	if c, ok := cfg.(*attributesprocessor.Config); ok && len(c.Actions) == 0 {
+		return cfg, nil // it passes data on; Grafana's chart writes it so
 	}
 	return cfg, confmap.Validate(cfg)
 }

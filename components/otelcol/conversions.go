@@ -1,0 +1,62 @@
+package otelcol
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/alecthomas/units"
+	"go.opentelemetry.io/collector/pdata/plog"
+)
+
+// authenticator makes the block auth of a configuration of a handler.
+func authenticator(v any) (any, error) { return values{"authenticator": v}, nil }
+
+// positive refuses a duration that no ticker can have.
+func positive(v any) (any, error) {
+	if v.(time.Duration) <= 0 {
+		return nil, errors.New("must be positive")
+	}
+	return v, nil
+}
+
+// unlimited ignores a time limit, which the library would compare with the pauses.
+func unlimited(any) (any, error) { return time.Duration(0), nil }
+
+// oneOf refuses all other texts, and names these.
+func oneOf(known ...string) func(any) (any, error) {
+	return func(v any) (any, error) {
+		if !slices.Contains(known, v.(string)) {
+			return nil, fmt.Errorf("%q is not known; use one of %q", v, known)
+		}
+		return v, nil
+	}
+}
+
+func inBytes(v any) (any, error)     { return size(v, 1) }
+func inMebibytes(v any) (any, error) { return size(v, 1<<20) }
+
+// size returns a text such as "4MiB" in units of so many bytes.
+func size(v any, unit units.Base2Bytes) (any, error) {
+	n, err := units.ParseBase2Bytes(fmt.Sprint(v))
+	if err != nil || n < 0 {
+		return nil, fmt.Errorf(`%q is no size; write for example "4MiB"`, v)
+	}
+	return int64(n / unit), nil
+}
+
+// oneGroup returns statements as a list with one block of them.
+func oneGroup(v any) (any, error) { return []any{values{"statements": v}}, nil }
+
+// severity returns the number of a level such as "INFO" or "WARN2", or of that number.
+func severity(v any) (any, error) {
+	for n := range plog.SeverityNumberFatal4 + 1 {
+		if strings.EqualFold(v.(string), n.String()) || v == strconv.Itoa(int(n)) {
+			return int64(n), nil
+		}
+	}
+	return nil, fmt.Errorf("%q is no level; use TRACE, DEBUG, INFO, WARN, ERROR or FATAL", v)
+}
