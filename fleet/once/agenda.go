@@ -205,9 +205,11 @@ func (a *Agenda) follow(t *task, s handover.Step[[]byte]) {
 		}
 	case handover.Send:
 		peer, slot := s.Peer, s.At
-		if m, _ := a.view.Owner(t.key, a.now); m.Name != peer && a.reached(m.Name) != "" { // it has moved on meanwhile
-			peer = m.Name
-			slot, _ = a.view.Reign(t.key, a.now)
+		for _, at := range []time.Time{a.now, a.now.Add(unsure)} { // it may have moved on, or do so before the word arrives
+			if m, _ := a.view.Owner(t.key, at); m.Name != peer && a.reached(m.Name) != "" {
+				peer = m.Name
+				slot, _ = a.view.Reign(t.key, at)
+			}
 		}
 		a.tell(t, peer, handover.Word{Kind: handover.Given, Slot: slot, State: s.State, Hops: t.hops})
 		t.hops = 0

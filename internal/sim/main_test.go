@@ -15,8 +15,9 @@ func TestMain(m *testing.M) {
 }
 
 // each plays the histories of n seeds; play returns what is wrong, or "".
-// SIM_N plays another number of them, and SIM_SEED one.
-func each(t *testing.T, n int, play func(seed uint64) string) {
+// SIM_N plays another number of them, and SIM_SEED one. Seeds that once found something
+// rare are played besides.
+func each(t *testing.T, n int, play func(seed uint64) string, rare ...uint64) {
 	t.Helper()
 	t.Parallel()
 	if testing.Short() {
@@ -27,9 +28,13 @@ func each(t *testing.T, n int, play func(seed uint64) string) {
 	}
 	from, to := uint64(1), uint64(n)+1
 	if s, err := strconv.ParseUint(os.Getenv("SIM_SEED"), 10, 64); err == nil {
-		from, to = s, s+1
+		from, to, rare = s, s+1, nil
 	}
+	var seeds []uint64
 	for seed := from; seed < to; seed++ {
+		seeds = append(seeds, seed)
+	}
+	for _, seed := range append(seeds, rare...) {
 		if wrong := play(seed); wrong != "" {
 			t.Errorf("seed %d: %s", seed, wrong)
 		}

@@ -21,7 +21,7 @@ func TestPlannedChangesLeaveEachTaskToOneNode(t *testing.T) {
 			return wrong
 		}
 		return duties.Wrong(1)
-	})
+	}, 787, 952) // the heir leaves a moment later
 }
 
 // Nodes are killed and stopped while others come and go. Settled, each task is one
@@ -53,7 +53,7 @@ func TestTasksOfKilledAndStoppedNodesGoOn(t *testing.T) {
 			return "settled, and " + wrong
 		}
 		return duties.Wrong(10)
-	})
+	}, 412, 543)
 }
 
 // Shared returns how often tasks were not one node's since it was last asked; "": never.
