@@ -194,6 +194,7 @@ func TestLogOfAGoneMemberIsGivenAway(t *testing.T) {
 		b, stop = s.start(t, dir)
 		defer stop()
 		time.Sleep(10 * time.Second)
+		synctest.Wait()
 		if len(s.spans) != 20 {
 			t.Errorf("%d of 20 spans have arrived", len(s.spans))
 		}

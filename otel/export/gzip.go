@@ -10,8 +10,8 @@ import (
 	_ "google.golang.org/grpc/encoding/gzip" // registers itself before, and is replaced
 )
 
-// gRPC has one compressor for each name, which must be set before anything runs. Its own gzip
-// takes half of the time of forwarding; this one takes much less, for receivers too.
+// gRPC has one compressor for each name, which must be set before anything runs. This gzip
+// takes less time than its own, for receivers too.
 func init() { encoding.RegisterCompressor(fastGzip{}) }
 
 type fastGzip struct{}
