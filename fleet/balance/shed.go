@@ -80,13 +80,16 @@ func (p *plan) bestOffer(from *node) (best offer) {
 				break
 			}
 			relief := strain - pressure(from.will.minus(load), from.fair)
+			if relief/(float64(targets)+token) <= most {
+				continue // even if it burdened nobody
+			}
 			for _, to := range takers {
 				if to.has.Plus(load).of(to.fair) > max(room, p.worst-0.02) {
 					continue
 				}
-				burden := pressure(to.will.Plus(load), to.fair) - pressure(to.will, to.fair)
+				burden := pressure(to.will.Plus(load), to.fair) - to.strain
 				if gain := (relief - burden) / (float64(targets) + token); gain > most {
-					best, most = offer{a, i + 1, to}, gain
+					best, most = offer{a, i + 1, to.node}, gain
 				}
 			}
 		}
@@ -94,9 +97,20 @@ func (p *plan) bestOffer(from *node) (best offer) {
 	return best
 }
 
-// idlest returns the nodes with room and least pressure, but for one.
-func (p *plan) idlest(but *node) []*node {
-	list := slices.DeleteFunc(slices.Clone(p.nodes), func(n *node) bool { return n == but || n.full })
-	slices.SortStableFunc(list, func(a, b *node) int { return cmp.Compare(pressure(a.will, a.fair), pressure(b.will, b.fair)) })
+// A taker is a node with room, and its pressure.
+type taker struct {
+	*node
+	strain float64
+}
+
+// idlest returns the takers with least pressure, but for one node.
+func (p *plan) idlest(but *node) []taker {
+	list := make([]taker, 0, len(p.nodes))
+	for _, n := range p.nodes {
+		if n != but && !n.full {
+			list = append(list, taker{n, pressure(n.will, n.fair)})
+		}
+	}
+	slices.SortStableFunc(list, func(a, b taker) int { return cmp.Compare(a.strain, b.strain) })
 	return list[:min(len(list), takers)]
 }
