@@ -52,7 +52,10 @@ func TestWhatIsWrongWithLinesCostsItself(t *testing.T) {
 	t.Parallel()
 	l := newLogWorld(t, loki.Config{})
 	hanging := l.serve(l.host+":3101", http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		<-r.Context().Done()
+		select {
+		case <-r.Context().Done():
+		case <-t.Context().Done(): // while the body is unread, net/http does not notice that the sender is gone
+		}
 	}))
 	t.Cleanup(func() { hanging.Close() })
 	l.follow("*.log", `
