@@ -8,8 +8,10 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -25,6 +27,11 @@ var mayImport = []struct {
 	from string
 	to   []string
 }{
+	// Deprecated packages import only their replacements.
+	{"metrics/plainhttp", []string{"plainhttp"}},
+	{"metrics/remote/post", []string{"deliver/post"}},
+	{"telemetry/answer", []string{"deliver"}},
+
 	{"cell", nil},
 	{"panics", nil},
 	{"vfs/", nil},
@@ -90,7 +97,7 @@ var mayImport = []struct {
 	{"components/delivery", []string{"deliver", "pipeline/component", "telemetry/status"}},
 	{"components/finders", []string{"components/args", "discovery/"}},
 	{"components/listen", []string{"cell", "local/text", "panics", "pipeline/component"}},
-	{"components/", []string{"cell", "vfs", "telemetry", "telemetry/enrich", "telemetry/status", "telemetry/live", "pipeline/component", "components/args", "components/delivery", "components/exporter", "components/finders", "components/kubernetes", "components/listen", "components/loki", "components/otelcol", "components/pyroscope", "logs", "logs/", "metrics/", "profiles/", "discovery/", "exporters/", "fleet/once", "fleet/owner", "fleet/schedule", "local/", "kube/", "otel", "otel/", "remotehttp/", "rules"}},
+	{"components/", []string{"cell", "vfs", "telemetry", "telemetry/enrich", "telemetry/status", "telemetry/live", "pipeline/component", "components/args", "components/delivery", "components/exporter", "components/finders", "components/kubernetes", "components/listen", "components/loki", "components/otelcol", "components/pyroscope", "logs", "logs/", "metrics/", "profiles/", "discovery/", "exporters/", "fleet/once", "fleet/owner", "fleet/schedule", "local/", "kube/", "otel", "otel/", "rules"}},
 	{"web/", []string{"cell", "fleet/", "panics", "pipeline/", "telemetry", "telemetry/status", "telemetry/live", "web/"}},
 	{"internal/", []string{""}},
 	{"cmd/", []string{""}},
@@ -112,7 +119,7 @@ var pure = map[string][]string{
 }
 
 // testsOnly packages are imported by tests, by the demo and by the bench.
-var testsOnly = []string{"internal/arch", "internal/sim", "internal/script", "internal/bench", "internal/testbed", "internal/memnet", "internal/kubetest", "internal/kubefake", "internal/dockerfake", "internal/kubeletfake", "internal/profileserver", "internal/receivers"}
+var testsOnly = []string{"internal/arch", "internal/sim", "internal/script", "internal/testbed", "internal/memnet", "internal/kubetest", "internal/kubefake", "internal/dockerfake", "internal/kubeletfake", "internal/profileserver", "internal/receivers"}
 
 func TestImportsPointDown(t *testing.T) {
 	for _, f := range sources(t) {
@@ -150,6 +157,20 @@ func TestNothingShippedImportsTestPackages(t *testing.T) {
 					t.Errorf("%s imports %s, which is for tests, the demo and the bench", f.name, p)
 				}
 			}
+		}
+	}
+}
+
+// An entry for a deleted package would silently apply to a new package of that name.
+func TestRulesNameExistingPackages(t *testing.T) {
+	patterns := slices.Concat(testsOnly, slices.Collect(maps.Keys(pure)))
+	for _, rule := range mayImport {
+		patterns = append(append(patterns, rule.from), rule.to...)
+	}
+	files := sources(t)
+	for _, pattern := range patterns {
+		if pattern != "" && !slices.ContainsFunc(files, func(f source) bool { return covers(pattern, f.pkg) }) {
+			t.Errorf("no package matches %q: remove the entry from internal/arch", pattern)
 		}
 	}
 }
