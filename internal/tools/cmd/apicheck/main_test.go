@@ -1,0 +1,80 @@
+package main
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+// files maps the names of files to their contents. Empty contents mean no file.
+type files map[string]string
+
+var released = files{
+	"go.mod":          "module example.org/m\n\ngo 1.26\n",
+	"a/a.go":          `package a; import "io"; type T struct{ R io.Reader }; func F(int) {}`,
+	"b/b.go":          `package b; import "os"; func G() { os.Exit(0) }`,
+	"cmd/c/c.go":      `package main; func Exported() {}; func main() {}`,
+	"internal/i/i.go": `package i; func Exported() {}`,
+}
+
+func writeFiles(t *testing.T, dir string, contents files) {
+	t.Helper()
+	tree := fstest.MapFS{}
+	for name, text := range contents {
+		if text != "" {
+			tree[name] = &fstest.MapFile{Data: []byte(text)}
+		}
+	}
+	if err := os.CopyFS(dir, tree); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestCheckAPI(t *testing.T) {
+	f := func(name string, edits files, wantError string) {
+		t.Helper()
+		t.Run(name, func(t *testing.T) {
+			oldDir, newDir := filepath.Join(t.TempDir(), "v1"), t.TempDir()
+			current := maps.Clone(released)
+			maps.Copy(current, edits)
+			writeFiles(t, oldDir, released)
+			writeFiles(t, newDir, current)
+			err := checkAPI(newDir, newDir, []string{oldDir})
+			if (err == nil) != (wantError == "") || err != nil && !strings.Contains(err.Error(), wantError) {
+				t.Errorf("got error %v; want %q", err, wantError)
+			}
+		})
+	}
+	const withoutF = `package a; import "io"; type T struct{ R io.Reader }`
+	f("unchanged", nil, "")
+	f("added name", files{"a/new.go": `package a; func New() {}`}, "")
+	f("changed command", files{"cmd/c/c.go": `package main; func main() {}`}, "")
+	f("removed internal package", files{"internal/i/i.go": ""}, "")
+	f("removed name", files{"a/a.go": withoutF}, "incompatible with v1: ./a.F: removed")
+	f("removed package", files{"b/b.go": ""}, "example.org/m/b: removed")
+	f("package with only tests left", files{"b/b.go": "", "b/b_test.go": "package b"}, "example.org/m/b: removed")
+	f("changed signature", files{"a/a.go": withoutF + "; func F(string) {}"}, "./a.F: changed")
+	f("changed imported type", files{"a/a.go": strings.Replace(released["a/a.go"], "Reader", "Writer", 1)}, "./a.T.R: changed")
+	f("known change", files{"a/a.go": withoutF, "v1.txt": "# A comment.\n\n./a.F: removed\n"}, "")
+	f("known and unknown change", files{"a/a.go": "package a", "v1.txt": "./a.F: removed\n"}, "./a.T: removed")
+	f("outdated known change", files{"v1.txt": "./a.F: removed\n"}, "outdated line")
+	f("syntax error", files{"a/new.go": "package a; func ("}, "load the current API")
+	f("type error", files{"a/new.go": "package a; var V Missing"}, "undefined: Missing")
+	f("missing import", files{"a/new.go": `package a; import _ "example.org/m/missing"`}, "load the current API")
+	f("no public packages", files{"a/a.go": "", "b/b.go": ""}, "there are none")
+
+	const alias = `package a; import "example.org/m/internal/i"; type T = i.T; func F(int) {}`
+	f("moved type without its field", files{"a/a.go": alias, "internal/i/t.go": `package i; type T struct{}`}, "./a.T: changed")
+}
+
+func TestUnreadableReleaseFails(t *testing.T) {
+	dir := t.TempDir()
+	writeFiles(t, dir, released)
+	err := checkAPI(dir, dir, []string{filepath.Join(dir, "v1")})
+	if err == nil || !strings.Contains(err.Error(), "load the API of v1") {
+		t.Errorf("got error %v; want a load error", err)
+	}
+}
