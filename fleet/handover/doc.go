@@ -26,7 +26,9 @@
 // Answered. Any word may be lost, come late, or come twice.
 //
 //   - metrics/scrape scrapes in Waiting too, but keeps the samples back until Start.
-//     Its state is empty: the word says that everything older is delivered.
+//     Its state is empty: the word says that everything older is delivered. A new owner
+//     that does not list the target sends no answer, so the old owner sends a Query
+//     at each slot until a node has served one.
 //   - profiles/scrape gives baselines away at once. They are worth nothing after others
 //     have gone on from them: those have counted what they would count.
 //   - A reader of logs sets AtLeastOnce. It opens a log at Serve or Start, with the

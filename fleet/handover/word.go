@@ -17,7 +17,7 @@ type Word struct {
 	Kind Kind
 	Key  owner.Key
 	Part string    // which of the things that share the key; empty: there is one
-	Slot time.Time // Given: the first of the new owner; Copied: as of when; else the one that was served
+	Slot time.Time // Given: the first of the new owner; Copied: as of when; Query, Unserved: the first in question; else the one that was served
 
 	// Only of Given and Copied, and only with a Part or with a State:
 	State  []byte // nil: there is none
@@ -35,7 +35,12 @@ const (
 	Vanished                 // to the former owner: it is on no list here, so it has ended
 	Given                    // to the new owner: go on, with State
 	Copied                   // to who may be the next owner: State as it is now
+	Query                    // to a later owner: a request for the result of its slots from Slot on
+	Unserved                 // to the sender of a Query: no such slot was served here
 )
+
+// lastKind is the highest Kind that this version decodes.
+const lastKind = Unserved
 
 // A note is words for one node, in the protobuf wire format, so that what a newer
 // version adds is skipped. Things that move together mostly share their slot, so
@@ -46,7 +51,7 @@ const (
 //	word  = 1 key (fixed64), 2 part, 3 slot (Unix ns), 4 state, 5 remark, 6 hops, 7 kind (none: Given)
 //
 // Nodes of commit 0358601 know groups of metrics and words of profiles, but no kind
-// in a word.
+// in a word. Nodes of commits 0358601 and c98868d skip Query and Unserved.
 
 // MaxState is how large a State may be; a larger one is not handed over.
 const MaxState = 3 << 20
@@ -139,7 +144,7 @@ func decode(b []byte) (words []Word, err error) {
 	err = eachField(b, func(f field) error {
 		switch f.tag {
 		case tag{1, protowire.VarintType}, tag{7, protowire.VarintType}:
-			w.Kind = Kind(min(f.number, uint64(Copied)+1))
+			w.Kind = Kind(min(f.number, uint64(lastKind)+1))
 		case tag{2, protowire.VarintType}:
 			w.Slot = time.UnixMilli(int64(f.number))
 		case tag{3, protowire.BytesType}:
@@ -159,7 +164,7 @@ func decode(b []byte) (words []Word, err error) {
 		}
 		return nil
 	})
-	if err != nil || w.Kind == 0 || w.Kind > Copied {
+	if err != nil || w.Kind == 0 || w.Kind > lastKind {
 		return nil, err
 	}
 	for ; len(keys) >= 8; keys = keys[8:] {

@@ -61,6 +61,7 @@ func TestNoteIsReadAsItWasWritten(t *testing.T) {
 	f()
 	f(someWords()[0])
 	f(someWords()...)
+	f(Word{Kind: Query, Slot: time.UnixMilli(250), Key: 1}, Word{Kind: Unserved, Slot: time.UnixMilli(250), Key: 2})
 }
 
 // A newer version may add fields and kinds.

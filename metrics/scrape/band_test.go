@@ -27,6 +27,8 @@ type band struct {
 	all     []*player
 	members map[string]owner.Member
 	dead    map[string]bool // those that crashed, once that is known
+
+	filter func(from, to string, note []byte) []byte // changes messages in transit; called with mu; nil: none
 }
 
 // A player is one node's pool.
@@ -76,7 +78,10 @@ func play(t *testing.T, n int, f func(b *band)) {
 }
 
 // start runs a pool with all targets. It sees the members of the moment.
-func (b *band) start(name string) {
+func (b *band) start(name string) { b.startWith(name, b.hosts) }
+
+// startWith runs a pool that lists only the given hosts.
+func (b *band) startWith(name string, hosts []string) {
 	p := &player{
 		name: name, sink: newRecorder(), registry: prometheus.NewRegistry(),
 		view: cell.New(b.now()), done: make(chan struct{}),
@@ -87,7 +92,7 @@ func (b *band) start(name string) {
 		go func() {
 			time.Sleep(noteTime)
 			if to := b.player(node); to != nil {
-				to.pool.Told(name, note)
+				to.pool.Told(name, b.applyFilter(name, node, note))
 			}
 		}()
 	}
@@ -101,7 +106,7 @@ func (b *band) start(name string) {
 		b.t.Fatal(err)
 	}
 	p.pool.SetSink(p.sink)
-	p.pool.SetTargets(targets(b.hosts...))
+	p.pool.SetTargets(targets(hosts...))
 	ctx, cancel := context.WithCancel(b.t.Context())
 	p.stop = cancel
 	go func() { defer close(p.done); _ = p.pool.Run(ctx) }()
@@ -109,6 +114,16 @@ func (b *band) start(name string) {
 	defer b.mu.Unlock()
 	b.players[name] = p
 	b.all = append(b.all, p)
+}
+
+// applyFilter returns a message as its receiver gets it.
+func (b *band) applyFilter(from, to string, note []byte) []byte {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.filter == nil {
+		return note
+	}
+	return b.filter(from, to, note)
 }
 
 func (b *band) player(name string) *player {

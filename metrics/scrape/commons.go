@@ -28,11 +28,12 @@ type Commons struct {
 	depot   *fetch.Depot
 	room    int64      // bytes of a body without a limit
 	ends    sync.Mutex // held while the series of a target end; taken before a target's mu
+	deleted deletedTargets
 
 	mu     sync.Mutex
 	pools  map[*Pool]struct{} // that have not ended
 	loop   *fetch.Loop        // of all of them; nil: there are none
-	outbox *post.Outbox       // of all of them
+	outbox *post.Outbox       // of all of them; nil: there was no pool and no call of SetTell yet
 }
 
 // NewCommons returns the Commons of pools that are still to be made, whose
@@ -66,6 +67,15 @@ func (c *Commons) Slots() (served, missed int64) {
 	return value(c.metrics.slotsServed), value(c.metrics.slotsMissed)
 }
 
+// SetTell sets the function that sends messages to other nodes, in place of the
+// Config.Tell of the first pool. A Commons needs it to respond to queries while it
+// has no pool. SetTell must be called before the first pool is made.
+func (c *Commons) SetTell(tell func(node string, note []byte)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.outbox = post.New(tell)
+}
+
 func (c *Commons) add(p *Pool) {
 	c.metrics.pools.Inc()
 	c.mu.Lock()
@@ -73,6 +83,8 @@ func (c *Commons) add(p *Pool) {
 	c.pools[p] = struct{}{}
 	if c.loop == nil {
 		c.loop = fetch.New(c.depot, dialer(&p.set.cfg), c.commitSoon)
+	}
+	if c.outbox == nil {
 		c.outbox = post.New(p.set.cfg.Tell)
 	}
 	p.loop, p.outbox = c.loop, c.outbox
@@ -129,6 +141,7 @@ func (c *Commons) Told(log *slog.Logger, from string, note []byte) {
 	for _, p := range c.list() {
 		p.heed(from, words)
 	}
+	c.answerQueries(from, words)
 }
 
 // twins returns the targets of other pools than p that have the labels of t,

@@ -14,7 +14,9 @@
 //     scrape began later than 2 ms or 1 % of the interval after it.
 //   - A target that another node takes over gets no marker (handover.go). What
 //     is remembered of it is kept for two intervals, in case it comes back or its
-//     new owner says that it ended on the way.
+//     new owner says that it ended on the way. Until another node confirms a scrape,
+//     the old owner keeps the series and marks them if the target is removed
+//     (confirm.go).
 //   - The first samples of a target that comes from another node are kept back
 //     until that one has delivered its own, five seconds at most (hold.go).
 //   - When a target goes away and another with the same labels goes on with its

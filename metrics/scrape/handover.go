@@ -19,10 +19,10 @@ import (
 //	                                              └─ fails, or the target is not listed any more:
 //	                                                 tells the old owner, which marks the series
 //
-// Between the two the new owner knows no series yet, and the old one does not
-// know what the scrape brought; so they tell each other. What is lost with a note,
-// with an owner that has left or died, or with series that end exactly at the move,
-// goes stale at the receiver by itself, some minutes later.
+// The old owner keeps the memory longer if no other node confirms a scrape (confirm.go).
+// Series get no marker if their last owner has left or died before they end, or if the
+// target stops exposing them exactly at the move. Such series go stale at the receiver
+// some minutes later.
 
 // say tells a node something about a target.
 func (p *Pool) say(node string, kind handover.Kind, slot time.Time, key owner.Key) {
@@ -33,9 +33,14 @@ func (p *Pool) say(node string, kind handover.Kind, slot time.Time, key owner.Ke
 // that move between the two. It returns at once.
 func (p *Pool) Told(from string, note []byte) {
 	p.mu.Lock()
-	log := p.set.log
+	log, ended := p.set.log, p.deaf
 	p.mu.Unlock()
-	p.heed(from, wordsOf(log, from, note))
+	if ended {
+		return
+	}
+	words := wordsOf(log, from, note)
+	p.heed(from, words)
+	p.commons.answerQueries(from, words)
 }
 
 // wordsOf returns what a note says that can be read.
@@ -59,18 +64,20 @@ func (p *Pool) heed(from string, words []handover.Word) {
 	view, removed := p.set.cfg.View.Load(), false
 	for _, w := range words {
 		t := p.targets[w.Key]
-		if t == nil || time.Since(w.Slot).Abs() > schedule.MaxLost*t.id.Interval {
-			continue
-		}
-		var s handover.Step[nothing]
-		if w.Kind == handover.Given {
+		switch {
+		case t == nil || w.Kind == handover.Query:
+		case w.Kind == handover.Unserved:
+			t.receiveUnserved(from, w.Slot)
+		case time.Since(w.Slot).Abs() > schedule.MaxLost*t.id.Interval:
+		case w.Kind == handover.Given:
 			if former, ok := t.id.owner(view, w.Slot.Add(-t.id.Interval)); ok && former.Name == from {
-				s = t.custody.Receive(w.Slot, nothing{})
+				removed = p.followLocked(t, t.custody.Receive(w.Slot, nothing{})) || removed
 			}
-		} else if heir, ok := t.id.owner(view, w.Slot); ok && heir.Name == from && (heir.Name != p.set.cfg.Self || heir.Peer) {
-			s = t.custody.Answered(w.Slot, w.Kind)
+		default:
+			if heir, ok := t.id.owner(view, w.Slot); ok && heir.Name == from && (heir.Name != p.set.cfg.Self || heir.Peer) {
+				removed = p.receiveResultLocked(t, from, w) || removed
+			}
 		}
-		removed = p.followLocked(t, s) || removed
 	}
 	if removed {
 		p.scheduleLocked()
@@ -109,20 +116,21 @@ func (p *Pool) followLocked(t *target, s handover.Step[nothing]) (removed bool) 
 	case handover.Forget:
 		p.turnLocked(t, t.forget)
 	}
-	if t.isGone() && t.custody.Stage() == handover.Away {
-		delete(p.targets, t.id.key)
-		return true
+	if t.custody.Stage() != handover.Away {
+		return false
 	}
-	return false
+	p.clearMoveLocked(t)
+	if t.isGone() {
+		p.deleteLocked(t)
+	}
+	return t.isGone()
 }
 
-// loseLocked takes notice of a slot of t that is another node's. It reports
-// whether the target was removed. It needs mu.
-func (p *Pool) loseLocked(t *target, l schedule.Lost) bool {
-	if l.Slots == 1 && l.Owner != "" && !t.isGone() {
-		p.set.metrics.moved.Inc()
-	}
-	return p.followLocked(t, t.custody.Lose(l.Slot, p.peers.Reached(l.Owner), l.Slots == schedule.MaxLost))
+// deleteLocked removes t from the pool. It needs mu.
+func (p *Pool) deleteLocked(t *target) {
+	p.clearMoveLocked(t)
+	delete(p.targets, t.id.key)
+	p.commons.deleted.add(t.id.key, t.history, t.id.Interval)
 }
 
 // endGone marks the series of targets that are gone and would have been marked
@@ -132,7 +140,11 @@ func (p *Pool) endGone() {
 	defer p.mu.Unlock()
 	now := time.Now()
 	for _, t := range p.targets {
-		p.followLocked(t, t.custody.Close(now))
+		s := t.custody.Close(now)
+		if s.Do == handover.Nothing && t.isGone() && t.move != nil && t.move.unserved {
+			s = t.custody.Answered(now, handover.Vanished)
+		}
+		p.followLocked(t, s)
 	}
 }
 
@@ -169,11 +181,16 @@ func (p *Pool) settle(j *job, r walk.Result) {
 		j.t.failed = time.Now().UnixNano()
 	}
 	j.t.size, j.t.contentType = j.size, j.contentType
+	failed := r.Ended && !j.unconfirmed // the former owner has to mark the series
+	if r.Kept {
+		j.t.history.record(j.slot, j.back, failed)
+	}
 	if r.Kept && j.t.custody.Answer(j.from) {
 		kind := handover.Answered
-		if r.Ended {
+		if failed {
 			kind = handover.Failed
 		}
 		p.say(j.from, kind, j.slot, j.id.key)
 	}
+	p.answerDeferredLocked(j.t)
 }

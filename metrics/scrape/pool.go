@@ -53,6 +53,11 @@ type Pool struct {
 	deaf     bool                  // notes come too late
 	renewed  time.Time             // when Renew was called last
 
+	// Pending moves whose slots the clock no longer reports:
+	overdue   map[*target]struct{}
+	recheck   *time.Timer // calls checkOverdue; nil: no move was overdue yet
+	recheckAt time.Time   // zero: recheck is not armed
+
 	// Of the round that is being served:
 	held     []*target
 	partings []parting
@@ -77,7 +82,7 @@ func New(cfg Config) (*Pool, error) {
 	}
 	set.join(commons)
 	p := &Pool{
-		set: set, sink: telemetry.Fanout(nil), targets: map[owner.Key]*target{},
+		set: set, sink: telemetry.Fanout(nil), targets: map[owner.Key]*target{}, overdue: map[*target]struct{}{},
 		stopping: make(chan struct{}), commons: commons, walks: commons.walks,
 	}
 	p.clock = schedule.New(schedule.Config{Self: cfg.Self, View: cfg.View, Lease: cfg.Lease, Log: cfg.Log, Serve: p.serve})
@@ -281,13 +286,13 @@ func (p *Pool) keyOfLocked() func(telemetry.Target) owner.Key {
 // or elsewhere, or of whose slots nothing was heard for long. It needs mu.
 func (p *Pool) removeLocked(now time.Time) []*target {
 	var removed []*target
-	for key, t := range p.targets {
+	for _, t := range p.targets {
 		if !t.isGone() {
 			continue
 		}
 		away, silent := t.custody.Stage() == handover.Away, now.Sub(t.custody.Gone()) > 2*schedule.MaxLost*t.id.Interval
 		if away && !p.inherits(t, now) || t.turns == 0 && silent {
-			delete(p.targets, key)
+			p.deleteLocked(t)
 			removed = append(removed, t)
 		}
 	}
@@ -330,6 +335,9 @@ func (p *Pool) Run(ctx context.Context) error {
 	p.clock.Run(ctx)
 	p.mu.Lock()
 	p.deaf = true // nothing begins that wg does not know
+	if p.recheck != nil {
+		p.recheck.Stop()
+	}
 	p.mu.Unlock()
 	close(p.stopping)
 	p.wg.Wait()
@@ -375,7 +383,17 @@ func (p *Pool) serve(r schedule.Round) {
 // dueLocked serves a slot of t. It reports whether the target was removed. It
 // needs mu.
 func (p *Pool) dueLocked(t *target, d schedule.Due) bool {
-	s := t.custody.Due(d.Slot, p.peers.Reached(d.From))
+	former, unconfirmed := p.peers.Reached(d.From), t.move != nil
+	if unconfirmed {
+		if t.isGone() {
+			return p.checkMoveLocked(t, d.Slot, "")
+		}
+		if len(t.move.open) == 0 {
+			former = "" // no other node has scraped the target, so no samples are on their way
+		}
+		p.clearMoveLocked(t)
+	}
+	s := t.custody.Due(d.Slot, former)
 	switch s.Do {
 	case handover.Wait:
 		p.holdLocked(t)
@@ -383,7 +401,7 @@ func (p *Pool) dueLocked(t *target, d schedule.Due) bool {
 	default:
 		return p.followLocked(t, s)
 	}
-	p.startLocked(t, d)
+	p.startLocked(t, d, unconfirmed)
 	return false
 }
 
@@ -391,8 +409,8 @@ func (p *Pool) dueLocked(t *target, d schedule.Due) bool {
 // one before. A slot that finds more is left out.
 const maxTurns = 2
 
-// startLocked starts a scrape. It needs mu.
-func (p *Pool) startLocked(t *target, d schedule.Due) {
+// startLocked starts a scrape; see job for unconfirmed. It needs mu.
+func (p *Pool) startLocked(t *target, d schedule.Due, unconfirmed bool) {
 	if t.turns == maxTurns {
 		p.set.metrics.slotsMissed.Inc()
 		p.set.log.Warn("scrape skipped: the previous one of this target is still running", "target", t.id.Shown)
@@ -402,12 +420,12 @@ func (p *Pool) startLocked(t *target, d schedule.Due) {
 	j := &job{
 		set: p.set, sink: p.sink, t: t, id: t.id, slot: d.Slot, late: d.Late, caughtUp: d.CaughtUp,
 		from: t.custody.Former(), back: t.back, made: now, start: now, err: p.tooMany, hold: t.hold,
-		size: t.size, contentType: t.contentType, since: p.sinceLocked(t, now),
+		size: t.size, contentType: t.contentType, since: p.sinceLocked(t, now), unconfirmed: unconfirmed,
 	}
 	j.renew = !t.served.IsZero() && !j.since.Before(t.served)
 	idle := t.turns == 0 && t.isDone()
 	t.turns++
-	t.back, t.served = false, d.Slot
+	t.back, t.confirmed, t.served = false, false, d.Slot
 	if idle && j.err == nil && p.set.plain && t.id.addr != "" && t.unusual != t.id {
 		p.getLocked(j)
 		return

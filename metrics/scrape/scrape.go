@@ -40,6 +40,10 @@ type job struct {
 	from     string     // node that scraped the target before us, and lives; empty: none
 	hold     *walk.Hold // keeps what is appended back; nil: nothing does
 	back     bool       // others have scraped the target since we last did
+
+	// The target returns from a move that no node confirmed. This node then marks
+	// the series that have ended, and the former owner does not.
+	unconfirmed bool
 }
 
 // timestamp returns the time of the samples of a scrape that begins at start.
@@ -100,7 +104,7 @@ func (p *Pool) work(j *job, pg fetch.Page) walk.Result {
 	}
 	w := <-p.walks // bounds the work at one time to the processors there are
 	defer func() { p.walks <- w }()
-	t.memory.Resume(j.back, j.from != "")
+	t.memory.Resume(j.back, j.from != "" && !j.unconfirmed)
 	r := w.Take(&walk.Visit{
 		Rules: &j.set.cfg.Rules, Generation: j.set.generation, Target: &j.id.Target, Memory: &t.memory,
 		Sink: j.sink, Hold: j.hold, Start: j.start, Time: j.timestamp(j.start), Page: pg, Err: j.explained(),

@@ -256,6 +256,11 @@ type target struct {
 	failed  int64         // when a scrape failed last, Unix ns; 0: never
 	unusual *identity     // that package fetch cannot get; nil: it can, or was not asked
 
+	move      *pendingMove    // nil: the target has not moved, or the move is confirmed
+	confirmed bool            // another node has scraped the target since this node last did
+	history   history         // of the scrapes on this node
+	queries   []deferredQuery // that wait for the scrape in flight
+
 	size        int    // bytes of the last body as it came
 	contentType string // of the last body
 

@@ -257,3 +257,20 @@ func TestSinkIsReplaced(t *testing.T) {
 		}
 	})
 }
+
+// A node that joins after all pods of a job were deleted has no pool. It still
+// responds to the old owners, which learn of the deletion later.
+func TestPodsUnknownToNodeWithoutPoolsAreMarkedOnce(t *testing.T) {
+	play(t, []*Job{job("j", settings(), upTo(20)...)}, func(c *crew) {
+		c.jobs = nil
+		c.join("d")
+		time.Sleep(45 * time.Second)
+		c.set()
+		time.Sleep(3 * interval)
+		for i := range 20 {
+			if m := c.markers(i, "x"); len(m) != 1 {
+				t.Errorf("pod %d is marked %v", i, m)
+			}
+		}
+	})
+}

@@ -1,0 +1,142 @@
+package scrape
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/handover"
+	"github.com/divvy-collector/divvy/fleet/owner"
+)
+
+// A history summarizes the scrapes of a target on this node, for responses to the
+// queries of former owners (confirm.go). Times are Unix ms.
+type history struct {
+	last   int64 // slot of the last scrape that the sink accepted; 0: none
+	failed int64 // first slot since the target moved here, if every scrape since has failed; else 0
+}
+
+// record adds a scrape. returned says that other nodes owned the slots before it.
+func (h *history) record(slot time.Time, returned, failed bool) {
+	switch {
+	case !failed:
+		h.failed = 0
+	case returned || h.last == 0:
+		h.failed = slot.UnixMilli()
+	}
+	h.last = slot.UnixMilli()
+}
+
+// buildResponse returns the response to a query.
+func (h history) buildResponse(query handover.Word) handover.Word {
+	switch first := query.Slot.UnixMilli(); {
+	case h.last == 0 || h.last < first:
+		return handover.Word{Kind: handover.Unserved, Key: query.Key, Slot: query.Slot}
+	case h.failed != 0 && h.failed >= first:
+		return handover.Word{Kind: handover.Failed, Key: query.Key, Slot: time.UnixMilli(h.failed)}
+	}
+	return handover.Word{Kind: handover.Answered, Key: query.Key, Slot: time.UnixMilli(h.last)}
+}
+
+// A deferredQuery is a query that arrived during a scrape of its target.
+type deferredQuery struct {
+	from  string
+	query handover.Word
+}
+
+// answerQueries responds to the queries among the messages of a node, including
+// queries for targets that no pool has.
+func (c *Commons) answerQueries(from string, words []handover.Word) {
+	queries := slices.DeleteFunc(slices.Clone(words), func(w handover.Word) bool { return w.Kind != handover.Query })
+	c.mu.Lock()
+	outbox := c.outbox
+	c.mu.Unlock()
+	if len(queries) == 0 || outbox == nil {
+		return
+	}
+	for _, p := range c.list() {
+		queries = p.answerQueries(from, queries)
+	}
+	for _, q := range queries {
+		outbox.Say(from, c.deleted.get(q.Key).buildResponse(q))
+	}
+}
+
+// answerQueries responds to the queries for targets that this pool has scraped or is
+// scraping. It returns the other queries.
+func (p *Pool) answerQueries(from string, queries []handover.Word) []handover.Word {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.DeleteFunc(queries, func(q handover.Word) bool {
+		t := p.targets[q.Key]
+		if t == nil {
+			return false
+		}
+		if t.turns > 0 {
+			t.queries = slices.DeleteFunc(t.queries, func(d deferredQuery) bool { return d.from == from })
+			t.queries = append(t.queries, deferredQuery{from: from, query: q})
+			return true
+		}
+		response := t.history.buildResponse(q)
+		if response.Kind == handover.Unserved {
+			return false // another pool may have the same target
+		}
+		p.outbox.Say(from, response)
+		return true
+	})
+}
+
+// answerDeferredLocked responds to the queries that waited for a scrape of t. It
+// needs mu.
+func (p *Pool) answerDeferredLocked(t *target) {
+	if len(t.queries) > 0 && p.targets[t.id.key] == t {
+		for _, d := range t.queries {
+			p.outbox.Say(d.from, t.history.buildResponse(d.query))
+		}
+	}
+	t.queries = nil
+}
+
+// pruneEvery is the minimum time between two passes over the deleted targets.
+const pruneEvery = time.Minute
+
+// deletedTargets keeps the history of deleted targets for as long as a former owner
+// may repeat a query. Without it, that owner would mark the series a second time.
+// Any number of goroutines may use it.
+type deletedTargets struct {
+	mu      sync.Mutex
+	entries map[owner.Key]deletedTarget
+	pruned  time.Time
+}
+
+type deletedTarget struct {
+	history history
+	expires time.Time
+}
+
+// add stores the history of a target and removes expired entries.
+func (d *deletedTargets) add(key owner.Key, h history, interval time.Duration) {
+	now := time.Now()
+	expires := time.UnixMilli(h.last).Add((maxQueries + 1) * interval)
+	if now.After(expires) {
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.entries == nil {
+		d.entries = map[owner.Key]deletedTarget{}
+	}
+	if now.Sub(d.pruned) >= pruneEvery {
+		maps.DeleteFunc(d.entries, func(_ owner.Key, e deletedTarget) bool { return now.After(e.expires) })
+		d.pruned = now
+	}
+	d.entries[key] = deletedTarget{history: h, expires: expires}
+}
+
+// get returns the history of a deleted target, or the zero history.
+func (d *deletedTargets) get(key owner.Key) history {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.entries[key].history
+}
