@@ -1,0 +1,241 @@
+package e2e
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/klauspost/compress/s2"
+	"go.opentelemetry.io/collector/pdata/plog/plogotlp"
+	"go.opentelemetry.io/collector/pdata/pmetric/pmetricotlp"
+	"go.opentelemetry.io/collector/pdata/ptrace/ptraceotlp"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	grpcstatus "google.golang.org/grpc/status"
+
+	"github.com/divvy-collector/divvy/internal/profileserver"
+	"github.com/divvy-collector/divvy/internal/receivers/loki"
+)
+
+// deliveries has the items that a backend has accepted, in the order of their arrival. A key
+// names a sequence whose order divvy keeps: a stream, a series, or a signal of one tenant.
+type deliveries map[string][]string
+
+func (d deliveries) countItems() (n int) {
+	for _, items := range d {
+		n += len(items)
+	}
+	return n
+}
+
+// A backendFault returns the status with which a request is rejected, or 0 to accept it.
+type backendFault func(tenant string, body []byte) int
+
+// rejectAll is an outage.
+func rejectAll(string, []byte) int { return http.StatusServiceUnavailable }
+
+// failOn returns a fault with an internal error for each request that contains one of the words.
+func failOn(words ...string) backendFault {
+	return func(_ string, body []byte) int {
+		if slices.ContainsFunc(words, func(w string) bool { return bytes.Contains(body, []byte(w)) }) {
+			return http.StatusInternalServerError
+		}
+		return 0
+	}
+}
+
+// A storageBackend accepts all signals over HTTP on port 3100, and traces over gRPC on port 5317.
+type storageBackend struct {
+	ptraceotlp.UnimplementedGRPCServer
+
+	mu       sync.Mutex
+	fault    backendFault // nil: none
+	loki     *loki.Loki
+	metrics  *transcript
+	profiles *profileserver.Server
+	otlp     deliveries
+}
+
+// startStorageBackend starts a backend that ends with the test.
+func startStorageBackend(w *world) *storageBackend {
+	w.t.Helper()
+	b := &storageBackend{}
+	b.reset()
+	server := w.serve(w.host+":3100", b)
+	w.t.Cleanup(func() { server.Close() })
+	listener, err := net.Listen("tcp", w.host+":5317")
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	grpcServer := grpc.NewServer()
+	ptraceotlp.RegisterGRPCServer(grpcServer, b)
+	go func() { _ = grpcServer.Serve(listener) }()
+	w.t.Cleanup(grpcServer.Stop)
+	return b
+}
+
+// reset removes the fault and all accepted items.
+func (b *storageBackend) reset() {
+	const anyAge = 200 * 365 * 24 * time.Hour
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.fault, b.otlp = nil, deliveries{}
+	b.loki = loki.New(loki.Config{MaxAge: anyAge, MaxAhead: anyAge})
+	b.metrics, b.profiles = &transcript{lines: map[string][]string{}}, profileserver.New()
+}
+
+func (b *storageBackend) setFault(f backendFault) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.fault = f
+}
+
+// ServeHTTP applies the fault and passes the request to the receiver of its protocol.
+func (b *storageBackend) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	body, err := io.ReadAll(r.Body)
+	if err != nil {
+		return
+	}
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	tenant, plain := r.Header.Get("X-Scope-OrgID"), body
+	if strings.HasPrefix(r.URL.Path, "/loki/") || strings.HasPrefix(r.URL.Path, "/write/") {
+		plain, _ = s2.Decode(nil, body) // the receiver reports an invalid body
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch {
+	case b.fault != nil && b.fault(tenant, plain) != 0:
+		http.Error(w, "injected fault", b.fault(tenant, plain))
+	case strings.HasPrefix(r.URL.Path, "/loki/"):
+		b.loki.ServeHTTP(w, r)
+	case strings.HasPrefix(r.URL.Path, "/write/"):
+		b.metrics.ServeHTTP(w, r)
+	case strings.HasPrefix(r.URL.Path, "/v1/"):
+		if err := b.recordOTLPLocked(strings.TrimPrefix(r.URL.Path, "/v1/"), tenant, body); err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+		}
+	default:
+		b.profiles.ServeHTTP(w, r)
+	}
+}
+
+// Export accepts traces over gRPC.
+func (b *storageBackend) Export(_ context.Context, r ptraceotlp.ExportRequest) (ptraceotlp.ExportResponse, error) {
+	body, err := r.MarshalProto()
+	if err != nil {
+		return ptraceotlp.NewExportResponse(), err
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.fault != nil && b.fault("", body) != 0 {
+		return ptraceotlp.NewExportResponse(), grpcstatus.Error(codes.Unavailable, "injected fault")
+	}
+	return ptraceotlp.NewExportResponse(), b.recordOTLPLocked("traces", "", body)
+}
+
+// recordOTLPLocked records each resource of a request as one item in JSON. The caller holds b.mu.
+func (b *storageBackend) recordOTLPLocked(signal, tenant string, body []byte) error {
+	request := map[string]interface {
+		UnmarshalProto([]byte) error
+		MarshalJSON() ([]byte, error)
+	}{
+		"traces": ptraceotlp.NewExportRequest(), "metrics": pmetricotlp.NewExportRequest(), "logs": plogotlp.NewExportRequest(),
+	}[signal]
+	if err := request.UnmarshalProto(body); err != nil {
+		return err
+	}
+	if logs, ok := request.(plogotlp.ExportRequest); ok {
+		clearObservedTimes(logs)
+	}
+	text, err := request.MarshalJSON()
+	if err != nil {
+		return err
+	}
+	var fields map[string][]json.RawMessage
+	if err := json.Unmarshal(text, &fields); err != nil {
+		return err
+	}
+	key := strings.TrimSpace(signal + " " + tenant)
+	for _, resource := range fields[otlpResourceFields[signal]] {
+		b.otlp[key] = append(b.otlp[key], normalizeJSON(string(resource)))
+	}
+	return nil
+}
+
+// otlpResourceFields names the list of resources in a request of each signal.
+var otlpResourceFields = map[string]string{"traces": "resourceSpans", "metrics": "resourceMetrics", "logs": "resourceLogs"}
+
+// clearObservedTimes removes the times that otelcol.receiver.filelog takes from the clock.
+func clearObservedTimes(r plogotlp.ExportRequest) {
+	for _, resource := range r.Logs().ResourceLogs().All() {
+		for _, scope := range resource.ScopeLogs().All() {
+			for _, record := range scope.LogRecords().All() {
+				record.SetObservedTimestamp(0)
+			}
+		}
+	}
+}
+
+// normalizeJSON returns valid JSON with sorted fields and without spaces.
+func normalizeJSON(text string) string {
+	var v any
+	if err := json.Unmarshal([]byte(text), &v); err != nil {
+		panic(fmt.Sprintf("BUG: %v in %s", err, text))
+	}
+	out, _ := json.Marshal(v) // a decoded value can be encoded
+	return string(out)
+}
+
+// listDeliveries returns all items that were accepted since the last reset.
+func (b *storageBackend) listDeliveries() deliveries {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	all := deliveries{}
+	add := func(key, item string) { all[key] = append(all[key], item) }
+	for _, line := range b.loki.Lines() {
+		add(strings.TrimSpace(line.Tenant+" "+line.Labels), formatLokiLine(line))
+	}
+	for range b.loki.Doubles() {
+		add("duplicates", "a line arrived again")
+	}
+	for _, path := range []string{"/write/v1", "/write/v2"} {
+		for _, line := range b.metrics.of(path) {
+			series, value, _ := strings.Cut(line, "} ")
+			if exemplar, ok := strings.CutPrefix(value, "exemplar "); ok {
+				add(path+" "+series+"} exemplars", exemplar)
+			} else {
+				add(path+" "+series+"}", value)
+			}
+		}
+	}
+	for _, p := range b.profiles.Pushes() {
+		add(strings.TrimSpace(p.URL+" "+p.Labels.String()), formatProfile(p))
+	}
+	for key, items := range b.otlp {
+		all[key] = slices.Clone(items)
+	}
+	return all
+}
+
+// formatLokiLine returns the time, the text and the structured metadata of a line.
+func formatLokiLine(line loki.Line) string {
+	text := line.Time.UTC().Format(time.RFC3339Nano) + " " + line.Text
+	for _, name := range slices.Sorted(maps.Keys(line.Meta)) {
+		text += fmt.Sprintf(" [%s=%s]", name, line.Meta[name])
+	}
+	return text
+}
+
+// formatProfile returns the ID, the content type and the bytes of a profile.
+func formatProfile(p profileserver.Push) string {
+	return fmt.Sprintf("id=%s type=%s %s", p.ID, p.Header.Get("Content-Type"), p.Raw)
+}

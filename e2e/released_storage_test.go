@@ -1,0 +1,290 @@
+package e2e
+
+import (
+	"archive/zip"
+	"bytes"
+	"flag"
+	"io"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/divvy-collector/divvy/internal/testbed"
+)
+
+var writeStorage = flag.String("write-storage", "", "let the release with this commit write testdata/storage-COMMIT in TestReleasedStorageIsRead")
+
+// storageReleases lists the releases whose data for storageCases is in testdata.
+var storageReleases = []string{"c98868d"}
+
+// storageTimeout bounds each wait of a storageCase.
+const storageTimeout = 30 * time.Second
+
+// A storageCase checks one format below --storage.path with two programs: the first one
+// writes the storage, and the second one reads it.
+type storageCase struct {
+	name string
+
+	static   bool // the data is in testdata
+	upgrade  bool // the release writes the data during the test
+	rollback bool // the binary under test writes the data, and the release reads it
+
+	// write runs the first program and ends it. Components with the label "before" exist
+	// only in this phase, so their state has no effect on the second program.
+	write func(*storageWorld)
+
+	// files has patterns of the files that a release must have written. They prove that
+	// write has produced the format that the case is about.
+	files []string
+
+	// prepare configures the second program and sets up its sources.
+	prepare func(*storageWorld)
+
+	// want is everything that the second program must deliver.
+	want deliveries
+}
+
+// storageCases returns the cases of all formats.
+func storageCases() []storageCase {
+	return slices.Concat(queueCases, otlpCases, positionCases, moduleCases)
+}
+
+// The binary under test delivers all data that a release has left in testdata, exactly once
+// and in order, and its sources continue at the stored positions.
+func TestReleasedStorageIsRead(t *testing.T) {
+	t.Parallel()
+	releases := storageReleases
+	if *writeStorage != "" {
+		releases = []string{*writeStorage}
+	}
+	for _, commit := range releases {
+		for _, c := range storageCases() {
+			if !c.static {
+				continue
+			}
+			t.Run(commit+"/"+c.name, func(t *testing.T) {
+				t.Parallel()
+				archive := filepath.Join("testdata", "storage-"+commit, c.name+".zip")
+				if *writeStorage != "" {
+					generateStorage(t, c, older(t, commit), archive)
+				}
+				s := newStorageWorld(t)
+				s.unpackStorage(archive)
+				s.checkDelivery(c, "")
+			})
+		}
+	}
+}
+
+// Some formats contain inodes, absolute paths or addresses, or expire. The release writes
+// these during the test.
+func TestReleasedStorageSurvivesUpgrade(t *testing.T) {
+	release := older(t, "c98868d")
+	t.Parallel()
+	for _, c := range storageCases() {
+		if !c.upgrade {
+			continue
+		}
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			s := newStorageWorld(t)
+			s.program = release
+			c.write(s)
+			s.checkFiles(c.files)
+			s.checkDelivery(c, "")
+		})
+	}
+}
+
+// The release delivers the queues of the binary under test and continues at its positions.
+func TestReleasedStorageSurvivesRollback(t *testing.T) {
+	release := older(t, "c98868d")
+	t.Parallel()
+	for _, c := range storageCases() {
+		if !c.rollback {
+			continue
+		}
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			s := newStorageWorld(t)
+			c.write(s)
+			s.checkDelivery(c, release)
+		})
+	}
+}
+
+// generateStorage lets program write the storage for c and saves it as a zip archive, without
+// lock files and without the state of components that have the label "before".
+func generateStorage(t *testing.T, c storageCase, program, archive string) {
+	t.Helper()
+	s := newStorageWorld(t)
+	s.program = program
+	c.write(s)
+	s.checkFiles(c.files)
+	var out bytes.Buffer
+	w, storage := zip.NewWriter(&out), os.DirFS(s.storage)
+	s.must(fs.WalkDir(storage, ".", func(name string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() || strings.HasSuffix(name, "lock") || strings.Contains(name, ".before/") {
+			return err
+		}
+		data, err := fs.ReadFile(storage, name)
+		s.must(err)
+		if bytes.Contains(data, []byte(s.dir)) {
+			t.Fatalf("%s contains the temporary path %s", name, s.dir)
+		}
+		file, err := w.Create(name)
+		s.must(err)
+		_, err = file.Write(data)
+		return err
+	}))
+	s.must(w.Close())
+	writeFileWithParents(t, archive, out.Bytes())
+}
+
+// unpackStorage extracts a zip archive into the storage path.
+func (s *storageWorld) unpackStorage(archive string) {
+	s.t.Helper()
+	r, err := zip.OpenReader(archive)
+	s.must(err)
+	defer r.Close()
+	s.must(os.CopyFS(s.storage, r))
+}
+
+// writeFileWithParents writes a file and creates its directory.
+func writeFileWithParents(t *testing.T, name string, data []byte) {
+	t.Helper()
+	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(name, data, 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// A storageWorld is a divvy and the backend of its exporters. Configurations find the
+// address of both in the environment variable HOST, and the directory of the divvy in DIR.
+type storageWorld struct {
+	*world
+	*divvy
+	backend *storageBackend
+}
+
+// newStorageWorld returns a world whose backend listens. Its divvy does not run yet.
+func newStorageWorld(t *testing.T) *storageWorld {
+	t.Helper()
+	w := newWorld(t, testbed.FleetConfig{Targets: 1})
+	s := &storageWorld{world: w, divvy: w.newDivvy(), backend: startStorageBackend(w)}
+	s.args = []string{"--stability.level=experimental"}
+	s.env = []string{"HOST=" + w.host, "DIR=" + s.dir}
+	return s
+}
+
+// must fails the test on an error.
+func (s *storageWorld) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// checkDelivery runs program on the storage and compares its deliveries with c.want. An empty
+// program is the binary under test.
+func (s *storageWorld) checkDelivery(c storageCase, program string) {
+	s.t.Helper()
+	s.program = program
+	s.backend.reset()
+	c.prepare(s)
+	defer func() {
+		if diff := cmp.Diff(c.want, s.backend.listDeliveries()); diff != "" {
+			s.t.Errorf("deliveries (-want +got):\n%s", diff)
+		}
+	}()
+	s.start()
+	s.waitForItems(c.want.countItems())
+	s.stop() // the queues are drained, so duplicates have arrived too
+
+	// A second run finds nothing to deliver, unless the first one has left the old data unchanged.
+	s.start()
+	s.stop()
+}
+
+// waitForItems waits until the backend has accepted n items in total.
+func (s *storageWorld) waitForItems(n int) {
+	s.t.Helper()
+	s.until(storageTimeout, "the backend accepts all items", func() bool {
+		return s.backend.listDeliveries().countItems() >= n
+	})
+}
+
+// findFiles returns the paths of the files below the storage path that match the pattern.
+func (s *storageWorld) findFiles(pattern string) []string {
+	s.t.Helper()
+	names, err := filepath.Glob(filepath.Join(s.storage, pattern))
+	s.must(err)
+	return names
+}
+
+// waitForRecord waits until a matching file below the storage path contains the word. Snappy
+// keeps the first occurrence of a word in a small record as it is.
+func (s *storageWorld) waitForRecord(pattern, word string) {
+	s.t.Helper()
+	s.until(storageTimeout, pattern+" contains "+word, func() bool {
+		return slices.ContainsFunc(s.findFiles(pattern), func(name string) bool {
+			data, _ := os.ReadFile(name) // divvy may have deleted the file
+			return bytes.Contains(data, []byte(word))
+		})
+	})
+}
+
+// checkFiles fails the test unless each pattern matches a file below the storage path.
+func (s *storageWorld) checkFiles(patterns []string) {
+	s.t.Helper()
+	for _, pattern := range patterns {
+		if len(s.findFiles(pattern)) == 0 {
+			s.t.Fatalf("the release has not written %s", pattern)
+		}
+	}
+}
+
+// A storageRequest is a request to the receiver of divvy, which listens on port 3500.
+type storageRequest struct {
+	path, contentType, tenant string
+	body                      []byte
+}
+
+// post sends a request to divvy, which must accept it.
+func (s *storageWorld) post(r storageRequest) {
+	s.t.Helper()
+	var resp *http.Response
+	s.until(storageTimeout, "the receiver of divvy listens", func() bool {
+		req, err := http.NewRequestWithContext(s.t.Context(), http.MethodPost, "http://"+s.host+":3500"+r.path, bytes.NewReader(r.body))
+		s.must(err)
+		req.Header.Set("Content-Type", r.contentType)
+		if r.tenant != "" {
+			req.Header.Set("X-Scope-OrgID", r.tenant)
+		}
+		resp, err = direct.RoundTrip(req)
+		return err == nil
+	})
+	defer resp.Body.Close()
+	if text, _ := io.ReadAll(resp.Body); resp.StatusCode/100 != 2 {
+		s.t.Fatalf("post to %s: %s: %s", r.path, resp.Status, text)
+	}
+}
+
+// useConfig returns a prepare function that only sets the configuration.
+func useConfig(text string) func(*storageWorld) {
+	return func(s *storageWorld) { s.configure(text) }
+}
+
+// storageTime returns a fixed time in the past plus the given seconds.
+func storageTime(seconds int) time.Time {
+	return time.Date(2026, time.January, 1, 0, 0, seconds, 123456789, time.UTC)
+}
