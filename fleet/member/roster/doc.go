@@ -23,7 +23,8 @@
 // From, one that is asked to stop announces Until, both a Lead from now when
 // others take part; everybody switches at that instant. The change is
 // delivered to every peer until it acknowledges, and the date is moved once by
-// a lead if somebody alive is still missing shortly before it.
+// a lead if somebody alive is still missing shortly before it. If all serving
+// nodes are leaving, a joining node starts when the last of them stops.
 //
 // A node that was stopped is fenced: it withdraws at once, says until when it
 // had served, and joins anew. Its entry keeps that window, and also one that it

@@ -6,7 +6,8 @@ import (
 )
 
 // Ready says that this node can serve from now on. It announces From: a lead
-// from now, or now if nobody else takes part.
+// from now, sooner if all serving nodes leave before that, or now if no other
+// node takes part.
 func (r *Roster) Ready(now time.Time) {
 	if r.ready.IsZero() && r.stage != Leaving && r.stage != Left {
 		r.ready = now
@@ -24,8 +25,8 @@ func (r *Roster) tryJoin(now time.Time) {
 		return
 	}
 	r.self.From = round(now)
-	if r.others(now) {
-		r.self.From = round(now.Add(r.cfg.Lead))
+	if r.HasParticipants(now) {
+		r.self.From = r.limitFrom(now, round(now.Add(r.cfg.Lead)))
 	}
 	r.self.Until = time.Time{}
 	r.stage, r.moved = Joining, false
@@ -56,7 +57,7 @@ func (r *Roster) Leave(now time.Time) {
 		}
 	case Serving:
 		r.self.Until = round(now)
-		if r.others(now) {
+		if r.HasParticipants(now) {
 			r.self.Until = round(now.Add(r.cfg.Lead))
 		}
 	default:
@@ -142,6 +143,7 @@ func (r *Roster) Tick(now time.Time) {
 	r.listen(now)
 	r.resend(now)
 	r.postpone(now)
+	r.closeGap(now)
 	r.callOff(now)
 	r.endVoid(now)
 	r.advance(now)
@@ -205,7 +207,8 @@ func (r *Roster) resend(now time.Time) {
 // postpone moves a date that is close by a lead, once, if somebody alive has
 // not heard of it, or if before our From we do not agree with everybody. What
 // remains of the lead is time to tell the new date; where that is too little,
-// or for somebody whom we have just met, the date stays.
+// or for somebody whom we have just met, the date stays. From never moves past
+// the end of the last serving node, because slots would have no owner.
 func (r *Roster) postpone(now time.Time) {
 	date := r.pending()
 	if date == nil || r.moved || !r.closeTo(*date, now) {
@@ -219,12 +222,15 @@ func (r *Roster) postpone(now time.Time) {
 	if !late {
 		return
 	}
-	r.moved = true
-	r.counts.Postponed++
 	next := date.Add(r.cfg.Lead)
 	if r.stage == Joining {
+		if next = sooner(next, r.findServiceEnd(now)); !next.After(*date) {
+			return
+		}
 		r.self.retire(*date)
 	}
+	r.moved = true
+	r.counts.Postponed++
 	*date = next
 	r.announce(now)
 }

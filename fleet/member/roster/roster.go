@@ -282,9 +282,8 @@ func (r *Roster) alive(now time.Time) []*life {
 	return list
 }
 
-// others reports whether anybody else takes part at now or has said that it
-// will.
-func (r *Roster) others(now time.Time) bool {
+// HasParticipants reports whether another node serves or has announced that it will.
+func (r *Roster) HasParticipants(now time.Time) bool {
 	for _, m := range r.foreign {
 		if m.Until.IsZero() {
 			return true
