@@ -24,7 +24,8 @@ type Config struct {
 	Quorum    owner.Quorum   // members that are needed before anybody owns anything
 
 	// Peers looks up host:port of peers to join; nil or an empty answer: this
-	// node starts a cluster. It is asked again every Rejoin.
+	// node starts a cluster, unless a peer remembered in Dir responds. It is
+	// called again every Rejoin.
 	Peers    func(ctx context.Context) ([]string, error)
 	Rejoin   time.Duration // 0: never, once peers were found
 	MaxPeers int           // peers to contact at a time; 0: all

@@ -88,7 +88,6 @@ func Open(cfg Config) (*Node, error) {
 		sending:   make(chan struct{}, maxSending),
 		answering: make(chan struct{}, maxAnswering),
 		known:     map[string]known{},
-		sought:    cfg.Peers == nil,
 		lease:     schedule.NewLease(cfg.Stall, time.Now()),
 		self:      roster.NewInstance(time.Now(), uint16(rand.Uint32())),
 	}
@@ -96,6 +95,7 @@ func Open(cfg Config) (*Node, error) {
 		Name: cfg.Name, Addr: cfg.Advertise.String(), Instance: n.self,
 		Version: cfg.Version, Zone: cfg.Zone, Quorum: cfg.Quorum,
 	})
+	n.sought = cfg.Peers == nil && len(n.recall()) == 0
 	var hello ckit.Statement
 	n.states, hello = ckit.NewStates(cfg.Name)
 	n.meters = newMeters(n)

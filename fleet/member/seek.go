@@ -35,7 +35,7 @@ const (
 	met    meeting = iota // somebody answered
 	away                  // this node was stopped and does not ask before it has withdrawn
 	nobody                // there is nobody to meet yet
-	silent                // nobody listens where peers should be
+	silent                // no peer listens at its address
 	failed                // no peer can be looked up, or none takes this node in
 )
 
@@ -47,6 +47,7 @@ const (
 // moment for one of them.
 func (n *Node) seek(ctx context.Context) {
 	if n.cfg.Peers == nil {
+		n.rejoinRemembered(ctx)
 		return
 	}
 	begin, wait := time.Now(), time.Second
@@ -84,12 +85,14 @@ func (n *Node) pauseSeeking(ctx context.Context, pause time.Duration, m meeting)
 	}
 }
 
-// join asks some of the peers that can be looked up, or else are remembered,
-// to take this node in. While it may wait, peers that do not listen yet are no
-// reason to go on without.
+// join contacts some of the peers that can be looked up, or else are remembered.
+// While mayWait is set, failed requests do not make this node start alone.
 func (n *Node) join(ctx context.Context, mayWait bool) meeting {
-	peers, why := n.lookUp(ctx)
-	m, reasons := n.meetAny(ctx, peers)
+	peers, spare, why := n.lookUp(ctx)
+	m, reasons := meetAny(ctx, peers, n.meet)
+	if m != away && n.searchCluster(ctx, spare) == away {
+		m = away
+	}
 	switch {
 	case m == met, n.accompanied() && ctx.Err() == nil && m != away: // whoever is looked up may have died
 		n.found(met, nil)
@@ -100,8 +103,8 @@ func (n *Node) join(ctx context.Context, mayWait bool) meeting {
 		n.tellAlone(nobody, "")
 		n.found(nobody, nil)
 		return nobody
-	case m == silent && why == nil && mayWait:
-		return m
+	case why == nil && mayWait:
+		return silent // a peer that is stopping or paused rejects requests or drops the connection
 	case why != nil:
 		m, reasons = failed, append([]string{why.Error()}, reasons...)
 	}
@@ -111,14 +114,14 @@ func (n *Node) join(ctx context.Context, mayWait bool) meeting {
 	return m
 }
 
-// meetAny tries all of the peers at once. It returns met if any took this node
-// in, away if this node was stopped meanwhile, silent if nobody answered at
-// all, and why each did not.
-func (n *Node) meetAny(ctx context.Context, peers []string) (meeting, []string) {
+// meetAny calls meet for all peers at once. It returns met if a peer accepted this
+// node, away if this node was stopped meanwhile, silent if no peer responded,
+// and the reason for each failure.
+func meetAny(ctx context.Context, peers []string, meet func(context.Context, string) error) (meeting, []string) {
 	errs := make([]error, len(peers))
 	var wg sync.WaitGroup
 	for i, p := range peers {
-		wg.Go(func() { errs[i] = n.meet(ctx, p) })
+		wg.Go(func() { errs[i] = meet(ctx, p) })
 	}
 	wg.Wait()
 	m, reasons := silent, []string(nil)
@@ -218,19 +221,20 @@ func (n *Node) found(m meeting, why error) {
 	})
 }
 
-// lookUp returns addresses to try, without this node's own.
-func (n *Node) lookUp(ctx context.Context) ([]string, error) {
-	peers, err := n.cfg.Peers(ctx)
+// lookUp returns the addresses to try first and the remaining ones, without this
+// node's own.
+func (n *Node) lookUp(ctx context.Context) (peers, spare []string, err error) {
+	peers, err = n.cfg.Peers(ctx)
 	limit := n.cfg.MaxPeers
 	if err != nil {
 		peers, limit = slices.Sorted(maps.Values(n.recall())), rememberedMax
 	}
 	peers = slices.DeleteFunc(slices.Clone(peers), func(p string) bool { return p == n.cfg.Advertise.String() })
 	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
-	if limit > 0 {
-		peers = peers[:min(len(peers), limit)]
+	if limit > 0 && len(peers) > limit {
+		peers, spare = peers[:limit], peers[limit:]
 	}
-	return peers, err
+	return peers, spare, err
 }
 
 // heal keeps in touch with nodes that were there once: every few seconds it
