@@ -105,6 +105,9 @@ func (v View) ownerBut(key Key, t time.Time, name string) (m Member, at int) {
 	}
 	first := v.ring.successor(key)
 	for i := range v.ring.tokens {
+		if i == longWalk && !v.hasServingMember(t, name) {
+			break
+		}
 		at := first + i
 		if at >= len(v.ring.tokens) {
 			at -= len(v.ring.tokens)
@@ -124,6 +127,15 @@ func (v View) ownerBut(key Key, t time.Time, name string) (m Member, at int) {
 		}
 	}
 	return Member{}, -1
+}
+
+// longWalk is the number of tokens after which a search checks that it can
+// succeed, so that a View without a serving member does not cost a whole ring.
+const longWalk = 16
+
+// hasServingMember reports whether a member with another name than except serves at t.
+func (v View) hasServingMember(t time.Time, except string) bool {
+	return slices.ContainsFunc(v.members, func(m Member) bool { return m.Serves(t) && m.Name != except })
 }
 
 // Serves reports whether t is in the member's window.
