@@ -42,6 +42,7 @@ func (n *Node) perform(a roster.Action) {
 			}
 		}
 	case roster.Depart:
+		n.turn() // a schedule.Clock serves the slots that are due before it stops
 		n.alive, n.departed = false, true
 		if n.w.logs != nil {
 			n.w.logs.leave(n)

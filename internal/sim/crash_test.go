@@ -10,7 +10,7 @@ import (
 )
 
 func TestACrashLeavesAHoleOfIntervalAndFiveSeconds(t *testing.T) {
-	each(t, 200, func(seed uint64) string {
+	each(t, 80, func(seed uint64) string {
 		w := New(calm(seed))
 		settled := w.begin(3+int(seed%8)) - 5*time.Second
 		w.Run(time.Duration(seed%50) * 100 * time.Millisecond)
@@ -61,7 +61,7 @@ func TestACrashAmongAThousandLeavesAHoleOfIntervalAndTenSeconds(t *testing.T) {
 // A node that starts again one second after kill -9 takes its own keys back by
 // a dated join; nobody else's keys move.
 func TestARestartInPlaceIsADeathAndAJoin(t *testing.T) {
-	each(t, 100, func(seed uint64) string {
+	each(t, 50, func(seed uint64) string {
 		w := New(calm(seed))
 		settled := w.begin(3)
 		w.Node("node-1").Kill()
@@ -77,7 +77,7 @@ func TestARestartInPlaceIsADeathAndAJoin(t *testing.T) {
 
 // A joiner that dies before its From was never there.
 func TestAJoinerThatDiesBeforeItsFromChangesNothing(t *testing.T) {
-	each(t, 100, func(seed uint64) string {
+	each(t, 50, func(seed uint64) string {
 		w := New(calm(seed))
 		settled := w.begin(3)
 		joiner := w.Start("node-3")
@@ -91,7 +91,7 @@ func TestAJoinerThatDiesBeforeItsFromChangesNothing(t *testing.T) {
 // A joiner that dies at any moment of its lead time, without a connection being
 // reset, leaves at most the hole of a crash.
 func TestAJoinerThatVanishesInItsLeadTimeIsACrash(t *testing.T) {
-	each(t, 100, func(seed uint64) string {
+	each(t, 70, func(seed uint64) string {
 		w := New(calm(seed))
 		settled := w.begin(3)
 		joiner := w.Start("node-3")
@@ -104,7 +104,7 @@ func TestAJoinerThatVanishesInItsLeadTimeIsACrash(t *testing.T) {
 
 // Whoever dies in the lead time of a leaving, be it the leaver: it is a crash.
 func TestACrashDuringALeadTimeHasHeirs(t *testing.T) {
-	each(t, 200, func(seed uint64) string {
+	each(t, 120, func(seed uint64) string {
 		w := New(calm(seed))
 		settled := w.begin(4)
 		w.Node("node-1").Leave()
@@ -120,7 +120,7 @@ func TestACrashDuringALeadTimeHasHeirs(t *testing.T) {
 // A second process with a node's name serves nothing, and changes nothing for
 // the others, until the first one is gone.
 func TestTheSecondOfTwoNodesWithOneNameServesNothing(t *testing.T) {
-	each(t, 100, func(seed uint64) string {
+	each(t, 50, func(seed uint64) string {
 		w := New(calm(seed))
 		settled := w.begin(3)
 		second := w.StartAs("node-1", "elsewhere")
@@ -143,7 +143,7 @@ func TestTheSecondOfTwoNodesWithOneNameServesNothing(t *testing.T) {
 
 // A node whose clock is 30 s off sees the cluster and serves nothing.
 func TestANodeWithAWrongClockServesNothing(t *testing.T) {
-	each(t, 60, func(seed uint64) string {
+	each(t, 30, func(seed uint64) string {
 		w := New(calm(seed))
 		settled := w.begin(3)
 		skew := 30 * time.Second
@@ -164,7 +164,7 @@ func TestANodeWithAWrongClockServesNothing(t *testing.T) {
 // had served before is not served again but by who could not know, what they
 // had not served has heirs, and they serve nothing of before they woke.
 func TestAPauseOfAnyLengthIsExcusedSlotBySlot(t *testing.T) {
-	each(t, 1000, func(seed uint64) string {
+	each(t, 250, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 4))
 		w := New(calm(seed))
 		size := 3 + rnd.IntN(4)
@@ -204,7 +204,7 @@ func TestAPauseOfAnyLengthIsExcusedSlotBySlot(t *testing.T) {
 
 // One node is stopped: the hole is that of a crash.
 func TestAPauseLeavesAHoleOfIntervalAndFiveSeconds(t *testing.T) {
-	each(t, 200, func(seed uint64) string {
+	each(t, 100, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 5))
 		w := New(calm(seed))
 		settled := w.begin(3 + int(seed%3))

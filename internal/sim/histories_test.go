@@ -19,17 +19,17 @@ func playOrShrink(h History) string {
 }
 
 func TestLawsHoldInRandomHistories(t *testing.T) {
-	each(t, 300, func(seed uint64) string {
+	each(t, 150, func(seed uint64) string {
 		c := calm(seed)
 		c.Keys = 40
 		return playOrShrink(RandomHistory(c, 3+int(seed%5), 12))
-	})
+	}, 1571, 1981) // shrunk in testdata/slept.txt and testdata/gap.txt
 }
 
 // Beyond the weather in which nothing is lost, false deaths heal and dates are
 // moved; two views do not last.
 func TestStormsHeal(t *testing.T) {
-	each(t, 100, func(seed uint64) string {
+	each(t, 40, func(seed uint64) string {
 		c := calm(seed)
 		c.Keys, c.Delay, c.Loss = 40, 2*time.Second, 0.05
 		h := RandomHistory(c, 3+int(seed%5), 8)

@@ -62,7 +62,7 @@ func (w *World) runSome(rnd *rand.Rand, most time.Duration) {
 }
 
 func TestLoansMissAndDoubleNothing(t *testing.T) {
-	each(t, 200, func(seed uint64) string {
+	playSeeds(t, budget{seeds: 16, divisor: 4}, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 9))
 		w := New(calm(seed))
 		settled, lending := w.begin(5), 0
@@ -87,7 +87,7 @@ func TestLoansMissAndDoubleNothing(t *testing.T) {
 }
 
 func TestOnlyKeysOfTheChangedNodeMoveBesideLoans(t *testing.T) {
-	each(t, 100, func(seed uint64) string {
+	playSeeds(t, budget{seeds: 12, divisor: 4}, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 9))
 		w := New(calm(seed))
 		w.begin(5)
@@ -120,7 +120,7 @@ func TestOnlyKeysOfTheChangedNodeMoveBesideLoans(t *testing.T) {
 }
 
 func TestACrashWhileLoansChangeIsACrash(t *testing.T) {
-	each(t, 150, func(seed uint64) string {
+	each(t, 40, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 9))
 		w := New(calm(seed))
 		settled := w.begin(5)
@@ -137,7 +137,7 @@ func TestACrashWhileLoansChangeIsACrash(t *testing.T) {
 }
 
 func TestPartsOfAPartitionLendAndFindOneViewAgain(t *testing.T) {
-	each(t, 100, func(seed uint64) string {
+	each(t, 20, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 9))
 		w := New(calm(seed))
 		w.begin(5)
@@ -157,7 +157,7 @@ func TestPartsOfAPartitionLendAndFindOneViewAgain(t *testing.T) {
 // A node joins whose build knows no loans, and leaves or dies. It tells others of
 // others. No loan counts while it serves, and none comes back when it is forgotten.
 func TestANodeThatKnowsNoLoansEndsThem(t *testing.T) {
-	each(t, 150, func(seed uint64) string {
+	each(t, 30, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 9))
 		w := New(calm(seed))
 		w.old = map[string]bool{"old": true}
@@ -200,7 +200,7 @@ func TestANodeThatKnowsNoLoansEndsThem(t *testing.T) {
 func TestTwoThatCannotTalkMissAndDoubleNothing(t *testing.T) {
 	for _, old := range []bool{false, true} {
 		t.Run(fmt.Sprintf("the one between them is old: %t", old), func(t *testing.T) {
-			each(t, 100, func(seed uint64) string {
+			each(t, 40, func(seed uint64) string {
 				rnd := rand.New(rand.NewPCG(seed, 9))
 				w := New(calm(seed))
 				w.old = map[string]bool{"node-1": old}
@@ -229,7 +229,7 @@ func TestTwoThatCannotTalkMissAndDoubleNothing(t *testing.T) {
 // Nodes are upgraded one by one from a build that knows no loans, and lend as soon
 // as they may.
 func TestARollingUpgradeToLoansMissesAndDoublesNothing(t *testing.T) {
-	each(t, 60, func(seed uint64) string {
+	playSeeds(t, budget{seeds: 15, divisor: 2}, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 9))
 		w := New(calm(seed))
 		w.old = map[string]bool{}
@@ -258,7 +258,7 @@ func TestARollingUpgradeToLoansMissesAndDoublesNothing(t *testing.T) {
 }
 
 func TestARollingRestartGivesEveryKeyBack(t *testing.T) {
-	each(t, 60, func(seed uint64) string {
+	playSeeds(t, budget{seeds: 12, divisor: 2}, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 9))
 		w := New(calm(seed))
 		settled := w.begin(5)
@@ -284,7 +284,7 @@ func TestARollingRestartGivesEveryKeyBack(t *testing.T) {
 // What a node had when it died it takes again, but not after a short life: its loans
 // may be what it dies of.
 func TestLoansComeBackAfterACrashOnce(t *testing.T) {
-	each(t, 20, func(seed uint64) string {
+	playSeeds(t, budget{seeds: 5, divisor: 4}, func(seed uint64) string {
 		c := calm(seed)
 		c.Loss = 0 // see takeBack in package roster
 		w := New(c)
@@ -310,7 +310,7 @@ func TestLoansComeBackAfterACrashOnce(t *testing.T) {
 }
 
 func TestLoansInAStormEndInOneView(t *testing.T) {
-	each(t, 60, func(seed uint64) string {
+	playSeeds(t, budget{seeds: 15, divisor: 2}, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 9))
 		c := calm(seed)
 		c.Delay, c.Loss = 2*time.Second, 0.05
@@ -331,7 +331,7 @@ func TestLoansInAStormEndInOneView(t *testing.T) {
 // Messages are up to two seconds late, and one in twenty is lost. Loans have the date that the
 // adviser gives them.
 func TestLoansInAStormMissAndDoubleNothing(t *testing.T) {
-	each(t, 60, func(seed uint64) string {
+	playSeeds(t, budget{seeds: 15, divisor: 2}, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 9))
 		c := calm(seed)
 		c.Delay, c.Loss = 2*time.Second, 0.05

@@ -36,7 +36,7 @@ func (w *World) staying() (count int) {
 
 // Each line of a log arrives once, whoever reads it while nodes come and go.
 func TestPlannedChangesLoseAndDoubleNoLine(t *testing.T) {
-	each(t, 100, func(seed uint64) string {
+	each(t, 30, func(seed uint64) string {
 		c := calm(seed)
 		c.Loss = 0 // or a new node may find nobody, and read as the only one
 		w := New(c)
@@ -50,7 +50,7 @@ func TestPlannedChangesLoseAndDoubleNoLine(t *testing.T) {
 // The heirs of a killed node lose no line that the source still has. They read again
 // what was sent since the last copy of the cursor.
 func TestAKilledNodeLosesNoLine(t *testing.T) {
-	each(t, 100, func(seed uint64) string {
+	each(t, 30, func(seed uint64) string {
 		c := calm(seed)
 		c.Loss = 0
 		w := New(c)

@@ -4,41 +4,114 @@ import (
 	"fmt"
 	"os"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
 )
 
+// seedOptions selects the seeds that the laws play.
+type seedOptions struct {
+	count  int    // SIM_N; 0: each law's default
+	only   uint64 // SIM_SEED
+	single bool   // SIM_SEED is set
+}
+
+// options is set by TestMain.
+var options seedOptions
+
 func TestMain(m *testing.M) {
+	var err error
+	if options, err = parseSeedOptions(os.Getenv("SIM_N"), os.Getenv("SIM_SEED")); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(2)
+	}
 	debug.SetGCPercent(400) // worlds are short-lived
 	m.Run()
 }
 
-// each plays the histories of n seeds; play returns what is wrong, or "".
-// SIM_N plays another number of them, and SIM_SEED one. Seeds that once found something
-// rare are played besides.
-func each(t *testing.T, n int, play func(seed uint64) string, rare ...uint64) {
-	t.Helper()
-	t.Parallel()
-	if testing.Short() {
-		n = (n + 39) / 40
+// parseSeedOptions parses the values of SIM_N and SIM_SEED. An empty value is unset.
+func parseSeedOptions(count, seed string) (o seedOptions, err error) {
+	if count != "" {
+		if o.count, err = strconv.Atoi(count); err != nil || o.count < 1 {
+			return o, fmt.Errorf("SIM_N is %q; want a positive integer", count)
+		}
 	}
-	if s, err := strconv.Atoi(os.Getenv("SIM_N")); err == nil {
-		n = s
+	if o.single = seed != ""; o.single {
+		if o.only, err = strconv.ParseUint(seed, 10, 64); err != nil {
+			return o, fmt.Errorf("SIM_SEED is %q; want an unsigned integer", seed)
+		}
 	}
-	from, to := uint64(1), uint64(n)+1
-	if s, err := strconv.ParseUint(os.Getenv("SIM_SEED"), 10, 64); err == nil {
-		from, to, rare = s, s+1, nil
+	return o, nil
+}
+
+// A budget is the number of seeds of one law.
+type budget struct {
+	seeds   int // without SIM_N; a tenth of them with -short
+	divisor int // of SIM_N; above 1 for expensive laws, so that SIM_N=2000 takes under 20 CPU minutes in all
+}
+
+// listSeeds returns the seeds of a law: 1 to n, then the regression seeds above n.
+func (o seedOptions) listSeeds(b budget, short bool, regressions []uint64) []uint64 {
+	n := b.seeds
+	switch {
+	case o.single:
+		return []uint64{o.only}
+	case o.count > 0:
+		n = (o.count-1)/b.divisor + 1
+	case short:
+		n = (n + 9) / 10
 	}
 	var seeds []uint64
-	for seed := from; seed < to; seed++ {
-		seeds = append(seeds, seed)
+	for seed := range uint64(n) {
+		seeds = append(seeds, seed+1)
 	}
-	for _, seed := range append(seeds, rare...) {
+	for _, seed := range regressions {
+		if !slices.Contains(seeds, seed) {
+			seeds = append(seeds, seed)
+		}
+	}
+	return seeds
+}
+
+// each plays a law with n seeds, SIM_N seeds, or only SIM_SEED; play returns an error
+// text, or "". The regression seeds have failed before and are played in every run
+// without SIM_SEED.
+func each(t *testing.T, n int, play func(seed uint64) string, regressions ...uint64) {
+	t.Helper()
+	playSeeds(t, budget{seeds: n, divisor: 1}, play, regressions...)
+}
+
+// playSeeds is each for an expensive law, which plays only a part of SIM_N.
+func playSeeds(t *testing.T, b budget, play func(seed uint64) string, regressions ...uint64) {
+	t.Helper()
+	t.Parallel()
+	for _, seed := range options.listSeeds(b, testing.Short(), regressions) {
 		if wrong := play(seed); wrong != "" {
 			t.Errorf("seed %d: %s", seed, wrong)
 		}
 	}
+}
+
+func TestSeedsFollowTheEnvironment(t *testing.T) {
+	f := func(count, seed string, short bool, want string) {
+		t.Helper()
+		o, err := parseSeedOptions(count, seed)
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = fmt.Sprint(o.listSeeds(budget{seeds: 3, divisor: 2}, short, []uint64{2, 1981}))
+		}
+		if got != want {
+			t.Errorf("SIM_N=%q SIM_SEED=%q, short %t: got %s, want %s", count, seed, short, got, want)
+		}
+	}
+	f("", "", false, "[1 2 3 1981]")
+	f("", "", true, "[1 2 1981]")
+	f("7", "", true, "[1 2 3 4 1981]")
+	f("7", "0", false, "[0]")
+	f("2k", "", false, `SIM_N is "2k"; want a positive integer`)
+	f("0", "", false, `SIM_N is "0"; want a positive integer`)
+	f("", "-1", false, `SIM_SEED is "-1"; want an unsigned integer`)
 }
 
 // calm is the weather in which planned changes lose nothing.

@@ -28,9 +28,11 @@ type Node struct {
 	roster   *roster.Roster
 	instance roster.Instance
 	skew     time.Duration
-	alive    bool // the process exists
-	departed bool // it has ended as it should
-	paused   bool // it is stopped by a signal
+	alive    bool     // the process exists
+	departed bool     // it has ended as it should
+	paused   bool     // it is stopped by a signal
+	starved  bool     // it is paused, and its input is buffered
+	buffered []func() // input that arrived while it was starved
 	view     owner.View
 	agenda   *schedule.Agenda
 	lease    *schedule.Lease
@@ -62,11 +64,8 @@ func (w *World) StartAs(name, host string) *Node {
 
 func (w *World) startWith(name, host string, skew time.Duration) *Node {
 	n := w.place(name, host, skew)
-	w.after(300*time.Millisecond+4*w.cfg.Delay, func() { // it has been told by its seeds
-		if n.running() {
-			n.roster.Ready(n.clock())
-			n.act()
-		}
+	w.after(300*time.Millisecond+4*w.cfg.Delay, func() { // its seeds have responded
+		n.deliver(func() { n.roster.Ready(n.clock()) })
 	})
 	for _, s := range w.Alive() {
 		if s != n {
@@ -214,6 +213,32 @@ func (n *Node) Pause(d time.Duration) {
 		n.act()
 		n.turn()
 	})
+}
+
+// Starve keeps the process off the CPU for d. Unlike Pause, it loses no input:
+// messages wait in the socket buffers until the process runs again.
+func (n *Node) Starve(d time.Duration) {
+	n.Pause(d)
+	n.starved = true
+	n.w.after(d, func() {
+		input := n.buffered
+		n.starved, n.buffered = false, nil
+		for _, f := range input {
+			n.deliver(f)
+		}
+	})
+}
+
+// deliver runs f in the process and performs the resulting actions. A starved
+// process runs f later; a paused or dead one never does.
+func (n *Node) deliver(f func()) {
+	switch {
+	case n.running():
+		f()
+		n.act()
+	case n.starved:
+		n.buffered = append(n.buffered, f)
+	}
 }
 
 // pulse sends a pulse along every lifeline that others keep to n.

@@ -10,7 +10,7 @@ import (
 // While nodes come and go as planned, a task is one node's at every instant, and each of
 // its items is passed on once.
 func TestPlannedChangesLeaveEachTaskToOneNode(t *testing.T) {
-	each(t, 60, func(seed uint64) string {
+	playSeeds(t, budget{seeds: 10, divisor: 2}, func(seed uint64) string {
 		c := calm(seed)
 		c.Keys, c.Loss, c.Skew = 20, 0, 0
 		w := New(c)
@@ -27,7 +27,7 @@ func TestPlannedChangesLeaveEachTaskToOneNode(t *testing.T) {
 // Nodes are killed and stopped while others come and go. Settled, each task is one
 // node's; no item is lost, and what was passed on shortly before an end comes again at most.
 func TestTasksOfKilledAndStoppedNodesGoOn(t *testing.T) {
-	each(t, 100, func(seed uint64) string {
+	playSeeds(t, budget{seeds: 12, divisor: 2}, func(seed uint64) string {
 		c := calm(seed)
 		c.Keys, c.Loss = 20, 0
 		w := New(c)

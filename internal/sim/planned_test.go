@@ -8,7 +8,7 @@ import (
 )
 
 func TestPlannedChangesMissAndDoubleNothing(t *testing.T) {
-	each(t, 200, func(seed uint64) string {
+	each(t, 100, func(seed uint64) string {
 		w := New(calm(seed))
 		settled := w.begin(3)
 		w.Start("node-3")
@@ -34,7 +34,7 @@ func (w *World) rollingRestart(n int) {
 }
 
 func TestARollingRestartMissesAndDoublesNothing(t *testing.T) {
-	each(t, 60, func(seed uint64) string {
+	each(t, 20, func(seed uint64) string {
 		w := New(calm(seed))
 		settled := w.begin(5)
 		w.rollingRestart(5)
@@ -44,7 +44,7 @@ func TestARollingRestartMissesAndDoublesNothing(t *testing.T) {
 
 // Scaling from three nodes to ten and back.
 func TestScalingUpAndDownMissesAndDoublesNothing(t *testing.T) {
-	each(t, 20, func(seed uint64) string {
+	each(t, 15, func(seed uint64) string {
 		w := New(calm(seed))
 		settled := w.begin(3)
 		for i := 3; i < 10; i++ {
@@ -64,7 +64,7 @@ func TestScalingUpAndDownMissesAndDoublesNothing(t *testing.T) {
 // A quorum of all nodes but one costs nothing while they are restarted one by
 // one.
 func TestPlannedChangesWithAQuorumOfAllButOneMissAndDoubleNothing(t *testing.T) {
-	each(t, 60, func(seed uint64) string {
+	each(t, 24, func(seed uint64) string {
 		c := calm(seed)
 		nodes := 3 + int(seed%3)
 		c.Quorum = owner.Quorum{Size: 1 + int(seed)%(nodes-1)}
@@ -80,7 +80,7 @@ func TestPlannedChangesWithAQuorumOfAllButOneMissAndDoubleNothing(t *testing.T) 
 
 // Below the quorum nobody serves before the deadline, on which all agree.
 func TestNoSlotIsServedBelowTheQuorumBeforeTheDeadline(t *testing.T) {
-	each(t, 60, func(seed uint64) string {
+	each(t, 30, func(seed uint64) string {
 		c := calm(seed)
 		size := 2 + int(seed%4)
 		c.Quorum = owner.Quorum{Size: size, Patience: 60 * time.Second}

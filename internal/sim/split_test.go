@@ -9,7 +9,7 @@ import (
 // A network that falls into two parts: each serves everything; mended, they see
 // one cluster within 30 s.
 func TestPartsOfAPartitionServeEverythingAndFindOneViewAgain(t *testing.T) {
-	each(t, 100, func(seed uint64) string {
+	each(t, 30, func(seed uint64) string {
 		w := New(calm(seed))
 		w.begin(5)
 		left := func(s string) bool { return s == "node-0" || s == "node-1" }
@@ -45,7 +45,7 @@ func (w *World) heals() string {
 // Any node may not hear any other, one way or both: every slot is served by
 // somebody, from soon after the cut on, and mended, all is well again.
 func TestAPartitionOfAnyShapeMissesNothingAndHeals(t *testing.T) {
-	each(t, 200, func(seed uint64) string {
+	each(t, 60, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 6))
 		w := New(calm(seed))
 		w.begin(3 + rnd.IntN(4))

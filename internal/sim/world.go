@@ -14,6 +14,8 @@
 //
 //	settled: one owner of each key, who serves     Play: Owners, after every settle
 //	planned changes miss and double nothing        TestPlannedChanges…, TestARollingRestart…, TestScaling…
+//	  five of 20 at a time, also short of CPU      TestRestartingFiveOfTwenty…, TestShortStarvation…
+//	  all nodes at once                            TestReplacingAllNodes…
 //	  in storms two views last 10 s at most        TestStormsHeal
 //	a crash: interval + 5 s, its own keys          TestACrashLeaves…
 //	  among 1,000: + 10 s                          TestACrashAmongAThousand…
@@ -159,12 +161,7 @@ func (w *World) send(from, to *Node, f func()) {
 	if to == nil || w.deaf(from.Host, to.Host) || w.rnd.Float64() < w.cfg.Loss {
 		return
 	}
-	w.after(w.delay(), func() {
-		if to.running() {
-			f()
-			to.act()
-		}
-	})
+	w.after(w.delay(), func() { to.deliver(f) })
 }
 
 // deaf reports whether host b does not hear host a.
