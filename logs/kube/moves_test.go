@@ -272,6 +272,29 @@ func TestPlannedMovesLoseAndDoubleNothing(t *testing.T) {
 	}, (*fleet).exact)
 }
 
+// Two nodes join within milliseconds, and each node notices that before, between
+// or after the two times, as a busy node does.
+func TestJoinsInQuickSuccessionDoubleNothing(t *testing.T) {
+	for seed := range uint64(8) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			together(t, 30, func(f *fleet) {
+				f.pass(5 * time.Second)
+				first := time.Now().Add(lead)
+				f.start("d", first)
+				f.start("e", first.Add(10*time.Millisecond))
+				rnd := rand.New(rand.NewPCG(seed, 0))
+				before := owner.NewView(f.members["a"], f.members["b"], f.members["c"])
+				for _, n := range f.all {
+					view := n.set.View.Load()
+					n.set.View.Set(before)
+					time.AfterFunc(lead+time.Duration(rnd.IntN(30)-5)*time.Millisecond, func() { n.set.View.Set(view) })
+				}
+				f.pass(lead + time.Second)
+			}, (*fleet).exact)
+		})
+	}
+}
+
 func TestLogsThatAreLentLoseAndDoubleNothing(t *testing.T) {
 	together(t, 30, func(f *fleet) {
 		f.pass(10 * time.Second)

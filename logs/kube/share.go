@@ -153,28 +153,21 @@ func (c *crew) assign(set Settings) (next time.Duration, moved <-chan struct{}) 
 
 // look does what is due for one log but to begin it, and reports whether it is ours. c.mu is held.
 func (c *crew) look(x *share, m *moment) bool {
-	slot := m.edge
-	if x.seen.After(slot) {
-		slot = x.seen.Round(0)
-	}
 	late := m.now.After(x.late) || m.peers.Reached(x.custody.Former()) == ""
 	holder, ok := m.view.Owner(x.key, m.now)
 	if !ok || holder.Name != c.conf.Self || holder.Peer {
 		if x.custody.Stage() == handover.Waiting && !late {
 			return false // what the former owner says is passed on
 		}
-		if x.custody.Lose(slot, m.peers.Reached(holder.Name), false).Do == handover.Finish {
+		if x.custody.Lose(x.clampToSeen(m.edge), m.peers.Reached(holder.Name), false).Do == handover.Finish {
 			c.leave(x)
 		}
 		return false
 	}
-	switch {
-	case x.custody.Ours():
-		if late {
-			x.custody.Expire()
-		}
-	case x.custody.Due(slot, c.formerOf(x, m)).Do == handover.Wait:
-		x.late = m.now.Add(patience)
+	if !x.custody.Ours() {
+		c.takeOver(x, m)
+	} else if late {
+		x.custody.Expire()
 	}
 	if x.stop != nil && x.log.isDue(m.now) {
 		c.wg.Go(func() { c.check(x.log) })
@@ -182,19 +175,31 @@ func (c *crew) look(x *share, m *moment) bool {
 	return true
 }
 
-// formerOf returns who has read a log until now and can be waited for, or "". Nobody has
-// read one that was found after the last change.
-func (c *crew) formerOf(x *share, m *moment) string {
+// takeOver makes this node the owner of a log, and waits for the cursor of its
+// former owner. A log that was found after it moved has no former owner. c.mu is held.
+func (c *crew) takeOver(x *share, m *moment) {
+	// The move need not be the latest change of the cluster: another one may have
+	// followed before this node noticed.
+	since, before := m.view.Reign(x.key, m.now)
 	former := x.former
 	x.former = ""
-	if former == "" && x.seen.Before(m.edge) {
-		before, _ := m.view.Owner(x.key, m.edge.Add(-1))
+	if former == "" && x.seen.Before(since) {
 		former = before.Name
 	}
 	if former == c.conf.Self {
-		return ""
+		former = ""
 	}
-	return m.peers.Reached(former)
+	if x.custody.Due(x.clampToSeen(since), m.peers.Reached(former)).Do == handover.Wait {
+		x.late = m.now.Add(patience)
+	}
+}
+
+// clampToSeen returns t, or the time at which the log was found if that is later.
+func (x *share) clampToSeen(t time.Time) time.Time {
+	if x.seen.After(t) {
+		return x.seen.Round(0)
+	}
+	return t
 }
 
 // begin reads a log that is ours. c.mu is held.
