@@ -1,0 +1,66 @@
+package ci
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+)
+
+// A SkipList names the tests that may be skipped in CI.
+type SkipList []skipRule
+
+// A skipRule allows a skip if both the test and its message match, so a listed
+// test that is skipped for another reason still fails the run.
+type skipRule struct {
+	tests  string // pattern of path.Match for the name of the test function
+	reason string // part of the message of t.Skip
+}
+
+// ParseSkipList parses lines of a pattern for test names, blanks, and the
+// reason. Empty lines and lines that start with # are ignored.
+func ParseSkipList(text string) (SkipList, error) {
+	var list SkipList
+	for i, line := range strings.Split(text, "\n") {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
+			continue
+		}
+		tests := strings.Fields(line)[0]
+		reason := strings.TrimSpace(line[len(tests):])
+		if reason == "" {
+			return nil, fmt.Errorf("line %d: %s has no reason; add the message of its t.Skip", i+1, tests)
+		}
+		if _, err := path.Match(tests, ""); err != nil {
+			return nil, fmt.Errorf("line %d: %s: %w", i+1, tests, err)
+		}
+		list = append(list, skipRule{tests, reason})
+	}
+	return list, nil
+}
+
+// Unlisted returns the skipped tests of a run that the list does not allow,
+// each with its message.
+func (l SkipList) Unlisted(run *Run) []string {
+	var unlisted []string
+	for _, t := range run.Tests() {
+		if t.Outcome != Skipped {
+			continue
+		}
+		message := skipMessage(t)
+		allows := func(rule skipRule) bool {
+			matches, _ := path.Match(rule.tests, t.topLevel())
+			return matches && strings.Contains(message, rule.reason)
+		}
+		if !slices.ContainsFunc(l, allows) {
+			unlisted = append(unlisted, t.Name()+": skipped: "+message)
+		}
+	}
+	return unlisted
+}
+
+// skipMessage returns the output of a skipped test as one line.
+func skipMessage(t *Result) string {
+	lines := slices.DeleteFunc(slices.Clone(t.output), func(line string) bool { return strings.Contains(line, "--- SKIP") })
+	return strings.Join(strings.Fields(strings.Join(lines, "")), " ")
+}
