@@ -20,7 +20,7 @@ var cortex = flag.String("cortex", "", "`path` of Cortex' program, whose ruler a
 // startCortex runs a real ruler and Alertmanager until the test ends, and returns their URL.
 func startCortex(t *testing.T) string {
 	if *cortex == "" {
-		t.Skip("needs the program of Cortex: -cortex")
+		t.Skip("runs in make long, or with -cortex PROGRAM")
 	}
 	dir := t.TempDir()
 	ports := make([]string, 2)

@@ -72,7 +72,7 @@ func TestLoggerIsUnderstood(t *testing.T) {
 func testRelay(t *testing.T, program, config string, arguments ...string) {
 	path, err := exec.LookPath(program)
 	if err != nil {
-		t.Skip("there is no " + program)
+		t.Skip("needs " + program)
 	}
 	netLeaks(t)
 	sink, port, dir := &netLines{}, netPort(t, "tcp"), t.TempDir()

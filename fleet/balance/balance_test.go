@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/long"
 )
 
 // A world is nodes and their targets.
@@ -88,7 +89,7 @@ func seeds(t *testing.T) uint64 {
 	if testing.Short() {
 		return 1
 	}
-	return 2
+	return long.Pick[uint64](2, 20)
 }
 
 func TestLoadsBecomeEven(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/long"
 	"github.com/divvy-collector/divvy/internal/memnet"
 )
 
@@ -290,7 +291,7 @@ func (b *bubble) state() string {
 // Joins, leaves, deaths, restarts, name conflicts and partitions, drawn from a
 // seed: after each, the nodes see one cluster again.
 func TestHistoriesOfRealNodes(t *testing.T) {
-	histories := 30
+	histories := long.Pick(6, 30)
 	if testing.Short() {
 		histories = 1
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/long"
 )
 
 // A foreigner is a process of e2e/ckit: a node of the kind that Grafana Alloy
@@ -29,11 +30,6 @@ type foreigner struct {
 // buildForeigner builds e2e/ckit, a module of its own.
 func buildForeigner(t *testing.T) string {
 	t.Helper()
-	fetch := exec.Command("go", "mod", "download")
-	fetch.Dir = "../../e2e/ckit"
-	if out, err := fetch.CombinedOutput(); err != nil {
-		t.Skipf("the modules of e2e/ckit cannot be had here: %v\n%s", err, out)
-	}
 	bin := filepath.Join(t.TempDir(), "ckit")
 	cmd := exec.Command("go", "build", "-o", bin, ".")
 	cmd.Dir = "../../e2e/ckit"
@@ -152,7 +148,7 @@ func TestMixedClusterAgreesOnEveryOwner(t *testing.T) {
 
 	tick := time.NewTicker(500 * time.Millisecond)
 	defer tick.Stop()
-	for range 120 {
+	for range long.Pick(20, 120) {
 		<-tick.C
 		if d := disagreement(4, keys, []*peer{a, b}, []*foreigner{x, y}); d != "" {
 			t.Fatalf("nothing happens, and %s", d)

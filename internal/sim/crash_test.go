@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/member/roster"
+	"github.com/divvy-collector/divvy/internal/long"
 )
 
 func TestACrashLeavesAHoleOfIntervalAndFiveSeconds(t *testing.T) {
@@ -24,8 +25,8 @@ func TestACrashLeavesAHoleOfIntervalAndFiveSeconds(t *testing.T) {
 	})
 }
 
-// A crash among a thousand nodes: only the dead node's keys move.
-func TestACrashAmongAThousandLeavesAHoleOfIntervalAndTenSeconds(t *testing.T) {
+// A crash in a large cluster moves only the dead node's keys.
+func TestACrashInALargeClusterLeavesAHoleOfIntervalAndTenSeconds(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
@@ -33,10 +34,11 @@ func TestACrashAmongAThousandLeavesAHoleOfIntervalAndTenSeconds(t *testing.T) {
 	c := calm(1)
 	c.Keys = 300
 	w := New(c)
-	w.Settled(1000)
+	nodes := long.Pick(200, 1000)
+	w.Settled(nodes)
 	w.Run(6 * time.Second)
 	before := w.Owners()
-	killed, dead := w.Now(), w.Node("node-500")
+	killed, dead := w.Now(), w.Node(name(nodes/2))
 	for i := range before {
 		if before[i] == dead.Name {
 			killed += time.Nanosecond // it has something to lose

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/prometheus/model/exemplar"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/long"
 	"github.com/divvy-collector/divvy/internal/receivers"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -180,7 +181,7 @@ func TestASeriesThatMakesTheReceiverFailCostsItself(t *testing.T) {
 
 // Whatever happens for half an hour, nothing is missing in the end.
 func TestNothingIsMissingAfterAnyFaults(t *testing.T) {
-	seeds := uint64(5)
+	seeds := long.Pick[uint64](2, 10)
 	if testing.Short() {
 		seeds = 1
 	}

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/long"
 	"github.com/divvy-collector/divvy/internal/receivers"
 	"github.com/divvy-collector/divvy/vfs"
 )
@@ -121,7 +122,7 @@ func TestAnyHistoryLosesNothing(t *testing.T) {
 	case testing.Short():
 		seeds, kinds = 1, kinds[:2]
 	default:
-		seeds = 2
+		seeds = long.Pick[uint64](2, 8)
 	}
 	for _, kind := range kinds {
 		for _, message := range []string{Message1, Message2} {

@@ -47,6 +47,9 @@ const (
 	lead     = 5 * time.Second
 )
 
+// advance lets time pass in the bubble.
+func (b *band) advance(d time.Duration) { time.Sleep(d) }
+
 // play calls f in a bubble with three settled nodes, a, b and c, and n targets
 // h0:80, h1:80, … with the series x and y.
 func play(t *testing.T, n int, f func(b *band)) {

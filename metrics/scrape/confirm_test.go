@@ -5,14 +5,13 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net/http"
-	"os"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/handover"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/long"
 )
 
 // dropMessages drops the messages for which drop returns true. drop is called once
@@ -51,7 +50,7 @@ func (b *band) joinWith(name string, hosts ...string) {
 	b.members[name] = owner.Member{Name: name, From: time.Now().Round(0).Add(lead)}
 	b.startWith(name, hosts)
 	b.agree()
-	time.Sleep(lead)
+	b.advance(lead)
 	if !slices.ContainsFunc(b.hosts, func(h string) bool { return b.owner(h) == name }) {
 		b.t.Errorf("no target moves to %s", name)
 	}
@@ -98,10 +97,10 @@ func TestTargetUnknownToNewOwnerIsMarkedByOldOwner(t *testing.T) {
 		t.Run(delay.String(), func(t *testing.T) {
 			play(t, 24, func(b *band) {
 				b.joinWith("d")
-				time.Sleep(delay)
+				b.advance(delay)
 				b.expectNoMarkers()
 				b.setTargets(nil, "a", "b", "c")
-				time.Sleep(2*interval + time.Second)
+				b.advance(2*interval + time.Second)
 				b.expectMarkedOnce()
 			})
 		})
@@ -114,9 +113,9 @@ func TestTargetDiscoveredLateIsMarkedByNewOwner(t *testing.T) {
 	for _, delay := range []time.Duration{4 * time.Second, time.Minute} {
 		play(t, 24, func(b *band) {
 			b.joinWith("d")
-			time.Sleep(delay)
+			b.advance(delay)
 			b.setTargets(b.hosts, "d")
-			time.Sleep(3 * interval)
+			b.advance(3 * interval)
 			b.expectNoMarkers()
 			held := 0
 			for _, p := range b.players {
@@ -126,7 +125,7 @@ func TestTargetDiscoveredLateIsMarkedByNewOwner(t *testing.T) {
 				t.Errorf("%d series are held; want %d", held, 24*7)
 			}
 			b.setTargets(nil, "a", "b", "c", "d")
-			time.Sleep(3 * interval)
+			b.advance(3 * interval)
 			b.expectMarkedOnce()
 		})
 	}
@@ -137,17 +136,17 @@ func TestTargetThatReturnsUnscrapedIsMarkedOnce(t *testing.T) {
 	for _, fails := range []bool{false, true} {
 		play(t, 24, func(b *band) {
 			b.joinWith("d")
-			time.Sleep(interval)
+			b.advance(interval)
 			b.withdraw("d")
-			time.Sleep(lead)
+			b.advance(lead)
 			if fails {
 				for _, h := range b.hosts {
 					b.down(h)
 				}
-				time.Sleep(2 * interval)
+				b.advance(2 * interval)
 			}
 			b.setTargets(nil, "a", "b", "c")
-			time.Sleep(3 * interval)
+			b.advance(3 * interval)
 			b.expectMarkedOnce()
 		})
 	}
@@ -160,15 +159,15 @@ func TestTargetThatReturnsUnconfirmedAndFailsIsMarkedOnce(t *testing.T) {
 		play(t, 24, func(b *band) {
 			b.dropFirstPacket("d")
 			b.joinWith("d", b.hosts[:listed]...)
-			time.Sleep(interval - lead)
+			b.advance(interval - lead)
 			b.withdraw("d")
-			time.Sleep(lead)
+			b.advance(lead)
 			for _, h := range b.hosts {
 				b.down(h)
 			}
-			time.Sleep(2 * interval)
+			b.advance(2 * interval)
 			b.setTargets(nil, "a", "b", "c", "d")
-			time.Sleep(3 * interval)
+			b.advance(3 * interval)
 			b.expectMarkedOnce()
 		})
 	}
@@ -181,15 +180,15 @@ func TestTargetThatFailsAfterTwoMovesIsMarkedOnce(t *testing.T) {
 		restored := time.Now().Add(lead + 2*interval)
 		b.dropMessages(func(from, _ string, _ []handover.Word) bool { return from == "d" && time.Now().Before(restored) })
 		b.joinWith("d", b.hosts...)
-		time.Sleep(interval - lead)
+		b.advance(interval - lead)
 		b.withdraw("d")
 		b.joinWith("e", b.hosts...)
 		for _, h := range b.hosts {
 			b.down(h)
 		}
-		time.Sleep(3 * interval)
+		b.advance(3 * interval)
 		b.setTargets(nil, "a", "b", "c", "d", "e")
-		time.Sleep(3 * interval)
+		b.advance(3 * interval)
 		b.expectMarkedOnce()
 	})
 }
@@ -198,13 +197,13 @@ func TestTargetThatFailsAfterTwoMovesIsMarkedOnce(t *testing.T) {
 func TestStoppingNodeMarksUnscrapedTargets(t *testing.T) {
 	play(t, 24, func(b *band) {
 		b.joinWith("d")
-		time.Sleep(4 * interval)
+		b.advance(4 * interval)
 		b.setTargets(nil, "a", "b", "c")
-		time.Sleep(time.Millisecond)
+		b.advance(time.Millisecond)
 		for _, name := range []string{"a", "b", "c"} {
 			b.kill(name)
 		}
-		time.Sleep(time.Second) // for the messages in transit
+		b.advance(time.Second) // for the messages in transit
 		b.expectMarkedOnce()
 	})
 }
@@ -216,9 +215,9 @@ func TestLostResponseNeitherDropsNorDoublesMarkers(t *testing.T) {
 			b.dropFirstPacket("d")
 			b.joinWith("d", b.hosts...)
 			b.setTargets(nil, first...)
-			time.Sleep(3 * interval)
+			b.advance(3 * interval)
 			b.setTargets(nil, last...)
-			time.Sleep(3 * interval)
+			b.advance(3 * interval)
 			b.expectMarkedOnce()
 		})
 	}
@@ -233,11 +232,11 @@ func TestDeletedTargetIsStillReportedAsScraped(t *testing.T) {
 		b.joinWith("d", b.hosts...)
 		restored := time.Now().Add(2 * interval)
 		b.dropMessages(func(from, _ string, _ []handover.Word) bool { return from == "d" && time.Now().Before(restored) })
-		time.Sleep(interval)
+		b.advance(interval)
 		b.setTargets(nil, "d")
-		time.Sleep(3 * interval)
+		b.advance(3 * interval)
 		b.setTargets(nil, "a", "b", "c")
-		time.Sleep(3 * interval)
+		b.advance(3 * interval)
 		b.expectMarkedOnce()
 	})
 }
@@ -247,7 +246,7 @@ func TestSlowFirstScrapeIsNotReportedAsUnserved(t *testing.T) {
 	play(t, 24, func(b *band) {
 		for _, h := range b.hosts {
 			b.serve(h, func(w http.ResponseWriter, _ *http.Request) {
-				time.Sleep(2 * time.Second)
+				b.advance(2 * time.Second)
 				_, _ = w.Write([]byte("x 1\n"))
 			})
 		}
@@ -258,7 +257,7 @@ func TestSlowFirstScrapeIsNotReportedAsUnserved(t *testing.T) {
 			return false
 		})
 		b.joinWith("d", b.hosts...)
-		time.Sleep(3 * interval)
+		b.advance(3 * interval)
 	})
 }
 
@@ -273,26 +272,21 @@ func TestNewOwnerOfOlderVersionMarksAlone(t *testing.T) {
 			}))
 		}
 		b.joinWith("d")
-		time.Sleep(interval)
+		b.advance(interval)
 		b.setTargets(b.hosts, "d")
-		time.Sleep(interval)
+		b.advance(interval)
 		b.setTargets(nil, "a", "b", "c")
-		time.Sleep(4 * interval)
+		b.advance(4 * interval)
 		b.setTargets(nil, "d")
-		time.Sleep(3 * interval)
+		b.advance(3 * interval)
 		b.expectMarkedOnce()
 	})
 }
 
 // Nodes join and withdraw while each node discovers and removes each target at its
-// own time, or never lists it. Odd seeds lose one packet per target. SCRAPE_SEEDS
-// sets the number of seeds.
+// own time, or never lists it. Odd seeds lose one packet per target.
 func TestRandomRemovalsDuringMovesAreMarkedOnce(t *testing.T) {
-	seeds, err := strconv.ParseUint(os.Getenv("SCRAPE_SEEDS"), 10, 64)
-	if err != nil {
-		seeds = 40
-	}
-	for seed := range seeds {
+	for seed := range long.Pick[uint64](40, 2000) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			play(t, 24, func(b *band) {
 				r := rand.New(rand.NewPCG(seed, 8))
@@ -359,7 +353,7 @@ func (b *band) playRemovals(r *rand.Rand, living []string) {
 	current := map[string][]string{"a": b.hosts, "b": b.hosts, "c": b.hosts}
 	joins := map[int]string{r.IntN(steps): "e", r.IntN(steps / 2): "d"}
 	withdrawal, leaver := r.IntN(2*steps), names[r.IntN(len(names))]
-	time.Sleep(time.Duration(1+r.IntN(249)) * time.Millisecond)
+	b.advance(time.Duration(1+r.IntN(249)) * time.Millisecond)
 	for i := range steps {
 		for _, h := range downAt[i] {
 			b.down(h)
@@ -381,9 +375,9 @@ func (b *band) playRemovals(r *rand.Rand, living []string) {
 				current[name] = hosts
 			}
 		}
-		time.Sleep(step)
+		b.advance(step)
 	}
-	time.Sleep(6 * interval)
+	b.advance(6 * interval)
 }
 
 // checkMarkers checks the points of a series. A removed series ends with one marker.
