@@ -33,7 +33,9 @@ updates:
       - /bench/peers/logs
       - /bench/peers/otel
       - /e2e/ckit
+      - /e2e/cortex
       - /e2e/kubeserver
+      - /e2e/prometheus
       - /e2e/ui
       - /internal/tools
       - /packaging
