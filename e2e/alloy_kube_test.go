@@ -16,7 +16,7 @@ import (
 // rules have led to it; that makes no other series.
 func TestAlloyMakesTheSameOfCustomResources(t *testing.T) {
 	if *alloy == "" {
-		t.Skip("needs Grafana Alloy's program: -alloy")
+		t.Skip("needs Grafana Alloy's program: -alloy, or make long ALLOY=PROGRAM")
 	}
 	t.Parallel()
 	api := kubetest.Start(t)
@@ -60,9 +60,9 @@ func TestAlloyMakesTheSameOfCustomResources(t *testing.T) {
 
 // While a node of Alloy takes part, targets of custom resources go by its keys,
 // so that all agree on who has which.
-func TestAlloySharesCustomResources(t *testing.T) {
+func TestAlloySharesSlotsOfCustomResources(t *testing.T) {
 	if *alloy == "" {
-		t.Skip("needs Grafana Alloy's program: -alloy")
+		t.Skip("needs Grafana Alloy's program: -alloy, or make long ALLOY=PROGRAM")
 	}
 	t.Parallel()
 	const pods = 60

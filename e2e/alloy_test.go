@@ -15,9 +15,9 @@ const forgetting = 150 * time.Second
 // A cluster of Grafana Alloy is replaced node by node, with the same
 // configuration and flags. Whenever it has settled, each target is scraped once
 // in its interval, by one node.
-func TestAlloyIsReplacedNodeByNode(t *testing.T) {
+func TestAlloyAndDivvyShareSlots(t *testing.T) {
 	if *alloy == "" {
-		t.Skip("needs Grafana Alloy's program: -alloy")
+		t.Skip("needs Grafana Alloy's program: -alloy, or make long ALLOY=PROGRAM")
 	}
 	t.Parallel()
 	c := newCluster(t, 4)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/long"
 )
 
 // Five nodes share targets of which one has half of a node's share. They lend each other
@@ -67,8 +68,9 @@ func (u *uneven) change() []string {
 // Three nodes of the first version that people have are upgraded one by one, then even
 // their load out, and go back to the first version. No slot is missed or doubled. While
 // there is an old one nothing is lent, and it is said why.
-func TestRollingUpgradeToEvenLoadAndBackMissesNothing(t *testing.T) {
-	old := older(t, "0358601")
+func TestRollingUpgradeToEvenLoadAndBackCostsNoSlot(t *testing.T) {
+	long.Require(t)
+	old := released(t, "0358601")
 	t.Parallel()
 	u := newUneven(t, 3)
 	names := []string{"a", "b", "c"}
@@ -101,9 +103,35 @@ func TestRollingUpgradeToEvenLoadAndBackMissesNothing(t *testing.T) {
 	u.flawless(from, all)
 }
 
+// Three nodes of c98868d have evened out their load. They are upgraded one by one
+// and rolled back. No slot is missed or doubled, and the loans survive both ways.
+func TestRollingUpgradeWithLoansCostsNoSlot(t *testing.T) {
+	old := released(t, "c98868d")
+	t.Parallel()
+	u := newUneven(t, 3)
+	names := []string{"a", "b", "c"}
+	u.prepare(names)
+	for _, name := range names {
+		u.node(name).program = old
+	}
+	from := u.join(names...)
+	u.becomesEven(names...)
+	for _, program := range []string{"", old} {
+		for _, name := range names {
+			u.restart(name, program)
+		}
+		if u.lent(names...) == 0 {
+			t.Error("the restarts have ended all loans")
+		}
+	}
+	u.wait(unevenEvery)
+	u.flawless(from, all)
+}
+
 // A node of Alloy's kind joins nodes that have lent each other targets. It gets its share,
 // nobody else scrapes that, and each of the others is scraped once.
-func TestNodeOfAlloysKindEndsLoans(t *testing.T) {
+func TestNodeOfAlloysKindEndsLoansAndCostsNoSlot(t *testing.T) {
+	long.Require(t)
 	t.Parallel()
 	u := newUneven(t, 3)
 	names := []string{"a", "b", "c"}

@@ -1,6 +1,9 @@
 package e2e
 
 import (
+	"fmt"
+	"net/http"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -42,6 +45,57 @@ func TestLeavingCostsNoSlot(t *testing.T) {
 	c.flawless(from)
 }
 
+// Nodes join and leave while targets are scraped every second. The list of peers
+// and the readiness follow each step.
+func TestPlannedChangesCostNoSlotAtShortInterval(t *testing.T) {
+	t.Parallel()
+	const interval = time.Second
+	c := &cluster{world: newWorld(t, testbed.FleetConfig{Targets: 60, Series: 10}), nodes: map[string]*divvy{}}
+	c.addrs = []string{c.host + ":12345", c.host + ":12346", c.host + ":12347"}
+	for _, name := range []string{"a", "b", "c"} {
+		c.node(name).configure(c.configEvery(interval, interval, "  clustering {\n    enabled = true\n  }\n", c.endpoint(9009, "")))
+	}
+	a, b := c.node("a"), c.node("b")
+	shows := func(d *divvy, want ...string) {
+		t.Helper()
+		c.until(lead, fmt.Sprint("the peers are ", want), func() bool { return slices.Equal(d.listPeers(), want) })
+	}
+	a.start()
+	c.start("a", "b", "c")
+	shows(b, "a participant", "b* participant", "c participant")
+	c.answered(3 * 60)
+
+	stopping := time.Now()
+	b.signal(syscall.SIGTERM)
+	shows(a, "a* participant", "b terminating", "c participant")
+	if status, _ := b.get("/-/ready"); status == http.StatusOK {
+		t.Error("a node that leaves is ready")
+	}
+	if code, took := b.ended(14*time.Second), time.Since(stopping); code != 0 || took < 4*time.Second {
+		t.Errorf("leaving took %s and ended with code %d", took, code)
+	}
+	shows(a, "a* participant", "c participant")
+	c.answered(3 * 60)
+
+	for n := range 60 {
+		scrapes := c.fleet.Scrapes(n)
+		for i := range scrapes[1:] {
+			gap := scrapes[i+1].Time.Sub(scrapes[i].Time)
+			if gap < interval/2 || gap > 3*interval/2 {
+				t.Errorf("target %d: %s between scrapes %d and %d", n, gap, i+1, i+2)
+			}
+			if gap < interval/2 {
+				forbidRepeat(t)
+			}
+		}
+	}
+	a.stop()
+	c.node("c").stop()
+	if lost := testbed.Check(c.fleet, c.receiver, time.Now()).Lost; len(lost) > 0 {
+		t.Errorf("%d scrapes are lost: %s", len(lost), describe(lost))
+	}
+}
+
 // All nodes are replaced one after the other.
 func TestRollingRestartCostsNoSlot(t *testing.T) {
 	names := []string{"a", "b", "c", "d", "e", "f", "g", "h"}[:*rolling]
@@ -56,7 +110,7 @@ func TestRollingRestartCostsNoSlot(t *testing.T) {
 }
 
 // A node that is killed has heirs, and comes back with what it had.
-func TestKilledNodeHasHeirs(t *testing.T) {
+func TestKillCostsAtMostOneSlot(t *testing.T) {
 	c, _ := started(t, "a", "b", "c")
 	at := c.node("b").kill()
 	c.wait(3 * slotEvery)
@@ -72,7 +126,7 @@ func TestKilledNodeHasHeirs(t *testing.T) {
 
 // A node that crashes and is started again at once is two nodes, one after the
 // other.
-func TestRestartInPlaceIsADeathAndAJoin(t *testing.T) {
+func TestRestartInPlaceCostsAtMostOneSlot(t *testing.T) {
 	c, _ := started(t, "a", "b", "c")
 	at := c.node("b").kill()
 	c.wait(time.Second)
@@ -87,7 +141,7 @@ func TestRestartInPlaceIsADeathAndAJoin(t *testing.T) {
 // A node that is stopped for a while has heirs, and serves nothing on waking
 // before it has joined again. The short stops are those that it notices and that
 // its peers need not: there its word alone says what it had served.
-func TestPausedNodeServesNothingStale(t *testing.T) {
+func TestPausedNodeScrapesNoOldSlot(t *testing.T) {
 	t.Parallel()
 	f := func(d time.Duration) {
 		t.Run(d.String(), func(t *testing.T) {
@@ -121,7 +175,7 @@ func TestPausedNodeServesNothingStale(t *testing.T) {
 // A network that falls apart makes two clusters, each of which serves all that
 // it reaches, and one again when it is mended. A node that nobody hears any
 // more is such a part, though it hears everybody.
-func TestSplitNetworkIsServedFromBothSides(t *testing.T) {
+func TestSplitNetworkScrapesSlotsOnBothSides(t *testing.T) {
 	t.Parallel()
 	f := func(name string, cuts ...[2]int) {
 		t.Run(name, func(t *testing.T) {
@@ -140,7 +194,7 @@ func TestSplitNetworkIsServedFromBothSides(t *testing.T) {
 
 // What one node says does not reach another one, while a third node hears both:
 // nobody is declared dead, and no slot is missed or doubled.
-func TestThirdNodeVouches(t *testing.T) {
+func TestOneBrokenLinkCostsNoSlot(t *testing.T) {
 	t.Parallel()
 	f := func(name string, cuts ...[2]int) {
 		t.Run(name, func(t *testing.T) {

@@ -19,18 +19,10 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// prometheusAgent is Prometheus itself: make e2e builds it.
-const prometheusAgent = "../bench/.cache/prometheus"
-
 // divvy makes of a configuration of Prometheus the series that Prometheus' own agent makes.
 // Pages tell with what they were asked for, so that settings of the client count, too.
 func TestPrometheusConfigurationsMakeTheSameSeries(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs processes for seconds")
-	}
-	if _, err := os.Stat(prometheusAgent); err != nil {
-		t.Skip("needs Prometheus; make e2e builds it")
-	}
+	t.Parallel()
 	text, err := os.ReadFile("testdata/prometheus.yml")
 	if err != nil {
 		t.Fatal(err)
@@ -83,7 +75,7 @@ func sameSeries(t *testing.T, config string) {
 		}
 		return path
 	}
-	agent := exec.Command(prometheusAgent, "--agent", "--log.level=warn", "--web.listen-address="+w.host+":9090",
+	agent := exec.Command(buildProgram(t, prometheusProgram), "--agent", "--log.level=warn", "--web.listen-address="+w.host+":9090",
 		"--storage.agent.path="+filepath.Join(dir, "agent"), "--config.file="+file("theirs.yml", 9010))
 	agent.Env = append(os.Environ(), "ZONE=west")
 	log := &strings.Builder{}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -136,10 +137,26 @@ func (d *divvy) spawn(args []string) {
 		cmd.Process.Kill()
 		<-exit
 		exit <- nil
-		if d.w.t.Failed() {
+		if crash := d.findCrash(); crash != "" {
+			d.w.t.Errorf("divvy crashed:\n%s", crash)
+			forbidRepeat(d.w.t)
+		} else if d.w.t.Failed() {
 			d.w.t.Logf("log of divvy:\n%s", d.log())
 		}
 	})
+}
+
+// crashPattern matches the start of the Go runtime's report of a crash or a data race.
+var crashPattern = regexp.MustCompile(`(?m)^(panic: |fatal error: |WARNING: DATA RACE)`)
+
+// findCrash returns the start of the first crash report in the log, or "".
+func (d *divvy) findCrash() string {
+	text, _ := os.ReadFile(d.path("log"))
+	at := crashPattern.FindIndex(text)
+	if at == nil {
+		return ""
+	}
+	return string(text[at[0]:min(len(text), at[0]+4000)])
 }
 
 // log returns the end of what all processes of d have logged.

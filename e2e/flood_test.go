@@ -21,10 +21,8 @@ const (
 // anything: by letters of another cluster, and by packets and streams of a
 // gossip that is none.
 func TestAFloodOfJoinsCostsNoSlot(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes the machine")
-	}
-	c, from := started(t, "a", "b", "c")
+	c := newCluster(t, 3) // not in parallel: the flood uses all cores
+	from := c.settle("a", "b", "c")
 	tr := &http.Transport{Protocols: new(http.Protocols), MaxConnsPerHost: 8}
 	tr.Protocols.SetUnencryptedHTTP2(true)
 	defer tr.CloseIdleConnections()

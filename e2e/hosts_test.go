@@ -71,7 +71,7 @@ func (l *ledger) count() (hosts map[string]int, shared int) {
 
 // One clustered scrape has the exporter of the host and a database. Each host is scraped by
 // its own node and the database by one, also after a node was killed.
-func TestClusteredScrapeOfHostsAndADatabase(t *testing.T) {
+func TestSlotsOfHostsAndADatabaseAreScrapedOnce(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	book := &ledger{hosts: map[string]map[int64]int{}}

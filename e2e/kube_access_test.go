@@ -43,6 +43,13 @@ func installed(t *testing.T, api *kubetest.Server) (token string) {
 	return api.Token("divvy", "divvy")
 }
 
+// grantRights applies only the account and roles of the manifests. It saves the
+// seconds of CPU time that the Prometheus Operator's definitions cost.
+func grantRights(t *testing.T, api *kubetest.Server) {
+	t.Helper()
+	api.Apply(manifests(t, "namespace.yaml", "rbac.yaml"))
+}
+
 // allowed returns what the roles of the manifests allow, each as "verb resource".
 func allowed(t *testing.T) (out []string) {
 	t.Helper()

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -76,12 +75,7 @@ func TestKubernetesLogsAreSharedWithAlloysNodes(t *testing.T) {
 // startCkit runs e2e/ckit until the test ends, and returns its address.
 func startCkit(t *testing.T, listen, name string, join ...string) string {
 	t.Helper()
-	program := filepath.Join(t.TempDir(), "ckit")
-	build := exec.Command("go", "build", "-o", program, ".")
-	build.Dir, build.Env = "ckit", append(os.Environ(), "GOWORK=off")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build e2e/ckit: %v\n%s", err, out)
-	}
+	program := buildProgram(t, ckitProgram)
 	cmd := exec.Command(program, "-name", name, "-listen", listen, "-join", strings.Join(join, ","))
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()

@@ -170,7 +170,7 @@ func TestKubernetesLogsAreTheSameFromFiles(t *testing.T) {
 	t.Parallel()
 	const pods, live = 50, 0.3 // the part of the lines that is written while they are followed
 	api := kubetest.Start(t)
-	installed(t, api)
+	grantRights(t, api)
 	kubelet := api.StartKubelet("n1")
 	api.AddNamespace("logs", nil)
 	writers := make([]*kubetest.Writer, pods)

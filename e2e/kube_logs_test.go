@@ -36,7 +36,7 @@ type scribe struct {
 func newScribe(t *testing.T, pods int, nodes ...string) *scribe {
 	t.Helper()
 	api := kubetest.Start(t)
-	installed(t, api)
+	grantRights(t, api)
 	return newScribeAt(t, api, api.StartKubelet("n1"), "logs", pods, nodes...)
 }
 
@@ -189,6 +189,30 @@ func TestKubernetesLogsMoveWithoutLossOrDoubles(t *testing.T) {
 		s.node(name).start()
 	}
 	s.until(2*lead, "all nodes take part", func() bool { return s.agree("a", "c", "d") })
+	stop()
+	s.verdict(0)
+}
+
+// Nodes of c98868d are upgraded one by one and rolled back, so logs are handed over
+// in both directions: each line arrives once.
+func TestKubernetesLogsSurviveUpgradeAndRollback(t *testing.T) {
+	old := released(t, "c98868d")
+	t.Parallel()
+	names := []string{"a", "b"}
+	s := newScribe(t, *logPods, names...)
+	for _, name := range names {
+		s.node(name).program = old
+	}
+	stop := s.write()
+	s.start(names...)
+	for _, program := range []string{"", old} {
+		for _, name := range names {
+			s.node(name).stop()
+			s.node(name).program = program
+			s.node(name).start()
+			s.until(2*lead, "all nodes take part", func() bool { return s.agree(names...) })
+		}
+	}
 	stop()
 	s.verdict(0)
 }

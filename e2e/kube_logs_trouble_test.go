@@ -31,7 +31,8 @@ func times(short, long time.Duration) time.Duration {
 // A balancer passes connections on to an API server, and cuts all of them now and then.
 type balancer struct {
 	net.Listener
-	to string
+	to   string
+	gate sync.RWMutex // responses are held back while a test has locked it
 
 	mu   sync.Mutex
 	open map[net.Conn]bool
@@ -90,10 +91,29 @@ func (b *balancer) pass(c net.Conn) {
 	b.open[c] = true
 	b.mu.Unlock()
 	go func() { _, _ = io.Copy(s, c); s.Close() }()
-	_, _ = io.Copy(c, s)
+	_, _ = io.Copy(gatedWriter{c, &b.gate}, s)
 	b.mu.Lock()
 	delete(b.open, c)
 	b.mu.Unlock()
+}
+
+// A gatedWriter waits for a lock before each write.
+type gatedWriter struct {
+	to   io.Writer
+	gate *sync.RWMutex
+}
+
+func (w gatedWriter) Write(p []byte) (int, error) {
+	w.gate.RLock()
+	defer w.gate.RUnlock()
+	return w.to.Write(p)
+}
+
+// route makes a node reach the API server at url through the balancer.
+func (b *balancer) route(d *divvy, url string) {
+	d.w.t.Helper()
+	last := len(d.env) - 1
+	d.env[last] = "KUBECONFIG=" + b.behind(d.w.t, strings.TrimPrefix(d.env[last], "KUBECONFIG="), url)
 }
 
 // cut ends all connections.
@@ -130,7 +150,7 @@ func TestKubernetesLogsSurviveCutsAndOutages(t *testing.T) {
 	b := balance(t, strings.TrimPrefix(s.api.URL(), "https://"), times(3*time.Second, 20*time.Second))
 	for _, name := range []string{"a", "b"} {
 		d := s.node(name)
-		d.env[len(d.env)-1] = "KUBECONFIG=" + b.behind(t, strings.TrimPrefix(d.env[len(d.env)-1], "KUBECONFIG="), s.api.URL())
+		b.route(d, s.api.URL())
 		d.configure(strings.Replace(fmt.Sprintf(podLogs, s.space, s.host), "discovery.relabel \"pods\" {", `discovery.relabel "pods" {
   rule {
     source_labels = ["__meta_kubernetes_pod_annotation_note"]
@@ -173,11 +193,17 @@ func TestKubernetesLogsSurviveCutsAndOutages(t *testing.T) {
 func TestKubernetesContainers(t *testing.T) {
 	t.Parallel()
 	api := kubetest.Start(t)
-	installed(t, api)
+	grantRights(t, api)
 	kubelet := api.StartKubelet("n1")
 	t.Run("a crash loop costs less than a request a second", func(t *testing.T) { crashLoop(t, api, kubelet) })
-	t.Run("a kubelet misses a rotation", func(t *testing.T) { missedRotation(t, api, kubelet) })
-	t.Run("PodLogs objects choose what is read", func(t *testing.T) { podLogsObjects(t, api, kubelet) })
+	t.Run("a kubelet misses a rotation", func(t *testing.T) {
+		t.Parallel()
+		missedRotation(t, api, kubelet)
+	})
+	t.Run("PodLogs objects choose what is read", func(t *testing.T) {
+		t.Parallel()
+		podLogsObjects(t, api, kubelet)
+	})
 }
 
 // Files are rotated while the kubelet still sends older lines. It stays in the old file then,

@@ -121,7 +121,7 @@ func (k *kube) serviceOf(pods ...int) {
 
 // Three nodes with the account, the flags and the configuration of the manifests,
 // as pods have them, scrape what three kinds of objects ask for.
-func TestKubernetesManifestsAreEnough(t *testing.T) {
+func TestKubernetesManifestsScrapeEverySlot(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("runs processes for seconds")

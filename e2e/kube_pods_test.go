@@ -184,6 +184,7 @@ func (k *kube) reached(limit time.Duration, from, to int) {
 // excused.
 func (k *kube) rhythm(excused ...func(testbed.Slip) bool) {
 	k.t.Helper()
+	requireSlotGroup(k.t)
 	var slots testbed.Slots
 	for n, l := range k.lives {
 		before := l.died
@@ -203,6 +204,9 @@ func (k *kube) rhythm(excused ...func(testbed.Slip) bool) {
 	}
 	if len(slips) > 8 {
 		k.t.Errorf("and %d more", len(slips)-8)
+	}
+	if slices.ContainsFunc(slips, func(s testbed.Slip) bool { return s.Scrapes > 1 }) {
+		forbidRepeat(k.t)
 	}
 }
 

@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -8,27 +10,38 @@ import (
 	"github.com/divvy-collector/divvy/internal/kubetest"
 )
 
-// What nodes do before a real Kubernetes API server. The tests that leave it in
-// peace share one.
+// Rights, discovery and events, with a real Kubernetes API server.
 func TestKubernetes(t *testing.T) {
+	f := shareAPIServer(t)
+	f("roles are what is needed", rolesAreWhatIsNeeded)
+	f("every role finds its objects", everyRoleFindsItsObjects)
+	f("a rotated secret is used", rotatedSecretIsUsed)
+	f("events arrive once", eventsArriveOnce)
+}
+
+// Pods are scraped once in each slot while objects and nodes change.
+func TestKubernetesChangesCostNoSlot(t *testing.T) {
+	f := shareAPIServer(t)
+	f("rolling restarts end no living series", rollingRestarts)
+	f("pods with many ports are scraped once", podsWithManyPorts)
+	f("wrong objects harm themselves alone", wrongObjectsHarmThemselvesAlone)
+	f("a removal during a move ends series once", removalDuringMoveEndsSeriesOnce)
+	f("pods deleted before a join are marked", podsDeletedBeforeJoinAreMarked)
+	f("many objects cost little", manyObjectsCostLittle)
+}
+
+// shareAPIServer starts an API server, and returns a function that runs a parallel
+// subtest with it. The subtests must not stop the server.
+func shareAPIServer(t *testing.T) func(name string, test func(*testing.T, *kubetest.Server)) {
 	t.Parallel()
 	api := kubetest.Start(t)
 	installed(t, api)
-	f := func(name string, test func(*testing.T, *kubetest.Server)) {
+	return func(name string, test func(*testing.T, *kubetest.Server)) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			test(t, api)
 		})
 	}
-	f("roles are what is needed", rolesAreWhatIsNeeded)
-	f("every role finds its objects", everyRoleFindsItsObjects)
-	f("pods with many ports are scraped once", podsWithManyPorts)
-	f("wrong objects harm themselves alone", wrongObjectsHarmThemselvesAlone)
-	f("a rotated secret is used", rotatedSecretIsUsed)
-	f("a removal during a move ends series once", removalDuringMoveEndsSeriesOnce)
-	f("events arrive once", eventsArriveOnce)
-	f("many objects cost little", manyObjectsCostLittle)
-	f("rolling restarts end no living series", rollingRestarts)
 }
 
 // A pod with three ports whose rules lead to one of them is one target, whoever
@@ -100,6 +113,53 @@ func rollingRestarts(t *testing.T, api *kubetest.Server) {
 	k.arrivedAll()
 }
 
+// Pods are deleted while the watches of a and b are delayed. A node that has never
+// listed these pods then joins and becomes the owner of some. Their series still get
+// one staleness marker each, from the former owners.
+func podsDeletedBeforeJoinAreMarked(t *testing.T, api *kubetest.Server) {
+	const n, deleted = 60, 30
+	k := newKube(t, api, n, 3)
+	k.configured(monitored(k.space), "a", "b", "c")
+	proxy := balance(t, strings.TrimPrefix(api.URL(), "https://"), time.Hour)
+	proxy.route(k.node("a"), api.URL())
+	proxy.route(k.node("b"), api.URL())
+	k.monitor("web", "web", toOnePort)
+	k.bear(0, n)
+	k.node("a").start()
+	k.node("b").start()
+	k.reached(seen+2*slotEvery, 0, n)
+
+	proxy.gate.Lock()
+	openGate := sync.OnceFunc(proxy.gate.Unlock)
+	defer openGate()
+	deletion := time.Now()
+	k.bury(0, deleted)
+	k.start("a", "b", "c")
+	k.wait(slotEvery + slotLate)
+	openGate()
+	delay := time.Since(deletion) + seen
+	k.awaitMarkers(deletion.Add(delay + 2*slotEvery))
+	k.wait(slotEvery) // for a second marker
+	k.rhythm()
+	k.marked(delay)
+	k.arrivedAll()
+}
+
+// awaitMarkers waits until the series of all deleted pods have a staleness marker,
+// or until the deadline.
+func (k *kube) awaitMarkers(deadline time.Time) {
+	for ; time.Now().Before(deadline); k.wait(250 * time.Millisecond) {
+		up, missing := points(k.receiver, "up"), false
+		for n, l := range k.lives {
+			_, unmarked := l.judge(up[k.instance(n)], 0)
+			missing = missing || unmarked
+		}
+		if !missing {
+			return
+		}
+	}
+}
+
 // replace makes a new pod for each of [from, to), n further on, and then removes
 // the old one, a few at a time.
 func (k *kube) replace(from, to int) {
@@ -148,9 +208,11 @@ func TestKubernetesOutageCostsNoSlot(t *testing.T) {
 		t.Errorf("nodes asked %d times for lists and streams after the API server was back", n)
 	}
 	k.until(catchUp, "dead pods are scraped no more", func() bool { return k.quiet(0, 10) })
+	// A pod that has moved to c is not scraped even before a and b learn of its deletion.
+	k.awaitMarkers(up.Add(catchUp + 2*slotEvery))
 	k.wait(slotEvery)
 	k.rhythm()
-	k.marked(time.Since(up))
+	k.marked(min(time.Since(up), catchUp))
 	k.arrivedAll()
 }
 
@@ -175,5 +237,5 @@ func (k *kube) quiet(from, to int) bool {
 }
 
 // catchUp is how long nodes may take to learn what changed while the API server
-// was away: its client waits up to a minute before it asks again.
+// was away.
 const catchUp = 30 * time.Second

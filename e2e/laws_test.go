@@ -54,6 +54,9 @@ func (c *cluster) none(what string, slots []slot) {
 	if len(slots) > 0 {
 		c.t.Errorf("%d slots are %s:%s", len(slots), what, list(slots))
 	}
+	if slices.ContainsFunc(slots, slot.doubled) {
+		forbidRepeat(c.t)
+	}
 }
 
 // unmarked fails the test if any series was marked as ended: all targets live.
@@ -176,6 +179,7 @@ func (c *cluster) healed(from, mended time.Time) {
 	c.none("missed", t.missed)
 	if took := t.lastDoubledAt.Sub(mended); took > healing {
 		c.t.Errorf("slots were doubled until %s after the network was mended", took)
+		forbidRepeat(c.t)
 	} else if took > 0 {
 		c.t.Logf("slots were doubled until %s after the network was mended", took)
 	}

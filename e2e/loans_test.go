@@ -17,6 +17,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member"
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/long"
 )
 
 // A lender is a node in this process. It takes part and lends, and scrapes nothing.
@@ -105,6 +106,7 @@ func (c *cluster) keys() (keys []owner.Key) {
 // own by the views of the lenders, once, and no other.
 func (c *cluster) sharedWith(name string, from time.Time, lenders ...*lender) {
 	c.t.Helper()
+	requireSlotGroup(c.t)
 	to, wrong, own := time.Now().Add(-slotLate), 0, 0
 	for i, key := range c.keys() {
 		for slot := owner.NextSlot(key, slotEvery, from); slot.Before(to); slot = slot.Add(slotEvery) {
@@ -117,6 +119,9 @@ func (c *cluster) sharedWith(name string, from time.Time, lenders ...*lender) {
 				if len(seen) != want {
 					wrong++
 					c.t.Logf("target %d at %s: %d scrapes, want %d", i, slot.Format("15:04:05.000"), len(seen), want)
+				}
+				if len(seen) > want {
+					forbidRepeat(c.t)
 				}
 			}
 		}
@@ -140,8 +145,9 @@ func (l *lender) lentKeys() (n int) {
 // A node of the first version that people have joins two that lend keys, and is then
 // the only one that both can talk to. It knows no loans and passes on none. From its
 // date on no loan counts, and each slot has one owner throughout.
-func TestNodeOfTheFirstVersionEndsLoans(t *testing.T) {
-	old := older(t, "0358601")
+func TestNodeOfTheFirstVersionEndsLoansAndCostsNoSlot(t *testing.T) {
+	long.Require(t)
+	old := released(t, "0358601")
 	t.Parallel()
 	c := newCluster(t, 3)
 	between := &link{}

@@ -18,10 +18,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/receivers/loki"
 )
 
-// victoriaLogs is a receiver of others, which stores what comes twice twice.
-const victoriaLogs = "../bench/.cache/victoria-logs"
-
-// A victoria is a VictoriaLogs that may be away.
+// A victoria is a VictoriaLogs that can be unreachable. It stores a repeated line
+// twice, so duplicates can be counted.
 type victoria struct {
 	l    *logWorld
 	url  string // of VictoriaLogs itself
@@ -32,11 +30,8 @@ type victoria struct {
 func newVictoria(l *logWorld) *victoria {
 	t := l.world.t
 	t.Helper()
-	if _, err := os.Stat(victoriaLogs); err != nil {
-		t.Skipf("there is no VictoriaLogs: make %s builds it", strings.TrimPrefix(victoriaLogs, "../"))
-	}
 	v := &victoria{l: l, url: "http://" + l.host + ":9428"}
-	cmd := exec.Command(victoriaLogs, "-httpListenAddr="+l.host+":9428", "-storageDataPath="+t.TempDir(), "-memory.allowedBytes=256MiB")
+	cmd := exec.Command(buildProgram(t, victoriaLogsProgram), "-httpListenAddr="+l.host+":9428", "-storageDataPath="+t.TempDir(), "-memory.allowedBytes=256MiB")
 	l.do(cmd.Start())
 	t.Cleanup(func() {
 		cmd.Process.Kill()

@@ -16,11 +16,12 @@ var (
 	outage    = flag.Duration("outage", 20*time.Second, "how long the receiver is down in TestOutage…")
 	kills     = flag.Int("kills", 6, "how often TestKill… kills")
 	rolling   = flag.Int("rolling", 3, "how many nodes are restarted in TestRollingRestart…")
+	restarts  = flag.Int("restarts", 1, "how often all nodes are restarted in TestRollingRestartOfTwenty…")
 	pause     = flag.Duration("pause", 10*time.Second, "how long a node is stopped in TestPaused…")
 	split     = flag.Duration("split", 20*time.Second, "how long the network is split in TestSplit… and TestThird…")
 	changes   = flag.Bool("changes", false, "let nodes come, go and restart in TestLoad…, too")
-	podCount  = flag.Int("pods", 500, "how many pods there are in TestKubernetes")
-	objects   = flag.Int("objects", 2000, "how many pods that are no targets there are in TestKubernetes")
+	podCount  = flag.Int("pods", 500, "how many pods there are in TestKubernetesChanges…")
+	objects   = flag.Int("objects", 2000, "how many pods that are no targets there are in TestKubernetesChanges…")
 	apiOutage = flag.Duration("api-outage", 20*time.Second, "how long the API server is down in TestKubernetesOutage…")
 	alloy     = flag.String("alloy", "", "Grafana Alloy's program, for TestAlloy…")
 	binary    = flag.String("binary", "", "test this divvy instead of building one")
@@ -40,10 +41,15 @@ func TestMain(m *testing.M) {
 			os.Exit(1)
 		}
 	}
-	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {
-		os.RemoveAll(dir)
-		os.Exit(code)
-	}))
+	code := m.Run()
+	// The check also follows a failure, because that test may pass when it is
+	// repeated, and the others do not run again.
+	if err := goleak.Find(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		code = 1
+	}
+	os.RemoveAll(dir)
+	os.Exit(code)
 }
 
 // build builds divvy into a new directory and points binary to it.

@@ -3,6 +3,7 @@ package e2e
 import (
 	"encoding/json"
 	"fmt"
+	"net/netip"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -140,6 +141,30 @@ func (d *divvy) participants() (names []string) {
 	}
 	slices.Sort(names)
 	return names
+}
+
+// listPeers returns the name and state of each node that d shows, its own name
+// with a star.
+func (d *divvy) listPeers() (lines []string) {
+	d.w.t.Helper()
+	var list []struct {
+		Name, Addr, State string
+		IsSelf            bool
+	}
+	_, body := d.get("/api/v0/web/peers")
+	if err := json.Unmarshal([]byte(body), &list); err != nil {
+		d.w.t.Fatalf("%v: %s", err, body)
+	}
+	for _, p := range list {
+		if _, err := netip.ParseAddrPort(p.Addr); err != nil {
+			d.w.t.Errorf("peer %s has no address: %v", p.Name, err)
+		}
+		if p.IsSelf {
+			p.Name += "*"
+		}
+		lines = append(lines, p.Name+" "+p.State)
+	}
+	return lines
 }
 
 // split cuts what nodes send to others, from and to, for as long as the flag

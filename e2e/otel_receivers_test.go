@@ -105,12 +105,9 @@ type promServer struct {
 func newPrometheus(l *logWorld) *promServer {
 	t := l.world.t
 	t.Helper()
-	if _, err := os.Stat(prometheusAgent); err != nil {
-		t.Skipf("there is no Prometheus: make %s builds it", strings.TrimPrefix(prometheusAgent, "../"))
-	}
 	config := l.path("prometheus.yml")
 	l.do(os.WriteFile(config, []byte("{}\n"), 0o600))
-	cmd := exec.Command(prometheusAgent, "--config.file="+config, "--log.level=warn", "--web.listen-address="+l.host+":9090",
+	cmd := exec.Command(buildProgram(t, prometheusProgram), "--config.file="+config, "--log.level=warn", "--web.listen-address="+l.host+":9090",
 		"--storage.tsdb.path="+t.TempDir(), "--web.enable-remote-write-receiver", "--web.enable-otlp-receiver")
 	cmd.Stderr = os.Stderr
 	l.do(cmd.Start())

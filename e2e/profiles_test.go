@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -52,10 +51,7 @@ func (p *profiled) state(t *testing.T) (s profiledState) {
 // runProfiled builds and starts the processes, and ends them with the test.
 func (c *cluster) runProfiled() (list []*profiled) {
 	c.t.Helper()
-	program := filepath.Join(c.t.TempDir(), "profiled")
-	if out, err := exec.Command("go", "build", "-o", program, "./profiled").CombinedOutput(); err != nil {
-		c.t.Fatalf("build profiled: %v\n%s", err, out)
-	}
+	program := buildProgram(c.t, profiledProgram)
 	for i := range profiledCount {
 		p := &profiled{name: fmt.Sprintf("p%02d", i), addr: fmt.Sprintf("%s:%d", c.host, 9200+i)}
 		cmd := exec.Command(program, p.addr)

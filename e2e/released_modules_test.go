@@ -154,7 +154,7 @@ func prepareRemoteConfigOutage(s *storageWorld) {
 // A node without join addresses finds the peer that the release has stored. The peer has lost
 // its own storage, so it cannot make the contact.
 func TestReleasedStorageKeepsPeers(t *testing.T) {
-	release := older(t, "c98868d")
+	release := released(t, "c98868d")
 	t.Parallel()
 	c := newCluster(t, 2)
 	a, b := c.node("a"), c.node("b")

@@ -73,7 +73,7 @@ func TestReleasedStorageIsRead(t *testing.T) {
 				t.Parallel()
 				archive := filepath.Join("testdata", "storage-"+commit, c.name+".zip")
 				if *writeStorage != "" {
-					generateStorage(t, c, older(t, commit), archive)
+					generateStorage(t, c, released(t, commit), archive)
 				}
 				s := newStorageWorld(t)
 				s.unpackStorage(archive)
@@ -86,7 +86,7 @@ func TestReleasedStorageIsRead(t *testing.T) {
 // Some formats contain inodes, absolute paths or addresses, or expire. The release writes
 // these during the test.
 func TestReleasedStorageSurvivesUpgrade(t *testing.T) {
-	release := older(t, "c98868d")
+	release := released(t, "c98868d")
 	t.Parallel()
 	for _, c := range storageCases() {
 		if !c.upgrade {
@@ -105,7 +105,7 @@ func TestReleasedStorageSurvivesUpgrade(t *testing.T) {
 
 // The release delivers the queues of the binary under test and continues at its positions.
 func TestReleasedStorageSurvivesRollback(t *testing.T) {
-	release := older(t, "c98868d")
+	release := released(t, "c98868d")
 	t.Parallel()
 	for _, c := range storageCases() {
 		if !c.rollback {

@@ -2,56 +2,30 @@ package e2e
 
 import (
 	"os"
-	"os/exec"
-	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/long"
 	"github.com/divvy-collector/divvy/internal/profileserver"
 )
 
-// older returns divvy's program as of a commit. It builds it from git's history the
-// first time. A clone without history skips the test.
-func older(t *testing.T, commit string) string {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("runs processes for seconds")
-	}
-	cache, err := filepath.Abs("../.cache")
-	if err != nil {
-		t.Fatal(err)
-	}
-	program := filepath.Join(cache, "divvy-"+commit)
-	if _, err := os.Stat(program); err == nil {
-		return program
-	}
-	source := filepath.Join(cache, commit)
-	if err := os.MkdirAll(source, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	defer os.RemoveAll(source)
-	tree := source + ".tar"
-	defer os.Remove(tree)
-	if out, err := exec.Command("git", "-C", "..", "archive", "-o", tree, commit).CombinedOutput(); err != nil {
-		t.Skipf("there is no commit %s here: %v\n%s", commit, err, out)
-	}
-	if out, err := exec.Command("tar", "-x", "-C", source, "-f", tree).CombinedOutput(); err != nil {
-		t.Fatalf("unpack commit %s: %v\n%s", commit, err, out)
-	}
-	cmd := exec.Command("go", "build", "-o", program, "./cmd/divvy")
-	cmd.Dir = source
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("build commit %s: %v\n%s", commit, err, out)
-	}
-	return program
+// A cluster is upgraded from a released build, one node after the other, and is
+// then rolled back. Targets move between old and new nodes in both directions, and
+// nothing is missed or doubled, neither of metrics nor of profiles.
+func TestRollingUpgradeAndBackCostsNoSlot(t *testing.T) {
+	t.Parallel()
+	t.Run("c98868d", func(t *testing.T) { upgradeAndRollBack(t, released(t, "c98868d")) })
+	t.Run("0358601", func(t *testing.T) {
+		long.Require(t)
+		upgradeAndRollBack(t, released(t, "0358601"))
+	})
 }
 
-// A cluster is upgraded from the first version that people have, one node after the
-// other, and then goes back to it. Targets move between old and new nodes in both
-// directions, and nothing is missed or doubled, neither of metrics nor of profiles.
-func TestRollingUpgradeAndBackMissesNothing(t *testing.T) {
-	old := older(t, "0358601") // before others run beside it
+// upgradeAndRollBack replaces nodes of the program old, and then restores them.
+func upgradeAndRollBack(t *testing.T, old string) {
 	t.Parallel()
 	c := newCluster(t, 2)
 	server := profileserver.New()
@@ -71,6 +45,7 @@ func TestRollingUpgradeAndBackMissesNothing(t *testing.T) {
 		}
 		c.node(name).configure(string(metrics) + "\n" + string(profiles))
 		c.node(name).program = old
+		c.node(name).newer = nil // default flags, as the old program has
 	}
 	from := c.settle(names...)
 	for _, p := range list {
@@ -96,6 +71,45 @@ func TestRollingUpgradeAndBackMissesNothing(t *testing.T) {
 	for _, p := range list {
 		c.checkMemory(p, p.state(t), got[p.name+" memory"], time.Time{})
 	}
+}
+
+// Twenty nodes with default flags are restarted five at a time.
+func TestRollingRestartOfTwentyNodesCostsNoSlot(t *testing.T) {
+	long.Require(t)
+	names := strings.Split("abcdefghijklmnopqrst", "")
+	c := newCluster(t, len(names)) // not in parallel: twenty nodes use most of a core
+	for _, name := range names {
+		c.node(name).newer = nil
+		c.node(name).launch()
+	}
+	awaitAll := func() {
+		c.until(unhurried, "all nodes take part", func() bool {
+			c.wait(500 * time.Millisecond)
+			return c.agree(names...)
+		})
+	}
+	awaitAll()
+	c.wait(slotEvery)
+	from := time.Now()
+	for range *restarts {
+		for batch := range slices.Chunk(names, 5) {
+			for _, name := range batch {
+				c.node(name).signal(syscall.SIGTERM)
+			}
+			for _, name := range batch {
+				if code := c.node(name).ended(30 * time.Second); code != 0 {
+					t.Errorf("%s ended with code %d", name, code)
+				}
+				c.node(name).launch()
+			}
+			for _, name := range batch {
+				c.node(name).ready()
+			}
+		}
+	}
+	awaitAll()
+	c.wait(2 * slotEvery)
+	c.flawless(from)
 }
 
 // handedOver fails the test if a node has waited in vain for what the former owner of

@@ -56,6 +56,8 @@ type tally struct {
 // tally counts the slots that begin in (from, to-slotLate], and the holes that
 // end after from, looking at the scrapes that ok accepts.
 func (w *world) tally(from, to time.Time, ok func(testbed.Scrape) bool) tally {
+	w.t.Helper()
+	requireSlotGroup(w.t)
 	t := tally{spoiled: map[string]int{}}
 	for n, g := range w.fleet.Groups(w.targets.Addr()) {
 		name, path := g.Labels["instance"], g.Labels["__metrics_path__"]

@@ -1,14 +1,12 @@
 package e2e
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
 	"math"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -43,9 +41,6 @@ type uneven struct {
 	*cluster
 	keys map[string]owner.Key // of each target, by instance
 	book *book
-
-	mu   sync.Mutex
-	slow []time.Time // when nodes took over a second to answer
 }
 
 // unevenSize returns how many series the n-th target has: Zipf's law.
@@ -67,36 +62,7 @@ func newUneven(t *testing.T, nodes int) *uneven {
 		server := u.serve(u.host+addr, h)
 		t.Cleanup(func() { server.Close() })
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	var wg sync.WaitGroup
-	for _, addr := range u.addrs {
-		wg.Go(func() { u.probe(ctx, addr) })
-	}
-	t.Cleanup(func() {
-		cancel()
-		wg.Wait()
-	})
 	return u
-}
-
-// probe notes when the node at addr takes over a second to answer, until ctx is done.
-func (u *uneven) probe(ctx context.Context, addr string) {
-	client := &http.Client{Transport: direct, Timeout: 5 * time.Second}
-	for ctx.Err() == nil {
-		asked := time.Now()
-		if resp, err := client.Get("http://" + addr + "/-/healthy"); err == nil {
-			resp.Body.Close()
-		}
-		if time.Since(asked) > time.Second {
-			u.mu.Lock()
-			u.slow = append(u.slow, asked)
-			u.mu.Unlock()
-		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(time.Second):
-		}
-	}
 }
 
 // showUneven answers a scrape of the target /t<n>.
@@ -238,38 +204,39 @@ func (u *uneven) lent(names ...string) (count int) {
 	return count
 }
 
-// flawless fails the test unless each slot since from that is over was served once, and
-// those of keys that are not ours never. What was sent last has some time to arrive.
+// flawless fails the test unless each completed slot since from was scraped once,
+// or never if ours rejects its key. The latest samples have a minute to arrive.
 func (u *uneven) flawless(from time.Time, ours func(owner.Key) bool) {
 	u.t.Helper()
-	var c sums
+	requireSlotGroup(u.t)
+	var c slotCounts
 	to := time.Now()
 	for end := to.Add(time.Minute); ; u.wait(time.Second) {
-		if c = u.count(from, to, ours); len(c.missed) == 0 || time.Now().After(end) {
+		if c = u.countSlots(from, to, ours); len(c.missed) == 0 || time.Now().After(end) {
 			break
 		}
 	}
-	u.t.Logf("%d slots: %d missed, %d doubled, %d wrong while a node was stopped", c.slots, len(c.missed), len(c.doubled), c.excused)
-	switch {
-	case c.slots == 0:
+	u.t.Logf("%d slots: %d missed, %d doubled", c.slots, len(c.missed), len(c.doubled))
+	if c.slots == 0 {
 		u.t.Error("there are no slots")
-	case len(c.missed)+len(c.doubled) > 0:
-		u.t.Errorf("missed: %s\ndoubled: %s", firstOf(c.missed), firstOf(c.doubled))
-	case c.excused*10 > c.slots:
-		u.t.Skip("this machine is so short of CPU that it stops nodes all the time")
+	}
+	if len(c.missed) > 0 {
+		u.t.Errorf("missed: %s", firstOf(c.missed))
+	}
+	if len(c.doubled) > 0 {
+		u.t.Errorf("doubled: %s", firstOf(c.doubled))
+		forbidRepeat(u.t)
 	}
 }
 
-// Sums are how slots went.
-type sums struct {
+// slotCounts holds the number of slots in a period, and describes the wrong ones.
+type slotCounts struct {
 	slots           int
 	missed, doubled []string
-	excused         int // that were so while a node was stopped
 }
 
-// count counts the slots that are in [from, to].
-func (u *uneven) count(from, to time.Time, ours func(owner.Key) bool) (c sums) {
-	stalls := u.stalls()
+// countSlots counts the slots in [from, to].
+func (u *uneven) countSlots(from, to time.Time, ours func(owner.Key) bool) (c slotCounts) {
 	for name, key := range u.keys {
 		sent, want := u.book.of(name), 0
 		if ours(key) {
@@ -280,43 +247,14 @@ func (u *uneven) count(from, to time.Time, ours func(owner.Key) bool) (c sums) {
 			c.slots++
 			text := fmt.Sprintf("%s at %s by %v", name, at.Format("15:04:05.000"), seen)
 			switch {
-			case len(seen) == want:
-			case stalled(stalls, at):
-				c.excused++
 			case len(seen) < want:
 				c.missed = append(c.missed, text)
-			default:
+			case len(seen) > want:
 				c.doubled = append(c.doubled, text)
 			}
 		}
 	}
 	return c
-}
-
-// stalls returns when nodes did not run for over a second, as they noticed themselves or
-// as their answers show. That costs slots, and is the fault of a machine that is short of
-// CPU or memory.
-func (u *uneven) stalls() []time.Time {
-	u.mu.Lock()
-	list := slices.Clone(u.slow)
-	u.mu.Unlock()
-	for _, d := range u.nodes {
-		text, _ := os.ReadFile(d.path("log"))
-		for line := range strings.Lines(string(text)) {
-			if strings.Contains(line, "this node did not run for a while") {
-				ts, _, _ := strings.Cut(strings.TrimPrefix(line, "ts="), " ")
-				if at, err := time.Parse(time.RFC3339, ts); err == nil {
-					list = append(list, at)
-				}
-			}
-		}
-	}
-	return list
-}
-
-// stalled reports whether a node noticed about then that it had not run.
-func stalled(stalls []time.Time, at time.Time) bool {
-	return slices.ContainsFunc(stalls, func(s time.Time) bool { return s.Sub(at).Abs() < 2*unevenEvery })
 }
 
 // firstOf names the first few of a list.
@@ -328,12 +266,11 @@ func all(owner.Key) bool { return true }
 // hole returns the longest time between two samples of a target of which the later one
 // is after from.
 func (u *uneven) hole(from time.Time) (longest time.Duration, target string) {
-	stalls := u.stalls()
 	for name := range u.keys {
 		sent := u.book.of(name)
 		for i := 1; i < len(sent); i++ {
 			at := sent[i].at
-			if d := at.Sub(sent[i-1].at); at.After(from) && d > longest && !stalled(stalls, at) {
+			if d := at.Sub(sent[i-1].at); at.After(from) && d > longest {
 				longest, target = d, name
 			}
 		}

@@ -92,10 +92,7 @@ func shown(t *testing.T, text []byte, target string) map[string]float64 {
 // Divvy and the Prometheus agent, on the same targets, deliver the same series
 // and mark the same ones stale, whatever the targets do.
 func TestSameSeriesAndMarkersAsPrometheus(t *testing.T) {
-	program, err := filepath.Abs("../bench/.cache/prometheus")
-	if _, missing := os.Stat(program); err != nil || missing != nil {
-		t.Skip("the Prometheus agent is not built: bench/run.sh builds it")
-	}
+	program := buildProgram(t, prometheusProgram)
 	w, d := run(t, testbed.FleetConfig{Targets: 6, Series: 60})
 	theirs := testbed.NewReceiver(testbed.ReceiverConfig{Record: true})
 	sink := w.serve(w.host+":9010", theirs)

@@ -19,8 +19,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/spf13/pflag"
-
-	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
 // eventually bounds how long something may take that a test waits for; a test
@@ -80,94 +78,6 @@ func (c *testCollector) peers() []string {
 		out = append(out, p.Name+" "+p.State)
 	}
 	return out
-}
-
-// sharing is a configuration that shares the targets of bed.
-func sharing(bed *testbed.Bed, interval time.Duration) string {
-	return fmt.Sprintf(`
-discovery.http "bed" {
-	url = %q
-}
-
-prometheus.scrape "bed" {
-	targets         = discovery.http.bed.targets
-	scrape_interval = %q
-	scrape_timeout  = %q
-	forward_to      = [prometheus.remote_write.bed.receiver]
-
-	clustering {
-		enabled = true
-	}
-}
-
-prometheus.remote_write "bed" {
-	endpoint {
-		url = %q
-	}
-}
-`, bed.DiscoveryURL(), interval, interval, bed.WriteURL())
-}
-
-// Nodes come and go, and every slot of every target is served by exactly one of
-// them: counted at the targets, and by number at the receiver.
-func TestNoSlotIsMissedOrDoubledByPlannedChanges(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes half a minute of real time")
-	}
-	const interval = time.Second
-	const targets = 60
-	bed, err := testbed.Open(testbed.Config{Fleet: testbed.FleetConfig{Targets: targets, Series: 10}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer bed.Close()
-	text := sharing(bed, interval)
-	a := startCollector(t, text, asNode("a"))
-	within(t, eventually, "the first node serves", a.ready)
-	b := startCollector(t, text, asNode("b", a.Addr()))
-	c := startCollector(t, text, asNode("c", a.Addr()))
-	within(t, eventually, "three nodes serve", func() bool { return a.ready() && b.ready() && c.ready() })
-	want := []string{"a participant", "b* participant", "c participant"}
-	within(t, eventually, "all are shown", func() bool { return slices.Equal(b.peers(), want) })
-	begun := bed.Fleet.Answered()
-	within(t, eventually, "some slots of three nodes", func() bool { return bed.Fleet.Answered() > begun+3*targets })
-
-	stopping := time.Now()
-	b.cancel()
-	within(t, eventually, "the leaving node is shown", func() bool { return slices.Contains(a.peers(), "b terminating") })
-	if b.ready() {
-		t.Error("a node that leaves is ready")
-	}
-	if err := <-b.ended; err != nil {
-		t.Error(err)
-	}
-	b.ended <- nil
-	if took := time.Since(stopping); took < 4*time.Second || took > 14*time.Second {
-		t.Errorf("leaving took %s", took)
-	}
-	want = []string{"a* participant", "c participant"}
-	within(t, eventually, "the others go on", func() bool { return slices.Equal(a.peers(), want) })
-	left := bed.Fleet.Answered()
-	within(t, eventually, "some slots of two nodes", func() bool { return bed.Fleet.Answered() > left+3*targets })
-
-	for n := range targets {
-		scrapes := bed.Fleet.Scrapes(n)
-		for i := range scrapes[1:] {
-			gap := scrapes[i+1].Time.Sub(scrapes[i].Time)
-			if gap < interval/2 || gap > 3*interval/2 {
-				t.Errorf("target %d: %s between scrapes %d and %d", n, gap, i+1, i+2)
-			}
-		}
-	}
-	a.cancel()
-	<-a.ended
-	a.ended <- nil
-	c.cancel()
-	<-c.ended
-	c.ended <- nil
-	if v := testbed.Check(bed.Fleet, bed.Receiver, time.Now().Add(time.Hour)); len(v.Lost) > 0 {
-		t.Errorf("%d scrapes are lost", len(v.Lost))
-	}
 }
 
 // A node that is alone serves at once and stops at once; its page says what it

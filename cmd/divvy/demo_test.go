@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"os"
 	"os/exec"
-	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
@@ -18,37 +17,6 @@ func divvy(t *testing.T, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(t.Context(), os.Args[0], args...)
 	cmd.Env = append(os.Environ(), asDivvy+"=1")
 	return cmd
-}
-
-// A node is added, another one stops and one is killed; the demo loses nothing,
-// and no slot goes wrong but for the kill.
-func TestDemoLosesNothing(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes half a minute")
-	}
-	out, err := divvy(t, "demo", "--duration=32s", "--script=6s:add,13s:stop,21s:kill,25s:add", "--targets=40", "--series=20").CombinedOutput()
-	text := string(out)
-	if err != nil {
-		t.Fatalf("%v\n%s", err, text)
-	}
-	f := func(pattern string) {
-		t.Helper()
-		if !regexp.MustCompile("(?m)" + pattern).MatchString(text) {
-			t.Errorf("output lacks %s", pattern)
-		}
-	}
-	f(`node1 +shows the whole fleet at http://127\.0\.0\.1:\d+/clustering$`)
-	f(`node3 +is started$`)
-	f(`node4 +is started$`)
-	f(`node4 +serves its share$`)
-	f(`node4 +has left; its process has ended$`)
-	f(`node1 +is killed`)
-	f(`node1 +found dead by node[23] after `)
-	f(`^\d+ slots of 40 targets in \d+s: 0 missed, 0 doubled. \d+ scrapes: \d+ delivered, 0 late, 0 lost.$`)
-	f(`^[\d,]+ lines written, 0 lost, 0 doubled.$`)
-	if t.Failed() {
-		t.Log(text)
-	}
 }
 
 // What was scraped while the receiver was down arrives when it is back, at the

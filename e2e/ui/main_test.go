@@ -39,8 +39,7 @@ func run(m *testing.M) int {
 	}
 	path, err := exec.LookPath("chromium")
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "SKIPPED: no chromium in the PATH, so no page was looked at; .ci/install installs it")
-		return 0
+		return m.Run() // each test is skipped
 	}
 	stop, err := openBrowser(path, filepath.Join(dir, "profile"))
 	defer stop()

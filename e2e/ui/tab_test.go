@@ -56,6 +56,9 @@ type tab struct {
 // openTab opens a tab, which is closed when the test ends.
 func openTab(t *testing.T, l look) *tab {
 	t.Helper()
+	if browser == nil {
+		t.Skip("needs chromium in the PATH; .ci/install installs it")
+	}
 	ctx, cancel := chromedp.NewContext(browser)
 	p := &tab{t: t, ctx: ctx}
 	t.Cleanup(func() {

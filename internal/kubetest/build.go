@@ -1,7 +1,6 @@
 package kubetest
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -35,7 +34,7 @@ func programs(t testing.TB) string {
 	}
 	cmd := exec.Command("make", "-C", root(), "--no-print-directory", "kubeserver")
 	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Skip(fmt.Errorf("skipped, for there is no API server: make kubeserver: %w\n%s", err, out))
+		t.Fatalf("make kubeserver: %v\n%s", err, out)
 	}
 	return dir
 }

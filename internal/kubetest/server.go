@@ -42,8 +42,7 @@ type Server struct {
 	dynamic   *dynamic.DynamicClient
 }
 
-// Start runs a server until the test ends. It skips the test with -short, and
-// where the server cannot be built.
+// Start runs a server until the test ends. It skips the test with -short.
 func Start(t testing.TB) *Server {
 	t.Helper()
 	if testing.Short() {

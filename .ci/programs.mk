@@ -1,0 +1,34 @@
+# Programs that tests run beside divvy. The first build of each takes minutes.
+
+KUBESERVER = e2e/kubeserver/.cache
+
+# The compilers run here, before any test measures time.
+programs: build kubeserver $(addprefix .cache/,prometheus promtool victoria-logs ckit profiled divvy-c98868d) ## divvy, and the programs that tests run beside it
+
+kubeserver: $(addprefix $(KUBESERVER)/,apiserver etcd kubelet)
+
+# BUILD writes the target. Go leaves an unchanged program alone, so touch is needed.
+BUILD = $(COMPILE) build -ldflags '-s -w' -o '$(CURDIR)/$@'
+DONE  = && touch '$(CURDIR)/$@'
+
+$(KUBESERVER)/%: e2e/kubeserver/go.mod e2e/kubeserver/%/main.go
+	cd e2e/kubeserver && $(BUILD) ./$* $(DONE)
+
+.cache/prometheus .cache/promtool: .cache/%: e2e/prometheus/go.mod
+	cd e2e/prometheus && $(BUILD) -tags remove_all_sd,enable_file_sd,enable_http_sd github.com/prometheus/prometheus/cmd/$* $(DONE)
+
+.cache/victoria-logs: bench/peers/logs/go.mod
+	cd bench/peers/logs && $(BUILD) github.com/VictoriaMetrics/VictoriaLogs/app/victoria-logs $(DONE)
+
+.cache/cortex: e2e/cortex/go.mod
+	cd e2e/cortex && $(BUILD) github.com/cortexproject/cortex/cmd/cortex $(DONE)
+
+.cache/ckit: e2e/ckit/go.mod $(wildcard e2e/ckit/*.go)
+	cd e2e/ckit && $(BUILD) . $(DONE)
+
+.cache/profiled: go.mod $(wildcard e2e/profiled/*.go)
+	$(BUILD) ./e2e/profiled $(DONE)
+
+# A released build, from the history. It shares the compiled dependencies that have not changed.
+.cache/divvy-%:
+	source=$$(./.ci/source $*) && cd "$$source" && $(BUILD) -buildvcs=false ./cmd/divvy

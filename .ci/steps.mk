@@ -1,0 +1,98 @@
+# The steps of make test and make long. Each one also runs alone.
+
+# PACKAGES are all but the tests over real processes.
+PACKAGES = $(shell $(GO) list ./... | grep -v /e2e)
+
+# The race detector needs every dependency compiled a second time. Packages that link
+# all exporters, all discovery or the Prometheus Operator's types wait for make long.
+HEAVY = cmd/divvy components $(addprefix components/,exporter finders kubernetes loki otelcol) convert examples \
+  fleet/lookup/kube kube/operator kube/operator/refs kube/operator/translate rules
+RACED ?= $(filter-out $(addprefix %/divvy/,$(HEAVY)),$(PACKAGES))
+RACE   = CGO_ENABLED=1 $(TEST) -- -count=1 -race -short
+
+E2E   = $(TEST) -v -repeat-after-stall -- ./e2e -count=1 -binary=../divvy
+IMAGE = $(wildcard $(abspath $(PACKAGING))/dist/*-image.tar)
+
+# Steps of make test.
+
+format:
+	@wrong=$$($(GOFMT) -l) || exit 1; test -z "$$wrong" || { echo "run make fmt; it will format:"; echo "$$wrong"; exit 1; }
+
+lint: format ## gofmt, vet, staticcheck, the workflows and the list of linked modules
+	$(COMPILE) vet ./...
+	$(COMPILE) tool staticcheck ./...
+	./.ci/workflows
+	./.ci/modules
+
+api: .cache/ci ## the exported Go API against the released builds
+	@cd internal/tools && $(TEST) -- -count=1 ./...
+	./.ci/api
+
+# These packages mostly wait, so they start first and run beside the others.
+WAITING = ./fleet/member ./cmd/divvy
+
+unit: .cache/ci kubeserver ## the tests of all packages
+	@$(TEST) -- -count=1 -p 4 $(WAITING) $(PACKAGES)
+
+race: .cache/ci ## short tests under the race detector; RACED= names the packages
+	@$(RACE) -p 3 $(RACED)
+
+MIXIN = deploy/mixin
+
+mixin: .cache/promtool ## alerts, each both ways
+	.cache/promtool check rules $(MIXIN)/alerts.yaml $(MIXIN)/rules.yaml
+	.cache/promtool test rules $(MIXIN)/alerts_test.yaml
+
+# The tests of e2e run in four groups, one after the other. Tests that count slots have
+# Slot in their names, and API servers need so much CPU time that they would delay scrapes.
+
+slots: .cache/ci programs ## the tests that count slots, with the machine to themselves
+	@$(E2E) -run Slot -skip Kubernetes -timeout 15m -at-once 16
+
+kube-slots: .cache/ci programs ## the same with a real Kubernetes API server
+	@$(E2E) -run 'Kubernetes.*Slot|Slot.*Kubernetes' -timeout 15m -at-once 8
+
+e2e: .cache/ci programs ## the other tests of the built binary; needs make package
+	@$(E2E) -skip 'Slot|Kubernetes|Debian' -timeout 20m -at-once 16 -image='$(IMAGE)'
+
+kube: .cache/ci programs ## the other tests with a real Kubernetes API server
+	@$(E2E) -run Kubernetes -skip Slot -timeout 20m -at-once 12
+
+ui: .cache/ci build ## the pages of real nodes in Chromium; pictures in e2e/ui/screenshots
+	@cd e2e/ui && $(TEST) -v -repeat-after-stall -- . -count=1 -binary=../../divvy
+
+# Steps of make long.
+
+typecheck: ## other platforms and build tags
+	$(GO) build -o .cache/typecheck ./internal/ci/cmd/typecheck
+	.cache/typecheck -tests -tags mongodb,cloudwatch
+	for platform in $(filter-out linux/amd64,$(RELEASED)); do \
+	  GOOS=$${platform%/*} GOARCH=$${platform#*/} .cache/typecheck -tags mongodb,cloudwatch && \
+	  GOOS=$${platform%/*} GOARCH=$${platform#*/} .cache/typecheck || exit 1; \
+	done
+
+race-heavy: .cache/ci ## the race detector for the packages that make race leaves out
+	@$(RACE) $(addprefix ./,$(HEAVY))
+
+seeds: .cache/ci ## thousands of seeds and the largest clusters, in virtual time
+	@DIVVY_LONG=1 SIM_N=2000 $(TEST) -- -count=1 -timeout 90m \
+	  $$(grep -rl --include='*_test.go' --exclude-dir='.?*' --exclude-dir=e2e '/internal/long"' . | xargs dirname | sort -u)
+
+cortex: .cache/ci .cache/cortex ## rules and alert routes with a real Cortex
+	@$(TEST) -- ./rules -count=1 -run Cortex -cortex='$(CURDIR)/.cache/cortex'
+
+debian: package ## install the package on a bare Debian, and upgrade the first version; needs root
+	@./packaging/debian
+	@$(E2E) -run '^TestDebian' -debian=$(abspath $(PACKAGING))/debian \
+	  -deb="$$(ls $(abspath $(PACKAGING))/dist/*.deb)" -deb-before="$$(ls $(abspath $(PACKAGING))/first/*.deb)"
+
+LONG_E2E = DIVVY_LONG=1 $(E2E) -timeout 60m -alloy='$(abspath $(ALLOY))'
+
+soak-slots: .cache/ci programs .cache/divvy-0358601 ## make slots with long faults, twenty nodes and the first version
+	@$(LONG_E2E) -run Slot -at-once 24 -changes -rolling 5 -pause 60s -split 90s -api-outage 2m
+
+soak: .cache/ci package programs ## make e2e with outages of ten minutes, and more kills and reloads
+	@$(LONG_E2E) -skip 'Slot|Debian' -image='$(IMAGE)' -at-once 24 -outage 10m -soak 10m -kills 50 -reloads 200 -long-trouble
+
+fuzz: ## fuzz every parser of outside data for T each (default 30s); WITHOUT= names folders to leave out
+	@./.ci/fuzz $(or $(T),30s) $(WITHOUT)

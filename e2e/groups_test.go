@@ -1,0 +1,23 @@
+package e2e
+
+import (
+	"strings"
+	"testing"
+)
+
+// requireSlotGroup fails a test that counts slots outside the group of such
+// tests. make selects this group by the word Slot in the name of the test
+// function, and runs nothing beside it.
+func requireSlotGroup(t *testing.T) {
+	t.Helper()
+	if name, _, _ := strings.Cut(t.Name(), "/"); !strings.Contains(name, "Slot") {
+		t.Fatalf("%s counts slots, so its name must contain Slot", name)
+	}
+}
+
+// forbidRepeat fails a test for good: make does not repeat it, even if the
+// machine has stalled. No stall excuses a doubled slot or a crash of divvy.
+func forbidRepeat(t *testing.T) {
+	t.Attr("repeat", "never")
+	t.Fail()
+}

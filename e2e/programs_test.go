@@ -1,0 +1,45 @@
+package e2e
+
+import (
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"testing"
+)
+
+// Programs that tests run beside divvy, as targets of the Makefile.
+const (
+	prometheusProgram   = ".cache/prometheus"
+	victoriaLogsProgram = ".cache/victoria-logs"
+	ckitProgram         = ".cache/ckit"
+	profiledProgram     = ".cache/profiled"
+)
+
+// building keeps two tests from building the same program at once.
+var building sync.Mutex
+
+// buildProgram returns the path of a program, and builds it if it is missing or
+// outdated. A failed build fails the test. make test builds all programs before
+// the first test, so that no compiler runs while slots are counted.
+func buildProgram(t *testing.T, target string) string {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("runs processes for seconds")
+	}
+	building.Lock()
+	defer building.Unlock()
+	if out, err := exec.Command("make", "-C", "..", target).CombinedOutput(); err != nil {
+		t.Fatalf("make %s: %v\n%s", target, err, out)
+	}
+	path, err := filepath.Abs(filepath.Join("..", target))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// released returns the path of divvy as built from a released commit.
+func released(t *testing.T, commit string) string {
+	t.Helper()
+	return buildProgram(t, ".cache/divvy-"+commit)
+}
