@@ -15,7 +15,8 @@ export CGO_ENABLED ?= 0
 TRIM ?= -trimpath
 
 # Compilers and linters are faster when they collect garbage less often. Tests keep the default.
-COMPILE = GOGC=400 GOMEMLIMIT=5GiB $(GO)
+FAST_GC = GOGC=400 GOMEMLIMIT=5GiB
+COMPILE = $(FAST_GC) $(GO)
 
 # GOFMT runs gofmt on all Go files, also where there is no git, as in an unpacked
 # archive. Folders such as .cache are left out.
@@ -23,10 +24,11 @@ GOFMT = find . -name '.?*' -prune -o -name '*.go' -print0 | xargs -0 gofmt
 
 .DEFAULT_GOAL := help
 .PHONY: help build demo check test long release package debian bench vuln update cover hooks fmt clean \
-  programs kubeserver format lint api unit race mixin slots kube-slots e2e kube ui typecheck race-heavy seeds cortex soak-slots soak fuzz
+  programs kubeserver format lint api unit race mixin slots kube-slots e2e kube ui \
+  typecheck lint-heavy race-heavy seeds cortex soak-slots soak fuzz
 
 help: ## list the targets
-	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  %-10s %s\n", $$1, $$2}'
+	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  %-11s %s\n", $$1, $$2}'
 
 build: ## build ./divvy
 	$(COMPILE) build $(TRIM) -ldflags '$(LDFLAGS)' -o divvy ./cmd/divvy
@@ -52,7 +54,7 @@ test: .cache/ci ## what CI runs
 
 long: .cache/ci ## what takes too long for make test; needs root; ALLOY= names Alloy's program
 	@./.ci/install
-	@'$(RUNNER)' steps typecheck race-heavy seeds cortex debian soak-slots soak fuzz
+	@'$(RUNNER)' steps typecheck lint-heavy race-heavy seeds cortex debian soak-slots soak fuzz
 
 vuln: ## look for known vulnerabilities in the code that divvy calls
 	./.ci/vuln

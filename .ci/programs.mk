@@ -7,27 +7,26 @@ programs: build kubeserver $(addprefix .cache/,prometheus promtool victoria-logs
 
 kubeserver: $(addprefix $(KUBESERVER)/,apiserver etcd kubelet)
 
-# BUILD writes the target. Go leaves an unchanged program alone, so touch is needed.
+# BUILD writes the target, from any folder.
 BUILD = $(COMPILE) build -ldflags '-s -w' -o '$(CURDIR)/$@'
-DONE  = && touch '$(CURDIR)/$@'
 
 $(KUBESERVER)/%: e2e/kubeserver/go.mod e2e/kubeserver/%/main.go
-	cd e2e/kubeserver && $(BUILD) ./$* $(DONE)
+	cd e2e/kubeserver && $(BUILD) ./$*
 
 .cache/prometheus .cache/promtool: .cache/%: e2e/prometheus/go.mod
-	cd e2e/prometheus && $(BUILD) -tags remove_all_sd,enable_file_sd,enable_http_sd github.com/prometheus/prometheus/cmd/$* $(DONE)
+	cd e2e/prometheus && $(BUILD) -tags remove_all_sd,enable_file_sd,enable_http_sd github.com/prometheus/prometheus/cmd/$*
 
 .cache/victoria-logs: bench/peers/logs/go.mod
-	cd bench/peers/logs && $(BUILD) github.com/VictoriaMetrics/VictoriaLogs/app/victoria-logs $(DONE)
+	cd bench/peers/logs && $(BUILD) github.com/VictoriaMetrics/VictoriaLogs/app/victoria-logs
 
 .cache/cortex: e2e/cortex/go.mod
-	cd e2e/cortex && $(BUILD) github.com/cortexproject/cortex/cmd/cortex $(DONE)
+	cd e2e/cortex && $(BUILD) github.com/cortexproject/cortex/cmd/cortex
 
 .cache/ckit: e2e/ckit/go.mod $(wildcard e2e/ckit/*.go)
-	cd e2e/ckit && $(BUILD) . $(DONE)
+	cd e2e/ckit && $(BUILD) .
 
 .cache/profiled: go.mod $(wildcard e2e/profiled/*.go)
-	$(BUILD) ./e2e/profiled $(DONE)
+	$(BUILD) ./e2e/profiled
 
 # A released build, from the history. It shares the compiled dependencies that have not changed.
 .cache/divvy-%:

@@ -18,9 +18,14 @@ IMAGE = $(wildcard $(abspath $(PACKAGING))/dist/*-image.tar)
 format:
 	@wrong=$$($(GOFMT) -l) || exit 1; test -z "$$wrong" || { echo "run make fmt; it will format:"; echo "$$wrong"; exit 1; }
 
+# LINT runs vet and staticcheck in each module of its first argument.
+LINT = staticcheck=$$($(COMPILE) tool -n staticcheck) && for module in $(1); do \
+	  echo "vet and staticcheck in $$module"; \
+	  (cd $$module && $(COMPILE) vet ./... && $(FAST_GC) "$$staticcheck" ./...) || exit 1; \
+	done
+
 lint: format ## gofmt, vet, staticcheck, the workflows and the list of linked modules
-	$(COMPILE) vet ./...
-	$(COMPILE) tool staticcheck ./...
+	@$(call LINT,. packaging e2e/ui e2e/ckit internal/tools)
 	./.ci/workflows
 	./.ci/modules
 
@@ -70,6 +75,9 @@ typecheck: ## other platforms and build tags
 	  GOOS=$${platform%/*} GOARCH=$${platform#*/} .cache/typecheck -tags mongodb,cloudwatch && \
 	  GOOS=$${platform%/*} GOARCH=$${platform#*/} .cache/typecheck || exit 1; \
 	done
+
+lint-heavy: ## vet and staticcheck for the modules that build servers
+	@$(call LINT,e2e/kubeserver bench/peers/otel)
 
 race-heavy: .cache/ci ## the race detector for the packages that make race leaves out
 	@$(RACE) $(addprefix ./,$(HEAVY))

@@ -4,22 +4,25 @@
 // while something goes wrong, ends divvy, and compares what the targets
 // answered with what arrived.
 //
-// Time is real here, so that these tests take seconds each; they are skipped
-// with -short. Some of them can be given the full length of the promise:
+// Time is real here, so these tests take seconds each, and -short skips them. make
+// runs them in groups (.ci/steps.mk); the tests with Slot in their names have the
+// machine to themselves. Flags give some tests the full length of the promise, as
+// make long does:
 //
 //	go test ./e2e -run Outage -outage 10m -timeout 30m
 //	go test ./e2e -run KillLoses -kills 50 -timeout 30m
-//	go test ./e2e -run 'Rolling|Paused|Split|Third' -rolling 5 -pause 60s -split 90s
+//	go test ./e2e -run 'RollingRestart|Paused|Split|BrokenLink' -rolling 5 -pause 60s -split 90s
 //	go test ./e2e -run LoadIsEvened -changes -timeout 30m
 //	go test ./e2e -run Alloy -alloy /usr/bin/alloy -timeout 30m
 //	go test ./e2e -run OtelReload -reloads 200 -quiet
+//	DIVVY_LONG=1 go test ./e2e -run TwentyNodes -restarts 10 -timeout 30m
 //
 // A cluster is several processes in one world. Its tests ask of every slot of
 // every target who served it, as the targets saw it. Where the network is to
 // fail each process has a network namespace of its own; that needs root and
 // iproute2.
 //
-// TestKubernetes… (make kube) runs nodes before a real Kubernetes API server,
+// TestKubernetes… runs nodes before a real Kubernetes API server,
 // with the rights of deploy/kubernetes. Pods are addresses of loopback; which
 // node scraped one is told by the way that its samples came.
 //

@@ -18,7 +18,7 @@ var (
 	rolling   = flag.Int("rolling", 3, "how many nodes are restarted in TestRollingRestart…")
 	restarts  = flag.Int("restarts", 1, "how often all nodes are restarted in TestRollingRestartOfTwenty…")
 	pause     = flag.Duration("pause", 10*time.Second, "how long a node is stopped in TestPaused…")
-	split     = flag.Duration("split", 20*time.Second, "how long the network is split in TestSplit… and TestThird…")
+	split     = flag.Duration("split", 20*time.Second, "how long the network is split in TestSplit… and TestOneBrokenLink…")
 	changes   = flag.Bool("changes", false, "let nodes come, go and restart in TestLoad…, too")
 	podCount  = flag.Int("pods", 500, "how many pods there are in TestKubernetesChanges…")
 	objects   = flag.Int("objects", 2000, "how many pods that are no targets there are in TestKubernetesChanges…")

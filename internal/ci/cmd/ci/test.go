@@ -31,7 +31,7 @@ func runTests(args []string) error {
 	flags.Parse(args)
 	c.args = flags.Args()
 
-	report, err := c.judge()
+	report, err := c.runAndReport()
 	if err != nil {
 		return err
 	}
@@ -53,8 +53,8 @@ func printProblems(problems []string) error {
 	return errReported
 }
 
-// judge runs the tests and reports the result.
-func (c testCommand) judge() (ci.Report, error) {
+// runAndReport runs the tests, repeats them if that is allowed, and reports the result.
+func (c testCommand) runAndReport() (ci.Report, error) {
 	var report ci.Report
 	allowed, err := readSkipList(c.skipList)
 	if err != nil {
