@@ -3,11 +3,14 @@
 # PACKAGES are all but the tests over real processes.
 PACKAGES = $(shell $(GO) list ./... | grep -v /e2e)
 
-# The race detector needs every dependency compiled a second time. Packages that link
-# all exporters, all discovery or the Prometheus Operator's types wait for make long.
+# make race covers the packages that use goroutines, locks or HTTP, and all of otel. It leaves
+# the others to make long, and also those that link all exporters, all discovery or the
+# Prometheus Operator's types, because the detector needs every dependency compiled again.
 HEAVY = cmd/divvy components $(addprefix components/,exporter finders kubernetes loki otelcol) convert examples \
   fleet/lookup/kube kube/operator kube/operator/refs kube/operator/translate rules
-RACED ?= $(filter-out $(addprefix %/divvy/,$(HEAVY)),$(PACKAGES))
+CONCURRENT = $(shell $(GO) list -f '{{.ImportPath}} {{join .Imports " "}} ' ./... | \
+  awk '$$1 !~ /\/(e2e|bench|internal)/ && (/ (sync|sync\/atomic|context|net\/http) / || $$1 ~ /\/otel/) { print $$1 }')
+RACED ?= $(filter-out $(addprefix %/divvy/,$(HEAVY)),$(CONCURRENT))
 RACE   = CGO_ENABLED=1 $(TEST) -- -count=1 -race -short
 
 E2E   = $(TEST) -v -repeat-after-stall -- ./e2e -count=1 -binary=../divvy
@@ -52,13 +55,13 @@ mixin: .cache/promtool ## alerts, each both ways
 # Slot in their names, and API servers need so much CPU time that they would delay scrapes.
 
 slots: .cache/ci programs ## the tests that count slots, with the machine to themselves
-	@$(E2E) -run Slot -skip Kubernetes -timeout 15m -at-once 16
+	@$(E2E) -run Slot -skip Kubernetes -timeout 15m -at-once 24
 
 kube-slots: .cache/ci programs ## the same with a real Kubernetes API server
 	@$(E2E) -run 'Kubernetes.*Slot|Slot.*Kubernetes' -timeout 15m -at-once 8
 
 e2e: .cache/ci programs ## the other tests of the built binary; needs make package
-	@$(E2E) -skip 'Slot|Kubernetes|Debian' -timeout 20m -at-once 16 -image='$(IMAGE)'
+	@$(E2E) -skip 'Slot|Kubernetes|Debian' -timeout 20m -at-once 28 -image='$(IMAGE)'
 
 kube: .cache/ci programs ## the other tests with a real Kubernetes API server
 	@$(E2E) -run Kubernetes -skip Slot -timeout 20m -at-once 12
@@ -79,8 +82,8 @@ typecheck: ## other platforms and build tags
 lint-heavy: ## vet and staticcheck for the modules that build servers
 	@$(call LINT,e2e/kubeserver bench/peers/otel)
 
-race-heavy: .cache/ci ## the race detector for the packages that make race leaves out
-	@$(RACE) $(addprefix ./,$(HEAVY))
+race-rest: .cache/ci ## the race detector for the packages that make race leaves out
+	@$(RACE) $(filter-out $(RACED),$(PACKAGES))
 
 seeds: .cache/ci ## thousands of seeds and the largest clusters, in virtual time
 	@DIVVY_LONG=1 SIM_N=2000 $(TEST) -- -count=1 -timeout 90m \

@@ -51,6 +51,7 @@ func TestPlannedChangesCostNoSlotAtShortInterval(t *testing.T) {
 	t.Parallel()
 	const interval = time.Second
 	c := &cluster{world: newWorld(t, testbed.FleetConfig{Targets: 60, Series: 10}), nodes: map[string]*divvy{}}
+	paceStart(3)
 	c.addrs = []string{c.host + ":12345", c.host + ":12346", c.host + ":12347"}
 	for _, name := range []string{"a", "b", "c"} {
 		c.node(name).configure(c.configEvery(interval, interval, "  clustering {\n    enabled = true\n  }\n", c.endpoint(9009, "")))

@@ -27,13 +27,11 @@ func TestPrometheusConfigurationsMakeTheSameSeries(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	slots := make(chan struct{}, 4) // of processes that start together
 	for _, doc := range strings.Split(string(text), "\n---\n")[1:] {
 		name, config, _ := strings.Cut(strings.TrimPrefix(doc, "# "), "\n")
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			slots <- struct{}{}
-			defer func() { <-slots }()
+			paceStart(1) // Prometheus
 			sameSeries(t, config)
 		})
 	}

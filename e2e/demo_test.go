@@ -13,6 +13,7 @@ func TestDemoLosesNothingAndMissesNoSlot(t *testing.T) {
 		t.Skip("runs processes for seconds")
 	}
 	t.Parallel()
+	paceStart(4)
 	out, err := exec.CommandContext(t.Context(), *binary, "demo", "--duration=32s",
 		"--script=6s:add,13s:stop,21s:kill,25s:add", "--targets=40", "--series=20").CombinedOutput()
 	text := string(out)

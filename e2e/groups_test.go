@@ -3,6 +3,9 @@ package e2e
 import (
 	"strings"
 	"testing"
+	"time"
+
+	"golang.org/x/time/rate"
 )
 
 // requireSlotGroup fails a test that counts slots outside the group of such
@@ -20,4 +23,18 @@ func requireSlotGroup(t *testing.T) {
 func forbidRepeat(t *testing.T) {
 	t.Attr("repeat", "never")
 	t.Fail()
+}
+
+// starts limits the rate at which tests begin. A start of divvy costs about 0.2 s
+// of CPU time, so parallel tests that begin together would delay each other's
+// scrapes by seconds.
+var starts = rate.NewLimiter(rate.Every(300*time.Millisecond), 1)
+
+// paceStart delays the beginning of a test that will start that many processes.
+func paceStart(processes int) {
+	var last *rate.Reservation
+	for range processes {
+		last = starts.Reserve()
+	}
+	time.Sleep(last.Delay())
 }

@@ -34,6 +34,7 @@ type cluster struct {
 func newCluster(t *testing.T, nodes int) *cluster {
 	t.Helper()
 	c := &cluster{world: newWorld(t, clusterFleet), nodes: map[string]*divvy{}}
+	paceStart(nodes)
 	for i := range nodes {
 		c.addrs = append(c.addrs, fmt.Sprintf("%s:%d", c.host, 12345+i))
 	}
@@ -44,6 +45,7 @@ func newCluster(t *testing.T, nodes int) *cluster {
 func newClusterIn(t *testing.T, n *network, nodes int) *cluster {
 	t.Helper()
 	c := &cluster{world: openWorld(t, clusterFleet, n.addr(-1)), nodes: map[string]*divvy{}, net: n}
+	paceStart(nodes)
 	for i := range nodes {
 		c.addrs = append(c.addrs, n.addr(i)+":12345")
 	}

@@ -22,6 +22,7 @@ func TestOutageLosesNothing(t *testing.T) {
 // Whatever a receiver does instead of taking requests, everything arrives once
 // it takes them again, once and in order.
 func TestFaultsLoseNothing(t *testing.T) {
+	t.Parallel()
 	f := func(name string, fault testbed.Fault, duplicates bool) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -41,6 +41,7 @@ var soakReceivers = []struct {
 // Whatever happens to requests, to other series and to the process, every sample that
 // the receiver would have taken arrives.
 func TestSoakLosesNothingThatWouldBeTaken(t *testing.T) {
+	t.Parallel()
 	for i, to := range soakReceivers {
 		t.Run(to.name, func(t *testing.T) {
 			t.Parallel()
@@ -57,6 +58,7 @@ func TestSoakLosesNothingThatWouldBeTaken(t *testing.T) {
 // Where a fifth of the series is refused all the time, the others arrive in hardly more
 // requests than without: after the first minute, half as many again at most.
 func TestSoakSteadyRefusalCostsFewRequests(t *testing.T) {
+	t.Parallel()
 	for i, to := range soakReceivers {
 		t.Run(to.name, func(t *testing.T) {
 			t.Parallel()

@@ -41,6 +41,7 @@ func newWorld(t *testing.T, cfg testbed.FleetConfig) *world {
 // openWorld starts a world at an address of this machine.
 func openWorld(t *testing.T, cfg testbed.FleetConfig, host string) *world {
 	t.Helper()
+	paceStart(1)
 	w := &world{
 		t:        t,
 		fleet:    testbed.NewFleet(cfg),
@@ -86,13 +87,17 @@ func (w *world) wait(d time.Duration) {
 	}
 }
 
-// until waits for ok to become true, or fails the test after limit.
+// until waits for ok to become true, or fails the test after limit. The pause
+// between two calls grows, because the requests of many waiting tests would
+// otherwise use all cores.
 func (w *world) until(limit time.Duration, what string, ok func() bool) {
 	w.t.Helper()
-	for end := time.Now().Add(limit); !ok(); w.wait(20 * time.Millisecond) {
+	pause := 20 * time.Millisecond
+	for end := time.Now().Add(limit); !ok(); pause = min(pause*5/4, 150*time.Millisecond) {
 		if time.Now().After(end) {
 			w.t.Fatalf("%s: not within %s", what, limit)
 		}
+		w.wait(pause)
 	}
 }
 

@@ -4,9 +4,11 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/rsa"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -128,25 +130,42 @@ func freePort(t testing.TB) string {
 	return port
 }
 
-// ready waits until the API server answers that it is.
+// ready waits until the API server reports that it is ready.
 func (s *Server) ready() {
 	s.t.Helper()
-	s.Until(readyIn, "the API server is ready", func() bool {
-		if s.api.ended() || s.etcd.ended() {
-			s.t.Fatalf("the API server has ended:\n%s\n%s", s.log("etcd.log"), s.log("apiserver.log"))
+	deadline := time.Now().Add(readyIn)
+	s.Until(2*readyIn, "the API server is ready", func() bool {
+		err := s.checkReady()
+		if s.api.ended() || s.etcd.ended() || err != nil && time.Now().After(deadline) {
+			s.t.Fatalf("the API server does not start: %v\n%s\n%s", err, s.log("etcd.log"), s.log("apiserver.log"))
 		}
-		rc, err := rest.HTTPClientFor(s.Config())
-		if err != nil {
-			return false // its certificate is yet to be made
-		}
-		defer rc.CloseIdleConnections()
-		resp, err := rc.Get(s.URL() + "/readyz")
-		if err != nil {
-			return false
-		}
-		resp.Body.Close()
-		return resp.StatusCode == http.StatusOK
+		return err == nil
 	})
+}
+
+// checkReady requests /readyz. It avoids client-go, which caches a transport for
+// each certificate file, even if it has read the file before it was complete.
+func (s *Server) checkReady() error {
+	certificates, err := os.ReadFile(s.Config().CAFile)
+	if err != nil {
+		return err
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(certificates)
+	client := &http.Client{
+		Timeout:   5 * time.Second,
+		Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true},
+	}
+	resp, err := client.Get(s.URL() + "/readyz") // open to anonymous clients
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		body, _ := io.ReadAll(resp.Body)
+		return fmt.Errorf("%s: %s", resp.Status, body)
+	}
+	return nil
 }
 
 // log returns the end of a log.
@@ -235,7 +254,7 @@ func (s *Server) Until(limit time.Duration, what string, ok func() bool) {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), limit)
 	defer cancel()
-	look := time.NewTicker(20 * time.Millisecond)
+	look := time.NewTicker(100 * time.Millisecond)
 	defer look.Stop()
 	for !ok() {
 		select {

@@ -30,11 +30,15 @@ func (r *trial) scrape(times, n int) {
 	}
 }
 
-// each runs f for every kind of receiver and both versions of the protocol. It fails
-// if something is missing in the end that the receiver would have taken.
+// each runs f for every kind of receiver and both versions of the protocol; with
+// -short, once for each version. It fails if a sample is missing in the end that the
+// receiver would have accepted.
 func each(t *testing.T, c receivers.Config, f func(t *testing.T, r *trial)) {
-	for _, kind := range receivers.Kinds {
+	for i, kind := range receivers.Kinds {
 		for version, message := range []string{Message1, Message2} {
+			if testing.Short() && i != version {
+				continue
+			}
 			t.Run(kind.Name+"/"+[]string{"1.0", "2.0"}[version], func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					c := c
