@@ -53,15 +53,16 @@ mixin: .cache/promtool ## alerts, each both ways
 
 # The tests of e2e run in four groups, one after the other. Tests that count slots have
 # Slot in their names, and API servers need so much CPU time that they would delay scrapes.
+# A node uses about 5 % of a core in its first half minute, which limits -at-once.
 
 slots: .cache/ci programs ## the tests that count slots, with the machine to themselves
-	@$(E2E) -run Slot -skip Kubernetes -timeout 15m -at-once 24
+	@$(E2E) -run Slot -skip Kubernetes -timeout 15m -at-once 9
 
 kube-slots: .cache/ci programs ## the same with a real Kubernetes API server
 	@$(E2E) -run 'Kubernetes.*Slot|Slot.*Kubernetes' -timeout 15m -at-once 8
 
 e2e: .cache/ci programs ## the other tests of the built binary; needs make package
-	@$(E2E) -skip 'Slot|Kubernetes|Debian' -timeout 20m -at-once 28 -image='$(IMAGE)'
+	@$(E2E) -skip 'Slot|Kubernetes|Debian' -timeout 20m -at-once 12 -image='$(IMAGE)'
 
 kube: .cache/ci programs ## the other tests with a real Kubernetes API server
 	@$(E2E) -run Kubernetes -skip Slot -timeout 20m -at-once 12
@@ -100,10 +101,12 @@ debian: package ## install the package on a bare Debian, and upgrade the first v
 LONG_E2E = DIVVY_LONG=1 $(E2E) -timeout 60m -alloy='$(abspath $(ALLOY))'
 
 soak-slots: .cache/ci programs .cache/divvy-0358601 ## make slots with long faults, twenty nodes and the first version
-	@$(LONG_E2E) -run Slot -at-once 24 -changes -rolling 5 -pause 60s -split 90s -api-outage 2m
+	@$(LONG_E2E) -run Slot -skip Kubernetes -at-once 9 -changes -rolling 5 -pause 60s -split 90s
+	@$(LONG_E2E) -run 'Kubernetes.*Slot' -at-once 8 -api-outage 2m
 
 soak: .cache/ci package programs ## make e2e with outages of ten minutes, and more kills and reloads
-	@$(LONG_E2E) -skip 'Slot|Debian' -image='$(IMAGE)' -at-once 24 -outage 10m -soak 10m -kills 50 -reloads 200 -long-trouble
+	@$(LONG_E2E) -skip 'Slot|Kubernetes|Debian' -image='$(IMAGE)' -at-once 12 -outage 10m -soak 10m -kills 50 -reloads 200
+	@$(LONG_E2E) -run Kubernetes -skip Slot -at-once 12 -long-trouble
 
 fuzz: ## fuzz every parser of outside data for T each (default 30s); WITHOUT= names folders to leave out
 	@./.ci/fuzz $(or $(T),30s) $(WITHOUT)

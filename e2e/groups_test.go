@@ -25,8 +25,8 @@ func forbidRepeat(t *testing.T) {
 	t.Fail()
 }
 
-// starts limits the rate at which tests begin. A start of divvy costs about 0.2 s
-// of CPU time, so parallel tests that begin together would delay each other's
+// starts limits the rate at which tests begin. A process of divvy needs the most
+// CPU time at its start, so parallel tests that begin together would delay each other's
 // scrapes by seconds.
 var starts = rate.NewLimiter(rate.Every(300*time.Millisecond), 1)
 

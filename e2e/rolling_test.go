@@ -16,12 +16,13 @@ import (
 // then rolled back. Targets move between old and new nodes in both directions, and
 // nothing is missed or doubled, neither of metrics nor of profiles.
 func TestRollingUpgradeAndBackCostsNoSlot(t *testing.T) {
-	t.Parallel()
-	t.Run("c98868d", func(t *testing.T) { upgradeAndRollBack(t, released(t, "c98868d")) })
-	t.Run("0358601", func(t *testing.T) {
-		long.Require(t)
-		upgradeAndRollBack(t, released(t, "0358601"))
-	})
+	upgradeAndRollBack(t, released(t, "c98868d"))
+}
+
+// The same holds for the first released build.
+func TestRollingUpgradeFromFirstVersionCostsNoSlot(t *testing.T) {
+	long.Require(t)
+	upgradeAndRollBack(t, released(t, "0358601"))
 }
 
 // upgradeAndRollBack replaces nodes of the program old, and then restores them.

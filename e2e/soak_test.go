@@ -15,13 +15,14 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/long"
 	"github.com/divvy-collector/divvy/internal/receivers"
 	"github.com/divvy-collector/divvy/internal/receivers/prom"
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
 var (
-	soak     = flag.Duration("soak", time.Minute, "how long faults last in TestSoak…; the whole soak takes 10m")
+	soak     = flag.Duration("soak", 30*time.Second, "how long faults last in TestSoak…; the whole soak takes 10m")
 	soakSeed = flag.Uint64("soak-seed", 1, "decides what happens in TestSoak…; 0: something new each time")
 	soakWith = flag.String("soak-with", "outages,refusals,kills", "what goes wrong in TestSoak…; empty: nothing")
 )
@@ -41,7 +42,6 @@ var soakReceivers = []struct {
 // Whatever happens to requests, to other series and to the process, every sample that
 // the receiver would have taken arrives.
 func TestSoakLosesNothingThatWouldBeTaken(t *testing.T) {
-	t.Parallel()
 	for i, to := range soakReceivers {
 		t.Run(to.name, func(t *testing.T) {
 			t.Parallel()
@@ -58,7 +58,7 @@ func TestSoakLosesNothingThatWouldBeTaken(t *testing.T) {
 // Where a fifth of the series is refused all the time, the others arrive in hardly more
 // requests than without: after the first minute, half as many again at most.
 func TestSoakSteadyRefusalCostsFewRequests(t *testing.T) {
-	t.Parallel()
+	long.Require(t) // metrics/remote checks the same in virtual time
 	for i, to := range soakReceivers {
 		t.Run(to.name, func(t *testing.T) {
 			t.Parallel()

@@ -54,10 +54,6 @@ func newUneven(t *testing.T, nodes int) *uneven {
 	for i := range nodes {
 		u.addrs = append(u.addrs, fmt.Sprintf("%s:%d", u.host, 12345+i))
 	}
-	for n := range unevenTargets {
-		name := fmt.Sprint("t", n)
-		u.keys[name] = owner.TargetKey(labels.FromStrings("__address__", u.host+":9101", "__metrics_path__", "/"+name, "instance", name))
-	}
 	for addr, h := range map[string]http.Handler{":9101": http.HandlerFunc(showUneven), ":9010": u.book} {
 		server := u.serve(u.host+addr, h)
 		t.Cleanup(func() { server.Close() })
@@ -80,12 +76,37 @@ func showUneven(w http.ResponseWriter, r *http.Request) {
 	io.WriteString(w, b.String())
 }
 
+// chooseKeys sets the keys of the targets, and returns the value of their label salt.
+// The keys depend on the address of the world, so the ring alone could give these
+// nodes equal loads by chance. With the salt, one has at least 1.2 times the mean.
+func (u *uneven) chooseKeys(names []string) string {
+	var members []owner.Member
+	for _, name := range names {
+		members = append(members, owner.Member{Name: name})
+	}
+	view := owner.NewView(members...)
+	for i := 0; ; i++ {
+		salt, loads, total := fmt.Sprint(i), map[string]int{}, 0
+		for n := range unevenTargets {
+			name := fmt.Sprint("t", n)
+			u.keys[name] = owner.TargetKey(labels.FromStrings("__address__", u.host+":9101", "__metrics_path__", "/"+name, "instance", name, "salt", salt))
+			m, _ := view.Owner(u.keys[name], time.Now())
+			loads[m.Name] += unevenSize(n)
+			total += unevenSize(n)
+		}
+		if slices.Max(slices.Collect(maps.Values(loads)))*len(names)*10 >= total*12 {
+			return salt
+		}
+	}
+}
+
 // prepare gives nodes their configuration.
 func (u *uneven) prepare(names []string) {
 	u.t.Helper()
 	var targets strings.Builder
+	salt := u.chooseKeys(names)
 	for n := range unevenTargets {
-		fmt.Fprintf(&targets, "    {\"__address__\" = \"%s:9101\", \"__metrics_path__\" = \"/t%d\", \"instance\" = \"t%d\"},\n", u.host, n, n)
+		fmt.Fprintf(&targets, "    {\"__address__\" = \"%s:9101\", \"__metrics_path__\" = \"/t%d\", \"instance\" = \"t%d\", \"salt\" = %q},\n", u.host, n, n, salt)
 	}
 	for _, name := range names {
 		u.node(name).newer = nil // the default balances
