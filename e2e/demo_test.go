@@ -14,10 +14,10 @@ func TestDemoLosesNothingAndMissesNoSlot(t *testing.T) {
 	}
 	t.Parallel()
 	paceStart(4)
-	out, err := exec.CommandContext(t.Context(), *binary, "demo", "--duration=32s",
-		"--script=6s:add,13s:stop,21s:kill,25s:add", "--targets=40", "--series=20").CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), *binary, "demo", "--duration=36s",
+		"--script=6s:add,16s:stop,24s:kill,28s:add", "--targets=40", "--series=20").CombinedOutput()
 	text := string(out)
-	if regexp.MustCompile(`missed, [1-9]\d* doubled`).MatchString(text) {
+	if regexp.MustCompile(`targets in \d+s: \d+ missed, [1-9]\d* doubled`).MatchString(text) {
 		forbidRepeat(t)
 	}
 	if err != nil {

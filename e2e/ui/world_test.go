@@ -40,7 +40,6 @@ type node struct {
 	addr string
 	cmd  *exec.Cmd
 	dir  string
-	args []string
 	done chan struct{} // closed when the process has ended
 
 	mu  sync.Mutex
