@@ -31,7 +31,7 @@ func launch(t testing.TB, log string, args ...string) *process {
 	}
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Stdout, cmd.Stderr = out, out
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = newProcAttr()
 	p := &process{done: make(chan struct{})}
 	started := make(chan error)
 	go func() {
