@@ -11,7 +11,7 @@ HEAVY = cmd/divvy components $(addprefix components/,exporter finders kubernetes
 CONCURRENT = $(shell $(GO) list -f '{{.ImportPath}} {{join .Imports " "}} ' ./... | \
   awk '$$1 !~ /\/(e2e|bench|internal)/ && (/ (sync|sync\/atomic|context|net\/http) / || $$1 ~ /\/otel/) { print $$1 }')
 RACED ?= $(filter-out $(addprefix %/divvy/,$(HEAVY)),$(CONCURRENT))
-RACE   = CGO_ENABLED=1 $(TEST) -- -count=1 -race -short
+RACE   = CGO_ENABLED=1 $(TEST) -- -race -short
 
 E2E   = $(TEST) -v -repeat-after-stall -- ./e2e -count=1 -binary=../divvy
 IMAGE = $(wildcard $(abspath $(PACKAGING))/dist/*-image.tar)
@@ -40,7 +40,7 @@ api: .cache/ci ## the exported Go API against the released builds
 WAITING = ./fleet/member ./cmd/divvy
 
 unit: .cache/ci kubeserver ## the tests of all packages
-	@$(TEST) -- -count=1 -p 4 $(WAITING) $(PACKAGES)
+	@$(TEST) -- -p 4 $(WAITING) $(PACKAGES)
 
 race: .cache/ci ## short tests under the race detector; RACED= names the packages
 	@$(RACE) -p 3 $(RACED)

@@ -41,11 +41,12 @@ func runCheck(args []string) error {
 	return checkImporters(importers, deadline)
 }
 
-// quickTests are the arguments of go test in make check.
-var quickTests = []string{"test", "-json", "-short", "-vet=all"}
+// quickTests are the arguments of go test in make check. The vet of go test does
+// not share the cache of go vet, and would analyse every dependency again.
+var quickTests = []string{"test", "-json", "-short", "-vet=off"}
 
-// checkChanged runs vet and the short tests of the changed packages and of
-// always, and staticcheck on the changed packages.
+// checkChanged runs the short tests of the changed packages and of always, and
+// vet and staticcheck on the changed packages.
 func checkChanged(changed, always []string) error {
 	dirs := slices.Concat(toPatterns(changed), always)
 	if len(dirs) == 0 {
@@ -58,13 +59,16 @@ func checkChanged(changed, always []string) error {
 	if err := printProblems(run.Failures()); err != nil || len(changed) == 0 {
 		return err
 	}
+	if err := goCommand(slices.Concat([]string{"vet"}, toPatterns(changed))...).Run(); err != nil {
+		return fmt.Errorf("go vet: %w", err)
+	}
 	if err := goCommand(slices.Concat([]string{"tool", "staticcheck"}, toPatterns(changed))...).Run(); err != nil {
 		return fmt.Errorf("staticcheck: %w", err)
 	}
 	return nil
 }
 
-// checkImporters runs vet and the short tests of packages, in order, until the
+// checkImporters runs the short tests of packages, in order, until the
 // deadline. It names the packages that it has not finished.
 func checkImporters(importers []string, deadline time.Time) error {
 	if len(importers) == 0 {
