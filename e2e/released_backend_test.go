@@ -57,6 +57,9 @@ func failOn(words ...string) backendFault {
 type storageBackend struct {
 	ptraceotlp.UnimplementedGRPCServer
 
+	world *world
+	stop  func() // closes the servers
+
 	mu       sync.Mutex
 	fault    backendFault // nil: none
 	loki     *loki.Loki
@@ -68,23 +71,38 @@ type storageBackend struct {
 // startStorageBackend starts a backend that ends with the test.
 func startStorageBackend(w *world) *storageBackend {
 	w.t.Helper()
-	b := &storageBackend{}
+	b := &storageBackend{world: w, stop: func() {}}
 	b.reset()
-	server := w.serve(w.host+":3100", b)
-	w.t.Cleanup(func() { server.Close() })
+	w.t.Cleanup(func() { b.stop() })
+	return b
+}
+
+// listen starts the servers.
+func (b *storageBackend) listen() {
+	w := b.world
+	w.t.Helper()
 	listener, err := net.Listen("tcp", w.host+":5317")
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	grpcServer := grpc.NewServer()
+	grpcServer := grpc.NewServer(grpc.WaitForHandlers(true))
 	ptraceotlp.RegisterGRPCServer(grpcServer, b)
-	go func() { _ = grpcServer.Serve(listener) }()
-	w.t.Cleanup(grpcServer.Stop)
-	return b
+	served := make(chan error, 1)
+	go func() { served <- grpcServer.Serve(listener) }()
+	server := w.serve(w.host+":3100", b)
+	b.stop = func() {
+		server.Close()
+		grpcServer.Stop()
+		<-served
+		served <- nil // for a second call
+	}
 }
 
-// reset removes the fault and all accepted items.
+// reset removes the fault and all accepted items. It replaces the servers, because the last
+// request of a stopped program may still wait in a socket, and must not be accepted.
 func (b *storageBackend) reset() {
+	b.stop()
+	defer b.listen()
 	const anyAge = 200 * 365 * 24 * time.Hour
 	b.mu.Lock()
 	defer b.mu.Unlock()
