@@ -65,6 +65,13 @@ func TestFailureInAnyRunOfACountIsKept(t *testing.T) {
 	}
 }
 
+func TestFailureQuotesTheOutputOfItsTest(t *testing.T) {
+	run := parseRun(t, "1 run A; 1 output A got 3 lines; 2 output A --- FAIL: A; 2 fail A; 5 output - FAIL; 5 fail -")
+	if got := run.Failures(); !slices.Equal(got, []string{"p A: failed\ngot 3 lines"}) {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestPackageWithoutAnEndFails(t *testing.T) {
 	if got := parseRun(t, "0 start -; 1 run A; 2 pass A").Failures(); len(got) != 1 {
 		t.Errorf("got %q", got)

@@ -45,6 +45,19 @@ func (r *Result) topLevel() string {
 	return name
 }
 
+// quoteOutput returns the first lines that a test has written, each on a new line.
+// A viewer that shows only the end of a long log then still shows the reason of a failure.
+func (r *Result) quoteOutput() string {
+	const maxLines = 20
+	var quote strings.Builder
+	for _, line := range r.output[:min(len(r.output), maxLines)] {
+		if !strings.HasPrefix(strings.TrimSpace(line), "--- FAIL") {
+			quote.WriteString("\n" + strings.TrimRight(line, "\n"))
+		}
+	}
+	return quote.String()
+}
+
 // An event is a line of go test -json; see go doc test2json.
 type event struct {
 	Time       time.Time
@@ -148,7 +161,7 @@ func (run *Run) Failures() []string {
 		case r.Test == "" && run.aborted(r):
 			failures = append(failures, r.Name()+": failed outside its tests (build error, panic, timeout or leaked goroutine)")
 		case r.Test != "" && r.Outcome == Failed:
-			failures = append(failures, r.Name()+": failed")
+			failures = append(failures, r.Name()+": failed"+r.quoteOutput())
 		}
 	}
 	return failures
