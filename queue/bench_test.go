@@ -58,7 +58,7 @@ func BenchmarkAppendNextAck(b *testing.B) {
 			b.Fatal(err)
 		}
 		for i := range recs {
-			e, ok := l.tryNext()
+			e, ok := l.TryNext()
 			if !ok {
 				b.Fatal("nothing to take")
 			}
@@ -95,7 +95,7 @@ func BenchmarkAck(b *testing.B) {
 				b.Fatal(err)
 			}
 			for range recs {
-				e, _ := l.tryNext()
+				e, _ := l.TryNext()
 				seqs = append(seqs, e.Seq)
 			}
 			begin = cpu(b)
@@ -150,7 +150,7 @@ func BenchmarkReadBacklog(b *testing.B) {
 		}
 		b.StartTimer()
 		for range 40 * len(recs) {
-			e, ok := l.tryNext()
+			e, ok := l.TryNext()
 			if !ok {
 				b.Fatal("nothing to take")
 			}

@@ -39,7 +39,7 @@ func tell(t *testing.T, disk *vfs.Mem) (s story) {
 			s.committed = s.tried
 		}
 		for range 2 {
-			if e, ok := l.tryNext(); ok {
+			if e, ok := l.TryNext(); ok {
 				l.Ack(e.Seq)
 				s.acked = numberOf(t, e.Record) + 1
 			}

@@ -213,7 +213,7 @@ func TestFormatIsFixed(t *testing.T) {
 	fs := vfs.NewMem()
 	l := open(t, small(fs))
 	l.append(0, 2)
-	e, _ := l.tryNext()
+	e, _ := l.TryNext()
 	l.Ack(e.Seq)
 	l.close()
 	for _, name := range []string{"0000000001.log", "cursor"} {

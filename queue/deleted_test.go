@@ -75,7 +75,7 @@ func TestDeletedFilesCostWhatNobodyHasOpen(t *testing.T) {
 	cfg, out := telling(disk)
 	l := open(t, cfg)
 	second := l.segs[1].first
-	e, _ := l.tryNext()
+	e, _ := l.TryNext()
 	l.Ack(e.Seq)
 	for _, name := range segmentFiles(t, disk) {
 		if err := disk.Remove("q/" + name); err != nil {
@@ -119,7 +119,7 @@ func TestDeletedSegmentIsReadFromOpenFile(t *testing.T) {
 	take := func(from, to int) {
 		t.Helper()
 		for i := from; i < to; i++ {
-			e, ok := l.tryNext()
+			e, ok := l.TryNext()
 			if !ok || e.Items != uint32(i) {
 				t.Fatalf("got record %d, %v; want %d", e.Items, ok, i)
 			}
@@ -254,7 +254,7 @@ func TestDeletionLosesNothingUncounted(t *testing.T) {
 				l.append(n, n+1+k%4)
 				n += 1 + k%4
 			case k < 65:
-				if e, ok := l.tryNext(); ok {
+				if e, ok := l.TryNext(); ok {
 					out, flying = append(out, numberOf(t, e.Record)), append(flying, e.Seq)
 				}
 			case k < 85 && len(flying) > 0:

@@ -397,7 +397,7 @@ func oneLife(t *testing.T, disk *vfs.Mem) {
 		}
 		l.keep()
 		for range 7 {
-			if e, ok := l.tryNext(); ok {
+			if e, ok := l.TryNext(); ok {
 				seen[numberOf(t, e.Record)] = true
 				l.Ack(e.Seq)
 			}

@@ -34,7 +34,8 @@
 //	44  lane    uint16
 //	46  lanes   uint16
 //	48  kind    uint8
-//	49  zero    [7]byte
+//	49  order   [7]byte  42 bits Written, 14 bits Written-Barrier+1 (0: no barrier);
+//	                     commits up to c98868d write zeros and ignore the field
 //	56  payload [length]byte
 //
 // Where no header checks, the reader looks for the next mark whose header does;
@@ -53,7 +54,7 @@
 // Stats says that the disk is not taking them (Degraded).
 // Invariant: kill -9 repeats only what was in flight, and what was acked behind
 // an older record that was in flight.
-// Invariant: nothing that was not acked is deleted, but for MaxBytes; damage is
+// Invariant: nothing that was not acked is deleted, but for MaxBytes and Budget; damage is
 // never deleted, and never keeps a Log from opening.
 // Invariant: a damaged record costs itself, never the segment.
 // Invariant: a Log does not write to a file that it did not make, the cursor

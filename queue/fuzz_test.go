@@ -31,7 +31,7 @@ func FuzzSegment(f *testing.F) {
 		var total int
 		var seqs []uint64
 		last := uint64(0)
-		for e, ok := l.tryNext(); ok; e, ok = l.tryNext() {
+		for e, ok := l.TryNext(); ok; e, ok = l.TryNext() {
 			if total += headerBytes + len(e.Payload); total > len(b) || e.Seq <= last {
 				t.Fatalf("record %d after %d, %d bytes of %d", e.Seq, last, total, len(b))
 			}

@@ -38,6 +38,24 @@ func (l *Log) Run(ctx context.Context) {
 // files, which costs as much as the rest of a round.
 const lookRounds = 4
 
+// Sync returns nil once all records that were appended before survive a power cut. It never
+// does after a sync has failed, because the kernel may have discarded the data.
+func (l *Log) Sync() error {
+	l.syncing.Lock()
+	defer l.syncing.Unlock()
+	c, err := l.heal()
+	err = errors.Join(err, l.sync(c))
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case err != nil:
+		return err
+	case l.waitingBytes > 0:
+		return ErrDisk
+	}
+	return l.syncErr
+}
+
 // keep replaces deleted files, and does the rest of the housekeeping.
 func (l *Log) keep() {
 	l.writing.Lock()
@@ -52,8 +70,10 @@ func (l *Log) keep() {
 // take it needs them, and a cursor that points at what is gone does no harm.
 func (l *Log) upkeep() {
 	l.shed()
+	l.syncing.Lock()
 	c, err := l.heal()
-	l.sync(c)
+	_ = l.sync(c) // it is reported
+	l.syncing.Unlock()
 	if err != nil {
 		return // is reported; without the directory there is nothing to do
 	}
@@ -120,7 +140,7 @@ func (l *Log) segments(keep func(*segment) bool) (list []*segment) {
 
 // sync makes files and names survive a power cut. It does not take the turn to
 // write, since a disk may take seconds over it.
-func (l *Log) sync(c chores) {
+func (l *Log) sync(c chores) error {
 	var errs []error
 	never := l.cfg.SyncEvery < 0
 	for _, f := range c.rolled {
@@ -138,7 +158,12 @@ func (l *Log) sync(c chores) {
 	if c.names && !never {
 		errs = append(errs, l.cfg.FS.SyncDir(l.cfg.Dir))
 	}
-	l.report(partSync, errors.Join(errs...))
+	err := errors.Join(errs...)
+	l.report(partSync, err)
+	if err != nil {
+		l.syncErr = err
+	}
+	return err
 }
 
 // distrust ends the segment in f, of which a sync failed: the kernel may have
@@ -159,6 +184,7 @@ func (l *Log) trim() {
 	for s := l.forgetAcked(); s != nil; s = l.forgetAcked() {
 		l.discard(s)
 	}
+	l.enforceBudget()
 }
 
 // forgetAcked takes the oldest segment from the log if all before its end was
@@ -186,6 +212,9 @@ func (l *Log) Close() error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	l.w.closed = true
+	if l.cfg.Budget != nil {
+		l.cfg.Budget.release(l)
+	}
 	err := errors.Join(l.lostAtClose(), l.closeFiles())
 	if err != nil {
 		return fmt.Errorf("close log in %s: %w", l.cfg.Dir, err)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"path"
 	"sort"
 	"sync"
@@ -29,6 +30,7 @@ type Config struct {
 	FS             vfs.FS        // the disk
 	Dir            string        // directory of this Log alone; made if missing
 	MaxBytes       int64         // cap on segments on disk; beyond it the oldest are dropped and counted; 0: 10 GiB
+	Budget         *Budget       // cap that is shared with other Logs; with it, a MaxBytes of 0 is no cap
 	SegmentBytes   int64         // length at which a new segment is begun; 0: 64 MiB; at most an eighth of MaxBytes
 	SyncEvery      time.Duration // period of fsync; 0: 1 s; negative: never
 	MaxMemoryBytes int64         // bound on what waits for a disk that refuses; 0: 32 MiB
@@ -37,8 +39,12 @@ type Config struct {
 
 // withDefaults returns c with each zero replaced by what it stands for.
 func (c Config) withDefaults() Config {
-	if c.MaxBytes == 0 {
-		c.MaxBytes = 10 << 30
+	switch {
+	case c.MaxBytes != 0:
+	case c.Budget != nil:
+		c.MaxBytes = math.MaxInt64
+	default:
+		c.MaxBytes = defaultMaxBytes
 	}
 	if c.SegmentBytes == 0 {
 		c.SegmentBytes = 64 << 20
@@ -65,6 +71,14 @@ type Record struct {
 	MinTime int64  // oldest sample, Unix ms
 	MaxTime int64  // newest sample, Unix ms
 	Payload []byte // opaque; Append copies it
+
+	// Written is the time of the first Append on any node, Unix ms; 0: unknown.
+	Written int64
+
+	// Barrier orders Logs among each other: this record and all later ones wait for the records
+	// of other Logs that were written before this time, Unix ms; 0: none. It is at most Written.
+	// A Barrier more than 16 s before Written is read back as 16 s before it.
+	Barrier int64
 }
 
 // An Entry is a Record on its way out. Its Payload is valid until it is acked.
@@ -88,6 +102,9 @@ type Log struct {
 	r       reader // Next's alone
 
 	cursor cursorFile
+
+	syncing sync.Mutex // held from heal to the end of sync; taken before writing
+	syncErr error      // of the last failed sync; guarded by syncing
 
 	mu           sync.Mutex // guards what follows; never held while the disk works
 	segs         []*segment // oldest first; last and first rise
@@ -118,6 +135,7 @@ func Open(cfg Config) (*Log, error) {
 	if l.claim() == nil {
 		l.persist()
 	}
+	l.reserve(0)
 	return l, nil
 }
 
@@ -202,7 +220,7 @@ func (l *Log) Next(ctx context.Context) (Entry, error) {
 		if err := ctx.Err(); err != nil {
 			return Entry{}, err
 		}
-		if e, ok := l.tryNext(); ok {
+		if e, ok := l.TryNext(); ok {
 			return e, nil
 		}
 		select {

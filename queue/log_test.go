@@ -82,7 +82,7 @@ func (l logAt) append(from, to int) {
 func (l logAt) drain() (numbers []int, seqs []uint64) {
 	l.t.Helper()
 	for {
-		e, ok := l.tryNext()
+		e, ok := l.TryNext()
 		if !ok {
 			return numbers, seqs
 		}
@@ -268,7 +268,7 @@ func TestReaderFallsBackToFiles(t *testing.T) {
 		t.Errorf("%d bytes kept in memory", l.freshBytes)
 	}
 	for i := range 60 {
-		e, ok := l.tryNext()
+		e, ok := l.TryNext()
 		if !ok || e.Items != uint32(i) || e.Payload[0] != byte(i) || len(e.Payload) != len(big)-i {
 			t.Fatalf("record %d: %v, %d items, %d bytes", i, ok, e.Items, len(e.Payload))
 		}
@@ -285,7 +285,7 @@ func TestPayloadIsValidUntilAcked(t *testing.T) {
 	var held []Entry
 	for n := range 200 {
 		l.append(n, n+1)
-		e, _ := l.tryNext()
+		e, _ := l.TryNext()
 		if held = append(held, e); len(held) > 10 {
 			numberOf(t, held[0].Record)
 			l.Ack(held[0].Seq)
@@ -354,7 +354,7 @@ func TestChangeOfLanesWaitsForAllBefore(t *testing.T) {
 	}
 	next := func(want int) (seq uint64) {
 		t.Helper()
-		e, ok := l.tryNext()
+		e, ok := l.TryNext()
 		if got := int(e.Items); ok != (want >= 0) || ok && got != want {
 			t.Fatalf("got %d, %v; want %d", got, ok, want)
 		}
@@ -379,7 +379,7 @@ func TestCapDropsOldestAndCounts(t *testing.T) {
 	cfg.MaxBytes = 8000
 	l := open(t, cfg)
 	l.append(0, 2)
-	e, _ := l.tryNext() // in flight: not counted as dropped, delivered after all
+	e, _ := l.TryNext() // in flight: not counted as dropped, delivered after all
 	for n := 2; n < 200; n += 2 {
 		l.append(n, n+2)
 		if s := l.Stats(); s.DiskBytes > cfg.MaxBytes {

@@ -69,7 +69,7 @@ func (p *player) doAppend(n int) {
 }
 
 func (p *player) doNext() {
-	e, ok := p.tryNext()
+	e, ok := p.TryNext()
 	if ok != (p.m.next < p.m.appended) {
 		p.t.Fatalf("next: %v, with %d of %d handed out", ok, p.m.next, p.m.appended)
 	}

@@ -90,7 +90,7 @@ func TestDeletionUnderLoadLosesNothingUncounted(t *testing.T) {
 	})
 	came, last := int64(0), -1
 	for came+l.Stats().DamagedRecords < records {
-		e, ok := l.tryNext()
+		e, ok := l.TryNext()
 		if !ok {
 			runtime.Gosched()
 			continue

@@ -20,8 +20,8 @@ type reader struct {
 	sc  scanner
 }
 
-// tryNext hands out the next record, if there is one and it may go.
-func (l *Log) tryNext() (Entry, bool) {
+// TryNext is like Next, but returns false instead of waiting.
+func (l *Log) TryNext() (Entry, bool) {
 	for {
 		if l.r.cur == nil && !l.position() {
 			return Entry{}, false

@@ -22,7 +22,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // header is a record without its payload; package comment, "Format".
 type header struct {
 	seq              uint64
-	minTime, maxTime int64 // Unix ms
+	minTime, maxTime int64  // Unix ms
+	order            uint64 // Written and Barrier; see encodeOrder
 	crc, length      uint32
 	items            uint32
 	lane, lanes      uint16
@@ -34,10 +35,37 @@ func (h header) size() int64 { return headerBytes + int64(h.length) }
 
 // record returns what Append was given.
 func (h header) record(payload []byte) Record {
+	written, barrier := decodeOrder(h.order)
 	return Record{
 		Kind: h.kind, Lane: h.lane, Lanes: h.lanes, Items: h.items,
-		MinTime: h.minTime, MaxTime: h.maxTime, Payload: payload,
+		MinTime: h.minTime, MaxTime: h.maxTime, Payload: payload, Written: written, Barrier: barrier,
 	}
+}
+
+const (
+	writtenBits   = 42        // enough until the year 2109
+	maxBarrierAge = 1<<14 - 2 // ms before Written
+)
+
+// encodeOrder packs Written and Barrier into 56 bits.
+func encodeOrder(written, barrier int64) uint64 {
+	if written <= 0 || written >= 1<<writtenBits {
+		return 0
+	}
+	order := uint64(written)
+	if barrier > 0 {
+		order |= uint64(min(max(written-barrier, 0), maxBarrierAge)+1) << writtenBits
+	}
+	return order
+}
+
+// decodeOrder is the inverse of encodeOrder.
+func decodeOrder(order uint64) (written, barrier int64) {
+	written = int64(order & (1<<writtenBits - 1))
+	if age := int64(order >> writtenBits); age > 0 {
+		barrier = written - (age - 1)
+	}
+	return written, barrier
 }
 
 // appendRecord encodes r at the end of dst, without sequence number and check:
@@ -54,7 +82,7 @@ func appendRecord(dst []byte, r Record) []byte {
 	dst = le.AppendUint32(dst, r.Items)
 	dst = le.AppendUint16(dst, r.Lane)
 	dst = le.AppendUint16(dst, r.Lanes)
-	dst = append(dst, r.Kind, 0, 0, 0, 0, 0, 0, 0)
+	dst = le.AppendUint64(dst, uint64(r.Kind)|encodeOrder(r.Written, r.Barrier)<<8)
 	return append(dst, r.Payload...)
 }
 
@@ -65,6 +93,7 @@ func parseHeader(b []byte) header {
 		crc: le.Uint32(b[8:]), length: le.Uint32(b[12:]), seq: le.Uint64(b[16:]),
 		minTime: int64(le.Uint64(b[24:])), maxTime: int64(le.Uint64(b[32:])),
 		items: le.Uint32(b[40:]), lane: le.Uint16(b[44:]), lanes: le.Uint16(b[46:]), kind: b[48],
+		order: le.Uint64(b[48:]) >> 8,
 	}
 }
 

@@ -36,7 +36,15 @@ type rolled struct {
 // survive kill -9, unless the disk refuses: then they wait in memory, are
 // handed out all the same, and reach the disk once it takes them again. The
 // error is ErrFull if neither takes them, ErrClosed, or for a huge Payload.
-func (l *Log) Append(recs ...Record) error {
+func (l *Log) Append(recs ...Record) error { return l.append(recs, true) }
+
+// ErrDisk says that the disk did not take the records of AppendToDisk. None of them was kept.
+var ErrDisk = errors.New("the disk takes no writes")
+
+// AppendToDisk is like Append, but returns ErrDisk instead of keeping records in memory.
+func (l *Log) AppendToDisk(recs ...Record) error { return l.append(recs, false) }
+
+func (l *Log) append(recs []Record, mayWait bool) error {
 	n, err := encodedBytes(recs)
 	if n == 0 || err != nil {
 		return err
@@ -45,7 +53,7 @@ func (l *Log) Append(recs ...Record) error {
 	for _, r := range recs {
 		g.buf = appendRecord(g.buf, r)
 	}
-	if err := l.place(g); err != nil {
+	if err := l.place(g, mayWait); err != nil {
 		l.drop(g)
 		return err
 	}
@@ -62,7 +70,7 @@ func (l *Log) End() uint64 {
 
 // place numbers the records of g and finds them a place, on disk or in memory.
 // After an error the caller still holds g.
-func (l *Log) place(g *group) error {
+func (l *Log) place(g *group, mayWait bool) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	if l.w.closed {
@@ -71,6 +79,9 @@ func (l *Log) place(g *group) error {
 	next := stamp(g.buf, l.w.nextSeq)
 	g.first, g.last = l.w.nextSeq, next-1
 	if l.waiting() || l.tryWrite(g) != nil {
+		if !mayWait {
+			return ErrDisk
+		}
 		if err := l.wait(g); err != nil {
 			return err
 		}
@@ -152,8 +163,9 @@ func (l *Log) probe() {
 // write appends g to the segment that is being written, or to a new one.
 func (l *Log) write(g *group) error {
 	n := int64(len(g.buf))
-	l.dropOldest(n + segmentHeaderBytes)
-	if s := l.w.seg; s == nil || s.size+n > l.cfg.SegmentBytes {
+	lim := l.reserve(n + segmentHeaderBytes)
+	l.dropOldest(n+segmentHeaderBytes, lim.total)
+	if s := l.w.seg; s == nil || s.size+n > lim.segment {
 		if err := l.roll(g.first); err != nil {
 			return fmt.Errorf("begin segment: %w", err)
 		}
@@ -238,23 +250,24 @@ func (l *Log) abandon() {
 	_ = l.cfg.FS.Remove(l.path(s.name())) // Open removes it otherwise
 }
 
-// dropOldest makes room for n more bytes under MaxBytes.
-func (l *Log) dropOldest(n int64) {
+// dropOldest makes room for n more bytes under maxBytes.
+func (l *Log) dropOldest(n, maxBytes int64) {
 	for {
-		s := l.forgetOldest(n)
+		s := l.forgetOldest(n, maxBytes)
 		if s == nil {
 			return
 		}
 		l.discard(s)
+		l.reserve(n)
 	}
 }
 
 // forgetOldest takes the oldest segment from the log if there is no room for n
 // more bytes, and counts what nobody was handed of it.
-func (l *Log) forgetOldest(n int64) *segment {
+func (l *Log) forgetOldest(n, maxBytes int64) *segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.segs) == 0 || l.segs[0] == l.w.seg || l.diskBytesLocked()+n <= l.cfg.MaxBytes {
+	if len(l.segs) == 0 || l.segs[0] == l.w.seg || l.diskBytesLocked()+n <= maxBytes {
 		return nil
 	}
 	s := l.segs[0]

@@ -1,0 +1,107 @@
+package queue
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+)
+
+// defaultMaxBytes is the cap of a Log or a Budget that was given none.
+const defaultMaxBytes = 10 << 30
+
+// A Budget caps the disk space of several Logs together. Above the cap the largest Logs drop
+// their oldest segments: a Log that writes does so at once, the others within a second.
+// A Budget is safe for concurrent use.
+type Budget struct {
+	mu    sync.Mutex
+	limit int64
+	used  int64 // the sum of sizes
+	sizes map[*Log]int64
+}
+
+// NewBudget returns a Budget of maxBytes, or of 10 GiB if that is 0.
+func NewBudget(maxBytes int64) *Budget {
+	b := &Budget{sizes: map[*Log]int64{}}
+	b.SetLimit(maxBytes)
+	return b
+}
+
+// SetLimit replaces the cap; 0 is 10 GiB.
+func (b *Budget) SetLimit(maxBytes int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.limit = cmp.Or(maxBytes, defaultMaxBytes)
+}
+
+// Free returns the number of bytes that can be written before a segment is dropped.
+func (b *Budget) Free() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.limit - b.used
+}
+
+// limits are the bounds of one Log at one moment.
+type limits struct {
+	total, segment int64
+	tight          bool // the budget is nearly used up
+}
+
+// reserve records that l needs size bytes, and returns its limits.
+func (b *Budget) reserve(l *Log, size int64) limits {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.used += size - b.sizes[l]
+	b.sizes[l] = size
+	// Open segments cannot be dropped, so together they get an eighth of the cap.
+	lim := limits{total: b.limit, segment: b.limit / 8 / int64(len(b.sizes)), tight: b.used > b.limit-b.limit/8}
+	if b.used > b.limit {
+		lim.total = computeFairShare(slices.Sorted(maps.Values(b.sizes)), b.limit)
+	}
+	return lim
+}
+
+// release removes a closed Log.
+func (b *Budget) release(l *Log) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.used -= b.sizes[l]
+	delete(b.sizes, l)
+}
+
+// computeFairShare returns the largest cap per size with which the ascending sizes fit into limit.
+func computeFairShare(sizes []int64, limit int64) int64 {
+	left := limit
+	for i, size := range sizes {
+		if share := left / int64(len(sizes)-i); size > share {
+			return share
+		}
+		left -= size
+	}
+	return limit
+}
+
+// reserve tells the budget that n more bytes are about to be written, and returns the limits.
+func (l *Log) reserve(n int64) limits {
+	own := limits{total: l.cfg.MaxBytes, segment: l.cfg.SegmentBytes}
+	if l.cfg.Budget == nil {
+		return own
+	}
+	l.mu.Lock()
+	size := l.diskBytesLocked()
+	l.mu.Unlock()
+	shared := l.cfg.Budget.reserve(l, size+n)
+	return limits{min(own.total, shared.total), min(own.segment, shared.segment), shared.tight}
+}
+
+// enforceBudget frees space for the other Logs of the budget. The caller holds l.writing.
+func (l *Log) enforceBudget() {
+	if l.cfg.Budget == nil {
+		return
+	}
+	lim := l.reserve(0)
+	if s := l.w.seg; lim.tight && s != nil && s.size > lim.segment {
+		l.endSegment() // it was begun when the budget had fewer Logs, or a higher cap
+	}
+	l.dropOldest(0, lim.total)
+}
