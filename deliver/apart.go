@@ -29,6 +29,7 @@ type apart struct {
 	dir     string
 	opening sync.Mutex
 	log     atomic.Pointer[queue.Log] // nil until it is needed
+	opened  chan struct{}             // closed when log is set
 
 	diverting sync.RWMutex // held for reading while pieces are on their way to the log
 	dropped   int64        // records that the log has lost to its cap, as far as marks know it
@@ -45,6 +46,10 @@ const (
 	apartBytes  = 64 << 20 // cap of the log
 	maxHeld     = 50_000   // pieces that are in memory at a time
 	apartBudget = 30       // requests
+
+	// apartPerTaken is the requests that come back for each accepted one. With the refunds, series
+	// that are always rejected add less than half to the number of requests.
+	apartPerTaken = 0.25
 
 	// perInherited is how many requests there are in addition for each series that an earlier
 	// process has left here: it takes some to find out how far it has sent them.
@@ -72,7 +77,7 @@ const (
 func (x *apart) init(e *Endpoint) {
 	x.e, x.dir = e, e.cfg.Dir(e.cfg.Root)+apartSuffix
 	x.of = map[uint64]*mark{}
-	x.last, x.asked = make(chan struct{}), make(chan struct{})
+	x.last, x.asked, x.opened = make(chan struct{}), make(chan struct{}), make(chan struct{})
 	x.budget.full = apartBudget
 }
 
@@ -96,26 +101,22 @@ func (x *apart) divert(p []Piece) (others []Piece) {
 
 // run asks for what is here until ctx is done, or last is closed.
 func (x *apart) run(ctx context.Context) {
-	var keeper sync.WaitGroup
-	defer keeper.Wait()
-	defer close(x.asked) // before keeper.Wait, which takes until ctx is done
+	defer close(x.asked)
 	look := time.NewTicker(firstAsk)
 	defer look.Stop()
-	for kept := false; ; {
+	for {
 		select {
 		case now := <-look.C:
-			if log := x.log.Load(); log != nil && !kept {
-				kept = true
-				keeper.Go(func() { log.Run(ctx) })
-			}
 			if x.any() {
-				x.read(ctx)
+				for x.read(); x.evictConflicts(); {
+					x.read()
+				}
 				x.ask(ctx, now)
 				x.renew(now)
 				x.forget(now)
 			}
 		case <-x.last:
-			x.read(ctx)
+			x.read()
 			x.budget.renew(lastBudget)
 			ctx, cancel := context.WithTimeout(ctx, lastPatience)
 			defer cancel()
@@ -127,6 +128,15 @@ func (x *apart) run(ctx context.Context) {
 	}
 }
 
+// maintain syncs the log from its creation until ctx is done.
+func (x *apart) maintain(ctx context.Context) {
+	select {
+	case <-x.opened:
+		x.log.Load().Run(ctx)
+	case <-ctx.Done():
+	}
+}
+
 // ask sends what is held and due at a time, as far as the budget goes: one series, and
 // more at a time as long as they are taken, for what was refused for one reason is often
 // taken again at one time.
@@ -134,7 +144,7 @@ func (x *apart) ask(ctx context.Context, now time.Time) {
 	if x.e.Failures() > 0 && now.Before(x.retry) {
 		return // the lanes notice first when the receiver is back
 	}
-	x.free = freeAsks
+	x.free, x.candidates = freeAsks, nil
 	for series := 1; ; {
 		switch x.askFor(ctx, series, now) {
 		case nil:
@@ -191,7 +201,7 @@ const (
 // resolve sends p. If that is refused, and p is of a single series, it finds out what of it
 // the receiver takes.
 func (x *apart) resolve(ctx context.Context, p []Piece) (*search, error) {
-	s := &search{now: time.Now().UnixMilli(), behind: x.behind(p), ends: x.ends(p)}
+	s := &search{now: time.Now().UnixMilli(), behind: x.behind(p), ends: x.ends(p), isolate: x.e.newIsolator()}
 	spent := 0
 	s.ask = func(q []Piece) Answer {
 		x.noteAsked(q)
@@ -205,7 +215,7 @@ func (x *apart) resolve(ctx context.Context, p []Piece) (*search, error) {
 	a, one := s.ask(p), oneSeries(p)
 	mute := a.Outcome == Failed || a.Outcome == TooLarge // about p, or about everything
 	switch {
-	case a.Unheard, a.RetryAfter > 0, a.Outcome == Barred, mute && one && !x.e.health.takes():
+	case a.Unheard, a.RetryAfter > 0, a.Outcome == Barred, mute && one && !x.e.health.takes() && !(a.Broken && s.isolate != nil):
 		s.left = p
 		x.retry = time.Now().Add(longestProbe)
 		return s, errAway

@@ -1,7 +1,6 @@
 package deliver
 
 import (
-	"context"
 	"slices"
 	"time"
 
@@ -10,7 +9,7 @@ import (
 
 // recover reads what an earlier process has left, all of it: the lanes must know whose
 // pieces are here.
-func (x *apart) recover(ctx context.Context) {
+func (x *apart) recover() {
 	if names, err := x.e.cfg.FS.List(x.dir); err != nil || len(names) == 0 {
 		return
 	}
@@ -24,7 +23,7 @@ func (x *apart) recover(ctx context.Context) {
 	lanes := map[uint64]uint16{}  // of records
 	var all []Piece
 	var done []uint64
-	for entry, ok := x.next(ctx); ok; entry, ok = x.next(ctx) {
+	for entry, ok := x.next(); ok; entry, ok = x.next() {
 		p := x.pieces(entry)
 		if entry.Lane&noteLane == 0 {
 			lanes[entry.Seq] = entry.Lane
@@ -69,16 +68,12 @@ func wholly(settled, open []Piece) (seqs []uint64) {
 }
 
 // next returns the next record of the log, if there is one.
-func (x *apart) next(ctx context.Context) (queue.Entry, bool) {
+func (x *apart) next() (queue.Entry, bool) {
 	log := x.log.Load()
 	if log == nil {
 		return queue.Entry{}, false
 	}
-	if s := log.Stats(); s.Records <= int64(s.InFlight) {
-		return queue.Entry{}, false
-	}
-	entry, err := log.Next(ctx)
-	return entry, err == nil
+	return log.TryNext()
 }
 
 // pieces returns what is in a record of the log.
@@ -97,9 +92,10 @@ func (x *apart) open() (*queue.Log, error) {
 	if log := x.log.Load(); log != nil {
 		return log, nil
 	}
-	log, err := queue.Open(queue.Config{FS: x.e.cfg.FS, Dir: x.dir, MaxBytes: apartBytes, Log: x.e.cfg.Log})
+	log, err := queue.Open(queue.Config{FS: x.e.cfg.FS, Dir: x.dir, MaxBytes: apartBytes, Budget: x.e.cfg.Budget, Log: x.e.cfg.Log})
 	if err == nil {
 		x.log.Store(log)
+		close(x.opened)
 	}
 	return log, err
 }
@@ -149,9 +145,9 @@ func (x *apart) records(p []Piece, lane func(series uint64) uint16) (recs []queu
 }
 
 // read takes what there is from the log, as far as memory goes.
-func (x *apart) read(ctx context.Context) {
+func (x *apart) read() {
 	for x.held.n < maxHeld {
-		entry, ok := x.next(ctx)
+		entry, ok := x.next()
 		switch {
 		case !ok:
 			x.forgetDropped()

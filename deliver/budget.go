@@ -51,6 +51,13 @@ func (b *budget) renew(full float64) {
 	b.full, b.spent = full, 0
 }
 
+// keepOnly spends all but some requests.
+func (b *budget) keepOnly(requests float64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.spent = max(b.spent, b.full-requests)
+}
+
 // grant adds requests that do not come back once they are spent.
 func (b *budget) grant(requests float64) {
 	b.mu.Lock()

@@ -2,50 +2,88 @@ package deliver
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
+
+	"github.com/divvy-collector/divvy/queue"
 )
 
-// dispatch reads the log in order and hands each record to the sender of its lane,
-// until ctx is done. Where the number of lanes changes, the records before are
-// delivered first: a series may be in another lane after it.
+// dispatch passes each record to the sender of its lane until ctx is done: first those that an
+// earlier dispatch has left, then those of the queue. When the number of lanes changes, all
+// earlier records are delivered first, because a series may move to another lane.
 func (e *Endpoint) dispatch(ctx context.Context) {
-	next, ok := e.next(ctx)
+	d := &dispatcher{Endpoint: e, replay: e.pending.list(), room: newRoom(e.cfg.MaxFlight)}
+	next, ok := d.readRecord(ctx)
 	for ok {
-		next, ok = e.stretch(ctx, next)
+		next, ok = d.runLanes(ctx, next)
 	}
 }
 
-// lanesOf returns how many lanes there were when p was written.
-func (p parcel) lanesOf() int { return max(1, int(p.Lanes)) }
+// A dispatcher is the state of one call of dispatch.
+type dispatcher struct {
+	*Endpoint
+	replay []parcel
+	room   room
+}
 
-// next returns the next record of the log that can be sent, or false.
-func (e *Endpoint) next(ctx context.Context) (parcel, bool) {
-	for {
-		entry, err := e.log.Next(ctx)
+// countLanes returns the number of lanes at the time when p was written.
+func (p parcel) countLanes() int { return max(1, int(p.Lanes)) }
+
+// readRecord returns the next record to send, or false when ctx is done.
+func (d *dispatcher) readRecord(ctx context.Context) (p parcel, ok bool) {
+	if len(d.replay) > 0 {
+		p, d.replay, ok = d.replay[0], d.replay[1:], true
+	}
+	for !ok {
+		entry, err := d.log.Next(ctx)
 		if err != nil {
-			return parcel{}, false // ctx is done
+			return parcel{}, false
 		}
-		items, err := e.signal.Open(entry.Record)
-		if err == nil {
-			p := parcel{Entry: entry, items: items, came: e.turns.begin(entry)}
-			if e.cfg.Wait != nil && entry.Seq >= e.begin {
-				p.due = time.Now().Add(e.cfg.Wait(entry.Record))
-			}
-			return p, e.room.take(ctx, len(entry.Payload))
-		}
-		e.cfg.Log.Error("discard a record of the log", "err", err, "kind", entry.Kind, "bytes", len(entry.Payload))
-		e.signal.Dropped(records([]parcel{{Entry: entry}}), UnreadableReason)
-		e.log.Ack(entry.Seq)
+		p, ok = d.admit(entry)
 	}
+	return p, d.room.take(ctx, len(p.Payload))
 }
 
-// stretch delivers first and the records behind it that were written with the
-// same number of lanes. It returns the one that was not.
-func (e *Endpoint) stretch(ctx context.Context, first parcel) (_ parcel, ok bool) {
+// admit makes a record pending. It drops an unreadable record and returns false.
+func (e *Endpoint) admit(entry queue.Entry) (parcel, bool) {
+	items, err := e.signal.Open(entry.Record)
+	if err != nil {
+		e.cfg.Log.Error("discard a record of the log", "err", err, "kind", entry.Kind, "bytes", len(entry.Payload))
+		e.signal.Dropped([]queue.Record{entry.Record}, UnreadableReason)
+		e.log.Ack(entry.Seq)
+		return parcel{}, false
+	}
+	p, written := parcel{Entry: entry, items: items}, int64(0)
+	if e.cfg.Came != nil {
+		written = e.cfg.Came(entry.Record)
+	}
+	if e.cfg.Tenant != nil {
+		p.tenant = e.cfg.Tenant(entry.Record)
+	}
+	if e.cfg.Wait != nil && entry.Seq >= e.begin {
+		p.due = time.Now().Add(e.cfg.Wait(entry.Record))
+	}
+	return e.pending.add(p, written), true
+}
+
+// acknowledge removes records from the queue. With exported, they have moved to another node.
+func (e *Endpoint) acknowledge(list []parcel, exported bool) {
+	seqs := make([]uint64, len(list))
+	for i, p := range list {
+		seqs[i] = p.Seq
+	}
+	e.pending.remove(list, exported)
+	e.log.Ack(seqs...)
+	signal(e.acked)
+}
+
+// runLanes delivers first and the following records with the same number of lanes.
+// It returns the first record with another number.
+func (d *dispatcher) runLanes(ctx context.Context, first parcel) (_ parcel, ok bool) {
 	var senders sync.WaitGroup
 	defer senders.Wait()
-	lanes := make([]*lane, first.lanesOf())
+	lanes := make([]*lane, first.countLanes())
 	defer func() {
 		for _, ln := range lanes {
 			if ln != nil {
@@ -53,49 +91,60 @@ func (e *Endpoint) stretch(ctx context.Context, first parcel) (_ parcel, ok bool
 			}
 		}
 	}()
-	e.load.senders.Store(int64(len(lanes)))
+	d.load.senders.Store(int64(len(lanes)))
 	for p := first; ; {
 		i := int(p.Lane) % len(lanes)
 		if lanes[i] == nil {
 			lanes[i] = newLane()
-			senders.Go(func() { e.serve(ctx, lanes[i]) })
+			senders.Go(func() {
+				if d.serveLane(ctx, lanes[i]) != nil {
+					<-ctx.Done() // later records must not overtake those of this lane
+				}
+			})
 		}
-		if !lanes[i].put(ctx, p, e.settings.Load().Capacity) {
+		if !lanes[i].put(ctx, p, d.settings.Load().Capacity) {
 			return parcel{}, false
 		}
-		if p, ok = e.next(ctx); !ok || p.lanesOf() != len(lanes) {
+		if p, ok = d.readRecord(ctx); !ok || p.countLanes() != len(lanes) {
 			return p, ok
 		}
 	}
 }
 
-// serve sends what is in a lane, in order, until it ends or ctx is done.
-func (e *Endpoint) serve(ctx context.Context, ln *lane) {
-	resent := true // what comes may have been sent by an earlier process
+// serveLane sends the records of a lane in order until the lane ends. After an error the
+// remaining records stay pending.
+func (d *dispatcher) serveLane(ctx context.Context, ln *lane) error {
+	resent := true
 	for {
-		if e.cfg.Wait != nil {
-			ln.gather(ctx, e.limit(), e.ending)
+		if d.cfg.Wait != nil {
+			ln.gather(ctx, d.limit(), d.ending)
 		}
-		list := ln.take(ctx, e.limit(), e.cfg.Merges, e.turns.until.Load())
+		list := ln.take(ctx, d.newMergeRule)
 		if len(list) == 0 {
-			return
+			return nil
 		}
-		resent = resent && list[0].Seq < e.begin
-		whole, err := e.deliver(ctx, batch{records: records(list), came: list[0].came}, resent)
+		resent = resent && list[0].Seq < d.resentBelow
+		readMore := func() []queue.Record {
+			more, _ := ln.tryTake(d.newMergeRule(), &list[0])
+			list = slices.Concat(list, more)
+			return records(more)
+		}
+		whole, err := d.deliverBatch(ctx, batch{records: records(list)}, job{position: list[0].position, resent: resent, readMore: readMore})
 		if err != nil {
-			return // the next process sends it
+			return err
 		}
 		if resent && whole && len(list) > 1 {
-			resent = !repeats(e.cut(batch{records: records(list)})) // else some of it would have been out of order
+			resent = !repeats(d.cut(batch{records: records(list)})) // else some of it would have been out of order
 		}
-		done := make([]uint64, len(list))
-		for i, p := range list {
-			done[i] = p.Seq
-			e.room.give(len(p.Payload))
+		for _, p := range list {
+			d.room.give(len(p.Payload))
 		}
-		e.turns.end(done)
-		e.log.Ack(done...)
+		d.acknowledge(list, false)
 		clear(list) // the lane still has the array
-		signal(e.acked)
 	}
+}
+
+// newMergeRule returns the rule for the next request.
+func (e *Endpoint) newMergeRule() mergeRule {
+	return mergeRule{kind: e.cfg.Merges, items: e.limit(), written: e.gate.loadLimit().written}
 }

@@ -5,10 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/time/rate"
+
+	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/queue"
 	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/vfs"
@@ -36,6 +40,16 @@ type Config struct {
 	// NoSearch leaves it to the Signal when a request is taken apart: see Divide. A search
 	// would double items at a receiver that stores whatever it gets again.
 	NoSearch bool
+
+	// Tenant returns the tenant of a record. A request has records of one tenant. It may be nil.
+	Tenant func(queue.Record) string
+
+	// Isolate stores a single item that makes the receiver fail, so that its series can continue.
+	// If it is nil, the items of a series never overtake each other.
+	Isolate func(queue.Record) error
+
+	Budget *queue.Budget // caps the disk space together with other endpoints; may be nil
+	Resent bool          // another node may have sent the records before
 }
 
 // Settings are what may be changed while an Endpoint runs.
@@ -65,12 +79,26 @@ type Endpoint struct {
 	budget   budget
 	old      atomic.Int64 // see search
 	apart    apart
-	room     room
-	turns    turns
+	gate     gate
+	pending  pending
 	load     workload
 	size     size
 	refusals ledger
 	past     status.Hour
+
+	conflicts     conflicts
+	probeLimiter  *rate.Limiter
+	canaryLimiter *rate.Limiter
+
+	resentBelow uint64               // earlier records may have been sent already
+	retries     *cell.Cell[struct{}] // set by RetryNow
+	suspensions chan suspension
+	interrupts  chan struct{}
+	finished    chan struct{} // closed when the senders have ended for good
+	stopApart   func()        // ends the requests for series that are set apart
+	apartCtx    context.Context
+	beginDrain  sync.Once
+	askApart    sync.Once
 
 	acked  chan struct{} // signal: something more is settled
 	ending chan struct{} // closed when Drain begins
@@ -89,13 +117,21 @@ func New(cfg Config, signal Signal, s Settings) *Endpoint {
 		opened: make(chan struct{}),
 		budget: budget{full: 2000},
 		health: health{healthy: time.Now(), well: make(chan struct{})},
-		room:   newRoom(cfg.MaxFlight),
 		acked:  make(chan struct{}, 1),
 		ending: make(chan struct{}),
 		quit:   make(chan struct{}, 1),
+
+		probeLimiter:  newProbeLimiter(),
+		canaryLimiter: newCanaryLimiter(),
+		retries:       cell.New(struct{}{}),
+		suspensions:   make(chan suspension),
+		interrupts:    make(chan struct{}, 1),
+		finished:      make(chan struct{}),
 	}
+	e.apartCtx, e.stopApart = context.WithCancel(context.Background())
 	e.apart.init(e)
-	e.turns.init(cfg.Came)
+	e.gate.init()
+	e.pending.init()
 	e.Configure(s)
 	return e
 }
@@ -110,10 +146,13 @@ func (e *Endpoint) Configure(s Settings) {
 // nil if ctx is done before that.
 func (e *Endpoint) Open(ctx context.Context) *queue.Log {
 	for {
-		log, err := queue.Open(queue.Config{FS: e.cfg.FS, Dir: e.cfg.Dir(e.cfg.Root), MaxBytes: e.cfg.MaxBytes, Log: e.cfg.Log})
+		log, err := queue.Open(queue.Config{FS: e.cfg.FS, Dir: e.cfg.Dir(e.cfg.Root), MaxBytes: e.cfg.MaxBytes, Budget: e.cfg.Budget, Log: e.cfg.Log})
 		if err == nil {
 			e.log, e.begin = log, log.End()
-			e.apart.recover(ctx)
+			if e.resentBelow = e.begin; e.cfg.Resent {
+				e.begin, e.resentBelow = math.MaxUint64, math.MaxUint64
+			}
+			e.apart.recover()
 			close(e.opened)
 			e.Disk(nil)
 			return log
@@ -128,7 +167,26 @@ func (e *Endpoint) Open(ctx context.Context) *queue.Log {
 }
 
 // Append writes records to the log, which must be open: see queue.Log.Append.
-func (e *Endpoint) Append(recs ...queue.Record) error { return e.log.Append(recs...) }
+func (e *Endpoint) Append(recs ...queue.Record) error {
+	e.noteAppend(recs)
+	return e.log.Append(recs...)
+}
+
+// AppendToDisk is like Append, but keeps nothing in memory: see queue.Log.AppendToDisk.
+func (e *Endpoint) AppendToDisk(recs ...queue.Record) error {
+	e.noteAppend(recs)
+	return e.log.AppendToDisk(recs...)
+}
+
+// noteAppend keeps Head accurate until the first of recs is read.
+func (e *Endpoint) noteAppend(recs []queue.Record) {
+	if e.cfg.Came != nil && len(recs) > 0 && e.log.Stats().Records == 0 {
+		e.pending.noteAppend(recs[0])
+	}
+}
+
+// Sync returns nil once the appended records survive a power cut.
+func (e *Endpoint) Sync() error { return e.log.Sync() }
 
 // Opened is closed once the log is open.
 func (e *Endpoint) Opened() <-chan struct{} { return e.opened }
@@ -169,8 +227,10 @@ func (e *Endpoint) Apart() queue.Stats { return e.apart.stats() }
 func (e *Endpoint) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { e.log.Run(ctx) })
-	wg.Go(func() { e.apart.run(ctx) })
-	e.dispatch(ctx)
+	wg.Go(func() { e.apart.maintain(ctx) })
+	wg.Go(func() { e.apart.run(e.apartCtx) })
+	e.runSenders(ctx)
+	e.stopApart()
 	wg.Wait()
 }
 
@@ -180,10 +240,17 @@ const tellOfDraining = time.Second
 // Drain waits until everything is delivered, for Config.Drain at most, and not
 // while the receiver does nothing but fail. Before each look it calls flush. What is
 // set apart is asked for once more.
-func (e *Endpoint) Drain(flush func() error) {
-	e.health.restart() // what failed before says nothing about how draining goes
-	close(e.ending)
-	deadline, slow := time.After(e.cfg.Drain), time.After(tellOfDraining)
+func (e *Endpoint) Drain(flush func() error) { e.DrainFor(context.Background(), e.cfg.Drain, flush) }
+
+// DrainFor is like Drain with another time limit, and also ends with ctx. It may be called again.
+func (e *Endpoint) DrainFor(ctx context.Context, limit time.Duration, flush func() error) {
+	e.beginDrain.Do(func() {
+		e.health.restart() // earlier failures say nothing about the drain
+		close(e.ending)
+	})
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	deadline, slow := ctx.Done(), time.After(tellOfDraining)
 	for {
 		if err := flush(); err != nil {
 			return
@@ -195,14 +262,15 @@ func (e *Endpoint) Drain(flush func() error) {
 		case <-e.acked:
 		case <-slow:
 			e.cfg.Log.Info("delivering what is left before the end; what the receiver does not take by then stays on disk",
-				e.cfg.Items, e.log.Stats().Items, "until", time.Now().Add(e.cfg.Drain-tellOfDraining).Round(time.Second))
+				e.cfg.Items, e.log.Stats().Items, "until", time.Now().Add(limit-tellOfDraining).Round(time.Second))
 		case <-e.quit:
+			signal(e.quit) // for a further drain
 			return
 		case <-deadline:
 			return
 		}
 	}
-	close(e.apart.last)
+	e.askApart.Do(func() { close(e.apart.last) })
 	select {
 	case <-e.apart.asked:
 	case <-deadline:

@@ -11,9 +11,10 @@ import (
 // A parcel is a record of the log and the room that it takes in a request.
 type parcel struct {
 	queue.Entry
-	items int
-	came  int64     // see turns
-	due   time.Time // see Config.Wait
+	position
+	items  int
+	tenant string    // see Config.Tenant
+	due    time.Time // see Config.Wait
 }
 
 // A lane is what waits for one sender: records in the order of the log. One
@@ -105,18 +106,24 @@ func (ln *lane) gather(ctx context.Context, limit int, hurry <-chan struct{}) {
 	}
 }
 
-// take returns the records of the next request: one, or where they are of the
-// kind that merges, as many as have limit items together and came until a time. It
-// returns none when the lane has ended or ctx is done.
-func (ln *lane) take(ctx context.Context, limit int, merges uint8, until int64) []parcel {
+// A mergeRule says which records go into one request.
+type mergeRule struct {
+	kind    uint8 // records of other kinds are sent alone
+	items   int   // maximum of a request with several records
+	written int64 // later records are held back
+}
+
+// joins reports whether p may follow first in a request. A request never spans a barrier.
+func (r mergeRule) joins(first, p parcel) bool {
+	return first.Kind == r.kind && p.Kind == r.kind && p.tenant == first.tenant && p.barrier == first.barrier && p.written <= r.written
+}
+
+// take returns the records of the next request, or none when the lane has ended or ctx is done.
+func (ln *lane) take(ctx context.Context, rule func() mergeRule) []parcel {
 	for {
-		list, ended := ln.tryTake(limit, merges, until)
-		if len(list) > 0 {
-			signal(ln.drawn)
+		list, ended := ln.tryTake(rule(), nil)
+		if len(list) > 0 || ended {
 			return list
-		}
-		if ended {
-			return nil
 		}
 		select {
 		case <-ln.filled:
@@ -126,20 +133,21 @@ func (ln *lane) take(ctx context.Context, limit int, merges uint8, until int64) 
 	}
 }
 
-// tryTake returns what take does, or nothing if nothing waits.
-func (ln *lane) tryTake(limit int, merges uint8, until int64) (list []parcel, ended bool) {
+// tryTake is like take, but does not wait. If behind is not nil, the records must be able to
+// follow it in a request.
+func (ln *lane) tryTake(rule mergeRule, behind *parcel) (list []parcel, ended bool) {
 	ln.mu.Lock()
 	defer ln.mu.Unlock()
-	if len(ln.waiting) == 0 {
+	if len(ln.waiting) == 0 || behind != nil && !rule.joins(*behind, ln.waiting[0]) {
 		return nil, ln.ended
 	}
 	n, items := 1, ln.waiting[0].items
-	fits := func(p parcel) bool { return p.Kind == merges && items+p.items <= limit && p.came <= until }
-	for ; n < len(ln.waiting) && ln.waiting[0].Kind == merges && fits(ln.waiting[n]); n++ {
+	for ; n < len(ln.waiting) && rule.joins(ln.waiting[0], ln.waiting[n]) && items+ln.waiting[n].items <= rule.items; n++ {
 		items += ln.waiting[n].items
 	}
 	list = ln.waiting[:n:n]
 	ln.waiting = ln.waiting[n:]
 	ln.items -= items
+	signal(ln.drawn)
 	return list, false
 }

@@ -2,6 +2,7 @@ package deliver
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -17,6 +18,8 @@ type marks struct {
 	mu   sync.Mutex
 	of   map[uint64]*mark // by series
 	many int              // series that are set apart
+
+	candidates []uint64 // the series that due returns next, in the current round
 }
 
 // A mark is that of one series.
@@ -65,6 +68,21 @@ func (x *marks) any() bool {
 	return x.many > 0
 }
 
+// release notes that p was dropped because of a conflict that concerns no single series. Its
+// series continue in their lanes, or as soon as their later pieces are sent.
+func (x *marks) release(p []Piece) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for series, n := range piecesOf(p) {
+		m := x.of[series]
+		*m = mark{waiting: m.waiting - n, apart: m.apart, last: m.last, wait: firstAsk}
+		if m.waiting == 0 && m.apart {
+			m.apart = false
+			x.many--
+		}
+	}
+}
+
 // markLocked returns the mark of a series.
 func (x *marks) markLocked(series uint64) *mark {
 	m := x.of[series]
@@ -84,8 +102,8 @@ func (x *marks) setLocked(m *mark, now time.Time) {
 }
 
 // strike remembers that pieces of a series were refused alone. It reports whether that
-// is news.
-func (x *marks) strike(series uint64, b Blame, now time.Time) (news bool) {
+// is news. With atOnce the series is set apart without a second rejection.
+func (x *marks) strike(series uint64, b Blame, atOnce bool, now time.Time) (news bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.of[series] == nil && len(x.of) >= maxMarks {
@@ -100,7 +118,7 @@ func (x *marks) strike(series uint64, b Blame, now time.Time) (news bool) {
 	}
 	m.last = now
 	m.unsure = m.unsure || b == OutOfOrder
-	if m.strikes++; m.strikes >= enoughStrikes(b) {
+	if m.strikes++; m.strikes >= enoughStrikes(b) || atOnce && b != TooOld {
 		x.setLocked(m, now)
 	}
 	return news
@@ -187,16 +205,16 @@ func (x *marks) news(p []Piece) (list []Piece) {
 func (x *marks) due(h held, most, limit int, now time.Time) (p []Piece) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	var list []uint64
-	for series := range h.of {
-		if !x.of[series].next.After(now) {
-			list = append(list, series)
-		}
+	isLater := func(series uint64) bool { return len(h.of[series]) == 0 || x.of[series].next.After(now) }
+	list := slices.DeleteFunc(x.candidates, isLater)
+	if len(list) < most { // sorting all series for each request would cost more than the request
+		list = slices.DeleteFunc(slices.Collect(maps.Keys(h.of)), isLater)
 	}
 	slices.SortFunc(list, func(a, b uint64) int {
 		m, o := x.of[a], x.of[b]
 		return cmp.Or(min(m.strikes, 1)-min(o.strikes, 1), m.next.Compare(o.next), cmp.Compare(a, b))
 	})
+	x.candidates = list[:min(len(list), max(2*most, 256))]
 	for _, series := range list[:min(most, len(list))] {
 		if limit <= 0 {
 			break

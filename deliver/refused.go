@@ -17,16 +17,19 @@ const (
 	// maxFailures is how many requests of a search may fail one after the other
 	// before that is taken for an outage.
 	maxFailures = 20
+
+	// manyRejected is the number of series from which a second search would cost too many
+	// requests, so that they are set apart at their first rejection.
+	manyRejected = 10
 )
 
-// search settles b, which was answered with a, in parts. What the receiver refuses
-// alone is given up; series that make it fail are set apart, and so is what is left
-// when the search has to end. It returns what is to be sent again after a pause,
-// because the receiver takes nothing at all now.
-func (e *Endpoint) search(ctx context.Context, b batch, a Answer, v *vain) (again batch) {
-	p := e.cut(b)
-	s := &search{now: time.Now().UnixMilli(), old: int(e.old.Load()), uneven: v.resent, ends: v.ends}
-	defer func() { v.ends = s.ends }()
+// newSearch returns a search that sends its requests to the receiver and spends the budget of the
+// endpoint. interrupted reports whether an outage or ctx has ended the search.
+func (e *Endpoint) newSearch(ctx context.Context, v *vain) (s *search, interrupted func() bool) {
+	s = &search{
+		now: time.Now().UnixMilli(), old: int(e.old.Load()), isolate: e.newIsolator(),
+		uneven: v.resent, certain: !v.resent && !v.lost, ends: v.ends,
+	}
 	failed, away, spent := 0, false, false
 	s.ask = func(q []Piece) (x Answer) {
 		if x = e.insist(ctx, s, q); x.Outcome != Failed && x.Outcome != Barred {
@@ -42,6 +45,26 @@ func (e *Endpoint) search(ctx context.Context, b batch, a Answer, v *vain) (agai
 		spent = !e.budget.spend(time.Now())
 		return !spent
 	}
+	return s, func() bool { return away || ctx.Err() != nil }
+}
+
+// searchInTurn waits at the gate and settles b, which has got the response a, in parts. Pieces
+// that are rejected alone are dropped. Series that make the receiver fail are set apart, and so
+// is the rest when the budget ends. The result must be sent again after a pause, because the
+// receiver accepts nothing now.
+func (e *Endpoint) searchInTurn(ctx context.Context, b batch, j job, a Answer, v *vain) (again batch, err error) {
+	b = e.extendBatch(b, j, a, v.searches)
+	if err := e.gate.enter(ctx, j.position); err != nil {
+		return b, err
+	}
+	defer e.gate.leave()
+	return e.search(ctx, e.cut(b), a, v), nil
+}
+
+// search does the work of searchInTurn.
+func (e *Endpoint) search(ctx context.Context, p []Piece, a Answer, v *vain) (again batch) {
+	s, interrupted := e.newSearch(ctx, v)
+	defer func() { v.ends = s.ends }()
 	if !v.resent {
 		s.mayHave(p)
 	}
@@ -49,15 +72,23 @@ func (e *Endpoint) search(ctx context.Context, b batch, a Answer, v *vain) (agai
 		v.searches++
 		return batch{pieces: p}
 	}
-	if !v.resent && a.Outcome == Refused && repeats(p) && s.storedGood(&p) {
+	if a.Conflict && s.certain {
+		var changed bool
+		if p, changed = e.findConflicts(s, p, a); changed && len(p) > 0 {
+			a = s.ask(p)
+		}
+	}
+	switch {
+	case len(p) == 0:
+	case !v.resent && a.Outcome == Refused && repeats(p) && s.storedGood(&p):
 		s.newestOnly(p)
-	} else {
+	default:
 		s.settle(p, a)
 	}
 	e.old.Store(int64(s.old))
 	e.giveUp(s)
 	e.apart.take(s.failing, s)
-	if away || ctx.Err() != nil {
+	if interrupted() {
 		return batch{pieces: s.left}
 	}
 	e.apart.take(s.left, s)
@@ -74,7 +105,7 @@ func (e *Endpoint) insist(ctx context.Context, s *search, p []Piece) (a Answer) 
 			s.heard(p, a)
 			return a
 		}
-		if !s.uneven {
+		if s.certain = false; !s.uneven {
 			s.mayHave(p)
 		}
 		if a.RetryAfter > 0 || a.Broken && try.Before > 0 || try.Before == most {
@@ -93,9 +124,10 @@ func (e *Endpoint) insist(ctx context.Context, s *search, p []Piece) (a Answer) 
 // before counts the searches that found nothing: each asks for others.
 func (e *Endpoint) alive(ctx context.Context, s *search, p *[]Piece, a Answer, before int) bool {
 	series, tries := countSeries(*p), witnesses
+	isolates := a.Broken && s.isolate != nil
 	switch {
 	case a.Outcome != Refused && series < 2:
-		return a.Broken && e.health.takes()
+		return a.Broken && e.health.takes() || isolates && series == 1 && e.probeLaterPieces(ctx, s, p, (*p)[0].Series)
 	case a.Outcome != Refused:
 		tries = 2 // in an outage that is all there is to ask
 	case a.Blame != Unnamed || series <= witnesses:
@@ -112,7 +144,7 @@ func (e *Endpoint) alive(ctx context.Context, s *search, p *[]Piece, a Answer, b
 			s.take([]Piece{one})
 			*p = without(*p, one)
 			return true
-		case b.Outcome != a.Outcome || b.Blame != a.Blame:
+		case b.Outcome != a.Outcome || b.Blame != a.Blame, isolates && e.probeLaterPieces(ctx, s, p, one.Series):
 			return true
 		}
 	}
@@ -131,7 +163,6 @@ func (e *Endpoint) giveUp(s *search) {
 	}
 	well := seriesOf(append(s.good, s.left, s.failing)...)
 	struck := map[uint64]bool{}
-	now := time.Now()
 	var names []string
 	for _, r := range s.refused {
 		e.signal.Dropped([]queue.Record{e.signal.Join(r.pieces)}, r.answer.Code)
@@ -140,13 +171,19 @@ func (e *Endpoint) giveUp(s *search) {
 				continue
 			}
 			struck[p.Series] = true
-			if e.apart.strike(p.Series, r.answer.Blame, now) {
+			if until, known := e.conflicts.findEnd(p.Group); known && p.Time <= until && r.answer.Conflict {
+				continue
+			}
+			if e.apart.strike(p.Series, r.answer.Blame, s.certain && s.bad >= manyRejected, time.Now()) {
 				names = append(names, e.signal.Name(p))
 			}
 		}
 	}
+	if s.certain && s.bad >= manyRejected {
+		e.apart.budget.keepOnly(witnesses) // the search has just examined them; a few show whether they recover
+	}
 	last := s.refused[len(s.refused)-1].answer
-	if s.taken == 0 {
+	if s.taken == 0 && !(last.Conflict && e.health.takes()) {
 		e.health.refuse(last)
 	}
 	switch {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -57,6 +58,9 @@ func (r Reply) Outcome() Outcome {
 	if r.Err != nil {
 		return Failed
 	}
+	if r.IsMisdirected() {
+		return Barred
+	}
 	switch r.Status {
 	case http.StatusUnauthorized, http.StatusPaymentRequired, http.StatusForbidden, http.StatusNotFound,
 		http.StatusMethodNotAllowed, http.StatusProxyAuthRequired, http.StatusMisdirectedRequest:
@@ -75,6 +79,36 @@ func (r Reply) Outcome() Outcome {
 	return Failed // 5xx, and redirects that the client does not follow
 }
 
+// htmlTags are the beginnings of web pages, in lower case.
+var htmlTags = []string{"<!doctype html", "<html", "<head", "<body", "<title", "<meta", "<script", "<form", "<h1", "<div", "<p>", "<a "}
+
+// tlsPortTexts are responses without HTML to plain HTTP at a TLS port: of Go and Tomcat.
+var tlsPortTexts = []string{"client sent an http request to an https server", "this combination of host and port requires tls"}
+
+// IsMisdirected reports whether the request has not reached a receiver, although the status would
+// settle its content: the response is a web page, or says that the port needs TLS. The content
+// type does not decide, because some frameworks label a plain "OK" as HTML.
+func (r Reply) IsMisdirected() bool {
+	if r.Text == "" || r.Status/100 != 2 && r.Status != http.StatusBadRequest {
+		return false
+	}
+	text := strings.ToLower(strings.TrimLeft(r.Text, "\ufeff \t\r\n"))
+	contains := func(s string) bool { return strings.Contains(text, s) }
+	if strings.HasPrefix(text, "<") {
+		return strings.HasPrefix(text, "<!--") || slices.ContainsFunc(htmlTags, contains)
+	}
+	return len(text) < 100 && slices.ContainsFunc(tlsPortTexts, contains)
+}
+
+// describeMisdirection returns the cause and the remedy for a reply that IsMisdirected.
+func (r Reply) describeMisdirection() string {
+	status, text := Reason(r.Status, "", nil), strings.ToLower(r.Text)
+	if r.Status == http.StatusBadRequest && (strings.Contains(text, "https") || strings.Contains(text, "tls") || strings.Contains(text, "ssl")) {
+		return status + ": plain HTTP was sent to a TLS port: use https:// in the URL"
+	}
+	return status + " with a web page, which is no receipt: check the URL's path, and any proxy or login portal: " + Text([]byte(r.Text[:min(len(r.Text), 200)]))
+}
+
 // Answer returns r as the engine wants it.
 func (r Reply) Answer(o Outcome, b Blame) Answer {
 	a := Answer{Outcome: o, Blame: b, Unheard: r.Err != nil, Broken: r.Status == http.StatusInternalServerError}
@@ -82,6 +116,10 @@ func (r Reply) Answer(o Outcome, b Blame) Answer {
 		return a
 	}
 	a.Code, a.Text = "http_"+strconv.Itoa(r.Status), Reason(r.Status, r.Text, r.Err)
+	a.Throttled = o == Failed && r.Status == http.StatusTooManyRequests
+	if r.IsMisdirected() {
+		a.Text = r.describeMisdirection()
+	}
 	if o == Failed || o == Barred {
 		a.RetryAfter = r.RetryAfter
 	}

@@ -28,9 +28,13 @@ type search struct {
 	stop  func() bool          // whether to leave the rest unsettled
 	spend func() bool          // takes one more request from the budget, if there is any left
 
-	now    int64          // Unix ms
-	uneven bool           // an earlier process may have sent some series further than others
-	behind map[uint64]int // how many pieces of a series were out of order before, if many
+	isolate func(Piece) bool // stores a piece outside its series; nil: series keep their order
+	working map[uint64]bool  // failing series of which a piece was accepted
+
+	certain bool           // the receiver cannot have had the pieces before
+	now     int64          // Unix ms
+	uneven  bool           // an earlier process may have sent some series further than others
+	behind  map[uint64]int // how many pieces of a series were out of order before, if many
 
 	// ends are where what the receiver has of a series may end: with a request whose
 	// answer was lost, or in which something else was refused; or before all of them.
@@ -68,7 +72,7 @@ func (s *search) settle(p []Piece, a Answer) {
 	case a.Outcome == Taken, a.Outcome == Stored:
 		s.take(p)
 	case (a.Outcome == Failed || a.Outcome == Barred) && one:
-		s.fail(p)
+		s.settleFailure(p, a)
 	case len(p) == 1, a.Outcome == Rejected,
 		one && a.Outcome == Refused && (a.Blame == OfSeries || a.Blame == Unnamed && s.alone[p[0].Series] >= surely):
 		s.refuse(p, a)
@@ -118,11 +122,20 @@ func (s *search) tryParts(p []Piece) {
 		s.try(head)
 		p = tail
 		good := len(s.refused) == refused && len(s.failing) == stuck
-		if !good && (s.misses < 4 || s.misses%16 == 0) { // what is left may well be good
+		if !good && s.mayBeGood(p) {
 			break
 		}
 	}
 	s.try(p)
+}
+
+// mayBeGood reports whether it is worth a request to send p whole, given the share of series
+// that were rejected so far.
+func (s *search) mayBeGood(p []Piece) bool {
+	if s.misses >= 4 { // a run of rejected series may end at any time
+		return s.misses%16 == 0
+	}
+	return s.bad < 3 || s.bad%16 == 0 || s.bad*countSeries(p) <= s.series
 }
 
 // take notes that the receiver has p.
@@ -519,13 +532,16 @@ func seriesOf(lists ...[]Piece) map[uint64]bool {
 }
 
 // bySeries returns the pieces of each series.
-func bySeries(p []Piece) (lists [][]Piece) {
+func bySeries(p []Piece) [][]Piece { return splitBy(p, func(q Piece) uint64 { return q.Series }) }
+
+// splitBy returns the pieces with each key, in the order in which the keys first occur.
+func splitBy(p []Piece, key func(Piece) uint64) (lists [][]Piece) {
 	at := map[uint64]int{}
 	for _, q := range p {
-		i, known := at[q.Series]
+		i, known := at[key(q)]
 		if !known {
 			i = len(lists)
-			at[q.Series] = i
+			at[key(q)] = i
 			lists = append(lists, nil)
 		}
 		lists[i] = append(lists[i], q)

@@ -2,21 +2,33 @@ package deliver
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// A batch is what one request carries: whole records, or pieces of some.
+// A batch is the content of one request: whole records, or pieces of records.
 type batch struct {
 	records []queue.Record // nil: pieces
 	pieces  []Piece
-	came    int64 // when the first of records came; 0: it may be sent at once
 }
 
-// records returns what the log keeps of a list.
+// A job is the context in which a batch, or a part of it, is delivered.
+type job struct {
+	position
+	resent   bool // the receiver may have stored the batch already, joined with other records
+	attempts int  // failed attempts of the batch that this one is a part of
+	depth    int  // number of times that the batch was halved after failures
+
+	// readMore takes the next records of the lane into the batch. It is nil for parts.
+	readMore func() []queue.Record
+}
+
+// forPart returns the job of a part of the batch.
+func (j job) forPart() job { return job{position: j.position, resent: j.resent, depth: j.depth} }
+
+// records returns the records of a list.
 func records(list []parcel) []queue.Record {
 	recs := make([]queue.Record, len(list))
 	for i, p := range list {
@@ -27,6 +39,22 @@ func records(list []parcel) []queue.Record {
 
 func (b batch) empty() bool { return len(b.records)+len(b.pieces) == 0 }
 
+// countItems returns the number of pieces that b can be cut into, or less.
+func (b batch) countItems() int {
+	if b.records == nil {
+		return len(b.pieces)
+	}
+	return int(itemsOf(b.records))
+}
+
+// itemsOf returns the number of items in recs.
+func itemsOf(recs []queue.Record) (n int64) {
+	for _, r := range recs {
+		n += int64(r.Items)
+	}
+	return n
+}
+
 // whole returns b as records.
 func (e *Endpoint) whole(b batch) []queue.Record {
 	if b.records != nil || len(b.pieces) == 0 {
@@ -35,7 +63,7 @@ func (e *Endpoint) whole(b batch) []queue.Record {
 	return []queue.Record{e.signal.Join(b.pieces)}
 }
 
-// cut returns b in pieces. What cannot be read is given up.
+// cut returns b in pieces. Unreadable records are dropped.
 func (e *Endpoint) cut(b batch) []Piece {
 	if b.records == nil {
 		return b.pieces
@@ -48,33 +76,27 @@ func (e *Endpoint) cut(b batch) []Piece {
 	return p
 }
 
-// deliver sends b until the receiver has taken it, or refused it piece by piece,
-// or it is set apart. whole says that it was taken with the first request that was
-// answered. The error is not nil only when ctx is done before that, or draining ends:
-// then b is sent again by the next process.
-//
-// resent says that an earlier process may have sent this, in other company.
-func (e *Endpoint) deliver(ctx context.Context, b batch, resent bool) (whole bool, err error) {
-	v, begin, came := vain{resent: resent}, time.Now(), b.came
+// deliver sends b until each of its pieces is accepted, rejected or set apart. whole reports that
+// the first request with a response was accepted. An error means that ctx is done or that the
+// drain has ended; b is then sent again later.
+func (e *Endpoint) deliver(ctx context.Context, b batch, j job) (whole bool, err error) {
+	v, begin := vain{resent: j.resent}, time.Now()
 	whole = true
-	for attempt := 0; ; attempt++ {
-		if err := e.turns.await(ctx, came); err != nil {
-			return false, err
-		}
+	for attempt := j.attempts; ; attempt++ {
 		if b = e.sift(b); b.empty() {
 			e.apart.budget.spare()
 			return false, nil
 		}
-		if e.size.exceeded(e.itemsIn(b)) {
-			return false, e.deliverInParts(ctx, e.cut(b), resent)
+		if e.size.exceeded(b.countItems()) {
+			return false, e.deliverInParts(ctx, e.cut(b), j)
 		}
-		a := e.post(ctx, b, Try{attempt, begin})
-		if a.Unheard && ctx.Err() != nil {
-			return false, ctx.Err()
+		a, err := e.postInTurn(ctx, b, j, Try{attempt, begin})
+		if err != nil {
+			return false, err
 		}
 		if a.Outcome == TooLarge {
-			if n := e.itemsIn(b); n > 1 {
-				e.size.shrink(n)
+			if n := b.countItems(); n > 1 {
+				e.size.shrink(n, growAfter)
 				continue
 			}
 			attempt = max(attempt, e.health.failures())
@@ -88,14 +110,18 @@ func (e *Endpoint) deliver(ctx context.Context, b batch, resent bool) (whole boo
 		case a.Outcome == Kept:
 			return false, nil
 		case a.Outcome == Divide:
-			return false, e.deliverEach(ctx, e.cut(b))
+			return false, e.deliverEach(ctx, e.cut(b), j)
 		case a.Outcome == Rejected, last:
 			e.giveUp(&search{refused: []refusal{{e.cut(b), a}}})
 			return false, nil
-		case !a.Unheard && !e.cfg.NoSearch && v.searchIsDue():
+		case mayBeTooLarge(a, attempt-j.attempts):
+			if done, err := e.deliverHalves(ctx, b, j, a, attempt); done {
+				return false, err
+			}
+		case !a.Unheard && !a.Throttled && !e.cfg.NoSearch && v.searchIsDue():
 			whole = false
-			if b = e.search(ctx, b, a, &v); b.empty() {
-				return false, nil
+			if b, err = e.searchInTurn(ctx, b, j, a, &v); b.empty() || err != nil {
+				return false, err
 			}
 		}
 		if err := e.pause(ctx, a, attempt); err != nil {
@@ -104,24 +130,16 @@ func (e *Endpoint) deliver(ctx context.Context, b batch, resent bool) (whole boo
 	}
 }
 
-// triesOfOne is how often a single piece is sent that is too large, before its series
-// is set apart, if the same was said of others: some receivers say that of everything for
-// a while.
+// triesOfOne is the number of attempts with a single piece that is too large before its series
+// is set apart, if other pieces were too large as well: some receivers say that of everything
+// for a while.
 const triesOfOne = 3
 
-// itemsIn returns how many pieces b can be taken apart into, or less.
-func (e *Endpoint) itemsIn(b batch) int {
-	if b.records == nil {
-		return len(b.pieces)
-	}
-	return int(itemsOf(b.records))
-}
-
-// deliverInParts sends p in requests of the size that the receiver takes.
-func (e *Endpoint) deliverInParts(ctx context.Context, p []Piece, resent bool) error {
+// deliverInParts sends p in requests of the size that the receiver accepts.
+func (e *Endpoint) deliverInParts(ctx context.Context, p []Piece, j job) error {
 	for len(p) > 0 {
 		n := min(len(p), e.limit())
-		if _, err := e.deliver(ctx, batch{pieces: p[:n:n]}, resent); err != nil {
+		if _, err := e.deliver(ctx, batch{pieces: p[:n:n]}, j.forPart()); err != nil {
 			return err
 		}
 		p = p[n:]
@@ -130,45 +148,59 @@ func (e *Endpoint) deliverInParts(ctx context.Context, p []Piece, resent bool) e
 }
 
 // deliverEach sends each piece as a record of its own, which may be cut again.
-func (e *Endpoint) deliverEach(ctx context.Context, p []Piece) error {
+func (e *Endpoint) deliverEach(ctx context.Context, p []Piece, j job) error {
 	for one := range slices.Chunk(p, 1) {
-		if _, err := e.deliver(ctx, batch{records: e.whole(batch{pieces: one})}, false); err != nil {
+		if _, err := e.deliver(ctx, batch{records: e.whole(batch{pieces: one})}, job{position: j.position}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// A vain counts the answers of one kind in a row that came to nothing with one
-// batch.
+// A vain counts the consecutive responses with the same outcome to one batch.
 type vain struct {
-	resent   bool // see deliver
+	resent   bool // see job
+	lost     bool // a request has failed, so the receiver may have stored it
 	outcome  Outcome
 	answers  int
-	searches int // that found nothing that the receiver takes
+	searches int // that found nothing that the receiver accepts
 
-	ends map[uint64][]int64 // that the last search knew
+	ends map[uint64][]int64 // as the last search knew them
 }
 
-// add counts an answer. It reports whether it was the last attempt.
+// add counts a response. It reports whether that was the last attempt.
 func (v *vain) add(a Answer) (last bool) {
 	if a.Outcome != v.outcome {
-		*v = vain{outcome: a.Outcome, resent: v.resent, ends: v.ends}
+		*v = vain{outcome: a.Outcome, resent: v.resent, lost: v.lost, ends: v.ends}
 	}
+	v.lost = v.lost || a.Outcome == Failed
 	if !a.Unheard {
 		v.answers++
 	}
 	return a.Tries > 0 && v.answers > a.Tries
 }
 
-// searchIsDue reports whether to look for what it is that the receiver does not
-// take: at the first refusal, or after some failures, and then less and less often.
+// searchIsDue reports whether to look for the pieces that the receiver does not accept: at the
+// first rejection, or after some failures, and then less and less often.
 func (v *vain) searchIsDue() bool {
 	const some = 5
 	return v.outcome == Refused && v.searches == 0 || v.answers >= some<<v.searches
 }
 
-// post sends b once and takes note of how that went.
+// postInTurn waits at the gate and sends b once. The error is that of ctx.
+func (e *Endpoint) postInTurn(ctx context.Context, b batch, j job, try Try) (Answer, error) {
+	if err := e.gate.enter(ctx, j.position); err != nil {
+		return Answer{}, err
+	}
+	defer e.gate.leave()
+	a := e.post(ctx, b, try)
+	if a.Unheard && ctx.Err() != nil {
+		return a, ctx.Err()
+	}
+	return a, nil
+}
+
+// post sends b once and records the result.
 func (e *Endpoint) post(ctx context.Context, b batch, try Try) Answer {
 	begin := time.Now()
 	recs := e.whole(b)
@@ -179,7 +211,7 @@ func (e *Endpoint) post(ctx context.Context, b batch, try Try) Answer {
 		e.size.fits()
 		e.load.delivered.Add(itemsOf(recs))
 		e.budget.earn()
-		e.apart.budget.earn()
+		e.apart.budget.give(apartPerTaken)
 		if e.health.take() {
 			e.cfg.Log.Info("the receiver takes " + e.cfg.Items + " again")
 		}
@@ -189,19 +221,10 @@ func (e *Endpoint) post(ctx context.Context, b batch, try Try) Answer {
 	return a
 }
 
-// itemsOf returns how much there is in recs.
-func itemsOf(recs []queue.Record) (n int64) {
-	for _, r := range recs {
-		n += int64(r.Items)
-	}
-	return n
-}
-
-// sift returns b without what is not to be sent now: items that have become too
-// old, and series that are set apart.
+// sift returns b without the items that are too old and the series that are set apart.
 func (e *Endpoint) sift(b batch) batch {
 	if age := e.settings.Load().MaxAge; age > 0 {
-		b = e.younger(b, time.Now().Add(-age).UnixMilli())
+		b = e.dropOlder(b, time.Now().Add(-age).UnixMilli())
 	}
 	if !b.empty() && e.apart.any() {
 		p := e.cut(b)
@@ -212,95 +235,14 @@ func (e *Endpoint) sift(b batch) batch {
 	return b
 }
 
-// younger returns b without what is older than cutoff, in Unix ms.
-func (e *Endpoint) younger(b batch, cutoff int64) batch {
-	for _, r := range b.records {
-		if r.MinTime >= cutoff {
-			continue
-		}
-		old, young := splitAt(e.cut(b), cutoff-1)
-		if len(old) > 0 {
-			e.signal.Dropped([]queue.Record{e.signal.Join(old)}, TooOldReason)
-		}
-		return batch{pieces: young}
+// dropOlder returns b without the items that are older than cutoff, in Unix ms.
+func (e *Endpoint) dropOlder(b batch, cutoff int64) batch {
+	if b.records != nil && !slices.ContainsFunc(b.records, func(r queue.Record) bool { return r.MinTime < cutoff }) {
+		return b
 	}
-	return b
-}
-
-// errGivenUp says that draining has stopped early.
-var errGivenUp = errors.New("the receiver keeps failing while the rest is delivered")
-
-// A receiver that has failed this often in a row and for so long is given up
-// while draining: it may be the one that is restarted together with us.
-const (
-	maxDrainFailures = 3
-	drainPatience    = 3 * time.Second
-)
-
-// pause waits before the next attempt. It ends early when another lane finds the
-// receiver well, and when draining begins, unless the receiver has asked for the
-// wait.
-func (e *Endpoint) pause(ctx context.Context, a Answer, attempt int) error {
-	e.load.retried.Add(1)
-	streak, lasting, tell := e.health.fail(a)
-	if tell {
-		e.tellOfFailure(a)
+	old, young := splitAt(e.cut(b), cutoff-1)
+	if len(old) > 0 {
+		e.signal.Dropped([]queue.Record{e.signal.Join(old)}, TooOldReason)
 	}
-	ending, well := e.ending, e.health.wellAgain()
-	select {
-	case <-ending:
-		if streak >= maxDrainFailures && lasting >= drainPatience {
-			signal(e.quit)
-			return errGivenUp
-		}
-		ending, attempt = nil, min(attempt, streak-1)
-	default:
-	}
-	if !a.Unheard {
-		well = nil // the answer may be about this batch
-	}
-	if a.RetryAfter > 0 {
-		ending = nil
-	}
-	timer := time.NewTimer(backoff(*e.settings.Load(), a, attempt))
-	defer timer.Stop()
-	defer func(begin time.Time) { e.load.busy.Add(int64(time.Since(begin))) }(time.Now())
-	select {
-	case <-timer.C:
-	case <-well:
-	case <-ending:
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	return nil
-}
-
-// tellOfFailure logs that the receiver fails.
-func (e *Endpoint) tellOfFailure(a Answer) {
-	if a.Outcome == Barred {
-		e.cfg.Log.Error("the receiver does not accept requests from here; "+e.cfg.Items+" wait on disk: check url, credentials and tenant", "reason", a.Text)
-		return
-	}
-	e.cfg.Log.Warn("the receiver fails; "+e.cfg.Items+" wait on disk and are sent again", "reason", a.Text)
-}
-
-const (
-	longestProbe = 30 * time.Second // between two attempts to reach a receiver that nobody answers for
-	longestBar   = time.Minute      // between two attempts where the receiver does not let us in
-)
-
-// backoff returns how long to wait after a failed attempt: what the receiver
-// asked for, else twice as long each time.
-func backoff(s Settings, a Answer, attempt int) time.Duration {
-	if a.RetryAfter > 0 {
-		return a.RetryAfter
-	}
-	longest := s.MaxBackoff
-	switch {
-	case a.Outcome == Barred:
-		longest = max(longest, longestBar)
-	case a.Unheard:
-		longest = min(longest, max(s.MinBackoff, longestProbe))
-	}
-	return min(longest, s.MinBackoff<<min(attempt, 20))
+	return batch{pieces: young}
 }

@@ -45,6 +45,8 @@ type Piece struct {
 	Series uint64 // which series it is of; pieces of one arrive in order
 	Time   int64  // Unix ms
 	Of     any    // the content, as the Signal has it
+	Group  uint64 // equal for series that move between writers together, such as a target's; 0: unknown
+	Canary bool   // two writers of the group never agree on this piece's value
 
 	seq uint64 // of the record that it waits in, where its series is set apart
 }
@@ -99,4 +101,7 @@ type Answer struct {
 	Tries      int           // give up after so many answers like this one; 0: never
 	Unheard    bool          // nobody answered
 	Broken     bool          // the receiver itself has failed, not something on the way
+	Throttled  bool          // a rate limit or quota has failed the request
+	Conflict   bool          // a sample is a duplicate or out of order: its series may have another writer
+	Size       int           // bytes of the request before compression; 0: unknown
 }

@@ -1,6 +1,7 @@
 package deliver
 
 import (
+	"math"
 	"sync"
 	"time"
 )
@@ -9,20 +10,21 @@ import (
 // refused some for being too large. The zero size is no limit.
 type size struct {
 	mu    sync.Mutex
-	most  int       // 0: no limit
-	at    time.Time // when it was last changed
-	alone int       // single items in a row that were too large
+	most  int           // 0: no limit
+	at    time.Time     // when it was last changed
+	hold  time.Duration // how long the limit lasts before it doubles
+	alone int           // single items in a row that were too large
 }
 
 // growAfter is how long a limit holds before twice as much is tried.
 const growAfter = 30 * time.Minute
 
-// shrink notes that a request of n items was too large.
-func (s *size) shrink(n int) {
+// shrink notes that a request of n items was too large. The limit doubles after each hold.
+func (s *size) shrink(n int, hold time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if half := max(1, n/2); s.most == 0 || half < s.most {
-		s.most, s.at = half, time.Now()
+		s.most, s.at, s.hold = half, time.Now(), hold
 	}
 }
 
@@ -49,8 +51,8 @@ func (s *size) fits() {
 func (s *size) limit() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.most > 0 && time.Since(s.at) > growAfter {
-		s.most, s.at = 2*s.most, time.Now()
+	if s.most > 0 && time.Since(s.at) > s.hold {
+		s.most, s.at = min(2*s.most, math.MaxInt32), time.Now()
 	}
 	return s.most
 }

@@ -35,9 +35,10 @@ func (e *Endpoint) Status(t Totals, now time.Time) Status {
 	maps.Copy(s.Dropped, t.Dropped)
 	s.Dropped[FullReason] += log.DroppedItems + apart.DroppedItems
 	maps.DeleteFunc(s.Dropped, func(_ string, n int64) bool { return n == 0 })
-	if log.OldestTime != 0 {
-		s.Oldest = time.UnixMilli(log.OldestTime)
-		s.Lag = max(0, now.Sub(s.Oldest))
+	for _, t := range []int64{log.OldestTime, apart.OldestTime} {
+		if oldest := time.UnixMilli(t); t != 0 && (s.Oldest.IsZero() || oldest.Before(s.Oldest)) {
+			s.Oldest, s.Lag = oldest, max(0, now.Sub(oldest))
+		}
 	}
 	if log.Degraded != nil {
 		s.Err = log.Degraded.Error()
@@ -59,11 +60,21 @@ func (e *Endpoint) Status(t Totals, now time.Time) Status {
 func (s Status) Plus(o Status) Status {
 	s.Backlog, s.Bytes, s.Apart = s.Backlog+o.Backlog, s.Bytes+o.Bytes, s.Apart+o.Apart
 	s.Sent, s.SentBytes, s.Retried = s.Sent+o.Sent, s.SentBytes+o.SentBytes, s.Retried+o.Retried
-	s.Dropped = maps.Clone(s.Dropped)
+	s.Behind, s.HandedOver = max(s.Behind, o.Behind), s.HandedOver+o.HandedOver
+	s.WaitsFor, s.Via = cmp.Or(s.WaitsFor, o.WaitsFor), cmp.Or(s.Via, o.Via)
+	for _, b := range o.Held {
+		s.Held = status.AddBacklog(s.Held, b)
+	}
+	for _, b := range o.Stranded {
+		s.Stranded = status.AddBacklog(s.Stranded, b)
+	}
+	dropped := map[string]int64{}
+	maps.Copy(dropped, s.Dropped)
+	s.Dropped = dropped
 	for reason, n := range o.Dropped {
 		s.Dropped[reason] += n
 	}
-	if o.Lag > s.Lag {
+	if !o.Oldest.IsZero() && (s.Oldest.IsZero() || o.Oldest.Before(s.Oldest)) {
 		s.Lag, s.Oldest = o.Lag, o.Oldest
 	}
 	if s.Err == "" {

@@ -92,7 +92,8 @@ func (c *Client) Close() {
 
 // Post sends r and waits for the answer, for r.Timeout or until ctx is done. The
 // error is ErrUnusual, context.DeadlineExceeded, that of ctx, or one of the
-// network.
+// network. With ErrUnusual, the Answer has a Code if the response could be read nevertheless;
+// the request must not be sent again then.
 func (c *Client) Post(ctx context.Context, r Request) (Answer, error) {
 	deadline := time.Now().Add(r.Timeout)
 	a, err := c.post(ctx, &r, deadline, c.take())

@@ -1,11 +1,13 @@
 package post
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"errors"
 	"io"
 	"net"
+	"net/http"
 	"os"
 	"strconv"
 	"time"
@@ -54,7 +56,9 @@ func (k *conn) exchange(ctx context.Context, first string, r *Request) (a Answer
 	switch {
 	case err == nil:
 		return a, keep && unsent == nil, nil
-	case errors.Is(err, ErrUnusual), ctx.Err() != nil, errors.Is(err, os.ErrDeadlineExceeded):
+	case errors.Is(err, ErrUnusual):
+		return k.readUnusual(r), false, err
+	case ctx.Err() != nil, errors.Is(err, os.ErrDeadlineExceeded):
 	case k.used && len(k.buf) == 0:
 		err = errDead
 	case unsent != nil && !errors.Is(unsent, errAnswered):
@@ -150,6 +154,24 @@ func (k *conn) receive(r *Request) (a Answer, keep bool, err error) {
 		k.buf = make([]byte, 0, firstBuffer) // most answers are small
 	}
 	return a, keep, nil
+}
+
+// readUnusual reads a response that plainhttp does not, such as one in HTTP/1.0. It returns the
+// zero Answer unless the response is final and no redirect.
+func (k *conn) readUnusual(r *Request) Answer {
+	rest := io.LimitReader(k.Conn, 2*maxAnswer)
+	resp, err := http.ReadResponse(bufio.NewReader(io.MultiReader(bytes.NewReader(k.buf), rest)), nil)
+	if err != nil || resp.StatusCode < 200 || resp.StatusCode/100 == 3 {
+		return Answer{}
+	}
+	for name, values := range resp.Header {
+		r.see([]byte(name), []byte(values[0]))
+	}
+	// A body without a length may never end, and the status counts without it. The connection is
+	// closed by the caller; Body.Close would read on.
+	_ = k.SetReadDeadline(time.Now().Add(time.Second))
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
+	return Answer{Code: resp.StatusCode, Body: body}
 }
 
 // see tells the caller of a field.

@@ -17,8 +17,8 @@
 //
 // It is for addresses that are known in advance and need no more than a fixed
 // head: no TLS, no proxy, no redirects. An answer that plainhttp does
-// not read is ErrUnusual; the caller sends the request again with net/http. So
-// a request must be one that may arrive twice.
+// not read is ErrUnusual, and the caller uses net/http from then on. It repeats the request
+// only after a redirect or a response that cannot be parsed.
 //
 // Invariant: a connection has one request at a time, and is kept only if its
 // answer was read to the exact end.

@@ -116,7 +116,7 @@ type Endpoint struct {
 	URL       string `json:"url"`            // without a password
 	Unit      string `json:"unit,omitempty"` // what is counted; empty: samples
 
-	Lag     time.Duration `json:"lag"`             // age of the oldest sample that is not delivered; 0: all are
+	Lag     time.Duration `json:"lag"`             // age of the oldest sample that is not delivered, including Apart; 0: all are
 	Backlog int64         `json:"backlog"`         // samples that are not delivered
 	Bytes   int64         `json:"bytes"`           // of them, on disk and in memory
 	Apart   int64         `json:"apart,omitempty"` // samples of series that the receiver refuses, which are asked for now and then; not in Backlog
@@ -124,6 +124,14 @@ type Endpoint struct {
 
 	FailingSince time.Time `json:"failingSince,omitzero"` // since when nothing was taken; zero: the last request was
 	Refused      bool      `json:"refused,omitempty"`     // the receiver answers, and refuses for good what it is sent: see Dropped
+
+	// The part of the endpoint in a cluster.
+	Behind     time.Duration `json:"behind,omitempty"`     // time that the oldest item of Backlog has been queued, without rejected tenants
+	WaitsFor   string        `json:"waitsFor,omitempty"`   // node whose older items must arrive first
+	Via        string        `json:"via,omitempty"`        // node that sends for this one, which cannot reach the receiver
+	Held       []Backlog     `json:"held,omitempty"`       // parts of Backlog that other nodes have collected
+	Stranded   []Backlog     `json:"stranded,omitempty"`   // last known backlogs of nodes that have fallen silent
+	HandedOver int64         `json:"handedOver,omitempty"` // items passed to other nodes since the start
 
 	// Totals since the start of the process.
 	Sent      int64            `json:"sent"`      // samples

@@ -1,0 +1,88 @@
+package deliver
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// errGivenUp means that the drain has ended early.
+var errGivenUp = errors.New("the receiver keeps failing while the rest is delivered")
+
+// A drain ends after this many consecutive failures over this time. The receiver may be
+// restarting together with this process.
+const (
+	maxDrainFailures = 3
+	drainPatience    = 3 * time.Second
+)
+
+// pause waits before the next attempt. Unless the receiver has asked for the wait, it ends early
+// when the drain begins, after RetryNow, and when another lane reaches the receiver.
+func (e *Endpoint) pause(ctx context.Context, a Answer, attempt int) error {
+	e.load.retried.Add(1)
+	streak, lasting, tell := e.health.fail(a)
+	if tell {
+		e.logFailure(a)
+	}
+	ending, well := e.ending, e.health.wellAgain()
+	_, retry := e.retries.Get()
+	select {
+	case <-ending:
+		if streak >= maxDrainFailures && lasting >= drainPatience {
+			signal(e.quit)
+			return errGivenUp
+		}
+		ending, attempt = nil, min(attempt, streak-1)
+	default:
+	}
+	if !a.Unheard {
+		well = nil // the response may be about this batch
+	}
+	if a.RetryAfter > 0 {
+		ending, retry = nil, nil
+	}
+	timer := time.NewTimer(backoff(*e.settings.Load(), a, attempt))
+	defer timer.Stop()
+	defer func(begin time.Time) { e.load.busy.Add(int64(time.Since(begin))) }(time.Now())
+	select {
+	case <-timer.C:
+	case <-well:
+	case <-retry:
+	case <-ending:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	return nil
+}
+
+// RetryNow ends the backoff of all lanes, except waits that the receiver has asked for.
+func (e *Endpoint) RetryNow() { e.retries.Set(struct{}{}) }
+
+// logFailure logs that the receiver fails.
+func (e *Endpoint) logFailure(a Answer) {
+	if a.Outcome == Barred {
+		e.cfg.Log.Error("the receiver does not accept requests from here; "+e.cfg.Items+" wait on disk: check url, credentials and tenant", "reason", a.Text)
+		return
+	}
+	e.cfg.Log.Warn("the receiver fails; "+e.cfg.Items+" wait on disk and are sent again", "reason", a.Text)
+}
+
+const (
+	longestProbe = 30 * time.Second // maximum backoff without a response
+	longestBar   = time.Minute      // the backoff grows at least to this after Barred
+)
+
+// backoff returns the wait after a failed attempt: Retry-After, or else a doubling duration.
+func backoff(s Settings, a Answer, attempt int) time.Duration {
+	if a.RetryAfter > 0 {
+		return a.RetryAfter
+	}
+	longest := s.MaxBackoff
+	switch {
+	case a.Outcome == Barred:
+		longest = max(longest, longestBar)
+	case a.Unheard:
+		longest = min(longest, max(s.MinBackoff, longestProbe))
+	}
+	return min(longest, s.MinBackoff<<min(attempt, 20))
+}

@@ -1,0 +1,128 @@
+package deliver
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// conflictTTL is the time for which a conflict counts without new evidence.
+	conflictTTL = time.Minute
+
+	// widespreadGroups is the number of groups in conflict from which others are assumed to be
+	// in conflict too, when the budget for examining them has ended.
+	widespreadGroups = 100
+)
+
+// conflicts are the groups of series that have a second writer, such as the targets that both sides
+// of a network split scrape. It is safe for concurrent use.
+type conflicts struct {
+	mu      sync.Mutex
+	byGroup map[uint64]conflict
+	ongoing int
+	swept   time.Time
+}
+
+// A conflict is the state of one group.
+type conflict struct {
+	ongoing   bool
+	until     int64 // time of the newest rejected sample, Unix ms
+	confirmed time.Time
+	probed    time.Time
+}
+
+// countOngoing returns the number of groups in conflict. It also forgets old conflicts.
+func (c *conflicts) countOngoing() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.byGroup) > 0 && time.Since(c.swept) > conflictTTL/4 {
+		c.swept = time.Now()
+		maps.DeleteFunc(c.byGroup, func(_ uint64, x conflict) bool {
+			expired := time.Since(x.confirmed) > conflictTTL
+			if expired && x.ongoing {
+				c.ongoing--
+			}
+			return expired
+		})
+	}
+	return c.ongoing
+}
+
+// update changes the conflict of a group.
+func (c *conflicts) update(group uint64, change func(*conflict)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	x := c.byGroup[group]
+	if x.ongoing {
+		c.ongoing--
+	}
+	if change(&x); x.ongoing {
+		c.ongoing++
+	}
+	if c.byGroup == nil {
+		c.byGroup = map[uint64]conflict{}
+	}
+	c.byGroup[group] = x
+}
+
+// confirm records that the group of q is in conflict. It reports whether that is new.
+func (c *conflicts) confirm(q Piece) (isNew bool) {
+	c.update(q.Group, func(x *conflict) {
+		isNew = x.confirmed.IsZero()
+		x.ongoing, x.until, x.confirmed = true, max(x.until, q.Time), time.Now()
+	})
+	return isNew
+}
+
+// end records that the groups of p have one writer again.
+func (c *conflicts) end(p []Piece) {
+	for _, group := range splitByGroup(p) {
+		c.update(group[0].Group, func(x *conflict) { x.ongoing = false })
+	}
+}
+
+// findEnd returns the time up to which the samples of a group are in conflict.
+func (c *conflicts) findEnd(group uint64) (until int64, known bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	x, known := c.byGroup[group]
+	return x.until, known
+}
+
+// partition returns the pieces of groups in conflict, and the others.
+func (c *conflicts) partition(p []Piece) (conflicting, others []Piece) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return partition(p, func(q Piece) bool { return c.byGroup[q.Group].ongoing })
+}
+
+// sortByProbe sorts groups so that the least recently probed is first.
+func (c *conflicts) sortByProbe(groups [][]Piece) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	slices.SortStableFunc(groups, func(a, b []Piece) int { return c.byGroup[a[0].Group].probed.Compare(c.byGroup[b[0].Group].probed) })
+}
+
+func partition(p []Piece, matches func(Piece) bool) (yes, no []Piece) {
+	for _, q := range p {
+		if matches(q) {
+			yes = append(yes, q)
+		} else {
+			no = append(no, q)
+		}
+	}
+	return yes, no
+}
+
+func isCanary(q Piece) bool { return q.Canary }
+
+// splitByGroup returns the pieces of each group.
+func splitByGroup(p []Piece) [][]Piece { return splitBy(p, func(q Piece) uint64 { return q.Group }) }
+
+// findNewest returns the piece with the latest time.
+func findNewest(p []Piece) Piece {
+	return slices.MaxFunc(p, func(a, b Piece) int { return cmp.Compare(a.Time, b.Time) })
+}

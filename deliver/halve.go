@@ -1,0 +1,71 @@
+package deliver
+
+import (
+	"context"
+	"time"
+
+	"github.com/divvy-collector/divvy/queue"
+)
+
+// A receiver does not always say that a request is too large. Loki and Mimir answer 429 above
+// their burst size, gRPC servers use many wordings, and proxies close the connection. So a request
+// that keeps failing is halved, whatever the text of the response.
+const (
+	largeRequest = 2 << 20  // bytes; gRPC accepts 4 MiB by default
+	largeItem    = 64 << 10 // bytes; a smaller item fits any burst size
+
+	// maxLearnedDepth bounds the halvings from which a limit is learned. More of them suggest
+	// an outage, which says nothing about sizes.
+	maxLearnedDepth = 4
+
+	// growAfterThrottling is the lifetime of a limit that was learned from a rate limit.
+	growAfterThrottling = 5 * time.Minute
+)
+
+// mayBeTooLarge reports whether the size of a request may be the cause of its failure.
+// before is the number of earlier attempts with the same size.
+func mayBeTooLarge(a Answer, before int) bool {
+	switch {
+	case a.Outcome != Failed || a.Broken:
+		return false
+	case a.Throttled:
+		return before >= 2 || a.Size > largeRequest
+	}
+	return before >= 5 && a.Size > largeRequest
+}
+
+// deliverHalves sends b in two parts after the failure a. A single large item is isolated
+// instead. If done is false, b is unchanged and must be retried.
+func (e *Endpoint) deliverHalves(ctx context.Context, b batch, j job, a Answer, attempt int) (done bool, err error) {
+	p := e.cut(b)
+	if len(p) < 2 {
+		return len(p) == 0 || a.Throttled && a.Size > largeItem && attempt-j.attempts >= 5 && e.isolate(p[0]), nil
+	}
+	if a.RetryAfter > 0 || a.Size <= largeRequest {
+		if err := e.pause(ctx, a, attempt); err != nil {
+			return true, err
+		}
+	}
+	second := j.forPart()
+	second.depth++
+	second.resent = j.resent || !a.Throttled
+	first := second
+	first.attempts = attempt + 1
+	retried := e.load.retried.Load()
+	if _, err := e.deliver(ctx, e.newPart(p[:len(p)/2]), first); err != nil {
+		return true, err
+	}
+	if e.load.retried.Load() == retried && j.depth < maxLearnedDepth && !e.cfg.NoSearch {
+		e.size.shrink(len(p)+1, growAfterThrottling)
+	}
+	_, err = e.deliver(ctx, e.newPart(p[len(p)/2:]), second)
+	return true, err
+}
+
+// newPart returns a batch of p. Without searches it is a record, which Signal.Cut can divide again.
+func (e *Endpoint) newPart(p []Piece) batch {
+	if e.cfg.NoSearch {
+		return batch{records: []queue.Record{e.signal.Join(p)}}
+	}
+	return batch{pieces: p[:len(p):len(p)]}
+}

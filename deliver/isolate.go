@@ -1,0 +1,116 @@
+package deliver
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+// One item can make a receiver fail, such as a line with a metadata name that Loki cannot
+// normalize. With Config.Isolate such an item leaves its series, and the series continues. The
+// evidence is that the item fails alone while a later one of its series is accepted. A series
+// that fails as a whole is set apart and keeps its order.
+
+// maxLookaheads is the number of searches before which a failing batch takes more records from
+// its lane. Without later items a batch that fails cannot be told from an outage.
+const maxLookaheads = 4
+
+// isolate passes a piece to Config.Isolate and reports whether that has stored it.
+func (e *Endpoint) isolate(p Piece) bool {
+	return e.cfg.Isolate != nil && e.cfg.Isolate(e.signal.Join([]Piece{p})) == nil
+}
+
+// newIsolator returns the value of search.isolate.
+func (e *Endpoint) newIsolator() func(Piece) bool {
+	if e.cfg.Isolate == nil {
+		return nil
+	}
+	return e.isolate
+}
+
+// extendBatch returns b with the next records of its lane, if they can help to isolate an item.
+func (e *Endpoint) extendBatch(b batch, j job, a Answer, searches int) batch {
+	if e.cfg.Isolate == nil || !a.Broken || j.readMore == nil || searches >= maxLookaheads && b.countItems() >= e.limit() {
+		return b
+	}
+	more := j.readMore()
+	if len(more) == 0 {
+		return b
+	}
+	return batch{pieces: slices.Concat(e.cut(b), e.cut(e.sift(batch{records: more})))}
+}
+
+// listWitnesses returns the indexes of the second and the last piece of a series in p.
+func listWitnesses(p []Piece, series uint64) []int {
+	var all []int
+	for i, q := range p {
+		if q.Series == series {
+			all = append(all, i)
+		}
+	}
+	if len(all) < 2 {
+		return nil
+	}
+	return slices.Compact([]int{all[1], all[len(all)-1]})
+}
+
+// probeLaterPieces sends later pieces of a series whose oldest piece fails. It removes an accepted
+// piece from p and returns true.
+func (e *Endpoint) probeLaterPieces(ctx context.Context, s *search, p *[]Piece, series uint64) bool {
+	for _, i := range listWitnesses(*p, series) {
+		if s.stop() || !s.spend() {
+			return false
+		}
+		one := []Piece{(*p)[i]}
+		if a := e.post(ctx, batch{pieces: one}, Try{Since: time.Now()}); a.Outcome == Taken || a.Outcome == Stored {
+			s.acceptWitness(one)
+			*p = slices.Delete(slices.Clone(*p), i, i+1)
+			return true
+		}
+	}
+	return false
+}
+
+// acceptWitness records an accepted piece, which proves that its series does not fail as a whole.
+func (s *search) acceptWitness(one []Piece) {
+	if s.working == nil {
+		s.working = map[uint64]bool{}
+	}
+	s.working[one[0].Series] = true
+	s.take(one)
+}
+
+// settleFailure settles p, which is of one series and makes the receiver fail.
+func (s *search) settleFailure(p []Piece, a Answer) {
+	series := p[0].Series
+	switch {
+	case s.isolate == nil || !a.Broken:
+		s.fail(p)
+	case s.working[series] && len(p) > 1:
+		s.tryParts(p)
+	case s.working[series] && s.isolate(p[0]):
+		s.series++
+		s.bad++
+	case len(p) == 1:
+		s.fail(p)
+	default:
+		s.findWitness(p)
+	}
+}
+
+// findWitness sends single pieces of the failing series p. If one is accepted, the rest is
+// searched for the items to isolate.
+func (s *search) findWitness(p []Piece) {
+	for _, i := range append([]int{0}, listWitnesses(p, p[0].Series)...) {
+		if s.stop() || !s.spend() {
+			break
+		}
+		one := []Piece{p[i]}
+		if a := s.ask(one); a.Outcome == Taken || a.Outcome == Stored {
+			s.acceptWitness(one)
+			s.try(slices.Delete(slices.Clone(p), i, i+1))
+			return
+		}
+	}
+	s.fail(p)
+}

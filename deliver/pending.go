@@ -1,0 +1,100 @@
+package deliver
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/divvy-collector/divvy/queue"
+)
+
+// pending holds the records that were read from the queue and are not acknowledged.
+// It is safe for concurrent use.
+type pending struct {
+	mu      sync.Mutex
+	records map[uint64]parcel // by sequence number
+	last    position          // of the record that was read last
+	gap     bool              // earlier records may be on another node
+	unread  int64             // lower bound of the write times of unread records, Unix ms
+}
+
+func (p *pending) init() { p.records, p.gap, p.unread = map[uint64]parcel{}, true, 1 }
+
+// add assigns a position to a record that was just read, and remembers the record. The first
+// record after a gap is a barrier. A record of unknown age takes the time of its predecessor.
+func (p *pending) add(rec parcel, written int64) parcel {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	rec.position = position{cmp.Or(written, p.last.written), max(rec.Barrier, p.last.barrier)}
+	if p.gap {
+		rec.barrier, p.gap = rec.written, false
+	}
+	// A barrier after the record's own time could make two queues wait for each other.
+	rec.barrier = min(rec.barrier, rec.written)
+	p.last, p.unread = rec.position, max(1, rec.written)
+	p.records[rec.Seq] = rec
+	return rec
+}
+
+// remove forgets acknowledged records. With exported, they have moved to another node.
+func (p *pending) remove(list []parcel, exported bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, rec := range list {
+		delete(p.records, rec.Seq)
+	}
+	if !exported {
+		return
+	}
+	p.gap = len(p.records) == 0
+	for seq, rec := range p.records {
+		rec.barrier = rec.written
+		p.records[seq], p.last.barrier = rec, max(p.last.barrier, rec.barrier)
+	}
+}
+
+// list returns the records in the order of the queue.
+func (p *pending) list() []parcel {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.SortedFunc(maps.Values(p.records), func(a, b parcel) int { return cmp.Compare(a.Seq, b.Seq) })
+}
+
+// findFirst returns the position of the oldest record.
+func (p *pending) findFirst() (first position, ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var lowest uint64
+	for seq, rec := range p.records {
+		if !ok || seq < lowest {
+			lowest, first, ok = seq, rec.position, true
+		}
+	}
+	return first, ok
+}
+
+// noteAppend raises the bound of unread records before rec is appended to an empty queue.
+func (p *pending) noteAppend(rec queue.Record) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.unread = max(1, rec.Written)
+}
+
+// Head returns Config.Came of the oldest undelivered record, or an earlier time while that record
+// is being read. It returns the zero time if the queue is empty, and without Config.Came.
+func (e *Endpoint) Head() time.Time {
+	if e.cfg.Came == nil {
+		return time.Time{}
+	}
+	if first, ok := e.pending.findFirst(); ok {
+		return time.UnixMilli(max(1, first.written))
+	}
+	if e.Stats().Records == 0 {
+		return time.Time{}
+	}
+	e.pending.mu.Lock()
+	defer e.pending.mu.Unlock()
+	return time.UnixMilli(e.pending.unread)
+}
