@@ -37,6 +37,10 @@ type remoteWriteEndpoint struct {
 	RoundRobinDNS    bool              `alloy:"round_robin_dns,attr,optional"`
 	HTTP             args.HTTPClient   `alloy:",squash"`
 
+	// Window is how much older than its newest sample the receiver accepts one. Only divvy has it.
+	// With 0 the receiver accepts any order, and nodes do not wait for each other's older samples.
+	Window time.Duration `alloy:"order_window,attr,optional"`
+
 	Queue    remoteWriteQueue    `alloy:"queue_config,block,optional"`
 	Metadata remoteWriteMetadata `alloy:"metadata_config,block,optional"`
 	Rules    []*args.Rule        `alloy:"write_relabel_config,block,optional"`
@@ -47,7 +51,7 @@ type remoteWriteEndpoint struct {
 
 // SetToDefault sets the documented defaults.
 func (e *remoteWriteEndpoint) SetToDefault() {
-	*e = remoteWriteEndpoint{Timeout: 30 * time.Second, Exemplars: true, Message: remote.Message1}
+	*e = remoteWriteEndpoint{Timeout: 30 * time.Second, Exemplars: true, Message: remote.Message1, Window: time.Hour}
 	e.HTTP.SetToDefault()
 	e.HTTP.EnableHTTP2 = false
 	e.Queue.SetToDefault()
@@ -221,6 +225,7 @@ func (a *remoteWriteArguments) config(env component.Env) remote.Config {
 		Dial:           env.Dial,
 		Live:           env.Live,
 		Flow:           env.Flow,
+		Cluster:        delivery.NewCluster(env),
 	}
 	var list []args.Endpoint
 	for _, e := range a.Endpoints {
@@ -244,7 +249,7 @@ func (e *remoteWriteEndpoint) endpoint(maxBytes int64) remote.Endpoint {
 	out := remote.Endpoint{
 		Name: e.Name, URL: e.URL, Timeout: e.Timeout, Headers: e.Headers, Message: e.Message,
 		Exemplars: e.Exemplars, NativeHistograms: e.NativeHistograms, RoundRobinDNS: e.RoundRobinDNS,
-		MaxBytes: maxBytes,
+		MaxBytes: maxBytes, Window: e.Window,
 		Queue: remote.Queue{
 			Capacity: q.Capacity, MinLanes: q.MinShards, MaxLanes: max(q.MinShards, q.MaxShards), MaxSamples: q.MaxSamples,
 			MinBackoff: q.MinBackoff, MaxBackoff: q.MaxBackoff, Retry429: q.Retry429, DropBarred: !q.Retry4xx, SampleMaxAge: q.SampleMaxAge,

@@ -17,7 +17,20 @@ import (
 type Reply struct {
 	deliver.Answer
 	Rejected int // items that the receiver has dropped of a request that it took
+
+	// Stored says what a receiver that has rejected the request has kept of it.
+	Stored Extent
 }
+
+// An Extent is how much of a rejected request a receiver has stored.
+type Extent uint8
+
+// The extents.
+const (
+	StoredUnknown Extent = iota
+	StoredNothing        // it could not decode the request
+	StoredValid          // all valid items, as Loki and Mimir do
+)
 
 // replyOf returns what the error of a component means for a request.
 func replyOf(err error) Reply {
@@ -36,26 +49,40 @@ const barredFor = 10 * time.Minute
 
 // judge says what to do with records that the receiver has not taken.
 //
-// Each record is sent alone before it is given up or put aside. An internal error may be an
-// outage or the request's fault, and a refused login an outage or a sender's expired token. No
-// answer tells which, so such a request is put aside: it is kept, and others go on.
-func (b *backlog) judge(ctx context.Context, recs []queue.Record, try deliver.Try, a deliver.Answer) deliver.Answer {
+// An internal error may be an outage or the request's fault, and a refused login an outage or a
+// sender's expired token. No response tells which, so each such record is sent alone and then put
+// aside: it is kept, and others continue.
+func (b *backlog) judge(ctx context.Context, recs []queue.Record, try deliver.Try, r Reply) deliver.Answer {
 	e, _ := entryOf(recs[0])
+	a := r.Answer
 	switch {
+	case a.Outcome == deliver.Rejected && r.Stored == StoredValid && r.Rejected > 0:
+		b.store.tally.sent(joined(recs).Request, r.Rejected)
+		a.Outcome = deliver.Stored
 	case len(recs) > 1 && a.Outcome == deliver.TooLarge:
 		b.bytes.Store(min(b.bytes.Load(), int64(len(joined(recs).Body)/2+1)))
 		a.Outcome = deliver.Divide
-	case len(recs) > 1 && (a.Outcome == deliver.Rejected || a.Broken && try.Before > 0):
+	case len(recs) > 1 && (a.Outcome == deliver.Rejected && b.mayRepeatParts(r.Stored) || a.Broken && try.Before > 0):
 		a.Outcome = deliver.Divide
 	case a.Outcome == deliver.TooLarge && len(e.Halve()) > 1:
 		a.Outcome = deliver.Divide
 	case a.Outcome == deliver.TooLarge:
 		a.Outcome = deliver.Rejected
-	case len(recs) == 1 && b.holdsUp(recs[0], e.origin, try, a) && b.store.backlog(asideFolder).append(ctx, recs[0]) == nil:
+	case len(recs) == 1 && b.holdsUp(recs[0], e.origin, try, a) && b.store.backlog(asideFolder).endpoint.Append(ctx, recs[0]) == nil:
 		b.asides.Add(1)
 		a.Outcome = deliver.Kept
 	}
 	return a
+}
+
+// mayRepeatParts reports whether the records of a rejected request are sent again one by one.
+// OTLP forbids a repetition, since the receiver may have stored the valid items. It is allowed
+// where it doubles nothing, and where divvy has joined requests that the user has not batched.
+func (b *backlog) mayRepeatParts(stored Extent) bool {
+	if stored != StoredUnknown {
+		return stored == StoredNothing
+	}
+	return b.signal == wire.Metrics || !b.batched.Load()
 }
 
 // holdsUp reports whether a record has been in the way of others for long enough.

@@ -1,13 +1,10 @@
 package otel
 
 import (
-	"maps"
-	"sync"
-
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
-	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/queue"
 )
@@ -19,15 +16,13 @@ const failedPrefix = "otelcol_exporter_send_failed_"
 
 // A tally counts what becomes of the data of a Store.
 type tally struct {
-	failed map[wire.Signal]*prometheus.CounterVec
-
-	mu     sync.Mutex
-	totals deliver.Totals
+	failed  map[wire.Signal]*prometheus.CounterVec
+	counter writer.Counter
 }
 
 // newTally registers the metrics of a Store that has these backlogs.
 func newTally(reg prometheus.Registerer, backlogs func() []*backlog) *tally {
-	t := &tally{failed: map[wire.Signal]*prometheus.CounterVec{}, totals: deliver.Totals{Dropped: map[string]int64{}}}
+	t := &tally{failed: map[wire.Signal]*prometheus.CounterVec{}}
 	metrics := promauto.With(reg)
 	for _, signal := range wire.Signals {
 		t.failed[signal] = metrics.NewCounterVec(prometheus.CounterOpts{
@@ -59,10 +54,7 @@ func (t *tally) sent(r wire.Request, rejected int) {
 	if rejected > 0 {
 		t.dropped(r.Signal, rejected, "partial_success")
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.totals.Sent += int64(r.Items - rejected)
-	t.totals.SentBytes += int64(len(r.Body))
+	t.counter.AddSent("", r.Items-rejected, len(r.Body))
 }
 
 // dropped counts items that are given up.
@@ -70,16 +62,5 @@ func (t *tally) dropped(signal wire.Signal, items int, reason string) {
 	if c := t.failed[signal]; c != nil {
 		c.WithLabelValues(reason).Add(float64(items))
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.totals.Dropped[reason] += int64(items)
-}
-
-// read returns the totals.
-func (t *tally) read() deliver.Totals {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	totals := t.totals
-	totals.Dropped = maps.Clone(totals.Dropped)
-	return totals
+	t.counter.AddDropped("", reason, items, 0)
 }

@@ -23,6 +23,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/divvy-collector/divvy/internal/writer"
 )
 
 // An intake receives OTLP. It has the configuration and the metrics of the library's
@@ -176,7 +178,7 @@ func (in *intake) takeMetrics(ctx context.Context, by *receiverhelper.ObsReport,
 	if n == 0 {
 		return nil
 	}
-	ctx = by.StartMetricsOp(ctx)
+	ctx = by.StartMetricsOp(writer.WithRetryingSender(ctx))
 	err := in.metrics.ConsumeMetrics(ctx, d)
 	by.EndMetricsOp(ctx, format, n, err)
 	return refusal(err)
@@ -187,7 +189,7 @@ func (in *intake) takeLogs(ctx context.Context, by *receiverhelper.ObsReport, d 
 	if n == 0 {
 		return nil
 	}
-	ctx = by.StartLogsOp(ctx)
+	ctx = by.StartLogsOp(writer.WithRetryingSender(ctx))
 	err := in.logs.ConsumeLogs(ctx, d)
 	by.EndLogsOp(ctx, format, n, err)
 	return refusal(err)
@@ -198,7 +200,7 @@ func (in *intake) takeTraces(ctx context.Context, by *receiverhelper.ObsReport, 
 	if n == 0 {
 		return nil
 	}
-	ctx = by.StartTracesOp(ctx)
+	ctx = by.StartTracesOp(writer.WithRetryingSender(ctx))
 	err := in.traces.ConsumeTraces(ctx, d)
 	by.EndTracesOp(ctx, format, n, err)
 	return refusal(err)

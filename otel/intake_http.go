@@ -2,6 +2,7 @@ package otel
 
 import (
 	"context"
+	"errors"
 	"io"
 	"mime"
 	"net/http"
@@ -22,9 +23,8 @@ const (
 	typeJSON     = "application/json"
 )
 
-// success is what a request is answered that is taken: a partial success without a remark.
-// All signals have the same.
-var success = map[string]string{typeProtobuf: "\n\x00", typeJSON: `{"partialSuccess":{}}`}
+// success is the response to an accepted request, by content type. It is the same for all signals.
+var success = map[string]string{typeProtobuf: "", typeJSON: "{}"}
 
 // A body is a request of one signal.
 type body interface {
@@ -74,6 +74,11 @@ func overHTTP(empty func() (body, func(context.Context) error)) http.HandlerFunc
 			err = request.UnmarshalJSON(text)
 		} else if err == nil {
 			err = request.UnmarshalProto(text)
+		}
+		if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
+			answerHTTP(w, format, http.StatusRequestEntityTooLarge, status.Newf(codes.ResourceExhausted,
+				"request body too large: the limit is %d bytes; send smaller requests, or raise max_request_body_size", tooLarge.Limit))
+			return
 		}
 		if err != nil {
 			answerHTTP(w, format, http.StatusBadRequest, status.New(codes.InvalidArgument, err.Error()))

@@ -88,6 +88,10 @@ func TestAnswersAreThoseOfTheLibrary(t *testing.T) {
 	f := func(method, path, format, body string) {
 		t.Helper()
 		got, want := ask(ours, method, path, format, body), ask(theirs, method, path, format, body)
+		// The library sets an empty partial success, which OTLP forbids after a full success.
+		if strings.HasPrefix(want, "200 ") {
+			want = strings.NewReplacer(`\"partialSuccess\":{}`, "", `\x00`, "").Replace(want)
+		}
 		if got != want {
 			t.Errorf("%s %s %s %.60q:\n got %s\nwant %s", method, path, format, body, got, want)
 		}
@@ -107,4 +111,9 @@ func TestAnswersAreThoseOfTheLibrary(t *testing.T) {
 	f("POST", "/v1/traces", "text/plain", "")
 	f("GET", "/v1/traces", "", "")
 	f("POST", "/v1/logs", "application/json", "{}") // there is no output for them
+
+	// The library answers 400, after which senders drop the data instead of dividing it.
+	if got := ask(ours, "POST", "/v1/traces", "application/x-protobuf", strings.Repeat("x", 20<<20+1)); !strings.HasPrefix(got, "413 ") {
+		t.Errorf("a body above the limit: %.200s; want 413", got)
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"go.opentelemetry.io/collector/consumer/consumererror"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
+	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/queue"
 	"github.com/divvy-collector/divvy/vfs"
@@ -97,7 +98,11 @@ func (j *Journal) take(ctx context.Context, log *queue.Log, d ptrace.Traces) err
 		return consumererror.NewPermanent(err)
 	}
 	now, e := time.Now().UnixMilli(), entry{Request: wire.Request{Signal: wire.Traces, Items: d.SpanCount(), Body: body}}
-	if err := log.Append(e.records(queue.Record{MinTime: now, MaxTime: now + time.Duration(j.hold.Load()).Milliseconds()}, e.Items)...); err != nil {
+	write := log.Append
+	if writer.HasRetryingSender(ctx) {
+		write = log.AppendToDisk
+	}
+	if err := write(e.records(queue.Record{MinTime: now, MaxTime: now + time.Duration(j.hold.Load()).Milliseconds()}, e.Items)...); err != nil {
 		return err
 	}
 	return j.next.Traces(ctx, d)

@@ -13,19 +13,24 @@ import (
 func (s *Store) Status() []deliver.Status { return []deliver.Status{s.status(time.Now())} }
 
 func (s *Store) status(now time.Time) deliver.Status {
-	sum := s.first.endpoint.Status(s.tally.read(), now)
+	sum, totals := s.first.endpoint.Status(now), s.tally.counter.Totals()
 	for _, b := range s.all() {
-		if b != s.first && !b.isAside() {
-			sum = sum.Plus(b.endpoint.Status(deliver.Totals{}, now))
+		if b == s.first {
+			continue
 		}
+		other := b.endpoint.Status(now)
+		if b.isAside() {
+			other.Apart, other.Backlog, other.Bytes, other.Behind = other.Apart+other.Backlog, 0, 0, 0
+			other.Err, other.FailingSince = "", time.Time{}
+		}
+		sum = sum.Plus(other)
 	}
-	sum.Apart += s.aside()
-	return sum
+	return sum.Plus(deliver.Status{Endpoint: status.Endpoint{Sent: totals.Sent, SentBytes: totals.SentBytes, Dropped: totals.Dropped}})
 }
 
 // History returns the last hour.
 func (s *Store) History(name string) []status.Point {
-	return deliver.Endpoints{s.first.endpoint}.History(name)
+	return deliver.Endpoints{s.first.endpoint.Main()}.History(name)
 }
 
 // Opened reports whether what is taken survives a crash, and Status knows all that waits.
@@ -36,14 +41,14 @@ func (s *Store) Opened() bool {
 // Health returns the reason why something is not delivered, or nil, and since when.
 func (s *Store) Health() (since time.Time, err error) {
 	for _, b := range s.all() {
-		why, at := b.endpoint.Trouble()
+		why, at, side := b.endpoint.Trouble()
 		switch {
 		case why == "" && at.After(since):
 			since = at
 		case why == "":
 		case b.folder == folderOf(b.signal, ""):
 			return at, fmt.Errorf("%s: %s", b.signal, why)
-		case b.endpoint.IsOpen() && b.endpoint.Stats().Records == 0: // it may never get anything again
+		case !side && b.endpoint.IsOpen() && b.endpoint.Stats().Records == 0: // it may never get anything again
 		case b.isAside():
 			return at, fmt.Errorf("requests that were put aside: %s", why)
 		default:

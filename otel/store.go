@@ -18,9 +18,9 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
+	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/telemetry/live"
-	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/vfs"
 )
 
@@ -31,16 +31,21 @@ type StoreConfig struct {
 	FS       vfs.FS // nil: the disk
 	Log      *slog.Logger
 	Registry prometheus.Registerer
-	Drain    time.Duration // how long Run delivers what is left after its ctx is done
-	Live     *live.Feed    // told of the data as they come; may be nil
-	Flow     *live.Flow    // how much they are; may be nil
+	Drain    time.Duration   // how long Run delivers what is left after its ctx is done
+	Live     *live.Feed      // told of the data as they come; may be nil
+	Flow     *live.Flow      // how much they are; may be nil
+	Cluster  *writer.Cluster // nil: the backlogs stay on this node
+	Quota    *writer.Quota   // shared with other Stores of the exporter; nil: one of its own
 }
 
 // StoreSettings may be replaced while a Store runs.
 type StoreSettings struct {
 	Lanes                  int // requests at a time, of traces and of logs
 	MinBackoff, MaxBackoff time.Duration
-	Needs                  Needs // what the exporter must know of senders
+	Needs                  Needs  // what the exporter must know of senders
+	MaxBytes               int64  // cap of all backlogs together on disk; 0: 10 GiB
+	URL                    string // replaces StoreConfig.URL
+	Destination            string // equal on nodes that may send each other's data; empty: the URL decides
 }
 
 // A Store keeps data on disk until an exporter has delivered them. Each signal has a backlog
@@ -58,11 +63,13 @@ type Store struct {
 	door     *Door // to those who send
 	next     *Door // to the exporter
 	tally    *tally
+	quota    *writer.Quota
 	first    *backlog // otlp, which is always there; people see all backlogs under its name
 
 	mu       sync.Mutex
 	backlogs map[string]*backlog // by folder
 	begin    func(*backlog)      // runs one; set by Run
+	serving  bool                // Run is running, and its ctx is not done
 }
 
 // NewStore returns a Store before the exporter behind next.
@@ -70,7 +77,10 @@ func NewStore(cfg StoreConfig, next *Door, settings StoreSettings) *Store {
 	if cfg.FS == nil {
 		cfg.FS = vfs.OS()
 	}
-	s := &Store{cfg: cfg, door: NewDoor(next.name), next: next}
+	if cfg.Log == nil {
+		cfg.Log = slog.New(slog.DiscardHandler)
+	}
+	s := &Store{cfg: cfg, door: NewDoor(next.name), next: next, quota: cmp.Or(cfg.Quota, writer.NewQuota())}
 	s.settings.Store(&settings)
 	s.first = newBacklog(s, firstFolder)
 	s.backlogs = map[string]*backlog{firstFolder: s.first}
@@ -87,6 +97,39 @@ func (s *Store) backlog(folder string) *backlog {
 		s.begin(s.backlogs[folder])
 	}
 	return s.backlogs[folder]
+}
+
+// findEndpoint returns the queue of a folder for a peer, or nil. With create it makes a missing one.
+func (s *Store) findEndpoint(folder string, create bool) *writer.Endpoint {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.backlogs[folder] == nil && create && s.serving && slices.Contains(folders(), folder) {
+		s.backlogs[folder] = newBacklog(s, folder)
+		s.begin(s.backlogs[folder])
+	}
+	if b := s.backlogs[folder]; b != nil {
+		return b.endpoint
+	}
+	return nil
+}
+
+// Told takes a message from the Store of another node. It returns at once.
+func (s *Store) Told(node string, note []byte) {
+	if err := writer.ReceiveMessage(node, note, s.findEndpoint); err != nil {
+		s.cfg.Log.Warn("note of a peer not understood", "peer", node, "err", err)
+	}
+}
+
+// ReceiveBacklog stores a part of the backlog of another node, which must be a member of the cluster.
+func (s *Store) ReceiveBacklog(ctx context.Context, request []byte) error {
+	return writer.ReceiveBacklog(ctx, request, s.findEndpoint)
+}
+
+// setServing allows or forbids new backlogs for peers.
+func (s *Store) setServing(serving bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.serving = serving
 }
 
 // all returns the backlogs, those of signals first.
@@ -143,14 +186,10 @@ func (s *Store) Run(ctx context.Context) error {
 	s.begin(s.first)
 	s.door.Open(s.input())
 	defer s.door.Close()
-	for look := time.Tick(status.PointEvery); ; {
-		select {
-		case <-ctx.Done():
-			return nil
-		case now := <-look:
-			s.first.endpoint.Remember(s.status(now), now)
-		}
-	}
+	s.setServing(true)
+	defer s.setServing(false)
+	writer.RecordHistory(ctx, s.first.endpoint, s.status)
+	return nil
 }
 
 // group returns what runs functions, and what ends them all and waits for them.

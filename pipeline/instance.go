@@ -109,6 +109,11 @@ func (i *instance) env() component.Env {
 			tell(node, i.id, note)
 		}
 	}
+	if handOver := i.p.cfg.HandOver; handOver != nil {
+		env.HandOver = func(ctx context.Context, node string, request []byte) error {
+			return handOver(ctx, node, i.id, request)
+		}
+	}
 	return env
 }
 

@@ -2,7 +2,9 @@ package pipeline
 
 import (
 	"cmp"
+	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -31,6 +33,10 @@ type Config struct {
 	// Tell sends a note to a component of the same ID on another node, whose
 	// Told gets it, or not. It returns at once. Nil: there are no other nodes.
 	Tell func(node, component string, note []byte)
+
+	// HandOver passes a request to ReceiveBacklog on another node, and returns its error.
+	// Nil: backlogs stay on their nodes.
+	HandOver func(ctx context.Context, node, component string, request []byte) error
 
 	Path        string // directory of the configuration, for module_path
 	ClusterName string // label of divvy_config_hash
@@ -169,6 +175,15 @@ func (p *Pipeline) Told(component, from string, note []byte) {
 	if r, ok := p.runningOf(component); ok {
 		r.Told(from, note)
 	}
+}
+
+// ReceiveBacklog passes a request of another node to the component with the given ID.
+func (p *Pipeline) ReceiveBacklog(ctx context.Context, component string, request []byte) error {
+	r, ok := p.runningOf(component)
+	if !ok {
+		return fmt.Errorf("there is no component %.100q", component)
+	}
+	return r.ReceiveBacklog(ctx, request)
 }
 
 // Handler returns what the component with the given ID serves, or nil.

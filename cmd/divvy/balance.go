@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"strings"
+	"time"
 
 	"github.com/divvy-collector/divvy/fleet/balance/advice"
 	"github.com/divvy-collector/divvy/fleet/owner"
@@ -24,6 +25,7 @@ func (c *Collector) newAdviser() *advice.Adviser {
 		Mode:       c.cfg.Cluster.Balance,
 		View:       c.node.View(),
 		Costs:      c.costs,
+		Behind:     c.measureBacklog,
 		Capacity:   containerMemory,
 		ConfigHash: c.configHash,
 		Used:       usedMemory,
@@ -38,6 +40,14 @@ func (c *Collector) newAdviser() *advice.Adviser {
 	})
 	c.node.Answer(balanceKind, a.Answer)
 	return a
+}
+
+// measureBacklog returns how long the oldest undelivered item of this node has been queued.
+func (c *Collector) measureBacklog() (behind time.Duration) {
+	for _, e := range c.endpoints() {
+		behind = max(behind, e.Behind)
+	}
+	return behind
 }
 
 // lenders returns the living nodes, and whether they know loans.

@@ -33,13 +33,14 @@ import (
 // DNS names, Peers.Provider says whom to ask. Neither means that this node waits
 // to be found.
 type ClusterConfig struct {
-	Enabled    bool
-	Node       member.Config // flags set Name, Cluster, Zone, Quorum, Rejoin and MaxPeers
-	Peers      lookup.Config // flags set Join and Provider
-	Self       lookup.Self   // flags set Address and Interfaces
-	TLS        ClusterTLS
-	Balance    advice.Mode
-	SecretFile string // holds what all nodes of the cluster know and nobody else; empty: they know nothing
+	Enabled      bool
+	Node         member.Config // flags set Name, Cluster, Zone, Quorum, Rejoin and MaxPeers
+	Peers        lookup.Config // flags set Join and Provider
+	Self         lookup.Self   // flags set Address and Interfaces
+	TLS          ClusterTLS
+	Balance      advice.Mode
+	ShareBacklog string // "on" or "off"
+	SecretFile   string // holds what all nodes of the cluster know and nobody else; empty: they know nothing
 }
 
 // ClusterTLS is how this node presents itself to peers.
@@ -66,7 +67,8 @@ func defaultClusterConfig() ClusterConfig {
 		Peers: lookup.Config{Providers: map[string]lookup.Provider{kube.Name: kube.Provider()}},
 		Self:  lookup.Self{Interfaces: defaultInterfaces()},
 
-		Balance: advice.On,
+		Balance:      advice.On,
+		ShareBacklog: "on",
 	}
 }
 
@@ -90,6 +92,8 @@ func (c *ClusterConfig) flags(fs *pflag.FlagSet) {
 	fs.StringVar(&c.Node.Zone, "cluster.zone", c.Node.Zone, "`name` of the zone that this node is in, shown to peers")
 	fs.StringVar((*string)(&c.Balance), "cluster.balance", string(c.Balance),
 		"whether nodes even out their load by lending each other targets: off, advise (only say what would move) or on")
+	fs.StringVar(&c.ShareBacklog, "cluster.share-backlog", c.ShareBacklog,
+		"whether undelivered data moves to a peer when this node stops or cannot reach a receiver, and from peers to this node: on or off")
 	fs.StringVar(&c.SecretFile, "cluster.secret-file", c.SecretFile,
 		"`file` with a secret that all nodes share; nodes without it are refused, and so is other software")
 	c.TLS.flags(fs)
@@ -108,7 +112,7 @@ func (c *ClusterTLS) flags(fs *pflag.FlagSet) {
 // the host, and empty items of lists do not count.
 func (c *ClusterConfig) settle() {
 	c.Node.Name = cmp.Or(c.Node.Name, hostName())
-	c.Balance = cmp.Or(c.Balance, advice.On)
+	c.Balance, c.ShareBacklog = cmp.Or(c.Balance, advice.On), cmp.Or(c.ShareBacklog, "on")
 	c.Peers.Join = items(c.Peers.Join)
 	if c.Self.Interfaces = items(c.Self.Interfaces); len(c.Self.Interfaces) == 0 {
 		c.Self.Interfaces = defaultInterfaces()
@@ -148,6 +152,7 @@ func (c *ClusterConfig) Validate() error {
 	refuse(c.Node.Quorum.Patience < 0, "--cluster.wait-timeout %s is negative", c.Node.Quorum.Patience)
 	refuse(!slices.Contains([]advice.Mode{advice.Off, advice.Advise, advice.On}, c.Balance),
 		"--cluster.balance %q is none of off, advise and on", c.Balance)
+	refuse(!slices.Contains([]string{"", "on", "off"}, c.ShareBacklog), "--cluster.share-backlog %q is neither on nor off", c.ShareBacklog)
 	refuse(!validAdvertise(c.Self.Address),
 		"--cluster.advertise-address %q is not host or host:port", c.Self.Address)
 	errs = append(errs, c.validatePeers()...)

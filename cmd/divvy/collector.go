@@ -113,8 +113,11 @@ func (c *Collector) assemble() {
 			Drain:      c.cfg.drain(),
 			Reaches:    c.reaches(),
 			Host:       c.host(),
+
+			HandOverTimeout: c.cfg.ShutdownDeadline / 10 * 8,
 		},
 		Tell:             c.tell(),
+		HandOver:         c.shareBacklogs(),
 		Path:             configDir(c.path),
 		ClusterName:      c.cfg.Cluster.Node.Cluster,
 		ShutdownDeadline: c.cfg.ShutdownDeadline,

@@ -5,9 +5,12 @@ package delivery
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -25,6 +28,49 @@ type Engine interface {
 
 	Status() []deliver.Status
 	History(endpoint string) []status.Point
+}
+
+// NewCluster returns the connection of an engine to its peers, or nil without a cluster.
+func NewCluster(env component.Env) *writer.Cluster {
+	if env.Reaches == nil {
+		return nil
+	}
+	return &writer.Cluster{
+		Self: env.Self, View: env.View, Peers: func() []string { return listPeers(env) },
+		Send: env.Tell, Call: env.HandOver, HandoverTimeout: env.HandOverTimeout,
+	}
+}
+
+// listPeers returns the other divvy nodes that take part in the cluster, or are about to.
+func listPeers(env component.Env) (names []string) {
+	now := time.Now()
+	for _, m := range env.View.Load().Members() { // sorted by name
+		if m.Name != env.Self && !m.Foreign && (m.Until.IsZero() || m.Until.After(now)) {
+			names = append(names, m.Name)
+		}
+	}
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return !env.Reaches(name) })
+}
+
+// A peer is an Engine that works together with those of other nodes.
+type peer interface {
+	component.Addressee
+	component.BacklogReceiver
+}
+
+// Told passes a message of another node to the engine.
+func (c Component) Told(from string, note []byte) {
+	if p, ok := c.Engine.(peer); ok {
+		p.Told(from, note)
+	}
+}
+
+// ReceiveBacklog passes a request of another node to the engine.
+func (c Component) ReceiveBacklog(ctx context.Context, request []byte) error {
+	if p, ok := c.Engine.(peer); ok {
+		return p.ReceiveBacklog(ctx, request)
+	}
+	return errors.New(c.ID + " takes no backlog")
 }
 
 // A Component answers for the engine of one component.

@@ -3,7 +3,6 @@ package loki
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/alecthomas/units"
@@ -129,8 +128,7 @@ type writeWAL struct {
 	DrainTimeout     time.Duration `alloy:"drain_timeout,attr,optional"`
 
 	// MaxBytes caps the log of each endpoint on disk; 0 is 10 GiB. Beyond it the oldest
-	// lines are dropped and counted. A tenant that has to wait has a log of its own, with
-	// the same cap.
+	// lines are dropped and counted. The queues of tenants and the backlogs of other nodes count too.
 	MaxBytes int64 `alloy:"max_bytes,attr,optional"`
 }
 
@@ -185,10 +183,7 @@ func (a *writeArguments) config(env component.Env) push.Config {
 		Dial:           env.Dial,
 		Live:           env.Live,
 		Flow:           env.Flow,
-		Tell:           env.Tell,
-	}
-	if env.Reaches != nil {
-		c.Peers = func() []string { return peers(env) }
+		Cluster:        delivery.NewCluster(env),
 	}
 	var list []args.Endpoint
 	for _, e := range a.Endpoints {
@@ -217,19 +212,6 @@ func newWrite(env component.Env, a writeArguments) (component.Instance[writeArgu
 	}
 	env.Export(writeExports{Receiver: Receiver{Sink: w}})
 	return &write{Component: delivery.Component{Engine: w, ID: env.ID, Items: "lines"}, env: env, writer: w}, nil
-}
-
-// Told takes what another node says of what waits there.
-func (c *write) Told(from string, note []byte) { c.writer.Told(from, note) }
-
-// peers returns the other nodes that notes may reach.
-func peers(env component.Env) (names []string) {
-	for _, m := range env.View.Load().Members() {
-		if m.Name != env.Self && !m.Foreign && !slices.Contains(names, m.Name) && env.Reaches(m.Name) {
-			names = append(names, m.Name)
-		}
-	}
-	return names
 }
 
 // Update replaces the endpoints; those that did not change keep running.

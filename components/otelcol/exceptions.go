@@ -1,6 +1,7 @@
 package otelcol
 
 import (
+	"errors"
 	"reflect"
 
 	"github.com/grafana/alloy/syntax/alloytypes"
@@ -123,8 +124,19 @@ type addition struct {
 // blocks that only the language has, by component. What is in them is in additions.
 var blocks = map[string][]string{"otelcol.processor.transform ": {"statements"}}
 
+// maxBytes caps the disk space of all queues of an exporter. Only divvy has it.
+var maxBytes = addition{"max_bytes", []string{"max_bytes"}, reflect.TypeFor[int64](), func(v any) (any, error) {
+	if v.(int64) < 0 {
+		return nil, errors.New("it must not be negative")
+	}
+	return v, nil
+}}
+
 // additions by component and block.
 var additions = map[string][]addition{
+	"otelcol.exporter.otlp sending_queue":          {maxBytes},
+	"otelcol.exporter.otlphttp sending_queue":      {maxBytes},
+	"otelcol.exporter.loadbalancing sending_queue": {maxBytes},
 	"otelcol.auth.basic ": {
 		{"username", []string{"client_auth", "username"}, text, nil},
 		{"password", []string{"client_auth", "password"}, secret, nil},

@@ -2,12 +2,14 @@ package otelcol
 
 import (
 	"context"
+	"fmt"
 	"reflect"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/divvy-collector/divvy/components/delivery"
+	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/otel"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -108,6 +110,7 @@ type exporter struct {
 func (k *kind) store(env kinds.Env, i *instance) (kinds.Instance[any], error) {
 	s := otel.NewStore(otel.StoreConfig{
 		URL: i.last.endpoint(), Dir: env.Dir, Log: env.Log, Registry: env.Registry, Drain: env.Drain, Live: env.Live, Flow: env.Flow,
+		Cluster: delivery.NewCluster(env),
 	}, i.runner.Door(), i.last.settings())
 	env.Export(consumerExports{Consumer{s.Door()}})
 	return &exporter{delivery.Component{Engine: s, ID: env.ID, Items: "items"}, i, s}, nil
@@ -119,11 +122,28 @@ func (p plan) endpoint() string {
 	return url
 }
 
+// hashDestination returns what must be equal on two nodes for one to send the other's data.
+func (p plan) hashDestination() string {
+	headers := map[string]string{}
+	all, _ := p.values["headers"].(values)
+	for name, value := range all {
+		headers[name] = fmt.Sprint(value)
+	}
+	var urls []string
+	for _, name := range []string{"metrics_endpoint", "logs_endpoint", "traces_endpoint"} {
+		url, _ := p.values[name].(string)
+		urls = append(urls, url)
+	}
+	return writer.HashDestination(p.endpoint(), headers, urls...)
+}
+
 // settings returns what the blocks sending_queue and retry_on_failure say to the store.
 func (p plan) settings() otel.StoreSettings {
 	queue, _ := p.values["sending_queue"].(values)
 	retry, _ := p.values["retry_on_failure"].(values)
 	s := otel.StoreSettings{Lanes: 10, MinBackoff: 5 * time.Second, MaxBackoff: 30 * time.Second, Needs: otel.NeedsOf(p.extensions)}
+	s.URL, s.Destination = p.endpoint(), p.hashDestination()
+	s.MaxBytes, _ = queue[maxBytes.name].(int64)
 	if n, ok := queue["num_consumers"].(int64); ok {
 		s.Lanes = int(n)
 	}

@@ -122,6 +122,11 @@ func (k *kind) configure(args any) (component.Config, values, error) {
 }
 
 func (k *kind) decode(m values) (component.Config, error) {
+	if queue, _ := m["sending_queue"].(values); queue[maxBytes.name] != nil { // the library does not know it
+		m, queue = maps.Clone(m), maps.Clone(queue)
+		delete(queue, maxBytes.name)
+		m["sending_queue"] = queue
+	}
 	cfg := k.factory().CreateDefaultConfig()
 	if err := confmap.NewFromStringMap(m).Unmarshal(cfg); err != nil {
 		return nil, err

@@ -129,6 +129,7 @@ func (a *writeArguments) config(env component.Env) push.Config {
 		Dial:           env.Dial,
 		Live:           env.Live,
 		Flow:           env.Flow,
+		Cluster:        delivery.NewCluster(env),
 	}
 	var list []args.Endpoint
 	for _, e := range a.Endpoints {

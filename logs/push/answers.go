@@ -91,20 +91,3 @@ func ignored(text string, n int) int {
 	}
 	return n
 }
-
-// ofTenant reports whether an answer may be about the tenant alone: what it may send, or
-// whether it is let in.
-func ofTenant(r deliver.Reply, o deliver.Outcome) bool {
-	return o == deliver.Barred || o == deliver.Failed && r.Status == http.StatusTooManyRequests
-}
-
-// What is refused with 429 again and again may be more than ever passes at once.
-const (
-	patient   = 5         // answers before a request is made smaller
-	neverMuch = 256 << 10 // bytes that any limit lets pass
-)
-
-// insistsOnLess reports whether a request, sent so often before, should be made smaller.
-func insistsOnLess(r deliver.Reply, before, raw int) bool {
-	return r.Status == http.StatusTooManyRequests && before >= patient && raw > neverMuch
-}

@@ -46,14 +46,3 @@ func TestClassify(t *testing.T) {
 		t.Error("labels are not of a series")
 	}
 }
-
-func TestTenantsHaveFilesOfTheirOwn(t *testing.T) {
-	for _, tenant := range []string{"", "a", "a.b", "../x", "12:34", "a b/c%2E", ".tenant"} {
-		if got, ok := tenantOfFile(fileOf(tenant)); got != tenant || !ok {
-			t.Errorf("%q becomes %q", tenant, got)
-		}
-	}
-	if _, ok := tenantOfFile("0000000001.log"); ok {
-		t.Error("any file is one of a tenant")
-	}
-}

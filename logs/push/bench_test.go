@@ -1,7 +1,9 @@
 package push
 
 import (
+	"context"
 	"fmt"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -9,6 +11,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/logs"
+	"github.com/divvy-collector/divvy/queue"
 )
 
 // benchAppend measures what a line of an access log costs, 200 bytes, from Append until it is
@@ -18,10 +21,13 @@ func benchAppend(b *testing.B, streams int) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	e := w.wanted.Load()[0]
-	log := e.queue.Open(b.Context())
-	e.open(log)
-	b.Cleanup(e.queue.Close)
+	e := w.set.Handlers()[0]
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { _ = w.Run(ctx) })
+	<-e.Opened()
+	resume := e.Main().Suspend()
+	b.Cleanup(func() { resume(); cancel(); running.Wait() })
 	batch := accessLog(640, streams)
 	b.ReportAllocs()
 	lines, start := 0, cpuTime()
@@ -34,12 +40,8 @@ func benchAppend(b *testing.B, streams int) {
 		}
 		lines += len(batch)
 		// Nothing sends: what was written is taken for delivered.
-		for log.Stats().Records > 0 {
-			entry, err := log.Next(b.Context())
-			if err != nil {
-				b.Fatal(err)
-			}
-			log.Ack(entry.Seq)
+		if err := e.Main().Export(func([]queue.Record) error { return nil }); err != nil {
+			b.Fatal(err)
 		}
 	}
 	b.ReportMetric(float64(cpuTime()-start)/float64(lines), "cpu-ns/line")

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/common/config"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/vfs"
 )
@@ -31,9 +32,10 @@ type Config struct {
 	Live     *live.Feed            // told of the lines as they are sent; may be nil
 	Flow     *live.Flow            // how many there are; may be nil
 	Dial     func(ctx context.Context, network, addr string) (net.Conn, error)
+	Cluster  *writer.Cluster // nil: there are no other nodes
 
-	// Peers returns the other nodes that have this Writer, too. Tell sends a note to that of
-	// one of them, which gets it by Told, or not. Nil: there are none.
+	// Peers and Tell order the backlogs of several Writers without a Cluster. Peers returns the
+	// other nodes. Tell sends a message to Told of one of them; it may be lost.
 	Peers func() []string
 	Tell  func(node string, note []byte)
 }

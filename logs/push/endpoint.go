@@ -2,222 +2,122 @@ package push
 
 import (
 	"context"
-	"errors"
-	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/httpsend"
+	"github.com/divvy-collector/divvy/internal/order"
+	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/queue"
-	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 const (
-	maxFlight = 16 << 20 // bytes of records that wait in lanes, for one log
+	maxFlight = 16 << 20 // bytes of records that wait in the lanes of one queue
 	depth     = 4        // requests that wait in one lane
 
-	openPatience = 5 * time.Second // how long Append waits for a log, beyond the time that a predecessor drains
-
-	// lineBytes is what a line takes of a request's room: the engine counts in lines,
-	// batch_size in bytes.
+	// lineBytes converts batch_size, which is in bytes, to the items that the engine counts.
 	lineBytes = 200
+
+	// leastPatience is how long a node without progress is waited for while the receiver is
+	// reachable. That node may pause for max_backoff_period after a failure.
+	leastPatience = 10 * time.Minute
+
+	headerTenant = "X-Scope-Orgid"
 )
 
-// An endpoint is one receiver with its log, or the log of one of its tenants. Any number
-// of goroutines may call append.
+// An endpoint is the deliver.Signal of one receiver.
 type endpoint struct {
-	*account
-	name    string // of the log, the same on all nodes
-	tenant  string // of whom the lines are, where a tenant waits apart
-	queue   *deliver.Endpoint
-	tenants tenants
+	*writer.Endpoint
+	config  atomic.Pointer[Endpoint]
+	counter writer.Counter
+	crowd   *crowd
+	metrics *metrics
 	pace    pace
-	turns   turns
-	last    map[uint16]string // tenant of the record before, by lane; Open's alone
-	ready   chan struct{}     // closed when the log may be appended to
 	past    atomic.Pointer[past]
-	awaited atomic.Int32 // how many wait until lines are delivered, since the disk takes none
 
-	mu      sync.RWMutex // held for reading while something is appended
-	stopped bool
+	awaited  atomic.Int32           // appends that wait for delivery because the disk takes nothing
+	moves    atomic.Bool            // lines of a source that moves between nodes have arrived
+	logged   atomic.Int64           // last warning about rejected lines, Unix s
+	accepted atomic.Pointer[string] // tenant of the latest accepted request
 }
 
-// An account is what an endpoint shares with those of its tenants.
-type account struct {
-	cfg      *Config
-	settings atomic.Pointer[settings]
-	tally    tally
-	crowd    *crowd
-	metrics  *metrics
-	log      *slog.Logger
-	lender   lender
-	moves    atomic.Bool  // lines have come of what moves between nodes
-	told     atomic.Int64 // when the log last said that lines are refused, in Unix s
+// buildSettings returns the settings of the shared writer for c.
+func buildSettings(c Endpoint) writer.Settings {
+	items := toItems(c.BatchBytes)
+	return writer.Settings{
+		Place:       c.place(),
+		Delivery:    deliver.Settings{Capacity: depth * items, MaxItems: items, MinBackoff: c.MinBackoff, MaxBackoff: c.MaxBackoff},
+		HTTP:        &httpsend.Config{Name: "loki_write", URL: c.URL, Timeout: c.Timeout, Headers: c.Headers, HTTP: c.HTTP},
+		Order:       order.Policy{Window: c.Window, Patience: max(leastPatience, 2*c.MaxBackoff)},
+		Destination: writer.HashDestination(c.URL, c.Headers, c.Tenant, writer.FindUsername(c.HTTP)),
+	}
 }
 
-// newEndpoint returns an endpoint that does not run yet.
-func newEndpoint(cfg *Config, s *settings, c *crowd, m *metrics) *endpoint {
-	a := &account{cfg: cfg, crowd: c, metrics: m, log: cfg.Log.With("endpoint", s.place().Title())}
-	a.settings.Store(s)
-	e := a.endpoint(s.place(), cfg.Dir, a.log)
-	e.tenants.home = s.place().Dir(cfg.Dir) + tenantsSuffix
-	return e
-}
+// toItems converts bytes to the items that the engine counts.
+func toItems(bytes int) int { return max(1, (bytes+lineBytes-1)/lineBytes) }
 
-// endpoint returns an endpoint that has its log below root.
-func (a *account) endpoint(place deliver.Place, root string, log *slog.Logger) *endpoint {
-	e := &endpoint{account: a, name: place.Key(), last: map[uint16]string{}, ready: make(chan struct{})}
-	e.tenants.init()
+func (w *Writer) newEndpoint(shared *writer.Endpoint, c Endpoint) *endpoint {
+	e := &endpoint{Endpoint: shared, crowd: &w.crowd, metrics: w.metrics}
 	e.pace.ending = make(chan struct{})
-	e.queue = deliver.New(deliver.Config{
-		Place: place, Root: root, FS: a.cfg.FS, Log: log,
-		Items: "lines", Merges: kindPush, MaxFlight: maxFlight, Drain: a.cfg.Drain, Came: a.cfg.came(),
-	}, e, a.settings.Load().delivery())
+	e.Configure(c)
 	return e
 }
 
-// labelOf returns what a tenant, as records name it, is called in metrics.
-func (a *account) labelOf(tenant string) string {
+// Protocol implements writer.Handler.
+func (e *endpoint) Protocol() writer.Protocol {
+	return writer.Protocol{
+		Signal: e, Queue: deliver.Config{Merges: kindPush, MaxFlight: maxFlight, Came: readArrival}, Isolates: true,
+		Probe: e.probe, Totals: e.counter.Totals, Tenant: readTenant, IsShared: e.moves.Load,
+		Load: func(log *queue.Log) { e.past.Store(recall(log)) }, Run: e.run,
+	}
+}
+
+// Configure implements writer.Handler.
+func (e *endpoint) Configure(c Endpoint) { e.config.Store(&c) }
+
+// readArrival returns when the lines of a record arrived, in Unix ms, or 0.
+func readArrival(rec queue.Record) int64 {
+	b, _ := readBlock(rec) // an unreadable record is dropped
+	return b.came
+}
+
+// readTenant returns the tenant of a record, or false if it has several.
+func readTenant(rec queue.Record) (string, bool) {
+	b, err := readBlock(rec)
+	return b.tenant, err == nil
+}
+
+// run forgets the lines of the previous process after a while, and ends the pacing with ctx.
+func (e *endpoint) run(ctx context.Context) {
+	defer close(e.pace.ending)
+	select {
+	case <-time.After(longPast):
+		e.past.Store(nil)
+		<-ctx.Done()
+	case <-ctx.Done():
+	}
+}
+
+// labelOf returns the label in metrics of a tenant as records name it.
+func (e *endpoint) labelOf(tenant string) string {
 	switch {
 	case tenant == "":
-		return a.settings.Load().Tenant
-	case a.crowd.meet(tenant):
+		return e.config.Load().Tenant
+	case e.crowd.meet(tenant):
 		return tenant
 	}
 	return otherTenants
 }
 
-// room returns how much of a request's room so many bytes take.
-func room(bytes int) int { return max(1, (bytes+lineBytes-1)/lineBytes) }
-
-// delivery returns what the engine is to know of the settings.
-func (s *settings) delivery() deliver.Settings {
-	most := room(s.BatchBytes)
-	return deliver.Settings{Capacity: depth * most, MaxItems: most, MinBackoff: s.MinBackoff, MaxBackoff: s.MaxBackoff}
-}
-
-// configure replaces the settings. What is in the log goes where they say.
-func (e *endpoint) configure(s *settings) {
-	old := e.settings.Swap(s)
-	if old.client == s.client {
-		return
-	}
-	old.closeIdle()
-	e.queue.Configure(s.delivery())
-	for _, x := range e.tenants.list.Load() {
-		x.queue.Configure(s.delivery())
-	}
-}
-
-// append writes recs to the log. An error says that none of them is there.
-func (e *endpoint) append(ctx context.Context, recs []queue.Record) error {
-	if err := e.awaitLog(ctx); err != nil {
-		return err
-	}
-	e.mu.RLock()
-	defer e.mu.RUnlock()
-	if e.stopped {
-		return errStopped
-	}
-	return e.queue.Append(recs...)
-}
-
-// awaitLog waits until the log is open. That takes long only where a predecessor still has
-// it, which delivers what it can before it lets go.
-func (e *endpoint) awaitLog(ctx context.Context) error {
-	select {
-	case <-e.ready:
-		return nil
-	default:
-	}
-	late := time.NewTimer(e.cfg.Drain + openPatience)
-	defer late.Stop()
-	select {
-	case <-e.ready:
-		return nil
-	case <-late.C:
-		return errors.New("the log is not open yet")
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-// run is the life of an endpoint:
-//
-//	open the log ─► deliver … ctx is done ─► drain ─► refuse what comes ─► close the log
-//
-// Those of its tenants live as long.
-func (e *endpoint) run(ctx context.Context) {
-	defer e.stop()
-	log := e.queue.Open(ctx)
-	if log == nil {
-		return
-	}
-	e.open(log)
-	e.recover()
-	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	defer cancel()
-	var delivery sync.WaitGroup
-	if e.cfg.Peers != nil {
-		e.beginTurns(log)
-		delivery.Go(func() { e.takeTurns(work) })
-	}
-	delivery.Go(func() { e.queue.Run(work) })
-	delivery.Go(func() { deliver.Keep(ctx, e.tenants.list, func(ctx context.Context, x *endpoint) { x.run(ctx) }, nil) })
-	e.keepTime(ctx)
-	close(e.pace.ending)
-	e.queue.Drain(func() error { return nil })
-	e.stop()
-	cancel()
-	delivery.Wait()
-	e.queue.Close()
-	if e.tenant == "" {
-		e.settings.Load().closeIdle()
-	}
-}
-
-// open lets lines in.
-func (e *endpoint) open(log *queue.Log) {
-	if e.tenant == "" { // else they come from another log
-		e.past.Store(recall(log))
-	}
-	close(e.ready)
-}
-
-// keepTime remembers the endpoint's last hour until ctx is done.
-func (e *endpoint) keepTime(ctx context.Context) {
-	look := time.NewTicker(status.PointEvery)
-	defer look.Stop()
-	begun := time.Now()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case now := <-look.C:
-			e.queue.Remember(e.status(now), now)
-			if now.Sub(begun) > longPast {
-				e.past.Store(nil)
-			}
-		}
-	}
-}
-
-// stop makes the endpoint refuse what comes from now on.
-func (e *endpoint) stop() {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.stopped = true
-}
-
 // A pace keeps each lane from sending many small requests.
 type pace struct {
-	sent   [lanes]atomic.Int64 // when a lane last sent something, Unix ns
-	ending chan struct{}       // closed when the endpoint is to be drained
+	sent   [lanes]atomic.Int64 // last request of each lane, Unix ns
+	ending chan struct{}       // closed when the drain begins
 }
 
-// wait lets a lane wait for its turn: half of longest after its last request. What has
-// come in the meantime waits as long again at most, and goes with the next one.
+// wait returns half of longest after the lane's last request. Lines that arrive meanwhile wait as
+// long again at most.
 func (p *pace) wait(ctx context.Context, lane uint16, longest time.Duration) {
 	sent := &p.sent[lane%lanes]
 	defer func() { sent.Store(time.Now().UnixNano()) }()

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/writer"
 )
 
 // metrics are those of a Writer, under the names that dashboards know where there are
@@ -80,11 +81,7 @@ var (
 	lostBytes = describe("loki_write_dropped_bytes_total", "Bytes of them, as they were sent; those lost to the cap of the log aside.", "host", "tenant", "reason")
 	retries   = describe("loki_write_batch_retries_total", "Requests that failed and were to be made again.", "host", "tenant")
 
-	reasons        = describe("divvy_loki_write_dropped_lines_total", "Lines that were given up, by reason: what the receiver said of them, http_<status> of its answer, log_full, refused by the log, or unreadable.", "endpoint", "name", "reason")
-	backlog        = describe("divvy_loki_write_backlog_lines", "Lines in the log that the receiver has not taken.", "endpoint", "name")
-	backlogBytes   = describe("divvy_loki_write_backlog_bytes", "Bytes of them.", "endpoint", "name")
-	backlogSeconds = describe("divvy_loki_write_backlog_seconds", "Age of the oldest of them.", "endpoint", "name")
-	diskBytes      = describe("divvy_loki_write_log_disk_bytes", "Bytes of the log on disk.", "endpoint", "name")
+	backlog = writer.NewBacklogMetrics("divvy_loki_write_", "lines")
 )
 
 func describe(name, help string, labels ...string) *prometheus.Desc {
@@ -112,69 +109,49 @@ func knownReason(reason string) string {
 
 // Describe sends nothing but what there always is.
 func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{
-		sentLines, sentBytes, lostLines, lostBytes, retries,
-		reasons, backlog, backlogBytes, backlogSeconds, diskBytes,
-	} {
+	for _, d := range []*prometheus.Desc{sentLines, sentBytes, lostLines, lostBytes, retries} {
 		ch <- d
 	}
+	backlog.Describe(ch)
 }
 
 // Collect reads the endpoints.
 func (m *metrics) Collect(ch chan<- prometheus.Metric) {
-	byHost := map[string]*tally{}
-	for _, e := range m.writer.wanted.Load() {
-		s := e.status(time.Now())
+	byHost := map[string]*writer.Counter{}
+	for _, e := range m.writer.set.Handlers() {
+		s := e.Status(time.Now())
+		backlog.Collect(ch, e.Endpoint, s)
 		host := hostOf(s.URL)
 		if byHost[host] == nil {
-			byHost[host] = &tally{}
+			byHost[host] = &writer.Counter{}
 		}
-		byHost[host].merge(e.tally.byTenant())
-		byHost[host].lose(e.labelOf(""), deliver.FullReason, int(s.Dropped[deliver.FullReason]), 0)
-		for reason, n := range s.Dropped {
-			ch <- prometheus.MustNewConstMetric(reasons, prometheus.CounterValue, float64(n), s.URL, s.Name, reason)
-		}
-		gauge := func(d *prometheus.Desc, v float64) {
-			ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, s.URL, s.Name)
-		}
-		gauge(backlog, float64(s.Backlog))
-		gauge(backlogBytes, float64(s.Bytes))
-		gauge(backlogSeconds, s.Lag.Seconds())
-		gauge(diskBytes, float64(e.diskBytes()))
+		byHost[host].AddAll(&e.counter)
+		byHost[host].AddDropped(e.labelOf(""), deliver.FullReason, int(s.Dropped[deliver.FullReason]), 0)
 	}
-	for host, t := range byHost {
-		for tenant, f := range t.byTenant() {
-			collectFate(ch, f, host, tenant)
+	for host, counter := range byHost {
+		for tenant, counts := range counter.ByTenant() {
+			collectTenant(ch, counts, host, tenant)
 		}
 	}
 }
 
-// collectFate tells what became of the lines of one tenant.
-func collectFate(ch chan<- prometheus.Metric, f fate, host, tenant string) {
+// collectTenant sends the counters of one tenant.
+func collectTenant(ch chan<- prometheus.Metric, c writer.Counts, host, tenant string) {
 	counter := func(d *prometheus.Desc, n int64, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(n), append([]string{host, tenant}, labels...)...)
 	}
-	counter(sentLines, f.sent.lines)
-	counter(sentBytes, f.sent.bytes)
-	counter(retries, f.retries)
-	dropped := map[string]lot{}
+	counter(sentLines, c.Sent.Items)
+	counter(sentBytes, c.Sent.Bytes)
+	counter(retries, c.Retries)
+	dropped := map[string]writer.Amount{}
 	for _, reason := range knownReasons {
-		dropped[reason] = lot{}
+		dropped[reason] = writer.Amount{}
 	}
-	for reason, l := range f.dropped {
-		dropped[knownReason(reason)] = dropped[knownReason(reason)].plus(l)
+	for reason, amount := range c.Dropped {
+		dropped[knownReason(reason)] = dropped[knownReason(reason)].Plus(amount)
 	}
-	for reason, l := range dropped {
-		counter(lostLines, l.lines, reason)
-		counter(lostBytes, l.bytes, reason)
+	for reason, amount := range dropped {
+		counter(lostLines, amount.Items, reason)
+		counter(lostBytes, amount.Bytes, reason)
 	}
-}
-
-// diskBytes returns what the logs of an endpoint take on disk.
-func (e *endpoint) diskBytes() int64 {
-	n := e.queue.Stats().DiskBytes
-	for _, x := range e.tenants.list.Load() {
-		n += x.queue.Stats().DiskBytes
-	}
-	return n
 }

@@ -94,7 +94,7 @@ func killOnce(t *testing.T, seed uint64) int {
 		}
 	}
 	again := 0
-	if p := next.wanted.Load()[0].past.Load(); p != nil {
+	if p := next.set.Handlers()[0].past.Load(); p != nil {
 		for _, list := range p.of {
 			for _, k := range list {
 				if k.came {

@@ -449,8 +449,8 @@ func TestUpdateLosesNothing(t *testing.T) {
 	})
 }
 
-// Who has begun to append before an endpoint was replaced appends to the one that has its log.
-func TestHeirTakesWhatComesLate(t *testing.T) {
+// An append that has begun before a reload reaches the queue.
+func TestAppendSpansAReload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, func(c *Config) {
 			other := c.Endpoints[0]
@@ -458,7 +458,7 @@ func TestHeirTakesWhatComesLate(t *testing.T) {
 			c.Endpoints = append(c.Endpoints, other)
 		})
 		synctest.Wait()
-		before, cfg := g.wanted.Load(), g.cfg
+		before, cfg := g.set.Handlers(), g.cfg
 		cfg.Endpoints = slices.Clone(cfg.Endpoints)
 		cfg.Endpoints[0].MaxBytes = 1 << 30
 		if err := g.Update(cfg); err != nil {

@@ -95,7 +95,6 @@ type request struct {
 	raw    int // length of body before compression
 	lines  int
 	blocks []block
-	loan   *loan // whose memory body is; nil: it is nobody else's
 }
 
 // errMixed says that records have several tenants: each needs a request of its own.

@@ -1,69 +1,71 @@
 package push
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/httpsend"
 	"github.com/divvy-collector/divvy/queue"
 )
 
 var _ deliver.Signal = (*endpoint)(nil)
 
-// Open checks a record of the log. One whose tenant is not that of the record before it in
-// its lane takes a whole request, so that it does not go with that one.
+// Open checks a record of the queue.
 func (e *endpoint) Open(rec queue.Record) (items int, err error) {
 	b, err := readBlock(rec)
-	if err != nil {
-		return 0, err
-	}
-	e.crowd.meet(b.tenant)
-	before, any := e.last[rec.Lane]
-	e.last[rec.Lane] = b.tenant
-	if any && before != b.tenant {
-		return room(e.settings.Load().BatchBytes) + 1, nil
-	}
-	return room(b.raw), nil
+	return toItems(b.raw), err
 }
 
-// Post sends recs in one request, unless their tenant waits apart.
+// Post sends recs in one request.
 func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Try) deliver.Answer {
-	l := e.lender.lend()
-	defer l.leave()
-	r, err := merge(recs, l.text)
+	buffer := httpsend.NewBuffer()
+	defer buffer.Release()
+	r, err := merge(recs, buffer.Bytes)
 	switch {
 	case errors.Is(err, errMixed):
 		return e.postEach(ctx, recs, try)
 	case err != nil:
 		return deliver.Answer{Outcome: deliver.Rejected, Code: deliver.UnreadableReason, Text: err.Error()}
 	}
-	l.text, r.loan = r.body, l
-	if x := e.tenants.waiting(r.tenant); x != nil {
-		return x.take(ctx, recs)
-	}
-	set := e.settings.Load()
-	if try.Before == 0 && recs[0].Lanes == lanes && 2*r.raw < set.BatchBytes && e.awaited.Load() == 0 {
-		e.pace.wait(ctx, recs[0].Lane, set.BatchWait)
+	buffer.Bytes = r.body
+	c := e.config.Load()
+	if try.Before == 0 && recs[0].Lanes == lanes && 2*r.raw < c.BatchBytes && e.awaited.Load() == 0 {
+		e.pace.wait(ctx, recs[0].Lane, c.BatchWait)
 	}
 	begin := time.Now()
-	reply := set.post(ctx, r, try.Before)
-	e.metrics.observe(set.URL, e.labelOf(r.tenant), r, reply, time.Since(begin))
-	v := classify(reply, r.lines, set.Retry429)
+	reply := e.Client().Post(ctx, httpsend.Request{Header: c.buildHeader(r.tenant), Buffer: buffer, Attempt: try.Before})
+	e.metrics.observe(c.URL, e.labelOf(r.tenant), r, reply, time.Since(begin))
+	v := classify(reply, r.lines, c.Retry429)
 	if v.Outcome == deliver.Stored {
 		v.lost = e.countLost(recs, v.reason, reply.Text, v.lost)
 	}
-	if ofTenant(reply, v.Outcome) {
-		if x := e.setApart(r.tenant); x != nil {
-			return x.take(ctx, recs)
-		}
-		if insistsOnLess(reply, try.Before, r.raw) {
-			v.Outcome = deliver.TooLarge
-		}
+	e.countResult(r, reply, v)
+	a := reply.Answer(v.Outcome, v.Blame)
+	a.Size = r.raw
+	return a
+}
+
+// buildHeader returns the header of a request for a tenant as records name it.
+func (c *Endpoint) buildHeader(tenant string) []httpsend.Field {
+	header := append(make([]httpsend.Field, 0, 2), httpsend.Field{Name: "Content-Type", Value: "application/x-protobuf"})
+	if tenant = cmp.Or(tenant, c.Tenant); tenant != "" {
+		header = append(header, httpsend.Field{Name: headerTenant, Value: tenant})
 	}
-	e.book(r, reply, v)
-	return reply.Answer(v.Outcome, v.Blame)
+	return header
+}
+
+// probe sends a request without lines, for a tenant that is likely to be admitted.
+func (e *endpoint) probe(ctx context.Context) deliver.Answer {
+	tenant := e.accepted.Load()
+	if tenant == nil {
+		tenant = new(e.crowd.any())
+	}
+	emptySnappyBlock := []byte{0}
+	reply := e.Client().Post(ctx, httpsend.Request{Header: e.config.Load().buildHeader(*tenant), Body: emptySnappyBlock})
+	return reply.Answer(reply.Outcome(), deliver.Unnamed)
 }
 
 // postEach sends recs, which have several tenants, one after the other. That happens where
@@ -80,45 +82,29 @@ func (e *endpoint) postEach(ctx context.Context, recs []queue.Record, try delive
 	return a
 }
 
-// take appends recs to the log of a tenant that waits apart. For the endpoint whose turn it
-// was they are delivered then, so it returns once they are on disk: where that refuses, they
-// wait in memory, and the other log must not forget them.
-func (e *endpoint) take(ctx context.Context, recs []queue.Record) deliver.Answer {
-	if err := e.append(ctx, recs); err != nil {
-		return deliver.Answer{Outcome: deliver.Failed, Code: "apart", Text: fmt.Sprintf("keep the lines of tenant %q apart: %v", e.tenant, err)}
-	}
-	for e.queue.Stats().Degraded != nil {
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
-			return deliver.Answer{Outcome: deliver.Failed, Unheard: true}
-		}
-	}
-	return deliver.Answer{Outcome: deliver.Taken}
-}
-
-// book counts what became of a request.
-func (e *endpoint) book(r request, reply deliver.Reply, v verdict) {
+// countResult counts the result of a request.
+func (e *endpoint) countResult(r request, reply deliver.Reply, v verdict) {
 	name := e.labelOf(r.tenant)
 	switch v.Outcome {
 	case deliver.Taken:
-		e.tally.send(name, r.lines, len(r.body))
-		e.metrics.arrived(e.settings.Load().URL, name, r)
+		e.counter.AddSent(name, r.lines, len(r.body))
+		e.metrics.arrived(e.config.Load().URL, name, r)
+		e.accepted.Store(new(r.tenant))
 	case deliver.Stored:
 		lost := len(r.body) * v.lost / max(1, r.lines)
-		e.tally.send(name, r.lines-v.lost, len(r.body)-lost)
-		e.tally.lose(name, v.reason, v.lost, lost)
-		e.tell(v.lost, reply.Text)
+		e.counter.AddSent(name, r.lines-v.lost, len(r.body)-lost)
+		e.counter.AddDropped(name, v.reason, v.lost, lost)
+		e.logRejection(v.lost, reply.Text)
 	case deliver.Failed, deliver.Barred:
-		e.tally.retry(name)
+		e.counter.AddRetry(name)
 	}
 }
 
-// tell logs that lines were refused, once a minute: the log may be what is sent.
-func (e *endpoint) tell(lines int, why string) {
-	now, last := time.Now().Unix(), e.told.Load()
-	if now-last >= 60 && e.told.CompareAndSwap(last, now) {
-		e.log.Warn("the receiver rejects lines; they are discarded, the others are stored", "lines", lines, "reason", why)
+// logRejection warns of rejected lines once a minute, because the warning may be sent as well.
+func (e *endpoint) logRejection(lines int, why string) {
+	now, last := time.Now().Unix(), e.logged.Load()
+	if now-last >= 60 && e.logged.CompareAndSwap(last, now) {
+		e.Logger().Warn("the receiver rejects lines; they are discarded, the others are stored", "lines", lines, "reason", why)
 	}
 }
 
@@ -151,7 +137,7 @@ func (e *endpoint) Dropped(recs []queue.Record, reason string) {
 	for _, mixed := range recs {
 		for _, rec := range split(mixed) {
 			b, _ := readBlock(rec) // one that cannot be read has no tenant
-			e.tally.lose(e.labelOf(b.tenant), reason, int(rec.Items), len(rec.Payload))
+			e.counter.AddDropped(e.labelOf(b.tenant), reason, int(rec.Items), len(rec.Payload))
 		}
 	}
 }

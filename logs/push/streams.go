@@ -228,10 +228,3 @@ func (c *crowd) any() string {
 	}
 	return ""
 }
-
-// many reports whether there is more than one.
-func (c *crowd) many() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return len(c.tenants) > 1
-}

@@ -82,8 +82,8 @@ func TestSingleTenantHasOneLog(t *testing.T) {
 				g.append(fmt.Sprint("0 ", n), "pod", "a")
 				time.Sleep(time.Second)
 			}
-			if n := len(g.wanted.Load()[0].tenants.list.Load()); n != 0 {
-				t.Errorf("%d logs of tenants", n)
+			if names, _ := g.cfg.FS.List(g.cfg.Endpoints[0].place().Dir("log") + ".tenants"); len(names) != 0 {
+				t.Errorf("queues of tenants: %q", names)
 			}
 			g.Fault(nil)
 			time.Sleep(5 * time.Minute)

@@ -6,16 +6,15 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/queue"
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // A Writer sends lines to the endpoints of its Config. It is a logs.Sink. Any number of
@@ -27,7 +26,7 @@ type Writer struct {
 	crowd    crowd
 	encoders sync.Pool    // of *encoder
 	most     atomic.Int64 // bytes of lines in a record
-	wanted   *cell.Cell[[]*endpoint]
+	set      *writer.Set[Endpoint, *endpoint]
 }
 
 var _ logs.Sink = (*Writer)(nil)
@@ -38,16 +37,19 @@ var errStopped = fmt.Errorf("loki.write has stopped: %w", logs.ErrGone)
 // New returns a Writer. It reads no more than the certificates that cfg names; logs are
 // opened by Run, and Append waits for that.
 func New(cfg Config) (*Writer, error) {
-	if cfg.FS == nil {
-		cfg.FS = vfs.OS()
-	}
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	w := &Writer{cfg: cfg, wanted: cell.New[[]*endpoint](nil)}
+	w := &Writer{cfg: cfg}
 	w.streams.log, w.streams.crowd = cfg.Log, &w.crowd
 	w.encoders.New = func() any { return &encoder{} }
 	w.metrics = newMetrics(w)
+	if cfg.Cluster == nil && cfg.Peers != nil {
+		cfg.Cluster = &writer.Cluster{Peers: cfg.Peers, Send: cfg.Tell}
+	}
+	w.set = writer.NewSet(writer.Config{
+		Dir: cfg.Dir, FS: cfg.FS, Log: cfg.Log, Items: "lines", Drain: cfg.Drain, Dial: cfg.Dial, Cluster: cfg.Cluster,
+	}, buildSettings, w.newEndpoint)
 	if err := w.Update(cfg); err != nil {
 		return nil, err
 	}
@@ -55,66 +57,70 @@ func New(cfg Config) (*Writer, error) {
 	return w, nil
 }
 
-// Update replaces external labels and endpoints. An endpoint that is the same keeps
-// running, and one of the same name, or of the same URL and without a name, keeps its log.
-// One that is gone is drained like at the end of Run; what it could not deliver stays on
-// disk. After an error nothing has changed. One Update at a time.
+// Update replaces external labels and endpoints. An endpoint with the same name, or with the same
+// URL and no name, keeps running with its queue. A removed one is drained, and the rest stays on
+// disk. After an error nothing has changed. Update must not be called concurrently with itself.
 func (w *Writer) Update(cfg Config) error {
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
-	before := map[deliver.Place]*endpoint{}
-	for _, e := range w.wanted.Load() {
-		before[e.settings.Load().place()] = e
-	}
-	all := make([]*settings, len(cfg.Endpoints))
-	most := maxRecord
+	configs := make([]Endpoint, len(cfg.Endpoints))
 	for i, e := range cfg.Endpoints {
-		s, err := w.settings(e.withDefaults(), before[e.place()])
-		if err != nil {
-			return fmt.Errorf("configure endpoint %q: %w", e.place().Title(), err)
-		}
-		all[i], most = s, min(most, s.BatchBytes)
+		configs[i] = e.withDefaults()
 	}
-	endpoints := make([]*endpoint, len(all))
-	for i, s := range all {
-		e := before[s.place()]
-		if e == nil {
-			e = newEndpoint(&w.cfg, s, &w.crowd, w.metrics)
-		}
-		e.configure(s)
-		endpoints[i] = e
+	if err := w.set.Update(configs); err != nil {
+		return err
+	}
+	most := maxRecord
+	for _, c := range configs {
+		most = min(most, c.BatchBytes)
 	}
 	w.most.Store(int64(most))
 	w.streams.configure(cfg.ExternalLabels)
-	w.wanted.Set(endpoints)
 	return nil
 }
 
-// settings returns the settings of e; those of old if they are the same.
-func (w *Writer) settings(e Endpoint, old *endpoint) (*settings, error) {
-	if old != nil {
-		if s := old.settings.Load(); reflect.DeepEqual(s.Endpoint, e) {
-			return s, nil
+// Run sends until ctx is done, then delivers the rest within Config.Drain or hands it to a peer.
+// It returns nil when every endpoint has stopped. It must be called once.
+func (w *Writer) Run(ctx context.Context) error {
+	w.set.Run(ctx)
+	return nil
+}
+
+// Status is the state of one endpoint, which counts lines.
+type Status = deliver.Status
+
+// Status returns the state of each endpoint, in the order of the Config.
+func (w *Writer) Status() []Status { return w.set.Status() }
+
+// History returns the last hour of an endpoint that Status names.
+func (w *Writer) History(name string) []status.Point { return w.set.History(name) }
+
+// Opened reports whether appended lines survive a crash. Run opens the queues.
+func (w *Writer) Opened() bool { return w.set.IsOpen() }
+
+// Health returns why the Writer does not do its work, or nil, and since when that is so.
+func (w *Writer) Health() (since time.Time, err error) { return w.set.Health() }
+
+// Told takes a message from the Writer of another node. It returns at once.
+func (w *Writer) Told(node string, note []byte) { w.set.ReceiveMessage(node, note) }
+
+// ReceiveBacklog stores a part of the backlog of another node, which must be a member of the cluster.
+func (w *Writer) ReceiveBacklog(ctx context.Context, request []byte) error {
+	return w.set.ReceiveBacklog(ctx, request)
+}
+
+// Delivered waits for each endpoint in turn: see logs.Deliverer.
+func (w *Writer) Delivered(ctx context.Context) error {
+	for _, e := range w.set.Handlers() {
+		if err := e.WaitOpen(ctx); err != nil {
+			return err
+		}
+		if err := e.Main().Settled(ctx); err != nil {
+			return err
 		}
 	}
-	return newSettings(e, w.cfg.Dial)
-}
-
-// Run sends until ctx is done, then delivers what is left within Config.Drain. It returns
-// nil when every endpoint has stopped. It must be called once.
-func (w *Writer) Run(ctx context.Context) error {
-	deliver.Keep(ctx, w.wanted, func(ctx context.Context, e *endpoint) { e.run(ctx) }, w.tellOfStrays)
 	return nil
-}
-
-// tellOfStrays warns of lines that no endpoint delivers any more.
-func (w *Writer) tellOfStrays() {
-	var used []deliver.Place
-	for _, e := range w.wanted.Load() {
-		used = append(used, e.settings.Load().place())
-	}
-	deliver.TellOfStrays(w.cfg.FS, w.cfg.Dir, used, w.cfg.Log, "lines")
 }
 
 // Append returns nil once list is in a log: it survives the process then. It waits for logs
@@ -122,7 +128,7 @@ func (w *Writer) tellOfStrays() {
 // them drops them, counted. If the disk takes nothing, lines that cannot be read again wait in
 // memory; of others there is a batch of each source, and Append waits until it is delivered.
 func (w *Writer) Append(ctx context.Context, list []logs.Entry) error {
-	endpoints := w.wanted.Load()
+	endpoints := w.set.Handlers()
 	if len(list) == 0 || len(endpoints) == 0 {
 		return nil
 	}
@@ -136,7 +142,7 @@ func (w *Writer) Append(ctx context.Context, list []logs.Entry) error {
 	}
 	if c.giants > 0 {
 		for _, e := range endpoints {
-			e.tally.lose(e.labelOf(""), lineTooLong, c.giants, 0)
+			e.counter.AddDropped(e.labelOf(""), lineTooLong, c.giants, 0)
 		}
 	}
 	w.cfg.Flow.Add(len(list))
@@ -153,13 +159,11 @@ func (w *Writer) keep(ctx context.Context, endpoints []*endpoint, list []logs.En
 	var took, refused []*endpoint
 	for _, e := range endpoints {
 		err := w.give(ctx, e, list, recs)
-		if errors.Is(err, errStopped) {
-			if heir := w.heirOf(e); heir != nil {
-				e, err = heir, w.give(ctx, heir, list, recs)
-			}
+		if errors.Is(err, writer.ErrStopped) {
+			err = errStopped
 		}
 		if err != nil {
-			errs = append(errs, fmt.Errorf("append to endpoint %q: %w", e.settings.Load().place().Key(), err))
+			errs = append(errs, fmt.Errorf("append to endpoint %q: %w", e.config.Load().place().Key(), err))
 			refused = append(refused, e)
 			continue
 		}
@@ -180,13 +184,13 @@ func (w *Writer) keep(ctx context.Context, endpoints []*endpoint, list []logs.En
 // awaitSafety waits until one of endpoints has what it took on disk, or delivered it.
 func awaitSafety(ctx context.Context, endpoints []*endpoint) error {
 	for _, e := range endpoints {
-		if e.queue.Kept(math.MaxUint64) { // there is nothing but on disk
+		if e.Main().Kept(math.MaxUint64) { // there is nothing but on disk
 			return nil
 		}
 	}
 	ends := make([]uint64, len(endpoints))
 	for i, e := range endpoints {
-		ends[i] = e.queue.End()
+		ends[i] = e.Main().End()
 		e.awaited.Add(1)
 		defer e.awaited.Add(-1)
 	}
@@ -199,7 +203,7 @@ func awaitSafety(ctx context.Context, endpoints []*endpoint) error {
 			return fmt.Errorf("wait until the disk has room, or the lines are delivered: %w", ctx.Err())
 		}
 		for i, e := range endpoints {
-			if e.queue.Kept(ends[i]) {
+			if e.Main().Kept(ends[i]) {
 				return nil
 			}
 		}
@@ -211,7 +215,7 @@ const safetyEvery = 20 * time.Millisecond
 
 // give writes list, which is encoded as recs, to the log of e, but for lines that are there.
 func (w *Writer) give(ctx context.Context, e *endpoint, list []logs.Entry, recs []queue.Record) error {
-	if err := e.awaitLog(ctx); err != nil {
+	if err := e.WaitOpen(ctx); err != nil {
 		return err
 	}
 	if o := list[0].Origin; o != nil && o.Moves && !e.moves.Load() {
@@ -226,21 +230,11 @@ func (w *Writer) give(ctx context.Context, e *endpoint, list []logs.Entry, recs 
 		recs = c.encode(s.fresh, &w.streams, int(w.most.Load()), time.Now().UnixMilli())
 		c.more = nil // there may be no record
 	}
-	err := e.append(ctx, recs)
+	err := e.Append(ctx, recs...)
 	if err != nil {
 		past.forgive(s)
 	}
 	return err
-}
-
-// heirOf returns the endpoint that has taken over the log of e, or nil.
-func (w *Writer) heirOf(e *endpoint) *endpoint {
-	for _, other := range w.wanted.Load() {
-		if other != e && other.settings.Load().place().Key() == e.settings.Load().place().Key() {
-			return other
-		}
-	}
-	return nil
 }
 
 // show tells those who watch of the lines.

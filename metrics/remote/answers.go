@@ -29,11 +29,6 @@ var phrases = []phrase{
 	{"bytes limit", deliver.TooLarge, 0, "Prometheus 3.14"},
 	{"too big unpacked request", deliver.TooLarge, 0, "VictoriaMetrics 1.150"},
 
-	// About the way to the receiver.
-	{"http request to an https server", deliver.Barred, 0, "servers written in Go"},
-	{"http request was sent to https port", deliver.Barred, 0, "nginx 1.22"},
-	{"<html", deliver.Barred, 0, "pages that proxies make for browsers"},
-
 	// About the tenant, or the receiver as a whole.
 	{"too many ha", deliver.Rejected, 0, "Cortex 1.21, Mimir 3, Amazon's service"},
 	{"too-many-ha", deliver.Rejected, 0, "Mimir 3"},
@@ -74,7 +69,7 @@ func classify(r reply, kind uint8, q Queue) (deliver.Outcome, deliver.Blame) {
 	o := r.Outcome()
 	text := strings.ToLower(r.Text)
 	switch {
-	case o == deliver.Barred && q.DropBarred:
+	case o == deliver.Barred && q.DropBarred && !r.IsMisdirected():
 		return deliver.Rejected, 0
 	case r.Status == http.StatusTooManyRequests:
 		// Some receivers answer so where there is no room for one more series, and
@@ -95,6 +90,11 @@ func classify(r reply, kind uint8, q Queue) (deliver.Outcome, deliver.Blame) {
 		return p.Outcome, p.Blame
 	}
 	return o, 0
+}
+
+// isConflict reports whether a rejection with the given text and blame suggests a second writer.
+func isConflict(text string, blame deliver.Blame) bool {
+	return blame == deliver.OutOfOrder || blame == deliver.OfValue && strings.Contains(meaning(strings.ToLower(text)).text, "duplicate")
 }
 
 // meaning returns the phrase that a text has. One that has none is about something

@@ -1,7 +1,9 @@
 package remote
 
 import (
+	"context"
 	"fmt"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -14,14 +16,18 @@ import (
 
 // benchWriter returns a Writer that does not send, with its log open, and the
 // batches of 50 targets of 200 series.
-func benchWriter(b *testing.B, message string) (*Writer, *queue.Log, []telemetry.Batch) {
+func benchWriter(b *testing.B, message string) (*Writer, []telemetry.Batch) {
 	w, err := New(Config{Endpoints: []Endpoint{{URL: "http://a/", Message: message, MaxBytes: 256 << 20}}, Dir: b.TempDir()})
 	if err != nil {
 		b.Fatal(err)
 	}
 	e := w.endpoint()
-	log := e.queue.Open(b.Context())
-	b.Cleanup(e.queue.Close)
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { _ = w.Run(ctx) })
+	<-e.Opened()
+	resume := e.Main().Suspend()
+	b.Cleanup(func() { resume(); cancel(); running.Wait() })
 	batches := make([]telemetry.Batch, 50)
 	for i := range batches {
 		batches[i] = telemetry.Batch{Key: uint64(i), Epoch: w.Epoch()}
@@ -30,7 +36,7 @@ func benchWriter(b *testing.B, message string) (*Writer, *queue.Log, []telemetry
 			batches[i].Samples = append(batches[i].Samples, telemetry.Sample{Handle: h, T: 1_700_000_000_000, V: float64(n % 7)})
 		}
 	}
-	return w, log, batches
+	return w, batches
 }
 
 // cpuTime is what this process has used, so that a busy machine does not spoil
@@ -50,7 +56,7 @@ func report(b *testing.B, start time.Duration, samples int) {
 
 // benchAppend measures what a sample costs from Append until it is on disk.
 func benchAppend(b *testing.B, message string) {
-	w, log, batches := benchWriter(b, message)
+	w, batches := benchWriter(b, message)
 	b.ReportAllocs()
 	samples, round, start := 0, int64(0), cpuTime()
 	for b.Loop() {
@@ -69,16 +75,12 @@ func benchAppend(b *testing.B, message string) {
 			b.Fatal(err)
 		}
 		// Nothing sends: what was written is taken for delivered.
-		for log.Stats().Records > int64(log.Stats().InFlight) {
-			entry, err := log.Next(b.Context())
-			if err != nil {
-				b.Fatal(err)
-			}
-			log.Ack(entry.Seq)
+		if err := w.endpoint().Main().Export(func([]queue.Record) error { return nil }); err != nil {
+			b.Fatal(err)
 		}
 	}
 	report(b, start, samples)
-	b.ReportMetric(float64(w.endpoint().queue.Stats().DiskBytes)/float64(samples), "B/sample")
+	b.ReportMetric(float64(w.endpoint().Stats().DiskBytes)/float64(samples), "B/sample")
 }
 
 func BenchmarkAppendToDisk1(b *testing.B) { benchAppend(b, Message1) }
@@ -86,7 +88,7 @@ func BenchmarkAppendToDisk2(b *testing.B) { benchAppend(b, Message2) }
 
 // benchEncode measures the encoder alone.
 func benchEncode(b *testing.B, message string) {
-	w, _, batches := benchWriter(b, message)
+	w, batches := benchWriter(b, message)
 	e := w.endpoint()
 	b.ReportAllocs()
 	samples, start := 0, cpuTime()
@@ -108,7 +110,7 @@ func BenchmarkEncode2(b *testing.B) { benchEncode(b, Message2) }
 
 // BenchmarkResolve measures a series that is held already.
 func BenchmarkResolve(b *testing.B) {
-	w, _, _ := benchWriter(b, Message1)
+	w, _ := benchWriter(b, Message1)
 	lset := target(1, 1)
 	b.ReportAllocs()
 	for b.Loop() {

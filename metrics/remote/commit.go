@@ -21,7 +21,7 @@ type work struct {
 // token is a wait for the disk, so it can be cancelled, unlike that for a lock.
 func (e *endpoint) commit(ctx context.Context) error {
 	select {
-	case <-e.queue.Opened():
+	case <-e.Opened():
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -55,7 +55,7 @@ func (w *work) commit(e *endpoint) error {
 	if len(w.records) == 0 {
 		return nil
 	}
-	if err := e.queue.Append(w.records...); err != nil {
+	if err := e.Append(context.Background(), w.records...); err != nil {
 		w.arena = nil
 		e.retain(w.records)
 		return err
@@ -73,7 +73,7 @@ func (e *endpoint) judge(v wire.Verdict) {
 	e.metrics.damaged.Add(float64(v.Damaged))
 	e.metrics.torn.Add(float64(v.Torn))
 	if v.Damaged+v.Torn > 0 && e.distrust.CompareAndSwap(false, true) {
-		e.log.Error("samples were not encoded as they should be, which a check has found and put right; "+
+		e.Logger().Error("samples were not encoded as they should be, which a check has found and put right; "+
 			"this endpoint is written to by a slower path from now on: please report it, and test the memory of this machine",
 			"pieces", v.Damaged, "series_with_wrong_labels", v.Torn)
 	}
@@ -183,7 +183,7 @@ func (e *endpoint) keepCommitting(done <-chan struct{}) {
 		case <-done:
 			return
 		}
-		e.queue.Disk(e.commit(context.Background()))
+		e.Main().Disk(e.commit(context.Background()))
 	}
 }
 
@@ -193,12 +193,12 @@ func (e *endpoint) settle(ctx context.Context) error {
 	if err := e.commit(ctx); err != nil {
 		return err
 	}
-	return e.queue.Settled(ctx)
+	return e.Main().Settled(ctx)
 }
 
 // addMetadata puts the metadata of list into blocks of their own.
 func (e *endpoint) addMetadata(list []telemetry.Metadata) {
-	set, now := e.settings.Load(), time.Now().UnixMilli()
+	set, now := e.config.Load(), time.Now().UnixMilli()
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for len(list) > 0 {

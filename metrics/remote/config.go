@@ -20,6 +20,7 @@ import (
 	"github.com/prometheus/sigv4"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/vfs"
 )
@@ -44,6 +45,7 @@ type Config struct {
 	Live     *live.Feed            // told of the samples as they are written; may be nil
 	Flow     *live.Flow            // how many there are; may be nil
 	Dial     func(ctx context.Context, network, addr string) (net.Conn, error)
+	Cluster  *writer.Cluster // nil: there are no other nodes
 }
 
 // An Endpoint is one receiver.
@@ -56,6 +58,7 @@ type Endpoint struct {
 	Exemplars        bool              // send exemplars; else they are dropped and counted
 	NativeHistograms bool              // send native histograms; else they are dropped and counted
 	MaxBytes         int64             // cap of the log on disk; 0: the default of package queue
+	Window           time.Duration     // how much older than its newest sample the receiver accepts one; 0: any age and order
 	RoundRobinDNS    bool              // connect to a random address of the host, not the first
 
 	Queue    Queue
@@ -117,9 +120,7 @@ func (e Endpoint) place() deliver.Place {
 	return deliver.Place{Name: e.Name, URL: e.URL, MaxBytes: e.MaxBytes}
 }
 
-func (e Endpoint) key() string      { return e.place().Key() }
-func (e Endpoint) title() string    { return e.place().Title() }
-func (e Endpoint) redacted() string { return e.place().Redacted() }
+func (e Endpoint) title() string { return e.place().Title() }
 
 // Validate reports everything that is wrong with c, joined.
 func (c Config) Validate() error {
@@ -186,7 +187,7 @@ func (e Endpoint) durationError() error {
 		name  string
 		value time.Duration
 	}{
-		{"remote_timeout", e.Timeout}, {"send_interval", e.Metadata.Interval}, {"sample_age_limit", e.Queue.SampleMaxAge},
+		{"remote_timeout", e.Timeout}, {"order_window", e.Window}, {"send_interval", e.Metadata.Interval}, {"sample_age_limit", e.Queue.SampleMaxAge},
 	} {
 		if d.value < 0 {
 			return fmt.Errorf("%s is %s: it must not be negative", d.name, d.value)
@@ -228,8 +229,8 @@ func (e Endpoint) authError() error {
 	return nil
 }
 
-// sameClient reports whether a and b differ at most in their rules.
-func sameClient(a, b Endpoint) bool {
+// equalButForRules reports whether a and b differ at most in their rules.
+func equalButForRules(a, b Endpoint) bool {
 	a.Rules, b.Rules = nil, nil
 	return reflect.DeepEqual(a, b)
 }

@@ -212,7 +212,7 @@ func TestAReceiverThatTakesNothingIsLeftAlone(t *testing.T) {
 		if n := len(g.rcv.seen()); n > 60 {
 			t.Errorf("%d requests in a minute", n)
 		}
-		if n := g.endpoint().queue.Stats().Records; n != 4 {
+		if n := g.endpoint().Stats().Records; n != 4 {
 			t.Errorf("%d records wait; want all 4", n)
 		}
 		if n := valueOf(g.endpoint().metrics.refused.WithLabelValues(unaskedReason)); n != 0 {
@@ -541,7 +541,7 @@ func TestHealthTellsRefusalFromFailure(t *testing.T) {
 		if _, err := g.Health(); err == nil || !strings.Contains(err.Error(), "rejects samples") {
 			t.Errorf("health: %v; want that samples are refused", err)
 		}
-		if n := g.endpoint().queue.Failures(); n != 0 {
+		if n := g.endpoint().Main().Failures(); n != 0 {
 			t.Errorf("%d failures, though the receiver answers", n)
 		}
 		g.rcv.answers(nil)

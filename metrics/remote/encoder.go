@@ -15,7 +15,7 @@ import (
 type encoder struct {
 	e       *endpoint
 	st      *state
-	set     *settings
+	set     *Endpoint
 	lane    int
 	kind    uint8       // of the blocks
 	variant int         // of the endpoint in the current generation
@@ -25,7 +25,7 @@ type encoder struct {
 }
 
 // newEncoder returns an encoder for one batch.
-func newEncoder(e *endpoint, st *state, set *settings, lane int) encoder {
+func newEncoder(e *endpoint, st *state, set *Endpoint, lane int) encoder {
 	c := encoder{e: e, st: st, set: set, lane: lane, kind: e.kind()}
 	c.variant, c.known = st.current.of[e]
 	return c
@@ -184,7 +184,7 @@ func (c *encoder) countOmitted(why omission, n int) {
 	}
 	counter := c.e.metrics.droppedHistograms.WithLabelValues(string(why))
 	if valueOf(counter) == 0 {
-		c.e.log.Warn(remedies[why])
+		c.e.Logger().Warn(remedies[why])
 	}
 	counter.Add(float64(n))
 }

@@ -1,21 +1,18 @@
 package remote
 
 import (
+	"context"
 	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/order"
+	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/metrics/remote/wire"
 	"github.com/divvy-collector/divvy/telemetry"
 )
-
-// settings is an Endpoint with its client. It is replaced, never changed.
-type settings struct {
-	Endpoint
-	client *client
-}
 
 // An endpoint is one receiver. It writes samples to the log that the engine delivers.
 //
@@ -31,9 +28,12 @@ type settings struct {
 // held over disk or network, nor over the compression of more than a hundred
 // kilobytes.
 type endpoint struct {
-	*sender
-	key   string
-	queue *deliver.Endpoint // the log, and how it is delivered
+	*writer.Endpoint
+	key      string
+	config   atomic.Pointer[Endpoint]
+	metrics  *metrics
+	version  version
+	families func() []telemetry.Metadata
 
 	kick     chan struct{} // signal: there is something to commit
 	full     chan struct{} // signal: there is enough to commit at once
@@ -61,42 +61,51 @@ const (
 // errBusy says that the disk, or a log that cannot be opened, is behind.
 var errBusy = errors.New("too many samples wait for the disk")
 
-// newEndpoint returns an endpoint that takes samples and does not send yet.
-func newEndpoint(cfg *Config, s *settings) *endpoint {
+// newEndpoint returns an endpoint that accepts samples and does not send yet.
+func (w *Writer) newEndpoint(shared *writer.Endpoint, c Endpoint) *endpoint {
 	e := &endpoint{
-		sender:     &sender{log: cfg.Log.With("endpoint", s.key(), "url", s.redacted())},
-		key:        s.key(),
+		Endpoint:   shared,
+		key:        c.place().Key(),
+		families:   w.families,
 		kick:       make(chan struct{}, 1),
 		full:       make(chan struct{}, 1),
 		committing: make(chan struct{}, 1),
-		lanes:      s.Queue.MinLanes,
+		lanes:      c.Queue.MinLanes,
 		audit:      wire.Audit{Every: auditEvery},
 	}
-	e.settings.Store(s)
-	e.queue = deliver.New(deliver.Config{
-		Place: s.place(), Root: cfg.Dir, FS: cfg.FS, Log: e.log,
-		Items: "samples", Merges: wire.KindWrite1, Drain: cfg.Drain,
-	}, e.sender, s.delivery())
-	e.metrics = newMetrics(e, cfg.Registry, s)
+	e.config.Store(&c)
+	e.metrics = newMetrics(e)
 	return e
 }
 
-// delivery returns what the engine is to know of the settings.
-func (s *settings) delivery() deliver.Settings {
-	q := s.Queue
-	return deliver.Settings{
-		Capacity: q.Capacity, MaxItems: q.MaxSamples, MinBackoff: q.MinBackoff, MaxBackoff: q.MaxBackoff, MaxAge: q.SampleMaxAge,
+// buildSettings returns the settings of the shared writer for c.
+func buildSettings(c Endpoint) writer.Settings {
+	q := c.Queue
+	return writer.Settings{
+		Place: c.place(),
+		Delivery: deliver.Settings{
+			Capacity: q.Capacity, MaxItems: q.MaxSamples, MinBackoff: q.MinBackoff, MaxBackoff: q.MaxBackoff, MaxAge: q.SampleMaxAge,
+		},
+		HTTP:        c.buildClientConfig(),
+		Order:       order.ForSamples(c.Window),
+		Destination: writer.HashDestination(c.URL, c.Headers, writer.FindUsername(c.HTTP)),
 	}
 }
 
-// configure replaces the settings. What is in the log goes where they say.
-func (e *endpoint) configure(s *settings) {
-	if old := e.settings.Swap(s); old.client != s.client {
-		old.client.close()
-		e.version.forget()
-		e.queue.Configure(s.delivery())
+// Protocol implements writer.Handler.
+func (e *endpoint) Protocol() writer.Protocol {
+	return writer.Protocol{
+		Signal: e, Queue: deliver.Config{Merges: wire.KindWrite1}, Probe: e.probe, Totals: e.metrics.readTotals,
+		Run: e.run, Flush: func() error { return e.commit(context.Background()) }, Stop: e.stop,
 	}
-	e.setLanes(max(s.Queue.MinLanes, min(e.laneCount(), s.Queue.MaxLanes)))
+}
+
+// Configure implements writer.Handler.
+func (e *endpoint) Configure(c Endpoint) {
+	if old := e.config.Swap(&c); !equalButForRules(*old, c) {
+		e.version.forget()
+	}
+	e.setLanes(max(c.Queue.MinLanes, min(e.laneCount(), c.Queue.MaxLanes)))
 }
 
 // laneCount returns the number of lanes that samples are written for now.
@@ -122,7 +131,7 @@ func (e *endpoint) setLanes(n int) {
 
 // append encodes b. The tables of st are locked for reading.
 func (e *endpoint) append(st *state, b *telemetry.Batch) error {
-	set := e.settings.Load()
+	set := e.config.Load()
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	switch {
@@ -145,7 +154,7 @@ func (e *endpoint) append(st *state, b *telemetry.Batch) error {
 }
 
 // openLocked returns the block of a lane with room for one more item.
-func (e *endpoint) openLocked(kind uint8, lane int, set *settings) *wire.Block {
+func (e *endpoint) openLocked(kind uint8, lane int, set *Endpoint) *wire.Block {
 	last := e.blocks[lane]
 	if last != nil && last.Kind == kind && last.Items() < set.Queue.MaxSamples {
 		return last

@@ -31,7 +31,7 @@ func newGeneration(external labels.Labels, endpoints []*endpoint) *generation {
 		of:       map[*endpoint]int{},
 	}
 	for _, e := range endpoints {
-		rules := e.settings.Load().Rules
+		rules := e.config.Load().Rules
 		key := rulesKey(rules)
 		v, known := g.variant[key]
 		if !known {
@@ -52,7 +52,7 @@ func (g *generation) serves(external labels.Labels, endpoints []*endpoint) bool 
 	}
 	for _, e := range endpoints {
 		v, known := g.of[e]
-		if !known || rulesKey(g.variants[v]) != rulesKey(e.settings.Load().Rules) {
+		if !known || rulesKey(g.variants[v]) != rulesKey(e.config.Load().Rules) {
 			return false
 		}
 	}

@@ -60,6 +60,18 @@ func each(t *testing.T, c receivers.Config, f func(t *testing.T, r *trial)) {
 	}
 }
 
+// checkOnlyRejectedSeriesWait checks that the main queue is current, and that the lag shows the
+// samples in the side queue.
+func (r *trial) checkOnlyRejectedSeriesWait() {
+	r.t.Helper()
+	if oldest := r.endpoint().Main().Stats().OldestTime; oldest != 0 && time.Since(time.UnixMilli(oldest)) > 20*time.Second {
+		r.t.Errorf("the main queue has a sample of %s ago", time.Since(time.UnixMilli(oldest)))
+	}
+	if s := r.Status()[0]; s.Apart > 0 && s.Lag < r.every {
+		r.t.Errorf("%d samples of rejected series wait, but the lag is %s", s.Apart, s.Lag)
+	}
+}
+
 // isOneOf reports for a series whether its number is one of those.
 func isOneOf(numbers ...int) func(string) bool {
 	return func(series string) bool {
@@ -131,9 +143,7 @@ func TestSeriesThatAreAlwaysRefusedDoNotHoldUpTheOthers(t *testing.T) {
 		if n := len(r.rcv.seen()) - before; n > 36*3/2 {
 			t.Errorf("%d requests for 36 scrapes", n)
 		}
-		if lag := r.Status()[0].Lag; lag > 20*time.Second {
-			t.Errorf("the lag is %s", lag)
-		}
+		r.checkOnlyRejectedSeriesWait()
 		good := numbered(0).String()
 		for _, s := range r.m.Samples(good) {
 			if n := r.m.Written(good, s.T); n != 1 && s.T >= minute {
@@ -157,9 +167,7 @@ func TestAReceiverWithoutRoomForMoreSeriesTakesThoseThatItHas(t *testing.T) {
 	each(t, receivers.Config{Series: 80}, func(t *testing.T, r *trial) {
 		r.scrape(4, 80)
 		r.scrape(40, 100)
-		if s := r.Status()[0]; s.Lag > 20*time.Second {
-			t.Errorf("the lag is %s", s.Lag)
-		}
+		r.checkOnlyRejectedSeriesWait()
 	})
 }
 
@@ -168,9 +176,7 @@ func TestAReceiverWithoutRoomForMoreSeriesTakesThoseThatItHas(t *testing.T) {
 func TestASeriesThatMakesTheReceiverFailCostsItself(t *testing.T) {
 	each(t, receivers.Config{Refusals: []receivers.Refusal{{Series: isOneOf(33), Cause: receivers.Crash}}}, func(t *testing.T, r *trial) {
 		r.scrape(40, 100)
-		if s := r.Status()[0]; s.Lag > 20*time.Second {
-			t.Errorf("the lag is %s", s.Lag)
-		}
+		r.checkOnlyRejectedSeriesWait()
 		r.m.SetFault(receivers.Fault{Status: 500})
 		r.scrape(1, 100)
 		before := len(r.rcv.seen())

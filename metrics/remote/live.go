@@ -13,7 +13,7 @@ func (w *Writer) showLocked(st *state, b *telemetry.Batch) {
 	if len(st.endpoints) == 0 {
 		return
 	}
-	enc := newEncoder(st.endpoints[0], st, st.endpoints[0].settings.Load(), 0)
+	enc := newEncoder(st.endpoints[0], st, st.endpoints[0].config.Load(), 0)
 	say := func(h telemetry.Handle, t int64, value any) {
 		line, ok := enc.line(h)
 		if !ok {

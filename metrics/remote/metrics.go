@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/metrics/remote/wire"
 	"github.com/divvy-collector/divvy/queue"
 )
@@ -14,7 +15,8 @@ import (
 // them where it has them. Counters move once per block or request, never once
 // per sample.
 type metrics struct {
-	registry prometheus.Registerer // nil: none
+	registry prometheus.Registerer // nil: they are not registered
+	url      string                // the label with which they are
 	all      []prometheus.Collector
 
 	samplesIn, exemplarsIn, histogramsIn                                 prometheus.Counter
@@ -34,15 +36,9 @@ type metrics struct {
 
 const storage = "prometheus_remote_storage_"
 
-// newMetrics returns the metrics of e, not registered yet. Their labels are the
-// ones that Prometheus has: remote_name and url.
-func newMetrics(e *endpoint, registry prometheus.Registerer, s *settings) *metrics {
+// newMetrics returns the metrics of e, not registered yet.
+func newMetrics(e *endpoint) *metrics {
 	m := &metrics{}
-	if registry != nil {
-		m.registry = prometheus.WrapRegistererWith(prometheus.Labels{
-			"remote_name": s.key(), "url": s.redacted(),
-		}, registry)
-	}
 	m.addFlow()
 	m.addState(e)
 	m.addOwn(e)
@@ -122,20 +118,20 @@ func (m *metrics) addState(e *endpoint) {
 	m.all = append(m.all, m.duration)
 	m.highest = newHighWater(m.gauge(storage+"queue_highest_timestamp_seconds", "Highest timestamp committed to the log, Unix seconds."))
 	m.highestSent = newHighWater(m.gauge(storage+"queue_highest_sent_timestamp_seconds", "Highest timestamp that the receiver took, Unix seconds."))
-	m.watch(storage+"shards", "Parallel senders at work.", func() float64 { return float64(e.queue.Senders()) })
+	m.watch(storage+"shards", "Parallel senders at work.", func() float64 { return float64(e.Main().Senders()) })
 	m.desired = m.gauge(storage+"shards_desired", "Parallel senders that new samples are written for.")
 	m.watch(storage+"samples_pending", "Samples and native histograms in the log that the receiver has not taken.",
-		func() float64 { return float64(e.queue.Stats().Items) })
+		func() float64 { return float64(e.Stats().Items) })
 	m.watch(storage+"exemplars_pending", "Exemplars in the log that the receiver has not taken; unknown after a restart, then 0.",
 		func() float64 { return m.pending(m.exemplarsIn, m.exemplarsSent, m.exemplarsFailed) })
 	m.watch(storage+"histograms_pending", "Native histograms in the log that the receiver has not taken; unknown after a restart, then 0.",
 		func() float64 { return m.pending(m.histogramsIn, m.histogramsSent, m.histogramsFailed) })
 	m.watch(storage+"shard_capacity", "Samples that one sender reads ahead.",
-		func() float64 { return float64(e.settings.Load().Queue.Capacity) })
-	m.watch(storage+"shards_max", "Most parallel senders.", func() float64 { return float64(e.settings.Load().Queue.MaxLanes) })
-	m.watch(storage+"shards_min", "Fewest parallel senders.", func() float64 { return float64(e.settings.Load().Queue.MinLanes) })
+		func() float64 { return float64(e.config.Load().Queue.Capacity) })
+	m.watch(storage+"shards_max", "Most parallel senders.", func() float64 { return float64(e.config.Load().Queue.MaxLanes) })
+	m.watch(storage+"shards_min", "Fewest parallel senders.", func() float64 { return float64(e.config.Load().Queue.MinLanes) })
 	m.watch(storage+"max_samples_per_send", "Most samples in one request.",
-		func() float64 { return float64(e.settings.Load().Queue.MaxSamples) })
+		func() float64 { return float64(e.config.Load().Queue.MaxSamples) })
 }
 
 // addOwn adds what Prometheus has no name for.
@@ -146,28 +142,28 @@ func (m *metrics) addOwn(e *endpoint) {
 	m.damaged = m.counter("divvy_remote_damaged_pieces_total", "Pieces of requests that said something else and were written anew before they were sent.")
 	m.torn = m.counter("divvy_remote_torn_samples_total", "Samples that were left out because the labels of their series had changed in memory.")
 	m.watch("divvy_remote_backlog_bytes", "Bytes in the log that the receiver has not taken.",
-		func() float64 { return float64(e.queue.Stats().Bytes) })
-	m.watch("divvy_remote_backlog_seconds", "Age of the oldest sample that the receiver has not taken.", func() float64 {
-		if t := e.queue.Stats().OldestTime; t != 0 {
+		func() float64 { return float64(e.Stats().Bytes) })
+	m.watch("divvy_remote_backlog_seconds", "Age of the oldest undelivered sample, including those of rejected series.", func() float64 {
+		if t := e.Stats().OldestTime; t != 0 {
 			return max(0, time.Since(time.UnixMilli(t)).Seconds())
 		}
 		return 0
 	})
-	m.watch("divvy_remote_log_disk_bytes", "Bytes of the log on disk.", func() float64 { return float64(e.queue.Stats().DiskBytes) })
+	m.watch("divvy_remote_log_disk_bytes", "Bytes of the log on disk.", func() float64 { return float64(e.Stats().DiskBytes) })
 	m.watch("divvy_remote_log_degraded", "1 while the disk refuses and samples are in memory only.", func() float64 {
-		if e.queue.Stats().Degraded != nil {
+		if e.Stats().Degraded != nil {
 			return 1
 		}
 		return 0
 	})
 	m.watch("divvy_remote_apart_samples", "Samples of series that the receiver refuses. They wait on disk and are sent again about once a minute.",
-		func() float64 { return float64(e.queue.Apart().Items) })
+		func() float64 { return float64(e.Status(time.Now()).Apart) })
 	m.count("divvy_remote_log_dropped_samples_total", "Samples lost to the cap of the log.",
-		func() float64 { return float64(e.queue.Stats().DroppedItems + e.queue.Apart().DroppedItems) })
+		func() float64 { return float64(e.Stats().DroppedItems) })
 	m.count("divvy_remote_log_damaged_records_total", "Records of the log that were found damaged.",
-		func() float64 { return float64(e.queue.Stats().DamagedRecords) })
+		func() float64 { return float64(e.Stats().DamagedRecords) })
 	m.count("divvy_remote_log_damaged_bytes_total", "Bytes of the log that were found damaged.",
-		func() float64 { return float64(e.queue.Stats().DamagedBytes) })
+		func() float64 { return float64(e.Stats().DamagedBytes) })
 }
 
 // pending is what came in less what went out.
@@ -240,14 +236,17 @@ func (m *metrics) dropped(reason string, c wire.Counts) {
 	m.droppedHistograms.WithLabelValues(reason).Add(float64(c.Histograms))
 }
 
-// register adds the metrics to the registry, if there is one; once more does
-// nothing. Where another Writer has put its own of the same name there, those
-// stay.
-func (m *metrics) register() {
+// register adds the metrics to a registry, which may be nil, with the labels that Prometheus uses.
+// A further call updates the labels. Metrics of another Writer with the same labels stay.
+func (m *metrics) register(registry prometheus.Registerer, place deliver.Place) {
+	if registry == nil || m.registry != nil && m.url == place.Redacted() {
+		return
+	}
+	m.unregister()
+	m.url = place.Redacted()
+	m.registry = prometheus.WrapRegistererWith(prometheus.Labels{"remote_name": place.Key(), "url": m.url}, registry)
 	for _, c := range m.all {
-		if m.registry != nil {
-			_ = m.registry.Register(c)
-		}
+		_ = m.registry.Register(c)
 	}
 }
 

@@ -2,22 +2,15 @@ package remote
 
 import (
 	"context"
-	"log/slog"
 	"strings"
 	"sync/atomic"
+
+	"github.com/klauspost/compress/s2"
 
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/metrics/remote/wire"
 	"github.com/divvy-collector/divvy/queue"
 )
-
-// A sender is how the engine delivers samples: see deliver.Signal.
-type sender struct {
-	settings atomic.Pointer[settings]
-	metrics  *metrics
-	log      *slog.Logger
-	version  version
-}
 
 // A version is what is known of the versions of remote write that the receiver
 // takes. It is forgotten when the endpoint is configured anew.
@@ -35,59 +28,66 @@ func (v *version) forget() {
 }
 
 // kind returns the kind of records to write for the endpoint.
-func (s *sender) kind() uint8 {
-	if only := s.version.only.Load(); only != 0 {
+func (e *endpoint) kind() uint8 {
+	if only := e.version.only.Load(); only != 0 {
 		return uint8(only)
 	}
-	if s.settings.Load().Message == Message2 {
+	if e.config.Load().Message == Message2 {
 		return wire.KindWrite2
 	}
 	return wire.KindWrite1
 }
 
 // Open checks a record of the log.
-func (s *sender) Open(rec queue.Record) (items int, err error) {
+func (e *endpoint) Open(rec queue.Record) (items int, err error) {
 	r, err := wire.OpenRecord(rec)
 	return r.Items(), err
 }
 
 // Post sends recs as the version that the receiver takes. One that may not know the
 // version is asked with the other one, once.
-func (s *sender) Post(ctx context.Context, recs []queue.Record, try deliver.Try) deliver.Answer {
-	r, err := s.request(recs)
+func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Try) deliver.Answer {
+	r, err := e.request(recs)
 	if err != nil {
 		return deliver.Answer{Outcome: deliver.Rejected, Code: "unreadable", Text: err.Error()}
 	}
-	set := s.settings.Load()
-	reply := set.post(ctx, r, try.Before)
-	if s.doubts(reply, r.Kind) {
+	reply := post(ctx, e.Client(), r, try.Before)
+	if e.doubts(reply, r.Kind) {
 		if other, err := r.As(otherKind(r.Kind)); err == nil {
-			if second := set.post(ctx, other, try.Before); s.learn(reply, second, other.Kind) {
+			if second := post(ctx, e.Client(), other, try.Before); e.learn(reply, second, other.Kind) {
 				r, reply = other, second
 			}
 		}
 	}
-	outcome, blame := classify(reply, r.Kind, set.Queue)
+	outcome, blame := classify(reply, r.Kind, e.config.Load().Queue)
 	tries := 0
 	if r.Kind == wire.KindMetadata1 {
 		tries = 3 // it comes again in a minute
 	}
 	switch outcome {
 	case deliver.Taken:
-		s.version.taken.Store(true)
-		s.metrics.sent(r.Counts, r, reply.took, recs)
+		e.version.taken.Store(true)
+		e.metrics.sent(r.Counts, r, reply.took, recs)
 	case deliver.Stored:
-		s.metrics.sentPart(r, reply, recs)
+		e.metrics.sentPart(r, reply, recs)
 	case deliver.Failed, deliver.Barred:
-		s.metrics.retried(r.Counts)
+		e.metrics.retried(r.Counts)
 	}
 	a := reply.Answer(outcome, blame)
-	a.Tries = tries
+	a.Tries, a.Conflict = tries, outcome == deliver.Refused && isConflict(reply.Text, blame)
+	a.Size, _ = s2.DecodedLen(r.Body) // 0 if it is unknown
 	return a
 }
 
+// probe sends a request without samples.
+func (e *endpoint) probe(ctx context.Context) deliver.Answer {
+	emptySnappyBlock := []byte{0}
+	reply := post(ctx, e.Client(), wire.Record{Kind: wire.KindWrite1, Body: emptySnappyBlock}, 0)
+	return reply.Answer(reply.Outcome(), deliver.Unnamed)
+}
+
 // request returns recs as one request.
-func (s *sender) request(recs []queue.Record) (wire.Record, error) {
+func (e *endpoint) request(recs []queue.Record) (wire.Record, error) {
 	list := make([]wire.Record, len(recs))
 	for i, rec := range recs {
 		r, err := wire.OpenRecord(rec)
@@ -97,7 +97,7 @@ func (s *sender) request(recs []queue.Record) (wire.Record, error) {
 		list[i] = r
 	}
 	r := wire.Merge(list)
-	if only := s.version.only.Load(); only != 0 {
+	if only := e.version.only.Load(); only != 0 {
 		return r.As(uint8(only))
 	}
 	return r, nil
@@ -105,30 +105,30 @@ func (s *sender) request(recs []queue.Record) (wire.Record, error) {
 
 // doubts reports whether a reply may mean that the receiver does not know the
 // version. One of 1.0 takes a request of 2.0 for an empty one.
-func (s *sender) doubts(r reply, kind uint8) bool {
-	if kind == wire.KindMetadata1 || r.Err != nil || s.version.only.Load() != 0 {
+func (e *endpoint) doubts(r reply, kind uint8) bool {
+	if kind == wire.KindMetadata1 || r.Err != nil || r.IsMisdirected() || e.version.only.Load() != 0 {
 		return false
 	}
 	switch r.Status {
 	case 415:
-		return !s.version.tried.Load()
+		return !e.version.tried.Load()
 	case 400:
-		return kind == wire.KindWrite2 && !s.version.taken.Load() && !s.version.tried.Load() && meaning(strings.ToLower(r.Text)).who == ""
+		return kind == wire.KindWrite2 && !e.version.taken.Load() && !e.version.tried.Load() && meaning(strings.ToLower(r.Text)).who == ""
 	}
 	return kind == wire.KindWrite2 && r.Status/100 == 2 && !r.confirmed
 }
 
 // learn takes note of the reply to the other version. It reports whether the
 // receiver knows that one, and only that one.
-func (s *sender) learn(first, second reply, kind uint8) bool {
-	if second.Err != nil || second.Status/100 != 2 {
+func (e *endpoint) learn(first, second reply, kind uint8) bool {
+	if second.Outcome() != deliver.Taken {
 		if second.Status/100 == 4 {
-			s.version.tried.Store(true)
+			e.version.tried.Store(true)
 		}
 		return false
 	}
-	s.version.only.Store(uint32(kind))
-	s.log.Warn("the receiver does not take the configured version of remote write; it is sent the other one from now on",
+	e.version.only.Store(uint32(kind))
+	e.Logger().Warn("the receiver does not take the configured version of remote write; it is sent the other one from now on",
 		"status", first.Status, "answer", first.Text, "remedy", "set protobuf_message to "+messageOf(kind))
 	return true
 }
@@ -150,7 +150,7 @@ func messageOf(kind uint8) string {
 }
 
 // Cut takes records apart into series, mostly of one sample each.
-func (s *sender) Cut(recs []queue.Record) (list []deliver.Piece, err error) {
+func (e *endpoint) Cut(recs []queue.Record) (list []deliver.Piece, err error) {
 	for _, rec := range recs {
 		if rec.Kind == wire.KindMetadata1 {
 			list = append(list, deliver.Piece{Time: rec.MaxTime, Of: rec})
@@ -165,14 +165,15 @@ func (s *sender) Cut(recs []queue.Record) (list []deliver.Piece, err error) {
 			return list, err
 		}
 		for _, one := range series {
-			list = append(list, deliver.Piece{Series: one.Key(), Time: one.Newest(), Of: one})
+			target, isDuration := one.Target()
+			list = append(list, deliver.Piece{Series: one.Key(), Time: one.Newest(), Group: target, Canary: isDuration, Of: one})
 		}
 	}
 	return list, nil
 }
 
 // Join is the inverse of Cut.
-func (s *sender) Join(pieces []deliver.Piece) queue.Record {
+func (e *endpoint) Join(pieces []deliver.Piece) queue.Record {
 	if rec, whole := pieces[0].Of.(queue.Record); whole {
 		return rec
 	}
@@ -184,7 +185,7 @@ func (s *sender) Join(pieces []deliver.Piece) queue.Record {
 }
 
 // Name returns the labels of a series.
-func (s *sender) Name(p deliver.Piece) string {
+func (e *endpoint) Name(p deliver.Piece) string {
 	if one, ok := p.Of.(wire.Series); ok {
 		return one.String()
 	}
@@ -192,18 +193,18 @@ func (s *sender) Name(p deliver.Piece) string {
 }
 
 // Dropped counts what is given up.
-func (s *sender) Dropped(recs []queue.Record, reason string) {
+func (e *endpoint) Dropped(recs []queue.Record, reason string) {
 	for _, rec := range recs {
 		r, err := wire.OpenRecord(rec)
 		switch {
 		case err != nil:
-			s.metrics.refused.WithLabelValues(reason).Add(float64(rec.Items))
+			e.metrics.refused.WithLabelValues(reason).Add(float64(rec.Items))
 		case reason == deliver.KnownReason:
-			s.metrics.have(r.Counts)
+			e.metrics.have(r.Counts)
 		case reason == deliver.TooOldReason:
-			s.metrics.dropped(reason, r.Counts)
+			e.metrics.dropped(reason, r.Counts)
 		default:
-			s.metrics.failed(r.Counts, reason)
+			e.metrics.failed(r.Counts, reason)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"context"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -10,48 +11,42 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// Status is what there is to know about one endpoint, which counts samples.
+// Status is the state of one endpoint, which counts samples.
 type Status = deliver.Status
 
 // Status returns the state of each endpoint, in the order of the Config.
-func (w *Writer) Status() []Status {
-	var list []Status
+func (w *Writer) Status() (list []Status) {
 	now := time.Now()
-	for _, e := range w.state.Load().endpoints {
-		list = append(list, e.status(now))
-	}
-	return list
-}
-
-// queues returns what delivers to each endpoint.
-func (w *Writer) queues() (list deliver.Endpoints) {
-	for _, e := range w.state.Load().endpoints {
-		list = append(list, e.queue)
+	for _, e := range w.set.Handlers() {
+		s := e.Status(now)
+		s.Unit, s.Lanes = "", e.laneCount() // an empty unit means samples
+		list = append(list, s)
 	}
 	return list
 }
 
 // History returns the last hour of an endpoint that Status names.
-func (w *Writer) History(name string) []status.Point { return w.queues().History(name) }
+func (w *Writer) History(name string) []status.Point { return w.set.History(name) }
 
-// Opened reports whether what is appended survives a crash. Run opens the logs.
-func (w *Writer) Opened() bool { return w.queues().Opened() }
+// Opened reports whether appended samples survive a crash. Run opens the queues.
+func (w *Writer) Opened() bool { return w.set.IsOpen() }
 
-// Health returns the reason why the Writer does not do its work, or nil, and since
-// when that is so.
-func (w *Writer) Health() (since time.Time, err error) { return w.queues().Health() }
+// Health returns why the Writer does not do its work, or nil, and since when that is so.
+func (w *Writer) Health() (since time.Time, err error) { return w.set.Health() }
 
-// status returns the state of the endpoint.
-func (e *endpoint) status(now time.Time) Status {
-	m := e.metrics
-	s := e.queue.Status(deliver.Totals{
-		Sent:      int64(valueOf(m.samplesSent) + valueOf(m.histogramsSent)),
-		SentBytes: int64(valueOf(m.bytes)),
-		Dropped:   m.lost(),
-	}, now)
-	s.Unit = "" // samples, which goes without saying
-	s.Lanes = e.laneCount()
-	return s
+// Told takes a message from the Writer of another node. It returns at once.
+func (w *Writer) Told(node string, note []byte) { w.set.ReceiveMessage(node, note) }
+
+// ReceiveBacklog stores a part of the backlog of another node, which must be a member of the cluster.
+func (w *Writer) ReceiveBacklog(ctx context.Context, request []byte) error {
+	return w.set.ReceiveBacklog(ctx, request)
+}
+
+// readTotals returns the counts since the start.
+func (m *metrics) readTotals() deliver.Totals {
+	return deliver.Totals{
+		Sent: int64(valueOf(m.samplesSent) + valueOf(m.histogramsSent)), SentBytes: int64(valueOf(m.bytes)), Dropped: m.lost(),
+	}
 }
 
 // lost returns how many samples and histograms were given up since the start, by

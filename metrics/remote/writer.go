@@ -4,17 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/telemetry"
-	"github.com/divvy-collector/divvy/vfs"
 )
 
 // A Writer sends samples to the endpoints of its Config. It is a
@@ -24,7 +21,7 @@ type Writer struct {
 	cfg     Config
 	metrics *writerMetrics
 	state   atomic.Pointer[state]
-	wanted  *cell.Cell[[]*endpoint]
+	set     *writer.Set[Endpoint, *endpoint]
 	mu      sync.Mutex // one change of state at a time
 }
 
@@ -42,13 +39,10 @@ var errStopped = errors.New("remote write has stopped")
 // New returns a Writer. It reads no more than the certificates that cfg names;
 // logs are opened by Run. Until then it takes what fits its memory.
 func New(cfg Config) (*Writer, error) {
-	if cfg.FS == nil {
-		cfg.FS = vfs.OS()
-	}
-	if cfg.Log == nil {
-		cfg.Log = slog.New(slog.DiscardHandler)
-	}
-	w := &Writer{cfg: cfg, wanted: cell.New[[]*endpoint](nil)}
+	w := &Writer{cfg: cfg}
+	w.set = writer.NewSet(writer.Config{
+		Dir: cfg.Dir, FS: cfg.FS, Log: cfg.Log, Items: "samples", Drain: cfg.Drain, Dial: cfg.Dial, Cluster: cfg.Cluster,
+	}, buildSettings, w.newEndpoint)
 	w.state.Store(&state{})
 	w.metrics = newWriterMetrics(w)
 	if err := w.Update(cfg); err != nil {
@@ -58,65 +52,32 @@ func New(cfg Config) (*Writer, error) {
 	return w, nil
 }
 
-// Update replaces external labels and endpoints. An endpoint that is the same
-// keeps running, and one of the same name, or of the same URL and without a
-// name, keeps its log. One that is gone is drained like at the end of Run;
-// what it could not deliver stays on disk. After an error nothing has changed.
-// One Update at a time.
+// Update replaces external labels and endpoints. An endpoint with the same name, or with the same
+// URL and no name, keeps running with its queue. A removed one is drained, and the rest stays on
+// disk. After an error nothing has changed. Update must not be called concurrently with itself.
 func (w *Writer) Update(cfg Config) error {
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
-	all := make([]*settings, len(cfg.Endpoints))
-	before := w.known()
+	configs := make([]Endpoint, len(cfg.Endpoints))
 	for i, e := range cfg.Endpoints {
-		s, err := w.settings(e.withDefaults(), before[e.place()])
-		if err != nil {
-			return fmt.Errorf("configure endpoint %q: %w", e.title(), err)
-		}
-		all[i] = s
+		configs[i] = e.withDefaults()
 	}
-	endpoints := make([]*endpoint, len(all))
-	for i, s := range all {
-		e := before[s.place()]
-		delete(before, s.place())
-		if e == nil {
-			e = newEndpoint(&w.cfg, s)
-		}
-		e.configure(s)
-		endpoints[i] = e
+	before := w.set.Handlers()
+	if err := w.set.Update(configs); err != nil {
+		return err
 	}
+	endpoints := w.set.Handlers()
 	for _, e := range before {
-		e.metrics.unregister()
+		if !slices.Contains(endpoints, e) {
+			e.metrics.unregister()
+		}
 	}
-	for _, e := range endpoints { // after those before, whose names they may have
-		e.metrics.register()
+	for _, e := range endpoints { // after the removed ones, whose labels they may have
+		e.metrics.register(w.cfg.Registry, e.config.Load().place())
 	}
 	w.adopt(cfg.ExternalLabels, endpoints)
 	return nil
-}
-
-// known returns the endpoints that there are.
-func (w *Writer) known() map[deliver.Place]*endpoint {
-	list := map[deliver.Place]*endpoint{}
-	for _, e := range w.state.Load().endpoints {
-		list[e.settings.Load().place()] = e
-	}
-	return list
-}
-
-// settings returns the settings of e; those of old if they are the same.
-func (w *Writer) settings(e Endpoint, old *endpoint) (*settings, error) {
-	if old != nil {
-		if s := old.settings.Load(); sameClient(s.Endpoint, e) {
-			return &settings{Endpoint: e, client: s.client}, nil
-		}
-	}
-	client, err := newClient(e, w.cfg.Dial)
-	if err != nil {
-		return nil, err
-	}
-	return &settings{Endpoint: e, client: client}, nil
 }
 
 // adopt makes endpoints the ones that samples go to.
@@ -131,7 +92,6 @@ func (w *Writer) adopt(external labels.Labels, endpoints []*endpoint) {
 		next.older = held(append(slices.Clone(old.older), old.current))
 	}
 	w.state.Store(next)
-	w.wanted.Set(endpoints)
 }
 
 // renew begins a new generation, so that every series is resolved again: the
@@ -154,22 +114,11 @@ func held(list []*generation) []*generation {
 	return slices.DeleteFunc(list, func(g *generation) bool { return g == nil || g.table.Size() == 0 })
 }
 
-// Run sends until ctx is done, then commits what was appended and delivers
-// what is left within Config.Drain. It returns nil when every endpoint has
-// stopped. It must be called once.
+// Run sends until ctx is done, then delivers the rest within Config.Drain or hands it to a peer.
+// It returns nil when every endpoint has stopped. It must be called once.
 func (w *Writer) Run(ctx context.Context) error {
-	run := func(ctx context.Context, e *endpoint) { e.run(ctx, w.families) }
-	deliver.Keep(ctx, w.wanted, run, w.tellOfStrays)
+	w.set.Run(ctx)
 	return nil
-}
-
-// tellOfStrays warns of samples that no endpoint delivers any more.
-func (w *Writer) tellOfStrays() {
-	var used []deliver.Place
-	for _, e := range w.wanted.Load() {
-		used = append(used, e.settings.Load().place())
-	}
-	deliver.TellOfStrays(w.cfg.FS, w.cfg.Dir, used, w.cfg.Log, "samples")
 }
 
 // families returns the metadata of the series there are.

@@ -330,7 +330,7 @@ func TestUpdateWithEqualConfigChangesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, func(c *Config) { c.Endpoints[0].Rules = dropRule("n", "1") })
 		defer g.end()
-		before, client := g.Epoch(), g.state.Load().endpoints[0].settings.Load().client
+		before, client := g.Epoch(), g.endpoint().Client()
 		g.cfg.Endpoints[0].Rules = dropRule("n", "1")
 		if err := g.Update(g.cfg); err != nil {
 			t.Fatal(err)
@@ -338,7 +338,7 @@ func TestUpdateWithEqualConfigChangesNothing(t *testing.T) {
 		if g.Epoch() != before {
 			t.Error("the epoch changed")
 		}
-		if g.state.Load().endpoints[0].settings.Load().client != client {
+		if g.endpoint().Client() != client {
 			t.Error("the client was replaced")
 		}
 	})

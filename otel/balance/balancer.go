@@ -24,6 +24,7 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -68,6 +69,7 @@ type Balancer struct {
 	cfg    Config
 	door   *otel.Door
 	census *census
+	quota  *writer.Quota // of all members
 	now    atomic.Pointer[present]
 
 	mu       sync.Mutex
@@ -85,7 +87,7 @@ type present struct {
 
 // New returns a Balancer that does not run yet.
 func New(cfg Config, s Settings) *Balancer {
-	b := &Balancer{cfg: cfg, door: otel.NewDoor(cfg.Name), census: &census{}, settings: s, members: map[string]*member{}}
+	b := &Balancer{cfg: cfg, door: otel.NewDoor(cfg.Name), census: &census{}, quota: writer.NewQuota(), settings: s, members: map[string]*member{}}
 	b.census.of.Store(b)
 	cfg.Registry.MustRegister(b.census)
 	return b

@@ -10,7 +10,10 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/url"
+	"slices"
+	"strings"
 	"time"
 
 	"go.opentelemetry.io/collector/exporter"
@@ -55,7 +58,10 @@ func (r *reporter) report(ctx context.Context, request wire.Request, to *url.URL
 	answer, said := send()
 	r.flying.Add(ctx, -1, bySignal)
 	if answer.Outcome != deliver.Taken {
-		return otel.Reply{Answer: answer}
+		return interpretRejection(answer, request.Items)
+	}
+	if request.Items == 0 { // a probe
+		return otel.Reply{}
 	}
 	rejected := int(min(max(said.rejected, 0), int64(request.Items)))
 	if said != (remark{}) {
@@ -73,6 +79,38 @@ func (r *reporter) report(ctx context.Context, request wire.Request, to *url.URL
 	}
 	r.sent[request.Signal].Add(ctx, int64(request.Items-rejected), metric.WithAttributes(labels...))
 	return otel.Reply{Rejected: rejected}
+}
+
+// Texts with which receivers reject a request of which they have stored the valid items, or nothing.
+var (
+	partialTexts = []string{
+		"total ignored", "entry too far behind", "has timestamp too", "max entry size", "structured metadata", // Loki
+		"err-mimir-", "failed pushing to ingester", // Mimir
+	}
+	undecodableTexts = []string{"proto:", "unmarshal", "cannot parse", "failed to parse", "failed to decode", "invalid utf-8"}
+)
+
+// interpretRejection returns the reply to a request with the given number of items that was not accepted.
+func interpretRejection(a deliver.Answer, items int) otel.Reply {
+	r := otel.Reply{Answer: a}
+	switch {
+	case a.Outcome != deliver.Rejected:
+	case containsAny(a.Text, partialTexts...):
+		r.Stored = otel.StoredValid
+		if _, count, ok := strings.Cut(a.Text, "total ignored: "); ok {
+			_, _ = fmt.Sscanf(count, "%d", &r.Rejected) // without a number all items count as rejected
+			r.Rejected = min(max(r.Rejected, 0), items)
+		}
+	case containsAny(a.Text, undecodableTexts...):
+		r.Stored = otel.StoredNothing
+	}
+	return r
+}
+
+// containsAny reports whether text contains one of the lower-case parts, in any case.
+func containsAny(text string, parts ...string) bool {
+	text = strings.ToLower(text)
+	return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(text, part) })
 }
 
 // short returns what a receiver has said as it can be logged.

@@ -3,7 +3,6 @@ package export
 import (
 	"context"
 	"net/url"
-	"strings"
 	"time"
 
 	"go.opentelemetry.io/collector/component"
@@ -88,20 +87,36 @@ func answerOfGRPC(err error) deliver.Answer {
 		a.Outcome = deliver.Rejected
 	case codes.Internal, codes.Unknown:
 		a.Broken = true
-	case codes.ResourceExhausted:
-		if tooLarge(s.Message()) {
-			a.Outcome = deliver.TooLarge
-		}
+	case codes.ResourceExhausted, codes.OutOfRange: // servers in Rust use the latter for the size
+		a.Throttled = true
 	default:
 		a.Unheard = a.RetryAfter <= 0
+	}
+	switch {
+	case a.Outcome != deliver.Barred && !a.Unheard && tooLarge(s.Message()):
+		a.Outcome, a.Broken, a.Throttled = deliver.TooLarge, false, false
+	case a.Broken && isNoGRPCServer(s.Message()):
+		a.Outcome, a.Broken = deliver.Barred, false
+		a.Text = "the endpoint does not speak gRPC: check its port, tls and any proxy: " + a.Text
 	}
 	return a
 }
 
-// tooLarge reports whether a refusal is about the size of the request, in the words of gRPC
-// for Go and Java and of net/http.
-func tooLarge(text string) bool {
-	return strings.Contains(text, "larger than max") || strings.Contains(text, "exceeds maximum size") || strings.Contains(text, "request body too large")
+// sizeTexts are in responses to requests that are too large: of gRPC for Go, C, Node, Java, .NET and
+// Rust, of net/http, and of proxies. Unknown texts only take longer, because package deliver halves
+// any request that keeps being throttled.
+var sizeTexts = []string{
+	"larger than max", "exceeds maximum size", "exceeds the maximum configured message size", "message length too large",
+	"request body too large", "request entity too large", "payload too large",
+}
+
+// tooLarge reports whether a rejection is about the size of the request.
+func tooLarge(text string) bool { return containsAny(text, sizeTexts...) }
+
+// isNoGRPCServer reports whether an error of the gRPC client describes a web page or a plain 400.
+func isNoGRPCServer(text string) bool {
+	return containsAny(text, "received from server: 400 ") ||
+		containsAny(text, `unexpected content-type "text/html`) && !containsAny(text, "received from server: 5")
 }
 
 // encoded is the codec of messages that are bytes already.

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/collector/component"
@@ -23,6 +24,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/httpsend"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
@@ -35,11 +37,17 @@ func HTTP() component.Factory {
 	}}
 }
 
+// renewedConnections is more than an exporter has as a rule.
+const renewedConnections = 32
+
 type overHTTP struct {
 	component.ShutdownFunc
 	*reporter
 	cfg    *otlphttpexporter.Config
 	client *http.Client
+
+	renewal httpsend.Renewal
+	closing atomic.Int32 // requests that are still to close their connections
 }
 
 // Start makes the client.
@@ -67,8 +75,16 @@ func (e *overHTTP) Post(ctx context.Context, r wire.Request) otel.Reply {
 		}
 		return otel.Reply{Answer: deliver.Answer{Outcome: outcome, Code: deliver.UnreadableReason, Text: deliver.Reason(0, "", err)}}
 	}
+	// The collector's transport hides its connections, so the next requests close theirs.
+	if e.renewal.IsDue(0) {
+		e.closing.Store(renewedConnections)
+	}
+	req.Close = e.closing.Load() > 0 && e.closing.Add(-1) >= 0
 	return e.report(ctx, r, req.URL, func() (deliver.Answer, remark) {
 		resp, err := e.client.Do(req)
+		if err != nil || resp.StatusCode >= http.StatusInternalServerError {
+			e.closing.Store(max(1, e.closing.Load()))
+		}
 		if err != nil {
 			return deliver.Reply{Err: err}.Answer(deliver.Failed, deliver.Unnamed), remark{}
 		}
@@ -135,7 +151,7 @@ func answerOfHTTP(code int, header http.Header, body []byte) (deliver.Answer, re
 		return deliver.Answer{}, remarkOf(body)
 	case code == http.StatusUnsupportedMediaType: // about encoding or compression, which people can change
 		outcome = deliver.Barred
-	case outcome == deliver.Refused && tooLarge(r.Text):
+	case (outcome == deliver.Refused || code == http.StatusInternalServerError) && tooLarge(r.Text):
 		outcome = deliver.TooLarge
 	case outcome == deliver.Refused:
 		outcome = deliver.Rejected

@@ -68,6 +68,12 @@ type (
 	Addressee interface {
 		Told(from string, note []byte)
 	}
+
+	// A BacklogReceiver stores the undelivered data that the instance of the same ID on another
+	// node passes to Env.HandOver. That node is a member of the cluster.
+	BacklogReceiver interface {
+		ReceiveBacklog(ctx context.Context, request []byte) error
+	}
 )
 
 // A Stamper is the arguments of a component that adds labels to all that it sends.
@@ -93,6 +99,12 @@ type Env struct {
 	// Addressee. It returns at once; the note may be lost. Without a cluster it
 	// does nothing.
 	Tell func(node string, note []byte)
+
+	// HandOver passes a request to the instance of the same ID on another node, and returns its
+	// error: see BacklogReceiver. It is nil if backlogs stay on their nodes. HandOverTimeout
+	// bounds all such calls at shutdown together.
+	HandOver        func(ctx context.Context, node string, request []byte) error
+	HandOverTimeout time.Duration
 
 	// Reaches reports whether notes to that node may arrive. Nil: none may.
 	Reaches func(node string) bool
@@ -272,6 +284,14 @@ func (r Running) Told(from string, note []byte) {
 	if a, ok := r.instance.(Addressee); ok {
 		a.Told(from, note)
 	}
+}
+
+// ReceiveBacklog passes a request of another node to the instance: see BacklogReceiver.
+func (r Running) ReceiveBacklog(ctx context.Context, request []byte) error {
+	if b, ok := r.instance.(BacklogReceiver); ok {
+		return b.ReceiveBacklog(ctx, request)
+	}
+	return fmt.Errorf("%s takes no backlog", r.kind.Name)
 }
 
 // DebugInfo returns the inner state of the instance, or nil.

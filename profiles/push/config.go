@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/common/config"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/vfs"
 )
@@ -30,6 +31,7 @@ type Config struct {
 	Live     *live.Feed            // told of the profiles as they are sent; may be nil
 	Flow     *live.Flow            // how many there are; may be nil
 	Dial     func(ctx context.Context, network, addr string) (net.Conn, error)
+	Cluster  *writer.Cluster // nil: there are no other nodes
 }
 
 // An Endpoint is one server.

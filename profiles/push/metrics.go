@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/divvy-collector/divvy/internal/writer"
 )
 
 // metrics are those of a Writer, under the names that dashboards know where
@@ -70,11 +72,7 @@ var (
 	lostBytes    = describe("pyroscope_write_dropped_bytes_total", "Bytes of profiles that were given up, those lost to the cap of the log aside.", "endpoint")
 	retries      = describe("pyroscope_write_retries_total", "Requests that failed and were made again.", "endpoint")
 
-	reasons        = describe("divvy_pyroscope_write_dropped_profiles_total", "Profiles that were given up, by reason: http_<status> of the server's answer, log_full, refused by the log, or unreadable.", "endpoint", "name", "reason")
-	backlog        = describe("divvy_pyroscope_write_backlog_profiles", "Profiles in the log that the server has not taken.", "endpoint", "name")
-	backlogBytes   = describe("divvy_pyroscope_write_backlog_bytes", "Bytes of them.", "endpoint", "name")
-	backlogSeconds = describe("divvy_pyroscope_write_backlog_seconds", "Age of the oldest of them.", "endpoint", "name")
-	diskBytes      = describe("divvy_pyroscope_write_log_disk_bytes", "Bytes of the log on disk.", "endpoint", "name")
+	backlog = writer.NewBacklogMetrics("divvy_pyroscope_write_", "profiles")
 )
 
 func describe(name, help string, labels ...string) *prometheus.Desc {
@@ -83,58 +81,39 @@ func describe(name, help string, labels ...string) *prometheus.Desc {
 
 // Describe sends nothing but what there always is.
 func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{
-		sentProfiles, sentBytes, lostProfiles, lostBytes, retries,
-		reasons, backlog, backlogBytes, backlogSeconds, diskBytes,
-	} {
+	for _, d := range []*prometheus.Desc{sentProfiles, sentBytes, lostProfiles, lostBytes, retries} {
 		ch <- d
 	}
+	backlog.Describe(ch)
 }
 
 // Collect reads the endpoints.
 func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	type sums struct {
-		sent, lost lot
+		sent, lost writer.Amount
 		retried    int64
 	}
 	byURL := map[string]sums{}
-	for _, e := range m.writer.wanted.Load() {
-		s := e.status(time.Now())
+	for _, e := range m.writer.set.Handlers() {
+		s := e.Status(time.Now())
+		backlog.Collect(ch, e.Endpoint, s)
 		t := byURL[s.URL]
-		t.sent = t.sent.plus(s.Sent, s.SentBytes)
+		t.sent = t.sent.Plus(writer.Amount{Items: s.Sent, Bytes: s.SentBytes})
 		t.retried += s.Retried
+		dropped := e.counter.ByTenant()[""].Dropped
 		for reason, n := range s.Dropped {
-			t.lost = t.lost.plus(n, 0)
-			ch <- prometheus.MustNewConstMetric(reasons, prometheus.CounterValue, float64(n), s.URL, s.Name, reason)
+			t.lost = t.lost.Plus(writer.Amount{Items: n, Bytes: dropped[reason].Bytes})
 		}
-		t.lost = t.lost.plus(0, e.tally.lostBytes())
 		byURL[s.URL] = t
-		gauge := func(d *prometheus.Desc, v float64) {
-			ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, s.URL, s.Name)
-		}
-		gauge(backlog, float64(s.Backlog))
-		gauge(backlogBytes, float64(s.Bytes))
-		gauge(backlogSeconds, s.Lag.Seconds())
-		gauge(diskBytes, float64(e.queue.Stats().DiskBytes))
 	}
 	for url, t := range byURL {
 		counter := func(d *prometheus.Desc, n int64) {
 			ch <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(n), url)
 		}
-		counter(sentProfiles, t.sent.profiles)
-		counter(sentBytes, t.sent.bytes)
-		counter(lostProfiles, t.lost.profiles)
-		counter(lostBytes, t.lost.bytes)
+		counter(sentProfiles, t.sent.Items)
+		counter(sentBytes, t.sent.Bytes)
+		counter(lostProfiles, t.lost.Items)
+		counter(lostBytes, t.lost.Bytes)
 		counter(retries, t.retried)
 	}
-}
-
-// lostBytes sums up the sizes of what was dropped.
-func (t *tally) lostBytes() (sum int64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, l := range t.dropped {
-		sum += l.bytes
-	}
-	return sum
 }

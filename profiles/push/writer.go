@@ -4,17 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
-	"reflect"
 	"sync/atomic"
 	"time"
 
-	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/queue"
-	"github.com/divvy-collector/divvy/vfs"
+	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // A Writer sends profiles to the endpoints of its Config. It is a
@@ -24,25 +22,19 @@ type Writer struct {
 	cfg      Config
 	metrics  *metrics
 	external atomic.Pointer[map[string]string]
-	wanted   *cell.Cell[[]*endpoint]
+	set      *writer.Set[Endpoint, *endpoint]
 }
 
 var _ profiles.Sink = (*Writer)(nil)
 
-// errStopped is returned by Append after Run has returned.
-var errStopped = errors.New("pyroscope.write has stopped")
-
 // New returns a Writer. It reads no more than the certificates that cfg names;
 // logs are opened by Run, and Append waits for that.
 func New(cfg Config) (*Writer, error) {
-	if cfg.FS == nil {
-		cfg.FS = vfs.OS()
-	}
-	if cfg.Log == nil {
-		cfg.Log = slog.New(slog.DiscardHandler)
-	}
-	w := &Writer{cfg: cfg, wanted: cell.New[[]*endpoint](nil)}
+	w := &Writer{cfg: cfg}
 	w.metrics = newMetrics(w)
+	w.set = writer.NewSet(writer.Config{
+		Dir: cfg.Dir, FS: cfg.FS, Log: cfg.Log, Items: "profiles", Drain: cfg.Drain, Dial: cfg.Dial, Cluster: cfg.Cluster,
+	}, buildSettings, w.newEndpoint)
 	if err := w.Update(cfg); err != nil {
 		return nil, err
 	}
@@ -50,70 +42,52 @@ func New(cfg Config) (*Writer, error) {
 	return w, nil
 }
 
-// Update replaces external labels and endpoints. An endpoint that is the same
-// keeps running, and one of the same name, or of the same URL and without a
-// name, keeps its log. One that is gone is drained like at the end of Run; what
-// it could not deliver stays on disk. After an error nothing has changed. One
-// Update at a time.
+// Update replaces external labels and endpoints. An endpoint with the same name, or with the same
+// URL and no name, keeps running with its queue. A removed one is drained, and the rest stays on
+// disk. After an error nothing has changed. Update must not be called concurrently with itself.
 func (w *Writer) Update(cfg Config) error {
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
-	before := map[deliver.Place]*endpoint{}
-	for _, e := range w.wanted.Load() {
-		before[e.settings.Load().place()] = e
-	}
-	all := make([]*settings, len(cfg.Endpoints))
+	configs := make([]Endpoint, len(cfg.Endpoints))
 	for i, e := range cfg.Endpoints {
-		s, err := w.settings(e.withDefaults(), before[e.place()])
-		if err != nil {
-			return fmt.Errorf("configure endpoint %q: %w", e.place().Title(), err)
-		}
-		all[i] = s
+		configs[i] = e.withDefaults()
 	}
-	endpoints := make([]*endpoint, len(all))
-	for i, s := range all {
-		e := before[s.place()]
-		if e == nil {
-			e = newEndpoint(&w.cfg, s, w.metrics.of(s.place().Redacted()))
-		}
-		e.configure(s)
-		endpoints[i] = e
+	if err := w.set.Update(configs); err != nil {
+		return err
 	}
-	external := maps.Clone(cfg.ExternalLabels)
-	w.external.Store(&external)
-	w.wanted.Set(endpoints)
+	w.external.Store(new(maps.Clone(cfg.ExternalLabels)))
 	return nil
 }
 
-// settings returns the settings of e; those of old if they are the same.
-func (w *Writer) settings(e Endpoint, old *endpoint) (*settings, error) {
-	if old != nil {
-		if s := old.settings.Load(); reflect.DeepEqual(s.Endpoint, e) {
-			return s, nil
-		}
-	}
-	client, err := newClient(e, w.cfg.Dial)
-	if err != nil {
-		return nil, err
-	}
-	return &settings{Endpoint: e, client: client}, nil
-}
-
-// Run sends until ctx is done, then delivers what is left within Config.Drain.
+// Run sends until ctx is done, then delivers the rest within Config.Drain or hands it to a peer.
 // It returns nil when every endpoint has stopped. It must be called once.
 func (w *Writer) Run(ctx context.Context) error {
-	deliver.Keep(ctx, w.wanted, func(ctx context.Context, e *endpoint) { e.run(ctx) }, w.tellOfStrays)
+	w.set.Run(ctx)
 	return nil
 }
 
-// tellOfStrays warns of profiles that no endpoint delivers any more.
-func (w *Writer) tellOfStrays() {
-	var used []deliver.Place
-	for _, e := range w.wanted.Load() {
-		used = append(used, e.settings.Load().place())
-	}
-	deliver.TellOfStrays(w.cfg.FS, w.cfg.Dir, used, w.cfg.Log, "profiles")
+// Status is the state of one endpoint, which counts profiles.
+type Status = deliver.Status
+
+// Status returns the state of each endpoint, in the order of the Config.
+func (w *Writer) Status() []Status { return w.set.Status() }
+
+// History returns the last hour of an endpoint that Status names.
+func (w *Writer) History(name string) []status.Point { return w.set.History(name) }
+
+// Opened reports whether appended profiles survive a crash. Run opens the queues.
+func (w *Writer) Opened() bool { return w.set.IsOpen() }
+
+// Health returns why the Writer does not do its work, or nil, and since when that is so.
+func (w *Writer) Health() (since time.Time, err error) { return w.set.Health() }
+
+// Told takes a message from the Writer of another node. It returns at once.
+func (w *Writer) Told(node string, note []byte) { w.set.ReceiveMessage(node, note) }
+
+// ReceiveBacklog stores a part of the backlog of another node, which must be a member of the cluster.
+func (w *Writer) ReceiveBacklog(ctx context.Context, request []byte) error {
+	return w.set.ReceiveBacklog(ctx, request)
 }
 
 // Append returns nil once list is in a log: it survives the process then, if
@@ -126,12 +100,12 @@ func (w *Writer) Append(ctx context.Context, list []profiles.Profile) error {
 	if len(recs) == 0 {
 		return wrong
 	}
-	endpoints := w.wanted.Load()
+	endpoints := w.set.Handlers()
 	errs := make([]error, len(endpoints))
 	refused := 0
 	for i, e := range endpoints {
-		if err := e.append(ctx, recs); err != nil {
-			errs[i] = fmt.Errorf("append to endpoint %q: %w", e.settings.Load().place().Key(), err)
+		if err := e.Append(ctx, recs...); err != nil {
+			errs[i] = fmt.Errorf("append to endpoint %q: %w", e.config.Load().place().Key(), err)
 			refused++
 		}
 	}
@@ -140,7 +114,7 @@ func (w *Writer) Append(ctx context.Context, list []profiles.Profile) error {
 	}
 	for i, e := range endpoints {
 		if errs[i] != nil {
-			e.tally.lose("refused", int64(len(recs)), payloadBytes(recs))
+			e.Dropped(recs, "refused")
 		}
 	}
 	w.cfg.Flow.Add(len(recs))
@@ -165,11 +139,4 @@ func (w *Writer) encode(list []profiles.Profile) ([]queue.Record, error) {
 		})
 	}
 	return recs, errors.Join(errs...)
-}
-
-func payloadBytes(recs []queue.Record) (sum int64) {
-	for _, r := range recs {
-		sum += int64(len(r.Payload))
-	}
-	return sum
 }

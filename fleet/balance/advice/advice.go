@@ -49,6 +49,7 @@ type Config struct {
 	Mode       Mode
 	View       *cell.Cell[owner.View]
 	Costs      func() []status.Cost                // of the targets that this node has scraped, and the logs that it reads
+	Behind     func() time.Duration                // how long the oldest undelivered item has been queued here; may be nil
 	Capacity   func() int64                        // bytes of memory that this node may use; 0: there is no limit
 	Used       func() int64                        // bytes of memory that it uses; 0: not known
 	ConfigHash func() string                       // of the configuration that runs

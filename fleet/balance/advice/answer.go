@@ -16,11 +16,12 @@ import (
 // A holding is what a node owns.
 type holding struct {
 	Name     string        `json:"-"`
-	Mode     Mode          `json:"mode"`        // "": its version does not say
-	View     uint64        `json:"view,string"` // digest
-	Config   string        `json:"config"`      // hash
-	Capacity int64         `json:"capacity"`    // bytes of memory; 0: there is no limit
-	Used     int64         `json:"used"`        // of them; 0: not known
+	Mode     Mode          `json:"mode"`             // "": its version does not say
+	View     uint64        `json:"view,string"`      // digest
+	Config   string        `json:"config"`           // hash
+	Capacity int64         `json:"capacity"`         // bytes of memory; 0: there is no limit
+	Used     int64         `json:"used"`             // of them; 0: not known
+	Behind   time.Duration `json:"behind,omitempty"` // see Config.Behind
 	Load     balance.Load  `json:"load"`
 	Arcs     []balance.Arc `json:"arcs,omitempty"`
 }
@@ -75,6 +76,9 @@ func (a *Adviser) Answer(_ context.Context, _ string, text []byte) ([]byte, erro
 func (a *Adviser) holding(q question) holding {
 	now, view := time.Now().Round(0), a.cfg.View.Load()
 	h := holding{Mode: a.cfg.Mode, View: view.Digest(now), Config: a.cfg.ConfigHash(), Capacity: a.cfg.Capacity(), Used: a.cfg.Used()}
+	if a.cfg.Behind != nil {
+		h.Behind = a.cfg.Behind()
+	}
 	var costs []balance.Cost
 	stays := balance.Load{}
 	for _, c := range a.cfg.Costs() {
@@ -152,6 +156,20 @@ func nodesOf(holdings []holding) []balance.Node {
 		}
 	}
 	return nodes
+}
+
+// backlogAfter is the time in a queue from which data counts as a backlog.
+const backlogAfter = 5 * time.Second
+
+// describeBacklog names a node with a backlog, or returns "". The new owner of a target would have
+// to wait for that backlog.
+func describeBacklog(holdings []holding) string {
+	for _, h := range holdings {
+		if h.Behind >= backlogAfter {
+			return fmt.Sprintf("%s has a backlog of %s for a receiver", h.Name, h.Behind.Round(time.Second))
+		}
+	}
+	return ""
 }
 
 // disagreement says in what nodes differ, or "".

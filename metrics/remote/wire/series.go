@@ -184,6 +184,28 @@ func (s Series) Key() uint64 {
 	return key
 }
 
+// Target is equal for series with the same labels job and instance, and never 0. isDuration
+// reports whether the series is scrape_duration_seconds.
+func (s Series) Target() (target uint64, isDuration bool) {
+	for list := s.labels(); len(list) > 0; {
+		_, _, n := protowire.ConsumeField(list)
+		if n < 0 {
+			break
+		}
+		label := list[:n]
+		list = list[n:]
+		var pair [2][]byte
+		eachField(label, func(num protowire.Number, text []byte) { pair[(num-1)&1] = text })
+		switch string(pair[0]) {
+		case "job", "instance":
+			target ^= xxhash.Sum64(label)
+		case "__name__":
+			isDuration = string(pair[1]) == "scrape_duration_seconds"
+		}
+	}
+	return target | 1, isDuration
+}
+
 // labels returns the labels as 1.0 encodes them, one message after the other.
 func (s Series) labels() (out []byte) {
 	eachField(s.encoded, func(num protowire.Number, value []byte) {

@@ -1,0 +1,154 @@
+// Package httpsend is the HTTP client with which metrics, logs and profiles are delivered.
+//
+// A Client uses package post where the endpoint needs no more than plain HTTP/1.1 with constant
+// headers, which takes half the CPU time, and net/http otherwise. The receiver sees no difference.
+// Connections are renewed regularly and after failures, so that a changed DNS entry is noticed.
+package httpsend
+
+import (
+	"cmp"
+	"context"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/prometheus/common/config"
+
+	"github.com/divvy-collector/divvy/deliver"
+)
+
+// A DialFunc connects like net.Dialer.DialContext.
+type DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
+
+// Config describes an endpoint. Configs that are deeply equal give equivalent Clients.
+type Config struct {
+	Name          string // of the client in the library's errors
+	URL           string
+	Timeout       time.Duration     // of one request
+	Headers       map[string]string // of every request
+	HTTP          config.HTTPClientConfig
+	Signer        Signer // may be nil
+	RoundRobinDNS bool   // connect to a random address of the host
+}
+
+// A Signer adds credentials to requests.
+type Signer interface {
+	WrapTransport(http.RoundTripper) (http.RoundTripper, error)
+}
+
+// A Request is one POST.
+type Request struct {
+	Path, Query string  // are appended to those of the URL
+	Header      []Field // replaces fields of the same names in Config.Headers
+	Body        []byte
+	Buffer      *Buffer // replaces Body if it is not nil
+	Attempt     int     // number of earlier attempts with this content
+
+	// See receives each field of the response. The slices are valid during the call. It may be nil.
+	See func(name, value []byte)
+}
+
+// A Field is a line of a header. Its Name is in canonical form.
+type Field struct{ Name, Value string }
+
+func (r *Request) body() []byte {
+	if r.Buffer != nil {
+		return r.Buffer.Bytes
+	}
+	return r.Body
+}
+
+// A Client sends requests to one endpoint. It is safe for concurrent use.
+type Client struct {
+	cfg     Config
+	url     *url.URL
+	header  http.Header  // of every request
+	library *http.Client // with the Signer
+	pool    *http.Client // without it; signers do not pass CloseIdleConnections on
+	plain   *plainClient // nil: the endpoint needs net/http
+	renewal Renewal
+}
+
+// New returns a Client. It reads the files that cfg names, so that a wrong name is reported at
+// once. dial may be nil.
+func New(cfg Config, dial DialFunc) (*Client, error) {
+	if dial == nil {
+		dial = (&net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}).DialContext
+	}
+	if cfg.RoundRobinDNS {
+		dial = dialRandomAddress(dial)
+	}
+	u, err := url.Parse(cfg.URL)
+	if err != nil {
+		return nil, err
+	}
+	pool, err := config.NewClientFromConfig(cfg.HTTP, cfg.Name, config.WithDialContextFunc(dial))
+	if err != nil {
+		return nil, err
+	}
+	library := *pool
+	if cfg.Signer != nil {
+		if library.Transport, err = cfg.Signer.WrapTransport(pool.Transport); err != nil {
+			return nil, err
+		}
+	}
+	c := &Client{cfg: cfg, url: u, header: http.Header{}, library: &library, pool: pool}
+	for name, value := range cfg.Headers {
+		c.header.Set(name, value)
+	}
+	c.header.Set("User-Agent", deliver.UserAgent())
+	c.plain = newPlainClient(c, dial)
+	return c, nil
+}
+
+// dialRandomAddress returns a dialer that connects to a random address of the host.
+func dialRandomAddress(dial DialFunc) DialFunc {
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		host, port, err := net.SplitHostPort(addr)
+		if err != nil {
+			return dial(ctx, network, addr)
+		}
+		list, err := net.DefaultResolver.LookupHost(ctx, host)
+		if err != nil || len(list) == 0 {
+			return dial(ctx, network, addr)
+		}
+		return dial(ctx, network, net.JoinHostPort(list[rand.IntN(len(list))], port))
+	}
+}
+
+// Post sends a request once.
+func (c *Client) Post(ctx context.Context, r Request) deliver.Reply {
+	if c.renewal.IsDue(r.Attempt) {
+		c.pool.CloseIdleConnections()
+		if c.plain != nil {
+			c.plain.Renew()
+		}
+	}
+	if reply, ok := c.postPlain(ctx, r); ok {
+		return reply
+	}
+	return c.postWithLibrary(ctx, r)
+}
+
+// Close closes the idle connections. Post still works afterwards.
+func (c *Client) Close() {
+	c.pool.CloseIdleConnections()
+	if c.plain != nil {
+		c.plain.Close()
+	}
+}
+
+// resolveURL returns the URL of r.
+func (c *Client) resolveURL(r Request) string {
+	if r.Path == "" && r.Query == "" {
+		return c.cfg.URL
+	}
+	u := c.url.JoinPath(r.Path)
+	if u.RawQuery != "" && r.Query != "" {
+		u.RawQuery += "&" + r.Query
+	}
+	u.RawQuery = cmp.Or(u.RawQuery, r.Query)
+	return u.String()
+}

@@ -1,0 +1,71 @@
+package httpsend
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/divvy-collector/divvy/deliver"
+)
+
+const (
+	maxResponse = 64 << 10 // bytes of a body that are read
+	maxTail     = 128      // bytes of its end that are kept; Loki puts its totals there
+)
+
+// postWithLibrary sends a request with net/http.
+func (c *Client) postWithLibrary(ctx context.Context, r Request) deliver.Reply {
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.resolveURL(r), bytes.NewReader(r.body()))
+	if err != nil {
+		return deliver.Reply{Err: err}
+	}
+	if r.Buffer != nil && req.ContentLength > 0 {
+		req.Body = r.Buffer.newReader()
+		req.GetBody = func() (io.ReadCloser, error) { return r.Buffer.newReader(), nil }
+	}
+	req.Header = c.mergeHeader(r.Header)
+	resp, err := c.library.Do(req)
+	if err != nil {
+		return deliver.Reply{Err: err}
+	}
+	defer resp.Body.Close()
+	if method := resp.Request.Method; method != http.MethodPost {
+		// The redirect has dropped the body, so no status confirms it.
+		return deliver.Reply{Err: fmt.Errorf("redirected to %s as %s: set url to where the receiver is", resp.Request.URL.Redacted(), method)}
+	}
+	if r.See != nil {
+		for name, values := range resp.Header {
+			r.See([]byte(name), []byte(values[0]))
+		}
+	}
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxResponse)) // the status counts without it
+	return deliver.Reply{
+		Status: resp.StatusCode, Text: shortenBody(body), RetryAfter: deliver.RetryAfter(resp.Header.Get("Retry-After"), time.Now()),
+	}
+}
+
+// mergeHeader returns the header of the client with the fields of a request.
+func (c *Client) mergeHeader(fields []Field) http.Header {
+	h := c.header.Clone()
+	for _, f := range fields {
+		h.Del(f.Name)
+	}
+	for _, f := range fields {
+		h.Add(f.Name, f.Value)
+	}
+	return h
+}
+
+// shortenBody returns the beginning and the end of a response's body as text.
+func shortenBody(body []byte) string {
+	body = body[:min(len(body), maxResponse)]
+	if len(body) <= deliver.MaxText {
+		return deliver.Text(body)
+	}
+	return deliver.Text(body[:deliver.MaxText]) + " … " + deliver.Text(body[max(deliver.MaxText, len(body)-maxTail):])
+}

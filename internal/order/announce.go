@@ -1,0 +1,124 @@
+package order
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+// heartbeat is the time between two messages of a queue that is behind and does not change.
+const heartbeat = 5 * time.Second
+
+// An announcer remembers what the peers were told.
+type announcer struct {
+	last    Message         // the latest one to all peers
+	told    []string        // the audience of the last Update, sorted
+	replies map[string]bool // peers that wait for a reply; true after a query
+	taker   string          // has received records since the last message
+	oldest  time.Time       // of those records
+}
+
+func (a *announcer) addReply(to string, query bool) {
+	if a.replies == nil {
+		a.replies = map[string]bool{}
+	}
+	a.replies[to] = a.replies[to] || query
+}
+
+// NoteHandover records that a peer has stored records of this queue, the oldest of the given time.
+func (t *Tracker) NoteHandover(taker string, oldest time.Time) {
+	if t.taker != taker {
+		t.taker, t.oldest = taker, oldest
+	}
+}
+
+// composeMessage returns the state of the local queue.
+func (t *Tracker) composeMessage(l Local, waitsFor string, stalled bool, now time.Time) Message {
+	m := Message{Sent: now, WaitsFor: waitsFor, Stalled: stalled, Reached: l.findReached()}
+	m.Query = now.Sub(t.started) < listenFor
+	if !l.Head.IsZero() && now.Sub(l.Head) >= behindAfter {
+		m.setBacklog(l)
+	}
+	m.Failing = l.Failed.After(l.Accepted) && l.Answered && l.ProbeFailures == 0 && now.Sub(l.ProbeOK) < 3*probeEvery
+	if l.Window > 0 && t.taker != "" && now.Sub(t.oldest) >= behindAfter {
+		m.Taker, m.TakerHead = t.taker, t.oldest
+	}
+	t.taker = ""
+	return m
+}
+
+func (m *Message) setBacklog(l Local) {
+	m.Oldest, m.Items, m.Bytes = l.Head, l.Items, l.Bytes
+	if l.Window > 0 {
+		m.Head = l.Head
+	}
+}
+
+// Finish returns the last message of a queue that is being closed, and its recipients.
+func (t *Tracker) Finish(l Local, now time.Time) (Message, []string) {
+	m := t.composeMessage(l, "", false, now)
+	if m.Reached, m.Query = (time.Time{}), false; !l.Head.IsZero() {
+		m.setBacklog(l)
+	}
+	if !m.isNotable() && !t.last.isNotable() {
+		return m, nil
+	}
+	return m, t.listAudience(l, now)
+}
+
+// isNotable reports whether m says more than that all is well.
+func (m Message) isNotable() bool { return !m.Oldest.IsZero() || m.Stalled || m.Taker != "" }
+
+// listAudience returns the peers, and the nodes that have sent messages without being members yet.
+func (t *Tracker) listAudience(l Local, now time.Time) []string {
+	all := slices.Clone(l.Peers)
+	for name, p := range t.peers {
+		if now.Sub(p.heard) < 2*heartbeat {
+			all = append(all, name)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// listRecipients returns the nodes that need m.
+func (t *Tracker) listRecipients(m Message, l Local, now time.Time) []string {
+	audience, recipients := t.listAudience(l, now), map[string]bool{}
+	broadcast := t.isBroadcastDue(m, l.Policy)
+	if broadcast {
+		t.last = m
+	}
+	for _, name := range audience {
+		_, told := slices.BinarySearch(t.told, name)
+		if broadcast || !told && (m.isNotable() || m.Query) {
+			recipients[name] = true
+		}
+	}
+	for name, query := range t.replies {
+		// A queue that is behind sends heartbeats anyway, and its replies would cause replies.
+		if query || !m.isNotable() {
+			recipients[name] = true
+		}
+	}
+	t.told, t.replies = audience, nil
+	return slices.Sorted(maps.Keys(recipients))
+}
+
+// isBroadcastDue reports whether all peers need m.
+func (t *Tracker) isBroadcastDue(m Message, p Policy) bool {
+	last, elapsed := t.last, m.Sent.Sub(t.last.Sent)
+	switch {
+	case !m.isNotable():
+		return last.isNotable()
+	case !last.isNotable(), elapsed >= heartbeat, elapsed < 0, m.Taker != "", m.Head.Before(last.Head):
+		return true
+	case m.Stalled != last.Stalled, m.Failing != last.Failing, m.Head.IsZero() != last.Head.IsZero():
+		return true
+	case m.Head.Equal(last.Head):
+		return false
+	case !p.Strict:
+		return m.Head.Sub(last.Head) > p.Window/12
+	}
+	// Peers may wait for the head to pass a barrier.
+	return elapsed >= time.Second || m.WaitsFor != "" || !m.Head.Truncate(barrierStep).Equal(last.Head.Truncate(barrierStep))
+}

@@ -1,0 +1,152 @@
+package order
+
+import (
+	"fmt"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+// A Message is the state of one queue of a node, for its peers.
+type Message struct {
+	Queue string    // the same on all nodes
+	Head  time.Time // zero: no peer needs to wait for this queue
+	Sent  time.Time // orders the messages of one sender
+
+	// The backlog; zero if the queue is not behind.
+	Oldest       time.Time
+	Items, Bytes int64
+
+	WaitsFor string // a peer, or empty
+	Stalled  bool   // the sender makes no progress, and asks whether its peers reach the receiver
+	Query    bool   // the sender asks for a reply
+	Failing  bool   // the sender reaches the receiver, which fails its requests
+
+	// Reached is the time of the latest contact with the receiver, if that was successful.
+	Reached time.Time
+
+	// Taker has just received records from the sender, the oldest of which has the time TakerHead.
+	// Its own message about them may still be on its way.
+	Taker     string
+	TakerHead time.Time
+}
+
+// The encoding is protobuf, so readers skip unknown fields. Commit c98868d reads and writes
+// fields 1 and 2 for loki.write. Times are Unix ms, except Sent, which is Unix µs.
+const (
+	fieldQueue = iota + 1
+	fieldHead
+	fieldSent
+	fieldOldest
+	fieldItems
+	fieldBytes
+	fieldWaitsFor
+	fieldStalled
+	fieldQuery
+	fieldFailing
+	fieldReached
+	fieldTaker
+	fieldTakerHead
+)
+
+// Encode returns the bytes of m.
+func (m Message) Encode() (b []byte) {
+	putText := func(field protowire.Number, s string) {
+		if s != "" {
+			b = protowire.AppendString(protowire.AppendTag(b, field, protowire.BytesType), s)
+		}
+	}
+	putNumber := func(field protowire.Number, n int64) {
+		if n != 0 {
+			b = protowire.AppendVarint(protowire.AppendTag(b, field, protowire.VarintType), uint64(n))
+		}
+	}
+	putTime := func(field protowire.Number, t time.Time) {
+		if !t.IsZero() {
+			putNumber(field, t.UnixMilli())
+		}
+	}
+	putText(fieldQueue, m.Queue)
+	putTime(fieldHead, m.Head)
+	if !m.Sent.IsZero() {
+		putNumber(fieldSent, m.Sent.UnixMicro())
+	}
+	putTime(fieldOldest, m.Oldest)
+	putNumber(fieldItems, m.Items)
+	putNumber(fieldBytes, m.Bytes)
+	putText(fieldWaitsFor, m.WaitsFor)
+	putNumber(fieldStalled, int64(protowire.EncodeBool(m.Stalled)))
+	putNumber(fieldQuery, int64(protowire.EncodeBool(m.Query)))
+	putNumber(fieldFailing, int64(protowire.EncodeBool(m.Failing)))
+	putTime(fieldReached, m.Reached)
+	putText(fieldTaker, m.Taker)
+	putTime(fieldTakerHead, m.TakerHead)
+	return b
+}
+
+// Decode is the inverse of Encode.
+func Decode(b []byte) (m Message, err error) {
+	for len(b) > 0 {
+		field, kind, n := protowire.ConsumeTag(b)
+		if n < 0 {
+			return Message{}, fmt.Errorf("decode a queue's state: %w", protowire.ParseError(n))
+		}
+		b = b[n:]
+		switch kind {
+		case protowire.BytesType:
+			var s string
+			s, n = protowire.ConsumeString(b)
+			m.setText(field, s)
+		case protowire.VarintType:
+			var v uint64
+			v, n = protowire.ConsumeVarint(b)
+			m.setNumber(field, int64(v))
+		default:
+			n = protowire.ConsumeFieldValue(field, kind, b)
+		}
+		if n < 0 {
+			return Message{}, fmt.Errorf("decode a queue's state: %w", protowire.ParseError(n))
+		}
+		b = b[n:]
+	}
+	return m, nil
+}
+
+func (m *Message) setText(field protowire.Number, s string) {
+	switch field {
+	case fieldQueue:
+		m.Queue = s
+	case fieldWaitsFor:
+		m.WaitsFor = s
+	case fieldTaker:
+		m.Taker = s
+	}
+}
+
+func (m *Message) setNumber(field protowire.Number, n int64) {
+	if n <= 0 {
+		return
+	}
+	switch field {
+	case fieldHead:
+		m.Head = time.UnixMilli(n)
+	case fieldSent:
+		m.Sent = time.UnixMicro(n)
+	case fieldOldest:
+		m.Oldest = time.UnixMilli(n)
+	case fieldItems:
+		m.Items = n
+	case fieldBytes:
+		m.Bytes = n
+	case fieldStalled:
+		m.Stalled = true
+	case fieldQuery:
+		m.Query = true
+	case fieldFailing:
+		m.Failing = true
+	case fieldReached:
+		m.Reached = time.UnixMilli(n)
+	case fieldTakerHead:
+		m.TakerHead = time.UnixMilli(n)
+	}
+}

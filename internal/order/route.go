@@ -1,0 +1,68 @@
+package order
+
+import (
+	"cmp"
+	"hash/fnv"
+	"slices"
+	"time"
+)
+
+// probeEvery is the time between two empty requests of a node that needs to know whether it
+// reaches the receiver.
+const probeEvery = 4 * time.Second
+
+// planRoute decides about probes, retries and relaying.
+func (t *Tracker) planRoute(plan *Plan, l Local, stalled bool, now time.Time) {
+	var informed, peerStalled, awaited bool
+	for name, p := range t.peers {
+		fresh := now.Sub(p.heard) < 3*heartbeat && !p.Sent.IsZero()
+		informed, peerStalled = informed || fresh, peerStalled || fresh && p.Stalled
+		awaited = awaited || fresh && p.WaitsFor == t.self
+		// The peer's contact must be later than the stall, or both have just seen an outage begin.
+		reaches := stalled && fresh && !p.Reached.IsZero() && p.Sent.Sub(p.Reached) < 3*probeEvery &&
+			p.heard.Add(p.Reached.Sub(p.Sent)).Sub(t.advanced) > stalledAfter/2 && !p.Failing
+		switch {
+		case !reaches:
+			p.reached = time.Time{}
+		case p.reached.IsZero():
+			p.reached = now
+		case l.ProbeFailures >= 2 && l.ProbeFailed.After(p.reached) && slices.Contains(l.Peers, name):
+			// This node has failed again after the peer's success, so no outage has just ended.
+			plan.Relay = append(plan.Relay, name)
+		}
+	}
+	plan.Relay = t.RankTakers(plan.Relay)
+	waits := plan.WaitsFor != "" && now.Sub(t.peers[plan.WaitsFor].waited) >= behindAfter
+	if (stalled && informed || peerStalled || waits) && now.Sub(latest(t.probed, l.Accepted)) >= probeEvery {
+		plan.Probe, t.probed = true, now
+	}
+	recovered := l.ProbeFailed.After(t.retried)
+	if stalled && l.ProbeOK.After(latest(l.Failed, l.ProbeFailed, t.retried)) && (recovered || awaited) {
+		plan.Retry, t.retried = true, now
+	}
+}
+
+// RankTakers returns nodes in the order in which they are offered a backlog: the smallest backlog
+// first. Equal nodes are in an order that depends on this node, so that backlogs spread.
+func (t *Tracker) RankTakers(nodes []string) []string {
+	backlog := func(name string) int64 {
+		if p := t.peers[name]; p != nil {
+			return p.Bytes
+		}
+		return 0
+	}
+	hash := func(name string) uint64 {
+		h := fnv.New64a()
+		h.Write([]byte(name + "\x00" + t.self))
+		return h.Sum64()
+	}
+	unknown := func(name string) int { // it may be of a version that takes no backlog
+		if t.peers[name] == nil {
+			return 1
+		}
+		return 0
+	}
+	return slices.SortedFunc(slices.Values(nodes), func(a, b string) int {
+		return cmp.Or(unknown(a)-unknown(b), cmp.Compare(backlog(a), backlog(b)), cmp.Compare(hash(a), hash(b)))
+	})
+}

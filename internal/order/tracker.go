@@ -1,0 +1,295 @@
+package order
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+)
+
+const (
+	// behindAfter is the age of a head from which it is announced. With the time between two
+	// updates it must stay below the 5 s for which a new owner holds its first samples.
+	behindAfter = 2 * time.Second
+
+	// stalledAfter is the time without progress from which a queue looks for another route.
+	stalledAfter = 5 * time.Second
+
+	// listenFor is the longest time that an inherited backlog waits for the heads of the peers.
+	listenFor = 5 * time.Second
+
+	// forgetAfter is the time for which a silent peer counts. It may restart with its disk.
+	forgetAfter = 2 * time.Minute
+
+	// showSilentFor is the time for which the last backlog of a silent peer is reported.
+	showSilentFor = 24 * time.Hour
+
+	// takerHeadFor is the time for which Message.TakerHead counts.
+	takerHeadFor = 2 * time.Second
+
+	// failingPatience multiplies the patience with a peer whose requests the receiver fails.
+	failingPatience = 8
+
+	// blindPatience multiplies the patience while the receiver seems unreachable.
+	blindPatience = 30
+)
+
+// A Policy says what the receiver of a queue demands. The zero Policy waits for nobody.
+type Policy struct {
+	// Strict is true if the receiver rejects samples that are older than the newest of their series.
+	Strict bool
+
+	// Window is how much older than the newest data an item may be; 0: any age and any order.
+	Window time.Duration
+
+	// Patience is how long a peer without progress is waited for while the receiver is reachable.
+	Patience time.Duration
+}
+
+// ForSamples returns the Policy for a receiver of samples with the given window. Its patience keeps
+// the delay by a sick node below 30 s, including the 5 s for which a new owner holds samples.
+func ForSamples(window time.Duration) Policy {
+	return Policy{Strict: window > 0, Window: window, Patience: 20 * time.Second}
+}
+
+// Local is the state of the queue on this node, including the backlogs that it holds for others.
+type Local struct {
+	Policy
+	Peers        []string
+	Head         time.Time // zero: the queue is empty
+	Items, Bytes int64
+	HeldBack     bool // the oldest record waits because of the last Plan
+	MayRelay     bool
+	Relaying     bool
+	Contact
+}
+
+// Contact has the times of the latest requests to the receiver, by result.
+type Contact struct {
+	Accepted time.Time // data was accepted, or rejected for good
+	Failed   time.Time // data was not accepted
+	Answered bool      // that failure was a response
+
+	ProbeOK       time.Time // an empty request has reached the receiver
+	ProbeFailed   time.Time // the start of one that has not
+	ProbeFailures int       // consecutive
+}
+
+// findReached returns the time of the latest contact if that was successful, or else the zero time.
+func (c Contact) findReached() time.Time {
+	if reached := latest(c.Accepted, c.ProbeOK); reached.After(c.findUnreached()) {
+		return reached
+	}
+	return time.Time{}
+}
+
+func (c Contact) findUnreached() time.Time { return latest(c.Failed, c.ProbeFailed) }
+
+func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
+
+// A Plan says what to do until the next Update.
+type Plan struct {
+	// Head is the oldest head of the peers; zero: none counts. See Policy.ComputeLimits.
+	Head      time.Time
+	Listening bool   // the heads of the peers are not known yet, so nothing may be sent
+	WaitsFor  string // the peer that holds back this queue
+
+	Message Message  // without Queue
+	SendTo  []string // the recipients of Message
+
+	Probe bool     // send an empty request to the receiver
+	Retry bool     // end the backoff, because the receiver is reachable
+	Relay []string // peers to send through, the best first; none: send directly
+	Busy  bool     // the next Update should follow soon
+}
+
+// ComputeLimits returns the latest barrier and the latest write time that may be sent while
+// another queue has the given head. Zero times are no limits.
+func (p Policy) ComputeLimits(head time.Time) (barrier, written time.Time) {
+	if head.IsZero() || p.Window <= 0 {
+		return time.Time{}, time.Time{}
+	}
+	if p.Strict {
+		barrier = head
+	}
+	return barrier, head.Add(p.Window / 4) // the rest is room for items that were read late
+}
+
+// A Tracker is the knowledge of one node about one queue on all nodes.
+// It is not safe for concurrent use.
+type Tracker struct {
+	self    string
+	started time.Time
+	peers   map[string]*peer
+	takers  map[string]takerHead
+
+	head     time.Time // of the last Update
+	advanced time.Time // when the head last changed or had to wait
+	probed   time.Time
+	retried  time.Time
+
+	announcer
+}
+
+// A peer is the latest state of another node.
+type peer struct {
+	Message
+	heard time.Time
+
+	moved      time.Time // when its head last changed
+	checkpoint time.Time // its head when it last proved progress
+	waited     time.Time // start of the wait for its next proof
+	passed     time.Time // when the patience with it ended; zero: it has not
+	reached    time.Time // when it first reported a contact during this node's stall
+}
+
+type takerHead struct{ head, expires time.Time }
+
+// NewTracker returns the Tracker of the node self, whose queue was opened now.
+func NewTracker(self string, now time.Time) *Tracker {
+	return &Tracker{self: self, started: now, advanced: now, peers: map[string]*peer{}, takers: map[string]takerHead{}}
+}
+
+// Receive records a message of a peer.
+func (t *Tracker) Receive(from string, m Message, now time.Time) {
+	p := t.peers[from]
+	if p == nil {
+		p = &peer{}
+		t.peers[from] = p
+	}
+	if m.Taker != "" && m.Taker != t.self && !m.TakerHead.IsZero() {
+		t.takers[m.Taker] = takerHead{m.TakerHead, now.Add(takerHeadFor)}
+	}
+	if !m.Sent.IsZero() && m.Sent.Before(p.Sent) && now.Sub(p.heard) < 2*heartbeat {
+		return // it was overtaken
+	}
+	// Queries in quick succession get one reply, or two new nodes would never stop replying.
+	query := m.Query && (!p.Query || now.Sub(p.heard) >= time.Second)
+	if query || m.Stalled || m.WaitsFor == t.self && t.self != "" {
+		t.addReply(from, query)
+	}
+	if !m.Head.Equal(p.Head) {
+		p.moved = now
+	}
+	if m.Head.IsZero() || p.Head.IsZero() {
+		p.checkpoint, p.waited, p.passed = m.Head, now, time.Time{}
+	}
+	p.Message, p.heard = m, now
+}
+
+// Update returns the plan for the state of the local queue.
+func (t *Tracker) Update(l Local, now time.Time) (plan Plan) {
+	if !l.Head.Equal(t.head) && !l.Relaying || l.HeldBack || l.Head.IsZero() && !l.Relaying {
+		t.advanced = now
+	}
+	t.head = l.Head
+	stalled := l.MayRelay && (l.Relaying || now.Sub(t.advanced) >= stalledAfter)
+	maps.DeleteFunc(t.takers, func(_ string, h takerHead) bool { return now.After(h.expires) })
+	maps.DeleteFunc(t.peers, func(_ string, p *peer) bool {
+		return now.Sub(p.heard) > showSilentFor || now.Sub(p.heard) > forgetAfter && p.Items == 0
+	})
+	if l.Window > 0 {
+		plan.Listening = t.isListening(l, now)
+		plan.Head, plan.WaitsFor = t.findOldestHead(l, now)
+	}
+	t.planRoute(&plan, l, stalled, now)
+	plan.Message = t.composeMessage(l, plan.WaitsFor, stalled, now)
+	plan.SendTo = t.listRecipients(plan.Message, l, now)
+	plan.Busy = plan.Listening || l.Strict && l.Window > 0 && (!plan.Message.Head.IsZero() && !stalled || len(t.takers) > 0)
+	return plan
+}
+
+// isListening reports whether a backlog from before the start must wait for the peers' heads.
+func (t *Tracker) isListening(l Local, now time.Time) bool {
+	inherited := t.started
+	if !l.Strict {
+		inherited = inherited.Add(-l.Window / 12)
+	}
+	if l.Head.IsZero() || !l.Head.Before(inherited) || now.Sub(t.started) >= listenFor {
+		return false
+	}
+	return len(l.Peers) == 0 || slices.ContainsFunc(l.Peers, func(name string) bool { return t.peers[name] == nil })
+}
+
+// findOldestHead returns the oldest head that counts, and its peer if that holds back the queue.
+// It also ends the patience with that peer.
+func (t *Tracker) findOldestHead(l Local, now time.Time) (head time.Time, waitsFor string) {
+	for _, p := range t.peers {
+		// A pass is taken back if it has led only to failures, since the receiver is down then.
+		if !p.passed.IsZero() && l.Accepted.Before(p.passed) && l.Failed.After(p.passed) {
+			p.passed, p.waited = time.Time{}, now
+		}
+	}
+	name, first := t.findFirstPeer(now)
+	blocks := first != nil && l.HeldBack && first.Head.Before(l.Head)
+	if blocks && first.exhaustsPatience(l, now) {
+		first.passed = now
+		name, first = t.findFirstPeer(now)
+		blocks = false
+	}
+	for _, p := range t.peers {
+		if p != first || !blocks { // it may itself be waiting
+			p.checkpoint, p.waited = p.Head, now
+		}
+	}
+	if first != nil {
+		head = first.Head
+	}
+	for _, h := range t.takers {
+		if head.IsZero() || h.head.Before(head) {
+			head = h.head
+		}
+	}
+	if blocks {
+		waitsFor = name
+	}
+	return head, waitsFor
+}
+
+// findFirstPeer returns the peer with the oldest head that counts, or nil.
+func (t *Tracker) findFirstPeer(now time.Time) (name string, first *peer) {
+	for n, p := range t.peers {
+		if p.Head.IsZero() || !p.passed.IsZero() || now.Sub(p.heard) > forgetAfter {
+			continue
+		}
+		if first == nil || cmp.Or(p.Head.Compare(first.Head), cmp.Compare(n, name)) < 0 {
+			name, first = n, p
+		}
+	}
+	return name, first
+}
+
+// exhaustsPatience reports whether p has held back the local queue for too long. A peer proves
+// progress by advancing its head at half the speed of the clock.
+func (p *peer) exhaustsPatience(l Local, now time.Time) bool {
+	if p.Head.Sub(p.checkpoint) >= l.Patience/2 {
+		p.checkpoint, p.waited = p.Head, now
+	}
+	patience := l.Patience
+	if p.Failing && now.Sub(p.heard) < 3*heartbeat && l.Accepted.Sub(p.moved) < stalledAfter {
+		// Some receivers accept empty requests during an outage, and no data proves otherwise.
+		patience *= failingPatience
+	}
+	if now.Sub(p.waited) >= blindPatience*l.Patience {
+		return true // the receiver may fail only the probes
+	}
+	reached := l.findReached()
+	return !reached.IsZero() && now.Sub(reached) <= 2*probeEvery && now.Sub(latest(p.waited, l.findUnreached())) >= patience
+}
+
+// A Backlog is the last known backlog of a peer.
+type Backlog struct {
+	Node          string
+	Oldest, Heard time.Time
+	Items, Bytes  int64
+}
+
+// ListSilent returns the backlogs of the peers that have stopped reporting them, by name.
+func (t *Tracker) ListSilent(now time.Time) (list []Backlog) {
+	for _, name := range slices.Sorted(maps.Keys(t.peers)) {
+		if p := t.peers[name]; p.Items > 0 && now.Sub(p.heard) > 2*heartbeat {
+			list = append(list, Backlog{name, p.Oldest, p.heard, p.Items, p.Bytes})
+		}
+	}
+	return list
+}

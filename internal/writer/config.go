@@ -1,0 +1,161 @@
+package writer
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"log/slog"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/common/config"
+
+	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/httpsend"
+	"github.com/divvy-collector/divvy/internal/order"
+	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/vfs"
+)
+
+// Config is what the endpoints of one component share.
+type Config struct {
+	Dir     string        // each queue has a directory below it
+	FS      vfs.FS        // nil: the disk
+	Log     *slog.Logger  // nil: silence
+	Items   string        // what is delivered, in the plural
+	Drain   time.Duration // how long the queues are delivered after the end of Run's context
+	Dial    httpsend.DialFunc
+	Cluster *Cluster // nil: there are no other nodes
+}
+
+func (c Config) withDefaults() Config {
+	if c.FS == nil {
+		c.FS = vfs.OS()
+	}
+	if c.Log == nil {
+		c.Log = slog.New(slog.DiscardHandler)
+	}
+	return c
+}
+
+// A Cluster connects a component with the components of the same ID on other nodes.
+type Cluster struct {
+	Self string
+	View *cell.Cell[owner.View] // nil: no barriers are placed
+
+	// Peers returns the other nodes that may receive messages.
+	Peers func() []string
+
+	// Send passes a message to ReceiveMessage on another node. It returns at once, and the
+	// message may be lost.
+	Send func(node string, message []byte)
+
+	// Call passes a request of at most 1 MiB to ReceiveBacklog on another node, and returns the
+	// error of that call. If it is nil, backlogs stay on their nodes.
+	Call func(ctx context.Context, node string, request []byte) error
+
+	// HandoverTimeout bounds the handover at shutdown.
+	HandoverTimeout time.Duration
+}
+
+// Settings are the parts of an endpoint that a reload may change, except for Place.Key.
+type Settings struct {
+	Place    deliver.Place
+	Delivery deliver.Settings
+	HTTP     *httpsend.Config // nil: the Protocol has a client of its own
+	Order    order.Policy
+
+	// Destination is equal on two nodes if one may send the other's data: see HashDestination.
+	Destination string
+}
+
+// tenantHeader matches the names of headers that select a tenant.
+var tenantHeader = regexp.MustCompile(`(?i)org|tenant|account|project`)
+
+// HashDestination returns a Settings.Destination of the URL, the headers that select a tenant,
+// and other names of the tenant. Secrets do not count, so that a backlog can move to a node with
+// a new password.
+func HashDestination(url string, headers map[string]string, tenant ...string) string {
+	parts := append([]string{deliver.Place{URL: url}.Redacted()}, tenant...)
+	for _, name := range slices.Sorted(maps.Keys(headers)) {
+		if tenantHeader.MatchString(name) {
+			parts = append(parts, strings.ToLower(name), headers[name])
+		}
+	}
+	return fmt.Sprintf("%.16x", sha256.Sum256(fmt.Appendf(nil, "%q", parts)))
+}
+
+// FindUsername returns the name of basic authentication, which is the tenant at some services.
+func FindUsername(c config.HTTPClientConfig) string {
+	if c.BasicAuth == nil {
+		return ""
+	}
+	return c.BasicAuth.Username
+}
+
+// A Protocol is what a signal supplies for one endpoint. The functions after Totals may be nil.
+type Protocol struct {
+	// Signal encodes requests and interprets responses, for all queues of the endpoint.
+	Signal deliver.Signal
+
+	// Queue has the fields that depend on the signal: Merges, MaxFlight, Wait, NoSearch, and
+	// Came for records without a write time.
+	Queue deliver.Config
+
+	// Isolates allows an item that makes the receiver fail to leave its series.
+	Isolates bool
+
+	// SkipsDrain ends the delivery at once at shutdown. The queue is still handed over.
+	SkipsDrain bool
+
+	// Probe sends a request without items.
+	Probe func(context.Context) deliver.Answer
+
+	// Totals returns what the signal has counted.
+	Totals func() deliver.Totals
+
+	// Tenant returns the tenant of a record, or false if the record has several.
+	Tenant func(queue.Record) (tenant string, ok bool)
+
+	// IsShared reports whether data has arrived whose source can move to another node.
+	// Only then is Settings.Order applied. Nil means always.
+	IsShared func() bool
+
+	// Load reads the main queue before anything is appended.
+	Load func(*queue.Log)
+
+	// Run runs beside the delivery until its context is done.
+	Run func(context.Context)
+
+	// Flush appends the data that the signal holds in memory.
+	Flush func() error
+
+	// Stop makes the signal reject further data. The last Flush follows.
+	Stop func()
+}
+
+// A Quota is the resources that one or more endpoints share.
+type Quota struct {
+	disk         *queue.Budget
+	tenantQueues atomic.Int32
+}
+
+// NewQuota returns a Quota. Its disk budget is the Place.MaxBytes of the latest Settings.
+func NewQuota() *Quota { return &Quota{disk: queue.NewBudget(0)} }
+
+type retryingSenderKey struct{}
+
+// WithRetryingSender marks the data of a request whose sender repeats it after an error. Such data
+// is never kept in memory only: while the disk is full, Append delivers it at once or fails.
+func WithRetryingSender(ctx context.Context) context.Context {
+	return context.WithValue(ctx, retryingSenderKey{}, true)
+}
+
+// HasRetryingSender reports whether ctx derives from WithRetryingSender.
+func HasRetryingSender(ctx context.Context) bool { return ctx.Value(retryingSenderKey{}) != nil }

@@ -1,0 +1,242 @@
+package writer
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/order"
+)
+
+const (
+	updateEvery     = time.Second
+	busyUpdateEvery = 50 * time.Millisecond
+	logWaitAfter    = 5 * time.Second
+	logWaitEvery    = 10 * time.Minute
+
+	// messagesAtOnce is the number of messages before a pause. The cluster buffers a few hundred.
+	messagesAtOnce = 100
+)
+
+// A coordinator carries out the plans of an order.Tracker for one queue. That of the main queue
+// also covers the guest queues. A nil coordinator does nothing.
+type coordinator struct {
+	endpoint *Endpoint
+	queue    *runner
+	started  time.Time
+	wake     chan struct{}
+
+	mu       sync.Mutex
+	tracker  *order.Tracker
+	plan     order.Plan      // the latest
+	unsent   map[string]bool // recipients of plan.Message
+	probe    bool            // a probe is due
+	waitFrom time.Time       // start of the current wait
+	logged   time.Time
+}
+
+// newCoordinator returns nil if there is no cluster.
+func newCoordinator(e *Endpoint, r *runner) *coordinator {
+	if e.cfg.Cluster == nil {
+		return nil
+	}
+	now := time.Now().Round(0)
+	return &coordinator{
+		endpoint: e, queue: r, started: now, wake: make(chan struct{}, 1),
+		tracker: order.NewTracker(e.cfg.Cluster.Self, now), unsent: map[string]bool{},
+	}
+}
+
+// ReceiveMessage passes a message of the node from to the endpoint that find returns for a key.
+// find may return nil. needed is true if the sender has a backlog for that endpoint.
+func ReceiveMessage(from string, data []byte, find func(key string, needed bool) *Endpoint) error {
+	m, err := order.Decode(data)
+	if err != nil {
+		return err
+	}
+	var r *runner
+	key, _, ofTenant := strings.Cut(m.Queue, tenantInfix)
+	if e := find(m.Queue, !ofTenant && !m.Oldest.IsZero()); e != nil {
+		r = e.main
+	} else if e := find(key, false); e != nil {
+		r = e.findSideQueue(m.Queue)
+	}
+	if r == nil || r.coordinator == nil {
+		return nil
+	}
+	c := r.coordinator
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.tracker.Receive(from, m, time.Now().Round(0))
+	signal(c.wake)
+	return nil
+}
+
+// signal wakes the goroutine that waits for c, at the latest when it looks again.
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// run updates the plan and sends its messages until ctx is done.
+func (c *coordinator) run(ctx context.Context) {
+	var probes sync.WaitGroup
+	defer probes.Wait()
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		select {
+		case <-timer.C:
+		case <-c.wake:
+		case <-ctx.Done():
+			return
+		}
+		c.update()
+		c.mu.Lock()
+		plan, recipients, probe := c.plan, slices.Sorted(maps.Keys(c.unsent)), c.probe
+		clear(c.unsent)
+		c.plan.Message.Taker, c.probe = "", false
+		c.mu.Unlock()
+		c.send(plan.Message, recipients)
+		if probe {
+			probes.Go(func() {
+				c.endpoint.probe(ctx)
+				signal(c.wake)
+			})
+		}
+		if timer.Reset(updateEvery); plan.Busy {
+			timer.Reset(busyUpdateEvery)
+		}
+	}
+}
+
+// listQueues returns the open queues that the coordinator covers.
+func (c *coordinator) listQueues() []*runner {
+	if c.queue.role != mainRole {
+		return []*runner{c.queue}
+	}
+	return slices.DeleteFunc(c.endpoint.listRunnersOf(mainRole, guestRole), func(r *runner) bool { return !r.isReady() })
+}
+
+// observe returns the state of the queues, and the head of each.
+func (c *coordinator) observe(queues []*runner) (l order.Local, heads []time.Time) {
+	e := c.endpoint
+	l = order.Local{Policy: e.settings.Load().Order, Peers: e.cfg.Cluster.Peers(), MayRelay: c.queue.role == mainRole}
+	for _, r := range queues {
+		head, stats := r.Head(), r.Stats()
+		heads, l.Items, l.Bytes = append(heads, head), l.Items+stats.Items, l.Bytes+stats.Bytes
+		if !head.IsZero() && (l.Head.IsZero() || head.Before(l.Head)) {
+			l.Head, l.HeldBack = head, r.IsHeldBack()
+		}
+	}
+	// The records of an earlier process or of another node may be of a source that has moved.
+	inherited := len(queues) > 1 || !l.Head.IsZero() && l.Head.Before(c.started)
+	if isShared := e.protocol.IsShared; isShared != nil && !isShared() && !inherited {
+		l.Window = 0
+	}
+	e.route.mu.Lock()
+	defer e.route.mu.Unlock()
+	l.Contact, l.Relaying = e.route.contact, l.MayRelay && e.route.relaying
+	l.HeldBack = l.HeldBack && !l.Relaying
+	return l, heads
+}
+
+// update makes a plan and applies it to the queues. Messages and probes are left to run.
+func (c *coordinator) update() {
+	if c == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	queues, now := c.listQueues(), time.Now().Round(0)
+	local, heads := c.observe(queues)
+	plan := c.tracker.Update(local, now)
+	for i, r := range queues {
+		oldest := plan.Head
+		for k, head := range heads {
+			if k != i && !head.IsZero() && (oldest.IsZero() || head.Before(oldest)) {
+				oldest = head
+			}
+		}
+		barrier, written := local.ComputeLimits(oldest)
+		if plan.Listening {
+			written = time.UnixMilli(0)
+		}
+		r.OpenBarriers(barrier)
+		r.Until(written)
+		if plan.Retry {
+			r.RetryNow()
+		}
+	}
+	if last := c.plan.Message; plan.Message.Taker == "" { // it may not have been sent yet
+		plan.Message.Taker, plan.Message.TakerHead = last.Taker, last.TakerHead
+	}
+	for _, node := range plan.SendTo {
+		c.unsent[node] = true
+	}
+	c.plan, c.probe = plan, c.probe || plan.Probe
+	c.logWait(now)
+	if e := c.endpoint; c.queue.role == mainRole && e.cfg.Cluster.Call != nil {
+		e.route.mu.Lock()
+		defer e.route.mu.Unlock()
+		if e.route.takers = plan.Relay; len(plan.Relay) > 0 {
+			signal(e.relayWanted)
+		}
+	}
+}
+
+// logWait logs now and then that the queue waits for a peer. The caller holds c.mu.
+func (c *coordinator) logWait(now time.Time) {
+	if c.plan.WaitsFor == "" {
+		c.waitFrom = now
+	} else if now.Sub(c.waitFrom) >= logWaitAfter && now.Sub(c.logged) >= logWaitEvery {
+		c.logged = now
+		c.endpoint.log.Info(c.endpoint.cfg.Items+" wait on disk for older ones of another node, which have to arrive first", "node", c.plan.WaitsFor)
+	}
+}
+
+// send sends a message to some nodes.
+func (c *coordinator) send(m order.Message, nodes []string) {
+	if len(nodes) == 0 {
+		return
+	}
+	m.Queue = c.queue.name
+	data := m.Encode()
+	for i, node := range nodes {
+		if i > 0 && i%messagesAtOnce == 0 {
+			time.Sleep(100 * time.Millisecond)
+		}
+		c.endpoint.cfg.Cluster.Send(node, data)
+	}
+}
+
+// noteHandover makes the next message name the peer that has stored records.
+func (c *coordinator) noteHandover(taker string, oldest time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.tracker.NoteHandover(taker, oldest)
+}
+
+// rankTakers returns the peers in the order in which they are offered a backlog.
+func (c *coordinator) rankTakers() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.tracker.RankTakers(c.endpoint.cfg.Cluster.Peers())
+}
+
+// finish tells the peers what remains in the queues, whose delivery has ended.
+func (c *coordinator) finish() {
+	if c == nil || !c.queue.isReady() {
+		return
+	}
+	c.mu.Lock()
+	local, _ := c.observe(c.listQueues())
+	m, recipients := c.tracker.Finish(local, time.Now().Round(0))
+	c.mu.Unlock()
+	c.send(m, recipients)
+}

@@ -1,0 +1,196 @@
+package writer
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/httpsend"
+	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+// openPatience is how much longer than Config.Drain Append waits for a queue that a predecessor
+// still has open.
+const openPatience = 5 * time.Second
+
+var (
+	// ErrStopped is returned by Append after the endpoint has stopped.
+	ErrStopped = errors.New("the endpoint has stopped")
+
+	// ErrNotOpen is returned by Append if the queue cannot be opened in time.
+	ErrNotOpen = errors.New("the log is not open yet")
+)
+
+// An Endpoint delivers the data of one component to one receiver. It is safe for concurrent use.
+type Endpoint struct {
+	cfg      Config
+	key      string
+	log      *slog.Logger
+	quota    *Quota
+	protocol Protocol
+	settings atomic.Pointer[Settings]
+	client   atomic.Pointer[httpsend.Client]
+
+	main *runner
+	side *cell.Cell[[]*runner] // the other queues
+
+	// changing guards changes of side, and is held while the disk works.
+	changing sync.Mutex
+	retired  atomic.Pointer[deliver.Status] // the totals of removed side queues
+	frozen   bool                           // no side queue may be added any more
+
+	tenants  tenantState
+	inbox    inbox
+	route    route
+	stopping atomic.Bool
+
+	rejection   atomic.Pointer[rejection]
+	relayWanted chan struct{}
+	handedOver  atomic.Int64 // items
+
+	drainCtx   context.Context // ends when a successor needs the queue
+	abortDrain func()
+}
+
+// NewEndpoint returns an Endpoint that does not run yet. newProtocol may keep its argument, but
+// can only call Logger on it.
+func NewEndpoint(cfg Config, s Settings, quota *Quota, newProtocol func(*Endpoint) Protocol) *Endpoint {
+	e := &Endpoint{cfg: cfg.withDefaults(), key: s.Place.Key(), quota: quota, side: cell.New[[]*runner](nil)}
+	e.log, e.relayWanted = e.cfg.Log, make(chan struct{}, 1)
+	e.retired.Store(&deliver.Status{})
+	e.drainCtx, e.abortDrain = context.WithCancel(context.Background())
+	e.settings.Store(&s)
+	quota.disk.SetLimit(s.Place.MaxBytes)
+	e.protocol = newProtocol(e)
+	e.main = e.newRunner(mainRole, e.key, e.cfg.Dir, e.log)
+	e.main.coordinator = newCoordinator(e, e.main)
+	return e
+}
+
+// Logger returns the logger of the endpoint.
+func (e *Endpoint) Logger() *slog.Logger { return e.log }
+
+// Client returns the client for Settings.HTTP.
+func (e *Endpoint) Client() *httpsend.Client { return e.client.Load() }
+
+// Main returns the delivery of the main queue.
+func (e *Endpoint) Main() *deliver.Endpoint { return e.main.Endpoint }
+
+// Configure replaces the settings. The queues stay open, and their records go to the new URL.
+func (e *Endpoint) Configure(s Settings) {
+	old := e.settings.Swap(&s)
+	e.quota.disk.SetLimit(s.Place.MaxBytes)
+	for _, r := range e.listRunners() {
+		r.Configure(s.Delivery)
+		if old.Place.URL != s.Place.URL {
+			r.Interrupt() // the old receiver may never respond
+		} else {
+			r.RetryNow()
+		}
+	}
+}
+
+// listRunners returns all queues, the main one first.
+func (e *Endpoint) listRunners() []*runner { return slices.Concat([]*runner{e.main}, e.side.Load()) }
+
+// listRunnersOf returns the queues that have one of the roles.
+func (e *Endpoint) listRunnersOf(roles ...role) []*runner {
+	return slices.DeleteFunc(e.listRunners(), func(r *runner) bool { return !slices.Contains(roles, r.role) })
+}
+
+// Opened is closed once Append no longer waits.
+func (e *Endpoint) Opened() <-chan struct{} { return e.main.ready }
+
+// IsOpen reports whether all queues are open, so that appended records survive a crash and
+// Status is complete.
+func (e *Endpoint) IsOpen() bool {
+	return !slices.ContainsFunc(e.listRunners(), func(r *runner) bool { return !r.isReady() })
+}
+
+// WaitOpen waits until the main queue is open.
+func (e *Endpoint) WaitOpen(ctx context.Context) error { return e.main.waitReady(ctx) }
+
+// Append writes recs to the main queue, all or none. It overwrites their Written and Barrier.
+func (e *Endpoint) Append(ctx context.Context, recs ...queue.Record) error {
+	if len(recs) == 0 {
+		return nil
+	}
+	if err := e.main.waitReady(ctx); err != nil {
+		return err
+	}
+	for _, rec := range recs {
+		e.noteTenant(rec)
+	}
+	e.stamp(recs)
+	diskOnly := HasRetryingSender(ctx)
+	err := e.main.append(recs, diskOnly)
+	if err != nil && recs[0].Barrier != 0 {
+		e.route.repeatBarrier()
+	}
+	if diskOnly && errors.Is(err, queue.ErrDisk) {
+		return e.sendDirectly(ctx, recs)
+	}
+	return err
+}
+
+// errNowhere is the result of sendDirectly if the sender must keep the data.
+var errNowhere = errors.New("the disk takes no writes and the receiver no data: retry later")
+
+// sendDirectly delivers records that the disk has not taken.
+func (e *Endpoint) sendDirectly(ctx context.Context, recs []queue.Record) error {
+	if e.main.Failures() > 0 || e.settings.Load().Order.Strict && e.Stats().Records > 0 {
+		return errNowhere
+	}
+	for i := range recs {
+		switch a := e.protocol.Signal.Post(ctx, recs[i:i+1], deliver.Try{Since: time.Now()}); a.Outcome {
+		case deliver.Taken, deliver.Stored:
+		case deliver.Rejected:
+			e.protocol.Signal.Dropped(recs[i:i+1], a.Code)
+		default:
+			return errNowhere
+		}
+	}
+	return nil
+}
+
+// Run opens the queues and delivers them until ctx is done. Then it drains them and, if
+// handOver returns true, hands the rest to a peer. It must be called once.
+func (e *Endpoint) Run(ctx context.Context, handOver func() bool) {
+	defer e.closeClient()
+	if !e.main.open(ctx) {
+		e.stopIntake()
+		return
+	}
+	e.recoverSideQueues()
+	close(e.main.ready)
+	e.main.start()
+	var wg sync.WaitGroup
+	if e.protocol.Run != nil {
+		wg.Go(func() { e.protocol.Run(ctx) })
+	}
+	wg.Go(func() { e.runRelay(ctx) })
+	for look := time.Tick(status.PointEvery); ctx.Err() == nil; {
+		select {
+		case <-ctx.Done():
+		case now := <-look:
+			e.removeIdleQueues(now)
+			e.inbox.expire(now)
+		}
+	}
+	e.stopping.Store(true)
+	wg.Wait()
+	e.shutDown(handOver())
+}
+
+func (e *Endpoint) closeClient() {
+	if c := e.client.Load(); c != nil {
+		c.Close()
+	}
+}

@@ -1,0 +1,141 @@
+package writer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/divvy-collector/divvy/queue"
+)
+
+const (
+	// maxRequestAge bounds the time in which a recorded request can be replayed.
+	maxRequestAge = 5 * time.Minute
+
+	maxInboxBytes  = 256 << 20 // of incomplete batches
+	maxGuestQueues = 200
+)
+
+// An inbox assembles the batches that peers send. It is safe for concurrent use.
+type inbox struct {
+	mu      sync.Mutex // held while a batch is stored
+	streams map[string]*incoming
+}
+
+// An incoming is the state of one stream.
+type incoming struct {
+	stored int    // number of the latest stored batch
+	batch  int    // number of the batch in data
+	data   []byte // its fragments so far
+	active time.Time
+}
+
+// expire forgets the streams that have ended.
+func (in *inbox) expire(now time.Time) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	for _, s := range in.streams {
+		if now.Sub(s.active) > callAttempts*callTimeout {
+			s.data = nil
+		}
+	}
+	maps.DeleteFunc(in.streams, func(_ string, s *incoming) bool { return now.Sub(s.active) > 2*maxRequestAge })
+}
+
+// ReceiveBacklog stores a part of a peer's backlog for the endpoint that find returns for a key.
+// find may return nil. The caller must have checked that the sender is a member of the cluster.
+func ReceiveBacklog(ctx context.Context, request []byte, find func(key string, needed bool) *Endpoint) error {
+	h, fragment, err := decodeRequest(request)
+	if err != nil {
+		return err
+	}
+	if age := time.Since(time.UnixMilli(h.Sent)); age.Abs() > maxRequestAge {
+		return fmt.Errorf("the request is %s old: check the clocks of the nodes", age.Round(time.Second))
+	}
+	e := find(h.Queue, true)
+	if e == nil {
+		return fmt.Errorf("there is no endpoint %.100q", h.Queue)
+	}
+	if err := e.WaitOpen(ctx); err != nil {
+		return err
+	}
+	e.inbox.mu.Lock()
+	defer e.inbox.mu.Unlock()
+	switch s := e.inbox.streams[h.Stream]; {
+	case s != nil && h.Batch > 0 && h.Batch <= s.stored:
+		return nil // the response was lost
+	case h.Destination != e.settings.Load().Destination:
+		return fmt.Errorf("the endpoint %.100q has another URL or tenant", h.Queue)
+	case e.stopping.Load():
+		return errors.New("this node is stopping too")
+	case e.quota.disk.Free() < int64(h.Total)+1 || e.main.Stats().Degraded != nil:
+		return errors.New("there is no room on this node's disk")
+	case s == nil && len(e.listRunnersOf(guestRole)) >= maxGuestQueues:
+		return errors.New("this node holds too many backlogs")
+	case h.Batch == 0:
+		return nil
+	}
+	return e.addFragmentLocked(ctx, h, fragment)
+}
+
+// addFragmentLocked adds a fragment to its batch, and stores a complete batch.
+// The caller holds e.inbox.mu.
+func (e *Endpoint) addFragmentLocked(ctx context.Context, h header, fragment []byte) error {
+	in, buffered := &e.inbox, len(fragment)
+	for _, s := range in.streams {
+		buffered += len(s.data)
+	}
+	if in.streams[h.Stream] == nil {
+		if in.streams == nil {
+			in.streams = map[string]*incoming{}
+		}
+		in.streams[h.Stream] = &incoming{}
+	}
+	s := in.streams[h.Stream]
+	if s.active = time.Now(); s.batch != h.Batch {
+		s.batch, s.data = h.Batch, nil
+	}
+	switch {
+	case h.Offset > len(s.data):
+		return errors.New("an earlier fragment is missing")
+	case buffered > maxInboxBytes:
+		return errors.New("too many backlogs are arriving at once")
+	}
+	if s.data = append(s.data[:h.Offset], fragment...); len(s.data) < h.Total {
+		return nil
+	}
+	recs, err := decodeRecords(s.data)
+	if s.data = nil; err == nil {
+		err = e.storeGuestRecords(ctx, h, recs)
+	}
+	if err == nil {
+		s.stored = h.Batch
+	}
+	return err
+}
+
+// storeGuestRecords appends records to the guest queue of their stream and syncs it.
+func (e *Endpoint) storeGuestRecords(ctx context.Context, h header, recs []queue.Record) error {
+	r, err := e.ensureSideQueue(e.nameGuestQueue(h.Stream), func() *runner {
+		e.log.Info("taking over undelivered "+e.cfg.Items+" of a peer", "node", h.Origin)
+		return e.newGuestQueue(h.Stream, h.Origin)
+	})
+	if err != nil {
+		return err
+	}
+	if err := r.waitReady(ctx); err != nil {
+		return err
+	}
+	if err := r.append(recs, true); err != nil {
+		return err
+	}
+	// The local queues must wait for these records before the sender stops announcing them.
+	if c := e.main.coordinator; c != nil {
+		c.update()
+		signal(c.wake)
+	}
+	return errors.Join(r.Sync(), e.cfg.FS.SyncDir(e.cfg.Dir))
+}

@@ -1,0 +1,170 @@
+package writer
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/order"
+	"github.com/divvy-collector/divvy/queue"
+)
+
+const (
+	probeTimeout = 4 * time.Second
+	relayEvery   = 500 * time.Millisecond
+	relayBackoff = 5 * time.Second // after no peer has taken the records
+)
+
+// A route is what an endpoint knows about its way to the receiver. It is safe for concurrent use.
+type route struct {
+	mu       sync.Mutex
+	contact  order.Contact
+	probing  bool
+	takers   []string // peers to relay through; none: send directly
+	via      string   // the peer that is in use; empty: none
+	relaying bool
+
+	barriers    order.Barriers
+	viewChanged <-chan struct{} // nil: barriers has seen no view
+}
+
+// noteResult records the response to a request with data.
+func (r *route) noteResult(a deliver.Answer) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch a.Outcome {
+	case deliver.Kept:
+	case deliver.Failed, deliver.Barred:
+		r.contact.Failed, r.contact.Answered = time.Now(), !a.Unheard
+	default:
+		r.contact.Accepted, r.contact.ProbeFailures = time.Now(), 0
+	}
+}
+
+func (r *route) hasAcceptedWithin(d time.Duration) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return time.Since(r.contact.Accepted) < d
+}
+
+// probe sends an empty request, unless one is in progress.
+func (e *Endpoint) probe(ctx context.Context) {
+	r := &e.route
+	r.mu.Lock()
+	busy := r.probing
+	r.probing = true
+	r.mu.Unlock()
+	if busy {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	begin, a := time.Now(), e.protocol.Probe(ctx)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.probing = false
+	// A rate limit and an internal error are the receiver's own responses.
+	if (a.Outcome == deliver.Failed || a.Outcome == deliver.Barred) && !a.Throttled && !a.Broken {
+		r.contact.ProbeFailed = begin
+		r.contact.ProbeFailures++
+	} else {
+		r.contact.ProbeOK, r.contact.ProbeFailures = time.Now(), 0
+	}
+}
+
+// stamp sets the write time of records, and the barrier of the first one.
+func (e *Endpoint) stamp(recs []queue.Record) {
+	now := time.Now().Truncate(time.Millisecond)
+	for i := range recs {
+		recs[i].Written, recs[i].Barrier = now.UnixMilli(), 0
+	}
+	cluster := e.cfg.Cluster
+	if cluster == nil || cluster.View == nil || !e.settings.Load().Order.Strict {
+		return
+	}
+	r := &e.route
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if view, changed := cluster.View.Get(); changed != r.viewChanged {
+		r.viewChanged = changed
+		r.barriers.SetView(view, now)
+	}
+	if barrier := r.barriers.Next(now); !barrier.IsZero() {
+		recs[0].Barrier = barrier.UnixMilli()
+	}
+}
+
+func (r *route) repeatBarrier() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.barriers.Repeat()
+}
+
+func (r *route) loadTakers() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.takers
+}
+
+func (r *route) setRelay(relaying bool, via string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.relaying, r.via = relaying, via
+}
+
+// runRelay sends through peers whenever the coordinator says so, until ctx is done.
+func (e *Endpoint) runRelay(ctx context.Context) {
+	for {
+		select {
+		case <-e.relayWanted:
+		case <-ctx.Done():
+			return
+		}
+		if err := e.relay(ctx); err != nil && ctx.Err() == nil {
+			e.log.Warn("cannot reach the receiver, and no peer takes the "+e.cfg.Items+"; they wait on disk", "err", err)
+			sleep(ctx, relayBackoff)
+		}
+	}
+}
+
+// relay hands all records to peers until there is no reason any more, or until that fails.
+func (e *Endpoint) relay(ctx context.Context) error {
+	if len(e.route.loadTakers()) == 0 {
+		return nil
+	}
+	e.route.setRelay(true, "")
+	defer e.route.setRelay(false, "")
+	h := newHandover(e)
+	defer h.resume()
+	for via := ""; ; {
+		takers := e.route.loadTakers()
+		if len(takers) == 0 {
+			if via != "" {
+				e.log.Info("sending "+e.cfg.Items+" to the receiver directly again", "node", via)
+			}
+			return nil
+		}
+		if err := h.exportAll(ctx, e.listRunnersOf(mainRole, guestRole), takers); err != nil {
+			return err
+		}
+		if h.taker != via {
+			via = h.taker
+			e.route.setRelay(true, via)
+			e.log.Warn("cannot reach the receiver; sending "+e.cfg.Items+" through a peer that can", "node", via)
+		}
+		if !sleep(ctx, relayEvery) {
+			return nil
+		}
+	}
+}
+
+// sleep waits for d, and returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

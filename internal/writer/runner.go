@@ -1,0 +1,177 @@
+package writer
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/queue"
+)
+
+// A role is the purpose of a queue.
+type role uint8
+
+const (
+	mainRole   role = iota
+	guestRole       // a backlog of another node
+	tenantRole      // the records of a rejected tenant
+	retryRole       // records that are retried in rotation
+)
+
+// A runner is one queue of an endpoint with its delivery.
+type runner struct {
+	*deliver.Endpoint
+	role        role
+	name        string       // the same on all nodes
+	dir         string       // of the queue
+	marker      string       // the file that makes the next process open a side queue
+	label       string       // the tenant, or the node whose backlog this is
+	coordinator *coordinator // nil without a cluster, and for the guest and retry roles
+	load        func(*queue.Log)
+	openTimeout time.Duration
+
+	ready    chan struct{} // closed when records may be appended
+	appended atomic.Int64  // time of the last append, Unix ns
+
+	ctx     context.Context // of the delivery
+	cancel  func()
+	running sync.WaitGroup
+
+	mu      sync.RWMutex // held for reading during an append
+	refuses bool
+}
+
+// newRunner returns a queue with the given name below root. It is not open yet.
+func (e *Endpoint) newRunner(role role, name, root string, log *slog.Logger) *runner {
+	s, cfg := e.settings.Load(), e.protocol.Queue
+	cfg.Place, cfg.Root = deliver.Place{Name: name, URL: s.Place.URL}, root
+	cfg.FS, cfg.Log, cfg.Items, cfg.Budget, cfg.Resent = e.cfg.FS, log, e.cfg.Items, e.quota.disk, role == guestRole
+	r := &runner{role: role, name: name, dir: cfg.Dir(root), ready: make(chan struct{}), openTimeout: e.cfg.Drain + openPatience}
+	r.ctx, r.cancel = context.WithCancel(context.Background())
+	r.appended.Store(time.Now().UnixNano())
+	if cfg.Came = nil; e.cfg.Cluster != nil {
+		cfg.Came = e.findWriteTime
+	}
+	if e.protocol.Tenant != nil {
+		cfg.Tenant = e.noteTenant
+	}
+	if e.protocol.Isolates {
+		cfg.Isolate = func(rec queue.Record) error { return e.appendToRetryQueue(r.ctx, []queue.Record{rec}) }
+	}
+	switch role {
+	case mainRole:
+		r.load = e.protocol.Load
+	case retryRole:
+		cfg.Merges, cfg.Wait = 0, nil
+		fallthrough
+	default:
+		cfg.MaxFlight /= 4 // there may be many side queues
+	}
+	r.Endpoint = deliver.New(cfg, sender{e.protocol.Signal, e, r}, s.Delivery)
+	return r
+}
+
+// findWriteTime returns the write time of a record. Older versions have stored none.
+func (e *Endpoint) findWriteTime(rec queue.Record) int64 {
+	if rec.Written == 0 && e.protocol.Queue.Came != nil {
+		return e.protocol.Queue.Came(rec)
+	}
+	return cmp.Or(rec.Written, max(0, min(rec.MaxTime, time.Now().UnixMilli())))
+}
+
+// open opens the queue, and retries while another process has it. It returns false if ctx ends first.
+func (r *runner) open(ctx context.Context) bool {
+	log := r.Open(ctx)
+	if log == nil {
+		return false
+	}
+	if r.load != nil {
+		r.load(log)
+	}
+	return true
+}
+
+// start begins the delivery of an open queue.
+func (r *runner) start() {
+	if c := r.coordinator; c != nil {
+		c.update() // the limits must be in place before the first request
+		r.running.Go(func() { c.run(r.ctx) })
+	}
+	r.running.Go(func() { r.Run(r.ctx) })
+}
+
+func (r *runner) isReady() bool {
+	select {
+	case <-r.ready:
+		return true
+	default:
+		return false
+	}
+}
+
+// waitReady waits until the queue is open. That takes long only while a predecessor drains it.
+func (r *runner) waitReady(ctx context.Context) error {
+	if r.isReady() {
+		return nil
+	}
+	select {
+	case <-r.ready:
+		return nil
+	case <-time.After(r.openTimeout):
+		return ErrNotOpen
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// append writes records to the open queue. With diskOnly it keeps nothing in memory.
+func (r *runner) append(recs []queue.Record, diskOnly bool) error {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	if r.refuses {
+		return ErrStopped
+	}
+	if r.role != mainRole {
+		r.appended.Store(time.Now().UnixNano())
+	}
+	if diskOnly {
+		return r.AppendToDisk(recs...)
+	}
+	return r.Append(recs...)
+}
+
+// refuseAppends makes append fail from now on.
+func (r *runner) refuseAppends() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.refuses = true
+}
+
+// refuseAppendsIfEmpty is like refuseAppends for an empty queue, and reports whether it was empty.
+func (r *runner) refuseAppendsIfEmpty() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.refuses = r.refuses || r.isEmpty()
+	return r.isEmpty()
+}
+
+// isEmpty reports whether the queue is open and has no records.
+func (r *runner) isEmpty() bool { return r.isReady() && r.Stats().Records+r.Apart().Records == 0 }
+
+// stopDelivery ends the delivery and waits for it.
+func (r *runner) stopDelivery() {
+	r.cancel()
+	r.running.Wait()
+}
+
+// close closes the queue after stopDelivery.
+func (r *runner) close() {
+	r.refuseAppends()
+	if r.isReady() {
+		r.Close()
+	}
+}

@@ -1,0 +1,208 @@
+package writer
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/httpsend"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+// A Handler is a signal's part of one endpoint, whose configuration has the type C.
+type Handler[C any] interface {
+	Protocol() Protocol
+
+	// Configure applies a changed configuration. It may be called at any time.
+	Configure(C)
+}
+
+// A Set is the endpoints of one component. It is safe for concurrent use, except that Update
+// must not be called concurrently with itself.
+type Set[C any, H Handler[C]] struct {
+	cfg        Config
+	settingsOf func(C) Settings
+	newHandler func(*Endpoint, C) H
+
+	endpoints *cell.Cell[[]*Endpoint]
+	handlers  *cell.Cell[[]H]
+	configs   []C
+
+	mu      sync.Mutex
+	removed map[string]*Endpoint // those that still drain, by key
+}
+
+// NewSet returns a Set without endpoints. newHandler can only call Logger on its endpoint.
+func NewSet[C any, H Handler[C]](cfg Config, settingsOf func(C) Settings, newHandler func(*Endpoint, C) H) *Set[C, H] {
+	return &Set[C, H]{
+		cfg: cfg.withDefaults(), settingsOf: settingsOf, newHandler: newHandler,
+		endpoints: cell.New[[]*Endpoint](nil), handlers: cell.New[[]H](nil), removed: map[string]*Endpoint{},
+	}
+}
+
+// Handlers returns the handlers in the order of the configuration.
+func (s *Set[C, H]) Handlers() []H { return s.handlers.Load() }
+
+// Update replaces the endpoints. An endpoint with a known key keeps running with its queues. A
+// removed endpoint is drained, and the rest stays on disk. After an error nothing has changed.
+func (s *Set[C, H]) Update(configs []C) error {
+	old, settings := s.endpoints.Load(), make([]Settings, len(configs))
+	previous, clients := make([]int, len(configs)), make([]*httpsend.Client, len(configs))
+	for i, c := range configs {
+		settings[i] = s.settingsOf(c)
+		previous[i] = slices.IndexFunc(old, func(e *Endpoint) bool { return e.key == settings[i].Place.Key() })
+		if k := previous[i]; k >= 0 && reflect.DeepEqual(old[k].settings.Load().HTTP, settings[i].HTTP) {
+			clients[i] = old[k].Client()
+			continue
+		}
+		var err error
+		if clients[i], err = httpsend.New(*settings[i].HTTP, s.cfg.Dial); err != nil {
+			return fmt.Errorf("configure endpoint %q: %w", settings[i].Place.Title(), err)
+		}
+	}
+	endpoints, handlers := make([]*Endpoint, len(configs)), make([]H, len(configs))
+	for i, c := range configs {
+		k := previous[i]
+		if k < 0 {
+			endpoints[i], handlers[i] = s.create(c, settings[i], clients[i])
+			continue
+		}
+		endpoints[i], handlers[i] = old[k], s.Handlers()[k]
+		if replaced := old[k].client.Swap(clients[i]); replaced != clients[i] {
+			replaced.Close()
+		}
+		if !reflect.DeepEqual(s.configs[k], c) {
+			handlers[i].Configure(c)
+			old[k].Configure(settings[i])
+		}
+	}
+	s.mu.Lock()
+	for _, e := range old {
+		if !slices.Contains(endpoints, e) {
+			s.removed[e.key] = e
+		}
+	}
+	s.mu.Unlock()
+	s.configs = slices.Clone(configs)
+	s.handlers.Set(handlers)
+	s.endpoints.Set(endpoints)
+	return nil
+}
+
+// create returns a new endpoint. A removed one that still has its queue stops draining.
+func (s *Set[C, H]) create(c C, settings Settings, client *httpsend.Client) (e *Endpoint, h H) {
+	s.mu.Lock()
+	if predecessor := s.removed[settings.Place.Key()]; predecessor != nil {
+		predecessor.abortDrain()
+	}
+	s.mu.Unlock()
+	cfg := s.cfg
+	cfg.Log = cfg.Log.With("endpoint", settings.Place.Title())
+	e = NewEndpoint(cfg, settings, NewQuota(), func(e *Endpoint) Protocol {
+		h = s.newHandler(e, c)
+		return h.Protocol()
+	})
+	e.client.Store(client)
+	return e, h
+}
+
+// Run runs the endpoints until ctx is done and they have stopped. It must be called once.
+func (s *Set[C, H]) Run(ctx context.Context) {
+	deliver.Keep(ctx, s.endpoints, func(life context.Context, e *Endpoint) {
+		var history sync.WaitGroup
+		history.Go(func() { RecordHistory(life, e, e.Status) })
+		e.Run(life, func() bool { return ctx.Err() != nil })
+		history.Wait()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.removed[e.key] == e {
+			delete(s.removed, e.key)
+		}
+	}, s.reportStrays)
+}
+
+// RecordHistory adds points to the history of e until ctx is done.
+func RecordHistory(ctx context.Context, e *Endpoint, statusAt func(time.Time) deliver.Status) {
+	for tick := time.Tick(status.PointEvery); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case now := <-tick:
+			if e.main.isReady() {
+				e.main.Remember(statusAt(now), now)
+			}
+		}
+	}
+}
+
+// reportStrays warns of queues on disk that no endpoint delivers.
+func (s *Set[C, H]) reportStrays() {
+	var used []deliver.Place
+	for _, e := range s.endpoints.Load() {
+		used = append(append(used, e.settings.Load().Place), e.listGuestPlaces()...)
+	}
+	deliver.TellOfStrays(s.cfg.FS, s.cfg.Dir, used, s.cfg.Log, s.cfg.Items)
+}
+
+func (s *Set[C, H]) findEndpoint(key string, _ bool) *Endpoint {
+	for _, e := range s.endpoints.Load() {
+		if e.key == key {
+			return e
+		}
+	}
+	return nil
+}
+
+// ReceiveMessage takes a message of Cluster.Send. It returns at once.
+func (s *Set[C, H]) ReceiveMessage(from string, message []byte) {
+	if err := ReceiveMessage(from, message, s.findEndpoint); err != nil {
+		s.cfg.Log.Warn("note of a peer not understood", "peer", from, "err", err)
+	}
+}
+
+// ReceiveBacklog takes a request of Cluster.Call.
+func (s *Set[C, H]) ReceiveBacklog(ctx context.Context, request []byte) error {
+	return ReceiveBacklog(ctx, request, s.findEndpoint)
+}
+
+// Status returns the state of each endpoint, in the order of the configuration.
+func (s *Set[C, H]) Status() (list []deliver.Status) {
+	now := time.Now()
+	for _, e := range s.endpoints.Load() {
+		list = append(list, e.Status(now))
+	}
+	return list
+}
+
+// History returns the last hour of the endpoint with the given key.
+func (s *Set[C, H]) History(key string) []status.Point {
+	if e := s.findEndpoint(key, false); e != nil {
+		return deliver.Endpoints{e.Main()}.History(key)
+	}
+	return nil
+}
+
+// IsOpen reports whether appended records survive a crash.
+func (s *Set[C, H]) IsOpen() bool {
+	return !slices.ContainsFunc(s.endpoints.Load(), func(e *Endpoint) bool { return !e.IsOpen() })
+}
+
+// Health returns why an endpoint does not do its work, or nil, and since when that is so.
+func (s *Set[C, H]) Health() (since time.Time, err error) {
+	for _, e := range s.endpoints.Load() {
+		switch why, at, side := e.Trouble(); {
+		case side:
+			return at, fmt.Errorf("endpoint %s, %s", e.key, why)
+		case why != "":
+			return at, fmt.Errorf("endpoint %s: %s", e.key, why)
+		case at.After(since):
+			since = at
+		}
+	}
+	return since, nil
+}

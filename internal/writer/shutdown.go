@@ -1,0 +1,85 @@
+package writer
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+)
+
+// drainBeforeHandover is how long the queues are delivered if a peer can take the rest.
+const drainBeforeHandover = 3 * time.Second
+
+// shutDown empties the queues as far as possible and closes them.
+func (e *Endpoint) shutDown(handOver bool) {
+	deadline := time.Now().Add(e.cfg.Drain)
+	if e.protocol.SkipsDrain {
+		deadline = time.Now()
+	}
+	if handOver && e.hasTakers() {
+		e.drain(min(drainBeforeHandover, time.Until(deadline)))
+		e.stopIntake()
+		if !e.handOverAll() {
+			e.drain(time.Until(deadline))
+		}
+	} else {
+		e.drain(time.Until(deadline))
+		e.stopIntake()
+	}
+	// The main and guest queues close first, since they pass records to the others.
+	for _, r := range e.listRunnersOf(mainRole, guestRole) {
+		r.stopDelivery()
+	}
+	e.changing.Lock()
+	e.frozen = true
+	e.changing.Unlock()
+	all := e.listRunners()
+	for _, r := range all {
+		r.stopDelivery()
+	}
+	for _, r := range all {
+		r.coordinator.finish()
+	}
+	for _, r := range all {
+		r.close()
+	}
+	e.removeEmptyQueues()
+}
+
+// flush appends the data that the signal holds in memory.
+func (e *Endpoint) flush() error {
+	if e.protocol.Flush == nil || !e.main.isReady() {
+		return nil
+	}
+	return e.protocol.Flush()
+}
+
+// stopIntake makes the endpoint reject further data, and appends what it has accepted.
+func (e *Endpoint) stopIntake() {
+	if e.protocol.Stop != nil {
+		e.protocol.Stop()
+	}
+	if err := e.flush(); err != nil {
+		e.log.Error(e.cfg.Items+" are lost: the log does not take them", "err", err)
+	}
+	e.main.refuseAppends()
+}
+
+// drain delivers the queues for at most limit, except for the retry queue.
+func (e *Endpoint) drain(limit time.Duration) {
+	ctx, cancel := context.WithTimeout(e.drainCtx, limit)
+	defer cancel()
+	drainAll := func(list []*runner) {
+		var wg sync.WaitGroup
+		for _, r := range slices.DeleteFunc(list, func(r *runner) bool { return !r.isReady() }) {
+			flush := func() error { return nil }
+			if r == e.main {
+				flush = e.flush
+			}
+			wg.Go(func() { r.DrainFor(ctx, limit, flush) })
+		}
+		wg.Wait()
+	}
+	drainAll(e.listRunnersOf(mainRole, guestRole, tenantRole))
+	drainAll(e.listRunnersOf(tenantRole)) // they may have got more records meanwhile
+}

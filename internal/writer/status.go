@@ -1,0 +1,102 @@
+package writer
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+// Status returns the state of all queues of the endpoint together.
+func (e *Endpoint) Status(now time.Time) deliver.Status {
+	s := e.main.Status(e.protocol.Totals(), now).Plus(*e.retired.Load())
+	s.URL, s.HandedOver = e.settings.Load().Place.Redacted(), e.handedOver.Load()
+	for _, r := range e.side.Load() {
+		side := r.Status(deliver.Totals{}, now)
+		switch r.role {
+		case retryRole:
+			side.Apart, side.Backlog, side.Bytes = side.Apart+side.Backlog, 0, 0
+		case guestRole:
+			s.Held = status.AddBacklog(s.Held, status.Backlog{Node: r.label, Items: side.Backlog + side.Apart, Bytes: side.Bytes, Lag: side.Lag})
+		}
+		s = s.Plus(side)
+	}
+	if c := e.main.coordinator; c != nil {
+		c.addStatus(&s.Endpoint, now)
+	}
+	return s
+}
+
+// addStatus adds the endpoint's part in the cluster to s.
+func (c *coordinator) addStatus(s *status.Endpoint, now time.Time) {
+	for _, r := range c.listQueues() {
+		if head := r.Head(); head.After(time.UnixMilli(1)) {
+			s.Behind = max(s.Behind, now.Sub(head))
+		}
+	}
+	route := &c.endpoint.route
+	route.mu.Lock()
+	s.Via = route.via
+	route.mu.Unlock()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s.WaitsFor = c.plan.WaitsFor
+	for _, b := range c.tracker.ListSilent(now) {
+		s.Stranded = append(s.Stranded, status.Backlog{Node: b.Node, Items: b.Items, Bytes: b.Bytes, Lag: now.Sub(b.Oldest), Seen: b.Heard})
+	}
+}
+
+// Stats returns the sums of the main, guest and tenant queues. OldestTime and the counts of losses
+// also cover the data that is set apart.
+func (e *Endpoint) Stats() queue.Stats {
+	sum := e.main.Stats()
+	sum.DroppedItems += e.retired.Load().Dropped[deliver.FullReason]
+	addLosses(&sum, e.main.Apart())
+	for _, r := range e.side.Load() {
+		s := r.Stats()
+		if r.role != retryRole {
+			sum.Records, sum.Items, sum.Bytes = sum.Records+s.Records, sum.Items+s.Items, sum.Bytes+s.Bytes
+		}
+		addLosses(&sum, s)
+		addLosses(&sum, r.Apart())
+	}
+	return sum
+}
+
+// addLosses adds the fields of s that do not count the backlog.
+func addLosses(sum *queue.Stats, s queue.Stats) {
+	sum.DiskBytes += s.DiskBytes
+	sum.DroppedItems += s.DroppedItems
+	sum.DamagedRecords += s.DamagedRecords
+	sum.DamagedBytes += s.DamagedBytes
+	sum.Degraded = cmp.Or(sum.Degraded, s.Degraded)
+	if s.OldestTime != 0 && (sum.OldestTime == 0 || s.OldestTime < sum.OldestTime) {
+		sum.OldestTime = s.OldestTime
+	}
+}
+
+// Trouble returns why the endpoint does not do its work, or "", and since when that is so.
+// side is true if the reason concerns only a tenant or a guest queue.
+func (e *Endpoint) Trouble() (why string, since time.Time, side bool) {
+	why, since = e.main.Trouble()
+	if why != "" {
+		return why, since, false
+	}
+	for _, r := range slices.DeleteFunc(slices.Clone(e.side.Load()), (*runner).isEmpty) {
+		why, at := r.Trouble()
+		switch last := e.rejection.Load(); {
+		case r.role == retryRole && last != nil && time.Since(last.at) < 2*maxRound:
+			return fmt.Sprintf("the receiver rejects more than %d tenants; their %s wait on disk: %s", maxTenantQueues, e.cfg.Items, last.text), last.since, true
+		case why == "":
+		case r.role == guestRole:
+			return fmt.Sprintf("backlog of %s: %s", r.label, why), at, true
+		default:
+			return fmt.Sprintf("tenant %s: %s", r.label, why), at, true
+		}
+	}
+	return "", since, false
+}

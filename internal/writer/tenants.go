@@ -1,0 +1,154 @@
+package writer
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/queue"
+)
+
+// A tenant that the receiver limits or does not admit gets a queue of its own, so that the other
+// tenants continue. Senders choose their tenants, so the number of such queues is limited. Further
+// rejected tenants share the retry queue.
+const (
+	maxTenantQueues = 100
+	tenantInfix     = ", tenant " // between the endpoint's key and the tenant in a queue's name
+
+	// rejectionTTL is the time for which a tenant without a queue is not tried after a rejection.
+	rejectionTTL  = 5 * time.Second
+	maxRejections = 100_000
+)
+
+// tenantState is what an endpoint knows about its tenants. It is safe for concurrent use.
+type tenantState struct {
+	first atomic.Pointer[string]
+	many  atomic.Bool // a second tenant was seen
+
+	mu       sync.Mutex
+	rejected map[string]time.Time // tenants without a queue
+}
+
+// noteTenant returns the tenant of a record, and notices when it is the second one.
+func (e *Endpoint) noteTenant(rec queue.Record) string {
+	if e.protocol.Tenant == nil {
+		return ""
+	}
+	tenant, _ := e.protocol.Tenant(rec)
+	t := &e.tenants
+	if first := t.first.Load(); first == nil {
+		name := tenant
+		if !t.first.CompareAndSwap(nil, &name) {
+			return e.noteTenant(rec)
+		}
+	} else if *first != tenant && t.many.CompareAndSwap(false, true) {
+		e.main.RetryNow() // the first tenant may be rejected, and must make way now
+	}
+	return tenant
+}
+
+func (t *tenantState) noteRejection(tenant string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.rejected == nil || len(t.rejected) >= maxRejections {
+		t.rejected = map[string]time.Time{} // a forgotten tenant costs one request
+	}
+	t.rejected[tenant] = time.Now()
+}
+
+func (t *tenantState) wasJustRejected(tenant string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	at, known := t.rejected[tenant]
+	if known && time.Since(at) >= rejectionTTL {
+		delete(t.rejected, tenant)
+		return false
+	}
+	return known
+}
+
+// A sender is the deliver.Signal of one queue. It adds the handling of tenants to the signal's own.
+type sender struct {
+	deliver.Signal
+	endpoint *Endpoint
+	queue    *runner
+}
+
+// isTenantRejection reports whether a response may concern only the tenant of the request.
+func isTenantRejection(a deliver.Answer) bool { return a.Outcome == deliver.Barred || a.Throttled }
+
+// Post sends recs, or moves them to a side queue if their tenant is rejected.
+func (s sender) Post(ctx context.Context, recs []queue.Record, try deliver.Try) deliver.Answer {
+	e := s.endpoint
+	if s.queue.role == retryRole {
+		return e.postRetry(ctx, recs, try)
+	}
+	tenant, divertible := "", s.queue.role != tenantRole && e.tenants.many.Load()
+	if e.protocol.Tenant != nil && s.queue.role != tenantRole {
+		var single bool
+		tenant, single = e.protocol.Tenant(recs[0])
+		divertible = divertible && single
+		if single && e.hasWaitingRecords(tenant) {
+			return e.divert(ctx, tenant, recs)
+		}
+	}
+	a := s.Signal.Post(ctx, recs, try)
+	if divertible && isTenantRejection(a) && e.divert(ctx, tenant, recs).Outcome == deliver.Taken {
+		e.noteRejection(tenant, a)
+		return deliver.Answer{Outcome: deliver.Taken}
+	}
+	if ctx.Err() == nil && (s.queue.role != tenantRole || !isTenantRejection(a)) {
+		e.route.noteResult(a)
+	}
+	return a
+}
+
+// hasWaitingRecords reports whether new records of a tenant must follow older ones to a side queue.
+func (e *Endpoint) hasWaitingRecords(tenant string) bool {
+	if len(e.side.Load()) == 0 {
+		return false
+	}
+	if r := e.findSideQueue(e.key + tenantInfix + tenant); r != nil && r.role == tenantRole {
+		return !r.isEmpty()
+	}
+	return e.tenants.wasJustRejected(tenant)
+}
+
+// divert moves records to the queue of their tenant, or else to the retry queue.
+func (e *Endpoint) divert(ctx context.Context, tenant string, recs []queue.Record) deliver.Answer {
+	recs = slices.Clone(recs)
+	for i := range recs {
+		if recs[i].Written == 0 {
+			recs[i].Written = time.Now().UnixMilli()
+		}
+	}
+	err := e.appendToSideQueue(ctx, tenant, recs)
+	if err != nil && !errors.Is(err, queue.ErrDisk) {
+		err = e.appendToRetryQueue(ctx, recs)
+	}
+	if err != nil {
+		return deliver.Answer{Outcome: deliver.Failed, Unheard: true, Code: "apart", Text: "keep the " + e.cfg.Items + " of a tenant apart: " + err.Error()}
+	}
+	return deliver.Answer{Outcome: deliver.Taken}
+}
+
+// appendToSideQueue writes records to the disk of a tenant's queue, which it creates if necessary.
+// Memory would not do, because the queue that the records come from forgets them.
+func (e *Endpoint) appendToSideQueue(ctx context.Context, tenant string, recs []queue.Record) error {
+	for attempt := 0; ; attempt++ {
+		r, err := e.ensureSideQueue(e.key+tenantInfix+tenant, func() *runner { return e.newTenantQueue(tenant) })
+		if err == nil {
+			err = r.waitReady(ctx)
+		}
+		if err == nil {
+			err = r.append(recs, true)
+		}
+		if !errors.Is(err, ErrStopped) || attempt > 0 { // an idle queue may just have been removed
+			return err
+		}
+	}
+}

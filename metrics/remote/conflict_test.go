@@ -1,0 +1,133 @@
+package remote
+
+import (
+	"fmt"
+	"hash/fnv"
+	"net/http"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/divvy-collector/divvy/internal/receivers"
+	"github.com/divvy-collector/divvy/telemetry"
+)
+
+// A contest is a Writer whose targets a second scraper writes too.
+type contest struct {
+	*trial
+	targets, series int
+	canary          bool          // the targets have scrape_duration_seconds
+	lead            time.Duration // of the second scraper's timestamps
+}
+
+// listSeries returns the series of a target.
+func (c *contest) listSeries(target int) (list []labels.Labels) {
+	for n := range c.series {
+		list = append(list, labels.FromStrings("__name__", fmt.Sprint("m", n), "instance", fmt.Sprint(target), "job", "test"))
+	}
+	if c.canary {
+		list = append(list, labels.FromStrings("__name__", "scrape_duration_seconds", "instance", fmt.Sprint(target), "job", "test"))
+	}
+	return list
+}
+
+// scrapeAll scrapes each target once and returns the time. The second scraper is first for the
+// contested targets, and has other values in every fifth series.
+func (c *contest) scrapeAll(contested func(target int) bool) int64 {
+	now := time.Now().UnixMilli()
+	for target := range c.targets {
+		b, rival := telemetry.Batch{Key: uint64(target), Epoch: c.Epoch()}, receivers.Request{Version: 1}
+		for n, lset := range c.listSeries(target) {
+			b.Samples = append(b.Samples, telemetry.Sample{Handle: c.Resolve(lset, nil), T: now, V: 1})
+			p := receivers.Point{Series: lset.String(), T: now + c.lead.Milliseconds(), V: 1}
+			if n%5 == 0 || n == c.series {
+				p.V = 2
+			}
+			rival.Points = append(rival.Points, p)
+		}
+		if contested(target) {
+			c.m.Write(rival)
+		}
+		if err := c.Append(&b); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+	time.Sleep(c.every)
+	return now
+}
+
+// countAbsent returns the number of series of some targets that lack a sample at a time.
+func (c *contest) countAbsent(at int64, of func(target int) bool) (n int) {
+	for target := range c.targets {
+		for _, lset := range c.listSeries(target) {
+			if of(target) && c.m.Written(lset.String(), at) == 0 {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// Targets without a second writer lose nothing, and the others are current with the second scrape
+// after the conflict, also while some conflicts go on.
+func TestFreshSamplesArriveAfterAConflict(t *testing.T) {
+	f := func(name string, c contest) {
+		for _, kind := range []receivers.Kind{receivers.Prometheus, receivers.Mimir} {
+			t.Run(name+"/"+kind.Name, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					c.trial = &trial{m: receivers.New(receivers.Config{Kind: kind}), every: 15 * time.Second, rig: newRig(t, nil)}
+					defer c.end()
+					c.rcv.answers(func(w http.ResponseWriter, q request) bool { return c.m.Answer(w, q.header, q.points) })
+					innocent := func(target int) bool { return target%4 == 3 }
+					for scrape := range 4 {
+						at := c.scrapeAll(func(target int) bool { return !innocent(target) })
+						if n := c.countAbsent(at, innocent); n > 0 && scrape > 0 {
+							t.Errorf("scrape %d: %d series without a second writer are late", scrape, n)
+						}
+					}
+					for _, stays := range []func(int) bool{func(target int) bool { return target == 0 }, func(int) bool { return false }} {
+						c.scrapeAll(stays)
+						if n := c.countAbsent(c.scrapeAll(stays), func(target int) bool { return !stays(target) }); n > 0 {
+							t.Errorf("%d series with one writer lack their second scrape", n)
+						}
+					}
+					if s := c.Status()[0]; s.Lag > 0 || s.Dropped["http_400"] == 0 {
+						t.Errorf("status in the end: %+v", s)
+					}
+				})
+			})
+		}
+	}
+	f("same timestamps", contest{targets: 20, series: 200, canary: true})
+	f("later timestamps", contest{targets: 20, series: 200, canary: true, lead: time.Millisecond})
+	f("no canary", contest{targets: 20, series: 200, lead: time.Millisecond})
+	if !testing.Short() {
+		f("large targets", contest{targets: 4, series: 5000, canary: true})
+		f("many targets", contest{targets: 4000, series: 2, canary: true})
+	}
+}
+
+// A tenth of 500 series is rejected in every scrape.
+func TestRejectedSeriesAreFoundWithFewRequests(t *testing.T) {
+	rejected := func(series string) bool {
+		h := fnv.New32a()
+		fmt.Fprint(h, series)
+		return h.Sum32()%10 == 0
+	}
+	for _, every := range []time.Duration{time.Second, 5 * time.Second} {
+		for _, cause := range []receivers.Cause{receivers.OutOfOrder, receivers.Duplicate, receivers.BadLabel} {
+			t.Run(fmt.Sprint(cause, "/", every), func(t *testing.T) {
+				each(t, receivers.Config{Refusals: []receivers.Refusal{{Series: rejected, Cause: cause}}}, func(t *testing.T, r *trial) {
+					r.every = every
+					scrapes := int(30 * time.Second / every)
+					r.scrape(scrapes, 500)
+					if n := len(r.rcv.seen()); n > 50*scrapes {
+						t.Errorf("%d requests for %d scrapes; want at most 50 for each", n, scrapes)
+					}
+				})
+			})
+		}
+	}
+}
