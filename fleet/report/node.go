@@ -95,6 +95,7 @@ type Fleet struct {
 	Quorum   Quorum     `json:"quorum"`
 	Coverage []Coverage `json:"coverage"` // by component
 	Drift    []Drift    `json:"drift"`
+	Backlogs []Backlog  `json:"backlogs"` // stranded first
 	Verdict  []string   `json:"verdict"`  // all that is wrong, the worst first; empty: all is well
 	Problems []Problem  `json:"problems"` // the same, each with what it is about
 }

@@ -122,26 +122,3 @@ func unrepeated(problems, stuck []string) []string {
 		})
 	})
 }
-
-// deliveries says which endpoints of a node deliver nothing, or are behind.
-func deliveries(n *Node, now time.Time) (list []string) {
-	for _, q := range n.Queues {
-		failing := !q.FailingSince.IsZero() && now.Sub(q.FailingSince) >= maxFailing
-		var text string
-		switch {
-		case failing && q.Refused:
-			text = fmt.Sprintf("%s: receiver %s rejects %s since %s; they are discarded", q.Component, q.URL, q.Units(), words.Time(q.FailingSince))
-		case failing:
-			text = fmt.Sprintf("%s cannot deliver to %s since %s", q.Component, q.URL, words.Time(q.FailingSince))
-		case q.Lag > maxLag:
-			text = fmt.Sprintf("%[1]s is %[2]s behind in sending to %[3]s", q.Component, q.Lag.Round(time.Second), q.URL)
-		default:
-			continue
-		}
-		if q.Err != "" {
-			text += ": " + q.Err
-		}
-		list = append(list, text)
-	}
-	return list
-}

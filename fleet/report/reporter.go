@@ -140,7 +140,7 @@ func (r *Reporter) Node() Node {
 	n.Targets = inv.digests()
 	inv.carry(&n.Load)
 	n.Events = r.events()
-	stuck := deliveries(&n, r.cfg.Now())
+	stuck := listDeliveryProblems(&n, r.cfg.Now())
 	n.Problems = nonNil(slices.Concat(unrepeated(n.Problems, stuck), r.ills.problems(&n, r.cfg.Now()), stuck, arrears(r.sources()), refusals(&n)))
 	n.Queues = nonNil(n.Queues)
 	if n.Skew == nil {
@@ -191,6 +191,7 @@ func (r *Reporter) judge(heard hearing[Node]) Fleet {
 		Coverage: nonNil(found.coverage), Drift: describeDrift(found.drift, heard.values()), Verdict: []string{},
 	}
 	slices.SortFunc(f.Nodes, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
+	f.Backlogs = mergeBacklogs(f.Nodes)
 	f.Problems = problems(&f)
 	for _, p := range f.Problems {
 		f.Verdict = append(f.Verdict, p.Text)

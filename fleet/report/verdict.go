@@ -11,8 +11,8 @@ import (
 )
 
 // problems returns all that is wrong with a fleet, the worst first: targets that
-// are not scraped once, nodes that died or do not answer, targets that are down,
-// what nodes say is wrong with them, configurations that differ.
+// are not scraped once, nodes that died or do not answer, stranded backlogs, targets
+// that are down, the problems of each node, configurations that differ.
 func problems(f *Fleet) []Problem {
 	all := []Problem{}
 	add := func(about, text string) { all = append(all, Problem{Text: text, About: about}) }
@@ -31,6 +31,7 @@ func problems(f *Fleet) []Problem {
 			add(AboutCluster, fmt.Sprintf("node %s does not answer: %s", s.Name, s.Reason))
 		}
 	}
+	all = append(all, listStrandedProblems(f.Backlogs)...)
 	if down, all := failing(f.Nodes); down > 0 {
 		add(AboutTargets, fmt.Sprintf("%s of %s down", words.Number(down), words.Count(all, "target")))
 	}
@@ -111,8 +112,8 @@ func (d *Drift) sentence() string {
 // moment is what differs where several nodes say the same: since when, and by how much.
 var moment = regexp.MustCompile(`\bsince \d\d:\d\d:\d\d \w+|\bis \S+ behind\b`)
 
-// nodeProblems returns the problems of all nodes. What several say is one, in the words of
-// the first.
+// nodeProblems returns the problems of all nodes. A problem of several nodes is listed once, in
+// the words of the first. Nodes that wait for a peer come last, after the cause of their wait.
 func nodeProblems(nodes []Node) (all []Problem) {
 	who, about := map[string][]string{}, map[string]Problem{}
 	var order []string
@@ -132,7 +133,13 @@ func nodeProblems(nodes []Node) (all []Problem) {
 			}
 		}
 	}
-	slices.SortStableFunc(order, func(a, b string) int { return len(who[b]) - len(who[a]) })
+	rank := func(what string) int {
+		if strings.Contains(what, waitsForNode) {
+			return 0
+		}
+		return len(who[what])
+	}
+	slices.SortStableFunc(order, func(a, b string) int { return rank(b) - rank(a) })
 	for _, what := range order {
 		p := about[what]
 		p.Text = fmt.Sprintf("%s: %s", words.List(who[what]), p.Text)

@@ -27,6 +27,7 @@ type clusteringView struct {
 	Nodes    []nodeView // by name; of many, what is unusual first
 	More     int        // nodes that are left out
 	All      string     // URL of the page with all nodes
+	Backlogs backlogList
 	Pictures []picture
 	Balance  balanceView
 	Timeline timeline
@@ -39,8 +40,10 @@ func (u *UI) clustering(r *http.Request) (any, error) {
 	if u.cfg.Fleet == nil {
 		return nil, errNoFleet
 	}
-	v := newClusteringView(u.cfg.Fleet.Fleet(r.Context()), u.cfg.Fleet.Events(r.Context()))
-	if l := linkOf(r); l.Get("all") == "" {
+	l, f := linkOf(r), u.cfg.Fleet.Fleet(r.Context())
+	v := newClusteringView(f, u.cfg.Fleet.Events(r.Context()))
+	v.Backlogs = newBacklogList(l, f.Backlogs)
+	if l.Get("all") == "" {
 		v.All = l.With("all", "yes")
 		v.shorten()
 	}
@@ -265,7 +268,8 @@ type nodeView struct {
 	Tone   string        // of its state: good, busy, bad or dim
 	Words  string        // its state
 	Behind time.Duration // of its slowest endpoint
-	Late   bool          // it is too far behind
+	Cause  string        // of that lag, if it is a peer or rejected data
+	Late   bool          // it is too far behind, and does not wait for a peer
 	Clock  clockView
 	Hash   string // of the configuration, short
 	Drifts bool   // most nodes have another one
@@ -279,9 +283,12 @@ func nodeViews(f report.Fleet) []nodeView {
 		v := nodeView{Node: n, Self: n.Name == f.Asked, Clock: newClockView(n.Skew)}
 		v.Tone, v.Words = nodeState(n, f.At)
 		for _, q := range n.Queues {
-			v.Behind = max(v.Behind, q.Lag)
+			b := report.ExplainLag(n.Name, q)
+			if q.Lag >= v.Behind {
+				v.Behind, v.Cause = q.Lag, b.DescribeState()
+			}
+			v.Late = v.Late || q.Lag >= lagAlarm && b.State != report.BacklogWaiting
 		}
-		v.Late = v.Behind >= lagAlarm
 		v.Hash = n.Config.Hash[:min(7, len(n.Config.Hash))]
 		v.Drifts = drifts(n)
 		views = append(views, v)

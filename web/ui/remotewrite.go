@@ -24,6 +24,7 @@ type remoteWritePage struct {
 	Rows      []endpointRow // of the fleet, what is wrong first
 	More      int           // rows that are left out
 	All       string        // URL of the page with all rows
+	Backlogs  backlogList
 	Endpoints []endpointView
 	Fault     string // why the last hour cannot be shown
 	Logs      bool   // there are endpoints that get logs, which have a page of their own
@@ -52,6 +53,7 @@ func (u *UI) remoteWrite(r *http.Request) (any, error) {
 // the node's.
 func listEndpoints(l link, f report.Fleet, past []report.History, shows func(status.Endpoint) bool) remoteWritePage {
 	page := remoteWritePage{Node: cmp.Or(l.Get("node"), f.Asked), Self: f.Asked, Silent: f.Silent}
+	page.Backlogs = newBacklogList(l, filterBacklogs(f.Backlogs, shows))
 	hours := make(map[[2]string][]status.Point, len(past)) // by component and endpoint
 	for _, h := range past {
 		hours[[2]string{h.Component, h.Endpoint}] = h.Points
@@ -130,15 +132,23 @@ func endpointState(e status.Endpoint, now time.Time) (tone, words string) {
 	if !e.FailingSince.IsZero() {
 		behind += " since " + human.Clock(now, e.FailingSince)
 	}
-	switch {
+	switch b := report.ExplainLag("", e); {
+	case b.State == report.BacklogRelayed:
+		return "busy", "delivering through " + b.Peer + "; cannot reach the receiver directly" + formatError(": ", e)
 	case e.Refused:
 		return "bad", "Receiver rejects " + e.Units() + " since " + human.Clock(now, e.FailingSince) + "; they are discarded: " + e.Err
+	case b.State == report.BacklogWaiting:
+		return "busy", "waits for " + b.Peer + ", whose older " + e.Units() + " must arrive first" + formatError("; last error: ", e)
+	case b.State == report.BacklogRejected:
+		return "busy", "delivering; the receiver rejects some " + report.NameRejected(e) + ", and only those are " + behind + ", in a side queue"
 	case e.Err != "" && e.Lag >= lagNotable:
 		return "bad", behind + ": " + e.Err
 	case e.Err != "":
 		return "busy", "trying again: " + e.Err
 	case e.Apart > 0 && e.Lag < lagNotable:
-		return "busy", "delivering; the receiver rejects some series"
+		return "busy", "delivering; the receiver rejects some " + report.NameRejected(e)
+	case e.Apart > 0:
+		return "bad", behind + ", with rejected " + report.NameRejected(e) + " in a side queue"
 	case e.Lag >= lagAlarm:
 		return "bad", behind
 	case e.Lag >= lagNotable:
@@ -148,6 +158,14 @@ func endpointState(e status.Endpoint, now time.Time) (tone, words string) {
 	default:
 		return "good", "delivering"
 	}
+}
+
+// formatError returns the error of an endpoint after a prefix, or "" if it has none.
+func formatError(prefix string, e status.Endpoint) string {
+	if e.Err == "" {
+		return ""
+	}
+	return prefix + e.Err
 }
 
 // An endpointView is an endpoint with its last hour.

@@ -23,6 +23,13 @@ func TestAnEndpointSaysHowItIsDoing(t *testing.T) {
 	f(status.Endpoint{Sent: 1, Lag: time.Second}, "good", "delivering")
 	f(status.Endpoint{Sent: 1, Lag: 40 * time.Second}, "busy", "behind by 40 s")
 	f(status.Endpoint{Sent: 1, Apart: 7}, "busy", "delivering; the receiver rejects some series")
+	f(status.Endpoint{Sent: 1, Apart: 7, Lag: 3 * time.Minute, Backlog: 9, Behind: time.Second},
+		"busy", "delivering; the receiver rejects some series, and only those are behind by 3 min, in a side queue")
+	f(status.Endpoint{Sent: 1, Apart: 7, Lag: 3 * time.Minute, Backlog: 9, Behind: time.Minute},
+		"bad", "behind by 3 min, with rejected series in a side queue")
+	f(status.Endpoint{Via: "b", Err: "EOF", FailingSince: now.Add(-time.Hour)}, "busy", "delivering through b; cannot reach the receiver directly: EOF")
+	f(status.Endpoint{WaitsFor: "b", Lag: time.Hour}, "busy", "waits for b, whose older samples must arrive first")
+	f(status.Endpoint{WaitsFor: "b", Lag: time.Hour, Err: "EOF"}, "busy", "waits for b, whose older samples must arrive first; last error: EOF")
 	f(status.Endpoint{Sent: 1, Lag: 3 * time.Minute}, "bad", "behind by 3 min")
 	f(status.Endpoint{Err: "HTTP 503", Lag: time.Second}, "busy", "trying again: HTTP 503")
 	f(status.Endpoint{Err: "HTTP 503", Lag: 3 * time.Minute, FailingSince: now.Add(-3 * time.Minute)},

@@ -21,7 +21,9 @@ func newStatus(s *session) *cobra.Command {
 		Long: "Say whether all is well with the fleet, or what is not, and show its nodes.\n\n" +
 			"SINCE is when a node began to serve, or will begin or end; LAG is the age of the oldest sample that is\n" +
 			"not delivered; SKEW is by how much the node's clock is ahead of the others'. The exit code is 1 if\n" +
-			"anything is wrong.",
+			"anything is wrong.\n\n" +
+			"A second table lists backlogs that are stranded on a dead node, are held by a peer, are sent through a\n" +
+			"peer, wait for a peer, or were rejected and are in a side queue.",
 		Example: "  divvy fleet status\n  divvy fleet status --json | jq -r '.nodes[] | [.name, .load.owned] | @tsv'",
 		Args:    exactly(0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -30,7 +32,7 @@ func newStatus(s *session) *cobra.Command {
 	}
 }
 
-// showStatus shows the verdict and the nodes.
+// showStatus shows the verdict, the nodes and their backlogs.
 func showStatus(p paper, a answer, f report.Fleet) (well bool) {
 	well = p.verdict(f)
 	p.line("")
@@ -48,6 +50,7 @@ func showStatus(p paper, a answer, f report.Fleet) (well bool) {
 		nodes.add(row...)
 	}
 	nodes.write(p)
+	showBacklogs(p, a.at, f.Backlogs)
 	return well
 }
 

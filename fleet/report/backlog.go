@@ -1,0 +1,210 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/report/words"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+// A Backlog is undelivered data of one endpoint that its node does not simply send in order.
+type Backlog struct {
+	Node  string       `json:"node"` // that has collected the data
+	State BacklogState `json:"state"`
+	Peer  string       `json:"peer,omitempty"` // that holds it, relays it, or is waited for
+
+	Component string `json:"component"`
+	Endpoint  string `json:"endpoint"` // its name
+	URL       string `json:"url"`
+	Unit      string `json:"unit"` // of Items, in the plural
+
+	Items int64         `json:"items"`
+	Bytes int64         `json:"bytes"`         // 0 in the state rejected, where the size is not known
+	Lag   time.Duration `json:"lag"`           // age of the oldest item
+	Seen  time.Time     `json:"seen,omitzero"` // time of the last report of a stranded backlog
+}
+
+// A BacklogState says where a Backlog is, or why it is not sent.
+type BacklogState string
+
+// States of a Backlog.
+const (
+	BacklogStranded BacklogState = "stranded" // its node has stopped reporting it and does not answer
+	BacklogHeld     BacklogState = "held"     // its node has handed it over to Peer
+	BacklogRelayed  BacklogState = "relayed"  // its node cannot reach the receiver and sends through Peer
+	BacklogWaiting  BacklogState = "waiting"  // older data of Peer must arrive first
+	BacklogRejected BacklogState = "rejected" // it is in a side queue, and all other data is current
+)
+
+// backlogOrder is the order of the states in Fleet.Backlogs.
+var backlogOrder = [...]BacklogState{BacklogStranded, BacklogHeld, BacklogRelayed, BacklogWaiting, BacklogRejected}
+
+// DescribeState returns the state in a few words, such as "held by b".
+func (b Backlog) DescribeState() string {
+	switch b.State {
+	case BacklogHeld:
+		return "held by " + b.Peer
+	case BacklogRelayed:
+		return "sent through " + b.Peer
+	case BacklogWaiting:
+		return "waits for " + b.Peer
+	case BacklogRejected:
+		return "rejected, in a side queue"
+	}
+	return string(b.State)
+}
+
+// FormatItems returns the number of items with their unit, such as "1,200 samples".
+func (b Backlog) FormatItems() string {
+	if b.Items == 1 {
+		return "1 " + strings.TrimSuffix(b.Unit, "s")
+	}
+	return words.Number(int(b.Items)) + " " + b.Unit
+}
+
+// ExplainLag returns the backlog that explains the lag of a node's endpoint. Its State is relayed,
+// waiting or rejected, or empty if the endpoint sends to the receiver in the ordinary way.
+func ExplainLag(node string, e status.Endpoint) Backlog {
+	b := newBacklog(e, status.Backlog{Node: node, Items: e.Backlog, Bytes: e.Bytes, Lag: e.Lag})
+	// Behind is 0 for a backlog whose age a node does not report.
+	current := e.Backlog == 0 || e.Behind > 0 && e.Behind <= maxLag
+	switch {
+	case e.Via != "":
+		b.State, b.Peer = BacklogRelayed, e.Via
+	case e.WaitsFor != "":
+		b.State, b.Peer = BacklogWaiting, e.WaitsFor
+	case e.Apart > 0 && e.Lag > maxLag && e.Err == "" && current:
+		b.State, b.Items, b.Bytes = BacklogRejected, e.Apart, 0
+	}
+	return b
+}
+
+// NameRejected returns the noun for the contents of an endpoint's side queue, in the plural.
+func NameRejected(e status.Endpoint) string {
+	if e.Units() == "samples" {
+		return "series"
+	}
+	return e.Units()
+}
+
+// newBacklog returns a backlog of an endpoint, without a state.
+func newBacklog(e status.Endpoint, b status.Backlog) Backlog {
+	return Backlog{
+		Node: b.Node, Component: e.Component, Endpoint: e.Name, URL: e.URL, Unit: e.Units(),
+		Items: b.Items, Bytes: b.Bytes, Lag: b.Lag, Seen: b.Seen,
+	}
+}
+
+// mergeBacklogs returns the backlogs that the nodes report, by state and then by node.
+func mergeBacklogs(nodes []Node) []Backlog {
+	list := mergeStranded(nodes)
+	for i := range nodes {
+		for _, e := range nodes[i].Queues {
+			for _, held := range e.Held {
+				b := newBacklog(e, held)
+				b.State, b.Peer = BacklogHeld, nodes[i].Name
+				list = append(list, b)
+			}
+			if b := ExplainLag(nodes[i].Name, e); b.State != "" {
+				list = append(list, b)
+			}
+		}
+	}
+	slices.SortFunc(list, func(a, b Backlog) int {
+		return cmp.Or(
+			slices.Index(backlogOrder[:], a.State)-slices.Index(backlogOrder[:], b.State), cmp.Compare(a.Node, b.Node),
+			cmp.Compare(a.Component, b.Component), cmp.Compare(a.Endpoint, b.Endpoint), cmp.Compare(a.Peer, b.Peer),
+		)
+	})
+	return nonNil(list)
+}
+
+// mergeStranded returns the latest report of each stranded backlog. A node that answers has none,
+// because its own report is more recent than that of any peer.
+func mergeStranded(nodes []Node) (list []Backlog) {
+	answers := make(map[string]bool, len(nodes))
+	for i := range nodes {
+		answers[nodes[i].Name] = true
+	}
+	index := map[[3]string]int{} // into list, by node, component and endpoint
+	for i := range nodes {
+		for _, e := range nodes[i].Queues {
+			for _, stranded := range e.Stranded {
+				b, key := newBacklog(e, stranded), [3]string{stranded.Node, e.Component, e.Name}
+				b.State = BacklogStranded
+				switch at, known := index[key]; {
+				case answers[b.Node]:
+				case !known:
+					index[key], list = len(list), append(list, b)
+				case b.Seen.After(list[at].Seen):
+					list[at] = b
+				}
+			}
+		}
+	}
+	return list
+}
+
+// listStrandedProblems returns a problem for each stranded backlog.
+func listStrandedProblems(backlogs []Backlog) (list []Problem) {
+	for _, b := range backlogs {
+		if b.State == BacklogStranded {
+			list = append(list, Problem{About: AboutDelivery, Component: b.Component, Text: fmt.Sprintf(
+				"node %s last reported a backlog of %s for %s (%s) at %s; it is stranded until the node returns with its disk",
+				b.Node, b.FormatItems(), b.URL, b.Component, words.Time(b.Seen))})
+		}
+	}
+	return list
+}
+
+// listDeliveryProblems says which endpoints of a node deliver nothing, are behind, or need a relay.
+func listDeliveryProblems(n *Node, now time.Time) (list []string) {
+	for _, e := range n.Queues {
+		if text := describeDelivery(e, now); text != "" {
+			list = append(list, text)
+		}
+	}
+	return list
+}
+
+// waitsForNode identifies the problem of an endpoint that waits for a peer.
+const waitsForNode = " waits for node "
+
+// describeDelivery says what is wrong with an endpoint, or returns "". The text has no counts, so
+// that nodeProblems can merge the texts of several nodes.
+func describeDelivery(e status.Endpoint, now time.Time) string {
+	failing := !e.FailingSince.IsZero() && now.Sub(e.FailingSince) >= maxFailing
+	behind := fmt.Sprintf("%s is %s behind in sending", e.Component, e.Lag.Round(time.Second))
+	text, beforeErr := "", ": "
+	switch b := ExplainLag("", e); {
+	case b.State == BacklogRelayed && e.Lag > maxLag:
+		text = fmt.Sprintf("%s to %s through node %s, and cannot reach the receiver directly", behind, e.URL, b.Peer)
+	case b.State == BacklogRelayed:
+		text = fmt.Sprintf("%s delivers to %s through node %s, and cannot reach the receiver directly", e.Component, e.URL, b.Peer)
+	case failing && e.Refused:
+		text = fmt.Sprintf("%s: receiver %s rejects %s since %s; they are discarded", e.Component, e.URL, e.Units(), words.Time(e.FailingSince))
+	case !failing && e.Lag <= maxLag:
+		return ""
+	case b.State == BacklogWaiting:
+		// A queue that waits sends no data, so its error may be out of date.
+		text = fmt.Sprintf("%s, whose older %s must reach %s first", e.Component+waitsForNode+b.Peer, e.Units(), e.URL)
+		beforeErr = "; last error: "
+	case failing:
+		text = fmt.Sprintf("%s cannot deliver to %s since %s", e.Component, e.URL, words.Time(e.FailingSince))
+	case b.State == BacklogRejected:
+		text = fmt.Sprintf("%s rejected %s to %s; they wait in a side queue, and all other %s are current",
+			behind, NameRejected(e), e.URL, e.Units())
+	case e.Apart > 0:
+		text = fmt.Sprintf("%s to %s, with rejected %s in a side queue", behind, e.URL, NameRejected(e))
+	default:
+		text = fmt.Sprintf("%s to %s", behind, e.URL)
+	}
+	if e.Err != "" {
+		text += beforeErr + e.Err
+	}
+	return text
+}

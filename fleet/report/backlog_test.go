@@ -1,0 +1,140 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+func TestDeliveryProblemNamesTheCauseOfTheLag(t *testing.T) {
+	now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
+	since := now.Add(-time.Minute)
+	f := func(e status.Endpoint, want string) {
+		t.Helper()
+		e.Component, e.URL = "w", "U"
+		if got := describeDelivery(e, now); got != want {
+			t.Errorf("got  %q\nwant %q", got, want)
+		}
+	}
+	f(status.Endpoint{Lag: time.Second, Backlog: 5}, "")
+	f(status.Endpoint{Lag: time.Minute, Backlog: 5}, "w is 1m0s behind in sending to U")
+	f(status.Endpoint{FailingSince: since, Err: "EOF"}, "w cannot deliver to U since 11:59:00 UTC: EOF")
+
+	f(status.Endpoint{Via: "b", FailingSince: since, Err: "EOF"}, "w delivers to U through node b, and cannot reach the receiver directly: EOF")
+	f(status.Endpoint{Via: "b", Lag: time.Minute}, "w is 1m0s behind in sending to U through node b, and cannot reach the receiver directly")
+
+	f(status.Endpoint{WaitsFor: "b", Lag: 3 * time.Second}, "")
+	f(status.Endpoint{WaitsFor: "b", Lag: time.Minute}, "w waits for node b, whose older samples must reach U first")
+	f(status.Endpoint{WaitsFor: "b", FailingSince: since, Err: "EOF"}, "w waits for node b, whose older samples must reach U first; last error: EOF")
+
+	const rejected = "w is 5m0s behind in sending rejected series to U; they wait in a side queue, and all other samples are current"
+	const mixed = "w is 5m0s behind in sending to U, with rejected series in a side queue"
+	f(status.Endpoint{Apart: 7, Lag: time.Second}, "")
+	f(status.Endpoint{Apart: 7, Lag: 5 * time.Minute, Unit: "samples"}, rejected)
+	f(status.Endpoint{Apart: 7, Lag: 5 * time.Minute, Backlog: 5, Behind: time.Second}, rejected)
+	f(status.Endpoint{Apart: 7, Lag: 5 * time.Minute, Backlog: 5, Behind: time.Minute}, mixed)
+	f(status.Endpoint{Apart: 7, Lag: 5 * time.Minute, Backlog: 5}, mixed)
+	f(status.Endpoint{Apart: 7, Lag: 5 * time.Minute, FailingSince: since, Err: "EOF"}, "w cannot deliver to U since 11:59:00 UTC: EOF")
+	f(status.Endpoint{Apart: 7, Lag: 5 * time.Minute, Unit: status.Lines},
+		"w is 5m0s behind in sending rejected lines to U; they wait in a side queue, and all other lines are current")
+}
+
+func TestBacklogsAreMergedAndSorted(t *testing.T) {
+	now := time.Now()
+	stranded := func(node string, items int64, age time.Duration) status.Backlog {
+		return status.Backlog{Node: node, Items: items, Seen: now.Add(-age)}
+	}
+	nodes := []Node{
+		{Name: "a", Queues: []status.Endpoint{
+			{Name: "x", Backlog: 1, WaitsFor: "b", Stranded: []status.Backlog{stranded("b", 9, 0), stranded("dead", 10, time.Minute)}},
+			{Name: "y", Apart: 2, Lag: time.Hour, Stranded: []status.Backlog{stranded("dead", 30, time.Minute)}},
+		}},
+		{Name: "b", Queues: []status.Endpoint{
+			{Name: "x", Held: []status.Backlog{{Node: "c", Items: 3}, {Node: "left", Items: 4}}, Stranded: []status.Backlog{stranded("dead", 20, time.Second)}},
+		}},
+		{Name: "c", Queues: []status.Endpoint{
+			{Name: "x", Backlog: 5, Via: "b", Stranded: []status.Backlog{stranded("dead", 15, time.Hour)}},
+			{Name: "y", Backlog: 6, Lag: time.Hour},
+		}},
+	}
+	var got []string
+	for _, b := range mergeBacklogs(nodes) {
+		got = append(got, fmt.Sprintf("%s %s: %s %s", b.Node, b.Endpoint, b.FormatItems(), b.DescribeState()))
+	}
+	want := []string{
+		"dead x: 20 samples stranded",
+		"dead y: 30 samples stranded",
+		"c x: 3 samples held by b",
+		"left x: 4 samples held by b",
+		"c x: 5 samples sent through b",
+		"a x: 1 sample waits for b",
+		"a y: 2 samples rejected, in a side queue",
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Error(diff)
+	}
+}
+
+// The death of a node is no problem after an hour, but its backlog still is.
+func TestStrandedBacklogIsOneProblemOnEveryNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTown(t, "a", "b")
+		stop := w.run()
+		defer stop()
+		report := func(node string) {
+			for _, h := range w.houses {
+				h.mu.Lock()
+				h.node.Queues = []status.Endpoint{{
+					Component: "loki.write.x", URL: "http://r/push", Unit: status.Lines,
+					Stranded: []status.Backlog{{Node: node, Items: 1200, Seen: time.Now().Add(-2 * missed)}},
+				}}
+				h.mu.Unlock()
+			}
+		}
+		report("dead")
+		for name := range w.houses {
+			got := w.problemsOf(name)
+			if len(got) != 1 || got[0].About != AboutDelivery || !got[0].IsOfLogs() ||
+				!strings.HasPrefix(got[0].Text, "node dead last reported a backlog of 1,200 lines for http://r/push (loki.write.x) at ") {
+				t.Errorf("%s reports %q", name, got)
+			}
+		}
+		report("b")
+		if got := w.problemsOf("a"); len(got) > 0 {
+			t.Errorf("b answers, and the problems are %q", got)
+		}
+	})
+}
+
+// The health of the component says that nothing is delivered, which is false for a relaying node.
+func TestRelayingAndWaitingNodesAreNotReportedAsFailing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTown(t, "a", "b", "c")
+		stop := w.run()
+		defer stop()
+		for name, e := range map[string]status.Endpoint{
+			"a": {WaitsFor: "d", Lag: time.Minute}, "b": {WaitsFor: "d", Lag: time.Hour}, "c": {Via: "a"},
+		} {
+			e.Component, e.URL, e.FailingSince = "w", "U", time.Now().Add(-time.Minute)
+			h := w.houses[name]
+			h.mu.Lock()
+			h.node.Queues = []status.Endpoint{e}
+			h.node.Problems = []string{"w is unhealthy: endpoint 1: the receiver has taken no samples since 10:00:00 UTC; they wait on disk: EOF"}
+			h.mu.Unlock()
+		}
+		want := []Problem{
+			{"c: w delivers to U through node a, and cannot reach the receiver directly", AboutDelivery, "w"},
+			{"a and b: w waits for node d, whose older samples must reach U first", AboutDelivery, "w"},
+		}
+		if got := w.problemsOf("b"); !slices.Equal(got, want) {
+			t.Errorf("got %q; want %q", got, want)
+		}
+	})
+}

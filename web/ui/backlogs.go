@@ -1,0 +1,33 @@
+package ui
+
+import (
+	"slices"
+
+	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+// backlogRows is how many backlogs are listed if all are not requested.
+const backlogRows = 12
+
+// A backlogList is the table of backlogs that are stranded, held, relayed, waiting or rejected.
+type backlogList struct {
+	Rows []report.Backlog
+	More int    // rows that are left out
+	All  string // URL of the page with all rows
+}
+
+// newBacklogList returns the table of backlogs, which is shortened unless l requests all rows.
+func newBacklogList(l link, backlogs []report.Backlog) backlogList {
+	if l.Get("all") != "" || len(backlogs) <= backlogRows {
+		return backlogList{Rows: backlogs}
+	}
+	return backlogList{backlogs[:backlogRows], len(backlogs) - backlogRows, l.With("all", "yes")}
+}
+
+// filterBacklogs returns the backlogs of the endpoints that a page shows.
+func filterBacklogs(backlogs []report.Backlog, shows func(status.Endpoint) bool) []report.Backlog {
+	return slices.DeleteFunc(slices.Clone(backlogs), func(b report.Backlog) bool {
+		return !shows(status.Endpoint{Component: b.Component, Name: b.Endpoint, URL: b.URL, Unit: b.Unit})
+	})
+}
