@@ -195,10 +195,16 @@ groups:
   # Whether what was scraped arrives.
   - name: divvy-delivery
     rules:
+      # The age of the backlog includes the side queue of rejected series. While the
+      # receiver accepts current samples of the other series, DivvySeriesRejected applies.
       - alert: DivvyBacklogGrowing
         expr: |
           divvy_remote_backlog_seconds > 300
           and deriv(divvy_remote_backlog_seconds[15m]) > 0
+          unless (
+            divvy_remote_apart_samples > 0
+            and time() - prometheus_remote_storage_queue_highest_sent_timestamp_seconds < 300
+          )
         for: 10m
         labels:
           severity: warning
@@ -206,6 +212,19 @@ groups:
           summary: '{{ $labels.instance }} is behind in sending to {{ $labels.url }}, and falls further behind.'
           description: 'The oldest sample that was not delivered is {{ $value | humanizeDuration }} old. Nothing is lost while the log on disk has room.'
           runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvybackloggrowing
+
+      - alert: DivvySeriesRejected
+        expr: |
+          divvy_remote_backlog_seconds > 300
+          and divvy_remote_apart_samples > 0
+          and time() - prometheus_remote_storage_queue_highest_sent_timestamp_seconds < 300
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.url }} keeps rejecting some series of {{ $labels.instance }}.'
+          description: 'Their samples wait in a side queue, and the oldest undelivered sample is {{ $value | humanizeDuration }} old. The receiver accepts current samples of other series.'
+          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvyseriesrejected
 
       - alert: DivvyDataDropped
         expr: |

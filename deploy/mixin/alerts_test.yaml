@@ -434,6 +434,48 @@ tests:
           - {labels: 'ALERTS{alertname="DivvyBacklogGrowing",alertstate="firing",job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r",severity="warning"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 56m}
 
+  - name: rejected series wait in the side queue while all others are current
+    interval: 1m
+    input_series:
+      - {series: 'divvy_remote_backlog_seconds{job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r"}', values: '0x10 60+60x30 0x20'}
+      - {series: 'divvy_remote_apart_samples{job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r"}', values: '0x10 50+50x30 0x20'}
+      - {series: 'prometheus_remote_storage_queue_highest_sent_timestamp_seconds{job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r"}', values: '0+60x62'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 24m}
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 30m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="DivvySeriesRejected",alertstate="firing",job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r",severity="warning"}', value: 1}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 45m}
+
+  - name: a receiver goes down while rejected series wait
+    interval: 1m
+    input_series:
+      - {series: 'divvy_remote_backlog_seconds{job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r"}', values: '0+60x60'}
+      - {series: 'divvy_remote_apart_samples{job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r"}', values: '50x60'}
+      - {series: 'prometheus_remote_storage_queue_highest_sent_timestamp_seconds{job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r"}', values: '0+60x20 1200x39'}
+    promql_expr_test:
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 18m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="DivvySeriesRejected",alertstate="firing",job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r",severity="warning"}', value: 1}
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 40m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="DivvyBacklogGrowing",alertstate="firing",job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r",severity="warning"}', value: 1}
+
+  - name: the backlog of one queue grows while current samples arrive, and no series is rejected
+    interval: 1m
+    input_series:
+      - {series: 'divvy_remote_backlog_seconds{job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r"}', values: '0+60x30'}
+      - {series: 'divvy_remote_apart_samples{job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r"}', values: '0x30'}
+      - {series: 'prometheus_remote_storage_queue_highest_sent_timestamp_seconds{job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r"}', values: '0+60x30'}
+    promql_expr_test:
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 20m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="DivvyBacklogGrowing",alertstate="firing",job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r",severity="warning"}', value: 1}
+
   - name: a receiver of logs that is down, and then takes what has waited
     interval: 1m
     input_series:

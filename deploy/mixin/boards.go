@@ -158,7 +158,7 @@ func scraping() Dashboard {
 				{`sum by (instance) (rate(prometheus_target_scrapes_sample_out_of_bounds_total{SEL}[$__rate_interval]))`, "{{instance}} too far ahead"},
 			}},
 		}}, {"Backlog", []Panel{
-			one(Lines, "Behind by", "s", `max by (instance, url) (divvy_remote_backlog_seconds{SEL})`, "{{instance}} {{url}}", "Age of the oldest sample that the receiver has not taken."),
+			one(Lines, "Behind by", "s", `max by (instance, url) (divvy_remote_backlog_seconds{SEL})`, "{{instance}} {{url}}", "Age of the oldest undelivered sample, including those of rejected series in the side queue."),
 			one(Lines, "Samples that wait", "", `sum by (instance, url) (prometheus_remote_storage_samples_pending{SEL})`, "{{instance}} {{url}}", "In the log, not taken by the receiver yet."),
 			{Kind: Lines, Title: "Log", Unit: "bytes", Description: "What waits, and what the log takes on disk.", Queries: []Query{
 				{`sum by (instance, url) (divvy_remote_backlog_bytes{SEL})`, "{{instance}} {{url}} waits"},
