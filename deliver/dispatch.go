@@ -129,7 +129,15 @@ func (d *dispatcher) serveLane(ctx context.Context, ln *lane) error {
 			list = slices.Concat(list, more)
 			return records(more)
 		}
-		whole, err := d.deliverBatch(ctx, batch{records: records(list)}, job{position: list[0].position, resent: resent, readMore: readMore})
+		isFull := func() bool {
+			items := 0
+			for _, p := range list {
+				items += p.items
+			}
+			return items >= d.limit()
+		}
+		j := job{position: list[0].position, resent: resent, readMore: readMore, isFull: isFull}
+		whole, err := d.deliverBatch(ctx, batch{records: records(list)}, j)
 		if err != nil {
 			return err
 		}

@@ -19,6 +19,10 @@
 // receiver fail, are set apart: they have a log of their own, and are asked for
 // again now and then, while the others go on.
 //
+// Series with a second writer are not set apart, so that their new samples never wait behind
+// rejected ones (conflicts_send.go). Barriers hold records back for other queues (gate.go), and
+// Export moves them to another node.
+//
 // An endpoint lives as New ─► Open ─► Run … Drain ─► Close. Everything in this
 // package but dispatch, the senders and the series that are set apart runs in the
 // goroutine of its caller.
@@ -28,8 +32,8 @@
 //
 // Invariant: the pieces of a series are sent in order, one request at a time.
 // Invariant: a piece is given up only if the receiver refused it, alone or together
-// with others of which it refused as much as surely says; by Settings.MaxAge; or by
-// the cap of a log.
+// with others of which it refused as much as surely says; together with
+// its group, while that has a second writer; by Settings.MaxAge; or by the cap of a log.
 // Invariant: a receiver that takes nothing is sent one request after each pause.
 //
 // Limitations: series that were sent together and are out of order up to one moment

@@ -11,9 +11,12 @@ import (
 // evidence is that the item fails alone while a later one of its series is accepted. A series
 // that fails as a whole is set apart and keeps its order.
 
-// maxLookaheads is the number of searches before which a failing batch takes more records from
-// its lane. Without later items a batch that fails cannot be told from an outage.
-const maxLookaheads = 4
+// Without later items a batch that fails cannot be told from an outage, so it takes more records
+// from its lane now and then.
+const (
+	lookaheadEvery = 10 * time.Second
+	maxLookaheads  = 4 // of a full batch
+)
 
 // isolate passes a piece to Config.Isolate and reports whether that has stored it.
 func (e *Endpoint) isolate(p Piece) bool {
@@ -28,16 +31,22 @@ func (e *Endpoint) newIsolator() func(Piece) bool {
 	return e.isolate
 }
 
-// extendBatch returns b with the next records of its lane, if they can help to isolate an item.
-func (e *Endpoint) extendBatch(b batch, j job, a Answer, searches int) batch {
-	if e.cfg.Isolate == nil || !a.Broken || j.readMore == nil || searches >= maxLookaheads && b.countItems() >= e.limit() {
-		return b
+// extendBatch adds the next records of the lane to b if they can help to isolate an item, and
+// reports whether it has.
+func (e *Endpoint) extendBatch(b *batch, j job, a Answer, v *vain) bool {
+	if e.cfg.Isolate == nil || !a.Broken || j.readMore == nil || v.answers < failuresBeforeSearch ||
+		time.Since(v.extended) < lookaheadEvery || v.lookaheads >= maxLookaheads {
+		return false
 	}
 	more := j.readMore()
 	if len(more) == 0 {
-		return b
+		return false
 	}
-	return batch{pieces: slices.Concat(e.cut(b), e.cut(e.sift(batch{records: more})))}
+	*b = batch{pieces: slices.Concat(e.cut(*b), e.cut(e.sift(batch{records: more})))}
+	if v.extended = time.Now(); j.isFull() {
+		v.lookaheads++
+	}
+	return true
 }
 
 // listWitnesses returns the indexes of the second and the last piece of a series in p.

@@ -53,7 +53,6 @@ func (e *Endpoint) newSearch(ctx context.Context, v *vain) (s *search, interrupt
 // is the rest when the budget ends. The result must be sent again after a pause, because the
 // receiver accepts nothing now.
 func (e *Endpoint) searchInTurn(ctx context.Context, b batch, j job, a Answer, v *vain) (again batch, err error) {
-	b = e.extendBatch(b, j, a, v.searches)
 	if err := e.gate.enter(ctx, j.position); err != nil {
 		return b, err
 	}

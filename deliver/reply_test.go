@@ -26,3 +26,23 @@ func TestRetryAfterIsReadAndBounded(t *testing.T) {
 	f(now.Add(-time.Minute).Format(http.TimeFormat), 0)
 	f(now.AddDate(1, 0, 0).Format(http.TimeFormat), time.Hour)
 }
+
+func TestWebPagesAndTLSPortsSettleNothing(t *testing.T) {
+	f := func(status int, text string, want Outcome) {
+		t.Helper()
+		if got := (Reply{Status: status, Text: text}).Outcome(); got != want {
+			t.Errorf("%d %q is %s; want %s", status, text, got, want)
+		}
+	}
+	f(200, "<!DOCTYPE html><html>", Barred)
+	f(200, "\ufeff <HTML>", Barred)
+	f(200, "<!-- a long licence", Barred)
+	f(200, `<?xml version="1.0"?><html>`, Barred)
+	f(400, "<html><title>400 The plain HTTP request was sent to HTTPS port", Barred)
+	f(400, "Client sent an HTTP request to an HTTPS server.", Barred)
+	f(200, "OK", Taken)
+	f(200, "<result>ok</result>", Taken)
+	f(400, `label value too long: "<html>"`, Refused)
+	f(413, "<html>Request Entity Too Large", TooLarge)
+	f(502, "<html>Bad Gateway", Failed)
+}

@@ -21,8 +21,9 @@ type job struct {
 	attempts int  // failed attempts of the batch that this one is a part of
 	depth    int  // number of times that the batch was halved after failures
 
-	// readMore takes the next records of the lane into the batch. It is nil for parts.
+	// readMore takes the next records of the lane into the batch. Both functions are nil for parts.
 	readMore func() []queue.Record
+	isFull   func() bool // reports whether the batch has the records of a full request
 }
 
 // forPart returns the job of a part of the batch.
@@ -118,7 +119,7 @@ func (e *Endpoint) deliver(ctx context.Context, b batch, j job) (whole bool, err
 			if done, err := e.deliverHalves(ctx, b, j, a, attempt); done {
 				return false, err
 			}
-		case !a.Unheard && !a.Throttled && !e.cfg.NoSearch && v.searchIsDue():
+		case !a.Unheard && !a.Throttled && !e.cfg.NoSearch && (e.extendBatch(&b, j, a, &v) || v.searchIsDue()):
 			whole = false
 			if b, err = e.searchInTurn(ctx, b, j, a, &v); b.empty() || err != nil {
 				return false, err
@@ -165,6 +166,9 @@ type vain struct {
 	answers  int
 	searches int // that found nothing that the receiver accepts
 
+	extended   time.Time // see extendBatch
+	lookaheads int
+
 	ends map[uint64][]int64 // as the last search knew them
 }
 
@@ -180,11 +184,12 @@ func (v *vain) add(a Answer) (last bool) {
 	return a.Tries > 0 && v.answers > a.Tries
 }
 
+const failuresBeforeSearch = 5
+
 // searchIsDue reports whether to look for the pieces that the receiver does not accept: at the
 // first rejection, or after some failures, and then less and less often.
 func (v *vain) searchIsDue() bool {
-	const some = 5
-	return v.outcome == Refused && v.searches == 0 || v.answers >= some<<v.searches
+	return v.outcome == Refused && v.searches == 0 || v.answers >= failuresBeforeSearch<<min(v.searches, 20)
 }
 
 // postInTurn waits at the gate and sends b once. The error is that of ctx.

@@ -106,6 +106,53 @@ func TestARejectedRequestTakesNoOtherAlong(t *testing.T) {
 	})
 }
 
+// The receiver stores the valid spans of a request that it rejects.
+func TestRejectedRequestIsNotRepeated(t *testing.T) {
+	for _, batched := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			g := newRig(t, vfs.NewMem(), errAway)
+			defer g.stop()
+			for _, name := range slices.Insert(numbered("", 100), 50, "bad") {
+				ctx := t.Context()
+				if batched {
+					ctx = WithBatch(ctx, Batch{Number: 1, Wait: time.Second})
+				}
+				g.spans(ctx, name)
+			}
+			g.mu.Lock()
+			g.fail, g.judge = nil, func(_ string, names []string) deliver.Answer {
+				if !anyBad("", names) {
+					return deliver.Answer{}
+				}
+				_ = g.export(t.Context(), slices.DeleteFunc(names, func(name string) bool { return name == "bad" }))
+				return deliver.Answer{Outcome: deliver.Rejected}
+			}
+			g.mu.Unlock()
+			g.has(time.Minute, numbered("", 100))
+		})
+	}
+}
+
+// No text says that the request is too large, and one span is too large alone.
+func TestThrottledRequestIsHalvedAndBlocksNothing(t *testing.T) {
+	huge := "bad" + strings.Repeat("x", 100_000)
+	aboveBurst := func(_ string, names []string) bool { return len(names) > 30 || anyBad("", names) }
+	judged(t, deliver.Answer{Outcome: deliver.Failed, Throttled: true}, aboveBurst, func(g *rig) {
+		g.spans(g.t.Context(), append(numbered("one ", 100), huge)...)
+		g.takeAll(numbered("", 20))
+		g.has(20*time.Minute, numbered("one ", 100), numbered("span ", 20), numbered("metric ", 20))
+	})
+}
+
+func TestHundredsOfRejectedOriginsDelayNoOther(t *testing.T) {
+	judged(t, deliver.Answer{Outcome: deliver.Barred}, func(tenant string, _ []string) bool { return tenant[0] == 'b' }, func(g *rig) {
+		for _, tenant := range append(numbered("bad", 300), numbered("good", 100)...) {
+			g.spans(from(g.t.Context(), tenant), "")
+		}
+		g.has(5*time.Second, numbered("good", 100))
+	})
+}
+
 func TestWhatIsTooLargeArrivesInParts(t *testing.T) {
 	tooLarge := func(_ string, names []string) bool { return len(names) > 7 || anyBad("", names) }
 	judged(t, deliver.Answer{Outcome: deliver.TooLarge}, tooLarge, func(g *rig) {

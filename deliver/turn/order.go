@@ -22,6 +22,8 @@
 // Invariant: a peer is waited for only while it catches up, or while the receiver takes
 // nothing from this node either.
 // Invariant: an Order is used by one goroutine at a time.
+//
+// Deprecated: nodes order their backlogs with an internal package, which also reads and writes Word.
 package turn
 
 import "time"

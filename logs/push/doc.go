@@ -18,13 +18,7 @@
 // the answer speaks of the way or of who is sending, lines wait on disk for as long as
 // it takes. Where it names lines, those are lost and the others stored.
 //
-// A tenant whose requests are refused because of who it is, or how much it sends, gets
-// a log of its own, in which its lines wait while those of other tenants go on
-// (tenants.go).
-//
-// In a cluster the older lines of a stream may be in the log of another node, from which it
-// has moved. So nodes that have a backlog tell each other how old it is, and lines wait for
-// those that came long before them (turns.go).
+// Package writer owns the queues, rejected tenants, and the order among the nodes of a cluster.
 //
 // Lines are delivered at least once: what was on its way when the process was killed is
 // sent again. It is the same then to the nanosecond, so that Loki stores it once.
@@ -40,9 +34,6 @@
 // record, is in memory for each log.
 //
 // Limitations: external labels are those of the time when a line was appended. Lines are
-// sent as they are, whatever their encoding. Where a receiver is found to limit a tenant
-// before there are lines of a second one, the second may wait once for as long as the
-// first pauses. A stream that makes the receiver fail may hold up the others of its lane for
-// many minutes, until it is set apart. What waits of a tenant that one node keeps apart is not
-// waited for by nodes that do not.
+// sent as they are, whatever their encoding. A stream that makes the receiver fail may hold up
+// the others of its lane for many minutes, until it is set apart.
 package push

@@ -1,14 +1,18 @@
 package push
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/klauspost/compress/s2"
 	"github.com/prometheus/prometheus/model/labels"
 	"go.uber.org/goleak"
 
@@ -31,6 +35,25 @@ type rig struct {
 	stop    func()
 	streams map[string]*logs.Stream
 	now     int64 // time of the last line, Unix ns
+
+	intercept atomic.Pointer[interceptor]
+}
+
+// An interceptor sees each decompressed request before the receiver, and returns true if it responds.
+type interceptor func(w http.ResponseWriter, body []byte) bool
+
+func (g *rig) setIntercept(f interceptor) { g.intercept.Store(&f) }
+
+func (g *rig) serve(w http.ResponseWriter, r *http.Request) {
+	if f := g.intercept.Load(); f != nil && *f != nil {
+		body, _ := io.ReadAll(r.Body)
+		plain, _ := s2.Decode(nil, body) // the receiver reports an invalid body
+		if (*f)(w, plain) {
+			return
+		}
+		r.Body = io.NopCloser(bytes.NewReader(body))
+	}
+	g.Loki.ServeHTTP(w, r)
 }
 
 // newRig runs a Writer with one endpoint, changed by edit.
@@ -38,7 +61,7 @@ func newRig(t *testing.T, edit func(*Config)) *rig {
 	t.Helper()
 	net := memnet.New()
 	g := &rig{t: t, Loki: loki.New(loki.Config{}), streams: map[string]*logs.Stream{}}
-	g.http = &http.Server{Handler: g.Loki}
+	g.http = &http.Server{Handler: http.HandlerFunc(g.serve)}
 	listener := net.Listen("10.0.0.1:80")
 	go func() { _ = g.http.Serve(listener) }()
 	g.cfg = Config{

@@ -3,6 +3,7 @@ package export
 import (
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 	"unicode/utf8"
@@ -40,6 +41,9 @@ func TestOverGRPCOnlyAWrongRequestIsGivenUp(t *testing.T) {
 	f("failed", status.New(codes.ResourceExhausted, "RATE_LIMITED: ingestion rate limit exceeded"))
 	f("failed, broken", status.New(codes.Internal, ""))
 	f("too large", status.New(codes.ResourceExhausted, "grpc: received message larger than max (5 vs. 4)"))
+	f("too large", status.New(codes.ResourceExhausted, "Received message exceeds the maximum configured message size."))
+	f("too large", status.New(codes.OutOfRange, "Error, decoded message length too large: found 5 bytes"))
+	f("barred", status.New(codes.Unknown, `unexpected HTTP status code received from server: 200 (OK); transport: received unexpected content-type "text/html"`))
 	f("barred", status.New(codes.Unauthenticated, ""))
 	f("rejected", status.New(codes.InvalidArgument, ""))
 }
@@ -58,6 +62,7 @@ func TestOverHTTPOnlyAWrongRequestIsGivenUp(t *testing.T) {
 	f("failed, broken {0 } 500 Internal Server Error: oops", 500, nil, "oops")
 	f("too large {0 } 413 Request Entity Too Large", 413, nil, "")
 	f("too large {0 } 400 Bad Request: http: request body too large", 400, nil, "http: request body too large")
+	f("barred {0 } 400 Bad Request: plain HTTP was sent to a TLS port: use https:// in the URL", 400, nil, "<html>The plain HTTP request was sent to HTTPS port")
 	f("barred {0 } 415 Unsupported Media Type", 415, nil, "")
 	f("rejected {0 } 400 Bad Request: no name", 400, nil, "\x08\x03\x12\x07no name")
 }
@@ -67,7 +72,7 @@ func FuzzAnswerOfHTTP(f *testing.F) {
 	f.Add(400, "", []byte("\x12\x01\xff"))
 	f.Fuzz(func(t *testing.T, code int, typ string, body []byte) {
 		a, _ := answerOfHTTP(code, http.Header{"Content-Type": {typ}}, body)
-		if (a.Outcome == deliver.Taken) != (code/100 == 2) || !utf8.ValidString(a.Text) {
+		if (a.Outcome == deliver.Taken) != (code/100 == 2 && !strings.Contains(a.Text, "web page")) || !utf8.ValidString(a.Text) {
 			t.Errorf("%d is read as %+v", code, a)
 		}
 	})
