@@ -120,15 +120,21 @@ func (c *coordinator) listQueues() []*runner {
 	if c.queue.role != mainRole {
 		return []*runner{c.queue}
 	}
-	return slices.DeleteFunc(c.endpoint.listRunnersOf(mainRole, guestRole), func(r *runner) bool { return !r.isReady() })
+	return slices.DeleteFunc(c.endpoint.listRunnersOf(mainRole, guestRole), func(r *runner) bool { return !r.isReady() || r.unordered })
 }
 
-// observe returns the state of the queues, and the head of each.
+// observe returns the state of the queues, and the head of each that counts. The caller holds c.mu.
 func (c *coordinator) observe(queues []*runner) (l order.Local, heads []time.Time) {
 	e := c.endpoint
 	l = order.Local{Policy: e.settings.Load().Order, Peers: e.cfg.Cluster.Peers(), MayRelay: c.queue.role == mainRole}
+	e.route.mu.Lock()
+	l.Contact, l.Relaying = e.route.contact, l.MayRelay && e.route.relaying
+	e.route.mu.Unlock()
 	for _, r := range queues {
 		head, stats := r.Head(), r.Stats()
+		if isStuck(r, head, queues, l, time.Now()) {
+			head = time.Time{}
+		}
 		heads, l.Items, l.Bytes = append(heads, head), l.Items+stats.Items, l.Bytes+stats.Bytes
 		if !head.IsZero() && (l.Head.IsZero() || head.Before(l.Head)) {
 			l.Head, l.HeldBack = head, r.IsHeldBack()
@@ -139,9 +145,6 @@ func (c *coordinator) observe(queues []*runner) (l order.Local, heads []time.Tim
 	if isShared := e.protocol.IsShared; isShared != nil && !isShared() && !inherited {
 		l.Window = 0
 	}
-	e.route.mu.Lock()
-	defer e.route.mu.Unlock()
-	l.Contact, l.Relaying = e.route.contact, l.MayRelay && e.route.relaying
 	l.HeldBack = l.HeldBack && !l.Relaying
 	return l, heads
 }

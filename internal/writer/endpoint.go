@@ -160,6 +160,25 @@ func (e *Endpoint) sendDirectly(ctx context.Context, recs []queue.Record) error 
 	return nil
 }
 
+// durableTimeout is how long WaitDurable waits for the receiver while the disk is full.
+const durableTimeout = 2 * time.Second
+
+// WaitDurable returns nil once the appended records are on disk or delivered. It is for signals
+// that append later than their senders' requests, and so cannot use WithRetryingSender there.
+func (e *Endpoint) WaitDurable(ctx context.Context) error {
+	if e.main.Stats().MemoryBytes == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, durableTimeout)
+	defer cancel()
+	for end := e.main.End(); !e.main.Kept(end); {
+		if !sleep(ctx, 20*time.Millisecond) {
+			return errNowhere
+		}
+	}
+	return nil
+}
+
 // Run opens the queues and delivers them until ctx is done. Then it drains them and, if
 // handOver returns true, hands the rest to a peer. It must be called once.
 func (e *Endpoint) Run(ctx context.Context, handOver func() bool) {
@@ -184,7 +203,9 @@ func (e *Endpoint) Run(ctx context.Context, handOver func() bool) {
 			e.inbox.expire(now)
 		}
 	}
+	e.inbox.mu.Lock() // a batch that is being stored must be handed on too
 	e.stopping.Store(true)
+	e.inbox.mu.Unlock()
 	wg.Wait()
 	e.shutDown(handOver())
 }

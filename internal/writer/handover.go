@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -112,27 +113,41 @@ func (h *handover) exportAll(ctx context.Context, queues []*runner, takers []str
 
 // export moves the records of a suspended queue to one peer.
 func (h *handover) export(ctx context.Context, r *runner, taker string) error {
-	e, s := h.endpoint, h.streams[r]
-	if s == nil || s.taker != taker {
-		s = &stream{taker: taker, header: header{
-			Queue: e.key, Destination: e.settings.Load().Destination, Stream: rand.Text()[:streamIDLength], Origin: e.cfg.Cluster.Self,
-		}}
-		if r.role == guestRole {
-			s.Origin = r.label
+	if h.endpoint.stopping.Load() && r.Apart().Records > 0 {
+		// Series that are set apart have their older items there.
+		s, err := h.openStream(ctx, r, taker, unorderedPrefix)
+		if err == nil {
+			err = r.ExportApart(time.Now(), func(recs []queue.Record) error { return h.sendBatch(ctx, s, recs) })
 		}
-		if err := h.call(ctx, s, nil, offerTimeout); err != nil {
+		if err != nil {
+			return err
+		}
+	}
+	s := h.streams[r]
+	if s == nil || s.taker != taker {
+		prefix := orderedPrefix
+		if r.role == retryRole || r.unordered {
+			prefix = unorderedPrefix
+		}
+		var err error
+		if s, err = h.openStream(ctx, r, taker, prefix); err != nil {
 			return err
 		}
 		h.streams[r] = s
 	}
-	store := func(recs []queue.Record) error { return h.sendBatch(ctx, s, recs) }
-	if e.stopping.Load() && r.Apart().Records > 0 {
-		// Series that are set apart have their older items there.
-		if err := r.ExportApart(cmp.Or(r.Head(), time.Now()), store); err != nil {
-			return err
-		}
+	return r.Export(func(recs []queue.Record) error { return h.sendBatch(ctx, s, recs) })
+}
+
+// openStream asks a peer whether it takes the records of a queue.
+func (h *handover) openStream(ctx context.Context, r *runner, taker, prefix string) (*stream, error) {
+	e := h.endpoint
+	s := &stream{taker: taker, header: header{
+		Queue: e.key, Destination: e.settings.Load().Destination, Stream: (prefix + rand.Text())[:streamIDLength], Origin: e.cfg.Cluster.Self,
+	}}
+	if r.role == guestRole {
+		s.Origin = r.label
 	}
-	return r.Export(store)
+	return s, h.call(ctx, s, nil, offerTimeout)
 }
 
 // sendBatch returns nil once the taker has synced recs.
@@ -153,7 +168,9 @@ func (h *handover) sendBatch(ctx context.Context, s *stream, recs []queue.Record
 	e, items := h.endpoint, countItems(recs)
 	h.taker, h.items = s.taker, h.items+items
 	e.handedOver.Add(items)
-	e.main.coordinator.noteHandover(s.taker, time.UnixMilli(max(1, recs[0].Written)))
+	if strings.HasPrefix(s.Stream, orderedPrefix) {
+		e.main.coordinator.noteHandover(s.taker, time.UnixMilli(max(1, recs[0].Written)))
+	}
 	return nil
 }
 

@@ -107,6 +107,12 @@ func (r *route) loadTakers() []string {
 	return r.takers
 }
 
+func (r *route) loadVia() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.via
+}
+
 func (r *route) setRelay(relaying bool, via string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

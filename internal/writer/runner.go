@@ -31,6 +31,8 @@ type runner struct {
 	marker      string       // the file that makes the next process open a side queue
 	label       string       // the tenant, or the node whose backlog this is
 	coordinator *coordinator // nil without a cluster, and for the guest and retry roles
+	unordered   bool         // a guest queue that waits for no other, and for which none waits
+	progress    progress
 	load        func(*queue.Log)
 	openTimeout time.Duration
 
@@ -53,9 +55,7 @@ func (e *Endpoint) newRunner(role role, name, root string, log *slog.Logger) *ru
 	r := &runner{role: role, name: name, dir: cfg.Dir(root), ready: make(chan struct{}), openTimeout: e.cfg.Drain + openPatience}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.appended.Store(time.Now().UnixNano())
-	if cfg.Came = nil; e.cfg.Cluster != nil {
-		cfg.Came = e.findWriteTime
-	}
+	cfg.Came = e.findWriteTime
 	if e.protocol.Tenant != nil {
 		cfg.Tenant = e.noteTenant
 	}

@@ -72,7 +72,7 @@ func (e *Endpoint) newTenantQueue(tenant string) *runner {
 func (e *Endpoint) newGuestQueue(id, origin string) *runner {
 	r := e.newRunner(guestRole, e.nameGuestQueue(id), e.cfg.Dir, e.log.With("backlog_of", origin))
 	r.label, r.marker = origin, path.Join(e.main.dir+guestsSuffix, formatGuestMarker(id, origin))
-	if e.cfg.Cluster != nil {
+	if r.unordered = strings.HasPrefix(id, unorderedPrefix); e.cfg.Cluster != nil && !r.unordered {
 		r.Until(time.UnixMilli(0))
 	}
 	return r

@@ -25,7 +25,13 @@ func (e *Endpoint) Status(now time.Time) deliver.Status {
 		}
 		s = s.Plus(side)
 	}
+	for _, r := range e.listRunnersOf(mainRole, guestRole) {
+		if head := r.Head(); head.After(time.UnixMilli(1)) && !r.unordered { // earlier heads are not known yet
+			s.Behind = max(s.Behind, now.Sub(head))
+		}
+	}
 	if c := e.main.coordinator; c != nil {
+		s.Via = e.route.loadVia()
 		c.addStatus(&s.Endpoint, now)
 	}
 	return s
@@ -33,15 +39,6 @@ func (e *Endpoint) Status(now time.Time) deliver.Status {
 
 // addStatus adds the endpoint's part in the cluster to s.
 func (c *coordinator) addStatus(s *status.Endpoint, now time.Time) {
-	for _, r := range c.listQueues() {
-		if head := r.Head(); head.After(time.UnixMilli(1)) {
-			s.Behind = max(s.Behind, now.Sub(head))
-		}
-	}
-	route := &c.endpoint.route
-	route.mu.Lock()
-	s.Via = route.via
-	route.mu.Unlock()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.WaitsFor = c.plan.WaitsFor
@@ -83,6 +80,9 @@ func addLosses(sum *queue.Stats, s queue.Stats) {
 // side is true if the reason concerns only a tenant or a guest queue.
 func (e *Endpoint) Trouble() (why string, since time.Time, side bool) {
 	why, since = e.main.Trouble()
+	if e.route.loadVia() != "" && e.main.Stats().Degraded == nil {
+		return "", since, false // a peer delivers
+	}
 	if why != "" {
 		return why, since, false
 	}

@@ -87,22 +87,23 @@ func (s sender) Post(ctx context.Context, recs []queue.Record, try deliver.Try) 
 	if s.queue.role == retryRole {
 		return e.postRetry(ctx, recs, try)
 	}
-	tenant, divertible := "", s.queue.role != tenantRole && e.tenants.many.Load()
+	tenant, divertible := "", false
 	if e.protocol.Tenant != nil && s.queue.role != tenantRole {
-		var single bool
-		tenant, single = e.protocol.Tenant(recs[0])
-		divertible = divertible && single
-		if single && e.hasWaitingRecords(tenant) {
-			return e.divert(ctx, tenant, recs)
-		}
+		tenant, divertible = e.protocol.Tenant(recs[0])
+	}
+	if divertible && e.hasWaitingRecords(tenant) {
+		return e.divert(ctx, tenant, recs)
 	}
 	a := s.Signal.Post(ctx, recs, try)
-	if divertible && isTenantRejection(a) && e.divert(ctx, tenant, recs).Outcome == deliver.Taken {
+	if divertible && isTenantRejection(a) && e.tenants.many.Load() && e.divert(ctx, tenant, recs).Outcome == deliver.Taken {
 		e.noteRejection(tenant, a)
 		return deliver.Answer{Outcome: deliver.Taken}
 	}
 	if ctx.Err() == nil && (s.queue.role != tenantRole || !isTenantRejection(a)) {
 		e.route.noteResult(a)
+		if c := e.main.coordinator; s.queue.progress.noteResult(a) && c != nil && len(e.side.Load()) > 0 {
+			signal(c.wake)
+		}
 	}
 	return a
 }

@@ -22,6 +22,10 @@ const (
 	maxFragment     = 1<<20 - 16<<10 // bytes; the rest of a request is for its header
 	maxBatch        = 128 << 20      // bytes
 	streamIDLength  = 12
+
+	// The first character of a stream's name says whether it has a place in the order of the
+	// cluster. Items that the receiver rejects or fails on have none, since they would block it.
+	orderedPrefix, unorderedPrefix = "A", "U"
 )
 
 // A header describes one fragment.

@@ -131,3 +131,28 @@ func TestRejectedSeriesAreFoundWithFewRequests(t *testing.T) {
 		}
 	}
 }
+
+// Mimir answers 429 with Retry-After to a request above its burst size, however long the sender waits.
+func TestRequestAboveTheBurstSizeArrivesInParts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig(t, nil)
+		g.rcv.answers(func(w http.ResponseWriter, q request) bool {
+			if len(q.points) <= 600 {
+				w.WriteHeader(http.StatusNoContent)
+				return true
+			}
+			w.Header().Set("Retry-After", "2")
+			http.Error(w, "ingestion rate limit exceeded", http.StatusTooManyRequests)
+			return false
+		})
+		for n := range 8 {
+			g.tickMany(1, n, 2000)
+			time.Sleep(15 * time.Second)
+		}
+		if s := g.Status()[0]; s.Backlog > 0 {
+			t.Errorf("%d samples wait", s.Backlog)
+		}
+		g.end()
+		inOrder(t, g.rcv.points(), 2000, 8)
+	})
+}

@@ -4,10 +4,12 @@ import (
 	"errors"
 	"math/rand/v2"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/vfs"
 )
 
@@ -140,5 +142,28 @@ func TestDiskThatRefusesIsSaidAndSurvived(t *testing.T) {
 		steps(30)
 		g.end()
 		inOrder(t, g.rcv.points(), 2, n)
+	})
+}
+
+// A sender that retries is told that its samples are in memory only.
+func TestFlushFailsForARetryingSenderWhileDiskAndReceiverFail(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig(t, nil)
+		defer g.end()
+		synctest.Wait()
+		g.disk.Intercept(func(op vfs.Op) error {
+			if op.Kind == vfs.Write {
+				return syscall.ENOSPC
+			}
+			return nil
+		})
+		ctx := writer.WithRetryingSender(t.Context())
+		if g.tick(1, 0, 1); g.Flush(ctx) != nil {
+			t.Error("Flush fails although the receiver has the sample")
+		}
+		g.rcv.answers(answering(503))
+		if g.tick(1, 1, 1); g.Flush(ctx) == nil || g.Flush(t.Context()) != nil {
+			t.Error("Flush must fail for the retrying sender only")
+		}
 	})
 }

@@ -203,11 +203,16 @@ func (st *state) generation(h telemetry.Handle) (g *generation, n int) {
 	return nil, 0
 }
 
-// Flush returns nil once what was appended before is in every endpoint's log.
+// Flush returns nil once what was appended before is in every endpoint's queue. For a sender
+// that retries, a queue in memory is not enough.
 func (w *Writer) Flush(ctx context.Context) error {
 	var errs []error
 	for _, e := range w.state.Load().endpoints {
-		if err := e.commit(ctx); err != nil {
+		err := e.commit(ctx)
+		if err == nil && writer.HasRetryingSender(ctx) {
+			err = e.WaitDurable(ctx)
+		}
+		if err != nil {
 			errs = append(errs, fmt.Errorf("commit to endpoint %q: %w", e.key, err))
 		}
 	}

@@ -1,0 +1,262 @@
+package writer
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/long"
+	"github.com/divvy-collector/divvy/vfs"
+)
+
+// startInOutage starts nodes and lets them collect a backlog.
+func (f *fleet) startInOutage(names ...string) {
+	for _, name := range names {
+		f.start(name, nil)
+	}
+	f.scrape(10 * time.Second)
+	f.beginOutage()
+	f.scrape(time.Minute)
+}
+
+func TestAnyChangesDuringAnOutageLoseNothing(t *testing.T) {
+	for seed := range long.Pick[uint64](10, 300) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			runFleet(t, func(t *testing.T, f *fleet) {
+				f.startInOutage("a", "b", "c")
+				random := rand.New(rand.NewPCG(seed, 1))
+				for step := range 8 {
+					names := f.listNodes()
+					name, disk := names[random.IntN(len(names))], (*vfs.Mem)(nil)
+					switch change := random.IntN(5); {
+					case change == 0 || len(names) == 1:
+						name = fmt.Sprint("new", step)
+					case change == 1:
+						f.stop(name)
+						name = ""
+					case change == 2:
+						f.stop(name)
+					case change == 3:
+						disk = f.stop(name)
+					default:
+						disk = f.kill(name)
+					}
+					if f.scrape(10 * time.Second); name != "" {
+						f.start(name, disk)
+					}
+					f.scrape(time.Duration(1+random.IntN(4)) * 5 * time.Second)
+				}
+				f.setFault(nil)
+				f.scrape(time.Minute)
+				f.checkComplete()
+				f.scrape(2 * time.Minute)
+				for _, name := range f.listNodes() {
+					if left, _ := f.nodes[name].disk.List("data/out.guests"); len(left) > 0 {
+						t.Errorf("%s keeps the empty guest queues %q", name, left)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestStatusShowsWhoHoldsAndWhoWaits(t *testing.T) {
+	runFleet(t, func(t *testing.T, f *fleet) {
+		f.startInOutage("a", "b")
+		backlog := f.nodes["a"].status().Backlog
+		f.stop("a")
+		if held := f.nodes["b"].status().Held; len(held) != 1 || held[0].Node != "a" || held[0].Items != backlog {
+			t.Errorf("b holds %+v; want the %d samples of a", held, backlog)
+		}
+		c := f.start("c", nil)
+		f.scrape(20 * time.Second)
+		if s := c.status(); s.WaitsFor != "b" {
+			t.Errorf("c waits for %q; want b", s.WaitsFor)
+		}
+		backlog = f.nodes["b"].status().Backlog
+		f.kill("b")
+		f.scrape(15 * time.Second)
+		if stranded := c.status().Stranded; len(stranded) != 1 || stranded[0].Node != "b" || stranded[0].Items < backlog*9/10 {
+			t.Errorf("c reports the stranded backlogs %+v; want about %d samples of b", stranded, backlog)
+		}
+	})
+}
+
+func TestHealthyReceiverCostsNoMessagesAndNoWait(t *testing.T) {
+	runFleet(t, func(t *testing.T, f *fleet) {
+		f.start("a", nil)
+		f.start("b", nil)
+		f.scrape(15 * time.Second)
+		f.mu.Lock()
+		before := f.messages
+		f.mu.Unlock()
+		f.stop("a")
+		for range 10 {
+			if err := f.write(t.Context(), "b", "/0"); err != nil {
+				t.Fatal(err)
+			}
+			f.wait(50 * time.Millisecond)
+			f.checkComplete()
+			f.wait(time.Second)
+		}
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if f.messages != before {
+			t.Errorf("%d messages", f.messages-before)
+		}
+	})
+}
+
+func TestDeadNodeDelaysOthersByThirtySecondsAtMost(t *testing.T) {
+	runFleet(t, func(t *testing.T, f *fleet) {
+		f.maxBackoff = 5 * time.Second
+		f.startInOutage("a", "b")
+		f.kill("a")
+		f.scrape(20 * time.Second)
+		f.setFault(nil)
+		f.scrape(30 * time.Second)
+		if s := f.nodes["b"].status(); s.Backlog > 0 {
+			t.Errorf("30 s after the outage: %+v", s)
+		}
+	})
+}
+
+func TestNodeWithoutARouteSendsThroughAPeer(t *testing.T) {
+	runFleet(t, func(t *testing.T, f *fleet) {
+		a := f.start("a", nil)
+		f.start("b", nil)
+		f.scrape(10 * time.Second)
+		f.setFault(func(node, _, _ string) deliver.Answer { return map[string]deliver.Answer{"a": unreachable}[node] })
+		f.scrape(5 * time.Second)
+		f.start("c", nil)
+		f.wait(2 * time.Second) // a real node announces its start 5 s ahead
+		f.scrape(25 * time.Second)
+		if f.checkComplete(); a.status().Via == "" {
+			t.Errorf("a does not relay: %+v", a.status())
+		}
+		f.setFault(nil)
+		f.scrape(15 * time.Second)
+		handedOver := a.status().HandedOver
+		f.scrape(time.Minute)
+		if f.checkComplete(); a.status().Via != "" || a.status().HandedOver != handedOver {
+			t.Errorf("a still relays: %+v", a.status())
+		}
+	})
+}
+
+func TestGuestQueueThatKeepsFailingIsPassed(t *testing.T) {
+	runFleet(t, func(t *testing.T, f *fleet) {
+		f.maxBackoff = 5 * time.Second
+		f.start("a", nil)
+		f.start("b", nil)
+		if err := f.write(t.Context(), "a", "/poison"); err != nil {
+			t.Fatal(err)
+		}
+		f.stop("a")
+		if f.scrape(2 * time.Minute); f.countMissing("") != 1 {
+			t.Errorf("%d samples are missing; want only the one that makes the receiver fail", f.countMissing(""))
+		}
+	})
+}
+
+func TestOutageWithInternalErrorsKeepsTheOrder(t *testing.T) {
+	runFleet(t, func(t *testing.T, f *fleet) {
+		f.maxBackoff = 5 * time.Second
+		f.startInOutage("a", "b")
+		f.setFault(func(_, _, _ string) deliver.Answer { return internalError })
+		f.stop("a")
+		f.start("c", nil)
+		f.scrape(20 * time.Minute)
+		f.setFault(nil)
+		f.scrape(time.Minute)
+		f.checkComplete()
+	})
+}
+
+func TestOutageOfAllNodesMovesNothing(t *testing.T) {
+	runFleet(t, func(t *testing.T, f *fleet) {
+		f.startInOutage("a", "b")
+		f.setFault(nil)
+		f.scrape(time.Minute)
+		if f.checkComplete(); f.nodes["a"].status().HandedOver+f.nodes["b"].status().HandedOver > 0 {
+			t.Error("a backlog has moved")
+		}
+	})
+}
+
+func TestBacklogStaysIfNoPeerCanSendIt(t *testing.T) {
+	for name, c := range map[string]testConfig{"another URL": {url: "http://other"}, "no room": {url: "http://receiver", maxBytes: 100}} {
+		t.Run(name, func(t *testing.T) {
+			runFleet(t, func(t *testing.T, f *fleet) {
+				f.startInOutage("a")
+				f.start("b", nil).configure(t, c)
+				disk := f.stop("a")
+				if held := f.nodes["b"].status().Held; len(held) > 0 {
+					t.Errorf("b holds %+v", held)
+				}
+				f.start("a", disk)
+				f.setFault(nil)
+				f.wait(time.Minute)
+				f.checkComplete()
+			})
+		})
+	}
+}
+
+// The victim is killed at its n-th write or request, for each n. The taker loses its power
+// too, so only what it has synced counts.
+func TestKillAtAnyWriteOfAHandoverLosesNothing(t *testing.T) {
+	for _, victim := range []string{"giver", "taker"} {
+		for n, reached := int64(0), true; reached; n++ {
+			runFleet(t, func(t *testing.T, f *fleet) {
+				f.padding = 100_000 // two batches of several fragments
+				f.start("giver", nil)
+				f.beginOutage()
+				f.scrape(40 * time.Second)
+				f.start("taker", nil)
+				var ops atomic.Int64
+				node := f.nodes[victim]
+				node.disk.Intercept(func(op vfs.Op) error {
+					ofHandover := victim == "giver" || strings.Contains(op.Name, "from") || strings.Contains(op.Name, "guest")
+					if ofHandover && (op.Changes() || op.Kind == vfs.Sync || op.Kind == vfs.SyncDir) {
+						ops.Add(1)
+					}
+					if ops.Load() <= n {
+						return nil
+					}
+					f.cutOff(node)
+					return errors.New("the process is dead")
+				})
+				f.afterCall = func() {
+					if ops.Add(1) > n {
+						f.cutOff(node)
+					}
+				}
+				giver := f.stop("giver")
+				f.afterCall = nil
+				if reached = ops.Load() > n; victim == "giver" {
+					giver = giver.Crash()
+				} else {
+					disk := node.disk.PowerCut(rand.New(rand.NewPCG(uint64(n), 1)))
+					f.kill("taker")
+					f.start("taker", disk)
+				}
+				f.start("giver", giver)
+				f.wait(10 * time.Second)
+				f.setFault(nil)
+				f.wait(time.Minute)
+				if missing := f.countMissing(""); missing > 0 {
+					t.Errorf("the %s was killed at operation %d: %d samples are missing", victim, n, missing)
+				}
+				if !reached && n < 5 {
+					t.Errorf("the %s has only %d operations", victim, n)
+				}
+			})
+		}
+	}
+}

@@ -1,0 +1,61 @@
+package writer
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/order"
+)
+
+// A guest queue may end with an item that makes the receiver fail. Nothing in that queue tells this
+// from an outage, and the other queues would wait for it forever. So they are let past it for a
+// trial, which becomes final when the receiver accepts one of their requests.
+const (
+	stuckPatience = 4 // times order.Policy.Patience, but at most maxStuck
+	maxStuck      = 10 * time.Minute
+
+	// freshFailure is the age of a failure up to which a trial may begin. An outage that ended
+	// since would let newer samples overtake.
+	freshFailure = 200 * time.Millisecond
+)
+
+// progress is what a coordinator knows about the delivery of one local queue.
+type progress struct {
+	failed  atomic.Int64 // latest failure, Unix ns
+	suspect atomic.Bool  // that failure may be due to the content of the request
+
+	// These fields belong to the coordinator.
+	head   time.Time
+	since  time.Time // when the head last changed or had to wait
+	passed time.Time // start of the trial; zero: none
+}
+
+// noteResult records a response, and reports whether it was a failure.
+func (p *progress) noteResult(a deliver.Answer) (failed bool) {
+	unexplained := a.Outcome == deliver.Refused && a.Blame == deliver.Unnamed
+	if a.Outcome != deliver.Failed && a.Outcome != deliver.Barred && !unexplained {
+		return false
+	}
+	p.suspect.Store(a.Broken || unexplained)
+	p.failed.Store(time.Now().UnixNano())
+	return true
+}
+
+// isStuck reports whether the other queues may pass r, whose head is given.
+func isStuck(r *runner, head time.Time, all []*runner, l order.Local, now time.Time) bool {
+	p := &r.progress
+	failedInTrial := func(other *runner) bool { return other != r && other.progress.failed.Load() > p.passed.UnixNano() }
+	switch {
+	case r.role != guestRole || !head.Equal(p.head) || r.IsHeldBack():
+		p.head, p.since, p.passed = head, now, time.Time{}
+	case !p.passed.IsZero():
+		if l.Accepted.Before(p.passed) && slices.ContainsFunc(all, failedInTrial) {
+			p.since, p.passed = now, time.Time{}
+		}
+	case now.Sub(p.since) >= min(stuckPatience*l.Patience, maxStuck) && p.suspect.Load() && now.Sub(time.Unix(0, p.failed.Load())) < freshFailure:
+		p.passed = now
+	}
+	return !p.passed.IsZero()
+}
