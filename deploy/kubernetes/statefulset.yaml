@@ -48,8 +48,8 @@ spec:
     spec:
       serviceAccountName: divvy
       # A node leaves at a date that it announces: 6 to 8 seconds, and at most 15.
-      # Then it has --feature.component-shutdown-deadline to deliver what is left;
-      # what still is left stays in the volume.
+      # Then it has --feature.component-shutdown-deadline to deliver the rest or hand
+      # it to a peer. After a crash, the volume has the backlog.
       terminationGracePeriodSeconds: 60
       # Losing a machine is to cost one node.
       topologySpreadConstraints:
