@@ -49,9 +49,9 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 }
 
 // buildHeader returns the header of a request for a tenant as records name it.
-func (c *Endpoint) buildHeader(tenant string) []httpsend.Field {
+func (e *Endpoint) buildHeader(tenant string) []httpsend.Field {
 	header := append(make([]httpsend.Field, 0, 2), httpsend.Field{Name: "Content-Type", Value: "application/x-protobuf"})
-	if tenant = cmp.Or(tenant, c.Tenant); tenant != "" {
+	if tenant = cmp.Or(tenant, e.Tenant); tenant != "" {
 		header = append(header, httpsend.Field{Name: headerTenant, Value: tenant})
 	}
 	return header
