@@ -6,16 +6,23 @@ import (
 	"time"
 )
 
-// heartbeat is the time between two messages of a queue that is behind and does not change.
-const heartbeat = 5 * time.Second
+const (
+	// heartbeat is the time between two messages of a queue that is behind and does not change.
+	heartbeat = 5 * time.Second
+
+	// remindEvery is the time between two messages to the peer that a queue waits for. The reply
+	// replaces a lost message about that peer's progress.
+	remindEvery = time.Second
+)
 
 // An announcer remembers what the peers were told.
 type announcer struct {
-	last    Message         // the latest one to all peers
-	told    []string        // the audience of the last Update, sorted
-	replies map[string]bool // peers that wait for a reply; true after a query
-	taker   string          // has received records since the last message
-	oldest  time.Time       // of those records
+	last     Message         // the latest one to all peers
+	told     []string        // the audience of the last Update, sorted
+	replies  map[string]bool // peers that wait for a reply; true after a query
+	reminded time.Time       // the latest message to the awaited peer
+	taker    string          // has received records since the last message
+	oldest   time.Time       // of those records
 }
 
 func (a *announcer) addReply(to string, query bool) {
@@ -96,9 +103,14 @@ func (t *Tracker) listRecipients(m Message, l Local, now time.Time) []string {
 	}
 	for name, query := range t.replies {
 		// A queue that is behind sends heartbeats anyway, and its replies would cause replies.
-		if query || !m.isNotable() {
+		// It only corrects a peer that waits for it without need.
+		p := t.peers[name]
+		if query || !m.isNotable() || p != nil && p.WaitsFor == t.self && !m.Head.Before(p.Head) {
 			recipients[name] = true
 		}
+	}
+	if m.WaitsFor != "" && (recipients[m.WaitsFor] || now.Sub(t.reminded) >= remindEvery) {
+		recipients[m.WaitsFor], t.reminded = true, now
 	}
 	t.told, t.replies = audience, nil
 	return slices.Sorted(maps.Keys(recipients))

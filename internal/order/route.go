@@ -40,6 +40,9 @@ func (t *Tracker) planRoute(plan *Plan, l Local, stalled bool, now time.Time) {
 	if stalled && l.ProbeOK.After(latest(l.Failed, l.ProbeFailed, t.retried)) && (recovered || awaited) {
 		plan.Retry, t.retried = true, now
 	}
+	// A peer's progress shows that an outage has ended. A queue that spent a short recovery in
+	// backoff would look sick to that peer.
+	plan.Retry, t.resumed = plan.Retry || t.resumed && l.Failed.After(l.Accepted), false
 }
 
 // RankTakers returns nodes in the order in which they are offered a backlog: the smallest backlog

@@ -27,8 +27,8 @@ const (
 	// takerHeadFor is the time for which Message.TakerHead counts.
 	takerHeadFor = 2 * time.Second
 
-	// failingPatience multiplies the patience with a peer whose requests the receiver fails.
-	failingPatience = 8
+	// excusedPatience multiplies the patience with a peer that has an excuse; see peer.excused.
+	excusedPatience = 8
 
 	// blindPatience multiplies the patience while the receiver seems unreachable.
 	blindPatience = 30
@@ -127,6 +127,7 @@ type Tracker struct {
 	advanced time.Time // when the head last changed or had to wait
 	probed   time.Time
 	retried  time.Time
+	resumed  bool // a peer has begun to advance since the last Update
 
 	announcer
 }
@@ -141,6 +142,11 @@ type peer struct {
 	waited     time.Time // start of the wait for its next proof
 	passed     time.Time // when the patience with it ended; zero: it has not
 	reached    time.Time // when it first reported a contact during this node's stall
+
+	// The patience starts anew when a peer gives an excuse for its lack of progress.
+	excused   time.Time // when it last waited for a third node
+	failing   time.Time // when it last reported that the receiver fails its requests
+	restarted bool      // it has restarted at this head; another restart is no excuse
 }
 
 type takerHead struct{ head, expires time.Time }
@@ -168,11 +174,27 @@ func (t *Tracker) Receive(from string, m Message, now time.Time) {
 	if query || m.Stalled || m.WaitsFor == t.self && t.self != "" {
 		t.addReply(from, query)
 	}
-	if !m.Head.Equal(p.Head) {
-		p.moved = now
+	if advanced := !p.Head.IsZero() && (m.Head.IsZero() || m.Head.After(p.Head)); advanced {
+		t.resumed = t.resumed || now.Sub(p.moved) >= behindAfter
 	}
-	if m.Head.IsZero() || p.Head.IsZero() {
+	if m.WaitsFor != "" && m.WaitsFor != t.self {
+		p.excused = now
+	}
+	p.recordMessage(m, now)
+}
+
+func (p *peer) recordMessage(m Message, now time.Time) {
+	if !m.Head.Equal(p.Head) {
+		p.moved, p.restarted = now, false
+	}
+	// Only a new process sends queries.
+	restarted := m.Query && !p.Query && !p.restarted
+	p.restarted = p.restarted || restarted
+	if m.Head.IsZero() || p.Head.IsZero() || restarted {
 		p.checkpoint, p.waited, p.passed = m.Head, now, time.Time{}
+	}
+	if m.Failing {
+		p.failing = now
 	}
 	p.Message, p.heard = m, now
 }
@@ -265,16 +287,18 @@ func (p *peer) exhaustsPatience(l Local, now time.Time) bool {
 	if p.Head.Sub(p.checkpoint) >= l.Patience/2 {
 		p.checkpoint, p.waited = p.Head, now
 	}
-	patience := l.Patience
-	if p.Failing && now.Sub(p.heard) < 3*heartbeat && l.Accepted.Sub(p.moved) < stalledAfter {
-		// Some receivers accept empty requests during an outage, and no data proves otherwise.
-		patience *= failingPatience
-	}
 	if now.Sub(p.waited) >= blindPatience*l.Patience {
 		return true // the receiver may fail only the probes
 	}
-	reached := l.findReached()
-	return !reached.IsZero() && now.Sub(reached) <= 2*probeEvery && now.Sub(latest(p.waited, l.findUnreached())) >= patience
+	if reached := l.findReached(); reached.IsZero() || now.Sub(reached) > 2*probeEvery {
+		return false
+	}
+	since, excused := latest(p.waited, l.findUnreached()), p.excused
+	if l.Accepted.Sub(p.moved) < stalledAfter {
+		// Some receivers accept empty requests during an outage, and no data proves otherwise.
+		excused = latest(excused, p.failing)
+	}
+	return now.Sub(latest(since, excused)) >= l.Patience || now.Sub(since) >= excusedPatience*l.Patience
 }
 
 // A Backlog is the last known backlog of a peer.

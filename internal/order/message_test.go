@@ -1,0 +1,89 @@
+package order
+
+import (
+	"reflect"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/divvy-collector/divvy/deliver/turn"
+)
+
+// fullMessage has a different value in every field.
+var fullMessage = Message{
+	Queue: "remote", Head: time.UnixMilli(1001), Sent: time.UnixMicro(2_000_002), Oldest: time.UnixMilli(3003),
+	Items: 4, Bytes: 5 << 40, WaitsFor: "b", Stalled: true, Query: true, Failing: true,
+	Reached: time.UnixMilli(6006), Taker: "c", TakerHead: time.UnixMilli(7007),
+}
+
+func TestEveryFieldSurvivesEncoding(t *testing.T) {
+	f := func(m Message) {
+		t.Helper()
+		if got, err := Decode(m.Encode()); err != nil || got != m {
+			t.Errorf("got %+v, %v; want %+v", got, err, m)
+		}
+	}
+	f(Message{})
+	f(fullMessage)
+	full := reflect.ValueOf(fullMessage)
+	for i := range full.NumField() {
+		if full.Field(i).IsZero() {
+			t.Errorf("fullMessage lacks %s", full.Type().Field(i).Name)
+		}
+		var m Message
+		reflect.ValueOf(&m).Elem().Field(i).Set(full.Field(i))
+		f(m)
+	}
+}
+
+func TestDecodeSkipsUnknownFields(t *testing.T) {
+	b := protowire.AppendString(protowire.AppendTag(nil, 90, protowire.BytesType), "new")
+	b = protowire.AppendVarint(protowire.AppendTag(b, 91, protowire.VarintType), 7)
+	b = protowire.AppendFixed64(protowire.AppendTag(b, 92, protowire.Fixed64Type), 7)
+	if got, err := Decode(append(b, fullMessage.Encode()...)); err != nil || got != fullMessage {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
+func TestDecodeRejectsMalformedInput(t *testing.T) {
+	full := fullMessage.Encode()
+	for _, b := range [][]byte{{0}, {0x80}, full[:3], full[:len(full)-1]} {
+		if m, err := Decode(b); err == nil || m != (Message{}) {
+			t.Errorf("%x: got %+v, %v", b, m, err)
+		}
+	}
+}
+
+// Package turn has the message of commit c98868d.
+func TestMessagesAreCompatibleWithReleasedNodes(t *testing.T) {
+	for _, head := range []time.Time{{}, fullMessage.Head} {
+		word, m := turn.Word{Log: fullMessage.Queue, Head: head}, fullMessage
+		m.Head = head
+		if got, err := turn.Decode(m.Encode()); err != nil || got != word {
+			t.Errorf("a released node reads %+v, %v; want %+v", got, err, word)
+		}
+		if got, err := Decode(turn.Encode(word)); err != nil || got != (Message{Queue: word.Log, Head: head}) {
+			t.Errorf("%+v of a released node is read as %+v, %v", word, got, err)
+		}
+	}
+}
+
+func FuzzDecode(f *testing.F) {
+	f.Add(fullMessage.Encode())
+	f.Add(turn.Encode(turn.Word{Log: "loki", Head: epoch}))
+	f.Add(protowire.AppendVarint(protowire.AppendTag(nil, fieldHead, protowire.VarintType), 1<<63-1))
+	f.Add(protowire.AppendVarint(protowire.AppendTag(nil, fieldSent, protowire.VarintType), 1<<63))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		m, err := Decode(b)
+		if err != nil {
+			return
+		}
+		if again, err := Decode(m.Encode()); err != nil || again != m {
+			t.Errorf("%+v is read back as %+v, %v", m, again, err)
+		}
+		tracker := NewTracker("a", epoch)
+		tracker.Receive("b", m, epoch)
+		tracker.Update(Local{Policy: policy, Peers: []string{"b"}, Head: at(1), HeldBack: true, MayRelay: true}, at(10))
+	})
+}

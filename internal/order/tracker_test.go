@@ -1,0 +1,202 @@
+package order
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+var policy = ForSamples(time.Hour)
+
+// exchangeMessages updates the nodes a and b every second and after each message, as a writer
+// does. It returns the seconds in which messages were sent, once for each message.
+func exchangeMessages(t *testing.T, seconds int, state func(node string, now time.Time) Local) (sent []int) {
+	t.Helper()
+	other := map[string]string{"a": "b", "b": "a"}
+	trackers := map[string]*Tracker{"a": NewTracker("a", epoch), "b": NewTracker("b", epoch)}
+	for second := range seconds {
+		now := at(float64(second))
+		for due, updates := []string{"a", "b"}, 0; len(due) > 0; due, updates = due[1:], updates+1 {
+			if updates > 10 {
+				t.Fatalf("the replies of second %d do not end", second)
+			}
+			node := due[0]
+			l := state(node, now)
+			l.Policy, l.Peers, l.MayRelay = policy, []string{other[node]}, true
+			plan := trackers[node].Update(l, now)
+			for _, to := range plan.SendTo {
+				trackers[to].Receive(node, plan.Message, now)
+				due, sent = append(due, to), append(sent, second)
+			}
+		}
+	}
+	return sent
+}
+
+func TestHealthyNodesSendOnlyTheInitialQuery(t *testing.T) {
+	sent := exchangeMessages(t, 300, func(_ string, now time.Time) Local {
+		return Local{Head: now.Add(-time.Second), Contact: Contact{Accepted: now}}
+	})
+	if len(sent) < 2 || slices.Max(sent) > 0 {
+		t.Errorf("messages were sent in the seconds %v, want only the queries and their replies", sent)
+	}
+}
+
+func TestRepliesCauseNoEndlessReplies(t *testing.T) {
+	states := []Local{{}, {Relaying: true}, {Head: at(-60)}, {Head: at(-30)}, {Head: at(-60), HeldBack: true}, {Head: at(-30), HeldBack: true}}
+	for _, a := range states {
+		for _, b := range states {
+			const seconds = 60
+			sent := exchangeMessages(t, seconds, func(node string, _ time.Time) Local { return map[string]Local{"a": a, "b": b}[node] })
+			if len(sent) > 2*seconds {
+				t.Errorf("%d messages in %d s between %+v and %+v", len(sent), seconds, a, b)
+			}
+		}
+	}
+}
+
+// waitingState is the state of a queue that waits for the node b, and whose probes succeed.
+func waitingState(now time.Time) Local {
+	return Local{Policy: policy, Peers: []string{"b"}, Head: at(-10), HeldBack: true, Contact: Contact{ProbeOK: now}}
+}
+
+func TestAPeerWithoutProgressIsPassed(t *testing.T) {
+	// The peer sends a message every second. want is the second of the pass; -1: none in 1000 s.
+	f := func(name string, want int, edit func(second int, m *Message, l *Local)) {
+		t.Helper()
+		tracker, got := NewTracker("a", at(-100)), -1
+		for second := 0; second < 1000 && got < 0; second++ {
+			now := at(float64(second))
+			m, l := Message{Head: at(-5000), Sent: now}, waitingState(now)
+			edit(second, &m, &l)
+			tracker.Receive("b", m, now)
+			if tracker.Update(l, now).Head.IsZero() {
+				got = second
+			}
+		}
+		if got != want {
+			t.Errorf("%s: passed in second %d, want %d", name, got, want)
+		}
+	}
+	f("stuck", 20, func(int, *Message, *Local) {})
+	f("advancing", -1, func(s int, m *Message, _ *Local) { m.Head = at(float64(s - 5000)) })
+	f("crawling", 20, func(s int, m *Message, _ *Local) { m.Head = at(float64(s)/4 - 5000) })
+	f("not in the way", -1, func(_ int, _ *Message, l *Local) { l.HeldBack = false })
+	f("outage until second 100", 120, func(s int, _ *Message, l *Local) { l.ProbeFailed = at(float64(min(s, 100))) })
+	f("all probes fail", 600, func(_ int, m *Message, l *Local) { l.Contact = Contact{ProbeFailed: m.Sent} })
+	f("failing", 160, func(_ int, m *Message, _ *Local) { m.Failing = true })
+	f("failing until second 50", 70, func(s int, m *Message, _ *Local) { m.Failing = s <= 50 })
+	f("failing alone", 20, func(_ int, m *Message, l *Local) { m.Failing, l.Accepted = true, m.Sent })
+	f("waiting for a third node", 160, func(_ int, m *Message, _ *Local) { m.WaitsFor = "c" })
+	f("waiting until second 15", 35, func(s int, m *Message, _ *Local) {
+		if s <= 15 {
+			m.WaitsFor = "c"
+		}
+	})
+	f("restarting every 8 s", 27, func(s int, m *Message, _ *Local) { m.Query = s%8 == 7 })
+}
+
+func TestAPassEnds(t *testing.T) {
+	head := at(-60)
+	f := func(name string, contact Contact, messages []Message, wantWait bool) {
+		t.Helper()
+		tracker := NewTracker("a", at(-100))
+		tracker.Receive("b", Message{Head: head}, epoch)
+		if plan := tracker.Update(waitingState(at(20)), at(20)); !plan.Head.IsZero() {
+			t.Fatalf("%s: the peer was not passed", name)
+		}
+		for _, m := range messages {
+			tracker.Receive("b", m, at(22))
+		}
+		l := waitingState(at(23))
+		l.Contact = contact
+		if got := tracker.Update(l, at(23)).WaitsFor == "b"; got != wantWait {
+			t.Errorf("%s: waits: %t, want %t", name, got, wantWait)
+		}
+	}
+	f("data is accepted", Contact{Accepted: at(21)}, []Message{{Head: head}}, false)
+	f("data is accepted, then fails", Contact{Accepted: at(21), Failed: at(22)}, nil, false)
+	f("data only fails", Contact{Failed: at(21)}, nil, true)
+	f("the peer restarts", Contact{}, []Message{{Head: head, Query: true}}, true)
+	f("the peer catches up and falls behind", Contact{Accepted: at(21)}, []Message{{}, {Head: head}}, true)
+}
+
+func TestRelayNeedsOwnFailuresAfterAPeersSuccess(t *testing.T) {
+	// The queue has been stuck since second 0. The peer's message arrives in second 10.
+	f := func(name string, m Message, contact Contact, want ...string) {
+		t.Helper()
+		tracker := NewTracker("a", epoch)
+		l := Local{Policy: policy, Peers: []string{"b"}, Head: epoch, MayRelay: true}
+		tracker.Update(l, epoch)
+		m.Sent = at(10)
+		tracker.Receive("b", m, at(10))
+		tracker.Update(l, at(10))
+		l.Contact = contact
+		if got := tracker.Update(l, at(15)).Relay; !slices.Equal(got, want) {
+			t.Errorf("%s: relays through %v, want %v", name, got, want)
+		}
+	}
+	reached, failed := Message{Reached: at(9)}, Contact{ProbeFailed: at(11), ProbeFailures: 2}
+	f("failures after the success", reached, failed, "b")
+	f("failures before the success", reached, Contact{ProbeFailed: at(8), ProbeFailures: 2})
+	f("one failure", reached, Contact{ProbeFailed: at(11), ProbeFailures: 1})
+	f("no failure", reached, Contact{ProbeOK: at(11)})
+	f("no success", Message{}, failed)
+	f("success at the start of the stall", Message{Reached: at(1)}, failed)
+	f("the peer's data fails", Message{Reached: at(9), Failing: true}, failed)
+}
+
+func TestAPeersProgressEndsTheBackoffOnce(t *testing.T) {
+	tracker := NewTracker("a", at(-100))
+	f := func(second, head float64, want bool) {
+		t.Helper()
+		tracker.Receive("b", Message{Head: at(head)}, at(second))
+		l := Local{Policy: policy, Head: at(-60), Contact: Contact{Failed: at(second - 1)}}
+		if got := tracker.Update(l, at(second)).Retry; got != want {
+			t.Errorf("second %g: retry is %t, want %t", second, got, want)
+		}
+	}
+	f(0, -60, false)
+	f(5, -60, false)
+	f(10, -55, true)
+	f(11, -50, false)
+}
+
+// The message about the progress of b is lost.
+func TestAWaitingQueueRecoversALostMessage(t *testing.T) {
+	a, b := NewTracker("a", at(-100)), NewTracker("b", at(-100))
+	advanced := Local{Policy: policy, Peers: []string{"a"}, Head: at(-5)}
+	a.Receive("b", Message{Head: at(-60)}, epoch)
+	a.Update(waitingState(epoch), epoch)
+	b.Update(advanced, epoch)
+
+	reminder := a.Update(waitingState(at(1)), at(1))
+	b.Receive("a", reminder.Message, at(1))
+	reply := b.Update(advanced, at(1))
+	if !slices.Equal(reminder.SendTo, []string{"b"}) || !slices.Equal(reply.SendTo, []string{"a"}) {
+		t.Errorf("the reminder goes to %v, and the reply to %v", reminder.SendTo, reply.SendTo)
+	}
+}
+
+func TestAnOvertakenMessageIsIgnored(t *testing.T) {
+	tracker := NewTracker("a", at(-100))
+	tracker.Receive("b", Message{Head: at(-20), Sent: at(1)}, at(1))
+	tracker.Receive("b", Message{Head: at(-60), Sent: epoch}, at(2))
+	if got := tracker.Update(waitingState(at(2)), at(2)).Head; !got.Equal(at(-20)) {
+		t.Errorf("the head is %s, want %s", got, at(-20))
+	}
+}
+
+func TestLimitsFollowThePolicy(t *testing.T) {
+	f := func(p Policy, head, wantBarrier, wantWritten time.Time) {
+		t.Helper()
+		if barrier, written := p.ComputeLimits(head); !barrier.Equal(wantBarrier) || !written.Equal(wantWritten) {
+			t.Errorf("%+v: got %s and %s, want %s and %s", p, barrier, written, wantBarrier, wantWritten)
+		}
+	}
+	var none time.Time
+	f(policy, epoch, epoch, at(900))
+	f(policy, none, none, none)
+	f(Policy{Window: time.Hour}, epoch, none, at(900))
+	f(ForSamples(0), epoch, none, none)
+}
