@@ -47,6 +47,9 @@ func (n *Node) perform(a roster.Action) {
 		if n.w.logs != nil {
 			n.w.logs.leave(n)
 		}
+		if n.w.delivery != nil {
+			n.w.delivery.writers[n].shutDown()
+		}
 	}
 }
 
@@ -132,6 +135,9 @@ func (n *Node) turn() {
 	}
 	if n.w.logs != nil {
 		n.w.logs.turn(n, round)
+	}
+	if n.w.delivery != nil {
+		n.w.delivery.turn(n, round)
 	}
 	n.alarm++
 	alarm := n.alarm

@@ -34,10 +34,16 @@
 //	  and beside nodes that know none
 //	logs: planned changes lose and double no line  TestPlannedChangesLoseAndDoubleNoLine
 //	  a crash doubles seconds and loses none       TestAKilledNodeLosesNoLine
+//	samples: changes during an outage lose none    TestChangesDuringAnOutageLoseNoSample
+//	  nor do changes while the nodes catch up      TestPlannedChangesAroundOutagesLoseNoSample
+//	  but they do without barriers                 TestSamplesAreLostWithoutBarriers
+//	  a healthy receiver: no queue waits           TestNoQueueWaitsWithAHealthyReceiver
+//	  one sick node: 30 s of delay at most         TestOneSickNode…
+//	  a node that is cut from the receiver relays  TestABlockedNode…
+//	  any faults: no deadlock                      TestAllQueuesDrainAfterAnyFaults
 //
-// Series and their markers are not modelled: that moves and partitions mark
-// nothing is proven where series are (metrics/scrape) and by real processes
-// (e2e).
+// Staleness markers are not modelled: that moves and partitions mark nothing is
+// proven in metrics/scrape and by real processes (e2e).
 package sim
 
 import (
@@ -81,6 +87,8 @@ type World struct {
 	entries []schedule.Entry
 	served  [][]serves // by key, then slot
 	logs    *Logs      // nil: there are none
+
+	delivery *Delivery // nil: there is none
 
 	ends     []end                       // of processes, without notice
 	watchers map[roster.Instance][]*Node // who keeps a lifeline to a life

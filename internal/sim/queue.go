@@ -1,0 +1,129 @@
+package sim
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	minBackoff     = 30 * time.Millisecond
+	maxBackoff     = 5 * time.Second
+	requestTimeout = 30 * time.Second
+	requestSamples = 16 // the number of samples at which a request is full
+)
+
+// A disk holds the queues of a host. It outlives a process.
+type disk struct {
+	main   *queue
+	guests []*queue
+}
+
+// A record is an entry of a queue.
+type record struct {
+	samples []*sample
+	written time.Time
+	barrier time.Time // zero: none
+}
+
+// A queue is a FIFO of records, and the state of its delivery.
+type queue struct {
+	records []record
+	sender
+}
+
+// A sender is the part of a queue that ends with the process.
+type sender struct {
+	barrier  time.Time // the latest one of the records that were delivered
+	adjacent bool      // the predecessor of the first record was delivered from this queue
+
+	barrierLimit, writtenLimit time.Time // zero: no limit
+
+	inFlight  bool
+	sent      time.Time // when the latest request began
+	inBackoff bool
+	failures  int // consecutive
+	attempts  int
+}
+
+// findHead returns the write time of the first record, or the zero time.
+func (q *queue) findHead() time.Time {
+	if len(q.records) == 0 {
+		return time.Time{}
+	}
+	return q.records[0].written
+}
+
+// findBarrier returns the barrier that the first record is behind. The first record after
+// opening the queue or after a handover is a barrier itself.
+func (q *queue) findBarrier() time.Time {
+	switch first := q.records[0]; {
+	case !q.adjacent:
+		return first.written
+	case first.barrier.After(q.barrier):
+		return first.barrier
+	}
+	return q.barrier
+}
+
+// isHeldBack reports whether the first record exceeds the limits.
+func (q *queue) isHeldBack() bool {
+	return len(q.records) > 0 && (exceeds(q.findBarrier(), q.barrierLimit) || exceeds(q.findHead(), q.writtenLimit))
+}
+
+func exceeds(t, limit time.Time) bool { return !limit.IsZero() && t.After(limit) }
+
+func (q *queue) contains(s *sample) bool {
+	return slices.ContainsFunc(q.records, func(r record) bool { return slices.Contains(r.samples, s) })
+}
+
+// buildRequest returns the samples of the first n records. A request never spans a barrier.
+func (q *queue) buildRequest() (samples []*sample, n int) {
+	barrier := q.findBarrier()
+	for _, r := range q.records {
+		if n > 0 && (len(samples) >= requestSamples || r.barrier.After(barrier) || exceeds(r.written, q.writtenLimit)) {
+			break
+		}
+		samples, n = append(samples, r.samples...), n+1
+	}
+	return samples, n
+}
+
+// sendNext sends the next request of q, if the queue may send.
+func (wr *writer) sendNext(q *queue) {
+	wr.measureWait()
+	if len(q.records) == 0 || q.inFlight || q.inBackoff || wr.transfer != nil || q.isHeldBack() {
+		return
+	}
+	samples, n := q.buildRequest()
+	q.inFlight, q.sent, q.attempts = true, wr.node.w.now, q.attempts+1
+	attempt := q.attempts
+	wr.d.post(wr, samples, requestTimeout, func(r response) {
+		if q.attempts != attempt {
+			return // a handover has cancelled the request
+		}
+		if q.inFlight = false; !r.ok {
+			wr.contact.Failed, wr.contact.Answered = wr.node.clock(), r.answered
+			wr.beginBackoff(q)
+			return
+		}
+		wr.contact.Accepted, wr.contact.ProbeFailures = wr.node.clock(), 0
+		if wr.node.w.note != nil {
+			wr.d.tracef("%s has delivered %s to %s, behind the barrier %s", wr.node.Name,
+				wr.d.formatTime(q.findHead()), wr.d.formatTime(q.records[n-1].written), wr.d.formatTime(q.findBarrier()))
+		}
+		q.barrier, q.adjacent = q.findBarrier(), true
+		q.records, q.failures = q.records[n:], 0
+		wr.sendNext(q)
+	})
+}
+
+func (wr *writer) beginBackoff(q *queue) {
+	attempt := q.attempts
+	wr.after(min(maxBackoff, minBackoff<<min(q.failures, 20)), func() {
+		if q.attempts == attempt {
+			q.inBackoff = false
+			wr.sendNext(q)
+		}
+	})
+	q.inBackoff, q.failures = true, q.failures+1
+}

@@ -1,0 +1,152 @@
+package sim
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	drainTime    = 3 * time.Second // before the handover at shutdown
+	suspendGrace = 3 * time.Second // the age at which a transfer cancels a request
+	relayEvery   = 500 * time.Millisecond
+	relayBackoff = 5 * time.Second
+	batchRecords = 25 // of one call to a taker
+)
+
+// A transfer moves the records of a process to peers. Its queues send nothing meanwhile.
+type transfer struct {
+	relays  bool
+	taker   string            // the peer that has stored records last
+	streams map[*queue]stream // by source
+}
+
+// A stream leads from one queue to one guest queue.
+type stream struct {
+	taker *writer
+	guest *queue
+}
+
+// shutDown drains the queues of a node that has left, hands the rest to a peer, and ends the process.
+func (wr *writer) shutDown() {
+	w := wr.node.w
+	wr.scraper.releaseTargets()
+	wr.await(wr.scraper.isIdle, func() {
+		wr.stopping = true
+		deadline := w.now.Add(drainTime)
+		wr.await(func() bool { return wr.transfer == nil && (wr.observe().Head.IsZero() || w.now.After(deadline)) }, func() {
+			wr.suspend(false, func() {
+				wr.export(wr.tracker.RankTakers(wr.listPeers()), func(bool) {
+					wr.announce(wr.tracker.Finish(wr.observe(), wr.node.clock()))
+					wr.after(tickEvery, func() { wr.closed = true })
+				})
+			})
+		})
+	})
+}
+
+// await runs then as soon as a condition holds.
+func (wr *writer) await(condition func() bool, then func()) {
+	if condition() {
+		then()
+	} else {
+		wr.after(busyUpdateEvery, func() { wr.await(condition, then) })
+	}
+}
+
+// suspend begins a transfer, and runs then when no request is in flight.
+func (wr *writer) suspend(relays bool, then func()) {
+	w := wr.node.w
+	wr.transfer = &transfer{relays: relays, streams: map[*queue]stream{}}
+	isBusy := func(q *queue) bool { return q.inFlight && w.now.Sub(q.sent) < suspendGrace }
+	wr.await(func() bool { return !slices.ContainsFunc(wr.listQueues(), isBusy) }, func() {
+		for _, q := range wr.listQueues() {
+			q.inFlight, q.inBackoff, q.attempts = false, false, q.attempts+1
+		}
+		then()
+	})
+}
+
+// startRelay begins to send through a peer if the plan says so.
+func (wr *writer) startRelay() {
+	if len(wr.takers) > 0 && wr.transfer == nil && !wr.stopping && wr.node.w.now.After(wr.relayAfter) {
+		wr.suspend(true, wr.relay)
+	}
+}
+
+// relay exports all records periodically, until the plan has no takers or none accepts them.
+func (wr *writer) relay() {
+	if len(wr.takers) == 0 || wr.stopping {
+		wr.resume()
+		return
+	}
+	takers := wr.takers
+	if i := slices.Index(takers, wr.transfer.taker); i > 0 {
+		takers = slices.Concat(takers[i:], takers[:i])
+	}
+	wr.export(takers, func(ok bool) {
+		if ok {
+			wr.after(relayEvery, wr.relay)
+		} else {
+			wr.relayAfter = wr.node.w.now.Add(relayBackoff)
+			wr.resume()
+		}
+	})
+}
+
+func (wr *writer) resume() {
+	wr.transfer = nil
+	for _, q := range wr.listQueues() {
+		wr.sendNext(q)
+	}
+}
+
+// export moves all records to the first of takers that stores them, the oldest queue first.
+func (wr *writer) export(takers []string, done func(ok bool)) {
+	queues := wr.listQueues()
+	slices.SortStableFunc(queues, func(a, b *queue) int { return a.findHead().Compare(b.findHead()) })
+	wr.exportQueues(queues, takers, done)
+}
+
+func (wr *writer) exportQueues(queues []*queue, takers []string, done func(ok bool)) {
+	for len(queues) > 0 && len(queues[0].records) == 0 {
+		queues = queues[1:]
+	}
+	if len(queues) == 0 || len(takers) == 0 {
+		done(len(queues) == 0)
+		return
+	}
+	w, q := wr.node.w, queues[0]
+	batch := slices.Clone(q.records[:min(len(q.records), batchRecords)])
+	w.after(w.delay(), func() {
+		taker := wr.connect(takers[0])
+		stored := taker != nil && !taker.stopping
+		if stored {
+			wr.storeBatch(q, taker, batch)
+		}
+		wr.after(w.delay(), func() {
+			if stored && taker.exists() {
+				q.records, q.adjacent = q.records[len(batch):], false
+				wr.transfer.taker = takers[0]
+				wr.tracker.NoteHandover(takers[0], batch[0].written)
+			} else {
+				takers = takers[1:]
+			}
+			wr.exportQueues(queues, takers, done)
+		})
+	})
+}
+
+// storeBatch appends records of q to their guest queue on the taker.
+func (wr *writer) storeBatch(q *queue, taker *writer, batch []record) {
+	s := wr.transfer.streams[q]
+	if s.taker != taker {
+		s = stream{taker, &queue{}}
+		wr.transfer.streams[q], taker.disk.guests = s, append(taker.disk.guests, s.guest)
+	}
+	s.guest.records = append(s.guest.records, batch...)
+	for _, r := range batch {
+		wr.d.HandedOver += len(r.samples)
+	}
+	wr.d.tracef("%s hands %d records to %s", wr.node.Name, len(batch), taker.node.Name)
+	taker.update()
+}

@@ -1,0 +1,254 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/internal/order"
+)
+
+const (
+	updateEvery     = time.Second
+	busyUpdateEvery = 50 * time.Millisecond
+	probeTimeout    = 4 * time.Second
+	messageAttempts = 5
+)
+
+// A writer delivers the queues of one process.
+type writer struct {
+	d       *Delivery
+	node    *Node
+	disk    *disk
+	scraper *scraper
+
+	stopping, closed bool
+
+	barriers    order.Barriers
+	viewChanges int // of the roster, when barriers saw the view; -1: never
+	tracker     *order.Tracker
+	contact     order.Contact
+	probing     bool
+	timer       int // number of the update timer that counts
+
+	takers     []string  // of the latest plan
+	transfer   *transfer // nil: the queues send directly
+	relayAfter time.Time
+
+	waitingSince time.Time // zero: the process is not held back
+	waited       time.Duration
+}
+
+// turn passes the slots that have come at a node to its scraper.
+func (d *Delivery) turn(n *Node, round schedule.Round) {
+	if d.writers[n] == nil {
+		d.openWriter(n)
+	}
+	d.writers[n].scraper.scrapeRound(round)
+}
+
+// openWriter opens the queues on the disk of a new process.
+func (d *Delivery) openWriter(n *Node) {
+	if d.disks[n.Host] == nil {
+		d.disks[n.Host] = &disk{main: &queue{}}
+	}
+	wr := &writer{d: d, node: n, disk: d.disks[n.Host], viewChanges: -1, tracker: order.NewTracker(n.Name, n.clock())}
+	wr.scraper = &scraper{writer: wr, targets: make([]target, len(d.w.keys))}
+	for _, q := range wr.listQueues() {
+		q.sender = sender{}
+	}
+	d.writers[n] = wr
+	wr.update()
+}
+
+// exists reports whether the process has not ended.
+func (wr *writer) exists() bool { return wr.node.alive || wr.node.departed && !wr.closed }
+
+// after runs f in the process after d, or when a pause ends.
+func (wr *writer) after(d time.Duration, f func()) {
+	wr.node.w.after(d, func() {
+		switch {
+		case !wr.exists():
+		case wr.node.paused:
+			wr.after(tickEvery, f)
+		default:
+			f()
+		}
+	})
+}
+
+// listQueues returns the main queue and the guest queues that have records.
+func (wr *writer) listQueues() []*queue {
+	queues := []*queue{wr.disk.main}
+	for _, q := range wr.disk.guests {
+		if len(q.records) > 0 {
+			queues = append(queues, q)
+		}
+	}
+	return queues
+}
+
+// listPeers returns the other members of the cluster that are not known to be dead.
+func (wr *writer) listPeers() (names []string) {
+	n := wr.node
+	for _, m := range n.view.Members() {
+		if m.Name != n.Name && (m.Until.IsZero() || m.Until.After(n.clock())) {
+			names = append(names, m.Name)
+		}
+	}
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return n.w.reached(n, name) == "" })
+}
+
+// appendRecord writes samples to the main queue.
+func (wr *writer) appendRecord(samples []*sample) {
+	n := wr.node
+	r := record{samples: samples, written: n.clock().Truncate(time.Millisecond)}
+	if wr.viewChanges != n.changes {
+		wr.viewChanges = n.changes
+		wr.barriers.SetView(n.view, r.written)
+	}
+	if !wr.d.cfg.NoBarriers {
+		r.barrier = wr.barriers.Next(r.written).Truncate(time.Millisecond)
+	}
+	for _, s := range samples {
+		s.committed = true
+	}
+	wr.disk.main.records = append(wr.disk.main.records, r)
+	wr.sendNext(wr.disk.main)
+}
+
+// observe returns the state of the queues.
+func (wr *writer) observe() order.Local {
+	l := order.Local{Policy: wr.d.cfg.Policy, Peers: wr.listPeers(), MayRelay: true, Contact: wr.contact}
+	for _, q := range wr.listQueues() {
+		l.Items, l.Bytes = l.Items+int64(len(q.records)), l.Bytes+int64(len(q.records))
+		if isOlder(q.findHead(), l.Head) {
+			l.Head, l.HeldBack = q.findHead(), q.isHeldBack()
+		}
+	}
+	l.Relaying = wr.transfer != nil && wr.transfer.relays
+	l.HeldBack = l.HeldBack && !l.Relaying
+	return l
+}
+
+// isOlder compares two heads. The zero time is that of an empty queue.
+func isOlder(a, b time.Time) bool { return !a.IsZero() && (b.IsZero() || a.Before(b)) }
+
+// update makes a plan and carries it out.
+func (wr *writer) update() {
+	local, queues := wr.observe(), wr.listQueues()
+	plan := wr.tracker.Update(local, wr.node.clock())
+	for _, q := range queues {
+		oldest := plan.Head
+		for _, other := range queues {
+			if other != q && isOlder(other.findHead(), oldest) {
+				oldest = other.findHead()
+			}
+		}
+		if q.barrierLimit, q.writtenLimit = local.ComputeLimits(oldest); plan.Listening {
+			q.writtenLimit = time.UnixMilli(0)
+		}
+		q.inBackoff = q.inBackoff && !plan.Retry
+	}
+	for _, q := range queues {
+		wr.sendNext(q)
+	}
+	wr.announce(plan.Message, plan.SendTo)
+	if plan.Probe {
+		wr.probe()
+	}
+	wr.takers = plan.Relay
+	wr.startRelay()
+	wr.timer++
+	timer, next := wr.timer, updateEvery
+	if plan.Busy {
+		next = busyUpdateEvery
+	}
+	wr.after(next, func() {
+		if timer == wr.timer {
+			wr.update()
+		}
+	})
+}
+
+// measureWait adds up the time for which the oldest record is held back from a healthy receiver.
+func (wr *writer) measureWait() {
+	now, oldest := wr.node.w.now, wr.disk.main
+	if !wr.waitingSince.IsZero() {
+		wr.waited, wr.waitingSince = wr.waited+now.Sub(wr.waitingSince), time.Time{}
+	}
+	for _, q := range wr.disk.guests {
+		if isOlder(q.findHead(), oldest.findHead()) {
+			oldest = q
+		}
+	}
+	if wr.d.outage == NoOutage && oldest.isHeldBack() {
+		wr.waitingSince = now
+	}
+}
+
+// announce sends an order message to some nodes.
+func (wr *writer) announce(m order.Message, nodes []string) {
+	if len(nodes) == 0 {
+		return
+	}
+	if wr.node.w.note != nil {
+		wr.d.tracef("%s to %s: head %s, waits for %q, taker %q, stalled %t, failing %t, query %t",
+			wr.node.Name, nodes, wr.d.formatTime(m.Head), m.WaitsFor, m.Taker, m.Stalled, m.Failing, m.Query)
+	}
+	data := m.Encode()
+	for _, node := range nodes {
+		if wr.node.w.rnd.Float64() < wr.d.cfg.Drop {
+			continue
+		}
+		wr.sendMessage(node, 0, func(to *writer) {
+			received, err := order.Decode(data)
+			if err != nil {
+				panic("BUG: " + err.Error())
+			}
+			to.tracker.Receive(wr.node.Name, received, to.node.clock())
+			to.update()
+		})
+	}
+}
+
+// sendMessage runs receive in the process of a node. Like member.Node.Tell it retries with
+// backoff, so messages may overtake each other.
+func (wr *writer) sendMessage(node string, attempt int, receive func(to *writer)) {
+	w := wr.node.w
+	w.after(w.delay(), func() {
+		if to := wr.connect(node); to != nil && w.rnd.Float64() >= w.cfg.Loss {
+			receive(to)
+		} else if attempt+1 < messageAttempts {
+			wr.after(tickEvery<<attempt, func() { wr.sendMessage(node, attempt+1, receive) })
+		}
+	})
+}
+
+// connect returns the writer of a node, or nil if that cannot respond.
+func (wr *writer) connect(node string) *writer {
+	w := wr.node.w
+	to := wr.d.writers[w.Node(node)]
+	if to == nil || !to.exists() || to.node.paused || w.parted(wr.node.Host, to.node.Host) {
+		return nil
+	}
+	return to
+}
+
+// probe sends an empty request, unless one is in progress.
+func (wr *writer) probe() {
+	if wr.probing {
+		return
+	}
+	wr.probing = true
+	begin := wr.node.clock()
+	wr.d.post(wr, nil, probeTimeout, func(r response) {
+		if wr.probing = false; r.ok {
+			wr.contact.ProbeOK, wr.contact.ProbeFailures = wr.node.clock(), 0
+		} else {
+			wr.contact.ProbeFailed = begin
+			wr.contact.ProbeFailures++
+		}
+		wr.update()
+	})
+}
