@@ -30,8 +30,9 @@ const (
 	// excusedPatience multiplies the patience with a peer that has an excuse; see peer.excused.
 	excusedPatience = 8
 
-	// blindPatience multiplies the patience while the receiver seems unreachable.
-	blindPatience = 30
+	// failingPatience multiplies it while the receiver may be down although it accepts probes.
+	// Each pass of such a peer risks its samples, if the outage has just ended.
+	failingPatience = 45
 )
 
 // A Policy says what the receiver of a queue demands. The zero Policy waits for nobody.
@@ -287,18 +288,17 @@ func (p *peer) exhaustsPatience(l Local, now time.Time) bool {
 	if p.Head.Sub(p.checkpoint) >= l.Patience/2 {
 		p.checkpoint, p.waited = p.Head, now
 	}
-	if now.Sub(p.waited) >= blindPatience*l.Patience {
-		return true // the receiver may fail only the probes
-	}
 	if reached := l.findReached(); reached.IsZero() || now.Sub(reached) > 2*probeEvery {
 		return false
 	}
-	since, excused := latest(p.waited, l.findUnreached()), p.excused
+	since, excused, longest := latest(p.waited, l.findUnreached()), p.excused, excusedPatience*l.Patience
 	if l.Accepted.Sub(p.moved) < stalledAfter {
 		// Some receivers accept empty requests during an outage, and no data proves otherwise.
-		excused = latest(excused, p.failing)
+		if excused = latest(excused, p.failing); p.failing.After(since) {
+			longest = failingPatience * l.Patience
+		}
 	}
-	return now.Sub(latest(since, excused)) >= l.Patience || now.Sub(since) >= excusedPatience*l.Patience
+	return now.Sub(latest(since, excused)) >= l.Patience || now.Sub(since) >= longest
 }
 
 // A Backlog is the last known backlog of a peer.

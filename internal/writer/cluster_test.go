@@ -139,6 +139,9 @@ func TestNodeWithoutARouteSendsThroughAPeer(t *testing.T) {
 		if f.checkComplete(); a.status().Via == "" {
 			t.Errorf("a does not relay: %+v", a.status())
 		}
+		if err := a.Handlers()[0].WaitDelivered(t.Context()); err == nil {
+			t.Error("relayed samples count as delivered, so a new owner would not wait for them")
+		}
 		f.setFault(nil)
 		f.scrape(15 * time.Second)
 		handedOver := a.status().HandedOver

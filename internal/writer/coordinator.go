@@ -172,6 +172,8 @@ func (c *coordinator) update() {
 		}
 		r.OpenBarriers(barrier)
 		r.Until(written)
+		// Another local queue sends no message when it has advanced.
+		plan.Busy = plan.Busy || local.Strict && len(queues) > 1 && r.IsHeldBack() && !plan.Message.Stalled
 		if plan.Retry {
 			r.RetryNow()
 		}

@@ -51,9 +51,10 @@ type Endpoint struct {
 	route    route
 	stopping atomic.Bool
 
-	rejection   atomic.Pointer[rejection]
-	relayWanted chan struct{}
-	handedOver  atomic.Int64 // items
+	rejection    atomic.Pointer[rejection]
+	relayWanted  chan struct{}
+	handedOver   atomic.Int64 // items
+	lastHandover atomic.Int64 // Unix ns
 
 	drainCtx   context.Context // ends when a successor needs the queue
 	abortDrain func()
@@ -156,6 +157,21 @@ func (e *Endpoint) sendDirectly(ctx context.Context, recs []queue.Record) error 
 		default:
 			return errNowhere
 		}
+	}
+	return nil
+}
+
+// errRelayed is the result of WaitDelivered for records that a peer may still have.
+var errRelayed = errors.New("records were passed to a peer, which may not have delivered them yet")
+
+// WaitDelivered returns nil once the receiver has accepted or rejected all records that were
+// appended before, except for those in side queues.
+func (e *Endpoint) WaitDelivered(ctx context.Context) error {
+	if err := e.main.Settled(ctx); err != nil {
+		return err
+	}
+	if time.Since(time.Unix(0, e.lastHandover.Load())) < 2*relayBackoff {
+		return errRelayed
 	}
 	return nil
 }

@@ -168,6 +168,7 @@ func (h *handover) sendBatch(ctx context.Context, s *stream, recs []queue.Record
 	e, items := h.endpoint, countItems(recs)
 	h.taker, h.items = s.taker, h.items+items
 	e.handedOver.Add(items)
+	e.lastHandover.Store(time.Now().UnixNano())
 	if strings.HasPrefix(s.Stream, orderedPrefix) {
 		e.main.coordinator.noteHandover(s.taker, time.UnixMilli(max(1, recs[0].Written)))
 	}

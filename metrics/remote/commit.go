@@ -193,7 +193,7 @@ func (e *endpoint) settle(ctx context.Context) error {
 	if err := e.commit(ctx); err != nil {
 		return err
 	}
-	return e.Main().Settled(ctx)
+	return e.WaitDelivered(ctx)
 }
 
 // addMetadata puts the metadata of list into blocks of their own.
