@@ -63,6 +63,7 @@ var own = map[string]bool{
 	"loki.rules.kubernetes argument . loki_namespace_template":                     true, // names that a separator cannot make
 	"mimir.rules.kubernetes argument . mimir_namespace_template":                   true,
 	"prometheus.remote_write argument wal . max_bytes":                             true, // the disk cap of the log
+	"prometheus.remote_write argument endpoint . order_window":                     true, // for clusters with a backlog
 	"prometheus.remote_write argument endpoint > queue_config . retry_on_http_4xx": true, // whether 401, 403 and 404 cost samples
 	"pyroscope.echo export . receiver":                                             true, // the whole kind
 	"pyroscope.write argument . wal":                                               true,
