@@ -86,12 +86,12 @@ func prepare(ctx context.Context, c collector) error {
 // wants reports whether c is to be measured in s: by default divvy and the peer
 // that it is compared with.
 func (p plan) wants(s scenario, c collector) bool {
-	if !c.can(s) {
+	if !c.can(s) || c.name == "divvy-before" && p.before == "" {
 		return false
 	}
 	switch p.only {
 	case "":
-		return c.name == "divvy" || c.name == s.peer
+		return c.name == "divvy" || c.name == "divvy-before" || c.name == s.peer
 	case "all":
 		return true
 	default:
@@ -143,6 +143,9 @@ func collectors(p plan) []collector {
 	return []collector{{
 		name:   "divvy",
 		binary: filepath.Join(p.cache, "divvy"), source: "./cmd/divvy", dir: p.root,
+		config: alloyConfig, quick: alloyQuick, logs: lokiConfig, otlp: otlpConfig, args: divvyArgs,
+	}, {
+		name: "divvy-before", binary: p.before,
 		config: alloyConfig, quick: alloyQuick, logs: lokiConfig, otlp: otlpConfig, args: divvyArgs,
 	}, vmagent, tuned, {
 		name:   "prometheus",

@@ -53,6 +53,7 @@ func main() {
 	series := flag.Int("series", 0, "`number` of series of each target; 0: as the scenario says")
 	flag.StringVar(&p.root, "root", ".", "`directory` of the module divvy")
 	flag.StringVar(&p.only, "only", "", "measure these `collectors`, comma-separated, or all; without it divvy and the scenario's peer")
+	flag.StringVar(&p.before, "before", "", "measure this `binary`, an earlier build of divvy, as divvy-before")
 	flag.StringVar(&p.alloy, "alloy", p.alloy, "measure this `binary` as Grafana Alloy; the default is $BENCH_ALLOY")
 	flag.StringVar(&p.out, "o", "", "write the table to `file` as well, after each scenario, and the runs to one beside it that ends in .jsonl")
 	flag.BoolVar(&p.keep, "append", false, "keep the earlier runs of -o: those of other scenarios, and those of the same builds as further rounds")

@@ -16,6 +16,7 @@ type plan struct {
 	root      string // of divvy's module
 	cache     string // for binaries and the collectors' storage
 	alloy     string // Alloy's binary; empty: there is none
+	before    string // an earlier build of divvy; empty: there is none
 	only      string // names of collectors, comma-separated, or all; empty: divvy and the scenario's peer
 	out       string // file for the table as well; empty: none
 	keep      bool   // what out's runs were stays in the table
