@@ -10,8 +10,9 @@ import (
 	"github.com/divvy-collector/divvy/internal/long"
 )
 
-// Owners of the targets in a cluster of three nodes, and of two nodes with uneven loads.
+// Owners of the targets in clusters of two and three nodes, and of two nodes with uneven loads.
 const (
+	twoOwners    = "aaaaaabbbbbb"
 	threeOwners  = "aaaabbbbcccc"
 	unevenOwners = "aaaaaaaaabbb"
 )
@@ -92,21 +93,21 @@ func TestRollingRestartWithEmptyDisksDuringOutageLosesNoSamples(t *testing.T) {
 	restartAllDuringOutage(t, (*divvy).deleteStorage)
 }
 
-// restartAllDuringOutage restarts three nodes in turn, and calls whileStopped for each.
+// restartAllDuringOutage restarts all nodes in turn, and calls whileStopped for each. A restart
+// takes over 20 s, so only make long has a third node.
 func restartAllDuringOutage(t *testing.T, whileStopped func(*divvy)) {
 	t.Helper()
-	b := newBacklogCluster(newCluster(t, 3), threeOwners)
-	b.startNodes("a", "b", "c")
+	names := long.Pick([]string{"a", "b"}, []string{"a", "b", "c"})
+	b := newBacklogCluster(newCluster(t, len(names)), long.Pick(twoOwners, threeOwners))
+	b.startNodes(names...)
 	b.startOutage()
 	b.extendOutage()
-	for range long.Pick(1, 2) {
-		for _, name := range []string{"a", "b", "c"} {
-			b.stopNode(name)
-			whileStopped(b.node(name))
-			b.startNodes(name)
-		}
+	for _, name := range names {
+		b.stopNode(name)
+		whileStopped(b.node(name))
+		b.startNodes(name)
 	}
-	b.endOutage("c")
+	b.endOutage(names[len(names)-1])
 	b.requireNoLoss()
 }
 

@@ -21,7 +21,7 @@ import (
 func TestReleasedPeerIsNotWaitedForAndLogsNoErrors(t *testing.T) {
 	old := released(t, "c98868d")
 	t.Parallel()
-	b := newBacklogCluster(newCluster(t, 2), "aaaaaabbbbbb")
+	b := newBacklogCluster(newCluster(t, 2), twoOwners)
 	b.node("b").program = old
 	b.startNodes("a", "b")
 	b.startOutage()
