@@ -86,7 +86,7 @@ func prepare(ctx context.Context, c collector) error {
 // wants reports whether c is to be measured in s: by default divvy and the peer
 // that it is compared with.
 func (p plan) wants(s scenario, c collector) bool {
-	if !c.can(s) || c.name == "divvy-before" && p.before == "" {
+	if !c.can(s) {
 		return false
 	}
 	switch p.only {
@@ -140,12 +140,9 @@ func collectors(p plan) []collector {
 	tuned := vmagent
 	tuned.name, tuned.args = "vmagent-tuned", vmagentTunedArgs
 	tuned.env = []string{"GOGC=100", "GOMAXPROCS=1"}
-	return []collector{{
+	list := []collector{{
 		name:   "divvy",
 		binary: filepath.Join(p.cache, "divvy"), source: "./cmd/divvy", dir: p.root,
-		config: alloyConfig, quick: alloyQuick, logs: lokiConfig, otlp: otlpConfig, args: divvyArgs,
-	}, {
-		name: "divvy-before", binary: p.before,
 		config: alloyConfig, quick: alloyQuick, logs: lokiConfig, otlp: otlpConfig, args: divvyArgs,
 	}, vmagent, tuned, {
 		name:   "prometheus",
@@ -167,6 +164,12 @@ func collectors(p plan) []collector {
 		binary: filepath.Join(p.cache, "otelcol"), dir: filepath.Join(peers, "otel"), source: ".",
 		otlp: collectorConfig, args: func(config, _ string, _ scenario) []string { return []string{"--config=file:" + config} },
 	}}
+	if p.before != "" {
+		before := list[0]
+		before.name, before.binary, before.source = "divvy-before", p.before, ""
+		list = slices.Insert(list, 1, before)
+	}
+	return list
 }
 
 // can reports whether c can do what s asks.

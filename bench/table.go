@@ -22,7 +22,7 @@ type group struct {
 func groups(of []scenario, runs []run) (list []group) {
 	for _, s := range of {
 		g := group{scenario: s}
-		for _, c := range collectors(plan{}) {
+		for _, c := range collectors(plan{before: "any"}) {
 			r := row{collector: c.name}
 			for _, one := range runs {
 				if one.Scenario == s.name && one.Collector == c.name {
