@@ -7,10 +7,11 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// A group without a canary has a second writer if this many of its series are rejected alone.
+// A group has a second writer if this many of its series are rejected alone.
 const (
-	groupWitnesses = 16
-	minWitnesses   = 8 // a smaller group is searched series by series
+	groupWitnesses  = 16 // without a canary
+	minWitnesses    = 8  // a smaller group without a canary is searched series by series
+	canaryWitnesses = 8  // in addition to a canary that is out of order
 )
 
 // newCanaryLimiter returns the limit of requests with canaries, which is about one per group.
@@ -24,48 +25,117 @@ func (e *Endpoint) findConflicts(s *search, p []Piece, a Answer) (rest []Piece, 
 	if len(canaries) == 0 {
 		return e.findConflictsByWitnesses(s, p, a)
 	}
-	spend := s.spend
+	defer func(spend func() bool) { s.spend = spend }(s.spend)
 	s.spend = e.canaryLimiter.Allow // the search for single series may have spent its budget
 	s.try(canaries)
-	s.spend = spend
-	accepted := seriesOf(append(s.good, s.known)...)
-	until, suspected := map[uint64]Piece{}, map[uint64]bool{}
-	for _, r := range s.refused {
-		for _, q := range r.pieces {
-			if last, known := until[q.Group]; r.answer.Conflict && (!known || q.Time > last.Time) {
-				until[q.Group] = q
-			}
-		}
+	rejections := findCanaryRejections(s.refused, canaries)
+	if len(rejections) == 0 && len(s.left) == 0 {
+		return rest, false
 	}
-	for _, canary := range until {
-		if !accepted[canary.Series] {
-			e.confirmConflict(canary, a)
-		}
-	}
-	if e.conflicts.countOngoing() >= widespreadGroups {
+	accepted, unexamined := seriesOf(append(s.good, s.known)...), map[uint64]bool{}
+	if e.conflicts.countOngoing()+len(rejections) >= widespreadGroups {
 		for _, canary := range s.left {
-			e.confirmConflict(canary, a)
-			suspected[canary.Group] = true
+			unexamined[canary.Group] = true
 		}
 		rest, s.left, s.unasked = append(rest, s.left...), nil, nil
 	}
-	var rejected []Piece
-	rest = slices.DeleteFunc(rest, func(q Piece) bool {
-		canary, known := until[q.Group]
+	groups := splitByGroup(rest)
+	rest = nil
+	for _, group := range groups {
+		r, suspected := rejections[group[0].Group]
+		delete(rejections, group[0].Group)
 		switch {
-		case suspected[q.Group] || known && q.Time <= canary.Time && !accepted[canary.Series]:
-			rejected = append(rejected, q)
-		case known && q.Time <= canary.Time:
-			// The canary's later samples are there, so the receiver has stored the valid part of the
-			// request, or another writer's samples.
-			s.known = append(s.known, q)
+		case unexamined[group[0].Group]:
+			e.confirmConflict(findNewest(group), a)
+			s.refuse(group, a)
+		case suspected:
+			rest = append(rest, e.settleSuspect(s, group, r, accepted[r.pieces[0].Series])...)
 		default:
-			return false
+			rest = append(rest, group...)
 		}
-		return true
-	})
-	s.refuse(rejected, a)
-	return rest, len(until)+len(suspected) > 0
+	}
+	for _, r := range rejections { // the other series of these groups were in an earlier request
+		e.settleSuspect(s, nil, r, accepted[r.pieces[0].Series])
+	}
+	return rest, true
+}
+
+// findCanaryRejections returns the newest canary of each group that was rejected with a conflict.
+// It leaves out a canary with a twin, which belongs to another target with the same labels.
+func findCanaryRejections(refused []refusal, canaries []Piece) map[uint64]refusal {
+	count, newest := map[[2]uint64]int{}, map[uint64]refusal{}
+	for _, q := range canaries {
+		count[[2]uint64{q.Series, uint64(q.Time)}]++
+	}
+	for _, r := range refused {
+		for _, q := range r.pieces {
+			last, known := newest[q.Group]
+			if r.answer.Conflict && count[[2]uint64{q.Series, uint64(q.Time)}] == 1 && (!known || q.Time > last.pieces[0].Time) {
+				newest[q.Group] = refusal{[]Piece{q}, r.answer}
+			}
+		}
+	}
+	return newest
+}
+
+// settleSuspect settles a group up to the time of its rejected canary, if the group has a second
+// writer. ended is true if a later canary was accepted. It returns the unsettled pieces.
+func (e *Endpoint) settleSuspect(s *search, group []Piece, r refusal, ended bool) []Piece {
+	canary := r.pieces[0]
+	old, young := splitAt(group, canary.Time)
+	old, confirmed := e.verifyConflict(s, old, r.answer)
+	switch {
+	case !confirmed:
+		return append(old, young...)
+	case ended && r.answer.Blame == OutOfOrder:
+		// The receiver has stored the valid part of the request, or another writer's samples.
+		s.known = append(s.known, old...)
+		return young
+	case !ended:
+		e.confirmConflict(canary, r.answer)
+	}
+	s.refuse(old, r.answer)
+	return young
+}
+
+// verifyConflict reports whether the series of a target collide as well as its reports. Only the
+// reports do if two different targets have the same labels. It returns the unsettled pieces.
+func (e *Endpoint) verifyConflict(s *search, p []Piece, a Answer) (rest []Piece, confirmed bool) {
+	reports, others := partition(p, func(q Piece) bool { return q.Report })
+	if len(others) == 0 || e.conflicts.countOngoing() >= widespreadGroups {
+		return p, true
+	}
+	if a.Blame != OutOfOrder {
+		// At the same time only the series with other values are rejected. The tail of a large
+		// target may have none, while earlier requests have had many.
+		first, later := frontier(others)
+		if len(first) < many && e.apart.any() {
+			return p, true
+		}
+		if s.stop() || !s.spend() {
+			return p, false
+		}
+		b := s.ask(first)
+		if b.Outcome != Taken && b.Outcome != Stored {
+			return p, b.Conflict
+		}
+		s.take(first)
+		return append(later, reports...), false
+	}
+	witnesses, _ := frontier(others)
+	slices.SortFunc(witnesses, func(a, b Piece) int { return cmp.Compare(a.Series, b.Series) })
+	for _, w := range witnesses[:min(canaryWitnesses, len(witnesses))] {
+		if s.stop() || !s.spend() {
+			return p, false
+		}
+		if b := s.ask([]Piece{w}); b.Outcome == Taken || b.Outcome == Stored {
+			s.take([]Piece{w})
+			return without(p, w), false
+		} else if !b.Conflict {
+			return p, false
+		}
+	}
+	return p, true
 }
 
 // findConflictsByWitnesses is findConflicts for a request without canaries.

@@ -46,6 +46,7 @@ type Piece struct {
 	Time   int64  // Unix ms
 	Of     any    // the content, as the Signal has it
 	Group  uint64 // equal for series that move between writers together, such as a target's; 0: unknown
+	Report bool   // the piece describes the group itself, as up does
 	Canary bool   // two writers of the group never agree on this piece's value
 
 	seq uint64 // of the record that it waits in, where its series is set apart

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"net/http"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -106,6 +107,57 @@ func TestFreshSamplesArriveAfterAConflict(t *testing.T) {
 	if !testing.Short() {
 		f("large targets", contest{targets: 4, series: 5000, canary: true})
 		f("many targets", contest{targets: 4000, series: 2, canary: true})
+	}
+}
+
+// Two different targets have the same job and instance, so their reports collide, and some series
+// that both expose. Their other series lose nothing.
+func TestTargetsWithEqualLabelsKeepTheirOwnSeries(t *testing.T) {
+	const series = 150
+	labelsOf := func(name string) labels.Labels {
+		return labels.FromStrings("__name__", name, "instance", "a", "job", "kubelet")
+	}
+	f := func(kind receivers.Kind, lag int64, pause time.Duration, shared int) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			g, m := newRig(t, nil), receivers.New(receivers.Config{Kind: kind})
+			g.rcv.answers(func(w http.ResponseWriter, q request) bool { return m.Answer(w, q.header, q.points) })
+			var own []receivers.Point
+			for range 4 {
+				now := time.Now().UnixMilli()
+				for twin := range int64(2) {
+					b := telemetry.Batch{Epoch: g.Epoch()}
+					add := func(name string) {
+						b.Samples = append(b.Samples, telemetry.Sample{Handle: g.Resolve(labelsOf(name), nil), T: now - twin*lag, V: float64(twin)})
+					}
+					for n := range series {
+						name := fmt.Sprint("m", n)
+						if n >= shared {
+							name += fmt.Sprint("_", twin)
+							own = append(own, receivers.Point{Series: labelsOf(name).String(), T: now - twin*lag})
+						}
+						add(name)
+					}
+					add("scrape_samples_scraped")
+					add("scrape_duration_seconds")
+					if err := g.Append(&b); err != nil {
+						t.Fatal(err)
+					}
+					time.Sleep(pause)
+				}
+				time.Sleep(15 * time.Second)
+			}
+			g.end()
+			if lost := slices.DeleteFunc(own, func(p receivers.Point) bool { return m.Written(p.Series, p.T) > 0 }); len(lost) > 0 {
+				t.Errorf("%s, %d ms and %s apart, %d shared series: %d samples are lost", kind.Name, lag, pause, shared, len(lost))
+			}
+		})
+	}
+	for _, kind := range []receivers.Kind{receivers.Prometheus, receivers.Mimir} {
+		f(kind, 0, 0, 40)
+		f(kind, 0, time.Second, 0)
+		f(kind, 500, 0, 40)
+		f(kind, 500, time.Second, 40)
 	}
 }
 

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"bytes"
 	"context"
 	"strings"
 	"sync/atomic"
@@ -165,8 +166,11 @@ func (e *endpoint) Cut(recs []queue.Record) (list []deliver.Piece, err error) {
 			return list, err
 		}
 		for _, one := range series {
-			target, isDuration := one.Target()
-			list = append(list, deliver.Piece{Series: one.Key(), Time: one.Newest(), Group: target, Canary: isDuration, Of: one})
+			target, name := one.Target()
+			list = append(list, deliver.Piece{
+				Series: one.Key(), Time: one.Newest(), Of: one, Group: target,
+				Report: string(name) == "up" || bytes.HasPrefix(name, []byte("scrape_")), Canary: string(name) == "scrape_duration_seconds",
+			})
 		}
 	}
 	return list, nil

@@ -184,9 +184,9 @@ func (s Series) Key() uint64 {
 	return key
 }
 
-// Target is equal for series with the same labels job and instance, and never 0. isDuration
-// reports whether the series is scrape_duration_seconds.
-func (s Series) Target() (target uint64, isDuration bool) {
+// Target is equal for series with the same labels job and instance, and never 0. name is the
+// metric's name.
+func (s Series) Target() (target uint64, name []byte) {
 	for list := s.labels(); len(list) > 0; {
 		_, _, n := protowire.ConsumeField(list)
 		if n < 0 {
@@ -200,10 +200,10 @@ func (s Series) Target() (target uint64, isDuration bool) {
 		case "job", "instance":
 			target ^= xxhash.Sum64(label)
 		case "__name__":
-			isDuration = string(pair[1]) == "scrape_duration_seconds"
+			name = pair[1]
 		}
 	}
-	return target | 1, isDuration
+	return target | 1, name
 }
 
 // labels returns the labels as 1.0 encodes them, one message after the other.
