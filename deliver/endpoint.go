@@ -261,7 +261,7 @@ func (e *Endpoint) DrainFor(ctx context.Context, limit time.Duration, flush func
 		select {
 		case <-e.acked:
 		case <-slow:
-			e.cfg.Log.Info("delivering what is left before the end; what the receiver does not take by then stays on disk",
+			e.cfg.Log.Info("delivering what is left before the end; what the receiver does not take by then goes to a peer or stays on disk",
 				e.cfg.Items, e.log.Stats().Items, "until", time.Now().Add(limit-tellOfDraining).Round(time.Second))
 		case <-e.quit:
 			signal(e.quit) // for a further drain

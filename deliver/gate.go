@@ -116,6 +116,16 @@ func (e *Endpoint) OpenBarriers(t time.Time) {
 	e.gate.update(func() { e.gate.limit.barrier = toLimit(t) })
 }
 
+// FindAttemptStart returns the start of the latest request in progress, or the zero time.
+func (e *Endpoint) FindAttemptStart() time.Time {
+	e.gate.mu.Lock()
+	defer e.gate.mu.Unlock()
+	if e.gate.active == 0 {
+		return time.Time{}
+	}
+	return e.gate.entered
+}
+
 // IsHeldBack reports whether records wait because of Until or OpenBarriers, and none is being sent.
 func (e *Endpoint) IsHeldBack() bool {
 	first, ok := e.pending.findFirst()

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	//lint:ignore SA1019 The package has the message format of commit c98868d.
 	"github.com/divvy-collector/divvy/deliver/turn"
 )
 

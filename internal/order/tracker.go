@@ -94,6 +94,7 @@ type Plan struct {
 	Head      time.Time
 	Listening bool   // the heads of the peers are not known yet, so nothing may be sent
 	WaitsFor  string // the peer that holds back this queue
+	Passed    string // a peer with which the patience has just ended
 
 	Message Message  // without Queue
 	SendTo  []string // the recipients of Message
@@ -214,6 +215,11 @@ func (t *Tracker) Update(l Local, now time.Time) (plan Plan) {
 	if l.Window > 0 {
 		plan.Listening = t.isListening(l, now)
 		plan.Head, plan.WaitsFor = t.findOldestHead(l, now)
+		for name, p := range t.peers {
+			if p.passed.Equal(now) {
+				plan.Passed = name
+			}
+		}
 	}
 	t.planRoute(&plan, l, stalled, now)
 	plan.Message = t.composeMessage(l, plan.WaitsFor, stalled, now)

@@ -181,6 +181,27 @@ func TestOutageWithInternalErrorsKeepsTheOrder(t *testing.T) {
 	})
 }
 
+// The receiver returns at any moment of a request that hangs for longer than the peers' patience.
+func TestHangingRequestKeepsItsPlaceInTheOrder(t *testing.T) {
+	for extra := time.Duration(0); extra <= 35*time.Second; extra += 5 * time.Second {
+		runFleet(t, func(t *testing.T, f *fleet) {
+			f.maxBackoff = 5 * time.Second
+			f.start("a", nil)
+			f.hangs.Store(true)
+			f.scrape(20 * time.Second)
+			b := f.start("b", nil)
+			f.wait(2 * time.Second)
+			f.scrape(20*time.Second + extra)
+			if s := b.status(); s.Err == "" {
+				t.Errorf("the waiting node names no failure: %+v", s)
+			}
+			f.hangs.Store(false)
+			f.scrape(time.Minute)
+			f.checkComplete()
+		})
+	}
+}
+
 func TestOutageOfAllNodesMovesNothing(t *testing.T) {
 	runFleet(t, func(t *testing.T, f *fleet) {
 		f.startInOutage("a", "b")

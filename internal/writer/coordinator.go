@@ -175,7 +175,7 @@ func (c *coordinator) update() {
 		// Another local queue sends no message when it has advanced.
 		plan.Busy = plan.Busy || local.Strict && len(queues) > 1 && r.IsHeldBack() && !plan.Message.Stalled
 		if plan.Retry {
-			r.RetryNow()
+			retry(r, local, now)
 		}
 	}
 	if last := c.plan.Message; plan.Message.Taker == "" { // it may not have been sent yet
@@ -195,8 +195,24 @@ func (c *coordinator) update() {
 	}
 }
 
+// hangsAfter is the age at which a request counts as lost while the receiver answers probes.
+const hangsAfter = 8 * time.Second
+
+// retry makes a stalled queue try again, because the receiver is reachable. A hanging request is
+// cancelled if peers would stop waiting before its timeout. That may repeat samples, which is harmless.
+func retry(r *runner, l order.Local, now time.Time) {
+	start := r.FindAttemptStart()
+	if l.Strict && !start.IsZero() && (now.Sub(start) >= hangsAfter || start.Before(l.ProbeFailed.Add(probeTimeout)) && now.Sub(start) >= time.Second) {
+		r.Interrupt()
+	}
+	r.RetryNow()
+}
+
 // logWait logs now and then that the queue waits for a peer. The caller holds c.mu.
 func (c *coordinator) logWait(now time.Time) {
+	if c.plan.Passed != "" {
+		c.endpoint.log.Warn("no longer waiting for a node that makes no progress; the receiver may reject its older "+c.endpoint.cfg.Items, "node", c.plan.Passed)
+	}
 	if c.plan.WaitsFor == "" {
 		c.waitFrom = now
 	} else if now.Sub(c.waitFrom) >= logWaitAfter && now.Sub(c.logged) >= logWaitEvery {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -39,7 +40,8 @@ type fleet struct {
 	view       *cell.Cell[owner.View]
 	padding    int // bytes in each record
 	maxBackoff time.Duration
-	afterCall  func() // may be nil
+	hangs      atomic.Bool // requests time out, even if the receiver returns meanwhile
+	afterCall  func()      // may be nil
 
 	mu       sync.Mutex
 	nodes    map[string]*node
@@ -298,6 +300,10 @@ func (s *testSignal) Post(ctx context.Context, recs []queue.Record, _ deliver.Tr
 	delay := 20 * time.Millisecond
 	if url == "http://hangs" {
 		delay = time.Hour
+	}
+	if f.hangs.Load() {
+		sleep(ctx, 30*time.Second)
+		return unreachable
 	}
 	if !sleep(ctx, delay) {
 		return unreachable

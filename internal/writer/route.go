@@ -18,12 +18,14 @@ const (
 
 // A route is what an endpoint knows about its way to the receiver. It is safe for concurrent use.
 type route struct {
-	mu       sync.Mutex
-	contact  order.Contact
-	probing  bool
-	takers   []string // peers to relay through; none: send directly
-	via      string   // the peer that is in use; empty: none
-	relaying bool
+	mu              sync.Mutex
+	contact         order.Contact
+	probing         bool
+	probeError      string // of the latest failed probe
+	probeFailsSince time.Time
+	takers          []string // peers to relay through; none: send directly
+	via             string   // the peer that is in use; empty: none
+	relaying        bool
 
 	barriers    order.Barriers
 	viewChanged <-chan struct{} // nil: barriers has seen no view
@@ -66,8 +68,10 @@ func (e *Endpoint) probe(ctx context.Context) {
 	r.probing = false
 	// A rate limit and an internal error are the receiver's own responses.
 	if (a.Outcome == deliver.Failed || a.Outcome == deliver.Barred) && !a.Throttled && !a.Broken {
-		r.contact.ProbeFailed = begin
-		r.contact.ProbeFailures++
+		if r.contact.ProbeFailures++; r.contact.ProbeFailures == 1 {
+			r.probeFailsSince = begin
+		}
+		r.contact.ProbeFailed, r.probeError = begin, a.Text
 	} else {
 		r.contact.ProbeOK, r.contact.ProbeFailures = time.Now(), 0
 	}
@@ -105,6 +109,17 @@ func (r *route) loadTakers() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.takers
+}
+
+// addStatus adds the relay to s, and the failure of probes if no request has failed: a queue that
+// waits or hangs has no error of its own.
+func (r *route) addStatus(s *deliver.Status) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s.Via = r.via
+	if c := r.contact; s.Err == "" && s.Backlog > 0 && c.ProbeFailures >= 2 && time.Since(c.ProbeFailed) < 4*probeTimeout {
+		s.Err, s.FailingSince = r.probeError, r.probeFailsSince
+	}
 }
 
 func (r *route) loadVia() string {

@@ -31,7 +31,7 @@ func (e *Endpoint) Status(now time.Time) deliver.Status {
 		}
 	}
 	if c := e.main.coordinator; c != nil {
-		s.Via = e.route.loadVia()
+		e.route.addStatus(&s)
 		c.addStatus(&s.Endpoint, now)
 	}
 	return s
