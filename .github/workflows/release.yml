@@ -21,7 +21,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: 1.26.x
+          check-latest: true
           cache: false # A release must not contain files that another workflow has cached.
       - run: make release VERSION="$GITHUB_REF_NAME"
       - uses: actions/upload-artifact@v6
