@@ -48,7 +48,7 @@ TEST   = '$(RUNNER)' test -skips '$(CURDIR)/.ci/skips'
 check: .cache/ci format ## the quick loop: changed packages and their importers; see CONTRIBUTING.md
 	@'$(RUNNER)' check -base='$(BASE)' $(if $(LIMIT),-limit=$(LIMIT)) ./internal/arch
 
-test: .cache/ci ## what CI runs
+test: .cache/ci ## what CI runs; needs root
 	@./.ci/install
 	@'$(RUNNER)' steps programs lint api unit race mixin package slots kube-slots e2e kube ui
 

@@ -26,6 +26,9 @@ func FindAffected(packages map[string]Package, files []string) (changed, importe
 	}
 	distance := map[string]int{} // of packages whose code is affected, and not only their tests
 	for _, file := range files {
+		if dir := path.Dir(file); strings.HasSuffix(file, ".go") && !slices.Contains(all, dir) {
+			distance[dir] = 0 // a deleted package can still have importers
+		}
 		dir := findPackage(packages, file)
 		if dir == "" {
 			continue

@@ -130,7 +130,7 @@ func TestChangesAffectImportersNearestFirst(t *testing.T) {
 		"cmd":         {Imports: []string{"deliver", "web"}},
 		"web":         {TestImports: []string{"queue"}},
 		"web/ui":      {Imports: []string{"web"}},
-		"independent": {},
+		"independent": {Imports: []string{"deleted"}},
 	}
 	f := func(files, want string) {
 		t.Helper()
@@ -142,6 +142,7 @@ func TestChangesAffectImportersNearestFirst(t *testing.T) {
 	f("queue/log_test.go queue/testdata/a.txt", "[queue] []")
 	f("queue/log.go deliver/send_test.go", "[deliver queue] [web cmd]")
 	f("web/assets/page.html", "[web] [cmd web/ui]")
+	f("deleted/a.go", "[] [independent]")
 	f("README.md docs/ui.md", "[] []")
 	f("go.sum", "[cmd deliver independent queue web web/ui] []")
 }

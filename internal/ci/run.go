@@ -160,6 +160,8 @@ func (run *Run) Failures() []string {
 		switch {
 		case r.Test == "" && run.aborted(r):
 			failures = append(failures, r.Name()+": failed outside its tests (build error, panic, timeout or leaked goroutine)")
+		case r.Test == "" && run.exitedEarly(r):
+			failures = append(failures, r.Name()+": exited before it ran its tests")
 		case r.Test != "" && r.Outcome == Failed:
 			failures = append(failures, r.Name()+": failed"+r.quoteOutput())
 		}
@@ -178,6 +180,13 @@ func (run *Run) DropUnfinished() (finished []string) {
 		}
 	}
 	return finished
+}
+
+// exitedEarly reports whether a package has passed because its TestMain did not
+// call Run, which writes PASS even if no test is selected.
+func (run *Run) exitedEarly(pkg *Result) bool {
+	hasTests := slices.ContainsFunc(run.results, func(t *Result) bool { return t.Package == pkg.Package && t.Test != "" })
+	return pkg.Outcome == Passed && !hasTests && !slices.Contains(pkg.output, "PASS\n")
 }
 
 // aborted reports whether a package has failed in another way than by running

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -34,6 +36,20 @@ func listChangedFiles(commit string) ([]string, error) {
 		}
 	}
 	return files, nil
+}
+
+// findNestedModules returns the folders of the modules below the root that contain any of the files.
+func findNestedModules(files []string) (modules []string) {
+	for _, file := range files {
+		for dir := filepath.Dir(file); dir != "."; dir = filepath.Dir(dir) {
+			if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
+				modules = append(modules, dir)
+				break
+			}
+		}
+	}
+	slices.Sort(modules)
+	return slices.Compact(modules)
 }
 
 // listPackages returns the packages of the module by folder.

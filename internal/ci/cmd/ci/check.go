@@ -35,6 +35,9 @@ func runCheck(args []string) error {
 	}
 	changed, importers := ci.FindAffected(packages, files)
 	fmt.Printf("changed packages: %d, importers: %d\n", len(changed), len(importers))
+	if modules := findNestedModules(files); len(modules) > 0 {
+		defer fmt.Printf("\nNOT CHECKED, because they are separate modules: %s\n", strings.Join(modules, " "))
+	}
 	if err := checkChanged(changed, flags.Args()); err != nil {
 		return err
 	}

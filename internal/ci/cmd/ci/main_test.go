@@ -104,6 +104,22 @@ func TestBuildErrorFailsTheRun(t *testing.T) {
 	expectRun(t, dir, nil, []string{"test", "--", "./..."}, false, "undefined: missing", "example.org/m/broken: failed outside its tests")
 }
 
+// A package fails if its TestMain leaves out the tests, but not if -run selects none of them.
+func TestEarlyExitFailsTheRun(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	writeFile(t, dir+"/go.mod", "module example.org/m\n")
+	writeFile(t, dir+"/good/a_test.go", "package good\nimport \"testing\"\nfunc TestA(*testing.T) {}\n")
+	writeFile(t, dir+"/unselected/a_test.go", "package unselected\nimport \"testing\"\nfunc TestB(*testing.T) {}\n")
+	writeFile(t, dir+"/early/a_test.go", `package early
+import ("os"; "testing")
+func TestMain(*testing.M) { os.Exit(0) }
+func TestA(t *testing.T) { t.Fail() }`)
+	for range 2 { // the second run uses cached results
+		expectRun(t, dir, nil, []string{"test", "--", "./...", "-run", "TestA"}, false, "m/early: exited before", "!m/unselected: exited")
+	}
+}
+
 // make check fails for a change that breaks an importer, ignores other packages,
 // and names the importers for which the time was too short.
 func TestCheckCoversImporters(t *testing.T) {
@@ -131,6 +147,13 @@ func TestN(t *testing.T) { if low.N != 1 { t.Fail() } }`)
 	expectRun(t, dir, env, []string{"check", "-limit=0s"}, true, "NOT CHECKED within the time limit: high\n")
 	writeFile(t, dir+"/low/a.go", "package low\nconst N = 1\nfunc F() { x := 1; x = x }\n")
 	expectRun(t, dir, env, []string{"check"}, false, "self-assignment")
+	writeFile(t, dir+"/low/a.go", "package low\nconst N = 1\n")
+	writeFile(t, dir+"/nested/go.mod", "module example.org/nested\n")
+	expectRun(t, dir, env, []string{"check"}, true, "NOT CHECKED, because they are separate modules: nested\n")
+	if err := os.RemoveAll(dir + "/low"); err != nil {
+		t.Fatal(err)
+	}
+	expectRun(t, dir, env, []string{"check"}, false, "high: failed outside its tests")
 }
 
 // A failed step fails the run, the later steps still run, and the summary lists
