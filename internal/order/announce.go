@@ -73,6 +73,9 @@ func (t *Tracker) Finish(l Local, now time.Time) (Message, []string) {
 	return m, t.listAudience(l, now)
 }
 
+// isWaitingFor reports whether the sender of m waits for a node. A node may have no name.
+func (m Message) isWaitingFor(node string) bool { return node != "" && m.WaitsFor == node }
+
 // isNotable reports whether m says more than that all is well.
 func (m Message) isNotable() bool { return !m.Oldest.IsZero() || m.Stalled || m.Taker != "" }
 
@@ -105,7 +108,7 @@ func (t *Tracker) listRecipients(m Message, l Local, now time.Time) []string {
 		// A queue that is behind sends heartbeats anyway, and its replies would cause replies.
 		// It only corrects a peer that waits for it without need.
 		p := t.peers[name]
-		if query || !m.isNotable() || p != nil && p.WaitsFor == t.self && !m.Head.Before(p.Head) {
+		if query || !m.isNotable() || p != nil && p.isWaitingFor(t.self) && !m.Head.Before(p.Head) {
 			recipients[name] = true
 		}
 	}

@@ -173,7 +173,7 @@ func (t *Tracker) Receive(from string, m Message, now time.Time) {
 	}
 	// Queries in quick succession get one reply, or two new nodes would never stop replying.
 	query := m.Query && (!p.Query || now.Sub(p.heard) >= time.Second)
-	if query || m.Stalled || m.WaitsFor == t.self && t.self != "" {
+	if query || m.Stalled || m.isWaitingFor(t.self) {
 		t.addReply(from, query)
 	}
 	if advanced := !p.Head.IsZero() && (m.Head.IsZero() || m.Head.After(p.Head)); advanced {

@@ -55,6 +55,17 @@ func TestRepliesCauseNoEndlessReplies(t *testing.T) {
 	}
 }
 
+// A writer that is configured only with functions for its messages has no name. A peer that
+// waits for nobody does not wait for it.
+func TestNodeWithoutANameDoesNotReplyToEveryMessage(t *testing.T) {
+	tracker, l := NewTracker("", at(-100)), Local{Policy: policy, Peers: []string{"b"}, Head: at(-60), MayRelay: true}
+	tracker.Update(l, at(0))
+	tracker.Receive("b", Message{Head: at(-60), Oldest: at(-60), Stalled: true, Sent: at(1)}, at(1))
+	if to := tracker.Update(l, at(1)).SendTo; len(to) > 0 {
+		t.Errorf("a reply goes to %q, which would reply in turn", to)
+	}
+}
+
 // waitingState is the state of a queue that waits for the node b, and whose probes succeed.
 func waitingState(now time.Time) Local {
 	return Local{Policy: policy, Peers: []string{"b"}, Head: at(-10), HeldBack: true, Contact: Contact{ProbeOK: now}}
