@@ -3,6 +3,7 @@ package deliver
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -15,6 +16,7 @@ import (
 type pending struct {
 	mu      sync.Mutex
 	records map[uint64]parcel // by sequence number
+	first   uint64            // the lowest sequence number, if it is still in records
 	last    position          // of the record that was read last
 	gap     bool              // earlier records may be on another node
 	unread  int64             // lower bound of the write times of unread records, Unix ms
@@ -66,13 +68,14 @@ func (p *pending) list() []parcel {
 func (p *pending) findFirst() (first position, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	var lowest uint64
-	for seq, rec := range p.records {
-		if !ok || seq < lowest {
-			lowest, first, ok = seq, rec.position, true
+	if _, ok := p.records[p.first]; !ok && len(p.records) > 0 {
+		p.first = math.MaxUint64
+		for seq := range p.records {
+			p.first = min(p.first, seq)
 		}
 	}
-	return first, ok
+	rec, ok := p.records[p.first]
+	return rec.position, ok
 }
 
 // noteAppend raises the bound of unread records before rec is appended to an empty queue.
