@@ -16,12 +16,12 @@ const (
 	maxFlight = 16 << 20 // bytes of records that wait in the lanes of one queue
 	depth     = 4        // requests that wait in one lane
 
-	// lineBytes converts batch_size, which is in bytes, to the items that the engine counts.
+	// lineBytes converts batch_size, which is in bytes, to the items that package deliver counts.
 	lineBytes = 200
 
-	// leastPatience is how long a node without progress is waited for while the receiver is
+	// minPeerTimeout is how long a node without progress is waited for while the receiver is
 	// reachable. That node may pause for max_backoff_period after a failure.
-	leastPatience = 10 * time.Minute
+	minPeerTimeout = 10 * time.Minute
 
 	headerTenant = "X-Scope-Orgid"
 )
@@ -49,12 +49,12 @@ func buildSettings(c Endpoint) writer.Settings {
 		Place:       c.place(),
 		Delivery:    deliver.Settings{Capacity: depth * items, MaxItems: items, MinBackoff: c.MinBackoff, MaxBackoff: c.MaxBackoff},
 		HTTP:        &httpsend.Config{Name: "loki_write", URL: c.URL, Timeout: c.Timeout, Headers: c.Headers, HTTP: c.HTTP},
-		Order:       order.Policy{Window: c.Window, Patience: max(leastPatience, 2*c.MaxBackoff)},
+		Order:       order.Policy{Window: c.Window, Patience: max(minPeerTimeout, 2*c.MaxBackoff)},
 		Destination: writer.HashDestination(c.URL, c.Headers, c.Tenant, writer.FindUsername(c.HTTP)),
 	}
 }
 
-// toItems converts bytes to the items that the engine counts.
+// toItems converts bytes to the items that package deliver counts.
 func toItems(bytes int) int { return max(1, (bytes+lineBytes-1)/lineBytes) }
 
 func (w *Writer) newEndpoint(shared *writer.Endpoint, c Endpoint) *endpoint {
