@@ -41,12 +41,12 @@ func (t *Tracker) NoteHandover(taker string, oldest time.Time) {
 
 // composeMessage returns the state of the local queue.
 func (t *Tracker) composeMessage(l Local, waitsFor string, stalled bool, now time.Time) Message {
-	m := Message{Sent: now, WaitsFor: waitsFor, Stalled: stalled, Reached: l.findReached()}
-	m.Query = now.Sub(t.started) < listenFor
+	m := Message{Sent: now, WaitsFor: waitsFor, Stalled: stalled, Reached: l.findReached(), Probe: l.findProbeResult(now)}
+	m.Query = l.Patience > 0 && now.Sub(t.started) < listenFor // the zero Policy needs no heads
 	if !l.Head.IsZero() && now.Sub(l.Head) >= behindAfter {
 		m.setBacklog(l)
 	}
-	m.Failing = l.Failed.After(l.Accepted) && l.Answered && l.ProbeFailures == 0 && now.Sub(l.ProbeOK) < 3*probeEvery
+	m.Failing = l.Failed.After(l.Accepted) && l.Answered && m.Probe != ProbeUnknown
 	if l.Window > 0 && t.taker != "" && now.Sub(t.oldest) >= behindAfter {
 		m.Taker, m.TakerHead = t.taker, t.oldest
 	}
@@ -127,7 +127,7 @@ func (t *Tracker) isBroadcastDue(m Message, p Policy) bool {
 		return last.isNotable()
 	case !last.isNotable(), elapsed >= heartbeat, elapsed < 0, m.Taker != "", m.Head.Before(last.Head):
 		return true
-	case m.Stalled != last.Stalled, m.Failing != last.Failing, m.Head.IsZero() != last.Head.IsZero():
+	case m.Stalled != last.Stalled, m.Failing != last.Failing, m.Failing && m.Probe != last.Probe, m.Head.IsZero() != last.Head.IsZero():
 		return true
 	case m.Head.Equal(last.Head):
 		return false

@@ -22,6 +22,8 @@ type Message struct {
 	Query    bool   // the sender asks for a reply
 	Failing  bool   // the sender reaches the receiver, which fails its requests
 
+	Probe ProbeResult // of the sender's latest probe
+
 	// Reached is the time of the latest contact with the receiver, if that was successful.
 	Reached time.Time
 
@@ -47,6 +49,7 @@ const (
 	fieldReached
 	fieldTaker
 	fieldTakerHead
+	fieldProbe
 )
 
 // Encode returns the bytes of m.
@@ -81,6 +84,7 @@ func (m Message) Encode() (b []byte) {
 	putTime(fieldReached, m.Reached)
 	putText(fieldTaker, m.Taker)
 	putTime(fieldTakerHead, m.TakerHead)
+	putNumber(fieldProbe, int64(m.Probe))
 	return b
 }
 
@@ -148,5 +152,9 @@ func (m *Message) setNumber(field protowire.Number, n int64) {
 		m.Reached = time.UnixMilli(n)
 	case fieldTakerHead:
 		m.TakerHead = time.UnixMilli(n)
+	case fieldProbe:
+		if n <= int64(ProbeRejected) {
+			m.Probe = ProbeResult(n)
+		}
 	}
 }

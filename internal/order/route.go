@@ -13,30 +13,34 @@ const probeEvery = 4 * time.Second
 
 // planRoute decides about probes, retries and relaying.
 func (t *Tracker) planRoute(plan *Plan, l Local, stalled bool, now time.Time) {
-	var informed, peerStalled, awaited bool
+	var informed, peerStalled, peerRejected, awaited bool
 	for name, p := range t.peers {
 		fresh := now.Sub(p.heard) < 3*heartbeat && !p.Sent.IsZero()
 		informed, peerStalled = informed || fresh, peerStalled || fresh && p.Stalled
+		peerRejected = peerRejected || fresh && p.Stalled && p.Probe == ProbeRejected
 		awaited = awaited || fresh && p.WaitsFor == t.self
 		// The peer's contact must be later than the stall, or both have just seen an outage begin.
 		reaches := stalled && fresh && !p.Reached.IsZero() && p.Sent.Sub(p.Reached) < 3*probeEvery &&
-			p.heard.Add(p.Reached.Sub(p.Sent)).Sub(t.advanced) > stalledAfter/2 && !p.Failing
+			p.heard.Add(p.Reached.Sub(p.Sent)).Sub(t.advanced) > stalledAfter/2 && !p.Failing &&
+			(l.ProbeRejections == 0 || p.Probe == ProbeAccepted)
 		switch {
 		case !reaches:
 			p.reached = time.Time{}
 		case p.reached.IsZero():
 			p.reached = now
-		case l.ProbeFailures >= 2 && l.ProbeFailed.After(p.reached) && slices.Contains(l.Peers, name):
+		case l.hasFailedAfter(p.reached) && slices.Contains(l.Peers, name):
 			// This node has failed again after the peer's success, so no outage has just ended.
 			plan.Relay = append(plan.Relay, name)
 		}
 	}
 	plan.Relay = t.RankTakers(plan.Relay)
 	waits := plan.WaitsFor != "" && now.Sub(t.peers[plan.WaitsFor].waited) >= behindAfter
-	if (stalled && informed || peerStalled || waits) && now.Sub(latest(t.probed, l.Accepted)) >= probeEvery {
+	// Accepted data replaces a probe, unless a peer needs to compare the results of probes.
+	needed := (stalled && informed || peerStalled || waits) && now.Sub(l.Accepted) >= probeEvery || peerRejected
+	if needed && now.Sub(t.probed) >= probeEvery {
 		plan.Probe, t.probed = true, now
 	}
-	recovered := l.ProbeFailed.After(t.retried)
+	recovered := l.ProbeFailed.After(t.retried) || l.ProbeRejections == 0 && l.ProbeRejected.After(t.retried)
 	if stalled && l.ProbeOK.After(latest(l.Failed, l.ProbeFailed, t.retried)) && (recovered || awaited) {
 		plan.Retry, t.retried = true, now
 	}

@@ -65,29 +65,6 @@ type Local struct {
 	Contact
 }
 
-// Contact has the times of the latest requests to the receiver, by result.
-type Contact struct {
-	Accepted time.Time // data was accepted, or rejected for good
-	Failed   time.Time // data was not accepted
-	Answered bool      // that failure was a response
-
-	ProbeOK       time.Time // an empty request has reached the receiver
-	ProbeFailed   time.Time // the start of one that has not
-	ProbeFailures int       // consecutive
-}
-
-// findReached returns the time of the latest contact if that was successful, or else the zero time.
-func (c Contact) findReached() time.Time {
-	if reached := latest(c.Accepted, c.ProbeOK); reached.After(c.findUnreached()) {
-		return reached
-	}
-	return time.Time{}
-}
-
-func (c Contact) findUnreached() time.Time { return latest(c.Failed, c.ProbeFailed) }
-
-func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
-
 // A Plan says what to do until the next Update.
 type Plan struct {
 	// Head is the oldest head of the peers; zero: none counts. See Policy.ComputeLimits.
@@ -147,7 +124,7 @@ type peer struct {
 
 	// The patience starts anew when a peer gives an excuse for its lack of progress.
 	excused   time.Time // when it last waited for a third node
-	failing   time.Time // when it last reported that the receiver fails its requests
+	failing   time.Time // when it last reported failures that may be an outage
 	restarted bool      // it has restarted at this head; another restart is no excuse
 }
 
@@ -195,9 +172,6 @@ func (p *peer) recordMessage(m Message, now time.Time) {
 	if m.Head.IsZero() || p.Head.IsZero() || restarted {
 		p.checkpoint, p.waited, p.passed = m.Head, now, time.Time{}
 	}
-	if m.Failing {
-		p.failing = now
-	}
 	p.Message, p.heard = m, now
 }
 
@@ -243,7 +217,12 @@ func (t *Tracker) isListening(l Local, now time.Time) bool {
 // findOldestHead returns the oldest head that counts, and its peer if that holds back the queue.
 // It also ends the patience with that peer.
 func (t *Tracker) findOldestHead(l Local, now time.Time) (head time.Time, waitsFor string) {
+	accepted := l.findProbeResult(now) == ProbeAccepted
 	for _, p := range t.peers {
+		// A receiver that rejects only the peer's probes is not down.
+		if p.Failing && (p.Probe != ProbeRejected || !accepted) {
+			p.failing = p.heard
+		}
 		// A pass is taken back if it has led only to failures, since the receiver is down then.
 		if !p.passed.IsZero() && l.Accepted.Before(p.passed) && l.Failed.After(p.passed) {
 			p.passed, p.waited = time.Time{}, now

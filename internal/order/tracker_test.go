@@ -42,6 +42,12 @@ func TestHealthyNodesSendOnlyTheInitialQuery(t *testing.T) {
 	}
 }
 
+func TestQueueWithoutAnOrderSendsNoQuery(t *testing.T) {
+	if to := NewTracker("a", epoch).Update(Local{Peers: []string{"b"}}, epoch).SendTo; len(to) > 0 {
+		t.Errorf("a message goes to %q", to)
+	}
+}
+
 func TestRepliesCauseNoEndlessReplies(t *testing.T) {
 	states := []Local{{}, {Relaying: true}, {Head: at(-60)}, {Head: at(-30)}, {Head: at(-60), HeldBack: true}, {Head: at(-30), HeldBack: true}}
 	for _, a := range states {
@@ -98,6 +104,12 @@ func TestAPeerWithoutProgressIsPassed(t *testing.T) {
 	f("failing", 900, func(_ int, m *Message, _ *Local) { m.Failing = true })
 	f("failing until second 50", 70, func(s int, m *Message, _ *Local) { m.Failing = s <= 50 })
 	f("failing alone", 20, func(_ int, m *Message, l *Local) { m.Failing, l.Accepted = true, m.Sent })
+	f("only its probes are rejected", 20, func(_ int, m *Message, _ *Local) { m.Failing, m.Probe = true, ProbeRejected })
+	f("all probes are rejected until second 100", 120, func(s int, m *Message, l *Local) {
+		if m.Failing, m.Probe = true, ProbeRejected; s <= 100 {
+			l.ProbeRejections = 1
+		}
+	})
 	f("waiting for a third node", 160, func(_ int, m *Message, _ *Local) { m.WaitsFor = "c" })
 	f("waiting until second 15", 35, func(s int, m *Message, _ *Local) {
 		if s <= 15 {
@@ -155,6 +167,10 @@ func TestRelayNeedsOwnFailuresAfterAPeersSuccess(t *testing.T) {
 	f("no success", Message{}, failed)
 	f("success at the start of the stall", Message{Reached: at(1)}, failed)
 	f("the peer's data fails", Message{Reached: at(9), Failing: true}, failed)
+	rejected := Contact{ProbeOK: at(11), ProbeRejected: at(11), ProbeRejections: 2}
+	f("only this node's probes are rejected", Message{Reached: at(9), Probe: ProbeAccepted}, rejected, "b")
+	f("all probes are rejected", Message{Reached: at(9), Probe: ProbeRejected}, rejected)
+	f("the peer has not probed", reached, rejected)
 }
 
 func TestAPeersProgressEndsTheBackoffOnce(t *testing.T) {

@@ -25,6 +25,7 @@ const (
 	Refusing            // connections are refused
 	Unavailable         // all requests get an error response
 	FailsSamples        // only empty requests succeed
+	Broken              // all requests get an internal error
 )
 
 // A Delivery makes the nodes of a World scrape one series for each key and deliver the samples
@@ -44,6 +45,7 @@ type Delivery struct {
 
 	outage    Outage
 	blocked   map[string]bool // hosts that cannot reach the receiver
+	failing   map[string]bool // hosts whose requests get an internal error
 	busyUntil time.Time       // of the receiver
 	newest    []time.Time     // by series
 	stored    map[sampleID]bool
@@ -71,7 +73,7 @@ type sample struct {
 // Deliver begins the delivery. It must be called before the first node starts.
 func (w *World) Deliver(cfg DeliveryConfig) *Delivery {
 	w.delivery = &Delivery{
-		w: w, cfg: cfg, writers: map[*Node]*writer{}, disks: map[string]*disk{}, blocked: map[string]bool{},
+		w: w, cfg: cfg, writers: map[*Node]*writer{}, disks: map[string]*disk{}, blocked: map[string]bool{}, failing: map[string]bool{},
 		newest: make([]time.Time, len(w.keys)), stored: map[sampleID]bool{},
 	}
 	return w.delivery
@@ -86,6 +88,9 @@ func (d *Delivery) SetOutage(o Outage) {
 // SetBlocked cuts a host from the receiver, or reconnects it. Its requests time out.
 func (d *Delivery) SetBlocked(host string, blocked bool) { d.blocked[host] = blocked }
 
+// SetFailing makes all requests of a host get an internal error, as from its own proxy, or ends that.
+func (d *Delivery) SetFailing(host string, failing bool) { d.failing[host] = failing }
+
 // EraseDisk gives the next process on a host an empty disk.
 func (d *Delivery) EraseDisk(host string) { delete(d.disks, host) }
 
@@ -97,7 +102,17 @@ func (d *Delivery) HasProcess(host string) bool {
 }
 
 // A response is the result of a request to the receiver.
-type response struct{ ok, answered bool }
+type response struct{ ok, answered, internalError bool }
+
+func (r response) toProbeResult() order.ProbeResult {
+	switch {
+	case r.ok:
+		return order.ProbeAccepted
+	case r.internalError:
+		return order.ProbeRejected
+	}
+	return order.ProbeUnknown
+}
 
 // post sends samples to the receiver, and passes the response to done.
 func (d *Delivery) post(from *writer, samples []*sample, timeout time.Duration, done func(response)) {
@@ -108,7 +123,8 @@ func (d *Delivery) post(from *writer, samples []*sample, timeout time.Duration, 
 	}
 	w.after(w.delay()/4, func() {
 		r, wait := response{answered: d.outage != Refusing}, w.delay()/4
-		if r.ok = d.outage == NoOutage || d.outage == FailsSamples && len(samples) == 0; r.ok {
+		r.internalError = r.answered && (d.outage == Broken || d.failing[from.node.Host])
+		if r.ok = !r.internalError && (d.outage == NoOutage || d.outage == FailsSamples && len(samples) == 0); r.ok {
 			wait += d.ingest(samples)
 		}
 		from.after(wait, func() { done(r) })

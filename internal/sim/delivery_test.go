@@ -42,7 +42,13 @@ func newDeliveryRun(seed uint64, edit func(*DeliveryConfig)) *deliveryRun {
 	return r
 }
 
-func (r *deliveryRun) beginOutage() { r.SetOutage(Refusing + Outage(r.random.IntN(3))) }
+func (r *deliveryRun) beginOutage() {
+	outage := Refusing + Outage(r.random.IntN(3))
+	if outage == Unavailable && r.World.cfg.Seed%2 == 0 {
+		outage = Broken
+	}
+	r.SetOutage(outage)
+}
 
 // pickServing returns a random node that serves, or nil if fewer than two would remain without it.
 func (r *deliveryRun) pickServing() *Node {
@@ -203,6 +209,8 @@ func playSickNode(seed uint64, fault string) (catchUp time.Duration, loss string
 		sick.Vanish()
 	case "blocked":
 		r.SetBlocked(sick.Host, true)
+	case "failing":
+		r.SetFailing(sick.Host, true)
 	}
 	r.runSome(r.random, 20*time.Second)
 	r.SetOutage(NoOutage)
@@ -220,7 +228,7 @@ func playSickNode(seed uint64, fault string) (catchUp time.Duration, loss string
 func TestOneSickNodeDelaysTheOthersBy30SecondsAtMost(t *testing.T) {
 	playSeeds(t, budget{seeds: 4, divisor: 16}, func(seed uint64) string {
 		normal, _ := playSickNode(seed, "none")
-		for _, fault := range []string{"frozen", "killed", "vanished", "blocked"} {
+		for _, fault := range []string{"frozen", "killed", "vanished", "blocked", "failing"} {
 			if catchUp, loss := playSickNode(seed, fault); loss != "" || catchUp > normal+30*time.Second {
 				return fmt.Sprintf("with a %s node the others catch up in %s instead of %s; %s", fault, catchUp, normal, loss)
 			}
@@ -264,7 +272,7 @@ func TestAllQueuesDrainAfterAnyFaults(t *testing.T) {
 		for range 20 {
 			switch kind, n := r.random.IntN(7), r.pickServing(); {
 			case kind == 0 || kind == 1:
-				r.SetOutage(Outage(r.random.IntN(4)))
+				r.SetOutage(Outage(r.random.IntN(5)))
 			case kind == 2:
 				r.crashOrRestart()
 			case kind == 3 && n != nil:

@@ -243,12 +243,8 @@ func (wr *writer) probe() {
 	wr.probing = true
 	begin := wr.node.clock()
 	wr.d.post(wr, nil, probeTimeout, func(r response) {
-		if wr.probing = false; r.ok {
-			wr.contact.ProbeOK, wr.contact.ProbeFailures = wr.node.clock(), 0
-		} else {
-			wr.contact.ProbeFailed = begin
-			wr.contact.ProbeFailures++
-		}
+		wr.probing = false
+		wr.contact.NoteProbe(r.toProbeResult(), begin, wr.node.clock())
 		wr.update()
 	})
 }

@@ -152,6 +152,22 @@ func TestNodeWithoutARouteSendsThroughAPeer(t *testing.T) {
 	})
 }
 
+// The outage ends for all nodes but the one with the oldest samples, which the new node waits for.
+func TestNodeThatAloneGetsErrorsDelaysOthersByThirtySecondsAtMost(t *testing.T) {
+	for _, a := range []deliver.Answer{internalError, {Outcome: deliver.Failed, Throttled: true, Text: "429"}} {
+		runFleet(t, func(t *testing.T, f *fleet) {
+			f.maxBackoff = 5 * time.Second
+			f.startInOutage("a")
+			f.start("b", nil)
+			f.wait(2 * time.Second)
+			f.scrape(20 * time.Second)
+			f.setFault(func(node, _, _ string) deliver.Answer { return map[string]deliver.Answer{"a": a}[node] })
+			f.scrape(30 * time.Second)
+			f.checkComplete()
+		})
+	}
+}
+
 func TestGuestQueueThatKeepsFailingIsPassed(t *testing.T) {
 	runFleet(t, func(t *testing.T, f *fleet) {
 		f.maxBackoff = 5 * time.Second

@@ -40,7 +40,7 @@ func (r *route) noteResult(a deliver.Answer) {
 	case deliver.Failed, deliver.Barred:
 		r.contact.Failed, r.contact.Answered = time.Now(), !a.Unheard
 	default:
-		r.contact.Accepted, r.contact.ProbeFailures = time.Now(), 0
+		r.contact.NoteAccepted(time.Now())
 	}
 }
 
@@ -66,15 +66,22 @@ func (e *Endpoint) probe(ctx context.Context) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.probing = false
-	// A rate limit and an internal error are the receiver's own responses.
-	if (a.Outcome == deliver.Failed || a.Outcome == deliver.Barred) && !a.Throttled && !a.Broken {
-		if r.contact.ProbeFailures++; r.contact.ProbeFailures == 1 {
+	result := classifyProbe(a)
+	if r.contact.NoteProbe(result, begin, time.Now()); result == order.ProbeUnknown {
+		if r.probeError = a.Text; r.contact.ProbeFailures == 1 {
 			r.probeFailsSince = begin
 		}
-		r.contact.ProbeFailed, r.probeError = begin, a.Text
-	} else {
-		r.contact.ProbeOK, r.contact.ProbeFailures = time.Now(), 0
 	}
+}
+
+func classifyProbe(a deliver.Answer) order.ProbeResult {
+	switch {
+	case a.Outcome != deliver.Failed && a.Outcome != deliver.Barred:
+		return order.ProbeAccepted
+	case a.Throttled || a.Broken:
+		return order.ProbeRejected
+	}
+	return order.ProbeUnknown
 }
 
 // stamp sets the write time of records, and the barrier of the first one.

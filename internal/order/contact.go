@@ -1,0 +1,77 @@
+package order
+
+import (
+	"slices"
+	"time"
+)
+
+// Contact has the times of the latest requests to the receiver, by result.
+type Contact struct {
+	Accepted time.Time // data was accepted, or rejected for good
+	Failed   time.Time // data was not accepted
+	Answered bool      // that failure was a response
+
+	ProbeOK       time.Time // an empty request has reached the receiver
+	ProbeFailed   time.Time // the start of one that has not
+	ProbeFailures int       // consecutive
+
+	// An internal error or a rate limit counts as ProbeOK, because some receivers respond so to
+	// every empty request. It shows a fault of this node only if a peer's probes are accepted.
+	ProbeRejected   time.Time // the start of such a probe
+	ProbeRejections int       // consecutive
+}
+
+// A ProbeResult is the outcome of an empty request.
+type ProbeResult uint8
+
+// The results of probes.
+const (
+	ProbeUnknown  ProbeResult = iota // the probe has not reached the receiver, or is too old
+	ProbeAccepted                    // or rejected for its content
+	ProbeRejected                    // with an internal error or a rate limit
+)
+
+// NoteProbe records the result of a probe that has started at begin.
+func (c *Contact) NoteProbe(result ProbeResult, begin, now time.Time) {
+	switch result {
+	case ProbeUnknown:
+		c.ProbeFailed, c.ProbeFailures, c.ProbeRejections = begin, c.ProbeFailures+1, 0
+	case ProbeAccepted:
+		c.ProbeOK, c.ProbeFailures, c.ProbeRejections = now, 0, 0
+	case ProbeRejected:
+		c.ProbeOK, c.ProbeFailures = now, 0
+		c.ProbeRejected, c.ProbeRejections = begin, c.ProbeRejections+1
+	}
+}
+
+// NoteAccepted records that the receiver has accepted data, or rejected it for good.
+func (c *Contact) NoteAccepted(now time.Time) { c.Accepted, c.ProbeFailures = now, 0 }
+
+// findProbeResult returns the result of the latest probe, if that is recent.
+func (c Contact) findProbeResult(now time.Time) ProbeResult {
+	switch {
+	case c.ProbeFailures > 0 || now.Sub(c.ProbeOK) >= 3*probeEvery:
+		return ProbeUnknown
+	case c.ProbeRejections > 0:
+		return ProbeRejected
+	}
+	return ProbeAccepted
+}
+
+// hasFailedAfter reports whether probes keep failing, and did so after the given time.
+func (c Contact) hasFailedAfter(t time.Time) bool {
+	rejected := c.ProbeRejections >= 2 && c.ProbeRejected.After(latest(t, c.Accepted))
+	return rejected || c.ProbeFailures >= 2 && c.ProbeFailed.After(t)
+}
+
+// findReached returns the time of the latest contact if that was successful, or else the zero time.
+func (c Contact) findReached() time.Time {
+	if reached := latest(c.Accepted, c.ProbeOK); reached.After(c.findUnreached()) {
+		return reached
+	}
+	return time.Time{}
+}
+
+func (c Contact) findUnreached() time.Time { return latest(c.Failed, c.ProbeFailed) }
+
+func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
