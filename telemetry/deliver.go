@@ -1,6 +1,9 @@
 package telemetry
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // A Deliverer is a Sink that knows what has become of what it took.
 type Deliverer interface {
@@ -18,4 +21,18 @@ func Delivered(ctx context.Context, s Sink) error {
 		return d.Delivered(ctx)
 	}
 	return s.Flush(ctx)
+}
+
+type lastAppendKey struct{}
+
+// WithLastAppend tells Delivered that only the batches that were appended up to t matter, and only
+// their order with the batches of other nodes. It may then return while they wait in a queue.
+func WithLastAppend(ctx context.Context, t time.Time) context.Context {
+	return context.WithValue(ctx, lastAppendKey{}, t)
+}
+
+// FindLastAppend returns the time that WithLastAppend has set.
+func FindLastAppend(ctx context.Context) (t time.Time, ok bool) {
+	t, ok = ctx.Value(lastAppendKey{}).(time.Time)
+	return t, ok
 }

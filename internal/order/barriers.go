@@ -6,21 +6,32 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// A new owner holds its first samples of a target for 5 s, unless the old owner has delivered its
-// last ones. Barriers at shorter distances therefore separate the two, however long the last
-// scrape takes. They lie on a grid that all nodes share, so that the nodes deliver the records
-// between two barriers in parallel.
+// A new owner holds its first samples of a target for 5 s, unless the old owner reports that they
+// cannot overtake its last ones. Barriers at shorter distances therefore separate the two, however
+// long the last scrape takes. They lie on a grid that all nodes share, so that the nodes deliver
+// the records between two barriers in parallel.
 const (
 	barrierStep = 4 * time.Second
 	barrierSpan = 64 * time.Second // after a change; longer than the scrapes that cross it
+
+	// A hold also ends when the target moves on, which may be one short interval after a change.
+	fineStep = time.Second
+	fineSpan = 10 * time.Second
+
+	maxClockSkew = 500 * time.Millisecond
+	maxViewGap   = 2 * time.Second // too short for a change and its reversal
+
+	// knownAfter is the age of a head at which the peers have got two messages about it.
+	knownAfter = behindAfter + heartbeat + time.Second
 )
 
 // Barriers places the barriers of one queue. The zero value is ready to use.
 type Barriers struct {
 	view   owner.View
-	viewed bool
+	seen   time.Time   // when view was last known to be current
 	dates  []time.Time // future changes of ownership
 	change time.Time   // the latest change so far
+	dated  time.Time   // the latest one that was announced, and so is a barrier on all nodes
 	last   time.Time   // the latest barrier
 }
 
@@ -28,11 +39,12 @@ type Barriers struct {
 // has changed.
 func (b *Barriers) SetView(view owner.View, now time.Time) {
 	b.passDates(now)
-	if !b.viewed || view.Digest(now) != b.view.Digest(now) {
-		// The change may have taken effect already, as that after a crash does.
+	// The change may have taken effect already, as that after a crash does. A queue without
+	// recent records may also have missed a change and its reversal.
+	if now.Sub(b.seen) > maxViewGap || view.Digest(now) != b.view.Digest(now) {
 		b.change = now
 	}
-	b.view, b.viewed, b.dates = view, true, view.Dates(now, now.AddDate(1, 0, 0))
+	b.view, b.seen, b.dates = view, now, view.Dates(now, now.AddDate(1, 0, 0))
 }
 
 // Next returns the barrier of a record that is written now, or the zero time if it needs none.
@@ -41,13 +53,8 @@ func (b *Barriers) Next(now time.Time) time.Time {
 	if b.change.IsZero() {
 		return time.Time{}
 	}
-	barrier := now
-	if end := b.change.Add(barrierSpan); end.Before(now) {
-		barrier = end
-	}
-	if barrier = barrier.Truncate(barrierStep); barrier.Before(b.change) {
-		barrier = b.change
-	}
+	b.seen = now
+	barrier := latest(b.change, b.findGridPoint(now, fineStep, fineSpan), b.findGridPoint(now, barrierStep, barrierSpan))
 	if !barrier.After(b.last) {
 		return time.Time{}
 	}
@@ -55,11 +62,30 @@ func (b *Barriers) Next(now time.Time) time.Time {
 	return barrier
 }
 
+// findGridPoint returns the latest multiple of step that is at most span after the change.
+func (b *Barriers) findGridPoint(now time.Time, step, span time.Duration) time.Time {
+	if end := b.change.Add(span); end.Before(now) {
+		return end.Truncate(step)
+	}
+	return now.Truncate(step)
+}
+
+// IsOrdered reports whether the samples that a target's new owner writes from now on will wait for
+// a record with the given write time, in a queue with the given head.
+func (b *Barriers) IsOrdered(written, head, now time.Time) bool {
+	b.passDates(now)
+	slowest := now.Add(-maxClockSkew)
+	separated := slowest.Truncate(barrierStep).After(written) || b.dated.After(written) && !b.dated.After(slowest)
+	// A queue that catches up stops announcing its head at the age of behindAfter.
+	announced := !head.IsZero() && now.Sub(head) >= knownAfter && now.Sub(written) >= behindAfter
+	return separated && announced
+}
+
 // Repeat makes Next return the latest barrier again, because its record was not stored.
 func (b *Barriers) Repeat() { b.last = time.Time{} }
 
 func (b *Barriers) passDates(now time.Time) {
 	for len(b.dates) > 0 && !b.dates[0].After(now) {
-		b.change, b.dates = b.dates[0], b.dates[1:]
+		b.change, b.dated, b.dates = b.dates[0], b.dates[0], b.dates[1:]
 	}
 }

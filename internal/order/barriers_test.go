@@ -21,7 +21,7 @@ func TestBarriersFollowChangesOfOwnership(t *testing.T) {
 		t.Helper()
 		var barriers Barriers
 		barriers.SetView(owner.NewView(a, b), epoch)
-		barriers.Next(at(900))
+		barriers.Next(at(999))
 		barriers.SetView(view, at(1000))
 		var got []float64
 		for _, w := range writes {
@@ -37,10 +37,38 @@ func TestBarriersFollowChangesOfOwnership(t *testing.T) {
 	}
 	joins := owner.NewView(a, b, owner.Member{Name: "c", From: at(1201)})
 	f(owner.NewView(a, b), []float64{1000, 1010}, []float64{-1, -1})
-	f(owner.NewView(a), []float64{1000, 1003, 1005, 1006, 1017}, []float64{1000, -1, 1004, -1, 1016})
+	f(owner.NewView(a), []float64{1000, 1000.5, 1003.5, 1011, 1011.5, 1013, 1015, 1017}, []float64{1000, -1, 1003, 1010, -1, 1012, -1, 1016})
 	f(owner.NewView(a), []float64{1063, 1070, 1080}, []float64{1060, 1064, -1})
-	f(joins, []float64{1100, 1200, 1202, 1203, 1204}, []float64{1064, -1, 1201, -1, 1204})
+	f(joins, []float64{1100, 1200, 1201.5, 1201.8, 1204}, []float64{1064, -1, 1201, -1, 1204})
 	f(joins, []float64{5000, 5001}, []float64{1264, -1})
+}
+
+func TestRecordIsOrderedBehindASharedBarrierAndAKnownHead(t *testing.T) {
+	var b Barriers
+	b.SetView(owner.NewView(owner.Member{Name: "a"}, owner.Member{Name: "b", From: at(101)}), at(90))
+	f := func(written, head, now float64, want bool) {
+		t.Helper()
+		if got := b.IsOrdered(at(written), at(head), at(now)); got != want {
+			t.Errorf("written at %g s with the head at %g s: got %t at %g s", written, head, got, now)
+		}
+	}
+	f(99, 0, 101.4, true)   // behind the barrier at 100 s
+	f(100, 0, 101.9, false) // the queue may catch up, and no longer announce this record
+	f(100, 0, 102, true)
+	f(100, 95, 102, false)  // the peers may not know the head
+	f(101, 0, 104.4, false) // a peer's clock may not have reached the barrier
+	f(101, 0, 104.5, true)
+	f(104, 0, 108, false)
+}
+
+// A node joins and is killed again while the queue gets no records.
+func TestChangeBetweenTwoRecordsIsABarrier(t *testing.T) {
+	var b Barriers
+	b.SetView(owner.Alone("a"), epoch)
+	b.Next(at(100))
+	if b.SetView(owner.Alone("a"), at(130)); !b.Next(at(130)).Equal(at(130)) {
+		t.Error("the record has no barrier")
+	}
 }
 
 func TestThereIsNoBarrierWithoutAView(t *testing.T) {
@@ -52,9 +80,9 @@ func TestThereIsNoBarrierWithoutAView(t *testing.T) {
 func TestRepeatReturnsTheBarrierAgain(t *testing.T) {
 	var b Barriers
 	b.SetView(owner.Alone("a"), at(1))
-	first := b.Next(at(2))
+	first := b.Next(at(1.2))
 	b.Repeat()
-	if again := b.Next(at(3)); !first.Equal(at(1)) || !again.Equal(first) {
+	if again := b.Next(at(1.3)); !first.Equal(at(1)) || !again.Equal(first) {
 		t.Errorf("got %s, then %s; want %s twice", first, again, at(1))
 	}
 }

@@ -120,6 +120,7 @@ type peer struct {
 	checkpoint time.Time // its head when it last proved progress
 	waited     time.Time // start of the wait for its next proof
 	passed     time.Time // when the patience with it ended; zero: it has not
+	passedAt   time.Time // its head then
 	reached    time.Time // when it first reported a contact during this node's stall
 
 	// The patience starts anew when a peer gives an excuse for its lack of progress.
@@ -223,15 +224,12 @@ func (t *Tracker) findOldestHead(l Local, now time.Time) (head time.Time, waitsF
 		if p.Failing && (p.Probe != ProbeRejected || !accepted) {
 			p.failing = p.heard
 		}
-		// A pass is taken back if it has led only to failures, since the receiver is down then.
-		if !p.passed.IsZero() && l.Accepted.Before(p.passed) && l.Failed.After(p.passed) {
-			p.passed, p.waited = time.Time{}, now
-		}
+		p.reviewPass(l, now)
 	}
 	name, first := t.findFirstPeer(now)
 	blocks := first != nil && l.HeldBack && first.Head.Before(l.Head)
 	if blocks && first.exhaustsPatience(l, now) {
-		first.passed = now
+		first.passed, first.passedAt = now, first.Head
 		name, first = t.findFirstPeer(now)
 		blocks = false
 	}
@@ -252,6 +250,19 @@ func (t *Tracker) findOldestHead(l Local, now time.Time) (head time.Time, waitsF
 		waitsFor = name
 	}
 	return head, waitsFor
+}
+
+// reviewPass ends a pass if it has led only to failures, since the receiver is down then, or if
+// the peer has recovered and has almost caught up with the local queue.
+func (p *peer) reviewPass(l Local, now time.Time) {
+	if p.passed.IsZero() {
+		return
+	}
+	down := l.Accepted.Before(p.passed) && l.Failed.After(p.passed)
+	recovered := p.Head.Sub(p.passedAt) >= l.Patience/2 && cmp.Or(l.Head, now).Sub(p.Head) < l.Patience/2
+	if down || recovered {
+		p.passed, p.waited = time.Time{}, now
+	}
 }
 
 // findFirstPeer returns the peer with the oldest head that counts, or nil.

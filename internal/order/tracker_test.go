@@ -119,6 +119,19 @@ func TestAPeerWithoutProgressIsPassed(t *testing.T) {
 	f("restarting every 8 s", 27, func(s int, m *Message, _ *Local) { m.Query = s%8 == 7 })
 }
 
+func TestTwoCrawlingPeersArePassed(t *testing.T) {
+	tracker := NewTracker("a", at(-100))
+	for second := range 200 {
+		now := at(float64(second))
+		tracker.Receive("b", Message{Head: at(float64(second)/10 - 5000), Sent: now}, now)
+		tracker.Receive("c", Message{Head: at(float64(second)/10 - 4000), Sent: now}, now)
+		if tracker.Update(waitingState(now), now).Head.IsZero() {
+			return
+		}
+	}
+	t.Error("the queue still waits after 200 s")
+}
+
 func TestAPassEnds(t *testing.T) {
 	head := at(-60)
 	f := func(name string, contact Contact, messages []Message, wantWait bool) {
@@ -141,6 +154,8 @@ func TestAPassEnds(t *testing.T) {
 	f("data is accepted, then fails", Contact{Accepted: at(21), Failed: at(22)}, nil, false)
 	f("data only fails", Contact{Failed: at(21)}, nil, true)
 	f("the peer restarts", Contact{}, []Message{{Head: head, Query: true}}, true)
+	f("the peer advances", Contact{Accepted: at(21)}, []Message{{Head: at(-30)}}, false)
+	f("the peer has almost caught up", Contact{Accepted: at(21)}, []Message{{Head: at(-15)}}, true)
 	f("the peer catches up and falls behind", Contact{Accepted: at(21)}, []Message{{}, {Head: head}}, true)
 }
 

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/order"
@@ -66,7 +67,10 @@ type sample struct {
 	node      *Node
 	scraped   time.Time // by the world's clock
 	held      bool      // it has waited for the previous owner
+	ended     time.Time // of a held scrape
+	released  time.Time // end of its hold
 	committed bool
+	written   time.Time // by the node's clock
 	arrived   time.Time // zero: it has not
 }
 
@@ -156,7 +160,8 @@ func (d *Delivery) ingest(samples []*sample) time.Duration {
 func (d *Delivery) FindLoss() string {
 	if len(d.rejected) > 0 {
 		s := d.rejected[0]
-		return fmt.Sprintf("%d samples were rejected, first at %s: %s", len(d.rejected), d.formatTime(s.arrived), d.describeSample(s))
+		newer := slices.IndexFunc(d.samples, func(o *sample) bool { return o.series == s.series && o.slot > s.slot && d.stored[o.sampleID] })
+		return fmt.Sprintf("%d samples were rejected, first %s, after %s", len(d.rejected), d.describeSample(s), d.describeSample(d.samples[newer]))
 	}
 	return d.findMissing(func(s *sample) bool { return d.stored[s.sampleID] })
 }
@@ -195,8 +200,8 @@ func (d *Delivery) formatTime(t time.Time) string {
 }
 
 func (d *Delivery) describeSample(s *sample) string {
-	return fmt.Sprintf("the sample of series %d at %s, scraped by %s (held: %t)",
-		s.series, d.formatTime(time.Unix(0, s.slot)), s.node.Name, s.held)
+	return fmt.Sprintf("the sample of series %d at %s, scraped by %s (released: %s, written: %s, arrived: %s)",
+		s.series, d.formatTime(time.Unix(0, s.slot)), s.node.Name, d.formatTime(s.released), d.formatTime(s.written), d.formatTime(s.arrived))
 }
 
 // FindLongestWait returns the longest total time for which other queues have held back one process

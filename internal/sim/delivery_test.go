@@ -136,7 +136,30 @@ func TestChangesDuringAnOutageLoseNoSample(t *testing.T) {
 		r := newDeliveryRun(seed, nil)
 		r.playOutage()
 		return r.FindLoss()
-	}, 99)
+	}, 99, 240)
+}
+
+// Held samples are in memory only, so a kill would lose them. Slow scrapes and short intervals
+// still cause some long holds.
+func TestMostHoldsAreShortDuringAnOutage(t *testing.T) {
+	t.Parallel()
+	var holds []time.Duration
+	for seed := range uint64(9) {
+		r := newDeliveryRun(seed+1, nil)
+		r.beginOutage()
+		r.Run(15 * time.Second)
+		r.Start(name(deliveryHosts))
+		begin := r.now
+		r.Run(40 * time.Second)
+		for _, s := range r.samples {
+			if s.held && s.scraped.After(begin) {
+				holds = append(holds, s.released.Sub(s.ended))
+			}
+		}
+	}
+	if slices.Sort(holds); len(holds) < 10 || holds[len(holds)/2] > commitTime {
+		t.Errorf("samples were held for %v; want half of them for %s at most", holds, commitTime)
+	}
 }
 
 // The same histories lose samples without barriers, so the model can observe a wrong order.
@@ -173,7 +196,7 @@ func TestPlannedChangesAroundOutagesLoseNoSample(t *testing.T) {
 		r.SetOutage(NoOutage)
 		r.Run(time.Minute)
 		return r.FindLoss()
-	}, 3)
+	}, 3, 79, 405, 492)
 }
 
 func TestNoQueueWaitsWithAHealthyReceiver(t *testing.T) {

@@ -65,7 +65,7 @@ func (s *scraper) scrapeTarget(i int, slot time.Time) {
 	}
 	s.after(t.ends.Sub(w.now), func() {
 		if x.held = t.hold != 0; x.held {
-			t.held = append(t.held, x)
+			t.held, x.ended = append(t.held, x), w.now
 		} else {
 			s.commit(x)
 		}
@@ -103,6 +103,7 @@ func (s *scraper) beginHold(i int) {
 func (s *scraper) endHold(i int) {
 	t := &s.targets[i]
 	for _, x := range t.held {
+		x.released = s.node.w.now
 		s.commit(x)
 	}
 	t.hold, t.held = 0, nil
@@ -124,12 +125,13 @@ func (s *scraper) applyStep(i int, step handover.Step[struct{}]) {
 	}
 }
 
-// awaitDelivery notifies the new owner of a target once its last sample is delivered.
+// awaitDelivery notifies the new owner of a target once its last sample is delivered or ordered.
 func (s *scraper) awaitDelivery(i int, deadline time.Time) {
 	t := &s.targets[i]
 	switch {
 	case s.transfer != nil: // a sample that a peer has stored is not delivered yet
-	case t.last == nil || t.last.committed && !s.disk.main.contains(t.last):
+	case t.last == nil, t.last.committed && !s.disk.main.contains(t.last),
+		t.last.committed && s.barriers.IsOrdered(t.last.written, s.disk.main.findHead(), s.node.clock()):
 		s.applyStep(i, t.custody.Finished())
 	case s.node.w.now.Before(deadline):
 		s.after(100*time.Millisecond, func() { s.awaitDelivery(i, deadline) })

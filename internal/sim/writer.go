@@ -111,7 +111,7 @@ func (wr *writer) appendRecord(samples []*sample) {
 		r.barrier = wr.barriers.Next(r.written).Truncate(time.Millisecond)
 	}
 	for _, s := range samples {
-		s.committed = true
+		s.committed, s.written = true, r.written
 	}
 	wr.disk.main.records = append(wr.disk.main.records, r)
 	wr.sendNext(wr.disk.main)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -25,7 +26,11 @@ func (f *fleet) startInOutage(names ...string) {
 }
 
 func TestAnyChangesDuringAnOutageLoseNothing(t *testing.T) {
-	for seed := range long.Pick[uint64](10, 300) {
+	seeds := []uint64{36, 103, 104, 191} // these have failed
+	for seed := range long.Pick[uint64](10, 1000) {
+		seeds = append(seeds, seed)
+	}
+	for _, seed := range slices.Compact(slices.Sorted(slices.Values(seeds))) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			runFleet(t, func(t *testing.T, f *fleet) {
 				f.startInOutage("a", "b", "c")
@@ -51,7 +56,9 @@ func TestAnyChangesDuringAnOutageLoseNothing(t *testing.T) {
 					}
 					f.scrape(time.Duration(1+random.IntN(4)) * 5 * time.Second)
 				}
-				f.setFault(nil)
+				if f.setFault(nil); len(f.listNodes()) == 1 {
+					f.scrape(f.maxBackoff) // no peer's message ends its backoff
+				}
 				f.scrape(time.Minute)
 				f.checkComplete()
 				f.scrape(2 * time.Minute)
@@ -139,7 +146,7 @@ func TestNodeWithoutARouteSendsThroughAPeer(t *testing.T) {
 		if f.checkComplete(); a.status().Via == "" {
 			t.Errorf("a does not relay: %+v", a.status())
 		}
-		if err := a.Handlers()[0].WaitDelivered(t.Context()); err == nil {
+		if err := a.Handlers()[0].WaitOrdered(t.Context(), time.Time{}); err == nil {
 			t.Error("relayed samples count as delivered, so a new owner would not wait for them")
 		}
 		f.setFault(nil)

@@ -161,14 +161,20 @@ func (e *Endpoint) sendDirectly(ctx context.Context, recs []queue.Record) error 
 	return nil
 }
 
-// errRelayed is the result of WaitDelivered for records that a peer may still have.
+// errRelayed is the result of WaitOrdered for records that a peer may still have.
 var errRelayed = errors.New("records were passed to a peer, which may not have delivered them yet")
 
-// WaitDelivered returns nil once the receiver has accepted or rejected all records that were
-// appended before, except for those in side queues.
-func (e *Endpoint) WaitDelivered(ctx context.Context) error {
-	if err := e.main.Settled(ctx); err != nil {
-		return err
+// pollEvery is the time between two checks of a wait for the delivery.
+const pollEvery = 20 * time.Millisecond
+
+// WaitOrdered returns nil once the receiver has accepted or rejected all records that were
+// appended before, except for those in side queues. If written is not zero, only the records up to
+// that write time matter, and it is enough that the peers' newer records will wait for them.
+func (e *Endpoint) WaitOrdered(ctx context.Context, written time.Time) error {
+	for end := e.main.End(); e.main.Stats().Watermark < end && !e.isOrdered(written); {
+		if !sleep(ctx, pollEvery) {
+			return ctx.Err()
+		}
 	}
 	if time.Since(time.Unix(0, e.lastHandover.Load())) < 2*relayBackoff {
 		return errRelayed
@@ -188,7 +194,7 @@ func (e *Endpoint) WaitDurable(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, durableTimeout)
 	defer cancel()
 	for end := e.main.End(); !e.main.Kept(end); {
-		if !sleep(ctx, 20*time.Millisecond) {
+		if !sleep(ctx, pollEvery) {
 			return errNowhere
 		}
 	}

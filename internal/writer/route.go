@@ -90,20 +90,34 @@ func (e *Endpoint) stamp(recs []queue.Record) {
 	for i := range recs {
 		recs[i].Written, recs[i].Barrier = now.UnixMilli(), 0
 	}
-	cluster := e.cfg.Cluster
-	if cluster == nil || cluster.View == nil || !e.settings.Load().Order.Strict {
+	if !e.placesBarriers() {
 		return
 	}
 	r := &e.route
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if view, changed := cluster.View.Get(); changed != r.viewChanged {
+	if view, changed := e.cfg.Cluster.View.Get(); changed != r.viewChanged {
 		r.viewChanged = changed
 		r.barriers.SetView(view, now)
 	}
 	if barrier := r.barriers.Next(now); !barrier.IsZero() {
 		recs[0].Barrier = barrier.UnixMilli()
 	}
+}
+
+func (e *Endpoint) placesBarriers() bool {
+	return e.cfg.Cluster != nil && e.cfg.Cluster.View != nil && e.settings.Load().Order.Strict
+}
+
+// isOrdered reports whether the peers' new records will wait for those up to a write time.
+func (e *Endpoint) isOrdered(written time.Time) bool {
+	if written.IsZero() || !e.placesBarriers() {
+		return false
+	}
+	head := e.main.Head()
+	e.route.mu.Lock()
+	defer e.route.mu.Unlock()
+	return e.route.barriers.IsOrdered(written, head, time.Now())
 }
 
 func (r *route) repeatBarrier() {

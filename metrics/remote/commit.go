@@ -31,7 +31,12 @@ func (e *endpoint) commit(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	return e.work.commit(e)
+	begin := time.Now()
+	if err := e.work.commit(e); err != nil {
+		return err
+	}
+	e.commits.add(begin, time.Now())
+	return nil
 }
 
 // commit does it; the caller has the token.
@@ -187,13 +192,16 @@ func (e *endpoint) keepCommitting(done <-chan struct{}) {
 	}
 }
 
-// settle waits until everything that was appended before has been delivered or
-// refused.
+// settle implements telemetry.Deliverer for one endpoint.
 func (e *endpoint) settle(ctx context.Context) error {
 	if err := e.commit(ctx); err != nil {
 		return err
 	}
-	return e.WaitDelivered(ctx)
+	var written time.Time
+	if appended, ok := telemetry.FindLastAppend(ctx); ok {
+		written = e.commits.findWriteTime(appended)
+	}
+	return e.WaitOrdered(ctx, written)
 }
 
 // addMetadata puts the metadata of list into blocks of their own.

@@ -41,6 +41,7 @@ type endpoint struct {
 
 	committing chan struct{} // holds one token: who has it commits
 	work       work          // of who has the token
+	commits    commitTimes
 
 	mu      sync.Mutex
 	lanes   int

@@ -10,18 +10,17 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A receiver may refuse samples that are older than the newest it has. So a
-// node that gains a target keeps what it scrapes back until the node that had
-// it before says that nothing of it is on its way any more:
+// A receiver may reject samples that are older than the newest one of their series. So a node that
+// gains a target holds its samples until the previous owner reports that they cannot overtake its
+// own. These are delivered then, or wait in a queue for which the new owner's queue will wait:
 //
-//	old owner:  last slot ─ first slot that is not ours ─► all delivered? ──"given"──┐
-//	new owner:              first slot: scrape, park ── (next slot: scrape, park) ── let go
+//	old owner:  last slot ─ first slot of the new owner ─► ordered? ──message──┐
+//	new owner:              first slot: scrape, hold ─ (next: scrape, hold) ── release
 //
-// That takes a tenth of a second where nothing is backed up. After holdTime,
-// or when this node stops, it is let go without. Nothing is kept back from a
-// node that hears no notes: a dead one, or one of other software.
+// That takes about a tenth of a second. The hold also ends after holdTime, and when this node
+// stops. There is no hold for a previous owner that sends no messages, such as a dead node.
 //
-// What is parked is in memory only.
+// Held samples are in memory only.
 
 // holdTime is how long a target's first samples are kept back at most.
 const holdTime = 5 * time.Second
@@ -118,15 +117,19 @@ func (p *Pool) finishLocked() {
 	}
 }
 
-// deliver waits until all that was appended is delivered, and says so. If that
-// takes too long nobody waits for the word any more.
+// deliver notifies the new owners once their samples cannot overtake those of this node. After
+// holdTime they wait no longer.
 func (p *Pool) deliver(list ...parting) {
 	ctx, cancel := context.WithTimeout(context.Background(), holdTime)
 	defer cancel()
 	p.mu.Lock()
 	sink := p.sink
 	p.mu.Unlock()
-	if err := telemetry.Delivered(ctx, sink); err != nil {
+	var appended int64
+	for _, x := range list {
+		appended = max(appended, x.t.turnEnded.Load())
+	}
+	if err := telemetry.Delivered(telemetry.WithLastAppend(ctx, time.Unix(0, appended)), sink); err != nil {
 		return
 	}
 	p.mu.Lock()

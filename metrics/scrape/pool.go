@@ -448,7 +448,7 @@ func (p *Pool) getLocked(j *job) {
 	p.wg.Add(1)
 	end := func(r walk.Result) {
 		p.settle(j, r)
-		close(done)
+		j.t.endTurn(done)
 		p.wg.Done()
 	}
 	p.loop.Get(&fetch.Request{
@@ -493,7 +493,7 @@ func (p *Pool) turnLocked(t *target, work func()) {
 	before, done := t.turn, make(chan struct{})
 	t.turn = done
 	p.wg.Go(func() {
-		defer close(done)
+		defer t.endTurn(done)
 		if before != nil {
 			<-before
 		}

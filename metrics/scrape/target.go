@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/common/model"
@@ -264,6 +265,8 @@ type target struct {
 	size        int    // bytes of the last body as it came
 	contentType string // of the last body
 
+	turnEnded atomic.Int64 // end of the latest turn, Unix ns; the turn has appended its samples by then
+
 	mu     sync.Mutex // held while a page is worked on; guards memory
 	memory walk.Memory
 
@@ -289,6 +292,12 @@ func (t *target) isDone() bool {
 	default:
 		return false
 	}
+}
+
+// endTurn records the end of a turn and closes its channel.
+func (t *target) endTurn(done chan struct{}) {
+	t.turnEnded.Store(time.Now().UnixNano())
+	close(done)
 }
 
 // forget gives up what is remembered, without marking anything as ended. It
