@@ -20,7 +20,8 @@ import (
 // The log's own cursor cannot pass a series that waits for long. So what is settled
 // behind it is written down as well: the next process does not ask for it again.
 //
-// Invariant: while anything of a series is here, nothing of it is sent by a lane.
+// Invariant: while anything of a series is here, nothing of it is sent by a lane, except
+// to find the end of a conflict (conflicts_series.go).
 type apart struct {
 	marks
 	e      *Endpoint
@@ -91,10 +92,13 @@ func (x *apart) take(p []Piece, s *search) {
 }
 
 // divert keeps the pieces of p whose series are set apart, and returns the others.
-func (x *apart) divert(p []Piece) (others []Piece) {
+func (x *apart) divert(p []Piece) (others []Piece) { return x.divertTried(p, false) }
+
+// divertTried is like divert. tried is true if p was rejected with a conflict.
+func (x *apart) divertTried(p []Piece, tried bool) (others []Piece) {
 	x.diverting.RLock()
 	defer x.diverting.RUnlock()
-	mine, others := x.divide(p)
+	mine, others := x.divide(p, tried)
 	x.keep(mine)
 	return others
 }

@@ -189,13 +189,14 @@ func (e *Endpoint) confirmConflict(q Piece, a Answer) {
 	}
 }
 
-// evictConflicts drops the pieces of series that were set apart before the second writer of their
-// group was found. The later pieces of these series are sent at once. The result reports whether
-// there were any.
+// evictConflicts drops the obsolete pieces: those that were set apart before the second writer of
+// their group was found, and those that a newer piece has passed. The later pieces of these series
+// are sent at once. The result reports whether there were any.
 func (x *apart) evictConflicts() bool {
 	var obsolete []Piece
-	for _, p := range x.held.of {
-		if until, known := x.e.conflicts.findEnd(p[0].Group); known && p[0].Time <= until {
+	for series, p := range x.held.of {
+		until, _ := x.e.conflicts.findEnd(p[0].Group)
+		if until = max(until, x.findObsolete(series)); until > 0 && p[0].Time <= until {
 			old, _ := splitAt(p, until)
 			obsolete = append(obsolete, old...)
 		}

@@ -19,8 +19,18 @@ import (
 // newProbeLimiter returns the limit of rejected probes.
 func newProbeLimiter() *rate.Limiter { return rate.NewLimiter(10, 50) }
 
-// deliverBatch is like deliver, but sends the groups in conflict after the others.
+// deliverBatch is like deliver, but sends series and groups in conflict in requests of their own.
 func (e *Endpoint) deliverBatch(ctx context.Context, b batch, j job) (whole bool, err error) {
+	b, divided, err := e.trySuspectedSeries(ctx, b, j)
+	if err != nil {
+		return false, err
+	}
+	whole, err = e.deliverGroups(ctx, b, j)
+	return whole && !divided, err
+}
+
+// deliverGroups is like deliver, but sends the groups in conflict after the others.
+func (e *Endpoint) deliverGroups(ctx context.Context, b batch, j job) (whole bool, err error) {
 	if e.conflicts.countOngoing() == 0 {
 		return e.deliver(ctx, b, j)
 	}

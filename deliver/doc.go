@@ -19,8 +19,8 @@
 // receiver fail, are set apart: they have a log of their own, and are asked for
 // again now and then, while the others go on.
 //
-// Series with a second writer are not set apart, so that their new samples never wait behind
-// rejected ones (conflicts_send.go). Barriers hold records back for other queues (gate.go), and
+// The new samples of series with a second writer never wait behind rejected ones
+// (conflicts_send.go and conflicts_series.go). Barriers hold records back for other queues (gate.go), and
 // Export moves them to another node.
 //
 // An endpoint lives as New ─► Open ─► Run … Drain ─► Close. Everything in this

@@ -41,6 +41,8 @@ type mark struct {
 	noted int64 // the last of them that was noted in the log
 
 	behind int // pieces that were out of order, one after the other
+
+	conflict seriesConflict
 }
 
 const (
@@ -75,7 +77,7 @@ func (x *marks) release(p []Piece) {
 	defer x.mu.Unlock()
 	for series, n := range piecesOf(p) {
 		m := x.of[series]
-		*m = mark{waiting: m.waiting - n, apart: m.apart, last: m.last, wait: firstAsk}
+		*m = mark{waiting: m.waiting - n, apart: m.apart, last: m.last, wait: firstAsk, conflict: m.conflict}
 		if m.waiting == 0 && m.apart {
 			m.apart = false
 			x.many--
@@ -153,13 +155,14 @@ func (x *marks) inherit(q Piece, lane uint16, ends []int64, now time.Time) {
 }
 
 // divide returns the pieces of p whose series are set apart, and which wait from now
-// on, and the others.
-func (x *marks) divide(p []Piece) (mine, others []Piece) {
+// on, and the others. tried is true if p was rejected with a conflict.
+func (x *marks) divide(p []Piece, tried bool) (mine, others []Piece) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, q := range p {
 		if m := x.of[q.Series]; m != nil && m.apart {
 			m.waiting++
+			m.conflict.untried = m.conflict.untried || !tried
 			mine = append(mine, q)
 		} else {
 			others = append(others, q)

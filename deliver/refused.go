@@ -176,6 +176,9 @@ func (e *Endpoint) giveUp(s *search) {
 			if e.apart.strike(p.Series, r.answer.Blame, s.certain && s.bad >= manyRejected, time.Now()) {
 				names = append(names, e.signal.Name(p))
 			}
+			if s.certain || !r.answer.Conflict { // otherwise this node's own request may be the cause
+				e.apart.noteCause(p.Series, r.answer.Conflict)
+			}
 		}
 	}
 	if s.certain && s.bad >= manyRejected {

@@ -228,10 +228,7 @@ func (e *Endpoint) post(ctx context.Context, b batch, try Try) Answer {
 
 // sift returns b without the items that are too old and the series that are set apart.
 func (e *Endpoint) sift(b batch) batch {
-	if age := e.settings.Load().MaxAge; age > 0 {
-		b = e.dropOlder(b, time.Now().Add(-age).UnixMilli())
-	}
-	if !b.empty() && e.apart.any() {
+	if b = e.dropExpired(b); !b.empty() && e.apart.any() {
 		p := e.cut(b)
 		if rest := e.apart.divert(p); len(rest) < len(p) {
 			b = batch{pieces: rest}
@@ -240,8 +237,13 @@ func (e *Endpoint) sift(b batch) batch {
 	return b
 }
 
-// dropOlder returns b without the items that are older than cutoff, in Unix ms.
-func (e *Endpoint) dropOlder(b batch, cutoff int64) batch {
+// dropExpired returns b without the items that are older than Settings.MaxAge.
+func (e *Endpoint) dropExpired(b batch) batch {
+	age := e.settings.Load().MaxAge
+	if age <= 0 {
+		return b
+	}
+	cutoff := time.Now().Add(-age).UnixMilli()
 	if b.records != nil && !slices.ContainsFunc(b.records, func(r queue.Record) bool { return r.MinTime < cutoff }) {
 		return b
 	}

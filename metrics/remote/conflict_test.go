@@ -21,6 +21,7 @@ type contest struct {
 	targets, series int
 	canary          bool          // the targets have scrape_duration_seconds
 	lead            time.Duration // of the second scraper's timestamps
+	stride          int           // the second writer has only every such series; 0: all
 }
 
 // listSeries returns the series of a target.
@@ -46,7 +47,9 @@ func (c *contest) scrapeAll(contested func(target int) bool) int64 {
 			if n%5 == 0 || n == c.series {
 				p.V = 2
 			}
-			rival.Points = append(rival.Points, p)
+			if c.stride == 0 || n%c.stride == 0 && n < c.series {
+				rival.Points = append(rival.Points, p)
+			}
 		}
 		if contested(target) {
 			c.m.Write(rival)
@@ -108,6 +111,37 @@ func TestFreshSamplesArriveAfterAConflict(t *testing.T) {
 		f("large targets", contest{targets: 4, series: 5000, canary: true})
 		f("many targets", contest{targets: 4000, series: 2, canary: true})
 	}
+}
+
+// The second writer has only some series of each target, for a short or a long time.
+func TestFreshSamplesArriveAfterAConflictOfSingleSeries(t *testing.T) {
+	f := func(c contest, every time.Duration, scrapes int) {
+		for _, kind := range []receivers.Kind{receivers.Prometheus, receivers.Mimir} {
+			t.Run(fmt.Sprintf("%s/%d/%s/%s/%d", kind.Name, c.stride, c.lead, every, scrapes), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					c.trial = &trial{m: receivers.New(receivers.Config{Kind: kind}), every: every, rig: newRig(t, nil)}
+					defer c.end()
+					c.rcv.answers(func(w http.ResponseWriter, q request) bool { return c.m.Answer(w, q.header, q.points) })
+					all, none := func(int) bool { return true }, func(int) bool { return false }
+					for range scrapes {
+						c.scrapeAll(all)
+					}
+					for scrape := range 4 {
+						if n := c.countAbsent(c.scrapeAll(none), all); n > 0 {
+							t.Errorf("%d series lack scrape %d after the conflict", n, scrape)
+						}
+					}
+					if s := c.Status()[0]; s.Apart > 0 || s.Lag > 0 {
+						t.Errorf("status in the end: %+v", s)
+					}
+				})
+			})
+		}
+	}
+	f(contest{targets: 1, series: 200, stride: 200, canary: true}, 2*time.Second, 40)
+	f(contest{targets: 2, series: 100, stride: 10, canary: true}, 2*time.Second, 3)
+	f(contest{targets: 2, series: 100, stride: 10, canary: true, lead: time.Millisecond}, 2*time.Second, 40)
+	f(contest{targets: 5, series: 200, stride: 10, canary: true, lead: time.Millisecond}, 15*time.Second, 12)
 }
 
 // Two different targets have the same job and instance, so their reports collide, and some series

@@ -1,0 +1,87 @@
+package deliver
+
+import "context"
+
+// Single series of a group may have a second writer too. They are set apart like other rejected
+// series, where their new samples would wait behind the rejected ones. So a lane first tries the
+// new samples of all such series in one request. If that is rejected, they are set apart as usual.
+// If it is accepted, the conflict has ended, and the samples that still wait are obsolete.
+//
+// Invariant: only samples that were in a rejected request become obsolete.
+
+// A seriesConflict is the state of a series that was rejected because of a second writer.
+type seriesConflict struct {
+	suspected bool
+	untried   bool  // a waiting piece has not been in any request
+	obsolete  int64 // the receiver has a newer piece than those up to this time
+}
+
+// trySuspectedSeries sends the new samples of series that are set apart because of a conflict.
+// It returns b without them. found is false if there were none.
+func (e *Endpoint) trySuspectedSeries(ctx context.Context, b batch, j job) (rest batch, found bool, err error) {
+	if !e.apart.any() {
+		return b, false, nil
+	}
+	b = e.dropExpired(b)
+	fresh, others := e.apart.partitionSuspected(e.cut(b))
+	if len(fresh) == 0 {
+		return b, false, nil
+	}
+	a, err := e.postUntilAnswered(ctx, fresh, j.forPart())
+	switch {
+	case err != nil:
+		return b, false, err
+	case a.Outcome == Taken:
+		e.apart.endConflicts(fresh)
+	case a.Outcome == Stored:
+	default:
+		others = append(others, e.apart.divertTried(fresh, a.Conflict)...)
+	}
+	return batch{pieces: others}, true, nil
+}
+
+// noteCause records whether the latest rejection of a series has shown a second writer.
+func (x *marks) noteCause(series uint64, conflict bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if m := x.of[series]; m != nil {
+		m.conflict.suspected = conflict
+	}
+}
+
+// partitionSuspected returns the pieces that may pass the waiting ones of their series, and the
+// others. Several pieces of a series may not, because a rejection would not concern them all.
+func (x *marks) partitionSuspected(p []Piece) (fresh, others []Piece) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	fresh, others = partition(p, func(q Piece) bool {
+		m := x.of[q.Series]
+		if m != nil && m.waiting == 0 {
+			m.conflict.untried = false
+		}
+		return m != nil && m.apart && m.conflict.suspected && !m.conflict.untried
+	})
+	count := piecesOf(fresh)
+	fresh, repeated := partition(fresh, func(q Piece) bool { return count[q.Series] == 1 })
+	return fresh, append(others, repeated...)
+}
+
+// endConflicts records that the receiver has accepted p ahead of the waiting pieces.
+func (x *marks) endConflicts(p []Piece) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, q := range p {
+		m := x.markLocked(q.Series)
+		if m.conflict.obsolete = q.Time; m.apart && m.waiting == 0 {
+			m.apart, m.strikes = false, 0
+			x.many--
+		}
+	}
+}
+
+// findObsolete returns the time up to which the waiting pieces of a series are obsolete, or 0.
+func (x *marks) findObsolete(series uint64) int64 {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.of[series].conflict.obsolete
+}
