@@ -86,7 +86,7 @@ func (b *backlog) buildSettings(from StoreSettings) writer.Settings {
 	switch {
 	case b.isAside():
 		s.Delivery.MaxAge = keepFor
-	case b.signal == wire.Metrics:
+	case b.signal == wire.Metrics && !b.store.cfg.Unordered:
 		s.Order = order.ForSamples(time.Hour)
 	}
 	return s

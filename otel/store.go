@@ -36,6 +36,8 @@ type StoreConfig struct {
 	Flow     *live.Flow      // how much they are; may be nil
 	Cluster  *writer.Cluster // nil: the backlogs stay on this node
 	Quota    *writer.Quota   // shared with other Stores of the exporter; nil: one of its own
+
+	Unordered bool // metrics do not wait for the older ones of other nodes
 }
 
 // StoreSettings may be replaced while a Store runs.

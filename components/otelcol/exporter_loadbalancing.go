@@ -116,7 +116,7 @@ func (k *kind) balancer(env kinds.Env, args any) (kinds.Instance[any], error) {
 	b := &balancer{kind: k, env: env, finder: cell.New[finder](nil), to: cell.New(balance.Members{})}
 	b.engine = balance.New(balance.Config{
 		Name: env.ID, Dir: env.Dir, Factory: export.GRPC, Members: b.to,
-		Log: env.Log, Registry: env.Registry, Drain: env.Drain, Live: env.Live, Flow: env.Flow,
+		Log: env.Log, Registry: env.Registry, Drain: env.Drain, Live: env.Live, Flow: env.Flow, Cluster: delivery.NewCluster(env),
 	}, balance.Settings{})
 	b.Component = delivery.Component{Engine: b.engine, ID: env.ID, Items: "items"}
 	if err := b.Update(args); err != nil {
@@ -156,7 +156,9 @@ func (b *balancer) Update(args any) error {
 // queueing returns what is said about queues and retries, for all members or in the block
 // of the protocol.
 func queueing(m, otlp values, extensions []*otel.Extension) otel.StoreSettings {
-	p := plan{extensions: extensions, values: values{"sending_queue": otlp["sending_queue"], "retry_on_failure": otlp["retry_on_failure"]}}
+	p := plan{extensions: extensions, values: values{
+		"sending_queue": otlp["sending_queue"], "retry_on_failure": otlp["retry_on_failure"], "headers": otlp["headers"],
+	}}
 	if m["sending_queue"] != nil {
 		p.values["sending_queue"] = m["sending_queue"]
 	}

@@ -41,6 +41,8 @@ type Config struct {
 	Drain    time.Duration // how long Run delivers what is left after its ctx is done
 	Live     *live.Feed    // told of the data; may be nil
 	Flow     *live.Flow    // how much they are; may be nil
+
+	Cluster *writer.Cluster // nil: the backlogs stay on this node
 }
 
 // Members are those who share the data.

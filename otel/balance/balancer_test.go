@@ -22,6 +22,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/otel"
 )
 
@@ -86,8 +87,13 @@ func (s *site) factory() component.Factory {
 
 // start runs a Balancer that keeps its logs in dir, until stop is called.
 func (s *site) start(t *testing.T, dir string) (b *Balancer, stop func()) {
+	return s.startNode(t, dir, nil)
+}
+
+// startNode is like start for a node of a cluster.
+func (s *site) startNode(t *testing.T, dir string, cluster *writer.Cluster) (b *Balancer, stop func()) {
 	b = New(Config{
-		Name: "test", Dir: dir, Drain: time.Minute, Factory: s.factory, Members: s.members, Registry: prometheus.NewRegistry(), Log: slog.New(slog.DiscardHandler),
+		Name: "test", Dir: dir, Cluster: cluster, Drain: time.Minute, Factory: s.factory, Members: s.members, Registry: prometheus.NewRegistry(), Log: slog.New(slog.DiscardHandler),
 	}, Settings{
 		Keys:     Keys{Routing: ByTrace},
 		Store:    otel.StoreSettings{Lanes: 2, MinBackoff: 100 * time.Millisecond, MaxBackoff: time.Second},
@@ -218,6 +224,39 @@ func TestANodeThatLeavesGivesAwayWhatWaitsForItself(t *testing.T) {
 		time.Sleep(500 * time.Millisecond)
 		if stop(); len(s.spans) != 20 {
 			t.Errorf("%d of 20 spans have arrived", len(s.spans))
+		}
+	})
+}
+
+// Both members are down when a node stops. Its peer delivers the spans, each to its member.
+func TestStoppingNodeHandsItsQueuesToAPeer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(owner.Member{Name: "a"}, owner.Member{Name: "b"})
+		s.down = map[string]bool{"a": true, "b": true}
+		taker, stopTaker := s.start(t, t.TempDir())
+		defer stopTaker()
+		giver, stopGiver := s.startNode(t, t.TempDir(), &writer.Cluster{
+			Self: "giver", Peers: func() []string { return []string{"taker"} }, HandoverTimeout: time.Minute,
+			Send: func(_ string, message []byte) { taker.Told("giver", message) },
+			Call: func(ctx context.Context, _ string, request []byte) error { return taker.ReceiveBacklog(ctx, request) },
+		})
+		const traces = 20
+		for trace := range uint64(traces) {
+			if err := errors.Join(giver.Door().Traces(t.Context(), span(trace, 2*trace)), taker.Door().Traces(t.Context(), span(trace, 2*trace+1))); err != nil {
+				t.Fatal(err)
+			}
+		}
+		stopGiver()
+		s.mu.Lock()
+		clear(s.down)
+		s.mu.Unlock()
+		time.Sleep(5 * time.Second)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		for trace := range uint64(traces) {
+			if s.spans[2*trace] != 1 || s.spans[2*trace+1] != 1 || len(s.nodes[trace]) != 1 {
+				t.Errorf("trace %d: its spans have arrived %d and %d times, at %v", trace, s.spans[2*trace], s.spans[2*trace+1], s.nodes[trace])
+			}
 		}
 	})
 }

@@ -40,7 +40,7 @@ func (b *Balancer) begin(name string) *member {
 	m.registry = prometheus.WrapRegistererWith(prometheus.Labels{"member": name}, m.meters)
 	m.store = otel.NewStore(otel.StoreConfig{
 		URL: name, Dir: m.dir, Log: m.log, Registry: m.registry, Drain: b.cfg.Drain, Live: b.cfg.Live, Flow: b.cfg.Flow,
-		Quota: b.quota,
+		Quota: b.quota, Cluster: connectMember(b.cfg.Cluster, name), Unordered: true,
 	}, m.gate, b.settings.Store)
 
 	ctx, cancel := context.WithCancel(context.Background())
