@@ -41,6 +41,10 @@ type apart struct {
 	held    held          // what was read from log and is not settled; run's alone
 	last    chan struct{} // closed when everything is to be asked for once more
 	asked   chan struct{} // closed when that is done
+
+	ctx            context.Context // of run
+	stop           func()
+	beginLastRound func() // closes last
 }
 
 const (
@@ -57,8 +61,8 @@ const (
 	perInherited = 4
 
 	// While draining everything is asked for once more.
-	lastBudget   = 500 // requests
-	lastPatience = 10 * time.Second
+	lastBudget  = 500 // requests
+	lastTimeout = 10 * time.Second
 
 	// apartSuffix is that of the log's directory. No endpoint has a name with a dot.
 	apartSuffix = ".apart"
@@ -80,6 +84,8 @@ func (x *apart) init(e *Endpoint) {
 	x.of = map[uint64]*mark{}
 	x.last, x.asked, x.opened = make(chan struct{}), make(chan struct{}), make(chan struct{})
 	x.budget.full = apartBudget
+	x.ctx, x.stop = context.WithCancel(context.Background())
+	x.beginLastRound = sync.OnceFunc(func() { close(x.last) })
 }
 
 // take sets the series of p apart, with p, which s has not settled.
@@ -103,8 +109,9 @@ func (x *apart) divertTried(p []Piece, tried bool) (others []Piece) {
 	return others
 }
 
-// run asks for what is here until ctx is done, or last is closed.
-func (x *apart) run(ctx context.Context) {
+// run sends the waiting pieces until stop or beginLastRound is called.
+func (x *apart) run() {
+	ctx := x.ctx
 	defer close(x.asked)
 	look := time.NewTicker(firstAsk)
 	defer look.Stop()
@@ -122,7 +129,7 @@ func (x *apart) run(ctx context.Context) {
 		case <-x.last:
 			x.read()
 			x.budget.renew(lastBudget)
-			ctx, cancel := context.WithTimeout(ctx, lastPatience)
+			ctx, cancel := context.WithTimeout(ctx, lastTimeout)
 			defer cancel()
 			x.ask(ctx, time.Now().Add(lastAsk))
 			return

@@ -6,31 +6,31 @@ import (
 	"time"
 )
 
-// errGivenUp means that the drain has ended early.
-var errGivenUp = errors.New("the receiver keeps failing while the rest is delivered")
+// errDrainAbandoned means that the drain has ended early.
+var errDrainAbandoned = errors.New("the receiver keeps failing while the rest is delivered")
 
 // A drain ends after this many consecutive failures over this time. The receiver may be
 // restarting together with this process.
 const (
 	maxDrainFailures = 3
-	drainPatience    = 3 * time.Second
+	drainFailureTime = 3 * time.Second
 )
 
-// pause waits before the next attempt. Unless the receiver has asked for the wait, it ends early
+// waitBackoff waits before the next attempt. Unless the receiver has asked for the wait, it ends early
 // when the drain begins, after RetryNow, and when another lane reaches the receiver.
-func (e *Endpoint) pause(ctx context.Context, a Answer, attempt int) error {
+func (e *Endpoint) waitBackoff(ctx context.Context, a Answer, attempt int) error {
 	e.load.retried.Add(1)
 	streak, lasting, tell := e.health.fail(a)
 	if tell {
 		e.logFailure(a)
 	}
-	ending, well := e.ending, e.health.wellAgain()
-	_, retry := e.retries.Get()
+	ending, well := e.drain.begun, e.health.wellAgain()
+	_, retry := e.control.retries.Get()
 	select {
 	case <-ending:
-		if streak >= maxDrainFailures && lasting >= drainPatience {
-			signal(e.quit)
-			return errGivenUp
+		if streak >= maxDrainFailures && lasting >= drainFailureTime {
+			signal(e.drain.abandoned)
+			return errDrainAbandoned
 		}
 		ending, attempt = nil, min(attempt, streak-1)
 	default:
@@ -56,7 +56,7 @@ func (e *Endpoint) pause(ctx context.Context, a Answer, attempt int) error {
 }
 
 // RetryNow ends the backoff of all lanes, except waits that the receiver has asked for.
-func (e *Endpoint) RetryNow() { e.retries.Set(struct{}{}) }
+func (e *Endpoint) RetryNow() { e.control.retries.Set(struct{}{}) }
 
 // logFailure logs that the receiver fails.
 func (e *Endpoint) logFailure(a Answer) {

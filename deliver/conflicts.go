@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"golang.org/x/time/rate"
 )
 
 const (
@@ -24,6 +26,13 @@ type conflicts struct {
 	byGroup map[uint64]conflict
 	ongoing int
 	swept   time.Time
+
+	probeLimiter  *rate.Limiter // of rejected probes
+	canaryLimiter *rate.Limiter // of requests with canaries, which is about one per group
+}
+
+func (c *conflicts) init() {
+	c.probeLimiter, c.canaryLimiter = rate.NewLimiter(10, 50), rate.NewLimiter(100, 5000)
 }
 
 // A conflict is the state of one group.

@@ -3,8 +3,6 @@ package deliver
 import (
 	"cmp"
 	"slices"
-
-	"golang.org/x/time/rate"
 )
 
 // A group has a second writer if this many of its series are rejected alone.
@@ -13,9 +11,6 @@ const (
 	minWitnesses    = 8  // a smaller group without a canary is searched series by series
 	canaryWitnesses = 8  // in addition to a canary that is out of order
 )
-
-// newCanaryLimiter returns the limit of requests with canaries, which is about one per group.
-func newCanaryLimiter() *rate.Limiter { return rate.NewLimiter(100, 5000) }
 
 // findConflicts examines p, which was rejected with the conflict a, for groups with a second
 // writer. It settles their pieces without a request for each series, and returns the others.
@@ -26,7 +21,7 @@ func (e *Endpoint) findConflicts(s *search, p []Piece, a Answer) (rest []Piece, 
 		return e.findConflictsByWitnesses(s, p, a)
 	}
 	defer func(spend func() bool) { s.spend = spend }(s.spend)
-	s.spend = e.canaryLimiter.Allow // the search for single series may have spent its budget
+	s.spend = e.conflicts.canaryLimiter.Allow // the search for single series may have spent its budget
 	s.try(canaries)
 	rejections := findCanaryRejections(s.refused, canaries)
 	if len(rejections) == 0 && len(s.left) == 0 {

@@ -4,8 +4,6 @@ import (
 	"context"
 	"slices"
 	"time"
-
-	"golang.org/x/time/rate"
 )
 
 // The series of a group in conflict are never queued: the receiver would reject their old samples
@@ -15,9 +13,6 @@ import (
 //
 // A rejection does not say whether some groups of the request have recovered, so groups are also
 // probed one by one.
-
-// newProbeLimiter returns the limit of rejected probes.
-func newProbeLimiter() *rate.Limiter { return rate.NewLimiter(10, 50) }
 
 // deliverBatch is like deliver, but sends series and groups in conflict in requests of their own.
 func (e *Endpoint) deliverBatch(ctx context.Context, b batch, j job) (whole bool, err error) {
@@ -82,7 +77,7 @@ func (e *Endpoint) sendConflicting(ctx context.Context, p []Piece, j job) (recov
 		}
 		b := a
 		// A probe is free after one that has found a recovered group.
-		if len(probe) < len(p) && (allowed || e.probeLimiter.Allow()) {
+		if len(probe) < len(p) && (allowed || e.conflicts.probeLimiter.Allow()) {
 			e.conflicts.update(group[0].Group, func(x *conflict) { x.probed = time.Now() })
 			if b, err = e.postUntilAnswered(ctx, probe, j); err != nil {
 				return nil, err
@@ -117,7 +112,7 @@ func (e *Endpoint) postUntilAnswered(ctx context.Context, p []Piece, j job) (Ans
 		if err != nil || a.Outcome != Failed && a.Outcome != Barred {
 			return a, err
 		}
-		if err := e.pause(ctx, a, try.Before); err != nil || (a.Broken || a.Throttled) && try.Before >= 2 {
+		if err := e.waitBackoff(ctx, a, try.Before); err != nil || (a.Broken || a.Throttled) && try.Before >= 2 {
 			return a, err
 		}
 	}

@@ -23,22 +23,22 @@ func (e *Endpoint) dispatch(ctx context.Context) {
 // A dispatcher is the state of one call of dispatch.
 type dispatcher struct {
 	*Endpoint
-	replay []parcel
+	replay []queuedRecord
 	room   room
 }
 
 // countLanes returns the number of lanes at the time when p was written.
-func (p parcel) countLanes() int { return max(1, int(p.Lanes)) }
+func (p queuedRecord) countLanes() int { return max(1, int(p.Lanes)) }
 
 // readRecord returns the next record to send, or false when ctx is done.
-func (d *dispatcher) readRecord(ctx context.Context) (p parcel, ok bool) {
+func (d *dispatcher) readRecord(ctx context.Context) (p queuedRecord, ok bool) {
 	if len(d.replay) > 0 {
 		p, d.replay, ok = d.replay[0], d.replay[1:], true
 	}
 	for !ok {
 		entry, err := d.log.Next(ctx)
 		if err != nil {
-			return parcel{}, false
+			return queuedRecord{}, false
 		}
 		p, ok = d.admit(entry)
 	}
@@ -46,15 +46,15 @@ func (d *dispatcher) readRecord(ctx context.Context) (p parcel, ok bool) {
 }
 
 // admit makes a record pending. It drops an unreadable record and returns false.
-func (e *Endpoint) admit(entry queue.Entry) (parcel, bool) {
+func (e *Endpoint) admit(entry queue.Entry) (queuedRecord, bool) {
 	items, err := e.signal.Open(entry.Record)
 	if err != nil {
 		e.cfg.Log.Error("discard a record of the log", "err", err, "kind", entry.Kind, "bytes", len(entry.Payload))
 		e.signal.Dropped([]queue.Record{entry.Record}, UnreadableReason)
 		e.log.Ack(entry.Seq)
-		return parcel{}, false
+		return queuedRecord{}, false
 	}
-	p, written := parcel{Entry: entry, items: items}, int64(0)
+	p, written := queuedRecord{Entry: entry, items: items}, int64(0)
 	if e.cfg.Came != nil {
 		written = e.cfg.Came(entry.Record)
 	}
@@ -68,19 +68,19 @@ func (e *Endpoint) admit(entry queue.Entry) (parcel, bool) {
 }
 
 // acknowledge removes records from the queue. With exported, they have moved to another node.
-func (e *Endpoint) acknowledge(list []parcel, exported bool) {
+func (e *Endpoint) acknowledge(list []queuedRecord, exported bool) {
 	seqs := make([]uint64, len(list))
 	for i, p := range list {
 		seqs[i] = p.Seq
 	}
 	e.pending.remove(list, exported)
 	e.log.Ack(seqs...)
-	signal(e.acked)
+	signal(e.drain.acked)
 }
 
 // runLanes delivers first and the following records with the same number of lanes.
 // It returns the first record with another number.
-func (d *dispatcher) runLanes(ctx context.Context, first parcel) (_ parcel, ok bool) {
+func (d *dispatcher) runLanes(ctx context.Context, first queuedRecord) (_ queuedRecord, ok bool) {
 	var senders sync.WaitGroup
 	defer senders.Wait()
 	lanes := make([]*lane, first.countLanes())
@@ -103,7 +103,7 @@ func (d *dispatcher) runLanes(ctx context.Context, first parcel) (_ parcel, ok b
 			})
 		}
 		if !lanes[i].put(ctx, p, d.settings.Load().Capacity) {
-			return parcel{}, false
+			return queuedRecord{}, false
 		}
 		if p, ok = d.readRecord(ctx); !ok || p.countLanes() != len(lanes) {
 			return p, ok
@@ -117,7 +117,7 @@ func (d *dispatcher) serveLane(ctx context.Context, ln *lane) error {
 	resent := true
 	for {
 		if d.cfg.Wait != nil {
-			ln.gather(ctx, d.limit(), d.ending)
+			ln.gather(ctx, d.limit(), d.drain.begun)
 		}
 		list := ln.take(ctx, d.newMergeRule)
 		if len(list) == 0 {

@@ -10,9 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/time/rate"
-
-	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/queue"
 	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/vfs"
@@ -86,23 +83,11 @@ type Endpoint struct {
 	refusals ledger
 	past     status.Hour
 
-	conflicts     conflicts
-	probeLimiter  *rate.Limiter
-	canaryLimiter *rate.Limiter
+	conflicts conflicts
+	control   senderControl
+	drain     drain
 
-	resentBelow uint64               // earlier records may have been sent already
-	retries     *cell.Cell[struct{}] // set by RetryNow
-	suspensions chan suspension
-	interrupts  chan struct{}
-	finished    chan struct{} // closed when the senders have ended for good
-	stopApart   func()        // ends the requests for series that are set apart
-	apartCtx    context.Context
-	beginDrain  sync.Once
-	askApart    sync.Once
-
-	acked  chan struct{} // signal: something more is settled
-	ending chan struct{} // closed when Drain begins
-	quit   chan struct{} // signal: draining is of no use
+	resentBelow uint64 // earlier records may have been sent already
 }
 
 // openEvery is the time between attempts to open a log that another process
@@ -117,18 +102,10 @@ func New(cfg Config, signal Signal, s Settings) *Endpoint {
 		opened: make(chan struct{}),
 		budget: budget{full: 2000},
 		health: health{healthy: time.Now(), well: make(chan struct{})},
-		acked:  make(chan struct{}, 1),
-		ending: make(chan struct{}),
-		quit:   make(chan struct{}, 1),
-
-		probeLimiter:  newProbeLimiter(),
-		canaryLimiter: newCanaryLimiter(),
-		retries:       cell.New(struct{}{}),
-		suspensions:   make(chan suspension),
-		interrupts:    make(chan struct{}, 1),
-		finished:      make(chan struct{}),
 	}
-	e.apartCtx, e.stopApart = context.WithCancel(context.Background())
+	e.conflicts.init()
+	e.control.init()
+	e.drain.init()
 	e.apart.init(e)
 	e.gate.init()
 	e.pending.init()
@@ -228,53 +205,10 @@ func (e *Endpoint) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { e.log.Run(ctx) })
 	wg.Go(func() { e.apart.maintain(ctx) })
-	wg.Go(func() { e.apart.run(e.apartCtx) })
+	wg.Go(func() { e.apart.run() })
 	e.runSenders(ctx)
-	e.stopApart()
+	e.apart.stop()
 	wg.Wait()
-}
-
-// tellOfDraining is after how long people who wait for the end are told why.
-const tellOfDraining = time.Second
-
-// Drain waits until everything is delivered, for Config.Drain at most, and not
-// while the receiver does nothing but fail. Before each look it calls flush. What is
-// set apart is asked for once more.
-func (e *Endpoint) Drain(flush func() error) { e.DrainFor(context.Background(), e.cfg.Drain, flush) }
-
-// DrainFor is like Drain with another time limit, and also ends with ctx. It may be called again.
-func (e *Endpoint) DrainFor(ctx context.Context, limit time.Duration, flush func() error) {
-	e.beginDrain.Do(func() {
-		e.health.restart() // earlier failures say nothing about the drain
-		close(e.ending)
-	})
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	deadline, slow := ctx.Done(), time.After(tellOfDraining)
-	for {
-		if err := flush(); err != nil {
-			return
-		}
-		if e.log.Stats().Records == 0 {
-			break
-		}
-		select {
-		case <-e.acked:
-		case <-slow:
-			e.cfg.Log.Info("delivering what is left before the end; what the receiver does not take by then goes to a peer or stays on disk",
-				e.cfg.Items, e.log.Stats().Items, "until", time.Now().Add(limit-tellOfDraining).Round(time.Second))
-		case <-e.quit:
-			signal(e.quit) // for a further drain
-			return
-		case <-deadline:
-			return
-		}
-	}
-	e.askApart.Do(func() { close(e.apart.last) })
-	select {
-	case <-e.apart.asked:
-	case <-deadline:
-	}
 }
 
 // Close gives the logs back. Run must have returned.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/queue"
 )
 
@@ -16,14 +17,26 @@ const (
 	exportBytes = 8 << 20
 )
 
+// A senderControl has the requests of other goroutines to the senders.
+type senderControl struct {
+	retries     *cell.Cell[struct{}] // set by RetryNow
+	suspensions chan suspension
+	interrupts  chan struct{}
+	finished    chan struct{} // closed when the senders have ended for good
+}
+
+func (c *senderControl) init() {
+	*c = senderControl{cell.New(struct{}{}), make(chan suspension), make(chan struct{}, 1), make(chan struct{})}
+}
+
 // Suspend stops the delivery of the queue until resume is called. It returns when no request is
 // in progress. Run must have been started, and only one suspension may exist at a time.
 func (e *Endpoint) Suspend() (resume func()) {
 	s := suspension{stopped: make(chan struct{}), resumed: make(chan struct{})}
 	select {
-	case e.suspensions <- s:
+	case e.control.suspensions <- s:
 		<-s.stopped
-	case <-e.finished:
+	case <-e.control.finished:
 	}
 	return func() { close(s.resumed) }
 }
@@ -32,11 +45,11 @@ func (e *Endpoint) Suspend() (resume func()) {
 type suspension struct{ stopped, resumed chan struct{} }
 
 // Interrupt cancels the requests in progress and sends their records again at once.
-func (e *Endpoint) Interrupt() { signal(e.interrupts) }
+func (e *Endpoint) Interrupt() { signal(e.control.interrupts) }
 
 // runSenders runs dispatch until ctx is done, and restarts it after Interrupt and Suspend.
 func (e *Endpoint) runSenders(ctx context.Context) {
-	defer close(e.finished)
+	defer close(e.control.finished)
 	for ctx.Err() == nil {
 		sending, cancel := context.WithCancel(ctx)
 		done := make(chan struct{})
@@ -46,9 +59,9 @@ func (e *Endpoint) runSenders(ctx context.Context) {
 		}()
 		var s suspension
 		select {
-		case s = <-e.suspensions:
+		case s = <-e.control.suspensions:
 			e.gate.closeAndWait(suspendGrace)
-		case <-e.interrupts:
+		case <-e.control.interrupts:
 		case <-ctx.Done():
 		}
 		cancel()
@@ -106,11 +119,11 @@ func (e *Endpoint) Export(store func([]queue.Record) error) error {
 }
 
 // tryRead returns the next readable record of the queue, if there is one.
-func (e *Endpoint) tryRead() (parcel, bool) {
+func (e *Endpoint) tryRead() (queuedRecord, bool) {
 	for {
 		entry, ok := e.log.TryNext()
 		if !ok {
-			return parcel{}, false
+			return queuedRecord{}, false
 		}
 		if p, ok := e.admit(entry); ok {
 			return p, true
@@ -121,7 +134,7 @@ func (e *Endpoint) tryRead() (parcel, bool) {
 // ExportApart is like Export for the series that are set apart. It ends their delivery for good,
 // so it is for the shutdown only. The records get the given write time.
 func (e *Endpoint) ExportApart(written time.Time, store func([]queue.Record) error) error {
-	e.stopApart()
+	e.apart.stop()
 	<-e.apart.asked
 	x := &e.apart
 	for {

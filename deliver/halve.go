@@ -42,7 +42,7 @@ func (e *Endpoint) deliverHalves(ctx context.Context, b batch, j job, a Answer, 
 		return len(p) == 0 || a.Throttled && a.Size > largeItem && attempt-j.attempts >= 5 && e.isolate(p[0]), nil
 	}
 	if a.RetryAfter > 0 || a.Size <= largeRequest {
-		if err := e.pause(ctx, a, attempt); err != nil {
+		if err := e.waitBackoff(ctx, a, attempt); err != nil {
 			return true, err
 		}
 	}

@@ -33,7 +33,7 @@ func (e *Endpoint) newIsolator() func(Piece) bool {
 
 // extendBatch adds the next records of the lane to b if they can help to isolate an item, and
 // reports whether it has.
-func (e *Endpoint) extendBatch(b *batch, j job, a Answer, v *vain) bool {
+func (e *Endpoint) extendBatch(b *batch, j job, a Answer, v *responseStreak) bool {
 	if e.cfg.Isolate == nil || !a.Broken || j.readMore == nil || v.answers < failuresBeforeSearch ||
 		time.Since(v.extended) < lookaheadEvery || v.lookaheads >= maxLookaheads {
 		return false

@@ -8,8 +8,8 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// A parcel is a record of the log and the room that it takes in a request.
-type parcel struct {
+// A queuedRecord is a record of the queue with its size in a request.
+type queuedRecord struct {
 	queue.Entry
 	position
 	items  int
@@ -21,7 +21,7 @@ type parcel struct {
 // goroutine puts, another takes.
 type lane struct {
 	mu      sync.Mutex
-	waiting []parcel
+	waiting []queuedRecord
 	items   int
 	due     time.Time // the earliest of those that came since it was empty
 	ended   bool
@@ -45,7 +45,7 @@ func signal(c chan struct{}) {
 
 // put adds p once fewer than capacity items wait. It returns false if ctx is
 // done before that.
-func (ln *lane) put(ctx context.Context, p parcel, capacity int) bool {
+func (ln *lane) put(ctx context.Context, p queuedRecord, capacity int) bool {
 	for !ln.tryPut(p, capacity) {
 		select {
 		case <-ln.drawn:
@@ -59,7 +59,7 @@ func (ln *lane) put(ctx context.Context, p parcel, capacity int) bool {
 
 // tryPut adds p unless capacity items wait already. A single record of more than
 // that is taken where nothing waits.
-func (ln *lane) tryPut(p parcel, capacity int) bool {
+func (ln *lane) tryPut(p queuedRecord, capacity int) bool {
 	ln.mu.Lock()
 	defer ln.mu.Unlock()
 	if ln.items >= capacity || len(ln.waiting) >= capacity {
@@ -114,12 +114,12 @@ type mergeRule struct {
 }
 
 // joins reports whether p may follow first in a request. A request never spans a barrier.
-func (r mergeRule) joins(first, p parcel) bool {
+func (r mergeRule) joins(first, p queuedRecord) bool {
 	return first.Kind == r.kind && p.Kind == r.kind && p.tenant == first.tenant && p.barrier == first.barrier && p.written <= r.written
 }
 
 // take returns the records of the next request, or none when the lane has ended or ctx is done.
-func (ln *lane) take(ctx context.Context, rule func() mergeRule) []parcel {
+func (ln *lane) take(ctx context.Context, rule func() mergeRule) []queuedRecord {
 	for {
 		list, ended := ln.tryTake(rule(), nil)
 		if len(list) > 0 || ended {
@@ -135,7 +135,7 @@ func (ln *lane) take(ctx context.Context, rule func() mergeRule) []parcel {
 
 // tryTake is like take, but does not wait. If behind is not nil, the records must be able to
 // follow it in a request.
-func (ln *lane) tryTake(rule mergeRule, behind *parcel) (list []parcel, ended bool) {
+func (ln *lane) tryTake(rule mergeRule, behind *queuedRecord) (list []queuedRecord, ended bool) {
 	ln.mu.Lock()
 	defer ln.mu.Unlock()
 	if len(ln.waiting) == 0 || behind != nil && !rule.joins(*behind, ln.waiting[0]) {

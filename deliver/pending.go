@@ -15,18 +15,18 @@ import (
 // It is safe for concurrent use.
 type pending struct {
 	mu      sync.Mutex
-	records map[uint64]parcel // by sequence number
-	first   uint64            // the lowest sequence number, if it is still in records
-	last    position          // of the record that was read last
-	gap     bool              // earlier records may be on another node
-	unread  int64             // lower bound of the write times of unread records, Unix ms
+	records map[uint64]queuedRecord // by sequence number
+	first   uint64                  // the lowest sequence number, if it is still in records
+	last    position                // of the record that was read last
+	gap     bool                    // earlier records may be on another node
+	unread  int64                   // lower bound of the write times of unread records, Unix ms
 }
 
-func (p *pending) init() { p.records, p.gap, p.unread = map[uint64]parcel{}, true, 1 }
+func (p *pending) init() { p.records, p.gap, p.unread = map[uint64]queuedRecord{}, true, 1 }
 
 // add assigns a position to a record that was just read, and remembers the record. The first
 // record after a gap is a barrier. A record of unknown age takes the time of its predecessor.
-func (p *pending) add(rec parcel, written int64) parcel {
+func (p *pending) add(rec queuedRecord, written int64) queuedRecord {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	rec.position = position{cmp.Or(written, p.last.written), max(rec.Barrier, p.last.barrier)}
@@ -41,7 +41,7 @@ func (p *pending) add(rec parcel, written int64) parcel {
 }
 
 // remove forgets acknowledged records. With exported, they have moved to another node.
-func (p *pending) remove(list []parcel, exported bool) {
+func (p *pending) remove(list []queuedRecord, exported bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, rec := range list {
@@ -58,10 +58,10 @@ func (p *pending) remove(list []parcel, exported bool) {
 }
 
 // list returns the records in the order of the queue.
-func (p *pending) list() []parcel {
+func (p *pending) list() []queuedRecord {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.SortedFunc(maps.Values(p.records), func(a, b parcel) int { return cmp.Compare(a.Seq, b.Seq) })
+	return slices.SortedFunc(maps.Values(p.records), func(a, b queuedRecord) int { return cmp.Compare(a.Seq, b.Seq) })
 }
 
 // findFirst returns the position of the oldest record.

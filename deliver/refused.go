@@ -25,7 +25,7 @@ const (
 
 // newSearch returns a search that sends its requests to the receiver and spends the budget of the
 // endpoint. interrupted reports whether an outage or ctx has ended the search.
-func (e *Endpoint) newSearch(ctx context.Context, v *vain) (s *search, interrupted func() bool) {
+func (e *Endpoint) newSearch(ctx context.Context, v *responseStreak) (s *search, interrupted func() bool) {
 	s = &search{
 		now: time.Now().UnixMilli(), old: int(e.old.Load()), isolate: e.newIsolator(),
 		uneven: v.resent, certain: !v.resent && !v.lost, ends: v.ends,
@@ -52,7 +52,7 @@ func (e *Endpoint) newSearch(ctx context.Context, v *vain) (s *search, interrupt
 // that are rejected alone are dropped. Series that make the receiver fail are set apart, and so
 // is the rest when the budget ends. The result must be sent again after a pause, because the
 // receiver accepts nothing now.
-func (e *Endpoint) searchInTurn(ctx context.Context, b batch, j job, a Answer, v *vain) (again batch, err error) {
+func (e *Endpoint) searchInTurn(ctx context.Context, b batch, j job, a Answer, v *responseStreak) (again batch, err error) {
 	if err := e.gate.enter(ctx, j.position); err != nil {
 		return b, err
 	}
@@ -61,7 +61,7 @@ func (e *Endpoint) searchInTurn(ctx context.Context, b batch, j job, a Answer, v
 }
 
 // search does the work of searchInTurn.
-func (e *Endpoint) search(ctx context.Context, p []Piece, a Answer, v *vain) (again batch) {
+func (e *Endpoint) search(ctx context.Context, p []Piece, a Answer, v *responseStreak) (again batch) {
 	s, interrupted := e.newSearch(ctx, v)
 	defer func() { v.ends = s.ends }()
 	if !v.resent {

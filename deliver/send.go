@@ -30,7 +30,7 @@ type job struct {
 func (j job) forPart() job { return job{position: j.position, resent: j.resent, depth: j.depth} }
 
 // records returns the records of a list.
-func records(list []parcel) []queue.Record {
+func records(list []queuedRecord) []queue.Record {
 	recs := make([]queue.Record, len(list))
 	for i, p := range list {
 		recs[i] = p.Record
@@ -81,7 +81,7 @@ func (e *Endpoint) cut(b batch) []Piece {
 // the first request with a response was accepted. An error means that ctx is done or that the
 // drain has ended; b is then sent again later.
 func (e *Endpoint) deliver(ctx context.Context, b batch, j job) (whole bool, err error) {
-	v, begin := vain{resent: j.resent}, time.Now()
+	v, begin := responseStreak{resent: j.resent}, time.Now()
 	whole = true
 	for attempt := j.attempts; ; attempt++ {
 		if b = e.sift(b); b.empty() {
@@ -125,7 +125,7 @@ func (e *Endpoint) deliver(ctx context.Context, b batch, j job) (whole bool, err
 				return false, err
 			}
 		}
-		if err := e.pause(ctx, a, attempt); err != nil {
+		if err := e.waitBackoff(ctx, a, attempt); err != nil {
 			return false, err
 		}
 	}
@@ -158,8 +158,8 @@ func (e *Endpoint) deliverEach(ctx context.Context, p []Piece, j job) error {
 	return nil
 }
 
-// A vain counts the consecutive responses with the same outcome to one batch.
-type vain struct {
+// A responseStreak counts the consecutive responses with the same outcome to one batch.
+type responseStreak struct {
 	resent   bool // see job
 	lost     bool // a request has failed, so the receiver may have stored it
 	outcome  Outcome
@@ -173,9 +173,9 @@ type vain struct {
 }
 
 // add counts a response. It reports whether that was the last attempt.
-func (v *vain) add(a Answer) (last bool) {
+func (v *responseStreak) add(a Answer) (last bool) {
 	if a.Outcome != v.outcome {
-		*v = vain{outcome: a.Outcome, resent: v.resent, lost: v.lost, ends: v.ends}
+		*v = responseStreak{outcome: a.Outcome, resent: v.resent, lost: v.lost, ends: v.ends}
 	}
 	v.lost = v.lost || a.Outcome == Failed
 	if !a.Unheard {
@@ -188,7 +188,7 @@ const failuresBeforeSearch = 5
 
 // searchIsDue reports whether to look for the pieces that the receiver does not accept: at the
 // first rejection, or after some failures, and then less and less often.
-func (v *vain) searchIsDue() bool {
+func (v *responseStreak) searchIsDue() bool {
 	return v.outcome == Refused && v.searches == 0 || v.answers >= failuresBeforeSearch<<min(v.searches, 20)
 }
 

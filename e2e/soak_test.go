@@ -55,8 +55,8 @@ func TestSoakLosesNothingThatWouldBeTaken(t *testing.T) {
 	}
 }
 
-// Where a fifth of the series is refused all the time, the others arrive in hardly more
-// requests than without: after the first minute, half as many again at most.
+// A fifth of the series is always rejected for its labels. After the first minute that adds at most
+// half to the number of requests.
 func TestSoakSteadyRefusalCostsFewRequests(t *testing.T) {
 	long.Require(t) // metrics/remote checks the same in virtual time
 	for i, to := range soakReceivers {
@@ -64,7 +64,7 @@ func TestSoakSteadyRefusalCostsFewRequests(t *testing.T) {
 			t.Parallel()
 			plain, refusing := newSoak(t, i), newSoak(t, i)
 			if with("refusals") {
-				refusing.receiver.Refuse(receivers.Refusal{Series: share(cmp.Or(*soakSeed, 1), 20)})
+				refusing.receiver.Refuse(receivers.Refusal{Series: share(cmp.Or(*soakSeed, 1), 20), Cause: receivers.BadLabel})
 			}
 			plain.d.start()
 			refusing.d.start()

@@ -17,6 +17,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/long"
 	"github.com/divvy-collector/divvy/queue"
 	"github.com/divvy-collector/divvy/vfs"
 )
@@ -237,7 +238,7 @@ func TestATenantThatIsRefusedHoldsNobodyUpAndLosesNothing(t *testing.T) {
 
 func TestTokensThatHaveExpiredLetNewOnesPass(t *testing.T) {
 	judged(t, deliver.Answer{Outcome: deliver.Barred}, func(token string, _ []string) bool { return token[0] == 'o' }, func(g *rig) {
-		for _, token := range append(numbered("old", 1000), numbered("new", 100)...) {
+		for _, token := range append(numbered("old", long.Pick(150, 1000)), numbered("new", 100)...) {
 			g.spans(from(g.t.Context(), token), "")
 		}
 		g.has(barredFor+2*time.Minute, numbered("new", 100))

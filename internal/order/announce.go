@@ -42,7 +42,7 @@ func (t *Tracker) NoteHandover(taker string, oldest time.Time) {
 // composeMessage returns the state of the local queue.
 func (t *Tracker) composeMessage(l Local, waitsFor string, stalled bool, now time.Time) Message {
 	m := Message{Sent: now, WaitsFor: waitsFor, Stalled: stalled, Reached: l.findReached(), Probe: l.findProbeResult(now)}
-	m.Query = l.Patience > 0 && now.Sub(t.started) < listenFor // the zero Policy needs no heads
+	m.Query = l.PeerTimeout > 0 && now.Sub(t.started) < listenFor // the zero Policy needs no heads
 	if !l.Head.IsZero() && now.Sub(l.Head) >= behindAfter {
 		m.setBacklog(l)
 	}

@@ -17,7 +17,7 @@
 //
 // Invariant: the queue with the oldest head waits for no other, so there is no deadlock.
 // Invariant: a peer without progress is waited for only until the receiver has been reachable
-// for Policy.Patience. That time starts anew at the peer's first restart. It is up to eight times
+// for Policy.PeerTimeout. That time starts anew at the peer's first restart. It is up to eight times
 // as long while the peer waits for a third node, and 45 times while the receiver may be down: it
 // fails the peer's data, treats the probes of both nodes alike, and has accepted no other data.
 // Invariant: a peer that sends no messages is not waited for.

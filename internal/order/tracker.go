@@ -27,12 +27,12 @@ const (
 	// takerHeadFor is the time for which Message.TakerHead counts.
 	takerHeadFor = 2 * time.Second
 
-	// excusedPatience multiplies the patience with a peer that has an excuse; see peer.excused.
-	excusedPatience = 8
+	// excusedFactor multiplies the timeout of a peer that has an excuse; see peer.excused.
+	excusedFactor = 8
 
-	// failingPatience multiplies it while the receiver may be down although it accepts probes.
+	// outageFactor multiplies it while the receiver may be down although it accepts probes.
 	// Each pass of such a peer risks its samples, if the outage has just ended.
-	failingPatience = 45
+	outageFactor = 45
 )
 
 // A Policy says what the receiver of a queue demands. The zero Policy waits for nobody.
@@ -43,14 +43,14 @@ type Policy struct {
 	// Window is how much older than the newest data an item may be; 0: any age and any order.
 	Window time.Duration
 
-	// Patience is how long a peer without progress is waited for while the receiver is reachable.
-	Patience time.Duration
+	// PeerTimeout is how long a peer without progress is waited for while the receiver is reachable.
+	PeerTimeout time.Duration
 }
 
-// ForSamples returns the Policy for a receiver of samples with the given window. Its patience keeps
+// ForSamples returns the Policy for a receiver of samples with the given window. Its timeout keeps
 // the delay by a sick node below 30 s, including the 5 s for which a new owner holds samples.
 func ForSamples(window time.Duration) Policy {
-	return Policy{Strict: window > 0, Window: window, Patience: 20 * time.Second}
+	return Policy{Strict: window > 0, Window: window, PeerTimeout: 20 * time.Second}
 }
 
 // Local is the state of the queue on this node, including the backlogs that it holds for others.
@@ -71,7 +71,7 @@ type Plan struct {
 	Head      time.Time
 	Listening bool   // the heads of the peers are not known yet, so nothing may be sent
 	WaitsFor  string // the peer that holds back this queue
-	Passed    string // a peer with which the patience has just ended
+	Passed    string // a peer that has just timed out
 
 	Message Message  // without Queue
 	SendTo  []string // the recipients of Message
@@ -119,11 +119,11 @@ type peer struct {
 	moved      time.Time // when its head last changed
 	checkpoint time.Time // its head when it last proved progress
 	waited     time.Time // start of the wait for its next proof
-	passed     time.Time // when the patience with it ended; zero: it has not
+	passed     time.Time // when it timed out; zero: it has not
 	passedAt   time.Time // its head then
 	reached    time.Time // when it first reported a contact during this node's stall
 
-	// The patience starts anew when a peer gives an excuse for its lack of progress.
+	// The timeout starts anew when a peer gives an excuse for its lack of progress.
 	excused   time.Time // when it last waited for a third node
 	failing   time.Time // when it last reported failures that may be an outage
 	restarted bool      // it has restarted at this head; another restart is no excuse
@@ -216,7 +216,7 @@ func (t *Tracker) isListening(l Local, now time.Time) bool {
 }
 
 // findOldestHead returns the oldest head that counts, and its peer if that holds back the queue.
-// It also ends the patience with that peer.
+// It passes that peer if it has timed out.
 func (t *Tracker) findOldestHead(l Local, now time.Time) (head time.Time, waitsFor string) {
 	accepted := l.findProbeResult(now) == ProbeAccepted
 	for _, p := range t.peers {
@@ -228,7 +228,7 @@ func (t *Tracker) findOldestHead(l Local, now time.Time) (head time.Time, waitsF
 	}
 	name, first := t.findFirstPeer(now)
 	blocks := first != nil && l.HeldBack && first.Head.Before(l.Head)
-	if blocks && first.exhaustsPatience(l, now) {
+	if blocks && first.hasTimedOut(l, now) {
 		first.passed, first.passedAt = now, first.Head
 		name, first = t.findFirstPeer(now)
 		blocks = false
@@ -259,7 +259,7 @@ func (p *peer) reviewPass(l Local, now time.Time) {
 		return
 	}
 	down := l.Accepted.Before(p.passed) && l.Failed.After(p.passed)
-	recovered := p.Head.Sub(p.passedAt) >= l.Patience/2 && cmp.Or(l.Head, now).Sub(p.Head) < l.Patience/2
+	recovered := p.Head.Sub(p.passedAt) >= l.PeerTimeout/2 && cmp.Or(l.Head, now).Sub(p.Head) < l.PeerTimeout/2
 	if down || recovered {
 		p.passed, p.waited = time.Time{}, now
 	}
@@ -278,23 +278,23 @@ func (t *Tracker) findFirstPeer(now time.Time) (name string, first *peer) {
 	return name, first
 }
 
-// exhaustsPatience reports whether p has held back the local queue for too long. A peer proves
+// hasTimedOut reports whether p has held back the local queue for too long. A peer proves
 // progress by advancing its head at half the speed of the clock.
-func (p *peer) exhaustsPatience(l Local, now time.Time) bool {
-	if p.Head.Sub(p.checkpoint) >= l.Patience/2 {
+func (p *peer) hasTimedOut(l Local, now time.Time) bool {
+	if p.Head.Sub(p.checkpoint) >= l.PeerTimeout/2 {
 		p.checkpoint, p.waited = p.Head, now
 	}
 	if reached := l.findReached(); reached.IsZero() || now.Sub(reached) > 2*probeEvery {
 		return false
 	}
-	since, excused, longest := latest(p.waited, l.findUnreached()), p.excused, excusedPatience*l.Patience
+	since, excused, longest := latest(p.waited, l.findUnreached()), p.excused, excusedFactor*l.PeerTimeout
 	if l.Accepted.Sub(p.moved) < stalledAfter {
 		// Some receivers accept empty requests during an outage, and no data proves otherwise.
 		if excused = latest(excused, p.failing); p.failing.After(since) {
-			longest = failingPatience * l.Patience
+			longest = outageFactor * l.PeerTimeout
 		}
 	}
-	return now.Sub(latest(since, excused)) >= l.Patience || now.Sub(since) >= longest
+	return now.Sub(latest(since, excused)) >= l.PeerTimeout || now.Sub(since) >= longest
 }
 
 // A Backlog is the last known backlog of a peer.

@@ -204,7 +204,7 @@ func TestOutageWithInternalErrorsKeepsTheOrder(t *testing.T) {
 	})
 }
 
-// The receiver returns at any moment of a request that hangs for longer than the peers' patience.
+// The receiver returns at any moment of a request that hangs for longer than the peers wait.
 func TestHangingRequestKeepsItsPlaceInTheOrder(t *testing.T) {
 	for extra := time.Duration(0); extra <= 35*time.Second; extra += 5 * time.Second {
 		runFleet(t, func(t *testing.T, f *fleet) {

@@ -16,9 +16,9 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// openPatience is how much longer than Config.Drain Append waits for a queue that a predecessor
+// openGrace is how much longer than Config.Drain Append waits for a queue that a predecessor
 // still has open.
-const openPatience = 5 * time.Second
+const openGrace = 5 * time.Second
 
 var (
 	// ErrStopped is returned by Append after the endpoint has stopped.

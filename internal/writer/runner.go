@@ -52,7 +52,7 @@ func (e *Endpoint) newRunner(role role, name, root string, log *slog.Logger) *ru
 	s, cfg := e.settings.Load(), e.protocol.Queue
 	cfg.Place, cfg.Root = deliver.Place{Name: name, URL: s.Place.URL}, root
 	cfg.FS, cfg.Log, cfg.Items, cfg.Budget, cfg.Resent = e.cfg.FS, log, e.cfg.Items, e.quota.disk, role == guestRole
-	r := &runner{role: role, name: name, dir: cfg.Dir(root), ready: make(chan struct{}), openTimeout: e.cfg.Drain + openPatience}
+	r := &runner{role: role, name: name, dir: cfg.Dir(root), ready: make(chan struct{}), openTimeout: e.cfg.Drain + openGrace}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.appended.Store(time.Now().UnixNano())
 	cfg.Came = e.findWriteTime

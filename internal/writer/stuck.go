@@ -13,8 +13,8 @@ import (
 // from an outage, and the other queues would wait for it forever. So they are let past it for a
 // trial, which becomes final when the receiver accepts one of their requests.
 const (
-	stuckPatience = 4 // times order.Policy.Patience, but at most maxStuck
-	maxStuck      = 10 * time.Minute
+	stuckFactor = 4 // times order.Policy.PeerTimeout, but at most maxStuck
+	maxStuck    = 10 * time.Minute
 
 	// freshFailure is the age of a failure up to which a trial may begin. An outage that ended
 	// since would let newer samples overtake.
@@ -54,7 +54,7 @@ func isStuck(r *runner, head time.Time, all []*runner, l order.Local, now time.T
 		if l.Accepted.Before(p.passed) && slices.ContainsFunc(all, failedInTrial) {
 			p.since, p.passed = now, time.Time{}
 		}
-	case now.Sub(p.since) >= min(stuckPatience*l.Patience, maxStuck) && p.suspect.Load() && now.Sub(time.Unix(0, p.failed.Load())) < freshFailure:
+	case now.Sub(p.since) >= min(stuckFactor*l.PeerTimeout, maxStuck) && p.suspect.Load() && now.Sub(time.Unix(0, p.failed.Load())) < freshFailure:
 		p.passed = now
 	}
 	return !p.passed.IsZero()

@@ -49,7 +49,7 @@ func buildSettings(c Endpoint) writer.Settings {
 		Place:       c.place(),
 		Delivery:    deliver.Settings{Capacity: depth * items, MaxItems: items, MinBackoff: c.MinBackoff, MaxBackoff: c.MaxBackoff},
 		HTTP:        &httpsend.Config{Name: "loki_write", URL: c.URL, Timeout: c.Timeout, Headers: c.Headers, HTTP: c.HTTP},
-		Order:       order.Policy{Window: c.Window, Patience: max(minPeerTimeout, 2*c.MaxBackoff)},
+		Order:       order.Policy{Window: c.Window, PeerTimeout: max(minPeerTimeout, 2*c.MaxBackoff)},
 		Destination: writer.HashDestination(c.URL, c.Headers, c.Tenant, writer.FindUsername(c.HTTP)),
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/long"
 	"github.com/divvy-collector/divvy/internal/memnet"
 	"github.com/divvy-collector/divvy/internal/receivers/loki"
 	"github.com/divvy-collector/divvy/logs"
@@ -224,10 +225,7 @@ func (w *town) outage() {
 // The receiver is away for three hours while logs move, nodes join, start again and are
 // killed. Loki refuses what is an hour behind the newest line of its stream: there is none.
 func TestBacklogOfAllNodesGoesFirst(t *testing.T) {
-	seeds := uint64(5)
-	if testing.Short() {
-		seeds = 1
-	}
+	seeds := long.Pick[uint64](1, 5)
 	f := func(seed uint64, window time.Duration) (refused int) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newTown(t, seed, func(c *Config) { c.Endpoints[0].Window = window })

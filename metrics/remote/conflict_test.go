@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/long"
 	"github.com/divvy-collector/divvy/internal/receivers"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -108,8 +109,8 @@ func TestFreshSamplesArriveAfterAConflict(t *testing.T) {
 	f("later timestamps", contest{targets: 20, series: 200, canary: true, lead: time.Millisecond})
 	f("no canary", contest{targets: 20, series: 200, lead: time.Millisecond})
 	if !testing.Short() {
-		f("large targets", contest{targets: 4, series: 5000, canary: true})
-		f("many targets", contest{targets: 4000, series: 2, canary: true})
+		f("large targets", contest{targets: 4, series: long.Pick(2500, 5000), canary: true})
+		f("many targets", contest{targets: long.Pick(400, 4000), series: 2, canary: true})
 	}
 }
 

@@ -133,24 +133,32 @@ func TestALateExemplarCostsNoSample(t *testing.T) {
 	})
 }
 
-// A tenth of the series is refused all the time. After the first minute that costs
-// nearly nothing, and what is good is written once.
+// A tenth of the series is always rejected. After the first minute that costs few requests, and the
+// other series are written once. A rejection that a second writer may have caused costs one more
+// request for each scrape, because it may end at any scrape.
 func TestSeriesThatAreAlwaysRefusedDoNotHoldUpTheOthers(t *testing.T) {
-	each(t, receivers.Config{Refusals: []receivers.Refusal{{Series: everyTenth}}}, func(t *testing.T, r *trial) {
-		r.scrape(4, 600)
-		before, minute := len(r.rcv.seen()), time.Now().UnixMilli()
-		r.scrape(36, 600)
-		if n := len(r.rcv.seen()) - before; n > 36*3/2 {
-			t.Errorf("%d requests for 36 scrapes", n)
-		}
-		r.checkOnlyRejectedSeriesWait()
-		good := numbered(0).String()
-		for _, s := range r.m.Samples(good) {
-			if n := r.m.Written(good, s.T); n != 1 && s.T >= minute {
-				t.Errorf("a good sample was written %d times", n)
-			}
-		}
-	})
+	const scrapes = 36
+	f := func(cause receivers.Cause, maxRequests int) {
+		t.Run(string(cause), func(t *testing.T) {
+			each(t, receivers.Config{Refusals: []receivers.Refusal{{Series: everyTenth, Cause: cause}}}, func(t *testing.T, r *trial) {
+				r.scrape(4, 600)
+				before, minute := len(r.rcv.seen()), time.Now().UnixMilli()
+				r.scrape(scrapes, 600)
+				if n := len(r.rcv.seen()) - before; n > maxRequests {
+					t.Errorf("%d requests for %d scrapes", n, scrapes)
+				}
+				r.checkOnlyRejectedSeriesWait()
+				good := numbered(0).String()
+				for _, s := range r.m.Samples(good) {
+					if n := r.m.Written(good, s.T); n != 1 && s.T >= minute {
+						t.Errorf("a good sample was written %d times", n)
+					}
+				}
+			})
+		})
+	}
+	f(receivers.BadLabel, scrapes*3/2)
+	f(receivers.OutOfOrder, scrapes*3/2+scrapes)
 }
 
 // What was refused for a while arrives once the receiver takes it, together with what

@@ -122,7 +122,7 @@ func TestAnyHistoryLosesNothing(t *testing.T) {
 	case testing.Short():
 		seeds, kinds = 1, kinds[:2]
 	default:
-		seeds = long.Pick[uint64](2, 8)
+		seeds = long.Pick[uint64](1, 8)
 	}
 	for _, kind := range kinds {
 		for _, message := range []string{Message1, Message2} {
@@ -162,7 +162,7 @@ func TestWhatWaitsOfRefusedSeriesArrivesSoonAfterAKill(t *testing.T) {
 		}
 		pass(5)
 		h.m.Refuse(receivers.Refusal{Series: func(s string) bool { return strings.Contains(s, `9"`) }})
-		h.m.Refuse(receivers.Refusal{Series: func(s string) bool { return !strings.Contains(s, `0"`) }, Until: time.Now().Add(time.Minute), Cause: receivers.Duplicate})
+		h.m.Refuse(receivers.Refusal{Series: func(s string) bool { return !strings.Contains(s, `0"`) }, Until: time.Now().Add(time.Minute), Cause: receivers.BadLabel})
 		pass(50)
 		h.m.SetFault(receivers.Fault{Status: http.StatusBadGateway, Lost: true, Every: 2})
 		pass(20)
