@@ -19,7 +19,7 @@ type seriesConflict struct {
 // trySuspectedSeries sends the new samples of series that are set apart because of a conflict.
 // It returns b without them. found is false if there were none.
 func (e *Endpoint) trySuspectedSeries(ctx context.Context, b batch, j job) (rest batch, found bool, err error) {
-	if !e.apart.any() {
+	if !e.apart.mayHaveSuspects() {
 		return b, false, nil
 	}
 	b = e.dropExpired(b)
@@ -45,8 +45,16 @@ func (x *marks) noteCause(series uint64, conflict bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if m := x.of[series]; m != nil {
-		m.conflict.suspected = conflict
+		m.conflict.suspected, x.suspects = conflict, x.suspects || conflict
 	}
+}
+
+// mayHaveSuspects is a cheap check before records are decoded.
+func (x *marks) mayHaveSuspects() bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.suspects = x.suspects && x.many > 0
+	return x.suspects
 }
 
 // partitionSuspected returns the pieces that may pass the waiting ones of their series, and the

@@ -38,6 +38,6 @@
 //
 // Limitations: series that were sent together and are out of order up to one moment
 // are taken to have that moment in common (see search). Of a series that somebody else
-// writes, too, samples may be lost around the moment when the other one stops. What is
-// set apart waits for up to a minute after the receiver would take it again.
+// writes, too, samples may be lost around the moment when the other one stops. Other series
+// that are set apart wait for up to a minute after the receiver would accept them again.
 package deliver

@@ -20,6 +20,7 @@ type marks struct {
 	many int              // series that are set apart
 
 	candidates []uint64 // the series that due returns next, in the current round
+	suspects   bool     // some of the series that are set apart may have a second writer
 }
 
 // A mark is that of one series.

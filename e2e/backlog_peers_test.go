@@ -26,7 +26,7 @@ func TestReleasedPeerIsNotWaitedForAndLogsNoErrors(t *testing.T) {
 	b.startNodes("a", "b")
 	b.startOutage()
 	b.stopNode("a")
-	if len(b.node("a").grepLog("no peer takes the undelivered samples")) == 0 {
+	if len(b.node("a").grepLog("no peer accepts the undelivered samples")) == 0 {
 		t.Error("a does not log that its backlog stays on its disk")
 	}
 	b.startNodes("a")

@@ -115,10 +115,10 @@ func (s *Store) findEndpoint(folder string, create bool) *writer.Endpoint {
 	return nil
 }
 
-// Told takes a message from the Store of another node. It returns at once.
+// Told receives a message from the Store of another node. It does not block.
 func (s *Store) Told(node string, note []byte) {
 	if err := writer.ReceiveMessage(node, note, s.findEndpoint); err != nil {
-		s.cfg.Log.Warn("note of a peer not understood", "peer", node, "err", err)
+		s.cfg.Log.Warn("cannot decode a peer's message", "peer", node, "err", err)
 	}
 }
 

@@ -25,7 +25,7 @@ var (
 	ErrStopped = errors.New("the endpoint has stopped")
 
 	// ErrNotOpen is returned by Append if the queue cannot be opened in time.
-	ErrNotOpen = errors.New("the log is not open yet")
+	ErrNotOpen = errors.New("the queue is not open yet")
 )
 
 // An Endpoint delivers the data of one component to one receiver. It is safe for concurrent use.
@@ -141,13 +141,13 @@ func (e *Endpoint) Append(ctx context.Context, recs ...queue.Record) error {
 	return err
 }
 
-// errNowhere is the result of sendDirectly if the sender must keep the data.
-var errNowhere = errors.New("the disk takes no writes and the receiver no data: retry later")
+// errRetryLater is the result of sendDirectly if the sender must keep the data.
+var errRetryLater = errors.New("cannot write to the disk or deliver to the receiver: retry later")
 
 // sendDirectly delivers records that the disk has not taken.
 func (e *Endpoint) sendDirectly(ctx context.Context, recs []queue.Record) error {
 	if e.main.Failures() > 0 || e.settings.Load().Order.Strict && e.Stats().Records > 0 {
-		return errNowhere
+		return errRetryLater
 	}
 	for i := range recs {
 		switch a := e.protocol.Signal.Post(ctx, recs[i:i+1], deliver.Try{Since: time.Now()}); a.Outcome {
@@ -155,7 +155,7 @@ func (e *Endpoint) sendDirectly(ctx context.Context, recs []queue.Record) error 
 		case deliver.Rejected:
 			e.protocol.Signal.Dropped(recs[i:i+1], a.Code)
 		default:
-			return errNowhere
+			return errRetryLater
 		}
 	}
 	return nil
@@ -195,7 +195,7 @@ func (e *Endpoint) WaitDurable(ctx context.Context) error {
 	defer cancel()
 	for end := e.main.End(); !e.main.Kept(end); {
 		if !sleep(ctx, pollEvery) {
-			return errNowhere
+			return errRetryLater
 		}
 	}
 	return nil

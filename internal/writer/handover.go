@@ -58,7 +58,7 @@ func (e *Endpoint) handOverAll() bool {
 		e.log.Info("handed undelivered "+e.cfg.Items+" to a peer", "node", h.taker, e.cfg.Items, h.items)
 	}
 	if err != nil {
-		e.log.Warn("no peer takes the undelivered "+e.cfg.Items, "err", err)
+		e.log.Warn("no peer accepts the undelivered "+e.cfg.Items, "err", err)
 	}
 	return err == nil
 }

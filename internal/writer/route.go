@@ -164,7 +164,7 @@ func (e *Endpoint) runRelay(ctx context.Context) {
 			return
 		}
 		if err := e.relay(ctx); err != nil && ctx.Err() == nil {
-			e.log.Warn("cannot reach the receiver, and no peer takes the "+e.cfg.Items+"; they wait on disk", "err", err)
+			e.log.Warn("cannot reach the receiver, and no peer accepts the "+e.cfg.Items+"; they wait on disk", "err", err)
 			sleep(ctx, relayBackoff)
 		}
 	}

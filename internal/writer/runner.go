@@ -44,7 +44,7 @@ type runner struct {
 	running sync.WaitGroup
 
 	mu      sync.RWMutex // held for reading during an append
-	refuses bool
+	rejects bool
 }
 
 // newRunner returns a queue with the given name below root. It is not open yet.
@@ -132,7 +132,7 @@ func (r *runner) waitReady(ctx context.Context) error {
 func (r *runner) append(recs []queue.Record, diskOnly bool) error {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	if r.refuses {
+	if r.rejects {
 		return ErrStopped
 	}
 	if r.role != mainRole {
@@ -144,18 +144,18 @@ func (r *runner) append(recs []queue.Record, diskOnly bool) error {
 	return r.Append(recs...)
 }
 
-// refuseAppends makes append fail from now on.
-func (r *runner) refuseAppends() {
+// rejectAppends makes append fail from now on.
+func (r *runner) rejectAppends() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.refuses = true
+	r.rejects = true
 }
 
-// refuseAppendsIfEmpty is like refuseAppends for an empty queue, and reports whether it was empty.
-func (r *runner) refuseAppendsIfEmpty() bool {
+// rejectAppendsIfEmpty is like rejectAppends for an empty queue, and reports whether it was empty.
+func (r *runner) rejectAppendsIfEmpty() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.refuses = r.refuses || r.isEmpty()
+	r.rejects = r.rejects || r.isEmpty()
 	return r.isEmpty()
 }
 
@@ -170,7 +170,7 @@ func (r *runner) stopDelivery() {
 
 // close closes the queue after stopDelivery.
 func (r *runner) close() {
-	r.refuseAppends()
+	r.rejectAppends()
 	if r.isReady() {
 		r.Close()
 	}

@@ -158,14 +158,14 @@ func (s *Set[C, H]) findEndpoint(key string, _ bool) *Endpoint {
 	return nil
 }
 
-// ReceiveMessage takes a message of Cluster.Send. It returns at once.
+// ReceiveMessage receives a message of Cluster.Send. It does not block.
 func (s *Set[C, H]) ReceiveMessage(from string, message []byte) {
 	if err := ReceiveMessage(from, message, s.findEndpoint); err != nil {
-		s.cfg.Log.Warn("note of a peer not understood", "peer", from, "err", err)
+		s.cfg.Log.Warn("cannot decode a peer's message", "peer", from, "err", err)
 	}
 }
 
-// ReceiveBacklog takes a request of Cluster.Call.
+// ReceiveBacklog receives a request of Cluster.Call.
 func (s *Set[C, H]) ReceiveBacklog(ctx context.Context, request []byte) error {
 	return ReceiveBacklog(ctx, request, s.findEndpoint)
 }

@@ -60,9 +60,9 @@ func (e *Endpoint) stopIntake() {
 		e.protocol.Stop()
 	}
 	if err := e.flush(); err != nil {
-		e.log.Error(e.cfg.Items+" are lost: the log does not take them", "err", err)
+		e.log.Error(e.cfg.Items+" are lost: cannot write to the queue", "err", err)
 	}
-	e.main.refuseAppends()
+	e.main.rejectAppends()
 }
 
 // drain delivers the queues for at most limit, except for the retry queue.

@@ -17,8 +17,8 @@
 //     new owner says that it ended on the way. Until another node confirms a scrape,
 //     the old owner keeps the series and marks them if the target is removed
 //     (confirm.go).
-//   - The first samples of a target that comes from another node are kept back
-//     until that one has delivered its own, five seconds at most (hold.go).
+//   - The first samples of a target that comes from another node are held
+//     until they cannot overtake that node's, five seconds at most (hold.go).
 //   - When a target goes away and another with the same labels goes on with its
 //     series, these are not marked as ended.
 //
