@@ -83,7 +83,7 @@ func TestNoSlotIsServedBelowTheQuorumBeforeTheDeadline(t *testing.T) {
 	each(t, 30, func(seed uint64) string {
 		c := calm(seed)
 		size := 2 + int(seed%4)
-		c.Quorum = owner.Quorum{Size: size, PeerTimeout: 60 * time.Second}
+		c.Quorum = owner.Quorum{Size: size, Patience: 60 * time.Second}
 		w := New(c)
 		for i := range size - 1 {
 			w.Start(name(i))
