@@ -178,6 +178,9 @@ func TestAnHourOfInternalErrorsLosesNothing(t *testing.T) {
 }
 
 func TestRequestsThatMakeTheReceiverFailLetOthersPassAndGoAfterADay(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates a day")
+	}
 	judged(t, internalError, anyBad, func(g *rig) {
 		for _, name := range numbered("", 30) {
 			g.takeAll([]string{"bad", name})
@@ -237,6 +240,9 @@ func TestATenantThatIsRefusedHoldsNobodyUpAndLosesNothing(t *testing.T) {
 }
 
 func TestTokensThatHaveExpiredLetNewOnesPass(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates a hundred queues for ten minutes")
+	}
 	judged(t, deliver.Answer{Outcome: deliver.Barred}, func(token string, _ []string) bool { return token[0] == 'o' }, func(g *rig) {
 		for _, token := range append(numbered("old", long.Pick(150, 1000)), numbered("new", 100)...) {
 			g.spans(from(g.t.Context(), token), "")

@@ -30,6 +30,9 @@ func TestAnyChangesDuringAnOutageLoseNothing(t *testing.T) {
 	for seed := range long.Pick[uint64](10, 1000) {
 		seeds = append(seeds, seed)
 	}
+	if testing.Short() {
+		seeds = seeds[:2]
+	}
 	for _, seed := range slices.Compact(slices.Sorted(slices.Values(seeds))) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			runFleet(t, func(t *testing.T, f *fleet) {
@@ -258,8 +261,12 @@ func TestBacklogStaysIfNoPeerCanSendIt(t *testing.T) {
 // The victim is killed at its n-th write or request, for each n. The taker loses its power
 // too, so only what it has synced counts.
 func TestKillAtAnyWriteOfAHandoverLosesNothing(t *testing.T) {
+	step := int64(1)
+	if testing.Short() {
+		step = 15
+	}
 	for _, victim := range []string{"giver", "taker"} {
-		for n, reached := int64(0), true; reached; n++ {
+		for n, reached := int64(0), true; reached; n += step {
 			runFleet(t, func(t *testing.T, f *fleet) {
 				f.padding = 100_000 // two batches of several fragments
 				f.start("giver", nil)

@@ -225,6 +225,9 @@ func (w *town) outage() {
 // The receiver is away for three hours while logs move, nodes join, start again and are
 // killed. Loki refuses what is an hour behind the newest line of its stream: there is none.
 func TestBacklogOfAllNodesGoesFirst(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates six hours")
+	}
 	seeds := long.Pick[uint64](1, 5)
 	f := func(seed uint64, window time.Duration) (refused int) {
 		synctest.Test(t, func(t *testing.T) {
@@ -251,6 +254,9 @@ func TestBacklogOfAllNodesGoesFirst(t *testing.T) {
 // The receiver fails at all that one node has to send. The other waits for it for some minutes,
 // and not at all if it reads nothing that moves between nodes.
 func TestNodeThatIsAloneInTroubleHoldsOthersUpForMinutes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates two hours")
+	}
 	f := func(moves bool, least, most time.Duration) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {

@@ -106,9 +106,9 @@ func TestFreshSamplesArriveAfterAConflict(t *testing.T) {
 		}
 	}
 	f("same timestamps", contest{targets: 20, series: 200, canary: true})
-	f("later timestamps", contest{targets: 20, series: 200, canary: true, lead: time.Millisecond})
-	f("no canary", contest{targets: 20, series: 200, lead: time.Millisecond})
 	if !testing.Short() {
+		f("later timestamps", contest{targets: 20, series: 200, canary: true, lead: time.Millisecond})
+		f("no canary", contest{targets: 20, series: 200, lead: time.Millisecond})
 		f("large targets", contest{targets: 4, series: long.Pick(2500, 5000), canary: true})
 		f("many targets", contest{targets: long.Pick(400, 4000), series: 2, canary: true})
 	}
@@ -141,8 +141,10 @@ func TestFreshSamplesArriveAfterAConflictOfSingleSeries(t *testing.T) {
 	}
 	f(contest{targets: 1, series: 200, stride: 200, canary: true}, 2*time.Second, 40)
 	f(contest{targets: 2, series: 100, stride: 10, canary: true}, 2*time.Second, 3)
-	f(contest{targets: 2, series: 100, stride: 10, canary: true, lead: time.Millisecond}, 2*time.Second, 40)
-	f(contest{targets: 5, series: 200, stride: 10, canary: true, lead: time.Millisecond}, 15*time.Second, 12)
+	if !testing.Short() {
+		f(contest{targets: 2, series: 100, stride: 10, canary: true, lead: time.Millisecond}, 2*time.Second, 40)
+		f(contest{targets: 5, series: 200, stride: 10, canary: true, lead: time.Millisecond}, 15*time.Second, 12)
+	}
 }
 
 // Two different targets have the same job and instance, so their reports collide, and some series

@@ -120,7 +120,7 @@ func TestAnyHistoryLosesNothing(t *testing.T) {
 	switch {
 	case seeds > 0:
 	case testing.Short():
-		seeds, kinds = 1, kinds[:2]
+		seeds, kinds = 1, kinds[:1]
 	default:
 		seeds = long.Pick[uint64](1, 8)
 	}
