@@ -1,0 +1,61 @@
+package deliver
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// logDrainAfter is the duration from which a drain is logged.
+const logDrainAfter = time.Second
+
+// A drain is the state of the delivery before the end.
+type drain struct {
+	once      sync.Once
+	begun     chan struct{} // closed when the first drain begins
+	acked     chan struct{} // signal: more records are acknowledged
+	abandoned chan struct{} // signal: the receiver keeps failing
+}
+
+func (d *drain) init() {
+	d.begun, d.acked, d.abandoned = make(chan struct{}), make(chan struct{}, 1), make(chan struct{}, 1)
+}
+
+// Drain waits until all records are delivered, for Config.Drain at most, and not while the receiver
+// only fails. It calls flush before each check. Series that are set apart are sent once more.
+func (e *Endpoint) Drain(flush func() error) { e.DrainFor(context.Background(), e.cfg.Drain, flush) }
+
+// DrainFor is like Drain with another time limit, and also ends with ctx. It may be called again.
+func (e *Endpoint) DrainFor(ctx context.Context, limit time.Duration, flush func() error) {
+	e.drain.once.Do(func() {
+		e.health.restart() // earlier failures say nothing about the drain
+		close(e.drain.begun)
+	})
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	deadline, slow := ctx.Done(), time.After(logDrainAfter)
+	for {
+		if err := flush(); err != nil {
+			return
+		}
+		if e.log.Stats().Records == 0 {
+			break
+		}
+		select {
+		case <-e.drain.acked:
+		case <-slow:
+			e.cfg.Log.Info("delivering what is left before the end; what the receiver does not take by then goes to a peer or stays on disk",
+				e.cfg.Items, e.log.Stats().Items, "until", time.Now().Add(limit-logDrainAfter).Round(time.Second))
+		case <-e.drain.abandoned:
+			signal(e.drain.abandoned) // for a further drain
+			return
+		case <-deadline:
+			return
+		}
+	}
+	e.apart.beginLastRound()
+	select {
+	case <-e.apart.asked:
+	case <-deadline:
+	}
+}
