@@ -78,7 +78,7 @@ func TestBrokenSuiteCannotPass(t *testing.T) {
 	f("Missing", "", false, "no test ran")
 	f("Passes", "SUITE_LEAKS=1", false, "failed outside its tests", "unexpected goroutines")
 	f("Skips", "", true, "TestSkips: skipped")
-	f("Skips", "CI=true", false, "TestSkips: skipped", "there is no server")
+	f("Skips", "CI=true", false, "TestSkips: skipped", "there is no server", "must be listed in .ci/skips")
 
 	f("Passes|FailsOnceInStall", "", true, "repeating", "TestFailsOnceInStall (stall of")
 	f("AlwaysFailsInStall", "", false, "repeating", "TestAlwaysFailsInStall: failed")

@@ -83,7 +83,9 @@ func (c testCommand) runAndReport() (ci.Report, error) {
 	switch {
 	case slices.Contains(c.args, "-short"): // the same tests also run without -short
 	case os.Getenv("CI") == "true":
-		report.Problems = append(report.Problems, allowed.Unlisted(run)...)
+		for _, skip := range allowed.Unlisted(run) {
+			report.Problems = append(report.Problems, skip+" (with CI=true, a skip must be listed in .ci/skips)")
+		}
 	default:
 		report.Skips = allowed.Unlisted(run)
 	}
