@@ -126,6 +126,7 @@ func (x *apart) run() {
 				x.renew(now)
 				x.forget(now)
 			}
+			x.read() // notes would count as waiting items until they are read
 		case <-x.last:
 			x.read()
 			x.budget.renew(lastBudget)

@@ -1,11 +1,16 @@
 package deliver
 
-import "context"
+import (
+	"context"
+	"slices"
+	"time"
+)
 
 // Single series of a group may have a second writer too. They are set apart like other rejected
 // series, where their new samples would wait behind the rejected ones. So a lane first tries the
 // new samples of all such series in one request. If that is rejected, they are set apart as usual.
-// If it is accepted, the conflict has ended, and the samples that still wait are obsolete.
+// If it is accepted, the conflict has ended, and the samples that still wait are obsolete. If the
+// receiver stores the valid part of a rejected request, nothing needs to wait.
 //
 // Invariant: only samples that were in a rejected request become obsolete.
 
@@ -34,10 +39,54 @@ func (e *Endpoint) trySuspectedSeries(ctx context.Context, b batch, j job) (rest
 	case a.Outcome == Taken:
 		e.apart.endConflicts(fresh)
 	case a.Outcome == Stored:
+	case a.Partial:
+		err = e.dropPartlyStored(ctx, fresh, j.forPart(), a)
 	default:
 		others = append(others, e.apart.divertTried(fresh, a.Conflict)...)
 	}
-	return batch{pieces: others}, true, nil
+	return batch{pieces: others}, true, err
+}
+
+// dropPartlyStored counts p as rejected with a. The receiver may have stored some series, so one of
+// them is sent alone now and then, which ends its conflict if it is accepted again.
+func (e *Endpoint) dropPartlyStored(ctx context.Context, p []Piece, j job, a Answer) error {
+	if now := time.Now(); len(p) > 1 {
+		if i := e.apart.findDue(p, now); i >= 0 && e.apart.budget.spend(now) {
+			e.apart.postpone(p[i].Series, now)
+			b, err := e.postUntilAnswered(ctx, p[i:i+1], j)
+			if err != nil {
+				return err
+			}
+			if b.Outcome == Taken {
+				e.apart.endConflicts(p[i : i+1])
+				p = slices.Delete(p, i, i+1)
+			}
+		}
+	}
+	e.signal.Dropped(e.whole(batch{pieces: p}), a.Code)
+	return nil
+}
+
+// findDue returns the index of the piece whose series has been due for the longest time, or -1.
+func (x *marks) findDue(p []Piece, now time.Time) int {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	index := -1
+	for i, q := range p {
+		if m := x.of[q.Series]; m != nil && m.waiting == 0 && !m.next.After(now) {
+			index, now = i, m.next
+		}
+	}
+	return index
+}
+
+// postpone doubles the time until a series is due again.
+func (x *marks) postpone(series uint64, now time.Time) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	m := x.markLocked(series)
+	m.wait = min(2*m.wait, lastAsk)
+	m.next = now.Add(m.wait)
 }
 
 // noteCause records whether the latest rejection of a series has shown a second writer.

@@ -104,5 +104,6 @@ type Answer struct {
 	Broken     bool          // the receiver itself has failed, not something on the way
 	Throttled  bool          // a rate limit or quota has failed the request
 	Conflict   bool          // a sample is a duplicate or out of order: its series may have another writer
+	Partial    bool          // the receiver has stored the samples that are not in conflict
 	Size       int           // bytes of the request before compression; 0: unknown
 }

@@ -47,6 +47,9 @@ var backlogOrder = [...]BacklogState{BacklogStranded, BacklogHeld, BacklogRelaye
 func (b Backlog) DescribeState() string {
 	switch b.State {
 	case BacklogHeld:
+		if b.Peer == b.Node {
+			return "returned after a restart"
+		}
 		return "held by " + b.Peer
 	case BacklogRelayed:
 		return "sent through " + b.Peer

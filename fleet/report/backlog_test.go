@@ -138,3 +138,9 @@ func TestRelayingAndWaitingNodesAreNotReportedAsFailing(t *testing.T) {
 		}
 	})
 }
+
+func TestNodeThatHoldsItsOwnBacklogIsNotNamedAsAPeer(t *testing.T) {
+	if got := (Backlog{Node: "a", State: BacklogHeld, Peer: "a"}).DescribeState(); got != "returned after a restart" {
+		t.Errorf("got %q", got)
+	}
+}

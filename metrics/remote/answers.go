@@ -97,6 +97,14 @@ func isConflict(text string, blame deliver.Blame) bool {
 	return blame == deliver.OutOfOrder || blame == deliver.OfValue && strings.Contains(meaning(strings.ToLower(text)).text, "duplicate")
 }
 
+// partialTexts are in the conflicts of receivers that store the rest of the request: Mimir, Thanos and Cortex.
+var partialTexts = []string{"err-mimir-", "store locally for endpoint", ". timestamp="}
+
+// storesValidPart reports whether a rejection comes from such a receiver.
+func storesValidPart(text string) bool {
+	return slices.ContainsFunc(partialTexts, func(part string) bool { return strings.Contains(text, part) })
+}
+
 // meaning returns the phrase that a text has. One that has none is about something
 // in the request, unless it speaks of the request.
 func meaning(text string) phrase {

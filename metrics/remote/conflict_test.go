@@ -142,9 +142,29 @@ func TestFreshSamplesArriveAfterAConflictOfSingleSeries(t *testing.T) {
 	f(contest{targets: 1, series: 200, stride: 200, canary: true}, 2*time.Second, 40)
 	f(contest{targets: 2, series: 100, stride: 10, canary: true}, 2*time.Second, 3)
 	if !testing.Short() {
+		for scrapes := 4; scrapes < 10; scrapes++ {
+			f(contest{targets: 1, series: 30, stride: 10, canary: true, lead: time.Millisecond}, 5*time.Second, scrapes)
+		}
 		f(contest{targets: 2, series: 100, stride: 10, canary: true, lead: time.Millisecond}, 2*time.Second, 40)
 		f(contest{targets: 5, series: 200, stride: 10, canary: true, lead: time.Millisecond}, 15*time.Second, 12)
 	}
+}
+
+// The request with both series is always rejected, so the recovered one must be found alone.
+func TestSeriesRecoversWhileAnotherStaysInConflict(t *testing.T) {
+	each(t, receivers.Config{}, func(t *testing.T, r *trial) {
+		r.scrape(2, 30)
+		r.m.Refuse(receivers.Refusal{Series: isOneOf(3), Cause: receivers.OutOfOrder})
+		r.m.Refuse(receivers.Refusal{Series: isOneOf(7), Cause: receivers.OutOfOrder, Until: time.Now().Add(time.Minute)})
+		r.scrape(12, 30)
+		before, at := r.Status()[0], time.Now().UnixMilli()
+		r.scrape(1, 30)
+		after := r.Status()[0]
+		if r.m.Written(numbered(7).String(), at) != 1 || after.Sent-before.Sent != 29 {
+			t.Errorf("the recovered series was written %d times, and %d samples count as sent; want 1 and 29",
+				r.m.Written(numbered(7).String(), at), after.Sent-before.Sent)
+		}
+	})
 }
 
 // Two different targets have the same job and instance, so their reports collide, and some series

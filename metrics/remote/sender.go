@@ -76,6 +76,7 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 	}
 	a := reply.Answer(outcome, blame)
 	a.Tries, a.Conflict = tries, outcome == deliver.Refused && isConflict(reply.Text, blame)
+	a.Partial = a.Conflict && storesValidPart(reply.Text)
 	a.Size, _ = s2.DecodedLen(r.Body) // 0 if it is unknown
 	return a
 }
