@@ -13,6 +13,9 @@ import (
 // receiver stores the valid part of a rejected request, nothing needs to wait.
 //
 // Invariant: only samples that were in a rejected request become obsolete.
+//
+// Limitation: a series waits in order again after a restart, and once one of its samples was set
+// apart without such a request, as happens in a backlog.
 
 // A seriesConflict is the state of a series that was rejected because of a second writer.
 type seriesConflict struct {

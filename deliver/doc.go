@@ -19,9 +19,10 @@
 // receiver fail, are set apart: they have a log of their own, and are asked for
 // again now and then, while the others go on.
 //
-// The new samples of series with a second writer never wait behind rejected ones
-// (conflicts_send.go and conflicts_series.go). Barriers hold records back for other queues (gate.go), and
-// Export moves them to another node.
+// The new samples of series with a second writer are sent ahead of the rejected ones: for whole
+// targets in conflicts_send.go, and for single series in conflicts_series.go.
+//
+// Barriers hold records back for other queues (gate.go), and Export moves them to another node.
 //
 // An endpoint lives as New ─► Open ─► Run … Drain ─► Close. Everything in this
 // package but dispatch, the senders and the series that are set apart runs in the

@@ -120,7 +120,7 @@ type peer struct {
 	checkpoint time.Time // its head when it last proved progress
 	waited     time.Time // start of the wait for its next proof
 	passed     time.Time // when it timed out; zero: it has not
-	passedAt   time.Time // its head then
+	passedHead time.Time // its head then
 	reached    time.Time // when it first reported a contact during this node's stall
 
 	// The timeout starts anew when a peer gives an excuse for its lack of progress.
@@ -229,7 +229,7 @@ func (t *Tracker) findOldestHead(l Local, now time.Time) (head time.Time, waitsF
 	name, first := t.findFirstPeer(now)
 	blocks := first != nil && l.HeldBack && first.Head.Before(l.Head)
 	if blocks && first.hasTimedOut(l, now) {
-		first.passed, first.passedAt = now, first.Head
+		first.passed, first.passedHead = now, first.Head
 		name, first = t.findFirstPeer(now)
 		blocks = false
 	}
@@ -259,7 +259,7 @@ func (p *peer) reviewPass(l Local, now time.Time) {
 		return
 	}
 	down := l.Accepted.Before(p.passed) && l.Failed.After(p.passed)
-	recovered := p.Head.Sub(p.passedAt) >= l.PeerTimeout/2 && cmp.Or(l.Head, now).Sub(p.Head) < l.PeerTimeout/2
+	recovered := p.Head.Sub(p.passedHead) >= l.PeerTimeout/2 && cmp.Or(l.Head, now).Sub(p.Head) < l.PeerTimeout/2
 	if down || recovered {
 		p.passed, p.waited = time.Time{}, now
 	}
