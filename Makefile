@@ -18,6 +18,11 @@ TRIM ?= -trimpath
 FAST_GC = GOGC=400 GOMEMLIMIT=5GiB
 COMPILE = $(FAST_GC) $(GO)
 
+# The compiler needs a fifth less time without debug information, which the linker would drop anyway.
+# The flag is part of the key of the build cache, so every command gets it.
+NO_DWARF = -gcflags=all=-dwarf=false
+export GOFLAGS := $(filter-out $(NO_DWARF),$(shell $(GO) env GOFLAGS)) $(NO_DWARF)
+
 # GOFMT runs gofmt on all Go files, also where there is no git, as in an unpacked
 # archive. Folders such as .cache are left out.
 GOFMT = find . -name '.?*' -prune -o -name '*.go' -print0 | xargs -0 gofmt
