@@ -39,6 +39,7 @@ type apart struct {
 	compact time.Time     // when the log was last written anew
 	retry   time.Time     // when to ask again although nobody answers
 	held    held          // what was read from log and is not settled; run's alone
+	untried chan struct{} // signal: pieces were set apart without a request
 	last    chan struct{} // closed when everything is to be asked for once more
 	asked   chan struct{} // closed when that is done
 
@@ -70,10 +71,11 @@ const (
 
 // Lanes of the log say why a series is here, so that the next process knows it.
 const (
-	struckLane = 1 << iota // the receiver has refused something of it
-	unsureLane             // the receiver may have more of it than we know
-	rivalLane              // somebody else writes it, too: much of it was out of order
-	noteLane               // the piece is no piece to send, but a note
+	struckLane   = 1 << iota // the receiver has refused something of it
+	unsureLane               // the receiver may have more of it than we know
+	rivalLane                // somebody else writes it, too: much of it was out of order
+	noteLane                 // the piece is no piece to send, but a note
+	conflictLane             // it may be in conflict: see conflicts_examine.go
 
 	settledLane = noteLane              // what there is of the series up to this piece is settled
 	askedLane   = noteLane | struckLane // the series was sent up to this piece
@@ -83,6 +85,7 @@ func (x *apart) init(e *Endpoint) {
 	x.e, x.dir = e, e.cfg.Dir(e.cfg.Root)+apartSuffix
 	x.of = map[uint64]*mark{}
 	x.last, x.asked, x.opened = make(chan struct{}), make(chan struct{}), make(chan struct{})
+	x.untried = make(chan struct{}, 1)
 	x.budget.full = apartBudget
 	x.ctx, x.stop = context.WithCancel(context.Background())
 	x.beginLastRound = sync.OnceFunc(func() { close(x.last) })
@@ -105,7 +108,9 @@ func (x *apart) divertTried(p []Piece, tried bool) (others []Piece) {
 	x.diverting.RLock()
 	defer x.diverting.RUnlock()
 	mine, others := x.divide(p, tried)
-	x.keep(mine)
+	if x.keep(mine); len(mine) > 0 && !tried && x.mayHaveSuspects() {
+		signal(x.untried)
+	}
 	return others
 }
 
@@ -119,14 +124,16 @@ func (x *apart) run() {
 		select {
 		case now := <-look.C:
 			if x.any() {
-				for x.read(); x.evictConflicts(); {
-					x.read()
-				}
-				x.ask(ctx, now)
+				x.resolveConflicts(ctx)
+				x.ask(ctx, time.Now())
 				x.renew(now)
 				x.forget(now)
 			}
 			x.read() // notes would count as waiting items until they are read
+		case <-x.untried:
+			if x.resolveConflicts(ctx) {
+				x.ask(ctx, time.Now())
+			}
 		case <-x.last:
 			x.read()
 			x.budget.renew(lastBudget)
@@ -138,6 +145,15 @@ func (x *apart) run() {
 			return
 		}
 	}
+}
+
+// resolveConflicts settles the waiting pieces of series with a second writer, as far as that is
+// possible without the budget. It reports whether it has sent any.
+func (x *apart) resolveConflicts(ctx context.Context) bool {
+	for x.read(); x.evictConflicts(); {
+		x.read()
+	}
+	return x.examineConflicts(ctx)
 }
 
 // maintain syncs the log from its creation until ctx is done.

@@ -27,12 +27,14 @@ type conflicts struct {
 	ongoing int
 	swept   time.Time
 
-	probeLimiter  *rate.Limiter // of rejected probes
-	canaryLimiter *rate.Limiter // of requests with canaries, which is about one per group
+	probeLimiter   *rate.Limiter // of rejected probes
+	canaryLimiter  *rate.Limiter // of requests with canaries, which is about one per group
+	examineLimiter *rate.Limiter // of the search for single series in the side queue
 }
 
 func (c *conflicts) init() {
 	c.probeLimiter, c.canaryLimiter = rate.NewLimiter(10, 50), rate.NewLimiter(100, 5000)
+	c.examineLimiter = rate.NewLimiter(examineRate, examineBurst)
 }
 
 // A conflict is the state of one group.
@@ -134,4 +136,9 @@ func splitByGroup(p []Piece) [][]Piece { return splitBy(p, func(q Piece) uint64 
 // findNewest returns the piece with the latest time.
 func findNewest(p []Piece) Piece {
 	return slices.MaxFunc(p, func(a, b Piece) int { return cmp.Compare(a.Time, b.Time) })
+}
+
+// sortBySeries sorts p by the hashes of its series, which follow no pattern of labels.
+func sortBySeries(p []Piece) {
+	slices.SortFunc(p, func(a, b Piece) int { return cmp.Compare(a.Series, b.Series) })
 }

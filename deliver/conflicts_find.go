@@ -118,7 +118,7 @@ func (e *Endpoint) verifyConflict(s *search, p []Piece, a Answer) (rest []Piece,
 		return append(later, reports...), false
 	}
 	witnesses, _ := frontier(others)
-	slices.SortFunc(witnesses, func(a, b Piece) int { return cmp.Compare(a.Series, b.Series) })
+	sortBySeries(witnesses)
 	for _, w := range witnesses[:min(canaryWitnesses, len(witnesses))] {
 		if s.stop() || !s.spend() {
 			return p, false

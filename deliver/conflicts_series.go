@@ -13,15 +13,13 @@ import (
 // receiver stores the valid part of a rejected request, nothing needs to wait.
 //
 // Invariant: only samples that were in a rejected request become obsolete.
-//
-// Limitation: a series waits in order again after a restart, and once one of its samples was set
-// apart without such a request, as happens in a backlog.
 
 // A seriesConflict is the state of a series that was rejected because of a second writer.
 type seriesConflict struct {
-	suspected bool
-	untried   bool  // a waiting piece has not been in any request
-	obsolete  int64 // the receiver has a newer piece than those up to this time
+	unexamined bool // the series was in a request that was rejected with a conflict
+	suspected  bool
+	untried    bool  // a waiting piece has not been in any request
+	obsolete   int64 // the receiver has a newer piece than those up to this time
 }
 
 // trySuspectedSeries sends the new samples of series that are set apart because of a conflict.
@@ -97,7 +95,7 @@ func (x *marks) noteCause(series uint64, conflict bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if m := x.of[series]; m != nil {
-		m.conflict.suspected, x.suspects = conflict, x.suspects || conflict
+		m.conflict.suspected, m.conflict.unexamined, x.suspects = conflict, false, x.suspects || conflict
 	}
 }
 

@@ -20,7 +20,8 @@
 // again now and then, while the others go on.
 //
 // The new samples of series with a second writer are sent ahead of the rejected ones: for whole
-// targets in conflicts_send.go, and for single series in conflicts_series.go.
+// targets in conflicts_send.go, and for single series in conflicts_series.go and
+// conflicts_examine.go.
 //
 // Barriers hold records back for other queues (gate.go), and Export moves them to another node.
 //

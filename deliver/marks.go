@@ -149,6 +149,7 @@ func (x *marks) inherit(q Piece, lane uint16, ends []int64, now time.Time) {
 	if lane&rivalLane != 0 {
 		m.behind = steps
 	}
+	m.conflict.unexamined, m.conflict.untried = lane&conflictLane != 0, true
 	if lane&struckLane != 0 {
 		m.strikes, m.last = enoughStrikes(Unnamed), now
 	}
@@ -185,6 +186,9 @@ func (x *marks) laneOf(series uint64) (lane uint16) {
 	}
 	if m.behind >= steps {
 		lane |= rivalLane
+	}
+	if m.conflict.unexamined || m.conflict.suspected {
+		lane |= conflictLane
 	}
 	return lane
 }

@@ -71,6 +71,7 @@ func (e *Endpoint) search(ctx context.Context, p []Piece, a Answer, v *responseS
 		v.searches++
 		return batch{pieces: p}
 	}
+	conflict, stored := a.Conflict && !v.resent, a.Conflict && a.Partial
 	if a.Conflict && s.certain {
 		var changed bool
 		if p, changed = e.findConflicts(s, p, a); changed && len(p) > 0 {
@@ -84,11 +85,21 @@ func (e *Endpoint) search(ctx context.Context, p []Piece, a Answer, v *responseS
 	default:
 		s.settle(p, a)
 	}
+	if stored { // the receiver has the valid part, and will never accept the rest
+		s.known, s.left = append(s.known, s.left...), nil
+	}
 	e.old.Store(int64(s.old))
 	e.giveUp(s)
 	e.apart.take(s.failing, s)
 	if interrupted() {
 		return batch{pieces: s.left}
+	}
+	if conflict {
+		e.apart.set(s.left, s, time.Now())
+		e.apart.requestExamination(s.left)
+		for _, r := range s.refused {
+			e.apart.requestExamination(r.pieces)
+		}
 	}
 	e.apart.take(s.left, s)
 	return batch{}

@@ -84,7 +84,7 @@ func TestFreshSamplesArriveAfterAConflict(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					c.trial = &trial{m: receivers.New(receivers.Config{Kind: kind}), every: 15 * time.Second, rig: newRig(t, nil)}
 					defer c.end()
-					c.rcv.answers(func(w http.ResponseWriter, q request) bool { return c.m.Answer(w, q.header, q.points) })
+					c.useStrictReceiver()
 					innocent := func(target int) bool { return target%4 == 3 }
 					for scrape := range 4 {
 						at := c.scrapeAll(func(target int) bool { return !innocent(target) })
@@ -122,7 +122,7 @@ func TestFreshSamplesArriveAfterAConflictOfSingleSeries(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					c.trial = &trial{m: receivers.New(receivers.Config{Kind: kind}), every: every, rig: newRig(t, nil)}
 					defer c.end()
-					c.rcv.answers(func(w http.ResponseWriter, q request) bool { return c.m.Answer(w, q.header, q.points) })
+					c.useStrictReceiver()
 					all, none := func(int) bool { return true }, func(int) bool { return false }
 					for range scrapes {
 						c.scrapeAll(all)
@@ -148,6 +148,90 @@ func TestFreshSamplesArriveAfterAConflictOfSingleSeries(t *testing.T) {
 		f(contest{targets: 2, series: 100, stride: 10, canary: true, lead: time.Millisecond}, 2*time.Second, 40)
 		f(contest{targets: 5, series: 200, stride: 10, canary: true, lead: time.Millisecond}, 15*time.Second, 12)
 	}
+}
+
+// repeat scrapes several times and returns the times.
+func (c *contest) repeat(scrapes int, contested bool) (times []int64) {
+	for range scrapes {
+		times = append(times, c.scrapeAll(func(int) bool { return contested }))
+	}
+	return times
+}
+
+// The outage is only between divvy and the receiver, so the second writer continues.
+func (c *contest) beginOutage() { c.rcv.answers(answering(http.StatusServiceUnavailable)) }
+
+func (c *contest) useStrictReceiver() {
+	c.rcv.answers(func(w http.ResponseWriter, q request) bool { return c.m.Answer(w, q.header, q.points) })
+}
+
+// checkRecovery plays a history in which every tenth series has a second writer. The history
+// returns the times of its scrapes after the conflict, which must arrive like the next two.
+func checkRecovery(t *testing.T, targets, series int, history func(*contest) []int64) {
+	for _, kind := range []receivers.Kind{receivers.Prometheus, receivers.Mimir} {
+		t.Run(fmt.Sprint(kind.Name, "/", targets*series), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := &contest{targets: targets, series: series, stride: 10, canary: true, lead: time.Millisecond}
+				c.trial = &trial{m: receivers.New(receivers.Config{Kind: kind}), every: 15 * time.Second, rig: newRig(t, nil)}
+				defer c.end()
+				c.useStrictReceiver()
+				for scrape, at := range append(history(c), c.repeat(2, false)...) {
+					if n := c.countAbsent(at, func(int) bool { return true }); n > 0 {
+						t.Errorf("%d series lack scrape %d after the conflict", n, scrape)
+					}
+				}
+			})
+		})
+	}
+}
+
+// They are too many for the budget of a lane's search.
+func TestHundredsOfSingleSeriesRecoverAfterAConflict(t *testing.T) {
+	checkRecovery(t, long.Pick(5, 20), 1000, func(c *contest) []int64 {
+		c.repeat(4, true)
+		return nil
+	})
+}
+
+func TestSingleSeriesRecoverAfterASecondFault(t *testing.T) {
+	f := func(name string, history func(*contest) []int64) {
+		t.Run(name, func(t *testing.T) {
+			checkRecovery(t, 1, 30, history)
+			if !testing.Short() {
+				checkRecovery(t, long.Pick(5, 10), long.Pick(200, 1000), history)
+			}
+		})
+	}
+	f("restart", func(c *contest) []int64 {
+		c.repeat(12, true)
+		c.stop()
+		c.start()
+		c.repeat(6, true)
+		return nil
+	})
+	f("outage within the conflict", func(c *contest) []int64 {
+		c.repeat(6, true)
+		c.beginOutage()
+		c.repeat(12, true)
+		c.useStrictReceiver()
+		c.repeat(2, true)
+		return nil
+	})
+	f("conflict ends in an outage", func(c *contest) []int64 {
+		c.repeat(6, true)
+		c.beginOutage()
+		defer c.useStrictReceiver()
+		c.repeat(6, true)
+		return c.repeat(6, false)
+	})
+	f("conflict begins in an outage", func(c *contest) []int64 {
+		c.repeat(2, false)
+		c.beginOutage()
+		c.repeat(12, true)
+		c.useStrictReceiver()
+		c.repeat(6, true)
+		return nil
+	})
 }
 
 // The request with both series is always rejected, so the recovered one must be found alone.
