@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -39,6 +40,25 @@ func TestJoinKillAndLeaveDuringOutageLoseNoSamples(t *testing.T) {
 	b.node("a").deleteStorage()
 	b.extendOutage()
 	b.endOutage("c")
+	b.requireNoLoss()
+}
+
+// The outage begins shortly before a join takes effect, so the new node holds its first samples for
+// some seconds. It is killed in that time.
+func TestKillOfAJoiningNodeDuringOutageLosesNoSamples(t *testing.T) {
+	t.Parallel()
+	b := newBacklogCluster(newCluster(t, 3), threeOwners)
+	b.startNodes("a", "b")
+	b.node("c").start()
+	b.wait(backlogEvery)
+	b.proxy.setFault(func(string) bool { return true })
+	b.until(backlogTimeout, "c scrapes a target", func() bool {
+		return slices.Contains(slices.Collect(maps.Values(b.findOwners(time.Time{}))), "c")
+	})
+	b.wait(backlogEvery)
+	b.killNode("c")
+	b.startNodes("c")
+	b.endOutage("a")
 	b.requireNoLoss()
 }
 

@@ -6,6 +6,7 @@
 // An Endpoint has a main queue and, when needed, side queues, all under one disk budget:
 //
 //	KEY/                                  the main queue
+//	KEY.held                              copies of records that will be appended later
 //	KEY.tenants/of T.tenant               marks the queue of the rejected tenant T
 //	KEY.tenants/KEY, tenant T/            that queue; T is "*retry*" for the retry queue
 //	KEY.guests/ID NODE.guest              marks a guest queue: a backlog that NODE has handed over

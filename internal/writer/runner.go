@@ -64,7 +64,7 @@ func (e *Endpoint) newRunner(role role, name, root string, log *slog.Logger) *ru
 	}
 	switch role {
 	case mainRole:
-		r.load = e.protocol.Load
+		r.load = e.loadMainQueue
 	case retryRole:
 		cfg.Merges, cfg.Wait = 0, nil
 		fallthrough
@@ -73,6 +73,14 @@ func (e *Endpoint) newRunner(role role, name, root string, log *slog.Logger) *ru
 	}
 	r.Endpoint = deliver.New(cfg, sender{e.protocol.Signal, e, r}, s.Delivery)
 	return r
+}
+
+// loadMainQueue runs when the main queue has been opened, before anything is appended.
+func (e *Endpoint) loadMainQueue(log *queue.Log) {
+	if e.protocol.Load != nil {
+		e.protocol.Load(log)
+	}
+	e.recoverHeld(log)
 }
 
 // findWriteTime returns the write time of a record. Older versions have stored none.

@@ -266,6 +266,14 @@ func (r *Rules) Delivered(ctx context.Context) error {
 	return telemetry.Delivered(ctx, next)
 }
 
+// SaveCopy implements telemetry.Saver.
+func (r *Rules) SaveCopy(b *telemetry.Batch) (discard func()) {
+	r.mu.RLock()
+	next := r.next
+	r.mu.RUnlock()
+	return telemetry.SaveCopy(next, b)
+}
+
 // Release gives the holds back to the sinks that counted them.
 func (r *Rules) Release(handles []telemetry.Handle) {
 	for sink, list := range r.bySink(handles) {

@@ -51,6 +51,26 @@ func TestRulesThatChangeAreASink(t *testing.T) {
 	})
 }
 
+// A saver counts the copies that it has.
+type saver struct {
+	telemetry.Sink
+	copies int
+}
+
+func (s *saver) SaveCopy(*telemetry.Batch) func() {
+	s.copies++
+	return func() { s.copies-- }
+}
+
+func TestCopiesAreSavedByTheNextSink(t *testing.T) {
+	next := &saver{Sink: sinktest.NewRecorder()}
+	discard := telemetry.SaveCopy(relabel.New(relabel.Config{Next: next}), &telemetry.Batch{})
+	saved := next.copies
+	if discard(); saved != 1 || next.copies != 0 {
+		t.Errorf("the next sink had %d copies, and has %d after the discard; want 1 and 0", saved, next.copies)
+	}
+}
+
 func TestHandleIsTheNextSinks(t *testing.T) {
 	next := sinktest.NewRecorder()
 	r := relabel.New(relabel.Config{

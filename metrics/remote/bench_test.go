@@ -99,7 +99,7 @@ func benchEncode(b *testing.B, message string) {
 			}
 			samples += len(batches[i].Samples)
 		}
-		e.giveBack(e.takeBlocks(nil))
+		e.blocks.recycle(e.blocks.removeAll(nil))
 		e.retain(nil)
 	}
 	report(b, start, samples)

@@ -14,6 +14,9 @@ type work struct {
 	blocks  []*wire.Block
 	records []queue.Record // to be appended; those of a commit that failed come first
 	arena   []byte         // payloads of records
+
+	hasCopies  bool // the held file may exist
+	copiesFail bool // its last write has failed
 }
 
 // commit writes everything that was appended before to the log, with one
@@ -41,13 +44,15 @@ func (e *endpoint) commit(ctx context.Context) error {
 
 // commit does it; the caller has the token.
 func (w *work) commit(e *endpoint) error {
-	w.blocks = e.takeBlocks(w.blocks[:0])
-	size := 0
+	e.mu.Lock()
+	w.blocks = e.blocks.removeAll(w.blocks[:0])
+	copies := e.listCopiesLocked() // the batches of the discarded ones are in the blocks
+	e.mu.Unlock()
+	defer w.saveCopies(e, copies)
 	var sum wire.Counts
 	var found wire.Verdict
 	for _, b := range w.blocks {
 		w.add(b)
-		size += b.Size()
 		sum = sum.Plus(b.Counts)
 		found = found.Plus(b.Verdict)
 		if b.Kind != wire.KindMetadata1 {
@@ -56,7 +61,9 @@ func (w *work) commit(e *endpoint) error {
 	}
 	e.metrics.in(sum)
 	e.judge(found)
-	e.giveBack(w.blocks)
+	e.mu.Lock()
+	e.blocks.recycle(w.blocks)
+	e.mu.Unlock()
 	if len(w.records) == 0 {
 		return nil
 	}
@@ -107,58 +114,15 @@ func (w *work) add(b *wire.Block) {
 	})
 }
 
-// takeBlocks moves every block with content to list, in the order in which
-// those of one lane were filled.
-func (e *endpoint) takeBlocks(list []*wire.Block) []*wire.Block {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	for lane := range e.blocks {
-		e.sealLocked(lane)
-	}
-	list = append(list, e.sealed...)
-	clear(e.sealed)
-	e.sealed = e.sealed[:0]
-	return list
-}
-
-const (
-	// maxSealed full blocks are committed without waiting for more.
-	maxSealed = 8
-
-	// maxFree bounds the blocks that are kept for later: those of a commit, and
-	// those that are filled meanwhile.
-	maxFree = maxSealed + 2
-)
-
-// giveBack makes blocks empty and keeps some.
-func (e *endpoint) giveBack(list []*wire.Block) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	for _, b := range list {
-		if len(e.free) < maxFree {
-			e.free = append(e.free, b)
-		}
-	}
-	clear(list)
-}
-
 // retain accounts for the records that the log refused.
 func (e *endpoint) retain(recs []queue.Record) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.pending = 0
+	e.blocks.pending = e.blocks.sumSizes()
 	for _, r := range recs {
-		e.pending += len(r.Payload)
+		e.blocks.pending += len(r.Payload)
 	}
-	for _, b := range e.sealed {
-		e.pending += b.Size()
-	}
-	for _, b := range e.blocks {
-		if b != nil {
-			e.pending += b.Size()
-		}
-	}
-	if e.pending > 0 {
+	if e.blocks.pending > 0 {
 		signal(e.kick)
 	}
 }
@@ -167,7 +131,7 @@ func (e *endpoint) retain(recs []queue.Record) {
 func (e *endpoint) commitSoon() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.pending > 0 {
+	if e.blocks.pending > 0 {
 		signal(e.full)
 	}
 }
@@ -212,12 +176,12 @@ func (e *endpoint) addMetadata(list []telemetry.Metadata) {
 	for len(list) > 0 {
 		n := min(len(list), set.Metadata.MaxEntries)
 		b := new(wire.Block)
-		b.Reset(wire.KindMetadata1, 0, uint16(e.lanes))
+		b.Reset(wire.KindMetadata1, 0, uint16(len(e.blocks.open)))
 		for _, md := range list[:n] {
 			b.AddMetadata(md, now)
 		}
-		e.pending += b.Size()
-		e.sealed = append(e.sealed, b)
+		e.blocks.pending += b.Size()
+		e.blocks.sealed = append(e.blocks.sealed, b)
 		list = list[n:]
 	}
 	signal(e.kick)

@@ -10,23 +10,26 @@ import (
 )
 
 // An encoder writes one batch into the blocks of one lane of one endpoint. Its
-// methods need the lock of the endpoint, and the tables of st locked for
-// reading.
+// methods need the tables of st locked for reading, and the lock of the endpoint
+// if they fill its blocks.
 type encoder struct {
 	e       *endpoint
 	st      *state
 	set     *Endpoint
+	blocks  *blockSet
 	lane    int
 	kind    uint8       // of the blocks
 	variant int         // of the endpoint in the current generation
 	known   bool        // the endpoint is in the current generation
 	block   *wire.Block // being filled; nil: none yet
 	before  int         // size of block when the encoder began with it
+
+	uncounted bool // omitted items are not counted, because the batch is a copy
 }
 
 // newEncoder returns an encoder for one batch.
 func newEncoder(e *endpoint, st *state, set *Endpoint, lane int) encoder {
-	c := encoder{e: e, st: st, set: set, lane: lane, kind: e.kind()}
+	c := encoder{e: e, st: st, set: set, blocks: &e.blocks, lane: lane, kind: e.kind()}
 	c.variant, c.known = st.current.of[e]
 	return c
 }
@@ -68,11 +71,13 @@ func (c *encoder) addLocked(b *telemetry.Batch) {
 // exemplarsOf returns the exemplars of b, or counts them as dropped where the
 // endpoint wants none.
 func (c *encoder) exemplarsOf(b *telemetry.Batch) []telemetry.ExemplarSample {
-	if !c.set.Exemplars {
-		c.e.metrics.skippedExemplars.Add(float64(len(b.Exemplars)))
-		return nil
+	if c.set.Exemplars {
+		return b.Exemplars
 	}
-	return b.Exemplars
+	if !c.uncounted {
+		c.e.metrics.skippedExemplars.Add(float64(len(b.Exemplars)))
+	}
+	return nil
 }
 
 // annotations are exemplars that go with the sample of their series, by series.
@@ -179,7 +184,7 @@ func (c *encoder) omits(s telemetry.HistogramSample) omission {
 // says so in the log: this one line in the life of an endpoint is all that is
 // written with its lock held.
 func (c *encoder) countOmitted(why omission, n int) {
-	if n == 0 {
+	if n == 0 || c.uncounted {
 		return
 	}
 	counter := c.e.metrics.droppedHistograms.WithLabelValues(string(why))
@@ -233,12 +238,18 @@ func (c *encoder) addExemplarsLocked(list []telemetry.ExemplarSample, with annot
 		switch {
 		case !ok || with != nil && with[s.Handle] == nil:
 		case orphans[s.Handle] != "":
-			c.e.metrics.droppedExemplars.WithLabelValues(string(orphans[s.Handle])).Inc()
+			c.countDroppedExemplar(string(orphans[s.Handle]))
 		case c.kind == wire.KindWrite2:
-			c.e.metrics.droppedExemplars.WithLabelValues("without_sample").Inc()
+			c.countDroppedExemplar("without_sample")
 		default:
 			c.room().AddExemplar(l, s.Exemplar)
 		}
+	}
+}
+
+func (c *encoder) countDroppedExemplar(reason string) {
+	if !c.uncounted {
+		c.e.metrics.droppedExemplars.WithLabelValues(reason).Inc()
 	}
 }
 
@@ -246,7 +257,7 @@ func (c *encoder) addExemplarsLocked(list []telemetry.ExemplarSample, with annot
 func (c *encoder) room() *wire.Block {
 	if c.block == nil || c.block.Items() >= c.set.Queue.MaxSamples {
 		c.settle()
-		c.block = c.e.openLocked(c.kind, c.lane, c.set)
+		c.block = c.blocks.findRoom(c.kind, c.lane, c.set.Queue.MaxSamples)
 		c.before = c.block.Size()
 	}
 	return c.block
@@ -255,7 +266,7 @@ func (c *encoder) room() *wire.Block {
 // settle accounts for what was written into the block.
 func (c *encoder) settle() {
 	if c.block != nil {
-		c.e.pending += c.block.Size() - c.before
+		c.blocks.pending += c.block.Size() - c.before
 		c.before = c.block.Size()
 	}
 }

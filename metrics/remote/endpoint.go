@@ -44,12 +44,8 @@ type endpoint struct {
 	commits    commitTimes
 
 	mu      sync.Mutex
-	lanes   int
-	blocks  []*wire.Block // open, by lane; nil: none
-	sealed  []*wire.Block // full, or of another number of lanes
-	free    []*wire.Block
-	pending int // bytes in blocks and sealed
-	audit   wire.Audit
+	blocks  blockSet
+	copies  []*batchCopy
 	stopped bool
 }
 
@@ -71,8 +67,7 @@ func (w *Writer) newEndpoint(shared *writer.Endpoint, c Endpoint) *endpoint {
 		kick:       make(chan struct{}, 1),
 		full:       make(chan struct{}, 1),
 		committing: make(chan struct{}, 1),
-		lanes:      c.Queue.MinLanes,
-		audit:      wire.Audit{Every: auditEvery},
+		blocks:     newBlockSet(c.Queue.MinLanes, auditEvery),
 	}
 	e.config.Store(&c)
 	e.metrics = newMetrics(e)
@@ -114,20 +109,14 @@ func (e *endpoint) Configure(c Endpoint) {
 func (e *endpoint) laneCount() int {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.lanes
+	return len(e.blocks.open)
 }
 
 // setLanes changes the number of lanes for what is appended from now on.
 func (e *endpoint) setLanes(n int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if n == e.lanes {
-		return
-	}
-	for lane := range e.blocks {
-		e.sealLocked(lane)
-	}
-	e.lanes, e.blocks = n, make([]*wire.Block, n)
+	e.blocks.setLanes(n)
 }
 
 // append encodes b. The tables of st are locked for reading.
@@ -138,54 +127,20 @@ func (e *endpoint) append(st *state, b *telemetry.Batch) error {
 	switch {
 	case e.stopped:
 		return errStopped
-	case e.pending > maxPending:
+	case e.blocks.pending > maxPending:
 		e.metrics.droppedSamples.WithLabelValues("full").Add(float64(len(b.Samples)))
 		return errBusy
 	}
-	if e.blocks == nil {
-		e.blocks = make([]*wire.Block, e.lanes)
-	}
-	before := e.pending
-	enc := newEncoder(e, st, set, int(b.Key%uint64(e.lanes)))
+	before := e.blocks.pending
+	enc := newEncoder(e, st, set, int(b.Key%uint64(len(e.blocks.open))))
 	enc.addLocked(b)
-	if before == 0 && e.pending > 0 {
+	if before == 0 && e.blocks.pending > 0 {
 		signal(e.kick)
 	}
+	if len(e.blocks.sealed) >= maxSealed {
+		signal(e.full)
+	}
 	return nil
-}
-
-// openLocked returns the block of a lane with room for one more item.
-func (e *endpoint) openLocked(kind uint8, lane int, set *Endpoint) *wire.Block {
-	last := e.blocks[lane]
-	if last != nil && last.Kind == kind && last.Items() < set.Queue.MaxSamples {
-		return last
-	}
-	e.sealLocked(lane)
-	var b *wire.Block
-	if n := len(e.free); n > 0 {
-		b, e.free = e.free[n-1], e.free[:n-1]
-	} else {
-		b = new(wire.Block)
-	}
-	b.Reset(kind, uint16(lane), uint16(e.lanes))
-	b.WatchedBy(&e.audit)
-	if last != nil {
-		b.Follow(last)
-	}
-	e.blocks[lane] = b
-	return b
-}
-
-// sealLocked ends the open block of a lane, if there is one.
-func (e *endpoint) sealLocked(lane int) {
-	if b := e.blocks[lane]; b != nil {
-		b.Pack()
-		e.sealed = append(e.sealed, b)
-		e.blocks[lane] = nil
-		if len(e.sealed) >= maxSealed {
-			signal(e.full)
-		}
-	}
 }
 
 // signal wakes the other side, at the latest when it looks again.

@@ -42,6 +42,22 @@ type recorder struct {
 	flips   int   // how many times Append finds that the rules have just changed
 	faults  []string
 	lag     time.Duration // between an Append and the arrival at the receiver
+	copies  int           // saved and not discarded
+}
+
+// SaveCopy checks that the batch is appended before its copy is discarded.
+func (r *recorder) SaveCopy(*telemetry.Batch) (discard func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.copies++
+	appended := len(r.batches)
+	return func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if r.copies--; len(r.batches) == appended {
+			r.faults = append(r.faults, "a copy was discarded before its batch was appended")
+		}
+	}
 }
 
 // stamp returns the timestamp of a line of a record.

@@ -20,7 +20,7 @@ import (
 // That takes about a tenth of a second. The hold also ends after holdTime, and when this node
 // stops. There is no hold for a previous owner that sends no messages, such as a dead node.
 //
-// Held samples are in memory only.
+// The sink saves a copy of the held samples, which the next process delivers after a crash.
 
 // holdTime is how long a target's first samples are kept back at most.
 const holdTime = 5 * time.Second

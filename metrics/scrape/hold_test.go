@@ -98,6 +98,33 @@ func (b *band) latest() (late time.Duration) {
 	return late
 }
 
+func TestEveryHeldScrapeHasACopyInTheSink(t *testing.T) {
+	play(t, 40, func(b *band) {
+		for name := range b.players {
+			b.backlog(name, time.Hour)
+		}
+		from := b.join("d")
+		sink := b.player("d").sink
+		count := func(at time.Duration) (copies, batches int) {
+			time.Sleep(time.Until(from.Add(at)))
+			synctest.Wait()
+			sink.mu.Lock()
+			defer sink.mu.Unlock()
+			return sink.copies, len(sink.batches)
+		}
+		held, appended := count(holdTime - time.Second)
+		if held == 0 || appended > 0 {
+			t.Errorf("the sink has %d copies and %d batches; want only copies", held, appended)
+		}
+		if _, appended := count(2*holdTime - time.Second); appended != held {
+			t.Errorf("%d held batches had %d copies", appended, held)
+		}
+		if copies, _ := count(interval + 2*holdTime); copies > 0 {
+			t.Errorf("%d copies remain after the holds", copies)
+		}
+	})
+}
+
 // Nobody waits for the dead.
 func TestNothingIsHeldBackAfterACrash(t *testing.T) {
 	play(t, 40, func(b *band) {

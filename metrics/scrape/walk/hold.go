@@ -6,21 +6,20 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A Hold is what was scraped of a target and is kept back, in order. It
-// belongs to the scrapes of its target: their turns follow each other, and the
-// one in which it is let go is the last.
-type Hold struct{ parked []parked }
+// A Hold has the delayed calls to the sinks of one target, in order. It is not safe for
+// concurrent use; the scrapes of a target follow each other.
+type Hold struct{ calls []delayedCall }
 
-// A parked is something that a sink is to be given: a batch, or handles that
-// are released.
-type parked struct {
-	sink    telemetry.Sink
-	batch   *telemetry.Batch
-	handles []telemetry.Handle
+// A delayedCall appends a batch or, without one, releases handles.
+type delayedCall struct {
+	sink        telemetry.Sink
+	batch       *telemetry.Batch
+	discardCopy func() // of the batch
+	handles     []telemetry.Handle
 }
 
-// park keeps a batch back, of which nothing is used again.
-func (h *Hold) park(sink telemetry.Sink, b *telemetry.Batch) {
+// delayAppend keeps a clone of b, and has the sink save a copy that survives the process.
+func (h *Hold) delayAppend(sink telemetry.Sink, b *telemetry.Batch) {
 	c := *b
 	c.Samples, c.Exemplars, c.Starts = slices.Clone(b.Samples), slices.Clone(b.Exemplars), slices.Clone(b.Starts)
 	c.Histograms = slices.Clone(b.Histograms)
@@ -31,24 +30,27 @@ func (h *Hold) park(sink telemetry.Sink, b *telemetry.Batch) {
 			c.Histograms[i].FH = x.FH.Copy()
 		}
 	}
-	h.parked = append(h.parked, parked{sink: sink, batch: &c})
+	h.calls = append(h.calls, delayedCall{sink: sink, batch: &c, discardCopy: telemetry.SaveCopy(sink, &c)})
 }
 
-// release keeps the release of handles back: batches before may have them.
-func (h *Hold) release(sink telemetry.Sink, handles []telemetry.Handle) {
-	h.parked = append(h.parked, parked{sink: sink, handles: slices.Clone(handles)})
+// delayRelease delays the release of handles, which earlier batches may use.
+func (h *Hold) delayRelease(sink telemetry.Sink, handles []telemetry.Handle) {
+	h.calls = append(h.calls, delayedCall{sink: sink, handles: slices.Clone(handles)})
 }
 
-// LetGo gives everything to the sinks. What was scraped under rules that have
-// changed since is taken under those of then. It returns the last error.
+// LetGo makes the delayed calls. A batch keeps the labels that the rules gave it at its scrape.
+// The result is the last error.
 func (h *Hold) LetGo() (err error) {
-	for _, x := range h.parked {
-		if x.batch == nil {
-			x.sink.Release(x.handles)
-		} else if refused := appendAlways(x.sink, x.batch); refused != nil {
-			err = refused
+	for _, c := range h.calls {
+		if c.batch == nil {
+			c.sink.Release(c.handles)
+			continue
 		}
+		if rejected := appendAlways(c.sink, c.batch); rejected != nil {
+			err = rejected
+		}
+		c.discardCopy()
 	}
-	h.parked = nil
+	h.calls = nil
 	return err
 }

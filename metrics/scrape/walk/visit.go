@@ -146,7 +146,7 @@ func (w *Walk) append(r *Result) error {
 	w.batch.Epoch, w.batch.Key, w.batch.Scope = w.epoch, w.target.Key, w.target.Scope
 	var err error
 	if hold := w.visit.Hold; hold != nil {
-		hold.park(w.sink, &w.batch)
+		hold.delayAppend(w.sink, &w.batch)
 	} else {
 		start := time.Now()
 		err = w.sink.Append(&w.batch)
@@ -161,7 +161,7 @@ func (w *Walk) append(r *Result) error {
 // giveUp releases handles, after what is kept back.
 func (w *Walk) giveUp(handles []telemetry.Handle) {
 	if hold := w.visit.Hold; hold != nil {
-		hold.release(w.sink, handles)
+		hold.delayRelease(w.sink, handles)
 	} else {
 		w.sink.Release(handles)
 	}

@@ -1,0 +1,112 @@
+package writer
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+
+	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/vfs"
+)
+
+// The held file has copies of records that the signal will append later, because older data of
+// another node must be ahead of them. It exists for a few seconds after a change of ownership:
+//
+//	KEY.held = | transferVersion | records, as in a batch of transfer.go |
+//
+// The next process appends them with the time of the last write. That is before the crash, so
+// they are delivered before the records of the nodes that have inherited their sources.
+const heldSuffix = ".held"
+
+// SaveHeld replaces the held file, or removes it if recs is empty. It overwrites their Written.
+// The file survives a kill, but not a power cut. Calls must not be concurrent.
+func (e *Endpoint) SaveHeld(recs []queue.Record) error {
+	name := e.main.dir + heldSuffix
+	if len(recs) == 0 {
+		return removeFile(e.cfg.FS, name)
+	}
+	now := time.Now().UnixMilli()
+	for i := range recs {
+		recs[i].Written = now
+	}
+	if err := replaceFile(e.cfg.FS, name, append([]byte{transferVersion}, encodeRecords(recs)...)); err != nil {
+		// The old content may be in the queue by now.
+		return errors.Join(err, removeFile(e.cfg.FS, name))
+	}
+	return nil
+}
+
+// recoverHeld moves the held records of an earlier process to the main queue, whose log is given.
+func (e *Endpoint) recoverHeld(log *queue.Log) {
+	name := e.main.dir + heldSuffix
+	recs, err := readHeld(e.cfg.FS, name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return
+	}
+	if len(recs) > 0 {
+		// A write time before a barrier of the same queue could make two nodes wait for each other.
+		written := recs[0].Written
+		log.Last(1<<20, func(rec queue.Record) { written = max(written, rec.Written) })
+		for i := range recs {
+			recs[i].Written = written
+		}
+		recs[0].Barrier = written
+		err = e.main.append(recs, false)
+	}
+	if err == nil {
+		err = removeFile(e.cfg.FS, name)
+	} else {
+		err = errors.Join(err, e.cfg.FS.Rename(name, name+".damaged"))
+	}
+	if err != nil {
+		e.log.Error("cannot recover the "+e.cfg.Items+" that the last process held", "file", name, "err", err)
+	}
+}
+
+func readHeld(disk vfs.FS, name string) ([]queue.Record, error) {
+	f, err := disk.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	size, err := f.Size()
+	if err != nil || size == 0 { // a power cut may leave an empty file
+		return nil, err
+	}
+	data := make([]byte, size)
+	if _, err := f.ReadAt(data, 0); err != nil {
+		return nil, err
+	}
+	data, known := bytes.CutPrefix(data, []byte{transferVersion})
+	if !known {
+		return nil, fmt.Errorf("decode held records: version %d is unknown", data[0])
+	}
+	return decodeRecords(data)
+}
+
+// replaceFile gives a file new content. After a kill it has the old or the new one.
+func replaceFile(disk vfs.FS, name string, data []byte) error {
+	temp := name + ".new"
+	if err := removeFile(disk, temp); err != nil {
+		return err
+	}
+	f, err := disk.Create(temp, true)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteAt(data, 0)
+	if err := errors.Join(err, f.Close()); err != nil {
+		return errors.Join(err, disk.Remove(temp))
+	}
+	return disk.Rename(temp, name)
+}
+
+// removeFile removes a file if it exists.
+func removeFile(disk vfs.FS, name string) error {
+	if err := disk.Remove(name); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,98 @@
+package remote
+
+import "github.com/divvy-collector/divvy/metrics/remote/wire"
+
+const (
+	// maxSealed full blocks are committed without waiting for more.
+	maxSealed = 8
+
+	// maxFree bounds the blocks that are kept for reuse: those of a commit, and those that are
+	// filled meanwhile.
+	maxFree = maxSealed + 2
+)
+
+// A blockSet has the encoded samples that are not records yet. It is not safe for concurrent use.
+type blockSet struct {
+	open    []*wire.Block // by lane; nil: none
+	sealed  []*wire.Block // full, or of another number of lanes
+	free    []*wire.Block
+	pending int // bytes that wait for a commit
+	audit   wire.Audit
+}
+
+// newBlockSet returns a set that checks one in auditEvery pieces of its blocks; 0: none.
+func newBlockSet(lanes, auditEvery int) blockSet {
+	return blockSet{open: make([]*wire.Block, lanes), audit: wire.Audit{Every: auditEvery}}
+}
+
+// setLanes changes the number of lanes for the following samples.
+func (s *blockSet) setLanes(n int) {
+	if n != len(s.open) {
+		s.sealAll()
+		s.open = make([]*wire.Block, n)
+	}
+}
+
+// findRoom returns the block of a lane, with fewer than maxItems items.
+func (s *blockSet) findRoom(kind uint8, lane, maxItems int) *wire.Block {
+	last := s.open[lane]
+	if last != nil && last.Kind == kind && last.Items() < maxItems {
+		return last
+	}
+	s.seal(lane)
+	var b *wire.Block
+	if n := len(s.free); n > 0 {
+		b, s.free = s.free[n-1], s.free[:n-1]
+	} else {
+		b = new(wire.Block)
+	}
+	b.Reset(kind, uint16(lane), uint16(len(s.open)))
+	b.WatchedBy(&s.audit)
+	if last != nil {
+		b.Follow(last)
+	}
+	s.open[lane] = b
+	return b
+}
+
+// seal ends the open block of a lane, if there is one.
+func (s *blockSet) seal(lane int) {
+	if b := s.open[lane]; b != nil {
+		b.Pack()
+		s.sealed, s.open[lane] = append(s.sealed, b), nil
+	}
+}
+
+func (s *blockSet) sealAll() {
+	for lane := range s.open {
+		s.seal(lane)
+	}
+}
+
+// removeAll moves all blocks to list. Those of a lane are in the order in which they were filled.
+func (s *blockSet) removeAll(list []*wire.Block) []*wire.Block {
+	s.sealAll()
+	list = append(list, s.sealed...)
+	clear(s.sealed)
+	s.sealed = s.sealed[:0]
+	return list
+}
+
+// recycle keeps some of the blocks for reuse, and clears list.
+func (s *blockSet) recycle(list []*wire.Block) {
+	s.free = append(s.free, list[:min(len(list), maxFree-len(s.free))]...)
+	clear(list)
+}
+
+// sumSizes returns the bytes in all blocks.
+func (s *blockSet) sumSizes() (size int) {
+	for _, b := range s.sealed {
+		size += b.Size()
+	}
+	for _, b := range s.open {
+		if b != nil {
+			size += b.Size()
+		}
+	}
+	return size
+}

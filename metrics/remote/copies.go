@@ -1,0 +1,83 @@
+package remote
+
+import (
+	"slices"
+
+	"github.com/divvy-collector/divvy/queue"
+	"github.com/divvy-collector/divvy/telemetry"
+)
+
+// A batchCopy is a batch that a scraper holds, encoded for one endpoint. Each commit writes the
+// current copies to the held file of the endpoint.
+type batchCopy struct {
+	records   []queue.Record
+	discarded bool // guarded by endpoint.mu
+}
+
+// SaveCopy implements telemetry.Saver.
+func (w *Writer) SaveCopy(b *telemetry.Batch) (discard func()) {
+	st := w.state.Load()
+	st.rlock()
+	defer st.runlock()
+	copies := make([]*batchCopy, len(st.endpoints))
+	for i, e := range st.endpoints {
+		copies[i] = e.addCopy(st, b)
+	}
+	return func() {
+		for i, e := range st.endpoints {
+			e.discardCopy(copies[i])
+		}
+	}
+}
+
+// addCopy encodes b for the held file. The tables of st are locked for reading.
+func (e *endpoint) addCopy(st *state, b *telemetry.Batch) *batchCopy {
+	blocks, enc := newBlockSet(1, 0), newEncoder(e, st, e.config.Load(), 0)
+	if e.distrust.Load() {
+		blocks = newBlockSet(1, 1)
+	}
+	enc.blocks, enc.uncounted = &blocks, true
+	enc.addLocked(b)
+	var w work
+	for _, block := range blocks.removeAll(nil) {
+		w.add(block)
+	}
+	c := &batchCopy{records: w.records}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if !e.stopped && e.blocks.pending <= maxPending {
+		e.copies = append(e.copies, c)
+		signal(e.kick)
+	}
+	return c
+}
+
+func (e *endpoint) discardCopy(c *batchCopy) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	c.discarded = true
+	signal(e.kick)
+}
+
+// listCopiesLocked forgets the discarded copies and returns the records of the others. The caller
+// holds e.mu.
+func (e *endpoint) listCopiesLocked() (recs []queue.Record) {
+	e.copies = slices.DeleteFunc(e.copies, func(c *batchCopy) bool { return c.discarded })
+	for _, c := range e.copies {
+		recs = append(recs, c.records...)
+	}
+	return recs
+}
+
+// saveCopies writes recs to the held file. An error is only logged, since the samples are still
+// in memory.
+func (w *work) saveCopies(e *endpoint, recs []queue.Record) {
+	if len(recs) == 0 && !w.hasCopies {
+		return
+	}
+	err := e.SaveHeld(recs)
+	if err != nil && !w.copiesFail {
+		e.Logger().Warn("cannot save the first samples of moved targets; a crash in the next seconds would lose them", "err", err)
+	}
+	w.hasCopies, w.copiesFail = len(recs) > 0, err != nil
+}

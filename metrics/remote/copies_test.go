@@ -1,0 +1,82 @@
+package remote
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/sinktest"
+	"github.com/divvy-collector/divvy/vfs"
+)
+
+// saveCopy saves a batch with the sample n of the first series.
+func saveCopy(s telemetry.Sink, n int) (discard func()) {
+	b := &telemetry.Batch{Samples: []telemetry.Sample{{Handle: s.Resolve(numbered(0), nil), T: int64(n), V: float64(n)}}}
+	return telemetry.SaveCopy(s, b)
+}
+
+// deliverFrom runs a process on a disk, and returns the times of the samples that it delivers.
+func (g *rig) deliverFrom(disk *vfs.Mem) []int64 {
+	next := newRig(g.t, func(c *Config) { c.FS, c.Endpoints[0].Message = disk, g.cfg.Endpoints[0].Message })
+	time.Sleep(10 * time.Second)
+	next.end()
+	return perSeries(next.rcv.points())[numbered(0).String()]
+}
+
+func TestSavedCopiesAreDeliveredOnlyAfterAKill(t *testing.T) {
+	f := func(name string, act func(*rig, telemetry.Sink), want ...int64) {
+		for _, message := range []string{Message1, Message2} {
+			t.Run(name+"/"+message, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					g := newRig(t, func(c *Config) { c.Drain, c.Endpoints[0].Message, c.Endpoints[0].Queue.MinLanes = 0, message, 3 })
+					g.rcv.answers(answering(503))
+					g.tick(2, 0, 0)
+					act(g, telemetry.Fanout([]telemetry.Sink{sinktest.NewRecorder(), g.Writer}))
+					time.Sleep(commitAfter)
+					synctest.Wait()
+					disk := g.disk.Crash()
+					g.end()
+					if got := g.deliverFrom(disk); !slices.Equal(got, want) {
+						t.Errorf("the samples %v have arrived; want %v", got, want)
+					}
+					if got := g.deliverFrom(disk); len(got) > 0 {
+						t.Errorf("the third process delivers %v", got)
+					}
+				})
+			})
+		}
+	}
+	f("held", func(_ *rig, s telemetry.Sink) {
+		saveCopy(s, 1)
+		time.Sleep(time.Second)
+		saveCopy(s, 2)
+	}, 0, 1, 2)
+	f("released", func(g *rig, s telemetry.Sink) {
+		discard := saveCopy(s, 1)
+		time.Sleep(time.Second)
+		g.tick(2, 1, 0)
+		discard()
+		g.tick(2, 2, 0)
+	}, 0, 1, 2)
+	f("discarded", func(_ *rig, s telemetry.Sink) {
+		discard := saveCopy(s, 1)
+		saveCopy(s, 2)
+		time.Sleep(time.Second)
+		discard()
+	}, 0, 2)
+}
+
+func TestSavedCopyIsNeitherSentNorCounted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig(t, func(c *Config) { c.Endpoints[0].Exemplars = false })
+		defer g.end()
+		b := kinds(g.Resolve(numbered(0), nil))
+		defer g.SaveCopy(&b)()
+		time.Sleep(time.Minute)
+		if n, skipped := len(g.rcv.points()), valueOf(g.endpoint().metrics.skippedExemplars); n > 0 || skipped > 0 || g.Status()[0].Backlog > 0 {
+			t.Errorf("%d samples have arrived, %v exemplars count as skipped, and the status is %+v", n, skipped, g.Status()[0])
+		}
+	})
+}
