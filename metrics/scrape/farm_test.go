@@ -67,12 +67,15 @@ func stamp(line string) int64 {
 	return ms
 }
 
-// Delivered returns once what was appended has arrived.
+// Delivered returns once the batches up to the last append that ctx names have arrived.
 func (r *recorder) Delivered(ctx context.Context) error {
+	last, limited := telemetry.FindLastAppend(ctx)
 	r.mu.Lock()
 	wait := time.Duration(0)
-	if n := len(r.batches); n > 0 {
-		wait = time.Until(r.batches[n-1].at.Add(r.lag))
+	for _, b := range r.batches {
+		if !limited || !b.at.After(last) {
+			wait = time.Until(b.at.Add(r.lag))
+		}
 	}
 	r.mu.Unlock()
 	select {

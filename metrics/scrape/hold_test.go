@@ -49,7 +49,7 @@ func (b *band) backlog(name string, lag time.Duration) {
 
 // Where the old owner is behind by an interval and more, the new one waits.
 func TestABacklogIsNotOvertakenByThePlannedMove(t *testing.T) {
-	f := func(what string, move func(b *band), lag time.Duration, lost bool) {
+	f := func(what string, move func(b *band), lag time.Duration, expires, lost bool) {
 		t.Helper()
 		play(t, 40, func(b *band) {
 			start := time.Now()
@@ -63,7 +63,7 @@ func TestABacklogIsNotOvertakenByThePlannedMove(t *testing.T) {
 			if n := b.refused(); (n > 0) != lost {
 				t.Errorf("%s, %s behind: %d samples are refused", what, lag, n)
 			}
-			if expired := b.metric("divvy_scrape_holds_expired_total"); (expired > 0) != (lag > holdTime) {
+			if expired := b.metric("divvy_scrape_holds_expired_total"); (expired > 0) != expires {
 				t.Errorf("%s, %s behind: %v holds expired", what, lag, expired)
 			}
 			if late, most := b.latest(), min(lag, holdTime)+300*time.Millisecond; late > most {
@@ -78,11 +78,11 @@ func TestABacklogIsNotOvertakenByThePlannedMove(t *testing.T) {
 		b.leave("a")
 	}
 	for _, lag := range []time.Duration{0, 3 * time.Second, 9 * time.Second, 14 * time.Second} {
-		f("join", join, lag, false)
-		f("leave", leave, lag, false)
+		f("join", join, lag, false, false) // the old owner's last scrape is an interval older than the hold
+		f("leave", leave, lag, lag > holdTime, false)
 	}
-	f("join", join, 17*time.Second, true) // beyond the patience
-	f("leave", leave, 17*time.Second, true)
+	f("join", join, 17*time.Second, true, true) // beyond the patience
+	f("leave", leave, 17*time.Second, true, true)
 }
 
 // latest returns how late the latest batch was appended.
