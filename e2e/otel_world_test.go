@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net"
 	"net/http"
 	"slices"
 	"sync"
@@ -98,7 +97,7 @@ type inbox struct {
 // listen lets it listen.
 func (b *inbox) listen() {
 	b.t.Helper()
-	l, err := net.Listen("tcp", b.addr)
+	l, err := testbed.Listen(b.addr)
 	if err != nil {
 		b.t.Fatal(err)
 	}

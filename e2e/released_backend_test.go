@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -24,6 +23,7 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/profileserver"
 	"github.com/divvy-collector/divvy/internal/receivers/loki"
+	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
 // deliveries has the items that a backend has accepted, in the order of their arrival. A key
@@ -81,7 +81,7 @@ func startStorageBackend(w *world) *storageBackend {
 func (b *storageBackend) listen() {
 	w := b.world
 	w.t.Helper()
-	listener, err := net.Listen("tcp", w.host+":5317")
+	listener, err := testbed.Listen(w.host + ":5317")
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strconv"
 	"sync"
+	"syscall"
 	"time"
 )
 
@@ -165,14 +166,14 @@ func Serve(addr string, hosts int, h http.Handler) (*Server, error) {
 		_, port, _ := net.SplitHostPort(l.Addr().String())
 		return newServer(h, net.JoinHostPort("127.0.0.1", port), l), nil
 	}
-	first, err := net.Listen("tcp", addr)
+	first, err := Listen(addr)
 	if err != nil {
 		return nil, fmt.Errorf("serve the testbed: %w", err)
 	}
 	listeners := []net.Listener{first}
 	_, port, _ := net.SplitHostPort(first.Addr().String())
 	for i := range hosts {
-		l, err := net.Listen("tcp", net.JoinHostPort(host(i), port))
+		l, err := Listen(net.JoinHostPort(host(i), port))
 		if err != nil {
 			for _, open := range listeners {
 				open.Close()
@@ -182,6 +183,17 @@ func Serve(addr string, hosts int, h http.Handler) (*Server, error) {
 		listeners = append(listeners, l)
 	}
 	return newServer(h, first.Addr().String(), listeners...), nil
+}
+
+// Listen listens on a TCP address that may just have been closed. A process that another test is
+// starting has a copy of every socket until it executes its program, so the port can stay in use
+// for a moment.
+func Listen(addr string) (net.Listener, error) {
+	for end := time.Now().Add(2 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+		if l, err := net.Listen("tcp", addr); !errors.Is(err, syscall.EADDRINUSE) || time.Now().After(end) {
+			return l, err
+		}
+	}
 }
 
 // newServer serves h on the listeners.
