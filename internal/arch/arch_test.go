@@ -33,6 +33,11 @@ var mayImport = []struct {
 	{"telemetry/answer", []string{"deliver"}},
 
 	{"cell", nil},
+	{"internal/cache", nil},
+	{"internal/decodesize", nil},
+	{"internal/memory", nil},
+	{"internal/fluent", nil},
+	{"internal/redact", []string{"telemetry/status"}},
 	{"panics", nil},
 	{"vfs/", nil},
 	{"telemetry/sinktest", []string{"telemetry"}},
@@ -78,7 +83,7 @@ var mayImport = []struct {
 	{"logs/docker", []string{"cell", "local/dockerd", "logs", "logs/places", "telemetry", "telemetry/live", "vfs"}},
 	{"logs/kube", []string{"cell", "fleet/handover/", "fleet/owner", "fleet/schedule", "kube", "logs", "logs/places", "telemetry", "telemetry/live", "vfs"}},
 	{"logs/", []string{"local/text", "logs", "logs/", "telemetry", "telemetry/live", "vfs"}},
-	{"otel", []string{"cell", "deliver", "internal/order", "internal/writer", "otel/wire", "queue", "telemetry/live", "telemetry/status", "vfs"}},
+	{"otel", []string{"cell", "deliver", "internal/fluent", "internal/order", "internal/writer", "otel/wire", "queue", "telemetry/live", "telemetry/status", "vfs"}},
 	{"otel/batch", []string{"otel"}},
 	{"otel/export", []string{"deliver", "internal/httpsend", "otel", "otel/wire"}},
 	{"otel/detect", nil},
@@ -95,13 +100,13 @@ var mayImport = []struct {
 	{"remotecfg", []string{"cell"}},
 	{"rules", []string{"kube/operator/refs", "kube/operator/translate", "kube/watch"}},
 	{"pipeline/component", []string{"cell", "fleet/once", "fleet/owner", "fleet/schedule", "telemetry", "telemetry/status", "telemetry/live"}},
-	{"pipeline/", []string{"cell", "fleet/owner", "telemetry", "telemetry/status", "telemetry/live", "pipeline/"}},
+	{"pipeline/", []string{"cell", "fleet/owner", "internal/redact", "local/text", "telemetry", "telemetry/status", "telemetry/live", "pipeline/"}},
 	{"components/args", []string{"local/text", "telemetry", "telemetry/status"}},
 	{"components/delivery", []string{"deliver", "internal/writer", "pipeline/component", "telemetry/status"}},
 	{"components/finders", []string{"components/args", "discovery/"}},
 	{"components/listen", []string{"cell", "local/text", "panics", "pipeline/component"}},
-	{"components/", []string{"cell", "vfs", "internal/writer", "telemetry", "telemetry/enrich", "telemetry/status", "telemetry/live", "pipeline/component", "components/args", "components/delivery", "components/exporter", "components/finders", "components/kubernetes", "components/listen", "components/loki", "components/otelcol", "components/pyroscope", "logs", "logs/", "metrics/", "profiles/", "discovery/", "exporters/", "fleet/once", "fleet/owner", "fleet/schedule", "local/", "kube/", "otel", "otel/", "rules"}},
-	{"web/", []string{"cell", "fleet/", "panics", "pipeline/", "telemetry", "telemetry/status", "telemetry/live", "web/"}},
+	{"components/", []string{"cell", "vfs", "internal/redact", "internal/writer", "telemetry", "telemetry/enrich", "telemetry/status", "telemetry/live", "pipeline/component", "components/args", "components/delivery", "components/exporter", "components/finders", "components/kubernetes", "components/listen", "components/loki", "components/otelcol", "components/pyroscope", "logs", "logs/", "metrics/", "profiles/", "discovery/", "exporters/", "fleet/once", "fleet/owner", "fleet/schedule", "local/", "kube/", "otel", "otel/", "rules"}},
+	{"web/", []string{"cell", "fleet/", "internal/redact", "panics", "pipeline/", "telemetry", "telemetry/status", "telemetry/live", "web/"}},
 	{"internal/", []string{""}},
 	{"cmd/", []string{""}},
 	{"bench/", []string{""}},
@@ -109,12 +114,16 @@ var mayImport = []struct {
 	{"examples", []string{""}},
 }
 
+// foundations may be imported by every package, and import none.
+var foundations = []string{"internal/cache", "internal/decodesize", "internal/memory"}
+
 // pure packages decide and never act: they may not reach for these.
 var pure = map[string][]string{
 	"fleet/owner":            {"net", "net/http", "os", "log/slog", "context", "sync"},
 	"fleet/balance":          {"net", "net/http", "os", "log/slog", "context", "sync"},
 	"fleet/handover":         {"net", "net/http", "os", "log/slog", "context", "sync"},
 	"deliver/turn":           {"net", "net/http", "os", "log/slog", "context", "sync"},
+	"internal/decodesize":    {"net", "net/http", "os", "log/slog", "context", "sync"},
 	"internal/order":         {"net", "net/http", "os", "log/slog", "context", "sync"},
 	"fleet/simulate":         {"net", "net/http", "os", "log/slog", "context", "sync"},
 	"metrics/exposition":     {"net", "net/http", "os", "log/slog", "context"},
@@ -123,7 +132,7 @@ var pure = map[string][]string{
 }
 
 // testsOnly packages are imported by tests, by the demo and by the bench.
-var testsOnly = []string{"internal/arch", "internal/ci", "internal/long", "internal/sim", "internal/script", "internal/testbed", "internal/memnet", "internal/kubetest", "internal/kubefake", "internal/dockerfake", "internal/kubeletfake", "internal/profileserver", "internal/receivers"}
+var testsOnly = []string{"internal/arch", "internal/ci", "internal/long", "internal/memory/memorytest", "internal/sim", "internal/script", "internal/testbed", "internal/memnet", "internal/kubetest", "internal/kubefake", "internal/dockerfake", "internal/kubeletfake", "internal/profileserver", "internal/receivers"}
 
 func TestImportsPointDown(t *testing.T) {
 	for _, f := range sources(t) {
@@ -353,6 +362,9 @@ func importsPath(f *ast.File, path string) bool {
 
 // allowed reports whether package from may import package to.
 func allowed(from, to string) bool {
+	if slices.Contains(foundations, to) && !slices.Contains(foundations, from) {
+		return true
+	}
 	for _, rule := range mayImport {
 		if !covers(rule.from, from) {
 			continue

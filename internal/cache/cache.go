@@ -1,0 +1,82 @@
+// Package cache has a map that is bounded in entries and in bytes, and keeps what is in use.
+package cache
+
+import (
+	"maps"
+	"slices"
+)
+
+// A Cache has two generations. New and used entries go to the young one. When that is full, it
+// replaces the old one. A Cache is not safe for concurrent use.
+type Cache[K comparable, V any] struct {
+	OnEvict func(K) // is called for each evicted entry; may be nil
+
+	maxEntries, maxBytes int // of one generation
+	young, old           map[K]entry[V]
+	bytes                int // of young
+}
+
+type entry[V any] struct {
+	value V
+	bytes int
+}
+
+// New returns a Cache of at most maxEntries entries and about maxBytes bytes.
+func New[K comparable, V any](maxEntries, maxBytes int) *Cache[K, V] {
+	return &Cache[K, V]{maxEntries: max(1, maxEntries/2), maxBytes: maxBytes / 2, young: map[K]entry[V]{}}
+}
+
+// Get returns the value of a key.
+func (c *Cache[K, V]) Get(key K) (V, bool) {
+	e, ok := c.young[key]
+	if !ok {
+		if e, ok = c.old[key]; ok {
+			delete(c.old, key) // Put must not report it as evicted
+			c.Put(key, e.value, e.bytes)
+		}
+	}
+	return e.value, ok
+}
+
+// GetBytes is like Get, and allocates no string for a key that is in use.
+func GetBytes[V any](c *Cache[string, V], key []byte) (V, bool) {
+	if e, ok := c.young[string(key)]; ok || len(c.old) == 0 {
+		return e.value, ok
+	}
+	return c.Get(string(key))
+}
+
+// Put stores a value. bytes is the memory that key and value keep alive. The result reports
+// whether other entries were evicted.
+func (c *Cache[K, V]) Put(key K, value V, bytes int) (evicted bool) {
+	if len(c.young) >= c.maxEntries || c.bytes >= c.maxBytes && c.bytes > 0 {
+		if evicted = len(c.old) > 0; c.OnEvict != nil {
+			for key := range c.old {
+				c.OnEvict(key)
+			}
+		}
+		c.young, c.old, c.bytes = map[K]entry[V]{}, c.young, 0
+	}
+	delete(c.old, key)
+	c.young[key], c.bytes = entry[V]{value, bytes}, c.bytes+bytes
+	return evicted
+}
+
+// Len returns the number of entries.
+func (c *Cache[K, V]) Len() int { return len(c.young) + len(c.old) }
+
+// Keys returns the keys of all entries, in no order.
+func (c *Cache[K, V]) Keys() []K {
+	return slices.AppendSeq(slices.Collect(maps.Keys(c.young)), maps.Keys(c.old))
+}
+
+// Values yields the values of all entries, in no order.
+func (c *Cache[K, V]) Values(yield func(V) bool) {
+	for _, generation := range []map[K]entry[V]{c.young, c.old} {
+		for _, e := range generation {
+			if !yield(e.value) {
+				return
+			}
+		}
+	}
+}

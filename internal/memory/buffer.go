@@ -1,0 +1,41 @@
+package memory
+
+import "io"
+
+// firstBytes is the capacity with which ReadAll begins.
+const firstBytes = 16 << 10
+
+// Enlarge returns a copy of b with the given capacity, which replaces that of b in the reservation.
+func (r *Reservation) Enlarge(b []byte, capacity int) ([]byte, error) {
+	if capacity <= cap(b) {
+		return b, nil
+	}
+	if err := r.Grow(capacity); err != nil {
+		return b, err
+	}
+	r.Shrink(cap(b))
+	return append(make([]byte, 0, capacity), b...), nil
+}
+
+// ReadAll is like io.ReadAll, and reserves its buffer. The buffer grows with the bytes that
+// arrive, so a slow sender holds little memory. size is the announced length, or less than 1.
+func (r *Reservation) ReadAll(in io.Reader, size int64) (b []byte, err error) {
+	for {
+		if len(b) == cap(b) {
+			capacity := max(firstBytes, 2*len(b))
+			if size > 0 && int64(len(b)) <= size && size <= 4*int64(capacity) {
+				capacity = int(size) + 1 // the last read needs room to find the end
+			}
+			if b, err = r.Enlarge(b, capacity); err != nil {
+				return nil, err
+			}
+		}
+		n, err := in.Read(b[len(b):cap(b)])
+		switch b = b[:len(b)+n]; {
+		case err == io.EOF:
+			return b, nil
+		case err != nil:
+			return nil, err
+		}
+	}
+}
