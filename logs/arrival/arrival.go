@@ -20,6 +20,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	promrelabel "github.com/prometheus/prometheus/model/relabel"
 
+	"github.com/divvy-collector/divvy/internal/cache"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/relabel"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -49,31 +50,25 @@ type Found struct {
 
 // What a Table keeps.
 const (
-	tableSize = 2000    // label sets, about
-	maxKey    = 8 << 10 // bytes of one; longer ones are worked out each time
+	tableSize  = 2000 // label sets, about
+	tableBytes = 4 << 20
+	maxKey     = 8 << 10 // bytes of one; longer ones are worked out each time
 )
 
-// A Table finds streams by bytes. One goroutine at a time uses it. It has two halves: when
-// the young one is full it becomes the old one, whose place it takes; what is asked for
-// comes back from the old one.
-type Table struct{ young, old map[string]Found }
+// A Table finds streams by bytes. One goroutine at a time uses it. The zero Table is ready.
+type Table struct{ known *cache.Cache[string, Found] }
 
 // Find returns what is known of key, or what work makes of it.
 func (t *Table) Find(key []byte, work func() Found) Found {
-	if f, known := t.young[string(key)]; known {
-		return f
+	if t.known == nil {
+		t.known = cache.New[string, Found](tableSize, tableBytes)
 	}
-	f, known := t.old[string(key)]
+	f, known := cache.GetBytes(t.known, key)
 	if !known {
-		f = work()
+		if f = work(); len(key) <= maxKey {
+			t.known.Put(string(key), f, 2*len(key))
+		}
 	}
-	if len(key) > maxKey {
-		return f
-	}
-	if t.young == nil || len(t.young) >= tableSize/2 {
-		t.young, t.old = map[string]Found{}, t.young
-	}
-	t.young[string(key)] = f
 	return f
 }
 

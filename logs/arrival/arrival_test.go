@@ -24,12 +24,12 @@ func TestStreamsThatGoOnAreFound(t *testing.T) {
 			t.Fatal("a stream that goes on is forgotten")
 		}
 	}
-	if made != 10*tableSize+1 || len(table.young)+len(table.old) > tableSize {
-		t.Errorf("made %d, %d kept", made, len(table.young)+len(table.old))
+	if made != 10*tableSize+1 || table.known.Len() > tableSize {
+		t.Errorf("made %d, %d kept", made, table.known.Len())
 	}
 	long := []byte(strings.Repeat("x", maxKey+1))
 	table.Find(long, work)
-	if _, kept := table.young[string(long)]; kept {
+	if _, kept := table.known.Get(string(long)); kept {
 		t.Error("a key without end is kept")
 	}
 }

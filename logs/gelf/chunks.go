@@ -17,6 +17,8 @@ const (
 const (
 	chunkPatience = 5 * time.Second // as Graylog's server has it
 	maxHeld       = 16 << 20        // bytes
+
+	partialBytes, sliceBytes = 128, 24 // of the table, for a message and for each of its parts
 )
 
 // chunks holds messages that are not complete.
@@ -49,8 +51,8 @@ func (c *chunks) add(b []byte, now time.Time) (whole []byte, lost int) {
 		if c.partial == nil {
 			c.partial = map[[8]byte]*partial{}
 		}
-		p = &partial{since: now, parts: make([][]byte, count), missing: count}
-		c.partial[id] = p
+		p = &partial{since: now, parts: make([][]byte, count), missing: count, bytes: partialBytes + sliceBytes*count}
+		c.partial[id], c.held = p, c.held+p.bytes
 	}
 	if count != len(p.parts) || p.parts[number] != nil {
 		return nil, lost // another message's, or a second time

@@ -12,6 +12,7 @@
 package gelf
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -94,9 +95,10 @@ func (l *Listener) report(address, problem string) {
 }
 
 const (
-	again  = time.Second // between two attempts to listen, or to pass on lines
-	queued = 1000        // messages between the two goroutines
-	atOnce = 500         // lines in one list
+	again     = time.Second // between two attempts to listen, or to pass on lines
+	queued    = 1000        // messages between the two goroutines
+	atOnce    = 500         // lines in one list
+	listBytes = 4 << 20     // of lines, from which a list is passed on
 
 	lastRead     = 50 * time.Millisecond // for what is in the kernel when Run is to end
 	kernelBuffer = 8 << 20               // bytes, which are asked for; the kernel has its own limit
@@ -185,7 +187,7 @@ func (l *Listener) pass(ctx context.Context, queue <-chan []byte) {
 	for first := range queue {
 		in.begin()
 		in.add(first)
-		for more := true; more && len(in.list) < atOnce; {
+		for more := true; more && len(in.list) < atOnce && in.bytes < listBytes; {
 			select {
 			case m, open := <-queue:
 				if more = open; open {
@@ -205,6 +207,7 @@ type intake struct {
 	route    *Route
 	table    arrival.Table
 	list     []logs.Entry
+	bytes    int // of the lines in list
 }
 
 // begin prepares for a list. Other rules make other streams.
@@ -220,7 +223,7 @@ func (in *intake) add(b []byte) {
 	text, err := unpack(b)
 	var m message
 	if err == nil {
-		text = []byte(strings.TrimRight(string(text), "\x00\r\n"))
+		text = bytes.TrimRight(text, "\x00\r\n")
 		m, err = parse(text)
 	}
 	if err != nil {
@@ -238,7 +241,7 @@ func (in *intake) add(b []byte) {
 	if !in.route.IncomingTime || m.time == 0 {
 		e.Time = in.listener.clock.Take(time.Now().UnixNano(), 1)
 	}
-	in.list = append(in.list, e)
+	in.list, in.bytes = append(in.list, e), in.bytes+len(text)
 }
 
 // stream returns the stream of a message, or nil if the rules drop it.
@@ -258,7 +261,7 @@ func (in *intake) stream(m message) *logs.Stream {
 // are counted as lost.
 func (in *intake) flush(ctx context.Context) {
 	l, n := in.listener, len(in.list)
-	defer func() { clear(in.list); in.list = in.list[:0] }()
+	defer func() { clear(in.list); in.list, in.bytes = in.list[:0], 0 }()
 	if n == 0 {
 		return
 	}

@@ -129,7 +129,7 @@ func FuzzDatagrams(f *testing.F) {
 				}
 			}
 		}
-		if len(c.partial) > 3 || c.held < 0 || c.held > len(a)+len(b) {
+		if len(c.partial) > 3 || c.held < 0 || c.held > len(a)+len(b)+len(c.partial)*(partialBytes+sliceBytes*maxChunks) {
 			t.Errorf("%d messages with %d bytes are held", len(c.partial), c.held)
 		}
 	})

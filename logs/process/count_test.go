@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/expfmt"
 
+	"github.com/divvy-collector/divvy/internal/memory/memorytest"
 	"github.com/divvy-collector/divvy/logs"
 )
 
@@ -169,11 +170,28 @@ func TestManyValuesOfALabel(t *testing.T) {
 	for i := range 30_000 {
 		appendAll(t, p, []logs.Entry{{Stream: stream, Line: fmt.Appendf(nil, `{"id":"t%d"}`, i)}})
 	}
-	if s := p.state.Load().prog.sources.get(stream); s.sets.len() > maxSets || s.moves.len() > maxSets {
-		t.Errorf("%d sets and %d moves are remembered", s.sets.len(), s.moves.len())
+	if s := p.state.Load().prog.sources.get(stream); s.sets.Len() > maxSets || s.moves.Len() > maxSets {
+		t.Errorf("%d sets and %d moves are remembered", s.sets.Len(), s.moves.Len())
 	}
 	if got := log.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "label=id") {
 		t.Errorf("logged: %s", got)
+	}
+}
+
+func TestMetricsAdmitNoNewSeriesWhenTheMemoryIsFull(t *testing.T) {
+	account, _ := memorytest.NewAccount(1 << 20)
+	lines, registry := metric(Counter, "lines", "inc"), prometheus.NewRegistry()
+	lines.MatchAll = true
+	p, err := New(Config{Stages: []Stage{Metrics{List: []Metric{lines}}}, Registry: registry, Memory: account})
+	if err != nil {
+		t.Fatal(err)
+	}
+	appendAll(t, p, entries(streamOf("id", "known"), "a"))
+	for account.Charge(100) == nil {
+	}
+	appendAll(t, p, append(entries(streamOf("id", "known"), "b"), entries(streamOf("id", "new"), "c")...))
+	if got := gathered(t, registry); !strings.Contains(got, `lines{id="known"} 2`) || strings.Contains(got, "new") || account.LoadRejections().Series != 1 {
+		t.Errorf("got\n%s", got)
 	}
 }
 

@@ -13,6 +13,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/cache"
+	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -172,15 +174,20 @@ func amountOf(v *value) (float64, bool) {
 // maxSeries is how many series a metric has, at most. Beyond it new ones are not counted.
 const maxSeries = 20_000
 
+// seriesBytes is the memory of a series without its labels and buckets.
+const seriesBytes = 1 << 10
+
 // store has the series of a family.
 type store struct {
-	mu    sync.Mutex
-	all   map[string]*series // by labels
-	known recent[*labelSet, *series]
+	mu      sync.Mutex
+	all     map[string]*series // by labels
+	known   *cache.Cache[*labelSet, *series]
+	memory  *memory.Account
+	hasIdle bool // a collection has found idle series since they were last removed
 }
 
 func newStore() *store {
-	return &store{all: map[string]*series{}, known: newRecent[*labelSet, *series](maxSets)}
+	return &store{all: map[string]*series{}, known: cache.New[*labelSet, *series](maxSets, maxSetBytes)}
 }
 
 // A series is a metric with certain labels.
@@ -199,20 +206,24 @@ const longIdle = 24 * time.Hour
 func (s *store) of(f *family, set *labelSet) *series {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if one, ok := s.known.get(set); ok && !one.gone.Load() {
+	if one, ok := s.known.Get(set); ok && !one.gone.Load() {
 		return one
 	}
 	lset := measured(set.stream.Labels)
 	key := lset.String()
 	one := s.all[key]
 	if one == nil {
-		if len(s.all) >= maxSeries && !s.forget(func(one *series) bool { return one.idle }) {
+		if len(s.all) >= maxSeries && s.hasIdle {
+			s.hasIdle = false
+			s.forget(func(one *series) bool { return one.idle })
+		}
+		if len(s.all) >= maxSeries || s.memory.AdmitSeries(seriesBytes+4*len(key)+8*len(f.Buckets)) != nil {
 			return &series{}
 		}
 		one = &series{metric: f.newMetric(lset)}
 		s.all[key] = one
 	}
-	s.known.put(set, one)
+	s.known.Put(set, one, 2*len(set.key))
 	return one
 }
 
@@ -266,11 +277,11 @@ func (s *series) add(f *family, n float64, now time.Time) {
 // custom collects the metrics of all stages. It is registered once, whatever is reloaded,
 // and says beforehand of nothing that it will come, since labels are those of lines.
 type custom struct {
+	memory *memory.Account
+
 	mu       sync.Mutex
 	families []*family
 }
-
-func newCustom() *custom { return &custom{} }
 
 // use replaces the metrics. Those that were there go on.
 func (c *custom) use(list []*family) {
@@ -285,6 +296,8 @@ func (c *custom) use(list []*family) {
 		}
 		if i := slices.IndexFunc(c.families, same); i >= 0 {
 			f.store = c.families[i].store
+		} else {
+			f.store.memory = c.memory
 		}
 		out = append(out, f)
 	}
@@ -323,20 +336,17 @@ func (s *store) collect(since int64) (out []prometheus.Metric) {
 		if !idle || !one.idle {
 			out = append(out, one.metric)
 		}
-		one.idle = idle
+		one.idle, s.hasIdle = idle, s.hasIdle || idle
 	}
 	return out
 }
 
-// forget removes the series that which chooses, and reports whether there were any. The caller
-// holds s.mu.
-func (s *store) forget(which func(*series) bool) (any bool) {
+// forget removes the series that which chooses. The caller holds s.mu.
+func (s *store) forget(which func(*series) bool) {
 	for key, one := range s.all {
 		if which(one) {
 			one.gone.Store(true)
 			delete(s.all, key)
-			any = true
 		}
 	}
-	return any
 }

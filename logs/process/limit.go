@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/divvy-collector/divvy/internal/cache"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -37,8 +38,8 @@ func (s Limit) compile(b *builder) error {
 		return nil
 	}
 	b.add(remembered(b, func() *limitLabel {
-		d := &limitLabel{dropper: b.dropper(limited), cfg: s, all: newRecent[string, *rate.Limiter](2 * max(leastLabels, s.MaxDistinctLabels))}
-		if b.p != nil {
+		d := &limitLabel{dropper: b.dropper(limited), cfg: s, all: cache.New[string, *rate.Limiter](2*max(leastLabels, s.MaxDistinctLabels), maxSourceBytes)}
+		if d.all.OnEvict = d.deleteCounter; b.p != nil {
 			d.counts = b.p.metrics
 		}
 		return d
@@ -81,7 +82,7 @@ type limitLabel struct {
 	counts *metrics
 
 	mu  sync.Mutex
-	all recent[string, *rate.Limiter]
+	all *cache.Cache[string, *rate.Limiter]
 }
 
 func (s *limitLabel) do(l *line) verdict {
@@ -93,21 +94,19 @@ func (s *limitLabel) do(l *line) verdict {
 	return s.drop()
 }
 
-// limiter returns the limit of a value. Where one is forgotten, its counter is as well.
+// deleteCounter removes the counter of a value whose limiter was evicted.
+func (s *limitLabel) deleteCounter(v string) {
+	s.counts.byLabel.DeleteLabelValues(s.cfg.ByLabelName, v)
+}
+
+// limiter returns the limiter of a value.
 func (s *limitLabel) limiter(v string) *rate.Limiter {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if r, ok := s.all.get(v); ok {
+	if r, ok := s.all.Get(v); ok {
 		return r
 	}
 	r := rate.NewLimiter(rate.Limit(s.cfg.Rate), s.cfg.Burst)
-	old := s.all.old
-	if s.all.put(v, r) {
-		for v := range old {
-			if _, still := s.all.old[v]; !still {
-				s.counts.byLabel.DeleteLabelValues(s.cfg.ByLabelName, v)
-			}
-		}
-	}
+	s.all.Put(v, r, len(v))
 	return r
 }

@@ -33,6 +33,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -43,6 +44,7 @@ type Config struct {
 	Next   logs.Sink // nil: lines are dropped
 
 	// What follows is ignored by Update.
+	Memory *memory.Account // admits the series of stage.metrics; may be nil
 
 	Registry prometheus.Registerer // nil: no metrics
 	Log      *slog.Logger          // nil: nothing is logged
@@ -72,7 +74,7 @@ type state struct {
 
 // New returns the sink that cfg describes.
 func New(cfg Config) (*Pipeline, error) {
-	p := &Pipeline{log: cfg.Log, live: cfg.Live, flow: cfg.Flow, drain: cfg.Drain, metrics: newMetrics(), custom: newCustom(), shelf: newShelf()}
+	p := &Pipeline{log: cfg.Log, live: cfg.Live, flow: cfg.Flow, drain: cfg.Drain, metrics: newMetrics(), custom: &custom{memory: cfg.Memory}, shelf: newShelf()}
 	if p.log == nil {
 		p.log = slog.New(slog.DiscardHandler)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/cache"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -21,25 +22,29 @@ const (
 	allSets    = 200_000
 	minSets    = 50 // … fewer if there are many streams, but no less than this
 	maxKey     = 16 << 10
+
+	maxSourceBytes = 64 << 20 // of the labels of all sources
+	setBytes       = 2 << 10  // on average, of each label set in a cache
+	maxSetBytes    = maxSets * setBytes
 )
 
 // sources know the streams that lines come with.
 type sources struct {
 	prog *program
 	mu   sync.Mutex
-	all  recent[*logs.Stream, *source]
+	all  *cache.Cache[*logs.Stream, *source]
 	said atomic.Int64 // when a label with too many values was last reported
 }
 
 func newSources(prog *program) *sources {
-	return &sources{prog: prog, all: newRecent[*logs.Stream, *source](maxSources)}
+	return &sources{prog: prog, all: cache.New[*logs.Stream, *source](maxSources, maxSourceBytes)}
 }
 
 // get returns what is known of a stream.
 func (s *sources) get(stream *logs.Stream) *source {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if src, ok := s.all.get(stream); ok {
+	if src, ok := s.all.Get(stream); ok {
 		return src
 	}
 	src := &source{table: s, vals: make([]value, len(s.prog.values))}
@@ -50,10 +55,10 @@ func (s *sources) get(stream *logs.Stream) *source {
 			src.extra = append(src.extra, named{l.Name, value{kind: text, text: []byte(l.Value)}})
 		}
 	})
-	size := min(maxSets, max(minSets, allSets/(s.all.len()+1)))
-	src.moves, src.sets = newRecent[string, *move](size), newRecent[string, *labelSet](size)
+	size := min(maxSets, max(minSets, allSets/(s.all.Len()+1)))
+	src.moves, src.sets = cache.New[string, *move](size, size*setBytes), cache.New[string, *labelSet](size, size*setBytes)
 	src.first = src.newSet(stream, string(stream.Labels.Bytes(nil)))
-	s.all.put(stream, src)
+	s.all.Put(stream, src, 2*len(src.first.key))
 	return src
 }
 
@@ -68,9 +73,9 @@ type source struct {
 	extra []named // those that nobody reads by name
 
 	mu    sync.Mutex
-	count uint32                    // of sets so far
-	moves recent[string, *move]     // by their keys
-	sets  recent[string, *labelSet] // by their labels
+	count uint32                          // of sets so far
+	moves *cache.Cache[string, *move]     // by their keys
+	sets  *cache.Cache[string, *labelSet] // by their labels
 }
 
 // A labelSet is labels that lines have at some point, with what stages remember of them.
@@ -136,13 +141,13 @@ func (l *line) move(stage int, key []byte, m mover) {
 func (s *source) move(key []byte, m mover, l *line) *move {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if known, ok := lookUp(&s.moves, key); ok {
+	if known, ok := cache.GetBytes(s.moves, key); ok {
 		return known
 	}
 	b := labels.NewBuilder(l.set.stream.Labels)
 	m.relabel(b, l)
 	mv := &move{key: string(key), to: s.withLocked(b.Labels())}
-	if len(key) <= maxKey && s.moves.put(mv.key, mv) {
+	if len(key) <= maxKey && s.moves.Put(mv.key, mv, len(mv.key)+len(mv.to.key)) {
 		s.table.crowded(s)
 	}
 	return mv
@@ -160,12 +165,12 @@ func (s *source) withLocked(lset telemetry.Labels) *labelSet {
 		return s.first
 	}
 	key := lset.Bytes(nil)
-	if set, ok := lookUp(&s.sets, key); ok {
+	if set, ok := cache.GetBytes(s.sets, key); ok {
 		return set
 	}
 	set := s.newSet(&logs.Stream{Labels: lset}, string(key))
 	if len(key) <= maxKey {
-		s.sets.put(set.key, set)
+		s.sets.Put(set.key, set, 2*len(key))
 	}
 	return set
 }
@@ -178,7 +183,7 @@ func (s *sources) crowded(of *source) {
 		return
 	}
 	values := map[string]map[string]bool{}
-	for _, set := range of.sets.old {
+	for set := range of.sets.Values {
 		set.stream.Labels.Range(func(l labels.Label) {
 			if values[l.Name] == nil {
 				values[l.Name] = map[string]bool{}
@@ -196,50 +201,4 @@ func (s *sources) crowded(of *source) {
 		s.prog.p.log.Warn("a label has very many values, and each makes a stream of its own; use stage.structured_metadata for it",
 			slog.String("label", worst), slog.Int("values", len(values[worst])), slog.String("stream", of.first.stream.Labels.String()))
 	}
-}
-
-// recent remembers values by key, about as many as its size. It has two halves: when the
-// young one is full it becomes the old one, whose place it takes; what is asked for comes
-// back from the old one. So what is in use is not forgotten.
-type recent[K comparable, V any] struct {
-	half       int
-	young, old map[K]V
-}
-
-func newRecent[K comparable, V any](size int) recent[K, V] {
-	return recent[K, V]{half: max(1, size/2), young: map[K]V{}}
-}
-
-func (r *recent[K, V]) get(k K) (V, bool) {
-	v, ok := r.young[k]
-	if !ok {
-		if v, ok = r.old[k]; ok {
-			r.put(k, v)
-		}
-	}
-	return v, ok
-}
-
-// put remembers v and reports whether something was forgotten for it.
-func (r *recent[K, V]) put(k K, v V) (forgot bool) {
-	if len(r.young) >= r.half {
-		forgot = len(r.old) > 0
-		r.young, r.old = map[K]V{}, r.young
-	}
-	r.young[k] = v
-	return forgot
-}
-
-func (r *recent[K, V]) len() int { return len(r.young) + len(r.old) }
-
-// lookUp is r.get without making a string of the key.
-func lookUp[V any](r *recent[string, V], key []byte) (V, bool) {
-	if v, ok := r.young[string(key)]; ok {
-		return v, true
-	}
-	if len(r.old) == 0 {
-		var none V
-		return none, false
-	}
-	return r.get(string(key))
 }

@@ -566,13 +566,13 @@ func TestStreamsAreForgotten(t *testing.T) {
 	known.configure(nil)
 	kept := &logs.Stream{Labels: labels.FromStrings("a", "b")}
 	first := known.find(kept)
-	for n := range 5 * maxYoung {
+	for n := range 5 * maxStreams / 2 {
 		known.find(&logs.Stream{Labels: labels.FromStrings("a", "b", "trace", fmt.Sprint(n))})
 		if known.find(kept) != first {
 			t.Fatal("a stream that is in use was forgotten")
 		}
 	}
-	if n := len(known.young) + len(known.old); n > 2*maxYoung {
+	if n := known.known.Len(); n > maxStreams {
 		t.Errorf("%d streams are remembered", n)
 	}
 	if n := strings.Count(told.String(), "label=trace values=49"); n != 1 || strings.Count(told.String(), "\n") != 1 {

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/divvy-collector/divvy/internal/cache"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -33,36 +34,37 @@ type stream struct {
 
 // streams remembers what was worked out. Any number of goroutines may use it.
 //
-// It has two halves: when the young one is full, it becomes the old one, and what nobody
-// has asked for since the last time is forgotten. So a label with a value for each line
-// costs a bounded amount of memory.
+// Its cache is bounded, because a label may have a value for each line.
 type streams struct {
 	log   *slog.Logger
 	crowd *crowd
 
-	mu         sync.Mutex
-	external   map[string]string
-	young, old map[*logs.Stream]*stream
-	renamed    map[string]bool // labels of which the log was told
-	wide       string          // the same, of one that has too many values
+	mu       sync.Mutex
+	external map[string]string
+	known    *cache.Cache[*logs.Stream, *stream]
+	added    int             // streams since the last look for a label with many values
+	renamed  map[string]bool // labels of which the log was told
+	wide     string          // the same, of one that has too many values
 }
 
 const (
-	maxYoung   = 10_000 // streams
-	maxRenamed = 100    // labels
+	maxStreams     = 20_000
+	maxStreamBytes = 32 << 20
+	maxRenamed     = 100 // labels
 )
 
 // configure replaces the external labels.
 func (t *streams) configure(external map[string]string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.external, t.young, t.old = maps.Clone(external), map[*logs.Stream]*stream{}, nil
+	t.external, t.known, t.added = maps.Clone(external), cache.New[*logs.Stream, *stream](maxStreams, maxStreamBytes), 0
 }
 
 // find returns what there is to know of s.
 func (t *streams) find(s *logs.Stream) *stream {
 	t.mu.Lock()
-	known, external := t.findLocked(s), t.external
+	known, _ := t.known.Get(s)
+	external := t.external
 	t.mu.Unlock()
 	if known != nil {
 		return known
@@ -72,33 +74,14 @@ func (t *streams) find(s *logs.Stream) *stream {
 	t.crowd.meet(known.tenant)
 	t.tell(renamed)
 	t.mu.Lock()
-	t.keepLocked(s, known)
-	many := len(t.young) == manyStreams
+	t.known.Put(s, known, len(known.head)+int(s.Labels.ByteSize()))
+	t.added++
+	many := t.added%(2*manyStreams) == manyStreams
 	t.mu.Unlock()
 	if many {
 		t.count()
 	}
 	return known
-}
-
-// findLocked returns what is known of s, or nil. It needs mu.
-func (t *streams) findLocked(s *logs.Stream) *stream {
-	if known := t.young[s]; known != nil {
-		return known
-	}
-	known := t.old[s]
-	if known != nil {
-		t.keepLocked(s, known)
-	}
-	return known
-}
-
-// keepLocked remembers a stream. It needs mu.
-func (t *streams) keepLocked(s *logs.Stream, known *stream) {
-	if len(t.young) >= maxYoung {
-		t.young, t.old = make(map[*logs.Stream]*stream, maxYoung), t.young
-	}
-	t.young[s] = known
 }
 
 // tell logs which labels were renamed, each once.

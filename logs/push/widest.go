@@ -2,7 +2,7 @@ package push
 
 import (
 	"iter"
-	"maps"
+	"slices"
 
 	"github.com/prometheus/prometheus/model/labels"
 
@@ -35,9 +35,9 @@ func widest(list iter.Seq[*logs.Stream]) (name string, values int) {
 // count asks which label makes so many streams, and logs it once.
 func (t *streams) count() {
 	t.mu.Lock()
-	young := maps.Clone(t.young)
+	known := t.known.Keys()
 	t.mu.Unlock()
-	name, values := widest(maps.Keys(young))
+	name, values := widest(slices.Values(known))
 	t.mu.Lock()
 	isNew := t.wide != name
 	t.wide = name

@@ -14,6 +14,8 @@ import (
 	"github.com/klauspost/compress/flate"
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zlib"
+
+	"github.com/divvy-collector/divvy/internal/memory"
 )
 
 var (
@@ -37,19 +39,21 @@ const (
 
 // A body is bytes of a request in a room. It must be freed, and is not used after that.
 type body struct {
-	room  *room
-	max   int // bytes that it may have
-	bytes []byte
-	held  int64 // bytes that are counted in the room
+	room     *room
+	max      int // bytes that it may have
+	bytes    []byte
+	held     int64               // bytes that are counted in the room
+	reserved *memory.Reservation // of the request
 }
 
 // body returns an empty body that may have max bytes.
-func (r *room) body(max int) *body {
-	b := &body{room: r, max: max}
+func (r *room) body(max int, reserved *memory.Reservation) *body {
+	b := &body{room: r, max: max, reserved: reserved}
 	if old, ok := r.free.Get().(*[]byte); ok {
 		b.bytes = (*old)[:0]
 		b.held = int64(cap(*old))
 		r.used.Add(b.held)
+		reserved.Force(cap(*old))
 	}
 	return b
 }
@@ -63,7 +67,7 @@ func (b *body) free() {
 }
 
 // grow makes room for n bytes in all, or refuses that.
-func (b *body) grow(n int) error {
+func (b *body) grow(n int) (err error) {
 	if n <= cap(b.bytes) {
 		return nil
 	}
@@ -73,8 +77,8 @@ func (b *body) grow(n int) error {
 		return errBusy
 	}
 	b.held += more
-	b.bytes = append(make([]byte, 0, n), b.bytes...)
-	return nil
+	b.bytes, err = b.reserved.Enlarge(b.bytes, n)
+	return err
 }
 
 // read fills the body from a request. What has a Content-Encoding but snappy is unpacked.

@@ -129,7 +129,11 @@ func jsonMeta(in *request, c *cursor) (telemetry.Labels, error) {
 func parseJSONLabels(text []byte) (telemetry.Labels, error) {
 	c := &cursor{b: bytes.Clone(text)}
 	b := labels.NewBuilder(labels.EmptyLabels())
+	count := 0
 	err := c.object(func(key []byte) error {
+		if count++; count > maxLabels {
+			return errManyLabels
+		}
 		kind := c.peek()
 		value, err := c.value()
 		if err == nil && (kind == '{' || kind == '[') {

@@ -228,6 +228,9 @@ func parseLabels(text []byte) (telemetry.Labels, error) {
 	}
 	b.Sort()
 	lset := b.Labels()
+	if lset.Len() > maxLabels {
+		return none, errManyLabels
+	}
 	if _, twice := lset.HasDuplicateLabelNames(); twice {
 		return none, errTwice
 	}

@@ -23,6 +23,7 @@ package receive
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"math"
 	"net/http"
@@ -33,6 +34,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/prometheus/model/relabel"
 
+	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/arrival"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -62,6 +64,7 @@ type Config struct {
 	Registry prometheus.Registerer
 	Live     *live.Feed
 	Flow     *live.Flow
+	Memory   *memory.Account
 }
 
 // A Receiver is an http.Handler.
@@ -71,6 +74,7 @@ type Receiver struct {
 	live    *live.Feed
 	flow    *live.Flow
 	metrics *metrics
+	memory  *memory.Account
 	clock   arrival.Clock
 	bodies  room
 	lines   atomic.Int64
@@ -87,7 +91,7 @@ type state struct {
 
 // New returns a Receiver.
 func New(cfg Config) *Receiver {
-	r := &Receiver{mux: http.NewServeMux(), log: cfg.Log, live: cfg.Live, flow: cfg.Flow, metrics: newMetrics(cfg.Registry)}
+	r := &Receiver{mux: http.NewServeMux(), log: cfg.Log, live: cfg.Live, flow: cfg.Flow, metrics: newMetrics(cfg.Registry), memory: cfg.Memory}
 	if r.log == nil {
 		r.log = slog.New(slog.DiscardHandler)
 	}
@@ -127,8 +131,14 @@ type reader func(*request, http.Header, []byte) error
 // answer returns a handler that reads bodies with read.
 func (r *Receiver) answer(read reader) http.HandlerFunc {
 	return func(w http.ResponseWriter, req *http.Request) {
-		st := r.state.Load()
-		body := r.bodies.body(st.MaxBytes)
+		st, tenant := r.state.Load(), req.Header.Get("X-Scope-OrgID")
+		if len(tenant) > maxTenantBytes {
+			r.refuse(w, fmt.Errorf("X-Scope-OrgID has %d bytes; the limit is %d", len(tenant), maxTenantBytes))
+			return
+		}
+		reserved := r.memory.ReserveForRequest()
+		defer reserved.Release()
+		body := r.bodies.body(st.MaxBytes, &reserved)
 		defer body.free()
 		if err := body.read(req); err != nil {
 			r.refuse(w, err)
@@ -136,7 +146,7 @@ func (r *Receiver) answer(read reader) http.HandlerFunc {
 		}
 		in := &request{
 			receiver: r, state: st, ctx: req.Context(), table: st.tables.Take(),
-			tenant: telemetry.Text(req.Header.Get("X-Scope-OrgID")), list: lists.Get().(*[]logs.Entry),
+			tenant: telemetry.Text(tenant), list: lists.Get().(*[]logs.Entry), reserved: &reserved,
 		}
 		defer in.end()
 		err := read(in, req.Header, body.bytes)
@@ -153,11 +163,11 @@ func (r *Receiver) answer(read reader) http.HandlerFunc {
 func (r *Receiver) refuse(w http.ResponseWriter, err error) {
 	code := http.StatusBadRequest
 	switch {
-	case errors.Is(err, errLarge):
+	case errors.Is(err, errLarge), memory.IsTooLarge(err):
 		code = http.StatusRequestEntityTooLarge
 	case errors.Is(err, errEncoding):
 		code = http.StatusUnsupportedMediaType
-	case errors.Is(err, errBusy), errors.As(err, new(sinkError)):
+	case errors.Is(err, errBusy), memory.IsExhausted(err), errors.As(err, new(sinkError)):
 		code = http.StatusServiceUnavailable
 		w.Header().Set("Retry-After", "1")
 	}
@@ -177,7 +187,7 @@ func push(in *request, header http.Header, body []byte) error {
 	if asJSON && header.Get("Content-Encoding") != "snappy" {
 		return pushJSON(in, body)
 	}
-	plain := in.receiver.bodies.body(in.state.MaxBytes)
+	plain := in.receiver.bodies.body(in.state.MaxBytes, in.reserved)
 	defer plain.free()
 	if err := plain.unsnappy(body); err != nil {
 		return err

@@ -23,6 +23,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	promrelabel "github.com/prometheus/prometheus/model/relabel"
 
+	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -230,7 +231,7 @@ func TestBodiesAreBounded(t *testing.T) {
 	f("no protobuf", header("Content-Type", "application/x-protobuf"), snappy.Encode(nil, []byte("hello")), http.StatusBadRequest)
 
 	r = New(Config{Next: next, MaxBytes: 1 << 20})
-	full := &body{room: &r.bodies, max: 1000}
+	full := &body{room: &r.bodies, max: 1000, reserved: new(memory.Reservation)}
 	if err := full.grow(roomBodies * keptBytes); err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/arrival"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -19,6 +20,18 @@ import (
 
 // maxList is how many lines the sink gets at a time.
 const maxList = 8192
+
+// The limits of a request. Loki allows 15 labels and a tenant of 150 bytes by default.
+const (
+	maxLabels      = 500 // of a stream; building them takes quadratic time
+	maxLabelsBytes = 1 << 20
+	maxTenantBytes = 512
+)
+
+var (
+	errManyLabels = fmt.Errorf("a stream has more than %d labels", maxLabels)
+	errLongLabels = fmt.Errorf("the labels of a stream have more than %d bytes", maxLabelsBytes)
+)
 
 // unsaid is the time of a line that was sent without one.
 const unsaid = math.MinInt64
@@ -34,6 +47,7 @@ type request struct {
 	ctx      context.Context
 	table    *arrival.Table
 	tenant   string
+	reserved *memory.Reservation
 
 	found  arrival.Found // for the lines that come
 	list   *[]logs.Entry // lines that the sink has not got yet
@@ -59,6 +73,11 @@ const (
 
 // begin finds the stream of the lines that come next, by labels as they were sent.
 func (in *request) begin(format byte, text []byte, parse func([]byte) (telemetry.Labels, error)) {
+	if len(text) > maxLabelsBytes {
+		in.found = arrival.Found{Err: errLongLabels}
+		in.faults.add(errLongLabels)
+		return
+	}
 	in.key = append(append(append(in.key[:0], format), in.tenant...), 0)
 	in.key = append(in.key, text...)
 	in.found = in.table.Find(in.key, func() arrival.Found {

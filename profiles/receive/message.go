@@ -35,6 +35,9 @@ type pushResponse struct{}
 // one at least, it is an error: a server would refuse it.
 func (r *pushRequest) profiles(at time.Time) (list []profiles.Profile, err error) {
 	for i, s := range r.Series {
+		if err := s.checkLabels(); err != nil {
+			return nil, fmt.Errorf("series %d: %w", i, err)
+		}
 		lset := withService(s.labels())
 		for j, one := range s.Samples {
 			if len(one.RawProfile) == 0 {
@@ -47,6 +50,20 @@ func (r *pushRequest) profiles(at time.Time) (list []profiles.Profile, err error
 		return nil, errors.New("the request has no profile: give at least one series with one sample")
 	}
 	return list, nil
+}
+
+// The limits of the labels of a series. Building them takes quadratic time.
+const maxLabels, maxLabelsBytes = 500, 1 << 20
+
+func (s series) checkLabels() error {
+	size := 0
+	for _, l := range s.Labels {
+		size += len(l.Name) + len(l.Value)
+	}
+	if len(s.Labels) > maxLabels || size > maxLabelsBytes {
+		return fmt.Errorf("it has %d labels of %d bytes; the limits are %d and %d", len(s.Labels), size, maxLabels, maxLabelsBytes)
+	}
+	return nil
 }
 
 // labels returns the labels of the series; of those with one name the last

@@ -14,11 +14,9 @@
 package receive
 
 import (
-	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net/http"
 	"strings"
@@ -30,6 +28,8 @@ import (
 	"github.com/grafana/pyroscope/api/model/labelset"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/decodesize"
+	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -53,26 +53,29 @@ type Config struct {
 	// Update ignores them.
 	Live *live.Feed
 	Flow *live.Flow
+
+	Memory *memory.Account // admits requests; may be nil; Update ignores it
 }
 
 // A Receiver is an http.Handler.
 type Receiver struct {
-	mux  *http.ServeMux
-	log  *slog.Logger
-	live *live.Feed
-	flow *live.Flow
-	next atomic.Pointer[profiles.Sink]
+	mux    *http.ServeMux
+	log    *slog.Logger
+	live   *live.Feed
+	flow   *live.Flow
+	memory *memory.Account
+	next   atomic.Pointer[profiles.Sink]
 }
 
 // New returns a Receiver.
 func New(cfg Config) *Receiver {
-	r := &Receiver{mux: http.NewServeMux(), log: cfg.Log, live: cfg.Live, flow: cfg.Flow}
+	r := &Receiver{mux: http.NewServeMux(), log: cfg.Log, live: cfg.Live, flow: cfg.Flow, memory: cfg.Memory}
 	if r.log == nil {
 		r.log = slog.New(slog.DiscardHandler)
 	}
 	r.Update(cfg)
-	r.mux.Handle(PathPush, connect.NewUnaryHandler(PathPush, r.push,
-		connect.WithCodec(protoCodec{}), connect.WithCodec(jsonCodec{}), connect.WithReadMaxBytes(maxBody)))
+	r.mux.Handle(PathPush, r.reserveBody(connect.NewUnaryHandler(PathPush, r.push, connect.WithReadMaxBytes(maxBody),
+		connect.WithCodec(rawCodec{protoCodec{}, pushSizes.Estimate}), connect.WithCodec(rawCodec{jsonCodec{}, decodesize.EstimateJSON}))))
 	r.mux.HandleFunc("POST "+PathIngest, r.ingest)
 	return r
 }
@@ -103,8 +106,12 @@ func (r *Receiver) append(ctx context.Context, list []profiles.Profile) error {
 }
 
 // push answers a request of the push API.
-func (r *Receiver) push(ctx context.Context, req *connect.Request[pushRequest]) (*connect.Response[pushResponse], error) {
-	list, err := req.Msg.profiles(time.Now())
+func (r *Receiver) push(ctx context.Context, req *connect.Request[rawRequest]) (*connect.Response[pushResponse], error) {
+	decoded, err := req.Msg.decode(ctx)
+	if err != nil {
+		return nil, convertError(err)
+	}
+	list, err := decoded.profiles(time.Now())
 	if err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
@@ -120,12 +127,14 @@ func (r *Receiver) push(ctx context.Context, req *connect.Request[pushRequest]) 
 
 // ingest answers a request to /ingest.
 func (r *Receiver) ingest(w http.ResponseWriter, req *http.Request) {
-	body, err := readBody(w, req)
+	reserved := r.memory.ReserveForRequest()
+	defer reserved.Release()
+	body, err := readBody(w, req, &reserved)
+	if err == nil {
+		err = reserved.Grow(len(body)) // the record for the queue
+	}
 	if err != nil {
-		code := http.StatusBadRequest
-		if large := new(http.MaxBytesError); errors.As(err, &large) {
-			code = http.StatusRequestEntityTooLarge
-		}
+		code, _ := chooseCodes(err)
 		http.Error(w, err.Error(), code)
 		return
 	}
@@ -145,23 +154,6 @@ func (r *Receiver) ingest(w http.ResponseWriter, req *http.Request) {
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 	}
-}
-
-// readBody returns the body of a request, inflated if that is said of it.
-func readBody(w http.ResponseWriter, req *http.Request) ([]byte, error) {
-	in := http.MaxBytesReader(w, req.Body, maxBody)
-	if req.Header.Get("Content-Encoding") == "gzip" {
-		z, err := gzip.NewReader(in)
-		if err != nil {
-			return nil, fmt.Errorf("inflate body: %w", err)
-		}
-		in = http.MaxBytesReader(w, z, maxBody)
-	}
-	body, err := io.ReadAll(in)
-	if err != nil {
-		return nil, fmt.Errorf("read body: %w", err)
-	}
-	return body, nil
 }
 
 // parseName returns the labels in the parameter name, as in app{tag=value,…}. It

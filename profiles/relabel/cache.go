@@ -5,16 +5,17 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	generic "github.com/divvy-collector/divvy/internal/cache"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A cache knows what became of labels. It has two halves: when the young one is
-// full it becomes the old one, whose place it takes; what is asked for comes
-// back from the old one. So series that go on are never worked out twice.
+// entryBytes is the average size that the cache allows for the labels of a pair.
+const entryBytes = 4 << 10
+
+// A cache has the results of the rules, by the hash of the labels. It is safe for concurrent use.
 type cache struct {
-	mu         sync.Mutex
-	half       int
-	young, old map[uint64]pair
+	mu    sync.Mutex
+	pairs *generic.Cache[uint64, pair]
 }
 
 // A pair is labels before and after the rules; after is empty if they drop them.
@@ -22,44 +23,30 @@ type pair struct{ before, after telemetry.Labels }
 
 // newCache returns a cache of about size pairs.
 func newCache(size int) *cache {
-	return &cache{half: max(1, size/2), young: map[uint64]pair{}}
+	return &cache{pairs: generic.New[uint64, pair](size, min(size, 1<<30)*entryBytes)}
 }
 
-// get returns what became of lset.
+// get returns the result for lset.
 func (c *cache) get(lset telemetry.Labels) (telemetry.Labels, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	key := lset.Hash()
-	p, known := c.young[key]
-	if !known {
-		if p, known = c.old[key]; known {
-			c.addLocked(key, p)
-		}
-	}
+	p, known := c.pairs.Get(lset.Hash())
 	if !known || !labels.Equal(p.before, lset) {
 		return labels.EmptyLabels(), false
 	}
 	return p.after, true
 }
 
-// put remembers what became of lset.
+// put stores the result for before.
 func (c *cache) put(before, after telemetry.Labels) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.addLocked(before.Hash(), pair{before, after})
+	c.pairs.Put(before.Hash(), pair{before, after}, int(before.ByteSize()+after.ByteSize()))
 }
 
-func (c *cache) addLocked(key uint64, p pair) {
-	if len(c.young) >= c.half {
-		c.young, c.old = map[uint64]pair{}, c.young
-	}
-	c.young[key] = p
-	delete(c.old, key)
-}
-
-// size returns how many pairs are remembered.
+// size returns the number of pairs.
 func (c *cache) size() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return len(c.young) + len(c.old)
+	return c.pairs.Len()
 }
