@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/prometheus/prompb"
 
+	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -37,7 +38,7 @@ func BenchmarkKnownSeries(b *testing.B) {
 	r := &Receiver{metrics: newMetrics()}
 	b.ReportAllocs()
 	for done := 0; done < b.N; done += size {
-		in, err := decode(s.conf, MessageV1, raw)
+		in, err := decode(s.conf, MessageV1, raw, new(memory.Reservation))
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -3,77 +3,36 @@ package receive
 import (
 	"errors"
 
-	"google.golang.org/protobuf/encoding/protowire"
+	"github.com/divvy-collector/divvy/internal/decodesize"
 )
 
-// A shape says which fields of a message hold messages, and what one of them
-// costs in memory when it is decoded, empty or not.
-type shape map[protowire.Number]field
-
-// A field is a repeated field of a message.
-type field struct {
-	bytes int   // of the decoded Go value, about
-	inner shape // of the message in the field; nil if nothing in it is repeated
-}
-
-// Shapes of the two requests. Two bytes on the wire can be an element of three
-// hundred in memory; only counting them first keeps a small request small.
+// The memory of the elements of the two requests.
 var (
-	histogramShape = shape{8: {bytes: 8}, 11: {bytes: 8}} // spans
+	histogramField = decodesize.Field{Bytes: 400, Inner: &decodesize.Message{
+		8: {Bytes: 8}, 9: {PerByte: 8}, 11: {Bytes: 8}, 12: {PerByte: 8}, // spans and deltas
+	}}
 
-	requestV1Shape = shape{
-		1: {bytes: 128, inner: shape{ // series
-			1: {bytes: 48},                               // labels
-			2: {bytes: 32},                               // samples
-			3: {bytes: 80, inner: shape{1: {bytes: 48}}}, // exemplars
-			4: {bytes: 400, inner: histogramShape},
-		}},
-		3: {bytes: 96}, // metadata
-	}
-	requestV2Shape = shape{
-		4: {bytes: 16}, // symbols
-		5: {bytes: 256, inner: shape{ // series
-			2: {bytes: 48}, // samples
-			3: {bytes: 400, inner: histogramShape},
-			4: {bytes: 80}, // exemplars
-		}},
+	requestSizes = map[string]*decodesize.Message{
+		MessageV1: {
+			1: {Bytes: 128, Inner: &decodesize.Message{ // series
+				1: {Bytes: 48},                                             // labels
+				2: {Bytes: 32},                                             // samples
+				3: {Bytes: 80, Inner: &decodesize.Message{1: {Bytes: 48}}}, // exemplars
+				4: histogramField,
+			}},
+			3: {Bytes: 96}, // metadata
+		},
+		MessageV2: {
+			4: {Bytes: 16}, // symbols
+			5: {Bytes: 256, Inner: &decodesize.Message{ // series
+				1: {PerByte: 32}, // references, which become labels
+				2: {Bytes: 48},   // samples
+				3: histogramField,
+				4: {Bytes: 80}, // exemplars
+			}},
+		},
 	}
 )
 
 // errTooLarge says that decoding a request would take more memory than it may.
 var errTooLarge = errors.New("the request has too many elements")
-
-// withinBudget checks the elements of msg against budget, in bytes of memory.
-// It returns what is left of it, errTooLarge, or the error of bytes that are
-// no message.
-func (s shape) withinBudget(msg []byte, budget int) (int, error) {
-	for len(msg) > 0 {
-		num, typ, n := protowire.ConsumeTag(msg)
-		if n < 0 {
-			return 0, protowire.ParseError(n)
-		}
-		msg = msg[n:]
-		n = protowire.ConsumeFieldValue(num, typ, msg)
-		if n < 0 {
-			return 0, protowire.ParseError(n)
-		}
-		value := msg[:n]
-		msg = msg[n:]
-		f, counted := s[num]
-		if !counted || typ != protowire.BytesType {
-			continue
-		}
-		if budget -= f.bytes; budget < 0 {
-			return 0, errTooLarge
-		}
-		if f.inner == nil {
-			continue
-		}
-		inner, _ := protowire.ConsumeBytes(value)
-		var err error
-		if budget, err = f.inner.withinBudget(inner, budget); err != nil {
-			return 0, err
-		}
-	}
-	return budget, nil
-}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -26,7 +27,29 @@ type cache struct {
 	sink   telemetry.Sink
 	max    int64        // entries that may be remembered
 	kept   atomic.Int64 // entries that are
+	excess atomic.Int64 // bytes of their labels beyond usualLabelBytes each
+	memory *memory.Account
 	shards [lanes]shard
+}
+
+// A series that is not cached is resolved for each request, which costs time but no samples.
+const (
+	entryBytes      = 400 // here and in the sink, besides the labels
+	usualLabelBytes = 1 << 10
+	maxExcessBytes  = 32 << 20
+)
+
+func countExcess(lset telemetry.Labels) int64 { return max(0, int64(lset.ByteSize())-usualLabelBytes) }
+
+// admit counts a new entry, unless the cache or the memory is full.
+func (c *cache) admit(lset telemetry.Labels) bool {
+	excess := countExcess(lset)
+	if c.kept.Load() >= c.max || excess > 0 && c.excess.Load()+excess > maxExcessBytes || c.memory.Charge(entryBytes+2*int(lset.ByteSize())) != nil {
+		return false
+	}
+	c.kept.Add(1)
+	c.excess.Add(excess)
+	return true
 }
 
 // A shard is the series of one lane, so that lanes do not wait for each other.
@@ -55,8 +78,8 @@ type entry struct {
 }
 
 // newCache returns a cache that remembers at most limit series.
-func newCache(sink telemetry.Sink, limit int) *cache {
-	c := &cache{sink: sink, max: int64(limit)}
+func newCache(sink telemetry.Sink, limit int, account *memory.Account) *cache {
+	c := &cache{sink: sink, max: int64(limit), memory: account}
 	for i := range c.shards {
 		c.shards[i].series = map[telemetry.Labels]*entry{}
 	}
@@ -110,12 +133,10 @@ func (c *cache) listLocked(s *shard, q query, fresh *entry) (use, drop *entry) {
 		old.pins++
 		old.used = q.now
 		return old, fresh
-	case s.retired, old != nil && old.pins > 0, old == nil && c.kept.Load() >= c.max:
+	case s.retired, old != nil && old.pins > 0, old == nil && !c.admit(q.labels):
 		return fresh, nil
 	}
-	if old == nil {
-		c.kept.Add(1)
-	} else {
+	if old != nil {
 		old.listed = false
 	}
 	fresh.listed = true
@@ -167,6 +188,7 @@ func (c *cache) unlist(s *shard, which func(*entry) bool) []*entry {
 		}
 		delete(s.series, lset)
 		c.kept.Add(-1)
+		c.excess.Add(-countExcess(lset))
 		if e.listed = false; e.pins == 0 {
 			gone = append(gone, e)
 		}

@@ -13,9 +13,6 @@ import (
 // decodeV1 decodes prometheus.WriteRequest. limit bounds the memory that it may
 // take; an error says that nothing of the body can be used.
 func decodeV1(body []byte, limit int) (request, error) {
-	if _, err := requestV1Shape.withinBudget(body, limit); err != nil {
-		return request{}, fmt.Errorf("decode request: %w", err)
-	}
 	var req prompb.WriteRequest
 	if err := req.Unmarshal(body); err != nil {
 		return request{}, fmt.Errorf("decode request: %w", err)

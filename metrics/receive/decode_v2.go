@@ -15,9 +15,6 @@ import (
 // it may take; an error says that nothing of the body can be used. If typed,
 // the type and the unit of a series become labels of it.
 func decodeV2(body []byte, limit int, typed bool) (request, error) {
-	if _, err := requestV2Shape.withinBudget(body, limit); err != nil {
-		return request{}, fmt.Errorf("decode request: %w", err)
-	}
 	var req writev2.Request
 	if err := req.Unmarshal(body); err != nil {
 		return request{}, fmt.Errorf("decode request: %w", err)

@@ -7,6 +7,8 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/prompb"
+
+	"github.com/divvy-collector/divvy/internal/memory"
 )
 
 // FuzzDecode: any bytes are decoded or refused, within their memory, and what
@@ -26,15 +28,20 @@ func FuzzDecode(f *testing.F) {
 	f.Add([]byte{0x0a, 0xff, 0xff, 0xff, 0xff, 0x0f})
 	f.Fuzz(func(t *testing.T, body []byte) {
 		const limit = 1 << 20
-		first, err := decodeV1(body, limit)
+		first, err := decodeWithin(limit, MessageV1, body)
 		if err == nil {
 			checkRequest(t, first)
 		}
-		second, err := decodeV2(body, limit, true)
+		second, err := decodeWithin(limit, MessageV2, body)
 		if err == nil {
 			checkRequest(t, second)
 		}
 	})
+}
+
+// decodeWithin decodes a message that may take limit bytes of memory.
+func decodeWithin(limit int, message string, body []byte) (request, error) {
+	return decode(Config{MaxDecodedBytes: limit / expansion, Typed: true}, message, body, new(memory.Reservation))
 }
 
 func checkRequest(t *testing.T, r request) {
@@ -81,8 +88,8 @@ func TestBombsAreRefusedCheaply(t *testing.T) {
 		}
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		_, err1 := decodeV1(body, 8<<20)
-		_, err2 := decodeV2(body, 8<<20, false)
+		_, err1 := decodeWithin(8<<20, MessageV1, body)
+		_, err2 := decodeWithin(8<<20, MessageV2, body)
 		runtime.ReadMemStats(&after)
 		if took := after.TotalAlloc - before.TotalAlloc; took > 64<<20 {
 			t.Errorf("%x %x takes %d MB (%v, %v)", outer, inner, took>>20, err1, err2)

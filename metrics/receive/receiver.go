@@ -14,7 +14,9 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/model"
+	"golang.org/x/time/rate"
 
+	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
@@ -39,6 +41,7 @@ type Config struct {
 	Registry prometheus.Registerer // read by New only
 	Live     *live.Feed            // told of the samples; may be nil
 	Flow     *live.Flow            // how many there are; may be nil
+	Memory   *memory.Account       // admits requests, and series into the cache; may be nil
 
 	MaxBodyBytes    int           // of a body as it is sent; 0: 16 MiB
 	MaxDecodedBytes int           // of a body once decompressed; 0: 32 MiB
@@ -86,6 +89,7 @@ type Receiver struct {
 	metrics  metrics
 	decoding chan struct{} // one place for each request that is being decoded
 	families familyTable
+	logLimit rate.Sometimes
 	state    atomic.Pointer[state]
 }
 
@@ -103,6 +107,7 @@ func New(cfg Config, sink telemetry.Sink) (*Receiver, error) {
 	}
 	r := &Receiver{
 		metrics:  newMetrics(),
+		logLimit: rate.Sometimes{First: 10, Interval: 10 * time.Second},
 		decoding: make(chan struct{}, 2*runtime.GOMAXPROCS(0)),
 		families: familyTable{byName: map[string]*telemetry.Metadata{}},
 	}
@@ -117,7 +122,7 @@ func New(cfg Config, sink telemetry.Sink) (*Receiver, error) {
 // depend on the name alone: what is queued keeps its order over a restart.
 func newState(cfg Config, sink telemetry.Sink) *state {
 	cfg = cfg.withDefaults()
-	s := &state{conf: cfg, cache: newCache(sink, cfg.MaxSeries)}
+	s := &state{conf: cfg, cache: newCache(sink, cfg.MaxSeries, cfg.Memory)}
 	for i := range s.keys {
 		s.keys[i] = xxhash.Sum64String(fmt.Sprintf("%s/%d", cfg.Name, i))
 	}

@@ -3,12 +3,13 @@ package receive
 import (
 	"errors"
 	"fmt"
-	"io"
 	"mime"
 	"net/http"
 	"strconv"
 
 	"github.com/klauspost/compress/snappy"
+
+	"github.com/divvy-collector/divvy/internal/memory"
 )
 
 // A refusal is an error with the status that tells a sender what to do:
@@ -59,10 +60,13 @@ func (r *Receiver) answer(s *state, w http.ResponseWriter, err error) {
 	}
 	status := http.StatusServiceUnavailable
 	var no refusal
-	if errors.As(err, &no) {
+	switch {
+	case memory.IsTooLarge(err):
+		status = http.StatusRequestEntityTooLarge
+	case !memory.IsExhausted(err) && errors.As(err, &no):
 		status = no.status
 	}
-	s.conf.Log.Warn("request not taken", "status", status, "err", err)
+	r.logLimit.Do(func() { s.conf.Log.Warn("request not taken", "status", status, "err", err) })
 	http.Error(w, err.Error(), status)
 }
 
@@ -92,7 +96,9 @@ func messageOf(req *http.Request, s *state) (string, error) {
 
 // take decodes, stores and commits the request.
 func (r *Receiver) take(s *state, message string, w http.ResponseWriter, req *http.Request) (written, error) {
-	packed, err := readBody(s.conf, w, req)
+	reserved := s.conf.Memory.ReserveForRequest()
+	defer reserved.Release()
+	packed, err := readBody(s.conf, w, req, &reserved)
 	if err != nil {
 		return written{}, err
 	}
@@ -101,11 +107,11 @@ func (r *Receiver) take(s *state, message string, w http.ResponseWriter, req *ht
 		return written{}, err
 	}
 	defer release()
-	body, err := unpack(s.conf, packed)
+	body, err := unpack(s.conf, packed, &reserved)
 	if err != nil {
 		return written{}, err
 	}
-	in, err := decode(s.conf, message, body)
+	in, err := decode(s.conf, message, body, &reserved)
 	if err != nil {
 		return written{}, refuse(http.StatusBadRequest, "%w", err)
 	}
@@ -117,6 +123,7 @@ func (r *Receiver) take(s *state, message string, w http.ResponseWriter, req *ht
 		return written{}, fmt.Errorf("append: %w", err)
 	}
 	release() // a commit takes time, but no memory
+	reserved.Release()
 	if err := s.cache.sink.Flush(req.Context()); err != nil {
 		return written{}, fmt.Errorf("commit: %w", err)
 	}
@@ -127,8 +134,8 @@ func (r *Receiver) take(s *state, message string, w http.ResponseWriter, req *ht
 }
 
 // readBody returns the body as it was sent.
-func readBody(cfg Config, w http.ResponseWriter, req *http.Request) ([]byte, error) {
-	packed, err := io.ReadAll(http.MaxBytesReader(w, req.Body, int64(cfg.MaxBodyBytes)))
+func readBody(cfg Config, w http.ResponseWriter, req *http.Request, reserved *memory.Reservation) ([]byte, error) {
+	packed, err := reserved.ReadAll(http.MaxBytesReader(w, req.Body, int64(cfg.MaxBodyBytes)), req.ContentLength)
 	var large *http.MaxBytesError
 	switch {
 	case errors.As(err, &large):
@@ -140,13 +147,16 @@ func readBody(cfg Config, w http.ResponseWriter, req *http.Request) ([]byte, err
 }
 
 // unpack returns the body decompressed, unless it is too large for that.
-func unpack(cfg Config, packed []byte) ([]byte, error) {
+func unpack(cfg Config, packed []byte, reserved *memory.Reservation) ([]byte, error) {
 	size, err := snappy.DecodedLen(packed)
 	switch {
 	case err != nil:
 		return nil, refuse(http.StatusBadRequest, "decompress body: %w", err)
 	case size > cfg.MaxDecodedBytes:
 		return nil, refuse(http.StatusRequestEntityTooLarge, "a body of %d bytes decompressed, more than %d", size, cfg.MaxDecodedBytes)
+	}
+	if err := reserved.Grow(size); err != nil {
+		return nil, err
 	}
 	body, err := snappy.Decode(nil, packed)
 	if err != nil {
@@ -156,8 +166,18 @@ func unpack(cfg Config, packed []byte) ([]byte, error) {
 }
 
 // decode decodes a decompressed body.
-func decode(cfg Config, message string, body []byte) (request, error) {
+func decode(cfg Config, message string, body []byte, reserved *memory.Reservation) (request, error) {
 	limit := expansion * cfg.MaxDecodedBytes
+	elements, err := requestSizes[message].Estimate(body)
+	if err == nil && elements > limit {
+		err = errTooLarge
+	}
+	if err == nil {
+		err = reserved.Grow(elements + 2*len(body)) // the strings, and the labels
+	}
+	if err != nil {
+		return request{}, fmt.Errorf("decode request: %w", err)
+	}
 	if message == MessageV2 {
 		return decodeV2(body, limit, cfg.Typed)
 	}

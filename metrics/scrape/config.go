@@ -16,6 +16,7 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -53,6 +54,9 @@ type Config struct {
 	// View. Nil: there is none.
 	Here func(telemetry.Target) bool
 
+	// IsPrivate reports whether a redirect to host:port is rejected. Nil: none is.
+	IsPrivate func(addr string) bool
+
 	FailureLog string // file that failed scrapes are logged to; empty: none
 
 	Self     string                 // this node's name in View
@@ -64,6 +68,8 @@ type Config struct {
 	// Commons is what this pool shares with others of its component, Registry
 	// among it; nil: nothing.
 	Commons *Commons
+
+	Memory *memory.Account // admits the growth of pages; nil: any
 
 	// Live is told of the scrapes and their samples, Flow how many there are.
 	// Both may be nil.

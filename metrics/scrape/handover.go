@@ -180,7 +180,7 @@ func (p *Pool) settle(j *job, r walk.Result) {
 	if r.Err != nil {
 		j.t.failed = time.Now().UnixNano()
 	}
-	j.t.size, j.t.contentType = j.size, j.contentType
+	j.t.size, j.t.contentType, j.t.rejection = j.size, j.contentType, j.t.rejection.follow(r.Err)
 	failed := r.Ended && !j.unconfirmed // the former owner has to mark the series
 	if r.Kept {
 		j.t.history.record(j.slot, j.back, failed)

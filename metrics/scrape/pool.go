@@ -1,6 +1,7 @@
 package scrape
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/handover/post"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -419,7 +421,7 @@ func (p *Pool) startLocked(t *target, d schedule.Due, unconfirmed bool) {
 	now := time.Now()
 	j := &job{
 		set: p.set, sink: p.sink, t: t, id: t.id, slot: d.Slot, late: d.Late, caughtUp: d.CaughtUp,
-		from: t.custody.Former(), back: t.back, made: now, start: now, err: p.tooMany, hold: t.hold,
+		from: t.custody.Former(), back: t.back, made: now, start: now, err: cmp.Or(p.tooMany, t.rejection.skipSlot()), hold: t.hold,
 		size: t.size, contentType: t.contentType, since: p.sinceLocked(t, now), unconfirmed: unconfirmed,
 	}
 	j.renew = !t.served.IsZero() && !j.since.Before(t.served)
@@ -454,7 +456,7 @@ func (p *Pool) getLocked(j *job) {
 	p.loop.Get(&fetch.Request{
 		Addr: j.id.addr, Host: j.id.host, URI: j.id.uri, Header: j.set.header, Timeout: j.id.Timeout,
 		Deadline: j.start.Add(j.id.Timeout), Size: j.size, Limit: j.set.cfg.Limits.MaxBody(), Type: j.contentType,
-		Since: j.since,
+		Since: j.since, Memory: j.set.cfg.Memory,
 		Done: func(pg fetch.Page, err error) {
 			switch {
 			case errors.Is(err, fetch.ErrUnusual):
@@ -480,7 +482,7 @@ func (p *Pool) markUnusual(j *job) {
 // fetchError says what went wrong in the words of net/http.
 func fetchError(id *identity, err error) error {
 	var status fetch.StatusError
-	if err == nil || errors.Is(err, fetch.ErrBodyLimit) || errors.As(err, &status) {
+	if err == nil || errors.Is(err, fetch.ErrBodyLimit) || errors.As(err, &status) || memory.IsExhausted(err) {
 		return err
 	}
 	return &url.Error{Op: "Get", URL: id.url, Err: err}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -99,17 +100,19 @@ func (p *Pool) work(j *job, pg fetch.Page) walk.Result {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	defer j.set.depot.Discard(pg)
-	if j.err == nil {
-		j.size, j.contentType = len(pg.Body), pg.ContentType
-	}
 	w := <-p.walks // bounds the work at one time to the processors there are
 	defer func() { p.walks <- w }()
 	t.memory.Resume(j.back, j.from != "" && !j.unconfirmed)
 	r := w.Take(&walk.Visit{
 		Rules: &j.set.cfg.Rules, Generation: j.set.generation, Target: &j.id.Target, Memory: &t.memory,
 		Sink: j.sink, Hold: j.hold, Start: j.start, Time: j.timestamp(j.start), Page: pg, Err: j.explained(),
-		Check: j.check, Live: j.set.cfg.Live,
+		Check: j.check, Live: j.set.cfg.Live, Budget: j.set.cfg.Memory,
 	})
+	if memory.IsExhausted(r.Err) {
+		j.set.cfg.Memory.NoteFailedScrape(j.id.Shown, r.Err)
+	} else if j.err == nil {
+		j.size, j.contentType = len(pg.Body), pg.ContentType
+	}
 	j.set.observe(t, j, j.start, r)
 	return r
 }

@@ -2,6 +2,8 @@ package scrape
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
@@ -93,6 +95,22 @@ const userAgent = "divvy"
 // target. A pool that asks for none of what the library is for gets a plain
 // transport instead.
 func newClient(cfg *Config) (*http.Client, error) {
+	client, err := buildClient(cfg)
+	if isPrivate := cfg.IsPrivate; err == nil && client.CheckRedirect == nil && isPrivate != nil {
+		client.CheckRedirect = func(next *http.Request, via []*http.Request) error {
+			if addr := net.JoinHostPort(next.URL.Hostname(), cmp.Or(next.URL.Port(), "80")); isPrivate(addr) && next.URL.Host != via[0].URL.Host {
+				return fmt.Errorf("the target redirects to %s, the collector's in-memory address", addr)
+			}
+			if len(via) >= 10 { // as without this function
+				return errors.New("stopped after 10 redirects")
+			}
+			return nil
+		}
+	}
+	return client, err
+}
+
+func buildClient(cfg *Config) (*http.Client, error) {
 	if asksNothing(cfg) {
 		return plainClient(cfg), nil
 	}
@@ -147,9 +165,9 @@ func sameSeries(a, b Config) bool {
 	for _, c := range []*Config{&a, &b} {
 		c.Interval, c.Timeout, c.HTTP = time.Second, time.Second, config.HTTPClientConfig{}
 		c.Limits, c.TargetLimit = walk.Limits{BucketFactor: c.Limits.BucketFactor}, 0
-		c.Compression, c.Protocols, c.FailureLog = false, nil, ""
+		c.Compression, c.Protocols, c.FailureLog, c.IsPrivate = false, nil, "", nil
 		c.View, c.Lease, c.Log, c.Registry, c.Dial, c.Commons = nil, nil, nil, nil, nil, nil
-		c.Tell, c.Reaches, c.Live, c.Flow = nil, nil, nil, nil
+		c.Tell, c.Reaches, c.Live, c.Flow, c.Memory = nil, nil, nil, nil, nil
 	}
 	return reflect.DeepEqual(a, b)
 }

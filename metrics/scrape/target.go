@@ -264,6 +264,7 @@ type target struct {
 
 	size        int    // bytes of the last body as it came
 	contentType string // of the last body
+	rejection   *rejection
 
 	turnEnded atomic.Int64 // end of the latest turn, Unix ns; the turn has appended its samples by then
 

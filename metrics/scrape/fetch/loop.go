@@ -82,16 +82,15 @@ type conn struct {
 	made  int64     // when it was connected, Unix ns
 	since time.Time // when it became idle
 
-	r     *Request  // nil: it is idle
-	sent  time.Time // when r was written
-	used  bool      // r is not its first request
-	buf   []byte    // of the answer so far: head, body, and what is not decoded yet
-	large bool      // buf has a place
-	head  head
-	body  int   // where the body begins in buf; 0: the head is not complete
-	end   int   // where the body ends so far
-	came  int64 // when the last of it arrived, Unix ns; 0: unknown
-	chunk plainhttp.Chunks
+	r      *Request  // nil: it is idle
+	sent   time.Time // when r was written
+	used   bool      // r is not its first request
+	buffer           // of the answer so far: head, body, and what is not decoded yet
+	head   head
+	body   int   // where the body begins in buf; 0: the head is not complete
+	end    int   // where the body ends so far
+	came   int64 // when the last of it arrived, Unix ns; 0: unknown
+	chunk  plainhttp.Chunks
 }
 
 // New returns a Loop to which depot lends buffers. Its goroutine starts with
@@ -343,7 +342,7 @@ func (l *Loop) drop(c *conn) *Request {
 	if r != nil {
 		l.account(r)
 	}
-	l.depot.Discard(Page{buf: c.buf, large: c.large})
+	l.depot.Discard(Page{buffer: c.buffer})
 	l.poll.remove(c.fd)
 	delete(l.open, int32(c.fd))
 	closeDescriptor(c.fd)

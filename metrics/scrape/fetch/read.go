@@ -69,16 +69,13 @@ var errStalled = errors.New("large bodies wait for a place")
 // makeRoom sees to it that something can be read into the buffer of c.
 func (l *Loop) makeRoom(c *conn) error {
 	if c.buf == nil {
-		c.buf = l.depot.Get(c.r.Size + room)
+		c.buffer = l.depot.newBuffer(c.r)
 	}
-	want := cap(c.buf)
-	if len(c.buf) == cap(c.buf) {
-		want = larger(c.buf)
-	}
+	var end int64
 	if c.body > 0 && c.head.Length > 0 {
-		want = max(want, c.body+int(min(c.head.Length, LargeBytes)))
+		end = int64(c.body) + min(c.head.Length, c.r.Limit)
 	}
-	if want > LargeBytes && len(c.buf) >= LargeBytes && !c.large {
+	if c.needsPlace(c.chooseSize(end)) {
 		select {
 		case l.depot.Large <- struct{}{}:
 			c.large = true
@@ -87,10 +84,7 @@ func (l *Loop) makeRoom(c *conn) error {
 			return errStalled
 		}
 	}
-	if want > cap(c.buf) {
-		c.buf = l.depot.Grow(c.buf, want)
-	}
-	return nil
+	return l.depot.enlarge(&c.buffer, c.chooseSize(end), c.r)
 }
 
 // take reads the answer as far as it has come and reports whether it is
@@ -154,12 +148,12 @@ func (l *Loop) finish(c *conn) {
 	pg := Page{
 		Body: c.buf[c.body:c.end:c.end], Encoding: h.encoding, ContentType: h.contentType,
 		Waited: l.waited(c.came),
-		buf:    c.buf, large: c.large,
+		buffer: c.buffer,
 	}
 	l.answers++
 	l.learn(c, pg.Waited)
 	exact := c.end == len(c.buf)
-	c.buf, c.large = nil, false
+	c.buffer = buffer{}
 	if exact && !h.Last {
 		l.account(r)
 		l.park(c)

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"strconv"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/memory"
 )
 
 // ErrBodyLimit says that a body reached its limit.
@@ -21,6 +23,8 @@ type Request struct {
 	Limit    int64         // bytes at which a body is refused
 	Type     string        // content type that is expected
 	Since    time.Time     // connections that were made before are not used: the name may mean another host now
+
+	Memory *memory.Account // admits a body beyond Size
 
 	// Done is given the page, or the reason why there is none. It may take its
 	// time, as long as the answers of others can wait.
@@ -53,8 +57,7 @@ type Page struct {
 	ContentType string
 	Waited      time.Duration // between its arrival and its being read
 
-	buf   []byte
-	large bool
+	buffer
 }
 
 // A StatusError is an answer with another status than 200.
@@ -62,33 +65,3 @@ type StatusError string
 
 // Error returns the status line's text.
 func (e StatusError) Error() string { return "server returned HTTP status " + string(e) }
-
-// LargeBytes is the size beyond which a body needs one of few places. So a
-// hundred targets with endless bodies take as much memory as two.
-const LargeBytes = 4 << 20
-
-// LargePlaces is how many large bodies there may be at one time.
-const LargePlaces = 2
-
-// A Depot holds the buffers of pages. Any number of goroutines may use it.
-type Depot struct {
-	Buffers
-	Large chan struct{} // full: no place for another large body
-}
-
-// NewDepot returns a depot without buffers.
-func NewDepot() *Depot { return &Depot{Large: make(chan struct{}, LargePlaces)} }
-
-// NewPage returns a page that was read otherwise into buf, from the depot.
-// large says that it took a place.
-func NewPage(buf []byte, large bool, encoding Encoding, contentType string) Page {
-	return Page{Body: buf, buf: buf, large: large, Encoding: encoding, ContentType: contentType}
-}
-
-// Discard takes back what a page has taken.
-func (d *Depot) Discard(pg Page) {
-	d.Put(pg.buf)
-	if pg.large {
-		<-d.Large
-	}
-}

@@ -190,7 +190,7 @@ func (p *Pools) config(s *Settings) scrape.Config {
 	p.mu.Unlock()
 	c := s.Scrape
 	c.Self, c.View, c.Lease, c.Log, c.Dial = e.Self, e.View, e.Lease, e.Log, e.Dial
-	c.Tell, c.Reaches, c.Live, c.Flow = e.Tell, e.Reaches, e.Live, e.Flow
+	c.Tell, c.Reaches, c.Live, c.Flow, c.Memory = e.Tell, e.Reaches, e.Live, e.Flow, e.Memory
 	c.Registry, c.Commons, c.FinalKeys = nil, p.commons, true
 	return c
 }

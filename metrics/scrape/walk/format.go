@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"mime"
+
+	"github.com/divvy-collector/divvy/internal/memory"
 )
 
 // Media types that bodies come in.
@@ -42,6 +44,12 @@ func (w *Walk) read(body []byte, contentType string) error {
 		w.again()
 		err = w.readFormat(body, contentType)
 	}
+	if err == nil {
+		err = w.chargeGrowth()
+	}
+	if lack, ok := errors.AsType[*memory.Error](err); ok {
+		return lack // no single line is to blame
+	}
 	if err != nil {
 		return fmt.Errorf("read exposition: %w", err)
 	}
@@ -58,7 +66,13 @@ func (w *Walk) read(body []byte, contentType string) error {
 
 // readFormat walks the body line by line where a sample depends on its own line
 // alone, else with Prometheus' parser.
-func (w *Walk) readFormat(body []byte, contentType string) error {
+func (w *Walk) readFormat(body []byte, contentType string) (err error) {
+	defer func() {
+		// Prometheus' parsers and rules panic when they build a label of 16 MiB.
+		if why := recover(); why != nil {
+			err = fmt.Errorf("the page has caused a panic: %v", why)
+		}
+	}()
 	media := mediaOf(contentType, w.rules.DefaultType)
 	byLine := !w.target.NHCB && !w.rules.TypeAndUnitLabels
 	switch {

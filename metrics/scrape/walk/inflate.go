@@ -1,6 +1,7 @@
 package walk
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -20,8 +21,24 @@ func (w *Walk) inflate(deadline time.Time, body []byte) ([]byte, error) {
 	if w.decoder == nil {
 		w.decoder = new(inflate.Decoder)
 	}
-	bounds := inflate.Bounds{Bytes: int(min(w.rules.Limits.MaxBody(), math.MaxInt)), Deadline: deadline}
-	b, err := w.decoder.Gzip(w.inflated, body, bounds)
+	w.reserved = w.visit.Budget.ReserveForScrape()
+	limit := int(min(w.rules.Limits.MaxBody(), math.MaxInt))
+	last := int(w.memory.pageBytes)
+	size := min(limit, max(last+last/4, smallPageBytes))
+	if last > smallPageBytes && size > cap(w.inflated) {
+		w.reserved.Force(size)
+	}
+	b, err := w.decoder.Gzip(w.inflated, body, inflate.Bounds{Bytes: size, Deadline: deadline})
+	for errors.Is(err, inflate.ErrLimit) && size < limit {
+		// The last four bytes have the size, unless the body has several members.
+		size = min(limit, max(2*size, 1+int(binary.LittleEndian.Uint32(body[len(body)-4:]))))
+		w.reserved.Release()
+		if err := w.reserved.Grow(size + size/2); err != nil { // a buffer that grows is there twice
+			w.rejected = true
+			return nil, err
+		}
+		b, err = w.decoder.Gzip(b, body, inflate.Bounds{Bytes: size, Deadline: deadline})
+	}
 	w.inflated = b
 	switch {
 	case errors.Is(err, inflate.ErrLimit):
@@ -33,6 +50,9 @@ func (w *Walk) inflate(deadline time.Time, body []byte) ([]byte, error) {
 	}
 	return b, nil
 }
+
+// smallPageBytes is the size up to which a page is decompressed without asking the memory budget.
+const smallPageBytes = 1 << 20
 
 // keptBytes is the size up to which scratch buffers are kept between scrapes.
 const keptBytes = 16 << 20

@@ -53,6 +53,8 @@ type Memory struct {
 	reportEpoch      telemetry.Epoch
 	reportGeneration uint64
 
+	pageBytes uint32 // of the last page, decompressed; see growth
+
 	owed    int32 // lines walked that no audit was made for yet
 	audited int32 // where the next audit is due, as an index
 	wrong   bool  // found by a scrape that failed, which left it as it is

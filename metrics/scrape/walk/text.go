@@ -142,7 +142,7 @@ func (w *Walk) miss(body []byte) (int, error) {
 	}
 	if l.Kind != exposition.Series {
 		w.missMeta(body[:l.Size])
-		return l.Size, nil
+		return l.Size, w.chargeGrowth()
 	}
 	w.Total++
 	e, isNew, err := w.series(l.Text, func() telemetry.Labels { return l.Labels(w.family.metric(), &w.build) })
@@ -183,6 +183,7 @@ func (w *Walk) note(line []byte, f flags) (known bool) {
 	e, known := w.find(hash, len(line), false)
 	if e == nil {
 		w.push(entry{hash: hash, size: uint32(len(line)), flags: f})
+		w.noteNewLine(0, telemetry.Dropped)
 	}
 	return known
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -29,7 +30,8 @@ type Visit struct {
 	// the target's series neither end nor go on.
 	Check func() error
 
-	Live *live.Feed // told of the samples; may be nil
+	Live   *live.Feed      // told of the samples; may be nil
+	Budget *memory.Account // admits the growth of the page; may be nil
 }
 
 // A Result is what became of a Visit.
@@ -93,6 +95,7 @@ func (w *Walk) Take(v *Visit) Result {
 	case errors.Is(r.Err, fetch.ErrBodyLimit):
 		r.Bytes, r.Err = -1, w.rules.Limits.tooLarge()
 	}
+	w.page = body
 	reason := r.Err
 	for range maxChanges {
 		r.Err = reason
@@ -182,6 +185,7 @@ func appendAlways(sink telemetry.Sink, b *telemetry.Batch) (err error) {
 // release forgets the target and gives back what it alone needed.
 func (w *Walk) release() {
 	w.shrink()
+	w.releaseGrowth()
 	w.visit, w.rules, w.target, w.memory, w.sink, w.old = nil, nil, nil, nil, nil, nil
 	w.family, w.outline, w.lost = family{}, outline{}, nil
 	w.batch.Reset()

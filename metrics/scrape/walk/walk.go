@@ -1,6 +1,7 @@
 package walk
 
 import (
+	"fmt"
 	"hash/maphash"
 	"math"
 	"slices"
@@ -79,6 +80,7 @@ type Walk struct {
 	damaged int    // entries that were found to be wrong
 
 	scratch
+	growth
 }
 
 // maxAhead is how far in the future a timestamp may be, in ms.
@@ -151,7 +153,7 @@ func (w *Walk) restart() {
 	w.Tally = Tally{}
 	w.family, w.outline = family{}, outline{}
 	w.resolved, w.released = w.resolved[:0], w.released[:0]
-	w.at, w.rebuilding = 0, false
+	w.at, w.rebuilding, w.newLines, w.newBytes = 0, false, 0, 0
 	clear(w.stamped)
 	clear(w.marked)
 }
@@ -263,6 +265,9 @@ func (e *entry) is(hash uint64, size int) bool {
 // learnt with the labels that read returns. isNew says that the memory had
 // none. There is no entry and no error for a series beyond the sample limit.
 func (w *Walk) series(text []byte, read func() telemetry.Labels) (e *entry, isNew bool, err error) {
+	if len(text) > telemetry.MaxLabelBytes {
+		return nil, false, fmt.Errorf("the labels of a series have %d bytes; the limit is %d", len(text), telemetry.MaxLabelBytes)
+	}
 	hash := w.hash(text)
 	e, known := w.find(hash, len(text), w.concerns(&w.line))
 	switch {
@@ -290,7 +295,12 @@ func (w *Walk) learn(hash uint64, size int, lset telemetry.Labels) (*entry, erro
 	if h != telemetry.Dropped {
 		w.resolved = append(w.resolved, h)
 	}
-	return w.push(entry{hash: hash, handle: h, size: uint32(size)}), nil
+	e := w.push(entry{hash: hash, handle: h, size: uint32(size)})
+	w.noteNewLine(size, h)
+	if err := w.chargeGrowth(); err != nil {
+		return nil, err
+	}
+	return e, nil
 }
 
 // admit has the rules about single samples: whether one of e, the latest entry, is
@@ -410,6 +420,7 @@ func (w *Walk) commit(failed bool) {
 		m.wrong = m.wrong || w.wrong
 	} else {
 		w.commitEntries()
+		w.commitGrowth()
 	}
 	for _, r := range m.oldReports {
 		w.giveUp([]telemetry.Handle{r.handle})

@@ -1,0 +1,161 @@
+package scrape
+
+import (
+	"bytes"
+	"compress/gzip"
+	"fmt"
+	"net/http"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/memory/memorytest"
+)
+
+const mib = 1 << 20
+
+// formatPage returns a page with n series, whose paths begin with prefix.
+func formatPage(prefix string, n int) []byte {
+	var page []byte
+	for i := range n {
+		page = fmt.Appendf(page, "requests_total{path=\"/%s/%06d\"} 1\n", prefix, i)
+	}
+	return page
+}
+
+// A changingTarget serves the page that was set last, and counts the requests.
+type changingTarget struct {
+	page     atomic.Pointer[[]byte]
+	requests atomic.Int64
+	encoding string // "gzip", "chunked" or empty
+}
+
+func (c *changingTarget) set(page []byte) {
+	if c.encoding == "gzip" {
+		var packed bytes.Buffer
+		z, _ := gzip.NewWriterLevel(&packed, gzip.BestSpeed)
+		z.Write(page)
+		z.Close()
+		page = packed.Bytes()
+	}
+	c.page.Store(&page)
+}
+
+func (c *changingTarget) serve(w http.ResponseWriter, _ *http.Request) {
+	c.requests.Add(1)
+	page := *c.page.Load()
+	w.Header().Set("Content-Type", "text/plain")
+	switch c.encoding {
+	case "gzip":
+		w.Header().Set("Content-Encoding", "gzip")
+	case "":
+		w.Header().Set("Content-Length", strconv.Itoa(len(page)))
+	}
+	_, _ = w.Write(page)
+}
+
+// waitForError lets some slots pass, and returns the last error of the target on a host.
+func (r *rig) waitForError(host string, slots int) string {
+	time.Sleep(time.Duration(slots) * plain().Interval)
+	synctest.Wait()
+	for _, s := range r.pool.Targets() {
+		if strings.Contains(s.URL, "//"+host) {
+			return s.Err
+		}
+	}
+	return "no such target"
+}
+
+func TestTargetThatOutgrowsTheMemoryFailsAloneAndRecovers(t *testing.T) {
+	f := func(name, encoding string, page []byte, leastMiB int) {
+		t.Run(name, func(t *testing.T) {
+			cfg := plain()
+			account, heap := memorytest.NewAccount(20 * mib)
+			heap.SetLive(8 * mib)
+			cfg.Memory = account
+			run(t, cfg, func(r *rig) {
+				grows := &changingTarget{encoding: encoding}
+				grows.set(formatPage("a", 10))
+				r.serve("a:80", grows.serve)
+				r.text("other:80", "x 1\n")
+				r.pool.SetTargets(targets("a:80", "other:80"))
+				r.waitForError("a", 1)
+				grows.set(page)
+				needs := regexp.MustCompile(`^not enough memory: it needs about (\d+) MiB, and this node has \d+ .iB free$`)
+				err := r.waitForError("a", 1)
+				if m := needs.FindStringSubmatch(err); m == nil {
+					t.Errorf("the error is %q", err)
+				} else if n, _ := strconv.Atoi(m[1]); n < leastMiB {
+					t.Errorf("%s; want at least %d MiB", err, leastMiB)
+				}
+				before := grows.requests.Load()
+				if err := r.waitForError("other", 15); err != "" {
+					t.Errorf("the other target fails: %s", err)
+				}
+				if n, failed := grows.requests.Load()-before, account.LoadRejections().Scrapes; n != 4 || failed != 16 {
+					t.Errorf("%d requests in 15 slots, and %d failed scrapes; want 4 and 16", n, failed)
+				}
+				grows.set(formatPage("a", 10))
+				if err := r.waitForError("a", maxRejectionPause); err != "" {
+					t.Errorf("after the target has shrunk: %s", err)
+				}
+			})
+		})
+	}
+	long := bytes.Repeat([]byte("# "+strings.Repeat("x", 1021)+"\n"), 12<<10)
+	f("series", "", formatPage("a", 50_000), 12)
+	f("empty lines", "", bytes.Repeat([]byte{'\n'}, 200_000), 18)
+	if !testing.Short() {
+		f("announced body", "", long, 12)
+		f("chunked body", "chunked", long, 10)
+		f("compressed body", "gzip", long, 12)
+	}
+}
+
+func TestTargetThatHasNotGrownNeedsNoFreeMemory(t *testing.T) {
+	for _, encoding := range []string{"", "gzip"} {
+		cfg := plain()
+		account, heap := memorytest.NewAccount(100 * mib)
+		cfg.Memory = account
+		run(t, cfg, func(r *rig) {
+			target, padding := &changingTarget{encoding: encoding}, "# "+strings.Repeat("x", 2*mib)+"\n"
+			r.serve("a:80", target.serve)
+			scrape := func(prefix string, series int) string {
+				target.set(append(formatPage(prefix, series), padding...))
+				return r.waitForError("a", 1)
+			}
+			scrape("a", 1000)
+			if heap.SetLive(100 * mib); account.Check(mib) == nil {
+				t.Fatal("memory is free")
+			}
+			if same, replaced, fewer := scrape("a", 1000), scrape("b", 1000), scrape("c", 999); same+replaced+fewer != "" {
+				t.Errorf("%q: the same series give %q, others %q, and fewer %q", encoding, same, replaced, fewer)
+			}
+			if err := scrape("c", 1010); !strings.HasPrefix(err, "not enough memory") {
+				t.Errorf("%q: more series give %q", encoding, err)
+			}
+		})
+	}
+}
+
+// The parser for classic histograms builds the labels before divvy sees their size.
+func TestGiantLabelFailsOnlyItsScrape(t *testing.T) {
+	for convert, want := range map[bool]string{false: "the limit is 8388608", true: "too long"} {
+		cfg := plain()
+		cfg.ConvertToNHCB = convert
+		run(t, cfg, func(r *rig) {
+			r.text("a:80", `m{error="`+strings.Repeat("x", 17*mib)+"\"} 1\n")
+			if err := r.waitForError("a", 1); !strings.Contains(err, want) {
+				t.Errorf("the error is %.300q; want %q", err, want)
+			}
+			r.text("a:80", "m 1\n")
+			if err := r.waitForError("a", 1); err != "" {
+				t.Errorf("the next scrape fails: %.300s", err)
+			}
+		})
+	}
+}
