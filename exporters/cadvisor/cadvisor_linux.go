@@ -123,6 +123,9 @@ func Run(ctx context.Context, s Settings, ready func(...prometheus.Collector)) e
 	if err := errors.Join(register(), s.setFlags()); err != nil {
 		return err
 	}
+	if s.DockerOnly && len(s.CgroupPrefixes) == 0 {
+		s.CgroupPrefixes = []string{""} // cAdvisor reads the first element, and takes "" for none
+	}
 	m, err := manager.New(memory.New(s.Storage, nil), sysfs.NewRealSysFs(), manager.HousekeepingConfigFlags, s.Kinds.set,
 		http.DefaultClient, s.CgroupPrefixes, s.EnvPrefixes, s.PerfEvents, s.ResctrlInterval)
 	if err != nil {

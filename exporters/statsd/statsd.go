@@ -31,6 +31,9 @@ import (
 	"github.com/prometheus/statsd_exporter/pkg/mapper"
 	"github.com/prometheus/statsd_exporter/pkg/mappercache/lru"
 	"github.com/prometheus/statsd_exporter/pkg/mappercache/randomreplacement"
+	"github.com/prometheus/statsd_exporter/pkg/registry"
+
+	"github.com/divvy-collector/divvy/internal/memory"
 )
 
 // Settings say where lines come from and what they mean.
@@ -47,6 +50,8 @@ type Settings struct {
 
 	Relay       string // where to send all lines on, as UDP; empty: nowhere
 	RelayLength int    // longest packet of it, in bytes
+
+	Memory *memory.Account // admits new series; may be nil
 }
 
 // A Receiver receives lines. Any number of goroutines may use it.
@@ -62,6 +67,7 @@ type Receiver struct {
 	parser   *line.Parser
 	mapper   *mapper.MetricMapper
 	exporter *exporter.Exporter
+	registry guardedRegistry
 	cache    prometheus.Gatherer
 	relay    *relay // nil: none
 	problem  error  // why it does not listen everywhere
@@ -104,6 +110,8 @@ func New(log *slog.Logger) *Receiver {
 		counters("events_total", "The total number of StatsD events seen.", "type"),
 		counters("events_conflict_total", "The total number of StatsD events with conflicting names.", "type"),
 		f.NewGaugeVec(prometheus.GaugeOpts{Name: "statsd_exporter_metrics_total", Help: "The total number of metrics."}, []string{"type"}))
+	r.registry.Registry = registry.NewRegistry(r.told, r.mapper)
+	r.exporter.Registry = &r.registry
 	return r
 }
 
@@ -140,7 +148,7 @@ func (r *Receiver) Set(s Settings) error {
 		return fmt.Errorf("mapping: %w", err)
 	}
 	r.mapper.UseCache(cache)
-	r.settings, r.parser, r.cache = s, parser, cached
+	r.settings, r.parser, r.cache, r.registry.memory = s, parser, cached, s.Memory
 	select {
 	case r.changed <- struct{}{}:
 	default: // it will be seen
@@ -185,6 +193,16 @@ func (r *Receiver) line(text string) {
 	if r.relay != nil {
 		r.relay.add(text)
 	}
+	if hasTooManyEvents(text) {
+		r.stats.sampleErrors.WithLabelValues("invalid_sample_factor").Inc()
+		return
+	}
+	defer func() {
+		if why := recover(); why != nil { // the parser panics for a name like a]b[
+			r.stats.sampleErrors.WithLabelValues("malformed_line").Inc()
+			r.log.Debug("line rejected", "line", text, "panic", why)
+		}
+	}()
 	list := r.parser.LineToEvents(text, *r.stats.sampleErrors, r.stats.samples, r.stats.tagErrors, r.stats.tags, r.log)
 	one := make(chan event.Events, 1)
 	one <- list

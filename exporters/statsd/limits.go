@@ -1,0 +1,96 @@
+package statsd
+
+import (
+	"errors"
+	"strconv"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/statsd_exporter/pkg/mapper"
+	"github.com/prometheus/statsd_exporter/pkg/metrics"
+	"github.com/prometheus/statsd_exporter/pkg/registry"
+
+	"github.com/divvy-collector/divvy/internal/memory"
+)
+
+// maxEvents is the limit of observations in one line. The parser repeats a timer once for each
+// observation that its sample rate stands for.
+const maxEvents = 100_000
+
+// hasTooManyEvents reports whether the timers of a line exceed maxEvents.
+func hasTooManyEvents(line string) bool {
+	if !strings.Contains(line, "|ms|") && !strings.Contains(line, "|h|") && !strings.Contains(line, "|d|") {
+		return false
+	}
+	_, values, _ := strings.Cut(line, ":")
+	values, _, _ = strings.Cut(values, "|#")
+	count := float64(1 + strings.Count(values, ":"))
+	for part := range strings.SplitSeq(line, "|@") {
+		rate, err := strconv.ParseFloat(part[:strings.IndexAny(part+"|", "|:")], 64)
+		if err == nil && rate > 0 && count/rate > maxEvents+1 {
+			return true
+		}
+	}
+	return false
+}
+
+// seriesBytes is the memory of a series without its labels. A summary has buffers of samples.
+var seriesBytes = map[metrics.MetricType]int{
+	metrics.CounterMetricType: 2 << 10, metrics.GaugeMetricType: 2 << 10, metrics.HistogramMetricType: 4 << 10, metrics.SummaryMetricType: 80 << 10,
+}
+
+var errReservedLabel = errors.New("the label is reserved for this type of metric")
+
+// A guardedRegistry rejects new series that do not fit into the memory budget, and those for
+// which the metrics library panics.
+type guardedRegistry struct {
+	*registry.Registry
+	memory *memory.Account
+}
+
+func (r *guardedRegistry) admit(name string, labels prometheus.Labels, kind metrics.MetricType) error {
+	hash, _ := r.HashLabels(labels)
+	if _, known := r.Get(name, hash, kind); known != nil {
+		return nil
+	}
+	bytes := seriesBytes[kind] + 2*len(name)
+	for label, value := range labels {
+		bytes += 200 + 2*len(label) + 2*len(value)
+	}
+	return r.memory.AdmitSeries(bytes)
+}
+
+func (r *guardedRegistry) GetCounter(name string, labels prometheus.Labels, help string, m *mapper.MetricMapping, count *prometheus.GaugeVec) (prometheus.Counter, error) {
+	if err := r.admit(name, labels, metrics.CounterMetricType); err != nil {
+		return nil, err
+	}
+	return r.Registry.GetCounter(name, labels, help, m, count)
+}
+
+func (r *guardedRegistry) GetGauge(name string, labels prometheus.Labels, help string, m *mapper.MetricMapping, count *prometheus.GaugeVec) (prometheus.Gauge, error) {
+	if err := r.admit(name, labels, metrics.GaugeMetricType); err != nil {
+		return nil, err
+	}
+	return r.Registry.GetGauge(name, labels, help, m, count)
+}
+
+func (r *guardedRegistry) GetHistogram(name string, labels prometheus.Labels, help string, m *mapper.MetricMapping, count *prometheus.GaugeVec) (prometheus.Observer, error) {
+	if _, has := labels[model.BucketLabel]; has {
+		return nil, errReservedLabel
+	}
+	if err := r.admit(name, labels, metrics.HistogramMetricType); err != nil {
+		return nil, err
+	}
+	return r.Registry.GetHistogram(name, labels, help, m, count)
+}
+
+func (r *guardedRegistry) GetSummary(name string, labels prometheus.Labels, help string, m *mapper.MetricMapping, count *prometheus.GaugeVec) (prometheus.Observer, error) {
+	if _, has := labels[model.QuantileLabel]; has {
+		return nil, errReservedLabel
+	}
+	if err := r.admit(name, labels, metrics.SummaryMetricType); err != nil {
+		return nil, err
+	}
+	return r.Registry.GetSummary(name, labels, help, m, count)
+}

@@ -1,0 +1,73 @@
+package statsd
+
+import (
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/memory/memorytest"
+)
+
+func newTestReceiver(t testing.TB, account *memory.Account) *Receiver {
+	r := New(slog.New(slog.DiscardHandler))
+	const mapping = "mappings:\n- {match: hist.*, name: hist, observer_type: histogram}\n"
+	if err := r.Set(Settings{Mapping: mapping, DogStatsD: true, InfluxDB: true, Librato: true, SignalFX: true, Memory: account}); err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+// listValues returns the counters and the counts of timers that lines have made.
+func (r *Receiver) listValues() (list []string) {
+	families, _ := r.told.Gather()
+	for _, f := range families {
+		for _, m := range f.Metric {
+			list = append(list, fmt.Sprint(f.GetName(), "=", m.GetCounter().GetValue()+float64(m.GetSummary().GetSampleCount()+m.GetHistogram().GetSampleCount())))
+		}
+	}
+	return list
+}
+
+var hostileLines = []string{
+	"t:12|ms|#quantile:0.9", "hist.a:12|ms|#le:1", "queue]a[:1|c", "t:1|ms|@0.000000001", "t:1|d|#a:b|@1e-300",
+	"t:1|c:1|h|@1e-9", "t:" + strings.Repeat("1:", 1000) + "1|ms|@0.001",
+}
+
+func TestHostileLineCostsOnlyItself(t *testing.T) {
+	for _, line := range hostileLines {
+		r := newTestReceiver(t, nil)
+		r.packet(line + "\ngood:1|c|@0.000001\nrare:1|ms|@0.001|#a:b:c")
+		if got := fmt.Sprint(r.listValues()); got != "[good=1e+06 rare=1000]" {
+			t.Errorf("after %.40q: %s", line, got)
+		}
+	}
+}
+
+func TestKnownSeriesContinueWhenTheMemoryIsFull(t *testing.T) {
+	account, heap := memorytest.NewAccount(1 << 20)
+	r := newTestReceiver(t, account)
+	r.packet("known:1|c")
+	heap.SetLive(1 << 20)
+	account.Check(1 << 20) // the budget reads the heap
+	r.packet("known:1|c\nnew:1|c\ngauge:1|g\ntimer:1|ms\nhist.a:1|ms")
+	if got, rejected := fmt.Sprint(r.listValues()), account.LoadRejections().Series; got != "[known=2]" || rejected != 4 {
+		t.Errorf("got %s, and %d rejections; want [known=2] and 4", got, rejected)
+	}
+}
+
+func FuzzPacket(f *testing.F) {
+	for _, line := range hostileLines[:6] {
+		f.Add(line)
+	}
+	f.Add("a,b=c:1|c\nd#e=f:+2|g\ng[h=i]:1:2|h|@0.5\nj:1|s")
+	f.Fuzz(func(t *testing.T, packet string) {
+		r := newTestReceiver(t, nil)
+		r.packet(packet)
+		r.packet("zz_fuzz_marker:1|c")
+		if got := fmt.Sprint(r.listValues()); !strings.Contains(got, "zz_fuzz_marker=") && !strings.Contains(packet, "marker") {
+			t.Errorf("the next line is not counted: %s", got)
+		}
+	})
+}
