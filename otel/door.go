@@ -25,6 +25,8 @@ type Input struct {
 
 	// Encoded takes what a Store has on disk as it is. Nil: that is decoded for the others.
 	Encoded func(context.Context, wire.Request) Reply
+
+	usesReceived bool // see receivedKey
 }
 
 // A Door leads to an Input that may be replaced while data come. Any number of
@@ -152,7 +154,7 @@ func decode[D any](ctx context.Context, r wire.Request, read func([]byte) (D, er
 	return take(ctx, data)
 }
 
-func through[D any, F ~func(context.Context, D) error](ctx context.Context, d *Door, data D, choose func(*Input) F) error {
+func through[D any, F ~func(context.Context, D) error](ctx context.Context, d *Door, data D, choose func(*Input) F) (err error) {
 	r, err := d.enter(ctx)
 	if err != nil {
 		return err
@@ -161,6 +163,15 @@ func through[D any, F ~func(context.Context, D) error](ctx context.Context, d *D
 	take := choose(&r.Input)
 	if take == nil {
 		return consumererror.NewPermanent(fmt.Errorf("%s does not take these data, or has no output for them", d.name))
+	}
+	defer func() {
+		// The caller may be a goroutine of a library, such as that of a gRPC request.
+		if why := recover(); why != nil {
+			err = consumererror.NewPermanent(fmt.Errorf("%s: the data has caused a panic: %v", d.name, why))
+		}
+	}()
+	if !r.usesReceived {
+		ctx = withoutReceived(ctx)
 	}
 	return take(ctx, data)
 }

@@ -10,21 +10,13 @@ import (
 	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/config/confighttp"
 	"go.opentelemetry.io/collector/consumer"
-	"go.opentelemetry.io/collector/consumer/consumererror"
-	"go.opentelemetry.io/collector/pdata/plog"
-	"go.opentelemetry.io/collector/pdata/plog/plogotlp"
-	"go.opentelemetry.io/collector/pdata/pmetric"
-	"go.opentelemetry.io/collector/pdata/pmetric/pmetricotlp"
-	"go.opentelemetry.io/collector/pdata/ptrace"
-	"go.opentelemetry.io/collector/pdata/ptrace/ptraceotlp"
 	"go.opentelemetry.io/collector/receiver"
 	"go.opentelemetry.io/collector/receiver/otlpreceiver"
 	"go.opentelemetry.io/collector/receiver/receiverhelper"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
-	"github.com/divvy-collector/divvy/internal/writer"
+	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/otel/wire"
 )
 
 // An intake receives OTLP. It has the configuration and the metrics of the library's
@@ -33,6 +25,7 @@ type intake struct {
 	cfg        *otlpreceiver.Config
 	set        receiver.Settings
 	grpc, http *receiverhelper.ObsReport
+	memory     *memory.Account
 
 	metrics consumer.Metrics // nil: not taken; the same holds for the others
 	logs    consumer.Logs
@@ -80,9 +73,20 @@ func (in *intake) init(s receiver.Settings, cfg component.Config) (err error) {
 	return err
 }
 
+// listSignals returns the signals that have a consumer.
+func (in *intake) listSignals() (list []wire.Signal) {
+	for i, used := range [...]bool{in.metrics != nil, in.logs != nil, in.traces != nil} {
+		if used {
+			list = append(list, wire.Signals[i])
+		}
+	}
+	return list
+}
+
 // Start listens at all ports, or at none. It is called for each signal.
 func (in *intake) Start(ctx context.Context, h component.Host) (err error) {
 	in.begin.Do(func() {
+		in.memory = h.(host).memory
 		if err = in.listenGRPC(ctx, h.(host)); err == nil {
 			err = in.listenHTTP(ctx, h.(host))
 		}
@@ -100,14 +104,8 @@ func (in *intake) listenGRPC(ctx context.Context, h host) error {
 	if err != nil {
 		return err
 	}
-	if in.metrics != nil {
-		pmetricotlp.RegisterGRPCServer(server, &metricsGRPC{in: in})
-	}
-	if in.logs != nil {
-		plogotlp.RegisterGRPCServer(server, &logsGRPC{in: in})
-	}
-	if in.traces != nil {
-		ptraceotlp.RegisterGRPCServer(server, &tracesGRPC{in: in})
+	for _, signal := range in.listSignals() {
+		server.RegisterService(in.describeService(signal, in.grpc), nil)
 	}
 	listener, err := h.ports.listen(ctx, cfg.NetAddr)
 	if err != nil {
@@ -168,84 +166,4 @@ func (in *intake) Shutdown(ctx context.Context) (err error) {
 		in.servers.Wait()
 	})
 	return err
-}
-
-// format is what the metrics call both protobuf and JSON, as the library's do.
-const format = "protobuf"
-
-func (in *intake) takeMetrics(ctx context.Context, by *receiverhelper.ObsReport, d pmetric.Metrics) error {
-	n := d.DataPointCount()
-	if n == 0 {
-		return nil
-	}
-	ctx = by.StartMetricsOp(writer.WithRetryingSender(ctx))
-	err := in.metrics.ConsumeMetrics(ctx, d)
-	by.EndMetricsOp(ctx, format, n, err)
-	return refusal(err)
-}
-
-func (in *intake) takeLogs(ctx context.Context, by *receiverhelper.ObsReport, d plog.Logs) error {
-	n := d.LogRecordCount()
-	if n == 0 {
-		return nil
-	}
-	ctx = by.StartLogsOp(writer.WithRetryingSender(ctx))
-	err := in.logs.ConsumeLogs(ctx, d)
-	by.EndLogsOp(ctx, format, n, err)
-	return refusal(err)
-}
-
-func (in *intake) takeTraces(ctx context.Context, by *receiverhelper.ObsReport, d ptrace.Traces) error {
-	n := d.SpanCount()
-	if n == 0 {
-		return nil
-	}
-	ctx = by.StartTracesOp(writer.WithRetryingSender(ctx))
-	err := in.traces.ConsumeTraces(ctx, d)
-	by.EndTracesOp(ctx, format, n, err)
-	return refusal(err)
-}
-
-// refusal returns err as a status of gRPC. Unless it is permanent, the sender tries again.
-func refusal(err error) error {
-	if err == nil {
-		return nil
-	}
-	if s, ok := status.FromError(err); ok {
-		return s.Err()
-	}
-	if consumererror.IsPermanent(err) {
-		return status.Error(codes.Internal, err.Error())
-	}
-	return status.Error(codes.Unavailable, err.Error())
-}
-
-type metricsGRPC struct {
-	pmetricotlp.UnimplementedGRPCServer
-	in *intake
-}
-
-// Export takes metrics over gRPC.
-func (s *metricsGRPC) Export(ctx context.Context, r pmetricotlp.ExportRequest) (pmetricotlp.ExportResponse, error) {
-	return pmetricotlp.NewExportResponse(), s.in.takeMetrics(ctx, s.in.grpc, r.Metrics())
-}
-
-type logsGRPC struct {
-	plogotlp.UnimplementedGRPCServer
-	in *intake
-}
-
-// Export takes logs over gRPC.
-func (s *logsGRPC) Export(ctx context.Context, r plogotlp.ExportRequest) (plogotlp.ExportResponse, error) {
-	return plogotlp.NewExportResponse(), s.in.takeLogs(ctx, s.in.grpc, r.Logs())
-}
-
-type tracesGRPC struct {
-	ptraceotlp.UnimplementedGRPCServer
-	in *intake
-}
-
-// Export takes traces over gRPC.
-func (s *tracesGRPC) Export(ctx context.Context, r ptraceotlp.ExportRequest) (ptraceotlp.ExportResponse, error) {
-	return ptraceotlp.NewExportResponse(), s.in.takeTraces(ctx, s.in.grpc, r.Traces())
 }

@@ -1,20 +1,18 @@
 package otel
 
 import (
-	"context"
-	"errors"
 	"io"
 	"mime"
 	"net/http"
+	"strings"
 
-	"go.opentelemetry.io/collector/pdata/plog/plogotlp"
-	"go.opentelemetry.io/collector/pdata/pmetric/pmetricotlp"
-	"go.opentelemetry.io/collector/pdata/ptrace/ptraceotlp"
 	"go.opentelemetry.io/collector/receiver/otlpreceiver"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/divvy-collector/divvy/otel/wire"
 )
 
 // Types of bodies that OTLP over HTTP has.
@@ -26,38 +24,18 @@ const (
 // success is the response to an accepted request, by content type. It is the same for all signals.
 var success = map[string]string{typeProtobuf: "", typeJSON: "{}"}
 
-// A body is a request of one signal.
-type body interface {
-	UnmarshalProto([]byte) error
-	UnmarshalJSON([]byte) error
-}
-
-// routes returns the paths of the signals that are taken.
+// routes returns the handler for the signals that have a consumer.
 func (in *intake) routes(cfg *otlpreceiver.HTTPConfig) http.Handler {
+	paths := map[wire.Signal]otlpreceiver.SanitizedURLPath{wire.Metrics: cfg.MetricsURLPath, wire.Logs: cfg.LogsURLPath, wire.Traces: cfg.TracesURLPath}
 	mux := http.NewServeMux()
-	if in.metrics != nil {
-		mux.HandleFunc(string(cfg.MetricsURLPath), overHTTP(func() (body, func(context.Context) error) {
-			r := pmetricotlp.NewExportRequest()
-			return r, func(ctx context.Context) error { return in.takeMetrics(ctx, in.http, r.Metrics()) }
-		}))
-	}
-	if in.logs != nil {
-		mux.HandleFunc(string(cfg.LogsURLPath), overHTTP(func() (body, func(context.Context) error) {
-			r := plogotlp.NewExportRequest()
-			return r, func(ctx context.Context) error { return in.takeLogs(ctx, in.http, r.Logs()) }
-		}))
-	}
-	if in.traces != nil {
-		mux.HandleFunc(string(cfg.TracesURLPath), overHTTP(func() (body, func(context.Context) error) {
-			r := ptraceotlp.NewExportRequest()
-			return r, func(ctx context.Context) error { return in.takeTraces(ctx, in.http, r.Traces()) }
-		}))
+	for _, signal := range in.listSignals() {
+		mux.HandleFunc(string(paths[signal]), in.newHandler(signal))
 	}
 	return mux
 }
 
-// overHTTP takes requests of one signal: empty returns one to fill in, and what takes it.
-func overHTTP(empty func() (body, func(context.Context) error)) http.HandlerFunc {
+// newHandler returns the handler for the requests of one signal.
+func (in *intake) newHandler(signal wire.Signal) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodPost {
 			http.Error(w, "405 method not allowed, supported: [POST]", http.StatusMethodNotAllowed)
@@ -68,25 +46,17 @@ func overHTTP(empty func() (body, func(context.Context) error)) http.HandlerFunc
 			http.Error(w, "415 unsupported media type, supported: [application/json, application/x-protobuf]", http.StatusUnsupportedMediaType)
 			return
 		}
-		request, take := empty()
-		text, err := io.ReadAll(r.Body)
-		if err == nil && format == typeJSON {
-			err = request.UnmarshalJSON(text)
-		} else if err == nil {
-			err = request.UnmarshalProto(text)
-		}
-		if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
-			answerHTTP(w, format, http.StatusRequestEntityTooLarge, status.Newf(codes.ResourceExhausted,
-				"request body too large: the limit is %d bytes; send smaller requests, or raise max_request_body_size", tooLarge.Limit))
-			return
+		reserved := in.memory.ReserveForRequest()
+		defer reserved.Release()
+		body, err := reserved.ReadAll(r.Body, r.ContentLength)
+		if err == nil {
+			err = in.consume(r.Context(), encodedRequest{signal: signal, body: body, isJSON: format == typeJSON, report: in.http}, &reserved)
+		} else {
+			err = convertError(err).Err()
 		}
 		if err != nil {
-			answerHTTP(w, format, http.StatusBadRequest, status.New(codes.InvalidArgument, err.Error()))
-			return
-		}
-		if err := take(r.Context()); err != nil {
 			s := status.Convert(err)
-			answerHTTP(w, format, statusOf(s.Code()), s)
+			answerHTTP(w, format, statusOf(s), s)
 			return
 		}
 		w.Header().Set("Content-Type", format)
@@ -104,11 +74,14 @@ func typeOf(r *http.Request) string {
 }
 
 // statusOf returns the status of HTTP for one of gRPC, as OTLP has it.
-func statusOf(c codes.Code) int {
-	switch c {
+func statusOf(s *status.Status) int {
+	switch s.Code() {
 	case codes.Canceled, codes.DeadlineExceeded, codes.Aborted, codes.OutOfRange, codes.Unavailable, codes.DataLoss:
 		return http.StatusServiceUnavailable // the sender tries again
 	case codes.ResourceExhausted:
+		if strings.HasPrefix(s.Message(), tooLargePrefix) {
+			return http.StatusRequestEntityTooLarge
+		}
 		return http.StatusTooManyRequests // and after a while here
 	case codes.InvalidArgument:
 		return http.StatusBadRequest

@@ -14,6 +14,7 @@ import (
 	"go.opentelemetry.io/collector/receiver"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/memory"
 )
 
 // Config is what stays the same while a Runner runs.
@@ -22,10 +23,11 @@ type Config struct {
 	Factory  func() component.Factory // called for each component, since factories remember what they have made
 	Log      *slog.Logger
 	Registry prometheus.Registerer
-	Detail   bool        // a series for each peer in metrics about requests
-	Stored   bool        // a Store before it counts what is given up: a failed attempt is no loss
-	Next     *Outlet     // where the component sends to
-	Report   func(error) // told of what keeps the component from its work; nil: all is well
+	Detail   bool            // a series for each peer in metrics about requests
+	Stored   bool            // a Store before it counts what is given up: a failed attempt is no loss
+	Next     *Outlet         // where the component sends to
+	Report   func(error)     // told of what keeps the component from its work; nil: all is well
+	Memory   *memory.Account // the component gets it from its host
 }
 
 // A Blueprint says which component to run.
@@ -121,7 +123,7 @@ func (r *Runner) Run(ctx context.Context) error {
 
 // begin starts a component.
 func (r *Runner) begin(ctx context.Context, b Blueprint) (made, error) {
-	h := host{extensions: map[component.ID]component.Component{}, report: r.cfg.Report, ports: &r.ports}
+	h := host{extensions: map[component.ID]component.Component{}, report: r.cfg.Report, ports: &r.ports, memory: r.cfg.Memory}
 	for _, e := range b.Extensions {
 		if err := e.await(ctx); err != nil {
 			return made{}, err
@@ -153,7 +155,11 @@ type host struct {
 	extensions map[component.ID]component.Component
 	report     func(error)
 	ports      *ports // for an intake
+	memory     *memory.Account
 }
+
+// MemoryAccount implements memory.Provider.
+func (h host) MemoryAccount() *memory.Account { return h.memory }
 
 // GetExtensions returns the extensions that the configuration names.
 func (h host) GetExtensions() map[component.ID]component.Component { return h.extensions }

@@ -204,20 +204,21 @@ func group() (begin func(func(context.Context)), end func()) {
 // input takes data by writing them to a backlog.
 func (s *Store) input() Input {
 	return Input{
+		usesReceived: true,
 		Metrics: func(ctx context.Context, d pmetric.Metrics) error {
 			watchMetrics(s.cfg.Live, s.cfg.Flow, d)
-			body, err := (&pmetric.ProtoMarshaler{}).MarshalMetrics(d)
-			return s.take(ctx, wire.Request{Signal: wire.Metrics, Items: d.DataPointCount(), Body: body}, err)
+			r, err := encodeRequest(ctx, wire.Metrics, d.DataPointCount(), d, (&pmetric.ProtoMarshaler{}).MarshalMetrics)
+			return s.take(ctx, r, err)
 		},
 		Logs: func(ctx context.Context, d plog.Logs) error {
 			watchLogs(s.cfg.Live, s.cfg.Flow, d)
-			body, err := (&plog.ProtoMarshaler{}).MarshalLogs(d)
-			return s.take(ctx, wire.Request{Signal: wire.Logs, Items: d.LogRecordCount(), Body: body}, err)
+			r, err := encodeRequest(ctx, wire.Logs, d.LogRecordCount(), d, (&plog.ProtoMarshaler{}).MarshalLogs)
+			return s.take(ctx, r, err)
 		},
 		Traces: func(ctx context.Context, d ptrace.Traces) error {
 			watchTraces(s.cfg.Live, s.cfg.Flow, d)
-			body, err := (&ptrace.ProtoMarshaler{}).MarshalTraces(d)
-			return s.take(ctx, wire.Request{Signal: wire.Traces, Items: d.SpanCount(), Body: body}, err)
+			r, err := encodeRequest(ctx, wire.Traces, d.SpanCount(), d, (&ptrace.ProtoMarshaler{}).MarshalTraces)
+			return s.take(ctx, r, err)
 		},
 	}
 }

@@ -33,7 +33,6 @@ import (
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/tailsamplingprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/transformprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/filelogreceiver"
-	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/fluentforwardreceiver"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/jaegerreceiver"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/tcplogreceiver"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/zipkinreceiver"
@@ -57,10 +56,11 @@ import (
 type kind struct {
 	name     string
 	factory  func() component.Factory
-	compiles bool // reads expressions when it is made, so that only then mistakes are found
-	stored   bool // has a store of ours before it, instead of a queue of its own
-	samples  bool // keeps spans in memory for long, so it has a journal of ours before it
-	balances bool // is our balancer: see balancing
+	compiles bool               // reads expressions when it is made, so that only then mistakes are found
+	stored   bool               // has a store of ours before it, instead of a queue of its own
+	samples  bool               // keeps spans in memory for long, so it has a journal of ours before it
+	balances bool               // is our balancer: see balancing
+	check    func(values) error // finds mistakes that the library does not; may be nil
 	shape    func() *shape
 }
 
@@ -93,10 +93,10 @@ func carried() []*kind {
 		{name: "otelcol.processor.redaction", factory: of(redactionprocessor.NewFactory), compiles: true},
 		{name: "otelcol.processor.resourcedetection", factory: detection},
 		{name: "otelcol.processor.span", factory: of(spanprocessor.NewFactory), compiles: true},
-		{name: "otelcol.processor.tail_sampling", factory: of(tailsamplingprocessor.NewFactory), compiles: true, samples: true},
+		{name: "otelcol.processor.tail_sampling", factory: of(tailsamplingprocessor.NewFactory), compiles: true, samples: true, check: checkPolicies},
 		{name: "otelcol.processor.transform", factory: of(transformprocessor.NewFactory), compiles: true},
 		{name: "otelcol.receiver.filelog", factory: ofLines(filelogreceiver.NewFactory), compiles: true},
-		{name: "otelcol.receiver.fluentforward", factory: of(fluentforwardreceiver.NewFactory)},
+		{name: "otelcol.receiver.fluentforward", factory: of(otel.FluentForward)},
 		{name: "otelcol.receiver.jaeger", factory: of(jaegerreceiver.NewFactory)},
 		{name: "otelcol.receiver.otlp", factory: of(otel.OTLP)},
 		{name: "otelcol.receiver.syslog", factory: ofLines(syslog), compiles: true},

@@ -3,6 +3,8 @@ package otelcol
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"time"
 
 	"github.com/divvy-collector/divvy/otel"
@@ -38,3 +40,26 @@ func (s sampler) Update(args any) error {
 
 // Run samples until ctx is done, and then decides about the traces that are left.
 func (s sampler) Run(ctx context.Context) error { return s.journal.Run(ctx, s.begin(ctx)) }
+
+// checkPolicies finds numeric policies without a bound, at any depth. The library takes 0 for a
+// missing bound, and panics at its first decision if both are missing.
+func checkPolicies(m values) error {
+	var errs []error
+	if m["type"] == "numeric_attribute" {
+		bounds, _ := m["numeric_attribute"].(values)
+		low, _ := bounds["min_value"].(int64)
+		high, _ := bounds["max_value"].(int64)
+		if low == 0 && high == 0 {
+			errs = append(errs, fmt.Errorf("policy %q: min_value or max_value must be set to another number than 0, which means no bound", m["name"]))
+		}
+	}
+	for _, v := range m {
+		list, _ := v.([]any)
+		for _, inner := range append(list[:len(list):len(list)], v) {
+			if block, ok := inner.(values); ok {
+				errs = append(errs, checkPolicies(block))
+			}
+		}
+	}
+	return errors.Join(errs...)
+}

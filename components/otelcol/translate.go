@@ -115,6 +115,9 @@ func (k *kind) configure(args any) (component.Config, values, error) {
 		own["sending_queue"], own["retry_on_failure"] = values{"enabled": false}, values{"enabled": false}
 		cfg, err = k.decode(own)
 	}
+	if err == nil && k.check != nil {
+		err = k.check(m)
+	}
 	if err == nil && k.compiles {
 		err = otel.Check(k.factory, cfg, outputOf(args).signals()...)
 	}

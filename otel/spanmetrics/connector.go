@@ -15,6 +15,8 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 	"go.uber.org/zap"
+
+	"github.com/divvy-collector/divvy/internal/memory"
 )
 
 // NewFactory returns what makes the connector.
@@ -36,6 +38,7 @@ type counter struct {
 	log                      *zap.Logger
 	next                     consumer.Metrics
 	calls, durations, events dimensions
+	memory                   *memory.Account
 
 	end     context.CancelFunc
 	running sync.WaitGroup
@@ -52,7 +55,10 @@ type resource struct {
 }
 
 // Start sends metrics until Shutdown.
-func (c *counter) Start(context.Context, component.Host) error {
+func (c *counter) Start(_ context.Context, host component.Host) error {
+	if p, ok := host.(memory.Provider); ok {
+		c.memory = p.MemoryAccount()
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	c.end = cancel
 	c.running.Go(func() {
@@ -94,6 +100,9 @@ func (c *counter) ConsumeTraces(_ context.Context, d ptrace.Traces) error {
 			continue
 		}
 		to := c.resourceLocked(r.Resource().Attributes(), now)
+		if to == nil {
+			continue
+		}
 		for _, s := range r.ScopeSpans().All() {
 			for _, span := range s.Spans().All() {
 				c.count(to, origin{span, s.Scope(), r.Resource().Attributes()}, now)
@@ -104,7 +113,7 @@ func (c *counter) ConsumeTraces(_ context.Context, d ptrace.Traces) error {
 }
 
 // resourceLocked returns what is counted of a resource. The one that is silent for the
-// longest time makes room for another.
+// longest time makes room for another. The result is nil if there is no memory for a new one.
 func (c *counter) resourceLocked(attributes pcommon.Map, now time.Time) *resource {
 	key := ""
 	for _, name := range names(attributes) {
@@ -115,6 +124,9 @@ func (c *counter) resourceLocked(attributes pcommon.Map, now time.Time) *resourc
 	}
 	r := c.resources[key]
 	if r == nil {
+		if c.memory.AdmitSeries(estimateSeries(attributes.Len(), len(key))) != nil {
+			return nil
+		}
 		if len(c.resources) >= max(1, c.cfg.MaxResources) {
 			oldest := ""
 			for k, one := range c.resources {
@@ -152,9 +164,9 @@ func (c *counter) count(to *resource, o origin, now time.Time) {
 	if c.cfg.Exemplars.Enabled && !o.TraceID().IsEmpty() {
 		x.trace, x.span, x.examples = o.TraceID(), o.SpanID(), c.cfg.Exemplars.Max
 	}
-	to.calls.of(c.attributes(o, c.calls), now, c.cfg.MaxSeries).add(x)
+	c.findSeries(to.calls, c.attributes(o, c.calls), now).add(x)
 	if !c.cfg.Histogram.Disable {
-		s := to.durations.of(c.attributes(o, c.durations), now, c.cfg.MaxSeries)
+		s := c.findSeries(to.durations, c.attributes(o, c.durations), now)
 		if s.histogram == nil {
 			s.histogram = c.cfg.Histogram.new(unit)
 		}
@@ -170,7 +182,7 @@ func (c *counter) count(to *resource, o origin, now time.Time) {
 		for name, v := range event.Attributes().All() {
 			v.CopyTo(both.PutEmpty(name))
 		}
-		to.events.of(c.attributes(origin{o.Span, o.scope, both}, c.events), now, c.cfg.MaxSeries).add(x)
+		c.findSeries(to.events, c.attributes(origin{o.Span, o.scope, both}, c.events), now).add(x)
 	}
 }
 

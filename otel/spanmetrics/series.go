@@ -37,14 +37,19 @@ type observation struct {
 // overflow is the attribute of the series that all others go to once there are too many.
 const overflow = "otel.metric.overflow"
 
-// of returns the series with these attributes. Beyond limit there is one for all; 0: no limit.
-func (t table) of(list []attribute, now time.Time, limit int) *series {
+// estimateSeries returns the memory of a series whose key has the given length. Most of it is the
+// copies that each flush makes, decoded and encoded.
+func estimateSeries(attributes, keyBytes int) int { return 1500 + 200*attributes + 6*keyBytes }
+
+// findSeries returns the series of t with these attributes. Beyond the limit of series, or of the
+// memory, it returns the overflow series.
+func (c *counter) findSeries(t table, list []attribute, now time.Time) *series {
 	var key strings.Builder
 	for _, a := range list {
 		key.WriteString(a.name + "\x00" + a.AsString() + "\x00")
 	}
 	id := key.String()
-	if t[id] == nil && limit > 0 && len(t) >= limit {
+	if limit := c.cfg.MaxSeries; t[id] == nil && (limit > 0 && len(t) >= limit || c.memory.AdmitSeries(estimateSeries(len(list), len(id))) != nil) {
 		id, list = overflow, []attribute{{overflow, pcommon.NewValueBool(true)}}
 	}
 	s := t[id]

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,6 +18,9 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 	"go.uber.org/zap"
+
+	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/memory/memorytest"
 )
 
 // span returns a span of the service shop that took so long.
@@ -56,6 +60,10 @@ func told(d pmetric.Metrics) (list []string) {
 
 // run runs a connector and returns what it sends each minute.
 func run(t *testing.T, change func(*Config), work func(take func(ptrace.Traces))) (got [][]string) {
+	return runOn(t, nil, change, work)
+}
+
+func runOn(t *testing.T, host component.Host, change func(*Config), work func(take func(ptrace.Traces))) (got [][]string) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := defaults().(*Config)
 		change(cfg)
@@ -67,7 +75,7 @@ func run(t *testing.T, change func(*Config), work func(take func(ptrace.Traces))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := c.Start(t.Context(), nil); err != nil {
+		if err := c.Start(t.Context(), host); err != nil {
 			t.Fatal(err)
 		}
 		work(func(d ptrace.Traces) {
@@ -165,4 +173,28 @@ func TestSampledSpansCountForMany(t *testing.T) {
 	f("ot=th:0", 1)
 	f("ot=th:zz", 1)
 	f("ot=th:123456789abcdef0", 1)
+}
+
+type hostWithAccount struct {
+	component.Host
+	account *memory.Account
+}
+
+func (h hostWithAccount) MemoryAccount() *memory.Account { return h.account }
+
+func TestNewSeriesOverflowWhenTheMemoryIsFull(t *testing.T) {
+	account, _ := memorytest.NewAccount(1 << 20)
+	got := runOn(t, hostWithAccount{account: account}, func(c *Config) { c.Histogram.Disable = true }, func(take func(ptrace.Traces)) {
+		take(span("known", time.Second))
+		for account.Charge(1000) == nil {
+		}
+		take(span("known", time.Second))
+		take(span("new", time.Second))
+		time.Sleep(time.Minute) // a series begins with 0
+	})
+	last := got[len(got)-1]
+	text := strings.Join(last, "\n")
+	if len(last) != 2 || !strings.Contains(text, "span.name:known status.code:STATUS_CODE_UNSET] 2 0") || !strings.Contains(text, overflow+":true] 1 0") {
+		t.Errorf("got\n%s", text)
+	}
 }

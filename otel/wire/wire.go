@@ -57,12 +57,20 @@ type Request struct {
 	Body   []byte
 }
 
+// findItems returns the path from a request to its items.
+func (s Signal) findItems() path {
+	if s == Metrics {
+		return path{{1}, {2}, {2}, {5, 7, 9, 10, 11}, {1}}
+	}
+	return path{{1}, {2}, {2}}
+}
+
+// CountItems returns the number of items in Body.
+func (r Request) CountItems() int { return r.Signal.findItems().count(r.Body) }
+
 // Halve returns r in two parts, or r alone if it has less than two items.
 func (r Request) Halve() []Request {
-	way := path{{1}, {2}, {2}}
-	if r.Signal == Metrics {
-		way = append(way, path{{5, 7, 9, 10, 11}, {1}}...)
-	}
+	way := r.Signal.findItems()
 	n := way.count(r.Body)
 	if n < 2 {
 		return []Request{r}

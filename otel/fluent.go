@@ -1,0 +1,187 @@
+package otel
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"strings"
+	"sync"
+	"time"
+
+	"go.opentelemetry.io/collector/component"
+	"go.opentelemetry.io/collector/config/confignet"
+	"go.opentelemetry.io/collector/consumer"
+	"go.opentelemetry.io/collector/consumer/consumererror"
+	"go.opentelemetry.io/collector/pdata/plog"
+	"go.opentelemetry.io/collector/receiver"
+	"go.opentelemetry.io/collector/receiver/receiverhelper"
+	"go.opentelemetry.io/otel/metric"
+	"go.uber.org/zap"
+	"golang.org/x/net/netutil"
+	"golang.org/x/time/rate"
+
+	"github.com/divvy-collector/divvy/internal/fluent"
+	"github.com/divvy-collector/divvy/internal/memory"
+)
+
+const (
+	maxFluentConnections = 10_000
+	fluentMessageTimeout = 5 * time.Minute // from the first byte to the last
+	fluentRetryEvery     = 250 * time.Millisecond
+	fluentMinFree        = 1 << 20 // bytes of the memory budget before a message is read
+)
+
+type fluentConfig struct {
+	Endpoint string `mapstructure:"endpoint"`
+}
+
+// FluentForward returns the factory of a receiver for Fluentd and Fluent Bit. The collector's own
+// receiver allocates the sizes that a message announces, which eight bytes can abuse.
+func FluentForward() receiver.Factory {
+	return receiver.NewFactory(component.MustNewType("fluentforward"), func() component.Config { return &fluentConfig{} },
+		receiver.WithLogs(newFluentReceiver, component.StabilityLevelBeta))
+}
+
+// A fluentReceiver acknowledges a message after the next component has accepted it.
+type fluentReceiver struct {
+	endpoint string
+	next     consumer.Logs
+	log      *zap.Logger
+	logLimit rate.Sometimes
+	report   *receiverhelper.ObsReport
+	memory   *memory.Account
+
+	opened, closed, parsed, failures, records metric.Int64UpDownCounter
+
+	stop    context.CancelFunc
+	running sync.WaitGroup
+}
+
+func newFluentReceiver(_ context.Context, s receiver.Settings, cfg component.Config, next consumer.Logs) (receiver.Logs, error) {
+	report, err := receiverhelper.NewObsReport(receiverhelper.ObsReportSettings{ReceiverID: s.ID, Transport: "http", ReceiverCreateSettings: s})
+	counter := func(name, help string) metric.Int64UpDownCounter {
+		c, failed := s.MeterProvider.Meter("fluentforward").Int64UpDownCounter("otelcol_fluent_"+name, metric.WithDescription(help), metric.WithUnit("1"))
+		err = errors.Join(err, failed)
+		return c
+	}
+	r := &fluentReceiver{
+		endpoint: cfg.(*fluentConfig).Endpoint, next: next, log: s.Logger, logLimit: rate.Sometimes{Interval: time.Minute}, report: report,
+		opened: counter("opened_connections", "Connections that were opened."), closed: counter("closed_connections", "Connections that were closed."),
+		parsed: counter("events_parsed", "Messages that were decoded."), failures: counter("parse_failures", "Messages that were rejected."),
+		records: counter("records_generated", "Log records in the decoded messages."), stop: func() {},
+	}
+	return r, err
+}
+
+// Start listens for connections and, unless the endpoint is a path, for heartbeats.
+func (r *fluentReceiver) Start(ctx context.Context, h component.Host) error {
+	ctx, r.stop = context.WithCancel(ctx)
+	r.memory = h.(host).memory
+	addr := confignet.AddrConfig{Transport: confignet.TransportTypeTCP, Endpoint: r.endpoint}
+	if path, isUnix := strings.CutPrefix(r.endpoint, "unix://"); isUnix || strings.HasPrefix(path, "/") {
+		addr = confignet.AddrConfig{Transport: confignet.TransportTypeUnix, Endpoint: path}
+	}
+	listener, err := h.(host).ports.listen(ctx, addr)
+	if err != nil {
+		return err
+	}
+	r.running.Go(func() { r.acceptConnections(ctx, netutil.LimitListener(listener, maxFluentConnections)) })
+	if addr.Transport == confignet.TransportTypeUnix {
+		return nil
+	}
+	heartbeats, err := net.ListenPacket("udp", r.endpoint)
+	if err == nil {
+		r.running.Go(func() { echoHeartbeats(ctx, heartbeats) })
+	}
+	return err
+}
+
+// Shutdown closes all connections.
+func (r *fluentReceiver) Shutdown(context.Context) error {
+	r.stop()
+	r.running.Wait()
+	return nil
+}
+
+// closeWith closes c when ctx is done, or when the result is called.
+func closeWith(ctx context.Context, c io.Closer) (closeNow func()) {
+	stop := context.AfterFunc(ctx, func() { c.Close() })
+	return func() {
+		stop()
+		c.Close()
+	}
+}
+
+func echoHeartbeats(ctx context.Context, conn net.PacketConn) {
+	defer closeWith(ctx, conn)()
+	for b := make([]byte, 1); ctx.Err() == nil; {
+		if n, from, err := conn.ReadFrom(b); err == nil && n > 0 {
+			_, _ = conn.WriteTo(b, from) // the sender repeats it
+		}
+	}
+}
+
+func (r *fluentReceiver) acceptConnections(ctx context.Context, listener net.Listener) {
+	defer closeWith(ctx, listener)()
+	for {
+		conn, err := listener.Accept()
+		if err != nil { // the port retries other errors than its end
+			return
+		}
+		r.running.Go(func() {
+			defer closeWith(ctx, conn)()
+			r.opened.Add(ctx, 1)
+			defer r.closed.Add(ctx, 1)
+			for in := fluent.NewReader(conn); in.WaitForMessage() == nil && r.serveMessage(ctx, conn, in) == nil; {
+				_ = conn.SetDeadline(time.Time{})
+			}
+		})
+	}
+}
+
+// serveMessage reads, forwards and acknowledges one message. An error ends the connection.
+func (r *fluentReceiver) serveMessage(ctx context.Context, conn net.Conn, in *fluent.Reader) error {
+	// The protocol has no response that asks for a retry, so the sender has to wait.
+	reserved := r.memory.ReserveForRequest()
+	defer reserved.Release()
+	if err := retry(ctx, func() error { return reserved.Grow(fluentMinFree) }); err != nil {
+		return err
+	}
+	reserved.Release()
+	_ = conn.SetDeadline(time.Now().Add(fluentMessageTimeout))
+	m, err := in.Read(&reserved)
+	if err != nil {
+		r.failures.Add(ctx, 1)
+		r.logLimit.Do(func() {
+			r.log.Warn("message rejected; its connection is closed", zap.Stringer("peer", conn.RemoteAddr()), zap.Error(err))
+		})
+		return err
+	}
+	n := m.Logs.LogRecordCount()
+	r.parsed.Add(ctx, 1)
+	r.records.Add(ctx, int64(n))
+	end := func(ctx context.Context, _ string, n int, err error) { r.report.EndLogsOp(ctx, "fluent", n, err) }
+	consume := func(ctx context.Context, d plog.Logs) error { return r.next.ConsumeLogs(context.WithoutCancel(ctx), d) }
+	err = forward(ctx, m.Logs, n, consume, r.report.StartLogsOp, end)
+	switch {
+	case m.Chunk == "":
+		return nil
+	case err != nil && !consumererror.IsPermanent(err):
+		return err // the sender repeats the chunk
+	}
+	_, err = conn.Write(m.EncodeAck())
+	return err
+}
+
+// retry calls f until it succeeds or ctx is done.
+func retry(ctx context.Context, f func() error) error {
+	for f() != nil {
+		select {
+		case <-time.After(fluentRetryEvery):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
