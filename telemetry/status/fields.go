@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"regexp"
+	"strings"
 )
 
 // secretName matches names whose values are secret whatever their type.
@@ -19,7 +20,19 @@ func SecretName(name string) bool {
 // "(redacted)" for the strings of fields that are secret by name, such as the
 // header Authorization, or the parameter of a target. Those of arguments stay:
 // types mark them.
-func HideFields(text []byte) ([]byte, error) {
+func HideFields(text []byte) ([]byte, error) { return hideInBody(text, hiding{}) }
+
+// HideArguments is like HideFields, and also hides the arguments that may be secrets but were given
+// as strings.
+func HideArguments(text []byte) ([]byte, error) { return hideInBody(text, hiding{optional: true}) }
+
+// A hiding says which values are hidden besides those with a secret name.
+type hiding struct {
+	all      bool
+	optional bool // those of the type OptionalSecret
+}
+
+func hideInBody(text []byte, h hiding) ([]byte, error) {
 	if len(text) == 0 {
 		return text, nil
 	}
@@ -29,28 +42,30 @@ func HideFields(text []byte) ([]byte, error) {
 	if err := in.Decode(&body); err != nil {
 		return nil, err
 	}
-	if !hideFields(body, false) {
+	if !hideFields(body, h) {
 		return text, nil
 	}
 	return json.Marshal(body)
 }
 
-// hideFields hides strings in v: all of them, or those of fields with a secret
-// name. It reports whether there were any.
-func hideFields(v any, all bool) (found bool) {
+// hideFields hides strings in v, and reports whether there were any.
+func hideFields(v any, h hiding) (found bool) {
 	switch v := v.(type) {
 	case []any:
 		for _, item := range v {
-			found = hideFields(item, all) || found
+			found = hideFields(item, h) || found
 		}
 	case map[string]any:
 		key, _ := v["key"].(string)
-		all = all || SecretName(key)
-		if _, text := v["value"].(string); text && all && v["type"] == "string" {
+		h.all = h.all || SecretName(key)
+		switch text, isText := v["value"].(string); {
+		case isText && h.all && v["type"] == "string":
 			v["value"], found = hidden, true
+		case (h.all || h.optional) && v["type"] == "capsule" && strings.HasPrefix(text, `"`): // an OptionalSecret prints its string
+			v["value"], found = "(secret)", true
 		}
-		found = hideFields(v["value"], all) || found
-		found = hideFields(v["body"], all) || found
+		found = hideFields(v["value"], h) || found
+		found = hideFields(v["body"], h) || found
 	}
 	return found
 }

@@ -20,6 +20,12 @@ const hidden = "(redacted)"
 // The @ may be encoded: so it is when a password is written in an address.
 var password = regexp.MustCompile(`(://[^/\s:@"'` + "`" + `]*):[^/\s"'` + "`" + `]+(?:@|%40)`)
 
+// encodedPassword is like password, for a URL in a parameter of another one.
+var encodedPassword = regexp.MustCompile(`(?i)(%3A%2F%2F(?:[\w.~+-]|%25)*%3A)(?:[\w.~+-]|%2[^F]|%[^2].)+%40`)
+
+// token matches a user without a password, which services on the web take for a token.
+var token = regexp.MustCompile(`(https?://)[^/\s:@"'` + "`" + `]+@`)
+
 // parameter matches a parameter of a URL whose name says that it is secret.
 var parameter = regexp.MustCompile(`(?i)((?:[?&]|\\u0026)(?:[\w.-]*[-_.])?(?:` + secretNames + `)=)[^&\s"'\\` + "`" + `]+`)
 
@@ -36,7 +42,9 @@ var addressPassword = regexp.MustCompile(`^([^/\s:@]*):[^/\s]+@`)
 // in http://host/?token=….
 func HidePasswords(text string) string {
 	if strings.IndexByte(text, '@') >= 0 || strings.Contains(text, "%40") {
+		text = encodedPassword.ReplaceAllString(text, "${1}"+hidden+"%40")
 		text = password.ReplaceAllString(text, "${1}:"+hidden+"@")
+		text = token.ReplaceAllString(text, "${1}"+hidden+"@")
 	}
 	if strings.IndexByte(text, '=') >= 0 {
 		text = parameter.ReplaceAllString(text, "${1}"+hidden)

@@ -1,0 +1,180 @@
+package redact
+
+import (
+	"net/url"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/grafana/alloy/syntax/alloytypes"
+
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+// findings are the strings of one component's arguments.
+type findings struct {
+	secrets []string
+	words   []string // plain words in names and in values that are no secrets
+}
+
+var (
+	plainWord = regexp.MustCompile(`^[a-z]{5,20}$`)
+	nonLetter = regexp.MustCompile(`[^a-z]+`)
+
+	// harmlessHeader matches the names of headers that are known to carry no credentials.
+	harmlessHeader = regexp.MustCompile(`(?i)^(accept.*|content-.*|cache-control|connection|host|origin|referer|user-agent|x-forwarded-.*|` +
+		`.*(orgid|org-id|tenant|tenant-id|accountid|projectid|dataset|cluster|version))$`)
+
+	// assignment matches a credential in a connection string, in YAML or in JSON.
+	assignment = regexp.MustCompile(`(?i)(?:passw\w*|pwd|secret|token|credentials|community|authorization|[-_]key|apikey)["']?[ \t]*[=:][ \t]*` +
+		`(?:"((?:[^"\\]|\\.)*)"|'([^']*)'|((?:(?:bearer|basic) )?[^\s;,&}]+))`)
+	scheme   = regexp.MustCompile(`(?i)^(?:bearer|basic|token|apikey|api-key|splunk) +(\S+)$`)
+	userinfo = regexp.MustCompile(`^(?:[\w+]+://)?[^\s:/@]*:([^\s/]\S*)@`)
+	portPath = regexp.MustCompile(`^\d{1,5}/`) // such a password is the port and path of a URL
+)
+
+// IsSecretHeader reports whether a header may carry credentials. Unknown headers may.
+func IsSecretHeader(name string) bool { return !harmlessHeader.MatchString(name) }
+
+// collect returns the sorted findings in arguments, which have alloy tags.
+func collect(id string, arguments any) (f findings) {
+	f.addWords(id)
+	f.visit(reflect.ValueOf(arguments), "")
+	slices.Sort(f.secrets)
+	slices.Sort(f.words)
+	return findings{slices.Compact(f.secrets), slices.Compact(f.words)}
+}
+
+func (f *findings) addWords(name string) {
+	for _, word := range nonLetter.Split(name, -1) {
+		if len(word) >= minLength {
+			f.words = append(f.words, word)
+		}
+	}
+}
+
+// visit examines the value of the argument with the given name. It does not enter fields without a
+// tag, so it never reads the running components that capsules point to.
+func (f *findings) visit(v reflect.Value, name string) {
+	switch v.Kind() {
+	case reflect.Pointer, reflect.Interface:
+		f.visit(v.Elem(), name)
+	case reflect.String:
+		if v.Type() == reflect.TypeFor[alloytypes.Secret]() {
+			f.addSecret(v.String())
+		} else {
+			f.addPlain(v.String())
+		}
+	case reflect.Slice:
+		for i := 0; i < v.Len() && !isOpaque(v.Type().Elem()); i++ {
+			f.visit(v.Index(i), name)
+		}
+	case reflect.Map:
+		for key, value := range v.Seq2() {
+			f.visitEntry(name, key.String(), value)
+		}
+	case reflect.Struct:
+		if v.Type() == reflect.TypeFor[alloytypes.OptionalSecret]() {
+			f.addSecret(v.FieldByName("Value").String())
+			return
+		}
+		for field, value := range v.Fields() {
+			if tag, tagged := field.Tag.Lookup("alloy"); tagged {
+				inner, _, _ := strings.Cut(tag, ",")
+				f.addWords(inner)
+				f.visit(value, inner)
+			}
+		}
+	}
+}
+
+// isOpaque reports whether t is a struct without arguments, such as a target.
+func isOpaque(t reflect.Type) bool {
+	if t.Kind() != reflect.Struct || t == reflect.TypeFor[alloytypes.OptionalSecret]() {
+		return false
+	}
+	for field := range t.Fields() {
+		if field.Tag.Get("alloy") != "" {
+			return false
+		}
+	}
+	return true
+}
+
+// visitEntry examines one entry of a map. Headers and parameters are secret by their names.
+func (f *findings) visitEntry(name, key string, value reflect.Value) {
+	isHeader := strings.Contains(name, "header")
+	switch {
+	case isHeader && IsSecretHeader(key), strings.Contains(name, "param") && status.SecretName(key):
+		f.addAll(value)
+	case !isHeader:
+		f.visit(value, name)
+	}
+}
+
+// addAll adds a string, or each of a list, as a secret.
+func (f *findings) addAll(v reflect.Value) {
+	switch v.Kind() {
+	case reflect.String:
+		f.addSecret(v.String())
+	case reflect.Interface:
+		f.addAll(v.Elem())
+	case reflect.Slice:
+		for _, item := range v.Seq2() {
+			f.addAll(item)
+		}
+	default:
+		f.visit(v, "")
+	}
+}
+
+// addPlain examines a string that is no secret as a whole.
+func (f *findings) addPlain(text string) {
+	if plainWord.MatchString(text) {
+		f.words = append(f.words, text)
+	} else if strings.ContainsAny(text, "@?") {
+		f.addURL(text)
+	}
+}
+
+// addSecret adds a secret, and the credentials inside it.
+func (f *findings) addSecret(text string) {
+	f.add(text)
+	f.addURL(text)
+	for _, m := range assignment.FindAllStringSubmatch(text, -1) {
+		f.add(m[1] + m[2] + m[3])
+	}
+}
+
+// addURL adds the credentials of a URL, or of an address like user:password@host.
+func (f *findings) addURL(text string) {
+	if m := userinfo.FindStringSubmatch(text); m != nil && !portPath.MatchString(m[1]) { // url.Parse rejects many passwords
+		f.add(m[1])
+	}
+	u, err := url.Parse(text)
+	if err != nil || u.Host == "" {
+		return
+	}
+	if password, has := u.User.Password(); has {
+		f.add(password)
+	} else if strings.HasPrefix(u.Scheme, "http") {
+		f.add(u.User.Username()) // a token
+	}
+	for name, values := range u.Query() {
+		for _, value := range values {
+			if status.SecretName("__param_" + name) {
+				f.add(value)
+			}
+		}
+	}
+}
+
+func (f *findings) add(secret string) {
+	if secret = strings.TrimSpace(secret); len(secret) >= minLength {
+		f.secrets = append(f.secrets, secret)
+	}
+	if m := scheme.FindStringSubmatch(secret); m != nil {
+		f.add(m[1])
+	}
+}

@@ -1,0 +1,87 @@
+package redact
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"html/template"
+	"log/slog"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/grafana/alloy/syntax/alloytypes"
+)
+
+type arguments struct {
+	URL      string                               `alloy:"url,attr"`
+	Password *alloytypes.Secret                   `alloy:"password,attr"`
+	Config   alloytypes.OptionalSecret            `alloy:"config,attr"`
+	Headers  map[string]string                    `alloy:"headers,attr"`
+	Others   map[string]alloytypes.OptionalSecret `alloy:"more_headers,attr"`
+	Params   map[string][]string                  `alloy:"params,attr"`
+	Blocks   []arguments                          `alloy:"block,block"`
+	untagged alloytypes.Secret
+}
+
+func withPassword(text string) arguments { return arguments{Password: new(alloytypes.Secret(text))} }
+
+func TestCredentialsAreFoundInsideValues(t *testing.T) {
+	f := func(a arguments, text, want string) {
+		t.Helper()
+		s := NewSet()
+		s.Add("prometheus.exporter.postgres.shop", arguments{Blocks: []arguments{a}})
+		if got := string(s.Mask([]byte(text))); got != strings.ReplaceAll(want, "*", mask) {
+			t.Errorf("got %q; want %q", got, want)
+		}
+	}
+	f(withPassword("postgresql://monitor:hush%21one@db/x?sslpassword=hushtwo"), "monitor hush!one hushtwo", "monitor * *")
+	f(withPassword("host=db password='hush one' sslpassword=hushtwo"), "db hush one hushtwo", "db * *")
+	f(withPassword("server=db;PWD=hushone;x=y"), "hushone", "*")
+	f(withPassword("root:hush@one@tcp(db:3306)/"), "root hush@one", "root *")
+	f(withPassword("Bearer hushone\n"), "hushone", "*")
+	f(arguments{Config: alloytypes.OptionalSecret{Value: "a: {password: hushone}\nb:\n  community: \"hush two\"\n"}}, "hushone, hush two", "*, *")
+	f(arguments{URL: "https://hushone@git/x.git?token=hushtwo&branch=master"}, "hushone hushtwo master", "* * master")
+	f(arguments{URL: "ssh://gituser@host/x"}, "gituser", "gituser")
+	f(arguments{URL: "http://host:8080/a@example"}, "8080/a", "8080/a")
+	f(arguments{Headers: map[string]string{"X-Auth": "hushone", "X-Scope-OrgID": "team-a"}}, "hushone team-a", "* team-a")
+	f(arguments{Others: map[string]alloytypes.OptionalSecret{"X-Team": {Value: "hushone"}, "Accept": {Value: "text/plain"}}}, "hushone text/plain", "* text/plain")
+	f(arguments{Params: map[string][]string{"api_key": {"hushone"}, "module": {"http_2xx"}}}, "hushone http_2xx", "* http_2xx")
+	f(arguments{untagged: "hushone"}, "hushone", "hushone")
+
+	// The mask would reveal these, and spoil the text around them.
+	f(withPassword("postgres"), "prometheus.exporter.postgres.shop", "prometheus.exporter.postgres.shop")
+	f(withPassword("secret"), "(secret)", "(secret)")
+	f(withPassword("abc"), "abc", "abc")
+	f(withPassword("admin"), "administrator admin", "administrator *")
+}
+
+func TestSecretIsMaskedInEveryEscape(t *testing.T) {
+	const secret = "hush \"a\\b\"+<c>&'d'/é\nhush"
+	s := NewSet()
+	s.Add("a", withPassword(secret))
+	for _, text := range []string{secret, fmt.Sprintf("%q", secret), url.QueryEscape(secret), url.UserPassword("u", secret).String()} {
+		var out bytes.Buffer
+		slog.New(slog.NewTextHandler(&out, nil)).Info(text)
+		slog.New(slog.NewJSONHandler(&out, nil)).Info(text)
+		json.NewEncoder(&out).Encode(text)
+		template.Must(template.New("").Parse(`<p title="{{.}}">{{.}}`)).Execute(&out, text)
+		if got := string(s.Mask(out.Bytes())); strings.Contains(got, "hush") || strings.Count(got, mask) != 5 {
+			t.Errorf("%q gives\n%s", text, got)
+		}
+	}
+}
+
+func TestOldSecretsStayForAWhile(t *testing.T) {
+	s := NewSet()
+	for i := range maxVersions + 1 {
+		s.Add("a", withPassword(fmt.Sprint("hush", i)))
+		s.Add("a", withPassword(fmt.Sprint("hush", i)))
+	}
+	if got := string(s.Mask([]byte("hush0 hush1 hush8"))); got != "hush0 "+mask+" "+mask {
+		t.Errorf("got %q", got)
+	}
+	if s.Retain(func(string) bool { return false }); string(s.Mask([]byte("hush8"))) != "hush8" {
+		t.Error("the secret of a removed component is still known")
+	}
+}
