@@ -33,6 +33,8 @@ func (p *Pipeline) commit(s *stage) {
 	s.markHealth()
 	p.start(true)
 	p.retire(old)
+	// A removed component may still log while it stops.
+	p.cfg.Secrets.Retain(func(id string) bool { return s.tree.byID(id) != nil || old.byID(id) != nil })
 	p.start(false)
 }
 

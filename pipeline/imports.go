@@ -13,6 +13,7 @@ import (
 	"github.com/fsnotify/fsnotify"
 	"github.com/grafana/alloy/syntax/alloytypes"
 
+	textfile "github.com/divvy-collector/divvy/local/text"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -139,8 +140,8 @@ func readLibrary(name string) (imported, error) {
 		content.path = filepath.Dir(name)
 	}
 	for _, name := range list {
-		if content.files[name], err = os.ReadFile(name); err != nil {
-			return imported{}, err
+		if content.files[name], err = textfile.ReadFile(name); err != nil {
+			return imported{}, textfile.NameFile(name, err)
 		}
 	}
 	return content, nil

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -28,6 +29,7 @@ type instance struct {
 	id       string
 	kind     component.Kind
 	registry *registry
+	memory   *memory.Account
 	live     live.Feed // what it says of the data that pass through it
 	flow     live.Flow // how many there were
 
@@ -47,7 +49,7 @@ type instance struct {
 // newInstance returns an instance for n that is not built.
 func (p *Pipeline) newInstance(n *node) *instance {
 	return &instance{
-		p: p, id: n.id, kind: n.Kind, done: make(chan struct{}),
+		p: p, id: n.id, kind: n.Kind, done: make(chan struct{}), memory: p.cfg.Memory.NewAccount(),
 		registry: newRegistry(p.cfg.Env.Registry, componentPath(n.id), localID(n.id), p.log.With("component", n.id)),
 		health:   component.Health{State: component.Unknown, Message: "not evaluated yet", Since: time.Now()},
 	}
@@ -99,7 +101,7 @@ func (i *instance) env() component.Env {
 	env.ID = i.id
 	env.Log = env.Log.With("component", i.id)
 	env.Dir = filepath.Join(env.Dir, filepath.FromSlash(i.id))
-	env.Registry = i.registry
+	env.Registry, env.Memory = i.registry, i.memory
 	env.HTTPPath = "/api/v0/component/" + i.id + "/"
 	env.Export = i.export
 	env.Live, env.Flow = &i.live, &i.flow

@@ -15,6 +15,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/redact"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
@@ -44,6 +46,9 @@ type Config struct {
 	// ShutdownDeadline bounds how long Run waits for components to stop.
 	// 0: 10 minutes.
 	ShutdownDeadline time.Duration
+
+	Memory  *memory.Budget // each component gets an account of it; nil: there is no limit
+	Secrets *redact.Set    // learns the secrets in all arguments; may be nil
 }
 
 // A Pipeline runs a configuration. Any number of goroutines may use it at the

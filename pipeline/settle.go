@@ -117,7 +117,7 @@ func (p *Pipeline) reapply(n *node, args any) {
 // have changed, and built if that was not possible before. It reports whether
 // it was built.
 func (p *Pipeline) refresh(n *node) (built bool) {
-	args, ds := n.Arguments(p.vars(n))
+	args, ds := p.evaluateArguments(n)
 	var err error
 	switch {
 	case len(ds) > 0:

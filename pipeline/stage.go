@@ -41,7 +41,8 @@ type stage struct {
 
 	body    map[string][]byte // the files of the configuration itself
 	failed  map[*node]bool    // in error: what reads them waits, as if for an export
-	built   []*instance       // to be forgotten if the load fails
+	nesting nesting
+	built   []*instance // to be forgotten if the load fails
 	updates []update
 }
 
@@ -261,7 +262,7 @@ func (s *stage) component(n *node) {
 	if n.inst = old; old == nil {
 		n.inst = s.p.newInstance(n)
 	}
-	args, ds := n.Arguments(s.p.vars(n))
+	args, ds := s.p.evaluateArguments(n)
 	ds.Merge(s.types(n))
 	if s.problem(n, ds); len(ds) > 0 || n.pending != "" {
 		return
@@ -277,6 +278,16 @@ func (s *stage) component(n *node) {
 	if n.Role == graph.Import {
 		s.library(n, args)
 	}
+}
+
+// evaluateArguments evaluates the arguments of a component, and learns their secrets before anything
+// can log them.
+func (p *Pipeline) evaluateArguments(n *node) (any, diag.Diagnostics) {
+	args, ds := n.Arguments(p.vars(n))
+	if len(ds) == 0 {
+		p.cfg.Secrets.Add(n.id, args)
+	}
+	return args, ds
 }
 
 // types checks the arguments of n against the types of exports that are not
@@ -323,9 +334,7 @@ func (s *stage) custom(n *node) {
 		return
 	}
 	n.value = value
-	f := &frame{plan: body, id: n.id, path: path, outer: outer, call: n}
-	n.under = []*frame{f}
-	s.module(f)
+	s.stageModule(n, &frame{plan: body, id: n.id, path: path, outer: outer, call: n})
 }
 
 // definition finds the module that n instantiates, where it is written, and its
@@ -370,7 +379,9 @@ func (s *stage) faults(d *graph.Declare) {
 func (p *Pipeline) valueOf(n *node) (any, diag.Diagnostics) {
 	switch n.Role {
 	case graph.Config:
-		return graph.Decode(n.Block, n.Kind.Arguments(), p.vars(n))
+		args, ds := graph.Decode(n.Block, n.Kind.Arguments(), p.vars(n))
+		p.cfg.Secrets.Add(n.id, args)
+		return args, ds
 	case graph.Argument:
 		return p.argument(n)
 	case graph.Export:
@@ -437,9 +448,7 @@ func (s *stage) library(n *node, args any) {
 	if path == "" {
 		path = n.frame.path
 	}
-	f := &frame{plan: plan, id: n.id, path: path}
-	n.under = []*frame{f}
-	s.module(f)
+	s.stageLibrary(n, &frame{plan: plan, id: n.id, path: path}, content)
 }
 
 // content returns what n imports; false if nothing is there yet. What can be

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 )
 
@@ -21,7 +22,16 @@ func ReadFile(path string) ([]byte, error) {
 		return nil, errors.New("it is a directory")
 	case !about.Mode().IsRegular():
 		return nil, errors.New("it is a pipe, a socket or a device, not a file")
+	case about.Size() > maxFile:
+		return nil, errTooLarge
 	}
+	return ReadStream(path)
+}
+
+var errTooLarge = fmt.Errorf("it is larger than the limit of %d MiB", maxFile>>20)
+
+// ReadStream is like ReadFile, but also reads pipes and devices.
+func ReadStream(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -29,7 +39,15 @@ func ReadFile(path string) ([]byte, error) {
 	defer f.Close()
 	content, err := io.ReadAll(io.LimitReader(f, maxFile+1))
 	if err == nil && len(content) > maxFile {
-		err = fmt.Errorf("it is larger than the limit of %d MiB", maxFile>>20)
+		return nil, errTooLarge
 	}
 	return content, err
+}
+
+// NameFile returns an error of ReadFile or ReadStream with the path, unless it has that already.
+func NameFile(path string, err error) error {
+	if _, named := errors.AsType[*fs.PathError](err); named {
+		return err
+	}
+	return &fs.PathError{Op: "read", Path: path, Err: err}
 }

@@ -31,6 +31,7 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -128,6 +129,9 @@ type Env struct {
 	// not to use them.
 	Live *live.Feed
 	Flow *live.Flow
+
+	// Memory admits what the instance allocates by the size of outside data. Nil admits everything.
+	Memory *memory.Account
 
 	Gatherer prometheus.Gatherer // the collector's own metrics
 	Drain    time.Duration       // how long Run may deliver what is left after ctx is cancelled

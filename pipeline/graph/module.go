@@ -137,6 +137,13 @@ func ParseFile(name string, source []byte) (file *ast.File, ds diag.Diagnostics)
 			Message: "the file is not UTF-8 text; save it as UTF-8",
 		}}
 	}
+	if f, found := findExcess(source); found {
+		if ds := yaml(name, source); len(ds) > 0 {
+			return nil, ds
+		}
+		pos := positionIn(name, source, f.from)
+		return nil, diag.Diagnostics{{Severity: diag.SeverityLevelError, StartPos: pos, EndPos: pos, Message: f.message}}
+	}
 	file, err := parser.ParseFile(name, source)
 	if err == nil {
 		return file, nil

@@ -1,0 +1,57 @@
+package graph
+
+import (
+	"fmt"
+
+	"github.com/grafana/alloy/syntax/scanner"
+	"github.com/grafana/alloy/syntax/token"
+)
+
+// The parser and the evaluator recurse for each bracket and operator, and the parser keeps a
+// message for each mistake.
+const (
+	maxBrackets  = 1000    // open ones
+	maxOperators = 100_000 // in one statement and those around it
+	maxIllegal   = 1000    // characters that no token begins with, and the like
+)
+
+// findExcess returns the first place at which source exceeds a limit of the parser.
+func findExcess(source []byte) (f flaw, found bool) {
+	operators, illegal, total := []int{0}, 0, 0 // operators are by open bracket
+	s := scanner.New(token.NewFile(""), source, func(token.Pos, string) { illegal++ }, 0)
+	for {
+		pos, tok, _ := s.Scan()
+		last := len(operators) - 1
+		switch tok {
+		case token.EOF:
+			return flaw{}, false
+		case token.COMMA, token.TERMINATOR:
+			total, operators[last] = total-operators[last], 0
+		case token.RCURLY, token.RBRACK, token.RPAREN:
+			if last > 0 {
+				total, operators = total-operators[last], operators[:last]
+			}
+		case token.LCURLY:
+			operators = append(operators, 0)
+		case token.LBRACK, token.LPAREN: // they may index or call the value before them
+			operators[last]++
+			total, operators = total+1, append(operators, 0)
+		default:
+			if tok.IsOperator() {
+				operators[last]++
+				total++
+			}
+		}
+		switch f.from = min(pos.Offset(), len(source)); {
+		case len(operators) > maxBrackets:
+			f.message = fmt.Sprintf("more than %d brackets are open here; close some, or split the expression", maxBrackets)
+		case total > maxOperators:
+			f.message = fmt.Sprintf("the expression has more than %d operators; split it", maxOperators)
+		case illegal > maxIllegal && len(source) > 1<<20:
+			f.message = fmt.Sprintf("the file has more than %d illegal characters up to here; is it a configuration?", maxIllegal)
+		default:
+			continue
+		}
+		return f, true
+	}
+}
