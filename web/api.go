@@ -97,7 +97,11 @@ func detail(s pipeline.ComponentState, most int) (componentJSON, error) {
 		if err != nil {
 			return out, fmt.Errorf("encode %s: %w", s.ID, err)
 		}
-		if *part.to, err = status.HideFields(text); err != nil {
+		hide := status.HideFields
+		if part.name == "arguments" {
+			hide = status.HideArguments
+		}
+		if *part.to, err = hide(text); err != nil {
 			return out, fmt.Errorf("hide secrets of %s: %w", s.ID, err)
 		}
 	}
@@ -215,6 +219,9 @@ const componentPrefix = "/api/v0/component/"
 // component passes a request on to the component that its path names. IDs may
 // hold slashes, so the shortest one that serves anything counts.
 func (s *Server) component(w http.ResponseWriter, r *http.Request) {
+	if !s.cfg.AnyProbeTarget && !s.cfg.Listener.identifies(r) {
+		r = r.WithContext(component.WithUntrustedClient(r.Context()))
+	}
 	rest := strings.TrimPrefix(r.URL.Path, componentPrefix)
 	for end := range len(rest) + 1 {
 		if end < len(rest) && rest[end] != '/' {

@@ -37,7 +37,7 @@ func (s *Server) fleet(mux *http.ServeMux, prefix string) {
 	}
 	for _, root := range roots {
 		get := func(name string, answer func(r *http.Request) (any, error)) {
-			mux.Handle("GET "+root+fleetAPI+name, gzhttp.GzipHandler(answering(answer)))
+			mux.Handle("GET "+root+fleetAPI+name, gzhttp.GzipHandler(s.mask(answering(answer))))
 		}
 		get("status", func(r *http.Request) (any, error) { return s.cfg.Fleet.Fleet(r.Context()), nil })
 		get("node", func(*http.Request) (any, error) { return s.cfg.Fleet.Node(), nil })

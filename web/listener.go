@@ -133,10 +133,14 @@ func (p publicListener) Close() error { return p.public.Close() }
 func (p publicListener) Addr() net.Addr { return p.public.Addr() }
 
 // authenticate lets requests through to next that need no authentication or
-// have it. It holds for requests from memory too.
+// have it, and divvy's own scrapes of its components.
 func (l *Listener) authenticate(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		a := l.access.Load()
+		if isOwnScrape(r) {
+			next.ServeHTTP(w, r)
+			return
+		}
 		if !a.knows(r) {
 			http.Error(w, "the http block does not accept this client certificate", http.StatusForbidden)
 			return
@@ -150,11 +154,25 @@ func (l *Listener) authenticate(next http.Handler) http.Handler {
 	})
 }
 
+// isOwnScrape reports whether r is a scrape of a component by this process. Other clients in the
+// process send no timeout, and may follow a redirect of a stranger.
+func isOwnScrape(r *http.Request) bool {
+	_, inMemory := r.Context().Value(http.LocalAddrContextKey).(memoryAddr)
+	return inMemory && r.Header.Get("X-Prometheus-Scrape-Timeout-Seconds") != "" && strings.HasPrefix(path.Clean(r.URL.Path), componentPrefix)
+}
+
+// identifies reports whether the client of r is this process, or has the password.
+func (l *Listener) identifies(r *http.Request) bool {
+	a := l.access.Load()
+	return isOwnScrape(r) || a.basic != nil && a.hasPassword(r)
+}
+
 // admits reports whether r may pass.
 func (a *access) admits(r *http.Request) bool {
-	if a.basic == nil || !a.filter.guards(r.URL.Path) {
-		return true
-	}
+	return a.basic == nil || !a.filter.guards(r.URL.Path) || a.hasPassword(r)
+}
+
+func (a *access) hasPassword(r *http.Request) bool {
 	name, password, ok := r.BasicAuth()
 	// Both are compared, whatever the first says: time tells nothing.
 	sameName := sameText(name, a.basic.Username)
@@ -203,6 +221,15 @@ func (memoryAddr) Network() string { return "memory" }
 // String returns host:port.
 func (a memoryAddr) String() string { return string(a) }
 
+// A memoryConn is the server's end of a connection inside the process.
+type memoryConn struct {
+	net.Conn
+	addr memoryAddr
+}
+
+// LocalAddr tells requests on this connection from those of the network.
+func (c memoryConn) LocalAddr() net.Addr { return c.addr }
+
 func newMemoryListener(addr string) *memoryListener {
 	return &memoryListener{addr: memoryAddr(addr), conns: make(chan net.Conn), done: make(chan struct{})}
 }
@@ -211,7 +238,7 @@ func newMemoryListener(addr string) *memoryListener {
 func (m *memoryListener) dial(ctx context.Context) (net.Conn, error) {
 	near, far := net.Pipe()
 	select {
-	case m.conns <- far:
+	case m.conns <- memoryConn{far, m.addr}:
 		return near, nil
 	case <-m.done:
 		return nil, fmt.Errorf("dial %s: %w", m.addr, net.ErrClosed)

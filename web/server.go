@@ -19,6 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member"
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/redact"
 	"github.com/divvy-collector/divvy/panics"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/web/ui"
@@ -42,6 +43,11 @@ type Config struct {
 	Node *member.Node           // this node in the cluster; nil: clustering is disabled
 
 	Fleet Fleet // what the pages and the API of the fleet show; nil: nothing
+
+	Secrets *redact.Set // are masked in the pages, the API and the support bundle; may be nil
+
+	// AnyProbeTarget makes components trust every client: see component.WithUntrustedClient.
+	AnyProbeTarget bool
 
 	Bundle BundleConfig
 }
@@ -120,7 +126,7 @@ func (s *Server) routes() http.Handler {
 	}))
 	mux.HandleFunc("/-/ready", s.ready)
 	mux.HandleFunc("/-/healthy", s.healthy)
-	mux.HandleFunc("/-/reload", s.reload)
+	mux.HandleFunc("/-/reload", s.mask(s.reload))
 	mux.HandleFunc("GET /-/support", s.bundle.serve)
 	mux.HandleFunc("/api/v0/component/", s.component)
 	for _, prefix := range clusterRoutes {
@@ -143,14 +149,14 @@ func (s *Server) routes() http.Handler {
 func (s *Server) pages(mux *http.ServeMux) {
 	prefix := strings.TrimSuffix(s.cfg.PathPrefix, "/")
 	get := func(path string, h http.HandlerFunc) {
-		mux.Handle("GET "+prefix+path, gzhttp.GzipHandler(h))
+		mux.Handle("GET "+prefix+path, gzhttp.GzipHandler(s.mask(h)))
 	}
 	api := "/api/v0/web"
 	get(api+"/components", s.listComponents)
 	get(api+"/components/{id...}", s.showComponent)
 	get(api+"/modules/{id...}", s.listModule)
 	get(api+"/peers", s.listPeers)
-	mux.HandleFunc("GET "+prefix+api+"/debug/{id...}", s.showLive)
+	mux.HandleFunc("GET "+prefix+api+"/debug/{id...}", s.mask(s.showLive))
 	mux.HandleFunc("GET "+prefix+api+"/graph", s.showRates)
 	mux.HandleFunc("GET "+prefix+api+"/graph/{id...}", s.showRates)
 	s.fleet(mux, prefix)
@@ -163,7 +169,7 @@ func (s *Server) pages(mux *http.ServeMux) {
 		Prefix:   prefix,
 		Notices:  func() []string { return notices(s.cfg) },
 	})
-	mux.Handle(prefix+"/", gzhttp.GzipHandler(s.ui))
+	mux.Handle(prefix+"/", gzhttp.GzipHandler(s.mask(s.ui.ServeHTTP)))
 	if prefix != "" {
 		// Pages link to these. A proxy may pass on only what is below the prefix.
 		// The path without it decides who may ask, too.

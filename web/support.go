@@ -16,11 +16,14 @@ import (
 	"runtime/pprof"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/expfmt"
+
+	"github.com/divvy-collector/divvy/internal/redact"
 )
 
 // BundleConfig says what goes into a support bundle. Everything is given as it
@@ -57,6 +60,7 @@ type bundle struct {
 	metrics    prometheus.Gatherer
 	components func() ([]byte, error)
 	peers      func() ([]byte, error)
+	secrets    *redact.Set
 	busy       sync.Mutex
 }
 
@@ -64,6 +68,7 @@ func newBundle(cfg Config) *bundle {
 	return &bundle{
 		BundleConfig: cfg.Bundle,
 		metrics:      cfg.Gatherer,
+		secrets:      cfg.Secrets,
 		components:   func() ([]byte, error) { return componentsJSON(cfg.Pipeline) },
 		peers:        func() ([]byte, error) { return peersJSON(cfg) },
 	}
@@ -95,6 +100,11 @@ func (b *bundle) serve(w http.ResponseWriter, r *http.Request) {
 	// Everything is in memory before the first byte is sent, so that a slow
 	// client does not stretch what is measured.
 	files := b.collect(r.Context(), d)
+	for i, f := range files {
+		if !strings.HasSuffix(f.name, ".pprof") {
+			files[i].text = b.secrets.Mask(f.text)
+		}
+	}
 	w.Header().Set("Content-Type", "application/zip")
 	w.Header().Set("Content-Disposition", `attachment; filename="divvy-support-bundle.zip"`)
 	// The client sees a broken zip if it leaves early; nobody else cares.

@@ -69,10 +69,10 @@ func (r *Reporter) Logs(ctx context.Context, q LogQuery) (LogPage, error) {
 	if q.State != "" && !slices.Contains(status.SourceStates[:], q.State) {
 		return LogPage{}, fmt.Errorf("state %q is none of %s", q.State, strings.Join(status.SourceStates[:], ", "))
 	}
-	if q.Offset < 0 || q.Limit < 0 {
-		return LogPage{}, fmt.Errorf("offset and limit must not be negative")
+	var err error
+	if q.Offset, q.Limit, err = normalizeRange(q.Offset, q.Limit); err != nil {
+		return LogPage{}, err
 	}
-	q.Limit = cmp.Or(q.Limit, defaultLimit)
 	part := q
 	part.Offset, part.Limit = 0, q.Offset+q.Limit
 	heard := ask(ctx, r, request{Want: wantLogs, Logs: &part}, func() LogPage { return r.logs(part) })

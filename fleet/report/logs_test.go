@@ -2,6 +2,7 @@ package report
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -52,6 +53,7 @@ func TestLogsOfAllNodesAreListedTheWorstFirst(t *testing.T) {
 	f(LogQuery{}, all, "b /secret: failing", "b /slower: behind", "a /slow: behind", "a /fine: current", "a /gone: closed")
 	f(LogQuery{Limit: 2, Offset: 1}, all, "b /slower: behind", "a /slow: behind")
 	f(LogQuery{Limit: 2, Offset: 9}, all)
+	f(LogQuery{Limit: math.MaxInt, Offset: math.MaxInt}, all)
 	f(LogQuery{Text: "SLOW", Node: "b"}, LogSum{Sources: 1, Bytes: 7, Lag: time.Hour}, "b /slower: behind")
 	f(LogQuery{State: "current"}, LogSum{Sources: 1, Lines: 10}, "a /fine: current")
 	f(LogQuery{Component: "loki.source.file.y"}, LogSum{})

@@ -2,6 +2,7 @@ package report
 
 import (
 	"encoding/json"
+	"math"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -23,7 +24,7 @@ func TestPartsMakeThePageOfTheTable(t *testing.T) {
 		a := w.houses["a"]
 		a.Fleet(t.Context())
 		for _, q := range []Query{
-			{}, {Limit: 1000}, {Offset: 45, Limit: 7}, {Offset: 1000}, {Owner: "b"}, {Health: status.Down, Limit: 5}, {Sort: "health"},
+			{}, {Limit: 1000}, {Offset: 45, Limit: 7}, {Offset: 1000}, {Offset: math.MaxInt, Limit: math.MaxInt}, {Owner: "b"}, {Health: status.Down, Limit: 5}, {Sort: "health"},
 			{Sort: "-owner", Limit: 100}, {Text: "0.0.1"}, {Matchers: `{instance="x"}`, Health: status.Up}, {Component: "none"}, {Matchers: `{instance="x",Job="api",other!="y"}`},
 		} {
 			m, err := q.compile()

@@ -2,7 +2,9 @@ package report
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -38,11 +40,17 @@ func (q Query) compile() (matcher, error) {
 	if orders[strings.TrimPrefix(q.Sort, "-")] == nil {
 		return matcher{}, fmt.Errorf("sort %q is none of url, owner, health, duration and samples", q.Sort)
 	}
-	m.Limit = cmp.Or(q.Limit, defaultLimit)
-	if q.Offset < 0 || q.Limit < 0 {
-		return matcher{}, fmt.Errorf("offset and limit must not be negative")
+	m.Offset, m.Limit, err = normalizeRange(q.Offset, q.Limit)
+	return m, err
+}
+
+// normalizeRange applies the default of limit, and caps both numbers so that their sum is an int.
+func normalizeRange(offset, limit int) (int, int, error) {
+	if offset < 0 || limit < 0 {
+		return 0, 0, errors.New("offset and limit must not be negative")
 	}
-	return m, nil
+	const most = math.MaxInt / 4
+	return min(offset, most), min(cmp.Or(limit, defaultLimit), most), nil
 }
 
 // matches reports whether the query selects r, whatever its health.

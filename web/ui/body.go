@@ -24,8 +24,9 @@ type statement struct {
 	Body  []statement   `json:"body"`  // of a block
 }
 
-// statements returns what v, a struct with alloy tags or a map, says.
-func statements(v any) ([]statement, error) {
+// statements returns what v, a struct with alloy tags or a map, says. hide removes the secrets
+// from its encoding.
+func statements(v any, hide func([]byte) ([]byte, error)) ([]statement, error) {
 	if v == nil {
 		return nil, nil
 	}
@@ -33,7 +34,7 @@ func statements(v any) ([]statement, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encode body: %w", err)
 	}
-	if text, err = status.HideFields(text); err != nil {
+	if text, err = hide(text); err != nil {
 		return nil, fmt.Errorf("hide secrets of encoded body: %w", err)
 	}
 	var list []statement

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/grafana/alloy/syntax/alloytypes"
+
+	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // show prints a body as text: an attribute a line, blocks indented.
@@ -32,7 +34,7 @@ func show(b body) string {
 // printed returns what a page shows of v.
 func printed(t *testing.T, v any) string {
 	t.Helper()
-	list, err := statements(v)
+	list, err := statements(v, status.HideFields)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -114,7 +116,7 @@ func TestWhatIsLongIsFoldedAndCanBeHadWhole(t *testing.T) {
 	if len(got) > 3*shownBytes {
 		t.Errorf("shows %d bytes", len(got))
 	}
-	list, err := statements(v)
+	list, err := statements(v, status.HideFields)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -158,7 +160,7 @@ func TestLongListsAreCutBeforeTheyAreEncoded(t *testing.T) {
 	}
 	f := func(v any) {
 		t.Helper()
-		s := source{id: "arguments", name: "Arguments", value: func() any { return v }}.section(func(path string) string { return path })
+		s := source{id: "arguments", name: "Arguments", value: func() any { return v }, hide: status.HideArguments}.section(func(path string) string { return path })
 		got := show(s.Body)
 		if !strings.Contains(got, "[10,000 items arguments/") || strings.Count(got, "\n  0,") > keptItems {
 			t.Errorf("shows\n%s", got)
@@ -167,7 +169,7 @@ func TestLongListsAreCutBeforeTheyAreEncoded(t *testing.T) {
 	f(v)
 	f(&v)
 	f(map[string]any{"words": v.Words, "other": 1})
-	if got := show(source{value: func() any { return v }}.section(func(string) string { return "" }).Body); !strings.Contains(got, "and 4900 more") {
+	if got := show(source{value: func() any { return v }, hide: status.HideArguments}.section(func(string) string { return "" }).Body); !strings.Contains(got, "and 4900 more") {
 		t.Errorf("shows\n%s", got)
 	}
 	if len(v.Words) != 10000 || len(v.Blocks) != 5000 {

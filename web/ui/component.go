@@ -9,6 +9,7 @@ import (
 
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/web/excerpt"
 )
 
@@ -87,22 +88,23 @@ const keptItems = 200
 type source struct {
 	id, name string
 	value    func() any
-	capsules map[string][]capsule // what stands for capsules, by attribute
+	hide     func([]byte) ([]byte, error) // see statements
+	capsules map[string][]capsule         // what stands for capsules, by attribute
 }
 
 // sectionsOf returns the bodies of c, in the order of the page.
 func sectionsOf(c pipeline.ComponentState) []source {
 	return []source{
-		{id: "arguments", name: "Arguments", value: func() any { return c.Arguments }},
-		{id: "exports", name: "Exports", value: func() any { return c.Exports }},
-		{id: "debug", name: "Debug information", value: c.DebugInfo},
+		{id: "arguments", name: "Arguments", value: func() any { return c.Arguments }, hide: status.HideArguments},
+		{id: "exports", name: "Exports", value: func() any { return c.Exports }, hide: status.HideFields},
+		{id: "debug", name: "Debug information", value: c.DebugInfo, hide: status.HideFields},
 	}
 }
 
 // section returns s as the page shows it; download returns the URL of a value.
 func (s source) section(download func(path string) string) section {
 	short, whole := excerpt.Of(s.value(), keptItems)
-	list, err := statements(short)
+	list, err := statements(short, s.hide)
 	if err != nil {
 		return section{ID: s.id, Name: s.name, Err: err.Error()}
 	}
@@ -117,7 +119,7 @@ func download(c pipeline.ComponentState, path string) (any, error) {
 		if s.id != name {
 			continue
 		}
-		list, err := statements(s.value())
+		list, err := statements(s.value(), s.hide)
 		if err != nil {
 			return nil, err
 		}

@@ -174,22 +174,45 @@ func Field(v any, name string) reflect.Value {
 	return reflect.Value{}
 }
 
+// A trial ends at these sizes, because a rule can multiply the length of the labels, and the page
+// shows them after each rule.
+const (
+	maxTrialBytes = 128 << 10 // of the labels after all rules together
+	maxRuleBytes  = 4 << 20   // that one rule may produce at worst
+)
+
+// isTooLarge reports whether applying r to labels of the given size may exceed a limit.
+func (r *Rule) isTooLarge(size, total int) bool {
+	source := size + max(0, len(r.SourceLabels)-1)*(size+len(r.Separator))
+	return total > maxTrialBytes || source*(1+strings.Count(r.Replacement+r.TargetLabel, "$")) > maxRuleBytes
+}
+
 // Apply returns what each rule makes of labels. names says which names replace may
 // give to labels: others are skipped, as rules for series do with names that are not
 // legacy ones. After a rule that drops there is none.
 func Apply(before telemetry.Labels, list []*Rule, names model.ValidationScheme) (steps []status.Rule, after telemetry.Labels) {
-	b := labels.NewBuilder(before)
+	b, size, total := labels.NewBuilder(before), int(before.ByteSize()), 0
 	for _, r := range list {
+		if r.isTooLarge(size, total) {
+			return append(steps, status.Rule{Rule: r.Line() + ": not tried, because the labels have become too large to show"}), labels.EmptyLabels()
+		}
 		c, err := r.config()
 		if err != nil {
 			steps = append(steps, status.Rule{Rule: r.Line() + ": " + err.Error(), Labels: status.HideLabels(b.Labels()), Kept: true})
+			total += size
 			continue
 		}
 		c.NameValidationScheme = names
 		if !relabel.ProcessBuilder(b, c) {
 			return append(steps, status.Rule{Rule: r.Line()}), labels.EmptyLabels()
 		}
-		steps = append(steps, status.Rule{Rule: r.Line(), Labels: status.HideLabels(b.Labels()), Kept: true})
+		lset := b.Labels()
+		size = int(lset.ByteSize())
+		if total += size; total > maxTrialBytes {
+			return append(steps, status.Rule{Rule: r.Line() + ": the labels have become too large to show"}), labels.EmptyLabels()
+		}
+		b.Reset(lset)
+		steps = append(steps, status.Rule{Rule: r.Line(), Labels: status.HideLabels(lset), Kept: true})
 	}
 	return steps, b.Labels()
 }

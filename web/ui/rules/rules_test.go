@@ -211,3 +211,14 @@ func FuzzTry(f *testing.F) {
 		}
 	})
 }
+
+func TestRulesThatMultiplyALabelEndTheTrial(t *testing.T) {
+	for _, rule := range []string{
+		`source_labels = ["a", "a"]`,
+		`source_labels = [` + strings.Repeat(`"a",`, 100) + "]\nreplacement = \"" + strings.Repeat("$1", 100) + `"`,
+	} {
+		if got := after(t, `{a="xx"}`, strings.Repeat("rule {\ntarget_label = \"a\"\n"+rule+"\n}\n", 30)); !strings.HasSuffix(got, "too large to show") {
+			t.Errorf("got %.200s", got)
+		}
+	}
+}
