@@ -1,9 +1,11 @@
 package exporter
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"os"
 	"strings"
 	"time"
@@ -102,11 +104,11 @@ func openBlackbox(env component.Env, a blackboxArguments) (*source, error) {
 	if err := level.Set("debug"); err != nil {
 		return nil, err
 	}
-	return &source{
-		instance: env.ID,
-		targets:  targets,
-		metrics: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			prober.Handler(w, r, modules, env.Log, new(prober.ResultHistory), a.Offset.Seconds(), nil, nil, nil, level)
-		}),
-	}, nil
+	probe := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		prober.Handler(w, r, modules, env.Log, new(prober.ResultHistory), a.Offset.Seconds(), nil, nil, nil, level)
+	})
+	usesCredentials := func(q url.Values) bool {
+		return hasBlackboxCredentials(modules.Modules[cmp.Or(q.Get("module"), "http_2xx")])
+	}
+	return &source{instance: env.ID, targets: targets, metrics: guardCredentials(probe, targets, usesCredentials)}, nil
 }

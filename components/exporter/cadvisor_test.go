@@ -15,4 +15,6 @@ func TestCadvisorTellsAboutCgroups(t *testing.T) {
 	p.scrape("", "machine_cpu_cores{", `container_cpu_usage_seconds_total{`, "container_memory_usage_bytes{")
 	p.update(`enabled_metrics = ["memory"]`)
 	p.scrape("", "container_memory_usage_bytes{")
+	p.update(`docker_only = true`) // cAdvisor reads the first of its allowed prefixes then
+	p.scrape("", "container_last_seen{")
 }

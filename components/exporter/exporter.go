@@ -92,7 +92,8 @@ func (e *adapter[A]) Update(a A) error {
 
 // Run runs one source after the other.
 func (e *adapter[A]) Run(ctx context.Context) error {
-	for s := e.first; s != nil; s = s.next {
+	s := e.first
+	for e.first = nil; s != nil; s = s.next { // the first source would keep all later ones alive
 		c, cancel := context.WithCancel(ctx)
 		var running sync.WaitGroup
 		if s.run != nil {

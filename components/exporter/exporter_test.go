@@ -6,11 +6,13 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"weak"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -134,4 +136,22 @@ func TestUnixServesTextFiles(t *testing.T) {
 		t.Errorf("job %q", job)
 	}
 	p.scrape("", "backup_done 1", "node_exporter_build_info")
+}
+
+func TestReplacedSourcesAreFreed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var sources []weak.Pointer[source]
+		p := start(t, kind("test", func(component.Env, struct{}) (*source, error) {
+			s := &source{}
+			sources = append(sources, weak.Make(s))
+			return s, nil
+		}), "")
+		p.update("")
+		p.update("")
+		synctest.Wait()
+		runtime.GC()
+		if sources[0].Value() != nil || sources[1].Value() != nil || sources[2].Value() == nil {
+			t.Error("not exactly the latest source is alive")
+		}
+	})
 }

@@ -160,8 +160,11 @@ func openRedis(env component.Env, a redisArguments) (*source, error) {
 		return nil, err
 	}
 	instance := a.Address
-	if u, err := url.Parse(redisURL(a.Address)); err == nil && u.User != nil {
-		instance = strings.Replace(a.Address, u.User.String()+"@", "", 1) // it would be a label
+	if at := strings.LastIndexByte(a.Address, '@'); at >= 0 && !strings.HasPrefix(a.Address, "unix://") {
+		scheme, _, hasScheme := strings.Cut(a.Address[:at], "://")
+		if instance = a.Address[at+1:]; hasScheme { // the password must not become a label
+			instance = scheme + "://" + instance
+		}
 	}
 	about := "redis_exporter"
 	if a.RedisMetricsOnly {

@@ -1,8 +1,10 @@
 package exporter
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"net/url"
 	"os"
 	"time"
 
@@ -126,5 +128,6 @@ func openSNMP(env component.Env, a snmpArguments) (*source, error) {
 			env.Log.Warn("there is no such block walk_param: the target is asked as its module says", "walk_param", t.params["walk_params"], "target", t.name)
 		}
 	}
-	return &source{instance: env.ID, targets: targets, metrics: e}, nil
+	usesCredentials := func(q url.Values) bool { return hasSNMPCredentials(e.Config.Auths[cmp.Or(q.Get("auth"), "public_v2")]) }
+	return &source{instance: env.ID, targets: targets, metrics: guardCredentials(e, targets, usesCredentials)}, nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors/version"
 
 	"github.com/divvy-collector/divvy/exporters/statsd"
+	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -111,10 +112,11 @@ func (a *statsdArguments) settings() (statsd.Settings, error) {
 type statsdExporter struct {
 	receiver *statsd.Receiver
 	about    *prometheus.Registry
+	memory   *memory.Account
 }
 
 func newStatsd(env component.Env, a statsdArguments) (component.Instance[statsdArguments], error) {
-	e := &statsdExporter{receiver: statsd.New(env.Log), about: prometheus.NewRegistry()}
+	e := &statsdExporter{receiver: statsd.New(env.Log), about: prometheus.NewRegistry(), memory: env.Memory}
 	e.about.MustRegister(version.NewCollector("statsd_exporter"))
 	if err := e.Update(a); err != nil {
 		return nil, err
@@ -135,6 +137,7 @@ func (e *statsdExporter) Update(a statsdArguments) error {
 	if err != nil {
 		return err
 	}
+	s.Memory = e.memory
 	return e.receiver.Set(s)
 }
 

@@ -3,6 +3,7 @@ package kubernetes
 import (
 	"context"
 	"fmt"
+	"net"
 	"reflect"
 	"slices"
 	"sync"
@@ -89,8 +90,8 @@ func newFollower(env component.Env, kind operator.Kind, a serviceArgs) (*followe
 	view, lease := f.follows(&a.Operator)
 	var err error
 	f.pools, err = jobs.New(env.ID, scrape.Config{
-		Self: env.Self, View: view, Lease: lease, Log: env.Log, Registry: env.Registry, Dial: env.Dial,
-		Tell: env.Tell, Reaches: env.Reaches, Live: env.Live, Flow: env.Flow,
+		Self: env.Self, View: view, Lease: lease, Log: env.Log, Registry: env.Registry, Dial: dialNetwork(env),
+		Tell: env.Tell, Reaches: env.Reaches, Live: env.Live, Flow: env.Flow, Memory: env.Memory,
 	})
 	if err != nil {
 		return nil, err
@@ -199,3 +200,18 @@ func (f *follower) shares() bool {
 
 // Told takes a note about targets that another node took over.
 func (f *follower) Told(from string, note []byte) { f.pools.Told(from, note) }
+
+// dialNetwork returns a dialer for the targets of Kubernetes objects, whose authors must not reach
+// the collector's own exporters.
+func dialNetwork(env component.Env) func(ctx context.Context, network, addr string) (net.Conn, error) {
+	dial := env.Dial
+	if dial == nil {
+		dial = new(net.Dialer).DialContext
+	}
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if env.IsMemoryAddr(addr) {
+			return nil, fmt.Errorf("objects may not name %s, the collector's in-memory address", addr)
+		}
+		return dial(ctx, network, addr)
+	}
+}

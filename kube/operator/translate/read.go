@@ -120,6 +120,9 @@ func (s *scrape) UnmarshalYAML(unmarshal func(any) error) error {
 		if ok && !slices.Contains(discoveries(), name) {
 			return fmt.Errorf("discovery by %s is not supported: use one of static, %s", name, strings.Join(discoveries(), ", "))
 		}
+		if socket := findSocket(value); ok && socket != "" {
+			return fmt.Errorf("discovery by %s: objects may not name the socket %q of the collector's machine", name, socket)
+		}
 		if slices.Contains(amazon, name) {
 			lacks = addRegions(value) || lacks
 		}
@@ -132,6 +135,20 @@ func (s *scrape) UnmarshalYAML(unmarshal func(any) error) error {
 		return err
 	}
 	return yaml.UnmarshalStrict(text, &s.ScrapeConfig)
+}
+
+// findSocket returns the first Unix socket in a list of discovery configurations, or "".
+func findSocket(list any) string {
+	items, _ := list.([]any)
+	for _, item := range items {
+		fields, _ := item.(map[any]any)
+		for _, value := range fields {
+			if text, _ := value.(string); strings.Contains(strings.ToLower(text), "unix:") {
+				return text
+			}
+		}
+	}
+	return ""
 }
 
 // addRegions gives each configuration in a list that has no region one that is looked up when

@@ -66,6 +66,20 @@ func TestFields(t *testing.T) {
 	})
 }
 
+func TestObjectsCannotNameUnixSockets(t *testing.T) {
+	tr := New(Config{Interval: time.Minute, Timeout: time.Second, FileAccess: true})
+	for _, fields := range []string{
+		`dockerSDConfigs: [{host: "unix:///run/docker.sock"}]`,
+		`dockerSwarmSDConfigs: [{host: "UNIX:/run/docker.sock", role: Nodes}]`,
+		`consulSDConfigs: [{server: "unix:///run/consul.sock"}]`,
+		`nomadSDConfigs: [{server: "unix://localhost/run/nomad.sock"}]`,
+	} {
+		if _, err := tr.Translate(object(t, "ScrapeConfig", fields), answers(t)); err == nil || !strings.Contains(err.Error(), "may not name the socket") {
+			t.Errorf("%s: %v", fields, err)
+		}
+	}
+}
+
 // Rules of the component come before all others, so that those of an object see
 // what they write and have the last word.
 func TestRulesOfTheComponentComeFirst(t *testing.T) {

@@ -1,0 +1,51 @@
+package exporter
+
+import (
+	"maps"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+
+	blackbox "github.com/prometheus/blackbox_exporter/config"
+	"github.com/prometheus/common/config"
+	snmp "github.com/prometheus/snmp_exporter/config"
+
+	"github.com/divvy-collector/divvy/internal/redact"
+	"github.com/divvy-collector/divvy/pipeline/component"
+)
+
+// guardCredentials rejects the requests of untrusted clients that would send credentials to a
+// target outside the list, or show them in the output of debug=true.
+func guardCredentials(next http.Handler, list []target, usesCredentials func(url.Values) bool) http.Handler {
+	configured := map[string]bool{}
+	for _, t := range list {
+		configured[t.params["target"]] = true
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		q := r.URL.Query()
+		if component.HasUntrustedClient(r.Context()) && usesCredentials(q) && (!configured[q.Get("target")] || q.Has("debug")) {
+			http.Error(w, "over the network, credentials are sent only to the targets of this component, and without debug output: "+
+				"add the target, turn on auth in the http block, or start divvy with --server.http.allow-any-probe-target", http.StatusForbidden)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// login matches text of a probe that seems to log in.
+var login = regexp.MustCompile(`(?i)pass|pwd|auth|login|token|secret|key`)
+
+func hasBlackboxCredentials(m blackbox.Module) bool {
+	c := m.HTTP.HTTPClientConfig
+	hasCertificate := func(t config.TLSConfig) bool { return t.Cert != "" || t.CertFile != "" }
+	return c.BasicAuth != nil || c.Authorization != nil || c.OAuth2 != nil || c.BearerToken != "" || c.BearerTokenFile != "" || c.HTTPHeaders != nil ||
+		slices.ContainsFunc(slices.Collect(maps.Keys(m.HTTP.Headers)), redact.IsSecretHeader) || login.MatchString(m.HTTP.Body) || m.HTTP.BodyFile != "" ||
+		slices.ContainsFunc(m.TCP.QueryResponse, func(q blackbox.QueryResponse) bool { return login.MatchString(q.Send) }) ||
+		slices.ContainsFunc([]config.TLSConfig{c.TLSConfig, m.TCP.TLSConfig, m.GRPC.TLSConfig, m.DNS.TLSConfig}, hasCertificate)
+}
+
+// hasSNMPCredentials reports whether a has more than the community that everybody knows.
+func hasSNMPCredentials(a *snmp.Auth) bool {
+	return a != nil && (a.Community != "public" || a.Username != "" || a.Password != "" || a.PrivPassword != "")
+}
