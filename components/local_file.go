@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"sync"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/local"
+	textfile "github.com/divvy-collector/divvy/local/text"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -123,12 +123,12 @@ func (f *localFile) watch(ctx context.Context, a localFileArguments, changed <-c
 
 // read exports the file's content.
 func (f *localFile) read(a localFileArguments) error {
-	text, err := os.ReadFile(a.Filename)
+	content, err := textfile.ReadFile(a.Filename)
 	if err != nil {
-		return fmt.Errorf("read file: %w", err)
+		return fmt.Errorf("read file: %w", textfile.NameFile(a.Filename, err))
 	}
 	f.accessed.SetToCurrentTime()
-	f.out.publish(contentExport{Content: alloytypes.OptionalSecret{IsSecret: a.IsSecret, Value: local.Text(text)}}, "read file")
+	f.out.publish(contentExport{Content: alloytypes.OptionalSecret{IsSecret: a.IsSecret, Value: local.Text(content)}}, "read file")
 	return nil
 }
 

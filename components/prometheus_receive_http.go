@@ -106,6 +106,7 @@ func (r *receiveHTTP) config(a receiveArguments) receive.Config {
 		Registry: r.env.Registry,
 		Live:     r.env.Live,
 		Flow:     r.env.Flow,
+		Memory:   r.env.Memory,
 	}
 }
 

@@ -116,6 +116,8 @@ func (c *Collector) assemble() {
 
 			HandOverTimeout: c.cfg.ShutdownDeadline / 10 * 8,
 		},
+		Memory:           newMemoryBudget(),
+		Secrets:          c.output.secrets,
 		Tell:             c.tell(),
 		HandOver:         c.shareBacklogs(),
 		Path:             configDir(c.path),
@@ -136,6 +138,10 @@ func (c *Collector) assemble() {
 		View:       view,
 		Node:       c.node,
 		Fleet:      c.reporter,
+		Secrets:    c.output.secrets,
+
+		AnyProbeTarget: c.cfg.HTTP.AnyProbeTarget,
+
 		Bundle: web.BundleConfig{
 			Refused: c.cfg.HTTP.BundleRefused,
 			Build:   currentBuild().fields(),
@@ -147,13 +153,9 @@ func (c *Collector) assemble() {
 	})
 }
 
-// alloyMemoryAddr is the address by which components of Alloy reach their own
-// collector. Configurations name it, so it leads to this one.
-const alloyMemoryAddr = "alloy.internal:12345"
-
 // dial connects components to the network, and to this collector.
 func (c *Collector) dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	if addr == alloyMemoryAddr {
+	if (component.Env{MemoryAddr: c.cfg.HTTP.MemoryAddr}).IsMemoryAddr(addr) {
 		addr = c.cfg.HTTP.MemoryAddr
 	}
 	return c.listener.Dial(ctx, network, addr)
@@ -207,7 +209,7 @@ func (c *Collector) Load() (err error) {
 	if err := c.loadWithRemote(sources); err != nil {
 		err = from.locate(err)
 		c.output.giveUp()
-		return explained{err: err, text: explain(sources, err) + manuals(sources, err)}
+		return explained{err: err, text: string(c.output.secrets.Mask([]byte(explain(sources, err)))) + manuals(sources, err)}
 	}
 	c.sources = sources
 	c.tellConfig(sources)

@@ -34,6 +34,8 @@ type HTTPConfig struct {
 	PathPrefix    string // of the UI and of /api/v0/web
 	Pprof         bool   // serve /debug/pprof
 	BundleRefused bool   // /-/support answers 403
+
+	AnyProbeTarget bool // anonymous clients may choose where blackbox and snmp send credentials
 }
 
 // DefaultConfig returns what divvy run does without flags.
@@ -74,6 +76,8 @@ func (c *HTTPConfig) flags(fs *pflag.FlagSet) {
 		"`host:port` at which components reach this divvy without using the network")
 	fs.StringVar(&c.PathPrefix, "server.http.ui-path-prefix", c.PathPrefix, "`path` under which the UI is served")
 	fs.BoolVar(&c.Pprof, "server.http.enable-pprof", c.Pprof, "serve profiles of divvy itself under /debug/pprof")
+	fs.BoolVar(&c.AnyProbeTarget, "server.http.allow-any-probe-target", c.AnyProbeTarget,
+		"let anonymous clients have the blackbox and snmp exporters send credentials to any target")
 	fs.BoolVar(&c.BundleRefused, "server.http.disable-support-bundle", c.BundleRefused,
 		"do not serve the support bundle under /-/support")
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/grafana/alloy/syntax/diag"
@@ -37,7 +38,7 @@ func explain(sources map[string][]byte, err error) string {
 }
 
 // withoutSecrets returns configuration files with stars for the secrets. Of a file that does
-// not parse only those are known that are in a URL.
+// not parse only those are known that are in a URL, or in a line with a name such as password.
 func withoutSecrets(sources map[string][]byte) map[string][]byte {
 	veiled := web.Veil(secretTypes(), sources)
 	for name, text := range sources {
@@ -48,10 +49,18 @@ func withoutSecrets(sources map[string][]byte) map[string][]byte {
 		for _, at := range status.FindPasswords(text) {
 			copy(text[at[0]+1:at[1]-1], strings.Repeat("*", at[1]-at[0]))
 		}
+		for _, at := range assignment.FindAllSubmatchIndex(text, -1) {
+			if status.SecretName(string(text[at[2]:at[3]])) {
+				copy(text[at[4]:at[5]], strings.Repeat("*", at[5]-at[4]))
+			}
+		}
 		veiled[name] = text
 	}
 	return veiled
 }
+
+// assignment matches a name and the text after its equals sign or colon, which may lack its last quote.
+var assignment = regexp.MustCompile(`([\w-]+)"?[ \t]*[=:]+[ \t]*\[?["']((?:[^"\\\n]|\\.)*)`)
 
 // reportMistakes shows what is wrong with the configuration at path, and how
 // much it is.

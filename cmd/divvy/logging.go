@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/components/loki"
+	"github.com/divvy-collector/divvy/internal/redact"
+	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
 // LoggingArguments are those of the logging block. It says how much is logged
@@ -75,6 +77,7 @@ type logOutput struct {
 	settled atomic.Bool
 	tee     atomic.Pointer[io.Writer] // gets every record, debug too, while a support bundle is made
 	own     *ownLog                   // gets what w gets
+	secrets *redact.Set               // are masked in every line
 
 	mu      sync.Mutex // guards w and pending
 	w       io.Writer
@@ -82,17 +85,29 @@ type logOutput struct {
 }
 
 // newLogOutput returns an output that will write to w.
-func newLogOutput(w io.Writer) *logOutput { return &logOutput{w: w, own: newOwnLog()} }
+func newLogOutput(w io.Writer) *logOutput {
+	return &logOutput{w: w, own: newOwnLog(), secrets: redact.NewSet()}
+}
 
 // Logger returns the root of all loggers that end in o.
 func (o *logOutput) Logger() *slog.Logger {
 	opts := &slog.HandlerOptions{Level: slog.LevelDebug, ReplaceAttr: nameAttr}
-	return slog.New(&logHandler{
-		out:   o,
-		plain: formats{slog.NewTextHandler(o, opts), slog.NewJSONHandler(o, opts)},
-		both:  formats{slog.NewTextHandler(ownWriter{o}, opts), slog.NewJSONHandler(ownWriter{o}, opts)},
-		tee:   slog.NewTextHandler(teeWriter{o}, opts),
-	})
+	to := func(w io.Writer) formats {
+		masked := maskingWriter{w, o.secrets}
+		return formats{slog.NewTextHandler(masked, opts), slog.NewJSONHandler(masked, opts)}
+	}
+	return slog.New(&logHandler{out: o, plain: to(o), both: to(ownWriter{o}), tee: to(teeWriter{o}).logfmt})
+}
+
+// A maskingWriter removes secrets from the lines of the log. Each call has one whole line.
+type maskingWriter struct {
+	next    io.Writer
+	secrets *redact.Set
+}
+
+func (m maskingWriter) Write(line []byte) (int, error) {
+	_, err := m.next.Write([]byte(status.HidePasswords(string(m.secrets.Mask(line)))))
+	return len(line), err
 }
 
 // Apply makes args, which are valid, the settings from now on, and settles o.

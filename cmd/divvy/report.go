@@ -50,7 +50,10 @@ func (c *Collector) newReporter() *report.Reporter {
 	r := report.New(cfg)
 	c.loads.tell = r.Reloaded
 	if c.node != nil {
-		c.node.Answer(reportKind, r.Answer)
+		c.node.Answer(reportKind, func(ctx context.Context, from string, request []byte) ([]byte, error) {
+			response, err := r.Answer(ctx, from, request)
+			return c.output.secrets.Mask(response), err // the peer may have other secrets
+		})
 	}
 	return r
 }

@@ -46,6 +46,7 @@ func run(ctx context.Context, cfg Config, path string, con console) error {
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
 	defer signal.Stop(hangups)
+	memoryLimit := limitMemory()
 	c, err := Open(cfg, path, con.err)
 	if err != nil {
 		return err
@@ -55,7 +56,7 @@ func run(ctx context.Context, cfg Config, path string, con console) error {
 	// logger for the process.
 	klog.SetSlogLogger(c.log.With("component", "kubernetes"))
 	collectGarbage(os.Getenv)
-	c.announce(limitMemory())
+	c.announce(memoryLimit)
 	if err := c.Load(); err != nil {
 		// What cannot be read is one error; what is read and wrong is shown
 		// line by line.

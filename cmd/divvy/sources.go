@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/divvy-collector/divvy/local/text"
 )
 
 // readSources returns the configuration at path by file name: the file itself,
@@ -50,12 +52,12 @@ func readFiles(names []string) (map[string][]byte, error) {
 		if stat, err := os.Stat(name); err == nil && stat.IsDir() {
 			continue
 		}
-		text, err := os.ReadFile(name)
+		content, err := text.ReadStream(name)
 		if err != nil {
-			errs = append(errs, fmt.Errorf("read configuration: %w", err))
+			errs = append(errs, fmt.Errorf("read configuration: %w", text.NameFile(name, err)))
 			continue
 		}
-		sources[name] = text
+		sources[name] = content
 	}
 	return sources, errors.Join(errs...)
 }

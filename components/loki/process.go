@@ -31,6 +31,7 @@ type lokiProcess struct{ lines *process.Pipeline }
 func newProcess(env component.Env, a processArguments) (component.Instance[processArguments], error) {
 	cfg := a.config()
 	cfg.Registry, cfg.Log, cfg.Live, cfg.Flow, cfg.Drain = env.Registry, env.Log, env.Live, env.Flow, env.Drain
+	cfg.Memory = env.Memory
 	lines, err := process.New(cfg)
 	if err != nil {
 		return nil, err

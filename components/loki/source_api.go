@@ -113,7 +113,7 @@ func (s *sourceAPI) config(a apiArguments) receive.Config {
 	return receive.Config{
 		Next: logs.Fanout(Sinks(a.ForwardTo)), Labels: a.Labels, Rules: args.Rules(a.RelabelRules),
 		MaxBytes: int(a.MaxMessage), IncomingTime: a.IncomingTime,
-		Log: s.env.Log, Registry: s.env.Registry, Live: s.env.Live, Flow: s.env.Flow,
+		Log: s.env.Log, Registry: s.env.Registry, Live: s.env.Live, Flow: s.env.Flow, Memory: s.env.Memory,
 	}
 }
 

@@ -101,6 +101,8 @@ var exceptions = map[string]exception{
 	"fileconsumer.Config.start_at":                              {convert: oneOf("beginning", "end")},
 	"fileconsumer.Config.compression":                           {convert: oneOf("", "gzip", "auto")},
 	"oauth2clientauthextension.Config.token_url":                {convert: withScheme},
+	"headerssetterextension.HeaderConfig.value":                 {typ: secret},
+	"headerssetterextension.HeaderConfig.default_value":         {typ: secret},
 	"headerssetterextension.HeaderConfig.action":                {standard: "upsert"},
 	"matcher.Sort.ascending":                                    {standard: true},
 	"fileconsumer.HeaderConfig.metadata_operators":              {typ: objects},

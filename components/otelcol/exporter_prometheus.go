@@ -89,7 +89,7 @@ func newPrometheus(env kinds.Env, a prometheusArguments) (kinds.Instance[prometh
 func (p *toPrometheus) config(a prometheusArguments) receive.Config {
 	return receive.Config{
 		Name: p.env.ID, Metadata: a.HonorMetadata, Idle: a.GCFrequency,
-		Log: p.env.Log, Registry: p.env.Registry, Live: p.env.Live, Flow: p.env.Flow,
+		Log: p.env.Log, Registry: p.env.Registry, Live: p.env.Live, Flow: p.env.Flow, Memory: p.env.Memory,
 	}
 }
 

@@ -49,7 +49,7 @@ func (k *kind) build(env kinds.Env, args any) (kinds.Instance[any], error) {
 	metrics, _ := reflect.ValueOf(args).FieldByName("Metrics").Interface().(*debugMetrics)
 	i.runner = otel.NewRunner(otel.Config{
 		Name: env.ID, Factory: k.factory, Log: env.Log, Registry: env.Registry, Next: i.outlet, Report: i.report,
-		Detail: metrics != nil && !metrics.LowCardinality, Stored: k.stored,
+		Detail: metrics != nil && !metrics.LowCardinality, Stored: k.stored, Memory: env.Memory,
 	}, blueprint)
 	switch {
 	case k.stored:

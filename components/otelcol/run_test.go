@@ -23,6 +23,7 @@ import (
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/loki"
+	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/pipeline"
@@ -144,9 +145,21 @@ func start(t *testing.T, dir, text string, more ...kinds.Kind) *node {
 // startIn does so in a cluster.
 func startIn(t *testing.T, env kinds.Env, text string, more ...kinds.Kind) *node {
 	t.Helper()
-	registry := prometheus.NewRegistry()
+	return startPipeline(t, pipeline.Config{Env: env, Kinds: more}, text)
+}
+
+func startWithBudget(t *testing.T, budget *memory.Budget, text string) *node {
+	t.Helper()
+	return startPipeline(t, pipeline.Config{Env: kinds.Env{Dir: t.TempDir()}, Memory: budget}, text)
+}
+
+// startPipeline adds the kinds of this package, a log and a registry to cfg.
+func startPipeline(t *testing.T, cfg pipeline.Config, text string) *node {
+	t.Helper()
+	registry, env := prometheus.NewRegistry(), &cfg.Env
+	cfg.Kinds = append(Kinds(), cfg.Kinds...)
 	env.Log, env.Registry, env.Drain = slog.New(slog.NewTextHandler(t.Output(), nil)), registry, 50*time.Millisecond
-	n := &node{t: t, registry: registry, Pipeline: pipeline.New(pipeline.Config{Kinds: append(Kinds(), more...), Env: env})}
+	n := &node{t: t, registry: registry, Pipeline: pipeline.New(cfg)}
 	n.load(text)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)

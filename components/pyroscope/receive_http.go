@@ -85,7 +85,7 @@ func newReceiveHTTP(env component.Env, a receiveArguments) (component.Instance[r
 
 // config returns what concerns the receiver.
 func (r *receiveHTTP) config(a receiveArguments) receive.Config {
-	return receive.Config{Next: profiles.Fanout(Sinks(a.ForwardTo)), Log: r.env.Log, Live: r.env.Live, Flow: r.env.Flow}
+	return receive.Config{Next: profiles.Fanout(Sinks(a.ForwardTo)), Log: r.env.Log, Live: r.env.Live, Flow: r.env.Flow, Memory: r.env.Memory}
 }
 
 // warn says what of the arguments has no effect.

@@ -226,6 +226,17 @@ groups:
           description: 'Their samples wait in a side queue, and the oldest undelivered sample is {{ $value | humanizeDuration }} old. The receiver accepts current samples of other series.'
           runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvyseriesrejected
 
+      - alert: DivvyMemoryExhausted
+        expr: |
+          increase(divvy_memory_rejections_total[5m]) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.component_id }} on {{ $labels.instance }} rejects data for lack of memory.'
+          description: '{{ $value | humanize }} rejections of the kind {{ $labels.kind }} in five minutes.'
+          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvymemoryexhausted
+
       - alert: DivvyDataDropped
         expr: |
           (

@@ -448,6 +448,18 @@ tests:
           - {labels: 'ALERTS{alertname="DivvySeriesRejected",alertstate="firing",job="divvy",instance="a",component_path="/",component_id="w",url="u",remote_name="r",severity="warning"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 45m}
 
+  - name: a target does not fit into the memory for half an hour
+    interval: 1m
+    input_series:
+      - {series: 'divvy_memory_rejections_total{job="divvy",instance="a",component_path="/",component_id="s",kind="scrape"}', values: '_x10 1+1x30 31x20'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 14m}
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 20m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="DivvyMemoryExhausted",alertstate="firing",job="divvy",instance="a",component_path="/",component_id="s",kind="scrape",severity="warning"}', value: 1}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 50m}
+
   - name: a receiver goes down while rejected series wait
     interval: 1m
     input_series:

@@ -1,0 +1,120 @@
+package otelcol
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/memory/memorytest"
+	"github.com/divvy-collector/divvy/otel/wire"
+)
+
+// wrap puts content into nested fields, the outermost first.
+func wrap(content []byte, path ...protowire.Number) []byte {
+	for i := len(path) - 1; i >= 0; i-- {
+		content = protowire.AppendBytes(protowire.AppendTag(nil, path[i], protowire.BytesType), content)
+	}
+	return content
+}
+
+func dialWhenListening(t *testing.T, addr any) (conn net.Conn) {
+	var err error
+	until(t, func() bool { conn, err = net.Dial("tcp", addr.(string)); return err == nil }, func() string { return err.Error() })
+	t.Cleanup(func() { conn.Close() })
+	return conn
+}
+
+func TestOTLPReceiverRejectsWhatDoesNotFit(t *testing.T) {
+	b, overGRPC, heap := newBackend(t), free(t, 1)[0], &memorytest.Heap{}
+	startWithBudget(t, memory.NewBudget(memory.Config{Limit: 20 << 20, Heap: heap}),
+		b.config("", "", fmt.Sprintf(`otelcol.receiver.otlp "x" { http { endpoint = IN }; grpc { endpoint = %q }; output { logs = OUT } }`, overGRPC)))
+	dialWhenListening(t, b.in)
+	conn, err := grpc.NewClient(overGRPC.(string), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	post := func(contentType string, body []byte, want int) {
+		t.Helper()
+		resp, err := client.Post(fmt.Sprint("http://", b.in, "/v1/logs"), contentType, bytes.NewReader(body))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close()
+		if text, _ := io.ReadAll(resp.Body); resp.StatusCode != want {
+			t.Errorf("got %d %q; want %d", resp.StatusCode, text, want)
+		}
+	}
+	f := func(body []byte, wantHTTP int, wantGRPC codes.Code) {
+		t.Helper()
+		post("application/x-protobuf", body, wantHTTP)
+		request := &emptypb.Empty{}
+		request.ProtoReflect().SetUnknown(body)
+		if err := conn.Invoke(t.Context(), wire.Logs.Method(), request, &emptypb.Empty{}); status.Code(err) != wantGRPC {
+			t.Errorf("gRPC gives %v; want %s", err, wantGRPC)
+		}
+	}
+	var deep []byte
+	for range 1000 {
+		deep = wrap(deep, 5, 1)
+	}
+	f(wrap(deep, 1, 2, 2, 5), http.StatusBadRequest, codes.InvalidArgument)
+	post("application/json", []byte(strings.Repeat(`{"a":`, 1000)), http.StatusBadRequest)
+	f(wrap(bytes.Repeat(wrap(nil, 2), 100_000), 1, 2), http.StatusRequestEntityTooLarge, codes.ResourceExhausted)
+
+	usual := wrap(bytes.Repeat([]byte{'x'}, 300_000), 1, 2, 2, 5, 1)
+	heap.SetLive(20 << 20)
+	f(usual, http.StatusServiceUnavailable, codes.Unavailable)
+	heap.SetLive(0)
+	f(usual, http.StatusOK, codes.OK)
+}
+
+func TestFluentReceiverSurvivesAFalseCountAndAcknowledges(t *testing.T) {
+	b := newBackend(t)
+	start(t, t.TempDir(), b.config("", "", `otelcol.receiver.fluentforward "x" { endpoint = IN; output { logs = OUT } }`))
+	exchange := func(conn net.Conn, message string, want string) {
+		t.Helper()
+		io.WriteString(conn, message)
+		got := make([]byte, max(1, len(want)))
+		if n, err := io.ReadFull(conn, got); string(got[:n]) != want {
+			t.Errorf("%q: got %q, %v; want %q", message, got[:n], err, want)
+		}
+	}
+	exchange(dialWhenListening(t, b.in), "\x92\xa1t\xdd\xff\xff\xff\xff", "")
+	exchange(dialWhenListening(t, b.in), "\x94\xa3app\x01\x81\xa3log\xa5hello\x81\xa5chunk\xa2id", "\x81\xa3ack\xa2id")
+	b.gets(`"body":{"stringValue":"hello"}`, pair("fluent.tag", "app"))
+}
+
+func TestGiantAttributeFailsOnlyItsRequest(t *testing.T) {
+	addr := free(t, 1)[0]
+	start(t, t.TempDir(), fmt.Sprintf(`otelcol.receiver.otlp "x" {
+		http { endpoint = %q }
+		output { metrics = [otelcol.exporter.prometheus.p.input] }
+	}
+	otelcol.exporter.prometheus "p" { forward_to = [] }`, addr))
+	dialWhenListening(t, addr)
+	point := append(wrap(append(wrap([]byte("k"), 1), wrap(bytes.Repeat([]byte{'x'}, 17<<20), 2, 1)...), 7), 0x21, 0, 0, 0, 0, 0, 0, 0, 0)
+	body := wrap(append(wrap([]byte("m"), 1), wrap(point, 5, 1)...), 1, 2, 2)
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	resp, err := client.Post(fmt.Sprint("http://", addr, "/v1/metrics"), "application/x-protobuf", bytes.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	if text, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusInternalServerError || !bytes.Contains(text, []byte("too long")) {
+		t.Errorf("got %d %.200q; want a permanent error", resp.StatusCode, text)
+	}
+}
