@@ -36,11 +36,15 @@ func Decode(b *ast.BlockStmt, t reflect.Type, vars Vars) (any, diag.Diagnostics)
 }
 
 // Arguments evaluates the body of n's block to the arguments of its kind, as Decode does,
-// and has the kind check them.
+// checks their ranges, and has the kind check them.
 func (n *Node) Arguments(vars Vars) (any, diag.Diagnostics) {
 	args, ds := Decode(n.Block, n.Kind.Arguments(), vars)
-	if len(ds) > 0 || n.Kind.Check == nil {
+	if len(ds) > 0 {
 		return args, ds
+	}
+	var p problems
+	if p.checkRanges(n.Block, n.Kind.Arguments(), vars); len(p.list) > 0 || n.Kind.Check == nil {
+		return args, p.list
 	}
 	for _, err := range flatten(n.Kind.Check(args)) {
 		start, end := placeOf(n.Block, err)

@@ -1,0 +1,92 @@
+package graph
+
+import (
+	"fmt"
+	"reflect"
+	"regexp"
+	"time"
+
+	"github.com/alecthomas/units"
+	"github.com/grafana/alloy/syntax/ast"
+)
+
+// Arguments have the same names in all components, so their ranges are stated once, by name. The
+// ranges exclude values with which a component would spin, panic or exhaust the memory.
+
+// minDuration is the least duration other than 0.
+const minDuration = time.Millisecond
+
+// maxDecisionWait is the limit of decision_wait, for each second of which a batch is allocated.
+const maxDecisionWait = 24 * time.Hour
+
+var (
+	periodName    = regexp.MustCompile(`(interval|frequency|period|backoff|_loop)$`)
+	toleranceName = regexp.MustCompile(`(offset|tolerance)$`) // may be any duration
+)
+
+// maxCounts has the limits of numbers for which goroutines are started or slots are allocated.
+var maxCounts = map[string]float64{
+	"concurrency": 1e4, "max_shards": 1e4, "min_shards": 1e4, "num_consumers": 1e4, "processors": 1e4,
+	"readers": 1e4, "request_concurrency": 1e4, "topic_workers": 1e4, "workers": 1e4,
+
+	"event_queue_size": 1e7, "expected_new_traces_per_sec": 1e7, "max_concurrent_files": 1e7,
+	"max_queue_length": 1e7, "queue_size": 1e7, "udp_queue_size": 1e7, "num_traces": 1e8,
+}
+
+// maxBufferBytes is the limit of the sizes in minBufferBytes, which are allocated at once.
+const maxBufferBytes = units.GiB
+
+var minBufferBytes = map[string]units.Base2Bytes{
+	"fingerprint_size": 0, "initial_buffer_size": 0, "max_log_size": 0, "max_packet_size": 1,
+	"read_buffer_size": 0, "socket_buffer_size": 0, "write_buffer_size": 0,
+}
+
+// checkRanges reports the arguments of b, and of the blocks in it, that are out of range.
+func (p *problems) checkRanges(b *ast.BlockStmt, t reflect.Type, vars Vars) {
+	s, _ := schemaOf(t)
+	for _, stmt := range b.Body {
+		switch stmt := stmt.(type) {
+		case *ast.AttributeStmt:
+			name := stmt.Name.Name
+			if name == "queue_size" && b.GetBlockName() == "sending_queue" {
+				continue // that queue is on disk
+			}
+			evaluate := func(to any) bool { return run(stmt.Value, to, vars) == nil }
+			if want := findRange(name, element(s.attrs[name].typ), evaluate); want != "" {
+				p.node(stmt.Value, "%s must be %s", name, want)
+			}
+		case *ast.BlockStmt:
+			p.checkRanges(stmt, s.blocks[stmt.GetBlockName()].typ, vars)
+		}
+	}
+}
+
+// findRange returns the range of an argument if its value is outside, or else "".
+func findRange(name string, t reflect.Type, evaluate func(to any) bool) string {
+	var (
+		duration time.Duration
+		count    float64
+		size     string
+	)
+	if t == reflect.TypeFor[time.Duration]() && !toleranceName.MatchString(name) && evaluate(&duration) {
+		if duration != 0 && duration < minDuration && (duration > 0 || periodName.MatchString(name)) {
+			return "at least " + minDuration.String()
+		}
+		if name == "decision_wait" && duration > maxDecisionWait {
+			return "at most " + maxDecisionWait.String()
+		}
+	}
+	if most, limited := maxCounts[name]; limited && evaluate(&count) && (count < 0 || count > most) {
+		return fmt.Sprintf("between 0 and %.0f", most)
+	}
+	if least, limited := minBufferBytes[name]; limited && evaluate(&size) {
+		n, err := units.ParseBase2Bytes(size)
+		if evaluate(&count) { // a number without a unit
+			n, err = units.Base2Bytes(min(count, 2*float64(maxBufferBytes))), nil
+		}
+		if err == nil && (n < least || n > maxBufferBytes) {
+			return fmt.Sprintf("between %s and %s", least, maxBufferBytes)
+		}
+	}
+	return ""
+}
