@@ -43,15 +43,14 @@ func TestJoinKillAndLeaveDuringOutageLoseNoSamples(t *testing.T) {
 	b.requireNoLoss()
 }
 
-// The outage begins shortly before a join takes effect, so the new node holds its first samples for
-// some seconds. It is killed in that time.
+// The outage begins just before a join, so the new node holds its first samples for some seconds.
+// It is killed in that time.
 func TestKillOfAJoiningNodeDuringOutageLosesNoSamples(t *testing.T) {
 	t.Parallel()
 	b := newBacklogCluster(newCluster(t, 3), threeOwners)
 	b.startNodes("a", "b")
-	b.node("c").start()
-	b.wait(backlogEvery)
 	b.proxy.setFault(func(string) bool { return true })
+	b.node("c").start()
 	b.until(backlogTimeout, "c scrapes a target", func() bool {
 		return slices.Contains(slices.Collect(maps.Values(b.findOwners(time.Time{}))), "c")
 	})
