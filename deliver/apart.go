@@ -39,7 +39,7 @@ type apart struct {
 	compact time.Time     // when the log was last written anew
 	retry   time.Time     // when to ask again although nobody answers
 	held    held          // what was read from log and is not settled; run's alone
-	untried chan struct{} // signal: pieces were set apart without a request
+	arrived chan struct{} // signal: pieces were set apart that may be of a suspected series
 	last    chan struct{} // closed when everything is to be asked for once more
 	asked   chan struct{} // closed when that is done
 
@@ -76,6 +76,7 @@ const (
 	rivalLane                // somebody else writes it, too: much of it was out of order
 	noteLane                 // the piece is no piece to send, but a note
 	conflictLane             // it may be in conflict: see conflicts_examine.go
+	suspectLane              // the examination has shown a second writer
 
 	settledLane = noteLane              // what there is of the series up to this piece is settled
 	askedLane   = noteLane | struckLane // the series was sent up to this piece
@@ -83,9 +84,9 @@ const (
 
 func (x *apart) init(e *Endpoint) {
 	x.e, x.dir = e, e.cfg.Dir(e.cfg.Root)+apartSuffix
-	x.of = map[uint64]*mark{}
+	x.of, x.started = map[uint64]*mark{}, time.Now().UnixMilli()
 	x.last, x.asked, x.opened = make(chan struct{}), make(chan struct{}), make(chan struct{})
-	x.untried = make(chan struct{}, 1)
+	x.arrived = make(chan struct{}, 1)
 	x.budget.full = apartBudget
 	x.ctx, x.stop = context.WithCancel(context.Background())
 	x.beginLastRound = sync.OnceFunc(func() { close(x.last) })
@@ -108,8 +109,8 @@ func (x *apart) divertTried(p []Piece, tried bool) (others []Piece) {
 	x.diverting.RLock()
 	defer x.diverting.RUnlock()
 	mine, others := x.divide(p, tried)
-	if x.keep(mine); len(mine) > 0 && !tried && x.mayHaveSuspects() {
-		signal(x.untried)
+	if x.keep(mine); len(mine) > 0 && x.mayHaveSuspects() {
+		signal(x.arrived)
 	}
 	return others
 }
@@ -130,7 +131,7 @@ func (x *apart) run() {
 				x.forget(now)
 			}
 			x.read() // notes would count as waiting items until they are read
-		case <-x.untried:
+		case <-x.arrived:
 			if x.resolveConflicts(ctx) {
 				x.ask(ctx, time.Now())
 			}
@@ -148,12 +149,13 @@ func (x *apart) run() {
 }
 
 // resolveConflicts settles the waiting pieces of series with a second writer, as far as that is
-// possible without the budget. It reports whether it has sent any.
+// possible without the budget. It reports whether some series may be due now.
 func (x *apart) resolveConflicts(ctx context.Context) bool {
 	for x.read(); x.evictConflicts(); {
 		x.read()
 	}
-	return x.examineConflicts(ctx)
+	examined := x.examineConflicts(ctx)
+	return x.probeSuspects(ctx) || examined
 }
 
 // maintain syncs the log from its creation until ctx is done.

@@ -30,11 +30,12 @@ type conflicts struct {
 	probeLimiter   *rate.Limiter // of rejected probes
 	canaryLimiter  *rate.Limiter // of requests with canaries, which is about one per group
 	examineLimiter *rate.Limiter // of the search for single series in the side queue
+	seriesLimiter  *rate.Limiter // of the probes of single series
 }
 
 func (c *conflicts) init() {
 	c.probeLimiter, c.canaryLimiter = rate.NewLimiter(10, 50), rate.NewLimiter(100, 5000)
-	c.examineLimiter = rate.NewLimiter(examineRate, examineBurst)
+	c.examineLimiter, c.seriesLimiter = rate.NewLimiter(examineRate, examineBurst), rate.NewLimiter(probeRate, probeBurst)
 }
 
 // A conflict is the state of one group.

@@ -12,6 +12,9 @@ import (
 //	unexamined ─┬─ accepted alone or with others ──► sent like any series that is set apart
 //	            └─ rejected alone ──► suspected ──► untried pieces: one request for each scrape
 //
+// The series in such a request lose their pieces together. That is only done for pieces that are
+// older than the series' last rejection alone.
+//
 // A suspected series without untried pieces returns to its lane (conflicts_series.go).
 
 // The limit of requests for that search. A series in conflict takes one to five of them, once.
@@ -19,6 +22,10 @@ const (
 	examineRate  = 100 // per second
 	examineBurst = 20_000
 )
+
+// maxUntried is the number of pieces that may remain untried after an examination. They have
+// arrived meanwhile, and so would others during the next one.
+const maxUntried = 3
 
 // examineConflicts searches until no piece is left to examine. It reports whether there were any.
 func (x *apart) examineConflicts(ctx context.Context) (found bool) {
@@ -36,15 +43,24 @@ func (x *apart) examineConflicts(ctx context.Context) (found bool) {
 			first := round % len(suspected)
 			s.catchUp(slices.Concat(suspected[first:], suspected[:first]))
 		}
-		x.e.giveUp(s)
-		x.settleExamined(p, s, time.Now())
-		x.held.drop(p)
-		x.giveBack(p, append(s.left, s.failing...))
+		x.finishExamination(p, s, suspected...)
 		if found = true; len(s.left) > 0 {
 			break
 		}
 	}
 	return found
+}
+
+// finishExamination applies the result of s for p, which has the oldest pieces of some series.
+// Those in walked were not rejected alone.
+func (x *apart) finishExamination(p []Piece, s *search, walked ...Piece) {
+	if len(p) == 0 {
+		return
+	}
+	x.e.giveUp(s)
+	x.settleExamined(p, s, seriesOf(walked), time.Now())
+	x.held.drop(p)
+	x.giveBack(p, append(s.left, s.failing...))
 }
 
 // requestExamination marks the series of p that are set apart as possibly in conflict.
@@ -63,11 +79,17 @@ func (x *marks) listUntried(h held, limit int) (unexamined, suspected []Piece) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for series, p := range h.of {
-		switch c := x.of[series].conflict; {
+		m := x.of[series]
+		switch c := &m.conflict; {
 		case c.unexamined:
 			unexamined = append(unexamined, p[0])
-		case c.suspected && c.untried:
+		case !c.suspected || !c.untried:
+		case p[0].Time <= c.rejected:
 			suspected = append(suspected, p[0])
+		case c.walked && m.waiting <= maxUntried:
+			c.untried, c.walked = false, false
+		default:
+			unexamined = append(unexamined, p[0])
 		}
 	}
 	sortBySeries(unexamined)
@@ -75,24 +97,28 @@ func (x *marks) listUntried(h held, limit int) (unexamined, suspected []Piece) {
 	return unexamined[:min(limit, len(unexamined))], suspected[:min(limit, len(suspected))]
 }
 
-// settleExamined records the result of the search s for p, which has one piece of each series.
-func (x *marks) settleExamined(p []Piece, s *search, now time.Time) {
+// settleExamined updates the marks for finishExamination.
+func (x *marks) settleExamined(p []Piece, s *search, walked map[uint64]bool, now time.Time) {
 	x.settle(p, s, now)
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	for _, r := range s.refused {
+		for _, q := range r.pieces {
+			m, ends := x.of[q.Series], s.ends[q.Series]
+			c := &m.conflict
+			switch mayBeOwn := len(ends) > 0 && slices.Max(ends) > q.Time || q.Time < x.started && !c.suspected; {
+			case !r.answer.Conflict:
+				c.unexamined, c.suspected = false, false
+			case mayBeOwn: // this node's own request may be the cause of the rejection
+				m.ends = ends
+			case !walked[q.Series]:
+				c.unexamined, c.suspected, c.rejected, x.suspects = false, true, now.UnixMilli(), true
+			}
+			c.walked = c.untried && m.waiting > 0
+		}
+	}
 	for series := range seriesOf(append(s.good, s.failing)...) {
 		m := x.of[series]
 		m.conflict, m.next = seriesConflict{}, now
-	}
-	for _, r := range s.refused {
-		for _, q := range r.pieces {
-			// Before its last end, this node's own request may be the cause of the rejection.
-			if m := x.of[q.Series]; !r.answer.Conflict || len(s.ends[q.Series]) == 0 || slices.Max(s.ends[q.Series]) <= q.Time {
-				m.conflict.unexamined, m.conflict.suspected = false, r.answer.Conflict
-				x.suspects = x.suspects || r.answer.Conflict
-			} else {
-				m.ends = s.ends[q.Series]
-			}
-		}
 	}
 }

@@ -8,18 +8,21 @@ import (
 
 // Single series of a group may have a second writer too. They are set apart like other rejected
 // series, where their new samples would wait behind the rejected ones. So a lane first tries the
-// new samples of all such series in one request. If that is rejected, they are set apart as usual.
-// If it is accepted, the conflict has ended, and the samples that still wait are obsolete. If the
-// receiver stores the valid part of a rejected request, nothing needs to wait.
+// new samples of all such series in one request. If that is rejected, they are set apart and probed
+// (conflicts_probe.go). If it is accepted, the conflict has ended, and the samples that still wait
+// are obsolete. If the receiver stores the valid part of a rejected request, nothing needs to wait.
 //
-// Invariant: only samples that were in a rejected request become obsolete.
+// Invariant: only samples that were in a rejected request become obsolete, or up to maxUntried.
 
 // A seriesConflict is the state of a series that was rejected because of a second writer.
 type seriesConflict struct {
 	unexamined bool // the series was in a request that was rejected with a conflict
 	suspected  bool
 	untried    bool  // a waiting piece has not been in any request
+	walked     bool  // some of the untried pieces were rejected, and others still wait
 	obsolete   int64 // the receiver has a newer piece than those up to this time
+	since      int64 // when a new piece was first rejected with those of other suspects, Unix ms
+	rejected   int64 // when a piece was last rejected alone, Unix ms
 }
 
 // trySuspectedSeries sends the new samples of series that are set apart because of a conflict.
@@ -43,6 +46,9 @@ func (e *Endpoint) trySuspectedSeries(ctx context.Context, b batch, j job) (rest
 	case a.Partial:
 		err = e.dropPartlyStored(ctx, fresh, j.forPart(), a)
 	default:
+		if a.Conflict && len(fresh) > 1 {
+			e.apart.earnProbeCredit(fresh, time.Now())
+		}
 		others = append(others, e.apart.divertTried(fresh, a.Conflict)...)
 	}
 	return batch{pieces: others}, true, err

@@ -21,6 +21,9 @@ type marks struct {
 
 	candidates []uint64 // the series that due returns next, in the current round
 	suspects   bool     // some of the series that are set apart may have a second writer
+
+	probeCredit int   // series that probeSuspects may probe
+	started     int64 // Unix ms; an earlier process may have sent older pieces
 }
 
 // A mark is that of one series.
@@ -150,6 +153,8 @@ func (x *marks) inherit(q Piece, lane uint16, ends []int64, now time.Time) {
 		m.behind = steps
 	}
 	m.conflict.unexamined, m.conflict.untried = lane&conflictLane != 0, true
+	m.conflict.suspected = lane&suspectLane != 0
+	x.suspects = x.suspects || m.conflict.suspected
 	if lane&struckLane != 0 {
 		m.strikes, m.last = enoughStrikes(Unnamed), now
 	}
@@ -189,6 +194,9 @@ func (x *marks) laneOf(series uint64) (lane uint16) {
 	}
 	if m.conflict.unexamined || m.conflict.suspected {
 		lane |= conflictLane
+	}
+	if m.conflict.suspected {
+		lane |= suspectLane
 	}
 	return lane
 }

@@ -23,6 +23,8 @@ type contest struct {
 	canary          bool          // the targets have scrape_duration_seconds
 	lead            time.Duration // of the second scraper's timestamps
 	stride          int           // the second writer has only every such series; 0: all
+
+	released func(target, series int) bool // the second writer has left it; nil: none
 }
 
 // listSeries returns the series of a target.
@@ -48,7 +50,7 @@ func (c *contest) scrapeAll(contested func(target int) bool) int64 {
 			if n%5 == 0 || n == c.series {
 				p.V = 2
 			}
-			if c.stride == 0 || n%c.stride == 0 && n < c.series {
+			if (c.stride == 0 || n%c.stride == 0 && n < c.series) && (c.released == nil || !c.released(target, n)) {
 				rival.Points = append(rival.Points, p)
 			}
 		}
@@ -232,6 +234,45 @@ func TestSingleSeriesRecoverAfterASecondFault(t *testing.T) {
 		c.repeat(6, true)
 		return nil
 	})
+}
+
+// first is the number of the scrape from which the released series must be complete.
+func TestReleasedSeriesRecoverWhileOthersStayInConflict(t *testing.T) {
+	f := func(name string, targets, series, scrapes, first int, released func(target, series int) bool) {
+		for _, kind := range []receivers.Kind{receivers.Prometheus, receivers.Mimir} {
+			t.Run(name+"/"+kind.Name, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					c := &contest{targets: targets, series: series, stride: 3, canary: true, lead: time.Millisecond}
+					c.trial = &trial{m: receivers.New(receivers.Config{Kind: kind}), every: 5 * time.Second, rig: newRig(t, nil)}
+					defer c.end()
+					c.useStrictReceiver()
+					c.repeat(scrapes, true)
+					c.released = released
+					for scrape, at := range c.repeat(first+2, true)[first-1:] {
+						absent := 0
+						for target := range targets {
+							for n, lset := range c.listSeries(target) {
+								if released(target, n) && c.m.Written(lset.String(), at) == 0 {
+									absent++
+								}
+							}
+						}
+						if absent > 0 {
+							t.Errorf("%d series lack scrape %d after their conflict", absent, first+scrape)
+						}
+					}
+				})
+			})
+		}
+	}
+	for _, one := range []int{0, 30, 147} {
+		f(fmt.Sprint("only series ", one), 1, 150, 16, 3, func(_, n int) bool { return n == one })
+	}
+	f("one of three", 1, 9, 12, 1, func(_, n int) bool { return n == 3 })
+	for _, scrapes := range []int{6, 12} {
+		f(fmt.Sprint("all but one after ", scrapes), long.Pick(4, 10), 180, scrapes, 2, func(target, n int) bool { return target+n > 0 })
+		f(fmt.Sprint("half after ", scrapes), long.Pick(4, 10), 180, scrapes, 2, func(_, n int) bool { return n%2 == 0 })
+	}
 }
 
 // The request with both series is always rejected, so the recovered one must be found alone.

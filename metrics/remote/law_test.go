@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"math/rand/v2"
 	"net/http"
 	"strings"
 	"testing"
@@ -134,8 +135,9 @@ func TestALateExemplarCostsNoSample(t *testing.T) {
 }
 
 // A tenth of the series is always rejected. After the first minute that costs few requests, and the
-// other series are written once. A rejection that a second writer may have caused costs one more
-// request for each scrape, because it may end at any scrape.
+// other series are written once. A rejection that a second writer may have caused can end at any
+// scrape, for any series. So it costs one more request for each scrape, and one for every second
+// series if the receiver rejects requests whole.
 func TestSeriesThatAreAlwaysRefusedDoNotHoldUpTheOthers(t *testing.T) {
 	const scrapes = 36
 	f := func(cause receivers.Cause, maxRequests int) {
@@ -144,7 +146,11 @@ func TestSeriesThatAreAlwaysRefusedDoNotHoldUpTheOthers(t *testing.T) {
 				r.scrape(4, 600)
 				before, minute := len(r.rcv.seen()), time.Now().UnixMilli()
 				r.scrape(scrapes, 600)
-				if n := len(r.rcv.seen()) - before; n > maxRequests {
+				most := maxRequests
+				if cause == receivers.OutOfOrder && strings.HasSuffix(t.Name(), "/prometheus/1.0") {
+					most += scrapes*60/2 + 60 // the first probe of a series takes two
+				}
+				if n := len(r.rcv.seen()) - before; n > most {
 					t.Errorf("%d requests for %d scrapes", n, scrapes)
 				}
 				r.checkOnlyRejectedSeriesWait()
@@ -214,6 +220,35 @@ func TestNothingIsMissingAfterAnyFaults(t *testing.T) {
 			}
 			r.m.SetFault(receivers.Fault{})
 			r.scrape(10, 60)
+		})
+	}
+}
+
+// Some series are rejected for a while, beside others that always are. The receiver would accept
+// their old samples again afterwards, so nothing after the end of a rejection may be missing.
+func TestNothingIsMissingAfterRejectionsThatEndAtAnyTime(t *testing.T) {
+	for seed := range long.Pick[uint64](1, 10) {
+		each(t, receivers.Config{Refusals: []receivers.Refusal{{Series: everyTenth}}}, func(t *testing.T, r *trial) {
+			t.Logf("seed %d", seed)
+			const length = 8 * time.Minute
+			rnd := rand.New(rand.NewPCG(seed, 1))
+			r.every = 5 * time.Second
+			r.scrape(1, 100)
+			for range 6 {
+				from, first := time.Now().Add(time.Duration(rnd.Int64N(int64(length/2)))), rnd.IntN(90)
+				r.m.Refuse(receivers.Refusal{
+					Series: isOneOf(first, first+2, first+4, first+6), Cause: receivers.OutOfOrder,
+					From: from, Until: from.Add(time.Minute + time.Duration(rnd.Int64N(int64(length/4)))),
+				})
+			}
+			for _, step := range receivers.Script(seed, length) {
+				r.m.SetFault(step.Fault)
+				for end := time.Now().Add(step.For); time.Now().Before(end); {
+					r.scrape(1, 100)
+				}
+			}
+			r.m.SetFault(receivers.Fault{})
+			r.scrape(30, 100)
 		})
 	}
 }

@@ -1,0 +1,151 @@
+package deliver
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+)
+
+// Prometheus rejects a request whole, so one series in conflict hides those that have recovered.
+// The side queue therefore probes suspected series alone, with a request for about every second
+// sample. A limit spares the receiver if many series stay in conflict. Conflicts tend to end
+// together, so all series are probed as soon as one has recovered.
+//
+// A probe begins with the oldest waiting piece, because nothing is lost if that is accepted.
+
+const (
+	probeRate  = 5 // requests per second
+	probeBurst = 100
+
+	// probeDelay is the time for which a new conflict gets no probes, since finding its series has
+	// just taken many requests.
+	probeDelay = 30 * time.Second
+
+	// minProbes is the number of series of a rejected request that are probed with every scrape.
+	minProbes = 3
+
+	// enoughJumps is the number of series that were accepted only with their newest piece, after
+	// which the oldest pieces of the others are not tried.
+	enoughJumps = 3
+)
+
+// probeSuspects probes the series that are due. It reports whether one has recovered.
+func (x *apart) probeSuspects(ctx context.Context) (recovered bool) {
+	if x.e.Failures() > 0 || !x.hasProbeCredit() {
+		return false
+	}
+	s, _ := x.e.newSearch(ctx, &responseStreak{lost: true})
+	s.spend = func() bool {
+		if len(s.good) > 0 {
+			return x.e.conflicts.examineLimiter.Allow()
+		}
+		return x.spendProbeCredit() && x.e.conflicts.seriesLimiter.Allow()
+	}
+	ask, asked := s.ask, 0 // the second request of a probe counts only against the limit
+	s.ask = func(p []Piece) Answer { asked++; return ask(p) }
+	p := s.probeSeries(x.listSuspects(x.held))
+	if second := asked - countSeries(p); second > 0 && len(s.good) == 0 {
+		x.e.conflicts.seriesLimiter.ReserveN(time.Now(), min(second, probeBurst))
+	}
+	x.finishExamination(p, s)
+	return len(s.good) > 0
+}
+
+// probeSeries probes the waiting pieces of each series in turn, and returns those that it has handled.
+func (s *search) probeSeries(list [][]Piece) (handled []Piece) {
+	var newest, older []Piece
+	var conflict Answer
+	jumps := 0
+	for _, p := range list {
+		if last := len(p) - 1; len(s.good) > 0 && (last == 0 || jumps >= enoughJumps) {
+			newest, older = append(newest, p[last]), append(older, p[:last]...)
+		} else if s.stop() || !s.spend() {
+			break
+		} else if a, jumped := s.probe(p); jumped {
+			conflict = a
+			jumps++
+		}
+		handled = append(handled, p...)
+	}
+	s.try(newest)
+	open := seriesOf(s.left, s.failing)
+	left, obsolete := partition(older, func(q Piece) bool { return open[q.Series] })
+	s.refuse(obsolete, conflict)
+	s.left = append(s.left, left...)
+	sortByTime(s.left)
+	return handled
+}
+
+// probe sends the oldest piece of the series p, and after a conflict its newest one. It returns the
+// first response. jumped is true if only the second request was accepted.
+func (s *search) probe(p []Piece) (a Answer, jumped bool) {
+	last := len(p) - 1
+	switch a = s.ask(p[:1]); {
+	case a.Outcome == Failed || a.Outcome == Barred:
+		s.left = append(s.left, p...)
+	case !a.Conflict:
+		s.settle(p[:1], a)
+		s.left = append(s.left, p[1:]...)
+	case last == 0, last == 1 && len(s.good) == 0: // one request stands for two scrapes
+		s.refuse(p, a)
+	default:
+		switch b := s.ask(p[last:]); {
+		case b.Conflict:
+			s.refuse(p, b)
+		case b.Outcome == Taken || b.Outcome == Stored:
+			s.refuse(p[:last], a)
+			s.take(p[last:])
+			return a, true
+		default:
+			s.refuse(p[:1], a)
+			s.left = append(s.left, p[1:]...)
+		}
+	}
+	return a, false
+}
+
+// listSuspects returns the waiting pieces of the suspected series, the least recently rejected first.
+// It leaves out a series for which this node's own request may be the cause of a rejection.
+func (x *marks) listSuspects(h held) (list [][]Piece) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for series, p := range h.of {
+		if m := x.of[series]; m.conflict.suspected && !m.conflict.untried && len(m.ends) == 0 {
+			list = append(list, p)
+		}
+	}
+	slices.SortFunc(list, func(p, q []Piece) int {
+		a, b := p[0].Series, q[0].Series
+		return cmp.Or(cmp.Compare(x.of[a].conflict.rejected, x.of[b].conflict.rejected), cmp.Compare(a, b))
+	})
+	return list
+}
+
+// earnProbeCredit allows probes for p, which was rejected with a conflict.
+func (x *marks) earnProbeCredit(p []Piece, now time.Time) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	n := 0
+	for _, q := range p {
+		c := &x.markLocked(q.Series).conflict
+		if c.since = cmp.Or(c.since, now.UnixMilli()); now.Sub(time.UnixMilli(c.since)) >= probeDelay {
+			n++
+		}
+	}
+	x.probeCredit = min(probeBurst, x.probeCredit+max((n+1)/2, min(n, minProbes)))
+}
+
+func (x *marks) hasProbeCredit() bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.probeCredit > 0
+}
+
+func (x *marks) spendProbeCredit() bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	had := x.probeCredit > 0
+	x.probeCredit = max(0, x.probeCredit-1)
+	return had
+}
