@@ -102,7 +102,7 @@ func (x *marks) markLocked(series uint64) *mark {
 // setLocked sets a series apart.
 func (x *marks) setLocked(m *mark, now time.Time) {
 	if !m.apart {
-		m.apart, m.wait, m.next = true, firstAsk, now.Add(firstAsk)
+		m.apart, m.wait, m.next, m.conflict = true, firstAsk, now.Add(firstAsk), seriesConflict{}
 		x.many++
 	}
 }
@@ -147,6 +147,7 @@ func (x *marks) inherit(q Piece, lane uint16, ends []int64, now time.Time) {
 	defer x.mu.Unlock()
 	m := x.markLocked(q.Series)
 	m.waiting++
+	x.setLocked(m, now)
 	// Whoever sent several pieces was sure of what there was before.
 	m.ends, m.unsure = ends, len(ends) == 0 && (m.unsure || lane&unsureLane != 0)
 	if lane&rivalLane != 0 {
@@ -158,7 +159,6 @@ func (x *marks) inherit(q Piece, lane uint16, ends []int64, now time.Time) {
 	if lane&struckLane != 0 {
 		m.strikes, m.last = enoughStrikes(Unnamed), now
 	}
-	x.setLocked(m, now)
 }
 
 // divide returns the pieces of p whose series are set apart, and which wait from now
@@ -322,7 +322,8 @@ func (x *marks) settle(p []Piece, s *search, now time.Time) {
 			m.ends = nil
 		}
 		if good[series] {
-			m.unsure, m.behind = false, 0
+			// A new piece must not pass the waiting ones any more, since these are acceptable too.
+			m.unsure, m.behind, m.conflict = false, 0, seriesConflict{obsolete: m.conflict.obsolete}
 		}
 		switch {
 		case good[series] && m.waiting == 0:
