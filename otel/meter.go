@@ -66,6 +66,7 @@ func telemetry(c Config) (t component.TelemetrySettings, end func(), err error) 
 		return t, p.end, fmt.Errorf("register metrics: %w", err)
 	}
 	t.MeterProvider = metric.NewMeterProvider(metric.WithReader(reader), metric.WithResource(resource.Empty()), metric.WithView(view(c)))
+	p.to.Store(&p.registered) // the library registers its collector before that is complete
 	return t, p.end, nil
 }
 
@@ -73,12 +74,13 @@ func telemetry(c Config) (t component.TelemetrySettings, end func(), err error) 
 // a registry never lets go of those.
 type passage struct {
 	prometheus.Registerer
-	to atomic.Pointer[prometheus.Collector]
+	registered prometheus.Collector
+	to         atomic.Pointer[prometheus.Collector]
 }
 
-// Register registers the passage, which leads to c.
+// Register registers the passage, which will lead to c.
 func (p *passage) Register(c prometheus.Collector) error {
-	p.to.Store(&c)
+	p.registered = c
 	return p.Registerer.Register(p)
 }
 
