@@ -85,11 +85,11 @@ func TestTargetThatOutgrowsTheMemoryFailsAloneAndRecovers(t *testing.T) {
 				r.pool.SetTargets(targets("a:80", "other:80"))
 				r.waitForError("a", 1)
 				grows.set(page)
-				needs := regexp.MustCompile(`^not enough memory: it needs about (\d+) MiB, and this node has \d+ .iB free$`)
+				needs := regexp.MustCompile(`^not enough memory: it needs about (\d+) ([KM])iB, and this node has \d+ .iB free$`)
 				err := r.waitForError("a", 1)
 				if m := needs.FindStringSubmatch(err); m == nil {
 					t.Errorf("the error is %q", err)
-				} else if n, _ := strconv.Atoi(m[1]); n < leastMiB {
+				} else if n, _ := strconv.Atoi(m[1]); n*map[string]int{"K": 1 << 10, "M": mib}[m[2]] < leastMiB*mib {
 					t.Errorf("%s; want at least %d MiB", err, leastMiB)
 				}
 				before := grows.requests.Load()
@@ -111,7 +111,7 @@ func TestTargetThatOutgrowsTheMemoryFailsAloneAndRecovers(t *testing.T) {
 	f("empty lines", "", bytes.Repeat([]byte{'\n'}, 200_000), 18)
 	if !testing.Short() {
 		f("announced body", "", long, 12)
-		f("chunked body", "chunked", long, 10)
+		f("chunked body", "chunked", long, 8) // its end is not known
 		f("compressed body", "gzip", long, 12)
 	}
 }
