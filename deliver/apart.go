@@ -216,6 +216,11 @@ func (x *apart) askFor(ctx context.Context, series int, now time.Time) error {
 	x.settle(p, s, time.Now())
 	x.held.drop(p)
 	x.giveBack(p, append(s.left, s.failing...))
+	for _, r := range s.refused {
+		if r.answer.Conflict { // the budget alone cannot keep up with its new pieces
+			x.requestExamination(r.pieces)
+		}
+	}
 	if err == nil && len(s.left)+len(s.failing)+len(s.refused) > 0 {
 		return errSomeLeft
 	}

@@ -106,13 +106,14 @@ func (x *marks) settleExamined(p []Piece, s *search, walked map[uint64]bool, now
 		for _, q := range r.pieces {
 			m, ends := x.of[q.Series], s.ends[q.Series]
 			c := &m.conflict
-			switch mayBeOwn := len(ends) > 0 && slices.Max(ends) > q.Time || q.Time < x.started && !c.suspected; {
+			isInherited := q.Time < x.started && !c.suspected && m.behind < steps
+			switch mayBeOwn := r.answer.Blame == OutOfOrder && (isInherited || len(ends) > 0 && slices.Max(ends) > q.Time); {
 			case !r.answer.Conflict:
 				c.unexamined, c.suspected = false, false
 			case mayBeOwn: // this node's own request may be the cause of the rejection
 				m.ends = ends
 			case !walked[q.Series]:
-				c.unexamined, c.suspected, c.rejected, x.suspects = false, true, now.UnixMilli(), true
+				c.unexamined, c.suspected, c.rejected, x.suspects = false, true, s.now, true
 			}
 			c.walked = c.untried && m.waiting > 0
 		}
@@ -120,5 +121,8 @@ func (x *marks) settleExamined(p []Piece, s *search, walked map[uint64]bool, now
 	for series := range seriesOf(append(s.good, s.failing)...) {
 		m := x.of[series]
 		m.conflict, m.next = seriesConflict{}, now
+	}
+	for series := range seriesOf(s.good...) {
+		x.of[series].strikes = 0 // its other pieces need no budget
 	}
 }
