@@ -31,11 +31,13 @@ type conflicts struct {
 	canaryLimiter  *rate.Limiter // of requests with canaries, which is about one per group
 	examineLimiter *rate.Limiter // of the search for single series in the side queue
 	seriesLimiter  *rate.Limiter // of the probes of single series
+	steadyLimiter  *rate.Limiter // of those probes while seriesLimiter allows none
 }
 
 func (c *conflicts) init() {
 	c.probeLimiter, c.canaryLimiter = rate.NewLimiter(10, 50), rate.NewLimiter(100, 5000)
 	c.examineLimiter, c.seriesLimiter = rate.NewLimiter(examineRate, examineBurst), rate.NewLimiter(probeRate, probeBurst)
+	c.steadyLimiter = rate.NewLimiter(steadyRate, steadyBurst)
 }
 
 // A conflict is the state of one group.

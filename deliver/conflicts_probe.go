@@ -18,6 +18,11 @@ const (
 	probeRate  = 5 // requests per second
 	probeBurst = 100
 
+	// Some probes continue after a burst, so that the recovery of many series is never overlooked.
+	// Each may take two requests of probeRate.
+	steadyRate  = 2 // probes per second
+	steadyBurst = 6
+
 	// probeDelay is the time for which a new conflict gets no probes, since finding its series has
 	// just taken many requests.
 	probeDelay = 30 * time.Second
@@ -36,17 +41,24 @@ func (x *apart) probeSuspects(ctx context.Context) (recovered bool) {
 		return false
 	}
 	s, _ := x.e.newSearch(ctx, &responseStreak{lost: true})
+	limiter, paid := x.e.conflicts.seriesLimiter, 0
 	s.spend = func() bool {
-		if len(s.good) > 0 {
+		switch {
+		case len(s.good) > 0:
 			return x.e.conflicts.examineLimiter.Allow()
+		case !x.spendProbeCredit():
+			return false
+		case limiter.Allow():
+			paid++
+			return true
 		}
-		return x.spendProbeCredit() && x.e.conflicts.seriesLimiter.Allow()
+		return x.e.conflicts.steadyLimiter.Allow()
 	}
-	ask, asked := s.ask, 0 // the second request of a probe counts only against the limit
+	ask, asked := s.ask, 0
 	s.ask = func(p []Piece) Answer { asked++; return ask(p) }
 	p := s.probeSeries(x.listSuspects(x.held))
-	if second := asked - countSeries(p); second > 0 && len(s.good) == 0 {
-		x.e.conflicts.seriesLimiter.ReserveN(time.Now(), min(second, probeBurst))
+	if asked > paid && len(s.good) == 0 { // later probes make up for these requests
+		limiter.ReserveN(time.Now(), min(asked-paid, probeBurst))
 	}
 	x.finishExamination(p, s)
 	return len(s.good) > 0

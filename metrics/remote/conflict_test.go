@@ -269,7 +269,7 @@ func TestReleasedSeriesRecoverWhileOthersStayInConflict(t *testing.T) {
 		f(fmt.Sprint("only series ", one), 1, 150, 16, 3, func(_, n int) bool { return n == one })
 	}
 	f("one of three", 1, 9, 12, 1, func(_, n int) bool { return n == 3 })
-	for _, scrapes := range []int{6, 12} {
+	for _, scrapes := range []int{6, 8, 9, 12} {
 		f(fmt.Sprint("all but one after ", scrapes), long.Pick(4, 10), 180, scrapes, 2, func(target, n int) bool { return target+n > 0 })
 		f(fmt.Sprint("half after ", scrapes), long.Pick(4, 10), 180, scrapes, 2, func(_, n int) bool { return n%2 == 0 })
 	}
