@@ -15,7 +15,7 @@ var (
 		"Requests, scrapes and new series that were rejected for lack of memory.", []string{"component_path", "component_id", "kind"}, nil)
 )
 
-// A memoryCollector reports the memory budget, and the components that have rejected something.
+// A memoryCollector reports the memory budget, and the rejections of the components that use it.
 type memoryCollector struct{ p *Pipeline }
 
 // Describe implements prometheus.Collector.
@@ -35,11 +35,8 @@ func (c memoryCollector) Collect(ch chan<- prometheus.Metric) {
 		if n.inst == nil {
 			continue
 		}
-		r := n.inst.memory.LoadRejections()
-		for kind, count := range map[string]int64{"request": r.Requests, "scrape": r.Scrapes, "series": r.Series} {
-			if count > 0 {
-				ch <- prometheus.MustNewConstMetric(memoryRejections, prometheus.CounterValue, float64(count), componentPath(n.id), localID(n.id), kind)
-			}
+		for kind, count := range n.inst.memory.CountRejections {
+			ch <- prometheus.MustNewConstMetric(memoryRejections, prometheus.CounterValue, float64(count), componentPath(n.id), localID(n.id), kind)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -44,6 +45,7 @@ func IsTooLarge(err error) bool {
 // concurrent use. A nil Account admits everything.
 type Account struct {
 	budget *Budget
+	used   [forState + 1]atomic.Bool // by use
 
 	mu         sync.Mutex
 	rejections Rejections
@@ -83,6 +85,24 @@ func (a *Account) LoadRejections() Rejections {
 	return a.rejections
 }
 
+// CountRejections yields the number of rejections of each kind that the component can have. A
+// counter that begins at 0 shows its first increase.
+func (a *Account) CountRejections(yield func(kind string, count int64) bool) {
+	r := a.LoadRejections()
+	kinds := [...]string{forRequest: "request", forScrape: "scrape", forState: "series"}
+	for u, count := range [...]int64{forRequest: r.Requests, forScrape: r.Scrapes, forState: r.Series} {
+		if a != nil && (count > 0 || a.used[u].Load()) && !yield(kinds[u], count) {
+			return
+		}
+	}
+}
+
+func (a *Account) noteUse(u use) {
+	if a != nil && !a.used[u].Load() {
+		a.used[u].Store(true)
+	}
+}
+
 func (a *Account) noteRejection(counter *int64, what string, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -103,6 +123,7 @@ func (a *Account) NoteFailedScrape(target string, err error) {
 
 // AdmitSeries charges a new series or trace, and counts a rejection.
 func (a *Account) AdmitSeries(bytes int) error {
+	a.noteUse(forState)
 	err := a.Charge(bytes)
 	if err != nil {
 		a.noteRejection(&a.rejections.Series, "new series are rejected", err)
@@ -134,10 +155,15 @@ type Reservation struct {
 }
 
 // ReserveForRequest returns an empty Reservation, which counts its rejections.
-func (a *Account) ReserveForRequest() Reservation { return Reservation{account: a, use: forRequest} }
+func (a *Account) ReserveForRequest() Reservation { return a.reserve(forRequest) }
 
 // ReserveForScrape returns an empty Reservation. Its user calls NoteFailedScrape.
-func (a *Account) ReserveForScrape() Reservation { return Reservation{account: a, use: forScrape} }
+func (a *Account) ReserveForScrape() Reservation { return a.reserve(forScrape) }
+
+func (a *Account) reserve(u use) Reservation {
+	a.noteUse(u)
+	return Reservation{account: a, use: u}
+}
 
 // Grow adds bytes, or returns an *Error.
 func (r *Reservation) Grow(bytes int) error {
