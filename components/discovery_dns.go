@@ -6,13 +6,14 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/prometheus/common/model"
 	sd "github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/discovery/dns"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
+
+	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
 // dnsSDArguments are the arguments of discovery.dns: a target for each record.
@@ -76,7 +77,7 @@ type recordFinder struct {
 // Run runs the discoverer until ctx is done.
 func (f *recordFinder) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
 	found := make(chan []*targetgroup.Group)
-	var wg sync.WaitGroup
+	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	wg.Go(func() { f.Discoverer.Run(ctx, found) })
 	for {

@@ -6,12 +6,12 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/kube"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -138,7 +138,7 @@ func pluralOf(role string) string {
 
 // Run follows the discoverer, and looks at its access, until ctx is done.
 func (k *kubernetesFinder) Run(ctx context.Context) error {
-	var wg sync.WaitGroup
+	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	wg.Go(func() { k.watchAccess(ctx) })
 	return k.finder.Run(ctx)

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync"
 	"time"
 
 	"github.com/grafana/alloy/syntax/alloytypes"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/local"
 	textfile "github.com/divvy-collector/divvy/local/text"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -104,7 +104,7 @@ func (f *localFile) Run(ctx context.Context) error {
 func (f *localFile) watch(ctx context.Context, a localFileArguments, changed <-chan struct{}) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var wg sync.WaitGroup
+	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	wg.Go(func() {
 		defer cancel()

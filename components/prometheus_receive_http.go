@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"sync"
 	"time"
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/listen"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/metrics/receive"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -91,6 +91,7 @@ func newReceiveHTTP(env component.Env, a receiveArguments) (component.Instance[r
 	if r.server, err = listen.New(env.Log, a.server(), m, mux); err != nil {
 		return nil, err
 	}
+	r.server.Memory = env.Memory
 	r.warn(a)
 	return r, nil
 }
@@ -130,7 +131,7 @@ func (r *receiveHTTP) Update(a receiveArguments) error {
 // Run serves; the receiver outlives the last request.
 func (r *receiveHTTP) Run(ctx context.Context) error {
 	beside, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	var wg sync.WaitGroup
+	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	defer cancel()
 	wg.Go(func() { r.receiver.Run(beside) })

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/queue"
 )
 
@@ -116,8 +117,8 @@ func (x *apart) divertTried(p []Piece, tried bool) (others []Piece) {
 }
 
 // run sends the waiting pieces until stop or beginLastRound is called.
-func (x *apart) run() {
-	ctx := x.ctx
+func (x *apart) run(s *supervise.Supervisor) {
+	ctx := supervise.NewContext(x.ctx, s)
 	defer close(x.asked)
 	look := time.NewTicker(firstAsk)
 	defer look.Stop()

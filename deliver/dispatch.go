@@ -3,9 +3,9 @@ package deliver
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/queue"
 )
 
@@ -81,7 +81,7 @@ func (e *Endpoint) acknowledge(list []queuedRecord, exported bool) {
 // runLanes delivers first and the following records with the same number of lanes.
 // It returns the first record with another number.
 func (d *dispatcher) runLanes(ctx context.Context, first queuedRecord) (_ queuedRecord, ok bool) {
-	var senders sync.WaitGroup
+	senders := supervise.NewGroup(ctx)
 	defer senders.Wait()
 	lanes := make([]*lane, first.countLanes())
 	defer func() {

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/queue"
 	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/vfs"
@@ -202,13 +202,13 @@ func (e *Endpoint) Apart() queue.Stats { return e.apart.stats() }
 
 // Run keeps the log and delivers what is in it and what comes, until ctx is done.
 func (e *Endpoint) Run(ctx context.Context) {
-	var wg sync.WaitGroup
+	wg := supervise.NewGroup(ctx)
 	wg.Go(func() { e.log.Run(ctx) })
 	wg.Go(func() { e.apart.maintain(ctx) })
-	wg.Go(func() { e.apart.run() })
+	wg.Go(func() { e.apart.run(supervise.FromContext(ctx)) })
+	defer wg.Wait()
+	defer e.apart.stop()
 	e.runSenders(ctx)
-	e.apart.stop()
-	wg.Wait()
 }
 
 // Close gives the logs back. Run must have returned.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/queue"
 )
 
@@ -53,10 +54,10 @@ func (e *Endpoint) runSenders(ctx context.Context) {
 	for ctx.Err() == nil {
 		sending, cancel := context.WithCancel(ctx)
 		done := make(chan struct{})
-		go func() {
+		supervise.NewGroup(ctx).Go(func() {
 			defer close(done)
 			e.dispatch(sending)
-		}()
+		})
 		var s suspension
 		select {
 		case s = <-e.control.suspensions:

@@ -4,16 +4,16 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
 // Keep runs every endpoint that is wanted, each until it is not wanted any more or
 // ctx is done. It returns when all have returned. At the start, and when an endpoint has
 // returned that is not wanted any more, it calls changed, unless that is nil.
 func Keep[E comparable](ctx context.Context, wanted *cell.Cell[[]E], run func(context.Context, E), changed func()) {
-	var wg sync.WaitGroup
+	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	if changed == nil {
 		changed = func() {}

@@ -26,7 +26,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -35,6 +34,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -164,7 +164,7 @@ func (p *Provider) Run(ctx context.Context) {
 // follow runs d until ctx is done or d is replaced, and has joined it then.
 func (p *Provider) follow(ctx context.Context, d sd.Discoverer, replaced <-chan struct{}) {
 	ctx, cancel := context.WithCancel(ctx)
-	var wg sync.WaitGroup
+	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	defer cancel()
 	updates := make(chan []*targetgroup.Group)

@@ -7,10 +7,10 @@
 //	                                 └► deliver ─► Door ─► exporter
 //
 // A Runner has one component. Its configuration is a Blueprint, which may be replaced:
-// a component that others send to goes on until the new one has started. So does the
-// receiver of OTLP, whose ports the Runner keeps open; another one that listens ends
-// before, since the new one may want its port. Where data go may change without any of
-// that: an Outlet is told of its new targets.
+// a component that others send to goes on until the new one has started. So does a receiver
+// whose factory is otelserver.Overlapping; other receivers stop first. The Runner keeps the
+// sockets open in between. Where data go may change without any of that: an Outlet is told
+// of its new targets.
 //
 // No component holds data that are not on disk, where that can be helped: batches wait in the
 // Store (see Batch), and a Journal has a copy of what a sampler holds.

@@ -1,6 +1,7 @@
 package otel
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
@@ -32,7 +34,8 @@ type Input struct {
 // A Door leads to an Input that may be replaced while data come. Any number of
 // goroutines may use it.
 type Door struct {
-	name string // of the component behind it
+	name       string                // of the component behind it
+	supervisor *supervise.Supervisor // of that component; nil: the caller's
 
 	mu     sync.Mutex
 	room   *room         // nil: not open yet, or closed for good
@@ -48,6 +51,12 @@ type room struct {
 
 // NewDoor returns a Door that is not open yet.
 func NewDoor(name string) *Door { return &Door{name: name, change: make(chan struct{})} }
+
+// ReportTo has panics behind d reported to s. It must be called before d is used, and returns d.
+func (d *Door) ReportTo(s *supervise.Supervisor) *Door {
+	d.supervisor = s
+	return d
+}
 
 // Open lets in to in from now on. It returns when nobody is with the Input before.
 func (d *Door) Open(in Input) { d.set(&room{Input: in}, false) }
@@ -166,8 +175,10 @@ func through[D any, F ~func(context.Context, D) error](ctx context.Context, d *D
 	}
 	defer func() {
 		// The caller may be a goroutine of a library, such as that of a gRPC request.
-		if why := recover(); why != nil {
-			err = consumererror.NewPermanent(fmt.Errorf("%s: the data has caused a panic: %v", d.name, why))
+		if value := recover(); value != nil {
+			p := supervise.NewPanic(value)
+			cmp.Or(d.supervisor, supervise.FromContext(ctx)).Report(p)
+			err = consumererror.NewPermanent(fmt.Errorf("%s: the data has caused a panic: %s", d.name, p.Value))
 		}
 	}()
 	if !r.usesReceived {

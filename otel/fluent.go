@@ -3,14 +3,11 @@ package otel
 import (
 	"context"
 	"errors"
-	"io"
 	"net"
 	"strings"
-	"sync"
 	"time"
 
 	"go.opentelemetry.io/collector/component"
-	"go.opentelemetry.io/collector/config/confignet"
 	"go.opentelemetry.io/collector/consumer"
 	"go.opentelemetry.io/collector/consumer/consumererror"
 	"go.opentelemetry.io/collector/pdata/plog"
@@ -18,18 +15,16 @@ import (
 	"go.opentelemetry.io/collector/receiver/receiverhelper"
 	"go.opentelemetry.io/otel/metric"
 	"go.uber.org/zap"
-	"golang.org/x/net/netutil"
 	"golang.org/x/time/rate"
 
 	"github.com/divvy-collector/divvy/internal/fluent"
-	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/listener"
+	"github.com/divvy-collector/divvy/internal/otelserver"
 )
 
 const (
-	maxFluentConnections = 10_000
 	fluentMessageTimeout = 5 * time.Minute // from the first byte to the last
-	fluentRetryEvery     = 250 * time.Millisecond
-	fluentMinFree        = 1 << 20 // bytes of the memory budget before a message is read
+	fluentMinFree        = 1 << 20         // bytes of the memory budget before a message is read
 )
 
 type fluentConfig struct {
@@ -50,12 +45,10 @@ type fluentReceiver struct {
 	log      *zap.Logger
 	logLimit rate.Sometimes
 	report   *receiverhelper.ObsReport
-	memory   *memory.Account
 
 	opened, closed, parsed, failures, records metric.Int64UpDownCounter
 
-	stop    context.CancelFunc
-	running sync.WaitGroup
+	otelserver.Servers
 }
 
 func newFluentReceiver(_ context.Context, s receiver.Settings, cfg component.Config, next consumer.Logs) (receiver.Logs, error) {
@@ -69,83 +62,45 @@ func newFluentReceiver(_ context.Context, s receiver.Settings, cfg component.Con
 		endpoint: cfg.(*fluentConfig).Endpoint, next: next, log: s.Logger, logLimit: rate.Sometimes{Interval: time.Minute}, report: report,
 		opened: counter("opened_connections", "Connections that were opened."), closed: counter("closed_connections", "Connections that were closed."),
 		parsed: counter("events_parsed", "Messages that were decoded."), failures: counter("parse_failures", "Messages that were rejected."),
-		records: counter("records_generated", "Log records in the decoded messages."), stop: func() {},
+		records: counter("records_generated", "Log records in the decoded messages."),
 	}
+	r.Telemetry = s.TelemetrySettings
 	return r, err
 }
 
 // Start listens for connections and, unless the endpoint is a path, for heartbeats.
 func (r *fluentReceiver) Start(ctx context.Context, h component.Host) error {
-	ctx, r.stop = context.WithCancel(ctx)
-	r.memory = h.(host).memory
-	addr := confignet.AddrConfig{Transport: confignet.TransportTypeTCP, Endpoint: r.endpoint}
+	r.Servers.Start(ctx, h)
 	if path, isUnix := strings.CutPrefix(r.endpoint, "unix://"); isUnix || strings.HasPrefix(path, "/") {
-		addr = confignet.AddrConfig{Transport: confignet.TransportTypeUnix, Endpoint: path}
+		return r.ServeConnections(listener.Address{Network: "unix", Address: path}, nil, r.serveConnection)
 	}
-	listener, err := h.(host).ports.listen(ctx, addr)
-	if err != nil {
+	if err := r.ServeConnections(listener.Address{Network: "tcp", Address: r.endpoint}, nil, r.serveConnection); err != nil {
 		return err
 	}
-	r.running.Go(func() { r.acceptConnections(ctx, netutil.LimitListener(listener, maxFluentConnections)) })
-	if addr.Transport == confignet.TransportTypeUnix {
-		return nil
-	}
-	heartbeats, err := net.ListenPacket("udp", r.endpoint)
-	if err == nil {
-		r.running.Go(func() { echoHeartbeats(ctx, heartbeats) })
-	}
-	return err
+	return r.ServePackets(listener.PacketConfig{Address: listener.Address{Network: "udp", Address: r.endpoint}}, echoHeartbeat)
 }
 
-// Shutdown closes all connections.
-func (r *fluentReceiver) Shutdown(context.Context) error {
-	r.stop()
-	r.running.Wait()
-	return nil
-}
-
-// closeWith closes c when ctx is done, or when the result is called.
-func closeWith(ctx context.Context, c io.Closer) (closeNow func()) {
-	stop := context.AfterFunc(ctx, func() { c.Close() })
-	return func() {
-		stop()
-		c.Close()
+func echoHeartbeat(socket net.PacketConn, data []byte, from net.Addr) {
+	if len(data) > 0 {
+		_, _ = socket.WriteTo(data[:1], from) // the sender repeats it
 	}
 }
 
-func echoHeartbeats(ctx context.Context, conn net.PacketConn) {
-	defer closeWith(ctx, conn)()
-	for b := make([]byte, 1); ctx.Err() == nil; {
-		if n, from, err := conn.ReadFrom(b); err == nil && n > 0 {
-			_, _ = conn.WriteTo(b, from) // the sender repeats it
-		}
-	}
-}
-
-func (r *fluentReceiver) acceptConnections(ctx context.Context, listener net.Listener) {
-	defer closeWith(ctx, listener)()
-	for {
-		conn, err := listener.Accept()
-		if err != nil { // the port retries other errors than its end
-			return
-		}
-		r.running.Go(func() {
-			defer closeWith(ctx, conn)()
-			r.opened.Add(ctx, 1)
-			defer r.closed.Add(ctx, 1)
-			for in := fluent.NewReader(conn); in.WaitForMessage() == nil && r.serveMessage(ctx, conn, in) == nil; {
-				_ = conn.SetDeadline(time.Time{})
-			}
-		})
+func (r *fluentReceiver) serveConnection(conn net.Conn) {
+	ctx := r.Context()
+	r.opened.Add(ctx, 1)
+	defer r.closed.Add(ctx, 1)
+	for in := fluent.NewReader(conn); in.WaitForMessage() == nil && r.serveMessage(ctx, conn, in) == nil; {
+		_ = conn.SetDeadline(time.Time{})
 	}
 }
 
 // serveMessage reads, forwards and acknowledges one message. An error ends the connection.
 func (r *fluentReceiver) serveMessage(ctx context.Context, conn net.Conn, in *fluent.Reader) error {
 	// The protocol has no response that asks for a retry, so the sender has to wait.
-	reserved := r.memory.ReserveForRequest()
+	reserved := r.Memory().ReserveForRequest()
 	defer reserved.Release()
-	if err := retry(ctx, func() error { return reserved.Grow(fluentMinFree) }); err != nil {
+	if err := reserved.Wait(ctx, fluentMinFree); err != nil {
 		return err
 	}
 	reserved.Release()
@@ -172,16 +127,4 @@ func (r *fluentReceiver) serveMessage(ctx context.Context, conn net.Conn, in *fl
 	}
 	_, err = conn.Write(m.EncodeAck())
 	return err
-}
-
-// retry calls f until it succeeds or ctx is done.
-func retry(ctx context.Context, f func() error) error {
-	for f() != nil {
-		select {
-		case <-time.After(fluentRetryEvery):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"io"
 	"mime"
 	"net/http"
-	"strings"
 
 	"go.opentelemetry.io/collector/receiver/otlpreceiver"
 	"google.golang.org/grpc/codes"
@@ -12,6 +11,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/divvy-collector/divvy/internal/otelserver"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
@@ -46,17 +46,17 @@ func (in *intake) newHandler(signal wire.Signal) http.HandlerFunc {
 			http.Error(w, "415 unsupported media type, supported: [application/json, application/x-protobuf]", http.StatusUnsupportedMediaType)
 			return
 		}
-		reserved := in.memory.ReserveForRequest()
+		reserved := in.Memory().ReserveForRequest()
 		defer reserved.Release()
 		body, err := reserved.ReadAll(r.Body, r.ContentLength)
 		if err == nil {
 			err = in.consume(r.Context(), encodedRequest{signal: signal, body: body, isJSON: format == typeJSON, report: in.http}, &reserved)
 		} else {
-			err = convertError(err).Err()
+			err = otelserver.ConvertError(err).Err()
 		}
 		if err != nil {
 			s := status.Convert(err)
-			answerHTTP(w, format, statusOf(s), s)
+			answerHTTP(w, format, otelserver.ConvertToHTTP(s), s)
 			return
 		}
 		w.Header().Set("Content-Type", format)
@@ -71,28 +71,6 @@ func typeOf(r *http.Request) string {
 		return t
 	}
 	return ""
-}
-
-// statusOf returns the status of HTTP for one of gRPC, as OTLP has it.
-func statusOf(s *status.Status) int {
-	switch s.Code() {
-	case codes.Canceled, codes.DeadlineExceeded, codes.Aborted, codes.OutOfRange, codes.Unavailable, codes.DataLoss:
-		return http.StatusServiceUnavailable // the sender tries again
-	case codes.ResourceExhausted:
-		if strings.HasPrefix(s.Message(), tooLargePrefix) {
-			return http.StatusRequestEntityTooLarge
-		}
-		return http.StatusTooManyRequests // and after a while here
-	case codes.InvalidArgument:
-		return http.StatusBadRequest
-	case codes.Unauthenticated:
-		return http.StatusUnauthorized
-	case codes.PermissionDenied:
-		return http.StatusForbidden
-	case codes.Unimplemented:
-		return http.StatusNotFound
-	}
-	return http.StatusInternalServerError
 }
 
 // answerHTTP says why a request is refused, in the format that it had.

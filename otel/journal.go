@@ -4,13 +4,13 @@ import (
 	"context"
 	"iter"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/collector/consumer/consumererror"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/queue"
@@ -27,6 +27,10 @@ import (
 //
 // Limitation: spans that the sampler passed on in the seconds before a crash are passed on twice.
 type Journal struct {
+	// Admit may reject new spans, which would stay in memory for the time hold. It is set before
+	// Run, and may be nil.
+	Admit func(d ptrace.Traces, hold time.Duration) error
+
 	cfg  queue.Config
 	door *Door // to those who send
 	next *Door // to the sampler
@@ -46,19 +50,28 @@ func (j *Journal) Door() *Door { return j.door }
 
 // Run takes spans until ctx is done. Then it calls end, which returns once the sampler has
 // passed on all that it had.
-func (j *Journal) Run(ctx context.Context, end func()) error {
+func (j *Journal) Run(ctx context.Context, end func()) (err error) {
 	log := j.open(ctx)
 	if log == nil {
 		j.door.Close()
 		end()
 		return nil
 	}
+	defer func() { err = log.Close() }()
 	in := Input{Traces: func(ctx context.Context, d ptrace.Traces) error { return j.take(ctx, log, d) }}
-	var keeping sync.WaitGroup
+	keeping := supervise.NewGroup(ctx)
+	defer keeping.Wait()
 	keeping.Go(func() { log.Run(ctx) })
 	uncancelled := context.WithoutCancel(ctx)
 	j.replay(uncancelled, log, in)
-	j.door.Open(in)
+	j.door.Open(Input{Traces: func(ctx context.Context, d ptrace.Traces) error {
+		if j.Admit != nil {
+			if err := j.Admit(d, time.Duration(j.hold.Load())); err != nil {
+				return err
+			}
+		}
+		return in.Traces(ctx, d)
+	}})
 	pending := j.forget(ctx, log)
 	j.door.Close()
 	end()
@@ -66,8 +79,7 @@ func (j *Journal) Run(ctx context.Context, end func()) error {
 	for e := range rest(uncancelled, log) {
 		log.Ack(e.Seq)
 	}
-	keeping.Wait()
-	return log.Close()
+	return nil
 }
 
 // open opens the log, again and again while the last process holds it; nil: ctx is done.
@@ -81,7 +93,7 @@ func (j *Journal) open(ctx context.Context) *queue.Log {
 			j.cfg.Log.Error("cannot open the log of spans, trying again", "err", err)
 		}
 		select {
-		case <-time.After(lastRetry):
+		case <-time.After(time.Second):
 		case <-ctx.Done():
 			return nil
 		}

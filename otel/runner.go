@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -14,7 +13,10 @@ import (
 	"go.opentelemetry.io/collector/receiver"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/listener"
 	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/otelserver"
+	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
 // Config is what stays the same while a Runner runs.
@@ -43,7 +45,7 @@ type Runner struct {
 	door   *Door
 
 	telemetry component.TelemetrySettings // set by Run
-	ports     ports
+	sockets   listener.Sockets
 }
 
 // NewRunner returns a Runner that does not run yet.
@@ -57,12 +59,6 @@ func (r *Runner) Door() *Door { return r.door }
 // Replace has another component run. It returns at once.
 func (r *Runner) Replace(b Blueprint) { r.wanted.Set(b) }
 
-// Pauses between attempts to start a component: a port may be free in a moment.
-const (
-	firstRetry = 20 * time.Millisecond
-	lastRetry  = time.Second
-)
-
 // Run runs what is wanted until ctx is done.
 func (r *Runner) Run(ctx context.Context) error {
 	t, end, err := telemetry(r.cfg)
@@ -72,28 +68,31 @@ func (r *Runner) Run(ctx context.Context) error {
 	}
 	r.telemetry = t
 	var now made
-	var ending sync.WaitGroup // of those that were replaced, and still answer
+	ending := supervise.NewGroup(ctx) // of those that were replaced, and still answer
 	defer func() {
+		r.sockets.Retain(nil)
 		r.door.Close()
 		r.end(now)
 		ending.Wait()
 	}()
 	f := r.cfg.Factory()
 	_, listens := f.(receiver.Factory)
-	_, overlaps := f.(overlapping)
+	_, overlaps := f.(otelserver.Overlapping)
 	said := ""
-	for wait := firstRetry; ctx.Err() == nil; {
+	for wait := listener.MinBackoff; ctx.Err() == nil; {
 		b, changed := r.wanted.Get()
+		r.sockets.Retain(func(listener.Address) bool { return true })
 		if listens && !overlaps {
 			r.end(now)
 			now = made{}
 		}
 		next, err := r.begin(ctx, b)
-		if errors.Is(err, errOwnPort) {
+		if errors.Is(err, listener.ErrOwnPort) {
 			r.end(now)
 			now = made{}
 			next, err = r.begin(ctx, b)
 		}
+		r.sockets.Retain(nil)
 		r.cfg.Report(err)
 		var again <-chan time.Time
 		if err == nil {
@@ -103,14 +102,14 @@ func (r *Runner) Run(ctx context.Context) error {
 			} else {
 				r.end(last)
 			}
-			now, wait, said = next, firstRetry, ""
+			now, wait, said = next, listener.MinBackoff, ""
 		} else {
 			if err.Error() != said && ctx.Err() == nil {
 				said = err.Error()
 				r.cfg.Log.Error("cannot start, trying again", "err", err)
 			}
 			again = time.After(wait)
-			wait = min(2*wait, lastRetry)
+			wait = min(2*wait, listener.MaxBackoff)
 		}
 		select {
 		case <-again:
@@ -123,7 +122,7 @@ func (r *Runner) Run(ctx context.Context) error {
 
 // begin starts a component.
 func (r *Runner) begin(ctx context.Context, b Blueprint) (made, error) {
-	h := host{extensions: map[component.ID]component.Component{}, report: r.cfg.Report, ports: &r.ports, memory: r.cfg.Memory}
+	h := host{extensions: map[component.ID]component.Component{}, report: r.cfg.Report, sockets: &r.sockets, memory: r.cfg.Memory}
 	for _, e := range b.Extensions {
 		if err := e.await(ctx); err != nil {
 			return made{}, err
@@ -150,16 +149,19 @@ func (r *Runner) end(m made) {
 	}
 }
 
-// A host lends a component its extensions and ports, and hears how it is.
+// A host gives a component its extensions, sockets and memory, and receives its status.
 type host struct {
 	extensions map[component.ID]component.Component
 	report     func(error)
-	ports      *ports // for an intake
+	sockets    *listener.Sockets
 	memory     *memory.Account
 }
 
 // MemoryAccount implements memory.Provider.
 func (h host) MemoryAccount() *memory.Account { return h.memory }
+
+// Sockets implements otelserver.Host.
+func (h host) Sockets() *listener.Sockets { return h.sockets }
 
 // GetExtensions returns the extensions that the configuration names.
 func (h host) GetExtensions() map[component.ID]component.Component { return h.extensions }

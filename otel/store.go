@@ -11,13 +11,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"go.opentelemetry.io/collector/consumer/consumererror"
-
 	"github.com/prometheus/client_golang/prometheus"
+	"go.opentelemetry.io/collector/consumer/consumererror"
 	"go.opentelemetry.io/collector/pdata/plog"
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -169,9 +169,9 @@ func (s *Store) Door() *Door { return s.door }
 //
 //	open the logs ─► take and deliver … ctx is done ─► take nothing ─► drain ─► close the logs
 func (s *Store) Run(ctx context.Context) error {
-	beginAside, endAside := group()
+	beginAside, endAside := newStoppableGroup(ctx)
 	defer endAside() // last: the others put requests there while they drain
-	begin, end := group()
+	begin, end := newStoppableGroup(ctx)
 	defer end()
 	s.begin = func(b *backlog) {
 		if b.isAside() {
@@ -194,10 +194,11 @@ func (s *Store) Run(ctx context.Context) error {
 	return nil
 }
 
-// group returns what runs functions, and what ends them all and waits for them.
-func group() (begin func(func(context.Context)), end func()) {
-	ctx, cancel := context.WithCancel(context.Background())
-	var wg sync.WaitGroup
+// newStoppableGroup returns a function that starts goroutines, and one that cancels them and waits.
+// They outlive ctx.
+func newStoppableGroup(ctx context.Context) (begin func(func(context.Context)), end func()) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	wg := supervise.NewGroup(ctx)
 	return func(f func(context.Context)) { wg.Go(func() { f(ctx) }) }, func() { cancel(); wg.Wait() }
 }
 

@@ -3,12 +3,10 @@
 package panics
 
 import (
-	"fmt"
 	"log/slog"
 	"net/http"
-	"path"
-	"runtime"
-	"strings"
+
+	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
 // Log returns next, whose panics leave a line in the log. The connection is closed as without it.
@@ -21,28 +19,11 @@ func Log(next http.Handler, log *slog.Logger) http.Handler {
 				return
 			case http.ErrAbortHandler: // it means to
 			default:
-				log.Error("BUG: a request could not be answered; please report this", "method", r.Method, "path", r.URL.Path, "panic", fmt.Sprint(why), "at", place())
+				p := supervise.NewPanic(why)
+				log.Error("BUG: a request could not be answered; please report this", "method", r.Method, "path", r.URL.Path, "panic", p.Value, "at", p.Origin, "stack", p.Stack)
 			}
 			panic(http.ErrAbortHandler)
 		}()
 		next.ServeHTTP(w, r)
 	})
-}
-
-// place returns the function, file and line that panicked. It is called while that is handled.
-func place() string {
-	pcs := make([]uintptr, 64)
-	frames := runtime.CallersFrames(pcs[:runtime.Callers(2, pcs)])
-	for panicked := false; ; {
-		f, more := frames.Next()
-		switch {
-		case f.Function == "runtime.gopanic":
-			panicked = true
-		case panicked && !strings.HasPrefix(f.Function, "runtime."):
-			return fmt.Sprintf("%s (%s:%d)", path.Base(f.Function), path.Base(f.File), f.Line)
-		}
-		if !more {
-			return "unknown"
-		}
-	}
 }

@@ -42,7 +42,7 @@ func TestWorkGrowsWithComponents(t *testing.T) {
 		cost["settle"] = testing.AllocsPerRun(1, func() {
 			for _, n := range p.tree.components() {
 				if n.Name == "test.pass" {
-					n.inst.export(text{"y"})
+					n.inst.export(n.inst.generation, text{"y"})
 				}
 			}
 			p.settle()

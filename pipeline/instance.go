@@ -2,11 +2,11 @@ package pipeline
 
 import (
 	"context"
-	"errors"
 	"path"
 	"path/filepath"
 	"reflect"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/memory"
@@ -22,36 +22,38 @@ import (
 //	     │           │
 //	     └ waits     └ forgotten, if the load fails: nothing to stop
 //
-// An instance that has ended by itself is not started again; the next load
-// makes another one in its place.
+// A component that panics is built and started again: see restart. One that returns from Run is
+// not; the next load makes another instance in its place.
 type instance struct {
-	p        *Pipeline
-	id       string
-	kind     component.Kind
-	registry *registry
-	memory   *memory.Account
-	live     live.Feed // what it says of the data that pass through it
-	flow     live.Flow // how many there were
+	p      *Pipeline
+	id     string
+	kind   component.Kind
+	memory *memory.Account
+	live   live.Feed // what it says of the data that pass through it
+	flow   live.Flow // how many there were
 
 	cancel context.CancelFunc // ends Run; nil before start
 	done   chan struct{}      // closed when Run has returned, and by a stop without a start
 
-	// What follows belongs to Pipeline.mu, except that the holder of
-	// Pipeline.turn reads built, running and args without it.
-	built   bool
-	running component.Running
-	args    any
-	exports any              // nil before the first export
-	problem component.Health // of evaluation; Since is zero if there is none
-	health  component.Health // of Run
+	panicsMu sync.Mutex
+	panics   panicRecord
+
+	// Pipeline.mu guards the following fields. The holder of Pipeline.turn may read generation,
+	// built, running and args without it.
+	generation *generation // nil before the first build
+	built      bool
+	running    component.Running
+	args       any
+	exports    any              // nil before the first export
+	problem    component.Health // of evaluation; Since is zero if there is none
+	health     component.Health // of Run
 }
 
 // newInstance returns an instance for n that is not built.
 func (p *Pipeline) newInstance(n *node) *instance {
 	return &instance{
 		p: p, id: n.id, kind: n.Kind, done: make(chan struct{}), memory: p.cfg.Memory.NewAccount(),
-		registry: newRegistry(p.cfg.Env.Registry, componentPath(n.id), localID(n.id), p.log.With("component", n.id)),
-		health:   component.Health{State: component.Unknown, Message: "not evaluated yet", Since: time.Now()},
+		health: component.Health{State: component.Unknown, Message: "not evaluated yet", Since: time.Now()},
 	}
 }
 
@@ -82,9 +84,18 @@ func (p *Pipeline) alive(n *node) *instance {
 
 // build makes the component.
 func (i *instance) build(args any) error {
-	running, err := i.kind.Build(i.env(), args)
+	i.unregisterMetrics()
+	g := i.newGeneration()
+	i.p.mu.Lock()
+	i.generation = g
+	i.p.mu.Unlock()
+	var running component.Running
+	err := g.supervisor.Call(func() (err error) {
+		running, err = i.kind.Build(i.env(g), args)
+		return err
+	})
 	if err != nil {
-		i.registry.clear()
+		i.unregisterMetrics()
 		return err
 	}
 	i.p.mu.Lock()
@@ -95,15 +106,22 @@ func (i *instance) build(args any) error {
 	return nil
 }
 
-// env is what i is lent.
-func (i *instance) env() component.Env {
+// unregisterMetrics removes the metrics of the component. The caller holds Pipeline.turn.
+func (i *instance) unregisterMetrics() {
+	if i.generation != nil {
+		i.generation.registry.clear()
+	}
+}
+
+// env returns the environment of one generation.
+func (i *instance) env(g *generation) component.Env {
 	env := i.p.cfg.Env
 	env.ID = i.id
 	env.Log = env.Log.With("component", i.id)
 	env.Dir = filepath.Join(env.Dir, filepath.FromSlash(i.id))
-	env.Registry, env.Memory = i.registry, i.memory
+	env.Registry, env.Memory, env.Supervisor = g.registry, i.memory, g.supervisor
 	env.HTTPPath = "/api/v0/component/" + i.id + "/"
-	env.Export = i.export
+	env.Export = func(exports any) { i.export(g, exports) }
 	env.Live, env.Flow = &i.live, &i.flow
 	env.Stamps = i.p.stamps
 	env.Tell = func(node string, note []byte) {
@@ -122,9 +140,13 @@ func (i *instance) env() component.Env {
 // export takes new exports and has what refers to them evaluated again. It is
 // called by components, from any goroutine, also while they are built, and does
 // no more than to take a note: see settle.
-func (i *instance) export(exports any) {
+func (i *instance) export(g *generation, exports any) {
 	p := i.p
 	p.mu.Lock()
+	if g != i.generation {
+		p.mu.Unlock()
+		return
+	}
 	i.exports = exports
 	if _, waits := p.dirty[i]; !waits {
 		p.dirty[i] = time.Now()
@@ -138,7 +160,7 @@ func (i *instance) export(exports any) {
 
 // update replaces the arguments of a component that is built.
 func (i *instance) update(args any) error {
-	if err := i.running.Update(args); err != nil {
+	if err := i.generation.supervisor.Call(func() error { return i.running.Update(args) }); err != nil {
 		return err
 	}
 	i.p.mu.Lock()
@@ -159,17 +181,7 @@ func (i *instance) start() {
 	i.setHealth(component.Healthy, "started")
 	i.p.runs.Go(func() {
 		defer close(i.done)
-		err := i.running.Run(ctx)
-		i.registry.clear()
-		switch {
-		case ctx.Err() != nil && (err == nil || errors.Is(err, context.Canceled)):
-			i.setHealth(component.Exited, "stopped")
-		case err != nil:
-			i.setHealth(component.Exited, "exited: "+err.Error())
-			i.p.log.Error("component exited", "component", i.id, "err", err)
-		default:
-			i.setHealth(component.Exited, "exited")
-		}
+		i.run(ctx)
 	})
 }
 
@@ -177,7 +189,7 @@ func (i *instance) start() {
 func (i *instance) stop() {
 	if i.cancel == nil {
 		i.cancel = func() {}
-		i.registry.clear()
+		i.unregisterMetrics()
 		close(i.done)
 		return
 	}

@@ -6,6 +6,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
+
+	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
 // A labeller registers collectors with all so that their metrics have labels in
@@ -59,12 +61,7 @@ func (c labelled) Describe(ch chan<- *prometheus.Desc) {
 
 // Collect sends the metrics with the additional labels.
 func (c labelled) Collect(ch chan<- prometheus.Metric) {
-	metrics := make(chan prometheus.Metric, 8)
-	go func() {
-		defer close(metrics)
-		c.inner.Collect(metrics)
-	}()
-	for m := range metrics {
+	for m := range supervise.Iterate(c.inner.Collect) {
 		ch <- &labelledMetric{m, c.with.pairs}
 	}
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/internal/redact"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
@@ -177,37 +178,45 @@ func (p *Pipeline) Ready() bool {
 // Told hands a note from another node to the component with the given ID. It is
 // lost if there is none, or none that listens.
 func (p *Pipeline) Told(component, from string, note []byte) {
-	if r, ok := p.runningOf(component); ok {
-		r.Told(from, note)
+	if r, s, ok := p.findRunning(component); ok {
+		_ = s.Call(func() error { r.Told(from, note); return nil })
 	}
 }
 
 // ReceiveBacklog passes a request of another node to the component with the given ID.
 func (p *Pipeline) ReceiveBacklog(ctx context.Context, component string, request []byte) error {
-	r, ok := p.runningOf(component)
+	r, s, ok := p.findRunning(component)
 	if !ok {
 		return fmt.Errorf("there is no component %.100q", component)
 	}
-	return r.ReceiveBacklog(ctx, request)
+	return s.Call(func() error { return r.ReceiveBacklog(ctx, request) })
 }
 
 // Handler returns what the component with the given ID serves, or nil.
 func (p *Pipeline) Handler(id string) http.Handler {
-	if r, ok := p.runningOf(id); ok {
-		return r.Handler()
+	if r, s, ok := p.findRunning(id); ok {
+		if h := r.Handler(); h != nil {
+			return s.Handle(h)
+		}
 	}
 	return nil
 }
 
 // runningOf returns the instance with the given ID, if it is built.
 func (p *Pipeline) runningOf(id string) (component.Running, bool) {
+	r, _, ok := p.findRunning(id)
+	return r, ok
+}
+
+// findRunning is like runningOf, and also returns the supervisor.
+func (p *Pipeline) findRunning(id string) (component.Running, *supervise.Supervisor, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	n := p.tree.byID(id)
 	if n == nil || n.inst == nil || !n.inst.built {
-		return component.Running{}, false
+		return component.Running{}, nil, false
 	}
-	return n.inst.running, true
+	return n.inst.running, n.inst.generation.supervisor, true
 }
 
 // names returns the names of sources in the order in which they are read.

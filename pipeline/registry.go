@@ -6,6 +6,8 @@ import (
 	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
 // A registry is what one component registers its metrics with. Each metric
@@ -19,7 +21,7 @@ type registry struct {
 	log *slog.Logger
 
 	mu  sync.Mutex
-	all map[string]prometheus.Collector // by what they describe
+	all map[string]prometheus.Collector // by their descriptors; nil after clear
 }
 
 func newRegistry(all prometheus.Registerer, path, id string, log *slog.Logger) *registry {
@@ -29,33 +31,33 @@ func newRegistry(all prometheus.Registerer, path, id string, log *slog.Logger) *
 
 // Register registers c and remembers it for clear.
 func (r *registry) Register(c prometheus.Collector) error {
-	if err := r.Registerer.Register(shelter{c, r.log, new(sync.Once)}); err != nil {
-		return err
-	}
+	key := describe(c)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.all[described(c)] = c
-	return nil
+	if r.all == nil {
+		return nil
+	}
+	err := r.Registerer.Register(shelter{c, r.log, new(sync.Once)})
+	if err == nil {
+		r.all[key] = c
+	}
+	return err
 }
 
-// Unregister unregisters c and forgets it, with all that it holds.
+// Unregister unregisters c and forgets it.
 func (r *registry) Unregister(c prometheus.Collector) bool {
+	key := describe(c)
 	r.mu.Lock()
-	delete(r.all, described(c))
-	r.mu.Unlock()
-	return r.Registerer.Unregister(c)
+	defer r.mu.Unlock()
+	delete(r.all, key)
+	return r.all != nil && r.Registerer.Unregister(c)
 }
 
-// described returns the descriptors of c, by which registries know it: whoever
-// adds labels wraps it anew each time.
-func described(c prometheus.Collector) string {
-	ch := make(chan *prometheus.Desc)
-	go func() {
-		defer close(ch)
-		c.Describe(ch)
-	}()
+// describe returns the descriptors of c. They identify it, since each layer that adds labels wraps
+// it anew.
+func describe(c prometheus.Collector) string {
 	var b strings.Builder
-	for d := range ch {
+	for d := range supervise.Iterate(c.Describe) {
 		b.WriteString(d.String())
 	}
 	return b.String()
@@ -70,11 +72,12 @@ func (r *registry) MustRegister(cs ...prometheus.Collector) {
 	}
 }
 
-// clear unregisters everything that was registered.
+// clear unregisters all collectors. Later calls of Register and Unregister have no effect, because
+// the next generation of the component has the same metrics.
 func (r *registry) clear() {
 	r.mu.Lock()
 	all := r.all
-	r.all = map[string]prometheus.Collector{}
+	r.all = nil
 	r.mu.Unlock()
 	for _, c := range all {
 		r.Registerer.Unregister(c)

@@ -427,7 +427,7 @@ func (p *Pipeline) vars(n *node) graph.Vars {
 // discard takes back what the stage has built.
 func (s *stage) discard() {
 	for _, inst := range s.built {
-		inst.registry.clear()
+		inst.unregisterMetrics()
 	}
 }
 

@@ -120,7 +120,7 @@ func (p *Pipeline) instanceState(n *node, s *ComponentState) {
 			s.Health.Since = time.Now()
 		}
 	}
-	s.Health = addRejections(s.Health, i.memory.LoadRejections())
+	s.Health = addRejections(addPanics(s.Health, i.loadPanics()), i.memory.LoadRejections())
 	if !problem.Since.IsZero() && s.Health.State < component.Unhealthy {
 		s.Health = problem
 	}

@@ -9,12 +9,12 @@ import (
 	"maps"
 	"reflect"
 	"slices"
-	"sync"
 	"time"
 
 	monitoringv1alpha1 "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1alpha1"
 	"k8s.io/client-go/rest"
 
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/kube/operator/refs"
 	"github.com/divvy-collector/divvy/kube/operator/translate"
 	"github.com/divvy-collector/divvy/kube/watch"
@@ -73,7 +73,7 @@ func NewAlerts(cfg AlertsConfig) *Alerts {
 
 // Write keeps the Alertmanager up to date until ctx is done. mine is asked before each change.
 func (a *Alerts) Write(ctx context.Context, mine func() bool) error {
-	s, err := openSession(a.cfg.API, a.cfg.Log, watch.Key{Resource: "alertmanagerconfigs", Label: a.cfg.Objects}, a.cfg.Namespaces)
+	s, err := openSession(ctx, a.cfg.API, a.cfg.Log, watch.Key{Resource: "alertmanagerconfigs", Label: a.cfg.Objects}, a.cfg.Namespaces)
 	if err != nil {
 		return err
 	}
@@ -87,7 +87,7 @@ func (a *Alerts) Write(ctx context.Context, mine func() bool) error {
 		}
 	})
 	ctx, cancel := context.WithCancel(ctx)
-	var wg sync.WaitGroup
+	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	defer cancel()
 	wg.Go(func() { book.Run(ctx) })

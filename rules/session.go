@@ -23,11 +23,12 @@ type session struct {
 }
 
 // openSession follows what k means, in namespaces with these labels.
-func openSession(api *rest.Config, log *slog.Logger, k watch.Key, namespaces string) (*session, error) {
+func openSession(ctx context.Context, api *rest.Config, log *slog.Logger, k watch.Key, namespaces string) (*session, error) {
 	set, err := watch.Open(api, log)
 	if err != nil {
 		return nil, fmt.Errorf("connect to Kubernetes: %w", err)
 	}
+	set.Attach(ctx)
 	s := &session{set: set, changed: make(chan struct{}, 1)}
 	if s.all, err = s.follow(k); err == nil && namespaces != "" {
 		s.namespaces, err = s.follow(watch.Key{Resource: "namespaces", Label: namespaces})

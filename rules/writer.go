@@ -45,7 +45,7 @@ func New(cfg Config) *Writer {
 
 // Write keeps the ruler up to date until ctx is done. mine is asked before each change.
 func (w *Writer) Write(ctx context.Context, mine func() bool) error {
-	s, err := openSession(w.cfg.API, w.cfg.Log, watch.Key{Resource: "prometheusrules", Label: w.cfg.Objects}, w.cfg.Namespaces)
+	s, err := openSession(ctx, w.cfg.API, w.cfg.Log, watch.Key{Resource: "prometheusrules", Label: w.cfg.Objects}, w.cfg.Namespaces)
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"sync"
+
+	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
 // Fanout returns a sink that passes everything on to each of sinks. With one
@@ -193,7 +195,7 @@ func (f *fanout) Flush(ctx context.Context) error {
 // Delivered waits for all sinks at the same time.
 func (f *fanout) Delivered(ctx context.Context) error {
 	errs := make([]error, len(f.sinks))
-	var wg sync.WaitGroup
+	var wg supervise.Parallel
 	for i, s := range f.sinks {
 		wg.Go(func() { errs[i] = Delivered(ctx, s) })
 	}

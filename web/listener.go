@@ -15,6 +15,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+
+	"github.com/divvy-collector/divvy/internal/listener"
 )
 
 // A Listener accepts connections from the network and from this process, under
@@ -44,7 +46,12 @@ type access struct {
 // Listen binds addr (host:port, port 0 for a free one) and takes memoryAddr as
 // the address that Dial connects to this listener without a network.
 func Listen(addr, memoryAddr string) (*Listener, error) {
-	public, err := net.Listen("tcp", addr)
+	l := &Listener{memory: newMemoryListener(memoryAddr), addr: memoryAddr}
+	l.access.Store(&access{})
+	// The connections are not charged to the memory budget, because peers must always get through.
+	public, err := new(listener.Sockets).Listen(context.Background(), listener.Config{
+		Address: listener.Address{Network: "tcp", Address: addr}, TLS: func() *tls.Config { return l.access.Load().tls },
+	})
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return nil, fmt.Errorf("listen on %s: the port is in use by another program; "+
 			"stop it, or choose a port with --server.http.listen-addr", addr)
@@ -52,8 +59,7 @@ func Listen(addr, memoryAddr string) (*Listener, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen on %s: %w", addr, err)
 	}
-	l := &Listener{public: public, memory: newMemoryListener(memoryAddr), addr: memoryAddr}
-	l.access.Store(&access{})
+	l.public = public
 	return l, nil
 }
 
@@ -63,11 +69,7 @@ func (l *Listener) Addr() string { return l.public.Addr().String() }
 // Close stops accepting. Connections that are open stay open. It may be called
 // again.
 func (l *Listener) Close() error {
-	err := l.public.Close()
-	if errors.Is(err, net.ErrClosed) {
-		err = nil
-	}
-	return errors.Join(err, l.memory.Close())
+	return errors.Join(l.public.Close(), l.memory.Close())
 }
 
 // Dial connects like net.Dialer.DialContext, and to this listener for its memory
@@ -107,30 +109,6 @@ func (l *Listener) Apply(opts Options) error {
 // renewed under the same name. If one cannot be used it returns an error and
 // changes nothing.
 func (l *Listener) Refresh() error { return l.Apply(l.access.Load().opts) }
-
-// A publicListener speaks TLS on the connections of its Listener while that is
-// set to.
-type publicListener struct{ *Listener }
-
-// Accept returns the next connection from the network.
-func (p publicListener) Accept() (net.Conn, error) {
-	conn, err := p.public.Accept()
-	if err != nil {
-		return nil, err
-	}
-	if cfg := p.access.Load().tls; cfg != nil {
-		// The handshake happens with the first read, in the goroutine of the
-		// connection: a client that is slow at it keeps nobody waiting.
-		return tls.Server(conn, cfg), nil
-	}
-	return conn, nil
-}
-
-// Close stops accepting from the network.
-func (p publicListener) Close() error { return p.public.Close() }
-
-// Addr returns the address that the network reaches.
-func (p publicListener) Addr() net.Addr { return p.public.Addr() }
 
 // authenticate lets requests through to next that need no authentication or
 // have it, and divvy's own scrapes of its components.

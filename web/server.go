@@ -92,7 +92,7 @@ func (s *Server) Run(ctx context.Context) error {
 	// same for the network and for components.
 	ended := make(chan error, 2)
 	var serving sync.WaitGroup
-	serving.Go(func() { ended <- s.http.Serve(publicListener{s.cfg.Listener}) })
+	serving.Go(func() { ended <- s.http.Serve(s.cfg.Listener.public) })
 	serving.Go(func() { ended <- s.http.Serve(s.cfg.Listener.memory) })
 	watched, stop := context.WithCancel(ctx)
 	defer stop()

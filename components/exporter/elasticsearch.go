@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"sync"
 	"time"
 
 	"github.com/grafana/alloy/syntax/alloytypes"
@@ -14,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/config"
 
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -104,7 +104,7 @@ func openElasticsearch(env component.Env, a elasticsearchArguments) (*source, er
 			names.to = []chan *clusterinfo.Response{*indices.ClusterLabelUpdates(), *shards.ClusterLabelUpdates()}
 			_ = info.RegisterConsumer(&names) // the only one
 		}
-		var asking sync.WaitGroup
+		asking := supervise.NewGroup(ctx)
 		asking.Go(func() {
 			_ = info.Run(ctx) // until the server has answered, or for ten seconds
 			answer.with(metrics("elasticsearch_exporter", list...))

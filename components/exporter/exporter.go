@@ -22,10 +22,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors/version"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
-
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -95,7 +92,7 @@ func (e *adapter[A]) Run(ctx context.Context) error {
 	s := e.first
 	for e.first = nil; s != nil; s = s.next { // the first source would keep all later ones alive
 		c, cancel := context.WithCancel(ctx)
-		var running sync.WaitGroup
+		running := supervise.NewGroup(ctx)
 		if s.run != nil {
 			running.Go(func() { s.run(c) })
 		}
@@ -158,23 +155,6 @@ func timeToAnswer(r *http.Request) time.Duration {
 		seconds = 10
 	}
 	return time.Duration(seconds * float64(time.Second))
-}
-
-// metrics serves what collectors say, and the version of this program under the name by
-// which dashboards find the exporter, such as postgres_exporter. What cannot be collected
-// is left out.
-func metrics(name string, collectors ...prometheus.Collector) http.Handler {
-	r := prometheus.NewRegistry()
-	if name != "" {
-		r.MustRegister(version.NewCollector(name))
-	}
-	r.MustRegister(collectors...)
-	return gathered(r)
-}
-
-// gathered serves what g gathers. What cannot be gathered is left out.
-func gathered(g prometheus.Gatherer) http.Handler {
-	return promhttp.HandlerFor(g, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError})
 }
 
 // A later answers scrapes as soon as it is told how: sources whose constructors connect or

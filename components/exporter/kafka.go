@@ -13,6 +13,7 @@ import (
 	"github.com/grafana/kafka_exporter/exporter"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -145,7 +146,7 @@ func (a *kafkaArguments) connect(ctx context.Context, env component.Env) *export
 	}
 	for last := ""; ; {
 		done := make(chan attempt)
-		go func() { // it cannot be told to end, but does after its own time limits
+		supervise.NewGroup(ctx).Go(func() { // it cannot be told to end, but does after its own time limits
 			e, err := exporter.New(kitLogger(env.Log), a.options(), a.Topics, a.ExcludeTopics, a.Groups, a.ExcludeGroups)
 			select {
 			case done <- attempt{e, err}:
@@ -154,7 +155,7 @@ func (a *kafkaArguments) connect(ctx context.Context, env component.Env) *export
 					e.Close()
 				}
 			}
-		}()
+		})
 		select {
 		case now := <-done:
 			if now.err == nil {

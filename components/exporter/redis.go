@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -181,12 +182,7 @@ type redisErrors struct {
 }
 
 func (c redisErrors) Collect(ch chan<- prometheus.Metric) {
-	all := make(chan prometheus.Metric)
-	go func() {
-		defer close(all)
-		c.Collector.Collect(all)
-	}()
-	for m := range all {
+	for m := range supervise.Iterate(c.Collector.Collect) {
 		var told dto.Metric
 		if strings.Contains(m.Desc().String(), `"`+c.name+`"`) && m.Write(&told) == nil && told.GetGauge().GetValue() != 0 {
 			c.log.Error("cannot ask the server", "err", cmp.Or(told.GetLabel()[0].GetValue(), "unknown"))

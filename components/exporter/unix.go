@@ -105,12 +105,12 @@ func (e *unix) Handler() http.Handler {
 	mux.HandleFunc("/metrics", func(w http.ResponseWriter, r *http.Request) {
 		source := e.source.Load()
 		machine := prometheus.NewRegistry()
-		machine.MustRegister(source.node.Within(timeToAnswer(r) * 4 / 5))
+		machine.MustRegister(guardedCollector{source.node.Within(timeToAnswer(r) * 4 / 5)})
 		all := prometheus.Gatherers{e.own, machine}
 		if source.files != "" {
 			all = append(all, prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) { return e.read(source.files) }))
 		}
-		h := promhttp.HandlerFor(all, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, Registry: e.own})
+		h := promhttp.HandlerFor(reportPanics(r.Context(), all), promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, Registry: e.own})
 		if source.about {
 			h = promhttp.InstrumentMetricHandler(e.own, h)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/kube/operator"
 	"github.com/divvy-collector/divvy/metrics/scrape"
 	"github.com/divvy-collector/divvy/metrics/scrape/jobs"
@@ -136,7 +137,7 @@ func (f *follower) follows(a *operatorArgs) (*cell.Cell[owner.View], *schedule.L
 
 // Run follows the objects and scrapes until ctx is done.
 func (f *follower) Run(ctx context.Context) error {
-	var wg sync.WaitGroup
+	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	wg.Go(func() { f.engine.Run(ctx) })
 	return f.pools.Run(ctx)

@@ -1,8 +1,8 @@
 // Package listen is the HTTP server of a component that has one of its own: its
 // arguments, the server itself, which follows them, and its metrics.
 //
-// A Server listens anew when its arguments change, and tries again each second
-// while it cannot. Requests under way are answered where they began.
+// A change of the arguments starts a new HTTP server, on the same socket if the address is the
+// same. The old server answers the requests that it has begun.
 //
 // Invariant: a Server that does not listen says why in its Health.
 package listen
@@ -17,26 +17,30 @@ import (
 	"net/http"
 	"reflect"
 	"strconv"
-	"sync"
 	"time"
 
-	"golang.org/x/net/netutil"
-
 	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/panics"
+	"github.com/divvy-collector/divvy/internal/listener"
+	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// A Server listens for a component. While it cannot, for instance because a
-// predecessor still has the port, it tries again each second.
+// A Server listens for a component, and retries while its port is busy.
 type Server struct {
+	Memory *memory.Account // admits connections; may be set before Run
+
 	log     *slog.Logger
 	handler http.Handler
 	metrics *Metrics
-	args    *cell.Cell[Settings]
+	sockets listener.Sockets
+	wanted  *cell.Cell[[]*version] // always one
+	state   component.Condition
+}
 
-	mu    sync.Mutex
-	state component.Health
+// A version is a Server with certain settings.
+type version struct {
+	server   *Server
+	settings Settings
 }
 
 // Settings is what a Server is told by the arguments.
@@ -45,15 +49,14 @@ type Settings struct {
 	Graceful time.Duration // for requests under way when it stops
 }
 
-// listenAgain is the time between two attempts to listen.
-const listenAgain = time.Second
-
 // New returns a Server of h. It reports TLS files that cannot be used.
 func New(log *slog.Logger, s Settings, m *Metrics, h http.Handler) (*Server, error) {
 	if err := s.check(); err != nil {
 		return nil, err
 	}
-	return &Server{log: log, handler: panics.Log(m.observe(h), log), metrics: m, args: cell.New(s)}, nil
+	v := &Server{log: log, handler: m.observe(h), metrics: m}
+	v.wanted = cell.New([]*version{{v, s}})
+	return v, nil
 }
 
 // check reports files that cannot be read or used.
@@ -70,80 +73,55 @@ func (v *Server) Update(s Settings) error {
 	if err := s.check(); err != nil {
 		return err
 	}
-	if !reflect.DeepEqual(s, v.args.Load()) {
-		v.args.Set(s)
+	if !reflect.DeepEqual(s, v.wanted.Load()[0].settings) {
+		v.wanted.Set([]*version{{v, s}})
 	}
 	return nil
 }
 
-// Run serves until ctx is done and requests under way are answered.
-func (v *Server) Run(ctx context.Context) {
-	for ctx.Err() == nil {
-		s, changed := v.args.Get()
-		err := v.serve(ctx, s, changed)
-		if err == nil {
-			continue
-		}
-		if v.setState(component.Unhealthy, err.Error()) {
-			v.log.Error("cannot serve, trying again", "every", listenAgain, "err", err)
-		}
-		select {
-		case <-ctx.Done():
-		case <-changed:
-		case <-time.After(listenAgain):
-		}
-	}
+// Run serves until ctx is done and the requests in progress are answered.
+func (v *Server) Run(ctx context.Context) { listener.Follow(ctx, &v.sockets, v.wanted) }
+
+// Address implements listener.Server.
+func (n *version) Address() listener.Address {
+	h := n.settings.HTTP
+	return listener.Address{Network: "tcp", Address: net.JoinHostPort(h.ListenAddress, strconv.Itoa(h.ListenPort))}
 }
 
-// serve listens until ctx is done or the arguments have changed; then it
-// finishes what is under way. An error says why it cannot listen.
-func (v *Server) serve(ctx context.Context, s Settings, changed <-chan struct{}) error {
-	srv, err := v.httpServer(s)
-	if err != nil {
-		return err
+// Run implements listener.Server.
+func (n *version) Run(ctx context.Context) {
+	listener.Retry(ctx, func() error { return n.serve(ctx) }, func(err error) {
+		if n.server.state.Fail(err) {
+			n.server.log.Error("cannot serve, trying again", "err", err)
+		}
+	})
+}
+
+func (n *version) serve(ctx context.Context) error {
+	v, s := n.server, n.settings
+	cfg := listener.Config{Address: n.Address(), MaxConnections: s.HTTP.ConnLimit, Memory: v.Memory}
+	if s.HTTP.TLS != nil {
+		cfg.TLS = listener.ReloadTLS(n.loadTLS)
 	}
-	var conf net.ListenConfig
-	listener, err := conf.Listen(ctx, "tcp", v.Address())
+	l, err := v.sockets.Listen(ctx, cfg)
 	if err != nil {
 		return fmt.Errorf("listen: %w", err)
 	}
-	v.setState(component.Healthy, "listening on "+listener.Addr().String())
-	// Beyond the limit connections wait in the kernel, they are not refused.
+	v.state.Set(component.Healthy, "listening on "+l.Addr().String())
 	v.metrics.limit.Set(float64(s.HTTP.ConnLimit))
-	if s.HTTP.ConnLimit > 0 {
-		listener = netutil.LimitListener(listener, s.HTTP.ConnLimit)
-	}
-	failed := make(chan error, 1)
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	wg.Go(func() {
-		if srv.TLSConfig != nil {
-			failed <- srv.ServeTLS(listener, "", "")
-		} else {
-			failed <- srv.Serve(listener)
-		}
-	})
-	select {
-	case <-ctx.Done():
-	case <-changed:
-	case err := <-failed:
-		return fmt.Errorf("serve: %w", err)
-	}
-	stop(srv, s.Graceful)
-	return nil
+	return listener.ServeHTTP(ctx, l, s.Graceful, v.newHTTPServer(s))
 }
 
-// stop waits at most d for requests under way.
-func stop(srv *http.Server, d time.Duration) {
-	ctx, cancel := context.WithTimeout(context.Background(), d)
-	defer cancel()
-	if err := srv.Shutdown(ctx); err != nil {
-		_ = srv.Close()
+func (n *version) loadTLS() (*tls.Config, error) {
+	cfg, err := n.settings.HTTP.TLS.config()
+	if err != nil {
+		n.server.log.Error("cannot use TLS files", "err", err)
+		return nil, errors.New("TLS files cannot be used")
 	}
+	return cfg, nil
 }
 
-// httpServer returns the server for s, which does not listen yet.
-func (v *Server) httpServer(s Settings) (*http.Server, error) {
+func (v *Server) newHTTPServer(s Settings) *http.Server {
 	h2 := s.HTTP.HTTP2
 	srv := &http.Server{
 		Handler:      v.handler,
@@ -171,43 +149,11 @@ func (v *Server) httpServer(s Settings) (*http.Server, error) {
 	srv.Protocols.SetHTTP1(true)
 	srv.Protocols.SetHTTP2(s.HTTP.TLS != nil)
 	srv.Protocols.SetUnencryptedHTTP2(h2.Enabled)
-	if s.HTTP.TLS == nil {
-		return srv, nil
-	}
-	first, err := s.HTTP.TLS.config()
-	if err != nil {
-		return nil, err
-	}
-	first.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		next, err := s.HTTP.TLS.config()
-		if err != nil {
-			v.log.Error("cannot use TLS files", "err", err)
-			return nil, errors.New("TLS files cannot be used")
-		}
-		return next, nil
-	}
-	srv.TLSConfig = first
-	return srv, nil
+	return srv
 }
 
-// Address returns host:port at which it is to listen.
-func (v *Server) Address() string {
-	h := v.args.Load().HTTP
-	return net.JoinHostPort(h.ListenAddress, strconv.Itoa(h.ListenPort))
-}
+// Address returns the configured host:port.
+func (v *Server) Address() string { return v.wanted.Load()[0].Address().Address }
 
-// setState reports whether the state differs from the last.
-func (v *Server) setState(s component.HealthState, message string) bool {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	news := s != v.state.State || message != v.state.Message
-	v.state = component.Health{State: s, Message: message, Since: time.Now()}
-	return news
-}
-
-// Health tells whether it listens, and where.
-func (v *Server) Health() component.Health {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return v.state
-}
+// Health says where the Server listens, or why it does not.
+func (v *Server) Health() component.Health { return v.state.Health() }

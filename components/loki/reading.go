@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -137,9 +138,7 @@ func since(t time.Time) time.Duration {
 // given, or the value of its only label. What never happened is left out.
 func losses(counters map[string]prometheus.Collector) (list []status.Loss) {
 	for _, reason := range slices.Sorted(maps.Keys(counters)) {
-		ch, all := make(chan prometheus.Metric), counters[reason]
-		go func() { all.Collect(ch); close(ch) }()
-		for c := range ch {
+		for c := range supervise.Iterate(counters[reason].Collect) {
 			var m dto.Metric
 			if c.Write(&m) != nil || m.GetCounter().GetValue() < 1 {
 				continue

@@ -99,6 +99,7 @@ func newSourceAPI(env component.Env, a apiArguments) (component.Instance[apiArgu
 	if s.server, err = listen.New(env.Log, a.server(), m, s.receiver); err != nil {
 		return nil, err
 	}
+	s.server.Memory = env.Memory
 	s.warn(a)
 	return s, nil
 }

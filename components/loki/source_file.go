@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/match"
 	"github.com/divvy-collector/divvy/logs/tail"
@@ -159,7 +160,7 @@ func (c *sourceFile) found(list []telemetry.Target) {
 
 // Run reads files until ctx is done.
 func (c *sourceFile) Run(ctx context.Context) error {
-	var wg sync.WaitGroup
+	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	wg.Go(func() { c.finder.Run(ctx) })
 	return c.tailer.Run(ctx)

@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"sync"
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/listener"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/gelf"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -43,51 +43,39 @@ func (a *gelfArguments) Validate() error {
 type sourceGELF struct {
 	env     component.Env
 	metrics *gelf.Metrics
-	want    *cell.Cell[*gelf.Listener]
-	address string // of want; Update's own
+	want    *cell.Cell[[]*gelf.Listener] // always one
+	sockets listener.Sockets
 }
 
 // newSourceGELF listens to nothing yet: Run does.
 func newSourceGELF(env component.Env, a gelfArguments) (component.Instance[gelfArguments], error) {
-	s := &sourceGELF{env: env, metrics: gelf.NewMetrics(env.Registry), want: cell.New[*gelf.Listener](nil)}
+	s := &sourceGELF{env: env, metrics: gelf.NewMetrics(env.Registry), want: cell.New[[]*gelf.Listener](nil)}
 	return s, s.Update(a)
 }
 
 // Update replaces where lines go, and the listener if its address has changed.
 func (s *sourceGELF) Update(a gelfArguments) error {
 	route := gelf.Route{Rules: args.Rules(a.RelabelRules), Next: logs.Fanout(Sinks(a.ForwardTo)), IncomingTime: a.IncomingTime}
-	if l := s.want.Load(); l != nil && s.address == a.Address {
-		l.Update(route)
+	if l := s.want.Load(); l != nil && l[0].Address().Address == a.Address {
+		l[0].Update(route)
 		return nil
 	}
-	s.address = a.Address
-	s.want.Set(gelf.New(gelf.Config{
-		Address: a.Address, Job: s.env.ID, Grace: s.env.Drain, Metrics: s.metrics,
+	s.want.Set([]*gelf.Listener{gelf.New(gelf.Config{
+		Address: a.Address, Job: s.env.ID, Grace: s.env.Drain, Metrics: s.metrics, Sockets: &s.sockets,
 		Log: s.env.Log, Live: s.env.Live, Flow: s.env.Flow,
-	}, route))
+	}, route)})
 	return nil
 }
 
 // Run runs the listener that is wanted until ctx is done.
 func (s *sourceGELF) Run(ctx context.Context) error {
-	for ctx.Err() == nil {
-		l, changed := s.want.Get()
-		c, stop := context.WithCancel(ctx)
-		var wg sync.WaitGroup
-		wg.Go(func() { l.Run(c) })
-		select {
-		case <-changed:
-		case <-ctx.Done():
-		}
-		stop()
-		wg.Wait()
-	}
+	listener.Follow(ctx, &s.sockets, s.want)
 	return nil
 }
 
 // Health is unhealthy while the listener has a problem.
 func (s *sourceGELF) Health() component.Health {
-	address, problem, _ := s.want.Load().Status()
+	address, problem, _ := s.want.Load()[0].Status()
 	if problem != "" {
 		return component.Health{State: component.Unhealthy, Message: problem}
 	}
@@ -96,7 +84,7 @@ func (s *sourceGELF) Health() component.Health {
 
 // Sources returns the listener.
 func (s *sourceGELF) Sources() []status.Source {
-	address, problem, lines := s.want.Load().Status()
+	address, problem, lines := s.want.Load()[0].Status()
 	return []status.Source{{Name: "udp " + address, Open: address != "", Lines: lines, Err: problem}}
 }
 

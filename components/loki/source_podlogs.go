@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/divvy-collector/divvy/components/kubernetes"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/kube"
 	"github.com/divvy-collector/divvy/logs/podlogs"
@@ -117,7 +118,7 @@ func (c *sourcePodLogs) applyLocked() error {
 
 // Run finds containers and reads their logs until ctx is done.
 func (c *sourcePodLogs) Run(ctx context.Context) error {
-	var finding sync.WaitGroup
+	finding := supervise.NewGroup(ctx)
 	defer finding.Wait()
 	finding.Go(func() {
 		for ctx.Err() == nil {

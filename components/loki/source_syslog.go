@@ -11,6 +11,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/listener"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/syslog"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -40,7 +41,8 @@ type listening struct {
 type sourceSyslog struct {
 	env     component.Env
 	metrics *syslog.Metrics
-	want    *cell.Cell[[]listening]
+	want    *cell.Cell[[]*listening]
+	sockets listener.Sockets
 
 	mu     sync.Mutex
 	health component.Health
@@ -48,7 +50,7 @@ type sourceSyslog struct {
 
 // newSourceSyslog listens to nothing yet: Run does.
 func newSourceSyslog(env component.Env, a syslogArguments) (component.Instance[syslogArguments], error) {
-	s := &sourceSyslog{env: env, want: cell.New[[]listening](nil)}
+	s := &sourceSyslog{env: env, want: cell.New[[]*listening](nil)}
 	s.metrics = syslog.NewMetrics(env.Registry, func() (n float64) {
 		for _, l := range s.want.Load() {
 			n += l.Dropped()
@@ -67,71 +69,32 @@ func (s *sourceSyslog) Update(a syslogArguments) error {
 	}
 	route := syslog.Route{Rules: args.Rules(a.RelabelRules), Next: logs.Fanout(Sinks(a.ForwardTo))}
 	old := s.want.Load()
-	next := make([]listening, 0, len(a.Listeners))
+	next := make([]*listening, 0, len(a.Listeners))
+	uses := map[string]int{} // of each socket
 	for _, l := range a.Listeners {
-		next = append(next, s.listening(l, route, old))
+		next = append(next, s.findOrCreate(l, uses[l.Protocol+l.Address], route, old))
+		uses[l.Protocol+l.Address]++
 	}
 	s.want.Set(next)
 	return nil
 }
 
-// listening returns the listener of old with these arguments, or a new one.
-func (s *sourceSyslog) listening(a syslogListener, route syslog.Route, old []listening) listening {
+// findOrCreate returns the listener of old that has these arguments, or a new one.
+func (s *sourceSyslog) findOrCreate(a syslogListener, index int, route syslog.Route, old []*listening) *listening {
 	for _, l := range old {
 		if reflect.DeepEqual(l.args, a) {
 			l.Update(route)
 			return l
 		}
 	}
-	return listening{args: a, Listener: syslog.New(a.config(s.env, s.metrics), route)}
+	cfg := a.config(s.env, s.metrics)
+	cfg.Sockets, cfg.Index, cfg.Memory = &s.sockets, index, s.env.Memory
+	return &listening{args: a, Listener: syslog.New(cfg, route)}
 }
 
-// addressTime is how long a listener that ends may keep new ones waiting. They may have its
-// address, which it frees long before it has passed on all lines.
-const addressTime = time.Second
-
-// Run runs the listeners that are wanted until ctx is done.
+// Run runs the wanted listeners until ctx is done.
 func (s *sourceSyslog) Run(ctx context.Context) error {
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	type handle struct {
-		stop context.CancelFunc
-		done chan struct{}
-	}
-	running := map[*syslog.Listener]handle{}
-	for ctx.Err() == nil {
-		want, changed := s.want.Get()
-		wanted := map[*syslog.Listener]bool{}
-		for _, l := range want {
-			wanted[l.Listener] = true
-		}
-		var ended []handle
-		for l, h := range running {
-			if !wanted[l] {
-				h.stop()
-				ended = append(ended, h)
-				delete(running, l)
-			}
-		}
-		for _, h := range ended {
-			select {
-			case <-h.done:
-			case <-time.After(addressTime):
-			}
-		}
-		for l := range wanted {
-			if _, runs := running[l]; !runs {
-				c, cancel := context.WithCancel(ctx)
-				h := handle{stop: cancel, done: make(chan struct{})}
-				running[l] = h
-				wg.Go(func() { defer close(h.done); defer cancel(); l.Run(c) })
-			}
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-		}
-	}
+	listener.Follow(ctx, &s.sockets, s.want)
 	return nil
 }
 

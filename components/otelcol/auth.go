@@ -3,12 +3,12 @@ package otelcol
 import (
 	"context"
 	"reflect"
-	"sync"
 
 	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/headerssetterextension"
 	"go.opentelemetry.io/collector/component"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/otel"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -66,7 +66,7 @@ func (e *extension) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		now, changed := e.wanted.Get()
 		life, end := context.WithCancel(ctx)
-		var wg sync.WaitGroup
+		wg := supervise.NewGroup(ctx)
 		wg.Go(func() {
 			defer end()
 			select {

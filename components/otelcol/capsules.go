@@ -9,6 +9,7 @@ import (
 
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/wire"
+	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // A Consumer is the capsule around what takes data: the export `input`, and the elements
@@ -96,3 +97,8 @@ type debugMetrics struct {
 
 // SetToDefault sets the documented defaults.
 func (d *debugMetrics) SetToDefault() { *d = debugMetrics{LowCardinality: true, Level: "detailed"} }
+
+// exportInput exports the input of a component, which gets the panics that its data cause.
+func exportInput(env kinds.Env, input *otel.Door) {
+	env.Export(consumerExports{Consumer{input.ReportTo(env.Supervisor)}})
+}

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"reflect"
 	"slices"
-	"sync"
 	"time"
 
 	"go.opentelemetry.io/collector/component"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/components/delivery"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/balance"
 	"github.com/divvy-collector/divvy/otel/export"
@@ -122,7 +122,7 @@ func (k *kind) balancer(env kinds.Env, args any) (kinds.Instance[any], error) {
 	if err := b.Update(args); err != nil {
 		return nil, err
 	}
-	env.Export(consumerExports{Consumer{b.engine.Door()}})
+	exportInput(env, b.engine.Door())
 	return b, nil
 }
 
@@ -172,7 +172,7 @@ func queueing(m, otlp values, extensions []*otel.Extension) otel.StoreSettings {
 
 // Run finds members and divides data among them until ctx is done.
 func (b *balancer) Run(ctx context.Context) error {
-	var finding sync.WaitGroup
+	finding := supervise.NewGroup(ctx)
 	defer finding.Wait()
 	ctx, end := context.WithCancel(ctx)
 	defer end()
@@ -180,7 +180,7 @@ func (b *balancer) Run(ctx context.Context) error {
 		for ctx.Err() == nil {
 			find, changed := b.finder.Get()
 			life, stop := context.WithCancel(ctx)
-			var one sync.WaitGroup
+			one := supervise.NewGroup(ctx)
 			one.Go(func() { find(life, b.to) })
 			select {
 			case <-changed:

@@ -36,7 +36,7 @@ type toLoki struct {
 
 func newToLoki(env kinds.Env, a lokiArguments) (kinds.Instance[lokiArguments], error) {
 	l := &toLoki{env: env, door: otel.NewDoor(env.ID)}
-	env.Export(consumerExports{Consumer{l.door}})
+	exportInput(env, l.door)
 	return l, l.Update(a)
 }
 

@@ -9,6 +9,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/metrics/otlp"
 	"github.com/divvy-collector/divvy/metrics/receive"
 	"github.com/divvy-collector/divvy/otel"
@@ -82,7 +83,7 @@ func newPrometheus(env kinds.Env, a prometheusArguments) (kinds.Instance[prometh
 	if p.receiver, err = receive.New(p.config(a), telemetry.Fanout(args.Sinks(a.ForwardTo))); err != nil {
 		return nil, err
 	}
-	env.Export(consumerExports{Consumer{p.door}})
+	exportInput(env, p.door)
 	return p, nil
 }
 
@@ -95,7 +96,7 @@ func (p *toPrometheus) config(a prometheusArguments) receive.Config {
 
 // Run takes metrics until ctx is done.
 func (p *toPrometheus) Run(ctx context.Context) error {
-	var repeating sync.WaitGroup
+	repeating := supervise.NewGroup(ctx)
 	defer repeating.Wait()
 	repeating.Go(func() { p.repeat(ctx) })
 	p.door.Open(otel.Input{Metrics: func(ctx context.Context, d pmetric.Metrics) error {

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/divvy-collector/divvy/components/delivery"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/otel"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
@@ -51,13 +51,14 @@ func (k *kind) build(env kinds.Env, args any) (kinds.Instance[any], error) {
 		Name: env.ID, Factory: k.factory, Log: env.Log, Registry: env.Registry, Next: i.outlet, Report: i.report,
 		Detail: metrics != nil && !metrics.LowCardinality, Stored: k.stored, Memory: env.Memory,
 	}, blueprint)
+	i.runner.Door().ReportTo(env.Supervisor)
 	switch {
 	case k.stored:
 		return k.store(env, i)
 	case k.samples:
 		return newSampler(env, i), nil
 	case !k.is("receiver"):
-		env.Export(consumerExports{Consumer{i.runner.Door()}})
+		exportInput(env, i.runner.Door())
 	}
 	return i, nil
 }
@@ -77,7 +78,7 @@ func (i *instance) Run(ctx context.Context) error { return i.runner.Run(ctx) }
 // begin runs the component until end is called, which waits for it, whether or not ctx is done.
 func (i *instance) begin(ctx context.Context) (end func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	var wg sync.WaitGroup
+	wg := supervise.NewGroup(ctx)
 	wg.Go(func() { _ = i.Run(ctx) })
 	return func() {
 		cancel()
@@ -112,7 +113,7 @@ func (k *kind) store(env kinds.Env, i *instance) (kinds.Instance[any], error) {
 		URL: i.last.endpoint(), Dir: env.Dir, Log: env.Log, Registry: env.Registry, Drain: env.Drain, Live: env.Live, Flow: env.Flow,
 		Cluster: delivery.NewCluster(env),
 	}, i.runner.Door(), i.last.settings())
-	env.Export(consumerExports{Consumer{s.Door()}})
+	exportInput(env, s.Door())
 	return &exporter{delivery.Component{Engine: s, ID: env.ID, Items: "items"}, i, s}, nil
 }
 

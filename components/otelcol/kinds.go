@@ -16,31 +16,25 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/open-telemetry/opentelemetry-collector-contrib/connector/servicegraphconnector"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/bearertokenauthextension"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/headerssetterextension"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/oauth2clientauthextension"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/attributesprocessor"
-	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/cumulativetodeltaprocessor"
-	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/deltatocumulativeprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/filterprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/groupbyattrsprocessor"
-	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/intervalprocessor"
-	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/metricstarttimeprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/probabilisticsamplerprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/redactionprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/spanprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/tailsamplingprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/transformprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/filelogreceiver"
-	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/jaegerreceiver"
-	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/tcplogreceiver"
-	"github.com/open-telemetry/opentelemetry-collector-contrib/receiver/zipkinreceiver"
 	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/exporter/debugexporter"
 	"go.opentelemetry.io/collector/featuregate"
 	"go.opentelemetry.io/collector/processor/memorylimiterprocessor"
 
+	"github.com/divvy-collector/divvy/internal/admission"
+	"github.com/divvy-collector/divvy/internal/otelreceiver"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/batch"
 	"github.com/divvy-collector/divvy/otel/detect"
@@ -73,7 +67,7 @@ func carried() []*kind {
 		{name: "otelcol.auth.oauth2", factory: of(oauth2clientauthextension.NewFactory)},
 		{name: "otelcol.auth.sigv4", factory: of(sigV4)},
 		{name: "otelcol.connector.host_info", factory: of(hostinfo.NewFactory)},
-		{name: "otelcol.connector.servicegraph", factory: of(servicegraphconnector.NewFactory)},
+		{name: "otelcol.connector.servicegraph", factory: of(admission.ServiceGraph)},
 		{name: "otelcol.connector.spanlogs", factory: of(spanlogs.NewFactory)},
 		{name: "otelcol.connector.spanmetrics", factory: of(spanmetrics.NewFactory)},
 		{name: "otelcol.exporter.debug", factory: of(debugexporter.NewFactory)},
@@ -82,13 +76,13 @@ func carried() []*kind {
 		{name: "otelcol.exporter.otlphttp", factory: export.HTTP, stored: true},
 		{name: "otelcol.processor.attributes", factory: of(attributesprocessor.NewFactory), compiles: true},
 		{name: "otelcol.processor.batch", factory: of(batch.NewFactory)},
-		{name: "otelcol.processor.cumulativetodelta", factory: of(cumulativetodeltaprocessor.NewFactory)},
-		{name: "otelcol.processor.deltatocumulative", factory: of(deltatocumulativeprocessor.NewFactory)},
+		{name: "otelcol.processor.cumulativetodelta", factory: newCumulativeToDelta},
+		{name: "otelcol.processor.deltatocumulative", factory: newDeltaToCumulative},
 		{name: "otelcol.processor.filter", factory: of(filterprocessor.NewFactory), compiles: true},
 		{name: "otelcol.processor.groupbyattrs", factory: of(groupbyattrsprocessor.NewFactory)},
-		{name: "otelcol.processor.interval", factory: of(intervalprocessor.NewFactory)},
+		{name: "otelcol.processor.interval", factory: newInterval},
 		{name: "otelcol.processor.memory_limiter", factory: of(memorylimiterprocessor.NewFactory)},
-		{name: "otelcol.processor.metric_start_time", factory: of(metricstarttimeprocessor.NewFactory)},
+		{name: "otelcol.processor.metric_start_time", factory: newMetricStartTime},
 		{name: "otelcol.processor.probabilistic_sampler", factory: of(probabilisticsamplerprocessor.NewFactory), compiles: true},
 		{name: "otelcol.processor.redaction", factory: of(redactionprocessor.NewFactory), compiles: true},
 		{name: "otelcol.processor.resourcedetection", factory: detection},
@@ -97,11 +91,11 @@ func carried() []*kind {
 		{name: "otelcol.processor.transform", factory: of(transformprocessor.NewFactory), compiles: true},
 		{name: "otelcol.receiver.filelog", factory: ofLines(filelogreceiver.NewFactory), compiles: true},
 		{name: "otelcol.receiver.fluentforward", factory: of(otel.FluentForward)},
-		{name: "otelcol.receiver.jaeger", factory: of(jaegerreceiver.NewFactory)},
+		{name: "otelcol.receiver.jaeger", factory: of(otelreceiver.Jaeger)},
 		{name: "otelcol.receiver.otlp", factory: of(otel.OTLP)},
-		{name: "otelcol.receiver.syslog", factory: ofLines(syslog), compiles: true},
-		{name: "otelcol.receiver.tcplog", factory: ofLines(tcplogreceiver.NewFactory), compiles: true},
-		{name: "otelcol.receiver.zipkin", factory: of(zipkinreceiver.NewFactory)},
+		{name: "otelcol.receiver.syslog", factory: ofLines(otelreceiver.Syslog), compiles: true},
+		{name: "otelcol.receiver.tcplog", factory: ofLines(otelreceiver.TCPLog), compiles: true},
+		{name: "otelcol.receiver.zipkin", factory: of(otelreceiver.Zipkin)},
 		{name: "otelcol.storage.file", factory: of(fileStorage)},
 	}
 }

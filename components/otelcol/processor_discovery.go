@@ -72,7 +72,7 @@ type hosts struct {
 
 func newLabeller(env kinds.Env, a discoveryArguments) (kinds.Instance[discoveryArguments], error) {
 	l := &labeller{door: otel.NewDoor(env.ID), outlet: otel.Outlet{Live: env.Live, Flow: env.Flow}}
-	env.Export(consumerExports{Consumer{l.door}})
+	exportInput(env, l.door)
 	return l, l.Update(a)
 }
 

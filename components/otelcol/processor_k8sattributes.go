@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/kube/attributes"
 	"github.com/divvy-collector/divvy/otel"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
@@ -43,7 +43,7 @@ type podAttributes struct {
 func newPodAttributes(env kinds.Env, a podArguments) (kinds.Instance[podArguments], error) {
 	p := &podAttributes{env: env, door: otel.NewDoor(env.ID), outlet: otel.Outlet{Live: env.Live, Flow: env.Flow}, wanted: cell.New(a)}
 	p.outlet.Set(a.Output.targets())
-	env.Export(consumerExports{Consumer{p.door}})
+	exportInput(env, p.door)
 	return p, nil
 }
 
@@ -64,7 +64,7 @@ func (p *podAttributes) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		a, changed := p.wanted.Get()
 		life, end := context.WithCancel(ctx)
-		var wg sync.WaitGroup
+		wg := supervise.NewGroup(ctx)
 		if a.Passthrough {
 			p.table.Store(nil)
 			p.finder.Store(nil)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/admission"
 	"github.com/divvy-collector/divvy/otel"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -20,8 +21,9 @@ type sampler struct {
 // newSampler puts a journal before i.
 func newSampler(env kinds.Env, i *instance) sampler {
 	s := sampler{i, otel.NewJournal(env.Dir, env.Log, i.runner.Door())}
+	s.journal.Admit = admission.NewTraces(env.Memory).Admit
 	s.hold()
-	env.Export(consumerExports{Consumer{s.journal.Door()}})
+	exportInput(env, s.journal.Door())
 	return s
 }
 

@@ -79,6 +79,7 @@ func newReceiveHTTP(env component.Env, a receiveArguments) (component.Instance[r
 	if r.server, err = listen.New(env.Log, a.server(), m, r.receiver); err != nil {
 		return nil, err
 	}
+	r.server.Memory = env.Memory
 	r.warn(a)
 	return r, nil
 }

@@ -12,7 +12,6 @@ package docker
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/moby/moby/api/types/events"
@@ -21,6 +20,7 @@ import (
 	"github.com/prometheus/prometheus/discovery/moby"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/local/dockerd"
 )
 
@@ -65,7 +65,7 @@ func (f *finder) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
 		default:
 		}
 	}
-	var wg sync.WaitGroup
+	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	wg.Go(func() {
 		dockerd.Watch(ctx, f.client, dockerd.Watcher{
@@ -93,7 +93,7 @@ func (f *finder) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
 // the last list.
 func (f *finder) follow(ctx context.Context, news <-chan struct{}, k keeper, up chan<- []*targetgroup.Group) {
 	ctx, cancel := context.WithCancel(ctx)
-	var wg sync.WaitGroup
+	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	defer cancel()
 	found := make(chan []*targetgroup.Group)

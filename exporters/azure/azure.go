@@ -22,6 +22,8 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/runtime"
 	"github.com/Azure/azure-sdk-for-go/sdk/azidentity"
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
 // Settings say what is asked, in the words of Azure's API.
@@ -151,7 +153,7 @@ func (c *Client) Ask(ctx context.Context) (prometheus.Gatherer, error) {
 	}
 	found := figures{}
 	var mu sync.Mutex
-	var all sync.WaitGroup
+	var all supervise.Parallel
 	free := make(chan struct{}, mostRequests)
 	for _, p := range places {
 		for names := range slices.Chunk(c.settings.Metrics, 20) { // more are refused

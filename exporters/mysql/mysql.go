@@ -22,6 +22,7 @@ import (
 	"github.com/prometheus/mysqld_exporter/collector"
 
 	"github.com/divvy-collector/divvy/exporters/flags"
+	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
 // global are the flags of all collectors in this process.
@@ -124,12 +125,7 @@ func (t turn) Collect(ch chan<- prometheus.Metric) {
 		t.Collector.Collect(ch)
 		return
 	}
-	all := make(chan prometheus.Metric)
-	go func() {
-		defer close(all)
-		t.Collector.Collect(all)
-	}()
-	for m := range all {
+	for m := range supervise.Iterate(t.Collector.Collect) {
 		if !t.leavesOut(m) {
 			ch <- m
 		}

@@ -23,6 +23,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/divvy-collector/divvy/exporters/flags"
+	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
 // global are the flags of all collectors in this process.
@@ -116,6 +117,7 @@ func (s scrape) Collect(ch chan<- prometheus.Metric) {
 	defer global.Use(s.flags)()
 	done := make(chan outcome, len(s.parts)) // so that one that is late can end
 	waiting := map[*part]bool{}
+	var collectors supervise.Parallel // not waited for, since one may hang
 	for _, p := range s.parts {
 		waiting[p] = true
 		if p.running.Add(1) > mostHanging {
@@ -123,7 +125,7 @@ func (s scrape) Collect(ch chan<- prometheus.Metric) {
 			done <- outcome{part: p, err: errHangs}
 			continue
 		}
-		go func() { done <- p.collect() }()
+		collectors.Go(func() { done <- p.collect() })
 	}
 	late := time.NewTimer(s.patience)
 	defer late.Stop()
@@ -132,6 +134,9 @@ func (s scrape) Collect(ch chan<- prometheus.Metric) {
 		case o := <-done:
 			delete(waiting, o.part)
 			s.tell(o, ch)
+			if p, ok := errors.AsType[*supervise.Panic](o.err); ok {
+				defer panic(p) // the caller reports it, after the other collectors
+			}
 		case <-late.C:
 			for p := range waiting {
 				s.tell(outcome{part: p, took: s.patience, err: errHangs}, ch)
@@ -144,18 +149,13 @@ func (s scrape) Collect(ch chan<- prometheus.Metric) {
 // collect returns what the part says.
 func (p *part) collect() outcome {
 	defer p.running.Add(-1)
-	began := time.Now()
-	ch, all := make(chan prometheus.Metric), make(chan []prometheus.Metric)
-	go func() {
-		var list []prometheus.Metric
-		for m := range ch {
-			list = append(list, m)
-		}
-		all <- list
-	}()
-	err := p.Update(ch)
-	close(ch)
-	return outcome{part: p, metrics: <-all, took: time.Since(began), err: err}
+	o, began := outcome{part: p}, time.Now()
+	o.err = supervise.Catch(func() (err error) {
+		o.metrics = slices.Collect(supervise.Iterate(func(ch chan<- prometheus.Metric) { err = p.Update(ch) }))
+		return err
+	})
+	o.took = time.Since(began)
+	return o
 }
 
 // tell passes on what a collector said, and how it went.

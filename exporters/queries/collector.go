@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
 // A Collector asks a database when it is collected. It is safe for concurrent use.
@@ -82,7 +84,7 @@ func (c *Collector) ask(ctx context.Context) []prometheus.Metric {
 		m := &c.Set.Metrics[i]
 		queries[m.Text] = append(queries[m.Text], m)
 	}
-	var all sync.WaitGroup
+	var all supervise.Parallel
 	var mu sync.Mutex
 	var list []prometheus.Metric
 	for text, metrics := range queries {

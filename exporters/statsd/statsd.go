@@ -10,14 +10,13 @@
 // The listeners of statsd_exporter are not used: they end the program when a socket fails,
 // and what they start never ends.
 //
-// Invariant: a socket that cannot be opened is tried again every second.
+// Invariant: a socket that cannot be opened is retried at least every second.
 package statsd
 
 import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net"
 	"strings"
 	"sync"
 	"time"
@@ -33,7 +32,10 @@ import (
 	"github.com/prometheus/statsd_exporter/pkg/mappercache/randomreplacement"
 	"github.com/prometheus/statsd_exporter/pkg/registry"
 
+	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/listener"
 	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
 // Settings say where lines come from and what they mean.
@@ -60,7 +62,8 @@ type Receiver struct {
 	told    *prometheus.Registry // what lines say
 	own     *prometheus.Registry // about the Receiver
 	stats   stats
-	changed chan struct{} // has something if settings are new
+	sockets listener.Sockets
+	servers *cell.Cell[[]socketServer] // is set with each change of the settings
 
 	mu       sync.Mutex
 	settings Settings
@@ -69,8 +72,8 @@ type Receiver struct {
 	exporter *exporter.Exporter
 	registry guardedRegistry
 	cache    prometheus.Gatherer
-	relay    *relay // nil: none
-	problem  error  // why it does not listen everywhere
+	relay    *relay           // nil: none
+	problems map[Socket]error // of the sockets that are not open
 	since    time.Time
 }
 
@@ -82,7 +85,7 @@ type stats struct {
 
 // New returns a Receiver that listens nowhere.
 func New(log *slog.Logger) *Receiver {
-	r := &Receiver{log: log, told: prometheus.NewRegistry(), own: prometheus.NewRegistry(), changed: make(chan struct{}, 1)}
+	r := &Receiver{log: log, told: prometheus.NewRegistry(), own: prometheus.NewRegistry(), servers: cell.New[[]socketServer](nil), problems: map[Socket]error{}}
 	f := promauto.With(r.own)
 	counter := func(name, help string) prometheus.Counter {
 		return f.NewCounter(prometheus.CounterOpts{Name: "statsd_exporter_" + name, Help: help})
@@ -149,11 +152,18 @@ func (r *Receiver) Set(s Settings) error {
 	}
 	r.mapper.UseCache(cache)
 	r.settings, r.parser, r.cache, r.registry.memory = s, parser, cached, s.Memory
-	select {
-	case r.changed <- struct{}{}:
-	default: // it will be seen
+	servers := make([]socketServer, len(s.Sockets))
+	for i, socket := range s.Sockets {
+		servers[i] = socketServer{r, socket}
 	}
+	r.servers.Set(servers)
 	return nil
+}
+
+func (r *Receiver) loadSettings() Settings {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.settings
 }
 
 // Gather returns what the lines said, and how receiving them went. What was not heard of
@@ -164,13 +174,6 @@ func (r *Receiver) Gather() ([]*dto.MetricFamily, error) {
 	all := prometheus.Gatherers{r.own, r.cache, r.told}
 	r.mu.Unlock()
 	return all.Gather()
-}
-
-// Problem says why the Receiver does not listen everywhere that it should, and since when.
-func (r *Receiver) Problem() (time.Time, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.since, r.problem
 }
 
 // packet counts the lines of a packet.
@@ -212,22 +215,21 @@ func (r *Receiver) line(text string) {
 
 // Run receives lines until ctx is done.
 func (r *Receiver) Run(ctx context.Context) {
-	open := listening{receiver: r, sockets: map[Socket]func(){}, conns: map[net.Conn]bool{}}
-	defer open.close()
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
-	for {
+	defer func() { _ = r.followRelay(Settings{}) }()
+	_, changed := r.servers.Get()
+	r.setProblem(Socket{}, r.followRelay(r.loadSettings()))
+	servers := supervise.NewGroup(ctx)
+	defer servers.Wait()
+	servers.Go(func() { listener.Follow(ctx, &r.sockets, r.servers) })
+	for tick := time.Tick(time.Second); ; {
 		select {
-		case <-r.changed:
-			open.follow()
-		case <-tick.C:
-			if _, err := r.Problem(); err != nil {
-				open.follow()
-			}
+		case <-changed:
+			_, changed = r.servers.Get()
+		case <-tick:
 			r.flush()
 		case <-ctx.Done():
-			r.flush()
 			return
 		}
+		r.setProblem(Socket{}, r.followRelay(r.loadSettings()))
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/handover/post"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
 // Config says among which nodes tasks are shared.
@@ -72,7 +73,7 @@ type Tasks struct {
 	cfg    Config
 	outbox *post.Outbox
 	wake   chan struct{} // of capacity 1
-	wg     sync.WaitGroup
+	wg     supervise.Group
 
 	mu      sync.Mutex
 	view    *cell.Cell[owner.View]
@@ -143,6 +144,7 @@ const (
 // Run does tasks until ctx is done, and hands over what others have next. It is called
 // once. When it returns, no Do runs.
 func (s *Tasks) Run(ctx context.Context) {
+	s.wg.Attach(ctx)
 	s.mu.Lock()
 	s.ctx = context.WithoutCancel(ctx)
 	s.mu.Unlock()

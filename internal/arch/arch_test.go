@@ -36,7 +36,12 @@ var mayImport = []struct {
 	{"internal/cache", nil},
 	{"internal/decodesize", nil},
 	{"internal/memory", nil},
+	{"internal/supervise", nil},
 	{"internal/fluent", nil},
+	{"internal/admission", nil},
+	{"internal/listener", []string{"cell"}},
+	{"internal/otelserver", []string{"internal/listener"}},
+	{"internal/otelreceiver", []string{"internal/listener", "internal/otelserver"}},
 	{"internal/redact", []string{"telemetry/status"}},
 	{"panics", nil},
 	{"vfs/", nil},
@@ -82,8 +87,8 @@ var mayImport = []struct {
 	{"logs/kubeevents", []string{"cell", "fleet/once", "fleet/owner", "kube", "logs", "telemetry", "telemetry/live", "vfs"}},
 	{"logs/docker", []string{"cell", "local/dockerd", "logs", "logs/places", "telemetry", "telemetry/live", "vfs"}},
 	{"logs/kube", []string{"cell", "fleet/handover/", "fleet/owner", "fleet/schedule", "kube", "logs", "logs/places", "telemetry", "telemetry/live", "vfs"}},
-	{"logs/", []string{"local/text", "logs", "logs/", "telemetry", "telemetry/live", "vfs"}},
-	{"otel", []string{"cell", "deliver", "internal/fluent", "internal/order", "internal/writer", "otel/wire", "queue", "telemetry/live", "telemetry/status", "vfs"}},
+	{"logs/", []string{"internal/listener", "local/text", "logs", "logs/", "telemetry", "telemetry/live", "vfs"}},
+	{"otel", []string{"cell", "deliver", "internal/fluent", "internal/listener", "internal/order", "internal/otelserver", "internal/writer", "otel/wire", "queue", "telemetry/live", "telemetry/status", "vfs"}},
 	{"otel/batch", []string{"otel"}},
 	{"otel/export", []string{"deliver", "internal/httpsend", "otel", "otel/wire"}},
 	{"otel/detect", nil},
@@ -93,7 +98,7 @@ var mayImport = []struct {
 	{"otel/balance", []string{"cell", "deliver", "internal/writer", "fleet/owner", "otel", "telemetry/live", "telemetry/status"}},
 	{"otel/members", []string{"kube/watch"}},
 	{"otel/spanmetrics", nil},
-	{"exporters/", []string{"exporters/flags"}},
+	{"exporters/", []string{"cell", "internal/listener", "exporters/flags"}},
 	{"discovery/", []string{"cell", "telemetry", "discovery/", "local/"}},
 	{"kube/", []string{"cell", "telemetry", "kube/", "discovery/region"}},
 	{"convert", []string{"pipeline/component", "pipeline/graph"}},
@@ -104,9 +109,9 @@ var mayImport = []struct {
 	{"components/args", []string{"local/text", "telemetry", "telemetry/status"}},
 	{"components/delivery", []string{"deliver", "internal/writer", "pipeline/component", "telemetry/status"}},
 	{"components/finders", []string{"components/args", "discovery/"}},
-	{"components/listen", []string{"cell", "local/text", "panics", "pipeline/component"}},
-	{"components/", []string{"cell", "vfs", "internal/redact", "internal/writer", "telemetry", "telemetry/enrich", "telemetry/status", "telemetry/live", "pipeline/component", "components/args", "components/delivery", "components/exporter", "components/finders", "components/kubernetes", "components/listen", "components/loki", "components/otelcol", "components/pyroscope", "logs", "logs/", "metrics/", "profiles/", "discovery/", "exporters/", "fleet/once", "fleet/owner", "fleet/schedule", "local/", "kube/", "otel", "otel/", "rules"}},
-	{"web/", []string{"cell", "fleet/", "internal/redact", "panics", "pipeline/", "telemetry", "telemetry/status", "telemetry/live", "web/"}},
+	{"components/listen", []string{"cell", "internal/listener", "local/text", "pipeline/component"}},
+	{"components/", []string{"cell", "vfs", "internal/admission", "internal/listener", "internal/otelreceiver", "internal/redact", "internal/writer", "telemetry", "telemetry/enrich", "telemetry/status", "telemetry/live", "pipeline/component", "components/args", "components/delivery", "components/exporter", "components/finders", "components/kubernetes", "components/listen", "components/loki", "components/otelcol", "components/pyroscope", "logs", "logs/", "metrics/", "profiles/", "discovery/", "exporters/", "fleet/once", "fleet/owner", "fleet/schedule", "local/", "kube/", "otel", "otel/", "rules"}},
+	{"web/", []string{"cell", "fleet/", "internal/listener", "internal/redact", "panics", "pipeline/", "telemetry", "telemetry/status", "telemetry/live", "web/"}},
 	{"internal/", []string{""}},
 	{"cmd/", []string{""}},
 	{"bench/", []string{""}},
@@ -115,7 +120,7 @@ var mayImport = []struct {
 }
 
 // foundations may be imported by every package, and import none.
-var foundations = []string{"internal/cache", "internal/decodesize", "internal/memory"}
+var foundations = []string{"internal/cache", "internal/decodesize", "internal/memory", "internal/supervise"}
 
 // pure packages decide and never act: they may not reach for these.
 var pure = map[string][]string{

@@ -75,6 +75,14 @@ func (b *Budget) NewAccount() *Account {
 // A Provider passes an Account through the interface of a library.
 type Provider interface{ MemoryAccount() *Account }
 
+// Limit returns the limit of the budget, or Unlimited.
+func (a *Account) Limit() int64 {
+	if a == nil {
+		return Unlimited
+	}
+	return a.budget.Limit()
+}
+
 // LoadRejections returns what the component has rejected so far.
 func (a *Account) LoadRejections() Rejections {
 	if a == nil {
@@ -89,9 +97,12 @@ func (a *Account) LoadRejections() Rejections {
 // counter that begins at 0 shows its first increase.
 func (a *Account) CountRejections(yield func(kind string, count int64) bool) {
 	r := a.LoadRejections()
-	kinds := [...]string{forRequest: "request", forScrape: "scrape", forState: "series"}
-	for u, count := range [...]int64{forRequest: r.Requests, forScrape: r.Scrapes, forState: r.Series} {
-		if a != nil && (count > 0 || a.used[u].Load()) && !yield(kinds[u], count) {
+	for _, kind := range []struct {
+		name  string
+		use   use
+		count int64
+	}{{"request", forRequest, r.Requests}, {"scrape", forScrape, r.Scrapes}, {"series", forState, r.Series}} {
+		if a != nil && (kind.count > 0 || a.used[kind.use].Load()) && !yield(kind.name, kind.count) {
 			return
 		}
 	}
@@ -145,48 +156,3 @@ func (a *Account) admit(c claim) error {
 	}
 	return a.budget.admit(c)
 }
-
-// A Reservation is memory for one request or scrape, until Release. It is not safe for concurrent
-// use. The zero Reservation admits everything.
-type Reservation struct {
-	account *Account
-	use     use
-	bytes   int64
-}
-
-// ReserveForRequest returns an empty Reservation, which counts its rejections.
-func (a *Account) ReserveForRequest() Reservation { return a.reserve(forRequest) }
-
-// ReserveForScrape returns an empty Reservation. Its user calls NoteFailedScrape.
-func (a *Account) ReserveForScrape() Reservation { return a.reserve(forScrape) }
-
-func (a *Account) reserve(u use) Reservation {
-	a.noteUse(u)
-	return Reservation{account: a, use: u}
-}
-
-// Grow adds bytes, or returns an *Error.
-func (r *Reservation) Grow(bytes int) error {
-	err := r.account.admit(claim{use: r.use, bytes: int64(bytes), own: r.bytes})
-	switch {
-	case err == nil:
-		r.bytes += int64(bytes)
-	case r.use == forRequest:
-		r.account.noteRejection(&r.account.rejections.Requests, "requests are rejected", err)
-	}
-	return err
-}
-
-// Force adds bytes without a check. It is for work that has needed as much before.
-func (r *Reservation) Force(bytes int) {
-	if r.account != nil && bytes != 0 {
-		r.account.budget.add(r.use, int64(bytes))
-	}
-	r.bytes += int64(bytes)
-}
-
-// Shrink returns up to the given number of bytes to the budget.
-func (r *Reservation) Shrink(bytes int) { r.Force(-int(min(int64(bytes), r.bytes))) }
-
-// Release returns all bytes to the budget. The Reservation may be used again.
-func (r *Reservation) Release() { r.Shrink(int(r.bytes)) }

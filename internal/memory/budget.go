@@ -22,14 +22,9 @@ import (
 	"time"
 )
 
-// The shares of the limit, in percent. The rest is for garbage, stacks and the runtime.
 const (
-	stateShare       = 65
-	reservationShare = 80
-	requestShare     = 50 // of a single request; a larger one can never be served
-)
+	requestShare = 50 // percent of the limit for a single request; a larger one can never be served
 
-const (
 	// maxRequestBytes bounds all requests together under any limit. Further senders would only
 	// wait for the processors.
 	maxRequestBytes = 256 << 20
@@ -77,21 +72,28 @@ type Budget struct {
 	mu         sync.Mutex
 	live       int64
 	cycle      uint64
-	charged    int64 // since that collection
-	reserved   [2]int64
-	unmeasured int64 // bytes requested since the last reading of the heap
+	charged    int64           // since that collection
+	reserved   [forState]int64 // by use
+	unmeasured int64           // bytes requested since the last reading of the heap
 	collected  time.Time
 	mapped     int64 // by which the runtime's limit is lowered
 }
 
-// A use is the purpose of an allocation. The first two are indexes of Budget.reserved.
+// A use is the purpose of an allocation. All before forState are reservations.
 type use uint8
 
 const (
 	forRequest use = iota
 	forScrape      // may be mapped outside the heap
+	forArrival     // a request of unknown length that is being received
+	forConnection
+	forFlush // the copy that a flush will make of a series
 	forState
 )
+
+// shares has the percentage of the limit up to which each use is admitted. The rest is for garbage,
+// stacks and the runtime.
+var shares = [...]int64{forRequest: 80, forScrape: 80, forArrival: 80, forConnection: 70, forFlush: 65, forState: 65}
 
 // NewBudget returns a Budget without reservations.
 func NewBudget(cfg Config) *Budget {
@@ -163,11 +165,10 @@ func (b *Budget) measureLocked() {
 
 // countFreeLocked returns the bytes that are left for a use, of which the caller has own already.
 func (b *Budget) countFreeLocked(u use, own int64) int64 {
-	share := int64(reservationShare)
-	if u == forState {
-		share = stateShare
+	free := b.cfg.Limit/100*shares[u] - b.live - b.charged
+	for _, bytes := range b.reserved {
+		free -= bytes
 	}
-	free := b.cfg.Limit/100*share - b.live - b.charged - b.reserved[forRequest] - b.reserved[forScrape]
 	if others := b.reserved[forRequest] - own; u == forRequest && others > maxRequestBytes/8 {
 		free = min(free, maxRequestBytes-b.reserved[forRequest])
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/order"
+	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
 const (
@@ -85,7 +86,7 @@ func signal(c chan struct{}) {
 
 // run updates the plan and sends its messages until ctx is done.
 func (c *coordinator) run(ctx context.Context) {
-	var probes sync.WaitGroup
+	probes := supervise.NewGroup(ctx)
 	defer probes.Wait()
 	timer := time.NewTimer(0)
 	defer timer.Stop()

@@ -12,6 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/internal/httpsend"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/queue"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -30,13 +31,14 @@ var (
 
 // An Endpoint delivers the data of one component to one receiver. It is safe for concurrent use.
 type Endpoint struct {
-	cfg      Config
-	key      string
-	log      *slog.Logger
-	quota    *Quota
-	protocol Protocol
-	settings atomic.Pointer[Settings]
-	client   atomic.Pointer[httpsend.Client]
+	supervisor atomic.Pointer[supervise.Supervisor] // set by Run
+	cfg        Config
+	key        string
+	log        *slog.Logger
+	quota      *Quota
+	protocol   Protocol
+	settings   atomic.Pointer[Settings]
+	client     atomic.Pointer[httpsend.Client]
 
 	main *runner
 	side *cell.Cell[[]*runner] // the other queues
@@ -205,14 +207,17 @@ func (e *Endpoint) WaitDurable(ctx context.Context) error {
 // handOver returns true, hands the rest to a peer. It must be called once.
 func (e *Endpoint) Run(ctx context.Context, handOver func() bool) {
 	defer e.closeClient()
+	e.supervisor.Store(supervise.FromContext(ctx))
+	e.main.attach(ctx)
 	if !e.main.open(ctx) {
 		e.stopIntake()
 		return
 	}
+	defer e.closeQueues() // after a panic too, since the next Endpoint needs their locks
 	e.recoverSideQueues()
 	close(e.main.ready)
 	e.main.start()
-	var wg sync.WaitGroup
+	wg := supervise.NewGroup(ctx)
 	if e.protocol.Run != nil {
 		wg.Go(func() { e.protocol.Run(ctx) })
 	}
@@ -229,7 +234,7 @@ func (e *Endpoint) Run(ctx context.Context, handOver func() bool) {
 	e.stopping.Store(true)
 	e.inbox.mu.Unlock()
 	wg.Wait()
-	e.shutDown(handOver())
+	e.emptyQueues(handOver())
 }
 
 func (e *Endpoint) closeClient() {

@@ -8,9 +8,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/queue"
 )
 
@@ -67,7 +67,7 @@ func (e *Endpoint) handOverAll() bool {
 func (h *handover) suspend(queues []*runner) {
 	queues = slices.DeleteFunc(slices.Clone(queues), func(r *runner) bool { return h.resumes[r] != nil || !r.isReady() })
 	resumes := make([]func(), len(queues))
-	var wg sync.WaitGroup
+	var wg supervise.Parallel
 	for i, r := range queues {
 		wg.Go(func() { resumes[i] = r.Suspend() })
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/queue"
 )
 
@@ -41,7 +42,7 @@ type runner struct {
 
 	ctx     context.Context // of the delivery
 	cancel  func()
-	running sync.WaitGroup
+	running supervise.Group
 
 	mu      sync.RWMutex // held for reading during an append
 	rejects bool
@@ -53,7 +54,7 @@ func (e *Endpoint) newRunner(role role, name, root string, log *slog.Logger) *ru
 	cfg.Place, cfg.Root = deliver.Place{Name: name, URL: s.Place.URL}, root
 	cfg.FS, cfg.Log, cfg.Items, cfg.Budget, cfg.Resent = e.cfg.FS, log, e.cfg.Items, e.quota.disk, role == guestRole
 	r := &runner{role: role, name: name, dir: cfg.Dir(root), ready: make(chan struct{}), openTimeout: e.cfg.Drain + openGrace}
-	r.ctx, r.cancel = context.WithCancel(context.Background())
+	r.attach(supervise.NewContext(context.Background(), e.supervisor.Load()))
 	r.appended.Store(time.Now().UnixNano())
 	cfg.Came = e.findWriteTime
 	if e.protocol.Tenant != nil {
@@ -73,6 +74,12 @@ func (e *Endpoint) newRunner(role role, name, root string, log *slog.Logger) *ru
 	}
 	r.Endpoint = deliver.New(cfg, sender{e.protocol.Signal, e, r}, s.Delivery)
 	return r
+}
+
+// attach derives the context of the delivery from ctx, whose end it outlives.
+func (r *runner) attach(ctx context.Context) {
+	r.running.Attach(ctx)
+	r.ctx, r.cancel = context.WithCancel(context.WithoutCancel(ctx))
 }
 
 // loadMainQueue runs when the main queue has been opened, before anything is appended.

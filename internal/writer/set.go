@@ -11,6 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/internal/httpsend"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -114,7 +115,7 @@ func (s *Set[C, H]) create(c C, settings Settings, client *httpsend.Client) (e *
 // Run runs the endpoints until ctx is done and they have stopped. It must be called once.
 func (s *Set[C, H]) Run(ctx context.Context) {
 	deliver.Keep(ctx, s.endpoints, func(life context.Context, e *Endpoint) {
-		var history sync.WaitGroup
+		history := supervise.NewGroup(ctx)
 		history.Go(func() { RecordHistory(life, e, e.Status) })
 		e.Run(life, func() bool { return ctx.Err() != nil })
 		history.Wait()

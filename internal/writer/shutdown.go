@@ -3,15 +3,16 @@ package writer
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
 // drainBeforeHandover is how long the queues are delivered if a peer can take the rest.
 const drainBeforeHandover = 3 * time.Second
 
-// shutDown empties the queues as far as possible and closes them.
-func (e *Endpoint) shutDown(handOver bool) {
+// emptyQueues delivers or hands over as much as possible, and stops the intake.
+func (e *Endpoint) emptyQueues(handOver bool) {
 	deadline := time.Now().Add(e.cfg.Drain)
 	if e.protocol.SkipsDrain {
 		deadline = time.Now()
@@ -26,6 +27,10 @@ func (e *Endpoint) shutDown(handOver bool) {
 		e.drain(time.Until(deadline))
 		e.stopIntake()
 	}
+}
+
+// closeQueues stops the delivery and closes all queues.
+func (e *Endpoint) closeQueues() {
 	// The main and guest queues close first, since they pass records to the others.
 	for _, r := range e.listRunnersOf(mainRole, guestRole) {
 		r.stopDelivery()
@@ -70,7 +75,7 @@ func (e *Endpoint) drain(limit time.Duration) {
 	ctx, cancel := context.WithTimeout(e.drainCtx, limit)
 	defer cancel()
 	drainAll := func(list []*runner) {
-		var wg sync.WaitGroup
+		var wg supervise.Parallel
 		for _, r := range slices.DeleteFunc(list, func(r *runner) bool { return !r.isReady() }) {
 			flush := func() error { return nil }
 			if r == e.main {

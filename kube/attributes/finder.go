@@ -43,6 +43,7 @@ func (f *Finder) Run(ctx context.Context, from Pods, log *slog.Logger) error {
 		return fmt.Errorf("connect to Kubernetes: %w", err)
 	}
 	defer set.Close()
+	set.Attach(ctx)
 	for _, k := range f.Table.wanted.watched(from) {
 		lease := set.Lease(k)
 		defer lease.Close()

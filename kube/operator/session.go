@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/prometheus/config"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/kube/operator/refs"
 	"github.com/divvy-collector/divvy/kube/operator/sources"
 	"github.com/divvy-collector/divvy/kube/operator/translate"
@@ -105,7 +106,9 @@ func (s *session) rouse() {
 // run follows the objects until ctx is done or the configuration is replaced.
 func (s *session) run(ctx context.Context, replaced <-chan struct{}) {
 	ctx, cancel := context.WithCancel(ctx)
-	var wg sync.WaitGroup
+	s.set.Attach(ctx)
+	s.pool.Attach(ctx)
+	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	defer cancel()
 	wg.Go(func() { s.book.Run(ctx) })

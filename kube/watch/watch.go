@@ -33,6 +33,8 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
+
+	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
 // A Key says what is watched.
@@ -56,7 +58,7 @@ type Set struct {
 	log     *slog.Logger
 	ctx     context.Context // of all watches
 	stop    context.CancelFunc
-	running sync.WaitGroup
+	running supervise.Group
 
 	mu      sync.Mutex // guards the field below
 	watches map[Key]*Watch
@@ -83,6 +85,9 @@ func Open(cfg *rest.Config, log *slog.Logger) (*Set, error) {
 	s.ctx, s.stop = context.WithCancel(ctx)
 	return s, nil
 }
+
+// Attach has the panics of the watches reported to the component whose context ctx is.
+func (s *Set) Attach(ctx context.Context) { s.running.Attach(ctx) }
 
 // Client returns the client of s, for what is not watched.
 func (s *Set) Client() kubernetes.Interface { return s.typed }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/moby/moby/client"
 
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/logs"
 )
 
@@ -182,7 +183,7 @@ type reader struct {
 func (f *follower) read(ctx, reading context.Context, answer io.Reader, r reader) (int, error) {
 	s := newSpool()
 	var err error
-	var wg sync.WaitGroup
+	var wg supervise.Parallel
 	wg.Go(func() {
 		defer s.end()
 		err = f.decode(reading, answer, r, s)

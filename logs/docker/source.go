@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/local/dockerd"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -152,7 +153,7 @@ func (s *Source) session(ctx context.Context) {
 		return
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	var wg sync.WaitGroup
+	wg := supervise.NewGroup(ctx)
 	defer set.Client.Close() // its idle connections
 	defer s.clear()
 	defer wg.Wait()
@@ -170,7 +171,7 @@ func (s *Source) session(ctx context.Context) {
 		if now.Client != set.Client {
 			return
 		}
-		s.follow(ctx, &wg, now)
+		s.follow(ctx, wg, now)
 		if !s.tend(ctx, changed, tick.C) {
 			return
 		}
@@ -194,7 +195,7 @@ func (s *Source) tend(ctx context.Context, changed <-chan struct{}, tick <-chan 
 }
 
 // follow begins to follow new targets, and leaves those that are none any more.
-func (s *Source) follow(ctx context.Context, wg *sync.WaitGroup, set Settings) {
+func (s *Source) follow(ctx context.Context, wg *supervise.Group, set Settings) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	left := maps.Clone(s.followers)

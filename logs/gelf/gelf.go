@@ -13,12 +13,11 @@ package gelf
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
-	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -27,6 +26,8 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
+	"github.com/divvy-collector/divvy/internal/listener"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/arrival"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -38,7 +39,8 @@ type Config struct {
 	Address string // host:port
 	Job     string // the label job of all lines
 
-	Grace   time.Duration // for what has arrived when Run is to end
+	Sockets *listener.Sockets // of the component; nil: the Listener has its own
+	Grace   time.Duration     // for what has arrived when Run is to end
 	Metrics *Metrics
 	Log     *slog.Logger
 
@@ -68,6 +70,7 @@ type Listener struct {
 
 // New returns a Listener.
 func New(cfg Config, route Route) *Listener {
+	cfg.Sockets = cmp.Or(cfg.Sockets, new(listener.Sockets))
 	l := &Listener{cfg: cfg, problem: "not started yet"}
 	l.Update(route)
 	return l
@@ -95,32 +98,29 @@ func (l *Listener) report(address, problem string) {
 }
 
 const (
-	again     = time.Second // between two attempts to listen, or to pass on lines
-	queued    = 1000        // messages between the two goroutines
-	atOnce    = 500         // lines in one list
-	listBytes = 4 << 20     // of lines, from which a list is passed on
+	appendBackoff = time.Second
+	queued        = 1000    // messages between the two goroutines
+	atOnce        = 500     // lines in one list
+	listBytes     = 4 << 20 // of lines, from which a list is passed on
 
-	lastRead     = 50 * time.Millisecond // for what is in the kernel when Run is to end
-	kernelBuffer = 8 << 20               // bytes, which are asked for; the kernel has its own limit
+	kernelBuffer = 8 << 20 // bytes, which are asked for; the kernel has its own limit
 )
 
-// Run takes messages until ctx is done. Then it passes on what has arrived, for Grace at most.
+// Address returns the configured socket.
+func (l *Listener) Address() listener.Address {
+	return listener.Address{Network: "udp", Address: l.cfg.Address}
+}
+
+// Run receives messages until ctx is done, and then forwards those that have arrived, for at most Grace.
 func (l *Listener) Run(ctx context.Context) {
-	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	work, cancel := listener.WithGrace(ctx, l.cfg.Grace)
 	defer cancel()
-	queue := make(chan []byte, queued)
-	var wg sync.WaitGroup
-	wg.Go(func() { l.pass(work, queue) })
-	for ctx.Err() == nil {
-		if err := l.listen(ctx, queue); err != nil {
-			l.report("", err.Error())
-			wait(ctx, again)
-		}
-	}
-	close(queue)
-	defer time.AfterFunc(l.cfg.Grace, cancel).Stop()
-	wg.Wait()
-	l.report("", "")
+	defer l.report("", "")
+	queue, forwarder := make(chan []byte, queued), supervise.NewGroup(ctx)
+	defer forwarder.Wait()
+	defer close(queue)
+	forwarder.Go(func() { l.pass(work, queue) })
+	listener.Retry(ctx, func() error { return l.listen(ctx, queue) }, func(err error) { l.report("", err.Error()) })
 }
 
 // wait waits for d or until ctx is done.
@@ -133,37 +133,22 @@ func wait(ctx context.Context, d time.Duration) {
 
 // listen puts messages into the queue until ctx is done or there is an error.
 func (l *Listener) listen(ctx context.Context, queue chan<- []byte) error {
-	var conf net.ListenConfig
-	conn, err := conf.ListenPacket(ctx, "udp", l.cfg.Address)
+	socket, err := l.cfg.Sockets.ListenPacket(ctx, listener.PacketConfig{Address: l.Address(), ReadBuffer: kernelBuffer, Queue: queued})
 	if err != nil {
 		return fmt.Errorf("listen: %w", err)
 	}
-	defer conn.Close()
-	_ = conn.(*net.UDPConn).SetReadBuffer(kernelBuffer)
-	defer context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(time.Now().Add(lastRead)) })()
-	l.report(conn.LocalAddr().String(), "")
+	l.report(socket.Conn.LocalAddr().String(), "")
 	var parts chunks
-	for datagram := make([]byte, 64<<10); ; {
-		n, _, err := conn.ReadFrom(datagram)
-		switch {
-		case errors.Is(err, os.ErrDeadlineExceeded):
-			return nil
-		case err != nil:
-			return fmt.Errorf("read datagrams: %w", err)
-		}
-		whole, lost := append([]byte{}, datagram[:n]...), 0
+	return listener.ServePackets(ctx, socket, func(whole []byte, _ net.Addr) {
 		if isChunk(whole) {
+			var lost int
 			whole, lost = parts.add(whole, time.Now())
 			l.cfg.Metrics.incomplete.Add(float64(lost))
 		}
-		if whole == nil {
-			continue
-		}
-		if !put(ctx, queue, whole) {
+		if whole != nil && !put(ctx, queue, whole) {
 			l.cfg.Metrics.lost.Inc()
-			return nil
 		}
-	}
+	})
 }
 
 // put waits for a place in the queue. Once ctx is done there must be one.
@@ -274,7 +259,7 @@ func (in *intake) flush(ctx context.Context) {
 		}
 		waited = true
 		l.report(address, fmt.Sprintf("lines wait: %v", err))
-		if wait(ctx, again); ctx.Err() != nil {
+		if wait(ctx, appendBackoff); ctx.Err() != nil {
 			l.cfg.Metrics.lost.Add(float64(n))
 			l.cfg.Log.Error("GELF messages are lost: nobody took them before the end", "lines", n, "err", err)
 			return

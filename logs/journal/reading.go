@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/logs"
 )
 
@@ -154,9 +155,8 @@ func (r *reading) append(ctx context.Context) bool {
 // other sinks were configured: one that was replaced may never take what it waits for.
 func (r *reading) until(ctx context.Context) (context.Context, func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
+	watcher := supervise.NewGroup(ctx)
+	watcher.Go(func() {
 		next := r.cfg.Next
 		for changed := r.changed; slices.Equal(next, r.cfg.Next); {
 			select {
@@ -173,8 +173,8 @@ func (r *reading) until(ctx context.Context) (context.Context, func()) {
 		case <-time.After(patience):
 			cancel()
 		}
-	}()
-	return ctx, func() { cancel(); <-done }
+	})
+	return ctx, func() { cancel(); watcher.Wait() }
 }
 
 // passed counts and shows the lines of the batch.

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
 // Pauses between two looks at a container.
@@ -149,7 +151,10 @@ func (f *follower) read(ctx context.Context, what deed, st state) (wait, bool) {
 		f.log.follows(end)
 		defer f.log.follows(nil)
 	}
-	fine := time.AfterFunc(refusal, func() { f.log.report(nil) })
+	fine := time.AfterFunc(refusal, func() {
+		defer supervise.FromContext(ctx).Recover()
+		f.log.report(nil)
+	})
 	sure := c.begun() || !st.brief
 	o := f.ask(asking, r, c, func() error {
 		if sure {

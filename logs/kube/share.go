@@ -2,12 +2,12 @@ package kube
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/handover"
 	"github.com/divvy-collector/divvy/fleet/handover/post"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
 // A share is one log of the fleet's, as this node sees it. It is guarded by the source's mu.
@@ -42,7 +42,7 @@ type crew struct {
 	*Source
 	ctx context.Context
 	api *api
-	wg  *sync.WaitGroup
+	wg  *supervise.Group
 }
 
 // targets brings the shares in line with what was found. A log whose key has changed, since

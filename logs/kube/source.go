@@ -17,6 +17,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/handover/post"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/vfs"
@@ -104,12 +105,13 @@ func (s *Source) Update(set Settings) error {
 // Run reads logs until ctx is done. What was read by then is still appended, and handed
 // over.
 func (s *Source) Run(ctx context.Context) error {
+	s.outbox.Attach(ctx)
 	if s.open(ctx); s.places == nil {
 		return nil
 	}
 	pass, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
-	var passing sync.WaitGroup
+	passing := supervise.NewGroup(ctx)
 	passing.Go(func() { s.pass(pass) })
 	for ctx.Err() == nil {
 		if err := s.session(ctx); err != nil {
@@ -174,10 +176,10 @@ func (s *Source) session(ctx context.Context) error {
 		return fmt.Errorf("ask the API server: %w", err)
 	}
 	reading, cancel := context.WithCancel(ctx)
-	var wg sync.WaitGroup
+	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	defer cancel()
-	c := &crew{Source: s, ctx: reading, api: api, wg: &wg}
+	c := &crew{Source: s, ctx: reading, api: api, wg: wg}
 	wg.Go(func() { c.spread(reading) })
 	var changed <-chan struct{}
 	for set := first; ; {

@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"sync"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/fleet/once"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -42,7 +42,7 @@ type reader struct {
 	// What an heir can go on from once delivered says true; nil: nothing is on its way.
 	sent      cursor
 	delivered chan bool
-	waiting   sync.WaitGroup
+	waiting   supervise.Group
 }
 
 // follow reads a namespace until ctx is done, and returns what the next owner goes on from.
@@ -107,6 +107,7 @@ var errChanged = errors.New("settings have changed")
 func (r *reader) session(ctx context.Context) error {
 	set, changed := r.settings.Get()
 	r.set, r.streams, r.sent, r.delivered = set, map[string]*logs.Stream{}, cursor{}, nil
+	r.waiting.Attach(ctx)
 	defer r.waiting.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

@@ -15,6 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/once"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/vfs"
@@ -121,7 +122,7 @@ func (s *Source) Run(ctx context.Context) error {
 	}
 	s.places = places
 	saving, stop := context.WithCancel(context.WithoutCancel(ctx))
-	var wg sync.WaitGroup
+	wg := supervise.NewGroup(ctx)
 	wg.Go(func() { s.save(saving) })
 	s.tasks.Run(ctx)
 	stop()

@@ -68,6 +68,7 @@ func (f *Finder) Run(ctx context.Context, cfg Config) error {
 		return fmt.Errorf("connect to Kubernetes: %w", err)
 	}
 	defer set.Close()
+	set.Attach(ctx)
 	changed := make(chan struct{}, 1)
 	tell := func() {
 		select {

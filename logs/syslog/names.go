@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
 // Names finds the names of senders, and remembers them. Any number of goroutines may use
@@ -64,7 +66,7 @@ func (n *Names) find(ctx context.Context, list ...netip.Addr) []string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, dnsTime)
 	defer cancel()
-	var wg sync.WaitGroup
+	var wg supervise.Parallel
 	defer wg.Wait()
 	for i, addr := range list {
 		n.mu.Lock()

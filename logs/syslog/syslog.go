@@ -18,18 +18,21 @@
 package syslog
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"log/slog"
 	"math"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/prometheus/model/relabel"
 
+	"github.com/divvy-collector/divvy/internal/listener"
+	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/arrival"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -60,6 +63,10 @@ type Config struct {
 	Whole        bool // of RFC5424: pass on the whole message, not its text alone
 	AllowEmpty   bool // of RFC5424: pass on messages without text
 
+	Sockets *listener.Sockets // of the component; nil: the Listener has its own
+	Index   int               // among the listeners of Sockets that have the same address
+	Memory  *memory.Account   // admits connections and their buffers; may be nil
+
 	Names   *Names        // finds names of senders; nil: nobody does
 	Grace   time.Duration // for what has arrived when Run is to end
 	Metrics *Metrics
@@ -81,7 +88,6 @@ type Listener struct {
 	cfg   Config
 	clock arrival.Clock
 	state atomic.Pointer[state]
-	wg    sync.WaitGroup // of connections
 
 	lines   atomic.Int64
 	waiting logs.Origin // of times: when lines came that wait for the sink, Unix ns
@@ -110,6 +116,7 @@ type state struct {
 
 // New returns a Listener.
 func New(cfg Config, route Route) *Listener {
+	cfg.Sockets = cmp.Or(cfg.Sockets, new(listener.Sockets))
 	l := &Listener{cfg: cfg, status: Status{Address: cfg.Address, Problem: "not started yet"}}
 	l.Update(route)
 	return l
@@ -147,32 +154,31 @@ func (l *Listener) report(change func(*Status)) {
 	}
 }
 
-// again is the time between two attempts to listen, or to pass on lines.
-const again = time.Second
+// appendBackoff is the time between two attempts to append lines.
+const appendBackoff = time.Second
 
-// Run takes messages until ctx is done. Then it passes on what has arrived, for Grace at
-// most. While it cannot listen it tries again each second.
+// Address returns the configured socket.
+func (l *Listener) Address() listener.Address {
+	a := listener.Address{Network: "tcp", Address: l.cfg.Address, Server: strconv.Itoa(l.cfg.Index)}
+	if l.cfg.UDP {
+		a.Network = "udp"
+	}
+	return a
+}
+
+// Run receives messages until ctx is done, and then forwards those that have arrived, for at most
+// Grace. It retries while it cannot listen.
 func (l *Listener) Run(ctx context.Context) {
-	work, end := lasting(ctx, l.cfg.Grace)
-	defer end()
+	work, cancel := listener.WithGrace(ctx, l.cfg.Grace)
+	defer cancel()
 	serve := l.serveTCP
 	if l.cfg.UDP {
 		serve = l.serveUDP
 	}
-	for ctx.Err() == nil {
-		err := serve(ctx, work)
-		l.wg.Wait()
-		if ctx.Err() == nil && err == nil {
-			err = errors.New("the socket was closed")
-		}
-		l.report(func(s *Status) {
-			s.Ready, s.Problem = false, ""
-			if ctx.Err() == nil {
-				s.Problem = err.Error()
-			}
-		})
-		wait(ctx, again)
-	}
+	listener.Retry(ctx, func() error { return serve(ctx, work) }, func(err error) {
+		l.report(func(s *Status) { s.Ready, s.Problem = false, err.Error() })
+	})
+	l.report(func(s *Status) { s.Ready, s.Problem = false, "" })
 }
 
 // wait waits for d or until ctx is done.
@@ -183,16 +189,6 @@ func wait(ctx context.Context, d time.Duration) {
 	case <-ctx.Done():
 	case <-timer.C:
 	}
-}
-
-// lasting returns a context that ends d after ctx, or when end is called.
-func lasting(ctx context.Context, d time.Duration) (work context.Context, end func()) {
-	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	stop := context.AfterFunc(ctx, func() {
-		wait(work, d)
-		cancel()
-	})
-	return work, func() { stop(); cancel() }
 }
 
 // An intake makes lines of the messages of one sender, or of one socket. One goroutine uses
@@ -313,7 +309,7 @@ func (in *intake) flush(ctx context.Context) error {
 		}
 		waited = true
 		l.report(func(s *Status) { s.Problem = fmt.Sprintf("lines wait: %v", err) })
-		if wait(ctx, again); ctx.Err() != nil {
+		if wait(ctx, appendBackoff); ctx.Err() != nil {
 			l.cfg.Metrics.lost.Add(float64(len(in.list)))
 			l.cfg.Log.Error("syslog messages are lost: nobody took them before the end", "lines", len(in.list), "err", err)
 			return err

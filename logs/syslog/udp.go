@@ -8,10 +8,12 @@ import (
 	"net/netip"
 	"os"
 	"sync"
-	"time"
 
 	"github.com/prometheus/procfs"
 	"golang.org/x/net/ipv4"
+
+	"github.com/divvy-collector/divvy/internal/listener"
+	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
 // Bounds of what waits for the sink.
@@ -74,7 +76,9 @@ func (p *pile) add(list []ipv4.Message) {
 	p.mu.Unlock()
 	signal(p.filled)
 	for full {
-		<-p.emptied
+		if _, open := <-p.emptied; !open {
+			return
+		}
 		p.mu.Lock()
 		full = p.block.full()
 		p.mu.Unlock()
@@ -92,29 +96,28 @@ func signal(c chan struct{}) {
 // serveUDP reads datagrams until ctx is done or there is an error. work is for what has
 // arrived.
 func (l *Listener) serveUDP(ctx, work context.Context) error {
-	var conf net.ListenConfig
-	packets, err := conf.ListenPacket(ctx, "udp", l.cfg.Address)
+	socket, err := l.cfg.Sockets.ListenPacket(ctx, listener.PacketConfig{Address: l.Address(), ReadBuffer: kernelBuffer})
 	if err != nil {
 		return fmt.Errorf("listen: %w", err)
 	}
-	conn := packets.(*net.UDPConn)
-	defer conn.Close()
-	_ = conn.SetReadBuffer(kernelBuffer)
-	l.report(func(s *Status) { *s = Status{Address: conn.LocalAddr().String(), Ready: true} })
-	stop := context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(time.Now().Add(lastRead)) })
-	defer stop()
-	p := newPile()
-	l.wg.Go(func() { l.pass(work, p) })
+	l.report(func(s *Status) { *s = Status{Address: socket.Conn.LocalAddr().String(), Ready: true} })
+	p, forwarder := newPile(), supervise.NewGroup(ctx)
+	defer forwarder.Wait()
+	defer socket.Close()
 	defer close(p.filled)
-	return l.read(conn, p)
+	forwarder.Go(func() {
+		defer close(p.emptied) // the reader must not wait after a panic
+		l.pass(work, p)
+	})
+	return l.read(socket.Conn, p)
 }
 
 // read puts datagrams on the pile until there are no more.
-func (l *Listener) read(conn *net.UDPConn, p *pile) error {
+func (l *Listener) read(conn net.PacketConn, p *pile) error {
 	list := make([]ipv4.Message, readAtOnce)
 	for i := range list {
 		// One byte more than may be tells a datagram that is too long.
-		list[i].Buffers = [][]byte{make([]byte, l.cfg.MaxMessage+1)}
+		list[i].Buffers = [][]byte{make([]byte, min(l.cfg.MaxMessage+1, 64<<10))}
 	}
 	for reader := ipv4.NewPacketConn(conn); ; {
 		n, err := reader.ReadBatch(list, 0)

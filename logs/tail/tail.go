@@ -12,6 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/notice"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -191,7 +192,7 @@ func (t *Tailer) Run(ctx context.Context) error {
 	defer t.stop()
 	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	var wg sync.WaitGroup
+	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	wg.Go(func() { t.lookAround(ctx) })
 	wg.Go(func() {

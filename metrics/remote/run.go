@@ -2,16 +2,16 @@ package remote
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/metrics/remote/wire"
 )
 
 // run commits samples, adapts the number of lanes and sends metadata until ctx is done.
 func (e *endpoint) run(ctx context.Context) {
-	var committer sync.WaitGroup
+	committer := supervise.NewGroup(ctx)
 	defer committer.Wait()
 	committer.Go(func() { e.keepCommitting(ctx.Done()) })
 	pace := time.NewTicker(deliver.LookEvery)

@@ -8,6 +8,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -65,9 +66,7 @@ func (m *metrics) lost() map[string]int64 {
 // valuesOf returns what the counters of a vector with one label stand at.
 func valuesOf(vec *prometheus.CounterVec) map[string]int64 {
 	values := map[string]int64{}
-	ch := make(chan prometheus.Metric)
-	go func() { vec.Collect(ch); close(ch) }()
-	for c := range ch {
+	for c := range supervise.Iterate(vec.Collect) {
 		var m dto.Metric
 		if c.Write(&m) == nil {
 			values[m.GetLabel()[0].GetValue()] = int64(m.GetCounter().GetValue())

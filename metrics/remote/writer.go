@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -231,7 +232,7 @@ func (w *Writer) CommitSoon() {
 func (w *Writer) Delivered(ctx context.Context) error {
 	endpoints := w.state.Load().endpoints
 	errs := make([]error, len(endpoints))
-	var wg sync.WaitGroup
+	var wg supervise.Parallel
 	for i, e := range endpoints {
 		wg.Go(func() {
 			if err := e.settle(ctx); err != nil {

@@ -25,6 +25,7 @@ type Commons struct {
 	name    string // label scrape_job of metrics; empty: each pool has its own
 	metrics *metrics
 	walks   chan *walk.Walk
+	seed    maphash.Seed // of all walks
 	depot   *fetch.Depot
 	room    int64      // bytes of a body without a limit
 	ends    sync.Mutex // held while the series of a target end; taken before a target's mu
@@ -42,11 +43,10 @@ type Commons struct {
 func NewCommons(r prometheus.Registerer, name string) (*Commons, error) {
 	c := &Commons{
 		name: name, depot: fetch.NewDepot(), pools: map[*Pool]struct{}{},
-		walks: make(chan *walk.Walk, runtime.GOMAXPROCS(0)), room: bodyRoom(),
+		walks: make(chan *walk.Walk, runtime.GOMAXPROCS(0)), room: bodyRoom(), seed: maphash.MakeSeed(),
 	}
-	seed := maphash.MakeSeed()
 	for range cap(c.walks) {
-		c.walks <- walk.New(seed)
+		c.walks <- walk.New(c.seed)
 	}
 	var err error
 	if c.metrics, err = newMetrics(r, c.sum((*Pool).owned), c.sum((*Pool).shared), c.sum((*Pool).leftOutCount)); err != nil {

@@ -160,6 +160,7 @@ func (p *Pool) armRecheckLocked(at time.Time) {
 
 // checkOverdue advances the overdue moves by their latest slots.
 func (p *Pool) checkOverdue() {
+	defer p.wg.Supervisor().Recover()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.deaf {

@@ -19,6 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
 	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -34,7 +35,7 @@ type Pool struct {
 	clock    *schedule.Clock
 	walks    chan *walk.Walk // as many as there are processors
 	loop     *fetch.Loop
-	wg       sync.WaitGroup
+	wg       supervise.Group
 	outbox   *post.Outbox
 	commons  *Commons
 	stopping chan struct{} // closed when no slot is served any more
@@ -334,6 +335,9 @@ func (p *Pool) scheduleLocked() {
 // holdTime at most, gives all series back to the sink without marking them as
 // ended, but for those of targets that are gone, and returns nil.
 func (p *Pool) Run(ctx context.Context) error {
+	p.wg.Attach(ctx)
+	p.loop.Attach(ctx)
+	p.outbox.Attach(ctx)
 	p.clock.Run(ctx)
 	p.mu.Lock()
 	p.deaf = true // nothing begins that wg does not know
@@ -448,10 +452,14 @@ func (p *Pool) getLocked(j *job) {
 	done := make(chan struct{})
 	j.t.turn = done
 	p.wg.Add(1)
-	end := func(r walk.Result) {
-		p.settle(j, r)
-		j.t.endTurn(done)
-		p.wg.Done()
+	finish := func(pg fetch.Page, refetch bool) {
+		defer p.wg.Done()
+		defer j.t.endTurn(done)
+		if refetch {
+			p.settle(j, p.scrape(j))
+		} else {
+			p.settle(j, p.work(j, pg))
+		}
 	}
 	p.loop.Get(&fetch.Request{
 		Addr: j.id.addr, Host: j.id.host, URI: j.id.uri, Header: j.set.header, Timeout: j.id.Timeout,
@@ -461,12 +469,12 @@ func (p *Pool) getLocked(j *job) {
 			switch {
 			case errors.Is(err, fetch.ErrUnusual):
 				p.markUnusual(j)
-				go func() { end(p.scrape(j)) }()
+				p.wg.Go(func() { finish(pg, true) })
 			case len(pg.Body) > inlineBytes:
-				go func() { end(p.work(j, pg)) }()
+				p.wg.Go(func() { finish(pg, false) })
 			default:
 				j.err = fetchError(j.id, err)
-				end(p.work(j, pg))
+				finish(pg, false)
 			}
 		},
 	})

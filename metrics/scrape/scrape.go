@@ -103,11 +103,17 @@ func (p *Pool) work(j *job, pg fetch.Page) walk.Result {
 	w := <-p.walks // bounds the work at one time to the processors there are
 	defer func() { p.walks <- w }()
 	t.memory.Resume(j.back, j.from != "" && !j.unconfirmed)
-	r := w.Take(&walk.Visit{
+	visit := walk.Visit{
 		Rules: &j.set.cfg.Rules, Generation: j.set.generation, Target: &j.id.Target, Memory: &t.memory,
 		Sink: j.sink, Hold: j.hold, Start: j.start, Time: j.timestamp(j.start), Page: pg, Err: j.explained(),
 		Check: j.check, Live: j.set.cfg.Live, Budget: j.set.cfg.Memory,
-	})
+	}
+	var r walk.Result
+	if err := p.wg.Supervisor().Call(func() error { r = w.Take(&visit); return nil }); err != nil {
+		// The page fails its own scrape. A restart would let it interrupt all targets in each interval.
+		w, visit.Page, visit.Err = walk.New(p.commons.seed), fetch.Page{}, err
+		r = w.Take(&visit)
+	}
 	if memory.IsExhausted(r.Err) {
 		j.set.cfg.Memory.NoteFailedScrape(j.id.Shown, r.Err)
 	} else if j.err == nil {

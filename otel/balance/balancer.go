@@ -24,6 +24,7 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -68,11 +69,12 @@ type Settings struct {
 
 // A Balancer divides data among members.
 type Balancer struct {
-	cfg    Config
-	door   *otel.Door
-	census *census
-	quota  *writer.Quota // of all members
-	now    atomic.Pointer[present]
+	supervisor atomic.Pointer[supervise.Supervisor] // set by Run
+	cfg        Config
+	door       *otel.Door
+	census     *census
+	quota      *writer.Quota // of all members
+	now        atomic.Pointer[present]
 
 	mu       sync.Mutex
 	settings Settings
@@ -121,6 +123,7 @@ const lookEvery = time.Second
 
 // Run divides data until ctx is done, and then delivers what is left.
 func (b *Balancer) Run(ctx context.Context) error {
+	b.supervisor.Store(supervise.FromContext(ctx))
 	defer b.end()
 	b.recover()
 	tick := time.NewTicker(lookEvery)
@@ -145,7 +148,7 @@ func (b *Balancer) Run(ctx context.Context) error {
 // come first and give theirs to the others: this node is one of them, if it leaves a cluster.
 func (b *Balancer) end() {
 	b.door.Close()
-	var all sync.WaitGroup
+	var all supervise.Parallel
 	if left := b.arrange(b.cfg.Members.Load(), time.Now()); len(b.now.Load().doors) > 0 {
 		for _, m := range left {
 			all.Go(func() {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/otel"
 )
 
@@ -43,9 +44,10 @@ func (b *Balancer) begin(name string) *member {
 		Quota: b.quota, Cluster: connectMember(b.cfg.Cluster, name), Unordered: true,
 	}, m.gate, b.settings.Store)
 
-	ctx, cancel := context.WithCancel(context.Background())
-	beside, stop := context.WithCancel(context.Background())
-	var store, exporter sync.WaitGroup
+	root := supervise.NewContext(context.Background(), b.supervisor.Load())
+	ctx, cancel := context.WithCancel(root)
+	beside, stop := context.WithCancel(root)
+	store, exporter := supervise.NewGroup(root), supervise.NewGroup(root)
 	store.Go(func() { _ = m.store.Run(ctx) })
 	m.run = func(r *otel.Runner) { exporter.Go(func() { _ = r.Run(beside) }) }
 	m.end = sync.OnceFunc(func() {

@@ -25,6 +25,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/time/rate"
 
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/otel"
 )
 
@@ -46,13 +47,14 @@ func NewFactory() processor.Factory {
 
 // A batcher says of the data of one signal which batch they belong to.
 type batcher struct {
-	component.StartFunc
 	component.ShutdownFunc
 	cfg    *batchprocessor.Config
 	next   otel.Input
 	log    *zap.Logger
 	rarely rate.Sometimes
 	meters *meters
+
+	supervisor *supervise.Supervisor // set by Start
 
 	mu   sync.Mutex
 	open batch
@@ -69,6 +71,12 @@ type batch struct {
 func newBatcher(set processor.Settings, cfg component.Config, next otel.Input) (*batcher, error) {
 	m, err := newMeters(set)
 	return &batcher{cfg: cfg.(*batchprocessor.Config), next: next, log: set.Logger, rarely: rate.Sometimes{Interval: time.Minute}, meters: m}, err
+}
+
+// Start starts nothing.
+func (b *batcher) Start(ctx context.Context, _ component.Host) error {
+	b.supervisor = supervise.FromContext(ctx)
+	return nil
 }
 
 // Capabilities says that data stay as they are.
@@ -128,6 +136,7 @@ func (b *batcher) add(items, bytes int) otel.Batch {
 
 // expire ends a batch whose time is over, unless it was filled.
 func (b *batcher) expire(number uint64) {
+	defer b.supervisor.Recover()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.open.number == number {

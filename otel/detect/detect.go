@@ -26,6 +26,8 @@ import (
 	"go.opentelemetry.io/collector/processor/processorhelper"
 	"go.uber.org/zap"
 	"k8s.io/client-go/rest"
+
+	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
 // A Machine is what detectors ask, beside the operating system.
@@ -90,7 +92,7 @@ func (p *probe) detect(ctx context.Context) (pcommon.Map, error) {
 	defer cancel()
 	all, names := p.cfg.detectors(), p.cfg.Detectors
 	results, errs := make([]found, len(names)), make([]error, len(names))
-	var wg sync.WaitGroup
+	var wg supervise.Parallel
 	for i, name := range names {
 		wg.Go(func() {
 			switch f, err := all[name].find(p, ctx); {

@@ -17,6 +17,8 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 	"go.uber.org/zap"
+
+	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
 // Config says how hosts are told apart.
@@ -54,7 +56,7 @@ type counter struct {
 	next    consumer.Metrics
 	log     *zap.Logger
 	stop    chan struct{}
-	running sync.WaitGroup
+	running supervise.Group
 
 	mu    sync.Mutex
 	hosts map[string]bool // since the last flush
@@ -80,6 +82,7 @@ func (c *counter) ConsumeTraces(_ context.Context, d ptrace.Traces) error {
 
 // Start begins to flush after each interval.
 func (c *counter) Start(ctx context.Context, _ component.Host) error {
+	c.running.Attach(ctx)
 	c.running.Go(func() {
 		for tick := time.Tick(c.cfg.Interval); ; {
 			select {

@@ -44,6 +44,7 @@ func (k Kubernetes) Run(ctx context.Context, publish func([]string, error)) {
 		return
 	}
 	defer set.Close()
+	set.Attach(ctx)
 	lease := set.Lease(watch.Key{Resource: "endpointslices", Namespace: k.Namespace, Label: discoveryv1.LabelServiceName + "=" + k.Service})
 	defer lease.Close()
 	changed := make(chan struct{}, 1)

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
 // NewFactory returns what makes the connector.
@@ -41,7 +42,7 @@ type counter struct {
 	memory                   *memory.Account
 
 	end     context.CancelFunc
-	running sync.WaitGroup
+	running supervise.Group
 
 	mu        sync.Mutex
 	resources map[string]*resource
@@ -55,10 +56,11 @@ type resource struct {
 }
 
 // Start sends metrics until Shutdown.
-func (c *counter) Start(_ context.Context, host component.Host) error {
+func (c *counter) Start(ctx context.Context, host component.Host) error {
 	if p, ok := host.(memory.Provider); ok {
 		c.memory = p.MemoryAccount()
 	}
+	c.running.Attach(ctx)
 	ctx, cancel := context.WithCancel(context.Background())
 	c.end = cancel
 	c.running.Go(func() {

@@ -11,7 +11,7 @@
 //	build(Env, args) ─► Run(ctx) … Update(args) … ctx is cancelled ─► Run returns
 //
 // Invariant: build and Update do not block on the network and start no
-// goroutine; Run starts them and has joined them when it returns.
+// goroutine; Run starts them with package supervise, and has joined them when it returns.
 // Invariant: Update is never called at the same time as another Update, but it
 // may be called before and while Run runs. An Update that returns an error has
 // changed nothing.
@@ -32,6 +32,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
 	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -132,6 +133,9 @@ type Env struct {
 
 	// Memory admits what the instance allocates by the size of outside data. Nil admits everything.
 	Memory *memory.Account
+
+	// Supervisor receives the panics of the instance. The context of Run carries it too. It may be nil.
+	Supervisor *supervise.Supervisor
 
 	Gatherer prometheus.Gatherer // the collector's own metrics
 	Drain    time.Duration       // how long Run may deliver what is left after ctx is cancelled

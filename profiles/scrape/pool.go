@@ -12,6 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/handover/post"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -25,7 +26,7 @@ import (
 type Pool struct {
 	clock    *schedule.Clock
 	benches  chan *bench // as many as there are processors
-	wg       sync.WaitGroup
+	wg       supervise.Group
 	outbox   *post.Outbox
 	root     context.Context // of every request; cancelled when Run can wait no more
 	cut      context.CancelFunc
@@ -179,6 +180,8 @@ func (t *target) become(id *identity) {
 // its targets need, waits for the profiles in flight, which may be as long as
 // they last, but not longer than Config.Drain allows, and returns nil.
 func (p *Pool) Run(ctx context.Context) error {
+	p.wg.Attach(ctx)
+	p.outbox.Attach(ctx)
 	p.clock.Run(ctx)
 	close(p.stopping)
 	p.leave()

@@ -2,10 +2,13 @@
 package post
 
 import (
+	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/handover"
+	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
 const (
@@ -21,8 +24,9 @@ const (
 // An Outbox sends words, those for one node together. Any number of goroutines may
 // use it.
 type Outbox struct {
-	tell    func(node string, note []byte)
-	sending sync.Mutex // held while notes are told: they keep their order
+	supervisor atomic.Pointer[supervise.Supervisor]
+	tell       func(node string, note []byte)
+	sending    sync.Mutex // held while notes are told: they keep their order
 
 	mu    sync.Mutex
 	words map[string][]handover.Word // by node
@@ -33,6 +37,9 @@ type Outbox struct {
 // nobody, and words are dropped.
 func New(tell func(node string, note []byte)) *Outbox { return &Outbox{tell: tell} }
 
+// Attach has the panics of delayed sends reported to the component whose context ctx is.
+func (o *Outbox) Attach(ctx context.Context) { o.supervisor.Store(supervise.FromContext(ctx)) }
+
 // Say has a word sent to a node soon.
 func (o *Outbox) Say(node string, w handover.Word) {
 	if o.tell == nil {
@@ -41,7 +48,10 @@ func (o *Outbox) Say(node string, w handover.Word) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.timer == nil {
-		o.words, o.timer = map[string][]handover.Word{}, time.AfterFunc(delay, o.Flush)
+		o.words, o.timer = map[string][]handover.Word{}, time.AfterFunc(delay, func() {
+			defer o.supervisor.Load().Recover()
+			o.Flush()
+		})
 	}
 	o.words[node] = append(o.words[node], w)
 }

@@ -25,6 +25,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/kube/operator/translate"
 )
 
@@ -126,7 +127,7 @@ func (b *Book) rouse() {
 
 // Run asks until ctx is done.
 func (b *Book) Run(ctx context.Context) {
-	var wg sync.WaitGroup
+	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	places := make(chan struct{}, workers)
 	for ctx.Err() == nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/prometheus/discovery/kubernetes"
 
 	"github.com/divvy-collector/divvy/discovery/region"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/kube/watch"
 )
 
@@ -22,7 +23,7 @@ type Pool struct {
 	changed func()
 	ctx     context.Context // of all sources
 	stop    context.CancelFunc
-	running sync.WaitGroup
+	running supervise.Group
 
 	mu      sync.Mutex // guards the fields below
 	sources map[string]*Source
@@ -35,6 +36,9 @@ func Open(set *watch.Set, m *Metrics, log *slog.Logger, changed func()) *Pool {
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	return p
 }
+
+// Attach has the panics of the Sources reported to the component whose context ctx is.
+func (p *Pool) Attach(ctx context.Context) { p.running.Attach(ctx) }
 
 // Close ends all Sources and waits for them.
 func (p *Pool) Close() {
@@ -125,7 +129,7 @@ func (p *Pool) sharedLocked(v view) *Source {
 
 // startLocked starts s for its first user; mu is held.
 func (p *Pool) startLocked(s *Source) *Source {
-	ctx, stop := context.WithCancel(p.ctx)
+	ctx, stop := context.WithCancel(supervise.NewContext(p.ctx, p.running.Supervisor()))
 	s.stop, s.users, s.changed = stop, 1, p.changed
 	s.groups, s.dirty = map[string]*Group{}, map[string]bool{}
 	p.sources[s.key] = s

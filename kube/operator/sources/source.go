@@ -27,6 +27,7 @@ import (
 	sd "github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/kube/watch"
 )
 
@@ -118,7 +119,7 @@ func (s *Source) All() iter.Seq2[string, *Group] {
 // follow runs the discoverer until ctx is done.
 func (s *Source) follow(ctx context.Context) {
 	updates := make(chan []*targetgroup.Group)
-	var wg sync.WaitGroup
+	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	wg.Go(func() { s.run.Run(ctx, updates) })
 

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/plainhttp"
 )
 
@@ -40,12 +41,12 @@ type Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
 // A Loop gets pages. Any number of goroutines may call Get.
 type Loop struct {
-	depot *Depot
-	dial  Dial
-	quiet func() // told by run that all answers have been handed over
-	poll  poller
-	ended chan struct{}  // closed when run has returned
-	dials sync.WaitGroup // goroutines that connect
+	depot   *Depot
+	dial    Dial
+	quiet   func() // told by run that all answers have been handed over
+	poll    poller
+	running supervise.Group // of run
+	dials   supervise.Group // goroutines that connect
 
 	mu      sync.Mutex // guards what follows
 	started bool       // run is, or was
@@ -98,9 +99,15 @@ type conn struct {
 // last answer that was awaited.
 func New(depot *Depot, dial Dial, quiet func()) *Loop {
 	return &Loop{
-		depot: depot, dial: dial, quiet: quiet, ended: make(chan struct{}),
+		depot: depot, dial: dial, quiet: quiet,
 		idle: map[string][]*conn{}, open: map[int32]*conn{}, swept: time.Now(),
 	}
+}
+
+// Attach has the panics of the loop reported to the component whose context ctx is.
+func (l *Loop) Attach(ctx context.Context) {
+	l.dials.Attach(ctx)
+	l.running.Attach(ctx)
 }
 
 // Get asks for a page. It returns at once; r must not be changed any more.
@@ -156,13 +163,17 @@ func (l *Loop) connect(r *Request) {
 func (l *Loop) adopt(fd int, r *Request) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.closed { // only after a panic, since Close waits for the dials
+		closeDescriptor(fd)
+		return false
+	}
 	if !l.started {
 		if err := l.poll.open(); err != nil {
 			closeDescriptor(fd)
 			return false
 		}
 		l.started = true
-		go l.run()
+		l.running.Go(l.run)
 	}
 	l.sendLocked(sending{r: r, c: &conn{fd: fd, addr: r.Addr, made: time.Now().UnixNano()}})
 	return true
@@ -195,16 +206,12 @@ func (l *Loop) Close() {
 	l.mu.Lock()
 	l.closed = true
 	l.wakeLocked()
-	started := l.started
 	l.mu.Unlock()
-	if started {
-		<-l.ended
-	}
+	l.running.Wait()
 }
 
 // run is the goroutine of the loop.
 func (l *Loop) run() {
-	defer close(l.ended)
 	defer l.shutDown()
 	var queue []sending
 	for {
@@ -458,7 +465,7 @@ func (l *Loop) forget(c *conn) {
 func (l *Loop) shutDown() {
 	l.mu.Lock()
 	queue := l.queue
-	l.queue, l.idle = nil, map[string][]*conn{}
+	l.queue, l.idle, l.closed = nil, map[string][]*conn{}, true
 	l.mu.Unlock()
 	for _, s := range queue {
 		if l.open[int32(s.c.fd)] == nil {

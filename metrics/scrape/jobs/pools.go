@@ -11,6 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/metrics/relabel"
 	"github.com/divvy-collector/divvy/metrics/scrape"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -100,7 +101,7 @@ func (p *Pools) Follow(view *cell.Cell[owner.View], lease *schedule.Lease) {
 // Run scrapes until ctx is done. Then it ends all pools, as scrape.Pool.Run
 // does, and returns nil.
 func (p *Pools) Run(ctx context.Context) error {
-	var wg sync.WaitGroup
+	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	running, stop := context.WithCancel(ctx)
 	defer stop()

@@ -1,0 +1,53 @@
+package otelcol
+
+import (
+	"time"
+
+	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/cumulativetodeltaprocessor"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/deltatocumulativeprocessor"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/intervalprocessor"
+	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/metricstarttimeprocessor"
+	"go.opentelemetry.io/collector/component"
+	"go.opentelemetry.io/collector/pdata/pmetric"
+
+	"github.com/divvy-collector/divvy/internal/admission"
+)
+
+// This file describes the state that the library's processors keep for each series.
+
+func isDelta(m pmetric.Metric) bool {
+	return admission.FindTemporality(m) == pmetric.AggregationTemporalityDelta
+}
+
+func isCumulative(m pmetric.Metric) bool {
+	return admission.FindTemporality(m) == pmetric.AggregationTemporalityCumulative
+}
+
+func newCumulativeToDelta() component.Factory {
+	return admission.LimitSeries(cumulativetodeltaprocessor.NewFactory(), func(cfg *cumulativetodeltaprocessor.Config) admission.MetricRule {
+		return admission.MetricRule{Keeps: isCumulative, Retention: 2 * cfg.MaxStaleness} // it sweeps at that interval
+	})
+}
+
+func newDeltaToCumulative() component.Factory {
+	return admission.LimitSeries(deltatocumulativeprocessor.NewFactory(), func(cfg *deltatocumulativeprocessor.Config) admission.MetricRule {
+		return admission.MetricRule{Keeps: isDelta, Retention: cfg.MaxStale + time.Minute} // it sweeps each minute
+	})
+}
+
+func newInterval() component.Factory {
+	return admission.LimitSeries(intervalprocessor.NewFactory(), func(cfg *intervalprocessor.Config) admission.MetricRule {
+		keeps := func(m pmetric.Metric) bool {
+			return isCumulative(m) || m.Type() == pmetric.MetricTypeGauge && !cfg.PassThrough.Gauge ||
+				m.Type() == pmetric.MetricTypeSummary && !cfg.PassThrough.Summary
+		}
+		return admission.MetricRule{Keeps: keeps, Retention: max(2*cfg.Interval, 2*time.Minute), Flushes: true}
+	})
+}
+
+func newMetricStartTime() component.Factory {
+	return admission.LimitSeries(metricstarttimeprocessor.NewFactory(), func(cfg *metricstarttimeprocessor.Config) admission.MetricRule {
+		keeps := func(m pmetric.Metric) bool { return isCumulative(m) || m.Type() == pmetric.MetricTypeSummary }
+		return admission.MetricRule{Keeps: keeps, Retention: 2 * cfg.GCInterval}
+	})
+}

@@ -1,0 +1,126 @@
+package admission
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/open-telemetry/opentelemetry-collector-contrib/connector/servicegraphconnector"
+	"go.opentelemetry.io/collector/component"
+	"go.opentelemetry.io/collector/connector"
+	"go.opentelemetry.io/collector/consumer"
+	"go.opentelemetry.io/collector/pdata/pcommon"
+	"go.opentelemetry.io/collector/pdata/ptrace"
+
+	"github.com/divvy-collector/divvy/internal/cache"
+)
+
+const (
+	edgeRetention = 15 * time.Minute // of the library, for an idle edge
+	edgeBytes     = 1536             // without its labels
+)
+
+// ServiceGraph returns the factory of the library's connector, which ignores the spans of new edges
+// while the memory budget is used up.
+func ServiceGraph() connector.Factory {
+	f := servicegraphconnector.NewFactory()
+	create := func(ctx context.Context, set connector.Settings, c component.Config, next consumer.Metrics) (connector.Traces, error) {
+		inner, err := f.CreateTracesToMetrics(ctx, set, c, next) // it fills in the defaults
+		if err != nil {
+			return nil, err
+		}
+		cfg := c.(*servicegraphconnector.Config)
+		return &edgeFilter{
+			Traces: inner, known: keySet{retention: edgeRetention + cfg.CacheLoop},
+			serverLabels: cfg.Dimensions, clientLabels: slices.Concat(cfg.Dimensions, cfg.DatabaseNameAttributes, cfg.VirtualNodePeerAttributes),
+			unpaired: cache.New[call, side](4*cfg.Store.MaxItems, 64<<20),
+		}, nil
+	}
+	return connector.NewFactory(f.Type(), f.CreateDefaultConfig, connector.WithTracesToMetrics(create, f.TracesToMetricsStability()))
+}
+
+// An edgeFilter admits each side of a call, which alone may become an edge to a virtual node, and
+// then the pair of both sides.
+type edgeFilter struct {
+	connector.Traces
+	clientLabels, serverLabels []string // attributes that distinguish edges
+	known                      keySet
+	unpaired                   *cache.Cache[call, side] // guarded by known.mu
+}
+
+// A call is identified by its client span.
+type call struct {
+	trace pcommon.TraceID
+	span  pcommon.SpanID
+}
+
+// A side describes the labels that the client or the server gives to an edge.
+type side struct {
+	hash     uint64
+	bytes    int
+	isServer bool
+}
+
+func (f *edgeFilter) Start(ctx context.Context, host component.Host) error {
+	f.known.start(host)
+	return f.Traces.Start(ctx, host)
+}
+
+func (f *edgeFilter) Shutdown(ctx context.Context) error {
+	defer f.known.release()
+	return f.Traces.Shutdown(ctx)
+}
+
+func (f *edgeFilter) ConsumeTraces(ctx context.Context, data ptrace.Traces) error {
+	if f.known.account != nil {
+		f.removeRejected(data)
+	}
+	return f.Traces.ConsumeTraces(ctx, data)
+}
+
+func (f *edgeFilter) removeRejected(data ptrace.Traces) {
+	f.known.mu.Lock()
+	defer f.known.mu.Unlock()
+	f.known.expire()
+	for _, r := range data.ResourceSpans().All() {
+		for _, s := range r.ScopeSpans().All() {
+			s.Spans().RemoveIf(func(span ptrace.Span) bool { return !f.admitSpan(r.Resource().Attributes(), span) })
+		}
+	}
+}
+
+func (f *edgeFilter) admitSpan(resource pcommon.Map, span ptrace.Span) bool {
+	id, labels, own := call{span.TraceID(), span.SpanID()}, f.clientLabels, side{}
+	switch span.Kind() {
+	case ptrace.SpanKindClient, ptrace.SpanKindProducer:
+	case ptrace.SpanKindServer, ptrace.SpanKindConsumer:
+		id.span, labels, own.isServer = span.ParentSpanID(), f.serverLabels, true
+	default:
+		return true
+	}
+	own.hash = combine(uint64(span.Kind()), span.Status().Code() == ptrace.StatusCodeError)
+	own.addLabel(resource, "service.name")
+	for _, name := range labels {
+		own.addLabel(resource, name)
+		own.addLabel(span.Attributes(), name)
+	}
+	if !f.admitEdge(own.hash, own.bytes) {
+		return false
+	}
+	if other, ok := f.unpaired.Get(id); ok && other.isServer != own.isServer {
+		return f.admitEdge(own.hash+other.hash, own.bytes+other.bytes)
+	}
+	f.unpaired.Put(id, own, 64)
+	return true
+}
+
+func (f *edgeFilter) admitEdge(key uint64, labelBytes int) bool {
+	return f.known.touch(key) || f.known.add(key, edgeBytes+2*labelBytes, true)
+}
+
+func (s *side) addLabel(attributes pcommon.Map, name string) {
+	if value, ok := attributes.Get(name); ok {
+		text := value.AsString()
+		s.hash, s.bytes = combine(s.hash, [2]string{name, text}), s.bytes+attributeBytes+len(name)+len(text)
+	}
+}

@@ -1,0 +1,69 @@
+package listener
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/supervise"
+)
+
+// The backoff between attempts to listen. A predecessor often frees its port within milliseconds.
+const (
+	MinBackoff = 20 * time.Millisecond
+	MaxBackoff = time.Second
+)
+
+// Retry calls serve until ctx is done, with a backoff. It reports each error.
+func Retry(ctx context.Context, serve func() error, report func(error)) {
+	for backoff := MinBackoff; ctx.Err() == nil; backoff = min(2*backoff, MaxBackoff) {
+		if err := serve(); err != nil && ctx.Err() == nil {
+			report(err)
+		}
+		sleep(ctx, backoff)
+	}
+}
+
+// A Server serves one address until its context is done.
+type Server interface {
+	comparable
+	Address() Address
+	Run(ctx context.Context)
+}
+
+// Follow runs each wanted server until it is no longer wanted or ctx is done, and then waits for
+// all. A new server starts while the one that it replaces still drains.
+func Follow[S Server](ctx context.Context, sockets *Sockets, wanted *cell.Cell[[]S]) {
+	servers := supervise.NewGroup(ctx)
+	defer servers.Wait()
+	running := map[S]context.CancelFunc{}
+	apply := func(list []S) {
+		// Before a server stops, it must be known whether its socket has a successor.
+		sockets.Retain(func(a Address) bool {
+			return slices.ContainsFunc(list, func(s S) bool { return s.Address() == a })
+		})
+		for s, stop := range running {
+			if !slices.Contains(list, s) {
+				stop()
+				delete(running, s)
+			}
+		}
+		for _, s := range list {
+			if running[s] == nil {
+				life, stop := context.WithCancel(context.WithoutCancel(ctx))
+				running[s] = stop
+				servers.Go(func() { s.Run(life) })
+			}
+		}
+	}
+	defer apply(nil)
+	for ctx.Err() == nil {
+		list, changed := wanted.Get()
+		apply(list)
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+}

@@ -1,0 +1,187 @@
+package listener
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/memory"
+)
+
+const (
+	defaultMaxConnections = 10_000
+	maxRequests           = 10_000   // at a time; a connection of HTTP/2 may have many
+	connectionBytes       = 32 << 10 // reserved for the stack and first buffers of a connection
+	acceptBackoff         = 20 * time.Millisecond
+
+	// lastRead is how long a server that stops waits for bytes that are on their way.
+	lastRead = 200 * time.Millisecond
+)
+
+// Config describes a listener for connections.
+type Config struct {
+	Address        Address
+	MaxConnections int                // further ones wait in the kernel; 0: 10,000
+	Memory         *memory.Account    // connections wait while it has no room; may be nil
+	TLS            func() *tls.Config // called for each connection; nil, or a nil result: no TLS
+	Report         func(error)        // gets errors of Accept that are retried, and then nil; may be nil
+}
+
+// A Listener is a net.Listener with limits. Its Accept fails only after Close.
+type Listener struct {
+	socket   net.Listener
+	lease    *lease
+	cfg      Config
+	slots    chan struct{}
+	requests atomic.Int64
+	accepted atomic.Int64 // time of the last connection, Unix ns
+
+	open   context.Context // done after Close
+	cancel context.CancelFunc
+}
+
+// Listen returns a Listener for an address, whose socket may be open already.
+func (s *Sockets) Listen(ctx context.Context, cfg Config) (*Listener, error) {
+	a := cfg.Address
+	socket, lease, err := acquire(s, a, func() (net.Listener, error) { return new(net.ListenConfig).Listen(ctx, a.Network, a.Address) }, net.FileListener)
+	if err != nil {
+		return nil, err
+	}
+	if cfg.Report == nil {
+		cfg.Report = func(error) {}
+	}
+	l := &Listener{socket: socket, lease: lease, cfg: cfg, slots: make(chan struct{}, cmp.Or(cfg.MaxConnections, defaultMaxConnections))}
+	l.open, l.cancel = context.WithCancel(context.Background())
+	return l, nil
+}
+
+// Addr returns the address of the socket.
+func (l *Listener) Addr() net.Addr { return l.socket.Addr() }
+
+// ErrBusy says that a Listener has too many requests.
+var ErrBusy = errors.New("too many requests at a time; retry later")
+
+// AdmitRequest returns the error of serve, or ErrBusy without calling it.
+func (l *Listener) AdmitRequest(serve func() error) error {
+	defer l.requests.Add(-1)
+	if l.requests.Add(1) > maxRequests {
+		return ErrBusy
+	}
+	return serve()
+}
+
+// Close ends Accept, and leaves the connections open. It may be called again.
+func (l *Listener) Close() error {
+	l.cancel()
+	l.socket.Close()
+	l.lease.release()
+	return nil
+}
+
+// Accept returns the next connection. The TLS handshake happens in its first read, so that a slow
+// client delays no other.
+func (l *Listener) Accept() (net.Conn, error) {
+	c, err := l.accept()
+	if err != nil {
+		return nil, err
+	}
+	return l.addTLS(c), nil
+}
+
+func (l *Listener) addTLS(c *conn) net.Conn {
+	if l.cfg.TLS != nil {
+		if cfg := l.cfg.TLS(); cfg != nil {
+			return tls.Server(c, cfg)
+		}
+	}
+	return c
+}
+
+func (l *Listener) accept() (*conn, error) {
+	select {
+	case l.slots <- struct{}{}:
+	case <-l.open.Done():
+		return nil, net.ErrClosed
+	}
+	raw, err := l.acceptWithRetry()
+	if err != nil {
+		<-l.slots
+		return nil, err
+	}
+	l.accepted.Store(time.Now().UnixNano())
+	c := &conn{Conn: raw, slots: l.slots, reserved: l.cfg.Memory.ReserveForConnection()}
+	if c.reserved.Wait(l.open, connectionBytes) != nil {
+		c.Close()
+		return nil, net.ErrClosed
+	}
+	return c, nil
+}
+
+// acceptWithRetry retries errors such as a lack of descriptors.
+func (l *Listener) acceptWithRetry() (net.Conn, error) {
+	for failed := false; ; failed = true {
+		c, err := l.socket.Accept()
+		switch {
+		case err == nil:
+			if failed {
+				l.cfg.Report(nil)
+			}
+			return c, nil
+		case errors.Is(err, net.ErrClosed), errors.Is(err, os.ErrDeadlineExceeded):
+			return nil, net.ErrClosed
+		}
+		l.cfg.Report(err)
+		sleep(l.open, acceptBackoff)
+	}
+}
+
+// A conn holds a slot of its Listener and memory until it is closed.
+type conn struct {
+	net.Conn
+	slots    chan struct{}
+	reserved memory.Reservation
+	once     sync.Once
+	draining atomic.Bool
+}
+
+func (c *conn) Read(p []byte) (int, error) {
+	if c.draining.Load() {
+		_ = c.SetReadDeadline(time.Now().Add(lastRead))
+	}
+	return c.Conn.Read(p)
+}
+
+// drain makes reads fail as soon as the sender pauses.
+func (c *conn) drain() {
+	c.draining.Store(true)
+	_ = c.SetReadDeadline(time.Now().Add(lastRead))
+}
+
+func (c *conn) Close() error {
+	c.once.Do(func() {
+		c.reserved.Release()
+		<-c.slots
+	})
+	return c.Conn.Close()
+}
+
+// CloseWrite lets net/http finish a response before it closes a connection with unread data.
+func (c *conn) CloseWrite() error {
+	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return nil
+}
+
+// ReloadTLS returns a value for Config.TLS that calls load in each handshake, so that certificates
+// can be replaced.
+func ReloadTLS(load func() (*tls.Config, error)) func() *tls.Config {
+	cfg := &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return load() }}
+	return func() *tls.Config { return cfg }
+}

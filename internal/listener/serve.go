@@ -1,0 +1,108 @@
+package listener
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/supervise"
+)
+
+const (
+	maxHeaderBytes = 64 << 10
+	headerTimeout  = time.Minute // unless the server has a timeout of its own
+)
+
+// ServeConnections calls serve in a goroutine for each connection, and closes it afterwards. When
+// ctx is done, each connection is read until its sender pauses, for at most grace. The function
+// closes l, and returns when all calls have.
+func ServeConnections(ctx context.Context, l *Listener, grace time.Duration, serve func(net.Conn)) {
+	expired, cancel := WithGrace(ctx, max(grace, 2*lastRead))
+	defer cancel()
+	connections := supervise.NewGroup(ctx)
+	defer connections.Wait()
+	defer l.Close()
+	defer context.AfterFunc(expired, func() { l.Close() })()
+	defer context.AfterFunc(ctx, func() {
+		// The connections that wait in the kernel may have sent data, which closing would discard.
+		_ = l.socket.(interface{ SetDeadline(time.Time) error }).SetDeadline(l.lease.findLastRead())
+	})()
+	for {
+		raw, err := l.accept()
+		if err != nil {
+			return
+		}
+		connections.Go(func() {
+			c := l.addTLS(raw)
+			defer c.Close()
+			defer context.AfterFunc(ctx, raw.drain)()
+			defer context.AfterFunc(expired, func() { raw.Close() })()
+			callForSender(ctx, func() { serve(c) })
+		})
+	}
+}
+
+// findLastRead returns the time until which a server that stops now reads its socket.
+func (l *lease) findLastRead() time.Time {
+	if l.hasSuccessor() {
+		return time.Now()
+	}
+	return time.Now().Add(lastRead)
+}
+
+// callForSender calls f, whose panic is reported and affects no other sender.
+func callForSender(ctx context.Context, f func()) {
+	s := supervise.FromContext(ctx)
+	if s == nil {
+		f()
+		return
+	}
+	_ = s.Call(func() error { f(); return nil })
+}
+
+// ServeHTTP serves l until ctx is done, and then waits up to grace for the requests in progress.
+// It changes server, and closes l.
+func ServeHTTP(ctx context.Context, l *Listener, grace time.Duration, server *http.Server) error {
+	handler := supervise.FromContext(ctx).Handle(server.Handler)
+	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if err := l.AdmitRequest(func() error { handler.ServeHTTP(w, r); return nil }); err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		}
+	})
+	server.MaxHeaderBytes = maxHeaderBytes
+	if server.ReadHeaderTimeout == 0 && server.ReadTimeout == 0 {
+		server.ReadHeaderTimeout = headerTimeout
+	}
+	defer server.Close()
+	defer l.Close()
+	defer context.AfterFunc(ctx, func() { l.Close() })()
+	if err := server.Serve(l); !errors.Is(err, net.ErrClosed) {
+		return err
+	}
+	expired, cancel := context.WithTimeout(context.Background(), grace)
+	defer cancel()
+	// Shutdown would drop a request that it reads from a new connection.
+	sleep(expired, time.Until(time.Unix(0, l.accepted.Load()).Add(lastRead)))
+	_ = server.Shutdown(expired)
+	return nil
+}
+
+// WithGrace returns a context that is done some time after ctx.
+func WithGrace(ctx context.Context, grace time.Duration) (context.Context, context.CancelFunc) {
+	expired, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() {
+		sleep(expired, grace)
+		cancel()
+	})
+	return expired, func() { stop(); cancel() }
+}
+
+// sleep waits for d, or until ctx is done.
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}

@@ -1,0 +1,189 @@
+// Package listener opens and serves the sockets of all components.
+//
+//	Follow ─► Retry ─► Sockets.Listen ───────► ServeHTTP, ServeConnections
+//	                   Sockets.ListenPacket ─► ServePackets
+//
+// Follow runs a server for each address of the configuration, and Retry waits for a busy port.
+// Each server has its own descriptor of a socket. During a reload the old and the new server
+// therefore share the socket, and the kernel keeps connections and datagrams between the two.
+//
+// Invariant: an address that stays in the configuration refuses no connection.
+// Invariant: connections and queued datagrams are bounded, and a panic while one of them is served
+// affects no other.
+package listener
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"strings"
+	"sync"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// An Address names a socket.
+type Address struct {
+	Network string // as for net.Listen or net.ListenPacket
+	Address string
+	Server  string // distinguishes servers of one component, which must not share a socket by mistake
+}
+
+func (a Address) isPath() bool { return strings.HasPrefix(a.Network, "unix") }
+
+func (a Address) port() string { return a.Address[strings.LastIndexByte(a.Address, ':')+1:] }
+
+// ErrOwnPort says that the component itself has a port, under another address.
+var ErrOwnPort = errors.New("the port is still in use by this component")
+
+// Sockets holds the open sockets of one component. The zero value is ready, and is safe for
+// concurrent use.
+type Sockets struct {
+	mu     sync.Mutex
+	open   map[Address]*socket
+	retain func(Address) bool // nil: none
+}
+
+// A socket is open while it has users or is retained.
+type socket struct {
+	file  *os.File // servers get duplicates of it
+	users int
+}
+
+// Retain keeps the sockets for which keep returns true open while they have no server. It replaces
+// the last choice; nil keeps none.
+func (s *Sockets) Retain(keep func(Address) bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.retain = keep
+	for a := range s.open {
+		if !s.isRetainedLocked(a) {
+			s.closeIfUnusedLocked(a)
+		}
+	}
+}
+
+func (s *Sockets) isRetainedLocked(a Address) bool { return s.retain != nil && s.retain(a) }
+
+func (s *Sockets) closeIfUnusedLocked(a Address) {
+	if s.open[a].users > 0 {
+		return
+	}
+	s.open[a].file.Close()
+	if delete(s.open, a); a.isPath() {
+		os.Remove(a.Address)
+	}
+}
+
+// A lease is one server's use of a socket.
+type lease struct {
+	sockets *Sockets
+	address Address
+	once    sync.Once
+}
+
+func (l *lease) release() {
+	l.once.Do(func() {
+		s := l.sockets
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.open[l.address].users--; !s.isRetainedLocked(l.address) {
+			s.closeIfUnusedLocked(l.address)
+		}
+	})
+}
+
+// hasSuccessor reports whether another server reads the socket, now or soon.
+func (l *lease) hasSuccessor() bool {
+	s := l.sockets
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	open := s.open[l.address]
+	return open != nil && (open.users > 1 || s.isRetainedLocked(l.address))
+}
+
+// acquire returns a duplicate of the socket at an address, which it opens if necessary.
+func acquire[T io.Closer](s *Sockets, a Address, open func() (T, error), duplicate func(*os.File) (T, error)) (T, *lease, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.open[a] == nil {
+		if err := s.openLocked(a, func() (io.Closer, error) { return open() }); err != nil {
+			var none T
+			return none, nil, err
+		}
+	}
+	conn, err := duplicate(s.open[a].file)
+	if err != nil {
+		s.closeIfUnusedLocked(a)
+		return conn, nil, err
+	}
+	s.open[a].users++
+	return conn, &lease{sockets: s, address: a}, nil
+}
+
+func (s *Sockets) openLocked(a Address, open func() (io.Closer, error)) error {
+	if a.isPath() {
+		removeDeadSocket(a)
+	}
+	conn, err := open()
+	for other := range s.open {
+		if errors.Is(err, syscall.EADDRINUSE) && other.Network == a.Network && other.port() == a.port() {
+			if s.closeIfUnusedLocked(other); s.open[other] != nil {
+				return fmt.Errorf("%w: %w", ErrOwnPort, err)
+			}
+			conn, err = open()
+		}
+	}
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	if l, ok := conn.(*net.UnixListener); ok {
+		l.SetUnlinkOnClose(false)
+	}
+	file, err := detach(conn.(syscall.Conn), a.Address)
+	if err != nil {
+		return err
+	}
+	if s.open == nil {
+		s.open = map[Address]*socket{}
+	}
+	s.open[a] = &socket{file: file}
+	return nil
+}
+
+// detach returns a file for a socket. The method File is not used, because duplicating its result
+// switches the socket to blocking mode while another server may be reading it.
+func detach(conn syscall.Conn, name string) (*os.File, error) {
+	raw, err := conn.SyscallConn()
+	if err != nil {
+		return nil, err
+	}
+	var fd int
+	if failed := raw.Control(func(own uintptr) { fd, err = unix.FcntlInt(own, unix.F_DUPFD_CLOEXEC, 0) }); failed != nil || err != nil {
+		return nil, errors.Join(failed, err)
+	}
+	// NewFile would add a descriptor in non-blocking mode to the poller, which costs a wake-up for each event.
+	if err = unix.SetNonblock(fd, false); err != nil {
+		unix.Close(fd)
+		return nil, err
+	}
+	return os.NewFile(uintptr(fd), name), nil
+}
+
+// removeDeadSocket removes the file of a socket that a killed process has left.
+func removeDeadSocket(a Address) {
+	if info, err := os.Lstat(a.Address); err != nil || info.Mode()&os.ModeSocket == 0 {
+		return
+	}
+	conn, err := new(net.Dialer).DialContext(context.Background(), a.Network, a.Address)
+	if err == nil {
+		conn.Close()
+	} else if errors.Is(err, syscall.ECONNREFUSED) {
+		os.Remove(a.Address)
+	}
+}

@@ -1,0 +1,86 @@
+package memory
+
+import (
+	"context"
+	"time"
+)
+
+// A Reservation is memory for one request, scrape or connection, until Release. It is not safe for concurrent
+// use. The zero Reservation admits everything.
+type Reservation struct {
+	account *Account
+	use     use
+	bytes   int64
+}
+
+// ReserveForRequest returns an empty Reservation, which counts its rejections.
+func (a *Account) ReserveForRequest() Reservation { return a.reserve(forRequest, forRequest) }
+
+// ReserveForScrape returns an empty Reservation. Its user calls NoteFailedScrape.
+func (a *Account) ReserveForScrape() Reservation { return a.reserve(forScrape, forScrape) }
+
+// ReserveForArrival returns an empty Reservation for a request whose length is not known yet. Unlike
+// that of ReserveForRequest, it costs nothing without a memory limit.
+func (a *Account) ReserveForArrival() Reservation { return a.reserve(forArrival, forRequest) }
+
+// ReserveForConnection returns an empty Reservation for the buffers of a connection.
+func (a *Account) ReserveForConnection() Reservation { return a.reserve(forConnection, forRequest) }
+
+// ReserveForFlush returns an empty Reservation for the copy of all series that a component makes
+// now and then. Its rejections count as those of series.
+func (a *Account) ReserveForFlush() Reservation { return a.reserve(forFlush, forState) }
+
+// reserve returns a Reservation whose rejections are counted under kind.
+func (a *Account) reserve(u, kind use) Reservation {
+	a.noteUse(kind)
+	return Reservation{account: a, use: u}
+}
+
+// Grow adds bytes, or returns an *Error.
+func (r *Reservation) Grow(bytes int) error {
+	err := r.account.admit(claim{use: r.use, bytes: int64(bytes), own: r.bytes})
+	switch {
+	case err == nil:
+		r.bytes += int64(bytes)
+	case r.use == forConnection:
+		r.account.noteRejection(&r.account.rejections.Requests, "connections wait", err)
+	case r.use == forFlush:
+		r.account.noteRejection(&r.account.rejections.Series, "new series are rejected", err)
+	case r.use != forScrape:
+		r.account.noteRejection(&r.account.rejections.Requests, "requests are rejected", err)
+	}
+	return err
+}
+
+// retryEvery is the time between two attempts of Wait.
+const retryEvery = 250 * time.Millisecond
+
+// Wait is like Grow, and retries until ctx is done. It is for protocols without a response that asks
+// for a retry.
+func (r *Reservation) Wait(ctx context.Context, bytes int) error {
+	for {
+		err := r.Grow(bytes)
+		if !IsExhausted(err) {
+			return err
+		}
+		select {
+		case <-time.After(retryEvery):
+		case <-ctx.Done():
+			return err
+		}
+	}
+}
+
+// Force adds bytes without a check. It is for work that has needed as much before.
+func (r *Reservation) Force(bytes int) {
+	if r.account != nil && bytes != 0 {
+		r.account.budget.add(r.use, int64(bytes))
+	}
+	r.bytes += int64(bytes)
+}
+
+// Shrink returns up to the given number of bytes to the budget.
+func (r *Reservation) Shrink(bytes int) { r.Force(-int(min(int64(bytes), r.bytes))) }
+
+// Release returns all bytes to the budget. The Reservation may be used again.
+func (r *Reservation) Release() { r.Shrink(int(r.bytes)) }

@@ -1,0 +1,85 @@
+package otelserver
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/divvy-collector/divvy/internal/listener"
+	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/supervise"
+)
+
+const (
+	maxMetadataBytes       = 64 << 10
+	defaultMaxMessageBytes = 4 << 20 // of gRPC
+)
+
+// A Method is a unary gRPC method with an empty response.
+type Method struct {
+	Name string // /service/method
+
+	// Handle gets the encoded request and the reservation that holds it. Its error is a status.
+	Handle func(ctx context.Context, body []byte, reserved *memory.Reservation) error
+}
+
+// describeService returns the service of a method. It is declared as a stream, whose handler runs
+// before the message is read: a unary handler would get it already buffered and decompressed.
+func (s *Servers) describeService(l *listener.Listener, m Method, maxBytes int) *grpc.ServiceDesc {
+	serve := func(stream grpc.ServerStream) error {
+		body, err := s.receiveMessage(stream, cmp.Or(maxBytes, defaultMaxMessageBytes))
+		if err != nil {
+			return err
+		}
+		reserved := s.Memory().ReserveForRequest()
+		defer reserved.Release()
+		if err := reserved.Grow(len(body)); err != nil {
+			return ConvertError(err).Err()
+		}
+		if err := m.Handle(stream.Context(), body, &reserved); err != nil {
+			return err
+		}
+		return stream.SendMsg(&rawMessage{})
+	}
+	handle := func(_ any, stream grpc.ServerStream) error {
+		err := l.AdmitRequest(func() error {
+			return s.running.Supervisor().Call(func() error { return serve(stream) })
+		})
+		if err == listener.ErrBusy {
+			return status.Error(codes.Unavailable, err.Error())
+		}
+		if p, ok := err.(*supervise.Panic); ok {
+			return status.Error(codes.Internal, p.Error())
+		}
+		return err
+	}
+	service, method, _ := strings.Cut(m.Name[1:], "/")
+	return &grpc.ServiceDesc{ServiceName: service, Streams: []grpc.StreamDesc{{StreamName: method, Handler: handle}}}
+}
+
+// receiveMessage reads a request. gRPC does not reveal its length before, so the largest one is reserved.
+func (s *Servers) receiveMessage(stream grpc.ServerStream, maxBytes int) ([]byte, error) {
+	reserved := s.Memory().ReserveForArrival()
+	defer reserved.Release()
+	if err := reserved.Grow(int(min(int64(maxBytes), s.Memory().Limit()/8))); err != nil {
+		return nil, ConvertError(err).Err()
+	}
+	var request rawMessage
+	err := stream.RecvMsg(&request)
+	return request.body, err
+}
+
+// A rawMessage is an encoded message. Its methods are those that the codec of pdata calls.
+type rawMessage struct{ body []byte }
+
+func (m *rawMessage) SizeProto() int            { return len(m.body) }
+func (m *rawMessage) MarshalProto(b []byte) int { return copy(b, m.body) }
+
+func (m *rawMessage) UnmarshalProto(b []byte) error {
+	m.body = append(m.body, b...) // the codec reuses b
+	return nil
+}

@@ -1,0 +1,159 @@
+// Package otelserver runs the servers of OpenTelemetry receivers on package listener, and gives
+// their requests the limits of the memory budget.
+package otelserver
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"net/http"
+	"time"
+
+	"go.opentelemetry.io/collector/component"
+	"go.opentelemetry.io/collector/config/configgrpc"
+	"go.opentelemetry.io/collector/config/confighttp"
+	"go.opentelemetry.io/collector/config/confignet"
+	"go.opentelemetry.io/collector/config/configtls"
+	"go.opentelemetry.io/collector/receiver"
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
+
+	"github.com/divvy-collector/divvy/internal/listener"
+	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/supervise"
+)
+
+// The time that a server has after Shutdown.
+const (
+	requestGrace = 20 * time.Second // for requests in progress
+	streamGrace  = 2 * time.Second  // for senders that have no responses to wait for
+)
+
+// Overlapping marks a factory whose receivers may run beside the one that they replace.
+type Overlapping struct{ receiver.Factory }
+
+// A Host is the component.Host that Servers needs.
+type Host interface {
+	component.Host
+	memory.Provider
+	Sockets() *listener.Sockets
+}
+
+// Servers are the servers of one receiver. Start comes first, then any Serve methods, which return
+// once they listen, and then Shutdown.
+type Servers struct {
+	Telemetry component.TelemetrySettings
+
+	host    Host
+	ctx     context.Context
+	cancel  context.CancelFunc
+	work    context.Context
+	endWork context.CancelFunc
+	running supervise.Group
+}
+
+// Start prepares s with the arguments of the receiver's Start.
+func (s *Servers) Start(ctx context.Context, host component.Host) {
+	s.host = host.(Host)
+	s.ctx, s.cancel = context.WithCancel(ctx)
+	s.work, s.endWork = listener.WithGrace(s.ctx, 2*streamGrace)
+	s.running.Attach(ctx)
+}
+
+// Context returns a context that is done after Shutdown has begun.
+func (s *Servers) Context() context.Context { return s.ctx }
+
+// WorkContext returns the context for forwarding data, which outlasts the draining of the servers.
+func (s *Servers) WorkContext() context.Context { return s.work }
+
+// Memory returns the account of the component.
+func (s *Servers) Memory() *memory.Account { return s.host.MemoryAccount() }
+
+// Shutdown stops and drains the servers. It may be called without Start, and again.
+func (s *Servers) Shutdown(context.Context) error {
+	if s.cancel != nil {
+		s.cancel()
+		defer s.endWork()
+	}
+	s.running.Wait()
+	return nil
+}
+
+func (s *Servers) listen(a listener.Address, secure *configtls.ServerConfig, protocols ...string) (*listener.Listener, error) {
+	cfg := listener.Config{Address: a, Memory: s.Memory()}
+	if secure != nil {
+		loaded, err := secure.LoadTLSConfig(s.ctx)
+		if err != nil {
+			return nil, err
+		}
+		loaded.NextProtos = protocols
+		cfg.TLS = func() *tls.Config { return loaded }
+	}
+	return s.host.Sockets().Listen(s.ctx, cfg)
+}
+
+func convertAddress(a confignet.AddrConfig, server string) listener.Address {
+	return listener.Address{Network: string(a.Transport), Address: a.Endpoint, Server: server}
+}
+
+func (s *Servers) logError(err error) {
+	if err != nil {
+		s.Telemetry.Logger.Error("the server has stopped", zap.Error(err))
+	}
+}
+
+// ServeHTTP serves a handler, with the authentication, compression and limits of cfg.
+func (s *Servers) ServeHTTP(cfg *confighttp.ServerConfig, handler http.Handler, options ...confighttp.ToServerOption) error {
+	server, err := cfg.ToServer(s.ctx, s.host.GetExtensions(), s.Telemetry, handler, append(s.listDecoders(cfg), options...)...)
+	if err != nil {
+		return err
+	}
+	l, err := s.listen(convertAddress(cfg.NetAddr, "http"), cfg.TLS.Get(), "h2", "http/1.1")
+	if err == nil {
+		s.running.Go(func() { s.logError(listener.ServeHTTP(s.ctx, l, requestGrace, server)) })
+	}
+	return err
+}
+
+// ServeGRPC serves methods, each of a service of its own.
+func (s *Servers) ServeGRPC(cfg *configgrpc.ServerConfig, methods ...Method) error {
+	server, err := cfg.ToServer(s.ctx, s.host.GetExtensions(), s.Telemetry, configgrpc.WithGrpcServerOption(grpc.MaxHeaderListSize(maxMetadataBytes)))
+	if err != nil {
+		return err
+	}
+	l, err := s.listen(convertAddress(cfg.NetAddr, "grpc"), nil) // the server has its own TLS
+	if err != nil {
+		return err
+	}
+	for _, m := range methods {
+		server.RegisterService(s.describeService(l, m, cfg.MaxRecvMsgSizeMiB<<20), nil)
+	}
+	s.running.Go(func() { _ = server.Serve(l) })
+	s.running.Go(func() {
+		defer l.Close()
+		<-s.ctx.Done()
+		defer time.AfterFunc(requestGrace, server.Stop).Stop()
+		server.GracefulStop()
+	})
+	return nil
+}
+
+// ServeConnections calls serve for each connection. secure may be nil.
+func (s *Servers) ServeConnections(a listener.Address, secure *configtls.ServerConfig, serve func(net.Conn)) error {
+	l, err := s.listen(a, secure)
+	if err == nil {
+		s.running.Go(func() { listener.ServeConnections(s.ctx, l, streamGrace, serve) })
+	}
+	return err
+}
+
+// ServePackets calls handle for each datagram.
+func (s *Servers) ServePackets(cfg listener.PacketConfig, handle func(socket net.PacketConn, data []byte, from net.Addr)) error {
+	l, err := s.host.Sockets().ListenPacket(s.ctx, cfg)
+	if err == nil {
+		s.running.Go(func() {
+			s.logError(listener.ServePackets(s.ctx, l, func(data []byte, from net.Addr) { handle(l.Conn, data, from) }))
+		})
+	}
+	return err
+}

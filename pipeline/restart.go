@@ -1,0 +1,196 @@
+package pipeline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/pipeline/component"
+)
+
+const (
+	minRestartBackoff = 100 * time.Millisecond
+	maxRestartBackoff = time.Minute
+
+	// reportPanicFor is the time for which a panic makes a component unhealthy. A component that
+	// has run for that long restarts with the shortest backoff.
+	reportPanicFor = 2 * time.Minute
+)
+
+// A generation is the life of an instance from one build to the next. A component that has
+// panicked is built again, because its state may be inconsistent and its locks held.
+type generation struct {
+	registry   *registry
+	supervisor *supervise.Supervisor
+	ctx        context.Context // carries supervisor; done after a panic that needs a restart
+}
+
+// panicRecord describes the panics of an instance.
+type panicRecord struct {
+	count   int64
+	last    time.Time
+	message string
+}
+
+func (i *instance) newGeneration() *generation {
+	log := i.p.log.With("component", i.id)
+	ctx, cancel := context.WithCancel(context.Background())
+	s := supervise.New(log, func(p *supervise.Panic, restart bool) {
+		i.notePanic(p)
+		if restart {
+			cancel()
+		}
+	})
+	return &generation{
+		registry:   newRegistry(i.p.cfg.Env.Registry, componentPath(i.id), localID(i.id), log),
+		supervisor: s, ctx: supervise.NewContext(ctx, s),
+	}
+}
+
+// notePanic does not use Pipeline.mu, which the goroutine that has panicked may hold.
+func (i *instance) notePanic(p *supervise.Panic) {
+	i.panicsMu.Lock()
+	defer i.panicsMu.Unlock()
+	i.panics = panicRecord{count: i.panics.count + 1, last: time.Now(), message: p.Error()}
+}
+
+func (i *instance) loadPanics() panicRecord {
+	i.panicsMu.Lock()
+	defer i.panicsMu.Unlock()
+	return i.panics
+}
+
+// run runs the component until ctx is done or it exits, and restarts it after a panic.
+func (i *instance) run(ctx context.Context) {
+	var err error
+	for backoff := minRestartBackoff; ; backoff = min(2*backoff, maxRestartBackoff) {
+		g, running := i.loadGeneration()
+		started := time.Now()
+		done := g.start(ctx, running)
+		select {
+		case err = <-done:
+		case <-g.ctx.Done():
+		}
+		if g.ctx.Err() == nil {
+			break
+		}
+		if time.Since(started) >= reportPanicFor {
+			backoff = minRestartBackoff
+		}
+		if err = nil; !i.restart(ctx, done, backoff) {
+			break
+		}
+	}
+	g, _ := i.loadGeneration()
+	g.registry.clear()
+	switch {
+	case ctx.Err() != nil && (err == nil || errors.Is(err, context.Canceled)):
+		i.setHealth(component.Exited, "stopped")
+	case err != nil:
+		i.setHealth(component.Exited, "exited: "+err.Error())
+		i.p.log.Error("component exited", "component", i.id, "err", err)
+	default:
+		i.setHealth(component.Exited, "exited")
+	}
+}
+
+func (i *instance) loadGeneration() (*generation, component.Running) {
+	i.p.mu.Lock()
+	defer i.p.mu.Unlock()
+	return i.generation, i.running
+}
+
+// start runs the component until ctx is done or it panics. The channel gets the result of Run, and
+// is then closed.
+func (g *generation) start(ctx context.Context, running component.Running) <-chan error {
+	done := make(chan error, 1)
+	go func() {
+		defer close(done)
+		life, cancel := context.WithCancel(g.ctx)
+		defer cancel()
+		defer context.AfterFunc(ctx, cancel)()
+		defer g.supervisor.Recover()
+		done <- running.Run(life)
+	}()
+	return done
+}
+
+// restart replaces a component that has panicked, and reports whether the new one is to run. The
+// new one is built first, so that its sources wait for it as they do at the start of the process.
+func (i *instance) restart(ctx context.Context, done <-chan error, backoff time.Duration) bool {
+	due := time.After(backoff)
+	built := i.rebuild(ctx, true)
+	i.setHealth(component.Unhealthy, "restarting after a "+i.loadPanics().message)
+	select {
+	case <-done:
+	case <-time.After(i.p.cfg.Env.Drain + leaveGrace):
+		i.p.log.Error("the component has not stopped after its panic; restart divvy if it stays unhealthy", "component", i.id)
+	}
+	for {
+		select {
+		case <-due:
+		case <-ctx.Done():
+			return false
+		}
+		if built || i.rebuild(ctx, false) {
+			i.setHealth(component.Healthy, "started")
+			return true
+		}
+		backoff = min(2*backoff, maxRestartBackoff)
+		due = time.After(backoff)
+	}
+}
+
+// rebuild builds the component with its current arguments, and reports whether it is built. With
+// discard it replaces one that is built.
+func (i *instance) rebuild(ctx context.Context, discard bool) bool {
+	select {
+	case i.p.turn <- struct{}{}:
+		defer i.p.turn.Unlock()
+	case <-ctx.Done(): // the holder of the turn may wait for this instance
+		return false
+	}
+	if ctx.Err() != nil || i.built && !discard {
+		return ctx.Err() == nil
+	}
+	i.p.mu.Lock()
+	i.built = false
+	i.p.mu.Unlock()
+	err := i.build(i.args)
+	if err != nil {
+		i.fail(fmt.Sprintf("cannot restart after a %s: %v", i.loadPanics().message, err))
+	}
+	return err == nil
+}
+
+// addPanics makes a healthy component unhealthy for a while after a panic.
+func addPanics(h component.Health, r panicRecord) component.Health {
+	if h.State != component.Healthy || r.count == 0 || time.Since(r.last) >= reportPanicFor {
+		return h
+	}
+	return component.Health{State: component.Unhealthy, Message: "recovered from a " + r.message, Since: r.last}
+}
+
+var panicsDesc = prometheus.NewDesc("divvy_component_panics_total", "Panics that were recovered.", []string{"component_path", "component_id"}, nil)
+
+// A panicCollector reports the components that have panicked.
+type panicCollector struct{ p *Pipeline }
+
+// Describe implements prometheus.Collector.
+func (panicCollector) Describe(ch chan<- *prometheus.Desc) { ch <- panicsDesc }
+
+// Collect implements prometheus.Collector.
+func (c panicCollector) Collect(ch chan<- prometheus.Metric) {
+	for _, n := range c.p.current().components() {
+		if n.inst == nil {
+			continue
+		}
+		if count := n.inst.loadPanics().count; count > 0 {
+			ch <- prometheus.MustNewConstMetric(panicsDesc, prometheus.CounterValue, float64(count), componentPath(n.id), localID(n.id))
+		}
+	}
+}
