@@ -146,8 +146,9 @@ func (d *divvy) spawn(args []string) {
 	})
 }
 
-// crashPattern matches the start of the Go runtime's report of a crash or a data race.
-var crashPattern = regexp.MustCompile(`(?m)^(panic: |fatal error: |WARNING: DATA RACE)`)
+// crashPattern matches the start of the Go runtime's report of a crash or a data race, and a
+// recovered panic.
+var crashPattern = regexp.MustCompile(`(?m)^(panic: |fatal error: |WARNING: DATA RACE)|BUG: panic in a component`)
 
 // findCrash returns the start of the first crash report in the log, or "".
 func (d *divvy) findCrash() string {

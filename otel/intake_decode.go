@@ -56,17 +56,17 @@ func (in *intake) consume(ctx context.Context, r encodedRequest, reserved *memor
 	case wire.Metrics:
 		d := pmetricotlp.NewExportRequest()
 		if err = r.decode(d, decodesize.OTLPMetrics, reserved); err == nil {
-			err = forward(ctx, d.Metrics(), d.Metrics().DataPointCount(), in.metrics.ConsumeMetrics, r.report.StartMetricsOp, r.report.EndMetricsOp)
+			err = forward(reserved.AllowCopies(ctx), d.Metrics(), d.Metrics().DataPointCount(), in.metrics.ConsumeMetrics, r.report.StartMetricsOp, r.report.EndMetricsOp)
 		}
 	case wire.Logs:
 		d := plogotlp.NewExportRequest()
 		if err = r.decode(d, decodesize.OTLPLogs, reserved); err == nil {
-			err = forward(ctx, d.Logs(), d.Logs().LogRecordCount(), in.logs.ConsumeLogs, r.report.StartLogsOp, r.report.EndLogsOp)
+			err = forward(reserved.AllowCopies(ctx), d.Logs(), d.Logs().LogRecordCount(), in.logs.ConsumeLogs, r.report.StartLogsOp, r.report.EndLogsOp)
 		}
 	default:
 		d := ptraceotlp.NewExportRequest()
 		if err = r.decode(d, decodesize.OTLPTraces, reserved); err == nil {
-			err = forward(ctx, d.Traces(), d.Traces().SpanCount(), in.traces.ConsumeTraces, r.report.StartTracesOp, r.report.EndTracesOp)
+			err = forward(reserved.AllowCopies(ctx), d.Traces(), d.Traces().SpanCount(), in.traces.ConsumeTraces, r.report.StartTracesOp, r.report.EndTracesOp)
 		}
 	}
 	return otelserver.ConvertConsumerError(err)

@@ -8,13 +8,19 @@ import (
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
+	"golang.org/x/time/rate"
 )
 
 // zapLogger returns a logger of the library that writes to log.
-func zapLogger(log *slog.Logger) *zap.Logger { return zap.New(core{log.Handler()}) }
+func zapLogger(log *slog.Logger) *zap.Logger {
+	return zap.New(core{log.Handler(), rate.NewLimiter(1, 100)})
+}
 
 // A core writes what the library logs with zap to a handler of slog.
-type core struct{ to slog.Handler }
+type core struct {
+	to       slog.Handler
+	problems *rate.Limiter // of warnings and errors, which a sender can cause for each line
+}
 
 var levels = map[zapcore.Level]slog.Level{
 	zapcore.DebugLevel: slog.LevelDebug, zapcore.InfoLevel: slog.LevelInfo, zapcore.WarnLevel: slog.LevelWarn,
@@ -32,7 +38,7 @@ func (c core) Enabled(l zapcore.Level) bool { return c.to.Enabled(context.Backgr
 
 // With returns a core that adds fields to each entry.
 func (c core) With(fields []zapcore.Field) zapcore.Core {
-	return core{c.to.WithAttrs(attrs(fields))}
+	return core{c.to.WithAttrs(attrs(fields)), c.problems}
 }
 
 // retold begins what exporters log at each failed request. A Store says that once, and
@@ -41,7 +47,7 @@ const retold = "Exporting failed."
 
 // Check adds the core to an entry that it wants.
 func (c core) Check(e zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.CheckedEntry {
-	if c.Enabled(e.Level) && !strings.HasPrefix(e.Message, retold) {
+	if c.Enabled(e.Level) && !strings.HasPrefix(e.Message, retold) && (e.Level < zapcore.WarnLevel || c.problems.Allow()) {
 		return to.AddCore(e, c)
 	}
 	return to

@@ -12,6 +12,8 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
+	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/otelserver"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -70,6 +72,13 @@ func (o *Outlet) Traces(ctx context.Context, d ptrace.Traces) error {
 // fan sends data to all of a list: the data themselves to the last, a copy to each of
 // the others, since whoever gets them may change them.
 func fan[D interface{ CopyTo(D) }](ctx context.Context, data D, empty func() D, to []*Door, send func(*Door, context.Context, D) error) error {
+	if len(to) > 1 {
+		reserved, err := memory.ReserveCopy(ctx) // one copy exists at a time
+		if err != nil {
+			return downstream{otelserver.ConvertError(err).Err()}
+		}
+		defer reserved.Release()
+	}
 	var errs []error
 	for i, door := range to {
 		part := data

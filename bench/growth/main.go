@@ -1,5 +1,6 @@
 // Growth measures how the cost of divvy grows with its configuration: the same
-// actions with ten times as many components, and with ten times as many targets.
+// actions with ten times as many components, and with ten times as many targets. It also
+// sends messages with ten times as many items to each listener.
 //
 //	make build && go run ./bench/growth
 //
@@ -20,12 +21,15 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"github.com/divvy-collector/divvy/internal/testbed/senders"
 )
 
 func main() {
 	binary := flag.String("divvy", "./divvy", "`file` to measure")
 	components := flag.String("components", "100,1000,10000", "`numbers` of components")
 	targets := flag.String("targets", "1000,10000,100000", "`numbers` of targets; add 1000000 on a machine with 8 GB to spare")
+	inputs := flag.Int("inputs", 24000, "first `port` of the listeners, which get messages of two sizes; 0: none")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -36,6 +40,9 @@ func main() {
 		table(ctx, *binary, "components", *components, func(n int) files { return manyComponents(n, address) }),
 		table(ctx, *binary, "targets", *targets, func(n int) files { return manyTargets(n, address) }),
 	)
+	if *inputs != 0 && err == nil {
+		err = printInputTable(ctx, *binary, senders.Node{Host: "127.0.0.1", BasePort: *inputs})
+	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "growth:", err)
 		os.Exit(1)

@@ -130,7 +130,7 @@ func start(ctx context.Context, binary, dir string) (*process, error) {
 	}
 	address := free.Addr().String()
 	free.Close()
-	cmd := exec.CommandContext(ctx, binary, "run", "--server.http.listen-addr="+address,
+	cmd := exec.CommandContext(ctx, binary, "run", "--stability.level=experimental", "--server.http.listen-addr="+address,
 		"--storage.path="+filepath.Join(dir, "data"), filepath.Join(dir, mainFile))
 	log, err := os.Create(filepath.Join(dir, "log"))
 	if err != nil {
@@ -158,6 +158,10 @@ func (p *process) ready(ctx context.Context) error {
 
 // get asks for a path and reads all of the answer.
 func (p *process) get(ctx context.Context, path string) error {
+	return p.copyPage(ctx, path, io.Discard)
+}
+
+func (p *process) copyPage(ctx context.Context, path string, to io.Writer) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, p.url+path, nil)
 	if err != nil {
 		return fmt.Errorf("ask for %s: %w", path, err)
@@ -167,7 +171,7 @@ func (p *process) get(ctx context.Context, path string) error {
 		return fmt.Errorf("ask for %s: %w", path, err)
 	}
 	defer resp.Body.Close()
-	if _, err := io.Copy(io.Discard, resp.Body); err != nil {
+	if _, err := io.Copy(to, resp.Body); err != nil {
 		return fmt.Errorf("read %s: %w", path, err)
 	}
 	if resp.StatusCode != http.StatusOK {

@@ -61,7 +61,7 @@ func (s *sourceGELF) Update(a gelfArguments) error {
 		return nil
 	}
 	s.want.Set([]*gelf.Listener{gelf.New(gelf.Config{
-		Address: a.Address, Job: s.env.ID, Grace: s.env.Drain, Metrics: s.metrics, Sockets: &s.sockets,
+		Address: a.Address, Job: s.env.ID, Grace: s.env.Drain, Metrics: s.metrics, Sockets: &s.sockets, Memory: s.env.Memory,
 		Log: s.env.Log, Live: s.env.Live, Flow: s.env.Flow,
 	}, route)})
 	return nil

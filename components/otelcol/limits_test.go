@@ -118,3 +118,27 @@ func TestGiantAttributeFailsOnlyItsRequest(t *testing.T) {
 		t.Errorf("got %d %.200q; want a permanent error", resp.StatusCode, text)
 	}
 }
+
+func TestCopiesForSeveralOutputsAreCharged(t *testing.T) {
+	f := func(outputs string, live int64, want int) {
+		t.Helper()
+		b, heap := newBackend(t), &memorytest.Heap{}
+		heap.SetLive(live)
+		startWithBudget(t, memory.NewBudget(memory.Config{Limit: 20 << 20, Heap: heap}), b.config("", "", `otelcol.processor.batch "x" { output { logs = OUT } }
+			otelcol.receiver.otlp "x" { http { endpoint = IN }; output { logs = `+outputs+` } }`))
+		dialWhenListening(t, b.in)
+		client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+		body := wrap(bytes.Repeat([]byte{'x'}, 1<<20), 1, 2, 2, 5, 1) // it reserves 3 MiB
+		resp, err := client.Post(fmt.Sprint("http://", b.in, "/v1/logs"), "application/x-protobuf", bytes.NewReader(body))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if resp.Body.Close(); resp.StatusCode != want {
+			t.Errorf("%s beside %d bytes: got %d; want %d", outputs, live, resp.StatusCode, want)
+		}
+	}
+	const two = "[otelcol.exporter.otlphttp.x.input, otelcol.processor.batch.x.input]"
+	f("OUT", 11<<20, http.StatusOK)
+	f(two, 11<<20, http.StatusServiceUnavailable)
+	f(two, 9<<20, http.StatusOK)
+}

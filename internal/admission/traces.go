@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"maps"
 	"time"
 
 	"go.opentelemetry.io/collector/pdata/ptrace"
@@ -8,8 +9,11 @@ import (
 	"github.com/divvy-collector/divvy/internal/memory"
 )
 
-// spanBytes is the memory of a span in a sampler, without its encoded size.
-const spanBytes = 512
+// The memory in a sampler, without the encoded size.
+const (
+	spanBytes  = 512
+	traceBytes = 1024
+)
 
 // Traces admits the spans that a sampler holds until its decision. It is safe for concurrent use.
 type Traces struct{ known keySet }
@@ -33,12 +37,12 @@ func (t *Traces) Admit(data ptrace.Traces, hold time.Duration) error {
 	defer known.mu.Unlock()
 	known.retention = hold
 	known.expire()
-	var added []uint64
+	added := map[uint64]int32{}
 	for _, r := range data.ResourceSpans().All() {
 		for _, s := range r.ScopeSpans().All() {
 			for _, span := range s.Spans().All() {
 				if key := combine(0, span.TraceID()); !known.touch(key) {
-					added = append(added, key)
+					added[key] = 0
 				}
 			}
 		}
@@ -47,11 +51,9 @@ func (t *Traces) Admit(data ptrace.Traces, hold time.Duration) error {
 		_ = known.account.Charge(bytes) // the receiver's limit bounds the growth of known traces
 		return nil
 	}
-	if err := known.account.AdmitSeries(bytes); err != nil {
+	if err := known.account.AdmitSeries(bytes + len(added)*traceBytes); err != nil {
 		return err
 	}
-	for _, key := range added {
-		known.young[key] = 0
-	}
+	maps.Copy(known.young, added)
 	return nil
 }

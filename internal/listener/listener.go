@@ -9,6 +9,7 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/memory"
@@ -170,6 +171,9 @@ func (c *conn) Close() error {
 	})
 	return c.Conn.Close()
 }
+
+// SyscallConn implements syscall.Conn.
+func (c *conn) SyscallConn() (syscall.RawConn, error) { return c.Conn.(syscall.Conn).SyscallConn() }
 
 // CloseWrite lets net/http finish a response before it closes a connection with unread data.
 func (c *conn) CloseWrite() error {

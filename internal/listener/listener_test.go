@@ -281,3 +281,13 @@ func TestRequestsBeyondTheLimitAreRejected(t *testing.T) {
 		}
 	}
 }
+
+func TestSenderOfARejectedBodyGetsTheResponse(t *testing.T) {
+	l := listen(t, new(Sockets), Config{Address: anyPort})
+	runUntilStopped(t, t.Context(), func(ctx context.Context) { ServeHTTP(ctx, l, 0, &http.Server{Handler: http.NotFoundHandler()}) })
+	c, body := dial(t, l.Addr()), strings.Repeat("x", 16<<20)
+	_, err := fmt.Fprintf(c, "POST / HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
+	if response, _ := io.ReadAll(c); err != nil || !strings.HasPrefix(string(response), "HTTP/1.1 404") {
+		t.Errorf("got %q and %v", response, err)
+	}
+}

@@ -3,6 +3,7 @@ package listener
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"net/http"
 	"time"
@@ -12,6 +13,7 @@ import (
 
 const (
 	maxHeaderBytes = 64 << 10
+	discardTimeout = 2 * time.Second
 	headerTimeout  = time.Minute // unless the server has a timeout of its own
 )
 
@@ -67,9 +69,11 @@ func callForSender(ctx context.Context, f func()) {
 func ServeHTTP(ctx context.Context, l *Listener, grace time.Duration, server *http.Server) error {
 	handler := supervise.FromContext(ctx).Handle(server.Handler)
 	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body := r.Body // the handler may replace it
 		if err := l.AdmitRequest(func() error { handler.ServeHTTP(w, r); return nil }); err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		}
+		discardBody(w, r, body)
 	})
 	server.MaxHeaderBytes = maxHeaderBytes
 	if server.ReadHeaderTimeout == 0 && server.ReadTimeout == 0 {
@@ -87,6 +91,14 @@ func ServeHTTP(ctx context.Context, l *Listener, grace time.Duration, server *ht
 	sleep(expired, time.Until(time.Unix(0, l.accepted.Load()).Add(lastRead)))
 	_ = server.Shutdown(expired)
 	return nil
+}
+
+// discardBody reads the rest of a rejected request. Many clients read the response only after they
+// have sent everything, and would see a broken connection instead.
+func discardBody(w http.ResponseWriter, r *http.Request, body io.Reader) {
+	if r.ProtoMajor == 1 && r.Header.Get("Expect") == "" && http.NewResponseController(w).SetReadDeadline(time.Now().Add(discardTimeout)) == nil {
+		_, _ = io.Copy(io.Discard, body)
+	}
 }
 
 // WithGrace returns a context that is done some time after ctx.

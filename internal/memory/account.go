@@ -145,6 +145,14 @@ func (a *Account) AdmitSeries(bytes int) error {
 // Charge admits state that stays. A rejection is not counted.
 func (a *Account) Charge(bytes int) error { return a.admit(claim{use: forState, bytes: int64(bytes)}) }
 
+// ChargeTarget is like Charge for the series of a page with the given size.
+func (a *Account) ChargeTarget(bytes, pageBytes int) error {
+	if pageBytes > smallPageBytes {
+		return a.Charge(bytes)
+	}
+	return a.admit(claim{use: forSmallTarget, bytes: int64(bytes)})
+}
+
 // Check returns the error that Charge would return.
 func (a *Account) Check(bytes int) error {
 	return a.admit(claim{use: forState, bytes: int64(bytes), dry: true})

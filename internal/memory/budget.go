@@ -6,7 +6,7 @@
 // A charge is for state that stays, such as a new series. It needs no refund, because the next
 // garbage collection measures it. A Reservation is for the time of one request or scrape. State
 // may fill less of the limit than reservations, so that known series can still be served when new
-// ones are rejected.
+// ones are rejected. A caller whose memory is still occupied by garbage waits for a collection.
 //
 // Invariant: the used memory grows beyond the limit's share only by Reservation.Force.
 //
@@ -15,9 +15,6 @@
 package memory
 
 import (
-	"runtime"
-	"runtime/debug"
-	"runtime/metrics"
 	"sync"
 	"time"
 )
@@ -29,31 +26,11 @@ const (
 	// wait for the processors.
 	maxRequestBytes = 256 << 20
 
-	measureEvery = 256 << 10   // requested bytes between two readings of the heap
-	collectEvery = time.Second // between two collections that are forced by a rejection
-	mappedStep   = 8 << 20     // granularity of the changes of the runtime's limit
+	measureEvery   = 256 << 10   // requested bytes between two readings of the heap
+	collectEvery   = time.Second // between two collections that are forced by a rejection
+	smallPageBytes = 64 << 10    // see claim.isSmallScrape
+	mappedStep     = 8 << 20     // granularity of the changes of the runtime's limit
 )
-
-// A Heap is the part of the Go runtime that a Budget uses.
-type Heap interface {
-	// Measure returns the live bytes at the last garbage collection, and the number of that.
-	Measure() (live int64, cycle uint64)
-	Collect()
-
-	// SetLimit sets the soft limit of the runtime.
-	SetLimit(bytes int64)
-}
-
-type runtimeHeap struct{}
-
-func (runtimeHeap) Measure() (live int64, cycle uint64) {
-	s := [...]metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/cycles/total:gc-cycles"}}
-	metrics.Read(s[:])
-	return int64(s[0].Value.Uint64()), s[1].Value.Uint64()
-}
-
-func (runtimeHeap) Collect()             { runtime.GC() }
-func (runtimeHeap) SetLimit(bytes int64) { debug.SetMemoryLimit(bytes) }
 
 // Unlimited is the Config.Limit of a process without a limit.
 const Unlimited = 1 << 60
@@ -67,11 +44,11 @@ type Config struct {
 
 // A Budget is shared by all components. It is safe for concurrent use.
 type Budget struct {
-	cfg Config
+	cfg        Config
+	collecting sync.Mutex // held by the caller that collects garbage
 
 	mu         sync.Mutex
-	live       int64
-	cycle      uint64
+	usage      Usage
 	charged    int64           // since that collection
 	reserved   [forState]int64 // by use
 	unmeasured int64           // bytes requested since the last reading of the heap
@@ -89,11 +66,12 @@ const (
 	forConnection
 	forFlush // the copy that a flush will make of a series
 	forState
+	forSmallTarget // like forState
 )
 
 // shares has the percentage of the limit up to which each use is admitted. The rest is for garbage,
 // stacks and the runtime.
-var shares = [...]int64{forRequest: 80, forScrape: 80, forArrival: 80, forConnection: 70, forFlush: 65, forState: 65}
+var shares = [...]int64{forRequest: 80, forScrape: 80, forArrival: 80, forConnection: 70, forFlush: 65, forState: 65, forSmallTarget: 75}
 
 // NewBudget returns a Budget without reservations.
 func NewBudget(cfg Config) *Budget {
@@ -111,7 +89,7 @@ func (b *Budget) CountFree() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.measureLocked()
-	return b.countFreeLocked(forState, 0)
+	return b.countFreeLocked(claim{use: forState})
 }
 
 // A claim asks for more memory.
@@ -122,15 +100,23 @@ type claim struct {
 	dry   bool  // nothing is added
 }
 
+// isSmallScrape reports whether a claim has priority over requests and pushed series. An overloaded
+// listener must not keep the node from scraping an ordinary target that moves to it.
+func (c claim) isSmallScrape() bool {
+	return c.use == forSmallTarget || c.use == forScrape && c.own+c.bytes <= 4*smallPageBytes
+}
+
 // admit adds a claim to the used memory, or returns an *Error.
 func (b *Budget) admit(c claim) error {
 	if most := b.cfg.Limit / 100 * requestShare; c.use == forRequest && c.own+c.bytes > most {
 		return &Error{Needed: c.own + c.bytes, Free: most, TooLarge: true}
 	}
-	free, collect := b.tryAdmit(c)
-	if collect { // the live heap may have shrunk since the last collection
-		b.cfg.Heap.Collect()
-		free, _ = b.tryAdmit(c)
+	free, cycle, collect := b.tryAdmit(c)
+	if collect {
+		b.collect(cycle)
+	}
+	if collect && c.bytes > free { // the live heap may have shrunk
+		free, _, _ = b.tryAdmit(c)
 	}
 	if c.bytes > free {
 		return &Error{Needed: c.own + c.bytes, Free: c.own + free}
@@ -138,38 +124,60 @@ func (b *Budget) admit(c claim) error {
 	return nil
 }
 
-// tryAdmit adds a claim if it fits, and returns the memory that was free for it. collect is true
-// if the caller should collect garbage and try again.
-func (b *Budget) tryAdmit(c claim) (free int64, collect bool) {
+// collect returns after a garbage collection that is later than cycle.
+func (b *Budget) collect(cycle uint64) {
+	b.collecting.Lock()
+	defer b.collecting.Unlock()
+	if b.cfg.Heap.Measure().Cycle == cycle {
+		b.cfg.Heap.Collect()
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.unmeasured += c.bytes; b.unmeasured >= measureEvery || c.bytes > b.countFreeLocked(c.use, c.own) {
+	b.measureLocked()
+}
+
+// tryAdmit adds a claim if it fits, and returns the memory that was free for it. collect is true if
+// the caller must wait for a garbage collection after cycle.
+func (b *Budget) tryAdmit(c claim) (free int64, cycle uint64, collect bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.unmeasured += c.bytes; b.unmeasured >= measureEvery || c.bytes > b.countFreeLocked(c) {
 		b.measureLocked()
 	}
-	switch free = b.countFreeLocked(c.use, c.own); {
+	switch free = b.countFreeLocked(c); {
 	case c.bytes <= free && !c.dry:
 		b.addLocked(c.use, c.bytes)
-	case c.bytes > free && c.bytes <= free+b.live+b.charged && time.Since(b.collected) >= collectEvery:
+		collect = b.isFullOfGarbageLocked(c.bytes)
+	case c.bytes > free && c.bytes <= free+b.usage.Live+b.charged && time.Since(b.collected) >= collectEvery:
 		b.collected, collect = time.Now(), true
 	}
-	return free, collect
+	return free, b.usage.Cycle, collect
+}
+
+// isFullOfGarbageLocked reports whether an allocation would exceed the limit unless garbage is
+// collected first. The runtime never delays an allocation for that, and lets the heap pass its soft
+// limit while collections take half of the CPU.
+func (b *Budget) isFullOfGarbageLocked(bytes int64) bool {
+	return b.usage.Occupied+b.mapped+bytes > b.cfg.Limit && b.usage.Unswept > b.cfg.Limit/32
 }
 
 func (b *Budget) measureLocked() {
-	live, cycle := b.cfg.Heap.Measure()
-	if cycle != b.cycle {
+	usage := b.cfg.Heap.Measure()
+	if usage.Cycle != b.usage.Cycle {
 		b.charged = 0
 	}
-	b.live, b.cycle, b.unmeasured = live, cycle, 0
+	b.usage, b.unmeasured = usage, 0
 }
 
-// countFreeLocked returns the bytes that are left for a use, of which the caller has own already.
-func (b *Budget) countFreeLocked(u use, own int64) int64 {
-	free := b.cfg.Limit/100*shares[u] - b.live - b.charged
-	for _, bytes := range b.reserved {
-		free -= bytes
+// countFreeLocked returns the bytes that are left for a claim.
+func (b *Budget) countFreeLocked(c claim) int64 {
+	free := b.cfg.Limit/100*shares[c.use] - b.usage.Live - b.charged
+	for u, bytes := range b.reserved {
+		if use(u) == forScrape || !c.isSmallScrape() {
+			free -= bytes
+		}
 	}
-	if others := b.reserved[forRequest] - own; u == forRequest && others > maxRequestBytes/8 {
+	if others := b.reserved[forRequest] - c.own; c.use == forRequest && others > maxRequestBytes/8 {
 		free = min(free, maxRequestBytes-b.reserved[forRequest])
 	}
 	return max(free, 0)
@@ -183,7 +191,7 @@ func (b *Budget) add(u use, bytes int64) {
 }
 
 func (b *Budget) addLocked(u use, bytes int64) {
-	if u == forState {
+	if u >= forState {
 		b.charged += bytes
 		return
 	}

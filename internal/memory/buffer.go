@@ -1,6 +1,9 @@
 package memory
 
-import "io"
+import (
+	"io"
+	"net/http"
+)
 
 // firstBytes is the capacity with which ReadAll begins.
 const firstBytes = 16 << 10
@@ -39,3 +42,17 @@ func (r *Reservation) ReadAll(in io.Reader, size int64) (b []byte, err error) {
 		}
 	}
 }
+
+// LimitBody is http.MaxBytesReader for the body of r. If the announced length exceeds the limit, the
+// first read fails, so that the sender is not told to retry.
+func LimitBody(w http.ResponseWriter, r *http.Request, limit int64) io.ReadCloser {
+	if r.ContentLength > limit {
+		return failingBody{&http.MaxBytesError{Limit: limit}}
+	}
+	return http.MaxBytesReader(w, r.Body, limit)
+}
+
+type failingBody struct{ err error }
+
+func (b failingBody) Read([]byte) (int, error) { return 0, b.err }
+func (failingBody) Close() error               { return nil }

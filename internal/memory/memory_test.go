@@ -2,6 +2,7 @@ package memory_test
 
 import (
 	"bytes"
+	"errors"
 	"runtime"
 	"strings"
 	"testing"
@@ -138,5 +139,37 @@ func TestReadAllReservesWhatHasArrived(t *testing.T) {
 	r := a.ReserveForRequest()
 	if _, err := r.ReadAll(bytes.NewReader(make([]byte, mib)), -1); !memory.IsTooLarge(err) {
 		t.Errorf("a body as large as the limit: %v", err)
+	}
+}
+
+func TestAllocationWaitsUntilGarbageIsCollected(t *testing.T) {
+	f := func(garbage int64, bytes int, want int64) {
+		t.Helper()
+		account, heap := memorytest.NewAccount(100 << 20)
+		heap.SetLive(40 << 20)
+		heap.Garbage.Store(garbage)
+		r := account.ReserveForRequest()
+		if err := r.Grow(bytes); err != nil || heap.Collections.Load() != want {
+			t.Errorf("%d bytes beside %d of garbage: %v, after %d collections; want %d", bytes, garbage, err, heap.Collections.Load(), want)
+		}
+	}
+	f(40<<20, 20<<20, 0)
+	f(40<<20, 21<<20, 1)
+	f(70<<20, 1, 1)
+}
+
+func TestSmallTargetsAreScrapedWhileListenersAreOverloaded(t *testing.T) {
+	a, heap := memorytest.NewAccount(100 * mib)
+	heap.SetLive(66 * mib)
+	request, page := a.ReserveForRequest(), a.ReserveForScrape()
+	request.Force(20 * mib)
+	if a.AdmitSeries(100) == nil || a.ChargeTarget(100, mib) == nil || page.Grow(mib) == nil {
+		t.Error("a pushed series or a large page is admitted")
+	}
+	if err := errors.Join(page.Grow(100_000), a.ChargeTarget(100_000, 50_000)); err != nil {
+		t.Errorf("a small page: %v", err)
+	}
+	if heap.SetLive(76 * mib); a.ChargeTarget(mib, 50_000) == nil {
+		t.Error("small targets have no limit")
 	}
 }

@@ -84,3 +84,19 @@ func (r *Reservation) Shrink(bytes int) { r.Force(-int(min(int64(bytes), r.bytes
 
 // Release returns all bytes to the budget. The Reservation may be used again.
 func (r *Reservation) Release() { r.Shrink(int(r.bytes)) }
+
+type copyKey struct{}
+
+// AllowCopies returns a context in which ReserveCopy reserves as much again as r has now.
+func (r *Reservation) AllowCopies(ctx context.Context) context.Context {
+	return context.WithValue(ctx, copyKey{}, *r)
+}
+
+// ReserveCopy reserves the memory for a copy of the request that ctx belongs to, if any.
+func ReserveCopy(ctx context.Context) (Reservation, error) {
+	original, _ := ctx.Value(copyKey{}).(Reservation)
+	both := original // the limits for one request apply to the sum
+	err := both.Grow(int(original.bytes))
+	both.bytes -= original.bytes
+	return both, err
+}

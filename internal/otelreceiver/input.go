@@ -151,7 +151,7 @@ func (in *input) readLines(r io.Reader, split bufio.SplitFunc, local, peer net.A
 	for lines.Scan() {
 		in.emit(lines.Bytes(), local, peer)
 	}
-	if err := lines.Err(); err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+	if err := lines.Err(); err != nil && !errors.Is(err, os.ErrDeadlineExceeded) && !errors.Is(err, net.ErrClosed) {
 		in.Logger().Error("cannot read the sender's lines", zap.Stringer("peer", peer), zap.Error(err))
 	}
 }

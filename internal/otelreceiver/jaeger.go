@@ -81,7 +81,7 @@ func (r *jaegerReceiver) postSpans(ctx context.Context, body []byte, reserved *m
 	if err := request.Unmarshal(body); err != nil {
 		return otelserver.ConvertError(err).Err()
 	}
-	_, err := r.library.PostSpans(ctx, &request)
+	_, err := r.library.PostSpans(reserved.AllowCopies(ctx), &request)
 	return otelserver.ConvertConsumerError(err)
 }
 

@@ -72,6 +72,7 @@ func admitRequests(s *otelserver.Servers, chooseEstimate func(*http.Request) fun
 			http.Error(w, status.Convert(err).Message(), otelserver.ConvertToHTTP(status.Convert(err)))
 			return
 		}
+		r = r.WithContext(reserved.AllowCopies(r.Context()))
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		next.ServeHTTP(w, r)
 	}

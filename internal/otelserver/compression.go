@@ -22,17 +22,13 @@ type decoder func(body io.Reader, maxBytes int, reserved *memory.Reservation) (i
 
 // listDecoders replaces the library's decoders that allocate the size which a body announces.
 func (s *Servers) listDecoders(cfg *confighttp.ServerConfig) (options []confighttp.ToServerOption) {
-	maxBytes := int(cfg.MaxRequestBodySize)
-	if maxBytes <= 0 {
-		maxBytes = 20 << 20 // the library's default
-	}
 	for name, decode := range map[string]decoder{"zstd": decodeZstd, "snappy": decodeSnappy, "lz4": decodeLZ4} {
 		if cfg.CompressionAlgorithms != nil && !slices.Contains(cfg.CompressionAlgorithms, name) {
 			continue
 		}
 		options = append(options, confighttp.WithDecoder(name, func(body io.ReadCloser) (io.ReadCloser, error) {
 			b := &decodedBody{reserved: s.Memory().ReserveForRequest()}
-			b.reader, b.err = decode(body, maxBytes, &b.reserved)
+			b.reader, b.err = decode(body, int(findMaxBodyBytes(cfg)), &b.reserved)
 			return b, nil // the library would answer each error with 400
 		}))
 	}

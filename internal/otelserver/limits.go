@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 
+	"go.opentelemetry.io/collector/config/confighttp"
 	"go.opentelemetry.io/collector/consumer/consumererror"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -16,6 +17,13 @@ import (
 // maxDecodedBytes is the limit of the memory for the elements of one request. Requests of real
 // senders take about five times their length.
 const maxDecodedBytes = 512 << 20
+
+func findMaxBodyBytes(cfg *confighttp.ServerConfig) int64 {
+	if cfg.MaxRequestBodySize <= 0 {
+		return 20 << 20 // the library's default
+	}
+	return cfg.MaxRequestBodySize
+}
 
 // ReserveDecoded reserves the memory for decoding and forwarding a request. estimate is a function
 // of package decodesize. The error is a status.
@@ -69,7 +77,7 @@ func ConvertToHTTP(s *status.Status) int {
 	case codes.Canceled, codes.DeadlineExceeded, codes.Aborted, codes.OutOfRange, codes.Unavailable, codes.DataLoss:
 		return http.StatusServiceUnavailable
 	case codes.ResourceExhausted:
-		if strings.HasPrefix(s.Message(), tooLargePrefix) {
+		if strings.Contains(s.Message(), tooLargePrefix) {
 			return http.StatusRequestEntityTooLarge
 		}
 		return http.StatusTooManyRequests

@@ -104,7 +104,11 @@ func (s *Servers) logError(err error) {
 
 // ServeHTTP serves a handler, with the authentication, compression and limits of cfg.
 func (s *Servers) ServeHTTP(cfg *confighttp.ServerConfig, handler http.Handler, options ...confighttp.ToServerOption) error {
-	server, err := cfg.ToServer(s.ctx, s.host.GetExtensions(), s.Telemetry, handler, append(s.listDecoders(cfg), options...)...)
+	limited := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.Body = memory.LimitBody(w, r, findMaxBodyBytes(cfg))
+		handler.ServeHTTP(w, r)
+	})
+	server, err := cfg.ToServer(s.ctx, s.host.GetExtensions(), s.Telemetry, limited, append(s.listDecoders(cfg), options...)...)
 	if err != nil {
 		return err
 	}
@@ -117,7 +121,9 @@ func (s *Servers) ServeHTTP(cfg *confighttp.ServerConfig, handler http.Handler, 
 
 // ServeGRPC serves methods, each of a service of its own.
 func (s *Servers) ServeGRPC(cfg *configgrpc.ServerConfig, methods ...Method) error {
-	server, err := cfg.ToServer(s.ctx, s.host.GetExtensions(), s.Telemetry, configgrpc.WithGrpcServerOption(grpc.MaxHeaderListSize(maxMetadataBytes)))
+	limited := *cfg
+	limited.ReadBufferSize = min(cfg.ReadBufferSize, maxReadBuffer)
+	server, err := limited.ToServer(s.ctx, s.host.GetExtensions(), s.Telemetry, configgrpc.WithGrpcServerOption(grpc.MaxHeaderListSize(maxMetadataBytes)))
 	if err != nil {
 		return err
 	}
@@ -128,7 +134,7 @@ func (s *Servers) ServeGRPC(cfg *configgrpc.ServerConfig, methods ...Method) err
 	for _, m := range methods {
 		server.RegisterService(s.describeService(l, m, cfg.MaxRecvMsgSizeMiB<<20), nil)
 	}
-	s.running.Go(func() { _ = server.Serve(l) })
+	s.running.Go(func() { _ = server.Serve(grpcListener{l}) })
 	s.running.Go(func() {
 		defer l.Close()
 		<-s.ctx.Done()

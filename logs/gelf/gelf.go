@@ -27,6 +27,7 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/divvy-collector/divvy/internal/listener"
+	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/arrival"
@@ -39,6 +40,7 @@ type Config struct {
 	Address string // host:port
 	Job     string // the label job of all lines
 
+	Memory  *memory.Account   // admits decompression; may be nil
 	Sockets *listener.Sockets // of the component; nil: the Listener has its own
 	Grace   time.Duration     // for what has arrived when Run is to end
 	Metrics *Metrics
@@ -205,7 +207,7 @@ func (in *intake) begin() {
 // add makes a line of a message.
 func (in *intake) add(b []byte) {
 	metrics := in.listener.cfg.Metrics
-	text, err := unpack(b)
+	text, err := unpack(b, in.listener.cfg.Memory)
 	var m message
 	if err == nil {
 		text = bytes.TrimRight(text, "\x00\r\n")

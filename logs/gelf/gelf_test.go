@@ -31,7 +31,7 @@ func TestMessagesArePackedInThreeWays(t *testing.T) {
 	const text = `{"short_message": "x"}`
 	f := func(b []byte, want string) {
 		t.Helper()
-		if got, err := unpack(b); err != nil || string(got) != want {
+		if got, err := unpack(b, nil); err != nil || string(got) != want {
 			t.Errorf("got %q, %v; want %q", got, err, want)
 		}
 	}
@@ -39,10 +39,10 @@ func TestMessagesArePackedInThreeWays(t *testing.T) {
 	f(pack(t, gzipped, text), text)
 	f(pack(t, zipped, text), text)
 	f(nil, "")
-	if _, err := unpack(pack(t, gzipped, strings.Repeat("x", maxMessage+1))); err != errTooLong {
+	if _, err := unpack(pack(t, gzipped, strings.Repeat("x", maxMessage+1)), nil); err != errTooLong {
 		t.Errorf("a message without end gives %v", err)
 	}
-	if _, err := unpack(pack(t, gzipped, text)[:15]); err == nil {
+	if _, err := unpack(pack(t, gzipped, text)[:15], nil); err == nil {
 		t.Error("half a message is taken")
 	}
 }
@@ -123,7 +123,7 @@ func FuzzDatagrams(f *testing.F) {
 			if isChunk(datagram) {
 				datagram, _ = c.add(datagram, time.Unix(1000, 0))
 			}
-			if text, err := unpack(datagram); err == nil {
+			if text, err := unpack(datagram, nil); err == nil {
 				if m, err := parse(text); err == nil && m.time < 0 {
 					t.Errorf("%q has the time %d", text, m.time)
 				}

@@ -10,6 +10,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"github.com/divvy-collector/divvy/internal/memory"
 )
 
 // maxMessage bounds a message, whatever it is packed as.
@@ -18,7 +20,7 @@ const maxMessage = 4 << 20
 var errTooLong = errors.New("the message is longer than 4 MiB")
 
 // unpack returns the text of a message, which may be packed by gzip or zlib.
-func unpack(b []byte) ([]byte, error) {
+func unpack(b []byte, account *memory.Account) ([]byte, error) {
 	var r io.Reader
 	var err error
 	switch {
@@ -32,7 +34,9 @@ func unpack(b []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := io.ReadAll(io.LimitReader(r, maxMessage+1))
+	reserved := account.ReserveForRequest()
+	defer reserved.Release()
+	text, err := reserved.ReadAll(io.LimitReader(r, maxMessage+1), 4*int64(len(b)))
 	if len(text) > maxMessage {
 		return nil, errTooLong
 	}

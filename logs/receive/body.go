@@ -83,6 +83,9 @@ func (b *body) grow(n int) (err error) {
 
 // read fills the body from a request. What has a Content-Encoding but snappy is unpacked.
 func (b *body) read(req *http.Request) error {
+	if req.ContentLength > int64(b.max) {
+		return errLarge
+	}
 	// One byte more than may be tells a body that is too large.
 	in := io.LimitReader(req.Body, int64(b.max)+1)
 	var err error

@@ -135,7 +135,7 @@ func (r *Receiver) take(s *state, message string, w http.ResponseWriter, req *ht
 
 // readBody returns the body as it was sent.
 func readBody(cfg Config, w http.ResponseWriter, req *http.Request, reserved *memory.Reservation) ([]byte, error) {
-	packed, err := reserved.ReadAll(http.MaxBytesReader(w, req.Body, int64(cfg.MaxBodyBytes)), req.ContentLength)
+	packed, err := reserved.ReadAll(memory.LimitBody(w, req, int64(cfg.MaxBodyBytes)), req.ContentLength)
 	var large *http.MaxBytesError
 	switch {
 	case errors.As(err, &large):

@@ -17,7 +17,7 @@ import (
 
 // readBody returns the body of a request, decompressed if its Content-Encoding is gzip.
 func readBody(w http.ResponseWriter, req *http.Request, reserved *memory.Reservation) ([]byte, error) {
-	in := http.MaxBytesReader(w, req.Body, maxBody)
+	in := memory.LimitBody(w, req, maxBody)
 	if req.Header.Get("Content-Encoding") == "gzip" {
 		z, err := gzip.NewReader(in)
 		if err != nil {

@@ -12,6 +12,7 @@ type Heap struct {
 	live  atomic.Int64
 	cycle atomic.Uint64
 
+	Garbage     atomic.Int64 // bytes that Collect frees
 	Limit       atomic.Int64 // the latest argument of SetLimit
 	Collections atomic.Int64 // calls of Collect
 }
@@ -29,10 +30,16 @@ func (h *Heap) SetLive(bytes int64) {
 }
 
 // Measure implements memory.Heap.
-func (h *Heap) Measure() (live int64, cycle uint64) { return h.live.Load(), h.cycle.Load() }
+func (h *Heap) Measure() memory.Usage {
+	live, garbage := h.live.Load(), h.Garbage.Load()
+	return memory.Usage{Cycle: h.cycle.Load(), Live: live, Unswept: garbage, Occupied: live + garbage}
+}
 
-// Collect implements memory.Heap. It frees nothing, so charges stay.
-func (h *Heap) Collect() { h.Collections.Add(1) }
+// Collect implements memory.Heap. It frees only Garbage, so charges stay.
+func (h *Heap) Collect() {
+	h.Collections.Add(1)
+	h.Garbage.Store(0)
+}
 
 // SetLimit implements memory.Heap.
 func (h *Heap) SetLimit(bytes int64) { h.Limit.Store(bytes) }

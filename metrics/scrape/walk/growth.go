@@ -55,7 +55,7 @@ func (w *Walk) chargeGrowth() error {
 	if due <= w.charged {
 		return nil
 	}
-	err := w.visit.Budget.Charge(due - w.charged)
+	err := w.visit.Budget.ChargeTarget(due-w.charged, len(w.page))
 	if err == nil {
 		if w.charged = due; w.newLines%forecastEvery != 0 {
 			return nil
