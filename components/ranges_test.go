@@ -2,12 +2,10 @@ package components
 
 import (
 	"fmt"
-	"reflect"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/divvy-collector/divvy/internal/reference"
+	"github.com/divvy-collector/divvy/internal/configgen"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -36,26 +34,16 @@ func TestValuesThatExhaustTheProcessAreRejected(t *testing.T) {
 	f("discovery.dns", `names = ["a"]; refresh_interval = "1ms"`, "<nil>")
 }
 
-// Every number and duration gets 0, -1, the smallest and a huge value.
+// Every number, size and duration gets 0, -1, the smallest and huge values. A test in e2e starts
+// the components with those that are valid.
 func TestExtremeValuesAreCheckedWithoutAPanic(t *testing.T) {
-	base, tried := hintsOf(t), 0
+	hints, tried := configgen.DefaultHints(), 0
 	for _, kind := range All() {
-		list := reference.Arguments(kind.Arguments(), func(reflect.Type) bool { return false })
-		for _, a := range list {
-			typ := a.Type
-			if typ.Kind() == reflect.Pointer {
-				typ = typ.Elem()
-			}
-			values := []string{"0", "-1", "1", "9223372036854775807"}
-			if typ == reflect.TypeFor[time.Duration]() {
-				values = []string{`"0s"`, `"-1s"`, `"1ns"`, `"2562047h"`}
-			} else if typ.Kind() < reflect.Int || typ.Kind() > reflect.Float64 {
-				continue
-			}
-			for _, value := range values {
+		g := configgen.New(kind, hints)
+		for _, a := range g.Arguments {
+			for _, value := range configgen.ListExtremes(a) {
 				tried++
-				s := sample{kind.Name, list, append(base[:len(base):len(base)], hints{{kind.Name + " " + a.Path(), " = ", value}}...)}
-				got := validateText(s.with(a))
+				got := validateText(g.Generate(a, value))
 				isOffset := strings.HasSuffix(a.Name, "offset") || strings.HasSuffix(a.Name, "tolerance")
 				if strings.Contains(got, "runtime error") || got == "<nil>" && value == `"1ns"` && !isOffset {
 					t.Errorf("%s %s = %s: %s", kind.Name, a.Path(), value, got)
