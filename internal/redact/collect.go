@@ -29,6 +29,10 @@ var (
 	// assignment matches a credential in a connection string, in YAML or in JSON.
 	assignment = regexp.MustCompile(`(?i)(?:passw\w*|pwd|secret|token|credentials|community|authorization|[-_]key|apikey)["']?[ \t]*[=:][ \t]*` +
 		`(?:"((?:[^"\\]|\\.)*)"|'([^']*)'|((?:(?:bearer|basic) )?[^\s;,&}]+))`)
+
+	// keywordPassword matches a password of PostgreSQL's keyword form, which only a space ends.
+	keywordPassword = regexp.MustCompile(`(?:^|\s)(?:ssl)?password=([^\s'"]\S*)`)
+
 	scheme   = regexp.MustCompile(`(?i)^(?:bearer|basic|token|apikey|api-key|splunk) +(\S+)$`)
 	userinfo = regexp.MustCompile(`^(?:[\w+]+://)?[^\s:/@]*:([^\s/]\S*)@`)
 	portPath = regexp.MustCompile(`^\d{1,5}/`) // such a password is the port and path of a URL
@@ -145,6 +149,9 @@ func (f *findings) addSecret(text string) {
 	for _, m := range assignment.FindAllStringSubmatch(text, -1) {
 		f.add(m[1] + m[2] + m[3])
 	}
+	for _, m := range keywordPassword.FindAllStringSubmatch(text, -1) {
+		f.add(m[1])
+	}
 }
 
 // addURL adds the credentials of a URL, or of an address like user:password@host.
@@ -161,11 +168,11 @@ func (f *findings) addURL(text string) {
 	} else if strings.HasPrefix(u.Scheme, "http") {
 		f.add(u.User.Username()) // a token
 	}
-	for name, values := range u.Query() {
-		for _, value := range values {
-			if status.SecretName("__param_" + name) {
-				f.add(value)
-			}
+	for parameter := range strings.SplitSeq(u.RawQuery, "&") {
+		if name, raw, _ := strings.Cut(parameter, "="); status.SecretName("__param_" + name) {
+			value, _ := url.QueryUnescape(raw) // "" if it is invalid
+			f.add(value)
+			f.add(raw) // the URL may be escaped again, as a parameter or a path
 		}
 	}
 }

@@ -2,11 +2,14 @@ package redact
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"html/template"
 	"log/slog"
+	"math/rand/v2"
 	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -37,6 +40,8 @@ func TestCredentialsAreFoundInsideValues(t *testing.T) {
 	}
 	f(withPassword("postgresql://monitor:hush%21one@db/x?sslpassword=hushtwo"), "monitor hush!one hushtwo", "monitor * *")
 	f(withPassword("host=db password='hush one' sslpassword=hushtwo"), "db hush one hushtwo", "db * *")
+	f(withPassword("host=db password=hush&one;two user=monitor"), "hush&one;two monitor", "* monitor")
+	f(arguments{URL: "http://host/?token=hush%2Bone"}, "hush+one target=%3Ftoken%3Dhush%252Bone", "* target=%3Ftoken%3D*")
 	f(withPassword("server=db;PWD=hushone;x=y"), "hushone", "*")
 	f(withPassword("root:hush@one@tcp(db:3306)/"), "root hush@one", "root *")
 	f(withPassword("Bearer hushone\n"), "hushone", "*")
@@ -60,7 +65,8 @@ func TestSecretIsMaskedInEveryEscape(t *testing.T) {
 	const secret = "hush \"a\\b\"+<c>&'d'/é\nhush"
 	s := NewSet()
 	s.Add("a", withPassword(secret))
-	for _, text := range []string{secret, fmt.Sprintf("%q", secret), url.QueryEscape(secret), url.UserPassword("u", secret).String()} {
+	asJSON, _ := json.Marshal(secret)
+	for _, text := range []string{secret, fmt.Sprintf("%q", secret), url.QueryEscape(secret), url.UserPassword("u", secret).String(), string(asJSON), fmt.Sprintf("%q", asJSON)} {
 		var out bytes.Buffer
 		slog.New(slog.NewTextHandler(&out, nil)).Info(text)
 		slog.New(slog.NewJSONHandler(&out, nil)).Info(text)
@@ -68,6 +74,50 @@ func TestSecretIsMaskedInEveryEscape(t *testing.T) {
 		template.Must(template.New("").Parse(`<p title="{{.}}">{{.}}`)).Execute(&out, text)
 		if got := string(s.Mask(out.Bytes())); strings.Contains(got, "hush") || strings.Count(got, mask) != 5 {
 			t.Errorf("%q gives\n%s", text, got)
+		}
+	}
+}
+
+func TestSecretIsMaskedInBase64(t *testing.T) {
+	for _, secret := range []string{"hush>>>???", "hush>>>???1", "hush>>>???12"} {
+		s := NewSet()
+		s.Add("a", withPassword(secret))
+		for _, user := range []string{"", "a:", "ab:", "abc:"} {
+			for _, encoding := range []*base64.Encoding{base64.StdEncoding, base64.RawURLEncoding} {
+				text := encoding.EncodeToString([]byte(user + secret + "tail"))
+				before, after, found := strings.Cut(string(s.Mask([]byte(text))), mask)
+				if masked := len(text) - len(before) - len(after); !found || masked < len(secret)*8/6-1 {
+					t.Errorf("%q gives %q and %q", text, before, after)
+				}
+			}
+		}
+	}
+}
+
+// The matcher masks exactly the bytes that are part of any occurrence of a secret.
+func TestMaskCoversOverlappingSecrets(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	digits := func(n int) (text string) {
+		for range n {
+			text += fmt.Sprint(r.IntN(2))
+		}
+		return text
+	}
+	for range 500 {
+		s, text := NewSet(), digits(60)
+		want := []byte(text)
+		for i := range 1 + r.IntN(8) {
+			secret := digits(minLength + r.IntN(5))
+			s.Add(fmt.Sprint(i), withPassword(secret))
+			for at := range text {
+				if strings.HasPrefix(text[at:], secret) {
+					copy(want[at:], strings.Repeat("*", len(secret)))
+				}
+			}
+		}
+		got, runs := strings.ReplaceAll(string(s.Mask([]byte(text))), mask, "*"), regexp.MustCompile(`\*+`)
+		if runs.ReplaceAllString(got, "*") != runs.ReplaceAllString(string(want), "*") {
+			t.Fatalf("%s gives %s; want %s", text, got, want)
 		}
 	}
 }

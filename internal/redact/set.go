@@ -1,20 +1,14 @@
 // Package redact masks the secrets of the configuration in the text that divvy shows or logs.
 // It works by value, so it also finds a password in the error message of a library.
 //
-// Limitations: a secret is found as it is and in the usual escapes, but not if it was cut or
-// encoded otherwise. A secret of less than minLength bytes is not masked, nor a plain word that the
-// pages use anyway, since the masks would give it away. Types and names still hide such arguments.
+// Limitations: a secret is found as it is, in the usual escapes and in base64, but not if it was cut
+// or encoded otherwise. A secret of less than minLength bytes is not masked, nor a plain word that
+// the pages use anyway, since the masks would give it away. Types and names still hide such arguments.
 package redact
 
 import (
-	"bytes"
-	"cmp"
-	"encoding/json"
-	"html"
 	"maps"
-	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 )
@@ -37,9 +31,9 @@ var commonWords = strings.Fields(`alloy block class component config divvy error
 
 // A Set has the secrets of all components. It is safe for concurrent use. A nil Set masks nothing.
 type Set struct {
-	mu       sync.Mutex
-	owners   map[string]*owner
-	patterns [][]byte // longest first; nil: to be computed
+	mu      sync.Mutex
+	owners  map[string]*owner
+	matcher *matcher // nil: to be computed
 }
 
 type owner struct {
@@ -68,7 +62,7 @@ func (s *Set) Add(id string, arguments any) {
 		return
 	}
 	o.versions = append(slices.DeleteFunc(o.versions, isSame), found.secrets)
-	o.versions, o.words, s.patterns = o.versions[max(0, len(o.versions)-maxVersions):], found.words, nil
+	o.versions, o.words, s.matcher = o.versions[max(0, len(o.versions)-maxVersions):], found.words, nil
 }
 
 // Retain forgets the components for which keep returns false.
@@ -79,7 +73,7 @@ func (s *Set) Retain(keep func(id string) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.owners, func(id string, _ *owner) bool { return !keep(id) })
-	s.patterns = nil
+	s.matcher = nil
 }
 
 // Mask returns text with "(redacted)" for each secret. It does not change text.
@@ -87,17 +81,14 @@ func (s *Set) Mask(text []byte) []byte {
 	if s == nil {
 		return text
 	}
-	for _, pattern := range s.loadPatterns() {
-		text = replace(text, pattern)
-	}
-	return text
+	return s.loadMatcher().replace(text)
 }
 
-func (s *Set) loadPatterns() [][]byte {
+func (s *Set) loadMatcher() *matcher {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.patterns != nil {
-		return s.patterns
+	if s.matcher != nil {
+		return s.matcher
 	}
 	secrets := map[string]bool{}
 	for _, o := range s.owners {
@@ -113,54 +104,6 @@ func (s *Set) loadPatterns() [][]byte {
 			delete(secrets, word)
 		}
 	}
-	var forms []string
-	for secret := range secrets {
-		forms = append(forms, listForms(secret)...)
-	}
-	slices.SortFunc(forms, func(a, b string) int { return cmp.Or(len(b)-len(a), cmp.Compare(a, b)) })
-	s.patterns = [][]byte{}
-	for _, form := range slices.Compact(forms) {
-		s.patterns = append(s.patterns, []byte(form))
-	}
-	return s.patterns
+	s.matcher = newMatcher(maps.Keys(secrets))
+	return s.matcher
 }
-
-// listForms returns the spellings of a secret in URLs and quoted text, and those inside JSON,
-// logfmt and HTML.
-func listForms(secret string) (forms []string) {
-	userinfo := strings.TrimPrefix(url.UserPassword("", secret).String(), ":")
-	for _, inner := range []string{secret, quote(secret), url.QueryEscape(secret), url.PathEscape(secret), userinfo} {
-		asJSON, _ := json.Marshal(inner) // a string cannot fail
-		asHTML := html.EscapeString(inner)
-		forms = append(forms, inner, quote(inner), string(asJSON[1:len(asJSON)-1]), asHTML, strings.ReplaceAll(asHTML, "+", "&#43;"))
-	}
-	return forms
-}
-
-func quote(s string) string {
-	quoted := strconv.Quote(s)
-	return quoted[1 : len(quoted)-1]
-}
-
-// replace masks a pattern in text. It copies text only if the pattern occurs.
-func replace(text, pattern []byte) []byte {
-	var out []byte
-	for from := 0; ; {
-		i := bytes.Index(text[from:], pattern)
-		if i < 0 {
-			if out == nil {
-				return text
-			}
-			return append(out, text[from:]...)
-		}
-		end := from + i + len(pattern)
-		if len(pattern) <= wordLength && end < len(text) && isLetter(text[end]) {
-			out = append(out, text[from:end]...)
-		} else {
-			out = append(append(out, text[from:from+i]...), mask...)
-		}
-		from = end
-	}
-}
-
-func isLetter(c byte) bool { return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' }
