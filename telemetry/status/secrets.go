@@ -29,6 +29,9 @@ var token = regexp.MustCompile(`(https?://)[^/\s:@"'` + "`" + `]+@`)
 // parameter matches a parameter of a URL whose name says that it is secret.
 var parameter = regexp.MustCompile(`(?i)((?:[?&]|\\u0026)(?:[\w.-]*[-_.])?(?:` + secretNames + `)=)[^&\s"'\\` + "`" + `]+`)
 
+// encodedParameter is like parameter, for a URL in a parameter of another one.
+var encodedParameter = regexp.MustCompile(`(?i)(%(?:3F|26)(?:[\w.-]*[-_.])?(?:` + secretNames + `)%3D)(?:[\w.~+-]|%2[^6]|%[^2].)+`)
+
 // secretParameter matches the label of such a parameter.
 var secretParameter = regexp.MustCompile(`(?i)^` + model.ParamLabelPrefix + `(?:[\w.-]*[-_.])?(?:` + secretNames + `)$`)
 
@@ -45,6 +48,9 @@ func HidePasswords(text string) string {
 		text = encodedPassword.ReplaceAllString(text, "${1}"+hidden+"%40")
 		text = password.ReplaceAllString(text, "${1}:"+hidden+"@")
 		text = token.ReplaceAllString(text, "${1}"+hidden+"@")
+	}
+	if strings.Contains(text, "%3D") {
+		text = encodedParameter.ReplaceAllString(text, "${1}"+hidden)
 	}
 	if strings.IndexByte(text, '=') >= 0 {
 		text = parameter.ReplaceAllString(text, "${1}"+hidden)

@@ -19,6 +19,7 @@ func TestHidePasswordsTakesOutWhatIsSecret(t *testing.T) {
 	f("http://me:hush%40a:80/metrics", "http://me:(redacted)@a:80/metrics")
 	f("http://a/?token=hush&x=1", "http://a/?token=(redacted)&x=1")
 	f("http://a/?x=1&X-Amz-Signature=hush", "http://a/?x=1&X-Amz-Signature=(redacted)")
+	f("/probe?target=http%3A%2F%2Fa%3Ftoken%3Dhush%252B%26x%3D1&y=2", "/probe?target=http%3A%2F%2Fa%3Ftoken%3D(redacted)%26x%3D1&y=2")
 	f("keyed=1", "keyed=1")
 }
 
