@@ -42,6 +42,8 @@ var exceptions = map[string]exception{
 	"confighttp.ServerConfig.keep_alives_enabled":            {standard: true},
 	"confighttp.ServerConfig.auth":                           {typ: reflect.TypeFor[Handler](), convert: authenticator},
 	"configtls.ClientConfig.server_name_override":            {name: "server_name"},
+	"configtls.TPMConfig.auth":                               {typ: secret},
+	"configtls.TPMConfig.owner_auth":                         {typ: secret},
 	"configgrpc.ClientConfig.endpoint":                       {convert: toDial},
 	"confignet.AddrConfig.endpoint":                          {convert: withPort},
 	"confignet.TCPAddrConfig.endpoint":                       {convert: withPort},
