@@ -107,7 +107,7 @@ func openElasticsearch(env component.Env, a elasticsearchArguments) (*source, er
 		asking := supervise.NewGroup(ctx)
 		asking.Go(func() {
 			_ = info.Run(ctx) // until the server has answered, or for ten seconds
-			answer.with(metrics("elasticsearch_exporter", list...))
+			answer.with(gathered(maskLabel(newRegistry("elasticsearch_exporter", list...), "url", a)))
 		})
 		names.passOn(ctx)
 		asking.Wait()

@@ -16,6 +16,10 @@ import (
 // metrics serves the metrics of collectors, and the version of this program under the name by
 // which dashboards find the exporter, such as postgres_exporter.
 func metrics(name string, collectors ...prometheus.Collector) http.Handler {
+	return gathered(newRegistry(name, collectors...))
+}
+
+func newRegistry(name string, collectors ...prometheus.Collector) *prometheus.Registry {
 	r := prometheus.NewRegistry()
 	if name != "" {
 		r.MustRegister(version.NewCollector(name))
@@ -23,7 +27,7 @@ func metrics(name string, collectors ...prometheus.Collector) http.Handler {
 	for _, c := range collectors {
 		r.MustRegister(guardedCollector{c})
 	}
-	return gathered(r)
+	return r
 }
 
 // A guardedCollector turns its panic into an error of Gather that has the type *supervise.Panic.

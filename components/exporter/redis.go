@@ -171,7 +171,9 @@ func openRedis(env component.Env, a redisArguments) (*source, error) {
 	if a.RedisMetricsOnly {
 		about = ""
 	}
-	return &source{instance: instance, metrics: metrics(about, redisErrors{e, env.Log, a.Namespace + "_exporter_last_scrape_error"})}, nil
+	registry := newRegistry(about, redisErrors{e, env.Log, a.Namespace + "_exporter_last_scrape_error"})
+	a.Password = alloytypes.Secret(options.Password) // may be from a file
+	return &source{instance: instance, metrics: gathered(maskLabel(registry, "err", a))}, nil
 }
 
 // redisErrors logs the error that a scrape tells as a label.

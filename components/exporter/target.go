@@ -32,7 +32,7 @@ func export(env component.Env, name, instance string, list []target) {
 		"__meta_component_name": "prometheus.exporter." + name,
 		"__meta_component_id":   env.ID,
 		"job":                   "integrations/" + name,
-		"instance":              cmp.Or(instance, host()),
+		"instance":              hideCredentials(cmp.Or(instance, host())),
 	}
 	if list == nil {
 		env.Export(Exports{Targets: []args.Target{args.FromMap(common)}})

@@ -1,0 +1,38 @@
+package exporter
+
+import (
+	"slices"
+
+	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/divvy-collector/divvy/internal/redact"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+// maskLabel returns g, with the secrets of the arguments masked in the label of that name. Other
+// labels stay as they are, because a password may equal a value such as the name of a database.
+func maskLabel(g prometheus.Gatherer, name string, arguments any) prometheus.Gatherer {
+	secrets := redact.NewSet()
+	secrets.Add("", arguments)
+	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
+		families, err := g.Gather()
+		for _, family := range families {
+			for _, metric := range family.Metric {
+				for i, label := range metric.Label {
+					if label.GetName() == name {
+						metric.Label = slices.Clone(metric.Label) // the collector may share it
+						metric.Label[i] = &dto.LabelPair{Name: label.Name, Value: new(string(secrets.Mask([]byte(label.GetValue()))))}
+					}
+				}
+			}
+		}
+		return families, err
+	})
+}
+
+// hideCredentials returns the value of the label instance for an address.
+func hideCredentials(address string) string {
+	return status.HideLabels(labels.FromStrings("instance", address)).Get("instance")
+}
