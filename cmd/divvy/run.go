@@ -55,6 +55,13 @@ func run(ctx context.Context, cfg Config, path string, con console) error {
 	// The Kubernetes client logs by itself what its watches meet, with one
 	// logger for the process.
 	klog.SetSlogLogger(c.log.With("component", "kubernetes"))
+	if con.err == os.Stderr {
+		restore, err := captureStderr(c.log.With("component", "library"))
+		if err != nil {
+			return err
+		}
+		defer restore()
+	}
 	collectGarbage(os.Getenv)
 	c.announce(memoryLimit)
 	if err := c.Load(); err != nil {
