@@ -115,6 +115,9 @@ func (p *Provider) discoverer(source sd.Config) (sd.Discoverer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("set up discovery %s: %w", source.Name(), err)
 	}
+	if ignoresCancellation(source.Name()) {
+		d = detached{d}
+	}
 	return d, nil
 }
 
