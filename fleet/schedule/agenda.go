@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"container/heap"
+	"math"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
@@ -93,7 +94,8 @@ func (t *timed) plan(now time.Time) {
 	if now.UnixNano() < t.passed {
 		now = time.Unix(0, t.passed)
 	}
-	t.next = owner.NextSlot(t.Key, t.Interval, now).UnixNano()
+	wait := owner.NextSlot(t.Key, t.Interval, now).Sub(now)
+	t.next = now.UnixNano() + min(int64(wait), math.MaxInt64-max(now.UnixNano(), 0)) // Unix ns end in 2262
 }
 
 // Next returns when there is something to do, or false if there never is.
