@@ -30,6 +30,10 @@ func TestValuesThatExhaustTheProcessAreRejected(t *testing.T) {
 	f("otelcol.receiver.tcplog", `listen_address = "127.0.0.1:1"; max_log_size = "1TiB"; output { }`, "max_log_size must be between")
 	f("otelcol.exporter.otlp", `client { endpoint = "127.0.0.1:1"; write_buffer_size = "1TiB" }`, "write_buffer_size must be between")
 	f("otelcol.exporter.otlp", `client { endpoint = "127.0.0.1:1" }; sending_queue { queue_size = 2000000000 }`, "<nil>")
+	f("otelcol.receiver.otlp", `grpc { keepalive { server_parameters { max_connection_age = "-1s" } } }; output { }`, "max_connection_age must be at least 0s")
+	f("otelcol.receiver.syslog", `tcp { listen_address = "127.0.0.1:1" }; max_octets = 2147483647; output { }`, "max_octets must be at most 1073741824")
+	f("otelcol.receiver.filelog", `include = ["a"]; polls_to_archive = 2147483647; output { }`, "polls_to_archive must be at most 1000000")
+	f("otelcol.receiver.filelog", `include = ["a"]; polls_to_archive = -1; output { }`, "<nil>")
 	f("loki.process", `forward_to = []; stage.multiline { firstline = "^a"; max_wait_time = "1ns" }`, "max_wait_time must be at least 1ms")
 	f("discovery.dns", `names = ["a"]; refresh_interval = "1ms"`, "<nil>")
 }

@@ -33,6 +33,9 @@ var maxCounts = map[string]float64{
 	"max_queue_length": 1e7, "queue_size": 1e7, "udp_queue_size": 1e7, "num_traces": 1e8,
 }
 
+// maxOptionalCounts is like maxCounts, for numbers whose negative values stand for the default.
+var maxOptionalCounts = map[string]float64{"max_octets": float64(maxBufferBytes), "polls_to_archive": 1e6}
+
 // maxBufferBytes is the limit of the sizes in minBufferBytes, which are allocated at once.
 const maxBufferBytes = units.GiB
 
@@ -72,12 +75,18 @@ func findRange(name string, t reflect.Type, evaluate func(to any) bool) string {
 		if duration != 0 && duration < minDuration && (duration > 0 || periodName.MatchString(name)) {
 			return "at least " + minDuration.String()
 		}
+		if name == "max_connection_age" && duration < 0 { // gRPC panics at the first connection
+			return "at least 0s"
+		}
 		if name == "decision_wait" && duration > maxDecisionWait {
 			return "at most " + maxDecisionWait.String()
 		}
 	}
 	if most, limited := maxCounts[name]; limited && evaluate(&count) && (count < 0 || count > most) {
 		return fmt.Sprintf("between 0 and %.0f", most)
+	}
+	if most, limited := maxOptionalCounts[name]; limited && evaluate(&count) && count > most {
+		return fmt.Sprintf("at most %.0f", most)
 	}
 	if least, limited := minBufferBytes[name]; limited && evaluate(&size) {
 		n, err := units.ParseBase2Bytes(size)
