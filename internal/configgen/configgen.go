@@ -91,6 +91,8 @@ func (g Generator) chooseValue(a reference.Argument) string {
 	case t == durationType:
 		d, _ := a.Default.(time.Duration)
 		return fmt.Sprintf("%q", max(d, time.Minute).String())
+	case isSize(a) && kind == reflect.String:
+		return `"1MiB"`
 	case kind == reflect.Bool:
 		return "true"
 	case kind == reflect.String && v.Kind() == reflect.String && v.Len() > 0:
@@ -130,8 +132,8 @@ func ListExtremes(a reference.Argument) []string {
 	case a.Block:
 	case t == durationType:
 		return []string{`"0s"`, `"-1s"`, `"1ns"`, SmallestDuration, `"2562047h"`}
-	case sizeType.MatchString(t.Name()), t.Kind() == reflect.String && sizeName.MatchString(a.Name):
-		return []string{`"0B"`, `"-1B"`, `"1B"`, `"1TiB"`, `"7EiB"`}
+	case isSize(a):
+		return []string{`"0B"`, `"-1B"`, `"1B"`, `"1TiB"`, `"7EiB"`, `"0"`, `"-1"`, `"1"`} // some sizes have no unit B
 	case t.Kind() == reflect.Float64:
 		return []string{"0", "-1", "1e-300", "1", "1e300"}
 	case isNumber(t):
@@ -144,6 +146,11 @@ func ListExtremes(a reference.Argument) []string {
 		return values
 	}
 	return nil
+}
+
+func isSize(a reference.Argument) bool {
+	t := dereference(a.Type)
+	return sizeType.MatchString(t.Name()) || t.Kind() == reflect.String && sizeName.MatchString(a.Name)
 }
 
 func isNumber(t reflect.Type) bool { return t.Kind() >= reflect.Int && t.Kind() <= reflect.Float64 }
