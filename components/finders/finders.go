@@ -44,8 +44,26 @@ func check(a Arguments, client *args.HTTPClient) error {
 	if err := client.Validate(); err != nil {
 		return err
 	}
-	_, err := a.config()
-	return err
+	if _, err := a.config(); err != nil {
+		return err
+	}
+	return checkRefreshInterval(a)
+}
+
+// checkRefreshInterval rejects an interval of 0, with which Prometheus' discoverers panic. Only
+// discovery.aws takes it for its default.
+func checkRefreshInterval(a Arguments) error {
+	if _, hasDefault := a.(AWS); hasDefault {
+		return nil
+	}
+	v := reflect.ValueOf(a)
+	if common := v.FieldByName("Common"); common.IsValid() {
+		v = common
+	}
+	if interval := v.FieldByName("RefreshInterval"); interval.IsValid() && interval.IsZero() {
+		return errors.New(`refresh_interval must be greater than 0, for instance "1m"`)
+	}
+	return nil
 }
 
 // read returns what a's attributes and blocks mean in Prometheus' configuration, loaded

@@ -105,6 +105,10 @@ func TestWrongArgumentsAreRefused(t *testing.T) {
 	refused(got, err, "at most one of")
 	got, err = decode[Eureka](`server = "eureka"`)
 	refused(got, err, "invalid eureka server URL")
+	got, err = decode[Consul](`refresh_interval = "0s"`)
+	refused(got, err, "refresh_interval must be greater than 0")
+	got, err = decode[EC2](`refresh_interval = "0s"`)
+	refused(got, err, "refresh_interval must be greater than 0")
 	got, err = decode[Uyuni]("server = \"https://u\"\nusername = \"u\"\npassword = \"p\"\nproxy_url = \"http://x\"\nproxy_from_environment = true")
 	refused(got, err, "at most one of proxy_from_environment and proxy_url")
 }
