@@ -39,6 +39,8 @@ func toDial(v any) (any, error) {
 	switch {
 	case text == "":
 		return nil, errors.New(`it is empty; write for example "tempo:4317"`)
+	case strings.HasPrefix(text, "http") && addr != text && strings.Contains(addr, "@"): // the library would quote the password
+		return nil, errors.New("it has credentials, which gRPC does not send: use otelcol.auth.basic")
 	case strings.HasPrefix(text, "http") && addr != text && strings.Contains(addr, "/"):
 		return nil, fmt.Errorf("%q has a path, which gRPC has not: write host:port, or use otelcol.exporter.otlphttp", text)
 	case (addr != text || strings.Contains(addr, ".")) && !strings.ContainsAny(addr, ":/"):
