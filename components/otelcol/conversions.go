@@ -48,6 +48,10 @@ func size(v any, unit units.Base2Bytes) (any, error) {
 	return int64(n / unit), nil
 }
 
+// negativeAsZero returns 0, which means no limit, for a negative size of a cache. The library
+// would use a nil cache.
+func negativeAsZero(v any) (any, error) { return max(v.(int64), 0), nil }
+
 // oneGroup returns statements as a list with one block of them.
 func oneGroup(v any) (any, error) { return []any{values{"statements": v}}, nil }
 

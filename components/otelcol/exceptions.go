@@ -52,7 +52,7 @@ var exceptions = map[string]exception{
 	"configretry.BackOffConfig.max_elapsed_time":        {convert: unlimited},
 	"filterconfig.LogSeverityNumberMatchProperties.min": {typ: text, convert: severity},
 	"regexp.Config.cacheenabled":                        {name: "cache_enabled"},
-	"regexp.Config.cachemaxnumentries":                  {name: "cache_max_num_entries"},
+	"regexp.Config.cachemaxnumentries":                  {name: "cache_max_num_entries", convert: negativeAsZero},
 	"filterconfig.MatchProperties.log_severity_number":  {name: "log_severity"},
 
 	"adapter.BaseConfig.operators": {typ: objects},
