@@ -27,6 +27,7 @@ var (
 	binary    = flag.String("binary", "", "test this divvy instead of building one")
 	image     = flag.String("image", "", "the archive of divvy's image, for TestChart…")
 	atOnce    = flag.Int("at-once", 6, "how many tests run at a time: more than there are cores, since their processes mostly wait")
+	startOnly = flag.String("start-only", "", "a regular expression for the pages or arguments that TestEvery… starts")
 	racy      = flag.Bool("race-binary", false, "build divvy with the race detector")
 )
 
