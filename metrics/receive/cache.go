@@ -36,7 +36,7 @@ type cache struct {
 const (
 	entryBytes      = 400 // here and in the sink, besides the labels
 	usualLabelBytes = 1 << 10
-	maxExcessBytes  = 32 << 20
+	maxExcessBytes  = 16 << 20
 )
 
 func countExcess(lset telemetry.Labels) int64 { return max(0, int64(lset.ByteSize())-usualLabelBytes) }
