@@ -9,7 +9,7 @@ PACKAGES = $(shell $(GO) list ./... | grep -v /e2e)
 HEAVY = cmd/divvy components $(addprefix components/,exporter finders kubernetes loki otelcol) convert examples \
   fleet/lookup/kube kube/operator kube/operator/refs kube/operator/translate rules
 CONCURRENT = $(shell $(GO) list -f '{{.ImportPath}} {{join .Imports " "}} ' ./... | \
-  awk '$$1 !~ /\/(e2e|bench|internal)/ && / (sync|sync\/atomic|context|net\/http) / || $$1 ~ /divvy\/(otel|internal\/(writer|httpsend))/ { print $$1 }')
+  awk '$$1 !~ /\/(e2e|bench|internal)/ && / (sync|sync\/atomic|context|net\/http) / || $$1 ~ /divvy\/(otel|internal\/(writer|httpsend|listener|supervise))/ { print $$1 }')
 RACED ?= $(filter-out $(addprefix %/divvy/,$(HEAVY)),$(CONCURRENT))
 RACE   = CGO_ENABLED=1 $(TEST) -- -race -short
 

@@ -27,9 +27,11 @@ import (
 //
 // Limitation: spans that the sampler passed on in the seconds before a crash are passed on twice.
 type Journal struct {
-	// Admit may reject new spans, which would stay in memory for the time hold. It is set before
+	// Limiter may reject new spans, which would stay in memory for the time hold. It is set before
 	// Run, and may be nil.
-	Admit func(d ptrace.Traces, hold time.Duration) error
+	Limiter interface {
+		Admit(d ptrace.Traces, hold time.Duration) error
+	}
 
 	cfg  queue.Config
 	door *Door // to those who send
@@ -65,8 +67,8 @@ func (j *Journal) Run(ctx context.Context, end func()) (err error) {
 	uncancelled := context.WithoutCancel(ctx)
 	j.replay(uncancelled, log, in)
 	j.door.Open(Input{Traces: func(ctx context.Context, d ptrace.Traces) error {
-		if j.Admit != nil {
-			if err := j.Admit(d, time.Duration(j.hold.Load())); err != nil {
+		if j.Limiter != nil {
+			if err := j.Limiter.Admit(d, time.Duration(j.hold.Load())); err != nil {
 				return err
 			}
 		}

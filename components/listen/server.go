@@ -32,7 +32,7 @@ type Server struct {
 	log     *slog.Logger
 	handler http.Handler
 	metrics *Metrics
-	sockets listener.Sockets
+	sockets *listener.Sockets
 	wanted  *cell.Cell[[]*version] // always one
 	state   component.Condition
 }
@@ -54,7 +54,7 @@ func New(log *slog.Logger, s Settings, m *Metrics, h http.Handler) (*Server, err
 	if err := s.check(); err != nil {
 		return nil, err
 	}
-	v := &Server{log: log, handler: m.observe(h), metrics: m}
+	v := &Server{log: log, handler: m.observe(h), metrics: m, sockets: new(listener.Sockets)}
 	v.wanted = cell.New([]*version{{v, s}})
 	return v, nil
 }
@@ -80,7 +80,7 @@ func (v *Server) Update(s Settings) error {
 }
 
 // Run serves until ctx is done and the requests in progress are answered.
-func (v *Server) Run(ctx context.Context) { listener.Follow(ctx, &v.sockets, v.wanted) }
+func (v *Server) Run(ctx context.Context) { listener.Follow(ctx, v.sockets, v.wanted) }
 
 // Address implements listener.Server.
 func (n *version) Address() listener.Address {

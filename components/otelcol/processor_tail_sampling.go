@@ -21,7 +21,7 @@ type sampler struct {
 // newSampler puts a journal before i.
 func newSampler(env kinds.Env, i *instance) sampler {
 	s := sampler{i, otel.NewJournal(env.Dir, env.Log, i.runner.Door())}
-	s.journal.Admit = admission.NewTraces(env.Memory).Admit
+	s.journal.Limiter = admission.NewTraces(env.Memory)
 	s.hold()
 	exportInput(env, s.journal.Door())
 	return s
