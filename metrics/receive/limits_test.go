@@ -42,7 +42,7 @@ func TestCacheIsBoundedInBytes(t *testing.T) {
 		}
 	}
 	post(r, manySeries(100, 1))
-	if cached := r.state.Load().cache.kept.Load(); cached != 32+100 {
-		t.Errorf("%d series are cached; want 32 of 1 MiB, and all usual ones", cached)
+	if cached := r.state.Load().cache.kept.Load(); cached != 16+100 {
+		t.Errorf("%d series are cached; want 16 of 1 MiB, and all usual ones", cached)
 	}
 }
