@@ -226,6 +226,7 @@ func TestRefusals(t *testing.T) {
 	f(415, "application/x-protobuf", good, "Content-Type", ";;")
 	f(415, "send one of [prometheus.WriteRequest]", good, "Content-Type", typeV2)
 	f(400, "decompress", []byte("not snappy at all"))
+	f(400, "3 bytes cannot hold 8192", []byte("\x80\x40\x00"))
 	f(400, "decode", snappy.Encode(nil, []byte("not protobuf at all")))
 	f(413, "more than 4096", make([]byte, 5000))
 	f(413, "more than 8192", snappy.Encode(nil, make([]byte, 9000)))

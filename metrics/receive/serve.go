@@ -146,6 +146,9 @@ func readBody(cfg Config, w http.ResponseWriter, req *http.Request, reserved *me
 	return packed, nil
 }
 
+// maxSnappyRatio bounds the compression of Snappy, in which a copy of 64 bytes takes three.
+const maxSnappyRatio = 22
+
 // unpack returns the body decompressed, unless it is too large for that.
 func unpack(cfg Config, packed []byte, reserved *memory.Reservation) ([]byte, error) {
 	size, err := snappy.DecodedLen(packed)
@@ -154,6 +157,8 @@ func unpack(cfg Config, packed []byte, reserved *memory.Reservation) ([]byte, er
 		return nil, refuse(http.StatusBadRequest, "decompress body: %w", err)
 	case size > cfg.MaxDecodedBytes:
 		return nil, refuse(http.StatusRequestEntityTooLarge, "a body of %d bytes decompressed, more than %d", size, cfg.MaxDecodedBytes)
+	case size > maxSnappyRatio*len(packed):
+		return nil, refuse(http.StatusBadRequest, "decompress body: %d bytes cannot hold %d", len(packed), size)
 	}
 	if err := reserved.Grow(size); err != nil {
 		return nil, err
