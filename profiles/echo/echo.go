@@ -92,6 +92,9 @@ func summary(raw []byte) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if err := p.CheckValid(); err != nil {
+		return "", err
+	}
 	sums := make([]int64, len(p.SampleType))
 	for _, s := range p.Sample {
 		for i := range sums {
