@@ -63,6 +63,11 @@ func (s series) checkLabels() error {
 	if len(s.Labels) > maxLabels || size > maxLabelsBytes {
 		return fmt.Errorf("it has %d labels of %d bytes; the limits are %d and %d", len(s.Labels), size, maxLabels, maxLabelsBytes)
 	}
+	for _, l := range s.Labels {
+		if l.Name == "" && l.Value != "" { // a label without a value is dropped
+			return errors.New("a label has no name")
+		}
+	}
 	return nil
 }
 
