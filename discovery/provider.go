@@ -34,6 +34,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/consulguard"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -115,6 +116,7 @@ func (p *Provider) discoverer(source sd.Config) (sd.Discoverer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("set up discovery %s: %w", source.Name(), err)
 	}
+	consulguard.Install(d)
 	if ignoresCancellation(source.Name()) {
 		d = detached{d}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/consul/api"
 	"github.com/prometheus/consul_exporter/pkg/exporter"
 
+	"github.com/divvy-collector/divvy/internal/consulguard"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -58,5 +59,6 @@ func openConsul(env component.Env, a consulArguments) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
+	consulguard.Install(e)
 	return &source{instance: host, metrics: metrics("consul_exporter", e)}, nil
 }

@@ -39,13 +39,13 @@ const patience = time.Minute
 // A part is a running component under test.
 type part struct {
 	component.Running
-	t       *testing.T
+	t       testing.TB
 	kind    component.Kind
 	targets []map[string]string // exported last
 }
 
 // decode returns the arguments in the body of a block.
-func decode(t *testing.T, kind component.Kind, body string) (any, error) {
+func decode(t testing.TB, kind component.Kind, body string) (any, error) {
 	t.Helper()
 	file, err := parser.ParseFile(t.Name(), []byte(body))
 	if err != nil {
@@ -57,7 +57,7 @@ func decode(t *testing.T, kind component.Kind, body string) (any, error) {
 }
 
 // testEnv returns what an instance is lent.
-func testEnv(t *testing.T) component.Env {
+func testEnv(t testing.TB) component.Env {
 	return component.Env{
 		Log:        slog.New(slog.NewTextHandler(t.Output(), nil)),
 		Dir:        t.TempDir(),
@@ -68,7 +68,12 @@ func testEnv(t *testing.T) component.Env {
 }
 
 // start builds a component and runs it until the test ends; then it must stop.
-func start(t *testing.T, kind component.Kind, body string) *part {
+func start(t testing.TB, kind component.Kind, body string) *part {
+	t.Helper()
+	return startWithLog(t, kind, body, slog.New(slog.NewTextHandler(t.Output(), nil)))
+}
+
+func startWithLog(t testing.TB, kind component.Kind, body string, log *slog.Logger) *part {
 	t.Helper()
 	a, err := decode(t, kind, body)
 	if err != nil {
@@ -76,6 +81,7 @@ func start(t *testing.T, kind component.Kind, body string) *part {
 	}
 	p := &part{t: t, kind: kind}
 	env := testEnv(t)
+	env.Log = log
 	env.ID, env.HTTPPath = kind.Name+".a", "/api/v0/component/"+kind.Name+".a/"
 	env.Export = func(x any) {
 		p.targets = nil
