@@ -152,7 +152,7 @@ func TestLongListsAreShortened(t *testing.T) {
 }
 
 // testServer returns a server over a pipeline that runs until the test ends.
-func testServer(t *testing.T, started *sync.WaitGroup) *Server {
+func testServer(t testing.TB, started *sync.WaitGroup) *Server {
 	t.Helper()
 	listener, err := Listen("127.0.0.1:0", "memory:1")
 	if err != nil {

@@ -112,7 +112,7 @@ inner "box" { }
 `
 
 // partsUI returns a UI over a pipeline whose components all run, until the test ends.
-func partsUI(t *testing.T, prefix string) *UI {
+func partsUI(t testing.TB, prefix string) *UI {
 	t.Helper()
 	kind := component.Of[partArguments, partExports]("test.part", newPart)
 	kind.Data = live.Metrics
