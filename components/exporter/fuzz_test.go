@@ -17,15 +17,16 @@ type fuzzedExporter struct {
 	want   string // the start of a line in a scrape with valid responses
 }
 
-// startFuzzedExporter runs an exporter for arguments in which URL stands for the server. Routes
-// are pairs of pattern and body.
+// startFuzzedExporter runs an exporter for arguments in which URL and HOST stand for the server.
+// Routes are pairs of pattern and body.
 func startFuzzedExporter(f *testing.F, kind component.Kind, arguments, want string, routes ...string) fuzzedExporter {
 	var list []fuzztest.Route
 	for i := 0; i < len(routes); i += 2 {
 		list = append(list, fuzztest.Route{Pattern: routes[i], Body: routes[i+1]})
 	}
 	server := fuzztest.StartServer(f, list...)
-	p := startWithLog(f, kind, strings.NewReplacer("URL", fmt.Sprintf("%q", server.URL), "; ", "\n").Replace(arguments), slog.New(slog.DiscardHandler))
+	arguments = strings.NewReplacer("URL", fmt.Sprintf("%q", server.URL), "HOST", fmt.Sprintf("%q", strings.TrimPrefix(server.URL, "http://")), "; ", "\n").Replace(arguments)
+	p := startWithLog(f, kind, arguments, slog.New(slog.DiscardHandler))
 	p.scrape("", want)
 	return fuzzedExporter{p, server, want}
 }
@@ -55,6 +56,9 @@ func FuzzServerResponse(f *testing.F) {
 			"/_slm/stats", `{"retention_runs":1,"policy_stats":[{"policy":"p"}]}`, "/_slm/status", `{"operation_mode":"RUNNING"}`,
 			"/_data_stream", `{"data_streams":[{"data_stream":"d","backing_indices":1}]}`,
 			"/", `{"name":"n","cluster_name":"logs","version":{"number":"8.1.0","lucene_version":"9.0.0"}}`),
+		startFuzzedExporter(f, Squid(), `address = HOST`, "squid_client_http_requests_total",
+			"/counters", "sample_time = 1.5 (Sat)\nclient_http.requests = 3\n", "/service_times", "Service Time Percentiles:\n\tHTTP Requests (All):  5%   0.1  0.2\n",
+			"/info", "Squid Object Cache: Version 6.1\n\tHits as % of all requests:\t5min: 0.0%, 60min: 0.0%\n\tUP Time:\t1.5 seconds\n\t 52 StoreEntries\n"),
 	}
 	for i, e := range exporters {
 		for j, route := range e.server.Routes {

@@ -151,7 +151,7 @@ func text(tr *Translator, obj runtime.Object, find Lookup) (string, error) {
 var pems = regexp.MustCompile(`(?s)\|\n +-----BEGIN ([A-Z ]+)-----.*?-----END [A-Z ]+-----`)
 
 // answers returns the secret s and the config map c of the namespace shop.
-func answers(t *testing.T) Lookup {
+func answers(t testing.TB) Lookup {
 	t.Helper()
 	cert, key := certificate(t)
 	secret := Content{Bytes: map[string][]byte{
@@ -170,7 +170,7 @@ func answers(t *testing.T) Lookup {
 }
 
 // certificate returns one with its key.
-func certificate(t *testing.T) (cert, key []byte) {
+func certificate(t testing.TB) (cert, key []byte) {
 	t.Helper()
 	k, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
