@@ -24,11 +24,16 @@ const (
 	typeKey   = "prometheus.type"  // the same; the OpenTelemetry Collector writes it, too
 )
 
+// originOf returns plain for an unknown origin, so that byOrigin makes at most four copies.
 func originOf(m pmetric.Metric) origin {
-	if v, ok := m.Metadata().Get(originKey); ok {
-		return origin(v.Str())
+	v, ok := m.Metadata().Get(originKey)
+	if !ok {
+		return elsewhere
 	}
-	return elsewhere
+	if o := origin(v.Str()); o == elsewhere || o == open || o == native {
+		return o
+	}
+	return plain
 }
 
 // byOrigin returns the metrics of each origin.

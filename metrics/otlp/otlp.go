@@ -39,7 +39,9 @@ func Convert(ctx context.Context, metrics pmetric.Metrics, s Settings) (*receive
 	var errs []error
 	for o, part := range byOrigin(metrics) {
 		a.origin = o
-		_, err := prometheusremotewrite.NewPrometheusConverter(&a).FromMetrics(ctx, part, s.translator(o))
+		settings := s.translator(o)
+		settings.LookbackDelta = chooseLookback(part)
+		_, err := prometheusremotewrite.NewPrometheusConverter(&a).FromMetrics(ctx, part, settings)
 		errs = append(errs, err)
 	}
 	return &a.to, errors.Join(errs...)

@@ -1,0 +1,68 @@
+package otlp
+
+import (
+	"math"
+	"time"
+
+	"go.opentelemetry.io/collector/pdata/pcommon"
+	"go.opentelemetry.io/collector/pdata/pmetric"
+)
+
+const (
+	defaultLookback = 5 * time.Minute
+
+	// extraInfoSamples is how many samples of target_info a request may have beyond one for each
+	// data point. It covers one day at the default lookback.
+	extraInfoSamples = 576
+)
+
+// chooseLookback returns the translator's LookbackDelta for metrics.
+//
+// The translator adds a sample of target_info at every half of that duration between the earliest
+// and the latest point of a resource. A single point without a timestamp would cause twelve million
+// of them, so the duration grows with the time that the resources span.
+func chooseLookback(metrics pmetric.Metrics) time.Duration {
+	var spanned float64 // nanoseconds; the sum may exceed an int64
+	for _, resource := range metrics.ResourceMetrics().All() {
+		r := timeRange{earliest: math.MaxUint64}
+		for _, scope := range resource.ScopeMetrics().All() {
+			for _, m := range scope.Metrics().All() {
+				r.addMetric(m)
+			}
+		}
+		if r.latest > r.earliest {
+			spanned += float64(r.latest - r.earliest)
+		}
+	}
+	lookback := 2 * spanned / float64(metrics.DataPointCount()+extraInfoSamples)
+	return max(defaultLookback, time.Duration(min(lookback, 1<<62)))
+}
+
+type timeRange struct{ earliest, latest pcommon.Timestamp }
+
+func (r *timeRange) addMetric(m pmetric.Metric) {
+	switch m.Type() {
+	case pmetric.MetricTypeGauge:
+		addPoints(r, m.Gauge().DataPoints())
+	case pmetric.MetricTypeSum:
+		addPoints(r, m.Sum().DataPoints())
+	case pmetric.MetricTypeHistogram:
+		addPoints(r, m.Histogram().DataPoints())
+	case pmetric.MetricTypeExponentialHistogram:
+		addPoints(r, m.ExponentialHistogram().DataPoints())
+	case pmetric.MetricTypeSummary:
+		addPoints(r, m.Summary().DataPoints())
+	}
+}
+
+type pointSlice[P timed] interface {
+	Len() int
+	At(int) P
+}
+
+func addPoints[P timed](r *timeRange, points pointSlice[P]) {
+	for i := range points.Len() {
+		t := points.At(i).Timestamp()
+		r.earliest, r.latest = min(r.earliest, t), max(r.latest, t)
+	}
+}
