@@ -41,7 +41,7 @@ func readAllocatedBytes() uint64 {
 }
 
 // panicPattern matches the reports of recovered panics by divvy, net/http and the runtime.
-var panicPattern = regexp.MustCompile(`panic[=:]|panic serving|runtime error: |BUG: `)
+var panicPattern = regexp.MustCompile(`panic[=:]|panic (serving|in) |runtime error: |BUG: `)
 
 // A PanicLog is a log that keeps only the first report of a panic. The zero PanicLog is ready.
 type PanicLog struct {
