@@ -156,17 +156,22 @@ func (n *fuzzedNode) check(t *testing.T, inputBytes int, send func() error) {
 	n.log.Check(t)
 }
 
-// post returns an error if the request gets no response. Any status is a valid response.
 func (n *fuzzedNode) post(url, contentType, encoding string, body []byte) error {
+	header := http.Header{"Content-Type": {contentType}}
+	if encoding != "" {
+		header.Set("Content-Encoding", encoding)
+	}
+	return postAndDiscard(&n.client, url, header, body)
+}
+
+// postAndDiscard returns an error if the request gets no response. Any status is a valid response.
+func postAndDiscard(client *http.Client, url string, header http.Header, body []byte) error {
 	req, err := http.NewRequest(http.MethodPost, url, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
-	req.Header.Set("Content-Type", contentType)
-	if encoding != "" {
-		req.Header.Set("Content-Encoding", encoding)
-	}
-	resp, err := n.client.Do(req)
+	req.Header = header
+	resp, err := client.Do(req)
 	if err != nil {
 		return err
 	}

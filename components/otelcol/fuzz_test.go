@@ -2,8 +2,10 @@ package otelcol
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"io"
+	"net/http"
 	"testing"
 
 	"github.com/golang/snappy"
@@ -168,18 +170,15 @@ func FuzzOTLPReceiver(f *testing.F) {
 	n.fuzzFormats(f, formats...)
 }
 
-// The HTTP receivers share their decompressors. The limit on the body is low, so that a large
+// The receivers share their decompressors. The limit on the body is low, so that a large
 // allocation is caused by a header and not by the content.
 func FuzzContentEncoding(f *testing.F) {
-	addr := pickAddress(f, "tcp")
-	n := startFuzzedNode(f, `otelcol.receiver.otlp "x" { http { endpoint = %q; max_request_body_size = "64KiB" }; output { traces = [OUT] } }`, addr)
-	var formats []fuzzedFormat
-	add := func(encoding string, seed []byte) {
-		formats = append(formats, n.newFormat(f, seed, func(body []byte) error {
-			return n.post("http://"+addr+"/v1/traces", "application/json", encoding, body)
-		}))
-	}
-	body := []byte(otlpTracesJSON)
+	overHTTP, overGRPC := pickAddress(f, "tcp"), pickAddress(f, "tcp")
+	n := startFuzzedNode(f, `otelcol.receiver.otlp "x" {
+		http { endpoint = %q; max_request_body_size = "64KiB" }; grpc { endpoint = %q; max_recv_msg_size = "1MiB" }
+		output { traces = [OUT] }
+	}`, overHTTP, overGRPC)
+	body := wrap([]byte(fuzzMarker), 1, 2, 2, 5) // the name of a span
 	compress := func(newWriter func(io.Writer) io.WriteCloser) []byte {
 		var b bytes.Buffer
 		w := newWriter(&b)
@@ -187,12 +186,35 @@ func FuzzContentEncoding(f *testing.F) {
 		w.Close()
 		return b.Bytes()
 	}
-	add("gzip", fuzztest.Gzip(body))
-	add("zlib", compress(func(w io.Writer) io.WriteCloser { return zlib.NewWriter(w) }))
-	add("zstd", compress(func(w io.Writer) io.WriteCloser { z, _ := zstd.NewWriter(w); return z }))
-	add("snappy", snappy.Encode(nil, body))
-	add("snappy", compress(func(w io.Writer) io.WriteCloser { return snappy.NewBufferedWriter(w) }))
-	// The LZ4 frame has one uncompressed block.
-	add("lz4", fmt.Appendf(nil, "\x04\x22\x4d\x18\x60\x40\x82%s\x00\x80%s\x00\x00\x00\x00", []byte{byte(len(body)), byte(len(body) >> 8)}, body))
-	n.fuzzFormats(f, formats...)
+	zstdFrame := compress(func(w io.Writer) io.WriteCloser { z, _ := zstd.NewWriter(w); return z })
+	snappyStream := compress(func(w io.Writer) io.WriteCloser { return snappy.NewBufferedWriter(w) })
+	lz4Frame := fmt.Appendf(nil, "\x04\x22\x4d\x18\x60\x40\x82%c\x00\x00\x80%s\x00\x00\x00\x00", len(body), body) // one uncompressed block
+
+	newHTTPFormat := func(encoding string, seed []byte) fuzzedFormat {
+		return n.newFormat(f, seed, func(body []byte) error {
+			return n.post("http://"+overHTTP+"/v1/traces", "application/x-protobuf", encoding, body)
+		})
+	}
+	// The client of gRPC would compress the input again, so these calls use plain HTTP/2.
+	transport := &http.Transport{Protocols: new(http.Protocols)}
+	transport.Protocols.SetUnencryptedHTTP2(true)
+	f.Cleanup(transport.CloseIdleConnections)
+	newGRPCFormat := func(encoding string, seed []byte) fuzzedFormat {
+		return n.newFormat(f, seed, func(message []byte) error {
+			frame := append(binary.BigEndian.AppendUint32([]byte{1}, uint32(len(message))), message...)
+			header := http.Header{"Content-Type": {"application/grpc"}, "Grpc-Encoding": {encoding}}
+			return postAndDiscard(&http.Client{Transport: transport, Timeout: patience}, "http://"+overGRPC+wire.Traces.Method(), header, frame)
+		})
+	}
+	n.fuzzFormats(f,
+		newHTTPFormat("gzip", fuzztest.Gzip(body)),
+		newHTTPFormat("zlib", compress(func(w io.Writer) io.WriteCloser { return zlib.NewWriter(w) })),
+		newHTTPFormat("zstd", zstdFrame),
+		newHTTPFormat("snappy", snappy.Encode(nil, body)),
+		newHTTPFormat("snappy", snappyStream),
+		newHTTPFormat("lz4", lz4Frame),
+		newGRPCFormat("gzip", fuzztest.Gzip(body)),
+		newGRPCFormat("zstd", zstdFrame),
+		newGRPCFormat("snappy", snappyStream),
+	)
 }
