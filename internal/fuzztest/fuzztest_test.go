@@ -1,0 +1,43 @@
+package fuzztest
+
+import (
+	"runtime"
+	"testing"
+)
+
+// A failureRecorder is a test whose failure is only recorded.
+type failureRecorder struct {
+	testing.TB
+	failed bool
+}
+
+func (r *failureRecorder) Errorf(string, ...any) { r.failed = true }
+
+func TestAllocationIsComparedWithTheInput(t *testing.T) {
+	f := func(inputBytes, allocatedBytes int, wantFailure bool) {
+		t.Helper()
+		r := &failureRecorder{TB: t}
+		CheckAllocation(r, inputBytes, func() { runtime.KeepAlive(make([]byte, allocatedBytes)) })
+		if r.failed != wantFailure {
+			t.Errorf("%d bytes for an input of %d: failed is %t", allocatedBytes, inputBytes, r.failed)
+		}
+	}
+	f(10, 1<<20, false)
+	f(10, 32<<20, true)
+	f(1<<20, 32<<20, false)
+}
+
+func TestPanicLogReportsOnlyPanics(t *testing.T) {
+	var log PanicLog
+	f := func(wantFailure bool, message string, args ...any) {
+		t.Helper()
+		r := &failureRecorder{TB: t}
+		log.NewLogger().Debug(message, args...)
+		if log.Check(r); r.failed != wantFailure {
+			t.Errorf("%q: failed is %t", message, r.failed)
+		}
+	}
+	f(true, "http: panic serving 127.0.0.1:1: nil map")
+	f(false, "datagram rejected")
+	f(true, "request failed", "panic", "nil map")
+}
