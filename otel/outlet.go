@@ -114,7 +114,7 @@ func final[D any](process func(context.Context, D) error) func(context.Context, 
 	}
 	return func(ctx context.Context, data D) error {
 		err := process(ctx, data)
-		if _, passed := errors.AsType[downstream](err); err == nil || passed {
+		if _, passed := errors.AsType[downstream](err); err == nil || passed || otelserver.IsMemoryError(err) {
 			return err
 		}
 		return consumererror.NewPermanent(err)

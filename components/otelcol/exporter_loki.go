@@ -8,6 +8,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/plog"
 
 	"github.com/divvy-collector/divvy/components/loki"
+	"github.com/divvy-collector/divvy/internal/admission"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/arrival"
 	"github.com/divvy-collector/divvy/logs/otlp"
@@ -49,7 +50,9 @@ func (l *toLoki) Update(a lokiArguments) error {
 
 // Run takes logs until ctx is done.
 func (l *toLoki) Run(ctx context.Context) error {
-	l.door.Open(otel.Input{Logs: l.take})
+	l.door.Open(otel.Input{Logs: func(ctx context.Context, d plog.Logs) error {
+		return admission.Expand(l.env.Memory, func() int { return admission.EstimateLines(d) }, func() error { return l.take(ctx, d) })
+	}})
 	<-ctx.Done()
 	l.door.Close()
 	return nil

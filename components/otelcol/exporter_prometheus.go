@@ -9,6 +9,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/admission"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/metrics/otlp"
 	"github.com/divvy-collector/divvy/metrics/receive"
@@ -79,6 +80,7 @@ type toPrometheus struct {
 
 func newPrometheus(env kinds.Env, a prometheusArguments) (kinds.Instance[prometheusArguments], error) {
 	p := &toPrometheus{env: env, door: otel.NewDoor(env.ID), settings: a.settings(), told: map[string]bool{}}
+	p.sums.Memory, p.sums.OnFull = env.Memory, p.tell
 	var err error
 	if p.receiver, err = receive.New(p.config(a), telemetry.Fanout(args.Sinks(a.ForwardTo))); err != nil {
 		return nil, err
@@ -100,8 +102,11 @@ func (p *toPrometheus) Run(ctx context.Context) error {
 	defer repeating.Wait()
 	repeating.Go(func() { p.repeat(ctx) })
 	p.door.Open(otel.Input{Metrics: func(ctx context.Context, d pmetric.Metrics) error {
-		p.sums.Add(d, time.Now())
-		return p.take(ctx, d)
+		estimate := func() int { return admission.EstimateSamples(d, p.loadSettings().ResourceLabels) }
+		return admission.Expand(p.env.Memory, estimate, func() error {
+			p.sums.Add(d, time.Now())
+			return p.take(ctx, d)
+		})
 	}})
 	defer p.door.Close()
 	p.receiver.Run(ctx)
@@ -117,7 +122,7 @@ func (p *toPrometheus) repeat(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case now := <-tick.C:
-			if d := p.sums.Repeat(now); d.ResourceMetrics().Len() > 0 {
+			for d := p.sums.Repeat(now); d.ResourceMetrics().Len() > 0; d = p.sums.Repeat(now) {
 				if err := p.take(ctx, d); err != nil && ctx.Err() == nil {
 					p.env.Log.Warn("totals not repeated", "err", err)
 				}
@@ -137,12 +142,15 @@ func (p *toPrometheus) Update(a prometheusArguments) error {
 	return nil
 }
 
+func (p *toPrometheus) loadSettings() otlp.Settings {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.settings
+}
+
 // take returns once the samples are committed.
 func (p *toPrometheus) take(ctx context.Context, d pmetric.Metrics) error {
-	p.mu.Lock()
-	settings := p.settings
-	p.mu.Unlock()
-	request, err := otlp.Convert(ctx, d, settings)
+	request, err := otlp.Convert(ctx, d, p.loadSettings())
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}

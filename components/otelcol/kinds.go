@@ -21,7 +21,6 @@ import (
 	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/oauth2clientauthextension"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/attributesprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/filterprocessor"
-	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/groupbyattrsprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/probabilisticsamplerprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/redactionprocessor"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/spanprocessor"
@@ -79,7 +78,7 @@ func carried() []*kind {
 		{name: "otelcol.processor.cumulativetodelta", factory: newCumulativeToDelta},
 		{name: "otelcol.processor.deltatocumulative", factory: newDeltaToCumulative},
 		{name: "otelcol.processor.filter", factory: of(filterprocessor.NewFactory), compiles: true},
-		{name: "otelcol.processor.groupbyattrs", factory: of(groupbyattrsprocessor.NewFactory)},
+		{name: "otelcol.processor.groupbyattrs", factory: of(admission.GroupByAttributes)},
 		{name: "otelcol.processor.interval", factory: newInterval},
 		{name: "otelcol.processor.memory_limiter", factory: of(memorylimiterprocessor.NewFactory)},
 		{name: "otelcol.processor.metric_start_time", factory: newMetricStartTime},

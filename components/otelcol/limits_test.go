@@ -142,3 +142,36 @@ func TestCopiesForSeveralOutputsAreCharged(t *testing.T) {
 	f(two, 11<<20, http.StatusServiceUnavailable)
 	f(two, 9<<20, http.StatusOK)
 }
+
+func TestCopiesOfAResourceAreCharged(t *testing.T) {
+	f := func(signal, kind, arguments, item string) {
+		t.Run(kind, func(t *testing.T) {
+			b := newBackend(t)
+			startWithBudget(t, memory.NewBudget(memory.Config{Limit: 20 << 20, Heap: &memorytest.Heap{}}), b.config("", "", fmt.Sprintf(
+				`otelcol.%s "x" { %s }; otelcol.receiver.otlp "x" { http { endpoint = IN }; output { %s = [otelcol.%[1]s.x.input] } }`, kind, arguments, signal)))
+			dialWhenListening(t, b.in)
+			names := map[string][]any{"traces": {"Spans", "spans"}, "logs": {"Logs", "logRecords"}, "metrics": {"Metrics", "metrics"}}[signal]
+			for count, want := range map[int]int{10: http.StatusOK, 1000: http.StatusRequestEntityTooLarge} {
+				var items []string
+				for i := range count {
+					items = append(items, strings.ReplaceAll(item, "#", fmt.Sprintf("%032x", i+1)))
+				}
+				body := fmt.Sprintf(`{"resource%[1]s": [{"resource": {"attributes": [%[3]s]}, "scope%[1]s": [{%[2]q: [%[4]s]}]}]}`,
+					names[0], names[1], pair("a", strings.Repeat("x", 20_000)), strings.Join(items, ","))
+				client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+				resp, err := client.Post(fmt.Sprint("http://", b.in, "/v1/", signal), "application/json", strings.NewReader(body))
+				if err != nil {
+					t.Fatal(err)
+				}
+				if resp.Body.Close(); resp.StatusCode != want {
+					t.Errorf("%d items: got %d; want %d", count, resp.StatusCode, want)
+				}
+			}
+		})
+	}
+	attributes := `"attributes": [` + pair("k", "#") + `]`
+	f("logs", "exporter.loki", "forward_to = []", "{}")
+	f("metrics", "exporter.prometheus", "resource_to_telemetry_conversion = true; forward_to = []", `{"name": "m", "gauge": {"dataPoints": [{"asInt": "1", `+attributes+`}]}}`)
+	f("logs", "processor.groupbyattrs", `keys = ["k"]; output { logs = OUT }`, "{"+attributes+"}")
+	f("traces", "processor.tail_sampling", `policy { name = "a"; type = "always_sample" }; output { traces = OUT }`, `{"traceId": "#"}`)
+}

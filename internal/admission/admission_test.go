@@ -187,7 +187,7 @@ func TestNewTracesAreRetriedWhileKnownOnesContinue(t *testing.T) {
 			}
 		}
 		f(true, 1, 2)
-		h.setLive(limit)
+		h.setLive(limit / 100 * 70)
 		f(true, 2, 1)
 		f(false, 1, 3)
 		f(false, 3)
@@ -196,4 +196,26 @@ func TestNewTracesAreRetriedWhileKnownOnesContinue(t *testing.T) {
 		h.setLive(0)
 		f(true, 1, 3)
 	})
+}
+
+func TestLargeFlushIsSentInParts(t *testing.T) {
+	data := pmetric.NewMetrics()
+	metrics := data.ResourceMetrics().AppendEmpty().ScopeMetrics().AppendEmpty().Metrics()
+	sums, histograms := metrics.AppendEmpty().SetEmptySum(), metrics.AppendEmpty().SetEmptyHistogram()
+	sums.SetIsMonotonic(true)
+	for range maxPartPoints + 1 {
+		sums.DataPoints().AppendEmpty()
+		histograms.DataPoints().AppendEmpty()
+	}
+	var sizes []int
+	next, _ := consumer.NewMetrics(func(_ context.Context, part pmetric.Metrics) error {
+		if m := part.ResourceMetrics().At(0).ScopeMetrics().At(0).Metrics().At(0); m.Type() == pmetric.MetricTypeSum && !m.Sum().IsMonotonic() {
+			t.Error("a part has lost the description of its metric")
+		}
+		sizes = append(sizes, part.DataPointCount())
+		return nil
+	})
+	if err := (partSender{next}).ConsumeMetrics(t.Context(), data); err != nil || !slices.Equal(sizes, []int{maxPartPoints, 1, maxPartPoints, 1}) {
+		t.Errorf("parts: %v, %v", sizes, err)
+	}
 }

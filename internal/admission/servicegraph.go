@@ -2,6 +2,7 @@ package admission
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"go.opentelemetry.io/collector/connector"
 	"go.opentelemetry.io/collector/consumer"
 	"go.opentelemetry.io/collector/pdata/pcommon"
+	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
 	"github.com/divvy-collector/divvy/internal/cache"
@@ -25,7 +27,7 @@ const (
 func ServiceGraph() connector.Factory {
 	f := servicegraphconnector.NewFactory()
 	create := func(ctx context.Context, set connector.Settings, c component.Config, next consumer.Metrics) (connector.Traces, error) {
-		inner, err := f.CreateTracesToMetrics(ctx, set, c, next) // it fills in the defaults
+		inner, err := f.CreateTracesToMetrics(ctx, set, c, partSender{next}) // it fills in the defaults
 		if err != nil {
 			return nil, err
 		}
@@ -122,5 +124,57 @@ func (s *side) addLabel(attributes pcommon.Map, name string) {
 	if value, ok := attributes.Get(name); ok {
 		text := value.AsString()
 		s.hash, s.bytes = combine(s.hash, [2]string{name, text}), s.bytes+attributeBytes+len(name)+len(text)
+	}
+}
+
+// maxPartPoints bounds the histograms that the next component gets at a time. It may turn each
+// bucket into a sample.
+const maxPartPoints = 500
+
+// A partSender passes on a large flush in parts.
+type partSender struct{ consumer.Metrics }
+
+func (s partSender) ConsumeMetrics(ctx context.Context, data pmetric.Metrics) (err error) {
+	if data.DataPointCount() <= maxPartPoints {
+		return s.Metrics.ConsumeMetrics(ctx, data)
+	}
+	scope := data.ResourceMetrics().At(0).ScopeMetrics().At(0) // the library has one
+	send := func(m pmetric.Metric) {
+		part := pmetric.NewMetrics()
+		to := part.ResourceMetrics().AppendEmpty().ScopeMetrics().AppendEmpty()
+		scope.Scope().CopyTo(to.Scope())
+		m.MoveTo(to.Metrics().AppendEmpty())
+		err = errors.Join(err, s.Metrics.ConsumeMetrics(ctx, part))
+	}
+	for _, m := range scope.Metrics().All() {
+		switch m.Type() {
+		case pmetric.MetricTypeSum:
+			splitPoints(m, pmetric.NewNumberDataPointSlice(), func(m pmetric.Metric) pmetric.NumberDataPointSlice { return m.Sum().DataPoints() }, send)
+		case pmetric.MetricTypeHistogram:
+			splitPoints(m, pmetric.NewHistogramDataPointSlice(), func(m pmetric.Metric) pmetric.HistogramDataPointSlice { return m.Histogram().DataPoints() }, send)
+		default:
+			send(m)
+		}
+	}
+	return err
+}
+
+type movableList[P, L any] interface {
+	Len() int
+	At(int) P
+	AppendEmpty() P
+	MoveAndAppendTo(L)
+}
+
+// splitPoints moves the points of m to all, and sends them in copies of m.
+func splitPoints[P interface{ MoveTo(P) }, L movableList[P, L]](m pmetric.Metric, all L, points func(pmetric.Metric) L, send func(pmetric.Metric)) {
+	points(m).MoveAndAppendTo(all)
+	for first := 0; first < all.Len(); first += maxPartPoints {
+		part := pmetric.NewMetric()
+		m.CopyTo(part)
+		for i := first; i < min(first+maxPartPoints, all.Len()); i++ {
+			all.At(i).MoveTo(points(part).AppendEmpty())
+		}
+		send(part)
 	}
 }

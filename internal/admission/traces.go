@@ -7,12 +7,13 @@ import (
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
 	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/otelserver"
 )
 
 // The memory in a sampler, without the encoded size.
 const (
 	spanBytes  = 512
-	traceBytes = 1024
+	traceBytes = 640
 )
 
 // Traces admits the spans that a sampler holds until its decision. It is safe for concurrent use.
@@ -40,16 +41,21 @@ func (t *Traces) Admit(data ptrace.Traces, hold time.Duration) error {
 	added := map[uint64]int32{}
 	for _, r := range data.ResourceSpans().All() {
 		for _, s := range r.ScopeSpans().All() {
+			traces := map[uint64]bool{}
 			for _, span := range s.Spans().All() {
-				if key := combine(0, span.TraceID()); !known.touch(key) {
+				key := combine(0, span.TraceID())
+				if traces[key] = true; !known.touch(key) {
 					added[key] = 0
 				}
 			}
+			bytes += len(traces) * measureCopy(r.Resource(), s.Scope()) // the sampler copies them for each trace
 		}
 	}
+	if most := known.account.Limit() / 2; int64(bytes) > most {
+		return otelserver.ConvertError(&memory.Error{Needed: int64(bytes), Free: most, TooLarge: true}).Err()
+	}
 	if len(added) == 0 {
-		_ = known.account.Charge(bytes) // the receiver's limit bounds the growth of known traces
-		return nil
+		return Expand(known.account, func() int { return bytes }, func() error { return nil }) // the share of requests applies
 	}
 	if err := known.account.AdmitSeries(bytes + len(added)*traceBytes); err != nil {
 		return err

@@ -39,7 +39,7 @@ var mayImport = []struct {
 	{"internal/memory", nil},
 	{"internal/supervise", nil},
 	{"internal/fluent", nil},
-	{"internal/admission", nil},
+	{"internal/admission", []string{"internal/otelserver"}},
 	{"internal/listener", []string{"cell"}},
 	{"internal/otelserver", []string{"internal/listener"}},
 	{"internal/otelreceiver", []string{"internal/listener", "internal/otelserver"}},

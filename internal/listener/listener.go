@@ -18,6 +18,7 @@ import (
 const (
 	defaultMaxConnections = 10_000
 	maxRequests           = 10_000   // at a time; a connection of HTTP/2 may have many
+	minConnections        = 64       // are accepted without free memory, so that senders get responses
 	connectionBytes       = 32 << 10 // reserved for the stack and first buffers of a connection
 	acceptBackoff         = 20 * time.Millisecond
 
@@ -117,7 +118,9 @@ func (l *Listener) accept() (*conn, error) {
 	}
 	l.accepted.Store(time.Now().UnixNano())
 	c := &conn{Conn: raw, slots: l.slots, reserved: l.cfg.Memory.ReserveForConnection()}
-	if c.reserved.Wait(l.open, connectionBytes) != nil {
+	if len(l.slots) <= minConnections {
+		c.reserved.Force(connectionBytes)
+	} else if c.reserved.Wait(l.open, connectionBytes) != nil {
 		c.Close()
 		return nil, net.ErrClosed
 	}

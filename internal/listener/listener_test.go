@@ -157,7 +157,7 @@ func TestBusyPortNamesItsOwner(t *testing.T) {
 
 func TestConnectionsWaitForASlotAndForMemory(t *testing.T) {
 	account, heap := memorytest.NewAccount(100 << 20)
-	l := listen(t, new(Sockets), Config{Address: anyPort, MaxConnections: 1, Memory: account})
+	l := listen(t, new(Sockets), Config{Address: anyPort, MaxConnections: minConnections + 1, Memory: account})
 	accepted := make(chan net.Conn)
 	runUntilStopped(t, t.Context(), func(ctx context.Context) {
 		defer context.AfterFunc(ctx, func() { l.Close() })()
@@ -173,6 +173,12 @@ func TestConnectionsWaitForASlotAndForMemory(t *testing.T) {
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
+	heap.SetLive(100 << 20)
+	for range minConnections {
+		dial(t, l.Addr())
+		defer (<-accepted).Close()
+	}
+	heap.SetLive(0)
 	dial(t, l.Addr())
 	dial(t, l.Addr())
 	first := <-accepted

@@ -180,6 +180,9 @@ func (b *Budget) countFreeLocked(c claim) int64 {
 	if others := b.reserved[forRequest] - c.own; c.use == forRequest && others > maxRequestBytes/8 {
 		free = min(free, maxRequestBytes-b.reserved[forRequest])
 	}
+	if c.use == forArrival { // stalled senders must not block the other listeners
+		free = min(free, b.cfg.Limit/4-b.reserved[forArrival])
+	}
 	return max(free, 0)
 }
 

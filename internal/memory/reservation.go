@@ -82,6 +82,13 @@ func (r *Reservation) Force(bytes int) {
 // Shrink returns up to the given number of bytes to the budget.
 func (r *Reservation) Shrink(bytes int) { r.Force(-int(min(int64(bytes), r.bytes))) }
 
+// Move returns a Reservation that has the bytes of r, which becomes empty.
+func (r *Reservation) Move() Reservation {
+	moved := *r
+	r.bytes = 0
+	return moved
+}
+
 // Release returns all bytes to the budget. The Reservation may be used again.
 func (r *Reservation) Release() { r.Shrink(int(r.bytes)) }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -15,6 +16,7 @@ import (
 )
 
 const (
+	arrivalTimeout         = 30 * time.Second // while a message holds memory of the budget
 	maxMetadataBytes       = 64 << 10
 	defaultMaxMessageBytes = 4 << 20 // of gRPC
 )
@@ -69,8 +71,18 @@ func (s *Servers) receiveMessage(stream grpc.ServerStream, maxBytes int) ([]byte
 		return nil, ConvertError(err).Err()
 	}
 	var request rawMessage
-	err := stream.RecvMsg(&request)
-	return request.body, err
+	received := make(chan error, 1)
+	if s.Memory().Limit() == memory.Unlimited {
+		received <- stream.RecvMsg(&request)
+	} else {
+		supervise.NewGroup(s.ctx).Go(func() { received <- stream.RecvMsg(&request) }) // it ends with the stream
+	}
+	select {
+	case err := <-received:
+		return request.body, err
+	case <-time.After(arrivalTimeout):
+		return nil, status.Error(codes.Unavailable, "the message has not arrived within "+arrivalTimeout.String())
+	}
 }
 
 // A rawMessage is an encoded message. Its methods are those that the codec of pdata calls.

@@ -56,6 +56,12 @@ func ConvertError(err error) *status.Status {
 	return status.New(codes.ResourceExhausted, tooLargePrefix+err.Error())
 }
 
+// IsMemoryError reports whether err is the status of a *memory.Error.
+func IsMemoryError(err error) bool {
+	code := status.Code(err)
+	return code == codes.Unavailable || code == codes.ResourceExhausted
+}
+
 // ConvertConsumerError returns the error of the next component as a status. Unless it is
 // permanent, the sender retries.
 func ConvertConsumerError(err error) error {

@@ -1,12 +1,15 @@
 package otlp
 
 import (
+	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"go.opentelemetry.io/collector/pdata/pcommon"
 	"go.opentelemetry.io/collector/pdata/pmetric"
+
+	"github.com/divvy-collector/divvy/internal/memory"
 )
 
 // Sums adds up metrics that count differences, since Prometheus wants totals. Any number of
@@ -15,6 +18,9 @@ import (
 // A counter that did not rise sends nothing, and Prometheus takes a series for ended after
 // five minutes without a sample. So Repeat says the total again.
 type Sums struct {
+	Memory *memory.Account // admits new series; may be nil
+	OnFull func(error)     // is called for each point beyond the limit of series; may be nil
+
 	mu     sync.Mutex
 	series map[string]*total
 }
@@ -30,18 +36,18 @@ type total struct {
 const (
 	repeatAfter = time.Minute
 	forgetAfter = time.Hour // without a difference
-	maxTotals   = 100_000   // beyond that, differences of new series stay what they are
+	maxTotals   = 100_000
+	maxRepeated = 500  // in one call of Repeat
+	totalBytes  = 1536 // without its attributes
 )
 
-// Add makes totals of the differences in d.
+var errTooManyTotals = fmt.Errorf("there are more than %d series with delta temporality", maxTotals)
+
+// Add makes totals of the differences in d. It removes the points of new series that do not fit.
 func (s *Sums) Add(d pmetric.Metrics, now time.Time) {
 	for _, r := range d.ResourceMetrics().All() {
 		for _, scope := range r.ScopeMetrics().All() {
-			for _, m := range scope.Metrics().All() {
-				if isDelta(m) {
-					s.addMetric(place{r, scope, m}, now)
-				}
-			}
+			scope.Metrics().RemoveIf(func(m pmetric.Metric) bool { return isDelta(m) && !s.addMetric(place{r, scope, m}, now) })
 		}
 	}
 }
@@ -66,14 +72,10 @@ type place struct {
 	metric   pmetric.Metric
 }
 
-// addMetric makes totals of the points of one metric. If there are too many series, none is
-// changed.
-func (s *Sums) addMetric(p place, now time.Time) {
+// addMetric makes totals of the points of one metric, and reports whether any is left.
+func (s *Sums) addMetric(p place, now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.series) >= maxTotals {
-		return
-	}
 	if s.series == nil {
 		s.series = map[string]*total{}
 	}
@@ -81,38 +83,58 @@ func (s *Sums) addMetric(p place, now time.Time) {
 	switch m := p.metric; m.Type() {
 	case pmetric.MetricTypeSum:
 		m.Sum().SetAggregationTemporality(cumulative)
-		for _, point := range m.Sum().DataPoints().All() {
-			if t, isNew := s.totalLocked(p, point.Attributes(), now); isNew {
+		m.Sum().DataPoints().RemoveIf(func(point pmetric.NumberDataPoint) bool {
+			t, isNew := s.totalLocked(p, point.Attributes(), now)
+			if isNew {
 				point.CopyTo(t.metric.Sum().DataPoints().AppendEmpty())
-			} else {
+			} else if t != nil {
 				addNumber(t.metric.Sum().DataPoints().At(0), point)
 			}
-		}
+			return t == nil
+		})
+		return m.Sum().DataPoints().Len() > 0
 	case pmetric.MetricTypeHistogram:
 		m.Histogram().SetAggregationTemporality(cumulative)
-		for _, point := range m.Histogram().DataPoints().All() {
-			if t, isNew := s.totalLocked(p, point.Attributes(), now); isNew {
+		m.Histogram().DataPoints().RemoveIf(func(point pmetric.HistogramDataPoint) bool {
+			t, isNew := s.totalLocked(p, point.Attributes(), now)
+			if isNew {
 				point.CopyTo(t.metric.Histogram().DataPoints().AppendEmpty())
-			} else {
+			} else if t != nil {
 				addHistogram(t.metric.Histogram().DataPoints().At(0), point)
 			}
-		}
+			return t == nil
+		})
+		return m.Histogram().DataPoints().Len() > 0
 	case pmetric.MetricTypeExponentialHistogram:
 		m.ExponentialHistogram().SetAggregationTemporality(cumulative)
-		for _, point := range m.ExponentialHistogram().DataPoints().All() {
-			if t, isNew := s.totalLocked(p, point.Attributes(), now); isNew {
+		m.ExponentialHistogram().DataPoints().RemoveIf(func(point pmetric.ExponentialHistogramDataPoint) bool {
+			t, isNew := s.totalLocked(p, point.Attributes(), now)
+			if isNew {
 				point.CopyTo(t.metric.ExponentialHistogram().DataPoints().AppendEmpty())
-			} else {
+			} else if t != nil {
 				addExponential(t.metric.ExponentialHistogram().DataPoints().At(0), point)
 			}
-		}
+			return t == nil
+		})
+		return m.ExponentialHistogram().DataPoints().Len() > 0
 	}
+	return true
 }
 
-// totalLocked returns the total of a series, and whether it has no point yet.
+// totalLocked returns the total of a series, and whether it has no point yet. The total is nil if
+// a new series is rejected.
 func (s *Sums) totalLocked(p place, attributes pcommon.Map, now time.Time) (t *total, isNew bool) {
 	key := string(p.key(attributes))
 	if t = s.series[key]; t == nil {
+		if len(s.series) >= maxTotals {
+			if s.OnFull != nil {
+				s.OnFull(errTooManyTotals)
+			}
+			return nil, false
+		}
+		if s.Memory.AdmitSeries(totalBytes+4*len(key)) != nil {
+			return nil, false
+		}
 		t, isNew = newTotal(p), true
 		s.series[key] = t
 	}
@@ -168,7 +190,8 @@ func appendMap(text []byte, m pcommon.Map) []byte {
 }
 
 // Repeat returns the totals that nobody has heard of for a while, at the present time, and
-// forgets those that do not change any more.
+// forgets those that do not change any more. It returns a part of them: the caller repeats the call
+// until the result is empty.
 func (s *Sums) Repeat(now time.Time) pmetric.Metrics {
 	out := pmetric.NewMetrics()
 	s.mu.Lock()
@@ -191,7 +214,9 @@ func (s *Sums) Repeat(now time.Time) pmetric.Metrics {
 		case pmetric.MetricTypeExponentialHistogram:
 			later(t.metric.ExponentialHistogram().DataPoints().At(0), at)
 		}
-		t.ResourceMetrics().At(0).CopyTo(out.ResourceMetrics().AppendEmpty())
+		if t.ResourceMetrics().At(0).CopyTo(out.ResourceMetrics().AppendEmpty()); out.ResourceMetrics().Len() == maxRepeated {
+			break
+		}
 	}
 	return out
 }

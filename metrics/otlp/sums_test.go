@@ -3,11 +3,14 @@ package otlp
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"go.opentelemetry.io/collector/pdata/pcommon"
 	"go.opentelemetry.io/collector/pdata/pmetric"
+
+	"github.com/divvy-collector/divvy/internal/memory/memorytest"
 )
 
 // risen returns a counter that says by how much it rose, at a second.
@@ -106,4 +109,28 @@ func TestExponentialHistogramsAreAddedInTheCoarserScale(t *testing.T) {
 	f(point(0, -3, 1), point(0, 0), "0 -3 [1]")
 	f(point(0, 0, 1), point(0, 319, 1), "-1 0 "+fmt.Sprint(append(append([]uint64{1}, make([]uint64, 158)...), 1)))
 	f(point(0, 1<<31-1, 1), point(0, -1<<31, 1), "0 -2147483648 [1]")
+}
+
+func TestKnownTotalsContinueWhileNewOnesAreRejected(t *testing.T) {
+	account, heap := memorytest.NewAccount(100 << 20)
+	s := Sums{Memory: account}
+	add := func(series int) pmetric.Metrics {
+		d := risen(2, 1)
+		d.ResourceMetrics().At(0).Resource().Attributes().PutInt("series", int64(series))
+		s.Add(d, time.Unix(1, 0))
+		return d
+	}
+	for series := range maxRepeated + 1 {
+		add(series)
+	}
+	heap.SetLive(100 << 20)
+	_ = account.Check(1 << 20) // it measures the heap
+	if known, other := add(0), add(-1); !strings.HasSuffix(told(t, known)[0], " 4") || other.MetricCount() != 0 {
+		t.Errorf("got %q and %q; want the total 4 and nothing", told(t, known), told(t, other))
+	}
+	for _, want := range []int{maxRepeated, 1, 0} {
+		if got := s.Repeat(time.Unix(100, 0)).DataPointCount(); got != want {
+			t.Errorf("%d totals are repeated; want %d", got, want)
+		}
+	}
 }

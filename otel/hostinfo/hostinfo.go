@@ -18,6 +18,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/ptrace"
 	"go.uber.org/zap"
 
+	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
@@ -58,12 +59,16 @@ type counter struct {
 	stop    chan struct{}
 	running supervise.Group
 
-	mu    sync.Mutex
-	hosts map[string]bool // since the last flush
+	mu       sync.Mutex
+	hosts    map[string]bool    // since the last flush
+	reserved memory.Reservation // for them and their flush
 }
 
 // Capabilities says that spans stay as they are.
 func (*counter) Capabilities() consumer.Capabilities { return consumer.Capabilities{} }
+
+// hostBytes is the memory of a host and its data point, without its name.
+const hostBytes = 1024
 
 // ConsumeTraces notes hosts.
 func (c *counter) ConsumeTraces(_ context.Context, d ptrace.Traces) error {
@@ -72,7 +77,9 @@ func (c *counter) ConsumeTraces(_ context.Context, d ptrace.Traces) error {
 	for _, r := range d.ResourceSpans().All() {
 		for _, name := range c.cfg.Identifiers {
 			if id, ok := r.Resource().Attributes().Get(name); ok {
-				c.hosts[id.AsString()] = true
+				if host := id.AsString(); !c.hosts[host] && c.reserved.Grow(hostBytes+4*len(host)) == nil {
+					c.hosts[host] = true
+				}
 				break
 			}
 		}
@@ -81,7 +88,10 @@ func (c *counter) ConsumeTraces(_ context.Context, d ptrace.Traces) error {
 }
 
 // Start begins to flush after each interval.
-func (c *counter) Start(ctx context.Context, _ component.Host) error {
+func (c *counter) Start(ctx context.Context, host component.Host) error {
+	if p, ok := host.(memory.Provider); ok {
+		c.reserved = p.MemoryAccount().ReserveForFlush()
+	}
 	c.running.Attach(ctx)
 	c.running.Go(func() {
 		for tick := time.Tick(c.cfg.Interval); ; {
@@ -110,6 +120,8 @@ func (c *counter) flush(ctx context.Context) error {
 	c.mu.Lock()
 	hosts := slices.Sorted(maps.Keys(c.hosts))
 	clear(c.hosts)
+	reserved := c.reserved.Move()
+	defer reserved.Release()
 	c.mu.Unlock()
 	if len(hosts) == 0 {
 		return nil

@@ -188,43 +188,65 @@ func (c *counter) count(to *resource, o origin, now time.Time) {
 	}
 }
 
+// maxPartBytes bounds the memory of the series that are sent at a time: see estimateSeries.
+const maxPartBytes = 2 << 20
+
 // flush sends all metrics.
 func (c *counter) flush(ctx context.Context, now time.Time) {
-	c.mu.Lock()
-	d := c.metricsLocked(now)
-	c.mu.Unlock()
-	if d.MetricCount() == 0 {
-		return
+	send := func(d pmetric.Metrics) {
+		if d.MetricCount() == 0 {
+			return
+		}
+		if err := c.next.ConsumeMetrics(ctx, d); err != nil {
+			c.log.Error("metrics of spans were not taken", zap.Error(err))
+		}
 	}
-	if err := c.next.ConsumeMetrics(ctx, d); err != nil {
-		c.log.Error("metrics of spans were not taken", zap.Error(err))
-	}
+	send(c.collectMetrics(now, send))
 }
 
-// metricsLocked returns all metrics, and forgets what has expired.
-func (c *counter) metricsLocked(now time.Time) pmetric.Metrics {
-	d := pmetric.NewMetrics()
-	prefix := c.cfg.Namespace
+// collectMetrics sends each full part of the metrics, returns the last part, and forgets what has
+// expired. Spans wait meanwhile.
+func (c *counter) collectMetrics(now time.Time, send func(pmetric.Metrics)) pmetric.Metrics {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	part, partBytes, prefix := pmetric.NewMetrics(), 0, c.cfg.Namespace
 	if prefix != "" {
 		prefix += "."
 	}
 	for key, r := range c.resources {
-		out := d.ResourceMetrics().AppendEmpty()
-		r.attributes.CopyTo(out.Resource().Attributes())
-		scope := out.ScopeMetrics().AppendEmpty()
-		scope.Scope().SetName("spanmetricsconnector")
-		w := writer{now: pcommon.NewTimestampFromTime(now), isDelta: c.cfg.isDelta(), to: scope.Metrics()}
-		w.sum(prefix+"calls", r.calls)
-		w.histograms(prefix+"duration", c.cfg.Histogram.Unit, r.durations)
-		w.sum(prefix+"events", r.events)
-		for _, t := range []table{r.calls, r.durations, r.events} {
+		var w *writer // nil: the part does not have the resource yet
+		write := func(t table, add func(table)) {
+			for some, bytes := range t.split(maxPartBytes) {
+				if partBytes+bytes > maxPartBytes {
+					send(part)
+					part, partBytes, w = pmetric.NewMetrics(), 0, nil
+				}
+				if w == nil {
+					w = c.addResource(part, r, now)
+					partBytes += estimateSeries(r.attributes.Len(), len(key))
+				}
+				add(some)
+				partBytes += bytes
+			}
 			t.forget(now, c.cfg)
 		}
+		write(r.calls, func(t table) { w.sum(prefix+"calls", t) })
+		write(r.durations, func(t table) { w.histograms(prefix+"duration", c.cfg.Histogram.Unit, t) })
+		write(r.events, func(t table) { w.sum(prefix+"events", t) })
 		if c.cfg.isDelta() || c.cfg.Expiration > 0 && now.Sub(r.seen) >= c.cfg.Expiration {
 			delete(c.resources, key)
 		}
 	}
-	return d
+	return part
+}
+
+// addResource returns the writer of a new resource in d.
+func (c *counter) addResource(d pmetric.Metrics, r *resource, now time.Time) *writer {
+	out := d.ResourceMetrics().AppendEmpty()
+	r.attributes.CopyTo(out.Resource().Attributes())
+	scope := out.ScopeMetrics().AppendEmpty()
+	scope.Scope().SetName("spanmetricsconnector")
+	return &writer{now: pcommon.NewTimestampFromTime(now), isDelta: c.cfg.isDelta(), to: scope.Metrics()}
 }
 
 // dimensions are the attributes that metrics have besides those of every span.

@@ -1,6 +1,7 @@
 package spanmetrics
 
 import (
+	"iter"
 	"math"
 	"slices"
 	"strconv"
@@ -69,6 +70,23 @@ func (s *series) add(x observation) {
 	s.sum += x.weight * x.value
 	if len(s.examples) < x.examples {
 		s.examples = append(s.examples, x)
+	}
+}
+
+// split yields the series of t in tables of about maxBytes, each with its size.
+func (t table) split(maxBytes int) iter.Seq2[table, int] {
+	return func(yield func(table, int) bool) {
+		part, bytes, left := table{}, 0, len(t)
+		for key, s := range t {
+			part[key], bytes, left = s, bytes+estimateSeries(s.attributes.Len(), len(key)), left-1
+			if bytes < maxBytes && left > 0 {
+				continue
+			}
+			if !yield(part, bytes) {
+				return
+			}
+			part, bytes = table{}, 0
+		}
 	}
 }
 

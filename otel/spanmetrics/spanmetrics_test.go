@@ -198,3 +198,22 @@ func TestNewSeriesOverflowWhenTheMemoryIsFull(t *testing.T) {
 		t.Errorf("got\n%s", text)
 	}
 }
+
+func TestLargeFlushIsSentInParts(t *testing.T) {
+	cfg := defaults().(*Config)
+	cfg.Histogram.Explicit.GetOrInsertDefault()
+	var parts int
+	var points []string
+	next, _ := consumer.NewMetrics(func(_ context.Context, d pmetric.Metrics) error {
+		parts, points = parts+1, append(points, told(d)...)
+		return nil
+	})
+	c, _ := create(t.Context(), connector.Settings{}, cfg, next)
+	for i := range 2000 {
+		c.ConsumeTraces(t.Context(), span(fmt.Sprint(i), time.Second))
+	}
+	c.(*counter).flush(t.Context(), time.Now())
+	if slices.Sort(points); parts < 4 || len(points) != 4000 || len(slices.Compact(points)) != 4000 {
+		t.Errorf("%d points in %d parts; want 4000 different ones in several", len(points), parts)
+	}
+}
