@@ -72,9 +72,9 @@ func newFluentReceiver(_ context.Context, s receiver.Settings, cfg component.Con
 func (r *fluentReceiver) Start(ctx context.Context, h component.Host) error {
 	r.Servers.Start(ctx, h)
 	if path, isUnix := strings.CutPrefix(r.endpoint, "unix://"); isUnix || strings.HasPrefix(path, "/") {
-		return r.ServeConnections(listener.Address{Network: "unix", Address: path}, nil, r.serveConnection)
+		return r.ServeConnections(listener.Config{Address: listener.Address{Network: "unix", Address: path}}, nil, r.serveConnection)
 	}
-	if err := r.ServeConnections(listener.Address{Network: "tcp", Address: r.endpoint}, nil, r.serveConnection); err != nil {
+	if err := r.ServeConnections(listener.Config{Address: listener.Address{Network: "tcp", Address: r.endpoint}}, nil, r.serveConnection); err != nil {
 		return err
 	}
 	return r.ServePackets(listener.PacketConfig{Address: listener.Address{Network: "udp", Address: r.endpoint}}, echoHeartbeat)

@@ -16,7 +16,7 @@ import (
 )
 
 // guardCredentials rejects the requests of untrusted clients that would send credentials to a
-// target outside the list, or show them in the output of debug=true.
+// target outside the list or to another virtual host, or show them in the output of debug=true.
 func guardCredentials(next http.Handler, list []target, usesCredentials func(url.Values) bool) http.Handler {
 	configured := map[string]bool{}
 	for _, t := range list {
@@ -24,8 +24,8 @@ func guardCredentials(next http.Handler, list []target, usesCredentials func(url
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		q := r.URL.Query()
-		if component.HasUntrustedClient(r.Context()) && usesCredentials(q) && (!configured[q.Get("target")] || q.Has("debug")) {
-			http.Error(w, "over the network, credentials are sent only to the targets of this component, and without debug output: "+
+		if component.HasUntrustedClient(r.Context()) && usesCredentials(q) && (!configured[q.Get("target")] || q.Has("debug") || q.Has("hostname")) {
+			http.Error(w, "over the network, credentials are sent only to the targets of this component, and without the parameters debug and hostname: "+
 				"add the target, turn on auth in the http block, or start divvy with --server.http.allow-any-probe-target", http.StatusForbidden)
 			return
 		}

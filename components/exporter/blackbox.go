@@ -73,7 +73,7 @@ func blackboxModules(text string) (*config.Config, error) {
 	c, d := new(config.Config), yaml.NewDecoder(strings.NewReader(text))
 	d.KnownFields(true)
 	if err := d.Decode(c); err != nil {
-		return nil, fmt.Errorf("read the modules: %w", err)
+		return nil, explainModulesError(err)
 	}
 	return c, nil
 }

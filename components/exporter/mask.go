@@ -1,6 +1,8 @@
 package exporter
 
 import (
+	"fmt"
+	"regexp"
 	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -35,4 +37,12 @@ func maskLabel(g prometheus.Gatherer, name string, arguments any) prometheus.Gat
 // hideCredentials returns the value of the label instance for an address.
 func hideCredentials(address string) string {
 	return status.HideLabels(labels.FromStrings("instance", address)).Get("instance")
+}
+
+// quotedValue matches the part of the document that an error of the YAML decoder quotes.
+var quotedValue = regexp.MustCompile(" `[^`]*`")
+
+// explainModulesError returns the error for modules, which may contain credentials.
+func explainModulesError(err error) error {
+	return fmt.Errorf("read the modules: %s", quotedValue.ReplaceAllString(err.Error(), ""))
 }

@@ -29,3 +29,10 @@ func TestInstanceHasNoCredentials(t *testing.T) {
 	f("postgresql://db:5432/shop", "postgresql://db:5432/shop")
 	f("tcp(db:3306)/", "tcp(db:3306)/")
 }
+
+func TestErrorInModulesQuotesNoValue(t *testing.T) {
+	_, err := blackboxModules("modules: {m: {prober: http, http: {basic_auth: hunter2}}}")
+	if err == nil || strings.Contains(err.Error(), "hunter2") || !strings.Contains(err.Error(), "line 1") {
+		t.Errorf("got %v; want the line without the value", err)
+	}
+}

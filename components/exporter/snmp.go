@@ -100,7 +100,7 @@ func (a *snmpArguments) config() (*config.Config, error) {
 	}
 	own := new(config.Config)
 	if err := yaml.UnmarshalStrict(text, own); err != nil {
-		return nil, fmt.Errorf("read the modules: %w", err)
+		return nil, explainModulesError(err)
 	}
 	if a.Merge == "merge" {
 		return snmp.Merge(snmp.Known(), own), nil

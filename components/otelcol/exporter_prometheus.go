@@ -80,7 +80,7 @@ type toPrometheus struct {
 
 func newPrometheus(env kinds.Env, a prometheusArguments) (kinds.Instance[prometheusArguments], error) {
 	p := &toPrometheus{env: env, door: otel.NewDoor(env.ID), settings: a.settings(), told: map[string]bool{}}
-	p.sums.Memory, p.sums.OnFull = env.Memory, p.tell
+	p.sums.Memory = env.Memory
 	var err error
 	if p.receiver, err = receive.New(p.config(a), telemetry.Fanout(args.Sinks(a.ForwardTo))); err != nil {
 		return nil, err

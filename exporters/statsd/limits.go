@@ -46,7 +46,26 @@ var errReservedLabel = errors.New("the label is reserved for this type of metric
 // which the metrics library panics.
 type guardedRegistry struct {
 	*registry.Registry
-	memory *memory.Account
+	memory              *memory.Account
+	served              memory.Reservation // for gathering and scraping the series
+	series, servedBytes int                // that served is for
+}
+
+// servedBytes is the memory that gathering and scraping a series takes, without its text.
+const servedBytes = 1536
+
+// RemoveStaleMetrics also releases the memory of the removed series.
+func (r *guardedRegistry) RemoveStaleMetrics() {
+	r.Registry.RemoveStaleMetrics()
+	left := 0
+	for _, m := range r.Metrics {
+		left += len(m.Metrics)
+	}
+	if left < r.series {
+		freed := r.servedBytes - r.servedBytes/r.series*left
+		r.served.Shrink(freed)
+		r.series, r.servedBytes = left, r.servedBytes-freed
+	}
 }
 
 func (r *guardedRegistry) admit(name string, labels prometheus.Labels, kind metrics.MetricType) error {
@@ -58,7 +77,15 @@ func (r *guardedRegistry) admit(name string, labels prometheus.Labels, kind metr
 	for label, value := range labels {
 		bytes += 200 + 2*len(label) + 2*len(value)
 	}
-	return r.memory.AdmitSeries(bytes)
+	if err := r.memory.AdmitSeries(bytes); err != nil {
+		return err
+	}
+	served := servedBytes + 2*(bytes-seriesBytes[kind])
+	if err := r.served.Grow(served); err != nil {
+		return err
+	}
+	r.series, r.servedBytes = r.series+1, r.servedBytes+served
+	return nil
 }
 
 func (r *guardedRegistry) GetCounter(name string, labels prometheus.Labels, help string, m *mapper.MetricMapping, count *prometheus.GaugeVec) (prometheus.Counter, error) {

@@ -49,7 +49,7 @@ func (s socketServer) Run(ctx context.Context) {
 func (s socketServer) serve(ctx context.Context) error {
 	r, settings := s.receiver, s.receiver.loadSettings()
 	if s.socket.Network == "tcp" {
-		l, err := r.sockets.Listen(ctx, listener.Config{Address: s.Address(), Memory: settings.Memory})
+		l, err := r.sockets.Listen(ctx, listener.Config{Address: s.Address(), OneWay: true, Memory: settings.Memory})
 		if err == nil {
 			r.setProblem(s.socket, nil)
 			listener.ServeConnections(ctx, l, drainFor, r.readConnection)

@@ -151,7 +151,11 @@ func (r *Receiver) Set(s Settings) error {
 		return fmt.Errorf("mapping: %w", err)
 	}
 	r.mapper.UseCache(cache)
-	r.settings, r.parser, r.cache, r.registry.memory = s, parser, cached, s.Memory
+	if r.registry.memory != s.Memory {
+		r.registry.served.Release()
+		r.registry.memory, r.registry.served = s.Memory, s.Memory.ReserveForFlush()
+	}
+	r.settings, r.parser, r.cache = s, parser, cached
 	servers := make([]socketServer, len(s.Sockets))
 	for i, socket := range s.Sockets {
 		servers[i] = socketServer{r, socket}
@@ -215,7 +219,12 @@ func (r *Receiver) line(text string) {
 
 // Run receives lines until ctx is done.
 func (r *Receiver) Run(ctx context.Context) {
-	defer func() { _ = r.followRelay(Settings{}) }()
+	defer func() {
+		_ = r.followRelay(Settings{})
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.registry.served.Release()
+	}()
 	_, changed := r.servers.Get()
 	r.setProblem(Socket{}, r.followRelay(r.loadSettings()))
 	servers := supervise.NewGroup(ctx)

@@ -30,6 +30,7 @@ const (
 type Config struct {
 	Address        Address
 	MaxConnections int                // further ones wait in the kernel; 0: 10,000
+	OneWay         bool               // the protocol has no responses, so a server that stops closes its direction at once
 	Memory         *memory.Account    // connections wait while it has no room; may be nil
 	TLS            func() *tls.Config // called for each connection; nil, or a nil result: no TLS
 	Report         func(error)        // gets errors of Accept that are retried, and then nil; may be nil

@@ -297,3 +297,24 @@ func TestSenderOfARejectedBodyGetsTheResponse(t *testing.T) {
 		t.Errorf("got %q and %v", response, err)
 	}
 }
+
+func TestSenderNoticesTheStopWhileItIsStillRead(t *testing.T) {
+	l := listen(t, new(Sockets), Config{Address: anyPort, OneWay: true})
+	ctx, cancel := context.WithCancel(t.Context())
+	noticed, read := make(chan struct{}), make(chan []byte)
+	runUntilStopped(t, ctx, func(ctx context.Context) {
+		ServeConnections(ctx, l, time.Hour, func(c net.Conn) {
+			cancel()
+			<-noticed
+			text, _ := io.ReadAll(c)
+			read <- text
+		})
+	})
+	c := dial(t, l.Addr())
+	io.Copy(io.Discard, c)
+	io.WriteString(c, "last line")
+	close(noticed)
+	if text := <-read; string(text) != "last line" {
+		t.Errorf("got %q", text)
+	}
+}

@@ -39,7 +39,11 @@ func ServeConnections(ctx context.Context, l *Listener, grace time.Duration, ser
 		connections.Go(func() {
 			c := l.addTLS(raw)
 			defer c.Close()
-			defer context.AfterFunc(ctx, raw.drain)()
+			defer context.AfterFunc(ctx, func() {
+				if raw.drain(); l.cfg.OneWay { // the sender notices it, and its last lines are still read
+					_ = raw.CloseWrite()
+				}
+			})()
 			defer context.AfterFunc(expired, func() { raw.Close() })()
 			callForSender(ctx, func() { serve(c) })
 		})

@@ -137,9 +137,16 @@ func (a *Account) AdmitSeries(bytes int) error {
 	a.noteUse(forState)
 	err := a.Charge(bytes)
 	if err != nil {
-		a.noteRejection(&a.rejections.Series, "new series are rejected", err)
+		a.NoteRejectedSeries(err)
 	}
 	return err
+}
+
+// NoteRejectedSeries counts a new series that exceeds the budget, or a fixed limit of its component.
+func (a *Account) NoteRejectedSeries(err error) {
+	if a != nil {
+		a.noteRejection(&a.rejections.Series, "new series are rejected", err)
+	}
 }
 
 // Charge admits state that stays. A rejection is not counted.

@@ -64,14 +64,14 @@ const (
 	forScrape      // may be mapped outside the heap
 	forArrival     // a request of unknown length that is being received
 	forConnection
-	forFlush // the copy that a flush will make of a series
+	forFlush // the copy that a flush or a scrape will make of a series; it leaves room for that scrape
 	forState
 	forSmallTarget // like forState
 )
 
 // shares has the percentage of the limit up to which each use is admitted. The rest is for garbage,
 // stacks and the runtime.
-var shares = [...]int64{forRequest: 80, forScrape: 80, forArrival: 80, forConnection: 70, forFlush: 65, forState: 65, forSmallTarget: 75}
+var shares = [...]int64{forRequest: 80, forScrape: 80, forArrival: 80, forConnection: 70, forFlush: 50, forState: 65, forSmallTarget: 75}
 
 // NewBudget returns a Budget without reservations.
 func NewBudget(cfg Config) *Budget {

@@ -45,7 +45,7 @@ func (r *Reservation) Grow(bytes int) error {
 	case r.use == forConnection:
 		r.account.noteRejection(&r.account.rejections.Requests, "connections wait", err)
 	case r.use == forFlush:
-		r.account.noteRejection(&r.account.rejections.Series, "new series are rejected", err)
+		r.account.NoteRejectedSeries(err)
 	case r.use != forScrape:
 		r.account.noteRejection(&r.account.rejections.Requests, "requests are rejected", err)
 	}

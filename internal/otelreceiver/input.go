@@ -90,7 +90,8 @@ func (in *input) Start(operator.Persister) error {
 		in.resolver = helper.NewIPResolver()
 	}
 	if in.cfg.udp == nil {
-		return in.cfg.servers.ServeConnections(listener.Address{Network: "tcp", Address: in.settings.ListenAddress}, in.settings.TLS, in.readConnection)
+		socket := listener.Config{Address: listener.Address{Network: "tcp", Address: in.settings.ListenAddress}, OneWay: true}
+		return in.cfg.servers.ServeConnections(socket, in.settings.TLS, in.readConnection)
 	}
 	socket := listener.PacketConfig{Address: listener.Address{Network: "udp", Address: in.settings.ListenAddress}, Queue: 100}
 	if async := in.cfg.udp.AsyncConfig; async != nil {

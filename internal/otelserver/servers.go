@@ -79,8 +79,8 @@ func (s *Servers) Shutdown(context.Context) error {
 	return nil
 }
 
-func (s *Servers) listen(a listener.Address, secure *configtls.ServerConfig, protocols ...string) (*listener.Listener, error) {
-	cfg := listener.Config{Address: a, Memory: s.Memory()}
+func (s *Servers) listen(cfg listener.Config, secure *configtls.ServerConfig, protocols ...string) (*listener.Listener, error) {
+	cfg.Memory = s.Memory()
 	if secure != nil {
 		loaded, err := secure.LoadTLSConfig(s.ctx)
 		if err != nil {
@@ -92,8 +92,8 @@ func (s *Servers) listen(a listener.Address, secure *configtls.ServerConfig, pro
 	return s.host.Sockets().Listen(s.ctx, cfg)
 }
 
-func convertAddress(a confignet.AddrConfig, server string) listener.Address {
-	return listener.Address{Network: string(a.Transport), Address: a.Endpoint, Server: server}
+func convertAddress(a confignet.AddrConfig, server string) listener.Config {
+	return listener.Config{Address: listener.Address{Network: string(a.Transport), Address: a.Endpoint, Server: server}}
 }
 
 func (s *Servers) logError(err error) {
@@ -145,8 +145,8 @@ func (s *Servers) ServeGRPC(cfg *configgrpc.ServerConfig, methods ...Method) err
 }
 
 // ServeConnections calls serve for each connection. secure may be nil.
-func (s *Servers) ServeConnections(a listener.Address, secure *configtls.ServerConfig, serve func(net.Conn)) error {
-	l, err := s.listen(a, secure)
+func (s *Servers) ServeConnections(cfg listener.Config, secure *configtls.ServerConfig, serve func(net.Conn)) error {
+	l, err := s.listen(cfg, secure)
 	if err == nil {
 		s.running.Go(func() { listener.ServeConnections(s.ctx, l, streamGrace, serve) })
 	}

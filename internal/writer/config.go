@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	neturl "net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -83,6 +84,9 @@ var tenantHeader = regexp.MustCompile(`(?i)org|tenant|account|project`)
 // a new password.
 func HashDestination(url string, headers map[string]string, tenant ...string) string {
 	parts := append([]string{deliver.Place{URL: url}.Redacted()}, tenant...)
+	if u, err := neturl.Parse(url); err == nil && u.User != nil {
+		parts = append(parts, u.User.Username()) // Redacted hides one without a password
+	}
 	for _, name := range slices.Sorted(maps.Keys(headers)) {
 		if tenantHeader.MatchString(name) {
 			parts = append(parts, strings.ToLower(name), headers[name])

@@ -3,6 +3,7 @@ package process
 import (
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -217,14 +218,33 @@ func (s *store) of(f *family, set *labelSet) *series {
 			s.hasIdle = false
 			s.forget(func(one *series) bool { return one.idle })
 		}
-		if len(s.all) >= maxSeries || s.memory.AdmitSeries(seriesBytes+4*len(key)+8*len(f.Buckets)) != nil {
-			return &series{}
+		if one = new(series); s.admit(one, len(key), len(f.Buckets)) != nil {
+			return one
 		}
-		one = &series{metric: f.newMetric(lset)}
+		one.metric = f.newMetric(lset)
 		s.all[key] = one
 	}
 	s.known.Put(set, one, 2*len(set.key))
 	return one
+}
+
+var errTooManySeries = fmt.Errorf("a metric of stage.metrics has %d series", maxSeries)
+
+// admit charges a new series, and reserves the memory that serving it takes for as long as it exists.
+func (s *store) admit(one *series, keyBytes, buckets int) error {
+	if len(s.all) >= maxSeries {
+		s.memory.NoteRejectedSeries(errTooManySeries)
+		return errTooManySeries
+	}
+	if err := s.memory.AdmitSeries(seriesBytes + 4*keyBytes + 8*buckets); err != nil {
+		return err
+	}
+	served := s.memory.ReserveForFlush()
+	err := served.Grow(seriesBytes + (buckets+1)*(256+2*keyBytes))
+	if err == nil {
+		runtime.AddCleanup(one, (*memory.Reservation).Release, &served)
+	}
+	return err
 }
 
 // measured returns the labels that metrics have, of those of a stream.

@@ -24,7 +24,7 @@ const (
 
 // serveTCP serves connections until ctx is done. work bounds the appending of their lines.
 func (l *Listener) serveTCP(ctx, work context.Context) error {
-	cfg := listener.Config{Address: l.Address(), Memory: l.cfg.Memory, Report: l.reportAccept}
+	cfg := listener.Config{Address: l.Address(), OneWay: true, Memory: l.cfg.Memory, Report: l.reportAccept}
 	if l.cfg.TLS != nil {
 		cfg.TLS = listener.ReloadTLS(l.cfg.TLS)
 	}

@@ -19,7 +19,6 @@ import (
 // five minutes without a sample. So Repeat says the total again.
 type Sums struct {
 	Memory *memory.Account // admits new series; may be nil
-	OnFull func(error)     // is called for each point beyond the limit of series; may be nil
 
 	mu     sync.Mutex
 	series map[string]*total
@@ -127,9 +126,7 @@ func (s *Sums) totalLocked(p place, attributes pcommon.Map, now time.Time) (t *t
 	key := string(p.key(attributes))
 	if t = s.series[key]; t == nil {
 		if len(s.series) >= maxTotals {
-			if s.OnFull != nil {
-				s.OnFull(errTooManyTotals)
-			}
+			s.Memory.NoteRejectedSeries(errTooManyTotals)
 			return nil, false
 		}
 		if s.Memory.AdmitSeries(totalBytes+4*len(key)) != nil {

@@ -35,7 +35,7 @@ var encodedParameter = regexp.MustCompile(`(?i)(%(?:3F|26)(?:[\w.-]*[-_.])?(?:` 
 // secretParameter matches the label of such a parameter.
 var secretParameter = regexp.MustCompile(`(?i)^` + model.ParamLabelPrefix + `(?:[\w.-]*[-_.])?(?:` + secretNames + `)$`)
 
-const secretNames = `passw\w*|secret|token|credentials?|api_?key|key|sig|signature`
+const secretNames = `passw\w*|secret|token|credentials?|api_?key|key|sig|signature|assertion`
 
 // addressPassword matches the password of an address without a scheme.
 var addressPassword = regexp.MustCompile(`^([^/\s:@]*):[^/\s]+@`)
@@ -69,7 +69,7 @@ func HideURL(text string) string {
 		return HidePasswords(text)
 	}
 	u.RawQuery = strings.TrimPrefix(HidePasswords("?"+u.RawQuery), "?")
-	return u.Redacted()
+	return token.ReplaceAllString(u.Redacted(), "${1}"+hidden+"@")
 }
 
 // FindPasswords returns where the passwords of URLs in text are, each as the

@@ -34,6 +34,7 @@ func TestHideURLShowsWhatWasTyped(t *testing.T) {
 	f("https://a/push?token=hush", "https://a/push?token=(redacted)")
 	f("<LOKI_URL>", "<LOKI_URL>")
 	f("the push endpoint?token=hush", "the push endpoint?token=(redacted)")
+	f("https://token@host/write?client_assertion=x", "https://(redacted)@host/write?client_assertion=(redacted)")
 }
 
 func TestHideLabelsKeepsWhatIsNotSecret(t *testing.T) {
