@@ -158,7 +158,11 @@ func (b *Budget) tryAdmit(c claim) (free int64, cycle uint64, collect bool) {
 // collected first. The runtime never delays an allocation for that, and lets the heap pass its soft
 // limit while collections take half of the CPU.
 func (b *Budget) isFullOfGarbageLocked(bytes int64) bool {
-	return b.usage.Occupied+b.mapped+bytes > b.cfg.Limit && b.usage.Unswept > b.cfg.Limit/32
+	used, garbage := b.usage.Occupied+bytes, b.usage.Unswept
+	if b.mapped > 0 { // a mapped buffer cannot use the runtime's free pages
+		used, garbage = used+b.reserved[forScrape]+b.usage.Free, garbage+b.usage.Free
+	}
+	return used > b.cfg.Limit && garbage > b.cfg.Limit/32
 }
 
 func (b *Budget) measureLocked() {

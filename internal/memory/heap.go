@@ -1,7 +1,6 @@
 package memory
 
 import (
-	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 )
@@ -12,11 +11,14 @@ type Usage struct {
 	Live     int64  // at that collection
 	Unswept  int64  // the other objects: newer ones, and garbage
 	Occupied int64  // all objects, stacks and metadata
+	Free     int64  // pages that the runtime keeps for later objects
 }
 
 // A Heap is the part of the Go runtime that a Budget uses.
 type Heap interface {
 	Measure() Usage
+
+	// Collect collects garbage, and returns free pages to the system.
 	Collect()
 
 	// SetLimit sets the soft limit of the runtime.
@@ -32,8 +34,8 @@ func (runtimeHeap) Measure() Usage {
 	}
 	metrics.Read(s[:])
 	value := func(i int) int64 { return int64(s[i].Value.Uint64()) }
-	return Usage{Cycle: uint64(value(0)), Live: value(1), Unswept: value(2) - value(1), Occupied: value(3) - value(4) - value(5)}
+	return Usage{Cycle: uint64(value(0)), Live: value(1), Unswept: value(2) - value(1), Occupied: value(3) - value(4) - value(5), Free: value(5)}
 }
 
-func (runtimeHeap) Collect()             { runtime.GC() }
+func (runtimeHeap) Collect()             { debug.FreeOSMemory() }
 func (runtimeHeap) SetLimit(bytes int64) { debug.SetMemoryLimit(bytes) }

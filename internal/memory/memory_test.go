@@ -173,3 +173,15 @@ func TestSmallTargetsAreScrapedWhileListenersAreOverloaded(t *testing.T) {
 		t.Error("small targets have no limit")
 	}
 }
+
+func TestFreePagesAreReturnedForAMappedPage(t *testing.T) {
+	a, heap := memorytest.NewAccount(100 * mib)
+	heap.Free.Store(90 * mib)
+	request, page := a.ReserveForRequest(), a.ReserveForScrape()
+	if err := request.Grow(20 * mib); err != nil || heap.Collections.Load() != 0 {
+		t.Errorf("a request, which can use them: %v, %d collections", err, heap.Collections.Load())
+	}
+	if err := page.Grow(20 * mib); err != nil || heap.Collections.Load() != 1 {
+		t.Errorf("a page: %v, %d collections", err, heap.Collections.Load())
+	}
+}

@@ -13,6 +13,7 @@ type Heap struct {
 	cycle atomic.Uint64
 
 	Garbage     atomic.Int64 // bytes that Collect frees
+	Free        atomic.Int64 // bytes that Collect returns
 	Limit       atomic.Int64 // the latest argument of SetLimit
 	Collections atomic.Int64 // calls of Collect
 }
@@ -32,13 +33,14 @@ func (h *Heap) SetLive(bytes int64) {
 // Measure implements memory.Heap.
 func (h *Heap) Measure() memory.Usage {
 	live, garbage := h.live.Load(), h.Garbage.Load()
-	return memory.Usage{Cycle: h.cycle.Load(), Live: live, Unswept: garbage, Occupied: live + garbage}
+	return memory.Usage{Cycle: h.cycle.Load(), Live: live, Unswept: garbage, Occupied: live + garbage, Free: h.Free.Load()}
 }
 
-// Collect implements memory.Heap. It frees only Garbage, so charges stay.
+// Collect implements memory.Heap. It frees only Garbage and Free, so charges stay.
 func (h *Heap) Collect() {
 	h.Collections.Add(1)
 	h.Garbage.Store(0)
+	h.Free.Store(0)
 }
 
 // SetLimit implements memory.Heap.
