@@ -77,11 +77,8 @@ func (r *guardedRegistry) admit(name string, labels prometheus.Labels, kind metr
 	for label, value := range labels {
 		bytes += 200 + 2*len(label) + 2*len(value)
 	}
-	if err := r.memory.AdmitSeries(bytes); err != nil {
-		return err
-	}
 	served := servedBytes + 2*(bytes-seriesBytes[kind])
-	if err := r.served.Grow(served); err != nil {
+	if err := r.served.AdmitSeries(bytes, served); err != nil {
 		return err
 	}
 	r.series, r.servedBytes = r.series+1, r.servedBytes+served

@@ -47,7 +47,7 @@ func EstimateLines(data plog.Logs) (bytes int) {
 	for _, r := range data.ResourceLogs().All() {
 		resource := measureText(r.Resource().Attributes())
 		for _, s := range r.ScopeLogs().All() {
-			bytes += s.LogRecords().Len() * textCopies * (resource + measureText(s.Scope().Attributes()) + len(s.Scope().Name()))
+			bytes += s.LogRecords().Len() * 2 * (resource + measureText(s.Scope().Attributes()) + len(s.Scope().Name())) // the line, and its record
 		}
 	}
 	return bytes

@@ -80,7 +80,7 @@ func (s *keySet) add(key uint64, bytes int, flushed bool) bool {
 	if flushed {
 		flushBytes = min(flushFactor*bytes, 1<<30)
 	}
-	if s.account.AdmitSeries(bytes) != nil || s.flush.Grow(flushBytes) != nil {
+	if flushed && s.flush.AdmitSeries(bytes, flushBytes) != nil || !flushed && s.account.AdmitSeries(bytes) != nil {
 		return false
 	}
 	s.young[key] = int32(flushBytes)

@@ -186,7 +186,9 @@ func TestConnectionsWaitForASlotAndForMemory(t *testing.T) {
 	heap.SetLive(71 << 20)
 	_ = account.Check(1 << 20) // it measures the heap
 	first.Close()
-	expectWaiting("memory")
+	for account.LoadRejections().Requests == 0 { // a short wait is not reported
+		expectWaiting("memory")
+	}
 	heap.SetLive(0)
 	(<-accepted).Close()
 	if r := account.LoadRejections(); !strings.HasPrefix(r.Message, "connections wait") {

@@ -155,14 +155,14 @@ func (a *Account) Charge(bytes int) error { return a.admit(claim{use: forState, 
 // ChargeTarget is like Charge for the series of a page with the given size.
 func (a *Account) ChargeTarget(bytes, pageBytes int) error {
 	if pageBytes > smallPageBytes {
-		return a.Charge(bytes)
+		return a.admit(claim{use: forTarget, bytes: int64(bytes)})
 	}
 	return a.admit(claim{use: forSmallTarget, bytes: int64(bytes)})
 }
 
-// Check returns the error that Charge would return.
+// Check returns the error that ChargeTarget would return for a large page.
 func (a *Account) Check(bytes int) error {
-	return a.admit(claim{use: forState, bytes: int64(bytes), dry: true})
+	return a.admit(claim{use: forTarget, bytes: int64(bytes), dry: true})
 }
 
 func (a *Account) admit(c claim) error {

@@ -66,12 +66,13 @@ const (
 	forConnection
 	forFlush // the copy that a flush or a scrape will make of a series; it leaves room for that scrape
 	forState
-	forSmallTarget // like forState
+	forTarget // the series of a page
+	forSmallTarget
 )
 
 // shares has the percentage of the limit up to which each use is admitted. The rest is for garbage,
 // stacks and the runtime.
-var shares = [...]int64{forRequest: 80, forScrape: 80, forArrival: 80, forConnection: 70, forFlush: 50, forState: 65, forSmallTarget: 75}
+var shares = [...]int64{forRequest: 80, forScrape: 80, forArrival: 80, forConnection: 70, forFlush: 50, forState: 65, forTarget: 65, forSmallTarget: 75}
 
 // NewBudget returns a Budget without reservations.
 func NewBudget(cfg Config) *Budget {
@@ -177,6 +178,9 @@ func (b *Budget) measureLocked() {
 func (b *Budget) countFreeLocked(c claim) int64 {
 	free := b.cfg.Limit/100*shares[c.use] - b.usage.Live - b.charged
 	for u, bytes := range b.reserved {
+		if use(u) == forFlush && (c.use == forScrape || c.use == forTarget) {
+			bytes /= 4 // most of it is meant for the scrape of those series
+		}
 		if use(u) == forScrape || !c.isSmallScrape() {
 			free -= bytes
 		}

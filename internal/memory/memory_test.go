@@ -185,3 +185,18 @@ func TestFreePagesAreReturnedForAMappedPage(t *testing.T) {
 		t.Errorf("a page: %v, %d collections", err, heap.Collections.Load())
 	}
 }
+
+func TestPushedSeriesLeaveRoomForTheirScrape(t *testing.T) {
+	a, heap := memorytest.NewAccount(100 * mib)
+	heap.SetLive(10 * mib)
+	served := a.ReserveForFlush()
+	for range 10_000 {
+		_ = served.AdmitSeries(20<<10, 20<<10)
+	}
+	if n := a.LoadRejections().Series; n < 8000 || n > 9000 {
+		t.Errorf("%d series are rejected; want all but about 40 MiB", n)
+	}
+	if err := a.ChargeTarget(25*mib, mib); err != nil {
+		t.Error(err)
+	}
+}

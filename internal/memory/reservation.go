@@ -38,10 +38,9 @@ func (a *Account) reserve(u, kind use) Reservation {
 
 // Grow adds bytes, or returns an *Error.
 func (r *Reservation) Grow(bytes int) error {
-	err := r.account.admit(claim{use: r.use, bytes: int64(bytes), own: r.bytes})
+	err := r.tryGrow(bytes)
 	switch {
 	case err == nil:
-		r.bytes += int64(bytes)
 	case r.use == forConnection:
 		r.account.noteRejection(&r.account.rejections.Requests, "connections wait", err)
 	case r.use == forFlush:
@@ -52,21 +51,43 @@ func (r *Reservation) Grow(bytes int) error {
 	return err
 }
 
-// retryEvery is the time between two attempts of Wait.
-const retryEvery = 250 * time.Millisecond
+func (r *Reservation) tryGrow(bytes int) error {
+	err := r.account.admit(claim{use: r.use, bytes: int64(bytes), own: r.bytes})
+	if err == nil {
+		r.bytes += int64(bytes)
+	}
+	return err
+}
 
-// Wait is like Grow, and retries until ctx is done. It is for protocols without a response that asks
-// for a retry.
+// AdmitSeries charges the state of a new series, and adds the memory for its copy to r, which is
+// from ReserveForFlush. A rejected series costs nothing.
+func (r *Reservation) AdmitSeries(stateBytes, copyBytes int) error {
+	if err := r.Grow(copyBytes); err != nil {
+		return err
+	}
+	err := r.account.AdmitSeries(stateBytes)
+	if err != nil {
+		r.Shrink(copyBytes)
+	}
+	return err
+}
+
+// maxBackoff is the longest time between two attempts of Wait.
+const maxBackoff = 256 * time.Millisecond
+
+// Wait is like Grow, and retries until ctx is done. A short wait does not count as a rejection.
 func (r *Reservation) Wait(ctx context.Context, bytes int) error {
-	for {
-		err := r.Grow(bytes)
-		if !IsExhausted(err) {
+	for backoff := 2 * time.Millisecond; ; backoff = min(2*backoff, maxBackoff) {
+		grow := r.tryGrow
+		if backoff == maxBackoff || ctx.Err() != nil {
+			grow = r.Grow
+		}
+		if err := grow(bytes); !IsExhausted(err) || ctx.Err() != nil {
 			return err
 		}
 		select {
-		case <-time.After(retryEvery):
+		case <-time.After(backoff):
 		case <-ctx.Done():
-			return err
 		}
 	}
 }

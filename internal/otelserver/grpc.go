@@ -16,6 +16,7 @@ import (
 )
 
 const (
+	arrivalWait            = time.Second      // for other messages to arrive first
 	arrivalTimeout         = 30 * time.Second // while a message holds memory of the budget
 	maxMetadataBytes       = 64 << 10
 	defaultMaxMessageBytes = 4 << 20 // of gRPC
@@ -67,7 +68,9 @@ func (s *Servers) describeService(l *listener.Listener, m Method, maxBytes int) 
 func (s *Servers) receiveMessage(stream grpc.ServerStream, maxBytes int) ([]byte, error) {
 	reserved := s.Memory().ReserveForArrival()
 	defer reserved.Release()
-	if err := reserved.Grow(int(min(int64(maxBytes), s.Memory().Limit()/8))); err != nil {
+	waiting, cancel := context.WithTimeout(stream.Context(), arrivalWait)
+	defer cancel()
+	if err := reserved.Wait(waiting, int(min(int64(maxBytes), s.Memory().Limit()/8))); err != nil {
 		return nil, ConvertError(err).Err()
 	}
 	var request rawMessage

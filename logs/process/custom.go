@@ -236,11 +236,8 @@ func (s *store) admit(one *series, keyBytes, buckets int) error {
 		s.memory.NoteRejectedSeries(errTooManySeries)
 		return errTooManySeries
 	}
-	if err := s.memory.AdmitSeries(seriesBytes + 4*keyBytes + 8*buckets); err != nil {
-		return err
-	}
 	served := s.memory.ReserveForFlush()
-	err := served.Grow(seriesBytes + (buckets+1)*(256+2*keyBytes))
+	err := served.AdmitSeries(seriesBytes+4*keyBytes+8*buckets, seriesBytes+(buckets+1)*(256+2*keyBytes))
 	if err == nil {
 		runtime.AddCleanup(one, (*memory.Reservation).Release, &served)
 	}

@@ -28,6 +28,7 @@ type cache struct {
 	max    int64        // entries that may be remembered
 	kept   atomic.Int64 // entries that are
 	excess atomic.Int64 // bytes of their labels beyond usualLabelBytes each
+	bytes  atomic.Int64 // of the entries: see estimateEntry
 	memory *memory.Account
 	shards [lanes]shard
 }
@@ -41,12 +42,17 @@ const (
 
 func countExcess(lset telemetry.Labels) int64 { return max(0, int64(lset.ByteSize())-usualLabelBytes) }
 
-// admit counts a new entry, unless the cache or the memory is full.
+func estimateEntry(lset telemetry.Labels) int64 { return entryBytes + 2*int64(lset.ByteSize()) }
+
+// admit counts a new entry, unless the cache or the memory is full. The cache gets only a third of
+// the memory, because the sink copies all labels at once when its table grows.
 func (c *cache) admit(lset telemetry.Labels) bool {
-	excess := countExcess(lset)
-	if c.kept.Load() >= c.max || excess > 0 && c.excess.Load()+excess > maxExcessBytes || c.memory.Charge(entryBytes+2*int(lset.ByteSize())) != nil {
+	excess, bytes := countExcess(lset), estimateEntry(lset)
+	isFull := c.kept.Load() >= c.max || excess > 0 && c.excess.Load()+excess > maxExcessBytes || c.bytes.Load()+bytes > c.memory.Limit()/3
+	if isFull || c.memory.Charge(int(bytes)) != nil {
 		return false
 	}
+	c.bytes.Add(bytes)
 	c.kept.Add(1)
 	c.excess.Add(excess)
 	return true
@@ -189,6 +195,7 @@ func (c *cache) unlist(s *shard, which func(*entry) bool) []*entry {
 		delete(s.series, lset)
 		c.kept.Add(-1)
 		c.excess.Add(-countExcess(lset))
+		c.bytes.Add(-estimateEntry(lset))
 		if e.listed = false; e.pins == 0 {
 			gone = append(gone, e)
 		}

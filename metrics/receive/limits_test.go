@@ -5,7 +5,9 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/prompb"
 
 	"github.com/divvy-collector/divvy/internal/memory/memorytest"
@@ -44,5 +46,20 @@ func TestCacheIsBoundedInBytes(t *testing.T) {
 	post(r, manySeries(100, 1))
 	if cached := r.state.Load().cache.kept.Load(); cached != 16+100 {
 		t.Errorf("%d series are cached; want 16 of 1 MiB, and all usual ones", cached)
+	}
+}
+
+func TestCacheTakesAThirdOfTheMemory(t *testing.T) {
+	account, _ := memorytest.NewAccount(3 << 20)
+	r := newReceiver(t, Config{Memory: account}, sinktest.NewRecorder())
+	c := r.state.Load().cache
+	for i := range 5000 {
+		c.unpin(0, []*entry{c.pin(0, query{labels: labels.FromStrings("id", fmt.Sprint(i))})})
+	}
+	if bytes := c.bytes.Load(); bytes > 1<<20 || bytes < 1<<20-500 {
+		t.Errorf("the cache has %d bytes; want 1 MiB", bytes)
+	}
+	if c.forget(time.Now()); c.bytes.Load() != 0 {
+		t.Errorf("the empty cache has %d bytes", c.bytes.Load())
 	}
 }

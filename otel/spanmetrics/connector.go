@@ -2,6 +2,7 @@ package spanmetrics
 
 import (
 	"context"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -205,7 +206,7 @@ func (c *counter) flush(ctx context.Context, now time.Time) {
 }
 
 // collectMetrics sends each full part of the metrics, returns the last part, and forgets what has
-// expired. Spans wait meanwhile.
+// expired. It unlocks mu while it sends, so that spans are counted meanwhile.
 func (c *counter) collectMetrics(now time.Time, send func(pmetric.Metrics)) pmetric.Metrics {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -213,12 +214,16 @@ func (c *counter) collectMetrics(now time.Time, send func(pmetric.Metrics)) pmet
 	if prefix != "" {
 		prefix += "."
 	}
-	for key, r := range c.resources {
+	resources := maps.Clone(c.resources)
+	if c.cfg.isDelta() {
+		clear(c.resources)
+	}
+	for key, r := range resources {
 		var w *writer // nil: the part does not have the resource yet
 		write := func(t table, add func(table)) {
 			for some, bytes := range t.split(maxPartBytes) {
 				if partBytes+bytes > maxPartBytes {
-					send(part)
+					c.callUnlocked(func() { send(part) })
 					part, partBytes, w = pmetric.NewMetrics(), 0, nil
 				}
 				if w == nil {
@@ -233,11 +238,17 @@ func (c *counter) collectMetrics(now time.Time, send func(pmetric.Metrics)) pmet
 		write(r.calls, func(t table) { w.sum(prefix+"calls", t) })
 		write(r.durations, func(t table) { w.histograms(prefix+"duration", c.cfg.Histogram.Unit, t) })
 		write(r.events, func(t table) { w.sum(prefix+"events", t) })
-		if c.cfg.isDelta() || c.cfg.Expiration > 0 && now.Sub(r.seen) >= c.cfg.Expiration {
+		if c.resources[key] == r && c.cfg.Expiration > 0 && now.Sub(r.seen) >= c.cfg.Expiration {
 			delete(c.resources, key)
 		}
 	}
 	return part
+}
+
+func (c *counter) callUnlocked(f func()) {
+	c.mu.Unlock()
+	defer c.mu.Lock()
+	f()
 }
 
 // addResource returns the writer of a new resource in d.

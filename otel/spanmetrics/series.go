@@ -76,16 +76,19 @@ func (s *series) add(x observation) {
 // split yields the series of t in tables of about maxBytes, each with its size.
 func (t table) split(maxBytes int) iter.Seq2[table, int] {
 	return func(yield func(table, int) bool) {
-		part, bytes, left := table{}, 0, len(t)
+		part, bytes := table{}, 0
 		for key, s := range t {
-			part[key], bytes, left = s, bytes+estimateSeries(s.attributes.Len(), len(key)), left-1
-			if bytes < maxBytes && left > 0 {
+			part[key], bytes = s, bytes+estimateSeries(s.attributes.Len(), len(key))
+			if bytes < maxBytes {
 				continue
 			}
 			if !yield(part, bytes) {
 				return
 			}
 			part, bytes = table{}, 0
+		}
+		if len(part) > 0 {
+			yield(part, bytes)
 		}
 	}
 }

@@ -202,13 +202,14 @@ func TestNewSeriesOverflowWhenTheMemoryIsFull(t *testing.T) {
 func TestLargeFlushIsSentInParts(t *testing.T) {
 	cfg := defaults().(*Config)
 	cfg.Histogram.Explicit.GetOrInsertDefault()
+	var c connector.Traces
 	var parts int
 	var points []string
 	next, _ := consumer.NewMetrics(func(_ context.Context, d pmetric.Metrics) error {
 		parts, points = parts+1, append(points, told(d)...)
-		return nil
+		return c.ConsumeTraces(t.Context(), span("0", time.Second)) // it must not wait for the flush
 	})
-	c, _ := create(t.Context(), connector.Settings{}, cfg, next)
+	c, _ = create(t.Context(), connector.Settings{}, cfg, next)
 	for i := range 2000 {
 		c.ConsumeTraces(t.Context(), span(fmt.Sprint(i), time.Second))
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // secretName matches names whose values are secret whatever their type.
-var secretName = regexp.MustCompile(`(?i)passw|secret|token|credential|bearer|authorization|cookie|key_pem|api[-_]?key|access[-_]?key|private[-_]?key|account[-_]?key|[-_]key$|connection_string|dsn|^body$`)
+var secretName = regexp.MustCompile(`(?i)passw|secret|assertion$|token|credential|bearer|authorization|cookie|key_pem|api[-_]?key|access[-_]?key|private[-_]?key|account[-_]?key|[-_]key$|connection_string|dsn|^body$`)
 
 // SecretName reports whether a name, such as that of an argument or of a header,
 // says that its value is secret.
