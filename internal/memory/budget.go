@@ -72,7 +72,7 @@ const (
 
 // shares has the percentage of the limit up to which each use is admitted. The rest is for garbage,
 // stacks and the runtime.
-var shares = [...]int64{forRequest: 80, forScrape: 80, forArrival: 80, forConnection: 70, forFlush: 50, forState: 65, forTarget: 65, forSmallTarget: 75}
+var shares = [...]int64{forRequest: 80, forScrape: 80, forArrival: 80, forConnection: 70, forFlush: 50, forState: 55, forTarget: 65, forSmallTarget: 75}
 
 // NewBudget returns a Budget without reservations.
 func NewBudget(cfg Config) *Budget {
@@ -85,12 +85,12 @@ func NewBudget(cfg Config) *Budget {
 // Limit returns Config.Limit.
 func (b *Budget) Limit() int64 { return b.cfg.Limit }
 
-// CountFree returns the bytes that are left for new series.
+// CountFree returns the bytes that are left for new series of targets.
 func (b *Budget) CountFree() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.measureLocked()
-	return b.countFreeLocked(claim{use: forState})
+	return b.countFreeLocked(claim{use: forTarget})
 }
 
 // A claim asks for more memory.
@@ -178,8 +178,8 @@ func (b *Budget) measureLocked() {
 func (b *Budget) countFreeLocked(c claim) int64 {
 	free := b.cfg.Limit/100*shares[c.use] - b.usage.Live - b.charged
 	for u, bytes := range b.reserved {
-		if use(u) == forFlush && (c.use == forScrape || c.use == forTarget) {
-			bytes /= 4 // most of it is meant for the scrape of those series
+		if use(u) == forFlush && c.use != forFlush {
+			bytes /= 3 // the rest is meant for the scrape or request that carries those series
 		}
 		if use(u) == forScrape || !c.isSmallScrape() {
 			free -= bytes

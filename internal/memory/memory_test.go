@@ -18,7 +18,7 @@ const mib = 1 << 20
 
 func TestRequestsAreServedWhenNewSeriesAreRejected(t *testing.T) {
 	a, heap := memorytest.NewAccount(100 * mib)
-	heap.SetLive(60 * mib)
+	heap.SetLive(50 * mib)
 	if err := a.AdmitSeries(4 * mib); err != nil {
 		t.Fatal(err)
 	}
@@ -26,7 +26,7 @@ func TestRequestsAreServedWhenNewSeriesAreRejected(t *testing.T) {
 		t.Errorf("beyond the share of state: %v", err)
 	}
 	first, second := a.ReserveForRequest(), a.ReserveForRequest()
-	if err := first.Grow(15 * mib); err != nil {
+	if err := first.Grow(25 * mib); err != nil {
 		t.Errorf("a request within the share of reservations: %v", err)
 	}
 	if err := second.Grow(2 * mib); !memory.IsExhausted(err) {
@@ -43,11 +43,11 @@ func TestRequestsAreServedWhenNewSeriesAreRejected(t *testing.T) {
 
 func TestCollectionReplacesTheCharges(t *testing.T) {
 	a, heap := memorytest.NewAccount(100 * mib)
-	if a.Charge(60*mib) != nil || a.Charge(60*mib) == nil {
-		t.Fatal("exactly one charge of 60 MiB must fit")
+	if a.Charge(50*mib) != nil || a.Charge(50*mib) == nil {
+		t.Fatal("exactly one charge of 50 MiB must fit")
 	}
 	heap.SetLive(mib)
-	if a.Check(60*mib) != nil || a.Charge(60*mib) != nil {
+	if a.Check(50*mib) != nil || a.Charge(50*mib) != nil {
 		t.Error("the memory is not free after a collection and a check")
 	}
 }

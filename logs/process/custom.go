@@ -237,7 +237,7 @@ func (s *store) admit(one *series, keyBytes, buckets int) error {
 		return errTooManySeries
 	}
 	served := s.memory.ReserveForFlush()
-	err := served.AdmitSeries(seriesBytes+4*keyBytes+8*buckets, seriesBytes+(buckets+1)*(256+2*keyBytes))
+	err := served.AdmitSeries(seriesBytes+4*keyBytes+8*buckets, seriesBytes+(buckets+1)*(768+4*keyBytes))
 	if err == nil {
 		runtime.AddCleanup(one, (*memory.Reservation).Release, &served)
 	}

@@ -190,7 +190,7 @@ func (c *counter) count(to *resource, o origin, now time.Time) {
 }
 
 // maxPartBytes bounds the memory of the series that are sent at a time: see estimateSeries.
-const maxPartBytes = 2 << 20
+const maxPartBytes = 1 << 20
 
 // flush sends all metrics.
 func (c *counter) flush(ctx context.Context, now time.Time) {
