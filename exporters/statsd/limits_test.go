@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/internal/memory/memorytest"
@@ -55,6 +57,28 @@ func TestKnownSeriesContinueWhenTheMemoryIsFull(t *testing.T) {
 	if got, rejected := fmt.Sprint(r.listValues()), account.LoadRejections().Series; got != "[known=2]" || rejected != 4 {
 		t.Errorf("got %s, and %d rejections; want [known=2] and 4", got, rejected)
 	}
+}
+
+func TestExpiredSeriesReleaseTheirMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		account, _ := memorytest.NewAccount(1 << 20)
+		r := New(slog.New(slog.DiscardHandler))
+		if err := r.Set(Settings{Mapping: "defaults: {ttl: 1m}", Memory: account}); err != nil {
+			t.Fatal(err)
+		}
+		expect := func(series int) {
+			t.Helper()
+			r.Gather()
+			if got := r.registry.servedBytes / (servedBytes + 4); got != series { // a name of one byte
+				t.Errorf("memory is reserved for %d series; want %d", got, series)
+			}
+		}
+		r.packet("a:1|c\nb:1|c")
+		expect(2)
+		time.Sleep(2 * time.Minute)
+		r.packet("a:1|c")
+		expect(1)
+	})
 }
 
 func FuzzPacket(f *testing.F) {

@@ -193,6 +193,9 @@ func TestPushedSeriesLeaveRoomForTheirScrape(t *testing.T) {
 	for range 10_000 {
 		_ = served.AdmitSeries(20<<10, 20<<10)
 	}
+	if message := a.LoadRejections().Message; !strings.Contains(message, "needs about 20 KiB") {
+		t.Errorf("the message is not about one series: %s", message)
+	}
 	if n := a.LoadRejections().Series; n < 8000 || n > 9000 {
 		t.Errorf("%d series are rejected; want all but about 40 MiB", n)
 	}

@@ -52,7 +52,11 @@ func (r *Reservation) Grow(bytes int) error {
 }
 
 func (r *Reservation) tryGrow(bytes int) error {
-	err := r.account.admit(claim{use: r.use, bytes: int64(bytes), own: r.bytes})
+	c := claim{use: r.use, bytes: int64(bytes), own: r.bytes}
+	if r.use == forFlush {
+		c.own = 0 // the error is about one series
+	}
+	err := r.account.admit(c)
 	if err == nil {
 		r.bytes += int64(bytes)
 	}
