@@ -36,6 +36,7 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/internal/consulguard"
 	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/internal/zookeeper"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -108,6 +109,9 @@ func New(cfg Config) (*Provider, error) {
 
 // discoverer sets a discoverer up; it does nothing until it is run.
 func (p *Provider) discoverer(source sd.Config) (sd.Discoverer, error) {
+	if d := zookeeper.NewDiscoverer(source, p.log); d != nil {
+		return d, nil
+	}
 	d, err := source.NewDiscoverer(sd.DiscovererOptions{
 		Logger:  p.log,
 		Metrics: p.metrics,

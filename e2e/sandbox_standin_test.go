@@ -229,8 +229,8 @@ func (s *standIn) listen(t *testing.T, address string) {
 
 var httpMethod = regexp.MustCompile(`^(GET|PUT|POST|HEAD|DELETE|PATCH|PRI|CONNECT) `)
 
-// serveConn recognizes the protocol by its first bytes. A client of another text protocol than HTTP
-// gets these bytes back in an error, which has the format of Redis. Other connections are closed.
+// serveConn recognizes the protocol by its first bytes. A client of another protocol than HTTP
+// gets these bytes back in an error, which has the format of Redis.
 func (s *standIn) serveConn(conn net.Conn, listener httpListener) {
 	reader := bufio.NewReader(conn)
 	conn.SetReadDeadline(time.Now().Add(3 * time.Second)) // some clients wait for a greeting
@@ -248,7 +248,7 @@ func (s *standIn) serveConn(conn net.Conn, listener httpListener) {
 			return
 		case <-listener.ctx.Done():
 		}
-	case len(first) > 0 && first[0] > ' ':
+	case len(first) > 0:
 		fmt.Fprintf(conn, "-ERR %s\r\n", bytes.Join(bytes.Fields(first), []byte(" ")))
 	}
 	conn.Close()

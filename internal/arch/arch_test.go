@@ -33,6 +33,8 @@ var mayImport = []struct {
 	{"telemetry/answer", []string{"deliver"}},
 
 	{"cell", nil},
+	{"internal/backoff", nil},
+	{"internal/zookeeper", nil},
 	{"internal/cache", nil},
 	{"internal/consulguard", nil},
 	{"internal/decodesize", nil},
@@ -100,7 +102,7 @@ var mayImport = []struct {
 	{"otel/members", []string{"kube/watch"}},
 	{"otel/spanmetrics", nil},
 	{"exporters/", []string{"cell", "internal/listener", "exporters/flags"}},
-	{"discovery/", []string{"cell", "telemetry", "discovery/", "internal/consulguard", "local/"}},
+	{"discovery/", []string{"cell", "telemetry", "discovery/", "internal/consulguard", "internal/zookeeper", "local/"}},
 	{"kube/", []string{"cell", "telemetry", "kube/", "discovery/region", "internal/consulguard"}},
 	{"convert", []string{"pipeline/component", "pipeline/graph"}},
 	{"remotecfg", []string{"cell"}},
@@ -121,7 +123,7 @@ var mayImport = []struct {
 }
 
 // foundations may be imported by every package, and import none.
-var foundations = []string{"internal/cache", "internal/decodesize", "internal/memory", "internal/supervise"}
+var foundations = []string{"internal/backoff", "internal/cache", "internal/decodesize", "internal/memory", "internal/supervise"}
 
 // pure packages decide and never act: they may not reach for these.
 var pure = map[string][]string{

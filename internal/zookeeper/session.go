@@ -1,0 +1,101 @@
+package zookeeper
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+)
+
+// A session is a ZooKeeper client and the events of its watches. It ends with its first
+// established connection, so that no change can be missed between two connections.
+type session struct {
+	conn    *zk.Conn
+	changed chan struct{} // has an element if events may be waiting
+	ended   <-chan struct{}
+	end     context.CancelFunc
+
+	mu          sync.Mutex
+	established bool
+	events      []zk.Event
+	lastError   string // the last message of the client
+}
+
+func (d *Discoverer) openSession(ctx context.Context) (*session, error) {
+	ctx, end := context.WithCancel(ctx)
+	s := &session{changed: make(chan struct{}, 1), ended: ctx.Done(), end: end}
+	dial := func(network, address string, timeout time.Duration) (net.Conn, error) {
+		dialCtx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		conn, err := d.dial(dialCtx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		// Closing the client does not interrupt a handshake.
+		context.AfterFunc(ctx, func() { _ = conn.Close() })
+		return &validatingConn{Conn: conn, timeout: d.timeout}, nil
+	}
+	var err error
+	s.conn, _, err = zk.Connect(d.servers, d.timeout, zk.WithDialer(dial), zk.WithEventCallback(s.recordEvent), zk.WithLogger(s), zk.WithLogInfo(false))
+	if err != nil {
+		end()
+		return nil, fmt.Errorf("cannot connect to ZooKeeper: %w", err)
+	}
+	return s, nil
+}
+
+// close ends the session. The server removes it after its timeout; it owns no nodes.
+func (s *session) close() {
+	s.end()
+	s.conn.Close()
+}
+
+// recordEvent runs in the goroutines of the client, and must not block.
+func (s *session) recordEvent(event zk.Event) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case event.Type != zk.EventSession:
+		s.events = append(s.events, event)
+		select {
+		case s.changed <- struct{}{}:
+		default:
+		}
+	case event.State == zk.StateHasSession:
+		s.established, s.lastError = true, ""
+	case event.State == zk.StateDisconnected && s.established:
+		s.end()
+	}
+}
+
+func (s *session) takeEvents() []zk.Event {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	events := s.events
+	s.events = nil
+	return events
+}
+
+// Printf implements zk.Logger. The client reports the cause of a failure only there.
+func (s *session) Printf(format string, args ...any) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	select {
+	case <-s.ended: // later messages are consequences
+	default:
+		s.lastError = fmt.Sprintf(format, args...)
+	}
+}
+
+// explain adds the cause that the client has logged to err.
+func (s *session) explain(err error) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.lastError != "" {
+		err = fmt.Errorf("%w: %s", err, s.lastError)
+	}
+	return fmt.Errorf("cannot read from ZooKeeper: %w", err)
+}
