@@ -99,7 +99,7 @@ func TestNoOutputShowsASecret(t *testing.T) {
 
 const probesConfig = `
 prometheus.exporter.blackbox "a" {
-  config  = "modules: {open: {prober: http}, login: {prober: http, http: {bearer_token: token-1}}}"
+  config  = "modules: {open: {prober: http}, login: {prober: http, http: {bearer_token: token-1}}, referer: {prober: http, http: {headers: {Referer: 'http://u:word-2@a/'}}}}"
   targets = [{name = "a", address = "SERVER/configured", module = "open"}]
 }
 prometheus.exporter.snmp "a" {
@@ -148,6 +148,8 @@ func TestCredentialsOfProbesGoOnlyWhereTheyMay(t *testing.T) {
 			ask(blackbox+"module=open"+other, http.StatusOK)
 			ask(blackbox+"module=login&target="+url.QueryEscape(addr+"/configured"), http.StatusOK)
 			ask(blackbox+"module=login"+other, wantForStrangers)
+			ask(blackbox+"module=referer"+other, wantForStrangers)
+			ask(blackbox+"module=login&hostname=other&target="+url.QueryEscape(addr+"/configured"), wantForStrangers)
 			ask(blackbox+"module=login&debug=true&target="+url.QueryEscape(addr+"/configured"), wantForStrangers)
 			if wantForStrangers == http.StatusForbidden {
 				ask("/api/v0/component/prometheus.exporter.snmp.a/metrics?auth=private&target=127.0.0.1:1", http.StatusForbidden)

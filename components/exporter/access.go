@@ -1,7 +1,6 @@
 package exporter
 
 import (
-	"maps"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -40,7 +39,7 @@ func hasBlackboxCredentials(m blackbox.Module) bool {
 	c := m.HTTP.HTTPClientConfig
 	hasCertificate := func(t config.TLSConfig) bool { return t.Cert != "" || t.CertFile != "" }
 	return c.BasicAuth != nil || c.Authorization != nil || c.OAuth2 != nil || c.BearerToken != "" || c.BearerTokenFile != "" || c.HTTPHeaders != nil ||
-		slices.ContainsFunc(slices.Collect(maps.Keys(m.HTTP.Headers)), redact.IsSecretHeader) || login.MatchString(m.HTTP.Body) || m.HTTP.BodyFile != "" ||
+		redact.HasCredentials(m.HTTP.Headers) || login.MatchString(m.HTTP.Body) || m.HTTP.BodyFile != "" ||
 		slices.ContainsFunc(m.TCP.QueryResponse, func(q blackbox.QueryResponse) bool { return login.MatchString(q.Send) }) ||
 		slices.ContainsFunc([]config.TLSConfig{c.TLSConfig, m.TCP.TLSConfig, m.GRPC.TLSConfig, m.DNS.TLSConfig}, hasCertificate)
 }

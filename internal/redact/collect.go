@@ -15,6 +15,7 @@ import (
 // findings are the strings of one component's arguments.
 type findings struct {
 	secrets []string
+	files   []string // paths of files that hold a credential
 	words   []string // plain words in names and in values that are no secrets
 }
 
@@ -25,6 +26,9 @@ var (
 	// harmlessHeader matches the names of headers that are known to carry no credentials.
 	harmlessHeader = regexp.MustCompile(`(?i)^(accept.*|content-.*|cache-control|connection|host|origin|referer|user-agent|x-forwarded-.*|` +
 		`.*(orgid|org-id|tenant|tenant-id|accountid|projectid|dataset|cluster|version))$`)
+
+	// credentialFile matches the names of arguments that hold the path of a credential.
+	credentialFile = regexp.MustCompile(`(?:password|password_map|credentials|token|secret|secret_key)_file(?:_path)?$`)
 
 	// assignment matches a credential in a connection string, in YAML or in JSON.
 	assignment = regexp.MustCompile(`(?i)(?:passw\w*|pwd|secret|token|credentials|community|authorization|[-_]key|apikey)["']?[ \t]*[=:][ \t]*` +
@@ -38,8 +42,17 @@ var (
 	portPath = regexp.MustCompile(`^\d{1,5}/`) // such a password is the port and path of a URL
 )
 
-// IsSecretHeader reports whether a header may carry credentials. Unknown headers may.
-func IsSecretHeader(name string) bool { return !harmlessHeader.MatchString(name) }
+// HasCredentials reports whether headers may carry credentials. Unknown headers may.
+func HasCredentials(headers map[string]string) bool {
+	var f findings
+	for name, value := range headers {
+		if !harmlessHeader.MatchString(name) {
+			return true
+		}
+		f.addURL(value)
+	}
+	return len(f.secrets) > 0
+}
 
 // collect returns the sorted findings in arguments, which have alloy tags.
 func collect(id string, arguments any) (f findings) {
@@ -47,7 +60,7 @@ func collect(id string, arguments any) (f findings) {
 	f.visit(reflect.ValueOf(arguments), "")
 	slices.Sort(f.secrets)
 	slices.Sort(f.words)
-	return findings{slices.Compact(f.secrets), slices.Compact(f.words)}
+	return findings{secrets: slices.Compact(f.secrets), files: f.files, words: slices.Compact(f.words)}
 }
 
 func (f *findings) addWords(name string) {
@@ -67,6 +80,8 @@ func (f *findings) visit(v reflect.Value, name string) {
 	case reflect.String:
 		if v.Type() == reflect.TypeFor[alloytypes.Secret]() {
 			f.addSecret(v.String())
+		} else if credentialFile.MatchString(name) && v.Len() > 0 {
+			f.files = append(f.files, v.String())
 		} else {
 			f.addPlain(v.String())
 		}
@@ -110,9 +125,11 @@ func isOpaque(t reflect.Type) bool {
 func (f *findings) visitEntry(name, key string, value reflect.Value) {
 	isHeader := strings.Contains(name, "header")
 	switch {
-	case isHeader && IsSecretHeader(key), strings.Contains(name, "param") && status.SecretName(key):
+	case isHeader && !harmlessHeader.MatchString(key), strings.Contains(name, "param") && status.SecretName(key):
 		f.addAll(value)
-	case !isHeader:
+	case isHeader:
+		f.addURL(value.String()) // as in Referer
+	default:
 		f.visit(value, name)
 	}
 }

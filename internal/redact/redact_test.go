@@ -9,9 +9,13 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net/url"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/grafana/alloy/syntax/alloytypes"
 )
@@ -24,6 +28,7 @@ type arguments struct {
 	Others   map[string]alloytypes.OptionalSecret `alloy:"more_headers,attr"`
 	Params   map[string][]string                  `alloy:"params,attr"`
 	Blocks   []arguments                          `alloy:"block,block"`
+	File     string                               `alloy:"bearer_token_file,attr"`
 	untagged alloytypes.Secret
 }
 
@@ -52,6 +57,7 @@ func TestCredentialsAreFoundInsideValues(t *testing.T) {
 	f(arguments{Headers: map[string]string{"X-Auth": "hushone", "X-Scope-OrgID": "team-a"}}, "hushone team-a", "* team-a")
 	f(arguments{Others: map[string]alloytypes.OptionalSecret{"X-Team": {Value: "hushone"}, "Accept": {Value: "text/plain"}}}, "hushone text/plain", "* text/plain")
 	f(arguments{Params: map[string][]string{"api_key": {"hushone"}, "module": {"http_2xx"}}}, "hushone http_2xx", "* http_2xx")
+	f(arguments{Headers: map[string]string{"Referer": "http://monitor:hushone@host/"}}, "monitor hushone", "monitor *")
 	f(arguments{untagged: "hushone"}, "hushone", "hushone")
 
 	// The mask would reveal these, and spoil the text around them.
@@ -134,4 +140,29 @@ func TestOldSecretsStayForAWhile(t *testing.T) {
 	if s.Retain(func(string) bool { return false }); string(s.Mask([]byte("hush8"))) != "hush8" {
 		t.Error("the secret of a removed component is still known")
 	}
+}
+
+func TestCredentialFilesAreMaskedAfterRotation(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "token")
+	write := func(content string) {
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	synctest.Test(t, func(t *testing.T) {
+		s := NewSet()
+		go s.WatchFiles(t.Context())
+		f := func(want string) {
+			t.Helper()
+			if got := string(s.Mask([]byte("hushone hushtwo " + path))); got != want+" "+path {
+				t.Errorf("got %q; want %q", got, want)
+			}
+		}
+		write("hushone\n")
+		s.Add("a", arguments{File: path})
+		f(mask + " hushtwo")
+		write("hushtwo")
+		time.Sleep(fileInterval + time.Second)
+		f(mask + " " + mask)
+	})
 }

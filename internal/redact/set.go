@@ -37,8 +37,8 @@ type Set struct {
 }
 
 type owner struct {
+	findings            // of the latest arguments
 	versions [][]string // the latest is last
-	words    []string   // of its arguments that are no secrets
 }
 
 // NewSet returns an empty Set.
@@ -50,6 +50,7 @@ func (s *Set) Add(id string, arguments any) {
 		return
 	}
 	found := collect(id, arguments)
+	secrets := found.readFiles()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	o := s.owners[id]
@@ -57,12 +58,21 @@ func (s *Set) Add(id string, arguments any) {
 		o = &owner{}
 		s.owners[id] = o
 	}
-	isSame := func(v []string) bool { return slices.Equal(v, found.secrets) }
-	if slices.Equal(o.words, found.words) && len(o.versions) > 0 && isSame(o.versions[len(o.versions)-1]) {
-		return
+	if isNew := o.addVersion(secrets); isNew || !slices.Equal(o.words, found.words) {
+		s.matcher = nil
 	}
-	o.versions = append(slices.DeleteFunc(o.versions, isSame), found.secrets)
-	o.versions, o.words, s.matcher = o.versions[max(0, len(o.versions)-maxVersions):], found.words, nil
+	o.findings = found
+}
+
+// addVersion makes secrets the latest version, and reports whether they differ from the previous one.
+func (o *owner) addVersion(secrets []string) bool {
+	isSame := func(v []string) bool { return slices.Equal(v, secrets) }
+	if len(o.versions) > 0 && isSame(o.versions[len(o.versions)-1]) {
+		return false
+	}
+	o.versions = append(slices.DeleteFunc(o.versions, isSame), secrets)
+	o.versions = o.versions[max(0, len(o.versions)-maxVersions):]
+	return true
 }
 
 // Retain forgets the components for which keep returns false.
