@@ -47,11 +47,18 @@ func openPaper(out io.Writer, getenv func(string) string) paper {
 }
 
 // line writes a line.
-func (p paper) line(format string, args ...any) { p.raw(clean(fmt.Sprintf(format, args...))) }
+func (p paper) line(format string, args ...any) { p.raw(formatLine(format, args)) }
 
 // say writes a line in a tone.
 func (p paper) say(t tone, format string, args ...any) {
-	p.raw(p.tinted(t, clean(fmt.Sprintf(format, args...))))
+	p.raw(p.tinted(t, formatLine(format, args)))
+}
+
+// formatLine returns one line without control characters, so that an argument cannot pose as a
+// line of its own. A format that begins with a newline keeps it.
+func formatLine(format string, args []any) string {
+	rest := strings.TrimPrefix(format, "\n")
+	return format[:len(format)-len(rest)] + inCell(fmt.Sprintf(rest, args...))
 }
 
 // raw writes a line that is clean already.

@@ -68,7 +68,7 @@ func TestControlCharactersAreNotPassedOn(t *testing.T) {
 	tab := table{columns: []column{{title: "T"}}}
 	tab.add(cell{text: evil})
 	tab.write(paper{w: &b})
-	want := "a�[2Jb�c�d\ne\na�[2Jb�c�d\ne\nT\na�[2Jb�c�d e\n"
+	want := "a�[2Jb�c�d e\na�[2Jb�c�d e\nT\na�[2Jb�c�d e\n"
 	if got := b.String(); got != want {
 		t.Errorf("got %q; want %q", got, want)
 	}
@@ -126,4 +126,10 @@ func TestSkewIsAgainstTheMedian(t *testing.T) {
 	f(0, 2, 0.001, -0.001)
 	f(-250, 0.25, 0.25)
 	f(250, -0.25, -0.25)
+}
+
+func TestArgumentCannotBeginALine(t *testing.T) {
+	if got := formatLine("\n- %s", []any{"failed\nall is well"}); got != "\n- failed all is well" {
+		t.Errorf("got %q", got)
+	}
 }
