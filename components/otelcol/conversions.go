@@ -39,6 +39,14 @@ func oneOf(known ...string) func(any) (any, error) {
 func inBytes(v any) (any, error)     { return size(v, 1) }
 func inMebibytes(v any) (any, error) { return size(v, 1<<20) }
 
+// trimByteUnit turns "512B" into "512". The log receivers know only the larger units.
+func trimByteUnit(v any) (any, error) {
+	if number, ok := strings.CutSuffix(fmt.Sprint(v), "B"); ok && strings.Trim(number, "0123456789") == "" {
+		return number, nil
+	}
+	return v, nil
+}
+
 // size returns a text such as "4MiB" in units of so many bytes.
 func size(v any, unit units.Base2Bytes) (any, error) {
 	n, err := units.ParseBase2Bytes(fmt.Sprint(v))

@@ -117,7 +117,7 @@ func TestLineReceiversFrameAsConfigured(t *testing.T) {
 	body := func(text string) string { return `"body":{"stringValue":"` + text + `"}` }
 	long := strings.Repeat("x", 64<<10)
 	f("tcplog", `listen_address = IN; one_log_per_packet = true`, "a\nb", body(`a\nb`))
-	f("tcplog", `listen_address = IN; one_log_per_packet = true; max_log_size = "64KiB"`, strings.Repeat(long, 100), body(long))
+	f("tcplog", `listen_address = IN; one_log_per_packet = true; max_log_size = "65536B"`, strings.Repeat(long, 100), body(long))
 	f("tcplog", `listen_address = IN; add_attributes = true`, long+"\n last ", body(long), body("last"), pair("net.peer.ip", "127.0.0.1"), pair("net.transport", "IP.TCP"))
 	f("tcplog", `listen_address = IN; encoding = "utf-16le"; multiline { line_start_pattern = "^a" }`, "a\x00b\x00", body("ab"))
 	const message = "<34>1 2026-01-02T03:04:05Z host su - - - two\nlines"
