@@ -3,6 +3,7 @@ package selector
 import (
 	"strings"
 	"testing"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/prometheus/prometheus/model/labels"
@@ -54,9 +55,17 @@ func TestWrongSelectorsAreRefused(t *testing.T) {
 	f(`{job="x"} |=`, "double quotes")
 }
 
+// replaceUnicodeSpace replaces the white space that only divvy accepts between tokens.
+func replaceUnicodeSpace(r rune) rune {
+	if unicode.IsSpace(r) && !strings.ContainsRune("\t\n\r", r) {
+		return ' '
+	}
+	return r
+}
+
 // The braces mean what they mean to Prometheus.
 func FuzzLabelsAreThoseOfPromQL(f *testing.F) {
-	for _, text := range []string{`{a="b"}`, `{a="b",c=~"x|y" , d!="\n\u00e9"}`, "{a!~`x`}", `{a="\xff"}`, `{a=~"("}`} {
+	for _, text := range []string{`{a="b"}`, `{a="b",c=~"x|y" , d!="\n\u00e9"}`, "{a!~`x`}", `{a="\xff"}`, `{a=~"("}`, "{a\f=\"b\"}"} {
 		f.Add(text)
 	}
 	p := parser.NewParser(parser.Options{})
@@ -66,6 +75,12 @@ func FuzzLabelsAreThoseOfPromQL(f *testing.F) {
 			return
 		}
 		want, err := p.ParseMetricSelector(text)
+		if plain := strings.Map(replaceUnicodeSpace, text); err != nil && plain != text {
+			if s, err = Parse(plain); err != nil {
+				t.Fatalf("%q is accepted, but not %q: %v", text, plain, err)
+			}
+			want, err = p.ParseMetricSelector(plain)
+		}
 		if err != nil {
 			if strings.Contains(err.Error(), "at least one non-empty matcher") || strings.ContainsAny(text, "#") {
 				return
