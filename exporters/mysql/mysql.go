@@ -45,7 +45,7 @@ var scrapers = func() map[string]collector.Scraper {
 		collector.ScrapeSchemaStat{}, collector.ScrapeSlaveHosts{}, collector.ScrapeSlaveStatus{}, collector.ScrapeSysUserSummary{},
 		collector.ScrapeTableSchema{}, collector.ScrapeTableStat{}, collector.ScrapeUser{}, collector.ScrapeUserStat{},
 	} {
-		out[s.Name()] = s
+		out[s.Name()] = guardScraper(s, s.Scrape)
 	}
 	return out
 }()

@@ -91,9 +91,11 @@ func New(s Settings, log *slog.Logger) (*Exporter, error) {
 		if build == nil {
 			return nil, fmt.Errorf("there is no collector %q: use some of %s", name, strings.Join(Names(), ", "))
 		}
-		if e.newer.Collectors[name], err = build(log.With("collector", name), without); err != nil {
+		c, err := build(log.With("collector", name), without)
+		if err != nil {
 			return nil, fmt.Errorf("collector %s: %w", name, err)
 		}
+		e.newer.Collectors[name] = guardCollector(c.Update)
 	}
 	return e, nil
 }

@@ -1,0 +1,61 @@
+package mysql
+
+import (
+	"context"
+	"database/sql/driver"
+	"log/slog"
+	"net"
+
+	"github.com/go-sql-driver/mysql"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/mysqld_exporter/collector"
+
+	"github.com/divvy-collector/divvy/internal/connguard"
+	"github.com/divvy-collector/divvy/internal/sqlguard"
+	"github.com/divvy-collector/divvy/internal/supervise"
+)
+
+func init() { sqlguard.Replace("mysql", connect) }
+
+// connect opens a connection that validates the counts in each packet.
+func connect(ctx context.Context, source string) (result driver.Conn, err error) {
+	config, err := mysql.ParseDSN(source)
+	if err != nil {
+		return nil, err
+	}
+	var socket net.Conn
+	config.DialFunc = func(ctx context.Context, network, address string) (_ net.Conn, err error) {
+		if socket, err = new(net.Dialer).DialContext(ctx, network, address); err != nil {
+			return nil, err
+		}
+		return connguard.NewMySQL(socket), nil
+	}
+	defer func() {
+		if result == nil && socket != nil {
+			_ = socket.Close() // the driver leaves it open if it panics
+		}
+	}()
+	connector, err := mysql.NewConnector(config)
+	if err != nil {
+		return nil, err
+	}
+	return connector.Connect(ctx)
+}
+
+// A guardedScraper returns the panic of a collector as its error. mysqld_exporter runs each
+// collector in a goroutine of its own, and a name that is not UTF-8 makes it panic there.
+// I stands for a type that the exporter does not export.
+type guardedScraper[I any] struct {
+	collector.Scraper
+	scrape scrapeFunc[I]
+}
+
+type scrapeFunc[I any] = func(context.Context, I, chan<- prometheus.Metric, *slog.Logger) error
+
+func guardScraper[I any](s collector.Scraper, scrape scrapeFunc[I]) collector.Scraper {
+	return any(guardedScraper[I]{s, scrape}).(collector.Scraper)
+}
+
+func (s guardedScraper[I]) Scrape(ctx context.Context, instance I, ch chan<- prometheus.Metric, log *slog.Logger) error {
+	return supervise.Catch(func() error { return s.scrape(ctx, instance, ch, log) })
+}

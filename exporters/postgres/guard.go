@@ -1,0 +1,50 @@
+package postgres
+
+import (
+	"context"
+	"database/sql/driver"
+	"net"
+	"time"
+
+	"github.com/lib/pq"
+	"github.com/prometheus-community/postgres_exporter/collector"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/divvy-collector/divvy/internal/connguard"
+	"github.com/divvy-collector/divvy/internal/sqlguard"
+	"github.com/divvy-collector/divvy/internal/supervise"
+)
+
+func init() {
+	sqlguard.Replace("postgres", func(_ context.Context, source string) (driver.Conn, error) {
+		return pq.DialOpen(guardedDialer{}, source)
+	})
+}
+
+// A guardedDialer opens connections that validate the length of each message.
+type guardedDialer struct{}
+
+func (d guardedDialer) Dial(network, address string) (net.Conn, error) {
+	return d.DialTimeout(network, address, 0)
+}
+
+func (guardedDialer) DialTimeout(network, address string, timeout time.Duration) (net.Conn, error) {
+	c, err := net.DialTimeout(network, address, timeout)
+	if err != nil {
+		return nil, err
+	}
+	return connguard.NewPostgres(c), nil
+}
+
+// A guardedCollector returns the panic of a collector as its error. postgres_exporter runs each
+// collector in a goroutine of its own, and a name that is not UTF-8 makes it panic there.
+// I stands for a type that the exporter does not export.
+type guardedCollector[I any] func(context.Context, I, chan<- prometheus.Metric) error
+
+func guardCollector[I any](update func(context.Context, I, chan<- prometheus.Metric) error) collector.Collector {
+	return any(guardedCollector[I](update)).(collector.Collector)
+}
+
+func (update guardedCollector[I]) Update(ctx context.Context, instance I, ch chan<- prometheus.Metric) error {
+	return supervise.Catch(func() error { return update(ctx, instance, ch) })
+}
