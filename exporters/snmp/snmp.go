@@ -114,8 +114,12 @@ func (e *Exporter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	defer global.Use(plain)()
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(collector.New(r.Context(), q.Get("target"), name, q.Get("snmp_context"), auth, modules,
-		e.Log.With("auth", name, "target", q.Get("target")), unused(), e.AtOnce, false))
+	c := deviceCollector{
+		ctx: r.Context(), target: q.Get("target"), snmpContext: q.Get("snmp_context"), auth: auth, modules: modules,
+		workers: e.AtOnce, log: e.Log.With("auth", name, "target", q.Get("target")),
+	}
+	c.Collector = collector.New(c.ctx, c.target, name, c.snmpContext, auth, modules, c.log, unused(), c.workers, false)
+	registry.MustRegister(c)
 	promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(w, r) // an error is the whole answer
 }
 
