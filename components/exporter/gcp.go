@@ -5,6 +5,7 @@ import (
 	"crypto/md5"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"time"
 
@@ -81,7 +82,7 @@ func openGCP(env component.Env, a gcpArguments) (*source, error) {
 			return
 		}
 		client.Timeout = a.Timeout
-		list, err := a.collectors(ctx, env, option.WithHTTPClient(client))
+		list, err := a.collectors(ctx, env, client)
 		if err != nil {
 			env.Log.Error("cannot ask Google Cloud", "err", err)
 			return
@@ -94,8 +95,10 @@ func openGCP(env component.Env, a gcpArguments) (*source, error) {
 
 // collectors returns one for each project. Labels that some series of a metric lack are
 // empty, and changes are added up to counters.
-func (a *gcpArguments) collectors(ctx context.Context, env component.Env, how ...option.ClientOption) ([]prometheus.Collector, error) {
-	service, err := monitoring.NewService(ctx, how...)
+func (a *gcpArguments) collectors(ctx context.Context, env component.Env, client *http.Client, how ...option.ClientOption) ([]prometheus.Collector, error) {
+	guarded := *client
+	guarded.Transport = gcpTransport{client.Transport}
+	service, err := monitoring.NewService(ctx, append(how, option.WithHTTPClient(&guarded))...)
 	if err != nil {
 		return nil, err
 	}

@@ -27,7 +27,7 @@ func TestGCPTellsAboutProject(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := arguments.(gcpArguments)
-	list, err := a.collectors(t.Context(), testEnv(t), option.WithEndpoint(s.URL), option.WithHTTPClient(s.Client()))
+	list, err := a.collectors(t.Context(), testEnv(t), s.Client(), option.WithEndpoint(s.URL))
 	if err != nil {
 		t.Fatal(err)
 	}
