@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"net"
 	"regexp"
 	"strings"
 	"time"
@@ -138,6 +140,24 @@ func openKafka(env component.Env, a kafkaArguments) (*source, error) {
 	}}, nil
 }
 
+// openExporter connects to a broker, and returns an exporter that validates the responses.
+func (a *kafkaArguments) openExporter(log *slog.Logger, dial dialFunc) (e *exporter.Exporter, err error) {
+	options := a.options()
+	if a.UseSASL && !a.UseTLS {
+		if options.Uri, err = filterKafkaBrokers(a.Brokers, dial); err != nil {
+			return nil, err
+		}
+	}
+	if e, err = exporter.New(kitLogger(log), options, a.Topics, a.ExcludeTopics, a.Groups, a.ExcludeGroups); err != nil {
+		return nil, err
+	}
+	if err := guardKafka(e, a.Brokers, dial); err != nil {
+		e.Close()
+		return nil, err
+	}
+	return e, nil
+}
+
 // connect returns an exporter when a broker has answered; nil if ctx is done before.
 func (a *kafkaArguments) connect(ctx context.Context, env component.Env) *exporter.Exporter {
 	type attempt struct {
@@ -147,7 +167,7 @@ func (a *kafkaArguments) connect(ctx context.Context, env component.Env) *export
 	for last := ""; ; {
 		done := make(chan attempt)
 		supervise.NewGroup(ctx).Go(func() { // it cannot be told to end, but does after its own time limits
-			e, err := exporter.New(kitLogger(env.Log), a.options(), a.Topics, a.ExcludeTopics, a.Groups, a.ExcludeGroups)
+			e, err := a.openExporter(env.Log, (&net.Dialer{Timeout: kafkaDialTimeout}).Dial)
 			select {
 			case done <- attempt{e, err}:
 			case <-ctx.Done():
