@@ -61,6 +61,21 @@ func FuzzServerResponse(f *testing.F) {
 		startFuzzedExporter(f, Squid(), `address = HOST`, "squid_client_http_requests_total",
 			"/counters", "sample_time = 1.5 (Sat)\nclient_http.requests = 3\n", "/service_times", "Service Time Percentiles:\n\tHTTP Requests (All):  5%   0.1  0.2\n",
 			"/info", "Squid Object Cache: Version 6.1\n\tHits as % of all requests:\t5min: 0.0%, 60min: 0.0%\n\tUP Time:\t1.5 seconds\n\t 52 StoreEntries\n"),
+		startFuzzedExporter(f, newFuzzedGitHub(f), `api_url = URL; repositories = ["me/it"]; users = ["me"]`, "github_repo_stars{",
+			"/releases", `[{"name":"v1","tag_name":"v1","assets":[{"name":"a","size":1,"download_count":2,"created_at":"2026"}]}]`,
+			"/pulls", `[{"url":"u","user":{"login":"me"}}]`, "/users/", `[{"name":"other","owner":{"login":"me"},"fork":true}]`,
+			"/repos/", `{"name":"it","owner":{"login":"me"},"license":{"key":"mit"},"language":"Go","stargazers_count":7}`),
+		startFuzzedExporter(f, newFuzzedGCP(), `url = URL`, "stackdriver_r_a_up{",
+			"/metricDescriptors", `{"metricDescriptors":[{"name":"n","type":"a/up","unit":"s","metadata":{"ingestDelay":"1s"}}]}`,
+			"/timeSeries", `{"timeSeries":[`+encodeGCPSeries("a/up", "GAUGE", "DOUBLE", `"doubleValue":7`)+","+
+				encodeGCPSeries("a/on", "GAUGE", "BOOL", `"boolValue":true`)+","+encodeGCPSeries("a/n", "DELTA", "INT64", `"int64Value":"1"`)+","+
+				encodeGCPSeries("a/d", "DELTA", "DISTRIBUTION", `"distributionValue":{"count":"1","bucketCounts":["1"],`+
+					`"bucketOptions":{"exponentialBuckets":{"numFiniteBuckets":2,"growthFactor":2,"scale":1}}}`)+"]}"),
+		startFuzzedExporter(f, newFuzzedAzure(), `url = URL`, "azure_egress_total_bytes{",
+			"/Microsoft.ResourceGraph/", `{"data":[{"id":"/subscriptions/s/resourceGroups/g/providers/p/t/a","tags":{"owner":"me"}}]}`,
+			"/metrics", `{"value":[{"name":{"value":"Egress"},"unit":"Bytes","timeseries":[{"metadatavalues":[{"name":{"value":"api"},"value":"get"}],`+
+				`"data":[{"timeStamp":"2026-01-02T03:04:05Z","total":7}]}]}]}`,
+			"/subscriptions/", `{"displayName":"Shop"}`),
 	}
 	for i, e := range exporters {
 		for j, route := range e.server.Routes {

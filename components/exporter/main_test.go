@@ -6,7 +6,9 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -20,7 +22,12 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	goleak.VerifyTestMain(m,
+	var whileFuzzing []goleak.Option
+	if slices.Contains(os.Args, "-test.fuzzworker") {
+		// The MySQL driver leaves this goroutine behind if it panics during the login.
+		whileFuzzing = append(whileFuzzing, goleak.IgnoreAnyFunction("github.com/go-sql-driver/mysql.(*mysqlConn).startWatcher.func1"))
+	}
+	goleak.VerifyTestMain(m, append(whileFuzzing,
 		goleak.IgnoreAnyFunction("github.com/rcrowley/go-metrics.(*meterArbiter).tick"),
 		// Exporters of others leave connections open until they are idle for too long.
 		goleak.IgnoreAnyFunction("net/http.(*persistConn).readLoop"),
@@ -30,7 +37,7 @@ func TestMain(m *testing.M) {
 		goleak.IgnoreAnyFunction("github.com/google/cadvisor/manager.(*manager).watchForNewOoms.func1"),
 		goleak.IgnoreAnyFunction("github.com/euank/go-kmsg-parser/kmsgparser.(*parser).Parse.func1"),
 		goleak.IgnoreAnyFunction("k8s.io/utils/inotify.(*Watcher).readEvents"),
-	)
+	)...)
 }
 
 // patience bounds how long something may take; a test that passes never waits it.

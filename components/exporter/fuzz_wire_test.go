@@ -1,0 +1,221 @@
+package exporter
+
+import (
+	"bytes"
+	"context"
+	"database/sql"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	mssql "github.com/microsoft/go-mssqldb"
+
+	"github.com/divvy-collector/divvy/exporters/queries"
+	"github.com/divvy-collector/divvy/internal/fuzztest"
+	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/pipeline/component"
+)
+
+// A scriptedExporter is an exporter and its scripted server.
+type scriptedExporter struct {
+	server *fuzztest.ScriptedServer
+	want   string // the start of a line in a scrape with valid responses
+
+	// scrape calls replace when the exporter is ready for a fuzzed response, and returns a page.
+	scrape func(replace func()) string
+
+	// hasKnownDefect selects the responses that may hit a defect of the library that divvy cannot
+	// prevent. docs/limits.md lists these defects. Nil selects none.
+	hasKnownDefect func(response []byte) bool
+}
+
+var discardLog = slog.New(slog.DiscardHandler)
+
+// startScriptedExporter runs a component. ADDRESS stands for the server in arguments and query.
+func startScriptedExporter(t testing.TB, server *fuzztest.ScriptedServer, kind component.Kind, arguments, query, want string) scriptedExporter {
+	expand := strings.NewReplacer("ADDRESS", server.Address, "; ", "\n").Replace
+	p := startWithLog(t, kind, expand(arguments), discardLog)
+	return scriptedExporter{server: server, want: want, scrape: func(replace func()) (page string) {
+		replace()
+		// divvy recovers from a panic in the goroutine of a request, and only that scrape fails.
+		if err := supervise.Catch(func() error { page = p.get(expand(query)).Body.String(); return nil }); err != nil {
+			return err.Error()
+		}
+		return page
+	}}
+}
+
+func startScriptedProbe(t testing.TB, server *fuzztest.ScriptedServer, module string) scriptedExporter {
+	return startScriptedExporter(t, server, Blackbox(), fmt.Sprintf("config = %q", "{modules: {m: "+module+"}}"), "?module=m&target=ADDRESS", "probe_success 1")
+}
+
+// A fixedDialer connects to one address, because a response can name any other server.
+type fixedDialer string
+
+func (d fixedDialer) Dial(_, _ string) (net.Conn, error) { return net.Dial("tcp", string(d)) }
+
+func (d fixedDialer) DialContext(_ context.Context, network, address string) (net.Conn, error) {
+	return d.Dial(network, address)
+}
+
+// HostName keeps the driver for SQL Server from resolving names.
+func (d fixedDialer) HostName() string { return string(d) }
+
+func readPage(h http.Handler) string {
+	w := httptest.NewRecorder()
+	h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+	return w.Body.String()
+}
+
+// startScriptedMSSQL logs in for each scrape.
+func startScriptedMSSQL(t testing.TB) scriptedExporter {
+	server := fuzztest.StartStreamServer(t, newMSSQLScript())
+	connector, err := mssql.NewConnector("sqlserver://me:hush@" + server.Address + "?encrypt=disable")
+	if err != nil {
+		t.Fatal(err)
+	}
+	connector.Dialer = fixedDialer(server.Address)
+	set, err := queries.Parse(`{collector_name: c, metrics: [{metric_name: m, type: gauge, help: h, key_labels: [k, d, t], values: [v], query: SELECT * FROM t}]}`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	scrape := func(replace func()) string {
+		db := sql.OpenDB(connector)
+		defer db.Close()
+		replace()
+		return readPage(metrics("", &queries.Collector{DB: db, Set: set, Timeout: time.Minute, Log: discardLog}))
+	}
+	// The driver allocates by the lengths in the token FEDAUTHINFO, in the types image, text,
+	// sql_variant, ntext, UDT and XML, and in types with the size MAX (0xffff).
+	return scriptedExporter{server, `m{d="0.07",k="a"`, scrape, func(response []byte) bool {
+		for _, b := range []byte{0xee, 0x22, 0x23, 0x62, 0x63, 0xf0, 0xf1} {
+			if bytes.IndexByte(response, b) >= 0 {
+				return true
+			}
+		}
+		return bytes.Count(response, []byte{0xff}) > 1
+	}}
+}
+
+// startScriptedKafka connects for each scrape. The response to the constructor stays valid,
+// because the exporter cannot be confined to the server before the constructor returns.
+func startScriptedKafka(t testing.TB) scriptedExporter {
+	server := fuzztest.StartStreamServer(t, newKafkaScript())
+	var a kafkaArguments
+	a.SetToDefault()
+	a.Brokers, a.OffsetShowAll = []string{server.Address}, false
+	return scriptedExporter{server: server, want: `kafka_consumergroup_current_offset{consumergroup="shop"`, scrape: func(replace func()) string {
+		e, err := a.openExporter(discardLog, fixedDialer(server.Address).Dial)
+		if err != nil {
+			return err.Error()
+		}
+		defer e.Close()
+		replace()
+		h := metrics("", e)
+		return readPage(h) + readPage(h) // the second scrape estimates the lag
+	}}
+}
+
+// The first argument of an input selects the exporter, so a new one belongs at the end of a list.
+func startStreamExporters(t testing.TB) []scriptedExporter {
+	serve := func(s fuzztest.Script) *fuzztest.ScriptedServer { return fuzztest.StartStreamServer(t, s) }
+	redis := startScriptedExporter(t, serve(newRedisScript()), Redis(),
+		`redis_addr = "ADDRESS"; export_client_list = true; count_keys = ["k*"]`, "", `redis_db_keys{db="db0"} 1`)
+	redis.hasKnownDefect = regexp.MustCompile(`[$*]\d{6}`).Match // redigo allocates by a length
+	memcached := startScriptedExporter(t, serve(newMemcachedScript()), Memcached(), `address = "ADDRESS"; timeout = "1m"`, "", "memcached_up 1")
+	memcached.hasKnownDefect = regexp.MustCompile("CLIENT_ERROR \n").Match // gomemcache panics
+	const ip4 = "preferred_ip_protocol: ip4"
+	return []scriptedExporter{
+		redis,
+		memcached,
+		startScriptedExporter(t, serve(newPostgresScript()), Postgres(),
+			`data_source_names = ["postgresql://me@ADDRESS/shop?sslmode=disable"]; enabled_collectors = ["database", "locks", "postmaster"]`,
+			"", `pg_database_size_bytes{datname="shop"} 7`),
+		startScriptedExporter(t, serve(newMySQLScript()), MySQL(),
+			`data_source_name = "me:hush@tcp(ADDRESS)/"; set_collectors = ["global_status", "global_variables", "slave_status", "perf_schema.file_instances"]`,
+			"", `mysql_perf_schema_file_instances_bytes{`),
+		startScriptedMSSQL(t),
+		startScriptedKafka(t),
+		startScriptedProbe(t, serve(newScript(nil, "GET ", "HTTP/1.1 200 OK\r\nLast-Modified: Fri, 02 Jan 2026 03:04:05 GMT\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n")),
+			`{prober: http, http: {follow_redirects: false, fail_if_body_not_matches_regexp: [ok], `+ip4+`}}`),
+		startScriptedProbe(t, serve(addGreeting(newScript(nil, "", "220 mail ESMTP\r\n", "EHLO", "250 ok\r\n"))),
+			`{prober: tcp, tcp: {query_response: [{expect: '^220 (\S+)', send: 'EHLO ${1}', labels: [{name: host, value: '${1}'}]}, {expect: ^250}], `+ip4+`}}`),
+		startScriptedProbe(t, serve(newGRPCScript()), `{prober: grpc, grpc: {`+ip4+`}}`),
+	}
+}
+
+func startDatagramExporters(t testing.TB) []scriptedExporter {
+	serve := func(s fuzztest.Script) *fuzztest.ScriptedServer { return fuzztest.StartDatagramServer(t, s) }
+	return []scriptedExporter{
+		startScriptedExporter(t, serve(newDNSScript("servers", `servers.bind. 0 CH TXT "10.0.0.1#53 7 1"`, "cachesize", `cachesize.bind. 0 CH TXT "150"`, "", "a. 0 IN A 10.0.0.1")),
+			Dnsmasq(), fmt.Sprintf(`address = "ADDRESS"; leases_file = %q`, t.TempDir()+"/none"), "", "dnsmasq_servers_queries{"),
+		startScriptedExporter(t, serve(newSNMPScript()), SNMP(), fmt.Sprintf("config = %q", snmpModule), "?module=m&target=ADDRESS", `by_name{alias="eth",i="1",name="ab"} 7`),
+		startScriptedProbe(t, serve(newDNSScript("", "a. 0 IN SOA ns.a. me.a. 1 2 3 4 5")),
+			`{prober: dns, dns: {query_name: a, query_type: SOA, validate_answer_rrs: {fail_if_not_matches_regexp: [SOA]}, preferred_ip_protocol: ip4}}`),
+	}
+}
+
+// checkValidScrape fails the test unless a scrape with valid responses succeeds.
+func (e scriptedExporter) checkValidScrape(t testing.TB) {
+	t.Helper()
+	if page := e.scrape(func() {}); !strings.Contains("\n"+page, "\n"+e.want) {
+		t.Errorf("a scrape with valid responses has no line %s:\n%s", e.want, page)
+	}
+}
+
+// scrapeWith returns the page of a scrape with one replaced response, and whether the exporter has
+// requested that response. The scrape may fail, but not allocate much or fail the next one.
+func (e scriptedExporter) scrapeWith(t testing.TB, r fuzztest.Replacement) (page string, requested bool) {
+	t.Helper()
+	restore := func() {}
+	fuzztest.CheckAllocation(t, len(r.Response), func() { page = e.scrape(func() { restore = e.server.Replace(r) }) })
+	requested = !e.server.IsPending()
+	restore()
+	e.checkValidScrape(t)
+	return page, requested
+}
+
+// foreignResponses are from other kinds of server: HTTP, SSH and TLS.
+var foreignResponses = []string{"HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n", "SSH-2.0-OpenSSH_9.2p1\r\n", "\x15\x03\x03\x00\x02\x02\x46"}
+
+func fuzzScriptedExporters(f *testing.F, exporters []scriptedExporter) {
+	for i, e := range exporters {
+		e.checkValidScrape(f)
+		for j, exchange := range e.server.Exchanges {
+			f.Add(uint8(i), uint8(j), false, []byte(exchange.Response))
+		}
+		for _, response := range foreignResponses {
+			f.Add(uint8(i), uint8(0), true, []byte(response))
+		}
+	}
+	f.Fuzz(func(t *testing.T, exporter, exchange uint8, unframed bool, response []byte) {
+		if e := fuzztest.Pick(exporters, exporter); e.hasKnownDefect == nil || !e.hasKnownDefect(response) {
+			e.scrapeWith(t, fuzztest.Replacement{Exchange: exchange, Unframed: unframed, Response: response})
+		}
+	})
+}
+
+func FuzzStreamResponse(f *testing.F) { fuzzScriptedExporters(f, startStreamExporters(f)) }
+
+func FuzzDatagramResponse(f *testing.F) { fuzzScriptedExporters(f, startDatagramExporters(f)) }
+
+// An exchange that is never requested, or that counts as a known defect, would not be fuzzed.
+func TestExportersRequestEveryScriptedResponse(t *testing.T) {
+	for _, e := range append(startStreamExporters(t), startDatagramExporters(t)...) {
+		for i, exchange := range e.server.Exchanges {
+			response := []byte(exchange.Response)
+			if e.hasKnownDefect != nil && e.hasKnownDefect(response) {
+				t.Errorf("%s: response %d counts as a known defect", e.want, i)
+			}
+			if _, requested := e.scrapeWith(t, fuzztest.Replacement{Exchange: uint8(i), Response: response}); !requested {
+				t.Errorf("%s: response %d is not requested", e.want, i)
+			}
+		}
+	}
+}
