@@ -80,7 +80,7 @@ func newPostgresScript() fuzztest.Script {
 		}
 		return message("D", body)
 	}
-	return newScript(nil,
+	s := newScript(nil,
 		"user\x00", message("R", be32(0))+message("S", "server_version\x0015.4\x00")+message("K", be64(1))+ready,
 		"version()", columns(text)+row("PostgreSQL 15.4")+done,
 		"FROM pg_settings", columns(text, text, text, text, text)+row("work_mem", "4", "kB", "Memory.", "integer")+done,
@@ -89,8 +89,10 @@ func newPostgresScript() fuzztest.Script {
 		"datconnlimit", columns(text, bigint)+row("shop", "-1")+done,
 		"pg_database_size", message("1", "")+message("t", be16(1)+be32(text))+columns(bigint)+ready,
 		"E"+be32(9), message("2", "")+row(be64(7))+done, // Bind and Execute
-		"Q"+be32(6)+";", message("I", "")+ready, // a ping
 		"SELECT", message("E", "SERROR\x00C42P01\x00Mno such table\x00P1\x00\x00")+ready)
+	// The exporter sleeps for a second after a failed ping, which would stall the fuzzing.
+	s.Fixed = newScript(nil, "Q"+be32(6)+";", message("I", "")+ready).Exchanges
+	return s
 }
 
 // encodeMySQLPackets numbers packets from the sequence number first on.

@@ -16,6 +16,7 @@ type Exchange struct{ Pattern, Response string }
 type Script struct {
 	Greets    bool       // the first exchange is not requested, but starts each connection
 	Exchanges []Exchange // the first match counts; a request without a match gets no response
+	Fixed     []Exchange // precede Exchanges, and are never replaced
 
 	// Frame adds the length or the ID of the request to a response. Nil adds nothing.
 	Frame func(request, response []byte) []byte
@@ -56,21 +57,27 @@ func (s *ScriptedServer) IsPending() bool {
 	return s.replacement != nil
 }
 
-// findExchange returns the index of the exchange for a request, or -1.
-func (s *ScriptedServer) findExchange(request []byte) int {
-	for i, e := range s.Exchanges {
-		if (i > 0 || !s.Greets) && strings.Contains(string(request), e.Pattern) {
-			return i
+// findExchange returns the exchange for a request, or nil.
+func (s *ScriptedServer) findExchange(request []byte) *Exchange {
+	requested := s.Exchanges
+	if s.Greets {
+		requested = requested[1:]
+	}
+	for _, list := range [][]Exchange{s.Fixed, requested} {
+		for i := range list {
+			if strings.Contains(string(request), list[i].Pattern) {
+				return &list[i]
+			}
 		}
 	}
-	return -1
+	return nil
 }
 
 // buildResponse returns the pending replacement for an exchange, or else its valid response.
-func (s *ScriptedServer) buildResponse(exchange int, request []byte) (response []byte, replaced bool) {
-	r := &Replacement{Response: []byte(s.Exchanges[exchange].Response)}
+func (s *ScriptedServer) buildResponse(exchange *Exchange, request []byte) (response []byte, replaced bool) {
+	r := &Replacement{Response: []byte(exchange.Response)}
 	s.mu.Lock()
-	if replaced = s.replacement != nil && int(s.replacement.Exchange)%len(s.Exchanges) == exchange; replaced {
+	if replaced = s.replacement != nil && &s.Exchanges[int(s.replacement.Exchange)%len(s.Exchanges)] == exchange; replaced {
 		r, s.replacement = s.replacement, nil
 	}
 	s.mu.Unlock()
@@ -117,13 +124,13 @@ func (s *ScriptedServer) serveStream(c *net.TCPConn) {
 	_ = c.SetLinger(0) // closed connections would use up the ports
 	buffer := make([]byte, 16<<10)
 	for greet := s.Greets; ; greet = false {
-		exchange, n := 0, 0
+		exchange, n := &s.Exchanges[0], 0
 		if !greet {
 			var err error
 			if n, err = c.Read(buffer); err != nil {
 				return
 			}
-			if exchange = s.findExchange(buffer[:n]); exchange < 0 {
+			if exchange = s.findExchange(buffer[:n]); exchange == nil {
 				continue
 			}
 		}
@@ -150,7 +157,7 @@ func StartDatagramServer(t testing.TB, script Script) *ScriptedServer {
 		buffer := make([]byte, 64<<10)
 		for n, client, err := c.ReadFrom(buffer); err == nil; n, client, err = c.ReadFrom(buffer) {
 			exchange := s.findExchange(buffer[:n])
-			for more := exchange >= 0; more; {
+			for more := exchange != nil; more; {
 				var response []byte
 				response, more = s.buildResponse(exchange, buffer[:n])
 				_, _ = c.WriteTo(response, client)
