@@ -90,8 +90,10 @@ func newPostgresScript() fuzztest.Script {
 		"pg_database_size", message("1", "")+message("t", be16(1)+be32(text))+columns(bigint)+ready,
 		"E"+be32(9), message("2", "")+row(be64(7))+done, // Bind and Execute
 		"SELECT", message("E", "SERROR\x00C42P01\x00Mno such table\x00P1\x00\x00")+ready)
-	// The exporter sleeps for a second after a failed ping, which would stall the fuzzing.
-	s.Fixed = newScript(nil, "Q"+be32(6)+";", message("I", "")+ready).Exchanges
+	s.Fixed = newScript(nil,
+		"SHOW server_version", columns(text)+row("15.4")+done, // follows an invalid version
+		"Q"+be32(6)+";", message("I", "")+ready, // the exporter sleeps for a second after a failed ping
+	).Exchanges
 	return s
 }
 
