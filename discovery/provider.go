@@ -34,6 +34,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/cloudguard"
 	"github.com/divvy-collector/divvy/internal/consulguard"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/internal/zookeeper"
@@ -120,6 +121,7 @@ func (p *Provider) discoverer(source sd.Config) (sd.Discoverer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("set up discovery %s: %w", source.Name(), err)
 	}
+	cloudguard.Install(d)
 	consulguard.Install(d)
 	if ignoresCancellation(source.Name()) {
 		d = detached{d}

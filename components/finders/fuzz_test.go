@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
 	"github.com/divvy-collector/divvy/discovery"
+	"github.com/divvy-collector/divvy/internal/cloudguard"
 	"github.com/divvy-collector/divvy/internal/consulguard"
 	"github.com/divvy-collector/divvy/internal/fuzztest"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -25,8 +26,13 @@ import (
 // A fuzzedRegistry is a discoverer and its server.
 type fuzzedRegistry struct {
 	server     *fuzztest.Server
+	config     sd.Config
 	discoverer sd.Discoverer
 	failures   failureLog
+	groups     []*targetgroup.Group // of the last successful refresh
+
+	caches     bool // the discoverer does not repeat some requests
+	hasNoProxy bool // the client connects directly to the URLs in responses
 }
 
 // A failureLog is the output of a logger. Discoverers report a failed refresh only there.
@@ -41,8 +47,12 @@ func (l failureLog) Write(line []byte) (int, error) {
 }
 
 // startRegistry returns a registry for arguments in which URL and HOST stand for the server.
-func startRegistry[A Arguments](f *testing.F, arguments string, routes ...fuzztest.Route) *fuzzedRegistry {
+func startRegistry[A Arguments](f testing.TB, arguments string, routes ...fuzztest.Route) *fuzzedRegistry {
 	server := fuzztest.StartServer(f, routes...)
+	return newRegistry(f, server, parseConfig[A](f, server, arguments))
+}
+
+func parseConfig[A Arguments](f testing.TB, server *fuzztest.Server, arguments string) sd.Config {
 	text := strings.NewReplacer("URL", server.URL, "HOST", strings.TrimPrefix(server.URL, "http://"), "; ", "\n").Replace(arguments)
 	file, err := parser.ParseFile("test", []byte(text))
 	if err != nil {
@@ -52,24 +62,30 @@ func startRegistry[A Arguments](f *testing.F, arguments string, routes ...fuzzte
 	if err := vm.New(file).Evaluate(vm.NewScope(nil), &a); err != nil {
 		f.Fatal(err)
 	}
-	return newRegistry(f, server, Source(a))
+	return Source(a)
 }
 
-func newRegistry(f *testing.F, server *fuzztest.Server, config sd.Config) *fuzzedRegistry {
-	r, registry := &fuzzedRegistry{server: server, failures: make(failureLog, 1)}, prometheus.NewRegistry()
-	var err error
-	r.discoverer, err = config.NewDiscoverer(sd.DiscovererOptions{
-		Logger:  slog.New(slog.NewTextHandler(r.failures, &slog.HandlerOptions{Level: slog.LevelError})),
-		Metrics: config.NewDiscovererMetrics(registry, sd.NewRefreshMetrics(registry)),
-	})
-	if err != nil {
-		f.Fatal(err)
-	}
-	consulguard.Install(r.discoverer) // as discovery.Provider does
+func newRegistry(f testing.TB, server *fuzztest.Server, config sd.Config) *fuzzedRegistry {
+	r := &fuzzedRegistry{server: server, config: config, failures: make(failureLog, 1)}
+	r.resetDiscoverer(f)
 	if targets, failure := r.refresh(f); targets == 0 {
 		f.Fatalf("%s finds no targets in the valid responses: %s", config.Name(), failure)
 	}
 	return r
+}
+
+func (r *fuzzedRegistry) resetDiscoverer(t testing.TB) {
+	registry := prometheus.NewRegistry()
+	var err error
+	r.discoverer, err = r.config.NewDiscoverer(sd.DiscovererOptions{
+		Logger:  slog.New(slog.NewTextHandler(r.failures, &slog.HandlerOptions{Level: slog.LevelError})),
+		Metrics: r.config.NewDiscovererMetrics(registry, sd.NewRefreshMetrics(registry)),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	cloudguard.Install(r.discoverer) // as discovery.Provider does
+	consulguard.Install(r.discoverer)
 }
 
 // refresh runs the discoverer until its first result or failure. A panic of Run is a failure,
@@ -88,8 +104,8 @@ func (r *fuzzedRegistry) refresh(t testing.TB) (targets int, failure string) {
 		r.discoverer.Run(ctx, updates)
 	}()
 	select {
-	case groups := <-updates:
-		for _, g := range groups {
+	case r.groups = <-updates:
+		for _, g := range r.groups {
 			if g != nil {
 				targets += len(g.Targets)
 			}

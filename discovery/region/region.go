@@ -18,6 +18,8 @@ import (
 	awsconfig "github.com/aws/aws-sdk-go-v2/config"
 	sd "github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
+
+	"github.com/divvy-collector/divvy/internal/cloudguard"
 )
 
 // Unknown is the region of a configuration that does not say it.
@@ -73,6 +75,7 @@ func (s *seeker) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
 		if err == nil {
 			var d sd.Discoverer
 			if d, err = with(s.config, region).NewDiscoverer(s.options); err == nil {
+				cloudguard.Install(d)
 				d.Run(ctx, up)
 				return
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/prometheus/discovery/kubernetes"
 
 	"github.com/divvy-collector/divvy/discovery/region"
+	"github.com/divvy-collector/divvy/internal/cloudguard"
 	"github.com/divvy-collector/divvy/internal/consulguard"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/kube/watch"
@@ -114,6 +115,7 @@ func (p *Pool) startAloneLocked(job string, c sd.Config) (*Source, error) {
 	if err != nil {
 		return nil, err
 	}
+	cloudguard.Install(d)
 	consulguard.Install(d)
 	return p.startLocked(&Source{key: key, run: d}), nil
 }

@@ -1,0 +1,58 @@
+package finders
+
+import (
+	"encoding/json"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/prometheus/common/model"
+)
+
+// listVariants returns copies of a valid response in each of which one value is null, or one
+// element of XML is missing.
+func listVariants(body string) (variants []string) {
+	for _, tag := range regexp.MustCompile(`<(\w+)>`).FindAllStringSubmatchIndex(body, -1) {
+		_, after, _ := strings.Cut(body[tag[1]:], "</"+body[tag[2]:tag[3]]+">")
+		variants = append(variants, body[:tag[0]]+after)
+	}
+	for _, separator := range regexp.MustCompile(`":|\[`).FindAllStringIndex(body, -1) {
+		var value json.RawMessage
+		if before, after := body[:separator[1]], body[separator[1]:]; json.NewDecoder(strings.NewReader(after)).Decode(&value) == nil {
+			variants = append(variants, before+"null"+strings.TrimPrefix(after, string(value)))
+		}
+	}
+	return variants
+}
+
+// These discoverers read responses in goroutines of their own, where a panic ends the test.
+func TestMissingFieldsOfAWSAndAzureDoNotEndTheProcess(t *testing.T) {
+	isolateCloudClients(t)
+	for _, r := range append(startAWSRegistries(t), startAzure(t, "")) {
+		for i, route := range r.server.Routes {
+			for _, body := range listVariants(route.Body) {
+				r.refreshWith(t, uint8(i), []byte(body))
+			}
+		}
+	}
+}
+
+func TestIncompleteResponsesOfAWSAndAzureHaveTargets(t *testing.T) {
+	isolateCloudClients(t)
+	f := func(r *fuzzedRegistry, route uint8, old, replacement string, label model.LabelName, want model.LabelValue) {
+		t.Helper()
+		_, failure := r.refreshWith(t, route, []byte(strings.ReplaceAll(r.server.Routes[route].Body, old, replacement)))
+		for _, target := range r.groups[0].Targets {
+			if failure == "" && target[label] == want {
+				return
+			}
+		}
+		t.Errorf("no target has %s=%q: %v %s", label, want, r.groups[0].Targets, failure)
+	}
+	f(startECS(t, ""), 0, "service:web", "batch", "__meta_ecs_task_group", "batch")
+	f(startECS(t, ""), 1, "clusters", "failures", "__meta_ecs_cluster", "shop")
+	f(startECS(t, `clusters = ["shop"]`), 1, `"b"`, `"c"`, "__meta_ecs_tag_cluster_a", "c")
+	f(startMSK(t, ""), 0, "openMonitoring", "other", "__meta_msk_cluster_jmx_exporter_enabled", "false")
+	f(startAzure(t, ""), 0, `"a":"b"`, `"a":null,"c":"null"`, "__meta_azure_machine_tag_c", "null")
+	f(startAzure(t, `refresh_interval = "300ms"`), 1, "10.0.0.1", "10.0.0.9", "__address__", "10.0.0.9:80")
+}
