@@ -169,11 +169,11 @@ func (s Source) clone(ctx context.Context, ref plumbing.ReferenceName, dir strin
 		ProxyOptions: transport.ProxyOptions{URL: s.ProxyURL},
 	}
 	if ref != "" {
-		_, err := git.PlainCloneContext(ctx, dir, false, o)
+		_, err := cloneChecked(ctx, dir, o)
 		return err
 	}
 	o.SingleBranch, o.Depth, o.Tags, o.NoCheckout = false, 0, git.AllTags, true // the commit may be anywhere
-	repo, err := git.PlainCloneContext(ctx, dir, false, o)
+	repo, err := cloneChecked(ctx, dir, o)
 	if err != nil {
 		return err
 	}
