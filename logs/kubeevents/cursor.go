@@ -25,10 +25,16 @@ func (c cursor) encode() []byte {
 // decodeCursor is the inverse of encode; what it cannot read is no cursor.
 func decodeCursor(text []byte) cursor {
 	var c cursor
-	if len(text) == 0 || json.Unmarshal(text, &c) != nil {
+	if len(text) == 0 || json.Unmarshal(text, &c) != nil || !isEncodable(c.Time) {
 		return cursor{}
 	}
 	return c
+}
+
+// isEncodable reports whether t has a form in RFC 3339. Decoders accept more years and zones.
+func isEncodable(t time.Time) bool {
+	_, err := t.MarshalText()
+	return err == nil
 }
 
 // later returns the one of two cursors that has more behind it.
@@ -51,7 +57,7 @@ func (c cursor) wants(e event) bool {
 // pass moves c behind an event.
 func (c *cursor) pass(e event) {
 	c.Version = max(c.Version, e.version)
-	if e.time.After(c.Time) {
+	if e.time.After(c.Time) && isEncodable(e.time) {
 		c.Time = e.time
 	}
 }
