@@ -2,6 +2,7 @@ package watch
 
 import (
 	"fmt"
+	"regexp"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -32,6 +33,9 @@ func parse(empty func() runtime.Object) cache.TransformFunc {
 		}}
 		unstructured.RemoveNestedField(u.Object, "status")
 		unstructured.RemoveNestedField(u.Object, "metadata", "managedFields")
+		if out.Err = checkQuantity(u); out.Err != nil {
+			return out, nil
+		}
 		read := empty()
 		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, read); err != nil {
 			out.Err = fmt.Errorf("read object: %w", err)
@@ -43,4 +47,17 @@ func parse(empty func() runtime.Object) cache.TransformFunc {
 		out.Object = read
 		return out, nil
 	}
+}
+
+// longExponent matches a quantity whose exponent has more than three significant digits.
+var longExponent = regexp.MustCompile(`[eE][-+]?0*[1-9][0-9]{3}`)
+
+// checkQuantity checks the only quantity in the custom resources. The API server accepts
+// 1e-999999999 there, and the parser of quantities computes that power of ten.
+func checkQuantity(u *unstructured.Unstructured) error {
+	const field = "nativeHistogramMinBucketFactor"
+	if text, _, _ := unstructured.NestedString(u.Object, "spec", field); longExponent.MatchString(text) {
+		return fmt.Errorf("read object: the exponent of %s %.40q is out of range", field, text)
+	}
+	return nil
 }
