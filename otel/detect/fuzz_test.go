@@ -1,10 +1,13 @@
 package detect
 
 import (
+	"regexp"
+	"strings"
 	"testing"
 	"time"
 
 	"go.uber.org/zap"
+	"k8s.io/client-go/rest"
 
 	"github.com/divvy-collector/divvy/internal/fuzztest"
 )
@@ -18,12 +21,32 @@ func FuzzMetadataResponse(f *testing.F) {
 			"Type":"NORMAL","KnownStatus":"RUNNING","LogDriver":"awslogs","LogOptions":{"awslogs-group":"g","awslogs-region":"r","awslogs-stream":"s"}}]}`},
 		{Pattern: "/ecs", Body: `{"DockerId":"me"}`},
 		{Pattern: "/computeMetadata/", Body: "projects/1/zones/eu-west1-b/instanceGroupManagers/web"},
-	}, []string{"azure", "digitalocean", "hetzner", "ecs", "ecs", "gcp"}
+		{Pattern: "/instance-identity/", Body: `{"region":"r","accountId":"1","instanceId":"i","pendingTime":"2020-01-01T00:00:00Z"}`},
+		{Pattern: "/api/token", Body: "t"},
+		{Pattern: "/tags/instance ", Body: "a\nb"},
+		{Pattern: "/meta-data/", Body: "h"},
+		{Pattern: "/version", Body: `{"gitVersion":"v1.33.1-eks-1"}`},
+		{Pattern: "/info", Body: `{"Name":"h","OSType":"linux","Swarm":{"NodeAddr":"10.0.0.1"},"DefaultAddressPools":[{"Base":"10.0.0.0/8"}]}`},
+		{Pattern: "/_ping", Body: "OK"},
+		{Pattern: "/nodes/", Body: `{"metadata":{"uid":"u"}}`},
+		{Pattern: "/kubeadm-config", Body: `{"data":{"ClusterConfiguration":"clusterName: shop\n"}}`},
+		{Pattern: "/kube-system", Body: `{"metadata":{"uid":"u"}}`},
+	}, []string{"azure aks", "digitalocean", "hetzner", "ecs", "ecs", "gcp", "ec2 eks", "ec2", "ec2", "ec2 eks", "eks", "docker", "docker", "kubernetes_node", "kubeadm", "kubeadm"}
 	server := fuzztest.StartServer(f, routes...)
-	env := texts{"ECS_CONTAINER_METADATA_URI_V4": server.URL + "/ecs"}
+	f.Setenv("AWS_EC2_METADATA_DISABLED", "")
+	f.Setenv("DOCKER_CERT_PATH", "")
+	env := texts{
+		"ECS_CONTAINER_METADATA_URI_V4": server.URL + "/ecs", "DOCKER_HOST": strings.Replace(server.URL, "http", "tcp", 1),
+		"KUBERNETES_SERVICE_HOST": "127.0.0.1", "K8S_NODE_NAME": "n",
+	}
+	machine := Machine{
+		Getenv: func(name string) string { return env[name] }, Metadata: server.URL,
+		Kubernetes: func(string) (*rest.Config, error) { return &rest.Config{Host: server.URL}, nil },
+	}
 	countAttributes := func(t testing.TB, route uint8) int {
-		p := &probe{cfg: newConfig().(*Config), log: zap.NewNop(), Machine: Machine{Getenv: func(name string) string { return env[name] }, Metadata: server.URL}}
-		p.cfg.Timeout, p.cfg.Detectors = time.Minute, []string{fuzztest.Pick(detectors, route)}
+		p := &probe{cfg: newConfig().(*Config), log: zap.NewNop(), Machine: machine}
+		p.cfg.Timeout, p.cfg.Detectors, p.cfg.Strict = time.Minute, strings.Fields(fuzztest.Pick(detectors, route)), true
+		p.cfg.EC2.Tags, p.cfg.EC2.Attempts = []*regexp.Regexp{regexp.MustCompile("^a$")}, 1
 		attributes, err := p.detect(t.Context())
 		if err != nil {
 			return 0

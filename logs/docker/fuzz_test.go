@@ -1,0 +1,75 @@
+package docker
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/moby/moby/api/types/events"
+	"github.com/moby/moby/client"
+
+	"github.com/divvy-collector/divvy/internal/fuzztest"
+	"github.com/divvy-collector/divvy/local/dockerd"
+	"github.com/divvy-collector/divvy/vfs"
+)
+
+// A daemonTransport returns one line for each log, and body for all other requests.
+type daemonTransport struct {
+	contentType string
+	body        []byte
+}
+
+func (d daemonTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	if strings.HasSuffix(req.URL.Path, "/logs") {
+		d.body = []byte(frame(1, stamp(1e18)+"line\n"))
+	}
+	return fuzztest.Response{Status: http.StatusOK, ContentType: d.contentType, Body: d.body}.RoundTrip(req)
+}
+
+// readDaemon uses body as the stream of events and as the details of a container.
+func readDaemon(t testing.TB, isSequence bool, body []byte) (eventCount int, result outcome) {
+	transport := daemonTransport{"application/json", body}
+	if isSequence {
+		transport.contentType = "application/json-seq"
+	}
+	c, err := client.New(client.WithHost("tcp://127.0.0.1:1"), client.WithHTTPClient(&http.Client{Transport: transport}), client.WithAPIVersion("1.51"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	dockerd.Watch(ctx, c, dockerd.Watcher{
+		Happened: func(string, events.Action) { eventCount++ },
+		Listening: func(is bool) {
+			if !is {
+				cancel()
+			}
+		},
+	})
+	s := New(Config{Settings: Settings{Client: c, Next: newReceiver()}, Log: slog.New(slog.DiscardHandler)})
+	if s.positions, err = openPositions(vfs.NewMem(), "dir"); err != nil {
+		t.Fatal(err)
+	}
+	f := &follower{id: "a", source: s, client: c, progress: newProgress("a", position{}), wanted: true}
+	f.target.Store(&targetsOf("a")[0])
+	return eventCount, f.look(t.Context())
+}
+
+func FuzzDaemonResponse(f *testing.F) {
+	event := []byte("\x1e" + `{"Type":"container","Action":"start","Actor":{"ID":"a","Attributes":{"name":"web"}},"timeNano":1}` + "\n")
+	details := []byte(`{"Id":"a","State":{"Running":true},"Config":{"Tty":false,"ExposedPorts":{"80/tcp":{}}},"NetworkSettings":{"Ports":{"80/tcp":[{"HostIp":"10.0.0.1"}]},
+"Networks":{"n":{"IPAddress":"10.0.0.2","MacAddress":"02:00:00:00:00:01"}}}}`)
+	if n, _ := readDaemon(f, true, event); n != 1 {
+		f.Fatalf("the valid stream has %d events", n)
+	}
+	if _, result := readDaemon(f, false, details); !result.useful {
+		f.Fatalf("the valid details give no line: %v", result.err)
+	}
+	f.Add(true, event)
+	f.Add(false, details)
+	f.Fuzz(func(t *testing.T, isSequence bool, body []byte) {
+		fuzztest.CheckAllocation(t, len(body), func() { readDaemon(t, isSequence, body) })
+	})
+}
