@@ -18,8 +18,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/fuzztest"
 )
 
-// isolateCloudClients hides the credentials of the machine, and returns the URL of a server for
-// tokens. Clients that use http.DefaultTransport send all requests to the routes of that server.
+// isolateCloudClients hides the credentials of the machine, and returns a server for tokens and
+// routes. Clients that use http.DefaultTransport send the requests for every host to that server.
 func isolateCloudClients(t testing.TB, routes ...fuzztest.Route) *fuzztest.Server {
 	server := fuzztest.StartServer(t, append(routes, newRoute("/token", `{"access_token":"t","expires_in":3600,"token_type":"Bearer"}`))...)
 	proxy, _ := fuzztest.StartProxy(t, server)

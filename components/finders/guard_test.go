@@ -1,12 +1,20 @@
 package finders
 
 import (
+	"context"
 	"encoding/json"
+	"log/slog"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/model"
+
+	"github.com/divvy-collector/divvy/discovery"
+	"github.com/divvy-collector/divvy/internal/fuzztest"
+	"github.com/divvy-collector/divvy/telemetry"
 )
 
 // listVariants returns copies of a valid response in each of which one value is null, or one
@@ -55,4 +63,33 @@ func TestIncompleteResponsesOfAWSAndAzureHaveTargets(t *testing.T) {
 	f(startMSK(t, ""), 0, "openMonitoring", "other", "__meta_msk_cluster_jmx_exporter_enabled", "false")
 	f(startAzure(t, ""), 0, `"a":"b"`, `"a":null,"c":"null"`, "__meta_azure_machine_tag_c", "null")
 	f(startAzure(t, `refresh_interval = "300ms"`), 1, "10.0.0.1", "10.0.0.9", "__address__", "10.0.0.9:80")
+}
+
+// Without a region in the arguments, the discoverer is made later and in another place.
+func TestProviderRepairsResponsesOfAWS(t *testing.T) {
+	isolateCloudClients(t)
+	t.Setenv("AWS_REGION", "eu-west-1")
+	server := fuzztest.StartServer(t, newRoute("/v2/clusters", `{"clusterInfoList":[{"clusterArn":"c"}]}`),
+		newRoute("/nodes", `{"nodeInfoList":[{"brokerNodeInfo":{"endpoints":["b"]}}]}`))
+	for _, region := range []string{"", `region = "eu-west-1"`} {
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		found := false
+		p, err := discovery.New(discovery.Config{
+			Source: parseConfig[AWS](t, server, `role = "msk"; access_key = "a"; secret_key = "s"; endpoint = "URL"; `+region),
+			Log:    slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry(),
+			Publish: func(targets []telemetry.Target) {
+				if found = len(targets) == 1; found {
+					cancel()
+				}
+			},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		p.Run(ctx)
+		cancel()
+		if !found {
+			t.Errorf("no target is found with %q: %v", region, p.Problems())
+		}
+	}
 }
