@@ -45,6 +45,7 @@ func isolateCloudClients(t testing.TB, routes ...fuzztest.Route) *fuzztest.Serve
 // startCloud returns a registry whose HTTP client sends the requests for every host to routes.
 func startCloud[A Arguments](t testing.TB, arguments string, routes ...fuzztest.Route) *fuzzedRegistry {
 	server := fuzztest.StartServer(t, routes...)
+	server.DisableKeepAlives = true // some clients make a transport for each refresh
 	proxy, _ := fuzztest.StartProxy(t, server)
 	address, _ := url.Parse(proxy)
 	c := parseConfig[A](t, server, arguments)
@@ -121,6 +122,12 @@ func startAWSRegistries(t testing.TB) []*fuzzedRegistry {
 	}
 }
 
+// A responseCache keeps Azure's discoverer from repeating requests for network interfaces.
+type responseCache interface {
+	Keys() []string
+	Delete(key string)
+}
+
 func startAzure(t testing.TB, arguments string) *fuzzedRegistry {
 	const id = `"id":"/subscriptions/s/resourceGroups/g/providers/`
 	const machines = `{"value":[{` + id + `Microsoft.Compute/virtualMachines/m","name":"m","type":"t","location":"l","instanceId":"0","tags":{"a":"b"},
@@ -129,7 +136,8 @@ func startAzure(t testing.TB, arguments string) *fuzzedRegistry {
 		newRoute("Compute/virtualMachines ", machines),
 		newRoute("/networkInterfaces/", `{"properties":{"primary":true,"ipConfigurations":[{"properties":{"privateIPAddress":"10.0.0.1","publicIPAddress":{"properties":{"ipAddress":"10.0.0.2"}}}}]}}`),
 		newRoute("/virtualMachines ", machines), newRoute("/virtualMachineScaleSets ", `{"value":[{`+id+`Microsoft.Compute/virtualMachineScaleSets/s","name":"s"}]}`))
-	r.caches = true
+	cache := reflect.ValueOf(r.discoverer).Elem().FieldByName("cache")
+	r.cache = reflect.NewAt(cache.Type().Elem(), cache.UnsafePointer()).Interface().(responseCache)
 	return r
 }
 
@@ -241,8 +249,10 @@ func (r *fuzzedRegistry) refreshWith(t testing.TB, route uint8, body []byte) (ta
 	if r.hasNoProxy {
 		body = confineLinks(body, r.server.URL)
 	}
-	if r.caches {
-		r.resetDiscoverer(t)
+	if r.cache != nil {
+		for _, key := range r.cache.Keys() {
+			r.cache.Delete(key)
+		}
 	}
 	defer r.server.Replace(route, body)()
 	return r.refresh(t)

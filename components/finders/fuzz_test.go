@@ -26,13 +26,12 @@ import (
 // A fuzzedRegistry is a discoverer and its server.
 type fuzzedRegistry struct {
 	server     *fuzztest.Server
-	config     sd.Config
 	discoverer sd.Discoverer
 	failures   failureLog
 	groups     []*targetgroup.Group // of the last successful refresh
 
-	caches     bool // the discoverer does not repeat some requests
-	hasNoProxy bool // the client connects directly to the URLs in responses
+	cache      responseCache // nil: none
+	hasNoProxy bool          // the client connects directly to the URLs in responses
 }
 
 // A failureLog is the output of a logger. Discoverers report a failed refresh only there.
@@ -66,26 +65,21 @@ func parseConfig[A Arguments](f testing.TB, server *fuzztest.Server, arguments s
 }
 
 func newRegistry(f testing.TB, server *fuzztest.Server, config sd.Config) *fuzzedRegistry {
-	r := &fuzzedRegistry{server: server, config: config, failures: make(failureLog, 1)}
-	r.resetDiscoverer(f)
+	r, registry := &fuzzedRegistry{server: server, failures: make(failureLog, 1)}, prometheus.NewRegistry()
+	var err error
+	r.discoverer, err = config.NewDiscoverer(sd.DiscovererOptions{
+		Logger:  slog.New(slog.NewTextHandler(r.failures, &slog.HandlerOptions{Level: slog.LevelError})),
+		Metrics: config.NewDiscovererMetrics(registry, sd.NewRefreshMetrics(registry)),
+	})
+	if err != nil {
+		f.Fatal(err)
+	}
+	cloudguard.Install(r.discoverer) // as discovery.Provider does
+	consulguard.Install(r.discoverer)
 	if targets, failure := r.refresh(f); targets == 0 {
 		f.Fatalf("%s finds no targets in the valid responses: %s", config.Name(), failure)
 	}
 	return r
-}
-
-func (r *fuzzedRegistry) resetDiscoverer(t testing.TB) {
-	registry := prometheus.NewRegistry()
-	var err error
-	r.discoverer, err = r.config.NewDiscoverer(sd.DiscovererOptions{
-		Logger:  slog.New(slog.NewTextHandler(r.failures, &slog.HandlerOptions{Level: slog.LevelError})),
-		Metrics: r.config.NewDiscovererMetrics(registry, sd.NewRefreshMetrics(registry)),
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	cloudguard.Install(r.discoverer) // as discovery.Provider does
-	consulguard.Install(r.discoverer)
 }
 
 // refresh runs the discoverer until its first result or failure. A panic of Run is a failure,

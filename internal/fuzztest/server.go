@@ -11,7 +11,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 )
 
 // A Route is a valid response, for requests that have Pattern in their path, their body or
@@ -29,6 +28,9 @@ const maxReplacements = 8
 type Server struct {
 	URL    string
 	Routes []Route // the first match counts
+
+	// DisableKeepAlives is for clients that leave idle connections open. Set it before a request.
+	DisableKeepAlives bool
 
 	mu       sync.Mutex
 	replaced int // index in Routes, or -1
@@ -69,6 +71,9 @@ func (s *Server) selectBody(route int) []byte {
 
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	request, _ := io.ReadAll(r.Body)
+	if s.DisableKeepAlives {
+		w.Header().Set("Connection", "close")
+	}
 	for i, route := range s.Routes {
 		if !strings.Contains(r.URL.Path+" "+string(request)+" "+r.Header.Get("X-Amz-Target"), route.Pattern) {
 			continue
@@ -88,7 +93,6 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // and returns its URL. The proxy tunnels HTTPS to tlsAddress, which has an untrusted certificate.
 func StartProxy(t testing.TB, handler http.Handler) (url, tlsAddress string) {
 	secure := httptest.NewUnstartedServer(handler)
-	secure.Config.IdleTimeout = time.Second // some clients make a transport for each refresh
 	secure.Config.ErrorLog = log.New(io.Discard, "", 0)
 	secure.StartTLS()
 	t.Cleanup(secure.Close)

@@ -33,6 +33,7 @@ func FuzzMetadataResponse(f *testing.F) {
 		{Pattern: "/kube-system", Body: `{"metadata":{"uid":"u"}}`},
 	}, []string{"azure aks", "digitalocean", "hetzner", "ecs", "ecs", "gcp", "ec2 eks", "ec2", "ec2", "ec2 eks", "eks", "docker", "docker", "kubernetes_node", "kubeadm", "kubeadm"}
 	server := fuzztest.StartServer(f, routes...)
+	server.DisableKeepAlives = true // each detection in EC2 has a new transport
 	f.Setenv("AWS_EC2_METADATA_DISABLED", "")
 	f.Setenv("DOCKER_CERT_PATH", "")
 	env := texts{
