@@ -169,6 +169,9 @@ func literal(rest string) (value, after string, err error) {
 	if err != nil || quoted[0] == '\'' {
 		return "", "", fmt.Errorf("%s is not a text in double quotes", begins(rest))
 	}
+	if quoted[0] == '`' { // Unquote would remove carriage returns
+		return quoted[1 : len(quoted)-1], rest[len(quoted):], nil
+	}
 	value, err = strconv.Unquote(quoted)
 	return value, rest[len(quoted):], err
 }

@@ -65,7 +65,7 @@ func replaceUnicodeSpace(r rune) rune {
 
 // The braces mean what they mean to Prometheus.
 func FuzzLabelsAreThoseOfPromQL(f *testing.F) {
-	for _, text := range []string{`{a="b"}`, `{a="b",c=~"x|y" , d!="\n\u00e9"}`, "{a!~`x`}", `{a="\xff"}`, `{a=~"("}`, "{a\f=\"b\"}"} {
+	for _, text := range []string{`{a="b"}`, `{a="b",c=~"x|y" , d!="\n\u00e9"}`, "{a!~`x`}", `{a="\xff"}`, `{a=~"("}`, "{a\f=\"b\"}", "{a=`\r`}"} {
 		f.Add(text)
 	}
 	p := parser.NewParser(parser.Options{})
