@@ -119,6 +119,9 @@ func (j *journal) silent(now time.Time) {
 func (j *journal) problems() Problems {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	if j.waiting && len(j.errors) > 0 { // Consul and Kuma retry within one attempt
+		return Problems{List: slices.Clone(j.errors), Since: j.now.Since}
+	}
 	return j.now
 }
 

@@ -34,10 +34,8 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/internal/cloudguard"
-	"github.com/divvy-collector/divvy/internal/consulguard"
+	"github.com/divvy-collector/divvy/internal/sdguard"
 	"github.com/divvy-collector/divvy/internal/supervise"
-	"github.com/divvy-collector/divvy/internal/zookeeper"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -110,21 +108,13 @@ func New(cfg Config) (*Provider, error) {
 
 // discoverer sets a discoverer up; it does nothing until it is run.
 func (p *Provider) discoverer(source sd.Config) (sd.Discoverer, error) {
-	if d := zookeeper.NewDiscoverer(source, p.log); d != nil {
-		return d, nil
-	}
-	d, err := source.NewDiscoverer(sd.DiscovererOptions{
+	d, err := sdguard.NewDiscoverer(source, sd.DiscovererOptions{
 		Logger:  p.log,
 		Metrics: p.metrics,
 		SetName: p.conf.Name,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("set up discovery %s: %w", source.Name(), err)
-	}
-	cloudguard.Install(d)
-	consulguard.Install(d)
-	if ignoresCancellation(source.Name()) {
-		d = detached{d}
 	}
 	return d, nil
 }

@@ -75,6 +75,7 @@ func follow(t *testing.T, s sd.Config, during func(p *Provider)) []list {
 		if err != nil {
 			t.Fatal(err)
 		}
+		defer time.Sleep(time.Hour) // a script that ignores its context outlives Run
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		defer cancel()
 		go during(p)
@@ -313,4 +314,13 @@ func TestProblemsAndTheirEndAreDated(t *testing.T) {
 	f(false)
 	f(true)
 	f(false)
+}
+
+func TestErrorOfADiscovererThatKeepsRetryingIsReported(t *testing.T) {
+	j := &journal{}
+	j.silent(time.Now())
+	slog.New(listener{slog.NewTextHandler(io.Discard, nil), j}).Error("Error retrieving datacenter name", "err", "401 Unauthorized")
+	if got := j.problems().String(); got != "401 Unauthorized" {
+		t.Errorf("the problem is %q", got)
+	}
 }

@@ -304,7 +304,6 @@ func (c *Collector) Run(ctx context.Context) error {
 	})
 	taking.Go(func() { c.output.own.Run(work) })
 	taking.Go(func() { c.remote.Run(ctx) })
-	taking.Go(func() { c.output.secrets.WatchFiles(ctx) })
 	c.log.Info("divvy is running", "addr", c.Addr(), "path", c.path)
 	err := c.pipeline.Run(work)
 	taking.Wait()

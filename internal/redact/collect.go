@@ -27,8 +27,8 @@ var (
 	harmlessHeader = regexp.MustCompile(`(?i)^(accept.*|content-.*|cache-control|connection|host|origin|referer|user-agent|x-forwarded-.*|` +
 		`.*(orgid|org-id|tenant|tenant-id|accountid|projectid|dataset|cluster|version))$`)
 
-	// credentialFile matches the names of arguments that hold the path of a credential.
-	credentialFile = regexp.MustCompile(`(?:password|password_map|credentials|token|secret|secret_key)_file(?:_path)?$`)
+	// credentialPath matches the names of arguments that hold the path of a credential.
+	credentialPath = regexp.MustCompile(`(?:password|password_map|credentials|token|secret|secret_key)_file(?:_path)?$`)
 
 	// assignment matches a credential in a connection string, in YAML or in JSON.
 	assignment = regexp.MustCompile(`(?i)(?:passw\w*|pwd|secret|token|credentials|community|authorization|[-_]key|apikey)["']?[ \t]*[=:][ \t]*` +
@@ -80,7 +80,7 @@ func (f *findings) visit(v reflect.Value, name string) {
 	case reflect.String:
 		if v.Type() == reflect.TypeFor[alloytypes.Secret]() {
 			f.addSecret(v.String())
-		} else if credentialFile.MatchString(name) && v.Len() > 0 {
+		} else if credentialPath.MatchString(name) && v.Len() > 0 {
 			f.files = append(f.files, v.String())
 		} else {
 			f.addPlain(v.String())

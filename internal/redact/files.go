@@ -1,59 +1,53 @@
 package redact
 
 import (
-	"context"
+	"maps"
 	"os"
-	"slices"
-	"time"
 )
 
-const (
-	fileInterval = 5 * time.Second
-	maxFileBytes = 64 << 10
-)
+const maxFileBytes = 64 << 10
 
-// WatchFiles reads the credential files of all components again and again until ctx is done,
-// because they can be created or rotated without a reload.
-func (s *Set) WatchFiles(ctx context.Context) {
-	for tick := time.Tick(fileInterval); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick:
-		}
-		for o, found := range s.listFileOwners() {
-			secrets := found.readFiles() // without the lock, which every line of the log needs
-			s.mu.Lock()
-			if o.addVersion(secrets) {
-				s.matcher = nil
-			}
-			s.mu.Unlock()
-		}
-	}
+// A credentialFile has the secrets of a file such as bearer_token_file. Clients read it for every
+// request, so each call of Mask checks whether it has changed.
+type credentialFile struct {
+	info     os.FileInfo // of the latest version; nil: none was read
+	versions [][]string  // the latest is last
 }
 
-func (s *Set) listFileOwners() map[*owner]findings {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	owners := map[*owner]findings{}
-	for _, o := range s.owners {
-		if len(o.files) > 0 {
-			owners[o] = o.findings
-		}
-	}
-	return owners
-}
-
-// readFiles returns the secrets of the arguments and those in their files. The component itself
+// reload reads the file if it has changed, and reports whether it has. The component itself
 // reports a file that cannot be read.
-func (f findings) readFiles() []string {
-	all := findings{secrets: slices.Clone(f.secrets)}
-	for _, path := range f.files {
-		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && info.Size() <= maxFileBytes {
-			content, _ := os.ReadFile(path)
-			all.addSecret(string(content))
+func (f *credentialFile) reload(path string) bool {
+	info, err := os.Stat(path)
+	if err != nil || !info.Mode().IsRegular() || info.Size() > maxFileBytes {
+		return false
+	}
+	if os.SameFile(info, f.info) && info.Size() == f.info.Size() && info.ModTime().Equal(f.info.ModTime()) {
+		return false
+	}
+	content, err := os.ReadFile(path)
+	if err != nil {
+		return false
+	}
+	var found findings
+	found.addSecret(string(content))
+	f.info, f.versions = info, append(f.versions[max(0, len(f.versions)-maxVersions+1):], found.secrets)
+	return true
+}
+
+func (s *Set) addFilesLocked(paths []string) {
+	for _, path := range paths {
+		if s.files[path] == nil {
+			s.files[path] = &credentialFile{}
 		}
 	}
-	slices.Sort(all.secrets)
-	return slices.Compact(all.secrets)
+}
+
+func (s *Set) removeUnusedFilesLocked() {
+	used := map[string]bool{}
+	for _, o := range s.owners {
+		for _, path := range o.files {
+			used[path] = true
+		}
+	}
+	maps.DeleteFunc(s.files, func(path string, _ *credentialFile) bool { return !used[path] })
 }

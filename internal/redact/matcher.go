@@ -8,6 +8,7 @@ import (
 	"iter"
 	"maps"
 	"net/url"
+	"regexp"
 	"slices"
 	"sort"
 	"strconv"
@@ -31,7 +32,7 @@ func newMatcher(secrets iter.Seq[string]) *matcher {
 		for _, form := range escape(listSpellings(secret)) {
 			m.isWord[form] = len(form) <= wordLength
 		}
-		for _, form := range escape(listBase64(secret)) {
+		for _, form := range append(escape(listBase64(secret)), listParts(secret)...) {
 			m.isWord[form] = false
 		}
 	}
@@ -65,6 +66,22 @@ func listBase64(secret string) (forms []string) {
 		}
 	}
 	return forms
+}
+
+// longToken matches a secret such as a JWT, whose parts do not occur in ordinary text.
+var longToken = regexp.MustCompile(`^\w[\w.~+/=-]{31,}$`)
+
+// listParts returns overlapping parts of a long token. They mask what remains of it in an error
+// message that was shortened, except for up to seven bytes at each cut.
+func listParts(secret string) (parts []string) {
+	const size = 16
+	if len(secret) > maxFileBytes || !longToken.MatchString(secret) {
+		return nil
+	}
+	for i := 0; i+size < len(secret); i += size / 2 {
+		parts = append(parts, secret[i:i+size])
+	}
+	return append(parts, secret[len(secret)-size:])
 }
 
 // escape returns the spellings as they are, and as they are inside logfmt, JSON and HTML.

@@ -14,8 +14,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/grafana/alloy/syntax/alloytypes"
 )
@@ -149,20 +147,31 @@ func TestCredentialFilesAreMaskedAfterRotation(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	synctest.Test(t, func(t *testing.T) {
-		s := NewSet()
-		go s.WatchFiles(t.Context())
-		f := func(want string) {
-			t.Helper()
-			if got := string(s.Mask([]byte("hushone hushtwo " + path))); got != want+" "+path {
-				t.Errorf("got %q; want %q", got, want)
-			}
+	s := NewSet()
+	f := func(want string) {
+		t.Helper()
+		if got := string(s.Mask([]byte("hushone hushthree " + path))); got != want+" "+path {
+			t.Errorf("got %q; want %q", got, want)
 		}
-		write("hushone\n")
-		s.Add("a", arguments{File: path})
-		f(mask + " hushtwo")
-		write("hushtwo")
-		time.Sleep(fileInterval + time.Second)
-		f(mask + " " + mask)
-	})
+	}
+	s.Add("a", arguments{File: path})
+	f("hushone hushthree")
+	write("hushone\n")
+	f(mask + " hushthree")
+	write("hushthree")
+	f(mask + " " + mask)
+	s.Retain(func(string) bool { return false })
+	f("hushone hushthree")
+}
+
+func TestShortenedTokenIsMasked(t *testing.T) {
+	r, random := rand.NewChaCha8([32]byte{}), make([]byte, 1200)
+	r.Read(random)
+	token := "eyJ" + base64.RawURLEncoding.EncodeToString(random)
+	s := NewSet()
+	s.Add("a", withPassword(token))
+	got := string(s.Mask([]byte("rejected " + token[:403] + " … " + token[1000:])))
+	if want := "rejected " + mask + token[400:403] + " … " + mask; got != want {
+		t.Errorf("got %q; want %q", got, want)
+	}
 }

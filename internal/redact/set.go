@@ -1,9 +1,10 @@
 // Package redact masks the secrets of the configuration in the text that divvy shows or logs.
 // It works by value, so it also finds a password in the error message of a library.
 //
-// Limitations: a secret is found as it is, in the usual escapes and in base64, but not if it was cut
-// or encoded otherwise. A secret of less than minLength bytes is not masked, nor a plain word that
-// the pages use anyway, since the masks would give it away. Types and names still hide such arguments.
+// Limitations: a secret is found as it is, in the usual escapes and in base64, but not if it was
+// encoded otherwise. Only a long token is also found if it was cut. A secret of less than
+// minLength bytes is not masked, nor a plain word that the pages use anyway, since the masks would
+// give it away. Types and names still hide such arguments.
 package redact
 
 import (
@@ -33,16 +34,18 @@ var commonWords = strings.Fields(`alloy block class component config divvy error
 type Set struct {
 	mu      sync.Mutex
 	owners  map[string]*owner
-	matcher *matcher // nil: to be computed
+	files   map[string]*credentialFile // by path
+	matcher *matcher                   // nil: to be computed
 }
 
 type owner struct {
-	findings            // of the latest arguments
 	versions [][]string // the latest is last
+	words    []string   // of its arguments that are no secrets
+	files    []string   // paths of its credentials
 }
 
 // NewSet returns an empty Set.
-func NewSet() *Set { return &Set{owners: map[string]*owner{}} }
+func NewSet() *Set { return &Set{owners: map[string]*owner{}, files: map[string]*credentialFile{}} }
 
 // Add records the secrets in the arguments of the component with the given ID.
 func (s *Set) Add(id string, arguments any) {
@@ -50,7 +53,6 @@ func (s *Set) Add(id string, arguments any) {
 		return
 	}
 	found := collect(id, arguments)
-	secrets := found.readFiles()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	o := s.owners[id]
@@ -58,21 +60,14 @@ func (s *Set) Add(id string, arguments any) {
 		o = &owner{}
 		s.owners[id] = o
 	}
-	if isNew := o.addVersion(secrets); isNew || !slices.Equal(o.words, found.words) {
-		s.matcher = nil
+	o.files = found.files
+	s.addFilesLocked(found.files)
+	isSame := func(v []string) bool { return slices.Equal(v, found.secrets) }
+	if slices.Equal(o.words, found.words) && len(o.versions) > 0 && isSame(o.versions[len(o.versions)-1]) {
+		return
 	}
-	o.findings = found
-}
-
-// addVersion makes secrets the latest version, and reports whether they differ from the previous one.
-func (o *owner) addVersion(secrets []string) bool {
-	isSame := func(v []string) bool { return slices.Equal(v, secrets) }
-	if len(o.versions) > 0 && isSame(o.versions[len(o.versions)-1]) {
-		return false
-	}
-	o.versions = append(slices.DeleteFunc(o.versions, isSame), secrets)
-	o.versions = o.versions[max(0, len(o.versions)-maxVersions):]
-	return true
+	o.versions = append(slices.DeleteFunc(o.versions, isSame), found.secrets)
+	o.versions, o.words, s.matcher = o.versions[max(0, len(o.versions)-maxVersions):], found.words, nil
 }
 
 // Retain forgets the components for which keep returns false.
@@ -83,6 +78,7 @@ func (s *Set) Retain(keep func(id string) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.owners, func(id string, _ *owner) bool { return !keep(id) })
+	s.removeUnusedFilesLocked()
 	s.matcher = nil
 }
 
@@ -97,12 +93,22 @@ func (s *Set) Mask(text []byte) []byte {
 func (s *Set) loadMatcher() *matcher {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	for path, f := range s.files {
+		if f.reload(path) {
+			s.matcher = nil
+		}
+	}
 	if s.matcher != nil {
 		return s.matcher
 	}
 	secrets := map[string]bool{}
 	for _, o := range s.owners {
 		for _, secret := range slices.Concat(o.versions...) {
+			secrets[secret] = true
+		}
+	}
+	for _, f := range s.files {
+		for _, secret := range slices.Concat(f.versions...) {
 			secrets[secret] = true
 		}
 	}

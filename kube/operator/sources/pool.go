@@ -10,8 +10,7 @@ import (
 	"github.com/prometheus/prometheus/discovery/kubernetes"
 
 	"github.com/divvy-collector/divvy/discovery/region"
-	"github.com/divvy-collector/divvy/internal/cloudguard"
-	"github.com/divvy-collector/divvy/internal/consulguard"
+	"github.com/divvy-collector/divvy/internal/sdguard"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/kube/watch"
 )
@@ -111,12 +110,10 @@ func (p *Pool) startAloneLocked(job string, c sd.Config) (*Source, error) {
 	}
 	p.alone++
 	key := fmt.Sprintf("%s %d", c.Name(), p.alone)
-	d, err := region.Late(c).NewDiscoverer(sd.DiscovererOptions{Logger: p.log.With("job", job), Metrics: m, SetName: key})
+	d, err := sdguard.NewDiscoverer(region.Late(c), sd.DiscovererOptions{Logger: p.log.With("job", job), Metrics: m, SetName: key})
 	if err != nil {
 		return nil, err
 	}
-	cloudguard.Install(d)
-	consulguard.Install(d)
 	return p.startLocked(&Source{key: key, run: d}), nil
 }
 

@@ -1,4 +1,4 @@
-package discovery
+package sdguard
 
 import (
 	"context"
@@ -10,15 +10,12 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// ignoresCancellation reports whether Prometheus' discoverer of that name notices a cancelled
-// context only at its next refresh.
-func ignoresCancellation(name string) bool { return name == "consul" || name == "kuma" }
-
 // detachAfter is how long a detached discoverer may take to return.
 const detachAfter = time.Second
 
-// A detached discoverer does not delay a reload or a shutdown by its refresh interval. Its
-// goroutine may outlive Run: it is waiting for a timer then, and returns without another request.
+// A detached discoverer does not delay a reload or a shutdown. Its goroutine may outlive Run: those
+// for Consul and Kuma notice a cancelled context only at their next refresh, and that for Nomad
+// only after the response to its request.
 type detached struct{ sd.Discoverer }
 
 func (d detached) Run(ctx context.Context, updates chan<- []*targetgroup.Group) {

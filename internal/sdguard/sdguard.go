@@ -1,0 +1,25 @@
+// Package sdguard builds Prometheus' discoverers so that a faulty server can neither end the
+// process nor delay its shutdown.
+package sdguard
+
+import (
+	sd "github.com/prometheus/prometheus/discovery"
+
+	"github.com/divvy-collector/divvy/internal/cloudguard"
+	"github.com/divvy-collector/divvy/internal/consulguard"
+	"github.com/divvy-collector/divvy/internal/zookeeper"
+)
+
+// NewDiscoverer replaces config.NewDiscoverer.
+func NewDiscoverer(config sd.Config, options sd.DiscovererOptions) (sd.Discoverer, error) {
+	if d := zookeeper.NewDiscoverer(config, options.Logger); d != nil {
+		return d, nil
+	}
+	d, err := config.NewDiscoverer(options)
+	if err != nil {
+		return nil, err
+	}
+	cloudguard.Install(d)
+	consulguard.Install(d)
+	return detached{d}, nil
+}
