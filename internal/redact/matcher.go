@@ -32,7 +32,7 @@ func newMatcher(secrets iter.Seq[string]) *matcher {
 		for _, form := range escape(listSpellings(secret)) {
 			m.isWord[form] = len(form) <= wordLength
 		}
-		for _, form := range append(escape(listBase64(secret)), listParts(secret)...) {
+		for _, form := range escape(append(listBase64(secret), listParts(secret)...)) {
 			m.isWord[form] = false
 		}
 	}

@@ -167,11 +167,13 @@ func TestCredentialFilesAreMaskedAfterRotation(t *testing.T) {
 func TestShortenedTokenIsMasked(t *testing.T) {
 	r, random := rand.NewChaCha8([32]byte{}), make([]byte, 1200)
 	r.Read(random)
-	token := "eyJ" + base64.RawURLEncoding.EncodeToString(random)
+	token := "eyJ" + base64.RawStdEncoding.EncodeToString(random)
 	s := NewSet()
 	s.Add("a", withPassword(token))
-	got := string(s.Mask([]byte("rejected " + token[:403] + " … " + token[1000:])))
-	if want := "rejected " + mask + token[400:403] + " … " + mask; got != want {
-		t.Errorf("got %q; want %q", got, want)
+	text := "rejected " + token[:403] + " … " + token[1000:]
+	for _, text := range []string{text, strings.ReplaceAll(text, "+", "&#43;")} {
+		if got, want := string(s.Mask([]byte(text))), "rejected "+mask+token[400:403]+" … "+mask; got != want {
+			t.Errorf("got %q; want %q", got, want)
+		}
 	}
 }
