@@ -189,9 +189,11 @@ func (o *overload) send(ctx context.Context, in senders.Input, node senders.Node
 	wg.Wait()
 }
 
-// stall keeps 3,000 connections open for a second, each in the middle of a line.
+// stall keeps 3,000 connections open for a second, each in the middle of a line. They are opened
+// before any sends, so that the node admits them while it has memory.
 func (o *overload) stall(ctx context.Context, in senders.Input, node senders.Node, part []byte) {
 	o.begin(in, "stalled connections")
+	var conns []net.Conn
 	for range 3000 {
 		conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", in.Address(node))
 		if err != nil {
@@ -199,6 +201,9 @@ func (o *overload) stall(ctx context.Context, in senders.Input, node senders.Nod
 		}
 		defer conn.Close()
 		_ = conn.(*net.TCPConn).SetLinger(0)
+		conns = append(conns, conn)
+	}
+	for _, conn := range conns {
 		_ = conn.SetWriteDeadline(time.Now().Add(time.Second))
 		_, _ = conn.Write(part)
 	}

@@ -52,7 +52,7 @@ func (s socketServer) serve(ctx context.Context) error {
 		l, err := r.sockets.Listen(ctx, listener.Config{Address: s.Address(), OneWay: true, Memory: settings.Memory})
 		if err == nil {
 			r.setProblem(s.socket, nil)
-			listener.ServeConnections(ctx, l, drainFor, r.readConnection)
+			listener.ServeConnections(ctx, l, drainFor, func(c net.Conn) { r.readConnection(ctx, c) })
 		}
 		return err
 	}
@@ -67,10 +67,13 @@ func (s socketServer) serve(ctx context.Context) error {
 }
 
 // readConnection counts the lines of a connection.
-func (r *Receiver) readConnection(c net.Conn) {
+func (r *Receiver) readConnection(ctx context.Context, c net.Conn) {
+	reserved := r.loadSettings().Memory.ReserveForConnection()
+	defer reserved.Release()
 	r.stats.connections.Inc()
 	lines := bufio.NewScanner(c)
 	lines.Buffer(nil, longestLine)
+	lines.Split(listener.ReserveLines(ctx, &reserved, bufio.ScanLines))
 	for lines.Scan() {
 		r.line(lines.Text())
 	}

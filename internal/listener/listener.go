@@ -7,9 +7,7 @@ import (
 	"errors"
 	"net"
 	"os"
-	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/memory"
@@ -118,7 +116,7 @@ func (l *Listener) accept() (*conn, error) {
 		return nil, err
 	}
 	l.accepted.Store(time.Now().UnixNano())
-	c := &conn{Conn: raw, slots: l.slots, reserved: l.cfg.Memory.ReserveForConnection()}
+	c := &conn{Conn: raw, slots: l.slots, account: l.cfg.Memory, reserved: l.cfg.Memory.ReserveForConnection()}
 	if len(l.slots) <= minConnections {
 		c.reserved.Force(connectionBytes)
 	} else if c.reserved.Wait(l.open, connectionBytes) != nil {
@@ -144,47 +142,6 @@ func (l *Listener) acceptWithRetry() (net.Conn, error) {
 		l.cfg.Report(err)
 		sleep(l.open, acceptBackoff)
 	}
-}
-
-// A conn holds a slot of its Listener and memory until it is closed.
-type conn struct {
-	net.Conn
-	slots    chan struct{}
-	reserved memory.Reservation
-	once     sync.Once
-	draining atomic.Bool
-}
-
-func (c *conn) Read(p []byte) (int, error) {
-	if c.draining.Load() {
-		_ = c.SetReadDeadline(time.Now().Add(lastRead))
-	}
-	return c.Conn.Read(p)
-}
-
-// drain makes reads fail as soon as the sender pauses.
-func (c *conn) drain() {
-	c.draining.Store(true)
-	_ = c.SetReadDeadline(time.Now().Add(lastRead))
-}
-
-func (c *conn) Close() error {
-	c.once.Do(func() {
-		c.reserved.Release()
-		<-c.slots
-	})
-	return c.Conn.Close()
-}
-
-// SyscallConn implements syscall.Conn.
-func (c *conn) SyscallConn() (syscall.RawConn, error) { return c.Conn.(syscall.Conn).SyscallConn() }
-
-// CloseWrite lets net/http finish a response before it closes a connection with unread data.
-func (c *conn) CloseWrite() error {
-	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
-		return half.CloseWrite()
-	}
-	return nil
 }
 
 // ReloadTLS returns a value for Config.TLS that calls load in each handshake, so that certificates

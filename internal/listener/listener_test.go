@@ -1,6 +1,7 @@
 package listener
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -14,11 +15,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/internal/memory/memorytest"
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
@@ -319,4 +322,51 @@ func TestSenderNoticesTheStopWhileItIsStillRead(t *testing.T) {
 	if text := <-read; string(text) != "last line" {
 		t.Errorf("got %q", text)
 	}
+}
+
+func TestLongHeadersNeedMemory(t *testing.T) {
+	account, heap := memorytest.NewAccount(100 << 20)
+	l := listen(t, new(Sockets), Config{Address: anyPort, Memory: account})
+	runUntilStopped(t, t.Context(), func(ctx context.Context) { ServeHTTP(ctx, l, 0, &http.Server{Handler: http.NotFoundHandler()}) })
+	f := func(live int64, headerBytes int, wantResponse bool) {
+		t.Helper()
+		heap.SetLive(live)
+		_ = account.Check(1 << 20) // it measures the heap
+		c := dial(t, l.Addr())
+		fmt.Fprintf(c, "GET / HTTP/1.1\r\nHost: x\r\nConnection: close\r\nX-Long: %s\r\n\r\n", strings.Repeat("x", headerBytes))
+		if response, _ := io.ReadAll(c); strings.HasPrefix(string(response), "HTTP/1.1 404") != wantResponse {
+			t.Errorf("%d bytes of headers beside %d MiB: got %q", headerBytes, live>>20, response)
+		}
+	}
+	f(0, 60<<10, true)
+	f(71<<20, 60<<10, false)
+	f(71<<20, 4<<10, true)
+}
+
+func TestEndOfAConnectionWaitsForAGarbageCollection(t *testing.T) {
+	account, heap := memorytest.NewAccount(100 << 20)
+	l := listen(t, new(Sockets), Config{Address: anyPort, Memory: account})
+	dial(t, l.Addr()).Close()
+	c, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	heap.Garbage.Store(101 << 20)
+	if _, err := c.Read(make([]byte, 1)); err != io.EOF || heap.Collections.Load() != 1 {
+		t.Errorf("Read returned %v after %d collections", err, heap.Collections.Load())
+	}
+}
+
+func TestLongLineWaitsForMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		account, _ := memorytest.NewAccount(1 << 20)
+		reserved, start := account.ReserveForConnection(), time.Now()
+		lines := bufio.NewScanner(strings.NewReader("short\n" + strings.Repeat("x", 1<<20)))
+		lines.Buffer(nil, 2<<20)
+		lines.Split(ReserveLines(t.Context(), &reserved, bufio.ScanLines))
+		if !lines.Scan() || lines.Scan() || !memory.IsExhausted(lines.Err()) || time.Since(start) != memoryTimeout {
+			t.Errorf("the scan ended with %v after %v", lines.Err(), time.Since(start))
+		}
+	})
 }

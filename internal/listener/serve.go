@@ -79,7 +79,7 @@ func ServeHTTP(ctx context.Context, l *Listener, grace time.Duration, server *ht
 		}
 		discardBody(w, r, body)
 	})
-	server.MaxHeaderBytes = maxHeaderBytes
+	server.MaxHeaderBytes, server.ConnState = maxHeaderBytes, trackHeaders(server.ConnState)
 	if server.ReadHeaderTimeout == 0 && server.ReadTimeout == 0 {
 		server.ReadHeaderTimeout = headerTimeout
 	}

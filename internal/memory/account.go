@@ -132,6 +132,14 @@ func (a *Account) NoteFailedScrape(target string, err error) {
 	}
 }
 
+// Throttle is for work that leaves about the given bytes of garbage. It rejects nothing, and waits
+// for a garbage collection while the heap is at its limit.
+func (a *Account) Throttle(bytes int) {
+	if a.Limit() < Unlimited {
+		a.budget.throttle(int64(bytes))
+	}
+}
+
 // AdmitSeries charges a new series or trace, and counts a rejection.
 func (a *Account) AdmitSeries(bytes int) error {
 	a.noteUse(forState)

@@ -125,6 +125,19 @@ func (b *Budget) admit(c claim) error {
 	return nil
 }
 
+// throttle waits for a garbage collection if an allocation of the given size would exceed the limit.
+func (b *Budget) throttle(bytes int64) {
+	b.mu.Lock()
+	if b.unmeasured += bytes; b.unmeasured >= measureEvery {
+		b.measureLocked()
+	}
+	full, cycle := b.isFullOfGarbageLocked(bytes), b.usage.Cycle
+	b.mu.Unlock()
+	if full {
+		b.collect(cycle)
+	}
+}
+
 // collect returns after a garbage collection that is later than cycle.
 func (b *Budget) collect(cycle uint64) {
 	b.collecting.Lock()

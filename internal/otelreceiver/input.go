@@ -4,13 +4,11 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
-	"context"
 	"errors"
 	"io"
 	"net"
 	"os"
 	"strconv"
-	"time"
 
 	"github.com/open-telemetry/opentelemetry-collector-contrib/pkg/stanza/entry"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/pkg/stanza/operator"
@@ -24,14 +22,6 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/listener"
 	"github.com/divvy-collector/divvy/internal/otelserver"
-)
-
-const (
-	smallLineBytes = 8 << 10 // covered by the reservation of each connection
-
-	// memoryTimeout is how long a long line waits for memory. Connections that hold parts of lines
-	// might otherwise wait for each other forever.
-	memoryTimeout = 30 * time.Second
 )
 
 // An inputConfig is the operator.Builder of an input. It has either tcp or udp.
@@ -134,21 +124,11 @@ func (in *input) readConnection(conn net.Conn) {
 
 // readLines emits the lines of r. It reserves its buffer before that grows.
 func (in *input) readLines(r io.Reader, split bufio.SplitFunc, local, peer net.Addr) {
-	reserved, longest := in.cfg.servers.Memory().ReserveForConnection(), smallLineBytes
+	reserved := in.cfg.servers.Memory().ReserveForConnection()
 	defer reserved.Release()
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, int(in.settings.MaxLogSize))
-	lines.Split(func(data []byte, atEOF bool) (int, []byte, error) {
-		if len(data) > longest {
-			ctx, cancel := context.WithTimeout(in.cfg.servers.Context(), memoryTimeout)
-			defer cancel()
-			if err := reserved.Wait(ctx, 4*(len(data)-longest)); err != nil { // a buffer of twice the size, and copies of the line
-				return 0, nil, err
-			}
-			longest = len(data)
-		}
-		return split(data, atEOF)
-	})
+	lines.Split(listener.ReserveLines(in.cfg.servers.Context(), &reserved, split))
 	for lines.Scan() {
 		in.emit(lines.Bytes(), local, peer)
 	}

@@ -164,12 +164,16 @@ func (in *request) wrong(err error) {
 	in.receiver.metrics.dropped.WithLabelValues(byContent).Inc()
 }
 
+// streamBytes is the garbage that a line of a new stream leaves in the later components.
+const streamBytes = 2 << 10
+
 // flush gives the sink what it has not got yet.
 func (in *request) flush() error {
 	list := *in.list
 	if len(list) == 0 {
 		return nil
 	}
+	in.receiver.memory.Throttle(len(list) * streamBytes)
 	at := in.receiver.clock.Take(time.Now().UnixNano(), len(list))
 	for i := range list {
 		if !in.state.IncomingTime || list[i].Time == unsaid {

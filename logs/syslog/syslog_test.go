@@ -304,12 +304,12 @@ func TestBuffersGrowAndShrink(t *testing.T) {
 	l := New(config(false, Raw), Route{})
 	buf, n := make([]byte, firstBuffer), 0
 	for range 10 {
-		buf, n = l.resizeBuffer(buf, buf[:10], true, new(memory.Reservation))
+		buf, n = l.resizeBuffer(t.Context(), buf, buf[:10], true, new(memory.Reservation))
 	}
 	if len(buf) != largeBuffer || n != 10 {
 		t.Errorf("%d bytes, %d of them used", len(buf), n)
 	}
-	if buf, _ = l.resizeBuffer(buf, nil, false, new(memory.Reservation)); len(buf) != firstBuffer {
+	if buf, _ = l.resizeBuffer(t.Context(), buf, nil, false, new(memory.Reservation)); len(buf) != firstBuffer {
 		t.Errorf("%d bytes when little comes", len(buf))
 	}
 }

@@ -94,7 +94,10 @@ func (l *Listener) readConnection(work context.Context, conn net.Conn) {
 		if in.flush(work) != nil {
 			return
 		}
-		buf, n = l.resizeBuffer(buf, rest, n == len(buf), &reserved)
+		if buf, n = l.resizeBuffer(work, buf, rest, n == len(buf), &reserved); buf == nil {
+			l.cfg.Metrics.lost.Inc()
+			return
+		}
 	}
 }
 
@@ -113,8 +116,9 @@ func (in *intake) cut(fr *frames, b []byte, last bool) []byte {
 }
 
 // resizeBuffer returns a buffer that begins with rest, a part of buf, and the length of rest. The
-// buffer grows while reads fill it and memory is free, and shrinks when little arrives.
-func (l *Listener) resizeBuffer(buf, rest []byte, full bool, reserved *memory.Reservation) ([]byte, int) {
+// buffer grows while reads fill it and memory is free, and shrinks when little arrives. It is nil
+// if one message needs more memory than is free.
+func (l *Listener) resizeBuffer(ctx context.Context, buf, rest []byte, full bool, reserved *memory.Reservation) ([]byte, int) {
 	size := len(buf)
 	// A message may begin with its length, and one byte tells that it goes on.
 	if most := max(largeBuffer, l.cfg.MaxMessage+16); full && size < most {
@@ -127,7 +131,9 @@ func (l *Listener) resizeBuffer(buf, rest []byte, full bool, reserved *memory.Re
 	case growth < 0:
 		reserved.Shrink(-growth)
 	case len(rest) == len(buf): // one message needs it, and MaxMessage bounds that
-		reserved.Force(growth)
+		if listener.ReserveLine(ctx, reserved, growth) != nil {
+			return nil, 0
+		}
 	case growth == 0 || reserved.Grow(growth) != nil:
 		return buf, copy(buf, rest)
 	}
