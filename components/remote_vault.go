@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/backoff"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -88,17 +89,16 @@ const (
 // follow reads until ctx is done or the arguments have changed.
 func (v *remoteVault) follow(ctx context.Context, p vaultPoll, changed <-chan struct{}) {
 	defer p.client.http.CloseIdleConnections()
-	s, pause := vaultSession{vaultPoll: p}, firstVaultPause
+	s, retry := vaultSession{vaultPoll: p}, backoff.Backoff{Min: firstVaultPause, Max: lastVaultPause}
 	for {
 		var due <-chan time.Time
 		if err := v.work(ctx, &s); err != nil {
 			if ctx.Err() == nil && v.out.Fail(err) {
 				v.log.Error("cannot read the secret; the last version is still used", "err", err)
 			}
-			due = time.After(pause)
-			pause = min(2*pause, lastVaultPause)
+			due = time.After(retry.Next())
 		} else {
-			pause = firstVaultPause
+			retry.Reset()
 			if next := s.next(); !next.IsZero() {
 				due = time.After(time.Until(next))
 			}

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/prometheus/common/config"
+
+	"github.com/divvy-collector/divvy/internal/backoff"
 )
 
 // A vaultClient asks the HTTP API of Vault.
@@ -99,19 +101,15 @@ func (e *vaultError) Error() string {
 
 // call asks, and again after errors of the server.
 func (c *vaultClient) call(ctx context.Context, r vaultRequest) (vaultAnswer, error) {
-	pause := c.options.MinWait
 	for try := 0; ; try++ {
 		answer, err := c.once(ctx, r)
 		var refused *vaultError
 		if err == nil || errors.As(err, &refused) && refused.status < 500 || try >= c.options.Retries {
 			return answer, err
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, backoff.Delay(c.options.MinWait, c.options.MaxWait, try)) {
 			return answer, err
-		case <-time.After(pause):
 		}
-		pause = min(2*pause, c.options.MaxWait)
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/backoff"
 )
 
 // errDrainAbandoned means that the drain has ended early.
@@ -41,7 +43,7 @@ func (e *Endpoint) waitBackoff(ctx context.Context, a Answer, attempt int) error
 	if a.RetryAfter > 0 {
 		ending, retry = nil, nil
 	}
-	timer := time.NewTimer(backoff(*e.settings.Load(), a, attempt))
+	timer := time.NewTimer(computeBackoff(*e.settings.Load(), a, attempt))
 	defer timer.Stop()
 	defer func(begin time.Time) { e.load.busy.Add(int64(time.Since(begin))) }(time.Now())
 	select {
@@ -72,8 +74,8 @@ const (
 	longestBar   = time.Minute      // the backoff grows at least to this after Barred
 )
 
-// backoff returns the wait after a failed attempt: Retry-After, or else a doubling duration.
-func backoff(s Settings, a Answer, attempt int) time.Duration {
+// computeBackoff returns the wait after a failed attempt: Retry-After, or else a doubling duration.
+func computeBackoff(s Settings, a Answer, attempt int) time.Duration {
 	if a.RetryAfter > 0 {
 		return a.RetryAfter
 	}
@@ -84,5 +86,5 @@ func backoff(s Settings, a Answer, attempt int) time.Duration {
 	case a.Unheard:
 		longest = min(longest, max(s.MinBackoff, longestProbe))
 	}
-	return min(longest, s.MinBackoff<<min(attempt, 20))
+	return backoff.Delay(s.MinBackoff, longest, attempt)
 }

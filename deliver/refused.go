@@ -122,7 +122,7 @@ func (e *Endpoint) insist(ctx context.Context, s *search, p []Piece) (a Answer) 
 			return a
 		}
 		select {
-		case <-time.After(backoff(*e.settings.Load(), a, try.Before)):
+		case <-time.After(computeBackoff(*e.settings.Load(), a, try.Before)):
 		case <-ctx.Done():
 			return a
 		}

@@ -9,7 +9,7 @@ func TestBackoffDoubles(t *testing.T) {
 	s := Settings{MinBackoff: 30 * time.Millisecond, MaxBackoff: 5 * time.Second}
 	f := func(attempt int, a Answer, want time.Duration) {
 		t.Helper()
-		if got := backoff(s, a, attempt); got != want {
+		if got := computeBackoff(s, a, attempt); got != want {
 			t.Errorf("attempt %d after %+v: %s; want %s", attempt, a, got, want)
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/backoff"
 )
 
 // ErrGone is returned by a sink that has ended for good: nobody wants lines there any more.
@@ -46,13 +48,13 @@ func (f *fanout) Append(ctx context.Context, list []Entry) error {
 	}
 	late := time.NewTimer(patience)
 	defer late.Stop()
-	for pause := leastPause; err != nil; pause = min(2*pause, mostPause) {
+	for retry := (backoff.Backoff{Min: leastPause, Max: mostPause}); err != nil; {
 		left = slices.DeleteFunc(left, func(r refusal) bool { return errors.Is(r.err, ErrGone) })
 		if len(left) == 0 {
 			return nil
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(retry.Next()):
 		case <-late.C:
 			return err
 		case <-ctx.Done():

@@ -13,6 +13,7 @@ import (
 	"go.opentelemetry.io/collector/receiver"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/backoff"
 	"github.com/divvy-collector/divvy/internal/listener"
 	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/internal/otelserver"
@@ -79,7 +80,7 @@ func (r *Runner) Run(ctx context.Context) error {
 	_, listens := f.(receiver.Factory)
 	_, overlaps := f.(otelserver.Overlapping)
 	said := ""
-	for wait := listener.MinBackoff; ctx.Err() == nil; {
+	for retry := (backoff.Backoff{Min: listener.MinBackoff, Max: listener.MaxBackoff}); ctx.Err() == nil; {
 		b, changed := r.wanted.Get()
 		r.sockets.Retain(func(listener.Address) bool { return true })
 		if listens && !overlaps {
@@ -102,14 +103,14 @@ func (r *Runner) Run(ctx context.Context) error {
 			} else {
 				r.end(last)
 			}
-			now, wait, said = next, listener.MinBackoff, ""
+			now, said = next, ""
+			retry.Reset()
 		} else {
 			if err.Error() != said && ctx.Err() == nil {
 				said = err.Error()
 				r.cfg.Log.Error("cannot start, trying again", "err", err)
 			}
-			again = time.After(wait)
-			wait = min(2*wait, listener.MaxBackoff)
+			again = time.After(retry.Next())
 		}
 		select {
 		case <-again:

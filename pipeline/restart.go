@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/divvy-collector/divvy/internal/backoff"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -67,7 +68,7 @@ func (i *instance) loadPanics() panicRecord {
 // run runs the component until ctx is done or it exits, and restarts it after a panic.
 func (i *instance) run(ctx context.Context) {
 	var err error
-	for backoff := minRestartBackoff; ; backoff = min(2*backoff, maxRestartBackoff) {
+	for retry := (backoff.Backoff{Min: minRestartBackoff, Max: maxRestartBackoff}); ; {
 		g, running := i.loadGeneration()
 		started := time.Now()
 		done := g.start(ctx, running)
@@ -79,9 +80,9 @@ func (i *instance) run(ctx context.Context) {
 			break
 		}
 		if time.Since(started) >= reportPanicFor {
-			backoff = minRestartBackoff
+			retry.Reset()
 		}
-		if err = nil; !i.restart(ctx, done, backoff) {
+		if err = nil; !i.restart(ctx, done, &retry) {
 			break
 		}
 	}
@@ -121,8 +122,8 @@ func (g *generation) start(ctx context.Context, running component.Running) <-cha
 
 // restart replaces a component that has panicked, and reports whether the new one is to run. The
 // new one is built first, so that its sources wait for it as they do at the start of the process.
-func (i *instance) restart(ctx context.Context, done <-chan error, backoff time.Duration) bool {
-	due := time.After(backoff)
+func (i *instance) restart(ctx context.Context, done <-chan error, retry *backoff.Backoff) bool {
+	due := time.After(retry.Next())
 	built := i.rebuild(ctx, true)
 	i.setHealth(component.Unhealthy, "restarting after a "+i.loadPanics().message)
 	select {
@@ -140,8 +141,7 @@ func (i *instance) restart(ctx context.Context, done <-chan error, backoff time.
 			i.setHealth(component.Healthy, "started")
 			return true
 		}
-		backoff = min(2*backoff, maxRestartBackoff)
-		due = time.After(backoff)
+		due = time.After(retry.Next())
 	}
 }
 

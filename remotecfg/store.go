@@ -4,13 +4,15 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"sync"
 
 	"github.com/google/uuid"
+
+	"github.com/divvy-collector/divvy/internal/atomicfile"
+	"github.com/divvy-collector/divvy/vfs"
 )
 
 // A Store keeps the last good text of each server in a folder, and in memory where the folder
@@ -55,23 +57,7 @@ func (st Store) write(s *Server, v saved) error {
 	if err != nil {
 		return err
 	}
-	return replace(name, text)
-}
-
-// replace writes a file as a whole or not at all, for its owner only.
-func replace(name string, text []byte) error {
-	if err := os.MkdirAll(filepath.Dir(name), 0o750); err != nil {
-		return err
-	}
-	f, err := os.OpenFile(name+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(text)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(name+".new", name)
+	return atomicfile.Write(vfs.OS(), name, text)
 }
 
 // ID returns the name that a collector gives itself if nobody names it. It is in the file
@@ -90,7 +76,7 @@ func ID(storage string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if err := replace(name, text); err != nil {
+	if err := atomicfile.Write(vfs.OS(), name, text); err != nil {
 		return seed.UID, fmt.Errorf("keep the name of this collector: %w", err)
 	}
 	return seed.UID, nil

@@ -10,6 +10,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/divvy-collector/divvy/internal/backoff"
 	"github.com/divvy-collector/divvy/kube/watch"
 )
 
@@ -110,18 +111,17 @@ const (
 
 // keep calls look until ctx is done: after changes, soon after an error, and every so often.
 func (s *session) keep(ctx context.Context, every time.Duration, look func() error) {
-	wait := firstWait
+	retry := backoff.Backoff{Min: firstWait, Max: lastWait}
 	for {
 		began := time.Now()
 		again := every
 		switch err := look(); {
 		case err == nil:
-			wait = firstWait
+			retry.Reset()
 		case errors.As(err, new(unseen)): // looking again asks nobody
 			again = firstWait
 		default:
-			again = wait
-			wait = min(2*wait, lastWait)
+			again = retry.Next()
 		}
 		if !idle(ctx, s.changed, again, max(settles, 5*time.Since(began))) {
 			return

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 
 	"github.com/grafana/alloy/syntax/printer"
 	"github.com/spf13/cobra"
 
+	"github.com/divvy-collector/divvy/internal/atomicfile"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
@@ -69,7 +69,10 @@ func formatFile(name string, write, test bool, con console) error {
 	case write && bytes.Equal(text, formatted):
 		return nil
 	case write:
-		return replaceFile(name, formatted)
+		if err := atomicfile.Edit(name, formatted); err != nil {
+			return fmt.Errorf("write %s: %w", name, err)
+		}
+		return nil
 	}
 	_, err = con.out.Write(formatted)
 	return err
@@ -120,30 +123,4 @@ func formatOnce(name string, text []byte) ([]byte, error) {
 		out.WriteByte('\n')
 	}
 	return out.Bytes(), nil
-}
-
-// replaceFile puts text in place of what name holds, whole or not at all, with
-// the same permissions. A symbolic link stays one.
-func replaceFile(name string, text []byte) error {
-	target, err := filepath.EvalSymlinks(name)
-	if err != nil {
-		return fmt.Errorf("write %s: %w", name, err)
-	}
-	stat, err := os.Stat(target)
-	if err != nil {
-		return fmt.Errorf("write %s: %w", name, err)
-	}
-	temp, err := os.CreateTemp(filepath.Dir(target), ".divvy-fmt-*")
-	if err != nil {
-		return fmt.Errorf("write %s: %w", name, err)
-	}
-	_, writeErr := temp.Write(text)
-	err = errors.Join(writeErr, temp.Chmod(stat.Mode().Perm()), temp.Close())
-	if err == nil {
-		err = os.Rename(temp.Name(), target)
-	}
-	if err != nil {
-		return fmt.Errorf("write %s: %w", name, errors.Join(err, os.Remove(temp.Name())))
-	}
-	return nil
 }

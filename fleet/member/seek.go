@@ -18,6 +18,9 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/member/roster"
+	"github.com/divvy-collector/divvy/internal/atomicfile"
+	"github.com/divvy-collector/divvy/internal/backoff"
+	"github.com/divvy-collector/divvy/vfs"
 )
 
 const (
@@ -50,20 +53,20 @@ func (n *Node) seek(ctx context.Context) {
 		n.rejoinRemembered(ctx)
 		return
 	}
-	begin, wait := time.Now(), time.Second
+	begin, retry := time.Now(), backoff.Backoff{Min: time.Second, Max: maxBackoff}
 	for {
 		m := n.join(ctx, time.Since(begin) < meetPatience)
 		if n.Stage() == roster.Displaced {
 			n.meters.event(eventConflict) // the name was still taken
 		}
-		pause := wait
+		var pause time.Duration
 		switch {
 		case m == met:
 			pause = n.cfg.Rejoin
 		case m == away, m == silent && time.Since(begin) < meetPatience:
 			pause = meetRetry
 		default:
-			wait = min(2*wait, maxBackoff)
+			pause = retry.Next()
 		}
 		if !n.pauseSeeking(ctx, pause, m) {
 			return
@@ -334,9 +337,7 @@ func (n *Node) remember(peers map[string]string) {
 		return
 	}
 	b, _ := json.Marshal(peers)
-	name := filepath.Join(n.cfg.Dir, peersFile)
-	err := errors.Join(os.MkdirAll(n.cfg.Dir, 0o750), os.WriteFile(name+".new", b, 0o640), os.Rename(name+".new", name))
-	if err != nil {
+	if err := atomicfile.Write(vfs.OS(), filepath.Join(n.cfg.Dir, peersFile), b); err != nil {
 		n.log.Warn("peers not remembered", "err", err)
 	}
 }

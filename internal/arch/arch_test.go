@@ -33,6 +33,9 @@ var mayImport = []struct {
 	{"telemetry/answer", []string{"deliver"}},
 
 	{"cell", nil},
+	{"internal/atomicfile", []string{"vfs"}},
+	{"internal/positions", []string{"vfs"}},
+	{"internal/logsource", []string{"logs", "telemetry/live"}},
 	{"internal/backoff", nil},
 	{"internal/zookeeper", nil},
 	{"internal/sdguard", []string{"internal/cloudguard", "internal/consulguard", "internal/zookeeper"}},
@@ -41,7 +44,7 @@ var mayImport = []struct {
 	{"internal/cloudguard", nil},
 	{"internal/consulguard", nil},
 	{"internal/decodesize", nil},
-	{"internal/memory", nil},
+	{"internal/memory", []string{"internal/backoff"}},
 	{"internal/sqlguard", nil},
 	{"internal/supervise", nil},
 	{"internal/fluent", nil},
@@ -68,7 +71,7 @@ var mayImport = []struct {
 	{"fleet/owner", nil},
 	{"fleet/schedule", []string{"cell", "fleet/owner"}},
 	{"fleet/handover/", []string{"fleet/owner", "fleet/handover"}},
-	{"fleet/", []string{"cell", "telemetry", "telemetry/status", "fleet/"}},
+	{"fleet/", []string{"vfs", "cell", "telemetry", "telemetry/status", "fleet/"}},
 	{"metrics/exposition", nil},
 	{"metrics/scrape/fetch", []string{"plainhttp"}},
 	{"metrics/scrape/inflate", nil},
@@ -91,10 +94,10 @@ var mayImport = []struct {
 	{"logs", []string{"telemetry"}},
 	{"logs/push", []string{"deliver", "internal/httpsend", "internal/order", "internal/writer", "logs", "queue", "telemetry", "telemetry/live", "telemetry/status", "vfs"}},
 	{"logs/podlogs", []string{"kube/watch", "telemetry"}},
-	{"logs/kubeevents", []string{"cell", "fleet/once", "fleet/owner", "kube", "logs", "telemetry", "telemetry/live", "vfs"}},
-	{"logs/docker", []string{"cell", "local/dockerd", "logs", "logs/places", "telemetry", "telemetry/live", "vfs"}},
-	{"logs/kube", []string{"cell", "fleet/handover/", "fleet/owner", "fleet/schedule", "kube", "logs", "logs/places", "telemetry", "telemetry/live", "vfs"}},
-	{"logs/", []string{"internal/listener", "local/text", "logs", "logs/", "telemetry", "telemetry/live", "vfs"}},
+	{"logs/kubeevents", []string{"internal/logsource", "internal/positions", "cell", "fleet/once", "fleet/owner", "kube", "logs", "telemetry", "telemetry/live", "vfs"}},
+	{"logs/docker", []string{"internal/logsource", "internal/positions", "cell", "local/dockerd", "logs", "telemetry", "telemetry/live", "vfs"}},
+	{"logs/kube", []string{"internal/logsource", "internal/positions", "cell", "fleet/handover/", "fleet/owner", "fleet/schedule", "kube", "logs", "telemetry", "telemetry/live", "vfs"}},
+	{"logs/", []string{"internal/logsource", "internal/positions", "internal/listener", "local/text", "logs", "logs/", "telemetry", "telemetry/live", "vfs"}},
 	{"otel", []string{"cell", "deliver", "internal/fluent", "internal/listener", "internal/order", "internal/otelserver", "internal/writer", "otel/wire", "queue", "telemetry/live", "telemetry/status", "vfs"}},
 	{"otel/batch", []string{"otel"}},
 	{"otel/export", []string{"deliver", "internal/httpsend", "otel", "otel/wire"}},
@@ -109,7 +112,7 @@ var mayImport = []struct {
 	{"discovery/", []string{"internal/cloudguard", "cell", "telemetry", "discovery/", "internal/sdguard", "local/"}},
 	{"kube/", []string{"cell", "telemetry", "kube/", "discovery/region", "internal/sdguard"}},
 	{"convert", []string{"pipeline/component", "pipeline/graph"}},
-	{"remotecfg", []string{"cell"}},
+	{"remotecfg", []string{"vfs", "cell"}},
 	{"rules", []string{"kube/operator/refs", "kube/operator/translate", "kube/watch"}},
 	{"pipeline/component", []string{"cell", "fleet/once", "fleet/owner", "fleet/schedule", "telemetry", "telemetry/status", "telemetry/live"}},
 	{"pipeline/", []string{"cell", "fleet/owner", "internal/redact", "local/text", "telemetry", "telemetry/status", "telemetry/live", "pipeline/"}},
@@ -126,8 +129,8 @@ var mayImport = []struct {
 	{"examples", []string{""}},
 }
 
-// foundations may be imported by every package, and import none.
-var foundations = []string{"internal/backoff", "internal/cache", "internal/decodesize", "internal/memory", "internal/supervise"}
+// foundations may be imported by every package, and import only what mayImport names.
+var foundations = []string{"internal/atomicfile", "internal/backoff", "internal/cache", "internal/decodesize", "internal/memory", "internal/supervise"}
 
 // pure packages decide and never act: they may not reach for these.
 var pure = map[string][]string{

@@ -3,6 +3,7 @@ package backoff
 
 import (
 	"context"
+	"math/rand/v2"
 	"time"
 )
 
@@ -44,3 +45,6 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 		return ctx.Err() == nil
 	}
 }
+
+// AddJitter returns a random delay between half of d and d, so that nodes do not retry together.
+func AddJitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/backoff"
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
@@ -17,11 +18,10 @@ const (
 
 // Retry calls serve until ctx is done, with a backoff. It reports each error.
 func Retry(ctx context.Context, serve func() error, report func(error)) {
-	for backoff := MinBackoff; ctx.Err() == nil; backoff = min(2*backoff, MaxBackoff) {
+	for retry := (backoff.Backoff{Min: MinBackoff, Max: MaxBackoff}); ctx.Err() == nil; retry.Wait(ctx) {
 		if err := serve(); err != nil && ctx.Err() == nil {
 			report(err)
 		}
-		sleep(ctx, backoff)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/backoff"
 	"github.com/divvy-collector/divvy/internal/memory"
 )
 
@@ -140,7 +141,7 @@ func (l *Listener) acceptWithRetry() (net.Conn, error) {
 			return nil, net.ErrClosed
 		}
 		l.cfg.Report(err)
-		sleep(l.open, acceptBackoff)
+		backoff.Sleep(l.open, acceptBackoff)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/backoff"
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
@@ -92,7 +93,7 @@ func ServeHTTP(ctx context.Context, l *Listener, grace time.Duration, server *ht
 	expired, cancel := context.WithTimeout(context.Background(), grace)
 	defer cancel()
 	// Shutdown would drop a request that it reads from a new connection.
-	sleep(expired, time.Until(time.Unix(0, l.accepted.Load()).Add(lastRead)))
+	backoff.Sleep(expired, time.Until(time.Unix(0, l.accepted.Load()).Add(lastRead)))
 	_ = server.Shutdown(expired)
 	return nil
 }
@@ -109,16 +110,8 @@ func discardBody(w http.ResponseWriter, r *http.Request, body io.Reader) {
 func WithGrace(ctx context.Context, grace time.Duration) (context.Context, context.CancelFunc) {
 	expired, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() {
-		sleep(expired, grace)
+		backoff.Sleep(expired, grace)
 		cancel()
 	})
 	return expired, func() { stop(); cancel() }
-}
-
-// sleep waits for d, or until ctx is done.
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }

@@ -3,6 +3,8 @@ package memory
 import (
 	"context"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/backoff"
 )
 
 // A Reservation is memory for one request, scrape or connection, until Release. It is not safe for concurrent
@@ -81,18 +83,15 @@ const maxBackoff = 256 * time.Millisecond
 
 // Wait is like Grow, and retries until ctx is done. A short wait does not count as a rejection.
 func (r *Reservation) Wait(ctx context.Context, bytes int) error {
-	for backoff := 2 * time.Millisecond; ; backoff = min(2*backoff, maxBackoff) {
-		grow := r.tryGrow
-		if backoff == maxBackoff || ctx.Err() != nil {
+	for retry := (backoff.Backoff{Min: 2 * time.Millisecond, Max: maxBackoff}); ; {
+		grow, delay := r.tryGrow, retry.Next()
+		if delay == maxBackoff || ctx.Err() != nil {
 			grow = r.Grow
 		}
 		if err := grow(bytes); !IsExhausted(err) || ctx.Err() != nil {
 			return err
 		}
-		select {
-		case <-time.After(backoff):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, delay)
 	}
 }
 

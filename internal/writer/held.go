@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/atomicfile"
 	"github.com/divvy-collector/divvy/queue"
 	"github.com/divvy-collector/divvy/vfs"
 )
@@ -31,7 +32,7 @@ func (e *Endpoint) SaveHeld(recs []queue.Record) error {
 	for i := range recs {
 		recs[i].Written = now
 	}
-	if err := replaceFile(e.cfg.FS, name, append([]byte{transferVersion}, encodeRecords(recs)...)); err != nil {
+	if err := atomicfile.WriteUnsynced(e.cfg.FS, name, append([]byte{transferVersion}, encodeRecords(recs)...)); err != nil {
 		// The old content may be in the queue by now.
 		return errors.Join(err, removeFile(e.cfg.FS, name))
 	}
@@ -66,17 +67,8 @@ func (e *Endpoint) recoverHeld(log *queue.Log) {
 }
 
 func readHeld(disk vfs.FS, name string) ([]queue.Record, error) {
-	f, err := disk.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	size, err := f.Size()
-	if err != nil || size == 0 { // a power cut may leave an empty file
-		return nil, err
-	}
-	data := make([]byte, size)
-	if _, err := f.ReadAt(data, 0); err != nil {
+	data, err := atomicfile.Read(disk, name)
+	if err != nil || len(data) == 0 { // a power cut may leave an empty file
 		return nil, err
 	}
 	data, known := bytes.CutPrefix(data, []byte{transferVersion})
@@ -84,23 +76,6 @@ func readHeld(disk vfs.FS, name string) ([]queue.Record, error) {
 		return nil, fmt.Errorf("decode held records: version %d is unknown", data[0])
 	}
 	return decodeRecords(data)
-}
-
-// replaceFile gives a file new content. After a kill it has the old or the new one.
-func replaceFile(disk vfs.FS, name string, data []byte) error {
-	temp := name + ".new"
-	if err := removeFile(disk, temp); err != nil {
-		return err
-	}
-	f, err := disk.Create(temp, true)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteAt(data, 0)
-	if err := errors.Join(err, f.Close()); err != nil {
-		return errors.Join(err, disk.Remove(temp))
-	}
-	return disk.Rename(temp, name)
 }
 
 // removeFile removes a file if it exists.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/atomicfile"
 	"github.com/divvy-collector/divvy/queue"
 	"github.com/divvy-collector/divvy/vfs"
 )
@@ -61,7 +62,7 @@ func TestHeldRecordsKeepTheirPlaceInTheOrderAfterAKill(t *testing.T) {
 
 func writeFile(t *testing.T, disk vfs.FS, name, content string) {
 	t.Helper()
-	if err := errors.Join(disk.MkdirAll("data"), replaceFile(disk, name, []byte(content))); err != nil {
+	if err := errors.Join(disk.MkdirAll("data"), atomicfile.WriteUnsynced(disk, name, []byte(content))); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -3,9 +3,10 @@ package watch
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"net/url"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/backoff"
 )
 
 // Pauses between two questions that nobody answers.
@@ -21,17 +22,10 @@ const (
 // still keeps when the server is back. What the server answers is left to it: a
 // server that says no is not to be asked often.
 func persist(ctx context.Context, ask func() error) error {
-	for pause := minSilence; ; pause = min(2*pause, maxSilence) {
+	for retry := (backoff.Backoff{Min: minSilence, Max: maxSilence}); ; {
 		err := ask()
-		if !unanswered(err) {
+		if !unanswered(err) || !backoff.Sleep(ctx, backoff.AddJitter(retry.Next())) {
 			return err
-		}
-		timer := time.NewTimer(pause/2 + rand.N(pause/2)) // not all nodes at once
-		select {
-		case <-ctx.Done():
-			timer.Stop()
-			return err
-		case <-timer.C:
 		}
 	}
 }

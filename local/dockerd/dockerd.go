@@ -15,6 +15,8 @@ import (
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/client"
 	"github.com/prometheus/common/config"
+
+	"github.com/divvy-collector/divvy/internal/backoff"
 )
 
 // CheckHost reports an address at which no daemon can be.
@@ -86,19 +88,15 @@ const (
 // Watch follows the events of containers until ctx is done. What happens while there is no
 // connection is not told: who wants to know looks again when Listening says true.
 func Watch(ctx context.Context, c *client.Client, w Watcher) {
-	pause := leastPause
+	retry := backoff.Backoff{Min: leastPause, Max: mostPause}
 	for ctx.Err() == nil {
 		begin := time.Now()
 		w.listen(ctx, c)
 		w.Listening(false)
 		if time.Since(begin) > time.Second { // it was not refused
-			pause = leastPause
+			retry.Reset()
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		}
-		pause = min(2*pause, mostPause)
+		retry.Wait(ctx)
 	}
 }
 

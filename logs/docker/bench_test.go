@@ -24,7 +24,7 @@ func BenchmarkLine(b *testing.B) {
 	if s.positions, err = openPositions(vfs.NewMem(), "dir"); err != nil {
 		b.Fatal(err)
 	}
-	f := &follower{id: "a", source: s, client: c, progress: newProgress("x", position{})}
+	f := s.newFollower("a", c, newProgress("x", position{}))
 	f.target.Store(&targetsOf("a")[0])
 	const block = 1000
 	lines := strings.Repeat(frame(1, stamp(1e18)+strings.Repeat("x", 199)+"\n"), block)

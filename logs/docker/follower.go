@@ -13,6 +13,8 @@ import (
 
 	"github.com/moby/moby/client"
 
+	"github.com/divvy-collector/divvy/internal/backoff"
+	"github.com/divvy-collector/divvy/internal/logsource"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/logs"
 )
@@ -34,13 +36,14 @@ const (
 
 // A follower follows the log of one container.
 type follower struct {
-	id       string
-	source   *Source
-	client   *client.Client
-	progress *progress
-	target   atomic.Pointer[Target]
-	wake     chan struct{} // has a value when the container may have started
-	waiting  atomic.Int64  // Unix ns: time of the oldest line that is to be passed on; 0: there is none
+	id        string
+	source    *Source
+	client    *client.Client
+	progress  *progress
+	forwarder *logsource.Forwarder
+	target    atomic.Pointer[Target]
+	wake      chan struct{} // has a value when the container may have started
+	waiting   atomic.Int64  // Unix ns: time of the oldest line that is to be passed on; 0: there is none
 
 	mu         sync.Mutex
 	wanted     bool               // it is a target
@@ -48,7 +51,12 @@ type follower struct {
 	running    bool               // an answer is followed
 	problem    string             // why lines are not read; empty: they are
 	unreadable bool               // they cannot be
-	refusal    string             // why the sink does not take them; empty: it does
+}
+
+func (s *Source) newFollower(id string, c *client.Client, p *progress) *follower {
+	return &follower{id: id, source: s, client: c, progress: p, wake: make(chan struct{}, 1), wanted: true, forwarder: logsource.NewForwarder(logsource.Config{
+		Sink: func() logs.Sink { return s.settings.Load().Next }, Log: s.log.With("container", id), Live: s.conf.Live, Flow: s.conf.Flow, Lines: s.metrics.entries,
+	})}
 }
 
 // An outcome is how a look at a container went.
@@ -90,7 +98,7 @@ func next(o outcome, wanted bool) step {
 // run follows the container until ctx is done, or it is no target any more and was read to
 // its end.
 func (f *follower) run(ctx context.Context) {
-	pause := leastPause
+	retry := backoff.Backoff{Min: leastPause, Max: mostPause}
 	for ctx.Err() == nil {
 		o := f.look(ctx)
 		if ctx.Err() != nil {
@@ -98,7 +106,7 @@ func (f *follower) run(ctx context.Context) {
 		}
 		f.report(o)
 		if o.useful {
-			pause = leastPause
+			retry.Reset()
 		}
 		switch next(o, f.isWanted()) {
 		case leave:
@@ -108,8 +116,7 @@ func (f *follower) run(ctx context.Context) {
 		case awaitStart:
 			f.await(ctx, nil)
 		case lookLater:
-			f.await(ctx, time.After(pause))
-			pause = min(2*pause, mostPause)
+			f.await(ctx, time.After(retry.Next()))
 		}
 	}
 }
@@ -238,7 +245,7 @@ func (f *follower) deliver(ctx context.Context, s *spool) (n int) {
 	for s.take(ctx, &b) {
 		f.waiting.Store(b.lines[0].time)
 		b.entries = f.entries(&b, b.entries[:0])
-		if !f.append(ctx, b.entries) {
+		if f.forwarder.Forward(ctx, b.entries) != nil {
 			return n
 		}
 		f.progress.took(&b)
@@ -271,28 +278,6 @@ func (f *follower) entries(b *batch, list []logs.Entry) []logs.Entry {
 		begin = l.end
 	}
 	return list
-}
-
-// append appends list until the sink takes it, and returns false if ctx is done before.
-func (f *follower) append(ctx context.Context, list []logs.Entry) bool {
-	for pause := leastPause; len(list) > 0; pause = min(2*pause, mostPause) {
-		err := f.source.settings.Load().Next.Append(ctx, list)
-		if err == nil {
-			f.source.passed(list)
-			break
-		}
-		if ctx.Err() != nil {
-			return false
-		}
-		f.refused(err.Error())
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return false
-		}
-	}
-	f.refused("")
-	return true
 }
 
 // save writes down from where on the log has to be read after a restart.

@@ -52,7 +52,7 @@ func readDaemon(t testing.TB, isSequence bool, body []byte) (eventCount int, res
 	if s.positions, err = openPositions(vfs.NewMem(), "dir"); err != nil {
 		t.Fatal(err)
 	}
-	f := &follower{id: "a", source: s, client: c, progress: newProgress("a", position{}), wanted: true}
+	f := s.newFollower("a", c, newProgress("a", position{}))
 	f.target.Store(&targetsOf("a")[0])
 	return eventCount, f.look(t.Context())
 }

@@ -8,20 +8,20 @@ import (
 	"strings"
 	"time"
 
-	"github.com/divvy-collector/divvy/logs/places"
+	"github.com/divvy-collector/divvy/internal/positions"
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// positions keeps on disk how far each container was read, by its ID. One that is not known
+// A positionFile keeps on disk how far each container was read, by its ID. One that is not known
 // is read from its beginning.
-type positions = places.File[string, position]
+type positionFile = positions.Slots[string, position]
 
 // openPositions opens the file in dir, or makes it of Alloy's if there is none yet.
-func openPositions(disk vfs.FS, dir string) (*positions, error) {
-	format := places.Format[string, position]{
+func openPositions(disk vfs.FS, dir string) (*positionFile, error) {
+	format := positions.SlotFormat[string, position]{
 		Encode: encodeSlot, Decode: decodeSlot, Most: 50_000, Age: func(p position) int64 { return p.From },
 	}
-	return places.Open(disk, dir, format, func() (map[string]position, error) { return readAlloy(disk, dir) })
+	return positions.OpenSlots(disk, dir, format, func() (map[string]position, error) { return readAlloy(disk, dir) })
 }
 
 // A slot of the file is
@@ -31,12 +31,12 @@ func openPositions(disk vfs.FS, dir string) (*positions, error) {
 // little-endian.
 const (
 	slotHead   = 12 + streams*12
-	maxIDBytes = places.Room - slotHead // Docker's have 64
+	maxIDBytes = positions.SlotCapacity - slotHead // Docker's have 64
 )
 
 // encodeSlot returns the slot of a container.
 func encodeSlot(id string, p position) []byte {
-	b := make([]byte, slotHead, places.Room)
+	b := make([]byte, slotHead, positions.SlotCapacity)
 	binary.LittleEndian.PutUint32(b, uint32(len(id)))
 	binary.LittleEndian.PutUint64(b[4:], uint64(p.From))
 	for i, m := range p.Marks {
@@ -66,7 +66,7 @@ func decodeSlot(b []byte) (id string, p position, ok bool) {
 // the latest counts.
 func readAlloy(disk vfs.FS, dir string) (map[string]position, error) {
 	out := map[string]position{}
-	err := places.ReadAlloy(disk, dir, func(path, value string) error {
+	err := positions.ImportAlloy(disk, dir, func(path, value string) error {
 		id, ok := strings.CutPrefix(path, "cursor-")
 		if !ok || id == "" || len(id) > maxIDBytes {
 			return nil

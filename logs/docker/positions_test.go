@@ -39,7 +39,7 @@ const alloysFile = `positions:
 `
 
 // at returns how far a container was read.
-func at(p *positions, id string) position {
+func at(p *positionFile, id string) position {
 	got, _ := p.Get(id)
 	return got
 }

@@ -2,9 +2,6 @@ package docker
 
 import (
 	"maps"
-	"time"
-
-	"github.com/divvy-collector/divvy/logs"
 )
 
 // save writes down how far the log of a container need not be read again.
@@ -53,18 +50,4 @@ func (s *Source) forget(f *follower) {
 	f.progress.saving.Lock()
 	defer f.progress.saving.Unlock()
 	s.disk(s.positions.Drop(f.id))
-}
-
-// passed counts lines that the sink has taken, and shows them to those who watch.
-func (s *Source) passed(list []logs.Entry) {
-	s.metrics.entries.Add(float64(len(list)))
-	s.conf.Flow.Add(len(list))
-	if !s.conf.Live.Watched() {
-		return
-	}
-	for _, e := range list {
-		s.conf.Live.Say(func() string {
-			return time.Unix(0, e.Time).UTC().Format(time.RFC3339Nano) + " " + e.Stream.Labels.String() + " " + string(e.Line)
-		})
-	}
 }

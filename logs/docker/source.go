@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/backoff"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/local/dockerd"
 	"github.com/divvy-collector/divvy/logs"
@@ -57,7 +58,7 @@ type Source struct {
 	mu        sync.Mutex
 	trouble   string // why nothing can be read; empty: it can
 	unsaved   string // why positions cannot be saved; empty: they can
-	positions *positions
+	positions *positionFile
 	followers map[string]*follower
 	progress  map[string]*progress // of followers, and of those before whose lines are held
 	listening bool                 // the daemon tells events
@@ -77,7 +78,7 @@ func (s *Source) Update(set Settings) { s.settings.Set(set) }
 
 // Run reads logs until ctx is done.
 func (s *Source) Run(ctx context.Context) error {
-	var p *positions
+	var p *positionFile
 	s.try(ctx, nil, func() (err error) {
 		p, err = openPositions(s.conf.Disk, s.conf.Dir)
 		return err
@@ -106,7 +107,7 @@ func (s *Source) Run(ctx context.Context) error {
 // try calls f until it returns nil, ctx is done or changed is closed, with pauses that
 // grow. It reports whether f has returned nil.
 func (s *Source) try(ctx context.Context, changed <-chan struct{}, f func() error) bool {
-	for pause := leastPause; ; pause = min(2*pause, mostPause) {
+	for retry := (backoff.Backoff{Min: leastPause, Max: mostPause}); ; {
 		err := f()
 		if ctx.Err() != nil {
 			return false
@@ -116,7 +117,7 @@ func (s *Source) try(ctx context.Context, changed <-chan struct{}, f func() erro
 			return true
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(retry.Next()):
 		case <-changed:
 			return false
 		case <-ctx.Done():
@@ -212,7 +213,7 @@ func (s *Source) follow(ctx context.Context, wg *supervise.Group, set Settings) 
 			at, _ := s.positions.Get(t.ID)
 			s.progress[t.ID] = newProgress(t.ID, at)
 		}
-		f = &follower{id: t.ID, source: s, client: set.Client, progress: s.progress[t.ID], wake: make(chan struct{}, 1), wanted: true}
+		f = s.newFollower(t.ID, set.Client, s.progress[t.ID])
 		f.target.Store(&t)
 		s.followers[t.ID] = f
 		wg.Go(func() { f.run(ctx) })

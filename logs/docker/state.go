@@ -1,6 +1,7 @@
 package docker
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -38,9 +39,7 @@ func (f *follower) status() Status {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	out.Running, out.Problem, out.Unreadable = f.running, f.problem, f.unreadable
-	if f.refusal != "" {
-		out.Problem = "cannot pass lines on: " + f.refusal
-	}
+	out.Problem = cmp.Or(f.forwarder.Problem(), out.Problem)
 	return out
 }
 
@@ -97,16 +96,5 @@ func (f *follower) report(o outcome) {
 	f.mu.Unlock()
 	if isNew && problem != "" {
 		f.source.log.Warn("cannot read the log of a container", "container", f.id, "err", problem)
-	}
-}
-
-// refused notes why the sink does not take lines; empty: it does.
-func (f *follower) refused(why string) {
-	f.mu.Lock()
-	isNew := why != f.refusal
-	f.refusal = why
-	f.mu.Unlock()
-	if isNew && why != "" {
-		f.source.log.Warn("cannot pass lines of a container on; trying again", "container", f.id, "err", why)
 	}
 }

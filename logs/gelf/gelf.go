@@ -27,6 +27,7 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/divvy-collector/divvy/internal/listener"
+	"github.com/divvy-collector/divvy/internal/logsource"
 	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/logs"
@@ -60,10 +61,10 @@ type Route struct {
 
 // A Listener takes messages at one address.
 type Listener struct {
-	cfg   Config
-	route atomic.Pointer[Route]
-	clock arrival.Clock
-	lines atomic.Int64
+	cfg       Config
+	route     atomic.Pointer[Route]
+	clock     arrival.Clock
+	forwarder *logsource.Forwarder
 
 	mu      sync.Mutex
 	address string // where it listens; empty: nowhere
@@ -74,6 +75,9 @@ type Listener struct {
 func New(cfg Config, route Route) *Listener {
 	cfg.Sockets = cmp.Or(cfg.Sockets, new(listener.Sockets))
 	l := &Listener{cfg: cfg, problem: "not started yet"}
+	l.forwarder = logsource.NewForwarder(logsource.Config{
+		Sink: func() logs.Sink { return l.route.Load().Next }, Log: cfg.Log, Live: cfg.Live, Flow: cfg.Flow, Lines: cfg.Metrics.entries,
+	})
 	l.Update(route)
 	return l
 }
@@ -85,7 +89,7 @@ func (l *Listener) Update(route Route) { l.route.Store(&route) }
 func (l *Listener) Status() (address, problem string, lines int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.address, l.problem, l.lines.Load()
+	return l.address, cmp.Or(l.problem, l.forwarder.Problem()), l.forwarder.Lines()
 }
 
 // report changes the status, and logs a problem that is new.
@@ -100,10 +104,9 @@ func (l *Listener) report(address, problem string) {
 }
 
 const (
-	appendBackoff = time.Second
-	queued        = 1000    // messages between the two goroutines
-	atOnce        = 500     // lines in one list
-	listBytes     = 4 << 20 // of lines, from which a list is passed on
+	queued    = 1000    // messages between the two goroutines
+	atOnce    = 500     // lines in one list
+	listBytes = 4 << 20 // of lines, from which a list is passed on
 
 	kernelBuffer = 8 << 20 // bytes, which are asked for; the kernel has its own limit
 )
@@ -123,14 +126,6 @@ func (l *Listener) Run(ctx context.Context) {
 	defer close(queue)
 	forwarder.Go(func() { l.pass(work, queue) })
 	listener.Retry(ctx, func() error { return l.listen(ctx, queue) }, func(err error) { l.report("", err.Error()) })
-}
-
-// wait waits for d or until ctx is done.
-func wait(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }
 
 // listen puts messages into the queue until ctx is done or there is an error.
@@ -249,33 +244,8 @@ func (in *intake) stream(m message) *logs.Stream {
 func (in *intake) flush(ctx context.Context) {
 	l, n := in.listener, len(in.list)
 	defer func() { clear(in.list); in.list, in.bytes = in.list[:0], 0 }()
-	if n == 0 {
-		return
-	}
-	address, _, _ := l.Status()
-	waited := false
-	for {
-		err := l.route.Load().Next.Append(ctx, in.list)
-		if err == nil {
-			break
-		}
-		waited = true
-		l.report(address, fmt.Sprintf("lines wait: %v", err))
-		if wait(ctx, appendBackoff); ctx.Err() != nil {
-			l.cfg.Metrics.lost.Add(float64(n))
-			l.cfg.Log.Error("GELF messages are lost: nobody took them before the end", "lines", n, "err", err)
-			return
-		}
-	}
-	if waited {
-		l.report(address, "")
-	}
-	l.lines.Add(int64(n))
-	l.cfg.Metrics.entries.Add(float64(n))
-	l.cfg.Flow.Add(n)
-	if l.cfg.Live.Watched() {
-		for _, e := range in.list {
-			l.cfg.Live.Say(func() string { return e.Stream.Labels.String() + " " + string(e.Line) })
-		}
+	if err := l.forwarder.Forward(ctx, in.list); err != nil {
+		l.cfg.Metrics.lost.Add(float64(n))
+		l.cfg.Log.Error("GELF messages are lost: no receiver accepted them before the shutdown", "lines", n, "err", err)
 	}
 }

@@ -35,7 +35,7 @@ func BenchmarkEntry(b *testing.B) {
 				r := newReading(New(cfg), cfg, nil)
 				for n < b.N && r.merge.refresh(time.Now()) {
 					for n < b.N && r.batch() {
-						if err := r.next.Append(b.Context(), r.list); err != nil {
+						if err := r.forwarder.Forward(b.Context(), r.list); err != nil {
 							b.Fatal(err)
 						}
 						n += len(r.list)

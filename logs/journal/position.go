@@ -1,16 +1,11 @@
 package journal
 
 import (
-	"errors"
-	"fmt"
-	"hash/crc32"
-	"io/fs"
-	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/positions"
 	"github.com/divvy-collector/divvy/vfs"
 )
 
@@ -37,19 +32,9 @@ func (p position) since(oldest time.Time) position {
 	return p
 }
 
-// A position file is a run of lines, of which the last good one counts:
-//
-//	CRC-32 of the rest in hex, "-" or the cursor of base, the cursors of read
-//
-// separated by spaces. A line is one write, so it survives the death of the process; a cut
-// one does not check. The file is replaced when it has grown to maxPositions bytes.
-const (
-	positionFile = "position"
-	maxPositions = 64 << 10
-	maxSources   = 1000 // whose positions are kept: the newest
-)
+const maxSources = 1000 // whose positions are kept: the newest
 
-// encode returns p as a line.
+// encode returns "-" or the cursor of base, and the cursors of read, separated by spaces.
 func (p position) encode() []byte {
 	parts := []string{"-"}
 	if p.base != nil {
@@ -58,16 +43,10 @@ func (p position) encode() []byte {
 	for _, l := range p.read[max(0, len(p.read)-maxSources):] {
 		parts = append(parts, l.String())
 	}
-	text := strings.Join(parts, " ")
-	return fmt.Appendf(nil, "%08x %s\n", crc32.ChecksumIEEE([]byte(text)), text)
+	return []byte(strings.Join(parts, " "))
 }
 
-// decodePosition reads a line without its end.
-func decodePosition(line string) (position, error) {
-	sum, text, _ := strings.Cut(line, " ")
-	if want, err := strconv.ParseUint(sum, 16, 32); err != nil || uint32(want) != crc32.ChecksumIEEE([]byte(text)) {
-		return position{}, errors.New("read position: the line is damaged")
-	}
+func decodePosition(text string) (position, error) {
 	var p position
 	for i, part := range strings.Fields(text) {
 		if i == 0 && part == "-" {
@@ -86,94 +65,56 @@ func decodePosition(line string) (position, error) {
 	return p, nil
 }
 
-// positions keeps a position on disk.
-type positions struct {
-	fs    vfs.FS
-	dir   string
-	file  vfs.File // nil: save makes a new one
-	size  int64
+// A positionFile keeps a position on disk.
+type positionFile struct {
+	log   *positions.Log
 	saved position
 }
 
-// load returns what was saved last. ErrNotExist says that nothing was.
-func (s *positions) load() (position, error) {
-	f, err := s.fs.Open(path.Join(s.dir, positionFile))
-	if err != nil {
-		return position{}, fmt.Errorf("read position: %w", err)
-	}
-	defer func() { _ = f.Close() }() // it was only read
-	size, err := f.Size()
-	if err != nil {
-		return position{}, fmt.Errorf("read position: %w", err)
-	}
-	b := make([]byte, min(size, 1<<20))
-	if _, err := f.ReadAt(b, 0); err != nil && size > 0 {
-		return position{}, fmt.Errorf("read position: %w", err)
-	}
-	lines := strings.Split(string(b), "\n")
-	for _, line := range slices.Backward(lines[:len(lines)-1]) {
-		if p, err := decodePosition(line); err == nil {
-			s.saved = p
-			return p, nil
-		}
-	}
-	return position{}, fmt.Errorf("read position: %s is damaged", path.Join(s.dir, positionFile))
+func newPositionFile(disk vfs.FS, dir string) *positionFile {
+	return &positionFile{log: positions.NewJournalLog(disk, dir)}
 }
 
-// save writes p, unless it was saved last. After an error the next call tries again.
-func (s *positions) save(p position) error {
-	if s.file != nil && p.equal(s.saved) {
+// load returns the last valid position. Without a file it returns fs.ErrNotExist.
+func (f *positionFile) load() (position, error) {
+	records, err := f.log.Read()
+	for _, record := range slices.Backward(records) {
+		if f.saved, err = decodePosition(string(record)); err == nil {
+			break
+		}
+	}
+	return f.saved, err
+}
+
+// save writes p if it has changed. After an error the next call retries.
+func (f *positionFile) save(p position) error {
+	if f.log.IsOpen() && p.equal(f.saved) {
 		return nil
 	}
-	line := p.encode()
-	if s.file == nil || s.size+int64(len(line)) > maxPositions {
-		if err := s.replace(line); err != nil {
-			return fmt.Errorf("save position of journal: %w", err)
+	write := f.log.Append
+	if !f.log.IsOpen() || f.log.IsLarge() {
+		write = f.log.Rewrite
+	}
+	if err := write(p.encode()); err != nil {
+		return err
+	}
+	f.saved = p
+	return nil
+}
+
+func (f *positionFile) close() { _ = f.log.Close() } // all writes have been checked
+
+// importPosition returns the cursor that Alloy has saved for a component, or Promtail for a job.
+func importPosition(name, key string) (p position, err error) {
+	err = positions.Import(vfs.OS(), name, func(path, value string) error {
+		if path != "cursor-"+key || value == "" {
+			return nil
 		}
-	} else if _, err := s.file.WriteAt(line, s.size); err != nil {
-		return fmt.Errorf("save position of journal: %w", err)
-	}
-	s.size += int64(len(line))
-	s.saved = p
-	return nil
-}
-
-// replace begins a new file with a line.
-func (s *positions) replace(line []byte) error {
-	s.close()
-	name := path.Join(s.dir, positionFile)
-	if err := s.fs.MkdirAll(s.dir); err != nil {
+		last, err := parseCursor(value)
+		if err == nil {
+			p = position{base: &last, read: []place{last}}
+		}
 		return err
-	}
-	if err := s.fs.Remove(name + ".new"); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	f, err := s.fs.Create(name+".new", true)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteAt(line, 0)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err == nil {
-		err = s.fs.Rename(name+".new", name)
-	}
-	if err == nil {
-		err = s.fs.SyncDir(s.dir)
-	}
-	if err != nil {
-		_ = f.Close() // the first error counts
-		return err
-	}
-	s.file, s.size = f, 0
-	return nil
-}
-
-// close closes the file; save opens it again.
-func (s *positions) close() {
-	if s.file != nil {
-		_ = s.file.Close() // what was written is there
-		s.file = nil
-	}
+	})
+	return p, err
 }

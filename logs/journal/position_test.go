@@ -2,6 +2,8 @@ package journal
 
 import (
 	"errors"
+	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"math/rand/v2"
 	"os"
@@ -9,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/atomicfile"
 	"github.com/divvy-collector/divvy/vfs"
 )
 
@@ -36,13 +39,16 @@ func TestPositionSurvivesACutAnywhere(t *testing.T) {
 	a := position{read: []place{placeOf(1, 5)}}
 	base := placeOf(1, 5)
 	b := position{base: &base, read: []place{placeOf(1, 7), placeOf(2, 9)}}
-	first, all := a.encode(), append(a.encode(), b.encode()...)
+	line := func(p position) []byte {
+		return fmt.Appendf(nil, "%08x %s\n", crc32.ChecksumIEEE(p.encode()), p.encode())
+	}
+	first, all := line(a), append(line(a), line(b)...)
 	for cut := len(first); cut <= len(all); cut++ {
 		mem := vfs.NewMem()
 		if err := mem.MkdirAll("d"); err != nil {
 			t.Fatal(err)
 		}
-		f, err := mem.Create("d/"+positionFile, true)
+		f, err := mem.Create("d/position", true)
 		if err == nil {
 			_, err = f.WriteAt(all[:cut], 0)
 		}
@@ -53,7 +59,7 @@ func TestPositionSurvivesACutAnywhere(t *testing.T) {
 		if cut == len(all) {
 			want = b
 		}
-		s := positions{fs: mem, dir: "d"}
+		s := newPositionFile(mem, "d")
 		if got, err := s.load(); err != nil || !got.equal(want) {
 			t.Fatalf("cut at %d: got %v, %v; want %v", cut, got, err, want)
 		}
@@ -64,7 +70,7 @@ func TestPositionSurvivesACutAnywhere(t *testing.T) {
 // cut there is one that was saved.
 func TestPositionSurvivesCrashes(t *testing.T) {
 	mem := vfs.NewMem()
-	s := positions{fs: mem, dir: "d"}
+	s := newPositionFile(mem, "d")
 	if _, err := s.load(); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("before the first one: %v", err)
 	}
@@ -75,14 +81,14 @@ func TestPositionSurvivesCrashes(t *testing.T) {
 		if err := s.save(p); err != nil {
 			t.Fatal(err)
 		}
-		if size, _ := s.file.Size(); size > maxPositions {
-			t.Fatalf("the file has %d bytes", size)
+		if content, _ := atomicfile.Read(mem, "d/position"); len(content) > 64<<10+256 {
+			t.Fatalf("the file has %d bytes", len(content))
 		}
-		killed := positions{fs: mem.Crash(), dir: "d"}
+		killed := newPositionFile(mem.Crash(), "d")
 		if got, err := killed.load(); err != nil || !got.equal(p) {
 			t.Fatalf("killed after %d: %v, %v", n+1, got, err)
 		}
-		cut := positions{fs: mem.PowerCut(r), dir: "d"}
+		cut := newPositionFile(mem.PowerCut(r), "d")
 		if got, err := cut.load(); err != nil || len(got.read) != 1 || got.read[0].number > n+1 {
 			t.Fatalf("power cut after %d: %v, %v", n+1, got, err)
 		}
@@ -92,7 +98,7 @@ func TestPositionSurvivesCrashes(t *testing.T) {
 // A disk that refuses costs nothing but the position: the next save tries again.
 func TestPositionIsSavedOnceTheDiskAllows(t *testing.T) {
 	mem := vfs.NewMem()
-	s := positions{fs: mem, dir: "d"}
+	s := newPositionFile(mem, "d")
 	full := errors.New("full")
 	refuse := true
 	mem.Intercept(func(vfs.Op) error {
@@ -110,7 +116,7 @@ func TestPositionIsSavedOnceTheDiskAllows(t *testing.T) {
 		t.Error(err)
 	}
 	s.close()
-	if got, err := (&positions{fs: mem, dir: "d"}).load(); err != nil || !got.equal(p) {
+	if got, err := newPositionFile(mem, "d").load(); err != nil || !got.equal(p) {
 		t.Errorf("got %v, %v", got, err)
 	}
 }
@@ -120,27 +126,27 @@ func TestPositionsOfOthersAreTakenOver(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := func(text, key string, parse func([]byte, string) (*place, error), found, bad bool) {
+	f := func(text, key string, found, bad bool) {
 		t.Helper()
 		name := filepath.Join(t.TempDir(), "positions.yml")
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		got, err := takeOver(name, key, parse)
+		got, err := importPosition(name, key)
 		if (err != nil) != bad || (got.base != nil) != found || found && (*got.base != want || got.read[0] != want) {
 			t.Errorf("%s: got %v, %v", text, got, err)
 		}
 	}
 	alloy := "positions:\n  ? path: cursor-loki.source.journal.default\n    labels: \"\"\n  : \"" + cursor + "\"\n"
-	f(alloy, "loki.source.journal.default", alloyPosition, true, false)
-	f(alloy, "loki.source.journal.other", alloyPosition, false, false)
-	f("", "x", alloyPosition, false, false)
-	f("positions: [", "x", alloyPosition, false, true)
-	f("positions:\n  ? path: cursor-x\n    labels: \"\"\n  : \"123\"\n", "x", alloyPosition, false, true)
+	f(alloy, "loki.source.journal.default", true, false)
+	f(alloy, "loki.source.journal.other", false, false)
+	f("", "x", false, false)
+	f("positions: [", "x", false, true)
+	f("positions:\n  ? path: cursor-x\n    labels: \"\"\n  : \"123\"\n", "x", false, true)
 	promtail := "positions:\n  cursor-systemd: " + cursor + "\n  /var/log/a.log: \"12\"\n"
-	f(promtail, "systemd", promtailPosition, true, false)
-	f(promtail, "other", promtailPosition, false, false)
-	if got, err := takeOver(filepath.Join(t.TempDir(), "none"), "x", alloyPosition); err != nil || got.base != nil {
+	f(promtail, "systemd", true, false)
+	f(promtail, "other", false, false)
+	if got, err := importPosition(filepath.Join(t.TempDir(), "none"), "x"); err != nil || got.base != nil {
 		t.Errorf("without a file: %v, %v", got, err)
 	}
 }

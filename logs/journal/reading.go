@@ -17,8 +17,7 @@ const (
 	batchLines = 1000
 	batchBytes = 1 << 20
 	saveAgain  = 10 * time.Second // how often a position is saved that moves without lines
-	mostRetry  = 30 * time.Second
-	patience   = 5 * time.Second // how long a sink may go on after it was replaced
+	patience   = 5 * time.Second  // how long a sink may go on after it was replaced
 )
 
 // A reading is the work with one configuration.
@@ -26,7 +25,6 @@ type reading struct {
 	*Journal
 	cfg     Config
 	changed <-chan struct{} // closed when there is another configuration
-	next    logs.Sink
 	merge   *merge
 	convert *converter
 
@@ -43,7 +41,7 @@ func newReading(j *Journal, cfg Config, changed <-chan struct{}) *reading {
 	}
 	matches, _ := parseMatches(cfg.Matches) // it is valid
 	return &reading{
-		Journal: j, cfg: cfg, changed: changed, next: logs.Fanout(cfg.Next),
+		Journal: j, cfg: cfg, changed: changed,
 		merge:   newMerge(where, cfg.MaxAge, j.pos),
 		convert: newConverter(cfg.Labels, cfg.Rules, matches, cfg.JSON),
 	}
@@ -134,21 +132,7 @@ func (r *reading) batch() bool {
 // or the configuration changes before; then the entries are read again.
 func (r *reading) append(ctx context.Context) bool {
 	r.measure(time.Unix(0, r.list[0].Time))
-	for wait := time.Second; ; wait = min(2*wait, mostRetry) {
-		err := r.next.Append(ctx, r.list)
-		if err == nil {
-			r.passed()
-			return true
-		}
-		r.report(r.problem(fmt.Errorf("append lines of the journal: %w", err)), r.merge.files())
-		select {
-		case <-ctx.Done():
-			return false
-		case <-r.changed:
-			return false
-		case <-time.After(wait):
-		}
-	}
+	return r.forwarder.ForwardUntil(ctx, r.changed, r.list) == nil
 }
 
 // until returns a context for the sinks, and a function that ends it. It ends some time after
@@ -175,18 +159,6 @@ func (r *reading) until(ctx context.Context) (context.Context, func()) {
 		}
 	})
 	return ctx, func() { cancel(); watcher.Wait() }
-}
-
-// passed counts and shows the lines of the batch.
-func (r *reading) passed() {
-	r.metrics.lines.Add(float64(len(r.list)))
-	r.fixed.Flow.Add(len(r.list))
-	if !r.fixed.Live.Watched() {
-		return
-	}
-	for _, e := range r.list {
-		r.fixed.Live.Say(func() string { return fmt.Sprintf("%s %s", e.Stream.Labels, e.Line) })
-	}
 }
 
 // measure notes how far behind reading is. waiting is the time of the first entry that is to

@@ -12,6 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/prometheus/model/relabel"
 
+	"github.com/divvy-collector/divvy/internal/logsource"
+	"github.com/divvy-collector/divvy/internal/positions"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -59,7 +61,8 @@ func (c Config) Validate() error {
 type Journal struct {
 	fixed     Config // the part that Update ignores
 	metrics   *metrics
-	positions positions
+	positions *positionFile
+	forwarder *logsource.Forwarder
 
 	// Of Run alone.
 	pos     position // what the sinks have taken
@@ -93,7 +96,8 @@ func New(cfg Config) *Journal {
 		cfg.FS = vfs.OS()
 	}
 	j := &Journal{fixed: cfg, metrics: newMetrics(cfg.Registry), config: cfg, changed: make(chan struct{}), origins: origins{}}
-	j.positions = positions{fs: cfg.FS, dir: filepath.ToSlash(cfg.Dir)}
+	j.positions = newPositionFile(cfg.FS, filepath.ToSlash(cfg.Dir))
+	j.forwarder = logsource.NewForwarder(logsource.Config{Sink: j.loadSink, Log: cfg.Log, Live: cfg.Live, Flow: cfg.Flow, Lines: j.metrics.lines})
 	j.status.Since = time.Now()
 	return j
 }
@@ -111,7 +115,11 @@ func (j *Journal) Update(cfg Config) {
 func (j *Journal) Status() Status {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.status
+	s := j.status
+	if problem := j.forwarder.Problem(); problem != "" {
+		s.Err = errors.New(problem)
+	}
+	return s
 }
 
 // Run reads until ctx is done. It returns an error if there is a position that cannot be
@@ -136,6 +144,11 @@ func (j *Journal) Run(ctx context.Context) error {
 	return nil
 }
 
+func (j *Journal) loadSink() logs.Sink {
+	cfg, _ := j.wanted()
+	return logs.Fanout(cfg.Next)
+}
+
 // wanted returns the configuration, and a channel that is closed when there is another.
 func (j *Journal) wanted() (Config, <-chan struct{}) {
 	j.mu.Lock()
@@ -148,9 +161,9 @@ func (j *Journal) begin() (position, error) {
 	cfg, _ := j.wanted()
 	pos, err := j.positions.load()
 	if errors.Is(err, fs.ErrNotExist) {
-		pos, err = takeOver(filepath.Join(j.fixed.Dir, "positions.yml"), j.fixed.ID, alloyPosition)
+		pos, err = importPosition(filepath.Join(j.fixed.Dir, positions.AlloyName), j.fixed.ID)
 		if err == nil && pos.base == nil && j.fixed.Legacy.File != "" {
-			pos, err = takeOver(j.fixed.Legacy.File, j.fixed.Legacy.Job, promtailPosition)
+			pos, err = importPosition(j.fixed.Legacy.File, j.fixed.Legacy.Job)
 		}
 	}
 	if err == nil && cfg.MaxAge > 0 {

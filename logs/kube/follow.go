@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"strings"
 	"sync"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/divvy-collector/divvy/internal/backoff"
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
@@ -34,11 +34,11 @@ type outcome struct {
 // whether that is so.
 func (s *Source) follow(ctx context.Context, api *api, l *log) (gone bool) {
 	f := follower{source: s, api: api, log: l}
-	for pause := leastPause; ctx.Err() == nil; {
+	for retries := 0; ctx.Err() == nil; {
 		wait, moved := f.turn(ctx)
 		switch {
 		case moved:
-			pause = leastPause
+			retries = 0
 			continue
 		case wait == leave:
 			return true
@@ -50,8 +50,8 @@ func (s *Source) follow(ctx context.Context, api *api, l *log) (gone bool) {
 		if wait == retry {
 			most = badPause
 		}
-		f.await(ctx, time.After(pause/2+rand.N(pause/2+1)))
-		pause = min(2*pause, most)
+		f.await(ctx, time.After(backoff.AddJitter(backoff.Delay(leastPause, most, retries))))
+		retries++
 	}
 	return false
 }

@@ -16,7 +16,7 @@ func (s *Source) pass(ctx context.Context) {
 	var entries []logs.Entry
 	for s.shelf.take(ctx, &b) {
 		entries = b.entries(entries[:0])
-		if !s.append(ctx, entries) {
+		if s.forwarder.Forward(ctx, entries) != nil {
 			return
 		}
 		for _, l := range b.took() {
@@ -56,51 +56,4 @@ func (b *batch) took() (list []*log) {
 		begin = end
 	}
 	return list
-}
-
-// append appends list until the sink takes it, and returns false if ctx is done before.
-func (s *Source) append(ctx context.Context, list []logs.Entry) bool {
-	for pause := leastPause; ; pause = min(2*pause, badPause) {
-		err := s.settings.Load().Next.Append(ctx, list)
-		if err == nil {
-			break
-		}
-		if ctx.Err() != nil {
-			return false
-		}
-		s.refused(err.Error())
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return false
-		}
-	}
-	s.refused("")
-	s.passed(list)
-	return true
-}
-
-// refused notes why the sink does not take lines; empty: it does.
-func (s *Source) refused(why string) {
-	s.mu.Lock()
-	isNew := why != s.refusal
-	s.refusal = why
-	s.mu.Unlock()
-	if isNew && why != "" {
-		s.log.Warn("cannot pass lines of containers on; trying again", "err", why)
-	}
-}
-
-// passed counts lines that the sink has taken, and shows them to those who watch.
-func (s *Source) passed(list []logs.Entry) {
-	s.metrics.lines.Add(float64(len(list)))
-	s.conf.Flow.Add(len(list))
-	if !s.conf.Live.Watched() {
-		return
-	}
-	for _, e := range list {
-		s.conf.Live.Say(func() string {
-			return time.Unix(0, e.Time).UTC().Format(time.RFC3339Nano) + " " + e.Stream.Labels.String() + " " + string(e.Line)
-		})
-	}
 }

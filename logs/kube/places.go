@@ -11,7 +11,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/divvy-collector/divvy/logs/places"
+	"github.com/divvy-collector/divvy/internal/positions"
 	"github.com/divvy-collector/divvy/vfs"
 )
 
@@ -21,15 +21,15 @@ type place struct {
 	saved  int64 // Unix ns
 }
 
-// positions keeps on disk how far each log was read, by Target.place.
-type positions = places.File[uint64, place]
+// A positionFile keeps on disk how far each log was read, by Target.place.
+type positionFile = positions.Slots[uint64, place]
 
 // openPositions opens the file in dir, or makes it of Alloy's if there is none yet.
-func openPositions(disk vfs.FS, dir string) (*positions, error) {
-	format := places.Format[uint64, place]{
+func openPositions(disk vfs.FS, dir string) (*positionFile, error) {
+	format := positions.SlotFormat[uint64, place]{
 		Encode: encodeSlot, Decode: decodeSlot, Most: 100_000, Age: func(p place) int64 { return p.saved },
 	}
-	return places.Open(disk, dir, format, func() (map[uint64]place, error) { return readAlloy(disk, dir) })
+	return positions.OpenSlots(disk, dir, format, func() (map[uint64]place, error) { return readAlloy(disk, dir) })
 }
 
 // slotHead is the length of what stands in a slot of the file before Cursor.encode:
@@ -41,7 +41,7 @@ const slotHead = 20
 
 // encodeSlot returns the slot of a log.
 func encodeSlot(id uint64, p place) []byte {
-	b := make([]byte, slotHead, places.Room)
+	b := make([]byte, slotHead, positions.SlotCapacity)
 	binary.LittleEndian.PutUint64(b[4:], id)
 	binary.LittleEndian.PutUint64(b[12:], uint64(p.saved))
 	return append(b, p.cursor.encode()...)
@@ -59,7 +59,7 @@ func decodeSlot(b []byte) (id uint64, p place, ok bool) {
 // each set of labels that it had; the latest counts.
 func readAlloy(disk vfs.FS, dir string) (map[uint64]place, error) {
 	found := map[uint64][]int64{}
-	err := places.ReadAlloy(disk, dir, func(path, value string) error {
+	err := positions.ImportAlloy(disk, dir, func(path, value string) error {
 		_, pod, isLog := strings.Cut(path, "/")
 		parts := strings.Split(pod, ":")
 		if !strings.HasPrefix(path, "cursor-") || !isLog || len(parts) != 3 {

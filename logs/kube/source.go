@@ -17,6 +17,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/handover/post"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/internal/logsource"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -59,15 +60,16 @@ type Config struct {
 // A Source follows the logs of containers. Run is called once; any number of goroutines may
 // use the rest.
 type Source struct {
-	conf     Config
-	log      *slog.Logger
-	metrics  metrics
-	settings *cell.Cell[Settings]
-	shelf    *shelf
-	outbox   *post.Outbox
-	made     time.Time
-	wake     chan struct{} // has a value when somebody is to look whose logs are whose
-	places   *positions    // Run's
+	conf      Config
+	log       *slog.Logger
+	metrics   metrics
+	settings  *cell.Cell[Settings]
+	shelf     *shelf
+	forwarder *logsource.Forwarder
+	outbox    *post.Outbox
+	made      time.Time
+	wake      chan struct{} // has a value when somebody is to look whose logs are whose
+	places    *positionFile // Run's
 
 	mu      sync.Mutex
 	shares  map[uint64]*share           // by place
@@ -75,7 +77,6 @@ type Source struct {
 	parting map[uint64]*share           // by place: those that are read though they are no targets any more
 	early   map[owner.Key]handover.Word // about logs that were not found yet
 	cleared time.Time                   // when early was emptied
-	refusal string                      // why the sink does not take lines; empty: it does
 	unsaved string                      // why positions cannot be saved; empty: they can
 }
 
@@ -90,6 +91,9 @@ func New(cfg Config) (*Source, error) {
 		shares: map[uint64]*share{}, keys: map[owner.Key]*share{}, early: map[owner.Key]handover.Word{},
 		parting: map[uint64]*share{},
 	}
+	s.forwarder = logsource.NewForwarder(logsource.Config{
+		Sink: func() logs.Sink { return s.settings.Load().Next }, Log: cfg.Log, Live: cfg.Live, Flow: cfg.Flow, Lines: s.metrics.lines,
+	})
 	return s, nil
 }
 

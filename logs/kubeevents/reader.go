@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/fleet/once"
+	"github.com/divvy-collector/divvy/internal/backoff"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -48,12 +48,12 @@ type reader struct {
 // follow reads a namespace until ctx is done, and returns what the next owner goes on from.
 func (s *Source) follow(ctx context.Context, turn *once.Turn, namespace string) []byte {
 	r := &reader{
-		Source: s, namespace: namespace, turn: turn, at: later(s.places.get(namespace), decodeCursor(turn.State)),
+		Source: s, namespace: namespace, turn: turn, at: later(findCursor(s.cursors, namespace), decodeCursor(turn.State)),
 		origin: &logs.Origin{ID: xxhash.Sum64String("events of Kubernetes in " + namespace), Moves: true},
 	}
 	s.conf.Log.Info("reading events", "namespace", namespace, "behind", r.at.Version)
 	defer s.rest(namespace)
-	pause := minPause
+	retry := backoff.Backoff{Min: minPause, Max: maxPause}
 	for ctx.Err() == nil {
 		began := time.Now()
 		err := r.session(ctx)
@@ -64,13 +64,9 @@ func (s *Source) follow(ctx context.Context, turn *once.Turn, namespace string) 
 			s.report(namespace, err)
 		}
 		if err == nil || time.Since(began) > maxPause {
-			pause = minPause
+			retry.Reset()
 		}
-		select {
-		case <-time.After(pause/2 + rand.N(pause/2)): // not all nodes at once
-		case <-ctx.Done():
-		}
-		pause = min(2*pause, maxPause)
+		backoff.Sleep(ctx, backoff.AddJitter(retry.Next()))
 	}
 	return r.end(ctx)
 }
@@ -86,7 +82,7 @@ func (r *reader) end(ctx context.Context) []byte {
 		at = r.safe()
 		r.origin.Close()
 	}
-	r.places.put(r.namespace, at)
+	r.cursors.Put(r.namespace, at)
 	return at.encode()
 }
 
@@ -161,33 +157,19 @@ func (r *reader) send(ctx context.Context, list []event) error {
 	sending, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(grace, cancel) })()
-	if err := r.set.Next.Append(sending, entries); err != nil {
+	if err := r.forwarder.TryForward(sending, entries); err != nil { // a retry must first check that this node is still the owner
 		return fmt.Errorf("send events: %w", err)
 	}
 	for _, e := range list {
 		r.at.pass(e)
 	}
-	r.passed(entries)
+	r.moved()
+	r.Source.sent(r.namespace, len(entries), r.at.Time)
 	return nil
 }
 
-// passed notes that the sink has taken entries.
-func (r *reader) passed(entries []logs.Entry) {
-	r.moved()
-	r.Source.sent(r.namespace, len(entries), r.at.Time)
-	r.conf.Flow.Add(len(entries))
-	if !r.conf.Live.Watched() {
-		return
-	}
-	for _, e := range entries {
-		r.conf.Live.Say(func() string {
-			return time.Unix(0, e.Time).UTC().Format(time.RFC3339Nano) + " " + e.Stream.Labels.String() + " " + string(e.Line)
-		})
-	}
-}
-
 // moved notes that the cursor has moved.
-func (r *reader) moved() { r.places.put(r.namespace, r.safe()) }
+func (r *reader) moved() { r.cursors.Put(r.namespace, r.safe()) }
 
 // inform has heirs learn how far this is, once receivers have it.
 func (r *reader) inform(ctx context.Context) {

@@ -15,6 +15,8 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/once"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/logsource"
+	"github.com/divvy-collector/divvy/internal/positions"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -48,11 +50,12 @@ type Config struct {
 // A Source sends the events of a cluster to a sink. Any number of goroutines may use it, but
 // Run is called once.
 type Source struct {
-	conf     Config
-	maxHeld  int
-	settings *cell.Cell[Settings]
-	tasks    *once.Tasks
-	places   *places // Run opens it
+	conf      Config
+	maxHeld   int
+	settings  *cell.Cell[Settings]
+	tasks     *once.Tasks
+	cursors   *positions.Table[cursor] // Run opens it
+	forwarder *logsource.Forwarder
 
 	mu     sync.Mutex
 	states map[string]*state // of namespaces that are or were read here
@@ -77,6 +80,7 @@ func New(conf Config) *Source {
 		conf: conf, maxHeld: maxHeld, settings: cell.New(conf.Settings),
 		tasks: once.New(conf.Settings.Share), states: map[string]*state{},
 	}
+	s.forwarder = logsource.NewForwarder(logsource.Config{Sink: func() logs.Sink { return s.settings.Load().Next }, Live: conf.Live, Flow: conf.Flow})
 	s.tasks.Set(s.list(conf.Settings))
 	return s
 }
@@ -116,11 +120,11 @@ func (s *Source) Told(from string, note []byte) { s.tasks.Told(from, note) }
 // Run reads events until ctx is done. An error says that there are positions that cannot be
 // read: to begin without them would send all events again.
 func (s *Source) Run(ctx context.Context) error {
-	places, err := openPlaces(s.conf.Disk, s.conf.Dir)
+	cursors, err := openPositions(s.conf.Disk, s.conf.Dir)
 	if err != nil {
 		return err
 	}
-	s.places = places
+	s.cursors = cursors
 	saving, stop := context.WithCancel(context.WithoutCancel(ctx))
 	wg := supervise.NewGroup(ctx)
 	wg.Go(func() { s.save(saving) })
@@ -139,7 +143,7 @@ func (s *Source) save(ctx context.Context) {
 		case <-ticker.C:
 		case <-ctx.Done():
 		}
-		err := s.places.save()
+		err := s.cursors.Save()
 		s.mu.Lock()
 		news := (err == nil) != (s.disk == nil)
 		s.disk = err

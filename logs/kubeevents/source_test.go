@@ -111,15 +111,15 @@ func TestPositionsOfAlloyAreTakenOver(t *testing.T) {
 				g.event("shop", fmt.Sprint(i), 1)
 				g.wait(time.Second)
 			}
-			places, err := openPlaces(a.disk, "data")
+			cursors, err := openPositions(a.disk, "data")
 			if wrong != "" {
 				if err == nil || !strings.Contains(err.Error(), wrong) {
 					t.Errorf("%v does not say %q", err, wrong)
 				}
 				return
 			}
-			if err != nil || places.get("").Time.IsZero() != (sent == 5) {
-				t.Errorf("%v: %+v", err, places)
+			if err != nil || findCursor(cursors, "").Time.IsZero() != (sent == 5) {
+				t.Errorf("%v: %+v", err, cursors)
 			}
 			a.start()
 			g.wait(time.Second)

@@ -34,6 +34,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/prometheus/model/relabel"
 
+	"github.com/divvy-collector/divvy/internal/logsource"
 	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/arrival"
@@ -69,18 +70,16 @@ type Config struct {
 
 // A Receiver is an http.Handler.
 type Receiver struct {
-	mux     *http.ServeMux
-	log     *slog.Logger
-	live    *live.Feed
-	flow    *live.Flow
-	metrics *metrics
-	memory  *memory.Account
-	clock   arrival.Clock
-	bodies  room
-	lines   atomic.Int64
-	waiting logs.Origin  // of times: since when requests wait for the sink, Unix ns
-	logged  atomic.Int64 // the minute in which a refusal was logged last
-	state   atomic.Pointer[state]
+	mux       *http.ServeMux
+	log       *slog.Logger
+	metrics   *metrics
+	memory    *memory.Account
+	clock     arrival.Clock
+	bodies    room
+	forwarder *logsource.Forwarder
+	waiting   logs.Origin  // of times: since when requests wait for the sink, Unix ns
+	logged    atomic.Int64 // the minute in which a refusal was logged last
+	state     atomic.Pointer[state]
 }
 
 // A state is what requests work with. It is replaced, never changed, but for its tables.
@@ -91,10 +90,13 @@ type state struct {
 
 // New returns a Receiver.
 func New(cfg Config) *Receiver {
-	r := &Receiver{mux: http.NewServeMux(), log: cfg.Log, live: cfg.Live, flow: cfg.Flow, metrics: newMetrics(cfg.Registry), memory: cfg.Memory}
+	r := &Receiver{mux: http.NewServeMux(), log: cfg.Log, metrics: newMetrics(cfg.Registry), memory: cfg.Memory}
 	if r.log == nil {
 		r.log = slog.New(slog.DiscardHandler)
 	}
+	r.forwarder = logsource.NewForwarder(logsource.Config{
+		Sink: func() logs.Sink { return r.state.Load().Next }, Live: cfg.Live, Flow: cfg.Flow, Lines: r.metrics.written,
+	})
 	r.Update(cfg)
 	for path, read := range map[string]reader{PathPush: push, "/api/v1/push": push, PathRaw: raw, "/api/v1/raw": raw} {
 		r.mux.Handle("POST "+path, r.metrics.underWay(routes[path], r.answer(read)))
@@ -105,7 +107,7 @@ func New(cfg Config) *Receiver {
 	return r
 }
 
-// Update replaces what is done to lines. Requests under way end as they began.
+// Update replaces what is done to lines. Requests in progress keep their rules.
 func (r *Receiver) Update(cfg Config) {
 	if cfg.Next == nil {
 		cfg.Next = logs.Fanout(nil)
@@ -119,7 +121,7 @@ func (r *Receiver) Status() (lines int64, waiting time.Time) {
 	if first := r.waiting.Position(math.MaxInt64); first != math.MaxInt64 {
 		waiting = time.Unix(0, first)
 	}
-	return r.lines.Load(), waiting
+	return r.forwarder.Lines(), waiting
 }
 
 // ServeHTTP takes a request.
@@ -224,29 +226,15 @@ type sinkError struct{ error }
 func (e sinkError) Unwrap() error { return e.error }
 
 // append passes on lines of a request.
-func (r *Receiver) append(ctx context.Context, next logs.Sink, list []logs.Entry) error {
+func (r *Receiver) append(ctx context.Context, list []logs.Entry) error {
 	if len(list) == 0 {
 		return nil
 	}
 	now := time.Now().UnixNano()
 	r.waiting.Hold(now)
-	err := next.Append(ctx, list)
-	r.waiting.Release(now)
-	if err != nil {
+	defer r.waiting.Release(now)
+	if err := r.forwarder.TryForward(ctx, list); err != nil { // the sender retries
 		return sinkError{err}
 	}
-	r.lines.Add(int64(len(list)))
-	r.metrics.written.Add(float64(len(list)))
-	r.flow.Add(len(list))
-	if r.live.Watched() {
-		for i := range list {
-			r.live.Say(func() string { return say(&list[i]) })
-		}
-	}
 	return nil
-}
-
-// say describes a line for those who watch.
-func say(e *logs.Entry) string {
-	return time.Unix(0, e.Time).UTC().Format(time.RFC3339Nano) + " " + e.Stream.Labels.String() + " " + string(e.Line)
 }

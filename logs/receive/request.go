@@ -180,7 +180,7 @@ func (in *request) flush() error {
 			list[i].Time = at + int64(i)
 		}
 	}
-	err := in.receiver.append(in.ctx, in.state.Next, list)
+	err := in.receiver.append(in.ctx, list)
 	if err == nil {
 		in.taken += len(list)
 	}

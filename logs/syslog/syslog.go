@@ -21,7 +21,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"fmt"
 	"log/slog"
 	"math"
 	"strconv"
@@ -32,6 +31,7 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/divvy-collector/divvy/internal/listener"
+	"github.com/divvy-collector/divvy/internal/logsource"
 	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/arrival"
@@ -89,8 +89,8 @@ type Listener struct {
 	clock arrival.Clock
 	state atomic.Pointer[state]
 
-	lines   atomic.Int64
-	waiting logs.Origin // of times: when lines came that wait for the sink, Unix ns
+	forwarder *logsource.Forwarder
+	waiting   logs.Origin // of times: when lines came that wait for the sink, Unix ns
 
 	mu     sync.Mutex
 	status Status
@@ -118,6 +118,9 @@ type state struct {
 func New(cfg Config, route Route) *Listener {
 	cfg.Sockets = cmp.Or(cfg.Sockets, new(listener.Sockets))
 	l := &Listener{cfg: cfg, status: Status{Address: cfg.Address, Problem: "not started yet"}}
+	l.forwarder = logsource.NewForwarder(logsource.Config{
+		Sink: func() logs.Sink { return l.state.Load().Next }, Log: cfg.Log, Live: cfg.Live, Flow: cfg.Flow, Lines: cfg.Metrics.entries,
+	})
 	l.Update(route)
 	return l
 }
@@ -135,7 +138,7 @@ func (l *Listener) Status() Status {
 	l.mu.Lock()
 	s := l.status
 	l.mu.Unlock()
-	s.Lines = l.lines.Load()
+	s.Lines, s.Problem = l.forwarder.Lines(), cmp.Or(s.Problem, l.forwarder.Problem())
 	if first := l.waiting.Position(math.MaxInt64); first != math.MaxInt64 {
 		s.Waiting = time.Unix(0, first)
 	}
@@ -153,9 +156,6 @@ func (l *Listener) report(change func(*Status)) {
 		l.cfg.Log.Error("cannot take syslog messages, trying again", "address", after.Address, "err", after.Problem)
 	}
 }
-
-// appendBackoff is the time between two attempts to append lines.
-const appendBackoff = time.Second
 
 // Address returns the configured socket.
 func (l *Listener) Address() listener.Address {
@@ -179,16 +179,6 @@ func (l *Listener) Run(ctx context.Context) {
 		l.report(func(s *Status) { s.Ready, s.Problem = false, err.Error() })
 	})
 	l.report(func(s *Status) { s.Ready, s.Problem = false, "" })
-}
-
-// wait waits for d or until ctx is done.
-func wait(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
-	}
 }
 
 // An intake makes lines of the messages of one sender, or of one socket. One goroutine uses
@@ -301,32 +291,10 @@ func (in *intake) flush(ctx context.Context) error {
 	}
 	l.waiting.Hold(in.now.UnixNano())
 	defer l.waiting.Release(in.now.UnixNano())
-	next, waited := in.state.Next, false
-	for {
-		err := next.Append(ctx, in.list)
-		if err == nil {
-			break
-		}
-		waited = true
-		l.report(func(s *Status) { s.Problem = fmt.Sprintf("lines wait: %v", err) })
-		if wait(ctx, appendBackoff); ctx.Err() != nil {
-			l.cfg.Metrics.lost.Add(float64(len(in.list)))
-			l.cfg.Log.Error("syslog messages are lost: nobody took them before the end", "lines", len(in.list), "err", err)
-			return err
-		}
-		next = l.state.Load().Next // perhaps it was replaced
+	err := l.forwarder.Forward(ctx, in.list)
+	if err != nil {
+		l.cfg.Metrics.lost.Add(float64(len(in.list)))
+		l.cfg.Log.Error("syslog messages are lost: no receiver accepted them before the shutdown", "lines", len(in.list), "err", err)
 	}
-	if waited {
-		l.report(func(s *Status) { s.Problem = "" })
-	}
-	l.lines.Add(int64(len(in.list)))
-	l.cfg.Metrics.entries.Add(float64(len(in.list)))
-	l.cfg.Flow.Add(len(in.list))
-	if l.cfg.Live.Watched() {
-		for i := range in.list {
-			e := &in.list[i]
-			l.cfg.Live.Say(func() string { return e.Stream.Labels.String() + " " + string(e.Line) })
-		}
-	}
-	return nil
+	return err
 }

@@ -214,7 +214,7 @@ func TestLinesWaitForTheSink(t *testing.T) {
 		l := New(config(network == "udp", Raw), Route{Next: next})
 		address, _ := run(t, l)
 		send(t, network, address, "one\n")
-		until(t, "the problem is told", func() bool { return strings.Contains(l.Status().Problem, "lines wait: disk full") })
+		until(t, "the problem is told", func() bool { return strings.Contains(l.Status().Problem, "cannot forward lines: disk full") })
 		if s := l.Status(); s.Waiting.IsZero() || s.Lines != 0 {
 			t.Errorf("while lines wait, the status is %+v", s)
 		}

@@ -11,6 +11,7 @@ import (
 	"go.opentelemetry.io/collector/consumer/consumererror"
 	"go.opentelemetry.io/collector/pdata/pmetric"
 
+	"github.com/divvy-collector/divvy/internal/backoff"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -210,11 +211,8 @@ func (s *Sink) Run(ctx context.Context) {
 		case <-s.wake:
 		}
 		s.settle(ctx)
-		for pause := latest; ctx.Err() == nil && s.trySend(ctx) != nil; pause = min(2*pause, lastRetry) {
-			select {
-			case <-ctx.Done():
-			case <-time.After(pause):
-			}
+		for retry := (backoff.Backoff{Min: latest, Max: lastRetry}); ctx.Err() == nil && s.trySend(ctx) != nil; {
+			retry.Wait(ctx)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package places
+package positions
 
 import (
 	"encoding/binary"
@@ -15,8 +15,8 @@ import (
 )
 
 // numbers is a format of places that are numbers.
-func numbers() Format[uint64, int64] {
-	return Format[uint64, int64]{
+func numbers() SlotFormat[uint64, int64] {
+	return SlotFormat[uint64, int64]{
 		Encode: func(name uint64, place int64) []byte {
 			return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, name), uint64(place))
 		},
@@ -29,9 +29,9 @@ func numbers() Format[uint64, int64] {
 }
 
 // open opens a file of numbers, which inherits nothing.
-func open(t *testing.T, disk vfs.FS) *File[uint64, int64] {
+func open(t *testing.T, disk vfs.FS) *Slots[uint64, int64] {
 	t.Helper()
-	f, err := Open(disk, "dir", numbers(), func() (map[uint64]int64, error) { return nil, nil })
+	f, err := OpenSlots(disk, "dir", numbers(), func() (map[uint64]int64, error) { return nil, nil })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,10 +39,10 @@ func open(t *testing.T, disk vfs.FS) *File[uint64, int64] {
 }
 
 // all returns what a file knows.
-func (f *File[K, P]) all() map[K]P {
+func (f *Slots[K, P]) all() map[K]P {
 	out := map[K]P{}
 	for name, s := range f.known {
-		out[name] = s.place
+		out[name] = s.position
 	}
 	return out
 }
@@ -64,7 +64,7 @@ func write(t *testing.T, disk *vfs.Mem, name, text string) {
 
 // The file is a map that survives the death of the process at any instant, and a power cut
 // loses at most changes.
-func TestFileIsAMap(t *testing.T) {
+func TestSlotsAreAMap(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	disk := vfs.NewMem()
 	f := open(t, disk)
@@ -98,12 +98,12 @@ func TestFileIsAMap(t *testing.T) {
 		}
 		f = open(t, disk)
 	}
-	if f.size > 31 {
-		t.Errorf("%d slots for 30 logs", f.size)
+	if f.count > 31 {
+		t.Errorf("%d slots for 30 logs", f.count)
 	}
 }
 
-func TestOldestPlaceMakesRoom(t *testing.T) {
+func TestOldestPositionMakesRoom(t *testing.T) {
 	f := open(t, vfs.NewMem())
 	f.format.Most = 3
 	for i := range uint64(4) {
@@ -116,7 +116,7 @@ func TestOldestPlaceMakesRoom(t *testing.T) {
 	}
 }
 
-func TestFullDiskChangesNoPlace(t *testing.T) {
+func TestFullDiskChangesNoPosition(t *testing.T) {
 	disk := vfs.NewMem()
 	f := open(t, disk)
 	disk.Intercept(func(op vfs.Op) error {
@@ -129,20 +129,20 @@ func TestFullDiskChangesNoPlace(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	disk.Intercept(nil)
-	if err := f.Put(2, 2); err != nil || f.size != 1 || f.Len() != 1 {
-		t.Errorf("%v, %d slots", err, f.size)
+	if err := f.Put(2, 2); err != nil || f.count != 1 || f.Len() != 1 {
+		t.Errorf("%v, %d slots", err, f.count)
 	}
 }
 
 // A new file has what was inherited, whole or not at all; later that counts no more.
-func TestPlacesAreInheritedOnce(t *testing.T) {
+func TestPositionsAreInheritedOnce(t *testing.T) {
 	disk := vfs.NewMem()
 	write(t, disk, "dir/positions.new", strings.Repeat("unfinished", 100))
-	if _, err := Open(disk, "dir", numbers(), func() (map[uint64]int64, error) { return nil, syscall.EIO }); !errors.Is(err, syscall.EIO) {
+	if _, err := OpenSlots(disk, "dir", numbers(), func() (map[uint64]int64, error) { return nil, syscall.EIO }); !errors.Is(err, syscall.EIO) {
 		t.Errorf("got %v", err)
 	}
 	for _, old := range []int64{1, 2} {
-		f, err := Open(disk, "dir", numbers(), func() (map[uint64]int64, error) { return map[uint64]int64{7: old}, nil })
+		f, err := OpenSlots(disk, "dir", numbers(), func() (map[uint64]int64, error) { return map[uint64]int64{7: old}, nil })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -158,7 +158,7 @@ func TestPositionsOfAlloy(t *testing.T) {
 		disk := vfs.NewMem()
 		write(t, disk, "dir/positions.yml", text)
 		got := ""
-		err := ReadAlloy(disk, "dir", func(path, position string) error {
+		err := ImportAlloy(disk, "dir", func(path, position string) error {
 			if position == "soon" {
 				return errors.New("no time")
 			}
@@ -173,7 +173,7 @@ func TestPositionsOfAlloy(t *testing.T) {
 	f("", "", "")
 	f("positions: [", "", "repair dir/positions.yml")
 	f("positions:\n  ? path: cursor-a\n    labels: ''\n  : \"soon\"\n", "", "no time: repair dir/positions.yml")
-	if err := ReadAlloy(vfs.NewMem(), "dir", nil); err != nil {
+	if err := ImportAlloy(vfs.NewMem(), "dir", nil); err != nil {
 		t.Errorf("without a file: %v", err)
 	}
 }
@@ -181,7 +181,7 @@ func TestPositionsOfAlloy(t *testing.T) {
 // Whatever the bytes, a file opens or says why, and takes new places.
 func FuzzOpen(f *testing.F) {
 	f.Add([]byte{}, "")
-	f.Add(seal([]byte{1, 0, 0, 0, 0, 0, 0, 0, 9}), "positions:\n  ? path: cursor-a\n    labels: x\n  : \"1\"\n")
+	f.Add((&Slots[uint64, int64]{format: numbers()}).encodeSlot(1, 9), "positions:\n  ? path: cursor-a\n    labels: x\n  : \"1\"\n")
 	f.Fuzz(func(t *testing.T, slots []byte, alloy string) {
 		disk := vfs.NewMem()
 		write(t, disk, "dir/positions", string(slots))
@@ -193,6 +193,6 @@ func FuzzOpen(f *testing.F) {
 		if got, _ := open(t, disk.Crash()).Get(1); got != 5 {
 			t.Errorf("got %d", got)
 		}
-		_ = ReadAlloy(disk, "dir", func(string, string) error { return nil })
+		_ = ImportAlloy(disk, "dir", func(string, string) error { return nil })
 	})
 }

@@ -1,0 +1,45 @@
+package kubeevents
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/positions"
+	"github.com/divvy-collector/divvy/vfs"
+)
+
+// saveEvery is the interval at which cursors are saved. After a kill, later events are read again,
+// and queues that have them leave them out.
+const saveEvery = 2 * time.Second
+
+// openPositions reads the cursors in dir, by namespace; "" stands for all. Without a file of its own
+// it reads Alloy's, which has the time of the newest event in microseconds for the path cursor-events
+// or cursor-events-NAMESPACE.
+func openPositions(disk vfs.FS, dir string) (*positions.Table[cursor], error) {
+	return positions.OpenTable(disk, dir, func() (map[string]cursor, error) {
+		cursors := map[string]cursor{}
+		return cursors, positions.ImportAlloy(disk, dir, func(path, value string) error {
+			namespace, ok := strings.CutPrefix(path, "cursor-events")
+			if !ok || namespace != "" && namespace[0] != '-' {
+				return nil
+			}
+			micros, err := strconv.ParseInt(value, 10, 64)
+			if err != nil {
+				return fmt.Errorf("position %q of %s is no number", value, path)
+			}
+			cursors[strings.TrimPrefix(namespace, "-")] = cursor{Time: time.UnixMicro(micros).UTC()}
+			return nil
+		})
+	})
+}
+
+// findCursor returns the cursor of a namespace. One that has none continues at that of all.
+func findCursor(table *positions.Table[cursor], namespace string) cursor {
+	c, ok := table.Get(namespace)
+	if !ok {
+		c, _ = table.Get("")
+	}
+	return c
+}
