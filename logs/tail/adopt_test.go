@@ -11,7 +11,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/positions"
 	"github.com/divvy-collector/divvy/logs"
+	"github.com/divvy-collector/divvy/logs/match"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -36,14 +38,14 @@ func gathered(t *testing.T, r *rig, name string) (sum float64) {
 
 // After Alloy, its positions are taken over: nothing comes twice, nothing is skipped.
 func TestPositionsOfAlloyAreTakenOver(t *testing.T) {
-	f := func(name, positions string, s Settings, want ...string) {
+	f := func(name, format string, s Settings, want ...string) {
 		t.Helper()
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, s)
 			r.cfg.Dir = t.TempDir()
 			r.write("app.log", lines(0, 5))
-			text := fmt.Sprintf(positions, r.path("app.log"))
-			own := filepath.Join(r.cfg.Dir, alloyName)
+			text := fmt.Sprintf(format, r.path("app.log"))
+			own := filepath.Join(r.cfg.Dir, positions.AlloyName)
 			if r.config.Legacy != "" {
 				own = r.config.Legacy
 			}
@@ -69,7 +71,7 @@ func TestPositionsOfAlloyAreTakenOver(t *testing.T) {
 	if _, err := os.Stat(legacy); err != nil {
 		t.Error("the legacy file is gone, and other components may need it")
 	}
-	other := filepath.Join(t.TempDir(), alloyName)
+	other := filepath.Join(t.TempDir(), positions.AlloyName)
 	f("of Alloy elsewhere", at("21"), Settings{Legacy: other}, all[3:]...)
 	if _, err := os.Stat(other); err != nil {
 		t.Error("Alloy's own file is gone")
@@ -102,7 +104,7 @@ func TestChangedLabelsKeepThePosition(t *testing.T) {
 	r.write("app.log", lines(0, 2))
 	r.pass(tick)
 	for i := range 5 {
-		r.targets = []telemetry.Target{labels.FromStrings(labelPath, r.path("app.log"), "annotation", fmt.Sprint(i))}
+		r.targets = []telemetry.Target{labels.FromStrings(match.Path, r.path("app.log"), "annotation", fmt.Sprint(i))}
 		if r.SetTargets(r.targets); i%2 == 1 {
 			r.restart()
 		}
@@ -119,7 +121,7 @@ func TestChangedLabelsKeepThePosition(t *testing.T) {
 // Several targets of one path are several streams; the file is read once.
 func TestPathWithTwoSetsOfLabels(t *testing.T) {
 	r := newRig(t, Settings{})
-	r.targets = append(r.targets, labels.FromStrings(labelPath, r.path("app.log"), "job", "other"), r.targets[0])
+	r.targets = append(r.targets, labels.FromStrings(match.Path, r.path("app.log"), "job", "other"), r.targets[0])
 	r.SetTargets(r.targets)
 	r.write("app.log", "a\nb\n")
 	r.pass(tick)
@@ -228,9 +230,9 @@ func TestStatusSaysHowFarBehind(t *testing.T) {
 	r := newRig(t, Settings{})
 	r.write("app.log", lines(0, 10))
 	r.sink.refuse = 1 << 30
-	r.look(r.clock)
+	r.poll(r.clock)
 	for range 3 {
-		if _, err := r.step(t.Context()); err == nil {
+		if _, err := r.step(t.Context(), noRetry); err == nil {
 			t.Fatal("the sink took lines")
 		}
 	}

@@ -8,18 +8,16 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// A Circle is the Tailers of a process. One may follow app.log, and another unpack what it
-// was rotated to: each has its own settings, and positions. If the lines of both go to the
-// same receivers, the second asks the first which of them it has read. The zero Circle is
-// ready; nil has no members.
+// A Circle connects the Tailers of a process. One may follow app.log while another decompresses
+// its rotated files. If both have the same sinks, the second continues at the position of the
+// first. The zero Circle is ready; nil has no members.
 type Circle struct {
 	mu      sync.Mutex
-	members []*Tailer // that run
+	members []*Tailer // that are running
 }
 
-// settling is how long a Tailer reads no rotated files that it does not know, after its
-// start, since the others of its circle start at the same time.
-const settling = time.Second
+// startTime is how long a Tailer waits for the other members to start.
+const startTime = time.Second
 
 func (c *Circle) join(t *Tailer) {
 	if c != nil {
@@ -37,56 +35,57 @@ func (c *Circle) leave(t *Tailer) {
 	}
 }
 
-// ask returns how far another member has read the content of f, a rotated file of t; nil: none
-// has. later says to ask again, since one may read it or cannot be asked now.
-func (c *Circle) ask(t *Tailer, f *file, now time.Time) (m *mark, later bool) {
-	if c == nil || t.places.byPath[logOf(f.found)] != nil { // t follows the log itself
+// findPosition copies the position that another member has for the content of f to the store of t.
+// wait is true if a member is still reading that content, or is busy.
+func (c *Circle) findPosition(t *Tailer, f *file, now time.Time) (own *position, wait bool) {
+	if base := trimRotation(f.path); c == nil || base == f.path || t.targets.byPath[base] != nil || f.size == 0 {
 		return nil, false
 	}
-	if now.Sub(t.started) < settling {
+	if now.Sub(t.started) < startTime {
 		return nil, true
 	}
 	c.mu.Lock()
-	others := slices.Clone(c.members)
+	members := slices.Clone(c.members)
 	c.mu.Unlock()
-	for _, o := range others {
-		if o == t {
+	for _, other := range members {
+		if other == t {
 			continue
 		}
-		if m, later = o.knows(f, t.batch.sink); m != nil || later {
-			return m, later
+		if p, wait := other.lookUpContent(f, t.loadSink(), now); wait {
+			return nil, true
+		} else if p != nil {
+			own = t.store.add(f.id, f.log.path, p.at)
+			own.name, own.off, own.final, own.head, own.headSize, own.tail = p.name, p.off, p.final, p.head, p.headSize, p.tail
+			return own, false
 		}
 	}
 	return nil, false
 }
 
-// knows answers another Tailer, which has its own turn: so this one's is not waited for.
-func (t *Tailer) knows(f *file, sink logs.Sink) (m *mark, later bool) {
-	if !t.turn.TryLock() {
+// lookUpContent returns a copy of the position for a file of another Tailer. That one holds its
+// own lock, so this one's is not waited for.
+func (t *Tailer) lookUpContent(f *file, sink logs.Sink, now time.Time) (found *position, wait bool) {
+	if !logs.SameSinks(t.loadSink(), sink) {
+		return nil, false
+	}
+	if !t.filesMu.TryLock() {
 		return nil, true
 	}
-	defer t.turn.Unlock()
-	if t.batch.sink == nil || !logs.SameSinks(t.batch.sink, sink) {
-		return nil, t.batch.sink == nil // it has not looked yet
+	defer t.filesMu.Unlock()
+	if t.chars.newline == nil {
+		return nil, true // it has not polled yet
 	}
-	path := logOf(f.found)
-	for _, m := range t.marks.related(path) {
-		if !f.has(m) {
+	for _, p := range slices.Backward(t.store.listRelatives(f.path)) {
+		if !canRotateTo(p.path, f.path) || !f.hasContent(p) {
 			continue
 		}
-		known := *m
-		read := m.final || f.packed == nil && m.off == f.size || f.packed != nil && f.packed.lengthIs(m.off)
-		l, g := t.logs[path], t.open[m.id]
-		reads := g != nil && g.mark == m || l != nil && l.looked == 0 // or will when it has looked
-		return &known, reads && !read
+		reader := t.findReader(p)
+		if reader != nil && reader.target != nil && leadsTo(reader.path, reader.id) && reader.id != f.id && reader.hasContent(p) {
+			return nil, f.mayBeCopying(now) // the original still has the content
+		}
+		isRead := p.final || f.compressed == nil && p.off == f.size || f.compressed != nil && f.compressed.hasLength(p.off)
+		l := t.logs[p.path]
+		return new(*p), !isRead && (reader != nil || l != nil && l.polled == 0)
 	}
 	return nil, false
-}
-
-// continueFrom follows f from where another Tailer has read its content to.
-func (t *Tailer) continueFrom(m *mark, f *file) {
-	own := t.marks.add(f.id, f.log.path, m.at)
-	own.name, own.off, own.final = m.name, m.off, m.final
-	own.head, own.headSize, own.tail = m.head, m.headSize, m.tail
-	t.resume(f, own)
 }

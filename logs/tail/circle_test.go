@@ -14,7 +14,7 @@ func TestPackedByOneFollowedByAnother(t *testing.T) {
 			t.Run(fmt.Sprintf("unread %v, killed %s", unread, killed), func(t *testing.T) {
 				live := newRig(t, Settings{})
 				rest := newRig(t, Settings{Format: "gz"})
-				rest.dir, rest.sink = live.dir, live.sink
+				rest.dir, rest.sink, rest.births = live.dir, live.sink, live.births
 				rest.aim("app.log.1.gz", "app.log.2.gz")
 				live.circle = &Circle{}
 				rest.circle = live.circle

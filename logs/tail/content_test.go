@@ -189,8 +189,8 @@ func TestLastLineWithoutNewline(t *testing.T) {
 	r.pass(tick)
 	r.pass(time.Minute)
 	r.expect("line 0")
-	r.pass(quietLine)
-	r.pass(quietLine)
+	r.pass(lastLineTimeout)
+	r.pass(lastLineTimeout)
 	r.expect("line 0", "line 1")
 	r.restart()
 	r.write("app.log", "\nline 2\nline 3")
@@ -198,7 +198,7 @@ func TestLastLineWithoutNewline(t *testing.T) {
 	r.expect(upTo(3)...)
 	r.remove("app.log")
 	r.pass(tick)
-	r.pass(quietGone + time.Second)
+	r.pass(deletedTimeout + time.Second)
 	r.pass(time.Second)
 	r.pass(time.Second)
 	r.expect(upTo(4)...)
@@ -210,17 +210,17 @@ func TestLastLineWithoutNewline(t *testing.T) {
 // Deleted files are kept until they are read, but not more of them than the disk bears.
 func TestDeletedFilesHaveALimit(t *testing.T) {
 	r := newRig(t, Settings{}, "a.log", "b.log", "c.log")
-	r.places.maxDeleted = 100_000
+	r.maxDeletedBytes = 100_000
 	for i, name := range []string{"a.log", "b.log", "c.log"} {
 		r.write(name, strings.Repeat(fmt.Sprintf("%s %d\n", name, i), 5000+i*1000))
 	}
-	r.look(r.clock)
+	r.poll(r.clock)
 	for _, name := range []string{"a.log", "b.log", "c.log"} {
 		r.remove(name)
 	}
 	r.clock = r.clock.Add(tick)
-	r.places.lost = true
-	r.look(r.clock)
+	r.Tailer.targets.lost = true
+	r.poll(r.clock)
 	r.read1()
 	if n := len(r.sink.lines); n != 5000+6000 {
 		t.Errorf("%d lines; want those of all but the largest file", n)

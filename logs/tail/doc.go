@@ -1,31 +1,25 @@
-// Package tail reads lines from files, while programs write them and rotate the files.
+// Package tail reads lines from files while programs write and rotate them.
 //
-//	targets ─► look: stat, inotify, open ─► queue of logs ─► step: read, cut into lines
+//	targets ─► poll: stat, inotify, open ─► queue of logs ─► step: read, split into lines
 //	             ▲                                             │
-//	             │ turn                                        ▼
-//	           marks ◄──── save the position ◄──────────── Sink.Append
+//	             │                                             ▼
+//	           store ◄──── save the position ◄──────────── Sink.Append
 //
-// A log is what a program writes under one name. It is in one file, or in several while
-// those that had the name before are still read. Two goroutines do it all, however many
-// files there are: one looks for new files and changes, one reads. They take turns, but
-// the reader gives its turn away while a sink takes lines. So new files are opened, and
-// nothing is lost, while a receiver is away.
+// A log is the sequence of lines under one selected path. It has one file, or several while
+// rotated ones are still being read. One goroutine polls all files and one reads them. They share
+// a lock, which the reader releases during Append, so new files are opened while a sink blocks.
 //
-// A file is known by its inode and by its content: a hash of what it begins with, and the
-// last bytes before the position. Each read begins with those bytes, so a file that was
-// truncated and written anew is noticed whatever its size. A mark, which is a position and
-// these hashes, belongs to the content: when a file is renamed, it stays, and when it is
-// copied and truncated, or packed, the copy takes it over. A file with the name of a
-// rotated one that is a copy of another which still is as it was, is not read.
+// A position has an offset, a hash of the first bytes and a hash of the bytes before the offset.
+// It belongs to the content and not to the inode, so it follows a rename, a copy that precedes a
+// truncation, a compression, and a replacement by the same content. Names only narrow the search
+// for that content: identify.go has the rules for selected files, and rotation.go for the others.
 //
-// Invariant: the position moves after Append has returned nil, in one small write. What is
-// read again because the process was killed between the two has the same Origin.ID and At,
-// by which a log that has it leaves it out.
-// Invariant: lines of a log come in the order in which the program wrote them, also over a
-// rotation: what it wrote to the old file before it wrote to the new one comes first.
-// Invariant: memory is bounded: one buffer for all files, and some hundred bytes for each.
+// Invariant: an unselected file is read only if it is the file of a position or has its content,
+// and never if it is excluded.
+// Invariant: a position moves after Append has returned nil, in one small write. Lines that are
+// read again after a kill have the same Origin.ID and At, by which a queue leaves them out.
+// Invariant: the lines of a log keep the order in which they were written, also across a rotation.
+// Invariant: memory is bounded by one buffer for all files, and a few hundred bytes for each.
 //
-// The life of a Tailer: New ─► SetTargets, SetSink, Update at any time ─► Run(ctx).
-//
-// It does not find files: see package match.
+// SetTargets, SetSink and Update may be called before and during Run. Package match finds files.
 package tail

@@ -1,71 +1,24 @@
 package tail
 
 import (
-	"cmp"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
-	"slices"
-	"sync/atomic"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
 	"golang.org/x/sys/unix"
 
 	"github.com/divvy-collector/divvy/logs"
-	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A log is what a program writes under one name: a file, and those that had the name
-// before and are not read to their end yet.
-type log struct {
-	path    string
-	labels  string    // as Alloy writes them into its positions
-	streams []*stream // each line is sent to all: targets may name one path with several labels
-	files   []*file   // those with the oldest lines first
-	looked  int64     // Unix ns: when path led to the latest file last
-	wanted  bool      // a target names it
-	queued  bool      // something may be there to read
-	round   bool      // the files are read up to their until
-	state   progress
-}
-
-// A stream is a stream and the time of its last line.
-type stream struct {
-	*logs.Stream
-	last int64 // Unix ns
-}
-
-// progress is what is shown of a log. Anybody may read it at any time.
-type progress struct {
-	labels  atomic.Pointer[telemetry.Labels]
-	running atomic.Bool  // a file is open
-	lines   atomic.Int64 // that were read, ever
-	read    atomic.Int64 // position in the latest file
-	size    atomic.Int64 // of the latest file
-	behind  atomic.Int64 // bytes not delivered yet, in all files
-	since   atomic.Int64 // Unix ns: since when something waits; 0: nothing does
-	problem atomic.Pointer[problem]
-}
-
-// A problem is why a log is not read.
-type problem struct {
-	text      string
-	onPurpose bool // nobody wants it to be read
-}
-
-// problemOf returns what err means for a log; nil: nothing.
-func problemOf(err error) *problem {
-	if err == nil {
-		return nil
-	}
-	return &problem{text: reason(err), onPurpose: errors.Is(err, errPacked)}
-}
-
-// about is what the file system says about a file.
-type about struct {
+// A fileInfo is the result of stat.
+type fileInfo struct {
 	id       inode
 	size     int64
 	modified int64 // Unix ns
@@ -74,38 +27,36 @@ type about struct {
 	mode     uint32
 }
 
-// statPath asks about the file that path leads to.
-func statPath(path string) (about, error) {
+func statPath(path string) (fileInfo, error) {
 	var st unix.Stat_t
 	if err := unix.Stat(path, &st); err != nil {
-		return about{}, err
+		return fileInfo{}, err
 	}
-	return aboutOf(&st), nil
+	return newFileInfo(&st), nil
 }
 
-// statFile asks about an open file.
-func statFile(f *os.File) (a about, err error) {
+func statFile(f *os.File) (info fileInfo, err error) {
 	conn, err := f.SyscallConn()
 	if err != nil {
-		return a, err
+		return info, err
 	}
 	var st unix.Stat_t
 	if outer := conn.Control(func(fd uintptr) { err = unix.Fstat(int(fd), &st) }); outer != nil || err != nil {
-		return a, errors.Join(outer, err)
+		return info, errors.Join(outer, err)
 	}
-	return aboutOf(&st), nil
+	return newFileInfo(&st), nil
 }
 
-func aboutOf(st *unix.Stat_t) about {
-	return about{
+func newFileInfo(st *unix.Stat_t) fileInfo {
+	return fileInfo{
 		id: inode{dev: uint64(st.Dev), ino: st.Ino}, size: st.Size, modified: st.Mtim.Nano(),
 		blocks: int64(st.Blocks) * 512, links: uint64(st.Nlink), mode: uint32(st.Mode),
 	}
 }
 
-// refuse says why something cannot be a log.
-func (a about) refuse() error {
-	switch a.mode & unix.S_IFMT {
+// checkType returns an error unless the file is a regular one.
+func (info fileInfo) checkType() error {
+	switch info.mode & unix.S_IFMT {
 	case unix.S_IFREG:
 		return nil
 	case unix.S_IFDIR:
@@ -114,132 +65,200 @@ func (a about) refuse() error {
 	return errors.New("it is a pipe, a socket or a device, not a file")
 }
 
-// ending says what becomes of a file that no path of a target leads to any more.
+func leadsTo(path string, id inode) bool {
+	info, err := statPath(path)
+	return err == nil && info.id == id
+}
+
+// resolveLink returns the destination of a path that contains a link, or "".
+func resolveLink(path string) string {
+	if to, err := filepath.EvalSymlinks(path); err == nil && to != path {
+		return to
+	}
+	return ""
+}
+
+// An ending says when a file without a target is closed.
 type ending uint8
 
 const (
-	stays  ending = iota // it is followed
-	leaves               // it is read as far as there are whole lines; it may come back
-	ends                 // it is read to the end: nobody writes to it any more
+	keepOpen   ending = iota
+	closeAtEOL        // after its last whole line; it may be selected again
+	closeAtEOF        // after its last byte; it is no longer written
 )
 
-// A file is an open file with lines for a log.
-type file struct {
-	fd     *os.File
-	found  string // path that it was opened by
-	about         // as it was seen last
-	src    io.ReaderAt
-	packed *unpacked // what src is, if the file is packed
-
-	log    *log
-	mark   *mark
-	origin *logs.Origin
-	chars  charset
-
-	off     int64  // where the next line to be read begins
-	sent    int64  // the same, of the next line to be delivered
-	before  []byte // what was read last, up to off: see mark.continues
-	until   int64  // end of this round
-	inBatch bool   // lines up to off are on their way
-
-	places  int       // of targets that lead to it
-	changed time.Time // when it was seen to change last
-	ending  ending
-	closed  bool
+// A descriptor gives access to the content of a file.
+type descriptor struct {
+	fileInfo   // at the last poll
+	fd         *os.File
+	path       string // under which it was last found
+	born       int64  // Unix ns; 0: unknown
+	src        io.ReaderAt
+	compressed *decompressor // src of a compressed file; else nil
+	chars      charset
 }
 
-// openFile opens a file of a log.
-func openFile(path string, l *log, now time.Time) (*file, error) {
-	fd, err := os.Open(path)
+// A file is the reader of one position.
+type file struct {
+	descriptor
+	log    *log
+	target *target   // that leads to it; nil: it is detached
+	pos    *position // nil: it has not been identified
+	origin *logs.Origin
+
+	off     int64  // of the next line to read
+	sent    int64  // of the next line to deliver
+	before  []byte // the last bytes before off
+	until   int64  // end of this round
+	limit   int64  // end of the lines that were written before it got an excluded name
+	inBatch bool   // the lines from sent to off are being delivered
+	hole    hole
+
+	opened, changed time.Time
+	isRestarted     bool // it had other content since it was opened
+	isRewritten     bool // it has been empty for longer than an editor takes
+	ending          ending
+	closed          bool
+}
+
+// openFile opens a file for a log. It does not add it to t.open.
+func (t *Tailer) openFile(path string, l *log, now time.Time) (*file, error) {
+	fd, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0) // a pipe would block
 	if err != nil {
 		return nil, err
 	}
-	f := &file{fd: fd, found: path, log: l, src: fd}
-	if f.about, err = statFile(fd); err == nil {
-		err = f.refuse()
+	f := &file{descriptor: descriptor{fd: fd, path: path}, log: l, opened: now, limit: math.MaxInt64}
+	if f.fileInfo, err = statFile(fd); err == nil {
+		err = f.checkType()
 	}
 	if err != nil {
-		_ = fd.Close() // nothing was read
+		_ = fd.Close() // it was not read
 		return nil, err
 	}
-	f.changed = earlier(now, time.Unix(0, f.modified))
+	f.born, f.changed = t.findBirthTime(fd), earlier(now, time.Unix(0, f.modified))
+	t.detectFormat(f)
 	return f, nil
 }
 
-// unread returns how many bytes wait in f: more is not known of a packed file than what
-// it has on the disk.
-func (f *file) unread() int64 {
-	switch {
-	case f.closed || f.mark == nil:
-		return 0
-	case f.packed != nil:
-		return f.size
+// inspectFile returns the result of check for the file at path, or false if it cannot be opened.
+func (t *Tailer) inspectFile(path string, now time.Time, check func(*file) bool) bool {
+	f, err := t.openFile(path, nil, now)
+	if err != nil {
+		return false
 	}
-	return max(0, f.size-f.sent)
+	defer f.fd.Close()
+	return check(f)
 }
 
-// proceed notes that size more bytes were read. They end with those in b.
-func (f *file) proceed(b []byte, size int) {
+// detectFormat finds the compression and the encoding of f.
+func (t *Tailer) detectFormat(f *file) {
+	f.src, f.compressed = f.fd, nil
+	if format := detectCompression(f.fd, t.settings.Format); format != "" {
+		f.compressed = &decompressor{fd: f.fd, format: format}
+		f.src = f.compressed
+	}
+	f.chars = t.chars.of(f.src)
+}
+
+func (t *Tailer) closeFile(f *file) {
+	f.closed = true
+	f.origin.Lag(false)
+	_ = f.fd.Close() // it was only read
+	removeFrom(t.open, f.id, f)
+	delete(t.detached, f)
+	f.log.removeFile(f)
+	f.log.updateProgress(t.now())
+	t.retireLog(f.log)
+}
+
+// setInfo records a new result of stat, and reports whether the file has changed.
+func (f *file) setInfo(info fileInfo, now time.Time) bool {
+	changed := info.size != f.size || info.modified != f.modified
+	if f.fileInfo = info; changed {
+		f.changed = now
+	}
+	return changed
+}
+
+func (f *file) setPosition(p *position) { f.pos, f.origin = p, &logs.Origin{ID: p.name} }
+
+func (f *file) isUndecided() bool { return f.pos == nil && !f.closed }
+
+// isMisplaced reports whether f has been renamed to another selected path than that of its log.
+func (f *file) isMisplaced() bool { return !f.closed && f.target != nil && f.target.log != f.log }
+
+// isFileOf reports whether f is the very file that p was saved for, with the same content.
+func (f *file) isFileOf(p *position) bool {
+	if f.id != p.id || f.born > p.at {
+		return false
+	}
+	return p.isEmpty() || f.compressed != nil && p.matchesHead(f.src) || f.hasContent(p)
+}
+
+// hasContent reports whether f has the content that was read for p.
+func (f *file) hasContent(p *position) bool {
+	switch {
+	case p.isEmpty():
+		return false
+	case f.compressed == nil:
+		return p.matches(f.src)
+	case !p.matchesHead(f.src):
+		return false
+	case !p.final || f.compressed.hasLength(p.off): // p.tail is not exact while a stage holds lines
+		return true
+	}
+	before, err := readBefore(f.src, p.off)
+	return errors.Is(err, errLater) || err == nil && xxhash.Sum64(before) == p.tail
+}
+
+// isPrefix reports whether g begins with the content of f, judging by its first and last bytes.
+func isPrefix(f, g *file) bool {
+	isEqualAt := func(off int64, size int) bool {
+		a, b := make([]byte, size), make([]byte, size)
+		n, _ := f.src.ReadAt(a, off)
+		m, _ := g.src.ReadAt(b, off)
+		return n > 0 && n <= m && bytes.Equal(a[:n], b[:n])
+	}
+	info, err := statFile(f.fd)
+	return err == nil && isEqualAt(0, headBytes) &&
+		(f.compressed != nil || g.compressed != nil || isEqualAt(max(0, info.size-tailBytes), tailBytes))
+}
+
+// mayBeCopying reports whether f is so new that the program that copies it may still be running.
+func (f *file) mayBeCopying(now time.Time) bool {
+	syncTime := time.Duration(f.size/copyRate) * time.Second
+	return min(now.Sub(f.opened), now.Sub(f.changed)) < copyTime+syncTime && now.Sub(f.opened) < maxCopyTime+syncTime
+}
+
+// countUnread returns the bytes that wait in f. For a compressed file it returns the size on disk.
+func (f *file) countUnread() int64 {
+	switch {
+	case f.closed || f.pos == nil:
+		return 0
+	case f.compressed != nil:
+		return f.size
+	case f.hole.waits:
+		return max(0, f.hole.off-f.sent)
+	}
+	return max(0, min(f.size, f.limit)-f.sent)
+}
+
+// seek makes off the offset of the next line.
+func (f *file) seek(off int64) {
+	if f.off, f.sent, f.before = off, off, nil; f.compressed == nil {
+		f.before, _ = readBefore(f.src, off) // after a truncation, the next read restarts the file
+	}
+}
+
+// advance records that size more bytes have been read, which end with those in b.
+func (f *file) advance(b []byte, size int) {
 	f.off += int64(size)
 	f.before = append(f.before[:0], b[max(0, len(b)-tailBytes):]...)
 }
 
-// forget has f read from its beginning.
-func (f *file) forget() { f.off, f.sent, f.before = 0, 0, nil }
-
-// be says that f has the content of m.
-func (f *file) be(m *mark) { f.mark, f.origin = m, &logs.Origin{ID: m.name} }
-
-// measure brings what is shown of l up to date.
-func (l *log) measure(now time.Time) {
-	behind := int64(0)
-	for _, f := range l.files {
-		behind += f.unread()
-	}
-	if len(l.files) > 0 {
-		f := l.files[len(l.files)-1]
-		l.state.read.Store(f.sent)
-		l.state.size.Store(f.size)
-	}
-	l.state.running.Store(len(l.files) > 0)
-	l.state.behind.Store(behind)
-	switch {
-	case behind == 0:
-		l.state.since.Store(0)
-	case l.state.since.Load() == 0:
-		l.state.since.Store(now.UnixNano())
-	}
-}
-
-// remove takes f out of l.
-func (l *log) remove(f *file) {
-	for i, o := range l.files {
-		if o == f {
-			l.files = append(l.files[:i:i], l.files[i+1:]...)
-			return
-		}
-	}
-}
-
-// add puts f where its mark says.
-func (l *log) add(f *file) {
-	f.log = l
-	l.files = append(l.files[:len(l.files):len(l.files)], f)
-	l.sort()
-}
-
-// sort puts the files in the order of their marks, which is that of the lines, and has a
-// new round begin.
-func (l *log) sort() {
-	l.files = slices.SortedFunc(slices.Values(l.files), func(a, b *file) int { return cmp.Compare(a.mark.key, b.mark.key) })
-	l.round = false
-}
-
-// reason returns an error of a file without its path, in the words of somebody who can
-// do something about it.
-func reason(err error) string {
-	var path *fs.PathError
-	if errors.As(err, &path) {
+// explainError returns an error of a file without its path, and with the remedy.
+func explainError(err error) string {
+	if path, ok := errors.AsType[*fs.PathError](err); ok {
 		err = path.Err
 	}
 	switch {
@@ -249,12 +268,4 @@ func reason(err error) string {
 		return fmt.Sprint(err, ": raise the limit of open files, for instance LimitNOFILE in the systemd unit")
 	}
 	return err.Error()
-}
-
-// real returns the path of the file itself if a link leads to it, or "".
-func real(path string) string {
-	if to, err := filepath.EvalSymlinks(path); err == nil && to != path {
-		return to
-	}
-	return ""
 }

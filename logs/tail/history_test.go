@@ -1,9 +1,11 @@
 package tail
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,6 +20,9 @@ type program struct {
 	begun   bool // the last line has no newline yet
 	copies  bool // rotation copies and truncates
 	log     []string
+
+	unseen bool // the log may be rotated before the Tailer has seen its content
+	days   int  // of the nightly job
 }
 
 func (p *program) say(format string, args ...any) {
@@ -80,6 +85,12 @@ func (p *program) exists(name string) bool {
 
 // rotate does what logrotate does.
 func (p *program) rotate() {
+	if !p.unseen {
+		p.some()
+		p.finishLine()
+		p.writeLine()
+		p.observe()
+	}
 	for i := 8; i > 0; i-- {
 		for _, ending := range []string{"", ".gz"} {
 			if from := fmt.Sprintf("app.log.%d%s", i, ending); p.exists(from) {
@@ -109,8 +120,63 @@ func (p *program) rotate() {
 	p.say("reopened")
 }
 
-// Whatever happens to the files, to the process and to the receiver, each line comes
-// once, and in order.
+func (p *program) writeLine() {
+	p.put(fmt.Sprintf("line %d end\n", p.written))
+	p.written++
+}
+
+// observe lets a living process poll and try one batch.
+func (p *program) observe() {
+	for alive := false; !alive; alive = !p.sink.dead {
+		if p.sink.dead {
+			p.restart()
+		}
+		for range 2 {
+			p.clock = p.clock.Add(tick)
+			p.Tailer.targets.lost = true
+			p.poll(p.clock)
+			_, _ = p.step(p.t.Context(), noRetry)
+		}
+	}
+	p.say("observed")
+}
+
+const (
+	nightlyText = "backup started\nbackup ok\n"
+	maxDays     = 9
+)
+
+func nightlyName(day int) string { return fmt.Sprintf("backup-2026030%d.log", day) }
+
+// disturb changes the files around the log, or replaces it by a copy.
+func (p *program) disturb() {
+	switch n := p.r.IntN(4); {
+	case n == 0:
+		p.write("app.log.3307", "line of a neighbour\n")
+	case n == 1 && p.days < maxDays: // the job deletes a file that has been read
+		if p.days > 0 && slices.Contains(p.sink.files, nightlyName(p.days)) && p.r.IntN(2) == 0 {
+			p.remove(nightlyName(p.days))
+		}
+		p.days++
+		p.write(nightlyName(p.days), nightlyText)
+		p.say("nightly file %d", p.days)
+	case n == 2:
+		p.finishLine()
+		p.writeLine()
+		p.observe()
+		p.replace("app.log", "")
+		p.reopen()
+		p.observe()
+		p.say("replaced by a copy")
+	case n == 3:
+		b, err := os.ReadFile(p.path("app.log"))
+		p.do(err)
+		p.write("app.log.4000", string(b)+"line of an excluded copy\n")
+	}
+}
+
+// Whatever happens to the files, to the process and to the receiver, each selected file delivers
+// each line once, the lines of a log are in order, and no other file is read.
 func TestEachLineComesOnceAndInOrder(t *testing.T) {
 	seeds := uint64(300)
 	if testing.Short() {
@@ -118,18 +184,23 @@ func TestEachLineComesOnceAndInOrder(t *testing.T) {
 	}
 	for seed := range seeds {
 		p := &program{r: rand.New(rand.NewPCG(seed, 2))}
-		names := []string{"app.log"}
-		if p.r.IntN(2) == 0 {
-			for i := 1; i < 10; i++ {
+		names, hasRotated, hasLink := []string{"app.log"}, p.r.IntN(2) == 0, p.r.IntN(3) == 0
+		for i := 1; i <= maxDays; i++ {
+			if names = append(names, nightlyName(i)); hasRotated {
 				names = append(names, fmt.Sprintf("app.log.%d", i), fmt.Sprintf("app.log.%d.gz", i))
 			}
 		}
-		p.copies = p.r.IntN(2) == 0
-		p.rig = newRig(t, Settings{}, names...)
+		p.copies, p.unseen = p.r.IntN(2) == 0, hasRotated && !hasLink
+		p.rig = newRig(t, Settings{Format: "gz"})
+		if p.exclude = "*.4000"; hasLink {
+			p.do(os.Symlink("app.log", p.path("link.log")))
+			names = append(names, "link.log")
+		}
+		p.aim(names...)
 		p.sink.had = map[lineID]bool{}
 		p.open1()
 		p.pass(tick)
-		for range 40 {
+		for range 50 {
 			p.act()
 		}
 		p.finishLine()
@@ -140,10 +211,38 @@ func TestEachLineComesOnceAndInOrder(t *testing.T) {
 		p.restart()
 		p.pass(time.Minute)
 		p.pass(time.Minute)
-		if err := numbered(p.sink.lines, p.written); err != nil {
-			t.Fatalf("seed %d, %d targets: %v\n%s", seed, len(names), err, strings.Join(p.log, "\n"))
+		if err := p.checkLines(hasLink); err != nil {
+			t.Fatalf("seed %d, rotated %t, link %t: %v\n%s", seed, hasRotated, hasLink, err, strings.Join(p.log, "\n"))
 		}
 	}
+}
+
+func (p *program) checkLines(hasLink bool) error {
+	byFile, rotated := map[string][]string{}, []string(nil)
+	for i, name := range p.sink.files {
+		if byFile[name] = append(byFile[name], p.sink.lines[i]); strings.HasPrefix(name, "app.log") {
+			rotated = append(rotated, p.sink.lines[i])
+		}
+	}
+	for day := 1; day <= p.days; day++ {
+		if got := strings.Join(byFile[nightlyName(day)], "\n") + "\n"; got != nightlyText {
+			return fmt.Errorf("%s has delivered %q", nightlyName(day), got)
+		}
+	}
+	compare := func(a, b string) int {
+		var i, j int
+		fmt.Sscanf(a, "line %d", &i)
+		fmt.Sscanf(b, "line %d", &j)
+		return i - j
+	}
+	if !slices.IsSortedFunc(byFile["app.log"], compare) {
+		return errors.New("the lines of app.log are out of order")
+	}
+	if err := numbered(byFile["link.log"], p.written); hasLink && err != nil {
+		return fmt.Errorf("link.log: %w", err)
+	}
+	slices.SortStableFunc(rotated, compare)
+	return numbered(rotated, p.written)
 }
 
 // act lets one thing happen.
@@ -152,14 +251,16 @@ func (p *program) act() {
 		p.restart()
 		p.say("started again")
 	}
-	switch n := p.r.IntN(21); {
+	switch n := p.r.IntN(25); {
+	case n >= 21:
+		p.disturb()
 	case n < 8:
 		p.some()
 	case n < 10:
 		p.rotate()
 	case n < 12:
 		p.clock = p.clock.Add(tick)
-		p.look(p.clock) // the receiver takes nothing: only the other goroutine runs
+		p.poll(p.clock) // the receiver takes nothing: only the other goroutine runs
 		p.say("looked")
 	case n < 13:
 		p.restart()

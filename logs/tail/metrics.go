@@ -18,8 +18,7 @@ type metrics struct {
 	givenUp prometheus.Counter
 	deleted prometheus.Gauge
 
-	unsaved     atomic.Pointer[string] // why positions cannot be written
-	undelivered atomic.Pointer[string] // why the sink takes no lines
+	unsaved atomic.Pointer[string] // why positions cannot be written
 }
 
 const prefix = "loki_source_file_"
@@ -128,43 +127,27 @@ func (t *Tailer) Status() []Status {
 			s.BehindFor = max(0, now.Sub(time.Unix(0, since)))
 		}
 		if problem := p.problem.Load(); problem != nil {
-			s.Problem, s.OnPurpose = problem.text, problem.onPurpose
+			s.Problem, s.OnPurpose = problem.text, problem.intended
 		}
 		list = append(list, s)
 	}
 	return list
 }
 
-// Trouble returns what is wrong with all files at once: that positions cannot be written,
-// or that a receiver takes no lines. Empty: nothing.
+// Trouble returns the problem of all files: the sink rejects lines, or positions cannot be
+// written. It is empty if there is none.
 func (t *Tailer) Trouble() string {
-	if text := t.metrics.undelivered.Load(); text != nil {
-		return "a receiver takes no lines: " + *text
-	}
-	if text := t.metrics.unsaved.Load(); text != nil {
+	if text := t.metrics.unsaved.Load(); text != nil && t.forwarder.Problem() == "" {
 		return "positions cannot be written, so lines may come twice after a restart: " + *text
 	}
-	return ""
+	return t.forwarder.Problem()
 }
 
-// saved notes how positions were written.
-func (t *Tailer) saved(err error) { t.say(&t.metrics.unsaved, "cannot write positions of files", err) }
-
-// refused notes how the sink took lines.
-func (t *Tailer) refused(err error) {
-	t.say(&t.metrics.undelivered, "a receiver refuses lines; they are given to it again", err)
-}
-
-// say logs an error once, until there is none.
-func (t *Tailer) say(where *atomic.Pointer[string], what string, err error) {
+// reportSave records the result of writing positions, and logs the first error.
+func (t *Tailer) reportSave(err error) {
 	if err == nil {
-		if where.Load() != nil {
-			where.Store(nil)
-		}
-		return
-	}
-	text := err.Error()
-	if where.Swap(&text) == nil {
-		t.cfg.Log.Error(what, "err", err)
+		t.metrics.unsaved.Store(nil)
+	} else if t.metrics.unsaved.Swap(new(err.Error())) == nil {
+		t.cfg.Log.Error("cannot write positions of files", "err", err)
 	}
 }

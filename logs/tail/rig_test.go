@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/logs"
+	"github.com/divvy-collector/divvy/logs/match"
 	"github.com/divvy-collector/divvy/logs/notice"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/vfs"
@@ -22,7 +23,8 @@ import (
 
 // A sink remembers lines, in order, and refuses them when it is told to.
 type sink struct {
-	lines  []string // "stream line"
+	lines  []string
+	files  []string // the last element of the label filename, for each line
 	times  map[*logs.Stream]int64
 	refuse int // how many appends to refuse
 	hold   func(logs.Entry) bool
@@ -67,7 +69,7 @@ func (s *sink) Append(_ context.Context, list []logs.Entry) error {
 			e.Origin.Hold(e.At)
 			continue
 		}
-		s.lines = append(s.lines, string(e.Line))
+		s.lines, s.files = append(s.lines, string(e.Line)), append(s.files, filepath.Base(e.Stream.Labels.Get(labelFile)))
 	}
 	return nil
 }
@@ -83,12 +85,14 @@ type rig struct {
 	targets []telemetry.Target
 	config  Settings
 	circle  *Circle
+	exclude string          // __path_exclude__ of all targets, relative to dir
+	births  map[inode]int64 // by the clock of the rig
 }
 
 // newRig returns a rig whose target is app.log in an empty directory.
 func newRig(t *testing.T, s Settings, names ...string) *rig {
 	t.Helper()
-	r := &rig{t: t, dir: t.TempDir(), sink: &sink{t: t}, clock: time.Now(), disk: vfs.NewMem(), config: s}
+	r := &rig{t: t, dir: t.TempDir(), sink: &sink{t: t}, clock: time.Now(), disk: vfs.NewMem(), config: s, births: map[inode]int64{}}
 	if len(names) == 0 {
 		names = []string{"app.log"}
 	}
@@ -102,7 +106,7 @@ func newRig(t *testing.T, s Settings, names ...string) *rig {
 func (r *rig) aim(names ...string) {
 	r.targets = nil
 	for _, name := range names {
-		r.targets = append(r.targets, labels.FromStrings(labelPath, r.path(name), "job", "test"))
+		r.targets = append(r.targets, labels.FromStrings(match.Path, r.path(name), "job", "test", match.Exclude, r.path(r.exclude)))
 	}
 	if r.Tailer != nil {
 		r.SetTargets(r.targets)
@@ -116,8 +120,10 @@ func (r *rig) restart() {
 	r.t.Helper()
 	if r.Tailer != nil {
 		r.circle.leave(r.Tailer)
-		for _, f := range r.open {
-			f.fd.Close()
+		for _, files := range r.open {
+			for _, f := range files {
+				f.fd.Close()
+			}
 		}
 		r.notices.Close()
 		r.disk.Intercept(nil)
@@ -132,8 +138,12 @@ func (r *rig) restart() {
 	if err != nil {
 		r.t.Fatal(err)
 	}
+	r.findBirthTime = func(f *os.File) int64 {
+		info, _ := statFile(f)
+		return r.births[info.id]
+	}
 	r.now = func() time.Time { return r.clock }
-	if r.marks, err = openMarks(r.disk, "data"); err != nil && !strings.Contains(err.Error(), "damaged") {
+	if r.store, err = openStore(r.disk, "data"); err != nil && !strings.Contains(err.Error(), "damaged") {
 		r.t.Fatal(err)
 	}
 	r.notices = &notice.Watcher{} // none: the clock alone makes it look
@@ -157,8 +167,8 @@ func (r *rig) killAt(changes, torn int) {
 func (r *rig) pass(d time.Duration) {
 	r.t.Helper()
 	r.clock = r.clock.Add(d)
-	r.places.lost = true // every place is looked at
-	r.look(r.clock)
+	r.Tailer.targets.lost = true // every place is looked at
+	r.poll(r.clock)
 	r.read1()
 }
 
@@ -166,7 +176,7 @@ func (r *rig) pass(d time.Duration) {
 func (r *rig) read1() {
 	r.t.Helper()
 	for n := 0; ; n++ {
-		more, err := r.step(r.t.Context())
+		more, err := r.step(r.t.Context(), noRetry)
 		if !more && err == nil || r.sink.dead {
 			return
 		}
@@ -197,6 +207,9 @@ func (r *rig) stamp(name string) {
 	r.t.Helper()
 	r.clock = r.clock.Add(time.Millisecond)
 	r.do(os.Chtimes(r.path(name), r.clock, r.clock))
+	if info, _ := statPath(r.path(name)); r.births[info.id] == 0 {
+		r.births[info.id] = r.clock.UnixNano()
+	}
 }
 
 // truncate empties a file.
@@ -214,8 +227,40 @@ func (r *rig) do(err error) {
 	}
 }
 
-func (r *rig) rename(from, to string) { r.t.Helper(); r.do(os.Rename(r.path(from), r.path(to))) }
-func (r *rig) remove(name string)     { r.t.Helper(); r.do(os.Remove(r.path(name))) }
+func (r *rig) rename(from, to string) {
+	r.t.Helper()
+	r.forgetBirth(to)
+	r.do(os.Rename(r.path(from), r.path(to)))
+}
+
+func (r *rig) remove(name string) {
+	r.t.Helper()
+	r.forgetBirth(name)
+	r.do(os.Remove(r.path(name)))
+}
+
+// forgetBirth lets the next file with the same inode have its own time.
+func (r *rig) forgetBirth(name string) {
+	if info, err := statPath(r.path(name)); err == nil {
+		delete(r.births, info.id)
+	}
+}
+
+// replace gives a name a new inode with the old content and more, as rsync does.
+func (r *rig) replace(name, more string) {
+	r.t.Helper()
+	b, err := os.ReadFile(r.path(name))
+	r.do(err)
+	r.write(".part", string(b)+more)
+	r.rename(".part", name)
+}
+
+// noRetry makes a step return after one attempt.
+var noRetry = func() <-chan struct{} {
+	c := make(chan struct{})
+	close(c)
+	return c
+}()
 
 // copyTruncate does what logrotate does with that option.
 func (r *rig) copyTruncate(from, to string) {

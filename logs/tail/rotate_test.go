@@ -25,6 +25,7 @@ func (r *rig) pack(name string) {
 	r.do(err)
 	r.do(w.Close())
 	r.do(f.Close())
+	r.stamp(name + ".gz")
 	r.do(os.Chtimes(r.path(name+".gz"), about.ModTime(), about.ModTime()))
 	r.remove(name)
 }
@@ -203,12 +204,12 @@ func TestMissingFilesAreSaidOnce(t *testing.T) {
 	looks := 0
 	for range 240 { // a minute
 		r.clock = r.clock.Add(tick)
-		for _, p := range r.places.list {
+		for _, p := range r.Tailer.targets.list {
 			if !r.clock.Before(p.next) {
 				looks++
 			}
 		}
-		r.look(r.clock)
+		r.poll(r.clock)
 	}
 	if n := strings.Count(said.String(), "\n"); n != 50 {
 		t.Errorf("%d messages; want 50:\n%.500s", n, said.String())

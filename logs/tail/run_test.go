@@ -18,6 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/divvy-collector/divvy/logs"
+	"github.com/divvy-collector/divvy/logs/match"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -75,7 +76,7 @@ func running(t testing.TB, s logs.Sink, dir string, paths ...string) (*Tailer, f
 	}
 	var targets []telemetry.Target
 	for _, path := range paths {
-		targets = append(targets, labels.FromStrings(labelPath, path))
+		targets = append(targets, labels.FromStrings(match.Path, path))
 	}
 	tailer.SetSink(s)
 	tailer.SetTargets(targets)
@@ -112,9 +113,9 @@ func TestRotationsWhileTheReceiverIsAway(t *testing.T) {
 		tick := time.NewTicker(time.Millisecond)
 		defer tick.Stop()
 		for end := time.Now().Add(patience); ; <-tick.C {
-			tailer.turn.Lock()
+			tailer.filesMu.Lock()
 			open := len(tailer.open)
-			tailer.turn.Unlock()
+			tailer.filesMu.Unlock()
 			if open == n {
 				return
 			}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -12,6 +13,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/divvy-collector/divvy/internal/backoff"
+	"github.com/divvy-collector/divvy/internal/listener"
+	"github.com/divvy-collector/divvy/internal/logsource"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/notice"
@@ -20,65 +24,66 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// Limits.
 const (
-	bufferBytes = 256 << 10              // read at a time
-	minRoom     = 16 << 10               // less of it is not used for another file
-	maxLine     = 1 << 20                // longer lines are cut into pieces
-	maxEntries  = 8192                   // lines in one Append
-	maxDeleted  = 1 << 30                // bytes on the disk that deleted files may hold
-	rest        = 250 * time.Millisecond // between two looks, so that lines come in numbers
-	slowest     = 30 * time.Second       // between two looks at a file that has notices
-	quietLine   = 10 * time.Minute       // after that a last line without a newline is sent
-	quietGone   = 30 * time.Second       // after that nobody writes to a deleted file
-	quietMoved  = 10 * time.Minute       // the same of a renamed one
+	bufferBytes     = 256 << 10 // read at a time
+	minFreeBytes    = 16 << 10  // of the buffer, to read another file
+	maxLine         = 1 << 20   // longer lines are split
+	maxEntries      = 8192      // lines in one Append
+	maxDeletedBytes = 1 << 30   // on the disk, of deleted files that are still open
+
+	minPollInterval = 250 * time.Millisecond // so that lines are read in batches
+	maxPollInterval = 30 * time.Second       // of a file that has notifications
+
+	// The times without a change after which a file counts as complete.
+	lastLineTimeout = 10 * time.Minute // for a last line without a newline
+	deletedTimeout  = 30 * time.Second
+	renamedTimeout  = 10 * time.Minute
 )
 
-// Config is what does not change while a Tailer lives.
+// Config has the settings that never change.
 type Config struct {
 	Dir      string                // for the positions
-	FS       vfs.FS                // where Dir is; nil: vfs.OS()
-	Log      *slog.Logger          // must be set
+	FS       vfs.FS                // that has Dir; nil: vfs.OS()
+	Log      *slog.Logger          // required
 	Registry prometheus.Registerer // nil: no metrics
-	Drain    time.Duration         // how long Run may deliver what it has read after ctx is cancelled
-	Circle   *Circle               // the Tailers beside this one; nil: there are none
+	Drain    time.Duration         // for the last Append after the context of Run is done
+	Circle   *Circle               // the other Tailers of the process; may be nil
 	Live     *live.Feed            // may be nil
 	Flow     *live.Flow            // may be nil
 }
 
 // Settings may change at any time.
 type Settings struct {
-	// Encoding is the IANA name of that of the files; empty: UTF-8. A byte-order mark
-	// overrules it.
+	// Encoding is an IANA name; empty: UTF-8. A byte-order mark overrides it.
 	Encoding string
 
-	// Format is that of packed files: gz, z or bz2. They are read once. If it is empty,
-	// packed files are read only where they have the rest of a log that is followed.
+	// Format is that of compressed files: gz, z or bz2. They are read once. If it is empty,
+	// a compressed file is read only for the rest of a rotated log.
 	Format string
-	Delay  time.Duration // packed files are left alone for so long
+	Delay  time.Duration // after the last change of a compressed file, before it is read
 
-	FromEnd bool // begin at the end of files that were there before
+	FromEnd bool // files that are older than the Tailer are read from their end
 
-	// MinPoll is how often a file that changes is looked at, MaxPoll one that does not.
-	// Where the system gives notices, it is looked at when there are any; where it gives
-	// none, and there are thousands of files, less often than MaxPoll says.
+	// MinPoll and MaxPoll are the intervals for a changing and an idle file without notifications.
+	// With thousands of files the interval exceeds MaxPoll.
 	MinPoll, MaxPoll time.Duration
 
-	// Legacy is a file of positions that another collector has left: see adopt.
+	// Legacy is the positions file of another collector.
 	Legacy string
-	// BadPosition says what to do with a file whose position there is none: one of the
-	// constants below; empty: Restart.
+
+	// BadPosition handles an imported position that is no number: one of the constants below;
+	// empty: Restart.
 	BadPosition string
 }
 
-// What Settings.BadPosition may be.
+// The values of Settings.BadPosition.
 const (
 	Restart        = "restart_from_beginning"
 	RestartFromEnd = "restart_from_end"
 	Skip           = "skip"
 )
 
-// Validate reports everything that is wrong, joined.
+// Validate returns all errors, joined.
 func (s Settings) Validate() error {
 	var errs []error
 	if _, err := newCharset(s.Encoding); err != nil {
@@ -87,7 +92,7 @@ func (s Settings) Validate() error {
 	switch s.Format {
 	case "", "gz", "z", "bz2":
 	default:
-		errs = append(errs, fmt.Errorf("unknown format %q of packed files: use gz, z or bz2", s.Format))
+		errs = append(errs, fmt.Errorf("unknown format %q of compressed files: use gz, z or bz2", s.Format))
 	}
 	switch s.BadPosition {
 	case "", Restart, RestartFromEnd, Skip:
@@ -99,42 +104,49 @@ func (s Settings) Validate() error {
 
 // A Tailer follows files.
 type Tailer struct {
-	cfg     Config
-	notices *notice.Watcher // of the goroutine that looks
-	work    chan struct{}   // has one element if there may be something to read
-	metrics *metrics
-	now     func() time.Time
-	started time.Time
+	cfg       Config
+	notices   *notice.Watcher
+	work      chan struct{} // has an element if the queue may have logs
+	forwarder *logsource.Forwarder
+	metrics   *metrics
+	shown     atomic.Pointer[[]*log] // for status and metrics
+	started   time.Time
+
+	// Tests replace these.
+	now             func() time.Time
+	findBirthTime   func(*os.File) int64
+	maxDeletedBytes int64
 
 	mu     sync.Mutex
-	wanted wish // what is to be from the next look on
+	update update
 
-	// turn is held by the goroutine that works on files. It is held while that reads or
-	// asks about one, but not while a sink takes lines.
-	turn     sync.Mutex
-	settings Settings
-	chars    charset
-	marks    *marks
-	adopted  adopted // positions of another collector
-	open     map[inode]*file
-	logs     map[string]*log // by path
-	queue    []*log          // in which there may be something to read
-	waiting  []*file         // of which it cannot be said yet what they are
-	batch    batch
-
-	places *places                // of the goroutine that looks
-	shown  atomic.Pointer[[]*log] // for status and metrics
+	// filesMu is held while files are polled or read, but not during Append.
+	filesMu         sync.Mutex
+	settings        Settings
+	chars           charset
+	store           *store
+	imported        importedPositions
+	targets         *targetSet
+	logs            map[string]*log // by path
+	logsChanged     bool            // since publishLogs
+	open            map[inode][]*file
+	detached        map[*file]bool // open files without a target
+	waiting         map[*file]bool // open files that cannot be identified yet
+	queue           []*log         // that may have unread lines
+	batch           batch
+	listing         listing
+	retried, pruned time.Time
 }
 
-// A wish is what those who use a Tailer want.
-type wish struct {
+// An update is the input of the next poll.
+type update struct {
 	targets  []telemetry.Target
 	settings Settings
 	sink     logs.Sink
 	isNew    bool
 }
 
-// New returns a Tailer that has no targets yet.
+// New returns a Tailer without targets.
 func New(cfg Config, s Settings) (*Tailer, error) {
 	if err := s.Validate(); err != nil {
 		return nil, err
@@ -143,11 +155,12 @@ func New(cfg Config, s Settings) (*Tailer, error) {
 		cfg.FS = vfs.OS()
 	}
 	t := &Tailer{
-		cfg: cfg, work: make(chan struct{}, 1), now: time.Now,
-		open: map[inode]*file{}, logs: map[string]*log{}, places: newPlaces(),
-		wanted: wish{settings: s, sink: logs.Fanout(nil), isNew: true},
+		cfg: cfg, work: make(chan struct{}, 1), now: time.Now, findBirthTime: findBirthTime, maxDeletedBytes: maxDeletedBytes,
+		targets: newTargetSet(), logs: map[string]*log{}, open: map[inode][]*file{}, detached: map[*file]bool{}, waiting: map[*file]bool{},
+		batch: batch{held: map[*file]bool{}}, update: update{settings: s, sink: logs.Fanout(nil), isNew: true},
 	}
 	t.metrics = newMetrics(t)
+	t.forwarder = logsource.NewForwarder(logsource.Config{Sink: t.loadSink, Log: cfg.Log, Live: cfg.Live, Flow: cfg.Flow, Rejections: t.metrics.refused})
 	if cfg.Registry != nil {
 		if err := cfg.Registry.Register(t.metrics); err != nil {
 			return nil, fmt.Errorf("register metrics: %w", err)
@@ -156,70 +169,77 @@ func New(cfg Config, s Settings) (*Tailer, error) {
 	return t, nil
 }
 
-// SetTargets replaces what is followed. The label __path__ of a target is the path of a
-// file, which need not exist; those without "__" are sent with its lines.
+// SetTargets replaces the targets. The label __path__ names a file, which need not exist, and
+// __path_exclude__ the files that are never read. Labels without "__" are sent with the lines.
 func (t *Tailer) SetTargets(list []telemetry.Target) {
-	t.wish(func(w *wish) { w.targets = list })
+	t.changeUpdate(func(u *update) { u.targets = list })
 }
 
-// SetSink replaces who gets the lines.
-func (t *Tailer) SetSink(s logs.Sink) { t.wish(func(w *wish) { w.sink = s }) }
+// SetSink replaces the receiver of the lines.
+func (t *Tailer) SetSink(s logs.Sink) { t.changeUpdate(func(u *update) { u.sink = s }) }
 
-// Update replaces the settings. Files that are open go on from where they are.
+// Update replaces the settings. Open files continue at their positions.
 func (t *Tailer) Update(s Settings) error {
 	if err := s.Validate(); err != nil {
 		return err
 	}
-	t.wish(func(w *wish) { w.settings = s })
+	t.changeUpdate(func(u *update) { u.settings = s })
 	return nil
 }
 
-// wish changes what is wanted.
-func (t *Tailer) wish(change func(*wish)) {
+func (t *Tailer) changeUpdate(change func(*update)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	change(&t.wanted)
-	t.wanted.isNew = true
-	if t.notices != nil {
+	change(&t.update)
+	if t.update.isNew = true; t.notices != nil {
 		t.notices.Wake()
 	}
 }
 
-// Run follows files until ctx is done. Then it delivers what it has read already, and
-// saves the positions.
+func (t *Tailer) loadSink() logs.Sink {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.update.sink
+}
+
+// Run follows files until ctx is done. Then it delivers its last batch, and saves the positions.
 func (t *Tailer) Run(ctx context.Context) error {
 	t.start()
 	defer t.stop()
-	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	work, cancel := listener.WithGrace(ctx, t.cfg.Drain)
 	defer cancel()
-	wg := supervise.NewGroup(ctx)
-	defer wg.Wait()
-	wg.Go(func() { t.lookAround(ctx) })
-	wg.Go(func() {
-		<-ctx.Done()
-		select {
-		case <-time.After(t.cfg.Drain):
-			cancel()
-		case <-work.Done():
+	poller := supervise.NewGroup(ctx)
+	defer poller.Wait()
+	poller.Go(func() {
+		for ctx.Err() == nil {
+			if next := t.poll(t.now()); backoff.Sleep(ctx, minPollInterval) {
+				t.notices.Wait(next, t.targets.handleEvent)
+			}
 		}
 	})
-	t.readAll(ctx, work)
-	cancel()
+	for ctx.Err() == nil {
+		if more, _ := t.step(work, ctx.Done()); !more { // an error means that ctx is done
+			select {
+			case <-ctx.Done():
+			case <-t.work:
+			}
+		}
+	}
 	t.notices.Wake()
 	return nil
 }
 
-// start opens the positions and the notices.
+// start opens the positions and the notifications.
 func (t *Tailer) start() {
 	var err error
-	t.turn.Lock()
-	defer t.turn.Unlock()
-	if t.marks, err = openMarks(t.cfg.FS, filepath.ToSlash(t.cfg.Dir)); err != nil {
-		t.cfg.Log.Warn("positions of files cannot be read or written; lines may come twice after a restart", "err", err)
+	t.filesMu.Lock()
+	defer t.filesMu.Unlock()
+	if t.store, err = openStore(t.cfg.FS, filepath.ToSlash(t.cfg.Dir)); err != nil {
+		t.cfg.Log.Warn("cannot read or write the positions of files; lines may be sent twice", "err", err)
 	}
 	notices, err := notice.Open()
 	if err != nil {
-		t.cfg.Log.Info("the system gives no notices of changed files; polling them instead", "err", err)
+		t.cfg.Log.Info("the system has no notifications of changed files; polling them instead", "err", err)
 	}
 	t.mu.Lock()
 	t.notices = notices
@@ -228,65 +248,26 @@ func (t *Tailer) start() {
 	t.cfg.Circle.join(t)
 }
 
-// stop saves the positions and closes everything.
+// stop saves the positions and closes all files.
 func (t *Tailer) stop() {
 	t.cfg.Circle.leave(t)
-	t.turn.Lock()
-	defer t.turn.Unlock()
-	t.release()
-	if err := t.marks.close(); err != nil {
-		t.cfg.Log.Error("cannot save positions of files; lines may come twice after the next start", "err", err)
+	t.filesMu.Lock()
+	defer t.filesMu.Unlock()
+	t.releaseHeldFiles()
+	if err := t.store.close(); err != nil {
+		t.cfg.Log.Error("cannot save the positions of files; lines may be sent twice after the next start", "err", err)
 	}
-	for _, f := range t.open {
-		if f.origin != nil {
-			f.origin.Close()
+	for _, files := range t.open {
+		for _, f := range files {
+			if f.origin != nil {
+				f.origin.Close()
+			}
+			_ = f.fd.Close() // it was only read
 		}
-		_ = f.fd.Close() // it was only read
 	}
-	t.marks.closeOrigins()
+	t.store.closeOrigins()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.notices.Close()
 	t.notices = nil
-}
-
-// lookAround looks whenever something may have changed.
-func (t *Tailer) lookAround(ctx context.Context) {
-	pause := time.NewTimer(0)
-	defer pause.Stop()
-	for ctx.Err() == nil {
-		next := t.look(t.now())
-		pause.Reset(rest)
-		select {
-		case <-ctx.Done():
-		case <-pause.C:
-			t.notices.Wait(next, t.places.see)
-		}
-	}
-}
-
-// readAll reads whenever there may be something to read. work outlives ctx.
-func (t *Tailer) readAll(ctx, work context.Context) {
-	for refusals := 0; ctx.Err() == nil; {
-		switch done, err := t.step(work); {
-		case err != nil:
-			refusals++
-			pause(ctx, min(rest<<min(refusals, 10), 10*time.Second))
-		case done:
-			refusals = 0
-		default:
-			select {
-			case <-ctx.Done():
-			case <-t.work:
-			}
-		}
-	}
-}
-
-// pause waits, but not longer than ctx.
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }

@@ -13,17 +13,17 @@ import (
 	"github.com/klauspost/compress/zlib"
 )
 
-// errLater says that a packed file has to be read on to get where one wants to be.
-var errLater = errors.New("not unpacked that far yet")
+// errLater says that a compressed file has to be read on to get where one wants to be.
+var errLater = errors.New("not decompressed that far yet")
 
-// maxSkip bounds how much is unpacked at a time to get to a position, so that the lines
+// maxSkip bounds how much is decompressed at a time to get to a position, so that the lines
 // of other files do not wait.
 const maxSkip = 8 << 20
 
-// An unpacked is what a packed file holds, as an io.ReaderAt. It keeps the part that was
+// A decompressor is the content of a compressed file, as an io.ReaderAt. It keeps the part that was
 // read last, so reading on costs nothing, and going back means to begin anew. A file that
-// is still being packed ends where it ends, and goes on when it has grown.
-type unpacked struct {
+// is still being compressed ends where it ends, and goes on when it has grown.
+type decompressor struct {
 	fd     *os.File
 	format string
 
@@ -34,9 +34,9 @@ type unpacked struct {
 	err    error // the file is damaged; nothing comes after what is in window
 }
 
-// packedAs returns the format of a file by how it begins, or "". Only zlib needs to be
+// detectCompression returns the format of a file by how it begins, or "". Only zlib needs to be
 // expected: two letters of text may look like it.
-func packedAs(r io.ReaderAt, expected string) string {
+func detectCompression(r io.ReaderAt, expected string) string {
 	var b [4]byte
 	switch n, _ := r.ReadAt(b[:], 0); {
 	case n >= 3 && bytes.HasPrefix(b[:], []byte{0x1f, 0x8b, 8}):
@@ -50,7 +50,7 @@ func packedAs(r io.ReaderAt, expected string) string {
 }
 
 // begin starts reading at the beginning of the file.
-func (u *unpacked) begin() {
+func (u *decompressor) begin() {
 	u.base, u.window, u.whole, u.err = 0, nil, false, nil
 	u.from = nil
 	packed := io.NewSectionReader(u.fd, 0, 1<<62)
@@ -70,20 +70,20 @@ func (u *unpacked) begin() {
 }
 
 // end notes why reading has ended.
-func (u *unpacked) end(err error) {
+func (u *decompressor) end(err error) {
 	switch {
 	case err == io.EOF && u.from != nil:
 		u.whole = true
-	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF): // it is being packed
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF): // it is being compressed
 	default:
 		u.err = fmt.Errorf("unpack: %w", err)
 	}
 	u.from = nil
 }
 
-// ReadAt reads what is in the packed file. An error that is not io.EOF or errLater says
+// ReadAt reads what is in the compressed file. An error that is not io.EOF or errLater says
 // that the file is damaged there.
-func (u *unpacked) ReadAt(p []byte, off int64) (int, error) {
+func (u *decompressor) ReadAt(p []byte, off int64) (int, error) {
 	if off < u.base || u.from == nil && u.base == 0 && u.window == nil {
 		u.begin()
 	}
@@ -110,7 +110,7 @@ func (u *unpacked) ReadAt(p []byte, off int64) (int, error) {
 }
 
 // more reads another piece into the window.
-func (u *unpacked) more() {
+func (u *decompressor) more() {
 	const piece = 64 << 10
 	have := len(u.window)
 	u.window = append(u.window, make([]byte, piece)...)
@@ -122,15 +122,15 @@ func (u *unpacked) more() {
 }
 
 // retry has a file that was not whole read again: it has changed.
-func (u *unpacked) retry() {
+func (u *decompressor) retry() {
 	if !u.whole {
 		u.from, u.base, u.window = nil, 0, nil
 	}
 }
 
-// lengthIs reports whether a packed file says itself that it holds so many bytes: gzip
-// writes them at the end, modulo 2³². So nothing has to be unpacked if all was read.
-func (u *unpacked) lengthIs(size int64) bool {
+// hasLength reports whether a compressed file says itself that it holds so many bytes: gzip
+// writes them at the end, modulo 2³². So nothing has to be decompressed if all was read.
+func (u *decompressor) hasLength(size int64) bool {
 	about, err := u.fd.Stat()
 	if err != nil || u.format != "gz" || about.Size() < 18 {
 		return false

@@ -10,14 +10,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/atomicfile"
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-func TestLogOfFindsTheNameBeforeRotation(t *testing.T) {
+func TestTrimRotation(t *testing.T) {
 	f := func(want string, names ...string) {
 		t.Helper()
 		for _, name := range names {
-			if got := logOf("/var/log/" + name); got != "/var/log/"+want {
+			if got := trimRotation("/var/log/" + name); got != "/var/log/"+want {
 				t.Errorf("%s belongs to %s; want %s", name, got, want)
 			}
 		}
@@ -48,7 +49,7 @@ func after(changes, torn int) func(vfs.Op) error {
 }
 
 // positions returns what the marks say, as text.
-func (s *marks) positions() string {
+func (s *store) positions() string {
 	var b strings.Builder
 	for _, key := range slices.Sorted(maps.Keys(s.byKey)) {
 		m := s.byKey[key]
@@ -58,7 +59,7 @@ func (s *marks) positions() string {
 }
 
 // change does something to the marks, as a reader does.
-func (s *marks) change(r *rand.Rand) {
+func (s *store) change(r *rand.Rand) {
 	keys := slices.Sorted(maps.Keys(s.byKey))
 	if len(keys) == 0 || r.IntN(4) == 0 {
 		s.add(inode{1, r.Uint64N(20) + 1}, fmt.Sprintf("/logs/%d.log", r.IntN(9)), 1)
@@ -69,11 +70,11 @@ func (s *marks) change(r *rand.Rand) {
 	case 0:
 		s.drop(m)
 	case 1:
-		s.give(m, inode{1, r.Uint64N(20) + 1})
+		s.assign(m, inode{1, r.Uint64N(20) + 1})
 	default:
 		m.off += r.Int64N(1000)
 		m.final = r.IntN(5) == 0
-		s.touch(m)
+		s.markChanged(m)
 	}
 }
 
@@ -82,7 +83,7 @@ func TestPositionsSurviveDeathAtEachWrite(t *testing.T) {
 	for seed := range uint64(300) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		disk := vfs.NewMem()
-		s, err := openMarks(disk, "/data")
+		s, err := openStore(disk, "/data")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -101,7 +102,7 @@ func TestPositionsSurviveDeathAtEachWrite(t *testing.T) {
 				saved = tried
 			}
 		}
-		next, err := openMarks(disk.Crash(), "/data")
+		next, err := openStore(disk.Crash(), "/data")
 		if err != nil && !strings.Contains(err.Error(), "damaged") {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
@@ -116,7 +117,7 @@ func TestPositionsSurviveDeathAtEachWrite(t *testing.T) {
 func TestPositionsAreWrittenWhenThereIsRoomAgain(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	disk := vfs.NewMem()
-	s, _ := openMarks(disk, "/data")
+	s, _ := openStore(disk, "/data")
 	for i := range 50 {
 		s.change(r)
 		if i%7 < 4 {
@@ -130,7 +131,7 @@ func TestPositionsAreWrittenWhenThereIsRoomAgain(t *testing.T) {
 	if err := s.save(); err != nil {
 		t.Fatal(err)
 	}
-	next, err := openMarks(disk.Crash(), "/data")
+	next, err := openStore(disk.Crash(), "/data")
 	if got, want := next.positions(), s.positions(); got != want {
 		t.Errorf("%v: found\n%s\nwant\n%s", err, got, want)
 	}
@@ -139,39 +140,40 @@ func TestPositionsAreWrittenWhenThereIsRoomAgain(t *testing.T) {
 // Somebody who deletes the file of positions costs nothing but its history.
 func TestDeletedPositionsAreWrittenAnew(t *testing.T) {
 	disk := vfs.NewMem()
-	s, _ := openMarks(disk, "/data")
+	s, _ := openStore(disk, "/data")
 	s.add(inode{1, 2}, "/a.log", 0)
-	if err := errors.Join(s.save(), disk.Remove(s.name())); err != nil {
+	if err := errors.Join(s.save(), disk.Remove("/data/positions")); err != nil {
 		t.Fatal(err)
 	}
-	s.check()
-	if next, _ := openMarks(disk.Crash(), "/data"); next.positions() != s.positions() {
+	s.restore()
+	if next, _ := openStore(disk.Crash(), "/data"); next.positions() != s.positions() {
 		t.Error("positions are lost")
 	}
 }
 
-func TestOldMarksAreForgotten(t *testing.T) {
+func TestOldPositionsAreForgotten(t *testing.T) {
 	now := time.Unix(1e9, 0)
-	s, _ := openMarks(vfs.NewMem(), "/data")
-	for i := range maxGone + 10 {
+	s, _ := openStore(vfs.NewMem(), "/data")
+	for i := range maxUnused + 10 {
 		s.add(inode{1, uint64(i) + 1}, "/a.log", now.UnixNano()-int64(i))
 	}
 	open := s.add(inode{2, 1}, "/b.log", 0)
-	s.add(inode{2, 2}, "/c.log", now.Add(-keepGone-1).UnixNano())
-	s.prune(now, func(m *mark) bool { return m == open })
-	if len(s.byKey) != maxGone+1 || !s.knows("/b.log") || s.knows("/c.log") {
-		t.Errorf("%d marks are left; want %d", len(s.byKey), maxGone+1)
+	s.add(inode{2, 2}, "/c.log", now.Add(-keepUnusedFor-1).UnixNano())
+	s.prune(now, func(m *position) bool { return m == open })
+	if len(s.byKey) != maxUnused+1 || !s.wasRead("/b.log") || s.wasRead("/c.log") {
+		t.Errorf("%d marks are left; want %d", len(s.byKey), maxUnused+1)
 	}
 }
 
 func FuzzReadPositions(f *testing.F) {
-	s, _ := openMarks(vfs.NewMem(), "/data")
+	disk := vfs.NewMem()
+	s, _ := openStore(disk, "/data")
 	r := rand.New(rand.NewPCG(1, 1))
 	for range 20 {
 		s.change(r)
 		_ = s.save()
 	}
-	b, _ := s.read()
+	b, _ := atomicfile.Read(disk, "/data/positions")
 	f.Add(b)
 	f.Add(b[:len(b)-3])
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -183,8 +185,8 @@ func FuzzReadPositions(f *testing.F) {
 		if _, err := file.WriteAt(b, 0); err != nil {
 			t.Fatal(err)
 		}
-		s, _ := openMarks(disk, ".")
-		if next, err := openMarks(disk, "."); err != nil || next.positions() != s.positions() {
+		s, _ := openStore(disk, ".")
+		if next, err := openStore(disk, "."); err != nil || next.positions() != s.positions() {
 			t.Errorf("%v: what was read is not what is written", err)
 		}
 	})

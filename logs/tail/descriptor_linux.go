@@ -1,0 +1,31 @@
+package tail
+
+import (
+	"fmt"
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// findBirthTime returns when a file was created, Unix ns; 0: the file system does not say.
+func findBirthTime(f *os.File) (at int64) {
+	conn, err := f.SyscallConn()
+	if err != nil {
+		return 0
+	}
+	_ = conn.Control(func(fd uintptr) { // without an answer it is not known
+		var st unix.Statx_t
+		if unix.Statx(int(fd), "", unix.AT_EMPTY_PATH, unix.STATX_BTIME, &st) == nil && st.Mask&unix.STATX_BTIME != 0 {
+			at = st.Btime.Sec*1e9 + int64(st.Btime.Nsec)
+		}
+	})
+	return at
+}
+
+// findCurrentPath returns the present name of an open file, or "".
+func findCurrentPath(f *os.File) (path string) {
+	if conn, err := f.SyscallConn(); err == nil {
+		_ = conn.Control(func(fd uintptr) { path, _ = os.Readlink(fmt.Sprint("/proc/self/fd/", fd)) })
+	}
+	return path
+}

@@ -1,0 +1,174 @@
+package tail
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+// expectFiles waits until every file is decided, and compares the number of lines by file name.
+func (r *rig) expectFiles(want map[string]int) {
+	r.t.Helper()
+	for range 4 {
+		r.pass(20 * time.Second)
+	}
+	got := map[string]int{}
+	for _, name := range r.sink.files {
+		got[name]++
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		r.t.Errorf("lines by file (-want +got):\n%s", diff)
+	}
+}
+
+// Each change follows 200 delivered lines of app.log, while the Tailer runs and while it is stopped.
+func TestContentDecidesWhereAFileIsRead(t *testing.T) {
+	type counts = map[string]int
+	f := func(name string, change func(*rig), want counts, others ...string) {
+		t.Helper()
+		for _, stopped := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", stopped ", stopped), func(t *testing.T) {
+				r := newRig(t, Settings{})
+				r.exclude = "*.9"
+				r.aim(append(others, "app.log")...)
+				r.write("app.log", lines(0, 200))
+				r.pass(tick)
+				if change(r); stopped {
+					r.restart()
+				}
+				r.pass(tick)
+				r.expectFiles(want)
+				r.restart()
+				r.expectFiles(want)
+			})
+		}
+	}
+	f("longer copy", func(r *rig) { r.replace("app.log", lines(200, 210)) }, counts{"app.log": 210})
+	for _, backup := range []string{"app.log~", "app.log.bak"} {
+		f("editor with "+backup, func(r *rig) { r.rename("app.log", backup); r.write("app.log", lines(0, 201)) }, counts{"app.log": 201})
+	}
+	f("editor in place", func(r *rig) { r.truncate("app.log"); r.pass(tick); r.write("app.log", lines(0, 201)) }, counts{"app.log": 201})
+	f("slow restore", func(r *rig) {
+		r.remove("app.log")
+		r.write("app.log", lines(0, 150))
+		r.pass(tick)
+		r.write("app.log", lines(150, 210))
+	}, counts{"app.log": 210})
+	f("emptied and written again", func(r *rig) {
+		r.truncate("app.log")
+		r.pass(tick)
+		r.pass(time.Second)
+		r.write("app.log", lines(0, 200))
+	}, counts{"app.log": 400})
+	f("rotated and written again", func(r *rig) { r.rename("app.log", "app.log.1"); r.write("app.log", lines(0, 200)) }, counts{"app.log": 400})
+	f("selected copy", func(r *rig) { r.write("app.log.1", lines(0, 200)) }, counts{"app.log": 200, "app.log.1": 200}, "app.log.1")
+	f("similar name", func(r *rig) { r.write("app-10.20.30.41.log", lines(0, 3)) }, counts{"app.log": 200, "app-10.20.30.41.log": 3}, "app-10.20.30.41.log")
+	f("later link", func(r *rig) { r.do(os.Symlink("app.log", r.path("link"))) }, counts{"app.log": 200, "link": 200}, "link")
+	f("new name", func(r *rig) { r.rename("app.log", "other.log"); r.write("other.log", lines(200, 203)) }, counts{"app.log": 200, "other.log": 3}, "other.log")
+	f("late writer", func(r *rig) {
+		r.write("app.log", lines(200, 202))
+		r.rename("app.log", "app.log.1")
+		r.pass(tick)
+		r.write("app.log.1", lines(202, 205))
+	}, counts{"app.log": 202, "app.log.1": 3}, "app.log.1")
+	f("neighbour with the same start", func(r *rig) {
+		r.write("app.log.3307", lines(0, 190)+lines(500, 600))
+		r.truncate("app.log")
+	}, counts{"app.log": 200})
+	f("excluded copy", func(r *rig) { r.write("app.log", lines(200, 210)); r.copyTruncate("app.log", "app.log.9") }, counts{"app.log": 200})
+	f("excluded new name", func(r *rig) {
+		r.write("app.log", lines(200, 202))
+		r.rename("app.log", "app.log.9")
+		r.pass(tick)
+		r.write("app.log.9", lines(202, 205))
+	}, counts{"app.log": 202})
+}
+
+func TestOlderNeighbourWithTheSameHeaderIsNotRead(t *testing.T) {
+	r := newRig(t, Settings{})
+	r.write("app.log.1", "time,value\n")
+	r.pass(time.Minute)
+	r.write("app.log", "time,value\n")
+	r.pass(tick)
+	r.write("app.log.1", "1,2\n")
+	r.truncate("app.log")
+	r.expectFiles(map[string]int{"app.log": 1})
+}
+
+func TestUnseenRotatedFileIsReportedAndNotRead(t *testing.T) {
+	r := newRig(t, Settings{})
+	r.write("app.log", lines(0, 2))
+	r.pass(tick)
+	r.rename("app.log", "app.log.2")
+	r.write("app.log.1", lines(2, 4))
+	r.write("app.log", lines(4, 6))
+	r.restart()
+	var log bytes.Buffer
+	r.cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
+	if r.expectFiles(map[string]int{"app.log": 4}); strings.Count(log.String(), "level=WARN") != 1 || !strings.Contains(log.String(), r.path("app.log.1")) {
+		t.Errorf("the log is %q", &log)
+	}
+}
+
+// writeAt writes without changing the time of the file, as mmap may.
+func (r *rig) writeAt(name string, off int, text string) {
+	r.t.Helper()
+	f, err := os.OpenFile(r.path(name), os.O_WRONLY, 0)
+	r.do(err)
+	defer f.Close()
+	info, err := f.Stat()
+	r.do(err)
+	_, err = f.WriteAt([]byte(text), int64(off))
+	r.do(err)
+	r.do(os.Chtimes(r.path(name), info.ModTime(), info.ModTime()))
+}
+
+func TestZerosAreReadWhenTheyAreFilled(t *testing.T) {
+	for _, first := range []int{0, 3, 300} {
+		for _, delay := range []time.Duration{time.Second, time.Minute} {
+			r := newRig(t, Settings{})
+			r.write("app.log", lines(0, first)+strings.Repeat("\x00", len(lines(first, first+2)))+lines(first+2, first+3))
+			r.pass(tick)
+			r.pass(delay)
+			r.writeAt("app.log", len(lines(0, first)), lines(first, first+2))
+			r.write("app.log", lines(first+3, first+4))
+			r.pass(tick)
+			r.restart()
+			r.pass(time.Minute)
+			if all := upTo(first + 4); delay < holeTimeout {
+				r.expect(all...)
+			} else {
+				r.expect(append(all[:first], all[first+2:]...)...)
+			}
+		}
+	}
+}
+
+func TestPreallocatedFileIsFollowed(t *testing.T) {
+	for _, fromEnd := range []bool{false, true} {
+		r := newRig(t, Settings{FromEnd: fromEnd})
+		r.write("app.log", "line 0\n"+strings.Repeat("\x00", 3<<20))
+		r.started = r.clock.Add(time.Second)
+		for n := 1; n < 6; n++ {
+			r.pass(time.Hour)
+			r.writeAt("app.log", len(lines(0, n)), lines(n, n+1))
+			if r.pass(tick); n%2 == 0 {
+				r.restart()
+			}
+		}
+		if want := upTo(6); fromEnd {
+			r.expect(want[1:]...)
+		} else {
+			r.expect(want...)
+		}
+		if behind := r.Status()[0].Behind; behind != 0 {
+			t.Errorf("the log is %d bytes behind", behind)
+		}
+	}
+}

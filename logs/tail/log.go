@@ -1,0 +1,145 @@
+package tail
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/bmatcuk/doublestar/v4"
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/divvy-collector/divvy/logs"
+	"github.com/divvy-collector/divvy/telemetry"
+)
+
+// A log is the sequence of lines under one path: its file, and rotated files with unread lines.
+type log struct {
+	path       string
+	labels     string    // as Alloy writes them into its positions
+	exclusions []string  // patterns of __path_exclude__
+	streams    []*stream // one for each set of labels of its targets; each gets all lines
+	files      []*file   // oldest first
+	polled     int64     // Unix ns, when the path last led to a file
+	searched   int64     // Unix ns, of the last search for rotated files
+	selected   bool
+	queued     bool // it is in Tailer.queue
+	inRound    bool // its files are being read up to their until
+	state      progress
+}
+
+type stream struct {
+	*logs.Stream
+	last int64 // time of its last line, Unix ns
+}
+
+// A progress is the visible state of a log. It may be read without a lock.
+type progress struct {
+	labels  atomic.Pointer[telemetry.Labels]
+	running atomic.Bool  // a file is open
+	lines   atomic.Int64 // delivered since the start
+	read    atomic.Int64 // offset in the latest file
+	size    atomic.Int64 // of the latest file
+	behind  atomic.Int64 // undelivered bytes of all files
+	since   atomic.Int64 // Unix ns, since when bytes have been waiting; 0: none are
+	problem atomic.Pointer[problem]
+}
+
+// A problem is the reason for which a log is not read.
+type problem struct {
+	text     string
+	intended bool
+}
+
+// reportProblem records why a file of l is not read, and logs a new reason. nil clears it.
+func (t *Tailer) reportProblem(l *log, path string, err error) {
+	if err == nil {
+		l.state.problem.Store(nil)
+		return
+	}
+	p, level := &problem{text: explainError(err), intended: errors.Is(err, errCompressed)}, slog.LevelWarn
+	if p.intended {
+		level = slog.LevelInfo
+	}
+	if last := l.state.problem.Swap(p); last == nil || last.text != p.text {
+		t.cfg.Log.Log(context.Background(), level, "cannot read file", "path", path, "err", p.text)
+	}
+}
+
+// setSelection replaces the labels and exclusions. It keeps the streams whose labels stay.
+func (l *log) setSelection(s selection) {
+	l.state.labels.Store(&s.labels[0])
+	old := l.streams
+	l.selected, l.streams, l.labels, l.exclusions = true, nil, s.alloyLabels, s.exclusions
+	for _, set := range s.labels {
+		if i := slices.IndexFunc(old, func(s *stream) bool { return labels.Equal(s.Labels, set) }); i >= 0 {
+			l.streams = append(l.streams, old[i])
+			continue
+		}
+		added := &stream{Stream: &logs.Stream{Labels: set}}
+		for _, o := range old {
+			added.last = max(added.last, o.last)
+		}
+		l.streams = append(l.streams, added)
+	}
+}
+
+// excludes reports whether a path is excluded, also under the directory name that the log uses,
+// which may be a link.
+func (l *log) excludes(path string) bool {
+	return slices.ContainsFunc(l.exclusions, func(pattern string) bool {
+		dir := filepath.Dir(l.path)
+		return doublestar.PathMatchUnvalidated(pattern, path) ||
+			filepath.Dir(path) == resolveLink(dir) && doublestar.PathMatchUnvalidated(pattern, filepath.Join(dir, filepath.Base(path)))
+	})
+}
+
+func (l *log) updateProgress(now time.Time) {
+	behind := int64(0)
+	for _, f := range l.files {
+		behind += f.countUnread()
+	}
+	if len(l.files) > 0 {
+		f := l.files[len(l.files)-1]
+		l.state.read.Store(f.sent)
+		l.state.size.Store(f.size)
+	}
+	l.state.running.Store(len(l.files) > 0)
+	l.state.behind.Store(behind)
+	switch {
+	case behind == 0:
+		l.state.since.Store(0)
+	case l.state.since.Load() == 0:
+		l.state.since.Store(now.UnixNano())
+	}
+}
+
+// removeFile and addFile replace l.files, because the reader may be iterating over it.
+func (l *log) removeFile(f *file) {
+	l.files = slices.DeleteFunc(slices.Clone(l.files), func(other *file) bool { return other == f })
+}
+
+// addFile inserts f in the order of the positions, which is that of the lines, and ends the round.
+func (l *log) addFile(f *file) {
+	f.log, l.inRound, l.files = l, false, append(slices.Clone(l.files), f)
+	slices.SortFunc(l.files, func(a, b *file) int { return cmp.Compare(a.pos.key, b.pos.key) })
+}
+
+// retireLog forgets a log that is neither selected nor has files.
+func (t *Tailer) retireLog(l *log) {
+	if !l.selected && len(l.files) == 0 && t.logs[l.path] == l {
+		delete(t.logs, l.path)
+		t.logsChanged = true
+	}
+}
+
+// enqueue makes the reader examine l.
+func (t *Tailer) enqueue(l *log) {
+	if !l.queued {
+		l.queued, t.queue = true, append(t.queue, l)
+	}
+}

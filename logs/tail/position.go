@@ -1,0 +1,199 @@
+package tail
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"io"
+	"math/rand/v2"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/divvy-collector/divvy/logs"
+)
+
+// An inode identifies a file on this machine while the file exists.
+type inode struct{ dev, ino uint64 }
+
+// The bytes by which content is recognized: at its start, and before the offset.
+const (
+	headBytes = 1024
+	tailBytes = 256
+)
+
+// A position says how far some content has been delivered, and how to recognize it.
+type position struct {
+	key  uint64 // in the store; later content has a higher one
+	name uint64 // the ID of its Origin
+	id   inode  // of the file that has the content; zero: unknown
+	path string // of its log
+	off  int64  // of the first line that has not been delivered
+
+	head     uint64 // hash of the first headSize bytes
+	headSize int    // at most headBytes
+	tail     uint64 // hash of the last tailBytes before off
+
+	at      int64 // Unix ns; its file is older, and lines from before that time have been read
+	final   bool  // the file has been read to its end, and is no longer written
+	isMoved bool  // it had another path before
+
+	// After a truncation these fields keep the state of the reader, which is beyond off while a
+	// stage holds lines.
+	read   int64
+	origin *logs.Origin
+
+	named   bool // path and name have been saved
+	unsaved bool // changed since the last save
+}
+
+// isEmpty reports whether p belongs to an empty file, and so cannot identify any content.
+func (p *position) isEmpty() bool { return p.off == 0 && p.headSize == 0 }
+
+// extendHead hashes the first bytes of r, up to limit, and reports whether they are more than
+// before. It leaves out zeros that may be filled in later.
+func (p *position) extendHead(r io.ReaderAt, limit int64) bool {
+	size := int(min(headBytes, limit))
+	if size <= p.headSize {
+		return false
+	}
+	b := make([]byte, size)
+	n, _ := r.ReadAt(b, 0)
+	head, _, _ := bytes.Cut(b[:n], make([]byte, minHoleUnits))
+	if head = bytes.TrimRight(head, "\x00"); len(head) <= p.headSize {
+		return false
+	}
+	p.head, p.headSize = xxhash.Sum64(head), len(head)
+	return true
+}
+
+// matchesHead reports whether r begins with the content of p.
+func (p *position) matchesHead(r io.ReaderAt) bool {
+	if p.headSize == 0 {
+		return true
+	}
+	var buf [headBytes]byte
+	n, _ := r.ReadAt(buf[:p.headSize], 0)
+	return n == p.headSize && xxhash.Sum64(buf[:n]) == p.head
+}
+
+// matches reports whether r has the content of p at its start and before the offset.
+func (p *position) matches(r io.ReaderAt) bool {
+	if p.off == 0 {
+		return p.matchesHead(r)
+	}
+	before, err := readBefore(r, p.off)
+	return err == nil && xxhash.Sum64(before) == p.tail && p.matchesHead(r)
+}
+
+// readBefore returns the last tailBytes before off, or all if there are fewer.
+func readBefore(r io.ReaderAt, off int64) ([]byte, error) {
+	b := make([]byte, min(tailBytes, off))
+	n, err := r.ReadAt(b, off-int64(len(b)))
+	if n == len(b) {
+		return b, nil
+	}
+	if err == nil || errors.Is(err, io.EOF) {
+		err = io.ErrUnexpectedEOF
+	}
+	return nil, err
+}
+
+// A record of the store is a sequence of positions:
+//
+//	| key | flags | device | inode | off | head | headSize | tail | at | path | name |
+//
+// Numbers are varints; hashes and the name are little-endian uint64. The path, after its length,
+// and the name are present if the flags say so. A position replaces an earlier one with its key.
+const (
+	hasPath = 1 << iota
+	isFinal
+	isDropped
+	hasName
+	isMoved // c98868d ignores it
+)
+
+func appendPosition(b []byte, p *position, dropped bool) []byte {
+	flags := byte(0)
+	if !p.named {
+		flags |= hasPath | hasName
+	}
+	if p.final {
+		flags |= isFinal
+	}
+	if p.isMoved {
+		flags |= isMoved
+	}
+	if dropped {
+		flags |= isDropped
+	}
+	b = append(binary.AppendUvarint(b, p.key), flags)
+	for _, n := range [...]uint64{p.id.dev, p.id.ino, uint64(p.off)} {
+		b = binary.AppendUvarint(b, n)
+	}
+	b = binary.LittleEndian.AppendUint64(b, p.head)
+	b = binary.AppendUvarint(b, uint64(p.headSize))
+	b = binary.LittleEndian.AppendUint64(b, p.tail)
+	b = binary.AppendUvarint(b, uint64(p.at))
+	if flags&hasPath != 0 {
+		b = binary.AppendUvarint(b, uint64(len(p.path)))
+		b = append(b, p.path...)
+		b = binary.LittleEndian.AppendUint64(b, p.name)
+	}
+	return b
+}
+
+// A decoder reads fields until one is incomplete.
+type decoder struct {
+	b       []byte
+	invalid bool
+}
+
+func (d *decoder) readVarint() uint64 {
+	n, size := binary.Uvarint(d.b)
+	if size <= 0 {
+		d.invalid = true
+		return 0
+	}
+	d.b = d.b[size:]
+	return n
+}
+
+func (d *decoder) readBytes(n uint64) []byte {
+	if d.invalid || n > uint64(len(d.b)) {
+		d.invalid = true
+		return make([]byte, 8)
+	}
+	b := d.b[:n]
+	d.b = d.b[n:]
+	return b
+}
+
+// decodeRecord applies a record to byKey, and reports whether it is valid.
+func decodeRecord(record []byte, byKey map[uint64]*position) bool {
+	for d := (decoder{b: record}); len(d.b) > 0; {
+		p := &position{key: d.readVarint(), named: true}
+		flags := d.readBytes(1)[0]
+		p.id = inode{dev: d.readVarint(), ino: d.readVarint()}
+		p.off = int64(d.readVarint())
+		p.head = binary.LittleEndian.Uint64(d.readBytes(8))
+		p.headSize = int(d.readVarint())
+		p.tail = binary.LittleEndian.Uint64(d.readBytes(8))
+		p.at = int64(d.readVarint())
+		p.final, p.isMoved = flags&isFinal != 0, flags&isMoved != 0
+		if flags&hasPath != 0 {
+			p.path, p.name = string(d.readBytes(d.readVarint())), rand.Uint64()
+		} else if old := byKey[p.key]; old != nil {
+			p.path, p.name = old.path, old.name
+		}
+		if flags&hasName != 0 {
+			p.name = binary.LittleEndian.Uint64(d.readBytes(8))
+		}
+		if d.invalid || p.off < 0 || p.headSize < 0 || p.headSize > headBytes || p.path == "" {
+			return false
+		}
+		if byKey[p.key] = p; flags&isDropped != 0 {
+			delete(byKey, p.key)
+		}
+	}
+	return true
+}

@@ -1,0 +1,110 @@
+package tail
+
+import (
+	"bytes"
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"strconv"
+
+	"github.com/divvy-collector/divvy/internal/positions"
+	"github.com/divvy-collector/divvy/vfs"
+)
+
+// importedPositions are the offsets of another collector, by path and then by labels. They apply
+// to paths that divvy has never read.
+type importedPositions map[string]map[string]string
+
+// importPositions reads Alloy's file in the directory of this component, or else the legacy file.
+// That one is copied to the directory, so that it counts once. It stays, because other components
+// may need it.
+func (t *Tailer) importPositions() importedPositions {
+	own := filepath.Join(t.cfg.Dir, positions.AlloyName)
+	name := own
+	entries, err := positions.ReadAlloy(vfs.OS(), own)
+	if errors.Is(err, fs.ErrNotExist) && t.settings.Legacy != "" {
+		name = t.settings.Legacy
+		if entries, err = positions.ReadAlloy(vfs.OS(), name); err == nil {
+			err = positions.WriteAlloy(vfs.OS(), own, entries)
+		}
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		t.cfg.Log.Warn("cannot import positions; files may be read from their beginning", "path", name, "err", err)
+	}
+	imported := importedPositions{}
+	for _, e := range entries {
+		if imported[e.Path] == nil {
+			imported[e.Path] = map[string]string{}
+		}
+		imported[e.Path][e.Labels] = e.Value
+	}
+	return imported
+}
+
+// findValue returns the value for a path with the same labels or without any. If the labels have
+// changed, it returns the lowest, so that no line is skipped.
+func (imported importedPositions) findValue(path, labels string) (value string, ok bool) {
+	for _, l := range []string{labels, "{}"} {
+		if value, ok = imported[path][l]; ok {
+			return value, true
+		}
+	}
+	lowest := int64(0)
+	for _, v := range imported[path] {
+		if n, err := strconv.ParseInt(v, 10, 64); !ok || err == nil && n < lowest {
+			value, lowest, ok = v, n, true
+		}
+	}
+	return value, ok
+}
+
+var errPosition = errors.New("its position in " + positions.AlloyName + " is no number, and on_positions_file_error is " + Skip)
+
+// findFirstLine returns the offset at which new content is first read.
+func (t *Tailer) findFirstLine(f *file) (int64, error) {
+	base := trimRotation(f.path)
+	isRotatedUnseen := canRotateTo(base, f.path) && t.store.findLatest(base) != nil && f.modified >= t.store.findReadTime(base)
+	if f.isRestarted || t.store.wasRead(f.path) {
+		return 0, nil
+	}
+	fromEnd := t.settings.FromEnd && f.born < t.started.UnixNano() && !isRotatedUnseen
+	if value, ok := t.imported.findValue(f.path, f.log.labels); ok {
+		off, err := strconv.ParseInt(value, 10, 64)
+		switch {
+		case err == nil && (f.compressed != nil || off > 0 && off <= f.size && f.endsLine(off)):
+			return max(off, 0), nil
+		case err == nil: // the file has been replaced
+			return 0, nil
+		case t.settings.BadPosition == Skip:
+			return 0, errPosition
+		}
+		fromEnd = t.settings.BadPosition == RestartFromEnd
+	}
+	if !fromEnd || f.compressed != nil {
+		return 0, nil
+	}
+	return f.findLastLine(), nil
+}
+
+func (f *file) endsLine(off int64) bool {
+	before, err := readBefore(f.src, off)
+	return err == nil && bytes.HasSuffix(before, f.chars.newline)
+}
+
+// findLastLine returns the offset after the last newline, or after the data if none is near.
+func (f *file) findLastLine() int64 {
+	unit := int64(len(f.chars.newline))
+	end := min(f.size, (findDataEnd(f.src, 0, f.size)+unit-1)/unit*unit)
+	b := make([]byte, min(end, bufferBytes))
+	from := end - int64(len(b))
+	n, _ := f.src.ReadAt(b, from)
+	for at := n; at > 0; {
+		if at = bytes.LastIndex(b[:at], f.chars.newline); at >= 0 && (from+int64(at))%unit == 0 {
+			return from + int64(at) + unit
+		}
+	}
+	if from > 0 {
+		return end
+	}
+	return 0
+}

@@ -1,0 +1,214 @@
+package tail
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/positions"
+	"github.com/divvy-collector/divvy/vfs"
+)
+
+// The positions of files that no longer exist are kept, because logrotate compresses a file a day
+// or a week after its rename.
+const (
+	keepUnusedFor = 10 * 24 * time.Hour
+	maxUnused     = 20_000
+)
+
+// A store has all positions, in memory and on disk. A failed write only repeats lines after the
+// next start.
+type store struct {
+	log *positions.Log
+
+	byKey   map[uint64]*position
+	byID    map[inode][]*position  // a file has one for each of its selected links
+	byBase  map[string][]*position // by trimRotation of their paths, in the order of their keys
+	lastKey uint64
+
+	unsaved, dropped []*position
+	buf              []byte
+}
+
+// openStore reads the positions in dir, and rewrites them. After an error the store is usable, but
+// may lack some.
+func openStore(disk vfs.FS, dir string) (*store, error) {
+	s := &store{log: positions.NewFileLog(disk, dir), byKey: map[uint64]*position{}, byID: map[inode][]*position{}, byBase: map[string][]*position{}}
+	records, err := s.log.Read()
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	} else if err != nil && !errors.Is(err, positions.ErrDamaged) {
+		return s, err
+	}
+	if slices.ContainsFunc(records, func(record []byte) bool { return !decodeRecord(record, s.byKey) }) {
+		err = positions.ErrDamaged
+	}
+	for _, s.lastKey = range slices.Sorted(maps.Keys(s.byKey)) {
+		s.index(s.byKey[s.lastKey])
+	}
+	return s, errors.Join(err, s.rewrite())
+}
+
+func (s *store) index(p *position) {
+	s.byKey[p.key] = p
+	if p.id != (inode{}) {
+		s.byID[p.id] = append(s.byID[p.id], p)
+	}
+	base := trimRotation(p.path)
+	s.byBase[base] = append(s.byBase[base], p)
+}
+
+// removeFrom removes a value from the list of a key, without changing the old list.
+func removeFrom[K, V comparable](lists map[K][]V, key K, value V) {
+	if lists[key] = slices.DeleteFunc(slices.Clone(lists[key]), func(v V) bool { return v == value }); len(lists[key]) == 0 {
+		delete(lists, key)
+	}
+}
+
+// listRelatives returns the positions whose paths differ from path at most by a rotation, oldest first.
+func (s *store) listRelatives(path string) []*position { return s.byBase[trimRotation(path)] }
+
+// findLatest returns the latest position of a log, or nil.
+func (s *store) findLatest(path string) *position {
+	for _, p := range slices.Backward(s.listRelatives(path)) {
+		if p.path == path {
+			return p
+		}
+	}
+	return nil
+}
+
+// wasRead reports whether an earlier file at this path has been read. Its position may have moved
+// to a rotated name.
+func (s *store) wasRead(path string) bool {
+	return s.findLatest(path) != nil || slices.ContainsFunc(s.listRelatives(path), func(p *position) bool { return p.isMoved && canRotateTo(path, p.path) })
+}
+
+// findReadTime returns the time up to which a log has been read completely, in Unix ns.
+func (s *store) findReadTime(path string) (at int64) {
+	open := false
+	for _, p := range s.listRelatives(path) {
+		switch {
+		case p.path != path:
+		case !p.final && (!open || p.at < at):
+			at, open = p.at, true
+		case !open:
+			at = max(at, p.at)
+		}
+	}
+	return at
+}
+
+// add returns a new position at the start of a file.
+func (s *store) add(id inode, path string, at int64) *position {
+	s.lastKey++
+	p := &position{key: s.lastKey, name: rand.Uint64(), id: id, path: path, at: at}
+	s.index(p)
+	s.markChanged(p)
+	return p
+}
+
+// assign records the file that has the content of p. The zero inode means none.
+func (s *store) assign(p *position, id inode) {
+	removeFrom(s.byID, p.id, p)
+	if p.id = id; id != (inode{}) {
+		s.byID[id] = append(s.byID[id], p)
+	}
+	s.markChanged(p)
+}
+
+// move makes p the latest position of another log.
+func (s *store) move(p *position, path string) {
+	s.drop(p)
+	s.lastKey++
+	p.key, p.path, p.named, p.isMoved = s.lastKey, path, false, true
+	s.index(p)
+	s.markChanged(p)
+}
+
+func (s *store) markChanged(p *position) {
+	if !p.unsaved {
+		p.unsaved, s.unsaved = true, append(s.unsaved, p)
+	}
+}
+
+func (s *store) drop(p *position) {
+	delete(s.byKey, p.key)
+	removeFrom(s.byID, p.id, p)
+	removeFrom(s.byBase, trimRotation(p.path), p)
+	s.dropped = append(s.dropped, new(*p))
+}
+
+// save writes all changes with one write. After an error the next call includes them.
+func (s *store) save() error {
+	if len(s.unsaved)+len(s.dropped) == 0 {
+		return nil
+	}
+	if !s.log.IsOpen() {
+		return s.rewrite()
+	}
+	s.buf = s.buf[:0]
+	for _, p := range s.unsaved {
+		if s.byKey[p.key] == p {
+			s.buf = appendPosition(s.buf, p, false)
+		}
+	}
+	for _, p := range s.dropped {
+		s.buf = appendPosition(s.buf, p, true)
+	}
+	return s.finishSave(s.log.Append(s.buf))
+}
+
+// rewrite replaces the file by one that has each position once.
+func (s *store) rewrite() error {
+	var snapshot []byte
+	for _, key := range slices.Sorted(maps.Keys(s.byKey)) {
+		p := *s.byKey[key]
+		p.named = false
+		snapshot = appendPosition(snapshot, &p, false)
+	}
+	return s.finishSave(s.log.Rewrite(snapshot))
+}
+
+func (s *store) finishSave(err error) error {
+	if err == nil {
+		for _, p := range s.unsaved {
+			p.unsaved, p.named = false, true
+		}
+		s.unsaved, s.dropped = s.unsaved[:0], s.dropped[:0]
+	}
+	return err
+}
+
+// prune drops unused positions by age and number.
+func (s *store) prune(now time.Time, isUsed func(*position) bool) {
+	unused := slices.DeleteFunc(slices.Collect(maps.Values(s.byKey)), isUsed)
+	slices.SortFunc(unused, func(a, b *position) int { return cmp.Or(cmp.Compare(b.at, a.at), cmp.Compare(b.key, a.key)) })
+	for i, p := range unused {
+		if i >= maxUnused || p.at < now.Add(-keepUnusedFor).UnixNano() {
+			s.drop(p)
+		}
+	}
+}
+
+// restore rewrites the file if it has been deleted or replaced.
+func (s *store) restore() {
+	if s.log.IsLost() {
+		_ = s.rewrite() // the next save reports the error
+	}
+}
+
+// closeOrigins closes the origins of content that no file has.
+func (s *store) closeOrigins() {
+	for _, p := range s.byKey {
+		if p.origin != nil {
+			p.origin.Close()
+		}
+	}
+}
+
+func (s *store) close() error { return errors.Join(s.save(), s.log.Close()) }

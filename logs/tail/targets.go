@@ -1,0 +1,227 @@
+package tail
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/divvy-collector/divvy/logs/match"
+	"github.com/divvy-collector/divvy/logs/notice"
+	"github.com/divvy-collector/divvy/telemetry"
+)
+
+const labelFile = "filename"
+
+// A target is a selected path.
+type target struct {
+	path    string
+	log     *log
+	file    *file // that it last led to; may be nil or closed
+	missing bool  // it did not exist at the last poll
+	next    time.Time
+
+	names    []string  // whose notifications concern it: its path, and last the destination of a link
+	watched  bool      // it has notifications
+	retry    time.Time // of the next attempt to watch it
+	notified bool
+}
+
+// A targetSet has all targets, and the directories that are watched for them.
+type targetSet struct {
+	input  []telemetry.Target
+	list   []*target // current names before rotated ones
+	byPath map[string]*target
+	dirs   map[string]*watchedDir
+	byID   map[notice.Dir]*watchedDir
+	lost   bool // notifications were lost
+}
+
+type watchedDir struct {
+	id      notice.Dir
+	watched bool
+	names   map[string][]*target
+}
+
+func newTargetSet() *targetSet {
+	return &targetSet{byPath: map[string]*target{}, dirs: map[string]*watchedDir{}, byID: map[notice.Dir]*watchedDir{}}
+}
+
+func (s *targetSet) handleEvent(e notice.Event) {
+	d := s.byID[e.Dir]
+	switch {
+	case e.Kind == notice.Lost:
+		s.lost = true
+	case d == nil:
+	case e.Kind == notice.Gone:
+		d.watched = false
+		delete(s.byID, e.Dir)
+		for _, list := range d.names {
+			for _, p := range list {
+				p.notified, p.watched, p.retry = true, false, time.Time{}
+			}
+		}
+	default:
+		for _, p := range d.names[string(e.Name)] {
+			p.notified = true
+		}
+	}
+}
+
+// watch requests notifications for a target, and for the destination of its link.
+func (s *targetSet) watch(p *target, notices *notice.Watcher, now time.Time) {
+	if p.watched || now.Before(p.retry) {
+		return
+	}
+	p.retry, p.watched = now.Add(time.Minute), s.watchName(p, p.path, notices)
+	if to := resolveLink(p.path); to != "" {
+		p.watched = s.watchName(p, to, notices) && p.watched
+	}
+}
+
+func (s *targetSet) watchName(p *target, path string, notices *notice.Watcher) bool {
+	name, base := filepath.Split(path)
+	d := s.dirs[name]
+	if d == nil {
+		d = &watchedDir{names: map[string][]*target{}}
+		s.dirs[name] = d
+	}
+	if !slices.Contains(p.names, path) {
+		p.names, d.names[base] = append(p.names, path), append(d.names[base], p)
+	}
+	if !d.watched {
+		if id, err := notices.Add(name, true); err == nil {
+			d.id, d.watched, s.byID[id] = id, true, d
+		}
+	}
+	return d.watched
+}
+
+// remove removes a target, and the directories that have no other.
+func (s *targetSet) remove(p *target, notices *notice.Watcher) {
+	delete(s.byPath, p.path)
+	for _, path := range p.names {
+		name, base := filepath.Split(path)
+		d := s.dirs[name]
+		if removeFrom(d.names, base, p); len(d.names) > 0 {
+			continue
+		}
+		if delete(s.dirs, name); d.watched {
+			delete(s.byID, d.id)
+			notices.Remove(d.id)
+		}
+	}
+}
+
+// A selection is a path with the settings of all targets that name it.
+type selection struct {
+	path        string
+	isRotated   bool               // judging by its name
+	labels      []telemetry.Labels // each set once
+	alloyLabels string             // the first set, as Alloy writes it into its positions
+	exclusions  []string
+}
+
+// mergeTargets returns each path once, current names before rotated ones.
+func mergeTargets(targets []telemetry.Target) (list []selection) {
+	indexes := map[string]int{}
+	for _, target := range targets {
+		path := target.Get(match.Path)
+		if path == "" {
+			continue
+		}
+		if abs, err := filepath.Abs(path); err == nil {
+			path = abs
+		}
+		sent, alloyLabels := buildLabels(target, path)
+		if _, known := indexes[path]; !known {
+			indexes[path], list = len(list), append(list, selection{path: path, isRotated: trimRotation(path) != path, alloyLabels: alloyLabels})
+		}
+		s := &list[indexes[path]]
+		if !slices.ContainsFunc(s.labels, func(l telemetry.Labels) bool { return labels.Equal(l, sent) }) {
+			s.labels = append(s.labels, sent)
+		}
+		if pattern := target.Get(match.Exclude); pattern != "" {
+			s.exclusions = append(s.exclusions, pattern)
+		}
+	}
+	slices.SortStableFunc(list, func(a, b selection) int {
+		return cmp.Or(compareBool(a.isRotated, b.isRotated), cmp.Compare(a.path, b.path))
+	})
+	return list
+}
+
+func compareBool(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case b:
+		return -1
+	}
+	return 1
+}
+
+// buildLabels returns the labels of the lines from path, and their text without the file name.
+func buildLabels(target telemetry.Target, path string) (sent telemetry.Labels, alloyLabels string) {
+	b := labels.NewBuilder(target)
+	target.Range(func(l labels.Label) {
+		if strings.HasPrefix(l.Name, "__") {
+			b.Del(l.Name)
+		}
+	})
+	alloyLabels = b.Labels().String()
+	return b.Set(labelFile, telemetry.Text(path)).Labels(), alloyLabels
+}
+
+// replaceTargets selects these paths, and no others.
+func (t *Tailer) replaceTargets(list []selection, now time.Time) {
+	s, removed := t.targets, maps.Clone(t.targets.byPath)
+	s.list = nil
+	for _, selected := range list {
+		path := selected.path
+		if t.logs[path] == nil {
+			t.logs[path] = &log{path: path}
+		}
+		if s.byPath[path] == nil {
+			s.byPath[path] = &target{path: path, log: t.logs[path]}
+		}
+		delete(removed, path)
+		t.logs[path].setSelection(selected)
+		s.list = append(s.list, s.byPath[path])
+	}
+	for _, p := range removed {
+		p.log.selected = false
+		s.remove(p, t.notices)
+		// A file that was deleted or renamed is read to its end; any other is left as it is.
+		if f := p.file; f != nil {
+			if t.detachFile(p, now); leadsTo(p.path, f.id) {
+				f.ending = closeAtEOL
+			}
+		}
+		t.retireLog(p.log)
+	}
+	t.logsChanged = true
+}
+
+// attachFile records that a target leads to f.
+func (t *Tailer) attachFile(p *target, f *file) {
+	p.file, f.target, f.path, f.ending, f.limit = f, p, p.path, keepOpen, math.MaxInt64
+	delete(t.detached, f)
+}
+
+// detachFile records that a target no longer leads to its file.
+func (t *Tailer) detachFile(p *target, now time.Time) {
+	f := p.file
+	if p.file = nil; f == nil {
+		return
+	}
+	if f.target = nil; !f.closed {
+		t.detached[f], f.changed = true, now
+		t.enqueue(f.log)
+	}
+}
