@@ -28,7 +28,7 @@ type journalArguments struct {
 	Matches      string            `alloy:"matches,attr,optional"`        // FIELD=value …
 	ForwardTo    []Receiver        `alloy:"forward_to,attr"`
 	RelabelRules args.RuleSet      `alloy:"relabel_rules,attr,optional"`
-	Labels       map[string]string `alloy:"labels,attr,optional"` // of every line, beside job
+	Labels       map[string]string `alloy:"labels,attr,optional"` // of every line; job defaults to the component ID
 
 	LegacyPosition *legacyPosition `alloy:"legacy_position,block,optional"`
 }
@@ -54,13 +54,12 @@ func (a *journalArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// labels returns the labels of every line: job is always the component, as in Alloy.
+// labels returns the labels of every line. The label job defaults to the component ID.
 func (a *journalArguments) labels(id string) telemetry.Labels {
-	all := map[string]string{}
+	all := map[string]string{"job": id}
 	for name, value := range a.Labels {
 		all[name] = telemetry.Text(value)
 	}
-	all["job"] = id
 	return labels.FromMap(all)
 }
 

@@ -115,7 +115,7 @@ func TestJournalIsReadByTheRules(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Error(err)
 	}
-	labels := `{component="journal", job="loki.source.journal.a", level="`
+	labels := `{component="journal", job="other", level="`
 	if i := slices.IndexFunc(sink.got, func(s string) bool {
 		return !strings.HasPrefix(s, labels) || !strings.Contains(s, `", unit="unit3.service"} message `)
 	}); len(sink.got) < 5 || i >= 0 {
@@ -154,4 +154,17 @@ func TestJournalArgumentsAreChecked(t *testing.T) {
 	if a, err := journalArgumentsOf(t, "forward_to = []", nil); err != nil || cmp.Diff(7*time.Hour, a.MaxAge) != "" {
 		t.Errorf("got %v, %v", a.MaxAge, err)
 	}
+}
+
+func TestJournalJobDefaultsToComponentID(t *testing.T) {
+	f := func(configured map[string]string, want string) {
+		t.Helper()
+		a := journalArguments{Labels: configured}
+		if got := a.labels("loki.source.journal.a").String(); got != want {
+			t.Errorf("got %s; want %s", got, want)
+		}
+	}
+	f(nil, `{job="loki.source.journal.a"}`)
+	f(map[string]string{"a": "b"}, `{a="b", job="loki.source.journal.a"}`)
+	f(map[string]string{"job": "host-journal"}, `{job="host-journal"}`)
 }
