@@ -7,8 +7,8 @@
 //
 // A Change does what no rule can, such as to look labels up.
 //
-// Invariant: a line that the rules drop is counted, and is no error. So is one without
-// labels, for no receiver takes it.
+// Invariant: a line that the rules drop is counted, and is no error. So is a line that
+// has no labels after the rules, because receivers reject it.
 // Invariant: each stream that comes in has a stream of its own that goes out, so lines of
 // one stream stay in order behind the rules.
 package relabel
@@ -168,10 +168,10 @@ func (st *state) stream(from *logs.Stream) (*logs.Stream, bool) {
 	return st.table.put(from, to), false
 }
 
-// Apply returns what rules make of labels, or false if they drop what has them. Without
-// labels there is nothing that rules could say.
+// Apply returns the relabeled set, or false if a rule drops it. The rules also run on an
+// empty set, because they can add labels.
 func Apply(rules []*relabel.Config, lset telemetry.Labels) (telemetry.Labels, bool) {
-	if len(rules) == 0 || lset.IsEmpty() {
+	if len(rules) == 0 {
 		return lset, true
 	}
 	b := labels.NewBuilder(lset)

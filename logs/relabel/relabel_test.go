@@ -190,3 +190,14 @@ func BenchmarkAppend(b *testing.B) {
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*len(list)), "ns/line")
 }
+
+func TestRulesApplyToLinesWithoutLabels(t *testing.T) {
+	next := &recorder{}
+	rules := New(Config{Next: next, CacheSize: 1, Rules: []*promrelabel.Config{rule(promrelabel.Replace, "", "(.*)", "way", "by-rule")}})
+	if err := rules.Append(t.Context(), lines(stream())); err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff([]string{`{way="by-rule"} 0`}, next.got); diff != "" {
+		t.Error(diff)
+	}
+}
