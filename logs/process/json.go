@@ -59,8 +59,9 @@ type readJSON struct {
 	others  *regex.Regexp // names to find that are not known; nil: none
 }
 
-// field is a value that a path leads to.
-type field struct{ slot, path int }
+// A field is the value at a path, or at fallback if the path is missing. The two are equal
+// for a field without a fallback.
+type field struct{ slot, path, fallback int }
 
 // expression is a value that has to be worked out.
 type expression struct {
@@ -83,7 +84,12 @@ func (r *readJSON) add(b *builder, name, expr string) error {
 		return nil
 	}
 	if simple {
-		r.simple = append(r.simple, field{slot, r.paths.Add(path...)})
+		at := r.paths.Add(path...)
+		f := field{slot, at, at}
+		if expr == "" { // a name such as log.level is a path, but may also be a literal key
+			f.fallback = r.paths.Add(name)
+		}
+		r.simple = append(r.simple, f)
 		return nil
 	}
 	compiled, err := api.Compile(expr)
@@ -109,7 +115,8 @@ func (r *readJSON) addAll(b *builder, expr string) error {
 	}
 	for slot, name := range b.values {
 		if re.MatchString(name) && !slices.ContainsFunc(r.simple, func(f field) bool { return f.slot == slot }) {
-			r.simple = append(r.simple, field{slot, r.paths.Add(name)})
+			at := r.paths.Add(name)
+			r.simple = append(r.simple, field{slot, at, at})
 		}
 	}
 	return nil
@@ -196,7 +203,11 @@ func (r *readJSON) read(l *line, t []byte, late bool) bool {
 	due := func(slot int) bool { return !late || l.vals[slot].kind == later && l.vals[slot].from == r.text }
 	for _, f := range r.simple {
 		if due(f.slot) {
-			l.vals[f.slot] = w.json(found[f.path])
+			v := found[f.path]
+			if v.Kind == fields.Missing {
+				v = found[f.fallback]
+			}
+			l.vals[f.slot] = w.json(v)
 		}
 	}
 	if len(r.hard) > 0 {

@@ -48,6 +48,17 @@ func TestLabelsAreMadeOnce(t *testing.T) {
 	}
 }
 
+// A name with dots and no expression is a path, as in Alloy, or else a literal key.
+func TestJSONNameWithDotsFindsLiteralKey(t *testing.T) {
+	f := cases(t, JSON{Expressions: map[string]string{"log.level": ""}}, Output{Source: "log.level"})
+	f("warn", `{"log.level":"warn"}`)
+	f("warn", `{"log":"text","log.level":"warn"}`)
+	f("info", `{"log":{"level":"info"}}`)
+	f("info", `{"log.level":"warn","log":{"level":"info"}}`)
+	explicit := cases(t, JSON{Expressions: map[string]string{"log.level": "log.level"}}, Output{Source: "log.level"})
+	explicit(`{"log.level":"warn"}`, `{"log.level":"warn"}`)
+}
+
 func TestFieldsOfJSON(t *testing.T) {
 	object := `{"user-id":5,"user":7,"id":1,"t":["p","q"],"o":[{"n":"1","v":"x"}]}`
 	f := func(expr, want string) {
