@@ -126,6 +126,19 @@ func TestNewTemplateReplacesNames(t *testing.T) {
 	}
 }
 
+func TestTemplateReadsLabelsAndAnnotationsOfWatchedObjects(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	r := object(t, "web", "groups: [{name: g, rules: [{alert: A, expr: up}]}]")
+	r.Labels, r.Annotations = map[string]string{"team": "red"}, map[string]string{"owner": "ann"}
+	s.api.Set("prometheusrules", r)
+	s.start(func(c *Config) { c.Settings = templated(t, "alloy", "{{ .Labels.team }} {{ .Annotations.owner }}") })
+	await(t, "the group is written", func() bool {
+		names := s.ruler.namesAt()
+		return len(names) == 1 && strings.HasPrefix(names[0], "red ann-")
+	})
+}
+
 // Two collectors with prefixes of their own may have the same template, and the same objects.
 func TestCollectorsWithOneTemplateLeaveEachOtherAlone(t *testing.T) {
 	t.Parallel()
@@ -151,7 +164,7 @@ func TestOlderObjectKeepsItsName(t *testing.T) {
 	for n := 0; twins == nil; n++ {
 		id := types.UID(fmt.Sprintf("61061eff-4b08-4b19-8b5c-%012d", n))
 		if other, found := seen[short(string(id))]; found {
-			twins = []types.UID{id, other}
+			twins = []types.UID{other, id} // the older object has the greater UID
 		}
 		seen[short(string(id))] = id
 	}

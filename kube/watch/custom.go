@@ -14,7 +14,7 @@ import (
 // cannot be. A list whose objects are read one by one survives one that was
 // written to another version of its definition.
 type Custom struct {
-	metav1.ObjectMeta                // name, namespace and versions; no labels
+	metav1.ObjectMeta                // identity, versions and creation time; labels and annotations if Err is nil
 	Object            runtime.Object // nil if Err is not
 	Err               error
 }
@@ -30,6 +30,7 @@ func parse(empty func() runtime.Object) cache.TransformFunc {
 		out := &Custom{ObjectMeta: metav1.ObjectMeta{
 			Namespace: u.GetNamespace(), Name: u.GetName(), UID: u.GetUID(),
 			ResourceVersion: u.GetResourceVersion(), Generation: u.GetGeneration(),
+			CreationTimestamp: u.GetCreationTimestamp(),
 		}}
 		unstructured.RemoveNestedField(u.Object, "status")
 		unstructured.RemoveNestedField(u.Object, "metadata", "managedFields")
@@ -43,6 +44,9 @@ func parse(empty func() runtime.Object) cache.TransformFunc {
 		}
 		if _, err := trimMeta(read); err != nil {
 			return nil, err
+		}
+		if m, ok := read.(metav1.Object); ok { // the maps are shared, not copied
+			out.Labels, out.Annotations = m.GetLabels(), m.GetAnnotations()
 		}
 		out.Object = read
 		return out, nil
