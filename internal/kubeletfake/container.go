@@ -21,10 +21,11 @@ type Container struct {
 
 // An instance is one run of a container.
 type instance struct {
-	id    string
-	began metav1.Time
-	file  *file // the present one
-	owner *Container
+	failure string // sent in place of the log, unless it is empty
+	id      string
+	began   metav1.Time
+	file    *file // the present one
+	owner   *Container
 }
 
 // running reports whether the instance is the last one, and has not ended.
@@ -82,6 +83,21 @@ func (c *Container) Rotate() {
 	run.file.next = &file{}
 	run.file = run.file.next
 	c.server.changedLocked()
+}
+
+// FailPrevious makes requests for the log of the previous instance return the status 200
+// with body in place of the log. An empty body restores the log.
+func (c *Container) FailPrevious(body string) {
+	c.server.mu.Lock()
+	defer c.server.mu.Unlock()
+	c.instance(true).failure = body
+}
+
+// Annotate sets the annotations of the container's pod.
+func (c *Container) Annotate(annotations map[string]string) {
+	c.server.mu.Lock()
+	defer c.server.mu.Unlock()
+	c.pod.object.Annotations = annotations
 }
 
 // instance returns whose log is asked for; nil: there is none.

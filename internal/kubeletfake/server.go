@@ -181,6 +181,11 @@ func (s *Server) log(w http.ResponseWriter, r *http.Request, p *pod) {
 		refuse(w, apierrors.NewBadRequest(fmt.Sprintf("container %q in pod %q is waiting to start: ContainerCreating", q.Get("container"), p.object.Name)))
 		return
 	}
+	if body := of.failure; body != "" {
+		s.mu.Unlock()
+		_, _ = w.Write([]byte(body))
+		return
+	}
 	at := cursor{file: of.file}
 	if q.Get("tailLines") == "1" {
 		at.at = max(0, len(of.file.pieces)-1)

@@ -55,10 +55,16 @@ func (a *api) pod(ctx context.Context, c container) (*corev1.Pod, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookTime)
 	defer cancel()
 	pod, err := a.client.CoreV1().Pods(c.namespace).Get(ctx, c.pod, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) || err == nil && string(pod.UID) != c.uid {
+	if apierrors.IsNotFound(err) || err == nil && !hasUID(pod, c.uid) {
 		return nil, nil
 	}
 	return pod, kube.Question{Verb: "get", Resource: "pods", Namespace: c.namespace, Name: c.pod}.Wrap(err)
+}
+
+// hasUID reports whether uid identifies pod. A static pod has two UIDs: the API server's
+// mirror pod has its own, and stores the kubelet's in an annotation.
+func hasUID(pod *corev1.Pod, uid string) bool {
+	return string(pod.UID) == uid || pod.Annotations[corev1.MirrorPodAnnotationKey] == uid
 }
 
 // A request asks for a log.

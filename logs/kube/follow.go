@@ -64,6 +64,10 @@ type follower struct {
 	astray bool // the last answer did not begin where the log was read
 	cut    bool // the last answer broke off while the container ran
 	rest   mark // what stood behind the last end of a line in the answer before
+
+	// failingSince is the start of the current run of kubelet errors for the previous
+	// instance, or zero.
+	failingSince time.Time
 }
 
 // A wait is what follows a turn that has read nothing.
@@ -127,7 +131,11 @@ func (f *follower) turn(ctx context.Context) (wait, bool) {
 		return again, false
 	}
 	if f.astray {
-		if err := f.seek(ctx, deed == readPrevious); err != nil {
+		err := f.seek(ctx, deed == readPrevious)
+		if deed == readPrevious && isRefusal(err) {
+			return f.skipPrevious()
+		}
+		if err != nil {
 			f.log.report(err)
 			return retry, false
 		}
@@ -165,6 +173,11 @@ func (f *follower) read(ctx context.Context, what deed, st state) (wait, bool) {
 	})
 	fine.Stop()
 	moved := o.lines > 0
+	if moved || !r.previous || !errors.Is(o.err, errKubelet) {
+		f.failingSince = time.Time{}
+	} else if f.failingSince.IsZero() {
+		f.failingSince = began
+	}
 	switch {
 	case ctx.Err() != nil:
 		return again, false
@@ -176,10 +189,8 @@ func (f *follower) read(ctx context.Context, what deed, st state) (wait, bool) {
 		return again, !sought
 	case errors.Is(o.err, errOther):
 		return again, false
-	case o.err != nil && r.previous && isRefusal(o.err): // it was removed
-		f.source.metrics.lost.Inc()
-		f.log.finish()
-		return again, true
+	case r.previous && f.isPreviousLost(o.err):
+		return f.skipPrevious()
 	case o.err != nil:
 		f.log.report(o.err)
 		f.cut = r.follow && errors.Is(o.err, errBroken) && f.log.began()
@@ -198,6 +209,30 @@ func (f *follower) read(ctx context.Context, what deed, st state) (wait, bool) {
 		}
 	}
 	f.rest = mark{}
+	f.log.finish()
+	return again, true
+}
+
+// previousTimeout limits how long an unreadable log of the previous instance delays the
+// log of the current one.
+const previousTimeout = time.Minute
+
+// isPreviousLost reports whether err, the result of a request for the log of the previous
+// instance, is final.
+func (f *follower) isPreviousLost(err error) bool {
+	if !errors.Is(err, errKubelet) {
+		return isRefusal(err)
+	}
+	text := strings.ToLower(err.Error())
+	removed := strings.Contains(text, "unable to retrieve container logs") || strings.Contains(text, "no such file or directory")
+	return removed || !f.failingSince.IsZero() && time.Since(f.failingSince) >= previousTimeout
+}
+
+// skipPrevious counts the log of the previous instance as lost, so that the next turn reads
+// the current instance.
+func (f *follower) skipPrevious() (wait, bool) {
+	f.astray, f.failingSince = false, time.Time{}
+	f.source.metrics.lost.Inc()
 	f.log.finish()
 	return again, true
 }
@@ -352,11 +387,15 @@ func (f *follower) seek(ctx context.Context, previous bool) error {
 // isRefusal reports whether the API server has answered, and will answer the same again.
 func isRefusal(err error) bool { return apierrors.IsBadRequest(err) || apierrors.IsNotFound(err) }
 
-// explain returns what a kubelet writes into the answer in place of a log.
+// errKubelet marks an error in the body of a response. A kubelet sends the status 200 before
+// it opens the log.
+var errKubelet = errors.New("the kubelet cannot read the log")
+
+// explain returns the error for a message that a kubelet has sent in place of a log.
 func explain(text string) error {
 	text = strings.TrimSpace(text)
 	if strings.Contains(text, "too many open files") || strings.Contains(text, "no space left on device") {
 		text += "; raise fs.inotify.max_user_instances and fs.inotify.max_user_watches on the node"
 	}
-	return fmt.Errorf("the kubelet cannot read the log: %s", text)
+	return fmt.Errorf("%w: %s", errKubelet, text)
 }

@@ -1,0 +1,73 @@
+package kube
+
+import (
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/testutil"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/divvy-collector/divvy/internal/kubeletfake"
+)
+
+func TestUnreadablePreviousLogDoesNotBlockRunningContainer(t *testing.T) {
+	f := func(body string, within time.Duration) {
+		t.Helper()
+		play(t, func(api *kubeletfake.Server, s *Source, set Settings, b *book) {
+			c := restartedContainer(api)
+			c.FailPrevious(body)
+			s.want(t, set, targetOf(c))
+			time.Sleep(within)
+			b.expect(t, "second")
+			if lost := testutil.ToFloat64(s.metrics.lost); lost != 1 {
+				t.Errorf("%q: %v logs counted as lost; want 1", body, lost)
+			}
+		})
+	}
+	f("unable to retrieve container logs for containerd://first", 5*time.Second)
+	f("Unable to retrieve container logs for docker://first\n", 5*time.Second)
+	f("failed to try resolving symlinks in path \"0.log\": lstat 0.log: no such file or directory", 5*time.Second)
+	f("input/output error", 2*previousTimeout)
+}
+
+func TestPreviousLogSurvivesBriefKubeletError(t *testing.T) {
+	play(t, func(api *kubeletfake.Server, s *Source, set Settings, b *book) {
+		c := restartedContainer(api)
+		c.FailPrevious("too many open files")
+		s.want(t, set, targetOf(c))
+		time.Sleep(previousTimeout / 2)
+		c.FailPrevious("")
+		time.Sleep(previousTimeout)
+		b.expect(t, "first", "second")
+	})
+}
+
+// restartedContainer adds a container with two instances, each of which has written a line.
+func restartedContainer(api *kubeletfake.Server) *kubeletfake.Container {
+	c := api.Add("shop", "web", corev1.RestartPolicyAlways, "app")[0]
+	c.Start()
+	c.Write("first")
+	c.Exit(1)
+	time.Sleep(time.Second)
+	c.Start()
+	c.Write("second")
+	return c
+}
+
+func TestStaticPodIsReadUnderEitherUID(t *testing.T) {
+	f := func(uid string, want ...string) {
+		t.Helper()
+		play(t, func(api *kubeletfake.Server, s *Source, set Settings, b *book) {
+			c := api.Add("kube-system", "etcd-n1", corev1.RestartPolicyAlways, "etcd")[0]
+			c.Annotate(map[string]string{corev1.MirrorPodAnnotationKey: "0123abcd"})
+			c.Start()
+			c.Write("elected")
+			s.want(t, set, targetOf(c, "__pod_uid__", uid))
+			time.Sleep(5 * time.Second)
+			b.expect(t, want...)
+		})
+	}
+	f("0123abcd", "elected")
+	f("", "elected") // the UID of the mirror pod
+	f("another-pod")
+}
