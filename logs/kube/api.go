@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -65,6 +66,12 @@ func (a *api) pod(ctx context.Context, c container) (*corev1.Pod, error) {
 // mirror pod has its own, and stores the kubelet's in an annotation.
 func hasUID(pod *corev1.Pod, uid string) bool {
 	return string(pod.UID) == uid || pod.Annotations[corev1.MirrorPodAnnotationKey] == uid
+}
+
+// isStaticUID reports whether uid is a kubelet's UID of a static pod. That is a 128-bit
+// hash in hexadecimal, while the UIDs of the API server contain hyphens.
+func isStaticUID(uid string) bool {
+	return len(uid) == 32 && strings.Trim(uid, "0123456789abcdef") == ""
 }
 
 // A request asks for a log.

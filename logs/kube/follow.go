@@ -110,6 +110,8 @@ func (f *follower) turn(ctx context.Context) (wait, bool) {
 	case err != nil:
 		f.log.report(err)
 		return retry, false
+	case pod == nil && isStaticUID(f.log.uid): // the kubelet creates the mirror pod later
+		return retry, false
 	case pod == nil:
 		return leave, false
 	}

@@ -2,6 +2,7 @@ package kube
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
@@ -36,6 +37,7 @@ func TestPreviousLogSurvivesBriefKubeletError(t *testing.T) {
 		c.FailPrevious("too many open files")
 		s.want(t, set, targetOf(c))
 		time.Sleep(previousTimeout / 2)
+		synctest.Wait()
 		c.FailPrevious("")
 		time.Sleep(previousTimeout)
 		b.expect(t, "first", "second")
@@ -70,4 +72,20 @@ func TestStaticPodIsReadUnderEitherUID(t *testing.T) {
 	f("0123abcd", "elected")
 	f("", "elected") // the UID of the mirror pod
 	f("another-pod")
+}
+
+// After a change of its manifest, a static pod runs before its mirror pod is replaced.
+func TestStaticPodIsReadWhenItsMirrorAppears(t *testing.T) {
+	play(t, func(api *kubeletfake.Server, s *Source, set Settings, b *book) {
+		const uid = "0123456789abcdef0123456789abcdef"
+		c := api.Add("kube-system", "etcd-n1", corev1.RestartPolicyAlways, "etcd")[0]
+		c.Start()
+		c.Write("elected")
+		s.want(t, set, targetOf(c, "__pod_uid__", uid))
+		time.Sleep(time.Minute)
+		b.expect(t)
+		c.Annotate(map[string]string{corev1.MirrorPodAnnotationKey: uid})
+		time.Sleep(time.Minute)
+		b.expect(t, "elected")
+	})
 }
