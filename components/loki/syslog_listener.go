@@ -35,8 +35,8 @@ type syslogListener struct {
 	Whole        bool `alloy:"use_rfc5424_message,attr,optional"` // the line is the message as it came
 	AllowEmpty   bool `alloy:"rfc5424_allow_empty_msg,attr,optional"`
 
-	// CurrentYear has no effect: a time without a year is always in the one that brings it
-	// nearest to now.
+	// CurrentYear has no effect: a time without a year is always placed in the past twelve
+	// months.
 	CurrentYear bool `alloy:"rfc3164_default_to_current_year,attr,optional"`
 
 	// UDPQueue has no effect: what waits is bounded in bytes, not in datagrams.

@@ -4,13 +4,16 @@ import "bytes"
 
 // frames cuts what a connection brings into messages. There are two ways, by RFC 6587:
 //
-//	<34>Oct 11 … text⏎          a message ends with a newline
+//	<34>Oct 11 … text⏎          a message ends with a newline or a zero byte
 //	83 <34>1 2003-10-11 …       or it begins with its length, and may hold newlines
 //
 // The first message of a connection decides. Where it ends with a newline, so do all, since
 // the second line of a text may begin with a number. Behind one with a length each decides
 // for itself: if a length is wrong, the next newline is where reading can go on. With raw
 // each decides, and needs no priority.
+//
+// If the first message ends with a zero byte and a priority follows, only zero bytes end the
+// messages of that connection, so they may contain newlines. With raw, only end is a trailer.
 type frames struct {
 	max int  // bytes of a message; the rest is skipped
 	raw bool // see Raw
@@ -20,6 +23,55 @@ type frames struct {
 	lengths  bool // it had one
 	skip     int  // bytes to come of a message that was cut
 	skipLine bool // the same, up to the end of the line
+	trailer  trailer
+}
+
+// A trailer is the set of bytes that end the messages of a connection.
+type trailer uint8
+
+const (
+	trailerUnknown   trailer = iota // no message has ended yet
+	trailerFirstZero                // the first message ended with a zero byte; the next byte decides
+	trailerZero                     // only a zero byte
+	trailerAny                      // a newline or a zero byte
+)
+
+// findTrailer returns the index of the byte that ends the current message, or -1.
+func (f *frames) findTrailer(b []byte) int {
+	switch {
+	case f.raw:
+		return bytes.IndexByte(b, f.end)
+	case f.trailer == trailerZero:
+		return bytes.IndexByte(b, 0)
+	}
+	i := indexNewlineOrZero(b)
+	if i >= 0 && f.trailer == trailerUnknown {
+		f.trailer = trailerAny
+		if b[i] == 0 && f.lines {
+			f.trailer = trailerFirstZero
+		}
+	}
+	return i
+}
+
+// indexNewlineOrZero returns the index of the first newline or zero byte, or -1. It searches
+// in windows, so that a buffer without newlines is not scanned once for each message.
+func indexNewlineOrZero(b []byte) int {
+	const windowBytes = 512
+	for start := 0; start < len(b); start += windowBytes {
+		window := b[start:min(start+windowBytes, len(b))]
+		newline := bytes.IndexByte(window, '\n')
+		if newline >= 0 {
+			window = window[:newline]
+		}
+		if zero := bytes.IndexByte(window, 0); zero >= 0 {
+			return start + zero
+		}
+		if newline >= 0 {
+			return start + newline
+		}
+	}
+	return -1
 }
 
 // A frame is one message, or a step without one.
@@ -32,6 +84,12 @@ type frame struct {
 
 // next returns the first message of b. last says that nothing comes behind b.
 func (f *frames) next(b []byte, last bool) frame {
+	if f.trailer == trailerFirstZero && len(b) > 0 {
+		f.trailer = trailerAny
+		if b[0] == '<' {
+			f.trailer = trailerZero
+		}
+	}
 	switch {
 	case len(b) == 0:
 		return frame{}
@@ -40,7 +98,7 @@ func (f *frames) next(b []byte, last bool) frame {
 		f.skip -= n
 		return frame{bytes: n}
 	case f.skipLine:
-		i := bytes.IndexByte(b, f.end)
+		i := f.findTrailer(b)
 		f.skipLine = i < 0
 		if i < 0 {
 			return frame{bytes: len(b)}
@@ -111,7 +169,7 @@ func (f *frames) counted(b []byte, head, n int, last bool) frame {
 
 // line returns a message up to its end.
 func (f *frames) line(b []byte, last bool) frame {
-	i := bytes.IndexByte(b, f.end)
+	i := f.findTrailer(b)
 	switch {
 	case i > f.max:
 		return frame{message: b[:f.max], found: true, cut: true, bytes: i + 1}

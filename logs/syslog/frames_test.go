@@ -59,6 +59,15 @@ func TestConnectionsAreCutIntoMessages(t *testing.T) {
 	f(frames{}, "25 <1>"+strings.Repeat("x", 22)+"4 <2>b", "<1>"+strings.Repeat("x", 17)+"✂", "<2>b")
 	f(frames{}, "<1>"+strings.Repeat("x", 17)+"\n<2>b", "<1>"+strings.Repeat("x", 17), "<2>b")
 
+	// A zero byte ends a message, too. Senders that use only zero bytes may send newlines.
+	f(frames{}, "<1>a\x00<2>b\nc\x00<3>d\x00", "<1>a", "<2>b\nc", "<3>d")
+	f(frames{}, "<1>a\n\x00<2>b\n\x00<3>c\x00<4>d", "<1>a", "<2>b", "<3>c", "<4>d")
+	f(frames{}, "<1>a\x00\n<2>b\n<3>c\n", "<1>a", "<2>b", "<3>c")
+	f(frames{}, "<1>a\x00b\n<2>c\n<3>d", "<1>a", "b", "<2>c", "<3>d")
+	f(frames{}, "<1>"+strings.Repeat("x", 30)+"\x00<2>b\x00", "<1>"+strings.Repeat("x", 17)+"✂", "<2>b")
+	f(frames{}, "5 <1>a\x004 <2>b", "<1>a\x00", "<2>b")
+	f(frames{raw: true, end: '\n'}, "a\x00b\nc", "a\x00b", "c")
+
 	lines := frames{raw: true, end: '\n'}
 	f(lines, "CEF:0|a\n404 not found\n5 hello4 <1>a12\n", "CEF:0|a", "404 not found", "hello", "<1>a", "12")
 	f(lines, "5 hel", "5 hel")
@@ -72,6 +81,16 @@ func TestLongLinesAreCut(t *testing.T) {
 		got := split(frames{max: 20, end: '\n'}, text, piece+1)
 		if diff := cmp.Diff([]string{text[:20] + "✂", "<2>b"}, got); diff != "" {
 			t.Errorf("%d bytes at a time: %s", piece+1, diff)
+		}
+	}
+}
+
+func TestTrailerIsFoundAtAnyOffset(t *testing.T) {
+	for n := range 1100 {
+		for _, end := range []string{"\n\x00", "\x00\n"} {
+			if got := indexNewlineOrZero([]byte(strings.Repeat("x", n) + end)); got != n {
+				t.Fatalf("%q at %d: got %d", end, n, got)
+			}
 		}
 	}
 }

@@ -68,7 +68,8 @@ const (
 )
 
 // Parse reads a message that came at now. It returns false if it has another form; then m
-// has the priority, if there is one, and all that follows it as text.
+// has the priority, if there is one, and all that follows it as text. A time without a
+// zone is in the location of now; see wallClock.resolve.
 func (f Format) Parse(b []byte, now time.Time, m *Message) bool {
 	*m = Message{Priority: -1, Time: unsaid}
 	rest, found := m.priority(b)
@@ -202,6 +203,44 @@ func element(b []byte) int {
 		}
 	}
 	return 0
+}
+
+// isStructured reports whether each element of data has the form [ID name="value" …]. Some
+// devices put a whole event in brackets in another syntax.
+func isStructured(data []byte) bool {
+	for len(data) > 0 {
+		n := element(data)
+		if n == 0 {
+			return false
+		}
+		id, params, _ := bytes.Cut(data[1:n-1], []byte{' '})
+		if bytes.IndexByte(id, '"') >= 0 || !areParams(params) {
+			return false
+		}
+		data = data[n:]
+	}
+	return true
+}
+
+// areParams reports whether b consists of name="value" pairs and spaces.
+func areParams(b []byte) bool {
+	for b = bytes.TrimSpace(b); len(b) > 0; b = bytes.TrimSpace(b) {
+		quote := bytes.IndexByte(b, '"')
+		if quote < 2 || b[quote-1] != '=' || bytes.IndexByte(bytes.TrimSpace(b[:quote-1]), ' ') >= 0 {
+			return false
+		}
+		i := quote + 1
+		for ; i < len(b) && b[i] != '"'; i++ {
+			if b[i] == '\\' {
+				i++
+			}
+		}
+		if i >= len(b) {
+			return false
+		}
+		b = b[i+1:]
+	}
+	return true
 }
 
 // pairs calls f with each value in structured data.

@@ -174,10 +174,14 @@ func Fuzz3164(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if at.Before(newYear.AddDate(0, 0, -183)) {
-			at = at.AddDate(1, 0, 0)
+		if next := at.AddDate(1, 0, 0); next.Sub(newYear) <= 26*time.Hour {
+			at = next
 		}
-		if !ok || m.Time != at.UnixNano() || !bytes.Equal(m.Host, want[3]) || !bytes.Equal(m.App, want[4]) || !bytes.Equal(m.Proc, want[5]) || !bytes.Equal(m.Text, want[6]) {
+		wantTime := at.UnixNano()
+		if at.Sub(newYear) > maxSkew {
+			wantTime = unsaid
+		}
+		if !ok || m.Time != wantTime || !bytes.Equal(m.Host, want[3]) || !bytes.Equal(m.App, want[4]) || !bytes.Equal(m.Proc, want[5]) || !bytes.Equal(m.Text, want[6]) {
 			t.Errorf("%q: got %s; want %q", b, said(&m), want[2:])
 		}
 	})

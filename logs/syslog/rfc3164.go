@@ -19,20 +19,23 @@ func (m *Message) parse3164(b []byte, now time.Time, cisco Cisco) bool {
 	if cisco != (Cisco{}) {
 		b = m.ciscoHead(b, cisco)
 	}
-	at, rest, ok := stamp(b, now)
-	if !ok {
+	wall, rest, ok := parseWallClock(b)
+	if ok {
+		var offsets []time.Duration
+		offsets, rest = cutZone(rest, cisco != (Cisco{}))
+		m.Time = wall.resolve(offsets, now)
+	} else {
 		said, after, spaced := field(b)
 		if !spaced {
 			return false
 		}
-		if at, ok = standardTime(said); !ok {
+		if m.Time, ok = standardTime(said); !ok {
 			return false
 		}
 		rest = b[len(b)-len(after)-1:]
-	}
-	m.Time = at
-	if cisco != (Cisco{}) {
-		rest = zone(rest)
+		if cisco != (Cisco{}) {
+			_, rest = cutZone(rest, true)
+		}
 	}
 	if len(rest) > 0 && rest[0] == ':' { // no host and no program, as Cisco writes
 		m.Text = bytes.TrimPrefix(rest[1:], []byte{' '})
@@ -94,38 +97,23 @@ func (m *Message) ciscoHead(b []byte, cisco Cisco) []byte {
 	return b
 }
 
-// zone steps over the name of a time zone before a colon.
-func zone(b []byte) []byte {
-	i := 1
-	for i < len(b) && b[i] >= 'A' && b[i] <= 'Z' {
-		i++
-	}
-	if i > 1 && i < len(b) && b[0] == ' ' && b[i] == ':' {
-		return b[i:]
-	}
-	return b
-}
-
 const months = "JanFebMarAprMayJunJulAugSepOctNovDec"
 
-// stamp reads a time in UTC, and returns what follows it:
+// parseWallClock reads a time without a zone, and returns the bytes that follow it:
 //
 //	Jan  2 15:04:05
 //	Jan 2 2006 15:04:05.000
-//
-// Without a year it is in the one that brings it nearest to now: a message of 31 December
-// may arrive on 1 January.
-func stamp(b []byte, now time.Time) (ns int64, rest []byte, ok bool) {
+func parseWallClock(b []byte) (wall wallClock, rest []byte, ok bool) {
 	if len(b) < 14 || b[3] != ' ' {
-		return unsaid, nil, false
+		return wallClock{}, nil, false
 	}
 	month := strings.Index(months, view(b[:3]))
 	if month < 0 || month%3 != 0 {
-		return unsaid, nil, false
+		return wallClock{}, nil, false
 	}
 	day, b, ok := number(bytes.TrimPrefix(b[4:], []byte{' '}), 2)
 	if !ok || day < 1 || day > 31 || len(b) == 0 || b[0] != ' ' {
-		return unsaid, nil, false
+		return wallClock{}, nil, false
 	}
 	b = b[1:]
 	year := 0
@@ -136,35 +124,16 @@ func stamp(b []byte, now time.Time) (ns int64, rest []byte, ok bool) {
 	for i, most := range [3]int{23, 59, 60} {
 		if i > 0 {
 			if len(b) == 0 || b[0] != ':' {
-				return unsaid, nil, false
+				return wallClock{}, nil, false
 			}
 			b = b[1:]
 		}
 		if clock[i], b, ok = number(b, 2); !ok || clock[i] > most {
-			return unsaid, nil, false
+			return wallClock{}, nil, false
 		}
 	}
 	nano, b := fraction(b)
-	date := func(year int) time.Time {
-		return time.Date(year, time.Month(month/3+1), day, clock[0], clock[1], clock[2], nano, time.UTC)
-	}
-	if year > 0 {
-		return date(year).UnixNano(), b, true
-	}
-	return nearest(date, now.UTC()).UnixNano(), b, true
-}
-
-// nearest returns the date of the year that brings it nearest to now.
-func nearest(date func(year int) time.Time, now time.Time) time.Time {
-	const half = 183 * 24 * time.Hour
-	t := date(now.Year())
-	if t.Sub(now) > half {
-		return date(now.Year() - 1)
-	}
-	if now.Sub(t) > half {
-		return date(now.Year() + 1)
-	}
-	return t
+	return wallClock{time.Date(year, time.Month(month/3+1), day, clock[0], clock[1], clock[2], nano, time.UTC)}, b, true
 }
 
 // number reads at most that many digits.

@@ -224,7 +224,7 @@ func (in *intake) add(b []byte, cut bool) {
 		return
 	}
 	problem := ""
-	if !l.cfg.Format.Parse(b, in.now, m) {
+	if !l.cfg.Format.Parse(b, in.now, m) || !isStructured(m.Data) {
 		problem, m.Text = notParsed, b
 		l.cfg.Metrics.errors.Inc()
 	}

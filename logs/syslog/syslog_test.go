@@ -191,6 +191,31 @@ func TestArgumentsOfMessages(t *testing.T) {
 	f(func(c *Config) { c.Format.Kind = Raw }, "<1>a b\r\n", "a b")
 }
 
+// Brackets that are not structured data contain the event, so the whole message is forwarded.
+func TestEventInBracketsIsForwarded(t *testing.T) {
+	const header = "<134>1 - gw1 CheckPoint 4711 - "
+	f := func(rest, want string) {
+		t.Helper()
+		in := New(config(false, RFC5424), Route{}).intake()
+		in.begin()
+		in.add([]byte(header+rest), false)
+		got := ""
+		for _, e := range in.list {
+			got += fmt.Sprintf("%s %s", e.Stream.Labels, e.Line)
+		}
+		if got != want {
+			t.Errorf("%s: got %q; want %q", rest, got, want)
+		}
+	}
+	for _, rest := range []string{
+		`[action:"Drop"; src:"192.0.2.7"]`, `[action:"Drop"] text`, `[a="b" c="d"]`, `[a b="c"][link is down]`, `[a b="c" d]`,
+	} {
+		f(rest, `{syslog_error="not_parsed"} `+header+rest)
+	}
+	f(`[a@1 b="c\"]" d=""][e] text`, "{} text")
+	f(`[a@1 b="c"]`, "")
+}
+
 // Equal messages of one second stay several lines.
 func TestEqualMessagesHaveTimesOfTheirOwn(t *testing.T) {
 	cfg := config(false, RFC3164)

@@ -2,7 +2,8 @@
 // names such as RFC3339 and UnixMs, or a layout of package time.
 //
 // A time without a zone is in the location of the format, or else in UTC. One without a
-// year, or without a date, is the one closest to now.
+// year is in the past twelve months; see package yearless. One without a date is the one
+// closest to now.
 package times
 
 import (
@@ -13,6 +14,8 @@ import (
 	"strings"
 	"time"
 	_ "time/tzdata" // for images that have nothing but the binary
+
+	"github.com/divvy-collector/divvy/internal/yearless"
 )
 
 // A Format reads times. Any number of goroutines may use it.
@@ -103,10 +106,7 @@ func (f *Format) Parse(text []byte, now time.Time) (ns int64, ok bool) {
 			return time.Date(y, m, d+i, t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), t.Location())
 		})
 	} else if f.yearless {
-		y := now.In(t.Location()).Year()
-		t = closest(now, 1, func(i int) time.Time {
-			return time.Date(y+i, t.Month(), t.Day(), t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), t.Location())
-		})
+		t = yearless.Complete(t, t.Location(), now)
 	}
 	return unixNano(t)
 }

@@ -1,0 +1,121 @@
+package syslog
+
+import (
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/yearless"
+)
+
+// maxSkew is how far a sender's clock may be ahead. By default, Loki rejects later times.
+const maxSkew = 10 * time.Minute
+
+// A wallClock is a date and time without a zone, stored as UTC. Year 0 means no year.
+type wallClock struct{ time time.Time }
+
+// in returns the time at which clocks in loc show w.
+func (w wallClock) in(loc *time.Location, now time.Time) time.Time {
+	t := w.time
+	if t.Year() < 1970 {
+		return yearless.Complete(t, loc, now)
+	}
+	return time.Date(t.Year(), t.Month(), t.Day(), t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), loc)
+}
+
+// resolve returns w in Unix ns for a message that arrived at now, or unsaid if that time is
+// more than maxSkew in the future. It uses the UTC offset that brings w closest to now.
+// Without offsets, w is in the location of now, as RFC 3164 specifies, unless it matches now
+// only in UTC: many devices run on UTC in any location.
+func (w wallClock) resolve(offsets []time.Duration, now time.Time) int64 {
+	distance := func(t time.Time) time.Duration { return t.Sub(now).Abs() }
+	var best time.Time
+	for i, offset := range offsets {
+		if t := w.in(time.UTC, now.Add(offset)).Add(-offset); i == 0 || distance(t) < distance(best) {
+			best = t
+		}
+	}
+	if len(offsets) == 0 {
+		if best = w.in(now.Location(), now); distance(best) > maxSkew {
+			if utc := w.in(time.UTC, now); distance(utc) <= maxSkew {
+				best = utc
+			}
+		}
+	}
+	if best.Sub(now) > maxSkew {
+		return unsaid
+	}
+	return best.UnixNano()
+}
+
+// cutZone removes a space and a zone name from the start of b, and returns the UTC offsets
+// of the name. A known name is a zone if a colon or a host name follows it. With cisco, an
+// unknown name before a colon is removed, too.
+func cutZone(b []byte, cisco bool) (offsets []time.Duration, rest []byte) {
+	i := 1
+	for i < len(b) && b[i] >= 'A' && b[i] <= 'Z' {
+		i++
+	}
+	if i == 1 || i >= len(b) || b[0] != ' ' {
+		return nil, b
+	}
+	offsets, known := zoneOffsets[string(b[1:i])]
+	if b[i] == ':' && (known || cisco) {
+		return offsets, b[i:]
+	}
+	if b[i] == ' ' && known {
+		if host, _, ok := field(b[i+1:]); ok && host[len(host)-1] != ':' {
+			return offsets, b[i:]
+		}
+	}
+	return nil, b
+}
+
+// zoneOffsets maps common zone abbreviations to their UTC offsets. Some are ambiguous.
+var zoneOffsets = map[string][]time.Duration{
+	"ACDT": {630 * time.Minute},
+	"ACST": {570 * time.Minute},
+	"ADT":  {-3 * time.Hour},
+	"AEDT": {11 * time.Hour},
+	"AEST": {10 * time.Hour},
+	"AKDT": {-8 * time.Hour},
+	"AKST": {-9 * time.Hour},
+	"AST":  {-4 * time.Hour, 3 * time.Hour},
+	"AWST": {8 * time.Hour},
+	"BRT":  {-3 * time.Hour},
+	"BST":  {time.Hour},
+	"CDT":  {-5 * time.Hour},
+	"CEST": {2 * time.Hour},
+	"CET":  {time.Hour},
+	"CST":  {-6 * time.Hour, 8 * time.Hour},
+	"EDT":  {-4 * time.Hour},
+	"EEST": {3 * time.Hour},
+	"EET":  {2 * time.Hour},
+	"EST":  {-5 * time.Hour},
+	"GMT":  {0},
+	"HKT":  {8 * time.Hour},
+	"HST":  {-10 * time.Hour},
+	"ICT":  {7 * time.Hour},
+	"IDT":  {3 * time.Hour},
+	"IST":  {time.Hour, 2 * time.Hour, 330 * time.Minute},
+	"JST":  {9 * time.Hour},
+	"KST":  {9 * time.Hour},
+	"MDT":  {-6 * time.Hour},
+	"MEST": {2 * time.Hour},
+	"MESZ": {2 * time.Hour},
+	"MET":  {time.Hour},
+	"MEZ":  {time.Hour},
+	"MSK":  {3 * time.Hour},
+	"MST":  {-7 * time.Hour},
+	"NDT":  {-150 * time.Minute},
+	"NST":  {-210 * time.Minute},
+	"NZDT": {13 * time.Hour},
+	"NZST": {12 * time.Hour},
+	"PDT":  {-7 * time.Hour},
+	"PKT":  {5 * time.Hour},
+	"PST":  {-8 * time.Hour, 8 * time.Hour},
+	"SAST": {2 * time.Hour},
+	"SGT":  {8 * time.Hour},
+	"UTC":  {0},
+	"WEST": {time.Hour},
+	"WET":  {0},
+	"WIB":  {7 * time.Hour},
+}

@@ -1,0 +1,44 @@
+package syslog
+
+import (
+	"testing"
+	"time"
+)
+
+func TestRFC3164TimeZones(t *testing.T) {
+	tokyo, newYork := time.FixedZone("JST", 9*3600), time.FixedZone("EDT", -4*3600)
+	format := Format{Kind: RFC3164}
+	f := func(local *time.Location, message, want string) {
+		t.Helper()
+		var m Message
+		ok := format.Parse([]byte("<13>"+message), time.Date(2026, 7, 1, 12, 0, 0, 0, time.UTC).In(local), &m)
+		if got := said(&m); !ok || got != "user.notice "+want {
+			t.Errorf("%s in %s: got %s, %v; want %s", message, local, got, ok, want)
+		}
+	}
+	const noon = "2026-07-01T12:00:00Z host=h app=a | x"
+	f(tokyo, "Jul  1 21:00:00 h a: x", noon)
+	f(tokyo, "Jul  1 2026 21:00:00 h a: x", noon)
+	f(newYork, "Jul  1 08:00:00 h a: x", noon)
+	f(tokyo, "Jul  1 18:00:00 h a: x", "2026-07-01T09:00:00Z host=h app=a | x")
+	f(time.UTC, "Dec 13 12:00:00 h a: x", "2025-12-13T12:00:00Z host=h app=a | x")
+
+	// Devices that run on UTC keep their times.
+	f(tokyo, "Jul  1 12:00:00 h a: x", noon)
+	f(newYork, "Jul  1 12:00:00 h a: x", noon)
+
+	// A time in the future is discarded, so the line gets the time of its arrival.
+	f(time.UTC, "Jul  1 21:00:00 h a: x", "host=h app=a | x")
+
+	f(tokyo, "Jul  1 14:00:00 CEST h a: x", noon)
+	f(tokyo, "Jul  1 17:30:00 IST h a: x", noon)
+	f(time.UTC, "Jul  1 20:00:00 CST h a: x", noon)
+	f(time.UTC, "Jul  1 06:00:00 CST h a: x", noon)
+	f(time.UTC, "Jul  1 05:00:00 PDT: x", "2026-07-01T12:00:00Z | x")
+	f(time.UTC, "Jul  1 12:00:00 PDT a: x", "2026-07-01T12:00:00Z host=PDT app=a | x")
+	f(time.UTC, "Jul  1 12:00:00 CRON: x", "2026-07-01T12:00:00Z app=CRON | x")
+
+	format.Cisco.Counter = true
+	f(time.UTC, "7: Jul  1 14:00:00.000 CEST: x", "2026-07-01T12:00:00Z counter=7 | x")
+	f(tokyo, "7: Jul  1 21:00:00.000 HOME: x", "2026-07-01T12:00:00Z counter=7 | x")
+}
