@@ -264,14 +264,25 @@ func (f *follower) deliver(ctx context.Context, s *spool) (n int) {
 	return n
 }
 
-// entries appends the lines of b to list, but for those that the rules drop.
+// entries appends the lines of b to list, except those that the rules drop. Podman reports
+// whole seconds, and receivers store equal lines with equal times only once, so such lines get
+// distinct offsets. The offsets follow from the position, so a restart repeats them.
 func (f *follower) entries(b *batch, list []logs.Entry) []logs.Entry {
 	target, at, begin := f.target.Load(), f.progress.position(), 0
+	merged := target.mergesStreams()
 	for _, l := range b.lines {
 		if s := target.Streams[l.stream]; s != nil {
+			number := at.number(int(l.stream), l.time)
+			distinct := l.time
+			if l.time%int64(time.Second) == 0 {
+				distinct = number
+				if merged { // stdout gets even offsets, stderr odd ones
+					distinct = l.time + (number-l.time)*streams + int64(l.stream)
+				}
+			}
 			list = append(list, logs.Entry{
-				Stream: s, Time: l.time, Line: b.text[begin:l.end:l.end],
-				Origin: f.progress.tracks[l.stream].origin, At: at.number(int(l.stream), l.time),
+				Stream: s, Time: distinct, Line: b.text[begin:l.end:l.end],
+				Origin: f.progress.tracks[l.stream].origin, At: number,
 			})
 		}
 		at.add(int(l.stream), l.time)

@@ -85,6 +85,12 @@ func (t Target) keep(before *Target) Target {
 	return t
 }
 
+// mergesStreams reports whether stdout and stderr of t have the same labels.
+func (t Target) mergesStreams() bool {
+	a, b := t.Streams[0], t.Streams[1]
+	return a != nil && b != nil && labels.Equal(a.Labels, b.Labels)
+}
+
 // IsBare reports whether lines of t have no labels.
 func (t Target) IsBare() bool {
 	return slices.ContainsFunc(t.Streams[:], func(s *logs.Stream) bool { return s != nil && s.Labels.IsEmpty() })
