@@ -169,6 +169,8 @@ type writer struct {
 	mistakes diag.Diagnostics
 	labels   map[string]bool          // of components, by kind and label
 	quote    func(text string) string // writes a text as an expression
+
+	validated bool // the original program's own code reports misspelled settings
 }
 
 func newWriter(from Source, kinds []component.Kind) *writer {
@@ -184,9 +186,12 @@ func (w *writer) note(n *yaml.Node, format string, args ...any) {
 	w.notes = append(w.notes, Note{Line: n.Line, Text: fmt.Sprintf(format, args...)})
 }
 
+// unsupportedSettings are valid settings whose names resemble those of supported ones.
+var unsupportedSettings = []string{"max_version", "username_file", "username_ref", "password_ref", "credentials_ref", "client_secret_ref", "ca_ref", "cert_ref", "key_ref"}
+
 // unknown notes a setting that has no counterpart. A misspelling of a known one is a mistake.
 func (w *writer) unknown(key *yaml.Node, known []string, format string, args ...any) {
-	if !slices.Contains(known, key.Value) {
+	if !w.validated && !slices.Contains(known, key.Value) && !slices.Contains(unsupportedSettings, key.Value) {
 		if meant := graph.DidYouMean(key.Value, known); meant != "" {
 			w.mistake(key, "unknown setting %q%s", key.Value, meant)
 			return
@@ -405,14 +410,14 @@ func (w *writer) plain(n *yaml.Node, t reflect.Type) string {
 	}
 	switch {
 	case t == reflect.TypeFor[time.Duration]():
-		return strconv.Quote(duration(n.Value))
+		return w.quote(duration(n.Value))
 	case reflect.PointerTo(t).Implements(textUnmarshaler):
 		return w.quote(n.Value)
 	}
 	switch t.Kind() {
 	case reflect.Slice:
 		items := n.Content
-		if n.Kind == yaml.ScalarNode {
+		if n.Kind == yaml.ScalarNode && n.Tag != "!!null" {
 			items = []*yaml.Node{n}
 		}
 		var list []string
@@ -430,6 +435,9 @@ func (w *writer) plain(n *yaml.Node, t reflect.Type) string {
 		var yes bool // YAML has several words for it
 		if n.Decode(&yes) == nil {
 			return strconv.FormatBool(yes)
+		}
+		if hasVariable(n.Value) {
+			return fmt.Sprintf(`encoding.from_yaml(coalesce(%s, "false"))`, w.quote(n.Value))
 		}
 	case reflect.Int, reflect.Int64, reflect.Uint, reflect.Uint32, reflect.Uint64, reflect.Float64:
 		var number float64

@@ -3,6 +3,8 @@ package convert
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -33,11 +35,16 @@ func Prometheus(from Source, kinds []component.Kind) (Result, error) {
 		return Result{}, err
 	}
 	p := prometheus{writer: newWriter(from, kinds), root: root}
+	p.validated = true
 	p.omit(root, from.omitted)
 	if err := p.include(from); err != nil {
 		return Result{}, err
 	}
 	refused := graph.Sort(append(p.mistakes, refusals(root, p.lines)...)) // before anything is changed
+	p.resolveNulls(root)
+	for _, n := range listOf(get(root, "global"), get(root, "scrape_configs")) {
+		removeUnset(n)
+	}
 	p.global = get(p.root, "global")
 	if p.global == nil {
 		p.global = &yaml.Node{Kind: yaml.MappingNode}
@@ -79,6 +86,24 @@ type prometheus struct {
 	sink         string // where samples go; "": nowhere
 }
 
+// inheritedIfZero are settings for which zero or "" selects the global value or the default.
+var inheritedIfZero = []string{
+	"scrape_interval", "scrape_timeout", "body_size_limit", "sample_limit", "target_limit", "label_limit",
+	"label_name_length_limit", "label_value_length_limit", "scrape_failure_log_file",
+	"metric_name_validation_scheme", "metric_name_escaping_scheme", "fallback_scrape_protocol",
+}
+
+var zeroAmount = regexp.MustCompile(`^(0+[A-Za-z]{0,3})?$`)
+
+// removeUnset removes the settings of a job, or the global ones, that Prometheus treats as absent.
+func removeUnset(n *yaml.Node) {
+	for _, name := range inheritedIfZero {
+		if value := get(n, name); value != nil && zeroAmount.MatchString(value.Value) {
+			n.Content = without(n, name).Content
+		}
+	}
+}
+
 // globals notes settings for all jobs that scrapes do not have.
 func (p *prometheus) globals() {
 	known := fieldsOf(p.kinds["prometheus.scrape"])
@@ -98,7 +123,7 @@ func (p *prometheus) remoteWrite(list *yaml.Node) {
 	if labels := get(p.global, "external_labels"); labels != nil && len(labels.Content) > 0 {
 		p.out.WriteString("external_labels = {\n")
 		for key, value := range pairs(labels) {
-			fmt.Fprintf(&p.out, "%q = %s%s,\n", key.Value, p.mark(value), externalLabel(value.Value))
+			fmt.Fprintf(&p.out, "%q = %s%s,\n", key.Value, p.mark(value), quoteExternalLabel(value.Value))
 		}
 		p.out.WriteString("}\n")
 	}
@@ -108,10 +133,19 @@ func (p *prometheus) remoteWrite(list *yaml.Node) {
 		if get(e, "send_exemplars") == nil {
 			p.out.WriteString("send_exemplars = false\n")
 		}
-		p.body(e, endpoint.t)
+		p.body(withQueueDefaults(e), endpoint.t)
 		p.out.WriteString("}\n")
 	}
 	p.out.WriteString("}\n\n")
+}
+
+// withQueueDefaults returns an endpoint with the queue settings whose defaults differ in divvy.
+func withQueueDefaults(endpoint *yaml.Node) *yaml.Node {
+	queue := cmp.Or(get(endpoint, "queue_config"), &yaml.Node{})
+	if get(queue, "retry_on_http_429") != nil {
+		return endpoint
+	}
+	return withSetting(endpoint, "queue_config", withSetting(queue, "retry_on_http_429", scalar("false", queue)))
 }
 
 // scrape writes one job: what finds its targets, the rules, and the scrape.
@@ -159,6 +193,9 @@ func (p *prometheus) scrape(s *yaml.Node) {
 // inherited writes the settings for all jobs that the job does not have itself.
 func (p *prometheus) inherited(s *yaml.Node, done []string) {
 	known := fieldsOf(p.kinds["prometheus.scrape"])
+	if get(s, "metric_name_validation_scheme") != nil { // the job's scheme determines the escaping
+		done = append(slices.Clone(done), "metric_name_escaping_scheme")
+	}
 	rest := &yaml.Node{Kind: yaml.MappingNode}
 	for key, value := range pairs(p.global) {
 		_, has := known[key.Value]
@@ -189,12 +226,15 @@ func (p *prometheus) times(s *yaml.Node) (interval, timeout string) {
 		interval = "1m"
 	}
 	if timeout = p.setting(s, "scrape_timeout"); timeout == "" {
-		timeout = "10s"
+		timeout = "10s" // or the global interval, if that is shorter
+		if d, err := model.ParseDuration(getText(p.global, "scrape_interval", "1m")); err == nil && time.Duration(d) < 10*time.Second {
+			timeout = d.String()
+		}
 	}
 	i, err1 := model.ParseDuration(interval)
 	t, err2 := model.ParseDuration(timeout)
 	if err1 == nil && err2 == nil && t > i && get(s, "scrape_timeout") == nil {
-		timeout = time.Duration(i).String()
+		timeout = i.String()
 	}
 	return interval, timeout
 }
@@ -206,7 +246,7 @@ func (p *prometheus) targetRules(s, rules *yaml.Node, label, job, targets string
 	fmt.Fprintf(&p.out, "%sdiscovery.relabel %q {\ntargets = %s\n", p.mark(rules), label, targets)
 	interval, timeout := p.times(s)
 	given := map[string]string{
-		"job": job, "__scheme__": p.settingOr(s, "scheme", "http"), "__metrics_path__": p.settingOr(s, "metrics_path", "/metrics"),
+		"job": job, "__scheme__": getText(s, "scheme", "http"), "__metrics_path__": getText(s, "metrics_path", "/metrics"),
 		"__scrape_interval__": interval, "__scrape_timeout__": timeout,
 	}
 	if params := get(s, "params"); params != nil {
@@ -216,7 +256,7 @@ func (p *prometheus) targetRules(s, rules *yaml.Node, label, job, targets string
 			}
 		}
 	}
-	for _, name := range lookedAt(rules) {
+	for _, name := range listReadLabels(rules, slices.Sorted(maps.Keys(given))) {
 		if value, ok := given[name]; ok {
 			fmt.Fprintf(&p.out, "rule {\nsource_labels = [%q]\nregex = \"\"\ntarget_label = %[1]q\nreplacement = %q\n}\n", name, strings.ReplaceAll(value, "$", "$$"))
 		}
@@ -230,9 +270,9 @@ func (p *prometheus) targetRules(s, rules *yaml.Node, label, job, targets string
 func (p *prometheus) shards(rules *yaml.Node) {
 	hashes := map[string]int{} // lines of the rules that make them, by label
 	for _, r := range rules.Content {
-		switch action := strings.ToLower(p.settingOr(r, "action", "replace")); action {
+		switch action := strings.ToLower(getText(r, "action", "replace")); action {
 		case "hashmod":
-			hashes[p.settingOr(r, "target_label", "")] = r.Line
+			hashes[getText(r, "target_label", "")] = r.Line
 		case "keep", "drop", "keepequal", "dropequal":
 			for _, label := range listOf(get(r, "source_labels")) {
 				if line := hashes[label.Value]; line > 0 {
@@ -243,20 +283,32 @@ func (p *prometheus) shards(rules *yaml.Node) {
 	}
 }
 
-func (p *prometheus) settingOr(s *yaml.Node, name, otherwise string) string {
+// getText returns the value of a setting, or otherwise if it is absent.
+func getText(s *yaml.Node, name, otherwise string) string {
 	if v := get(s, name); v != nil {
 		return v.Value
 	}
 	return otherwise
 }
 
-// lookedAt returns the labels that rules read, each once.
-func lookedAt(rules *yaml.Node) (names []string) {
+// listReadLabels returns the labels among candidates that rules read, each once.
+func listReadLabels(rules *yaml.Node, candidates []string) (names []string) {
+	add := func(name string) {
+		if slices.Contains(candidates, name) && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
 	for _, r := range rules.Content {
-		if list := get(r, "source_labels"); list != nil {
-			for _, n := range list.Content {
-				if !slices.Contains(names, n.Value) {
-					names = append(names, n.Value)
+		for _, n := range listOf(get(r, "source_labels")) {
+			add(n.Value)
+		}
+		switch strings.ToLower(getText(r, "action", "replace")) {
+		case "keepequal", "dropequal":
+			add(getText(r, "target_label", ""))
+		case "labelmap":
+			for _, name := range candidates {
+				if matches, _ := regexp.MatchString("^(?s:"+getText(r, "regex", ".*")+")$", name); matches {
+					add(name)
 				}
 			}
 		}

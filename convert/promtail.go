@@ -25,7 +25,7 @@ var (
 	promtailSettings = []string{"global", "server", "client", "clients", "positions", "scrape_configs", "limits_config", "target_config", "options", "tracing"}
 	promtailJob      = []string{
 		"job_name", "pipeline_stages", "relabel_configs", "encoding", "decompression", "static_configs", "journal", "syslog", "loki_push_api",
-		"windows_events", "gcplog", "azure_event_hub", "kafka", "gelf", "cloudflare", "heroku_drain",
+		"windows_events", "gcplog", "azure_event_hub", "azure_event_hubs", "kafka", "gelf", "cloudflare", "heroku_drain",
 	}
 	promtailLimits = map[string]string{
 		"readline_rate": "stage.limit", "readline_burst": "stage.limit", "readline_rate_enabled": "stage.limit", "readline_rate_drop": "stage.limit",
@@ -46,12 +46,16 @@ func Promtail(from Source, kinds []component.Kind) (Result, error) {
 	}
 	from.Dir = ""
 	p := promtail{writer: newWriter(from, kinds), root: root, positions: "/var/log/positions.yaml"}
-	p.quote = promtailText
 	p.omit(root, from.omitted)
+	p.resolveNulls(root)
+	p.configureExpansion()
 	if saved := get(get(root, "positions"), "filename"); saved != nil {
 		p.positions = saved.Value
 	}
-	clients := listOf(get(root, "client"), get(root, "clients"))
+	clients := listOf(get(root, "clients"))
+	if client := get(root, "client"); client != nil && len(client.Content) > 0 {
+		clients = append(listOf(client), clients...)
+	}
 	if len(clients) == 0 {
 		p.note(root, "there are no clients: nothing receives the lines")
 	}
@@ -77,6 +81,7 @@ func Promtail(from Source, kinds []component.Kind) (Result, error) {
 	}
 	p.only(get(root, "positions"), "filename", "sync_period", "ignore_invalid_yaml")
 	p.only(get(root, "target_config"), "sync_period", "stdin")
+	p.noteIgnoredSettings()
 	p.only(get(root, "global"), "file_watch_config")
 	for i, c := range clients {
 		p.client(c, strings.Split(p.sinks[i], ".")[2])
@@ -106,6 +111,24 @@ type promtail struct {
 	positions string   // Promtail's file
 }
 
+// noteIgnoredSettings reports valid settings of positions and target_config that have no effect.
+func (p *promtail) noteIgnoredSettings() {
+	for key := range pairs(get(p.root, "positions")) {
+		if key.Value == "sync_period" || key.Value == "ignore_invalid_yaml" {
+			p.note(key, "positions > %s is left out: divvy saves positions in its own storage", key.Value)
+		}
+	}
+	if stdin := get(get(p.root, "target_config"), "stdin"); !isFalse(stdin) {
+		p.note(stdin, "target_config > stdin is left out: divvy does not read logs from standard input")
+	}
+}
+
+// isFalse reports whether a boolean setting is absent or false. A variable may be true.
+func isFalse(n *yaml.Node) bool {
+	var value bool
+	return n == nil || n.Decode(&value) == nil && !value
+}
+
 // limits notes limits that components have one by one.
 func (p *promtail) limits(n *yaml.Node) {
 	for key := range pairs(n) {
@@ -128,10 +151,14 @@ func (p *promtail) client(n *yaml.Node, label string) {
 	p.named(backoff, endpoint, map[string]string{"min_period": "min_backoff_period", "max_period": "max_backoff_period", "max_retries": "max_backoff_retries"})
 	p.only(backoff, "min_period", "max_period", "max_retries")
 	if size := get(n, "batchsize"); size != nil {
-		fmt.Fprintf(&p.out, "%sbatch_size = %q\n", p.mark(size), size.Value+"B")
+		fmt.Fprintf(&p.out, "%sbatch_size = %s\n", p.mark(size), p.quote(size.Value+"B"))
 	}
-	if drop := get(n, "drop_rate_limited_batches"); drop != nil && drop.Value == "true" {
-		p.out.WriteString("retry_on_http_429 = false\n")
+	if drop := get(n, "drop_rate_limited_batches"); !isFalse(drop) {
+		retry := "!" + p.plain(drop, reflect.TypeFor[bool]())
+		if retry == "!true" {
+			retry = "false"
+		}
+		fmt.Fprintf(&p.out, "%sretry_on_http_429 = %s\n", p.mark(drop), retry)
 	}
 	p.out.WriteString("}\n")
 	if labels := get(n, "external_labels"); labels != nil {

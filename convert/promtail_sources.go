@@ -1,8 +1,10 @@
 package convert
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -54,22 +56,22 @@ func (p *promtail) scrape(s *yaml.Node) {
 func (p *promtail) files(s *yaml.Node, job, forward string) {
 	found := without(s, "docker_sd_configs")
 	for _, g := range listOf(get(found, "static_configs")) {
-		if get(g, "targets") == nil { // Promtail then takes this machine
-			g.Content = append(g.Content, scalar("targets", g), &yaml.Node{Kind: yaml.SequenceNode, Content: []*yaml.Node{scalar("localhost", g)}})
+		if len(listOf(get(g, "targets"))) == 0 { // Promtail defaults to localhost
+			g.Content = withSetting(g, "targets", scalar("localhost", g)).Content
 		}
 	}
-	targets := p.relabelled(s, job, p.targets(found, job))
+	targets := p.relabelTargets(s, job, p.targets(found, job))
 	match := p.label("local.file_match", job)
 	fmt.Fprintf(&p.out, "local.file_match %q {\npath_targets = %s\n", match, targets)
 	if period := get(get(p.root, "target_config"), "sync_period"); period != nil {
-		fmt.Fprintf(&p.out, "%ssync_period = %q\n", p.mark(period), duration(period.Value))
+		fmt.Fprintf(&p.out, "%ssync_period = %s\n", p.mark(period), p.quote(duration(period.Value)))
 	}
 	p.out.WriteString("}\n\n")
 	p.open("loki.source.file", job, forward)
 	fmt.Fprintf(&p.out, "targets = local.file_match.%s.targets\nlegacy_positions_file = %s\n", match, p.quote(p.positions))
 	own := &yaml.Node{Kind: yaml.MappingNode}
 	for key, value := range pairs(s) {
-		if key.Value == "encoding" || key.Value == "decompression" {
+		if key.Value == "encoding" || key.Value == "decompression" && !isFalse(get(value, "enabled")) {
 			own.Content = append(own.Content, key, value)
 		}
 	}
@@ -80,17 +82,33 @@ func (p *promtail) files(s *yaml.Node, job, forward string) {
 	p.out.WriteString("}\n\n")
 }
 
-// docker writes a source of containers' logs.
+// docker writes a source of container logs. The source applies the rules itself, because only it
+// sets __meta_docker_container_log_stream.
 func (p *promtail) docker(s, found *yaml.Node, job, forward string) {
 	label := p.label("discovery.docker", job)
 	fmt.Fprintf(&p.out, "discovery.docker %q {\n", label)
 	p.body(found, p.kinds["discovery.docker"])
 	p.out.WriteString("}\n\n")
-	targets := p.relabelled(s, job, "discovery.docker."+label+".targets")
+	rules := p.ruleSet(s, job, "")
 	p.open("loki.source.docker", job, forward)
-	fmt.Fprintf(&p.out, "targets = %s\n", targets)
+	fmt.Fprintf(&p.out, "targets = discovery.docker.%s.targets\n", label)
+	if rules != "" {
+		fmt.Fprintf(&p.out, "relabel_rules = %s\n", rules)
+	}
 	if host := get(found, "host"); host != nil {
 		fmt.Fprintf(&p.out, "host = %s\n", p.text(host))
+	}
+	block := fieldsOf(p.kinds["loki.source.docker"])["http_client_config"]
+	client, known := &yaml.Node{Kind: yaml.MappingNode}, fieldsOf(block.t)
+	for key, value := range pairs(found) {
+		if _, ok := known[key.Value]; ok {
+			client.Content = append(client.Content, key, value)
+		}
+	}
+	if len(client.Content) > 0 {
+		notes := p.notes // discovery.docker has reported the same settings
+		p.blocks(block, client)
+		p.notes = notes
 	}
 	p.out.WriteString("}\n\n")
 }
@@ -117,7 +135,13 @@ func (p *promtail) labels(list *yaml.Node) string {
 		out.WriteString("rule {\naction = \"labeldrop\"\nregex = \"job\"\n}\n")
 	}
 	for name, value := range pairs(list) {
-		fmt.Fprintf(&out, "rule {\ntarget_label = %s\nreplacement = %s\n}\n", p.quote(name.Value), strings.ReplaceAll(p.quote(value.Value), "$", "$$"))
+		replacement := p.quote(value.Value)
+		if _, err := strconv.Unquote(replacement); err == nil {
+			replacement = strings.ReplaceAll(replacement, "$", "$$")
+		} else {
+			replacement = fmt.Sprintf(`string.replace(%s, "$", "$$")`, replacement)
+		}
+		fmt.Fprintf(&out, "rule {\ntarget_label = %q\nreplacement = %s\n}\n", name.Value, replacement)
 	}
 	return out.String()
 }
@@ -145,6 +169,9 @@ func (p *promtail) syslog(s, n *yaml.Node, job, forward string) {
 	p.out.WriteString("}\n}\n\n")
 }
 
+// serverNames are HTTP server settings that have another name in the language.
+var serverNames = map[string]string{"tls_config": "tls", "listen_conn_limit": "conn_limit"}
+
 // pushAPI writes a source that others push to.
 func (p *promtail) pushAPI(s, n *yaml.Node, job, forward string) {
 	rules := p.ruleSet(s, job, "")
@@ -157,10 +184,13 @@ func (p *promtail) pushAPI(s, n *yaml.Node, job, forward string) {
 	http := &yaml.Node{Kind: yaml.MappingNode}
 	for key, value := range pairs(get(n, "server")) {
 		if name, ok := strings.CutPrefix(key.Value, "http_"); ok {
-			http.Content = append(http.Content, scalar(name, key), value)
+			http.Content = append(http.Content, scalar(cmp.Or(serverNames[name], name), key), value)
 		} else {
 			p.note(key, "server > %s is left out: lines come over HTTP", key.Value)
 		}
+	}
+	if get(http, "listen_port") == nil {
+		p.note(n, "loki_push_api has no http_listen_port: divvy listens on port 8080, which is not Promtail's default")
 	}
 	p.out.WriteString("http {\n")
 	p.body(http, fieldsOf(kind)["http"].t)
@@ -172,16 +202,49 @@ func (p *promtail) open(kind, job, forward string) {
 	fmt.Fprintf(&p.out, "%s %q {\nforward_to = %s\n", kind, p.label(kind, job), forward)
 }
 
-// relabelled writes the rules of a job, and returns the expression for the targets that they
-// keep.
-func (p *promtail) relabelled(s *yaml.Node, job, targets string) string {
-	rules := get(s, "relabel_configs")
-	if rules == nil || len(rules.Content) == 0 {
+// hostRule keeps the targets whose __host__ is empty or the name of this machine.
+const hostRule = `rule {
+source_labels = ["__host__"]
+regex = "|\\Q" + coalesce(sys.env("HOSTNAME"), constants.hostname) + "\\E"
+action = "keep"
+}
+`
+
+// needsHostRule reports whether the file targets of a job can have the label __host__.
+// Kubernetes jobs get a note instead: the host name of a pod is not the name of its node, so
+// the rule would drop every target unless HOSTNAME is overridden.
+func (p *promtail) needsHostRule(s *yaml.Node) bool {
+	var mention *yaml.Node
+	for _, n := range listOf(get(s, "static_configs"), get(s, "relabel_configs")) {
+		mention = cmp.Or(mention, get(get(n, "labels"), "__host__"))
+		if getText(n, "target_label", "") == "__host__" {
+			mention = cmp.Or(mention, n)
+		}
+	}
+	if len(listOf(get(s, "kubernetes_sd_configs"))) == 0 {
+		return mention != nil || len(listOf(get(s, "file_sd_configs"), get(s, "http_sd_configs"))) > 0
+	}
+	if mention != nil {
+		p.note(mention, "__host__ has no effect in a Kubernetes job: divvy reads the files that exist on its node; to watch only that node's pods, add a selector for spec.nodeName")
+	}
+	return false
+}
+
+// relabelTargets writes the rules of a job, and returns the expression for the file targets that
+// they keep.
+func (p *promtail) relabelTargets(s *yaml.Node, job, targets string) string {
+	rules, byHost := listOf(get(s, "relabel_configs")), p.needsHostRule(s)
+	if len(rules) == 0 && !byHost {
 		return targets
 	}
 	label := p.label("discovery.relabel", job)
 	fmt.Fprintf(&p.out, "discovery.relabel %q {\ntargets = %s\n", label, targets)
-	p.rules(rules)
+	for _, rule := range rules {
+		p.rules(rule)
+	}
+	if byHost {
+		p.out.WriteString(p.mark(s) + hostRule)
+	}
 	p.out.WriteString("}\n\n")
 	return "discovery.relabel." + label + ".output"
 }
@@ -205,6 +268,13 @@ func (p *promtail) ruleSet(s *yaml.Node, job, first string) string {
 // scalar returns a text in the place of another node.
 func scalar(text string, of *yaml.Node) *yaml.Node {
 	return &yaml.Node{Kind: yaml.ScalarNode, Value: text, Line: of.Line, Column: of.Column}
+}
+
+// withSetting returns a copy of a mapping in which name has the given value.
+func withSetting(n *yaml.Node, name string, value *yaml.Node) *yaml.Node {
+	out := without(n, name)
+	out.Content = append(out.Content, scalar(name, value), value)
+	return out
 }
 
 // without returns a mapping without some of its settings.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -44,6 +45,14 @@ func (p *promtail) stages(list *yaml.Node) {
 				p.metrics(value)
 			case name == "drop":
 				p.drop(value, f)
+			case name == "cri":
+				p.body(withByteCount(value, "max_partial_line_size", ""), f.t)
+			case name == "pack" && get(value, "labels") == nil:
+				p.out.WriteString("labels = []\n")
+				p.body(value, f.t)
+			case name == "timestamp" && get(value, "action_on_duplicate_timestamp") == nil:
+				p.out.WriteString("action_on_duplicate_timestamp = \"keep\"\n") // Promtail does not change equal timestamps
+				p.body(value, f.t)
 			default:
 				p.body(value, f.t)
 			}
@@ -59,10 +68,24 @@ func (p *promtail) drop(n *yaml.Node, f field) {
 		for _, name := range source.Content {
 			names = append(names, name.Value)
 		}
-		fmt.Fprintf(&p.out, "source = %s\n", strconv.Quote(strings.Join(names, ",")))
+		fmt.Fprintf(&p.out, "source = %s\n", p.quote(strings.Join(names, ",")))
 		n = without(n, "source")
 	}
-	p.body(n, f.t)
+	p.body(withByteCount(n, "longer_than", "B"), f.t)
+}
+
+// byteSize matches a size in Promtail's syntax, in which units are powers of 1024 in any case.
+var byteSize = regexp.MustCompile(`^(\d{1,9}) *([kmg]?)b?$`)
+
+// withByteCount returns n with the size in the setting name as a number of bytes and a suffix.
+func withByteCount(n *yaml.Node, name, suffix string) *yaml.Node {
+	m := byteSize.FindStringSubmatch(strings.ToLower(getText(n, name, "")))
+	if m == nil {
+		return n
+	}
+	count, _ := strconv.ParseInt(m[1], 10, 64)
+	count <<= map[string]int{"k": 10, "m": 20, "g": 30}[m[2]]
+	return withSetting(n, name, scalar(strconv.FormatInt(count, 10)+suffix, get(n, name)))
 }
 
 // metrics writes a block for each metric, by its type.
@@ -79,12 +102,16 @@ func (p *promtail) metrics(n *yaml.Node) {
 			continue
 		}
 		fmt.Fprintf(&p.out, "%s%s {\nname = %s\n", p.mark(name), kind, p.quote(name.Value))
-		if get(metric, "prefix") == nil {
+		if getText(metric, "prefix", "") == "" {
+			metric = without(metric, "prefix")
 			p.out.WriteString("prefix = \"promtail_custom_\"\n")
 		}
 		t := f.t
 		p.body(without(metric, "type", "config"), t)
 		if config := get(metric, "config"); config != nil {
+			if action := get(config, "action"); action != nil && !hasVariable(action.Value) {
+				action.Value = strings.ToLower(action.Value)
+			}
 			p.body(config, t)
 		}
 		p.out.WriteString("}\n")

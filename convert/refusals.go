@@ -69,7 +69,7 @@ func withoutForeign(root *yaml.Node) *yaml.Node {
 
 // decode returns why Prometheus does not accept n as a value of type t.
 func decode(n *yaml.Node, t reflect.Type) error {
-	text, err := yaml.Marshal(n)
+	text, err := yaml.Marshal(withExplicitNulls(n))
 	if err != nil {
 		return err
 	}
@@ -78,6 +78,20 @@ func decode(n *yaml.Node, t reflect.Type) error {
 		return err
 	}
 	return errors.New(strings.ReplaceAll(err.Error(), "into "+t.String(), "into "+t.Kind().String())) // see plainly
+}
+
+// withExplicitNulls returns a copy of n in which nulls are spelled out, because the encoder
+// writes an implicit null in a flow mapping as an empty string.
+func withExplicitNulls(n *yaml.Node) *yaml.Node {
+	out := *n
+	if n.Kind == yaml.ScalarNode && n.Tag == "!!null" {
+		out.Value = "null"
+	}
+	out.Content = make([]*yaml.Node, len(n.Content))
+	for i, child := range n.Content {
+		out.Content[i] = withExplicitNulls(child)
+	}
+	return &out
 }
 
 // settingsOf returns the types of the settings that a struct is read from.

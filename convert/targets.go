@@ -61,8 +61,8 @@ func (w *writer) static(groups *yaml.Node) string {
 	for _, g := range groups.Content {
 		for _, t := range listOf(get(g, "targets")) {
 			fmt.Fprintf(&out, "{\"__address__\" = %s", w.text(t))
-			if labels := get(g, "labels"); labels != nil {
-				for key, value := range pairs(labels) {
+			for key, value := range pairs(get(g, "labels")) {
+				if key.Value != "__address__" { // the target overrides the labels of its group
 					fmt.Fprintf(&out, ", %q = %s", key.Value, w.text(value))
 				}
 			}
