@@ -3,12 +3,15 @@ package otelcol
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
 	"go.opentelemetry.io/collector/pdata/pmetric"
+	"golang.org/x/time/rate"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/admission"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/metrics/otlp"
@@ -71,16 +74,18 @@ type toPrometheus struct {
 	env      kinds.Env
 	door     *otel.Door
 	receiver *receive.Receiver
-	sums     otlp.Sums // of metrics that count differences
+	sums     otlp.Sums      // of metrics with delta temporality
+	warning  rate.Sometimes // limits the log messages about deltas in a cluster
 
 	mu       sync.Mutex
 	settings otlp.Settings
-	told     map[string]bool // what was logged of metrics that cannot be converted
+	logged   map[string]bool // conversion errors that are in the log
 }
 
 func newPrometheus(env kinds.Env, a prometheusArguments) (kinds.Instance[prometheusArguments], error) {
-	p := &toPrometheus{env: env, door: otel.NewDoor(env.ID), settings: a.settings(), told: map[string]bool{}}
-	p.sums.Memory = env.Memory
+	p := &toPrometheus{env: env, door: otel.NewDoor(env.ID), settings: a.settings(), logged: map[string]bool{}}
+	p.sums.Memory, p.warning.Interval = env.Memory, time.Hour
+	p.sums.SetSettings(p.settings)
 	var err error
 	if p.receiver, err = receive.New(p.config(a), telemetry.Fanout(args.Sinks(a.ForwardTo))); err != nil {
 		return nil, err
@@ -104,7 +109,10 @@ func (p *toPrometheus) Run(ctx context.Context) error {
 	p.door.Open(otel.Input{Metrics: func(ctx context.Context, d pmetric.Metrics) error {
 		estimate := func() int { return admission.EstimateSamples(d, p.loadSettings().ResourceLabels) }
 		return admission.Expand(p.env.Memory, estimate, func() error {
-			p.sums.Add(d, time.Now())
+			if err := p.sums.Accumulate(d, time.Now()); err != nil {
+				p.logDropped(err)
+			}
+			p.warnAboutCluster()
 			return p.take(ctx, d)
 		})
 	}})
@@ -113,7 +121,32 @@ func (p *toPrometheus) Run(ctx context.Context) error {
 	return nil
 }
 
-// repeat says totals again that have not changed, until ctx is done.
+// clusterWarning describes the risk of deltas in a cluster, and the remedy.
+const clusterWarning = "this node accumulates metrics with delta temporality in a cluster: a counter is wrong if its deltas reach several nodes. " +
+	`Route them through otelcol.exporter.loadbalancing with routing_key = "service", or configure the senders for cumulative temporality`
+
+// hasTotalsInCluster reports whether another node could write the series of this node's totals.
+func (p *toPrometheus) hasTotalsInCluster() bool {
+	isOther := func(m owner.Member) bool { return m.Name != p.env.Self }
+	return p.env.View != nil && p.sums.Len() > 0 && slices.ContainsFunc(p.env.View.Load().Members(), isOther)
+}
+
+func (p *toPrometheus) warnAboutCluster() {
+	if p.hasTotalsInCluster() {
+		p.warning.Do(func() { p.env.Log.Warn(clusterWarning) })
+	}
+}
+
+// Health shows the warning about deltas in a cluster. The state stays healthy, because a node
+// cannot see whether the deltas are routed correctly.
+func (p *toPrometheus) Health() kinds.Health {
+	if p.hasTotalsInCluster() {
+		return kinds.Health{State: kinds.Healthy, Message: clusterWarning}
+	}
+	return kinds.Health{State: kinds.Healthy, Message: "started"}
+}
+
+// repeat writes idle totals again, until ctx is done.
 func (p *toPrometheus) repeat(ctx context.Context) {
 	tick := time.NewTicker(time.Minute)
 	defer tick.Stop()
@@ -122,6 +155,7 @@ func (p *toPrometheus) repeat(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case now := <-tick.C:
+			p.warnAboutCluster()
 			for d := p.sums.Repeat(now); d.ResourceMetrics().Len() > 0; d = p.sums.Repeat(now) {
 				if err := p.take(ctx, d); err != nil && ctx.Err() == nil {
 					p.env.Log.Warn("totals not repeated", "err", err)
@@ -136,6 +170,7 @@ func (p *toPrometheus) Update(a prometheusArguments) error {
 	if err := p.receiver.Update(p.config(a), telemetry.Fanout(args.Sinks(a.ForwardTo))); err != nil {
 		return err
 	}
+	p.sums.SetSettings(a.settings())
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.settings = a.settings()
@@ -155,20 +190,20 @@ func (p *toPrometheus) take(ctx context.Context, d pmetric.Metrics) error {
 		return ctx.Err()
 	}
 	if err != nil {
-		p.tell(err)
+		p.logDropped(err)
 	}
 	return p.receiver.Take(ctx, request)
 }
 
-// maxTold bounds how many metrics are named in the log.
-const maxTold = 100
+// maxLogged bounds how many metrics are named in the log.
+const maxLogged = 100
 
-// tell logs once why a metric is dropped.
-func (p *toPrometheus) tell(err error) {
+// logDropped logs once why an item is dropped.
+func (p *toPrometheus) logDropped(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if text := err.Error(); !p.told[text] && len(p.told) < maxTold {
-		p.told[text] = true
+	if text := err.Error(); !p.logged[text] && len(p.logged) < maxLogged {
+		p.logged[text] = true
 		p.env.Log.Warn("metrics dropped: they cannot be samples of Prometheus", "err", text)
 	}
 }

@@ -2,7 +2,6 @@ package otlp
 
 import (
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -12,29 +11,37 @@ import (
 	"github.com/divvy-collector/divvy/internal/memory"
 )
 
-// Sums adds up metrics that count differences, since Prometheus wants totals. Any number of
-// goroutines may use it. The zero Sums is empty.
+// Sums accumulates metrics with delta temporality into cumulative totals. It is safe for
+// concurrent use. The zero Sums is empty and has the zero Settings.
 //
-// A counter that did not rise sends nothing, and Prometheus takes a series for ended after
-// five minutes without a sample. So Repeat says the total again.
+// An idle counter sends no delta, and Prometheus treats a series as stale after five minutes
+// without a sample. Repeat therefore returns idle totals again.
+//
+// Invariant: each output series has one total, which is the sum of the distinct deltas of all
+// resources and scopes that Convert maps to that series.
 type Sums struct {
 	Memory *memory.Account // admits new series; may be nil
 
-	mu     sync.Mutex
-	series map[string]*total
+	mu       sync.Mutex
+	settings Settings
+	series   map[string]*total // by seriesKeys.buildKey
+	recent   recentDeltas
 }
 
-// A total is one series: data with one data point.
+// A total is the state of one output series: a request with one data point.
 type total struct {
 	pmetric.Metrics
-	metric pmetric.Metric
-	came   time.Time // the last difference
-	said   time.Time // the last sample
+	metric    pmetric.Metric
+	source    uint64    // hash of the resource, scope, metric and attributes in Metrics
+	charged   int       // bytes of that source that the memory budget has admitted
+	lastDelta uint64    // fingerprint
+	received  time.Time // of the last delta
+	written   time.Time // of the last sample
 }
 
 const (
 	repeatAfter = time.Minute
-	forgetAfter = time.Hour // without a difference
+	forgetAfter = time.Hour // without a delta
 	maxTotals   = 100_000
 	maxRepeated = 500  // in one call of Repeat
 	totalBytes  = 1536 // without its attributes
@@ -42,13 +49,47 @@ const (
 
 var errTooManyTotals = fmt.Errorf("there are more than %d series with delta temporality", maxTotals)
 
-// Add makes totals of the differences in d. It removes the points of new series that do not fit.
-func (s *Sums) Add(d pmetric.Metrics, now time.Time) {
-	for _, r := range d.ResourceMetrics().All() {
-		for _, scope := range r.ScopeMetrics().All() {
-			scope.Metrics().RemoveIf(func(m pmetric.Metric) bool { return isDelta(m) && !s.addMetric(place{r, scope, m}, now) })
+// SetSettings sets the settings with which the results are passed to Convert. It removes the
+// totals whose output series change.
+func (s *Sums) SetSettings(settings Settings) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if settings == s.settings {
+		return
+	}
+	s.settings = settings
+	for key, t := range s.series {
+		r := t.ResourceMetrics().At(0)
+		keys := newSeriesKeys(scopedMetric{r, r.ScopeMetrics().At(0), t.metric}, settings)
+		if current, err := keys.buildKey(t.point().Attributes()); err != nil || current != key {
+			delete(s.series, key)
 		}
 	}
+}
+
+// Len returns the number of totals.
+func (s *Sums) Len() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.series)
+}
+
+// Add is Accumulate without the error.
+func (s *Sums) Add(d pmetric.Metrics, now time.Time) { _ = s.Accumulate(d, now) }
+
+// Accumulate replaces the deltas in d with totals. A repeated delta is not added again, but it
+// still becomes the total, because the first attempt to store that total may have failed.
+//
+// Accumulate removes invalid points and the points of new series that exceed a limit. The error
+// describes the first invalid point; all other points are processed.
+func (s *Sums) Accumulate(d pmetric.Metrics, now time.Time) error {
+	a := accumulation{Sums: s, now: now, occurrences: map[uint64]uint64{}, output: map[*total]dataPoint{}}
+	for _, r := range d.ResourceMetrics().All() {
+		for _, scope := range r.ScopeMetrics().All() {
+			scope.Metrics().RemoveIf(func(m pmetric.Metric) bool { return isDelta(m) && !a.addMetric(scopedMetric{r, scope, m}) })
+		}
+	}
+	return a.err
 }
 
 func isDelta(m pmetric.Metric) bool {
@@ -64,153 +105,186 @@ func isDelta(m pmetric.Metric) bool {
 	return false
 }
 
-// A place is a metric with what is around it.
-type place struct {
+// A scopedMetric is a metric with its resource and scope.
+type scopedMetric struct {
 	resource pmetric.ResourceMetrics
 	scope    pmetric.ScopeMetrics
 	metric   pmetric.Metric
 }
 
-// addMetric makes totals of the points of one metric, and reports whether any is left.
-func (s *Sums) addMetric(p place, now time.Time) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.series == nil {
-		s.series = map[string]*total{}
+// An accumulation is the state of one call of Accumulate.
+type accumulation struct {
+	*Sums
+	now         time.Time
+	occurrences map[uint64]uint64    // of equal deltas in the request
+	output      map[*total]dataPoint // the last point of the request that carries each total
+	err         error
+}
+
+// addMetric replaces the deltas of one metric with totals, and reports whether any point is left.
+func (a *accumulation) addMetric(in scopedMetric) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.series == nil {
+		a.series = map[string]*total{}
 	}
 	const cumulative = pmetric.AggregationTemporalityCumulative
-	switch m := p.metric; m.Type() {
+	keys := newSeriesKeys(in, a.settings)
+	switch m := in.metric; m.Type() {
 	case pmetric.MetricTypeSum:
 		m.Sum().SetAggregationTemporality(cumulative)
-		m.Sum().DataPoints().RemoveIf(func(point pmetric.NumberDataPoint) bool {
-			t, isNew := s.totalLocked(p, point.Attributes(), now)
-			if isNew {
-				point.CopyTo(t.metric.Sum().DataPoints().AppendEmpty())
-			} else if t != nil {
-				addNumber(t.metric.Sum().DataPoints().At(0), point)
-			}
-			return t == nil
-		})
+		m.Sum().DataPoints().RemoveIf(func(p pmetric.NumberDataPoint) bool { return !a.addPointLocked(keys, p) })
 		return m.Sum().DataPoints().Len() > 0
 	case pmetric.MetricTypeHistogram:
 		m.Histogram().SetAggregationTemporality(cumulative)
-		m.Histogram().DataPoints().RemoveIf(func(point pmetric.HistogramDataPoint) bool {
-			t, isNew := s.totalLocked(p, point.Attributes(), now)
-			if isNew {
-				point.CopyTo(t.metric.Histogram().DataPoints().AppendEmpty())
-			} else if t != nil {
-				addHistogram(t.metric.Histogram().DataPoints().At(0), point)
-			}
-			return t == nil
-		})
+		m.Histogram().DataPoints().RemoveIf(func(p pmetric.HistogramDataPoint) bool { return !a.addPointLocked(keys, p) })
 		return m.Histogram().DataPoints().Len() > 0
-	case pmetric.MetricTypeExponentialHistogram:
-		m.ExponentialHistogram().SetAggregationTemporality(cumulative)
-		m.ExponentialHistogram().DataPoints().RemoveIf(func(point pmetric.ExponentialHistogramDataPoint) bool {
-			t, isNew := s.totalLocked(p, point.Attributes(), now)
-			if isNew {
-				point.CopyTo(t.metric.ExponentialHistogram().DataPoints().AppendEmpty())
-			} else if t != nil {
-				addExponential(t.metric.ExponentialHistogram().DataPoints().At(0), point)
-			}
-			return t == nil
-		})
-		return m.ExponentialHistogram().DataPoints().Len() > 0
+	default:
+		h := m.ExponentialHistogram()
+		h.SetAggregationTemporality(cumulative)
+		h.DataPoints().RemoveIf(func(p pmetric.ExponentialHistogramDataPoint) bool { return !a.addPointLocked(keys, p) })
+		return h.DataPoints().Len() > 0
 	}
+}
+
+// addPointLocked adds a delta to its total, and reports whether p stays in the request to carry
+// that total. The caller holds mu.
+func (a *accumulation) addPointLocked(keys *seriesKeys, p dataPoint) bool {
+	if p.Flags().NoRecordedValue() {
+		return false // other sources may continue the series
+	}
+	key, err := keys.buildKey(p.Attributes())
+	if err == nil {
+		err = validateDelta(keys.metric, p)
+	}
+	if err != nil {
+		if a.err == nil {
+			a.err = fmt.Errorf("drop a delta of metric %q: %w", keys.metric.Name(), err)
+		}
+		return false
+	}
+	source, size := keys.hashSource(p.Attributes())
+	id := fingerprintDelta(source, p)
+	// Equal points in one request are distinct deltas: a processor may have removed an attribute.
+	a.occurrences[id]++
+	id += a.occurrences[id]
+
+	t := a.series[key]
+	if t == nil {
+		if t = a.createTotalLocked(key, keys.scopedMetric, p, size); t == nil {
+			return false
+		}
+		t.source, t.lastDelta, t.received, t.written = source, id, a.now, a.now
+		a.recent.add(id, a.now, a.Memory)
+		a.output[t] = p
+		return true
+	}
+	isRepeated := a.recent.add(id, a.now, a.Memory) || id == t.lastDelta
+	if !isRepeated || p.Timestamp() == 0 { // points without a time have no identity
+		addDelta(t.point(), p, a.Memory)
+	}
+	t.lastDelta, t.received, t.written = id, a.now, a.now
+	if source != t.source && (size <= t.charged || a.Memory.Charge(size-t.charged) == nil) {
+		// Repeat must not write the target_info of a process that has been replaced.
+		t.setSource(keys.scopedMetric, p.Attributes())
+		t.source, t.charged = source, max(size, t.charged)
+	}
+	return a.writeTotal(t, p)
+}
+
+// writeTotal copies t to p and returns true. If the request already has a sample of t and p is
+// not later, it updates that sample instead, so that timestamps do not drift into the future.
+func (a *accumulation) writeTotal(t *total, p dataPoint) bool {
+	sum := t.point()
+	if earlier, ok := a.output[t]; ok && earlier.Timestamp() == sum.Timestamp() && p.Timestamp() < sum.Timestamp()+millisecond {
+		p.Exemplars().MoveAndAppendTo(earlier.Exemplars())
+		copyValue(earlier, sum)
+		return false
+	}
+	advanceTime(sum, p.Timestamp())
+	copyValue(p, sum)
+	a.output[t] = p
 	return true
 }
 
-// totalLocked returns the total of a series, and whether it has no point yet. The total is nil if
-// a new series is rejected.
-func (s *Sums) totalLocked(p place, attributes pcommon.Map, now time.Time) (t *total, isNew bool) {
-	key := string(p.key(attributes))
-	if t = s.series[key]; t == nil {
-		if len(s.series) >= maxTotals {
-			s.Memory.NoteRejectedSeries(errTooManyTotals)
-			return nil, false
-		}
-		if s.Memory.AdmitSeries(totalBytes+4*len(key)) != nil {
-			return nil, false
-		}
-		t, isNew = newTotal(p), true
-		s.series[key] = t
+// createTotalLocked adds a total with the value of p, whose source takes size bytes. It returns
+// nil if the series is rejected. The caller holds mu.
+func (s *Sums) createTotalLocked(key string, in scopedMetric, p dataPoint, size int) *total {
+	if len(s.series) >= maxTotals {
+		s.Memory.NoteRejectedSeries(errTooManyTotals)
+		return nil
 	}
-	t.came, t.said = now, now
-	return t, isNew
-}
-
-// newTotal returns a total without a point.
-func newTotal(p place) *total {
-	t := &total{Metrics: pmetric.NewMetrics()}
-	r := t.ResourceMetrics().AppendEmpty()
-	p.resource.Resource().CopyTo(r.Resource())
-	s := r.ScopeMetrics().AppendEmpty()
-	p.scope.Scope().CopyTo(s.Scope())
-	t.metric = s.Metrics().AppendEmpty()
-	t.metric.SetName(p.metric.Name())
-	t.metric.SetUnit(p.metric.Unit())
-	t.metric.SetDescription(p.metric.Description())
+	if s.Memory.AdmitSeries(totalBytes+len(key)+size) != nil {
+		return nil
+	}
+	t := &total{Metrics: pmetric.NewMetrics(), charged: size}
+	t.metric = t.ResourceMetrics().AppendEmpty().ScopeMetrics().AppendEmpty().Metrics().AppendEmpty()
 	const cumulative = pmetric.AggregationTemporalityCumulative
-	switch p.metric.Type() {
+	switch in.metric.Type() {
 	case pmetric.MetricTypeSum:
-		t.metric.SetEmptySum().SetIsMonotonic(p.metric.Sum().IsMonotonic())
-		t.metric.Sum().SetAggregationTemporality(cumulative)
+		t.metric.SetEmptySum().SetAggregationTemporality(cumulative)
+		t.metric.Sum().DataPoints().AppendEmpty()
 	case pmetric.MetricTypeHistogram:
 		t.metric.SetEmptyHistogram().SetAggregationTemporality(cumulative)
-	case pmetric.MetricTypeExponentialHistogram:
+		t.metric.Histogram().DataPoints().AppendEmpty()
+	default:
 		t.metric.SetEmptyExponentialHistogram().SetAggregationTemporality(cumulative)
+		t.metric.ExponentialHistogram().DataPoints().AppendEmpty()
 	}
+	t.setSource(in, p.Attributes())
+	copyValue(t.point(), p)
+	s.series[key] = t
 	return t
 }
 
-// key identifies a series.
-func (p place) key(attributes pcommon.Map) []byte {
-	text := appendMap(nil, p.resource.Resource().Attributes())
-	for _, part := range []string{p.scope.Scope().Name(), p.scope.Scope().Version(), p.metric.Name(), p.metric.Unit(), p.metric.Type().String()} {
-		text = append(append(text, part...), 0xFF)
+// setSource sets the resource, scope, name and attributes with which Repeat returns t.
+func (t *total) setSource(in scopedMetric, attributes pcommon.Map) {
+	r := t.ResourceMetrics().At(0)
+	in.resource.Resource().CopyTo(r.Resource())
+	scope := r.ScopeMetrics().At(0)
+	in.scope.Scope().CopyTo(scope.Scope())
+	scope.SetSchemaUrl(in.scope.SchemaUrl())
+	t.metric.SetName(in.metric.Name())
+	t.metric.SetUnit(in.metric.Unit())
+	t.metric.SetDescription(in.metric.Description())
+	t.metric.Metadata().Clear()
+	if o := originOf(in.metric); o != elsewhere {
+		t.metric.Metadata().PutStr(originKey, string(o))
 	}
-	return appendMap(text, attributes)
+	if t.metric.Type() == pmetric.MetricTypeSum {
+		t.metric.Sum().SetIsMonotonic(in.metric.Sum().IsMonotonic())
+	}
+	attributes.CopyTo(t.point().Attributes())
 }
 
-// appendMap appends attributes, in whatever order they are.
-func appendMap(text []byte, m pcommon.Map) []byte {
-	names := make([]string, 0, m.Len())
-	for name := range m.All() {
-		names = append(names, name)
+func (t *total) point() dataPoint {
+	switch t.metric.Type() {
+	case pmetric.MetricTypeSum:
+		return t.metric.Sum().DataPoints().At(0)
+	case pmetric.MetricTypeHistogram:
+		return t.metric.Histogram().DataPoints().At(0)
 	}
-	for _, name := range slices.Sorted(slices.Values(names)) {
-		v, _ := m.Get(name)
-		text = append(append(text, name...), 0xFF)
-		text = append(append(text, v.AsString()...), 0xFF)
-	}
-	return append(text, 0xFF)
+	return t.metric.ExponentialHistogram().DataPoints().At(0)
 }
 
-// Repeat returns the totals that nobody has heard of for a while, at the present time, and
-// forgets those that do not change any more. It returns a part of them: the caller repeats the call
-// until the result is empty.
+// Repeat returns the totals that have had no sample for a minute, at the present time, and
+// removes the totals that have had no delta for an hour. It returns a part of them: the caller
+// repeats the call until the result is empty.
 func (s *Sums) Repeat(now time.Time) pmetric.Metrics {
 	out := pmetric.NewMetrics()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.recent.expire(now)
 	for key, t := range s.series {
-		if now.Sub(t.came) >= forgetAfter {
+		if now.Sub(t.received) >= forgetAfter {
 			delete(s.series, key)
 			continue
 		}
-		if now.Sub(t.said) < repeatAfter {
+		if now.Sub(t.written) < repeatAfter {
 			continue
 		}
-		t.said = now
-		at := pcommon.NewTimestampFromTime(now)
-		switch t.metric.Type() {
-		case pmetric.MetricTypeSum:
-			later(t.metric.Sum().DataPoints().At(0), at)
-		case pmetric.MetricTypeHistogram:
-			later(t.metric.Histogram().DataPoints().At(0), at)
-		case pmetric.MetricTypeExponentialHistogram:
-			later(t.metric.ExponentialHistogram().DataPoints().At(0), at)
-		}
+		t.written = now
+		advanceTime(t.point(), pcommon.NewTimestampFromTime(now))
 		if t.ResourceMetrics().At(0).CopyTo(out.ResourceMetrics().AppendEmpty()); out.ResourceMetrics().Len() == maxRepeated {
 			break
 		}
@@ -224,129 +298,10 @@ type timed interface {
 	SetTimestamp(pcommon.Timestamp)
 }
 
-// later sets a time, which is later than the last in any case: receivers refuse a sample that
-// is not, and a difference that is late counts all the same.
-func later(to timed, at pcommon.Timestamp) {
-	to.SetTimestamp(max(at, to.Timestamp()+pcommon.Timestamp(time.Millisecond)))
-}
+const millisecond = pcommon.Timestamp(time.Millisecond)
 
-// addNumber adds a difference to a total, and makes it the total.
-func addNumber(to, from pmetric.NumberDataPoint) {
-	to.SetDoubleValue(number(to) + number(from))
-	later(to, from.Timestamp())
-	from.Exemplars().CopyTo(to.Exemplars())
-	to.CopyTo(from)
-}
-
-func number(p pmetric.NumberDataPoint) float64 {
-	if p.ValueType() == pmetric.NumberDataPointValueTypeInt {
-		return float64(p.IntValue())
-	}
-	return p.DoubleValue()
-}
-
-// addHistogram does the same. If the buckets are others, a new total begins.
-func addHistogram(to, from pmetric.HistogramDataPoint) {
-	last := to.Timestamp()
-	if !slices.Equal(to.ExplicitBounds().AsRaw(), from.ExplicitBounds().AsRaw()) || to.BucketCounts().Len() != from.BucketCounts().Len() {
-		from.CopyTo(to)
-		to.SetTimestamp(last)
-		later(to, from.Timestamp())
-		from.SetTimestamp(to.Timestamp())
-		return
-	}
-	for i, n := range from.BucketCounts().All() {
-		to.BucketCounts().SetAt(i, to.BucketCounts().At(i)+n)
-	}
-	to.SetCount(to.Count() + from.Count())
-	if to.HasSum() && from.HasSum() {
-		to.SetSum(to.Sum() + from.Sum())
-	}
-	to.RemoveMin()
-	to.RemoveMax()
-	later(to, from.Timestamp())
-	from.Exemplars().CopyTo(to.Exemplars())
-	to.CopyTo(from)
-}
-
-// maxWidth is how many buckets an exponential histogram has; with more it becomes coarser.
-const maxWidth = 160
-
-// addExponential does the same, with the buckets of the coarser one.
-func addExponential(to, from pmetric.ExponentialHistogramDataPoint) {
-	if !isSane(to) || !isSane(from) {
-		later(from, to.Timestamp())
-		from.CopyTo(to)
-		return
-	}
-	scale := min(to.Scale(), from.Scale())
-	for ; ; scale-- {
-		if width(to, from, scale, pmetric.ExponentialHistogramDataPoint.Positive) <= maxWidth && width(to, from, scale, pmetric.ExponentialHistogramDataPoint.Negative) <= maxWidth {
-			break
-		}
-	}
-	merge(to.Positive(), to.Scale()-scale, from.Positive(), from.Scale()-scale)
-	merge(to.Negative(), to.Scale()-scale, from.Negative(), from.Scale()-scale)
-	to.SetScale(scale)
-	to.SetZeroCount(to.ZeroCount() + from.ZeroCount())
-	to.SetCount(to.Count() + from.Count())
-	if to.HasSum() && from.HasSum() {
-		to.SetSum(to.Sum() + from.Sum())
-	}
-	to.RemoveMin()
-	to.RemoveMax()
-	later(to, from.Timestamp())
-	from.Exemplars().CopyTo(to.Exemplars())
-	to.CopyTo(from)
-}
-
-// isSane reports whether the buckets of p can be counted.
-func isSane(p pmetric.ExponentialHistogramDataPoint) bool {
-	for _, b := range []pmetric.ExponentialHistogramDataPointBuckets{p.Positive(), p.Negative()} {
-		if b.Offset() < -1<<30 || b.Offset() > 1<<30 || b.BucketCounts().Len() > 1<<20 {
-			return false
-		}
-	}
-	return p.Scale() >= -20 && p.Scale() <= 20
-}
-
-// width returns how many buckets two histograms have together at a scale.
-func width(a, b pmetric.ExponentialHistogramDataPoint, scale int32, side func(pmetric.ExponentialHistogramDataPoint) pmetric.ExponentialHistogramDataPointBuckets) int64 {
-	first, last := span(side(a), a.Scale()-scale, side(b), b.Scale()-scale)
-	return int64(last) - int64(first)
-}
-
-// span returns the first bucket of two lists, and the one behind the last, when each is
-// coarser by so many halvings. Empty lists have none.
-func span(a pmetric.ExponentialHistogramDataPointBuckets, byA int32, b pmetric.ExponentialHistogramDataPointBuckets, byB int32) (first, last int32) {
-	isFirst := true
-	for _, one := range []struct {
-		pmetric.ExponentialHistogramDataPointBuckets
-		by int32
-	}{{a, byA}, {b, byB}} {
-		n := int32(one.BucketCounts().Len())
-		if n == 0 {
-			continue
-		}
-		from, to := one.Offset()>>one.by, (one.Offset()+n-1)>>one.by+1
-		if isFirst {
-			first, last, isFirst = from, to, false
-		}
-		first, last = min(first, from), max(last, to)
-	}
-	return first, last
-}
-
-// merge adds the buckets of b to those of a.
-func merge(a pmetric.ExponentialHistogramDataPointBuckets, byA int32, b pmetric.ExponentialHistogramDataPointBuckets, byB int32) {
-	first, last := span(a, byA, b, byB)
-	counts := make([]uint64, last-first)
-	for i, n := range a.BucketCounts().All() {
-		counts[(a.Offset()+int32(i))>>byA-first] += n
-	}
-	for i, n := range b.BucketCounts().All() {
-		counts[(b.Offset()+int32(i))>>byB-first] += n
-	}
-	a.SetOffset(first)
-	a.BucketCounts().FromRaw(counts)
+// advanceTime sets the time of p to at, or to a millisecond after its current time if that is
+// later. Receivers reject samples that are out of order, and a late delta must still count.
+func advanceTime(p timed, at pcommon.Timestamp) {
+	p.SetTimestamp(max(at, p.Timestamp()+millisecond))
 }

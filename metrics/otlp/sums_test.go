@@ -66,6 +66,7 @@ func TestDifferencesOfHistogramsAreAdded(t *testing.T) {
 	add := func(second int, bounds []float64, counts ...uint64) string {
 		d := pmetric.NewMetrics()
 		m := d.ResourceMetrics().AppendEmpty().ScopeMetrics().AppendEmpty().Metrics().AppendEmpty()
+		m.SetName("size")
 		m.SetEmptyHistogram().SetAggregationTemporality(pmetric.AggregationTemporalityDelta)
 		p := m.Histogram().DataPoints().AppendEmpty()
 		p.ExplicitBounds().FromRaw(bounds)
@@ -85,7 +86,8 @@ func TestDifferencesOfHistogramsAreAdded(t *testing.T) {
 	}
 	f(add(1, []float64{1, 2}, 1, 2, 3), "[1 2 3] 6 1.5 Cumulative")
 	f(add(2, []float64{1, 2}, 0, 0, 1), "[1 2 4] 7 3 Cumulative")
-	f(add(3, []float64{1}, 5, 0), "[5 0] 5 1.5 Cumulative")
+	f(add(3, []float64{1}, 5, 0), "[6 2 4] 12 4.5 Cumulative")
+	f(add(4, []float64{1.5, 3}, 1, 1, 1), "[6 1 2 1 5] 15 6 Cumulative")
 }
 
 // Exponential histograms of several scales are added in the coarsest, and stay narrow.
@@ -100,7 +102,7 @@ func TestExponentialHistogramsAreAddedInTheCoarserScale(t *testing.T) {
 	f := func(a, b pmetric.ExponentialHistogramDataPoint, want string) {
 		t.Helper()
 		addExponential(a, b)
-		if got := fmt.Sprint(b.Scale(), b.Positive().Offset(), b.Positive().BucketCounts().AsRaw()); got != want {
+		if got := fmt.Sprint(a.Scale(), a.Positive().Offset(), a.Positive().BucketCounts().AsRaw()); got != want {
 			t.Errorf("got %s; want %s", got, want)
 		}
 	}
@@ -108,15 +110,21 @@ func TestExponentialHistogramsAreAddedInTheCoarserScale(t *testing.T) {
 	f(point(1, 0, 1, 1, 1), point(0, -1, 1), "0 -1 [1 2 1]")
 	f(point(0, -3, 1), point(0, 0), "0 -3 [1]")
 	f(point(0, 0, 1), point(0, 319, 1), "-1 0 "+fmt.Sprint(append(append([]uint64{1}, make([]uint64, 158)...), 1)))
-	f(point(0, 1<<31-1, 1), point(0, -1<<31, 1), "0 -2147483648 [1]")
+	for _, p := range []pmetric.ExponentialHistogramDataPoint{point(0, 1<<31-1, 1), point(0, -1<<31, 1), point(-5, 0, 1), point(21, 0, 1)} {
+		if validateDelta(pmetric.NewMetric(), p) == nil {
+			t.Errorf("scale %d with offset %d is accepted", p.Scale(), p.Positive().Offset())
+		}
+	}
 }
 
 func TestKnownTotalsContinueWhileNewOnesAreRejected(t *testing.T) {
 	account, heap := memorytest.NewAccount(100 << 20)
 	s := Sums{Memory: account}
+	second := 0
 	add := func(series int) pmetric.Metrics {
-		d := risen(2, 1)
-		d.ResourceMetrics().At(0).Resource().Attributes().PutInt("series", int64(series))
+		second++
+		d := risen(2, second)
+		d.ResourceMetrics().At(0).Resource().Attributes().PutInt(instanceID, int64(series))
 		s.Add(d, time.Unix(1, 0))
 		return d
 	}

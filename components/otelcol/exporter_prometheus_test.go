@@ -1,0 +1,110 @@
+package otelcol
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.opentelemetry.io/collector/pdata/pcommon"
+	"go.opentelemetry.io/collector/pdata/pmetric"
+
+	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/fleet/owner"
+	kinds "github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/sinktest"
+)
+
+// A failingSink rejects batches while err is set.
+type failingSink struct {
+	telemetry.Sink
+	err error
+}
+
+func (s *failingSink) Append(b *telemetry.Batch) error {
+	if s.err != nil {
+		return s.err
+	}
+	return s.Sink.Append(b)
+}
+
+// runPrometheusExporter runs the component until the test ends.
+func runPrometheusExporter(t *testing.T, env kinds.Env, sink telemetry.Sink) *toPrometheus {
+	t.Helper()
+	var a prometheusArguments
+	a.SetToDefault()
+	a.ForwardTo = []args.Receiver{{Sink: sink}}
+	env.ID, env.Registry, env.Export = "test", prometheus.NewRegistry(), func(any) {}
+	p, err := newPrometheus(env, a)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { _ = p.Run(ctx) })
+	t.Cleanup(func() { cancel(); running.Wait() })
+	synctest.Wait()
+	return p.(*toPrometheus)
+}
+
+func newDeltaRequest(second int) pmetric.Metrics {
+	d := pmetric.NewMetrics()
+	m := d.ResourceMetrics().AppendEmpty().ScopeMetrics().AppendEmpty().Metrics().AppendEmpty()
+	m.SetName("orders")
+	m.SetEmptySum().SetAggregationTemporality(pmetric.AggregationTemporalityDelta)
+	p := m.Sum().DataPoints().AppendEmpty()
+	p.SetIntValue(10)
+	p.SetTimestamp(pcommon.Timestamp(second * 1e9))
+	return d
+}
+
+func TestDeltaRetriedAfterErrorCountsOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		got := sinktest.NewRecorder()
+		sink := &failingSink{Sink: got}
+		p := runPrometheusExporter(t, kinds.Env{Log: slog.New(slog.DiscardHandler)}, sink)
+		f := func(second int, failure error, want float64) {
+			t.Helper()
+			sink.err = failure
+			err := p.door.Metrics(t.Context(), newDeltaRequest(second))
+			if points := got.Points(); (err == nil) != (failure == nil) || points[len(points)-1].V != want {
+				t.Errorf("got %v and %+v; want %v and the total %v", err, points, failure, want)
+			}
+		}
+		f(1, nil, 10)
+		f(2, errors.New("disk full"), 10)
+		f(2, nil, 20)
+		f(3, nil, 30)
+		f(2, nil, 30)
+	})
+}
+
+func TestDeltasInClusterCauseWarning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		alone, cluster := owner.Alone("a"), owner.NewView(owner.Member{Name: "a"}, owner.Member{Name: "b"})
+		view := cell.New(cluster)
+		p := runPrometheusExporter(t, kinds.Env{Self: "a", View: view, Log: slog.New(slog.NewTextHandler(&log, nil))}, sinktest.NewRecorder())
+		f := func(v owner.View, d pmetric.Metrics, want int) {
+			t.Helper()
+			view.Set(v)
+			if err := p.door.Metrics(t.Context(), d); err != nil {
+				t.Fatal(err)
+			}
+			const remedy = "otelcol.exporter.loadbalancing"
+			if health := p.Health().Message; strings.Count(log.String(), remedy) != want || strings.Count(health, remedy) != want {
+				t.Errorf("got log %q and health %q; want %d warnings in each", log.String(), health, want)
+			}
+		}
+		f(cluster, pmetric.NewMetrics(), 0)
+		f(alone, newDeltaRequest(1), 0)
+		f(cluster, newDeltaRequest(2), 1)
+		f(cluster, newDeltaRequest(3), 1)
+	})
+}

@@ -1,0 +1,209 @@
+package otlp
+
+import (
+	"encoding/binary"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/otlptranslator"
+	"github.com/prometheus/prometheus/storage/remote/otlptranslator/prometheusremotewrite"
+	"go.opentelemetry.io/collector/pdata/pcommon"
+	"go.opentelemetry.io/collector/pdata/pmetric"
+
+	"github.com/divvy-collector/divvy/internal/memory"
+)
+
+// seriesKeys identifies the output series and the sources of the points of one metric. Its
+// labels follow the rules of Prometheus' translator, which does not export them.
+type seriesKeys struct {
+	scopedMetric
+	namer     otlptranslator.LabelNamer
+	defaults  map[string]string // labels that the attributes of a point override
+	overrides map[string]string // labels that override those attributes
+	err       error             // of the metric's name
+
+	sourceHash  uint64 // of the resource, the scope and the metric
+	sourceBytes int
+}
+
+func newSeriesKeys(in scopedMetric, settings Settings) *seriesKeys {
+	t := settings.translator(originOf(in.metric))
+	k := &seriesKeys{scopedMetric: in, defaults: map[string]string{}, overrides: map[string]string{}}
+	k.namer = otlptranslator.LabelNamer{
+		//lint:ignore SA1019 The translator sets this field, and the keys must match its labels.
+		UnderscoreLabelSanitization: t.LabelNameUnderscoreSanitization, PreserveMultipleUnderscores: t.LabelNamePreserveMultipleUnderscores,
+	}
+	resource, scope := in.resource.Resource().Attributes(), in.scope.Scope()
+	if settings.ResourceLabels {
+		k.setLabels(k.defaults, "", resource)
+	}
+	if name, ok := resource.Get(serviceName); ok {
+		k.overrides[model.JobLabel] = name.AsString()
+		if namespace, ok := resource.Get("service.namespace"); ok {
+			k.overrides[model.JobLabel] = namespace.AsString() + "/" + name.AsString()
+		}
+	}
+	if id, ok := resource.Get(instanceID); ok {
+		k.overrides[model.InstanceLabel] = id.AsString()
+	}
+	hasScope := t.PromoteScopeMetadata && scope.Name() != ""
+	if hasScope {
+		k.setLabels(k.overrides, scopePrefix, scope.Attributes())
+	}
+	maps.DeleteFunc(k.overrides, isEmptyLabel)
+	if hasScope {
+		k.overrides[scopePrefix+"name"] = scope.Name()
+		k.overrides[scopePrefix+"version"] = scope.Version()
+		k.overrides[scopePrefix+"schema_url"] = in.scope.SchemaUrl()
+	}
+	namer := otlptranslator.MetricNamer{WithMetricSuffixes: t.AddMetricSuffixes}
+	k.overrides[model.MetricNameLabel], k.err = namer.Build(prometheusremotewrite.TranslatorMetricFromOtelMetric(in.metric))
+
+	text := appendMap(appendMap(nil, resource), scope.Attributes())
+	text = appendStrings(text, scope.Name(), scope.Version(), in.scope.SchemaUrl(), in.metric.Name(), in.metric.Unit(), in.metric.Type().String())
+	k.sourceHash, k.sourceBytes = xxhash.Sum64(text), len(text)
+	return k
+}
+
+func isEmptyLabel(_, value string) bool { return value == "" }
+
+// setLabels sets a label for each attribute with a valid name.
+func (k *seriesKeys) setLabels(labels map[string]string, prefix string, attributes pcommon.Map) {
+	for name, v := range attributes.All() {
+		if name, err := k.namer.Build(prefix + name); err == nil {
+			labels[name] = v.AsString()
+		}
+	}
+}
+
+// buildKey returns the type and the labels of the output series of a point with these attributes.
+func (k *seriesKeys) buildKey(attributes pcommon.Map) (string, error) {
+	if k.err != nil {
+		return "", k.err
+	}
+	labels := map[string]string{}
+	for _, name := range sortNames(attributes) {
+		label, err := k.namer.Build(name)
+		if err != nil {
+			return "", err
+		}
+		v, _ := attributes.Get(name)
+		if labels[label] != "" {
+			labels[label] += ";"
+		}
+		labels[label] += v.AsString()
+	}
+	for name, value := range k.defaults {
+		if labels[name] == "" {
+			labels[name] = value
+		}
+	}
+	maps.Copy(labels, k.overrides)
+	maps.DeleteFunc(labels, isEmptyLabel)
+	key := append(make([]byte, 0, 256), byte(k.metric.Type()))
+	for _, name := range slices.Sorted(maps.Keys(labels)) {
+		key = appendStrings(key, name, labels[name])
+	}
+	return string(key), nil
+}
+
+// hashSource returns the identity of the OTLP stream of a point with these attributes, and an
+// estimate of the bytes that a copy of its resource, scope and attributes takes.
+func (k *seriesKeys) hashSource(attributes pcommon.Map) (hash uint64, bytes int) {
+	text := appendMap(appendNumbers(nil, k.sourceHash), attributes)
+	return xxhash.Sum64(text), 3 * (k.sourceBytes + len(text))
+}
+
+// fingerprintDelta returns a hash of the source, the interval and the value of a delta. The
+// interval alone is not enough: processes with equal resources send overlapping intervals.
+func fingerprintDelta(source uint64, p dataPoint) uint64 {
+	text := appendNumbers(make([]byte, 0, 256), source, uint64(p.StartTimestamp()), uint64(p.Timestamp()))
+	switch p := p.(type) {
+	case pmetric.NumberDataPoint:
+		text = appendNumbers(text, math.Float64bits(number(p)))
+	case pmetric.HistogramDataPoint:
+		text = appendNumbers(text, p.Count(), math.Float64bits(p.Sum()))
+		text = appendNumbers(text, p.BucketCounts().AsRaw()...)
+	case pmetric.ExponentialHistogramDataPoint:
+		text = appendNumbers(text, p.Count(), math.Float64bits(p.Sum()), uint64(p.Positive().Offset()), uint64(p.Negative().Offset()))
+		text = appendNumbers(text, p.Positive().BucketCounts().AsRaw()...)
+		text = appendNumbers(text, p.Negative().BucketCounts().AsRaw()...)
+	}
+	return xxhash.Sum64(text)
+}
+
+func sortNames(m pcommon.Map) []string {
+	names := make([]string, 0, m.Len())
+	for name := range m.All() {
+		names = append(names, name)
+	}
+	slices.Sort(names)
+	return names
+}
+
+// appendMap appends attributes, sorted by name.
+func appendMap(text []byte, m pcommon.Map) []byte {
+	for _, name := range sortNames(m) {
+		v, _ := m.Get(name)
+		text = appendStrings(text, name, v.AsString())
+	}
+	return append(text, 0xFF)
+}
+
+func appendStrings(text []byte, list ...string) []byte {
+	for _, s := range list {
+		text = append(append(text, s...), 0xFF)
+	}
+	return text
+}
+
+func appendNumbers(text []byte, list ...uint64) []byte {
+	for _, n := range list {
+		text = binary.LittleEndian.AppendUint64(text, n)
+	}
+	return text
+}
+
+const (
+	retryWindow      = 10 * time.Minute // the minimum age of an expired fingerprint
+	maxFingerprints  = 400_000          // in one generation
+	fingerprintBatch = 4096             // fingerprints in one charge
+	fingerprintBytes = 24
+)
+
+// recentDeltas is a bounded set of fingerprints in two generations. A rotation drops the older one.
+type recentDeltas struct {
+	current, previous map[uint64]struct{}
+	rotated           time.Time
+}
+
+// add inserts a fingerprint, and reports whether it was present. If the account rejects more
+// memory, the generations rotate at their present size.
+func (r *recentDeltas) add(id uint64, now time.Time, account *memory.Account) bool {
+	r.expire(now)
+	if _, ok := r.current[id]; ok {
+		return true
+	}
+	_, found := r.previous[id]
+	n := len(r.current)
+	mustCharge := n > 0 && n%fingerprintBatch == 0
+	if n >= maxFingerprints || mustCharge && account.Charge(fingerprintBatch*fingerprintBytes) != nil && n >= len(r.previous) {
+		r.rotate(now)
+	}
+	r.current[id] = struct{}{}
+	return found
+}
+
+func (r *recentDeltas) expire(now time.Time) {
+	if r.current == nil || now.Sub(r.rotated) >= retryWindow {
+		r.rotate(now)
+	}
+}
+
+func (r *recentDeltas) rotate(now time.Time) {
+	r.current, r.previous, r.rotated = map[uint64]struct{}{}, r.current, now
+}

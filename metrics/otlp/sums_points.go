@@ -1,0 +1,248 @@
+package otlp
+
+import (
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/prometheus/prometheus/model/histogram"
+	"go.opentelemetry.io/collector/pdata/pcommon"
+	"go.opentelemetry.io/collector/pdata/pmetric"
+
+	"github.com/divvy-collector/divvy/internal/memory"
+)
+
+// A dataPoint is a point of a sum, a histogram or an exponential histogram.
+type dataPoint interface {
+	timed
+	StartTimestamp() pcommon.Timestamp
+	Attributes() pcommon.Map
+	Exemplars() pmetric.ExemplarSlice
+	Flags() pmetric.DataPointFlags
+}
+
+var (
+	errNotFinite = errors.New("the value is not finite")
+	errNegative  = errors.New("the value of a monotonic sum is negative")
+	errBuckets   = errors.New("the buckets are invalid")
+)
+
+// validateDelta returns an error if adding p, a point of m, would corrupt a total.
+func validateDelta(m pmetric.Metric, p dataPoint) error {
+	var v float64
+	switch p := p.(type) {
+	case pmetric.NumberDataPoint:
+		if v = number(p); v < 0 && m.Sum().IsMonotonic() {
+			return errNegative
+		}
+	case pmetric.HistogramDataPoint:
+		if v = p.Sum(); !hasValidBounds(p) {
+			return errBuckets
+		}
+	case pmetric.ExponentialHistogramDataPoint:
+		if v = p.Sum(); !hasValidIndexes(p) {
+			return errBuckets
+		}
+	}
+	if math.IsNaN(v) || math.IsInf(v, 0) {
+		return errNotFinite
+	}
+	return nil
+}
+
+// hasValidBounds reports whether the bounds of p increase and match its buckets.
+func hasValidBounds(p pmetric.HistogramDataPoint) bool {
+	bounds := p.ExplicitBounds()
+	for i, bound := range bounds.All() {
+		if math.IsNaN(bound) || i > 0 && bound <= bounds.At(i-1) {
+			return false
+		}
+	}
+	return p.BucketCounts().Len() == bounds.Len()+1 || p.BucketCounts().Len()+bounds.Len() == 0
+}
+
+// hasValidIndexes reports whether Prometheus supports the scale of p, and its buckets lie in the
+// range of a float64. Such histograms fit into maxWidth buckets at the lowest supported scale.
+func hasValidIndexes(p pmetric.ExponentialHistogramDataPoint) bool {
+	if p.Scale() < histogram.ExponentialSchemaMin || p.Scale() > 20 {
+		return false
+	}
+	limit := math.Ldexp(1100, int(p.Scale()))
+	for _, b := range []pmetric.ExponentialHistogramDataPointBuckets{p.Positive(), p.Negative()} {
+		if first, n := float64(b.Offset()), b.BucketCounts().Len(); n > 0 && (first < -limit || first+float64(n) > limit) {
+			return false
+		}
+	}
+	return true
+}
+
+// copyValue copies the value and the times of a point. The attributes and exemplars of to stay.
+func copyValue(to, from dataPoint) {
+	switch to := to.(type) {
+	case pmetric.NumberDataPoint:
+		to.SetStartTimestamp(from.StartTimestamp())
+		to.SetDoubleValue(number(from.(pmetric.NumberDataPoint)))
+	case pmetric.HistogramDataPoint:
+		from := from.(pmetric.HistogramDataPoint)
+		copySummary(to, from)
+		from.ExplicitBounds().CopyTo(to.ExplicitBounds())
+		from.BucketCounts().CopyTo(to.BucketCounts())
+	case pmetric.ExponentialHistogramDataPoint:
+		from := from.(pmetric.ExponentialHistogramDataPoint)
+		copySummary(to, from)
+		to.SetScale(from.Scale())
+		to.SetZeroCount(from.ZeroCount())
+		from.Positive().CopyTo(to.Positive())
+		from.Negative().CopyTo(to.Negative())
+	}
+	to.SetTimestamp(from.Timestamp())
+}
+
+// A histogramPoint is a point of either type of histogram.
+type histogramPoint interface {
+	StartTimestamp() pcommon.Timestamp
+	SetStartTimestamp(pcommon.Timestamp)
+	Count() uint64
+	SetCount(uint64)
+	HasSum() bool
+	Sum() float64
+	SetSum(float64)
+	RemoveMin()
+	RemoveMax()
+}
+
+// copySummary copies the start time, the count and the sum.
+func copySummary(to, from histogramPoint) {
+	to.SetStartTimestamp(from.StartTimestamp())
+	to.SetCount(from.Count())
+	if from.HasSum() {
+		to.SetSum(from.Sum())
+	}
+	to.RemoveMin()
+	to.RemoveMax()
+}
+
+// addSummary adds the count and the sum.
+func addSummary(to, from histogramPoint) {
+	to.SetCount(to.Count() + from.Count())
+	if from.HasSum() {
+		to.SetSum(to.Sum() + from.Sum())
+	}
+}
+
+// addDelta adds a valid delta to a total of the same type. The account admits new buckets.
+func addDelta(to, from dataPoint, account *memory.Account) {
+	switch to := to.(type) {
+	case pmetric.NumberDataPoint:
+		to.SetDoubleValue(number(to) + number(from.(pmetric.NumberDataPoint)))
+	case pmetric.HistogramDataPoint:
+		addHistogram(to, from.(pmetric.HistogramDataPoint), account)
+	case pmetric.ExponentialHistogramDataPoint:
+		addExponential(to, from.(pmetric.ExponentialHistogramDataPoint))
+	}
+}
+
+func number(p pmetric.NumberDataPoint) float64 {
+	if p.ValueType() == pmetric.NumberDataPointValueTypeInt {
+		return float64(p.IntValue())
+	}
+	return p.DoubleValue()
+}
+
+// maxWidth limits the buckets that a total gains from deltas with other buckets than its own.
+const maxWidth = 160
+
+// addHistogram adds a delta to a total. If their bounds differ, the total gets the union, and
+// each observation counts at the upper bound of its original bucket. No bucket ever decreases,
+// and the bounds that all deltas share are exact.
+func addHistogram(to, from pmetric.HistogramDataPoint, account *memory.Account) {
+	if to.BucketCounts().Len() == 0 {
+		to.BucketCounts().Append(to.Count())
+	}
+	if !to.ExplicitBounds().Equal(from.ExplicitBounds()) {
+		union := append(to.ExplicitBounds().AsRaw(), from.ExplicitBounds().AsRaw()...)
+		slices.Sort(union)
+		union = slices.Compact(union)
+		if added := len(union) - to.ExplicitBounds().Len(); added > 0 && len(union) <= maxWidth && account.Charge(16*added) == nil {
+			wider := pmetric.NewHistogramDataPoint()
+			wider.ExplicitBounds().FromRaw(union)
+			wider.BucketCounts().FromRaw(make([]uint64, len(union)+1))
+			addBuckets(wider, to)
+			wider.ExplicitBounds().MoveTo(to.ExplicitBounds())
+			wider.BucketCounts().MoveTo(to.BucketCounts())
+		}
+	}
+	addBuckets(to, from)
+	addSummary(to, from)
+}
+
+// addBuckets adds each bucket of from to the bucket of to that contains its upper bound.
+func addBuckets(to, from pmetric.HistogramDataPoint) {
+	counts, last := to.BucketCounts(), to.ExplicitBounds().Len()
+	if from.BucketCounts().Len() == 0 {
+		counts.SetAt(last, counts.At(last)+from.Count())
+	}
+	j := 0
+	for i, n := range from.BucketCounts().All() {
+		for j < last && (i == from.ExplicitBounds().Len() || to.ExplicitBounds().At(j) < from.ExplicitBounds().At(i)) {
+			j++
+		}
+		counts.SetAt(j, counts.At(j)+n)
+	}
+}
+
+// addExponential adds a delta to a total, at the highest scale at which both fit into maxWidth buckets.
+func addExponential(to, from pmetric.ExponentialHistogramDataPoint) {
+	scale := min(to.Scale(), from.Scale())
+	for ; ; scale-- {
+		if width(to, from, scale, pmetric.ExponentialHistogramDataPoint.Positive) <= maxWidth && width(to, from, scale, pmetric.ExponentialHistogramDataPoint.Negative) <= maxWidth {
+			break
+		}
+	}
+	merge(to.Positive(), to.Scale()-scale, from.Positive(), from.Scale()-scale)
+	merge(to.Negative(), to.Scale()-scale, from.Negative(), from.Scale()-scale)
+	to.SetScale(scale)
+	to.SetZeroCount(to.ZeroCount() + from.ZeroCount())
+	addSummary(to, from)
+}
+
+// width returns how many buckets two histograms have together at a scale.
+func width(a, b pmetric.ExponentialHistogramDataPoint, scale int32, side func(pmetric.ExponentialHistogramDataPoint) pmetric.ExponentialHistogramDataPointBuckets) int64 {
+	first, last := span(side(a), a.Scale()-scale, side(b), b.Scale()-scale)
+	return int64(last) - int64(first)
+}
+
+// span returns the first bucket of two lists, and the one behind the last, when each is
+// coarser by so many halvings. Empty lists have none.
+func span(a pmetric.ExponentialHistogramDataPointBuckets, byA int32, b pmetric.ExponentialHistogramDataPointBuckets, byB int32) (first, last int32) {
+	isFirst := true
+	for _, one := range []struct {
+		pmetric.ExponentialHistogramDataPointBuckets
+		by int32
+	}{{a, byA}, {b, byB}} {
+		n := int32(one.BucketCounts().Len())
+		if n == 0 {
+			continue
+		}
+		from, to := one.Offset()>>one.by, (one.Offset()+n-1)>>one.by+1
+		if isFirst {
+			first, last, isFirst = from, to, false
+		}
+		first, last = min(first, from), max(last, to)
+	}
+	return first, last
+}
+
+// merge adds the buckets of b to those of a.
+func merge(a pmetric.ExponentialHistogramDataPointBuckets, byA int32, b pmetric.ExponentialHistogramDataPointBuckets, byB int32) {
+	first, last := span(a, byA, b, byB)
+	counts := make([]uint64, last-first)
+	for i, n := range a.BucketCounts().All() {
+		counts[(a.Offset()+int32(i))>>byA-first] += n
+	}
+	for i, n := range b.BucketCounts().All() {
+		counts[(b.Offset()+int32(i))>>byB-first] += n
+	}
+	a.SetOffset(first)
+	a.BucketCounts().FromRaw(counts)
+}
