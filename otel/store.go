@@ -224,7 +224,7 @@ func (s *Store) input() Input {
 	}
 }
 
-// take writes a request to its backlog, unless encoding it has failed.
+// take writes a request to its backlog with valid UTF-8, unless encoding it has failed.
 func (s *Store) take(ctx context.Context, r wire.Request, err error) error {
 	if err != nil {
 		return consumererror.NewPermanent(err)
@@ -233,5 +233,5 @@ func (s *Store) take(ctx context.Context, r wire.Request, err error) error {
 		return nil
 	}
 	o := s.settings.Load().Needs.originOf(ctx)
-	return s.backlog(folderOf(r.Signal, o)).take(ctx, entry{r, o})
+	return s.backlog(folderOf(r.Signal, o)).take(ctx, entry{r.RepairUTF8(), o})
 }

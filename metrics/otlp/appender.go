@@ -36,6 +36,7 @@ var _ storage.AppenderV2 = (*appender)(nil)
 var errNoHistory = errors.New("not supported")
 
 func (a *appender) Append(_ storage.SeriesRef, ls labels.Labels, start, t int64, v float64, h *histogram.Histogram, fh *histogram.FloatHistogram, o storage.AppendV2Options) (storage.SeriesRef, error) {
+	ls = repairLabels(ls)
 	if o.MetricFamilyName == infoName {
 		if key := (info{ls, t}); a.told[key] {
 			return 0, nil
@@ -48,7 +49,7 @@ func (a *appender) Append(_ storage.SeriesRef, ls labels.Labels, start, t int64,
 	}
 	a.to.Add(receive.Point{
 		Labels: ls, Start: start, T: t, V: v, H: h, FH: fh, Exemplars: slices.Clone(o.Exemplars),
-		Metadata: &telemetry.Metadata{Family: o.MetricFamilyName, Type: o.Metadata.Type, Unit: o.Metadata.Unit, Help: o.Metadata.Help},
+		Metadata: &telemetry.Metadata{Family: o.MetricFamilyName, Type: o.Metadata.Type, Unit: repairText(o.Metadata.Unit), Help: repairText(o.Metadata.Help)},
 	})
 	return 0, nil
 }

@@ -32,11 +32,17 @@ type Settings struct {
 	NativeHistograms bool // native histograms of those with explicit buckets
 }
 
-// Convert returns the samples of metrics. The error is about those that have none, such as
-// sums of differences; all others are converted.
+// Convert returns the samples of metrics. The error describes items that cannot be converted,
+// such as deltas; all other items are converted. Convert removes invalid points, exemplars and
+// resource attributes from metrics, unless metrics is read-only.
 func Convert(ctx context.Context, metrics pmetric.Metrics, s Settings) (*receive.Request, error) {
 	a := appender{told: map[info]bool{}}
-	var errs []error
+	if metrics.IsReadOnly() {
+		shared := metrics
+		metrics = pmetric.NewMetrics()
+		shared.CopyTo(metrics)
+	}
+	errs := []error{removeInvalid(metrics)}
 	for o, part := range byOrigin(metrics) {
 		a.origin = o
 		settings := s.translator(o)

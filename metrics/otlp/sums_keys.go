@@ -106,7 +106,7 @@ func (k *seriesKeys) buildKey(attributes pcommon.Map) (string, error) {
 	maps.DeleteFunc(labels, isEmptyLabel)
 	key := append(make([]byte, 0, 256), byte(k.metric.Type()))
 	for _, name := range slices.Sorted(maps.Keys(labels)) {
-		key = appendStrings(key, name, labels[name])
+		key = appendStrings(key, name, repairText(labels[name]))
 	}
 	return string(key), nil
 }

@@ -1,4 +1,4 @@
-// Package wire has requests of OTLP in protobuf, and halves them without decoding. It is pure.
+// Package wire has requests of OTLP in protobuf, and halves and repairs them without decoding. It is pure.
 //
 //	request ─1─► resource ─2─► scope ─2─► span, log record
 //	                                 └2─► metric ─5, 7, 9, 10, 11─► data ─1─► data point
