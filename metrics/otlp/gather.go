@@ -31,7 +31,7 @@ type Point struct {
 // Metrics returns points as metrics, with a resource for each target. The series of a
 // histogram or a summary are gathered in one data point, if all that belongs to it is
 // there; what is left alone stays what it is, under its own name. Points of one series are
-// to come in order. Dropped counts native histograms that are too wide.
+// to come in order. Dropped counts native histograms that are too wide or are gauge histograms.
 func Metrics(points []Point) (all pmetric.Metrics, dropped int) {
 	g := gatherer{out: pmetric.NewMetrics(), resources: map[target]pmetric.ResourceMetrics{}, scopes: map[scopeKey]pmetric.ScopeMetrics{}, metrics: map[metricKey]pmetric.Metric{}}
 	var infos []Point

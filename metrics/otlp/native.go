@@ -3,6 +3,7 @@ package otlp
 import (
 	"math"
 
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/model/value"
 	"go.opentelemetry.io/collector/pdata/pmetric"
@@ -13,11 +14,15 @@ import (
 const maxBuckets = 1 << 14
 
 // native adds a native histogram: an exponential one, or one with bounds of its own. It
-// returns false if that has too many buckets.
+// returns false if the histogram has too many buckets, or is a gauge histogram: OTLP has no such
+// type, and the decreases of a cumulative histogram look like resets.
 func (g *gatherer) native(p Point) bool {
 	h := p.FH
 	if h == nil {
 		h = p.H.ToFloat(nil)
+	}
+	if h.CounterResetHint == histogram.GaugeType || p.Series.typ == model.MetricTypeGaugeHistogram {
+		return false
 	}
 	positive, from, ok := dense(h.PositiveSpans, h.PositiveBuckets)
 	negative, below, fits := dense(h.NegativeSpans, h.NegativeBuckets)

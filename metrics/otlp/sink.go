@@ -63,9 +63,9 @@ var (
 // NewSink returns a Sink that sends to next while it runs.
 func NewSink(next func(context.Context, pmetric.Metrics) error, log *slog.Logger) *Sink {
 	send := func(ctx context.Context, list []Point) error {
-		all, wide := Metrics(list)
-		if wide > 0 {
-			log.Warn("native histograms dropped: they have too many buckets", "histograms", wide)
+		all, dropped := Metrics(list)
+		if dropped > 0 {
+			log.Warn("native histograms dropped: they are gauge histograms or have too many buckets", "histograms", dropped)
 		}
 		return next(ctx, all)
 	}
