@@ -78,8 +78,8 @@ loki.source.file "packed" {
 		},
 	}
 	var programs []*counted
-	for name := range logs {
-		programs = append(programs, &counted{l: l, name: name, apart: name == "packed"})
+	for name := range logs { // a file that is rotated unseen is a stream of its own
+		programs = append(programs, &counted{l: l, name: name, apart: true})
 	}
 	for step := range 40 {
 		for _, c := range programs {
@@ -94,6 +94,7 @@ loki.source.file "packed" {
 		case 24:
 			l.start()
 		case 30:
+			l.eachOnce(programs...) // the next two rotations delete the files of the last two
 			l.stop()
 		case 39:
 			l.start()
