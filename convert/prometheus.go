@@ -133,19 +133,10 @@ func (p *prometheus) remoteWrite(list *yaml.Node) {
 		if get(e, "send_exemplars") == nil {
 			p.out.WriteString("send_exemplars = false\n")
 		}
-		p.body(withQueueDefaults(e), endpoint.t)
+		p.body(e, endpoint.t)
 		p.out.WriteString("}\n")
 	}
 	p.out.WriteString("}\n\n")
-}
-
-// withQueueDefaults returns an endpoint with the queue settings whose defaults differ in divvy.
-func withQueueDefaults(endpoint *yaml.Node) *yaml.Node {
-	queue := cmp.Or(get(endpoint, "queue_config"), &yaml.Node{})
-	if get(queue, "retry_on_http_429") != nil {
-		return endpoint
-	}
-	return withSetting(endpoint, "queue_config", withSetting(queue, "retry_on_http_429", scalar("false", queue)))
 }
 
 // scrape writes one job: what finds its targets, the rules, and the scrape.
