@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"regexp"
 
 	"github.com/spf13/pflag"
 )
@@ -16,7 +17,6 @@ type unsupported struct {
 	extraArgs         string
 	graphQL           bool
 	graphQLPlayground bool
-	community         bool
 	priority          string
 }
 
@@ -24,15 +24,17 @@ func (u *unsupported) flags(fs *pflag.FlagSet) {
 	const only = "accepted at its default only: "
 	fs.StringVar(&u.format, "config.format", "alloy", "what PATH is: alloy, or prometheus or promtail for a configuration file of those")
 	fs.BoolVar(&u.bypass, "config.bypass-conversion-errors", false, "run a converted configuration with mistakes, too, without what they are about")
-	fs.StringVar(&u.extraArgs, "config.extra-args", "", only+"nothing is converted")
+	fs.StringVar(&u.extraArgs, "config.extra-args", "", "ignored for the format alloy; promtail accepts -config.expand-env, which always applies")
 	fs.BoolVar(&u.graphQL, "server.http.enable-graphql", false, only+"there is no GraphQL API")
 	fs.BoolVar(&u.graphQLPlayground, "server.http.enable-graphql-playground", false, only+"there is no GraphQL API")
-	fs.BoolVar(&u.community, "feature.community-components.enabled", false, only+"there are no community components")
 	fs.StringVar(&u.priority, "windows.priority", "normal", only+"priority is set by the system that starts divvy")
 }
 
 // foreign reports whether the configuration has to be converted.
 func (u *unsupported) foreign() bool { return converters[u.format] != nil }
+
+// expandEnv matches the extra arguments that do not change a conversion.
+var expandEnv = regexp.MustCompile(`^\s*(--?config\.expand-env(=true)?)?\s*$`)
 
 // validate returns an error for each flag that asks for what is not there.
 func (u *unsupported) validate() error {
@@ -44,10 +46,9 @@ func (u *unsupported) validate() error {
 	}
 	refuse(u.format != "alloy" && u.format != "" && !u.foreign(), "config.format="+u.format,
 		"divvy reads configurations of Alloy, Prometheus and Promtail; convert the file first")
-	refuse(u.extraArgs != "", "config.extra-args", "a configuration file has no more arguments; leave the flag out")
+	refuse(u.foreign() && !expandEnv.MatchString(u.extraArgs), "config.extra-args="+u.extraArgs, "only -config.expand-env is supported; put other settings into the file")
 	refuse(u.graphQL, "server.http.enable-graphql", "divvy has no GraphQL API; use /api/v0/web")
 	refuse(u.graphQLPlayground, "server.http.enable-graphql-playground", "divvy has no GraphQL API; use /api/v0/web")
-	refuse(u.community, "feature.community-components.enabled", "divvy has no community components; leave the flag out")
 	refuse(u.priority != "normal" && u.priority != "", "windows.priority="+u.priority,
 		"divvy does not set its own priority; set it where divvy is started")
 	return errors.Join(errs...)
@@ -60,6 +61,7 @@ func (u *unsupported) validate() error {
 func acceptWithoutEffect(fs *pflag.FlagSet) {
 	fs.Bool("disable-reporting", false, "accepted; divvy reports no usage statistics")
 	fs.Bool("feature.prometheus.direct-fanout.enabled", false, "accepted; a fan-out is always direct")
+	fs.Bool("feature.community-components.enabled", false, "accepted; divvy has no community components")
 	fs.Bool("cluster.use-discovery-v1", false, "accepted; without effect")
 	fs.String("feature.prometheus.metric-validation-scheme", "", "accepted; without effect")
 	for _, name := range []string{"cluster.use-discovery-v1", "feature.prometheus.metric-validation-scheme"} {
