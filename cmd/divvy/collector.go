@@ -109,7 +109,7 @@ func (c *Collector) assemble() {
 			Lease:      c.lease(),
 			Dial:       c.dial,
 			MemoryAddr: c.cfg.HTTP.MemoryAddr,
-			Gatherer:   c.registry,
+			Gatherer:   addAlloyNames(c.registry),
 			Drain:      c.cfg.drain(),
 			Reaches:    c.reaches(),
 			Host:       c.host(),
@@ -129,7 +129,7 @@ func (c *Collector) assemble() {
 	c.server = web.New(web.Config{
 		Listener:   c.listener,
 		Pipeline:   c.pipeline,
-		Gatherer:   c.registry,
+		Gatherer:   addAlloyNames(c.registry),
 		Log:        c.log,
 		Reload:     c.reload,
 		PathPrefix: c.cfg.HTTP.PathPrefix,

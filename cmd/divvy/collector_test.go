@@ -131,6 +131,7 @@ func TestEndpointsAnswer(t *testing.T) {
 	}
 	f("/-/ready", 200, "divvy is ready.")
 	f("/-/healthy", 200, "All divvy components are healthy.")
+	f("/metrics", 200, "\nalloy_config_hash{", "\nalloy_component_controller_running_components{", "\nalloy_resources_process_resident_memory_bytes ")
 	f("/metrics", 200, "divvy_build_info{", "divvy_resources_process_resident_memory_bytes", "go_goroutines",
 		"process_open_fds", "divvy_config_last_load_successful 1")
 	f("/-/reload", 200, "config reloaded")
@@ -143,7 +144,7 @@ func TestEndpointsAnswer(t *testing.T) {
 	f("/api/v0/web/components/prometheus.exporter.self.me", 200, `"exports":[`, `"name":"targets"`)
 	f("/api/v0/web/components/no.such", 404, "no.such")
 	f("/api/v0/web/peers", 200, `"isSelf":true`)
-	f("/api/v0/component/prometheus.exporter.self.me/metrics", 200, "divvy_build_info")
+	f("/api/v0/component/prometheus.exporter.self.me/metrics", 200, "divvy_build_info", "\nalloy_build_info{")
 	f("/api/v0/component/no.such/metrics", 404)
 	f("/api/v0/component/", 404)
 	f("/api/v1/ckit/transport/stream", 404, "clustering is disabled")
