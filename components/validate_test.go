@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/divvy-collector/divvy/exporters/mongodb"
+	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -101,4 +103,16 @@ func TestSecretsStaySecret(t *testing.T) {
 	if err == nil || strings.Contains(err.Error(), string(secretText)) {
 		t.Errorf("a secret as a file name gives %v", err)
 	}
+}
+
+func TestValidateRejectsWhatCannotRunOnAnyMachine(t *testing.T) {
+	f := func(config string, wantError bool) {
+		t.Helper()
+		if err := pipeline.Validate(pipeline.Config{Kinds: All()}, map[string][]byte{"a.alloy": []byte(config)}); (err != nil) != wantError {
+			t.Errorf("%s: got %v", config, err)
+		}
+	}
+	f(`prometheus.exporter.postgres "a" { data_source_names = ["postgresql://me:two%20words@db/shop"] }`, true)
+	f(`prometheus.exporter.postgres "a" { data_source_names = ["postgresql://me:word@db/shop"] }`, false)
+	f(`prometheus.exporter.mongodb "a" { mongodb_uri = sys.env("DIVVY_TEST_UNSET") }`, mongodb.ErrMissing != nil)
 }

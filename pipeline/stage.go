@@ -213,7 +213,7 @@ func (s *stage) problem(n *node, ds diag.Diagnostics) {
 		blamed := !misused(d) && n.Blame(&d)
 		switch {
 		case n.pending != "" && !lasting(d) && n.Depends(d):
-		case s.dry && blamed:
+		case s.dry && blamed && !n.Kind.IsMissing:
 			s.doubt(d)
 		default:
 			s.report(diag.Diagnostics{d})

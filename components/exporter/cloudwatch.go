@@ -15,7 +15,11 @@ import (
 )
 
 // Cloudwatch is the kind prometheus.exporter.cloudwatch.
-func Cloudwatch() component.Kind { return kind("cloudwatch", openCloudwatch) }
+func Cloudwatch() component.Kind {
+	k := kind("cloudwatch", openCloudwatch)
+	k.IsMissing = cloudwatch.ErrMissing != nil
+	return k
+}
 
 // The order of the fields is that of Alloy: instance is the hash of their text.
 type cloudwatchArguments struct {

@@ -13,7 +13,11 @@ import (
 )
 
 // MongoDB is the kind prometheus.exporter.mongodb.
-func MongoDB() component.Kind { return kind("mongodb", openMongoDB) }
+func MongoDB() component.Kind {
+	k := kind("mongodb", openMongoDB)
+	k.IsMissing = mongodb.ErrMissing != nil
+	return k
+}
 
 type mongodbArguments struct {
 	URI        alloytypes.Secret `alloy:"mongodb_uri,attr"`

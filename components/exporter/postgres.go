@@ -52,7 +52,7 @@ func (a *postgresArguments) SetToDefault() {
 func (a *postgresArguments) Validate() error {
 	var errs []error
 	for i, source := range a.Sources {
-		if _, err := postgres.Instance(string(source)); err != nil {
+		if err := postgres.ValidateSource(string(source)); err != nil {
 			errs = append(errs, fmt.Errorf("data_source_names[%d]: %w", i, err))
 		}
 	}

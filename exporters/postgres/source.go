@@ -23,6 +23,12 @@ func Instance(source string) (string, error) {
 	return "postgresql://" + cmp.Or(u.Host, "localhost:5432") + "/" + strings.TrimPrefix(u.Path, "/"), nil
 }
 
+// ValidateSource returns the error that New would return for a source.
+func ValidateSource(source string) error {
+	_, err := complete(source)
+	return err
+}
+
 // complete returns a source as a URL with a timeout. Of a URL, postgres_exporter does not
 // log the password, unless a value has a space: it cuts "key=value …" there.
 func complete(source string) (string, error) {

@@ -188,6 +188,8 @@ type Kind struct {
 	Exports   reflect.Type        // struct with alloy tags; nil if there are none
 	Data      string              // what instances say in Env.Live: one of the constants of package live; "": nothing
 
+	IsMissing bool // this build lacks it, so its errors do not depend on the machine
+
 	Check func(args any) error // see Derived; nil: the methods of Arguments check
 
 	build  func(env Env, args any) (any, error)
