@@ -172,3 +172,13 @@ func TestPreallocatedFileIsFollowed(t *testing.T) {
 		}
 	}
 }
+
+func TestRestOfADatedFileIsReadAfterItsCompression(t *testing.T) {
+	r := newRig(t, Settings{}, "app-20260301.log")
+	r.write("app-20260301.log", lines(0, 100))
+	r.pass(tick)
+	r.write("app-20260301.log", lines(100, 110))
+	r.pack("app-20260301.log")
+	r.restart()
+	r.expectFiles(map[string]int{"app-20260301.log": 110})
+}

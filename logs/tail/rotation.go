@@ -13,7 +13,12 @@ const (
 // listRelatives returns the paths to which a rotation may have moved the files of a log. For a
 // link they are beside its destination. Excluded paths are left out.
 func (t *Tailer) listRelatives(l *log, now time.Time) []string {
-	return slices.DeleteFunc(t.listing.listRelatives(t.resolvePath(l), now), l.excludes)
+	path := t.resolvePath(l)
+	if base := trimRotation(path); base != path && parseIndex(trimCompression(path), base) < 0 {
+		// A dated file can only be compressed, and may have thousands of relatives.
+		return slices.DeleteFunc([]string{path + ".gz", path + ".bz2", path + ".z"}, l.excludes)
+	}
+	return slices.DeleteFunc(t.listing.listRelatives(path, now), l.excludes)
 }
 
 func (t *Tailer) resolvePath(l *log) string {
