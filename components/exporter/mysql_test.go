@@ -8,7 +8,7 @@ import (
 )
 
 // startMySQL starts a MariaDB server and returns its address.
-func startMySQL(t *testing.T) string {
+func startMySQL(t *testing.T, flags ...string) string {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("a real MariaDB takes seconds to start")
@@ -23,6 +23,7 @@ func startMySQL(t *testing.T) string {
 	}
 	port := freePort(t)
 	cmd := exec.Command(server, "--no-defaults", data, "--port="+port, "--bind-address=127.0.0.1", "--socket="+filepath.Join(dir, "s"), "--performance-schema=ON")
+	cmd.Args = append(cmd.Args, flags...)
 	as(t, cmd, dir)
 	serve(t, cmd, accepts("tcp", "127.0.0.1:"+port))
 	return "127.0.0.1:" + port

@@ -11,7 +11,7 @@ import (
 )
 
 // startPostgres starts a PostgreSQL server and returns its port.
-func startPostgres(t *testing.T) string {
+func startPostgres(t *testing.T, flags ...string) string {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("a real PostgreSQL takes seconds to start")
@@ -27,6 +27,7 @@ func startPostgres(t *testing.T) string {
 	port := freePort(t)
 	cmd := exec.Command(server, "-D", data, "-p", port, "-F", "-c", "listen_addresses=127.0.0.1", "-c", "unix_socket_directories=",
 		"-c", "shared_preload_libraries=pg_stat_statements")
+	cmd.Args = append(cmd.Args, flags...)
 	as(t, cmd, dir)
 	db, err := sql.Open("postgres", "postgres://admin@127.0.0.1:"+port+"/postgres?sslmode=disable")
 	if err != nil {

@@ -2,9 +2,11 @@ package mysql
 
 import (
 	"context"
+	"crypto/tls"
 	"database/sql/driver"
 	"log/slog"
 	"net"
+	"reflect"
 
 	"github.com/go-sql-driver/mysql"
 	"github.com/prometheus/client_golang/prometheus"
@@ -23,6 +25,9 @@ func connect(ctx context.Context, source string) (result driver.Conn, err error)
 	if err != nil {
 		return nil, err
 	}
+	if err := config.Apply(mysql.EnableCompression(false)); err != nil {
+		return nil, err
+	}
 	var socket net.Conn
 	config.DialFunc = func(ctx context.Context, network, address string) (_ net.Conn, err error) {
 		if socket, err = new(net.Dialer).DialContext(ctx, network, address); err != nil {
@@ -39,7 +44,21 @@ func connect(ctx context.Context, source string) (result driver.Conn, err error)
 	if err != nil {
 		return nil, err
 	}
-	return connector.Connect(ctx)
+	c, err := connector.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	guardAboveTLS(c)
+	return c, nil
+}
+
+// guardAboveTLS validates the further packets of an encrypted connection. The driver has no hook
+// above TLS, so its field is replaced. During the login it allocates at most 16 MiB for a packet.
+func guardAboveTLS(c driver.Conn) {
+	stream := (*net.Conn)(reflect.ValueOf(c).Elem().FieldByName("netConn").Addr().UnsafePointer())
+	if _, encrypted := (*stream).(*tls.Conn); encrypted {
+		*stream = connguard.NewMySQLAfterLogin(*stream)
+	}
 }
 
 // A guardedScraper returns the panic of a collector as its error. mysqld_exporter runs each

@@ -2,39 +2,12 @@ package postgres
 
 import (
 	"context"
-	"database/sql/driver"
-	"net"
-	"time"
 
-	"github.com/lib/pq"
 	"github.com/prometheus-community/postgres_exporter/collector"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/internal/connguard"
-	"github.com/divvy-collector/divvy/internal/sqlguard"
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
-
-func init() {
-	sqlguard.Replace("postgres", func(_ context.Context, source string) (driver.Conn, error) {
-		return pq.DialOpen(guardedDialer{}, source)
-	})
-}
-
-// A guardedDialer opens connections that validate the length of each message.
-type guardedDialer struct{}
-
-func (d guardedDialer) Dial(network, address string) (net.Conn, error) {
-	return d.DialTimeout(network, address, 0)
-}
-
-func (guardedDialer) DialTimeout(network, address string, timeout time.Duration) (net.Conn, error) {
-	c, err := net.DialTimeout(network, address, timeout)
-	if err != nil {
-		return nil, err
-	}
-	return connguard.NewPostgres(c), nil
-}
 
 // A guardedCollector returns the panic of a collector as its error. postgres_exporter runs each
 // collector in a goroutine of its own, and a name that is not UTF-8 makes it panic there.

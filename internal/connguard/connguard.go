@@ -3,9 +3,6 @@
 // The libraries allocate by the lengths and counts that a response declares, so a few bytes from
 // another kind of server can cost gigabytes. A guarded connection returns a frame only after all
 // of its bytes have arrived and its counts are plausible. An invalid frame fails the connection.
-//
-// The drivers for PostgreSQL and MySQL add TLS and compression above the connection that they
-// have dialed. The guard cannot read such a stream and passes it on unchanged.
 package connguard
 
 import (
@@ -17,11 +14,15 @@ import (
 
 // A protocol is the state of one connection. Its methods may be called concurrently.
 type protocol interface {
-	// observeRequest receives each write of the client. It returns false if the rest of the
-	// stream is encrypted or compressed.
-	observeRequest(request []byte) (readable bool)
 	// readFrame reads and validates one frame. A frame beside an error is the last one.
 	readFrame(r *bufio.Reader) ([]byte, error)
+}
+
+// An observer is a protocol whose responses depend on the requests.
+type observer interface {
+	// observeRequest receives each write of the client. It returns false if the rest of the
+	// stream is encrypted.
+	observeRequest(request []byte) (readable bool)
 }
 
 type conn struct {
@@ -39,7 +40,7 @@ func newConn(c net.Conn, p protocol) net.Conn {
 }
 
 func (c *conn) Write(request []byte) (int, error) {
-	if !c.opaque.Load() && !c.protocol.observeRequest(request) {
+	if o, ok := c.protocol.(observer); ok && !c.opaque.Load() && !o.observeRequest(request) {
 		c.opaque.Store(true)
 	}
 	return c.Conn.Write(request)

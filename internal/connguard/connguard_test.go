@@ -39,7 +39,7 @@ func newCheck(t *testing.T, guard func(net.Conn) net.Conn, requests ...string) f
 func TestPostgresReturnsOnlyCompleteMessages(t *testing.T) {
 	const ready = "Z\x00\x00\x00\x05I"
 	large := "D\x00\x04\x00\x04" + strings.Repeat("x", 1<<18)
-	f := newCheck(t, NewPostgres, "\x00\x00\x00\x09\x00\x03\x00\x00\x00")
+	f := newCheck(t, NewPostgres)
 	f(ready+large+ready, ready+large+ready, "")
 	f(ready+"D\x20\x00\x00\x00abc", ready, "unexpected EOF")
 	f("D\x00\x00\x00\x03", "", "not from PostgreSQL")
@@ -61,12 +61,9 @@ func TestMySQLRejectsFalseColumnCounts(t *testing.T) {
 	newCheck(t, NewMySQL, login)(authSwitch, authSwitch, "")
 }
 
-func TestEncryptedAndCompressedStreamsAreUnchanged(t *testing.T) {
-	const stream = "S\x16\x03\x03\xff\xff"
-	newCheck(t, NewPostgres, "\x00\x00\x00\x08\x04\xd2\x16\x2f")(stream, stream, "") // SSLRequest
-	newCheck(t, NewPostgres, "\x16\x03\x01\x01\x00\x03\x00\x00")(stream, stream, "") // direct TLS
+func TestMySQLPassesTLSUnchanged(t *testing.T) {
+	const stream = "\x16\x03\x03\xff\xff"
 	newCheck(t, NewMySQL, "\x02\x00\x00\x01\x00\x0a")(stream, stream, "")
-	newCheck(t, NewMySQL, "\x02\x00\x00\x01\x20\x02")(stream, stream, "")
 }
 
 func TestKafkaValidatesResponses(t *testing.T) {

@@ -9,14 +9,17 @@ import (
 	"sync/atomic"
 )
 
-// NewMySQL guards a new connection of go-sql-driver/mysql.
+// NewMySQL guards a new connection of go-sql-driver/mysql, which must not use compression. If the
+// driver adds TLS, the guard ends there.
 func NewMySQL(c net.Conn) net.Conn { return newConn(c, new(mysql)) }
+
+// NewMySQLAfterLogin is like NewMySQL for a connection whose next request is a command.
+func NewMySQLAfterLogin(c net.Conn) net.Conn { return newConn(c, &mysql{started: true}) }
 
 const (
 	maxMySQLPayloadBytes = 1<<24 - 1 // a payload of this size continues in the next packet
 
-	mysqlCapabilityCompress = 0x20
-	mysqlCapabilityTLS      = 0x800
+	mysqlCapabilityTLS = 0x800
 )
 
 type mysql struct {
@@ -35,7 +38,7 @@ func (m *mysql) observeRequest(request []byte) bool {
 		return true
 	}
 	m.started = true
-	return len(request) >= 6 && binary.LittleEndian.Uint16(request[4:])&(mysqlCapabilityCompress|mysqlCapabilityTLS) == 0
+	return len(request) >= 6 && binary.LittleEndian.Uint16(request[4:])&mysqlCapabilityTLS == 0
 }
 
 // readFrame reads a packet:

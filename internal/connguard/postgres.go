@@ -9,31 +9,20 @@ import (
 	"net"
 )
 
-// NewPostgres guards a new connection of lib/pq.
-func NewPostgres(c net.Conn) net.Conn { return newConn(c, new(postgres)) }
+// NewPostgres guards a new connection of lib/pq, which must not add TLS.
+func NewPostgres(c net.Conn) net.Conn { return newConn(c, postgres{}) }
 
 const (
 	maxPostgresMessageBytes = 1 << 30 // the limit of the server
 	maxPostgresErrorBytes   = 30000   // lib/pq reads an error with a larger length as plain text
 )
 
-type postgres struct{ started bool }
-
-// observeRequest recognizes an unencrypted session by the protocol version in its first request:
-//
-//	| length: 4 | major version: 2 | minor version: 2 | parameters |
-func (p *postgres) observeRequest(request []byte) bool {
-	if p.started {
-		return true
-	}
-	p.started = true
-	return len(request) >= 8 && request[0] == 0 && binary.BigEndian.Uint16(request[4:]) == 3
-}
+type postgres struct{}
 
 // readFrame reads a message. Its length includes the length field.
 //
 //	| type: 1 | length: 4 | body |
-func (*postgres) readFrame(r *bufio.Reader) ([]byte, error) {
+func (postgres) readFrame(r *bufio.Reader) ([]byte, error) {
 	header, err := r.Peek(5)
 	if err != nil {
 		return nil, err
