@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -127,9 +126,7 @@ func startStreamExporters(t testing.TB) []scriptedExporter {
 	serve := func(s fuzztest.Script) *fuzztest.ScriptedServer { return fuzztest.StartStreamServer(t, s) }
 	redis := startScriptedExporter(t, serve(newRedisScript()), Redis(),
 		`redis_addr = "ADDRESS"; export_client_list = true; count_keys = ["k*"]`, "", `redis_db_keys{db="db0"} 1`)
-	redis.hasKnownDefect = regexp.MustCompile(`[$*]\d{6}`).Match // redigo allocates by a length
 	memcached := startScriptedExporter(t, serve(newMemcachedScript()), Memcached(), `address = "ADDRESS"; timeout = "1m"`, "", "memcached_up 1")
-	memcached.hasKnownDefect = regexp.MustCompile("CLIENT_ERROR \n").Match // gomemcache panics
 	const ip4 = "preferred_ip_protocol: ip4"
 	return []scriptedExporter{
 		redis,

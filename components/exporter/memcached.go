@@ -2,14 +2,18 @@ package exporter
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"net"
+	"strings"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/config"
 	"github.com/prometheus/memcached_exporter/pkg/exporter"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/relay"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -38,8 +42,20 @@ func openMemcached(env component.Env, a memcachedArguments) (*source, error) {
 			return nil, err
 		}
 	}
-	return &source{
-		instance: a.Address,
-		metrics:  metrics("memcached_exporter", exporter.New(a.Address, a.Timeout, env.Log, secure)),
-	}, nil
+	dial := func(ctx context.Context) (net.Conn, error) {
+		network := "tcp"
+		if strings.Contains(a.Address, "/") {
+			network = "unix"
+		}
+		return relay.Dial(ctx, network, a.Address, secure)
+	}
+	timeout := cmp.Or(a.Timeout, 100*time.Millisecond) // the default of the client
+	// The exporter connects for each scrape and never closes, so a relay lasts for one scrape.
+	return &source{instance: a.Address, metrics: asked(func(ctx context.Context) (prometheus.Gatherer, error) {
+		address, err := relay.StartMemcached(ctx, dial, timeout)
+		if err != nil {
+			return nil, err
+		}
+		return newRegistry("memcached_exporter", exporter.New(address, timeout+relay.Margin, env.Log, nil)), nil
+	})}, nil
 }

@@ -3,12 +3,12 @@ package exporter
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/csv"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/url"
 	"os"
 	"strings"
 	"time"
@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
+	"github.com/divvy-collector/divvy/internal/relay"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -74,8 +75,8 @@ func (a *redisArguments) SetToDefault() {
 // Validate reports arguments that exclude each other, and an address that is none.
 func (a *redisArguments) Validate() error {
 	var errs []error
-	if _, err := url.Parse(redisURL(a.Address)); err != nil || a.Address == "" {
-		errs = append(errs, errors.New("redis_addr must be HOST:PORT or a URL that begins with redis://, rediss:// or unix://"))
+	if _, err := parseRedisAddress(a.Address); err != nil {
+		errs = append(errs, err)
 	}
 	if a.PasswordFile != "" && a.PasswordMapFile != "" {
 		errs = append(errs, errors.New("redis_password_file and redis_password_map_file: set one of them"))
@@ -87,13 +88,6 @@ func (a *redisArguments) Validate() error {
 		errs = append(errs, errors.New("script_path and script_paths: set one of them"))
 	}
 	return errors.Join(errs...)
-}
-
-func redisURL(address string) string {
-	if strings.Contains(address, "://") {
-		return address
-	}
-	return "redis://" + address
 }
 
 // options returns what redis_exporter is told.
@@ -155,10 +149,19 @@ func openRedis(env component.Env, a redisArguments) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
-	logrusOnce() // its errors are on the page, too
-	e, err := exporter.NewRedisExporter(a.Address, options)
+	server, err := parseRedisAddress(a.Address)
 	if err != nil {
 		return nil, err
+	}
+	logrusOnce() // its errors are on the page, too
+	// This exporter validates the options and loads the certificates. It never connects.
+	unconnected, err := exporter.NewRedisExporter("", options)
+	if err != nil {
+		return nil, err
+	}
+	config := relay.RedisConfig{
+		Address: server.address, Dial: server.newDialer(unconnected.CreateClientTLSConfig), Login: server.listLoginCommands(options),
+		Timeout: a.ConnectionTimeout, Cluster: a.IsCluster, Memory: env.Memory,
 	}
 	instance := a.Address
 	if at := strings.LastIndexByte(a.Address, '@'); at >= 0 && !strings.HasPrefix(a.Address, "unix://") {
@@ -167,13 +170,34 @@ func openRedis(env component.Env, a redisArguments) (*source, error) {
 			instance = scheme + "://" + instance
 		}
 	}
-	about := "redis_exporter"
-	if a.RedisMetricsOnly {
-		about = ""
-	}
-	registry := newRegistry(about, redisErrors{e, env.Log, a.Namespace + "_exporter_last_scrape_error"})
 	a.Password = alloytypes.Secret(options.Password) // may be from a file
-	return &source{instance: instance, metrics: gathered(maskLabel(registry, "err", a))}, nil
+	answer := newLater()
+	return &source{instance: instance, metrics: answer, run: func(ctx context.Context) {
+		r, err := relay.StartRedis(ctx, config)
+		defer r.Wait()
+		var g prometheus.Gatherer
+		if err == nil {
+			g, err = a.newGatherer(r, options, env.Log)
+		}
+		answer.with(asked(func(context.Context) (prometheus.Gatherer, error) { return g, err }))
+	}}, nil
+}
+
+// newGatherer returns an exporter that connects to the relay.
+func (a *redisArguments) newGatherer(r *relay.Redis, o exporter.Options, log *slog.Logger) (prometheus.Gatherer, error) {
+	o.User, o.Password, o.PasswordMap = "", r.Password, nil
+	if o.ConnectionTimeouts > 0 {
+		o.ConnectionTimeouts += relay.Margin
+	}
+	e, err := exporter.NewRedisExporter(r.Address, o)
+	if err != nil {
+		return nil, err
+	}
+	name := "redis_exporter"
+	if a.RedisMetricsOnly {
+		name = ""
+	}
+	return maskLabel(newRegistry(name, redisErrors{e, log, a.Namespace + "_exporter_last_scrape_error"}), "err", *a), nil
 }
 
 // redisErrors logs the error that a scrape tells as a label.

@@ -1,24 +1,40 @@
 package exporter
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
-func TestRedisTellsAboutServer(t *testing.T) {
-	server, client := program(t, "redis-server", "redis-server"), program(t, "redis-cli", "redis-tools")
+// startRedis starts a server and returns its address.
+func startRedis(t *testing.T, flags ...string) string {
+	t.Helper()
 	port := freePort(t)
-	address := "127.0.0.1:" + port
-	serve(t, exec.Command(server, "--port", port, "--bind", "127.0.0.1", "--save", "", "--requirepass", "hush", "--dir", t.TempDir()), accepts("tcp", address))
-	for _, command := range []string{"SET orders:1 7", "SET a,b 1", "XADD log * a 1"} {
-		cmd := exec.Command(client, append([]string{"-p", port, "-a", "hush", "--no-auth-warning"}, strings.Fields(command)...)...)
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
+	flags = append([]string{"--port", port, "--bind", "127.0.0.1", "--save", "", "--dir", t.TempDir()}, flags...)
+	serve(t, exec.Command(program(t, "redis-server", "redis-server"), flags...), accepts("tcp", "127.0.0.1:"+port))
+	return "127.0.0.1:" + port
+}
+
+// runRedisCommands returns the output of redis-cli for the last command.
+func runRedisCommands(t *testing.T, url string, commands ...string) (output string) {
+	t.Helper()
+	for _, command := range commands {
+		out, err := exec.Command(program(t, "redis-cli", "redis-tools"), append([]string{"-c", "-e", "-u", "redis://" + url}, strings.Fields(command)...)...).CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s: %v: %s", command, err, out)
 		}
+		output = string(out)
 	}
+	return output
+}
+
+func TestRedisReportsItsServer(t *testing.T) {
+	address := startRedis(t, "--requirepass", "hush")
+	runRedisCommands(t, "default:hush@"+address, "SET orders:1 7", "SET a,b 1", "XADD log * a 1")
 	dir := t.TempDir()
 	script, password := filepath.Join(dir, "a.lua"), filepath.Join(dir, "password")
 	for path, text := range map[string]string{script: `return {"answer", "42"}`, password: "hush\n"} {
@@ -46,7 +62,65 @@ func TestRedisTellsAboutServer(t *testing.T) {
 	if got := p.targets[0]["instance"]; got != "redis://"+address {
 		t.Errorf("a password is in a label: %q", got)
 	}
-	p.scrape("", "redis_up 0")
+	p.scrape("", "redis_up 0", `redis_exporter_last_scrape_error{err="WRONGPASS `)
+}
+
+func TestRedisAcceptsEachFormOfAddressAndLogin(t *testing.T) {
+	dir := t.TempDir()
+	socket, passwords, script := filepath.Join(dir, "s"), filepath.Join(dir, "passwords"), filepath.Join(dir, "a.lua")
+	address := startRedis(t, "--requirepass", "hush", "--unixsocket", socket, "--user", "me", "on", ">mine", "~*", "+@all")
+	runRedisCommands(t, "default:hush@"+address+"/3", "SET k 3")
+	for path, text := range map[string]string{
+		passwords: fmt.Sprintf(`{"redis://%s": "hush", "redis://me@%[1]s": "mine"}`, address),
+		script:    `return {"k", redis.call("GET", "k") or "0"}`,
+	} {
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expand := strings.NewReplacer("ADDRESS", address, "SOCKET", socket, "MAP", passwords, "SCRIPT", script, "; ", "\n").Replace
+	for arguments, want := range map[string]string{
+		`redis_addr = "hush@ADDRESS"`:                                                "redis_up 1",
+		`redis_addr = "valkey://me:mine@ADDRESS"; redis_password = "wrong"`:          "redis_up 1",
+		`redis_addr = "redis://:mine@ADDRESS"; redis_user = "me"`:                    "redis_up 1",
+		`redis_addr = "tcp://ADDRESS"; redis_user = "me"; redis_password = "mine"`:   "redis_up 1",
+		`redis_addr = "unix://SOCKET"; redis_password = "hush"`:                      "redis_up 1",
+		`redis_addr = "ADDRESS"; redis_password_map_file = "MAP"`:                    "redis_up 1",
+		`redis_addr = "ADDRESS"; redis_password_map_file = "MAP"; redis_user = "me"`: "redis_up 1",
+		`redis_addr = "redis://:hush@ADDRESS/3"; script_path = "SCRIPT"`:             `redis_script_values{filename="SCRIPT",key="k"} 3`,
+		`redis_addr = "ADDRESS"`:                                                     `redis_exporter_last_scrape_error{err="NOAUTH `,
+		`redis_addr = "unix://SOCKET.none"`:                                          `redis_exporter_last_scrape_error{err="dial unix SOCKET.none`,
+	} {
+		t.Run(arguments, func(t *testing.T) { start(t, Redis(), expand(arguments)).scrape("", expand(want)) })
+	}
+}
+
+func TestRedisReadsKeysFromAllNodesOfACluster(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a cluster takes seconds to form")
+	}
+	t.Parallel()
+	bus := freePort(t)
+	a := startRedis(t, "--requirepass", "hush", "--cluster-enabled", "yes", "--cluster-port", bus)
+	b := startRedis(t, "--requirepass", "hush", "--cluster-enabled", "yes", "--cluster-port", freePort(t))
+	const login = "default:hush@"
+	runRedisCommands(t, login+a, "CLUSTER ADDSLOTSRANGE 0 8191")
+	runRedisCommands(t, login+b, "CLUSTER ADDSLOTSRANGE 8192 16383", "CLUSTER MEET "+strings.Replace(a, ":", " ", 1)+" "+bus)
+	for _, node := range []string{a, b} {
+		for deadline := time.Now().Add(patience); !strings.Contains(runRedisCommands(t, login+node, "CLUSTER INFO"), "cluster_state:ok"); time.Sleep(50 * time.Millisecond) {
+			if time.Now().After(deadline) {
+				t.Fatal("the cluster does not form")
+			}
+		}
+	}
+	runRedisCommands(t, login+a, "SET b 1", "SET a 2") // in the slots 3300 and 15495
+	p := start(t, Redis(), `redis_addr = "`+a+`"
+		redis_password    = "hush"
+		is_cluster        = true
+		check_single_keys = ["a", "b"]`)
+	for range 2 {
+		p.scrape("", "redis_up 1", `redis_key_value{db="db0",key="b"} 1`, `redis_key_value{db="db0",key="a"} 2`)
+	}
 }
 
 func TestMemcachedTellsAboutServer(t *testing.T) {
