@@ -1,17 +1,18 @@
 package exporter
 
 import (
-	"bytes"
 	"context"
 	"database/sql"
 	"net"
+	"strings"
 	"testing"
 	"time"
 
-	mssql "github.com/microsoft/go-mssqldb"
+	"github.com/microsoft/go-mssqldb/msdsn"
 
 	"github.com/divvy-collector/divvy/exporters/queries"
 	"github.com/divvy-collector/divvy/internal/fuzztest"
+	"github.com/divvy-collector/divvy/internal/tdsguard"
 )
 
 func (d fixedDialer) DialContext(_ context.Context, network, address string) (net.Conn, error) {
@@ -24,11 +25,11 @@ func (d fixedDialer) HostName() string { return string(d) }
 // startScriptedMSSQL logs in for each scrape.
 func startScriptedMSSQL(t testing.TB) scriptedExporter {
 	server := fuzztest.StartStreamServer(t, newMSSQLScript())
-	connector, err := mssql.NewConnector("sqlserver://me:hush@" + server.Address + "?encrypt=disable")
+	config, err := msdsn.Parse("sqlserver://me:hush@" + server.Address + "?encrypt=disable")
 	if err != nil {
 		t.Fatal(err)
 	}
-	connector.Dialer = fixedDialer(server.Address)
+	connector := tdsguard.NewConnector(config, fixedDialer(server.Address))
 	set, err := queries.Parse(`{collector_name: c, metrics: [{metric_name: m, type: gauge, help: h, key_labels: [k, d, t], values: [v], query: SELECT * FROM t}]}`)
 	if err != nil {
 		t.Fatal(err)
@@ -39,14 +40,15 @@ func startScriptedMSSQL(t testing.TB) scriptedExporter {
 		replace()
 		return readPage(metrics("", &queries.Collector{DB: db, Set: set, Timeout: time.Minute, Log: discardLog}))
 	}
-	// The driver allocates by the lengths in the token FEDAUTHINFO, in the types image, text,
-	// sql_variant, ntext, UDT and XML, and in types with the size MAX (0xffff).
-	return scriptedExporter{server, `m{d="0.07",k="a"`, scrape, func(response []byte) bool {
-		for _, b := range []byte{0xee, 0x22, 0x23, 0x62, 0x63, 0xf0, 0xf1} {
-			if bytes.IndexByte(response, b) >= 0 {
-				return true
-			}
-		}
-		return bytes.Count(response, []byte{0xff}) > 1
-	}}
+	return scriptedExporter{server: server, want: `m{d="0.07",k="a"`, scrape: scrape}
+}
+
+// startScriptedMSSQL builds its own connector, so this test covers that of the component.
+func TestMSSQLRejectsFalseLength(t *testing.T) {
+	server := fuzztest.StartStreamServer(t, newMSSQLScript())
+	e := startScriptedExporter(t, server, MSSQL(), `connection_string = "sqlserver://me:hush@ADDRESS"; connection_name = "shop"`, "", `up{target="shop"} 1`)
+	fedAuthInfo := []byte("\xee\x00\x00\x00\x10" + zeros(4))
+	if page, _ := e.scrapeWith(t, fuzztest.Replacement{Exchange: 1, Response: fedAuthInfo}); !strings.Contains(page, `up{target="shop"} 0`) {
+		t.Errorf("the login has not failed:\n%s", page)
+	}
 }

@@ -9,9 +9,10 @@ import (
 	"time"
 
 	"github.com/grafana/alloy/syntax/alloytypes"
-	mssql "github.com/microsoft/go-mssqldb"
+	"github.com/microsoft/go-mssqldb/msdsn"
 
 	"github.com/divvy-collector/divvy/exporters/queries"
+	"github.com/divvy-collector/divvy/internal/tdsguard"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -79,13 +80,13 @@ func openMSSQL(env component.Env, a mssqlArguments) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
-	server, err := mssql.NewConnector(string(a.Connection))
+	config, err := msdsn.Parse(string(a.Connection))
 	if err != nil {
 		return nil, errors.New("connection_string has a parameter that SQL Server does not know")
 	}
 	answer := newLater()
 	return &source{instance: host, metrics: answer, run: func(ctx context.Context) {
-		db := sql.OpenDB(server) // connects when it is asked
+		db := sql.OpenDB(tdsguard.NewConnector(config, nil)) // connects at the first scrape
 		defer db.Close()
 		db.SetMaxIdleConns(a.MaxIdle)
 		db.SetMaxOpenConns(a.MaxOpen)
