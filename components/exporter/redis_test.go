@@ -106,11 +106,14 @@ func TestRedisReadsKeysFromAllNodesOfACluster(t *testing.T) {
 	const login = "default:hush@"
 	runRedisCommands(t, login+a, "CLUSTER ADDSLOTSRANGE 0 8191")
 	runRedisCommands(t, login+b, "CLUSTER ADDSLOTSRANGE 8192 16383", "CLUSTER MEET "+strings.Replace(a, ":", " ", 1)+" "+bus)
-	for _, node := range []string{a, b} {
-		for deadline := time.Now().Add(patience); !strings.Contains(runRedisCommands(t, login+node, "CLUSTER INFO"), "cluster_state:ok"); time.Sleep(50 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatal("the cluster does not form")
-			}
+	isReady := func(node string) bool {
+		return strings.Contains(runRedisCommands(t, login+node, "CLUSTER INFO"), "cluster_state:ok")
+	}
+	for tick, timeout := time.Tick(50*time.Millisecond), time.After(patience); !isReady(a) || !isReady(b); {
+		select {
+		case <-tick:
+		case <-timeout:
+			t.Fatal("the cluster does not form")
 		}
 	}
 	runRedisCommands(t, login+a, "SET b 1", "SET a 2") // in the slots 3300 and 15495
