@@ -58,25 +58,6 @@ func readPage(h http.Handler) string {
 	return w.Body.String()
 }
 
-// startScriptedKafka connects for each scrape. The response to the constructor stays valid,
-// because the exporter cannot be confined to the server before the constructor returns.
-func startScriptedKafka(t testing.TB) scriptedExporter {
-	server := fuzztest.StartStreamServer(t, newKafkaScript())
-	var a kafkaArguments
-	a.SetToDefault()
-	a.Brokers, a.OffsetShowAll = []string{server.Address}, false
-	return scriptedExporter{server: server, want: `kafka_consumergroup_current_offset{consumergroup="shop"`, scrape: func(replace func()) string {
-		e, err := a.openExporter(discardLog, fixedDialer(server.Address).Dial)
-		if err != nil {
-			return err.Error()
-		}
-		defer e.Close()
-		replace()
-		h := metrics("", e)
-		return readPage(h) + readPage(h) // the second scrape estimates the lag
-	}}
-}
-
 // The first argument of an input selects the exporter, so a new one belongs at the end of a list.
 func startStreamExporters(t testing.TB) []scriptedExporter {
 	serve := func(s fuzztest.Script) *fuzztest.ScriptedServer { return fuzztest.StartStreamServer(t, s) }
