@@ -65,7 +65,7 @@ func isValidHandshake(frame []byte) bool {
 	return (timeout > 0 || expired) && readInt32(frame[16:]) <= len(frame)-20
 }
 
-// normalizeResponse reports whether a response is valid. The bodies that a discoverer receives
+// normalizeResponse reports whether a response is valid. The bodies that this package receives
 // begin with the length of the data, the number of children or the type of an event. The value
 // -1 means none and is replaced by 0, because the client reads it as four billion children.
 func normalizeResponse(frame []byte) bool {

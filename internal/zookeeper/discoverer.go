@@ -1,7 +1,7 @@
 // Package zookeeper discovers the services that Nerve and Finagle register in ZooKeeper.
 //
 // It produces the targets of Prometheus' discoverer, which cannot be given a connection that
-// validates responses.
+// validates responses. A Client reads single nodes through the same kind of connection.
 package zookeeper
 
 import (
@@ -26,7 +26,7 @@ type Discoverer struct {
 	timeout time.Duration
 	parse   memberParser
 	log     *slog.Logger
-	dial    func(ctx context.Context, network, address string) (net.Conn, error)
+	dial    DialFunc
 }
 
 // NewDiscoverer returns the Discoverer for a configuration of Nerve or serversets, and nil for
@@ -72,7 +72,7 @@ func (d *Discoverer) Run(ctx context.Context, updates chan<- []*targetgroup.Grou
 
 // watch opens a session, reads all paths and follows their changes until the session fails.
 func (d *Discoverer) watch(ctx context.Context, send func(*targetgroup.Group)) error {
-	s, err := d.openSession(ctx)
+	s, err := openSession(ctx, d.servers, d.timeout, d.dial)
 	if err != nil {
 		return err
 	}

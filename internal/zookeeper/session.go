@@ -24,22 +24,25 @@ type session struct {
 	lastError   string // the last message of the client
 }
 
-func (d *Discoverer) openSession(ctx context.Context) (*session, error) {
+// A DialFunc opens a connection, as net.Dialer.DialContext does.
+type DialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
+
+func openSession(ctx context.Context, servers []string, timeout time.Duration, dialContext DialFunc) (*session, error) {
 	ctx, end := context.WithCancel(ctx)
 	s := &session{changed: make(chan struct{}, 1), ended: ctx.Done(), end: end}
-	dial := func(network, address string, timeout time.Duration) (net.Conn, error) {
-		dialCtx, cancel := context.WithTimeout(ctx, timeout)
+	dial := func(network, address string, dialTimeout time.Duration) (net.Conn, error) {
+		dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
 		defer cancel()
-		conn, err := d.dial(dialCtx, network, address)
+		conn, err := dialContext(dialCtx, network, address)
 		if err != nil {
 			return nil, err
 		}
 		// Closing the client does not interrupt a handshake.
 		context.AfterFunc(ctx, func() { _ = conn.Close() })
-		return &validatingConn{Conn: conn, timeout: d.timeout}, nil
+		return &validatingConn{Conn: conn, timeout: timeout}, nil
 	}
 	var err error
-	s.conn, _, err = zk.Connect(d.servers, d.timeout, zk.WithDialer(dial), zk.WithEventCallback(s.recordEvent), zk.WithLogger(s), zk.WithLogInfo(false))
+	s.conn, _, err = zk.Connect(servers, timeout, zk.WithDialer(dial), zk.WithEventCallback(s.recordEvent), zk.WithLogger(s), zk.WithLogInfo(false))
 	if err != nil {
 		end()
 		return nil, fmt.Errorf("cannot connect to ZooKeeper: %w", err)
