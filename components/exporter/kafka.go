@@ -3,19 +3,21 @@ package exporter
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
+	"os"
 	"regexp"
 	"strings"
 	"time"
 
 	"github.com/grafana/alloy/syntax/alloytypes"
-	"github.com/grafana/kafka_exporter/exporter"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/internal/backoff"
+	"github.com/divvy-collector/divvy/internal/kafkastats"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -52,12 +54,12 @@ type kafkaArguments struct {
 	Zookeepers   []string `alloy:"zookeeper_uris,attr,optional"`
 
 	RefreshInterval time.Duration `alloy:"metadata_refresh_interval,attr,optional"`
-	OffsetShowAll   bool          `alloy:"offset_show_all,attr,optional"` // also of groups that nobody is in
+	OffsetShowAll   bool          `alloy:"offset_show_all,attr,optional"` // also of partitions that are not assigned
 	TopicWorkers    int           `alloy:"topic_workers,attr,optional"`
-	Concurrent      bool          `alloy:"allow_concurrency,attr,optional"` // scrapes at the same time ask each for itself
+	Concurrent      bool          `alloy:"allow_concurrency,attr,optional"` // concurrent scrapes do not share a result
 	CreateTopics    bool          `alloy:"allow_auto_topic_creation,attr,optional"`
 	MaxOffsets      int           `alloy:"max_offsets,attr,optional"`
-	PruneInterval   int           `alloy:"prune_interval_seconds,attr,optional"` // no effect: RefreshInterval holds
+	PruneInterval   int           `alloy:"prune_interval_seconds,attr,optional"` // no effect
 
 	Topics        string `alloy:"topics_filter_regex,attr,optional"`
 	ExcludeTopics string `alloy:"topics_exclude_regex,attr,optional"`
@@ -73,7 +75,7 @@ func (a *kafkaArguments) SetToDefault() {
 	}
 }
 
-// Validate reports what cannot work, joined.
+// Validate reports all invalid arguments.
 func (a *kafkaArguments) Validate() error {
 	var errs []error
 	if len(a.Brokers) == 0 || a.Brokers[0] == "" {
@@ -98,22 +100,60 @@ func (a *kafkaArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-func (a *kafkaArguments) options() exporter.Options {
-	return exporter.Options{
-		Uri: a.Brokers, KafkaVersion: a.Version,
-		UseSASL: a.UseSASL, UseSASLHandshake: a.SASLHandshake, SaslUsername: a.SASLUsername, SaslPassword: string(a.SASLPassword),
-		SaslMechanism: cmp.Or(a.SASLMechanism, "plain"), SaslDisablePAFXFast: a.SASLNoFast,
-		ServiceName: a.GSSAPIService, KerberosConfigPath: a.GSSAPIConfigPath, Realm: a.GSSAPIRealm, KeyTabPath: a.GSSAPIKeyTabPath, KerberosAuthType: a.GSSAPIAuthType,
-		UseTLS: a.UseTLS, TlsServerName: a.TLSServerName, TlsCAFile: a.CAFile, TlsCertFile: a.CertFile, TlsKeyFile: a.KeyFile, TlsInsecureSkipTLSVerify: a.SkipVerify,
-		UseZooKeeperLag: a.ZookeeperLag, UriZookeeper: a.Zookeepers,
-		MetadataRefreshInterval: a.RefreshInterval.String(), OffsetShowAll: a.OffsetShowAll, TopicWorkers: a.TopicWorkers,
-		AllowConcurrent: a.Concurrent, AllowAutoTopicCreation: a.CreateTopics, MaxOffsets: a.MaxOffsets,
+// loadConfig returns the configuration of the collector. It reads the files for TLS.
+func (a *kafkaArguments) loadConfig(log *slog.Logger) (c kafkastats.Config, err error) {
+	c = kafkastats.Config{
+		Brokers: a.Brokers, Version: a.Version, Log: log,
+		Topics:       kafkastats.Filter{Include: regexp.MustCompile(a.Topics), Exclude: regexp.MustCompile(a.ExcludeTopics)},
+		Groups:       kafkastats.Filter{Include: regexp.MustCompile(a.Groups), Exclude: regexp.MustCompile(a.ExcludeGroups)},
+		AssignedOnly: !a.OffsetShowAll, RefreshInterval: a.RefreshInterval, TopicWorkers: a.TopicWorkers,
+		ShareResults: !a.Concurrent, CreateTopics: a.CreateTopics, MaxOffsets: a.MaxOffsets,
 	}
+	if a.ZookeeperLag {
+		c.ZooKeepers = a.Zookeepers
+	}
+	if a.UseSASL {
+		c.SASL = &kafkastats.SASL{
+			Mechanism: a.SASLMechanism, User: a.SASLUsername, Password: string(a.SASLPassword), NoHandshake: !a.SASLHandshake,
+			Service: a.GSSAPIService, Realm: a.GSSAPIRealm, KerberosConfig: a.GSSAPIConfigPath,
+			UseKeytab: a.GSSAPIAuthType == "keytabAuth", Keytab: a.GSSAPIKeyTabPath, NoFAST: a.SASLNoFast,
+		}
+	}
+	if a.UseTLS {
+		c.TLS, err = a.loadTLS(log)
+	}
+	return c, err
 }
 
-// labels returns those that all metrics have. kafka_exporter would give them to the metrics
-// of all components.
-func (a *kafkaArguments) labels() prometheus.Labels {
+func (a *kafkaArguments) loadTLS(log *slog.Logger) (*tls.Config, error) {
+	c := &tls.Config{ServerName: a.TLSServerName, InsecureSkipVerify: a.SkipVerify}
+	if a.CAFile != "" {
+		pem, err := os.ReadFile(a.CAFile)
+		if err != nil {
+			return nil, fmt.Errorf("read ca_file: %w", err)
+		}
+		c.RootCAs = x509.NewCertPool()
+		c.RootCAs.AppendCertsFromPEM(pem)
+	}
+	if a.CertFile == "" && a.KeyFile == "" {
+		return c, nil
+	}
+	certPEM, certErr := os.ReadFile(a.CertFile)
+	keyPEM, keyErr := os.ReadFile(a.KeyFile)
+	if certErr != nil && keyErr != nil { // Alloy accepts this, too
+		log.Warn("cannot read cert_file and key_file; connecting without a certificate", "err", errors.Join(certErr, keyErr))
+		return c, nil
+	}
+	pair, err := tls.X509KeyPair(certPEM, keyPEM)
+	if err = cmp.Or(certErr, keyErr, err); err != nil {
+		return nil, fmt.Errorf("load cert_file and key_file: %w", err)
+	}
+	c.Certificates = []tls.Certificate{pair}
+	return c, nil
+}
+
+// parseLabels returns the labels that all metrics have.
+func (a *kafkaArguments) parseLabels() prometheus.Labels {
 	out := prometheus.Labels{}
 	for pair := range strings.SplitSeq(a.ClusterName, ",") {
 		if name, value, ok := strings.Cut(pair, "="); ok {
@@ -128,69 +168,34 @@ func openKafka(env component.Env, a kafkaArguments) (*source, error) {
 	if len(a.Brokers) == 1 {
 		instance = a.Brokers[0]
 	}
-	answer := newLater()
-	return &source{instance: instance, metrics: answer, run: func(ctx context.Context) {
-		e := a.connect(ctx, env)
-		if e == nil {
+	handler := newLater()
+	return &source{instance: instance, metrics: handler, run: func(ctx context.Context) {
+		c := a.connect(ctx, env.Log)
+		if c == nil {
 			return
 		}
-		answer.with(metrics("kafka_exporter", prometheus.WrapCollectorWith(a.labels(), e)))
+		defer c.Close()
+		handler.with(metrics("kafka_exporter", prometheus.WrapCollectorWith(a.parseLabels(), c)))
 		<-ctx.Done()
-		e.Close()
 	}}, nil
 }
 
-// openExporter connects to a broker, and returns an exporter that validates the responses.
-func (a *kafkaArguments) openExporter(log *slog.Logger, dial dialFunc) (e *exporter.Exporter, err error) {
-	options := a.options()
-	if a.UseSASL && !a.UseTLS {
-		if options.Uri, err = filterKafkaBrokers(a.Brokers, dial); err != nil {
-			return nil, err
-		}
-	}
-	if e, err = exporter.New(kitLogger(log), options, a.Topics, a.ExcludeTopics, a.Groups, a.ExcludeGroups); err != nil {
-		return nil, err
-	}
-	if err := guardKafka(e, a.Brokers, dial); err != nil {
-		e.Close()
-		return nil, err
-	}
-	return e, nil
-}
-
-// connect returns an exporter when a broker has answered; nil if ctx is done before.
-func (a *kafkaArguments) connect(ctx context.Context, env component.Env) *exporter.Exporter {
-	type attempt struct {
-		*exporter.Exporter
-		err error
-	}
+// connect returns a collector when a broker has responded, or nil if ctx is done first.
+func (a *kafkaArguments) connect(ctx context.Context, log *slog.Logger) *kafkastats.Collector {
 	for last := ""; ; {
-		done := make(chan attempt)
-		supervise.NewGroup(ctx).Go(func() { // it cannot be told to end, but does after its own time limits
-			e, err := a.openExporter(env.Log, (&net.Dialer{Timeout: kafkaDialTimeout}).Dial)
-			select {
-			case done <- attempt{e, err}:
-			case <-ctx.Done():
-				if err == nil {
-					e.Close()
-				}
-			}
-		})
-		select {
-		case now := <-done:
-			if now.err == nil {
-				return now.Exporter
-			}
-			if now.err.Error() != last {
-				env.Log.Error("cannot connect to Kafka; trying again", "err", now.err)
-			}
-			last = now.err.Error()
-		case <-ctx.Done():
-			return nil
+		var c *kafkastats.Collector
+		config, err := a.loadConfig(log)
+		if err == nil {
+			c, err = kafkastats.Open(ctx, config)
 		}
-		select {
-		case <-time.After(10 * time.Second):
-		case <-ctx.Done():
+		if err == nil || ctx.Err() != nil {
+			return c
+		}
+		if err.Error() != last {
+			log.Error("cannot connect to Kafka; trying again", "err", err)
+		}
+		last = err.Error()
+		if !backoff.Sleep(ctx, 10*time.Second) {
 			return nil
 		}
 	}

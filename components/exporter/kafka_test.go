@@ -2,19 +2,23 @@ package exporter
 
 import (
 	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
 	"fmt"
-	"net"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/Shopify/sarama"
 
 	"github.com/divvy-collector/divvy/internal/fuzztest"
+	"github.com/divvy-collector/divvy/internal/kafkastats"
 )
 
 // Every metric has the labels of the component, whatever other components have.
-func TestKafkaTellsAboutTopics(t *testing.T) {
+func TestKafkaExportsTopics(t *testing.T) {
 	broker := sarama.NewMockBroker(t, 1)
 	defer broker.Close()
 	broker.SetHandlerByMap(map[string]sarama.MockResponse{
@@ -64,37 +68,58 @@ func TestKafkaGuardAcceptsValidResponses(t *testing.T) {
 func TestKafkaLoginRejectsOtherServers(t *testing.T) {
 	for _, response := range foreignResponses {
 		server := fuzztest.StartStreamServer(t, newScript(nil, "", response))
-		var a kafkaArguments
-		a.SetToDefault()
-		a.Brokers, a.UseSASL, a.SASLUsername, a.SASLPassword = []string{server.Address}, true, "me", "hush"
+		config := loadKafkaConfig(t, server, func(a *kafkaArguments) { a.UseSASL = true })
 		fuzztest.CheckAllocation(t, len(response), func() {
-			if _, err := a.openExporter(discardLog, net.Dial); err == nil || !strings.Contains(err.Error(), "not from Kafka") {
+			if _, err := kafkastats.Open(t.Context(), config); err == nil || !strings.Contains(err.Error(), "not from Kafka") {
 				t.Errorf("%q: got %v", response, err)
 			}
 		})
 	}
 }
 
-func TestKafkaLogsInWithSASL(t *testing.T) {
-	script := newKafkaScript()
-	frame := script.Frame
-	script.Frame = func(request, body []byte) []byte {
-		if len(body) == 0 {
-			return make([]byte, 4) // an empty token
-		}
-		return frame(request, body)
-	}
-	script.Exchanges = append(newScript(nil, "\x00\x02\r\n", be16(0)+be32(0), "PLAIN", be16(0)+be32(1)+prefix16("PLAIN"), "hush", "").Exchanges, script.Exchanges...)
-	server := fuzztest.StartStreamServer(t, script)
-	var a kafkaArguments
-	a.SetToDefault()
-	a.Brokers, a.UseSASL, a.SASLUsername, a.SASLPassword = []string{server.Address}, true, "me", "hush"
-	e, err := a.openExporter(discardLog, fixedDialer(server.Address).Dial)
+// The first connection is guarded above TLS, and a client certificate reaches the broker.
+func TestKafkaLoginOverTLSIsGuarded(t *testing.T) {
+	site := httptest.NewUnstartedServer(nil) // it rejects the login as invalid HTTP
+	certificates := make(chan int, 10)
+	site.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert, VerifyConnection: func(s tls.ConnectionState) error {
+		certificates <- len(s.PeerCertificates)
+		return nil
+	}}
+	site.StartTLS()
+	defer site.Close()
+	key, err := x509.MarshalPKCS8PrivateKey(site.TLS.Certificates[0].PrivateKey)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer e.Close()
-	if page := readPage(metrics("", e)); !strings.Contains(page, `topic="orders"} 42`) {
-		t.Errorf("no offset in\n%s", page)
+	file := filepath.Join(t.TempDir(), "all.pem")
+	content := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: site.Certificate().Raw}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+	if err := os.WriteFile(file, content, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f := func(serverName, wantErr string) {
+		t.Helper()
+		config := loadKafkaConfig(t, &fuzztest.ScriptedServer{Address: site.Listener.Addr().String()}, func(a *kafkaArguments) {
+			a.UseTLS, a.CAFile, a.CertFile, a.KeyFile, a.TLSServerName = true, file, file, file, serverName
+			a.UseSASL, a.SASLHandshake, a.SASLPassword = true, false, "hush\r\n" // the line break ends the request
+		})
+		if _, err := kafkastats.Open(t.Context(), config); err == nil || !strings.Contains(err.Error(), wantErr) {
+			t.Errorf("server name %q: got %v; want %q", serverName, err, wantErr)
+		}
+	}
+	f("other.invalid", "not other.invalid")
+	f("", `"HTTP" is not from Kafka`)
+	if len(certificates) == 0 {
+		t.Error("the server has received no certificate")
+	}
+}
+
+// An exchange that is never requested would not be fuzzed.
+func TestKafkaRequestsEveryScriptedResponse(t *testing.T) {
+	for i, e := range startKafkaExporters(t) {
+		for j, exchange := range e.server.Exchanges {
+			if _, requested := e.scrapeWith(t, fuzztest.Replacement{Exchange: uint8(j), Response: []byte(exchange.Response)}); !requested {
+				t.Errorf("exporter %d: response %d is not requested", i, j)
+			}
+		}
 	}
 }

@@ -7,14 +7,15 @@ import (
 	"fmt"
 	"math"
 	"net"
-	"sync"
+	"sync/atomic"
 	"unicode/utf8"
 )
 
-// NewKafka guards a new connection of sarama for kafka_exporter. TLS must be below the guard.
+// NewKafka guards a new connection of sarama, including its SASL login. TLS must be below the guard.
+// The client must send only the requests in kafkaLayouts, one at a time.
 //
-// sarama panics on a negative count, and the exporter on a label that is not UTF-8. Both happen
-// in goroutines of the exporter.
+// sarama panics on a negative count, and allocates by the lengths and counts of a login in a
+// goroutine of its own.
 func NewKafka(c net.Conn) net.Conn { return newConn(c, new(kafka)) }
 
 const maxKafkaResponseBytes = 100 << 20 // the limit of sarama
@@ -22,9 +23,11 @@ const maxKafkaResponseBytes = 100 << 20 // the limit of sarama
 // A kafkaAPI is the key and the version of a request.
 type kafkaAPI struct{ key, version uint16 }
 
+var kafkaHandshake = kafkaAPI{17, 0} // SaslHandshake
+
 // kafkaLayouts describes the responses that the exporter requests. A digit is a field of that many
-// bytes, s is a string, l is a string that becomes a label, b is a byte string, p is the port of
-// a coordinator, and brackets enclose the elements of an array.
+// bytes, s is a string, l is a string that becomes a label, b is a byte string, and brackets
+// enclose the elements of an array.
 var kafkaLayouts = map[kafkaAPI]string{
 	{2, 0}:  "[s[42[8]]]", // ListOffsets
 	{2, 1}:  "[s[4288]]",
@@ -37,26 +40,23 @@ var kafkaLayouts = map[kafkaAPI]string{
 	{9, 1}:  "[l[48s2]]",
 	{9, 2}:  "[l[48s2]]2",
 	{9, 4}:  "4[l[48s2]]2",
-	{10, 0}: "24lp", // FindCoordinator
-	{10, 1}: "42s4lp",
 	{15, 0}: "[2lsss[sssbb]]", // DescribeGroups
 	{16, 0}: "2[ls]",          // ListGroups
+
+	kafkaHandshake: "2[s]",
 }
 
 type kafka struct {
-	layouts sync.Map // of the outstanding responses, by correlation ID
+	latest atomic.Value // the kafkaAPI of the latest request
 }
 
-// observeRequest notes the layout of the response to a request:
+// observeRequest notes the API of a request. The first bytes of a SASL token take its place.
 //
 //	| length: 4 | key: 2 | version: 2 | correlation ID: 4 | body |
 func (k *kafka) observeRequest(request []byte) bool {
-	if len(request) >= 12 {
-		api := kafkaAPI{binary.BigEndian.Uint16(request[4:]), binary.BigEndian.Uint16(request[6:])}
-		if layout, ok := kafkaLayouts[api]; ok {
-			k.layouts.Store([4]byte(request[8:]), layout)
-		}
-	}
+	var header [8]byte
+	copy(header[:], request)
+	k.latest.Store(kafkaAPI{binary.BigEndian.Uint16(header[4:]), binary.BigEndian.Uint16(header[6:])})
 	return true
 }
 
@@ -72,15 +72,31 @@ func (k *kafka) readFrame(r *bufio.Reader) ([]byte, error) {
 		return nil, err
 	}
 	frame, err := readBytes(r, 4+int(binary.BigEndian.Uint32(header)))
-	if err != nil || len(frame) < 8 {
-		return frame, err
+	if err != nil {
+		return nil, err
 	}
-	if layout, ok := k.layouts.LoadAndDelete([4]byte(frame[4:])); ok {
-		if _, err := skipKafkaFields(frame[8:], layout.(string)); err != nil {
-			return nil, newReadError(err)
-		}
+	api, _ := k.latest.Load().(kafkaAPI)
+	if err := validateKafkaResponse(api, frame[4:]); err != nil {
+		return nil, newReadError(err)
 	}
 	return frame, nil
+}
+
+// validateKafkaResponse ignores the correlation ID, because sarama does so in a handshake.
+func validateKafkaResponse(api kafkaAPI, response []byte) error {
+	layout, known := kafkaLayouts[api]
+	switch {
+	case len(response) == 0 && api != kafkaHandshake: // sarama rejects it where it needs more
+		return nil
+	case known:
+		_, err := skipKafkaFields(response, "4"+layout)
+		return err
+	case api.key < 1<<8:
+		// Of the SASL tokens, only that of PLAIN begins with 0. sarama reads only the length of
+		// its response, and would parse a body as the next response.
+		return errors.New("the response to SASL PLAIN or to an unknown request is not empty")
+	}
+	return nil // a token of SCRAM or GSSAPI
 }
 
 // CheckKafkaLength returns an error unless a response of Kafka can begin with header.
@@ -94,7 +110,7 @@ func CheckKafkaLength(header [4]byte) error {
 var errKafkaLength = errors.New("a length or count does not fit the response")
 
 // skipKafkaFields validates the fields of layout at the start of b, and returns the rest of b.
-// It corrects null arrays and missing ports in place.
+// It corrects null arrays in place.
 func skipKafkaFields(b []byte, layout string) (rest []byte, err error) {
 	for i := 0; i < len(layout); i++ {
 		field, size := layout[i], 0
@@ -105,10 +121,6 @@ func skipKafkaFields(b []byte, layout string) (rest []byte, err error) {
 			size, b = max(0, int(int16(binary.BigEndian.Uint16(b)))), b[2:] // -1 is null
 		case field == 'b' && len(b) >= 4:
 			size, b = max(0, int(int32(binary.BigEndian.Uint32(b)))), b[4:]
-		case field == 'p' && len(b) >= 4:
-			if size = 4; binary.BigEndian.Uint32(b) == 0 { // sarama would dereference a nil broker
-				binary.BigEndian.PutUint32(b, math.MaxUint32)
-			}
 		case field == '[' && len(b) >= 4:
 			count, end := binary.BigEndian.Uint32(b), i+findClosingBracket(layout[i:])
 			if count == math.MaxUint32 { // a null array becomes an empty one
