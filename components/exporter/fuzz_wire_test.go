@@ -21,10 +21,6 @@ type scriptedExporter struct {
 
 	// scrape calls replace when the exporter is ready for a fuzzed response, and returns a page.
 	scrape func(replace func()) string
-
-	// hasKnownDefect selects the responses that may hit a defect of the library that divvy cannot
-	// prevent. docs/limits.md lists these defects. Nil selects none.
-	hasKnownDefect func(response []byte) bool
 }
 
 var discardLog = slog.New(slog.DiscardHandler)
@@ -129,9 +125,7 @@ func fuzzScriptedExporters(f *testing.F, exporters []scriptedExporter) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, exporter, exchange uint8, unframed bool, response []byte) {
-		if e := fuzztest.Pick(exporters, exporter); e.hasKnownDefect == nil || !e.hasKnownDefect(response) {
-			e.scrapeWith(t, fuzztest.Replacement{Exchange: exchange, Unframed: unframed, Response: response})
-		}
+		fuzztest.Pick(exporters, exporter).scrapeWith(t, fuzztest.Replacement{Exchange: exchange, Unframed: unframed, Response: response})
 	})
 }
 
@@ -139,14 +133,11 @@ func FuzzStreamResponse(f *testing.F) { fuzzScriptedExporters(f, startStreamExpo
 
 func FuzzDatagramResponse(f *testing.F) { fuzzScriptedExporters(f, startDatagramExporters(f)) }
 
-// An exchange that is never requested, or that counts as a known defect, would not be fuzzed.
+// An exchange that is never requested would not be fuzzed.
 func TestExportersRequestEveryScriptedResponse(t *testing.T) {
 	for _, e := range append(startStreamExporters(t), startDatagramExporters(t)...) {
 		for i, exchange := range e.server.Exchanges {
 			response := []byte(exchange.Response)
-			if e.hasKnownDefect != nil && e.hasKnownDefect(response) {
-				t.Errorf("%s: response %d counts as a known defect", e.want, i)
-			}
 			if _, requested := e.scrapeWith(t, fuzztest.Replacement{Exchange: uint8(i), Response: response}); !requested {
 				t.Errorf("%s: response %d is not requested", e.want, i)
 			}
