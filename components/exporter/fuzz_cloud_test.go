@@ -29,7 +29,6 @@ func newFuzzedGitHub(t testing.TB) component.Kind {
 		proxy := httputil.NewSingleHostReverseProxy(server)
 		front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path != "/rate_limit" {
-				w.Header().Set("Connection", "close") // the exporter does not close all bodies
 				proxy.ServeHTTP(w, r)
 				return
 			}

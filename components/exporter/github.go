@@ -1,13 +1,17 @@
 package exporter
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"net/url"
+	"os"
+	"strings"
 
-	"github.com/githubexporter/github-exporter/config"
-	"github.com/githubexporter/github-exporter/exporter"
 	"github.com/grafana/alloy/syntax/alloytypes"
+	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/divvy-collector/divvy/internal/github"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -20,13 +24,13 @@ type githubArguments struct {
 	Organizations []string `alloy:"organizations,attr,optional"`
 	Users         []string `alloy:"users,attr,optional"`
 
-	// Of a token and an app at most one may be there.
+	// A token and an app are mutually exclusive.
 	Token          alloytypes.Secret `alloy:"api_token,attr,optional"`
-	TokenFile      string            `alloy:"api_token_file,attr,optional"` // wins over Token
+	TokenFile      string            `alloy:"api_token_file,attr,optional"` // overrides Token
 	AppID          int64             `alloy:"github_app_id,attr,optional"`
 	InstallationID int64             `alloy:"github_app_installation_id,attr,optional"`
 	AppKeyFile     string            `alloy:"github_app_key_path,attr,optional"`
-	RateLimit      float64           `alloy:"github_rate_limit,attr,optional"` // with less, the app's token has expired
+	RateLimit      float64           `alloy:"github_rate_limit,attr,optional"` // a lower limit means that the app's token has expired
 }
 
 // SetToDefault sets the documented defaults.
@@ -34,12 +38,12 @@ func (a *githubArguments) SetToDefault() {
 	*a = githubArguments{URL: "https://api.github.com", RateLimit: 15000}
 }
 
-// isApp reports whether an app asks.
+// isApp reports whether the exporter authenticates as an app.
 func (a *githubArguments) isApp() bool {
 	return a.AppID != 0 && a.InstallationID != 0 && a.AppKeyFile != ""
 }
 
-// Validate reports a URL that is none, and two ways to log in.
+// Validate reports an invalid URL, and a token together with an app.
 func (a *githubArguments) Validate() error {
 	_, err := hostOf("api_url", a.URL)
 	if a.isApp() && (a.Token != "" || a.TokenFile != "") {
@@ -53,27 +57,37 @@ func openGitHub(env component.Env, a githubArguments) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
-	var c config.Config
-	if err := c.SetAPIURL(a.URL); err != nil {
+	config, err := a.buildConfig()
+	if err != nil {
 		return nil, err
 	}
-	c.SetRepositories(a.Repositories)
-	c.SetOrganisations(a.Organizations)
-	c.SetUsers(a.Users)
-	switch {
-	case a.isApp(): // the first scrape gets a token
-		c.SetGitHubApp(true)
-		c.SetGitHubAppKeyPath(a.AppKeyFile)
-		c.SetGitHubAppId(a.AppID)
-		c.SetGitHubAppInstallationId(a.InstallationID)
-		c.SetGitHubRateLimit(a.RateLimit)
-	case a.TokenFile != "":
-		if err := c.SetAPITokenFromFile(a.TokenFile); err != nil {
-			return nil, fmt.Errorf("read api_token_file: %w", err)
+	client := github.NewClient(config, env.Log)
+	return &source{instance: host, metrics: asked(func(ctx context.Context) (prometheus.Gatherer, error) {
+		series, err := client.Scrape(ctx)
+		if err != nil {
+			env.Log.Error("cannot read from GitHub", "err", err)
+			return newRegistry("github_exporter"), nil
 		}
-	default:
-		c.SetAPIToken(string(a.Token))
+		return newRegistry("github_exporter", series), nil
+	})}, nil
+}
+
+// buildConfig returns the configuration of the client. It reads the token file.
+func (a *githubArguments) buildConfig() (github.Config, error) {
+	u, err := url.Parse(a.URL)
+	if err != nil {
+		return github.Config{}, err
 	}
-	logrusTo("github.com/githubexporter/", env.Log)
-	return &source{instance: host, metrics: metrics("github_exporter", &exporter.Exporter{APIMetrics: exporter.AddMetrics(), Config: c})}, nil
+	config := github.Config{URL: u, Repositories: a.Repositories, Organizations: a.Organizations, Users: a.Users, Token: string(a.Token)}
+	switch {
+	case a.isApp():
+		config.App = &github.App{ID: a.AppID, InstallationID: a.InstallationID, KeyFile: a.AppKeyFile, RateLimit: a.RateLimit}
+	case a.TokenFile != "":
+		token, err := os.ReadFile(a.TokenFile)
+		if err != nil {
+			return github.Config{}, fmt.Errorf("read api_token_file: %w", err)
+		}
+		config.Token = strings.TrimSpace(string(token))
+	}
+	return config, nil
 }
