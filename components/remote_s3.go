@@ -18,11 +18,11 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
-	awsconfig "github.com/aws/aws-sdk-go-v2/config"
 	"github.com/grafana/alloy/syntax/alloytypes"
 	"github.com/prometheus/common/config"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/cloudguard"
 	"github.com/divvy-collector/divvy/local"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -226,7 +226,7 @@ func s3Refusal(status string, body []byte) error {
 func (p *s3Poll) request(ctx context.Context) (*http.Request, error) {
 	c := p.args.Client
 	if p.aws == nil {
-		settings, err := awsconfig.LoadDefaultConfig(ctx)
+		settings, err := cloudguard.LoadAWSConfig(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("read AWS settings: %w", err)
 		}

@@ -96,22 +96,22 @@ func startMSK(t testing.TB, arguments string) *fuzzedRegistry {
 		newRoute("/nodes", `{"nodeInfoList":[{"brokerNodeInfo":{"brokerId":1,"endpoints":["b"]}},{"controllerNodeInfo":{"endpoints":["c"]}}]}`))
 }
 
+var serverlessCaches = newQueryRoute("DescribeServerlessCaches", `<ServerlessCaches><member><ARN>s</ARN><ServerlessCacheName>s</ServerlessCacheName><Status>up</Status>
+<Engine>e</Engine><FullEngineVersion>1</FullEngineVersion><MajorEngineVersion>1</MajorEngineVersion><Endpoint><Address>a</Address><Port>1</Port></Endpoint></member></ServerlessCaches>`)
+
 func startElastiCache(t testing.TB) *fuzzedRegistry {
 	const endpoint = "<Endpoint><Address>a</Address><Port>1</Port></Endpoint>"
 	return startAWS(t, "elasticache", "",
 		newQueryRoute("DescribeCacheClusters", `<CacheClusters><CacheCluster><ARN>c</ARN><CacheClusterId>c</CacheClusterId><CacheClusterStatus>up</CacheClusterStatus>
 <CacheNodes><CacheNode>`+endpoint+`</CacheNode></CacheNodes></CacheCluster></CacheClusters>`),
-		// Prometheus appends both kinds of cache to one slice without a lock, so the valid responses have only one kind.
-		newQueryRoute("DescribeServerlessCaches", "<ServerlessCaches></ServerlessCaches>"),
+		serverlessCaches,
 		newQueryRoute("ListTagsForResource", "<TagList><Tag><Key>a</Key><Value>b</Value></Tag></TagList>"))
 }
 
 func startAWSRegistries(t testing.TB) []*fuzzedRegistry {
 	return []*fuzzedRegistry{
 		startECS(t, ""), startMSK(t, ""), startMSK(t, `clusters = ["c"]`), startElastiCache(t),
-		startAWS(t, "elasticache", "", newQueryRoute("DescribeServerlessCaches", `<ServerlessCaches><member><ARN>s</ARN><ServerlessCacheName>s</ServerlessCacheName><Status>up</Status>
-<Engine>e</Engine><FullEngineVersion>1</FullEngineVersion><MajorEngineVersion>1</MajorEngineVersion><Endpoint><Address>a</Address><Port>1</Port></Endpoint></member></ServerlessCaches>`),
-			newQueryRoute("DescribeCacheClusters", ""), newQueryRoute("ListTagsForResource", "")),
+		startAWS(t, "elasticache", "", serverlessCaches, newQueryRoute("DescribeCacheClusters", ""), newQueryRoute("ListTagsForResource", "")),
 		startAWS(t, "rds", "", newQueryRoute("DescribeDBClusters", `<DBClusters><DBCluster><DBClusterArn>c</DBClusterArn><TagList><Tag><Key>a</Key><Value>b</Value></Tag></TagList>
 <DBClusterMembers><DBClusterMember><DBInstanceIdentifier>i</DBInstanceIdentifier><IsClusterWriter>true</IsClusterWriter></DBClusterMember></DBClusterMembers></DBCluster></DBClusters>`),
 			newQueryRoute("DescribeDBInstances", `<DBInstances><DBInstance><DBInstanceIdentifier>i</DBInstanceIdentifier><Endpoint><Address>a</Address><Port>1</Port></Endpoint>

@@ -64,7 +64,16 @@ func parseConfig[A Arguments](f testing.TB, server *fuzztest.Server, arguments s
 	return Source(a)
 }
 
+// newRegistry returns a registry that has found targets in the valid responses.
 func newRegistry(f testing.TB, server *fuzztest.Server, config sd.Config) *fuzzedRegistry {
+	r := buildRegistry(f, server, config)
+	if targets, failure := r.refresh(f); targets == 0 {
+		f.Fatalf("%s finds no targets in the valid responses: %s", config.Name(), failure)
+	}
+	return r
+}
+
+func buildRegistry(f testing.TB, server *fuzztest.Server, config sd.Config) *fuzzedRegistry {
 	r, registry := &fuzzedRegistry{server: server, failures: make(failureLog, 1)}, prometheus.NewRegistry()
 	var err error
 	r.discoverer, err = config.NewDiscoverer(sd.DiscovererOptions{
@@ -76,9 +85,6 @@ func newRegistry(f testing.TB, server *fuzztest.Server, config sd.Config) *fuzze
 	}
 	cloudguard.Install(r.discoverer) // as discovery.Provider does
 	consulguard.Install(r.discoverer)
-	if targets, failure := r.refresh(f); targets == 0 {
-		f.Fatalf("%s finds no targets in the valid responses: %s", config.Name(), failure)
-	}
 	return r
 }
 

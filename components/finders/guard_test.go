@@ -1,11 +1,17 @@
 package finders
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
+	"io"
 	"log/slog"
+	"net/http"
+	"net/http/httptest"
 	"regexp"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -90,6 +96,48 @@ func TestProviderRepairsResponsesOfAWS(t *testing.T) {
 		cancel()
 		if !found {
 			t.Errorf("no target is found with %q: %v", region, p.Problems())
+		}
+	}
+}
+
+// The discoverer has a data race if it reads both types of cache at the same time.
+func TestElastiCacheTypesAreRefreshedInTurn(t *testing.T) {
+	isolateCloudClients(t)
+	server := startElastiCache(t).server
+	var mu sync.Mutex
+	var operations []string
+	recorder := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		mu.Lock()
+		operations = append(operations, regexp.MustCompile(`Describe\w+`).FindAllString(string(body), 1)...)
+		mu.Unlock()
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		server.ServeHTTP(w, r)
+	}))
+	defer recorder.Close()
+	r := newRegistry(t, server, parseConfig[AWS](t, server, `role = "elasticache"; region = "eu-west-1"; access_key = "a"; secret_key = "s"; endpoint = "`+recorder.URL+`"`))
+
+	if got := slices.Compact(operations); !slices.Equal(got, []string{"DescribeCacheClusters", "DescribeServerlessCaches"}) {
+		t.Errorf("the order of the requests is %v", got)
+	}
+	found := map[model.LabelValue]bool{}
+	for _, target := range r.groups[0].Targets {
+		found[target["__meta_elasticache_deployment_option"]] = true
+	}
+	if len(r.groups) != 1 || !found["node"] || !found["serverless"] {
+		t.Errorf("got %d groups and the types %v", len(r.groups), found)
+	}
+}
+
+// The SDK reads the response in a goroutine of its own, where a panic ends the test.
+func TestEmptyResponseOfSTSFailsRefresh(t *testing.T) {
+	server := fuzztest.StartSTS(t)
+	for _, role := range []string{"ec2", "ecs", "elasticache", "lightsail", "msk", "rds"} {
+		for route := range uint8(2) {
+			r := buildRegistry(t, server, parseConfig[AWS](t, server, `region = "eu-west-1"; endpoint = "URL"; role = "`+role+`"; role_arn = "`+fuzztest.RoleARN+`"`))
+			if _, failure := r.refreshWith(t, route, nil); !strings.Contains(failure, "no complete credentials") {
+				t.Errorf("%s, route %d: got %q", role, route, failure)
+			}
 		}
 	}
 }

@@ -64,12 +64,14 @@ func guardAWS(client reflect.Value, next refreshFunc) refreshFunc {
 // wrapOperations adds repairOutput to each operation of a client, which is an interface that
 // holds a struct of functions with the signature (ctx, *Input, ...options) (*Output, error).
 func wrapOperations(client reflect.Value) {
-	operations := reflect.New(client.Elem().Type()).Elem()
-	operations.Set(client.Elem())
+	operations := copyOperations(client)
 	for field := range operations.Fields() {
 		operation := getField(operations, field.Name)
 		original := reflect.ValueOf(operation.Interface())
 		operation.Set(reflect.MakeFunc(field.Type, func(args []reflect.Value) []reflect.Value {
+			if output := field.Type.Out(0); args[0].Interface().(context.Context).Value(skippedOutputKey{}) == output.String() {
+				return []reflect.Value{reflect.New(output.Elem()), reflect.Zero(field.Type.Out(1))}
+			}
 			results := original.CallSlice(args)
 			if results[1].IsNil() {
 				repairOutput(args[1].Elem(), results[0].Elem())
@@ -78,6 +80,13 @@ func wrapOperations(client reflect.Value) {
 		}))
 	}
 	client.Set(operations)
+}
+
+// copyOperations returns an addressable copy of the struct in a client.
+func copyOperations(client reflect.Value) reflect.Value {
+	operations := reflect.New(client.Elem().Type()).Elem()
+	operations.Set(client.Elem())
+	return operations
 }
 
 func repairOutput(input, output reflect.Value) {

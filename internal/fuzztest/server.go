@@ -79,7 +79,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			continue
 		}
 		w.Header().Set("Content-Type", "application/json")
-		w.Header().Set("Api-Version", "1.51") // for the client of Docker
+		w.Header().Set("Api-Version", "1.51")            // for the client of Docker
+		w.Header().Set("Smithy-Protocol", "rpc-v2-cbor") // for the client of CloudWatch
 		w.Header().Set("X-Consul-Index", "1")
 		w.Header().Set("X-Aws-Ec2-Metadata-Token-Ttl-Seconds", "60")
 		w.WriteHeader(cmp.Or(route.Status, http.StatusOK))

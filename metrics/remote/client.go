@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/sigv4"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/cloudguard"
 	"github.com/divvy-collector/divvy/internal/httpsend"
 	"github.com/divvy-collector/divvy/metrics/remote/wire"
 	"github.com/divvy-collector/divvy/plainhttp"
@@ -36,7 +37,7 @@ type cloudSigner struct {
 func (s cloudSigner) WrapTransport(next http.RoundTripper) (http.RoundTripper, error) {
 	switch {
 	case s.aws != nil:
-		return sigv4.NewSigV4RoundTripper(s.aws, next)
+		return cloudguard.NewSigV4RoundTripper(s.aws, next)
 	case s.azure != nil:
 		return azuread.NewAzureADRoundTripper(s.azure, next)
 	}

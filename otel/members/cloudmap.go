@@ -16,7 +16,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	signer "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
-	"github.com/aws/aws-sdk-go-v2/config"
+
+	"github.com/divvy-collector/divvy/internal/cloudguard"
 )
 
 // CloudMap finds members by the instances of a service in AWS Cloud Map. One question is all
@@ -41,7 +42,7 @@ type answer struct {
 }
 
 func (c CloudMap) ask(ctx context.Context) ([]string, error) {
-	settings, err := config.LoadDefaultConfig(ctx)
+	settings, err := cloudguard.LoadAWSConfig(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("read AWS settings: %w", err)
 	}

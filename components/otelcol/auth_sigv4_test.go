@@ -1,0 +1,45 @@
+package otelcol
+
+import (
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/sigv4authextension"
+	"go.opentelemetry.io/collector/component"
+	"go.uber.org/zap"
+
+	"github.com/divvy-collector/divvy/internal/fuzztest"
+)
+
+// The SDK reads the response in a goroutine of its own, where a panic ends the test.
+func TestEmptyResponseOfSTSFailsSigning(t *testing.T) {
+	server := fuzztest.StartSTS(t)
+	send := func(role sigv4authextension.AssumeRole) error {
+		s := signer{cfg: sigv4authextension.Config{Region: "eu-west-1", Service: "aps", AssumeRole: role}}
+		s.set.ID, s.set.Logger = component.NewID(sigV4().Type()), zap.NewNop()
+		transport, err := s.RoundTripper(fuzztest.Response{Status: http.StatusOK})
+		if err != nil {
+			return err
+		}
+		resp, err := (&http.Client{Transport: transport}).Get(server.URL)
+		if err != nil {
+			return err
+		}
+		return resp.Body.Close()
+	}
+	f := func(route uint8, role sigv4authextension.AssumeRole) {
+		t.Helper()
+		if err := send(role); err != nil {
+			t.Errorf("valid response: %v", err)
+		}
+		defer server.Replace(route, nil)()
+		if err := send(role); err == nil || !strings.Contains(err.Error(), "no complete credentials") {
+			t.Errorf("empty response: %v", err)
+		}
+	}
+	f(0, sigv4authextension.AssumeRole{})
+	f(1, sigv4authextension.AssumeRole{ARN: fuzztest.RoleARN})
+	f(0, sigv4authextension.AssumeRole{ARN: fuzztest.RoleARN, WebIdentityTokenFile: os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE")})
+}
