@@ -66,6 +66,7 @@ func Open(s Settings, log *slog.Logger) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	guardCredentials(factory, jobs)
 	return &Client{settings: s, log: log, jobs: jobs, factory: factory, one: make(chan struct{}, 1)}, nil
 }
 
@@ -82,7 +83,7 @@ func (c *Client) Ask(ctx context.Context) (prometheus.Gatherer, error) {
 	}
 	c.factory.Refresh()
 	defer c.factory.Clear()
-	tags, figures := job.ScrapeAwsData(ctx, c.log, c.jobs, c.factory,
+	tags, figures := job.ScrapeAwsData(ctx, c.log, c.jobs, guardedFactory{c.factory, c.log},
 		exporter.DefaultMetricsPerQuery, exporter.DefaultCloudwatchConcurrency, exporter.DefaultTaggingAPIConcurrency)
 	metrics, labels, err := promutil.BuildMetrics(figures, c.settings.SnakeCase, c.log)
 	if err != nil {
