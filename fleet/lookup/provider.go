@@ -15,6 +15,8 @@ import (
 	"github.com/hashicorp/go-discover/provider/linode"
 	"github.com/hashicorp/go-discover/provider/mdns"
 	"github.com/hashicorp/go-discover/provider/tencentcloud"
+
+	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
 // A Provider looks up the addresses of machines that have been marked as
@@ -62,8 +64,9 @@ func (c *Config) chosen() (map[string]string, Provider, error) {
 		name, reason, strings.Join(slices.Sorted(maps.Keys(known)), ", "))
 }
 
-// ask returns what the provider answers. Providers take no context; one that
-// answers after ctx is done is waited for by nobody.
+// ask returns the addresses from the provider. Providers take no context, so a
+// call continues in the background when ctx is done. A panic is an error:
+// providers dereference optional fields of responses without a check.
 func (c *Config) ask(ctx context.Context) ([]string, error) {
 	question, p, err := c.chosen()
 	if err != nil {
@@ -75,8 +78,12 @@ func (c *Config) ask(ctx context.Context) ([]string, error) {
 	}
 	answers := make(chan answer, 1)
 	go func() {
-		addrs, err := p.Addrs(question, c.lines())
-		answers <- answer{addrs, err}
+		var a answer
+		a.err = supervise.Catch(func() (err error) {
+			a.addrs, err = p.Addrs(question, c.lines())
+			return err
+		})
+		answers <- a
 	}()
 	select {
 	case <-ctx.Done():
