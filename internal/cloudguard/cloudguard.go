@@ -6,7 +6,7 @@
 // client, so Install works by reflection. Its tests are in components/finders.
 //
 // The AWS SDK has the same defect for credentials. Code that retrieves them uses LoadAWSConfig,
-// or passes those of a library to GuardCredentials.
+// or passes the cache of a library to GuardCredentials.
 package cloudguard
 
 import (

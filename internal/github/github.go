@@ -1,4 +1,4 @@
-// Package github collects the metrics of prometheus.exporter.github. The series are those of
+// Package github collects the metrics of prometheus.exporter.github. It has the same series as
 // github.com/githubexporter/github-exporter v1.3.1, whose client has no limits.
 //
 // A resource for which the API returns an error status is logged and omitted. Any other error
