@@ -5,7 +5,7 @@
 // logged, and its series are missing from that collection.
 //
 // Invariant: every connection to a broker or to ZooKeeper is guarded from its first byte on.
-// The connections to a Kerberos server belong to the library gokrb5, and are not.
+// Invariant: the library gokrb5 opens no connection to a KDC and starts no goroutine.
 package kafkastats
 
 import (

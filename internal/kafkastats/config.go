@@ -21,7 +21,7 @@ type Config struct {
 	ZooKeepers []string     // HOST:PORT; empty: no offsets are read from ZooKeeper
 	Log        *slog.Logger // receives the failures of a collection
 
-	// Dial opens the connections to Kafka and ZooKeeper. Nil uses a net.Dialer.
+	// Dial opens the connections to Kafka, ZooKeeper and the KDCs of Kerberos. Nil uses a net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 	Topics          Filter        // selects topics

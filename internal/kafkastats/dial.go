@@ -3,16 +3,19 @@ package kafkastats
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"net"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/connguard"
+	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
 const connectTimeout = 30 * time.Second // the default of sarama
 
 // A dialer opens guarded connections to brokers, and closes them when its context is done.
-// It also adds TLS, which sarama would put above the guard.
+// It also adds TLS, which sarama would put above the guard, and logs in with GSSAPI, for which
+// sarama would let gokrb5 read from the network.
 type dialer struct {
 	ctx    context.Context
 	config *Config
@@ -26,17 +29,26 @@ func (d *dialer) Dial(network, address string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	// sarama sets a deadline for each read and write, except in the login with GSSAPI.
+	// The deadline bounds the login with GSSAPI. sarama sets its own for each read and write.
 	_ = raw.SetDeadline(time.Now().Add(connectTimeout))
+	host, _, _ := net.SplitHostPort(address)
 	var conn net.Conn = &cancelableConn{raw, context.AfterFunc(d.ctx, func() { _ = raw.Close() })}
 	if d.config.TLS != nil {
 		config := d.config.TLS.Clone()
 		if config.ServerName == "" {
-			config.ServerName, _, _ = net.SplitHostPort(address)
+			config.ServerName = host
 		}
 		conn = tls.Client(conn, config)
 	}
-	return connguard.NewKafka(conn), nil
+	conn = connguard.NewKafka(conn)
+	if d.config.SASL.usesGSSAPI() {
+		// The goroutine belongs to sarama, which does not recover.
+		if err := supervise.Catch(func() error { return d.config.logInWithGSSAPI(ctx, conn, host) }); err != nil {
+			_ = conn.Close()
+			return nil, fmt.Errorf("log in to %s with GSSAPI: %w", address, err)
+		}
+	}
+	return conn, nil
 }
 
 // A cancelableConn releases its registration with a context when it is closed.

@@ -24,6 +24,8 @@ type SASL struct {
 	NoFAST         bool   // gssapi: PA-FX-FAST is disabled
 }
 
+func (s *SASL) usesGSSAPI() bool { return s != nil && strings.ToLower(s.Mechanism) == "gssapi" }
+
 func (s *SASL) configure(config *sarama.Config) error {
 	c := &config.Net.SASL
 	c.Enable, c.Handshake, c.User, c.Password = true, !s.NoHandshake, s.User, s.Password
@@ -45,6 +47,9 @@ func (s *SASL) configure(config *sarama.Config) error {
 		if s.UseKeytab {
 			c.GSSAPI.AuthType = sarama.KRB5_KEYTAB_AUTH
 		}
+		err := config.Validate()
+		c.Enable = false // the dialer logs in; sarama only reports missing settings
+		return err
 	default:
 		return fmt.Errorf("unknown SASL mechanism %q: use plain, scram-sha256, scram-sha512 or gssapi", s.Mechanism)
 	}
