@@ -27,6 +27,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
+
+	_ "github.com/divvy-collector/divvy/internal/kubeguard" // guards every typed client of the process
 )
 
 // Config says where the API server is and how to talk to it.
