@@ -6,58 +6,43 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"strconv"
+	"time"
 
-	"github.com/percona/mongodb_exporter/exporter"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// ErrMissing is nil: this build can ask MongoDB.
+// ErrMissing is nil: this build has the exporter.
 var ErrMissing error
 
-// New returns what answers scrapes.
+// New returns the handler for scrapes. Each scrape has its own connections and collectors.
 //
-// Each scrape has an exporter of its own. One that is kept changes its settings while it
-// answers, leaves out most metrics in its first answer, and treats a server that was an
-// arbiter as one for ever.
+// The handler replaces that of the exporter, which accepts no dialer and runs each collector in a
+// goroutine that does not recover from a panic.
 func New(s Settings, log *slog.Logger) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		o := options(s)
-		// A new exporter opens a connection that it never closes. Without a URI that fails.
-		failed := make(chan struct{})
-		o.Logger = slog.New(&firstError{Handler: log.Handler(), logged: func() { close(failed) }})
-		e := exporter.New(o)
-		<-failed
-		o.URI = s.URI
-		e.Handler().ServeHTTP(w, r)
+		ctx, cancel := context.WithTimeout(r.Context(), readTimeout(r))
+		defer cancel()
+		client, err := connect(ctx, s)
+		if err != nil {
+			log.Error("cannot connect to MongoDB", "err", err)
+		} else {
+			defer func() { _ = client.Disconnect(ctx) }() // it closes the connections in any case
+		}
+		registry := prometheus.NewRegistry()
+		registry.MustRegister(collectorList{buildCollectors(ctx, client, selectCollectors(s, r), log), log})
+		promhttp.HandlerFor(registry, promhttp.HandlerOpts{
+			ErrorHandling: promhttp.ContinueOnError, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelError),
+		}).ServeHTTP(w, r)
 	})
 }
 
-// A firstError keeps the first error out of a log, and calls logged then.
-type firstError struct {
-	slog.Handler
-	logged func()
-	seen   bool // written before logged is called, and only read later
-}
-
-// Handle logs all but the first error.
-func (h *firstError) Handle(ctx context.Context, r slog.Record) error {
-	if !h.seen && r.Level >= slog.LevelError {
-		h.seen = true
-		h.logged()
-		return nil
+// readTimeout returns the timeout of the scrape, less one second for the response.
+func readTimeout(r *http.Request) time.Duration {
+	seconds, err := strconv.ParseFloat(r.Header.Get("X-Prometheus-Scrape-Timeout-Seconds"), 64)
+	if err != nil {
+		seconds = 10
 	}
-	return h.Handler.Handle(ctx, r)
-}
-
-// options returns what the exporter is told, but for the URI.
-func options(s Settings) *exporter.Opts {
-	on := s.Collectors
-	return &exporter.Opts{
-		DirectConnect: s.Direct, DiscoveringMode: s.Discover, CompatibleMode: s.Compatible, DisableDefaultRegistry: true,
-		ConnectTimeoutMS: 5000, TimeoutOffset: 1, CurrentOpSlowTime: s.SlowOperation.String(), ProfileTimeTS: 30,
-		EnableDBStats: on["enable_db_stats"], EnableDBStatsFreeStorage: on["enable_db_stats_free_storage"],
-		EnableDiagnosticData: on["enable_diagnostic_data"], EnableReplicasetStatus: on["enable_replicaset_status"],
-		EnableReplicasetConfig: on["enable_replicaset_config"], EnableCurrentopMetrics: on["enable_currentop_metrics"],
-		EnableTopMetrics: on["enable_top_metrics"], EnableIndexStats: on["enable_index_stats"], EnableCollStats: on["enable_coll_stats"],
-		EnableProfile: on["enable_profile"], EnableShards: on["enable_shards"], EnableFCV: on["enable_fcv"], EnablePBMMetrics: on["enable_pbm_metrics"],
-	}
+	return time.Duration((seconds - 1) * float64(time.Second))
 }
