@@ -88,14 +88,20 @@ var never = time.Hour
 // one is held by who collects.
 var one = make(chan struct{}, 1)
 
-// register makes the runtimes known, once.
-var register = sync.OnceValue(func() error {
-	return errors.Join(
-		container.RegisterPlugin("containerd", containerd.NewPlugin()),
-		container.RegisterPlugin("crio", crio.NewPlugin()),
-		container.RegisterPlugin("docker", dockerIfThere{docker.NewPlugin()}),
-		container.RegisterPlugin("systemd", systemd.NewPlugin()),
-	)
+// plugins has the container runtimes by name.
+var plugins = map[string]container.Plugin{
+	"containerd": guardedPlugin{containerd.NewPlugin()},
+	"crio":       guardedPlugin{crio.NewPlugin()},
+	"docker":     guardedPlugin{dockerIfThere{docker.NewPlugin()}},
+	"systemd":    systemd.NewPlugin(),
+}
+
+// register registers the plugins once.
+var register = sync.OnceValue(func() (err error) {
+	for name, p := range plugins {
+		err = errors.Join(err, container.RegisterPlugin(name, p))
+	}
+	return err
 })
 
 // dockerIfThere does not wait five seconds for a Docker that this machine does not have.
