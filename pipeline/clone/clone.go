@@ -134,7 +134,7 @@ func (s Source) newest(ctx context.Context) (plumbing.ReferenceName, string, err
 	remote := git.NewRemote(memory.NewStorage(), &config.RemoteConfig{Name: git.DefaultRemoteName, URLs: []string{s.URL}})
 	list, err := remote.ListContext(ctx, &git.ListOptions{
 		Auth: s.Auth, InsecureSkipTLS: s.Insecure, CABundle: s.CA, ClientCert: s.ClientCert, ClientKey: s.Key,
-		ProxyOptions: transport.ProxyOptions{URL: s.ProxyURL},
+		ProxyOptions: s.buildProxyOptions(ctx),
 	})
 	if err != nil {
 		return "", "", fmt.Errorf("ask for revisions: %w", err)
@@ -166,7 +166,7 @@ func (s Source) clone(ctx context.Context, ref plumbing.ReferenceName, dir strin
 		URL: s.URL, Auth: s.Auth, ReferenceName: ref, SingleBranch: true, Depth: 1, Tags: git.NoTags,
 		RecurseSubmodules: git.DefaultSubmoduleRecursionDepth,
 		InsecureSkipTLS:   s.Insecure, CABundle: s.CA, ClientCert: s.ClientCert, ClientKey: s.Key,
-		ProxyOptions: transport.ProxyOptions{URL: s.ProxyURL},
+		ProxyOptions: s.buildProxyOptions(ctx),
 	}
 	if ref != "" {
 		_, err := cloneChecked(ctx, dir, o)
