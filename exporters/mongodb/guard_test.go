@@ -75,6 +75,9 @@ func TestInvalidMessagesDoNotReachTheDriver(t *testing.T) {
 	// The compressed message declares 2 GiB.
 	f([]byte("\x19\x00\x00\x00"+strings.Repeat("\x00", 8)+"\xdc\x07\x00\x00\xdd\x07\x00\x00\xff\xff\xff\x7f\x03"), "opcode 2012")
 	f(frameDocument([]byte("\x0c\x00\x00\x00\x03a\x00\xfc\xff\xff\xff\x00"), false), "malformed BSON")
+	for _, field := range []string{`"$clusterTime":1`, `"$clusterTime":{"clusterTime":1}`, `"operationTime":1`, `"recoveryToken":1`, `"atClusterTime":1`, `"cursor":{"atClusterTime":1}`} {
+		f(encodeMessage([]byte(`{"ok":1,`+field+`}`), false), "has the type 0x10")
+	}
 	nested := bson.D{}
 	for range 256 {
 		nested = bson.D{{Key: "a", Value: nested}}

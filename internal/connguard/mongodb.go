@@ -52,11 +52,11 @@ func checkMongoDBMessage(frame []byte) (err error) {
 	switch opcode := binary.LittleEndian.Uint32(frame[12:]); {
 	case opcode == mongodbReply && len(frame) >= 36:
 		for rest := frame[36:]; len(rest) > 0 && err == nil; {
-			rest, err = skipBSONDocument(rest, 1)
+			rest, err = skipBSONDocument(rest, 1, nil)
 		}
 		return err
 	case opcode == mongodbMessage && frame[20] == 0:
-		rest, err := skipBSONDocument(frame[21:], 1)
+		rest, err := skipBSONDocument(frame[21:], 1, nil)
 		if checksumBytes := 4 * int(frame[16]&1); err == nil && len(rest) != checksumBytes {
 			return errBSON
 		}
@@ -84,19 +84,30 @@ func cutBSONValue(b []byte, uncounted int) (content, rest []byte, err error) {
 	return b[4:n], b[n:], nil
 }
 
-// skipBSONDocument validates the document at the start of b.
+// requiredTypes has the fields, by parent and name, on which the driver panics if they have
+// another type. It also reads them during the handshake, in a goroutine of its own.
+var requiredTypes = map[[2]string]byte{
+	{"", "$clusterTime"}: 0x03, {"", "recoveryToken"}: 0x03, // document
+	{"", "operationTime"}: 0x11, {"$clusterTime", "clusterTime"}: 0x11, {"", "atClusterTime"}: 0x11, {"cursor", "atClusterTime"}: 0x11, // timestamp
+}
+
+// skipBSONDocument validates the document at the start of b, which is the value of parent.
 //
 //	length(4) { type(1) name 0(1) value }… 0(1)
-func skipBSONDocument(b []byte, depth int) (rest []byte, err error) {
+func skipBSONDocument(b []byte, depth int, parent []byte) (rest []byte, err error) {
 	if depth > maxBSONDepth {
 		return nil, errBSONDepth
 	}
 	elements, rest, err := cutBSONValue(b, 0)
 	for err == nil && len(elements) > 1 {
 		typ := elements[0]
-		if elements, err = skipCString(elements[1:]); err == nil {
-			elements, err = skipBSONValue(elements, typ, depth)
+		name, value, _ := bytes.Cut(elements[1:], []byte{0}) // without a 0, no end of the document follows
+		if depth <= 2 {
+			if want, ok := requiredTypes[[2]string{string(parent), string(name)}]; ok && typ != want {
+				return nil, fmt.Errorf("BSON field %s has the type %#x instead of %#x", name, typ, want)
+			}
 		}
+		elements, err = skipBSONValue(value, typ, depth, name)
 	}
 	if err == nil && string(elements) != "\x00" {
 		err = errBSON
@@ -107,13 +118,13 @@ func skipBSONDocument(b []byte, depth int) (rest []byte, err error) {
 // bsonSizes has the types of fixed size.
 var bsonSizes = map[byte]int{0x01: 8, 0x06: 0, 0x07: 12, 0x08: 1, 0x09: 8, 0x0a: 0, 0x10: 4, 0x11: 8, 0x12: 8, 0x13: 16, 0x7f: 0, 0xff: 0}
 
-func skipBSONValue(b []byte, typ byte, depth int) (rest []byte, err error) {
+func skipBSONValue(b []byte, typ byte, depth int, name []byte) (rest []byte, err error) {
 	var content []byte
 	switch typ {
 	case 0x02, 0x0d, 0x0e: // string, code, symbol
 		return skipBSONString(b)
 	case 0x03, 0x04: // document, array
-		return skipBSONDocument(b, depth+1)
+		return skipBSONDocument(b, depth+1, name)
 	case 0x05: // binary: subtype(1) data; the data of subtype 2 starts with its own length
 		content, rest, err = cutBSONValue(b, 5)
 		if err == nil && content[0] == 2 && (len(content) < 5 || int64(binary.LittleEndian.Uint32(content[1:])) != int64(len(content)-5)) {
@@ -129,7 +140,7 @@ func skipBSONValue(b []byte, typ byte, depth int) (rest []byte, err error) {
 		if rest, err = skipBSONString(b); err != nil {
 			return nil, err
 		}
-		return skipBSONValue(rest, 0x07, depth)
+		return skipBSONValue(rest, 0x07, depth, name)
 	case 0x0f: // code with scope: length(4) string document
 		if content, rest, err = cutBSONValue(b, 0); err != nil {
 			return nil, err
@@ -137,7 +148,7 @@ func skipBSONValue(b []byte, typ byte, depth int) (rest []byte, err error) {
 		if content, err = skipBSONString(content); err != nil {
 			return nil, err
 		}
-		if content, err = skipBSONDocument(content, depth+1); err == nil && len(content) > 0 {
+		if content, err = skipBSONDocument(content, depth+1, name); err == nil && len(content) > 0 {
 			err = errBSON
 		}
 		return rest, err
