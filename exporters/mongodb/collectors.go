@@ -23,6 +23,15 @@ type collector struct {
 	state   unsafe.Pointer
 }
 
+// sendMetrics drops the nil that the exporter sends for a label value that is not UTF-8.
+func (c collector) sendMetrics(ch chan<- prometheus.Metric) {
+	for m := range supervise.Iterate(func(all chan<- prometheus.Metric) { c.collect(c.state, all) }) {
+		if m != nil {
+			ch <- m
+		}
+	}
+}
+
 // A collectorList runs its collectors in order. A panic fails only the collector that causes it.
 type collectorList struct {
 	collectors []collector
@@ -34,7 +43,7 @@ func (collectorList) Describe(chan<- *prometheus.Desc) {}
 
 func (l collectorList) Collect(ch chan<- prometheus.Metric) {
 	for _, c := range l.collectors {
-		if err := supervise.Catch(func() error { c.collect(c.state, ch); return nil }); err != nil {
+		if err := supervise.Catch(func() error { c.sendMetrics(ch); return nil }); err != nil {
 			l.log.Error("collector failed", "collector", c.name, "err", err)
 		}
 	}
