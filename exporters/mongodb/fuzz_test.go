@@ -158,7 +158,7 @@ type readOnlyConn struct {
 func (c readOnlyConn) Read(p []byte) (int, error) { return c.r.Read(p) }
 
 // The input is a message of the wire protocol, or a document in Extended JSON, whose mutations keep
-// the lengths valid. A panic in a collector may fail that collector.
+// the lengths valid. A panic may fail a collector or the scrape, if the handler recovers from it.
 func FuzzMongoDBResponse(f *testing.F) {
 	m := startScriptedMongoDB(f)
 	for _, isRouter := range []bool{false, true} {

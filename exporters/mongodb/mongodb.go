@@ -11,6 +11,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
 // ErrMissing is nil: this build has the exporter.
@@ -30,8 +32,15 @@ func New(s Settings, log *slog.Logger) http.Handler {
 		} else {
 			defer func() { _ = client.Disconnect(ctx) }() // it closes the connections in any case
 		}
+		list := collectorList{log: log}
+		// The driver panics on some incomplete responses, such as a cursor without a batch.
+		if err := supervise.Catch(func() error { list.collectors = buildCollectors(ctx, client, selectCollectors(s, r), log); return nil }); err != nil {
+			log.Error("cannot identify the server", "err", err)
+			http.Error(w, "identify server: "+err.Error(), http.StatusInternalServerError)
+			return
+		}
 		registry := prometheus.NewRegistry()
-		registry.MustRegister(collectorList{buildCollectors(ctx, client, selectCollectors(s, r), log), log})
+		registry.MustRegister(list)
 		promhttp.HandlerFor(registry, promhttp.HandlerOpts{
 			ErrorHandling: promhttp.ContinueOnError, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelError),
 		}).ServeHTTP(w, r)
