@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -25,28 +24,6 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/fuzztest"
 )
-
-// startNetworkNamespace returns a function that calls its argument in a new network namespace.
-// That has only a loopback interface, so ICMP errors reach no other socket of the machine.
-func startNetworkNamespace(t testing.TB) (run func(func())) {
-	calls, results := make(chan func()), make(chan error)
-	var running sync.WaitGroup
-	running.Go(func() {
-		runtime.LockOSThread() // the thread ends with the goroutine
-		results <- linux.Unshare(linux.CLONE_NEWNET)
-		for call := range calls {
-			call()
-			results <- nil
-		}
-	})
-	t.Cleanup(func() { close(calls); running.Wait() })
-	if err := <-results; errors.Is(err, linux.EPERM) {
-		t.Skip("needs the right to create a network namespace")
-	} else if err != nil {
-		t.Fatal(err)
-	}
-	return func(call func()) { calls <- call; <-results }
-}
 
 func enableLoopback() error {
 	socket, err := linux.Socket(linux.AF_INET, linux.SOCK_DGRAM, 0)
@@ -110,7 +87,7 @@ func startEchoServers(t testing.TB, pending *atomic.Pointer[[]byte]) error {
 // A probe must ignore any packet that precedes its reply. The target calls the component's prober
 // directly, because the component would call it on a thread outside the namespace.
 func FuzzICMPResponse(f *testing.F) {
-	run := startNetworkNamespace(f)
+	run := fuzztest.StartNetworkNamespace(f)
 	var pending atomic.Pointer[[]byte]
 	var err error
 	if run(func() { err = startEchoServers(f, &pending) }); err != nil {

@@ -17,8 +17,7 @@ import (
 )
 
 // providerRoutes has a valid response for each request of a provider. A new one belongs at the
-// end, because fuzz inputs select them by index. The provider mdns is missing: it binds all
-// interfaces and sends multicast, so it cannot be confined to loopback.
+// end, because fuzz inputs select them by index.
 var providerRoutes = []struct{ provider, pattern, body string }{
 	{"gce", "/zones/z/instances", `{"items":[{"networkInterfaces":[{"networkIP":"10.0.0.1"}],"tags":{"items":["divvy"]}}]}`},
 	{"gce", "/zones", `{"items":[{"name":"z"}]}`},

@@ -13,7 +13,6 @@ import (
 
 	"github.com/hashicorp/go-discover/provider/gce"
 	"github.com/hashicorp/go-discover/provider/linode"
-	"github.com/hashicorp/go-discover/provider/mdns"
 	"github.com/hashicorp/go-discover/provider/tencentcloud"
 
 	"github.com/divvy-collector/divvy/internal/supervise"
@@ -34,7 +33,7 @@ func providers() map[string]Provider {
 	return map[string]Provider{
 		"gce":          &gce.Provider{},
 		"linode":       &linode.Provider{},
-		"mdns":         &mdns.Provider{},
+		"mdns":         mdnsProvider{},
 		"tencentcloud": &tencentcloud.Provider{},
 	}
 }
