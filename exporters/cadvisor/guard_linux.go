@@ -47,6 +47,11 @@ func (f guardedFactory) CanHandleAndAccept(name string) (handle, accept bool, er
 func (f guardedFactory) NewContainerHandler(name string, envPrefixes []string, inHostNamespace bool) (h container.ContainerHandler, err error) {
 	err = supervise.Catch(func() error {
 		h, err = f.ContainerHandlerFactory.NewContainerHandler(name, envPrefixes, inHostNamespace)
+		if err == nil && inHostNamespace {
+			h = addApplicationMetrics(h, "/")
+		} else if err == nil {
+			h = addApplicationMetrics(h, "/rootfs")
+		}
 		return err
 	})
 	return h, err
