@@ -30,7 +30,7 @@ GOFMT = find . -name '.?*' -prune -o -name '*.go' -print0 | xargs -0 gofmt
 .DEFAULT_GOAL := help
 .PHONY: help build demo check test long release package debian bench vuln update cover hooks fmt clean \
   programs kubeserver format lint api unit race mixin slots kube-slots e2e kube ui \
-  typecheck lint-heavy race-rest seeds cortex soak-slots soak fuzz
+  typecheck tagged lint-heavy race-rest seeds cortex soak-slots soak fuzz
 
 help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  %-11s %s\n", $$1, $$2}'
@@ -59,7 +59,7 @@ test: .cache/ci ## what CI runs; needs root
 
 long: .cache/ci ## what takes too long for make test; needs root; ALLOY= names Alloy's program
 	@./.ci/install
-	@'$(RUNNER)' steps typecheck lint-heavy race-rest seeds cortex debian soak-slots soak fuzz
+	@'$(RUNNER)' steps typecheck tagged lint-heavy race-rest seeds cortex debian soak-slots soak fuzz
 
 vuln: ## look for known vulnerabilities in the code that divvy calls
 	./.ci/vuln

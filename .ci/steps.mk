@@ -80,6 +80,9 @@ typecheck: ## other platforms and build tags
 	  GOOS=$${platform%/*} GOARCH=$${platform#*/} .cache/typecheck || exit 1; \
 	done
 
+tagged: .cache/ci ## the tests of the exporters that need a build tag
+	@$(TEST) -- -tags mongodb,cloudwatch ./exporters/mongodb ./exporters/cloudwatch
+
 lint-heavy: ## vet and staticcheck for the modules that build servers
 	@$(call LINT,e2e/kubeserver bench/peers/otel)
 
