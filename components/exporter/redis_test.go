@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/fuzztest"
 )
 
 // startRedis starts a server and returns its address.
@@ -93,6 +95,14 @@ func TestRedisAcceptsEachFormOfAddressAndLogin(t *testing.T) {
 	} {
 		t.Run(arguments, func(t *testing.T) { start(t, Redis(), expand(arguments)).scrape("", expand(want)) })
 	}
+}
+
+func TestRedisReportsWhyAReplyIsRejected(t *testing.T) {
+	server := fuzztest.StartStreamServer(t, newScript(nil, "", "HTTP/1.1 400 Bad Request\r\n"))
+	start(t, Redis(), `redis_addr = "`+server.Address+`"`).scrape("", `redis_exporter_last_scrape_error{err="a response that begins with \"HTTP/1.1`)
+	silent := fuzztest.StartStreamServer(t, newScript(nil, "never", ""))
+	start(t, Redis(), `redis_addr = "`+silent.Address+"\"\nconnection_timeout = \"500ms\"").scrape("", "redis_up 0",
+		`redis_exporter_last_scrape_error{err="read tcp `+silent.Address+`: i/o timeout"}`)
 }
 
 func TestRedisReadsKeysFromAllNodesOfACluster(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"database/sql/driver"
+	"errors"
 	"log/slog"
 	"net"
 	"reflect"
@@ -28,11 +29,13 @@ func connect(ctx context.Context, source string) (result driver.Conn, err error)
 	if err := config.Apply(mysql.EnableCompression(false)); err != nil {
 		return nil, err
 	}
-	var socket net.Conn
-	config.DialFunc = func(ctx context.Context, network, address string) (_ net.Conn, err error) {
-		if socket, err = new(net.Dialer).DialContext(ctx, network, address); err != nil {
+	var socket *loginConn
+	config.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
+		c, err := new(net.Dialer).DialContext(ctx, network, address)
+		if err != nil {
 			return nil, err
 		}
+		socket = &loginConn{Conn: c}
 		return connguard.NewMySQL(socket), nil
 	}
 	defer func() {
@@ -48,8 +51,26 @@ func connect(ctx context.Context, source string) (result driver.Conn, err error)
 	if err != nil {
 		return nil, err
 	}
+	socket.loggedIn = true
 	guardAboveTLS(c)
 	return c, nil
+}
+
+const maxLoginBytes = 1 << 20
+
+// A loginConn limits the bytes of a login, which the guard cannot read if it is encrypted.
+type loginConn struct {
+	net.Conn
+	bytes    int
+	loggedIn bool
+}
+
+func (c *loginConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if c.bytes += n; !c.loggedIn && c.bytes > maxLoginBytes {
+		return 0, errors.New("the responses to the login are larger than 1 MiB")
+	}
+	return n, err
 }
 
 // guardAboveTLS validates the further packets of an encrypted connection. The driver has no hook

@@ -10,6 +10,8 @@ import (
 	"io"
 	"net"
 	"sync/atomic"
+
+	"github.com/divvy-collector/divvy/internal/memory"
 )
 
 // A protocol is the state of one connection. Its methods may be called concurrently.
@@ -68,6 +70,9 @@ func newReadError(err error) error { return &net.OpError{Op: "read", Err: err} }
 
 // readBytes reads n bytes. Its allocations follow the number of bytes that have arrived.
 func readBytes(r io.Reader, n int) ([]byte, error) {
+	if err := memory.CheckMessage(n); err != nil {
+		return nil, newReadError(err)
+	}
 	b := make([]byte, min(n, 64<<10))
 	_, err := io.ReadFull(r, b)
 	for err == nil && len(b) < n {

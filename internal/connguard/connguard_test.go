@@ -3,6 +3,7 @@ package connguard
 import (
 	"io"
 	"net"
+	"runtime/debug"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -79,4 +80,14 @@ func TestKafkaValidatesResponses(t *testing.T) {
 	f(frame("\x00\x00\x00\x01\x00\x01\xe9\x00\x00"), "", "not UTF-8")
 	f("\x06\x00\x00\x00\x00\x00\x00\x07", "", "unexpected EOF")
 	f("\x15\x03\x03\x00\x02\x02\x46", "", "needs TLS")
+}
+
+func TestMessagesMustFitIntoTheMemoryLimit(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(320 << 20))
+	const want = "larger than 20 MiB"
+	newCheck(t, NewPostgres)("D\x02\x00\x00\x00", "", want)
+	newCheck(t, NewKafka)("\x02\x00\x00\x00\x00\x00\x00\x07", "", want)
+	newCheck(t, NewMongoDB)("\x00\x00\x00\x02", "", want)
+	full := "\xff\xff\xff\x01" + strings.Repeat("x", 1<<24-1)
+	newCheck(t, NewMySQL)(full+full, full, want)
 }

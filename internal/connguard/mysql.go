@@ -7,6 +7,8 @@ import (
 	"math"
 	"net"
 	"sync/atomic"
+
+	"github.com/divvy-collector/divvy/internal/memory"
 )
 
 // NewMySQL guards a new connection of go-sql-driver/mysql, which must not use compression. If the
@@ -25,7 +27,7 @@ const (
 type mysql struct {
 	started   bool        // the client has sent its capabilities
 	loggedIn  atomic.Bool // the client has sent a command
-	continued bool        // the next packet continues a payload
+	continued int         // the bytes of a payload that the next packet continues
 }
 
 // observeRequest reads the capabilities at the start of the first payload. Commands are the only
@@ -53,12 +55,17 @@ func (m *mysql) readFrame(r *bufio.Reader) ([]byte, error) {
 		return nil, err
 	}
 	length := int(binary.LittleEndian.Uint32(header) & maxMySQLPayloadBytes)
+	if err := memory.CheckMessage(m.continued + length); err != nil {
+		return nil, newReadError(err)
+	}
 	packet, err := readBytes(r, 4+length)
 	if err != nil {
 		return nil, err
 	}
-	whole := !m.continued && length < maxMySQLPayloadBytes
-	m.continued = length == maxMySQLPayloadBytes
+	whole := m.continued == 0 && length < maxMySQLPayloadBytes
+	if m.continued += length; length < maxMySQLPayloadBytes {
+		m.continued = 0
+	}
 	if n := decodeLargeInteger(packet[4:]); whole && m.loggedIn.Load() && n > uint64(max(length, math.MaxUint16)) {
 		return nil, newReadError(fmt.Errorf("a packet of %d bytes declares %d columns or bytes", length, n))
 	}

@@ -20,8 +20,8 @@ var memcachedCommands = []string{"stats\r\n", "stats slabs\r\n", "stats items\r\
 // maxMemcachedBytes limits a response. A server with all 63 slab classes sends about 70 KiB.
 const maxMemcachedBytes = 4 << 20
 
-// StartMemcached returns the address of a relay that runs until ctx is done. The timeout applies
-// to each command, and to the first one together with the connection.
+// StartMemcached returns the address of a relay that runs until ctx is done. As in gomemcache, the
+// timeout applies once to the settings, and once to all other statistics.
 func StartMemcached(ctx context.Context, dial DialFunc, timeout time.Duration) (string, error) {
 	return listen(ctx, supervise.NewGroup(ctx), func(client net.Conn) {
 		if err := relayMemcached(ctx, client, dial, timeout); err != nil {
@@ -33,6 +33,7 @@ func StartMemcached(ctx context.Context, dial DialFunc, timeout time.Duration) (
 func relayMemcached(ctx context.Context, client net.Conn, dial DialFunc, timeout time.Duration) error {
 	var server net.Conn
 	var responses *bufio.Reader
+	var deadline time.Time
 	for commands := bufio.NewReader(client); ; {
 		command, err := commands.ReadSlice('\n')
 		if err != nil {
@@ -41,7 +42,9 @@ func relayMemcached(ctx context.Context, client net.Conn, dial DialFunc, timeout
 		if !slices.Contains(memcachedCommands, string(command)) {
 			return fmt.Errorf("the command %.20q is not allowed", command)
 		}
-		deadline := time.Now().Add(timeout)
+		if server == nil || string(command) == "stats settings\r\n" {
+			deadline = time.Now().Add(timeout)
+		}
 		if server == nil {
 			dialCtx, cancel := context.WithDeadline(ctx, deadline)
 			server, err = dial(dialCtx)
@@ -72,6 +75,9 @@ func readMemcachedResponse(r *bufio.Reader) (string, error) {
 	var response strings.Builder
 	for response.Len() < maxMemcachedBytes {
 		line, err := r.ReadSlice('\n')
+		if err == bufio.ErrBufferFull {
+			return "", fmt.Errorf("a line of the response is longer than %d bytes", r.Size())
+		}
 		if err != nil {
 			return "", err
 		}

@@ -20,7 +20,7 @@ type RedisConfig struct {
 	Address string
 	Dial    func(ctx context.Context, address string) (net.Conn, error)
 	Login   [][]string    // commands that begin each connection, such as AUTH
-	Timeout time.Duration // for the connection and its login; 0: none
+	Timeout time.Duration // for the connection with its login, and for each reply; 0: none
 	Cluster bool          // the client follows the addresses of other nodes
 	Memory  *memory.Account
 }
@@ -86,23 +86,45 @@ func (r *Redis) serve(ctx context.Context, client net.Conn, address string) erro
 	if err != nil {
 		return err
 	}
+	unanswered := make(chan struct{}, maxPipelined)
 	r.group.Go(func() {
-		_, _ = io.Copy(server, io.MultiReader(bytes.NewReader(first), commands))
-		_ = server.Close()
+		defer close(unanswered)
+		defer server.Close()
+		for command, err := first, error(nil); err == nil; command, err = readValue(commands, nil) {
+			unanswered <- struct{}{}
+			_, _ = server.Write(command) // the missing reply reports a failure
+		}
 	})
 	// The client for clusters opens a connection for each request of the slots.
-	for isSlots := bytes.Equal(first, encodeCommand("CLUSTER", "SLOTS")); ; isSlots = false {
-		reply, err := readValue(replies, r.config.Memory)
-		if err == nil && r.config.Cluster {
-			reply, err = r.nodes.replaceAddresses(reply, isSlots)
-		}
+	isSlots := bytes.Equal(first, encodeCommand("CLUSTER", "SLOTS"))
+	for range unanswered {
 		if err == nil {
-			_, err = client.Write(reply)
+			err = r.passReply(client, server, replies, isSlots)
 		}
-		if err != nil {
-			return err
+		// All further commands get the same error, because the exporter reports only that of INFO.
+		if isSlots = false; err != nil {
+			_ = server.Close()
+			writeError(client, "-", err)
 		}
 	}
+	return nil
+}
+
+// maxPipelined is the number of commands that a client may send before it reads a reply.
+const maxPipelined = 1 << 30
+
+func (r *Redis) passReply(client, server net.Conn, replies *bufio.Reader, isSlots bool) error {
+	if r.config.Timeout > 0 {
+		_ = server.SetReadDeadline(time.Now().Add(r.config.Timeout))
+	}
+	reply, err := readValue(replies, r.config.Memory)
+	if err == nil && r.config.Cluster {
+		reply, err = r.nodes.replaceAddresses(reply, isSlots)
+	}
+	if err == nil {
+		_, err = client.Write(reply)
+	}
+	return err
 }
 
 // connect opens a connection and logs in.

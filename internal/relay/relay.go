@@ -19,7 +19,7 @@ import (
 
 // Margin is the time by which the timeout of a library must exceed that of its relay, so that the
 // library reports the relay's error about the server.
-const Margin = 100 * time.Millisecond
+const Margin = time.Second
 
 // A DialFunc connects to a server.
 type DialFunc func(ctx context.Context) (net.Conn, error)
@@ -46,7 +46,7 @@ func listen(ctx context.Context, group *supervise.Group, serve func(client net.C
 				return
 			}
 			if err != nil { // such as too many open files
-				time.Sleep(Margin)
+				time.Sleep(100 * time.Millisecond)
 				continue
 			}
 			group.Go(func() {
@@ -67,7 +67,11 @@ func closeWith(ctx context.Context, c io.Closer) func() {
 	}
 }
 
-// writeError sends err as the error line of a text protocol.
+// writeError sends err as the error line of a text protocol. The line lacks the local port,
+// because it may become a label.
 func writeError(client net.Conn, prefix string, err error) {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
+		op.Source = nil
+	}
 	_, _ = io.WriteString(client, prefix+strings.NewReplacer("\r", " ", "\n", " ").Replace(err.Error())+"\r\n")
 }

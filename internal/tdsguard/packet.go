@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"slices"
+
+	"github.com/divvy-collector/divvy/internal/memory"
 )
 
 // A message is a sequence of packets. The size is big-endian and includes the header. The driver
@@ -54,6 +56,9 @@ func readPacket(r io.Reader, message []byte, first bool) (_ []byte, last bool, e
 		return message, false, fmt.Errorf("invalid packet size %d", n+headerBytes)
 	case len(message)+n > maxMessageBytes:
 		return message, false, fmt.Errorf("response is larger than %d MiB", maxMessageBytes>>20)
+	}
+	if err := memory.CheckMessage(len(message) + n); err != nil {
+		return message, false, err
 	}
 	longer := slices.Grow(message, n)[:len(message)+n]
 	if _, err := io.ReadFull(r, longer[len(message):]); err != nil {
