@@ -16,15 +16,19 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// A collector is one of the exporter's collectors.
+// A collector is one of the exporter's collectors, or the PBM collector.
 type collector struct {
 	name    string // of its argument
 	collect func(unsafe.Pointer, chan<- prometheus.Metric)
-	state   unsafe.Pointer
+	state   unsafe.Pointer // nil for the PBM collector, which sends only valid metrics
 }
 
 // sendMetrics drops the nil that the exporter sends for a label value that is not UTF-8.
 func (c collector) sendMetrics(ch chan<- prometheus.Metric) {
+	if c.state == nil {
+		c.collect(nil, ch)
+		return
+	}
 	for m := range supervise.Iterate(func(all chan<- prometheus.Metric) { c.collect(c.state, all) }) {
 		if m != nil {
 			ch <- m
@@ -75,7 +79,7 @@ const profileSeconds = 30
 
 // buildCollectors returns the enabled collectors that apply to the server. Without a client,
 // the only collector reports that the server is down.
-func buildCollectors(ctx context.Context, client *mongo.Client, s Settings, log *slog.Logger) []collector {
+func buildCollectors(ctx context.Context, client *mongo.Client, s connector, log *slog.Logger) []collector {
 	if client == nil {
 		return []collector{{"general", collectGeneral, newGeneral(ctx, nil, "", log)}}
 	}
@@ -109,6 +113,7 @@ func buildCollectors(ctx context.Context, client *mongo.Client, s Settings, log 
 	add(!isRouter, collector{"enable_replicaset_config", collectReplicaConfig, newReplicaConfig(ctx, client, log, s.Compatible, t)})
 	add(isRouter, collector{"enable_shards", collectShards, newShards(ctx, client, log, s.Compatible)})
 	add(storesData, collector{"enable_fcv", collectFCV, newFCV(ctx, client, log)})
-	add(hasData, collector{"enable_pbm_metrics", collectPBM, newPBM(ctx, client, s.URI, log)})
+	pbm := pbmCollector{s, client, log.With("collector", "pbm")}
+	add(hasData, collector{"enable_pbm_metrics", func(_ unsafe.Pointer, ch chan<- prometheus.Metric) { pbm.collect(ctx, ch) }, nil})
 	return list
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/percona/mongodb_exporter/exporter/dsn_fix"
 	"go.mongodb.org/mongo-driver/mongo"
+	"go.mongodb.org/mongo-driver/mongo/options"
 	"go.mongodb.org/mongo-driver/x/mongo/driver/ocsp"
 
 	"github.com/divvy-collector/divvy/internal/connguard"
@@ -20,18 +21,29 @@ import (
 // connectTimeout applies unless the URI has connectTimeoutMS.
 const connectTimeout = 5 * time.Second
 
+// A connector opens clients with the options of the URI in its settings.
+type connector struct {
+	Settings
+	wrapDialer func(options.ContextDialer) options.ContextDialer // nil, except in tests
+}
+
 // connect returns a client with guarded connections, after the server has responded to a ping.
-func connect(ctx context.Context, s Settings) (*mongo.Client, error) {
-	o, err := dsn_fix.ClientOptionsForDSN(s.URI)
+// The function adjust changes the options of the URI.
+func (c connector) connect(ctx context.Context, adjust func(*options.ClientOptions)) (*mongo.Client, error) {
+	o, err := dsn_fix.ClientOptionsForDSN(c.URI)
 	if err != nil {
 		return nil, fmt.Errorf("parse URI: %w", err)
 	}
 	if o.ConnectTimeout == nil {
 		o.SetConnectTimeout(connectTimeout).SetServerSelectionTimeout(connectTimeout)
 	}
-	o.SetDirect(s.Direct).SetAppName("mongodb_exporter").SetDialer(guardedDialer{o.TLSConfig, &ocsp.VerifyOptions{
+	adjust(o)
+	o.SetAppName("mongodb_exporter").SetDialer(guardedDialer{o.TLSConfig, &ocsp.VerifyOptions{
 		Cache: ocsp.NewCache(), HTTPClient: o.HTTPClient, DisableEndpointChecking: *cmp.Or(o.DisableOCSPEndpointCheck, new(false)),
 	}})
+	if c.wrapDialer != nil {
+		o.Dialer = c.wrapDialer(o.Dialer)
+	}
 	o.TLSConfig, o.Compressors = nil, nil // the guard must be able to read the messages
 	client, err := mongo.Connect(ctx, o)
 	if err != nil {

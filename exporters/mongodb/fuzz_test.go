@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"go.mongodb.org/mongo-driver/bson"
+	"go.mongodb.org/mongo-driver/mongo/options"
 
 	"github.com/divvy-collector/divvy/internal/connguard"
 	"github.com/divvy-collector/divvy/internal/fuzztest"
@@ -24,6 +25,7 @@ import (
 const (
 	date          = `{"$date":"2026-01-02T03:04:05Z"}`
 	hello         = `"ismaster":true,"maxWireVersion":21,"maxBsonObjectSize":16777216,"logicalSessionTimeoutMinutes":30,"ok":1`
+	clusterTime   = `"$clusterTime":{"clusterTime":{"$timestamp":{"t":1,"i":1}}}`
 	replicaStatus = `{"set":"r","date":` + date + `,"myState":1,"members":[{"_id":0,"name":"a:1","health":1,"state":1,"stateStr":"PRIMARY","self":true,"optimeDate":` + date +
 		`,"electionTime":{"$timestamp":{"t":1,"i":1}}},{"_id":1,"name":"b:1","state":2,"stateStr":"SECONDARY","pingMs":1,"lastHeartbeat":` + date + `}],"ok":1}`
 	serverStatus = `{"uptime":5,"connections":{"current":1},"opcounters":{"insert":2},"storageEngine":{"name":"wiredTiger"},"locks":{"Global":{"acquireCount":{"r":1}}},` +
@@ -37,7 +39,7 @@ func encodeCursor(documents string) string {
 // exchanges has the responses as Extended JSON. An input selects one by its index.
 var exchanges = []fuzztest.Exchange{
 	{Pattern: "admin.$cmd", Response: `{` + hello + `}`}, // the handshake
-	{Pattern: "isMaster\x00", Response: `{"setName":"r","me":"a:1","hosts":["a:1"],` + hello + `}`},
+	{Pattern: "isMaster\x00", Response: `{"setName":"r","me":"a:1","hosts":["a:1"],` + clusterTime + `,` + hello + `}`},
 	{Pattern: "ping\x00", Response: `{"ok":1,"$clusterTime":{"clusterTime":{"$timestamp":{"t":1,"i":1}}},"operationTime":{"$timestamp":{"t":1,"i":1}}}`},
 	{Pattern: "buildInfo\x00", Response: `{"version":"7.0.2","versionArray":[7,0,2,0],"modules":["enterprise"],"ok":1}`},
 	{Pattern: "getCmdLineOpts\x00", Response: `{"parsed":{"sharding":{"clusterRole":"shardsvr"},"security":{"enableEncryption":true}},"ok":1}`},
@@ -55,6 +57,11 @@ var exchanges = []fuzztest.Exchange{
 	{Pattern: "system.profile\x00", Response: encodeCursor(`{"n":7}`)},
 	{Pattern: "oplog.rs\x00", Response: encodeCursor(`{"ts":{"$timestamp":{"t":1,"i":1}}}`)},
 	{Pattern: "balancerStatus\x00", Response: `{"mode":"full","inBalancerRound":false,"ok":1}`},
+	{Pattern: "shardIdentity\x00", Response: encodeCursor(`{"configsvrConnectionString":"c/c:1"}`)},
+	{Pattern: "getShardMap\x00", Response: `{"map":{"config":"c/c:1","r":"r/a:1"},"ok":1}`},
+	{Pattern: "pbmConfig\x00", Response: encodeCursor(`{"pitr":{"enabled":true}}`)},
+	{Pattern: "pbmBackups\x00", Response: encodeCursor(`{"name":"b","opid":"o","status":"done","size":7,"start_ts":10,"last_transition_ts":15,"replsets":[{"name":"r","node":"a:1"}]}`)},
+	{Pattern: "pbmAgents\x00", Response: encodeCursor(`{"n":"a:1","rs":"r","s":1,"str":"PRIMARY","hdn":false,"delay":0,"hb":{"$timestamp":{"t":1,"i":1}},"pbms":{"ok":true},"nodes":{"ok":true},"stors":{"ok":true}}`)},
 	{Pattern: "\x02find\x00", Response: encodeCursor(`{"_id":"shop.c","clusterId":{"$oid":"0123456789abcdef01234567"},"partitioned":true,"uuid":{"$binary":{"base64":"AA==","subType":"04"}}}`)},
 	{Pattern: "\x02aggregate\x00", Response: encodeCursor(`{"_id":"r","n":1,"count":1,"shard":"r","nChunks":7}`)},
 	{Pattern: "", Response: `{"ok":0,"code":59,"codeName":"CommandNotFound","errmsg":"no such command"}`},
@@ -66,8 +73,10 @@ var wantedMetrics = map[bool][]string{
 		`mongodb_up{cluster_role="mongod"} 1`, "mongodb_collstats_storageStats_size{", "mongodb_indexstats_accesses_ops{", "mongodb_ss_uptime{",
 		`mongodb_version_info{edition="Enterprise",mongodb="7.0.2"`, "mongodb_dbstats_collections{", "mongodb_currentop_query_uptime{", "mongodb_profile_slow_query_count{",
 		"mongodb_top_total_count{", "mongodb_myState{", "mongodb_rs_cfg_version{", "mongodb_fcv_feature_compatibility_version{",
+		"mongodb_pbm_cluster_pitr_backup_enabled 1", `mongodb_pbm_agent_status{host="a:1",replica_set="r",role="P",self="1"} 0`,
+		`mongodb_pbm_backup_duration_seconds{host="a:1",name="b",opid="o",replica_set="r",self="1",status="done",type="logical"} 5`,
 	},
-	true: {`mongodb_up{cluster_role="mongos"} 1`, "mongodb_shards_collection_chunks_count{"},
+	true: {`mongodb_up{cluster_role="mongos"} 1`, "mongodb_shards_collection_chunks_count{", `mongodb_pbm_agent_status{host="a:1",replica_set="c",role="",self="0"} 1`},
 }
 
 // encodeMessage returns the message for a document in Extended JSON, or nil if that is invalid.
@@ -101,6 +110,8 @@ type scenario struct {
 type scriptedMongoDB struct {
 	address  string
 	scenario atomic.Pointer[scenario]
+	omitPBM  bool
+	onDial   func(address string) // nil, or a function that receives each requested address
 }
 
 func startScriptedMongoDB(t testing.TB) *scriptedMongoDB {
@@ -108,7 +119,7 @@ func startScriptedMongoDB(t testing.TB) *scriptedMongoDB {
 	for i, e := range exchanges {
 		valid[e.Response] = encodeMessage([]byte(e.Response), i == 0)
 	}
-	routerHello := encodeMessage([]byte(`{"msg":"isdbgrid",`+hello+`}`), false)
+	routerHello := encodeMessage([]byte(`{"msg":"isdbgrid",`+clusterTime+`,`+hello+`}`), false)
 	m.address = fuzztest.StartStreamServer(t, fuzztest.Script{Exchanges: exchanges, Frame: func(_, response []byte) []byte {
 		switch s := m.scenario.Load(); {
 		case s.message != nil && string(response) == exchanges[s.exchange].Response:
@@ -121,16 +132,32 @@ func startScriptedMongoDB(t testing.TB) *scriptedMongoDB {
 	return m
 }
 
-// scrape connects directly and omits the PBM collector, because a response can name other servers.
-func (m *scriptedMongoDB) scrape(ctx context.Context, s scenario, options string, log *slog.Logger) string {
+// A confinedDialer connects to the scripted server for every address, because a response can name other servers.
+type confinedDialer struct {
+	guarded options.ContextDialer
+	server  *scriptedMongoDB
+}
+
+func (d confinedDialer) DialContext(ctx context.Context, _, address string) (net.Conn, error) {
+	if d.server.onDial != nil {
+		d.server.onDial(address)
+	}
+	return d.guarded.DialContext(ctx, "tcp", d.server.address)
+}
+
+func (m *scriptedMongoDB) confineDialer(d options.ContextDialer) options.ContextDialer {
+	return confinedDialer{d, m}
+}
+
+func (m *scriptedMongoDB) scrape(ctx context.Context, s scenario, query string, log *slog.Logger) string {
 	m.scenario.Store(&s)
 	on := map[string]bool{"enable_fcv": true}
 	for argument := range filterNames {
-		on[argument] = argument != "enable_pbm_metrics"
+		on[argument] = argument != "enable_pbm_metrics" || !m.omitPBM
 	}
 	w := httptest.NewRecorder()
-	settings := Settings{URI: "mongodb://" + m.address + "/?" + options, Direct: true, Discover: true, Compatible: true, Collectors: on}
-	New(settings, log).ServeHTTP(w, httptest.NewRequestWithContext(ctx, "GET", "/metrics", nil))
+	settings := Settings{URI: "mongodb://" + m.address + "/?" + query, Direct: true, Discover: true, Compatible: true, Collectors: on}
+	newHandler(connector{settings, m.confineDialer}, log).ServeHTTP(w, httptest.NewRequestWithContext(ctx, "GET", "/metrics", nil))
 	return w.Body.String()
 }
 
@@ -168,6 +195,8 @@ func FuzzMongoDBResponse(f *testing.F) {
 			f.Add(isRouter, uint8(i), false, encodeMessage([]byte(e.Response), i == 0))
 		}
 	}
+	// This handshake makes the clients of the PBM collector discover a replica set.
+	f.Add(false, uint8(0), true, []byte(`{"setName":"r","setVersion":1,"me":"a:1","primary":"a:1","hosts":["a:1"],"passives":["b:1"],"arbiters":["d:1"],`+hello+`}`))
 	f.Fuzz(func(t *testing.T, isRouter bool, exchange uint8, isJSON bool, input []byte) {
 		s := scenario{isRouter, int(exchange) % len(exchanges), input}
 		if isJSON {

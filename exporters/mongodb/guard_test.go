@@ -35,6 +35,7 @@ func (c lineChannel) Write(line []byte) (int, error) {
 
 func TestPageEqualsThatOfTheExportersHandler(t *testing.T) {
 	m := startScriptedMongoDB(t)
+	m.omitPBM = true // the exporter's PBM collector would dial the hosts in the responses
 	durations := regexp.MustCompile(`(?m)^(collector_scrape_time_ms\S*) .*`)
 	f := func(isRouter bool) {
 		t.Helper()

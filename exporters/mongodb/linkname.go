@@ -123,9 +123,3 @@ func newFCV(ctx context.Context, client *mongo.Client, log *slog.Logger) unsafe.
 
 //go:linkname collectFCV github.com/percona/mongodb_exporter/exporter.(*featureCompatibilityCollector).collect
 func collectFCV(unsafe.Pointer, chan<- prometheus.Metric)
-
-//go:linkname newPBM github.com/percona/mongodb_exporter/exporter.newPbmCollector
-func newPBM(ctx context.Context, client *mongo.Client, uri string, log *slog.Logger) unsafe.Pointer
-
-//go:linkname collectPBM github.com/percona/mongodb_exporter/exporter.(*pbmCollector).collect
-func collectPBM(unsafe.Pointer, chan<- prometheus.Metric)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"go.mongodb.org/mongo-driver/mongo/options"
 
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
@@ -22,19 +23,22 @@ var ErrMissing error
 //
 // The handler replaces that of the exporter, which accepts no dialer and runs each collector in a
 // goroutine that does not recover from a panic.
-func New(s Settings, log *slog.Logger) http.Handler {
+func New(s Settings, log *slog.Logger) http.Handler { return newHandler(connector{Settings: s}, log) }
+
+func newHandler(c connector, log *slog.Logger) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), readTimeout(r))
 		defer cancel()
-		client, err := connect(ctx, s)
+		client, err := c.connect(ctx, func(o *options.ClientOptions) { o.SetDirect(c.Direct) })
 		if err != nil {
 			log.Error("cannot connect to MongoDB", "err", err)
 		} else {
 			defer func() { _ = client.Disconnect(ctx) }() // it closes the connections in any case
 		}
+		selected := connector{selectCollectors(c.Settings, r), c.wrapDialer}
 		list := collectorList{log: log}
 		// The driver panics on some incomplete responses, such as a cursor without a batch.
-		if err := supervise.Catch(func() error { list.collectors = buildCollectors(ctx, client, selectCollectors(s, r), log); return nil }); err != nil {
+		if err := supervise.Catch(func() error { list.collectors = buildCollectors(ctx, client, selected, log); return nil }); err != nil {
 			log.Error("cannot identify the server", "err", err)
 			http.Error(w, "identify server: "+err.Error(), http.StatusInternalServerError)
 			return
