@@ -41,9 +41,30 @@ func (s socketServer) Address() listener.Address {
 // Run implements listener.Server.
 func (s socketServer) Run(ctx context.Context) {
 	defer s.receiver.setProblem(s.socket, nil)
+	if s.socket.Network == "tcp" {
+		s.receiver.waitForUDP(ctx)
+	}
 	listener.Retry(ctx, func() error { return s.serve(ctx) }, func(err error) {
 		s.receiver.setProblem(s.socket, fmt.Errorf("listen at %s %s: %w", s.socket.Network, s.socket.Address, err))
 	})
+}
+
+// waitForUDP waits for the first attempt to open the UDP socket, if there is one. A sender or a
+// probe that reaches the TCP port can then rely on both.
+func (r *Receiver) waitForUDP(ctx context.Context) {
+	for {
+		servers, changed := r.servers.Get()
+		if !slices.ContainsFunc(servers, func(s socketServer) bool { return s.socket.Network == "udp" }) {
+			return
+		}
+		select {
+		case <-changed:
+		case <-r.udpAttempted:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 func (s socketServer) serve(ctx context.Context) error {
@@ -59,6 +80,9 @@ func (s socketServer) serve(ctx context.Context) error {
 	l, err := r.sockets.ListenPacket(ctx, listener.PacketConfig{
 		Address: s.Address(), ReadBuffer: settings.ReadBuffer, Mode: s.socket.Mode, Queue: settings.Queue,
 	})
+	if s.socket.Network == "udp" {
+		r.noteUDPAttempt()
+	}
 	if err != nil {
 		return err
 	}

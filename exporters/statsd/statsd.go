@@ -63,7 +63,10 @@ type Receiver struct {
 	own     *prometheus.Registry // about the Receiver
 	stats   stats
 	sockets listener.Sockets
-	servers *cell.Cell[[]socketServer] // is set with each change of the settings
+
+	udpAttempted   <-chan struct{}
+	noteUDPAttempt func()
+	servers        *cell.Cell[[]socketServer] // is set with each change of the settings
 
 	mu       sync.Mutex
 	settings Settings
@@ -86,6 +89,8 @@ type stats struct {
 // New returns a Receiver that listens nowhere.
 func New(log *slog.Logger) *Receiver {
 	r := &Receiver{log: log, told: prometheus.NewRegistry(), own: prometheus.NewRegistry(), servers: cell.New[[]socketServer](nil), problems: map[Socket]error{}}
+	attempted := make(chan struct{})
+	r.udpAttempted, r.noteUDPAttempt = attempted, sync.OnceFunc(func() { close(attempted) })
 	f := promauto.With(r.own)
 	counter := func(name, help string) prometheus.Counter {
 		return f.NewCounter(prometheus.CounterOpts{Name: "statsd_exporter_" + name, Help: help})
