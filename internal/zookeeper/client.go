@@ -15,6 +15,7 @@ import (
 type Client struct {
 	session *session
 	closed  chan struct{}
+	closing *supervise.Group
 }
 
 // Open returns a Client that connects in the background. Its requests fail when ctx is done.
@@ -23,8 +24,8 @@ func Open(ctx context.Context, servers []string, timeout time.Duration, dial Dia
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{s, make(chan struct{})}
-	supervise.NewGroup(ctx).Go(func() {
+	c := &Client{s, make(chan struct{}), supervise.NewGroup(ctx)}
+	c.closing.Go(func() {
 		defer s.end()
 		select {
 		case <-c.closed:
@@ -57,12 +58,12 @@ func (c *Client) wrapError(path string, err error) error {
 }
 
 // Close ends the session, also on the server, and waits until the connection has ended. Without
-// a connection, the library waits for a response for one more second, in the background.
+// a connection, the library waits for a response for one second.
 func (c *Client) Close() {
 	s := c.session
 	close(c.closed)
 	if s.conn.State() != zk.StateHasSession {
 		s.end()
 	}
-	<-s.ended
+	c.closing.Wait()
 }
