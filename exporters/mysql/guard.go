@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"database/sql/driver"
 	"errors"
+	"log"
 	"log/slog"
 	"net"
 	"reflect"
@@ -29,6 +30,7 @@ func connect(ctx context.Context, source string) (result driver.Conn, err error)
 	if err := config.Apply(mysql.EnableCompression(false)); err != nil {
 		return nil, err
 	}
+	config.Logger = log.Default() // it receives the cause of "invalid connection"
 	var socket *loginConn
 	config.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
 		c, err := new(net.Dialer).DialContext(ctx, network, address)
