@@ -2,8 +2,6 @@ package components
 
 import (
 	"errors"
-	"fmt"
-	"net/url"
 	"time"
 
 	sd "github.com/prometheus/prometheus/discovery"
@@ -23,7 +21,7 @@ type httpSDArguments struct {
 
 	// URL answers with a JSON list of target groups. It becomes the label
 	// __meta_url of the targets, so it is better to hold no password.
-	URL args.URL `alloy:"url,attr"`
+	URL args.URL `alloy:"url,attr" check:"url"`
 }
 
 // SetToDefault sets the documented defaults.
@@ -36,23 +34,8 @@ func (a *httpSDArguments) SetToDefault() {
 func (a *httpSDArguments) Validate() error {
 	return errors.Join(
 		positive("refresh_interval", a.RefreshInterval),
-		validateURL("url", string(a.URL)),
 		a.HTTP.Validate(),
 	)
-}
-
-// validateURL requires an absolute http or https URL.
-func validateURL(name, text string) error {
-	u, err := url.Parse(text)
-	switch {
-	case err != nil:
-		return fmt.Errorf("%s: %w", name, err)
-	case u.Scheme != "http" && u.Scheme != "https":
-		return fmt.Errorf("%s %q must begin with http:// or https://", name, u.Redacted())
-	case u.Host == "":
-		return fmt.Errorf("%s %q must name a host", name, u.Redacted())
-	}
-	return nil
 }
 
 // source returns the set-up of the discoverer.

@@ -14,7 +14,7 @@ import (
 // node, from its kubelet, which has 30 s to answer, or the refresh interval if that
 // is longer.
 type kubeletSDArguments struct {
-	URL             args.URL        `alloy:"url,attr,optional"` // without the path /pods
+	URL             args.URL        `alloy:"url,attr,optional" check:"url"` // without the path /pods
 	RefreshInterval time.Duration   `alloy:"refresh_interval,attr,optional"`
 	HTTP            args.HTTPClient `alloy:",squash"`
 	Namespaces      []string        `alloy:"namespaces,attr,optional"` // none: all
@@ -29,7 +29,6 @@ func (a *kubeletSDArguments) SetToDefault() {
 // Validate reports everything that is wrong, joined.
 func (a *kubeletSDArguments) Validate() error {
 	return errors.Join(
-		validateURL("url", string(a.URL)),
 		positive("refresh_interval", a.RefreshInterval),
 		a.HTTP.Validate(),
 	)

@@ -244,7 +244,6 @@ func TestKubernetesArgumentsThatExcludeEachOtherAreRefused(t *testing.T) {
 	}
 	f(`role = "pods"`, "unknown role")
 	f("role = \"pod\"\napi_server = \"http://x\"\nkubeconfig_file = \"x\"", "exclude each other")
-	f("role = \"pod\"\napi_server = \"x\"", "must begin with http://")
 	f("role = \"pod\"\napi_server = \"http://x\"\nnamespaces { own_namespace = true }", "give the names")
 	f("role = \"node\"\nselectors { role = \"pods\" }", `selectors > unknown role "pods"`) // what is quoted is where the mistake is shown
 	f("role = \"pod\"\nselectors {\nrole = \"pod\"\nlabel = \"a in (\"\n}", `label "a in ("`)

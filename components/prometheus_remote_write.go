@@ -28,7 +28,7 @@ type remoteWriteArguments struct {
 // remoteWriteEndpoint is the block endpoint: one receiver.
 type remoteWriteEndpoint struct {
 	Name             string            `alloy:"name,attr,optional"`
-	URL              string            `alloy:"url,attr"`
+	URL              string            `alloy:"url,attr" check:"url"`
 	Timeout          time.Duration     `alloy:"remote_timeout,attr,optional"`
 	Headers          map[string]string `alloy:"headers,attr,optional"`
 	Exemplars        bool              `alloy:"send_exemplars,attr,optional"`
@@ -235,7 +235,7 @@ func (a *remoteWriteArguments) config(env component.Env) remote.Config {
 		}
 		list = append(list, args.Endpoint{Name: e.Name, URL: e.URL, More: more})
 	}
-	for i, name := range args.Names(list) {
+	for i, name := range delivery.NameEndpoints(list) {
 		e := a.Endpoints[i].endpoint(a.WAL.MaxBytes)
 		e.Name = name
 		c.Endpoints = append(c.Endpoints, e)
@@ -249,7 +249,7 @@ func (e *remoteWriteEndpoint) endpoint(maxBytes int64) remote.Endpoint {
 	out := remote.Endpoint{
 		Name: e.Name, URL: e.URL, Timeout: e.Timeout, Headers: e.Headers, Message: e.Message,
 		Exemplars: e.Exemplars, NativeHistograms: e.NativeHistograms, RoundRobinDNS: e.RoundRobinDNS,
-		MaxBytes: maxBytes, Window: e.Window,
+		MaxBytes: maxBytes, AllowDefects: true, Window: e.Window,
 		Queue: remote.Queue{
 			Capacity: q.Capacity, MinLanes: q.MinShards, MaxLanes: max(q.MinShards, q.MaxShards), MaxSamples: q.MaxSamples,
 			MinBackoff: q.MinBackoff, MaxBackoff: q.MaxBackoff, Retry429: q.Retry429, DropBarred: !q.Retry4xx, SampleMaxAge: q.SampleMaxAge,

@@ -88,7 +88,6 @@ func TestRemoteWriteRefusesWhatCannotWork(t *testing.T) {
 	}
 	endpoint := func(more string) string { return "endpoint {\nurl = \"http://a/\"\n" + more + "\n}" }
 	f("endpoint {\n}", `missing required attribute "url"`)
-	f("endpoint {\nurl = \"a\"\n}", "url must be http://host/path")
 	f(endpoint(`protobuf_message = "x"`), `use "prometheus.WriteRequest"`)
 	f(endpoint("queue_config {\nmin_shards = -3\nmax_shards = -1\n}"), "use 1 ≤ min_shards ≤ max_shards")
 	f(endpoint("basic_auth {\nusername = \"a\"\n}\nsigv4 {\n}"), "at most one of")

@@ -23,7 +23,7 @@ import (
 
 // remoteHTTPArguments are the arguments of remote.http.
 type remoteHTTPArguments struct {
-	URL string `alloy:"url,attr"` // which must answer 200
+	URL string `alloy:"url,attr" check:"url"` // which must answer 200
 
 	// A poll must end before the next one begins.
 	PollFrequency time.Duration `alloy:"poll_frequency,attr,optional"`
@@ -63,7 +63,6 @@ func (a *remoteHTTPArguments) SetToDefault() {
 // Validate reports everything that is wrong, joined.
 func (a *remoteHTTPArguments) Validate() error {
 	errs := []error{
-		validateURL("url", a.URL),
 		positive("poll_frequency", a.PollFrequency),
 		positive("poll_timeout", a.PollTimeout),
 	}

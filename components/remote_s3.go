@@ -40,9 +40,9 @@ type s3Arguments struct {
 type s3Client struct {
 	Key           string            `alloy:"key,attr,optional"`
 	Secret        alloytypes.Secret `alloy:"secret,attr,optional"`
-	Endpoint      string            `alloy:"endpoint,attr,optional"`       // of a server other than Amazon's
-	DisableSSL    bool              `alloy:"disable_ssl,attr,optional"`    // trust any certificate
-	PathStyle     bool              `alloy:"use_path_style,attr,optional"` // HOST/BUCKET/KEY instead of BUCKET.HOST/KEY
+	Endpoint      string            `alloy:"endpoint,attr,optional" check:"optional url"` // of a server other than Amazon's
+	DisableSSL    bool              `alloy:"disable_ssl,attr,optional"`                   // trust any certificate
+	PathStyle     bool              `alloy:"use_path_style,attr,optional"`                // HOST/BUCKET/KEY instead of BUCKET.HOST/KEY
 	Region        string            `alloy:"region,attr,optional"`
 	SigningRegion string            `alloy:"signing_region,attr,optional"` // if it differs
 }
@@ -58,9 +58,6 @@ func (a *s3Arguments) Validate() error {
 	}
 	if (a.Client.Key == "") != (a.Client.Secret == "") {
 		errs = append(errs, errors.New("client: set both key and secret, or neither"))
-	}
-	if a.Client.Endpoint != "" {
-		errs = append(errs, validateURL("client > endpoint", a.Client.Endpoint))
 	}
 	return errors.Join(errs...)
 }

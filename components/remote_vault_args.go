@@ -11,7 +11,7 @@ import (
 
 // vaultArguments are the arguments of remote.vault. Exactly one auth block is given.
 type vaultArguments struct {
-	Server    string        `alloy:"server,attr"`
+	Server    string        `alloy:"server,attr" check:"url"`
 	Namespace string        `alloy:"namespace,attr,optional"` // of Vault Enterprise
 	Path      string        `alloy:"path,attr"`               // MOUNT/SECRET; with Key, MOUNT
 	Key       string        `alloy:"key,attr,optional"`       // SECRET, if the name of the mount has slashes
@@ -126,7 +126,7 @@ func (a *vaultGCP) SetToDefault() { a.Mount = "gcp" }
 
 // Validate reports everything that is wrong, joined.
 func (a *vaultArguments) Validate() error {
-	errs := []error{validateURL("server", a.Server)}
+	var errs []error
 	if mount, secret := a.secretPath(); mount == "" || secret == "" {
 		errs = append(errs, fmt.Errorf("path %q must be MOUNT/SECRET, or key must name the secret", a.Path))
 	}

@@ -37,8 +37,6 @@ func TestArgumentsThatCannotWorkAreRefused(t *testing.T) {
 	f("discovery.file", "files = [\"a.json\"]\nrefresh_interval = \"0s\"", "refresh_interval must be greater than 0")
 	f("discovery.file", "files = [\"a.json\"]\nrefresh_interval = 30", "missing unit")
 
-	f("discovery.http", `url = "ftp://x"`, "must begin with http:// or https://")
-	f("discovery.http", `url = "http://"`, "must name a host")
 	f("discovery.http", `url = "http://%zz"`, "parse URL")
 	f("discovery.http", "url = \"http://x\"\nrefresh_interval = \"-1s\"", "greater than 0")
 	f("discovery.http", "url = \"http://x\"\nbearer_token = \"a\"\nbasic_auth { }", "at most one of")
@@ -53,7 +51,6 @@ func TestArgumentsThatCannotWorkAreRefused(t *testing.T) {
 	f("local.file", "filename = \"x\"\ndetector = \"inotify\"", "use fsnotify or poll")
 	f("local.file", "filename = \"x\"\npoll_frequency = \"0s\"", "greater than 0")
 
-	f("remote.http", `url = "x"`, "must begin with http:// or https://")
 	f("remote.http", "url = \"http://x\"\nheaders = {\"X-Key\" = \"a\\nb\"}", `headers > "X-Key" has a line break`)
 	f("remote.http", "url = \"http://x\"\nmethod = \"G E T\"", "no HTTP method")
 	f("remote.http", "url = \"http://x\"\npoll_frequency = \"5s\"", "poll_timeout 10s must be less than poll_frequency 5s")

@@ -22,6 +22,8 @@ type Place struct {
 	Name     string // of metrics and of the log's directory; empty: a hash of URL
 	URL      string
 	MaxBytes int64 // cap of the log on disk; 0: the default of package queue
+
+	AllowDefects bool // CheckPlaces accepts an unusable URL
 }
 
 // Key names the endpoint: its metrics and its directory.
@@ -51,8 +53,19 @@ func (p Place) Title() string {
 // Redacted is the URL without what is secret in it.
 func (p Place) Redacted() string { return status.HideURL(p.URL) }
 
-// CheckPlaces reports places that cannot be told apart, and URLs that cannot be
-// asked.
+// HasUsableURL reports whether requests can be sent. Otherwise all data stays in the queue.
+func (p Place) HasUsableURL() bool {
+	u, err := url.Parse(p.URL)
+	return err == nil && u.Host != "" && (u.Scheme == "http" || u.Scheme == "https")
+}
+
+// NamePlaceholder returns the name of an endpoint that has neither a name nor a usable URL, by its
+// index among all endpoints of its component. A later endpoint in that position adopts its queue.
+func NamePlaceholder(index, endpoints int) string {
+	return fmt.Sprintf("without-url-%d-of-%d", index+1, endpoints)
+}
+
+// CheckPlaces reports places that cannot be told apart, and unusable URLs.
 func CheckPlaces(list []Place) (errs []error) {
 	seen := map[string]bool{}
 	for _, p := range list {
@@ -60,8 +73,7 @@ func CheckPlaces(list []Place) (errs []error) {
 			errs = append(errs, fmt.Errorf("endpoint %q is there twice: remove one, or give each a name of its own", p.Title()))
 		}
 		seen[p.Key()] = true
-		u, err := url.Parse(p.URL)
-		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+		if !p.AllowDefects && !p.HasUsableURL() {
 			errs = append(errs, fmt.Errorf("endpoint %q: url must be http://host/path or https://host/path", p.Title()))
 		}
 	}

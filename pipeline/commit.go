@@ -122,7 +122,7 @@ func (s *stage) refused(n *node, what string, err error) {
 	s.ds.Merge(graph.At(n.Block, "%s: %v", what, err))
 }
 
-// markHealth says, of what waits, what it waits for.
+// markHealth sets the health of components that wait or have defects.
 func (s *stage) markHealth() {
 	for _, n := range s.tree.nodes {
 		switch {
@@ -131,6 +131,9 @@ func (s *stage) markHealth() {
 			n.inst.fail(waiting(n))
 		default:
 			n.inst.fine()
+		}
+		if n.inst != nil {
+			s.p.setDefects(n, n.defects)
 		}
 	}
 }

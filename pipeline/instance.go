@@ -46,6 +46,7 @@ type instance struct {
 	args       any
 	exports    any              // nil before the first export
 	problem    component.Health // of evaluation; Since is zero if there is none
+	defect     component.Health // of the arguments; the same
 	health     component.Health // of Run
 }
 
@@ -152,6 +153,11 @@ func (i *instance) export(g *generation, exports any) {
 		p.dirty[i] = time.Now()
 	}
 	p.mu.Unlock()
+	p.wakeUp()
+}
+
+// wakeUp makes Run call settle.
+func (p *Pipeline) wakeUp() {
 	select {
 	case p.wake <- struct{}{}:
 	default: // there is a token already
@@ -219,11 +225,14 @@ func (i *instance) setHealth(s component.HealthState, message string) {
 	i.health = component.Health{State: s, Message: message, Since: time.Now()}
 }
 
-// fail records what was wrong at an evaluation.
-func (i *instance) fail(message string) {
+// fail records what was wrong at an evaluation, and reports whether that is new.
+func (i *instance) fail(message string) (isNew bool) {
 	i.p.mu.Lock()
 	defer i.p.mu.Unlock()
-	i.problem = component.Health{State: component.Unhealthy, Message: message, Since: time.Now()}
+	if isNew = i.problem.Message != message; isNew {
+		i.problem = component.Health{State: component.Unhealthy, Message: message, Since: time.Now()}
+	}
+	return isNew
 }
 
 // fine records that the last evaluation found nothing wrong.

@@ -77,6 +77,9 @@ type Pipeline struct {
 	tree  *tree // what runs; nil before the first load
 	ready bool  // a load has succeeded
 	dirty map[*instance]time.Time
+
+	rechecks map[*node]bool // nodes whose defects will be checked again
+	due      []*node        // those whose time has come
 }
 
 // A token is a lock that is held for seconds, while components are waited for.
@@ -107,14 +110,15 @@ func New(cfg Config) *Pipeline {
 		cfg.Env.Registry = prometheus.NewRegistry()
 	}
 	p := &Pipeline{
-		cfg:     cfg,
-		lang:    language(cfg),
-		log:     cfg.Env.Log,
-		wake:    make(chan struct{}, 1),
-		turn:    make(token, 1),
-		applied: map[string]any{},
-		leaving: map[string]*instance{},
-		dirty:   map[*instance]time.Time{},
+		cfg:      cfg,
+		lang:     language(cfg),
+		log:      cfg.Env.Log,
+		wake:     make(chan struct{}, 1),
+		rechecks: map[*node]bool{},
+		turn:     make(token, 1),
+		applied:  map[string]any{},
+		leaving:  map[string]*instance{},
+		dirty:    map[*instance]time.Time{},
 	}
 	p.metrics = newMetrics(p)
 	return p

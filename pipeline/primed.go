@@ -12,7 +12,8 @@ func (p *Pipeline) Primed(id string) bool {
 // Unprimed returns the IDs of the components that cannot do their share of a
 // cluster's work yet: those that are not built, because they wait for what
 // they refer to, and those that say so (component.Primer). Before the first
-// load there are none.
+// load there are none. A component that its defects prevent from being built
+// does not count, because it must not delay the others.
 func (p *Pipeline) Unprimed() []string {
 	var ids []string
 	for _, n := range p.current().components() {
@@ -20,9 +21,9 @@ func (p *Pipeline) Unprimed() []string {
 			continue
 		}
 		p.mu.Lock()
-		r, built := n.inst.running, n.inst.built
+		r, built, defective := n.inst.running, n.inst.built, len(n.defects) > 0
 		p.mu.Unlock()
-		if !built || !r.Primed() {
+		if !built && !defective || built && !r.Primed() {
 			ids = append(ids, n.id)
 		}
 	}

@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -36,7 +37,7 @@ func (p *Pipeline) settle() {
 }
 
 // takeDirty returns the nodes that refer to what has exported since the last
-// call. An import that has exported changes the structure.
+// call, and those whose defects are due for a check. An import that has exported changes the structure.
 func (p *Pipeline) takeDirty(restage *bool) *agenda {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -51,6 +52,8 @@ func (p *Pipeline) takeDirty(restage *bool) *agenda {
 		work.add(p.tree.dependants[n])
 	}
 	clear(p.dirty)
+	work.add(slices.DeleteFunc(p.due, func(n *node) bool { return p.tree.byID(n.id) != n }))
+	p.due = nil
 	return work
 }
 
@@ -115,33 +118,64 @@ func (p *Pipeline) reapply(n *node, args any) {
 
 // refresh evaluates the arguments of a component again: it is updated if they
 // have changed, and built if that was not possible before. It reports whether
-// it was built.
+// its dependants can now be built.
 func (p *Pipeline) refresh(n *node) (built bool) {
 	args, ds := p.evaluateArguments(n)
 	var err error
 	switch {
 	case len(ds) > 0:
 		err = ds[0]
-	case !n.inst.built:
-		if err = n.inst.build(args); err == nil {
-			p.mu.Lock()
-			n.pending = ""
-			p.mu.Unlock()
-			if p.phase == running {
-				n.inst.start()
-			}
-			return true
-		}
-	case !graph.Equal(n.inst.args, args):
-		err = n.inst.update(args)
+	case n.inst.built:
+		err = p.updateLater(n, args)
 	default:
-		n.inst.fine()
+		built, err = p.buildLater(n, args)
 	}
-	if err != nil {
-		n.inst.fail(err.Error())
+	if err != nil && n.inst.fail(err.Error()) {
 		p.log.Warn("component cannot take its arguments", "component", n.id, "err", err)
 	}
-	return false
+	return built
+}
+
+// updateLater updates a component outside a load.
+func (p *Pipeline) updateLater(n *node, args any) error {
+	defects := findDefects(n, args)
+	switch {
+	case addsDefects(n, defects):
+		if mayPass(defects) {
+			p.scheduleRecheck(n)
+		}
+		return errors.New(describeDefects(defects))
+	case graph.Equal(n.inst.args, args):
+		n.inst.fine()
+	default:
+		if err := n.inst.update(args); err != nil {
+			return err
+		}
+	}
+	p.setDefects(n, defects)
+	return nil
+}
+
+// buildLater builds and starts a component outside a load.
+func (p *Pipeline) buildLater(n *node, args any) (built bool, err error) {
+	defects, err := findDefects(n, args), n.inst.build(args)
+	if err != nil && len(defects) == 0 && mayPass(n.defects) { // the file may be incomplete
+		defects = []component.Defect{{Mistake: component.Mistake{Text: err.Error()}, MayPass: true}}
+	}
+	p.setDefects(n, defects)
+	switch {
+	case err != nil && len(defects) > 0:
+		return isDeferred(n), nil
+	case err != nil:
+		return false, err
+	}
+	p.mu.Lock()
+	n.pending = ""
+	p.mu.Unlock()
+	if p.phase == running {
+		n.inst.start()
+	}
+	return true, nil
 }
 
 // notBuilt returns the ID of a component that n reads, through modules, and
@@ -149,7 +183,7 @@ func (p *Pipeline) refresh(n *node) (built bool) {
 func (p *Pipeline) notBuilt(n *node) string {
 	for _, r := range n.reads {
 		if r.inst != nil {
-			if !r.inst.built {
+			if !r.inst.built && !isDeferred(r) {
 				return r.id
 			}
 		} else if id := p.notBuilt(r); id != "" {

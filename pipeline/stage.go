@@ -230,12 +230,17 @@ func onlyWired(n *node) bool {
 			return false
 		}
 		for f := range to.Kind.Exports.Fields() {
-			if !f.Type.Implements(reflect.TypeFor[syntax.Capsule]()) || f.Type.Implements(reflect.TypeFor[syntax.ConvertibleIntoCapsule]()) {
+			if !isHandle(f.Type) {
 				return false
 			}
 		}
 	}
 	return n.Kind.Check != nil
+}
+
+// isHandle reports whether values of t lead into a running component, as a receiver does.
+func isHandle(t reflect.Type) bool {
+	return t.Implements(reflect.TypeFor[syntax.Capsule]()) && !t.Implements(reflect.TypeFor[syntax.ConvertibleIntoCapsule]())
 }
 
 // doubt notes what can only be judged where the configuration runs.
@@ -264,7 +269,10 @@ func (s *stage) component(n *node) {
 	}
 	args, ds := s.p.evaluateArguments(n)
 	ds.Merge(s.types(n))
-	if s.problem(n, ds); len(ds) > 0 || n.pending != "" {
+	if s.problem(n, ds); len(ds) == 0 {
+		s.examineDefects(n, args)
+	}
+	if len(ds) > 0 || n.pending != "" {
 		return
 	}
 	switch {
@@ -272,6 +280,11 @@ func (s *stage) component(n *node) {
 		s.absent(n, args)
 	case old == nil:
 		s.build(n, args)
+	case addsDefects(n, n.defects):
+		for _, d := range n.defects {
+			d.Text = n.ID() + " would stop working: " + d.Text
+			s.report(diag.Diagnostics{n.Locate(d)})
+		}
 	case !graph.Equal(old.args, args):
 		s.updates = append(s.updates, update{n, args})
 	}
@@ -312,11 +325,14 @@ func (s *stage) build(n *node, args any) {
 		s.report(graph.At(n.Block, "%s: the component that had this name is still stopping; try again", n.id))
 		return
 	}
-	if err := n.inst.build(args); err != nil {
+	switch err := n.inst.build(args); {
+	case err == nil:
+		s.built = append(s.built, n.inst)
+	case len(n.defects) == 0:
 		s.report(graph.At(n.Block, "%s: %v", n.ID(), err))
-		return
+	case !isDeferred(n):
+		n.pending = n.id
 	}
-	s.built = append(s.built, n.inst)
 }
 
 // leaveGrace is how long a load waits for a removed component to end, before

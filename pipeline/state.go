@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -99,7 +100,7 @@ func (p *Pipeline) state(t *tree, n *node) ComponentState {
 func (p *Pipeline) instanceState(n *node, s *ComponentState) {
 	p.mu.Lock()
 	i := n.inst
-	problem := i.problem
+	problem, defect := i.problem, i.defect
 	s.Health, s.Arguments, s.Exports = i.health, i.args, i.exports
 	s.debug, s.instanceBuilt = i.running, i.built
 	s.Data, s.Passed = i.kind.Data, i.flow.Count()
@@ -108,9 +109,7 @@ func (p *Pipeline) instanceState(n *node, s *ComponentState) {
 		s.Exports = nil
 	}
 	if !s.instanceBuilt {
-		if !problem.Since.IsZero() {
-			s.Health = problem
-		}
+		s.Health = cmp.Or(defect, problem, s.Health)
 		return
 	}
 	s.HasHandler = s.debug.Handler() != nil
@@ -123,5 +122,8 @@ func (p *Pipeline) instanceState(n *node, s *ComponentState) {
 	s.Health = addRejections(addPanics(s.Health, i.loadPanics()), i.memory.LoadRejections())
 	if !problem.Since.IsZero() && s.Health.State < component.Unhealthy {
 		s.Health = problem
+	}
+	if s.Health.State != component.Exited {
+		s.Health = cmp.Or(defect, s.Health) // it is the cause of other failures
 	}
 }

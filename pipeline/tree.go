@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
@@ -41,9 +42,10 @@ type node struct {
 	under []*frame  // modules that it instantiates: Custom, Foreach, Import
 
 	// What follows belongs to Pipeline.mu.
-	pending string // ID of the node that it waits for; "" if it does not wait
-	value   any    // Custom: arguments by name; Argument, Export, Config, Foreach: the value
-	health  string // what was wrong at the last evaluation; "" if nothing was
+	pending string             // ID of the node that it waits for; "" if it does not wait
+	value   any                // Custom: arguments by name; Argument, Export, Config, Foreach: the value
+	health  string             // what was wrong at the last evaluation; "" if nothing was
+	defects []component.Defect // of a Component
 }
 
 // A frame is a module that has been instantiated: the nodes of one body.

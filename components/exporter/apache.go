@@ -16,7 +16,7 @@ import (
 func Apache() component.Kind { return kind("apache", openApache) }
 
 type apacheArguments struct {
-	URL          string `alloy:"scrape_uri,attr,optional"`
+	URL          string `alloy:"scrape_uri,attr,optional" check:"url"`
 	HostOverride string `alloy:"host_override,attr,optional"` // header Host
 	Insecure     bool   `alloy:"insecure,attr,optional"`      // trust any certificate
 }
@@ -26,19 +26,21 @@ func (a *apacheArguments) SetToDefault() {
 	*a = apacheArguments{URL: "http://localhost/server-status?auto"}
 }
 
-// Validate reports a URL that is none.
-func (a *apacheArguments) Validate() error {
-	_, err := hostOf("scrape_uri", a.URL)
-	return err
-}
-
 // hostOf returns the host and the port of the URL in an argument.
 func hostOf(argument, address string) (string, error) {
-	u, err := url.Parse(address)
-	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return "", fmt.Errorf("%s must be a URL that begins with http:// or https://", argument)
+	if err := component.CheckURL(address); err != nil {
+		return "", fmt.Errorf("%s: %w", argument, err)
 	}
+	u, _ := url.Parse(address)
 	return u.Host, nil
+}
+
+// listDefect returns err as the defect of an argument, unless it is nil.
+func listDefect(err error, argument string) []component.Defect {
+	if err == nil {
+		return nil
+	}
+	return []component.Defect{component.NewDefect(err, argument)}
 }
 
 func openApache(env component.Env, a apacheArguments) (*source, error) {

@@ -3,6 +3,7 @@ package exporter
 import (
 	"fmt"
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/consul/api"
@@ -43,12 +44,24 @@ func (a *consulArguments) Validate() error {
 	if _, err := regexp.Compile(a.KVFilter); err != nil {
 		return fmt.Errorf("kv_filter: %w", err)
 	}
-	_, err := hostOf("server", a.Server)
-	return err
+	return nil
+}
+
+// completeServer returns the URL of the server. Its scheme is optional, as in Alloy.
+func (a consulArguments) completeServer() string {
+	if a.Server == "" || strings.Contains(a.Server, "://") {
+		return a.Server
+	}
+	return "http://" + a.Server
+}
+
+// FindDefects implements component.DefectFinder.
+func (a consulArguments) FindDefects() []component.Defect {
+	return listDefect(component.CheckURL(a.completeServer()), "server")
 }
 
 func openConsul(env component.Env, a consulArguments) (*source, error) {
-	host, err := hostOf("server", a.Server)
+	host, err := hostOf("server", a.completeServer())
 	if err != nil {
 		return nil, err
 	}

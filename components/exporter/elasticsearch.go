@@ -21,16 +21,16 @@ import (
 func Elasticsearch() component.Kind { return kind("elasticsearch", openElasticsearch) }
 
 type elasticsearchArguments struct {
-	Address   string        `alloy:"address,attr,optional"`
+	Address   string        `alloy:"address,attr,optional" check:"url"`
 	Timeout   time.Duration `alloy:"timeout,attr,optional"`
 	BasicAuth *struct {
 		Username     string            `alloy:"username,attr,optional"`
 		Password     alloytypes.Secret `alloy:"password,attr,optional"`
 		PasswordFile string            `alloy:"password_file,attr,optional"` // read for each request
 	} `alloy:"basic_auth,block,optional"`
-	CAFile     string `alloy:"ca,attr,optional"`
-	CertFile   string `alloy:"client_cert,attr,optional"`
-	KeyFile    string `alloy:"client_private_key,attr,optional"`
+	CAFile     string `alloy:"ca,attr,optional" check:"file"`
+	CertFile   string `alloy:"client_cert,attr,optional" check:"file"`
+	KeyFile    string `alloy:"client_private_key,attr,optional" check:"file"`
 	SkipVerify bool   `alloy:"ssl_skip_verify,attr,optional"`
 
 	AllNodes        bool          `alloy:"all,attr,optional"`
@@ -56,8 +56,7 @@ func (a *elasticsearchArguments) Validate() error {
 	if b := a.BasicAuth; b != nil && b.Password != "" && b.PasswordFile != "" {
 		return errors.New("basic_auth: set one of password and password_file")
 	}
-	_, err := hostOf("address", a.Address)
-	return err
+	return nil
 }
 
 // client returns what asks the server.

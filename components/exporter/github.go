@@ -19,7 +19,7 @@ import (
 func GitHub() component.Kind { return kind("github", openGitHub) }
 
 type githubArguments struct {
-	URL           string   `alloy:"api_url,attr,optional"`
+	URL           string   `alloy:"api_url,attr,optional" check:"url"`
 	Repositories  []string `alloy:"repositories,attr,optional"`
 	Organizations []string `alloy:"organizations,attr,optional"`
 	Users         []string `alloy:"users,attr,optional"`
@@ -43,13 +43,12 @@ func (a *githubArguments) isApp() bool {
 	return a.AppID != 0 && a.InstallationID != 0 && a.AppKeyFile != ""
 }
 
-// Validate reports an invalid URL, and a token together with an app.
+// Validate reports a token together with an app.
 func (a *githubArguments) Validate() error {
-	_, err := hostOf("api_url", a.URL)
 	if a.isApp() && (a.Token != "" || a.TokenFile != "") {
-		err = errors.Join(err, errors.New("use a token or an app, not both"))
+		return errors.New("use a token or an app, not both")
 	}
-	return err
+	return nil
 }
 
 func openGitHub(env component.Env, a githubArguments) (*source, error) {

@@ -72,12 +72,9 @@ func (a *redisArguments) SetToDefault() {
 	}
 }
 
-// Validate reports arguments that exclude each other, and an address that is none.
+// Validate reports arguments that exclude each other.
 func (a *redisArguments) Validate() error {
 	var errs []error
-	if _, err := parseRedisAddress(a.Address); err != nil {
-		errs = append(errs, err)
-	}
 	if a.PasswordFile != "" && a.PasswordMapFile != "" {
 		errs = append(errs, errors.New("redis_password_file and redis_password_map_file: set one of them"))
 	}
@@ -88,6 +85,12 @@ func (a *redisArguments) Validate() error {
 		errs = append(errs, errors.New("script_path and script_paths: set one of them"))
 	}
 	return errors.Join(errs...)
+}
+
+// FindDefects implements component.DefectFinder.
+func (a redisArguments) FindDefects() []component.Defect {
+	_, err := parseRedisAddress(a.Address)
+	return listDefect(err, "redis_addr")
 }
 
 // options returns what redis_exporter is told.

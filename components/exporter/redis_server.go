@@ -23,7 +23,7 @@ type redisServer struct {
 	url              *url.URL
 }
 
-var errRedisAddress = errors.New("redis_addr must be HOST:PORT or a URL that begins with redis://, rediss:// or unix://")
+var errRedisAddress = errors.New("it must be HOST:PORT or a URL that begins with redis://, rediss:// or unix://")
 
 func parseRedisAddress(text string) (redisServer, error) {
 	scheme, rest, found := strings.Cut(text, "://")

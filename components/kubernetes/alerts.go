@@ -22,7 +22,7 @@ func MimirAlerts() component.Kind {
 
 // mimirAlerts are its arguments.
 type mimirAlerts struct {
-	Address    string            `alloy:"address,attr"`
+	Address    string            `alloy:"address,attr" check:"url"`
 	Global     alloytypes.Secret `alloy:"global_config,attr"`
 	Templates  map[string]string `alloy:"template_files,attr,optional"`
 	Interval   time.Duration     `alloy:"sync_interval,attr,optional"`
@@ -48,7 +48,7 @@ func (a *mimirAlerts) SetToDefault() {
 
 // Validate reports everything that is wrong, joined.
 func (a *mimirAlerts) Validate() error {
-	errs := []error{a.HTTP.Validate(), validateURL("address", a.Address)}
+	errs := []error{a.HTTP.Validate()}
 	if a.Interval <= 0 {
 		errs = append(errs, errors.New(`sync_interval must be greater than 0, for instance "5m"`))
 	}

@@ -16,7 +16,7 @@ import (
 // neither, the service account of the pod that the collector runs in says it,
 // and how to authenticate.
 type Client struct {
-	APIServer  args.URL        `alloy:"api_server,attr,optional"`
+	APIServer  args.URL        `alloy:"api_server,attr,optional" check:"optional url"`
 	KubeConfig string          `alloy:"kubeconfig_file,attr,optional"` // says how to authenticate, too
 	HTTP       args.HTTPClient `alloy:",squash"`
 }
@@ -46,25 +46,10 @@ func (c *Client) Validate() error {
 // without effect.
 func (c *Client) ValidateServer() error {
 	errs := []error{c.HTTP.Validate()}
-	switch {
-	case c.APIServer != "" && c.KubeConfig != "":
+	if c.APIServer != "" && c.KubeConfig != "" {
 		errs = append(errs, errors.New("api_server and kubeconfig_file exclude each other"))
-	case c.APIServer != "":
-		errs = append(errs, validateURL("api_server", string(c.APIServer)))
 	}
 	return errors.Join(errs...)
-}
-
-// validateURL requires an absolute URL of the web.
-func validateURL(name, text string) error {
-	u, err := url.Parse(text)
-	switch {
-	case err != nil:
-		return fmt.Errorf("%s: %w", name, err)
-	case u.Scheme != "http" && u.Scheme != "https" || u.Host == "":
-		return fmt.Errorf("%s %q must begin with http:// or https:// and name a host", name, u.Redacted())
-	}
-	return nil
 }
 
 // InPod reports whether the pod's service account is used.

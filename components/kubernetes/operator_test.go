@@ -110,7 +110,6 @@ func TestValidateReportsWhatCannotBe(t *testing.T) {
 	f("selector {\nmatch_labels = {a = \"b\"}\nmatch_expression {\nkey = \"x\"\noperator = \"Exists\"\n}\n}", "")
 	f("selector {\nmatch_expression {\nkey = \"x\"\noperator = \"Is\"\n}\n}", `"Is" is not a valid`)
 	f("selector {\nmatch_expression {\nkey = \"x\"\noperator = \"In\"\n}\n}", "selector: ")
-	f("client {\napi_server = \"x\"\n}", "must begin with http://")
 	f("allow_arbitrary_file_access = true", "")
 	f("clustering { }", "enabled")
 }

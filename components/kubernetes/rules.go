@@ -35,7 +35,7 @@ func LokiRules() component.Kind {
 
 // ruleArguments are what both kinds have.
 type ruleArguments struct {
-	Address    string            `alloy:"address,attr"`
+	Address    string            `alloy:"address,attr" check:"url"`
 	Tenant     string            `alloy:"tenant_id,attr,optional"`
 	Legacy     bool              `alloy:"use_legacy_routes,attr,optional"`
 	Interval   time.Duration     `alloy:"sync_interval,attr,optional"`
@@ -118,7 +118,7 @@ func checkNaming(server, prefix, separator string) error {
 }
 
 func (a *ruleArguments) validate() error {
-	errs := []error{a.HTTP.Validate(), validateURL("address", a.Address)}
+	errs := []error{a.HTTP.Validate()}
 	if a.Interval <= 0 {
 		errs = append(errs, errors.New(`sync_interval must be greater than 0, for instance "5m"`))
 	}

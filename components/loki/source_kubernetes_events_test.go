@@ -109,5 +109,4 @@ func TestEventsArgumentsAreChecked(t *testing.T) {
 	f(`job_name = ""`, "job_name must not be empty")
 	f(`log_format = "xml"`, `log_format must be "logfmt" or "json"`)
 	f("clustering { }", "enabled")
-	f("client {\n api_server = \"x\"\n}", "must begin with http")
 }

@@ -38,7 +38,7 @@ func (a writeArguments) Stamps() map[string]string { return a.ExternalLabels }
 // writeEndpoint is the block endpoint: one receiver.
 type writeEndpoint struct {
 	Name      string            `alloy:"name,attr,optional"`
-	URL       string            `alloy:"url,attr"`
+	URL       string            `alloy:"url,attr" check:"url"`
 	BatchWait time.Duration     `alloy:"batch_wait,attr,optional"`
 	BatchSize units.Base2Bytes  `alloy:"batch_size,attr,optional"`
 	Timeout   time.Duration     `alloy:"remote_timeout,attr,optional"`
@@ -114,7 +114,7 @@ func (e *writeEndpoint) endpoint(maxBytes int64) push.Endpoint {
 		Name: e.Name, URL: e.URL, Tenant: e.TenantID, Headers: e.Headers, Timeout: e.Timeout,
 		BatchBytes: int(e.BatchSize), BatchWait: e.BatchWait,
 		MinBackoff: e.MinBackoff, MaxBackoff: e.MaxBackoff, Retry429: e.Retry429,
-		Window: e.Window, MaxBytes: maxBytes, HTTP: e.HTTP.Prometheus(),
+		Window: e.Window, MaxBytes: maxBytes, AllowDefects: true, HTTP: e.HTTP.Prometheus(),
 	}
 }
 
@@ -190,7 +190,7 @@ func (a *writeArguments) config(env component.Env) push.Config {
 		more := fmt.Sprintf("%q %q %q", e.Headers, e.HTTP.Identity(), e.TenantID)
 		list = append(list, args.Endpoint{Name: e.Name, URL: e.URL, More: more})
 	}
-	for i, name := range args.Names(list) {
+	for i, name := range delivery.NameEndpoints(list) {
 		e := a.Endpoints[i].endpoint(a.WAL.MaxBytes)
 		e.Name = name
 		c.Endpoints = append(c.Endpoints, e)

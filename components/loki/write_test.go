@@ -127,7 +127,6 @@ func TestWriteIsChecked(t *testing.T) {
 	f(`endpoint { url = "http://a/" }`, "")
 	f(`endpoint { url = "http://a/" }`+"\n"+`endpoint { url = "http://a/"`+"\n"+`tenant_id = "b" }`, "")
 	f(``, "add an endpoint block")
-	f(`endpoint { url = "a" }`, "url must be http://host/path")
 	f(`endpoint { url = "http://a/" }`+"\n"+`endpoint { url = "http://a/" }`, "is there twice")
 	f(`endpoint { url = "http://a/"`+"\n"+`batch_size = "1 line" }`, "unknown unit")
 	f(`endpoint { url = "http://a/"`+"\n"+`batch_wait = "-1s" }`, "batch_wait is -1s")

@@ -145,6 +145,7 @@ func (k *kind) try(path []string, text string) (any, error) {
 	if err := k.shape().translate(args.Elem(), m); err != nil {
 		return nil, err
 	}
+	replaceUnusable(m)
 	cfg := k.factory().CreateDefaultConfig()
 	return cfg, confmap.NewFromStringMap(m).Unmarshal(cfg)
 }

@@ -3,9 +3,13 @@ package otelcol
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net"
-	"net/url"
+	"reflect"
+	"slices"
 	"strings"
+
+	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // withPort refuses an address that nobody can listen at. The library notices that when it
@@ -49,12 +53,61 @@ func toDial(v any) (any, error) {
 	return withPort(v)
 }
 
-// withScheme refuses a URL that cannot be asked. The library notices that with the first
-// request.
-func withScheme(v any) (any, error) {
-	text := fmt.Sprint(v)
-	if u, err := url.Parse(text); text == "" || err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != "" {
+// An unusable is the converted value of an address that is a defect. The library gets a substitute
+// to which every request fails at once, without the network, so that the data waits on disk.
+type unusable struct {
+	argument   string // is set by translate
+	substitute string
+	err        error
+}
+
+// checkGRPCEndpoint is like toDial, and returns an unusable instead of an error.
+func checkGRPCEndpoint(v any) (any, error) {
+	address, err := toDial(v)
+	if err != nil {
+		return unusable{substitute: "unix:///dev/null/unusable-endpoint", err: err}, nil
+	}
+	return address, nil
+}
+
+// checkURL returns an unusable for a URL to which no request can be sent.
+func checkURL(v any) (any, error) {
+	if err := kinds.CheckURL(fmt.Sprint(v)); err != nil {
+		return unusable{substitute: "unusable://url", err: err}, nil
+	}
+	return v, nil
+}
+
+// checkOptionalURL is like checkURL, and accepts the empty text.
+func checkOptionalURL(v any) (any, error) {
+	if v == "" {
 		return v, nil
 	}
-	return nil, fmt.Errorf("%q is no URL; write for example %q", text, "http://"+strings.TrimPrefix(text, "//"))
+	return checkURL(v)
+}
+
+// signalEndpoints are the arguments that override the endpoint of an OTLP exporter for HTTP.
+var signalEndpoints = []string{"metrics_endpoint", "logs_endpoint", "traces_endpoint"}
+
+// replaceUnusable replaces each unusable in m with its substitute, and returns the defects.
+func replaceUnusable(m values) (defects []kinds.Defect) {
+	isOverridden := slices.ContainsFunc(signalEndpoints, func(name string) bool { return m[name] != nil && m[name] != "" })
+	for _, name := range slices.Sorted(maps.Keys(m)) {
+		switch v := m[name].(type) {
+		case values:
+			defects = append(defects, replaceUnusable(v)...)
+		case unusable:
+			if m[name] = ""; name != "endpoint" || !isOverridden { // the language requires an endpoint in any case
+				m[name], defects = v.substitute, append(defects, kinds.NewDefect(v.err, v.argument))
+			}
+		}
+	}
+	return defects
+}
+
+// findDefects returns the addresses in args that are unusable.
+func (k *kind) findDefects(args any) []kinds.Defect {
+	m := values{}
+	_ = k.shape().translate(reflect.ValueOf(args), m) // the kind's Check reports its errors
+	return replaceUnusable(m)
 }

@@ -131,7 +131,7 @@ func (p plan) hashDestination() string {
 		headers[name] = fmt.Sprint(value)
 	}
 	var urls []string
-	for _, name := range []string{"metrics_endpoint", "logs_endpoint", "traces_endpoint"} {
+	for _, name := range signalEndpoints {
 		url, _ := p.values[name].(string)
 		urls = append(urls, url)
 	}

@@ -151,7 +151,8 @@ func (k *kind) describe() kinds.Kind {
 	k.shape = sync.OnceValue(k.derive)
 	d := kinds.Derived{
 		Name: k.name, Arguments: func() reflect.Type { return k.shape().typ }, Exports: reflect.TypeFor[consumerExports](), Build: k.build,
-		Check: func(args any) error { _, _, err := k.configure(args); return err },
+		Check:       func(args any) error { _, _, err := k.configure(args); return err },
+		FindDefects: k.findDefects,
 	}
 	switch {
 	case k.is("auth"), k.is("storage"):

@@ -24,7 +24,10 @@ func TestMistakesHaveAPlaceAndTheUsersNames(t *testing.T) {
 	var got strings.Builder
 	for i, part := range strings.Split(string(text), "\n====\n") {
 		config, _, _ := strings.Cut(part, "\n----\n")
-		err := pipeline.Validate(pipeline.Config{Kinds: Kinds()}, map[string][]byte{"a.alloy": []byte(config)})
+		warnings, err := pipeline.Check(pipeline.Config{Kinds: Kinds()}, map[string][]byte{"a.alloy": []byte(config)})
+		if warnings != nil {
+			err = warnings
+		}
 		if err == nil {
 			t.Errorf("accepted:\n%s", config)
 			continue

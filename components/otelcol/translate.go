@@ -58,6 +58,10 @@ func (f field) translate(v reflect.Value, m values) error {
 				return fmt.Errorf("%s: %w", f.name, err)
 			}
 		}
+		if u, ok := value.(unusable); ok {
+			u.argument = f.name
+			value = u
+		}
 		put(m, f.key, value)
 	}
 	return nil
@@ -109,6 +113,7 @@ func (k *kind) configure(args any) (component.Config, values, error) {
 	if err := k.shape().translate(reflect.ValueOf(args), m); err != nil {
 		return nil, nil, err
 	}
+	replaceUnusable(m)
 	cfg, err := k.decode(m)
 	if err == nil && k.stored {
 		own := maps.Clone(m)

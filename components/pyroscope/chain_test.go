@@ -178,7 +178,6 @@ func TestWrongArgumentsAreRefused(t *testing.T) {
 			t.Errorf("%s: %q gives %v; want %q", kind.Name, body, err, want)
 		}
 	}
-	f(Write(), `endpoint { url = "shop" }`, "url must be http://")
 	f(Write(), "endpoint {\n url = \"http://a\"\n}\nendpoint {\n url = \"http://a\"\n}", "is there twice")
 	f(Write(), "endpoint {\n url = \"http://a\"\n max_backoff_period = \"1ms\"\n}", "min_backoff_period")
 	f(Write(), `wal { max_bytes = -1 }`, "max_bytes must not be negative")

@@ -32,7 +32,7 @@ type writeArguments struct {
 // writeEndpoint is the block endpoint: one server.
 type writeEndpoint struct {
 	Name    string            `alloy:"name,attr,optional"`
-	URL     string            `alloy:"url,attr"`
+	URL     string            `alloy:"url,attr" check:"url"`
 	Timeout time.Duration     `alloy:"remote_timeout,attr,optional"`
 	Headers map[string]string `alloy:"headers,attr,optional"`
 
@@ -75,7 +75,7 @@ func (e *writeEndpoint) endpoint(maxBytes int64) push.Endpoint {
 	return push.Endpoint{
 		Name: e.Name, URL: e.URL, Timeout: e.Timeout, Headers: e.Headers,
 		MinBackoff: e.MinBackoff, MaxBackoff: e.MaxBackoff, MaxRetries: e.MaxRetries, Retry429: e.Retry429,
-		MaxBytes: maxBytes, HTTP: e.HTTP.Prometheus(),
+		MaxBytes: maxBytes, AllowDefects: true, HTTP: e.HTTP.Prometheus(),
 	}
 }
 
@@ -136,7 +136,7 @@ func (a *writeArguments) config(env component.Env) push.Config {
 		more := fmt.Sprintf("%q %q", e.Headers, e.HTTP.Identity())
 		list = append(list, args.Endpoint{Name: e.Name, URL: e.URL, More: more})
 	}
-	for i, name := range args.Names(list) {
+	for i, name := range delivery.NameEndpoints(list) {
 		e := a.Endpoints[i].endpoint(a.WAL.MaxBytes)
 		e.Name = name
 		c.Endpoints = append(c.Endpoints, e)

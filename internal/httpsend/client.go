@@ -8,6 +8,7 @@ package httpsend
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -31,6 +32,8 @@ type Config struct {
 	HTTP          config.HTTPClientConfig
 	Signer        Signer // may be nil
 	RoundRobinDNS bool   // connect to a random address of the host
+
+	AllowMissingFiles bool // a missing certificate fails the requests instead of New
 }
 
 // A Signer adds credentials to requests.
@@ -63,7 +66,7 @@ func (r *Request) body() []byte {
 // A Client sends requests to one endpoint. It is safe for concurrent use.
 type Client struct {
 	cfg     Config
-	url     *url.URL
+	url     *url.URL     // nil: it is unusable
 	header  http.Header  // of every request
 	library *http.Client // with the Signer
 	pool    *http.Client // without it; signers do not pass CloseIdleConnections on
@@ -71,8 +74,8 @@ type Client struct {
 	renewal Renewal
 }
 
-// New returns a Client. It reads the files that cfg names, so that a wrong name is reported at
-// once. dial may be nil.
+// New returns a Client. It reads the files that cfg names. An unusable URL fails each request.
+// dial may be nil.
 func New(cfg Config, dial DialFunc) (*Client, error) {
 	if dial == nil {
 		dial = (&net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}).DialContext
@@ -80,11 +83,11 @@ func New(cfg Config, dial DialFunc) (*Client, error) {
 	if cfg.RoundRobinDNS {
 		dial = dialRandomAddress(dial)
 	}
-	u, err := url.Parse(cfg.URL)
-	if err != nil {
-		return nil, err
+	if !(deliver.Place{URL: cfg.URL}).HasUsableURL() {
+		return &Client{cfg: cfg, pool: &http.Client{Transport: new(http.Transport)}}, nil
 	}
-	pool, err := config.NewClientFromConfig(cfg.HTTP, cfg.Name, config.WithDialContextFunc(dial))
+	u, _ := url.Parse(cfg.URL)
+	pool, err := newLibraryClient(cfg, dial)
 	if err != nil {
 		return nil, err
 	}
@@ -120,6 +123,9 @@ func dialRandomAddress(dial DialFunc) DialFunc {
 
 // Post sends a request once.
 func (c *Client) Post(ctx context.Context, r Request) deliver.Reply {
+	if c.url == nil {
+		return deliver.Reply{Err: errors.New("url must be http://host/path or https://host/path")}
+	}
 	if c.renewal.IsDue(r.Attempt) {
 		c.pool.CloseIdleConnections()
 		if c.plain != nil {

@@ -31,14 +31,15 @@ var (
 
 // An Endpoint delivers the data of one component to one receiver. It is safe for concurrent use.
 type Endpoint struct {
-	supervisor atomic.Pointer[supervise.Supervisor] // set by Run
-	cfg        Config
-	key        string
-	log        *slog.Logger
-	quota      *Quota
-	protocol   Protocol
-	settings   atomic.Pointer[Settings]
-	client     atomic.Pointer[httpsend.Client]
+	supervisor  atomic.Pointer[supervise.Supervisor] // set by Run
+	cfg         Config
+	key         string
+	placeholder string // the key under which data has waited for a usable URL; may be empty
+	log         *slog.Logger
+	quota       *Quota
+	protocol    Protocol
+	settings    atomic.Pointer[Settings]
+	client      atomic.Pointer[httpsend.Client]
 
 	main *runner
 	side *cell.Cell[[]*runner] // the other queues

@@ -34,7 +34,7 @@ type runner struct {
 	coordinator *coordinator // nil without a cluster, and for the guest and retry roles
 	unordered   bool         // a guest queue that waits for no other, and for which none waits
 	progress    progress
-	load        func(*queue.Log)
+	load        func(context.Context, *queue.Log)
 	openTimeout time.Duration
 
 	ready    chan struct{} // closed when records may be appended
@@ -83,7 +83,8 @@ func (r *runner) attach(ctx context.Context) {
 }
 
 // loadMainQueue runs when the main queue has been opened, before anything is appended.
-func (e *Endpoint) loadMainQueue(log *queue.Log) {
+func (e *Endpoint) loadMainQueue(ctx context.Context, log *queue.Log) {
+	e.adoptBacklog(ctx)
 	if e.protocol.Load != nil {
 		e.protocol.Load(log)
 	}
@@ -105,7 +106,7 @@ func (r *runner) open(ctx context.Context) bool {
 		return false
 	}
 	if r.load != nil {
-		r.load(log)
+		r.load(ctx, log)
 	}
 	return true
 }

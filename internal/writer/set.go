@@ -61,8 +61,9 @@ func (s *Set[C, H]) Update(configs []C) error {
 			clients[i] = old[k].Client()
 			continue
 		}
-		var err error
-		if clients[i], err = httpsend.New(*settings[i].HTTP, s.cfg.Dial); err != nil {
+		config, err := *settings[i].HTTP, error(nil)
+		config.AllowMissingFiles = settings[i].Place.AllowDefects
+		if clients[i], err = httpsend.New(config, s.cfg.Dial); err != nil {
 			return fmt.Errorf("configure endpoint %q: %w", settings[i].Place.Title(), err)
 		}
 	}
@@ -70,7 +71,7 @@ func (s *Set[C, H]) Update(configs []C) error {
 	for i, c := range configs {
 		k := previous[i]
 		if k < 0 {
-			endpoints[i], handlers[i] = s.create(c, settings[i], clients[i])
+			endpoints[i], handlers[i] = s.create(c, settings[i], clients[i], deliver.NamePlaceholder(i, len(configs)))
 			continue
 		}
 		endpoints[i], handlers[i] = old[k], s.Handlers()[k]
@@ -96,7 +97,7 @@ func (s *Set[C, H]) Update(configs []C) error {
 }
 
 // create returns a new endpoint. A removed one that still has its queue stops draining.
-func (s *Set[C, H]) create(c C, settings Settings, client *httpsend.Client) (e *Endpoint, h H) {
+func (s *Set[C, H]) create(c C, settings Settings, client *httpsend.Client, placeholder string) (e *Endpoint, h H) {
 	s.mu.Lock()
 	if predecessor := s.removed[settings.Place.Key()]; predecessor != nil {
 		predecessor.abortDrain()
@@ -104,11 +105,17 @@ func (s *Set[C, H]) create(c C, settings Settings, client *httpsend.Client) (e *
 	s.mu.Unlock()
 	cfg := s.cfg
 	cfg.Log = cfg.Log.With("endpoint", settings.Place.Title())
+	if settings.Place.Key() == placeholder && cfg.Cluster != nil {
+		local := *cfg.Cluster
+		local.Call = nil // a peer that cannot deliver either must not take the backlog
+		cfg.Cluster = &local
+	}
 	e = NewEndpoint(cfg, settings, NewQuota(), func(e *Endpoint) Protocol {
 		h = s.newHandler(e, c)
 		return h.Protocol()
 	})
 	e.client.Store(client)
+	e.placeholder = placeholder
 	return e, h
 }
 
@@ -145,7 +152,7 @@ func RecordHistory(ctx context.Context, e *Endpoint, statusAt func(time.Time) de
 func (s *Set[C, H]) reportStrays() {
 	var used []deliver.Place
 	for _, e := range s.endpoints.Load() {
-		used = append(append(used, e.settings.Load().Place), e.listGuestPlaces()...)
+		used = append(append(used, e.settings.Load().Place, deliver.Place{Name: e.placeholder}), e.listGuestPlaces()...)
 	}
 	deliver.TellOfStrays(s.cfg.FS, s.cfg.Dir, used, s.cfg.Log, s.cfg.Items)
 }

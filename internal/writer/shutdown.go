@@ -14,7 +14,7 @@ const drainBeforeHandover = 3 * time.Second
 // emptyQueues delivers or hands over as much as possible, and stops the intake.
 func (e *Endpoint) emptyQueues(handOver bool) {
 	deadline := time.Now().Add(e.cfg.Drain)
-	if e.protocol.SkipsDrain {
+	if s := e.settings.Load(); e.protocol.SkipsDrain || s.HTTP != nil && !s.Place.HasUsableURL() {
 		deadline = time.Now()
 	}
 	if handOver && e.hasTakers() {

@@ -212,17 +212,8 @@ func (e *Endpoint) removeQueueLocked(r *runner) {
 	if r.role == tenantRole {
 		e.quota.tenantQueues.Add(-1)
 	}
-	var errs []error
-	for _, dir := range []string{r.dir + ".apart", r.dir} {
-		names, _ := e.cfg.FS.List(dir)
-		for _, name := range names { // the segments sort before the cursor
-			if !strings.HasSuffix(name, ".damaged") && errors.Join(errs...) == nil {
-				errs = append(errs, e.cfg.FS.Remove(path.Join(dir, name)))
-			}
-		}
-		_ = e.cfg.FS.Remove(dir) // it fails if damaged files remain
-	}
-	if err := errors.Join(append(errs, e.cfg.FS.Remove(r.marker))...); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	err := errors.Join(e.removeQueueFiles(r.dir+".apart"), e.removeQueueFiles(r.dir), e.cfg.FS.Remove(r.marker))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		e.log.Warn("cannot delete an empty queue", "dir", r.dir, "err", err)
 	}
 }

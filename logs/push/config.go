@@ -55,6 +55,10 @@ type Endpoint struct {
 	Window     time.Duration     // how much older than the newest line of its stream the receiver takes one; 0: any
 	MaxBytes   int64             // cap of the log on disk; 0: the default of package queue
 	HTTP       config.HTTPClientConfig
+
+	// AllowDefects makes data wait on disk if the URL is unusable or a certificate file is
+	// missing. Otherwise these are errors.
+	AllowDefects bool
 }
 
 // withDefaults returns e with every zero that stands for a default replaced.
@@ -77,7 +81,7 @@ func (e Endpoint) withDefaults() Endpoint {
 
 // place is where the endpoint is.
 func (e Endpoint) place() deliver.Place {
-	return deliver.Place{Name: e.Name, URL: e.URL, MaxBytes: e.MaxBytes}
+	return deliver.Place{Name: e.Name, URL: e.URL, MaxBytes: e.MaxBytes, AllowDefects: e.AllowDefects}
 }
 
 // Validate reports everything that is wrong with c, joined.

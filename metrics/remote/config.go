@@ -69,6 +69,10 @@ type Endpoint struct {
 	SigV4     *sigv4.SigV4Config     // sign for AWS; nil: no
 	AzureAD   *azuread.AzureADConfig // authorise with Entra ID; nil: no
 	GoogleIAM *googleiam.Config      // authorise with Google Cloud; nil: no
+
+	// AllowDefects makes data wait on disk if the URL is unusable or a certificate file is
+	// missing. Otherwise these are errors.
+	AllowDefects bool
 }
 
 // Queue says how an endpoint is sent to.
@@ -117,7 +121,7 @@ func set[T comparable](field *T, value T) {
 
 // place is where the endpoint is.
 func (e Endpoint) place() deliver.Place {
-	return deliver.Place{Name: e.Name, URL: e.URL, MaxBytes: e.MaxBytes}
+	return deliver.Place{Name: e.Name, URL: e.URL, MaxBytes: e.MaxBytes, AllowDefects: e.AllowDefects}
 }
 
 func (e Endpoint) title() string { return e.place().Title() }

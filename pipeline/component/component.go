@@ -192,8 +192,9 @@ type Kind struct {
 
 	Check func(args any) error // see Derived; nil: the methods of Arguments check
 
-	build  func(env Env, args any) (any, error)
-	update func(instance, args any) error
+	build       func(env Env, args any) (any, error)
+	update      func(instance, args any) error
+	findDefects func(args any) []Defect // nil: there are only those that FindDefects knows
 }
 
 // None is the type of a Kind's exports when it has none.

@@ -13,14 +13,18 @@ type Derived struct {
 	// starts nothing.
 	Check func(args any) error
 	Build func(env Env, args any) (Instance[any], error)
+
+	// FindDefects is like a DefectFinder. It may be nil.
+	FindDefects func(args any) []Defect
 }
 
 // Kind returns what is described.
 func (d Derived) Kind() Kind {
 	return Kind{
 		Name: d.Name, Stability: GenerallyAvailable, Arguments: d.Arguments, Exports: d.Exports, Check: d.Check,
-		build:  func(env Env, args any) (any, error) { return d.Build(env, args) },
-		update: func(instance, args any) error { return instance.(Instance[any]).Update(args) },
+		findDefects: d.FindDefects,
+		build:       func(env Env, args any) (any, error) { return d.Build(env, args) },
+		update:      func(instance, args any) error { return instance.(Instance[any]).Update(args) },
 	}
 }
 

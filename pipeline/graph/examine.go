@@ -145,6 +145,23 @@ func flatten(err error) []error {
 	return all
 }
 
+// Locate returns a defect in the arguments of n with its place.
+func (n *Node) Locate(d component.Defect) diag.Diagnostic {
+	b := n.Block
+	for _, index := range d.Blocks {
+		same := slices.DeleteFunc(slices.Clone(b.Body), func(stmt ast.Stmt) bool {
+			inner, ok := stmt.(*ast.BlockStmt)
+			return !ok || inner.GetBlockName() != d.Path[0]
+		})
+		if index >= len(same) {
+			break
+		}
+		b, d.Path = same[index].(*ast.BlockStmt), d.Path[1:]
+	}
+	start, end := placeOf(b, d.Mistake)
+	return diag.Diagnostic{Severity: diag.SeverityLevelError, StartPos: start.Position(), EndPos: end.Position(), Message: d.Text}
+}
+
 // placeOf returns the text in b that err is about: where a component.Mistake says, as far
 // as that is written; then what offender finds there.
 func placeOf(b *ast.BlockStmt, err error) (start, end token.Pos) {

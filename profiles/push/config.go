@@ -46,6 +46,10 @@ type Endpoint struct {
 	Retry429   bool              // retry 429; else what was refused so is dropped
 	MaxBytes   int64             // cap of the log on disk; 0: the default of package queue
 	HTTP       config.HTTPClientConfig
+
+	// AllowDefects makes data wait on disk if the URL is unusable or a certificate file is
+	// missing. Otherwise these are errors.
+	AllowDefects bool
 }
 
 // withDefaults returns e with every zero that stands for a default replaced.
@@ -65,7 +69,7 @@ func (e Endpoint) withDefaults() Endpoint {
 
 // place is where the endpoint is.
 func (e Endpoint) place() deliver.Place {
-	return deliver.Place{Name: e.Name, URL: e.URL, MaxBytes: e.MaxBytes}
+	return deliver.Place{Name: e.Name, URL: e.URL, MaxBytes: e.MaxBytes, AllowDefects: e.AllowDefects}
 }
 
 // Validate reports everything that is wrong with c, joined.

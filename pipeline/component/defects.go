@@ -1,0 +1,111 @@
+package component
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/url"
+	"os"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// A Defect is an argument with which a component cannot work, but which does not prevent the rest
+// of the configuration from running. One file often serves many machines, and some of them lack a
+// variable or a certificate.
+type Defect struct {
+	Mistake
+	Blocks  []int // for the first names of Path, the index among the blocks with that name
+	MayPass bool  // it may end without a change of the arguments
+}
+
+// A DefectFinder is the arguments of a component that knows more defects than Kind.FindDefects.
+type DefectFinder interface{ FindDefects() []Defect }
+
+// NewDefect returns the defect of the argument at the end of path.
+func NewDefect(err error, path ...string) Defect {
+	return Defect{Mistake: Mistake{Path: path, Text: strings.Join(path, " > ") + ": " + err.Error()}}
+}
+
+// FindDefects returns the defects of arguments. A tag selects the check of a field:
+//
+//	check:"url"           it must pass CheckURL
+//	check:"optional url"  the same, unless it is empty
+//	check:"file"          the file must exist, if one is named
+//
+// Arguments with names such as ca_file, cert_file and key_file need no tag.
+func (k Kind) FindDefects(args any) []Defect {
+	defects := findTaggedDefects(reflect.ValueOf(args), nil, nil)
+	if k.findDefects != nil {
+		defects = append(defects, k.findDefects(args)...)
+	}
+	if finder, ok := args.(DefectFinder); ok {
+		defects = append(defects, finder.FindDefects()...)
+	}
+	return defects
+}
+
+var certificateFile = regexp.MustCompile(`(^|_)(ca|cert|key)_file$`)
+
+// findTaggedDefects visits blocks. It does not enter the values of arguments, such as targets.
+func findTaggedDefects(block reflect.Value, path []string, indexes []int) (defects []Defect) {
+	if block = reflect.Indirect(block); block.Kind() != reflect.Struct {
+		return nil
+	}
+	for field, value := range block.Fields() {
+		name, flags, _ := strings.Cut(field.Tag.Get("alloy"), ",")
+		visit := func(inner reflect.Value, index int) {
+			defects = append(defects, findTaggedDefects(inner, append(slices.Clip(path), name), append(slices.Clip(indexes), index))...)
+		}
+		isBlock := strings.HasPrefix(flags, "block")
+		switch value = reflect.Indirect(value); {
+		case flags == "squash":
+			defects = append(defects, findTaggedDefects(value, path, indexes)...)
+		case isBlock && value.Kind() == reflect.Slice:
+			for i := range value.Len() {
+				visit(value.Index(i), i)
+			}
+		case isBlock:
+			visit(value, 0)
+		case value.Kind() == reflect.String:
+			if err := checkText(name, field.Tag.Get("check"), value.String()); err != nil {
+				d := NewDefect(err, append(slices.Clip(path), name)...)
+				d.Blocks, d.MayPass = indexes, errors.Is(err, errMissingFile)
+				defects = append(defects, d)
+			}
+		}
+	}
+	return defects
+}
+
+var errMissingFile = errors.New("does not exist yet")
+
+func checkText(name, check, text string) error {
+	switch {
+	case check == "url", check == "optional url" && text != "":
+		return CheckURL(text)
+	case text != "" && (check == "file" || certificateFile.MatchString(name)):
+		if _, err := os.Stat(text); errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("the file %s %w", text, errMissingFile)
+		}
+	}
+	return nil
+}
+
+// CheckURL requires an absolute URL for HTTP. The error does not quote it, because a password
+// cannot be recognized in an invalid URL.
+func CheckURL(text string) error {
+	switch u, err := url.Parse(text); {
+	case text == "":
+		return errors.New("it is empty; write a URL that begins with http:// or https://")
+	case !strings.HasPrefix(strings.ToLower(text), "http://") && !strings.HasPrefix(strings.ToLower(text), "https://"):
+		return errors.New("it must begin with http:// or https://")
+	case err != nil:
+		return errors.New("it is not a valid URL; remove spaces and line breaks, and escape special characters")
+	case u.Host == "":
+		return errors.New("it must name a host")
+	}
+	return nil
+}

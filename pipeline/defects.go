@@ -1,0 +1,122 @@
+package pipeline
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/pipeline/graph"
+)
+
+// A component with defects is unhealthy, and the others run. It is built if it can be, so that a
+// writer keeps its data on disk. Otherwise it is deferred: components that refer to it see empty
+// exports, and it is built once its defects have passed.
+//
+// Invariant: no change of arguments adds a defect to a component that is built.
+
+// recheckEvery is the time between two checks of the defects that may pass.
+const recheckEvery = 2 * time.Second
+
+// findDefects returns the defects of a component's arguments. An import has none, because the
+// configuration is incomplete without it.
+func findDefects(n *node, args any) []component.Defect {
+	if n.Role == graph.Import {
+		return nil
+	}
+	defects := n.Kind.FindDefects(args)
+	for i, d := range defects {
+		located := n.Locate(d)
+		n.Blame(&located)
+		defects[i].Text = located.Message
+	}
+	return defects
+}
+
+// examineDefects sets the defects of a staged component. If one may be due to an export that has not
+// arrived yet, the component waits for that instead. A dry run warns of all but missing files,
+// which are rarely on the machine that validates.
+func (s *stage) examineDefects(n *node, args any) {
+	for _, d := range findDefects(n, args) {
+		switch source := s.p.unexported(n, s.dry); {
+		case source != "" && n.Depends(n.Locate(d)):
+			n.pending, n.health = cmp.Or(n.pending, source), d.Text
+		case s.dry && !d.MayPass:
+			d.Text = n.ID() + " will be unhealthy: " + d.Text
+			s.doubt(n.Locate(d))
+		default:
+			n.defects = append(n.defects, d)
+		}
+	}
+	if n.pending != "" {
+		n.defects = nil
+	}
+}
+
+// addsDefects reports whether new arguments have more defects than those with which n is built.
+func addsDefects(n *node, defects []component.Defect) bool {
+	return len(defects) > 0 && len(defects) > len(findDefects(n, n.inst.args))
+}
+
+// isDeferred reports whether the dependants of n run although n is not built.
+func isDeferred(n *node) bool {
+	if len(n.defects) == 0 || n.inst.built {
+		return false
+	}
+	if n.Kind.Exports != nil {
+		for f := range n.Kind.Exports.Fields() {
+			if isHandle(f.Type) { // an empty one would lose data
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func mayPass(defects []component.Defect) bool {
+	return slices.ContainsFunc(defects, func(d component.Defect) bool { return d.MayPass })
+}
+
+func describeDefects(defects []component.Defect) string {
+	texts := make([]string, len(defects))
+	for i, d := range defects {
+		texts[i] = d.Text
+	}
+	return strings.Join(texts, "; ")
+}
+
+// setDefects records the defects of a node in the running tree. The caller holds Pipeline.turn.
+func (p *Pipeline) setDefects(n *node, defects []component.Defect) {
+	if mayPass(defects) {
+		p.scheduleRecheck(n)
+	}
+	text := describeDefects(defects)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	n.defects = defects
+	if text == n.inst.defect.Message {
+		return
+	}
+	if n.inst.defect = (component.Health{}); text != "" {
+		n.inst.defect = component.Health{State: component.Unhealthy, Message: text, Since: time.Now()}
+		p.log.Warn("component cannot work with its arguments", "component", n.id, "err", text)
+	}
+}
+
+// scheduleRecheck has n evaluated again soon. The caller holds Pipeline.turn.
+func (p *Pipeline) scheduleRecheck(n *node) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.rechecks[n] {
+		return
+	}
+	p.rechecks[n] = true
+	time.AfterFunc(recheckEvery, func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		delete(p.rechecks, n)
+		p.due = append(p.due, n)
+		p.wakeUp()
+	})
+}
