@@ -53,6 +53,8 @@ func TestADefectMakesOnlyItsComponentUnhealthy(t *testing.T) {
 		{"prometheus.remote_write", `endpoint { url = UNSET }; endpoint { url = "http://a" }; endpoint { url = UNSET }`, unset},
 		{"prometheus.remote_write", `endpoint { url = "127.0.0.1:9090/write" }`, scheme},
 		{"prometheus.remote_write", `endpoint { url = "https://a"; tls_config { ca_file = FILE } }`, missing},
+		{"loki.write", `endpoint { url = "https://a"; tls_config { ca_pem = "CA" } }`, "endpoint > tls_config > ca_pem: "},
+		{"loki.source.api", `forward_to = []; http { tls { cert_pem = "a"; key_pem = "b" } }`, "any PEM data"},
 		{"loki.write", `endpoint { url = "loki:3100/api/v1/push" }`, "endpoint > url: it " + scheme},
 		{"pyroscope.write", `endpoint { url = "shop" }`, scheme},
 		{"otelcol.exporter.otlp", `client { endpoint = UNSET }`, unset},

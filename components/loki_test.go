@@ -43,8 +43,13 @@ func TestEveryArgumentForLogsIsAccepted(t *testing.T) {
 		}
 	}
 	doubts, err := pipeline.Check(pipeline.Config{Kinds: All(), Level: component.Experimental}, map[string][]byte{name: text})
-	if err != nil || doubts != nil {
-		t.Errorf("%v, %v", err, doubts)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, d := range doubts.Diagnostics {
+		if !strings.Contains(d.Message, "_pem: ") { // the certificates are placeholders
+			t.Error(d)
+		}
 	}
 }
 

@@ -3,6 +3,7 @@ package components
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"time"
 
 	"github.com/grafana/alloy/syntax/alloytypes"
@@ -185,6 +186,16 @@ type azureOAuth struct {
 	ClientID     string            `alloy:"client_id,attr"`
 	ClientSecret alloytypes.Secret `alloy:"client_secret,attr"`
 	TenantID     string            `alloy:"tenant_id,attr"`
+}
+
+var azureTenantID = regexp.MustCompile(`^[0-9A-Za-z.-]+$`)
+
+// Validate reports a tenant that the SDK would reject.
+func (o *azureOAuth) Validate() error {
+	if !azureTenantID.MatchString(o.TenantID) {
+		return errors.New("tenant_id must consist of letters, digits, dots and hyphens")
+	}
+	return nil
 }
 
 type azureSDK struct {

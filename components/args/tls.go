@@ -2,6 +2,7 @@ package args
 
 import (
 	"bytes"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"maps"
@@ -13,6 +14,7 @@ import (
 	"github.com/prometheus/common/config"
 
 	"github.com/divvy-collector/divvy/local/text"
+	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // TLS is the block tls_config of a client. Of each pair of text and file at
@@ -62,6 +64,18 @@ func (t *TLS) Prometheus() config.TLSConfig {
 		InsecureSkipVerify: t.InsecureSkipVerify,
 		MinVersion:         config.TLSVersions[string(t.MinVersion)],
 	}
+}
+
+// FindDefects implements component.DefectFinder for the certificates that are given as text.
+func (t TLS) FindDefects() []component.Defect {
+	c := t.Prometheus()
+	_, err := config.NewTLSConfig(&config.TLSConfig{CA: c.CA})
+	defects := component.ListDefect(err, "ca_pem")
+	if c.Cert != "" && c.Key != "" {
+		_, err := tls.X509KeyPair([]byte(c.Cert), []byte(c.Key))
+		defects = append(defects, component.ListDefect(err, "cert_pem")...)
+	}
+	return defects
 }
 
 // wholePEM returns certificates or a key in the form that the library reads whole.

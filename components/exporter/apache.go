@@ -35,14 +35,6 @@ func hostOf(argument, address string) (string, error) {
 	return u.Host, nil
 }
 
-// listDefect returns err as the defect of an argument, unless it is nil.
-func listDefect(err error, argument string) []component.Defect {
-	if err == nil {
-		return nil
-	}
-	return []component.Defect{component.NewDefect(err, argument)}
-}
-
 func openApache(env component.Env, a apacheArguments) (*source, error) {
 	host, err := hostOf("scrape_uri", a.URL)
 	if err != nil {

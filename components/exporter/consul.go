@@ -1,6 +1,7 @@
 package exporter
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -44,6 +45,9 @@ func (a *consulArguments) Validate() error {
 	if _, err := regexp.Compile(a.KVFilter); err != nil {
 		return fmt.Errorf("kv_filter: %w", err)
 	}
+	if (a.CertFile == "") != (a.KeyFile == "") {
+		return errors.New("set both cert_file and key_file, or neither")
+	}
 	return nil
 }
 
@@ -57,7 +61,7 @@ func (a consulArguments) completeServer() string {
 
 // FindDefects implements component.DefectFinder.
 func (a consulArguments) FindDefects() []component.Defect {
-	return listDefect(component.CheckURL(a.completeServer()), "server")
+	return component.ListDefect(component.CheckURL(a.completeServer()), "server")
 }
 
 func openConsul(env component.Env, a consulArguments) (*source, error) {

@@ -56,6 +56,9 @@ func (a *elasticsearchArguments) Validate() error {
 	if b := a.BasicAuth; b != nil && b.Password != "" && b.PasswordFile != "" {
 		return errors.New("basic_auth: set one of password and password_file")
 	}
+	if (a.CertFile == "") != (a.KeyFile == "") {
+		return errors.New("set both client_cert and client_private_key, or neither")
+	}
 	return nil
 }
 

@@ -90,7 +90,7 @@ func (a *redisArguments) Validate() error {
 // FindDefects implements component.DefectFinder.
 func (a redisArguments) FindDefects() []component.Defect {
 	_, err := parseRedisAddress(a.Address)
-	return listDefect(err, "redis_addr")
+	return component.ListDefect(err, "redis_addr")
 }
 
 // options returns what redis_exporter is told.

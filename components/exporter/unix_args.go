@@ -7,6 +7,7 @@ import (
 	"os"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -168,6 +169,11 @@ func (a *unixArguments) Validate() error {
 	} {
 		if both[0] != "" && both[1] != "" {
 			errs = append(errs, fmt.Errorf("%s_exclude and %[1]s_include: set one of them", block))
+		}
+	}
+	for _, label := range a.IPVS.BackendLabels {
+		if known := []string{"local_address", "local_port", "remote_address", "remote_port", "proto", "local_mark"}; label != "" && !slices.Contains(known, label) {
+			errs = append(errs, fmt.Errorf("ipvs > backend_labels: %q is unknown: use some of %s", label, strings.Join(known, ", ")))
 		}
 	}
 	return errors.Join(errs...)

@@ -1,12 +1,14 @@
 package finders
 
 import (
+	"errors"
 	"time"
 
 	"github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/discovery/moby"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/local/dockerd"
 )
 
 // Swarm finds services, tasks or nodes of Docker Swarm.
@@ -32,7 +34,9 @@ func (a *Swarm) SetToDefault() {
 }
 
 // Validate reports what is wrong.
-func (a *Swarm) Validate() error { return check(*a, &a.HTTP) }
+func (a *Swarm) Validate() error {
+	return errors.Join(dockerd.CheckHost(a.Host), check(*a, &a.HTTP))
+}
 
 func (a Swarm) config() (discovery.Config, error) {
 	return read(a, new(moby.DockerSwarmSDConfig), &a.HTTP)

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"strings"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/grafana/alloy/syntax/alloytypes"
 
 	"github.com/divvy-collector/divvy/local/text"
+	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // HTTP is the block http of components that have a server of their own.
@@ -169,6 +171,18 @@ func (t *TLS) Validate() error {
 	}
 	_, err := t.ciphers()
 	return errors.Join(append(errs, err)...)
+}
+
+// FindDefects implements component.DefectFinder for the certificates that are given as text.
+func (t TLS) FindDefects() []component.Defect {
+	if t.Cert == "" && t.Key == "" && t.clientCA() == "" {
+		return nil
+	}
+	_, err := t.config()
+	if errors.Is(err, fs.ErrNotExist) { // a missing file is a defect of its own
+		return nil
+	}
+	return component.ListDefect(err, "cert_pem")
 }
 
 // clientCA returns the authorities that are given as text.

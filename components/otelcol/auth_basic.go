@@ -18,6 +18,9 @@ type passwords basicauthextension.Config
 
 // Validate checks the side that sends, or says that there is no side.
 func (p *passwords) Validate() error {
+	if p.Htpasswd != nil && p.Htpasswd.File == "" && p.Htpasswd.Inline == "" {
+		return errors.New("'htpasswd' needs file or inline")
+	}
 	if p.ClientAuth == nil && p.Htpasswd != nil {
 		return nil
 	}

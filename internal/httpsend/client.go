@@ -33,7 +33,7 @@ type Config struct {
 	Signer        Signer // may be nil
 	RoundRobinDNS bool   // connect to a random address of the host
 
-	AllowMissingFiles bool // a missing certificate fails the requests instead of New
+	AllowDefects bool // a missing or invalid certificate fails the requests instead of New
 }
 
 // A Signer adds credentials to requests.

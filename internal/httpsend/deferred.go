@@ -9,14 +9,14 @@ import (
 	"github.com/prometheus/common/config"
 )
 
-// newLibraryClient returns a client for cfg. With AllowMissingFiles, each request fails until the
-// certificate files exist.
+// newLibraryClient returns a client for cfg. With AllowDefects, each request fails while a
+// certificate is missing or its text is invalid.
 func newLibraryClient(cfg Config, dial DialFunc) (*http.Client, error) {
 	build := func() (*http.Client, error) {
 		return config.NewClientFromConfig(cfg.HTTP, cfg.Name, config.WithDialContextFunc(dial))
 	}
 	client, err := build()
-	if !cfg.AllowMissingFiles || !errors.Is(err, fs.ErrNotExist) {
+	if err == nil || !cfg.AllowDefects || !errors.Is(err, fs.ErrNotExist) && !hasInvalidPEM(cfg.HTTP.TLSConfig) {
 		return client, err
 	}
 	client = &http.Client{Transport: &deferredTransport{build: build}}
@@ -24,6 +24,16 @@ func newLibraryClient(cfg Config, dial DialFunc) (*http.Client, error) {
 		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	}
 	return client, nil
+}
+
+// hasInvalidPEM reports whether a certificate or key that is given as text is invalid.
+func hasInvalidPEM(c config.TLSConfig) bool {
+	inline := config.TLSConfig{CA: c.CA}
+	if c.Cert != "" && c.Key != "" {
+		inline.Cert, inline.Key = c.Cert, c.Key
+	}
+	_, err := config.NewTLSConfig(&inline)
+	return err != nil
 }
 
 // A deferredTransport builds its client for the first request at which that is possible.

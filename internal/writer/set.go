@@ -62,7 +62,7 @@ func (s *Set[C, H]) Update(configs []C) error {
 			continue
 		}
 		config, err := *settings[i].HTTP, error(nil)
-		config.AllowMissingFiles = settings[i].Place.AllowDefects
+		config.AllowDefects = settings[i].Place.AllowDefects
 		if clients[i], err = httpsend.New(config, s.cfg.Dial); err != nil {
 			return fmt.Errorf("configure endpoint %q: %w", settings[i].Place.Title(), err)
 		}

@@ -21,8 +21,17 @@ type Defect struct {
 	MayPass bool  // it may end without a change of the arguments
 }
 
-// A DefectFinder is the arguments of a component that knows more defects than Kind.FindDefects.
+// A DefectFinder is a block that knows more defects than its tags express. The method has a value
+// receiver.
 type DefectFinder interface{ FindDefects() []Defect }
+
+// ListDefect returns err as the defect of an argument, unless it is nil.
+func ListDefect(err error, argument string) []Defect {
+	if err == nil {
+		return nil
+	}
+	return []Defect{NewDefect(err, argument)}
+}
 
 // NewDefect returns the defect of the argument at the end of path.
 func NewDefect(err error, path ...string) Defect {
@@ -37,32 +46,36 @@ func NewDefect(err error, path ...string) Defect {
 //
 // Arguments with names such as ca_file, cert_file and key_file need no tag.
 func (k Kind) FindDefects(args any) []Defect {
-	defects := findTaggedDefects(reflect.ValueOf(args), nil, nil)
+	defects := findBlockDefects(reflect.ValueOf(args), nil, nil)
 	if k.findDefects != nil {
 		defects = append(defects, k.findDefects(args)...)
-	}
-	if finder, ok := args.(DefectFinder); ok {
-		defects = append(defects, finder.FindDefects()...)
 	}
 	return defects
 }
 
 var certificateFile = regexp.MustCompile(`(^|_)(ca|cert|key)_file$`)
 
-// findTaggedDefects visits blocks. It does not enter the values of arguments, such as targets.
-func findTaggedDefects(block reflect.Value, path []string, indexes []int) (defects []Defect) {
+// findBlockDefects visits nested blocks. It does not enter the values of arguments, such as targets.
+func findBlockDefects(block reflect.Value, path []string, indexes []int) (defects []Defect) {
 	if block = reflect.Indirect(block); block.Kind() != reflect.Struct {
 		return nil
+	}
+	if finder, ok := reflect.TypeAssert[DefectFinder](block); ok {
+		for _, d := range finder.FindDefects() {
+			d.Text = strings.Join(append(slices.Clip(path), d.Text), " > ")
+			d.Path, d.Blocks = slices.Concat(path, d.Path), indexes
+			defects = append(defects, d)
+		}
 	}
 	for field, value := range block.Fields() {
 		name, flags, _ := strings.Cut(field.Tag.Get("alloy"), ",")
 		visit := func(inner reflect.Value, index int) {
-			defects = append(defects, findTaggedDefects(inner, append(slices.Clip(path), name), append(slices.Clip(indexes), index))...)
+			defects = append(defects, findBlockDefects(inner, append(slices.Clip(path), name), append(slices.Clip(indexes), index))...)
 		}
 		isBlock := strings.HasPrefix(flags, "block")
 		switch value = reflect.Indirect(value); {
 		case flags == "squash":
-			defects = append(defects, findTaggedDefects(value, path, indexes)...)
+			defects = append(defects, findBlockDefects(value, path, indexes)...)
 		case isBlock && value.Kind() == reflect.Slice:
 			for i := range value.Len() {
 				visit(value.Index(i), i)
