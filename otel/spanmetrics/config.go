@@ -38,10 +38,12 @@ type Config struct {
 	MaxResources     int           `mapstructure:"resource_metrics_cache_size"`
 	ResourceKey      []string      `mapstructure:"resource_metrics_key_attributes"` // none: all
 
-	// What has no effect: nothing is remembered that these would bound.
-	DimensionsCache int  `mapstructure:"dimensions_cache_size"`
-	TimestampCache  int  `mapstructure:"metric_timestamp_cache_size"`
-	InstanceID      bool `mapstructure:"include_collector_instance_id"`
+	// InstanceID adds the attribute collector.instance.id, which is random for each connector.
+	InstanceID bool `mapstructure:"include_collector_instance_id"`
+
+	// These sizes have no effect, because the connector has no such caches.
+	DimensionsCache int `mapstructure:"dimensions_cache_size"`
+	TimestampCache  int `mapstructure:"metric_timestamp_cache_size"`
 }
 
 // A Dimension is an attribute of spans or their resources that metrics get.

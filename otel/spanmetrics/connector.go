@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/google/uuid"
 	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/connector"
 	"go.opentelemetry.io/collector/consumer"
@@ -27,7 +28,7 @@ func NewFactory() connector.Factory {
 }
 
 func create(_ context.Context, s connector.Settings, cfg component.Config, next consumer.Metrics) (connector.Traces, error) {
-	c := &counter{cfg: cfg.(*Config), log: s.Logger, next: next, resources: map[string]*resource{}}
+	c := &counter{cfg: cfg.(*Config), log: s.Logger, next: next, instanceID: uuid.NewString(), resources: map[string]*resource{}}
 	c.calls = newDimensions(c.cfg.Dimensions, c.cfg.CallsDimensions)
 	c.durations = newDimensions(c.cfg.Dimensions, c.cfg.Histogram.Dimensions)
 	c.events = newDimensions(c.cfg.Dimensions, c.cfg.Events.Dimensions)
@@ -39,6 +40,7 @@ type counter struct {
 	cfg                      *Config
 	log                      *zap.Logger
 	next                     consumer.Metrics
+	instanceID               string
 	calls, durations, events dimensions
 	memory                   *memory.Account
 
@@ -295,6 +297,9 @@ func (c *counter) attributes(o origin, more dimensions) (list []attribute) {
 	put("span.name", o.Name())
 	put("span.kind", "SPAN_KIND_"+strings.ToUpper(o.Kind().String()))
 	put("status.code", "STATUS_CODE_"+strings.ToUpper(o.Status().Code().String()))
+	if c.cfg.InstanceID {
+		put("collector.instance.id", c.instanceID)
+	}
 	if name := o.scope.Name(); name != "" && slices.Contains(c.cfg.Scopes, name) {
 		put("span.instrumentation.scope.name", name)
 		if v := o.scope.Version(); v != "" {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -216,5 +217,20 @@ func TestLargeFlushIsSentInParts(t *testing.T) {
 	c.(*counter).flush(t.Context(), time.Now())
 	if slices.Sort(points); parts < 4 || len(points) != 4000 || len(slices.Compact(points)) != 4000 {
 		t.Errorf("%d points in %d parts; want 4000 different ones in several", len(points), parts)
+	}
+}
+
+func TestInstanceIDDistinguishesConnectors(t *testing.T) {
+	attribute := regexp.MustCompile(`collector\.instance\.id:[0-9a-f-]{36}`)
+	findIDs := func(exclude ...string) []string {
+		got := run(t, func(c *Config) { c.InstanceID, c.Exclude = true, exclude }, func(take func(ptrace.Traces)) { take(span("GET", time.Second)) })
+		return attribute.FindAllString(strings.Join(got[0], " "), -1)
+	}
+	a, b := findIDs(), findIDs()
+	if len(a) != 2 || len(b) != 2 || a[0] != a[1] || a[0] == b[0] {
+		t.Errorf("got %q and %q; want one ID on both metrics, and another for each connector", a, b)
+	}
+	if got := findIDs("collector.instance.id"); got != nil {
+		t.Errorf("an excluded dimension is set: %q", got)
 	}
 }
