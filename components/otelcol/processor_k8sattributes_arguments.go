@@ -37,7 +37,7 @@ type podArguments struct {
 type extractBlock struct {
 	Metadata    []string    `alloy:"metadata,attr,optional"`
 	OTel        bool        `alloy:"otel_annotations,attr,optional"`
-	FromReplica bool        `alloy:"deployment_name_from_replicaset,attr,optional"` // no effect: it always is
+	FromReplica bool        `alloy:"deployment_name_from_replicaset,attr,optional"`
 	Labels      []noteBlock `alloy:"label,block,optional"`
 	Annotations []noteBlock `alloy:"annotation,block,optional"`
 }
@@ -172,7 +172,7 @@ func (a podArguments) same(b podArguments) bool {
 
 // attributes returns what is wanted. The arguments are valid.
 func (a podArguments) attributes() attributes.Wanted {
-	w := attributes.Wanted{Metadata: a.Extract.Metadata, OTel: a.Extract.OTel, Grace: a.Grace}
+	w := attributes.Wanted{Metadata: a.Extract.Metadata, OTel: a.Extract.OTel, DeploymentFromOwner: !a.Extract.FromReplica, Grace: a.Grace}
 	if w.Metadata == nil {
 		w.Metadata = attributes.DefaultNames()
 	}

@@ -21,6 +21,10 @@ type Wanted struct {
 	Notes    []Note
 	OTel     bool // annotations resource.opentelemetry.io/NAME are the attribute NAME
 
+	// DeploymentFromOwner takes k8s.deployment.name from the owner of the replica set instead of
+	// the replica set's name.
+	DeploymentFromOwner bool
+
 	Rules   []Rule // tried in order; none: DefaultRules
 	Exclude []*regexp.Regexp
 	Grace   time.Duration // for how long data may come from a pod that is gone
@@ -52,18 +56,20 @@ func DefaultRules() []Rule {
 
 // Names of attributes that others refer to.
 const (
-	podIP         = "k8s.pod.ip"
-	podName       = "k8s.pod.name"
-	podUID        = "k8s.pod.uid"
-	namespaceName = "k8s.namespace.name"
-	nodeName      = "k8s.node.name"
-	nodeUID       = "k8s.node.uid"
-	clusterUID    = "k8s.cluster.uid"
-	deploymentUID = "k8s.deployment.uid"
-	containerName = "k8s.container.name"
-	containerID   = "container.id"
-	imageName     = "container.image.name"
-	imageTag      = "container.image.tag"
+	podIP          = "k8s.pod.ip"
+	podName        = "k8s.pod.name"
+	podUID         = "k8s.pod.uid"
+	namespaceName  = "k8s.namespace.name"
+	nodeName       = "k8s.node.name"
+	nodeUID        = "k8s.node.uid"
+	clusterUID     = "k8s.cluster.uid"
+	deploymentName = "k8s.deployment.name"
+	deploymentUID  = "k8s.deployment.uid"
+	containerName  = "k8s.container.name"
+	containerID    = "container.id"
+	imageName      = "container.image.name"
+	imageTag       = "container.image.tag"
+	imageDigests   = "container.image.repo_digests"
 )
 
 // Names returns the attributes that may be wanted, and DefaultNames those that are if
@@ -71,16 +77,16 @@ const (
 func Names() []string {
 	return []string{
 		clusterUID, namespaceName, nodeName, nodeUID, podName, podUID, podIP, "k8s.pod.hostname", "k8s.pod.start_time",
-		"k8s.deployment.name", deploymentUID, "k8s.replicaset.name", "k8s.replicaset.uid", "k8s.statefulset.name", "k8s.statefulset.uid",
+		deploymentName, deploymentUID, "k8s.replicaset.name", "k8s.replicaset.uid", "k8s.statefulset.name", "k8s.statefulset.uid",
 		"k8s.daemonset.name", "k8s.daemonset.uid", "k8s.job.name", "k8s.job.uid", "k8s.cronjob.name",
-		containerName, containerID, imageName, imageTag, "container.image.repo_digests",
+		containerName, containerID, imageName, imageTag, imageDigests,
 		"service.namespace", "service.name", "service.version", "service.instance.id",
 	}
 }
 
 // DefaultNames returns the attributes that are wanted if nobody says which.
 func DefaultNames() []string {
-	return []string{namespaceName, podName, podUID, "k8s.pod.start_time", "k8s.deployment.name", nodeName, imageName, imageTag}
+	return []string{namespaceName, podName, podUID, "k8s.pod.start_time", deploymentName, nodeName, imageName, imageTag}
 }
 
 // name returns what the attribute of a key is called.

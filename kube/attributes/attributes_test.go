@@ -3,11 +3,13 @@ package attributes
 import (
 	"fmt"
 	"net/netip"
+	"reflect"
 	"regexp"
 	"testing"
 	"time"
 
 	"go.opentelemetry.io/collector/pdata/pcommon"
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -152,4 +154,43 @@ func TestSomePodsDoNotCount(t *testing.T) {
 	if pods, _, _ := table.Usage(); pods != 1 {
 		t.Errorf("%d pods are known", pods)
 	}
+}
+
+func TestDeploymentNameComesFromOwner(t *testing.T) {
+	f := func(fromOwner bool, ownerKind string, wantWatches int, want string) {
+		t.Helper()
+		w := Wanted{Metadata: []string{deploymentName}, DeploymentFromOwner: fromOwner}
+		finder, yes := Finder{Table: NewTable(w)}, true
+		finder.put(web("1", "10.0.0.1"))
+		finder.put(&appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{
+			Namespace: "shop", Name: "web-7d9c", OwnerReferences: []metav1.OwnerReference{{Kind: ownerKind, Name: "owner", UID: "d", Controller: &yes}},
+		}})
+		m := resource(podIP, "10.0.0.1")
+		finder.Table.Annotate(m, nobody)
+		m.Remove(podIP)
+		if got, watches := fmt.Sprint(m.AsRaw()), len(w.watched(Pods{})); got != want || watches != wantWatches {
+			t.Errorf("got %s with %d watches; want %s with %d", got, watches, want, wantWatches)
+		}
+	}
+	f(false, "Deployment", 1, "map[k8s.deployment.name:web]")
+	f(true, "Deployment", 2, "map[k8s.deployment.name:owner]")
+	f(true, "Rollout", 2, "map[]")
+}
+
+func TestRepoDigestComesFromContainerStatus(t *testing.T) {
+	f := func(wanted, imageID string, want any) {
+		t.Helper()
+		table, p := NewTable(Wanted{Metadata: []string{wanted}}), web("1", "10.0.0.1")
+		p.Status.ContainerStatuses[0].ImageID = imageID
+		table.Put(p)
+		m := resource(podIP, "10.0.0.1")
+		table.Annotate(m, nobody)
+		if got := m.AsRaw()[imageDigests]; !reflect.DeepEqual(got, want) {
+			t.Errorf("got %#v; want %#v", got, want)
+		}
+	}
+	f(imageDigests, "docker.io/library/web@sha256:ab", []any{"docker.io/library/web@sha256:ab"})
+	f(imageDigests, "sha256:ab", nil)
+	f(imageDigests, "docker-pullable://web@sha256:ab", nil)
+	f(imageName, "docker.io/library/web@sha256:ab", nil)
 }

@@ -91,7 +91,7 @@ func (w *Wanted) watched(from Pods) []watch.Key {
 		}
 		list = append(list, nodes)
 	}
-	if needs("replicaset", deploymentUID) {
+	if needs("replicaset", deploymentUID) || w.needsDeploymentName() {
 		list = append(list, watch.Key{Resource: "replicasets", Namespace: from.Namespace})
 	}
 	return list
@@ -123,10 +123,28 @@ func (f *Finder) put(obj any) {
 		}
 		f.Table.PutAround("node", o.Name, attributes)
 	case *appsv1.ReplicaSet:
-		if owner := metav1.GetControllerOf(o); owner != nil {
-			f.Table.PutAround("replicaset", o.Namespace+"/"+o.Name, map[string]string{deploymentUID: string(owner.UID)})
-		}
+		f.Table.PutAround("replicaset", o.Namespace+"/"+o.Name, w.describeOwner(metav1.GetControllerOf(o)))
 	}
+}
+
+// needsDeploymentName reports whether the name of the deployment has to come from replica sets.
+func (w *Wanted) needsDeploymentName() bool {
+	return w.DeploymentFromOwner && slices.Contains(w.Metadata, deploymentName)
+}
+
+// describeOwner returns the wanted attributes of a replica set's owner, which may be nil.
+func (w *Wanted) describeOwner(owner *metav1.OwnerReference) map[string]string {
+	if owner == nil {
+		return nil
+	}
+	out := map[string]string{}
+	if slices.Contains(w.Metadata, deploymentUID) {
+		out[deploymentUID] = string(owner.UID)
+	}
+	if w.needsDeploymentName() && owner.Kind == "Deployment" {
+		out[deploymentName] = owner.Name
+	}
+	return out
 }
 
 // notes returns what the notes say of an object.

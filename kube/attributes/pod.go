@@ -3,6 +3,7 @@ package attributes
 import (
 	"cmp"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,6 +25,7 @@ type pod struct {
 
 type container struct {
 	name, id   string
+	digest     string            // of the image, with its repository; "" if unknown or not wanted
 	attributes map[string]string // of it alone, those that are wanted
 }
 
@@ -54,6 +56,9 @@ func (w *Wanted) pod(p *corev1.Pod) *pod {
 			out.attributes[name] = value
 		}
 	}
+	if w.DeploymentFromOwner {
+		delete(out.attributes, deploymentName)
+	}
 	for _, n := range w.Notes {
 		n.add(out.attributes, "pod", p.Labels, p.Annotations)
 	}
@@ -79,6 +84,9 @@ func (w *Wanted) container(p *corev1.Pod, c corev1.Container) container {
 	for _, s := range p.Status.ContainerStatuses {
 		if s.Name == c.Name {
 			_, out.id, _ = strings.Cut(s.ContainerID, "://")
+			if slices.Contains(w.Metadata, imageDigests) && isRepoDigest(s.ImageID) {
+				out.digest = s.ImageID
+			}
 		}
 	}
 	image, tag := parseImage(c.Image)
@@ -94,6 +102,9 @@ func (w *Wanted) container(p *corev1.Pod, c corev1.Container) container {
 	}
 	return out
 }
+
+// isRepoDigest reports whether an image ID has the form repository@digest.
+func isRepoDigest(id string) bool { return strings.Contains(id, "@") && !strings.Contains(id, "://") }
 
 // parseImage returns the name and the tag of an image: registry:5000/web:1@sha256:… is
 // registry:5000/web and 1.
@@ -127,7 +138,7 @@ func describe(p *corev1.Pod) map[string]string {
 		switch owner.Kind {
 		case "ReplicaSet":
 			if name := deployment(owner.Name, p.Labels["pod-template-hash"]); name != "" {
-				all["k8s.deployment.name"], workload = name, name
+				all[deploymentName], workload = name, name
 			}
 		case "Job":
 			if m := scheduled.FindStringSubmatch(owner.Name); m != nil {

@@ -270,6 +270,9 @@ func (t *Table) addLocked(resource pcommon.Map, p *pod) {
 	for _, c := range p.containers {
 		if len(p.containers) == 1 || name == c.name || c.id != "" && id == c.id {
 			fill(resource, c.attributes)
+			if _, has := resource.Get(imageDigests); !has && c.digest != "" {
+				resource.PutEmptySlice(imageDigests).AppendEmpty().SetStr(c.digest)
+			}
 			return
 		}
 	}
