@@ -156,7 +156,7 @@ func (f *fanout) translate(b *Batch, k int) *Batch {
 		}
 		return f.series[i][k]
 	}
-	out := &Batch{Key: b.Key, Scope: b.Scope, Samples: make([]Sample, 0, len(b.Samples))}
+	out := &Batch{Key: b.Key, Scope: b.Scope, Discovery: b.Discovery, Samples: make([]Sample, 0, len(b.Samples))}
 	starts := b.Starts
 	for i, s := range b.Samples {
 		var start int64

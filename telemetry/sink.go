@@ -107,6 +107,8 @@ type Batch struct {
 	Key   uint64 // of the target; batches with equal keys stay in order
 	Scope string // "job/instance" or sender, for logs and live views only
 
+	Discovery *Discovery // nil unless the batch is of a scrape that passes metadata on
+
 	Samples    []Sample
 	Histograms []HistogramSample
 	Exemplars  []ExemplarSample
@@ -129,6 +131,17 @@ type HistogramSample struct {
 	ST     int64 // start timestamp; 0 if unknown
 	H      *histogram.Histogram
 	FH     *histogram.FloatHistogram
+}
+
+// ZeroHistogram returns an empty histogram with the layout of h or fh, whichever is not nil.
+func ZeroHistogram(h *histogram.Histogram, fh *histogram.FloatHistogram) (*histogram.Histogram, *histogram.FloatHistogram) {
+	switch {
+	case h != nil:
+		return &histogram.Histogram{Schema: h.Schema, ZeroThreshold: h.ZeroThreshold, CustomValues: h.CustomValues}, nil
+	case fh != nil:
+		return nil, &histogram.FloatHistogram{Schema: fh.Schema, ZeroThreshold: fh.ZeroThreshold, CustomValues: fh.CustomValues}
+	}
+	return nil, nil
 }
 
 // An ExemplarSample is one exemplar of the series Handle.

@@ -21,6 +21,12 @@ type Labels = labels.Labels
 // __metrics_path__, __param_*, __meta_*) and the others end up on its series.
 type Target = labels.Labels
 
+// A Discovery describes the target that a batch was scraped from. It is immutable.
+type Discovery struct {
+	Labels Target // as discovered, including __meta_*
+	Scheme string // of the scraped URL
+}
+
 // Metadata describes a metric family.
 type Metadata struct {
 	Family string // name in the TYPE line: without _total, _bucket and the like

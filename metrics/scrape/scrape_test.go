@@ -393,3 +393,19 @@ func TestExemplarWithTooLongLabelsIsLeftOut(t *testing.T) {
 		}
 	})
 }
+
+func TestBatchesHaveDiscoveryOnlyWithMetadata(t *testing.T) {
+	for _, honor := range []bool{false, true} {
+		cfg := plain()
+		cfg.HonorMetadata = honor
+		run(t, cfg, func(r *rig) {
+			found := labels.FromStrings("__address__", "b:80", "__meta_kubernetes_pod_name", "web")
+			r.text("b:80", "x 1\n")
+			r.pool.SetTargets([]telemetry.Target{found})
+			got := r.nextBatch(t).batch.Discovery
+			if (got != nil) != honor || honor && (got.Scheme != "http" || !labels.Equal(got.Labels, found)) {
+				t.Errorf("honor_metadata = %v: got %+v", honor, got)
+			}
+		})
+	}
+}

@@ -77,6 +77,9 @@ func identify(set *settings, found telemetry.Target, foreign owner.Key) (*identi
 	if err := errors.Join(id.readTimes(lb), id.readFlags(lb)); err != nil {
 		return nil, err
 	}
+	if cfg.HonorMetadata {
+		id.Discovery = &telemetry.Discovery{Labels: found, Scheme: lb.Get(model.SchemeLabel)}
+	}
 	public, err := publicLabels(lb)
 	if err != nil {
 		return nil, err

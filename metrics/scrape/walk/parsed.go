@@ -209,13 +209,8 @@ func (w *Walk) lastOf(h telemetry.Handle) int64 {
 // first increase, and never a sample that is older than one it has.
 func (w *Walk) start(h telemetry.Handle, t, st, last int64, d *datum) {
 	if st > last && st < t {
-		zero := datum{}
-		switch {
-		case d.h != nil:
-			zero.h = &histogram.Histogram{Schema: d.h.Schema, ZeroThreshold: d.h.ZeroThreshold, CustomValues: d.h.CustomValues}
-		case d.fh != nil:
-			zero.fh = &histogram.FloatHistogram{Schema: d.fh.Schema, ZeroThreshold: d.fh.ZeroThreshold, CustomValues: d.fh.CustomValues}
-		}
+		var zero datum
+		zero.h, zero.fh = telemetry.ZeroHistogram(d.h, d.fh)
 		w.put(h, st, 0, &zero)
 	}
 	w.put(h, t, st, d)

@@ -73,6 +73,8 @@ type Target struct {
 	Interval time.Duration
 	Timeout  time.Duration
 
+	Discovery *telemetry.Discovery // of its batches; may be nil
+
 	NHCB    bool // convert classic histograms to native ones
 	Classic bool // take classic histograms beside native ones
 	Native  bool // take native histograms

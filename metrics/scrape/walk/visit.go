@@ -147,6 +147,7 @@ func (w *Walk) try(body []byte, r *Result) (again bool) {
 // would cost more than the scrape.
 func (w *Walk) append(r *Result) error {
 	w.batch.Epoch, w.batch.Key, w.batch.Scope = w.epoch, w.target.Key, w.target.Scope
+	w.batch.Discovery = w.target.Discovery
 	var err error
 	if hold := w.visit.Hold; hold != nil {
 		hold.delayAppend(w.sink, &w.batch)
@@ -210,7 +211,7 @@ func (w *Walk) End(m *Memory, e Ending) (n int, err error) {
 	w.memory = m
 	w.batch.Reset()
 	w.staleAll(e)
-	w.batch.Key, w.batch.Scope = e.Target.Key, e.Target.Scope
+	w.batch.Key, w.batch.Scope, w.batch.Discovery = e.Target.Key, e.Target.Scope, e.Target.Discovery
 	if err := appendAlways(m.sink, &w.batch); err != nil {
 		return 0, fmt.Errorf("append the markers: %w", err)
 	}
