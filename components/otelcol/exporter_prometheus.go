@@ -31,7 +31,7 @@ func exporterPrometheus() kinds.Kind {
 type prometheusArguments struct {
 	ForwardTo  []args.Receiver `alloy:"forward_to,attr"`
 	TargetInfo bool            `alloy:"include_target_info,attr,optional"`
-	ScopeInfo  bool            `alloy:"include_scope_info,attr,optional"` // no effect: scope labels say the same
+	ScopeInfo  bool            `alloy:"include_scope_info,attr,optional"`
 
 	// ScopeLabels adds the scope to each series, if somebody writes that: the documented
 	// default has no effect in Alloy, and here every series would be another one.
@@ -44,8 +44,8 @@ type prometheusArguments struct {
 	NativeHistograms    bool          `alloy:"convert_classic_histograms_to_nhcb,attr,optional"`
 	IdentifyingResource bool          `alloy:"keep_identifying_resource_attributes,attr,optional"`
 
-	StartZeros bool          `alloy:"start_timestamp_zero_ingestion,attr,optional"` // no effect: start times are sent as such
-	Debug      *debugMetrics `alloy:"debug_metrics,block,optional"`                 // no effect: there are no such metrics here
+	StartZeros bool          `alloy:"start_timestamp_zero_ingestion,attr,optional"`
+	Debug      *debugMetrics `alloy:"debug_metrics,block,optional"` // no effect: there are no such metrics here
 }
 
 // SetToDefault sets the documented defaults.
@@ -64,7 +64,7 @@ func (a *prometheusArguments) Validate() error {
 // settings returns what the arguments say to the translator.
 func (a *prometheusArguments) settings() otlp.Settings {
 	return otlp.Settings{
-		TargetInfo: a.TargetInfo, Suffixes: a.MetricSuffixes, ResourceLabels: a.ResourceLabels,
+		TargetInfo: a.TargetInfo, ScopeInfo: a.ScopeInfo, Suffixes: a.MetricSuffixes, ResourceLabels: a.ResourceLabels,
 		ScopeLabels: a.ScopeLabels != nil && *a.ScopeLabels, IdentifyingInfo: a.IdentifyingResource, NativeHistograms: a.NativeHistograms,
 	}
 }
@@ -96,7 +96,7 @@ func newPrometheus(env kinds.Env, a prometheusArguments) (kinds.Instance[prometh
 
 func (p *toPrometheus) config(a prometheusArguments) receive.Config {
 	return receive.Config{
-		Name: p.env.ID, Metadata: a.HonorMetadata, Idle: a.GCFrequency,
+		Name: p.env.ID, Metadata: a.HonorMetadata, StartZeros: a.StartZeros, Idle: a.GCFrequency,
 		Log: p.env.Log, Registry: p.env.Registry, Live: p.env.Live, Flow: p.env.Flow, Memory: p.env.Memory,
 	}
 }

@@ -53,7 +53,11 @@ test.source "end" { forward_to = [] }`, in.kind(end))
 		t.Fatal(err)
 	}
 	got := end.Points()
-	if !slices.ContainsFunc(got, func(p sinktest.Point) bool { return p.Series == lset.String() && p.V == 7 && p.T == 1000 }) || len(got) != 1 {
+	if !slices.ContainsFunc(got, func(p sinktest.Point) bool { return p.Series == lset.String() && p.V == 7 && p.T == 1000 }) || len(got) != 2 {
 		t.Errorf("got %+v", got)
+	}
+	const info = `{__name__="target_info", http_scheme="http", instance="a:1", job="shop", net_host_name="a", net_host_port="1", server_address="a", server_port="1", url_scheme="http"}`
+	if !slices.ContainsFunc(got, func(p sinktest.Point) bool { return p.Series == info }) {
+		t.Errorf("got %+v; want also %s", got, info)
 	}
 }

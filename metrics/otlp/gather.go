@@ -26,6 +26,8 @@ type Point struct {
 	H         *histogram.Histogram
 	FH        *histogram.FloatHistogram
 	Exemplars []exemplar.Exemplar
+
+	discovery *telemetry.Discovery // of the batch; may be nil
 }
 
 // Metrics returns points as metrics, with a resource for each target. The series of a
@@ -37,8 +39,13 @@ func Metrics(points []Point) (all pmetric.Metrics, dropped int) {
 	var infos []Point
 	var groups []*group
 	byKey := map[groupKey]*group{}
-	for _, p := range points {
+	discovered := map[target]*telemetry.Discovery{}
+	var last Point // consecutive points mostly have the same target
+	for _, p := range applyCreated(points) {
 		s := p.Series
+		if p.discovery != nil && (p.discovery != last.discovery || s.target != last.Series.target) {
+			discovered[s.target], last = p.discovery, p
+		}
 		switch {
 		case p.H != nil || p.FH != nil:
 			if !g.native(p) {
@@ -49,7 +56,7 @@ func Metrics(points []Point) (all pmetric.Metrics, dropped int) {
 		case s.part == whole:
 			g.number(p)
 		default:
-			key := groupKey{s.target, s.scope, s.labels, s.family, p.T}
+			key := p.groupKey(s.family)
 			if byKey[key] == nil {
 				byKey[key] = &group{}
 				groups = append(groups, byKey[key])
@@ -68,6 +75,9 @@ func Metrics(points []Point) (all pmetric.Metrics, dropped int) {
 	}
 	for _, p := range infos {
 		g.info(p)
+	}
+	for t, r := range g.resources {
+		addTargetAttributes(r.Resource().Attributes(), t.instance, discovered[t])
 	}
 	return g.out, dropped
 }

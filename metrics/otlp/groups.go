@@ -26,6 +26,10 @@ type groupKey struct {
 	t             int64
 }
 
+func (p *Point) groupKey(family string) groupKey {
+	return groupKey{p.Series.target, p.Series.scope, p.Series.labels, family, p.T}
+}
+
 func (g *group) add(p Point) {
 	switch {
 	case p.Series.part == bucket:

@@ -8,7 +8,8 @@
 // and sends what Metrics makes of them.
 //
 // Invariant: of what Metrics made of samples, Convert makes the same samples, though it
-// otherwise names metrics by its own rules: see origin.
+// otherwise names metrics by its own rules: see origin. There are two exceptions: target_info
+// gets the target's address and discovery data, and _created series become start times.
 package otlp
 
 import (
@@ -28,6 +29,7 @@ type Settings struct {
 	Suffixes         bool // unit and type in the names
 	ResourceLabels   bool // attributes of the resource on each series
 	ScopeLabels      bool // otel_scope_name and the like on each series
+	ScopeInfo        bool // a series otel_scope_info with the attributes of each scope
 	IdentifyingInfo  bool // service name, namespace and instance on target_info, too
 	NativeHistograms bool // native histograms of those with explicit buckets
 }
@@ -49,6 +51,9 @@ func Convert(ctx context.Context, metrics pmetric.Metrics, s Settings) (*receive
 		settings.LookbackDelta = chooseLookback(part)
 		_, err := prometheusremotewrite.NewPrometheusConverter(&a).FromMetrics(ctx, part, settings)
 		errs = append(errs, err)
+	}
+	if s.ScopeInfo {
+		addScopeInfo(&a.to, metrics)
 	}
 	return &a.to, errors.Join(errs...)
 }

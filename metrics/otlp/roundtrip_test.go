@@ -113,23 +113,36 @@ func back(t *testing.T, m pmetric.Metrics) []sinktest.Point {
 }
 
 // Samples that pass otelcol.receiver.prometheus and otelcol.exporter.prometheus are the
-// same samples of the same series.
+// same samples of the same series, except that target_info gets the address of the target.
 func TestSamplesComeBackAsTheyWere(t *testing.T) {
 	for range 300 {
 		seed := rand.Uint64()
 		p := page{Rand: rand.New(rand.NewPCG(seed, 0)), t: 1_700_000_000_123}
+		var want, got []string
 		for target := range 2 {
 			p.target = []string{"job", p.pick("shop", "eu/shop"), "instance", fmt.Sprint(target)}
-			for i := range p.IntN(12) {
+			families := p.IntN(12)
+			before := len(p.points)
+			for i := range families {
 				p.family(i)
 			}
-			if p.IntN(2) == 0 {
+			info := labels.NewBuilder(labels.FromStrings(slices.Concat(p.target, []string{
+				"__name__", "target_info", "server_address", p.target[3], "net_host_name", p.target[3], "url_scheme", "http", "http_scheme", "http",
+			})...))
+			hasInfo := p.IntN(2) == 0
+			if hasInfo && families == 0 { // the series remains a metric of its own
 				p.add(telemetry.Metadata{Family: "target_info", Type: "info"}, "target_info", 1, false, "host_name", "h")
 			}
-		}
-		var want, got []string
-		for _, q := range p.points {
-			want = append(want, written(q.Series.all(), q.T, q.V))
+			for _, q := range p.points[before:] {
+				want = append(want, written(q.Series.all(), q.T, q.V))
+			}
+			if hasInfo && families > 0 {
+				p.add(telemetry.Metadata{Family: "target_info", Type: "info"}, "target_info", 1, false, "host_name", "h")
+				info.Set("host_name", "h")
+			}
+			if len(p.points) > before {
+				want = append(want, written(info.Labels(), p.t, 1))
+			}
 		}
 		all, _ := Metrics(p.points)
 		for _, q := range back(t, all) {
@@ -159,7 +172,7 @@ func TestSeriesAreGathered(t *testing.T) {
 	p.add(md, "took_seconds_count", 5, false, "path", "/")
 	all, _ := Metrics(p.points)
 	r := all.ResourceMetrics().At(0)
-	if got := fmt.Sprint(r.Resource().Attributes().AsRaw()); got != "map[host_name:h service.instance.id:a:1 service.name:shop]" {
+	if got := fmt.Sprint(r.Resource().Attributes().AsRaw()); got != "map[host_name:h http.scheme:http net.host.name:a net.host.port:1 server.address:a server.port:1 service.instance.id:a:1 service.name:shop url.scheme:http]" {
 		t.Errorf("the resource is %s", got)
 	}
 	m := r.ScopeMetrics().At(0).Metrics().At(0)

@@ -145,7 +145,7 @@ func (s *Sink) Append(b *telemetry.Batch) error {
 	before := len(s.waiting)
 	add := func(h telemetry.Handle, p Point) {
 		if i, ours := s.id.Index(h); ours && i < len(s.series) && s.series[i].holds > 0 {
-			p.Series, p.Exemplars = s.series[i].Series, examples[h]
+			p.Series, p.Exemplars, p.discovery = s.series[i].Series, examples[h], b.Discovery
 			delete(examples, h) // one point of the series has them
 			s.waiting = append(s.waiting, p)
 		}

@@ -79,6 +79,7 @@ type entry struct {
 	epoch  telemetry.Epoch  // when it was resolved
 	md     telemetry.Metadata
 	used   time.Time // start of the last request that used it
+	latest int64     // Unix ms of the last sample; only with Config.StartZeros
 	pins   int       // requests that are using it
 	listed bool      // is in series; otherwise it goes with its last pin
 }
@@ -134,6 +135,9 @@ func (c *cache) pin(lane int, q query) *entry {
 // and the one to release. It needs s.mu.
 func (c *cache) listLocked(s *shard, q query, fresh *entry) (use, drop *entry) {
 	old := s.series[q.labels]
+	if old != nil {
+		fresh.latest = old.latest
+	}
 	switch {
 	case old.current(q):
 		old.pins++

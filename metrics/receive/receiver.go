@@ -37,6 +37,9 @@ type Config struct {
 	Metadata bool     // pass on what senders say about families
 	Typed    bool     // add __type__ and __unit__ to series of version 2.0
 
+	// StartZeros adds a zero sample at each new start time of a counter, histogram or summary.
+	StartZeros bool
+
 	Log      *slog.Logger
 	Registry prometheus.Registerer // read by New only
 	Live     *live.Feed            // told of the samples; may be nil
@@ -211,6 +214,10 @@ func (r *Receiver) tryStoreLane(s *state, lane int, list []series, members []int
 	b := telemetry.Batch{Epoch: sink.Epoch(), Key: s.keys[lane], Scope: s.conf.Name}
 	pinned := make([]*entry, 0, len(members))
 	var n written
+	var zeros *startZeros
+	if s.conf.StartZeros {
+		zeros = &startZeros{shard: &s.cache.shards[lane], latest: map[*entry]int64{}}
+	}
 	for _, i := range members {
 		item := &list[i]
 		e := s.cache.pin(lane, query{labels: item.labels, md: r.metadata(s, item), epoch: b.Epoch, now: now})
@@ -218,11 +225,18 @@ func (r *Receiver) tryStoreLane(s *state, lane int, list []series, members []int
 		n.samples += len(item.samples)
 		n.histograms += len(item.histograms)
 		n.exemplars += len(item.exemplars)
-		if e.handle != telemetry.Dropped {
-			item.appendTo(&b, e.handle)
+		if e.handle == telemetry.Dropped {
+			continue
 		}
+		if zeros != nil {
+			zeros.add(&b, e, item)
+		}
+		item.appendTo(&b, e.handle)
 	}
 	err := sink.Append(&b)
+	if err == nil && zeros != nil {
+		zeros.commit()
+	}
 	r.metrics.latency.Observe(time.Since(now).Seconds())
 	s.cache.unpin(lane, pinned)
 	if err == nil {
