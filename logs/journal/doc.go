@@ -21,6 +21,7 @@
 //
 // Invariant: entries of one source are given out in the order of their numbers, also where
 // they are in several files: see merge.refresh.
+// Invariant: an entry that journald copies from /run to /var is returned once: see flush.go.
 // Invariant: whatever a file holds, reading ends, and takes memory within bounds: each
 // offset that is followed is greater than the one before, and what is longer than maxField
 // is cut.

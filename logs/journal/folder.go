@@ -20,6 +20,7 @@ const (
 // machine in there.
 type folder struct {
 	roots   []string
+	runtime string // the root that journald flushes to another root; "": none
 	machine string // whose files are wanted; "": those of every machine
 
 	looked time.Time
@@ -104,5 +105,11 @@ func isJournal(name string) bool {
 // machine's ID cannot be read, or has no files, as in a container, those of all are read.
 func standard() folder {
 	text, _ := os.ReadFile("/etc/machine-id")
-	return folder{roots: []string{"/var/log/journal", "/run/log/journal"}, machine: strings.TrimSpace(string(text))}
+	return newSystemFolder("/", strings.TrimSpace(string(text)))
+}
+
+// newSystemFolder returns the persistent and the runtime journal of the file system at root.
+func newSystemFolder(root, machine string) folder {
+	runtime := filepath.Join(root, "run/log/journal")
+	return folder{roots: []string{filepath.Join(root, "var/log/journal"), runtime}, runtime: runtime, machine: machine}
 }

@@ -19,6 +19,10 @@ type source struct {
 	started bool
 	read    bool
 	limit   uint64 // entries up to this number are complete, in all files of the source
+
+	machine    string // name of the directory of its files; "": unknown
+	persistent bool   // it has files outside the runtime journal
+	flush      flushState
 }
 
 // A member is one of the files that are merged.
@@ -31,6 +35,9 @@ type member struct {
 	ready   bool      // an entry is loaded that was not given out
 	missing time.Time // since when no name leads to it; zero: one does
 	shared  shared
+
+	runtime     bool // the file is part of the runtime journal
+	flushTarget bool // a flush may have copied entries to the file
 }
 
 // forgetAfter is how long a file has to be missing until it is forgotten. While its name
@@ -45,6 +52,8 @@ type merge struct {
 	base    *place        // where to begin with sources that no position is known of; nil: by maxAge
 	sources map[id]*source
 	members []*member
+
+	runtimeSources []*source // the result of listRuntimeSources when the folder was listed
 
 	current *member // gave out the last entry
 	rival   *member // the one whose entry would be next if there were no current
@@ -105,25 +114,32 @@ func (m *merge) refresh(now time.Time) bool {
 	return slices.ContainsFunc(m.members, func(f *member) bool { return f.ready })
 }
 
-// next returns the file whose loaded entry is the next one, or nil. It is good until the
-// next call of next or refresh.
+// next returns the file whose loaded entry is the next one, or nil. Copies of entries that were
+// already returned are skipped. The entry is valid until the next call of next or refresh.
 func (m *merge) next() *member {
-	if c := m.current; c != nil {
-		m.advance(c)
-		if c.open() && (m.rival == nil || compare(c.place, m.rival.place) < 0) {
-			return m.give(c)
-		}
-	}
 	for {
-		m.choose()
-		if m.current == nil {
+		f := m.loadNext()
+		if f == nil {
 			return nil
 		}
-		if s := m.current.source; !s.read || s.last != m.current.place {
-			return m.give(m.current)
+		f.ready = false
+		if s := f.source; (!s.read || s.last != f.place) && !m.skipFlushedCopy(f) {
+			s.moveCursor(f.place)
+			return f
 		}
-		m.advance(m.current) // a copy of what came last
 	}
+}
+
+// loadNext advances the current file and returns the file with the first entry, or nil.
+func (m *merge) loadNext() *member {
+	if c := m.current; c != nil {
+		m.advance(c)
+		if c.open() && (m.rival == nil || c.precedes(m.rival)) {
+			return c
+		}
+	}
+	m.choose()
+	return m.current
 }
 
 // choose finds the two files whose entries are the first ones.
@@ -132,19 +148,12 @@ func (m *merge) choose() {
 	for _, f := range m.members {
 		switch {
 		case !f.open():
-		case m.current == nil || compare(f.place, m.current.place) < 0:
+		case m.current == nil || f.precedes(m.current):
 			m.current, m.rival = f, m.current
-		case m.rival == nil || compare(f.place, m.rival.place) < 0:
+		case m.rival == nil || f.precedes(m.rival):
 			m.rival = f
 		}
 	}
-}
-
-// give marks the entry of f as given out.
-func (m *merge) give(f *member) *member {
-	f.ready = false
-	f.source.last, f.source.read = f.place, true
-	return f
 }
 
 // advance loads the next entry of f.
@@ -231,7 +240,7 @@ func (m *merge) look(now time.Time) {
 		errs = append(errs, fmt.Errorf("there are no journal files in %s: divvy needs that folder of the machine whose journal it reads",
 			strings.Join(m.folder.roots, " or ")))
 	}
-	m.errs = errs
+	m.errs, m.runtimeSources = errs, m.listRuntimeSources()
 }
 
 // plain leaves out the name of a file that an error says.
@@ -278,6 +287,7 @@ func (m *merge) find(name string, now time.Time) (*member, error) {
 		f.source = &source{}
 		m.sources[content.header.source] = f.source
 	}
+	m.classifyFile(f)
 	f.seek(m.begin(f.source, now))
 	m.members = append(m.members, f)
 	return f, nil
