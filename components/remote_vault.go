@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"net/http"
 	"slices"
 	"time"
 
@@ -96,7 +97,11 @@ func (v *remoteVault) follow(ctx context.Context, p vaultPoll, changed <-chan st
 			if ctx.Err() == nil && v.out.Fail(err) {
 				v.log.Error("cannot read the secret; the last version is still used", "err", err)
 			}
-			due = time.After(retry.Next())
+			delay := retry.Next()
+			if untilRenewal := time.Until(s.extend); untilRenewal > 0 {
+				delay = min(delay, untilRenewal)
+			}
+			due = time.After(delay)
 		} else {
 			retry.Reset()
 			if next := s.next(); !next.IsZero() {
@@ -120,6 +125,9 @@ type vaultSession struct {
 	extend time.Time // when the token is to be renewed or replaced
 	reread time.Time // when the secret is to be read
 	read   bool      // it has been read with this token
+
+	expiry  time.Time       // when the token's lease ends
+	renewal backoff.Backoff // between failed renewals
 }
 
 // next returns when there is something to do.
@@ -135,7 +143,8 @@ func due(at time.Time) bool { return !at.IsZero() && !time.Now().Before(at) }
 
 // hold takes a token. It is extended after two thirds of its life.
 func (s *vaultSession) hold(t vaultToken) {
-	s.token, s.extend = t, time.Time{}
+	s.token, s.extend, s.expiry = t, time.Time{}, time.Now().Add(t.Life)
+	s.renewal = backoff.Backoff{Min: firstVaultPause, Max: lastVaultPause}
 	if t.Life > 0 && (t.Renewable || !s.args.fixedToken()) {
 		s.extend = time.Now().Add(max(t.Life*2/3, time.Second))
 	}
@@ -144,24 +153,14 @@ func (s *vaultSession) hold(t vaultToken) {
 // work does what is due: it logs in, renews the token, and reads.
 func (v *remoteVault) work(ctx context.Context, s *vaultSession) error {
 	if s.token.Text != "" && due(s.extend) {
-		renewed, err := s.client.renew(ctx, s.token)
-		if err != nil {
-			s.token = vaultToken{} // which is the end of it: log in anew
-		} else {
-			v.renewals.Inc()
-			s.hold(renewed)
-		}
+		v.renewToken(ctx, s)
 	}
 	for {
 		fresh := s.token.Text == ""
 		if fresh {
-			t, err := s.client.login(ctx, s.args)
-			if err != nil {
-				return fmt.Errorf("log in: %w", err)
+			if err := v.logIn(ctx, s); err != nil {
+				return err
 			}
-			v.logins.Inc()
-			s.hold(t)
-			s.read = false
 		}
 		if s.read && !due(s.reread) {
 			return nil
@@ -174,6 +173,48 @@ func (v *remoteVault) work(ctx context.Context, s *vaultSession) error {
 		}
 		return err
 	}
+}
+
+// logIn replaces the token of s. After an error the token is unchanged.
+func (v *remoteVault) logIn(ctx context.Context, s *vaultSession) error {
+	t, err := s.client.login(ctx, s.args)
+	if err != nil {
+		return fmt.Errorf("log in: %w", err)
+	}
+	v.logins.Inc()
+	s.hold(t)
+	s.read = false
+	return nil
+}
+
+// renewToken renews the token, or replaces it if Vault will not renew it. After a failure the
+// token stays in use until its lease ends, because the credentials may allow only one login.
+func (v *remoteVault) renewToken(ctx context.Context, s *vaultSession) {
+	renewed, err := s.client.renew(ctx, s.token)
+	if err == nil {
+		v.renewals.Inc()
+		s.hold(renewed)
+		return
+	}
+	if due(s.expiry) {
+		s.token = vaultToken{}
+		return
+	}
+	if !s.token.Renewable || isVaultRejection(err) {
+		if err = v.logIn(ctx, s); err == nil {
+			return
+		}
+	}
+	if ctx.Err() == nil {
+		v.log.Warn("cannot renew the token; it stays in use until its lease ends", "expiry", s.expiry, "err", err)
+	}
+	s.extend = time.Now().Add(max(min(s.renewal.Next(), time.Until(s.expiry)/2), firstVaultPause))
+}
+
+// isVaultRejection reports whether Vault rejected a request, so that a retry would fail too.
+func isVaultRejection(err error) bool {
+	e, ok := errors.AsType[*vaultError](err)
+	return ok && e.status < 500 && e.status != http.StatusTooManyRequests && e.status != http.StatusPreconditionFailed
 }
 
 // readSecret reads and exports the secret.
