@@ -8,6 +8,9 @@
 // The collector runs the text beside its own configuration. Where the server is away, or its
 // text is wrong, what was loaded last goes on, also after a restart.
 //
+// The collector reports the text that it runs as its effective configuration, and unregisters when
+// it stops. Its own configuration and the values of expressions are never sent.
+//
 // Invariant: a text that could not be loaded is not tried again until it changes, and is never
 // kept.
 package remotecfg
@@ -64,8 +67,9 @@ func New(store Store, load func(text string) error, log *slog.Logger) *Follower 
 // Set says which server is followed from now on; nil: none.
 func (f *Follower) Set(s *Server) { f.server.Set(s) }
 
-// Run follows the latest server until ctx is done.
+// Run follows the latest server until ctx is done, and then unregisters the collector there.
 func (f *Follower) Run(ctx context.Context) {
+	defer f.unregister(context.WithoutCancel(ctx))
 	for ctx.Err() == nil {
 		s, replaced := f.server.Get()
 		now, cancel := context.WithCancel(ctx)
@@ -84,9 +88,24 @@ func (f *Follower) Run(ctx context.Context) {
 }
 
 const (
-	patience = 30 * time.Second       // with one answer
-	jitter   = 100 * time.Millisecond // so that collectors do not ask all at once
+	pollTimeout       = 30 * time.Second
+	unregisterTimeout = time.Second            // short, because it delays the shutdown
+	jitter            = 100 * time.Millisecond // so that collectors do not poll all at once
 )
+
+// unregister notifies the current server, if there is one, that the collector stops.
+func (f *Follower) unregister(ctx context.Context) {
+	s, _ := f.server.Get()
+	if s == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, unregisterTimeout)
+	defer cancel()
+	client := collectorv1connect.NewCollectorServiceClient(s.Client, s.URL)
+	if _, err := client.UnregisterCollector(ctx, connect.NewRequest(&collectorv1.UnregisterCollectorRequest{Id: s.ID})); err != nil {
+		f.log.Warn("cannot unregister from the remotecfg server", "id", s.ID, "err", err)
+	}
+}
 
 // follow has the collector run what is kept for s, and asks s until ctx is done.
 func (f *Follower) follow(ctx context.Context, s *Server) {
@@ -97,10 +116,7 @@ func (f *Follower) follow(ctx context.Context, s *Server) {
 		return
 	}
 	c := &conversation{Follower: f, server: s, client: collectorv1connect.NewCollectorServiceClient(s.Client, s.URL)}
-	kept := f.store.read(s)
-	if err := f.load(kept.Content); err == nil {
-		c.hash = kept.Hash
-	} else if ctx.Err() == nil {
+	if err := c.loadStored(); err != nil && ctx.Err() == nil {
 		f.log.Error("what the remotecfg server gave last cannot be loaded any more", "err", err)
 	}
 	said := ""
@@ -131,13 +147,54 @@ type conversation struct {
 	server     *Server
 	client     collectorv1connect.CollectorServiceClient
 	registered bool
-	hash       string                          // of the text that came last; "": none
-	status     *collectorv1.RemoteConfigStatus // of that text; nil: the server knows it
+
+	received  *saved                          // the text that was received last; nil: none
+	status    *collectorv1.RemoteConfigStatus // the result of loading that text
+	effective *collectorv1.EffectiveConfig    // the text that runs; nil: none
+
+	statusSent, effectiveSent bool // the server has the current value
+}
+
+// loadStored loads the text that is stored for the server. Without one it loads an empty text.
+func (c *conversation) loadStored() error {
+	stored := c.store.read(c.server)
+	if err := c.load(stored.Content); err != nil || stored == (saved{}) {
+		return err
+	}
+	c.received = &stored
+	c.metrics.good.Set(1)
+	c.markApplied(stored.Content)
+	return nil
+}
+
+// markApplied records that a text runs. The text is reported as the server sent it, so it
+// contains no secret that the server does not have.
+func (c *conversation) markApplied(text string) {
+	c.status = &collectorv1.RemoteConfigStatus{Status: collectorv1.RemoteConfigStatuses_RemoteConfigStatuses_APPLIED}
+	c.effective = &collectorv1.EffectiveConfig{ConfigMap: &collectorv1.AgentConfigMap{
+		ConfigMap: map[string]*collectorv1.AgentConfigFile{"": {Body: []byte(text), ContentType: "text/plain"}},
+	}}
+	c.effectiveSent = false
+}
+
+// buildRequest returns a request for the configuration, with the reports that are pending.
+func (c *conversation) buildRequest() *collectorv1.GetConfigRequest {
+	r := &collectorv1.GetConfigRequest{Id: c.server.ID, LocalAttributes: c.server.attributes()}
+	if c.received != nil {
+		r.Hash = c.received.Hash
+	}
+	if !c.statusSent {
+		r.RemoteConfigStatus = c.status
+	}
+	if !c.effectiveSent {
+		r.EffectiveConfig = c.effective
+	}
+	return r
 }
 
 // ask asks once, and loads what is new.
 func (c *conversation) ask(ctx context.Context) error {
-	asking, cancel := context.WithTimeout(ctx, patience)
+	asking, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	s := c.server
 	if !c.registered {
@@ -147,31 +204,44 @@ func (c *conversation) ask(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("register collector %q: %w", s.ID, err)
 		}
-		c.registered = true
+		c.registered, c.statusSent, c.effectiveSent = true, false, false
 	}
-	answer, err := c.client.GetConfig(asking, connect.NewRequest(&collectorv1.GetConfigRequest{
-		Id: s.ID, LocalAttributes: s.attributes(), Hash: c.hash, RemoteConfigStatus: c.status,
-	}))
+	request := c.buildRequest()
+	response, err := c.client.GetConfig(asking, connect.NewRequest(request))
 	if err != nil {
 		if connect.CodeOf(err) == connect.CodeNotFound { // the server has forgotten it
 			c.registered = false
 		}
 		return fmt.Errorf("get configuration: %w", err)
 	}
-	c.status = nil
-	if answer.Msg.NotModified || c.hash != "" && answer.Msg.Hash == c.hash {
+	c.statusSent, c.effectiveSent = true, true
+	next := saved{Hash: response.Msg.Hash, Content: response.Msg.Content}
+	if response.Msg.NotModified || next.Hash != "" && next.Hash == request.Hash || c.received != nil && next == *c.received {
 		c.metrics.unchanged.Set(1)
 		return nil
 	}
 	c.metrics.unchanged.Set(0)
-	c.take(answer.Msg.Content, answer.Msg.Hash)
+	c.applyConfig(next)
 	return nil
 }
 
-// take loads a text, and notes how that went for the server.
-func (c *conversation) take(text, hash string) {
-	c.hash = hash
-	err := c.load(text)
+// applyConfig loads a text unless only its hash is new, and stores it if it runs.
+func (c *conversation) applyConfig(next saved) {
+	if c.received == nil || c.received.Content != next.Content {
+		c.loadConfig(next)
+	}
+	c.received, c.statusSent = &next, false
+	if c.status.Status != collectorv1.RemoteConfigStatuses_RemoteConfigStatuses_APPLIED {
+		return
+	}
+	if err := c.store.write(c.server, next); err != nil {
+		c.log.Warn("the configuration from the remotecfg server cannot be kept; the next start needs the server", "err", err)
+	}
+}
+
+// loadConfig loads a text and records the result.
+func (c *conversation) loadConfig(next saved) {
+	err := c.load(next.Content)
 	c.metrics.loaded(err)
 	if err != nil {
 		c.log.Error("the configuration from the remotecfg server is wrong; the one before goes on", "err", err)
@@ -180,9 +250,6 @@ func (c *conversation) take(text, hash string) {
 		}
 		return
 	}
-	c.log.Info("loaded the configuration from the remotecfg server", "hash", hash, "bytes", len(text))
-	c.status = &collectorv1.RemoteConfigStatus{Status: collectorv1.RemoteConfigStatuses_RemoteConfigStatuses_APPLIED}
-	if err := c.store.write(c.server, saved{Hash: hash, Content: text}); err != nil {
-		c.log.Warn("the configuration from the remotecfg server cannot be kept; the next start needs the server", "err", err)
-	}
+	c.log.Info("loaded the configuration from the remotecfg server", "hash", next.Hash, "bytes", len(next.Content))
+	c.markApplied(next.Content)
 }
