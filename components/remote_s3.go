@@ -22,7 +22,6 @@ import (
 	"github.com/prometheus/common/config"
 
 	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/internal/cloudguard"
 	"github.com/divvy-collector/divvy/local"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -72,16 +71,9 @@ func (a *s3Arguments) object() (bucket, key string) {
 	return bucket, key
 }
 
-// url returns where the object is.
-func (a *s3Arguments) url(region string) (string, error) {
+// url returns the URL of the object at an endpoint.
+func (a *s3Arguments) url(endpoint string) (string, error) {
 	bucket, key := a.object()
-	endpoint := a.Client.Endpoint
-	if endpoint == "" {
-		endpoint = "https://s3." + region + ".amazonaws.com"
-		if strings.HasPrefix(region, "cn-") {
-			endpoint += ".cn"
-		}
-	}
 	u, err := url.Parse(strings.TrimRight(endpoint, "/"))
 	if err != nil {
 		return "", err
@@ -123,7 +115,7 @@ type remoteS3 struct {
 type s3Poll struct {
 	args   s3Arguments
 	client *http.Client
-	aws    *aws.Config // nil until the first request
+	aws    *s3Settings // nil until the first request
 	etag   string      // of the content that was exported
 }
 
@@ -131,15 +123,22 @@ type s3Poll struct {
 const s3Timeout = time.Minute
 
 func newS3Poll(a s3Arguments) (*s3Poll, error) {
+	client, err := newS3HTTPClient(a.Client, "")
+	return &s3Poll{args: a, client: client}, err
+}
+
+// newS3HTTPClient returns a client that trusts the certificates in caFile, or those of the system
+// if caFile is empty.
+func newS3HTTPClient(c s3Client, caFile string) (*http.Client, error) {
 	client, err := config.NewClientFromConfig(config.HTTPClientConfig{
 		FollowRedirects: true, EnableHTTP2: true, ProxyConfig: config.ProxyConfig{ProxyFromEnvironment: true},
-		TLSConfig: config.TLSConfig{InsecureSkipVerify: a.Client.DisableSSL},
+		TLSConfig: config.TLSConfig{InsecureSkipVerify: c.DisableSSL, CAFile: caFile},
 	}, "remote.s3")
 	if err != nil {
 		return nil, fmt.Errorf("set up HTTP client: %w", err)
 	}
 	client.Timeout = s3Timeout
-	return &s3Poll{args: a, client: client}, nil
+	return client, nil
 }
 
 // newRemoteS3 asks nothing yet: Run does.
@@ -174,7 +173,7 @@ func (r *remoteS3) Run(ctx context.Context) error {
 
 // follow asks until ctx is done or the arguments have changed.
 func (r *remoteS3) follow(ctx context.Context, p *s3Poll, changed <-chan struct{}) {
-	defer p.client.CloseIdleConnections()
+	defer func() { p.client.CloseIdleConnections() }() // the first request replaces the client
 	repeat(ctx, changed, p.args.PollFrequency, func() {
 		if err := r.ask(ctx, p); err != nil && ctx.Err() == nil && r.out.Fail(err) {
 			r.log.Error("cannot read the object; the last content is still used", "path", p.args.Path, "err", err)
@@ -223,17 +222,22 @@ func s3Refusal(status string, body []byte) error {
 func (p *s3Poll) request(ctx context.Context) (*http.Request, error) {
 	c := p.args.Client
 	if p.aws == nil {
-		settings, err := cloudguard.LoadAWSConfig(ctx)
+		settings, err := loadS3Settings(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("read AWS settings: %w", err)
 		}
-		p.aws = &settings
+		client, err := newS3HTTPClient(c, settings.caFile)
+		if err != nil {
+			return nil, err
+		}
+		p.aws, p.client = settings, client
 	}
 	region := cmp.Or(c.Region, p.aws.Region, c.SigningRegion)
-	if region == "" && c.Endpoint == "" {
-		return nil, errors.New("no region: set client > region")
+	endpoint, err := p.aws.resolveEndpoint(c.Endpoint, region)
+	if err != nil {
+		return nil, err
 	}
-	to, err := p.args.url(region)
+	to, err := p.args.url(endpoint)
 	if err != nil {
 		return nil, err
 	}

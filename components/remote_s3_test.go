@@ -123,14 +123,18 @@ func TestRemoteS3KnowsWhereAnObjectIs(t *testing.T) {
 	f := func(path, region string, pathStyle bool, want string) {
 		t.Helper()
 		a := s3Arguments{Path: path, Client: s3Client{PathStyle: pathStyle}}
-		if got, err := a.url(region); got != want || err != nil {
+		endpoint, err := new(s3Settings).resolveEndpoint("", region)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := a.url(endpoint); got != want || err != nil {
 			t.Errorf("%s is at %s (%v); want %s", path, got, err, want)
 		}
 	}
 	f("s3://b/k/l", "eu-west-1", false, "https://b.s3.eu-west-1.amazonaws.com/k/l")
 	f("s3://b/k", "eu-west-1", true, "https://s3.eu-west-1.amazonaws.com/b/k")
 	a := s3Arguments{Path: "s3://b/k", Client: s3Client{Endpoint: "http://127.0.0.1:9000"}}
-	if got, err := a.url(""); got != "http://127.0.0.1:9000/b/k" || err != nil {
+	if got, err := a.url(a.Client.Endpoint); got != "http://127.0.0.1:9000/b/k" || err != nil {
 		t.Errorf("at an address without a name it is at %s (%v)", got, err)
 	}
 	f("s3://b.c/k", "cn-north-1", false, "https://s3.cn-north-1.amazonaws.com.cn/b.c/k")
