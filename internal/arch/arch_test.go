@@ -107,7 +107,7 @@ var mayImport = []struct {
 	{"otel", []string{"cell", "deliver", "internal/fluent", "internal/listener", "internal/order", "internal/otelserver", "internal/writer", "otel/wire", "queue", "telemetry/live", "telemetry/status", "vfs"}},
 	{"otel/batch", []string{"otel"}},
 	{"otel/export", []string{"deliver", "internal/httpsend", "otel", "otel/wire"}},
-	{"otel/detect", nil},
+	{"otel/detect", []string{"internal/cloudguard"}},
 	{"otel/hostinfo", nil},
 	{"otel/spanlogs", nil},
 	{"otel/wire", nil},

@@ -33,15 +33,6 @@ func read(ctx context.Context, c *imds.Client, path string) (string, error) {
 	return string(text), err
 }
 
-// tag returns a tag of the instance, or with "" the names of all.
-func (p *probe) tag(ctx context.Context, c *imds.Client, name string) string {
-	text, err := read(ctx, c, path.Join("tags/instance", name))
-	if err != nil {
-		p.log.Warn("cannot read tags of the EC2 instance; allow tags in its metadata options", zap.Error(err))
-	}
-	return text
-}
-
 func (p *probe) ec2(ctx context.Context) (found, error) {
 	c := p.imds()
 	id, err := c.GetInstanceIdentityDocument(ctx, nil)
@@ -55,10 +46,8 @@ func (p *probe) ec2(ctx context.Context) (found, error) {
 	if f["host.name"], err = read(ctx, c, "hostname"); err != nil || len(p.cfg.EC2.Tags) == 0 {
 		return f, err
 	}
-	for name := range strings.FieldsSeq(p.tag(ctx, c, "")) {
-		if matches(p.cfg.EC2.Tags, name) {
-			f["ec2.tag."+name] = p.tag(ctx, c, name)
-		}
+	for name, value := range p.readTags(ctx, c, instance{id: id.InstanceID, region: id.Region}) {
+		f["ec2.tag."+name] = value
 	}
 	return f, nil
 }
@@ -72,17 +61,9 @@ func (p *probe) eks(ctx context.Context) (found, error) {
 	if err := p.api(ctx, "serviceAccount", "/version", &version); err != nil || !strings.Contains(version.GitVersion, "-eks-") {
 		return nil, cmp.Or(err, errElsewhere)
 	}
-	f, d := found{"cloud.provider": "aws", "cloud.platform": "aws_eks"}, p.cfg.detectors()["eks"]
-	if d.wants("k8s.cluster.name") {
-		f["k8s.cluster.name"] = p.tag(ctx, p.imds(), "aws:eks:cluster-name")
-	}
-	if d.wants("cloud.account.id") {
-		id, err := p.imds().GetInstanceIdentityDocument(ctx, nil)
-		if err != nil {
-			p.log.Warn("cannot read the account of the EC2 instance; let pods reach its metadata", zap.Error(err))
-			return f, nil
-		}
-		f["cloud.account.id"] = id.AccountID
+	f := found{"cloud.provider": "aws", "cloud.platform": "aws_eks"}
+	if err := p.describeEKSNode(ctx, f); err != nil {
+		p.log.Warn("cannot read the cluster name or the account of the EKS node", zap.Error(err))
 	}
 	return f, nil
 }

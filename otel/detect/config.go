@@ -30,14 +30,14 @@ type Config struct {
 	EC2          struct {
 		Block      `mapstructure:",squash"`
 		Tags       []*regexp.Regexp `mapstructure:"tags"`
-		FromIMDS   bool             `mapstructure:"tags_from_imds"` // no effect: they always are
+		FromIMDS   bool             `mapstructure:"tags_from_imds"` // never use the EC2 API
 		Attempts   int              `mapstructure:"max_attempts"`
 		MaxBackoff time.Duration    `mapstructure:"max_backoff"`
 	} `mapstructure:"ec2"`
 	ECS Block `mapstructure:"ecs"`
 	EKS struct {
 		Block `mapstructure:",squash"`
-		Node  string `mapstructure:"node_from_env_var"` // no effect
+		Node  string `mapstructure:"node_from_env_var"` // the variable with the name of the node
 	} `mapstructure:"eks"`
 	GCP     Block      `mapstructure:"gcp"`
 	Heroku  Block      `mapstructure:"heroku"`

@@ -1,6 +1,7 @@
 // Package detect is otelcol.processor.resourcedetection: it finds out once where divvy runs,
 // and adds that to the resources of all data. The collector's processor links the whole
-// clients of EC2 and Compute Engine, over 40 MB; this one asks the services for metadata.
+// clients of EC2 and Compute Engine, over 40 MB; this one uses the metadata services,
+// and two operations of the EC2 API.
 //
 // A detector finds nothing on another platform than its own. If it fails on its own, the
 // processor does not start: data without the attributes would be other series.

@@ -1,6 +1,7 @@
 package detect
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net/http"
@@ -34,6 +35,7 @@ func detected(t *testing.T, settings string, env, pages texts) string {
 		http.NotFound(w, r)
 	}))
 	defer server.Close()
+	redirectAWS(t, cmp.Or(env["AWS_ENDPOINT_URL_EC2"], server.URL))
 	p := &probe{cfg: newConfig().(*Config), log: zap.NewNop(), Machine: Machine{
 		Getenv: func(name string) string {
 			return strings.ReplaceAll(env[name], "SERVER", server.Listener.Addr().String())

@@ -36,6 +36,7 @@ func FuzzMetadataResponse(f *testing.F) {
 	server.DisableKeepAlives = true // each detection in EC2 has a new transport
 	f.Setenv("AWS_EC2_METADATA_DISABLED", "")
 	f.Setenv("DOCKER_CERT_PATH", "")
+	redirectAWS(f, server.URL)
 	env := texts{
 		"ECS_CONTAINER_METADATA_URI_V4": server.URL + "/ecs", "DOCKER_HOST": strings.Replace(server.URL, "http", "tcp", 1),
 		"KUBERNETES_SERVICE_HOST": "127.0.0.1", "K8S_NODE_NAME": "n",
