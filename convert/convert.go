@@ -234,7 +234,7 @@ func (w *writer) finish() (Result, error) {
 	return Result{
 		name:     w.lines.files[0].name,
 		Text:     append(bytes.TrimRight(out.Bytes(), "\n"), '\n'),
-		Notes:    w.notes,
+		Notes:    slices.Compact(w.notes), // several jobs can report the same global setting
 		Mistakes: graph.Sort(w.mistakes),
 		origins:  origins,
 	}, nil
@@ -258,9 +258,10 @@ func (w *writer) label(kind, wish string) string {
 
 // A field is an argument or a block of a type.
 type field struct {
-	name  string // in the language
-	block bool
-	t     reflect.Type
+	name     string // in the language
+	block    bool
+	required bool
+	t        reflect.Type
 }
 
 // fieldsOf returns the arguments and blocks of a struct, or of a list of them, by name.
@@ -271,14 +272,14 @@ func fieldsOf(t reflect.Type) map[string]field {
 	out := map[string]field{}
 	for f := range t.Fields() {
 		name, kind, _ := strings.Cut(f.Tag.Get("alloy"), ",")
-		kind, _, _ = strings.Cut(kind, ",")
+		kind, _, optional := strings.Cut(kind, ",")
 		switch kind {
 		case "squash":
 			for name, inner := range fieldsOf(f.Type) {
 				out[name] = inner
 			}
 		case "attr", "block", "enum":
-			out[name] = field{name: name, block: kind == "block", t: f.Type}
+			out[name] = field{name: name, block: kind == "block", required: !optional, t: f.Type}
 		}
 	}
 	return out
@@ -356,7 +357,8 @@ func (w *writer) blocks(f field, n *yaml.Node) {
 	}
 	for _, item := range items {
 		w.out.WriteString(w.mark(item) + f.name + " {\n")
-		w.body(item, f.t)
+		w.body(withoutZero(item, "token_file_path"), f.t)
+		w.writeMissingArguments(f, item)
 		w.out.WriteString("}\n")
 	}
 }
@@ -366,15 +368,13 @@ func (w *writer) headers(n *yaml.Node) {
 	w.out.WriteString("http_headers = {\n")
 	for name, header := range pairs(n) {
 		var values []string
-		for kind, list := range pairs(header) {
-			if kind.Value == "files" {
-				w.note(kind, "http_headers > %s > files has no counterpart: use local.file", name.Value)
-				continue
-			}
-			for _, v := range list.Content {
-				values = append(values, w.text(v))
-			}
+		if files := get(header, "files"); len(listOf(files)) > 0 {
+			w.note(files, "http_headers > %s > files has no counterpart: use local.file", name.Value)
 		}
+		for _, v := range listOf(get(header, "values"), get(header, "secrets")) { // in the order of the request
+			values = append(values, w.text(v))
+		}
+		w.only(header, "values", "secrets", "files")
 		fmt.Fprintf(&w.out, "%q = [%s],\n", name.Value, strings.Join(values, ", "))
 	}
 	w.out.WriteString("}\n")
@@ -435,6 +435,9 @@ func (w *writer) plain(n *yaml.Node, t reflect.Type) string {
 		var yes bool // YAML has several words for it
 		if n.Decode(&yes) == nil {
 			return strconv.FormatBool(yes)
+		}
+		if quoted, err := strconv.ParseBool(n.Value); err == nil { // stages of Promtail accept strings
+			return strconv.FormatBool(quoted)
 		}
 		if hasVariable(n.Value) {
 			return fmt.Sprintf(`encoding.from_yaml(coalesce(%s, "false"))`, w.quote(n.Value))

@@ -86,7 +86,7 @@ func TestDiscoveryIsConverted(t *testing.T) {
 	f(`azure_sd_configs: [{subscription_id: s, tenant_id: t, client_id: c, client_secret: x}]`, "oauth {")
 	f(`azure_sd_configs: [{subscription_id: s, authentication_method: ManagedIdentity, client_id: c}]`, "managed_identity {")
 	f(`dns_sd_configs: [{names: [a], type: A, port: 80, refresh_interval: 1d}]`, `"24h"`)
-	f(`http_sd_configs: [{url: "http://h/", http_headers: {X-Key: {secrets: [s], values: [v]}}}]`, `"X-Key" = ["s", "v"]`)
+	f(`http_sd_configs: [{url: "http://h/", http_headers: {X-Key: {secrets: [s], values: [v]}}}]`, `"X-Key" = ["v", "s"]`)
 }
 
 // A path in a configuration of Prometheus starts from the folder of its file; one of Promtail's, or

@@ -13,11 +13,12 @@ var (
 	zeroValues = map[string]string{
 		"regex": "", "replacement": "", "separator": "", "tag_separator": "",
 		"honor_timestamps": "false", "enable_compression": "false", "follow_redirects": "false", "enable_http2": "false",
-		"allow_stale": "false", "match_first_network": "false", "send": "false", "max_retries": "0",
+		"allow_stale": "false", "match_first_network": "false", "send": "false", "max_retries": "0", "retry_on_http_429": "false",
 	}
 	// defaultedSettings have no useful zero value. They get their default and a note.
 	defaultedSettings = []string{
 		"metrics_path", "scheme", "port", "refresh_interval", "host_networking_host", "namespace", "region", "environment",
+		"server", "fetch_timeout", "version", "entitlement", "request_concurrency",
 		"remote_timeout", "protobuf_message",
 		"queue_config", "capacity", "min_shards", "max_shards", "max_samples_per_send", "batch_send_deadline", "min_backoff", "max_backoff",
 		"metadata_config", "send_interval", "batchwait", "batchsize", "timeout", "backoff_config", "min_period", "max_period",
@@ -70,7 +71,7 @@ func (r nullResolver) resolveSetting(n *yaml.Node, name string, inStage bool) {
 			empty := scalar("", value)
 			empty.Tag = "!!null"
 			kept = append(kept, key, empty)
-		case inStage:
+		case inStage, name == "": // the sections of a file have no defaults of their own
 		case hasZero:
 			kept = append(kept, key, scalar(zero, value))
 		case slices.Contains(defaultedSettings, key.Value):

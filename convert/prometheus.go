@@ -93,15 +93,9 @@ var inheritedIfZero = []string{
 	"metric_name_validation_scheme", "metric_name_escaping_scheme", "fallback_scrape_protocol",
 }
 
-var zeroAmount = regexp.MustCompile(`^(0+[A-Za-z]{0,3})?$`)
-
 // removeUnset removes the settings of a job, or the global ones, that Prometheus treats as absent.
 func removeUnset(n *yaml.Node) {
-	for _, name := range inheritedIfZero {
-		if value := get(n, name); value != nil && zeroAmount.MatchString(value.Value) {
-			n.Content = without(n, name).Content
-		}
-	}
+	n.Content = withoutZero(n, inheritedIfZero...).Content
 }
 
 // globals notes settings for all jobs that scrapes do not have.
@@ -145,6 +139,7 @@ func (p *prometheus) scrape(s *yaml.Node) {
 	if n := get(s, "job_name"); n != nil {
 		job = n.Value
 	}
+	s = p.dropZero(s, "scheme")
 	p.out.WriteString(p.mark(s))
 	kind := "prometheus.scrape"
 	label := p.label(kind, job)

@@ -142,12 +142,13 @@ func (p *promtail) limits(n *yaml.Node) {
 
 // client writes one receiver. Each may have labels of its own.
 func (p *promtail) client(n *yaml.Node, label string) {
+	n = p.dropZero(n, "batchwait", "batchsize", "timeout")
 	kind := p.kinds["loki.write"]
 	fmt.Fprintf(&p.out, "%sloki.write %q {\nendpoint {\n", p.mark(n), label)
 	endpoint := fieldsOf(kind)["endpoint"].t
 	p.body(n, endpoint, "external_labels", "batchwait", "batchsize", "timeout", "backoff_config", "drop_rate_limited_batches")
 	p.named(n, endpoint, map[string]string{"batchwait": "batch_wait", "timeout": "remote_timeout"})
-	backoff := get(n, "backoff_config")
+	backoff := p.dropZero(get(n, "backoff_config"), "min_period", "max_period")
 	p.named(backoff, endpoint, map[string]string{"min_period": "min_backoff_period", "max_period": "max_backoff_period", "max_retries": "max_backoff_retries"})
 	p.only(backoff, "min_period", "max_period", "max_retries")
 	if size := get(n, "batchsize"); size != nil {

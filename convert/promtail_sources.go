@@ -25,6 +25,7 @@ func (p *promtail) scrape(s *yaml.Node) {
 		forward = "[loki.process." + label + ".receiver]"
 	}
 	p.out.WriteString(p.mark(s))
+	p.noteExtraSources(s)
 	files := false
 	for key, value := range pairs(s) {
 		switch name := key.Value; {
@@ -52,6 +53,30 @@ func (p *promtail) scrape(s *yaml.Node) {
 	}
 }
 
+// sourcePrecedence lists the sources besides files in the order in which Promtail looks for them.
+var sourcePrecedence = []string{"journal", "syslog", "loki_push_api", "gelf", "docker_sd_configs"}
+
+// noteExtraSources reports the sources of a job that Promtail ignores. It reads one type of source
+// for each job, and prefers files.
+func (p *promtail) noteExtraSources(s *yaml.Node) {
+	first := ""
+	for key, value := range pairs(s) {
+		isFiles := key.Value == "static_configs" || strings.HasSuffix(key.Value, "_sd_configs") && key.Value != "docker_sd_configs"
+		if isFiles && len(value.Content) > 0 {
+			first = cmp.Or(first, key.Value)
+		}
+	}
+	for _, name := range sourcePrecedence {
+		switch source := get(s, name); {
+		case len(listOf(source)) == 0:
+		case first == "":
+			first = name
+		default:
+			p.note(source, "%s is read here, but Promtail reads only %s in this job: remove it unless you want its lines", name, first)
+		}
+	}
+}
+
 // files writes a source of files.
 func (p *promtail) files(s *yaml.Node, job, forward string) {
 	found := without(s, "docker_sd_configs")
@@ -63,7 +88,7 @@ func (p *promtail) files(s *yaml.Node, job, forward string) {
 	targets := p.relabelTargets(s, job, p.targets(found, job))
 	match := p.label("local.file_match", job)
 	fmt.Fprintf(&p.out, "local.file_match %q {\npath_targets = %s\n", match, targets)
-	if period := get(get(p.root, "target_config"), "sync_period"); period != nil {
+	if period := get(p.dropZero(get(p.root, "target_config"), "sync_period"), "sync_period"); period != nil {
 		fmt.Fprintf(&p.out, "%ssync_period = %s\n", p.mark(period), p.quote(duration(period.Value)))
 	}
 	p.out.WriteString("}\n\n")
@@ -77,7 +102,7 @@ func (p *promtail) files(s *yaml.Node, job, forward string) {
 	}
 	p.body(own, p.kinds["loki.source.file"])
 	if watch := get(get(p.root, "global"), "file_watch_config"); watch != nil {
-		p.blocks(fieldsOf(p.kinds["loki.source.file"])["file_watch"], watch)
+		p.blocks(fieldsOf(p.kinds["loki.source.file"])["file_watch"], p.dropZero(watch, "min_poll_frequency", "max_poll_frequency"))
 	}
 	p.out.WriteString("}\n\n")
 }
@@ -85,13 +110,10 @@ func (p *promtail) files(s *yaml.Node, job, forward string) {
 // docker writes a source of container logs. The source applies the rules itself, because only it
 // sets __meta_docker_container_log_stream.
 func (p *promtail) docker(s, found *yaml.Node, job, forward string) {
-	label := p.label("discovery.docker", job)
-	fmt.Fprintf(&p.out, "discovery.docker %q {\n", label)
-	p.body(found, p.kinds["discovery.docker"])
-	p.out.WriteString("}\n\n")
+	targets := p.writeDiscovery("docker", job, found)
 	rules := p.ruleSet(s, job, "")
 	p.open("loki.source.docker", job, forward)
-	fmt.Fprintf(&p.out, "targets = discovery.docker.%s.targets\n", label)
+	fmt.Fprintf(&p.out, "targets = %s\n", targets)
 	if rules != "" {
 		fmt.Fprintf(&p.out, "relabel_rules = %s\n", rules)
 	}
@@ -123,6 +145,7 @@ func (p *promtail) journal(s, n *yaml.Node, job, forward string) {
 	rules := p.ruleSet(s, job, p.labels(name))
 	p.open("loki.source.journal", job, forward)
 	fmt.Fprintf(&p.out, "relabel_rules = %s\n", rules)
+	n = withoutZero(n, "max_age")
 	p.named(n, p.kinds["loki.source.journal"], map[string]string{"json": "format_as_json", "max_age": "max_age", "path": "path", "matches": "matches", "labels": "labels"})
 	p.only(n, "json", "max_age", "path", "matches", "labels")
 	fmt.Fprintf(&p.out, "legacy_position {\nfile = %s\nname = %s\n}\n}\n\n", p.quote(p.positions), p.quote(job))
@@ -151,7 +174,7 @@ func (p *promtail) gelf(s, n *yaml.Node, job, forward string) {
 	rules := p.ruleSet(s, job, p.labels(get(n, "labels")))
 	p.open("loki.source.gelf", job, forward)
 	fmt.Fprintf(&p.out, "relabel_rules = %s\n", rules)
-	p.body(without(n, "labels"), p.kinds["loki.source.gelf"])
+	p.body(without(withoutZero(n, "listen_address"), "labels"), p.kinds["loki.source.gelf"])
 	p.out.WriteString("}\n\n")
 }
 
@@ -162,11 +185,23 @@ func (p *promtail) syslog(s, n *yaml.Node, job, forward string) {
 	if rules != "" {
 		fmt.Fprintf(&p.out, "relabel_rules = %s\n", rules)
 	}
+	n = withoutUnusedTLS(withoutZero(n, "listen_protocol", "idle_timeout", "syslog_format"), "tls_config")
 	listener := fieldsOf(p.kinds["loki.source.syslog"])["listener"].t
 	p.out.WriteString("listener {\n")
 	p.named(n, listener, map[string]string{"listen_address": "address", "listen_protocol": "protocol"})
 	p.body(without(n, "listen_address", "listen_protocol"), listener)
 	p.out.WriteString("}\n}\n\n")
+}
+
+// withoutUnusedTLS returns a server's settings without the TLS block name if that has no
+// certificate, key or CA. Promtail then listens without TLS.
+func withoutUnusedTLS(n *yaml.Node, name string) *yaml.Node {
+	for _, setting := range []string{"cert", "cert_file", "key", "key_file", "ca", "ca_file"} {
+		if getText(get(n, name), setting, "") != "" {
+			return n
+		}
+	}
+	return without(n, name)
 }
 
 // serverNames are HTTP server settings that have another name in the language.
@@ -180,10 +215,18 @@ func (p *promtail) pushAPI(s, n *yaml.Node, job, forward string) {
 	if rules != "" {
 		fmt.Fprintf(&p.out, "relabel_rules = %s\n", rules)
 	}
-	p.body(without(n, "server"), kind)
+	p.body(n, kind, "server", "max_send_msg_size")
+	if size := get(n, "max_send_msg_size"); size != nil && !isZero(size) {
+		fmt.Fprintf(&p.out, "%smax_send_message_size = %s\n", p.mark(size), p.quote(size.Value+"B"))
+	}
+	server := withoutZero(withoutUnusedTLS(cmp.Or(get(n, "server"), &yaml.Node{}), "http_tls_config"),
+		"graceful_shutdown_timeout", "http_server_read_timeout", "http_server_write_timeout", "http_server_idle_timeout")
+	p.named(server, kind, map[string]string{"graceful_shutdown_timeout": "graceful_shutdown_timeout"})
 	http := &yaml.Node{Kind: yaml.MappingNode}
-	for key, value := range pairs(get(n, "server")) {
-		if name, ok := strings.CutPrefix(key.Value, "http_"); ok {
+	for key, value := range pairs(without(server, "graceful_shutdown_timeout")) {
+		if key.Value == "http_path_prefix" {
+			p.note(key, "server > http_path_prefix is left out: remove the prefix from the URLs of senders")
+		} else if name, ok := strings.CutPrefix(key.Value, "http_"); ok {
 			http.Content = append(http.Content, scalar(cmp.Or(serverNames[name], name), key), value)
 		} else {
 			p.note(key, "server > %s is left out: lines come over HTTP", key.Value)

@@ -37,7 +37,7 @@ func (p *promtail) stages(list *yaml.Node) {
 			case wholeStages[name]:
 				fmt.Fprintf(&p.out, "values = %s\n", p.literal(value, fieldsOf(f.t)["values"].t))
 			case name == "match":
-				p.body(without(value, "stages"), f.t)
+				p.body(without(withoutZero(value, "action", "drop_counter_reason"), "stages"), f.t)
 				if inner := get(value, "stages"); inner != nil {
 					p.stages(inner)
 				}
@@ -46,10 +46,16 @@ func (p *promtail) stages(list *yaml.Node) {
 			case name == "drop":
 				p.drop(value, f)
 			case name == "cri":
-				p.body(withByteCount(value, "max_partial_line_size", ""), f.t)
+				p.body(withByteCount(withoutZero(value, "max_partial_lines"), "max_partial_line_size", ""), f.t)
 			case name == "pack" && get(value, "labels") == nil:
 				p.out.WriteString("labels = []\n")
 				p.body(value, f.t)
+			case name == "limit":
+				p.body(withoutZero(value, "max_distinct_labels"), f.t)
+			case name == "template" && get(value, "template") == nil:
+				p.body(withSetting(value, "template", scalar("", key)), f.t)
+			case name == "sampling" && get(value, "rate") == nil:
+				p.body(withSetting(value, "rate", scalar("0", key)), f.t)
 			case name == "timestamp" && get(value, "action_on_duplicate_timestamp") == nil:
 				p.out.WriteString("action_on_duplicate_timestamp = \"keep\"\n") // Promtail does not change equal timestamps
 				p.body(value, f.t)
@@ -71,6 +77,10 @@ func (p *promtail) drop(n *yaml.Node, f field) {
 		fmt.Fprintf(&p.out, "source = %s\n", p.quote(strings.Join(names, ",")))
 		n = without(n, "source")
 	}
+	if value := get(n, "value"); value != nil && value.Value == "" && get(n, "expression") == nil {
+		// An empty argument is unset, and the stage would drop the lines with any value.
+		n = withSetting(without(n, "value"), "expression", scalar("^$", value))
+	}
 	p.body(withByteCount(n, "longer_than", "B"), f.t)
 }
 
@@ -87,6 +97,9 @@ func withByteCount(n *yaml.Node, name, suffix string) *yaml.Node {
 	count <<= map[string]int{"k": 10, "m": 20, "g": 30}[m[2]]
 	return withSetting(n, name, scalar(strconv.FormatInt(count, 10)+suffix, get(n, name)))
 }
+
+// defaultBuckets are the buckets that Prometheus' client library gives a histogram without any.
+const defaultBuckets = "[0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10]"
 
 // metrics writes a block for each metric, by its type.
 func (p *promtail) metrics(n *yaml.Node) {
@@ -108,6 +121,12 @@ func (p *promtail) metrics(n *yaml.Node) {
 		}
 		t := f.t
 		p.body(without(metric, "type", "config"), t)
+		if kind == "metric.histogram" && len(listOf(get(get(metric, "config"), "buckets"))) == 0 {
+			p.out.WriteString("buckets = " + defaultBuckets + "\n")
+			if config := get(metric, "config"); config != nil {
+				metric = withSetting(metric, "config", without(config, "buckets"))
+			}
+		}
 		if config := get(metric, "config"); config != nil {
 			if action := get(config, "action"); action != nil && !hasVariable(action.Value) {
 				action.Value = strings.ToLower(action.Value)

@@ -69,7 +69,9 @@ func withoutForeign(root *yaml.Node) *yaml.Node {
 
 // decode returns why Prometheus does not accept n as a value of type t.
 func decode(n *yaml.Node, t reflect.Type) error {
-	text, err := yaml.Marshal(withExplicitNulls(n))
+	n = withExplicitNulls(n)
+	fillRegions(n, t)
+	text, err := yaml.Marshal(n)
 	if err != nil {
 		return err
 	}

@@ -18,21 +18,12 @@ func (w *writer) targets(s *yaml.Node, label string) string {
 		if !ok {
 			continue
 		}
-		kind := "discovery." + name
-		t := w.kinds[kind]
-		if t == nil {
+		if kind := getDiscoveryKind(name); w.kinds[kind] == nil {
 			w.unknown(key, w.discoveries(), "%s is left out: divvy has no %s", key.Value, kind)
 			continue
 		}
 		for _, item := range value.Content {
-			own := w.label(kind, label)
-			fmt.Fprintf(&w.out, "%s%s %q {\n", w.mark(item), kind, own)
-			if name == "azure" {
-				item = azure(item)
-			}
-			w.body(item, t)
-			w.out.WriteString("}\n\n")
-			lists = append(lists, kind+"."+own+".targets")
+			lists = append(lists, w.writeDiscovery(name, label, item))
 		}
 	}
 	switch len(lists) {
@@ -75,26 +66,4 @@ func (w *writer) static(groups *yaml.Node) string {
 // rules writes a block for each rule.
 func (w *writer) rules(list *yaml.Node) {
 	w.blocks(fieldsOf(w.kinds["prometheus.relabel"])["rule"], list)
-}
-
-// azure returns the settings of discovery in Azure with who asks in a block of its own.
-func azure(n *yaml.Node) *yaml.Node {
-	who := &yaml.Node{Kind: yaml.MappingNode, Line: n.Line, Column: n.Column}
-	out := &yaml.Node{Kind: yaml.MappingNode, Line: n.Line, Column: n.Column}
-	block := "oauth"
-	for key, value := range pairs(n) {
-		switch key.Value {
-		case "tenant_id", "client_id", "client_secret":
-			who.Content = append(who.Content, key, value)
-		case "authentication_method":
-			block = map[string]string{"ManagedIdentity": "managed_identity", "SDK": "sdk_auth", "WorkloadIdentity": "workload_identity"}[value.Value]
-			if block == "" {
-				block = "oauth"
-			}
-		default:
-			out.Content = append(out.Content, key, value)
-		}
-	}
-	out.Content = append(out.Content, scalar(block, n), who)
-	return out
 }
