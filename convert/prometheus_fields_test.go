@@ -90,7 +90,7 @@ var argumentNames = strings.NewReplacer(
 
 // Each setting of Prometheus is set to other values than its default, to null and to an empty
 // value. If Prometheus accepts that, the result is valid, and each of its effective values equals
-// Prometheus' or is reported.
+// Prometheus' or is reported. Otherwise the conversion reports an error.
 func TestEveryPrometheusSettingIsConvertedOrReported(t *testing.T) {
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
 	t.Setenv("AWS_REGION", region.Unknown) // Prometheus' loader looks up a missing region
@@ -248,13 +248,16 @@ func listSampleValues(t reflect.Type) (values []string, empty string) {
 func (s section) check(t *testing.T, path string, settings map[string]any) *config.Config {
 	shown := formatSettings(t, settings)
 	text := strings.Replace(s.template, "@", shown, 1)
-	c, err := config.Load(text, slog.New(slog.DiscardHandler))
-	if err != nil {
-		return nil
-	}
+	c, rejection := config.Load(text, slog.New(slog.DiscardHandler))
 	r, err := convert.Prometheus(convert.Source{Text: []byte(text)}, listKinds())
 	if err != nil {
 		t.Fatalf("%s: %v", shown, err)
+	}
+	if rejection != nil {
+		if r.Mistakes == nil {
+			t.Errorf("%s: %s: no error, but Prometheus reports: %v", path, shown, rejection)
+		}
+		return nil
 	}
 	got, err := decodeResult(r, s.kind)
 	if err != nil && r.Mistakes == nil && isUnusable(path, c) {
@@ -314,6 +317,14 @@ func TestAWSRegionIsNotLookedUp(t *testing.T) {
 	r, err := convert.Prometheus(convert.Source{Text: []byte(prometheusHead + "ec2_sd_configs: [{}, {filters: [{name: a}]}]")}, listKinds())
 	if err != nil || len(r.Mistakes) != 1 || !strings.Contains(r.Mistakes[0].Message, "filter values") {
 		t.Errorf("got %v and %v, want one error about the filter", err, r.Mistakes)
+	}
+}
+
+func TestErrorInAWSDiscoveryIsLocated(t *testing.T) {
+	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	r, err := convert.Prometheus(convert.Source{Text: []byte(prometheusHead + "aws_sd_configs: [{role: ec2, prot: 1}]")}, listKinds())
+	if got, want := places(r.Mistakes), "4:32-35: unknown setting \"prot\"; did you mean \"port\"?\n"; err != nil || got != want {
+		t.Errorf("got %v and %s, want %s", err, got, want)
 	}
 }
 

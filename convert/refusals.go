@@ -98,12 +98,14 @@ func withExplicitNulls(n *yaml.Node) *yaml.Node {
 
 // settingsOf returns the types of the settings that a struct is read from.
 func settingsOf(t reflect.Type) map[string]reflect.Type {
-	// A struct with discovery is read through one that has a field for each way. Others are
-	// refused before the function is called.
-	_ = discovery.UnmarshalYAMLWithInlineConfigs(reflect.New(t).Interface(), func(v any) error {
-		t = reflect.TypeOf(v).Elem()
-		return errors.New("only its type is wanted")
-	})
+	// The library decodes a struct with discovery through a generated one that has a field for each
+	// type of discovery. Generating it panics for some other structs.
+	if _, hasDiscovery := t.FieldByName("ServiceDiscoveryConfigs"); hasDiscovery {
+		_ = discovery.UnmarshalYAMLWithInlineConfigs(reflect.New(t).Interface(), func(v any) error {
+			t = reflect.TypeOf(v).Elem()
+			return errors.New("stop before decoding")
+		})
+	}
 	out := map[string]reflect.Type{}
 	for f := range t.Fields() {
 		name, option, _ := strings.Cut(f.Tag.Get("yaml"), ",")
