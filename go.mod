@@ -24,6 +24,7 @@ require (
 	github.com/bmatcuk/doublestar/v4 v4.10.7
 	github.com/boynux/squid-exporter v1.13.0
 	github.com/cespare/xxhash/v2 v2.3.0
+	github.com/containerd/containerd/api v1.9.0
 	github.com/fsnotify/fsnotify v1.10.1
 	github.com/go-git/go-billy/v5 v5.9.0
 	github.com/go-git/go-git/v5 v5.19.2
@@ -59,7 +60,7 @@ require (
 	github.com/moby/moby/api v1.54.2
 	github.com/moby/moby/client v0.4.1
 	github.com/ncabatoff/process-exporter v0.8.7
-	github.com/oliver006/redis_exporter v1.82.0
+	github.com/oliver006/redis_exporter v1.86.0
 	github.com/open-telemetry/opentelemetry-collector-contrib/connector/servicegraphconnector v0.157.0
 	github.com/open-telemetry/opentelemetry-collector-contrib/extension/basicauthextension v0.157.0
 	github.com/open-telemetry/opentelemetry-collector-contrib/extension/bearertokenauthextension v0.157.0
@@ -90,7 +91,7 @@ require (
 	github.com/percona/mongodb_exporter v0.47.2
 	github.com/pierrec/lz4/v4 v4.1.35
 	github.com/prometheus-community/elasticsearch_exporter v1.9.0
-	github.com/prometheus-community/postgres_exporter v0.19.0
+	github.com/prometheus-community/postgres_exporter v0.19.1
 	github.com/prometheus-community/stackdriver_exporter v0.18.0
 	github.com/prometheus-community/yet-another-cloudwatch-exporter v0.64.0
 	github.com/prometheus-operator/prometheus-operator v0.93.0
@@ -263,7 +264,6 @@ require (
 	github.com/cloudflare/circl v1.6.3 // indirect
 	github.com/cncf/xds/go v0.0.0-20260202195803-dba9d589def2 // indirect
 	github.com/coder/quartz v0.3.1 // indirect
-	github.com/containerd/containerd/api v1.9.0 // indirect
 	github.com/containerd/errdefs v1.0.0 // indirect
 	github.com/containerd/errdefs/pkg v0.3.0 // indirect
 	github.com/containerd/log v0.1.0 // indirect

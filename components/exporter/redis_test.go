@@ -58,7 +58,7 @@ func TestRedisReportsItsServer(t *testing.T) {
 	}
 	p.scrape("", "redis_exporter_build_info{branch", "redis_up 1", `redis_key_value{db="db0",key="orders:1"} 7`, `redis_stream_length{db="db0",stream="log"} 1`,
 		`redis_key_group_count{db="db0",key_group="a,b"} 1`, `redis_keys_count{db="db0",key="orders:*"} 1`, "redis_connected_client_info{",
-		"redis_total_system_memory_bytes ", `redis_script_values{filename="`+script+`",key="answer"} 42`)
+		"redis_config_repl_backlog_size ", "redis_total_system_memory_bytes ", `redis_script_values{filename="`+script+`",key="answer"} 42`)
 
 	p.update(`redis_addr = "redis://:wrong@` + address + `"`)
 	if got := p.targets[0]["instance"]; got != "redis://"+address {
