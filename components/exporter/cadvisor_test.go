@@ -10,11 +10,15 @@ func TestCadvisorTellsAboutCgroups(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("cAdvisor wants to be root")
 	}
-	p := start(t, Cadvisor(), `docker_host = "unix:///none"
-		containerd_host = "/none"`)
+	const noRuntimes = `docker_host = "unix:///none"
+		containerd_host = "/none"
+		`
+	p := start(t, Cadvisor(), noRuntimes)
 	p.scrape("", "machine_cpu_cores{", `container_cpu_usage_seconds_total{`, "container_memory_usage_bytes{")
-	p.update(`enabled_metrics = ["memory"]`)
+	p.update(noRuntimes + `enabled_metrics = ["memory"]`)
 	p.scrape("", "container_memory_usage_bytes{")
-	p.update(`docker_only = true`) // cAdvisor reads the first of its allowed prefixes then
+	p.update(noRuntimes + `disabled_metrics = ["disk"]`) // enables resctrl
+	p.scrape("", "container_processes{")
+	p.update(noRuntimes + `docker_only = true`) // cAdvisor reads the first of its allowed prefixes then
 	p.scrape("", "container_last_seen{")
 }

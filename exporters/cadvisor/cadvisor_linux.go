@@ -1,11 +1,11 @@
-// Package cadvisor tells about containers with Google's cAdvisor.
+// Package cadvisor collects container metrics with Google's cAdvisor.
 //
 // It was made for one program: which runtimes there are, where their sockets are and how
 // containers are told apart is global to the process. So one caller of Run collects at a
 // time, and others wait.
 //
 // Limitation: Docker's address is that of the first Run in the process.
-// Limitation: each Run leaves a reader of the kernel's log and one of inotify behind.
+// Limitation: each manager leaves a reader of the kernel's log and one of inotify behind.
 package cadvisor
 
 import (
@@ -14,20 +14,12 @@ import (
 	"flag"
 	"fmt"
 	"net/http"
-	"os"
 	"reflect"
 	"strconv"
-	"strings"
-	"sync"
 	"time"
 
 	"github.com/google/cadvisor/cache/memory"
 	"github.com/google/cadvisor/container"
-	"github.com/google/cadvisor/container/containerd"
-	"github.com/google/cadvisor/container/crio"
-	"github.com/google/cadvisor/container/docker"
-	"github.com/google/cadvisor/container/systemd"
-	"github.com/google/cadvisor/fs"
 	v2 "github.com/google/cadvisor/info/v2"
 	"github.com/google/cadvisor/manager"
 	"github.com/google/cadvisor/metrics"
@@ -66,6 +58,8 @@ func ParseKinds(enabled, disabled []string) (Kinds, error) {
 	if len(on) == 0 {
 		on = container.AllMetrics.Difference(off)
 	}
+	// The manager dereferences nil for resctrl unless a plugin is linked. Alloy links none either.
+	delete(on, container.ResctrlMetrics)
 	return Kinds{on}, errors.Join(err, wrong)
 }
 
@@ -88,37 +82,9 @@ var never = time.Hour
 // one is held by who collects.
 var one = make(chan struct{}, 1)
 
-// plugins has the container runtimes by name.
-var plugins = map[string]container.Plugin{
-	"containerd": guardedPlugin{containerd.NewPlugin()},
-	"crio":       guardedPlugin{crio.NewPlugin()},
-	"docker":     guardedPlugin{dockerIfThere{docker.NewPlugin()}},
-	"systemd":    systemd.NewPlugin(),
-}
-
-// register registers the plugins once.
-var register = sync.OnceValue(func() (err error) {
-	for name, p := range plugins {
-		err = errors.Join(err, container.RegisterPlugin(name, p))
-	}
-	return err
-})
-
-// dockerIfThere does not wait five seconds for a Docker that this machine does not have.
-type dockerIfThere struct{ container.Plugin }
-
-// InitializeFSContext tells where Docker keeps its files.
-func (d dockerIfThere) InitializeFSContext(c *fs.Context) error {
-	if socket, ok := strings.CutPrefix(*docker.ArgDockerEndpoint, "unix://"); ok {
-		if _, err := os.Stat(socket); err != nil {
-			return nil
-		}
-	}
-	return d.Plugin.InitializeFSContext(c)
-}
-
-// Run collects until ctx is done. It calls ready with what tells about the containers once
-// that is known.
+// Run collects until ctx is done. It calls ready once, with the collectors, when the containers
+// are known. A manager uses only the runtimes that are available at its start, so Run replaces it
+// when another runtime becomes available.
 func Run(ctx context.Context, s Settings, ready func(...prometheus.Collector)) error {
 	select {
 	case one <- struct{}{}:
@@ -129,26 +95,56 @@ func Run(ctx context.Context, s Settings, ready func(...prometheus.Collector)) e
 	if err := errors.Join(register(), s.setFlags()); err != nil {
 		return err
 	}
-	if s.DockerOnly && len(s.CgroupPrefixes) == 0 {
-		s.CgroupPrefixes = []string{""} // cAdvisor reads the first element, and takes "" for none
+	conn, err := routeContainerd(s.ContainerdHost, s.ContainerdNamespace)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	var p provider
+	missing := selectFailing(ctx, []probe{probeDocker, probeContainerd, probeCRIO})
+	for ctx.Err() == nil {
+		m, err := s.startManager()
+		if err != nil {
+			return err
+		}
+		if p.current.Swap(&m) == nil {
+			ready(s.newCollectors(&p)...)
+		}
+		missing = waitForRuntime(ctx, missing)
+		if err := stop(m); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// startManager returns a manager that has found the existing containers.
+func (s Settings) startManager() (manager.Manager, error) {
+	prefixes := s.CgroupPrefixes
+	if len(prefixes) == 0 {
+		prefixes = []string{""} // selects all cgroups, or none with DockerOnly
 	}
 	m, err := manager.New(memory.New(s.Storage, nil), sysfs.NewRealSysFs(), manager.HousekeepingConfigFlags, s.Kinds.set,
-		http.DefaultClient, s.CgroupPrefixes, s.EnvPrefixes, s.PerfEvents, s.ResctrlInterval)
+		http.DefaultClient, prefixes, s.EnvPrefixes, s.PerfEvents, s.ResctrlInterval)
 	if err != nil {
-		return fmt.Errorf("look at the machine: %w", err)
+		return nil, fmt.Errorf("inspect the machine: %w", err)
 	}
-	defer container.ClearContainerHandlerFactories()
 	if err := m.Start(); err != nil {
-		return errors.Join(fmt.Errorf("look for containers: %w", err), stop(m))
+		return nil, errors.Join(fmt.Errorf("find containers: %w", err), stop(m))
 	}
+	return m, nil
+}
+
+func (s Settings) newCollectors(p *provider) []prometheus.Collector {
 	labels := metrics.DefaultContainerLabels
 	if !s.AllLabels {
 		labels = metrics.BaseContainerLabels(s.Labels)
 	}
-	ready(metrics.NewPrometheusMachineCollector(m, s.Kinds.set),
-		metrics.NewPrometheusCollector(m, labels, s.Kinds.set, clock.RealClock{}, v2.RequestOptions{IdType: v2.TypeName, Count: 1, Recursive: true, MaxAge: &never}))
-	<-ctx.Done()
-	return stop(m)
+	options := v2.RequestOptions{IdType: v2.TypeName, Count: 1, Recursive: true, MaxAge: &never}
+	return []prometheus.Collector{
+		metrics.NewPrometheusMachineCollector(p, s.Kinds.set),
+		metrics.NewPrometheusCollector(p, labels, s.Kinds.set, clock.RealClock{}, options),
+	}
 }
 
 // setFlags sets what cAdvisor takes as flags of its program.
@@ -167,9 +163,9 @@ func (s Settings) setFlags() error {
 // stop ends a manager, and what it leaves running: each container is looked at by a
 // goroutine that only the removal of that container would end.
 func stop(m manager.Manager) error {
+	defer container.ClearContainerHandlerFactories()
 	err := m.Stop()
-	field := reflect.ValueOf(m).Elem().FieldByName("containers")
-	containers := reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem()
+	containers := exposeField(m, "containers")
 	stopped := map[any]bool{} // a container may be there under several names
 	for _, key := range containers.MapKeys() {
 		c := containers.MapIndex(key).Interface().(interface{ Stop() error })
@@ -179,4 +175,10 @@ func stop(m manager.Manager) error {
 		}
 	}
 	return err
+}
+
+// exposeField returns an unexported field of the struct that p points to, as a settable value.
+func exposeField(p any, name string) reflect.Value {
+	field := reflect.ValueOf(p).Elem().FieldByName(name)
+	return reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem()
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/google/cadvisor/container"
@@ -56,6 +57,8 @@ var servers runtimeServers
 
 // runtimeServers returns the bodies of routes, over HTTP for Docker and over gRPC for containerd.
 type runtimeServers struct {
+	dockerDown atomic.Bool // Docker closes each connection
+
 	mu      sync.Mutex
 	pattern string // of the route that returns body
 	body    []byte
@@ -81,6 +84,9 @@ func (s *runtimeServers) selectBody(path string) []byte {
 }
 
 func (s *runtimeServers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if s.dockerDown.Load() {
+		panic(http.ErrAbortHandler)
+	}
 	w.Header().Set("Api-Version", "1.51")
 	_, _ = w.Write(s.selectBody(r.URL.Path))
 }
@@ -91,6 +97,9 @@ func (s *runtimeServers) serveStream(_ any, stream grpc.ServerStream) error {
 	response.ProtoReflect().SetUnknown(s.selectBody(method))
 	return stream.SendMsg(response)
 }
+
+// testSettings has the addresses of servers.
+var testSettings Settings
 
 func TestMain(m *testing.M) {
 	dir, err := os.MkdirTemp("", "cadvisor")
@@ -108,8 +117,8 @@ func TestMain(m *testing.M) {
 	defer running.Wait()
 	defer containerd.Stop()
 	running.Go(func() { _ = containerd.Serve(socket) })
-	s := Settings{DockerHost: "tcp://" + docker.Listener.Addr().String(), ContainerdHost: socket.Addr().String(), ContainerdNamespace: "k8s.io"}
-	if err := s.setFlags(); err != nil {
+	testSettings = Settings{DockerHost: "tcp://" + docker.Listener.Addr().String(), ContainerdHost: socket.Addr().String(), ContainerdNamespace: "k8s.io"}
+	if err := testSettings.setFlags(); err != nil {
 		log.Fatal(err)
 	}
 	m.Run()
@@ -143,6 +152,11 @@ func inspectContainer(runtime string) map[string]string {
 // The manager inspects containers in goroutines of its own, where a panic ends the process. The
 // index after the last route selects the OCI specification.
 func FuzzRuntimeResponse(f *testing.F) {
+	conn, err := routeContainerd(testSettings.ContainerdHost, testSettings.ContainerdNamespace)
+	if err != nil {
+		f.Fatal(err)
+	}
+	defer conn.Close()
 	runtimes := []string{"docker", "containerd"}
 	for i, runtime := range runtimes {
 		if labels := inspectContainer(runtime); labels["image"] != "web:1" {

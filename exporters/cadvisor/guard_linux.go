@@ -1,10 +1,14 @@
 package cadvisor
 
 import (
+	"errors"
+
 	"github.com/google/cadvisor/container"
+	"github.com/google/cadvisor/container/docker"
 	"github.com/google/cadvisor/fs"
 	v1 "github.com/google/cadvisor/info/v1"
 	"github.com/google/cadvisor/watcher"
+	"k8s.io/klog/v2"
 
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
@@ -23,7 +27,7 @@ func (p guardedPlugin) Register(machine v1.MachineInfoFactory, files fs.FsInfo, 
 	container.ClearContainerHandlerFactories()
 	for _, f := range factories {
 		if _, ok := f.(guardedFactory); !ok {
-			f = guardedFactory{f}
+			f = guardedFactory{f, kinds}
 		}
 		container.RegisterContainerHandlerFactory(f, []watcher.ContainerWatchSource{watcher.Raw})
 	}
@@ -34,6 +38,7 @@ func (p guardedPlugin) Register(machine v1.MachineInfoFactory, files fs.FsInfo, 
 // optional fields of a runtime's responses, in goroutines that the manager starts.
 type guardedFactory struct {
 	container.ContainerHandlerFactory
+	kinds container.MetricSet
 }
 
 func (f guardedFactory) CanHandleAndAccept(name string) (handle, accept bool, err error) {
@@ -47,12 +52,24 @@ func (f guardedFactory) CanHandleAndAccept(name string) (handle, accept bool, er
 func (f guardedFactory) NewContainerHandler(name string, envPrefixes []string, inHostNamespace bool) (h container.ContainerHandler, err error) {
 	err = supervise.Catch(func() error {
 		h, err = f.ContainerHandlerFactory.NewContainerHandler(name, envPrefixes, inHostNamespace)
-		if err == nil && inHostNamespace {
-			h = addApplicationMetrics(h, "/")
-		} else if err == nil {
-			h = addApplicationMetrics(h, "/rootfs")
+		if cause := err; cause != nil && f.String() == docker.DockerNamespace {
+			if h, err = newStoragelessHandler(name, envPrefixes, inHostNamespace, f.kinds); err != nil {
+				return errors.Join(cause, err)
+			}
+			klog.Warningf("container %s is reported without file system usage: %v", name, cause)
+		}
+		if err == nil {
+			h = addApplicationMetrics(h, hostRoot(inHostNamespace))
 		}
 		return err
 	})
 	return h, err
+}
+
+// hostRoot returns the directory at which cAdvisor expects the root of the machine.
+func hostRoot(inHostNamespace bool) string {
+	if inHostNamespace {
+		return "/"
+	}
+	return "/rootfs"
 }

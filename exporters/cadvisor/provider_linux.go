@@ -1,0 +1,34 @@
+package cadvisor
+
+import (
+	"maps"
+	"sync/atomic"
+	"unicode/utf8"
+
+	v1 "github.com/google/cadvisor/info/v1"
+	v2 "github.com/google/cadvisor/info/v2"
+	"github.com/google/cadvisor/manager"
+	"k8s.io/klog/v2"
+)
+
+// A provider supplies the Prometheus collectors with the data of the latest manager.
+type provider struct {
+	current atomic.Pointer[manager.Manager]
+}
+
+func (p *provider) load() manager.Manager { return *p.current.Load() }
+
+func (p *provider) GetVersionInfo() (*v1.VersionInfo, error) { return p.load().GetVersionInfo() }
+func (p *provider) GetMachineInfo() (*v1.MachineInfo, error) { return p.load().GetMachineInfo() }
+
+// GetRequestedContainersInfo omits containers that cannot be read or named in a label. After an
+// error the collector would export no container at all.
+func (p *provider) GetRequestedContainersInfo(name string, options v2.RequestOptions) (map[string]*v1.ContainerInfo, error) {
+	all, err := p.load().GetRequestedContainersInfo(name, options)
+	maps.DeleteFunc(all, func(name string, c *v1.ContainerInfo) bool { return c == nil || !utf8.ValidString(name) })
+	if err != nil && len(all) > 0 {
+		klog.Warningf("cannot read some containers: %v", err)
+		return all, nil
+	}
+	return all, err
+}
