@@ -138,6 +138,10 @@ func TestUnixServesTextFiles(t *testing.T) {
 	p.scrape("", "backup_done 1", "node_exporter_build_info")
 }
 
+func TestUnixCountsProcessesByDefault(t *testing.T) {
+	start(t, Unix(), "").scrape("", "node_processes_pids ", "node_processes_threads ", "node_processes_state{")
+}
+
 func TestReplacedSourcesAreFreed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var sources []weak.Pointer[source]

@@ -121,10 +121,11 @@ type unixArguments struct {
 	} `alloy:"vmstat,block,optional" collector:"vmstat"`
 }
 
-// onByDefault are the collectors that run unless set_collectors names others.
+// onByDefault are the collectors that run unless set_collectors names others. Alloy's fork of
+// node_exporter enables processes, although its documentation does not say so.
 const onByDefault = "arp bcache bonding btrfs conntrack cpu cpufreq diskstats dmi edac entropy fibrechannel" +
 	" filefd filesystem hwmon infiniband ipvs loadavg mdadm meminfo netclass netdev netstat nfs nfsd nvme os" +
-	" powersupplyclass pressure rapl schedstat selinux sockstat softnet stat tapestats textfile thermal_zone" +
+	" powersupplyclass pressure processes rapl schedstat selinux sockstat softnet stat tapestats textfile thermal_zone" +
 	" time timex udp_queues uname vmstat watchdog xfs zfs"
 
 // SetToDefault sets the documented defaults, which are older than those of node_exporter.
