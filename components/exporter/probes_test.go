@@ -78,6 +78,13 @@ func TestBlackboxProbesTargets(t *testing.T) {
 	}
 }
 
+func TestSNMPTargetsFromAListHaveAlloysLabels(t *testing.T) {
+	got := start(t, SNMP(), `targets = [{name = "a", address = "127.0.0.1:1", target = "x", site = "b"}]`).targets[0]
+	if got["__param_name"] != "a" || got["target"] != "" || got["site"] != "b" {
+		t.Errorf("target %v", got)
+	}
+}
+
 func TestSNMPAsksDevices(t *testing.T) {
 	server := program(t, "snmpd", "snmpd")
 	dir := t.TempDir()
@@ -125,7 +132,9 @@ func TestSNMPAsksDevices(t *testing.T) {
 		}
 		return nil
 	})
-	p.scrape(query(device), "sysUpTime ", `ifHCInOctets{ifAlias="",ifDescr="lo",ifIndex="1",ifName="lo"}`)
+	p.scrape(query(device), "sysUpTime ", `snmp_collection_duration_seconds_count{module="system"} 1`, "snmp_packets_total ", "snmp_packet_retries_total 0",
+		`snmp_packet_duration_seconds_bucket{le="0.0001"}`, "snmp_request_in_flight 0", "snmp_unexpected_pdu_type_total 0",
+		`ifHCInOctets{ifAlias="",ifDescr="lo",ifIndex="1",ifName="lo"}`)
 	if w := p.get("?target=x&module=none"); w.Code != http.StatusBadRequest {
 		t.Errorf("a module that is not there gives status %d", w.Code)
 	}

@@ -75,6 +75,10 @@ func (a *snmpArguments) Validate() error {
 
 func (a *snmpArguments) targets() ([]target, error) {
 	list, err := listed(a.Targets, "module", "auth", "walk_params", "snmp_context")
+	for _, t := range list {
+		t.params["name"] = t.name
+		delete(t.labels, "target") // as in Alloy
+	}
 	if len(a.Targets) > 0 && len(a.Blocks) > 0 {
 		err = errors.New("use targets or blocks target, not both")
 	}

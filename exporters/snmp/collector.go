@@ -23,6 +23,12 @@ import (
 //go:linkname collectModule github.com/prometheus/snmp_exporter/collector.Collector.collect
 func collectModule(collector.Collector, chan<- prometheus.Metric, *slog.Logger, scraper.SNMPScraper, *collector.NamedModule)
 
+// A namedModule repeats the name that snmp_exporter does not export.
+type namedModule struct {
+	*collector.NamedModule
+	name string
+}
+
 // A deviceCollector replaces the Collect method of snmp_exporter, which creates its own clients
 // and does not recover from a panic in its workers.
 type deviceCollector struct {
@@ -30,13 +36,14 @@ type deviceCollector struct {
 	ctx                 context.Context
 	target, snmpContext string
 	auth                *config.Auth
-	modules             []*collector.NamedModule
+	modules             []namedModule
 	workers             int
+	metrics             collector.Metrics
 	log                 *slog.Logger
 }
 
 func (c deviceCollector) Collect(ch chan<- prometheus.Metric) {
-	queue := make(chan *collector.NamedModule, len(c.modules))
+	queue := make(chan namedModule, len(c.modules))
 	for _, m := range c.modules {
 		queue <- m
 	}
@@ -54,14 +61,14 @@ func (c deviceCollector) Collect(ch chan<- prometheus.Metric) {
 }
 
 // collectModules collects modules over one connection until the queue is empty.
-func (c deviceCollector) collectModules(ch chan<- prometheus.Metric, queue <-chan *collector.NamedModule) error {
+func (c deviceCollector) collectModules(ch chan<- prometheus.Metric, queue <-chan namedModule) error {
 	client, err := scraper.NewGoSNMP(c.log, c.target, "", false)
 	if err != nil {
 		return err
 	}
 	client.SetOptions(func(g *gosnmp.GoSNMP) {
 		g.Context = c.ctx
-		g.UseUnconnectedUDPSocket = slices.ContainsFunc(c.modules, func(m *collector.NamedModule) bool { return m.WalkParams.UseUnconnectedUDPSocket })
+		g.UseUnconnectedUDPSocket = slices.ContainsFunc(c.modules, func(m namedModule) bool { return m.WalkParams.UseUnconnectedUDPSocket })
 		c.auth.ConfigureSNMP(g, c.snmpContext)
 	})
 	if err := client.Connect(); err != nil {
@@ -69,7 +76,9 @@ func (c deviceCollector) collectModules(ch chan<- prometheus.Metric, queue <-cha
 	}
 	defer client.Close()
 	for m := range queue {
-		collectModule(*c.Collector, ch, c.log, newGuardedClient(client, m.Metrics, c.log), m)
+		timer := prometheus.NewTimer(c.metrics.SNMPCollectionDuration.WithLabelValues(m.name))
+		collectModule(*c.Collector, ch, c.log, newGuardedClient(client, m.Metrics, c.log), m.NamedModule)
+		timer.ObserveDuration()
 	}
 	return nil
 }

@@ -113,18 +113,19 @@ func (e *Exporter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer global.Use(plain)()
-	registry := prometheus.NewRegistry()
+	registry, own := prometheus.NewRegistry(), prometheus.NewRegistry()
 	c := deviceCollector{
 		ctx: r.Context(), target: q.Get("target"), snmpContext: q.Get("snmp_context"), auth: auth, modules: modules,
-		workers: e.AtOnce, log: e.Log.With("auth", name, "target", q.Get("target")),
+		workers: e.AtOnce, log: e.Log.With("auth", name, "target", q.Get("target")), metrics: newScrapeMetrics(own),
 	}
-	c.Collector = collector.New(c.ctx, c.target, name, c.snmpContext, auth, modules, c.log, unused(), c.workers, false)
+	c.Collector = collector.New(c.ctx, c.target, name, c.snmpContext, auth, nil, c.log, c.metrics, c.workers, false)
 	registry.MustRegister(c)
-	promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(w, r) // an error is the whole answer
+	// Gatherers run in order, so own includes this scrape. An error is the whole response.
+	promhttp.HandlerFor(prometheus.Gatherers{registry, own}, promhttp.HandlerOpts{}).ServeHTTP(w, r)
 }
 
 // modules returns those that are named, in lists with commas, each once.
-func (e *Exporter) modules(lists []string, walk string) (out []*collector.NamedModule, err error) {
+func (e *Exporter) modules(lists []string, walk string) (out []namedModule, err error) {
 	names := strings.FieldsFunc(strings.Join(lists, ","), func(r rune) bool { return r == ',' })
 	if len(names) == 0 {
 		names = []string{"if_mib"}
@@ -140,20 +141,8 @@ func (e *Exporter) modules(lists []string, walk string) (out []*collector.NamedM
 			m = &changed
 		}
 		if !slices.Contains(names[:i], name) {
-			out = append(out, collector.NewNamedModule(name, m))
+			out = append(out, namedModule{collector.NewNamedModule(name, m), name})
 		}
 	}
 	return out, nil
-}
-
-// unused returns the metrics about itself that the collector insists on.
-func unused() collector.Metrics {
-	return collector.Metrics{
-		SNMPCollectionDuration: prometheus.NewHistogramVec(prometheus.HistogramOpts{}, []string{"module"}),
-		SNMPUnexpectedPduType:  prometheus.NewCounter(prometheus.CounterOpts{}),
-		SNMPDuration:           prometheus.NewHistogram(prometheus.HistogramOpts{}),
-		SNMPPackets:            prometheus.NewCounter(prometheus.CounterOpts{}),
-		SNMPRetries:            prometheus.NewCounter(prometheus.CounterOpts{}),
-		SNMPInflight:           prometheus.NewGauge(prometheus.GaugeOpts{}),
-	}
 }
