@@ -138,3 +138,20 @@ func TestStatsdRelaysLines(t *testing.T) {
 		}
 	}
 }
+
+func TestStatsdCountsPacketsAndErrorsByTransport(t *testing.T) {
+	socket, address := filepath.Join(t.TempDir(), "s"), "127.0.0.1:"+freePort(t)
+	p := start(t, Statsd(), fmt.Sprintf("listen_udp = \"\"\nlisten_tcp = %q\nlisten_unixgram = %q", address, socket))
+	fmt.Fprint(dial(t, "unixgram", socket), "a:1|c")
+	p.await("a 1")
+	p.scrape("", "statsd_exporter_unixgram_packets_total 1", "statsd_exporter_udp_packets_total 0", "statsd_exporter_tcp_connection_errors_total 0")
+
+	c := dial(t, "tcp", address).(*net.TCPConn)
+	fmt.Fprintln(c, "b:1|c")
+	p.await("b 1")
+	if err := c.SetLinger(0); err != nil { // Close then resets the connection
+		t.Fatal(err)
+	}
+	c.Close()
+	p.await("statsd_exporter_tcp_connection_errors_total 1")
+}

@@ -87,7 +87,14 @@ func (s socketServer) serve(ctx context.Context) error {
 		return err
 	}
 	r.setProblem(s.socket, nil)
-	return listener.ServePackets(ctx, l, func(data []byte, _ net.Addr) { r.packet(string(data)) })
+	packets := r.stats.packets
+	if s.socket.Network == "unixgram" {
+		packets = r.stats.unixPackets
+	}
+	return listener.ServePackets(ctx, l, func(data []byte, _ net.Addr) {
+		packets.Inc()
+		r.packet(string(data))
+	})
 }
 
 // readConnection counts the lines of a connection.
@@ -103,6 +110,8 @@ func (r *Receiver) readConnection(ctx context.Context, c net.Conn) {
 	}
 	if errors.Is(lines.Err(), bufio.ErrTooLong) {
 		r.stats.tooLong.Inc()
+	} else if lines.Err() != nil && ctx.Err() == nil {
+		r.stats.readErrors.Inc()
 	}
 }
 

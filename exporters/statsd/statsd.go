@@ -83,6 +83,7 @@ type Receiver struct {
 // stats are counters about a Receiver, with the names of statsd_exporter.
 type stats struct {
 	packets, lines, samples, tags, tagErrors, connections, tooLong prometheus.Counter
+	unixPackets, readErrors                                        prometheus.Counter
 	sampleErrors                                                   *prometheus.CounterVec
 }
 
@@ -100,6 +101,8 @@ func New(log *slog.Logger) *Receiver {
 	}
 	r.stats = stats{
 		packets:      counter("udp_packets_total", "The total number of StatsD packets received over UDP."),
+		unixPackets:  counter("unixgram_packets_total", "The total number of StatsD packets received over Unixgram."),
+		readErrors:   counter("tcp_connection_errors_total", "The number of errors encountered reading from TCP."),
 		lines:        counter("lines_total", "The total number of StatsD lines received."),
 		samples:      counter("samples_total", "The total number of StatsD samples received."),
 		tags:         counter("tags_total", "The total number of DogStatsD tags processed."),
@@ -187,7 +190,6 @@ func (r *Receiver) Gather() ([]*dto.MetricFamily, error) {
 
 // packet counts the lines of a packet.
 func (r *Receiver) packet(text string) {
-	r.stats.packets.Inc()
 	for l := range strings.Lines(text) {
 		r.line(l)
 	}
