@@ -8,6 +8,7 @@ import (
 
 	"github.com/Lusitaniae/apache_exporter/collector"
 	"github.com/go-kit/log"
+	"github.com/prometheus/client_golang/prometheus/collectors/version"
 
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -41,7 +42,7 @@ func openApache(env component.Env, a apacheArguments) (*source, error) {
 		return nil, err
 	}
 	e := collector.NewExporter(kitLogger(env.Log), &collector.Config{ScrapeURI: a.URL, HostOverride: a.HostOverride, Insecure: a.Insecure})
-	return &source{instance: host, metrics: metrics("apache_exporter", e)}, nil
+	return &source{instance: host, metrics: metrics("apache_exporter", e, version.NewCollector("apache_http"))}, nil
 }
 
 // kitLogger returns a logger of the kind that older exporters want.

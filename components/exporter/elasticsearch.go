@@ -48,7 +48,7 @@ type elasticsearchArguments struct {
 
 // SetToDefault sets the documented defaults.
 func (a *elasticsearchArguments) SetToDefault() {
-	*a = elasticsearchArguments{Address: "http://localhost:9200", Timeout: 5 * time.Second, InfoInterval: 5 * time.Minute}
+	*a = elasticsearchArguments{Address: "http://localhost:9200", Timeout: 5 * time.Second, InfoInterval: 5 * time.Minute, Aliases: true}
 }
 
 // Validate reports an address that is none, and passwords given twice.
@@ -143,7 +143,15 @@ func (a *elasticsearchArguments) collectors(env component.Env, address *url.URL,
 	if node == "" {
 		node = "_local"
 	}
-	list := []prometheus.Collector{some, collector.NewClusterHealth(env.Log, client, address), collector.NewNodes(env.Log, client, address, a.AllNodes, node)}
+	list := []prometheus.Collector{
+		some,
+		newStatusCollector("cluster_health", client, func(c *http.Client) prometheus.Collector {
+			return collector.NewClusterHealth(env.Log, c, address)
+		}),
+		newStatusCollector("node_stats", client, func(c *http.Client) prometheus.Collector {
+			return collector.NewNodes(env.Log, c, address, a.AllNodes, node)
+		}),
+	}
 	if a.IndicesSettings {
 		list = append(list, collector.NewIndicesSettings(env.Log, client, address))
 	}

@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"net"
 	"strconv"
+	"sync"
 
 	"github.com/boynux/squid-exporter/collector"
 	"github.com/grafana/alloy/syntax/alloytypes"
+	"github.com/prometheus/client_golang/prometheus/collectors/version"
 
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -35,11 +37,15 @@ func (a *squidArguments) hostAndPort() (string, int, error) {
 	return host, int(n), nil
 }
 
+// enableSquidServiceTimes sets a variable of the exporter that its own program sets by default.
+var enableSquidServiceTimes = sync.OnceFunc(func() { collector.ExtractServiceTimes = true })
+
 func openSquid(_ component.Env, a squidArguments) (*source, error) {
 	host, port, err := a.hostAndPort()
 	if err != nil {
 		return nil, err
 	}
+	enableSquidServiceTimes()
 	e := collector.New(&collector.CollectorConfig{Hostname: host, Port: port, Login: a.Username, Password: string(a.Password)})
-	return &source{instance: a.Address, metrics: metrics("squid_exporter", e)}, nil
+	return &source{instance: a.Address, metrics: metrics("squid_exporter", e, version.NewCollector("squid"))}, nil
 }

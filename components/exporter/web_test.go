@@ -45,7 +45,7 @@ SetHandler server-status
 	if got := p.targets[0]["instance"]; got != "127.0.0.1:"+port {
 		t.Errorf("instance %q", got)
 	}
-	p.scrape("", "apache_exporter_build_info", "apache_up 1", `apache_workers{state="busy"}`)
+	p.scrape("", "apache_exporter_build_info", "apache_http_build_info", "apache_up 1", `apache_workers{state="busy"}`)
 }
 
 func TestDnsmasqTellsAboutServer(t *testing.T) {
@@ -78,7 +78,8 @@ http_access allow localhost manager
 http_access deny all
 `)
 	serve(t, exec.Command(server, "-N", "-f", file), accepts("tcp", "127.0.0.1:"+port))
-	start(t, Squid(), `address = "127.0.0.1:`+port+`"`).scrape("", "squid_exporter_build_info", `squid_up{host="127.0.0.1"} 1`, "squid_client_http_requests_total")
+	start(t, Squid(), `address = "127.0.0.1:`+port+`"`).scrape("", "squid_exporter_build_info", `squid_up{host="127.0.0.1"} 1`, "squid_client_http_requests_total",
+		"squid_build_info", "squid_HTTP_Requests_All_50 ")
 }
 
 // answers serves texts by path; "{}" for all others.
@@ -127,6 +128,25 @@ func TestElasticsearchTellsAboutServer(t *testing.T) {
 	if page := p.scrape("", "elasticsearch_cluster_health_status"); strings.Contains(page, "elasticsearch_indices_docs") {
 		t.Error("indices are told about that were not asked for")
 	}
+}
+
+func TestElasticsearchReportsTheStatusOfEachEndpoint(t *testing.T) {
+	if underRace {
+		t.Skip("elasticsearch_exporter writes the cluster's name, a pointer, while it is read")
+	}
+	s := answers(t, map[string]string{
+		"/":                    `{"name": "n", "cluster_name": "logs", "version": {"number": "8.1.0", "lucene_version": "9.0.0"}}`,
+		"/_cluster/health":     `{"cluster_name": "logs", "status": "green"}`,
+		"/_nodes/_local/stats": `{"nodes":`,
+		"/_all/_stats":         `{"indices": {"web": {}}}`,
+		"/_alias":              `{"web": {"aliases": {"current": {}}}}`,
+		"/_cat/shards":         `[]`,
+	})
+	p := start(t, Elasticsearch(), fmt.Sprintf("address = %q\nindices = true", s.URL))
+	p.scrape("", "elasticsearch_cluster_health_up 1", "elasticsearch_cluster_health_json_parse_failures 0",
+		"elasticsearch_node_stats_up 0", "elasticsearch_node_stats_json_parse_failures 1", `elasticsearch_indices_aliases{alias="current"`)
+	s.Close()
+	p.scrape("", "elasticsearch_cluster_health_up 0", "elasticsearch_cluster_health_json_parse_failures 0", "elasticsearch_cluster_health_total_scrapes 2")
 }
 
 func TestGitHubTellsAboutRepositories(t *testing.T) {
