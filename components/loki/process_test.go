@@ -205,7 +205,7 @@ func TestMistakesHaveAPlaceAndARemedy(t *testing.T) {
 	f(`stage.sampling { rate = 2 }`, "from 0 to 1")
 	f("stage.metrics {\nmetric.counter {\nname = \"a\"\naction = \"set\"\n}\n}", "5: metric.counter")
 	f("stage.metrics {\nmetric.gauge {\nname = \"a\"\naction = \"set\"\nmax_idle_duration = \"1ms\"\n}\n}", "at least 1s")
-	f(`stage.labels { values = {"a.b" = ""} }`, "cannot be stored")
+	f("stage.labels {\nvalues = {}\nsource_type = \"x\"\n}", "use extracted or structured_metadata")
 	f(`stage.multiline { firstline = "" }`, "firstline is empty")
 	f(`stage.pattern { pattern = "x" }`, "no capture")
 	f(`stage.output { source = "" }`, "source is empty")
@@ -221,5 +221,17 @@ func TestStagesAreCalledAsTheirBlocks(t *testing.T) {
 				t.Errorf("stage.%s is shown as stage.%s", block, name)
 			}
 		}
+	}
+}
+
+func TestEmptyAndDottedLabelStagesAreAccepted(t *testing.T) {
+	_, ds := decode(t, Process(), `forward_to = []
+		stage.labels { values = {} }
+		stage.static_labels { values = {} }
+		stage.structured_metadata { }
+		stage.labels { values = {"k8s.pod.name" = "pod"} }
+		stage.static_labels { values = {"service.name" = "shop"} }`, nil)
+	if len(ds) > 0 {
+		t.Error(ds)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"unicode/utf8"
 
 	"github.com/prometheus/prometheus/model/labels"
 
@@ -18,6 +19,17 @@ func checkLabels(names []string) error {
 	for _, name := range names {
 		if !legal(name) {
 			return fmt.Errorf("label %q cannot be stored: use letters, digits and underscores, and do not start with a digit", name)
+		}
+	}
+	return nil
+}
+
+// checkLabelsUTF8 accepts more names than checkLabels, such as service.name, because the
+// lines may be sent as OTLP.
+func checkLabelsUTF8(names []string) error {
+	for _, name := range names {
+		if name == "" || !utf8.ValidString(name) {
+			return fmt.Errorf("label %q cannot be stored: a name must be valid UTF-8 and not empty", name)
 		}
 	}
 	return nil
@@ -42,7 +54,7 @@ type StaticLabels struct{ Values map[string]string }
 func (s StaticLabels) names(*names) {}
 
 func (s StaticLabels) compile(b *builder) error {
-	if err := checkLabels(sorted(s.Values)); err != nil {
+	if err := checkLabelsUTF8(sorted(s.Values)); err != nil {
 		return err
 	}
 	b.add(&fixed{b.move(), func(lb *labels.Builder) {
@@ -125,13 +137,10 @@ func or(a, b string) string {
 }
 
 func (s Labels) compile(b *builder) error {
-	if len(s.Values) == 0 {
-		return errors.New(`values is empty: name the labels to set, such as {level = ""}`)
-	}
 	if s.SourceType != extracts && s.SourceType != metadata {
 		return fmt.Errorf("source_type %q is unknown: use extracted or structured_metadata", s.SourceType)
 	}
-	if err := checkLabels(sorted(s.Values)); err != nil {
+	if err := checkLabelsUTF8(sorted(s.Values)); err != nil {
 		return err
 	}
 	d := &setLabels{stage: b.move()}

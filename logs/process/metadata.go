@@ -26,9 +26,6 @@ func (s StructuredMetadata) names(n *names) {
 }
 
 func (s StructuredMetadata) compile(b *builder) error {
-	if len(s.Values) == 0 && s.Regex == "" {
-		return errors.New(`values is empty: name the metadata to set, such as {trace_id = ""}, or set regex`)
-	}
 	d := &setMetadata{}
 	for _, name := range sorted(s.Values) {
 		if name == "" {

@@ -279,3 +279,18 @@ func TestMultiline(t *testing.T) {
 		t.Errorf("times are %d and %d", got[0].Time, got[1].Time)
 	}
 }
+
+func TestEmptyLabelStagesChangeNothing(t *testing.T) {
+	cases(t, asLabels(), StaticLabels{}, StructuredMetadata{})("x · y", "x", "y")
+}
+
+func TestLabelNamesMayHaveDots(t *testing.T) {
+	got := showAll(through(t, []Stage{
+		Regex{Expression: "(?P<pod>.+)"},
+		Labels{SourceType: extracts, Values: map[string]string{"k8s.pod.name": "pod"}},
+		StaticLabels{Values: map[string]string{"service.name": "shop"}},
+	}, "web"))
+	if want := `{"k8s.pod.name"="web", "service.name"="shop"} web`; got != want {
+		t.Errorf("got %s; want %s", got, want)
+	}
+}
