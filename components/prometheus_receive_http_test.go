@@ -316,3 +316,38 @@ func TestReceiveHTTPSpeaksPlainHTTP2(t *testing.T) {
 		t.Error("answered although it is not configured")
 	}
 }
+
+func TestReceiveHTTPClosesIdleHTTP2Connections(t *testing.T) {
+	port := freePort(t)
+	r := start(t, newReceiveHTTP, fmt.Sprintf("forward_to = [sink]\nhttp {\n listen_address = \"127.0.0.1\"\n listen_port = %d\n server_idle_timeout = \"1h\"\n"+
+		"http2 {\n enabled = true\n idle_timeout = \"1s\"\n}\n}", port), nil)
+	awaitHealth(r, component.Healthy, "listening")
+	transport := &http.Transport{Protocols: new(http.Protocols)}
+	transport.Protocols.SetUnencryptedHTTP2(true)
+	address := fmt.Sprintf("127.0.0.1:%d", port)
+	conn, err := transport.NewClientConn(t.Context(), "http", address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	closed, markClosed := context.WithCancel(t.Context())
+	defer markClosed()
+	conn.SetStateHook(func(c *http.ClientConn) {
+		if c.Err() != nil {
+			markClosed()
+		}
+	})
+	resp, err := (&http.Client{Transport: conn, Timeout: patience}).Post("http://"+address+receive.Path, "application/x-protobuf", bytes.NewReader(oneSample("m")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	resp.Body.Close()
+	if resp.StatusCode != http.StatusNoContent {
+		t.Errorf("got %s", resp.Status)
+	}
+	select {
+	case <-closed.Done():
+	case <-time.After(patience):
+		t.Fatal("the idle connection stays open")
+	}
+}

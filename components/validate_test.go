@@ -79,7 +79,6 @@ func TestArgumentsThatCannotWorkAreRefused(t *testing.T) {
 	h2 := func(inner string) string { return "forward_to = [sink]\nhttp {\n http2 {\n" + inner + "\n}\n}" }
 	f("prometheus.receive_http", h2(`max_read_frame_size = 100`), "max_read_frame_size must be 0 or from 16384 to 16777215")
 	f("prometheus.receive_http", h2(`max_upload_buffer_per_connection = 5`), "max_upload_buffer_per_connection must be 0 or from")
-	f("prometheus.receive_http", h2(`idle_timeout = "5s"`), "server_idle_timeout holds for HTTP/2 too")
 }
 
 // The authorities of clients may be given under the name in Alloy's documentation.

@@ -78,7 +78,7 @@ type HTTP2 struct {
 	PermitProhibited bool `alloy:"permit_prohibited_ciphers,attr,optional"` // of TLS; without it no effect
 
 	// Timeouts; 0 is none, for PingTimeout 15 s.
-	IdleTimeout      time.Duration `alloy:"idle_timeout,attr,optional"`       // must be 0: server_idle_timeout holds
+	IdleTimeout      time.Duration `alloy:"idle_timeout,attr,optional"`       // without TLS only; 0: server_idle_timeout
 	ReadIdleTimeout  time.Duration `alloy:"read_idle_timeout,attr,optional"`  // silence before the client is pinged
 	PingTimeout      time.Duration `alloy:"ping_timeout,attr,optional"`       // silence after that
 	WriteByteTimeout time.Duration `alloy:"write_byte_timeout,attr,optional"` // without a byte written
@@ -103,9 +103,6 @@ func (h *HTTP2) Validate() error {
 	within("max_read_frame_size", int64(h.MaxReadFrame), 16<<10, 16*mb-1)
 	within("max_upload_buffer_per_connection", int64(h.MaxUploadPerConnection), 64<<10, 4*mb-1)
 	within("max_upload_buffer_per_stream", int64(h.MaxUploadPerStream), 1, 4*mb-1)
-	if h.IdleTimeout > 0 {
-		errs = append(errs, errors.New("idle_timeout of http2 is not supported: remove it, server_idle_timeout holds for HTTP/2 too"))
-	}
 	return errors.Join(errs...)
 }
 

@@ -19,6 +19,8 @@ import (
 	"strconv"
 	"time"
 
+	"golang.org/x/net/http2"
+
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/internal/listener"
 	"github.com/divvy-collector/divvy/internal/memory"
@@ -149,6 +151,11 @@ func (v *Server) newHTTPServer(s Settings) *http.Server {
 	srv.Protocols.SetHTTP1(true)
 	srv.Protocols.SetHTTP2(s.HTTP.TLS != nil)
 	srv.Protocols.SetUnencryptedHTTP2(h2.Enabled)
+	if h2.Enabled && h2.IdleTimeout > 0 && s.HTTP.TLS == nil {
+		// net/http has one idle timeout for both protocols. The only possible error is about
+		// cipher suites, which srv does not have.
+		_ = http2.ConfigureServer(srv, &http2.Server{IdleTimeout: h2.IdleTimeout})
+	}
 	return srv
 }
 
