@@ -63,6 +63,11 @@ type awsStatic struct {
 	Dimensions map[string]string `alloy:"dimensions,attr"`
 	Metrics    []awsMetric       `alloy:"metric,block"`
 	NilToZero  *bool             `alloy:"nil_to_zero,attr,optional"`
+
+	// These three have no effect, as in Alloy: each metric has its own period and length.
+	Period time.Duration `alloy:"period,attr,optional"`
+	Length time.Duration `alloy:"length,attr,optional"`
+	Delay  time.Duration `alloy:"delay,attr,optional"`
 }
 
 // An awsCustom asks for metrics that programs of the user have sent.

@@ -24,7 +24,7 @@ func MySQL() component.Kind { return kind("mysql", openMySQL) }
 // mysqlArguments are the arguments of prometheus.exporter.mysql. Those of a collector say
 // with which flag mysqld_exporter takes them.
 type mysqlArguments struct {
-	Source     alloytypes.Secret `alloy:"data_source_name,attr"`
+	Source     alloytypes.Secret `alloy:"data_source_name,attr,optional"`
 	Collectors collectorLists    `alloy:",squash"`
 
 	LockWaitTimeout int  `alloy:"lock_wait_timeout,attr,optional"` // in seconds

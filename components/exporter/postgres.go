@@ -20,7 +20,7 @@ func Postgres() component.Kind { return kind("postgres", openPostgres) }
 
 type postgresArguments struct {
 	// Sources are URLs or "key=value …". Collectors that can be enabled see the first only.
-	Sources    []alloytypes.Secret `alloy:"data_source_names,attr"`
+	Sources    []alloytypes.Secret `alloy:"data_source_names,attr,optional"`
 	Collectors []string            `alloy:"enabled_collectors,attr,optional"` // empty: those that are on by default
 	Queries    string              `alloy:"custom_queries_config_path,attr,optional"`
 

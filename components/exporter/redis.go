@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"os"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/grafana/alloy/syntax/alloytypes"
 	"github.com/oliver006/redis_exporter/exporter"
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/divvy-collector/divvy/internal/relay"
@@ -47,6 +49,7 @@ type redisArguments struct {
 	Namespace        string `alloy:"namespace,attr,optional"`      // begins the metrics' names
 	ConfigCommand    string `alloy:"config_command,attr,optional"` // CONFIG under another name; "-": not asked
 	RedisMetricsOnly bool   `alloy:"redis_metrics_only,attr,optional"`
+	ExporterMetrics  bool   `alloy:"include_exporter_metrics,attr,optional"` // counts the scrapes of this exporter
 	SystemMetrics    bool   `alloy:"incl_system_metrics,attr,optional"`
 	ClientList       bool   `alloy:"export_client_list,attr,optional"`
 	ClientPort       bool   `alloy:"export_client_port,attr,optional"`
@@ -182,8 +185,18 @@ func openRedis(env component.Env, a redisArguments) (*source, error) {
 		if err == nil {
 			g, err = a.newGatherer(r, options, env.Log)
 		}
+		if err == nil && a.ExporterMetrics {
+			answer.with(countScrapes(g))
+			return
+		}
 		answer.with(asked(func(context.Context) (prometheus.Gatherer, error) { return g, err }))
 	}}, nil
+}
+
+// countScrapes serves the metrics of g and the number of scrapes.
+func countScrapes(g prometheus.Gatherer) http.Handler {
+	own := prometheus.NewRegistry()
+	return promhttp.InstrumentMetricHandler(own, gathered(prometheus.Gatherers{g, own}))
 }
 
 // newGatherer returns an exporter that connects to the relay.

@@ -49,6 +49,7 @@ type snmpWalk struct {
 	MaxRepetitions uint32        `alloy:"max_repetitions,attr,optional"`
 	Retries        int           `alloy:"retries,attr,optional"`
 	Timeout        time.Duration `alloy:"timeout,attr,optional"`
+	Unconnected    bool          `alloy:"use_unconnected_udp_socket,attr,optional"`
 }
 
 // SetToDefault sets the documented defaults.
@@ -120,7 +121,7 @@ func openSNMP(env component.Env, a snmpArguments) (*source, error) {
 	e := &snmp.Exporter{Walks: map[string]snmp.Walk{}, AtOnce: a.Concurrency, Log: env.Log}
 	for _, w := range a.Walks {
 		for _, name := range []string{w.Label, w.Name} {
-			e.Walks[name] = snmp.Walk{MaxRepetitions: w.MaxRepetitions, Retries: w.Retries, Timeout: w.Timeout}
+			e.Walks[name] = snmp.Walk{MaxRepetitions: w.MaxRepetitions, Retries: w.Retries, Timeout: w.Timeout, Unconnected: w.Unconnected}
 		}
 	}
 	delete(e.Walks, "")

@@ -77,11 +77,12 @@ type Exporter struct {
 	Log    *slog.Logger
 }
 
-// A Walk is how patiently a device is asked.
+// A Walk overrides the request settings of a module.
 type Walk struct {
 	MaxRepetitions uint32
 	Retries        int
 	Timeout        time.Duration // of each request
+	Unconnected    bool          // accepts responses from other addresses than the target
 }
 
 // global are the flags of snmp_exporter, and plain is what all Exporters want: counters as
@@ -138,6 +139,7 @@ func (e *Exporter) modules(lists []string, walk string) (out []namedModule, err 
 		if w, ok := e.Walks[walk]; ok {
 			changed := *m
 			changed.WalkParams.MaxRepetitions, changed.WalkParams.Retries, changed.WalkParams.Timeout = w.MaxRepetitions, &w.Retries, w.Timeout
+			changed.WalkParams.UseUnconnectedUDPSocket = m.WalkParams.UseUnconnectedUDPSocket || w.Unconnected
 			m = &changed
 		}
 		if !slices.Contains(names[:i], name) {
