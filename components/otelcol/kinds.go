@@ -119,7 +119,10 @@ func ofLines[F component.Factory](f func() F) func() component.Factory {
 
 // detection returns the factory of a processor that looks at this machine.
 func detection() component.Factory {
-	return detect.NewFactory(detect.Machine{Getenv: os.Getenv, Metadata: "http://169.254.169.254", Kubernetes: apiServer})
+	return detect.NewFactory(detect.Machine{
+		Getenv: os.Getenv, Kubernetes: apiServer, KubeconfigContext: loadKubeconfigContext, Metadata: "http://169.254.169.254",
+		AlibabaMetadata: "http://100.100.100.200", ScalewayMetadata: "http://169.254.42.42", TencentMetadata: "http://metadata.tencentyun.com",
+	})
 }
 
 // Kinds returns every component of the namespace, in the order of the manual.

@@ -105,6 +105,9 @@ func TestProcessorsAndConnectorsDoTheirWork(t *testing.T) {
 	t.Setenv("OTEL_RESOURCE_ATTRIBUTES", "zone=eu,host.id=other")
 	f("processor.resourcedetection", `detectors = ["env", "system"]; override = false; system { hostname_sources = ["os"]; resource_attributes { host.arch { enabled = true } } }`,
 		"traces", checkout, pair("zone", "eu"), pair("host.id", "h1"), pair("host.arch", runtime.GOARCH))
+	useKubeconfigWithTwoClusters(t)
+	f("processor.resourcedetection", `detectors = ["kubeadm", "kubernetes_node"]; kubeadm { auth_type = "kubeConfig" }; kubernetes_node { auth_type = "kubeConfig"; context = "prod" }`,
+		"traces", checkout, pair("k8s.cluster.uid", "test"), pair("k8s.node.uid", "prod"))
 	f("processor.discovery", `targets = [{"__address__" = "127.0.0.1:80", "team" = "a"}]`, "traces", checkout, pair("host.id", "h1")+","+pair("team", "a")+"]")
 	f("processor.attributes", "", "traces", checkout, pair("card", "4111"))
 	f("processor.transform", `trace_statements { context = "span"; statements = ["set(name, \"a\")"] }; statements { trace = ["set(span.name, Concat([span.name, \"b\"], \"\"))"] }`,

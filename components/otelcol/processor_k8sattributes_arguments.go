@@ -231,3 +231,9 @@ func apiServer(auth string) (*rest.Config, error) {
 	}
 	return api, err
 }
+
+// loadKubeconfigContext returns the server and the credentials of a context in the user's kubeconfig files.
+func loadKubeconfigContext(name string) (*rest.Config, error) {
+	rules := clientcmd.NewDefaultClientConfigLoadingRules()
+	return clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: name}).ClientConfig()
+}

@@ -58,7 +58,7 @@ func (p *probe) eks(ctx context.Context) (found, error) {
 		return nil, errElsewhere
 	}
 	var version struct{ GitVersion string }
-	if err := p.api(ctx, "serviceAccount", "/version", &version); err != nil || !strings.Contains(version.GitVersion, "-eks-") {
+	if err := p.api(ctx, Kubernetes{Auth: "serviceAccount"}, "/version", &version); err != nil || !strings.Contains(version.GitVersion, "-eks-") {
 		return nil, cmp.Or(err, errElsewhere)
 	}
 	f := found{"cloud.provider": "aws", "cloud.platform": "aws_eks"}

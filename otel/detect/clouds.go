@@ -18,7 +18,13 @@ import (
 
 // get returns the body of a page.
 func get(ctx context.Context, c *http.Client, url string, header http.Header) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	return sendRequest(ctx, c, http.MethodGet+" "+url, header)
+}
+
+// sendRequest returns the body of a successful response. The request has the form "METHOD URL".
+func sendRequest(ctx context.Context, c *http.Client, request string, header http.Header) ([]byte, error) {
+	method, url, _ := strings.Cut(request, " ")
+	req, err := http.NewRequestWithContext(ctx, method, url, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -30,7 +36,7 @@ func get(ctx context.Context, c *http.Client, url string, header http.Header) ([
 	defer resp.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, 4<<20))
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("get %s: %s: %.300s", url, resp.Status, body)
+		return nil, fmt.Errorf("%s %s: %s: %.300s", strings.ToLower(method), url, resp.Status, body)
 	}
 	return body, err
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"go.opentelemetry.io/collector/component"
+	"go.opentelemetry.io/collector/config/configopaque"
+	"go.opentelemetry.io/collector/config/configtls"
 )
 
 // Config says which detectors run, and has a block for each.
@@ -29,6 +31,7 @@ type Config struct {
 	Docker       Block `mapstructure:"docker"`
 	EC2          struct {
 		Block      `mapstructure:",squash"`
+		Strict     bool             `mapstructure:"fail_on_missing_metadata"`
 		Tags       []*regexp.Regexp `mapstructure:"tags"`
 		FromIMDS   bool             `mapstructure:"tags_from_imds"` // never use the EC2 API
 		Attempts   int              `mapstructure:"max_attempts"`
@@ -52,6 +55,49 @@ type Config struct {
 		Block   `mapstructure:",squash"`
 		Sources []string `mapstructure:"hostname_sources"`
 	} `mapstructure:"system"`
+
+	Akamai  Block       `mapstructure:"akamai"`
+	Alibaba strictBlock `mapstructure:"alibaba_ecs"`
+	Consul  struct {
+		Block      `mapstructure:",squash"`
+		Address    string              `mapstructure:"address"`
+		Datacenter string              `mapstructure:"datacenter"`
+		Namespace  string              `mapstructure:"namespace"`
+		Token      configopaque.String `mapstructure:"token"`
+		Meta       []string            `mapstructure:"meta"` // keys of the node's metadata that become attributes
+	} `mapstructure:"consul"`
+	Dynatrace struct{} `mapstructure:"dynatrace"`
+	Beanstalk Block    `mapstructure:"elasticbeanstalk"`
+	Nova      struct {
+		Block  `mapstructure:",squash"`
+		Strict bool             `mapstructure:"fail_on_missing_metadata"`
+		Labels []*regexp.Regexp `mapstructure:"labels"`
+	} `mapstructure:"nova"`
+	OpenShift struct {
+		Block   `mapstructure:",squash"`
+		Address string                 `mapstructure:"address"`
+		Token   configopaque.String    `mapstructure:"token"`
+		TLS     configtls.ClientConfig `mapstructure:"tls"`
+	} `mapstructure:"openshift"`
+	Oracle   Block       `mapstructure:"oraclecloud"`
+	Scaleway Block       `mapstructure:"scaleway"`
+	Tencent  strictBlock `mapstructure:"tencent_cvm"`
+	UpCloud  strictBlock `mapstructure:"upcloud"`
+	Vultr    strictBlock `mapstructure:"vultr"`
+}
+
+// A strictBlock configures a detector that can require its metadata service.
+type strictBlock struct {
+	Block  `mapstructure:",squash"`
+	Strict bool `mapstructure:"fail_on_missing_metadata"`
+}
+
+// requiresMetadata reports whether a detector fails on another platform than its own.
+func (c *Config) requiresMetadata(name string) bool {
+	return c.Strict || map[string]bool{
+		"alibaba_ecs": c.Alibaba.Strict, "ec2": c.EC2.Strict, "nova": c.Nova.Strict,
+		"tencent_cvm": c.Tencent.Strict, "upcloud": c.UpCloud.Strict, "vultr": c.Vultr.Strict,
+	}[name]
 }
 
 // A Block is what every detector is told.
@@ -66,8 +112,9 @@ type Switches map[string]struct {
 
 // Kubernetes is the block of a detector that asks an API server.
 type Kubernetes struct {
-	Block `mapstructure:",squash"`
-	Auth  string `mapstructure:"auth_type"` // none, serviceAccount or kubeConfig
+	Block   `mapstructure:",squash"`
+	Auth    string `mapstructure:"auth_type"` // none, serviceAccount or kubeConfig
+	Context string `mapstructure:"context"`   // of kubeConfig; empty: the current context
 }
 
 func newConfig() component.Config {
@@ -118,6 +165,19 @@ func (c *Config) detectors() map[string]detector {
 	)
 	under := func(prefix, names string) string { return prefix + strings.ReplaceAll(names, " ", " "+prefix) + " " }
 	return map[string]detector{
+		"akamai":           {(*probe).detectAkamai, c.Akamai, host + "cloud.provider cloud.region", ""},
+		"alibaba_ecs":      {(*probe).detectAlibaba, c.Alibaba.Block, zone + host + "host.image.id host.type", ""},
+		"consul":           {(*probe).detectConsul, c.Consul.Block, host + "cloud.region", ""},
+		"dynatrace":        {find: (*probe).detectDynatrace},
+		"elasticbeanstalk": {(*probe).detectBeanstalk, c.Beanstalk, cloud + "deployment.environment service.instance.id service.version", ""},
+		"nova":             {(*probe).detectNova, c.Nova.Block, region + host + "cloud.availability_zone host.type", ""},
+		"openshift":        {(*probe).detectOpenShift, c.OpenShift.Block, region + "k8s.cluster.name", ""},
+		"oraclecloud":      {(*probe).detectOracle, c.Oracle, region + host + "cloud.availability_zone host.type k8s.cluster.name oracle_cloud.realm", ""},
+		"scaleway":         {(*probe).detectScaleway, c.Scaleway, zone + host + "host.image.id host.image.name host.type", ""},
+		"tencent_cvm":      {(*probe).detectTencent, c.Tencent.Block, zone + host + "host.image.id host.type", ""},
+		"upcloud":          {(*probe).detectUpCloud, c.UpCloud.Block, host + "cloud.provider cloud.region", ""},
+		"vultr":            {(*probe).detectVultr, c.Vultr.Block, host + "cloud.provider cloud.region", ""},
+
 		"aks": {(*probe).aks, c.AKS, cloud, "k8s.cluster.name"},
 		"azure": {(*probe).azure, c.Azure.Block,
 			region + host + "cloud.account.id " + under("azure.", "resourcegroup.name vm.name vm.scaleset.name vm.size"), "cloud.availability_zone"},

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"os"
 	"regexp"
 	"slices"
 	"sync"
@@ -31,12 +32,20 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// A Machine is what detectors ask, beside the operating system.
+// A Machine holds the sources that detectors read, beside the operating system.
 type Machine struct {
-	Getenv     func(name string) string
-	Metadata   string // URL of the cloud's service for metadata
-	Kubernetes func(auth string) (*rest.Config, error)
+	Getenv func(name string) string
+	Root   string // prefix of the paths of files; empty: none
+
+	// Metadata is the URL of the instance metadata service. Three clouds have other addresses.
+	Metadata                                           string
+	AlibabaMetadata, ScalewayMetadata, TencentMetadata string
+
+	Kubernetes        func(auth string) (*rest.Config, error)
+	KubeconfigContext func(name string) (*rest.Config, error) // replaces Kubernetes if a context is set
 }
+
+func (m Machine) readFile(path string) ([]byte, error) { return os.ReadFile(m.Root + path) }
 
 // NewFactory returns the factory of one processor.
 func NewFactory(m Machine) processor.Factory {
@@ -99,7 +108,7 @@ func (p *probe) detect(ctx context.Context) (pcommon.Map, error) {
 			switch f, err := all[name].find(p, ctx); {
 			case err == nil:
 				results[i] = f
-			case errors.Is(err, errElsewhere) && !p.cfg.Strict:
+			case errors.Is(err, errElsewhere) && !p.cfg.requiresMetadata(name):
 				p.log.Info("a detector finds nothing", zap.String("detector", name), zap.Error(err))
 			default:
 				errs[i] = fmt.Errorf("run the detector %s: %w", name, err)

@@ -36,13 +36,19 @@ func detected(t *testing.T, settings string, env, pages texts) string {
 	}))
 	defer server.Close()
 	redirectAWS(t, cmp.Or(env["AWS_ENDPOINT_URL_EC2"], server.URL))
-	p := &probe{cfg: newConfig().(*Config), log: zap.NewNop(), Machine: Machine{
+	return strings.ReplaceAll(runDetectors(t, settings, Machine{
 		Getenv: func(name string) string {
 			return strings.ReplaceAll(env[name], "SERVER", server.Listener.Addr().String())
 		},
-		Metadata:   server.URL,
+		Metadata: server.URL, AlibabaMetadata: server.URL, ScalewayMetadata: server.URL, TencentMetadata: server.URL,
 		Kubernetes: func(string) (*rest.Config, error) { return &rest.Config{Host: server.URL}, nil },
-	}}
+	}), server.URL, "")
+}
+
+// runDetectors returns the detected attributes, or the error, as text.
+func runDetectors(t *testing.T, settings string, machine Machine) string {
+	t.Helper()
+	p := &probe{cfg: newConfig().(*Config), log: zap.NewNop(), Machine: machine}
 	p.cfg.Timeout = time.Minute
 	var m map[string]any
 	if err := yaml.Unmarshal([]byte("{"+settings+"}"), &m); err != nil {
@@ -53,7 +59,7 @@ func detected(t *testing.T, settings string, env, pages texts) string {
 	}
 	attributes, err := p.detect(t.Context())
 	if err != nil {
-		return strings.ReplaceAll(err.Error(), server.URL, "")
+		return err.Error()
 	}
 	return strings.TrimSuffix(strings.TrimPrefix(fmt.Sprint(attributes.AsRaw()), "map["), "]")
 }

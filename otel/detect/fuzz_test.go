@@ -15,7 +15,7 @@ import (
 func FuzzMetadataResponse(f *testing.F) {
 	routes, detectors := []fuzztest.Route{
 		{Pattern: "/compute ", Body: `{"name":"vm","location":"l","resourceGroupName":"MC_g_shop_l","tagsList":[{"name":"a","value":"b"}]}`},
-		{Pattern: "/v1.json", Body: `{"droplet_id":1,"region":"fra1"}`},
+		{Pattern: "/metadata/v1.json", Body: `{"droplet_id":1,"instance_id":"i","cloud_name":"upcloud","region":"fra1"}`},
 		{Pattern: "/hetzner/", Body: "hostname: h\ninstance-id: 1\n"},
 		{Pattern: "/ecs/task", Body: `{"Cluster":"c","TaskARN":"arn:aws:ecs:r:1:task/c/7","LaunchType":"FARGATE","Containers":[{"DockerId":"app",
 			"Type":"NORMAL","KnownStatus":"RUNNING","LogDriver":"awslogs","LogOptions":{"awslogs-group":"g","awslogs-region":"r","awslogs-stream":"s"}}]}`},
@@ -31,7 +31,16 @@ func FuzzMetadataResponse(f *testing.F) {
 		{Pattern: "/nodes/", Body: `{"metadata":{"uid":"u"}}`},
 		{Pattern: "/kubeadm-config", Body: `{"data":{"ClusterConfiguration":"clusterName: shop\n"}}`},
 		{Pattern: "/kube-system", Body: `{"metadata":{"uid":"u"}}`},
-	}, []string{"azure aks", "digitalocean", "hetzner", "ecs", "ecs", "gcp", "ec2 eks", "ec2", "ec2", "ec2 eks", "eks", "docker", "docker", "kubernetes_node", "kubeadm", "kubeadm"}
+		{Pattern: "/v1/token", Body: "t"},
+		{Pattern: "/v1/instance", Body: `{"id":1,"label":"h","region":"r"}`},
+		{Pattern: "/openstack/", Body: `{"uuid":"u","hostname":"h","meta":{"a":"b"}}`},
+		{Pattern: "/opc/", Body: `{"id":"i","regionInfo":{"realmKey":"oc1"},"metadata":{"oke-cluster-display-name":"c"}}`},
+		{Pattern: "/conf ", Body: `{"id":"i","image":{"id":"7"},"location":{"zone_id":"fr-par-1"}}`},
+		{Pattern: "/agent/self", Body: `{"Config":{"NodeName":"h","NodeID":"i"},"Meta":{"a":"b"}}`},
+		{Pattern: "/cluster/status", Body: `{"status":{"infrastructureName":"c","platformStatus":{"type":"AWS","aws":{"region":"r"}}}}`},
+		{Pattern: "/v1.json", Body: `{"instance-v2-id":"u","region":{"regioncode":"EWR"}}`},
+	}, []string{"azure aks", "digitalocean upcloud", "hetzner", "ecs", "ecs", "gcp", "ec2 eks", "ec2", "ec2", "ec2 eks alibaba_ecs tencent_cvm", "eks", "docker", "docker", "kubernetes_node", "kubeadm", "kubeadm",
+		"akamai", "akamai", "nova", "oraclecloud", "scaleway", "consul", "openshift", "vultr"}
 	server := fuzztest.StartServer(f, routes...)
 	server.DisableKeepAlives = true // each detection in EC2 has a new transport
 	f.Setenv("AWS_EC2_METADATA_DISABLED", "")
@@ -43,12 +52,15 @@ func FuzzMetadataResponse(f *testing.F) {
 	}
 	machine := Machine{
 		Getenv: func(name string) string { return env[name] }, Metadata: server.URL,
+		AlibabaMetadata: server.URL, ScalewayMetadata: server.URL, TencentMetadata: server.URL,
 		Kubernetes: func(string) (*rest.Config, error) { return &rest.Config{Host: server.URL}, nil },
 	}
 	countAttributes := func(t testing.TB, route uint8) int {
 		p := &probe{cfg: newConfig().(*Config), log: zap.NewNop(), Machine: machine}
 		p.cfg.Timeout, p.cfg.Detectors, p.cfg.Strict = time.Minute, strings.Fields(fuzztest.Pick(detectors, route)), true
 		p.cfg.EC2.Tags, p.cfg.EC2.Attempts = []*regexp.Regexp{regexp.MustCompile("^a$")}, 1
+		p.cfg.Nova.Labels, p.cfg.Consul.Meta = p.cfg.EC2.Tags, []string{"a"}
+		p.cfg.Consul.Address, p.cfg.OpenShift.Address, p.cfg.OpenShift.Token = server.URL, server.URL, "t"
 		attributes, err := p.detect(t.Context())
 		if err != nil {
 			return 0

@@ -12,9 +12,17 @@ import (
 
 func (p *probe) inKubernetes() bool { return p.Getenv("KUBERNETES_SERVICE_HOST") != "" }
 
-// api decodes a page of the API server.
-func (p *probe) api(ctx context.Context, auth, path string, to any) error {
-	cfg, err := p.Kubernetes(auth)
+// findAPIServer returns the address and the credentials that a block selects.
+func (p *probe) findAPIServer(k Kubernetes) (*rest.Config, error) {
+	if k.Auth == "kubeConfig" && k.Context != "" {
+		return p.KubeconfigContext(k.Context)
+	}
+	return p.Kubernetes(k.Auth)
+}
+
+// api decodes a response of the API server.
+func (p *probe) api(ctx context.Context, k Kubernetes, path string, to any) error {
+	cfg, err := p.findAPIServer(k)
 	if err != nil {
 		return err
 	}
@@ -37,7 +45,7 @@ func (p *probe) node(ctx context.Context) (found, error) {
 		return nil, fmt.Errorf("the variable %s is empty; set it to spec.nodeName of the pod", p.cfg.Node.Variable)
 	}
 	var node object
-	err := p.api(ctx, p.cfg.Node.Auth, "/api/v1/nodes/"+url.PathEscape(name), &node)
+	err := p.api(ctx, p.cfg.Node.Kubernetes, "/api/v1/nodes/"+url.PathEscape(name), &node)
 	return found{"k8s.node.name": name, "k8s.node.uid": node.Metadata.UID}, err
 }
 
@@ -48,10 +56,10 @@ func (p *probe) kubeadm(ctx context.Context) (f found, err error) {
 	var cluster struct{ ClusterName string }
 	d := p.cfg.detectors()["kubeadm"]
 	if d.wants("k8s.cluster.uid") {
-		err = p.api(ctx, p.cfg.Kubeadm.Auth, system, &namespace)
+		err = p.api(ctx, p.cfg.Kubeadm, system, &namespace)
 	}
 	if err == nil && d.wants("k8s.cluster.name") {
-		err = p.api(ctx, p.cfg.Kubeadm.Auth, system+"/configmaps/kubeadm-config", &settings)
+		err = p.api(ctx, p.cfg.Kubeadm, system+"/configmaps/kubeadm-config", &settings)
 	}
 	if err == nil {
 		err = yaml.Unmarshal([]byte(settings.Data["ClusterConfiguration"]), &cluster)

@@ -1,0 +1,82 @@
+package detect
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+
+	consul "github.com/hashicorp/consul/api"
+)
+
+// readAgentFile reads a file that the agent of a platform writes.
+func (p *probe) readAgentFile(path string) ([]byte, error) {
+	content, err := p.readFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = fmt.Errorf("%w: %w", errElsewhere, err)
+	}
+	return content, err
+}
+
+// detectBeanstalk reads the configuration of the X-Ray daemon.
+func (p *probe) detectBeanstalk(context.Context) (found, error) {
+	content, err := p.readAgentFile("/var/elasticbeanstalk/xray/environment.conf")
+	if err != nil {
+		return nil, err
+	}
+	var deployment struct {
+		ID          json.Number `json:"deployment_id"`
+		Environment string      `json:"environment_name"`
+		Version     string      `json:"version_label"`
+	}
+	err = json.Unmarshal(content, &deployment)
+	return found{
+		"cloud.provider": "aws", "cloud.platform": "aws_elastic_beanstalk",
+		"deployment.environment": deployment.Environment, "service.instance.id": deployment.ID.String(), "service.version": deployment.Version,
+	}, err
+}
+
+// detectDynatrace reads the key=value lines of OneAgent's enrichment file.
+func (p *probe) detectDynatrace(context.Context) (found, error) {
+	content, err := p.readAgentFile("/var/lib/dynatrace/enrichment/dt_host_metadata.properties")
+	f := found{}
+	for line := range strings.Lines(string(content)) {
+		switch key, value, _ := strings.Cut(strings.TrimSpace(line), "="); key {
+		case "dt.entity.host", "dt.smartscape.host", "host.name":
+			f[key] = value
+		}
+	}
+	return f, err
+}
+
+// detectConsul describes the node of a Consul agent. Consul's environment variables supply
+// the defaults and the TLS settings.
+func (p *probe) detectConsul(ctx context.Context) (found, error) {
+	args, cfg := p.cfg.Consul, consul.DefaultNonPooledConfig()
+	cfg.Address, cfg.Token = cmp.Or(args.Address, cfg.Address), cmp.Or(string(args.Token), cfg.Token)
+	cfg.Datacenter, cfg.Namespace = args.Datacenter, cmp.Or(args.Namespace, cfg.Namespace)
+	client, err := consul.NewClient(cfg)
+	if err != nil {
+		return nil, err
+	}
+	var agent struct {
+		Config struct{ NodeName, NodeID, Datacenter string }
+		Meta   map[string]string
+	}
+	if _, err := client.Raw().Query("/v1/agent/self", &agent, new(consul.QueryOptions).WithContext(ctx)); err != nil {
+		return nil, err
+	}
+	if agent.Config.NodeName == "" {
+		return nil, errors.New("the agent's response has no node name")
+	}
+	f := found{"cloud.region": agent.Config.Datacenter, "host.id": agent.Config.NodeID, "host.name": agent.Config.NodeName}
+	for _, key := range args.Meta {
+		if value, ok := agent.Meta[key]; ok {
+			f[key] = value
+		}
+	}
+	return f, nil
+}

@@ -1,0 +1,82 @@
+package detect
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"path/filepath"
+	"strings"
+)
+
+const serviceAccountDir = "/var/run/secrets/kubernetes.io/serviceaccount/"
+
+// detectOpenShift reads the cluster's Infrastructure object.
+func (p *probe) detectOpenShift(ctx context.Context) (found, error) {
+	address := p.cfg.OpenShift.Address
+	if address == "" {
+		if !p.inKubernetes() {
+			return nil, errElsewhere
+		}
+		address = "https://" + net.JoinHostPort(p.Getenv("KUBERNETES_SERVICE_HOST"), p.Getenv("KUBERNETES_SERVICE_PORT"))
+	}
+	client, header, err := p.newOpenShiftClient(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	body, err := get(ctx, client, strings.TrimSuffix(address, "/")+"/apis/config.openshift.io/v1/infrastructures/cluster/status", header)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errElsewhere, err)
+	}
+	return parseInfrastructure(body)
+}
+
+// newOpenShiftClient uses the token and the CA of the pod unless the arguments have others.
+func (p *probe) newOpenShiftClient(ctx context.Context, address string) (*http.Client, http.Header, error) {
+	settings, token := p.cfg.OpenShift.TLS, string(p.cfg.OpenShift.Token)
+	if token == "" {
+		content, err := p.readFile(serviceAccountDir + "token")
+		if err != nil {
+			return nil, nil, fmt.Errorf("read the token of the service account: %w", err)
+		}
+		token = strings.TrimSpace(string(content))
+	}
+	if strings.HasPrefix(address, "https:") && !settings.Insecure && !settings.InsecureSkipVerify && settings.CAPem == "" {
+		settings.CAFile = cmp.Or(settings.CAFile, filepath.Join(p.Root, serviceAccountDir, "ca.crt"))
+	}
+	tlsConfig, err := settings.LoadTLSConfig(ctx)
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: tlsConfig}}
+	return client, http.Header{"Authorization": {"Bearer " + token}}, err
+}
+
+func parseInfrastructure(body []byte) (found, error) {
+	var infrastructure struct {
+		Status struct {
+			InfrastructureName string
+			PlatformStatus     struct {
+				Type                                 string
+				AWS, Azure, GCP, IBMCloud, OpenStack struct{ Region, CloudName, Location string }
+			}
+		}
+	}
+	err := json.Unmarshal(body, &infrastructure)
+	var provider, platform, region string
+	switch s := infrastructure.Status.PlatformStatus; strings.ToLower(s.Type) {
+	case "aws":
+		provider, platform, region = "aws", "aws_openshift", s.AWS.Region
+	case "azure":
+		provider, platform, region = "azure", "azure.openshift", s.Azure.CloudName
+	case "gcp":
+		provider, platform, region = "gcp", "gcp_openshift", s.GCP.Region
+	case "ibmcloud":
+		provider, platform, region = "ibm_cloud", "ibm_cloud_openshift", s.IBMCloud.Location
+	case "openstack":
+		region = s.OpenStack.CloudName
+	}
+	return found{
+		"cloud.provider": provider, "cloud.platform": platform, "cloud.region": strings.ToLower(region),
+		"k8s.cluster.name": infrastructure.Status.InfrastructureName,
+	}, err
+}
