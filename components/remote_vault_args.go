@@ -71,8 +71,6 @@ type vaultCustom struct {
 	Namespace string                       `alloy:"namespace,attr,optional"` // for the login alone
 }
 
-// The blocks of clouds are known so that the error names a way that works.
-
 type vaultAWS struct {
 	Type      string `alloy:"type,attr"`
 	Region    string `alloy:"region,attr,optional"`
@@ -144,10 +142,6 @@ func (a *vaultArguments) Validate() error {
 	}
 	if given != 1 {
 		errs = append(errs, fmt.Errorf("exactly one auth block is needed, for instance auth.token; there are %d", given))
-	}
-	if a.AWS != nil || a.Azure != nil || a.GCP != nil {
-		errs = append(errs, errors.New("divvy cannot log in to Vault with auth.aws, auth.azure or auth.gcp: "+
-			"use auth.approle or auth.kubernetes, or auth.token with the token file of a Vault Agent"))
 	}
 	return errors.Join(errs...)
 }

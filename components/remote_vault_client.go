@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/common/config"
 
 	"github.com/divvy-collector/divvy/internal/backoff"
+	"github.com/divvy-collector/divvy/internal/vaultlogin"
 )
 
 // A vaultClient asks the HTTP API of Vault.
@@ -26,6 +27,7 @@ type vaultClient struct {
 	server    string
 	namespace string
 	options   vaultOptions
+	cloud     vaultlogin.Endpoints
 	unwrapped string // secret ID of a wrapping token, which can be used once
 }
 
@@ -45,7 +47,7 @@ func newVaultClient(a vaultArguments) (*vaultClient, error) {
 	}
 	client.Timeout = a.Client.Timeout
 	return &vaultClient{
-		http: client, server: strings.TrimRight(a.Server, "/"), options: a.Client,
+		http: client, server: strings.TrimRight(a.Server, "/"), options: a.Client, cloud: vaultlogin.DefaultEndpoints(),
 		namespace: cmp.Or(a.Namespace, os.Getenv("VAULT_NAMESPACE")),
 	}, nil
 }
@@ -165,6 +167,11 @@ func (c *vaultClient) login(ctx context.Context, a vaultArguments) (vaultToken, 
 			return vaultToken{}, err
 		}
 		r = vaultRequest{path: "auth/" + a.AppRole.Mount + "/login", body: map[string]string{"role_id": a.AppRole.Role, "secret_id": secret}}
+	case a.AWS != nil || a.Azure != nil || a.GCP != nil:
+		var err error
+		if r, err = c.newCloudLogin(ctx, a); err != nil {
+			return vaultToken{}, err
+		}
 	case a.Kubernetes != nil:
 		jwt, err := os.ReadFile(cmp.Or(a.Kubernetes.File, "/var/run/secrets/kubernetes.io/serviceaccount/token"))
 		if err != nil {

@@ -189,5 +189,8 @@ func TestRemoteVaultRefusesWhatCannotWork(t *testing.T) {
 	}
 	f(`path = "a/b"`, "exactly one auth block")
 	f("path = \"a\"\n"+userPass, "must be MOUNT/SECRET")
-	f("path = \"a/b\"\nauth.gcp {\n role = \"r\"\n type = \"gce\"\n}", "cannot log in to Vault with auth.aws")
+	f("path = \"a/b\"\nauth.gcp {\n role = \"r\"\n type = \"iam\"\n}", "needs iam_service_account")
+	f("path = \"a/b\"\nauth.gcp {\n role = \"r\"\n type = \"x\"\n}", "use gce or iam")
+	f("path = \"a/b\"\nauth.aws {\n type = \"x\"\n}", "use iam or ec2")
+	f("path = \"a/b\"\nauth.aws {\n type = \"ec2\"\n ec2_signature_type = \"x\"\n}", "use pkcs7 or identity")
 }
