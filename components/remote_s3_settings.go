@@ -11,6 +11,7 @@ import (
 	awsconfig "github.com/aws/aws-sdk-go-v2/config"
 
 	"github.com/divvy-collector/divvy/internal/cloudguard"
+	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // s3Settings are the AWS settings from the environment and the user's files that apply to S3.
@@ -63,7 +64,10 @@ func (s *s3Settings) resolveEndpoint(argument, region string) (string, error) {
 	case s.endpoint != "" && (s.fips || s.dualStack):
 		return "", errors.New("the AWS settings combine a custom endpoint with a FIPS or dual-stack endpoint: remove one of them")
 	case s.endpoint != "":
-		return s.endpoint, validateURL("the endpoint in the AWS settings", s.endpoint)
+		if err := component.CheckURL(s.endpoint); err != nil {
+			return "", fmt.Errorf("the endpoint in the AWS settings: %w", err)
+		}
+		return s.endpoint, nil
 	case region == "":
 		return "", errors.New("no region: set client > region")
 	case s.fips && china:

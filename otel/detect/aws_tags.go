@@ -154,7 +154,7 @@ func (p *probe) findEKSInstance(ctx context.Context, c *imds.Client) (instance, 
 		return instance{}, fmt.Errorf("%w: let pods reach the instance metadata, or set eks > node_from_env_var", err)
 	}
 	var node struct{ Spec struct{ ProviderID string } }
-	if err := p.api(ctx, "serviceAccount", "/api/v1/nodes/"+url.PathEscape(name), &node); err != nil {
+	if err := p.api(ctx, Kubernetes{Auth: "serviceAccount"}, "/api/v1/nodes/"+url.PathEscape(name), &node); err != nil {
 		return instance{}, err
 	}
 	return parseProviderID(node.Spec.ProviderID)
