@@ -144,7 +144,8 @@ func TestStatsdCountsPacketsAndErrorsByTransport(t *testing.T) {
 	p := start(t, Statsd(), fmt.Sprintf("listen_udp = \"\"\nlisten_tcp = %q\nlisten_unixgram = %q", address, socket))
 	fmt.Fprint(dial(t, "unixgram", socket), "a:1|c")
 	p.await("a 1")
-	p.scrape("", "statsd_exporter_unixgram_packets_total 1", "statsd_exporter_udp_packets_total 0", "statsd_exporter_tcp_connection_errors_total 0")
+	p.scrape("", "statsd_exporter_unixgram_packets_total 1", "statsd_exporter_udp_packets_total 0", "statsd_exporter_tcp_connection_errors_total 0",
+		"statsd_exporter_udp_packet_drops_total 0", "statsd_exporter_event_queue_flushed_total 1")
 
 	c := dial(t, "tcp", address).(*net.TCPConn)
 	fmt.Fprintln(c, "b:1|c")

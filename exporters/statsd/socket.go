@@ -86,6 +86,9 @@ func (s socketServer) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if socket, ok := l.Conn.(*net.UDPConn); ok {
+		r.udp.Store(socket)
+	}
 	r.setProblem(s.socket, nil)
 	packets := r.stats.packets
 	if s.socket.Network == "unixgram" {

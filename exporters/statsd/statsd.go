@@ -17,8 +17,10 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -64,9 +66,11 @@ type Receiver struct {
 	stats   stats
 	sockets listener.Sockets
 
+	udp            atomic.Pointer[net.UDPConn] // the latest socket
 	udpAttempted   <-chan struct{}
 	noteUDPAttempt func()
-	servers        *cell.Cell[[]socketServer] // is set with each change of the settings
+
+	servers *cell.Cell[[]socketServer] // is set with each change of the settings
 
 	mu       sync.Mutex
 	settings Settings
@@ -83,7 +87,7 @@ type Receiver struct {
 // stats are counters about a Receiver, with the names of statsd_exporter.
 type stats struct {
 	packets, lines, samples, tags, tagErrors, connections, tooLong prometheus.Counter
-	unixPackets, readErrors                                        prometheus.Counter
+	unixPackets, readErrors, flushes                               prometheus.Counter
 	sampleErrors                                                   *prometheus.CounterVec
 }
 
@@ -103,6 +107,7 @@ func New(log *slog.Logger) *Receiver {
 		packets:      counter("udp_packets_total", "The total number of StatsD packets received over UDP."),
 		unixPackets:  counter("unixgram_packets_total", "The total number of StatsD packets received over Unixgram."),
 		readErrors:   counter("tcp_connection_errors_total", "The number of errors encountered reading from TCP."),
+		flushes:      counter("event_queue_flushed_total", "Number of times events were flushed to exporter"),
 		lines:        counter("lines_total", "The total number of StatsD lines received."),
 		samples:      counter("samples_total", "The total number of StatsD samples received."),
 		tags:         counter("tags_total", "The total number of DogStatsD tags processed."),
@@ -111,6 +116,14 @@ func New(log *slog.Logger) *Receiver {
 		tooLong:      counter("tcp_too_long_lines_total", "The number of lines discarded due to being too long."),
 		sampleErrors: counters("sample_errors_total", "The total number of errors parsing StatsD samples.", "reason"),
 	}
+	f.NewCounterFunc(prometheus.CounterOpts{
+		Name: "statsd_exporter_udp_packet_drops_total", Help: "The total number of dropped StatsD packets which received over UDP.",
+	}, func() float64 {
+		if socket := r.udp.Load(); socket != nil {
+			return float64(countDrops(socket))
+		}
+		return 0
+	})
 	r.mapper = &mapper.MetricMapper{Logger: log, MappingsCount: f.NewGauge(prometheus.GaugeOpts{
 		Name: "statsd_exporter_loaded_mappings", Help: "The current number of configured metric mappings.",
 	})}
@@ -222,6 +235,7 @@ func (r *Receiver) line(text string) {
 	one <- list
 	close(one)
 	r.exporter.Listen(one) // until it has counted them
+	r.stats.flushes.Inc()
 }
 
 // Run receives lines until ctx is done.
