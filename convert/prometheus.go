@@ -127,6 +127,9 @@ func (p *prometheus) remoteWrite(list *yaml.Node) {
 		if get(e, "send_exemplars") == nil {
 			p.out.WriteString("send_exemplars = false\n")
 		}
+		if queue := get(e, "queue_config"); queue == nil || get(queue, "retry_on_http_429") == nil {
+			p.out.WriteString("// Unlike Prometheus, divvy retries samples after a 429 response.\n")
+		}
 		p.body(e, endpoint.t)
 		p.out.WriteString("}\n")
 	}
