@@ -143,6 +143,7 @@ var maxBytes = addition{"max_bytes", []string{"max_bytes"}, reflect.TypeFor[int6
 
 // additions by component and block.
 var additions = map[string][]addition{
+	"otelcol.processor.resourcedetection ec2":      {{"fail_on_missing_metadata", []string{"fail_on_missing_metadata"}, reflect.TypeFor[bool](), nil}},
 	"otelcol.exporter.otlp sending_queue":          {maxBytes},
 	"otelcol.exporter.otlphttp sending_queue":      {maxBytes},
 	"otelcol.exporter.loadbalancing sending_queue": {maxBytes},

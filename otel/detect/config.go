@@ -13,6 +13,7 @@ import (
 	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/config/configopaque"
 	"go.opentelemetry.io/collector/config/configtls"
+	"go.opentelemetry.io/collector/confmap"
 )
 
 // Config says which detectors run, and has a block for each.
@@ -31,7 +32,6 @@ type Config struct {
 	Docker       Block `mapstructure:"docker"`
 	EC2          struct {
 		Block      `mapstructure:",squash"`
-		Strict     bool             `mapstructure:"fail_on_missing_metadata"`
 		Tags       []*regexp.Regexp `mapstructure:"tags"`
 		FromIMDS   bool             `mapstructure:"tags_from_imds"` // never use the EC2 API
 		Attempts   int              `mapstructure:"max_attempts"`
@@ -84,6 +84,16 @@ type Config struct {
 	Tencent  strictBlock `mapstructure:"tencent_cvm"`
 	UpCloud  strictBlock `mapstructure:"upcloud"`
 	Vultr    strictBlock `mapstructure:"vultr"`
+
+	strictEC2 bool // ec2::fail_on_missing_metadata; the released type of EC2 cannot get another field
+}
+
+// Unmarshal implements confmap.Unmarshaler.
+func (c *Config) Unmarshal(conf *confmap.Conf) error {
+	const key = "ec2::fail_on_missing_metadata"
+	c.strictEC2, _ = conf.Get(key).(bool)
+	conf.Delete(key)
+	return conf.Unmarshal(c)
 }
 
 // A strictBlock configures a detector that can require its metadata service.
@@ -95,7 +105,7 @@ type strictBlock struct {
 // requiresMetadata reports whether a detector fails on another platform than its own.
 func (c *Config) requiresMetadata(name string) bool {
 	return c.Strict || map[string]bool{
-		"alibaba_ecs": c.Alibaba.Strict, "ec2": c.EC2.Strict, "nova": c.Nova.Strict,
+		"alibaba_ecs": c.Alibaba.Strict, "ec2": c.strictEC2, "nova": c.Nova.Strict,
 		"tencent_cvm": c.Tencent.Strict, "upcloud": c.UpCloud.Strict, "vultr": c.Vultr.Strict,
 	}[name]
 }
