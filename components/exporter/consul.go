@@ -1,7 +1,6 @@
 package exporter
 
 import (
-	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -45,9 +44,6 @@ func (a *consulArguments) Validate() error {
 	if _, err := regexp.Compile(a.KVFilter); err != nil {
 		return fmt.Errorf("kv_filter: %w", err)
 	}
-	if (a.CertFile == "") != (a.KeyFile == "") {
-		return errors.New("set both cert_file and key_file, or neither")
-	}
 	return nil
 }
 
@@ -61,7 +57,8 @@ func (a consulArguments) completeServer() string {
 
 // FindDefects implements component.DefectFinder.
 func (a consulArguments) FindDefects() []component.Defect {
-	return component.ListDefect(component.CheckURL(a.completeServer()), "server")
+	return append(component.ListDefect(component.CheckURL(a.completeServer()), "server"),
+		component.ListDefect(checkKeyPair(a.CertFile, a.KeyFile), "cert_file")...)
 }
 
 func openConsul(env component.Env, a consulArguments) (*source, error) {

@@ -56,8 +56,17 @@ func (a *elasticsearchArguments) Validate() error {
 	if b := a.BasicAuth; b != nil && b.Password != "" && b.PasswordFile != "" {
 		return errors.New("basic_auth: set one of password and password_file")
 	}
-	if (a.CertFile == "") != (a.KeyFile == "") {
-		return errors.New("set both client_cert and client_private_key, or neither")
+	return nil
+}
+
+// FindDefects implements component.DefectFinder.
+func (a elasticsearchArguments) FindDefects() []component.Defect {
+	return component.ListDefect(checkKeyPair(a.CertFile, a.KeyFile), "client_cert")
+}
+
+func checkKeyPair(certFile, keyFile string) error {
+	if (certFile == "") != (keyFile == "") {
+		return errors.New("set both the certificate and its key, or neither")
 	}
 	return nil
 }

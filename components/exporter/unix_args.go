@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/exporters/node"
+	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // unixArguments are the arguments of prometheus.exporter.unix. Those that
@@ -172,12 +173,18 @@ func (a *unixArguments) Validate() error {
 			errs = append(errs, fmt.Errorf("%s_exclude and %[1]s_include: set one of them", block))
 		}
 	}
+	return errors.Join(errs...)
+}
+
+// FindDefects implements component.DefectFinder.
+func (a unixArguments) FindDefects() []component.Defect {
+	known := []string{"local_address", "local_port", "remote_address", "remote_port", "proto", "local_mark"}
 	for _, label := range a.IPVS.BackendLabels {
-		if known := []string{"local_address", "local_port", "remote_address", "remote_port", "proto", "local_mark"}; label != "" && !slices.Contains(known, label) {
-			errs = append(errs, fmt.Errorf("ipvs > backend_labels: %q is unknown: use some of %s", label, strings.Join(known, ", ")))
+		if label != "" && !slices.Contains(known, label) {
+			return []component.Defect{component.NewDefect(fmt.Errorf("%q is unknown: use some of %s", label, strings.Join(known, ", ")), "ipvs", "backend_labels")}
 		}
 	}
-	return errors.Join(errs...)
+	return nil
 }
 
 // flags calls f with each argument that is a flag of node_exporter, or a part of one.
