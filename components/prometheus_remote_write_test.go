@@ -65,7 +65,7 @@ func TestRemoteWriteHandsItsArgumentsOn(t *testing.T) {
 	}
 	want := remote.Endpoint{
 		Name: "main", URL: "https://user@host/push", Timeout: 7e9, Headers: map[string]string{"X-Scope-OrgID": "team"},
-		NativeHistograms: true, RoundRobinDNS: true, Message: remote.Message2, MaxBytes: 10, Window: 11 * 60e9,
+		NativeHistograms: true, RoundRobinDNS: true, Message: remote.Message2, MaxBytes: 10, AllowDefects: true, Window: 11 * 60e9,
 		Queue: remote.Queue{
 			Capacity: 1, MinLanes: 2, MaxLanes: 3, MaxSamples: 4, MinBackoff: 5e6, MaxBackoff: 6e6, DropBarred: true, SampleMaxAge: 7 * 3600e9,
 		},
