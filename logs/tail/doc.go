@@ -12,7 +12,8 @@
 // A position has an offset, a hash of the first bytes and a hash of the bytes before the offset.
 // It belongs to the content and not to the inode, so it follows a rename, a copy that precedes a
 // truncation, a compression, and a replacement by the same content. Names only narrow the search
-// for that content: identify.go has the rules for selected files, and rotation.go for the others.
+// for that content: identify.go has the rules for selected files, and rotation.go and moved.go
+// those for the others.
 //
 // Invariant: an unselected file is read only if it is the file of a position or has its content,
 // and never if it is excluded.

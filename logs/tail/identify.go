@@ -324,7 +324,11 @@ func (t *Tailer) verifyContent(f *file, now time.Time) bool {
 func (t *Tailer) restartFile(f *file, now time.Time) {
 	p, wasEmpty := f.pos, f.pos.isEmpty() && f.off == 0
 	if wasEmpty && f.target == nil { // it was renamed before its first line
-		t.detectFormat(f)
+		if t.detectFormat(f); f.compressed != nil { // a compressor had just created it; its new name decides
+			t.releasePosition(p)
+			t.closeFile(f)
+			return
+		}
 		p.extendHead(f.src, headBytes)
 		t.store.markChanged(p)
 		return

@@ -182,3 +182,65 @@ func TestRestOfADatedFileIsReadAfterItsCompression(t *testing.T) {
 	r.restart()
 	r.expectFiles(map[string]int{"app-20260301.log": 110})
 }
+
+func TestRestOfAFileIsReadWhereverItWasMoved(t *testing.T) {
+	for to, want := range map[string]int{"2026-12-26.txt": 115, "old/app.log.1": 115, "excluded.9": 105} {
+		r := newRig(t, Settings{})
+		r.exclude = "*.9"
+		r.aim("app.log")
+		r.do(os.Mkdir(r.path("old"), 0o700))
+		r.write("app.log", lines(0, 100))
+		r.pass(tick)
+		r.write("app.log", lines(100, 110))
+		r.rename("app.log", to)
+		r.write("app.log", lines(110, 115))
+		r.restart()
+		r.expectFiles(map[string]int{"app.log": want})
+	}
+}
+
+func TestRestOfALinksFormerDestinationIsRead(t *testing.T) {
+	r := newRig(t, Settings{})
+	r.write("app.log.20261225", lines(0, 100))
+	r.do(os.Symlink("app.log.20261225", r.path("app.log")))
+	r.pass(tick)
+	r.write("app.log.20261225", lines(100, 110))
+	r.write("app.log.20261226", lines(110, 115))
+	r.remove("app.log")
+	r.do(os.Symlink("app.log.20261226", r.path("app.log")))
+	r.restart()
+	r.pass(tick)
+	r.expect(upTo(115)...)
+}
+
+func TestUnsupportedArchiveIsReported(t *testing.T) {
+	r := newRig(t, Settings{})
+	r.write("app.log", lines(0, 100))
+	r.pass(tick)
+	r.pass(tick)
+	r.write("app.log", lines(100, 110))
+	r.write("app.log.1.xz", "\xfd7zXZ\x00")
+	r.remove("app.log")
+	r.write("app.log", lines(110, 115))
+	r.restart()
+	var logged bytes.Buffer
+	r.cfg.Log = slog.New(slog.NewTextHandler(&logged, nil))
+	if r.pass(tick); !strings.Contains(logged.String(), "compression is not supported") {
+		t.Errorf("the log is %q", logged.String())
+	}
+}
+
+// logrotate with delaycompress creates app.log.1.gz, and renames it at once.
+func TestArchiveThatWasOpenedEmptyIsNotReadAgain(t *testing.T) {
+	r := newRig(t, Settings{Format: "gz"}, "app.log.1", "app.log.1.gz")
+	r.write("app.log.1", lines(0, 100))
+	r.pass(tick)
+	r.write("app.log.1.gz", "")
+	r.pass(tick)
+	r.pack("app.log.1")
+	r.rename("app.log.1.gz", "app.log.2.gz")
+	r.pass(tick)
+	r.pass(time.Second)
+	r.aim("app.log.2.gz")
+	r.expectFiles(map[string]int{"app.log.1": 100})
+}

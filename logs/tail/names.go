@@ -74,15 +74,20 @@ func parseIndex(path, base string) int {
 
 // A listing caches directories for one poll.
 type listing struct {
-	at   time.Time
-	dirs map[string]map[string][]string // by directory, then by trimRotation
+	at       time.Time
+	dirs     map[string]map[string][]string // by directory, then by trimRotation
+	searched map[string]searchedDir
+}
+
+func (c *listing) expire(now time.Time) {
+	if c.at != now {
+		*c = listing{at: now, dirs: map[string]map[string][]string{}, searched: map[string]searchedDir{}}
+	}
 }
 
 // listRelatives returns the other paths that differ from path only by the additions of a rotation.
 func (c *listing) listRelatives(path string, now time.Time) (relatives []string) {
-	if c.at != now {
-		*c = listing{at: now, dirs: map[string]map[string][]string{}}
-	}
+	c.expire(now)
 	dir := filepath.Dir(path)
 	if c.dirs[dir] == nil {
 		c.dirs[dir] = map[string][]string{}

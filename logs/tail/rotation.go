@@ -49,6 +49,9 @@ func (t *Tailer) findRotatedFiles(l *log, now time.Time) {
 				t.resumeRotated(p, path, (*file).isCopyOf, now)
 			}
 		}
+		if l.searched == 0 && t.findReader(p) == nil && !p.final { // later, an open file follows its renames
+			t.findMovedFile(l, p, now)
+		}
 	}
 	t.reportUnreadFiles(l, paths, max(since, l.searched), now)
 	l.searched = now.UnixNano()
