@@ -33,6 +33,16 @@ func guardAzure(next refreshFunc) refreshFunc {
 	}
 }
 
+// replaceJanitor stops the goroutine of the discoverer's cache, which would outlive each reload.
+// Each refresh deletes the expired entries instead.
+func replaceJanitor(cache reflect.Value, next refreshFunc) refreshFunc {
+	getField(cache.Elem().FieldByName("janitor").Elem(), "done").Close()
+	return func(ctx context.Context) ([]*targetgroup.Group, error) {
+		cache.Interface().(interface{ DeleteExpired() }).DeleteExpired()
+		return next(ctx)
+	}
+}
+
 // rewriteBody removes null values from a body. Invalid JSON stays, and the SDK reports it.
 func rewriteBody(resp *http.Response) {
 	body, err := runtime.Payload(resp)

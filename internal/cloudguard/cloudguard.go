@@ -42,7 +42,7 @@ func Install(discoverer any) {
 		wrap = func(next refreshFunc) refreshFunc { return next }
 	case "azure.Discovery":
 		raiseCacheInterval(getField(d, "cfg"))
-		wrap = guardAzure
+		wrap = func(next refreshFunc) refreshFunc { return replaceJanitor(getField(d, "cache"), guardAzure(next)) }
 	default:
 		return
 	}
