@@ -29,7 +29,7 @@ func listOddValues(a reference.Argument) []string {
 	case a.Block:
 		return []string{""}
 	case t.Kind() == reflect.String, t == reflect.TypeFor[alloytypes.OptionalSecret]():
-		return []string{`""`, `"("`}
+		return []string{`""`, `"("`, `"127.0.0.1:1"`}
 	case t.Kind() == reflect.Bool:
 		return []string{"true", "false"}
 	case t.Kind() == reflect.Slice:

@@ -73,6 +73,13 @@ func TestADefectMakesOnlyItsComponentUnhealthy(t *testing.T) {
 		{"discovery.kubernetes", `role = "pod"; api_server = "x"`, scheme},
 		{"loki.source.kubernetes_events", `forward_to = []; client { api_server = "x" }`, scheme},
 		{"prometheus.operator.probes", `forward_to = []; client { api_server = "x" }`, scheme},
+		{"discovery.http", `url = "127.0.0.1:8080/sd"`, scheme},
+		{"discovery.eureka", `server = "127.0.0.1:8761"`, scheme},
+		{"discovery.docker", `host = UNSET`, unset},
+		{"discovery.consul", `server = UNSET`, unset},
+		{"prometheus.exporter.kafka", `kafka_uris = [UNSET]`, unset},
+		{"prometheus.exporter.mssql", `connection_string = UNSET`, unset},
+		{"prometheus.remote_write", `endpoint { url = "http://" + UNSET + ":" + UNSET + "/push" }`, "must name a host"},
 		{"remote.http", `url = "x"`, scheme},
 		{"prometheus.exporter.apache", `scrape_uri = UNSET`, unset},
 		{"prometheus.exporter.consul", `server = UNSET`, unset},
@@ -178,6 +185,13 @@ prometheus.scrape "deferred" { targets = []; forward_to = []; tls_config { ca_fi
 	}
 	accepted := sendItems(t, listen, 0, 10)
 	waitUntil(t, "the dependant of a deferred component", isHealthy("discovery.relabel.dependant"))
+	if err := os.WriteFile(file, nil, 0o600); err != nil { // as by a redirection of the shell
+		t.Fatal(err)
+	}
+	waitUntil(t, "the empty file", func() bool {
+		c, _ := p.Component("prometheus.scrape.deferred")
+		return !strings.Contains(c.Health.Message, "does not exist")
+	})
 	if err := os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -56,7 +56,7 @@ func (p Place) Redacted() string { return status.HideURL(p.URL) }
 // HasUsableURL reports whether requests can be sent. Otherwise all data stays in the queue.
 func (p Place) HasUsableURL() bool {
 	u, err := url.Parse(p.URL)
-	return err == nil && u.Host != "" && (u.Scheme == "http" || u.Scheme == "https")
+	return err == nil && u.Host != "" && u.Host != ":" && (u.Scheme == "http" || u.Scheme == "https")
 }
 
 // NamePlaceholder returns the name of an endpoint that has neither a name nor a usable URL, by its

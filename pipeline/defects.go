@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/grafana/alloy/syntax/diag"
+
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
@@ -60,22 +62,59 @@ func addsDefects(n *node, defects []component.Defect) bool {
 }
 
 // isDeferred reports whether the dependants of n run although n is not built.
-func isDeferred(n *node) bool {
-	if len(n.defects) == 0 || n.inst.built {
-		return false
-	}
-	if n.Kind.Exports != nil {
-		for f := range n.Kind.Exports.Fields() {
-			if isHandle(f.Type) { // an empty one would lose data
-				return false
+func isDeferred(n *node) bool { return len(n.defects) > 0 && !n.inst.built && !exportsHandle(n.Kind) }
+
+// exportsHandle reports whether other components send data to a kind, which an empty export would lose.
+func exportsHandle(k component.Kind) bool {
+	if k.Exports != nil {
+		for f := range k.Exports.Fields() {
+			if isHandle(f.Type) {
+				return true
 			}
 		}
 	}
-	return true
+	return false
 }
 
 func mayPass(defects []component.Defect) bool {
 	return slices.ContainsFunc(defects, func(d component.Defect) bool { return d.MayPass })
+}
+
+func listPassingDefect(text string) []component.Defect {
+	return []component.Defect{{Mistake: component.Mistake{Text: text}, MayPass: true}}
+}
+
+const schemeRemedy = "; it must begin with http:// or https://"
+
+// lacksScheme recognizes the error of package url for an address such as 10.0.0.1:80.
+func lacksScheme(message string) bool {
+	return strings.Contains(message, "first path segment in URL cannot contain colon")
+}
+
+// deferForAddress defers a new component whose arguments are invalid only because an address is
+// unset or lacks its scheme, and reports whether it has. This covers the components that check their
+// addresses together with the other arguments.
+func (s *stage) deferForAddress(n *node, ds diag.Diagnostics) bool {
+	if len(ds) == 0 || n.Role == graph.Import || exportsHandle(n.Kind) {
+		return false
+	}
+	var found diag.Diagnostics
+	for _, d := range ds {
+		switch {
+		case lacksScheme(d.Message):
+			d.Message += schemeRemedy
+		case !n.HasUnsetAddress() || lasting(d) || !n.Blame(&d):
+			return false
+		}
+		found = append(found, d)
+	}
+	for _, d := range found {
+		n.defects = append(n.defects, component.Defect{Mistake: component.Mistake{Text: d.Message}})
+		if d.Message = n.ID() + " will be unhealthy: " + d.Message; s.dry {
+			s.doubt(d)
+		}
+	}
+	return true
 }
 
 func describeDefects(defects []component.Defect) string {

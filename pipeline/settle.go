@@ -123,6 +123,8 @@ func (p *Pipeline) refresh(n *node) (built bool) {
 	args, ds := p.evaluateArguments(n)
 	var err error
 	switch {
+	case len(ds) > 0 && mayPass(n.defects): // the file may be incomplete
+		p.setDefects(n, listPassingDefect(ds[0].Message))
 	case len(ds) > 0:
 		err = ds[0]
 	case n.inst.built:
@@ -160,7 +162,7 @@ func (p *Pipeline) updateLater(n *node, args any) error {
 func (p *Pipeline) buildLater(n *node, args any) (built bool, err error) {
 	defects, err := findDefects(n, args), n.inst.build(args)
 	if err != nil && len(defects) == 0 && mayPass(n.defects) { // the file may be incomplete
-		defects = []component.Defect{{Mistake: component.Mistake{Text: err.Error()}, MayPass: true}}
+		defects = listPassingDefect(err.Error())
 	}
 	p.setDefects(n, defects)
 	switch {

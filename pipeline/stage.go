@@ -13,6 +13,7 @@ import (
 	"github.com/grafana/alloy/syntax/ast"
 	"github.com/grafana/alloy/syntax/diag"
 
+	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/pipeline/graph"
 )
 
@@ -268,7 +269,9 @@ func (s *stage) component(n *node) {
 		n.inst = s.p.newInstance(n)
 	}
 	args, ds := s.p.evaluateArguments(n)
-	ds.Merge(s.types(n))
+	if ds.Merge(s.types(n)); old == nil && s.deferForAddress(n, ds) {
+		return
+	}
 	if s.problem(n, ds); len(ds) == 0 {
 		s.examineDefects(n, args)
 	}
@@ -328,6 +331,8 @@ func (s *stage) build(n *node, args any) {
 	switch err := n.inst.build(args); {
 	case err == nil:
 		s.built = append(s.built, n.inst)
+	case len(n.defects) == 0 && lacksScheme(err.Error()) && n.Role != graph.Import && !exportsHandle(n.Kind):
+		n.defects = []component.Defect{{Mistake: component.Mistake{Text: err.Error() + schemeRemedy}}}
 	case len(n.defects) == 0:
 		s.report(graph.At(n.Block, "%s: %v", n.ID(), err))
 	case !isDeferred(n):

@@ -3,7 +3,6 @@ package kubernetes
 import (
 	"errors"
 	"fmt"
-	"net/url"
 	"reflect"
 
 	"github.com/prometheus/common/config"
@@ -60,7 +59,7 @@ func (c *Client) Server() config.URL {
 	if c.APIServer == "" {
 		return config.URL{}
 	}
-	u, err := url.Parse(string(c.APIServer))
+	u, err := c.APIServer.Parse()
 	if err != nil {
 		panic(fmt.Sprintf("BUG: the URL of an API server that was not validated: %v", err))
 	}

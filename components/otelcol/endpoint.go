@@ -65,7 +65,7 @@ type unusable struct {
 func checkGRPCEndpoint(v any) (any, error) {
 	address, err := toDial(v)
 	if err != nil {
-		return unusable{substitute: "unix:///dev/null/unusable-endpoint", err: err}, nil
+		return unusable{substitute: "unix:///dev/null/the-configured-endpoint-is-unusable", err: err}, nil
 	}
 	return address, nil
 }
@@ -73,7 +73,7 @@ func checkGRPCEndpoint(v any) (any, error) {
 // checkURL returns an unusable for a URL to which no request can be sent.
 func checkURL(v any) (any, error) {
 	if err := kinds.CheckURL(fmt.Sprint(v)); err != nil {
-		return unusable{substitute: "unusable://url", err: err}, nil
+		return unusable{substitute: "none://the-configured-url-is-unusable", err: err}, nil
 	}
 	return v, nil
 }

@@ -117,7 +117,7 @@ func CheckURL(text string) error {
 		return errors.New("it must begin with http:// or https://")
 	case err != nil:
 		return errors.New("it is not a valid URL; remove spaces and line breaks, and escape special characters")
-	case u.Host == "":
+	case u.Host == "" || u.Host == ":":
 		return errors.New("it must name a host")
 	}
 	return nil

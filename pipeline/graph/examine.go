@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"regexp"
 	"slices"
 	"sort"
 	"strings"
@@ -54,6 +55,22 @@ func (n *Node) Depends(d diag.Diagnostic) bool {
 // Unset reports whether n's block reads a variable of the environment that is
 // not set here.
 func (n *Node) Unset() bool { return len(unset(n.Block)) > 0 }
+
+var addressArgument = regexp.MustCompile(`(^|_)(url|uris?|server|host|address|addr|endpoint|connection_string|data_source_names?)$`)
+
+// HasUnsetAddress reports whether an argument with the address of a server reads a variable of
+// the environment that is not set here.
+func (n *Node) HasUnsetAddress() bool { return hasUnsetAddress(n.Block.Body) }
+
+func hasUnsetAddress(body ast.Body) bool {
+	return slices.ContainsFunc(body, func(stmt ast.Stmt) bool {
+		if block, ok := stmt.(*ast.BlockStmt); ok {
+			return hasUnsetAddress(block.Body)
+		}
+		a, ok := stmt.(*ast.AttributeStmt)
+		return ok && addressArgument.MatchString(a.Name.Name) && len(unset(a)) > 0
+	})
+}
 
 // Blame names the variables of the environment that are not set here, and that
 // cause d, a mistake in n, as far as one can tell. It reports whether there are any.
