@@ -61,7 +61,7 @@ type Config struct {
 	LabelData    bool // make labels of structured data
 	IncomingTime bool // keep the times of messages; else a line has that of its arrival
 	Whole        bool // of RFC5424: pass on the whole message, not its text alone
-	AllowEmpty   bool // of RFC5424: pass on messages without text
+	AllowEmpty   bool // of RFC5424: forward messages without text as empty lines, even if they have structured data
 
 	Sockets *listener.Sockets // of the component; nil: the Listener has its own
 	Index   int               // among the listeners of Sockets that have the same address
@@ -233,6 +233,9 @@ func (in *intake) add(b []byte, cut bool) {
 		l.cfg.Metrics.cut.Inc()
 	}
 	line := m.Text
+	if len(line) == 0 && !l.cfg.AllowEmpty {
+		line = m.Data // Junos and Check Point put the whole event into structured data.
+	}
 	if len(line) == 0 {
 		l.cfg.Metrics.empty.Inc()
 		if l.cfg.Format.Kind != RFC5424 || !l.cfg.AllowEmpty {

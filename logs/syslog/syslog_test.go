@@ -186,12 +186,16 @@ func TestArgumentsOfMessages(t *testing.T) {
 	}
 	f(func(*Config) {}, "<1>1 - - - - - -")
 	f(func(c *Config) { c.AllowEmpty = true }, "<1>1 - - - - - -", "")
+	f(func(c *Config) { c.AllowEmpty = true }, `<1>1 - - - - - [a b="c"]`, "")
+	f(func(c *Config) { c.Whole = true }, `<1>1 - - - - - [a b="c"]`, `<1>1 - - - - - [a b="c"]`)
+	f(func(c *Config) { c.Whole = true }, "<1>1 - - - - - -")
 	f(func(c *Config) { c.Whole = true }, "<1>1 - - - - - - x\n", "<1>1 - - - - - - x")
 	f(func(c *Config) { c.Format.Kind, c.AllowEmpty = RFC3164, true }, "<1>Jan  1 00:00:00 ")
 	f(func(c *Config) { c.Format.Kind = Raw }, "<1>a b\r\n", "a b")
 }
 
 // Brackets that are not structured data contain the event, so the whole message is forwarded.
+// Structured data without text becomes the line.
 func TestEventInBracketsIsForwarded(t *testing.T) {
 	const header = "<134>1 - gw1 CheckPoint 4711 - "
 	f := func(rest, want string) {
@@ -213,7 +217,9 @@ func TestEventInBracketsIsForwarded(t *testing.T) {
 		f(rest, `{syslog_error="not_parsed"} `+header+rest)
 	}
 	f(`[a@1 b="c\"]" d=""][e] text`, "{} text")
-	f(`[a@1 b="c"]`, "")
+	f(`[a@1 b="c"]`, `{} [a@1 b="c"]`)
+	f(`[a@1 b="c"][link-down] `, `{} [a@1 b="c"][link-down]`)
+	f(`-`, "")
 }
 
 // Equal messages of one second stay several lines.
