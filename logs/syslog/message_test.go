@@ -62,6 +62,9 @@ func TestMessagesAreParsed(t *testing.T) {
 	all := Format{Kind: RFC3164, Cisco: Cisco{Counter: true, Host: true, Sequence: true, Fraction: true}}
 	const text = `%SYS-5-CONFIG_I: Configured from console`
 	f(all, `<189>77: r1: 000073: *Jan  1 2006 23:12:00.975: `+text, `local7.notice 2006-01-01T23:12:00.975Z host=r1 counter=77 sequence=000073 | `+text)
+	f(all, `<189>12: 000034: sw1: *Dec 26 10:00:00.123: `+text, `local7.notice 2026-12-26T10:00:00.123Z host=sw1 counter=12 sequence=000034 | `+text)
+	f(all, `<189>12: 000034: Dec 26 10:00:00: `+text, `local7.notice 2026-12-26T10:00:00Z counter=12 sequence=000034 | `+text)
+	f(Format{Kind: RFC3164, Cisco: Cisco{Sequence: true, Host: true}}, `<189>000034: sw1: Dec 26 10:00:00: `+text, `local7.notice 2026-12-26T10:00:00Z host=sw1 sequence=000034 | `+text)
 	f(all, `<189>643: Dec  8 19:46:03.295 UTC: `+text, `local7.notice 2026-12-08T19:46:03.295Z counter=643 | `+text)
 	f(Format{Kind: RFC3164, Cisco: Cisco{Sequence: true}}, `<189>000104: Dec 12 07:12:10: `+text, `local7.notice 2026-12-12T07:12:10Z sequence=000104 | `+text)
 	f(all, `<13>Dec  2 16:31:03 host app: Test`, `user.notice 2026-12-02T16:31:03Z host=host app=app | Test`)

@@ -6,18 +6,19 @@ import (
 	"time"
 )
 
-// Cisco says what devices of Cisco put before the time, in this order:
+// Cisco selects the fields that Cisco devices put before the time, in either order:
 //
 //	<PRI>COUNTER: HOST: SEQUENCE: *Jan  2 15:04:05.000: %SYS-5-CONFIG_I: TEXT
+//	<PRI>COUNTER: SEQUENCE: HOST: *Jan  2 15:04:05.000: %SYS-5-CONFIG_I: TEXT
 //
-// A part that a device leaves out is stepped over if its neighbours look otherwise.
+// A device may omit any field. A single number is the counter if Counter is set.
 type Cisco struct{ Counter, Host, Sequence, Fraction bool }
 
 // parse3164 reads what follows the priority. The standard describes what was found in use,
 // and leaves nearly all of it out in some place: host and program may be missing, too.
 func (m *Message) parse3164(b []byte, now time.Time, cisco Cisco) bool {
 	if cisco != (Cisco{}) {
-		b = m.ciscoHead(b, cisco)
+		b = m.parseCiscoHeader(b, cisco)
 	}
 	wall, rest, ok := parseWallClock(b)
 	if ok {
@@ -78,23 +79,35 @@ func (m *Message) tag(b []byte) {
 	m.App, m.Proc, m.Text = app, proc, bytes.TrimPrefix(rest, []byte{' '})
 }
 
-// ciscoHead reads what stands before the time.
-func (m *Message) ciscoHead(b []byte, cisco Cisco) []byte {
-	for _, part := range []struct {
-		wanted, number bool
-		to             *[]byte
-	}{{cisco.Counter, true, &m.Counter}, {cisco.Host, false, &m.Host}, {cisco.Sequence, true, &m.Sequence}} {
-		said, rest, found := bytes.Cut(b, []byte(": "))
-		if !part.wanted || !found || digits(said) != part.number || bytes.IndexByte(said, ' ') >= 0 {
-			continue
-		}
-		*part.to, b = said, rest
+// parseCiscoHeader reads the fields before the time, and returns the remaining bytes.
+func (m *Message) parseCiscoHeader(b []byte, cisco Cisco) []byte {
+	if cisco.Counter {
+		m.Counter, b = cutCiscoField(b, true)
 	}
-	// A clock that was never set, or is not set any more, is marked.
+	if cisco.Sequence {
+		m.Sequence, b = cutCiscoField(b, true)
+	}
+	if cisco.Host {
+		m.Host, b = cutCiscoField(b, false)
+		if cisco.Sequence && m.Sequence == nil {
+			m.Sequence, b = cutCiscoField(b, true)
+		}
+	}
+	// An asterisk or a period marks a clock that is not synchronized.
 	if len(b) > 0 && (b[0] == '*' || b[0] == '.') {
 		b = b[1:]
 	}
 	return b
+}
+
+// cutCiscoField removes "VALUE: " from the start of b if the value has no spaces and is
+// numeric or not, as requested. Otherwise it returns nil and b.
+func cutCiscoField(b []byte, numeric bool) (value, rest []byte) {
+	value, rest, found := bytes.Cut(b, []byte(": "))
+	if !found || digits(value) != numeric || bytes.IndexByte(value, ' ') >= 0 {
+		return nil, b
+	}
+	return value, rest
 }
 
 const months = "JanFebMarAprMayJunJulAugSepOctNovDec"
