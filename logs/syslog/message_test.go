@@ -157,6 +157,9 @@ func Fuzz5424(f *testing.F) {
 // plain3164 is the usual form of a message of RFC 3164.
 var plain3164 = regexp.MustCompile(`(?s)^<([0-9]{1,2})>((?:Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec) (?:[ 1-3][0-9]|[1-9]) [0-9]{2}:[0-9]{2}:[0-9]{2}) ([^ ]*[^: ]) ([^ :\[]+)(?:\[([^\]]*)\])?: (.*)$`)
 
+// numericZone matches a UTC offset in the position of the host name.
+var numericZone = regexp.MustCompile(`^[+-](0[0-9]|1[0-4])(:?[0-5][0-9])?(:|$)`)
+
 // The parser of RFC 3164 finds what a regular expression does in usual messages.
 func Fuzz3164(f *testing.F) {
 	for _, s := range []string{
@@ -170,7 +173,7 @@ func Fuzz3164(f *testing.F) {
 		Format{Kind: RFC3164, Cisco: Cisco{true, true, true, true}}.Parse(b, newYear, &m)
 		ok := Format{Kind: RFC3164}.Parse(b, newYear, &m)
 		want := plain3164.FindSubmatch(b)
-		if want == nil {
+		if want == nil || numericZone.Match(want[3]) {
 			return
 		}
 		at, err := time.Parse("Jan _2 15:04:05 2006", string(want[2])+" 2026")

@@ -1,6 +1,7 @@
 package syslog
 
 import (
+	"bytes"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/yearless"
@@ -48,8 +49,15 @@ func (w wallClock) resolve(offsets []time.Duration, now time.Time) int64 {
 
 // cutZone removes a space and a zone name from the start of b, and returns the UTC offsets
 // of the name. A known name is a zone if a colon or a host name follows it. With cisco, an
-// unknown name before a colon is removed, too.
+// unknown name before a colon is removed, too. A numeric name is always a zone, because a
+// host name cannot start with a sign.
 func cutZone(b []byte, cisco bool) (offsets []time.Duration, rest []byte) {
+	if len(b) > 1 && b[0] == ' ' && (b[1] == '+' || b[1] == '-') {
+		if offset, rest, ok := cutOffset(b[1:]); ok {
+			return []time.Duration{offset}, rest
+		}
+		return nil, b
+	}
 	i := 1
 	for i < len(b) && b[i] >= 'A' && b[i] <= 'Z' {
 		i++
@@ -67,6 +75,30 @@ func cutZone(b []byte, cisco bool) (offsets []time.Duration, rest []byte) {
 		}
 	}
 	return nil, b
+}
+
+// cutOffset removes a UTC offset such as +04, -0330 or +05:45 from b, which starts with the
+// sign. A space or a colon must follow the offset.
+func cutOffset(b []byte) (offset time.Duration, rest []byte, ok bool) {
+	hours, rest, _ := number(b[1:], 2)
+	if len(b)-len(rest) != len("+04") || hours > 14 {
+		return 0, b, false
+	}
+	offset = time.Duration(hours) * time.Hour
+	tail := bytes.TrimPrefix(rest, []byte{':'})
+	if minutes, after, found := number(tail, 2); found {
+		if len(tail)-len(after) != 2 || minutes > 59 {
+			return 0, b, false
+		}
+		offset, rest = offset+time.Duration(minutes)*time.Minute, after
+	}
+	if len(rest) == 0 || rest[0] != ' ' && rest[0] != ':' {
+		return 0, b, false
+	}
+	if b[0] == '-' {
+		offset = -offset
+	}
+	return offset, rest, true
 }
 
 // zoneOffsets maps common zone abbreviations to their UTC offsets. Some are ambiguous.

@@ -38,6 +38,17 @@ func TestRFC3164TimeZones(t *testing.T) {
 	f(time.UTC, "Jul  1 12:00:00 PDT a: x", "2026-07-01T12:00:00Z host=PDT app=a | x")
 	f(time.UTC, "Jul  1 12:00:00 CRON: x", "2026-07-01T12:00:00Z app=CRON | x")
 
+	// Many zones have only a numeric name.
+	f(tokyo, "Jul  1 16:00:00 +04 h a: x", noon)
+	f(tokyo, "Jul  1 09:00:00 -03 h a: x", noon)
+	f(tokyo, "Jul  1 17:45:00 +0545 h a: x", noon)
+	f(tokyo, "Jul  1 08:30:00 -03:30 h a: x", noon)
+	f(tokyo, "Jul  1 16:00:00 +04 a: x", "2026-07-01T12:00:00Z app=a | x")
+	f(tokyo, "Jul  1 16:00:00 +04: x", "2026-07-01T12:00:00Z | x")
+	for _, host := range []string{"-", "+4", "+15", "+040", "+0460", "+04000", "-04a"} {
+		f(time.UTC, "Jul  1 12:00:00 "+host+" a: x", "2026-07-01T12:00:00Z host="+host+" app=a | x")
+	}
+
 	format.Cisco.Counter = true
 	f(time.UTC, "7: Jul  1 14:00:00.000 CEST: x", "2026-07-01T12:00:00Z counter=7 | x")
 	f(tokyo, "7: Jul  1 21:00:00.000 HOME: x", "2026-07-01T12:00:00Z counter=7 | x")
