@@ -7,6 +7,10 @@ import "time"
 // is the largest difference between two time zones, because the zone of a log may be unknown.
 const tolerance = 26 * time.Hour
 
+// MaxSkew is how far the clock of a log's writer may be ahead. By default, Loki rejects later
+// times. Callers replace a completed date that is further ahead with the current time.
+const MaxSkew = 10 * time.Minute
+
 // Complete returns the latest time with the month, day and clock of date in loc that is at
 // most 26 hours after now. It ignores the year and location of date. February 29 is placed
 // in a leap year.

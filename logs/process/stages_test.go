@@ -238,6 +238,16 @@ func TestTimestamps(t *testing.T) {
 	}
 }
 
+func TestFutureDatesWithoutYearGetDistinctCurrentTimes(t *testing.T) {
+	s := Timestamp{Source: "t", Format: time.Stamp, Location: "UTC", OnFailure: "skip", OnDuplicate: "keep"}
+	start := time.Now().UTC()
+	line := func(ahead time.Duration) string { return `{"t":"` + start.Add(ahead).Format(time.Stamp) + `"}` }
+	list := through(t, []Stage{parsed("t"), s}, line(time.Hour), line(20*time.Hour))
+	if a, b := list[0].Time, list[1].Time; a < start.UnixNano() || b <= a || b > time.Now().Add(time.Second).UnixNano() {
+		t.Errorf("times are %d and %d; want increasing times from %d", a, b, start.UnixNano())
+	}
+}
+
 // A thousand lines of one second, and some without a time, also at the beginning: receivers get
 // them in the order of the file, none long before another.
 func TestTimesKeepTheOrder(t *testing.T) {

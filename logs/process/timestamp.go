@@ -104,8 +104,12 @@ func (t *timestamp) read(l *line) (int64, bool) {
 	if !ok {
 		return 0, false
 	}
+	now := l.w.now()
 	for _, f := range t.formats {
-		if ns, ok := f.Parse(v, l.w.now()); ok {
+		if ns, ok := f.Parse(v, now); ok {
+			if ns == now.UnixNano() { // The current time replaces a future date; lines must not share it.
+				ns = l.w.stamp()
+			}
 			return ns, true
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/yearless"
 )
 
-// maxSkew is how far a sender's clock may be ahead. By default, Loki rejects later times.
-const maxSkew = 10 * time.Minute
+// maxSkew is how far a sender's clock may be ahead.
+const maxSkew = yearless.MaxSkew
 
 // A wallClock is a date and time without a zone, stored as UTC. Year 0 means no year.
 type wallClock struct{ time time.Time }

@@ -87,7 +87,8 @@ func (f *Format) Coarse() bool {
 	return f.read == nil && time.Date(2001, 1, 1, 15, 4, 5, 0, time.UTC).Format(f.layout) == time.Date(2001, 1, 8, 3, 14, 25, 1, time.UTC).Format(f.layout)
 }
 
-// Parse returns the time that text says, in ns since 1970.
+// Parse returns the time in text, in ns since 1970. It returns now for a date without a year
+// that is between 10 minutes and 26 hours ahead.
 func (f *Format) Parse(text []byte, now time.Time) (ns int64, ok bool) {
 	if f.read != nil {
 		return f.read(text)
@@ -106,7 +107,11 @@ func (f *Format) Parse(text []byte, now time.Time) (ns int64, ok bool) {
 			return time.Date(y, m, d+i, t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), t.Location())
 		})
 	} else if f.yearless {
-		t = yearless.Complete(t, t.Location(), now)
+		// A date some hours ahead comes from a wrong clock or zone. Receivers would reject
+		// it both in the future and in the previous year.
+		if t = yearless.Complete(t, t.Location(), now); t.Sub(now) > yearless.MaxSkew {
+			t = now
+		}
 	}
 	return unixNano(t)
 }
