@@ -238,6 +238,16 @@ func TestTimestamps(t *testing.T) {
 	}
 }
 
+func TestRecurringTimestampsStayDistinct(t *testing.T) {
+	s := Timestamp{Source: "t", Format: "UnixMs", OnFailure: "fudge", OnDuplicate: "fudge"}
+	list := through(t, []Stage{parsed("t"), s}, `{"t":"5"}`, `{"t":"6"}`, `{"t":"5"}`, `{}`, `{"t":"6"}`)
+	for i, want := range []int64{5e6, 6e6, 5e6 + 1, 5e6 + 2, 6e6 + 1} {
+		if list[i].Time != want {
+			t.Errorf("line %d has time %d; want %d", i, list[i].Time, want)
+		}
+	}
+}
+
 func TestFutureDatesWithoutYearGetDistinctCurrentTimes(t *testing.T) {
 	s := Timestamp{Source: "t", Format: time.Stamp, Location: "UTC", OnFailure: "skip", OnDuplicate: "keep"}
 	start := time.Now().UTC()

@@ -3,8 +3,9 @@ package process
 import (
 	"errors"
 	"fmt"
-	"sync/atomic"
+	"sync"
 
+	"github.com/divvy-collector/divvy/logs/internal/tiebreak"
 	"github.com/divvy-collector/divvy/logs/process/times"
 )
 
@@ -52,31 +53,36 @@ type timestamp struct {
 	fudge, keep bool
 }
 
-// A stamp is what a stage remembers of the times of lines with the same labels. 0: none.
+// A stamp holds the recent times that one stage has set for lines with the same labels.
 type stamp struct {
-	read atomic.Int64 // as it stood in the line
-	last atomic.Int64 // as it was set, which may be some ns more
+	mu      sync.Mutex
+	history tiebreak.History
 }
 
 func (t *timestamp) do(l *line) verdict {
 	last := &l.set.stamps[t.stamp]
 	ns, ok := t.read(l)
-	before := last.last.Load()
-	if ok && before == 0 {
+	if !ok && !t.fudge {
+		return next
+	}
+	last.mu.Lock()
+	first := last.history.Empty()
+	switch {
+	case ok && t.keep:
+		last.history.Record(ns)
+	case ok:
+		ns = last.history.Assign(ns)
+	case !first:
+		ns = last.history.Advance()
+	}
+	last.mu.Unlock()
+	if first {
+		if !ok {
+			l.undated = last
+			return next
+		}
 		l.w.date(last, ns)
 	}
-	switch {
-	case !ok && (!t.fudge || before == 0):
-		if t.fudge {
-			l.undated = last
-		}
-		return next
-	case !ok, !t.keep && before != 0 && ns >= last.read.Load() && ns <= before:
-		ns = before + 1 // so the order of lines survives
-	default:
-		last.read.Store(ns)
-	}
-	last.last.Store(ns)
 	l.entry.Time = ns
 	return next
 }

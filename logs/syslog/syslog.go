@@ -35,6 +35,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/arrival"
+	"github.com/divvy-collector/divvy/logs/internal/tiebreak"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -191,9 +192,8 @@ type intake struct {
 	list     []logs.Entry
 	message  Message
 	key      []byte
-	now      time.Time // when what is worked on arrived
-	said     int64     // time of the last message
-	same     int64     // how many before it had the same
+	now      time.Time        // when what is worked on arrived
+	times    tiebreak.History // recent times of messages
 }
 
 func (l *Listener) intake() *intake { return &intake{listener: l} }
@@ -253,18 +253,13 @@ func (in *intake) add(b []byte, cut bool) {
 	in.list = append(in.list, logs.Entry{Stream: stream, Line: line, Time: in.time(m)})
 }
 
-// time returns the time of a line, or unsaid for that of its arrival. Messages that follow
-// each other in one second are a nanosecond apart: receivers keep one of equal lines.
+// time returns the time of a line, or unsaid for that of its arrival. Recent messages with
+// the same time are placed a nanosecond apart, because receivers keep only one of equal lines.
 func (in *intake) time(m *Message) int64 {
 	if !in.listener.cfg.IncomingTime || m.Time == unsaid {
 		return unsaid
 	}
-	if m.Time != in.said {
-		in.said, in.same = m.Time, 0
-		return m.Time
-	}
-	in.same++
-	return m.Time + in.same
+	return in.times.Assign(m.Time)
 }
 
 // trimEnd takes off what senders put behind a message.

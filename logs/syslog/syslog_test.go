@@ -222,6 +222,19 @@ func TestEventInBracketsIsForwarded(t *testing.T) {
 	f(`-`, "")
 }
 
+func TestRecurringMessageTimesStayDistinct(t *testing.T) {
+	cfg := config(false, RFC5424)
+	cfg.IncomingTime = true
+	in := New(cfg, Route{}).intake()
+	in.begin()
+	for _, second := range []string{"05", "06", "05"} {
+		in.add([]byte("<1>1 2020-01-01T00:00:"+second+"Z h a - - - x"), false)
+	}
+	if d := in.list[2].Time - in.list[0].Time; d != 1 {
+		t.Errorf("equal messages are %d ns apart; want 1", d)
+	}
+}
+
 // Equal messages of one second stay several lines.
 func TestEqualMessagesHaveTimesOfTheirOwn(t *testing.T) {
 	cfg := config(false, RFC3164)
