@@ -42,6 +42,16 @@ func newWriterMetrics(w *Writer) *writerMetrics {
 		}
 		return float64(n)
 	})
+	// Dashboards subtract the series of each endpoint from this one, so it has no url label.
+	m.all = append(m.all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: storage + "highest_timestamp_in_seconds", Help: "Highest timestamp committed to the queue of any endpoint, Unix seconds.",
+	}, func() float64 {
+		var highest int64
+		for _, e := range w.state.Load().endpoints {
+			highest = max(highest, e.metrics.highest.load())
+		}
+		return float64(highest) / 1000
+	}))
 	return m
 }
 
@@ -73,6 +83,13 @@ func (h *highWater) raise(t int64) {
 		h.top = t
 		h.gauge.Set(float64(t) / 1000)
 	}
+}
+
+// load returns the highest time so far.
+func (h *highWater) load() int64 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.top
 }
 
 // valueOf returns what a counter stands at.
