@@ -36,15 +36,27 @@ func (q *Request) Add(p Point) {
 	q.series = append(q.series, s)
 }
 
-// Take appends what q has. It returns nil once the sink has committed all of it. After an
-// error some may have been taken.
+// Take appends the samples of q, and returns nil once the sink has committed them. After an
+// error, the sink may have accepted some of them.
 func (r *Receiver) Take(ctx context.Context, q *Request) error {
+	commit, err := r.Append(q)
+	if err != nil {
+		return err
+	}
+	return commit(ctx)
+}
+
+// Append is the first step of Take, which determines the order of the samples. The function that
+// it returns is the second step, which waits until the sink has committed them.
+func (r *Receiver) Append(q *Request) (commit func(context.Context) error, err error) {
 	s := r.state.Load()
 	if _, err := r.store(s, q.series); err != nil {
-		return fmt.Errorf("append: %w", err)
+		return nil, fmt.Errorf("append: %w", err)
 	}
-	if err := s.cache.sink.Flush(ctx); err != nil {
-		return fmt.Errorf("commit: %w", err)
-	}
-	return nil
+	return func(ctx context.Context) error {
+		if err := s.cache.sink.Flush(ctx); err != nil {
+			return fmt.Errorf("commit: %w", err)
+		}
+		return nil
+	}, nil
 }
