@@ -1,0 +1,162 @@
+package otlp
+
+import (
+	"sync"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+	"go.opentelemetry.io/collector/pdata/pcommon"
+	"go.opentelemetry.io/collector/pdata/pmetric"
+)
+
+// Collisions detects cumulative streams that alternate in one output series, because their
+// sources differ only in attributes that are not labels. A source is a resource with a scope.
+// A source that replaces another one, as after a restart, is not a collision.
+//
+// A metric with one source per job and instance costs one map lookup. Only the data points of
+// other metrics are examined. Collisions is safe for concurrent use, and its zero value is empty.
+type Collisions struct {
+	mu       sync.Mutex
+	cleared  time.Time
+	metrics  sourceTable // by job, instance and name
+	series   sourceTable // of the metrics with several sources
+	metric   string      // the name in the last collision
+	detected time.Time   // of the last collision
+}
+
+const (
+	collisionWindow = 10 * time.Minute // after which the tables are cleared
+	maxSources      = 25_000           // in one table
+)
+
+// A sourceTable holds the first source of each key.
+type sourceTable map[uint64]firstSource
+
+type firstSource struct {
+	hash     uint64
+	isShared bool // another source has followed
+}
+
+// add records a source of key. It reports whether key has several sources, and whether this
+// source is the first one. A full table ignores new keys.
+func (t sourceTable) add(key, source uint64) (isShared, isFirst bool) {
+	first, ok := t[key]
+	switch {
+	case !ok && len(t) < maxSources:
+		t[key] = firstSource{hash: source}
+	case ok && !first.isShared && first.hash != source:
+		first.isShared = true
+		t[key] = first
+	}
+	return first.isShared, !ok || first.hash == source
+}
+
+// Observe records the cumulative streams of d, which Convert gets with these settings. It returns
+// the name of a metric of d that has a collision, or "".
+func (c *Collisions) Observe(d pmetric.Metrics, settings Settings, now time.Time) (metric string) {
+	for _, r := range d.ResourceMetrics().All() {
+		attributes := r.Resource().Attributes()
+		resource := hashAttributes(attributes)
+		target := resource
+		if !settings.ResourceLabels {
+			target = hashTarget(attributes)
+		}
+		for _, s := range r.ScopeMetrics().All() {
+			scope := mixHash(mixHash(hashAttributes(s.Scope().Attributes()), s.Scope().Name()), s.Scope().Version())
+			source := mixHash(resource, "") + scope
+			for _, m := range s.Metrics().All() {
+				if !isCumulative(m) {
+					continue
+				}
+				key := mixHash(mixHash(target, m.Name()), m.Unit())
+				if settings.ScopeLabels || originOf(m) != elsewhere {
+					key += scope
+				}
+				if c.observeMetric(m, key, source, now) {
+					metric = m.Name()
+				}
+			}
+		}
+	}
+	return metric
+}
+
+// observeMetric records the source of m, and reports whether a series of m has a collision.
+func (c *Collisions) observeMetric(m pmetric.Metric, key, source uint64, now time.Time) (found bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.metrics == nil || now.Sub(c.cleared) >= collisionWindow {
+		c.metrics, c.series, c.cleared = sourceTable{}, sourceTable{}, now
+	}
+	if isShared, _ := c.metrics.add(key, source); !isShared {
+		return false
+	}
+	visitPoints(m, func(attributes pcommon.Map) {
+		if isShared, isFirst := c.series.add(key+hashAttributes(attributes), source); isShared && isFirst {
+			found, c.metric, c.detected = true, m.Name(), now
+		}
+	})
+	return found
+}
+
+// FindRecent returns the name of a metric with a collision in the last ten minutes, or "".
+func (c *Collisions) FindRecent(now time.Time) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if now.Sub(c.detected) >= collisionWindow {
+		return ""
+	}
+	return c.metric
+}
+
+func isCumulative(m pmetric.Metric) bool {
+	return m.Type() != pmetric.MetricTypeGauge && m.Type() != pmetric.MetricTypeEmpty && !isDelta(m)
+}
+
+// visitPoints calls visit with the attributes of each point of a cumulative metric.
+func visitPoints(m pmetric.Metric, visit func(pcommon.Map)) {
+	switch m.Type() {
+	case pmetric.MetricTypeSum:
+		for _, p := range m.Sum().DataPoints().All() {
+			visit(p.Attributes())
+		}
+	case pmetric.MetricTypeHistogram:
+		for _, p := range m.Histogram().DataPoints().All() {
+			visit(p.Attributes())
+		}
+	case pmetric.MetricTypeExponentialHistogram:
+		for _, p := range m.ExponentialHistogram().DataPoints().All() {
+			visit(p.Attributes())
+		}
+	case pmetric.MetricTypeSummary:
+		for _, p := range m.Summary().DataPoints().All() {
+			visit(p.Attributes())
+		}
+	}
+}
+
+// hashTarget returns a hash of the resource attributes that become job and instance.
+func hashTarget(resource pcommon.Map) (hash uint64) {
+	for _, name := range [...]string{"service.namespace", serviceName, instanceID} {
+		text := ""
+		if v, ok := resource.Get(name); ok {
+			text = v.AsString()
+		}
+		hash = mixHash(hash, text)
+	}
+	return hash
+}
+
+// hashAttributes returns a hash that does not depend on the order of the attributes.
+func hashAttributes(m pcommon.Map) (hash uint64) {
+	for name, v := range m.All() {
+		hash += mixHash(xxhash.Sum64String(name), v.AsString())
+	}
+	return hash
+}
+
+// mixHash returns a hash of a hash and a text.
+func mixHash(hash uint64, text string) uint64 {
+	var buf [16]byte
+	return xxhash.Sum64(appendNumbers(buf[:0], hash, xxhash.Sum64String(text)))
+}
