@@ -19,13 +19,26 @@ import (
 //
 // Invariant: each output series has one total, which is the sum of the distinct deltas of all
 // resources and scopes that Convert maps to that series.
+//
+// Invariant: the clock of a sender never moves a total into the future.
+//
+// The totals of a series have increasing timestamps. The caller preserves that order by storing
+// each result of Accumulate or Repeat before it requests the next one.
 type Sums struct {
 	Memory *memory.Account // admits new series; may be nil
+
+	// Started is the time after which no earlier Sums has written samples. The zero value
+	// disables StoreZeros.
+	Started time.Time
 
 	mu       sync.Mutex
 	settings Settings
 	series   map[string]*total // by seriesKeys.buildKey
 	recent   recentDeltas
+	zeros    map[*total]pcommon.Timestamp // times of the zeros that are not stored yet
+	removed  pcommon.Timestamp            // of the latest sample of all removed totals
+
+	isDelegate bool // see SetDelegate
 }
 
 // A total is the state of one output series: a request with one data point.
@@ -62,7 +75,27 @@ func (s *Sums) SetSettings(settings Settings) {
 		r := t.ResourceMetrics().At(0)
 		keys := newSeriesKeys(scopedMetric{r, r.ScopeMetrics().At(0), t.metric}, settings)
 		if current, err := keys.buildKey(t.point().Attributes()); err != nil || current != key {
-			delete(s.series, key)
+			s.removeTotalLocked(key, t)
+		}
+	}
+}
+
+// removeTotalLocked removes the total t of a series. The caller holds mu.
+func (s *Sums) removeTotalLocked(key string, t *total) {
+	s.removed = max(s.removed, t.point().Timestamp())
+	delete(s.series, key)
+	delete(s.zeros, t)
+}
+
+// SetDelegate sets whether s accumulates in place of a preceding processor. Only the memory budget
+// limits the totals of a delegate. The value false removes all totals, so that Repeat does not
+// write them between the samples of the processor.
+func (s *Sums) SetDelegate(isDelegate bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.isDelegate = isDelegate; !isDelegate {
+		for key, t := range s.series {
+			s.removeTotalLocked(key, t)
 		}
 	}
 }
@@ -79,6 +112,7 @@ func (s *Sums) Add(d pmetric.Metrics, now time.Time) { _ = s.Accumulate(d, now) 
 
 // Accumulate replaces the deltas in d with totals. A repeated delta is not added again, but it
 // still becomes the total, because the first attempt to store that total may have failed.
+// A delta that has no timestamp, or a later one than now, counts at now.
 //
 // Accumulate removes invalid points and the points of new series that exceed a limit. The error
 // describes the first invalid point; all other points are processed.
@@ -90,6 +124,16 @@ func (s *Sums) Accumulate(d pmetric.Metrics, now time.Time) error {
 		}
 	}
 	return a.err
+}
+
+// HasDeltas reports whether d has a metric with delta temporality.
+func HasDeltas(d pmetric.Metrics) bool {
+	for m := range each(d) {
+		if isDelta(m) {
+			return true
+		}
+	}
+	return false
 }
 
 func isDelta(m pmetric.Metric) bool {
@@ -168,6 +212,8 @@ func (a *accumulation) addPointLocked(keys *seriesKeys, p dataPoint) bool {
 	// Equal points in one request are distinct deltas: a processor may have removed an attribute.
 	a.occurrences[id]++
 	id += a.occurrences[id]
+	hasTime := p.Timestamp() != 0
+	limitTimes(p, pcommon.NewTimestampFromTime(a.now))
 
 	t := a.series[key]
 	if t == nil {
@@ -176,11 +222,12 @@ func (a *accumulation) addPointLocked(keys *seriesKeys, p dataPoint) bool {
 		}
 		t.source, t.lastDelta, t.received, t.written = source, id, a.now, a.now
 		a.recent.add(id, a.now, a.Memory)
+		a.scheduleZeroLocked(t)
 		a.output[t] = p
 		return true
 	}
 	isRepeated := a.recent.add(id, a.now, a.Memory) || id == t.lastDelta
-	if !isRepeated || p.Timestamp() == 0 { // points without a time have no identity
+	if !isRepeated || !hasTime { // points without a time have no identity
 		addDelta(t.point(), p, a.Memory)
 	}
 	t.lastDelta, t.received, t.written = id, a.now, a.now
@@ -210,7 +257,7 @@ func (a *accumulation) writeTotal(t *total, p dataPoint) bool {
 // createTotalLocked adds a total with the value of p, whose source takes size bytes. It returns
 // nil if the series is rejected. The caller holds mu.
 func (s *Sums) createTotalLocked(key string, in scopedMetric, p dataPoint, size int) *total {
-	if len(s.series) >= maxTotals {
+	if len(s.series) >= maxTotals && !s.isDelegate {
 		s.Memory.NoteRejectedSeries(errTooManyTotals)
 		return nil
 	}
@@ -277,7 +324,7 @@ func (s *Sums) Repeat(now time.Time) pmetric.Metrics {
 	s.recent.expire(now)
 	for key, t := range s.series {
 		if now.Sub(t.received) >= forgetAfter {
-			delete(s.series, key)
+			s.removeTotalLocked(key, t)
 			continue
 		}
 		if now.Sub(t.written) < repeatAfter {
@@ -299,6 +346,15 @@ type timed interface {
 }
 
 const millisecond = pcommon.Timestamp(time.Millisecond)
+
+// limitTimes replaces a missing or future timestamp of p with now. A total cannot return to an
+// earlier time, and receivers reject samples that are far in the future.
+func limitTimes(p dataPoint, now pcommon.Timestamp) {
+	if p.Timestamp() == 0 || p.Timestamp() > now {
+		p.SetTimestamp(now)
+	}
+	p.SetStartTimestamp(min(p.StartTimestamp(), p.Timestamp()))
+}
 
 // advanceTime sets the time of p to at, or to a millisecond after its current time if that is
 // later. Receivers reject samples that are out of order, and a late delta must still count.

@@ -1,6 +1,7 @@
 package otlp
 
 import (
+	"errors"
 	"log/slog"
 	"maps"
 	"math"
@@ -100,15 +101,15 @@ func countOf(p sinktest.Point) (n float64) {
 	return n
 }
 
-// The increase at the receiver equals the sum of the distinct deltas, with late, repeated and
-// failed requests. The translator itself determines the expected series of each delta.
+// The increase at the receiver equals the sum of the distinct deltas, with late, future, repeated
+// and failed requests, and with restarts. The translator itself determines the expected series of each delta.
 func TestIncreaseEqualsSumOfDistinctDeltas(t *testing.T) {
 	for range 40 {
 		seed := rand.Uint64()
 		r := rand.New(rand.NewPCG(seed, 0))
 		settings := Settings{Suffixes: r.IntN(2) == 0, ResourceLabels: r.IntN(3) == 0, ScopeLabels: r.IntN(3) == 0, NativeHistograms: r.IntN(3) == 0}
-		var s Sums
-		s.SetSettings(settings)
+		var s *Sums
+		var now time.Time
 		want, got, last := map[string]float64{}, map[string]float64{}, map[string]sinktest.Point{}
 		convert := func(d pmetric.Metrics) []sinktest.Point {
 			points, err := convertToSamples(t, d, settings)
@@ -117,27 +118,44 @@ func TestIncreaseEqualsSumOfDistinctDeltas(t *testing.T) {
 			}
 			return points
 		}
-		store := func(d pmetric.Metrics) {
+		receive := func(d pmetric.Metrics) error {
 			for _, p := range convert(d) {
 				before := last[p.Series]
-				if p.T <= before.T || countOf(p) < countOf(before) {
-					t.Fatalf("seed %d: %+v follows %+v", seed, p, before)
+				if p.T <= before.T || p.T > now.Add(time.Second).UnixMilli() {
+					t.Fatalf("seed %d: at %d, %+v follows %+v", seed, now.UnixMilli(), p, before)
 				}
-				got[p.Series], last[p.Series] = countOf(p), p
+				if got[p.Series] += countOf(p); countOf(p) >= countOf(before) { // otherwise a reset
+					got[p.Series] -= countOf(before)
+				}
+				last[p.Series] = p
 			}
+			return nil
+		}
+		store := func(d pmetric.Metrics) {
+			_ = s.StoreZeros(receive)
+			_ = receive(d)
 		}
 		var sent []pmetric.Metrics
 		for i := range 60 {
-			now := time.Unix(int64(1000+5*i), 0)
+			if i%20 == 0 {
+				now = time.Unix(int64(1000+10*i), 0)
+				s, sent = &Sums{Started: now.Add(-20 * time.Second)}, nil
+				s.SetSettings(settings)
+			}
+			now = now.Add(5 * time.Second)
 			end, requestSeed := now.Add(time.Duration(i)-time.Duration(r.IntN(20))*time.Second), r.Uint64()
+			if r.IntN(8) == 0 {
+				end = end.Add(time.Hour)
+			}
 			for _, p := range convert(generateDeltas(rand.New(rand.NewPCG(requestSeed, 0)), end, pmetric.AggregationTemporalityCumulative)) {
 				want[p.Series] += countOf(p)
 			}
 			sent = append(sent, generateDeltas(rand.New(rand.NewPCG(requestSeed, 0)), end, pmetric.AggregationTemporalityDelta))
 			if r.IntN(4) == 0 {
-				s.Add(cloneMetrics(sent[i]), now) // the samples of this attempt are not stored
+				s.Add(cloneMetrics(sent[i%20]), now) // the samples of this attempt are not stored
+				_ = s.StoreZeros(func(pmetric.Metrics) error { return errors.New("disk full") })
 			}
-			for _, d := range []pmetric.Metrics{sent[i], sent[r.IntN(len(sent))]}[:1+r.IntN(2)] {
+			for _, d := range []pmetric.Metrics{sent[i%20], sent[r.IntN(len(sent))]}[:1+r.IntN(2)] {
 				d = cloneMetrics(d)
 				s.Add(d, now)
 				store(d)
@@ -210,6 +228,12 @@ func TestKnownSeriesContinueAtSeriesLimit(t *testing.T) {
 	s.Add(known, time.Unix(2, 0))
 	if s.Len() != maxTotals || known.DataPointCount() != 1 || number(firstSumPoints(known).At(0)) != 20 {
 		t.Errorf("got %d totals and %q; want %d and the value 20", s.Len(), told(t, known), maxTotals)
+	}
+	s.SetDelegate(true)
+	other := risen(1, 3)
+	firstSumPoints(other).At(0).Attributes().PutStr("user", "new")
+	if s.Add(other, time.Unix(3, 0)); s.Len() != maxTotals+1 {
+		t.Errorf("a delegate has %d totals; want %d", s.Len(), maxTotals+1)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 type dataPoint interface {
 	timed
 	StartTimestamp() pcommon.Timestamp
+	SetStartTimestamp(pcommon.Timestamp)
 	Attributes() pcommon.Map
 	Exemplars() pmetric.ExemplarSlice
 	Flags() pmetric.DataPointFlags
