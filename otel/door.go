@@ -37,6 +37,8 @@ type Door struct {
 	name       string                // of the component behind it
 	supervisor *supervise.Supervisor // of that component; nil: the caller's
 
+	findAccumulators func() []Accumulator // may be nil
+
 	mu     sync.Mutex
 	room   *room         // nil: not open yet, or closed for good
 	change chan struct{} // closed when room has changed

@@ -3,7 +3,9 @@ package otelcol
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -77,6 +79,12 @@ type toPrometheus struct {
 	sums     otlp.Sums      // of metrics with delta temporality
 	warning  rate.Sometimes // limits the log messages about deltas in a cluster
 
+	// ordering is a semaphore that is held from the computation of totals until they are appended.
+	ordering chan struct{}
+
+	collisions       otlp.Collisions
+	collisionWarning rate.Sometimes
+
 	mu       sync.Mutex
 	settings otlp.Settings
 	logged   map[string]bool // conversion errors that are in the log
@@ -85,11 +93,13 @@ type toPrometheus struct {
 func newPrometheus(env kinds.Env, a prometheusArguments) (kinds.Instance[prometheusArguments], error) {
 	p := &toPrometheus{env: env, door: otel.NewDoor(env.ID), settings: a.settings(), logged: map[string]bool{}}
 	p.sums.Memory, p.warning.Interval = env.Memory, time.Hour
+	p.sums.Started, p.ordering, p.collisionWarning.Interval = time.Now(), make(chan struct{}, 1), time.Hour
 	p.sums.SetSettings(p.settings)
 	var err error
 	if p.receiver, err = receive.New(p.config(a), telemetry.Fanout(args.Sinks(a.ForwardTo))); err != nil {
 		return nil, err
 	}
+	p.door.SetAccumulators(func() []otel.Accumulator { return []otel.Accumulator{&p.sums} })
 	exportInput(env, p.door)
 	return p, nil
 }
@@ -109,11 +119,17 @@ func (p *toPrometheus) Run(ctx context.Context) error {
 	p.door.Open(otel.Input{Metrics: func(ctx context.Context, d pmetric.Metrics) error {
 		estimate := func() int { return admission.EstimateSamples(d, p.loadSettings().ResourceLabels) }
 		return admission.Expand(p.env.Memory, estimate, func() error {
-			if err := p.sums.Accumulate(d, time.Now()); err != nil {
-				p.logDropped(err)
+			p.warnAboutCollisions(d)
+			if !otlp.HasDeltas(d) {
+				return p.writeMetrics(ctx, d)
 			}
-			p.warnAboutCluster()
-			return p.take(ctx, d)
+			defer p.warnAboutCluster()
+			return p.writeTotals(ctx, func() pmetric.Metrics {
+				if err := p.sums.Accumulate(d, time.Now()); err != nil {
+					p.logDropped(err)
+				}
+				return d
+			})
 		})
 	}})
 	defer p.door.Close()
@@ -137,11 +153,29 @@ func (p *toPrometheus) warnAboutCluster() {
 	}
 }
 
-// Health shows the warning about deltas in a cluster. The state stays healthy, because a node
-// cannot see whether the deltas are routed correctly.
+// collisionWarning describes cumulative streams that share an output series, and the remedies.
+const collisionWarning = "several cumulative streams write the same series, so its values are wrong. " +
+	"Remove otelcol.processor.deltatocumulative if it precedes this component, which adds the deltas of all processes itself. " +
+	"Otherwise give each process its own service.instance.id, or set resource_to_telemetry_conversion or include_scope_labels"
+
+func (p *toPrometheus) warnAboutCollisions(d pmetric.Metrics) {
+	if metric := p.collisions.Observe(d, p.loadSettings(), time.Now()); metric != "" {
+		p.collisionWarning.Do(func() { p.env.Log.Warn(collisionWarning, "metric", metric) })
+	}
+}
+
+// Health shows the warnings about collisions and about deltas in a cluster. The state stays
+// healthy, because other series are correct and a node cannot verify the routing of deltas.
 func (p *toPrometheus) Health() kinds.Health {
+	var warnings []string
+	if metric := p.collisions.FindRecent(time.Now()); metric != "" {
+		warnings = append(warnings, fmt.Sprintf("metric %q: %s", metric, collisionWarning))
+	}
 	if p.hasTotalsInCluster() {
-		return kinds.Health{State: kinds.Healthy, Message: clusterWarning}
+		warnings = append(warnings, clusterWarning)
+	}
+	if len(warnings) > 0 {
+		return kinds.Health{State: kinds.Healthy, Message: strings.Join(warnings, "; ")}
 	}
 	return kinds.Health{State: kinds.Healthy, Message: "started"}
 }
@@ -154,13 +188,25 @@ func (p *toPrometheus) repeat(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case now := <-tick.C:
+		case <-tick.C:
 			p.warnAboutCluster()
-			for d := p.sums.Repeat(now); d.ResourceMetrics().Len() > 0; d = p.sums.Repeat(now) {
-				if err := p.take(ctx, d); err != nil && ctx.Err() == nil {
-					p.env.Log.Warn("totals not repeated", "err", err)
-				}
-			}
+			p.repeatTotals(ctx)
+		}
+	}
+}
+
+// repeatTotals writes all totals that are idle.
+func (p *toPrometheus) repeatTotals(ctx context.Context) {
+	// The time is fixed, so that the loop ends even if the sink is slow.
+	now := time.Now()
+	for hasMore := true; hasMore && ctx.Err() == nil; {
+		err := p.writeTotals(ctx, func() pmetric.Metrics {
+			d := p.sums.Repeat(now)
+			hasMore = d.ResourceMetrics().Len() > 0
+			return d
+		})
+		if err != nil && ctx.Err() == nil {
+			p.env.Log.Warn("totals not repeated", "err", err)
 		}
 	}
 }
@@ -183,16 +229,64 @@ func (p *toPrometheus) loadSettings() otlp.Settings {
 	return p.settings
 }
 
-// take returns once the samples are committed.
-func (p *toPrometheus) take(ctx context.Context, d pmetric.Metrics) error {
-	request, err := otlp.Convert(ctx, d, p.loadSettings())
+// A commitFunc waits until the sink has committed the appended samples.
+type commitFunc = func(context.Context) error
+
+// writeMetrics returns once the samples of d are committed.
+func (p *toPrometheus) writeMetrics(ctx context.Context, d pmetric.Metrics) error {
+	commit, err := p.appendMetrics(ctx, d, p.loadSettings())
+	if err != nil {
+		return err
+	}
+	return commit(ctx)
+}
+
+// writeTotals is writeMetrics for the result of compute. Concurrent calls append their results in
+// the order of the computations, and wait for the commit concurrently.
+func (p *toPrometheus) writeTotals(ctx context.Context, compute func() pmetric.Metrics) error {
+	commit, err := p.appendTotals(ctx, compute)
+	if err != nil || commit == nil {
+		return err
+	}
+	return commit(ctx)
+}
+
+// appendTotals appends the zeros of new totals and then the result of compute. The commitFunc is
+// nil if that result is empty.
+func (p *toPrometheus) appendTotals(ctx context.Context, compute func() pmetric.Metrics) (commitFunc, error) {
+	select {
+	case p.ordering <- struct{}{}:
+		defer func() { <-p.ordering }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	d, settings := compute(), p.loadSettings()
+	if d.ResourceMetrics().Len() == 0 {
+		return nil, nil
+	}
+	// Info series may already have samples that are later than the zeros.
+	withoutInfo := settings
+	withoutInfo.TargetInfo, withoutInfo.ScopeInfo = false, false
+	err := p.sums.StoreZeros(func(zeros pmetric.Metrics) error {
+		_, err := p.appendMetrics(ctx, zeros, withoutInfo) // the commit of d includes them
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return p.appendMetrics(ctx, d, settings)
+}
+
+// appendMetrics converts d and appends its samples.
+func (p *toPrometheus) appendMetrics(ctx context.Context, d pmetric.Metrics, settings otlp.Settings) (commitFunc, error) {
+	request, err := otlp.Convert(ctx, d, settings)
 	if ctx.Err() != nil {
-		return ctx.Err()
+		return nil, ctx.Err()
 	}
 	if err != nil {
 		p.logDropped(err)
 	}
-	return p.receiver.Take(ctx, request)
+	return p.receiver.Append(request)
 }
 
 // maxLogged bounds how many metrics are named in the log.

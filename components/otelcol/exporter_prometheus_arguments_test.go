@@ -27,7 +27,7 @@ func exportSamples(t *testing.T, a prometheusArguments, sink *sinktest.Recorder)
 	}
 	return func(d pmetric.Metrics) (string, error) {
 		before := len(sink.Points())
-		err := p.take(t.Context(), d)
+		err := p.writeMetrics(t.Context(), d)
 		points := slices.Clone(sink.Points()[before:])
 		slices.SortStableFunc(points, func(a, b sinktest.Point) int { return strings.Compare(a.Series, b.Series) })
 		var lines []string

@@ -1,0 +1,26 @@
+package otel
+
+// An Accumulator turns metrics with delta temporality into totals.
+type Accumulator interface {
+	// SetDelegate sets whether a preceding processor leaves its deltas to the Accumulator.
+	SetDelegate(bool)
+}
+
+// SetAccumulators sets the function that returns the Accumulators behind d. Its result is nil
+// unless all metrics reach only Accumulators, unchanged. It must be called before d is used.
+func (d *Door) SetAccumulators(find func() []Accumulator) { d.findAccumulators = find }
+
+// FindAccumulators returns the Accumulators of all targets, or nil if a target has none.
+func (o *Outlet) FindAccumulators() (all []Accumulator) {
+	for _, door := range o.targets().Metrics {
+		if door.findAccumulators == nil {
+			return nil
+		}
+		found := door.findAccumulators()
+		if len(found) == 0 {
+			return nil
+		}
+		all = append(all, found...)
+	}
+	return all
+}
