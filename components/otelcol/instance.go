@@ -47,11 +47,18 @@ func (k *kind) build(env kinds.Env, args any) (kinds.Instance[any], error) {
 	i := &instance{kind: k, outlet: &otel.Outlet{Live: env.Live, Flow: env.Flow}, last: p}
 	i.outlet.Set(to)
 	metrics, _ := reflect.ValueOf(args).FieldByName("Metrics").Interface().(*debugMetrics)
+	factory := k.factory
+	if k.delegatesDeltas {
+		factory = (&deltaBypass{outlet: i.outlet, newFactory: k.factory}).wrapFactory
+	}
 	i.runner = otel.NewRunner(otel.Config{
-		Name: env.ID, Factory: k.factory, Log: env.Log, Registry: env.Registry, Next: i.outlet, Report: i.report,
+		Name: env.ID, Factory: factory, Log: env.Log, Registry: env.Registry, Next: i.outlet, Report: i.report,
 		Detail: metrics != nil && !metrics.LowCardinality, Stored: k.stored, Memory: env.Memory,
 	}, blueprint)
 	i.runner.Door().ReportTo(env.Supervisor)
+	if k.preservesDeltas {
+		i.runner.Door().SetAccumulators(i.outlet.FindAccumulators)
+	}
 	switch {
 	case k.stored:
 		return k.store(env, i)

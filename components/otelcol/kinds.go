@@ -55,6 +55,9 @@ type kind struct {
 	balances bool               // is our balancer: see balancing
 	check    func(values) error // finds mistakes that the library does not; may be nil
 	shape    func() *shape
+
+	delegatesDeltas bool // has a deltaBypass
+	preservesDeltas bool // passes metrics on unchanged, so a deltaBypass may precede it
 }
 
 // carried lists the components in the order of the manual.
@@ -74,9 +77,9 @@ func carried() []*kind {
 		{name: "otelcol.exporter.otlp", factory: export.GRPC, stored: true},
 		{name: "otelcol.exporter.otlphttp", factory: export.HTTP, stored: true},
 		{name: "otelcol.processor.attributes", factory: of(attributesprocessor.NewFactory), compiles: true},
-		{name: "otelcol.processor.batch", factory: of(batch.NewFactory)},
+		{name: "otelcol.processor.batch", factory: of(batch.NewFactory), preservesDeltas: true},
 		{name: "otelcol.processor.cumulativetodelta", factory: newCumulativeToDelta},
-		{name: "otelcol.processor.deltatocumulative", factory: newDeltaToCumulative},
+		{name: "otelcol.processor.deltatocumulative", factory: newDeltaToCumulative, delegatesDeltas: true},
 		{name: "otelcol.processor.filter", factory: of(filterprocessor.NewFactory), compiles: true},
 		{name: "otelcol.processor.groupbyattrs", factory: of(admission.GroupByAttributes)},
 		{name: "otelcol.processor.interval", factory: newInterval},
