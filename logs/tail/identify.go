@@ -305,6 +305,8 @@ func (t *Tailer) verifyContent(f *file, now time.Time) bool {
 	switch {
 	case f.pos == nil || f.closed:
 		return false
+	case f.off == 0 && f.compressed == nil && detectCompression(f.fd, t.settings.Format) != "":
+		f.pos.head, f.pos.headSize = 0, 0 // its first bytes were too few to show the format
 	case f.pos.isEmpty() && f.off == 0:
 		if !new(position).extendHead(f.src, headBytes) {
 			return false

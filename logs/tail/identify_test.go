@@ -2,6 +2,7 @@ package tail
 
 import (
 	"bytes"
+	"compress/gzip"
 	"fmt"
 	"log/slog"
 	"os"
@@ -220,7 +221,7 @@ func TestUnsupportedArchiveIsReported(t *testing.T) {
 	r.pass(tick)
 	r.write("app.log", lines(100, 110))
 	r.write("app.log.1.xz", "\xfd7zXZ\x00")
-	r.remove("app.log")
+	r.truncate("app.log")
 	r.write("app.log", lines(110, 115))
 	r.restart()
 	var logged bytes.Buffer
@@ -243,4 +244,34 @@ func TestArchiveThatWasOpenedEmptyIsNotReadAgain(t *testing.T) {
 	r.pass(time.Second)
 	r.aim("app.log.2.gz")
 	r.expectFiles(map[string]int{"app.log.1": 100})
+}
+
+func TestRestOfACopyInASubdirectoryIsRead(t *testing.T) {
+	for _, compressed := range []bool{false, true} {
+		r := newRig(t, Settings{})
+		r.do(os.Mkdir(r.path("old"), 0o700))
+		r.write("app.log", lines(0, 100))
+		r.pass(tick)
+		r.write("app.log", lines(100, 110))
+		r.write("old/app.log.2", lines(0, 90)+lines(500, 600))
+		if r.copyTruncate("app.log", "old/app.log.1"); compressed {
+			r.pack("old/app.log.1")
+		}
+		r.write("app.log", lines(110, 115))
+		r.restart()
+		r.expectFiles(map[string]int{"app.log": 115})
+	}
+}
+
+func TestArchiveIsRecognizedAfterItsFirstByte(t *testing.T) {
+	var archive bytes.Buffer
+	w := gzip.NewWriter(&archive)
+	fmt.Fprint(w, lines(0, 400))
+	w.Close()
+	r := newRig(t, Settings{Format: "gz"}, "app.log.1.gz")
+	r.write("app.log.1.gz", archive.String()[:1])
+	r.pass(tick)
+	r.write("app.log.1.gz", archive.String()[1:])
+	r.expectFiles(map[string]int{"app.log.1.gz": 400})
+	r.expect(upTo(400)...)
 }

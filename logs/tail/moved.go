@@ -11,28 +11,51 @@ import (
 // maxSearchedFiles limits the search for moved files in one directory and its subdirectories.
 const maxSearchedFiles = 20000
 
-// findMovedFile resumes a position whose very file has got any other name while divvy was stopped,
-// beside the log or in a subdirectory. It warns if the file seems to be in an unreadable archive.
+// findMovedFile resumes a position whose content has left the rotated names of its log while divvy
+// was stopped. It searches beside the log, beside the destination of its link, and in their
+// subdirectories. It warns if the content seems to be in an unreadable archive.
 func (t *Tailer) findMovedFile(l *log, p *position, now time.Time) {
-	if p.id == (inode{}) || leadsTo(l.path, p.id) {
-		return
-	}
-	resolved := t.resolvePath(l)
-	dir := t.listing.searchDirectory(filepath.Dir(resolved), now)
-	if path, ok := dir.byInode[p.id]; ok && t.targets.byPath[path] == nil && !l.excludes(path) {
-		t.resumeRotated(p, path, (*file).isFileOf, now)
-	}
-	for _, path := range dir.archives[resolved] {
-		if info, err := statPath(path); err == nil && t.findReader(p) == nil && info.modified > p.at && !l.excludes(path) {
-			t.cfg.Log.Warn("a rotated log may have unread lines, but its compression is not supported; use gzip or delaycompress", "path", path, "log", l.path)
+	try := func(path string, matches func(*file, *position) bool) {
+		if t.findReader(p) == nil && !p.final && t.targets.byPath[path] == nil && !l.excludes(path) {
+			t.resumeRotated(p, path, matches, now)
 		}
 	}
+	isRecent := func(path string) bool {
+		info, err := statPath(path)
+		return err == nil && info.modified >= p.at-int64(clockStep) && !l.excludes(path)
+	}
+	var archives []string
+	for _, name := range slices.Compact([]string{t.resolvePath(l), l.path}) {
+		dir := t.listing.searchDirectory(filepath.Dir(name), now)
+		if path, ok := dir.byInode[p.id]; ok && !leadsTo(l.path, p.id) {
+			try(path, (*file).isFileOf)
+		}
+		for _, path := range dir.rotated[filepath.Base(name)] {
+			switch {
+			case !isRecent(path):
+			case trimUnsupportedCompression(path) != path:
+				archives = append(archives, path)
+			case filepath.Dir(path) != filepath.Dir(name): // findRotatedFiles has tried the others
+				try(path, (*file).isCopyOf)
+			}
+		}
+	}
+	if len(archives) > 0 && t.findReader(p) == nil && !p.final {
+		t.cfg.Log.Warn("a rotated log may have unread lines, but its compression is not supported; use gzip or delaycompress", "path", archives[0], "log", l.path)
+	}
+}
+
+func trimUnsupportedCompression(path string) string {
+	if ext := filepath.Ext(path); slices.Contains([]string{".xz", ".zst", ".lz4", ".zip"}, ext) {
+		return strings.TrimSuffix(path, ext)
+	}
+	return path
 }
 
 // A searchedDir describes the regular files of a directory and of its direct subdirectories.
 type searchedDir struct {
-	byInode  map[inode]string
-	archives map[string][]string // files with an unsupported compression, by the path of their log
+	byInode map[inode]string
+	rotated map[string][]string // paths with a rotated name, by the name of their log
 }
 
 func (c *listing) searchDirectory(dir string, now time.Time) searchedDir {
@@ -61,9 +84,8 @@ func (d searchedDir) addFiles(dir string) (subdirs []string) {
 		} else if info, err := statPath(path); err == nil && e.Type().IsRegular() {
 			d.byInode[info.id] = path
 		}
-		if ext := filepath.Ext(path); slices.Contains([]string{".xz", ".zst", ".lz4", ".zip"}, ext) {
-			base := trimRotation(strings.TrimSuffix(path, ext))
-			d.archives[base] = append(d.archives[base], path)
+		if name := trimRotation(trimUnsupportedCompression(e.Name())); name != e.Name() {
+			d.rotated[name] = append(d.rotated[name], path)
 		}
 	}
 	return subdirs
