@@ -56,6 +56,7 @@ func TestADefectMakesOnlyItsComponentUnhealthy(t *testing.T) {
 		{"loki.write", `endpoint { url = "https://a"; tls_config { ca_pem = "CA" } }`, "endpoint > tls_config > ca_pem: "},
 		{"loki.source.api", `forward_to = []; http { tls { cert_pem = "a"; key_pem = "b" } }`, "any PEM data"},
 		{"loki.write", `endpoint { url = "loki:3100/api/v1/push" }`, "endpoint > url: it " + scheme},
+		{"loki.write", `endpoint { url = "http://a"; oauth2 { client_id = "a"; client_secret = "b"; token_url = "a/token" } }`, "oauth2 > token_url: it " + scheme},
 		{"pyroscope.write", `endpoint { url = "shop" }`, scheme},
 		{"otelcol.exporter.otlp", `client { endpoint = UNSET }`, unset},
 		{"otelcol.exporter.otlp", `client { endpoint = "http://tempo:3200/some/path" }`, "has a path"},

@@ -63,7 +63,7 @@ type oauth2 struct {
 	ClientSecret     alloytypes.Secret `alloy:"client_secret,attr,optional"`
 	ClientSecretFile string            `alloy:"client_secret_file,attr,optional"`
 	Scopes           []string          `alloy:"scopes,attr,optional"`
-	TokenURL         string            `alloy:"token_url,attr,optional"`
+	TokenURL         string            `alloy:"token_url,attr,optional" check:"optional url"`
 	EndpointParams   map[string]string `alloy:"endpoint_params,attr,optional"` // added to the request for a token
 
 	// How the token is fetched; the requests themselves have their own.
