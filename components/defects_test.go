@@ -63,6 +63,7 @@ func TestADefectMakesOnlyItsComponentUnhealthy(t *testing.T) {
 		{"otelcol.exporter.otlp", `client { endpoint = "a:1"; tls { ca_file = FILE } }`, missing},
 		{"otelcol.exporter.otlphttp", `client { endpoint = UNSET }`, unset},
 		{"otelcol.exporter.otlphttp", `logs_endpoint = "loki:3100"; client { endpoint = "unused" }`, "logs_endpoint: it " + scheme},
+		{"otelcol.exporter.loadbalancing", `resolver { static { hostnames = [UNSET] } }; protocol { otlp { client { } } }`, unset},
 		{"otelcol.auth.oauth2", `client_id = "a"; client_secret = "b"; token_url = UNSET`, unset},
 		{"otelcol.receiver.otlp", `http { tls { cert_file = FILE; key_file = FILE } }; output { }`, missing},
 		{"mimir.rules.kubernetes", `address = "mimir:8080"`, scheme},

@@ -109,5 +109,9 @@ func replaceUnusable(m values) (defects []kinds.Defect) {
 func (k *kind) findDefects(args any) []kinds.Defect {
 	m := values{}
 	_ = k.shape().translate(reflect.ValueOf(args), m) // the kind's Check reports its errors
-	return replaceUnusable(m)
+	defects := replaceUnusable(m)
+	if names, _ := below(m, []string{"resolver", "static"})["hostnames"].([]string); slices.Contains(names, "") {
+		defects = append(defects, kinds.NewDefect(errors.New("an element is empty"), "resolver", "static", "hostnames"))
+	}
+	return defects
 }
