@@ -37,7 +37,7 @@ type Door struct {
 	name       string                // of the component behind it
 	supervisor *supervise.Supervisor // of that component; nil: the caller's
 
-	findAccumulators func() []Accumulator // may be nil
+	findAccumulators *func() []Accumulator // may be nil; a pointer keeps Door comparable
 
 	mu     sync.Mutex
 	room   *room         // nil: not open yet, or closed for good
