@@ -95,7 +95,7 @@ func lacksScheme(message string) bool {
 // unset or lacks its scheme, and reports whether it has. This covers the components that check their
 // addresses together with the other arguments.
 func (s *stage) deferForAddress(n *node, ds diag.Diagnostics) bool {
-	if len(ds) == 0 || n.Role == graph.Import || exportsHandle(n.Kind) {
+	if len(ds) == 0 || n.Role == graph.Import || n.Kind.IsMissing || exportsHandle(n.Kind) {
 		return false
 	}
 	var found diag.Diagnostics
