@@ -43,6 +43,7 @@ func TestReadValueReturnsOnlyCompleteValues(t *testing.T) {
 		"$999999999\r\nabc":                     "unexpected EOF",
 		"*999999999\r\n:1\r\n":                  "unexpected EOF",
 		"$99999999999999999999\r\n":             "invalid length",
+		"$1\r\nabc\r\n":                         "longer than its length",
 		"$-2\r\n":                               "invalid length",
 		strings.Repeat("*1\r\n", 65) + ":1\r\n": "nested arrays",
 		"+OK\n":                                 "carriage return",

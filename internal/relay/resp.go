@@ -83,7 +83,10 @@ func (v *redisValue) read(depth int) error {
 		return fmt.Errorf("invalid length %.20q", line)
 	}
 	if line[0] == '$' {
-		return v.readBytes(int(n) + len("\r\n"))
+		if err = v.readBytes(int(n) + len("\r\n")); err == nil && !bytes.HasSuffix(v.bytes, []byte("\r\n")) {
+			return errors.New("a string of the reply is longer than its length")
+		}
+		return err
 	}
 	if depth == maxRedisDepth {
 		return fmt.Errorf("a reply has more than %d nested arrays", maxRedisDepth)
