@@ -75,7 +75,7 @@ func (t *Tailer) lookUpContent(f *file, sink logs.Sink, now time.Time) (found *p
 	if t.chars.newline == nil {
 		return nil, true // it has not polled yet
 	}
-	for _, p := range slices.Backward(t.store.listRelatives(f.path)) {
+	for _, p := range slices.Backward(t.store.listOriginals(f)) {
 		if !canRotateTo(p.path, f.path) || !f.hasContent(p) {
 			continue
 		}

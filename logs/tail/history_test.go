@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/long"
 )
 
 // A program writes numbered lines into app.log, and somebody rotates it.
@@ -17,8 +19,9 @@ type program struct {
 	r       *rand.Rand
 	fd      *os.File // what it writes to; it may have another name by now
 	written int
-	begun   bool // the last line has no newline yet
-	copies  bool // rotation copies and truncates
+	begun   bool   // the last line has no newline yet
+	copies  bool   // rotation copies and truncates
+	oldDir  string // of rotated files, with its slash
 	log     []string
 
 	unseen bool // the log may be rotated before the Tailer has seen its content
@@ -93,22 +96,22 @@ func (p *program) rotate() {
 	}
 	for i := 8; i > 0; i-- {
 		for _, ending := range []string{"", ".gz"} {
-			if from := fmt.Sprintf("app.log.%d%s", i, ending); p.exists(from) {
-				p.rename(from, fmt.Sprintf("app.log.%d%s", i+1, ending))
+			if from := fmt.Sprintf("%sapp.log.%d%s", p.oldDir, i, ending); p.exists(from) {
+				p.rename(from, fmt.Sprintf("%sapp.log.%d%s", p.oldDir, i+1, ending))
 			}
 		}
 	}
-	if p.exists("app.log.2") && p.r.IntN(2) == 0 {
-		p.pack("app.log.2")
+	if p.exists(p.oldDir+"app.log.2") && p.r.IntN(2) == 0 {
+		p.pack(p.oldDir + "app.log.2")
 		p.say("packed app.log.2")
 	}
 	if p.copies {
 		p.finishLine()
-		p.copyTruncate("app.log", "app.log.1")
+		p.copyTruncate("app.log", p.oldDir+"app.log.1")
 		p.say("copied and truncated")
 		return
 	}
-	p.rename("app.log", "app.log.1")
+	p.rename("app.log", p.oldDir+"app.log.1")
 	p.say("renamed")
 	for range p.r.IntN(3) { // it goes on writing to the old file
 		if p.r.IntN(2) == 0 {
@@ -178,20 +181,24 @@ func (p *program) disturb() {
 // Whatever happens to the files, to the process and to the receiver, each selected file delivers
 // each line once, the lines of a log are in order, and no other file is read.
 func TestEachLineComesOnceAndInOrder(t *testing.T) {
-	seeds := uint64(300)
+	seeds := uint64(long.Pick(450, 5000))
 	if testing.Short() {
 		seeds = 30
 	}
 	for seed := range seeds {
 		p := &program{r: rand.New(rand.NewPCG(seed, 2))}
 		names, hasRotated, hasLink := []string{"app.log"}, p.r.IntN(2) == 0, p.r.IntN(3) == 0
+		if seed%3 == 2 {
+			p.oldDir = "old/"
+		}
 		for i := 1; i <= maxDays; i++ {
 			if names = append(names, nightlyName(i)); hasRotated {
-				names = append(names, fmt.Sprintf("app.log.%d", i), fmt.Sprintf("app.log.%d.gz", i))
+				names = append(names, fmt.Sprintf("%sapp.log.%d", p.oldDir, i), fmt.Sprintf("%sapp.log.%d.gz", p.oldDir, i))
 			}
 		}
 		p.copies, p.unseen = p.r.IntN(2) == 0, hasRotated && !hasLink
 		p.rig = newRig(t, Settings{Format: "gz"})
+		p.do(os.Mkdir(p.path("old"), 0o700))
 		if p.exclude = "*.4000"; hasLink {
 			p.do(os.Symlink("app.log", p.path("link.log")))
 			names = append(names, "link.log")
@@ -212,7 +219,7 @@ func TestEachLineComesOnceAndInOrder(t *testing.T) {
 		p.pass(time.Minute)
 		p.pass(time.Minute)
 		if err := p.checkLines(hasLink); err != nil {
-			t.Fatalf("seed %d, rotated %t, link %t: %v\n%s", seed, hasRotated, hasLink, err, strings.Join(p.log, "\n"))
+			t.Fatalf("seed %d, rotated %t in %q, link %t: %v\n%s", seed, hasRotated, p.oldDir, hasLink, err, strings.Join(p.log, "\n"))
 		}
 	}
 }

@@ -152,7 +152,7 @@ func (t *Tailer) wasRotated(p *position, f *file, now time.Time) bool {
 // findOriginal returns the position of the content that a rotation has copied or compressed to f.
 // While the original still has that content, f is a file of its own.
 func (t *Tailer) findOriginal(f *file, now time.Time) (*position, bool) {
-	for _, p := range slices.Backward(t.store.listRelatives(f.path)) {
+	for _, p := range slices.Backward(t.store.listOriginals(f)) {
 		if !canRotateTo(p.path, f.path) {
 			continue
 		}
@@ -177,10 +177,11 @@ func (t *Tailer) findOriginal(f *file, now time.Time) (*position, bool) {
 	return nil, false
 }
 
-// hasFile reports whether the file of p, which is closed, still exists beside f.
+// hasFile reports whether the file of p, which is closed, still exists beside its log or beside f.
 func (t *Tailer) hasFile(p *position, f *file, now time.Time) bool {
-	return slices.ContainsFunc(append(t.listing.listRelatives(f.path, now), trimRotation(f.path)), func(path string) bool {
-		return leadsTo(path, p.id) && t.inspectFile(path, now, func(g *file) bool { return g.isFileOf(p) })
+	paths := slices.Concat(t.listing.listRelatives(f.path, now), t.listing.listRelatives(p.path, now), []string{p.path, trimRotation(p.path)})
+	return slices.ContainsFunc(paths, func(path string) bool {
+		return path != f.path && leadsTo(path, p.id) && t.inspectFile(path, now, func(g *file) bool { return g.isFileOf(p) })
 	})
 }
 

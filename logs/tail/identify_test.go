@@ -263,6 +263,58 @@ func TestRestOfACopyInASubdirectoryIsRead(t *testing.T) {
 	}
 }
 
+func TestSelectedCopyInAnotherDirectoryContinuesItsLog(t *testing.T) {
+	for _, to := range []string{"logs/old/app.log.1", "archive/app.log.1"} {
+		for _, when := range []string{"running", "stopped", "selected later", "seen before the truncation"} {
+			t.Run(to+", "+when, func(t *testing.T) {
+				r := newRig(t, Settings{}, "logs/app.log")
+				r.do(os.MkdirAll(r.path("logs/old"), 0o700))
+				r.do(os.Mkdir(r.path("archive"), 0o700))
+				r.write("logs/app.log", lines(0, 100))
+				r.pass(tick)
+				r.write("logs/app.log", lines(100, 110))
+				if when == "seen before the truncation" {
+					r.write(to, lines(0, 110))
+					r.aim("logs/app.log", to)
+					r.pass(tick)
+				}
+				r.copyTruncate("logs/app.log", to)
+				r.write("logs/app.log", lines(110, 115))
+				if when == "selected later" {
+					r.pass(tick)
+					r.pass(10 * time.Second)
+				}
+				if r.aim("logs/app.log", to); when == "stopped" {
+					r.restart()
+				}
+				r.pass(tick)
+				r.expectFiles(map[string]int{"app.log": 115})
+				r.restart()
+				r.expectFiles(map[string]int{"app.log": 115})
+			})
+		}
+	}
+}
+
+func TestEqualFileOfAnotherDirectoryIsReadFromItsStart(t *testing.T) {
+	for name, c := range map[string]struct {
+		lines    int
+		truncate bool
+	}{"short content": {3, true}, "original is unchanged": {200, false}} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, Settings{}, "a/app.log", "b/app.log.1")
+			r.do(os.Mkdir(r.path("a"), 0o700))
+			r.do(os.Mkdir(r.path("b"), 0o700))
+			r.write("a/app.log", lines(0, c.lines))
+			r.pass(tick)
+			if r.write("b/app.log.1", lines(0, c.lines)); c.truncate {
+				r.truncate("a/app.log")
+			}
+			r.expectFiles(map[string]int{"app.log": c.lines, "app.log.1": c.lines})
+		})
+	}
+}
+
 func TestArchiveIsRecognizedAfterItsFirstByte(t *testing.T) {
 	var archive bytes.Buffer
 	w := gzip.NewWriter(&archive)

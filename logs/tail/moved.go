@@ -1,6 +1,7 @@
 package tail
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,15 +12,11 @@ import (
 // maxSearchedFiles limits the search for moved files in one directory and its subdirectories.
 const maxSearchedFiles = 20000
 
-// findMovedFile resumes a position whose content has left the rotated names of its log while divvy
-// was stopped. It searches beside the log, beside the destination of its link, and in their
+// findMovedFile resumes a position whose content has left the rotated names of its log, by a copy
+// or while divvy was stopped. It searches beside the log, beside the destination of its link, and in their
 // subdirectories. It warns if the content seems to be in an unreadable archive.
 func (t *Tailer) findMovedFile(l *log, p *position, now time.Time) {
-	try := func(path string, matches func(*file, *position) bool) {
-		if t.findReader(p) == nil && !p.final && t.targets.byPath[path] == nil && !l.excludes(path) {
-			t.resumeRotated(p, path, matches, now)
-		}
-	}
+	isMissing := func() bool { return t.findReader(p) == nil && !p.final }
 	isRecent := func(path string) bool {
 		info, err := statPath(path)
 		return err == nil && info.modified >= p.at-int64(clockStep) && !l.excludes(path)
@@ -27,20 +24,24 @@ func (t *Tailer) findMovedFile(l *log, p *position, now time.Time) {
 	var archives []string
 	for _, name := range slices.Compact([]string{t.resolvePath(l), l.path}) {
 		dir := t.listing.searchDirectory(filepath.Dir(name), now)
-		if path, ok := dir.byInode[p.id]; ok && !leadsTo(l.path, p.id) {
-			try(path, (*file).isFileOf)
+		if path := dir.findInode(p.id); path != "" && isMissing() && !leadsTo(l.path, p.id) && !l.excludes(path) {
+			// The target of another name continues the position itself, unless it is that of a link.
+			if t.targets.byPath[path] == nil || canRotateTo(name, path) || t.isSecondName(l) {
+				t.resumeRotated(p, path, (*file).isFileOf, now)
+			}
 		}
 		for _, path := range dir.rotated[filepath.Base(name)] {
 			switch {
 			case !isRecent(path):
 			case trimUnsupportedCompression(path) != path:
 				archives = append(archives, path)
-			case filepath.Dir(path) != filepath.Dir(name): // findRotatedFiles has tried the others
-				try(path, (*file).isCopyOf)
+			case filepath.Dir(path) == filepath.Dir(name): // findRotatedFiles has tried it
+			case isMissing() && t.mayBeCopy(l, p, path, now):
+				t.resumeRotated(p, path, (*file).isCopyOf, now)
 			}
 		}
 	}
-	if len(archives) > 0 && t.findReader(p) == nil && !p.final {
+	if len(archives) > 0 && l.searched == 0 && isMissing() {
 		t.cfg.Log.Warn("a rotated log may have unread lines, but its compression is not supported; use gzip or delaycompress", "path", archives[0], "log", l.path)
 	}
 }
@@ -54,15 +55,16 @@ func trimUnsupportedCompression(path string) string {
 
 // A searchedDir describes the regular files of a directory and of its direct subdirectories.
 type searchedDir struct {
-	byInode map[inode]string
+	paths   []string
+	byInode map[inode]string    // nil until it is needed
 	rotated map[string][]string // paths with a rotated name, by the name of their log
 }
 
-func (c *listing) searchDirectory(dir string, now time.Time) searchedDir {
+func (c *listing) searchDirectory(dir string, now time.Time) *searchedDir {
 	c.expire(now)
 	found, ok := c.searched[dir]
 	if !ok {
-		found = searchedDir{map[inode]string{}, map[string][]string{}}
+		found = &searchedDir{rotated: map[string][]string{}}
 		for _, subdir := range found.addFiles(dir) {
 			found.addFiles(subdir)
 		}
@@ -72,8 +74,8 @@ func (c *listing) searchDirectory(dir string, now time.Time) searchedDir {
 }
 
 // addFiles adds the files of dir, and returns its subdirectories.
-func (d searchedDir) addFiles(dir string) (subdirs []string) {
-	if len(d.byInode) >= maxSearchedFiles {
+func (d *searchedDir) addFiles(dir string) (subdirs []string) {
+	if len(d.paths) >= maxSearchedFiles {
 		return nil
 	}
 	entries, _ := os.ReadDir(dir) // a directory that cannot be listed has no candidates
@@ -81,12 +83,46 @@ func (d searchedDir) addFiles(dir string) (subdirs []string) {
 		path := filepath.Join(dir, e.Name())
 		if e.IsDir() {
 			subdirs = append(subdirs, path)
-		} else if info, err := statPath(path); err == nil && e.Type().IsRegular() {
-			d.byInode[info.id] = path
+		} else if e.Type().IsRegular() {
+			d.paths = append(d.paths, path)
 		}
 		if name := trimRotation(trimUnsupportedCompression(e.Name())); name != e.Name() {
 			d.rotated[name] = append(d.rotated[name], path)
 		}
 	}
 	return subdirs
+}
+
+// findInode returns the path of a file, or "".
+func (d *searchedDir) findInode(id inode) string {
+	if d.byInode == nil && id != (inode{}) {
+		d.byInode = map[inode]string{}
+		for _, path := range d.paths {
+			if info, err := statPath(path); err == nil {
+				d.byInode[info.id] = path
+			}
+		}
+	}
+	return d.byInode[id]
+}
+
+// listOriginals returns the positions whose content a rotation may have copied to f, the most
+// likely last. A position of another directory must have the first bytes of f. A few bytes, such
+// as a header, suffice only for the parent directory.
+func (s *store) listOriginals(f *file) (list []*position) {
+	var head position
+	if trimRotation(f.path) == f.path || !head.extendHead(f.src, headBytes) {
+		return s.listRelatives(f.path)
+	}
+	dir := filepath.Dir(f.path)
+	for p := range s.byName[findLogName(f.path)] {
+		if p.headSize == 0 || p.headSize > head.headSize || p.headSize == head.headSize && p.head != head.head || f.modified < p.at-int64(copySlack) {
+			continue
+		}
+		if from := filepath.Dir(p.path); from != dir && (p.headSize >= tailBytes || from == filepath.Dir(dir)) && p.matchesHead(f.src) {
+			list = append(list, p)
+		}
+	}
+	slices.SortFunc(list, func(a, b *position) int { return cmp.Compare(a.key, b.key) })
+	return append(list, s.listRelatives(f.path)...)
 }

@@ -28,6 +28,9 @@ func trimRotation(path string) string {
 	return dir + stem + ext
 }
 
+// findLogName returns the file name of a path without the additions of a rotation.
+func findLogName(path string) string { return filepath.Base(trimRotation(path)) }
+
 func trimCompression(path string) string {
 	if ext := filepath.Ext(path); ext == ".gz" || ext == ".bz2" || ext == ".z" {
 		return strings.TrimSuffix(path, ext)
@@ -49,8 +52,10 @@ func countDigits(s string) (n int) {
 }
 
 // canRotateTo reports whether a rotation could turn one path into another. A rotation adds a
-// suffix, raises an index or compresses; it never replaces one date by another.
+// suffix, raises an index or compresses; it never replaces one date by another. It may also change
+// the directory.
 func canRotateTo(from, to string) bool {
+	from, to = filepath.Base(from), filepath.Base(to)
 	base := trimRotation(to)
 	if from == to || to == base || trimRotation(from) != base {
 		return false
@@ -76,12 +81,12 @@ func parseIndex(path, base string) int {
 type listing struct {
 	at       time.Time
 	dirs     map[string]map[string][]string // by directory, then by trimRotation
-	searched map[string]searchedDir
+	searched map[string]*searchedDir
 }
 
 func (c *listing) expire(now time.Time) {
 	if c.at != now {
-		*c = listing{at: now, dirs: map[string]map[string][]string{}, searched: map[string]searchedDir{}}
+		*c = listing{at: now, dirs: map[string]map[string][]string{}, searched: map[string]*searchedDir{}}
 	}
 }
 

@@ -49,7 +49,8 @@ func (t *Tailer) findRotatedFiles(l *log, now time.Time) {
 				t.resumeRotated(p, path, (*file).isCopyOf, now)
 			}
 		}
-		if l.searched == 0 && t.findReader(p) == nil && !p.final { // later, an open file follows its renames
+		// After the first search an open file follows its renames, so only a truncation matters.
+		if (l.searched == 0 || p.origin != nil) && t.findReader(p) == nil && !p.final {
 			t.findMovedFile(l, p, now)
 		}
 	}
@@ -67,7 +68,7 @@ func (t *Tailer) mayBeCopy(l *log, p *position, path string, now time.Time) bool
 		t.verifyContent(f, now)
 	}
 	return !slices.ContainsFunc(t.store.byID[info.id], func(own *position) bool {
-		return trimRotation(own.path) == trimRotation(p.path) && t.inspectFile(path, now, func(f *file) bool { return f.isFileOf(own) })
+		return findLogName(own.path) == findLogName(p.path) && t.inspectFile(path, now, func(f *file) bool { return f.isFileOf(own) })
 	})
 }
 

@@ -26,8 +26,9 @@ type store struct {
 	log *positions.Log
 
 	byKey   map[uint64]*position
-	byID    map[inode][]*position  // a file has one for each of its selected links
-	byBase  map[string][]*position // by trimRotation of their paths, in the order of their keys
+	byID    map[inode][]*position         // a file has one for each of its selected links
+	byBase  map[string][]*position        // by trimRotation of their paths, in the order of their keys
+	byName  map[string]map[*position]bool // by findLogName of their paths
 	lastKey uint64
 
 	unsaved, dropped []*position
@@ -37,7 +38,10 @@ type store struct {
 // openStore reads the positions in dir, and rewrites them. After an error the store is usable, but
 // may lack some.
 func openStore(disk vfs.FS, dir string) (*store, error) {
-	s := &store{log: positions.NewFileLog(disk, dir), byKey: map[uint64]*position{}, byID: map[inode][]*position{}, byBase: map[string][]*position{}}
+	s := &store{
+		log: positions.NewFileLog(disk, dir), byKey: map[uint64]*position{}, byID: map[inode][]*position{},
+		byBase: map[string][]*position{}, byName: map[string]map[*position]bool{},
+	}
 	records, err := s.log.Read()
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
@@ -60,6 +64,11 @@ func (s *store) index(p *position) {
 	}
 	base := trimRotation(p.path)
 	s.byBase[base] = append(s.byBase[base], p)
+	name := findLogName(p.path)
+	if s.byName[name] == nil {
+		s.byName[name] = map[*position]bool{}
+	}
+	s.byName[name][p] = true
 }
 
 // removeFrom removes a value from the list of a key, without changing the old list.
@@ -140,6 +149,10 @@ func (s *store) drop(p *position) {
 	delete(s.byKey, p.key)
 	removeFrom(s.byID, p.id, p)
 	removeFrom(s.byBase, trimRotation(p.path), p)
+	name := findLogName(p.path)
+	if delete(s.byName[name], p); len(s.byName[name]) == 0 {
+		delete(s.byName, name)
+	}
 	s.dropped = append(s.dropped, new(*p))
 }
 
