@@ -56,7 +56,7 @@ const (
 
 	// apartPerTaken is the requests that come back for each accepted one. With the refunds, series
 	// that are always rejected add less than half to the number of requests.
-	apartPerTaken = 0.25
+	apartPerTaken = 0.2
 
 	// perInherited is how many requests there are in addition for each series that an earlier
 	// process has left here: it takes some to find out how far it has sent them.
