@@ -128,6 +128,9 @@ func (r *receiveHTTP) Update(a receiveArguments) error {
 	return r.receiver.Update(r.config(a), telemetry.Fanout(args.Sinks(a.ForwardTo)))
 }
 
+// HasStarted implements component.Listener.
+func (r *receiveHTTP) HasStarted() bool { return r.server.HasStarted() }
+
 // Run serves; the receiver outlives the last request.
 func (r *receiveHTTP) Run(ctx context.Context) error {
 	beside, cancel := context.WithCancel(context.WithoutCancel(ctx))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -45,8 +46,9 @@ type Runner struct {
 	wanted *cell.Cell[Blueprint]
 	door   *Door
 
-	telemetry component.TelemetrySettings // set by Run
-	sockets   listener.Sockets
+	telemetry  component.TelemetrySettings // set by Run
+	sockets    listener.Sockets
+	hasStarted atomic.Bool
 }
 
 // NewRunner returns a Runner that does not run yet.
@@ -56,6 +58,9 @@ func NewRunner(cfg Config, b Blueprint) *Runner {
 
 // Door leads to the component, whichever it is.
 func (r *Runner) Door() *Door { return r.door }
+
+// HasStarted reports whether Run has tried to start the component.
+func (r *Runner) HasStarted() bool { return r.hasStarted.Load() }
 
 // Replace has another component run. It returns at once.
 func (r *Runner) Replace(b Blueprint) { r.wanted.Set(b) }
@@ -94,6 +99,7 @@ func (r *Runner) Run(ctx context.Context) error {
 			next, err = r.begin(ctx, b)
 		}
 		r.sockets.Retain(nil)
+		r.hasStarted.Store(true)
 		r.cfg.Report(err)
 		var again <-chan time.Time
 		if err == nil {

@@ -47,6 +47,7 @@ func (p *Pipeline) start(referred bool) {
 	if p.phase != running {
 		return
 	}
+	p.startedAt.CompareAndSwap(nil, new(time.Now()))
 	for _, n := range p.tree.nodes {
 		if n.inst != nil && len(p.tree.dependants[n]) > 0 == referred {
 			n.inst.start()

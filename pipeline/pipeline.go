@@ -11,6 +11,7 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -76,7 +77,10 @@ type Pipeline struct {
 	shown bool  // live data may be watched
 	tree  *tree // what runs; nil before the first load
 	ready bool  // a load has succeeded
-	dirty map[*instance]time.Time
+
+	startedAt  atomic.Pointer[time.Time] // of the first components; nil before
+	hasStarted atomic.Bool
+	dirty      map[*instance]time.Time
 
 	rechecks map[*node]bool // nodes whose defects will be checked again
 	due      []*node        // those whose time has come

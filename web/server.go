@@ -181,14 +181,14 @@ func (s *Server) pages(mux *http.ServeMux) {
 	}
 }
 
-// ready answers whether a configuration was loaded, and this node serves its
-// share of the cluster's work: 200, or 503. A failed reload does not make a
+// ready answers whether a configuration was loaded, its components listen, and this
+// node serves its share of the cluster's work: 200, or 503. A failed reload does not make a
 // collector unready, for the configuration before it still runs; neither do too
 // few nodes, or nodes that are started one after the other would never be enough.
 func (s *Server) ready(w http.ResponseWriter, _ *http.Request) {
 	node := s.cfg.Node
 	switch {
-	case !s.cfg.Pipeline.Ready():
+	case !s.cfg.Pipeline.Ready() || !s.cfg.Pipeline.HasStarted():
 		http.Error(w, "divvy is not ready.", http.StatusServiceUnavailable)
 	case node != nil && node.Stage() != roster.Serving:
 		http.Error(w, fmt.Sprintf("divvy is not ready. Its state in the cluster is %s.", node.Stage()), http.StatusServiceUnavailable)

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -80,6 +81,9 @@ func startCollector(t *testing.T, text string, set ...func(*Config)) *testCollec
 			t.Errorf("ended with %v\n%s", err, c.log)
 		}
 	})
+	for !c.pipeline.HasStarted() {
+		runtime.Gosched()
+	}
 	return c
 }
 

@@ -125,6 +125,9 @@ func newStatsd(env component.Env, a statsdArguments) (component.Instance[statsdA
 	return e, nil
 }
 
+// HasStarted implements component.Listener.
+func (e *statsdExporter) HasStarted() bool { return e.receiver.HasStarted() }
+
 // Run receives lines until ctx is done.
 func (e *statsdExporter) Run(ctx context.Context) error {
 	e.receiver.Run(ctx)

@@ -84,6 +84,9 @@ func (v *Server) Update(s Settings) error {
 // Run serves until ctx is done and the requests in progress are answered.
 func (v *Server) Run(ctx context.Context) { listener.Follow(ctx, v.sockets, v.wanted) }
 
+// HasStarted reports whether Run has tried to listen.
+func (v *Server) HasStarted() bool { return v.sockets.HasStarted() }
+
 // Address implements listener.Server.
 func (n *version) Address() listener.Address {
 	h := n.settings.HTTP

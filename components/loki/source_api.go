@@ -136,6 +136,9 @@ func (s *sourceAPI) Update(a apiArguments) error {
 	return nil
 }
 
+// HasStarted implements component.Listener.
+func (s *sourceAPI) HasStarted() bool { return s.server.HasStarted() }
+
 // Run serves until ctx is done and requests under way are answered.
 func (s *sourceAPI) Run(ctx context.Context) error {
 	s.server.Run(ctx)

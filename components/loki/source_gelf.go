@@ -67,6 +67,9 @@ func (s *sourceGELF) Update(a gelfArguments) error {
 	return nil
 }
 
+// HasStarted implements component.Listener.
+func (s *sourceGELF) HasStarted() bool { return s.sockets.HasStarted() }
+
 // Run runs the listener that is wanted until ctx is done.
 func (s *sourceGELF) Run(ctx context.Context) error {
 	listener.Follow(ctx, &s.sockets, s.want)

@@ -92,6 +92,9 @@ func (s *sourceSyslog) findOrCreate(a syslogListener, index int, route syslog.Ro
 	return &listening{args: a, Listener: syslog.New(cfg, route)}
 }
 
+// HasStarted implements component.Listener.
+func (s *sourceSyslog) HasStarted() bool { return s.sockets.HasStarted() }
+
 // Run runs the wanted listeners until ctx is done.
 func (s *sourceSyslog) Run(ctx context.Context) error {
 	listener.Follow(ctx, &s.sockets, s.want)

@@ -79,6 +79,9 @@ func (i *instance) report(err error) {
 	i.Set(kinds.Healthy, "running")
 }
 
+// HasStarted implements component.Listener.
+func (i *instance) HasStarted() bool { return !i.kind.is("receiver") || i.runner.HasStarted() }
+
 // Run runs the component.
 func (i *instance) Run(ctx context.Context) error { return i.runner.Run(ctx) }
 

@@ -107,6 +107,9 @@ func (r *receiveHTTP) Update(a receiveArguments) error {
 	return nil
 }
 
+// HasStarted implements component.Listener.
+func (r *receiveHTTP) HasStarted() bool { return r.server.HasStarted() }
+
 // Run serves until ctx is done.
 func (r *receiveHTTP) Run(ctx context.Context) error {
 	r.server.Run(ctx)

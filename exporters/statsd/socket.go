@@ -49,6 +49,9 @@ func (s socketServer) Run(ctx context.Context) {
 	})
 }
 
+// HasStarted reports whether Run has tried to open each socket.
+func (r *Receiver) HasStarted() bool { return r.sockets.HasStarted() }
+
 // waitForUDP waits for the first attempt to open the UDP socket, if there is one. A sender or a
 // probe that reaches the TCP port can then rely on both.
 func (r *Receiver) waitForUDP(ctx context.Context) {

@@ -39,10 +39,13 @@ func Follow[S Server](ctx context.Context, sockets *Sockets, wanted *cell.Cell[[
 	defer servers.Wait()
 	running := map[S]context.CancelFunc{}
 	apply := func(list []S) {
+		addresses := map[Address]bool{}
+		for _, s := range list {
+			addresses[s.Address()] = true
+		}
+		sockets.expectFirst(addresses)
 		// Before a server stops, it must be known whether its socket has a successor.
-		sockets.Retain(func(a Address) bool {
-			return slices.ContainsFunc(list, func(s S) bool { return s.Address() == a })
-		})
+		sockets.Retain(func(a Address) bool { return addresses[a] })
 		for s, stop := range running {
 			if !slices.Contains(list, s) {
 				stop()

@@ -17,6 +17,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"os"
 	"strings"
@@ -46,6 +47,8 @@ type Sockets struct {
 	mu     sync.Mutex
 	open   map[Address]*socket
 	retain func(Address) bool // nil: none
+
+	untried map[Address]bool // of the first servers of Follow; nil before it runs
 }
 
 // A socket is open while it has users or is retained.
@@ -64,6 +67,22 @@ func (s *Sockets) Retain(keep func(Address) bool) {
 		if !s.isRetainedLocked(a) {
 			s.closeIfUnusedLocked(a)
 		}
+	}
+}
+
+// HasStarted reports whether each of the first servers of Follow has tried to open its socket.
+func (s *Sockets) HasStarted() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.untried != nil && len(s.untried) == 0
+}
+
+// expectFirst records the addresses that HasStarted waits for. Later calls have no effect.
+func (s *Sockets) expectFirst(addresses map[Address]bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.untried == nil {
+		s.untried = maps.Clone(addresses)
 	}
 }
 
@@ -110,6 +129,7 @@ func (l *lease) hasSuccessor() bool {
 func acquire[T io.Closer](s *Sockets, a Address, open func() (T, error), duplicate func(*os.File) (T, error)) (T, *lease, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	delete(s.untried, a)
 	if s.open[a] == nil {
 		if err := s.openLocked(a, func() (io.Closer, error) { return open() }); err != nil {
 			var none T

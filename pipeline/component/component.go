@@ -64,6 +64,10 @@ type (
 	// returned true; what it returns after that does not matter.
 	Primer interface{ Primed() bool }
 
+	// A Listener opens ports. The process is not ready before HasStarted has returned true, which
+	// it does after the first attempt to open each port, even a failed one.
+	Listener interface{ HasStarted() bool }
+
 	// An Addressee gets the notes that the instance of the same ID on another
 	// node sent by Env.Tell. Told returns at once; from is that node's name. The
 	// note may be from another version of the program.
@@ -287,6 +291,12 @@ func (r Running) Health() (Health, bool) {
 func (r Running) Primed() bool {
 	p, ok := r.instance.(Primer)
 	return !ok || p.Primed()
+}
+
+// HasStarted reports whether the instance has tried to open its ports: see Listener.
+func (r Running) HasStarted() bool {
+	l, ok := r.instance.(Listener)
+	return !ok || l.HasStarted()
 }
 
 // Told hands a note from another node to the instance, if it wants any: see
