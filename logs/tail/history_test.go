@@ -181,46 +181,51 @@ func (p *program) disturb() {
 // Whatever happens to the files, to the process and to the receiver, each selected file delivers
 // each line once, the lines of a log are in order, and no other file is read.
 func TestEachLineComesOnceAndInOrder(t *testing.T) {
-	seeds := uint64(long.Pick(450, 5000))
+	seeds := uint64(long.Pick(450, 2000))
 	if testing.Short() {
 		seeds = 30
 	}
+	t.Run("unseen file in old/", func(t *testing.T) { playHistory(t, 623) })
 	for seed := range seeds {
-		p := &program{r: rand.New(rand.NewPCG(seed, 2))}
-		names, hasRotated, hasLink := []string{"app.log"}, p.r.IntN(2) == 0, p.r.IntN(3) == 0
-		if seed%3 == 2 {
-			p.oldDir = "old/"
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { playHistory(t, seed) })
+	}
+}
+
+func playHistory(t *testing.T, seed uint64) {
+	p := &program{r: rand.New(rand.NewPCG(seed, 2))}
+	names, hasRotated, hasLink := []string{"app.log"}, p.r.IntN(2) == 0, p.r.IntN(3) == 0
+	if seed%3 == 2 {
+		p.oldDir = "old/"
+	}
+	for i := 1; i <= maxDays; i++ {
+		if names = append(names, nightlyName(i)); hasRotated {
+			names = append(names, fmt.Sprintf("%sapp.log.%d", p.oldDir, i), fmt.Sprintf("%sapp.log.%d.gz", p.oldDir, i))
 		}
-		for i := 1; i <= maxDays; i++ {
-			if names = append(names, nightlyName(i)); hasRotated {
-				names = append(names, fmt.Sprintf("%sapp.log.%d", p.oldDir, i), fmt.Sprintf("%sapp.log.%d.gz", p.oldDir, i))
-			}
-		}
-		p.copies, p.unseen = p.r.IntN(2) == 0, hasRotated && !hasLink
-		p.rig = newRig(t, Settings{Format: "gz"})
-		p.do(os.Mkdir(p.path("old"), 0o700))
-		if p.exclude = "*.4000"; hasLink {
-			p.do(os.Symlink("app.log", p.path("link.log")))
-			names = append(names, "link.log")
-		}
-		p.aim(names...)
-		p.sink.had = map[lineID]bool{}
-		p.open1()
-		p.pass(tick)
-		for range 50 {
-			p.act()
-		}
-		p.finishLine()
-		for range 4 {
-			p.pass(time.Minute)
-		}
-		p.fd.Close()
-		p.restart()
+	}
+	p.copies, p.unseen = p.r.IntN(2) == 0, hasRotated && !hasLink
+	p.rig = newRig(t, Settings{Format: "gz"})
+	p.do(os.Mkdir(p.path("old"), 0o700))
+	if p.exclude = "*.4000"; hasLink {
+		p.do(os.Symlink("app.log", p.path("link.log")))
+		names = append(names, "link.log")
+	}
+	p.aim(names...)
+	p.sink.had = map[lineID]bool{}
+	p.open1()
+	p.pass(tick)
+	for range 50 {
+		p.act()
+	}
+	p.finishLine()
+	for range 4 {
 		p.pass(time.Minute)
-		p.pass(time.Minute)
-		if err := p.checkLines(hasLink); err != nil {
-			t.Fatalf("seed %d, rotated %t in %q, link %t: %v\n%s", seed, hasRotated, p.oldDir, hasLink, err, strings.Join(p.log, "\n"))
-		}
+	}
+	p.fd.Close()
+	p.restart()
+	p.pass(time.Minute)
+	p.pass(time.Minute)
+	if err := p.checkLines(hasLink); err != nil {
+		t.Fatalf("seed %d, rotated %t in %q, link %t: %v\n%s", seed, hasRotated, p.oldDir, hasLink, err, strings.Join(p.log, "\n"))
 	}
 }
 

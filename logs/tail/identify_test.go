@@ -82,6 +82,12 @@ func TestContentDecidesWhereAFileIsRead(t *testing.T) {
 		r.write("app.log.3307", lines(0, 190)+lines(500, 600))
 		r.truncate("app.log")
 	}, counts{"app.log": 200})
+	for _, selected := range [][]string{nil, {"app.1.log"}} {
+		f(fmt.Sprint("index before the extension ", selected), func(r *rig) {
+			r.write("app.log", lines(200, 210))
+			r.copyTruncate("app.log", "app.1.log")
+		}, counts{"app.log": 210}, selected...)
+	}
 	f("excluded copy", func(r *rig) { r.write("app.log", lines(200, 210)); r.copyTruncate("app.log", "app.log.9") }, counts{"app.log": 200})
 	f("excluded new name", func(r *rig) {
 		r.write("app.log", lines(200, 202))
@@ -313,6 +319,27 @@ func TestEqualFileOfAnotherDirectoryIsReadFromItsStart(t *testing.T) {
 			r.expectFiles(map[string]int{"app.log": c.lines, "app.log.1": c.lines})
 		})
 	}
+}
+
+func TestNumberedLogsWithEqualLinesAreEachRead(t *testing.T) {
+	r := newRig(t, Settings{}, "job.1.log", "job.2.log")
+	r.write("job.1.log", lines(0, 200))
+	r.pass(tick)
+	r.remove("job.1.log")
+	r.write("job.2.log", lines(0, 200))
+	r.expectFiles(map[string]int{"job.1.log": 200, "job.2.log": 200})
+}
+
+func TestRotatedFileBesideItsOwnLogIsNoCopyFromElsewhere(t *testing.T) {
+	r := newRig(t, Settings{}, "a/app.log", "b/app.log", "b/app.log.1")
+	r.do(os.Mkdir(r.path("a"), 0o700))
+	r.do(os.Mkdir(r.path("b"), 0o700))
+	r.write("a/app.log", lines(0, 200))
+	r.write("b/app.log", lines(500, 501))
+	r.pass(tick)
+	r.truncate("a/app.log")
+	r.write("b/app.log.1", lines(0, 220))
+	r.expectFiles(map[string]int{"app.log": 201, "app.log.1": 220})
 }
 
 func TestArchiveIsRecognizedAfterItsFirstByte(t *testing.T) {

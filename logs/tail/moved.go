@@ -2,6 +2,7 @@ package tail
 
 import (
 	"cmp"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -111,7 +112,7 @@ func (d *searchedDir) findInode(id inode) string {
 // as a header, suffice only for the parent directory.
 func (s *store) listOriginals(f *file) (list []*position) {
 	var head position
-	if trimRotation(f.path) == f.path || !head.extendHead(f.src, headBytes) {
+	if !s.mayComeFromElsewhere(f.path) || !head.extendHead(f.src, headBytes) {
 		return s.listRelatives(f.path)
 	}
 	dir := filepath.Dir(f.path)
@@ -125,4 +126,23 @@ func (s *store) listOriginals(f *file) (list []*position) {
 	}
 	slices.SortFunc(list, func(a, b *position) int { return cmp.Compare(a.key, b.key) })
 	return append(list, s.listRelatives(f.path)...)
+}
+
+// mayComeFromElsewhere reports whether path has a rotated name, and no current log beside it.
+func (s *store) mayComeFromElsewhere(path string) bool {
+	base := trimRotation(path)
+	return base != path && s.findLatest(base) == nil
+}
+
+// verifyEmptyNamesakes reads the first bytes of open files that were empty, and may have been
+// copied to f since.
+func (t *Tailer) verifyEmptyNamesakes(f *file, now time.Time) {
+	if !t.store.mayComeFromElsewhere(f.path) {
+		return
+	}
+	for _, p := range slices.Collect(maps.Keys(t.store.byName[findLogName(f.path)])) {
+		if p.isEmpty() && canRotateTo(p.path, f.path) && t.findReader(p) != nil {
+			t.verifyContent(t.findReader(p), now)
+		}
+	}
 }

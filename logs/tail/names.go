@@ -9,6 +9,7 @@ import (
 )
 
 // trimRotation returns a path without the additions of a rotation, such as .1, -20261231, .old and .gz.
+// An index or a date may also precede the extension.
 func trimRotation(path string) string {
 	dir, name := filepath.Split(trimCompression(path))
 	for {
@@ -23,6 +24,8 @@ func trimRotation(path string) string {
 	// In app-2026-12-31.log, a date of at least eight digits precedes the extension.
 	at := strings.LastIndexFunc(stem, func(r rune) bool { return !strings.ContainsRune("0123456789-_.T:", r) }) + 1
 	if at > 0 && countDigits(stem[at:]) >= 8 && strings.ContainsAny(stem[at:at+1], "-_.") {
+		stem = stem[:at]
+	} else if at := strings.LastIndexByte(stem, '.'); at > 0 && parseIndex(stem, stem[:at]) >= 0 {
 		stem = stem[:at]
 	}
 	return dir + stem + ext
@@ -60,9 +63,14 @@ func canRotateTo(from, to string) bool {
 	if from == to || to == base || trimRotation(from) != base {
 		return false
 	}
+	isCompressed := trimCompression(to) != to
 	from, to = trimCompression(from), trimCompression(to)
 	if from == base || from == to {
 		return true
+	}
+	// job.1.log and job.2.log are often logs of their own. A rename is recognized by the inode.
+	if ext := filepath.Ext(base); isCompressed && filepath.Ext(to) == ext {
+		from, to, base = strings.TrimSuffix(from, ext), strings.TrimSuffix(to, ext), strings.TrimSuffix(base, ext)
 	}
 	i, j := parseIndex(from, base), parseIndex(to, base)
 	return i >= 0 && j > i
