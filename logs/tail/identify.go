@@ -154,7 +154,7 @@ func (t *Tailer) wasRotated(p *position, f *file, now time.Time) bool {
 func (t *Tailer) findOriginal(f *file, now time.Time) (*position, bool) {
 	t.verifyEmptyNamesakes(f, now)
 	for _, p := range slices.Backward(t.store.listOriginals(f)) {
-		if !canRotateTo(p.path, f.path) {
+		if !canRotateTo(p.path, f.path) || f.compressed == nil && t.store.isNumberedLog(p) {
 			continue
 		}
 		if original := t.findReader(p); original != nil {

@@ -322,12 +322,15 @@ func TestEqualFileOfAnotherDirectoryIsReadFromItsStart(t *testing.T) {
 }
 
 func TestNumberedLogsWithEqualLinesAreEachRead(t *testing.T) {
-	r := newRig(t, Settings{}, "job.1.log", "job.2.log")
-	r.write("job.1.log", lines(0, 200))
-	r.pass(tick)
-	r.remove("job.1.log")
-	r.write("job.2.log", lines(0, 200))
-	r.expectFiles(map[string]int{"job.1.log": 200, "job.2.log": 200})
+	for first, second := range map[string]string{"job.1.log": "job.2.log", "job.log.1": "job.log.2"} {
+		r := newRig(t, Settings{}, first, second)
+		r.write(first, lines(0, 200))
+		r.pass(tick)
+		r.write(second, lines(0, 220))
+		r.remove(first)
+		r.restart()
+		r.expectFiles(map[string]int{first: 200, second: 220})
+	}
 }
 
 func TestRotatedFileBesideItsOwnLogIsNoCopyFromElsewhere(t *testing.T) {

@@ -64,6 +64,9 @@ func (t *Tailer) mayBeCopy(l *log, p *position, path string, now time.Time) bool
 	if err != nil || info.modified < p.at-int64(clockStep) || !canRotateTo(t.resolvePath(l), path) {
 		return false
 	}
+	if trimCompression(path) == path && t.store.isNumberedLog(p) {
+		return false
+	}
 	for _, f := range t.open[info.id] { // cp may have overwritten an earlier copy
 		t.verifyContent(f, now)
 	}
