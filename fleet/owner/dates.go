@@ -35,9 +35,14 @@ func (v View) Dates(from, to time.Time) []time.Time {
 // Reign returns since when the owner of key at t, or nobody, has had it, and who
 // had it before that; a zero time if no change is known.
 func (v View) Reign(key Key, t time.Time) (since time.Time, former Member) {
-	m, _ := v.Owner(key, t)
+	return v.ReignOf(Spot{Key: key}, t)
+}
+
+// ReignOf is like Reign, for a target with several keys.
+func (v View) ReignOf(s Spot, t time.Time) (since time.Time, former Member) {
+	m, _ := v.OwnerOf(s, t)
 	for _, date := range slices.Backward(v.Dates(time.Time{}, t)) {
-		before, _ := v.Owner(key, date.Add(-1))
+		before, _ := v.OwnerOf(s, date.Add(-1))
 		if before.Name != m.Name || before.Peer != m.Peer {
 			return date, before
 		}

@@ -8,7 +8,8 @@ import (
 )
 
 // Digest sums up all that decides who owns what from t on: Views with equal
-// digests name the same owner for every slot at or after t.
+// digests name the same owner for every slot at or after t. KnowsFetchKeys is left out,
+// because older builds must compute the same digest.
 func (v View) Digest(t time.Time) uint64 {
 	var sum xxhash.Digest
 	sum.Reset()

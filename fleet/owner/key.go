@@ -11,8 +11,8 @@
 // over goes on where the other one stopped.
 //
 // Invariant: keys are those of Grafana Alloy (XXH64 with seed 0), so that nodes
-// of both kinds agree on every owner. The one exception is FinalKey, which is
-// looked up only while no such node takes part (RingKey).
+// of both kinds agree on every owner. The exceptions are FinalKey and FetchKey,
+// which are looked up only while no such node takes part (Locate).
 package owner
 
 import (

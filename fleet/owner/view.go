@@ -15,6 +15,7 @@ type View struct {
 	members []Member // by name, then From
 	lives   []int    // lives[n]: index of the first member with the n-th name; one more at the end
 	foreign []int    // indexes of the members that are Foreign
+	older   []int    // indexes of the members that lack KnowsFetchKeys
 	loans   []loan   // by At; of equal ones the youngest first
 	ring    *ring
 	quorum  Quorum
@@ -29,6 +30,8 @@ type Member struct {
 	Peer  bool      // another process than the one whose View this is, even if it has its name
 
 	Foreign bool // of other software: it knows some targets by other keys
+
+	KnowsFetchKeys bool // it can place targets by Spot.Fetch
 }
 
 // Alone returns the View of a node that is a cluster of one.
@@ -54,6 +57,9 @@ func (v View) With(members ...Member) View {
 		}
 		if m.Foreign {
 			w.foreign = append(w.foreign, i)
+		}
+		if !m.KnowsFetchKeys {
+			w.older = append(w.older, i)
 		}
 	}
 	w.lives = append(w.lives, len(w.members))

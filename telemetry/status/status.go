@@ -31,6 +31,7 @@ type Target struct {
 	Component string           `json:"component"` // ID, e.g. prometheus.scrape.default
 	Key       owner.Key        `json:"key,string"`
 	Foreign   owner.Key        `json:"foreign,string,omitempty"` // by which nodes of other software know it; zero: by Key
+	Fetch     owner.Key        `json:"fetch,string,omitempty"`   // as in owner.Spot
 	Job       string           `json:"job"`
 	URL       string           `json:"url"`
 	Labels    telemetry.Labels `json:"labels"` // that its series get
@@ -44,8 +45,11 @@ type Target struct {
 
 // Owner returns who serves the slot of t at a time, by view.
 func (t *Target) Owner(view owner.View, slot time.Time) (owner.Member, bool) {
-	return view.Owner(view.RingKey(t.Key, t.Foreign, slot), slot)
+	return view.OwnerOf(t.Spot(), slot)
 }
+
+// Spot returns the keys that place t on the ring.
+func (t *Target) Spot() owner.Spot { return owner.Spot{Key: t.Key, Foreign: t.Foreign, Fetch: t.Fetch} }
 
 // A LeftOut is a target that was found and is not scraped, because it cannot be as
 // its labels say.
@@ -72,6 +76,7 @@ type Census struct {
 // reads it.
 type Cost struct {
 	Key, Foreign owner.Key // as in Target
+	Fetch        owner.Key // the same
 	Shared       bool      // nodes share it out; else it stays where it is
 
 	// Of metrics: what it exposes.
@@ -82,6 +87,9 @@ type Cost struct {
 	Memory float64 // bytes
 	CPU    float64 // seconds per second
 }
+
+// Spot returns the keys that place c on the ring.
+func (c *Cost) Spot() owner.Spot { return owner.Spot{Key: c.Key, Foreign: c.Foreign, Fetch: c.Fetch} }
 
 // A Scrape is how one scrape of a target went.
 type Scrape struct {

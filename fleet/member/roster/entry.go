@@ -50,7 +50,16 @@ type Entry struct {
 	Version string
 	Zone    string
 	Config  uint64 // hash of its configuration
+
+	Features Features
 }
+
+// Features are the abilities of a node's build. Older builds pass entries on without them, so a
+// life has all features that any of its entries had.
+type Features uint64
+
+// FetchKeys says that a node can place targets by owner.Spot.Fetch.
+const FetchKeys Features = 1 << iota
 
 // supersedes reports whether a is newer than b, of the same instance.
 func (a *Entry) supersedes(b *Entry) bool {
@@ -76,9 +85,10 @@ func (a *Entry) end() time.Time {
 // among them if it died or left before its From: who hears of that late learns
 // that it has served nothing.
 func (a *Entry) windows(list []owner.Member) []owner.Member {
+	knows := a.Features&FetchKeys != 0
 	for _, w := range a.Former {
 		if !w.From.IsZero() {
-			list = append(list, owner.Member{Name: a.Name, From: w.From, Until: w.Until})
+			list = append(list, owner.Member{Name: a.Name, From: w.From, Until: w.Until, KnowsFetchKeys: knows})
 		}
 	}
 	if a.From.IsZero() {
@@ -88,7 +98,7 @@ func (a *Entry) windows(list []owner.Member) []owner.Member {
 	if !end.IsZero() {
 		end = later(end, a.From)
 	}
-	return append(list, owner.Member{Name: a.Name, From: a.From, Until: end})
+	return append(list, owner.Member{Name: a.Name, From: a.From, Until: end, KnowsFetchKeys: knows})
 }
 
 // retire makes the present window a former one that ended at end, and leaves

@@ -46,7 +46,8 @@ func (r *Roster) recall(e Entry) Entry {
 	g := r.graves[i].Entry
 	r.graves = slices.Delete(r.graves, i, i+1)
 	g.Loans = latest(g.Loans, e.Loans)
-	e.Loans = g.Loans
+	g.Features |= e.Features
+	e.Loans, e.Features = g.Loans, g.Features
 	if g.supersedes(&e) && (!g.Until.IsZero() || r.succeeded(&g)) {
 		return g
 	}

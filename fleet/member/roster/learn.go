@@ -60,19 +60,22 @@ func (r *Roster) merge(now time.Time, e Entry) bool {
 		return true
 	}
 	l := r.lives[i]
-	lent := e.Loans.Seq > l.Loans.Seq
-	if lent {
+	// Older builds leave loans and features out, so these are merged whatever the Seq is.
+	isExtended := e.Loans.Seq > l.Loans.Seq || e.Features&^l.Features != 0
+	if e.Loans.Seq > l.Loans.Seq {
 		l.Loans = e.Loans
+	}
+	if l.Features |= e.Features; isExtended {
 		r.changes++
 	}
-	e.Loans = l.Loans
+	e.Loans, e.Features = l.Loans, l.Features
 	switch {
 	case !e.supersedes(&l.Entry):
-		return lent
+		return isExtended
 	case e.Down && !l.Down && r.hears(l, now):
 		// Let it object itself: somebody else cannot reach it, but we do.
 		r.do(Action{Do: Tell, Peer: l.Name, Addr: l.Addr, Entries: []Entry{e}})
-		return lent
+		return isExtended
 	case e.Down && !l.Down:
 		r.died(now, l, e.DownAt)
 	}

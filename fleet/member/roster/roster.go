@@ -17,6 +17,7 @@ type Config struct {
 	Version  string
 	Zone     string
 	Config   uint64
+	Features Features
 
 	Lead    time.Duration // between an announcement and its date; 5 s
 	Measure time.Duration // how long a join waits until every peer's clock is known; 3 s
@@ -140,7 +141,7 @@ func New(cfg Config) *Roster {
 		cfg: cfg,
 		self: Entry{
 			Name: cfg.Name, Addr: cfg.Addr, Instance: cfg.Instance, Seq: 1,
-			Version: cfg.Version, Zone: cfg.Zone, Config: cfg.Config, Loans: Loans{Seq: 1},
+			Version: cfg.Version, Zone: cfg.Zone, Config: cfg.Config, Loans: Loans{Seq: 1}, Features: cfg.Features,
 		},
 		foreign: map[string]owner.Member{},
 		viewed:  -1,
