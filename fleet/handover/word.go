@@ -30,17 +30,29 @@ type Kind uint8
 
 // Kinds.
 const (
-	Answered Kind = iota + 1 // to the former owner: its first slot went well here
-	Failed                   // to the former owner: it went badly, so what was remembered has ended
-	Vanished                 // to the former owner: it is on no list here, so it has ended
-	Given                    // to the new owner: go on, with State
-	Copied                   // to who may be the next owner: State as it is now
-	Query                    // to a later owner: a request for the result of its slots from Slot on
-	Unserved                 // to the sender of a Query: no such slot was served here
+	Answered  Kind = iota + 1 // to the former owner: its first slot went well here
+	Failed                    // to the former owner: it went badly, so what was remembered has ended
+	Vanished                  // to the former owner: it is on no list here, so it has ended
+	Given                     // to the new owner: go on, with State
+	Copied                    // to who may be the next owner: State as it is now
+	Query                     // to a later owner: a request for the result of its slots from Slot on
+	Unserved                  // to the sender of a Query: no such slot was served here
+	Scheduled                 // to the next owner, before a move: Slot is its first; Key is the fetch key
 )
 
 // lastKind is the highest Kind that this version decodes.
-const lastKind = Unserved
+const lastKind = Scheduled
+
+// FindScheduled returns the slots of the Scheduled words, by their keys.
+func FindScheduled(words []Word) map[owner.Key]time.Time {
+	slots := map[owner.Key]time.Time{}
+	for _, w := range words {
+		if w.Kind == Scheduled {
+			slots[w.Key] = w.Slot
+		}
+	}
+	return slots
+}
 
 // A note is words for one node, in the protobuf wire format, so that what a newer
 // version adds is skipped. Things that move together mostly share their slot, so
@@ -51,7 +63,7 @@ const lastKind = Unserved
 //	word  = 1 key (fixed64), 2 part, 3 slot (Unix ns), 4 state, 5 remark, 6 hops, 7 kind (none: Given)
 //
 // Nodes of commit 0358601 know groups of metrics and words of profiles, but no kind
-// in a word. Nodes of commits 0358601 and c98868d skip Query and Unserved.
+// in a word. Nodes of commits 0358601 and c98868d skip Query, Unserved and Scheduled.
 
 // MaxState is how large a State may be; a larger one is not handed over.
 const MaxState = 3 << 20

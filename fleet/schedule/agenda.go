@@ -17,12 +17,13 @@ const maxLate = 1500 * time.Millisecond
 // what is to be caught up. It reads no clock and starts nothing. One goroutine
 // may use it at a time.
 type Agenda struct {
-	self    string
-	view    owner.View // that the last Turn asked
-	entries map[owner.Key]*timed
-	queue   slots
-	late    []catchUp // ascending by at
-	round   Round     // being made; its slices are used again
+	self        string
+	view        owner.View // that the last Turn asked
+	entries     map[owner.Key]*timed
+	queue       slots
+	late        []catchUp // ascending by at
+	isRealigned bool      // Align has changed slots that may have been announced
+	round       Round     // being made; its slices are used again
 }
 
 // timed is one entry with its place in its schedule. Times are Unix ns.
@@ -34,6 +35,11 @@ type timed struct {
 	served int64 // last slot that was served here; 0: none
 	ours   bool  // the last slot that was asked about was ours
 	lost   int   // slots that were told as lost since then
+
+	previous  int64 // slot before next, whether or not it was asked about
+	isShifted bool  // next may be off the phase of the key
+	holdUntil int64 // slots up to it do not shift
+	aligned   int64 // first slot here, as the former owner has announced it
 }
 
 // owner returns who serves a slot of t, by view.
@@ -41,11 +47,11 @@ func (a *Agenda) owner(t *timed, view owner.View, slot time.Time) (owner.Member,
 	if t.Here {
 		return owner.Member{Name: a.self}, true
 	}
-	return view.Owner(view.RingKey(t.Key, t.Foreign, slot), slot)
+	return view.OwnerOf(owner.Spot{Key: t.Key, Foreign: t.Foreign, Fetch: t.Fetch}, slot)
 }
 
 // latest returns the latest slot that has passed.
-func (t *timed) latest() int64 { return t.next - int64(t.Interval) }
+func (t *timed) latest() int64 { return t.previous }
 
 // NewAgenda returns the agenda of the node called self, without entries.
 func NewAgenda(self string) *Agenda {
@@ -53,12 +59,14 @@ func NewAgenda(self string) *Agenda {
 }
 
 // Set replaces the entries. A key that stays keeps its place in its schedule;
-// a new one starts with its next slot. Of entries with equal keys the last
-// counts.
+// a new one continues the slots of the target that it replaces, or else starts with its
+// next slot. Of entries with equal keys the last counts.
 func (a *Agenda) Set(now time.Time, entries []Entry) {
 	kept := make(map[owner.Key]*timed, len(entries))
+	var added, removed []*timed
 	for _, e := range entries {
 		t := a.entries[e.Key]
+		wasListed := t != nil && !t.Gone
 		if t == nil {
 			t = &timed{Entry: e, since: now.UnixNano()}
 			t.plan(now)
@@ -66,9 +74,22 @@ func (a *Agenda) Set(now time.Time, entries []Entry) {
 			t.Entry, t.since = e, now.UnixNano()
 			t.plan(now)
 		}
-		t.Foreign, t.Here = e.Foreign, e.Here // slots stay, whoever owns them
+		if wasListed && e.Gone {
+			removed = append(removed, t)
+		} else if !wasListed && !e.Gone {
+			added = append(added, t)
+		}
+		t.Entry = e // slots stay, whoever owns them
 		kept[e.Key] = t
 	}
+	if len(added) > 0 {
+		for key, t := range a.entries {
+			if kept[key] == nil && !t.Gone {
+				removed = append(removed, t)
+			}
+		}
+	}
+	continueReplaced(added, removed)
 	a.entries = kept
 	clear(a.queue)
 	a.queue = a.queue[:0]
@@ -96,6 +117,7 @@ func (t *timed) plan(now time.Time) {
 	}
 	wait := owner.NextSlot(t.Key, t.Interval, now).Sub(now)
 	t.next = now.UnixNano() + min(int64(wait), math.MaxInt64-max(now.UnixNano(), 0)) // Unix ns end in 2262
+	t.previous, t.isShifted = t.next-int64(t.Interval), false
 }
 
 // Next returns when there is something to do, or false if there never is.
@@ -114,7 +136,7 @@ func (a *Agenda) Next() (at time.Time, ok bool) {
 // another one than the Turn before asked, changed says so, and every key is
 // looked at. The Round is valid until the next Turn.
 func (a *Agenda) Turn(now time.Time, view owner.View, changed bool) Round {
-	a.round = Round{Due: a.round.Due[:0], Lost: a.round.Lost[:0]}
+	a.round = Round{Due: a.round.Due[:0], Lost: a.round.Lost[:0], Moves: a.round.Moves[:0]}
 	before := a.view
 	a.view = view
 	for len(a.queue) > 0 && a.queue[0].next <= now.UnixNano() {
@@ -123,6 +145,10 @@ func (a *Agenda) Turn(now time.Time, view owner.View, changed bool) Round {
 	}
 	if changed {
 		a.look(now, before)
+	}
+	if changed || a.isRealigned {
+		a.isRealigned = false
+		a.announceMoves(now)
 	}
 	a.catchUp(now)
 	return a.round
@@ -139,7 +165,7 @@ func over(m owner.Member, now time.Time) bool { return !m.Until.IsZero() && !now
 func (a *Agenda) pass(t *timed, now time.Time) {
 	slot := time.Unix(0, t.next)
 	if now.Sub(slot) >= t.Interval {
-		latest := owner.Slot(t.Key, t.Interval, now)
+		latest := slot.Add(now.Sub(slot).Truncate(t.Interval))
 		if m, ok := a.owner(t, a.view, slot); ok && a.isSelf(m) {
 			a.round.Missed += countSlots(slot, latest, m.Until, t.Interval)
 		}
@@ -155,8 +181,8 @@ func (a *Agenda) pass(t *timed, now time.Time) {
 	default:
 		a.serve(t, Due{Key: t.Key, Slot: slot, Late: late, From: a.predecessor(t, slot)})
 	}
-	t.passed = slot.UnixNano()
-	t.next = t.passed + int64(t.Interval)
+	t.passed, t.previous = slot.UnixNano(), slot.UnixNano()
+	t.next = t.findNextSlot(t.passed)
 }
 
 // countSlots returns how many slots every interval there are from first until

@@ -24,7 +24,7 @@
 // Invariant: there is no burst. After a delay or a step of the wall clock a
 // key is served for its latest slot at most, and after a step only from its
 // next slot on. What a death leaves is spread over a second.
-// Invariant: a slot from before its key was set is never served.
+// Invariant: a slot from before its target was set, under this key or a replaced one, is never served.
 // Invariant: nothing is served without the Lease. A process that was stopped
 // asks the View that is right again, in which its window has ended.
 // Invariant: Serve is called by one goroutine, and not again when Run returns.
@@ -69,6 +69,10 @@ type Entry struct {
 	Foreign  owner.Key // by which nodes of other software know it; zero: by Key
 	Interval time.Duration
 	Here     bool // only this node can serve it, whatever the View
+
+	Fetch      owner.Key // as in owner.Spot
+	Gone       bool      // the target is no longer listed, and has slots only to end its series
+	Continuous bool      // its work may take the whole interval, so slots shift only to later times
 }
 
 // A Clock calls Serve at the slots of its entries. Any number of goroutines
@@ -102,6 +106,17 @@ func (c *Clock) Set(entries []Entry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.agenda.Set(c.cfg.now(), entries)
+	c.signal()
+}
+
+// Align is like Agenda.Align.
+func (c *Clock) Align(firstSlots map[owner.Key]time.Time) {
+	if len(firstSlots) == 0 {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.agenda.Align(c.cfg.now(), firstSlots)
 	c.signal()
 }
 

@@ -53,6 +53,9 @@ func (a *Agenda) look(now time.Time, before owner.View) {
 			if !known || a.isSelf(former) { // or it was ours in time, and was left out for a reason
 				continue
 			}
+			if end.After(at) && before.UsesFetchKeys(at) != a.view.UsesFetchKeys(at) { // the last older node has died
+				continue
+			}
 			a.round.Missed += missedSince(t, end)
 		}
 		if over(m, now) { // nobody knows what others made of it meanwhile

@@ -8,8 +8,9 @@ import (
 
 // A Round is what one wake-up of the clock found.
 type Round struct {
-	Due  []Due
-	Lost []Lost
+	Due   []Due
+	Lost  []Lost
+	Moves []Move
 
 	// Missed counts slots that were ours and that nobody serves, as far as this
 	// node can know: those of a delay but for the latest, and those of a node
@@ -17,7 +18,9 @@ type Round struct {
 	Missed int
 }
 
-func (r Round) empty() bool { return len(r.Due) == 0 && len(r.Lost) == 0 && r.Missed == 0 }
+func (r Round) empty() bool {
+	return len(r.Due) == 0 && len(r.Lost) == 0 && len(r.Moves) == 0 && r.Missed == 0
+}
 
 // Due is a slot that is ours and has come.
 type Due struct {
@@ -34,6 +37,14 @@ type Lost struct {
 	Slot  time.Time
 	Owner string // who owns it; empty: nobody
 	Slots int    // 1: the first that is not ours; it is told up to MaxLost
+}
+
+// A Move says that a target will move to another node, which should pass it to Align. That node
+// may know the target with other labels, and so with another phase.
+type Move struct {
+	Fetch owner.Key
+	Slot  time.Time // the first of the new owner
+	Owner string
 }
 
 // MaxLost is for how many slots a lost key is told: so the engine can keep

@@ -56,10 +56,10 @@ func (n *Node) perform(a roster.Action) {
 // learn takes in what another node tells. To a build that knows no loans nothing is
 // said of them, and it says nothing, of other nodes either.
 func (n *Node) learn(from *Node, entries ...roster.Entry) {
-	if n.w.old[n.Name] || n.w.old[from.Name] {
+	if n.old || from.old {
 		entries = slices.Clone(entries)
 		for i := range entries {
-			entries[i].Loans = roster.Loans{}
+			entries[i].Loans, entries[i].Features = roster.Loans{}, 0
 		}
 	}
 	n.roster.Learn(n.clock(), entries...)
@@ -133,6 +133,7 @@ func (n *Node) turn() {
 	for _, d := range round.Due {
 		n.w.serve(n, d)
 	}
+	n.announceMoves(round.Moves)
 	if n.w.logs != nil {
 		n.w.logs.turn(n, round)
 	}

@@ -51,6 +51,9 @@ func (h History) String() string {
 	var b strings.Builder
 	c := h.Config
 	fmt.Fprintf(&b, "seed %d nodes %d delay %s loss %g skew %s keys %d interval %s\n", c.Seed, h.Nodes, c.Delay, c.Loss, c.Skew, c.Keys, c.Interval)
+	if c.FetchKeys {
+		b.WriteString(fetchKeysLine + "\n")
+	}
 	for _, s := range h.Steps {
 		b.WriteString(s.String() + "\n")
 	}
@@ -67,6 +70,9 @@ func (s Step) String() string {
 	}
 	return text
 }
+
+// fetchKeysLine is the text of Config.FetchKeys.
+const fetchKeysLine = "fetch-keys"
 
 var deeds = []Deed{Start, Usurp, Leave, Kill, Vanish, Pause, Cut, Mute, Heal, Wait, Settle}
 
@@ -87,6 +93,10 @@ func ParseHistory(text string) (History, error) {
 			for text, d := range map[string]*time.Duration{delay: &c.Delay, skew: &c.Skew, interval: &c.Interval} {
 				*d, _ = time.ParseDuration(text)
 			}
+			continue
+		}
+		if line == fetchKeysLine {
+			h.Config.FetchKeys = true
 			continue
 		}
 		s := Step{}

@@ -24,27 +24,29 @@ const (
 type Node struct {
 	Name, Host string
 
-	w        *World
-	roster   *roster.Roster
-	instance roster.Instance
-	skew     time.Duration
-	alive    bool     // the process exists
-	departed bool     // it has ended as it should
-	paused   bool     // it is stopped by a signal
-	starved  bool     // it is paused, and its input is buffered
-	buffered []func() // input that arrived while it was starved
-	view     owner.View
-	agenda   *schedule.Agenda
-	lease    *schedule.Lease
-	changes  int               // of the roster, when the agenda was last asked
-	stage    roster.Stage      // when it was last looked at
-	alarm    int               // number of the wake-up that counts
-	peers    map[string]string // name -> address, remembered on disk
-	seeds    []string          // hosts to join
-	watching map[roster.Instance]bool
-	linked   int       // changes of the roster, when lifelines were looked after
-	linkedAt time.Time // when that was
-	round    int       // of healing
+	w         *World
+	roster    *roster.Roster
+	instance  roster.Instance
+	skew      time.Duration
+	old       bool     // its build knows neither loans nor fetch keys
+	alive     bool     // the process exists
+	departed  bool     // it has ended as it should
+	paused    bool     // it is stopped by a signal
+	starved   bool     // it is paused, and its input is buffered
+	buffered  []func() // input that arrived while it was starved
+	view      owner.View
+	agenda    *schedule.Agenda
+	lease     *schedule.Lease
+	changes   int               // of the roster, when the agenda was last asked
+	stage     roster.Stage      // when it was last looked at
+	alarm     int               // number of the wake-up that counts
+	peers     map[string]string // name -> address, remembered on disk
+	seeds     []string          // hosts to join
+	watching  map[roster.Instance]bool
+	linked    int       // changes of the roster, when lifelines were looked after
+	linkedAt  time.Time // when that was
+	announced time.Time // when its last announcement of moves arrives
+	round     int       // of healing
 }
 
 func addrOf(host string) string { return host + ":1" }
@@ -83,9 +85,13 @@ func (w *World) place(name, host string, skew time.Duration) *Node {
 		agenda: schedule.NewAgenda(name), peers: map[string]string{}, watching: map[roster.Instance]bool{},
 	}
 	n.lease = schedule.NewLease(stall, n.clock())
-	n.agenda.Set(n.clock(), w.entries)
+	n.agenda.Set(n.clock(), w.listEntries(w.rollout.version))
 	n.instance = roster.NewInstance(n.clock(), uint16(w.rnd.Uint32()))
-	n.roster = roster.New(roster.Config{Name: name, Addr: addrOf(host), Instance: n.instance, Quorum: w.cfg.Quorum})
+	cfg := roster.Config{Name: name, Addr: addrOf(host), Instance: n.instance, Quorum: w.cfg.Quorum}
+	if n.old = w.old[name]; w.cfg.FetchKeys && !n.old {
+		cfg.Features = roster.FetchKeys
+	}
+	n.roster = roster.New(cfg)
 	w.nodes = append(w.nodes, n)
 	w.byAddr[addrOf(host)] = n
 	n.turn()

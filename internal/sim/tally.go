@@ -93,8 +93,8 @@ func (w *World) Owners() []string {
 			continue
 		}
 		view := w.viewOf(n.roster)
-		for i, key := range w.keys {
-			m, ok := view.Owner(key, n.clock())
+		for i, e := range w.entries {
+			m, ok := view.OwnerOf(owner.Spot{Key: e.Key, Fetch: e.Fetch}, n.clock())
 			switch {
 			case !ok || !serving[m.Name]:
 				return nil

@@ -32,6 +32,8 @@
 //	two that cannot talk, and one between them     TestTwoThatCannotTalk…
 //	loans: all of the above while keys are lent    Test…Loan…
 //	  and beside nodes that know none
+//	rollouts of labels: one slot in each interval  TestRolloutsOfLabels…
+//	  upgrades and rollbacks keep every slot       TestUpgradeAndRollback…
 //	logs: planned changes lose and double no line  TestPlannedChangesLoseAndDoubleNoLine
 //	  a crash doubles seconds and loses none       TestAKilledNodeLosesNoLine
 //	samples: changes during an outage lose none    TestChangesDuringAnOutageLoseNoSample
@@ -68,6 +70,8 @@ type Config struct {
 	Keys     int           // targets
 	Interval time.Duration // between two slots of a target
 	Quorum   owner.Quorum
+
+	FetchKeys bool // targets have fetch keys, which all but the old nodes know
 }
 
 // A World is a cluster in virtual time.
@@ -86,7 +90,8 @@ type World struct {
 	index   map[owner.Key]int // of keys
 	entries []schedule.Entry
 	served  [][]serves // by key, then slot
-	logs    *Logs      // nil: there are none
+	rollout rollout
+	logs    *Logs // nil: there are none
 
 	delivery *Delivery // nil: there is none
 
@@ -148,6 +153,9 @@ func New(cfg Config) *World {
 		w.keys = append(w.keys, key)
 		w.index[key] = i
 		w.entries = append(w.entries, schedule.Entry{Key: key, Interval: cfg.Interval})
+		if cfg.FetchKeys {
+			w.entries[i].Fetch = owner.Key(w.rnd.Uint64())
+		}
 	}
 	w.served = make([][]serves, len(w.keys))
 	w.compare()
@@ -238,6 +246,7 @@ func (w *World) serve(n *Node, d schedule.Due) {
 		return
 	}
 	at, key := w.slot(d.Slot), w.index[d.Key]
+	w.rollout.record(key, d.Slot)
 	for len(w.served[key]) <= at {
 		w.served[key] = append(w.served[key], serves{})
 	}

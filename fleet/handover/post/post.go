@@ -3,6 +3,7 @@ package post
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -68,12 +69,27 @@ func (o *Outbox) Flush() {
 	o.words, o.timer = nil, nil
 	o.mu.Unlock()
 	for node, words := range all {
-		for len(words) > 0 {
+		for words = dropReplaced(words); len(words) > 0; {
 			n := fitting(words)
 			o.tell(node, handover.Encode(words[:n]))
 			words = words[n:]
 		}
 	}
+}
+
+// dropReplaced keeps only the last Scheduled word of each key, because a note has no order.
+func dropReplaced(words []handover.Word) []handover.Word {
+	latest := handover.FindScheduled(words)
+	return slices.DeleteFunc(words, func(w handover.Word) bool {
+		if w.Kind != handover.Scheduled {
+			return false
+		}
+		isLatest := w.Slot.Equal(latest[w.Key])
+		if isLatest {
+			delete(latest, w.Key)
+		}
+		return !isLatest
+	})
 }
 
 // fitting returns how many words there is room for in a note.

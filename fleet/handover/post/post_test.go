@@ -57,3 +57,14 @@ func TestNodesAreAskedAboutOnce(t *testing.T) {
 		t.Error("a is reached without a way")
 	}
 }
+
+func TestOnlyTheLastScheduledSlotIsSent(t *testing.T) {
+	var got []handover.Word
+	o := New(func(_ string, note []byte) { got, _ = handover.Decode(note) })
+	for _, slot := range []int64{1000, 3000, 1000} {
+		o.Say("b", handover.Word{Kind: handover.Scheduled, Key: 7, Slot: time.UnixMilli(slot)})
+	}
+	if o.Flush(); len(got) != 1 || got[0].Slot.UnixMilli() != 1000 {
+		t.Errorf("sent %+v", got)
+	}
+}

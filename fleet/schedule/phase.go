@@ -1,0 +1,138 @@
+package schedule
+
+import (
+	"container/heap"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
+)
+
+// The phase of a target follows from its key, so a changed label changes the phase. A jump would
+// leave up to two intervals between two slots. A target therefore continues the slots of the one
+// that it replaces, and shifts them to its own phase by a quarter of the interval at a time.
+//
+// The replaced target is the one with the same fetch key. It is either an earlier entry of this
+// Agenda, or an entry of the node from which the target moves: see Move and Align.
+
+// maxLead is how far ahead a move is announced at most.
+const maxLead = 10 * time.Minute
+
+// findNextSlot returns the slot of t after the one at slot.
+func (t *timed) findNextSlot(slot int64) int64 {
+	next := slot + int64(t.Interval)
+	if !t.isShifted || next <= t.holdUntil {
+		return next
+	}
+	shift := -time.Duration(next - owner.Slot(t.Key, t.Interval, time.Unix(0, next)).UnixNano())
+	if shift < -t.Interval/2 || t.Continuous && shift < 0 {
+		shift += t.Interval
+	}
+	tick := owner.Tick(t.Interval)
+	limit := max((t.Interval / 4).Truncate(tick), tick)
+	t.isShifted = shift.Abs() > limit
+	return next + int64(min(max(shift, -limit), limit))
+}
+
+// continueReplaced lets each added entry continue the slots of a removed one with its fetch key.
+func continueReplaced(added, removed []*timed) {
+	if len(added) == 0 || len(removed) == 0 {
+		return
+	}
+	byFetch := map[owner.Key][]*timed{}
+	for _, old := range removed {
+		if old.Fetch != 0 {
+			byFetch[old.Fetch] = append(byFetch[old.Fetch], old)
+		}
+	}
+	for _, t := range added {
+		if list := byFetch[t.Fetch]; len(list) > 0 && list[0].Interval == t.Interval && list[0].next > t.passed {
+			old := list[0]
+			t.next, t.holdUntil, t.isShifted, byFetch[t.Fetch] = old.next, old.holdUntil, true, list[1:]
+			t.since, t.served, t.previous, t.aligned = old.since, max(t.served, old.served), old.previous, old.aligned
+		}
+	}
+}
+
+// announceMoves adds the targets that leave this node at a coming date to the round.
+func (a *Agenda) announceMoves(now time.Time) {
+	dates := a.view.Dates(now, now.Add(maxLead))
+	for i, date := range dates {
+		if !a.view.UsesFetchKeys(date) {
+			continue
+		}
+		for _, t := range a.queue {
+			if t.Fetch != 0 && !t.Gone && a.owns(t, date.Add(-1)) && !a.owns(t, date) {
+				a.announceMove(t, dates[i:])
+			}
+		}
+	}
+	if len(a.round.Moves) > 0 {
+		heap.Init(&a.queue)
+	}
+}
+
+// announceMove adds a Move for each node that owns t between dates[0] and its first slot after
+// that. Only the owner of the slot before, and the nodes that it has told, know that time. The
+// slots do not shift until then.
+func (a *Agenda) announceMove(t *timed, dates []time.Time) {
+	next, date := t.next, dates[0].UnixNano()
+	if t.previous < date && next-int64(t.Interval) >= date {
+		next = t.previous + int64(t.Interval) // the new owner would infer another slot before a delayed one
+	}
+	first := time.Unix(0, findFirstSlot(next, t.Interval, date))
+	before := first.Add(-t.Interval)
+	if first.UnixNano() == next {
+		before = time.Unix(0, t.previous)
+	}
+	if t.aligned != first.UnixNano() && !a.owns(t, before) {
+		return
+	}
+	for _, date := range dates {
+		if m, ok := a.owner(t, a.view, date); ok && m.Name != a.self && !date.After(first) {
+			t.next, t.isShifted, t.holdUntil = next, t.isShifted || next != t.next, max(t.holdUntil, first.UnixNano())
+			a.round.Moves = append(a.round.Moves, Move{Fetch: t.Fetch, Slot: first, Owner: m.Name})
+		}
+	}
+}
+
+func (a *Agenda) owns(t *timed, at time.Time) bool {
+	m, ok := a.owner(t, a.view, at)
+	return ok && a.isSelf(m)
+}
+
+// findFirstSlot returns the first instant from a time on that is a multiple of interval away from slot.
+func findFirstSlot(slot int64, interval time.Duration, from int64) int64 {
+	rest := (slot - from) % int64(interval)
+	if rest < 0 {
+		rest += int64(interval)
+	}
+	return from + rest
+}
+
+// Align makes targets that move to this node continue the slots of their former owner. firstSlots
+// has the Slot of each Move, by its Fetch. Targets that share a fetch key keep their slots.
+func (a *Agenda) Align(now time.Time, firstSlots map[owner.Key]time.Time) {
+	found := map[owner.Key][]*timed{}
+	for _, t := range a.queue {
+		if _, ok := firstSlots[t.Fetch]; ok && t.Fetch != 0 && !t.Gone {
+			found[t.Fetch] = append(found[t.Fetch], t)
+		}
+	}
+	for fetch, list := range found {
+		t, first := list[0], firstSlots[fetch]
+		if len(list) > 1 || !first.After(now) || first.Sub(now) > maxLead+t.Interval {
+			continue
+		}
+		if t.ours { // it leaves before it returns, and the slots are those that this node has announced
+			t.holdUntil = max(t.holdUntil, first.UnixNano())
+			continue
+		}
+		next := findFirstSlot(first.UnixNano(), t.Interval, max(now.UnixNano(), t.passed)+1)
+		a.isRealigned = a.isRealigned || next != t.next || first.UnixNano() > t.aligned
+		t.previous, t.next, t.aligned = next-int64(t.Interval), next, first.UnixNano()
+		t.holdUntil, t.isShifted = max(t.holdUntil, t.aligned), true
+	}
+	if len(found) > 0 {
+		heap.Init(&a.queue)
+	}
+}
