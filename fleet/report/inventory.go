@@ -136,7 +136,7 @@ func (inv inventory) shared(view owner.View, now time.Time) (keys []owner.Key) {
 		}
 		for j := range inv.sets[i].targets {
 			t := &inv.sets[i].targets[j]
-			keys = append(keys, view.RingKey(t.Key, t.Foreign, now))
+			keys = append(keys, view.Locate(t.Spot(), now))
 		}
 	}
 	return keys

@@ -41,7 +41,7 @@ func (r *Reporter) carried() (series int, samples float64) {
 	}
 	view, now := r.cfg.View.Load(), r.cfg.Now()
 	for _, c := range r.cfg.Costs() {
-		if m, _ := view.Owner(view.RingKey(c.Key, c.Foreign, now), now); c.Shared && (m.Name != r.cfg.Self || m.Peer) {
+		if m, _ := view.OwnerOf(c.Spot(), now); c.Shared && (m.Name != r.cfg.Self || m.Peer) {
 			continue
 		}
 		series, samples = series+c.Series, samples+c.SamplesPerSecond

@@ -29,7 +29,7 @@ func (t *table) placement(r *row) Placement {
 		p.Owners = r.owners
 	}
 	if r.Clustered {
-		p.Since, p.Previous = t.history.since(t.view.RingKey(r.Key, r.Foreign, t.at), p.Owner, t.at)
+		p.Since, p.Previous = t.history.since(r.Spot(), p.Owner, t.at)
 	}
 	p.Why = t.why(r, &p)
 	return p
@@ -61,7 +61,7 @@ func (t *table) why(r *row, p *Placement) string {
 	}
 	if cause := t.history.cause(p.Since, p.Previous, p.Owner, t.at); cause != "" {
 		why = cause
-	} else if lent := t.history.lent(t.view.RingKey(r.Key, r.Foreign, t.at), p, t.at); lent != "" {
+	} else if lent := t.history.lent(t.view.Locate(r.Spot(), t.at), p, t.at); lent != "" {
 		why = lent
 	}
 	return why + t.next(r, p)
@@ -97,18 +97,18 @@ func newHistory(t *timeline) history {
 // farthest is how far ahead dates are told.
 const farthest = 24 * time.Hour
 
-// since returns since when a node has owned a key, and who owned it before; ""
+// since returns since when a node has owned a target, and who owned it before; ""
 // if nobody did or it is not remembered.
-func (h *history) since(key owner.Key, self string, now time.Time) (since time.Time, previous string) {
+func (h *history) since(spot owner.Spot, self string, now time.Time) (since time.Time, previous string) {
 	for _, date := range slices.Backward(h.edges) {
 		if date.After(now) {
 			continue
 		}
-		if m, ok := h.view.Owner(key, date); !ok || m.Name != self {
+		if m, ok := h.view.OwnerOf(spot, date); !ok || m.Name != self {
 			return since, previous // there the View was another one
 		}
 		since = date
-		if m, ok := h.view.Owner(key, date.Add(-time.Millisecond)); ok && m.Name != self {
+		if m, ok := h.view.OwnerOf(spot, date.Add(-time.Millisecond)); ok && m.Name != self {
 			return since, m.Name
 		}
 	}

@@ -63,7 +63,27 @@ func tabulate(accounts []account) []row {
 	for _, a := range accounts {
 		p.claim(a)
 	}
-	return p.rows
+	return dropVariants(p.rows)
+}
+
+// dropVariants removes the rows of targets that their owner scrapes with other labels.
+func dropVariants(rows []row) []row {
+	isUnowned := func(r row) bool { return r.Clustered && r.Fetch != 0 && len(r.owners) == 0 }
+	if !slices.ContainsFunc(rows, isUnowned) {
+		return rows
+	}
+	knownBy := map[rowKey][][]string{} // of owned rows, by fetch key
+	for i := range rows {
+		if r := &rows[i]; r.Clustered && len(r.owners) > 0 {
+			key := rowKey{component: r.Component, key: r.Fetch}
+			knownBy[key] = append(knownBy[key], r.known)
+		}
+	}
+	return slices.DeleteFunc(rows, func(r row) bool {
+		return isUnowned(r) && slices.ContainsFunc(knownBy[rowKey{component: r.Component, key: r.Fetch}], func(nodes []string) bool {
+			return !slices.Contains(nodes, r.known[0])
+		})
+	})
 }
 
 // A rowKey identifies a row. node is empty for targets that are shared out.

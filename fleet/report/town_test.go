@@ -183,10 +183,10 @@ func (h *house) know(targets ...string) {
 			url += "?sig=" + sig
 		}
 		t := status.Target{
-			Component: component, Key: key, Job: "j", URL: url, Interval: interval, Clustered: h.shares, Health: status.Unknown,
+			Component: component, Key: key, Fetch: owner.FetchKey(came), Job: "j", URL: url, Interval: interval, Clustered: h.shares, Health: status.Unknown,
 			Labels: labels.FromStrings("instance", came.Get("instance"), "job", "j"),
 		}
-		if m, ok := h.view.Load().Owner(key, time.Now()); !h.shares || ok && m.Name == h.name {
+		if m, ok := t.Owner(h.view.Load(), time.Now()); !h.shares || ok && m.Name == h.name {
 			t.Health = status.Up
 			t.Scrape = status.Scrape{At: time.Now(), Slot: time.Now(), Duration: time.Millisecond, Bytes: 1000, Samples: 10, Kept: 10}
 		}

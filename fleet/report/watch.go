@@ -73,9 +73,14 @@ type dispute struct {
 
 // A standing is how long it has been so at a place.
 type standing struct {
-	since  time.Time
-	values map[string][]string // of the label that differs, by node
-	fresh  bool                // they were others before
+	since   time.Time
+	values  map[string][]string // of the label that differs, by node
+	changes map[string]int      // of these values, by node
+}
+
+// isFresh reports whether a node has changed the value again and again. A rollout changes it once.
+func (s *standing) isFresh() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(s.changes)), func(n int) bool { return n > 1 })
 }
 
 // findings is what a watch has found.
@@ -381,15 +386,14 @@ func (d *dispute) take(j coverage.Judgement, signature string, now time.Time) {
 // before; nil: there was nothing wrong.
 func (s *standing) next(p *coverage.Place, since time.Time) *standing {
 	if s == nil {
-		return &standing{since: since, values: p.Values}
+		return &standing{since: since, values: p.Values, changes: map[string]int{}}
 	}
-	fresh := s.fresh
 	for node, values := range p.Values {
 		if before := s.values[node]; len(before) > 0 && len(values) > 0 && !slices.Equal(before, values) {
-			fresh = true
+			s.changes[node]++
 		}
 	}
-	return &standing{since: s.since, values: p.Values, fresh: fresh}
+	return &standing{since: s.since, values: p.Values, changes: s.changes}
 }
 
 // again returns after how long something becomes old enough to be told; 0: all
@@ -428,10 +432,11 @@ func (d *dispute) report(out *Coverage, c *claims, now time.Time) {
 			out.Multiple -= p.Multiple
 			continue
 		}
+		p.ByURL = c.view.UsesFetchKeys(now)
 		if p.Unowned+p.Multiple > 0 {
-			wrong = append(wrong, faultOf(p, s.fresh))
+			wrong = append(wrong, faultOf(p, s.isFresh()))
 		} else {
-			lucky = append(lucky, faultOf(p, s.fresh))
+			lucky = append(lucky, faultOf(p, s.isFresh()))
 		}
 	}
 	all := append(wrong, lucky...)

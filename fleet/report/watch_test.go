@@ -3,6 +3,7 @@ package report
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -306,6 +307,33 @@ func TestAnswersAreShared(t *testing.T) {
 		w.houses["a"].Fleet(t.Context())
 		if got := w.houses["b"].asked; got != 4 {
 			t.Errorf("b was asked %d times after a second; want 4", got)
+		}
+	})
+}
+
+func TestRolloutOfALabelIsReportedWithoutUnownedTargets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTown(t, "a", "b", "c")
+		members := slices.Clone(w.houses["a"].view.Load().Members())
+		for i := range members {
+			members[i].KnowsFetchKeys = true
+		}
+		for _, h := range w.houses {
+			h.view.Set(owner.NewView(members...))
+		}
+		w.know(func(string) []string { return each(hosts(30), "team=old") })
+		defer w.run()()
+		for _, node := range []string{"a", "b"} {
+			w.houses[node].know(each(hosts(30), "team=new")...)
+			time.Sleep(3 * interval)
+			c := w.coverage("c")
+			if c.Targets != 30 || c.Unowned+c.Multiple > 0 || len(c.Faults) == 0 || !strings.Contains(c.Faults[0].Text, "expected while a change is rolled out") {
+				t.Fatalf("after the reload of %s: %+v", node, c)
+			}
+			rows := w.houses["c"].table(t.Context()).rows
+			if len(rows) != 30 || slices.ContainsFunc(rows, func(r row) bool { return len(r.owners) != 1 }) {
+				t.Errorf("after the reload of %s, %d targets are listed; want 30 with one owner each", node, len(rows))
+			}
 		}
 	})
 }

@@ -84,7 +84,7 @@ func (a *Adviser) holding(q question) holding {
 	for _, c := range a.cfg.Costs() {
 		load := balance.Load{float64(c.Series), c.SamplesPerSecond}.Plus(balance.Others(c.Memory, c.CPU))
 		if c.Shared {
-			costs = append(costs, balance.Cost{Key: view.RingKey(c.Key, c.Foreign, now), Load: load})
+			costs = append(costs, balance.Cost{Key: view.Locate(c.Spot(), now), Load: load})
 		} else {
 			stays = stays.Plus(load)
 		}

@@ -90,6 +90,7 @@ type Place struct {
 	Servers  []string            // who scrapes a target there
 	Labels   []string            // that differ between nodes
 	Values   map[string][]string // of the first of Labels, by node
+	ByURL    bool                // the cluster places targets by their URLs; set by the caller of Judge
 	lacking  []string            // nodes that know no target there that others do not know as well
 	selfish  []string            // nodes that do not share the component's targets
 }

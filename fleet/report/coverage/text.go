@@ -20,6 +20,9 @@ func (p *Place) Text(fresh bool) string {
 	case len(p.Labels) > 0 && fresh:
 		return fmt.Sprintf("%s has a fresh value each time: %s; %s", named(p.Labels[0]), p.consequence(),
 			"leave it out of the target, or give it a value that lasts")
+	case len(p.Labels) > 0 && p.isPlacedAlike():
+		return fmt.Sprintf("%s differs: %s; %s; this is expected while a change is rolled out; if it lasts, %s",
+			named(p.Labels[0]), spell(p.Values), p.consequence(), remedy(p.Labels))
 	case len(p.Labels) > 0:
 		return fmt.Sprintf("%s differs: %s; %s; %s", named(p.Labels[0]), spell(p.Values), p.consequence(), remedy(p.Labels))
 	case len(p.lacking) > 0:
@@ -55,9 +58,17 @@ func spell(values map[string][]string) string {
 	return strings.Join(parts, ", ")
 }
 
-// consequence says what becomes of a target that each node knows by another
-// name.
+// isPlacedAlike reports whether the nodes agree on one owner although their labels differ.
+func (p *Place) isPlacedAlike() bool {
+	isParameter := func(name string) bool { return strings.HasPrefix(name, model.ParamLabelPrefix) }
+	return p.ByURL && p.Unowned+p.Multiple == 0 && len(p.Servers) > 0 && !slices.ContainsFunc(p.Labels, isParameter)
+}
+
+// consequence describes the effect of labels that differ between nodes.
 func (p *Place) consequence() string {
+	if p.isPlacedAlike() {
+		return fmt.Sprintf("%s %s it in every interval, but its series change when it moves", words.List(p.Servers), words.Verb(len(p.Servers), "scrapes", "scrape"))
+	}
 	return "each node takes it for a target of its own, and " + p.outcome()
 }
 
