@@ -91,7 +91,7 @@ prometheus.remote_write "sink" {
 }
 
 // formatTargets returns the elements of the targets argument. Keys depend on the address of the
-// world, so each target gets a label salt with which the ring assigns it to the wanted owner.
+// world, so each target gets a URL parameter salt with which the ring assigns it to the wanted owner.
 func (b *backlogCluster) formatTargets(owners string) string {
 	var members []owner.Member
 	for i := range b.addrs {
@@ -102,8 +102,10 @@ func (b *backlogCluster) formatTargets(owners string) string {
 	for n, g := range b.targetFleet.Groups(b.host + ":9101") {
 		g.Labels["__address__"] = g.Targets[0]
 		for salt := 0; ; salt++ {
-			g.Labels["salt"] = fmt.Sprint(salt)
-			if m, _ := view.Owner(owner.TargetKey(labels.FromMap(g.Labels)), time.Now()); m.Name == owners[n:n+1] {
+			g.Labels["__param_salt"] = fmt.Sprint(salt)
+			// The owner must also be the same while an older build takes part.
+			byLabels, _ := view.Owner(owner.TargetKey(labels.FromMap(g.Labels)), time.Now())
+			if m, _ := view.Owner(owner.FetchKey(labels.FromMap(g.Labels)), time.Now()); m.Name == owners[n:n+1] && m == byLabels {
 				break
 			}
 		}

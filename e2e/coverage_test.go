@@ -148,8 +148,8 @@ func (c *cluster) names(limit time.Duration, want string) {
 	}
 }
 
-// Targets that carry the name of the node that found them are a target of their
-// own for each node, and the label has a name in an interval.
+// Targets with the name of the node that found them are scraped once, and each node names the
+// label within an interval.
 func TestLabelThatDiffersPerNodeIsNamed(t *testing.T) {
 	c, _ := uncovered(t, `  rule {
     target_label = "instance"
@@ -159,7 +159,16 @@ func TestLabelThatDiffersPerNodeIsNamed(t *testing.T) {
 	for _, node := range []string{"a", "b", "c"} {
 		c.node(node).signal(syscall.SIGHUP)
 	}
-	c.names(named, "label `instance` differs: \"a\" on node a, \"b\" on node b, \"c\" on node c")
+	begin := time.Now()
+	for _, node := range []string{"a", "b", "c"} {
+		c.until(named-time.Since(begin), node+" names the label", func() bool {
+			v := c.coverage(node)
+			return len(v.Faults) > 0 && strings.Contains(v.Faults[0].Text, "label `instance` differs: \"a\" on node a, \"b\" on node b, \"c\" on node c")
+		})
+		if v := c.coverage(node); v.Targets != clusterTargets || v.Unowned+v.Multiple > 0 || len(v.Disagree) != 3 {
+			t.Errorf("%s: %d targets, %d unowned, %d multiple; %v disagree", node, v.Targets, v.Unowned, v.Multiple, v.Disagree)
+		}
+	}
 	var f report.Fleet
 	_, body := c.node("b").get("/api/v0/fleet/status")
 	if err := json.Unmarshal([]byte(body), &f); err != nil || len(f.Verdict) == 0 || !strings.Contains(f.Verdict[0], covered) {

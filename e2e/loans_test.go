@@ -93,11 +93,19 @@ func (c *cluster) lender(name, other string, l *link) *lender {
 	return &lender{n, addr}
 }
 
-// keys returns the keys of the targets, in order.
-func (c *cluster) keys() (keys []owner.Key) {
+// spots returns the keys of the targets, in order.
+func (c *cluster) spots() (spots []owner.Spot) {
 	for _, g := range c.fleet.Groups(c.targets.Addr()) {
-		keys = append(keys, owner.TargetKey(labels.FromStrings("__address__", g.Targets[0],
-			"__metrics_path__", g.Labels["__metrics_path__"], "instance", g.Labels["instance"])))
+		target := labels.FromStrings("__address__", g.Targets[0], "__metrics_path__", g.Labels["__metrics_path__"], "instance", g.Labels["instance"])
+		spots = append(spots, owner.Spot{Key: owner.TargetKey(target), Fetch: owner.FetchKey(target)})
+	}
+	return spots
+}
+
+// keys returns the fetch keys of the targets, in order.
+func (c *cluster) keys() (keys []owner.Key) {
+	for _, s := range c.spots() {
+		keys = append(keys, s.Fetch)
 	}
 	return keys
 }
@@ -108,12 +116,12 @@ func (c *cluster) sharedWith(name string, from time.Time, lenders ...*lender) {
 	c.t.Helper()
 	requireSlotGroup(c.t)
 	to, wrong, own := time.Now().Add(-slotLate), 0, 0
-	for i, key := range c.keys() {
-		for slot := owner.NextSlot(key, slotEvery, from); slot.Before(to); slot = slot.Add(slotEvery) {
+	for i, spot := range c.spots() {
+		for slot := owner.NextSlot(spot.Key, slotEvery, from); slot.Before(to); slot = slot.Add(slotEvery) {
 			seen := within(c.fleet.Scrapes(i), slot.Add(-slotEarly), slot.Add(slotEvery-slotEarly))
 			for _, l := range lenders {
 				want := 0
-				if m, _ := l.View().Load().Owner(key, slot); m.Name == name {
+				if m, _ := l.View().Load().OwnerOf(spot, slot); m.Name == name {
 					want, own = 1, own+1
 				}
 				if len(seen) != want {

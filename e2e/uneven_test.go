@@ -76,7 +76,7 @@ func showUneven(w http.ResponseWriter, r *http.Request) {
 	io.WriteString(w, b.String())
 }
 
-// chooseKeys sets the keys of the targets, and returns the value of their label salt.
+// chooseKeys sets the keys of the targets, and returns the value of their URL parameter salt.
 // The keys depend on the address of the world, so the ring alone could give these
 // nodes equal loads by chance. With the salt, one has at least 1.2 times the mean.
 func (u *uneven) chooseKeys(names []string) string {
@@ -89,8 +89,9 @@ func (u *uneven) chooseKeys(names []string) string {
 		salt, loads, total := fmt.Sprint(i), map[string]int{}, 0
 		for n := range unevenTargets {
 			name := fmt.Sprint("t", n)
-			u.keys[name] = owner.TargetKey(labels.FromStrings("__address__", u.host+":9101", "__metrics_path__", "/"+name, "instance", name, "salt", salt))
-			m, _ := view.Owner(u.keys[name], time.Now())
+			target := labels.FromStrings("__address__", u.host+":9101", "__metrics_path__", "/"+name, "instance", name, "__param_salt", salt)
+			u.keys[name] = owner.TargetKey(target)
+			m, _ := view.Owner(owner.FetchKey(target), time.Now())
 			loads[m.Name] += unevenSize(n)
 			total += unevenSize(n)
 		}
@@ -106,7 +107,7 @@ func (u *uneven) prepare(names []string) {
 	var targets strings.Builder
 	salt := u.chooseKeys(names)
 	for n := range unevenTargets {
-		fmt.Fprintf(&targets, "    {\"__address__\" = \"%s:9101\", \"__metrics_path__\" = \"/t%d\", \"instance\" = \"t%d\", \"salt\" = %q},\n", u.host, n, n, salt)
+		fmt.Fprintf(&targets, "    {\"__address__\" = \"%s:9101\", \"__metrics_path__\" = \"/t%d\", \"instance\" = \"t%d\", \"__param_salt\" = %q},\n", u.host, n, n, salt)
 	}
 	for _, name := range names {
 		u.node(name).newer = nil // the default balances

@@ -68,7 +68,7 @@ func (c *Collector) nameOf(key owner.Key) (name, unit string) {
 	}
 	for _, t := range c.targets() {
 		switch {
-		case t.Key != key:
+		case t.Key != key && t.Fetch != key:
 		case strings.HasPrefix(t.Component, "pyroscope."):
 			return t.URL, "profiles"
 		default:

@@ -93,7 +93,7 @@ func Open(cfg Config) (*Node, error) {
 	}
 	n.roster = roster.New(roster.Config{
 		Name: cfg.Name, Addr: cfg.Advertise.String(), Instance: n.self,
-		Version: cfg.Version, Zone: cfg.Zone, Quorum: cfg.Quorum,
+		Version: cfg.Version, Zone: cfg.Zone, Quorum: cfg.Quorum, Features: roster.FetchKeys,
 	})
 	n.sought = cfg.Peers == nil && len(n.recall()) == 0
 	var hello ckit.Statement

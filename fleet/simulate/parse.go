@@ -240,7 +240,7 @@ func parseTarget(text string) (labels.Labels, error) {
 // targetOf returns the target that labels describe.
 func targetOf(lb labels.Labels, each Target) (Target, error) {
 	t := each
-	t.Key = owner.TargetKey(lb)
+	t.Key, t.Fetch = owner.TargetKey(lb), owner.FetchKey(lb)
 	u := url.URL{Scheme: "http", Host: lb.Get(model.AddressLabel), Path: "/metrics"}
 	if scheme := lb.Get(model.SchemeLabel); scheme != "" {
 		u.Scheme = scheme

@@ -105,7 +105,8 @@ func TestTargetsHaveTheKeysOfDiscovery(t *testing.T) {
 	}
 	want := Target{
 		Name: "http://a:1/metrics", Interval: time.Minute, Samples: 7,
-		Key: owner.TargetKey(labels.FromStrings("__address__", "a:1", "job", "x", "__scrape_interval__", "1m")),
+		Key:   owner.TargetKey(labels.FromStrings("__address__", "a:1", "job", "x", "__scrape_interval__", "1m")),
+		Fetch: owner.TargetKey(labels.FromStrings("__address__", "a:1")),
 	}
 	if got[0] != want {
 		t.Errorf("got %+v; want %+v", got[0], want)

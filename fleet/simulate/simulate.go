@@ -23,9 +23,12 @@ type Node struct {
 type Target struct {
 	Name     string
 	Key      owner.Key
+	Fetch    owner.Key     // places it on the ring; zero: Key does
 	Interval time.Duration // between two slots; positive
 	Samples  float64       // of one scrape; 0: not known
 }
+
+func (t *Target) ringKey() owner.Key { return cmp.Or(t.Fetch, t.Key) }
 
 // A Deed is what happens to a node.
 type Deed string
@@ -190,7 +193,7 @@ func viewOf(nodes []Node, loans []owner.Loan) owner.View {
 func ownersOf(view owner.View, targets []Target) []string {
 	owners := make([]string, len(targets))
 	for i, t := range targets {
-		m, _ := view.Owner(t.Key, start)
+		m, _ := view.Owner(t.ringKey(), start)
 		owners[i] = m.Name
 	}
 	return owners

@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/prometheus/model/labels"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/rest"
 
@@ -38,6 +39,8 @@ type fleet struct {
 	containers []*kubeletfake.Container
 	written    []int // lines, by container
 	targets    []telemetry.Target
+	job        string // label of the targets of new nodes
+	upgraded   bool   // new nodes know fetch keys
 
 	mu      sync.Mutex
 	members map[string]owner.Member
@@ -99,7 +102,7 @@ func (f *fleet) start(name string, from time.Time) {
 	n.set = Settings{
 		API: &rest.Config{Host: "http://api", Transport: f.api}, Next: hand{f, n}, View: cell.New(owner.View{}),
 	}
-	n.set.Targets, _ = Targets(f.targets, "job")
+	n.set.Targets = f.listTargets()
 	var err error
 	n.source, err = New(Config{
 		Settings: n.set, Self: name, Disk: vfs.NewMem(), Log: slog.New(slog.DiscardHandler),
@@ -111,7 +114,7 @@ func (f *fleet) start(name string, from time.Time) {
 	}
 	f.mu.Lock()
 	f.nodes[name], f.all = n, append(f.all, n)
-	f.members[name] = owner.Member{Name: name, From: from.Round(0)}
+	f.members[name] = owner.Member{Name: name, From: from.Round(0), KnowsFetchKeys: f.upgraded}
 	f.mu.Unlock()
 	f.announce()
 	ctx, cancel := context.WithCancel(f.t.Context())
@@ -122,6 +125,15 @@ func (f *fleet) start(name string, from time.Time) {
 			f.t.Error(err)
 		}
 	}()
+}
+
+func (f *fleet) listTargets() []Target {
+	found := slices.Clone(f.targets)
+	for i := range found {
+		found[i] = labels.NewBuilder(found[i]).Set("job", f.job).Labels()
+	}
+	list, _ := Targets(found, "job")
+	return list
 }
 
 // tell brings a note to a node, if both live.
@@ -269,6 +281,30 @@ func TestPlannedMovesLoseAndDoubleNothing(t *testing.T) {
 		if n := len(f.nodes["d"].source.Statuses()); n == 0 {
 			t.Error("no log has moved")
 		}
+	}, (*fleet).exact)
+}
+
+// The label job is a part of the key of a log.
+func TestUpgradeAndRolloutOfALabelLoseAndDoubleNothing(t *testing.T) {
+	together(t, 30, func(f *fleet) {
+		restart := func(name string) {
+			f.leave(name)
+			f.start(name, time.Now().Add(lead))
+			f.pass(10 * time.Second)
+		}
+		f.pass(3 * time.Second)
+		f.upgraded = true
+		for _, name := range []string{"a", "b", "c"} {
+			restart(name)
+		}
+		f.job = "new"
+		n := f.nodes["a"]
+		n.set.Targets = f.listTargets()
+		if err := n.source.Update(n.set); err != nil {
+			t.Fatal(err)
+		}
+		f.pass(10 * time.Second)
+		restart("b") // c keeps the old label
 	}, (*fleet).exact)
 }
 

@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
@@ -63,8 +64,9 @@ func (p *pace) perSecond(since, now time.Time) float64 {
 // A Cost is what a log takes of the node that reads it.
 type Cost struct {
 	Key    owner.Key
-	Memory float64 // bytes
-	CPU    float64 // seconds per second
+	Fetch  owner.Key // as in owner.Spot
+	Memory float64   // bytes
+	CPU    float64   // seconds per second
 }
 
 // cost returns what the log costs this node.
@@ -83,7 +85,7 @@ func (s *Source) Costs() []Cost {
 	for _, x := range s.shares {
 		if x.stop != nil && x.custody.Ours() {
 			c := x.log.cost(now)
-			c.Key = x.key
+			c.Key, c.Fetch = x.spot.Key, x.spot.Fetch
 			costs = append(costs, c)
 		}
 	}
@@ -94,7 +96,7 @@ func (s *Source) Costs() []Cost {
 func (s *Source) NameOf(key owner.Key) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if x := s.keys[key]; x != nil {
+	if x := cmp.Or(s.keys[key], s.shares[uint64(key)]); x != nil { // the place of a log is its fetch key
 		return x.log.String()
 	}
 	return ""

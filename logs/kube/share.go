@@ -1,7 +1,9 @@
 package kube
 
 import (
+	"cmp"
 	"context"
+	"strconv"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/handover"
@@ -13,7 +15,7 @@ import (
 // A share is one log of the fleet's, as this node sees it. It is guarded by the source's mu.
 type share struct {
 	log     *log
-	key     owner.Key
+	spot    owner.Spot
 	custody handover.Custody[Cursor]
 	seen    time.Time          // when it was found, less foundLate
 	stop    context.CancelFunc // ends reading; nil: nobody reads
@@ -62,15 +64,20 @@ func (c *crew) targets(set Settings) {
 		if x == nil {
 			x = c.meet(t, now)
 		}
-		if x.key != t.Key {
-			m, _ := view.Owner(x.key, now.Round(0))
-			x.key, x.former = t.Key, m.Name
+		if at := now.Round(0); view.Locate(x.spot, at) != view.Locate(t.spot(), at) {
+			m, _ := view.OwnerOf(x.spot, at)
+			x.former = m.Name
 		}
+		x.spot = t.spot()
 		x.log.retarget(t)
 		c.shares[t.place], c.keys[t.Key] = x, x
-		if w, ok := c.early[t.Key]; ok {
-			delete(c.early, t.Key)
-			c.hearLocked(x, w)
+		for _, key := range []owner.Key{t.Key, owner.Key(t.place)} {
+			if w, ok := c.early[key]; ok {
+				delete(c.early, w.Key)
+				delete(c.early, owner.Key(parsePlace(w)))
+				c.hearLocked(x, w)
+				break
+			}
 		}
 	}
 	for _, x := range before {
@@ -95,7 +102,7 @@ func (c *crew) back(place uint64) *share {
 
 // meet returns the share of a log that was found just now. c.mu is held.
 func (c *crew) meet(t Target, now time.Time) *share {
-	x := &share{log: newLog(t), key: t.Key, seen: now.Add(-foundLate)}
+	x := &share{log: newLog(t), spot: t.spot(), seen: now.Add(-foundLate)}
 	x.custody.AtLeastOnce = true
 	if p, ok := c.places.Get(t.place); ok {
 		x.custody.Copy(time.Unix(0, p.saved), p.cursor)
@@ -154,7 +161,7 @@ func (c *crew) assign(set Settings) (next time.Duration, moved <-chan struct{}) 
 // look does what is due for one log but to begin it, and reports whether it is ours. c.mu is held.
 func (c *crew) look(x *share, m *moment) bool {
 	late := m.now.After(x.late) || m.peers.Reached(x.custody.Former()) == ""
-	holder, ok := m.view.Owner(x.key, m.now)
+	holder, ok := m.view.OwnerOf(x.spot, m.now)
 	if !ok || holder.Name != c.conf.Self || holder.Peer {
 		if x.custody.Stage() == handover.Waiting && !late {
 			return false // what the former owner says is passed on
@@ -180,7 +187,7 @@ func (c *crew) look(x *share, m *moment) bool {
 func (c *crew) takeOver(x *share, m *moment) {
 	// The move need not be the latest change of the cluster: another one may have
 	// followed before this node noticed.
-	since, before := m.view.Reign(x.key, m.now)
+	since, before := m.view.ReignOf(x.spot, m.now)
 	former := x.former
 	x.former = ""
 	if former == "" && x.seen.Before(since) {
@@ -263,12 +270,23 @@ func (c *crew) end(x *share, gone bool) {
 // give tells the new owner of a log where to go on. c.mu is held.
 func (c *crew) give(x *share) {
 	if s := x.custody.Finished(); s.Do == handover.Send {
-		c.outbox.Say(s.Peer, handover.Word{Kind: handover.Given, Key: x.key, Slot: s.At, State: s.State.encode()})
+		c.outbox.Say(s.Peer, handover.Word{Kind: handover.Given, Key: x.spot.Key, Part: x.formatPlace(), Slot: s.At, State: s.State.encode()})
 	}
 }
 
-// maxEarly bounds the words about logs that this node does not know yet.
-const maxEarly = 10_000
+// formatPlace returns the Part of a message about x. It identifies the log for a node that knows it
+// with other labels, and so by another key. c98868d ignores it.
+func (x *share) formatPlace() string { return strconv.FormatUint(x.log.target.Load().place, 16) }
+
+// parsePlace is the inverse of formatPlace. It returns 0 for a message without a place.
+func parsePlace(w handover.Word) uint64 {
+	place, _ := strconv.ParseUint(w.Part, 16, 64)
+	return place
+}
+
+// maxEarly bounds the entries for messages about logs that this node does not know yet. A message
+// has two: by its key and by its place.
+const maxEarly = 20_000
 
 // Told takes a note from another node's source of the same name. It returns at once.
 func (s *Source) Told(from string, note []byte) {
@@ -279,10 +297,11 @@ func (s *Source) Told(from string, note []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, w := range words {
-		if x := s.keys[w.Key]; x != nil {
+		place := parsePlace(w)
+		if x := cmp.Or(s.keys[w.Key], s.shares[place]); x != nil {
 			s.hearLocked(x, w)
 		} else if len(s.early) < maxEarly {
-			s.early[w.Key] = w
+			s.early[w.Key], s.early[cmp.Or(owner.Key(place), w.Key)] = w, w
 		}
 	}
 	signal(s.wake)

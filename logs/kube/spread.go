@@ -17,8 +17,9 @@ const spreadEvery = 3 * time.Second
 
 // A copied cursor says how far a log was read at a time.
 type copied struct {
-	key owner.Key
-	at  Cursor
+	spot  owner.Spot
+	place string
+	at    Cursor
 }
 
 // spread tells, until ctx is done, the node that would own a log without this one how far it
@@ -49,7 +50,7 @@ func (c *crew) spread(ctx context.Context) {
 		}
 		c.copy(list, now, view)
 		for _, x := range list {
-			last[x.key] = x.at
+			last[x.spot.Key] = x.at
 		}
 	}
 }
@@ -77,7 +78,7 @@ func (c *crew) changes(last map[owner.Key]Cursor) (list []copied) {
 			continue
 		}
 		if at := x.log.safe(); at != last[key] {
-			list = append(list, copied{key, at})
+			list = append(list, copied{x.spot, x.formatPlace(), at})
 		}
 	}
 	return list
@@ -89,9 +90,9 @@ func (c *crew) copy(list []copied, now time.Time, view owner.View) {
 	without := view.With(slices.DeleteFunc(slices.Clone(view.Members()), self)...)
 	peers := post.Peers{Reaches: c.conf.Reaches}
 	for _, x := range list {
-		m, _ := without.Owner(x.key, now.Round(0))
+		m, _ := without.OwnerOf(x.spot, now.Round(0))
 		if heir := peers.Reached(m.Name); heir != "" {
-			c.outbox.Say(heir, handover.Word{Kind: handover.Copied, Key: x.key, Slot: now, State: x.at.encode()})
+			c.outbox.Say(heir, handover.Word{Kind: handover.Copied, Key: x.spot.Key, Part: x.place, Slot: now, State: x.at.encode()})
 		}
 	}
 }

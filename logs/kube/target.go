@@ -26,6 +26,11 @@ type Target struct {
 	place      uint64           // names the log among those of a node, for good
 }
 
+// spot returns the keys that place t on the ring. Its fetch key is that of the container.
+func (t *Target) spot() owner.Spot {
+	return owner.Spot{Key: t.Key, Fetch: owner.Key(placeOf(t.uid, t.name))}
+}
+
 // identity has the labels that name a container. The first of each pair wins.
 var identity = [4][2]string{
 	{"__pod_namespace__", "__meta_kubernetes_namespace"},

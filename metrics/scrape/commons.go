@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
+	"github.com/divvy-collector/divvy/fleet/handover"
 	"github.com/divvy-collector/divvy/fleet/handover/post"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
@@ -138,7 +139,9 @@ func (c *Commons) sum(of func(*Pool) float64) func() float64 {
 // Pool.Told.
 func (c *Commons) Told(log *slog.Logger, from string, note []byte) {
 	words := wordsOf(log, from, note)
+	scheduled := handover.FindScheduled(words)
 	for _, p := range c.list() {
+		p.clock.Align(scheduled)
 		p.heed(from, words)
 	}
 	c.answerQueries(from, words)

@@ -39,6 +39,7 @@ func (p *Pool) Told(from string, note []byte) {
 		return
 	}
 	words := wordsOf(log, from, note)
+	p.clock.Align(handover.FindScheduled(words))
 	p.heed(from, words)
 	p.commons.answerQueries(from, words)
 }
@@ -65,7 +66,7 @@ func (p *Pool) heed(from string, words []handover.Word) {
 	for _, w := range words {
 		t := p.targets[w.Key]
 		switch {
-		case t == nil || w.Kind == handover.Query:
+		case t == nil || w.Kind == handover.Query || w.Kind == handover.Scheduled:
 		case w.Kind == handover.Unserved:
 			t.receiveUnserved(from, w.Slot)
 		case time.Since(w.Slot).Abs() > schedule.MaxLost*t.id.Interval:

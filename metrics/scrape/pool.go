@@ -325,7 +325,9 @@ func (p *Pool) limitLocked() {
 func (p *Pool) scheduleLocked() {
 	entries := make([]schedule.Entry, 0, len(p.targets))
 	for key, t := range p.targets {
-		entries = append(entries, schedule.Entry{Key: key, Foreign: t.id.foreign, Interval: t.id.Interval, Here: t.id.here != ""})
+		entries = append(entries, schedule.Entry{
+			Key: key, Foreign: t.id.foreign, Fetch: t.id.fetch, Interval: t.id.Interval, Here: t.id.here != "", Gone: t.isGone(),
+		})
 	}
 	p.clock.Set(entries)
 }
@@ -378,6 +380,9 @@ func (p *Pool) serve(r schedule.Round) {
 		if t := p.targets[l.Key]; t != nil {
 			removed = p.loseLocked(t, l) || removed
 		}
+	}
+	for _, m := range r.Moves {
+		p.say(m.Owner, handover.Scheduled, m.Slot, m.Fetch)
 	}
 	p.awaitLocked()
 	p.finishLocked()

@@ -143,7 +143,7 @@ func (p *Pool) Costs() []status.Cost {
 		t.pastMu.Unlock()
 		if id := ids[i]; series > 0 {
 			costs = append(costs, status.Cost{
-				Key: id.key, Foreign: id.foreign, Shared: id.here == "",
+				Key: id.key, Foreign: id.foreign, Fetch: id.fetch, Shared: id.here == "",
 				Series: series, SamplesPerSecond: float64(series) / id.Interval.Seconds(),
 			})
 		}
@@ -155,7 +155,7 @@ func (p *Pool) Costs() []status.Cost {
 // whether nodes can share it; the caller knows whether they do.
 func (id *identity) status() status.Target {
 	return status.Target{
-		Key: id.key, Foreign: id.foreign, Job: id.Labels.Get(model.JobLabel), URL: id.Shown, Labels: id.shown, Interval: id.Interval,
+		Key: id.key, Foreign: id.foreign, Fetch: id.fetch, Job: id.Labels.Get(model.JobLabel), URL: id.Shown, Labels: id.shown, Interval: id.Interval,
 		Clustered: id.here == "", Own: id.here != "",
 	}
 }

@@ -37,6 +37,7 @@ type identity struct {
 
 	key     owner.Key
 	foreign owner.Key // by which nodes of other software know it; zero: by key
+	fetch   owner.Key // as in owner.Spot
 	here    string    // this node's name, if nobody else can reach the target; "": others can
 	url     string
 	shown   telemetry.Labels // Labels without passwords
@@ -55,7 +56,7 @@ func (id *identity) owner(view owner.View, slot time.Time) (owner.Member, bool) 
 	if id.here != "" {
 		return owner.Member{Name: id.here}, true
 	}
-	return view.Owner(view.RingKey(id.key, id.foreign, slot), slot)
+	return view.OwnerOf(owner.Spot{Key: id.key, Foreign: id.foreign, Fetch: id.fetch}, slot)
 }
 
 // identify applies settings to a discovered target. The labels that decide the
@@ -73,7 +74,7 @@ func identify(set *settings, found telemetry.Target, foreign owner.Key) (*identi
 			status.HideLabels(labels.FromStrings(model.AddressLabel, addr)).Get(model.AddressLabel))
 	}
 	setDefault(lb, model.InstanceLabel, addr)
-	id := &identity{foreign: foreign, url: targetURL(lb, cfg.Params)}
+	id := &identity{foreign: foreign, fetch: owner.FetchKey(found), url: targetURL(lb, cfg.Params)}
 	if err := errors.Join(id.readTimes(lb), id.readFlags(lb)); err != nil {
 		return nil, err
 	}

@@ -65,7 +65,7 @@ func (p *Pool) leave() {
 	view := p.set.cfg.View.Load()
 	for key, t := range p.targets {
 		slot := owner.NextSlot(key, p.set.cfg.Interval, now)
-		if m, ok := view.Owner(key, slot); ok && (m.Name != p.set.cfg.Self || m.Peer) {
+		if m, ok := view.OwnerOf(t.id.spot(), slot); ok && (m.Name != p.set.cfg.Self || m.Peer) {
 			p.loseLocked(t, m.Name, slot)
 		}
 	}
@@ -108,13 +108,18 @@ func (p *Pool) Told(from string, note []byte) {
 	}
 	p.peers = post.Peers{Reaches: p.set.cfg.Reaches}
 	var early []handover.Word
+	scheduled := map[owner.Key]time.Time{}
+	defer p.clock.Align(scheduled)
 	for _, x := range gifts {
+		if x.Kind == handover.Scheduled {
+			scheduled[x.Key] = x.Slot
+		}
 		t := p.targets[x.Key]
 		if t == nil || x.Kind != handover.Given || time.Since(x.Slot).Abs() > schedule.MaxLost*p.set.cfg.Interval {
 			continue
 		}
-		if !p.set.owns(x.Key, x.Slot) {
-			p.forwardLocked(x.Word)
+		if !p.set.owns(t.id.spot(), x.Slot) {
+			p.forwardLocked(t, x.Word)
 		} else if s := t.source(x.Part); s != nil && p.receiveLocked(s, x) {
 			early = append(early, x.Word)
 		}
@@ -138,9 +143,9 @@ func (p *Pool) receiveLocked(s *source, x gift) (early bool) {
 	return step.Do == handover.Keep
 }
 
-// owns reports whether a slot of a key is this node's.
-func (s *settings) owns(key owner.Key, slot time.Time) bool {
-	m, ok := s.cfg.View.Load().Owner(key, slot)
+// owns reports whether a slot of a target is this node's.
+func (s *settings) owns(spot owner.Spot, slot time.Time) bool {
+	m, ok := s.cfg.View.Load().OwnerOf(spot, slot)
 	return ok && m.Name == s.cfg.Self && !m.Peer
 }
 
@@ -156,8 +161,8 @@ func (t *target) source(name string) *source {
 
 // heirLocked returns whom a word that has come here is passed on to, because its slot is
 // theirs; "": to nobody. It needs mu.
-func (p *Pool) heirLocked(w handover.Word) string {
-	m, _ := p.set.cfg.View.Load().Owner(w.Key, w.Slot)
+func (p *Pool) heirLocked(t *target, w handover.Word) string {
+	m, _ := p.set.cfg.View.Load().OwnerOf(t.id.spot(), w.Slot)
 	if m.Name == p.set.cfg.Self || w.Hops == handover.MaxHops {
 		return ""
 	}
@@ -165,8 +170,8 @@ func (p *Pool) heirLocked(w handover.Word) string {
 }
 
 // forwardLocked passes on a word that came to the wrong node. It needs mu.
-func (p *Pool) forwardLocked(w handover.Word) {
-	if heir := p.heirLocked(w); heir != "" && w.State != nil {
+func (p *Pool) forwardLocked(t *target, w handover.Word) {
+	if heir := p.heirLocked(t, w); heir != "" && w.State != nil {
 		w.Hops++
 		p.outbox.Say(heir, w)
 	}
@@ -188,10 +193,10 @@ func (p *Pool) follow(words []handover.Word) {
 			return
 		}
 		p.mu.Lock()
-		if t := p.targets[w.Key]; t != nil && !p.set.owns(w.Key, w.Slot) {
+		if t := p.targets[w.Key]; t != nil && !p.set.owns(t.id.spot(), w.Slot) {
 			p.peers = post.Peers{Reaches: p.set.cfg.Reaches}
 			if s := t.source(w.Part); s != nil && !s.custody.Ours() {
-				p.partLocked(s, w.Key, w.Slot, p.heirLocked(w), w.Hops+1)
+				p.partLocked(s, w.Key, w.Slot, p.heirLocked(t, w), w.Hops+1)
 			}
 		}
 		p.mu.Unlock()

@@ -200,7 +200,7 @@ func TestPoolThatHasEndedTakesNoBaselines(t *testing.T) {
 			slot := owner.NextSlot(key, interval, time.Now().Round(0))
 			for _, s := range target.sources {
 				x, _ := s.custody.Take(s.custody.Term())
-				if x.base == nil || !pool.set.owns(key, slot) {
+				if x.base == nil || !pool.set.owns(owner.Spot{Key: key}, slot) {
 					continue
 				}
 				offered++

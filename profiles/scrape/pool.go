@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/divvy-collector/divvy/fleet/handover"
 	"github.com/divvy-collector/divvy/fleet/handover/post"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
@@ -82,11 +83,14 @@ func New(cfg Config) (*Pool, error) {
 // owned counts the targets whose slots are ours now.
 func (p *Pool) owned() float64 {
 	p.mu.Lock()
-	order, view, self := slices.Clone(p.order), p.set.cfg.View.Load(), p.set.cfg.Self
+	spots, view, self := make([]owner.Spot, len(p.order)), p.set.cfg.View.Load(), p.set.cfg.Self
+	for i, key := range p.order {
+		spots[i] = p.targets[key].id.spot()
+	}
 	p.mu.Unlock()
 	n, now := 0, time.Now().Round(0)
-	for _, key := range order {
-		if m, ok := view.Owner(key, now); ok && m.Name == self && !m.Peer {
+	for _, spot := range spots {
+		if m, ok := view.OwnerOf(spot, now); ok && m.Name == self && !m.Peer {
 			n++
 		}
 	}
@@ -154,7 +158,7 @@ func (p *Pool) syncLocked() {
 		t.become(id)
 		p.targets[key] = t
 		p.order = append(p.order, key)
-		entries = append(entries, schedule.Entry{Key: key, Interval: p.set.cfg.Interval})
+		entries = append(entries, schedule.Entry{Key: key, Fetch: id.fetch, Interval: p.set.cfg.Interval, Continuous: true})
 	}
 	p.clock.Set(entries)
 	p.countLocked(time.Now())
@@ -218,6 +222,9 @@ func (p *Pool) serve(r schedule.Round) {
 			p.loseLocked(t, l.Owner, l.Slot)
 		}
 	}
+	for _, m := range r.Moves {
+		p.outbox.Say(m.Owner, handover.Word{Kind: handover.Scheduled, Key: m.Fetch, Slot: m.Slot})
+	}
 }
 
 // startLocked starts the profiles of a slot. It needs mu.
@@ -231,7 +238,7 @@ func (p *Pool) startLocked(t *target, d schedule.Due) {
 		s.due(d.Slot, p.peers.Reached(d.From))
 		j := &job{
 			set: p.set, sink: p.sink, t: t, s: s, req: s.req, turn: tn, at: i,
-			key: d.Key, slot: d.Slot, late: d.Late, caughtUp: d.CaughtUp, made: tn.began,
+			key: d.Key, fetch: t.id.fetch, slot: d.Slot, late: d.Late, caughtUp: d.CaughtUp, made: tn.began,
 			term: s.custody.Term(), arrived: s.arrived,
 		}
 		switch {

@@ -42,6 +42,7 @@ type job struct {
 	at   int // place in the turn
 
 	key      owner.Key
+	fetch    owner.Key
 	slot     time.Time
 	late     time.Duration
 	caughtUp bool
@@ -70,7 +71,8 @@ func (j *job) overdue() bool {
 // another node's.
 func (j *job) ours() bool {
 	now := time.Now()
-	return !j.set.cfg.Lease.Lapsed(now) && j.set.owns(j.key, owner.Slot(j.key, j.set.cfg.Interval, now.Round(0)))
+	latest := j.slot.Add(now.Round(0).Sub(j.slot).Truncate(j.set.cfg.Interval))
+	return !j.set.cfg.Lease.Lapsed(now) && j.set.owns(owner.Spot{Key: j.key, Fetch: j.fetch}, latest)
 }
 
 // A result is what became of a job.

@@ -154,7 +154,7 @@ func (pl *play) askTargets(ctx context.Context) ([]simulate.Target, error) {
 	var targets []simulate.Target
 	for _, t := range page.Targets {
 		if t.Clustered && t.Interval > 0 {
-			targets = append(targets, simulate.Target{Name: t.URL, Key: t.Key, Interval: t.Interval, Samples: float64(t.Samples)})
+			targets = append(targets, simulate.Target{Name: t.URL, Key: t.Key, Fetch: t.Fetch, Interval: t.Interval, Samples: float64(t.Samples)})
 		}
 	}
 	if len(targets) == 0 {

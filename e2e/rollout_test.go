@@ -1,0 +1,51 @@
+package e2e
+
+import (
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// A new label reaches one node by a reload, one by a restart, and the last by a reload.
+func TestRolloutOfALabelCostsNoSlot(t *testing.T) {
+	c, from := started(t, "a", "b", "c")
+	requireSlotGroup(t)
+	for _, name := range []string{"a", "b", "c"} {
+		d := c.node(name)
+		text, err := os.ReadFile(d.path("config.alloy"))
+		check(t, err)
+		if d.configure(strings.ReplaceAll(string(text), `"instance" =`, `"team" = "new", "instance" =`)); name == "b" {
+			d.stop()
+			d.start()
+		} else {
+			d.signal(syscall.SIGHUP)
+		}
+		c.wait(2 * slotEvery)
+	}
+	for n := range clusterTargets {
+		scrapes := within(c.fleet.Scrapes(n), from, time.Now())
+		if len(scrapes) == 0 || time.Since(scrapes[len(scrapes)-1].Time) > slotEvery*5/4+slotLate {
+			t.Fatalf("target %d is no longer scraped", n)
+		}
+		for i := 1; i < len(scrapes); i++ {
+			if gap := scrapes[i].Time.Sub(scrapes[i-1].Time); (gap - slotEvery).Abs() > slotEvery/4+slotLate {
+				t.Errorf("target %d: %s between the scrapes by %s and %s", n, gap, scrapes[i-1].By, scrapes[i].By)
+			}
+		}
+	}
+	c.kept()
+	relabelled := 0
+	for name, points := range c.receiver.Series() {
+		if !strings.Contains(name, `team="new"`) || !strings.Contains(name, `"up"`) {
+			continue
+		}
+		if relabelled++; points[len(points)-1].Stale() {
+			t.Errorf("%s has ended", name)
+		}
+	}
+	if relabelled != clusterTargets {
+		t.Errorf("%d of %d targets have the new label", relabelled, clusterTargets)
+	}
+}
