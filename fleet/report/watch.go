@@ -78,9 +78,14 @@ type standing struct {
 	changes map[string]int      // of these values, by node
 }
 
-// isFresh reports whether a node has changed the value again and again. A rollout changes it once.
+// isFresh reports whether every node has changed the value again and again. A rollout changes it once.
 func (s *standing) isFresh() bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(s.changes)), func(n int) bool { return n > 1 })
+	for node := range s.values {
+		if s.changes[node] < 2 {
+			return false
+		}
+	}
+	return len(s.values) > 0
 }
 
 // findings is what a watch has found.

@@ -55,7 +55,7 @@ func showCoverage(p paper, a answer, f report.Fleet) (well bool) {
 	case slices.ContainsFunc(f.Coverage, uncovered):
 		p.say(bad, "not every target has exactly one owner")
 	case faulty:
-		p.say(bad, "each target has one owner, but by chance: nodes do not know the same targets")
+		p.say(bad, "each target has one owner, but nodes do not know the same targets")
 	case len(f.Silent) == 0:
 		p.say(good, "all is well: %s, %s", count(len(f.Nodes), "node"), covered(f))
 	}

@@ -220,7 +220,7 @@ func differing(books []Book, list []odder) (names []string, values map[string][]
 			values = map[string][]string{}
 			for n, v := range byBook {
 				for _, node := range books[n].Nodes {
-					values[node] = slices.Compact(v)
+					values[node] = slices.Compact(slices.Clone(v))
 				}
 			}
 		}

@@ -99,7 +99,7 @@ func TestFaultsHaveNames(t *testing.T) {
 		}
 	}
 	a, b, c := always("a"), always("b"), always("c")
-	const remedy = "remove what is different per node, such as constants.hostname or sys.env, from the rule or the target that sets it"
+	const remedy = "if a change is being rolled out, this ends when the last node has it; otherwise remove what is different per node, such as constants.hostname or sys.env, from the rule or the target that sets it"
 
 	f("all agree", `
 		2 targets, 0 unowned, 0 multiple
@@ -264,4 +264,17 @@ func FuzzBook(f *testing.F) {
 			t.Errorf("%d keys are %d targets", len(b.keys), j.Targets)
 		}
 	})
+}
+
+func TestNodesOfOneBookHaveTheSameValues(t *testing.T) {
+	books := []Book{{Nodes: []string{"a"}}, {Nodes: []string{"b", "c"}}}
+	var list []odder
+	for n, value := range []string{"new", "old"} {
+		for _, id := range []string{"1", "2"} {
+			list = append(list, odder{Mark{Labels: labels.FromStrings("id", id, "v", value)}, &sighting{books: 1 << n}})
+		}
+	}
+	if _, values := differing(books, list); spell(values) != `"new" on node a, "old" on node b, "old" on node c` {
+		t.Errorf("the values are %s", spell(values))
+	}
 }

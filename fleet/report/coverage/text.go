@@ -24,7 +24,8 @@ func (p *Place) Text(fresh bool) string {
 		return fmt.Sprintf("%s differs: %s; %s; this is expected while a change is rolled out; if it lasts, %s",
 			named(p.Labels[0]), spell(p.Values), p.consequence(), remedy(p.Labels))
 	case len(p.Labels) > 0:
-		return fmt.Sprintf("%s differs: %s; %s; %s", named(p.Labels[0]), spell(p.Values), p.consequence(), remedy(p.Labels))
+		return fmt.Sprintf("%s differs: %s; %s; if a change is being rolled out, this ends when the last node has it; otherwise %s",
+			named(p.Labels[0]), spell(p.Values), p.consequence(), remedy(p.Labels))
 	case len(p.lacking) > 0:
 		return fmt.Sprintf("%s %s not find it: %s; compare what discovery says there", words.List(p.lacking),
 			words.Verb(len(p.lacking), "does", "do"), p.outcome())
