@@ -37,7 +37,7 @@ const (
 	Copied                    // to who may be the next owner: State as it is now
 	Query                     // to a later owner: a request for the result of its slots from Slot on
 	Unserved                  // to the sender of a Query: no such slot was served here
-	Scheduled                 // to the next owner, before a move: Slot is its first; Key is the fetch key
+	Scheduled                 // to the next owner, before a move: Slot is its first; Key is that of a schedule.Move
 )
 
 // lastKind is the highest Kind that this version decodes.

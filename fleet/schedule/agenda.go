@@ -36,6 +36,7 @@ type timed struct {
 	ours   bool  // the last slot that was asked about was ours
 	lost   int   // slots that were told as lost since then
 
+	ordinal   int   // among the listed entries with its fetch key
 	previous  int64 // slot before next, whether or not it was asked about
 	isShifted bool  // next may be off the phase of the key
 	holdUntil int64 // slots up to it do not shift
@@ -89,6 +90,7 @@ func (a *Agenda) Set(now time.Time, entries []Entry) {
 			}
 		}
 	}
+	numberEntries(kept)
 	continueReplaced(added, removed)
 	a.entries = kept
 	clear(a.queue)

@@ -36,6 +36,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prometheus/prometheus/model/labels"
+
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
@@ -70,9 +72,10 @@ type Entry struct {
 	Interval time.Duration
 	Here     bool // only this node can serve it, whatever the View
 
-	Fetch      owner.Key // as in owner.Spot
-	Gone       bool      // the target is no longer listed, and has slots only to end its series
-	Continuous bool      // its work may take the whole interval, so slots shift only to later times
+	Fetch      owner.Key      // as in owner.Spot
+	Labels     *labels.Labels // order the targets with one fetch key; nil: their keys do
+	Gone       bool           // the target is no longer listed, and has slots only to end its series
+	Continuous bool           // its work may take the whole interval, so slots shift only to later times
 }
 
 // A Clock calls Serve at the slots of its entries. Any number of goroutines

@@ -1,8 +1,12 @@
 package schedule
 
 import (
+	"cmp"
 	"container/heap"
+	"slices"
 	"time"
+
+	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
@@ -11,7 +15,8 @@ import (
 // leave up to two intervals between two slots. A target therefore continues the slots of the one
 // that it replaces, and shifts them to its own phase by a quarter of the interval at a time.
 //
-// The replaced target is the one with the same fetch key. It is either an earlier entry of this
+// The replaced target has the same fetch key, and of several the same place in the order of their
+// labels, which a change of all of them rarely affects. It is either an earlier entry of this
 // Agenda, or an entry of the node from which the target moves: see Move and Align.
 
 // maxLead is how far ahead a move is announced at most.
@@ -33,11 +38,43 @@ func (t *timed) findNextSlot(slot int64) int64 {
 	return next + int64(min(max(shift, -limit), limit))
 }
 
+// numberEntries sets the ordinals of the entries that are not gone.
+func numberEntries(entries map[owner.Key]*timed) {
+	first, others := make(map[owner.Key]*timed, len(entries)), map[owner.Key][]*timed{}
+	for _, t := range entries {
+		switch {
+		case t.Fetch == 0 || t.Gone:
+		case first[t.Fetch] == nil:
+			first[t.Fetch], t.ordinal = t, 0
+		default:
+			others[t.Fetch] = append(others[t.Fetch], t)
+		}
+	}
+	for fetch, list := range others {
+		for i, t := range slices.SortedFunc(slices.Values(append(list, first[fetch])), compareLabels) {
+			t.ordinal = i
+		}
+	}
+}
+
+func compareLabels(a, b *timed) int {
+	if a.Labels == nil || b.Labels == nil {
+		return cmp.Compare(a.Key, b.Key)
+	}
+	return cmp.Or(labels.Compare(*a.Labels, *b.Labels), cmp.Compare(a.Key, b.Key))
+}
+
+// moveKey returns the key of t in a Move.
+func (t *timed) moveKey() owner.Key { return t.Fetch + owner.Key(t.ordinal) }
+
 // continueReplaced lets each added entry continue the slots of a removed one with its fetch key.
 func continueReplaced(added, removed []*timed) {
 	if len(added) == 0 || len(removed) == 0 {
 		return
 	}
+	byOrdinal := func(a, b *timed) int { return cmp.Compare(a.ordinal, b.ordinal) }
+	slices.SortFunc(added, byOrdinal)
+	slices.SortFunc(removed, byOrdinal)
 	byFetch := map[owner.Key][]*timed{}
 	for _, old := range removed {
 		if old.Fetch != 0 {
@@ -90,7 +127,7 @@ func (a *Agenda) announceMove(t *timed, dates []time.Time) {
 	for _, date := range dates {
 		if m, ok := a.owner(t, a.view, date); ok && m.Name != a.self && !date.After(first) {
 			t.next, t.isShifted, t.holdUntil = next, t.isShifted || next != t.next, max(t.holdUntil, first.UnixNano())
-			a.round.Moves = append(a.round.Moves, Move{Fetch: t.Fetch, Slot: first, Owner: m.Name})
+			a.round.Moves = append(a.round.Moves, Move{Key: t.moveKey(), Slot: first, Owner: m.Name})
 		}
 	}
 }
@@ -110,17 +147,11 @@ func findFirstSlot(slot int64, interval time.Duration, from int64) int64 {
 }
 
 // Align makes targets that move to this node continue the slots of their former owner. firstSlots
-// has the Slot of each Move, by its Fetch. Targets that share a fetch key keep their slots.
+// has the Slot of each Move, by its Key.
 func (a *Agenda) Align(now time.Time, firstSlots map[owner.Key]time.Time) {
-	found := map[owner.Key][]*timed{}
 	for _, t := range a.queue {
-		if _, ok := firstSlots[t.Fetch]; ok && t.Fetch != 0 && !t.Gone {
-			found[t.Fetch] = append(found[t.Fetch], t)
-		}
-	}
-	for fetch, list := range found {
-		t, first := list[0], firstSlots[fetch]
-		if len(list) > 1 || !first.After(now) || first.Sub(now) > maxLead+t.Interval {
+		first := firstSlots[t.moveKey()]
+		if t.Fetch == 0 || t.Gone || !first.After(now) || first.Sub(now) > maxLead+t.Interval {
 			continue
 		}
 		if t.ours { // it leaves before it returns, and the slots are those that this node has announced
@@ -132,7 +163,7 @@ func (a *Agenda) Align(now time.Time, firstSlots map[owner.Key]time.Time) {
 		t.previous, t.next, t.aligned = next-int64(t.Interval), next, first.UnixNano()
 		t.holdUntil, t.isShifted = max(t.holdUntil, t.aligned), true
 	}
-	if len(found) > 0 {
+	if a.isRealigned {
 		heap.Init(&a.queue)
 	}
 }

@@ -1,8 +1,11 @@
 package schedule
 
 import (
+	"fmt"
 	"testing"
 	"time"
+
+	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
@@ -38,6 +41,40 @@ func TestChangedKeyShiftsSlotsGradually(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestTargetsWithOneFetchKeyKeepTheirOwnSlots(t *testing.T) {
+	const interval = 20 * time.Second
+	start := time.Unix(1000, 0)
+	list := func(version string) (entries []Entry) {
+		for i := range 10 {
+			lset := labels.FromStrings("id", fmt.Sprint(i), "version", version)
+			entries = append(entries, Entry{Key: owner.TargetKey(lset), Fetch: 1, Labels: &lset, Interval: interval})
+		}
+		return entries
+	}
+	before, after := list("old"), list("new")
+	expect := func(a *Agenda, how string) {
+		t.Helper()
+		for i := range after {
+			if got, want := time.Unix(0, a.entries[after[i].Key].next), owner.NextSlot(before[i].Key, interval, start); !got.Equal(want) {
+				t.Errorf("after %s, target %d is due at %s; want %s", how, i, got, want)
+			}
+		}
+	}
+	a, b := NewAgenda("a"), NewAgenda("b")
+	a.Set(start, before)
+	b.Set(start, after)
+	date := start.Add(5 * time.Second)
+	view := owner.NewView(owner.Member{Name: "a", Until: date, KnowsFetchKeys: true}, owner.Member{Name: "b", From: date, KnowsFetchKeys: true})
+	firstSlots := map[owner.Key]time.Time{}
+	for _, m := range a.Turn(start, view, true).Moves {
+		firstSlots[m.Key] = m.Slot
+	}
+	b.Align(start, firstSlots)
+	expect(b, "a move")
+	a.Set(start, after)
+	expect(a, "a reload")
 }
 
 // The death of the last older node moves passed slots between living nodes, which have served them.

@@ -42,7 +42,7 @@ type Lost struct {
 // A Move says that a target will move to another node, which should pass it to Align. That node
 // may know the target with other labels, and so with another phase.
 type Move struct {
-	Fetch owner.Key
+	Key   owner.Key // the fetch key, plus the ordinal of the target among those with that key
 	Slot  time.Time // the first of the new owner
 	Owner string
 }

@@ -59,7 +59,7 @@ func (n *Node) announceMoves(moves []schedule.Move) {
 		slots := map[owner.Key]time.Time{}
 		for _, m := range moves {
 			if m.Owner == to.Name {
-				slots[m.Fetch] = m.Slot
+				slots[m.Key] = m.Slot
 			}
 		}
 		if len(slots) > 0 && !n.w.deaf(n.Host, to.Host) {

@@ -326,7 +326,8 @@ func (p *Pool) scheduleLocked() {
 	entries := make([]schedule.Entry, 0, len(p.targets))
 	for key, t := range p.targets {
 		entries = append(entries, schedule.Entry{
-			Key: key, Foreign: t.id.foreign, Fetch: t.id.fetch, Interval: t.id.Interval, Here: t.id.here != "", Gone: t.isGone(),
+			Key: key, Foreign: t.id.foreign, Fetch: t.id.fetch, Labels: &t.id.Labels,
+			Interval: t.id.Interval, Here: t.id.here != "", Gone: t.isGone(),
 		})
 	}
 	p.clock.Set(entries)
@@ -382,7 +383,7 @@ func (p *Pool) serve(r schedule.Round) {
 		}
 	}
 	for _, m := range r.Moves {
-		p.say(m.Owner, handover.Scheduled, m.Slot, m.Fetch)
+		p.say(m.Owner, handover.Scheduled, m.Slot, m.Key)
 	}
 	p.awaitLocked()
 	p.finishLocked()

@@ -158,7 +158,7 @@ func (p *Pool) syncLocked() {
 		t.become(id)
 		p.targets[key] = t
 		p.order = append(p.order, key)
-		entries = append(entries, schedule.Entry{Key: key, Fetch: id.fetch, Interval: p.set.cfg.Interval, Continuous: true})
+		entries = append(entries, schedule.Entry{Key: key, Fetch: id.fetch, Labels: &id.shown, Interval: p.set.cfg.Interval, Continuous: true})
 	}
 	p.clock.Set(entries)
 	p.countLocked(time.Now())
@@ -223,7 +223,7 @@ func (p *Pool) serve(r schedule.Round) {
 		}
 	}
 	for _, m := range r.Moves {
-		p.outbox.Say(m.Owner, handover.Word{Kind: handover.Scheduled, Key: m.Fetch, Slot: m.Slot})
+		p.outbox.Say(m.Owner, handover.Word{Kind: handover.Scheduled, Key: m.Key, Slot: m.Slot})
 	}
 }
 
