@@ -16,13 +16,14 @@ func startMySQL(t *testing.T, flags ...string) string {
 	install, server := program(t, "mariadb-install-db", "mariadb-server-core"), program(t, "mariadbd", "mariadb-server-core")
 	dir := t.TempDir()
 	data := "--datadir=" + filepath.Join(dir, "data")
-	init := exec.Command(install, "--no-defaults", data, "--auth-root-authentication-method=normal", "--skip-test-db")
+	tmp := "--tmpdir=" + dir // a starting server deletes the temporary tables that it finds there
+	init := exec.Command(install, "--no-defaults", data, tmp, "--auth-root-authentication-method=normal", "--skip-test-db")
 	as(t, init, dir)
 	if out, err := init.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	port := freePort(t)
-	cmd := exec.Command(server, "--no-defaults", data, "--port="+port, "--bind-address=127.0.0.1", "--socket="+filepath.Join(dir, "s"), "--performance-schema=ON")
+	cmd := exec.Command(server, "--no-defaults", data, tmp, "--port="+port, "--bind-address=127.0.0.1", "--socket="+filepath.Join(dir, "s"), "--performance-schema=ON")
 	cmd.Args = append(cmd.Args, flags...)
 	as(t, cmd, dir)
 	serve(t, cmd, accepts("tcp", "127.0.0.1:"+port))
