@@ -14,10 +14,10 @@ import (
 type Spot struct {
 	Key     Key // the identity, which also gives the phase; older builds place the target by it
 	Foreign Key // by which Alloy places it; zero: by Key
-	Fetch   Key // of what is fetched, which other labels do not change; zero: there is none
+	Fetch   Key // the hash of its URL or container, independent of other labels; zero: none
 }
 
-// FetchKey returns the key of what is fetched from a target. It is XXH64 as in TargetKey, over
+// FetchKey returns the key of a target's URL. It is XXH64 as in TargetKey, over
 // the labels that make up the URL. Defaults of the component do not count, so changing them moves
 // no target.
 func FetchKey(target labels.Labels) Key {

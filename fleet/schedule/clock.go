@@ -73,7 +73,7 @@ type Entry struct {
 	Here     bool // only this node can serve it, whatever the View
 
 	Fetch      owner.Key      // as in owner.Spot
-	Labels     *labels.Labels // order the targets with one fetch key; nil: their keys do
+	Labels     *labels.Labels // sort order among targets with one fetch key; nil: by Key
 	Gone       bool           // the target is no longer listed, and has slots only to end its series
 	Continuous bool           // its work may take the whole interval, so slots shift only to later times
 }

@@ -15,9 +15,9 @@ import (
 // leave up to two intervals between two slots. A target therefore continues the slots of the one
 // that it replaces, and shifts them to its own phase by a quarter of the interval at a time.
 //
-// The replaced target has the same fetch key, and of several the same place in the order of their
-// labels, which a change of all of them rarely affects. It is either an earlier entry of this
-// Agenda, or an entry of the node from which the target moves: see Move and Align.
+// The replaced target is an earlier entry of this Agenda, or an entry of the previous owner (see
+// Move and Align). It has the same fetch key. Targets that share a fetch key are paired in the
+// order of their labels.
 
 // maxLead is how far ahead a move is announced at most.
 const maxLead = 10 * time.Minute
@@ -98,7 +98,7 @@ func (a *Agenda) announceMoves(now time.Time) {
 			continue
 		}
 		for _, t := range a.queue {
-			if t.Fetch != 0 && !t.Gone && a.owns(t, date.Add(-1)) && !a.owns(t, date) {
+			if t.Fetch != 0 && !t.Gone && a.ownsSlot(t, date.Add(-1)) && !a.ownsSlot(t, date) {
 				a.announceMove(t, dates[i:])
 			}
 		}
@@ -121,7 +121,7 @@ func (a *Agenda) announceMove(t *timed, dates []time.Time) {
 	if first.UnixNano() == next {
 		before = time.Unix(0, t.previous)
 	}
-	if t.aligned != first.UnixNano() && !a.owns(t, before) {
+	if t.aligned != first.UnixNano() && !a.ownsSlot(t, before) {
 		return
 	}
 	for _, date := range dates {
@@ -132,7 +132,7 @@ func (a *Agenda) announceMove(t *timed, dates []time.Time) {
 	}
 }
 
-func (a *Agenda) owns(t *timed, at time.Time) bool {
+func (a *Agenda) ownsSlot(t *timed, at time.Time) bool {
 	m, ok := a.owner(t, a.view, at)
 	return ok && a.isSelf(m)
 }
@@ -154,7 +154,7 @@ func (a *Agenda) Align(now time.Time, firstSlots map[owner.Key]time.Time) {
 		if t.Fetch == 0 || t.Gone || !first.After(now) || first.Sub(now) > maxLead+t.Interval {
 			continue
 		}
-		if t.ours { // it leaves before it returns, and the slots are those that this node has announced
+		if t.ours { // the target moves away and back, so the message repeats the slots of this node
 			t.holdUntil = max(t.holdUntil, first.UnixNano())
 			continue
 		}

@@ -152,7 +152,7 @@ func (t *Tailer) wasRotated(p *position, f *file, now time.Time) bool {
 // findOriginal returns the position of the content that a rotation has copied or compressed to f.
 // While the original still has that content, f is a file of its own.
 func (t *Tailer) findOriginal(f *file, now time.Time) (*position, bool) {
-	t.verifyEmptyNamesakes(f, now)
+	t.verifyEmptyOriginals(f, now)
 	for _, p := range slices.Backward(t.store.listOriginals(f)) {
 		if !canRotateTo(p.path, f.path) || f.compressed == nil && t.store.isNumberedLog(p) {
 			continue

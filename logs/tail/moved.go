@@ -112,7 +112,7 @@ func (d *searchedDir) findInode(id inode) string {
 // as a header, suffice only for the parent directory.
 func (s *store) listOriginals(f *file) (list []*position) {
 	var head position
-	if !s.mayComeFromElsewhere(f.path) || !head.extendHead(f.src, headBytes) {
+	if !s.isRotatedWithoutLog(f.path) || !head.extendHead(f.src, headBytes) {
 		return s.listRelatives(f.path)
 	}
 	dir := filepath.Dir(f.path)
@@ -128,16 +128,16 @@ func (s *store) listOriginals(f *file) (list []*position) {
 	return append(list, s.listRelatives(f.path)...)
 }
 
-// mayComeFromElsewhere reports whether path has a rotated name, and no current log beside it.
-func (s *store) mayComeFromElsewhere(path string) bool {
+// isRotatedWithoutLog reports whether path has a rotated name, and no current log beside it.
+func (s *store) isRotatedWithoutLog(path string) bool {
 	base := trimRotation(path)
 	return base != path && s.findLatest(base) == nil
 }
 
-// verifyEmptyNamesakes reads the first bytes of open files that were empty, and may have been
+// verifyEmptyOriginals reads the first bytes of open files that were empty, and may have been
 // copied to f since.
-func (t *Tailer) verifyEmptyNamesakes(f *file, now time.Time) {
-	if !t.store.mayComeFromElsewhere(f.path) {
+func (t *Tailer) verifyEmptyOriginals(f *file, now time.Time) {
+	if !t.store.isRotatedWithoutLog(f.path) {
 		return
 	}
 	for _, p := range slices.Collect(maps.Keys(t.store.byName[findLogName(f.path)])) {

@@ -92,7 +92,7 @@ func (s *store) findLatest(path string) *position {
 }
 
 // isNumberedLog reports whether p has a name such as job.log.1 although no job.log is known.
-func (s *store) isNumberedLog(p *position) bool { return !p.isMoved && s.mayComeFromElsewhere(p.path) }
+func (s *store) isNumberedLog(p *position) bool { return !p.isMoved && s.isRotatedWithoutLog(p.path) }
 
 // wasRead reports whether an earlier file at this path has been read. Its position may have moved
 // to a rotated name.

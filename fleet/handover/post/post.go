@@ -77,7 +77,7 @@ func (o *Outbox) Flush() {
 	}
 }
 
-// dropReplaced keeps only the last Scheduled word of each key, because a note has no order.
+// dropReplaced keeps only the last Scheduled message for each key, because Encode reorders them.
 func dropReplaced(words []handover.Word) []handover.Word {
 	latest := handover.FindScheduled(words)
 	return slices.DeleteFunc(words, func(w handover.Word) bool {

@@ -54,8 +54,8 @@ type Entry struct {
 	Features Features
 }
 
-// Features are the abilities of a node's build. Older builds pass entries on without them, so a
-// life has all features that any of its entries had.
+// Features are the abilities of a node's build. Older builds pass entries on without them, so an
+// instance has all features that any of its entries had.
 type Features uint64
 
 // FetchKeys says that a node can place targets by owner.Spot.Fetch.
