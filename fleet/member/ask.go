@@ -172,6 +172,7 @@ func (n *Node) admitQuestion(w http.ResponseWriter, r *http.Request, question []
 		n.refuse(w, r, http.StatusUnauthorized, err)
 		return "", false
 	}
+	n.recordRequest()
 	return nonce, true
 }
 

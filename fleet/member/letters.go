@@ -137,6 +137,7 @@ func (n *Node) admit(w http.ResponseWriter, r *http.Request, body []byte) (nonce
 	case n.ended() && r.URL.Path != letterPath:
 		n.refuse(w, r, http.StatusServiceUnavailable, errEnded)
 	default:
+		n.recordRequest()
 		return nonce, true
 	}
 	return "", false

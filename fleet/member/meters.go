@@ -165,6 +165,8 @@ func stateOf(e roster.Entry, now time.Time) ckit.State {
 	switch {
 	case !e.Until.IsZero() && !now.Before(e.Until):
 		return ckit.Terminating
+	case now.Before(e.AsideAt()):
+		return ckit.Participant
 	case e.From.IsZero() || now.Before(e.From):
 		return ckit.Viewer
 	}

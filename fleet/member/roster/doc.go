@@ -31,6 +31,9 @@
 // announced and moved before it began, which is empty. So nobody has to guess
 // whether a slot that has passed was served.
 //
+// A node that cannot do its work steps aside at a date, and stays a member: see StepAside.
+// A node that no peer can connect to sends heartbeats in place of the lifelines.
+//
 // A node may have more tokens than those of its name: see Loans. They have dates,
 // too, and a change of them is delivered like any other.
 //

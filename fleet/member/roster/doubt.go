@@ -150,6 +150,7 @@ func (r *Roster) pursue(now time.Time, l *life) {
 	}
 	witnesses := r.witnesses(now, l)
 	if len(witnesses) == 0 {
+		r.contact.isolatedAt = now
 		r.markDown(now, l)
 		return
 	}

@@ -3,6 +3,7 @@ package roster
 import (
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -15,7 +16,8 @@ import (
 //
 //	Entry  = 1 name, 2 addr, 3 instance (fixed64), 4 seq, 5 from, 6 until,
 //	         7 down, 8 down at, 9 version, 10 zone, 11 config (fixed64),
-//	         12 former …: from, duration, 13 loans …, 14 loans' seq, 15 features
+//	         12 former …: from, duration, 13 loans …, 14 loans' seq, 15 features,
+//	         16 fault
 //	Loan   = 1 at (fixed64), 2 from, 3 until, 4 since, if that is not from
 //	Pulse  = 1 instance (fixed64), 2 clock, 3 digest (fixed64)
 //	Letter = 1 kind, 2 sender, 3 sender's instance (fixed64), 4 entries …,
@@ -82,7 +84,8 @@ func appendEntry(b []byte, e Entry) []byte {
 		b = protowire.AppendBytes(protowire.AppendTag(b, 13, protowire.BytesType), appendLoan(nil, l))
 	}
 	b = appendNumber(b, 14, uint64(e.Loans.Seq))
-	return appendNumber(b, 15, uint64(e.Features))
+	b = appendNumber(b, 15, uint64(e.Features))
+	return appendNumber(b, 16, uint64(e.Aside))
 }
 
 func appendLoan(b []byte, l Loan) []byte {
@@ -157,6 +160,8 @@ func decodeEntry(b []byte) (Entry, error) {
 			e.Loans.Seq = uint32(v.number)
 		case 15:
 			e.Features = Features(v.number)
+		case 16:
+			e.Aside = Fault(min(v.number, math.MaxUint8))
 		}
 	})
 	if e.Loans.Seq = min(e.Loans.Seq, e.Seq); e.Loans.Seq == 0 {

@@ -45,6 +45,10 @@ type Entry struct {
 	// has passed has the same answer at every node.
 	Former [maxFormer]Window
 
+	// Aside is the reason why the node ends Former[0] and has no From. Older builds pass entries
+	// on without it.
+	Aside Fault
+
 	Loans Loans
 
 	Version string
@@ -86,7 +90,10 @@ func (a *Entry) end() time.Time {
 // that it has served nothing.
 func (a *Entry) windows(list []owner.Member) []owner.Member {
 	knows := a.Features&FetchKeys != 0
-	for _, w := range a.Former {
+	for i, w := range a.Former {
+		if i == 0 && a.Down && a.Aside != NoFault { // the node may have died before the date
+			w.Until = sooner(w.Until, later(a.DownAt, w.From))
+		}
 		if !w.From.IsZero() {
 			list = append(list, owner.Member{Name: a.Name, From: w.From, Until: w.Until, KnowsFetchKeys: knows})
 		}

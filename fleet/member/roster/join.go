@@ -17,18 +17,22 @@ func (r *Roster) Ready(now time.Time) {
 
 // tryJoin announces From unless something stands against it.
 func (r *Roster) tryJoin(now time.Time) {
-	if r.ready.IsZero() || r.stage != Viewing && r.stage != Fenced || !r.measured(now) || r.skewed(now) {
+	mayJoin := r.stage == Viewing || r.stage == Fenced || r.stage == Aside && r.isReturning
+	if r.ready.IsZero() || !mayJoin || !r.measured(now) || r.skewed(now) {
 		return
 	}
 	if r.displaced(now) {
 		r.displace(now)
 		return
 	}
-	r.self.From = round(now)
+	from := round(now)
 	if r.HasParticipants(now) {
-		r.self.From = r.limitFrom(now, round(now.Add(r.cfg.Lead)))
+		from = r.limitFrom(now, round(now.Add(r.cfg.Lead)))
 	}
-	r.self.Until = time.Time{}
+	if r.isReturning {
+		from = r.limitReturn(now, from)
+	}
+	r.self.From, r.self.Until, r.self.Aside = from, time.Time{}, NoFault
 	r.stage, r.moved = Joining, false
 	r.takeBack()
 	r.announce(now)
@@ -42,8 +46,8 @@ func (r *Roster) measured(now time.Time) bool {
 
 // Leave says that this node is about to stop. It announces Until: a lead from
 // now, or now if nobody else could take over; if its From is still to come,
-// Until is the same, or a lead later if that is too close to be told. The
-// Depart action tells when.
+// Until is the same, or a lead later if that is too close to be told. A node that
+// steps aside keeps that date. The Depart action tells when.
 func (r *Roster) Leave(now time.Time) {
 	r.ready = time.Time{}
 	r.advance(now)
@@ -60,6 +64,11 @@ func (r *Roster) Leave(now time.Time) {
 		if r.HasParticipants(now) {
 			r.self.Until = round(now.Add(r.cfg.Lead))
 		}
+	case SteppingAside:
+		r.self.Until = r.self.AsideAt()
+		r.reopenWindow()
+	case Aside:
+		r.self.Until, r.self.Aside = round(now), NoFault
 	default:
 		r.stage = Left
 		r.do(Action{Do: Depart})
@@ -90,7 +99,12 @@ func (r *Roster) Fence(now, served time.Time) {
 			r.do(Action{Do: Sync, Peer: l.Name, Addr: l.Addr})
 		}
 	}
+	r.contact.recordInterruption(now)
 	switch {
+	case r.stage == SteppingAside:
+		r.stage = Aside
+		r.self.Former[0].Until = sooner(r.self.AsideAt(), later(end, r.self.Former[0].From))
+		r.do(Action{Do: Withdraw})
 	case r.stage == Leaving:
 		r.stage = Left
 		if end.Before(r.self.Until) {
@@ -99,7 +113,7 @@ func (r *Roster) Fence(now, served time.Time) {
 		r.do(Action{Do: Terminate})
 		r.do(Action{Do: Depart})
 	case (r.stage == Joining || r.stage == Serving) && len(peers)+len(r.foreign) > 0:
-		r.stage = Fenced
+		r.stage, r.isReturning = Fenced, false
 		r.self.retire(end)
 		if r.fenced.IsZero() {
 			r.fenced = now
@@ -142,6 +156,7 @@ func (r *Roster) Tick(now time.Time) {
 	r.watch(now)
 	r.listen(now)
 	r.resend(now)
+	r.sendHeartbeats(now)
 	r.postpone(now)
 	r.closeGap(now)
 	r.callOff(now)
@@ -150,6 +165,7 @@ func (r *Roster) Tick(now time.Time) {
 	r.pursueDoubts(now)
 	r.compareDigests(now)
 	r.forget(now)
+	r.returnIfNeeded(now)
 	if r.stage == Displaced && !r.displaced(now) {
 		r.stage = Viewing
 		r.changes++
@@ -176,10 +192,12 @@ func (r *Roster) count(now time.Time) {
 	}
 	came(r.self.From)
 	came(r.self.Until)
+	came(r.self.AsideAt())
 	for _, l := range r.lives {
 		if !l.Down {
 			came(l.From)
 			came(l.Until)
+			came(l.AsideAt())
 		}
 	}
 }
@@ -208,7 +226,8 @@ func (r *Roster) resend(now time.Time) {
 // not heard of it, or if before our From we do not agree with everybody. What
 // remains of the lead is time to tell the new date; where that is too little,
 // or for somebody whom we have just met, the date stays. From never moves past
-// the end of the last serving node, because slots would have no owner.
+// the end of the last serving node, nor does that of a returning node which the quorum
+// needs, because slots would have no owner.
 func (r *Roster) postpone(now time.Time) {
 	date := r.pending()
 	if date == nil || r.moved || !r.closeTo(*date, now) {
@@ -224,7 +243,8 @@ func (r *Roster) postpone(now time.Time) {
 	}
 	next := date.Add(r.cfg.Lead)
 	if r.stage == Joining {
-		if next = sooner(next, r.findServiceEnd(now)); !next.After(*date) {
+		isNeeded := r.isReturning && r.View().Size(*date) <= r.cfg.Quorum.Size
+		if next = sooner(next, r.findServiceEnd(now)); !next.After(*date) || isNeeded {
 			return
 		}
 		r.self.retire(*date)
@@ -255,6 +275,8 @@ func (r *Roster) pending() *time.Time {
 		return &r.self.From
 	case r.stage == Leaving && r.self.Until.After(r.self.From):
 		return &r.self.Until
+	case r.stage == SteppingAside:
+		return &r.self.Former[0].Until
 	}
 	return nil
 }
@@ -263,12 +285,15 @@ func (r *Roster) pending() *time.Time {
 func (r *Roster) advance(now time.Time) {
 	switch {
 	case r.stage == Joining && !now.Before(r.self.From):
-		r.stage = Serving
+		r.stage, r.isReturning = Serving, false
 		if !r.fenced.IsZero() {
 			r.counts.Fenced += now.Sub(r.fenced)
 			r.fenced = time.Time{}
 		}
 		r.do(Action{Do: Participate})
+	case r.stage == SteppingAside && !now.Before(r.self.AsideAt()):
+		r.stage = Aside
+		r.do(Action{Do: Withdraw})
 	case r.stage == Leaving && !now.Before(r.self.Until):
 		r.stage = Left
 		r.do(Action{Do: Terminate})

@@ -40,6 +40,7 @@ func (r *Roster) hearOfSelf(now time.Time, e Entry) {
 	}
 	if e.Down {
 		r.counts.FalseDeaths++
+		r.contact.recordAccusation(now)
 	}
 	r.self.Seq = max(r.self.Seq, e.Seq)
 	if r.stage != Left {
@@ -60,8 +61,12 @@ func (r *Roster) merge(now time.Time, e Entry) bool {
 		return true
 	}
 	l := r.lives[i]
-	// Older builds leave loans and features out, so these are merged whatever the Seq is.
-	isExtended := e.Loans.Seq > l.Loans.Seq || e.Features&^l.Features != 0
+	// Older builds leave loans, features and faults out, so these are merged separately.
+	isExtended := e.Loans.Seq > l.Loans.Seq || e.Features&^l.Features != 0 || e.Seq == l.Seq && e.Aside > l.Aside
+	if e.Seq == l.Seq {
+		l.Aside = max(l.Aside, e.Aside)
+		e.Aside = l.Aside
+	}
 	if e.Loans.Seq > l.Loans.Seq {
 		l.Loans = e.Loans
 	}
@@ -163,7 +168,8 @@ func (r *Roster) displaced(now time.Time) bool {
 func (r *Roster) displace(now time.Time) {
 	r.stage = Displaced
 	r.changes++
-	r.self.From, r.self.Until = time.Time{}, time.Time{}
+	r.self.From, r.self.Until, r.self.Aside = time.Time{}, time.Time{}, NoFault
+	r.isReturning = false
 	r.self.Seq++
 	r.self.Loans = Loans{Seq: r.self.Seq}
 	r.resend(now)

@@ -44,18 +44,20 @@ type Stage uint8
 
 // Stages of a node.
 const (
-	Viewing   Stage = iota // sees the cluster, serves nothing
-	Joining                // announced From, which has not come
-	Serving                // between From and Until
-	Leaving                // announced Until, which has not come
-	Left                   // Until has passed
-	Fenced                 // withdrew at once; joins again when it may
-	Displaced              // another process has this node's name; waits for its end
+	Viewing       Stage = iota // sees the cluster, serves nothing
+	Joining                    // announced From, which has not come
+	Serving                    // between From and Until
+	Leaving                    // announced Until, which has not come
+	Left                       // Until has passed
+	Fenced                     // withdrew at once; joins again when it may
+	Displaced                  // another process has this node's name; waits for its end
+	SteppingAside              // announced the end of its window, which has not come
+	Aside                      // serves nothing because of a Fault, and stays a member
 )
 
 // String returns the stage in one word.
 func (s Stage) String() string {
-	return [...]string{"viewing", "joining", "serving", "leaving", "left", "fenced", "displaced"}[s]
+	return [...]string{"viewing", "joining", "serving", "leaving", "left", "fenced", "displaced", "stepping-aside", "aside"}[s]
 }
 
 // MarshalText returns the name: JSON would show the number.
@@ -78,6 +80,9 @@ type Roster struct {
 	ticked  time.Time // when Tick was last called
 	fenced  time.Time // since when it is fenced and does not serve again; zero: it is not
 	agreed  time.Time // when no digest was known to differ; zero: never yet
+
+	contact     contactLog
+	isReturning bool // the node joins, or is about to, after standing aside
 
 	self    Entry
 	lives   []*life                 // of everybody else, by name, then instance
@@ -283,12 +288,13 @@ func (r *Roster) alive(now time.Time) []*life {
 	return list
 }
 
-// HasParticipants reports whether another node serves or has announced that it will.
+// HasParticipants reports whether another node serves, has announced that it will, or stands
+// aside and returns when it is needed.
 func (r *Roster) HasParticipants(now time.Time) bool {
 	for _, m := range r.foreign {
 		if m.Until.IsZero() {
 			return true
 		}
 	}
-	return slices.ContainsFunc(r.lives, func(l *life) bool { return !l.From.IsZero() && !l.departed(now) })
+	return slices.ContainsFunc(r.lives, func(l *life) bool { return (!l.From.IsZero() || l.Aside != NoFault) && !l.departed(now) })
 }

@@ -1,0 +1,245 @@
+package roster
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
+)
+
+// newServingRoster returns a roster that has served since -10 among peers.
+func newServingRoster(quorum int, peers ...string) *Roster {
+	r := New(Config{Name: "me", Addr: "me:1", Instance: NewInstance(at(-10), 0), Quorum: owner.Quorum{Size: quorum}})
+	r.Ready(at(-10))
+	for _, p := range peers {
+		r.Learn(begin, serving(p))
+	}
+	r.Take()
+	return r
+}
+
+// runWithPeers lets time pass while the peers respond.
+func (r *Roster) runWithPeers(from, to float64, peers ...string) {
+	r.run(from, to, func(now time.Time) {
+		r.pulse(now, peers...)
+		r.ack(now, peers...)
+	})
+}
+
+func (r *Roster) mustStepAside(t *testing.T, seconds float64, fault Fault) {
+	t.Helper()
+	if err := r.StepAside(at(seconds), fault); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func newAsideEntry(name string, date float64) Entry {
+	e := serving(name)
+	e.retire(at(date))
+	e.Seq, e.Aside = 3, StaleDiscovery
+	return e
+}
+
+func TestNodeStepsAsideAtADateAndReturnsAtAnother(t *testing.T) {
+	r := newServingRoster(0, "a", "b")
+	r.mustStepAside(t, 0, StaleDiscovery)
+	r.want(t, "a -3600, b -3600, me -10..5")
+	check := func(until float64, stage Stage, action string) {
+		t.Helper()
+		r.runWithPeers(until, until, "a", "b")
+		if did := r.did(); r.Stage() != stage || !r.IsReady() || !strings.Contains(did, action) {
+			t.Errorf("at %g: stage %s, ready %t, actions %q", until, r.Stage(), r.IsReady(), did)
+		}
+	}
+	check(0.25, SteppingAside, "announce")
+	check(5, Aside, "withdraw")
+	r.Return(at(60))
+	check(60, Joining, "announce")
+	check(65, Serving, "participate")
+	r.want(t, "a -3600, b -3600, me -10..5, me 65")
+}
+
+func TestStepAsideIsRefusedIfTheClusterNeedsTheNode(t *testing.T) {
+	f := func(r *Roster, want error) {
+		t.Helper()
+		if err := r.StepAside(begin, Flapping); !errors.Is(err, want) {
+			t.Errorf("got %v, want %v", err, want)
+		}
+	}
+	f(me("a", "b"), errNotServing)
+	f(newServingRoster(0, "a"), errTooManyAside)
+	f(newServingRoster(3, "a", "b"), errTooFewLeft)
+	f(newServingRoster(2, "a", "b"), nil)
+	for peers, want := range map[string]error{"b c d": errTooManyAside, "b c d e": nil} {
+		r := newServingRoster(0, strings.Fields(peers)...)
+		r.Learn(begin, newAsideEntry("a", -20))
+		f(r, want)
+	}
+}
+
+func TestLaterOfTwoStepsAsideIsCancelled(t *testing.T) {
+	for date, want := range map[float64]string{4.9: "me -10", 5.1: "me -10..5"} {
+		r := newServingRoster(0, "a", "b")
+		r.mustStepAside(t, 0, StaleDiscovery)
+		r.Learn(at(0.2), newAsideEntry("a", date))
+		r.runWithPeers(0.25, 6, "a", "b")
+		if got := r.members(); !strings.HasSuffix(got, want) {
+			t.Errorf("with a peer's date %g the members are %q", date, got)
+		}
+	}
+}
+
+func TestStepAsideIsPostponedForAPeerThatHasNotHeardOfIt(t *testing.T) {
+	r := newServingRoster(0, "a", "b")
+	r.mustStepAside(t, 0, StaleDiscovery)
+	r.run(0, 6, func(now time.Time) { r.pulse(now, "a", "b") })
+	r.want(t, "a -3600, b -3600, me -10..10")
+}
+
+func TestNodeReturnsWhenALeavingPeerWouldBreakTheQuorum(t *testing.T) {
+	for quorum, want := range map[int]string{0: "me -10..5", 2: "me -10..5, me 14"} {
+		r := newServingRoster(quorum, "a", "b")
+		r.mustStepAside(t, 0, StaleDiscovery)
+		r.runWithPeers(0, 10, "a", "b")
+		leaving := serving("a")
+		leaving.Seq, leaving.Until = 3, at(14)
+		r.Learn(at(10), leaving)
+		r.runWithPeers(10.25, 20, "b")
+		r.want(t, "a -3600..14, b -3600, "+want)
+	}
+}
+
+func TestIsolatedNodeReturnsAtOnceUnlessItFlaps(t *testing.T) {
+	for fault, want := range map[Fault]string{StaleDiscovery: "me 12.75", Flapping: "me 42.75"} {
+		r := newServingRoster(0, "a", "b")
+		r.mustStepAside(t, 0, fault)
+		r.runWithPeers(0, 10, "a", "b")
+		r.run(10.25, 50, nil)
+		if got := r.members(); !strings.HasSuffix(got, want) {
+			t.Errorf("%s: the members are %q", fault, got)
+		}
+	}
+}
+
+func TestNodeThatStandsAsideLeavesWithAnAnnouncement(t *testing.T) {
+	for when, want := range map[float64]float64{2: 5, 8: 8} {
+		r := newServingRoster(0, "a", "b")
+		r.mustStepAside(t, 0, StaleDiscovery)
+		r.runWithPeers(0, when, "a", "b")
+		r.Leave(at(when))
+		r.runWithPeers(when, 9, "a", "b")
+		r.want(t, "a -3600, b -3600, me -10..5")
+		if r.Stage() != Left || !r.Self().Until.Equal(at(want)) || r.IsReady() {
+			t.Errorf("left at %g: stage %s, entry %+v", when, r.Stage(), r.Self())
+		}
+	}
+}
+
+func TestDeathOrPauseBeforeTheDateEndsTheWindowEarly(t *testing.T) {
+	r := newServingRoster(0, "a", "b")
+	r.mustStepAside(t, 0, StaleDiscovery)
+	r.Fence(at(4), at(1.999))
+	r.wantStage(t, Aside)
+	r.want(t, "a -3600, b -3600, me -10..2")
+
+	dead := newAsideEntry("a", 5)
+	dead.Down, dead.DownAt = true, at(1)
+	r = me()
+	r.Learn(at(2), dead)
+	r.want(t, "a -3600..1")
+}
+
+func TestFaultSurvivesARelayByAnOlderBuild(t *testing.T) {
+	full := newAsideEntry("a", 5)
+	letter, err := DecodeLetter(EncodeLetter(Letter{Entries: []Entry{full}}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	relayed := full
+	relayed.Aside = NoFault
+	dead := relayed
+	dead.Down, dead.DownAt = true, at(1)
+	for _, order := range [][]Entry{{relayed, letter.Entries[0]}, {full, relayed}, {full, dead}} {
+		r := me()
+		r.Learn(begin, order...)
+		if got := r.Entries()[1].Aside; got != StaleDiscovery {
+			t.Errorf("fault is %s after %+v", got, order)
+		}
+	}
+}
+
+// accuse tells the node that it was found dead.
+func (r *Roster) accuse(now time.Time) {
+	e := r.Self()
+	e.Down, e.DownAt = true, now
+	r.Learn(now, e)
+}
+
+func TestUnreachableNodeSendsHeartbeatsUntilARequestArrives(t *testing.T) {
+	r := newServingRoster(0, "a", "b")
+	r.accuse(at(1))
+	r.runWithPeers(1, 10, "a", "b")
+	r.Take()
+	r.runWithPeers(10.25, 11, "a", "b")
+	if did := r.did(); did != "tell a, tell b, tell a, tell b" || !r.Contact(at(11)).IsUnreachable {
+		t.Errorf("actions %q, contact %+v", did, r.Contact(at(11)))
+	}
+	r.RecordRequest(at(11))
+	r.runWithPeers(11.25, 13, "a", "b")
+	if did := r.did(); did != "" || r.Contact(at(13)) != (Contact{}) {
+		t.Errorf("after a request: actions %q, contact %+v", did, r.Contact(at(13)))
+	}
+}
+
+func TestHeartbeatsInALargeClusterGoToTheWatchersOnly(t *testing.T) {
+	var peers []string
+	for c := 'a'; c <= 'z'; c++ {
+		peers = append(peers, string(c)+"1", string(c)+"2")
+	}
+	r := newServingRoster(0, peers...)
+	r.accuse(at(1))
+	r.runWithPeers(1, 2, peers...)
+	r.Take()
+	r.runWithPeers(2.25, 2.5, peers...)
+	var got []string
+	for _, a := range r.Take() {
+		got = append(got, a.Peer)
+	}
+	if want := strings.Fields("j1 j2 k1 k2 l1 l2 m1 m2"); !slices.Equal(got, want) {
+		t.Errorf("heartbeats go to %v, want %v", got, want)
+	}
+}
+
+func TestOnlyRepeatedInterruptionsOfItsOwnMakeANodeFlap(t *testing.T) {
+	f := func(events string, want bool) {
+		t.Helper()
+		var c contactLog
+		now := begin
+		for event := range strings.FieldsSeq(events) {
+			switch now = now.Add(time.Second); event {
+			case "isolated":
+				c.isolatedAt = now
+			case "accused":
+				c.recordAccusation(now)
+			case "paused":
+				c.recordInterruption(now)
+			default:
+				d, _ := time.ParseDuration(event)
+				now = now.Add(d)
+			}
+		}
+		if got := c.summarize(now); got.IsFlapping != want || want && !got.WasInterrupted {
+			t.Errorf("%s: %+v", events, got)
+		}
+	}
+	f("isolated accused isolated accused", true)
+	f("paused 4m isolated accused", true)
+	f("paused 5m paused", false)
+	f("paused paused 1m", false)
+	f("isolated accused accused accused", false) // each peer reports the same flap
+	f("accused accused", false)                  // a peer flaps
+	f("isolated isolated", false)                // the peers have crashed
+}

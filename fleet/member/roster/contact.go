@@ -1,0 +1,84 @@
+package roster
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+const (
+	// A node is flapping for flapDuration after an interruption that follows another one within flapWindow.
+	flapWindow   = 5 * time.Minute
+	flapDuration = time.Minute
+
+	// unreachableAfter is how long no request may arrive after a false death. Peers open their
+	// lifelines again at once, and send other requests every few seconds.
+	unreachableAfter = 10 * time.Second
+)
+
+// Contact describes the quality of a node's connection to its cluster.
+type Contact struct {
+	IsUnreachable bool // no peer can connect to the node, although the node reaches its peers
+	IsFlapping    bool // the node has repeatedly lost all peers, or was repeatedly paused
+
+	// WasInterrupted is set after a single interruption, and outlasts IsFlapping. Peers compare
+	// it to recognise a fault that they share.
+	WasInterrupted bool
+}
+
+// A contactLog has the latest events that decide a Contact. A zero time means never.
+type contactLog struct {
+	isolatedAt    time.Time    // a death was believed without a peer to confirm it
+	accusedAt     time.Time    // this node learned that it had been found dead
+	requestAt     time.Time    // a request of a peer arrived
+	interruptions [2]time.Time // ends of pauses and isolations, the latest first
+}
+
+func (c *contactLog) recordInterruption(now time.Time) {
+	c.interruptions = [2]time.Time{now, c.interruptions[0]}
+}
+
+// recordAccusation notes a false death. It proves that the peers survived a preceding isolation.
+func (c *contactLog) recordAccusation(now time.Time) {
+	if c.isolatedAt.After(c.interruptions[0]) && now.Sub(c.isolatedAt) < flapWindow {
+		c.recordInterruption(now)
+	}
+	if !c.awaitsRequest() {
+		c.accusedAt = now
+	}
+}
+
+// awaitsRequest reports whether no request has arrived since the last false death.
+func (c *contactLog) awaitsRequest() bool { return c.accusedAt.After(c.requestAt) }
+
+func (c *contactLog) summarize(now time.Time) Contact {
+	latest, previous := c.interruptions[0], c.interruptions[1]
+	return Contact{
+		IsUnreachable:  c.awaitsRequest() && now.Sub(c.accusedAt) >= unreachableAfter,
+		IsFlapping:     !previous.IsZero() && latest.Sub(previous) < flapWindow && now.Sub(latest) < flapDuration,
+		WasInterrupted: now.Sub(later(latest, c.isolatedAt)) < 2*flapDuration,
+	}
+}
+
+// Contact returns the quality of this node's connection to the cluster.
+func (r *Roster) Contact(now time.Time) Contact { return r.contact.summarize(now) }
+
+// RecordRequest notes that a peer has connected to this node.
+func (r *Roster) RecordRequest(now time.Time) { r.contact.requestAt = now }
+
+// sendHeartbeats replaces the lifelines that peers cannot open to this node. Each message is a
+// proof of life, also for older builds, and its response carries the peer's changes.
+func (r *Roster) sendHeartbeats(now time.Time) {
+	if !r.contact.awaitsRequest() || r.stage == Left {
+		return
+	}
+	peers := r.alive(now)
+	self, _ := slices.BinarySearchFunc(peers, r.cfg.Name, func(l *life, name string) int { return cmp.Compare(l.Name, name) })
+	for i, l := range peers {
+		precedes := (self - 1 - i + len(peers)) % len(peers)
+		isWatcher := len(peers) <= maxWatched || precedes < someWatched
+		if isWatcher && now.Sub(l.sent) >= r.cfg.Resend {
+			r.tell(l, now)
+		}
+	}
+}
