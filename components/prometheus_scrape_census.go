@@ -2,6 +2,7 @@ package components
 
 import (
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/probe"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -31,3 +32,6 @@ func (c *prometheusScrape) Costs() []status.Cost {
 func (c *prometheusScrape) Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
 	return c.pool.Origins(wanted)
 }
+
+// NewProbe returns the settings with which a target is fetched: see component.Prober.
+func (c *prometheusScrape) NewProbe(key owner.Key) *probe.Target { return c.pool.NewProbe(key) }

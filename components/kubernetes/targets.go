@@ -7,6 +7,7 @@ import (
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/probe"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -38,6 +39,9 @@ func (f *follower) Costs() []status.Cost {
 
 // Scrapes returns the recent scrapes of a target: see component.Scraper.
 func (f *follower) Scrapes(key owner.Key) []status.Scrape { return f.pools.Scrapes(key) }
+
+// NewProbe returns the settings with which a target is fetched: see component.Prober.
+func (f *follower) NewProbe(key owner.Key) *probe.Target { return f.pools.NewProbe(key) }
 
 // Discovered returns the labels that a target has after its rules: see
 // component.Scraper. Explain tells what was before them.

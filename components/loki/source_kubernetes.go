@@ -91,6 +91,7 @@ type podLogs struct {
 
 	mu     sync.Mutex
 	health component.Health // as told last
+	census status.Census
 }
 
 // configure has the engine do what set says, which lacks how to ask and who shares. What has
@@ -107,6 +108,7 @@ func (c *podLogs) configure(client kubernetes.Client, clustered bool, set kube.S
 		c.alone = cell.New(owner.Alone(c.env.Self))
 	}
 	c.shared.Store(clustered)
+	c.updateCensus(set.Targets)
 	set.API, set.View = c.api, c.alone
 	if clustered {
 		set.View, set.Lease = c.env.View, c.env.Lease
@@ -123,6 +125,27 @@ func (c *podLogs) configure(client kubernetes.Client, clustered bool, set kube.S
 		Tell: c.env.Tell, Reaches: c.env.Reaches, Live: c.env.Live, Flow: c.env.Flow,
 	})
 	return err
+}
+
+func (c *podLogs) updateCensus(targets []kube.Target) {
+	var digest owner.SetDigest
+	for i := range targets {
+		digest = digest.Add(targets[i].Key)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if digest != c.census.Digest || c.census.Changed.IsZero() {
+		c.census = status.Census{Component: c.env.ID, Count: len(targets), Digest: digest, Changed: time.Now()}
+	}
+}
+
+// Census summarises the list of logs: see component.Lister.
+func (c *podLogs) Census() status.Census {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	census := c.census
+	census.Clustered = c.shared.Load()
+	return census
 }
 
 // Run reads logs until ctx is done.

@@ -13,6 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/probe"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/profiles/scrape"
@@ -224,6 +225,9 @@ func (c *pyroscopeScrape) Costs() []status.Cost {
 
 // Scrapes returns the recent slots of a target: see component.Scraper.
 func (c *pyroscopeScrape) Scrapes(key owner.Key) []status.Scrape { return c.pool.Scrapes(key) }
+
+// NewProbe returns the settings with which a target is fetched: see component.Prober.
+func (c *pyroscopeScrape) NewProbe(key owner.Key) *probe.Target { return c.pool.NewProbe(key) }
 
 // Discovered returns the labels that a target came with: see component.Scraper.
 func (c *pyroscopeScrape) Discovered(key owner.Key) (telemetry.Labels, bool) {

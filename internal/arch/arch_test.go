@@ -60,6 +60,7 @@ var mayImport = []struct {
 	{"internal/otelserver", []string{"internal/listener"}},
 	{"internal/otelreceiver", []string{"internal/listener", "internal/otelserver"}},
 	{"internal/redact", []string{"telemetry/status"}},
+	{"internal/probe", []string{"telemetry/status"}},
 	{"panics", nil},
 	{"vfs/", nil},
 	{"telemetry/sinktest", []string{"telemetry"}},
@@ -137,7 +138,7 @@ var mayImport = []struct {
 }
 
 // foundations may be imported by every package, and import only what mayImport names.
-var foundations = []string{"internal/atomicfile", "internal/backoff", "internal/cache", "internal/decodesize", "internal/memory", "internal/supervise"}
+var foundations = []string{"internal/atomicfile", "internal/backoff", "internal/cache", "internal/decodesize", "internal/memory", "internal/probe", "internal/supervise"}
 
 // pure packages decide and never act: they may not reach for these.
 var pure = map[string][]string{

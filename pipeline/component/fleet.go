@@ -2,6 +2,7 @@ package component
 
 import (
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/probe"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -29,6 +30,15 @@ type (
 
 		// Origins returns the same of all targets that are wanted, by key.
 		Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels
+	}
+
+	// A Lister has a list of targets or logs, which nodes compare to find stale discovery.
+	// Every Scraper is one.
+	Lister interface{ Census() status.Census }
+
+	// A Prober returns the settings with which it fetches a target, or nil for an unknown key.
+	Prober interface {
+		NewProbe(key owner.Key) *probe.Target
 	}
 
 	// A Weigher knows what its targets or logs cost this node. It lists those that this

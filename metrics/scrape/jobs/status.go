@@ -5,6 +5,7 @@ import (
 	"maps"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/probe"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -98,4 +99,14 @@ func (p *Pools) Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Lab
 		maps.Copy(out, l.Origins(wanted))
 	}
 	return out
+}
+
+// NewProbe returns the settings with which a target is fetched: see scrape.Pool.NewProbe.
+func (p *Pools) NewProbe(key owner.Key) *probe.Target {
+	for _, l := range p.inOrder() {
+		if t := l.NewProbe(key); t != nil {
+			return t
+		}
+	}
+	return nil
 }

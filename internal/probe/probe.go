@@ -1,0 +1,102 @@
+// Package probe tests the way from this node to a target, without producing telemetry.
+package probe
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+// maxBody is the number of bytes after which Fetch stops reading and succeeds.
+const maxBody = 64 << 20
+
+// A Target has the settings with which a component fetches one target.
+type Target struct {
+	URL     string
+	Header  http.Header
+	Timeout time.Duration
+	Client  *http.Client
+	Dial    func(ctx context.Context, network, addr string) (net.Conn, error) // nil: a net.Dialer
+	Proxy   func(*http.Request) (*url.URL, error)                             // nil: none
+}
+
+// Connect opens and closes a TCP connection to the target, or to its proxy.
+func (t *Target) Connect(ctx context.Context) error {
+	req, err := t.newRequest(ctx)
+	if err != nil {
+		return err
+	}
+	to := req.URL
+	if t.Proxy != nil {
+		proxy, err := t.Proxy(req)
+		if err != nil {
+			return err
+		}
+		to = cmp.Or(proxy, to)
+	}
+	dial := t.Dial
+	if dial == nil {
+		dial = new(net.Dialer).DialContext
+	}
+	conn, err := dial(ctx, "tcp", net.JoinHostPort(to.Hostname(), cmp.Or(to.Port(), defaultPort(to.Scheme))))
+	if err != nil {
+		return err
+	}
+	return conn.Close()
+}
+
+func defaultPort(scheme string) string {
+	switch scheme {
+	case "https":
+		return "443"
+	case "socks5", "socks5h":
+		return "1080"
+	}
+	return "80"
+}
+
+// Fetch sends the request of a scrape and discards the response.
+func (t *Target) Fetch(ctx context.Context) status.Scrape {
+	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
+	defer cancel()
+	start := time.Now()
+	size, err := t.readBody(ctx)
+	s := status.Scrape{At: start.Round(0), Duration: time.Since(start), Bytes: int(size)}
+	if err != nil {
+		s.Err = status.HidePasswords(err.Error())
+	}
+	return s
+}
+
+func (t *Target) readBody(ctx context.Context) (size int64, err error) {
+	req, err := t.newRequest(ctx)
+	if err != nil {
+		return 0, err
+	}
+	resp, err := t.Client.Do(req)
+	if err != nil {
+		return 0, err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode/100 != 2 {
+		return 0, fmt.Errorf("server returned HTTP status %s", resp.Status)
+	}
+	return io.Copy(io.Discard, io.LimitReader(resp.Body, maxBody))
+}
+
+func (t *Target) newRequest(ctx context.Context) (*http.Request, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, t.URL, http.NoBody)
+	if err != nil {
+		// The parser's own error quotes parts of the URL, passwords among them.
+		return nil, fmt.Errorf("parse URL %q: it has an invalid address or scheme", status.HidePasswords(t.URL))
+	}
+	req.Header, req.Close = t.Header, true
+	return req, nil
+}

@@ -1,0 +1,24 @@
+package scrape
+
+import (
+	"net/http"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/probe"
+)
+
+// NewProbe returns the settings with which a target is fetched, or nil if the pool does not list
+// it or only this node can reach it.
+func (p *Pool) NewProbe(key owner.Key) *probe.Target {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	t, set := p.targets[key], p.set
+	if t == nil || t.isGone() || t.id.here != "" {
+		return nil
+	}
+	proxy := set.cfg.HTTP.ProxyConfig // a copy, because Proxy stores its result
+	return &probe.Target{
+		URL: t.id.url, Header: http.Header{"Accept": set.accept, "User-Agent": {userAgent}}, Timeout: t.id.Timeout,
+		Client: set.client, Dial: set.cfg.Dial, Proxy: proxy.Proxy(),
+	}
+}

@@ -1,0 +1,28 @@
+package scrape
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/probe"
+)
+
+// NewProbe returns the settings with which the shortest profile of a target is fetched, or nil if
+// the pool does not list the target.
+func (p *Pool) NewProbe(key owner.Key) *probe.Target {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	t, set := p.targets[key], p.set
+	if t == nil || len(t.id.requests) == 0 {
+		return nil
+	}
+	r := slices.MinFunc(t.id.requests, func(a, b *request) int { return cmp.Compare(a.seconds, b.seconds) })
+	proxy := set.cfg.HTTP.ProxyConfig // a copy, because Proxy stores its result
+	return &probe.Target{
+		URL: r.shortened(min(r.seconds, 1)), Header: http.Header{"User-Agent": {userAgent}}, Timeout: set.cfg.Timeout + time.Second,
+		Client: set.client, Dial: set.cfg.Dial, Proxy: proxy.Proxy(),
+	}
+}
