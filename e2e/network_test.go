@@ -32,7 +32,7 @@ var networks atomic.Int32
 // nowhere is a hardware address that nobody has.
 const nowhere = "02:00:00:00:00:99"
 
-// newNetwork makes a network for that many nodes, at most 13, until the test
+// newNetwork makes a network for that many nodes, at most 12, until the test
 // ends. Where that is not allowed the test is skipped.
 func newNetwork(t *testing.T, nodes int) *network {
 	t.Helper()
@@ -90,6 +90,29 @@ func (n *network) cut(from, to int) {
 func (n *network) mend(from, to int) {
 	n.t.Helper()
 	n.ip("-n", n.space(from), "neigh", "del", n.addr(to), "dev", "eth0")
+}
+
+// unused is the index of an address in the network that nobody has.
+const unused = 12
+
+// blockPort drops what node from sends to one TCP port of node to, and returns a function that ends this.
+func (n *network) blockPort(from, to int, port string) (unblock func()) {
+	n.t.Helper()
+	space := n.space(from)
+	n.ip("-n", space, "neigh", "replace", n.addr(unused), "lladdr", nowhere, "dev", "eth0", "nud", "permanent")
+	n.ip("-n", space, "route", "replace", "default", "via", n.addr(unused), "table", "7")
+	rule := func(verb string) {
+		n.ip("-n", space, "rule", verb, "to", n.addr(to), "ipproto", "tcp", "dport", port, "table", "7")
+	}
+	rule("add")
+	return func() { rule("del") }
+}
+
+// unplug takes a node off the switch, and returns a function that connects it again.
+func (n *network) unplug(i int) (replug func()) {
+	n.t.Helper()
+	n.ip("link", "set", n.space(i), "nomaster")
+	return func() { n.ip("link", "set", n.space(i), "master", n.prefix) }
 }
 
 func (n *network) ip(args ...string) {

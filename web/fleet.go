@@ -1,6 +1,7 @@
 package web
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -45,8 +46,11 @@ func (s *Server) fleet(mux *http.ServeMux, prefix string) {
 		get("events", func(r *http.Request) (any, error) { return s.cfg.Fleet.Events(r.Context()), nil })
 		get("targets", s.fleetTargets)
 		get("owner", s.fleetOwner)
-		get("target", s.fleetTarget)
+		get("target", answerForTarget(s.cfg.Fleet.Detail))
 		get("logs", s.fleetLogs)
+		if trier, ok := s.cfg.Fleet.(ui.Trier); ok {
+			get("try", answerForTarget(trier.Try))
+		}
 	}
 }
 
@@ -89,13 +93,15 @@ func (s *Server) fleetOwner(r *http.Request) (any, error) {
 	return s.cfg.Fleet.Targets(r.Context(), q)
 }
 
-// fleetTarget answers with all about one target.
-func (s *Server) fleetTarget(r *http.Request) (any, error) {
-	key, err := strconv.ParseUint(r.FormValue("key"), 10, 64)
-	if err != nil {
-		return nil, fmt.Errorf("key %q is not a number", r.FormValue("key"))
+// answerForTarget passes the parameters component and key to answer.
+func answerForTarget[T any](answer func(context.Context, string, owner.Key) (T, error)) func(*http.Request) (any, error) {
+	return func(r *http.Request) (any, error) {
+		key, err := strconv.ParseUint(r.FormValue("key"), 10, 64)
+		if err != nil {
+			return nil, fmt.Errorf("key %q is not a number", r.FormValue("key"))
+		}
+		return answer(r.Context(), r.FormValue("component"), owner.Key(key))
 	}
-	return s.cfg.Fleet.Detail(r.Context(), r.FormValue("component"), owner.Key(key))
 }
 
 // fleetLogs answers with a page of what the fleet reads of logs.

@@ -17,7 +17,6 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/member"
-	"github.com/divvy-collector/divvy/fleet/member/roster"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/redact"
 	"github.com/divvy-collector/divvy/panics"
@@ -182,7 +181,7 @@ func (s *Server) pages(mux *http.ServeMux) {
 }
 
 // ready answers whether a configuration was loaded, its components listen, and this
-// node serves its share of the cluster's work: 200, or 503. A failed reload does not make a
+// node serves its share of the cluster's work or stands aside: 200, or 503. A failed reload does not make a
 // collector unready, for the configuration before it still runs; neither do too
 // few nodes, or nodes that are started one after the other would never be enough.
 func (s *Server) ready(w http.ResponseWriter, _ *http.Request) {
@@ -190,7 +189,7 @@ func (s *Server) ready(w http.ResponseWriter, _ *http.Request) {
 	switch {
 	case !s.cfg.Pipeline.Ready() || !s.cfg.Pipeline.HasStarted():
 		http.Error(w, "divvy is not ready.", http.StatusServiceUnavailable)
-	case node != nil && node.Stage() != roster.Serving:
+	case node != nil && !node.IsReady():
 		http.Error(w, fmt.Sprintf("divvy is not ready. Its state in the cluster is %s.", node.Stage()), http.StatusServiceUnavailable)
 	default:
 		fmt.Fprintln(w, "divvy is ready.")

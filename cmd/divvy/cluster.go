@@ -23,6 +23,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/lookup/kube"
 	"github.com/divvy-collector/divvy/fleet/member"
 	"github.com/divvy-collector/divvy/fleet/member/roster"
+	"github.com/divvy-collector/divvy/internal/aside"
 )
 
 // ClusterConfig says how this node takes part in a cluster. The zero value is a
@@ -39,6 +40,7 @@ type ClusterConfig struct {
 	Self         lookup.Self   // flags set Address and Interfaces
 	TLS          ClusterTLS
 	Balance      advice.Mode
+	StandAside   aside.Mode
 	ShareBacklog string // "on" or "off"
 	SecretFile   string // holds what all nodes of the cluster know and nobody else; empty: they know nothing
 }
@@ -68,6 +70,7 @@ func defaultClusterConfig() ClusterConfig {
 		Self:  lookup.Self{Interfaces: defaultInterfaces()},
 
 		Balance:      advice.On,
+		StandAside:   aside.On,
 		ShareBacklog: "on",
 	}
 }
@@ -92,6 +95,8 @@ func (c *ClusterConfig) flags(fs *pflag.FlagSet) {
 	fs.StringVar(&c.Node.Zone, "cluster.zone", c.Node.Zone, "`name` of the zone that this node is in, shown to peers")
 	fs.StringVar((*string)(&c.Balance), "cluster.balance", string(c.Balance),
 		"whether nodes even out their load by lending each other targets: off, advise (only say what would move) or on")
+	fs.StringVar((*string)(&c.StandAside), "cluster.stand-aside", string(c.StandAside),
+		"whether this node leaves its targets to its peers while it has a fault that they do not have: off, advise (only report the fault) or on")
 	fs.StringVar(&c.ShareBacklog, "cluster.share-backlog", c.ShareBacklog,
 		"whether undelivered data moves to a peer when this node stops or cannot reach a receiver, and from peers to this node: on or off")
 	fs.StringVar(&c.SecretFile, "cluster.secret-file", c.SecretFile,
@@ -113,6 +118,7 @@ func (c *ClusterTLS) flags(fs *pflag.FlagSet) {
 func (c *ClusterConfig) settle() {
 	c.Node.Name = cmp.Or(c.Node.Name, hostName())
 	c.Balance, c.ShareBacklog = cmp.Or(c.Balance, advice.On), cmp.Or(c.ShareBacklog, "on")
+	c.StandAside = cmp.Or(c.StandAside, aside.On)
 	c.Peers.Join = items(c.Peers.Join)
 	if c.Self.Interfaces = items(c.Self.Interfaces); len(c.Self.Interfaces) == 0 {
 		c.Self.Interfaces = defaultInterfaces()
@@ -152,6 +158,8 @@ func (c *ClusterConfig) Validate() error {
 	refuse(c.Node.Quorum.Patience < 0, "--cluster.wait-timeout %s is negative", c.Node.Quorum.Patience)
 	refuse(!slices.Contains([]advice.Mode{advice.Off, advice.Advise, advice.On}, c.Balance),
 		"--cluster.balance %q is none of off, advise and on", c.Balance)
+	refuse(!slices.Contains([]aside.Mode{"", aside.Off, aside.Advise, aside.On}, c.StandAside),
+		"--cluster.stand-aside %q is none of off, advise and on", c.StandAside)
 	refuse(!slices.Contains([]string{"", "on", "off"}, c.ShareBacklog), "--cluster.share-backlog %q is neither on nor off", c.ShareBacklog)
 	refuse(!validAdvertise(c.Self.Address),
 		"--cluster.advertise-address %q is not host or host:port", c.Self.Address)

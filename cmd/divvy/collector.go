@@ -20,6 +20,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/balance/advice"
 	"github.com/divvy-collector/divvy/fleet/member"
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/internal/aside"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/remotecfg"
@@ -43,6 +44,7 @@ type Collector struct {
 	left     sync.Once            // node is closed
 	reporter *report.Reporter     // answers for the fleet
 	adviser  *advice.Adviser      // evens out the load; nil without a cluster
+	monitor  *aside.Monitor       // makes the node stand aside; nil without a cluster
 	started  time.Time
 	loads    loads
 	usage    usage
@@ -126,6 +128,7 @@ func (c *Collector) assemble() {
 	})
 	c.adviser = c.newAdviser()
 	c.reporter = c.newReporter()
+	c.monitor = c.newMonitor()
 	c.server = web.New(web.Config{
 		Listener:   c.listener,
 		Pipeline:   c.pipeline,
@@ -296,6 +299,7 @@ func (c *Collector) Run(ctx context.Context) error {
 	if c.node != nil {
 		gossiping.Go(func() { c.node.Run(gossip) })
 		gossiping.Go(func() { c.adviser.Run(gossip) })
+		gossiping.Go(func() { c.monitor.Run(ctx) })
 	}
 	gossiping.Go(func() { c.reporter.Run(gossip) })
 	taking.Go(func() {

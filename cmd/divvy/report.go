@@ -12,6 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/internal/aside"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -38,6 +39,7 @@ func (c *Collector) newReporter() *report.Reporter {
 		Histories:  c.histories,
 		Sources:    c.readers,
 		Losses:     c.losses,
+		Try:        c.tryTarget,
 		Registry:   c.registry,
 	}
 	if c.node != nil {
@@ -90,7 +92,7 @@ func (c *Collector) describeMember(n *report.Node) {
 	for _, p := range c.node.Peers() {
 		if p.Self {
 			n.Addr, n.State = p.Addr, p.State
-			n.From, n.Until = p.Entry.From, p.Entry.Until
+			n.From, n.Until, n.AsideAt = p.Entry.From, p.Entry.Until, p.Entry.AsideAt()
 			n.Instance = fmt.Sprintf("%016x", uint64(p.Entry.Instance))
 		}
 	}
@@ -132,6 +134,7 @@ func peerOf(e roster.Entry) report.Peer {
 	return report.Peer{
 		Name: e.Name, Addr: e.Addr, Instance: fmt.Sprintf("%016x", uint64(e.Instance)),
 		From: e.From, Until: e.Until, Down: e.Down, DownAt: e.DownAt,
+		Aside: aside.Describe(e.Aside), AsideAt: e.AsideAt(),
 	}
 }
 
@@ -140,6 +143,9 @@ func (c *Collector) problems() []string {
 	var list []string
 	if c.node != nil {
 		list = sentences(c.node.Health())
+		if problem := c.monitor.Problem(); problem != "" {
+			list = append(list, problem)
+		}
 	}
 	for _, s := range c.pipeline.Components() {
 		if s.Health.State == component.Unhealthy || s.Health.State == component.Exited {

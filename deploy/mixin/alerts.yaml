@@ -106,6 +106,16 @@ groups:
           description: 'It goes on alone and serves all targets, as others may do too. Its join addresses lead nowhere, or nobody answers there.'
           runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvyclusterpeersmissing
 
+      - alert: DivvyClusterNodeFault
+        expr: divvy_cluster_node_fault == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} cannot do its share of the work: {{ $labels.reason }}.'
+          description: 'Most of its peers do not have this fault. They do its work if divvy_cluster_standing_aside is 1.'
+          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvyclusternodefault
+
       - alert: DivvyClockSkew
         expr: min by (cluster, namespace, job, cluster_name, peer) (abs(divvy_cluster_clock_skew_seconds)) > 0.1
         for: 10m

@@ -554,6 +554,18 @@ tests:
           - {labels: 'ALERTS{alertname="DivvyDiskRefuses",alertstate="firing",job="divvy",instance="a",component_path="/",component_id="w",url="u",severity="critical"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 40m}
 
+  - name: a node with stale discovery
+    interval: 1m
+    input_series:
+      - {series: 'divvy_cluster_node_fault{job="divvy",instance="a",reason="stale_discovery"}', values: '0x10 1x20 0x30'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 19m}
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 25m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="DivvyClusterNodeFault",alertstate="firing",job="divvy",instance="a",reason="stale_discovery",severity="warning"}', value: 1}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 40m}
+
   - name: a configuration with a mistake
     interval: 1m
     input_series:

@@ -57,7 +57,7 @@ func askThese[T any](ctx context.Context, r *Reporter, peers []Peer, req request
 	wg.Wait()
 	for i, p := range peers {
 		if err := errs[i]; err != nil {
-			h.silent = append(h.silent, Silent{Name: p.Name, Addr: p.Addr, State: p.State, Reason: reason(err)})
+			h.silent = append(h.silent, Silent{Name: p.Name, Addr: p.Addr, State: p.State, Reason: reason(err), Aside: p.Aside})
 			continue
 		}
 		h.said = append(h.said, said[T]{p.Name, answers[i]})

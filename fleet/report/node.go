@@ -18,10 +18,11 @@ type Node struct {
 	Version  string    `json:"version"`
 	Zone     string    `json:"zone,omitempty"`
 	State    string    `json:"state"` // viewer, participant or terminating
-	Stage    string    `json:"stage"` // viewing, joining, serving, leaving, left, fenced or displaced
+	Stage    string    `json:"stage"` // viewing, joining, serving, leaving, left, fenced, displaced, stepping-aside or aside
 	Started  time.Time `json:"started"`
-	From     time.Time `json:"from,omitzero"`  // when it began, or will begin, to serve
-	Until    time.Time `json:"until,omitzero"` // when it ends
+	From     time.Time `json:"from,omitzero"`    // when it began, or will begin, to serve
+	Until    time.Time `json:"until,omitzero"`   // when it ends
+	AsideAt  time.Time `json:"asideAt,omitzero"` // from when it stands aside; Problems has the reason
 
 	Config   Configuration `json:"config"`
 	Problems []string      `json:"problems"` // all that is wrong with it, one sentence each
@@ -77,7 +78,7 @@ type Event struct {
 	At    time.Time `json:"at"`
 	Seen  string    `json:"seen"` // by which node
 	Node  string    `json:"node"` // whom it is about
-	Kind  string    `json:"kind"` // joining, joined, leaving, left, died, fenced, returned, conflict, reloaded, refused, skipped, balanced
+	Kind  string    `json:"kind"` // joining, joined, leaving, left, died, fenced, aside, returned, conflict, reloaded, refused, skipped, balanced
 	Text  string    `json:"text"`
 	Moved int       `json:"moved"`          // targets that changed hands with it; -1: not known
 	Date  time.Time `json:"date,omitzero"`  // at which owners change with it
@@ -128,6 +129,7 @@ type Silent struct {
 	Addr   string `json:"addr"`
 	State  string `json:"state"`
 	Reason string `json:"reason"`
+	Aside  string `json:"aside,omitempty"` // the reason why it stands aside
 }
 
 // Coverage is whether each target of a component has exactly one owner.

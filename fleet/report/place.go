@@ -135,6 +135,8 @@ func (h *history) cause(since time.Time, previous, self string, now time.Time) s
 			return fmt.Sprintf("%s left %s, %s is next on the ring", previous, at, self)
 		case e.Node == previous && e.Kind == eventDied:
 			return fmt.Sprintf("%s died %s, %s is next on the ring", previous, at, self)
+		case e.Node == previous && e.Kind == eventAside:
+			return fmt.Sprintf("%s stepped aside %s, %s is next on the ring", previous, at, self)
 		case e.Node == previous && e.Kind == eventFenced:
 			return fmt.Sprintf("%s withdrew %s, %s is next on the ring", previous, at, self)
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"slices"
 	"time"
 
@@ -35,6 +36,9 @@ type Config struct {
 	Sources    func() []status.Source // of logs
 	Losses     func() []status.Loss   // of logs
 
+	// Try fetches a target once from this node, and discards the response.
+	Try func(ctx context.Context, component string, key owner.Key) status.Scrape
+
 	Peers func() []Peer                                                       // all lives of nodes that are known
 	Ask   func(ctx context.Context, node string, body []byte) ([]byte, error) // what Answer of another node returns
 
@@ -59,6 +63,8 @@ type Peer struct {
 	From, Until time.Time // when it serves, as far as that is announced
 	Down        bool      // it was found dead
 	DownAt      time.Time // its last proof of life then
+	Aside       string    // the reason why it stands aside; "": it does not
+	AsideAt     time.Time // the date from which it does
 
 	seen phase // by a timeline
 }
@@ -93,6 +99,7 @@ type Reporter struct {
 	rows    memo[table]
 	pages   answers[Page]         // to queries of people
 	parts   answers[part]         // to those of nodes
+	trials  answers[[]Trial]      // by target
 	told    memo[[][]Event]       // events of each node
 	reading memo[[]status.Source] // this node's, of logs
 	stale   chan struct{}         // holds a token while Run is to ask the nodes again
@@ -120,6 +127,21 @@ func (r *Reporter) inventory() inventory {
 		r.weigh(&inv)
 		return inv
 	})
+}
+
+// SharedTargets returns the targets that nodes share, as of the latest inventory. Run renews that
+// every 15 seconds, or less often if there are very many.
+func (r *Reporter) SharedTargets() iter.Seq[*status.Target] {
+	inv, _ := r.own.last(r.cfg.Now())
+	return func(yield func(*status.Target) bool) {
+		for _, s := range inv.sets {
+			for i := 0; s.clustered && i < len(s.targets); i++ {
+				if !yield(&s.targets[i]) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // takeInventory returns this node's targets.

@@ -19,7 +19,8 @@ const (
 	eventLeft     = "left"     // ended as announced
 	eventDied     = "died"     // was found dead
 	eventFenced   = "fenced"   // withdrew at once: it was stopped, or its clock is wrong
-	eventReturned = "returned" // serves again after it died or was fenced
+	eventAside    = "aside"    // gave up its targets because of a fault
+	eventReturned = "returned" // serves again after it died, was fenced or stood aside
 	eventConflict = "conflict" // its name is another process's
 	eventReloaded = "reloaded" // runs another configuration
 	eventRefused  = "refused"  // was given a configuration that is wrong
@@ -84,9 +85,9 @@ func (t *timeline) follow(self string, peers []Peer, view owner.View, now time.T
 	t.mu.Lock()
 	before, was, last := t.peers, t.view, t.looked
 	t.peers, t.view, t.looked = peers, view, now
-	troubled := map[string]bool{} // nodes that died or were fenced
+	troubled := map[string]bool{} // nodes that died, were fenced or stood aside
 	for _, e := range t.events {
-		if e.Kind == eventDied || e.Kind == eventFenced {
+		if e.Kind == eventDied || e.Kind == eventFenced || e.Kind == eventAside {
 			troubled[e.Node] = true
 		}
 	}
@@ -152,6 +153,7 @@ const (
 	joining
 	serving
 	leaving
+	aside
 	left
 	dead
 )
@@ -161,7 +163,11 @@ func (p *Peer) phase(now time.Time) phase {
 	switch {
 	case p.Down:
 		return dead
-	case p.From.IsZero():
+	case now.Before(p.AsideAt):
+		return serving
+	case p.Aside != "":
+		return aside
+	case p.From.IsZero() && p.Until.IsZero():
 		return viewing
 	case !p.Until.IsZero() && !now.Before(p.Until):
 		return left
@@ -206,7 +212,7 @@ func (p *Peer) since(before *Peer, now time.Time) (events []Event) {
 	if p.Displaced && (before == nil || !before.Displaced) {
 		add(eventConflict, now, time.Time{})
 	}
-	began := was < serving
+	began := was < serving && !p.From.IsZero()
 	switch is {
 	case viewing:
 		if was == serving || was == leaving {
@@ -216,9 +222,15 @@ func (p *Peer) since(before *Peer, now time.Time) (events []Event) {
 		if was != joining || !before.From.Equal(p.From) {
 			add(eventJoining, now, p.From)
 		}
+	case aside:
+		if was != aside {
+			events = append(events, Event{At: p.AsideAt, Node: p.Name, Kind: eventAside, Date: p.AsideAt, Text: p.Aside})
+		}
 	case serving:
-		if began {
+		if began || was == aside && !p.From.IsZero() {
 			add(eventJoined, p.From, p.From)
+		} else if was == dead {
+			add(eventReturned, now, time.Time{})
 		}
 	case leaving:
 		if began {
@@ -259,7 +271,7 @@ func moved(e *Event, before, after owner.View, keys []owner.Key) (n int) {
 	return n
 }
 
-// tell says in a sentence what happened.
+// tell says in a sentence what happened. The Text of an eventAside has its reason.
 func tell(e *Event) string {
 	date := words.Time(e.Date)
 	targets := "targets"
@@ -281,6 +293,8 @@ func tell(e *Event) string {
 		return fmt.Sprintf("%s died; others took over %s", e.Node, targets)
 	case eventFenced:
 		return fmt.Sprintf("%s withdrew: it was stopped, or its clock is wrong; others took over %s", e.Node, targets)
+	case eventAside:
+		return fmt.Sprintf("%s stepped aside: %s; others took over %s", e.Node, e.Text, targets)
 	case eventConflict:
 		return fmt.Sprintf("another process has the name %s; this one serves nothing until that one is gone", e.Node)
 	}

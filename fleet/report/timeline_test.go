@@ -54,6 +54,11 @@ func TestLivesAreTold(t *testing.T) {
 	f("joined@0 leaving@2 left@2", serves, Peer{From: at(0), Until: at(2)}, Peer{From: at(0), Until: at(2)}, Peer{From: at(0), Until: at(2)})
 	f("joining@3 joining@4 joined@4", joins, Peer{From: at(4)}, Peer{From: at(4)}, Peer{From: at(4)}, Peer{From: at(4)}) // the date was moved
 	f("joined@0 died@1", serves, serves, Peer{From: at(0), Down: true, DownAt: at(1)})
+	aside := Peer{Aside: "it flaps", AsideAt: at(2)}
+	f("joined@0 aside@2 joining@5 joined@5", serves, aside, aside, aside, Peer{From: at(5)}, Peer{From: at(5)})
+	f("joined@0", serves, aside, serves, serves) // the step was cancelled
+	f("aside@2 left@3", aside, aside, aside, Peer{Until: at(3)})
+	f("joined@0 died@1 returned", serves, Peer{From: at(0), Down: true, DownAt: at(1)}, serves)
 	f("died@1", viewer, viewer, Peer{Down: true, DownAt: at(1)})
 	f("", Peer{Down: true, DownAt: at(-9)}) // dead before it was known, and it never served
 	f("joined@0 fenced joining@5 joined@5", serves, viewer, Peer{From: at(5)}, Peer{From: at(5)}, Peer{From: at(5)}, Peer{From: at(5)})

@@ -27,7 +27,9 @@ func problems(f *Fleet) []Problem {
 	}
 	for _, s := range f.Silent {
 		gone := slices.ContainsFunc(died, func(e Event) bool { return e.Node == s.Name })
-		if s.Reason != errForeign.Error() && !gone {
+		if s.Aside != "" {
+			add(AboutCluster, fmt.Sprintf("node %s does not answer and stands aside: %s", s.Name, s.Aside))
+		} else if s.Reason != errForeign.Error() && !gone {
 			add(AboutCluster, fmt.Sprintf("node %s does not answer: %s", s.Name, s.Reason))
 		}
 	}
@@ -68,7 +70,7 @@ func missing(f *Fleet) (deaths []Event) {
 // deathsIn returns the deaths among events after which the node did not come back.
 func deathsIn(events []Event, now time.Time) (deaths []Event) {
 	for _, e := range events {
-		if kind := happening(e.Kind); kind == eventDied || kind == eventJoined {
+		if kind := happening(e.Kind); kind == eventDied || kind == eventJoined || kind == eventAside {
 			deaths = slices.DeleteFunc(deaths, func(d Event) bool { return d.Node == e.Node })
 		}
 		if e.Kind == eventDied && now.Sub(e.At) < missed {

@@ -28,6 +28,7 @@ import (
 //	{"want":"history"}              []History
 //	{"want":"outages"}              []Outage
 //	{"want":"logs","logs":…}        LogPage
+//	{"want":"trial","component":…}  status.Scrape
 type request struct {
 	Want      string    `json:"want"`
 	Component string    `json:"component,omitempty"`
@@ -52,6 +53,7 @@ const (
 	wantHistory = "history"
 	wantOutages = "outages"
 	wantLogs    = "logs"
+	wantTrial   = "trial"
 )
 
 // served is which targets a node owns or has scraped lately, and which ones it
@@ -113,12 +115,12 @@ func (r *Reporter) served() served {
 }
 
 // Answer answers what another node asks: see Config.Ask.
-func (r *Reporter) Answer(_ context.Context, _ string, body []byte) ([]byte, error) {
+func (r *Reporter) Answer(ctx context.Context, _ string, body []byte) ([]byte, error) {
 	var req request
 	if err := json.Unmarshal(body, &req); err != nil {
 		return nil, fmt.Errorf("decode request: %w", err)
 	}
-	answer, err := r.answer(req)
+	answer, err := r.answer(ctx, req)
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +128,7 @@ func (r *Reporter) Answer(_ context.Context, _ string, body []byte) ([]byte, err
 }
 
 // answer returns the answer to req.
-func (r *Reporter) answer(req request) (any, error) {
+func (r *Reporter) answer(ctx context.Context, req request) (any, error) {
 	switch req.Want {
 	case wantNode:
 		return r.Node(), nil
@@ -159,6 +161,8 @@ func (r *Reporter) answer(req request) (any, error) {
 			return nil, errors.New("a list of logs needs a query")
 		}
 		return r.logs(*req.Logs), nil
+	case wantTrial:
+		return r.tryHere(ctx, req), nil
 	case wantBrief:
 		return r.brief(), nil
 	case wantBook:

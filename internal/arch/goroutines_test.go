@@ -9,7 +9,7 @@ import (
 // outsideComponents lists the packages whose goroutines belong to the process, or to tools.
 var outsideComponents = []string{
 	"bench/", "cmd/", "deploy/", "e2e/", "fleet/balance/", "fleet/lookup/", "fleet/member/", "fleet/report/",
-	"internal/ci/", "internal/kubefake", "internal/kubeletfake", "internal/supervise", "internal/testbed/", "pipeline", "remotecfg", "web/",
+	"internal/aside", "internal/ci/", "internal/kubefake", "internal/kubeletfake", "internal/supervise", "internal/testbed/", "pipeline", "remotecfg", "web/",
 }
 
 // plainWaitGroups lists the files that may have a sync.WaitGroup, with the reason.

@@ -37,7 +37,7 @@ func (n *Node) perform(a roster.Action) {
 		self := n.roster.Self()
 		self.Loans = roster.Loans{Seq: 1} // as EncodeMetadata has it
 		for _, p := range n.w.nodes {     // gossip: everybody hears, later
-			if p != n && p.alive {
+			if p != n && p.alive && !n.w.faults.firewalled[p.Host] {
 				n.w.send(n, p, func() { p.learn(n, self) })
 			}
 		}
@@ -59,7 +59,7 @@ func (n *Node) learn(from *Node, entries ...roster.Entry) {
 	if n.old || from.old {
 		entries = slices.Clone(entries)
 		for i := range entries {
-			entries[i].Loans, entries[i].Features = roster.Loans{}, 0
+			entries[i].Loans, entries[i].Features, entries[i].Aside = roster.Loans{}, 0, roster.NoFault
 		}
 	}
 	n.roster.Learn(n.clock(), entries...)
@@ -67,7 +67,7 @@ func (n *Node) learn(from *Node, entries ...roster.Entry) {
 
 func (n *Node) tell(to *Node, a roster.Action) {
 	sent := n.w.now
-	n.w.send(n, to, func() {
+	n.w.request(n, to, func() {
 		to.roster.Heard(to.clock(), n.Name, n.instance)
 		to.learn(n, a.Entries...)
 		self, p := to.roster.Self(), to.roster.Pulse(to.clock())
@@ -88,7 +88,7 @@ func (n *Node) ask(to *Node, a roster.Action) {
 	answer := func(reachable bool) {
 		n.w.send(to, n, func() { n.roster.Answered(n.clock(), a.Suspect, a.Instance, reachable) })
 	}
-	n.w.send(n, to, func() {
+	n.w.request(n, to, func() {
 		if to.roster.Hears(to.clock(), a.Suspect, a.Instance) {
 			answer(true)
 			return
@@ -105,7 +105,7 @@ func (n *Node) ask(to *Node, a roster.Action) {
 			n.w.after(n.w.delay(), func() { reply(false) }) // refused
 			return
 		}
-		n.w.send(to, suspect, func() { n.w.send(suspect, to, func() { reply(true) }) })
+		n.w.request(to, suspect, func() { n.w.send(suspect, to, func() { reply(true) }) })
 		n.w.after(askTimeout, func() { reply(false) })
 	})
 }

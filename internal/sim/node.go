@@ -47,6 +47,8 @@ type Node struct {
 	linkedAt  time.Time // when that was
 	announced time.Time // when its last announcement of moves arrives
 	round     int       // of healing
+	version   int       // of its labels
+	monitor   monitor
 }
 
 func addrOf(host string) string { return host + ":1" }
@@ -85,7 +87,8 @@ func (w *World) place(name, host string, skew time.Duration) *Node {
 		agenda: schedule.NewAgenda(name), peers: map[string]string{}, watching: map[roster.Instance]bool{},
 	}
 	n.lease = schedule.NewLease(stall, n.clock())
-	n.agenda.Set(n.clock(), w.listEntries(w.rollout.version))
+	n.version, n.monitor.node = w.rollout.version, n
+	n.discover()
 	n.instance = roster.NewInstance(n.clock(), uint16(w.rnd.Uint32()))
 	cfg := roster.Config{Name: name, Addr: addrOf(host), Instance: n.instance, Quorum: w.cfg.Quorum}
 	if n.old = w.old[name]; w.cfg.FetchKeys && !n.old {
@@ -98,6 +101,9 @@ func (w *World) place(name, host string, skew time.Duration) *Node {
 	n.every(tickEvery, n.tick)
 	n.every(pulseEvery, n.pulse)
 	n.every(healEvery, n.heal)
+	if w.cfg.StandAside && !n.old {
+		n.monitor.start()
+	}
 	return n
 }
 
@@ -191,7 +197,7 @@ func (n *Node) Vanish() {
 
 // redial tries to reach a peer whose lifeline broke.
 func (n *Node) redial(e roster.Entry) {
-	if !n.running() || n.w.parted(n.Host, e.Addr[:len(e.Addr)-2]) {
+	if host := e.Addr[:len(e.Addr)-2]; !n.running() || n.w.parted(n.Host, host) || n.w.faults.firewalled[host] {
 		return
 	}
 	switch to := n.w.byAddr[e.Addr]; {
@@ -257,7 +263,8 @@ func (n *Node) pulse() {
 			continue
 		}
 		kept = append(kept, to)
-		if !n.w.parted(n.Host, to.Host) { // acknowledgements must get through too
+		if !n.w.parted(n.Host, to.Host) && !n.w.faults.firewalled[n.Host] { // acknowledgements must get through too
+			n.roster.RecordRequest(n.clock()) // stands for the peer's regular requests
 			n.w.send(n, to, func() { to.roster.Compare(to.clock(), n.Name, p, -1) })
 		}
 	}
@@ -289,7 +296,7 @@ func (n *Node) heal() {
 // sync exchanges everything that is known, both ways.
 func (n *Node) sync(to *Node) {
 	mine, asked := n.roster.Entries(), n.w.now
-	n.w.send(n, to, func() {
+	n.w.request(n, to, func() {
 		if !to.alive {
 			return
 		}

@@ -46,7 +46,8 @@ func (w *World) ChangeLabels() {
 // Reload gives the node the latest labels.
 func (n *Node) Reload() {
 	n.w.noted(n.Name + " reloads")
-	n.agenda.Set(n.clock(), n.w.listEntries(n.w.rollout.version))
+	n.version = n.w.rollout.version
+	n.discover()
 	n.turn()
 }
 

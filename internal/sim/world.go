@@ -34,6 +34,10 @@
 //	  and beside nodes that know none
 //	rollouts of labels: one slot in each interval  TestRolloutsOfLabels…
 //	  upgrades and rollbacks keep every slot       TestUpgradeAndRollback…
+//	a sick node: a working owner within 90 s       TestASickNode…, TestAFlappingNode…
+//	  a shared fault moves nothing                 TestAFaultOfAllNodes…, TestTargetsThatFailAtRandom…
+//	  a third at most, and never the quorum        TestAtMostAThird…
+//	  restarts, rollouts and crashes meanwhile     TestChangesWhileANodeIsSick…
 //	logs: planned changes lose and double no line  TestPlannedChangesLoseAndDoubleNoLine
 //	  a crash doubles seconds and loses none       TestAKilledNodeLosesNoLine
 //	samples: changes during an outage lose none    TestChangesDuringAnOutageLoseNoSample
@@ -71,7 +75,8 @@ type Config struct {
 	Interval time.Duration // between two slots of a target
 	Quorum   owner.Quorum
 
-	FetchKeys bool // targets have fetch keys, which all but the old nodes know
+	FetchKeys  bool // targets have fetch keys, which all but the old nodes know
+	StandAside bool // all but the old nodes look for their own faults
 }
 
 // A World is a cluster in virtual time.
@@ -91,6 +96,7 @@ type World struct {
 	entries []schedule.Entry
 	served  [][]serves // by key, then slot
 	rollout rollout
+	faults  faults
 	logs    *Logs // nil: there are none
 
 	delivery *Delivery // nil: there is none
@@ -142,6 +148,7 @@ func New(cfg Config) *World {
 		start:    time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC),
 		byAddr:   map[string]*Node{},
 		dark:     map[string]bool{},
+		faults:   newFaults(),
 		cut:      func(a, b string) bool { return false },
 		watchers: map[roster.Instance][]*Node{},
 		rings:    map[uint64]owner.View{},
@@ -178,6 +185,17 @@ func (w *World) send(from, to *Node, f func()) {
 		return
 	}
 	w.after(w.delay(), func() { to.deliver(f) })
+}
+
+// request is send over a connection that from opens. A response uses send.
+func (w *World) request(from, to *Node, f func()) {
+	if to == nil || w.faults.firewalled[to.Host] {
+		return
+	}
+	w.send(from, to, func() {
+		to.roster.RecordRequest(to.clock())
+		f()
+	})
 }
 
 // deaf reports whether host b does not hear host a.
@@ -242,7 +260,7 @@ func (w *World) slot(s time.Time) int { return int(s.Sub(w.start) / w.cfg.Interv
 
 // serve notes that n serves a slot now.
 func (w *World) serve(n *Node, d schedule.Due) {
-	if d.Slot.Before(w.start) {
+	if d.Slot.Before(w.start) || !n.monitor.scrape(w.index[d.Key]) {
 		return
 	}
 	at, key := w.slot(d.Slot), w.index[d.Key]

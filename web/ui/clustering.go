@@ -105,7 +105,7 @@ func coverageSentence(f report.Fleet) string {
 		}
 	}
 	for _, n := range f.Nodes {
-		if n.Stage == "serving" || n.Stage == "leaving" {
+		if n.Stage == "serving" || n.Stage == "leaving" || n.Stage == "stepping-aside" {
 			serving++
 		}
 	}
@@ -294,10 +294,11 @@ func nodeViews(f report.Fleet) []nodeView {
 		views = append(views, v)
 	}
 	for _, s := range f.Silent {
-		views = append(views, nodeView{
-			Node: report.Node{Name: s.Name, Addr: s.Addr, State: s.State}, Silent: s.Reason,
-			Tone: "bad", Words: "no answer",
-		})
+		v := nodeView{Node: report.Node{Name: s.Name, Addr: s.Addr, State: s.State}, Silent: s.Reason, Tone: "bad", Words: "no answer"}
+		if s.Aside != "" {
+			v.Words, v.Silent = "stands aside", s.Aside
+		}
+		views = append(views, v)
 	}
 	return views
 }
@@ -314,6 +315,10 @@ func nodeState(n report.Node, now time.Time) (tone, words string) {
 		return "busy", "joins " + human.Ago(now, n.From)
 	case "leaving":
 		return "busy", "leaves " + human.Ago(now, n.Until)
+	case "stepping-aside":
+		return "bad", "steps aside " + human.Ago(now, n.AsideAt)
+	case "aside":
+		return "bad", "stands aside"
 	case "left", "viewing":
 		return "dim", n.Stage
 	default:

@@ -55,7 +55,7 @@ func eventTone(kind string) string {
 	switch kind {
 	case "joined", "returned":
 		return "good"
-	case "died", "fenced", "conflict", "refused":
+	case "died", "fenced", "aside", "conflict", "refused":
 		return "bad"
 	case "joining", "leaving", "left", "skipped":
 		return "busy"
@@ -196,7 +196,7 @@ func servesAfter(kind string) (serves, known bool) {
 	switch kind {
 	case "joined", "returned":
 		return true, true
-	case "left", "died", "fenced":
+	case "left", "died", "fenced", "aside":
 		return false, true
 	default:
 		return false, false

@@ -23,6 +23,9 @@ type targetPage struct {
 	Came    []labelPair     // labels that it came with to the scrape
 	Series  []change        // labels of its series, against those that it came with
 	Ways    []way           // through the rules before
+
+	CanTry bool // other nodes can fetch it
+	Trials []report.Trial
 }
 
 // target is the model of a target's page.
@@ -39,7 +42,14 @@ func (u *UI) target(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, refuse(http.StatusNotFound, "%s.", sentence(err.Error()))
 	}
-	return describeTarget(d, u.cfg.Fleet.Fleet(r.Context())), nil
+	page := describeTarget(d, u.cfg.Fleet.Fleet(r.Context()))
+	trier, ok := u.cfg.Fleet.(Trier)
+	if page.CanTry = ok && !d.Own && len(d.Known) > 1; page.CanTry && l.Get("try") != "" {
+		if page.Trials, err = trier.Try(r.Context(), d.Component, d.Key); err != nil {
+			return nil, refuse(http.StatusNotFound, "%s.", sentence(err.Error()))
+		}
+	}
+	return page, nil
 }
 
 // sentence returns text with a capital at its beginning.

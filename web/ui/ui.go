@@ -42,6 +42,11 @@ type Fleet interface {
 	Logs(ctx context.Context, q report.LogQuery) (report.LogPage, error)
 }
 
+// A Trier is a Fleet that fetches a target from several nodes on request.
+type Trier interface {
+	Try(ctx context.Context, component string, key owner.Key) ([]report.Trial, error)
+}
+
 // A UI is an http.Handler of all pages and of what they load.
 type UI struct {
 	cfg      Config

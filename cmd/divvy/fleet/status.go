@@ -117,6 +117,8 @@ func turning(n report.Node) time.Time {
 	switch {
 	case !n.Until.IsZero():
 		return n.Until
+	case !n.AsideAt.IsZero():
+		return n.AsideAt
 	case !n.From.IsZero():
 		return n.From
 	}

@@ -1,0 +1,164 @@
+package aside
+
+import (
+	"cmp"
+	"iter"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/member/roster"
+	"github.com/divvy-collector/divvy/internal/backoff"
+)
+
+const (
+	// Period is the time between two calls of Plan.
+	Period = time.Second
+
+	// pollPeriod is the time between two comparisons with peers, and between two looks at the scrapes.
+	pollPeriod = 5 * time.Second
+
+	// maxCompared is the number of peers that represent a larger cluster.
+	maxCompared = 16
+
+	// The time aside doubles from minStay to maxStay. It is minStay again after maxStay of service.
+	minStay = time.Minute
+	maxStay = 30 * time.Minute
+)
+
+// State describes a node at one instant.
+type State struct {
+	Peers   []string // the living nodes of any build, sorted
+	Contact roster.Contact
+	Targets iter.Seq2[Target, Result] // the shared targets, with the result of a recent scrape here
+}
+
+// A Result is the outcome of a scrape.
+type Result uint8
+
+// Results.
+const (
+	NotScraped Result = iota
+	Succeeded
+	Failed
+)
+
+// A Check lists requests that are made at the same time.
+type Check struct {
+	Peers   []string // the nodes that are asked for a Report
+	Probe   []Target // the targets that this node and the first Probers of Peers connect to
+	Probers int
+}
+
+// IsEmpty reports whether there is nothing to do.
+func (c *Check) IsEmpty() bool { return len(c.Peers)+len(c.Probe) == 0 }
+
+// A Finding is a fault of this node. The zero Finding means that the node is well.
+type Finding struct {
+	Fault  roster.Fault
+	Detail string // the evidence, for people
+}
+
+// An Action is the decision of a Detector.
+type Action uint8
+
+// Actions.
+const (
+	Stay Action = iota
+	StepAside
+	Return
+)
+
+// A Detector finds the faults of one node. The zero value is ready to use.
+type Detector struct {
+	lists      listCheck
+	reach      reachCheck
+	contact    roster.Contact
+	flapsAlone bool // most peers had no interruption while this node was flapping
+
+	polledAt time.Time
+	polls    int // selects the peers
+
+	steps      int       // recent times aside
+	returnAt   time.Time // the earliest return; zero: the node is not aside
+	returnedAt time.Time
+}
+
+// Plan returns the requests that are due. Their results go to Record before the next call.
+func (d *Detector) Plan(now time.Time, s State) Check {
+	d.contact = s.Contact
+	d.flapsAlone = d.flapsAlone && s.Contact.IsFlapping
+	if len(s.Peers) == 0 {
+		return Check{}
+	}
+	var c Check
+	c.Probe, c.Probers = d.reach.plan(now, s.Targets)
+	count := c.Probers
+	switch isDue := now.Sub(d.polledAt) >= pollPeriod; {
+	case d.lists.isUrgent, d.contact.IsFlapping && !d.flapsAlone, isDue && len(d.lists.suspects) > 0:
+		count, d.polledAt = maxCompared, now
+	case isDue:
+		count, d.polledAt = max(count, 1), now
+	}
+	first := d.reach.trials // the probers stay the same during a trial
+	if c.Probers == 0 && count > 0 {
+		d.polls++
+		first = d.polls
+	}
+	for i := range min(count, len(s.Peers)) {
+		c.Peers = append(c.Peers, s.Peers[(first+i)%len(s.Peers)])
+	}
+	c.Probers = min(c.Probers, len(c.Peers))
+	d.lists.isComplete = len(c.Peers) == min(maxCompared, len(s.Peers))
+	return c
+}
+
+// Record evaluates a Check. The map has the reports of the peers that responded.
+func (d *Detector) Record(now time.Time, c Check, own Report, peers map[string]Report) {
+	if len(c.Probe) > 0 {
+		d.reach.record(now, c, own, peers)
+	}
+	if len(c.Peers) == 0 {
+		return
+	}
+	d.lists.record(now, own, peers, len(c.Peers)+1)
+	if d.contact.IsFlapping && !d.flapsAlone {
+		steady := 0
+		for _, r := range peers {
+			if !r.WasInterrupted {
+				steady++
+			}
+		}
+		d.flapsAlone = 2*steady > len(c.Peers)+1
+	}
+}
+
+// Finding returns the most serious fault that the node has now.
+func (d *Detector) Finding() Finding {
+	switch {
+	case d.flapsAlone:
+		return Finding{Fault: roster.Flapping}
+	case d.contact.IsUnreachable:
+		return Finding{Fault: roster.UnreachableNode}
+	}
+	return cmp.Or(d.reach.finding, d.lists.findFault())
+}
+
+// Decide returns the action for a node that has announced to stand aside, or has not.
+func (d *Detector) Decide(now time.Time, isAside bool) Action {
+	switch wasAside := !d.returnAt.IsZero(); {
+	case isAside && !wasAside:
+		if now.Sub(d.returnedAt) >= maxStay {
+			d.steps = 0
+		}
+		d.returnAt = now.Add(backoff.Delay(minStay, maxStay, d.steps))
+		d.steps++
+	case !isAside && wasAside:
+		d.returnAt, d.returnedAt = time.Time{}, now
+	}
+	switch isWell := d.Finding().Fault == roster.NoFault; {
+	case !isAside && !isWell:
+		return StepAside
+	case isAside && isWell && !now.Before(d.returnAt):
+		return Return
+	}
+	return Stay
+}

@@ -1,0 +1,33 @@
+package aside
+
+import (
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
+)
+
+// A Request asks a peer for its Report. Both are sent as JSON.
+type Request struct {
+	Probe []Target `json:"probe,omitempty"` // the targets to connect to
+}
+
+// A Target identifies a shared target on all nodes.
+type Target struct {
+	Component string    `json:"component"`
+	Key       owner.Key `json:"key,string"`
+}
+
+// A Report is the state by which nodes compare themselves.
+type Report struct {
+	Config         string          `json:"config"`          // the hash of the configuration
+	Lists          map[string]List `json:"lists,omitempty"` // by component
+	WasInterrupted bool            `json:"interrupted,omitempty"`
+	Connected      int             `json:"connected,omitempty"` // the number of probes that succeeded
+}
+
+// A List summarises the shared targets of one component.
+type List struct {
+	Digest  owner.SetDigest `json:"digest,string"`
+	Count   int             `json:"count"`
+	Changed time.Time       `json:"changed"`
+}

@@ -1,0 +1,122 @@
+package aside
+
+import (
+	"fmt"
+	"iter"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/member/roster"
+)
+
+const (
+	// ProbeTimeout limits one attempt to connect.
+	ProbeTimeout = 2 * time.Second
+
+	// RecentScrapes is the age up to which a scrape has a Result.
+	RecentScrapes = time.Minute
+
+	// A round confirms the fault if all probes fail here while a peer succeeds with half of them.
+	// With targets that fail half of the time at random, three rounds in a row do so by chance
+	// less than once in ten million trials.
+	probesPerRound  = 8
+	probersPerRound = 2
+	roundsPerTrial  = 3
+
+	// trialPeriod is the time between two trials, and between two rounds once the fault is confirmed.
+	trialPeriod = 15 * time.Second
+)
+
+// A reachCheck finds out whether this node alone fails to connect to targets. A trial begins with a
+// round without peers, since most failures are no failures to connect.
+type reachCheck struct {
+	next    time.Time
+	sample  []Target // of the current trial; nil: there is none
+	rounds  int      // that all probes have failed in here
+	trials  int      // selects the sample and the probers
+	finding Finding
+}
+
+// plan returns the targets to probe now, and the number of peers that probe them too.
+func (c *reachCheck) plan(now time.Time, targets iter.Seq2[Target, Result]) (probe []Target, probers int) {
+	if now.Before(c.next) {
+		return nil, 0
+	}
+	if c.sample == nil {
+		c.sample = c.pickSample(c.listCandidates(targets))
+	}
+	if c.sample == nil {
+		c.endTrial(now.Add(pollPeriod))
+	}
+	if c.rounds == 0 {
+		return c.sample, 0
+	}
+	return c.sample, probersPerRound
+}
+
+// listCandidates returns the failed targets of the components in which at least half of the scrapes
+// fail, if those are enough for a sample or half of all scrapes. A node that has the fault
+// may scrape nothing, so all targets are candidates then.
+func (c *reachCheck) listCandidates(targets iter.Seq2[Target, Result]) []Target {
+	var failed []Target
+	scraped, excess := 0, map[string]int{} // failures less successes
+	for t, result := range targets {
+		switch {
+		case result == Failed || c.finding.Fault != roster.NoFault:
+			failed = append(failed, t)
+			excess[t.Component]++
+			scraped++
+		case result == Succeeded:
+			excess[t.Component]--
+			scraped++
+		}
+	}
+	candidates := failed[:0]
+	for _, t := range failed {
+		if excess[t.Component] >= 0 {
+			candidates = append(candidates, t)
+		}
+	}
+	if len(candidates) < probesPerRound && 2*len(candidates) < scraped {
+		return nil
+	}
+	return candidates
+}
+
+// pickSample returns other candidates for each trial. Few candidates are repeated.
+func (c *reachCheck) pickSample(candidates []Target) []Target {
+	if len(candidates) == 0 {
+		return nil
+	}
+	sample, stride := make([]Target, probesPerRound), max(len(candidates)/probesPerRound, 1)
+	for i := range sample {
+		sample[i] = candidates[(c.trials+i*stride)%len(candidates)]
+	}
+	c.trials++
+	return sample
+}
+
+func (c *reachCheck) record(now time.Time, check Check, own Report, peers map[string]Report) {
+	best, witness := 0, ""
+	for _, name := range check.Peers[:check.Probers] {
+		if n := peers[name].Connected; n > best {
+			best, witness = n, name
+		}
+	}
+	isConfirmed, isPeerBetter := c.finding.Fault != roster.NoFault, 2*best >= probesPerRound
+	switch {
+	case own.Connected > 0, c.rounds > 0 && !isPeerBetter && !isConfirmed:
+		c.endTrial(now.Add(trialPeriod))
+	case c.rounds < roundsPerTrial:
+		c.rounds++
+	case isPeerBetter:
+		c.next = now.Add(trialPeriod)
+		c.finding = Finding{Fault: roster.UnreachableTargets, Detail: fmt.Sprintf(
+			"%d attempts to connect to targets of %s failed here, while %d succeeded from %s",
+			probesPerRound, c.sample[0].Component, best, witness)}
+	default: // the targets may be gone, which says nothing about this node
+		c.next, c.sample = now.Add(trialPeriod), nil
+	}
+}
+
+// endTrial leaves the node without the fault.
+func (c *reachCheck) endTrial(next time.Time) { *c = reachCheck{next: next, trials: c.trials} }

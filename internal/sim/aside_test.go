@@ -1,0 +1,240 @@
+package sim
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+)
+
+// takeover is the time in which the targets of a sick node get an owner that works.
+const takeover = 90 * time.Second
+
+// An illness makes one host sick, and leaves all targets in existence.
+type illness struct {
+	name   string
+	infect func(w *World, hosts ...string)
+}
+
+func forEachHost(f func(w *World, host string)) func(*World, ...string) {
+	return func(w *World, hosts ...string) {
+		for _, host := range hosts {
+			f(w, host)
+		}
+	}
+}
+
+var illnesses = []illness{
+	{"stale discovery", func(w *World, hosts ...string) {
+		w.SetTargetCount(len(w.keys) / 2)
+		w.Run(10 * time.Second)
+		for _, host := range hosts {
+			w.FreezeDiscovery(host, len(w.keys)/2)
+		}
+		w.SetTargetCount(len(w.keys))
+	}},
+	{"empty discovery", forEachHost(func(w *World, host string) { w.FreezeDiscovery(host, 0) })},
+	{"unreachable targets", forEachHost(func(w *World, host string) { w.BlockTargets(host, 1) })},
+	{"one-way link", forEachHost((*World).BlockInbound)},
+}
+
+// newWatchedWorld returns a settled cluster of 3 to 6 nodes that may stand aside.
+func newWatchedWorld(seed uint64, adjust func(c *Config, nodes int)) (*World, *rand.Rand) {
+	rnd, c := rand.New(rand.NewPCG(seed, 30)), calm(seed)
+	c.StandAside, c.FetchKeys, c.Keys = true, true, 40
+	nodes := 3 + rnd.IntN(4)
+	if adjust != nil {
+		adjust(&c, nodes)
+	}
+	w := New(c)
+	w.begin(nodes)
+	w.Run(time.Duration(rnd.Int64N(int64(5 * time.Second))))
+	return w, rnd
+}
+
+func (w *World) listHosts() (hosts []string) {
+	for _, n := range w.Alive() {
+		hosts = append(hosts, n.Host)
+	}
+	return hosts
+}
+
+func (w *World) countSteps() (steps int) {
+	for _, n := range w.nodes {
+		steps += n.monitor.steps
+	}
+	return steps
+}
+
+func (w *World) countFalseDeaths() (deaths int) {
+	for _, n := range w.nodes {
+		deaths += n.roster.Counts(n.clock()).FalseDeaths
+	}
+	return deaths
+}
+
+// checkRecovery repairs all hosts. All nodes must serve again after wait, with no slot missed or doubled since from.
+func (w *World) checkRecovery(from, wait time.Duration) string {
+	w.Repair()
+	w.Run(wait)
+	if aside := w.ListAside(); len(aside) > 0 {
+		return fmt.Sprintf("%v still stand aside", aside)
+	}
+	return w.flawless(from)
+}
+
+func TestASickNodeStandsAsideUntilItIsWell(t *testing.T) {
+	t.Parallel()
+	for _, ill := range illnesses {
+		t.Run(ill.name, func(t *testing.T) {
+			each(t, 10, func(seed uint64) string {
+				w, rnd := newWatchedWorld(seed, nil)
+				sick := name(rnd.IntN(len(w.nodes)))
+				ill.infect(w, sick)
+				w.Run(takeover - w.cfg.Interval)
+				from, deaths := w.Now(), w.countFalseDeaths()
+				w.Run(70 * time.Second)
+				switch {
+				case !slices.Equal(w.ListAside(), []string{sick}) || w.countSteps() != 1:
+					return fmt.Sprintf("%s is sick; %v stand aside after %d steps", sick, w.ListAside(), w.countSteps())
+				case !w.Node(sick).roster.IsReady():
+					return "the sick node is not ready"
+				case w.countFalseDeaths() > deaths:
+					return "the sick node is still found dead"
+				}
+				return w.checkRecovery(from, 45*time.Second)
+			})
+		})
+	}
+}
+
+func TestSlotsAreLostWithoutStandingAside(t *testing.T) {
+	for _, ill := range illnesses[:3] {
+		w, _ := newWatchedWorld(1, func(c *Config, _ int) { c.StandAside = false })
+		ill.infect(w, name(0))
+		w.Run(2 * takeover)
+		if got := w.Tally(w.Now()-takeover, w.Now()-w.cfg.Interval); got.Missed == 0 {
+			t.Errorf("%s costs nothing: %s", ill.name, got)
+		}
+	}
+}
+
+// The first two flaps cost slots. Later ones cost nothing, nor does the return.
+func TestAFlappingNodeStandsAside(t *testing.T) {
+	each(t, 20, func(seed uint64) string {
+		w, rnd := newWatchedWorld(seed, nil)
+		sick, from := name(rnd.IntN(len(w.nodes))), time.Duration(0)
+		for flap := range 5 {
+			if flap == 2 {
+				from = w.Now()
+			}
+			w.Disconnect(time.Duration(5+rnd.IntN(10))*time.Second, sick)
+			w.Run(time.Duration(22+rnd.IntN(15)) * time.Second)
+		}
+		if !slices.Equal(w.ListAside(), []string{sick}) || w.countSteps() != 1 {
+			return fmt.Sprintf("%s flaps; %v stand aside after %d steps", sick, w.ListAside(), w.countSteps())
+		}
+		return w.checkRecovery(from, 70*time.Second)
+	})
+}
+
+func TestAFaultOfAllNodesMovesNothing(t *testing.T) {
+	each(t, 20, func(seed uint64) string {
+		w, rnd := newWatchedWorld(seed, nil)
+		if i := rnd.IntN(4); i < 3 {
+			illnesses[i].infect(w, w.listHosts()...)
+			w.Run(2 * takeover)
+		} else {
+			for range 4 {
+				w.Disconnect(time.Duration(3+rnd.IntN(10))*time.Second, w.listHosts()...)
+				w.Run(time.Duration(5+rnd.IntN(30)) * time.Second)
+			}
+		}
+		w.Repair()
+		w.Run(takeover)
+		if w.countSteps() > 0 {
+			return fmt.Sprintf("%d steps aside", w.countSteps())
+		}
+		return w.flawless(w.Now() - 30*time.Second)
+	})
+}
+
+func TestTargetsThatFailAtRandomMoveNothing(t *testing.T) {
+	each(t, 10, func(seed uint64) string {
+		w, _ := newWatchedWorld(seed, nil)
+		for _, host := range w.listHosts() {
+			w.BlockTargets(host, 0.5)
+		}
+		if w.Run(3 * time.Minute); w.countSteps() > 0 {
+			return fmt.Sprintf("%d steps aside", w.countSteps())
+		}
+		return ""
+	})
+}
+
+// Several nodes fall ill at the same instant, so their announcements cross.
+func TestAtMostAThirdStandAsideAndTheQuorumHolds(t *testing.T) {
+	each(t, 20, func(seed uint64) string {
+		w, rnd := newWatchedWorld(seed, func(c *Config, nodes int) { c.Quorum.Size = nodes - int(seed%3) })
+		hosts := w.listHosts()
+		sick := hosts[:len(hosts)/2+rnd.IntN(2)]
+		illnesses[2].infect(w, sick...)
+		want := min(len(hosts)/3, len(hosts)-w.cfg.Quorum.Size, len(sick))
+		for range 2 * takeover / time.Second {
+			if w.Run(time.Second); len(w.ListAside()) > want {
+				return fmt.Sprintf("%v of %d nodes stand aside, with a quorum of %d", w.ListAside(), len(hosts), w.cfg.Quorum.Size)
+			}
+		}
+		if len(w.ListAside()) != want {
+			return fmt.Sprintf("%v stand aside, want %d", w.ListAside(), want)
+		}
+		return w.checkRecovery(w.Now()+time.Second, 5*time.Minute)
+	})
+}
+
+func TestChangesWhileANodeIsSickCostNoMoreThanWithoutIt(t *testing.T) {
+	each(t, 30, func(seed uint64) string {
+		w, rnd := newWatchedWorld(seed, nil)
+		hosts := w.listHosts()
+		rnd.Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] })
+		illnesses[rnd.IntN(len(illnesses))].infect(w, hosts[0])
+		w.Run(takeover)
+		from := w.Now()
+		switch rnd.IntN(4) {
+		case 0: // a rolling restart, which ends with the sick node
+			for _, host := range slices.Backward(hosts) {
+				w.Node(host).Leave()
+				w.Run(12 * time.Second)
+				if host == hosts[0] {
+					w.Repair()
+				}
+				w.Start(host)
+				w.Run(15 * time.Second)
+			}
+		case 1: // a rollout of labels
+			w.ChangeLabels()
+			w.Run(2 * w.cfg.Interval)
+			for _, host := range hosts {
+				w.Node(host).Reload()
+				w.Run(time.Duration(rnd.IntN(15)) * time.Second)
+			}
+			if _, longest := w.MeasureGaps(); longest > w.cfg.Interval*3/2 {
+				return fmt.Sprintf("a rollout pauses a target for %s", longest)
+			}
+			return ""
+		case 2:
+			w.Node(hosts[rnd.IntN(len(hosts))]).Kill()
+			w.Run(40 * time.Second)
+			return w.survived(from, detection)
+		case 3: // the node is well but has not returned yet, and all others leave
+			w.Repair()
+			w.Run(2 * time.Second)
+			for _, host := range hosts[1:] {
+				w.Node(host).Leave()
+			}
+			w.Run(30 * time.Second)
+		}
+		return w.flawless(from)
+	})
+}

@@ -1,0 +1,77 @@
+package sim
+
+import "time"
+
+// faults has the defects of hosts whose processes keep running.
+type faults struct {
+	undiscovered int                // targets, at the end of the list, that do not exist yet
+	frozen       map[string]int     // the number of targets that a host's discovery keeps returning
+	failureRate  map[string]float64 // of a host's connections to targets
+	firewalled   map[string]bool    // the host accepts no connections from peers
+}
+
+func newFaults() faults {
+	return faults{frozen: map[string]int{}, failureRate: map[string]float64{}, firewalled: map[string]bool{}}
+}
+
+// countTargets returns how many of all targets the discovery of a host returns.
+func (f *faults) countTargets(host string, all int) int {
+	if n, ok := f.frozen[host]; ok {
+		return n
+	}
+	return all - f.undiscovered
+}
+
+// canReach draws whether one connection from a host to a target succeeds.
+func (w *World) canReach(host string) bool {
+	rate := w.faults.failureRate[host]
+	return rate == 0 || w.rnd.Float64() >= rate
+}
+
+// SetTargetCount makes only the first n targets exist.
+func (w *World) SetTargetCount(n int) {
+	w.faults.undiscovered = len(w.keys) - n
+	w.refreshDiscovery()
+}
+
+// FreezeDiscovery makes the discovery of a host return the first n targets from now on.
+func (w *World) FreezeDiscovery(host string, n int) {
+	w.faults.frozen[host] = n
+	w.refreshDiscovery()
+}
+
+// refreshDiscovery has all nodes read their lists within a second.
+func (w *World) refreshDiscovery() {
+	for _, n := range w.Alive() {
+		w.after(time.Duration(w.rnd.Int64N(int64(time.Second))), func() {
+			n.discover()
+			n.turn()
+		})
+	}
+}
+
+// BlockTargets makes that part of a host's connections to targets fail.
+func (w *World) BlockTargets(host string, rate float64) { w.faults.failureRate[host] = rate }
+
+// BlockInbound makes all connections from peers to a host fail. Those that it opens work.
+func (w *World) BlockInbound(host string) { w.faults.firewalled[host] = true }
+
+// Disconnect takes the whole network of the hosts away, and lets d pass.
+func (w *World) Disconnect(d time.Duration, hosts ...string) {
+	for _, host := range hosts {
+		w.dark[host], w.faults.failureRate[host] = true, 1
+	}
+	w.Run(d)
+	for _, host := range hosts {
+		delete(w.dark, host)
+		delete(w.faults.failureRate, host)
+	}
+}
+
+// Repair ends the faults of all hosts.
+func (w *World) Repair() {
+	undiscovered := w.faults.undiscovered
+	w.faults = newFaults()
+	w.faults.undiscovered = undiscovered
+	w.refreshDiscovery()
+}
