@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/divvy-collector/divvy/fleet/member/roster"
 	"github.com/divvy-collector/divvy/internal/order"
 )
 
@@ -137,6 +138,31 @@ func TestChangesDuringAnOutageLoseNoSample(t *testing.T) {
 		r.playOutage()
 		return r.FindLoss()
 	}, 99, 240)
+}
+
+// A node that stands aside keeps its backlog, which has to stay in order with those of its peers.
+func TestSteppingAsideDuringAnOutageLosesNoSample(t *testing.T) {
+	playSeeds(t, budget{seeds: 20, divisor: 2}, func(seed uint64) string {
+		r := newDeliveryRun(seed, nil)
+		r.beginOutage()
+		for range 2 + r.random.IntN(6) {
+			r.runSome(r.random, 15*time.Second)
+			switch alive := r.Alive(); r.random.IntN(3) {
+			case 0:
+				r.changeCluster()
+			default:
+				n := alive[r.random.IntN(len(alive))]
+				if n.roster.StepAside(n.clock(), roster.StaleDiscovery) != nil {
+					n.roster.Return(n.clock())
+				}
+				n.act()
+			}
+		}
+		r.runSome(r.random, 20*time.Second)
+		r.SetOutage(NoOutage)
+		r.Run(time.Minute)
+		return r.FindLoss()
+	})
 }
 
 // Held samples are in memory only, so a kill would lose them. Slow scrapes and short intervals

@@ -41,6 +41,7 @@
 //	logs: planned changes lose and double no line  TestPlannedChangesLoseAndDoubleNoLine
 //	  a crash doubles seconds and loses none       TestAKilledNodeLosesNoLine
 //	samples: changes during an outage lose none    TestChangesDuringAnOutageLoseNoSample
+//	  nor do nodes that step aside and return      TestSteppingAsideDuringAnOutage…
 //	  nor do changes while the nodes catch up      TestPlannedChangesAroundOutagesLoseNoSample
 //	  but they do without barriers                 TestSamplesAreLostWithoutBarriers
 //	  a healthy receiver: no queue waits           TestNoQueueWaitsWithAHealthyReceiver
