@@ -8,10 +8,27 @@ import (
 	"time"
 )
 
-// A new label reaches one node by a reload, one by a restart, and the last by a reload.
 func TestRolloutOfALabelCostsNoSlot(t *testing.T) {
 	c, from := started(t, "a", "b", "c")
-	requireSlotGroup(t)
+	c.rollOutLabel()
+	c.checkRollout(from)
+}
+
+func TestRolloutOfALabelDuringAnOutageCostsNoSlot(t *testing.T) {
+	t.Parallel()
+	c := newClusterIn(t, newNetwork(t, 3), 3)
+	from := c.settle("a", "b", "c")
+	c.down()
+	c.rollOutLabel()
+	c.listen()
+	c.delivered(time.Minute)
+	c.checkRollout(from)
+}
+
+// rollOutLabel gives one node a new label by a reload, one by a restart, and the last by a reload.
+func (c *cluster) rollOutLabel() {
+	t := c.t
+	t.Helper()
 	for _, name := range []string{"a", "b", "c"} {
 		d := c.node(name)
 		text, err := os.ReadFile(d.path("config.alloy"))
@@ -24,6 +41,13 @@ func TestRolloutOfALabelCostsNoSlot(t *testing.T) {
 		}
 		c.wait(2 * slotEvery)
 	}
+}
+
+// checkRollout fails the test unless each target was scraped in every interval and has the new label.
+func (c *cluster) checkRollout(from time.Time) {
+	t := c.t
+	t.Helper()
+	requireSlotGroup(t)
 	for n := range clusterTargets {
 		scrapes := within(c.fleet.Scrapes(n), from, time.Now())
 		if len(scrapes) == 0 || time.Since(scrapes[len(scrapes)-1].Time) > slotEvery*5/4+slotLate {

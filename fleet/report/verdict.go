@@ -94,7 +94,7 @@ func (c *Coverage) sentence() string {
 	}
 	text := c.Component + ": " + strings.Join(parts, ", ")
 	if len(c.Faults) > 0 {
-		text += ": " + c.Faults[0].Text
+		text += ": at " + c.Faults[0].URL + ", " + c.Faults[0].Text
 	}
 	return text
 }

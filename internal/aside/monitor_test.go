@@ -259,7 +259,7 @@ func TestProblemAndMetricsNameTheFault(t *testing.T) {
 		})
 	}
 	const stale = "its discovery is stale (scrape has 10 targets here, and most nodes have another list with 12)"
-	f(On, nil, "on: "+stale, 3)
+	f(On, nil, "UTC: "+stale, 3)
 	f(On, errors.New("no room"), stale+"; it does not step aside because no room", 1)
 	f(Advise, nil, stale+"; it does not step aside because --cluster.stand-aside is advise", 1)
 	f(Off, nil, "", 0)

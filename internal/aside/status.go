@@ -58,7 +58,7 @@ func (m *Monitor) Problem() string {
 	case s.Fault == roster.NoFault:
 		return fmt.Sprintf("stands aside until %s after a fault that is over: %s", words.Time(s.returnAt), Describe(s.cause))
 	default:
-		return fmt.Sprintf("stands aside from %s on: %s", words.Time(s.asideAt), s.Finding)
+		return fmt.Sprintf("stands aside as of %s: %s", words.Time(s.asideAt), s.Finding)
 	}
 }
 

@@ -1,12 +1,18 @@
 package ui
 
 import (
+	"context"
+	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -75,5 +81,32 @@ func TestFailedScrapesAreACurveOfTheirOwn(t *testing.T) {
 	}
 	if scrapePlots(nil) != nil {
 		t.Error("nothing was scraped, and there is a plot")
+	}
+}
+
+type tryingFleet struct {
+	*storedFleet
+	tries int
+}
+
+func (f *tryingFleet) Try(context.Context, string, owner.Key) ([]report.Trial, error) {
+	f.tries++
+	return []report.Trial{{Node: "n1", IsOwner: true, Err: "<refused>"}, {Node: "n2", Bytes: 512, Duration: time.Millisecond}}, nil
+}
+
+func TestTargetThatIsDownIsTriedOnRequestOnly(t *testing.T) {
+	u, stored := stored(t, "broken")
+	stored.One.Err, stored.One.Scrapes, stored.One.Known = "connection refused", nil, []string{"n1", "n2"}
+	fleet := &tryingFleet{storedFleet: stored}
+	u.cfg.Fleet = fleet
+	path := fmt.Sprintf("/target?component=%s&key=%d", stored.One.Component, stored.One.Key)
+	if _, page := get(t, u, path); !strings.Contains(page, "Try from another node") || fleet.tries > 0 {
+		t.Errorf("%d tries: %s", fleet.tries, page)
+	}
+	_, page := get(t, u, path+"&try=1")
+	for _, want := range []string{"n1 (owner)", "&lt;refused&gt;", "512 B"} {
+		if !strings.Contains(page, want) {
+			t.Errorf("the page lacks %q: %s", want, page)
+		}
 	}
 }

@@ -99,8 +99,13 @@ func (p paper) faults(c report.Coverage) {
 		return
 	}
 	p.line("\n%s:", c.Component)
+	explained := map[string]bool{} // a rollout has the same explanation for many targets
 	for _, f := range c.Faults {
 		p.line("  %s is scraped by %s", f.URL, words.List(f.Owners))
+		if explained[f.Text] && f.Text != "" {
+			continue
+		}
+		explained[f.Text] = true
 		if f.Text != "" {
 			p.line("      %s", f.Text)
 		}
