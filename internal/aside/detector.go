@@ -16,6 +16,9 @@ const (
 	// pollPeriod is the time between two comparisons with peers, and between two looks at the scrapes.
 	pollPeriod = 5 * time.Second
 
+	// flapPollPeriod replaces it while the node flaps, because the next flap may be close.
+	flapPollPeriod = 2 * time.Second
+
 	// maxCompared is the number of peers that represent a larger cluster.
 	maxCompared = 16
 
@@ -92,8 +95,10 @@ func (d *Detector) Plan(now time.Time, s State) Check {
 	var c Check
 	c.Probe, c.Probers = d.reach.plan(now, s.Targets)
 	count := c.Probers
-	switch isDue := now.Sub(d.polledAt) >= pollPeriod; {
-	case d.lists.isUrgent, d.contact.IsFlapping && !d.flapsAlone, isDue && len(d.lists.suspects) > 0:
+	isDue := now.Sub(d.polledAt) >= pollPeriod
+	isFlapCheckDue := d.contact.IsFlapping && !d.flapsAlone && now.Sub(d.polledAt) >= flapPollPeriod
+	switch {
+	case d.lists.isUrgent, isFlapCheckDue, isDue && len(d.lists.suspects) > 0:
 		count, d.polledAt = maxCompared, now
 	case isDue:
 		count, d.polledAt = max(count, 1), now
