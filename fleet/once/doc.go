@@ -8,8 +8,8 @@
 //
 // At a planned change both nodes know the date. The former owner stops then, and says
 // what there is to go on from; the new one waits for that, a few seconds at most. Who
-// inherits from a dead node goes on from the last copy that it was sent. handover.Custody
-// decides about states, and an Agenda about the rest; Tasks runs it.
+// inherits from a dead node goes on from the last copy that it was sent. An Agenda
+// makes these decisions, by the rules of internal/ownership; Tasks runs it.
 //
 // A component gets a Config from component.Env.Once, hands notes from other nodes to
 // Told, and says what is to be done:

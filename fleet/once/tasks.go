@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/fleet/handover"
 	"github.com/divvy-collector/divvy/fleet/handover/post"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
@@ -75,14 +74,13 @@ type Tasks struct {
 	wake   chan struct{} // of capacity 1
 	wg     supervise.Group
 
-	mu      sync.Mutex
-	view    *cell.Cell[owner.View]
-	lease   *schedule.Lease
-	agenda  *Agenda
-	changed bool // the agenda is to look at everything
-	do      map[owner.Key]Do
-	ends    map[owner.Key]context.CancelCauseFunc // of what runs
-	ctx     context.Context                       // of what runs; nil: Run has not begun, or ends
+	mu     sync.Mutex
+	view   *cell.Cell[owner.View]
+	lease  *schedule.Lease
+	agenda *Agenda
+	do     map[owner.Key]Do
+	ends   map[owner.Key]context.CancelCauseFunc // of what runs
+	ctx    context.Context                       // of what runs; nil: Run has not begun, or ends
 }
 
 // New returns Tasks with an empty list.
@@ -102,7 +100,7 @@ func New(cfg Config) *Tasks {
 func (s *Tasks) Set(do map[owner.Key]Do) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.do, s.changed = maps.Clone(do), true
+	s.do = maps.Clone(do)
 	s.performLocked(s.agenda.Set(slices.Collect(maps.Keys(do))))
 	s.signal()
 }
@@ -111,7 +109,7 @@ func (s *Tasks) Set(do map[owner.Key]Do) {
 func (s *Tasks) Follow(view *cell.Cell[owner.View], lease *schedule.Lease) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.view, s.lease, s.changed = view, lease, true
+	s.view, s.lease = view, lease
 	s.signal()
 }
 
@@ -175,8 +173,7 @@ func (s *Tasks) turn(view owner.View, changed bool) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now().Round(0)
-	s.performLocked(s.agenda.Turn(now, view, changed || s.changed))
-	s.changed = false
+	s.performLocked(s.agenda.Turn(now, view, changed))
 	if at, ok := s.agenda.Next(); ok {
 		return min(max(at.Sub(now), 0), maxSleep)
 	}
@@ -240,14 +237,11 @@ func (s *Tasks) copied(key owner.Key, state []byte) {
 
 // Told takes a note from the Tasks of another node. It returns at once.
 func (s *Tasks) Told(from string, note []byte) {
-	words, err := handover.Decode(note)
-	if err != nil {
-		s.cfg.Log.Warn("cannot decode note from peer", "peer", from, "err", err)
-	}
+	messages := post.Decode(s.cfg.Log, from, note)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, w := range words {
-		s.performLocked(s.agenda.Told(w))
+	for _, m := range messages {
+		s.performLocked(s.agenda.Told(m))
 	}
 	s.signal()
 }

@@ -3,6 +3,7 @@ package post
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -98,6 +99,16 @@ func fitting(words []handover.Word) (n int) {
 		size += 32 + len(words[n].Part) + len(words[n].Remark) + len(words[n].State)
 	}
 	return n
+}
+
+// Decode returns the messages that a peer has sent. It logs an error, and then returns the
+// messages before it.
+func Decode(log *slog.Logger, from string, data []byte) []handover.Word {
+	messages, err := handover.Decode(data)
+	if err != nil {
+		log.Warn("cannot decode note from peer", "peer", from, "err", err)
+	}
+	return messages
 }
 
 // Peers knows which nodes notes may reach. It is for what moves at one moment: it

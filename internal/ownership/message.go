@@ -1,0 +1,154 @@
+package ownership
+
+import (
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/handover"
+	"github.com/divvy-collector/divvy/fleet/schedule"
+)
+
+const (
+	slotMargin = 100 * time.Millisecond // after a slot, until the clock has surely reported it
+	moveMargin = time.Second            // after a move, until all nodes have surely noticed it
+)
+
+// An arrival is a state that was received before this node acquired its item.
+type arrival[T any] struct {
+	item T
+	slot time.Time
+	due  time.Time // when it is forwarded, unless this node owns the item
+	hops int       // of the forwarded message
+}
+
+// Announce sends each move to its new owner, which passes handover.FindScheduled to its clock.
+func (d *Driver[T, S]) Announce(moves []schedule.Move) {
+	for _, m := range moves {
+		d.cfg.Send(m.Owner, handover.Word{Kind: handover.Scheduled, Key: m.Key, Slot: m.Slot})
+	}
+}
+
+// perform sends the message of a step and passes the step to the engine.
+func (d *Driver[T, S]) perform(x T, s handover.Step[S], hops int) {
+	switch s.Do {
+	case handover.Nothing:
+		return
+	case handover.Send:
+		it := d.describe(x)
+		d.redirect(it, &s)
+		m := d.buildMessage(it, handover.Given, s.At, s.State)
+		m.Hops = hops
+		d.cfg.Send(s.Peer, m)
+	case handover.Spread:
+		d.cfg.Send(s.Peer, d.buildMessage(d.describe(x), handover.Copied, s.At, s.State))
+	case handover.Disown:
+		d.cfg.Send(s.Peer, d.buildMessage(d.describe(x), handover.Vanished, s.At, s.State))
+	}
+	d.apply(x, s)
+}
+
+func (d *Driver[T, S]) buildMessage(it Item[S], kind handover.Kind, slot time.Time, state S) handover.Word {
+	m := handover.Word{Kind: kind, Key: it.Spot.Key, Part: it.Part, Slot: slot}
+	if d.cfg.Encode != nil {
+		m.State, m.Remark = d.cfg.Encode(state)
+	}
+	return m
+}
+
+// redirect addresses the state of an item without slots to a later owner, if the item has moved
+// again or is about to. The owner in between may stop before the message arrives.
+func (d *Driver[T, S]) redirect(it Item[S], s *handover.Step[S]) {
+	if it.Interval > 0 {
+		return
+	}
+	from := latest(d.now, s.At)
+	for _, at := range []time.Time{from, from.Add(moveMargin)} {
+		if peer, _ := d.findOwner(it, at); peer != s.Peer && d.Reachable(peer) != "" {
+			s.Peer, s.At = peer, d.findMoveTime(it, at)
+		}
+	}
+}
+
+// Validate reports whether a message about an item with slots is recent, and whether its sender
+// may send it. A message without a state has no hop count, so it is never forwarded, and is valid
+// only from the node that it is about.
+func (d *Driver[T, S]) Validate(x T, from string, m handover.Word) bool {
+	it, slot := d.describe(x), m.Slot
+	if d.now.Sub(slot).Abs() > schedule.MaxLost*it.Interval {
+		return false
+	}
+	if m.Kind == handover.Given {
+		if d.cfg.Decode != nil {
+			return true
+		}
+		slot = slot.Add(-it.Interval)
+	}
+	peer, _ := d.findOwner(it, slot)
+	return peer != "" && peer == from
+}
+
+// Receive handles a Given or Copied message, and ignores others. It reports whether the custody
+// has accepted a Given state.
+func (d *Driver[T, S]) Receive(x T, m handover.Word) (accepted bool, err error) {
+	if m.Kind != handover.Given && m.Kind != handover.Copied {
+		return false, nil
+	}
+	it, hasState := d.describe(x), d.cfg.Decode != nil
+	var state S
+	if hasState {
+		if state, err = d.cfg.Decode(m); err != nil {
+			return false, err
+		}
+	}
+	if m.Kind == handover.Copied {
+		it.Custody.Copy(m.Slot, state)
+		return false, nil
+	}
+	if peer, isSelf := d.findOwner(it, m.Slot); hasState && it.Interval > 0 && !isSelf {
+		if m.Hops++; m.Hops <= handover.MaxHops && d.Reachable(peer) != "" {
+			d.cfg.Send(peer, m) // the state is valid only for its slot
+		}
+		return false, nil
+	}
+	s := it.Custody.Receive(m.Slot, state)
+	d.perform(x, s, m.Hops)
+	if s.Do == handover.Keep && hasState && m.Hops < handover.MaxHops {
+		a := arrival[T]{item: x, slot: m.Slot, due: m.Slot.Add(slotMargin), hops: m.Hops + 1}
+		if it.Interval == 0 {
+			a.due = latest(d.now, m.Slot).Add(moveMargin)
+		}
+		if d.arrivals = append(d.arrivals, a); d.isClosed {
+			d.forwardArrivals()
+		}
+	}
+	return s.Do != handover.Nothing, nil
+}
+
+// forwardArrivals forwards the arrivals that are due.
+func (d *Driver[T, S]) forwardArrivals() {
+	arrivals := d.arrivals
+	d.arrivals = nil
+	for _, a := range arrivals {
+		if d.isClosed || !d.now.Before(a.due) {
+			d.forward(a)
+		} else {
+			d.arrivals = append(d.arrivals, a)
+		}
+	}
+}
+
+// forward sends an unused state to the node that needs it.
+func (d *Driver[T, S]) forward(a arrival[T]) {
+	it, at := d.describe(a.item), a.slot
+	if it.Interval == 0 {
+		at = latest(d.now, at)
+	}
+	if _, isSelf := d.findOwner(it, at); it.Custody.Ours() || isSelf && !d.isClosed {
+		return
+	} else if isSelf {
+		at = at.Add(it.Interval) // this node will not serve the slot
+	}
+	heir, slot := d.findSuccessor(it, at)
+	if d.Reachable(heir) != "" && it.Custody.Lose(latest(slot, a.slot), heir, false).Do == handover.Finish {
+		d.perform(a.item, it.Custody.Finished(), a.hops)
+	}
+}

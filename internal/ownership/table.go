@@ -1,0 +1,310 @@
+package ownership
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/handover"
+	"github.com/divvy-collector/divvy/fleet/owner"
+)
+
+// discoveryLag is how long after a move a new entry may be listed and still wait for a former owner.
+const discoveryLag = 3 * time.Second
+
+// A Policy has the settings in which the engines of a Table differ.
+type Policy struct {
+	Timeout   time.Duration // of the wait for a former owner; it replaces Config.Timeout
+	Grace     time.Duration // for which an item keeps running after its removal from the list
+	CopyDelay time.Duration // for which checkpoints are collected before they are sent
+}
+
+// LogPolicy returns the policy of container logs. A former owner may wait for stages that hold
+// lines, and a deleted pod writes its last lines within the grace period.
+func LogPolicy() Policy { return Policy{Timeout: 15 * time.Second, Grace: 5 * time.Second} }
+
+// LogCheckpointInterval is the time between two checkpoints of a container log.
+const LogCheckpointInterval = 3 * time.Second
+
+// An Entry lists an item in a Table.
+type Entry struct {
+	// ID identifies the item even if its labels, and so Spot.Key, change or differ between nodes.
+	// Messages have it as their Part, unless it equals Spot.Key. c98868d ignores the Part.
+	ID   uint64
+	Spot owner.Spot
+}
+
+// An Action starts or stops the work on an item. The engine calls Stopped once for each start.
+type Action[S any] struct {
+	ID     uint64
+	IsStop bool
+	Since  time.Time // of the move; zero: unknown
+	State  S         // of a start: the state to continue from
+	Heir   string    // of a stop: the new owner; "": none is reachable
+}
+
+// A Table decides when this node works on items that are owned continuously. Work may be repeated
+// after a crash or a lost message, but is not skipped.
+type Table[S any] struct {
+	// Load returns the state of a new item that this node has stored, and its time. It may be nil.
+	Load func(id uint64) (state S, at time.Time, ok bool)
+
+	policy    Policy
+	driver    *Driver[*row[S], S]
+	rows      map[uint64]*row[S]
+	byKey     map[owner.Key]*row[S]
+	removed   []*row[S] // in their grace period
+	isChanged bool      // Set was called after the last Turn
+	copyAt    time.Time // when checkpoints are sent; zero: the heirs have all of them
+	early     map[earlyKey]earlyMessage
+	actions   []Action[S]
+}
+
+// A row is an item of a Table.
+type row[S any] struct {
+	Entry
+	part    string
+	custody handover.Custody[S]
+	listed  time.Time // of the first Turn after it was added
+	former  string    // the owner by its previous Spot, until the next Turn
+	isOwned bool
+
+	isRunning bool          // between the start and Stopped
+	term      handover.Term // of that run
+	since     time.Time     // when it moved here
+
+	isRemoved bool
+	graceEnd  time.Time // zero: it is listed, or the grace period is over
+
+	checkpoint handover.Word // State is nil if there is none
+	isCopied   bool          // the heir has the checkpoint
+}
+
+func (x *row[S]) describe() Item[S] { return Item[S]{Custody: &x.custody, Spot: x.Spot, Part: x.part} }
+
+// NewTable returns a Table without entries. Items have a state, so cfg needs Encode and Decode.
+func NewTable[S any](cfg Config[S], policy Policy) *Table[S] {
+	t := &Table[S]{policy: policy, rows: map[uint64]*row[S]{}, early: map[earlyKey]earlyMessage{}}
+	cfg.Timeout = policy.Timeout
+	t.driver = NewDriver(cfg, (*row[S]).describe, t.apply)
+	return t
+}
+
+// Set replaces the entries. The next Turn finds the owners of new and changed ones.
+func (t *Table[S]) Set(now time.Time, entries []Entry) {
+	t.byKey, t.isChanged = make(map[owner.Key]*row[S], len(entries)), true
+	for _, e := range entries {
+		t.byKey[e.Spot.Key] = t.listEntry(e)
+	}
+	for _, x := range t.sortRows() {
+		if t.byKey[x.Spot.Key] != x && !x.isRemoved {
+			x.isRemoved, x.graceEnd, t.removed = true, now, append(t.removed, x)
+			if x.isOwned {
+				x.graceEnd = now.Add(t.policy.Grace)
+			}
+		}
+	}
+	t.dropRemoved(now)
+	t.replayEarly()
+}
+
+// listEntry adds or updates the row of an entry.
+func (t *Table[S]) listEntry(e Entry) *row[S] {
+	x := t.rows[e.ID]
+	switch {
+	case x == nil:
+		x = &row[S]{custody: handover.Custody[S]{AtLeastOnce: true}}
+		t.rows[e.ID] = x
+		if e.ID != uint64(e.Spot.Key) {
+			x.part = strconv.FormatUint(e.ID, 16)
+		}
+		if t.Load != nil {
+			if state, at, ok := t.Load(e.ID); ok {
+				x.custody.Copy(at, state)
+			}
+		}
+	case x.isRemoved && !x.isOwned:
+		x.listed = time.Time{}
+	case x.Spot != e.Spot && x.former == "":
+		x.former, _ = t.driver.findOwner(x.describe(), t.driver.now)
+	}
+	x.Entry, x.isRemoved, x.graceEnd = e, false, time.Time{}
+	return x
+}
+
+// dropRemoved stops the removed items whose grace period is over, and deletes the stopped ones.
+func (t *Table[S]) dropRemoved(now time.Time) {
+	t.removed = slices.DeleteFunc(t.removed, func(x *row[S]) bool {
+		if !x.isRemoved || now.Before(x.graceEnd) {
+			return !x.isRemoved
+		}
+		x.graceEnd = time.Time{}
+		if t.release(x, now, ""); !x.isRunning && t.rows[x.ID] == x {
+			delete(t.rows, x.ID)
+		}
+		return true
+	})
+}
+
+// isDropped reports whether x remains in the Table only until it has stopped.
+func (x *row[S]) isDropped() bool { return x.isRemoved && x.graceEnd.IsZero() }
+
+// sortRows returns the rows in a repeatable order.
+func (t *Table[S]) sortRows() []*row[S] {
+	return slices.SortedFunc(maps.Values(t.rows), func(a, b *row[S]) int { return cmp.Compare(a.ID, b.ID) })
+}
+
+// Turn does the work that is due. isNewView says that view is not the View of the previous Turn.
+func (t *Table[S]) Turn(now time.Time, view owner.View, isNewView bool) {
+	d := t.driver
+	dates := view.Dates(d.now, now)
+	mayMove := isNewView || len(dates) > 0 || now.Before(d.now)
+	d.Observe(now, view)
+	t.dropRemoved(now)
+	if mayMove || t.isChanged {
+		for _, x := range t.sortRows() {
+			t.updateOwner(x, dates)
+			x.isCopied = x.isCopied && !mayMove // the heir may be another process
+		}
+		t.isChanged = false
+		t.scheduleCopies()
+	}
+	d.Advance()
+	t.sendCopies()
+	t.expireEarly()
+}
+
+// updateOwner releases and acquires x. It does both if a peer has owned x between two Turns, at
+// whose dates the View has changed, because that peer waits for the state.
+func (t *Table[S]) updateOwner(x *row[S], dates []time.Time) {
+	d, it := t.driver, x.describe()
+	if x.listed.IsZero() {
+		x.listed = d.now
+	}
+	releaseAt := func(at time.Time) bool {
+		heir, isSelf := d.findOwner(it, at)
+		if !isSelf && x.isOwned {
+			t.release(x, d.findMoveTime(it, at), heir)
+		}
+		return !isSelf
+	}
+	for i := 0; x.isOwned && i < len(dates); i++ {
+		releaseAt(dates[i].Add(-1))
+	}
+	if !releaseAt(d.now) && !x.isOwned && !x.isDropped() {
+		x.isOwned = true
+		t.acquire(x)
+	}
+	x.former = ""
+}
+
+// acquire begins a term of an owned item, unless its previous run has not stopped.
+func (t *Table[S]) acquire(x *row[S]) {
+	if x.isRunning {
+		return
+	}
+	since, before := t.driver.view.ReignOf(x.Spot, t.driver.now)
+	known, former := x.listed.Add(-discoveryLag), x.former
+	if former == "" && known.Before(since) {
+		former = before.Name
+	}
+	if former == t.driver.cfg.Self { // an earlier process
+		former = ""
+	}
+	x.since = since
+	t.driver.Acquire(x, latest(since, known), former)
+}
+
+func (t *Table[S]) release(x *row[S], at time.Time, heir string) {
+	if x.isOwned {
+		x.isOwned = false
+		t.driver.Release(x, at, heir, false)
+	}
+}
+
+// apply turns the steps of a custody into actions.
+func (t *Table[S]) apply(x *row[S], s handover.Step[S]) {
+	switch {
+	case s.Do == handover.Serve || s.Do == handover.Start:
+		t.start(x)
+	case s.Do == handover.Finish && x.isRunning:
+		t.actions = append(t.actions, Action[S]{ID: x.ID, IsStop: true, Since: s.At, Heir: s.Peer})
+	case s.Do == handover.Finish:
+		t.driver.Finish(x)
+	}
+}
+
+func (t *Table[S]) start(x *row[S]) {
+	x.isRunning, x.term, x.checkpoint = true, x.custody.Term(), handover.Word{}
+	state, _ := x.custody.Take(x.term)
+	t.actions = append(t.actions, Action[S]{ID: x.ID, Since: x.since, State: state})
+}
+
+// Stopped records the end of a run and its last state. An item that stops by itself is not started
+// again until it has moved away and back, or until Resume.
+func (t *Table[S]) Stopped(id uint64, state S) {
+	x := t.rows[id]
+	if x == nil || !x.isRunning {
+		return
+	}
+	x.isRunning = false
+	x.custody.Put(x.term, state)
+	t.driver.Finish(x)
+	if x.isDropped() {
+		delete(t.rows, id)
+	} else if x.isOwned && !x.custody.Ours() {
+		t.acquire(x)
+	}
+}
+
+// Resume starts the owned items that have stopped by themselves.
+func (t *Table[S]) Resume() {
+	for _, x := range t.sortRows() {
+		if !x.isRunning && x.custody.Stage() == handover.Serving {
+			t.start(x)
+		}
+	}
+}
+
+// Close stops all items. Each state is sent to the next owner, if the View has one.
+func (t *Table[S]) Close(now time.Time) {
+	t.driver.Observe(now, t.driver.view)
+	t.driver.Close()
+	for _, x := range t.sortRows() {
+		if x.isOwned && t.driver.Leave(x) {
+			x.isOwned = false
+		}
+		t.release(x, now, "")
+	}
+}
+
+// TakeActions returns the actions since its previous call, in their order.
+func (t *Table[S]) TakeActions() []Action[S] {
+	actions := t.actions
+	t.actions = nil
+	return actions
+}
+
+// Next returns when Turn has work to do, or the zero time.
+func (t *Table[S]) Next() time.Time {
+	d := t.driver
+	at := earliest(d.Next(), t.copyAt)
+	if dates := d.view.Dates(d.now, d.now.Add(horizon)); len(dates) > 0 {
+		at = earliest(at, dates[0])
+	}
+	for _, x := range t.removed {
+		at = earliest(at, x.graceEnd)
+	}
+	return at
+}
+
+// Contains reports whether an item is listed, or is removed and may still run.
+func (t *Table[S]) Contains(id uint64) bool { return t.rows[id] != nil }
+
+// Owns reports whether an item is listed, and was this node's at the last Turn.
+func (t *Table[S]) Owns(id uint64) bool {
+	x := t.rows[id]
+	return x != nil && x.isOwned && !x.isRemoved
+}
