@@ -14,8 +14,8 @@
 // A container that is started again has a new log, and the API still has the one before. An
 // instance is read to its end before the next one is begun (state.next).
 //
-// Who reads a log follows from the owner.View, and fleet/handover says what happens when
-// that changes (share.go). What a log is called, its labels, is no part of its position.
+// An ownership.Table decides which logs this node reads, and exchanges their cursors with other
+// nodes (share.go). The labels of a log are no part of its position.
 //
 // Invariant: what has no time is no line: it is the rest of a split line, or an error of the
 // kubelet.

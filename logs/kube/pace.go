@@ -82,10 +82,10 @@ func (s *Source) Costs() []Cost {
 	defer s.mu.Unlock()
 	var costs []Cost
 	now := time.Now()
-	for _, x := range s.shares {
-		if x.stop != nil && x.custody.Ours() {
-			c := x.log.cost(now)
-			c.Key, c.Fetch = x.spot.Key, x.spot.Fetch
+	for id, x := range s.shares {
+		if x.stop != nil && s.table.Owns(id) {
+			c, spot := x.log.cost(now), x.log.target.Load().spot()
+			c.Key, c.Fetch = spot.Key, spot.Fetch
 			costs = append(costs, c)
 		}
 	}

@@ -13,11 +13,11 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/fleet/handover"
 	"github.com/divvy-collector/divvy/fleet/handover/post"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
 	"github.com/divvy-collector/divvy/internal/logsource"
+	"github.com/divvy-collector/divvy/internal/ownership"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -68,16 +68,15 @@ type Source struct {
 	forwarder *logsource.Forwarder
 	outbox    *post.Outbox
 	made      time.Time
-	wake      chan struct{} // has a value when somebody is to look whose logs are whose
+	wake      chan struct{} // has a value when table may have work to do
 	places    *positionFile // Run's
 
-	mu      sync.Mutex
-	shares  map[uint64]*share           // by place
-	keys    map[owner.Key]*share        // the same
-	parting map[uint64]*share           // by place: those that are read though they are no targets any more
-	early   map[owner.Key]handover.Word // about logs that were not found yet
-	cleared time.Time                   // when early was emptied
-	unsaved string                      // why positions cannot be saved; empty: they can
+	mu          sync.Mutex
+	table       *ownership.Table[Cursor]
+	shares      map[uint64]*share    // of the items of table, by place
+	keys        map[owner.Key]*share // the listed ones
+	viewChanged <-chan struct{}      // identifies the View that table has
+	unsaved     string               // why positions cannot be saved; empty: they can
 }
 
 // New returns a source that reads nothing yet. It fails if cfg.API makes no client.
@@ -88,9 +87,9 @@ func New(cfg Config) (*Source, error) {
 	s := &Source{
 		conf: cfg, log: cfg.Log, metrics: newMetrics(cfg.Registry), settings: cell.New(cfg.Settings),
 		shelf: newShelf(), outbox: post.New(cfg.Tell), made: time.Now(), wake: make(chan struct{}, 1),
-		shares: map[uint64]*share{}, keys: map[owner.Key]*share{}, early: map[owner.Key]handover.Word{},
-		parting: map[uint64]*share{},
+		shares: map[uint64]*share{},
 	}
+	s.table = s.newTable()
 	s.forwarder = logsource.NewForwarder(logsource.Config{
 		Sink: func() logs.Sink { return s.settings.Load().Next }, Log: cfg.Log, Live: cfg.Live, Flow: cfg.Flow, Lines: s.metrics.lines,
 	})
@@ -117,8 +116,9 @@ func (s *Source) Run(ctx context.Context) error {
 	defer stop()
 	passing := supervise.NewGroup(ctx)
 	passing.Go(func() { s.pass(pass) })
-	for ctx.Err() == nil {
-		if err := s.session(ctx); err != nil {
+	for isLast := false; !isLast; {
+		var err error
+		if isLast, err = s.session(ctx); err != nil {
 			return err
 		}
 	}
@@ -172,37 +172,42 @@ func (s *Source) save(l *log) {
 	s.disk(s.places.Put(id, place{cursor: at, saved: time.Now().UnixNano()}))
 }
 
-// session reads by one API server, until ctx is done or there is another one.
-func (s *Source) session(ctx context.Context) error {
+// session reads from one API server until there is another one. The last session ends when ctx is
+// done, and hands the logs over.
+func (s *Source) session(ctx context.Context) (isLast bool, err error) {
 	first := s.settings.Load()
 	api, err := newAPI(first.API)
 	if err != nil {
-		return fmt.Errorf("ask the API server: %w", err)
+		return false, fmt.Errorf("ask the API server: %w", err)
 	}
 	reading, cancel := context.WithCancel(ctx)
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	defer cancel()
 	c := &crew{Source: s, ctx: reading, api: api, wg: wg}
-	wg.Go(func() { c.spread(reading) })
+	wg.Go(func() { s.runCheckpoints(reading) })
+	s.mu.Lock()
+	s.table.Resume() // the readers of the previous session
+	s.mu.Unlock()
 	var changed <-chan struct{}
 	for set := first; ; {
 		now, news := s.settings.Get()
 		if now.API != first.API {
-			return nil
+			return false, nil
 		}
 		if news != changed {
 			set, changed = now, news
-			c.targets(set)
+			s.setTargets(set.Targets)
 		}
 		next, moved := c.assign(set)
-		c.tidy()
+		s.saveHeld()
 		if ctx.Err() != nil {
-			return nil
+			c.handOver(set)
+			return true, nil
 		}
 		timer := time.NewTimer(next)
 		select {
-		case <-ctx.Done(): // what is another node's by now is given away
+		case <-ctx.Done():
 		case <-changed:
 		case <-moved:
 		case <-s.wake:
@@ -212,15 +217,10 @@ func (s *Source) session(ctx context.Context) error {
 	}
 }
 
-// tidy saves positions of which later stages have held lines, and forgets words that nobody
-// has waited for.
-func (s *Source) tidy() {
+// saveHeld saves the positions of logs of which later stages have held lines.
+func (s *Source) saveHeld() {
 	var held []*log
 	s.mu.Lock()
-	if time.Since(s.cleared) > time.Minute {
-		clear(s.early)
-		s.cleared = time.Now()
-	}
 	for _, x := range s.shares {
 		if x.stop != nil && x.log.waits() {
 			held = append(held, x.log)
@@ -236,8 +236,8 @@ func (s *Source) tidy() {
 func (s *Source) Statuses() []Status {
 	s.mu.Lock()
 	var list []*log
-	for _, x := range s.shares {
-		if x.custody.Ours() {
+	for id, x := range s.shares {
+		if s.table.Owns(id) {
 			list = append(list, x.log)
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/kubeletfake"
+	"github.com/divvy-collector/divvy/internal/ownership"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/vfs"
@@ -378,9 +379,10 @@ func TestTargetThatComesBackIsReadOnce(t *testing.T) {
 				n++
 			}
 		}
-		for _, away := range []time.Duration{time.Second, farewell, farewell + 50*time.Millisecond, 2 * farewell} {
+		grace := ownership.LogPolicy().Grace
+		for _, away := range []time.Duration{time.Second, grace, grace + 50*time.Millisecond, 2 * grace} {
 			s.want(t, set, targetOf(c))
-			write(2 * farewell)
+			write(2 * grace)
 			s.want(t, set)
 			write(away)
 		}
