@@ -272,15 +272,20 @@ func TestRestartedTargetIsCountedFromZero(t *testing.T) {
 func FuzzNote(f *testing.F) {
 	f.Add(handover.Encode([]handover.Word{{Kind: handover.Given, Key: 1, Part: "memory", Slot: time.Unix(1, 2), Hops: 1, Remark: "x"}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		gifts, err := decodeNote(b)
+		decode := func(b []byte) ([]handover.Word, error) {
+			messages, err := handover.Decode(b)
+			for _, m := range messages {
+				if _, err := decodeInheritance(m); err != nil {
+					return nil, err
+				}
+			}
+			return messages, err
+		}
+		messages, err := decode(b)
 		if err != nil {
 			return
 		}
-		var words []handover.Word
-		for _, x := range gifts {
-			words = append(words, x.Word)
-		}
-		if _, err := decodeNote(handover.Encode(words)); err != nil {
+		if _, err := decode(handover.Encode(messages)); err != nil {
 			t.Fatal(err)
 		}
 	})

@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/handover"
 	"github.com/divvy-collector/divvy/fleet/handover/post"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/internal/ownership"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -39,9 +39,10 @@ type Pool struct {
 	found   []telemetry.Target
 	targets map[owner.Key]*target
 	order   []owner.Key
-	census  census     // of order
-	deaf    bool       // notes come too late
-	peers   post.Peers // of the round that is being served, or the note
+	census  census // of order
+	deaf    bool   // messages come too late
+	driver  *ownership.Driver[item, inheritance]
+	timer   *time.Timer // advances driver; nil: it was never needed
 }
 
 // A target is one thing to take profiles of.
@@ -68,6 +69,7 @@ func New(cfg Config) (*Pool, error) {
 		set: set, sink: profiles.Fanout(nil), targets: map[owner.Key]*target{},
 		outbox: post.New(cfg.Tell), stopping: make(chan struct{}),
 	}
+	p.driver = p.newDriver(cfg)
 	if set.metrics, err = newMetrics(cfg.Registry, p.owned); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
@@ -211,20 +213,22 @@ func (p *Pool) serve(r schedule.Round) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.set.metrics.missed.Add(float64(r.Missed))
-	p.peers = post.Peers{Reaches: p.set.cfg.Reaches}
-	for _, d := range r.Due {
-		if t := p.targets[d.Key]; t != nil {
-			p.startLocked(t, d)
+	p.driveLocked(func() {
+		for _, d := range r.Due {
+			if t := p.targets[d.Key]; t != nil {
+				p.startLocked(t, d)
+			}
 		}
-	}
-	for _, l := range r.Lost {
-		if t := p.targets[l.Key]; t != nil && l.Slots == 1 {
-			p.loseLocked(t, l.Owner, l.Slot)
+		for _, l := range r.Lost {
+			if t := p.targets[l.Key]; t != nil && l.Slots == 1 {
+				p.markLostLocked(t, l.Owner != "")
+				for _, s := range t.sources {
+					p.driver.Release(item{t, s}, l.Slot, l.Owner, false)
+				}
+			}
 		}
-	}
-	for _, m := range r.Moves {
-		p.outbox.Say(m.Owner, handover.Word{Kind: handover.Scheduled, Key: m.Key, Slot: m.Slot})
-	}
+		p.driver.Announce(r.Moves)
+	})
 }
 
 // startLocked starts the profiles of a slot. It needs mu.
@@ -235,7 +239,9 @@ func (p *Pool) startLocked(t *target, d schedule.Due) {
 		results: make([]result, len(t.sources)), left: len(t.sources),
 	}
 	for i, s := range t.sources {
-		s.due(d.Slot, p.peers.Reached(d.From))
+		if s.req.counters != nil {
+			p.driver.Acquire(item{t, s}, d.Slot, d.From)
+		}
 		j := &job{
 			set: p.set, sink: p.sink, t: t, s: s, req: s.req, turn: tn, at: i,
 			key: d.Key, fetch: t.id.fetch, slot: d.Slot, late: d.Late, caughtUp: d.CaughtUp, made: tn.began,

@@ -1,8 +1,6 @@
 package scrape
 
 import (
-	"time"
-
 	"github.com/divvy-collector/divvy/fleet/handover"
 	"github.com/divvy-collector/divvy/profiles/scrape/wire"
 )
@@ -29,17 +27,8 @@ type inheritance struct {
 	gap  string
 }
 
-// due notes that a slot is ours. If another node had the one before and can say what
-// there is, former is its name.
-func (s *source) due(slot time.Time, former string) {
-	if s.req.counters != nil && s.custody.Due(slot, former).Do == handover.Wait {
-		s.release()
-		s.arrived = make(chan struct{})
-	}
-}
-
-// release lets go on who waits for the former owner.
-func (s *source) release() {
+// endWait wakes the job that waits for the former owner.
+func (s *source) endWait() {
 	if s.arrived != nil {
 		close(s.arrived)
 		s.arrived = nil

@@ -75,6 +75,12 @@ func (j *job) ours() bool {
 	return !j.set.cfg.Lease.Lapsed(now) && j.set.owns(owner.Spot{Key: j.key, Fetch: j.fetch}, latest)
 }
 
+// owns reports whether a slot of a target is this node's.
+func (s *settings) owns(spot owner.Spot, slot time.Time) bool {
+	m, ok := s.cfg.View.Load().OwnerOf(spot, slot)
+	return ok && m.Name == s.cfg.Self && !m.Peer
+}
+
 // A result is what became of a job.
 type result struct {
 	err     error
