@@ -138,11 +138,11 @@ func (c *Commons) sum(of func(*Pool) float64) func() float64 {
 // Told takes a note from another node about targets of any of the pools: see
 // Pool.Told.
 func (c *Commons) Told(log *slog.Logger, from string, note []byte) {
-	words := wordsOf(log, from, note)
+	words := post.Decode(log, from, note)
 	scheduled := handover.FindScheduled(words)
 	for _, p := range c.list() {
 		p.clock.Align(scheduled)
-		p.heed(from, words)
+		p.receive(from, words)
 	}
 	c.answerQueries(from, words)
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/handover"
-	"github.com/divvy-collector/divvy/fleet/handover/post"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
 )
@@ -60,21 +59,22 @@ func (m *pendingMove) dropExpired(view owner.View, slot time.Time) bool {
 }
 
 // checkMoveLocked advances the pending move of t by a slot that this node does not
-// scrape. heir is the owner of the slot, or "" if this node owns it. The result
-// reports whether the target was removed. It needs mu.
-func (p *Pool) checkMoveLocked(t *target, slot time.Time, heir string) (removed bool) {
+// scrape. heir is the owner of the slot, or "" if this node owns it. It needs mu.
+func (p *Pool) checkMoveLocked(t *target, slot time.Time, heir string) {
 	m := t.move
 	if !slot.After(m.checked) {
-		return false
+		return
 	}
 	responsive := m.dropExpired(p.set.cfg.View.Load(), slot)
 	if t.isGone() && len(m.open) == 0 && slot.After(m.first) {
 		if end := t.firstSlotGone(); slot.After(end) {
-			return p.followLocked(t, t.custody.Answered(end, handover.Vanished))
+			p.driver.Apply(t, t.custody.Answered(end, handover.Vanished))
+			return
 		}
 	}
 	if !responsive {
-		return p.releaseLocked(t, slot)
+		p.releaseLocked(t, slot)
+		return
 	}
 	m.checked = slot
 	if heir != "" && m.findQuery(heir) < 0 {
@@ -82,9 +82,8 @@ func (p *Pool) checkMoveLocked(t *target, slot time.Time, heir string) (removed 
 	}
 	for i := range m.open {
 		m.open[i].sent++
-		p.say(m.open[i].node, handover.Query, m.first, t.id.key)
+		p.outbox.Say(m.open[i].node, handover.Word{Kind: handover.Query, Key: t.id.key, Slot: m.first})
 	}
-	return false
 }
 
 // firstSlotGone returns the first slot after the removal of t. It needs the pool's mu.
@@ -92,11 +91,10 @@ func (t *target) firstSlotGone() time.Time {
 	return owner.NextSlot(t.id.key, t.id.Interval, t.custody.Gone())
 }
 
-// releaseLocked releases the series of a target that has moved. It reports whether
-// the target was removed. It needs mu.
-func (p *Pool) releaseLocked(t *target, slot time.Time) (removed bool) {
+// releaseLocked releases the series of a target that has moved. It needs mu.
+func (p *Pool) releaseLocked(t *target, slot time.Time) {
 	p.clearMoveLocked(t)
-	return p.followLocked(t, t.custody.Lose(slot, "", true))
+	p.driver.Release(t, slot, "", true)
 }
 
 // clearMoveLocked ends the pending move of t, if there is one. It needs mu.
@@ -116,25 +114,25 @@ func (t *target) receiveUnserved(from string, first time.Time) {
 	}
 }
 
-// receiveResultLocked handles the result of a slot that another node owned. It
-// reports whether the target was removed. It needs mu.
-func (p *Pool) receiveResultLocked(t *target, from string, w handover.Word) (removed bool) {
+// receiveResultLocked handles the result of a slot that another node owned. It needs mu.
+func (p *Pool) receiveResultLocked(t *target, from string, w handover.Word) {
 	m := t.move
 	if w.Kind == handover.Failed && (t.confirmed || m != nil && m.findQuery(from) > 0) {
-		return false // an earlier owner has or may have scraped the target, and then marks the series
+		return // an earlier owner has or may have scraped the target, and then marks the series
 	}
 	if s := t.custody.Answered(w.Slot, w.Kind); s.Do != handover.Nothing {
-		return p.followLocked(t, s)
+		p.driver.Apply(t, s)
+		return
 	}
 	if m == nil || w.Slot.UnixMilli() < m.first.UnixMilli() {
-		return false
+		return
 	}
 	if _, overdue := p.overdue[t]; overdue {
-		return p.releaseLocked(t, w.Slot)
+		p.releaseLocked(t, w.Slot)
+		return
 	}
 	t.confirmed = true
 	p.clearMoveLocked(t) // the memory stays until the last lost slot: the target may return
-	return false
 }
 
 // addOverdueLocked keeps checking the pending move of t after the clock has reported
@@ -158,7 +156,7 @@ func (p *Pool) armRecheckLocked(at time.Time) {
 	p.recheck.Reset(time.Until(at))
 }
 
-// checkOverdue advances the overdue moves by their latest slots.
+// checkOverdue advances the driver, and the overdue moves by their latest slots.
 func (p *Pool) checkOverdue() {
 	defer p.wg.Supervisor().Recover()
 	p.mu.Lock()
@@ -167,47 +165,44 @@ func (p *Pool) checkOverdue() {
 		return
 	}
 	p.recheckAt = time.Time{}
-	peers := post.Peers{Reaches: p.set.cfg.Reaches}
-	view, now, removed := p.set.cfg.View.Load(), time.Now().Round(0), false
-	for t := range p.overdue {
-		slot := owner.Slot(t.id.key, t.id.Interval, now)
-		switch m, ok := t.id.owner(view, slot); {
-		case ok && m.Name == p.set.cfg.Self && !m.Peer: // the clock reports this slot
-		case peers.Reached(m.Name) == "":
-			removed = p.releaseLocked(t, slot) || removed
-		default:
-			removed = p.checkMoveLocked(t, slot, m.Name) || removed
+	p.driveLocked(func() {
+		view, now := p.set.cfg.View.Load(), time.Now().Round(0)
+		for t := range p.overdue {
+			slot := owner.Slot(t.id.key, t.id.Interval, now)
+			switch m, ok := t.id.owner(view, slot); {
+			case ok && m.Name == p.set.cfg.Self && !m.Peer: // the clock reports this slot
+			case p.driver.Reachable(m.Name) == "":
+				p.releaseLocked(t, slot)
+			default:
+				p.checkMoveLocked(t, slot, m.Name)
+			}
+			if t.move != nil {
+				p.armRecheckLocked(slot.Add(t.id.Interval))
+			}
 		}
-		if t.move != nil {
-			p.armRecheckLocked(slot.Add(t.id.Interval))
-		}
-	}
-	if removed {
-		p.scheduleLocked()
-	}
+	})
 }
 
-// loseLocked handles a slot of t that belongs to another node. It reports whether
-// the target was removed. It needs mu.
-func (p *Pool) loseLocked(t *target, l schedule.Lost) (removed bool) {
+// loseLocked handles a slot of t that belongs to another node. It needs mu.
+func (p *Pool) loseLocked(t *target, l schedule.Lost) {
 	if l.Slots == 1 && l.Owner != "" && !t.isGone() {
 		p.set.metrics.moved.Inc()
 	}
-	heir := p.peers.Reached(l.Owner)
+	heir := p.driver.Reachable(l.Owner)
 	switch {
 	case t.move == nil:
 		served := t.custody.Ours()
-		removed = p.followLocked(t, t.custody.Lose(l.Slot, heir, l.Slots == schedule.MaxLost))
+		p.driver.Release(t, l.Slot, heir, l.Slots == schedule.MaxLost)
 		if !served || heir == "" {
-			return removed
+			return
 		}
 		t.move = &pendingMove{first: l.Slot}
 	case heir == "":
-		return p.releaseLocked(t, l.Slot)
+		p.releaseLocked(t, l.Slot)
+		return
 	}
-	removed = p.checkMoveLocked(t, l.Slot, heir)
+	p.checkMoveLocked(t, l.Slot, heir)
 	if t.move != nil && l.Slots == schedule.MaxLost {
 		p.addOverdueLocked(t)
 	}
-	return removed
 }

@@ -1,12 +1,12 @@
 package scrape
 
 import (
-	"log/slog"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/handover"
+	"github.com/divvy-collector/divvy/fleet/handover/post"
 	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/internal/ownership"
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
 )
 
@@ -24,13 +24,34 @@ import (
 // target stops exposing them exactly at the move. Such series go stale at the receiver
 // some minutes later.
 
-// say tells a node something about a target.
-func (p *Pool) say(node string, kind handover.Kind, slot time.Time, key owner.Key) {
-	p.outbox.Say(node, handover.Word{Kind: kind, Slot: slot, Key: key})
+// nothing is the state that moves with a target: its next page has all its series.
+type nothing struct{}
+
+// newDriver returns the driver of p, which is guarded by mu.
+func (p *Pool) newDriver(cfg Config) *ownership.Driver[*target, nothing] {
+	return ownership.NewDriver(ownership.Config[nothing]{
+		Self: cfg.Self, Reaches: cfg.Reaches, Timeout: holdTime,
+		Send: func(node string, m handover.Word) { p.outbox.Say(node, m) },
+	}, func(t *target) ownership.Item[nothing] {
+		return ownership.Item[nothing]{Custody: &t.custody, Spot: t.id.spot(), Interval: t.id.Interval, IsLocal: t.id.here != ""}
+	}, p.applyLocked)
 }
 
-// Told takes a note from another node's pool of the same name about targets
-// that move between the two. It returns at once.
+// driveLocked calls f, which uses the driver, and then starts the work that f has caused. It needs mu.
+func (p *Pool) driveLocked(f func()) {
+	p.driver.Observe(time.Now(), p.set.cfg.View.Load())
+	f()
+	p.set.metrics.holdsExpired.Add(float64(p.driver.Advance()))
+	if at := p.driver.Next(); !at.IsZero() {
+		p.armRecheckLocked(at)
+	}
+	p.finishLocked()
+	if p.hasDeleted {
+		p.scheduleLocked()
+	}
+}
+
+// Told handles messages from another node's pool of the same name. It returns at once.
 func (p *Pool) Told(from string, note []byte) {
 	p.mu.Lock()
 	log, ended := p.set.log, p.deaf
@@ -38,99 +59,73 @@ func (p *Pool) Told(from string, note []byte) {
 	if ended {
 		return
 	}
-	words := wordsOf(log, from, note)
-	p.clock.Align(handover.FindScheduled(words))
-	p.heed(from, words)
-	p.commons.answerQueries(from, words)
+	messages := post.Decode(log, from, note)
+	p.clock.Align(handover.FindScheduled(messages))
+	p.receive(from, messages)
+	p.commons.answerQueries(from, messages)
 }
 
-// wordsOf returns what a note says that can be read.
-func wordsOf(log *slog.Logger, from string, note []byte) []handover.Word {
-	words, err := handover.Decode(note)
-	if err != nil {
-		log.Warn("cannot decode note from peer", "peer", from, "err", err)
-		return nil
-	}
-	return words
-}
-
-// heed takes words about targets, of which some may be other pools'. A pool that
-// ends heeds none: Run waits for what was begun before.
-func (p *Pool) heed(from string, words []handover.Word) {
+// receive handles messages, some of which may be about the targets of other pools. A pool that is
+// stopping ignores them, because Run waits only for work that began before.
+func (p *Pool) receive(from string, messages []handover.Word) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.deaf {
 		return
 	}
-	view, removed := p.set.cfg.View.Load(), false
-	for _, w := range words {
-		t := p.targets[w.Key]
-		switch {
-		case t == nil || w.Kind == handover.Query || w.Kind == handover.Scheduled:
-		case w.Kind == handover.Unserved:
-			t.receiveUnserved(from, w.Slot)
-		case time.Since(w.Slot).Abs() > schedule.MaxLost*t.id.Interval:
-		case w.Kind == handover.Given:
-			if former, ok := t.id.owner(view, w.Slot.Add(-t.id.Interval)); ok && former.Name == from {
-				removed = p.followLocked(t, t.custody.Receive(w.Slot, nothing{})) || removed
-			}
-		default:
-			if heir, ok := t.id.owner(view, w.Slot); ok && heir.Name == from && (heir.Name != p.set.cfg.Self || heir.Peer) {
-				removed = p.receiveResultLocked(t, from, w) || removed
+	p.driveLocked(func() {
+		for _, m := range messages {
+			switch t := p.targets[m.Key]; {
+			case t == nil || m.Kind == handover.Query || m.Kind == handover.Scheduled:
+			case m.Kind == handover.Unserved:
+				t.receiveUnserved(from, m.Slot)
+			case !p.driver.Validate(t, from, m):
+			case m.Kind == handover.Given:
+				_, _ = p.driver.Receive(t, m) // there is no state that could be invalid
+			default:
+				p.receiveResultLocked(t, from, m)
 			}
 		}
-	}
-	if removed {
-		p.scheduleLocked()
-	}
+	})
 }
 
-// nothing is the state that moves along with a target: what its series are is told
-// by its next page.
-type nothing struct{}
-
-// followLocked does what the custody of t wants. It reports whether the target was
-// removed. It needs mu.
-func (p *Pool) followLocked(t *target, s handover.Step[nothing]) (removed bool) {
-	if s.Do == handover.Nothing {
-		return false
+// applyLocked performs a step of the custody of t. It needs mu.
+func (p *Pool) applyLocked(t *target, s handover.Step[nothing]) {
+	if s.Do == handover.Serve {
+		return
 	}
-	p.letGoLocked(t)
+	p.endHoldLocked(t)
 	e := ending{set: p.set, t: t, id: t.id, at: s.At.UnixMilli()}
 	switch s.Do {
+	case handover.Wait:
+		t.hold = &walk.Hold{}
 	case handover.Finish:
 		t.back = true
 		if s.Peer != "" {
 			p.partLocked(t)
 		}
-		return false
-	case handover.Send:
-		p.say(s.Peer, handover.Given, s.At, t.id.key)
 	case handover.Mark:
 		p.turnLocked(t, func() { p.end(e) })
 	case handover.End:
 		e.reports, e.twins = true, p.twinsLocked(t, t.id.Labels)
 		p.turnLocked(t, func() { p.end(e) })
-	case handover.Disown:
-		p.say(s.Peer, handover.Vanished, s.At, t.id.key)
-		p.turnLocked(t, t.forget)
-	case handover.Forget:
+	case handover.Disown, handover.Forget:
 		p.turnLocked(t, t.forget)
 	}
 	if t.custody.Stage() != handover.Away {
-		return false
+		return
 	}
 	p.clearMoveLocked(t)
 	if t.isGone() {
 		p.deleteLocked(t)
 	}
-	return t.isGone()
 }
 
 // deleteLocked removes t from the pool. It needs mu.
 func (p *Pool) deleteLocked(t *target) {
 	p.clearMoveLocked(t)
 	delete(p.targets, t.id.key)
+	p.hasDeleted = true
 	p.commons.deleted.add(t.id.key, t.history, t.id.Interval)
 }
 
@@ -145,7 +140,7 @@ func (p *Pool) endGone() {
 		if s.Do == handover.Nothing && t.isGone() && t.move != nil && t.move.unserved {
 			s = t.custody.Answered(now, handover.Vanished)
 		}
-		p.followLocked(t, s)
+		p.driver.Apply(t, s)
 	}
 }
 
@@ -191,7 +186,7 @@ func (p *Pool) settle(j *job, r walk.Result) {
 		if failed {
 			kind = handover.Failed
 		}
-		p.say(j.from, kind, j.slot, j.id.key)
+		p.outbox.Say(j.from, handover.Word{Kind: kind, Key: j.id.key, Slot: j.slot})
 	}
 	p.answerDeferredLocked(j.t)
 }

@@ -443,7 +443,7 @@ func TestTwinsThatEndTogetherAreMarkedOnce(t *testing.T) {
 		}
 		p.mu.Lock()
 		for _, t := range p.targets {
-			p.followLocked(t, t.custody.Answered(time.Now().Add(time.Second), handover.Vanished))
+			p.driver.Apply(t, t.custody.Answered(time.Now().Add(time.Second), handover.Vanished))
 		}
 		p.mu.Unlock()
 		for range 1000 {

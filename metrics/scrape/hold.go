@@ -4,9 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/handover/post"
-	"github.com/divvy-collector/divvy/fleet/owner"
-	"github.com/divvy-collector/divvy/metrics/scrape/walk"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -17,54 +14,26 @@ import (
 //	old owner:  last slot ─ first slot of the new owner ─► ordered? ──message──┐
 //	new owner:              first slot: scrape, hold ─ (next: scrape, hold) ── release
 //
-// That takes about a tenth of a second. The hold also ends after holdTime, and when this node
-// stops. There is no hold for a previous owner that sends no messages, such as a dead node.
+// That takes about a tenth of a second. The hold also ends after holdTime, when the previous owner
+// dies, and when this node stops. There is no hold for a previous owner that sends no messages.
 //
 // The sink saves a copy of the held samples, which the next process delivers after a crash.
 
 // holdTime is how long a target's first samples are kept back at most.
 const holdTime = 5 * time.Second
 
-// holdLocked begins a hold of a target. It needs mu.
-func (p *Pool) holdLocked(t *target) {
-	p.letGoLocked(t)
-	t.hold = &walk.Hold{}
-	p.held = append(p.held, t)
+// expireHoldsLocked ends all holds. It needs mu.
+func (p *Pool) expireHoldsLocked() {
+	for _, t := range p.targets {
+		if t.hold != nil {
+			p.set.metrics.holdsExpired.Inc()
+			p.driver.Apply(t, t.custody.Expire())
+		}
+	}
 }
 
-// awaitLocked sees to it that the holds of this round end. It needs mu.
-func (p *Pool) awaitLocked() {
-	if len(p.held) == 0 {
-		return
-	}
-	held := make(map[*target]*walk.Hold, len(p.held))
-	for _, t := range p.held {
-		held[t] = t.hold
-	}
-	clear(p.held)
-	p.held = p.held[:0]
-	p.wg.Go(func() {
-		timer := time.NewTimer(holdTime)
-		defer timer.Stop()
-		select {
-		case <-timer.C:
-		case <-p.stopping:
-		}
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		for t, h := range held {
-			if h != nil && t.hold == h {
-				p.set.metrics.holdsExpired.Inc()
-				t.custody.Expire()
-				p.letGoLocked(t)
-			}
-		}
-	})
-}
-
-// letGoLocked ends the hold of t, if there is one, after the scrapes of it that
-// are in flight. It needs mu.
-func (p *Pool) letGoLocked(t *target) {
+// endHoldLocked ends the hold of t, if there is one, after its scrapes in flight. It needs mu.
+func (p *Pool) endHoldLocked(t *target) {
 	h := t.hold
 	if h == nil {
 		return
@@ -135,22 +104,17 @@ func (p *Pool) deliver(list ...parting) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, x := range list {
-		p.followLocked(x.t, x.t.custody.Finished())
+		p.driver.Finish(x.t)
 	}
 }
 
 // leave tells the new owners of all targets that were served here to the end. No
 // slot is served and no scrape in flight any more.
 func (p *Pool) leave() {
-	now := time.Now().Round(0)
 	p.mu.Lock()
-	p.peers = post.Peers{Reaches: p.set.cfg.Reaches}
-	view, self := p.set.cfg.View.Load(), p.set.cfg.Self
-	for key, t := range p.targets {
-		slot := owner.NextSlot(key, t.id.Interval, now)
-		if m, ok := t.id.owner(view, slot); ok && m.Name != self && t.custody.Ours() {
-			p.followLocked(t, t.custody.Lose(slot, p.peers.Reached(m.Name), false))
-		}
+	p.driver.Observe(time.Now(), p.set.cfg.View.Load())
+	for _, t := range p.targets {
+		p.driver.Leave(t)
 	}
 	p.finishLocked()
 	p.mu.Unlock()

@@ -19,6 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
 	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/ownership"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
@@ -32,13 +33,12 @@ import (
 // that when it begins, as a job, and then needs the target's own mutex only; no
 // sink and no network is waited for under mu.
 type Pool struct {
-	clock    *schedule.Clock
-	walks    chan *walk.Walk // as many as there are processors
-	loop     *fetch.Loop
-	wg       supervise.Group
-	outbox   *post.Outbox
-	commons  *Commons
-	stopping chan struct{} // closed when no slot is served any more
+	clock   *schedule.Clock
+	walks   chan *walk.Walk // as many as there are processors
+	loop    *fetch.Loop
+	wg      supervise.Group
+	outbox  *post.Outbox
+	commons *Commons
 
 	mu       sync.Mutex
 	set      *settings
@@ -56,15 +56,13 @@ type Pool struct {
 	deaf     bool                  // notes come too late
 	renewed  time.Time             // when Renew was called last
 
-	// Pending moves whose slots the clock no longer reports:
-	overdue   map[*target]struct{}
-	recheck   *time.Timer // calls checkOverdue; nil: no move was overdue yet
-	recheckAt time.Time   // zero: recheck is not armed
-
-	// Of the round that is being served:
-	held     []*target
-	partings []parting
-	peers    post.Peers
+	// Of handovers:
+	driver     *ownership.Driver[*target, nothing]
+	overdue    map[*target]struct{} // pending moves whose slots the clock no longer reports
+	recheck    *time.Timer          // calls checkOverdue; nil: it was never needed
+	recheckAt  time.Time            // zero: recheck is not armed
+	partings   []parting            // of the round that is being served
+	hasDeleted bool                 // the clock has entries of deleted targets
 }
 
 // New returns a pool without targets and with a sink that drops everything.
@@ -86,8 +84,9 @@ func New(cfg Config) (*Pool, error) {
 	set.join(commons)
 	p := &Pool{
 		set: set, sink: telemetry.Fanout(nil), targets: map[owner.Key]*target{}, overdue: map[*target]struct{}{},
-		stopping: make(chan struct{}), commons: commons, walks: commons.walks,
+		commons: commons, walks: commons.walks,
 	}
+	p.driver = p.newDriver(cfg)
 	p.clock = schedule.New(schedule.Config{Self: cfg.Self, View: cfg.View, Lease: cfg.Lease, Log: cfg.Log, Serve: p.serve})
 	commons.add(p)
 	return p, nil
@@ -331,6 +330,7 @@ func (p *Pool) scheduleLocked() {
 		})
 	}
 	p.clock.Set(entries)
+	p.hasDeleted = false
 }
 
 // Run scrapes until ctx is done. Then it finishes the scrapes in flight, at
@@ -347,8 +347,8 @@ func (p *Pool) Run(ctx context.Context) error {
 	if p.recheck != nil {
 		p.recheck.Stop()
 	}
+	p.expireHoldsLocked()
 	p.mu.Unlock()
-	close(p.stopping)
 	p.wg.Wait()
 	p.endGone()
 	p.leave()
@@ -370,51 +370,37 @@ func (p *Pool) serve(r schedule.Round) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.set.metrics.slotsMissed.Add(float64(r.Missed))
-	p.peers = post.Peers{Reaches: p.set.cfg.Reaches}
-	removed := false
-	for _, d := range r.Due {
-		if t := p.targets[d.Key]; t != nil {
-			removed = p.dueLocked(t, d) || removed
+	p.driveLocked(func() {
+		for _, d := range r.Due {
+			if t := p.targets[d.Key]; t != nil {
+				p.dueLocked(t, d)
+			}
 		}
-	}
-	for _, l := range r.Lost {
-		if t := p.targets[l.Key]; t != nil {
-			removed = p.loseLocked(t, l) || removed
+		for _, l := range r.Lost {
+			if t := p.targets[l.Key]; t != nil {
+				p.loseLocked(t, l)
+			}
 		}
-	}
-	for _, m := range r.Moves {
-		p.say(m.Owner, handover.Scheduled, m.Slot, m.Key)
-	}
-	p.awaitLocked()
-	p.finishLocked()
-	if removed {
-		p.scheduleLocked()
-	}
+		p.driver.Announce(r.Moves)
+	})
 }
 
-// dueLocked serves a slot of t. It reports whether the target was removed. It
-// needs mu.
-func (p *Pool) dueLocked(t *target, d schedule.Due) bool {
-	former, unconfirmed := p.peers.Reached(d.From), t.move != nil
+// dueLocked serves a slot of t. It needs mu.
+func (p *Pool) dueLocked(t *target, d schedule.Due) {
+	former, unconfirmed := d.From, t.move != nil
 	if unconfirmed {
 		if t.isGone() {
-			return p.checkMoveLocked(t, d.Slot, "")
+			p.checkMoveLocked(t, d.Slot, "")
+			return
 		}
 		if len(t.move.open) == 0 {
 			former = "" // no other node has scraped the target, so no samples are on their way
 		}
 		p.clearMoveLocked(t)
 	}
-	s := t.custody.Due(d.Slot, former)
-	switch s.Do {
-	case handover.Wait:
-		p.holdLocked(t)
-	case handover.Serve:
-	default:
-		return p.followLocked(t, s)
+	if p.driver.Acquire(t, d.Slot, former) {
+		p.startLocked(t, d, unconfirmed)
 	}
-	p.startLocked(t, d, unconfirmed)
-	return false
 }
 
 // maxTurns is how many scrapes of one target may be in flight or wait for the

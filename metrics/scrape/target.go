@@ -56,7 +56,11 @@ func (id *identity) owner(view owner.View, slot time.Time) (owner.Member, bool) 
 	if id.here != "" {
 		return owner.Member{Name: id.here}, true
 	}
-	return view.OwnerOf(owner.Spot{Key: id.key, Foreign: id.foreign, Fetch: id.fetch}, slot)
+	return view.OwnerOf(id.spot(), slot)
+}
+
+func (id *identity) spot() owner.Spot {
+	return owner.Spot{Key: id.key, Foreign: id.foreign, Fetch: id.fetch}
 }
 
 // identify applies settings to a discovered target. The labels that decide the
