@@ -1,223 +1,193 @@
 package sim
 
 import (
+	"encoding/binary"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/handover"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/internal/ownership"
 )
 
 const (
-	lineEvery   = 250 * time.Millisecond // between two lines of a log
-	writeTime   = 100 * time.Millisecond // until lines are on the disk of the node that has read them
-	ackTime     = 700 * time.Millisecond // until receivers have them
-	spreadEvery = 2 * time.Second        // between two copies of a cursor
-	patience    = 5 * time.Second        // of who waits for a cursor
+	lineEvery = 250 * time.Millisecond // between two lines of a log
+	readEvery = time.Second            // between two reads of a running reader
+	writeTime = 100 * time.Millisecond // until lines are on the disk of the node that has read them
+	ackTime   = 700 * time.Millisecond // until receivers have them
 )
 
-// Logs lets the nodes of a World read a log for each of its keys, from a source that
-// keeps all lines. A cursor is the number of the next line.
+// Logs lets the nodes of a World read a log for each of its keys, from a source that keeps all
+// lines. A cursor is the number of the next line. As in logs/kube, an ownership.Table makes all
+// decisions; only readers, disks and the network are modelled.
 type Logs struct {
 	w       *World
-	readers map[*Node][]*reader // by the index of their key
-	arrived [][]int             // by key, then line: how often receivers have it
+	sources map[*Node]*logSource
+	arrived [][]int // by key, then line: how often receivers have it
 }
 
-// A reader is what a node has of a log.
-type reader struct {
-	custody handover.Custody[int]
-	term    handover.Term // in which it reads
-	reading bool
-	cursor  int       // the lines before it were read
-	at      time.Time // when
-	acked   int       // the lines before it have arrived
-	spread  int       // acked, when it was spread last
-	heir    string    // to whom
+// A logSource reads logs in one process. The ID of a log is the index of its key.
+type logSource struct {
+	*Logs
+	node    *Node
+	table   *ownership.Table[int]
+	cursors map[uint64]int         // of the running readers
+	saved   map[uint64]savedCursor // on the disk
+	changes int                    // of the roster, at the last turn
+	next    time.Time              // of the next turn; zero: none is planned
+}
+
+type savedCursor struct {
+	cursor int
+	at     time.Time
 }
 
 // ReadLogs begins to read.
 func (w *World) ReadLogs() *Logs {
-	w.logs = &Logs{w: w, readers: map[*Node][]*reader{}, arrived: make([][]int, len(w.keys))}
+	w.logs = &Logs{w: w, sources: map[*Node]*logSource{}, arrived: make([][]int, len(w.keys))}
 	return w.logs
 }
 
 // lines returns how many lines each log has.
 func (l *Logs) lines() int { return int(l.w.now.Sub(l.w.start) / lineEvery) }
 
-// of returns the readers of a node. A new process finds the cursors that the last one
-// at its host has stored, if that one ended as it should: else the disk is lost, too.
-func (l *Logs) of(n *Node) []*reader {
-	if l.readers[n] != nil {
-		return l.readers[n]
+// openSource returns the source of a node. A new process has the disk of the previous one on its
+// host, unless that was killed.
+func (l *Logs) openSource(n *Node) *logSource {
+	if s := l.sources[n]; s != nil {
+		return s
 	}
-	for range l.w.keys {
-		l.readers[n] = append(l.readers[n], &reader{custody: handover.Custody[int]{AtLeastOnce: true}})
-	}
-	var last *Node
+	s := &logSource{Logs: l, node: n, cursors: map[uint64]int{}, saved: map[uint64]savedCursor{}, changes: -1}
 	for _, o := range l.w.nodes {
-		if o != n && o.Host == n.Host {
-			last = o
+		if before := l.sources[o]; before != nil && o.Host == n.Host {
+			if clear(s.saved); o.departed {
+				maps.Copy(s.saved, before.saved)
+			}
 		}
 	}
-	if last != nil && last.departed {
-		for i, r := range l.readers[last] {
-			l.readers[n][i].custody.Copy(r.at, r.cursor)
-		}
+	s.table = ownership.NewTable(ownership.Config[int]{
+		Self: n.Name, Reaches: func(node string) bool { return l.w.reached(n, node) != "" }, Send: s.send,
+		Encode: func(cursor int) ([]byte, string) { return state(cursor), "" },
+		Decode: func(m handover.Word) (int, error) { return int(binary.LittleEndian.Uint64(m.State)), nil },
+	}, ownership.LogPolicy())
+	s.table.Load = func(id uint64) (int, time.Time, bool) {
+		x, ok := s.saved[id]
+		return x.cursor, x.at, ok
 	}
-	n.every(spreadEvery, func() { l.spreadAll(n) })
-	return l.readers[n]
+	l.sources[n] = s
+	s.listLogs()
+	n.every(readEvery, s.readAll)
+	n.every(ownership.LogCheckpointInterval, s.checkpoint)
+	return s
 }
 
-// turn does what follows from the slots that have come at a node.
-func (l *Logs) turn(n *Node, round schedule.Round) {
-	list := l.of(n)
-	for _, d := range round.Due {
-		i := l.w.index[d.Key]
-		r := list[i]
-		switch r.custody.Due(d.Slot, l.w.reached(n, d.From)).Do {
-		case handover.Serve:
-			r.open()
-			l.read(n, i)
-		case handover.Wait:
-			term := r.custody.Term()
-			l.w.after(patience, func() {
-				if r.custody.Term() == term && r.custody.Expire().Do == handover.Start {
-					r.open()
-				}
-			})
-		}
+// listLogs gives the table the logs with their latest labels.
+func (s *logSource) listLogs() {
+	var entries []ownership.Entry
+	for _, e := range s.w.listEntries(s.w.rollout.version) {
+		entries = append(entries, ownership.Entry{ID: uint64(s.w.index[e.Key]), Spot: owner.Spot{Key: e.Key, Fetch: e.Fetch}})
 	}
-	for _, lost := range round.Lost {
-		l.lose(n, l.w.index[lost.Key], lost)
-	}
+	s.table.Set(s.node.clock(), entries)
+	s.next = s.node.clock()
 }
 
-// open begins to read from where the log was left.
-func (r *reader) open() {
-	if !r.reading {
-		r.reading, r.term = true, r.custody.Term()
-		r.cursor, _ = r.custody.Take(r.term)
-		r.acked, r.heir = r.cursor, ""
+// turn runs the table of a node if the View has changed or work is due. Logs have no slots.
+func (l *Logs) turn(n *Node, _ schedule.Round) {
+	s := l.openSource(n)
+	if s.changes != n.changes || !s.next.IsZero() && !s.next.After(n.clock()) {
+		s.table.Turn(n.clock(), n.view, s.changes != n.changes)
+		s.changes = n.changes
+		s.perform()
 	}
 }
 
-// read takes the lines that there are. They arrive some time later, unless the node
-// was killed.
-func (l *Logs) read(n *Node, i int) {
-	r := l.of(n)[i]
-	if !r.reading {
-		return
+// leave hands over the logs of a node that stops.
+func (l *Logs) leave(n *Node) {
+	s := l.openSource(n)
+	s.table.Close(n.clock())
+	s.perform()
+}
+
+// perform starts and stops readers, and plans the next turn.
+func (s *logSource) perform() {
+	for _, a := range s.table.TakeActions() {
+		if a.IsStop {
+			s.stopReader(a.ID)
+		} else {
+			s.cursors[a.ID] = a.State
+		}
 	}
-	from, to := r.cursor, l.lines()
-	r.cursor, r.at = to, n.clock()
-	l.w.after(ackTime, func() {
-		if !n.alive && !n.departed {
-			return
+	if at := s.table.Next(); !at.Equal(s.next) {
+		if s.next = at; !at.IsZero() {
+			s.w.after(max(at.Sub(s.node.clock()), 0), s.node.turn)
 		}
-		for len(l.arrived[i]) < to {
-			l.arrived[i] = append(l.arrived[i], 0)
-		}
-		for line := from; line < to; line++ {
-			l.arrived[i][line]++
-		}
-		r.acked = max(r.acked, to)
+	}
+}
+
+// stopReader reads a log to its present end. The table gets the cursor once the lines are on disk.
+func (s *logSource) stopReader(id uint64) {
+	s.read(id)
+	cursor := s.cursors[id]
+	delete(s.cursors, id)
+	s.saved[id] = savedCursor{cursor, s.node.clock()}
+	s.after(writeTime, func() {
+		s.table.Stopped(id, cursor)
+		s.perform()
 	})
 }
 
-// lose stops reading at the date, and hands the cursor over once all that was read is
-// on the disk.
-func (l *Logs) lose(n *Node, i int, lost schedule.Lost) {
-	r := l.of(n)[i]
-	if r.custody.Lose(lost.Slot, l.w.reached(n, lost.Owner), lost.Slots == schedule.MaxLost).Do != handover.Finish {
-		return
-	}
-	l.read(n, i)
-	if r.reading {
-		r.custody.Put(r.term, r.cursor)
-	}
-	r.reading = false
-	l.w.after(writeTime, func() { l.give(n, i, r.custody.Finished()) })
-}
-
-// give tells a new owner what there is.
-func (l *Logs) give(n *Node, i int, s handover.Step[int]) {
-	w := handover.Word{Kind: handover.Given, Key: l.w.keys[i], Slot: s.At}
-	switch s.Do {
-	case handover.Spread:
-		w.Kind = handover.Copied
-	case handover.Send:
-	default:
-		return
-	}
-	l.say(n, s.Peer, w, s.State)
-}
-
-// leave hands over all logs that a node has had to its end.
-func (l *Logs) leave(n *Node) {
-	for i, key := range l.w.keys {
-		slot := owner.NextSlot(key, l.w.cfg.Interval, n.clock())
-		if m, ok := n.view.Owner(key, slot); ok && m.Name != n.Name {
-			l.lose(n, i, schedule.Lost{Slot: slot, Owner: m.Name})
+// after runs f after d, unless the process is killed before.
+func (s *logSource) after(d time.Duration, f func()) {
+	s.w.after(d, func() {
+		if s.node.alive || s.node.departed {
+			f()
 		}
-	}
+	})
 }
 
-// spreadAll sends cursors to the nodes that would have their logs if this one died, if
-// either has changed.
-func (l *Logs) spreadAll(n *Node) {
-	var others []owner.Member
-	for _, m := range n.view.Members() {
-		if m.Name != n.Name {
-			others = append(others, m)
-		}
+func (s *logSource) readAll() { s.read(slices.Collect(maps.Keys(s.cursors))...) }
+
+// read reads logs to their present ends. The lines arrive at the receivers later.
+func (s *logSource) read(ids ...uint64) {
+	from, to := make([]int, len(ids)), s.lines()
+	for i, id := range ids {
+		from[i], s.cursors[id] = s.cursors[id], to
 	}
-	rest := l.w.ringOf(others).WithLoans(n.view.Loans())
-	for i, r := range l.of(n) {
-		m, ok := rest.Owner(l.w.keys[i], n.clock())
-		if ok && r.reading && (r.acked != r.spread || m.Name != r.heir) {
-			r.spread, r.heir = r.acked, m.Name
-			l.say(n, m.Name, handover.Word{Kind: handover.Copied, Key: l.w.keys[i], Slot: n.clock()}, r.acked)
+	s.after(ackTime, func() {
+		for i, id := range ids {
+			for len(s.arrived[id]) < to {
+				s.arrived[id] = append(s.arrived[id], 0)
+			}
+			for line := from[i]; line < to; line++ {
+				s.arrived[id][line]++
+			}
 		}
-	}
+	})
 }
 
-// say sends a word, which comes twice, or not at all. A node that has left takes it
-// while it finishes its work.
-func (l *Logs) say(n *Node, node string, w handover.Word, cursor int) {
-	to := l.w.Node(node)
-	if to == nil || l.w.deaf(n.Host, to.Host) {
-		return
-	}
+// checkpoint passes the cursors to the table once the receivers have the lines before them.
+func (s *logSource) checkpoint() {
+	cursors, at := maps.Clone(s.cursors), s.node.clock()
+	s.after(ackTime, func() {
+		for id, cursor := range cursors {
+			s.table.Checkpoint(id, at, cursor)
+		}
+		s.perform()
+	})
+}
+
+// send delivers a message twice, or not at all. A process that has stopped receives none.
+func (s *logSource) send(node string, m handover.Word) {
+	to, data := s.w.Node(node), handover.Encode([]handover.Word{m})
 	for range 2 {
-		l.w.after(l.w.delay(), func() {
-			if to.running() || to.departed {
-				l.told(to, w, cursor)
-			}
-		})
-	}
-}
-
-// told takes a word. What was given for a slot that is another node's in the end goes
-// on to that one.
-func (l *Logs) told(n *Node, w handover.Word, cursor int) {
-	i := l.w.index[w.Key]
-	r := l.of(n)[i]
-	if w.Kind == handover.Copied {
-		r.custody.Copy(w.Slot, cursor)
-		return
-	}
-	switch s := r.custody.Receive(w.Slot, cursor); s.Do {
-	case handover.Start:
-		r.open()
-	case handover.Send:
-		l.give(n, i, s)
-	case handover.Keep:
-		l.w.after(w.Slot.Sub(n.clock())+writeTime, func() {
-			if m, ok := n.view.Owner(w.Key, w.Slot); ok && m.Name != n.Name && !r.custody.Ours() {
-				l.lose(n, i, schedule.Lost{Slot: w.Slot, Owner: m.Name})
-			}
+		s.w.send(s.node, to, func() {
+			messages, _ := handover.Decode(data)
+			receiver := s.openSource(to)
+			receiver.table.Receive(messages[0])
+			receiver.perform()
 		})
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/member/roster"
+	"github.com/divvy-collector/divvy/internal/ownership"
 )
 
 // change has nodes come and go at random, as stop says.
@@ -60,10 +61,22 @@ func TestAKilledNodeLosesNoLine(t *testing.T) {
 		w.Run(time.Duration(rnd.IntN(20_000)) * time.Millisecond)
 		w.Node(name(rnd.IntN(5))).Kill()
 		w.Run(60 * time.Second)
-		again := spreadEvery + ackTime + 2*c.Delay + lineEvery + c.Interval // lines are read at slots here
+		again := ownership.LogCheckpointInterval + readEvery + c.Delay + lineEvery
 		if n := logs.Doubled(); n > int(again/lineEvery) {
 			return fmt.Sprintf("%d lines of a log are doubled", n)
 		}
 		return logs.Wrong(2)
+	})
+}
+
+// Nodes know a log by different keys while new labels reach them by reloads and restarts.
+func TestRolloutsOfLabelsLoseAndDoubleNoLine(t *testing.T) {
+	playSeeds(t, budget{seeds: 12, divisor: 4}, func(seed uint64) string {
+		c := withFetchKeys(seed)
+		c.Loss, c.Interval = 0, 5*time.Second
+		w := New(c)
+		logs := w.ReadLogs()
+		w.rollOutLabels(3 + int(seed%3))
+		return logs.Wrong(1)
 	})
 }

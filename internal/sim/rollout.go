@@ -48,6 +48,9 @@ func (n *Node) Reload() {
 	n.w.noted(n.Name + " reloads")
 	n.version = n.w.rollout.version
 	n.discover()
+	if n.w.logs != nil {
+		n.w.logs.openSource(n).listLogs()
+	}
 	n.turn()
 }
 

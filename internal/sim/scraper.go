@@ -7,6 +7,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/handover"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/internal/ownership"
 )
 
 const (
@@ -18,7 +19,7 @@ const (
 // A target is the state of one key in one process.
 type target struct {
 	custody handover.Custody[struct{}]
-	hold    int // number of the current hold; 0: none
+	isHeld  bool
 	held    []*sample
 	last    *sample   // of the latest scrape
 	ends    time.Time // when that scrape ends
@@ -28,27 +29,44 @@ type target struct {
 type scraper struct {
 	*writer
 	targets     []target
-	holds       int // so far
+	driver      *ownership.Driver[int, struct{}] // its items are indexes of targets; see observe
 	uncommitted []*sample
+}
+
+// observe returns the driver, with the present time and View.
+func (s *scraper) observe() *ownership.Driver[int, struct{}] {
+	n, w := s.node, s.node.w
+	if s.driver == nil {
+		s.driver = ownership.NewDriver(ownership.Config[struct{}]{
+			Self: n.Name, Reaches: func(node string) bool { return w.reached(n, node) != "" }, Send: s.send, Timeout: holdTime,
+		}, func(i int) ownership.Item[struct{}] {
+			spot := owner.Spot{Key: w.keys[i], Fetch: w.entries[i].Fetch}
+			return ownership.Item[struct{}]{Custody: &s.targets[i].custody, Spot: spot, Interval: w.cfg.Interval}
+		}, s.applyStep)
+	}
+	s.driver.Observe(n.clock(), n.view)
+	return s.driver
 }
 
 // scrapeRound scrapes the slots that are due, and releases the targets that have moved.
 func (s *scraper) scrapeRound(round schedule.Round) {
-	w := s.node.w
+	w, d := s.node.w, s.observe()
 	for _, due := range round.Due {
-		i, former := w.index[due.Key], ""
-		if due.From != "" {
-			former = w.reached(s.node, due.From)
-		}
-		if s.targets[i].custody.Due(due.Slot, former).Do == handover.Wait {
-			s.beginHold(i)
-		}
-		s.scrapeTarget(i, due.Slot)
+		d.Acquire(w.index[due.Key], due.Slot, due.From)
+		s.scrapeTarget(w.index[due.Key], due.Slot)
 	}
 	for _, lost := range round.Lost {
-		i := w.index[lost.Key]
-		s.applyStep(i, s.targets[i].custody.Lose(lost.Slot, w.reached(s.node, lost.Owner), lost.Slots == schedule.MaxLost))
+		d.Release(w.index[lost.Key], lost.Slot, lost.Owner, lost.Slots == schedule.MaxLost)
 	}
+	d.Advance()
+}
+
+func (s *scraper) send(node string, m handover.Word) {
+	s.sendMessage(node, 0, func(to *writer) {
+		if d, i := to.scraper.observe(), s.node.w.index[m.Key]; d.Validate(i, s.node.Name, m) {
+			_, _ = d.Receive(i, m)
+		}
+	})
 }
 
 func (s *scraper) scrapeTarget(i int, slot time.Time) {
@@ -64,7 +82,7 @@ func (s *scraper) scrapeTarget(i int, slot time.Time) {
 		t.ends = ends
 	}
 	s.after(t.ends.Sub(w.now), func() {
-		if x.held = t.hold != 0; x.held {
+		if x.held = t.isHeld; x.held {
 			t.held, x.ended = append(t.held, x), w.now
 		} else {
 			s.commit(x)
@@ -87,41 +105,27 @@ func (s *scraper) commit(x *sample) {
 	}
 }
 
-func (s *scraper) beginHold(i int) {
-	s.endHold(i)
-	s.holds++
-	t, hold := &s.targets[i], s.holds
-	t.hold = hold
-	s.after(holdTime, func() {
-		if t.hold == hold {
-			t.custody.Expire()
-			s.endHold(i)
-		}
-	})
-}
-
 func (s *scraper) endHold(i int) {
 	t := &s.targets[i]
 	for _, x := range t.held {
 		x.released = s.node.w.now
 		s.commit(x)
 	}
-	t.hold, t.held = 0, nil
+	t.isHeld, t.held = false, nil
 }
 
 // applyStep carries out a decision of a target's custody.
 func (s *scraper) applyStep(i int, step handover.Step[struct{}]) {
-	if step.Do == handover.Nothing {
+	if step.Do == handover.Serve {
 		return
 	}
 	s.endHold(i)
 	switch {
 	case step.Do == handover.Finish && step.Peer != "":
 		s.awaitDelivery(i, s.node.w.now.Add(holdTime))
-	case step.Do == handover.Send:
-		s.sendMessage(step.Peer, 0, func(to *writer) {
-			to.scraper.applyStep(i, to.scraper.targets[i].custody.Receive(step.At, struct{}{}))
-		})
+	case step.Do == handover.Wait:
+		s.targets[i].isHeld = true
+		s.after(holdTime, func() { s.observe().Advance() })
 	}
 }
 
@@ -132,7 +136,7 @@ func (s *scraper) awaitDelivery(i int, deadline time.Time) {
 	case s.transfer != nil: // a sample that a peer has stored is not delivered yet
 	case t.last == nil, t.last.committed && !s.disk.main.contains(t.last),
 		t.last.committed && s.barriers.IsOrdered(t.last.written, s.disk.main.findHead(), s.node.clock()):
-		s.applyStep(i, t.custody.Finished())
+		s.observe().Finish(i)
 	case s.node.w.now.Before(deadline):
 		s.after(100*time.Millisecond, func() { s.awaitDelivery(i, deadline) })
 	}
@@ -140,12 +144,9 @@ func (s *scraper) awaitDelivery(i int, deadline time.Time) {
 
 // releaseTargets ends all holds, and gives up all targets of a node that has left.
 func (s *scraper) releaseTargets() {
-	n := s.node
-	for i, key := range n.w.keys {
-		s.endHold(i)
-		slot := owner.NextSlot(key, n.w.cfg.Interval, n.clock())
-		if m, ok := n.view.Owner(key, slot); ok && m.Name != n.Name && s.targets[i].custody.Ours() {
-			s.applyStep(i, s.targets[i].custody.Lose(slot, n.w.reached(n, m.Name), false))
-		}
+	d := s.observe()
+	for i := range s.targets {
+		d.Apply(i, s.targets[i].custody.Expire())
+		d.Leave(i)
 	}
 }
