@@ -69,6 +69,30 @@ func TestAKilledNodeLosesNoLine(t *testing.T) {
 	})
 }
 
+// Up to three nodes change within a second, so logs move again before their cursors arrive.
+func TestBurstsOfChangesLoseAndDoubleNoLine(t *testing.T) {
+	playSeeds(t, budget{seeds: 12, divisor: 4}, func(seed uint64) string {
+		c := calm(seed)
+		c.Loss = 0
+		w, rnd := New(c), rand.New(rand.NewPCG(seed, 5))
+		logs := w.ReadLogs()
+		w.begin(4)
+		for range 4 {
+			for _, i := range rnd.Perm(6)[:3] {
+				if n := w.Node(name(i)); n == nil || !n.alive {
+					w.Start(name(i))
+				} else if w.staying() > 1 {
+					n.Leave()
+				}
+				w.Run(time.Duration(rnd.IntN(500)) * time.Millisecond)
+			}
+			w.Run(20 * time.Second)
+		}
+		w.Run(20 * time.Second)
+		return logs.Wrong(1)
+	})
+}
+
 // Nodes know a log by different keys while new labels reach them by reloads and restarts.
 func TestRolloutsOfLabelsLoseAndDoubleNoLine(t *testing.T) {
 	playSeeds(t, budget{seeds: 12, divisor: 4}, func(seed uint64) string {

@@ -284,6 +284,35 @@ func TestPlannedMovesLoseAndDoubleNothing(t *testing.T) {
 	}, (*fleet).exact)
 }
 
+func TestStandingAsideLosesAndDoublesNothing(t *testing.T) {
+	together(t, 30, func(f *fleet) {
+		f.pass(5 * time.Second)
+		before := len(f.nodes["b"].source.Statuses())
+		f.members["b"] = owner.Member{Name: "b", Until: time.Now().Add(lead).Round(0)}
+		f.announce()
+		f.pass(time.Minute)
+		aside := len(f.nodes["b"].source.Statuses())
+		f.members["b again"] = owner.Member{Name: "b", From: time.Now().Add(lead).Round(0)}
+		f.announce()
+		f.pass(2 * lead)
+		if after := len(f.nodes["b"].source.Statuses()); before == 0 || aside > 0 || after != before {
+			t.Errorf("b has %d, %d and %d logs", before, aside, after)
+		}
+	}, (*fleet).exact)
+}
+
+func TestReadersContinueWithAnotherAPIServer(t *testing.T) {
+	together(t, 10, func(f *fleet) {
+		f.pass(5 * time.Second)
+		for _, n := range f.nodes {
+			n.set.API = &rest.Config{Host: "http://other", Transport: f.api}
+			if err := n.source.Update(n.set); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}, (*fleet).exact)
+}
+
 // The label job is a part of the key of a log.
 func TestUpgradeAndRolloutOfALabelLoseAndDoubleNothing(t *testing.T) {
 	together(t, 30, func(f *fleet) {

@@ -47,6 +47,22 @@ func TestPlannedChangesMissDoubleAndMarkNothing(t *testing.T) {
 	})
 }
 
+func TestStandingAsideMissesDoublesAndMarksNothing(t *testing.T) {
+	play(t, 30, func(b *band) {
+		start := time.Now()
+		b.members["b"] = owner.Member{Name: "b", Until: start.Round(0).Add(lead)}
+		b.agree()
+		time.Sleep(2 * time.Minute)
+		b.members["b again"] = owner.Member{Name: "b", From: time.Now().Round(0).Add(lead)}
+		b.agree()
+		time.Sleep(4 * interval)
+		b.expectEverySlotOnce(start, time.Now().Add(-time.Second))
+		if moved, expired := b.metric("prometheus_scrape_targets_moved_total"), b.metric("divvy_scrape_holds_expired_total"); moved == 0 || expired > 0 {
+			t.Errorf("%v targets moved, %v holds expired", moved, expired)
+		}
+	})
+}
+
 // What all nodes together serve in a second is what each says is shared: a
 // monitoring system needs no more to see that slots are missed or doubled.
 func TestSharedSlotsAreWhatAllServeTogether(t *testing.T) {

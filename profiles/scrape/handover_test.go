@@ -56,6 +56,22 @@ func TestPlannedMovesKeepEveryDelta(t *testing.T) {
 	})
 }
 
+func TestStandingAsideKeepsEveryDelta(t *testing.T) {
+	play(t, 20, func(b *band) {
+		start := time.Now()
+		b.members["b"] = owner.Member{Name: "b", Until: start.Round(0).Add(lead)}
+		b.agree()
+		pass(2 * time.Minute)
+		b.members["b again"] = owner.Member{Name: "b", From: time.Now().Round(0).Add(lead)}
+		b.agree()
+		pass(4 * interval)
+		b.expectWhole(start, time.Now().Add(-interval), nil)
+		if moved, begun := b.metric("divvy_profile_targets_moved_total"), b.metric("divvy_profile_deltas_begun_total"); moved == 0 || begun != 20 {
+			t.Errorf("%v targets moved, %v deltas begun", moved, begun)
+		}
+	})
+}
+
 // A node leaves right after it has got a target from another one that leaves, before the
 // baseline has arrived: that goes on to the third.
 func TestBaselineFollowsATargetThatMovesTwice(t *testing.T) {

@@ -1,0 +1,206 @@
+package ownership
+
+import (
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/handover"
+	"github.com/divvy-collector/divvy/fleet/owner"
+)
+
+// begin returns a cluster in which a runs the item, until the first of some reigns.
+func begin(t *testing.T, reigns ...reign) *cluster {
+	t.Helper()
+	c := newCluster(t, buildView(append([]reign{{"a", 0}}, reigns...)...))
+	c.expect(1, "0.0 a starts after ")
+	return c
+}
+
+func TestNodeThatStandsAsideHandsOverAndTakesBack(t *testing.T) {
+	c := begin(t, reign{"b", 10})
+	c.expect(170, "10.0 a stops", "10.1 b starts after a")
+	c.setView(buildView(reign{"a", 0}, reign{"b", 10}, reign{"a", 180}))
+	c.expect(220, "180.0 b stops", "180.1 a starts after ab")
+}
+
+func TestStateSkipsAnOwnerThatIsAboutToLeave(t *testing.T) {
+	c := begin(t, reign{"b", 10}, reign{"c", 10.5})
+	c.nodes["b"].isMuted = true
+	c.expect(40, "10.0 a stops", "10.5 c starts after a")
+}
+
+func TestItemThatReturnsStartsAfterItsPreviousRun(t *testing.T) {
+	c := begin(t, reign{"b", 10}, reign{"a", 12})
+	c.stopTime = 5 * time.Second
+	c.expect(40, "10.0 a stops", "15.2 a starts after a")
+}
+
+func TestReignOfAPeerBetweenTwoTurnsIsNoticed(t *testing.T) {
+	c := begin(t, reign{"b", 10}, reign{"a", 12})
+	c.nodes["a"].busyUntil = at(13)
+	c.expect(40, "13.0 a stops", "13.2 a starts after a")
+}
+
+func TestUnusedStateIsForwarded(t *testing.T) {
+	c := begin(t)
+	c.setView(buildView(reign{"a", 0}, reign{"c", 10}))
+	c.nodes["a"].view = buildView(reign{"a", 0}, reign{"b", 10})
+	c.expect(40, "10.0 a stops", "11.1 c starts after a")
+}
+
+func TestForwardingEndsWhenNodesDisagree(t *testing.T) {
+	c := begin(t, reign{"b", 10})
+	c.nodes["b"].view = buildView(reign{"a", 0})
+	c.expect(60, "10.0 a stops")
+	if len(c.sent) != 1+handover.MaxHops {
+		t.Errorf("sent %+v", c.sent)
+	}
+}
+
+func TestWaitEndsAtTheTimeoutOrWhenTheFormerOwnerDies(t *testing.T) {
+	c := begin(t, reign{"b", 10}, reign{"c", 30})
+	c.nodes["a"].isMuted, c.nodes["b"].isMuted = true, true
+	c.expect(32, "10.0 a stops", "25.0 b starts after ", "30.0 b stops")
+	c.nodes["b"].isDead, c.nodes["c"].isNewView = true, true
+	c.expect(60, "32.0 c starts after ")
+}
+
+func TestClosedTableSendsStatesToTheNextOwner(t *testing.T) {
+	c := begin(t, reign{"b", 10}, reign{"c", 12})
+	c.nodes["a"].Close(c.now)
+	c.expect(2, "1.0 a stops")
+	c.nodes["b"].Close(c.now) // it has received the state, and has not used it
+	c.nodes["a"].busyUntil, c.nodes["b"].busyUntil = at(99), at(99)
+	c.expect(40, "12.0 c starts after a")
+}
+
+func TestMessageAboutAnUnknownItemIsKeptForAMinute(t *testing.T) {
+	f := func(listed float64, want string) {
+		t.Helper()
+		c := begin(t, reign{"b", 10})
+		c.list("b")
+		for second := 11.0; second <= listed; second++ {
+			c.runUntil(second)
+			c.nodes["b"].isNewView = true
+		}
+		c.list("b", key+1) // with other labels
+		c.expect(listed+1, "10.0 a stops", want)
+	}
+	f(11, "11.0 b starts after a")
+	f(60, "60.0 b starts after a")
+	f(80, "80.0 b starts after ")
+}
+
+func TestMessagesAboutUnknownItemsAreBounded(t *testing.T) {
+	table := NewTable(buildConfig("a", nil), LogPolicy())
+	for i := range owner.Key(maxEarly + 10) {
+		table.Receive(handover.Word{Kind: handover.Given, Key: i})
+	}
+	if len(table.early) != maxEarly {
+		t.Errorf("%d messages are kept", len(table.early))
+	}
+}
+
+func TestLabelsDoNotIdentifyAnItem(t *testing.T) {
+	c := begin(t, reign{"b", 10})
+	c.list("a", key+1)
+	c.expect(40, "10.0 a stops", "10.1 b starts after a")
+}
+
+func TestRemovedItemRunsForTheGracePeriod(t *testing.T) {
+	c := begin(t)
+	c.list("a")
+	c.runUntil(4)
+	c.list("a", key)
+	c.expect(10)
+	c.list("a")
+	if a := c.nodes["a"]; a.Owns(id) || !a.Contains(id) {
+		t.Error("the item is not in its grace period")
+	}
+	if c.expect(20, "15.0 a stops"); c.nodes["a"].Contains(id) {
+		t.Error("the item was not deleted")
+	}
+}
+
+func TestItemThatStopsByItselfWaitsForResume(t *testing.T) {
+	c := begin(t)
+	c.nodes["a"].Stopped(id, "end")
+	c.nodes["a"].isNewView = true
+	c.expect(10)
+	c.nodes["a"].Resume()
+	c.expect(20, "10.0 a starts after end")
+}
+
+func TestStoredStateCountsUnlessACopyIsNewer(t *testing.T) {
+	f := func(copied float64, want string) {
+		t.Helper()
+		c := newCluster(t, buildView(reign{"a", 0}))
+		c.list("a")
+		a := c.nodes["a"]
+		a.Load = func(uint64) (string, time.Time, bool) { return "disk", epoch.Add(-time.Minute), true }
+		a.Receive(handover.Word{Kind: handover.Copied, Key: key, Slot: at(copied), State: []byte("copy")})
+		c.list("a", key)
+		c.expect(1, want)
+	}
+	f(-90, "0.0 a starts after disk")
+	f(-30, "0.0 a starts after copy")
+}
+
+// The item is lent to a, and an older loan makes either other node the heir.
+func TestCheckpointReachesTheHeirByLoanAlsoAfterItsRestart(t *testing.T) {
+	for _, heir := range []string{"b", "c"} {
+		view := owner.NewView(owner.Member{Name: "a"}, owner.Member{Name: "b"}, owner.Member{Name: "c"}).
+			WithLoans([]owner.Loan{{At: key, Holder: "a", Since: at(1)}, {At: key, Holder: heir}})
+		c := newCluster(t, view)
+		c.expect(1, "0.0 a starts after ")
+		for range 2 {
+			c.nodes["a"].Checkpoint(id, c.now, "checkpoint")
+			c.runUntil(c.now.Sub(epoch).Seconds() + 1)
+		}
+		if len(c.sent) != 1 {
+			t.Errorf("sent %+v", c.sent)
+		}
+		c.startNode(heir)
+		c.setView(view)
+		c.runUntil(10)
+		c.nodes["a"].isDead = true
+		c.setView(view.With(owner.Member{Name: "a", Until: at(9)}, owner.Member{Name: "b"}, owner.Member{Name: "c"}))
+		c.expect(20, "10.0 "+heir+" starts after checkpoint")
+	}
+}
+
+// Reigns last from 10 ms to 8 s, nodes notice them late, and messages overtake each other.
+func TestEachRunContinuesThePreviousOne(t *testing.T) {
+	for seed := range uint64(200) {
+		rnd := rand.New(rand.NewPCG(seed, 0))
+		reigns, end := []reign{{"a", 0}}, 1.0
+		for range 8 {
+			end += float64(1+rnd.IntN([]int{10, 150, 800}[rnd.IntN(3)])) / 100
+			reigns = append(reigns, reign{string(rune('a' + rnd.IntN(3))), end})
+		}
+		c := newCluster(t, buildView(reigns...))
+		c.stopTime = time.Duration(rnd.IntN(1500)) * time.Millisecond
+		c.delay = func() time.Duration { return time.Duration(rnd.IntN(400)) * time.Millisecond }
+		for second := 1.0; second < end; second += 0.5 {
+			c.runUntil(second)
+			c.nodes[string(rune('a'+rnd.IntN(3)))].busyUntil = at(second + rnd.Float64()/2)
+		}
+		c.runUntil(end + 20)
+		state, running := "", ""
+		for _, event := range c.events {
+			name := strings.Fields(event)[1]
+			_, from, isStart := strings.Cut(event, " after ")
+			if isStart && (from != state || running != "") {
+				t.Fatalf("seed %d: %v: %q", seed, reigns, c.events)
+			}
+			if running = ""; isStart {
+				state, running = state+name, name
+			}
+		}
+		if running != reigns[len(reigns)-1].node {
+			t.Fatalf("seed %d: %q runs in the end: %v: %q", seed, running, reigns, c.events)
+		}
+	}
+}
