@@ -17,34 +17,18 @@
 // says how its first slot went: the thing may have ended as it moved, and only the old
 // owner knows what there was.
 //
-// # How an engine uses it
+// # How engines use it
 //
-// It keeps a Custody for each thing, under its own mutex, with a schedule.Clock that
-// says when slots are Due and Lost. It does what each Step says; Deed lists them. It
-// sends a Word for Send, Spread and Disown, and for Answer, through a post.Outbox, and
-// takes in what comes from others: Given by Receive, Copied by Copy, the rest by
-// Answered. Any word may be lost, come late, or come twice.
+// An engine keeps a Custody for each item, and the driver of internal/ownership performs the
+// Steps that concern other nodes. Any message may be lost, late or duplicated.
 //
-//   - metrics/scrape scrapes in Waiting too, but keeps the samples back until Start.
-//     Its state is empty: the word says that everything older is delivered. A new owner
-//     that does not list the target sends no answer, so the old owner sends a Query
-//     at each slot until a node has served one.
-//   - profiles/scrape gives baselines away at once. They are worth nothing after others
-//     have gone on from them: those have counted what they would count.
-//   - A reader of logs sets AtLeastOnce. It opens a log at Serve or Start, with the
-//     cursor that Take returns. At Finish it stops reading, writes what it has to disk,
-//     does Put with the last cursor, and calls Finished.
-//
-// For the heirs of a killed node, a reader of logs also sends the cursor up to which
-// receivers have acknowledged, as Copied, to the node that would own the log without
-// this one: soon after it has opened the log, and again every few seconds if the cursor
-// or that node has changed. A cursor that it has stored itself is a Copy as well.
-// internal/sim/logs.go does all this in virtual time, and its tests prove that planned
-// moves lose and double no line.
-//
-// A word can come for a slot that is another node's by then, since the thing has moved
-// again. Who gets it waits until that slot has come; if it was not Due there, Lose with
-// its owner hands on what came.
+//   - metrics/scrape scrapes in Waiting too, but holds the samples until Start. Its state is
+//     empty: the message says that all older samples are delivered. A new owner that does not
+//     list the target sends no response, so the old owner sends a Query at each slot until a
+//     node has served one.
+//   - profiles/scrape sends baselines at once. A baseline that another node may have used is
+//     discarded, because its delta would be counted twice.
+//   - logs/kube and fleet/once set AtLeastOnce, and send checkpoints to their heirs as Copied.
 //
 // Invariant: a state is given to one node at a time. Without AtLeastOnce nobody goes
 // on from one that another node may have used.

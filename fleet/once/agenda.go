@@ -93,7 +93,7 @@ func (a *Agenda) Ended(key owner.Key, state []byte) []Act {
 // Copy records the state from which an heir continues if this node dies. It returns true if Next
 // has changed.
 func (a *Agenda) Copy(key owner.Key, state []byte) bool {
-	return a.table.Checkpoint(uint64(key), a.now, state)
+	return a.table.Checkpoint(uint64(key), state)
 }
 
 // Told handles a message from another node.

@@ -69,8 +69,8 @@ func (d *Driver[T, S]) redirect(it Item[S], s *handover.Step[S]) {
 }
 
 // Validate reports whether a message about an item with slots is recent, and whether its sender
-// may send it. A message without a state has no hop count, so it is never forwarded, and is valid
-// only from the node that it is about.
+// may send it. Without a state, Given is never forwarded, so it must come from the former owner.
+// Other kinds must come from the owner of their slot.
 func (d *Driver[T, S]) Validate(x T, from string, m handover.Word) bool {
 	it, slot := d.describe(x), m.Slot
 	if d.now.Sub(slot).Abs() > schedule.MaxLost*it.Interval {
@@ -142,9 +142,11 @@ func (d *Driver[T, S]) forward(a arrival[T]) {
 	if it.Interval == 0 {
 		at = latest(d.now, at)
 	}
-	if _, isSelf := d.findOwner(it, at); it.Custody.Ours() || isSelf && !d.isClosed {
+	_, isSelf := d.findOwner(it, at)
+	if it.Custody.Ours() || isSelf && !d.isClosed {
 		return
-	} else if isSelf {
+	}
+	if isSelf {
 		at = at.Add(it.Interval) // this node will not serve the slot
 	}
 	heir, slot := d.findSuccessor(it, at)

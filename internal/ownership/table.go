@@ -55,10 +55,10 @@ type Table[S any] struct {
 	driver    *Driver[*row[S], S]
 	rows      map[uint64]*row[S]
 	byKey     map[owner.Key]*row[S]
-	removed   []*row[S] // in their grace period
+	dropAt    time.Time // the first end of a grace period; zero: there is none
 	isChanged bool      // Set was called after the last Turn
 	copyAt    time.Time // when checkpoints are sent; zero: the heirs have all of them
-	early     map[earlyKey]earlyMessage
+	early     map[earlyKey]handover.Word
 	actions   []Action[S]
 }
 
@@ -75,18 +75,17 @@ type row[S any] struct {
 	term      handover.Term // of that run
 	since     time.Time     // when it moved here
 
-	isRemoved bool
-	graceEnd  time.Time // zero: it is listed, or the grace period is over
+	graceEnd time.Time // of a removed item; zero: it is listed
 
-	checkpoint handover.Word // State is nil if there is none
-	isCopied   bool          // the heir has the checkpoint
+	checkpoint []byte // encoded; nil: there is none
+	isCopied   bool   // the heir has the checkpoint
 }
 
 func (x *row[S]) describe() Item[S] { return Item[S]{Custody: &x.custody, Spot: x.Spot, Part: x.part} }
 
 // NewTable returns a Table without entries. Items have a state, so cfg needs Encode and Decode.
 func NewTable[S any](cfg Config[S], policy Policy) *Table[S] {
-	t := &Table[S]{policy: policy, rows: map[uint64]*row[S]{}, early: map[earlyKey]earlyMessage{}}
+	t := &Table[S]{policy: policy, rows: map[uint64]*row[S]{}, early: map[earlyKey]handover.Word{}}
 	cfg.Timeout = policy.Timeout
 	t.driver = NewDriver(cfg, (*row[S]).describe, t.apply)
 	return t
@@ -97,14 +96,6 @@ func (t *Table[S]) Set(now time.Time, entries []Entry) {
 	t.byKey, t.isChanged = make(map[owner.Key]*row[S], len(entries)), true
 	for _, e := range entries {
 		t.byKey[e.Spot.Key] = t.listEntry(e)
-	}
-	for _, x := range t.sortRows() {
-		if t.byKey[x.Spot.Key] != x && !x.isRemoved {
-			x.isRemoved, x.graceEnd, t.removed = true, now, append(t.removed, x)
-			if x.isOwned {
-				x.graceEnd = now.Add(t.policy.Grace)
-			}
-		}
 	}
 	t.dropRemoved(now)
 	t.replayEarly()
@@ -125,31 +116,32 @@ func (t *Table[S]) listEntry(e Entry) *row[S] {
 				x.custody.Copy(at, state)
 			}
 		}
-	case x.isRemoved && !x.isOwned:
+	case !x.graceEnd.IsZero() && !x.isOwned:
 		x.listed = time.Time{}
 	case x.Spot != e.Spot && x.former == "":
 		x.former, _ = t.driver.findOwner(x.describe(), t.driver.now)
 	}
-	x.Entry, x.isRemoved, x.graceEnd = e, false, time.Time{}
+	x.Entry, x.graceEnd = e, time.Time{}
 	return x
 }
 
-// dropRemoved stops the removed items whose grace period is over, and deletes the stopped ones.
+// dropRemoved deletes the items that are not listed. An owned item first has its grace period, and a
+// running one must stop.
 func (t *Table[S]) dropRemoved(now time.Time) {
-	t.removed = slices.DeleteFunc(t.removed, func(x *row[S]) bool {
-		if !x.isRemoved || now.Before(x.graceEnd) {
-			return !x.isRemoved
+	t.dropAt = time.Time{}
+	for _, x := range t.sortRows() {
+		if t.isListed(x) {
+			continue
 		}
-		x.graceEnd = time.Time{}
-		if t.release(x, now, ""); !x.isRunning && t.rows[x.ID] == x {
+		if x.graceEnd = earliest(x.graceEnd, now.Add(t.policy.Grace)); x.isOwned && now.Before(x.graceEnd) {
+			t.dropAt = earliest(t.dropAt, x.graceEnd)
+		} else if t.release(x, now, ""); !x.isRunning {
 			delete(t.rows, x.ID)
 		}
-		return true
-	})
+	}
 }
 
-// isDropped reports whether x remains in the Table only until it has stopped.
-func (x *row[S]) isDropped() bool { return x.isRemoved && x.graceEnd.IsZero() }
+func (t *Table[S]) isListed(x *row[S]) bool { return x != nil && t.byKey[x.Spot.Key] == x }
 
 // sortRows returns the rows in a repeatable order.
 func (t *Table[S]) sortRows() []*row[S] {
@@ -162,22 +154,30 @@ func (t *Table[S]) Turn(now time.Time, view owner.View, isNewView bool) {
 	dates := view.Dates(d.now, now)
 	mayMove := isNewView || len(dates) > 0 || now.Before(d.now)
 	d.Observe(now, view)
-	t.dropRemoved(now)
 	if mayMove || t.isChanged {
 		for _, x := range t.sortRows() {
 			t.updateOwner(x, dates)
 			x.isCopied = x.isCopied && !mayMove // the heir may be another process
 		}
-		t.isChanged = false
-		t.scheduleCopies()
+		t.isChanged, t.copyAt = false, earliest(t.copyAt, now.Add(t.policy.CopyDelay))
 	}
 	d.Advance()
-	t.sendCopies()
-	t.expireEarly()
+	if isDue(t.dropAt, now) {
+		t.dropRemoved(now)
+	}
+	if isDue(t.copyAt, now) {
+		t.copyAt = time.Time{}
+		for _, x := range t.sortRows() {
+			t.sendCheckpoint(x)
+		}
+	}
+	maps.DeleteFunc(t.early, func(_ earlyKey, m handover.Word) bool { return now.Sub(m.Slot).Abs() > maxEarlyAge })
 }
 
-// updateOwner releases and acquires x. It does both if a peer has owned x between two Turns, at
-// whose dates the View has changed, because that peer waits for the state.
+func isDue(at, now time.Time) bool { return !at.IsZero() && !now.Before(at) }
+
+// updateOwner releases or acquires x. dates are the changes of the View since the last Turn. If a
+// peer has owned x only between them, x is released and acquired again, because that peer waits.
 func (t *Table[S]) updateOwner(x *row[S], dates []time.Time) {
 	d, it := t.driver, x.describe()
 	if x.listed.IsZero() {
@@ -193,7 +193,7 @@ func (t *Table[S]) updateOwner(x *row[S], dates []time.Time) {
 	for i := 0; x.isOwned && i < len(dates); i++ {
 		releaseAt(dates[i].Add(-1))
 	}
-	if !releaseAt(d.now) && !x.isOwned && !x.isDropped() {
+	if !releaseAt(d.now) && !x.isOwned && t.isListed(x) {
 		x.isOwned = true
 		t.acquire(x)
 	}
@@ -237,7 +237,7 @@ func (t *Table[S]) apply(x *row[S], s handover.Step[S]) {
 }
 
 func (t *Table[S]) start(x *row[S]) {
-	x.isRunning, x.term, x.checkpoint = true, x.custody.Term(), handover.Word{}
+	x.isRunning, x.term, x.checkpoint = true, x.custody.Term(), nil
 	state, _ := x.custody.Take(x.term)
 	t.actions = append(t.actions, Action[S]{ID: x.ID, Since: x.since, State: state})
 }
@@ -252,7 +252,7 @@ func (t *Table[S]) Stopped(id uint64, state S) {
 	x.isRunning = false
 	x.custody.Put(x.term, state)
 	t.driver.Finish(x)
-	if x.isDropped() {
+	if !x.isOwned && !t.isListed(x) {
 		delete(t.rows, id)
 	} else if x.isOwned && !x.custody.Ours() {
 		t.acquire(x)
@@ -290,12 +290,9 @@ func (t *Table[S]) TakeActions() []Action[S] {
 // Next returns when Turn has work to do, or the zero time.
 func (t *Table[S]) Next() time.Time {
 	d := t.driver
-	at := earliest(d.Next(), t.copyAt)
+	at := earliest(d.Next(), earliest(t.copyAt, t.dropAt))
 	if dates := d.view.Dates(d.now, d.now.Add(horizon)); len(dates) > 0 {
-		at = earliest(at, dates[0])
-	}
-	for _, x := range t.removed {
-		at = earliest(at, x.graceEnd)
+		return earliest(at, dates[0])
 	}
 	return at
 }
@@ -304,7 +301,4 @@ func (t *Table[S]) Next() time.Time {
 func (t *Table[S]) Contains(id uint64) bool { return t.rows[id] != nil }
 
 // Owns reports whether an item is listed, and was this node's at the last Turn.
-func (t *Table[S]) Owns(id uint64) bool {
-	x := t.rows[id]
-	return x != nil && x.isOwned && !x.isRemoved
-}
+func (t *Table[S]) Owns(id uint64) bool { return t.isListed(t.rows[id]) && t.rows[id].isOwned }

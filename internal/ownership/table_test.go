@@ -96,7 +96,7 @@ func TestMessageAboutAnUnknownItemIsKeptForAMinute(t *testing.T) {
 func TestMessagesAboutUnknownItemsAreBounded(t *testing.T) {
 	table := NewTable(buildConfig("a", nil), LogPolicy())
 	for i := range owner.Key(maxEarly + 10) {
-		table.Receive(handover.Word{Kind: handover.Given, Key: i})
+		table.Receive(handover.Word{Kind: handover.Given, Key: i, Slot: epoch})
 	}
 	if len(table.early) != maxEarly {
 		t.Errorf("%d messages are kept", len(table.early))
@@ -156,7 +156,7 @@ func TestCheckpointReachesTheHeirByLoanAlsoAfterItsRestart(t *testing.T) {
 		c := newCluster(t, view)
 		c.expect(1, "0.0 a starts after ")
 		for range 2 {
-			c.nodes["a"].Checkpoint(id, c.now, "checkpoint")
+			c.nodes["a"].Checkpoint(id, "checkpoint")
 			c.runUntil(c.now.Sub(epoch).Seconds() + 1)
 		}
 		if len(c.sent) != 1 {

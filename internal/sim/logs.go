@@ -2,7 +2,6 @@ package sim
 
 import (
 	"encoding/binary"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -14,7 +13,6 @@ import (
 )
 
 const (
-	lineEvery = 250 * time.Millisecond // between two lines of a log
 	readEvery = time.Second            // between two reads of a running reader
 	writeTime = 100 * time.Millisecond // until lines are on the disk of the node that has read them
 	ackTime   = 700 * time.Millisecond // until receivers have them
@@ -24,9 +22,8 @@ const (
 // lines. A cursor is the number of the next line. As in logs/kube, an ownership.Table makes all
 // decisions; only readers, disks and the network are modelled.
 type Logs struct {
-	w       *World
+	ledger
 	sources map[*Node]*logSource
-	arrived [][]int // by key, then line: how often receivers have it
 }
 
 // A logSource reads logs in one process. The ID of a log is the index of its key.
@@ -47,12 +44,9 @@ type savedCursor struct {
 
 // ReadLogs begins to read.
 func (w *World) ReadLogs() *Logs {
-	w.logs = &Logs{w: w, sources: map[*Node]*logSource{}, arrived: make([][]int, len(w.keys))}
+	w.logs = &Logs{ledger: w.newLedger(3 * w.cfg.Interval), sources: map[*Node]*logSource{}}
 	return w.logs
 }
-
-// lines returns how many lines each log has.
-func (l *Logs) lines() int { return int(l.w.now.Sub(l.w.start) / lineEvery) }
 
 // openSource returns the source of a node. A new process has the disk of the previous one on its
 // host, unless that was killed.
@@ -158,22 +152,17 @@ func (s *logSource) read(ids ...uint64) {
 	}
 	s.after(ackTime, func() {
 		for i, id := range ids {
-			for len(s.arrived[id]) < to {
-				s.arrived[id] = append(s.arrived[id], 0)
-			}
-			for line := from[i]; line < to; line++ {
-				s.arrived[id][line]++
-			}
+			s.record(int(id), from[i], to)
 		}
 	})
 }
 
 // checkpoint passes the cursors to the table once the receivers have the lines before them.
 func (s *logSource) checkpoint() {
-	cursors, at := maps.Clone(s.cursors), s.node.clock()
+	cursors := maps.Clone(s.cursors)
 	s.after(ackTime, func() {
 		for id, cursor := range cursors {
-			s.table.Checkpoint(id, at, cursor)
+			s.table.Checkpoint(id, cursor)
 		}
 		s.perform()
 	})
@@ -200,33 +189,4 @@ func (w *World) reached(n *Node, node string) string {
 		}
 	}
 	return ""
-}
-
-// Wrong returns the first line that has not arrived, or more than so many times; ""
-// if there is none. The latest lines do not count.
-func (l *Logs) Wrong(most int) string {
-	end := l.lines() - int(3*l.w.cfg.Interval/lineEvery)
-	for i, lines := range l.arrived {
-		for line := range end {
-			if line >= len(lines) || lines[line] == 0 || lines[line] > most {
-				return fmt.Sprintf("line %d of log %d, of %s, has not arrived as it should: %v", line, i,
-					time.Duration(line)*lineEvery, lines[max(min(line, len(lines))-4, 0):min(line+12, len(lines))])
-			}
-		}
-	}
-	return ""
-}
-
-// Doubled returns how many lines of one log have arrived more than once, at most.
-func (l *Logs) Doubled() (most int) {
-	for _, lines := range l.arrived {
-		doubled := 0
-		for _, times := range lines {
-			if times > 1 {
-				doubled++
-			}
-		}
-		most = max(most, doubled)
-	}
-	return most
 }

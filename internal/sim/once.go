@@ -2,7 +2,6 @@ package sim
 
 import (
 	"encoding/binary"
-	"fmt"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/once"
@@ -16,12 +15,11 @@ const lookEvery = 25 * time.Millisecond
 // items of a source that keeps them, as fast as a log has lines. The state of a task is the
 // number of the next item.
 type Duties struct {
-	w       *World
+	ledger
 	workers map[*Node]*worker
 	killed  map[*Node]bool
 	disks   map[string]map[owner.Key]int // what a host remembers of its own work
 	unsent  map[string][]func()          // of that, what arrives only if the host runs again
-	arrived map[owner.Key][]int          // how often each item arrived
 	idle    int                          // looks at which a task was nobody's
 	twice   int                          // or of several nodes
 }
@@ -36,8 +34,8 @@ type worker struct {
 // Work has the tasks done from now on.
 func (w *World) Work() *Duties {
 	d := &Duties{
-		w: w, workers: map[*Node]*worker{}, killed: map[*Node]bool{},
-		disks: map[string]map[owner.Key]int{}, unsent: map[string][]func(){}, arrived: map[owner.Key][]int{},
+		ledger: w.newLedger(20 * time.Second), workers: map[*Node]*worker{}, killed: map[*Node]bool{},
+		disks: map[string]map[owner.Key]int{}, unsent: map[string][]func(){},
 	}
 	var look func()
 	look = func() {
@@ -133,24 +131,14 @@ func (d *Duties) end(n *Node, key owner.Key) {
 
 func state(next int) []byte { return binary.LittleEndian.AppendUint64(nil, uint64(next)) }
 
-// items returns how many each source has.
-func (d *Duties) items() int { return int(d.w.now.Sub(d.w.start) / lineEvery) }
-
 // pass passes on the items that there are.
 func (d *Duties) pass(n *Node, key owner.Key) {
-	from, to := d.disks[n.Host][key], d.items()
+	from, to := d.disks[n.Host][key], d.lines()
 	if from >= to {
 		return
 	}
 	d.disks[n.Host][key] = to
-	arrive := func() {
-		for len(d.arrived[key]) < to {
-			d.arrived[key] = append(d.arrived[key], 0)
-		}
-		for i := from; i < to; i++ {
-			d.arrived[key][i]++
-		}
-	}
+	arrive := func() { d.record(d.w.index[key], from, to) }
 	d.w.after(ackTime, func() {
 		if d.killed[n] && d.workers[n].agenda.Ours(key) { // what it had handed over its next process sends
 			d.unsent[n.Host] = append(d.unsent[n.Host], arrive)
@@ -176,21 +164,4 @@ func (d *Duties) count() {
 			d.twice++
 		}
 	}
-}
-
-// Wrong returns the first item that has not arrived, or more than most times; "" if there
-// is none. The latest do not count.
-func (d *Duties) Wrong(most int) string {
-	for i, key := range d.w.keys {
-		for item := range d.items() - int(20*time.Second/lineEvery) {
-			got := 0
-			if list := d.arrived[key]; item < len(list) {
-				got = list[item]
-			}
-			if got == 0 || got > most {
-				return fmt.Sprintf("item %d of task %d, of %s, arrived %d times", item, i, time.Duration(item)*lineEvery, got)
-			}
-		}
-	}
-	return ""
 }

@@ -23,14 +23,14 @@ func (s *Source) runCheckpoints(ctx context.Context) {
 		if len(set.View.Load().Members()) < 2 {
 			continue
 		}
-		cursors, now := s.collectCursors(), time.Now().Round(0)
+		cursors := s.collectCursors()
 		if len(cursors) == 0 || !awaitDelivery(ctx, set.Next) {
 			continue
 		}
 		s.mu.Lock()
 		for x, at := range cursors {
 			x.checkpoint = at
-			s.table.Checkpoint(x.log.target.Load().place, now, at)
+			s.table.Checkpoint(x.log.target.Load().place, at)
 		}
 		s.mu.Unlock()
 		signal(s.wake)

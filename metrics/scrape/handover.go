@@ -102,7 +102,7 @@ func (p *Pool) applyLocked(t *target, s handover.Step[nothing]) {
 	case handover.Finish:
 		t.back = true
 		if s.Peer != "" {
-			p.partLocked(t)
+			p.released = append(p.released, t)
 		}
 	case handover.Mark:
 		p.turnLocked(t, func() { p.end(e) })

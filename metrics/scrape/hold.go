@@ -49,62 +49,46 @@ func (p *Pool) endHoldLocked(t *target) {
 	})
 }
 
-// A parting is a target that another node has now, and what there is to wait for
-// before all of it is on its way from here.
-type parting struct {
-	t    *target
-	turn chan struct{} // of the target's last scrape; nil: it is done
-}
-
-// partLocked begins to finish with a target. It needs mu.
-func (p *Pool) partLocked(t *target) {
-	x := parting{t: t}
-	if !t.isDone() {
-		x.turn = t.turn
-	}
-	p.partings = append(p.partings, x)
-}
-
-// finishLocked sees to it that the new owners of targets that have moved in this
-// round are told once all is delivered. Targets whose last scrape is done do not
-// wait for the others. It needs mu.
+// finishLocked arranges that the new owners of the targets released in this round are notified
+// after the last scrapes here. Targets whose last scrape is done do not wait for the others. It
+// needs mu.
 func (p *Pool) finishLocked() {
-	var done []parting
-	for _, x := range p.partings {
-		if x.turn == nil {
-			done = append(done, x)
+	var done []*target
+	for _, t := range p.released {
+		if t.isDone() {
+			done = append(done, t)
 			continue
 		}
+		turn := t.turn
 		p.wg.Go(func() {
-			<-x.turn
-			p.deliver(x)
+			<-turn
+			p.deliver(t)
 		})
 	}
-	clear(p.partings)
-	if p.partings = p.partings[:0]; len(done) > 0 {
+	if p.released = nil; len(done) > 0 {
 		p.wg.Go(func() { p.deliver(done...) })
 	}
 }
 
 // deliver notifies the new owners once their samples cannot overtake those of this node. After
 // holdTime they wait no longer.
-func (p *Pool) deliver(list ...parting) {
+func (p *Pool) deliver(list ...*target) {
 	ctx, cancel := context.WithTimeout(context.Background(), holdTime)
 	defer cancel()
 	p.mu.Lock()
 	sink := p.sink
 	p.mu.Unlock()
 	var appended int64
-	for _, x := range list {
-		appended = max(appended, x.t.turnEnded.Load())
+	for _, t := range list {
+		appended = max(appended, t.turnEnded.Load())
 	}
 	if err := telemetry.Delivered(telemetry.WithLastAppend(ctx, time.Unix(0, appended)), sink); err != nil {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, x := range list {
-		p.driver.Finish(x.t)
+	for _, t := range list {
+		p.driver.Finish(t)
 	}
 }
 

@@ -61,7 +61,7 @@ type Pool struct {
 	overdue    map[*target]struct{} // pending moves whose slots the clock no longer reports
 	recheck    *time.Timer          // calls checkOverdue; nil: it was never needed
 	recheckAt  time.Time            // zero: recheck is not armed
-	partings   []parting            // of the round that is being served
+	released   []*target            // of the round that is being served
 	hasDeleted bool                 // the clock has entries of deleted targets
 }
 

@@ -1,0 +1,62 @@
+package sim
+
+import (
+	"fmt"
+	"time"
+)
+
+// lineEvery is the time between two lines of a log or task.
+const lineEvery = 250 * time.Millisecond
+
+// A ledger counts how often receivers have each line of each log or task.
+type ledger struct {
+	w       *World
+	lag     time.Duration // that a line may take to arrive
+	arrived [][]int       // by the index of the key, then line
+}
+
+func (w *World) newLedger(lag time.Duration) ledger {
+	return ledger{w: w, lag: lag, arrived: make([][]int, len(w.keys))}
+}
+
+// lines returns how many lines each source has.
+func (l *ledger) lines() int { return int(l.w.now.Sub(l.w.start) / lineEvery) }
+
+// record counts the arrival of the lines of a key from one number up to before another.
+func (l *ledger) record(key, from, to int) {
+	for len(l.arrived[key]) < to {
+		l.arrived[key] = append(l.arrived[key], 0)
+	}
+	for line := from; line < to; line++ {
+		l.arrived[key][line]++
+	}
+}
+
+// Wrong returns the first line that has not arrived, or more than so many times; ""
+// if there is none. The latest lines do not count.
+func (l *ledger) Wrong(most int) string {
+	end := l.lines() - int(l.lag/lineEvery)
+	for i, lines := range l.arrived {
+		for line := range end {
+			if line >= len(lines) || lines[line] == 0 || lines[line] > most {
+				return fmt.Sprintf("line %d of key %d, of %s, has not arrived as it should: %v", line, i,
+					time.Duration(line)*lineEvery, lines[max(min(line, len(lines))-4, 0):min(line+12, len(lines))])
+			}
+		}
+	}
+	return ""
+}
+
+// Doubled returns how many lines of one log have arrived more than once, at most.
+func (l *ledger) Doubled() (most int) {
+	for _, lines := range l.arrived {
+		doubled := 0
+		for _, times := range lines {
+			if times > 1 {
+				doubled++
+			}
+		}
+		most = max(most, doubled)
+	}
+	return most
+}
