@@ -62,6 +62,10 @@ type Config struct {
 	Log   *slog.Logger           // nil discards
 	Serve func(Round)            // called by Run; must return at once and not keep what it is given
 
+	// Lock is held from the computation of a Round until Serve returns; it may be nil. An engine
+	// that calls Set under this lock never gets a Round for entries that it has replaced.
+	Lock sync.Locker
+
 	now func() time.Time // wall clock; overridden for tests
 }
 
@@ -97,6 +101,9 @@ func New(cfg Config) *Clock {
 	}
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
+	}
+	if cfg.Lock == nil {
+		cfg.Lock = new(sync.Mutex)
 	}
 	return &Clock{
 		cfg: cfg, wake: make(chan struct{}, 1),
@@ -155,20 +162,32 @@ func (c *Clock) Run(ctx context.Context) {
 		case <-c.wake:
 		case <-changed:
 		}
-		now, wait := c.keepTime(&w), leasePoll
-		changed = nil
-		if cell, lease := c.followed(); lease.Use(time.Now()) {
-			view, current := cell.Get() // only now: what the lease was renewed for is in it
-			if r := c.turn(now, view, asked != nil && current != asked); !r.empty() {
-				c.cfg.Serve(r)
-			}
-			asked, changed, wait = current, current, c.sleep()
+		wait := leasePoll
+		if changed = c.serveRound(&w, asked); changed != nil {
+			asked, wait = changed, c.sleep()
 		}
 		if ctx.Err() != nil {
 			return
 		}
 		bell.set(wait)
 	}
+}
+
+// serveRound serves the slots that have come. asked and the result are the channels of the Views
+// that the previous round and this one have used. The result is nil if the lease has lapsed.
+func (c *Clock) serveRound(w *watch, asked <-chan struct{}) <-chan struct{} {
+	c.cfg.Lock.Lock()
+	defer c.cfg.Lock.Unlock()
+	now := c.keepTime(w)
+	cell, lease := c.followed()
+	if !lease.Use(time.Now()) {
+		return nil
+	}
+	view, current := cell.Get() // only now: what the lease was renewed for is in it
+	if r := c.turn(now, view, asked != nil && current != asked); !r.empty() {
+		c.cfg.Serve(r)
+	}
+	return current
 }
 
 // followed returns whose slots are served, and by what leave.

@@ -282,3 +282,30 @@ func BenchmarkTick(b *testing.B) {
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(max(n, 1)), "ns/slot")
 }
+
+// A channelLock is a mutex whose waiters count as blocked in a bubble.
+type channelLock chan struct{}
+
+func (l channelLock) Lock()   { l <- struct{}{} }
+func (l channelLock) Unlock() { <-l }
+
+// An engine holds its lock while it replaces its targets, and a slot can come meanwhile.
+func TestSlotThatComesDuringAReloadIsServedWithTheNewKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const interval = 10 * time.Second
+		d, lock := newDesk(), make(channelLock, 1)
+		d.clock = New(Config{Self: "me", View: d.view, Serve: d.serve, Lock: lock})
+		d.clock.Set([]Entry{{Key: 1, Fetch: 7, Interval: interval}})
+		go d.clock.Run(t.Context())
+		slot := owner.NextSlot(1, interval, time.Now())
+		time.Sleep(time.Until(slot) - time.Millisecond)
+		lock.Lock()
+		time.Sleep(10 * time.Millisecond)
+		d.clock.Set([]Entry{{Key: 2, Fetch: 7, Interval: interval}})
+		lock.Unlock()
+		synctest.Wait()
+		if len(d.dues) != 1 || d.dues[0].Key != 2 || !d.dues[0].Slot.Equal(slot) {
+			t.Errorf("served %+v, want key 2 at %s", d.dues, slot)
+		}
+	})
+}

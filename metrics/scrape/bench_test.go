@@ -75,7 +75,9 @@ func BenchmarkPool(b *testing.B) {
 		for i := range due {
 			due[i].Slot = time.Now()
 		}
-		p.serve(schedule.Round{Due: due})
+		p.mu.Lock()
+		p.serveLocked(schedule.Round{Due: due})
+		p.mu.Unlock()
 		p.wg.Wait()
 	}
 	b.ReportMetric(float64(processTime()-began)/float64(b.N*n*1000), "cpu-ns/sample")

@@ -87,7 +87,7 @@ func New(cfg Config) (*Pool, error) {
 		commons: commons, walks: commons.walks,
 	}
 	p.driver = p.newDriver(cfg)
-	p.clock = schedule.New(schedule.Config{Self: cfg.Self, View: cfg.View, Lease: cfg.Lease, Log: cfg.Log, Serve: p.serve})
+	p.clock = schedule.New(schedule.Config{Self: cfg.Self, View: cfg.View, Lease: cfg.Lease, Log: cfg.Log, Serve: p.serveLocked, Lock: &p.mu})
 	commons.add(p)
 	return p, nil
 }
@@ -364,11 +364,9 @@ func (p *Pool) Run(ctx context.Context) error {
 	return nil
 }
 
-// serve starts the scrapes of one tick. The clock calls it, and does not tick
+// serveLocked starts the scrapes of one tick. The clock calls it with mu, and does not tick
 // on before it returns; so it only starts things.
-func (p *Pool) serve(r schedule.Round) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+func (p *Pool) serveLocked(r schedule.Round) {
 	p.set.metrics.slotsMissed.Add(float64(r.Missed))
 	p.driveLocked(func() {
 		for _, d := range r.Due {

@@ -74,7 +74,7 @@ func New(cfg Config) (*Pool, error) {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
 	p.root, p.cut = context.WithCancel(context.Background())
-	p.clock = schedule.New(schedule.Config{Self: cfg.Self, View: cfg.View, Lease: cfg.Lease, Log: cfg.Log, Serve: p.serve})
+	p.clock = schedule.New(schedule.Config{Self: cfg.Self, View: cfg.View, Lease: cfg.Lease, Log: cfg.Log, Serve: p.serveLocked, Lock: &p.mu})
 	p.benches = make(chan *bench, runtime.GOMAXPROCS(0))
 	for range cap(p.benches) {
 		p.benches <- newBench()
@@ -207,11 +207,9 @@ func (p *Pool) Run(ctx context.Context) error {
 	return nil
 }
 
-// serve starts the profiles of one tick. The clock calls it, and does not tick
+// serveLocked starts the profiles of one tick. The clock calls it with mu, and does not tick
 // on before it returns; so it only starts things.
-func (p *Pool) serve(r schedule.Round) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+func (p *Pool) serveLocked(r schedule.Round) {
 	p.set.metrics.missed.Add(float64(r.Missed))
 	p.driveLocked(func() {
 		for _, d := range r.Due {
