@@ -23,7 +23,7 @@ func TestStaleDiscoveryCostsNoSlotAfterTheTakeover(t *testing.T) {
 	c := newDiscoveringCluster(t, clusterTargets/2)
 	c.listTargets("a", clusterTargets)
 	c.listTargets("b", clusterTargets)
-	from := c.awaitAside("c", `its discovery is stale \(prometheus.scrape.fleet has 60 targets here, and most nodes have another list with 120\)`)
+	from := c.awaitAside("c", `its discovery is stale or incomplete \(prometheus.scrape.fleet has 60 targets here, and most nodes have another list with 120\)`)
 	c.checkReturn(from, func() { c.listTargets("c", clusterTargets) }, "a", "b", "c")
 	c.flawless(from)
 }
@@ -34,7 +34,7 @@ func TestEmptyDiscoveryDuringAnOutageCostsNoSlotAfterTheTakeover(t *testing.T) {
 	c.listTargets("c", 0)
 	c.wait(30 * time.Second)
 	c.down()
-	from := c.awaitAside("c", `its discovery is stale \(prometheus.scrape.fleet has 0 targets here`)
+	from := c.awaitAside("c", `its discovery is stale or incomplete \(prometheus.scrape.fleet has 0 targets here`)
 	c.listen()
 	c.checkReturn(from, func() { c.listTargets("c", clusterTargets) }, "a", "b", "c")
 	c.delivered(time.Minute)
@@ -180,7 +180,7 @@ func (c *cluster) awaitAside(name, reason string) time.Time {
 	})
 	at := d.readReport().AsideAt
 	c.t.Logf("%s stepped aside after %s", name, at.Sub(began).Round(time.Second))
-	c.awaitProblem(name + `\b.*stands aside.*: ` + reason)
+	c.awaitProblem(name + `\b.*stands aside because ` + reason)
 	if code, text := d.get("/-/ready"); code != http.StatusOK {
 		c.t.Errorf("%s is not ready: %s", name, text)
 	}

@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"errors"
+	"path"
+	"strings"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
@@ -21,28 +23,43 @@ func (c *Collector) newMonitor() *aside.Monitor {
 		return nil
 	}
 	m := aside.New(aside.Config{
-		Mode:       c.cfg.Cluster.StandAside,
-		Node:       c.node,
-		ConfigHash: c.configHash,
-		Lists:      c.summarizeLists,
-		Targets:    c.yieldSharedTargets,
-		Connect:    c.connectToTarget,
-		Log:        c.log,
-		Registry:   c.registry,
+		Mode:      c.cfg.Cluster.StandAside,
+		Node:      c.node,
+		Discovery: c.describeDiscovery,
+		Targets:   c.yieldSharedTargets,
+		Connect:   c.connectToTarget,
+		Log:       c.log,
+		Registry:  c.registry,
 	})
 	c.node.Answer(aside.RequestKind, m.Answer)
 	return m
 }
 
-// summarizeLists returns the lists of the components that share targets or logs.
-func (c *Collector) summarizeLists() map[string]aside.List {
-	lists := map[string]aside.List{}
+// listSharedCensuses returns the censuses of the components that share targets or logs.
+func (c *Collector) listSharedCensuses() (list []status.Census) {
 	for id, l := range pipeline.Powers[component.Lister](c.pipeline) {
 		if census := l.Census(); census.Clustered {
-			lists[id] = aside.List{Digest: census.Digest, Count: census.Count, Changed: census.Changed}
+			census.Component = id
+			list = append(list, census)
 		}
 	}
-	return lists
+	return list
+}
+
+// describeDiscovery returns the parts of this node's report that are about its targets.
+func (c *Collector) describeDiscovery() aside.Report {
+	r := aside.Report{Config: c.configHash(), Lists: map[string]aside.List{}}
+	for _, census := range c.listSharedCensuses() {
+		r.Lists[census.Component] = aside.List{Digest: census.Digest, Count: census.Count, Changed: census.Changed}
+	}
+	for id, h := range pipeline.Powers[interface{ Health() component.Health }](c.pipeline) {
+		name := path.Base(id) // without its module
+		discovers := strings.HasPrefix(name, "discovery.") || strings.HasPrefix(name, "prometheus.operator.")
+		if discovers && h.Health().State == component.Unhealthy {
+			r.Failing = append(r.Failing, id)
+		}
+	}
+	return r
 }
 
 func (c *Collector) yieldSharedTargets(yield func(aside.Target, aside.Result) bool) {

@@ -26,6 +26,8 @@ func (c *Collector) newAdviser() *advice.Adviser {
 		View:       c.node.View(),
 		Costs:      c.costs,
 		Behind:     c.measureBacklog,
+		Fault:      func() string { return c.monitor.DescribeFault() },
+		Census:     c.listSharedCensuses,
 		Capacity:   containerMemory,
 		ConfigHash: c.configHash,
 		Used:       usedMemory,

@@ -174,7 +174,7 @@ func (r *Reporter) weigh(inv *inventory) {
 			t := &inv.sets[i].targets[j]
 			l.Known++
 			if owns(t, view, r.cfg.Self, now) {
-				mine = append(mine, t)
+				mine = append(mine, dropFormerFailure(t, view, now))
 			}
 			if !scrapedLately(t, now) || t.Interval <= 0 {
 				continue
@@ -199,4 +199,17 @@ func (inv *inventory) carry(l *Load) {
 	w := &inv.weight
 	l.Known, l.Owned, l.Served, l.Down, l.Failing = w.Known, w.Owned, w.Served, w.Down, w.Failing
 	l.Series, l.SamplesPerSecond, l.BytesPerSecond = w.Series, w.SamplesPerSecond, w.BytesPerSecond
+}
+
+// dropFormerFailure returns t without a failure from an earlier time as its owner.
+func dropFormerFailure(t *status.Target, view owner.View, now time.Time) *status.Target {
+	if t.Health != status.Down || !t.Clustered || scrapedLately(t, now) {
+		return t
+	}
+	if since, _ := view.ReignOf(t.Spot(), nextSlot(t, now)); !since.After(t.At) {
+		return t
+	}
+	unknown := *t
+	unknown.Health = status.Unknown
+	return &unknown
 }

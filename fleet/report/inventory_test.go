@@ -26,3 +26,14 @@ func TestTargetsOfOneHostAreNoPartOfWhatNodesCompare(t *testing.T) {
 		t.Errorf("%d sets", n)
 	}
 }
+
+func TestFailureFromBeforeAReturnDoesNotCount(t *testing.T) {
+	view := owner.NewView(
+		owner.Member{Name: "a", From: at(0), Until: at(10)}, owner.Member{Name: "b", From: at(10), Until: at(100)}, owner.Member{Name: "a", From: at(100)})
+	for scraped, want := range map[int]string{9: status.Unknown, 101: status.Down} {
+		target := status.Target{Clustered: true, Interval: interval, Health: status.Down, Scrape: status.Scrape{At: at(scraped)}}
+		if got := dropFormerFailure(&target, view, at(120)).Health; got != want {
+			t.Errorf("a target that failed at %d is %s", scraped, got)
+		}
+	}
+}

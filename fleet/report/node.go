@@ -78,7 +78,7 @@ type Event struct {
 	At    time.Time `json:"at"`
 	Seen  string    `json:"seen"` // by which node
 	Node  string    `json:"node"` // whom it is about
-	Kind  string    `json:"kind"` // joining, joined, leaving, left, died, fenced, aside, returned, conflict, reloaded, refused, skipped, balanced
+	Kind  string    `json:"kind"` // joining, joined, leaving, left, died, fenced, aside, isolated, returned, conflict, reloaded, refused, skipped, balanced
 	Text  string    `json:"text"`
 	Moved int       `json:"moved"`          // targets that changed hands with it; -1: not known
 	Date  time.Time `json:"date,omitzero"`  // at which owners change with it

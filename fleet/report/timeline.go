@@ -21,6 +21,7 @@ const (
 	eventFenced   = "fenced"   // withdrew at once: it was stopped, or its clock is wrong
 	eventAside    = "aside"    // gave up its targets because of a fault
 	eventReturned = "returned" // serves again after it died, was fenced or stood aside
+	eventIsolated = "isolated" // lost contact with all its peers, which lived on
 	eventConflict = "conflict" // its name is another process's
 	eventReloaded = "reloaded" // runs another configuration
 	eventRefused  = "refused"  // was given a configuration that is wrong
@@ -44,6 +45,7 @@ type timeline struct {
 	peers  []Peer                  // when they were last looked at
 	looked time.Time               // when that was; zero: never
 	view   owner.View              // likewise
+	alone  time.Time               // when this node last saw all of several peers dead
 	past   map[window]owner.Member // windows of members, also of those that View has forgotten
 	lent   map[lending]owner.Loan  // likewise
 	memory owner.View              // made of past and lent
@@ -93,7 +95,7 @@ func (t *timeline) follow(self string, peers []Peer, view owner.View, now time.T
 	}
 	t.remember(view, now)
 	t.mu.Unlock()
-	events := compare(before, peers, now)
+	events := t.retractDeaths(self, compare(before, peers, now), peers, now)
 	if !last.IsZero() {
 		events = append(events, t.gifts(view, last, now, keys)...)
 	}
@@ -103,7 +105,7 @@ func (t *timeline) follow(self string, peers []Peer, view owner.View, now time.T
 	known := keys()
 	for i := range events {
 		e := &events[i]
-		if e.Seen = self; e.Kind == eventBalanced {
+		if e.Seen = self; e.Kind == eventBalanced || e.Kind == eventIsolated {
 			continue
 		}
 		if e.Kind == eventJoined && troubled[e.Node] {
@@ -294,7 +296,7 @@ func tell(e *Event) string {
 	case eventFenced:
 		return fmt.Sprintf("%s withdrew: it was stopped, or its clock is wrong; others took over %s", e.Node, targets)
 	case eventAside:
-		return fmt.Sprintf("%s stepped aside: %s; others took over %s", e.Node, e.Text, targets)
+		return fmt.Sprintf("%s stepped aside because %s; others took over %s", e.Node, e.Text, targets)
 	case eventConflict:
 		return fmt.Sprintf("another process has the name %s; this one serves nothing until that one is gone", e.Node)
 	}

@@ -28,7 +28,7 @@ func problems(f *Fleet) []Problem {
 	for _, s := range f.Silent {
 		gone := slices.ContainsFunc(died, func(e Event) bool { return e.Node == s.Name })
 		if s.Aside != "" {
-			add(AboutCluster, fmt.Sprintf("node %s does not answer and stands aside: %s", s.Name, s.Aside))
+			add(AboutCluster, fmt.Sprintf("node %s does not answer at %s, and stands aside because %s", s.Name, s.Addr, s.Aside))
 		} else if s.Reason != errForeign.Error() && !gone {
 			add(AboutCluster, fmt.Sprintf("node %s does not answer: %s", s.Name, s.Reason))
 		}

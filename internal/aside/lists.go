@@ -30,10 +30,14 @@ type suspect struct {
 	detail  string
 }
 
-// isAhead reports whether l is newer or longer than own. An empty list never is: it may be a
-// failure, and following it would stop all scrapes.
-func (l List) isAhead(own List) bool {
-	return l.Count > 0 && l.Digest != own.Digest && (l.Changed.After(own.Changed) || l.Count > own.Count)
+// isAhead reports whether a peer's list of a component is newer or longer than this node's. An
+// empty list never is, since following it would stop all scrapes. Nor is the list of a peer on
+// which a discovery component fails that works here.
+func isAhead(peer, own Report, component string) bool {
+	l, mine := peer.Lists[component], own.Lists[component]
+	failsOnlyThere := func(id string) bool { return !slices.Contains(own.Failing, id) }
+	return peer.Config == own.Config && l.Count > 0 && l.Digest != mine.Digest &&
+		(l.Changed.After(mine.Changed) || l.Count > mine.Count) && !slices.ContainsFunc(peer.Failing, failsOnlyThere)
 }
 
 // record evaluates the reports of a Check that covers that many nodes, including this one.
@@ -43,8 +47,8 @@ func (c *listCheck) record(now time.Time, own Report, peers map[string]Report, n
 	}
 	components := map[string]bool{}
 	for _, r := range peers {
-		for id, l := range r.Lists {
-			if mine := own.Lists[id]; r.Config == own.Config && l.isAhead(mine) && now.Sub(mine.Changed) >= pollPeriod {
+		for id := range r.Lists {
+			if isAhead(r, own, id) && now.Sub(own.Lists[id].Changed) >= pollPeriod {
 				components[id] = true
 			}
 		}
@@ -63,8 +67,8 @@ func (c *listCheck) record(now time.Time, own Report, peers map[string]Report, n
 // A tally counts the nodes by their lists of one component.
 type tally struct {
 	own      List
-	level    int  // nodes with this node's list or none, including this node
-	ahead    int  // nodes with the same configuration whose list is ahead
+	level    int  // nodes that are known not to be ahead, including this node
+	ahead    int  // nodes whose list is ahead
 	agreeing int  // the largest number of those with one list
 	common   List // that list
 }
@@ -73,20 +77,20 @@ func countLists(component string, own Report, peers map[string]Report) tally {
 	t, groups := tally{own: own.Lists[component], level: 1}, map[owner.SetDigest]int{}
 	for _, r := range peers {
 		switch l := r.Lists[component]; {
-		case l.Count == 0 || l.Digest == t.own.Digest:
-			t.level++
-		case r.Config == own.Config && l.isAhead(t.own):
+		case isAhead(r, own, component):
 			t.ahead++
 			if groups[l.Digest]++; groups[l.Digest] > t.agreeing {
 				t.agreeing, t.common = groups[l.Digest], l
 			}
+		case r.Config == own.Config || l.Count == 0 || l.Digest == t.own.Digest:
+			t.level++
 		}
 	}
 	return t
 }
 
 // update advances the state of one component. A stale one recovers only when most nodes are seen
-// level with this one, so silent peers, a reload or another wrong list do not end the fault.
+// level with this one, so silent peers or a reload do not end the fault.
 func (c *listCheck) update(now time.Time, component string, t tally, nodes int) {
 	s := c.suspects[component]
 	if s != nil && (2*t.level > nodes || !s.isStale && s.digest != t.own.Digest) {

@@ -19,10 +19,12 @@ type Target struct {
 
 // A Report is the state by which nodes compare themselves.
 type Report struct {
-	Config         string          `json:"config"`          // the hash of the configuration
-	Lists          map[string]List `json:"lists,omitempty"` // by component
+	Config         string          `json:"config"`            // the hash of the configuration
+	Lists          map[string]List `json:"lists,omitempty"`   // by component
+	Failing        []string        `json:"failing,omitempty"` // the discovery components that are unhealthy
 	WasInterrupted bool            `json:"interrupted,omitempty"`
 	Connected      int             `json:"connected,omitempty"` // the number of probes that succeeded
+	ProbeErr       string          `json:"-"`                   // the error of one that failed
 }
 
 // A List summarises the shared targets of one component.

@@ -7,7 +7,6 @@ import (
 	"iter"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -42,14 +41,13 @@ type Node interface {
 
 // Config connects a Monitor to its node. Its functions are called concurrently.
 type Config struct {
-	Mode       Mode
-	Node       Node
-	ConfigHash func() string
-	Lists      func() map[string]List                    // by component
-	Targets    iter.Seq2[Target, Result]                 // as in State
-	Connect    func(ctx context.Context, t Target) error // fails for a target that the node does not list
-	Log        *slog.Logger
-	Registry   prometheus.Registerer
+	Mode      Mode
+	Node      Node
+	Discovery func() Report                             // with Config, Lists and Failing
+	Targets   iter.Seq2[Target, Result]                 // as in State
+	Connect   func(ctx context.Context, t Target) error // fails for a target that the node does not list
+	Log       *slog.Logger
+	Registry  prometheus.Registerer
 }
 
 // A Monitor runs the Detector of a node and answers those of its peers.
@@ -141,20 +139,22 @@ func (m *Monitor) Answer(ctx context.Context, _ string, body []byte) ([]byte, er
 func (m *Monitor) buildReport(ctx context.Context, probe []Target) Report {
 	ctx, cancel := context.WithTimeout(ctx, ProbeTimeout)
 	defer cancel()
-	var connected atomic.Int32
+	errs := make([]error, len(probe))
 	var wg sync.WaitGroup
-	for _, t := range probe {
-		wg.Go(func() {
-			if m.cfg.Connect(ctx, t) == nil {
-				connected.Add(1)
-			}
-		})
+	for i, t := range probe {
+		wg.Go(func() { errs[i] = m.cfg.Connect(ctx, t) })
 	}
 	wg.Wait()
-	return Report{
-		Config: m.cfg.ConfigHash(), Lists: m.cfg.Lists(),
-		WasInterrupted: m.cfg.Node.Contact().WasInterrupted, Connected: int(connected.Load()),
+	r := m.cfg.Discovery()
+	r.WasInterrupted = m.cfg.Node.Contact().WasInterrupted
+	for _, err := range errs {
+		if err == nil {
+			r.Connected++
+		} else {
+			r.ProbeErr = err.Error()
+		}
 	}
+	return r
 }
 
 // applyDecision steps aside or returns, and publishes the result.

@@ -34,6 +34,7 @@ type fakeNode struct {
 
 	config    string
 	list      List
+	failing   []string
 	contact   roster.Contact
 	scrapes   string // one letter for each target: + succeeded, - failed
 	connects  bool
@@ -115,8 +116,10 @@ func startCluster(t *testing.T, mode Mode, size int) *fakeCluster {
 		}
 		n.monitor = New(Config{
 			Mode: mode, Node: n, Targets: n.yieldTargets, Connect: n.connect, Log: slog.New(slog.DiscardHandler), Registry: n.registry,
-			ConfigHash: func() string { defer n.lock()(); return n.config },
-			Lists:      func() map[string]List { defer n.lock()(); return map[string]List{"scrape": n.list} },
+			Discovery: func() Report {
+				defer n.lock()()
+				return Report{Config: n.config, Lists: map[string]List{"scrape": n.list}, Failing: n.failing}
+			},
 		})
 		c.nodes = append(c.nodes, n)
 	}
@@ -174,6 +177,14 @@ func TestFaultsAreFoundByComparison(t *testing.T) {
 		c.setList("bc", 2, 12)
 		c.change("bc", func(n *fakeNode) { n.config = "new" })
 	})
+	fail := func(n *fakeNode) { n.failing = []string{"discovery.http.x"} }
+	f("the longer lists come from failing discovery", roster.NoFault, func(c *fakeCluster) { c.setList("a", 2, 6); c.change("bc", fail) })
+	f("a discovery component fails everywhere", roster.StaleDiscovery, func(c *fakeCluster) { c.setList("bc", 2, 12); c.change("abc", fail) })
+	f("this node overtakes the others", roster.NoFault, func(c *fakeCluster) {
+		c.setList("a", 2, 6)
+		c.checkAfter(t, 70*time.Second, roster.StaleDiscovery)
+		c.setList("a", 3, 15)
+	})
 	f("the list follows 30 s late", roster.NoFault, func(c *fakeCluster) {
 		c.setList("bc", 2, 12)
 		time.Sleep(30 * time.Second)
@@ -212,7 +223,7 @@ func TestStaleNodeStaysAsideUntilItsListIsRight(t *testing.T) {
 		c.checkAfter(t, 3*time.Minute, roster.StaleDiscovery)
 		for _, change := range []func(){
 			func() { c.change("a", func(n *fakeNode) { n.config = "new" }) },
-			func() { c.setList("a", 3, 12) },
+			func() { c.setList("a", 3, 11) },
 			func() { c.change("bc", func(n *fakeNode) { n.isSilent = true }) },
 		} {
 			change()
@@ -247,7 +258,7 @@ func TestProblemAndMetricsNameTheFault(t *testing.T) {
 			c := startCluster(t, mode, 3)
 			c.change("a", func(n *fakeNode) { n.refusal = refusal })
 			c.setList("bc", 2, 12)
-			time.Sleep(time.Minute)
+			time.Sleep(2 * time.Minute)
 			a := c.nodes[0]
 			if got := a.monitor.Problem(); !strings.HasSuffix(got, want) || (got == "") != (want == "") {
 				t.Errorf("%s: problem is %q", mode, got)
@@ -258,8 +269,9 @@ func TestProblemAndMetricsNameTheFault(t *testing.T) {
 			}
 		})
 	}
-	const stale = "its discovery is stale (scrape has 10 targets here, and most nodes have another list with 12)"
-	f(On, nil, "UTC: "+stale, 3)
+	const stale = "its discovery is stale or incomplete (scrape has 10 targets here, and most nodes have another list with 12)"
+	f(On, nil, "stands aside because "+stale+"; it returns when that is over", 3)
+	f(On, roster.ErrNotServing, stale, 1)
 	f(On, errors.New("no room"), stale+"; it does not step aside because no room", 1)
 	f(Advise, nil, stale+"; it does not step aside because --cluster.stand-aside is advise", 1)
 	f(Off, nil, "", 0)

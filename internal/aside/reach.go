@@ -111,8 +111,7 @@ func (c *reachCheck) record(now time.Time, check Check, own Report, peers map[st
 	case isPeerBetter:
 		c.next = now.Add(trialPeriod)
 		c.finding = Finding{Fault: roster.UnreachableTargets, Detail: fmt.Sprintf(
-			"%d attempts to connect to targets of %s failed here, while %d succeeded from %s",
-			probesPerRound, c.sample[0].Component, best, witness)}
+			"%d attempts failed here and %d succeeded from %s; %s", probesPerRound, best, witness, own.ProbeErr)}
 	default: // the targets may be gone, which says nothing about this node
 		c.next, c.sample = now.Add(trialPeriod), nil
 	}

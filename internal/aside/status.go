@@ -29,13 +29,13 @@ func Describe(f roster.Fault) string {
 	case roster.NoFault:
 		return ""
 	case roster.StaleDiscovery:
-		return "its discovery is stale"
+		return "its discovery is stale or incomplete"
 	case roster.UnreachableTargets:
 		return "it cannot connect to targets that its peers reach"
 	case roster.UnreachableNode:
 		return "no peer can connect to its advertised address"
 	case roster.Flapping:
-		return "it has repeatedly lost contact with its peers"
+		return "it has repeatedly lost contact with its peers or been paused"
 	}
 	return "it has a fault that this version does not know"
 }
@@ -48,18 +48,30 @@ func (f Finding) String() string {
 	return Describe(f.Fault) + " (" + f.Detail + ")"
 }
 
+// DescribeFault returns the fault that the node has now, or "".
+func (m *Monitor) DescribeFault() string { return Describe(m.status.Load().Fault) }
+
 // Problem returns a sentence about the node's fault and its consequence, or "".
 func (m *Monitor) Problem() string {
 	switch s := m.status.Load(); {
-	case s.refusal != nil:
+	case s.cause == roster.NoFault && s.isRefused():
 		return fmt.Sprintf("%s; it does not step aside because %s", s.Finding, s.refusal)
 	case s.cause == roster.NoFault:
-		return ""
+		return s.Finding.String()
 	case s.Fault == roster.NoFault:
-		return fmt.Sprintf("stands aside until %s after a fault that is over: %s", words.Time(s.returnAt), Describe(s.cause))
+		return fmt.Sprintf("stands aside until %s after a fault that is over (%s)", words.Time(s.returnAt), Describe(s.cause))
+	case time.Now().Before(s.asideAt):
+		return fmt.Sprintf("steps aside at %s because %s", words.Time(s.asideAt), s.Finding)
+	case time.Now().Before(s.returnAt):
+		return fmt.Sprintf("stands aside because %s; it returns when that is over, at %s at the earliest", s.Finding, words.Time(s.returnAt))
 	default:
-		return fmt.Sprintf("stands aside as of %s: %s", words.Time(s.asideAt), s.Finding)
+		return fmt.Sprintf("stands aside because %s; it returns when that is over", s.Finding)
 	}
+}
+
+// isRefused reports whether the node keeps work that it cannot do.
+func (s status) isRefused() bool {
+	return s.refusal != nil && !errors.Is(s.refusal, roster.ErrNotServing)
 }
 
 func (s status) logChange(log *slog.Logger, before status) {
@@ -68,7 +80,9 @@ func (s status) logChange(log *slog.Logger, before status) {
 		log.Warn("this node steps aside; its peers take over its targets", "at", s.asideAt, "reason", s.Finding.String())
 	case wasAside && !isAside && s.Fault == roster.NoFault:
 		log.Info("this node no longer stands aside")
-	case s.refusal != nil && (before.refusal == nil || s.Fault != before.Fault):
+	case wasAside && !isAside:
+		log.Warn("this node returns despite its fault, because the cluster cannot spare it", "fault", s.Finding.String())
+	case s.isRefused() && (!before.isRefused() || s.Fault != before.Fault):
 		log.Warn("this node has a fault and does not step aside", "fault", s.Finding.String(), "reason", s.refusal)
 	}
 }

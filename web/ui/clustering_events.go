@@ -55,7 +55,7 @@ func eventTone(kind string) string {
 	switch kind {
 	case "joined", "returned":
 		return "good"
-	case "died", "fenced", "aside", "conflict", "refused":
+	case "died", "fenced", "aside", "isolated", "conflict", "refused":
 		return "bad"
 	case "joining", "leaving", "left", "skipped":
 		return "busy"

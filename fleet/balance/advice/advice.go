@@ -50,6 +50,8 @@ type Config struct {
 	View       *cell.Cell[owner.View]
 	Costs      func() []status.Cost                // of the targets that this node has scraped, and the logs that it reads
 	Behind     func() time.Duration                // how long the oldest undelivered item has been queued here; may be nil
+	Fault      func() string                       // why this node cannot do its work, or ""; may be nil
+	Census     func() []status.Census              // of the components that share targets or logs; may be nil
 	Capacity   func() int64                        // bytes of memory that this node may use; 0: there is no limit
 	Used       func() int64                        // bytes of memory that it uses; 0: not known
 	ConfigHash func() string                       // of the configuration that runs

@@ -15,15 +15,17 @@ import (
 
 // A holding is what a node owns.
 type holding struct {
-	Name     string        `json:"-"`
-	Mode     Mode          `json:"mode"`             // "": its version does not say
-	View     uint64        `json:"view,string"`      // digest
-	Config   string        `json:"config"`           // hash
-	Capacity int64         `json:"capacity"`         // bytes of memory; 0: there is no limit
-	Used     int64         `json:"used"`             // of them; 0: not known
-	Behind   time.Duration `json:"behind,omitempty"` // see Config.Behind
-	Load     balance.Load  `json:"load"`
-	Arcs     []balance.Arc `json:"arcs,omitempty"`
+	Name     string          `json:"-"`
+	Mode     Mode            `json:"mode"`             // "": its version does not say
+	View     uint64          `json:"view,string"`      // digest
+	Config   string          `json:"config"`           // hash
+	Capacity int64           `json:"capacity"`         // bytes of memory; 0: there is no limit
+	Used     int64           `json:"used"`             // of them; 0: not known
+	Behind   time.Duration   `json:"behind,omitempty"` // see Config.Behind
+	Fault    string          `json:"fault,omitempty"`  // see Config.Fault
+	Lists    map[string]list `json:"lists"`            // by component; nil: its version does not say
+	Load     balance.Load    `json:"load"`
+	Arcs     []balance.Arc   `json:"arcs,omitempty"`
 }
 
 // full reports whether the node is short of memory.
@@ -79,6 +81,7 @@ func (a *Adviser) holding(q question) holding {
 	if a.cfg.Behind != nil {
 		h.Behind = a.cfg.Behind()
 	}
+	a.addFitness(&h)
 	var costs []balance.Cost
 	stays := balance.Load{}
 	for _, c := range a.cfg.Costs() {

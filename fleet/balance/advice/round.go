@@ -27,7 +27,7 @@ func (a *Adviser) round(ctx context.Context, past *memory) (*balance.State, time
 		state.Loads, state.Paused = []balance.Share{}, cmp.Or(obstacle, err.Error())
 		return &state, wait
 	}
-	state.Room, state.Paused = roomOf(holdings), cmp.Or(obstacle, disagreement(holdings), describeBacklog(holdings))
+	state.Room, state.Paused = roomOf(holdings), cmp.Or(obstacle, disagreement(holdings), describeUnfit(holdings, now), describeBacklog(holdings))
 	switch {
 	case a.cfg.Mode != On || state.Paused != "":
 	case advice.Worst <= balance.Trigger:

@@ -36,10 +36,12 @@ func (f Fault) String() string {
 	return [...]string{"none", "stale_discovery", "unreachable_targets", "unreachable_node", "flapping"}[f]
 }
 
-// Errors of StepAside.
+// ErrNotServing is the error of StepAside for a node that has no work to give up.
+var ErrNotServing = errors.New("it is not serving")
+
+// The other errors of StepAside.
 var (
-	errNotServing   = errors.New("it is not serving")
-	errTooManyAside = errors.New("at most a third of the nodes may stand aside")
+	errTooManyAside = errors.New("more than a third of the nodes would stand aside")
 	errTooFewLeft   = errors.New("too few nodes would remain")
 )
 
@@ -58,7 +60,7 @@ func (a *Entry) AsideAt() time.Time {
 // StepAside announces that this node stops serving a lead from now, or returns why it may not.
 func (r *Roster) StepAside(now time.Time, fault Fault) error {
 	if r.stage != Serving {
-		return errNotServing
+		return ErrNotServing
 	}
 	date := round(now.Add(r.cfg.Lead))
 	if err := r.checkRoomAside(now, date, r.countNodes(r.alive(now))); err != nil {

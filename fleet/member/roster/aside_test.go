@@ -69,7 +69,7 @@ func TestStepAsideIsRefusedIfTheClusterNeedsTheNode(t *testing.T) {
 			t.Errorf("got %v, want %v", err, want)
 		}
 	}
-	f(me("a", "b"), errNotServing)
+	f(me("a", "b"), ErrNotServing)
 	f(newServingRoster(0, "a"), errTooManyAside)
 	f(newServingRoster(3, "a", "b"), errTooFewLeft)
 	f(newServingRoster(2, "a", "b"), nil)
@@ -222,8 +222,8 @@ func TestOnlyRepeatedInterruptionsOfItsOwnMakeANodeFlap(t *testing.T) {
 			switch now = now.Add(time.Second); event {
 			case "isolated":
 				c.isolatedAt = now
-			case "accused":
-				c.recordAccusation(now)
+			case "revived":
+				c.recordRevival(now)
 			case "paused":
 				c.recordInterruption(now)
 			default:
@@ -235,11 +235,24 @@ func TestOnlyRepeatedInterruptionsOfItsOwnMakeANodeFlap(t *testing.T) {
 			t.Errorf("%s: %+v", events, got)
 		}
 	}
-	f("isolated accused isolated accused", true)
-	f("paused 4m isolated accused", true)
+	f("isolated revived isolated revived", true)
+	f("paused 4m isolated revived", true)
 	f("paused 5m paused", false)
 	f("paused paused 1m", false)
-	f("isolated accused accused accused", false) // each peer reports the same flap
-	f("accused accused", false)                  // a peer flaps
+	f("isolated revived revived revived", false) // the peers return one by one
+	f("revived revived", false)                  // a peer flaps
 	f("isolated isolated", false)                // the peers have crashed
+}
+
+func TestUnreachableNodePostponesNoDate(t *testing.T) {
+	r := newServingRoster(0, "b")
+	e := newAsideEntry("a", -20)
+	e.Aside = UnreachableNode
+	r.Learn(begin, e)
+	r.Leave(begin)
+	r.run(0, 6, func(now time.Time) {
+		r.pulse(now, "a", "b")
+		r.ack(now, "b")
+	})
+	r.want(t, "a -3600..-20, b -3600, me -10..5")
 }

@@ -38,11 +38,16 @@ func (c *contactLog) recordInterruption(now time.Time) {
 	c.interruptions = [2]time.Time{now, c.interruptions[0]}
 }
 
-// recordAccusation notes a false death. It proves that the peers survived a preceding isolation.
-func (c *contactLog) recordAccusation(now time.Time) {
+// recordRevival notes that a peer which was found dead is alive. A preceding isolation was thus an
+// interruption, and not a crash of the peers.
+func (c *contactLog) recordRevival(now time.Time) {
 	if c.isolatedAt.After(c.interruptions[0]) && now.Sub(c.isolatedAt) < flapWindow {
 		c.recordInterruption(now)
 	}
+}
+
+// recordAccusation notes that this node was found dead.
+func (c *contactLog) recordAccusation(now time.Time) {
 	if !c.awaitsRequest() {
 		c.accusedAt = now
 	}

@@ -263,9 +263,9 @@ func (r *Roster) closeTo(date, now time.Time) bool {
 }
 
 // unheard reports whether somebody alive has not acknowledged what we said with seq,
-// although it had the time.
+// although it had the time. A node that stands aside because it is unreachable polls instead.
 func (r *Roster) unheard(l *life, seq uint32, now time.Time) bool {
-	return l.acked < seq && now.Sub(l.met) > 2*r.cfg.Resend && !l.departed(now)
+	return l.acked < seq && now.Sub(l.met) > 2*r.cfg.Resend && !l.departed(now) && l.Aside != UnreachableNode
 }
 
 // pending returns the date that we have announced and that is to come, or nil.

@@ -83,6 +83,8 @@ func (r *Roster) merge(now time.Time, e Entry) bool {
 		return isExtended
 	case e.Down && !l.Down:
 		r.died(now, l, e.DownAt)
+	case l.Down && !e.Down:
+		r.contact.recordRevival(now)
 	}
 	if e.Seq > l.Seq {
 		r.heardFrom(l, now) // it was alive to say so

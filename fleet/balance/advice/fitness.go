@@ -1,0 +1,55 @@
+package advice
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
+)
+
+// discoveryLag is how much later than its peers a healthy node may get a new list of targets.
+const discoveryLag = 15 * time.Second
+
+// A list summarises the shared targets of one component on one node.
+type list struct {
+	Digest  owner.SetDigest `json:"digest,string"`
+	Changed time.Time       `json:"changed"`
+}
+
+// addFitness adds the facts that tell whether this node could serve the targets of others.
+func (a *Adviser) addFitness(h *holding) {
+	if a.cfg.Fault != nil {
+		h.Fault = a.cfg.Fault()
+	}
+	if a.cfg.Census != nil {
+		h.Lists = map[string]list{}
+		for _, c := range a.cfg.Census() {
+			h.Lists[c.Component] = list{c.Digest, c.Changed}
+		}
+	}
+}
+
+// describeUnfit names a node that might not serve the targets that it gets, or returns "". Such a
+// node has little load, so a plan would prefer it. Lists that all change often may differ.
+func describeUnfit(holdings []holding, now time.Time) string {
+	first := holdings[0]
+	for _, h := range holdings {
+		if h.Fault != "" {
+			return fmt.Sprintf("%s cannot do its work: %s", h.Name, h.Fault)
+		}
+		if h.Lists == nil || first.Lists == nil {
+			continue
+		}
+		all := maps.Clone(first.Lists)
+		maps.Copy(all, h.Lists)
+		for _, id := range slices.Sorted(maps.Keys(all)) {
+			a, b := first.Lists[id], h.Lists[id]
+			if a.Digest != b.Digest && max(now.Sub(a.Changed), now.Sub(b.Changed)) > discoveryLag {
+				return fmt.Sprintf("%s and %s have different targets in %s", first.Name, h.Name, id)
+			}
+		}
+	}
+	return ""
+}

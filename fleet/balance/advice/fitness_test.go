@@ -1,0 +1,41 @@
+package advice
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+func TestNothingMovesWhileANodeMightNotServeIt(t *testing.T) {
+	newCensus := func(digest owner.SetDigest, age time.Duration) func() []status.Census {
+		return func() []status.Census {
+			return []status.Census{{Component: "scrape", Digest: digest, Changed: time.Now().Add(-age)}}
+		}
+	}
+	f := func(want string, edit func(*Config)) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			w := newTown(5, 300, On)
+			for _, a := range w.advisers {
+				a.cfg.Census = newCensus(1, time.Second)
+			}
+			edit(&w.advisers["node-3"].cfg)
+			w.during(t, func() {
+				time.Sleep(5*every + time.Second)
+				s, loans := w.advisers["node-0"].State(), len(w.view.Load().Loans())
+				if s == nil || (loans == 0) != (want != "") || want != "" && s.Paused != want {
+					t.Errorf("%d loans, state %+v; want it paused by %q", loans, s, want)
+				}
+			})
+		})
+	}
+	const differs = "node-0 and node-3 have different targets in scrape"
+	f("node-3 cannot do its work: it flaps", func(c *Config) { c.Fault = func() string { return "it flaps" } })
+	f(differs, func(c *Config) { c.Census = newCensus(2, time.Minute) })
+	f(differs, func(c *Config) { c.Census = func() []status.Census { return nil } })
+	f("", func(c *Config) { c.Census = newCensus(2, 2*time.Second) }) // discovery changes all the time
+	f("", func(c *Config) { c.Census = nil })                         // an older build
+}
