@@ -154,7 +154,7 @@ func (s *Store) aside() int64 {
 	return b.endpoint.Stats().Items
 }
 
-// Configure replaces the settings.
+// Configure replaces the settings, and ends the backoff of failed requests.
 func (s *Store) Configure(to StoreSettings) {
 	s.settings.Store(&to)
 	for _, b := range s.all() {

@@ -118,28 +118,32 @@ func (b *Balancer) Configure(s Settings) {
 	}
 }
 
-// lookEvery is how often members are looked at whose date may have come.
-const lookEvery = time.Second
+// checkInterval is how often the queues of former members are checked.
+const checkInterval = time.Second
 
 // Run divides data until ctx is done, and then delivers what is left.
 func (b *Balancer) Run(ctx context.Context) error {
 	b.supervisor.Store(supervise.FromContext(ctx))
 	defer b.end()
 	b.recover()
-	tick := time.NewTicker(lookEvery)
-	defer tick.Stop()
 	for open := false; ; {
 		members, changed := b.cfg.Members.Get()
-		b.follow(members, time.Now())
+		now := time.Now()
+		b.follow(members, now)
 		if !open && len(b.now.Load().doors) > 0 {
 			open = true
 			b.door.Open(b.input())
+		}
+		// A member stops when its window ends, and a sampler does not wait long for spans sent there.
+		next := now.Add(checkInterval)
+		if dates := members.View.Dates(now, next); len(dates) > 0 {
+			next = dates[0]
 		}
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
-		case <-tick.C:
+		case <-time.After(time.Until(next)):
 		}
 	}
 }
@@ -229,6 +233,7 @@ func (b *Balancer) follow(now Members, at time.Time) {
 	for _, m := range left {
 		m.lead(b.input()) // waits for the request under way, so without the lock
 		if !m.isEmpty() {
+			b.endBackoff(m)
 			continue
 		}
 		m.end()
@@ -239,6 +244,13 @@ func (b *Balancer) follow(now Members, at time.Time) {
 			b.cfg.Log.Warn("cannot remove the log of a member that has left", "member", m.name, "err", err)
 		}
 	}
+}
+
+// endBackoff makes the queue of a member retry at once.
+func (b *Balancer) endBackoff(m *member) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	m.store.Configure(b.settings.Store)
 }
 
 // arrange has data go to those who serve at a time or will, and returns the others.

@@ -228,6 +228,31 @@ func TestANodeThatLeavesGivesAwayWhatWaitsForItself(t *testing.T) {
 	})
 }
 
+// A sampler waits only a few seconds for the spans of a trace, so the backoff must not delay them.
+func TestQueueIsRedirectedWhenTheWindowOfItsMemberEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		until := time.Now().Add(2100 * time.Millisecond)
+		s := newSite(owner.Member{Name: "leaving", Until: until}, owner.Member{Name: "other"})
+		s.down["leaving"] = true
+		b, stop := s.start(t, t.TempDir())
+		defer stop()
+		settings := b.settings
+		settings.Store.MinBackoff, settings.Store.MaxBackoff = time.Minute, time.Minute
+		b.Configure(settings)
+		for i := range uint64(20) {
+			if err := b.Door().Traces(t.Context(), span(i, i)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(time.Until(until) + 100*time.Millisecond)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if len(s.spans) != 20 {
+			t.Errorf("%d of 20 spans have arrived", len(s.spans))
+		}
+	})
+}
+
 // Both members are down when a node stops. Its peer delivers the spans, each to its member.
 func TestStoppingNodeHandsItsQueuesToAPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
