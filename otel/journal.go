@@ -10,6 +10,7 @@ import (
 	"go.opentelemetry.io/collector/consumer/consumererror"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
+	"github.com/divvy-collector/divvy/internal/backoff"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/otel/wire"
@@ -20,10 +21,11 @@ import (
 // A Journal keeps a copy on disk of the spans that a sampler has in memory. After a crash the
 // next process gives them to its sampler again.
 //
-//	spans ─► log ─► sampler
-//	          └──► forgotten after the hold, or when the sampler has ended in order
+//	spans ─► queue ─► sampler
+//	          └──► removed after the hold, or when the sampler has stopped
 //
-// Invariant: kill -9 loses no span that the sampler was given less than the hold before.
+// Invariant: kill -9 loses no span that arrived less than the hold ago, or that the Tracker reports
+// as undecided.
 //
 // Limitation: spans that the sampler passed on in the seconds before a crash are passed on twice.
 type Journal struct {
@@ -31,6 +33,12 @@ type Journal struct {
 	// Run, and may be nil.
 	Limiter interface {
 		Admit(d ptrace.Traces, hold time.Duration) error
+	}
+
+	// Tracker knows which spans the sampler has. It is set before Run, and may be nil.
+	Tracker interface {
+		NoteReplayed(ptrace.Traces) // precedes spans of the last process
+		FindOldest() time.Time      // the arrival of the oldest undecided span, or the current time
 	}
 
 	cfg  queue.Config
@@ -74,7 +82,7 @@ func (j *Journal) Run(ctx context.Context, end func()) (err error) {
 		}
 		return in.Traces(ctx, d)
 	}})
-	pending := j.forget(ctx, log)
+	pending := j.expire(ctx, log)
 	j.door.Close()
 	end()
 	log.Ack(pending...)
@@ -122,30 +130,47 @@ func (j *Journal) take(ctx context.Context, log *queue.Log, d ptrace.Traces) err
 	return j.next.Traces(ctx, d)
 }
 
-// replay takes once more what the last process has left.
+// replay passes the spans of the last process to in.
 func (j *Journal) replay(ctx context.Context, log *queue.Log, in Input) {
+	replayed := Input{Traces: func(ctx context.Context, d ptrace.Traces) error {
+		if j.Tracker != nil {
+			j.Tracker.NoteReplayed(d)
+		}
+		return in.Traces(ctx, d)
+	}}
 	for e := range rest(ctx, log) {
-		if err := in.Decode(ctx, wire.Request{Signal: wire.Traces, Body: e.Payload}); err != nil {
+		if err := replayed.Decode(ctx, wire.Request{Signal: wire.Traces, Body: e.Payload}); err != nil {
 			j.cfg.Log.Warn("the sampler refuses spans of the last process; they are discarded", "spans", e.Items, "err", err)
 		}
 		log.Ack(e.Seq)
 	}
 }
 
-// forget acknowledges each record after its hold, until ctx is done. It returns the one that
-// it has read and not acknowledged, if any.
-func (j *Journal) forget(ctx context.Context, log *queue.Log) (pending []uint64) {
+// arrivalDelay is the time that spans may take from the queue to the sampler.
+const arrivalDelay = 500 * time.Millisecond
+
+// expire acknowledges each record after its hold, once the sampler has no undecided span that old.
+// When ctx is done it returns the record that it has read and not acknowledged, if any.
+func (j *Journal) expire(ctx context.Context, log *queue.Log) (pending []uint64) {
+	var oldest time.Time
 	for {
 		e, err := log.Next(ctx)
 		if err != nil {
 			return nil
 		}
-		select {
-		case <-time.After(waitOf(e.Record)):
-			log.Ack(e.Seq)
-		case <-ctx.Done():
-			return []uint64{e.Seq}
+		arrival := time.UnixMilli(e.MinTime).Add(arrivalDelay)
+		for wait := waitOf(e.Record); ; wait = arrivalDelay {
+			if !backoff.Sleep(ctx, wait) {
+				return []uint64{e.Seq}
+			}
+			if j.Tracker != nil && !oldest.After(arrival) {
+				oldest = j.Tracker.FindOldest()
+			}
+			if j.Tracker == nil || oldest.After(arrival) || time.Now().UnixMilli() < e.MinTime { // the clock was set back
+				break
+			}
 		}
+		log.Ack(e.Seq)
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -52,5 +54,60 @@ func TestAJournalRepeatsWhatASamplerMayHaveLost(t *testing.T) {
 		if got, _ := run(crashed); !slices.Equal(got, []string{"c", "d", "e"}) {
 			t.Errorf("after two crashes the sampler gets %q", got)
 		}
+	})
+}
+
+// A fakeTracker reports the first span as undecided until isDecided is set.
+type fakeTracker struct {
+	first     time.Time
+	isDecided atomic.Bool
+	replayed  []string
+}
+
+func (f *fakeTracker) NoteReplayed(d ptrace.Traces) {
+	if d.SpanCount() > 0 {
+		f.replayed = append(f.replayed, nameOf(d))
+	}
+}
+
+func (f *fakeTracker) FindOldest() time.Time {
+	if f.isDecided.Load() {
+		return time.Now()
+	}
+	return f.first
+}
+
+func TestJournalKeepsUndecidedSpansBeyondTheHold(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start := func(disk *vfs.Mem) (j *Journal, tracker *fakeTracker, stop func()) {
+			sampler := NewDoor("sampler")
+			sampler.Open(Input{Traces: func(context.Context, ptrace.Traces) error { return nil }})
+			j, tracker = NewJournal("journal", slog.New(slog.DiscardHandler), sampler), &fakeTracker{first: time.Now()}
+			j.cfg.FS, j.Tracker = disk, tracker
+			j.Hold(5 * time.Second)
+			ctx, cancel := context.WithCancel(t.Context())
+			var wg sync.WaitGroup
+			wg.Go(func() { _ = j.Run(ctx, sampler.Close) })
+			synctest.Wait()
+			return j, tracker, func() { cancel(); wg.Wait() }
+		}
+		disk := vfs.NewMem()
+		requireReplay := func(want ...string) {
+			t.Helper()
+			time.Sleep(time.Minute)
+			synctest.Wait()
+			_, tracker, stop := start(disk.Crash())
+			if stop(); !slices.Equal(tracker.replayed, want) {
+				t.Errorf("the spans %q are replayed, want %q", tracker.replayed, want)
+			}
+		}
+		j, tracker, stop := start(disk)
+		defer stop()
+		if err := j.Door().Traces(t.Context(), span("a")); err != nil {
+			t.Fatal(err)
+		}
+		requireReplay("a")
+		tracker.isDecided.Store(true)
+		requireReplay()
 	})
 }
