@@ -137,6 +137,12 @@ func (b *balancer) Update(args any) error {
 	exporter := func(address string) otel.Blueprint {
 		own := maps.Clone(otlp)
 		own["endpoint"], own["sending_queue"], own["retry_on_failure"] = address, values{"enabled": false}, values{"enabled": false}
+		if c.Resolver.Cluster.HasValue() {
+			headers := values{balance.RoutingHeader: c.Routing}
+			configured, _ := otlp["headers"].(values)
+			maps.Copy(headers, configured)
+			own["headers"] = headers
+		}
 		cfg, err := (&kind{factory: export.GRPC}).decode(own)
 		if err != nil {
 			b.env.Log.Error("cannot send to a member", "address", address, "err", err)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/admission"
+	"github.com/divvy-collector/divvy/internal/tailsampling"
 	"github.com/divvy-collector/divvy/otel"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -16,12 +17,21 @@ import (
 type sampler struct {
 	*instance
 	journal *otel.Journal
+	state   *tailsampling.Sampler
+}
+
+// newSamplerState returns the state that outlives a processor. It uses the route of backlogs.
+func newSamplerState(env kinds.Env) *tailsampling.Sampler {
+	return tailsampling.New(tailsampling.Config{
+		Log: env.Log, Registry: env.Registry, Memory: env.Memory,
+		Send: env.HandOver, Self: env.Self, View: env.View, ShutdownTimeout: env.HandOverTimeout,
+	})
 }
 
 // newSampler puts a journal before i.
-func newSampler(env kinds.Env, i *instance) sampler {
-	s := sampler{i, otel.NewJournal(env.Dir, env.Log, i.runner.Door())}
-	s.journal.Limiter = admission.NewTraces(env.Memory)
+func newSampler(env kinds.Env, i *instance, state *tailsampling.Sampler) sampler {
+	s := sampler{i, otel.NewJournal(env.Dir, env.Log, i.runner.Door()), state}
+	s.journal.Limiter, s.journal.Tracker = admission.NewTraces(env.Memory), state
 	s.hold()
 	exportInput(env, s.journal.Door())
 	return s
@@ -40,7 +50,12 @@ func (s sampler) Update(args any) error {
 	return s.instance.Update(args)
 }
 
-// Run samples until ctx is done, and then decides about the traces that are left.
+// ReceiveBacklog accepts the undecided spans or the decisions of another node.
+func (s sampler) ReceiveBacklog(ctx context.Context, request []byte) error {
+	return s.state.Receive(ctx, request, s.journal.Door().Traces)
+}
+
+// Run samples until ctx is done. Then it transfers the traces of other nodes, and decides the rest.
 func (s sampler) Run(ctx context.Context) error { return s.journal.Run(ctx, s.begin(ctx)) }
 
 // checkPolicies finds numeric policies without a bound, at any depth. The library takes 0 for a

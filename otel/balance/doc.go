@@ -10,8 +10,8 @@
 // again, so nothing is lost and nothing waits for somebody who never comes back.
 //
 // A span goes to the owner at the time of its start: nodes that learn of a change at
-// different moments agree, and only traces that straddle its date are divided. Those who
-// have left own nothing, not even what began before.
+// different moments agree. A member that has left gets no spans, not even those that began before.
+// A trace that spans a change is divided; in divvy's own cluster the tail samplers join its parts.
 //
 // Invariant: what was taken is in the log of a member until a member has it.
 package balance

@@ -91,7 +91,7 @@ func (k Keys) traces(d ptrace.Traces, whose choice) map[string]ptrace.Traces {
 				key, at := base, time.Time{}
 				switch k.Routing {
 				case ByTrace:
-					key, at = traceKey(span.TraceID()), span.StartTimestamp().AsTime()
+					key, at = TraceKey(span.TraceID()), span.StartTimestamp().AsTime()
 				case ByAttributes:
 					key = k.ofAttributes(span, resource)
 				}
@@ -123,7 +123,7 @@ func (k Keys) logs(d plog.Logs, whose choice) map[string]plog.Logs {
 			for _, record := range s.LogRecords().All() {
 				key, at := base, time.Time{}
 				if id := record.TraceID(); k.Routing == ByTrace && !id.IsEmpty() {
-					key, at = traceKey(id), record.Timestamp().AsTime()
+					key, at = TraceKey(id), record.Timestamp().AsTime()
 				}
 				record.MoveTo(to.of(whose(key, at)).LogRecords().AppendEmpty())
 			}
@@ -202,7 +202,8 @@ func only(m pmetric.Metric, wanted func(pcommon.Map) bool) {
 	}
 }
 
-func traceKey(id pcommon.TraceID) owner.Key { return owner.Key(xxhash.Sum64(id[:])) }
+// TraceKey returns the key whose owner gets the spans of a trace.
+func TraceKey(id pcommon.TraceID) owner.Key { return owner.Key(xxhash.Sum64(id[:])) }
 
 // ofResource returns the key of all that comes from a resource, unless the parts have keys
 // of their own.

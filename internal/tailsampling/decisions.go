@@ -1,0 +1,53 @@
+package tailsampling
+
+import (
+	"iter"
+
+	"go.opentelemetry.io/collector/pdata/pcommon"
+)
+
+// A decision is the result of sampling one trace.
+type decision struct {
+	isSampled  bool
+	isExternal bool // the running processor has not made it, and finds it in its caches
+	isPrivate  bool // it is not sent: the owner has it already, or it rests on a part of the trace
+}
+
+// A history holds at least the latest limit decisions, and at most twice as many.
+type history struct {
+	limit      int
+	young, old map[pcommon.TraceID]decision
+}
+
+func (h *history) get(id pcommon.TraceID) (decision, bool) {
+	if d, ok := h.young[id]; ok {
+		return d, true
+	}
+	d, ok := h.old[id]
+	return d, ok
+}
+
+// put adds a decision, or replaces one without changing its age.
+func (h *history) put(id pcommon.TraceID, d decision) {
+	if _, ok := h.old[id]; ok {
+		h.old[id] = d
+		return
+	}
+	if _, ok := h.young[id]; !ok && (h.young == nil || len(h.young) >= h.limit) {
+		h.young, h.old = map[pcommon.TraceID]decision{}, h.young
+	}
+	h.young[id] = d
+}
+
+// all yields the decisions. The caller may replace them meanwhile.
+func (h *history) all() iter.Seq2[pcommon.TraceID, decision] {
+	return func(yield func(pcommon.TraceID, decision) bool) {
+		for _, generation := range []map[pcommon.TraceID]decision{h.old, h.young} {
+			for id, d := range generation {
+				if !yield(id, d) {
+					return
+				}
+			}
+		}
+	}
+}

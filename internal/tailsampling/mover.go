@@ -1,0 +1,141 @@
+package tailsampling
+
+import (
+	"context"
+	"time"
+
+	"go.opentelemetry.io/collector/consumer"
+	"go.opentelemetry.io/collector/pdata/ptrace"
+
+	"github.com/divvy-collector/divvy/internal/backoff"
+	"github.com/divvy-collector/divvy/internal/supervise"
+)
+
+const (
+	roundInterval = 100 * time.Millisecond // between rounds, so that late spans share requests
+	maxBackoff    = 5 * time.Second
+
+	// failureTimeout is how long a peer may fail before that is logged, or before a stopping node
+	// decides its traces. Shorter failures are normal while two Views differ.
+	failureTimeout = 3 * time.Second
+)
+
+// A mover executes the plans of the table.
+type mover struct {
+	sampler   *Sampler
+	processor consumer.Traces // nil: it has stopped
+	output    consumer.Traces
+	retries   map[string]*retry // by peer
+}
+
+// A retry is the state of the requests to one peer.
+type retry struct {
+	failures    int // in a row
+	first, next time.Time
+	isLogged    bool
+}
+
+// hasTimedOut reports whether the peer has failed for failureTimeout.
+func (r *retry) hasTimedOut() bool { return r.failures > 0 && time.Since(r.first) >= failureTimeout }
+
+// run executes plans until ctx is done.
+func (m *mover) run(ctx context.Context) {
+	for ctx.Err() == nil {
+		view, changed := m.sampler.cfg.View.Get()
+		now := time.Now()
+		var effective <-chan time.Time
+		if dates := view.Dates(now, now.AddDate(1, 0, 0)); len(dates) > 0 {
+			effective = time.After(dates[0].Sub(now))
+		}
+		m.scan()
+		m.runUntil(ctx, changed, effective)
+	}
+}
+
+// runUntil executes plans until the ownership may have changed.
+func (m *mover) runUntil(ctx context.Context, changed <-chan struct{}, effective <-chan time.Time) {
+	for {
+		select {
+		case <-m.sampler.table.wake:
+			if peers := m.runRound(ctx); len(peers) > 0 {
+				m.sampler.table.signal()
+			}
+			backoff.Sleep(ctx, roundInterval)
+		case <-changed:
+			return
+		case <-effective:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// flush sends the data of other nodes at shutdown, until only failing peers are left or ctx is done.
+func (m *mover) flush(ctx context.Context) {
+	for m.scan(); ctx.Err() == nil; {
+		isDone := true
+		for _, r := range m.runRound(ctx) {
+			isDone = isDone && r.hasTimedOut()
+		}
+		if isDone {
+			return
+		}
+		backoff.Sleep(ctx, roundInterval)
+	}
+}
+
+func (m *mover) scan() {
+	m.retries = map[string]*retry{}
+	m.sampler.table.scan()
+}
+
+// runRound executes one plan. It returns the state of the peers that the plan has data for.
+func (m *mover) runRound(ctx context.Context) (peers []*retry) {
+	p := m.sampler.table.plan(m.processor != nil)
+	m.sampler.passAll(m.output, p.sampled)
+	m.sampler.passAll(m.processor, p.restarts)
+	var all supervise.Parallel
+	defer all.Wait()
+	for peer, to := range p.transfers {
+		if m.retries[peer] == nil {
+			m.retries[peer] = &retry{}
+		}
+		r := m.retries[peer]
+		if peers = append(peers, r); !time.Now().Before(r.next) {
+			all.Go(func() { m.tryTransfer(ctx, peer, to, r) })
+		}
+	}
+	return peers
+}
+
+// tryTransfer makes one attempt, and updates r.
+func (m *mover) tryTransfer(ctx context.Context, peer string, to *transfer, r *retry) {
+	begin := time.Now()
+	err := m.sampler.sendTransfer(ctx, peer, to)
+	if ctx.Err() != nil {
+		return
+	}
+	if m.sampler.table.setFailing(peer, err != nil); err == nil {
+		*r = retry{}
+		return
+	}
+	if r.failures == 0 {
+		r.first = begin
+	}
+	r.next = time.Now().Add(backoff.Delay(roundInterval, maxBackoff, r.failures))
+	if r.failures++; !r.isLogged && r.next.Sub(r.first) >= failureTimeout {
+		r.isLogged = true
+		m.sampler.cfg.Log.Warn("cannot transfer traces to their owner, so they are decided on this node and may be incomplete", "peer", peer, "err", err)
+	}
+}
+
+// passAll passes traces to a consumer, and releases their memory one by one.
+func (s *Sampler) passAll(to consumer.Traces, list []ptrace.Traces) {
+	for i, spans := range list {
+		list[i] = ptrace.Traces{}
+		if err := to.ConsumeTraces(context.Background(), spans); err != nil {
+			s.cfg.Log.Warn("cannot pass on the spans of a trace", "err", err)
+		}
+	}
+}

@@ -1,0 +1,129 @@
+package tailsampling
+
+import (
+	"time"
+
+	"github.com/open-telemetry/opentelemetry-collector-contrib/processor/tailsamplingprocessor/cache"
+	"go.opentelemetry.io/collector/component"
+	"go.opentelemetry.io/collector/pdata/pcommon"
+	"go.opentelemetry.io/collector/pdata/ptrace"
+)
+
+// This file has the calls that the processor makes, all from one goroutine. For a trace they are:
+//
+//	decisionCache.Get, Append      for each request with spans of it
+//	Take, recordDecision           at its deadline; other strategies and limits omit Take
+//	decisionCache.Put and Get      after each decision
+//	Delete                         if that Get has found it, or if num_traces evicts it
+
+// A storage is the table as the processor's tail storage extension.
+type storage struct {
+	component.StartFunc
+	component.ShutdownFunc
+	*table
+}
+
+// Append stores undecided spans.
+func (t storage) Append(id pcommon.TraceID, spans ptrace.Traces) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	tr := t.traces[id]
+	if tr == nil {
+		tr = &trace{spans: ptrace.NewTraces(), arrival: time.Now()}
+		t.traces[id] = tr
+	}
+	spans.ResourceSpans().MoveAndAppendTo(tr.spans.ResourceSpans())
+	if tr.isScheduled = true; tr.isStale || t.findDestinationLocked(id) != "" {
+		t.markDirtyLocked(id)
+	}
+	return nil
+}
+
+// Take removes and returns the spans that the processor decides on.
+func (t storage) Take(id pcommon.TraceID) (ptrace.Traces, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	tr := t.traces[id]
+	if tr == nil {
+		return ptrace.NewTraces(), nil
+	}
+	if !tr.isDetached() {
+		return tr.removeSpans(), nil
+	}
+	// Without a resource the processor would count a dropped trace, and keep its entry.
+	placeholder := ptrace.NewTraces()
+	placeholder.ResourceSpans().AppendEmpty()
+	tr.isStale = true
+	return placeholder, nil
+}
+
+// Delete notes that the processor has deleted its entry.
+func (t storage) Delete(id pcommon.TraceID) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if tr := t.traces[id]; tr != nil && tr.isDetached() {
+		t.unscheduleLocked(id, tr)
+	} else {
+		t.removeLocked(id)
+	}
+	return nil
+}
+
+// recordDecision receives a decision of the processor. For a detached trace it counts only if
+// isConclusive reports that the missing spans could not have changed it.
+func (t *table) recordDecision(id pcommon.TraceID, isSampled bool, isConclusive func() bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	tr := t.traces[id]
+	isDetached := tr != nil && tr.isDetached()
+	if isDetached && !isConclusive() {
+		tr.isStale, tr.isDiscarded = true, true
+		return
+	}
+	if d, ok := t.decisions.get(id); !ok || d.isSampled != isSampled {
+		// A rejection of a part of a trace must not discard the owner's part.
+		isPartial := !t.isRouted || t.pinned[id] || t.failing[t.findPeer(id)]
+		d = decision{isSampled: isSampled, isPrivate: isPartial && !isSampled}
+		t.decisions.put(id, d)
+		t.queueDecisionLocked(id, d)
+	}
+	if isDetached {
+		t.unscheduleLocked(id, tr)
+	} else {
+		t.removeLocked(id)
+	}
+}
+
+// A decisionCache is one of the processor's two caches. It adds the external decisions to the cache
+// of the configuration. It also reports discarded traces, so that the processor deletes their entries.
+type decisionCache struct {
+	table      *table
+	isSampled  bool
+	configured cache.Cache
+}
+
+// Get reports whether the trace has the decision of this cache.
+func (c decisionCache) Get(id pcommon.TraceID) (cache.DecisionMetadata, bool) {
+	metadata, found := c.configured.Get(id)
+	t := c.table
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	d, isDecided := t.decisions.get(id)
+	found = found || isDecided && d.isExternal && d.isSampled == c.isSampled
+	tr := t.traces[id]
+	if found && tr != nil && !tr.isScheduled {
+		t.unscheduleLocked(id, tr) // it was restarted, and no Append follows
+	}
+	return metadata, found || tr != nil && tr.isDiscarded
+}
+
+// Put stores a decision, unless it is discarded.
+func (c decisionCache) Put(id pcommon.TraceID, metadata cache.DecisionMetadata) {
+	c.table.mu.Lock()
+	tr := c.table.traces[id]
+	isDiscarded := tr != nil && tr.isDiscarded
+	c.table.mu.Unlock()
+	if !isDiscarded {
+		c.configured.Put(id, metadata)
+	}
+}
