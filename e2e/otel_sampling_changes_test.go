@@ -72,7 +72,7 @@ func TestOtelKillDuringTransferLosesNoSpan(t *testing.T) {
 			s.startAll()
 			s.wait(5 * time.Second)
 			s.node("a").signal(syscall.SIGTERM)
-			s.until(unhurried, "b receives spans of a", func() bool { return s.hasReceivedTransfer("b") })
+			s.until(unhurried, "b receives spans of a", func() bool { return s.hasTransferred("b", "received") })
 			s.node(victim).kill()
 			s.node("a").ended(30 * time.Second)
 			s.node("a").start()
@@ -108,6 +108,26 @@ func TestOtelSamplingLosesNoSpanInUpgradeAndRollback(t *testing.T) {
 	}
 }
 
+// Node b is killed soon after it has transferred spans, and c98868d replays its queue.
+func TestOtelReleasedSamplerReadsQueueAfterTransfer(t *testing.T) {
+	long.Require(t)
+	old := released(t, "c98868d")
+	t.Parallel()
+	s := newSamplingCluster(t, 10*time.Second)
+	s.keepAllTraces()
+	s.startAll()
+	s.restart("a", true)
+	s.until(unhurried, "b sends spans to a", func() bool { return s.hasTransferred("b", "sent") })
+	s.wait(time.Second)
+	s.node("b").kill()
+	s.node("b").program = old
+	s.node("b").start()
+	s.requireAllSpans()
+	if lines := s.node("b").grepLog("refuses spans"); len(lines) > 0 {
+		t.Errorf("c98868d cannot read a record: %s", lines[0])
+	}
+}
+
 // keepAllTraces changes the policy of all nodes, so that a missing span is a lost one.
 func (s *samplingCluster) keepAllTraces() {
 	config := fmt.Sprintf(errorSampling, s.decisionWait, "all")
@@ -132,9 +152,7 @@ func (s *samplingCluster) requireAllSpans() (doubled []sourceTrace) {
 	return doubled
 }
 
-var receivedSpansPattern = regexp.MustCompile(`divvy_tail_sampling_transferred_spans_total\{.*direction="received".*\} [1-9]`)
-
-func (s *samplingCluster) hasReceivedTransfer(node string) bool {
+func (s *samplingCluster) hasTransferred(node, direction string) bool {
 	_, metrics := s.node(node).get("/metrics")
-	return receivedSpansPattern.MatchString(metrics)
+	return regexp.MustCompile(`divvy_tail_sampling_transferred_spans_total\{.*direction="` + direction + `".*\} [1-9]`).MatchString(metrics)
 }

@@ -25,7 +25,7 @@ import (
 //	          └──► removed after the hold, or when the sampler has stopped
 //
 // Invariant: kill -9 loses no span that arrived less than the hold ago, or that the Tracker reports
-// as undecided.
+// as undecided, unless it was cancelled.
 //
 // Limitation: spans that the sampler passed on in the seconds before a crash are passed on twice.
 type Journal struct {
@@ -45,6 +45,7 @@ type Journal struct {
 	door *Door // to those who send
 	next *Door // to the sampler
 	hold atomic.Int64
+	log  atomic.Pointer[queue.Log] // set by Run
 }
 
 // NewJournal returns a Journal in dir, before the sampler behind next.
@@ -68,12 +69,14 @@ func (j *Journal) Run(ctx context.Context, end func()) (err error) {
 		return nil
 	}
 	defer func() { err = log.Close() }()
+	j.log.Store(log)
+	cancelled := readTombstones(log)
 	in := Input{Traces: func(ctx context.Context, d ptrace.Traces) error { return j.take(ctx, log, d) }}
 	keeping := supervise.NewGroup(ctx)
 	defer keeping.Wait()
 	keeping.Go(func() { log.Run(ctx) })
 	uncancelled := context.WithoutCancel(ctx)
-	j.replay(uncancelled, log, in)
+	j.replay(uncancelled, log, in, cancelled)
 	j.door.Open(Input{Traces: func(ctx context.Context, d ptrace.Traces) error {
 		if j.Limiter != nil {
 			if err := j.Limiter.Admit(d, time.Duration(j.hold.Load())); err != nil {
@@ -130,15 +133,23 @@ func (j *Journal) take(ctx context.Context, log *queue.Log, d ptrace.Traces) err
 	return j.next.Traces(ctx, d)
 }
 
-// replay passes the spans of the last process to in.
-func (j *Journal) replay(ctx context.Context, log *queue.Log, in Input) {
-	replayed := Input{Traces: func(ctx context.Context, d ptrace.Traces) error {
-		if j.Tracker != nil {
-			j.Tracker.NoteReplayed(d)
-		}
-		return in.Traces(ctx, d)
-	}}
+// Cancel records that another node has stored spans, so that they are not replayed. If that
+// fails, a crash doubles them. It must not be called after the end function of Run has returned.
+func (j *Journal) Cancel(spans []ptrace.Traces) {
+	if log, now := j.log.Load(), time.Now().UnixMilli(); log != nil {
+		_ = log.Append(queue.Record{Kind: tombstoneKind, MinTime: now, MaxTime: now, Payload: encodeTombstone(spans, log.End())})
+	}
+}
+
+// replay passes the spans of the last process to in, unless they are cancelled.
+func (j *Journal) replay(ctx context.Context, log *queue.Log, in Input, cancelled tombstones) {
 	for e := range rest(ctx, log) {
+		replayed := Input{Traces: func(ctx context.Context, d ptrace.Traces) error {
+			if cancelled.removeSpans(d, e.Seq); j.Tracker != nil {
+				j.Tracker.NoteReplayed(d)
+			}
+			return in.Traces(ctx, d)
+		}}
 		if err := replayed.Decode(ctx, wire.Request{Signal: wire.Traces, Body: e.Payload}); err != nil {
 			j.cfg.Log.Warn("the sampler refuses spans of the last process; they are discarded", "spans", e.Items, "err", err)
 		}

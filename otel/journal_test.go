@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -110,4 +111,55 @@ func TestJournalKeepsUndecidedSpansBeyondTheHold(t *testing.T) {
 		tracker.isDecided.Store(true)
 		requireReplay()
 	})
+}
+
+// Each step writes a span, cancels it ("-"), or waits for more than half of the hold.
+func TestJournalDoesNotReplayCancelledSpans(t *testing.T) {
+	f := func(steps string, want ...string) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			run := func(disk *vfs.Mem, steps []string) (replayed []string, crashed *vfs.Mem) {
+				sampler, tracker := NewDoor("sampler"), &fakeTracker{}
+				sampler.Open(Input{Traces: func(context.Context, ptrace.Traces) error { return nil }})
+				tracker.isDecided.Store(true)
+				j := NewJournal("journal", slog.New(slog.DiscardHandler), sampler)
+				j.cfg.FS, j.Tracker = disk, tracker
+				j.Hold(10 * time.Second)
+				ctx, cancel := context.WithCancel(t.Context())
+				var wg sync.WaitGroup
+				defer wg.Wait()
+				defer cancel()
+				wg.Go(func() { _ = j.Run(ctx, sampler.Close) })
+				for _, step := range steps {
+					if name, ok := strings.CutPrefix(step, "-"); ok {
+						j.Cancel([]ptrace.Traces{span(name)})
+					} else if step == "wait" {
+						time.Sleep(6 * time.Second)
+					} else if err := j.Door().Traces(ctx, span(step)); err != nil {
+						t.Error(err)
+					}
+				}
+				synctest.Wait()
+				return tracker.replayed, disk.Crash()
+			}
+			_, crashed := run(vfs.NewMem(), strings.Fields(steps))
+			if got, _ := run(crashed, nil); !slices.Equal(got, want) {
+				t.Errorf("%s: the spans %q are replayed, want %q", steps, got, want)
+			}
+		})
+	}
+	f("a b -a", "b")
+	f("a a -a", "a")
+	f("a -a a", "a")
+	f("a -a a -a")
+	f("a -a wait wait a", "a")
+	f("a wait b -a a wait", "b", "a")
+}
+
+// Versions without tombstones decode every record as a request.
+func TestTombstoneIsRequestWithoutSpans(t *testing.T) {
+	d, err := (&ptrace.ProtoUnmarshaler{}).UnmarshalTraces(encodeTombstone([]ptrace.Traces{span("a")}, 1))
+	if err != nil || d.ResourceSpans().Len() > 0 {
+		t.Errorf("it has %d spans, and the error %v", d.SpanCount(), err)
+	}
 }

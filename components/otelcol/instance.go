@@ -9,7 +9,6 @@ import (
 
 	"github.com/divvy-collector/divvy/components/delivery"
 	"github.com/divvy-collector/divvy/internal/supervise"
-	"github.com/divvy-collector/divvy/internal/tailsampling"
 	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/otel"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
@@ -52,10 +51,10 @@ func (k *kind) build(env kinds.Env, args any) (kinds.Instance[any], error) {
 	if k.delegatesDeltas {
 		factory = (&deltaBypass{outlet: i.outlet, newFactory: k.factory}).wrapFactory
 	}
-	var state *tailsampling.Sampler
+	var s *sampler
 	if k.samples {
-		state = newSamplerState(env)
-		factory = state.NewFactory
+		s = newSampler(env, i)
+		factory = s.state.NewFactory
 	}
 	i.runner = otel.NewRunner(otel.Config{
 		Name: env.ID, Factory: factory, Log: env.Log, Registry: env.Registry, Next: i.outlet, Report: i.report,
@@ -69,7 +68,8 @@ func (k *kind) build(env kinds.Env, args any) (kinds.Instance[any], error) {
 	case k.stored:
 		return k.store(env, i)
 	case k.samples:
-		return newSampler(env, i, state), nil
+		s.addJournal(env)
+		return s, nil
 	case !k.is("receiver"):
 		exportInput(env, i.runner.Door())
 	}

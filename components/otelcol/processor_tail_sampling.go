@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"time"
 
+	"go.opentelemetry.io/collector/pdata/ptrace"
+
 	"github.com/divvy-collector/divvy/internal/admission"
 	"github.com/divvy-collector/divvy/internal/tailsampling"
 	"github.com/divvy-collector/divvy/otel"
@@ -17,46 +19,48 @@ import (
 type sampler struct {
 	*instance
 	journal *otel.Journal
-	state   *tailsampling.Sampler
+	state   *tailsampling.Sampler // outlives each processor
 }
 
-// newSamplerState returns the state that outlives a processor. It uses the route of backlogs.
-func newSamplerState(env kinds.Env) *tailsampling.Sampler {
-	return tailsampling.New(tailsampling.Config{
+// newSampler returns a sampler without a journal. Its transfers use the route of backlogs.
+func newSampler(env kinds.Env, i *instance) *sampler {
+	s := &sampler{instance: i}
+	s.state = tailsampling.New(tailsampling.Config{
 		Log: env.Log, Registry: env.Registry, Memory: env.Memory,
 		Send: env.HandOver, Self: env.Self, View: env.View, ShutdownTimeout: env.HandOverTimeout,
+		OnSent: func(spans []ptrace.Traces) { s.journal.Cancel(spans) },
 	})
+	return s
 }
 
-// newSampler puts a journal before i.
-func newSampler(env kinds.Env, i *instance, state *tailsampling.Sampler) sampler {
-	s := sampler{i, otel.NewJournal(env.Dir, env.Log, i.runner.Door()), state}
-	s.journal.Limiter, s.journal.Tracker = admission.NewTraces(env.Memory), state
+// addJournal puts a journal before the runner of the instance.
+func (s *sampler) addJournal(env kinds.Env) {
+	s.journal = otel.NewJournal(env.Dir, env.Log, s.runner.Door())
+	s.journal.Limiter, s.journal.Tracker = admission.NewTraces(env.Memory), s.state
 	s.hold()
 	exportInput(env, s.journal.Door())
-	return s
 }
 
 // hold tells the journal how long the processor keeps spans. It decides once a second, about
 // traces of whole seconds.
-func (s sampler) hold() {
+func (s *sampler) hold() {
 	wait, _ := s.last.values["decision_wait"].(time.Duration)
 	s.journal.Hold(cmp.Or(wait, 30*time.Second) + 2*time.Second)
 }
 
 // Update replaces the processor.
-func (s sampler) Update(args any) error {
+func (s *sampler) Update(args any) error {
 	defer s.hold()
 	return s.instance.Update(args)
 }
 
 // ReceiveBacklog accepts the undecided spans or the decisions of another node.
-func (s sampler) ReceiveBacklog(ctx context.Context, request []byte) error {
+func (s *sampler) ReceiveBacklog(ctx context.Context, request []byte) error {
 	return s.state.Receive(ctx, request, s.journal.Door().Traces)
 }
 
 // Run samples until ctx is done. Then it transfers the traces of other nodes, and decides the rest.
-func (s sampler) Run(ctx context.Context) error { return s.journal.Run(ctx, s.begin(ctx)) }
+func (s *sampler) Run(ctx context.Context) error { return s.journal.Run(ctx, s.begin(ctx)) }
 
 // checkPolicies finds numeric policies without a bound, at any depth. The library takes 0 for a
 // missing bound, and panics at its first decision if both are missing.

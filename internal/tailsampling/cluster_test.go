@@ -37,11 +37,12 @@ type cluster struct {
 	t         *testing.T
 	arguments map[string]any // replace the defaults of start
 
-	mu       sync.Mutex
-	nodes    map[string]*node
-	view     owner.View
-	received map[string]int                  // by span name
-	fault    func(ctx context.Context) error // precedes each request; may be nil
+	mu             sync.Mutex
+	nodes          map[string]*node
+	view           owner.View
+	received       map[string]int                  // by span name
+	sent, accepted int                             // spans in transfers, as counted by each side
+	fault          func(ctx context.Context) error // precedes each request; may be nil
 }
 
 type node struct {
@@ -84,7 +85,7 @@ func (c *cluster) setFault(fault func(context.Context) error) {
 func (c *cluster) start(name string) {
 	n := &node{Sampler: New(Config{
 		Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry(),
-		Send: c.send, Self: name, View: cell.New(c.view), ShutdownTimeout: time.Minute,
+		Send: c.send, OnSent: c.countSent, Self: name, View: cell.New(c.view), ShutdownTimeout: time.Minute,
 	})}
 	n.processor = c.startProcessor(n, nil)
 	c.mu.Lock()
@@ -147,6 +148,9 @@ func (c *cluster) stopAll() {
 	for name := range maps.Clone(c.nodes) {
 		c.stop(name)
 	}
+	if c.sent != c.accepted {
+		c.t.Errorf("OnSent has reported %d spans, and peers have accepted %d", c.sent, c.accepted)
+	}
 }
 
 func (c *cluster) send(ctx context.Context, name string, message []byte) error {
@@ -164,7 +168,20 @@ func (c *cluster) send(ctx context.Context, name string, message []byte) error {
 			return err
 		}
 	}
-	return n.Receive(ctx, message, n.processor.ConsumeTraces)
+	return n.Receive(ctx, message, func(ctx context.Context, d ptrace.Traces) error {
+		c.mu.Lock()
+		c.accepted += d.SpanCount()
+		c.mu.Unlock()
+		return n.processor.ConsumeTraces(ctx, d)
+	})
+}
+
+func (c *cluster) countSent(list []ptrace.Traces) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, d := range list {
+		c.sent += d.SpanCount()
+	}
 }
 
 func (c *cluster) receive(_ context.Context, d ptrace.Traces) error {

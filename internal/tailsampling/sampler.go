@@ -25,6 +25,7 @@ type Config struct {
 	// Send passes a message to Receive on another node. If it is nil, traces stay on this node and
 	// the fields below are not used.
 	Send            func(ctx context.Context, node string, message []byte) error
+	OnSent          func([]ptrace.Traces)  // receives the spans that a peer has stored
 	Self            string                 // the name of this node in View
 	View            *cell.Cell[owner.View] // the owners of traces
 	ShutdownTimeout time.Duration          // bounds the transfers at shutdown

@@ -79,6 +79,7 @@ func (s *Sampler) sendTransfer(ctx context.Context, peer string, to *transfer) e
 // An encodedTrace holds the spans of a trace between beginSend and endSend.
 type encodedTrace struct {
 	id    pcommon.TraceID
+	spans ptrace.Traces
 	parts []wire.Request
 }
 
@@ -99,7 +100,7 @@ func (s *Sampler) encodeGroup(ids []pcommon.TraceID) (group []encodedTrace, rest
 		for _, part := range parts {
 			bytes += len(part.Body)
 		}
-		group = append(group, encodedTrace{ids[0], parts})
+		group = append(group, encodedTrace{ids[0], spans, parts})
 	}
 	return group, ids
 }
@@ -118,10 +119,22 @@ func (s *Sampler) sendGroup(ctx context.Context, peer string, group []encodedTra
 			s.sentSpans.Add(float64(spans))
 		}
 	}
+	var sent []ptrace.Traces
 	for _, tr := range group {
-		n := min(accepted, len(tr.parts))
-		s.table.endSend(tr.id, restoreSpans(tr.parts[n:]), n > 0)
-		accepted -= n
+		switch n := min(accepted, len(tr.parts)); n {
+		case 0:
+			s.table.endSend(tr.id, tr.spans, false)
+		case len(tr.parts):
+			sent = append(sent, tr.spans)
+			s.table.endSend(tr.id, ptrace.NewTraces(), true)
+		default:
+			sent = append(sent, restoreSpans(tr.parts[:n]))
+			s.table.endSend(tr.id, restoreSpans(tr.parts[n:]), true)
+		}
+		accepted = max(0, accepted-len(tr.parts))
+	}
+	if len(sent) > 0 {
+		s.cfg.OnSent(sent)
 	}
 	return err
 }
