@@ -238,3 +238,55 @@ func TestChangesWhileANodeIsSickCostNoMoreThanWithoutIt(t *testing.T) {
 		return w.flawless(from)
 	})
 }
+
+// Illnesses, flaps, pauses, splits, crashes and planned changes follow each other in any order.
+func TestClusterRecoversFromAnyMixOfFaults(t *testing.T) {
+	each(t, 15, func(seed uint64) string {
+		w, rnd := newWatchedWorld(seed, nil)
+		for range 3 + rnd.IntN(8) {
+			w.causeRandomFault(rnd)
+			w.Run(time.Duration(rnd.IntN(40)) * time.Second)
+		}
+		w.Cut(nil)
+		w.Repair()
+		w.Run(settling)
+		from := w.Now()
+		w.Run(time.Minute) // a flap counts for that long
+		for end := from + 10*time.Minute; len(w.ListAside()) > 0 && w.Now() < end; w.Run(10 * time.Second) {
+			if 3*len(w.ListAside()) > len(w.Alive()) {
+				return fmt.Sprintf("too many stand aside: %s", w.stages())
+			}
+		}
+		return w.checkRecovery(from, 20*time.Second)
+	})
+}
+
+func (w *World) causeRandomFault(rnd *rand.Rand) {
+	hosts := w.listHosts()
+	host, seconds := hosts[rnd.IntN(len(hosts))], time.Duration(2+rnd.IntN(10))*time.Second
+	switch n := w.Node(host); rnd.IntN(9) {
+	case 0, 1, 2:
+		illnesses[rnd.IntN(len(illnesses))].infect(w, host)
+	case 3:
+		w.Disconnect(seconds, host)
+		w.Run(seconds)
+		w.Disconnect(seconds, host)
+	case 4:
+		n.Pause(seconds)
+		w.Run(seconds)
+	case 5:
+		w.Cut(func(a, b string) bool { return a < host != (b < host) })
+		w.Run(seconds)
+		w.Cut(nil)
+	case 6:
+		n.Kill()
+		w.Run(seconds)
+		w.Start(host)
+	case 7:
+		if len(w.serving()) > 2 {
+			n.Leave()
+		}
+	case 8:
+		w.Start(name(len(w.nodes)))
+	}
+}
