@@ -19,7 +19,7 @@ const (
 
 var (
 	errNotOwner = errors.New("this node does not own the trace")
-	errFull     = errors.New("the traces would exceed num_traces")
+	errFull     = errors.New("the traces would fill more than half of num_traces")
 )
 
 // A plan lists the actions that the table requires.
@@ -218,6 +218,7 @@ func (t *table) importDecisions(list []verdict) error {
 }
 
 // admitTraces returns an error unless this node owns the traces of a peer and has room for them.
+// They wait for a whole decision_wait while as many new traces arrive, so half of the room must stay free.
 func (t *table) admitTraces(ids []pcommon.TraceID) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -230,7 +231,7 @@ func (t *table) admitTraces(ids []pcommon.TraceID) error {
 			added++
 		}
 	}
-	if added > 0 && len(t.traces)+added > t.maxTraces {
+	if added > 0 && 2*(len(t.traces)+added) > t.maxTraces {
 		return errFull
 	}
 	t.noteRequestLocked(true)

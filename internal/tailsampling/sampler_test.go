@@ -197,6 +197,23 @@ func TestOwnerWithoutRoomEvictsNoTrace(t *testing.T) {
 	})
 }
 
+func TestAcceptedTracesLeaveRoomForNewOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, arguments{"num_traces": 4}, listTurns("a b", time.Second)...)
+		defer c.stopAll()
+		var want []string
+		for trace, node := range strings.Fields("a a a b b b") {
+			if trace == 3 {
+				time.Sleep(2 * time.Second)
+			}
+			want = append(want, fmt.Sprint(trace, "!"))
+			c.routeSpans(node, trace+1, want[trace])
+		}
+		time.Sleep(4 * decisionWait)
+		c.requireReceived(want...)
+	})
+}
+
 func TestLargeTracesAreSentInParts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, nil, listTurns("a b", time.Second)...)
