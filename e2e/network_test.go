@@ -101,6 +101,8 @@ func (n *network) blockPort(from, to int, port string) (unblock func()) {
 	space := n.space(from)
 	n.ip("-n", space, "neigh", "replace", n.addr(unused), "lladdr", nowhere, "dev", "eth0", "nud", "permanent")
 	n.ip("-n", space, "route", "replace", "default", "via", n.addr(unused), "table", "7")
+	// The kernel would deliver requests that have timed out long ago, once the block ends.
+	n.ip("netns", "exec", space, "sh", "-c", "echo 1 > /proc/sys/net/ipv4/tcp_orphan_retries")
 	rule := func(verb string) {
 		n.ip("-n", space, "rule", verb, "to", n.addr(to), "ipproto", "tcp", "dport", port, "table", "7")
 	}
