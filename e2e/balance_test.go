@@ -82,6 +82,7 @@ func TestRollingUpgradeToEvenLoadAndBackCostsNoSlot(t *testing.T) {
 	for _, name := range names {
 		u.restart(name, "")
 	}
+	u.wait(2 * unevenEvery) // most targets have just moved, and a mix of both placements can look even
 	u.becomesEven(names...)
 	if u.lent(names...) == 0 {
 		t.Error("nothing is lent")
