@@ -32,6 +32,10 @@ var networks atomic.Int32
 // nowhere is a hardware address that nobody has.
 const nowhere = "02:00:00:00:00:99"
 
+// switchAddress is the hardware address of the world. A bridge without an address of
+// its own uses the lowest one of its ports, which changes when that port is unplugged.
+const switchAddress = "02:00:00:00:00:01"
+
 // newNetwork makes a network for that many nodes, at most 12, until the test
 // ends. Where that is not allowed the test is skipped.
 func newNetwork(t *testing.T, nodes int) *network {
@@ -49,7 +53,7 @@ func newNetwork(t *testing.T, nodes int) *network {
 	n := &network{t: t, prefix: fmt.Sprintf("dv%d-%d", pid%1e6, id),
 		subnet: fmt.Sprintf("198.%d.%d.", 18+pid/256%2, pid%256), first: 16*id%256 + 1}
 	link := n.prefix
-	if out, err := exec.Command("ip", "link", "add", link, "type", "bridge", "forward_delay", "0").CombinedOutput(); err != nil {
+	if out, err := exec.Command("ip", "link", "add", link, "address", switchAddress, "type", "bridge", "forward_delay", "0").CombinedOutput(); err != nil {
 		t.Skipf("network namespaces are not allowed here: %v: %s", err, out)
 	}
 	t.Cleanup(func() { n.ip("link", "del", link) })
