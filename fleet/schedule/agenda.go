@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"container/heap"
 	"math"
 	"time"
@@ -65,8 +66,10 @@ func NewAgenda(self string) *Agenda {
 func (a *Agenda) Set(now time.Time, entries []Entry) {
 	kept := make(map[owner.Key]*timed, len(entries))
 	var added, removed []*timed
+	clear(a.queue)
+	a.queue = a.queue[:0]
 	for _, e := range entries {
-		t := a.entries[e.Key]
+		t := cmp.Or(kept[e.Key], a.entries[e.Key])
 		wasListed := t != nil && !t.Gone
 		if t == nil {
 			t = &timed{Entry: e, since: now.UnixNano()}
@@ -81,7 +84,9 @@ func (a *Agenda) Set(now time.Time, entries []Entry) {
 			added = append(added, t)
 		}
 		t.Entry = e // slots stay, whoever owns them
-		kept[e.Key] = t
+		if kept[e.Key] == nil {
+			kept[e.Key], a.queue = t, append(a.queue, t)
+		}
 	}
 	if len(added) > 0 {
 		for key, t := range a.entries {
@@ -93,11 +98,6 @@ func (a *Agenda) Set(now time.Time, entries []Entry) {
 	numberEntries(kept)
 	continueReplaced(added, removed)
 	a.entries = kept
-	clear(a.queue)
-	a.queue = a.queue[:0]
-	for _, t := range a.entries {
-		a.queue = append(a.queue, t)
-	}
 	heap.Init(&a.queue)
 }
 

@@ -54,9 +54,13 @@ const MaxLost = 3
 // slots is a heap of entries by their next slot.
 type slots []*timed
 
-func (s slots) Len() int           { return len(s) }
-func (s slots) Less(i, j int) bool { return s[i].next < s[j].next }
-func (s slots) Swap(i, j int)      { s[i], s[j] = s[j], s[i] }
+func (s slots) Len() int      { return len(s) }
+func (s slots) Swap(i, j int) { s[i], s[j] = s[j], s[i] }
+
+// Less orders equal times by key, so that a simulation repeats.
+func (s slots) Less(i, j int) bool {
+	return s[i].next < s[j].next || s[i].next == s[j].next && s[i].Key < s[j].Key
+}
 
 // Push and Pop complete heap.Interface; the queue is only rebuilt and fixed.
 func (s *slots) Push(x any) { *s = append(*s, x.(*timed)) }

@@ -111,6 +111,10 @@ func (r *deliveryRun) restartCrashed() {
 	r.crashed = nil
 }
 
+// catchUp lets the queues drain after changes of the given duration. Each barrier costs a round
+// of messages, so that a backlog with a barrier in every second drains only twice as fast as it grew.
+func (r *deliveryRun) catchUp(changes time.Duration) { r.Run(max(time.Minute, changes)) }
+
 // playOutage plays an outage with planned changes and crashes, and the time to catch up.
 func (r *deliveryRun) playOutage() {
 	r.beginOutage()
@@ -208,6 +212,7 @@ func TestSamplesAreLostWithoutBarriers(t *testing.T) {
 func TestPlannedChangesAroundOutagesLoseNoSample(t *testing.T) {
 	playSeeds(t, budget{seeds: 20, divisor: 2}, func(seed uint64) string {
 		r := newDeliveryRun(seed, nil)
+		begin := r.now
 		for range 20 {
 			switch {
 			case r.random.IntN(3) > 0:
@@ -220,9 +225,9 @@ func TestPlannedChangesAroundOutagesLoseNoSample(t *testing.T) {
 			r.runSome(r.random, 12*time.Second)
 		}
 		r.SetOutage(NoOutage)
-		r.Run(time.Minute)
+		r.catchUp(r.now.Sub(begin))
 		return r.FindLoss()
-	}, 3, 79, 405, 492)
+	}, 3, 79, 210, 405, 492)
 }
 
 func TestNoQueueWaitsWithAHealthyReceiver(t *testing.T) {
@@ -348,4 +353,19 @@ func TestAllQueuesDrainAfterAnyFaults(t *testing.T) {
 		r.Run(2 * time.Minute)
 		return r.FindUnsent()
 	})
+}
+
+func TestAHistoryOfDeliveryRepeats(t *testing.T) {
+	t.Parallel()
+	play := func() (arrivals []time.Time) {
+		r := newDeliveryRun(210, nil)
+		r.playOutage()
+		for _, s := range r.samples {
+			arrivals = append(arrivals, s.arrived)
+		}
+		return arrivals
+	}
+	if !slices.Equal(play(), play()) {
+		t.Error("two runs of one seed differ")
+	}
 }
