@@ -9,7 +9,7 @@ import (
 // A decision is the result of sampling one trace.
 type decision struct {
 	isSampled  bool
-	isExternal bool // the running processor has not made it, and finds it in its caches
+	isExternal bool // the running processor has no entry with it, and finds it in its caches
 	isPrivate  bool // it is not sent: the owner has it already, or it rests on a part of the trace
 }
 

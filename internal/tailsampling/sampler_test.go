@@ -333,3 +333,21 @@ func FuzzReceive(f *testing.F) {
 		}
 	})
 }
+
+// The processor keeps decided and undecided traces in the same num_traces entries.
+func TestLateSpansFollowDecisionsThatTheProcessorHasEvicted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, arguments{"num_traces": 4}, owner.Member{Name: "a"})
+		defer c.stopAll()
+		c.routeSpans("a", 1, "kept!")
+		c.routeSpans("a", 2, "rejected")
+		time.Sleep(2 * decisionWait)
+		for trace := 3; trace <= 6; trace++ {
+			c.routeSpans("a", trace, "undecided!")
+		}
+		c.routeSpans("a", 1, "late")
+		c.routeSpans("a", 2, "late and rejected!")
+		time.Sleep(2 * decisionWait)
+		c.requireReceived("kept!", "late", "undecided!", "undecided!", "undecided!", "undecided!")
+	})
+}

@@ -57,10 +57,14 @@ func (t storage) Take(id pcommon.TraceID) (ptrace.Traces, error) {
 	return placeholder, nil
 }
 
-// Delete notes that the processor has deleted its entry.
+// Delete notes that the processor has deleted its entry, and the decision in it.
 func (t storage) Delete(id pcommon.TraceID) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if d, ok := t.decisions.get(id); ok {
+		d.isExternal = true
+		t.decisions.put(id, d)
+	}
 	if tr := t.traces[id]; tr != nil && tr.isDetached() {
 		t.unscheduleLocked(id, tr)
 	} else {
