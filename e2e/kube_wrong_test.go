@@ -207,16 +207,18 @@ func removalDuringMoveEndsSeriesOnce(t *testing.T, api *kubetest.Server) {
 	k.until(30*time.Second, "c announces itself", func() bool {
 		return strings.Contains(k.node("c").log(), "stage=joining")
 	})
+	deleted := time.Now()
+	for n := 20; n < 60; n++ {
+		k.lives[n].died = deleted
+	}
 	k.api.DeleteMonitor("PodMonitor", k.space, "goes")
 	k.api.DeleteNamespace(other.space)
-	for n := 20; n < 60; n++ {
-		k.lives[n].died = time.Now()
-	}
+	deletion := time.Since(deleted) // seconds, if other tests keep the API server busy
 	k.node("c").ready()
 	k.until(seen+2*slotEvery, "what is gone is scraped no more", func() bool { return k.quiet(20, 60) })
 	k.wait(2 * slotEvery)
 	k.rhythm()
-	k.marked(0)
+	k.marked(deletion)
 	k.arrivedAll()
 }
 
