@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -225,8 +226,9 @@ func (a *scrapeArgs) config(env component.Env) scrape.Config {
 
 // prometheusScrape is one prometheus.scrape.
 type prometheusScrape struct {
-	env  component.Env
-	pool *scrape.Pool
+	env      component.Env
+	pool     *scrape.Pool
+	settings scrapeArgs // of pool; only Update reads them
 
 	primed atomic.Bool // has had targets, or needs none because it shares them with nobody
 
@@ -253,11 +255,19 @@ func (c *prometheusScrape) Run(ctx context.Context) error { return c.pool.Run(ct
 // Update replaces the arguments. Targets that stay keep what is remembered of
 // them.
 func (c *prometheusScrape) Update(a scrapeArgs) error {
-	if err := c.pool.Update(a.config(c.env)); err != nil {
-		return err
+	if !reflect.DeepEqual(a.settings(), c.settings) { // the pool would examine all targets again
+		if err := c.pool.Update(a.config(c.env)); err != nil {
+			return err
+		}
 	}
 	c.apply(a)
 	return nil
+}
+
+// settings returns the arguments that the configuration of the pool depends on.
+func (a scrapeArgs) settings() scrapeArgs {
+	a.Targets, a.ForwardTo = nil, nil
+	return a
 }
 
 // apply hands receivers and targets to the pool. A list of the same receivers
@@ -268,7 +278,7 @@ func (c *prometheusScrape) apply(a scrapeArgs) {
 		c.queried = a.MetricsPath
 		c.env.Log.Warn("metrics_path contains a query, which belongs into params; it is sent all the same", "metrics_path", status.HidePasswords(a.MetricsPath))
 	}
-	c.clustered = a.clustered()
+	c.clustered, c.settings = a.clustered(), a.settings()
 	sinks := args.Sinks(a.ForwardTo)
 	if c.forwardTo == nil || !slices.Equal(sinks, c.forwardTo) {
 		c.forwardTo = append([]telemetry.Sink{}, sinks...)
@@ -366,6 +376,18 @@ func (c *prometheusScrape) Targets() []status.Target {
 		list[i].Clustered = list[i].Clustered && clustered
 	}
 	return list
+}
+
+// Summaries yields the targets in short: see component.Summarizer.
+func (c *prometheusScrape) Summaries(yield func(status.Target) bool) {
+	c.mu.Lock()
+	clustered := c.clustered
+	c.mu.Unlock()
+	for t := range c.pool.Summaries {
+		if t.Component, t.Clustered = c.env.ID, t.Clustered && clustered; !yield(t) {
+			return
+		}
+	}
 }
 
 // Scrapes returns the recent scrapes of a target: see component.Scraper.

@@ -21,6 +21,16 @@ func (f *follower) Targets() []status.Target {
 	return list
 }
 
+// Summaries yields the targets in short: see component.Summarizer.
+func (f *follower) Summaries(yield func(status.Target) bool) {
+	clustered := f.shares()
+	for t := range f.pools.Summaries {
+		if t.Component, t.Clustered = f.env.ID, clustered; !yield(t) {
+			return
+		}
+	}
+}
+
 // Census returns which targets there are, in short: see component.Scraper.
 func (f *follower) Census() status.Census {
 	c := f.pools.Census()

@@ -1,8 +1,6 @@
 package schedule
 
 import (
-	"cmp"
-	"container/heap"
 	"math"
 	"time"
 
@@ -21,7 +19,7 @@ type Agenda struct {
 	self        string
 	view        owner.View // that the last Turn asked
 	entries     map[owner.Key]*timed
-	queue       slots
+	queue       queue
 	late        []catchUp // ascending by at
 	isRealigned bool      // Align has changed slots that may have been announced
 	round       Round     // being made; its slices are used again
@@ -34,14 +32,16 @@ type timed struct {
 	next   int64 // slot that comes next
 	passed int64 // last slot that was asked about; 0: none
 	served int64 // last slot that was served here; 0: none
-	ours   bool  // the last slot that was asked about was ours
-	lost   int   // slots that were told as lost since then
 
-	ordinal   int   // among the listed entries with its fetch key
 	previous  int64 // slot before next, whether or not it was asked about
-	isShifted bool  // next may be off the phase of the key
 	holdUntil int64 // slots up to it do not shift
 	aligned   int64 // first slot here, as the former owner has announced it
+
+	ordinal   int32 // among the listed entries with its fetch key
+	lost      uint8 // slots that were reported as lost since the last one that was ours
+	ours      bool  // the last slot that was asked about was ours
+	isShifted bool  // next may be off the phase of the key
+	isDeleted bool  // the entry is about to leave the queue
 }
 
 // owner returns who serves a slot of t, by view.
@@ -60,22 +60,37 @@ func NewAgenda(self string) *Agenda {
 	return &Agenda{self: self, entries: map[owner.Key]*timed{}}
 }
 
-// Set replaces the entries. A key that stays keeps its place in its schedule;
-// a new one continues the slots of the target that it replaces, or else starts with its
-// next slot. Of entries with equal keys the last counts.
+// Set replaces the entries; see Update.
 func (a *Agenda) Set(now time.Time, entries []Entry) {
-	kept := make(map[owner.Key]*timed, len(entries))
-	var added, removed []*timed
-	clear(a.queue)
-	a.queue = a.queue[:0]
+	isKept := make(map[owner.Key]bool, len(entries))
 	for _, e := range entries {
-		t := cmp.Or(kept[e.Key], a.entries[e.Key])
+		isKept[e.Key] = true
+	}
+	var deleted []owner.Key
+	for t := range a.queue.all {
+		if !isKept[t.Key] {
+			deleted = append(deleted, t.Key)
+		}
+	}
+	a.Update(now, entries, deleted)
+}
+
+// Update adds or replaces entries, and then deletes keys. A key that stays keeps its place in its
+// schedule; a new one continues the slots of the target that it replaces, or else starts with its
+// next slot. Of entries with equal keys the last counts.
+func (a *Agenda) Update(now time.Time, entries []Entry, deleted []owner.Key) {
+	var added, removed []*timed
+	renumber := map[owner.Key]bool{} // fetch keys
+	for _, e := range entries {
+		t := a.entries[e.Key]
 		wasListed := t != nil && !t.Gone
 		if t == nil {
-			t = &timed{Entry: e, since: now.UnixNano()}
-			t.plan(now)
-		} else if t.Interval != e.Interval {
-			t.Entry, t.since = e, now.UnixNano()
+			t = &timed{}
+			a.entries[e.Key], a.queue = t, append(a.queue, queued{entry: t})
+		}
+		before := t.Entry
+		if t.Entry = e; e.Interval != before.Interval { // otherwise slots stay, whoever owns them
+			t.since = now.UnixNano()
 			t.plan(now)
 		}
 		if wasListed && e.Gone {
@@ -83,22 +98,21 @@ func (a *Agenda) Set(now time.Time, entries []Entry) {
 		} else if !wasListed && !e.Gone {
 			added = append(added, t)
 		}
-		t.Entry = e // slots stay, whoever owns them
-		if kept[e.Key] == nil {
-			kept[e.Key], a.queue = t, append(a.queue, t)
+		if e != before {
+			renumber[before.Fetch], renumber[e.Fetch] = true, true
 		}
 	}
-	if len(added) > 0 {
-		for key, t := range a.entries {
-			if kept[key] == nil && !t.Gone {
-				removed = append(removed, t)
+	for _, key := range deleted {
+		if t := a.entries[key]; t != nil {
+			delete(a.entries, key)
+			if t.isDeleted = true; !t.Gone {
+				removed, renumber[t.Fetch] = append(removed, t), true
 			}
 		}
 	}
-	numberEntries(kept)
+	a.numberEntries(renumber)
 	continueReplaced(added, removed)
-	a.entries = kept
-	heap.Init(&a.queue)
+	a.queue.restore()
 }
 
 // Replan starts every entry over with its next slot after now.
@@ -108,7 +122,7 @@ func (a *Agenda) Replan(now time.Time) {
 		t.plan(now)
 	}
 	a.late = nil
-	heap.Init(&a.queue)
+	a.queue.restore()
 }
 
 // plan sets the next slot: the first after now, and after the last that was
@@ -142,8 +156,9 @@ func (a *Agenda) Turn(now time.Time, view owner.View, changed bool) Round {
 	before := a.view
 	a.view = view
 	for len(a.queue) > 0 && a.queue[0].next <= now.UnixNano() {
-		a.pass(a.queue[0], now)
-		heap.Fix(&a.queue, 0)
+		t := a.queue[0].entry
+		a.pass(t, now)
+		a.queue.sink(0, t)
 	}
 	if changed {
 		a.look(now, before)
@@ -209,7 +224,7 @@ func (a *Agenda) lose(t *timed, slot time.Time, heir string) {
 	}
 	t.ours = false
 	t.lost++
-	a.round.Lost = append(a.round.Lost, Lost{Key: t.Key, Slot: slot, Owner: heir, Slots: t.lost})
+	a.round.Lost = append(a.round.Lost, Lost{Key: t.Key, Slot: slot, Owner: heir, Slots: int(t.lost)})
 }
 
 // predecessor returns the node that owned the slot before, if it is another

@@ -76,10 +76,10 @@ type Entry struct {
 	Interval time.Duration
 	Here     bool // only this node can serve it, whatever the View
 
-	Fetch      owner.Key      // as in owner.Spot
-	Labels     *labels.Labels // sort order among targets with one fetch key; nil: by Key
-	Gone       bool           // the target is no longer listed, and has slots only to end its series
-	Continuous bool           // its work may take the whole interval, so slots shift only to later times
+	Gone       bool          // the target is no longer listed, and has slots only to end its series
+	Continuous bool          // its work may take the whole interval, so slots shift only to later times
+	Fetch      owner.Key     // as in owner.Spot
+	Labels     labels.Labels // order the targets with one fetch key; equal ones are ordered by Key
 }
 
 // A Clock calls Serve at the slots of its entries. Any number of goroutines
@@ -116,6 +116,14 @@ func (c *Clock) Set(entries []Entry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.agenda.Set(c.cfg.now(), entries)
+	c.signal()
+}
+
+// Update is like Agenda.Update.
+func (c *Clock) Update(entries []Entry, deleted []owner.Key) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.agenda.Update(c.cfg.now(), entries, deleted)
 	c.signal()
 }
 

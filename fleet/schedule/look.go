@@ -38,7 +38,7 @@ type catchUp struct {
 // to say so: that window of its ended before the slot. Otherwise the slot would
 // be served twice.
 func (a *Agenda) look(now time.Time, before owner.View) {
-	for _, t := range a.queue {
+	for t := range a.queue.all {
 		slot := t.latest()
 		if slot < t.since || slot <= t.served || now.UnixNano()-slot > int64(maxAge) {
 			continue

@@ -2,8 +2,8 @@ package schedule
 
 import (
 	"cmp"
-	"container/heap"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
@@ -38,30 +38,42 @@ func (t *timed) findNextSlot(slot int64) int64 {
 	return next + int64(min(max(shift, -limit), limit))
 }
 
-// numberEntries sets the ordinals of the entries that are not gone.
-func numberEntries(entries map[owner.Key]*timed) {
-	first, others := make(map[owner.Key]*timed, len(entries)), map[owner.Key][]*timed{}
-	for _, t := range entries {
-		switch {
-		case t.Fetch == 0 || t.Gone:
-		case first[t.Fetch] == nil:
-			first[t.Fetch], t.ordinal = t, 0
-		default:
-			others[t.Fetch] = append(others[t.Fetch], t)
+// numberEntries sets the ordinals of the listed entries that have one of the fetch keys.
+func (a *Agenda) numberEntries(fetchKeys map[owner.Key]bool) {
+	if delete(fetchKeys, 0); len(fetchKeys) == 0 {
+		return
+	}
+	byFetch := make(map[owner.Key][]*timed, len(fetchKeys))
+	for t := range a.queue.all {
+		if fetchKeys[t.Fetch] && !t.Gone && !t.isDeleted {
+			byFetch[t.Fetch] = append(byFetch[t.Fetch], t)
 		}
 	}
-	for fetch, list := range others {
-		for i, t := range slices.SortedFunc(slices.Values(append(list, first[fetch])), compareLabels) {
-			t.ordinal = i
+	for _, list := range byFetch {
+		if len(list) > 1 {
+			sortByLabels(list)
+		}
+		for i, t := range list {
+			t.ordinal = int32(i)
 		}
 	}
 }
 
-func compareLabels(a, b *timed) int {
-	if a.Labels == nil || b.Labels == nil {
-		return cmp.Compare(a.Key, b.Key)
+// sortByLabels sorts entries by their labels without those that begin with two underscores.
+func sortByLabels(list []*timed) {
+	public, b := make(map[*timed]labels.Labels, len(list)), labels.NewScratchBuilder(8)
+	for _, t := range list {
+		b.Reset()
+		t.Labels.Range(func(l labels.Label) {
+			if !strings.HasPrefix(l.Name, "__") {
+				b.Add(l.Name, l.Value)
+			}
+		})
+		public[t] = b.Labels()
 	}
-	return cmp.Or(labels.Compare(*a.Labels, *b.Labels), cmp.Compare(a.Key, b.Key))
+	slices.SortFunc(list, func(a, b *timed) int {
+		return cmp.Or(labels.Compare(public[a], public[b]), cmp.Compare(a.Key, b.Key))
+	})
 }
 
 // moveKey returns the key of t in a Move.
@@ -97,14 +109,14 @@ func (a *Agenda) announceMoves(now time.Time) {
 		if !a.view.UsesFetchKeys(date) {
 			continue
 		}
-		for _, t := range a.queue {
+		for t := range a.queue.all {
 			if t.Fetch != 0 && !t.Gone && a.ownsSlot(t, date.Add(-1)) && !a.ownsSlot(t, date) {
 				a.announceMove(t, dates[i:])
 			}
 		}
 	}
 	if len(a.round.Moves) > 0 {
-		heap.Init(&a.queue)
+		a.queue.restore()
 	}
 }
 
@@ -149,7 +161,7 @@ func findFirstSlot(slot int64, interval time.Duration, from int64) int64 {
 // Align makes targets that move to this node continue the slots of their former owner. firstSlots
 // has the Slot of each Move, by its Key.
 func (a *Agenda) Align(now time.Time, firstSlots map[owner.Key]time.Time) {
-	for _, t := range a.queue {
+	for t := range a.queue.all {
 		first := firstSlots[t.moveKey()]
 		if t.Fetch == 0 || t.Gone || !first.After(now) || first.Sub(now) > maxLead+t.Interval {
 			continue
@@ -164,6 +176,6 @@ func (a *Agenda) Align(now time.Time, firstSlots map[owner.Key]time.Time) {
 		t.holdUntil, t.isShifted = max(t.holdUntil, t.aligned), true
 	}
 	if a.isRealigned {
-		heap.Init(&a.queue)
+		a.queue.restore()
 	}
 }

@@ -49,7 +49,7 @@ func TestTargetsWithOneFetchKeyKeepTheirOwnSlots(t *testing.T) {
 	list := func(version string) (entries []Entry) {
 		for i := range 10 {
 			lset := labels.FromStrings("id", fmt.Sprint(i), "version", version)
-			entries = append(entries, Entry{Key: owner.TargetKey(lset), Fetch: 1, Labels: &lset, Interval: interval})
+			entries = append(entries, Entry{Key: owner.TargetKey(lset), Fetch: 1, Labels: lset, Interval: interval})
 		}
 		return entries
 	}

@@ -50,23 +50,3 @@ type Move struct {
 // MaxLost is for how many slots a lost key is told: so the engine can keep
 // what it remembers of it for two intervals, without a timer of its own.
 const MaxLost = 3
-
-// slots is a heap of entries by their next slot.
-type slots []*timed
-
-func (s slots) Len() int      { return len(s) }
-func (s slots) Swap(i, j int) { s[i], s[j] = s[j], s[i] }
-
-// Less orders equal times by key, so that a simulation repeats.
-func (s slots) Less(i, j int) bool {
-	return s[i].next < s[j].next || s[i].next == s[j].next && s[i].Key < s[j].Key
-}
-
-// Push and Pop complete heap.Interface; the queue is only rebuilt and fixed.
-func (s *slots) Push(x any) { *s = append(*s, x.(*timed)) }
-func (s *slots) Pop() any {
-	old := *s
-	t := old[len(old)-1]
-	*s = old[:len(old)-1]
-	return t
-}

@@ -13,20 +13,20 @@ type census struct {
 	count    int             // of the targets that nodes can share
 	digest   owner.SetDigest // of their keys
 	interval time.Duration   // the shortest
+	slotRate float64         // their slots per second
 	changed  time.Time       // when digest changed last
 }
 
 // countLocked takes the census anew. It needs mu.
 func (p *Pool) countLocked(now time.Time) {
 	c := census{changed: p.census.changed}
-	for _, key := range p.order {
-		id := p.targets[key].id
-		if id.here != "" {
+	for _, e := range p.list.entries {
+		if e.isLocal {
 			continue
 		}
-		c.count, c.digest = c.count+1, c.digest.Add(key)
-		if interval := id.Interval; c.interval == 0 || interval < c.interval {
-			c.interval = interval
+		c.count, c.digest, c.slotRate = c.count+1, c.digest.Add(e.key), c.slotRate+1/e.interval.Seconds()
+		if c.interval == 0 || e.interval < c.interval {
+			c.interval = e.interval
 		}
 	}
 	if c.digest != p.census.digest || c.changed.IsZero() {
@@ -52,12 +52,12 @@ func (p *Pool) Census() status.Census {
 // without what is secret in them.
 func (p *Pool) Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
 	p.mu.Lock()
-	found, keyOf := p.found, p.keyOfLocked()
+	entries := p.list.entries
 	p.mu.Unlock()
 	origins := map[owner.Key]telemetry.Labels{}
-	for _, f := range found {
-		if key := keyOf(f); wanted(key) {
-			origins[key] = status.HideLabels(f)
+	for _, e := range entries {
+		if wanted(e.key) {
+			origins[e.key] = status.HideLabels(e.found)
 		}
 	}
 	return origins

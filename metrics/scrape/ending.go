@@ -7,15 +7,13 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// twinsLocked returns the targets that have the labels of t, lset, and are not
+// twinsLocked returns the active targets that have the labels of t, lset, and are not
 // gone. It needs mu.
 func (p *Pool) twinsLocked(t *target, lset telemetry.Labels) []*target {
 	if p.byLabels == nil {
-		p.byLabels = make(map[uint64][]*target, len(p.order))
-		for _, key := range p.order {
-			other := p.targets[key]
-			h := other.id.Labels.Hash()
-			p.byLabels[h] = append(p.byLabels[h], other)
+		p.byLabels = make(map[uint64][]*target, len(p.targets))
+		for _, other := range p.targets {
+			p.indexLabelsLocked(other)
 		}
 	}
 	var twins []*target
@@ -25,6 +23,14 @@ func (p *Pool) twinsLocked(t *target, lset telemetry.Labels) []*target {
 		}
 	}
 	return twins
+}
+
+// indexLabelsLocked adds a target to byLabels, if that has been made. It needs mu.
+func (p *Pool) indexLabelsLocked(t *target) {
+	if p.byLabels != nil && !t.isGone() {
+		h := t.id.Labels.Hash()
+		p.byLabels[h] = append(p.byLabels[h], t)
+	}
 }
 
 // An ending says which series of a target are to be marked, and when.

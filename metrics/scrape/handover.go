@@ -46,9 +46,7 @@ func (p *Pool) driveLocked(f func()) {
 		p.armRecheckLocked(at)
 	}
 	p.finishLocked()
-	if p.hasDeleted {
-		p.scheduleLocked()
-	}
+	p.scheduleLocked(nil)
 }
 
 // Told handles messages from another node's pool of the same name. It returns at once.
@@ -75,6 +73,9 @@ func (p *Pool) receive(from string, messages []handover.Word) {
 	}
 	p.driveLocked(func() {
 		for _, m := range messages {
+			if m.Kind == handover.Given { // it may come before the first slot here
+				p.activateLocked(m.Key)
+			}
 			switch t := p.targets[m.Key]; {
 			case t == nil || m.Kind == handover.Query || m.Kind == handover.Scheduled:
 			case m.Kind == handover.Unserved:
@@ -125,7 +126,7 @@ func (p *Pool) applyLocked(t *target, s handover.Step[nothing]) {
 func (p *Pool) deleteLocked(t *target) {
 	p.clearMoveLocked(t)
 	delete(p.targets, t.id.key)
-	p.hasDeleted = true
+	p.deleted = append(p.deleted, t.id.key)
 	p.commons.deleted.add(t.id.key, t.history, t.id.Interval)
 }
 
@@ -144,13 +145,13 @@ func (p *Pool) endGone() {
 	}
 }
 
-// inherits reports whether the next slot of a target is ours and the one
+// inherits reports whether the next slot of a shared target is ours and the one
 // before was another node's: then its end is ours to tell, too.
-func (p *Pool) inherits(t *target, now time.Time) bool {
+func (p *Pool) inherits(spot owner.Spot, interval time.Duration, now time.Time) bool {
 	view := p.set.cfg.View.Load()
-	next := owner.NextSlot(t.id.key, t.id.Interval, now)
-	heir, ok := t.id.owner(view, next)
-	former, owned := t.id.owner(view, next.Add(-t.id.Interval))
+	next := owner.NextSlot(spot.Key, interval, now)
+	heir, ok := view.OwnerOf(spot, next)
+	former, owned := view.OwnerOf(spot, next.Add(-interval))
 	self := p.set.cfg.Self
 	return ok && heir.Name == self && !heir.Peer && owned && former.Name != self
 }

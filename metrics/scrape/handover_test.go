@@ -487,7 +487,7 @@ func TestPoolThatHasEndedHeedsNoNotes(t *testing.T) {
 		remembered := 0
 		for _, h := range b.hosts {
 			key := owner.TargetKey(targets(h)[0])
-			if pool.targets[key].custody.Stage() == handover.Away {
+			if x := pool.targets[key]; x == nil || x.custody.Stage() == handover.Away {
 				continue
 			}
 			remembered++

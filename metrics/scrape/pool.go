@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"maps"
 	"net/url"
@@ -12,15 +11,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prometheus/prometheus/model/labels"
-
-	"github.com/divvy-collector/divvy/fleet/handover"
 	"github.com/divvy-collector/divvy/fleet/handover/post"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
 	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/internal/ownership"
 	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/internal/targetlist"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -40,29 +37,30 @@ type Pool struct {
 	outbox  *post.Outbox
 	commons *Commons
 
-	mu       sync.Mutex
-	set      *settings
-	sink     telemetry.Sink
-	found    []telemetry.Target
-	targets  map[owner.Key]*target // with those that are gone, until their series are marked
-	order    []owner.Key           // of those that are not gone
-	byLabels map[uint64][]*target  // those by the hash of their labels; nil: not made yet
-	tooMany  error                 // why nothing is scraped: there are more targets than allowed
-	census   census                // of order
-	foreign  []owner.Key           // by which nodes of other software know found; empty: by their keys
-	known    map[uint64]*identity  // of found, by the hash of the labels they came with; only with FinalKeys
-	leftOut  leftOut               // of found
-	counted  int                   // targets in the metrics
-	deaf     bool                  // notes come too late
-	renewed  time.Time             // when Renew was called last
+	mu        sync.Mutex
+	set       *settings
+	sink      telemetry.Sink
+	found     []telemetry.Target
+	foreign   []owner.Key               // by which nodes of other software know found; empty: by their keys
+	summaries targetlist.Memo[*summary] // of found, under set
+	list      list                      // of found
+	targets   map[owner.Key]*target     // the active ones, with those that are gone until their series are marked
+	swept     time.Time                 // when idle targets were last deactivated
+	byLabels  map[uint64][]*target      // the listed ones of targets, by the hash of their labels; nil: not made yet
+	tooMany   error                     // why nothing is scraped: there are more targets than allowed
+	census    census                    // of list
+	leftOut   leftOut                   // of found
+	counted   int                       // targets in the metrics
+	deaf      bool                      // notes come too late
+	renewed   time.Time                 // when Renew was called last
 
 	// Of handovers:
-	driver     *ownership.Driver[*target, nothing]
-	overdue    map[*target]struct{} // pending moves whose slots the clock no longer reports
-	recheck    *time.Timer          // calls checkOverdue; nil: it was never needed
-	recheckAt  time.Time            // zero: recheck is not armed
-	released   []*target            // of the round that is being served
-	hasDeleted bool                 // the clock has entries of deleted targets
+	driver    *ownership.Driver[*target, nothing]
+	overdue   map[*target]struct{} // pending moves whose slots the clock no longer reports
+	recheck   *time.Timer          // calls checkOverdue; nil: it was never needed
+	recheckAt time.Time            // zero: recheck is not armed
+	released  []*target            // of the round that is being served
+	deleted   []owner.Key          // of deleted targets that the clock still has
 }
 
 // New returns a pool without targets and with a sink that drops everything.
@@ -95,14 +93,11 @@ func New(cfg Config) (*Pool, error) {
 // owned counts the targets whose slots are ours now.
 func (p *Pool) owned() float64 {
 	p.mu.Lock()
-	ids, view, self := make([]*identity, len(p.order)), p.set.cfg.View.Load(), p.set.cfg.Self
-	for i, key := range p.order {
-		ids[i] = p.targets[key].id
-	}
+	entries, view, self := p.list.entries, p.set.cfg.View.Load(), p.set.cfg.Self
 	p.mu.Unlock()
 	n, now := 0, time.Now().Round(0)
-	for _, id := range ids {
-		if m, ok := id.owner(view, now); ok && m.Name == self && !m.Peer {
+	for _, e := range entries {
+		if m, ok := view.OwnerOf(e.spot(), now); e.isLocal || ok && m.Name == self && !m.Peer {
 			n++
 		}
 	}
@@ -118,12 +113,7 @@ func (p *Pool) shared() (perSecond float64) {
 	if p.set.cfg.View.Load().Size(time.Now().Round(0)) < 2 {
 		return 0
 	}
-	for _, key := range p.order {
-		if id := p.targets[key].id; id.here == "" {
-			perSecond += 1 / id.Interval.Seconds()
-		}
-	}
-	return perSecond
+	return p.census.slotRate
 }
 
 // Update replaces the configuration, but for Self, Log, Registry, Commons, Dial,
@@ -143,7 +133,7 @@ func (p *Pool) Update(cfg Config) error {
 		return err
 	}
 	m.reloads.Inc()
-	p.set = set
+	p.set, p.summaries = set, targetlist.Memo[*summary]{}
 	p.clock.Follow(cfg.View, cfg.Lease)
 	if set.client != before.client {
 		before.client.CloseIdleConnections()
@@ -165,172 +155,6 @@ func (p *Pool) SetSink(s telemetry.Sink) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.sink = s
-}
-
-// SetTargets replaces the targets. Those with equal keys are one. A target
-// that stays keeps its memory; the series of one that is gone are marked as
-// ended after two of its slots, unless it comes back before.
-func (p *Pool) SetTargets(found []telemetry.Target) { p.SetMixed(found, nil) }
-
-// SetMixed is SetTargets for targets that nodes of other software know by other
-// keys: foreign has one for each of found, or is empty.
-func (p *Pool) SetMixed(found []telemetry.Target, foreign []owner.Key) {
-	p.mu.Lock()
-	p.found, p.foreign = found, foreign
-	forgotten := p.syncLocked()
-	p.mu.Unlock()
-	forget(forgotten)
-}
-
-// syncLocked brings the targets in line with what was found and with the
-// configuration. It needs mu. What it returns is to be forgotten.
-func (p *Pool) syncLocked() []*target {
-	start := time.Now()
-	for _, t := range p.targets {
-		t.custody.Remove(start)
-	}
-	p.order, p.byLabels = p.order[:0], nil
-	known, failed, left := make(map[uint64]*identity, len(p.known)), 0, leftOut{}
-	for i, f := range p.found {
-		if err := p.addLocked(i, known); err != nil {
-			failed++
-			p.leaveOutLocked(&left, f, err)
-		}
-	}
-	p.known = known
-	p.leftLocked(left)
-	forgotten := p.removeLocked(start)
-	p.limitLocked()
-	p.dateFaultLocked(start)
-	p.scheduleLocked()
-	p.countLocked(start)
-	m, job := p.set.metrics, p.set.jobLabel
-	m.syncFailed.WithLabelValues(job).Add(float64(failed))
-	m.syncs.WithLabelValues(job).Inc()
-	m.syncLength.WithLabelValues(job).Observe(time.Since(start).Seconds())
-	m.poolTargets.WithLabelValues(job).Add(float64(len(p.order) - p.counted))
-	p.counted = len(p.order)
-	return forgotten
-}
-
-// addLocked takes the i-th found target into the pool. It needs mu.
-func (p *Pool) addLocked(i int, known map[uint64]*identity) error {
-	if !p.set.cfg.FinalKeys {
-		if t := p.targets[owner.TargetKey(p.found[i])]; t != nil && !t.isGone() {
-			return nil // a duplicate
-		}
-	}
-	id, err := p.identifyLocked(i, known)
-	if err != nil {
-		return err
-	}
-	t := p.targets[id.key]
-	if t != nil && !t.isGone() {
-		return nil // rules made the same of another one
-	}
-	if t == nil {
-		t = &target{}
-		p.targets[id.key] = t
-	}
-	t.id = id
-	t.custody.Return()
-	p.order = append(p.order, id.key)
-	return nil
-}
-
-// identifyLocked returns what the i-th found target is. With FinalKeys that
-// must be known before its key is; so what it was before is used again, for
-// lists in which little has changed, and noted in known. It needs mu.
-func (p *Pool) identifyLocked(i int, known map[uint64]*identity) (*identity, error) {
-	f, foreign := p.found[i], owner.Key(0)
-	if i < len(p.foreign) {
-		foreign = p.foreign[i]
-	}
-	if !p.set.cfg.FinalKeys {
-		return identify(p.set, f, foreign)
-	}
-	hash := f.Hash()
-	id := p.known[hash]
-	if id == nil || id.by != p.set || id.foreign != foreign || !labels.Equal(id.found, f) {
-		var err error
-		if id, err = identify(p.set, f, foreign); err != nil {
-			return nil, err
-		}
-	}
-	known[hash] = id
-	return id, nil
-}
-
-// Idle reports whether there is no target, and none that is gone and still has
-// series to mark.
-func (p *Pool) Idle() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return len(p.targets) == 0
-}
-
-// keyOfLocked returns a function that returns the keys of what was found. It
-// needs mu; the function does not.
-func (p *Pool) keyOfLocked() func(telemetry.Target) owner.Key {
-	if !p.set.cfg.FinalKeys {
-		return owner.TargetKey
-	}
-	known := p.known // not changed any more
-	return func(f telemetry.Target) owner.Key {
-		if id := known[f.Hash()]; id != nil && labels.Equal(id.found, f) {
-			return id.key
-		}
-		return 0 // refused
-	}
-}
-
-// removeLocked removes targets that are gone and have no series to mark, here
-// or elsewhere, or of whose slots nothing was heard for long. It needs mu.
-func (p *Pool) removeLocked(now time.Time) []*target {
-	var removed []*target
-	for _, t := range p.targets {
-		if !t.isGone() {
-			continue
-		}
-		away, silent := t.custody.Stage() == handover.Away, now.Sub(t.custody.Gone()) > 2*schedule.MaxLost*t.id.Interval
-		if away && !p.inherits(t, now) || t.turns == 0 && silent {
-			p.deleteLocked(t)
-			removed = append(removed, t)
-		}
-	}
-	return removed
-}
-
-// forget releases the series of targets without marking them. It waits for
-// scrapes of theirs that are in flight.
-func forget(targets []*target) {
-	for _, t := range targets {
-		t.forget()
-	}
-}
-
-// limitLocked sets tooMany. It needs mu.
-func (p *Pool) limitLocked() {
-	limit := p.set.cfg.TargetLimit
-	p.set.metrics.targetLimit.WithLabelValues(p.set.jobLabel).Set(float64(limit))
-	p.tooMany = nil
-	if n := len(p.order); limit > 0 && n > int(limit) {
-		p.tooMany = fmt.Errorf("target_limit exceeded (number of targets: %d, limit: %d)", n, limit)
-		p.set.metrics.targetLimitHit.Inc()
-	}
-}
-
-// scheduleLocked tells the clock about all targets. It needs mu.
-func (p *Pool) scheduleLocked() {
-	entries := make([]schedule.Entry, 0, len(p.targets))
-	for key, t := range p.targets {
-		entries = append(entries, schedule.Entry{
-			Key: key, Foreign: t.id.foreign, Fetch: t.id.fetch, Labels: &t.id.Labels,
-			Interval: t.id.Interval, Here: t.id.here != "", Gone: t.isGone(),
-		})
-	}
-	p.clock.Set(entries)
-	p.hasDeleted = false
 }
 
 // Run scrapes until ctx is done. Then it finishes the scrapes in flight, at
@@ -370,7 +194,7 @@ func (p *Pool) serveLocked(r schedule.Round) {
 	p.set.metrics.slotsMissed.Add(float64(r.Missed))
 	p.driveLocked(func() {
 		for _, d := range r.Due {
-			if t := p.targets[d.Key]; t != nil {
+			if t := p.activateLocked(d.Key); t != nil {
 				p.dueLocked(t, d)
 			}
 		}
@@ -381,6 +205,7 @@ func (p *Pool) serveLocked(r schedule.Round) {
 		}
 		p.driver.Announce(r.Moves)
 	})
+	p.deactivateLocked(time.Now())
 }
 
 // dueLocked serves a slot of t. It needs mu.

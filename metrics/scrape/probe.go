@@ -12,13 +12,14 @@ import (
 func (p *Pool) NewProbe(key owner.Key) *probe.Target {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	t, set := p.targets[key], p.set
-	if t == nil || t.isGone() || t.id.here != "" {
+	e, ok := p.list.find(key)
+	if !ok || e.isLocal {
 		return nil
 	}
+	set, id := p.set, e.identify(p.set)
 	proxy := set.cfg.HTTP.ProxyConfig // a copy, because Proxy stores its result
 	return &probe.Target{
-		URL: t.id.url, Header: http.Header{"Accept": set.accept, "User-Agent": {userAgent}}, Timeout: t.id.Timeout,
+		URL: id.url, Header: http.Header{"Accept": set.accept, "User-Agent": {userAgent}}, Timeout: id.Timeout,
 		Client: set.client, Dial: set.cfg.Dial, Proxy: proxy.Proxy(),
 	}
 }

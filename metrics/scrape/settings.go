@@ -165,7 +165,7 @@ func sameSeries(a, b Config) bool {
 	for _, c := range []*Config{&a, &b} {
 		c.Interval, c.Timeout, c.HTTP = time.Second, time.Second, config.HTTPClientConfig{}
 		c.Limits, c.TargetLimit = walk.Limits{BucketFactor: c.Limits.BucketFactor}, 0
-		c.Compression, c.Protocols, c.FailureLog, c.IsPrivate = false, nil, "", nil
+		c.Compression, c.Protocols, c.FailureLog, c.IsPrivate, c.Here = false, nil, "", nil, nil
 		c.View, c.Lease, c.Log, c.Registry, c.Dial, c.Commons = nil, nil, nil, nil, nil, nil
 		c.Tell, c.Reaches, c.Live, c.Flow, c.Memory = nil, nil, nil, nil, nil
 	}

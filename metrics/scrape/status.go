@@ -101,47 +101,82 @@ func (s *settings) countForwarded(j *job, r *walk.Result) {
 // Targets returns every target and how its last scrape by this pool went, in
 // the order of SetTargets. Component and Clustered are left to the caller.
 func (p *Pool) Targets() []status.Target {
-	p.mu.Lock()
-	list := make([]*target, 0, len(p.order))
-	out := make([]status.Target, 0, len(p.order))
-	for _, key := range p.order {
-		t := p.targets[key]
-		list, out = append(list, t), append(out, t.id.status())
-	}
-	p.mu.Unlock()
-	for i, t := range list {
-		t.pastMu.Lock()
-		out[i].Scrape = t.past.Last()
-		t.pastMu.Unlock()
-		switch {
-		case out[i].At.IsZero():
-			out[i].Health = status.Unknown
-		case out[i].Err != "":
-			out[i].Health = status.Down
-		default:
-			out[i].Health = status.Up
+	l, active := p.takeSnapshot()
+	out := make([]status.Target, len(l.entries))
+	for i, e := range l.entries {
+		if a, ok := active[e.key]; ok {
+			out[i] = a.status()
+		} else {
+			out[i] = e.identify(l.set).status()
 		}
 	}
 	return out
 }
 
+// Summaries yields the same as Targets, but without the job, the URL and the labels of targets that
+// this pool does not scrape. That is much cheaper.
+func (p *Pool) Summaries(yield func(status.Target) bool) {
+	l, active := p.takeSnapshot()
+	for _, e := range l.entries {
+		s := status.Target{
+			Key: e.key, Foreign: e.foreign, Fetch: e.fetch, Interval: e.interval,
+			Clustered: !e.isLocal, Own: e.isLocal, Health: status.Unknown,
+		}
+		if a, ok := active[e.key]; ok {
+			s = a.status()
+		}
+		if !yield(s) {
+			return
+		}
+	}
+}
+
+// An activeTarget is a target with its identity, for use without the pool's mu.
+type activeTarget struct {
+	*target
+	id *identity
+}
+
+// takeSnapshot returns the list, and those of its targets that are active.
+func (p *Pool) takeSnapshot() (list, map[owner.Key]activeTarget) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	active := make(map[owner.Key]activeTarget, len(p.targets))
+	for key, t := range p.targets {
+		if !t.isGone() {
+			active[key] = activeTarget{t, t.id}
+		}
+	}
+	return p.list, active
+}
+
+func (a activeTarget) status() status.Target {
+	s := a.id.status()
+	a.pastMu.Lock()
+	s.Scrape = a.past.Last()
+	a.pastMu.Unlock()
+	if s.Err != "" {
+		s.Health = status.Down
+	} else if !s.At.IsZero() {
+		s.Health = status.Up
+	}
+	return s
+}
+
 // Costs returns what the targets cost that this pool has scraped. Shared says whether
 // nodes can share them; the caller knows whether they do.
 func (p *Pool) Costs() []status.Cost {
-	p.mu.Lock()
-	list := make([]*target, 0, len(p.order))
-	ids := make([]*identity, 0, len(p.order))
-	for _, key := range p.order {
-		t := p.targets[key]
-		list, ids = append(list, t), append(ids, t.id)
-	}
-	p.mu.Unlock()
+	l, active := p.takeSnapshot()
 	var costs []status.Cost
-	for i, t := range list {
+	for _, e := range l.entries {
+		t, ok := active[e.key]
+		if !ok {
+			continue
+		}
 		t.pastMu.Lock()
 		series := t.past.Size()
 		t.pastMu.Unlock()
-		if id := ids[i]; series > 0 {
+		if id := t.id; series > 0 {
 			costs = append(costs, status.Cost{
 				Key: id.key, Foreign: id.foreign, Fetch: id.fetch, Shared: id.here == "",
 				Series: series, SamplesPerSecond: float64(series) / id.Interval.Seconds(),
@@ -156,7 +191,7 @@ func (p *Pool) Costs() []status.Cost {
 func (id *identity) status() status.Target {
 	return status.Target{
 		Key: id.key, Foreign: id.foreign, Fetch: id.fetch, Job: id.Labels.Get(model.JobLabel), URL: id.Shown, Labels: id.shown, Interval: id.Interval,
-		Clustered: id.here == "", Own: id.here != "",
+		Clustered: id.here == "", Own: id.here != "", Health: status.Unknown,
 	}
 }
 
@@ -175,16 +210,10 @@ func (p *Pool) Scrapes(key owner.Key) []status.Scrape {
 }
 
 // Discovered returns the labels that a target came with in SetTargets, without
-// what is secret in them; false if there is no such target. It looks through
-// all targets.
+// what is secret in them; false if there is no such target.
 func (p *Pool) Discovered(key owner.Key) (telemetry.Labels, bool) {
 	p.mu.Lock()
-	found, keyOf := p.found, p.keyOfLocked()
-	p.mu.Unlock()
-	for _, f := range found {
-		if keyOf(f) == key {
-			return status.HideLabels(f), true
-		}
-	}
-	return telemetry.Labels{}, false
+	defer p.mu.Unlock()
+	e, ok := p.list.find(key)
+	return status.HideLabels(e.found), ok
 }

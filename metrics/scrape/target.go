@@ -45,10 +45,6 @@ type identity struct {
 	host    string           // as a request has it, with addr
 	uri     string           // path and query, with addr
 	named   bool             // the address has a name, which may mean another host later
-
-	// What it was made of, with FinalKeys:
-	by    *settings
-	found telemetry.Labels
 }
 
 // owner returns who serves a slot of the target, by view.
@@ -67,7 +63,11 @@ func (id *identity) spot() owner.Spot {
 // key are the discovered ones, so that the key, and with it the owner and the
 // slots, does not change with a default; or, with FinalKeys, what comes of them.
 func identify(set *settings, found telemetry.Target, foreign owner.Key) (*identity, error) {
-	cfg, lb := &set.cfg, labels.NewBuilder(found)
+	own, err := dropMetaLabels(found)
+	if err != nil {
+		return nil, err
+	}
+	cfg, lb := &set.cfg, labels.NewBuilder(own)
 	applyDefaults(lb, cfg)
 	addr := lb.Get(model.AddressLabel)
 	if addr == "" {
@@ -78,7 +78,7 @@ func identify(set *settings, found telemetry.Target, foreign owner.Key) (*identi
 			status.HideLabels(labels.FromStrings(model.AddressLabel, addr)).Get(model.AddressLabel))
 	}
 	setDefault(lb, model.InstanceLabel, addr)
-	id := &identity{foreign: foreign, fetch: owner.FetchKey(found), url: targetURL(lb, cfg.Params)}
+	id := &identity{foreign: foreign, fetch: owner.FetchKey(own), url: targetURL(lb, cfg.Params)}
 	if err := errors.Join(id.readTimes(lb), id.readFlags(lb)); err != nil {
 		return nil, err
 	}
@@ -89,12 +89,12 @@ func identify(set *settings, found telemetry.Target, foreign owner.Key) (*identi
 	if err != nil {
 		return nil, err
 	}
-	id.Labels, id.key = public, owner.TargetKey(found)
+	id.Labels, id.key = public, owner.TargetKey(own)
 	if cfg.Here != nil && cfg.Here(found) {
 		id.here = cfg.Self
 	}
 	if cfg.FinalKeys {
-		id.key, id.by, id.found = owner.FinalKey(id.url, public), set, found
+		id.key = owner.FinalKey(id.url, public)
 	}
 	id.shown, id.Shown = status.HideLabels(public), status.HidePasswords(id.url)
 	id.addr, id.host, id.uri = plainAddress(id.url)
@@ -102,6 +102,26 @@ func identify(set *settings, found telemetry.Target, foreign owner.Key) (*identi
 	id.Key = uint64(id.key)
 	id.Scope = public.Get(model.JobLabel) + "/" + public.Get(model.InstanceLabel)
 	return id, nil
+}
+
+// dropMetaLabels returns the few labels of a target that a scrape depends on.
+func dropMetaLabels(found telemetry.Target) (telemetry.Labels, error) {
+	b := labels.NewScratchBuilder(8)
+	err := found.Validate(func(l labels.Label) error {
+		if strings.HasPrefix(l.Name, model.MetaLabelPrefix) {
+			return validateValue(l)
+		}
+		b.Add(l.Name, l.Value)
+		return nil
+	})
+	return b.Labels(), err
+}
+
+func validateValue(l labels.Label) error {
+	if !model.LabelValue(l.Value).IsValid() {
+		return fmt.Errorf("label %s has an invalid value %q", l.Name, l.Value)
+	}
+	return nil
 }
 
 // isNamed reports whether an address, with or without a port, has a name and no IP.
@@ -241,29 +261,27 @@ func publicLabels(lb *labels.Builder) (telemetry.Labels, error) {
 	all := lb.Labels()
 	lb.Reset(labels.EmptyLabels())
 	err := all.Validate(func(l labels.Label) error {
-		if !model.LabelValue(l.Value).IsValid() {
-			return fmt.Errorf("label %s has an invalid value %q", l.Name, l.Value)
-		}
 		if !strings.HasPrefix(l.Name, model.ReservedLabelPrefix) {
 			lb.Set(l.Name, l.Value)
 		}
-		return nil
+		return validateValue(l)
 	})
 	return lb.Labels(), err
 }
 
-// A target is one thing to scrape and what is remembered of it.
+// A target is the state of an active target; see sync.go.
 type target struct {
 	// Guarded by the pool's mu:
-	id      *identity
-	custody handover.Custody[nothing]
-	served  time.Time     // the last slot that was served here
-	back    bool          // slots since then were another node's
-	hold    *walk.Hold    // keeps what is scraped back; nil: nothing does
-	turns   int           // scrapes that run or wait for their turn
-	turn    chan struct{} // closed when what was begun last is done; nil: nothing was
-	failed  int64         // when a scrape failed last, Unix ns; 0: never
-	unusual *identity     // that package fetch cannot get; nil: it can, or was not asked
+	id        *identity
+	activated time.Time
+	custody   handover.Custody[nothing]
+	served    time.Time     // the last slot that was served here
+	back      bool          // slots since then were another node's
+	hold      *walk.Hold    // keeps what is scraped back; nil: nothing does
+	turns     int           // scrapes that run or wait for their turn
+	turn      chan struct{} // closed when what was begun last is done; nil: nothing was
+	failed    int64         // when a scrape failed last, Unix ns; 0: never
+	unusual   *identity     // that package fetch cannot get; nil: it can, or was not asked
 
 	move      *pendingMove    // nil: the target has not moved, or the move is confirmed
 	confirmed bool            // another node has scraped the target since this node last did

@@ -36,8 +36,8 @@ func BenchmarkTargets(b *testing.B) {
 			var spent time.Duration
 			for b.Loop() {
 				p := poolOf(b, found)
-				for _, t := range p.targets {
-					t.custody.Due(time.Now(), "")
+				for _, e := range p.list.entries {
+					p.activateLocked(e.key).custody.Due(time.Now(), "")
 				}
 				ctx, cancel := context.WithCancel(b.Context())
 				cancel()

@@ -32,6 +32,12 @@ type (
 		Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels
 	}
 
+	// A Summarizer is a Scraper that can yield its targets without the job, the URL and the labels
+	// of those that this node does not scrape. No key comes twice.
+	Summarizer interface {
+		Summaries(yield func(status.Target) bool)
+	}
+
 	// A Lister has a list of targets or logs, which nodes compare to find stale discovery.
 	// Every Scraper is one.
 	Lister interface{ Census() status.Census }

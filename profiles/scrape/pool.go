@@ -160,7 +160,7 @@ func (p *Pool) syncLocked() {
 		t.become(id)
 		p.targets[key] = t
 		p.order = append(p.order, key)
-		entries = append(entries, schedule.Entry{Key: key, Fetch: id.fetch, Labels: &id.shown, Interval: p.set.cfg.Interval, Continuous: true})
+		entries = append(entries, schedule.Entry{Key: key, Fetch: id.fetch, Labels: id.shown, Interval: p.set.cfg.Interval, Continuous: true})
 	}
 	p.clock.Set(entries)
 	p.countLocked(time.Now())

@@ -54,6 +54,17 @@ func (p *Pools) Targets() []status.Target {
 	return out
 }
 
+// Summaries yields the targets in short: see scrape.Pool.Summaries.
+func (p *Pools) Summaries(yield func(status.Target) bool) {
+	for _, l := range p.inOrder() {
+		for t := range l.Summaries {
+			if !yield(t) {
+				return
+			}
+		}
+	}
+}
+
 // Costs returns what the targets cost that were scraped here: see scrape.Pool.Costs.
 func (p *Pools) Costs() (costs []status.Cost) {
 	for _, l := range p.list() {

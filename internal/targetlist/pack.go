@@ -1,0 +1,54 @@
+package targetlist
+
+import (
+	"context"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/discovery/targetgroup"
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/divvy-collector/divvy/telemetry"
+)
+
+// A Group has the targets of one source, such as a pod. A Group without targets removes its source.
+type Group struct {
+	Source  string
+	Targets []telemetry.Target
+}
+
+// A Discoverer sends groups with packed labels, which take less than half the memory of the maps in
+// Prometheus' groups.
+type Discoverer interface {
+	// RunPacked sends the groups that have changed, until ctx is done.
+	RunPacked(ctx context.Context, updates chan<- []Group)
+}
+
+// Pack returns targets with their shared labels, as valid UTF-8. A target's own label wins.
+func Pack(shared model.LabelSet, targets []model.LabelSet) []telemetry.Target {
+	if len(targets) == 0 {
+		return nil
+	}
+	packed := make([]telemetry.Target, len(targets))
+	b := labels.NewBuilder(labels.EmptyLabels())
+	for i, own := range targets {
+		b.Reset(labels.EmptyLabels())
+		for _, set := range []model.LabelSet{shared, own} {
+			for name, value := range set {
+				b.Set(telemetry.Text(string(name)), telemetry.Text(string(value)))
+			}
+		}
+		packed[i] = b.Labels()
+	}
+	return packed
+}
+
+// PackGroups converts the groups that a discoverer of Prometheus has sent.
+func PackGroups(list []*targetgroup.Group) []Group {
+	packed := make([]Group, 0, len(list))
+	for _, g := range list {
+		if g != nil {
+			packed = append(packed, Group{Source: g.Source, Targets: Pack(g.Labels, g.Targets)})
+		}
+	}
+	return packed
+}

@@ -1,0 +1,103 @@
+package scrape
+
+import (
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/telemetry"
+)
+
+// A summary is the part of an identity that every node needs. It is immutable.
+type summary struct {
+	key, fetch owner.Key
+	interval   time.Duration
+	isLocal    bool  // only this node can reach the target
+	err        error // why the target cannot be scraped; the other fields are zero then
+}
+
+func summarize(set *settings, found telemetry.Target) *summary {
+	id, err := identify(set, found, 0)
+	if err != nil {
+		return &summary{err: err}
+	}
+	return &summary{key: id.key, fetch: id.fetch, interval: id.Interval, isLocal: id.here != ""}
+}
+
+// An entry is all that a pool keeps of a target that only other nodes scrape.
+type entry struct {
+	*summary
+	found   telemetry.Target
+	foreign owner.Key
+}
+
+func (e entry) spot() owner.Spot { return owner.Spot{Key: e.key, Foreign: e.foreign, Fetch: e.fetch} }
+
+func (e entry) toSchedule() schedule.Entry {
+	return schedule.Entry{Key: e.key, Foreign: e.foreign, Fetch: e.fetch, Labels: e.found, Interval: e.interval, Here: e.isLocal}
+}
+
+// identify returns the identity of a target under the settings of its summary.
+func (e entry) identify(set *settings) *identity {
+	id, err := identify(set, e.found, e.foreign)
+	if err != nil {
+		panic("BUG: identify a listed target: " + err.Error())
+	}
+	return id
+}
+
+// A list has the valid targets of a pool in their order, the first of each key. It is immutable.
+type list struct {
+	set       *settings // of the summaries
+	entries   []entry
+	positions map[owner.Key]int32
+}
+
+// newList returns the list of found, which has one summary each. foreign is as in Pool.SetMixed.
+func newList(set *settings, found []telemetry.Target, summaries []*summary, foreign []owner.Key) list {
+	l := list{set: set, entries: make([]entry, 0, len(found)), positions: make(map[owner.Key]int32, len(found))}
+	for i, s := range summaries {
+		if _, isDuplicate := l.positions[s.key]; isDuplicate || s.err != nil {
+			continue
+		}
+		e := entry{summary: s, found: found[i]}
+		if i < len(foreign) {
+			e.foreign = foreign[i]
+		}
+		l.positions[s.key], l.entries = int32(len(l.entries)), append(l.entries, e)
+	}
+	return l
+}
+
+func (l list) find(key owner.Key) (entry, bool) {
+	if at, ok := l.positions[key]; ok {
+		return l.entries[at], true
+	}
+	return entry{}, false
+}
+
+// compare returns the entries that are new or differ from those of before, and those that only
+// before has.
+func (l list) compare(before list) (changed, removed []entry) {
+	isKept := make([]bool, len(before.entries))
+	at, ok := int32(-1), false
+	for _, e := range l.entries {
+		// Most entries follow their predecessor, which saves a lookup.
+		if at++; int(at) >= len(before.entries) || before.entries[at] != e {
+			if at, ok = before.positions[e.key]; !ok {
+				changed = append(changed, e)
+				at = -1
+				continue
+			}
+		}
+		if isKept[at] = true; before.entries[at] != e {
+			changed = append(changed, e)
+		}
+	}
+	for i, e := range before.entries {
+		if !isKept[i] {
+			removed = append(removed, e)
+		}
+	}
+	return changed, removed
+}

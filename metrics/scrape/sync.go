@@ -1,0 +1,179 @@
+package scrape
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/handover"
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/telemetry"
+)
+
+// Every node lists all targets, but keeps state only for those that it scrapes or has scraped
+// recently. These are the active targets.
+
+// keepActive is how long a target stays active after it has moved away, at least. Its page shows
+// the scrapes of former owners, and balancing uses their costs.
+const keepActive = 15 * time.Minute
+
+// SetTargets replaces the targets. Those with equal keys are one. A target
+// that stays keeps its memory; the series of one that is gone are marked as
+// ended after two of its slots, unless it comes back before.
+func (p *Pool) SetTargets(found []telemetry.Target) { p.SetMixed(found, nil) }
+
+// SetMixed is SetTargets for targets that nodes of other software know by other
+// keys: foreign has one for each of found, or is empty.
+func (p *Pool) SetMixed(found []telemetry.Target, foreign []owner.Key) {
+	p.mu.Lock()
+	p.found, p.foreign = found, foreign
+	forgotten := p.syncLocked()
+	p.mu.Unlock()
+	forget(forgotten)
+}
+
+// syncLocked applies a change of the found targets or of the settings. It needs mu. The caller
+// must forget the returned targets.
+func (p *Pool) syncLocked() []*target {
+	start, before := time.Now(), p.list
+	summaries := p.summaries.Map(p.found, func(f telemetry.Target) *summary { return summarize(p.set, f) })
+	failed, left := 0, leftOut{}
+	for i, s := range summaries {
+		if s.err != nil {
+			failed++
+			p.leaveOutLocked(&left, p.found[i], s.err)
+		}
+	}
+	p.leftLocked(left)
+	p.list, p.byLabels = newList(p.set, p.found, summaries, p.foreign), nil
+	updates := p.applyChangesLocked(before, start)
+	forgotten := p.removeLocked(start)
+	p.scheduleLocked(updates)
+	p.limitLocked()
+	p.dateFaultLocked(start)
+	p.countLocked(start)
+	m, job := p.set.metrics, p.set.jobLabel
+	m.syncFailed.WithLabelValues(job).Add(float64(failed))
+	m.syncs.WithLabelValues(job).Inc()
+	m.syncLength.WithLabelValues(job).Observe(time.Since(start).Seconds())
+	m.poolTargets.WithLabelValues(job).Add(float64(len(p.list.entries) - p.counted))
+	p.counted = len(p.list.entries)
+	return forgotten
+}
+
+// applyChangesLocked updates the active targets that differ from those of the previous list, and
+// returns the changes for the clock. It needs mu.
+func (p *Pool) applyChangesLocked(before list, now time.Time) (updates []schedule.Entry) {
+	changed, removed := p.list.compare(before)
+	for _, e := range changed {
+		if t := p.targets[e.key]; t != nil {
+			t.id = e.identify(p.set)
+			t.custody.Return()
+		}
+		updates = append(updates, e.toSchedule())
+	}
+	for _, e := range removed {
+		t := p.targets[e.key]
+		if t == nil && !e.isLocal && p.inherits(e.spot(), e.interval, now) {
+			t = &target{id: e.identify(before.set)}
+			p.targets[e.key] = t
+		}
+		if t == nil {
+			p.deleted = append(p.deleted, e.key)
+			continue
+		}
+		t.custody.Remove(now)
+		gone := e.toSchedule()
+		gone.Gone = true
+		updates = append(updates, gone)
+	}
+	return updates
+}
+
+// activateLocked returns the active target of a key, which it creates if the key is listed. It
+// returns nil for an unknown key, and needs mu.
+func (p *Pool) activateLocked(key owner.Key) *target {
+	if t := p.targets[key]; t != nil {
+		return t
+	}
+	e, ok := p.list.find(key)
+	if !ok {
+		return nil
+	}
+	t := &target{id: e.identify(p.set), activated: time.Now()}
+	p.targets[key] = t
+	p.indexLabelsLocked(t)
+	return t
+}
+
+// deactivateLocked drops the state of the listed targets that have moved away long ago. It looks at
+// them once in keepActive, and needs mu.
+func (p *Pool) deactivateLocked(now time.Time) {
+	if now.Sub(p.swept) < keepActive {
+		return
+	}
+	p.swept, p.byLabels = now, nil
+	for key, t := range p.targets {
+		keep := max(keepActive, (maxQueries+schedule.MaxLost)*t.id.Interval)
+		isIdle := t.custody.Stage() == handover.Away && t.turns == 0 && t.isDone()
+		if isIdle && !t.isGone() && now.Sub(t.served) >= keep && now.Sub(t.activated) >= keep {
+			delete(p.targets, key)
+		}
+	}
+}
+
+// Idle reports whether there is no target, and none that is gone and still has
+// series to mark.
+func (p *Pool) Idle() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.list.entries) == 0 && len(p.targets) == 0
+}
+
+// removeLocked removes targets that are gone and have no series to mark, here
+// or elsewhere, or of whose slots nothing was heard for long. It needs mu.
+func (p *Pool) removeLocked(now time.Time) []*target {
+	var removed []*target
+	for _, t := range p.targets {
+		if !t.isGone() {
+			continue
+		}
+		away, silent := t.custody.Stage() == handover.Away, now.Sub(t.custody.Gone()) > 2*schedule.MaxLost*t.id.Interval
+		if away && (t.id.here != "" || !p.inherits(t.id.spot(), t.id.Interval, now)) || t.turns == 0 && silent {
+			p.deleteLocked(t)
+			removed = append(removed, t)
+		}
+	}
+	return removed
+}
+
+// forget releases the series of targets without marking them. It waits for
+// scrapes of theirs that are in flight.
+func forget(targets []*target) {
+	for _, t := range targets {
+		t.forget()
+	}
+}
+
+// limitLocked sets tooMany. It needs mu.
+func (p *Pool) limitLocked() {
+	limit := p.set.cfg.TargetLimit
+	p.set.metrics.targetLimit.WithLabelValues(p.set.jobLabel).Set(float64(limit))
+	p.tooMany = nil
+	if n := len(p.list.entries); limit > 0 && n > int(limit) {
+		p.tooMany = fmt.Errorf("target_limit exceeded (number of targets: %d, limit: %d)", n, limit)
+		p.set.metrics.targetLimitHit.Inc()
+	}
+}
+
+// scheduleLocked passes updates and the deleted targets to the clock. It needs mu.
+func (p *Pool) scheduleLocked(updates []schedule.Entry) {
+	deleted := slices.DeleteFunc(p.deleted, func(key owner.Key) bool {
+		_, hasReturned := p.list.find(key)
+		return hasReturned
+	})
+	if p.deleted = nil; len(updates)+len(deleted) > 0 {
+		p.clock.Update(updates, deleted)
+	}
+}

@@ -1,0 +1,124 @@
+package scrape
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+// makeRandomTarget returns one of few targets, so that some are duplicates. One in ten is invalid.
+func makeRandomTarget(random *rand.Rand) telemetry.Target {
+	return labels.FromStrings("__address__", fmt.Sprintf("h%d:80", random.IntN(8)), "__meta_n", fmt.Sprint(random.IntN(2)),
+		"__scrape_interval__", append(slices.Repeat([]string{"1m", "2m", "3m"}, 3), "soon")[random.IntN(10)])
+}
+
+// describePool returns what a pool shows of its targets.
+func describePool(p *Pool) []any {
+	census := p.Census()
+	leftOut, n, _ := p.LeftOut()
+	return []any{p.Targets(), census.Count, census.Digest, census.Interval, leftOut, n, p.Origins(func(owner.Key) bool { return true })}
+}
+
+func TestChangedPoolEqualsANewOne(t *testing.T) {
+	for seed := range uint64(40) {
+		random, cfg := rand.New(rand.NewPCG(seed, 1)), plain()
+		cfg.FinalKeys = seed%2 == 0
+		changed := poolWith(t, cfg)
+		var found []telemetry.Target
+		for step := range 40 {
+			found = slices.DeleteFunc(slices.Clone(found), func(telemetry.Target) bool { return random.IntN(8) == 0 })
+			for range random.IntN(4) {
+				found = slices.Insert(found, random.IntN(len(found)+1), makeRandomTarget(random))
+			}
+			foreign := make([]owner.Key, len(found))
+			for i := range foreign {
+				foreign[i] = owner.Key(random.IntN(20) / 19)
+			}
+			if random.IntN(10) == 0 {
+				cfg.JobName = fmt.Sprint("job", step)
+				if err := changed.Update(cfg); err != nil {
+					t.Fatal(err)
+				}
+			}
+			changed.SetMixed(found, foreign)
+			fresh := poolWith(t, cfg)
+			fresh.SetMixed(found, foreign)
+			if diff := cmp.Diff(describePool(fresh), describePool(changed), cmp.Comparer(labels.Equal)); diff != "" {
+				t.Fatalf("seed %d, step %d: %s", seed, step, diff)
+			}
+			for _, e := range changed.list.entries {
+				if random.IntN(6) == 0 {
+					changed.activateLocked(e.key)
+				}
+			}
+		}
+	}
+}
+
+// poolWith returns a pool that does not run.
+func poolWith(t *testing.T, cfg Config) *Pool {
+	t.Helper()
+	p, err := New(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { p.commons.remove(p) })
+	return p
+}
+
+func TestAChangeExaminesOnlyTheNewTargets(t *testing.T) {
+	examined, cfg := 0, plain()
+	cfg.Here = func(telemetry.Target) bool {
+		examined++
+		return false
+	}
+	p := poolWith(t, cfg)
+	p.SetTargets(targets("a:80", "b:80", "c:80", "d:80"))
+	if p.SetTargets(targets("d:80", "a:80", "e:80", "c:80")); examined != 5 {
+		t.Errorf("%d targets were examined, want 5", examined)
+	}
+	if !sameSeries(cfg, cfg) {
+		t.Error("an equal configuration resolves all series again")
+	}
+}
+
+func TestPoolKeepsStateOnlyForItsOwnTargets(t *testing.T) {
+	play(t, 30, func(b *band) {
+		check := func() {
+			t.Helper()
+			p := b.player("a").pool
+			_, active := p.takeSnapshot()
+			summaries := slices.Collect(p.Summaries)
+			for i, full := range p.Targets() {
+				_, isActive := active[full.Key]
+				if isOwned := b.owner(b.hosts[i]) == "a"; isActive != isOwned {
+					t.Errorf("%s: active %t, owned %t", full.URL, isActive, isOwned)
+				}
+				if !isActive {
+					full.Job, full.URL, full.Labels = "", "", labels.EmptyLabels()
+				}
+				if full != summaries[i] || isActive != (full.Health == status.Up) {
+					t.Errorf("got the summary %v, want %v", summaries[i], full)
+				}
+			}
+		}
+		check()
+		b.join("d")
+		b.advance(2*keepActive + time.Minute)
+		check()
+		from := time.Now()
+		b.leave("d")
+		b.advance(3 * interval)
+		b.expectEverySlotOnce(from, time.Now().Add(-interval))
+		b.expectNoMarkers()
+	})
+}
