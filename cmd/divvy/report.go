@@ -4,7 +4,9 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"iter"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -30,6 +32,7 @@ func (c *Collector) newReporter() *report.Reporter {
 		Describe:   c.describe,
 		ConfigHash: c.configHash,
 		Targets:    c.targets,
+		Summaries:  c.yieldSummaries,
 		Census:     c.census,
 		Costs:      c.costs,
 		Scrapes:    c.scrapes,
@@ -187,6 +190,23 @@ func (c *Collector) targets() []status.Target {
 		}
 	}
 	return list
+}
+
+// yieldSummaries yields the targets of all components, in short where a component offers that.
+func (c *Collector) yieldSummaries(yield func(status.Target) bool) {
+	for id, s := range pipeline.Powers[component.Scraper](c.pipeline) {
+		var targets iter.Seq[status.Target]
+		if summarizer, ok := s.(component.Summarizer); ok {
+			targets = summarizer.Summaries
+		} else {
+			targets = slices.Values(s.Targets())
+		}
+		for t := range targets {
+			if t.Component = id; !yield(t) {
+				return
+			}
+		}
+	}
 }
 
 // census returns which targets the components have, in short.

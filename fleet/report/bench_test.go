@@ -67,7 +67,7 @@ func BenchmarkOpenPage(b *testing.B) {
 			w := manyTargets(b, n, "a")
 			a := w.houses["a"]
 			for b.Loop() {
-				a.own, a.nodes, a.pages.known, a.parts.known = memo[inventory]{}, memo[hearing[Node]]{}, nil, nil
+				a.own, a.summarized, a.nodes, a.pages.known, a.parts.known = memo[inventory]{}, memo[inventory]{}, memo[hearing[Node]]{}, nil, nil
 				a.Fleet(b.Context())
 				p, err := a.Targets(b.Context(), Query{Sort: "health"})
 				if err != nil || p.Total != n || len(p.Targets) != 50 {

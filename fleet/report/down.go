@@ -171,7 +171,8 @@ func (r *Reporter) shareOutages(ctx context.Context) {
 		case <-time.After(untilNext(r.cfg.Now(), every)):
 		}
 		began := time.Now()
-		r.inventory()
+		r.dropInventories(r.cfg.Now())
+		r.summary()
 		// A little sooner than answers become too old: see paced.
 		every = max(downEvery, (pace-10)*time.Since(began).Round(time.Second))
 		if len(r.others()) > 0 {

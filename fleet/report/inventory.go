@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"encoding/hex"
+	"iter"
 	"slices"
 	"time"
 
@@ -22,6 +23,7 @@ type inventory struct {
 type set struct {
 	component string
 	clustered bool
+	count     int             // of the targets, also in a summary
 	hash      uint64          // of the keys
 	interval  time.Duration   // the shortest of the targets'
 	changed   time.Time       // when hash was first seen
@@ -76,22 +78,24 @@ func compareBool(a, b bool) int {
 // targets can have others that only this node reaches: they are a set of their own.
 func newSet(targets []status.Target) set {
 	s := set{component: targets[0].Component, clustered: targets[0].Clustered, targets: targets}
-	var sum owner.SetDigest
 	for i := range targets {
-		t := &targets[i]
-		sum = sum.Add(t.Key)
-		if s.interval == 0 || t.Interval < s.interval {
-			s.interval = t.Interval
-		}
+		s.add(&targets[i])
 	}
-	s.hash = uint64(sum)
 	return s
+}
+
+// add includes a target in the totals of s.
+func (s *set) add(t *status.Target) {
+	s.count, s.hash = s.count+1, uint64(owner.SetDigest(s.hash).Add(t.Key))
+	if s.interval == 0 || t.Interval < s.interval {
+		s.interval = t.Interval
+	}
 }
 
 // digest returns the set in a few bytes.
 func (s *set) digest() Digest {
 	return Digest{
-		Component: s.component, Count: len(s.targets), Hash: hash(s.hash), Clustered: s.clustered,
+		Component: s.component, Count: s.count, Hash: hash(s.hash), Clustered: s.clustered,
 		Interval: s.interval, Changed: s.changed,
 	}
 }
@@ -128,18 +132,15 @@ func (inv inventory) digests() []Digest {
 	return list
 }
 
-// shared returns by which keys the targets that nodes share out are looked up.
-func (inv inventory) shared(view owner.View, now time.Time) (keys []owner.Key) {
-	for i := range inv.sets {
-		if !inv.sets[i].clustered {
-			continue
-		}
-		for j := range inv.sets[i].targets {
-			t := &inv.sets[i].targets[j]
-			keys = append(keys, view.Locate(t.Spot(), now))
+// all yields the targets of all sets.
+func (inv inventory) all(yield func(*status.Target) bool) {
+	for _, s := range inv.sets {
+		for i := range s.targets {
+			if !yield(&s.targets[i]) {
+				return
+			}
 		}
 	}
-	return keys
 }
 
 // owns reports whether self serves the next slot of t, by view.
@@ -164,34 +165,34 @@ func scrapedLately(t *status.Target, now time.Time) bool {
 	return !t.At.IsZero() && now.Sub(t.At) <= 2*t.Interval
 }
 
-// weigh adds up what this node carries of inv.
-func (r *Reporter) weigh(inv *inventory) {
-	view, now := r.cfg.View.Load(), r.cfg.Now()
-	l := &inv.weight
-	var mine []*status.Target
-	for i := range inv.sets {
-		for j := range inv.sets[i].targets {
-			t := &inv.sets[i].targets[j]
-			l.Known++
-			if owns(t, view, r.cfg.Self, now) {
-				mine = append(mine, dropFormerFailure(t, view, now))
+// weigh adds up the load that targets put on this node, and updates their outages.
+func (r *Reporter) weigh(targets iter.Seq[*status.Target]) (l Load) {
+	view, now, outages := r.cfg.View.Load(), r.cfg.Now(), r.down.all()
+	var suspects []*status.Target // the owned targets that are or were down
+	for t := range targets {
+		l.Known++
+		if owns(t, view, r.cfg.Self, now) {
+			l.Owned++
+			if _, wasDown := outages[rowKey{component: t.Component, key: t.Key}]; wasDown || t.Health == status.Down {
+				suspects = append(suspects, dropFormerFailure(new(*t), view, now))
 			}
-			if !scrapedLately(t, now) || t.Interval <= 0 {
-				continue
-			}
-			l.Served++
-			if t.Health == status.Down {
-				l.Down++
-			}
-			l.Series += t.Samples
-			l.SamplesPerSecond += float64(t.Samples) / t.Interval.Seconds()
-			l.BytesPerSecond += float64(t.Bytes) / t.Interval.Seconds()
 		}
+		if !scrapedLately(t, now) || t.Interval <= 0 {
+			continue
+		}
+		l.Served++
+		if t.Health == status.Down {
+			l.Down++
+		}
+		l.Series += t.Samples
+		l.SamplesPerSecond += float64(t.Samples) / t.Interval.Seconds()
+		l.BytesPerSecond += float64(t.Bytes) / t.Interval.Seconds()
 	}
-	l.Owned, l.Failing = len(mine), r.down.count(mine, now)
+	l.Failing = r.down.count(suspects, now)
 	if r.cfg.Scrapes != nil {
 		r.down.date(r.cfg.Scrapes)
 	}
+	return l
 }
 
 // carry sets what follows from the targets.

@@ -1,9 +1,12 @@
 package report
 
 import (
+	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -35,5 +38,36 @@ func TestFailureFromBeforeAReturnDoesNotCount(t *testing.T) {
 		if got := dropFormerFailure(&target, view, at(120)).Health; got != want {
 			t.Errorf("a target that failed at %d is %s", scraped, got)
 		}
+	}
+}
+
+func TestSummaryHasTheTotalsOfTheInventory(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	var targets, scraped []status.Target
+	for key := range owner.Key(200) {
+		x := status.Target{
+			Component: []string{"a", "b"}[random.IntN(2)], Key: key << 56, Clustered: random.IntN(4) > 0,
+			Interval: time.Duration(1+random.IntN(2)) * time.Second, Health: status.Unknown,
+		}
+		if random.IntN(3) == 0 {
+			x.Health, x.Scrape = []string{status.Up, status.Down}[random.IntN(2)], status.Scrape{At: at(0), Samples: random.IntN(9)}
+			scraped = append(scraped, x)
+		}
+		targets = append(targets, x)
+	}
+	r := New(Config{
+		Self: "a", View: cell.New(owner.NewView(owner.Member{Name: "a"}, owner.Member{Name: "b"})), Now: func() time.Time { return at(1) },
+		Targets: func() []status.Target { return slices.Clone(targets) }, Summaries: slices.Values(targets),
+	})
+	got, want := r.summary(), r.inventory()
+	if !slices.Equal(got.digests(), want.digests()) || got.weight != want.weight || got.weight.Failing == 0 {
+		t.Errorf("got %v and %+v, want %v and %+v", got.digests(), got.weight, want.digests(), want.weight)
+	}
+	if n := len(slices.Collect(got.all)); n != len(scraped) {
+		t.Errorf("the summary keeps %d targets, want %d", n, len(scraped))
+	}
+	r.dropInventories(at(3600))
+	if inv, _ := r.own.last(at(3600)); inv.sets != nil {
+		t.Error("an unused inventory is kept")
 	}
 }

@@ -29,7 +29,7 @@ const longMake = 100 * time.Millisecond
 func (m *memo[T]) paced(now time.Time, limit time.Duration, create func() T) T {
 	m.mu.Lock()
 	limit = max(limit, pace*m.took)
-	if m.making != nil && m.took >= longMake && now.Sub(m.at) < 2*limit {
+	if m.making != nil && m.took >= longMake && !m.at.IsZero() && now.Sub(m.at) < 2*limit {
 		defer m.mu.Unlock()
 		return m.value
 	}
@@ -66,6 +66,17 @@ func (m *memo[T]) get(now time.Time, limit time.Duration, create func() T) T {
 	m.value, m.at, m.making = value, now, nil
 	close(done)
 	return value
+}
+
+// expire drops a value that no caller would get any more, and reports whether it has.
+func (m *memo[T]) expire(now time.Time) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.at.IsZero() || m.making != nil || now.Sub(m.at) < max(remembered, 2*pace*m.took) {
+		return false
+	}
+	m.value, m.at = *new(T), time.Time{}
+	return true
 }
 
 // last returns the value that was made last and its age at now; forever if

@@ -26,8 +26,9 @@ type Config struct {
 	Describe   func() Node   // this node; Targets and Events are filled in by the Reporter
 	ConfigHash func() string // of the configuration that runs
 	Targets    func() []status.Target
-	Census     func() []status.Census // of the components that have targets; nil: made of Targets
-	Costs      func() []status.Cost   // of the targets that this node has scraped
+	Summaries  iter.Seq[status.Target] // Targets without the job, URL and labels of those that other nodes scrape; nil: made of Targets
+	Census     func() []status.Census  // of the components that have targets; nil: made of Targets
+	Costs      func() []status.Cost    // of the targets that this node has scraped
 	Scrapes    func(component string, key owner.Key) []status.Scrape
 	Discovered func(component string, key owner.Key) (telemetry.Labels, bool)
 	Origins    func(component string, wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels
@@ -93,16 +94,17 @@ type Reporter struct {
 	down  outages
 	lists lists
 
-	own     memo[inventory] // this node's targets
-	ownNow  memo[inventory] // the same, for books and marks: see latest
-	nodes   memo[hearing[Node]]
-	rows    memo[table]
-	pages   answers[Page]         // to queries of people
-	parts   answers[part]         // to those of nodes
-	trials  answers[[]Trial]      // by target
-	told    memo[[][]Event]       // events of each node
-	reading memo[[]status.Source] // this node's, of logs
-	stale   chan struct{}         // holds a token while Run is to ask the nodes again
+	summarized memo[inventory] // see summary
+	own        memo[inventory] // this node's targets
+	ownNow     memo[inventory] // the same, for books and marks: see latest
+	nodes      memo[hearing[Node]]
+	rows       memo[table]
+	pages      answers[Page]         // to queries of people
+	parts      answers[part]         // to those of nodes
+	trials     answers[[]Trial]      // by target
+	told       memo[[][]Event]       // events of each node
+	reading    memo[[]status.Source] // this node's, of logs
+	stale      chan struct{}         // holds a token while Run is to ask the nodes again
 }
 
 // New returns a Reporter. It asks nobody before a method is called.
@@ -124,24 +126,9 @@ func (r *Reporter) inventory() inventory {
 	return r.own.paced(now, fresh, func() inventory {
 		before, _ := r.own.last(now)
 		inv := r.takeInventory().after(before, now)
-		r.weigh(&inv)
+		inv.weight = r.weigh(inv.all)
 		return inv
 	})
-}
-
-// SharedTargets returns the targets that nodes share, as of the latest inventory. Run renews that
-// every 15 seconds, or less often if there are very many.
-func (r *Reporter) SharedTargets() iter.Seq[*status.Target] {
-	inv, _ := r.own.last(r.cfg.Now())
-	return func(yield func(*status.Target) bool) {
-		for _, s := range inv.sets {
-			for i := 0; s.clustered && i < len(s.targets); i++ {
-				if !yield(&s.targets[i]) {
-					return
-				}
-			}
-		}
-	}
 }
 
 // takeInventory returns this node's targets.
@@ -158,7 +145,7 @@ func (r *Reporter) Node() Node {
 	if r.cfg.Describe != nil {
 		n = r.cfg.Describe()
 	}
-	inv := r.inventory()
+	inv := r.summary()
 	n.Targets = inv.digests()
 	inv.carry(&n.Load)
 	n.Events = r.events()

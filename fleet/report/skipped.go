@@ -29,7 +29,7 @@ func (r *Reporter) skipped(since time.Time) (urls []string) {
 	if r.cfg.Scrapes == nil {
 		return nil
 	}
-	inv, view := r.inventory(), r.cfg.View.Load()
+	inv, view := r.summary(), r.cfg.View.Load()
 	for i := range inv.sets {
 		for j := range inv.sets[i].targets {
 			t := &inv.sets[i].targets[j]

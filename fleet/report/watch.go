@@ -39,7 +39,7 @@ type brief struct {
 func (r *Reporter) brief() brief {
 	b := brief{View: hash(r.cfg.View.Load().Digest(r.cfg.Now()))}
 	if r.cfg.Census == nil {
-		b.Digests = r.inventory().digests()
+		b.Digests = r.summary().digests()
 	} else {
 		for _, c := range r.cfg.Census() {
 			if c.Count > 0 {
@@ -147,7 +147,7 @@ func (r *Reporter) askAgain(ctx context.Context) {
 // which something will; zero: nothing is announced.
 func (r *Reporter) follow(view owner.View) (date time.Time) {
 	peers, now := r.peers(), r.cfg.Now()
-	r.times.follow(r.cfg.Self, peers, view, now, func() []owner.Key { return r.inventory().shared(view, now) })
+	r.times.follow(r.cfg.Self, peers, view, now, func() []owner.Key { return r.locateShared(view, now) })
 	for i := range peers {
 		for _, d := range []time.Time{peers[i].From, peers[i].Until} {
 			if d.After(now) && (date.IsZero() || d.Before(date)) {

@@ -1,0 +1,100 @@
+package report
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+// A node at rest needs only totals of the targets of other nodes. So it takes a summary, which is
+// an inventory whose sets keep only the targets that it has scraped, in any order. The complete
+// inventory is taken when a user or a peer asks for targets, and is dropped soon after.
+
+// summary returns the summary of this node's targets, at most a second old unless there are very many.
+func (r *Reporter) summary() inventory {
+	now := r.cfg.Now()
+	return r.summarized.paced(now, fresh, func() inventory {
+		before, _ := r.summarized.last(now)
+		return r.takeSummary().after(before, now)
+	})
+}
+
+// listSummaries returns the targets as Config.Summaries yields them. A pointer is valid until the
+// next one is yielded.
+func (r *Reporter) listSummaries() iter.Seq[*status.Target] {
+	if r.cfg.Summaries == nil {
+		return r.takeInventory().all
+	}
+	return func(yield func(*status.Target) bool) {
+		var t status.Target
+		for t = range r.cfg.Summaries {
+			if !yield(&t) {
+				return
+			}
+		}
+	}
+}
+
+func (r *Reporter) takeSummary() (inv inventory) {
+	type setKey struct {
+		component string
+		clustered bool
+	}
+	sets, s := map[setKey]*set{}, (*set)(nil)
+	inv.weight = r.weigh(func(yield func(*status.Target) bool) {
+		for t := range r.listSummaries() {
+			if key := (setKey{t.Component, t.Clustered}); s == nil || key != (setKey{s.component, s.clustered}) {
+				s = cmp.Or(sets[key], &set{component: t.Component, clustered: t.Clustered})
+				sets[key] = s
+			}
+			if s.add(t); !t.At.IsZero() {
+				s.targets = append(s.targets, *t)
+			}
+			if !yield(t) {
+				return
+			}
+		}
+	})
+	for _, s := range sets {
+		inv.sets = append(inv.sets, *s)
+	}
+	slices.SortFunc(inv.sets, func(a, b set) int {
+		return cmp.Or(cmp.Compare(a.component, b.component), compareBool(a.clustered, b.clustered))
+	})
+	return inv
+}
+
+// SharedTargets returns the targets that nodes share, as Config.Summaries describes them. A pointer
+// is valid until the next one is yielded.
+func (r *Reporter) SharedTargets() iter.Seq[*status.Target] {
+	return func(yield func(*status.Target) bool) {
+		for t := range r.listSummaries() {
+			if t.Clustered && !yield(t) {
+				return
+			}
+		}
+	}
+}
+
+// locateShared returns the keys that place the shared targets on the ring.
+func (r *Reporter) locateShared(view owner.View, now time.Time) (keys []owner.Key) {
+	for t := range r.SharedTargets() {
+		keys = append(keys, view.Locate(t.Spot(), now))
+	}
+	return keys
+}
+
+// dropInventories frees the complete lists of targets that have not been used recently.
+func (r *Reporter) dropInventories(now time.Time) {
+	r.ownNow.expire(now)
+	r.rows.expire(now)
+	if r.own.expire(now) {
+		r.lists.mu.Lock()
+		defer r.lists.mu.Unlock()
+		r.lists.held = nil
+	}
+}
