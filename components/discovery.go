@@ -47,7 +47,11 @@ func buildFinder[A any](env component.Env, a A, source func(A) sd.Config, access
 		Access:   access,
 		Publish: func(list []telemetry.Target) {
 			show(list)
-			env.Export(targetsExport{Targets: args.FromTargets(list)})
+			targets := make([]args.Target, len(list)) // the provider has validated the labels
+			for i, t := range list {
+				targets[i].Target = t
+			}
+			env.Export(targetsExport{Targets: targets})
 		},
 	})
 	if err != nil {

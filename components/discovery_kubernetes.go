@@ -10,6 +10,8 @@ import (
 	"github.com/prometheus/prometheus/discovery/kubernetes"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/divvy-collector/divvy/internal/podtargets"
 )
 
 // kubernetesSDArguments are the arguments of discovery.kubernetes: a target for
@@ -104,5 +106,5 @@ func (a kubernetesSDArguments) source() sd.Config {
 	for _, s := range a.Selectors {
 		out.Selectors = append(out.Selectors, kubernetes.SelectorConfig{Role: kubernetes.Role(s.Role), Label: s.Label, Field: s.Field})
 	}
-	return out
+	return podtargets.Config{SDConfig: out, API: a.Client.Kube()}
 }

@@ -2,12 +2,14 @@ package components
 
 import (
 	"context"
+	"reflect"
 	"sync/atomic"
 
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/targetlist"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -30,6 +32,13 @@ type targetRulesExport struct {
 type discoveryRelabel struct {
 	env  component.Env
 	args atomic.Pointer[targetRules]
+	memo targetlist.Memo[relabelled] // for the rules in args; only Update uses it
+}
+
+// relabelled is the result of the rules for one target.
+type relabelled struct {
+	target telemetry.Target
+	isKept bool
 }
 
 // newDiscoveryRelabel exports at once.
@@ -46,16 +55,23 @@ func (d *discoveryRelabel) Run(ctx context.Context) error {
 	return nil
 }
 
-// Update applies the rules to the targets. Labels that begin with "__" stay:
-// they steer the scrape.
+// Update applies the rules to the new targets, or to all if the rules have changed. Labels that
+// begin with "__" stay: they steer the scrape.
 func (d *discoveryRelabel) Update(a targetRules) error {
-	rules := args.Rules(a.Rules)
-	kept := make([]args.Target, 0, len(a.Targets))
-	b := labels.NewBuilder(labels.EmptyLabels())
-	for _, t := range a.Targets {
-		b.Reset(t.Target)
-		if relabel.ProcessBuilder(b, rules...) {
-			kept = append(kept, args.Target{Target: b.Labels()})
+	if before := d.args.Load(); before != nil && !reflect.DeepEqual(before.Rules, a.Rules) {
+		d.memo = targetlist.Memo[relabelled]{}
+	}
+	rules, b := args.Rules(a.Rules), labels.NewBuilder(labels.EmptyLabels())
+	results := d.memo.Map(args.Targets(a.Targets), func(t telemetry.Target) relabelled {
+		if b.Reset(t); !relabel.ProcessBuilder(b, rules...) {
+			return relabelled{}
+		}
+		return relabelled{b.Labels(), true}
+	})
+	kept := make([]args.Target, 0, len(results))
+	for _, r := range results {
+		if r.isKept {
+			kept = append(kept, args.Target{Target: r.target})
 		}
 	}
 	d.args.Store(&a)

@@ -3,6 +3,8 @@ package components
 import (
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -201,4 +203,30 @@ func (d *drawing) rules() (list []*args.Rule) {
 		list = append(list, r)
 	}
 	return list
+}
+
+func TestRememberedResultsEqualThoseOfANewComponent(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	build := func(a targetRules, output *[]args.Target) component.Instance[targetRules] {
+		c, err := newDiscoveryRelabel(component.Env{Export: func(e any) { *output = e.(targetRulesExport).Output }}, a)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+	var got, want []args.Target
+	changed := build(targetRules{}, &got)
+	for step := range 300 {
+		drop := new(args.Rule)
+		drop.SetToDefault()
+		drop.SourceLabels, drop.Action, drop.Regex = []string{"n"}, "drop", args.Regex(fmt.Sprint(step/10%5))
+		a := targetRules{Rules: []*args.Rule{drop}}
+		for range random.IntN(8) {
+			a.Targets = append(a.Targets, args.FromMap(map[string]string{"n": fmt.Sprint(random.IntN(5))}))
+		}
+		build(a, &want)
+		if err := changed.Update(a); err != nil || !slices.Equal(got, want) {
+			t.Fatalf("step %d: got %v and %v, want %v", step, got, err, want)
+		}
+	}
 }

@@ -31,11 +31,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	sd "github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
-	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/internal/sdguard"
 	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/internal/targetlist"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -75,8 +75,8 @@ type Provider struct {
 	log     *slog.Logger // of the discoverers
 
 	// Run's own.
-	last []telemetry.Target // the last list that was published
-	sent time.Time          // when that was; zero before
+	last targetlist.Index // the last list that was published
+	sent time.Time        // when that was; zero before
 }
 
 // New returns a Provider with its metrics registered, or an error that says
@@ -168,47 +168,54 @@ func (p *Provider) follow(ctx context.Context, d sd.Discoverer, replaced <-chan 
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	defer cancel()
-	updates := make(chan []*targetgroup.Group)
-	wg.Go(func() { d.Run(ctx, updates) })
+	updates, packed := make(chan []*targetgroup.Group), make(chan []targetlist.Group)
+	if packer, ok := d.(targetlist.Discoverer); ok {
+		wg.Go(func() { packer.RunPacked(ctx, packed) })
+	} else {
+		wg.Go(func() { d.Run(ctx, updates) })
+	}
 
-	found, changes := groups{}, changes{patience: time.Now().Add(p.patience())}
+	found, changes := targetlist.Groups{}, changes{patience: time.Now().Add(p.patience())}
 	due := time.NewTimer(p.patience())
 	defer due.Stop()
 	first, armed := true, true
+	receive := func(list []targetlist.Group) {
+		if p.journal.end(time.Now()) {
+			p.conf.Log.Info("discovery works again")
+		}
+		if found.Merge(list) {
+			changes.add(time.Now())
+		}
+		switch {
+		case first:
+			due.Reset(min(settle, p.conf.Every))
+		case !armed:
+			due.Reset(max(settle, p.conf.Every-time.Since(p.sent)))
+		}
+		first, armed = false, true
+	}
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-replaced:
 			return
+		case list := <-packed:
+			receive(list)
 		case list, open := <-updates:
-			if !open { // some discoverers say so that they are done
+			if open {
+				receive(targetlist.PackGroups(list))
+			} else { // some discoverers say so that they are done
 				updates = nil
-				continue
 			}
-			if p.journal.end(time.Now()) {
-				p.conf.Log.Info("discovery works again")
-			}
-			if found.merge(list) {
-				changes.add(time.Now())
-			}
-			switch {
-			case first:
-				due.Reset(min(settle, p.conf.Every))
-			case !armed:
-				due.Reset(max(settle, p.conf.Every-time.Since(p.sent)))
-			}
-			first, armed = false, true
 		case <-due.C:
 			if first && p.conf.Access == nil {
 				p.journal.silent(time.Now())
 			}
-			list := found.targets()
-			if rest := p.rest(list, changes); rest > 0 {
+			if rest := p.publish(&found, changes); rest > 0 {
 				due.Reset(rest)
 				continue
 			}
-			p.publish(list)
 			armed, changes.first, changes.patience = false, time.Time{}, time.Time{}
 		}
 	}
@@ -225,14 +232,14 @@ func (c *changes) add(now time.Time) {
 	}
 }
 
-// rest returns for how much longer a list must wait because it lacks targets of
-// the last one: until the groups are calm, or, where they never are, until they
+// rest returns for how much longer a list that lacks targets of the last one must
+// wait: until the groups are calm, or, where they never are, until they
 // have settled for a moment, for twice Every at most.
-func (p *Provider) rest(list []telemetry.Target, c changes) time.Duration {
+func (p *Provider) rest(c changes) time.Duration {
 	now := time.Now()
 	isFirst, fails := !c.patience.IsZero(), len(p.Problems().List) > 0
 	switch {
-	case isFirst && !fails, !isFirst && c.first.IsZero(), !lacks(list, p.last):
+	case isFirst && !fails:
 		return 0
 	case isFirst:
 		return c.patience.Sub(now)
@@ -247,16 +254,16 @@ func (p *Provider) rest(list []telemetry.Target, c changes) time.Duration {
 	return need - now.Sub(c.last)
 }
 
-// lacks reports whether list is without a target of last.
-func lacks(list, last []telemetry.Target) bool {
-	there := make(map[uint64]struct{}, len(list))
-	for _, t := range list {
-		there[t.Hash()] = struct{}{}
+// compareLists reports whether a list lacks targets of its predecessor, which has the given length,
+// and whether it equals it. positions is the result of targetlist.Index.Match.
+func compareLists(length int, positions []int32) (lacks, isEqual bool) {
+	isKept, isEqual := make([]bool, length), len(positions) == length
+	for i, at := range positions {
+		if isEqual = isEqual && int(at) == i; at >= 0 {
+			isKept[at] = true
+		}
 	}
-	return slices.ContainsFunc(last, func(t telemetry.Target) bool {
-		_, ok := there[t.Hash()]
-		return !ok
-	})
+	return slices.Contains(isKept, false), isEqual
 }
 
 // patience is how long a discoverer may take for its first groups before it has
@@ -268,10 +275,22 @@ func (p *Provider) patience() time.Duration {
 	return 6 * p.conf.Every
 }
 
-// publish passes the list on if it is the first one or news.
-func (p *Provider) publish(list []telemetry.Target) {
-	if p.sent.IsZero() || !slices.EqualFunc(list, p.last, labels.Equal) {
+// publish passes the targets on if they are the first ones or have changed. It returns a positive
+// duration if they have to wait for that long.
+func (p *Provider) publish(found *targetlist.Groups, c changes) (rest time.Duration) {
+	if c.first.IsZero() && c.patience.IsZero() { // no group has changed
+		p.sent = time.Now()
+		return 0
+	}
+	list := found.List()
+	index, positions := p.last.Match(list)
+	lacks, isEqual := compareLists(p.last.Len(), positions)
+	if rest := p.rest(c); lacks && rest > 0 {
+		return rest
+	}
+	if p.sent.IsZero() || !isEqual {
 		p.conf.Publish(list)
 	}
-	p.last, p.sent = list, time.Now()
+	p.last, p.sent = index, time.Now()
+	return 0
 }

@@ -20,6 +20,7 @@ import (
 	sd "github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
+	"github.com/divvy-collector/divvy/internal/targetlist"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -196,17 +197,17 @@ func TestUpdateKeepsTheOldListUntilThereIsANewOne(t *testing.T) {
 func TestOrderOfGroupsDoesNotMatter(t *testing.T) {
 	list := []*targetgroup.Group{groupAt("a", "1", "2"), groupAt("b", "3"), groupAt("c", "5", "4"), groupAt("d")}
 	list[1].Labels = model.LabelSet{"env": "prod", "__address__": "overridden"}
-	in := groups{}
-	in.merge(list)
-	want := in.targets()
+	in := targetlist.Groups{}
+	in.Merge(targetlist.PackGroups(list))
+	want := in.List()
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 50 {
 		r.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
-		g := groups{}
+		g := targetlist.Groups{}
 		for _, tg := range list {
-			g.merge([]*targetgroup.Group{tg})
+			g.Merge(targetlist.PackGroups([]*targetgroup.Group{tg}))
 		}
-		if diff := cmp.Diff(want, g.targets(), cmp.Comparer(func(a, b telemetry.Target) bool { return a == b })); diff != "" {
+		if diff := cmp.Diff(want, g.List(), cmp.Comparer(func(a, b telemetry.Target) bool { return a == b })); diff != "" {
 			t.Fatal(diff)
 		}
 	}

@@ -13,6 +13,7 @@
 package kubelet
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -28,6 +29,8 @@ import (
 	"github.com/prometheus/prometheus/discovery/refresh"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/divvy-collector/divvy/internal/podtargets"
 )
 
 // Config is the set-up of a discoverer. It implements the Config of Prometheus'
@@ -103,7 +106,7 @@ func (s source) refresh(ctx context.Context) ([]*targetgroup.Group, error) {
 	g := &targetgroup.Group{Source: s.pods}
 	for i := range list {
 		if pod := &list[i]; len(s.namespaces) == 0 || slices.Contains(s.namespaces, pod.Namespace) {
-			g.Targets = append(g.Targets, targets(pod)...)
+			g.Targets = append(g.Targets, podtargets.Build(pod)...)
 		}
 	}
 	return []*targetgroup.Group{g}, nil
@@ -147,4 +150,9 @@ func decode(body []byte) ([]corev1.Pod, error) {
 	}
 	slices.SortFunc(list.Items, byName)
 	return list.Items, nil
+}
+
+// byName orders pods by namespace and name.
+func byName(a, b corev1.Pod) int {
+	return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
 }

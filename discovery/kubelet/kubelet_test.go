@@ -26,6 +26,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/divvy-collector/divvy/discovery/sdtest"
+	"github.com/divvy-collector/divvy/internal/podtargets"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -131,7 +132,7 @@ func randomPod(r *rand.Rand) *corev1.Pod {
 func TestTargetsAreThoseOfPrometheusRolePod(t *testing.T) {
 	for seed := range uint64(300) {
 		pod := randomPod(rand.New(rand.NewPCG(seed, 1)))
-		if diff := cmp.Diff(judge(t, pod), targets(pod)); diff != "" {
+		if diff := cmp.Diff(judge(t, pod), podtargets.Build(pod)); diff != "" {
 			t.Fatalf("seed %d: Prometheus (-) and divvy (+) differ:\n%s", seed, diff)
 		}
 	}
@@ -232,7 +233,7 @@ func FuzzDecode(f *testing.F) {
 			return
 		}
 		for i := range list {
-			for _, target := range targets(&list[i]) {
+			for _, target := range podtargets.Build(&list[i]) {
 				if target[model.AddressLabel] == "" {
 					t.Errorf("a target without an address: %v", target)
 				}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/model"
 	sd "github.com/prometheus/prometheus/discovery"
@@ -62,8 +63,9 @@ type reader struct {
 type file struct {
 	size     int64
 	modified time.Time
-	groups   int   // that were sent
-	err      error // why it could not be read; nil: it was
+	digest   uint64 // of the content whose groups were sent; 0: none were
+	groups   int    // that were sent
+	err      error  // why it could not be read; nil: it was
 }
 
 // Run sends the groups of all files, and those that change, until ctx is done.
@@ -122,8 +124,8 @@ func (r *reader) look(ctx context.Context, up chan<- []*targetgroup.Group) {
 	}
 }
 
-// read returns the groups of a file that has changed since the last look, or of
-// any with again, and empty ones for those that it has no more.
+// read returns the groups of a file whose content has changed, and empty ones for those that it has
+// no more. Without again it reads only a file with another size or time.
 func (r *reader) read(path string, again bool) []*targetgroup.Group {
 	f := r.files[path]
 	if f == nil {
@@ -136,9 +138,15 @@ func (r *reader) read(path string, again bool) []*targetgroup.Group {
 		return nil
 	}
 	var groups []*targetgroup.Group
+	var content []byte
 	if err == nil {
 		f.size, f.modified = about.Size(), about.ModTime()
-		groups, err = readFile(path)
+		content, err = text.ReadFile(path)
+	}
+	digest := xxhash.Sum64(content)
+	if err == nil && digest != f.digest {
+		isYAML := !strings.EqualFold(filepath.Ext(path), ".json")
+		groups, err = parse(content, isYAML, model.MetaLabelPrefix+"filepath", text.Printable(path))
 	}
 	f.err = err
 	if err != nil {
@@ -147,8 +155,11 @@ func (r *reader) read(path string, again bool) []*targetgroup.Group {
 		return nil
 	}
 	r.metrics.written(path, about.ModTime())
+	if digest == f.digest {
+		return nil
+	}
 	before := f.groups
-	f.groups = len(groups)
+	f.groups, f.digest = len(groups), digest
 	return append(groups, withdrawn(path, len(groups), before)...)
 }
 
@@ -161,16 +172,6 @@ func (r *reader) complain(path string, err error) {
 		}
 		r.log.Error("cannot read target list; its last targets are kept", "err", fmt.Errorf("read %s: %w", text.Printable(path), err))
 	}
-}
-
-// readFile reads one list.
-func readFile(path string) ([]*targetgroup.Group, error) {
-	content, err := text.ReadFile(path)
-	if err != nil {
-		return nil, err
-	}
-	isYAML := !strings.EqualFold(filepath.Ext(path), ".json")
-	return parse(content, isYAML, model.MetaLabelPrefix+"filepath", text.Printable(path))
 }
 
 // withdrawn returns empty groups in place of the from-th up to the to-th.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/cloudguard"
 	"github.com/divvy-collector/divvy/internal/consulguard"
+	"github.com/divvy-collector/divvy/internal/targetlist"
 	"github.com/divvy-collector/divvy/internal/zookeeper"
 )
 
@@ -18,6 +19,9 @@ func NewDiscoverer(config sd.Config, options sd.DiscovererOptions) (sd.Discovere
 	d, err := config.NewDiscoverer(options)
 	if err != nil {
 		return nil, err
+	}
+	if _, isOurs := d.(targetlist.Discoverer); isOurs {
+		return d, nil
 	}
 	cloudguard.Install(d)
 	consulguard.Install(d)

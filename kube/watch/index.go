@@ -28,7 +28,10 @@ func byNamespace() cache.Indexers {
 func podIndexes() cache.Indexers {
 	out := byNamespace()
 	out[nodeIndex] = func(obj any) ([]string, error) {
-		if p, ok := obj.(*corev1.Pod); ok {
+		switch p := obj.(type) {
+		case *packedPod:
+			return []string{p.node}, nil
+		case *corev1.Pod:
 			return []string{p.Spec.NodeName}, nil
 		}
 		return nil, nil

@@ -39,7 +39,7 @@ func resources() map[string]resource {
 	//lint:ignore SA1019 clusters whose configuration says endpoints still have them
 	endpoints := &corev1.Endpoints{}
 	return map[string]resource{
-		"pods":           {object: &corev1.Pod{}, trim: trimPod, indexes: podIndexes(), client: core},
+		"pods":           {object: &corev1.Pod{}, trim: packPod, indexes: podIndexes(), client: core},
 		"services":       {object: &corev1.Service{}, trim: trimService, indexes: byNamespace(), client: core},
 		"endpoints":      {object: endpoints, trim: trimMeta, indexes: endpointsIndexes(), client: core},
 		"nodes":          {object: &corev1.Node{}, trim: trimNode, client: core},
@@ -58,14 +58,14 @@ func resources() map[string]resource {
 	}
 }
 
-// informer returns what lists and follows for w.
-func (s *Set) informer(w *Watch) cache.SharedIndexInformer {
+// newListWatch returns the resource of w, and the client that lists and follows it.
+func (s *Set) newListWatch(w *Watch) (resource, *cache.ListWatch) {
 	r, ok := resources()[w.Key.Resource]
 	if !ok {
 		panic(fmt.Sprintf("BUG: nobody knows how to watch %s", w.Key.Resource))
 	}
 	source := s.source(w.Key, r)
-	lw := &cache.ListWatch{
+	return r, &cache.ListWatch{
 		ListWithContextFunc: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
 			var out runtime.Object
 			err := persist(ctx, func() (err error) {
@@ -87,12 +87,20 @@ func (s *Set) informer(w *Watch) cache.SharedIndexInformer {
 			return out, err
 		},
 	}
+}
+
+// informer returns the cache of w.
+func (s *Set) informer(w *Watch) cache.SharedIndexInformer {
+	r, lw := s.newListWatch(w)
 	inf := cache.NewSharedIndexInformer(lw, r.object, 0, r.indexes)
 	quiet := func(context.Context, *cache.Reflector, error) {} // answer has told
 	for _, err := range []error{inf.SetTransform(r.trim), inf.SetWatchErrorHandlerWithContext(quiet)} {
 		if err != nil {
 			panic(fmt.Sprintf("BUG: an informer that was not started refuses its settings: %v", err))
 		}
+	}
+	if w.Key.Resource == "pods" {
+		return podInformer{inf}
 	}
 	return inf
 }

@@ -19,6 +19,7 @@ type Watch struct {
 	leases   int // guarded by mu of the Set
 	stop     context.CancelFunc
 	log      *slog.Logger
+	failed   func() // is called for each failed request; may be nil
 
 	mu       sync.Mutex // guards the fields below
 	listErr  error      // why the last list was not had; nil: it was
@@ -53,6 +54,9 @@ func (w *Watch) Seen() bool { return w.informer.HasSynced() }
 
 // answer notes what became of a question. A stream that begins needs no list.
 func (w *Watch) answer(verb string, err error) {
+	if err != nil && w.failed != nil {
+		w.failed()
+	}
 	err = kube.Question{Verb: verb, Resource: w.Key.Resource, Namespace: w.Key.Namespace}.Wrap(err)
 	w.mu.Lock()
 	before := w.errLocked()

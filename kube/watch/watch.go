@@ -6,7 +6,7 @@
 //
 // A Watch begins with its first Lease and ends with its last. Objects are trimmed
 // before they are kept: of a pod, for instance, what the labels of its targets
-// are made of. While the API server is silent the copies stay as they are, and
+// are made of, in protobuf. While the API server is silent the copies stay as they are, and
 // the library tries again with growing pauses of up to half a minute.
 //
 // Why a Watch is out of date is remembered as the verb, the resource and the
@@ -112,6 +112,13 @@ func (s *Set) start(k Key) *Watch {
 	w.informer = s.informer(w)
 	s.running.Go(func() { w.informer.RunWithContext(ctx) })
 	return w
+}
+
+// Reflect passes the objects of k to a store until Close, without trimming or keeping them. The
+// watch is not shared. failed is called for each request that fails.
+func (s *Set) Reflect(k Key, store cache.ReflectorStore, failed func()) {
+	r, lw := s.newListWatch(&Watch{Key: k, log: s.log, failed: failed})
+	s.running.Go(func() { cache.NewReflector(lw, r.object, store, 0).RunWithContext(s.ctx) })
 }
 
 // release ends w if nobody has a Lease of it any more.

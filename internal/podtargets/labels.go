@@ -1,7 +1,6 @@
-package kubelet
+package podtargets
 
 import (
-	"cmp"
 	"net"
 	"strconv"
 	"strings"
@@ -15,24 +14,26 @@ import (
 // meta begins the name of every label that a rule can look at.
 const meta = model.MetaLabelPrefix + "kubernetes_"
 
-// byName orders pods by namespace and name.
-func byName(a, b corev1.Pod) int {
-	return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
+// Build returns the targets of a pod, which has none before it has an address:
+// those of its containers, then those of its init containers.
+func Build(pod *corev1.Pod) []model.LabelSet {
+	targets, shared := listPorts(pod), podLabels(pod)
+	for i, own := range targets {
+		targets[i] = shared.Merge(own)
+	}
+	return targets
 }
 
-// targets returns the targets of a pod, which has none before it has an address:
-// its containers, then those that run before them.
-func targets(pod *corev1.Pod) []model.LabelSet {
+// listPorts returns the labels that differ between the targets of a pod.
+func listPorts(pod *corev1.Pod) (out []model.LabelSet) {
 	if pod.Status.PodIP == "" {
 		return nil
 	}
-	common := podLabels(pod)
-	var out []model.LabelSet
 	add := func(list []corev1.Container, states []corev1.ContainerStatus, first bool) {
 		for i := range list {
 			own := containerLabels(&list[i], states, first)
 			for _, address := range addresses(&list[i], pod.Status.PodIP) {
-				out = append(out, common.Merge(own).Merge(address))
+				out = append(out, own.Merge(address))
 			}
 		}
 	}

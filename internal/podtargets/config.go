@@ -1,0 +1,110 @@
+package podtargets
+
+import (
+	"log/slog"
+	"slices"
+
+	"github.com/prometheus/client_golang/prometheus"
+	sd "github.com/prometheus/prometheus/discovery"
+	"github.com/prometheus/prometheus/discovery/kubernetes"
+
+	"github.com/divvy-collector/divvy/kube"
+	"github.com/divvy-collector/divvy/kube/watch"
+)
+
+// Config configures Kubernetes discovery. The role pod gets the discoverer of this package, and the
+// other roles those of Prometheus. All count in Prometheus' metrics.
+type Config struct {
+	*kubernetes.SDConfig
+	API kube.Config // the server of SDConfig
+}
+
+// metrics are those of Prometheus, with the counters that it has registered.
+type metrics struct {
+	sd.DiscovererMetrics
+	events   *prometheus.CounterVec // by role and event
+	failures prometheus.Counter
+}
+
+// A recorder is a Registerer that stores the counters in metrics.
+type recorder struct {
+	prometheus.Registerer
+	metrics *metrics
+}
+
+func (r recorder) Register(c prometheus.Collector) error {
+	switch c := c.(type) {
+	case *prometheus.CounterVec:
+		r.metrics.events = c
+	case prometheus.Counter:
+		r.metrics.failures = c
+	}
+	return r.Registerer.Register(c)
+}
+
+// NewDiscovererMetrics implements sd.Config. The metrics must be registered before NewDiscoverer.
+func (c Config) NewDiscovererMetrics(reg prometheus.Registerer, refresh sd.RefreshMetricsInstantiator) sd.DiscovererMetrics {
+	m := &metrics{}
+	m.DiscovererMetrics = c.SDConfig.NewDiscovererMetrics(recorder{reg, m}, refresh)
+	return m
+}
+
+// NewDiscoverer implements sd.Config.
+func (c Config) NewDiscoverer(options sd.DiscovererOptions) (sd.Discoverer, error) {
+	m := options.Metrics.(*metrics)
+	if c.Role != kubernetes.RolePod {
+		options.Metrics = m.DiscovererMetrics
+		return c.SDConfig.NewDiscoverer(options)
+	}
+	api, err := c.API.REST()
+	if err != nil {
+		return nil, err
+	}
+	watches, err := watch.Open(api, slog.New(slog.DiscardHandler)) // the component reports failures of the server
+	if err != nil {
+		return nil, err
+	}
+	namespaces, err := c.listNamespaces()
+	if err != nil {
+		return nil, err
+	}
+	d := &discoverer{watches: watches, metrics: m, attached: map[watch.Key]*attachment{}, isListed: map[watch.Key]bool{}}
+	for _, namespace := range namespaces {
+		d.pods = append(d.pods, c.buildKey(kubernetes.RolePod, namespace))
+	}
+	if c.AttachMetadata.Node {
+		d.attached[c.buildKey(kubernetes.RoleNode, "")] = attachNodes()
+	}
+	if c.AttachMetadata.Namespace {
+		d.attached[watch.Key{Resource: "namespaces"}] = attachNamespaces()
+	}
+	return d, nil
+}
+
+// listNamespaces returns each watched namespace once; "" stands for all.
+func (c Config) listNamespaces() ([]string, error) {
+	names := slices.Clone(c.NamespaceDiscovery.Names)
+	if c.NamespaceDiscovery.IncludeOwnNamespace {
+		own, err := kube.OwnNamespace()
+		if err != nil {
+			return nil, err
+		}
+		names = append(names, own)
+	}
+	if len(names) == 0 || slices.Contains(names, "") {
+		return []string{""}, nil
+	}
+	slices.Sort(names)
+	return slices.Compact(names), nil
+}
+
+// buildKey returns the watch of pods or nodes, with the last selector of that role.
+func (c Config) buildKey(role kubernetes.Role, namespace string) watch.Key {
+	key := watch.Key{Resource: string(role) + "s", Namespace: namespace}
+	for _, s := range c.Selectors {
+		if s.Role == role {
+			key.Label, key.Field = s.Label, s.Field
+		}
+	}
+	return key
+}

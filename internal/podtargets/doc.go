@@ -1,0 +1,10 @@
+// Package podtargets discovers the targets of Kubernetes pods, with the labels that Prometheus gives
+// them.
+//
+// Prometheus' discoverer keeps every pod in the cache of an informer, which takes several times the
+// memory of the targets. This one converts a pod when it arrives and keeps only its targets. When a
+// node or a namespace changes, it replaces the attached labels in these targets.
+//
+// Invariant: the targets are a function of the pods, nodes and namespaces, whatever the order of
+// their changes.
+package podtargets

@@ -1,0 +1,117 @@
+package podtargets
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/divvy-collector/divvy/internal/targetlist"
+	"github.com/divvy-collector/divvy/telemetry"
+)
+
+// An attachment holds the labels that pods get from their nodes, or from their namespaces.
+type attachment struct {
+	prefix     string                      // of the attached labels
+	nameLabel  string                      // the label of a pod that names its object
+	isRequired bool                        // a pod without such an object has no targets
+	objects    map[string]telemetry.Labels // by name
+}
+
+func attachNodes() *attachment {
+	return &attachment{prefix: meta + "node_", nameLabel: meta + "pod_node_name", isRequired: true, objects: map[string]telemetry.Labels{}}
+}
+
+func attachNamespaces() *attachment {
+	return &attachment{prefix: meta + "namespace_", nameLabel: meta + "namespace", objects: map[string]telemetry.Labels{}}
+}
+
+// A table has the targets of all pods. It does no I/O.
+type table struct {
+	pods        map[string][]telemetry.Target // by source, with the attached labels
+	attachments []*attachment
+}
+
+// applyPods applies a change of the pods in a namespace, or in all if that is "". It returns the
+// groups that may have changed.
+func (t *table) applyPods(namespace string, c change) (groups []targetlist.Group) {
+	if c.isComplete {
+		listed := c.listKeys()
+		for source := range t.pods {
+			if !listed[source] && (namespace == "" || strings.HasPrefix(source, formatSource(namespace, ""))) {
+				groups = append(groups, t.setPod(source, nil))
+			}
+		}
+	}
+	for _, o := range c.objects {
+		groups = append(groups, t.setPod(o.key, o.labels))
+	}
+	return groups
+}
+
+// applyAttached applies a change of the objects of an attachment, and returns the groups of their pods.
+func (t *table) applyAttached(a *attachment, c change) (groups []targetlist.Group) {
+	isChanged := map[string]bool{}
+	if c.isComplete {
+		listed := c.listKeys()
+		for name := range a.objects {
+			if !listed[name] {
+				delete(a.objects, name)
+				isChanged[name] = true
+			}
+		}
+	}
+	for _, o := range c.objects {
+		if old, exists := a.objects[o.key]; len(o.labels) == 0 {
+			delete(a.objects, o.key)
+			isChanged[o.key] = true
+		} else if !exists || old != o.labels[0] {
+			a.objects[o.key], isChanged[o.key] = o.labels[0], true
+		}
+	}
+	if len(isChanged) == 0 { // most updates of nodes are about their status
+		return nil
+	}
+	for source, targets := range t.pods {
+		if isChanged[targets[0].Get(a.nameLabel)] {
+			groups = append(groups, t.setPod(source, targets))
+		}
+	}
+	return groups
+}
+
+// setPod stores the targets of a pod with the current attached labels.
+func (t *table) setPod(source string, targets []telemetry.Target) targetlist.Group {
+	if len(targets) == 0 {
+		delete(t.pods, source)
+		return targetlist.Group{Source: source}
+	}
+	isVisible := true
+	for _, a := range t.attachments {
+		attached, exists := a.objects[targets[0].Get(a.nameLabel)]
+		targets, isVisible = replaceLabels(targets, a.prefix, attached), isVisible && (exists || !a.isRequired)
+	}
+	if old := t.pods[source]; slices.Equal(old, targets) {
+		targets = old // the consumers hold this copy
+	}
+	if t.pods[source] = targets; !isVisible {
+		targets = nil
+	}
+	return targetlist.Group{Source: source, Targets: targets}
+}
+
+// replaceLabels returns targets in which attached replaces the labels with a prefix.
+func replaceLabels(targets []telemetry.Target, prefix string, attached telemetry.Labels) []telemetry.Target {
+	replaced, b := make([]telemetry.Target, len(targets)), labels.NewBuilder(labels.EmptyLabels())
+	for i, target := range targets {
+		b.Reset(target)
+		target.Range(func(l labels.Label) {
+			if strings.HasPrefix(l.Name, prefix) && !attached.Has(l.Name) {
+				b.Del(l.Name)
+			}
+		})
+		attached.Range(func(l labels.Label) { b.Set(l.Name, l.Value) })
+		replaced[i] = b.Labels()
+	}
+	return replaced
+}
