@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/prometheus/config"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/targetlist"
 	"github.com/divvy-collector/divvy/kube/operator"
 	"github.com/divvy-collector/divvy/metrics/scrape"
 	"github.com/divvy-collector/divvy/metrics/scrape/jobs"
@@ -26,8 +27,9 @@ type translation struct {
 
 // translated is a job with what it was made of.
 type translated struct {
-	from *operator.Job
-	to   *jobs.Job
+	from    *operator.Job
+	to      *jobs.Job
+	foreign targetlist.Memo[owner.Key] // by the own labels of the targets
 }
 
 // publish returns the jobs for a list of the engine's.
@@ -67,7 +69,7 @@ func (t *translation) translateLocked() []*jobs.Job {
 	for _, j := range t.list {
 		before := t.made[j.Name]
 		if before.from != j {
-			before.to = translate(j, before, t.options)
+			before.to = translate(j, &before, t.options)
 			before.from = j
 		}
 		made[j.Name] = before
@@ -79,21 +81,21 @@ func (t *translation) translateLocked() []*jobs.Job {
 
 // translate returns the job for j. What the former one was made of may still
 // count.
-func translate(j *operator.Job, before translated, o scrapeOptions) *jobs.Job {
+func translate(j *operator.Job, before *translated, o scrapeOptions) *jobs.Job {
 	out := &jobs.Job{
 		Name:    j.Name,
 		Targets: make([]telemetry.Target, len(j.Targets)),
-		Foreign: make([]owner.Key, len(j.Targets)),
 	}
 	if before.from != nil && before.from.Scrape == j.Scrape {
 		out.Settings = before.to.Settings
 	} else {
 		out.Settings = &jobs.Settings{Scrape: settingsOf(j.Scrape, o), Rules: j.Scrape.MetricRelabelConfigs}
 	}
-	for i := range j.Targets {
-		out.Targets[i] = j.Targets[i].Labels
-		out.Foreign[i] = owner.DiscoveredKey(j.Targets[i].Own)
+	own := make([]telemetry.Labels, len(j.Targets))
+	for i, t := range j.Targets {
+		out.Targets[i], own[i] = t.Labels, t.Own
 	}
+	out.Foreign = before.foreign.Map(own, owner.DiscoveredKey)
 	return out
 }
 

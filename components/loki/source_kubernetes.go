@@ -69,12 +69,12 @@ func newSourceKubernetes(env component.Env, a podsArguments) (component.Instance
 
 // Update replaces the arguments. Containers that stay targets are followed on.
 func (c *sourceKubernetes) Update(a podsArguments) error {
-	targets, leftOut := kube.Targets(args.Targets(a.Targets), c.env.ID)
+	list, leftOut := c.lister.List(args.Targets(a.Targets), c.env.ID, false)
 	if leftOut > 0 && c.leftOut == 0 {
 		c.env.Log.Warn("targets are left out that name no container: use those of discovery.kubernetes with role = \"pod\"", "targets", leftOut)
 	}
 	c.leftOut = leftOut
-	return c.configure(a.Client, a.Clustering.enabled(), kube.Settings{Targets: targets, Next: logs.Fanout(Sinks(a.ForwardTo))})
+	return c.configure(a.Client, a.Clustering.enabled(), kube.Settings{List: list, Next: logs.Fanout(Sinks(a.ForwardTo))})
 }
 
 // podLogs is what the kinds have in common that read logs over the API of Kubernetes.
@@ -85,6 +85,7 @@ type podLogs struct {
 	shared atomic.Bool // among the nodes of a cluster
 
 	// Update's own.
+	lister kube.Lister
 	client kubernetes.Client
 	api    *rest.Config
 	alone  *cell.Cell[owner.View] // the View without clustering
@@ -108,12 +109,12 @@ func (c *podLogs) configure(client kubernetes.Client, clustered bool, set kube.S
 		c.alone = cell.New(owner.Alone(c.env.Self))
 	}
 	c.shared.Store(clustered)
-	c.updateCensus(set.Targets)
+	c.updateCensus(set.List)
 	set.API, set.View = c.api, c.alone
 	if clustered {
 		set.View, set.Lease = c.env.View, c.env.Lease
 	}
-	if len(set.Targets) > 0 || !clustered {
+	if set.List.Len() > 0 || !clustered {
 		c.primed.Store(true)
 	}
 	if c.source != nil {
@@ -127,15 +128,12 @@ func (c *podLogs) configure(client kubernetes.Client, clustered bool, set kube.S
 	return err
 }
 
-func (c *podLogs) updateCensus(targets []kube.Target) {
-	var digest owner.SetDigest
-	for i := range targets {
-		digest = digest.Add(targets[i].Key)
-	}
+func (c *podLogs) updateCensus(list *kube.List) {
+	digest := list.Digest()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if digest != c.census.Digest || c.census.Changed.IsZero() {
-		c.census = status.Census{Component: c.env.ID, Count: len(targets), Digest: digest, Changed: time.Now()}
+		c.census = status.Census{Component: c.env.ID, Count: list.Len(), Digest: digest, Changed: time.Now()}
 	}
 }
 

@@ -107,12 +107,9 @@ func (c *sourcePodLogs) Update(a podLogsArguments) error {
 
 // applyLocked has the engine read what was found, as the arguments say.
 func (c *sourcePodLogs) applyLocked() error {
-	targets, _ := kube.Targets(c.list, c.env.ID)
-	if c.args.KeepMeta {
-		kube.KeepMeta(targets)
-	}
+	list, _ := c.lister.List(c.list, c.env.ID, c.args.KeepMeta)
 	return c.configure(c.args.Client, c.args.Clustering.enabled(), kube.Settings{
-		Targets: targets, Next: logs.Fanout(Sinks(c.args.ForwardTo)), FromEnd: c.args.FromEnd,
+		List: list, Next: logs.Fanout(Sinks(c.args.ForwardTo)), FromEnd: c.args.FromEnd,
 	})
 }
 

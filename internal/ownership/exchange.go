@@ -27,11 +27,13 @@ type earlyKey struct {
 // Receive handles a message from a peer. It keeps an early message until its item is listed, and
 // ignores a message with an invalid state.
 func (t *Table[S]) Receive(m handover.Word) {
-	x, k := t.byKey[m.Key], earlyKey{m.Key, m.Kind}
-	if id, err := strconv.ParseUint(m.Part, 16, 64); x == nil && err == nil {
-		x = t.rows[id]
+	var x *row[S]
+	if id, ok := t.byKey[m.Key]; ok {
+		x = t.ensureRow(id)
+	} else if id, err := strconv.ParseUint(m.Part, 16, 64); err == nil {
+		x = t.ensureRow(id)
 	}
-	if x != nil {
+	if k := (earlyKey{m.Key, m.Kind}); x != nil {
 		_, _ = t.driver.Receive(x, m)
 	} else if len(t.early) < maxEarly && !m.Slot.Before(t.early[k].Slot) {
 		m.State = bytes.Clone(m.State)

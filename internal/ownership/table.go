@@ -1,10 +1,7 @@
 package ownership
 
 import (
-	"cmp"
 	"maps"
-	"slices"
-	"strconv"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/handover"
@@ -53,35 +50,16 @@ type Table[S any] struct {
 
 	policy    Policy
 	driver    *Driver[*row[S], S]
-	rows      map[uint64]*row[S]
-	byKey     map[owner.Key]*row[S]
-	dropAt    time.Time // the first end of a grace period; zero: there is none
-	isChanged bool      // Set was called after the last Turn
-	copyAt    time.Time // when checkpoints are sent; zero: the heirs have all of them
+	listings  map[uint64]listing   // of all entries, by ID
+	byKey     map[owner.Key]uint64 // their IDs
+	added     []uint64             // entries without a row that the next Turn examines
+	rows      map[uint64]*row[S]   // of the items that this node has owned, or has got messages about
+	dropAt    time.Time            // the first end of a grace period; zero: there is none
+	isChanged bool                 // Set was called after the last Turn
+	copyAt    time.Time            // when checkpoints are sent; zero: the heirs have all of them
 	early     map[earlyKey]handover.Word
 	actions   []Action[S]
 }
-
-// A row is an item of a Table.
-type row[S any] struct {
-	Entry
-	part    string
-	custody handover.Custody[S]
-	listed  time.Time // of the first Turn after it was added
-	former  string    // the owner by its previous Spot, until the next Turn
-	isOwned bool
-
-	isRunning bool          // between the start and Stopped
-	term      handover.Term // of that run
-	since     time.Time     // when it moved here
-
-	graceEnd time.Time // of a removed item; zero: it is listed
-
-	checkpoint []byte // encoded; nil: there is none
-	isCopied   bool   // the heir has the checkpoint
-}
-
-func (x *row[S]) describe() Item[S] { return Item[S]{Custody: &x.custody, Spot: x.Spot, Part: x.part} }
 
 // NewTable returns a Table without entries. Items have a state, so cfg needs Encode and Decode.
 func NewTable[S any](cfg Config[S], policy Policy) *Table[S] {
@@ -91,63 +69,6 @@ func NewTable[S any](cfg Config[S], policy Policy) *Table[S] {
 	return t
 }
 
-// Set replaces the entries. The next Turn finds the owners of new and changed ones.
-func (t *Table[S]) Set(now time.Time, entries []Entry) {
-	t.byKey, t.isChanged = make(map[owner.Key]*row[S], len(entries)), true
-	for _, e := range entries {
-		t.byKey[e.Spot.Key] = t.listEntry(e)
-	}
-	t.dropRemoved(now)
-	t.replayEarly()
-}
-
-// listEntry adds or updates the row of an entry.
-func (t *Table[S]) listEntry(e Entry) *row[S] {
-	x := t.rows[e.ID]
-	switch {
-	case x == nil:
-		x = &row[S]{custody: handover.Custody[S]{AtLeastOnce: true}}
-		t.rows[e.ID] = x
-		if e.ID != uint64(e.Spot.Key) {
-			x.part = strconv.FormatUint(e.ID, 16)
-		}
-		if t.Load != nil {
-			if state, at, ok := t.Load(e.ID); ok {
-				x.custody.Copy(at, state)
-			}
-		}
-	case !x.graceEnd.IsZero() && !x.isOwned:
-		x.listed = time.Time{}
-	case x.Spot != e.Spot && x.former == "":
-		x.former, _ = t.driver.findOwner(x.describe(), t.driver.now)
-	}
-	x.Entry, x.graceEnd = e, time.Time{}
-	return x
-}
-
-// dropRemoved deletes the items that are not listed. An owned item first has its grace period, and a
-// running one must stop.
-func (t *Table[S]) dropRemoved(now time.Time) {
-	t.dropAt = time.Time{}
-	for _, x := range t.sortRows() {
-		if t.isListed(x) {
-			continue
-		}
-		if x.graceEnd = earliest(x.graceEnd, now.Add(t.policy.Grace)); x.isOwned && now.Before(x.graceEnd) {
-			t.dropAt = earliest(t.dropAt, x.graceEnd)
-		} else if t.release(x, now, ""); !x.isRunning {
-			delete(t.rows, x.ID)
-		}
-	}
-}
-
-func (t *Table[S]) isListed(x *row[S]) bool { return x != nil && t.byKey[x.Spot.Key] == x }
-
-// sortRows returns the rows in a repeatable order.
-func (t *Table[S]) sortRows() []*row[S] {
-	return slices.SortedFunc(maps.Values(t.rows), func(a, b *row[S]) int { return cmp.Compare(a.ID, b.ID) })
-}
-
 // Turn does the work that is due. isNewView says that view is not the View of the previous Turn.
 func (t *Table[S]) Turn(now time.Time, view owner.View, isNewView bool) {
 	d := t.driver
@@ -155,6 +76,7 @@ func (t *Table[S]) Turn(now time.Time, view owner.View, isNewView bool) {
 	mayMove := isNewView || len(dates) > 0 || now.Before(d.now)
 	d.Observe(now, view)
 	if mayMove || t.isChanged {
+		t.addOwnedRows(now, mayMove)
 		for _, x := range t.sortRows() {
 			t.updateOwner(x, dates)
 			x.isCopied = x.isCopied && !mayMove // the heir may be another process
@@ -298,7 +220,19 @@ func (t *Table[S]) Next() time.Time {
 }
 
 // Contains reports whether an item is listed, or is removed and may still run.
-func (t *Table[S]) Contains(id uint64) bool { return t.rows[id] != nil }
+func (t *Table[S]) Contains(id uint64) bool {
+	_, isListed := t.listings[id]
+	return isListed || t.rows[id] != nil
+}
+
+// Owned yields the items for which Owns reports true.
+func (t *Table[S]) Owned(yield func(id uint64) bool) {
+	for id, x := range t.rows {
+		if x.isOwned && t.isListed(x) && !yield(id) {
+			return
+		}
+	}
+}
 
 // Owns reports whether an item is listed, and was this node's at the last Turn.
 func (t *Table[S]) Owns(id uint64) bool { return t.isListed(t.rows[id]) && t.rows[id].isOwned }

@@ -1,6 +1,7 @@
 package ownership
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -202,5 +203,26 @@ func TestEachRunContinuesThePreviousOne(t *testing.T) {
 		if running != reigns[len(reigns)-1].node {
 			t.Fatalf("seed %d: %q runs in the end: %v: %q", seed, running, reigns, c.events)
 		}
+	}
+}
+
+func TestTableKeepsNoStateForItemsOfOtherNodes(t *testing.T) {
+	table := NewTable(Config[int]{Self: "a", Send: func(string, handover.Word) {}}, LogPolicy())
+	view, now := owner.NewView(owner.Member{Name: "a"}, owner.Member{Name: "b"}), time.Unix(1000, 0)
+	var entries []Entry
+	owned := 0
+	for id := range uint64(100) {
+		entries = append(entries, Entry{ID: id, Spot: owner.Spot{Key: owner.StringKey(fmt.Sprint(id))}})
+		if m, _ := view.OwnerOf(entries[id].Spot, now); m.Name == "a" {
+			owned++
+		}
+		table.Set(now, entries)
+		table.Turn(now, view, id == 0)
+	}
+	if starts := len(table.TakeActions()); starts != owned || len(table.rows) != owned {
+		t.Errorf("%d starts and %d rows, want %d", starts, len(table.rows), owned)
+	}
+	if table.Turn(now, owner.Alone("a"), true); len(table.TakeActions()) != len(entries)-owned {
+		t.Error("the items of a node that is gone have not all started")
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/prometheus/config"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/targetlist"
 	"github.com/divvy-collector/divvy/kube/operator/sources"
 )
 
@@ -22,10 +23,10 @@ type task struct {
 	scrape  *config.ScrapeConfig
 	rules   *relabeller
 	sources []*sources.Source
-	found   []map[string][]Target // by source, in their order, and group
-	wrong   map[string]error      // by group: targets that cannot be scraped
-	stale   []Target              // of the task before, until all sources were seen
-	extra   string                // parameters beyond the first value of each
+	found   []targetlist.Table[ident] // by source, in their order
+	wrong   map[string]error          // by group: targets that cannot be scraped
+	stale   []Target                  // of the task before, until all sources were seen
+	extra   string                    // parameters beyond the first value of each
 
 	dirty bool    // found has changed since flat was made
 	flat  []ident // all targets, in the order of sources and groups
@@ -43,10 +44,9 @@ type ident struct {
 func newTask(object objectKey, c *config.ScrapeConfig, from []*sources.Source) *task {
 	t := &task{
 		object: object, scrape: c, rules: newRelabeller(c), sources: from,
-		found: make([]map[string][]Target, len(from)), wrong: map[string]error{}, extra: extraParams(c.Params),
+		found: make([]targetlist.Table[ident], len(from)), wrong: map[string]error{}, extra: extraParams(c.Params),
 	}
 	for i, s := range from {
-		t.found[i] = map[string][]Target{}
 		for name, g := range s.All() {
 			t.take(i, name, g)
 		}
@@ -57,19 +57,15 @@ func newTask(object objectKey, c *config.ScrapeConfig, from []*sources.Source) *
 
 // take evaluates one group of one source; nil: it is gone.
 func (t *task) take(source int, name string, g *sources.Group) {
-	delete(t.found[source], name)
 	delete(t.wrong, name)
-	t.dirty = true
-	if g == nil {
-		return
+	var targets []Target
+	if g != nil {
+		var wrong error
+		if targets, wrong = t.rules.group(g); wrong != nil {
+			t.wrong[name] = wrong
+		}
 	}
-	targets, wrong := t.rules.group(g)
-	if len(targets) > 0 {
-		t.found[source][name] = targets
-	}
-	if wrong != nil {
-		t.wrong[name] = wrong
-	}
+	t.dirty = t.found[source].Set(name, t.hash(nil, targets)) || t.dirty
 }
 
 // seen reports whether all sources have looked at everything.
@@ -103,11 +99,9 @@ func (t *task) targets() []ident {
 		return t.flat
 	}
 	t.dirty = false
-	t.flat = nil
-	for _, groups := range t.found {
-		for _, name := range slices.Sorted(maps.Keys(groups)) {
-			t.flat = t.hash(t.flat, groups[name])
-		}
+	t.flat = t.flat[:0]
+	for i := range t.found {
+		t.flat = append(t.flat, t.found[i].List()...)
 	}
 	return t.flat
 }
@@ -178,7 +172,11 @@ func (t *task) follows(c *config.ScrapeConfig) bool {
 func merge(tasks map[string]*task) (jobs []*Job, targets, duplicates int) {
 	names := slices.Collect(maps.Keys(tasks))
 	sort.Strings(names)
-	seen := map[uint64]bool{}
+	total := 0
+	for _, t := range tasks {
+		total += len(t.flat)
+	}
+	seen := make(map[uint64]bool, total)
 	for _, name := range names {
 		t := tasks[name]
 		all := t.targets()

@@ -1,7 +1,6 @@
 package kube
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
@@ -96,7 +95,12 @@ func (s *Source) Costs() []Cost {
 func (s *Source) NameOf(key owner.Key) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if x := cmp.Or(s.keys[key], s.shares[uint64(key)]); x != nil { // the place of a log is its fetch key
+	for i, e := range s.list.entries {
+		if e.key == key || e.fetch == key {
+			return s.list.build(int32(i)).String()
+		}
+	}
+	if x := s.shares[uint64(key)]; x != nil { // a removed log is read to its end
 		return x.log.String()
 	}
 	return ""

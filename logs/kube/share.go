@@ -49,19 +49,20 @@ func (s *Source) newTable() *ownership.Table[Cursor] {
 }
 
 // setTargets replaces the listed logs. A log whose labels have changed keeps its reader.
-func (s *Source) setTargets(targets []Target) {
+func (s *Source) setTargets(set Settings) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	entries := make([]ownership.Entry, len(targets))
-	s.keys = make(map[owner.Key]*share, len(targets))
-	for i, t := range targets {
-		x := s.shares[t.place]
-		if x == nil {
-			x = &share{log: newLog(t)}
+	if s.list = set.List; s.list == nil {
+		s.list = wrapTargets(set.Targets)
+	}
+	for place, x := range s.shares {
+		if position, ok := s.list.positions[place]; ok {
+			x.log.retarget(s.list.build(position))
 		}
-		x.log.retarget(t)
-		s.shares[t.place], s.keys[t.Key] = x, x
-		entries[i] = ownership.Entry{ID: t.place, Spot: t.spot()}
+	}
+	entries := make([]ownership.Entry, s.list.Len())
+	for i, e := range s.list.entries {
+		entries[i] = ownership.Entry{ID: e.place, Spot: owner.Spot{Key: e.key, Fetch: e.fetch}}
 	}
 	s.table.Set(time.Now().Round(0), entries)
 }
@@ -79,9 +80,11 @@ func (c *crew) assign(set Settings) (next time.Duration, moved <-chan struct{}) 
 	c.table.Turn(now, view, moved != c.viewChanged)
 	c.viewChanged = moved
 	owned := 0
-	for id, x := range c.shares {
-		if !c.table.Owns(id) {
-			continue
+	for id := range c.table.Owned {
+		x := c.shares[id]
+		if x == nil {
+			x = &share{log: newLog(c.list.build(c.list.positions[id]))}
+			c.shares[id] = x
 		}
 		if owned++; x.stop != nil && x.log.isDue(now) {
 			c.wg.Go(func() { c.check(x.log) })

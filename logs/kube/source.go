@@ -28,6 +28,7 @@ import (
 type Settings struct {
 	API     *rest.Config // of the API server; another one begins all answers anew
 	Targets []Target
+	List    *List // replaces Targets, unless it is nil
 	Next    logs.Sink
 
 	View  *cell.Cell[owner.View] // who reads which log
@@ -73,10 +74,10 @@ type Source struct {
 
 	mu          sync.Mutex
 	table       *ownership.Table[Cursor]
-	shares      map[uint64]*share    // of the items of table, by place
-	keys        map[owner.Key]*share // the listed ones
-	viewChanged <-chan struct{}      // identifies the View that table has
-	unsaved     string               // why positions cannot be saved; empty: they can
+	list        *List             // of table
+	shares      map[uint64]*share // of the items of table that this node has owned, by place
+	viewChanged <-chan struct{}   // identifies the View that table has
+	unsaved     string            // why positions cannot be saved; empty: they can
 }
 
 // New returns a source that reads nothing yet. It fails if cfg.API makes no client.
@@ -87,7 +88,7 @@ func New(cfg Config) (*Source, error) {
 	s := &Source{
 		conf: cfg, log: cfg.Log, metrics: newMetrics(cfg.Registry), settings: cell.New(cfg.Settings),
 		shelf: newShelf(), outbox: post.New(cfg.Tell), made: time.Now(), wake: make(chan struct{}, 1),
-		shares: map[uint64]*share{},
+		shares: map[uint64]*share{}, list: &List{},
 	}
 	s.table = s.newTable()
 	s.forwarder = logsource.NewForwarder(logsource.Config{
@@ -197,7 +198,7 @@ func (s *Source) session(ctx context.Context) (isLast bool, err error) {
 		}
 		if news != changed {
 			set, changed = now, news
-			s.setTargets(set.Targets)
+			s.setTargets(set)
 		}
 		next, moved := c.assign(set)
 		s.saveHeld()

@@ -50,27 +50,9 @@ var keyLabels = []string{
 // Targets returns the containers of list, each key once: discovery has a target for each
 // port. job is what lines without that label get. Who lacks a name is left out.
 func Targets(list []telemetry.Target, job string) (out []Target, leftOut int) {
-	seen, places := map[owner.Key]bool{}, map[uint64]bool{}
-	for _, t := range list {
-		c, ok := containerOf(t)
-		if !ok {
-			leftOut++
-			continue
-		}
-		key := owner.PartKey(t, keyLabels)
-		if seen[key] {
-			continue
-		}
-		seen[key] = true
-		place := placeOf(c.uid, c.name)
-		for places[place] { // it is read twice, with other labels
-			place++
-		}
-		places[place] = true
-		out = append(out, Target{
-			container: c, Key: key, Discovered: t, Stream: streamOf(t, c, job),
-			instance: t.Get("__meta_kubernetes_pod_container_id"), place: place,
-		})
+	l, leftOut := new(Lister).List(list, job, false)
+	for i := range l.entries {
+		out = append(out, l.build(int32(i)))
 	}
 	return out, leftOut
 }

@@ -58,7 +58,7 @@ func (f *Finder) Problem() (missing string, wrong []string) {
 	return f.problem, wrong
 }
 
-// settles is for how long changes are gathered: each one has all looked at again.
+// settles is for how long changes are gathered.
 const settles = time.Second
 
 // Run publishes what there is until ctx is done.
@@ -77,6 +77,7 @@ func (f *Finder) Run(ctx context.Context, cfg Config) error {
 		}
 	}
 	var leases [3]*watch.Lease
+	list := &containerList{}
 	pods := watch.Key{Resource: "pods"}
 	if cfg.Node != "" {
 		pods.Field = "spec.nodeName=" + cfg.Node
@@ -84,15 +85,21 @@ func (f *Finder) Run(ctx context.Context, cfg Config) error {
 	for i, k := range []watch.Key{{Resource: "podlogs", Label: cfg.Objects}, pods, {Resource: "namespaces"}} {
 		leases[i] = set.Lease(k)
 		defer leases[i].Close()
+		note := func(obj any) {
+			if name, err := cache.DeletionHandlingObjectToName(obj); err == nil && k == pods {
+				list.markChanged(name.String())
+			}
+			tell()
+		}
 		if _, err := leases[i].AddEventHandler(cache.ResourceEventHandlerFuncs{
-			AddFunc: func(any) { tell() }, UpdateFunc: func(any, any) { tell() }, DeleteFunc: func(any) { tell() },
+			AddFunc: note, UpdateFunc: func(_, obj any) { note(obj) }, DeleteFunc: note,
 		}); err != nil {
 			return fmt.Errorf("follow %s: %w", k.Resource, err)
 		}
 	}
 	for {
 		wait := time.Hour
-		if !f.look(cfg, leases) {
+		if !f.look(cfg, leases, list) {
 			wait = settles
 		}
 		select {
@@ -111,7 +118,7 @@ func (f *Finder) Run(ctx context.Context, cfg Config) error {
 }
 
 // look publishes what there is now, and returns false if something was not listed yet.
-func (f *Finder) look(cfg Config, leases [3]*watch.Lease) bool {
+func (f *Finder) look(cfg Config, leases [3]*watch.Lease, list *containerList) bool {
 	var errs []error
 	seen := true
 	for _, l := range leases {
@@ -132,14 +139,7 @@ func (f *Finder) look(cfg Config, leases [3]*watch.Lease) bool {
 			spaces[n.Name] = n.Labels
 		}
 	}
-	var pods []*corev1.Pod
-	for _, item := range leases[1].GetStore().List() {
-		if p, ok := item.(*corev1.Pod); ok && p.Spec.NodeName != "" {
-			pods = append(pods, p)
-		}
-	}
-	slices.SortFunc(pods, func(a, b *corev1.Pod) int { return strings.Compare(a.Namespace+"/"+a.Name, b.Namespace+"/"+b.Name) })
-	cfg.Publish(find(f.choices(cfg, leases[0], spaces), pods, spaces))
+	cfg.Publish(list.update(f.choices(cfg, leases[0], spaces), spaces, leases[1].GetIndexer()))
 	return true
 }
 
@@ -160,6 +160,7 @@ func (f *Finder) choices(cfg Config, objects *watch.Lease, spaces map[string]kub
 			wrong[c.Namespace+"/"+c.Name] = err.Error()
 			continue
 		}
+		one.object = c
 		list = append(list, one)
 	}
 	slices.SortFunc(list, func(a, b choice) int { return strings.Compare(a.job, b.job) })

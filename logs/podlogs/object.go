@@ -16,6 +16,7 @@ import (
 
 // A choice is a PodLogs that was read: which pods it chooses, and the rules for their labels.
 type choice struct {
+	object           *watch.Custom // a change of the object replaces it
 	job              string
 	pods, namespaces labels.Selector
 	rules            []*relabel.Config

@@ -1,0 +1,96 @@
+package kube
+
+import (
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/targetlist"
+	"github.com/divvy-collector/divvy/telemetry"
+)
+
+// A List has the same containers as the result of Targets, but takes a few words for each. A source
+// builds a Target only for the logs that it reads. A List is immutable.
+type List struct {
+	entries   []listEntry
+	positions map[uint64]int32 // by place
+	build     func(position int32) Target
+}
+
+type listEntry struct {
+	containerKeys
+	place uint64
+	found telemetry.Target
+}
+
+// containerKeys are the keys of a target; they are zero if it names no container.
+type containerKeys struct{ key, fetch owner.Key }
+
+func computeKeys(t telemetry.Target) containerKeys {
+	c, ok := containerOf(t)
+	if !ok {
+		return containerKeys{}
+	}
+	return containerKeys{owner.PartKey(t, keyLabels), owner.Key(placeOf(c.uid, c.name))}
+}
+
+// A Lister makes one List after another, and reads the labels only of new targets. The zero value
+// is ready to use.
+type Lister struct {
+	keys targetlist.Memo[containerKeys]
+}
+
+// List is like Targets, followed by KeepMeta if keepMeta is set.
+func (m *Lister) List(found []telemetry.Target, job string, keepMeta bool) (l *List, leftOut int) {
+	l = &List{entries: make([]listEntry, 0, len(found)), positions: make(map[uint64]int32, len(found))}
+	seen := make(map[owner.Key]struct{}, len(found))
+	for i, keys := range m.keys.Map(found, computeKeys) {
+		if keys == (containerKeys{}) {
+			leftOut++
+		} else if _, ok := seen[keys.key]; !ok {
+			seen[keys.key] = struct{}{}
+			l.add(listEntry{keys, uint64(keys.fetch), found[i]})
+		}
+	}
+	l.build = func(position int32) Target {
+		e := l.entries[position]
+		c, _ := containerOf(e.found)
+		t := []Target{{
+			container: c, Key: e.key, Discovered: e.found, Stream: streamOf(e.found, c, job),
+			instance: e.found.Get("__meta_kubernetes_pod_container_id"), place: e.place,
+		}}
+		if keepMeta {
+			KeepMeta(t)
+		}
+		return t[0]
+	}
+	return l, leftOut
+}
+
+// add appends an entry. A container that is read twice, with other labels, gets the next free place.
+func (l *List) add(e listEntry) {
+	for _, isTaken := l.positions[e.place]; isTaken; _, isTaken = l.positions[e.place] {
+		e.place++
+	}
+	l.positions[e.place], l.entries = int32(len(l.entries)), append(l.entries, e)
+}
+
+// wrapTargets returns the List of a result of Targets.
+func wrapTargets(targets []Target) *List {
+	l := &List{positions: map[uint64]int32{}, build: func(position int32) Target { return targets[position] }}
+	for i, t := range targets {
+		l.entries = append(l.entries, listEntry{containerKeys{t.Key, t.spot().Fetch}, t.place, labels.EmptyLabels()})
+		l.positions[t.place] = int32(i)
+	}
+	return l
+}
+
+// Len returns the number of containers.
+func (l *List) Len() int { return len(l.entries) }
+
+// Digest returns the digest of the keys.
+func (l *List) Digest() (digest owner.SetDigest) {
+	for _, e := range l.entries {
+		digest = digest.Add(e.key)
+	}
+	return digest
+}

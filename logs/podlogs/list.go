@@ -1,0 +1,63 @@
+package podlogs
+
+import (
+	"maps"
+	"slices"
+	"sync"
+
+	corev1 "k8s.io/api/core/v1"
+	kube "k8s.io/apimachinery/pkg/labels"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/divvy-collector/divvy/internal/targetlist"
+	"github.com/divvy-collector/divvy/telemetry"
+)
+
+// A containerList has the chosen containers, and computes them again only for pods that a change
+// affects. One goroutine calls update, and any may call markChanged.
+type containerList struct {
+	groups     targetlist.Groups // by the key of the pod
+	choices    []choice
+	namespaces map[string]kube.Set
+
+	mu      sync.Mutex
+	changed []string // keys of pods
+}
+
+func (l *containerList) markChanged(keys ...string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.changed = append(l.changed, keys...)
+}
+
+// takeChanged returns the keys of the changed pods, each once.
+func (l *containerList) takeChanged() []string {
+	l.mu.Lock()
+	keys := l.changed
+	l.changed = nil
+	l.mu.Unlock()
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}
+
+// update returns the labels of all chosen containers, by pod and then by choice.
+func (l *containerList) update(choices []choice, namespaces map[string]kube.Set, pods cache.Indexer) []telemetry.Labels {
+	isSameChoice := slices.EqualFunc(choices, l.choices, func(a, b choice) bool { return a.object == b.object })
+	for _, name := range pods.ListIndexFuncValues(cache.NamespaceIndex) {
+		before, existed := l.namespaces[name]
+		if now, exists := namespaces[name]; !isSameChoice || exists != existed || !maps.Equal(now, before) {
+			keys, _ := pods.IndexKeys(cache.NamespaceIndex, name) // the index exists
+			l.markChanged(keys...)
+		}
+	}
+	l.choices, l.namespaces = choices, namespaces
+	for _, key := range l.takeChanged() {
+		var containers []telemetry.Labels
+		item, _, _ := pods.GetByKey(key) // a cache does not fail
+		if p, ok := item.(*corev1.Pod); ok && p.Spec.NodeName != "" {
+			containers = find(choices, []*corev1.Pod{p}, namespaces)
+		}
+		l.groups.Set(key, containers)
+	}
+	return l.groups.List()
+}
