@@ -14,6 +14,10 @@ import (
 const (
 	thriftyPercent = 20
 	fastPercent    = 100
+
+	// A large heap of a quiet process consists of labels of targets, which are cheap to mark.
+	restPercent = 8
+	largeHeap   = 128 << 20
 )
 
 const (
@@ -35,6 +39,14 @@ func nextPercent(now int, busy, share float64) int {
 	return now
 }
 
+// limitPercent lowers the result of nextPercent for a quiet process with so many live bytes.
+func limitPercent(percent int, busy float64, live uint64) int {
+	if busy < leastWork && live >= largeHeap {
+		return restPercent
+	}
+	return percent
+}
+
 // collectGarbage sets thriftyPercent unless GOGC says otherwise.
 func collectGarbage(env func(string) string) {
 	if env("GOGC") == "" {
@@ -49,7 +61,7 @@ func weighGarbage(ctx context.Context, env func(string) string) {
 	}
 	look := time.NewTicker(weighEvery)
 	defer look.Stop()
-	percent := thriftyPercent
+	percent, applied := thriftyPercent, thriftyPercent
 	work, garbage := collectorTime()
 	for {
 		select {
@@ -59,9 +71,15 @@ func weighGarbage(ctx context.Context, env func(string) string) {
 		}
 		w, g := collectorTime()
 		spent := w - work + g - garbage
-		if next := nextPercent(percent, spent/weighEvery.Seconds(), (g-garbage)/max(spent, 1e-9)); next != percent {
-			percent = next
-			debug.SetGCPercent(percent)
+		busy := spent / weighEvery.Seconds()
+		percent = nextPercent(percent, busy, (g-garbage)/max(spent, 1e-9))
+		if next := limitPercent(percent, busy, readLiveHeap()); next != applied {
+			applied = next
+			debug.SetGCPercent(applied)
+			if applied == restPercent { // a burst has ended, whose garbage could stay for minutes
+				debug.FreeOSMemory()
+				w, g = collectorTime()
+			}
 		}
 		work, garbage = w, g
 	}
@@ -74,4 +92,10 @@ func collectorTime() (work, garbage float64) {
 	s := []metrics.Sample{{Name: "/cpu/classes/user:cpu-seconds"}, {Name: "/cpu/classes/gc/total:cpu-seconds"}}
 	metrics.Read(s)
 	return s[0].Value.Float64(), s[1].Value.Float64()
+}
+
+func readLiveHeap() uint64 {
+	s := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	metrics.Read(s)
+	return s[0].Value.Uint64()
 }

@@ -17,3 +17,15 @@ func TestGarbageIsCollectedLaterWhereThatIsDear(t *testing.T) {
 	f(100, 0.01, 0.5, 20)
 	f(20, 0, 0, 20)
 }
+
+func TestOnlyAQuietProcessWithALargeHeapCollectsEarly(t *testing.T) {
+	f := func(busy float64, live uint64, want int) {
+		t.Helper()
+		if got := limitPercent(20, busy, live); got != want {
+			t.Errorf("%g processors, %d bytes: %d; want %d", busy, live, got, want)
+		}
+	}
+	f(0.01, 400<<20, 8)
+	f(0.01, 30<<20, 20)
+	f(0.4, 400<<20, 20)
+}
