@@ -1,0 +1,103 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"path"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+)
+
+// makePod returns a pod whose one target has 32 labels.
+func makePod(n int) *corev1.Pod {
+	app := fmt.Sprintf("shop-%d", n/50)
+	return &corev1.Pod{
+		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: "shop", Name: fmt.Sprintf("%s-7d9f8b6c54-%06d", app, n), ResourceVersion: fmt.Sprint(n + 1),
+			UID: types.UID(fmt.Sprintf("3f6c1b52-9d1e-4c7a-8b35-%012d", n)),
+			Labels: map[string]string{
+				"app": app, "pod-template-hash": "7d9f8b6c54",
+				"app.kubernetes.io/part-of": "payments", "app.kubernetes.io/component": "backend", "app.kubernetes.io/version": "1.24.3",
+			},
+			Annotations:     map[string]string{"prometheus.io/scrape": "true", "prometheus.io/path": "/metrics"},
+			OwnerReferences: []metav1.OwnerReference{{Kind: "ReplicaSet", Name: app + "-7d9f8b6c54", Controller: new(true)}},
+		},
+		Spec: corev1.PodSpec{NodeName: fmt.Sprintf("worker-%d.eu-west-1.internal", n%2000), Containers: []corev1.Container{{
+			Name: "app", Image: "registry.eu-west-1.example.org/production/payments/shop/backend-application:1.24.3",
+			Ports: []corev1.ContainerPort{{Name: "web", ContainerPort: 8080, Protocol: "TCP"}},
+		}}},
+		Status: corev1.PodStatus{
+			Phase: "Running", PodIP: fmt.Sprintf("127.%d.%d.%d", 100+n>>16, n>>8&255, n&255), HostIP: "127.99.0.1",
+			Conditions:        []corev1.PodCondition{{Type: "Ready", Status: "True"}},
+			ContainerStatuses: []corev1.ContainerStatus{{Name: "app", ContainerID: fmt.Sprintf("containerd://%064d", n)}},
+		},
+	}
+}
+
+// An object has the fields of a resource other than pods. There is one of each.
+type object struct{ apiVersion, kind, namespace, spec string }
+
+var objects = map[string]object{
+	"pods":        {apiVersion: "v1", kind: "Pod"},
+	"namespaces":  {"v1", "Namespace", "", `{}`},
+	"podmonitors": {"monitoring.coreos.com/v1", "PodMonitor", "shop", `{"selector": {}, "podMetricsEndpoints": [{"port": "web", "interval": "15s"}]}`},
+	"podlogs":     {"monitoring.grafana.com/v1alpha2", "PodLogs", "shop", `{"selector": {}}`},
+}
+
+type event struct {
+	Type   string `json:"type"`
+	Object any    `json:"object"`
+}
+
+// An apiServer streams generated objects to one client. Its plain lists are empty.
+type apiServer struct {
+	pods    int
+	changes chan event // of pods
+}
+
+func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	o, ok := objects[path.Base(r.URL.Path)]
+	if !ok {
+		http.NotFound(w, r)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	if r.FormValue("watch") != "true" {
+		fmt.Fprintf(w, `{"apiVersion": %q, "kind": "%sList", "items": []}`, o.apiVersion, o.kind)
+		return
+	}
+	out := json.NewEncoder(w) // a failed write ends the request's context
+	if r.FormValue("sendInitialEvents") == "true" {
+		s.sendInitialEvents(out, o)
+	}
+	var changes chan event
+	if o.kind == "Pod" {
+		changes = s.changes
+	}
+	for http.NewResponseController(w).Flush() == nil {
+		select {
+		case e := <-changes:
+			_ = out.Encode(e)
+		case <-r.Context().Done():
+			return
+		}
+	}
+}
+
+func (s *apiServer) sendInitialEvents(out *json.Encoder, o object) {
+	send := func(kind, format string, args ...any) {
+		body := fmt.Sprintf(`{"apiVersion": %q, "kind": %q, %s}`, o.apiVersion, o.kind, fmt.Sprintf(format, args...))
+		_ = out.Encode(event{kind, json.RawMessage(body)})
+	}
+	if o.kind != "Pod" {
+		send("ADDED", `"metadata": {"namespace": %q, "name": "shop", "resourceVersion": "1"}, "spec": %s`, o.namespace, o.spec)
+	}
+	for n := 0; o.kind == "Pod" && n < s.pods; n++ {
+		_ = out.Encode(event{"ADDED", makePod(n)})
+	}
+	send("BOOKMARK", `"metadata": {"resourceVersion": "%d", "annotations": {"k8s.io/initial-events-end": "true"}}`, s.pods)
+}

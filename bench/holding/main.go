@@ -1,0 +1,165 @@
+// Command holding measures what targets cost a node that owns none of them. It needs Linux.
+//
+//	make build && go run ./bench/holding
+//
+// The node waits for a second member of its cluster, so it scrapes nothing. The pods come from an
+// API server in this process, as a streamed list in JSON.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"net"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/prometheus/procfs"
+
+	"github.com/divvy-collector/divvy/internal/podtargets"
+	"github.com/divvy-collector/divvy/internal/targetlist"
+)
+
+const (
+	settleTime = 25 * time.Second // two periods in which divvy adjusts its garbage collector
+	restTime   = 30 * time.Second // two scrape intervals
+	changes    = 5
+	changeTime = 6 * time.Second // discovery publishes every 5 s
+)
+
+func main() {
+	binary := flag.String("binary", "./divvy", "`path` of the program")
+	pods := flag.Int("targets", 100_000, "`number` of targets")
+	names := flag.String("scenario", "kubernetes,file,podmonitor,logs,podlogs", "`names` of the scenarios")
+	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	defer stop()
+	target := targetlist.Pack(nil, podtargets.Build(makePod(*pods)))[0]
+	fmt.Printf("%d targets with %d labels of %d bytes\n\n", *pods, target.Len(), target.ByteSize())
+	fmt.Println("| scenario | CPU to start | anonymous memory at rest | after changes | CPU at rest | CPU for a change |\n|---|--:|--:|--:|--:|--:|")
+	for name := range strings.SplitSeq(*names, ",") {
+		if err := run(ctx, *binary, name, *pods); err != nil {
+			fmt.Fprintf(os.Stderr, "holding: %s: %v\n", name, err)
+			os.Exit(1)
+		}
+	}
+}
+
+// run starts divvy with one scenario, and prints its row.
+func run(ctx context.Context, binary, name string, pods int) error {
+	if configs[name] == "" {
+		return errors.New("there is no such scenario")
+	}
+	dir, err := os.MkdirTemp("", "holding")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	api := &apiServer{pods: pods, changes: make(chan event, 2*changes)}
+	server := httptest.NewServer(api)
+	defer server.Close()
+	change := func(n int) error {
+		api.changes <- event{"DELETED", makePod(n * pods / changes)}
+		api.changes <- event{"ADDED", makePod(pods + n)}
+		return nil
+	}
+	if name == "file" {
+		for first := 0; first < pods; first += podsPerFile {
+			if err := writeFile(dir, first, min(first+podsPerFile, pods), first); err != nil {
+				return err
+			}
+		}
+		change = func(n int) error { return writeFile(dir, 0, min(podsPerFile, pods), pods+n) }
+	}
+	cmd, err := start(binary, dir, strings.NewReplacer("API", server.URL, "DIR", dir).Replace(configs[name]))
+	if err != nil {
+		return err
+	}
+	defer func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+	}()
+	row, err := measure(&meter{ctx: ctx, pid: cmd.Process.Pid}, change)
+	if err == nil {
+		fmt.Printf("| `%s` | %s |\n", name, row)
+	}
+	return err
+}
+
+func start(binary, dir, config string) (*exec.Cmd, error) {
+	path := filepath.Join(dir, "config.alloy")
+	if err := os.WriteFile(path, []byte("logging { level = \"error\" }\n"+config), 0o600); err != nil {
+		return nil, err
+	}
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, err
+	}
+	addr := l.Addr().String()
+	l.Close()
+	cmd := exec.Command(binary, "run", "--storage.path="+filepath.Join(dir, "data"), "--server.http.listen-addr="+addr,
+		"--cluster.enabled", "--cluster.advertise-address="+addr, "--cluster.wait-for-size=2", path)
+	cmd.Stderr = os.Stderr
+	return cmd, cmd.Start()
+}
+
+// measure returns the cells of a row. change replaces one target.
+func measure(m *meter, change func(n int) error) (string, error) {
+	for isBusy := true; isBusy; {
+		isBusy = m.measureCPU(3*time.Second) > 0.1
+	}
+	m.measureCPU(settleTime)
+	started := m.readCPU()
+	rest := m.measureCPU(restTime) / restTime.Seconds()
+	memory, busy := m.readMemory(), 0.0
+	for n := range changes {
+		before := m.readCPU()
+		if err := change(n); err != nil {
+			return "", err
+		}
+		m.measureCPU(changeTime)
+		busy += m.readCPU() - before - rest*changeTime.Seconds()
+	}
+	return fmt.Sprintf("%.0f s | %d MB | %d MB | %.1f %% | %.2f s", started, memory/1e6, m.readMemory()/1e6, 100*rest, busy/changes), m.err
+}
+
+// A meter reads the usage of a process. After an error it returns zeros.
+type meter struct {
+	ctx context.Context
+	pid int
+	err error
+}
+
+// readCPU returns the CPU seconds since the start.
+func (m *meter) readCPU() float64 { return read(m, procfs.Proc.Stat).CPUTime() }
+
+// readMemory returns the anonymous memory in bytes.
+func (m *meter) readMemory() uint64 { return read(m, procfs.Proc.NewStatus).RssAnon }
+
+// measureCPU waits, and returns the CPU seconds of that time.
+func (m *meter) measureCPU(d time.Duration) float64 {
+	before := m.readCPU()
+	select {
+	case <-m.ctx.Done():
+		m.err = m.ctx.Err()
+	case <-time.After(d):
+	}
+	return m.readCPU() - before
+}
+
+func read[T any](m *meter, f func(procfs.Proc) (T, error)) (value T) {
+	var p procfs.Proc
+	if m.err == nil {
+		p, m.err = procfs.NewProc(m.pid)
+	}
+	if m.err == nil {
+		value, m.err = f(p)
+	}
+	return value
+}
