@@ -208,7 +208,14 @@ func TestHeartbeatsInALargeClusterGoToTheWatchersOnly(t *testing.T) {
 	for _, a := range r.Take() {
 		got = append(got, a.Peer)
 	}
-	if want := strings.Fields("j1 j2 k1 k2 l1 l2 m1 m2"); !slices.Equal(got, want) {
+	want := strings.Fields("j1 j2 k1 k2 l1 l2 m1 m2") // the watchers among released builds
+	for name, watched := range listWatchedByNode(append(peers, "me")) {
+		if slices.Contains(watched, "me") {
+			want = append(want, name)
+		}
+	}
+	slices.Sort(want)
+	if want = slices.Compact(want); !slices.Equal(got, want) {
 		t.Errorf("heartbeats go to %v, want %v", got, want)
 	}
 }

@@ -1,10 +1,6 @@
 package roster
 
-import (
-	"cmp"
-	"slices"
-	"time"
-)
+import "time"
 
 const (
 	// A node is flapping for flapDuration after an interruption that follows another one within flapWindow.
@@ -77,12 +73,8 @@ func (r *Roster) sendHeartbeats(now time.Time) {
 	if !r.contact.awaitsRequest() || r.stage == Left {
 		return
 	}
-	peers := r.alive(now)
-	self, _ := slices.BinarySearchFunc(peers, r.cfg.Name, func(l *life, name string) int { return cmp.Compare(l.Name, name) })
-	for i, l := range peers {
-		precedes := (self - 1 - i + len(peers)) % len(peers)
-		isWatcher := len(peers) <= maxWatched || precedes < someWatched
-		if isWatcher && now.Sub(l.sent) >= r.cfg.Resend {
+	for _, l := range r.listWatchers(now) {
+		if now.Sub(l.sent) >= r.cfg.Resend {
 			r.tell(l, now)
 		}
 	}

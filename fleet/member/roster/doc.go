@@ -37,6 +37,9 @@
 // A node may have more tokens than those of its name: see Loans. They have dates,
 // too, and a change of them is delivered like any other.
 //
+// In a cluster of up to 16 nodes, each node keeps a lifeline to every peer. In a larger
+// one it keeps 13 at most, to peers that are chosen by a hash of their names.
+//
 // A crash has no date: the dead node's keys have one heir each, who starts as
 // soon as it knows. A death is believed when the node's lifeline broke and
 // redialling was refused, or the gossip gave the node up, and one other peer,

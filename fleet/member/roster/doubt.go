@@ -1,7 +1,6 @@
 package roster
 
 import (
-	"cmp"
 	"slices"
 	"time"
 )
@@ -11,9 +10,6 @@ const (
 	askPatience = 600 * time.Millisecond // how long an answer may take
 	maxAsked    = 3                      // peers that are asked in one round
 	lateTick    = 750 * time.Millisecond // a Tick this late says that it is we who are slow
-
-	maxWatched  = 32 // peers up to which everybody watches everybody
-	someWatched = 8  // peers that each node watches beyond that
 )
 
 // Heard says that a life gave a proof of itself: it answered a ping or sent
@@ -26,46 +22,6 @@ func (r *Roster) Heard(now time.Time, name string, instance Instance) {
 
 func (r *Roster) heardFrom(l *life, now time.Time) {
 	l.heard, l.doubt = now, doubt{}
-}
-
-// Watched returns the peers to which a lifeline is to be kept: all, or those
-// that follow this node by name, and whoever has its name.
-func (r *Roster) Watched() []Entry {
-	list := make([]Entry, 0, len(r.watched))
-	for _, l := range r.watched {
-		list = append(list, l.Entry)
-	}
-	return list
-}
-
-// watch decides whom to watch.
-func (r *Roster) watch(now time.Time) {
-	if r.chosen.hold(r.changes, now) {
-		return
-	}
-	r.chosen, r.watched = dates{changes: r.changes}, nil
-	alive := r.alive(now)
-	after, _ := slices.BinarySearchFunc(alive, r.cfg.Name, func(l *life, name string) int { return cmp.Compare(l.Name, name) })
-	for _, l := range r.lives {
-		if l.departed(now) {
-			l.watched = time.Time{}
-		}
-	}
-	for i, l := range alive {
-		r.chosen.next = sooner(r.chosen.next, l.Until)
-		follows := (i - after + len(alive)) % len(alive)
-		switch {
-		case len(alive) > maxWatched && follows >= someWatched && l.Name != r.cfg.Name:
-			l.watched = time.Time{}
-		case l.watched.IsZero():
-			l.watched = now
-		}
-	}
-	for _, l := range alive {
-		if !l.watched.IsZero() {
-			r.watched = append(r.watched, l)
-		}
-	}
 }
 
 // listen doubts watched lives that have been silent for too long. If our own

@@ -153,7 +153,7 @@ func (r *Roster) Acked(now time.Time, name string, instance Instance, seq uint32
 // Tick does what has become due: call it some four times a second.
 func (r *Roster) Tick(now time.Time) {
 	r.count(now)
-	r.watch(now)
+	r.updateWatched(now)
 	r.listen(now)
 	r.resend(now)
 	r.sendHeartbeats(now)

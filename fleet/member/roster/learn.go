@@ -56,7 +56,7 @@ func (r *Roster) merge(now time.Time, e Entry) bool {
 			return false
 		}
 		e = r.recall(e)
-		r.lives = slices.Insert(r.lives, i, &life{Entry: e, met: now, heard: now, proof: e.Instance.Started()})
+		r.lives = slices.Insert(r.lives, i, &life{Entry: e, hash: hashName(e.Name), met: now, heard: now, proof: e.Instance.Started()})
 		r.changes++
 		return true
 	}
@@ -99,8 +99,9 @@ func (r *Roster) hears(l *life, now time.Time) bool {
 	return !l.watched.IsZero() && l.doubt.since.IsZero() && now.Sub(l.heard) < r.cfg.Silence/2
 }
 
-// died records a death for metrics.
+// died records a death for metrics and for the choice of watched peers.
 func (r *Roster) died(now time.Time, l *life, proof time.Time) {
+	l.diedAt = now
 	r.counts.Deaths++
 	if !l.From.IsZero() && !now.Before(l.From) {
 		r.deaths = append(r.deaths, Death{Name: l.Name, Instance: l.Instance, Proof: proof, Known: now})

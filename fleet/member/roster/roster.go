@@ -104,6 +104,8 @@ type Roster struct {
 // A life is a peer's entry and what we have seen of it ourselves.
 type life struct {
 	Entry
+	hash    uint64    // of Name; the position in the watch order
+	diedAt  time.Time // when its latest death became known here; zero: never
 	met     time.Time // when we first heard of it
 	heard   time.Time // last proof of life, by our clock
 	proof   time.Time // the same by its own clock: it has asked about the slots until then

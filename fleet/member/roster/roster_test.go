@@ -205,27 +205,3 @@ func TestNobodyMakesUsRememberWithoutBound(t *testing.T) {
 		t.Errorf("%d entries of one name", n)
 	}
 }
-
-// Among many nodes each watches some, and each is watched by as many.
-func TestManyNodesWatchEachOther(t *testing.T) {
-	names := []string{}
-	for i := range 50 {
-		names = append(names, fmt.Sprintf("n%02d", i))
-	}
-	watched := map[string]int{}
-	for _, name := range names {
-		r := New(Config{Name: name, Addr: name + ":1", Instance: idOf(name)})
-		for _, p := range names {
-			r.Learn(at(0), serving(p))
-		}
-		r.Tick(at(0))
-		for _, e := range r.Watched() {
-			watched[e.Name]++
-		}
-	}
-	for _, name := range names {
-		if watched[name] != someWatched {
-			t.Errorf("%s is watched by %d", name, watched[name])
-		}
-	}
-}

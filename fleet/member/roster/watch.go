@@ -1,0 +1,142 @@
+package roster
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+)
+
+// In a small cluster, a node watches all its peers. In a large cluster it watches:
+//
+//   - Its successors in the order of the names' hashes. Hosts that fail together often have
+//     adjacent names, and the hash gives each of them watchers elsewhere.
+//   - Its successor by name. Released builds watch only successors by name, so in any mix of
+//     builds a node is watched at least by its predecessor by name.
+//   - Other processes with its own name.
+const (
+	maxSmallPeers = 15 // peers of a node in the largest small cluster
+
+	// hashSuccessors is the number of peers that are watched by hash. If a third of 500 nodes
+	// fail, the chance that one of them loses all these watchers is about 1 in 4,000.
+	hashSuccessors = 12
+
+	// wideWatchDuration is how long a node watches more peers after the death of all its
+	// successors by hash. It covers a second round of detection.
+	wideWatchDuration = 10 * time.Second
+
+	// Released builds watch up to legacyMaxPeers peers, and beyond that legacySuccessors by name.
+	legacyMaxPeers   = 32
+	legacySuccessors = 8
+)
+
+// hashName returns the position of a name in the watch order. All builds must agree on it.
+func hashName(name string) uint64 { return xxhash.Sum64String(name) }
+
+// Watched returns the peers to which this node must keep a lifeline, sorted by name.
+func (r *Roster) Watched() []Entry {
+	list := make([]Entry, 0, len(r.watched))
+	for _, l := range r.watched {
+		list = append(list, l.Entry)
+	}
+	return list
+}
+
+// updateWatched chooses the watched peers again if the membership has changed.
+func (r *Roster) updateWatched(now time.Time) {
+	if r.chosen.hold(r.changes, now) {
+		return
+	}
+	peers, wideUntil := r.alive(now), r.findWideWatchEnd(now)
+	r.chosen, r.watched = dates{changes: r.changes, next: wideUntil}, nil
+	selected := r.selectWatched(peers, !wideUntil.IsZero())
+	for _, l := range peers {
+		r.chosen.next = sooner(r.chosen.next, l.Until)
+	}
+	for _, l := range r.lives {
+		if !selected[l] {
+			l.watched = time.Time{}
+			continue
+		}
+		if l.watched.IsZero() {
+			l.watched = now
+		}
+		r.watched = append(r.watched, l)
+	}
+}
+
+// selectWatched returns the set of peers to watch. A wide watch covers a third of the cluster.
+func (r *Roster) selectWatched(peers []*life, isWide bool) map[*life]bool {
+	count, nextName := hashSuccessors, ""
+	if isWide {
+		count += len(peers) / 3
+	}
+	if byName := r.orderByName(peers); len(byName) > 0 {
+		nextName = byName[0].Name
+	}
+	selected := map[*life]bool{}
+	for i, l := range r.orderByHash(peers) {
+		if len(peers) <= maxSmallPeers || i < count || l.Name == nextName || l.Name == r.cfg.Name {
+			selected[l] = true
+		}
+	}
+	return selected
+}
+
+// findWideWatchEnd returns the end of the current wide watch, or the zero time if there is none.
+//
+// If all successors by hash have just died, the nodes after them may have died too, and have no
+// watcher left. An isolated node does not widen its watch: it would declare healthy peers dead
+// even faster.
+func (r *Roster) findWideWatchEnd(now time.Time) (end time.Time) {
+	if now.Sub(r.contact.isolatedAt) < wideWatchDuration {
+		return time.Time{}
+	}
+	recent := r.orderByHash(slices.DeleteFunc(slices.Clone(r.lives), func(l *life) bool {
+		return l.departed(now) && now.Sub(l.diedAt) >= wideWatchDuration
+	}))
+	if len(recent) < hashSuccessors {
+		return time.Time{}
+	}
+	for _, l := range recent[:hashSuccessors] {
+		if !l.Down {
+			return time.Time{}
+		}
+		end = sooner(end, l.diedAt.Add(wideWatchDuration))
+	}
+	return end
+}
+
+// listWatchers returns the peers that watch this node if they run this build or a released one,
+// sorted by name. It leaves wide watches out.
+func (r *Roster) listWatchers(now time.Time) []*life {
+	peers := r.alive(now)
+	if len(peers) <= legacyMaxPeers {
+		return peers
+	}
+	byHash := r.orderByHash(peers)[len(peers)-hashSuccessors:]
+	byName := r.orderByName(peers)[len(peers)-legacySuccessors:]
+	// The processes with this node's name watch it too.
+	watchers := slices.Concat(byHash, byName, r.named(r.cfg.Name))
+	return slices.DeleteFunc(peers, func(l *life) bool { return !slices.Contains(watchers, l) })
+}
+
+// orderByHash returns a copy of peers in the cyclic order of hashes that starts after this node.
+func (r *Roster) orderByHash(peers []*life) []*life {
+	list, first := slices.Clone(peers), hashName(r.cfg.Name)+1
+	slices.SortFunc(list, func(a, b *life) int {
+		if a.hash != b.hash {
+			return cmp.Compare(a.hash-first, b.hash-first) // the subtraction wraps around
+		}
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Instance, b.Instance))
+	})
+	return list
+}
+
+// orderByName returns a copy of peers, which are sorted by name, in the cyclic order that starts
+// after this node.
+func (r *Roster) orderByName(peers []*life) []*life {
+	first := max(slices.IndexFunc(peers, func(l *life) bool { return l.Name > r.cfg.Name }), 0)
+	return slices.Concat(peers[first:], peers[:first])
+}

@@ -1,0 +1,130 @@
+package roster
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+)
+
+// makeNames returns n sorted names.
+func makeNames(n int) (names []string) {
+	for i := range n {
+		names = append(names, fmt.Sprintf("n%03d", i))
+	}
+	return names
+}
+
+// newMemberOf returns the roster of one of the named nodes after its first tick.
+func newMemberOf(name string, names []string) *Roster {
+	r := New(Config{Name: name, Addr: name + ":1", Instance: idOf(name)})
+	for _, p := range names {
+		if p != name {
+			r.Learn(at(0), serving(p))
+		}
+	}
+	r.Tick(at(0))
+	r.Take()
+	return r
+}
+
+// listWatchedByNode returns the names that each of the named nodes watches.
+func listWatchedByNode(names []string) map[string][]string {
+	watched := map[string][]string{}
+	for _, name := range names {
+		for _, e := range newMemberOf(name, names).Watched() {
+			watched[name] = append(watched[name], e.Name)
+		}
+	}
+	return watched
+}
+
+// isWatchedByReleasedBuild is the rule of released builds for the i-th and j-th of n sorted names.
+func isWatchedByReleasedBuild(i, j, n int) bool {
+	return i != j && (n <= 33 || (j-i+n)%n <= 8)
+}
+
+func TestSmallClusterWatchesAllPeers(t *testing.T) {
+	for n := 2; n <= 16; n++ {
+		if got := len(newMemberOf("n000", makeNames(n)).Watched()); got != n-1 {
+			t.Errorf("%d nodes: %d are watched", n, got)
+		}
+	}
+}
+
+// Each node is watched by its predecessors by hash and its predecessor by name, and by no other.
+func TestManyNodesWatchEachOther(t *testing.T) {
+	for _, n := range []int{17, 33, 50} {
+		names := makeNames(n)
+		byHash := slices.Clone(names)
+		slices.SortFunc(byHash, func(a, b string) int { return cmp.Compare(hashName(a), hashName(b)) })
+		watched := listWatchedByNode(names)
+		for i, name := range names {
+			want := slices.Concat(byHash, byHash)[slices.Index(byHash, name)+1:][:hashSuccessors]
+			want = append(want, names[(i+1)%n])
+			slices.Sort(want)
+			if want = slices.Compact(want); !slices.Equal(watched[name], want) {
+				t.Errorf("%d nodes: %s watches %v, want %v", n, name, watched[name], want)
+			}
+		}
+	}
+}
+
+func TestMixedClusterWatchesEveryNodeAndHeartbeatsReachAllWatchers(t *testing.T) {
+	for _, n := range []int{16, 17, 33, 34, 80} {
+		names := makeNames(n)
+		watched := listWatchedByNode(names)
+		for j, name := range names {
+			r, isCovered := newMemberOf(name, names), false
+			recipients := r.listWatchers(at(0))
+			for i, peer := range names {
+				byOld, byNew := isWatchedByReleasedBuild(i, j, n), slices.Contains(watched[peer], name)
+				isCovered = isCovered || byOld && byNew
+				if got := slices.Contains(recipients, r.life(peer, idOf(peer))); got != (byOld || byNew) {
+					t.Errorf("%d nodes: heartbeat from %s to %s: %t", n, name, peer, got)
+				}
+			}
+			if !isCovered {
+				t.Errorf("%d nodes: no peer watches %s with both builds", n, name)
+			}
+		}
+	}
+}
+
+func TestLargeClusterWatchesANamesake(t *testing.T) {
+	r := newMemberOf("n000", makeNames(50))
+	namesake := serving("n000")
+	namesake.Addr, namesake.Instance = "elsewhere:1", namesake.Instance+1
+	r.Learn(at(0), namesake)
+	r.Tick(at(0.25))
+	if got := r.Watched(); got[0].Addr != namesake.Addr || len(got) > hashSuccessors+2 {
+		t.Errorf("watches %v", got)
+	}
+}
+
+func TestWatchWidensForAWhileAfterAllSuccessorsDied(t *testing.T) {
+	f := func(deaths int, isIsolated, wantWide bool) {
+		t.Helper()
+		names := makeNames(100)
+		r := newMemberOf("n000", names)
+		for _, l := range r.orderByHash(r.lives)[:deaths] {
+			r.markDown(at(1), l)
+		}
+		if isIsolated {
+			r.contact.isolatedAt = at(1)
+		}
+		pulse := func(now time.Time) { r.pulse(now, names...) }
+		r.run(1, 10, pulse)
+		if got := len(r.Watched()); got > 33 != wantWide {
+			t.Errorf("%d deaths, isolated %t: %d are watched", deaths, isIsolated, got)
+		}
+		r.run(10.25, 11, pulse)
+		if got := len(r.Watched()); got > hashSuccessors+1 {
+			t.Errorf("%d deaths, isolated %t: %d are still watched", deaths, isIsolated, got)
+		}
+	}
+	f(hashSuccessors-1, false, false)
+	f(hashSuccessors, false, true)
+	f(hashSuccessors, true, false)
+}
