@@ -2,7 +2,7 @@
 // membership. It is told what happened (a peer spoke, fell silent, announced a
 // date; time passed; this node can serve, or wants to leave) and answers with
 // what to do (tell peers, ask them, announce) and with the owner.View that
-// follows. It reads no clock, draws no random number and talks to nobody, so a
+// follows. It is deterministic, reads no clock and does no I/O, so a
 // thousand histories of it can be played in a second.
 //
 // Each life of a node, that is each start of its process, is an Entry:

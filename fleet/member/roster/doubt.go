@@ -1,6 +1,7 @@
 package roster
 
 import (
+	"math/rand/v2"
 	"slices"
 	"time"
 )
@@ -69,6 +70,9 @@ func (r *Roster) Answered(now time.Time, name string, instance Instance, reachab
 	}
 	if reachable {
 		l.doubt.vouched, l.doubt.denied = now, false
+		if l.watched.IsZero() && len(r.alive(now)) > maxSmallPeers {
+			l.doubt = doubt{} // no pulse will end the suspicion, and the peer has other watchers
+		}
 		return
 	}
 	l.doubt.unreached++
@@ -104,7 +108,7 @@ func (r *Roster) pursue(now time.Time, l *life) {
 	case now.Sub(d.asked) < askEvery:
 		return
 	}
-	witnesses := r.witnesses(now, l)
+	witnesses := r.selectWitnesses(now, l)
 	if len(witnesses) == 0 {
 		r.contact.isolatedAt = now
 		r.markDown(now, l)
@@ -127,28 +131,30 @@ func (r *Roster) ignorant(now time.Time, l *life) bool {
 		slices.ContainsFunc(r.lives, func(o *life) bool { return o.Name != l.Name && !o.departed(now) })
 }
 
-// witnesses returns peers that can be asked about l: living ones that are not
-// doubted themselves, those heard from last first. A peer that has not been
-// heard from since the doubt arose and was asked in vain is none.
-func (r *Roster) witnesses(now time.Time, l *life) []*life {
-	list := slices.DeleteFunc(r.alive(now), func(w *life) bool {
+// selectWitnesses returns the peers to ask about l: living peers that are not suspected, the most
+// recently heard first. After a round without a response, only peers that were heard since the
+// suspicion began qualify.
+func (r *Roster) selectWitnesses(now time.Time, l *life) []*life {
+	list := r.alive(now)
+	isLarge := len(list) > maxSmallPeers
+	list = slices.DeleteFunc(list, func(w *life) bool {
 		silent := !l.doubt.asked.IsZero() && w.heard.Before(l.doubt.since) && now.Sub(l.doubt.since) > askEvery+askPatience
 		return w == l || !w.doubt.since.IsZero() || silent
 	})
 	slices.SortStableFunc(list, func(a, b *life) int { return b.heard.Compare(a.heard) })
+	if isLarge {
+		// An old message says little about a peer, and the watched peers may have failed together.
+		// Each suspect and round therefore gets a different sample of the other peers.
+		if i := slices.IndexFunc(list, func(w *life) bool { return now.Sub(w.heard) >= r.cfg.Silence/2 }); i >= 0 && i < maxAsked {
+			shufflePeers(list[i:], l.hash+uint64(now.UnixMilli()))
+		}
+	}
 	return list[:min(len(list), maxAsked)]
 }
 
-// markDown records a death and tells everybody, the dead too: if it lives it
-// objects.
-func (r *Roster) markDown(now time.Time, l *life) {
-	hearers := r.alive(now)
-	l.Down, l.DownAt = true, round(l.proof)
-	r.changes++
-	r.died(now, l, l.DownAt)
-	for _, p := range hearers {
-		r.do(Action{Do: Tell, Peer: p.Name, Addr: p.Addr, Entries: []Entry{l.Entry}})
-	}
+// shufflePeers puts peers into a pseudo-random order that depends only on the seed.
+func shufflePeers(peers []*life, seed uint64) {
+	rand.New(rand.NewPCG(seed, 0)).Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
 }
 
 // Hears reports whether we have just had a proof of that life, so that we can

@@ -163,6 +163,7 @@ func (r *Roster) Tick(now time.Time) {
 	r.endVoid(now)
 	r.advance(now)
 	r.pursueDoubts(now)
+	r.reportDeaths(now)
 	r.compareDigests(now)
 	r.forget(now)
 	r.returnIfNeeded(now)

@@ -46,7 +46,10 @@ func (r *Roster) Compare(now time.Time, name string, p Pulse, rtt time.Duration)
 }
 
 // compareDigests exchanges entries with peers whose digest has differed for
-// too long. Before our own From we are less patient.
+// too long. A joining node waits only half as long.
+//
+// Other nodes consider only watched peers. The digest of another peer comes from a single
+// response, and after a batch of deaths it would cause an exchange between all pairs of nodes.
 func (r *Roster) compareDigests(now time.Time) {
 	patience, all := maxDiffer, true
 	if r.stage == Joining {
@@ -54,6 +57,10 @@ func (r *Roster) compareDigests(now time.Time) {
 	}
 	for _, l := range r.lives {
 		if l.differs.IsZero() || l.departed(now) {
+			continue
+		}
+		if l.watched.IsZero() && r.stage != Joining {
+			l.differs = time.Time{}
 			continue
 		}
 		all = false

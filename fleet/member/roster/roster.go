@@ -81,6 +81,9 @@ type Roster struct {
 	fenced  time.Time // since when it is fenced and does not serve again; zero: it is not
 	agreed  time.Time // when no digest was known to differ; zero: never yet
 
+	unreported []*life   // peers that this node found dead and has yet to report
+	reportedAt time.Time // when deaths were last reported in a batch
+
 	contact     contactLog
 	isReturning bool // the node joins, or is about to, after standing aside
 

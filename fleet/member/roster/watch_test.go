@@ -128,3 +128,51 @@ func TestWatchWidensForAWhileAfterAllSuccessorsDied(t *testing.T) {
 	f(hashSuccessors, false, true)
 	f(hashSuccessors, true, false)
 }
+
+// findUnwatched returns the name of a peer that r does not watch.
+func (r *Roster) findUnwatched() string {
+	return r.lives[slices.IndexFunc(r.lives, func(l *life) bool { return l.watched.IsZero() })].Name
+}
+
+// countActions returns the number of pending actions of one kind for each peer.
+func (r *Roster) countActions(kind Deed) map[string]int {
+	counts := map[string]int{}
+	for _, a := range r.Take() {
+		if a.Do == kind {
+			counts[a.Peer]++
+		}
+	}
+	return counts
+}
+
+func TestSuspicionOfAnUnwatchedPeerEndsWhenAWitnessReachesIt(t *testing.T) {
+	r := newMemberOf("n000", makeNames(30))
+	suspect := r.findUnwatched()
+	r.GivenUp(at(0.1), suspect, idOf(suspect))
+	if asked := r.countActions(Ask); len(asked) != maxAsked {
+		t.Errorf("asked %v at first", asked)
+	}
+	r.Answered(at(0.2), suspect, idOf(suspect), true)
+	r.run(0.25, 2, nil)
+	if asked := r.countActions(Ask); len(asked) > 0 {
+		t.Errorf("asked %v again", asked)
+	}
+}
+
+func TestDifferentDigestCausesASyncOnlyWithWatchedPeersUnlessJoining(t *testing.T) {
+	f := func(stage Stage, wantUnwatched int) {
+		t.Helper()
+		r := newMemberOf("n000", makeNames(30))
+		r.stage = stage
+		watched, unwatched := r.Watched()[0].Name, r.findUnwatched()
+		for _, name := range []string{watched, unwatched} {
+			r.Compare(at(0), name, Pulse{Instance: idOf(name), Clock: at(0), Digest: 2}, -1)
+		}
+		r.compareDigests(at(1.25))
+		if got := r.countActions(Sync); got[watched] != 1 || got[unwatched] != wantUnwatched {
+			t.Errorf("%s: syncs %v; %s is watched, %s is not", stage, got, watched, unwatched)
+		}
+	}
+	f(Serving, 0)
+	f(Joining, 1)
+}
