@@ -86,7 +86,10 @@ func (n *Node) tell(to *Node, a roster.Action) {
 // ask lets a peer try to reach a suspect: it knows, or it sends a letter.
 func (n *Node) ask(to *Node, a roster.Action) {
 	answer := func(reachable bool) {
-		n.w.send(to, n, func() { n.roster.Answered(n.clock(), a.Suspect, a.Instance, reachable) })
+		n.w.send(to, n, func() {
+			n.roster.Heard(n.clock(), to.Name, to.instance) // every response is a proof of life
+			n.roster.Answered(n.clock(), a.Suspect, a.Instance, reachable)
+		})
 	}
 	n.w.request(n, to, func() {
 		if to.roster.Hears(to.clock(), a.Suspect, a.Instance) {

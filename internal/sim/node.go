@@ -90,6 +90,9 @@ func (w *World) place(name, host string, skew time.Duration) *Node {
 	n.version, n.monitor.node = w.rollout.version, n
 	n.discover()
 	n.instance = roster.NewInstance(n.clock(), uint16(w.rnd.Uint32()))
+	for w.lifeOf(n.instance) != nil { // Settled starts hundreds of nodes in one millisecond
+		n.instance++
+	}
 	cfg := roster.Config{Name: name, Addr: addrOf(host), Instance: n.instance, Quorum: w.cfg.Quorum}
 	if n.old = w.old[name]; w.cfg.FetchKeys && !n.old {
 		cfg.Features = roster.FetchKeys

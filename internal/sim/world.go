@@ -19,6 +19,8 @@
 //	  in storms two views last 10 s at most        TestStormsHeal
 //	a crash: interval + 5 s, its own keys          TestACrashLeaves…
 //	  among 1,000: + 10 s                          TestACrashAmongAThousand…
+//	a third of 500 vanishes: known in 5 s          TestVanishedThird…
+//	idle traffic is constant beyond 16 nodes       TestIdleTraffic…
 //	only keys of or to a changed node move         Play: moved; TestACrashAmongAThousand…
 //	partitions: all is served, one view in 30 s    TestPartsOfAPartition…, TestAPartitionOfAnyShape…
 //	pauses: heirs, nothing stale                   TestAPause…, and Blame says what may be doubled
@@ -90,6 +92,7 @@ type World struct {
 	now     time.Time
 	events  events
 	serial  int
+	letters int                    // requests that nodes have sent
 	nodes   []*Node                // every life that there was
 	byAddr  map[string]*Node       // the youngest life at an address
 	cut     func(a, b string) bool // whether b does not hear a
@@ -192,6 +195,7 @@ func (w *World) send(from, to *Node, f func()) {
 
 // request is send over a connection that from opens. A response uses send.
 func (w *World) request(from, to *Node, f func()) {
+	w.letters++
 	if to == nil || w.faults.firewalled[to.Host] {
 		return
 	}
