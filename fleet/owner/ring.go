@@ -29,9 +29,9 @@ type ring struct {
 	shift  uint
 }
 
-// newRing returns the ring of names, which are sorted and distinct.
-func newRing(names []string) *ring {
-	tokens := tokensOf(names)
+// newRing returns the ring of tokens, which are listed as tokensOf lists them
+// for sorted, distinct names.
+func newRing(tokens []uint64) *ring {
 	r := &ring{tokens: make([]uint64, len(tokens)), names: make([]uint32, len(tokens))}
 	r.divide(tokens)
 	r.place(tokens)

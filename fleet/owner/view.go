@@ -43,7 +43,7 @@ func NewView(members ...Member) View { return View{}.With(members...) }
 
 // With returns the View of members, in any order, under v's quorum and with its
 // loans. Where the names are v's, it takes v's ring over, so that a change of
-// dates costs next to nothing.
+// dates costs next to nothing. Otherwise it computes only the tokens of new names.
 func (v View) With(members ...Member) View {
 	w := View{members: slices.Clone(members)}
 	slices.SortFunc(w.members, func(a, b Member) int {
@@ -64,8 +64,10 @@ func (v View) With(members ...Member) View {
 	}
 	w.lives = append(w.lives, len(w.members))
 	if w.ring, w.loans = v.ring, v.loans; v.ring == nil || !slices.Equal(names, v.names()) {
-		w.ring = newRing(names)
-		w.lend(v.loans)
+		w.ring = v.ring.replaceNames(v.names(), names, tokensOf)
+		if len(v.loans) > 0 {
+			w.lend(v.loans)
+		}
 	}
 	return w.WithQuorum(v.quorum)
 }
