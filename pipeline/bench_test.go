@@ -1,10 +1,18 @@
 package pipeline
 
 import (
+	"bufio"
+	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
 	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/common/expfmt"
+
+	"github.com/divvy-collector/divvy/internal/redact"
 )
 
 // mistaken are blocks with a mistake each; %d is a number of their own.
@@ -36,5 +44,66 @@ func BenchmarkValidate(b *testing.B) {
 				b.ReportMetric(float64(b.Elapsed().Microseconds())/float64(b.N*n), "µs/block")
 			})
 		}
+	}
+}
+
+// loadMetered returns a Pipeline that has loaded n pairs of components, and its registry. Each
+// test.source registers about as many collectors as a scrape.
+func loadMetered(tb testing.TB, n int) (*Pipeline, *prometheus.Registry) {
+	tb.Helper()
+	registry := prometheus.NewRegistry()
+	cfg := storyConfig(newRecorder(), registry)
+	cfg.Secrets = redact.NewSet()
+	p := New(cfg)
+	if err := p.Load(pairs(n)); err != nil {
+		tb.Fatal(err)
+	}
+	for _, n := range p.tree.components() {
+		for i := 0; i < 30 && n.Name == "test.source"; i++ {
+			n.inst.generation.registry.MustRegister(prometheus.NewCounter(prometheus.CounterOpts{Name: fmt.Sprintf("test_%d_total", i)}))
+		}
+	}
+	return p, registry
+}
+
+// BenchmarkReload measures a reload that changes one component.
+func BenchmarkReload(b *testing.B) {
+	for _, n := range []int{1_000, 10_000} {
+		b.Run(fmt.Sprint(n), func(b *testing.B) {
+			p, _ := loadMetered(b, n/2)
+			next, last := pairs(n/2), pairs(n/2)
+			for name, text := range next {
+				next[name] = bytes.Replace(text, []byte("rule {"), []byte("limit = 1\nrule {"), 1)
+			}
+			b.ReportAllocs()
+			for b.Loop() {
+				if err := p.Load(next); err != nil {
+					b.Fatal(err)
+				}
+				next, last = last, next
+			}
+			b.ReportMetric(float64(b.Elapsed().Microseconds())/float64(b.N*n), "µs/component")
+		})
+	}
+}
+
+// BenchmarkMetrics measures how the metrics of all components are gathered and encoded.
+func BenchmarkMetrics(b *testing.B) {
+	for _, n := range []int{1_000, 10_000} {
+		b.Run(fmt.Sprint(n), func(b *testing.B) {
+			_, registry := loadMetered(b, n/2)
+			encoder := expfmt.NewEncoder(bufio.NewWriter(io.Discard), expfmt.NewFormat(expfmt.TypeTextPlain))
+			b.ReportAllocs()
+			for b.Loop() {
+				families, err := registry.Gather()
+				for _, f := range families {
+					err = errors.Join(err, encoder.Encode(f))
+				}
+				if err != nil {
+					b.Fatal(err)
+				}
+			}
+			b.ReportMetric(float64(b.Elapsed().Microseconds())/float64(b.N*n), "µs/component")
+		})
 	}
 }

@@ -6,68 +6,46 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
-
-	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// A labeller registers collectors with all so that their metrics have labels in
-// addition. It does the same as prometheus.WrapRegistererWith at a lower cost:
-// that makes the labels and a descriptor anew for each metric at each scrape.
-type labeller struct {
-	all    prometheus.Registerer
-	labels prometheus.Labels
-	pairs  []*dto.LabelPair // labels, sorted; shared by all metrics
-}
+// The names of the labels of components. All label pairs point to these variables, which therefore
+// stay in the CPU caches while the metrics are encoded.
+var idLabel, pathLabel = "component_id", "component_path"
 
-// labelWith returns a labeller for all.
-func labelWith(labels prometheus.Labels, all prometheus.Registerer) *labeller {
-	l := &labeller{all: all, labels: labels}
-	for name, value := range labels {
-		l.pairs = append(l.pairs, &dto.LabelPair{Name: &name, Value: &value})
-	}
-	slices.SortFunc(l.pairs, byName)
-	l.pairs = slices.Clip(l.pairs) // who appends to it makes a copy
-	return l
+// makeLabelPairs returns the sorted labels of a component. The pairs and their values share one
+// allocation, because each series of the component reads them.
+func makeLabelPairs(path, id string) []*dto.LabelPair {
+	l := &struct {
+		list     [2]*dto.LabelPair
+		pairs    [2]dto.LabelPair
+		id, path string
+	}{id: id, path: path}
+	l.pairs[0].Name, l.pairs[0].Value = &idLabel, &l.id
+	l.pairs[1].Name, l.pairs[1].Value = &pathLabel, &l.path
+	l.list = [2]*dto.LabelPair{&l.pairs[0], &l.pairs[1]}
+	return l.list[:]
 }
 
 func byName(a, b *dto.LabelPair) int { return strings.Compare(a.GetName(), b.GetName()) }
 
-// Register is part of prometheus.Registerer.
-func (l *labeller) Register(c prometheus.Collector) error { return l.all.Register(labelled{c, l}) }
-
-// Unregister is part of prometheus.Registerer.
-func (l *labeller) Unregister(c prometheus.Collector) bool { return l.all.Unregister(labelled{c, l}) }
-
-// MustRegister is part of prometheus.Registerer.
-func (l *labeller) MustRegister(cs ...prometheus.Collector) {
-	for _, c := range cs {
-		if err := l.Register(c); err != nil {
-			panic(err)
-		}
-	}
-}
-
-// A labelled is a collector that was registered with a labeller.
-type labelled struct {
-	inner prometheus.Collector
-	with  *labeller
+// A placeholder reserves the descriptors of a component's collector in the registry of the process.
+type placeholder struct {
+	inner  prometheus.Collector
+	labels prometheus.Labels
 }
 
 // Describe sends the descriptors with the additional labels. Registries tell
 // collectors apart by them.
-func (c labelled) Describe(ch chan<- *prometheus.Desc) {
-	prometheus.WrapCollectorWith(c.with.labels, c.inner).Describe(ch)
+func (p *placeholder) Describe(ch chan<- *prometheus.Desc) {
+	prometheus.WrapCollectorWith(p.labels, p.inner).Describe(ch)
 }
 
-// Collect sends the metrics with the additional labels.
-func (c labelled) Collect(ch chan<- prometheus.Metric) {
-	for m := range supervise.Iterate(c.inner.Collect) {
-		ch <- &labelledMetric{m, c.with.pairs}
-	}
-}
+// Collect sends nothing, because the componentCollector sends the metrics.
+func (*placeholder) Collect(chan<- prometheus.Metric) {}
 
 // A labelledMetric is a metric with additional labels. Its descriptor lacks them:
 // of that, registries read only the name and the help when they gather metrics.
+// prometheus.WrapRegistererWith would make a new descriptor for each metric at each scrape.
 type labelledMetric struct {
 	prometheus.Metric
 	pairs []*dto.LabelPair

@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"log/slog"
 	"strings"
 	"testing"
 
@@ -46,7 +47,8 @@ func TestLabelsAreThoseOfTheLibrary(t *testing.T) {
 		return text.String()
 	}
 	ours, theirs := prometheus.NewRegistry(), prometheus.NewRegistry()
-	got, want := gather(labelWith(labels, ours), ours), gather(prometheus.WrapRegistererWith(labels, theirs), theirs)
+	r := newRegistry(newComponentCollector(ours), "/", "a", slog.New(slog.DiscardHandler))
+	got, want := gather(r, ours), gather(prometheus.WrapRegistererWith(labels, theirs), theirs)
 	if got != want || !strings.Contains(got, `sent_total{area="2",component_id="a",component_path="/",zone="1"} 3`) {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}

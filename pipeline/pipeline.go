@@ -62,6 +62,8 @@ type Pipeline struct {
 	metrics *metrics
 	wake    chan struct{} // holds a token while there is something dirty
 
+	collector *componentCollector
+
 	// turn is held by whoever changes what runs. It is held across calls into
 	// components, which promise not to block in them.
 	turn    token
@@ -124,7 +126,7 @@ func New(cfg Config) *Pipeline {
 		leaving:  map[string]*instance{},
 		dirty:    map[*instance]time.Time{},
 	}
-	p.metrics = newMetrics(p)
+	p.metrics, p.collector = newMetrics(p), newComponentCollector(cfg.Env.Registry)
 	return p
 }
 

@@ -339,7 +339,7 @@ func TestEnvIsNarrowed(t *testing.T) {
 // What a component has unregistered is not held until it ends.
 func TestUnregisteredCollectorsAreForgotten(t *testing.T) {
 	all := prometheus.NewRegistry()
-	r := newRegistry(all, "/", "a", slog.New(slog.DiscardHandler))
+	r := newRegistry(newComponentCollector(all), "/", "a", slog.New(slog.DiscardHandler))
 	for n := range 3 {
 		endpoint := prometheus.WrapRegistererWith(prometheus.Labels{"url": fmt.Sprint(n)}, r)
 		c := prometheus.NewCounter(prometheus.CounterOpts{Name: "sent"})
@@ -361,7 +361,7 @@ func TestUnregisteredCollectorsAreForgotten(t *testing.T) {
 // not UTF-8, costs its own metrics only.
 func TestCollectorThatPanicsEndsNothing(t *testing.T) {
 	all := prometheus.NewRegistry()
-	r := newRegistry(all, "/", "a", slog.New(slog.DiscardHandler))
+	r := newRegistry(newComponentCollector(all), "/", "a", slog.New(slog.DiscardHandler))
 	r.MustRegister(prometheus.NewCounter(prometheus.CounterOpts{Name: "good"}), invalidCollector{})
 	list, err := all.Gather()
 	if err != nil || len(list) != 1 || list[0].GetName() != "good" {

@@ -2,10 +2,13 @@ package pipeline
 
 import (
 	"log/slog"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
 
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
@@ -16,51 +19,74 @@ import (
 //
 // Components may forget to unregister, and those that were built in vain have
 // no chance to: the registry does it for them, once they have ended.
+//
+// The registry of the process gets only the descriptors, so that it rejects conflicts. The metrics
+// reach it through the componentCollector.
 type registry struct {
-	prometheus.Registerer
-	log *slog.Logger
+	collector *componentCollector
+	path, id  string
+	labels    prometheus.Labels
+	pairs     []*dto.LabelPair // labels, sorted; shared by all metrics
+	log       *slog.Logger
 
-	mu  sync.Mutex
-	all map[string]prometheus.Collector // by their descriptors; nil after clear
+	mu        sync.Mutex
+	all       map[string]*shelter // by their descriptors; nil after clear
+	unchecked []*shelter          // collectors without descriptors; only clear removes them
+	list      []*shelter          // all and unchecked; immutable, and nil after a change
 }
 
-func newRegistry(all prometheus.Registerer, path, id string, log *slog.Logger) *registry {
-	return &registry{log: log, all: map[string]prometheus.Collector{}, Registerer: labelWith(
-		prometheus.Labels{"component_path": path, "component_id": id}, all)}
+func newRegistry(collector *componentCollector, path, id string, log *slog.Logger) *registry {
+	labels := prometheus.Labels{pathLabel: path, idLabel: id}
+	r := &registry{
+		collector: collector, path: path, id: id, labels: labels, pairs: makeLabelPairs(path, id),
+		log: log, all: map[string]*shelter{},
+	}
+	collector.addRegistry(r)
+	return r
 }
 
 // Register registers c and remembers it for clear.
 func (r *registry) Register(c prometheus.Collector) error {
-	key := describe(c)
+	key, s := describe(c), &shelter{Collector: c, log: r.log}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.all == nil {
+	switch {
+	case r.all == nil:
 		return nil
+	case key == "":
+		r.unchecked = append(r.unchecked, s)
+	default:
+		if err := r.collector.parent.Register(&placeholder{c, r.labels}); err != nil {
+			return err
+		}
+		r.all[key] = s
 	}
-	err := r.Registerer.Register(shelter{c, r.log, new(sync.Once)})
-	if err == nil {
-		r.all[key] = c
-	}
-	return err
+	r.list = nil
+	return nil
 }
 
-// Unregister unregisters c and forgets it.
+// Unregister unregisters the collector that has the descriptors of c, and forgets it.
 func (r *registry) Unregister(c prometheus.Collector) bool {
 	key := describe(c)
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.all[key] == nil {
+		return false
+	}
 	delete(r.all, key)
-	return r.all != nil && r.Registerer.Unregister(c)
+	r.list = nil
+	return r.collector.parent.Unregister(&placeholder{c, r.labels})
 }
 
-// describe returns the descriptors of c. They identify it, since each layer that adds labels wraps
-// it anew.
+// describe returns the set of descriptors of c. They identify it, since each layer that adds labels
+// wraps it anew.
 func describe(c prometheus.Collector) string {
-	var b strings.Builder
+	var descriptors []string
 	for d := range supervise.Iterate(c.Describe) {
-		b.WriteString(d.String())
+		descriptors = append(descriptors, d.String())
 	}
-	return b.String()
+	slices.Sort(descriptors)
+	return strings.Join(slices.Compact(descriptors), "")
 }
 
 // MustRegister registers all of cs and panics if one is refused.
@@ -72,14 +98,25 @@ func (r *registry) MustRegister(cs ...prometheus.Collector) {
 	}
 }
 
+// listCollectors returns the collectors that are registered.
+func (r *registry) listCollectors() []*shelter {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.list == nil {
+		r.list = slices.AppendSeq(slices.Clone(r.unchecked), maps.Values(r.all))
+	}
+	return r.list
+}
+
 // clear unregisters all collectors. Later calls of Register and Unregister have no effect, because
 // the next generation of the component has the same metrics.
 func (r *registry) clear() {
+	r.collector.removeRegistry(r)
 	r.mu.Lock()
 	all := r.all
-	r.all = nil
+	r.all, r.unchecked, r.list = nil, nil, nil
 	r.mu.Unlock()
-	for _, c := range all {
-		r.Registerer.Unregister(c)
+	for _, s := range all {
+		r.collector.parent.Unregister(&placeholder{s.Collector, r.labels})
 	}
 }

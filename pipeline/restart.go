@@ -47,7 +47,7 @@ func (i *instance) newGeneration() *generation {
 		}
 	})
 	return &generation{
-		registry:   newRegistry(i.p.cfg.Env.Registry, componentPath(i.id), localID(i.id), log),
+		registry:   newRegistry(i.p.collector, componentPath(i.id), localID(i.id), log),
 		supervisor: s, ctx: supervise.NewContext(ctx, s),
 	}
 }

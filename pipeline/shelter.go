@@ -14,11 +14,11 @@ import (
 type shelter struct {
 	prometheus.Collector
 	log  *slog.Logger
-	once *sync.Once
+	once sync.Once
 }
 
 // Collect sends the collector's metrics, up to a panic.
-func (s shelter) Collect(ch chan<- prometheus.Metric) {
+func (s *shelter) Collect(ch chan<- prometheus.Metric) {
 	defer func() {
 		if r := recover(); r != nil {
 			s.once.Do(func() { s.log.Error("cannot collect some metrics of the component", "err", r) })
