@@ -35,6 +35,10 @@ type instance struct {
 	cancel context.CancelFunc // ends Run; nil before start
 	done   chan struct{}      // closed when Run has returned, and by a stop without a start
 
+	// hasCurrentSecrets is true only if args are the latest arguments that Config.Secrets has got for
+	// this ID. A rejected update leaves others there. Pipeline.turn guards it.
+	hasCurrentSecrets bool
+
 	panicsMu sync.Mutex
 	panics   panicRecord
 
@@ -86,6 +90,7 @@ func (p *Pipeline) alive(n *node) *instance {
 // build makes the component.
 func (i *instance) build(args any) error {
 	i.unregisterMetrics()
+	i.hasCurrentSecrets = false // a rejected load may have staged another instance with this ID
 	g := i.newGeneration()
 	i.p.mu.Lock()
 	i.generation = g

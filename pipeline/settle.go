@@ -120,7 +120,7 @@ func (p *Pipeline) reapply(n *node, args any) {
 // have changed, and built if that was not possible before. It reports whether
 // its dependants can now be built.
 func (p *Pipeline) refresh(n *node) (built bool) {
-	args, ds := p.evaluateArguments(n)
+	args, unchanged, ds := p.evaluateArguments(n)
 	var err error
 	switch {
 	case len(ds) > 0 && mayPass(n.defects): // the file may be incomplete
@@ -128,7 +128,7 @@ func (p *Pipeline) refresh(n *node) (built bool) {
 	case len(ds) > 0:
 		err = ds[0]
 	case n.inst.built:
-		err = p.updateLater(n, args)
+		err = p.updateLater(n, args, unchanged)
 	default:
 		built, err = p.buildLater(n, args)
 	}
@@ -139,7 +139,7 @@ func (p *Pipeline) refresh(n *node) (built bool) {
 }
 
 // updateLater updates a component outside a load.
-func (p *Pipeline) updateLater(n *node, args any) error {
+func (p *Pipeline) updateLater(n *node, args any, unchanged bool) error {
 	defects := findDefects(n, args)
 	switch {
 	case addsDefects(n, defects):
@@ -147,7 +147,7 @@ func (p *Pipeline) updateLater(n *node, args any) error {
 			p.scheduleRecheck(n)
 		}
 		return errors.New(describeDefects(defects))
-	case graph.Equal(n.inst.args, args):
+	case unchanged:
 		n.inst.fine()
 	default:
 		if err := n.inst.update(args); err != nil {

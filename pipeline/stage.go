@@ -268,7 +268,7 @@ func (s *stage) component(n *node) {
 	if n.inst = old; old == nil {
 		n.inst = s.p.newInstance(n)
 	}
-	args, ds := s.p.evaluateArguments(n)
+	args, unchanged, ds := s.p.evaluateArguments(n)
 	if ds.Merge(s.types(n)); old == nil && s.deferForAddress(n, ds) {
 		return
 	}
@@ -288,7 +288,7 @@ func (s *stage) component(n *node) {
 			d.Text = n.ID() + " would stop working: " + d.Text
 			s.report(diag.Diagnostics{n.Locate(d)})
 		}
-	case !graph.Equal(old.args, args):
+	case !unchanged:
 		s.updates = append(s.updates, update{n, args})
 	}
 	if n.Role == graph.Import {
@@ -296,14 +296,20 @@ func (s *stage) component(n *node) {
 	}
 }
 
-// evaluateArguments evaluates the arguments of a component, and learns their secrets before anything
-// can log them.
-func (p *Pipeline) evaluateArguments(n *node) (any, diag.Diagnostics) {
-	args, ds := n.Arguments(p.vars(n))
-	if len(ds) == 0 {
+// evaluateArguments evaluates the arguments of a component, and reports whether it is built with
+// equal ones. It learns their secrets before anything can log them. That search costs more than the
+// evaluation, so it is not repeated for the same arguments.
+func (p *Pipeline) evaluateArguments(n *node) (args any, unchanged bool, ds diag.Diagnostics) {
+	if args, ds = n.Arguments(p.vars(n)); len(ds) > 0 {
+		return args, false, ds
+	}
+	i := n.inst
+	unchanged = i.built && graph.Equal(i.args, args)
+	if !unchanged || !i.hasCurrentSecrets {
 		p.cfg.Secrets.Add(n.id, args)
 	}
-	return args, ds
+	i.hasCurrentSecrets = unchanged
+	return args, unchanged, ds
 }
 
 // types checks the arguments of n against the types of exports that are not
@@ -330,7 +336,7 @@ func (s *stage) build(n *node, args any) {
 	}
 	switch err := n.inst.build(args); {
 	case err == nil:
-		s.built = append(s.built, n.inst)
+		s.built, n.inst.hasCurrentSecrets = append(s.built, n.inst), true
 	case len(n.defects) == 0 && lacksScheme(err.Error()) && n.Role != graph.Import && !exportsHandle(n.Kind):
 		n.defects = []component.Defect{{Mistake: component.Mistake{Text: err.Error() + schemeRemedy}}}
 	case len(n.defects) == 0:

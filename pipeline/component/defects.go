@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // A Defect is an argument with which a component cannot work, but which does not prevent the rest
@@ -55,6 +56,29 @@ func (k Kind) FindDefects(args any) []Defect {
 
 var certificateFile = regexp.MustCompile(`(^|_)(ca|cert|key)_file$`)
 
+// A taggedField is a field of a block, with its parsed tags.
+type taggedField struct {
+	index              int
+	name, flags, check string
+}
+
+// taggedFields caches the results of listFields, which depend only on the type.
+var taggedFields sync.Map // reflect.Type -> []taggedField
+
+// listFields returns the fields of struct type t.
+func listFields(t reflect.Type) []taggedField {
+	if cached, ok := taggedFields.Load(t); ok {
+		return cached.([]taggedField)
+	}
+	var fields []taggedField
+	for f := range t.Fields() {
+		name, flags, _ := strings.Cut(f.Tag.Get("alloy"), ",")
+		fields = append(fields, taggedField{f.Index[0], name, flags, f.Tag.Get("check")})
+	}
+	taggedFields.Store(t, fields)
+	return fields
+}
+
 // findBlockDefects visits nested blocks. It does not enter the values of arguments, such as targets.
 func findBlockDefects(block reflect.Value, path []string, indexes []int) (defects []Defect) {
 	if block = reflect.Indirect(block); block.Kind() != reflect.Struct {
@@ -67,8 +91,8 @@ func findBlockDefects(block reflect.Value, path []string, indexes []int) (defect
 			defects = append(defects, d)
 		}
 	}
-	for field, value := range block.Fields() {
-		name, flags, _ := strings.Cut(field.Tag.Get("alloy"), ",")
+	for _, field := range listFields(block.Type()) {
+		name, flags, value := field.name, field.flags, block.Field(field.index)
 		visit := func(inner reflect.Value, index int) {
 			defects = append(defects, findBlockDefects(inner, append(slices.Clip(path), name), append(slices.Clip(indexes), index))...)
 		}
@@ -83,7 +107,7 @@ func findBlockDefects(block reflect.Value, path []string, indexes []int) (defect
 		case isBlock:
 			visit(value, 0)
 		case value.Kind() == reflect.String:
-			if err := checkText(name, field.Tag.Get("check"), value.String()); err != nil {
+			if err := checkText(name, field.check, value.String()); err != nil {
 				d := NewDefect(err, append(slices.Clip(path), name)...)
 				d.Blocks, d.MayPass = indexes, errors.Is(err, errMissingFile)
 				defects = append(defects, d)
@@ -99,7 +123,7 @@ func checkText(name, check, text string) error {
 	switch {
 	case check == "url", check == "optional url" && text != "":
 		return CheckURL(text)
-	case text != "" && (check == "file" || certificateFile.MatchString(name)):
+	case text != "" && (check == "file" || strings.HasSuffix(name, "_file") && certificateFile.MatchString(name)):
 		if _, err := os.Stat(text); errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("the file %s %w", text, errMissingFile)
 		}

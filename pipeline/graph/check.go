@@ -1,9 +1,7 @@
 package graph
 
 import (
-	"maps"
 	"reflect"
-	"slices"
 
 	"github.com/grafana/alloy/syntax/ast"
 	"github.com/grafana/alloy/syntax/scanner"
@@ -87,13 +85,13 @@ func (c checker) label(b *ast.BlockStmt, e entry) {
 
 // missing reports required arguments and blocks that are not in seen.
 func (c checker) missing(b *ast.BlockStmt, s schema, seen map[string]bool) {
-	for _, name := range slices.Sorted(maps.Keys(s.attrs)) {
-		if !seen[name] && !s.attrs[name].optional {
+	for _, name := range s.requiredAttrs {
+		if !seen[name] {
 			c.header(b, "%s needs the argument %q; add %s = …", title(b), name, name)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(s.blocks)) {
-		if !seen[name] && !s.blocks[name].optional && !s.blocks[name].many {
+	for _, name := range s.requiredBlocks {
+		if !seen[name] {
 			c.header(b, "%s needs the block %q; add %s { … }", title(b), name, name)
 		}
 	}

@@ -5,10 +5,12 @@ import (
 	"math"
 	"reflect"
 	"strings"
+	"time"
 
 	"github.com/grafana/alloy/syntax/alloytypes"
 	"github.com/grafana/alloy/syntax/ast"
 	"github.com/grafana/alloy/syntax/diag"
+	"github.com/grafana/alloy/syntax/token"
 	"github.com/grafana/alloy/syntax/vm"
 )
 
@@ -98,6 +100,9 @@ func attempt(expr ast.Expr, t reflect.Type, vars Vars) diag.Diagnostics {
 // become a very large one.
 func misfit(expr ast.Expr, t reflect.Type, vars Vars) error {
 	t = element(t)
+	if lit, ok := expr.(*ast.LiteralExpr); ok && lit.Kind == token.STRING && t == reflect.TypeFor[time.Duration]() {
+		return nil // the text has a unit, and the library's error about that is expensive
+	}
 	whole, unsigned := reflect.Zero(t).CanInt(), reflect.Zero(t).CanUint()
 	var number float64
 	if !whole && !unsigned || run(expr, &number, vars) != nil {

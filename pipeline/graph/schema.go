@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/grafana/alloy/syntax"
 )
@@ -24,6 +25,8 @@ type schema struct {
 	attrs  map[string]entry
 	blocks map[string]entry
 	label  bool // the block takes a label
+
+	requiredAttrs, requiredBlocks []string // sorted
 }
 
 // An entry is one argument or block of a schema.
@@ -36,15 +39,39 @@ type entry struct {
 var unmarshaler = reflect.TypeFor[syntax.Unmarshaler]()
 
 // schemaOf returns the schema of t, or false if t takes any body: maps,
-// interfaces, and types that decode themselves.
+// interfaces, and types that decode themselves. The schema is shared and immutable.
 func schemaOf(t reflect.Type) (schema, bool) {
 	t = element(t)
-	if t == nil || t.Kind() != reflect.Struct || reflect.PointerTo(t).Implements(unmarshaler) {
+	if t == nil || t.Kind() != reflect.Struct {
 		return schema{}, false
+	}
+	cached, ok := schemas.Load(t)
+	if !ok {
+		cached, _ = schemas.LoadOrStore(t, buildSchema(t))
+	}
+	s := cached.(schema)
+	return s, s.attrs != nil
+}
+
+// schemas caches the results of buildSchema, which depend only on the type.
+var schemas sync.Map // reflect.Type -> schema
+
+// buildSchema returns the schema of struct type t, or the zero schema if t decodes itself.
+func buildSchema(t reflect.Type) schema {
+	if reflect.PointerTo(t).Implements(unmarshaler) {
+		return schema{}
 	}
 	s := schema{attrs: map[string]entry{}, blocks: map[string]entry{}}
 	s.add(t)
-	return s, true
+	s.requiredAttrs, s.requiredBlocks = listRequired(s.attrs), listRequired(s.blocks)
+	return s
+}
+
+// listRequired returns the sorted names of the entries that a body must have.
+func listRequired(entries map[string]entry) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(entries)), func(name string) bool {
+		return entries[name].optional || entries[name].many
+	})
 }
 
 // add adds the fields of struct type t.
