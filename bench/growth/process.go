@@ -76,17 +76,30 @@ func measure(ctx context.Context, binary string, config files) ([]figure, error)
 		}
 		found = append(found, figure{row.name, milliseconds(least)})
 	}
-	config[mainFile] = strings.Replace(config[mainFile], `"24h"`, `"23h"`, 1)
-	if err := config.write(dir); err != nil {
+	least, err := p.measureChange(ctx, dir, config[mainFile])
+	if err != nil {
 		return nil, err
 	}
-	p.idle(ctx)
-	before := p.cpu()
-	if err := p.get(ctx, "/-/reload"); err != nil {
-		return nil, err
+	return p.stop(append(found, figure{"reload, one component changed", milliseconds(least)}))
+}
+
+// measureChange returns the least CPU time of three reloads that each change the first scrape of
+// text. A single reload may include a garbage collection of the whole heap, which can cost more
+// than the reload.
+func (p *process) measureChange(ctx context.Context, dir, text string) (time.Duration, error) {
+	least := time.Hour
+	for _, interval := range []string{`"23h"`, `"22h"`, `"21h"`} {
+		if err := (files{mainFile: strings.Replace(text, `"24h"`, interval, 1)}).write(dir); err != nil {
+			return 0, err
+		}
+		p.idle(ctx)
+		before := p.cpu()
+		if err := p.get(ctx, "/-/reload"); err != nil {
+			return 0, err
+		}
+		least = min(least, p.idle(ctx)-before)
 	}
-	found = append(found, figure{"reload, one component changed", milliseconds(p.idle(ctx) - before)})
-	return p.stop(found)
+	return least, nil
 }
 
 // validate returns what it costs to check the configuration in dir, as it is and
