@@ -66,7 +66,11 @@ func (d *discoveryRelabel) Update(a targetRules) error {
 		if b.Reset(t); !relabel.ProcessBuilder(b, rules...) {
 			return relabelled{}
 		}
-		return relabelled{b.Labels(), true}
+		result := b.Labels()
+		if result.ByteSize() < t.ByteSize() { // the builder leaves room for the deleted labels
+			result = result.Copy()
+		}
+		return relabelled{result, true}
 	})
 	kept := make([]args.Target, 0, len(results))
 	for _, r := range results {

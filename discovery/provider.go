@@ -283,7 +283,7 @@ func (p *Provider) publish(found *targetlist.Groups, c changes) (rest time.Durat
 		return 0
 	}
 	list := found.List()
-	index, positions := p.last.Match(list)
+	positions := p.last.Match(list)
 	lacks, isEqual := compareLists(p.last.Len(), positions)
 	if rest := p.rest(c); lacks && rest > 0 {
 		return rest
@@ -291,6 +291,7 @@ func (p *Provider) publish(found *targetlist.Groups, c changes) (rest time.Durat
 	if p.sent.IsZero() || !isEqual {
 		p.conf.Publish(list)
 	}
-	p.last, p.sent = index, time.Now()
+	p.last.Replace(list, positions)
+	p.sent = time.Now()
 	return 0
 }

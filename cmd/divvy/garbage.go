@@ -16,7 +16,8 @@ const (
 	fastPercent    = 100
 
 	// A large heap of a quiet process consists of labels of targets, which are cheap to mark.
-	restPercent = 8
+	restPercent = 6
+	quietWork   = 0.1 // processors
 	largeHeap   = 128 << 20
 )
 
@@ -41,7 +42,7 @@ func nextPercent(now int, busy, share float64) int {
 
 // limitPercent lowers the result of nextPercent for a quiet process with so many live bytes.
 func limitPercent(percent int, busy float64, live uint64) int {
-	if busy < leastWork && live >= largeHeap {
+	if busy < quietWork && live >= largeHeap {
 		return restPercent
 	}
 	return percent

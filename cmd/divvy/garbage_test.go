@@ -25,7 +25,7 @@ func TestOnlyAQuietProcessWithALargeHeapCollectsEarly(t *testing.T) {
 			t.Errorf("%g processors, %d bytes: %d; want %d", busy, live, got, want)
 		}
 	}
-	f(0.01, 400<<20, 8)
+	f(0.01, 400<<20, 6)
 	f(0.01, 30<<20, 20)
 	f(0.4, 400<<20, 20)
 }

@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -95,7 +96,7 @@ func translate(j *operator.Job, before *translated, o scrapeOptions) *jobs.Job {
 	for i, t := range j.Targets {
 		out.Targets[i], own[i] = t.Labels, t.Own
 	}
-	out.Foreign = before.foreign.Map(own, owner.DiscoveredKey)
+	out.Foreign = slices.Clone(before.foreign.Map(own, owner.DiscoveredKey))
 	return out
 }
 

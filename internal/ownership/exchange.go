@@ -28,8 +28,8 @@ type earlyKey struct {
 // ignores a message with an invalid state.
 func (t *Table[S]) Receive(m handover.Word) {
 	var x *row[S]
-	if id, ok := t.byKey[m.Key]; ok {
-		x = t.ensureRow(id)
+	if at, ok := t.listings.byKey.Find(m.Key); ok {
+		x = t.ensureRow(t.listings.all[at].ID)
 	} else if id, err := strconv.ParseUint(m.Part, 16, 64); err == nil {
 		x = t.ensureRow(id)
 	}

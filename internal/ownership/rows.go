@@ -9,12 +9,27 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/handover"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/keyindex"
 )
 
 // A listing is all that a Table keeps of an item that concerns only other nodes.
 type listing struct {
-	spot  owner.Spot
+	Entry
 	since int64 // Unix ns of the first Turn after it was added; 0: there has been none
+}
+
+// listings has all entries of a Table. No two have the same ID or key.
+type listings struct {
+	all   []listing
+	byID  keyindex.Index[uint64]
+	byKey keyindex.Index[owner.Key]
+}
+
+func (l listings) find(id uint64) *listing {
+	if at, ok := l.byID.Find(id); ok {
+		return &l.all[at]
+	}
+	return nil
 }
 
 // A row is the state of an item.
@@ -38,20 +53,28 @@ type row[S any] struct {
 
 func (x *row[S]) describe() Item[S] { return Item[S]{Custody: &x.custody, Spot: x.Spot, Part: x.part} }
 
-// Set replaces the entries. The next Turn finds the owners of new and changed ones.
+// Set replaces the entries; of those with one ID or key the first counts. The next Turn finds the owners of new and changed ones.
 func (t *Table[S]) Set(now time.Time, entries []Entry) {
 	before := t.listings
-	t.listings, t.byKey, t.isChanged = make(map[uint64]listing, len(entries)), make(map[owner.Key]uint64, len(entries)), true
+	t.listings = listings{make([]listing, 0, len(entries)), keyindex.New[uint64](len(entries)), keyindex.New[owner.Key](len(entries))}
+	t.isChanged = true
 	for _, e := range entries {
-		old, wasListed := before[e.ID]
-		t.listings[e.ID], t.byKey[e.Spot.Key] = listing{e.Spot, old.since}, e.ID
-		isChanged := wasListed && old.spot != e.Spot
+		if t.listings.byKey.Contains(e.Spot.Key) || !t.listings.byID.Add(e.ID) {
+			continue
+		}
+		t.listings.byKey.Add(e.Spot.Key)
+		old, next := before.find(e.ID), listing{Entry: e}
+		if old != nil {
+			next.since = old.since
+		}
+		t.listings.all = append(t.listings.all, next)
+		isChanged := old != nil && old.Spot != e.Spot
 		if isChanged && t.rows[e.ID] == nil && t.isOwner(e.Spot) {
-			t.addRow(e.ID, old) // the row finds the owner by the previous Spot
+			t.addRow(old) // the row finds the owner by the previous Spot
 		}
 		if x := t.rows[e.ID]; x != nil {
 			t.updateRow(x, e)
-		} else if isChanged || !wasListed {
+		} else if isChanged || old == nil {
 			t.added = append(t.added, e.ID)
 		}
 	}
@@ -65,16 +88,16 @@ func (t *Table[S]) isOwner(spot owner.Spot) bool {
 }
 
 // addRow creates the row of a listed item.
-func (t *Table[S]) addRow(id uint64, l listing) *row[S] {
-	x := &row[S]{Entry: Entry{id, l.spot}, custody: handover.Custody[S]{AtLeastOnce: true}}
-	if t.rows[id] = x; id != uint64(l.spot.Key) {
-		x.part = strconv.FormatUint(id, 16)
+func (t *Table[S]) addRow(l *listing) *row[S] {
+	x := &row[S]{Entry: l.Entry, custody: handover.Custody[S]{AtLeastOnce: true}}
+	if t.rows[l.ID] = x; l.ID != uint64(l.Spot.Key) {
+		x.part = strconv.FormatUint(l.ID, 16)
 	}
 	if l.since != 0 {
 		x.listed = time.Unix(0, l.since)
 	}
 	if t.Load != nil {
-		if state, at, ok := t.Load(id); ok {
+		if state, at, ok := t.Load(l.ID); ok {
 			x.custody.Copy(at, state)
 		}
 	}
@@ -83,8 +106,8 @@ func (t *Table[S]) addRow(id uint64, l listing) *row[S] {
 
 // ensureRow returns the row of an item, which it creates if the item is listed, or nil.
 func (t *Table[S]) ensureRow(id uint64) *row[S] {
-	if l, isListed := t.listings[id]; isListed && t.rows[id] == nil {
-		return t.addRow(id, l)
+	if l := t.listings.find(id); l != nil && t.rows[id] == nil {
+		return t.addRow(l)
 	}
 	return t.rows[id]
 }
@@ -103,19 +126,19 @@ func (t *Table[S]) updateRow(x *row[S], e Entry) {
 // addOwnedRows creates the rows of the items that this node now owns. Only the added entries can be
 // among them, unless mayMove is set.
 func (t *Table[S]) addOwnedRows(now time.Time, mayMove bool) {
+	examine := func(l *listing) {
+		if l.since = cmp.Or(l.since, now.UnixNano()); t.isOwner(l.Spot) {
+			t.ensureRow(l.ID)
+		}
+	}
 	for _, id := range t.added {
-		if l, ok := t.listings[id]; ok && l.since == 0 {
-			t.listings[id] = listing{l.spot, now.UnixNano()}
+		if l := t.listings.find(id); l != nil {
+			examine(l)
 		}
 	}
-	candidates := slices.Values(t.added)
-	if t.added = nil; mayMove {
-		candidates = maps.Keys(t.listings)
-	}
-	for id := range candidates {
-		if t.isOwner(t.listings[id].spot) {
-			t.ensureRow(id)
-		}
+	t.added = nil
+	for i := 0; mayMove && i < len(t.listings.all); i++ {
+		examine(&t.listings.all[i])
 	}
 }
 
@@ -135,13 +158,7 @@ func (t *Table[S]) dropRemoved(now time.Time) {
 	}
 }
 
-func (t *Table[S]) isListed(x *row[S]) bool {
-	if x == nil {
-		return false
-	}
-	id, ok := t.byKey[x.Spot.Key]
-	return ok && id == x.ID
-}
+func (t *Table[S]) isListed(x *row[S]) bool { return x != nil && t.listings.byID.Contains(x.ID) }
 
 // sortRows returns the rows in a repeatable order.
 func (t *Table[S]) sortRows() []*row[S] {

@@ -50,13 +50,12 @@ type Table[S any] struct {
 
 	policy    Policy
 	driver    *Driver[*row[S], S]
-	listings  map[uint64]listing   // of all entries, by ID
-	byKey     map[owner.Key]uint64 // their IDs
-	added     []uint64             // entries without a row that the next Turn examines
-	rows      map[uint64]*row[S]   // of the items that this node has owned, or has got messages about
-	dropAt    time.Time            // the first end of a grace period; zero: there is none
-	isChanged bool                 // Set was called after the last Turn
-	copyAt    time.Time            // when checkpoints are sent; zero: the heirs have all of them
+	listings  listings
+	added     []uint64           // entries without a row that the next Turn examines
+	rows      map[uint64]*row[S] // of the items that this node has owned, or has got messages about
+	dropAt    time.Time          // the first end of a grace period; zero: there is none
+	isChanged bool               // Set was called after the last Turn
+	copyAt    time.Time          // when checkpoints are sent; zero: the heirs have all of them
 	early     map[earlyKey]handover.Word
 	actions   []Action[S]
 }
@@ -221,8 +220,7 @@ func (t *Table[S]) Next() time.Time {
 
 // Contains reports whether an item is listed, or is removed and may still run.
 func (t *Table[S]) Contains(id uint64) bool {
-	_, isListed := t.listings[id]
-	return isListed || t.rows[id] != nil
+	return t.listings.find(id) != nil || t.rows[id] != nil
 }
 
 // Owned yields the items for which Owns reports true.

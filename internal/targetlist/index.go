@@ -7,9 +7,13 @@
 // Invariant: a result depends only on the labels, never on whether two targets share their memory.
 package targetlist
 
-import "github.com/divvy-collector/divvy/telemetry"
+import (
+	"slices"
 
-// An Index is an immutable list of targets with their hashes. The zero value is empty.
+	"github.com/divvy-collector/divvy/telemetry"
+)
+
+// An Index is a list of targets with their hashes. The zero value is empty.
 type Index struct{ entries []entry }
 
 type entry struct {
@@ -20,35 +24,92 @@ type entry struct {
 // Len returns the number of targets.
 func (x Index) Len() int { return len(x.entries) }
 
-// Match returns the Index of targets, and the position of each target in x, or -1. It reads the
-// labels only of targets that do not follow their predecessor in x.
-func (x Index) Match(targets []telemetry.Target) (next Index, positions []int32) {
-	next, positions = Index{make([]entry, len(targets))}, make([]int32, len(targets))
-	var byHash map[uint64]int32
+// Match returns the position of each target in x, or -1. It reads the labels only of targets that do
+// not follow their predecessor in x.
+func (x Index) Match(targets []telemetry.Target) []int32 {
+	positions, finder := make([]int32, len(targets)), hashFinder{entries: x.entries}
 	var expected int32
 	for i, t := range targets {
-		if int(expected) < x.Len() && x.entries[expected].target == t {
-			next.entries[i], positions[i] = entry{t, x.entries[expected].hash}, expected
-			expected++
-			continue
+		at := expected
+		if int(at) >= x.Len() || x.entries[at].target != t {
+			if at = finder.find(t); at < 0 {
+				positions[i] = -1
+				continue
+			}
 		}
-		if byHash == nil {
-			byHash = x.mapHashes()
-		}
-		next.entries[i], positions[i] = entry{t, t.Hash()}, -1
-		if at, ok := byHash[next.entries[i].hash]; ok && x.entries[at].target == t {
-			positions[i], expected = at, at+1
-		}
+		positions[i], expected = at, at+1
 	}
-	return next, positions
+	return positions
 }
 
-func (x Index) mapHashes() map[uint64]int32 {
-	byHash := make(map[uint64]int32, x.Len())
-	for i, e := range x.entries {
-		byHash[e.hash] = int32(i)
+// Replace makes x the Index of targets. positions is the result of Match for them.
+func (x *Index) Replace(targets []telemetry.Target, positions []int32) {
+	x.entries = rearrange(x.entries, positions, func(i int) entry { return entry{hash: targets[i].Hash()} })
+	for i, t := range targets {
+		x.entries[i].target = t // an equal target may have other memory
 	}
-	return byHash
+}
+
+// rearrange returns the items of list at the positions, and the results of create for positions of
+// -1. It reuses the memory of list if the items keep their order, as they do in a sorted list.
+func rearrange[T any](list []T, positions []int32, create func(i int) T) []T {
+	source, last := list, int32(-1)
+	for _, at := range positions {
+		if at >= 0 && at <= last {
+			list = make([]T, len(positions))
+			break
+		}
+		last = max(last, at)
+	}
+	kept := 0
+	for _, at := range positions {
+		if at >= 0 {
+			list[kept] = source[at]
+			kept++
+		}
+	}
+	clear(list[kept:])
+	list = slices.Grow(list[:kept], len(positions)-kept)[:len(positions)]
+	for i, at := range slices.Backward(positions) {
+		if at >= 0 {
+			kept--
+			list[i] = list[kept]
+		} else {
+			list[i] = create(i)
+		}
+	}
+	return list
+}
+
+// maxScans is the number of searches that take as long as building a map.
+const maxScans = 64
+
+// A hashFinder finds entries by their hash. It builds a map only if it is used often.
+type hashFinder struct {
+	entries []entry
+	scans   int
+	byHash  map[uint64]int32
+}
+
+// find returns the position of a target, or -1.
+func (f *hashFinder) find(t telemetry.Target) int32 {
+	if len(f.entries) == 0 {
+		return -1
+	}
+	wanted := entry{t, t.Hash()}
+	if f.scans++; f.scans <= maxScans {
+		return int32(slices.IndexFunc(f.entries, func(e entry) bool { return e.hash == wanted.hash && e == wanted }))
+	}
+	if f.byHash == nil {
+		f.byHash = make(map[uint64]int32, len(f.entries))
+		for i, e := range f.entries {
+			f.byHash[e.hash] = int32(i)
+		}
+	}
+	if at, ok := f.byHash[wanted.hash]; ok && f.entries[at] == wanted {
+		return at
+	}
+	return -1
 }
 
 // A Memo remembers the results of a function for the targets of the latest list. The zero value is
@@ -59,17 +120,10 @@ type Memo[T any] struct {
 }
 
 // Map returns the result for each target, and calls compute for those that the previous list did
-// not have. The caller must not modify the returned slice.
+// not have. The returned slice is read-only, and valid until the next call.
 func (m *Memo[T]) Map(targets []telemetry.Target, compute func(telemetry.Target) T) []T {
-	index, positions := m.index.Match(targets)
-	results := make([]T, len(targets))
-	for i, at := range positions {
-		if at >= 0 {
-			results[i] = m.results[at]
-		} else {
-			results[i] = compute(targets[i])
-		}
-	}
-	m.index, m.results = index, results
-	return results
+	positions := m.index.Match(targets)
+	m.index.Replace(targets, positions)
+	m.results = rearrange(m.results, positions, func(i int) T { return compute(targets[i]) })
+	return m.results
 }

@@ -19,14 +19,14 @@ func TestMemoEqualsARecomputationAndComputesOnlyNewTargets(t *testing.T) {
 		var list []telemetry.Target
 		for range 30 {
 			previous := slices.Clone(list)
-			for range random.IntN(5) {
+			for range random.IntN(5 + int(seed%8)*5) {
 				switch at := random.IntN(len(list) + 1); {
 				case random.IntN(10) == 0:
 					random.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 				case at < len(list) && random.IntN(3) == 0:
 					list = slices.Delete(list, at, at+1)
 				default:
-					list = slices.Insert(list, at, labels.FromStrings("n", fmt.Sprint(random.IntN(40))))
+					list = slices.Insert(list, at, labels.FromStrings("n", fmt.Sprint(random.IntN(40+int(seed)))))
 				}
 			}
 			results := memo.Map(list, func(x telemetry.Target) string {

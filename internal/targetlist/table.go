@@ -12,7 +12,7 @@ import (
 // keeps its memory for as long as it does not change, which makes Index.Match fast. The zero value
 // is empty.
 type Table[T comparable] struct {
-	sorted  []section[T]   // as of the last call of List
+	sorted  []section[T]   // as of the last list
 	pending map[string][]T // the changes since then
 }
 
@@ -47,9 +47,12 @@ func findSection[T any](sorted []section[T], source string) (int, []T) {
 }
 
 // List returns the items of all sources.
-func (t *Table[T]) List() []T {
+func (t *Table[T]) List() []T { return t.AppendTo([]T{}) }
+
+// AppendTo appends the items of all sources to a list.
+func (t *Table[T]) AppendTo(list []T) []T {
 	t.applyPending()
-	list := make([]T, 0, len(t.sorted))
+	list = slices.Grow(list, len(t.sorted))
 	for _, s := range t.sorted {
 		list = append(list, s.items...)
 	}
@@ -61,17 +64,25 @@ func (t *Table[T]) applyPending() {
 		return
 	}
 	t.reuseMovedItems()
-	rest, merged := t.sorted, make([]section[T], 0, len(t.sorted)+len(t.pending))
-	for _, source := range slices.Sorted(maps.Keys(t.pending)) {
-		at, replaced := findSection(rest, source)
-		if merged, rest = append(merged, rest[:at]...), rest[at:]; replaced != nil {
-			rest = rest[1:]
-		}
-		if items := t.pending[source]; len(items) > 0 {
-			merged = append(merged, section[T]{source, items})
+	positions := make([]int32, 0, len(t.sorted)+len(t.pending))
+	added, next := map[int]section[T]{}, 0
+	keepUntil := func(end int) {
+		for ; next < end; next++ {
+			positions = append(positions, int32(next))
 		}
 	}
-	t.sorted, t.pending = append(merged, rest...), nil
+	for _, source := range slices.Sorted(maps.Keys(t.pending)) {
+		at, replaced := findSection(t.sorted, source)
+		if keepUntil(at); replaced != nil {
+			next++
+		}
+		if items := t.pending[source]; len(items) > 0 {
+			added[len(positions)] = section[T]{source, items}
+			positions = append(positions, -1)
+		}
+	}
+	keepUntil(len(t.sorted))
+	t.sorted, t.pending = rearrange(t.sorted, positions, func(i int) section[T] { return added[i] }), nil
 }
 
 // reuseMovedItems replaces pending items by their equals in the replaced sections. The sources in a

@@ -117,7 +117,7 @@ func (r *relabeller) target(shared, own labels.Labels, defaults []labels.Label) 
 	if b.Get(model.InstanceLabel) == "" {
 		b.Set(model.InstanceLabel, b.Get(model.AddressLabel))
 	}
-	return b.Labels(), nil
+	return b.Labels().Copy(), nil // the builder leaves room for the deleted labels
 }
 
 // says reports whether a label that begins with two underscores says how to

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/prometheus/config"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/keyindex"
 	"github.com/divvy-collector/divvy/internal/targetlist"
 	"github.com/divvy-collector/divvy/kube/operator/sources"
 )
@@ -101,7 +102,7 @@ func (t *task) targets() []ident {
 	t.dirty = false
 	t.flat = t.flat[:0]
 	for i := range t.found {
-		t.flat = append(t.flat, t.found[i].List()...)
+		t.flat = t.found[i].AppendTo(t.flat)
 	}
 	return t.flat
 }
@@ -172,21 +173,20 @@ func (t *task) follows(c *config.ScrapeConfig) bool {
 func merge(tasks map[string]*task) (jobs []*Job, targets, duplicates int) {
 	names := slices.Collect(maps.Keys(tasks))
 	sort.Strings(names)
-	total := 0
-	for _, t := range tasks {
-		total += len(t.flat)
+	lists, total := make([][]ident, len(names)), 0
+	for i, name := range names {
+		lists[i] = tasks[name].targets()
+		total += len(lists[i])
 	}
-	seen := make(map[uint64]bool, total)
-	for _, name := range names {
-		t := tasks[name]
-		all := t.targets()
+	seen := keyindex.New[uint64](total)
+	for i, name := range names {
+		t, all := tasks[name], lists[i]
 		mine := make([]Target, 0, len(all))
 		for _, target := range all {
-			if seen[target.hash] {
+			if !seen.Add(target.hash) {
 				duplicates++
 				continue
 			}
-			seen[target.hash] = true
 			mine = append(mine, target.Target)
 		}
 		targets += len(mine)

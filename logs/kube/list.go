@@ -1,9 +1,8 @@
 package kube
 
 import (
-	"github.com/prometheus/prometheus/model/labels"
-
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/keyindex"
 	"github.com/divvy-collector/divvy/internal/targetlist"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -12,8 +11,8 @@ import (
 // builds a Target only for the logs that it reads. A List is immutable.
 type List struct {
 	entries   []listEntry
-	positions map[uint64]int32 // by place
-	build     func(position int32) Target
+	positions keyindex.Index[uint64] // by place
+	build     func(position int) Target
 }
 
 type listEntry struct {
@@ -41,17 +40,16 @@ type Lister struct {
 
 // List is like Targets, followed by KeepMeta if keepMeta is set.
 func (m *Lister) List(found []telemetry.Target, job string, keepMeta bool) (l *List, leftOut int) {
-	l = &List{entries: make([]listEntry, 0, len(found)), positions: make(map[uint64]int32, len(found))}
-	seen := make(map[owner.Key]struct{}, len(found))
+	l = &List{entries: make([]listEntry, 0, len(found)), positions: keyindex.New[uint64](len(found))}
+	seen := keyindex.New[owner.Key](len(found))
 	for i, keys := range m.keys.Map(found, computeKeys) {
 		if keys == (containerKeys{}) {
 			leftOut++
-		} else if _, ok := seen[keys.key]; !ok {
-			seen[keys.key] = struct{}{}
+		} else if seen.Add(keys.key) {
 			l.add(listEntry{keys, uint64(keys.fetch), found[i]})
 		}
 	}
-	l.build = func(position int32) Target {
+	l.build = func(position int) Target {
 		e := l.entries[position]
 		c, _ := containerOf(e.found)
 		t := []Target{{
@@ -68,19 +66,23 @@ func (m *Lister) List(found []telemetry.Target, job string, keepMeta bool) (l *L
 
 // add appends an entry. A container that is read twice, with other labels, gets the next free place.
 func (l *List) add(e listEntry) {
-	for _, isTaken := l.positions[e.place]; isTaken; _, isTaken = l.positions[e.place] {
+	for !l.positions.Add(e.place) {
 		e.place++
 	}
-	l.positions[e.place], l.entries = int32(len(l.entries)), append(l.entries, e)
+	l.entries = append(l.entries, e)
 }
 
 // wrapTargets returns the List of a result of Targets.
 func wrapTargets(targets []Target) *List {
-	l := &List{positions: map[uint64]int32{}, build: func(position int32) Target { return targets[position] }}
-	for i, t := range targets {
-		l.entries = append(l.entries, listEntry{containerKeys{t.Key, t.spot().Fetch}, t.place, labels.EmptyLabels()})
-		l.positions[t.place] = int32(i)
+	l := &List{positions: keyindex.New[uint64](len(targets))}
+	var distinct []Target
+	for _, t := range targets {
+		if l.positions.Add(t.place) {
+			distinct = append(distinct, t)
+			l.entries = append(l.entries, listEntry{containerKeys{t.Key, t.spot().Fetch}, t.place, t.Discovered})
+		}
 	}
+	l.build = func(position int) Target { return distinct[position] }
 	return l
 }
 

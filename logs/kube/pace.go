@@ -97,7 +97,7 @@ func (s *Source) NameOf(key owner.Key) string {
 	defer s.mu.Unlock()
 	for i, e := range s.list.entries {
 		if e.key == key || e.fetch == key {
-			return s.list.build(int32(i)).String()
+			return s.list.build(i).String()
 		}
 	}
 	if x := s.shares[uint64(key)]; x != nil { // a removed log is read to its end

@@ -56,7 +56,7 @@ func (s *Source) setTargets(set Settings) {
 		s.list = wrapTargets(set.Targets)
 	}
 	for place, x := range s.shares {
-		if position, ok := s.list.positions[place]; ok {
+		if position, ok := s.list.positions.Find(place); ok {
 			x.log.retarget(s.list.build(position))
 		}
 	}
@@ -83,7 +83,8 @@ func (c *crew) assign(set Settings) (next time.Duration, moved <-chan struct{}) 
 	for id := range c.table.Owned {
 		x := c.shares[id]
 		if x == nil {
-			x = &share{log: newLog(c.list.build(c.list.positions[id]))}
+			position, _ := c.list.positions.Find(id)
+			x = &share{log: newLog(c.list.build(position))}
 			c.shares[id] = x
 		}
 		if owned++; x.stop != nil && x.log.isDue(now) {

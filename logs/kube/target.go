@@ -52,7 +52,7 @@ var keyLabels = []string{
 func Targets(list []telemetry.Target, job string) (out []Target, leftOut int) {
 	l, leftOut := new(Lister).List(list, job, false)
 	for i := range l.entries {
-		out = append(out, l.build(int32(i)))
+		out = append(out, l.build(i))
 	}
 	return out, leftOut
 }
@@ -100,5 +100,5 @@ func streamOf(t telemetry.Target, c container, job string) *logs.Stream {
 	if t.Get("instance") == "" {
 		b.Set("instance", c.String())
 	}
-	return &logs.Stream{Labels: b.Labels()}
+	return &logs.Stream{Labels: b.Labels().Copy()} // the builder leaves room for the deleted labels
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/internal/keyindex"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -50,27 +51,27 @@ func (e entry) identify(set *settings) *identity {
 type list struct {
 	set       *settings // of the summaries
 	entries   []entry
-	positions map[owner.Key]int32
+	positions keyindex.Index[owner.Key]
 }
 
 // newList returns the list of found, which has one summary each. foreign is as in Pool.SetMixed.
 func newList(set *settings, found []telemetry.Target, summaries []*summary, foreign []owner.Key) list {
-	l := list{set: set, entries: make([]entry, 0, len(found)), positions: make(map[owner.Key]int32, len(found))}
+	l := list{set: set, entries: make([]entry, 0, len(found)), positions: keyindex.New[owner.Key](len(found))}
 	for i, s := range summaries {
-		if _, isDuplicate := l.positions[s.key]; isDuplicate || s.err != nil {
+		if s.err != nil || !l.positions.Add(s.key) {
 			continue
 		}
 		e := entry{summary: s, found: found[i]}
 		if i < len(foreign) {
 			e.foreign = foreign[i]
 		}
-		l.positions[s.key], l.entries = int32(len(l.entries)), append(l.entries, e)
+		l.entries = append(l.entries, e)
 	}
 	return l
 }
 
 func (l list) find(key owner.Key) (entry, bool) {
-	if at, ok := l.positions[key]; ok {
+	if at, ok := l.positions.Find(key); ok {
 		return l.entries[at], true
 	}
 	return entry{}, false
@@ -80,13 +81,12 @@ func (l list) find(key owner.Key) (entry, bool) {
 // before has.
 func (l list) compare(before list) (changed, removed []entry) {
 	isKept := make([]bool, len(before.entries))
-	at, ok := int32(-1), false
+	at, ok := -1, false
 	for _, e := range l.entries {
 		// Most entries follow their predecessor, which saves a lookup.
-		if at++; int(at) >= len(before.entries) || before.entries[at] != e {
-			if at, ok = before.positions[e.key]; !ok {
+		if at++; at >= len(before.entries) || before.entries[at] != e {
+			if at, ok = before.positions.Find(e.key); !ok {
 				changed = append(changed, e)
-				at = -1
 				continue
 			}
 		}

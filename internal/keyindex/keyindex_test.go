@@ -1,0 +1,52 @@
+package keyindex
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+func TestIndexEqualsASearch(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for capacity := range 70 {
+		x, keys := New[uint64](capacity), []uint64{}
+		for {
+			key := random.Uint64N(100) << 40
+			want := slices.Index(keys, key)
+			if got, ok := x.Find(key); got != want || ok != (want >= 0) {
+				t.Fatalf("%d is at %d, %t in %v", key, got, ok, keys)
+			}
+			if len(keys) == capacity {
+				break
+			}
+			if x.Add(key) != (want < 0) {
+				t.Fatalf("Add(%d) is wrong for %v", key, keys)
+			}
+			if want < 0 {
+				keys = append(keys, key)
+			}
+		}
+	}
+}
+
+func BenchmarkFill(b *testing.B) {
+	const n = 100_000
+	b.Run("index", func(b *testing.B) {
+		for b.Loop() {
+			x := New[uint64](n)
+			for key := range uint64(n) {
+				x.Add(key)
+			}
+		}
+	})
+	b.Run("map", func(b *testing.B) {
+		for b.Loop() {
+			m := make(map[uint64]int32, n)
+			for key := range uint64(n) {
+				if _, ok := m[key]; !ok {
+					m[key] = int32(len(m))
+				}
+			}
+		}
+	})
+}
