@@ -48,6 +48,7 @@ func (c *Collector) newReporter() *report.Reporter {
 	if c.node != nil {
 		cfg.Busy = c.adviser.Busy
 		cfg.Peers = func() []report.Peer { return peersOf(c.node) }
+		cfg.Watched = c.node.Watched
 		cfg.Ask = func(ctx context.Context, node string, question []byte) ([]byte, error) {
 			return c.node.Ask(ctx, node, reportKind, question)
 		}

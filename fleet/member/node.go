@@ -124,6 +124,15 @@ func (n *Node) Entries() []roster.Entry {
 	return n.roster.Entries()
 }
 
+// Watched returns the names of the peers to which this node keeps a lifeline.
+func (n *Node) Watched() []string {
+	var names []string
+	for _, e := range n.watched.Load() {
+		names = append(names, e.Name)
+	}
+	return names
+}
+
 // Stage returns how far this node is in taking part.
 func (n *Node) Stage() roster.Stage {
 	n.mu.Lock()

@@ -160,24 +160,30 @@ func (o *outages) list() []Outage {
 	return nonNil(slices.Clone(o.own))
 }
 
-// shareOutages keeps the outages current, and tells the other nodes, until ctx
-// is done.
+// shareOutages keeps the outages current and requests those of peers, until ctx is done.
 func (r *Reporter) shareOutages(ctx context.Context) {
+	var handover handoverState
 	every := downEvery
+	due := time.After(untilNext(r.cfg.Now(), every))
 	for {
+		_, changed := r.cfg.View.Get()
+		r.maybeRequestHandover(ctx, &handover, every)
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(untilNext(r.cfg.Now(), every)):
+		case <-changed:
+			continue
+		case <-due:
 		}
 		began := time.Now()
 		r.dropInventories(r.cfg.Now())
 		r.summary()
 		// A little sooner than answers become too old: see paced.
 		every = max(downEvery, (pace-10)*time.Since(began).Round(time.Second))
-		if len(r.others()) > 0 {
-			heard := ask(ctx, r, request{Want: wantOutages}, r.down.list)
-			r.down.hear(heard.values()[1:], r.cfg.Now())
+		peers, _ := r.listWatched()
+		if len(peers) > 0 {
+			r.pollOutages(ctx, peers)
 		}
+		due = time.After(untilNext(r.cfg.Now(), every))
 	}
 }

@@ -43,6 +43,10 @@ type Config struct {
 	Peers func() []Peer                                                       // all lives of nodes that are known
 	Ask   func(ctx context.Context, node string, body []byte) ([]byte, error) // what Answer of another node returns
 
+	// Watched returns the names of the peers that this node polls at rest in a cluster of more than
+	// 16 nodes. These links must connect all nodes. If it is nil, the node polls all peers.
+	Watched func() []string
+
 	Busy func(date time.Time) []string // for whose sake targets are lent at a date, the busiest node first; may be nil
 
 	Registry prometheus.Registerer // of divvy_fleet_…; nil: there are no metrics
@@ -94,6 +98,9 @@ type Reporter struct {
 	down  outages
 	lists lists
 
+	overview *cell.Cell[overview] // by Run
+	history  outageHistory
+
 	summarized memo[inventory] // see summary
 	own        memo[inventory] // this node's targets
 	ownNow     memo[inventory] // the same, for books and marks: see latest
@@ -113,6 +120,7 @@ func New(cfg Config) *Reporter {
 		cfg.Now = func() time.Time { return time.Now().Round(0) }
 	}
 	r := &Reporter{cfg: cfg, times: timeline{busy: cfg.Busy}, found: cell.New(findings{}), stale: make(chan struct{}, 1)}
+	r.overview = cell.New(overview{})
 	if cfg.Registry != nil {
 		cfg.Registry.MustRegister(newMeters(r.found), newLoadMeters(r))
 	}

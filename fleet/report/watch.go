@@ -33,11 +33,13 @@ type brief struct {
 	Digests []Digest `json:"digests"`
 	View    string   `json:"view"`   // hash of who owns what from now on
 	Config  string   `json:"config"` // hash of the configuration
+
+	Overview *overview `json:"overview,omitempty"` // nil: the node runs an older build
 }
 
 // brief returns this node's.
 func (r *Reporter) brief() brief {
-	b := brief{View: hash(r.cfg.View.Load().Digest(r.cfg.Now()))}
+	b := brief{View: hash(r.cfg.View.Load().Digest(r.cfg.Now())), Overview: new(r.overview.Load())}
 	if r.cfg.Census == nil {
 		b.Digests = r.summary().digests()
 	} else {
@@ -161,10 +163,10 @@ func (r *Reporter) follow(view owner.View) (date time.Time) {
 	return date
 }
 
-// look compares the briefs of all nodes once. It returns what is found, and
-// after how long to look again.
+// look compares the briefs of the nodes once. It returns the findings and the
+// time until the next comparison.
 func (r *Reporter) look(ctx context.Context, w *watch) (found findings, next time.Duration) {
-	heard := ask(ctx, r, request{Want: wantBrief}, r.brief)
+	heard := r.collectBriefs(ctx)
 	now, view := r.cfg.Now(), r.cfg.View.Load()
 	found = findings{at: now, coverage: []Coverage{}}
 	for _, s := range heard.silent {
@@ -174,6 +176,7 @@ func (r *Reporter) look(ctx context.Context, w *watch) (found findings, next tim
 	}
 	found.drift = w.drift.look(now, heard.said)
 	claims := claimsOf(heard.said, view, now)
+	addPeaks(claims, r.overview.Load().Peaks)
 	for id := range w.components {
 		if claims[id] == nil {
 			delete(w.components, id)
@@ -207,6 +210,7 @@ type claims struct {
 	clustered bool
 	interval  time.Duration // the shortest of any node
 	nodes     []claim       // by name
+	peak      int           // see the type peak; 0: not known
 }
 
 // A claim is what one node says of a component. Of one that has no targets the
@@ -276,8 +280,9 @@ func (c *claims) agreed() bool {
 	return true
 }
 
-// targets returns how many targets the node knows that knows most.
-func (c *claims) targets() (most int) {
+// targets returns the largest number of targets that a node has.
+func (c *claims) targets() int {
+	most := c.peak
 	for _, n := range c.nodes {
 		most = max(most, n.Count)
 	}

@@ -36,6 +36,7 @@ type request struct {
 	Keys      []byte    `json:"keys,omitempty"` // 8 bytes each, ascending
 	Query     *Query    `json:"query,omitempty"`
 	Logs      *LogQuery `json:"logs,omitempty"`
+	Handover  bool      `json:"handover,omitempty"` // with outages: see listHandover
 }
 
 // What can be wanted.
@@ -155,6 +156,9 @@ func (r *Reporter) answer(ctx context.Context, req request) (any, error) {
 	case wantHistory:
 		return r.histories(), nil
 	case wantOutages:
+		if req.Handover {
+			return r.listHandover(), nil
+		}
 		return r.down.list(), nil
 	case wantLogs:
 		if req.Logs == nil {

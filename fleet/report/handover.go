@@ -1,0 +1,108 @@
+package report
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+)
+
+// In a large cluster, a node at rest requests outages only from the peers that it watches, and keeps
+// their lists in case they die. Targets move only when the View changes. After such a change, a
+// node requests a handover from all peers: their own recent lists, and those of departed peers.
+
+// handoverRounds is the number of rounds for which lists are kept. A handover is at most two rounds late.
+const handoverRounds = 3
+
+// A process identifies one run of a node. The zero value stands for this one.
+type process struct{ name, instance string }
+
+// outageHistory keeps the lists of outages of the latest rounds. It is safe for concurrent use.
+type outageHistory struct {
+	mu     sync.Mutex
+	rounds []map[process][]Outage // the latest last
+}
+
+func (h *outageHistory) addRound(lists map[process][]Outage) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.rounds = append(h.rounds, lists)
+	h.rounds = slices.Delete(h.rounds, 0, max(len(h.rounds)-handoverRounds, 0))
+}
+
+// listHandover returns this node's outages and the recent ones that may have a new owner.
+func (r *Reporter) listHandover() []Outage {
+	living := map[process]bool{}
+	for _, p := range r.others() {
+		living[process{p.Name, p.Instance}] = true
+	}
+	latest := map[rowKey]Outage{}
+	add := func(list []Outage) {
+		for _, out := range list {
+			if key := (rowKey{component: out.Component, key: out.Key}); !latest[key].At.After(out.At) {
+				latest[key] = out
+			}
+		}
+	}
+	add(r.down.list())
+	r.history.mu.Lock()
+	defer r.history.mu.Unlock()
+	for _, lists := range r.history.rounds {
+		for p, list := range lists {
+			if !living[p] {
+				add(list)
+			}
+		}
+	}
+	return nonNil(slices.Collect(maps.Values(latest)))
+}
+
+// pollOutages requests the outages of peers, and keeps the lists for a handover.
+func (r *Reporter) pollOutages(ctx context.Context, peers []Peer) {
+	responses := askThese(ctx, r, peers, request{Want: wantOutages}, r.down.list)
+	r.down.hear(responses.values()[1:], r.cfg.Now())
+	lists := map[process][]Outage{{}: responses.said[0].what}
+	for _, s := range responses.said[1:] {
+		i := slices.IndexFunc(peers, func(p Peer) bool { return p.Name == s.node })
+		lists[process{s.node, peers[i].Instance}] = s.what
+	}
+	r.history.addRound(lists)
+}
+
+// handoverState records the last request for a handover. It belongs to shareOutages.
+type handoverState struct {
+	at   time.Time
+	view uint64 // the digest of the View at that time
+}
+
+// maybeRequestHandover requests a handover if the cluster is large, its View has changed, and the
+// last request is at least one period old.
+func (r *Reporter) maybeRequestHandover(ctx context.Context, last *handoverState, period time.Duration) {
+	if time.Since(last.at) < period {
+		return
+	}
+	view := r.cfg.View.Load().Digest(r.cfg.Now())
+	if _, isLarge := r.listWatched(); !isLarge || view == last.view {
+		return
+	}
+	*last = handoverState{at: time.Now(), view: view}
+	lists := ask(ctx, r, request{Want: wantOutages, Handover: true}, func() []Outage { return nil }).values()
+	r.down.hear(lists, r.cfg.Now())
+	r.down.backdate(lists)
+}
+
+// backdate corrects the start of outages that this node found before the handover arrived.
+func (o *outages) backdate(lists [][]Outage) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, list := range lists {
+		for _, out := range list {
+			key := rowKey{component: out.Component, key: out.Key}
+			if known, ok := o.known[key]; ok && out.Since.Before(known.Since) {
+				known.Since = out.Since
+				o.known[key] = known
+			}
+		}
+	}
+}
