@@ -69,7 +69,8 @@ const (
 	lastNotes     = time.Second // for notes that wait when Run ends
 	maxSending    = 64          // letters on their way at the same time, without notes
 	maxNoting     = 16          // notes on their way at the same time
-	maxNotes      = 256         // notes that wait to be sent; and those that wait to be sent again
+	maxNotes      = 256         // queued messages in a small cluster; the same limit applies to retries
+	notesPerNode  = 16          // queued messages for each node of a large cluster
 	maxTries      = 5           // of a note, in some ten seconds
 	maxAnswering  = 256         // requests that are answered at the same time, without lifelines
 	minSecret     = 16          // bytes

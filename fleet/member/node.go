@@ -39,7 +39,7 @@ type Node struct {
 	renew     chan struct{}              // of capacity 1: the metadata changed
 	departed  chan struct{}              // closed when the last slot was served
 	done      chan struct{}              // closed when Run returns
-	notes     chan note                  // what components have to tell
+	noted     chan struct{}              // of capacity 1: notes may have messages
 	sending   chan struct{}              // has an item for each letter on its way
 	answering chan struct{}              // has an item for each letter that is answered
 	leaving   sync.Once                  // the gossip was left
@@ -47,6 +47,9 @@ type Node struct {
 	asks      asks                         // of other nodes
 	pulsed    atomic.Pointer[roster.Pulse] // what is said of this node; its Clock is not set
 	lease     *schedule.Lease              // renewed by the loop
+
+	notesMu sync.Mutex // guards notes
+	notes   []note     // the queue of messages from components, oldest first
 
 	mu       sync.Mutex // guards the fields below
 	roster   *roster.Roster
@@ -84,7 +87,7 @@ func Open(cfg Config) (*Node, error) {
 		renew:     make(chan struct{}, 1),
 		departed:  make(chan struct{}),
 		done:      make(chan struct{}),
-		notes:     make(chan note, maxNotes),
+		noted:     make(chan struct{}, 1),
 		sending:   make(chan struct{}, maxSending),
 		answering: make(chan struct{}, maxAnswering),
 		known:     map[string]known{},

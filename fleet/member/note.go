@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/member/roster"
@@ -28,13 +29,37 @@ func (n *Node) Tell(node, component string, text []byte) {
 	n.queueNote(note{node: node, component: component, text: text})
 }
 
-// queueNote adds a note to those that wait to be sent, if there is room.
+// noteLimit returns the capacity of the queue. It grows with the cluster, because components send
+// some messages to all peers at once.
+func (n *Node) noteLimit() int { return max(maxNotes, notesPerNode*len(n.view.Load().Members())) }
+
+// queueNote appends a message to the queue, or drops it if the queue is full.
 func (n *Node) queueNote(x note) {
-	select {
-	case n.notes <- x:
-	default:
+	limit := n.noteLimit()
+	n.notesMu.Lock()
+	hasRoom := len(n.notes) < limit
+	if hasRoom {
+		n.notes = append(n.notes, x)
+	}
+	n.notesMu.Unlock()
+	if !hasRoom {
 		n.log.Warn("note to a peer was lost: too many are on their way", "peer", x.node, "component", x.component)
 	}
+	signal(n.noted)
+}
+
+// popNote removes the oldest message from the queue. It wakes another sender if more remain.
+func (n *Node) popNote() (x note, ok bool) {
+	n.notesMu.Lock()
+	defer n.notesMu.Unlock()
+	if len(n.notes) == 0 {
+		return note{}, false
+	}
+	x, n.notes[0] = n.notes[0], note{}
+	if n.notes = n.notes[1:]; len(n.notes) > 0 {
+		signal(n.noted)
+	}
+	return x, true
 }
 
 // sendNotes sends notes until ctx is done, some at the same time: a peer that
@@ -44,7 +69,7 @@ func (n *Node) sendNotes(ctx context.Context) {
 	sending, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(lastNotes, cancel) })()
-	again := make(chan struct{}, maxNotes) // has an item for each note that waits for another try
+	var retries atomic.Int64 // messages that wait for a retry
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for range maxNoting {
@@ -53,33 +78,31 @@ func (n *Node) sendNotes(ctx context.Context) {
 				if n.trySend(sending, x) || x.tries == maxTries-1 || ctx.Err() != nil {
 					continue
 				}
-				select {
-				case again <- struct{}{}:
-					wg.Go(func() {
-						defer func() { <-again }()
-						n.sendLater(ctx, x)
-					})
-				default:
+				if retries.Add(1) > int64(n.noteLimit()) {
+					retries.Add(-1)
+					continue
 				}
+				wg.Go(func() {
+					defer retries.Add(-1)
+					n.sendLater(ctx, x)
+				})
 			}
 		})
 	}
 	<-ctx.Done()
 }
 
-// nextNote returns the next note to be sent; after ctx is done only one that
-// waits already.
+// nextNote waits for the next message. After ctx is done, it returns only queued messages.
 func (n *Node) nextNote(ctx context.Context) (note, bool) {
-	select {
-	case x := <-n.notes:
-		return x, true
-	default:
-	}
-	select {
-	case x := <-n.notes:
-		return x, true
-	case <-ctx.Done():
-		return note{}, false
+	for {
+		if x, ok := n.popNote(); ok {
+			return x, true
+		}
+		select {
+		case <-n.noted:
+		case <-ctx.Done():
+			return n.popNote()
+		}
 	}
 }
 

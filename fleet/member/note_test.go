@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/member/roster"
+	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
 // An ear remembers the notes of all nodes of a test.
@@ -110,6 +111,30 @@ func TestNotesAreTriedAgain(t *testing.T) {
 		if x.Reaches("node-1") || x.Reaches("node-0") {
 			t.Error("the dead are reached, or this node itself")
 		}
+	})
+}
+
+// One real peer receives the messages for all 499.
+func TestMessagesToAllPeersOfALargeClusterArrive(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		var e ear
+		x, y := b.start("node-0", e.of), b.start("node-1", e.of)
+		b.settles(15*time.Second, "two serve", 2, x, y)
+		if got := x.Watched(); !slices.Equal(got, []string{"node-1"}) {
+			t.Errorf("node-0 watches %q", got)
+		}
+		var members []owner.Member
+		for i := range 500 {
+			members = append(members, owner.Member{Name: fmt.Sprint("node-", i)})
+		}
+		x.view.Set(owner.NewView(members...))
+		var want []string
+		for i := range 2 * 499 {
+			x.Tell("node-1", "c", fmt.Append(nil, i))
+			want = append(want, fmt.Sprint("node-1 hears from node-0's c: ", i))
+		}
+		time.Sleep(5 * time.Second)
+		e.want(t, "two messages for each peer", want...)
 	})
 }
 
