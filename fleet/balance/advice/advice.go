@@ -12,7 +12,8 @@
 // state, and two advisers at once cost some moves and no slot.
 //
 // Invariant: nothing moves while anything else changes, or has within a minute, or
-// while nodes see different clusters or run different configurations.
+// while nodes see different clusters or run different configurations. Beyond 16 nodes, a
+// tenth of them may be joining, leaving or silent, and the plan leaves these out.
 package advice
 
 import (

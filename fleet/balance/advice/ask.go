@@ -47,8 +47,9 @@ func ask[T any](ctx context.Context, a *Adviser, node string, q question) (answe
 	return answer, err
 }
 
-// survey returns what the nodes own, as far as q wants it.
-func (a *Adviser) survey(ctx context.Context, nodes []string, q question) ([]holding, error) {
+// survey returns the holdings of the nodes that respond, in the detail that q selects. It fails if
+// the silent and the unsettled nodes together are more than a plan may leave out.
+func (a *Adviser) survey(ctx context.Context, nodes, unsettled []string, q question) ([]holding, error) {
 	holdings, errs := make([]holding, len(nodes)), make([]error, len(nodes))
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -60,10 +61,20 @@ func (a *Adviser) survey(ctx context.Context, nodes []string, q question) ([]hol
 		})
 	}
 	wg.Wait()
-	if i := slices.IndexFunc(errs, func(err error) bool { return err != nil }); i >= 0 {
-		return nil, fmt.Errorf("%s does not say what it owns: %w", nodes[i], errs[i])
+	var silent []string
+	excluded := len(unsettled)
+	for i, err := range errs {
+		if err == nil {
+			continue
+		}
+		if silent = append(silent, nodes[i]); !slices.Contains(unsettled, nodes[i]) {
+			excluded++
+		}
+		if excluded > maxExcluded(len(nodes)) {
+			return nil, fmt.Errorf("%s does not say what it owns: %w", nodes[i], err)
+		}
 	}
-	return holdings, nil
+	return excludeNodes(holdings, silent), nil
 }
 
 // follow tells each node its part of a plan, and the cause.

@@ -20,12 +20,14 @@ const (
 // questions and moves, never a slot.
 type memory struct {
 	nodes   []string  // that serve, by name
-	changed time.Time // since when it knows them
+	initial []string  // the nodes at the last reset
+	changed time.Time // the time of that reset
 	last    lastPlan
 	vain    vain
 }
 
-// meet notes who serves. If these are other nodes than before, it forgets the rest.
+// meet records the serving nodes. It resets the memory once more of them have changed than a plan
+// may leave out.
 func (m *memory) meet(view owner.View, now time.Time) {
 	var nodes []string
 	for _, member := range view.Members() {
@@ -33,9 +35,10 @@ func (m *memory) meet(view owner.View, now time.Time) {
 			nodes = append(nodes, member.Name)
 		}
 	}
-	if !slices.Equal(nodes, m.nodes) {
-		*m = memory{nodes: nodes, changed: now}
+	if countChanges(nodes, m.initial) > maxExcluded(len(nodes)) {
+		*m = memory{initial: nodes, changed: now}
 	}
+	m.nodes = nodes
 }
 
 // A lastPlan is the last one that was made of arcs.
@@ -49,7 +52,7 @@ type lastPlan struct {
 func (p lastPlan) holdsFor(loads []holding, now time.Time) bool {
 	near := func(a, b float64) bool { return math.Abs(a-b) <= drift*a }
 	return now.Sub(p.at) < respite && slices.EqualFunc(p.loads, loads, func(a, b holding) bool {
-		return a.View == b.View && a.Config == b.Config && a.Capacity == b.Capacity && a.full() == b.full() &&
+		return a.Name == b.Name && a.View == b.View && a.Config == b.Config && a.Capacity == b.Capacity && a.full() == b.full() &&
 			near(a.Load[0], b.Load[0]) && near(a.Load[1], b.Load[1])
 	})
 }

@@ -19,15 +19,18 @@ import (
 func (a *Adviser) round(ctx context.Context, past *memory) (*balance.State, time.Duration) {
 	now, view := time.Now().Round(0), a.cfg.View.Load()
 	past.meet(view, now)
-	obstacle, wait := a.obstacle(view, now)
-	holdings, advice, err := a.plan(ctx, past, now)
+	obstacle, unsettled, wait := a.findObstacle(view, now)
+	holdings, advice, err := a.plan(ctx, past, unsettled, now)
 	state := advice.State(now, a.cfg.Name)
 	defer a.meters.plan(&state)
 	if err != nil {
 		state.Loads, state.Paused = []balance.Share{}, cmp.Or(obstacle, err.Error())
 		return &state, wait
 	}
-	state.Room, state.Paused = roomOf(holdings), cmp.Or(obstacle, disagreement(holdings), describeUnfit(holdings, now), describeBacklog(holdings))
+	if len(holdings) == len(past.nodes) { // a partial total would mislead an autoscaler
+		state.Room = roomOf(holdings)
+	}
+	state.Paused = cmp.Or(obstacle, disagreement(holdings), describeUnfit(holdings, now), describeBacklog(holdings))
 	switch {
 	case a.cfg.Mode != On || state.Paused != "":
 	case advice.Worst <= balance.Trigger:
@@ -45,38 +48,42 @@ func (a *Adviser) round(ctx context.Context, past *memory) (*balance.State, time
 }
 
 // plan asks the nodes for their loads. It asks for their arcs, which are a hundred times the
-// bytes, only if a node has too much and something has changed since it last did.
-func (a *Adviser) plan(ctx context.Context, past *memory, now time.Time) ([]holding, balance.Advice, error) {
-	loads, err := a.survey(ctx, past.nodes, question{Want: wantLoad})
-	advice := balance.Plan(nodesOf(loads))
+// bytes, only if a node has too much and something has changed since it last did. The
+// advice leaves the unsettled nodes out, and the holdings include them.
+func (a *Adviser) plan(ctx context.Context, past *memory, unsettled []string, now time.Time) ([]holding, balance.Advice, error) {
+	loads, err := a.survey(ctx, past.nodes, unsettled, question{Want: wantLoad})
+	settled := excludeNodes(loads, unsettled)
+	advice := balance.Plan(nodesOf(settled))
 	if err != nil || advice.Worst <= balance.Trigger {
 		return loads, advice, err
 	}
-	if past.last.holdsFor(loads, now) {
+	if past.last.holdsFor(settled, now) {
 		return loads, past.last.advice, nil
 	}
-	arcs, err := a.survey(ctx, past.nodes, question{Want: wantArcs, Date: past.changed})
-	if advice = balance.Plan(nodesOf(arcs)); err == nil {
-		past.last = lastPlan{now, loads, advice}
+	arcs, err := a.survey(ctx, past.nodes, unsettled, question{Want: wantArcs, Date: past.changed})
+	if advice = balance.Plan(nodesOf(excludeNodes(arcs, unsettled))); err == nil && len(arcs) == len(loads) {
+		past.last = lastPlan{now, settled, advice}
 	}
 	return arcs, advice, err
 }
 
-// obstacle says what is in the way of moves, or "", and when to look again.
-func (a *Adviser) obstacle(view owner.View, now time.Time) (string, time.Duration) {
+// findObstacle returns the reason why nothing may move, or "" and the nodes that a plan must leave
+// out. wait is the time until the next round.
+func (a *Adviser) findObstacle(view owner.View, now time.Time) (reason string, unsettled []string, wait time.Duration) {
 	for _, p := range a.cfg.Peers() {
 		if !p.Lends {
-			return fmt.Sprintf("%s knows no loans: it runs an older version, or other software", p.Name), every
+			return fmt.Sprintf("%s knows no loans: it runs an older version, or other software", p.Name), nil, every
 		}
 	}
 	if !view.Admits(now) {
-		return "too few nodes serve", every
+		return "too few nodes serve", nil, every
 	}
 	since := now.Add(-settling(a.cfg.Costs()))
-	if dates := view.Dates(since, now.Add(horizon)); len(dates) > 0 {
-		return "nodes or targets have just moved, or are about to", min(every, dates[len(dates)-1].Sub(since)+time.Second)
+	unsettled, isTolerable := findUnsettled(view, now, since, now.Add(horizon))
+	if dates := view.Dates(since, now.Add(horizon)); len(dates) > 0 && !isTolerable {
+		return "nodes or targets have just moved, or are about to", nil, min(every, dates[len(dates)-1].Sub(since)+time.Second)
 	}
-	return "", every
+	return "", unsettled, every
 }
 
 // settling returns how long after a change it is known what targets cost: their new owners

@@ -1,0 +1,130 @@
+package advice
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/balance"
+	"github.com/divvy-collector/divvy/fleet/owner"
+)
+
+// silence makes the adviser's requests to these nodes fail.
+func (w *town) silence(nodes ...string) {
+	cfg := &w.advisers["node-0"].cfg
+	ask := cfg.Ask
+	cfg.Ask = func(ctx context.Context, node string, request []byte) ([]byte, error) {
+		if slices.Contains(nodes, node) {
+			return nil, errors.New("no response")
+		}
+		return ask(ctx, node, request)
+	}
+}
+
+// changeMember applies f to a member of the View.
+func (w *town) changeMember(name string, f func(*owner.Member)) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	view := w.view.Load()
+	members := slices.Clone(view.Members())
+	f(&members[slices.IndexFunc(members, func(m owner.Member) bool { return m.Name == name })])
+	w.view.Set(view.With(members...).WithLoans(view.Loans()))
+}
+
+// listOwned returns the keys of the targets that a node owns.
+func (w *town) listOwned(node string) (keys []owner.Key) {
+	for _, c := range w.advisers[node].cfg.Costs() {
+		keys = append(keys, c.Key)
+	}
+	return keys
+}
+
+func TestLargeClusterIsBalancedWhileNodesAreJoiningAndSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTown(20, 1000, On)
+		for i := range w.targets {
+			w.targets[i].Series, w.targets[i].SamplesPerSecond = 150, 10
+		}
+		w.silence("node-7")
+		before, silent, joining := w.worst(), w.listOwned("node-7"), w.listOwned("node-9")
+		w.during(t, func() {
+			for range 60 {
+				w.changeMember("node-9", func(m *owner.Member) { m.From = time.Now() })
+				time.Sleep(20*time.Second + time.Millisecond)
+			}
+		})
+		s := w.advisers["node-0"].State()
+		t.Logf("the busiest node had %.2f times the mean, and has %.2f", before, s.Worst)
+		if s.Paused != "" || len(s.Loads) != 18 || s.Worst > 1.05 || before < 1.15 {
+			t.Errorf("the state is %+v", s)
+		}
+		if !slices.Equal(silent, w.listOwned("node-7")) || !slices.Equal(joining, w.listOwned("node-9")) {
+			t.Error("the targets of an excluded node have changed")
+		}
+	})
+}
+
+func TestNothingMovesIfTooManyNodesAreExcluded(t *testing.T) {
+	f := func(size int, reason string, silent, leaving []string) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			w := newTown(size, 500, On)
+			w.silence(silent...)
+			for _, name := range leaving {
+				w.changeMember(name, func(m *owner.Member) { m.Until = time.Now().Add(time.Hour) })
+			}
+			w.run(t, time.Minute+time.Second)
+			if s := w.advisers["node-0"].State(); !strings.Contains(s.Paused, reason) || len(w.view.Load().Loans()) > 0 {
+				t.Errorf("%d nodes, silent %v, leaving %v: the state is %+v", size, silent, leaving, s)
+			}
+		})
+	}
+	f(16, "does not say", []string{"node-1"}, nil)
+	f(16, "are about to", nil, []string{"node-1"})
+	f(20, "does not say", []string{"node-1", "node-2", "node-3"}, nil)
+	f(20, "are about to", nil, []string{"node-1", "node-2", "node-3"})
+	f(20, "does not say", []string{"node-1"}, []string{"node-2", "node-3"})
+}
+
+// An autoscaler would remove nodes if the load of a silent node were missing from the total.
+func TestNeededNodesAreUnknownWhileANodeIsSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTown(20, 500, Advise)
+		w.memory = map[string][2]int64{}
+		for name := range w.advisers {
+			w.memory[name] = [2]int64{100, 70}
+		}
+		w.silence("node-7")
+		w.run(t, time.Minute+time.Second)
+		if s := w.advisers["node-0"].State(); s.Paused != "" || s.Room != (balance.Room{}) {
+			t.Errorf("the state is %+v", s)
+		}
+	})
+}
+
+func TestMovedTargetsStayUntilATenthOfALargeClusterHasChanged(t *testing.T) {
+	var past memory
+	start := time.Now()
+	f := func(size int, wantReset bool) {
+		t.Helper()
+		var members []owner.Member
+		for i := range size {
+			members = append(members, owner.Member{Name: fmt.Sprint("node-", i)})
+		}
+		now := start.Add(time.Duration(size) * time.Minute)
+		if past.meet(owner.NewView(members...), now); past.changed.Equal(now) != wantReset || len(past.nodes) != size {
+			t.Errorf("%d nodes: %+v", size, past)
+		}
+	}
+	f(15, true)
+	f(16, true)
+	f(20, true)
+	f(21, false)
+	f(22, false)
+	f(23, true)
+}
