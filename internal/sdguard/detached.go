@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
 	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/internal/targetlist"
 )
 
 // detachAfter is how long a detached discoverer may take to return.
@@ -19,10 +20,25 @@ const detachAfter = time.Second
 type detached struct{ sd.Discoverer }
 
 func (d detached) Run(ctx context.Context, updates chan<- []*targetgroup.Group) {
+	runDetached(ctx, func() { d.Discoverer.Run(ctx, updates) })
+}
+
+// A detachedPacker is the same for a discoverer of packed groups. client-go does not end its backoff
+// when the context of a streamed list is cancelled.
+type detachedPacker struct {
+	detached
+	packer targetlist.Discoverer
+}
+
+func (d detachedPacker) RunPacked(ctx context.Context, updates chan<- []targetlist.Group) {
+	runDetached(ctx, func() { d.packer.RunPacked(ctx, updates) })
+}
+
+func runDetached(ctx context.Context, run func()) {
 	done := make(chan struct{})
 	supervise.NewGroup(ctx).Go(func() {
 		defer close(done)
-		d.Discoverer.Run(ctx, updates)
+		run()
 	})
 	select {
 	case <-done:

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/prometheus/prometheus/discovery/targetgroup"
+
+	"github.com/divvy-collector/divvy/internal/targetlist"
 )
 
 type discovererFunc func()
@@ -23,5 +25,23 @@ func TestDetachedDiscovererDoesNotDelayShutdown(t *testing.T) {
 		if got, want := time.Since(start), time.Minute+detachAfter; got != want {
 			t.Errorf("Run returned after %s; want %s", got, want)
 		}
+	})
+}
+
+// A slowPacker ignores its context for a minute.
+type slowPacker struct{}
+
+func (slowPacker) RunPacked(context.Context, chan<- []targetlist.Group) { <-time.After(time.Minute) }
+
+func TestPackerDoesNotDelayAShutdown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		begin := time.Now()
+		detachedPacker{packer: slowPacker{}}.RunPacked(ctx, nil)
+		if took := time.Since(begin); took != detachAfter {
+			t.Errorf("the shutdown has taken %s", took)
+		}
+		time.Sleep(time.Minute)
 	})
 }

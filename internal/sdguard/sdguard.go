@@ -20,8 +20,8 @@ func NewDiscoverer(config sd.Config, options sd.DiscovererOptions) (sd.Discovere
 	if err != nil {
 		return nil, err
 	}
-	if _, isOurs := d.(targetlist.Discoverer); isOurs {
-		return d, nil
+	if packer, ok := d.(targetlist.Discoverer); ok {
+		return detachedPacker{detached{d}, packer}, nil
 	}
 	cloudguard.Install(d)
 	consulguard.Install(d)
