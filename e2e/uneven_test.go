@@ -78,24 +78,33 @@ func showUneven(w http.ResponseWriter, r *http.Request) {
 
 // chooseKeys sets the keys of the targets, and returns the value of their URL parameter salt.
 // The keys depend on the address of the world, so the ring alone could give these
-// nodes equal loads by chance. With the salt, one has at least 1.2 times the mean.
+// nodes equal loads by chance. With the salt, one has at least 1.2 times the mean,
+// both by fetch keys and by the keys of older builds.
 func (u *uneven) chooseKeys(names []string) string {
 	var members []owner.Member
 	for _, name := range names {
 		members = append(members, owner.Member{Name: name})
 	}
 	view := owner.NewView(members...)
+	isUneven := func(keys []owner.Key) bool {
+		loads, total := map[string]int{}, 0
+		for n, key := range keys {
+			m, _ := view.Owner(key, time.Now())
+			loads[m.Name] += unevenSize(n)
+			total += unevenSize(n)
+		}
+		return slices.Max(slices.Collect(maps.Values(loads)))*len(names)*10 >= total*12
+	}
 	for i := 0; ; i++ {
-		salt, loads, total := fmt.Sprint(i), map[string]int{}, 0
+		salt := fmt.Sprint(i)
+		var keys, fetchKeys []owner.Key
 		for n := range unevenTargets {
 			name := fmt.Sprint("t", n)
 			target := labels.FromStrings("__address__", u.host+":9101", "__metrics_path__", "/"+name, "instance", name, "__param_salt", salt)
 			u.keys[name] = owner.TargetKey(target)
-			m, _ := view.Owner(owner.FetchKey(target), time.Now())
-			loads[m.Name] += unevenSize(n)
-			total += unevenSize(n)
+			keys, fetchKeys = append(keys, u.keys[name]), append(fetchKeys, owner.FetchKey(target))
 		}
-		if slices.Max(slices.Collect(maps.Values(loads)))*len(names)*10 >= total*12 {
+		if isUneven(keys) && isUneven(fetchKeys) {
 			return salt
 		}
 	}
