@@ -14,8 +14,8 @@
 // Invariant: a client connects when it is asked something, never before, and
 // keeps no goroutine between questions.
 //
-// It watches nothing: that is what Prometheus' discovery does. May exists so that
-// somebody says why such a watch stays silent.
+// It watches nothing; kube/watch and Prometheus' discovery do. May explains why such a
+// watch finds nothing.
 package kube
 
 import (
