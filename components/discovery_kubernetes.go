@@ -23,6 +23,12 @@ type kubernetesSDArguments struct {
 	Namespaces kubernetesNamespaces `alloy:"namespaces,block,optional"`
 	Selectors  []kubernetesSelector `alloy:"selectors,block,optional"`
 	Attach     kubernetesMetadata   `alloy:"attach_metadata,block,optional"`
+	Clustering *scrapeClustering    `alloy:"clustering,block,optional"`
+}
+
+// SharesDiscovery reports whether each node of a cluster finds only a part of the targets.
+func (a kubernetesSDArguments) SharesDiscovery() bool {
+	return a.Clustering != nil && a.Clustering.Enabled
 }
 
 // kubernetesNamespaces are those that are looked into; none: all.
@@ -61,6 +67,9 @@ func (a *kubernetesSDArguments) Validate() error {
 	roles := []string{"pod", "service", "endpoints", "endpointslice", "node", "ingress"}
 	if !slices.Contains(roles, a.Role) {
 		errs = append(errs, fmt.Errorf("unknown role %q: use one of %s", a.Role, strings.Join(roles, ", ")))
+	}
+	if a.SharesDiscovery() && a.Role != "pod" {
+		errs = append(errs, fmt.Errorf("clustering needs role = \"pod\": Kubernetes cannot select the objects of role %q by host, so remove the block", a.Role))
 	}
 	for _, s := range a.Selectors {
 		if !slices.Contains(roles, s.Role) {
