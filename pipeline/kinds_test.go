@@ -194,7 +194,7 @@ func testKinds(rec *recorder) []component.Kind {
 			rec.late[env.ID] = func(v any) { env.Export(contentExports{alloytypes.OptionalSecret{Value: v.(text).Value}}) }
 			return &fake[text]{rec: rec, env: env, args: args, check: accept[text]}, nil
 		})
-	return []component.Kind{
+	return append([]component.Kind{
 		kind[text, text](rec, "test.pass", func(a text) any { return a }, func(a text) error {
 			if a.Value == "" {
 				return errors.New("value is empty")
@@ -207,7 +207,7 @@ func testKinds(rec *recorder) []component.Kind {
 		kind[text, component.None](rec, "test.young", nil, accept[text]).At(component.Experimental),
 		late, sink, remote, exiting(),
 		kind[struct{}, manyExports](rec, "test.many", nil, accept[struct{}]),
-	}
+	}, partialKinds(rec)...)
 }
 
 type manyExports struct {

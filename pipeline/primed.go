@@ -3,10 +3,11 @@ package pipeline
 import "slices"
 
 // Primed reports whether there is a component with that ID, and it can do its
-// share of a cluster's work.
+// share of a cluster's work. A built component with partial targets always can,
+// because this node's part may be empty.
 func (p *Pipeline) Primed(id string) bool {
 	r, built := p.runningOf(id)
-	return built && r.Primed()
+	return built && (r.Primed() || p.HasPartialTargets(id))
 }
 
 // Unprimed returns the IDs of the components that cannot do their share of a
@@ -23,7 +24,7 @@ func (p *Pipeline) Unprimed() []string {
 		p.mu.Lock()
 		r, built, defective := n.inst.running, n.inst.built, len(n.defects) > 0
 		p.mu.Unlock()
-		if !built && !defective || built && !r.Primed() {
+		if !built && !defective || built && !r.Primed() && !p.HasPartialTargets(n.id) {
 			ids = append(ids, n.id)
 		}
 	}

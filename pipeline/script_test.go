@@ -108,7 +108,7 @@ func (s *story) command(c script.Command) string {
 		return rendered("loaded", s.p.Load(s.sources))
 	case "validate":
 		s.sources["main.alloy"] = []byte(input)
-		doubts, err := Check(storyConfig(s.rec, nil), s.sources)
+		doubts, err := Check(s.validationConfig(), s.sources)
 		if err == nil && doubts != nil {
 			return rendered("", doubts)
 		}
@@ -127,6 +127,8 @@ func (s *story) command(c script.Command) string {
 		}
 	case "health":
 		return s.health()
+	case "sharing":
+		return describeSharing(s.p)
 	case "references":
 		return s.references()
 	case "metrics":
@@ -135,6 +137,13 @@ func (s *story) command(c script.Command) string {
 		s.t.Fatalf("unknown command %q", c.Words[0])
 	}
 	return ""
+}
+
+// validationConfig returns a configuration with the stability level of the story's pipeline.
+func (s *story) validationConfig() Config {
+	cfg := storyConfig(s.rec, nil)
+	cfg.Level = s.p.cfg.Level
+	return cfg
 }
 
 func rendered(good string, err error) string {
@@ -148,7 +157,7 @@ func rendered(good string, err error) string {
 
 func (s *story) mistake(input string) string {
 	s.sources["main.alloy"] = []byte(input)
-	valid := rendered("valid", Validate(storyConfig(s.rec, nil), s.sources))
+	valid := rendered("valid", Validate(s.validationConfig(), s.sources))
 	s.rec.take()
 	loaded := rendered("loaded", s.p.Load(s.sources))
 	s.rec.take()

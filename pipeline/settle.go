@@ -75,18 +75,26 @@ func (p *Pipeline) reevaluate(n *node, restage *bool) (changed bool) {
 		}
 		return false
 	}
-	switch n.Role {
-	case graph.Component, graph.Import:
+	if n.Role == graph.Component || n.Role == graph.Import {
 		return p.refresh(n)
-	case graph.Foreach:
+	}
+	trace, ds := p.recheckPartialLists(n, nil)
+	if len(ds) > 0 {
+		p.failed(n, ds)
+		return false
+	}
+	if n.Role == graph.Foreach {
 		v, ds := p.collection(n)
 		*restage = *restage || len(ds) == 0 && !graph.Equal(p.value(n), v)
 		p.failed(n, ds)
 		return false
 	}
 	v, ds := p.valueOf(n)
-	if p.failed(n, ds); len(ds) > 0 || n.pending == "" && graph.Equal(p.value(n), v) {
+	if p.failed(n, ds); len(ds) > 0 {
 		return false
+	}
+	if changed = p.applyTrace(n, trace); n.pending == "" && graph.Equal(p.value(n), v) {
+		return changed
 	}
 	if n.Role == graph.Config {
 		p.reapply(n, v)
@@ -118,24 +126,31 @@ func (p *Pipeline) reapply(n *node, args any) {
 
 // refresh evaluates the arguments of a component again: it is updated if they
 // have changed, and built if that was not possible before. It reports whether
-// its dependants can now be built.
-func (p *Pipeline) refresh(n *node) (built bool) {
+// its dependants must be evaluated: they can now be built, or an export has
+// become partial or complete.
+func (p *Pipeline) refresh(n *node) (changed bool) {
 	args, unchanged, ds := p.evaluateArguments(n)
+	trace, misuses := p.recheckPartialLists(n, args)
 	var err error
 	switch {
 	case len(ds) > 0 && mayPass(n.defects): // the file may be incomplete
 		p.setDefects(n, listPassingDefect(ds[0].Message))
 	case len(ds) > 0:
 		err = ds[0]
+	case len(misuses) > 0:
+		err = misuses[0]
 	case n.inst.built:
 		err = p.updateLater(n, args, unchanged)
 	default:
-		built, err = p.buildLater(n, args)
+		changed, err = p.buildLater(n, args)
 	}
 	if err != nil && n.inst.fail(err.Error()) {
 		p.log.Warn("component cannot take its arguments", "component", n.id, "err", err)
 	}
-	return built
+	if err == nil && len(ds) == 0 && p.applyTrace(n, trace) {
+		return true
+	}
+	return changed
 }
 
 // updateLater updates a component outside a load.

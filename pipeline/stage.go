@@ -109,6 +109,7 @@ func (s *stage) module(f *frame) {
 		}
 		before, start := len(s.ds), time.Now()
 		s.evaluate(n)
+		s.recordSharing(n)
 		if len(n.under) == 0 { // or it would count those inside again
 			s.p.metrics.evaluated(n.id, time.Since(start))
 		}
@@ -185,9 +186,12 @@ func (s *stage) evaluate(n *node) {
 		s.fail(n)
 		return
 	}
-	switch n.Role {
-	case graph.Component, graph.Import:
+	if n.Role == graph.Component || n.Role == graph.Import {
 		s.component(n)
+		return
+	}
+	s.checkPartialLists(n, nil)
+	switch n.Role {
 	case graph.Custom:
 		s.custom(n)
 	case graph.Foreach:
@@ -269,6 +273,7 @@ func (s *stage) component(n *node) {
 		n.inst = s.p.newInstance(n)
 	}
 	args, unchanged, ds := s.p.evaluateArguments(n)
+	s.checkPartialLists(n, args)
 	if ds.Merge(s.types(n)); old == nil && s.deferForAddress(n, ds) {
 		return
 	}

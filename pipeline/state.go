@@ -84,7 +84,9 @@ func (p *Pipeline) state(t *tree, n *node) ComponentState {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s.Arguments = n.value
-	switch {
+	switch misuse := findBoundaryMisuse(n); {
+	case misuse != "":
+		s.Health = component.Health{State: component.Unhealthy, Message: misuse}
 	case n.health != "":
 		s.Health = component.Health{State: component.Unhealthy, Message: n.health}
 	case n.pending != "":

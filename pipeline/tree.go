@@ -21,6 +21,8 @@ type tree struct {
 	ids        map[string]*node  // by full ID
 	dependants map[*node][]*node // reads, the other way round
 
+	discoverySharers int // running components that share discovery; Pipeline.mu guards it
+
 	// What follows is worked out at the first call, which comes once the tree
 	// is whole.
 	links        func() map[*node]*links  // see linksOf
@@ -41,11 +43,15 @@ type node struct {
 	inst  *instance // of a Component or an Import, built or not; nil for others
 	under []*frame  // modules that it instantiates: Custom, Foreach, Import
 
+	partial partialLists // Pipeline.turn guards it
+
 	// What follows belongs to Pipeline.mu.
 	pending string             // ID of the node that it waits for; "" if it does not wait
 	value   any                // Custom: arguments by name; Argument, Export, Config, Foreach: the value
 	health  string             // what was wrong at the last evaluation; "" if nothing was
 	defects []component.Defect // of a Component
+	sharing sharing            // of a Component that is built
+	misuse  string             // the invalid use of a partial list since the load; "" if there is none
 }
 
 // A frame is a module that has been instantiated: the nodes of one body.

@@ -1,0 +1,81 @@
+package pipeline
+
+import (
+	"maps"
+
+	"github.com/grafana/alloy/syntax/diag"
+)
+
+// sharing describes the arguments with which a component runs.
+type sharing struct {
+	sharesDiscovery   bool
+	hasPartialTargets bool
+}
+
+// HasPartialTargets reports whether the running component with that ID reads a list of which each
+// node of the cluster has only a part, directly or through rules and modules. It takes constant time.
+func (p *Pipeline) HasPartialTargets(id string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	n := p.tree.byID(id)
+	return n != nil && n.sharing.hasPartialTargets
+}
+
+// SharesDiscovery reports whether any running component divides discovery among the nodes of the
+// cluster: see component.DiscoverySharer. It takes constant time.
+func (p *Pipeline) SharesDiscovery() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.tree != nil && p.tree.discoverySharers > 0
+}
+
+// setSharing needs Pipeline.mu if t is the running tree.
+func (t *tree) setSharing(n *node, s sharing) {
+	if n.sharing.sharesDiscovery {
+		t.discoverySharers--
+	}
+	if s.sharesDiscovery {
+		t.discoverySharers++
+	}
+	n.sharing = s
+}
+
+// recheckPartialLists traces a node of the running tree, and returns its invalid uses of partial
+// lists. The caller holds Pipeline.turn.
+func (p *Pipeline) recheckPartialLists(n *node, args any) (t partialTrace, ds diag.Diagnostics) {
+	t = tracePartialLists(n, args)
+	message := ""
+	if len(t.misuses) > 0 {
+		ds = diag.Diagnostics{t.misuses[0].describe(n)}
+		message = ds[0].Error()
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	n.misuse = message
+	return t, ds
+}
+
+// applyTrace records the trace of a node that has accepted its new arguments, and reports whether
+// its dependants must be checked again. The caller holds Pipeline.turn.
+func (p *Pipeline) applyTrace(n *node, t partialTrace) (changed bool) {
+	changed, n.partial = !maps.Equal(n.partial, t.provided), t.provided
+	if n.inst != nil && n.inst.built {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.tree.setSharing(n, sharing{sharesDiscovery(n.inst.args), t.isReader})
+	}
+	return changed
+}
+
+// findBoundaryMisuse returns the misuse in an argument or export block of the module n, or "".
+// These blocks have no health of their own. The caller holds Pipeline.mu.
+func findBoundaryMisuse(n *node) string {
+	for _, f := range n.under {
+		for _, plan := range f.plan.Nodes {
+			if inner := f.nodes[plan]; inner.misuse != "" && !inner.isComponent() {
+				return inner.misuse
+			}
+		}
+	}
+	return ""
+}
