@@ -35,7 +35,10 @@ type Config struct {
 	Secret  []byte         // shared by all nodes, 16 bytes or more; nil: none. It excludes nodes of other software
 
 	Version string // of the program
-	Zone    string // where the node is
+	Zone    string // where the node is; see also Node.SetLocation
+	Host    string // the machine that it runs on
+
+	Locality owner.Locality
 
 	Dir string // where peers are remembered; empty: they are not
 

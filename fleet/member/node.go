@@ -96,7 +96,7 @@ func Open(cfg Config) (*Node, error) {
 	}
 	n.roster = roster.New(roster.Config{
 		Name: cfg.Name, Addr: cfg.Advertise.String(), Instance: n.self,
-		Version: cfg.Version, Zone: cfg.Zone, Quorum: cfg.Quorum, Features: roster.FetchKeys,
+		Version: cfg.Version, Zone: cfg.Zone, Host: cfg.Host, Quorum: cfg.Quorum, Features: roster.NewFeatures(cfg.Locality),
 	})
 	n.sought = cfg.Peers == nil && len(n.recall()) == 0
 	var hello ckit.Statement
@@ -185,6 +185,12 @@ func (n *Node) Leave(ctx context.Context) error {
 // tokens, and gives others up that were lent to it.
 func (n *Node) Lend(date time.Time, take, giveUp []owner.Key) (reply roster.Reply) {
 	n.decide(func(now time.Time) { reply = n.roster.Lend(now, date, take, giveUp) })
+	return reply
+}
+
+// LendTokens is like Lend, for tokens that may have a zone.
+func (n *Node) LendTokens(date time.Time, take, giveUp []owner.Token) (reply roster.Reply) {
+	n.decide(func(now time.Time) { reply = n.roster.LendTokens(now, date, take, giveUp) })
 	return reply
 }
 

@@ -18,6 +18,11 @@ func (v View) Dates(from, to time.Time) []time.Time {
 	for _, m := range v.members {
 		add(m.From)
 		add(m.Until)
+		for _, date := range []time.Time{m.Sharing.From, m.Sharing.Until} {
+			if m.Serves(date) {
+				add(date)
+			}
+		}
 	}
 	for _, l := range v.loans {
 		add(l.From)

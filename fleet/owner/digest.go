@@ -9,11 +9,13 @@ import (
 
 // Digest sums up all that decides who owns what from t on: Views with equal
 // digests name the same owner for every slot at or after t. KnowsFetchKeys is left out,
-// because older builds must compute the same digest.
+// and places count only if they do at t, because older builds must compute the same digest.
 func (v View) Digest(t time.Time) uint64 {
 	var sum xxhash.Digest
 	sum.Reset()
 	var b []byte
+	rules := v.Rules(t)
+	isLocal := rules.locality != LocalityOff
 	for _, m := range v.members {
 		if !m.Until.IsZero() && !t.Before(m.Until) {
 			continue
@@ -24,17 +26,26 @@ func (v View) Digest(t time.Time) uint64 {
 		if m.Foreign {
 			b = append(b, 0xFF)
 		}
+		if isLocal {
+			b = binary.BigEndian.AppendUint64(append(append(b, m.Zone...), 0xFF), uint64(m.Host))
+		}
 		sum.Write(b)
 	}
 	for _, l := range v.loans {
-		if l.name < 0 || !l.Until.IsZero() && !t.Before(l.Until) {
+		if l.name < 0 || l.Zone != "" && !isLocal || !l.Until.IsZero() && !t.Before(l.Until) {
 			continue
 		}
 		b = binary.BigEndian.AppendUint64(b[:0], uint64(l.At))
 		b = append(append(b, l.Holder...), 0xFF)
 		b = appendInstant(b, l.From, t)
 		b = appendInstant(b, l.Until, t)
-		sum.Write(b)
+		sum.Write(append(b, l.Zone...))
+	}
+	if isLocal {
+		sum.Write(binary.BigEndian.AppendUint64(append(b[:0], byte(rules.locality)), uint64(rules.topology)))
+	}
+	if rules.sharing && v.hasServingMember(t, "") {
+		sum.WriteString("sharing")
 	}
 	if v.quorum.Size > 1 {
 		b = binary.BigEndian.AppendUint64(b[:0], uint64(v.quorum.Size))

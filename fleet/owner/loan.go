@@ -14,7 +14,17 @@ type Loan struct {
 	Holder      string    // name of the member that has it
 	From, Until time.Time // it counts from From on and before Until; zero Until: no end is known
 	Since       time.Time // first given; of equal tokens that count the youngest does
+	Zone        string    // it serves only targets of this zone, wherever the holder is; "": only those without one
 }
+
+// A Token is a point on the ring for the targets of one zone, or for those without a zone.
+type Token struct {
+	At   Key
+	Zone string
+}
+
+// Token returns the token that is lent.
+func (l *Loan) Token() Token { return Token{l.At, l.Zone} }
 
 // A loan is one as a View has it.
 type loan struct {
@@ -37,7 +47,8 @@ func (v View) WithLoans(loans []Loan) View {
 		list[i].Loan = l
 	}
 	slices.SortFunc(list, func(a, b loan) int {
-		return cmp.Or(cmp.Compare(a.At, b.At), b.Since.Compare(a.Since), cmp.Compare(a.Holder, b.Holder), a.From.Compare(b.From))
+		return cmp.Or(cmp.Compare(a.At, b.At), b.Since.Compare(a.Since), cmp.Compare(a.Holder, b.Holder), a.From.Compare(b.From),
+			cmp.Compare(a.Zone, b.Zone))
 	})
 	if !slices.EqualFunc(list, v.loans, func(a, b loan) bool { return a.Loan == b.Loan }) {
 		v.lend(list)
@@ -66,14 +77,8 @@ func (v *View) lend(loans []loan) {
 // Token returns the token by which key has its owner at t, and since when that is lent;
 // zero: it is the owner's own. It returns 0 if there is no owner.
 func (v View) Token(key Key, t time.Time) (token Key, lentSince time.Time) {
-	_, at := v.ownerBut(key, t, "")
-	if at < 0 {
-		return 0, time.Time{}
-	}
-	if n := v.ring.names[at]; n&lent != 0 {
-		lentSince = v.loans[n-lent].Since
-	}
-	return Key(v.ring.tokens[at]), lentSince
+	a, _ := v.Assign(Spot{Key: key}, t)
+	return a.Token.At, a.LentSince
 }
 
 // Loans returns the loans, by At; of equal ones the youngest first.

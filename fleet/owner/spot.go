@@ -15,6 +15,8 @@ type Spot struct {
 	Key     Key // the identity, which also gives the phase; older builds place the target by it
 	Foreign Key // by which Alloy places it; zero: by Key
 	Fetch   Key // the hash of its URL or container, independent of other labels; zero: none
+
+	Place Place
 }
 
 // FetchKey returns the key of a target's URL. It is XXH64 as in TargetKey, over
@@ -49,11 +51,53 @@ func (v View) UsesFetchKeys(t time.Time) bool {
 
 // Locate returns the key that places a target on the ring at t.
 func (v View) Locate(s Spot, t time.Time) Key {
+	if s.Place != (Place{}) && v.SharesDiscovery(t) {
+		if l := s.Place.Location(); l.IsPod {
+			return HostKey(l.Host)
+		}
+	}
 	if s.Fetch != 0 && v.UsesFetchKeys(t) {
 		return s.Fetch
 	}
 	return v.RingKey(s.Key, s.Foreign, t)
 }
 
-// OwnerOf is like Owner, for a target with several keys.
-func (v View) OwnerOf(s Spot, t time.Time) (Member, bool) { return v.Owner(v.Locate(s, t), t) }
+// OwnerOf is like Owner, for a target with several keys and a place. Depending on the Locality, a
+// member on its host comes first, and then the ring is limited to the members in its zone.
+func (v View) OwnerOf(s Spot, t time.Time) (Member, bool) {
+	m, at := v.findOwner(v.resolve(s, t), t, "")
+	return m, at != noOwner
+}
+
+// HeirOf is like Heir, for a target with several keys and a place.
+func (v View) HeirOf(s Spot, t time.Time) (Member, bool) {
+	p := v.resolve(s, t)
+	m, at := v.findOwner(p, t, "")
+	if at != noOwner {
+		m, at = v.findOwner(p, t, m.Name)
+	}
+	return m, at != noOwner
+}
+
+// An Assignment is the owner of a target, with the reason.
+type Assignment struct {
+	Owner     Member
+	Key       Key       // see Locate
+	IsByHost  bool      // the owner runs on the target's host, so the ring has no say
+	Token     Token     // by which the owner has it; the zone is that of the target, if zones count
+	LentSince time.Time // zero: the token is the owner's own
+}
+
+// Assign returns why a target has its owner at t, or false if it has none.
+func (v View) Assign(s Spot, t time.Time) (Assignment, bool) {
+	p := v.resolve(s, t)
+	m, at := v.findOwner(p, t, "")
+	a := Assignment{Owner: m, Key: p.key, IsByHost: at == byHost, Token: Token{Zone: p.zone}}
+	if at >= 0 {
+		a.Token.At = Key(v.ring.tokens[at])
+		if n := v.ring.names[at]; n&lent != 0 {
+			a.LentSince = v.loans[n-lent].Since
+		}
+	}
+	return a, at != noOwner
+}

@@ -20,6 +20,9 @@ type View struct {
 	ring    *ring
 	quorum  Quorum
 	edges   []edge // of the number of serving members; only with a quorum
+
+	places   *places // nil: there are no members
+	topology Topology
 }
 
 // A Member is one node during one life of its process.
@@ -32,6 +35,11 @@ type Member struct {
 	Foreign bool // of other software: it knows some targets by other keys
 
 	KnowsFetchKeys bool // it can place targets by Spot.Fetch
+
+	Zone     string
+	Host     Key // see HostKey
+	Locality Locality
+	Sharing  Period // in which its configuration shares discovery; a zero From means never
 }
 
 // Alone returns the View of a node that is a cluster of one.
@@ -41,11 +49,11 @@ func Alone(name string) View { return NewView(Member{Name: name}) }
 // that Grafana Alloy's nodes compute from the same names.
 func NewView(members ...Member) View { return View{}.With(members...) }
 
-// With returns the View of members, in any order, under v's quorum and with its
+// With returns the View of members, in any order, with v's quorum, topology and
 // loans. Where the names are v's, it takes v's ring over, so that a change of
 // dates costs next to nothing. Otherwise it computes only the tokens of new names.
 func (v View) With(members ...Member) View {
-	w := View{members: slices.Clone(members)}
+	w := View{members: slices.Clone(members), topology: v.topology}
 	slices.SortFunc(w.members, func(a, b Member) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), a.From.Compare(b.From))
 	})
@@ -63,6 +71,9 @@ func (v View) With(members ...Member) View {
 		}
 	}
 	w.lives = append(w.lives, len(w.members))
+	if len(members) > 0 {
+		w.places = indexPlaces(w.members)
+	}
 	if w.ring, w.loans = v.ring, v.loans; v.ring == nil || !slices.Equal(names, v.names()) {
 		w.ring = v.ring.replaceNames(v.names(), names, tokensOf)
 		if len(v.loans) > 0 {
@@ -90,30 +101,35 @@ func (v View) Members() []Member { return v.members }
 // the token its own or lent to it. So a member that comes or goes takes or
 // leaves its own keys and moves no other.
 func (v View) Owner(key Key, t time.Time) (Member, bool) {
-	m, at := v.ownerBut(key, t, "")
-	return m, at >= 0
+	m, at := v.findOwner(position{key: key}, t, "")
+	return m, at != noOwner
 }
 
 // Heir returns who would serve key's slot at t if its owner were gone, or false
 // if there is nobody else.
-func (v View) Heir(key Key, t time.Time) (Member, bool) {
-	m, ok := v.Owner(key, t)
-	if !ok {
-		return Member{}, false
-	}
-	m, at := v.ownerBut(key, t, m.Name)
-	return m, at >= 0
-}
+func (v View) Heir(key Key, t time.Time) (Member, bool) { return v.HeirOf(Spot{Key: key}, t) }
 
-// ownerBut is Owner among the members that are not called name. It returns the index
-// of the token, too; -1: there is no owner.
-func (v View) ownerBut(key Key, t time.Time, name string) (m Member, at int) {
+// Results of findOwner that are no index of a token.
+const (
+	noOwner = -1
+	byHost  = -2
+)
+
+// findOwner returns the owner of p among the members that are not called except, and the index of
+// its token.
+func (v View) findOwner(p position, t time.Time, except string) (m Member, at int) {
 	if len(v.members) == 0 || !v.Admits(t) {
-		return Member{}, -1
+		return Member{}, noOwner
 	}
-	first := v.ring.successor(key)
+	if p.host != 0 {
+		if m, ok := v.findOnHost(p, t, except); ok {
+			return m, byHost
+		}
+	}
+	isConfined := p.zone != "" && v.servesZone(p.zone, t, except)
+	first := v.ring.successor(p.key)
 	for i := range v.ring.tokens {
-		if i == longWalk && !v.hasServingMember(t, name) {
+		if i == longWalk && !isConfined && !v.hasServingMember(t, except) {
 			break
 		}
 		at := first + i
@@ -121,20 +137,21 @@ func (v View) ownerBut(key Key, t time.Time, name string) (m Member, at int) {
 			at -= len(v.ring.tokens)
 		}
 		n := v.ring.names[at]
-		if n&lent != 0 {
+		isLent := n&lent != 0
+		if isLent {
 			l := &v.loans[n-lent]
-			if !l.Counts(t) {
+			if l.Zone != p.zone || !l.Counts(t) {
 				continue
 			}
 			n = uint32(l.name)
 		}
-		for _, m := range v.members[v.lives[n]:v.lives[n+1]] {
-			if m.Serves(t) && m.Name != name {
-				return m, at
+		for i := v.lives[n]; i < v.lives[n+1]; i++ {
+			if m := &v.members[i]; (isLent || !isConfined || m.Zone == p.zone) && m.Serves(t) && m.Name != except {
+				return *m, at
 			}
 		}
 	}
-	return Member{}, -1
+	return Member{}, noOwner
 }
 
 // longWalk is the number of tokens after which a search checks that it can

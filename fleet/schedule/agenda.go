@@ -49,7 +49,7 @@ func (a *Agenda) owner(t *timed, view owner.View, slot time.Time) (owner.Member,
 	if t.Here {
 		return owner.Member{Name: a.self}, true
 	}
-	return view.OwnerOf(owner.Spot{Key: t.Key, Foreign: t.Foreign, Fetch: t.Fetch}, slot)
+	return view.OwnerOf(owner.Spot{Key: t.Key, Foreign: t.Foreign, Fetch: t.Fetch, Place: t.Place}, slot)
 }
 
 // latest returns the latest slot that has passed.

@@ -79,6 +79,7 @@ type Entry struct {
 	Gone       bool          // the target is no longer listed, and has slots only to end its series
 	Continuous bool          // its work may take the whole interval, so slots shift only to later times
 	Fetch      owner.Key     // as in owner.Spot
+	Place      owner.Place   // likewise
 	Labels     labels.Labels // order the targets with one fetch key; equal ones are ordered by Key
 }
 

@@ -53,7 +53,7 @@ func (a *Agenda) look(now time.Time, before owner.View) {
 			if !known || a.isSelf(former) { // or it was ours in time, and was left out for a reason
 				continue
 			}
-			if end.After(at) && before.UsesFetchKeys(at) != a.view.UsesFetchKeys(at) { // the last older node has died
+			if end.After(at) && before.Rules(at) != a.view.Rules(at) { // the former owner has served it under the old rules
 				continue
 			}
 			a.round.Missed += missedSince(t, end)

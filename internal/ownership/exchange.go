@@ -72,7 +72,7 @@ func (t *Table[S]) sendCheckpoint(x *row[S]) {
 		return
 	}
 	d := t.driver
-	if heir, _ := d.view.Heir(d.view.Locate(x.Spot, d.now), d.now); d.Reachable(heir.Name) != "" {
+	if heir, _ := d.view.HeirOf(x.Spot, d.now); d.Reachable(heir.Name) != "" {
 		x.isCopied = true
 		d.cfg.Send(heir.Name, handover.Word{Kind: handover.Copied, Key: x.Spot.Key, Part: x.part, Slot: d.now, State: x.checkpoint})
 	}

@@ -9,6 +9,11 @@ func (r *Roster) SetConfig(now time.Time, hash uint64) {
 		return
 	}
 	r.self.Config = hash
+	r.announceChange(now)
+}
+
+// announceChange tells peers of a change that leaves the window as it is.
+func (r *Roster) announceChange(now time.Time) {
 	switch r.stage {
 	case Left:
 	case Displaced:

@@ -17,8 +17,9 @@ import (
 //	Entry  = 1 name, 2 addr, 3 instance (fixed64), 4 seq, 5 from, 6 until,
 //	         7 down, 8 down at, 9 version, 10 zone, 11 config (fixed64),
 //	         12 former …: from, duration, 13 loans …, 14 loans' seq, 15 features,
-//	         16 fault
-//	Loan   = 1 at (fixed64), 2 from, 3 until, 4 since, if that is not from
+//	         16 fault, 17 host (fixed64), 18 loans with a zone …, 19 sharing from,
+//	         20 sharing until
+//	Loan   = 1 at (fixed64), 2 from, 3 until, 4 since, if that is not from, 5 zone
 //	Pulse  = 1 instance (fixed64), 2 clock, 3 digest (fixed64)
 //	Letter = 1 kind, 2 sender, 3 sender's instance (fixed64), 4 entries …,
 //	         5 suspect, 6 suspect's instance (fixed64), 7 reachable,
@@ -37,8 +38,8 @@ const MaxMetadata = 512
 
 // Longer texts are cut, to so many bytes.
 const (
-	MaxName = 200 // of a node, and of an address
-	MaxZone = 150 // and of a version
+	MaxName = 200           // of a node, and of an address
+	MaxZone = owner.MaxZone // and of a version
 )
 
 // EncodeMetadata returns e as the metadata of its node in the gossip: without
@@ -81,17 +82,25 @@ func appendEntry(b []byte, e Entry) []byte {
 		}
 	}
 	for _, l := range e.Loans.List {
-		b = protowire.AppendBytes(protowire.AppendTag(b, 13, protowire.BytesType), appendLoan(nil, l))
+		number := protowire.Number(13)
+		if l.Zone != "" { // older builds would apply it to all targets
+			number = 18
+		}
+		b = protowire.AppendBytes(protowire.AppendTag(b, number, protowire.BytesType), appendLoan(nil, l))
 	}
 	b = appendNumber(b, 14, uint64(e.Loans.Seq))
 	b = appendNumber(b, 15, uint64(e.Features))
-	return appendNumber(b, 16, uint64(e.Aside))
+	b = appendNumber(b, 16, uint64(e.Aside))
+	b = appendFixed(b, 17, uint64(e.Host))
+	b = appendTime(b, 19, e.Sharing.From)
+	return appendTime(b, 20, e.Sharing.Until)
 }
 
 func appendLoan(b []byte, l Loan) []byte {
 	b = appendFixed(b, 1, uint64(l.At))
 	b = appendTime(b, 2, l.From)
 	b = appendTime(b, 3, l.Until)
+	b = appendText(b, 5, l.Zone)
 	if l.Since.Equal(l.From) {
 		return b
 	}
@@ -109,6 +118,8 @@ func decodeLoan(b []byte) (l Loan, err error) {
 			l.Until = v.time()
 		case 4:
 			l.Since = v.time()
+		case 5:
+			l.Zone = v.text()
 		}
 	})
 	if l.Since.IsZero() {
@@ -150,7 +161,7 @@ func decodeEntry(b []byte) (Entry, error) {
 				e.Former[former] = w
 				former++
 			}
-		case 13:
+		case 13, 18:
 			if len(e.Loans.List) < maxLoans {
 				l, err := decodeLoan(v.bytes)
 				bad = errors.Join(bad, err)
@@ -162,6 +173,12 @@ func decodeEntry(b []byte) (Entry, error) {
 			e.Features = Features(v.number)
 		case 16:
 			e.Aside = Fault(min(v.number, math.MaxUint8))
+		case 17:
+			e.Host = owner.Key(v.number)
+		case 19:
+			e.Sharing.From = v.time()
+		case 20:
+			e.Sharing.Until = v.time()
 		}
 	})
 	if e.Loans.Seq = min(e.Loans.Seq, e.Seq); e.Loans.Seq == 0 {

@@ -55,15 +55,47 @@ type Entry struct {
 	Zone    string
 	Config  uint64 // hash of its configuration
 
+	// Older builds pass entries on without the fields below.
 	Features Features
+	Host     owner.Key    // see owner.HostKey
+	Sharing  owner.Period // the latest in which it shares discovery; see owner.Member
 }
 
 // Features are the abilities of a node's build. Older builds pass entries on without them, so an
 // instance has all features that any of its entries had.
 type Features uint64
 
-// FetchKeys says that a node can place targets by owner.Spot.Fetch.
-const FetchKeys Features = 1 << iota
+// The features.
+const (
+	FetchKeys    Features = 1 << iota // it can place targets by owner.Spot.Fetch
+	Places                            // it knows owner.Spot.Place, and says when it shares discovery
+	ZoneLocality                      // it runs with owner.LocalityZone
+	HostLocality                      // it runs with owner.LocalityHost
+)
+
+// NewFeatures returns the features of this build with a locality.
+func NewFeatures(l owner.Locality) Features {
+	return FetchKeys | Places | [...]Features{owner.LocalityZone: ZoneLocality, owner.LocalityHost: HostLocality}[l]
+}
+
+func (f Features) locality() owner.Locality {
+	switch {
+	case f&HostLocality != 0:
+		return owner.LocalityHost
+	case f&ZoneLocality != 0:
+		return owner.LocalityZone
+	}
+	return owner.LocalityOff
+}
+
+// mergeExtensions gives a what b knows of the same instance in the fields that older builds leave
+// out. It reports whether a has changed.
+func (a *Entry) mergeExtensions(b *Entry) bool {
+	loans, sharing := latest(a.Loans, b.Loans), latestPeriod(a.Sharing, b.Sharing)
+	isChanged := loans.supersedes(a.Loans) || sharing != a.Sharing || b.Features&^a.Features != 0 || a.Host == 0 && b.Host != 0
+	a.Loans, a.Sharing, a.Features, a.Host = loans, sharing, a.Features|b.Features, cmp.Or(a.Host, b.Host)
+	return isChanged
+}
 
 // supersedes reports whether a is newer than b, of the same instance.
 func (a *Entry) supersedes(b *Entry) bool {
@@ -89,13 +121,12 @@ func (a *Entry) end() time.Time {
 // among them if it died or left before its From: who hears of that late learns
 // that it has served nothing.
 func (a *Entry) windows(list []owner.Member) []owner.Member {
-	knows := a.Features&FetchKeys != 0
 	for i, w := range a.Former {
 		if i == 0 && a.Down && a.Aside != NoFault { // the node may have died before the date
 			w.Until = sooner(w.Until, later(a.DownAt, w.From))
 		}
 		if !w.From.IsZero() {
-			list = append(list, owner.Member{Name: a.Name, From: w.From, Until: w.Until, KnowsFetchKeys: knows})
+			list = append(list, a.toMember(w.From, w.Until))
 		}
 	}
 	if a.From.IsZero() {
@@ -105,7 +136,14 @@ func (a *Entry) windows(list []owner.Member) []owner.Member {
 	if !end.IsZero() {
 		end = later(end, a.From)
 	}
-	return append(list, owner.Member{Name: a.Name, From: a.From, Until: end, KnowsFetchKeys: knows})
+	return append(list, a.toMember(a.From, end))
+}
+
+func (a *Entry) toMember(from, until time.Time) owner.Member {
+	return owner.Member{
+		Name: a.Name, From: from, Until: until, KnowsFetchKeys: a.Features&FetchKeys != 0,
+		Zone: a.Zone, Host: a.Host, Locality: a.Features.locality(), Sharing: a.Sharing,
+	}
 }
 
 // retire makes the present window a former one that ended at end, and leaves

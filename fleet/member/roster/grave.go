@@ -45,9 +45,8 @@ func (r *Roster) recall(e Entry) Entry {
 	}
 	g := r.graves[i].Entry
 	r.graves = slices.Delete(r.graves, i, i+1)
-	g.Loans = latest(g.Loans, e.Loans)
-	g.Features |= e.Features
-	e.Loans, e.Features = g.Loans, g.Features
+	g.mergeExtensions(&e)
+	e.mergeExtensions(&g)
 	if g.supersedes(&e) && (!g.Until.IsZero() || r.succeeded(&g)) {
 		return g
 	}

@@ -27,7 +27,7 @@ func (r *Roster) tryJoin(now time.Time) {
 	}
 	from := round(now)
 	if r.HasParticipants(now) {
-		from = r.limitFrom(now, round(now.Add(r.cfg.Lead)))
+		from = r.limitFrom(now, round(now.Add(r.chooseJoinLead(now))))
 	}
 	if r.isReturning {
 		from = r.limitReturn(now, from)
@@ -161,6 +161,7 @@ func (r *Roster) Tick(now time.Time) {
 	r.closeGap(now)
 	r.callOff(now)
 	r.endVoid(now)
+	r.updateSharing(now)
 	r.advance(now)
 	r.pursueDoubts(now)
 	r.reportDeaths(now)

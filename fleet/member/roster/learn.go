@@ -61,19 +61,15 @@ func (r *Roster) merge(now time.Time, e Entry) bool {
 		return true
 	}
 	l := r.lives[i]
-	// Older builds leave loans, features and faults out, so these are merged separately.
-	isExtended := e.Loans.Seq > l.Loans.Seq || e.Features&^l.Features != 0 || e.Seq == l.Seq && e.Aside > l.Aside
+	// Older builds leave some fields out, so these are merged separately.
+	isExtended := l.mergeExtensions(&e) || e.Seq == l.Seq && e.Aside > l.Aside
 	if e.Seq == l.Seq {
 		l.Aside = max(l.Aside, e.Aside)
 		e.Aside = l.Aside
 	}
-	if e.Loans.Seq > l.Loans.Seq {
-		l.Loans = e.Loans
-	}
-	if l.Features |= e.Features; isExtended {
+	if e.mergeExtensions(&l.Entry); isExtended {
 		r.changes++
 	}
-	e.Loans, e.Features = l.Loans, l.Features
 	switch {
 	case !e.supersedes(&l.Entry):
 		return isExtended

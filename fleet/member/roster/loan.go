@@ -27,7 +27,10 @@ type Loan struct {
 	At          owner.Key
 	From, Until time.Time // zero Until: no end is known
 	Since       time.Time // first given, maybe to a former life; of equal tokens the youngest counts
+	Zone        string    // see owner.Loan
 }
+
+func (l Loan) token() owner.Token { return owner.Token{At: l.At, Zone: l.Zone} }
 
 const (
 	maxLoans    = 512     // of a node
@@ -40,10 +43,16 @@ const (
 
 // latest returns the Loans that were changed last.
 func latest(a, b Loans) Loans {
-	if b.Seq > a.Seq {
+	if b.supersedes(a) {
 		return b
 	}
 	return a
+}
+
+// supersedes reports whether l is later than other, or more complete: older builds pass a list on
+// without the loans that have a zone.
+func (l Loans) supersedes(other Loans) bool {
+	return l.Seq > other.Seq || l.Seq == other.Seq && len(l.List) > len(other.List)
 }
 
 // pending returns the date of a change that is announced; zero: there is none.
@@ -70,7 +79,7 @@ func (r *Roster) Loans() []owner.Loan {
 		for _, l := range e.Loans.List {
 			until := sooner(sooner(l.Until, e.end()), void(l, strangers))
 			if until.IsZero() || until.After(l.From) {
-				list = append(list, owner.Loan{At: l.At, Holder: e.Name, From: l.From, Until: until, Since: l.Since})
+				list = append(list, owner.Loan{At: l.At, Holder: e.Name, From: l.From, Until: until, Since: l.Since, Zone: l.Zone})
 			}
 		}
 	}
@@ -130,8 +139,19 @@ func (a Reply) String() string {
 	return [...]string{"refused", "taken", "busy", "full", "late", "unfit"}[a]
 }
 
-// Lend announces that from date on this node has more tokens, and others no longer.
+// Lend is LendTokens for tokens without a zone.
 func (r *Roster) Lend(now, date time.Time, take, giveUp []owner.Key) Reply {
+	toTokens := func(keys []owner.Key) (tokens []owner.Token) {
+		for _, key := range keys {
+			tokens = append(tokens, owner.Token{At: key})
+		}
+		return tokens
+	}
+	return r.LendTokens(now, date, toTokens(take), toTokens(giveUp))
+}
+
+// LendTokens announces that from date on this node has more tokens, and others no longer.
+func (r *Roster) LendTokens(now, date time.Time, take, giveUp []owner.Token) Reply {
 	date = round(date)
 	switch {
 	case r.stage != Serving || len(r.strangers()) > 0 || r.doubts(now):
@@ -142,21 +162,21 @@ func (r *Roster) Lend(now, date time.Time, take, giveUp []owner.Key) Reply {
 		return Late
 	}
 	var list []Loan
-	held := map[owner.Key]bool{}
+	held := map[owner.Token]bool{}
 	for _, l := range r.self.Loans.List {
 		if !l.Until.IsZero() && now.Sub(l.Until) > r.cfg.Retain {
 			continue
 		}
-		if l.Until.IsZero() && slices.Contains(giveUp, l.At) {
+		if l.Until.IsZero() && slices.Contains(giveUp, l.token()) {
 			l.Until = date
 		}
-		held[l.At] = held[l.At] || l.Until.IsZero()
+		held[l.token()] = held[l.token()] || l.Until.IsZero()
 		list = append(list, l)
 	}
-	for _, key := range take {
-		if !held[key] {
-			held[key] = true
-			list = append(list, Loan{At: key, From: date, Since: date})
+	for _, token := range take {
+		if !held[token] {
+			held[token] = true
+			list = append(list, Loan{At: token.At, From: date, Since: date, Zone: token.Zone})
 		}
 	}
 	if len(list) > min(maxLoans, maxAllLoans/(len(r.alive(now))+1)) {
@@ -226,21 +246,25 @@ func (r *Roster) endVoid(now time.Time) {
 // no others. Peers remember that life for a minute, and tell of it in the first exchange. If
 // that is lost with every peer, the node begins without loans, and a plan lends it new ones.
 func (r *Roster) takeBack() {
+	if list := r.listInherited(r.self.From); len(list) > 0 {
+		r.self.Loans = Loans{Seq: r.self.Seq + 1, List: list}
+	}
+}
+
+// listInherited returns the loans that takeBack takes for a life that joins at from.
+func (r *Roster) listInherited(from time.Time) (list []Loan) {
 	lives := r.named(r.cfg.Name)
 	if len(lives) == 0 || r.self.Loans.Seq > 1 || len(r.strangers()) > 0 {
-		return
+		return nil
 	}
 	former := lives[len(lives)-1]
 	if former.claims() || former.Down && former.DownAt.Sub(former.Instance.Started()) < recovery {
-		return
+		return nil
 	}
-	var list []Loan
 	for _, l := range former.Loans.List {
 		if l.Until.IsZero() {
-			list = append(list, Loan{At: l.At, From: r.self.From, Since: l.Since})
+			list = append(list, Loan{At: l.At, From: from, Since: l.Since, Zone: l.Zone})
 		}
 	}
-	if len(list) > 0 {
-		r.self.Loans = Loans{Seq: r.self.Seq + 1, List: list}
-	}
+	return list
 }

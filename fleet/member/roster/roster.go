@@ -16,6 +16,7 @@ type Config struct {
 	Instance Instance
 	Version  string
 	Zone     string
+	Host     string
 	Config   uint64
 	Features Features
 
@@ -87,6 +88,8 @@ type Roster struct {
 	contact     contactLog
 	isReturning bool // the node joins, or is about to, after standing aside
 
+	wantsSharing bool // the configuration shares discovery
+
 	self    Entry
 	lives   []*life                 // of everybody else, by name, then instance
 	graves  []grave                 // of those that View has forgotten, the oldest first
@@ -152,6 +155,7 @@ func New(cfg Config) *Roster {
 		self: Entry{
 			Name: cfg.Name, Addr: cfg.Addr, Instance: cfg.Instance, Seq: 1,
 			Version: cfg.Version, Zone: cfg.Zone, Config: cfg.Config, Loans: Loans{Seq: 1}, Features: cfg.Features,
+			Host: owner.HostKey(cfg.Host),
 		},
 		foreign: map[string]owner.Member{},
 		viewed:  -1,

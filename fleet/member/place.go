@@ -1,0 +1,34 @@
+package member
+
+import (
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
+)
+
+// SetLocation sets the zone and the host of this node, or reports that it is too late; see
+// roster.Roster.SetLocation.
+func (n *Node) SetLocation(zone, host string) (ok bool) {
+	n.decide(func(now time.Time) { ok = n.roster.SetLocation(now, zone, host) })
+	return ok
+}
+
+// SetTopology sets the zones of hosts in the View.
+func (n *Node) SetTopology(t owner.Topology) {
+	n.decide(func(time.Time) { n.roster.SetTopology(t) })
+}
+
+// SetSharing says whether the configuration shares discovery. Peers hear of a change at the next tick.
+func (n *Node) SetSharing(shares bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.roster.SetSharing(time.Now().Round(0), shares)
+}
+
+// Preview returns the View from which this node chooses the pods to watch; see
+// roster.Roster.Preview. It reports false until the node has looked for peers.
+func (n *Node) Preview() (owner.View, bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.roster.Preview(time.Now().Round(0)), n.sought
+}

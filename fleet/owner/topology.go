@@ -1,0 +1,74 @@
+package owner
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+)
+
+// A Topology has the zones of hosts. It is immutable, and the zero value knows no host.
+type Topology struct {
+	zones  map[string]string
+	digest SetDigest
+}
+
+// NewTopology returns the Topology of zones, which has them by the names of their hosts.
+func NewTopology(zones map[string]string) Topology {
+	t := Topology{zones: maps.Clone(zones)}
+	for host, zone := range zones {
+		t.digest = t.digest.Add(StringKey(host + "\xff" + zone))
+	}
+	return t
+}
+
+// Equal reports whether both have the same hosts in the same zones.
+func (t Topology) Equal(other Topology) bool { return t.digest == other.digest }
+
+// Zone returns the zone that a location names, or else that of its host.
+func (t Topology) Zone(l Location) string {
+	if l.Zone != "" {
+		return l.Zone
+	}
+	return t.zones[l.Host]
+}
+
+// WithTopology returns v with other zones of hosts. The change has no date.
+func (v View) WithTopology(t Topology) View {
+	v.topology = t
+	return v
+}
+
+// Topology returns the argument of WithTopology.
+func (v View) Topology() Topology { return v.topology }
+
+// A Distance says how far a target is from a member.
+type Distance uint8
+
+// Distances.
+const (
+	SameHost Distance = iota
+	SameZone
+	AcrossZones
+	UnknownDistance // the target or the member has no zone
+)
+
+// String returns the distance as a label value.
+func (d Distance) String() string { return [...]string{"host", "zone", "across", "unknown"}[d] }
+
+// Distance returns how far a place is from the latest member with a name.
+func (v View) Distance(name string, p Place) Distance {
+	after, _ := slices.BinarySearchFunc(v.members, name, func(m Member, name string) int { return cmp.Or(cmp.Compare(m.Name, name), -1) })
+	if after == 0 || v.members[after-1].Name != name {
+		return UnknownDistance
+	}
+	m, l := &v.members[after-1], p.Location()
+	switch zone := v.topology.Zone(l); {
+	case m.Host != 0 && m.Host == HostKey(l.Host):
+		return SameHost
+	case zone == "" || m.Zone == "":
+		return UnknownDistance
+	case zone == m.Zone:
+		return SameZone
+	}
+	return AcrossZones
+}
