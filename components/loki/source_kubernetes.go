@@ -155,7 +155,7 @@ func (c *podLogs) Primed() bool { return c.primed.Load() }
 // Costs returns what the logs cost that are read here: see component.Weigher.
 func (c *podLogs) Costs() (costs []status.Cost) {
 	for _, l := range c.source.Costs() {
-		costs = append(costs, status.Cost{Key: l.Key, Fetch: l.Fetch, Shared: c.shared.Load(), Memory: l.Memory, CPU: l.CPU})
+		costs = append(costs, status.Cost{Key: l.Key, Fetch: l.Fetch, Place: l.Place, Shared: c.shared.Load(), Memory: l.Memory, CPU: l.CPU})
 	}
 	return costs
 }

@@ -22,14 +22,17 @@ type listEntry struct {
 }
 
 // containerKeys are the keys of a target; they are zero if it names no container.
-type containerKeys struct{ key, fetch owner.Key }
+type containerKeys struct {
+	key, fetch owner.Key
+	host       owner.Place
+}
 
 func computeKeys(t telemetry.Target) containerKeys {
 	c, ok := containerOf(t)
 	if !ok {
 		return containerKeys{}
 	}
-	return containerKeys{owner.PartKey(t, keyLabels), owner.Key(placeOf(c.uid, c.name))}
+	return containerKeys{owner.PartKey(t, keyLabels), owner.Key(placeOf(c.uid, c.name)), owner.PlaceOf(t)}
 }
 
 // A Lister makes one List after another, and reads the labels only of new targets. The zero value
@@ -54,7 +57,7 @@ func (m *Lister) List(found []telemetry.Target, job string, keepMeta bool) (l *L
 		c, _ := containerOf(e.found)
 		t := []Target{{
 			container: c, Key: e.key, Discovered: e.found, Stream: streamOf(e.found, c, job),
-			instance: e.found.Get("__meta_kubernetes_pod_container_id"), place: e.place,
+			instance: e.found.Get("__meta_kubernetes_pod_container_id"), place: e.place, host: e.host,
 		}}
 		if keepMeta {
 			KeepMeta(t)
@@ -79,7 +82,7 @@ func wrapTargets(targets []Target) *List {
 	for _, t := range targets {
 		if l.positions.Add(t.place) {
 			distinct = append(distinct, t)
-			l.entries = append(l.entries, listEntry{containerKeys{t.Key, t.spot().Fetch}, t.place, t.Discovered})
+			l.entries = append(l.entries, listEntry{containerKeys{t.Key, t.spot().Fetch, t.host}, t.place, t.Discovered})
 		}
 	}
 	l.build = func(position int) Target { return distinct[position] }

@@ -64,8 +64,9 @@ func (p *pace) perSecond(since, now time.Time) float64 {
 type Cost struct {
 	Key    owner.Key
 	Fetch  owner.Key // as in owner.Spot
-	Memory float64   // bytes
-	CPU    float64   // seconds per second
+	Place  owner.Place
+	Memory float64 // bytes
+	CPU    float64 // seconds per second
 }
 
 // cost returns what the log costs this node.
@@ -84,7 +85,7 @@ func (s *Source) Costs() []Cost {
 	for id, x := range s.shares {
 		if x.stop != nil && s.table.Owns(id) {
 			c, spot := x.log.cost(now), x.log.target.Load().spot()
-			c.Key, c.Fetch = spot.Key, spot.Fetch
+			c.Key, c.Fetch, c.Place = spot.Key, spot.Fetch, spot.Place
 			costs = append(costs, c)
 		}
 	}

@@ -62,7 +62,7 @@ func (s *Source) setTargets(set Settings) {
 	}
 	entries := make([]ownership.Entry, s.list.Len())
 	for i, e := range s.list.entries {
-		entries[i] = ownership.Entry{ID: e.place, Spot: owner.Spot{Key: e.key, Fetch: e.fetch}}
+		entries[i] = ownership.Entry{ID: e.place, Spot: owner.Spot{Key: e.key, Fetch: e.fetch, Place: e.host}}
 	}
 	s.table.Set(time.Now().Round(0), entries)
 }

@@ -24,11 +24,12 @@ type Target struct {
 	Stream     *logs.Stream     // of its lines
 	instance   string           // the container's ID, if discovery tells it
 	place      uint64           // names the log among those of a node, for good
+	host       owner.Place
 }
 
 // spot returns the keys that place t on the ring. Its fetch key is that of the container.
 func (t *Target) spot() owner.Spot {
-	return owner.Spot{Key: t.Key, Fetch: owner.Key(placeOf(t.uid, t.name))}
+	return owner.Spot{Key: t.Key, Fetch: owner.Key(placeOf(t.uid, t.name)), Place: t.host}
 }
 
 // identity has the labels that name a container. The first of each pair wins.

@@ -15,6 +15,8 @@ type census struct {
 	interval time.Duration   // the shortest
 	slotRate float64         // their slots per second
 	changed  time.Time       // when digest changed last
+
+	isPartial bool // some come from shared discovery
 }
 
 // countLocked takes the census anew. It needs mu.
@@ -25,6 +27,7 @@ func (p *Pool) countLocked(now time.Time) {
 			continue
 		}
 		c.count, c.digest, c.slotRate = c.count+1, c.digest.Add(e.key), c.slotRate+1/e.interval.Seconds()
+		c.isPartial = c.isPartial || e.isPartial
 		if c.interval == 0 || e.interval < c.interval {
 			c.interval = e.interval
 		}

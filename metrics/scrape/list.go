@@ -12,8 +12,10 @@ import (
 // A summary is the part of an identity that every node needs. It is immutable.
 type summary struct {
 	key, fetch owner.Key
+	place      owner.Place
 	interval   time.Duration
 	isLocal    bool  // only this node can reach the target
+	isPartial  bool  // it comes from shared discovery, or from a PodMonitor
 	err        error // why the target cannot be scraped; the other fields are zero then
 }
 
@@ -22,7 +24,10 @@ func summarize(set *settings, found telemetry.Target) *summary {
 	if err != nil {
 		return &summary{err: err}
 	}
-	return &summary{key: id.key, fetch: id.fetch, interval: id.Interval, isLocal: id.here != ""}
+	return &summary{
+		key: id.key, fetch: id.fetch, place: id.place, interval: id.Interval, isLocal: id.here != "",
+		isPartial: found.Has(owner.PodHostLabel),
+	}
 }
 
 // An entry is all that a pool keeps of a target that only other nodes scrape.
@@ -32,10 +37,12 @@ type entry struct {
 	foreign owner.Key
 }
 
-func (e entry) spot() owner.Spot { return owner.Spot{Key: e.key, Foreign: e.foreign, Fetch: e.fetch} }
+func (e entry) spot() owner.Spot {
+	return owner.Spot{Key: e.key, Foreign: e.foreign, Fetch: e.fetch, Place: e.place}
+}
 
 func (e entry) toSchedule() schedule.Entry {
-	return schedule.Entry{Key: e.key, Foreign: e.foreign, Fetch: e.fetch, Labels: e.found, Interval: e.interval, Here: e.isLocal}
+	return schedule.Entry{Key: e.key, Foreign: e.foreign, Fetch: e.fetch, Place: e.place, Labels: e.found, Interval: e.interval, Here: e.isLocal}
 }
 
 // identify returns the identity of a target under the settings of its summary.

@@ -2,6 +2,8 @@ package scrape
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
 // metrics are the pool's metrics about itself, under the names that
@@ -14,6 +16,8 @@ type metrics struct {
 	moved     prometheus.Counter
 	latency   prometheus.Histogram // of Sink.Append, seconds
 	forwarded prometheus.Counter   // samples and histograms that the sink took
+
+	bytes [owner.UnknownDistance + 1]prometheus.Counter // of bodies on the wire, by distance
 
 	// Slots that were ours, as far as this node can know. One that is served
 	// after a crash or a delay is late, and the former caught up as well.
@@ -120,6 +124,10 @@ func newMetrics(r prometheus.Registerer, owned, shared, left func() float64) (*m
 		interval:      c.summaries("prometheus_target_interval_length_seconds", "Actual intervals between scrapes.", "interval"),
 		intervalHisto: c.histograms("prometheus_target_interval_length_histogram_seconds", "Actual intervals between scrapes.", "interval"),
 		duration:      c.histogram("prometheus_target_scrape_duration_seconds", "Total duration of the scrape from start to commit completion in seconds.", prometheus.DefBuckets),
+	}
+	bytes := c.counters("divvy_scrape_bytes_total", "Bytes of scraped bodies before decompression, by where the target runs: host, zone, across or unknown.", "way")
+	for d := range m.bytes {
+		m.bytes[d] = bytes.WithLabelValues(owner.Distance(d).String())
 	}
 	return m, c.err
 }

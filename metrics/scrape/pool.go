@@ -105,12 +105,13 @@ func (p *Pool) owned() float64 {
 }
 
 // shared returns the slots per second of all targets, or 0 if no other node
-// could serve them. Nodes with the same targets come to the same number, so what
+// could serve them or this node may know only some. Nodes with the same targets come to the same number, so what
 // they have served together can be held against it.
 func (p *Pool) shared() (perSecond float64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.set.cfg.View.Load().Size(time.Now().Round(0)) < 2 {
+	view, now := p.set.cfg.View.Load(), time.Now().Round(0)
+	if view.Size(now) < 2 || p.census.isPartial && view.SharesDiscovery(now) {
 		return 0
 	}
 	return p.census.slotRate

@@ -118,6 +118,7 @@ func (p *Pool) work(j *job, pg fetch.Page) walk.Result {
 		j.set.cfg.Memory.NoteFailedScrape(j.id.Shown, r.Err)
 	} else if j.err == nil {
 		j.size, j.contentType = len(pg.Body), pg.ContentType
+		j.set.metrics.bytes[j.set.cfg.View.Load().Distance(j.set.cfg.Self, j.id.place)].Add(float64(j.size))
 	}
 	j.set.observe(t, j, j.start, r)
 	return r

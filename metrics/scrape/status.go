@@ -119,7 +119,7 @@ func (p *Pool) Summaries(yield func(status.Target) bool) {
 	l, active := p.takeSnapshot()
 	for _, e := range l.entries {
 		s := status.Target{
-			Key: e.key, Foreign: e.foreign, Fetch: e.fetch, Interval: e.interval,
+			Key: e.key, Foreign: e.foreign, Fetch: e.fetch, Place: e.place, Interval: e.interval,
 			Clustered: !e.isLocal, Own: e.isLocal, Health: status.Unknown,
 		}
 		if a, ok := active[e.key]; ok {
@@ -134,7 +134,8 @@ func (p *Pool) Summaries(yield func(status.Target) bool) {
 // An activeTarget is a target with its identity, for use without the pool's mu.
 type activeTarget struct {
 	*target
-	id *identity
+	id   *identity
+	size int
 }
 
 // takeSnapshot returns the list, and those of its targets that are active.
@@ -144,7 +145,7 @@ func (p *Pool) takeSnapshot() (list, map[owner.Key]activeTarget) {
 	active := make(map[owner.Key]activeTarget, len(p.targets))
 	for key, t := range p.targets {
 		if !t.isGone() {
-			active[key] = activeTarget{t, t.id}
+			active[key] = activeTarget{t, t.id, t.size}
 		}
 	}
 	return p.list, active
@@ -158,7 +159,7 @@ func (a activeTarget) status() status.Target {
 	if s.Err != "" {
 		s.Health = status.Down
 	} else if !s.At.IsZero() {
-		s.Health = status.Up
+		s.Health, s.WireBytes = status.Up, a.size
 	}
 	return s
 }
@@ -178,7 +179,7 @@ func (p *Pool) Costs() []status.Cost {
 		t.pastMu.Unlock()
 		if id := t.id; series > 0 {
 			costs = append(costs, status.Cost{
-				Key: id.key, Foreign: id.foreign, Fetch: id.fetch, Shared: id.here == "",
+				Key: id.key, Foreign: id.foreign, Fetch: id.fetch, Place: id.place, Shared: id.here == "",
 				Series: series, SamplesPerSecond: float64(series) / id.Interval.Seconds(),
 			})
 		}
@@ -190,7 +191,7 @@ func (p *Pool) Costs() []status.Cost {
 // whether nodes can share it; the caller knows whether they do.
 func (id *identity) status() status.Target {
 	return status.Target{
-		Key: id.key, Foreign: id.foreign, Fetch: id.fetch, Job: id.Labels.Get(model.JobLabel), URL: id.Shown, Labels: id.shown, Interval: id.Interval,
+		Key: id.key, Foreign: id.foreign, Fetch: id.fetch, Place: id.place, Job: id.Labels.Get(model.JobLabel), URL: id.Shown, Labels: id.shown, Interval: id.Interval,
 		Clustered: id.here == "", Own: id.here != "", Health: status.Unknown,
 	}
 }

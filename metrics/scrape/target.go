@@ -38,7 +38,8 @@ type identity struct {
 	key     owner.Key
 	foreign owner.Key // by which nodes of other software know it; zero: by key
 	fetch   owner.Key // as in owner.Spot
-	here    string    // this node's name, if nobody else can reach the target; "": others can
+	place   owner.Place
+	here    string // this node's name, if nobody else can reach the target; "": others can
 	url     string
 	shown   telemetry.Labels // Labels without passwords
 	addr    string           // host:port to connect to for plain HTTP; empty: package fetch is not for it
@@ -56,7 +57,7 @@ func (id *identity) owner(view owner.View, slot time.Time) (owner.Member, bool) 
 }
 
 func (id *identity) spot() owner.Spot {
-	return owner.Spot{Key: id.key, Foreign: id.foreign, Fetch: id.fetch}
+	return owner.Spot{Key: id.key, Foreign: id.foreign, Fetch: id.fetch, Place: id.place}
 }
 
 // identify applies settings to a discovered target. The labels that decide the
@@ -78,7 +79,7 @@ func identify(set *settings, found telemetry.Target, foreign owner.Key) (*identi
 			status.HideLabels(labels.FromStrings(model.AddressLabel, addr)).Get(model.AddressLabel))
 	}
 	setDefault(lb, model.InstanceLabel, addr)
-	id := &identity{foreign: foreign, fetch: owner.FetchKey(own), url: targetURL(lb, cfg.Params)}
+	id := &identity{foreign: foreign, fetch: owner.FetchKey(own), place: owner.PlaceOf(found), url: targetURL(lb, cfg.Params)}
 	if err := errors.Join(id.readTimes(lb), id.readFlags(lb)); err != nil {
 		return nil, err
 	}

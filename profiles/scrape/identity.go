@@ -32,14 +32,17 @@ const secondsParam = "seconds"
 // one for the same target.
 type identity struct {
 	key      owner.Key
-	fetch    owner.Key        // as in owner.Spot
+	fetch    owner.Key // as in owner.Spot
+	place    owner.Place
 	url      string           // where its profiles are, as it may be shown
 	job      string           // label job
 	shown    telemetry.Labels // its public labels, without passwords
 	requests []*request
 }
 
-func (id *identity) spot() owner.Spot { return owner.Spot{Key: id.key, Fetch: id.fetch} }
+func (id *identity) spot() owner.Spot {
+	return owner.Spot{Key: id.key, Fetch: id.fetch, Place: id.place}
+}
 
 // A request is one type of profile of one target. It is immutable.
 type request struct {
@@ -86,6 +89,7 @@ func identify(cfg *Config, found telemetry.Target) (*identity, error) {
 		return nil, err
 	}
 	id := &identity{key: owner.TargetKey(found), fetch: owner.FetchKey(found), job: all.Get(model.JobLabel), shown: status.HideLabels(public(all))}
+	id.place = owner.PlaceOf(found)
 	id.url = status.HidePasswords(targetURL(cfg, all, "", 0))
 	id.request(cfg, all)
 	return id, nil

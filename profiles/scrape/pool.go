@@ -160,7 +160,7 @@ func (p *Pool) syncLocked() {
 		t.become(id)
 		p.targets[key] = t
 		p.order = append(p.order, key)
-		entries = append(entries, schedule.Entry{Key: key, Fetch: id.fetch, Labels: id.shown, Interval: p.set.cfg.Interval, Continuous: true})
+		entries = append(entries, schedule.Entry{Key: key, Fetch: id.fetch, Place: id.place, Labels: id.shown, Interval: p.set.cfg.Interval, Continuous: true})
 	}
 	p.clock.Set(entries)
 	p.countLocked(time.Now())
@@ -242,7 +242,7 @@ func (p *Pool) startLocked(t *target, d schedule.Due) {
 		}
 		j := &job{
 			set: p.set, sink: p.sink, t: t, s: s, req: s.req, turn: tn, at: i,
-			key: d.Key, fetch: t.id.fetch, slot: d.Slot, late: d.Late, caughtUp: d.CaughtUp, made: tn.began,
+			key: d.Key, spot: t.id.spot(), slot: d.Slot, late: d.Late, caughtUp: d.CaughtUp, made: tn.began,
 			term: s.custody.Term(), arrived: s.arrived,
 		}
 		switch {

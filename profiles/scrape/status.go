@@ -121,12 +121,13 @@ func (p *Pool) Targets() []status.Target {
 	for _, key := range p.order {
 		t := p.targets[key]
 		s := status.Target{
-			Key: key, Fetch: t.id.fetch, Job: t.id.job, URL: t.id.url, Labels: t.id.shown, Interval: p.set.cfg.Interval,
+			Key: key, Fetch: t.id.fetch, Place: t.id.place, Job: t.id.job, URL: t.id.url, Labels: t.id.shown, Interval: p.set.cfg.Interval,
 			Health: status.Unknown,
 		}
 		t.pastMu.Lock()
 		s.Scrape = t.past.Last()
 		t.pastMu.Unlock()
+		s.WireBytes = s.Bytes
 		if !s.At.IsZero() {
 			s.Health = healthOf(s.Err)
 		}
@@ -160,7 +161,7 @@ func (p *Pool) Costs() []status.Cost {
 		bytes := float64(t.past.Weight())
 		t.pastMu.Unlock()
 		if bytes > 0 {
-			costs = append(costs, status.Cost{Key: key, Fetch: t.id.fetch, Memory: byteMemory * bytes, CPU: byteCPU * bytes / p.set.cfg.Interval.Seconds()})
+			costs = append(costs, status.Cost{Key: key, Fetch: t.id.fetch, Place: t.id.place, Memory: byteMemory * bytes, CPU: byteCPU * bytes / p.set.cfg.Interval.Seconds()})
 		}
 	}
 	return costs

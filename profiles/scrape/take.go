@@ -42,7 +42,7 @@ type job struct {
 	at   int // place in the turn
 
 	key      owner.Key
-	fetch    owner.Key
+	spot     owner.Spot
 	slot     time.Time
 	late     time.Duration
 	caughtUp bool
@@ -72,7 +72,7 @@ func (j *job) overdue() bool {
 func (j *job) ours() bool {
 	now := time.Now()
 	latest := j.slot.Add(now.Round(0).Sub(j.slot).Truncate(j.set.cfg.Interval))
-	return !j.set.cfg.Lease.Lapsed(now) && j.set.owns(owner.Spot{Key: j.key, Fetch: j.fetch}, latest)
+	return !j.set.cfg.Lease.Lapsed(now) && j.set.owns(j.spot, latest)
 }
 
 // owns reports whether a slot of a target is this node's.

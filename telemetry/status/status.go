@@ -32,6 +32,7 @@ type Target struct {
 	Key       owner.Key        `json:"key,string"`
 	Foreign   owner.Key        `json:"foreign,string,omitempty"` // by which nodes of other software know it; zero: by Key
 	Fetch     owner.Key        `json:"fetch,string,omitempty"`   // as in owner.Spot
+	Place     owner.Place      `json:"place,omitzero"`
 	Job       string           `json:"job"`
 	URL       string           `json:"url"`
 	Labels    telemetry.Labels `json:"labels"` // that its series get
@@ -39,7 +40,8 @@ type Target struct {
 	Clustered bool             `json:"clustered"`     // shared out among the nodes; else each node scrapes it
 	Own       bool             `json:"own,omitempty"` // of an exporter in the node's own process, which nobody else can fetch
 
-	Health string `json:"health"`
+	Health    string `json:"health"`
+	WireBytes int    `json:"-"` // of the last body before it was inflated; only the node itself knows it
 	Scrape
 }
 
@@ -49,7 +51,9 @@ func (t *Target) Owner(view owner.View, slot time.Time) (owner.Member, bool) {
 }
 
 // Spot returns the keys that place t on the ring.
-func (t *Target) Spot() owner.Spot { return owner.Spot{Key: t.Key, Foreign: t.Foreign, Fetch: t.Fetch} }
+func (t *Target) Spot() owner.Spot {
+	return owner.Spot{Key: t.Key, Foreign: t.Foreign, Fetch: t.Fetch, Place: t.Place}
+}
 
 // A LeftOut is a target that was found and is not scraped, because it cannot be as
 // its labels say.
@@ -75,9 +79,10 @@ type Census struct {
 // A Cost is what one target costs the node that scrapes it, or one log the node that
 // reads it.
 type Cost struct {
-	Key, Foreign owner.Key // as in Target
-	Fetch        owner.Key // the same
-	Shared       bool      // nodes share it out; else it stays where it is
+	Key, Foreign owner.Key   // as in Target
+	Fetch        owner.Key   // the same
+	Place        owner.Place // the same
+	Shared       bool        // nodes share it out; else it stays where it is
 
 	// Of metrics: what it exposes.
 	Series           int
@@ -89,7 +94,9 @@ type Cost struct {
 }
 
 // Spot returns the keys that place c on the ring.
-func (c *Cost) Spot() owner.Spot { return owner.Spot{Key: c.Key, Foreign: c.Foreign, Fetch: c.Fetch} }
+func (c *Cost) Spot() owner.Spot {
+	return owner.Spot{Key: c.Key, Foreign: c.Foreign, Fetch: c.Fetch, Place: c.Place}
+}
 
 // A Scrape is how one scrape of a target went.
 type Scrape struct {
