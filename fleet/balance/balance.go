@@ -22,7 +22,11 @@
 // Fair shares follow the capacity of nodes. One that is short of memory all the same,
 // takes nothing and gives some of its own, whatever the others have.
 //
-// Invariant: a plan never leaves any node busier than the busiest one was, or than room.
+// With a locality, the nodes of each zone get a plan of their own; zones.go decides what
+// moves between zones.
+//
+// Invariant: a plan never leaves any node busier than the busiest one was, or than room; with
+// zones, or than overflowAt.
 // Invariant: equal arguments give equal plans.
 package balance
 
@@ -82,6 +86,7 @@ type Node struct {
 	Name     string
 	Capacity float64 // of its fair share, as a multiple of the others'; 0: 1
 	Memory   float64 // part of what it may use that is in use; 0: not known
+	Zone     string  // "": it has none, or zones do not count
 	Arcs     []Arc
 }
 
@@ -89,6 +94,8 @@ type Node struct {
 type Arc struct {
 	Runs []Run `json:"r"`
 	Held bool  `json:"h,omitempty"` // it moved lately, and stays for now
+
+	Zone string `json:"z,omitempty"` // of its targets, as in owner.Token
 }
 
 // Fixed returns an arc that stands for a load that cannot move.
@@ -107,7 +114,11 @@ type Move struct {
 	From, To string
 	Targets  int
 	Load     Load
+	Zone     string `json:",omitempty"` // as in Arc
 }
+
+// Token returns the token that To gets.
+func (m Move) Token() owner.Token { return owner.Token{At: m.At, Zone: m.Zone} }
 
 // A Giant is a target that is more than any node's fair share. No placement helps.
 type Giant struct {
@@ -132,15 +143,17 @@ type Advice struct {
 // Plan returns what brings the nodes closer to their fair shares. It has no moves
 // if they are close enough, or if none is worth it.
 func Plan(nodes []Node) Advice {
-	p := newPlan(nodes)
-	advice := Advice{Giants: p.giants, Loads: p.loads, Full: p.full()}
-	if len(nodes) == 0 {
-		return advice
+	if hasLocalArcs(nodes) {
+		return planZones(nodes)
 	}
-	busiest := p.busiest(func(n *node) Load { return n.has })
-	advice.Busiest, advice.Worst = busiest.Name, busiest.has.of(busiest.fair)
-	advice.After = advice.Worst
-	if len(nodes) == 1 || advice.Worst <= Trigger {
+	return planGroup(nodes)
+}
+
+// planGroup is Plan for nodes of which any may serve any arc.
+func planGroup(nodes []Node) Advice {
+	p := newPlan(nodes)
+	advice := p.describe()
+	if len(nodes) <= 1 || advice.Worst <= Trigger {
 		return advice
 	}
 	advice.Busy = p.busy()
@@ -155,6 +168,17 @@ func Plan(nodes []Node) Advice {
 	relieves := before-p.excess() >= worth*part || advice.Worst-after.has.of(after.fair) >= part/2
 	if p.moved > 0 && relieves {
 		advice.After, advice.Moves = after.has.of(after.fair), p.moves
+	}
+	return advice
+}
+
+// describe returns the advice of a plan in which nothing has moved.
+func (p *plan) describe() Advice {
+	advice := Advice{Giants: p.giants, Loads: p.loads, Full: p.full()}
+	if len(p.nodes) > 0 {
+		busiest := p.busiest(func(n *node) Load { return n.has })
+		advice.Busiest, advice.Worst = busiest.Name, busiest.has.of(busiest.fair)
+		advice.After = advice.Worst
 	}
 	return advice
 }
@@ -188,6 +212,7 @@ type node struct {
 type arc struct {
 	runs  []Run
 	rocks []*rock
+	zone  string
 	held  bool
 	first int // runs before it have moved
 	last  int // from this one on runs wait for a rock to move
@@ -208,7 +233,7 @@ func newPlan(nodes []Node) *plan {
 	for i := range nodes {
 		n := &node{Node: &nodes[i]}
 		for _, a := range n.Arcs {
-			n.arcs = append(n.arcs, &arc{runs: slices.Clone(a.Runs), held: a.Held, last: len(a.Runs)})
+			n.arcs = append(n.arcs, &arc{runs: slices.Clone(a.Runs), zone: a.Zone, held: a.Held, last: len(a.Runs)})
 			for _, r := range a.Runs {
 				total, p.targets = total.Plus(r.Load), p.targets+r.Targets
 			}
@@ -321,7 +346,7 @@ func (p *plan) give(from *node, a *arc, end int, to *node) {
 			r.at, r.goal = to, to
 		}
 	}
-	p.moves = append(p.moves, Move{At: a.runs[end-1].End, From: from.Name, To: to.Name, Targets: targets, Load: load})
+	p.moves = append(p.moves, Move{At: a.runs[end-1].End, From: from.Name, To: to.Name, Targets: targets, Load: load, Zone: a.zone})
 	p.moved += targets
 	a.first = end
 	from.has, to.has = from.has.minus(load), to.has.Plus(load)

@@ -28,13 +28,13 @@ func Deaths(view owner.View, t time.Time, costs []Cost, names []string, capaciti
 		left[i] = make([]Load, len(names))
 	}
 	for _, c := range costs {
-		m, ok := view.Owner(c.Key, t)
+		m, ok := view.OwnerOf(c.spot(), t)
 		from, known := index[m.Name]
 		if !ok || !known {
 			continue
 		}
 		total, carried[from] = total.Plus(c.Load), carried[from].Plus(c.Load)
-		if heir, ok := view.Heir(c.Key, t); ok {
+		if heir, ok := view.HeirOf(c.spot(), t); ok {
 			to := index[heir.Name]
 			left[from][to] = left[from][to].Plus(c.Load)
 		}

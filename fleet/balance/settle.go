@@ -39,8 +39,8 @@ func Settle(view owner.View, t time.Time, costs []Cost, capacities map[string]fl
 		t = t.Add(time.Minute)
 		moved, loans := 0, o.View.Loans()
 		for _, m := range advice.Moves {
-			loans = slices.DeleteFunc(loans, func(l owner.Loan) bool { return l.At == m.At })
-			loans = append(loans, owner.Loan{At: m.At, Holder: m.To, From: t, Since: t})
+			loans = slices.DeleteFunc(loans, func(l owner.Loan) bool { return l.Token() == m.Token() })
+			loans = append(loans, owner.Loan{At: m.At, Holder: m.To, From: t, Since: t, Zone: m.Zone})
 			moved += m.Targets
 		}
 		o.View = o.View.WithLoans(loans)

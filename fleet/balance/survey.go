@@ -20,47 +20,76 @@ const (
 type Cost struct {
 	Key  owner.Key
 	Load Load
+
+	Place owner.Place
 }
+
+func (c Cost) spot() owner.Spot { return owner.Spot{Key: c.Key, Place: c.Place} }
 
 // A placed is a Cost with the token that serves it.
 type placed struct {
 	Cost
-	token owner.Key
+	token owner.Token
 	held  bool // see Arc
 }
 
 // after returns how far key is behind the token before: keys of one arc ascend by it,
 // around the end of the ring, too.
-func (p *placed) after() uint64 { return uint64(p.Key - p.token - 1) }
+func (p *placed) after() uint64 { return uint64(p.Key - p.token.At - 1) }
 
 // Survey returns what each member that serves at t owns of these targets, by name.
 // What was lent within an hour stays, unless that was before changed, when a node last came
-// or went: it was placed for another cluster.
+// or went: it was placed for another cluster. Targets on the host of their owner cannot move.
+// Targets with one key, such as the pods of a host with shared discovery, count as one.
 func Survey(view owner.View, t, changed time.Time, costs []Cost) []Node {
 	var nodes []Node
 	for _, m := range view.Members() {
-		if m.Serves(t) {
-			nodes = append(nodes, Node{Name: m.Name})
+		if !m.Serves(t) {
+			continue
+		}
+		if nodes = append(nodes, Node{Name: m.Name}); view.Locality(t) != owner.LocalityOff {
+			nodes[len(nodes)-1].Zone = m.Zone
 		}
 	}
-	owned := make([][]placed, len(nodes))
+	owned, onHost := make([][]placed, len(nodes)), make([]Load, len(nodes))
 	for _, c := range costs {
-		m, ok := view.Owner(c.Key, t)
-		i, found := slices.BinarySearchFunc(nodes, m.Name, func(n Node, name string) int { return cmp.Compare(n.Name, name) })
-		if ok && found {
-			token, since := view.Token(c.Key, t)
-			owned[i] = append(owned[i], placed{c, token, since.After(changed) && t.Sub(since) < held})
+		a, ok := view.Assign(c.spot(), t)
+		i, found := slices.BinarySearchFunc(nodes, a.Owner.Name, func(n Node, name string) int { return cmp.Compare(n.Name, name) })
+		switch c.Key = a.Key; {
+		case !ok || !found:
+		case a.IsByHost:
+			onHost[i] = onHost[i].Plus(c.Load)
+		default:
+			owned[i] = append(owned[i], placed{c, a.Token, a.LentSince.After(changed) && t.Sub(a.LentSince) < held})
 		}
 	}
 	for i := range nodes {
-		nodes[i].Arcs = arcsOf(owned[i])
+		if nodes[i].Arcs = arcsOf(mergeKeys(owned[i])); onHost[i] != (Load{}) {
+			nodes[i].Arcs = append(nodes[i].Arcs, Fixed(onHost[i]))
+		}
 	}
 	return nodes
 }
 
-// arcsOf returns the arcs of one node's targets.
+// mergeKeys sorts targets by arc and key, and adds up those that can move only together.
+func mergeKeys(list []placed) (merged []placed) {
+	compare := func(a, b placed) int {
+		return cmp.Or(cmp.Compare(a.token.At, b.token.At), cmp.Compare(a.token.Zone, b.token.Zone), cmp.Compare(a.after(), b.after()))
+	}
+	slices.SortFunc(list, compare)
+	merged = list[:0]
+	for _, p := range list {
+		if last := len(merged) - 1; last >= 0 && compare(merged[last], p) == 0 {
+			merged[last].Load = merged[last].Load.Plus(p.Load)
+		} else {
+			merged = append(merged, p)
+		}
+	}
+	return merged
+}
+
+// arcsOf returns the arcs of a result of mergeKeys.
 func arcsOf(list []placed) (arcs []Arc) {
-	slices.SortFunc(list, func(a, b placed) int { return cmp.Or(cmp.Compare(a.token, b.token), cmp.Compare(a.after(), b.after())) })
 	total := Load{}
 	for i := range list {
 		total = total.Plus(list[i].Load)
@@ -68,7 +97,7 @@ func arcsOf(list []placed) (arcs []Arc) {
 	heavy := false // the run before is one target
 	for i, p := range list {
 		if i == 0 || p.token != list[i-1].token {
-			arcs = append(arcs, Arc{Held: p.held})
+			arcs = append(arcs, Arc{Held: p.held, Zone: p.token.Zone})
 			heavy = true
 		}
 		a := &arcs[len(arcs)-1]

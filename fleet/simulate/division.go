@@ -56,7 +56,7 @@ func (d *Division) balance(view owner.View, nodes []Node, targets []Target) {
 	costs := make([]balance.Cost, len(targets))
 	for i, t := range targets {
 		samples := cmp.Or(t.Samples, 1)
-		costs[i] = balance.Cost{Key: t.ringKey(), Load: balance.Load{samples, samples / t.Interval.Seconds()}}
+		costs[i] = balance.Cost{Key: t.spot().Key, Place: t.Place, Load: balance.Load{samples, samples / t.Interval.Seconds()}}
 	}
 	o := balance.Settle(view, start, costs, capacities)
 	d.Balanced = Balanced{OfMean: o.Worst, Plans: o.Plans, Moved: o.Moved}

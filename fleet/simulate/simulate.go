@@ -17,6 +17,9 @@ type Node struct {
 	// Capacity is the node's fair share of the load, as a multiple of the
 	// others'; 0 is 1. Shares of work are judged by it; only balancing moves targets for it.
 	Capacity float64 `json:"capacity,omitempty"`
+
+	Zone string `json:"zone,omitempty"`
+	Host string `json:"host,omitempty"`
 }
 
 // A Target is what is shared out.
@@ -26,9 +29,10 @@ type Target struct {
 	Fetch    owner.Key     // places it on the ring; zero: Key does
 	Interval time.Duration // between two slots; positive
 	Samples  float64       // of one scrape; 0: not known
+	Place    owner.Place
 }
 
-func (t *Target) ringKey() owner.Key { return cmp.Or(t.Fetch, t.Key) }
+func (t *Target) spot() owner.Spot { return owner.Spot{Key: cmp.Or(t.Fetch, t.Key), Place: t.Place} }
 
 // A Deed is what happens to a node.
 type Deed string
@@ -75,6 +79,20 @@ type Config struct {
 	Targets []Target
 	Events  []Event // in any order
 	Timings Timings
+
+	Locality owner.Locality // of all nodes
+}
+
+// findNode returns the node of a name. One that comes by an event has no zone and no host.
+func (c *Config) findNode(name string) Node {
+	if i := slices.IndexFunc(c.Nodes, func(n Node) bool { return n.Name == name }); i >= 0 {
+		return c.Nodes[i]
+	}
+	return Node{Name: name}
+}
+
+func (c *Config) newMember(n Node, from time.Time) owner.Member {
+	return owner.Member{Name: n.Name, From: from, Zone: n.Zone, Host: owner.HostKey(n.Host), Locality: c.Locality}
 }
 
 // A Result is how the work is divided at the start, and what each event does.
@@ -119,14 +137,14 @@ func Run(cfg Config) (Result, error) {
 	for _, n := range nodes {
 		capacity[n.Name] = n.Capacity
 	}
-	view := viewOf(nodes, cfg.Loans)
+	view := cfg.viewOf(nodes)
 	owners := ownersOf(view, cfg.Targets)
 	result := Result{Start: divide(view, nodes, cfg.Targets, owners)}
 	for i, e := range cfg.Events {
 		capacity[e.Node] = cmp.Or(e.Capacity, capacity[e.Node])
-		nodes = apply(nodes, e, capacity)
+		nodes = cfg.apply(nodes, e, capacity)
 		before := owners
-		view = viewOf(nodes, cfg.Loans)
+		view = cfg.viewOf(nodes)
 		owners = ownersOf(view, cfg.Targets)
 		step := Step{Event: e, Settled: w.settled[i].Sub(start), After: divide(view, nodes, cfg.Targets, owners)}
 		step.Moves = movesOf(before, owners)
@@ -172,28 +190,30 @@ func (c *Config) validate() error {
 }
 
 // apply returns the nodes that take part once e is over.
-func apply(nodes []Node, e Event, capacity map[string]float64) []Node {
+func (c *Config) apply(nodes []Node, e Event, capacity map[string]float64) []Node {
 	rest := slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return n.Name == e.Node })
 	if e.Do == Join {
-		rest = append(rest, Node{Name: e.Node, Capacity: capacity[e.Node]})
+		n := c.findNode(e.Node)
+		n.Capacity = capacity[e.Node]
+		rest = append(rest, n)
 	}
 	return rest
 }
 
 // viewOf returns the View of nodes when nothing changes.
-func viewOf(nodes []Node, loans []owner.Loan) owner.View {
+func (c *Config) viewOf(nodes []Node) owner.View {
 	members := make([]owner.Member, len(nodes))
 	for i, n := range nodes {
-		members[i].Name = n.Name
+		members[i] = c.newMember(n, time.Time{})
 	}
-	return owner.NewView(members...).WithLoans(loans)
+	return owner.NewView(members...).WithLoans(c.Loans)
 }
 
 // ownersOf returns the owner of each target; "" where there is none.
 func ownersOf(view owner.View, targets []Target) []string {
 	owners := make([]string, len(targets))
 	for i, t := range targets {
-		m, _ := view.Owner(t.ringKey(), start)
+		m, _ := view.OwnerOf(t.spot(), start)
 		owners[i] = m.Name
 	}
 	return owners

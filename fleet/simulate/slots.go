@@ -41,7 +41,7 @@ func (w *world) countSlots(steps []Step) {
 // comes, and whether an heir does when a death becomes known.
 func (w *world) outcome(t *Target, slot time.Time) outcome {
 	i := w.edition(slot)
-	former, owned := w.editions[i].view.Owner(t.ringKey(), slot)
+	former, owned := w.editions[i].view.OwnerOf(t.spot(), slot)
 	o := outcome{cause: w.latest(slot)}
 	if owned {
 		l := w.find(former)
@@ -56,7 +56,7 @@ func (w *world) outcome(t *Target, slot time.Time) outcome {
 	next := slot.Add(t.Interval)
 	for i++; i < len(w.editions) && w.editions[i].at.Before(next); i++ {
 		e := w.editions[i]
-		heir, ok := e.view.Owner(t.ringKey(), slot)
+		heir, ok := e.view.OwnerOf(t.spot(), slot)
 		if inherits := ok && !same(heir, former, owned); inherits && w.find(heir).alive(e.at) && next.Sub(e.at) >= minGap {
 			o.served++
 			o.late = true

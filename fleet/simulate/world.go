@@ -59,7 +59,7 @@ func newWorld(cfg *Config) (*world, error) {
 	w := &world{cfg: cfg}
 	var facts []fact
 	for _, n := range cfg.Nodes {
-		l := &life{Member: owner.Member{Name: n.Name}}
+		l := &life{Member: cfg.newMember(n, time.Time{})}
 		w.lives = append(w.lives, l)
 		facts = append(facts, fact{start, l, l.Member})
 	}
@@ -98,7 +98,7 @@ func (w *world) happen(i int, e Event) (fact, error) {
 	t := w.cfg.Timings
 	switch e.Do {
 	case Join:
-		l = &life{Member: owner.Member{Name: e.Node, From: at.Add(w.lead(nil, at))}}
+		l = &life{Member: w.cfg.newMember(w.cfg.findNode(e.Node), at.Add(w.lead(nil, at)))}
 		w.lives = append(w.lives, l)
 		return w.settle(l.From, fact{at, l, l.Member}), nil
 	case Leave:

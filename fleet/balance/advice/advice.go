@@ -62,6 +62,9 @@ type Config struct {
 	Ask   func(ctx context.Context, node string, question []byte) ([]byte, error)
 	Lend  func(date time.Time, take, giveUp []owner.Key) roster.Reply
 
+	// LendTokens replaces Lend if it is set. A cluster with a locality needs it.
+	LendTokens func(date time.Time, take, giveUp []owner.Token) roster.Reply
+
 	Log      *slog.Logger
 	Registry prometheus.Registerer
 }
@@ -136,15 +139,28 @@ func (a *Adviser) Run(ctx context.Context) {
 // giveBack ends the loans that this node has from a life in another mode.
 func (a *Adviser) giveBack() {
 	if held := a.held(a.cfg.View.Load()); len(held) > 0 {
-		a.cfg.Lend(time.Now().Round(0).Add(ahead), nil, held)
+		a.lend(time.Now().Round(0).Add(ahead), nil, held)
 	}
 }
 
+// lend changes the loans of this node.
+func (a *Adviser) lend(date time.Time, take, giveUp []owner.Token) roster.Reply {
+	if a.cfg.LendTokens != nil {
+		return a.cfg.LendTokens(date, take, giveUp)
+	}
+	takeKeys, takeZoned := splitTokens(take)
+	giveUpKeys, giveUpZoned := splitTokens(giveUp)
+	if len(takeZoned)+len(giveUpZoned) > 0 {
+		return roster.Refused
+	}
+	return a.cfg.Lend(date, takeKeys, giveUpKeys)
+}
+
 // held returns the tokens that are lent to this node without an end.
-func (a *Adviser) held(view owner.View) (tokens []owner.Key) {
+func (a *Adviser) held(view owner.View) (tokens []owner.Token) {
 	for _, l := range view.Loans() {
 		if l.Holder == a.cfg.Self && l.Until.IsZero() {
-			tokens = append(tokens, l.At)
+			tokens = append(tokens, l.Token())
 		}
 	}
 	return tokens

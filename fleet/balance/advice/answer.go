@@ -24,6 +24,7 @@ type holding struct {
 	Behind   time.Duration   `json:"behind,omitempty"` // see Config.Behind
 	Fault    string          `json:"fault,omitempty"`  // see Config.Fault
 	Lists    map[string]list `json:"lists"`            // by component; nil: its version does not say
+	Zone     string          `json:"zone,omitempty"`   // as in balance.Node
 	Load     balance.Load    `json:"load"`
 	Arcs     []balance.Arc   `json:"arcs,omitempty"`
 }
@@ -66,10 +67,11 @@ func (a *Adviser) Answer(_ context.Context, _ string, text []byte) ([]byte, erro
 		if a.cfg.Mode != On {
 			return nil, fmt.Errorf("--cluster.balance is %s here", a.cfg.Mode)
 		}
-		if len(q.Take) > 0 && partOf(a.cfg.Used(), a.cfg.Capacity()) > balance.FullAt {
+		take, leave := joinTokens(q.Take, q.TakeZoned), joinTokens(q.Leave, q.LeaveZoned)
+		if len(take) > 0 && partOf(a.cfg.Used(), a.cfg.Capacity()) > balance.FullAt {
 			return json.Marshal(roster.Full.String())
 		}
-		return json.Marshal(a.cfg.Lend(q.Date, q.Take, a.givenUp(q.Leave)).String())
+		return json.Marshal(a.lend(q.Date, take, a.givenUp(leave)).String())
 	}
 	return nil, fmt.Errorf("%q is not known to this version", q.Want)
 }
@@ -87,14 +89,14 @@ func (a *Adviser) holding(q question) holding {
 	for _, c := range a.cfg.Costs() {
 		load := balance.Load{float64(c.Series), c.SamplesPerSecond}.Plus(balance.Others(c.Memory, c.CPU))
 		if c.Shared {
-			costs = append(costs, balance.Cost{Key: view.Locate(c.Spot(), now), Load: load})
+			costs = append(costs, balance.Cost{Key: view.Locate(c.Spot(), now), Load: load, Place: c.Place})
 		} else {
 			stays = stays.Plus(load)
 		}
 	}
 	for _, n := range balance.Survey(view, now, q.Date, costs) {
 		if n.Name == a.cfg.Self {
-			h.Arcs = append(n.Arcs, balance.Fixed(stays))
+			h.Zone, h.Arcs = n.Zone, append(n.Arcs, balance.Fixed(stays))
 		}
 	}
 	for _, arc := range h.Arcs {
@@ -110,21 +112,24 @@ func (a *Adviser) holding(q question) holding {
 
 // givenUp returns which loans of this node end when it leaves some of its keys to
 // others: those that others take over, and those without which all would be the same,
-// because the arc after them is this node's, too, and stays whole.
-func (a *Adviser) givenUp(leave []owner.Key) []owner.Key {
+// because the arc after them is this node's, too, and stays whole. Loans with a zone also end if
+// the cluster has no locality any more.
+func (a *Adviser) givenUp(leave []owner.Token) []owner.Token {
 	now, view := time.Now().Round(0), a.cfg.View.Load()
-	cut := map[owner.Key]bool{} // arcs by their tokens
-	for _, key := range leave {
-		token, _ := view.Token(key, now)
-		cut[token] = true
+	assign := func(key owner.Key, zone string) owner.Assignment {
+		found, _ := view.Assign(owner.Spot{Key: key, Place: owner.NewPlace(owner.Location{Zone: zone})}, now)
+		return found
 	}
-	return slices.DeleteFunc(a.held(view), func(at owner.Key) bool {
-		if slices.Contains(leave, at) {
+	cut := map[owner.Token]bool{} // arcs by their tokens
+	for _, t := range leave {
+		cut[assign(t.At, t.Zone).Token] = true
+	}
+	return slices.DeleteFunc(a.held(view), func(t owner.Token) bool {
+		next := assign(t.At+1, t.Zone)
+		if slices.Contains(leave, t) || next.Token.Zone != t.Zone {
 			return false
 		}
-		next, _ := view.Owner(at+1, now)
-		token, _ := view.Token(at+1, now)
-		return next.Name != a.cfg.Self || cut[token]
+		return next.Owner.Name != a.cfg.Self || cut[next.Token]
 	})
 }
 
@@ -151,7 +156,7 @@ func nodesOf(holdings []holding) []balance.Node {
 	limited := !slices.ContainsFunc(holdings, func(h holding) bool { return h.Capacity <= 0 })
 	nodes := make([]balance.Node, len(holdings))
 	for i, h := range holdings {
-		if nodes[i] = (balance.Node{Name: h.Name, Memory: partOf(h.Used, h.Capacity), Arcs: h.Arcs}); h.Arcs == nil {
+		if nodes[i] = (balance.Node{Name: h.Name, Memory: partOf(h.Used, h.Capacity), Zone: h.Zone, Arcs: h.Arcs}); h.Arcs == nil {
 			nodes[i].Arcs = []balance.Arc{balance.Fixed(h.Load)}
 		}
 		if limited {

@@ -28,6 +28,30 @@ type question struct {
 	Take  []owner.Key `json:"take,omitempty"`  // tokens that it is to have
 	Leave []owner.Key `json:"leave,omitempty"` // up to which others are to have its keys
 	Busy  []string    `json:"busy,omitempty"`  // see balance.Advice
+
+	// The tokens with a zone, which older builds do not know.
+	TakeZoned  []owner.Token `json:"takeZoned,omitempty"`
+	LeaveZoned []owner.Token `json:"leaveZoned,omitempty"`
+}
+
+// splitTokens returns the keys of the tokens without a zone, and the other tokens.
+func splitTokens(tokens []owner.Token) (keys []owner.Key, zoned []owner.Token) {
+	for _, t := range tokens {
+		if t.Zone == "" {
+			keys = append(keys, t.At)
+		} else {
+			zoned = append(zoned, t)
+		}
+	}
+	return keys, zoned
+}
+
+// joinTokens is the inverse of splitTokens.
+func joinTokens(keys []owner.Key, zoned []owner.Token) []owner.Token {
+	for _, key := range keys {
+		zoned = append(zoned, owner.Token{At: key})
+	}
+	return zoned
 }
 
 // ask asks a node, which may be this one.
@@ -79,9 +103,9 @@ func (a *Adviser) survey(ctx context.Context, nodes, unsettled []string, q quest
 
 // follow tells each node its part of a plan, and the cause.
 func (a *Adviser) follow(ctx context.Context, nodes []string, advice balance.Advice, date time.Time) {
-	take, leave := map[string][]owner.Key{}, map[string][]owner.Key{}
+	take, leave := map[string][]owner.Token{}, map[string][]owner.Token{}
 	for _, m := range advice.Moves {
-		take[m.To], leave[m.From] = append(take[m.To], m.At), append(leave[m.From], m.At)
+		take[m.To], leave[m.From] = append(take[m.To], m.Token()), append(leave[m.From], m.Token())
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -94,7 +118,10 @@ func (a *Adviser) follow(ctx context.Context, nodes []string, advice balance.Adv
 			continue
 		}
 		wg.Go(func() {
-			reply, err := ask[string](ctx, a, node, question{Want: wantLend, Date: date, Take: take[node], Leave: leave[node]})
+			q := question{Want: wantLend, Date: date}
+			q.Take, q.TakeZoned = splitTokens(take[node])
+			q.Leave, q.LeaveZoned = splitTokens(leave[node])
+			reply, err := ask[string](ctx, a, node, q)
 			if err != nil || reply != roster.Taken.String() {
 				a.cfg.Log.Warn("a node takes no part in evening out the load", "node", node, "reply", reply, "err", err)
 			}

@@ -33,7 +33,7 @@ func (a *Adviser) round(ctx context.Context, past *memory) (*balance.State, time
 	state.Paused = cmp.Or(obstacle, disagreement(holdings), describeUnfit(holdings, now), describeBacklog(holdings))
 	switch {
 	case a.cfg.Mode != On || state.Paused != "":
-	case advice.Worst <= balance.Trigger:
+	case advice.Worst <= balance.Trigger && len(advice.Moves) == 0:
 		past.vain = vain{}
 	case len(advice.Moves) == 0:
 	case !past.vain.tries(now, advice.Worst):
@@ -48,13 +48,13 @@ func (a *Adviser) round(ctx context.Context, past *memory) (*balance.State, time
 }
 
 // plan asks the nodes for their loads. It asks for their arcs, which are a hundred times the
-// bytes, only if a node has too much and something has changed since it last did. The
+// bytes, only if a node has too much or a zone overflows, and something has changed since. The
 // advice leaves the unsettled nodes out, and the holdings include them.
 func (a *Adviser) plan(ctx context.Context, past *memory, unsettled []string, now time.Time) ([]holding, balance.Advice, error) {
 	loads, err := a.survey(ctx, past.nodes, unsettled, question{Want: wantLoad})
 	settled := excludeNodes(loads, unsettled)
 	advice := balance.Plan(nodesOf(settled))
-	if err != nil || advice.Worst <= balance.Trigger {
+	if err != nil || advice.Worst <= balance.Trigger && !hasOverflow(a.cfg.View.Load(), now) {
 		return loads, advice, err
 	}
 	if past.last.holdsFor(settled, now) {
@@ -65,6 +65,19 @@ func (a *Adviser) plan(ctx context.Context, past *memory, unsettled []string, no
 		past.last = lastPlan{now, settled, advice}
 	}
 	return arcs, advice, err
+}
+
+// hasOverflow reports whether a node holds a loan of another zone in which a node serves.
+func hasOverflow(view owner.View, now time.Time) bool {
+	zones, isServed := map[string]string{}, map[string]bool{}
+	for _, m := range view.Members() {
+		if m.Serves(now) {
+			zones[m.Name], isServed[m.Zone] = m.Zone, m.Zone != ""
+		}
+	}
+	return view.Locality(now) != owner.LocalityOff && slices.ContainsFunc(view.Loans(), func(l owner.Loan) bool {
+		return l.Counts(now) && isServed[l.Zone] && zones[l.Holder] != l.Zone
+	})
 }
 
 // findObstacle returns the reason why nothing may move, or "" and the nodes that a plan must leave

@@ -30,7 +30,8 @@ func TestLoadIsEvenAgainWithinTenMinutesOfEachChange(t *testing.T) {
 				if change%2 == 0 {
 					node = rnd.IntN(len(members))
 					members[node].Until = time.Now()
-					w.lend(members[node].Name, time.Now(), nil, w.advisers[members[node].Name].held(w.view.Load()))
+					held, _ := splitTokens(w.advisers[members[node].Name].held(w.view.Load()))
+					w.lend(members[node].Name, time.Now(), nil, held)
 				} else {
 					members[node].From, members[node].Until = time.Now(), time.Time{}
 				}
