@@ -58,6 +58,9 @@ func pathOf(section, block, name string) string {
 
 // own are arguments that only divvy has.
 var own = map[string]bool{
+	"discovery.kubernetes argument . clustering":                                   true, // shared discovery
+	"discovery.kubernetes argument clustering . enabled":                           true,
+	"prometheus.operator.podmonitors argument . share_discovery":                   true,
 	"loki.write argument endpoint . order_window":                                  true, // for clusters with a backlog
 	"loki.write argument wal . max_bytes":                                          true, // the disk cap of the log
 	"loki.rules.kubernetes argument . loki_namespace_template":                     true, // names that a separator cannot make

@@ -101,7 +101,7 @@ func (s kubernetesSelector) validate() error {
 }
 
 // source returns the set-up of the discoverer.
-func (a kubernetesSDArguments) source() sd.Config {
+func (a kubernetesSDArguments) source(sharing *podtargets.Sharing) sd.Config {
 	out := &kubernetes.SDConfig{
 		Role:             kubernetes.Role(a.Role),
 		APIServer:        a.Client.Server(),
@@ -115,5 +115,8 @@ func (a kubernetesSDArguments) source() sd.Config {
 	for _, s := range a.Selectors {
 		out.Selectors = append(out.Selectors, kubernetes.SelectorConfig{Role: kubernetes.Role(s.Role), Label: s.Label, Field: s.Field})
 	}
-	return podtargets.Config{SDConfig: out, API: a.Client.Kube()}
+	if !a.SharesDiscovery() {
+		sharing = nil
+	}
+	return podtargets.Config{SDConfig: out, API: a.Client.Kube(), Sharing: sharing}
 }

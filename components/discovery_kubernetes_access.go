@@ -8,9 +8,11 @@ import (
 	"strings"
 	"time"
 
+	sd "github.com/prometheus/prometheus/discovery"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/podtargets"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/kube"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -26,12 +28,17 @@ type kubernetesFinder struct {
 	log    *slog.Logger
 	access *cell.Cell[kubernetesAccess]
 	state  component.Condition
+
+	watchErr *cell.Cell[error] // of shared discovery
 }
 
 // kubernetesAccess is what the arguments need, and who asks for it.
 type kubernetesAccess struct {
 	client kubernetes.Interface
 	lists  []kube.Question
+
+	api      kube.Config
+	isShared bool
 }
 
 // resources returns the names of what is watched, each once.
@@ -57,9 +64,11 @@ func newDiscoveryKubernetes(env component.Env, a kubernetesSDArguments) (compone
 	if err != nil {
 		return nil, err
 	}
-	k := &kubernetesFinder{log: env.Log, access: cell.New(access)}
+	k := &kubernetesFinder{log: env.Log, access: cell.New(access), watchErr: cell.New[error](nil)}
 	k.state.Set(component.Healthy, "not connected yet")
-	if k.finder, err = buildFinder(env, a, kubernetesSDArguments.source, k.refused); err != nil {
+	sharing := &podtargets.Sharing{Node: env.Sharing, Report: k.watchErr.Set}
+	source := func(a kubernetesSDArguments) sd.Config { return a.source(sharing) }
+	if k.finder, err = buildFinder(env, a, source, k.refused); err != nil {
 		return nil, err
 	}
 	return k, nil
@@ -79,7 +88,7 @@ func newKubernetesAccess(a kubernetesSDArguments) (kubernetesAccess, error) {
 		}
 		namespaces = append(namespaces[:len(namespaces):len(namespaces)], own)
 	}
-	return kubernetesAccess{client: c, lists: a.lists(namespaces)}, nil
+	return kubernetesAccess{client: c, lists: a.lists(namespaces), api: a.Client.Kube(), isShared: a.SharesDiscovery()}, nil
 }
 
 // lists returns what the discoverer lists and watches: in each of the
@@ -154,6 +163,7 @@ func (k *kubernetesFinder) Update(a kubernetesSDArguments) error {
 		return err
 	}
 	k.access.Set(access)
+	k.watchErr.Set(nil)
 	return nil
 }
 
@@ -202,8 +212,25 @@ func (k *kubernetesFinder) refused() error {
 	if h := k.state.Health(); h.State == component.Unhealthy {
 		return errors.New(h.Message)
 	}
-	return nil
+	return k.DiscoveryErr()
 }
+
+// DiscoveryErr implements component.SharedDiscoverer.
+func (k *kubernetesFinder) DiscoveryErr() error {
+	if !k.access.Load().isShared {
+		return nil
+	}
+	return k.watchErr.Load()
+}
+
+// Primed reports whether shared discovery has listed the pods that this node is going to get.
+// Otherwise the components that read the targets decide.
+func (k *kubernetesFinder) Primed() bool {
+	return !k.access.Load().isShared || k.provider.HasAnswered() && k.refused() == nil
+}
+
+// KubernetesAPI returns the server that the component watches.
+func (k *kubernetesFinder) KubernetesAPI() kube.Config { return k.access.Load().api }
 
 // Health tells what the API server refuses, and what else is wrong.
 func (k *kubernetesFinder) Health() component.Health {

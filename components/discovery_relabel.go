@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/targetlist"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -63,7 +64,7 @@ func (d *discoveryRelabel) Update(a targetRules) error {
 	}
 	rules, b := args.Rules(a.Rules), labels.NewBuilder(labels.EmptyLabels())
 	results := d.memo.Map(args.Targets(a.Targets), func(t telemetry.Target) relabelled {
-		if b.Reset(t); !relabel.ProcessBuilder(b, rules...) {
+		if !applyRules(b, t, rules) {
 			return relabelled{}
 		}
 		result := b.Labels()
@@ -85,6 +86,18 @@ func (d *discoveryRelabel) Update(a targetRules) error {
 	}
 	d.env.Export(targetRulesExport{Output: kept, Rules: a.Rules})
 	return nil
+}
+
+// applyRules leaves the result of rules for t in b, and reports whether they keep it. A target of
+// shared discovery keeps its host, because its owner would otherwise be a node that lacks it.
+func applyRules(b *labels.Builder, t telemetry.Target, rules []*relabel.Config) bool {
+	if b.Reset(t); !relabel.ProcessBuilder(b, rules...) {
+		return false
+	}
+	if host := t.Get(owner.PodHostLabel); host != "" {
+		b.Set(owner.PodHostLabel, host)
+	}
+	return true
 }
 
 // say says what becomes of each target.
@@ -144,8 +157,7 @@ func newWay(rules []*args.Rule) *way {
 
 // end returns what becomes of t; nothing if it is dropped.
 func (w *way) end(t telemetry.Target) telemetry.Labels {
-	w.b.Reset(t)
-	if !relabel.ProcessBuilder(w.b, w.rules...) {
+	if !applyRules(w.b, t, w.rules) {
 		return labels.EmptyLabels()
 	}
 	return w.b.Labels()

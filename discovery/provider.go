@@ -13,7 +13,8 @@
 //
 // After an Update the old list stays until the new discoverer has answered: an
 // answer that takes long must not end the series of targets that are still there.
-// If it is silent for six times that long, it has found nothing.
+// If it is silent for six times that long, it has found nothing, unless it is a
+// targetlist.Discoverer, which always sends a first batch. Urgent groups are published at once.
 //
 // Invariant: a list is a function of the groups: sorted by source, then in the
 // order of the group. The same groups in another order are no news.
@@ -26,6 +27,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -73,6 +75,8 @@ type Provider struct {
 	current *cell.Cell[sd.Discoverer]
 	journal *journal
 	log     *slog.Logger // of the discoverers
+
+	hasAnswered atomic.Bool
 
 	// Run's own.
 	last targetlist.Index // the last list that was published
@@ -143,6 +147,9 @@ func (p *Provider) Problems() Problems {
 	return all
 }
 
+// HasAnswered reports whether a list has been published that a discoverer has sent.
+func (p *Provider) HasAnswered() bool { return p.hasAnswered.Load() }
+
 // Update replaces the discoverer by one for source, which is of the same kind.
 // An error has changed nothing.
 func (p *Provider) Update(source sd.Config) error {
@@ -169,7 +176,8 @@ func (p *Provider) follow(ctx context.Context, d sd.Discoverer, replaced <-chan 
 	defer wg.Wait()
 	defer cancel()
 	updates, packed := make(chan []*targetgroup.Group), make(chan []targetlist.Group)
-	if packer, ok := d.(targetlist.Discoverer); ok {
+	packer, isPacker := d.(targetlist.Discoverer)
+	if isPacker {
 		wg.Go(func() { packer.RunPacked(ctx, packed) })
 	} else {
 		wg.Go(func() { d.Run(ctx, updates) })
@@ -187,7 +195,11 @@ func (p *Provider) follow(ctx context.Context, d sd.Discoverer, replaced <-chan 
 			changes.add(time.Now())
 		}
 		switch {
+		case changes.isUrgent:
 		case first:
+			due.Reset(min(settle, p.conf.Every))
+		case slices.ContainsFunc(list, func(g targetlist.Group) bool { return g.IsUrgent }):
+			changes.isUrgent = true
 			due.Reset(min(settle, p.conf.Every))
 		case !armed:
 			due.Reset(max(settle, p.conf.Every-time.Since(p.sent)))
@@ -209,6 +221,9 @@ func (p *Provider) follow(ctx context.Context, d sd.Discoverer, replaced <-chan 
 				updates = nil
 			}
 		case <-due.C:
+			if first && isPacker && !p.sent.IsZero() {
+				continue
+			}
 			if first && p.conf.Access == nil {
 				p.journal.silent(time.Now())
 			}
@@ -216,7 +231,8 @@ func (p *Provider) follow(ctx context.Context, d sd.Discoverer, replaced <-chan 
 				due.Reset(rest)
 				continue
 			}
-			armed, changes.first, changes.patience = false, time.Time{}, time.Time{}
+			armed, changes.first, changes.patience, changes.isUrgent = false, time.Time{}, time.Time{}, false
+			p.hasAnswered.CompareAndSwap(false, !first)
 		}
 	}
 }
@@ -224,7 +240,10 @@ func (p *Provider) follow(ctx context.Context, d sd.Discoverer, replaced <-chan 
 // changes are when the groups changed for the first and the last time since the
 // last list. Before the first list of a discoverer patience is until when it may
 // have problems without being taken at its word.
-type changes struct{ first, last, patience time.Time }
+type changes struct {
+	first, last, patience time.Time
+	isUrgent              bool
+}
 
 func (c *changes) add(now time.Time) {
 	if c.last = now; c.first.IsZero() {
@@ -239,7 +258,7 @@ func (p *Provider) rest(c changes) time.Duration {
 	now := time.Now()
 	isFirst, fails := !c.patience.IsZero(), len(p.Problems().List) > 0
 	switch {
-	case isFirst && !fails:
+	case c.isUrgent, isFirst && !fails:
 		return 0
 	case isFirst:
 		return c.patience.Sub(now)

@@ -38,6 +38,38 @@ type serviceArgs struct {
 
 	// AllowFiles lets objects name files of this machine, such as certificates.
 	AllowFiles bool `alloy:"allow_arbitrary_file_access,attr,optional"`
+
+	sharesDiscovery bool // from podArgs
+}
+
+// podArgs are the arguments of prometheus.operator.podmonitors.
+type podArgs struct {
+	Operator operatorArgs `alloy:",squash"`
+
+	// ShareDiscovery makes each node watch only the pods that it scrapes or would inherit.
+	ShareDiscovery bool `alloy:"share_discovery,attr,optional"`
+}
+
+// SetToDefault sets the documented defaults.
+func (a *podArgs) SetToDefault() {
+	*a = podArgs{}
+	a.Operator.SetToDefault()
+}
+
+// Validate reports everything that is wrong, joined.
+func (a *podArgs) Validate() error {
+	var err error
+	if a.ShareDiscovery && !a.Operator.clustered() {
+		err = errors.New("share_discovery needs clustering { enabled = true }, because each node finds only a part of the targets")
+	}
+	return errors.Join(a.Operator.Validate(), err)
+}
+
+// SharesDiscovery implements component.DiscoverySharer.
+func (a podArgs) SharesDiscovery() bool { return a.ShareDiscovery }
+
+func (a podArgs) toService() serviceArgs {
+	return serviceArgs{Operator: a.Operator, sharesDiscovery: a.ShareDiscovery}
 }
 
 // clustering is the block clustering.

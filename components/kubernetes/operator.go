@@ -12,7 +12,9 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/internal/hostshare"
 	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/kube"
 	"github.com/divvy-collector/divvy/kube/operator"
 	"github.com/divvy-collector/divvy/metrics/scrape"
 	"github.com/divvy-collector/divvy/metrics/scrape/jobs"
@@ -23,8 +25,34 @@ import (
 
 // PodMonitors is the kind prometheus.operator.podmonitors.
 func PodMonitors() component.Kind {
-	return component.Of[operatorArgs, component.None]("prometheus.operator.podmonitors", following(operator.PodMonitors)).Shows(live.Metrics)
+	build := func(env component.Env, a podArgs) (component.Instance[podArgs], error) {
+		f, err := newFollower(env, operator.PodMonitors, a.toService())
+		if err != nil {
+			return nil, err
+		}
+		return podFollower{f}, nil
+	}
+	return component.Of[podArgs, component.None]("prometheus.operator.podmonitors", build).Shows(live.Metrics)
 }
+
+// A podFollower is a follower that can share discovery.
+type podFollower struct{ *follower }
+
+// Update replaces the arguments.
+func (p podFollower) Update(a podArgs) error { return p.follower.Update(a.toService()) }
+
+// SharesDiscovery reports whether the arguments set share_discovery.
+func (p podFollower) SharesDiscovery() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.args.sharesDiscovery
+}
+
+// DiscoveryErr implements component.SharedDiscoverer.
+func (p podFollower) DiscoveryErr() error { return p.engine.PartialErr() }
+
+// Primed reports whether the pods that this node is going to get are known.
+func (p podFollower) Primed() bool { return p.follower.Primed() && p.DiscoveryErr() == nil }
 
 // Probes is the kind prometheus.operator.probes.
 func Probes() component.Kind {
@@ -119,10 +147,14 @@ func (f *follower) config(a serviceArgs) (operator.Config, error) {
 	if err != nil {
 		return operator.Config{}, fmt.Errorf("read selector: %w", err)
 	}
+	var sharing *hostshare.Node
+	if a.sharesDiscovery {
+		sharing = f.env.Sharing
+	}
 	return operator.Config{
 		Kind: f.kind, API: api, Namespaces: o.Namespaces, Selector: selector, Rules: args.Rules(o.Rules),
 		Scrape: o.Scrape.defaults(), Role: o.KubernetesRole, FileAccess: a.AllowFiles,
-		SyncTimeout: o.InformerSyncTimeout, Log: f.env.Log, Registry: f.env.Registry,
+		SyncTimeout: o.InformerSyncTimeout, Log: f.env.Log, Registry: f.env.Registry, Sharing: sharing,
 		Publish: func(list []*operator.Job) { f.pools.SetJobs(f.jobs.publish(list)) },
 	}, nil
 }
@@ -191,6 +223,13 @@ func (f *follower) apply(a serviceArgs) {
 
 // Primed reports whether all that there is to share is known.
 func (f *follower) Primed() bool { return !f.shares() || f.engine.Synced() && f.pools.Applied() }
+
+// KubernetesAPI returns the server that the component watches.
+func (f *follower) KubernetesAPI() kube.Config {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.args.Operator.Client.Kube()
+}
 
 // shares reports whether the targets are shared among the nodes of a cluster.
 func (f *follower) shares() bool {

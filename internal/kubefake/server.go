@@ -21,9 +21,11 @@ import (
 	"sync"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -180,10 +182,12 @@ func (s *Server) Asked(verb, resource string) int {
 type question struct {
 	verb string
 	key
-	selector labels.Selector
-	since    int
-	limit    int    // of a list; 0: none
-	after    string // where the page before ended
+	selector   labels.Selector
+	since      int
+	limit      int    // of a list; 0: none
+	after      string // where the page before ended
+	host       string // of pods; "": any
+	isMetadata bool   // the client wants only metadata
 }
 
 // read reads a request: /api/v1 or /apis/group/version, then namespaces/x, the
@@ -209,7 +213,12 @@ func read(r *http.Request) (question, error) {
 	_, _ = fmt.Sscan(r.URL.Query().Get("resourceVersion"), &q.since)
 	_, _ = fmt.Sscan(r.URL.Query().Get("limit"), &q.limit)
 	q.after = r.URL.Query().Get("continue")
-	var err error
+	q.isMetadata = strings.Contains(r.Header.Get("Accept"), "as=PartialObjectMetadata")
+	byField, err := fields.ParseSelector(r.URL.Query().Get("fieldSelector"))
+	if err != nil {
+		return q, err
+	}
+	q.host, _ = byField.RequiresExactMatch("spec.nodeName")
 	q.selector, err = labels.Parse(r.URL.Query().Get("labelSelector"))
 	return q, err
 }
@@ -260,9 +269,23 @@ func (s *Server) get(w http.ResponseWriter, q question) {
 
 // wants reports whether q is about an object.
 func (q question) wants(k key, obj runtime.Object) bool {
+	if pod, ok := obj.(*corev1.Pod); ok && q.host != "" && pod.Spec.NodeName != q.host {
+		return false
+	}
 	m, err := meta.Accessor(obj)
 	return err == nil && k.resource == q.resource && (q.namespace == "" || q.namespace == k.namespace) &&
 		q.selector.Matches(labels.Set(m.GetLabels()))
+}
+
+// convert returns an object of a watch in the form that q has requested.
+func (q question) convert(obj runtime.Object) runtime.Object {
+	m, err := meta.Accessor(obj)
+	if !q.isMetadata || err != nil {
+		return obj
+	}
+	partial := meta.AsPartialObjectMetadata(m)
+	partial.TypeMeta = metav1.TypeMeta{Kind: "PartialObjectMetadata", APIVersion: "meta.k8s.io/v1"}
+	return partial
 }
 
 // list answers with the objects that q wants, in the order of their names.
@@ -330,7 +353,7 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request, q question) {
 		for _, c := range list {
 			q.since = c.version
 			if q.wants(c.key, c.object) {
-				_ = out.Encode(map[string]any{"type": c.kind, "object": c.object})
+				_ = out.Encode(map[string]any{"type": c.kind, "object": q.convert(c.object)})
 			}
 		}
 		if ended {

@@ -7,7 +7,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	sd "github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/discovery/kubernetes"
+	"k8s.io/client-go/rest"
 
+	"github.com/divvy-collector/divvy/internal/hostshare"
 	"github.com/divvy-collector/divvy/kube"
 	"github.com/divvy-collector/divvy/kube/watch"
 )
@@ -17,7 +19,21 @@ import (
 type Config struct {
 	*kubernetes.SDConfig
 	API kube.Config // the server of SDConfig
+
+	Sharing *Sharing // of the role pod; nil: discovery is not shared
 }
+
+// Sharing makes a discoverer watch only the pods that its node scrapes or would inherit. Its
+// targets have the label owner.PodHostLabel.
+type Sharing struct {
+	Node *hostshare.Node // nil: there is no cluster, so the node needs all pods
+
+	// Report is called every few seconds with the reason why pods may be missing, or with nil.
+	Report func(error)
+}
+
+// listsPerSecond is the rate limit of a shared discoverer, which lists each host separately.
+const listsPerSecond = 200
 
 // metrics are those of Prometheus, with the counters that it has registered.
 type metrics struct {
@@ -60,6 +76,16 @@ func (c Config) NewDiscoverer(options sd.DiscovererOptions) (sd.Discoverer, erro
 	if err != nil {
 		return nil, err
 	}
+	return c.Open(api, m.events, m.failures)
+}
+
+// Open returns the discoverer of the role pod for a server other than API, with the counters of
+// events, by role and event, and of failures.
+func (c Config) Open(api *rest.Config, events *prometheus.CounterVec, failures prometheus.Counter) (sd.Discoverer, error) {
+	if c.Sharing != nil {
+		api = rest.CopyConfig(api)
+		api.QPS, api.Burst = listsPerSecond, listsPerSecond
+	}
 	watches, err := watch.Open(api, slog.New(slog.DiscardHandler)) // the component reports failures of the server
 	if err != nil {
 		return nil, err
@@ -68,7 +94,7 @@ func (c Config) NewDiscoverer(options sd.DiscovererOptions) (sd.Discoverer, erro
 	if err != nil {
 		return nil, err
 	}
-	d := &discoverer{watches: watches, metrics: m, attached: map[watch.Key]*attachment{}, isListed: map[watch.Key]bool{}}
+	d := &discoverer{watches: watches, events: events, failures: failures, sharing: c.Sharing, attached: map[watch.Key]*attachment{}}
 	for _, namespace := range namespaces {
 		d.pods = append(d.pods, c.buildKey(kubernetes.RolePod, namespace))
 	}

@@ -2,10 +2,9 @@ package podtargets
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 	"github.com/prometheus/prometheus/model/labels"
@@ -13,85 +12,56 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/internal/targetlist"
 	"github.com/divvy-collector/divvy/kube/watch"
-	"github.com/divvy-collector/divvy/telemetry"
 )
-
-// listTimeout is how long the first pods wait for the lists of the other namespaces. A partial list
-// would end series after a reload, but a namespace may also be forbidden for good.
-const listTimeout = 3 * time.Second
 
 // A discoverer runs the watches of one configuration, once.
 type discoverer struct {
 	watches  *watch.Set
-	metrics  *metrics
+	events   *prometheus.CounterVec
+	failures prometheus.Counter
+	sharing  *Sharing
 	pods     []watch.Key // one for each namespace
 	attached map[watch.Key]*attachment
-	isListed map[watch.Key]bool // the watches that have sent their first list
 }
 
-// An update is a change with its watch.
-type update struct {
-	key watch.Key
-	change
-}
+// Intervals of the checks that no event triggers: for denied watches, and for hosts to drop.
+const (
+	startupCheck = 250 * time.Millisecond
+	regularCheck = 5 * time.Second
+)
 
-// RunPacked implements targetlist.Discoverer.
+// RunPacked implements targetlist.Discoverer. The first batch is sent, even if it is empty, when
+// all watches have been listed or denied: a partial list would end series after a reload.
 func (d *discoverer) RunPacked(ctx context.Context, out chan<- []targetlist.Group) {
 	defer d.watches.Close()
 	d.watches.Attach(ctx)
 	updates := make(chan update)
-	start := func(keys []watch.Key) {
-		for _, key := range keys {
-			d.watches.Reflect(key, store(func(c change) { send(ctx, updates, update{key, c}) }), d.metrics.failures.Inc)
-		}
-	}
-	t := table{pods: map[string][]telemetry.Target{}, attachments: slices.Collect(maps.Values(d.attached))}
-	// The pods are listed last, so that no target appears without its attached labels.
-	start(slices.Collect(maps.Keys(d.attached)))
-	d.awaitLists(ctx, &t, updates, len(d.attached))
-	start(d.pods)
-	send(ctx, out, d.awaitLists(ctx, &t, updates, len(d.pods)))
-	for {
+	s := newSession(d, func(u update) { send(ctx, updates, u) })
+	check := time.NewTicker(startupCheck)
+	defer check.Stop()
+	viewChanged := s.plan(time.Now())
+	for isFirst := true; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case u := <-updates:
-			if groups := d.apply(&t, u); len(groups) > 0 {
-				send(ctx, out, groups)
+			if s.apply(u) {
+				viewChanged = s.plan(time.Now())
 			}
+		case <-viewChanged:
+			viewChanged = s.plan(time.Now())
+		case <-check.C:
+			viewChanged = s.plan(time.Now())
+			s.report()
 		}
-	}
-}
-
-// awaitLists applies updates until n more watches have sent their first list, or until listTimeout
-// after a list of pods. It returns the groups.
-func (d *discoverer) awaitLists(ctx context.Context, t *table, updates <-chan update, n int) (groups []targetlist.Group) {
-	var timeout <-chan time.Time
-	for n > 0 {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-timeout:
-			return groups
-		case u := <-updates:
-			groups = append(groups, d.apply(t, u)...)
-			if u.isComplete && !d.isListed[u.key] {
-				d.isListed[u.key] = true
-				if n--; timeout == nil && d.attached[u.key] == nil {
-					timeout = time.After(listTimeout)
-				}
-			}
+		if isFirst && s.isComplete {
+			check.Reset(regularCheck)
+		} else if isFirst || len(s.groups) == 0 {
+			continue
 		}
+		send(ctx, out, s.groups)
+		s.groups, isFirst = nil, false
 	}
-	return groups
-}
-
-func (d *discoverer) apply(t *table, u update) []targetlist.Group {
-	if a := d.attached[u.key]; a != nil {
-		return t.applyAttached(a, u.change)
-	}
-	d.metrics.events.WithLabelValues("pod", u.event).Add(float64(len(u.objects)))
-	return t.applyPods(u.key.Namespace, u.change)
 }
 
 // Run implements sd.Discoverer.

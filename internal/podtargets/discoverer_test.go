@@ -23,6 +23,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/kubefake"
 	"github.com/divvy-collector/divvy/internal/targetlist"
 	"github.com/divvy-collector/divvy/kube"
+	"github.com/divvy-collector/divvy/kube/watch"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -137,12 +138,12 @@ func TestTargetsEqualThoseOfPrometheus(t *testing.T) {
 	}
 }
 
-func TestANewListRemovesOnlyThePodsOfItsNamespace(t *testing.T) {
-	pods := table{pods: map[string][]telemetry.Target{}}
+func TestANewListRemovesOnlyThePodsOfItsWatch(t *testing.T) {
+	pods := table{pods: map[watch.Key]podSet{}}
 	for _, namespace := range []string{"a", "ab"} {
-		pods.setPod(formatSource(namespace, "p"), []telemetry.Target{{}})
+		pods.applyPods(watch.Key{Namespace: namespace}, change{objects: []*object{{"pod/" + namespace + "/p", []telemetry.Target{{}}}}})
 	}
-	got := pods.applyPods("a", change{isComplete: true})
+	got := pods.applyPods(watch.Key{Namespace: "a"}, change{isComplete: true})
 	if len(got) != 1 || got[0].Source != "pod/a/p" || got[0].Targets != nil || len(pods.pods) != 1 {
 		t.Errorf("got %v, and %v are left", got, pods.pods)
 	}

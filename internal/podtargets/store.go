@@ -1,11 +1,14 @@
 package podtargets
 
 import (
+	"path"
+
 	"github.com/prometheus/common/model"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/targetlist"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -19,14 +22,22 @@ type object struct {
 // GetObjectMeta lets client-go keep objects by key while it receives a list.
 func (o *object) GetObjectMeta() metav1.Object { return &metav1.ObjectMeta{Name: o.key} }
 
-func formatSource(namespace, pod string) string { return "pod/" + namespace + "/" + pod }
+// A converter makes objects of the items of one watch.
+type converter struct {
+	host      string // of all pods, which makes their sources differ from those of other watches; "": any
+	marksHost bool   // targets get owner.PodHostLabel
+}
 
-// convert returns the object for an item of a watch.
-func convert(item any) *object {
+func (c converter) convert(item any) *object {
 	set := model.LabelSet{}
 	switch x := item.(type) {
 	case *corev1.Pod:
-		return &object{formatSource(x.Namespace, x.Name), targetlist.Pack(podLabels(x), listPorts(x))}
+		if set = podLabels(x); c.marksHost {
+			set[owner.PodHostLabel] = model.LabelValue(x.Spec.NodeName)
+		}
+		return &object{path.Join("pod", x.Namespace, x.Name, c.host), targetlist.Pack(set, listPorts(x))}
+	case *metav1.PartialObjectMetadata:
+		return &object{key: x.Name}
 	case *corev1.Node:
 		set[meta+"node_name"] = model.LabelValue(x.Name)
 		return convertAttached("node", &x.ObjectMeta, set)
@@ -58,23 +69,26 @@ func (c change) listKeys() map[string]bool {
 }
 
 // A store is a cache.TransformingStore that keeps nothing, and passes each change to a function.
-type store func(change)
+type store struct {
+	receive func(change)
+	converter
+}
 
 // Add passes a new item on.
 func (s store) Add(item any) error {
-	s(change{event: "add", objects: []*object{convert(item)}})
+	s.receive(change{event: "add", objects: []*object{s.convert(item)}})
 	return nil
 }
 
 // Update passes a changed item on.
 func (s store) Update(item any) error {
-	s(change{event: "update", objects: []*object{convert(item)}})
+	s.receive(change{event: "update", objects: []*object{s.convert(item)}})
 	return nil
 }
 
 // Delete passes the key of an item on.
 func (s store) Delete(item any) error {
-	s(change{event: "delete", objects: []*object{{key: convert(item).key}}})
+	s.receive(change{event: "delete", objects: []*object{{key: s.convert(item).key}}})
 	return nil
 }
 
@@ -82,9 +96,9 @@ func (s store) Delete(item any) error {
 func (s store) Replace(items []any, _ string) error {
 	objects := make([]*object, len(items))
 	for i, item := range items {
-		objects[i] = convert(item)
+		objects[i] = s.convert(item)
 	}
-	s(change{event: "add", objects: objects, isComplete: true})
+	s.receive(change{event: "add", objects: objects, isComplete: true})
 	return nil
 }
 
@@ -92,6 +106,6 @@ func (s store) Replace(items []any, _ string) error {
 func (store) Resync() error { return nil }
 
 // Transformer makes client-go convert the items of a streamed list as they arrive.
-func (store) Transformer() cache.TransformFunc {
-	return func(item any) (any, error) { return convert(item), nil }
+func (s store) Transformer() cache.TransformFunc {
+	return func(item any) (any, error) { return s.convert(item), nil }
 }

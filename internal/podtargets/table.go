@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/internal/targetlist"
+	"github.com/divvy-collector/divvy/kube/watch"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -28,23 +29,33 @@ func attachNamespaces() *attachment {
 
 // A table has the targets of all pods. It does no I/O.
 type table struct {
-	pods        map[string][]telemetry.Target // by source, with the attached labels
+	pods        map[watch.Key]podSet
 	attachments []*attachment
 }
 
-// applyPods applies a change of the pods in a namespace, or in all if that is "". It returns the
-// groups that may have changed.
-func (t *table) applyPods(namespace string, c change) (groups []targetlist.Group) {
+// A podSet has the targets of the pods of one watch by source, with the attached labels.
+type podSet map[string][]telemetry.Target
+
+// applyPods applies a change of a watch of pods. It returns the groups that may have changed.
+func (t *table) applyPods(key watch.Key, c change) (groups []targetlist.Group) {
+	pods := t.pods[key]
+	if pods == nil {
+		pods = podSet{}
+		t.pods[key] = pods
+	}
 	if c.isComplete {
 		listed := c.listKeys()
-		for source := range t.pods {
-			if !listed[source] && (namespace == "" || strings.HasPrefix(source, formatSource(namespace, ""))) {
-				groups = append(groups, t.setPod(source, nil))
+		for source := range pods {
+			if !listed[source] {
+				groups = append(groups, t.setPod(pods, source, nil))
 			}
 		}
 	}
 	for _, o := range c.objects {
-		groups = append(groups, t.setPod(o.key, o.labels))
+		groups = append(groups, t.setPod(pods, o.key, o.labels))
+	}
+	if len(pods) == 0 {
+		delete(t.pods, key)
 	}
 	return groups
 }
@@ -72,18 +83,20 @@ func (t *table) applyAttached(a *attachment, c change) (groups []targetlist.Grou
 	if len(isChanged) == 0 { // most updates of nodes are about their status
 		return nil
 	}
-	for source, targets := range t.pods {
-		if isChanged[targets[0].Get(a.nameLabel)] {
-			groups = append(groups, t.setPod(source, targets))
+	for _, pods := range t.pods {
+		for source, targets := range pods {
+			if isChanged[targets[0].Get(a.nameLabel)] {
+				groups = append(groups, t.setPod(pods, source, targets))
+			}
 		}
 	}
 	return groups
 }
 
 // setPod stores the targets of a pod with the current attached labels.
-func (t *table) setPod(source string, targets []telemetry.Target) targetlist.Group {
+func (t *table) setPod(pods podSet, source string, targets []telemetry.Target) targetlist.Group {
 	if len(targets) == 0 {
-		delete(t.pods, source)
+		delete(pods, source)
 		return targetlist.Group{Source: source}
 	}
 	isVisible := true
@@ -91,10 +104,10 @@ func (t *table) setPod(source string, targets []telemetry.Target) targetlist.Gro
 		attached, exists := a.objects[targets[0].Get(a.nameLabel)]
 		targets, isVisible = replaceLabels(targets, a.prefix, attached), isVisible && (exists || !a.isRequired)
 	}
-	if old := t.pods[source]; slices.Equal(old, targets) {
+	if old := pods[source]; slices.Equal(old, targets) {
 		targets = old // the consumers hold this copy
 	}
-	if t.pods[source] = targets; !isVisible {
+	if pods[source] = targets; !isVisible {
 		targets = nil
 	}
 	return targetlist.Group{Source: source, Targets: targets}

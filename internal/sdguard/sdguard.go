@@ -20,10 +20,15 @@ func NewDiscoverer(config sd.Config, options sd.DiscovererOptions) (sd.Discovere
 	if err != nil {
 		return nil, err
 	}
-	if packer, ok := d.(targetlist.Discoverer); ok {
-		return detachedPacker{detached{d}, packer}, nil
-	}
 	cloudguard.Install(d)
 	consulguard.Install(d)
-	return detached{d}, nil
+	return Detach(d), nil
+}
+
+// Detach returns a discoverer that does not wait long for d to return.
+func Detach(d sd.Discoverer) sd.Discoverer {
+	if packer, ok := d.(targetlist.Discoverer); ok {
+		return detachedPacker{detached{d}, packer}
+	}
+	return detached{d}
 }

@@ -14,6 +14,8 @@ import (
 type Group struct {
 	Source  string
 	Targets []telemetry.Target
+
+	IsUrgent bool // the node may have to scrape these targets within seconds
 }
 
 // A Discoverer sends groups with packed labels, which take less than half the memory of the maps in

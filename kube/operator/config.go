@@ -10,6 +10,8 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/rest"
+
+	"github.com/divvy-collector/divvy/internal/hostshare"
 )
 
 // A Kind of custom resource, as its API calls it, in the plural.
@@ -39,6 +41,9 @@ type Config struct {
 	// FileAccess lets objects name files of this machine: certificates,
 	// credentials and lists of targets.
 	FileAccess bool
+
+	// Sharing is the node whose pods PodMonitors are limited to; nil: they get all pods.
+	Sharing *hostshare.Node
 
 	// SyncTimeout is how long the API server may take before Health says so;
 	// zero is a minute. The Engine keeps trying.

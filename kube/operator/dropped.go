@@ -35,7 +35,8 @@ func (e *Engine) Dropped(yield func(c *config.ScrapeConfig, before telemetry.Lab
 func dropped(c *config.ScrapeConfig, from []*sources.Source, yield func(*config.ScrapeConfig, telemetry.Labels) bool) bool {
 	r := newRelabeller(c)
 	for _, src := range from {
-		groups := maps.Collect(src.All())
+		groups, isWanted := maps.Collect(src.All()), src.NewFilter(c.ServiceDiscoveryConfigs)
+		maps.DeleteFunc(groups, func(name string, _ *sources.Group) bool { return !isWanted(name) })
 		for _, name := range slices.Sorted(maps.Keys(groups)) {
 			g := groups[name]
 			missing := r.missing(g.Shared)

@@ -148,6 +148,14 @@ func (e *Engine) Health() error {
 	return fmt.Errorf("not everything was seen after %s", late.Round(time.Second))
 }
 
+// PartialErr returns why shared discovery may lack pods, or nil.
+func (e *Engine) PartialErr() error {
+	if s := e.session(); s != nil {
+		return s.pool.PartialErr()
+	}
+	return nil
+}
+
 // Objects returns the status of every object, in the order of namespace and
 // name.
 func (e *Engine) Objects() []ObjectStatus {

@@ -26,7 +26,8 @@ type Job struct {
 type Target struct {
 	// Labels are final: the public ones, and of the others those that say how
 	// to scrape: __address__, __scheme__, __metrics_path__, __param_*,
-	// __scrape_interval__, __scrape_timeout__ and those about histograms.
+	// __scrape_interval__, __scrape_timeout__ and those about histograms. The
+	// labels of owner.Location.SetLabels say where it runs.
 	Labels telemetry.Labels
 
 	// Own are the labels that were discovered for this target alone, and Shared

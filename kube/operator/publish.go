@@ -170,5 +170,5 @@ func (s *session) weather() error {
 	if more := len(errs) - shown; more > 0 {
 		errs = append(errs[:shown], fmt.Errorf("and %d more", more))
 	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, s.pool.PartialErr())...)
 }

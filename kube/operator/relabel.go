@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
+	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/kube/operator/sources"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -109,11 +110,16 @@ func (r *relabeller) target(shared, own labels.Labels, defaults []labels.Label) 
 	if err := r.check(b); err != nil {
 		return telemetry.Labels{}, err
 	}
+	location := owner.FindLocation(b.Range)
+	if host := own.Get(owner.PodHostLabel); host != "" { // rules cannot change it
+		location.Host, location.IsPod = host, true
+	}
 	b.Range(func(l labels.Label) {
 		if strings.HasPrefix(l.Name, model.ReservedLabelPrefix) && !says(l.Name) {
 			b.Del(l.Name)
 		}
 	})
+	location.SetLabels(b)
 	if b.Get(model.InstanceLabel) == "" {
 		b.Set(model.InstanceLabel, b.Get(model.AddressLabel))
 	}

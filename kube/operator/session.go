@@ -85,6 +85,9 @@ func openSession(e *Engine, cfg Config) (*session, error) {
 		}),
 	}
 	s.pool = sources.Open(set, e.discovery, cfg.Log, s.rouse)
+	if cfg.Sharing != nil {
+		s.pool.ShareDiscovery(cfg.API, cfg.Sharing)
+	}
 	s.book = refs.New(refs.From(set.Client()), s.rouse)
 	return s, nil
 }

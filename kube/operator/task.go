@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/prometheus/config"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/keyindex"
 	"github.com/divvy-collector/divvy/internal/targetlist"
 	"github.com/divvy-collector/divvy/kube/operator/sources"
@@ -24,6 +25,7 @@ type task struct {
 	scrape  *config.ScrapeConfig
 	rules   *relabeller
 	sources []*sources.Source
+	filters []func(group string) bool // by source; see sources.Source.NewFilter
 	found   []targetlist.Table[ident] // by source, in their order
 	wrong   map[string]error          // by group: targets that cannot be scraped
 	stale   []Target                  // of the task before, until all sources were seen
@@ -48,6 +50,7 @@ func newTask(object objectKey, c *config.ScrapeConfig, from []*sources.Source) *
 		found: make([]targetlist.Table[ident], len(from)), wrong: map[string]error{}, extra: extraParams(c.Params),
 	}
 	for i, s := range from {
+		t.filters = append(t.filters, s.NewFilter(c.ServiceDiscoveryConfigs))
 		for name, g := range s.All() {
 			t.take(i, name, g)
 		}
@@ -58,6 +61,9 @@ func newTask(object objectKey, c *config.ScrapeConfig, from []*sources.Source) *
 
 // take evaluates one group of one source; nil: it is gone.
 func (t *task) take(source int, name string, g *sources.Group) {
+	if !t.filters[source](name) {
+		return
+	}
 	delete(t.wrong, name)
 	var targets []Target
 	if g != nil {
@@ -107,13 +113,14 @@ func (t *task) targets() []ident {
 	return t.flat
 }
 
-// hash appends targets with their hashes. How often and how long a target is
-// scraped does not make it another one.
+// hash appends targets with their hashes. Its location, and how often and how long it is
+// scraped, do not make a target another one.
 func (t *task) hash(out []ident, list []Target) []ident {
 	var buf []byte
 	for _, target := range list {
 		var h uint64
-		h, buf = target.Labels.HashWithoutLabels(buf, classicLabel, nhcbLabel, model.ScrapeIntervalLabel, nativeLabel, model.ScrapeTimeoutLabel)
+		h, buf = target.Labels.HashWithoutLabels(buf, classicLabel, nhcbLabel, owner.HostLabel, owner.PodHostLabel, owner.ZoneLabel,
+			model.ScrapeIntervalLabel, nativeLabel, model.ScrapeTimeoutLabel)
 		if t.extra != "" {
 			h ^= xxhash.Sum64String(t.extra)
 		}

@@ -64,6 +64,9 @@ func (s *Set) newListWatch(w *Watch) (resource, *cache.ListWatch) {
 	if !ok {
 		panic(fmt.Sprintf("BUG: nobody knows how to watch %s", w.Key.Resource))
 	}
+	if w.Key.MetadataOnly {
+		r.object = &metav1.PartialObjectMetadata{}
+	}
 	source := s.source(w.Key, r)
 	return r, &cache.ListWatch{
 		ListWithContextFunc: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
@@ -126,6 +129,14 @@ func (s source) Watch(ctx context.Context, o metav1.ListOptions) (watch.Interfac
 
 // source returns where k is asked for.
 func (s *Set) source(k Key, r resource) source {
+	if k.MetadataOnly {
+		c := s.meta.Resource(corev1.SchemeGroupVersion.WithResource(k.Resource)).Namespace(k.Namespace)
+		return source{
+			key: k,
+			ask: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) { return c.List(ctx, o) },
+			run: c.Watch,
+		}
+	}
 	if r.client == nil {
 		c := s.dynamic.Resource(r.group.WithResource(k.Resource)).Namespace(k.Namespace)
 		return source{

@@ -30,6 +30,7 @@ import (
 	"github.com/go-logr/logr"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/metadata"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
@@ -42,9 +43,17 @@ type Key struct {
 	Resource     string // in the plural, such as pods
 	Namespace    string // empty: all, or the resource has none
 	Label, Field string // selectors as kubectl takes them; empty: all
+
+	// MetadataOnly makes the objects of a core resource *metav1.PartialObjectMetadata. Only
+	// Reflect supports it.
+	MetadataOnly bool
+
+	// IsSmall makes Reflect request the list in one response, which the server compresses. A large
+	// list is streamed, because that takes less memory on both sides.
+	IsSmall bool
 }
 
-// Limits of what is asked of the API server, which has its own.
+// Limits of what is asked of the API server, which has its own. A rest.Config may raise them.
 const (
 	requestsPerSecond = 20
 	burst             = 60
@@ -55,6 +64,7 @@ const (
 type Set struct {
 	typed   kubernetes.Interface
 	dynamic dynamic.Interface
+	meta    metadata.Interface
 	log     *slog.Logger
 	ctx     context.Context // of all watches
 	stop    context.CancelFunc
@@ -68,9 +78,13 @@ type Set struct {
 func Open(cfg *rest.Config, log *slog.Logger) (*Set, error) {
 	cfg = rest.CopyConfig(cfg)
 	cfg.UserAgent = "divvy"
-	cfg.QPS, cfg.Burst = requestsPerSecond, burst
+	cfg.QPS, cfg.Burst = max(cfg.QPS, requestsPerSecond), max(cfg.Burst, burst)
 	cfg.WarningHandler = rest.NoWarnings{} // each list of an old resource would log one
 	custom, err := dynamic.NewForConfig(cfg)
+	if err != nil {
+		return nil, fmt.Errorf("set up Kubernetes client: %w", err)
+	}
+	meta, err := metadata.NewForConfig(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("set up Kubernetes client: %w", err)
 	}
@@ -80,7 +94,7 @@ func Open(cfg *rest.Config, log *slog.Logger) (*Set, error) {
 	if err != nil {
 		return nil, fmt.Errorf("set up Kubernetes client: %w", err)
 	}
-	s := &Set{typed: typed, dynamic: custom, log: log, watches: map[Key]*Watch{}}
+	s := &Set{typed: typed, dynamic: custom, meta: meta, log: log, watches: map[Key]*Watch{}}
 	ctx := klog.NewContext(context.Background(), logr.FromSlogHandler(log.Handler()))
 	s.ctx, s.stop = context.WithCancel(ctx)
 	return s, nil
@@ -114,12 +128,23 @@ func (s *Set) start(k Key) *Watch {
 	return w
 }
 
-// Reflect passes the objects of k to a store until Close, without trimming or keeping them. The
-// watch is not shared. failed is called for each request that fails.
-func (s *Set) Reflect(k Key, store cache.ReflectorStore, failed func()) {
-	r, lw := s.newListWatch(&Watch{Key: k, log: s.log, failed: failed})
-	s.running.Go(func() { cache.NewReflector(lw, r.object, store, 0).RunWithContext(s.ctx) })
+// Reflect passes the objects of k to a store until stop or Close, without trimming or keeping them.
+// The watch is not shared, and does not support Seen. failed is called for each request that fails.
+func (s *Set) Reflect(k Key, store cache.ReflectorStore, failed func()) (w *Watch, stop func()) {
+	ctx, cancel := context.WithCancel(s.ctx)
+	w = &Watch{Key: k, log: s.log, failed: failed}
+	r, lw := s.newListWatch(w)
+	s.running.Go(func() { cache.NewReflector(listWatcher{lw, k.IsSmall}, r.object, store, 0).RunWithContext(ctx) })
+	return w, cancel
 }
+
+// A listWatcher can keep client-go from streaming the list.
+type listWatcher struct {
+	*cache.ListWatch
+	isSmall bool
+}
+
+func (l listWatcher) IsWatchListSemanticsUnSupported() bool { return l.isSmall }
 
 // release ends w if nobody has a Lease of it any more.
 func (s *Set) release(w *Watch) {

@@ -31,6 +31,7 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
+	"github.com/divvy-collector/divvy/internal/hostshare"
 	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -63,6 +64,10 @@ type (
 	// its first targets, or an open log. A node takes no part before Primed has
 	// returned true; what it returns after that does not matter.
 	Primer interface{ Primed() bool }
+
+	// A SharedDiscoverer may watch only the pods that this node needs. DiscoveryErr returns why
+	// it could not list further ones now; the node then gets no loans.
+	SharedDiscoverer interface{ DiscoveryErr() error }
 
 	// A Listener opens ports. The process is not ready before HasStarted has returned true, which
 	// it does after the first attempt to open each port, even a failed one.
@@ -100,6 +105,9 @@ type Env struct {
 	Self  string                 // this node's name in View
 	View  *cell.Cell[owner.View] // who is in the cluster
 	Lease *schedule.Lease        // how long View may be acted upon; nil: always
+
+	// Sharing tells shared discovery which pods this node needs. Nil: there is no cluster.
+	Sharing *hostshare.Node
 
 	// Tell sends a note to the instance of the same ID on another node: see
 	// Addressee. It returns at once; the note may be lost. Without a cluster it

@@ -25,6 +25,7 @@ type Pool struct {
 	ctx     context.Context // of all sources
 	stop    context.CancelFunc
 	running supervise.Group
+	sharing *sharing // nil: discovery is not shared
 
 	mu      sync.Mutex // guards the fields below
 	sources map[string]*Source
@@ -90,6 +91,9 @@ func (p *Pool) want(job string, c sd.Config) ([]*Source, error) {
 			return nil, err
 		}
 		return []*Source{s}, nil
+	}
+	if p.sharing != nil && k.Role == kubernetes.RolePod {
+		return p.wantPartialLocked(k)
 	}
 	namespaces, err := namespacesOf(k)
 	if err != nil {

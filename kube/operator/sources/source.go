@@ -27,6 +27,7 @@ import (
 	sd "github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
+	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/kube/watch"
 )
@@ -50,6 +51,8 @@ type Source struct {
 	users   int // guarded by mu of the Pool
 	changed func()
 
+	watchErr *cell.Cell[error] // of shared discovery, which has no leases; nil without it
+
 	mu     sync.Mutex // guards the fields below
 	groups map[string]*Group
 	dirty  map[string]bool // groups that changed
@@ -69,6 +72,9 @@ func (s *Source) Seen() bool {
 
 // Err returns why the groups may be out of date; nil if they are current.
 func (s *Source) Err() error {
+	if s.isPartial() {
+		return s.watchErr.Load()
+	}
 	var errs []error
 	for _, l := range s.leases {
 		errs = append(errs, l.Err())
@@ -139,7 +145,7 @@ func (s *Source) follow(ctx context.Context) {
 			s.merge(list)
 		case <-tick.C:
 		}
-		if first.done() {
+		if first.over || !s.isPartial() && first.done() { // shared discovery always sends a first batch
 			tick.Stop()
 			s.complete()
 		}

@@ -1,0 +1,90 @@
+// Package hostshare decides which Kubernetes nodes' pods a node of divvy watches when discovery is
+// shared. It does no I/O.
+//
+// While discovery is shared, owner.View places all pods of a host by the name of that host. A node
+// watches a host if it is the owner or the heir, now or at an announced date. So the node that
+// discovers a target also scrapes it, and nothing is forwarded.
+//
+// Invariant: watching more hosts than necessary changes no owner.
+package hostshare
+
+import (
+	"iter"
+	"time"
+
+	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/fleet/owner"
+)
+
+// A Node is the member of a cluster for which a discoverer works. Any goroutine may call its functions.
+type Node struct {
+	Name string
+	View *cell.Cell[owner.View] // signals changes of Preview
+
+	// Preview returns the View with this node as a member, even before it joins. It reports false
+	// until the node knows its peers and its zone.
+	Preview func() (owner.View, bool)
+
+	// Linger returns how long a host stays watched after its targets have moved away, so that
+	// their handover can finish.
+	Linger func() time.Duration
+}
+
+// horizon is the time up to which announced dates count.
+const horizon = time.Hour
+
+// A Selection is the result of Selector.Select.
+type Selection struct {
+	IsShared bool     // false: the node needs all pods, and Hosts is empty
+	Hosts    []string // in the order of the argument
+}
+
+// A Selector remembers when hosts were last needed. The zero value is ready to use.
+type Selector struct {
+	needed   map[string]time.Time
+	unshared time.Time // when all pods were last needed
+}
+
+// An Input has the arguments of Selector.Select.
+type Input struct {
+	Self   string
+	View   owner.View // see Node.Preview
+	Hosts  iter.Seq[string]
+	Linger time.Duration
+}
+
+// Select returns the hosts to watch at now.
+func (s *Selector) Select(now time.Time, in Input) Selection {
+	instants := append([]time.Time{now}, in.View.Dates(now, now.Add(horizon))...)
+	for _, t := range instants {
+		if !in.View.SharesDiscovery(t) {
+			s.unshared = now
+		}
+	}
+	if now.Sub(s.unshared) <= in.Linger {
+		return Selection{}
+	}
+	selection, needed := Selection{IsShared: true}, map[string]time.Time{}
+	for host := range in.Hosts {
+		last := s.needed[host]
+		if needsHost(in, host, instants) {
+			last = now
+		}
+		if now.Sub(last) <= in.Linger {
+			needed[host], selection.Hosts = last, append(selection.Hosts, host)
+		}
+	}
+	s.needed = needed
+	return selection
+}
+
+func needsHost(in Input, host string, instants []time.Time) bool {
+	spot := owner.Spot{Place: owner.NewPlace(owner.Location{Host: host, IsPod: true})}
+	isSelf := func(m owner.Member, ok bool) bool { return ok && m.Name == in.Self && !m.Peer }
+	for _, t := range instants {
+		if isSelf(in.View.OwnerOf(spot, t)) || isSelf(in.View.HeirOf(spot, t)) {
+			return true
+		}
+	}
+	return false
+}

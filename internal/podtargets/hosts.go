@@ -1,0 +1,78 @@
+package podtargets
+
+import (
+	"maps"
+	"time"
+
+	"k8s.io/apimachinery/pkg/fields"
+
+	"github.com/divvy-collector/divvy/internal/hostshare"
+	"github.com/divvy-collector/divvy/kube/watch"
+)
+
+// hostsKey is the watch of the names of all hosts.
+var hostsKey = watch.Key{Resource: "nodes", MetadataOnly: true, IsSmall: true}
+
+// restrictToHost returns the watch of those pods of key that run on a host; "" stands for all hosts.
+func restrictToHost(key watch.Key, host string) watch.Key {
+	if host == "" {
+		return key
+	}
+	if key.Field != "" {
+		key.Field += ","
+	}
+	key.Field += fields.OneTermEqualSelector("spec.nodeName", host).String()
+	key.IsSmall = true
+	return key
+}
+
+// A hostChooser chooses the hosts whose pods a shared discoverer watches.
+type hostChooser struct {
+	node     *hostshare.Node
+	nodes    *feed // of hostsKey
+	names    map[string]bool
+	selector hostshare.Selector
+}
+
+// apply applies a change of the Kubernetes nodes, and reports whether their names may have changed.
+func (h *hostChooser) apply(c change) bool {
+	if c.isComplete {
+		h.names = c.listKeys()
+		return true
+	}
+	for _, o := range c.objects {
+		if c.event == "delete" {
+			delete(h.names, o.key)
+		} else {
+			h.names[o.key] = true
+		}
+	}
+	return c.event != "update"
+}
+
+// choose returns the hosts to watch, where "" stands for one watch of all. It reports false if it
+// cannot tell yet. watched says whether each host that is watched now has pods.
+func (h *hostChooser) choose(now time.Time, watched map[string]bool) (hosts []string, isKnown bool) {
+	view, ok := h.node.Preview()
+	if !ok {
+		return nil, false
+	}
+	names := maps.Clone(h.names)
+	for host, hasPods := range watched {
+		if hasPods && host != "" { // pods outlive their deleted node by a minute
+			names[host] = true
+		}
+	}
+	selection := h.selector.Select(now, hostshare.Input{Self: h.node.Name, View: view, Hosts: maps.Keys(names), Linger: h.node.Linger()})
+	_, watchesAll := watched[""]
+	switch {
+	case !selection.IsShared:
+	case !h.nodes.isSettled():
+		return nil, false
+	case len(selection.Hosts) < len(names):
+		return selection.Hosts, true
+	case !watchesAll && 2*len(watched) > len(names): // one watch of all would fetch most pods again
+		return selection.Hosts, true
+	}
+	return []string{""}, true
+}

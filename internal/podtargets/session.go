@@ -1,0 +1,170 @@
+package podtargets
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/targetlist"
+	"github.com/divvy-collector/divvy/kube/watch"
+)
+
+// maxListing is the number of watches that may wait for their first list at one time. It
+// bounds the memory that these lists take.
+const maxListing = 8
+
+// A feed is a running watch.
+type feed struct {
+	*watch.Watch
+	stop     func()
+	host     string // of its pods; "": any
+	isListed bool   // it has sent a complete list
+}
+
+// isSettled reports whether waiting for the feed is of no further use.
+func (f *feed) isSettled() bool { return f.isListed || f.Denied() }
+
+// An update is a change with its feed.
+type update struct {
+	feed *feed
+	change
+}
+
+// A session is the state of a running discoverer. It starts and stops the watches of pods.
+type session struct {
+	*discoverer
+	deliver  func(update) // is called by the watches
+	table    table
+	metadata []*feed // of the attachments
+	feeds    map[watch.Key]*feed
+	hosts    *hostChooser // nil: the node always needs all pods
+
+	wanted     map[watch.Key]string // the watches of pods, with their hosts; nil: not known yet
+	isComplete bool                 // all wanted watches are settled
+	groups     []targetlist.Group   // that have changed and were not sent yet
+}
+
+func newSession(d *discoverer, deliver func(update)) *session {
+	s := &session{
+		discoverer: d, deliver: deliver, feeds: map[watch.Key]*feed{},
+		table: table{pods: map[watch.Key]podSet{}, attachments: slices.Collect(maps.Values(d.attached))},
+	}
+	for key := range d.attached {
+		s.metadata = append(s.metadata, s.startFeed(key, ""))
+	}
+	if d.sharing != nil && d.sharing.Node != nil {
+		s.hosts = &hostChooser{node: d.sharing.Node, nodes: s.startFeed(hostsKey, ""), names: map[string]bool{}}
+	}
+	return s
+}
+
+func (s *session) startFeed(key watch.Key, host string) *feed {
+	f := &feed{host: host}
+	receive := func(c change) { s.deliver(update{f, c}) }
+	f.Watch, f.stop = s.watches.Reflect(key, store{receive, converter{host: host, marksHost: s.sharing != nil}}, s.failures.Inc)
+	return f
+}
+
+// apply applies an update, and reports whether the wanted watches may have changed.
+func (s *session) apply(u update) (needsPlan bool) {
+	f := u.feed
+	isFirst := u.isComplete && !f.isListed
+	f.isListed = f.isListed || isFirst
+	switch a := s.attached[f.Key]; {
+	case f.Key == hostsKey:
+		return s.hosts.apply(u.change) || isFirst
+	case a != nil:
+		s.groups = append(s.groups, s.table.applyAttached(a, u.change)...)
+		return isFirst
+	case s.feeds[f.Key] != f: // it has been stopped
+		return false
+	}
+	s.events.WithLabelValues("pod", u.event).Add(float64(len(u.objects)))
+	groups := s.table.applyPods(f.Key, u.change)
+	if s.groups = append(s.groups, groups...); isFirst {
+		if len(groups) > 0 {
+			s.groups[len(s.groups)-1].IsUrgent = true
+		}
+		s.reconcile()
+	}
+	return false
+}
+
+// plan decides which watches are wanted. The result is closed when the View changes, or is nil.
+func (s *session) plan(now time.Time) (viewChanged <-chan struct{}) {
+	hosts, isKnown := []string{""}, true
+	if s.hosts != nil {
+		_, viewChanged = s.hosts.node.View.Get()
+		hosts, isKnown = s.hosts.choose(now.Round(0), s.listWatchedHosts())
+	}
+	// The pods are listed last, so that no target appears without its attached labels.
+	if !isKnown || slices.ContainsFunc(s.metadata, func(f *feed) bool { return !f.isListed }) {
+		return viewChanged
+	}
+	s.wanted = make(map[watch.Key]string, len(hosts)*len(s.pods))
+	for _, key := range s.pods {
+		for _, host := range hosts {
+			s.wanted[restrictToHost(key, host)] = host
+		}
+	}
+	s.reconcile()
+	return viewChanged
+}
+
+// listWatchedHosts returns whether the watches of each watched host have pods.
+func (s *session) listWatchedHosts() map[string]bool {
+	hasPods := map[string]bool{}
+	for key, f := range s.feeds {
+		hasPods[f.host] = hasPods[f.host] || len(s.table.pods[key]) > 0
+	}
+	return hasPods
+}
+
+// reconcile starts wanted watches. It stops the others only when all wanted ones are settled,
+// because the watches of single hosts and that of all hosts replace each other.
+func (s *session) reconcile() {
+	listing := 0
+	for key := range s.wanted {
+		if f := s.feeds[key]; f != nil && !f.isSettled() {
+			listing++
+		}
+	}
+	for key, host := range s.wanted {
+		if listing < maxListing && s.feeds[key] == nil {
+			s.feeds[key] = s.startFeed(key, host)
+			listing++
+		}
+	}
+	s.isComplete = listing == 0
+	for key, f := range s.feeds {
+		if _, isWanted := s.wanted[key]; !isWanted && (s.isComplete || !f.isListed) {
+			f.stop()
+			delete(s.feeds, key)
+			s.groups = append(s.groups, s.table.applyPods(key, change{isComplete: true})...)
+		}
+	}
+}
+
+// report passes the failure of a watch to Sharing.Report.
+func (s *session) report() {
+	if s.sharing != nil {
+		s.sharing.Report(s.findFailure())
+	}
+}
+
+func (s *session) findFailure() error {
+	if s.hosts != nil && s.hosts.nodes.Denied() {
+		return fmt.Errorf("shared discovery needs the names of the Kubernetes nodes, and watches all pods without them: %w", s.hosts.nodes.Err())
+	}
+	all := slices.AppendSeq(slices.Clone(s.metadata), maps.Values(s.feeds))
+	if s.hosts != nil {
+		all = append(all, s.hosts.nodes)
+	}
+	for _, f := range all {
+		if err := f.Err(); err != nil {
+			return err
+		}
+	}
+	return nil
+}

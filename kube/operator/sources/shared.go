@@ -1,0 +1,82 @@
+package sources
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+	sd "github.com/prometheus/prometheus/discovery"
+	"github.com/prometheus/prometheus/discovery/kubernetes"
+	"k8s.io/client-go/rest"
+
+	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/hostshare"
+	"github.com/divvy-collector/divvy/internal/podtargets"
+	"github.com/divvy-collector/divvy/internal/sdguard"
+)
+
+// With shared discovery, one Source has the pods of all namespaces, because a watch for each
+// namespace and host would be too many. Each job ignores the groups of other namespaces.
+
+// sharing has the arguments of Pool.ShareDiscovery.
+type sharing struct {
+	api  *rest.Config
+	node *hostshare.Node
+}
+
+// ShareDiscovery makes the Sources of pods watch only the hosts that a node needs. It must be called
+// before Want.
+func (p *Pool) ShareDiscovery(api *rest.Config, node *hostshare.Node) {
+	p.sharing = &sharing{api, node}
+}
+
+// wantPartialLocked returns the Source of the pods of k with shared discovery; mu is held.
+func (p *Pool) wantPartialLocked(k *kubernetes.SDConfig) ([]*Source, error) {
+	key := "partial " + newView(k, "").key()
+	if s := p.sources[key]; s != nil {
+		s.users++
+		return []*Source{s}, nil
+	}
+	s := &Source{key: key, watchErr: cell.New[error](nil)}
+	cfg := podtargets.Config{
+		SDConfig: &kubernetes.SDConfig{Role: k.Role, Selectors: k.Selectors, AttachMetadata: k.AttachMetadata},
+		Sharing:  &podtargets.Sharing{Node: p.sharing.node, Report: s.watchErr.Set},
+	}
+	d, err := cfg.Open(p.sharing.api, p.metrics.events, prometheus.NewCounter(prometheus.CounterOpts{}))
+	if err != nil {
+		return nil, err
+	}
+	s.run = sdguard.Detach(d)
+	return []*Source{p.startLocked(s)}, nil
+}
+
+// PartialErr returns why the Sources with shared discovery may lack pods, or nil.
+func (p *Pool) PartialErr() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var errs []error
+	for _, s := range p.sources {
+		if s.isPartial() {
+			errs = append(errs, s.watchErr.Load())
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (s *Source) isPartial() bool { return s.watchErr != nil }
+
+// NewFilter returns a function that reports whether a group of s belongs to the job whose
+// configurations Want has returned s for.
+func (s *Source) NewFilter(configs sd.Configs) func(group string) bool {
+	var namespaces []string
+	for _, c := range configs {
+		if k, ok := c.(*kubernetes.SDConfig); ok && s.isPartial() {
+			namespaces = append(namespaces, k.NamespaceDiscovery.Names...)
+		}
+	}
+	return func(group string) bool {
+		namespace, _, _ := strings.Cut(strings.TrimPrefix(group, "pod/"), "/")
+		return len(namespaces) == 0 || slices.Contains(namespaces, namespace) || slices.Contains(namespaces, "")
+	}
+}
