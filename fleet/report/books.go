@@ -129,11 +129,15 @@ func (r *Reporter) fetchBooks(ctx context.Context, c *claims) []coverage.Book {
 		wg.Go(func() {
 			switch {
 			case slices.Contains(nodes[o], r.cfg.Self):
-				books[i] = r.book(r.latest(c.component))
+				books[i] = r.book(r.restrictToPair(r.latest(c.component), c.partner))
 			case o.hash == "":
 				books[i] = r.book(nil)
 			default:
-				books[i], errs[i] = askOne[coverage.Book](ctx, r, Peer{Name: nodes[o][0]}, request{Want: wantBook, Component: c.component})
+				req := request{Want: wantBook, Component: c.component}
+				if c.partner != "" {
+					req.Partner = r.cfg.Self
+				}
+				books[i], errs[i] = askOne[coverage.Book](ctx, r, Peer{Name: nodes[o][0]}, req)
 			}
 			books[i].Nodes = nodes[o]
 		})

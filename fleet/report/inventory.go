@@ -171,7 +171,8 @@ func (r *Reporter) weigh(targets iter.Seq[*status.Target]) (l Load) {
 	var suspects []*status.Target // the owned targets that are or were down
 	for t := range targets {
 		l.Known++
-		if owns(t, view, r.cfg.Self, now) {
+		isOwned := owns(t, view, r.cfg.Self, now)
+		if isOwned {
 			l.Owned++
 			if _, wasDown := outages[rowKey{component: t.Component, key: t.Key}]; wasDown || t.Health == status.Down {
 				suspects = append(suspects, dropFormerFailure(new(*t), view, now))
@@ -187,6 +188,9 @@ func (r *Reporter) weigh(targets iter.Seq[*status.Target]) (l Load) {
 		l.Series += t.Samples
 		l.SamplesPerSecond += float64(t.Samples) / t.Interval.Seconds()
 		l.BytesPerSecond += float64(t.Bytes) / t.Interval.Seconds()
+		if t.Clustered && isOwned {
+			l.Traffic.add(view.Distance(r.cfg.Self, t.Place), float64(t.WireBytes)/t.Interval.Seconds())
+		}
 	}
 	l.Failing = r.down.count(suspects, now)
 	if r.cfg.Scrapes != nil {
@@ -199,7 +203,7 @@ func (r *Reporter) weigh(targets iter.Seq[*status.Target]) (l Load) {
 func (inv *inventory) carry(l *Load) {
 	w := &inv.weight
 	l.Known, l.Owned, l.Served, l.Down, l.Failing = w.Known, w.Owned, w.Served, w.Down, w.Failing
-	l.Series, l.SamplesPerSecond, l.BytesPerSecond = w.Series, w.SamplesPerSecond, w.BytesPerSecond
+	l.Series, l.SamplesPerSecond, l.BytesPerSecond, l.Traffic = w.Series, w.SamplesPerSecond, w.BytesPerSecond, w.Traffic
 }
 
 // dropFormerFailure returns t without a failure from an earlier time as its owner.

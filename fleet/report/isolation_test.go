@@ -18,7 +18,7 @@ func TestIsolatedNodeDoesNotBlameItsPeers(t *testing.T) {
 				isDead := strings.Contains(dead, name)
 				peers = append(peers, Peer{Name: name, Self: name == "a", From: at(-60), Down: isDead, Gone: isDead, DownAt: at(i / 4 * 10)})
 			}
-			line.follow("a", peers, owner.View{}, at(10*i), func() []owner.Key { return nil })
+			line.follow("a", peers, owner.View{}, at(10*i), func() []owner.Spot { return nil })
 		}
 		var got []string
 		for _, e := range line.list()[3:] {

@@ -12,7 +12,7 @@ import (
 
 // A lending identifies a loan in the past.
 type lending struct {
-	at     owner.Key
+	token  owner.Token
 	holder string
 	from   int64 // Unix ns
 }
@@ -30,7 +30,7 @@ func (t *timeline) rememberLoans(view owner.View, now time.Time) (list []owner.L
 		}
 	}
 	for _, l := range view.Loans() {
-		past[lending{l.At, l.Holder, l.From.UnixNano()}] = l
+		past[lending{l.Token(), l.Holder, l.From.UnixNano()}] = l
 	}
 	t.lent = past
 	return slices.Collect(maps.Values(past))
@@ -39,7 +39,7 @@ func (t *timeline) rememberLoans(view owner.View, now time.Time) (list []owner.L
 // gifts returns what nodes gave each other after from and up to to, so that the load is
 // even: an event for each node that gave something. Where a node came or went at the same
 // time, that says it all.
-func (t *timeline) gifts(view owner.View, from, to time.Time, keys func() []owner.Key) (events []Event) {
+func (t *timeline) gifts(view owner.View, from, to time.Time, keys func() []owner.Spot) (events []Event) {
 	var dates []time.Time
 	for _, l := range view.Loans() {
 		dates = append(dates, l.From, l.Until)
@@ -52,9 +52,9 @@ func (t *timeline) gifts(view owner.View, from, to time.Time, keys func() []owne
 			continue
 		}
 		given := map[string]map[string]int{}
-		for _, key := range keys() {
-			a, _ := view.Owner(key, date.Add(-time.Millisecond))
-			if b, _ := view.Owner(key, date); a.Name != b.Name {
+		for _, spot := range keys() {
+			a, _ := view.OwnerOf(spot, date.Add(-time.Millisecond))
+			if b, _ := view.OwnerOf(spot, date); a.Name != b.Name {
 				if given[a.Name] == nil {
 					given[a.Name] = map[string]int{}
 				}
@@ -93,8 +93,9 @@ func gift(node string, given map[string]int, date time.Time, busy []string) Even
 
 // lent says why a key that was lent is where it is, or "" if it was not. p has Since and
 // Previous of history.since.
-func (h *history) lent(key owner.Key, p *Placement, now time.Time) string {
-	_, lent := h.view.Token(key, now)
+func (h *history) lent(spot owner.Spot, p *Placement, now time.Time) string {
+	a, _ := h.view.Assign(spot, now)
+	lent := a.LentSince
 	i := slices.IndexFunc(h.events, func(e Event) bool {
 		return e.Busy != "" && e.Node == p.Previous && e.Date.Equal(p.Since)
 	})
@@ -118,8 +119,8 @@ func (h *history) lent(key owner.Key, p *Placement, now time.Time) string {
 func loansOf(view owner.View, now time.Time) (list []Loan) {
 	for _, l := range view.Loans() {
 		if l.Counts(now) {
-			list = append(list, Loan{l.At, l.Holder, l.Since})
+			list = append(list, Loan{l.At, l.Holder, l.Since, l.Zone})
 		}
 	}
-	return slices.CompactFunc(list, func(a, b Loan) bool { return a.Token == b.Token })
+	return slices.CompactFunc(list, func(a, b Loan) bool { return a.Token == b.Token && a.Zone == b.Zone })
 }

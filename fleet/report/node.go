@@ -17,6 +17,7 @@ type Node struct {
 	Instance string    `json:"instance"` // of its process; another after each start
 	Version  string    `json:"version"`
 	Zone     string    `json:"zone,omitempty"`
+	Host     string    `json:"host,omitempty"`
 	State    string    `json:"state"` // viewer, participant or terminating
 	Stage    string    `json:"stage"` // viewing, joining, serving, leaving, left, fenced, displaced, stepping-aside or aside
 	Started  time.Time `json:"started"`
@@ -32,6 +33,9 @@ type Node struct {
 	Skew    map[string]float64 `json:"skew"` // seconds by which each peer's clock is ahead of its own
 	Targets []Digest           `json:"targets"`
 	Events  []Event            `json:"events"` // the latest, oldest first
+
+	Locality owner.Locality `json:"locality,omitzero"` // its flag
+	Pairs    []PairCoverage `json:"pairs,omitempty"`   // its disagreements with peers about shared discovery
 
 	Balance *balance.State `json:"balance,omitempty"` // how even the load is; one node tells it for all
 }
@@ -60,6 +64,20 @@ type Load struct {
 	Capacity         int64   `json:"capacity"`       // bytes of memory that its container may use; 0: there is no limit
 	SlotsServed      int64   `json:"slotsServed"`    // since the start, as are those below
 	SlotsMissed      int64   `json:"slotsMissed"`
+
+	Traffic Traffic `json:"traffic,omitzero"`
+}
+
+// Traffic is the bytes per second that shared targets send before decompression, by where they run.
+type Traffic struct {
+	Host    float64 `json:"host"`   // on the host of the node that scrapes them
+	Zone    float64 `json:"zone"`   // elsewhere in its zone
+	Across  float64 `json:"across"` // in another zone
+	Unknown float64 `json:"unknown"`
+}
+
+func (t *Traffic) add(d owner.Distance, bytes float64) {
+	*[...]*float64{&t.Host, &t.Zone, &t.Across, &t.Unknown}[d] += bytes
 }
 
 // A Digest says which targets a component of a node knows, in a few bytes. Two
@@ -71,6 +89,9 @@ type Digest struct {
 	Clustered bool          `json:"clustered"`
 	Interval  time.Duration `json:"interval"` // the shortest of the targets'
 	Changed   time.Time     `json:"changed"`  // when Hash was last seen to change
+
+	IsPartial bool `json:"partial,omitempty"` // discovery is shared, so other nodes know other targets
+	Owned     int  `json:"owned,omitempty"`   // of the partial list
 }
 
 // An Event is something that happened in the cluster, as one node saw it.
@@ -87,13 +108,17 @@ type Event struct {
 
 // Fleet is what the nodes said, and the answer of /api/v0/fleet/status.
 type Fleet struct {
-	At       time.Time  `json:"at"`
-	Asked    string     `json:"asked"` // the node that asked the others
-	Cluster  string     `json:"cluster"`
-	Nodes    []Node     `json:"nodes"`           // by name
-	Silent   []Silent   `json:"silent"`          // who gave no answer in time
-	Loans    []Loan     `json:"loans,omitempty"` // that count now
-	Quorum   Quorum     `json:"quorum"`
+	At      time.Time `json:"at"`
+	Asked   string    `json:"asked"` // the node that asked the others
+	Cluster string    `json:"cluster"`
+	Nodes   []Node    `json:"nodes"`           // by name
+	Silent  []Silent  `json:"silent"`          // who gave no answer in time
+	Loans   []Loan    `json:"loans,omitempty"` // that count now
+	Quorum  Quorum    `json:"quorum"`
+
+	Locality        owner.Locality `json:"locality,omitzero"` // that is in force
+	SharesDiscovery bool           `json:"sharesDiscovery,omitempty"`
+
 	Coverage []Coverage `json:"coverage"` // by component
 	Drift    []Drift    `json:"drift"`
 	Backlogs []Backlog  `json:"backlogs"` // stranded first
@@ -106,6 +131,7 @@ type Loan struct {
 	Token  owner.Key `json:"token,string"`
 	Holder string    `json:"holder"`
 	Since  time.Time `json:"since"`
+	Zone   string    `json:"zone,omitempty"` // see owner.Loan
 }
 
 // A Problem is something that is wrong with the fleet.
@@ -173,6 +199,8 @@ type Placement struct {
 	Next      time.Time `json:"next"`               // the next slot
 	Known     []string  `json:"known"`              // nodes that know the target
 	Why       string    `json:"why"`                // why that node, in a sentence
+
+	ByHostName bool `json:"byHostName,omitempty"` // the name of its host places it on the ring, because discovery is shared
 }
 
 // A Page is part of a list of placements.

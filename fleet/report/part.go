@@ -22,7 +22,7 @@ type part struct {
 	Digests []Digest `json:"digests"`
 	View    string   `json:"view"`
 	Total   int      `json:"total"`
-	Shared  int      `json:"shared"` // of them, those that nodes share out
+	Shared  int      `json:"shared"` // of them, those that nodes share out and all list
 	Counts  Counts   `json:"counts"`
 	NoLabel []string `json:"noLabel,omitempty"`
 	Rows    []serial `json:"rows"`
@@ -76,7 +76,7 @@ func (r *Reporter) part(m matcher) part {
 func (r *Reporter) newPart(m matcher) part {
 	inv, now, view := r.inventory(), r.cfg.Now(), r.cfg.View.Load()
 	b := r.brief()
-	p := part{Digests: inv.digests(), View: b.View}
+	p := part{Digests: r.markPartial(inv.digests()), View: b.View}
 	down, first := r.down.all(), top{size: m.Offset + m.Limit, less: m.order()}
 	one := new(row) // another one once this is kept
 	absent := m.asked()
@@ -87,7 +87,7 @@ func (r *Reporter) newPart(m matcher) part {
 				continue
 			}
 			p.Total++
-			if t.Clustered {
+			if t.Clustered && !p.Digests[i].IsPartial {
 				p.Shared++
 			}
 			absent = without(absent, t)
@@ -194,16 +194,35 @@ func (a *answers[T]) of(q Query) *memo[T] {
 // else out of the table of all targets.
 func (r *Reporter) page(ctx context.Context, m matcher) Page {
 	heard := ask(ctx, r, request{Want: wantPart, Query: &m.Query}, func() part { return r.part(m) })
-	if len(heard.silent) > 0 || !agree(heard.said) {
+	if needsTable(heard, m.Query) {
 		t := r.table(ctx, heard.silent...)
 		return t.page(m)
 	}
 	return r.assemble(heard, m)
 }
 
+// maxTabulated is the number of targets up to which a node with shared discovery fetches the lists
+// of all nodes. Its memory may not suffice for more.
+const maxTabulated = 50_000
+
+// needsTable reports whether the parts may lack targets that a table of all would show.
+func needsTable(heard hearing[part], q Query) bool {
+	isPartial, total, matched := false, 0, 0
+	for i := range heard.said {
+		p := &heard.said[i].what
+		isPartial = isPartial || slices.ContainsFunc(p.Digests, func(d Digest) bool { return d.IsPartial })
+		total, matched = total+p.Total, matched+p.Counts.of("")
+	}
+	if isPartial && total > maxTabulated {
+		return false
+	}
+	mayBeUnowned := isPartial && matched == 0 && (q.Key != 0 || q.URL != "" || q.Text != "")
+	return len(heard.silent) > 0 || !agree(heard.said) || mayBeUnowned
+}
+
 // assemble makes a page of the parts of all nodes.
 func (r *Reporter) assemble(heard hearing[part], m matcher) Page {
-	t := table{at: r.cfg.Now(), view: r.cfg.View.Load(), silent: []Silent{}, history: newHistory(&r.times)}
+	t := table{at: r.cfg.Now(), view: r.cfg.View.Load(), silent: nonNil(heard.silent), history: newHistory(&r.times)}
 	var nodes []string
 	for _, s := range heard.said {
 		nodes = append(nodes, s.node)
@@ -222,6 +241,11 @@ func (r *Reporter) assemble(heard hearing[part], m matcher) Page {
 			known := nodes
 			if !one.Clustered {
 				known = []string{s.node}
+			} else if slices.ContainsFunc(s.what.Digests, func(d Digest) bool { return d.IsPartial && d.Component == one.Component }) {
+				known = []string{s.node}
+				if heir, ok := t.view.HeirOf(one.Spot(), t.at); ok && heir.Name != s.node {
+					known = []string{min(s.node, heir.Name), max(s.node, heir.Name)}
+				}
 			}
 			found = append(found, located{&row{Target: one.Target, owners: []string{s.node}, known: known, downSince: one.DownSince}, s.node})
 		}
@@ -240,7 +264,7 @@ func agree(heard []said[part]) bool {
 	shared := func(p *part) []Digest {
 		var list []Digest
 		for _, d := range p.Digests {
-			if d.Clustered {
+			if d.Clustered && !d.IsPartial {
 				list = append(list, Digest{Component: d.Component, Hash: d.Hash})
 			}
 		}
@@ -256,7 +280,7 @@ func agree(heard []said[part]) bool {
 		}
 	}
 	for _, d := range heard[0].what.Digests {
-		if d.Clustered {
+		if d.Clustered && !d.IsPartial {
 			known += d.Count
 		}
 	}

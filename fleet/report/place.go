@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -31,6 +32,9 @@ func (t *table) placement(r *row) Placement {
 	if r.Clustered {
 		p.Since, p.Previous = t.history.since(r.Spot(), p.Owner, t.at)
 	}
+	location := r.Place.Location()
+	location.Zone = t.view.Topology().Zone(location)
+	p.Place, p.ByHostName = owner.NewPlace(location), r.Clustered && location.IsPod && t.view.SharesDiscovery(p.Next)
 	p.Why = t.why(r, &p)
 	return p
 }
@@ -44,7 +48,7 @@ func (t *table) why(r *row, p *Placement) string {
 		return "not clustered: every node scrapes it"
 	}
 	size := t.view.Size(t.at)
-	m, ok := r.Target.Owner(t.view, p.Next)
+	a, ok := t.view.Assign(r.Spot(), p.Next)
 	switch {
 	case !ok && t.view.Quorum().Size > 1:
 		return fmt.Sprintf("fewer than %d nodes serve, so none scrapes", t.view.Quorum().Size)
@@ -53,18 +57,48 @@ func (t *table) why(r *row, p *Placement) string {
 	case len(r.owners) > 1:
 		return fmt.Sprintf("%s all scrape it: they do not agree on who is in the cluster", words.List(r.owners))
 	case p.Owner == "":
-		return fmt.Sprintf("%s should scrape it but does not know it", m.Name)
+		return fmt.Sprintf("%s should scrape it but does not know it", a.Owner.Name)
 	}
-	why := fmt.Sprintf("first of %d nodes clockwise from its key on the ring", size)
-	if size == 1 {
-		why = "the only node that serves"
+	if a.IsByHost {
+		return fmt.Sprintf("%s runs on its host, %s", a.Owner.Name, r.Place.Location().Host) + t.next(r, p)
 	}
-	if cause := t.history.cause(p.Since, p.Previous, p.Owner, t.at); cause != "" {
-		why = cause
-	} else if lent := t.history.lent(t.view.Locate(r.Spot(), t.at), p, t.at); lent != "" {
-		why = lent
+	inZone := countInZone(t.view, a.Token.Zone, p.Next)
+	why := cmp.Or(t.history.cause(p.Since, p.Previous, p.Owner, t.at), t.history.lent(r.Spot(), p, t.at), describeRing(p, size, inZone))
+	switch {
+	case a.Token.Zone == "" || a.Token.Zone == a.Owner.Zone:
+	case inZone == 0:
+		why += "; no node serves in its zone, " + a.Token.Zone
+	default:
+		why += "; the nodes in its zone, " + a.Token.Zone + ", are overloaded"
 	}
 	return why + t.next(r, p)
+}
+
+// describeRing says how the ring has chosen an owner among all serving nodes, or among those in the
+// zone of the target if there are any.
+func describeRing(p *Placement, size, inZone int) string {
+	key := "its key"
+	if p.ByHostName {
+		key = "its host, " + p.Place.Location().Host + ","
+	}
+	switch zone := p.Place.Location().Zone; {
+	case size == 1:
+		return "the only node that serves"
+	case inZone == 1:
+		return "the only node that serves in its zone, " + zone
+	case inZone > 1:
+		return fmt.Sprintf("first of the %d nodes in zone %s clockwise from %s on the ring", inZone, zone, key)
+	}
+	return fmt.Sprintf("first of %d nodes clockwise from %s on the ring", size, key)
+}
+
+func countInZone(view owner.View, zone string, t time.Time) (n int) {
+	for _, m := range view.Members() {
+		if zone != "" && m.Zone == zone && m.Serves(t) {
+			n++
+		}
+	}
+	return n
 }
 
 // next says who scrapes r after a change that is announced.

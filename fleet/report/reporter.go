@@ -37,6 +37,9 @@ type Config struct {
 	Sources    func() []status.Source // of logs
 	Losses     func() []status.Loss   // of logs
 
+	// HasPartialTargets reports whether a component gets its targets from shared discovery.
+	HasPartialTargets func(component string) bool
+
 	// Try fetches a target once from this node, and discards the response.
 	Try func(ctx context.Context, component string, key owner.Key) status.Scrape
 
@@ -104,6 +107,7 @@ type Reporter struct {
 	summarized memo[inventory] // see summary
 	own        memo[inventory] // this node's targets
 	ownNow     memo[inventory] // the same, for books and marks: see latest
+	paired     memo[pairing]   // see pairs.go
 	nodes      memo[hearing[Node]]
 	rows       memo[table]
 	pages      answers[Page]         // to queries of people
@@ -154,7 +158,7 @@ func (r *Reporter) Node() Node {
 		n = r.cfg.Describe()
 	}
 	inv := r.summary()
-	n.Targets = inv.digests()
+	n.Targets, n.Pairs = r.markPartial(inv.digests()), r.found.Load().pairs
 	inv.carry(&n.Load)
 	n.Events = r.events()
 	stuck := listDeliveryProblems(&n, r.cfg.Now())
@@ -208,7 +212,10 @@ func (r *Reporter) judge(heard hearing[Node]) Fleet {
 		Coverage: nonNil(found.coverage), Drift: describeDrift(found.drift, heard.values()), Verdict: []string{},
 	}
 	slices.SortFunc(f.Nodes, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
-	f.Backlogs = mergeBacklogs(f.Nodes)
+	if view := r.cfg.View.Load(); view.Size(f.At) > 0 {
+		f.Locality, f.SharesDiscovery = view.Locality(f.At), view.SharesDiscovery(f.At)
+	}
+	f.Coverage, f.Backlogs = mergePartial(f.Coverage, f.Nodes), mergeBacklogs(f.Nodes)
 	f.Problems = problems(&f)
 	for _, p := range f.Problems {
 		f.Verdict = append(f.Verdict, p.Text)

@@ -80,12 +80,12 @@ func (r *Reporter) SharedTargets() iter.Seq[*status.Target] {
 	}
 }
 
-// locateShared returns the keys that place the shared targets on the ring.
-func (r *Reporter) locateShared(view owner.View, now time.Time) (keys []owner.Key) {
+// locateShared returns the spots of the shared targets, each with the one key that counts now.
+func (r *Reporter) locateShared(view owner.View, now time.Time) (spots []owner.Spot) {
 	for t := range r.SharedTargets() {
-		keys = append(keys, view.Locate(t.Spot(), now))
+		spots = append(spots, owner.Spot{Key: view.Locate(t.Spot(), now), Place: t.Place})
 	}
-	return keys
+	return spots
 }
 
 // dropInventories frees the complete lists of targets that have not been used recently.

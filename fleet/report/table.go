@@ -148,18 +148,18 @@ func (p *placer) add(g group) {
 // addFor adds the targets of a group that nodes know. owner is the only one who
 // scrapes them; "": they are shared out.
 func (p *placer) addFor(g group, nodes []string, owner string) {
-	joint := map[int][]string{} // known of rows that other groups know, too, by the number of those
+	joint := map[*string][]string{} // known of rows that other groups know, too, by the list of those
 	for i := range g.list {
 		t := &g.list[i]
 		key := rowKey{g.digest.Component, t.Key, owner}
 		if at, ok := p.known[key]; ok {
 			known := p.rows[at].known
-			if joint[len(known)] == nil || joint[len(known)][0] != known[0] {
+			if joint[&known[0]] == nil {
 				all := slices.Concat(known, nodes)
 				slices.Sort(all)
-				joint[len(known)] = slices.Compact(all)
+				joint[&known[0]] = slices.Compact(all)
 			}
-			p.rows[at].known = joint[len(known)]
+			p.rows[at].known = joint[&known[0]]
 			continue
 		}
 		p.known[key] = len(p.rows)

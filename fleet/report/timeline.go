@@ -83,7 +83,7 @@ func (t *timeline) remembered() owner.View {
 
 // follow compares the peers and the View with those of the last time, and notes
 // what has happened since. keys returns those by which moves are counted.
-func (t *timeline) follow(self string, peers []Peer, view owner.View, now time.Time, keys func() []owner.Key) {
+func (t *timeline) follow(self string, peers []Peer, view owner.View, now time.Time, keys func() []owner.Spot) {
 	t.mu.Lock()
 	before, was, last := t.peers, t.view, t.looked
 	t.peers, t.view, t.looked = peers, view, now
@@ -112,7 +112,7 @@ func (t *timeline) follow(self string, peers []Peer, view owner.View, now time.T
 			e.Kind = eventReturned
 		}
 		e.Moved = moved(e, was, view, known)
-		if last.IsZero() {
+		if last.IsZero() || e.Node != self && view.SharesDiscovery(now) { // only that node has listed them all
 			e.Moved = -1
 		}
 		e.Text = tell(e)
@@ -143,7 +143,7 @@ func (t *timeline) remember(view owner.View, now time.Time) {
 			members = append(members, m)
 		}
 	}
-	t.memory = t.memory.With(members...).WithLoans(t.rememberLoans(view, now)).WithQuorum(view.Quorum())
+	t.memory = t.memory.With(members...).WithLoans(t.rememberLoans(view, now)).WithQuorum(view.Quorum()).WithTopology(view.Topology())
 }
 
 // phase is how far a life is in serving.
@@ -257,15 +257,15 @@ func (p *Peer) since(before *Peer, now time.Time) (events []Event) {
 }
 
 // moved counts the keys that an event moves to or from its node.
-func moved(e *Event, before, after owner.View, keys []owner.Key) (n int) {
+func moved(e *Event, before, after owner.View, spots []owner.Spot) (n int) {
 	from, to := after, after
 	was, is := e.Date.Add(-time.Millisecond), e.Date
 	if e.Date.IsZero() {
 		from, was, is = before, e.At, e.At
 	}
-	for _, key := range keys {
-		a, _ := from.Owner(key, was)
-		b, _ := to.Owner(key, is)
+	for _, spot := range spots {
+		a, _ := from.OwnerOf(spot, was)
+		b, _ := to.OwnerOf(spot, is)
 		if a.Name != b.Name && (a.Name == e.Node || b.Name == e.Node) {
 			n++
 		}

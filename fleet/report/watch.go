@@ -49,7 +49,7 @@ func (r *Reporter) brief() brief {
 			}
 		}
 	}
-	if r.cfg.ConfigHash != nil {
+	if r.markPartial(b.Digests); r.cfg.ConfigHash != nil {
 		b.Config = r.cfg.ConfigHash()
 	}
 	return b
@@ -60,6 +60,7 @@ type watch struct {
 	last       time.Time // when the briefs were last compared; zero: never
 	components map[string]*dispute
 	drift      drifting
+	pairs      pairChecks
 }
 
 // A dispute is a component about which nodes disagree.
@@ -96,6 +97,7 @@ type findings struct {
 	coverage []Coverage
 	silent   int // nodes of ours that did not answer
 	drift    []Drift
+	pairs    []PairCoverage
 }
 
 // Run keeps what can be known of the fleet without anybody asking: whether each
@@ -149,7 +151,7 @@ func (r *Reporter) askAgain(ctx context.Context) {
 // which something will; zero: nothing is announced.
 func (r *Reporter) follow(view owner.View) (date time.Time) {
 	peers, now := r.peers(), r.cfg.Now()
-	r.times.follow(r.cfg.Self, peers, view, now, func() []owner.Key { return r.locateShared(view, now) })
+	r.times.follow(r.cfg.Self, peers, view, now, func() []owner.Spot { return r.locateShared(view, now) })
 	for i := range peers {
 		for _, d := range []time.Time{peers[i].From, peers[i].Until} {
 			if d.After(now) && (date.IsZero() || d.Before(date)) {
@@ -182,11 +184,15 @@ func (r *Reporter) look(ctx context.Context, w *watch) (found findings, next tim
 			delete(w.components, id)
 		}
 	}
+	found.pairs = r.checkPairs(ctx, &w.pairs, claims)
 	again, soon := maxWatch, maxWatch
 	for _, id := range slices.Sorted(maps.Keys(claims)) {
 		c := claims[id]
 		again = min(again, max(c.interval/4, minWatch))
 		covered, next := r.cover(ctx, w, c, now)
+		if c.isPartial {
+			covered.addPairs(found.pairs)
+		}
 		found.coverage = append(found.coverage, covered)
 		if next > 0 {
 			soon = min(soon, next)
@@ -211,6 +217,9 @@ type claims struct {
 	interval  time.Duration // the shortest of any node
 	nodes     []claim       // by name
 	peak      int           // see the type peak; 0: not known
+
+	isPartial bool   // discovery is shared, so only pairs of nodes can be compared
+	partner   string // the claims are about the targets of this node's pair with it; "": about all
 }
 
 // A claim is what one node says of a component. Of one that has no targets the
@@ -237,7 +246,7 @@ func claimsOf(heard []said[brief], view owner.View, now time.Time) map[string]*c
 				c = &claims{component: d.Component, view: view}
 				all[d.Component] = c
 			}
-			c.clustered = c.clustered || d.Clustered
+			c.clustered, c.isPartial = c.clustered || d.Clustered, c.isPartial || d.IsPartial
 			if c.interval == 0 || d.Interval > 0 && d.Interval < c.interval {
 				c.interval = d.Interval
 			}
@@ -273,18 +282,22 @@ func (c *claims) signature(now time.Time) string {
 func (c *claims) agreed() bool {
 	for _, n := range c.nodes {
 		first := &c.nodes[0]
-		if n.Hash != first.Hash || n.Clustered != first.Clustered || n.view != first.view {
+		if !c.isPartial && (n.Hash != first.Hash || n.Clustered != first.Clustered) || n.view != first.view {
 			return false
 		}
 	}
 	return true
 }
 
-// targets returns the largest number of targets that a node has.
+// targets returns the largest number of targets that a node has. With shared discovery, it is the
+// sum of those that the nodes own.
 func (c *claims) targets() int {
-	most := c.peak
+	most, owned := c.peak, 0
 	for _, n := range c.nodes {
-		most = max(most, n.Count)
+		most, owned = max(most, n.Count), owned+n.Owned
+	}
+	if c.isPartial && owned > 0 {
+		return owned
 	}
 	return most
 }
@@ -338,7 +351,7 @@ func (r *Reporter) cover(ctx context.Context, w *watch, c *claims, now time.Time
 		}
 		return out, tolerance - now.Sub(since)
 	}
-	if c.agreed() {
+	if c.isPartial || c.agreed() {
 		delete(w.components, c.component)
 		return out, 0
 	}

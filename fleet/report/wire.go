@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -29,6 +30,8 @@ import (
 //	{"want":"outages"}              []Outage
 //	{"want":"logs","logs":…}        LogPage
 //	{"want":"trial","component":…}  status.Scrape
+//	{"want":"pair","partner":…}     brief
+//	{"want":"dropped","dropped":…}  Dropped
 type request struct {
 	Want      string    `json:"want"`
 	Component string    `json:"component,omitempty"`
@@ -37,6 +40,9 @@ type request struct {
 	Query     *Query    `json:"query,omitempty"`
 	Logs      *LogQuery `json:"logs,omitempty"`
 	Handover  bool      `json:"handover,omitempty"` // with outages: see listHandover
+
+	Partner string        `json:"partner,omitempty"` // with pair and book: see pairs.go
+	Dropped *DroppedQuery `json:"dropped,omitempty"`
 }
 
 // What can be wanted.
@@ -55,6 +61,8 @@ const (
 	wantOutages = "outages"
 	wantLogs    = "logs"
 	wantTrial   = "trial"
+	wantPair    = "pair"
+	wantDropped = "dropped"
 )
 
 // served is which targets a node owns or has scraped lately, and which ones it
@@ -170,7 +178,11 @@ func (r *Reporter) answer(ctx context.Context, req request) (any, error) {
 	case wantBrief:
 		return r.brief(), nil
 	case wantBook:
-		return r.book(r.latest(req.Component)), nil
+		return r.book(r.restrictToPair(r.latest(req.Component), req.Partner)), nil
+	case wantPair:
+		return r.describePair(req.Partner), nil
+	case wantDropped:
+		return r.findDropped(*cmp.Or(req.Dropped, &DroppedQuery{})), nil
 	case wantMarks:
 		wanted, err := coverage.DecodeKeys(req.Keys)
 		if err != nil {

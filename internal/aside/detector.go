@@ -3,6 +3,7 @@ package aside
 import (
 	"cmp"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/member/roster"
@@ -107,6 +108,8 @@ func (d *Detector) Plan(now time.Time, s State) Check {
 	if c.Probers == 0 && count > 0 {
 		d.polls++
 		first = d.polls
+	} else if c.Probers > 0 && len(c.Probe) > 0 && slices.Contains(s.Peers, c.Probe[0].Witness) {
+		first = slices.Index(s.Peers, c.Probe[0].Witness)
 	}
 	for i := range min(count, len(s.Peers)) {
 		c.Peers = append(c.Peers, s.Peers[(first+i)%len(s.Peers)])

@@ -15,6 +15,8 @@ type Request struct {
 type Target struct {
 	Component string    `json:"component"`
 	Key       owner.Key `json:"key,string"`
+
+	Witness string `json:"-"` // the only peer that surely lists it; "": all do
 }
 
 // A Report is the state by which nodes compare themselves.

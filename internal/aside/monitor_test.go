@@ -92,7 +92,7 @@ func (n *fakeNode) yieldTargets(yield func(Target, Result) bool) {
 	defer n.lock()()
 	for i, c := range n.scrapes {
 		result := map[rune]Result{'+': Succeeded, '-': Failed}[c]
-		if !yield(Target{"scrape", owner.Key(i)}, result) {
+		if !yield(Target{Component: "scrape", Key: owner.Key(i)}, result) {
 			return
 		}
 	}
@@ -298,4 +298,26 @@ func TestInvalidRequestsAreRejected(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestATrialAsksThePeerThatListsTheTargets(t *testing.T) {
+	state := State{Peers: []string{"b", "c", "d", "e", "f"}, Targets: func(yield func(Target, Result) bool) {
+		for i := range 20 {
+			if !yield(Target{Component: "scrape", Key: owner.Key(i), Witness: []string{"e", "c"}[i%2]}, Failed) {
+				return
+			}
+		}
+	}}
+	var d Detector
+	now := time.Now()
+	d.Record(now, d.Plan(now, state), Report{}, nil)
+	c := d.Plan(now, state)
+	if c.Probers == 0 || len(c.Probe) != probesPerRound {
+		t.Fatalf("the second round is %+v", c)
+	}
+	for _, target := range c.Probe {
+		if target.Witness != c.Peers[0] {
+			t.Errorf("%s is asked about a target that only %s lists", c.Peers[0], target.Witness)
+		}
+	}
 }

@@ -3,6 +3,7 @@ package aside
 import (
 	"fmt"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/member/roster"
@@ -82,11 +83,13 @@ func (c *reachCheck) listCandidates(targets iter.Seq2[Target, Result]) []Target 
 	return candidates
 }
 
-// pickSample returns other candidates for each trial. Few candidates are repeated.
+// pickSample returns other candidates for each trial, all with the same witness. Few candidates are repeated.
 func (c *reachCheck) pickSample(candidates []Target) []Target {
 	if len(candidates) == 0 {
 		return nil
 	}
+	witness := candidates[c.trials%len(candidates)].Witness
+	candidates = slices.DeleteFunc(candidates, func(t Target) bool { return t.Witness != witness })
 	sample, stride := make([]Target, probesPerRound), max(len(candidates)/probesPerRound, 1)
 	for i := range sample {
 		sample[i] = candidates[(c.trials+i*stride)%len(candidates)]

@@ -30,6 +30,7 @@ type clusteringView struct {
 	Backlogs backlogList
 	Pictures []picture
 	Balance  balanceView
+	Traffic  trafficView
 	Timeline timeline
 	Events   []eventView // the latest first
 	Earlier  int         // events that are not shown
@@ -77,6 +78,7 @@ func newClusteringView(f report.Fleet, events []report.Event) clusteringView {
 		Nodes:    nodes,
 		Pictures: pictures(f.Nodes),
 		Balance:  newBalanceView(f.Nodes),
+		Traffic:  newTrafficView(f),
 		Timeline: newTimeline(f, events),
 	}
 	for i := range v.Coverage {

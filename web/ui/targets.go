@@ -56,7 +56,7 @@ func (u *UI) targets(r *http.Request) (any, error) {
 	}
 	page := listTargets(l, u.cfg.Fleet.Fleet(r.Context()), found)
 	page.Droppers = u.relabellers()
-	page.Dropped = u.searchDropped(page.Search)
+	page.Dropped = u.searchDropped(r.Context(), page.Search)
 	if err != nil {
 		page.Fault = err.Error()
 	}

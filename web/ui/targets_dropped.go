@@ -6,8 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/prometheus/prometheus/model/labels"
-
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/report/selector"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -21,6 +22,7 @@ const droppedRows = 50
 type droppedPage struct {
 	Link       link
 	Self       string
+	IsPartial  bool // discovery is shared
 	Component  string
 	Components []option
 	Rules      []ruleCount // by which they were dropped
@@ -59,7 +61,14 @@ func (u *UI) dropped(r *http.Request) (any, error) {
 	} else if id != "" {
 		return nil, refuse(http.StatusNotFound, "This node has no component %q that relabels targets.", id)
 	}
+	isPartial := slices.ContainsFunc(ways, func(w status.Relabelling) bool { return w.Before.Has(owner.PodHostLabel) })
+	if peers, ok := u.cfg.Fleet.(dropFinder); ok && strings.TrimSpace(l.Get("q")) != "" {
+		found := peers.FindDroppedByPeers(r.Context(), report.DroppedQuery{Text: l.Get("q"), Limit: droppedRows})
+		ways = slices.DeleteFunc(ways, func(w status.Relabelling) bool { return peers.IsReportedByPeer(w.Before) })
+		ways = append(ways, slices.DeleteFunc(found.Targets, func(w status.Relabelling) bool { return w.Component != id })...)
+	}
 	page := listDropped(l, ways)
+	page.IsPartial = isPartial
 	page.Self, page.Component = u.cfg.Self, id
 	for _, c := range ids {
 		page.Components = append(page.Components, option{c, c, c == id})
@@ -74,7 +83,7 @@ func listDropped(l link, all []status.Relabelling) droppedPage {
 	counts := map[string]int{}
 	for _, r := range all {
 		w := newWay(r)
-		if !w.Dropped || !mentions(r.Before, l.Get("q")) {
+		if !w.Dropped || !selector.Mentions(r.Before, l.Get("q")) {
 			continue
 		}
 		rows = append(rows, w)
@@ -90,16 +99,4 @@ func listDropped(l link, all []status.Relabelling) droppedPage {
 		return cmp.Or(b.Count-a.Count, strings.Compare(a.Rule, b.Rule))
 	})
 	return page
-}
-
-// mentions reports whether each word of text is part of a label's value.
-func mentions(ls telemetry.Labels, text string) bool {
-	for _, word := range strings.Fields(strings.ToLower(text)) {
-		found := false
-		ls.Range(func(l labels.Label) { found = found || strings.Contains(strings.ToLower(l.Value), word) })
-		if !found {
-			return false
-		}
-	}
-	return true
 }

@@ -1,11 +1,12 @@
 package ui
 
 import (
+	"context"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
+	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/fleet/report/selector"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -17,7 +18,7 @@ import (
 const shownDropped = 10
 
 // droppedFound is the targets that a search finds among those that rules have
-// dropped on this node.
+// dropped.
 type droppedFound struct {
 	Rows  []way // the first ones
 	Count int
@@ -37,9 +38,8 @@ type dropSearch struct {
 }
 
 // searchDropped returns the dropped targets that text finds, a few seconds old.
-func (u *UI) searchDropped(text string) droppedFound {
-	wanted := wantedLabels(text)
-	if wanted == nil {
+func (u *UI) searchDropped(ctx context.Context, text string) droppedFound {
+	if text == "" {
 		return droppedFound{}
 	}
 	now, s := u.cfg.Now(), &u.drops
@@ -50,43 +50,50 @@ func (u *UI) searchDropped(text string) droppedFound {
 	}
 	s.mu.Unlock()
 	began := time.Now()
-	found := findDropped(u.cfg.Pipeline, wanted)
+	found := newDroppedFound(u.findDropped(context.WithoutCancel(ctx), text, shownDropped))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.text, s.at, s.took, s.found = text, now, time.Since(began), found
 	return found
 }
 
-// wantedLabels returns what a search looks for in the labels of dropped targets;
-// nil: nothing.
-func wantedLabels(text string) func(telemetry.Labels) bool {
-	if text = strings.TrimSpace(text); text == "" {
-		return nil
-	}
-	if !selector.Like(text) {
-		return func(ls telemetry.Labels) bool { return mentions(ls, text) }
-	}
-	list, err := selector.Parse(text)
-	if err != nil || len(list) == 0 {
-		return nil
-	}
-	return list.Matches
+// A dropFinder is a Fleet in which other nodes may drop targets that this one does not list.
+type dropFinder interface {
+	FindDroppedByPeers(ctx context.Context, q report.DroppedQuery) report.Dropped
+	IsReportedByPeer(before telemetry.Labels) bool
 }
 
-// findDropped looks for targets among those that the rules of p's components drop.
-func findDropped(p *pipeline.Pipeline, wanted func(telemetry.Labels) bool) (found droppedFound) {
-	for _, relabeller := range pipeline.Powers[component.Relabeller](p) {
-		ways := relabeller.Explain(func(before, after telemetry.Labels) bool {
-			if !after.IsEmpty() || !wanted(status.HideLabels(before)) {
+// findDropped returns the first dropped targets that text finds on this node and on each peer, up to
+// a limit for each, and the number of all.
+func (u *UI) findDropped(ctx context.Context, text string, limit int) (found report.Dropped) {
+	wanted, count := selector.ParseSearch(text), 0
+	if wanted == nil {
+		return found
+	}
+	peers, hasPeers := u.cfg.Fleet.(dropFinder)
+	if hasPeers {
+		found = peers.FindDroppedByPeers(ctx, report.DroppedQuery{Text: text, Limit: limit})
+	}
+	for _, relabeller := range pipeline.Powers[component.Relabeller](u.cfg.Pipeline) {
+		found.Targets = append(found.Targets, relabeller.Explain(func(before, after telemetry.Labels) bool {
+			if !after.IsEmpty() || !wanted(status.HideLabels(before)) || hasPeers && peers.IsReportedByPeer(before) {
 				return false
 			}
-			found.Count++
-			return found.Count <= shownDropped
-		})
-		for _, r := range ways {
-			found.Rows = append(found.Rows, newWay(r))
-		}
+			count++
+			return count <= limit
+		})...)
+	}
+	found.Count += count
+	return found
+}
+
+// newDroppedFound returns the first targets by name.
+func newDroppedFound(dropped report.Dropped) droppedFound {
+	found := droppedFound{Count: dropped.Count}
+	for _, r := range dropped.Targets {
+		found.Rows = append(found.Rows, newWay(r))
 	}
 	slices.SortStableFunc(found.Rows, func(a, b way) int { return natural(a.Name(), b.Name()) })
+	found.Rows = found.Rows[:min(len(found.Rows), shownDropped)]
 	return found
 }

@@ -1,0 +1,209 @@
+package report
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+// With shared discovery, only the owner and the heir of a target list it. These two are its pair.
+// Each node compares the targets of its pairs with its partners, as it would otherwise compare all
+// targets with all nodes. The node that answers for the fleet adds the results up.
+
+// maxPartners is the number of partners that a node polls at a time.
+const maxPartners = 12
+
+// A PairCoverage is the coverage of the targets that a node and a partner must both list.
+type PairCoverage struct {
+	Partner string `json:"partner"`
+	Coverage
+}
+
+// A pairing has this node's shared targets by partner.
+type pairing struct {
+	owned map[string]int             // by component
+	sets  map[string]map[string]*set // by partner and component, without the targets
+}
+
+// findPartner returns the other node in the pair of t, or "" if this node is not in it.
+func findPartner(t *status.Target, view owner.View, self string, now time.Time) (partner string, isOwner bool) {
+	first, _ := view.OwnerOf(t.Spot(), now)
+	second, _ := view.HeirOf(t.Spot(), now)
+	switch self {
+	case first.Name:
+		return second.Name, true
+	case second.Name:
+		return first.Name, false
+	}
+	return "", false
+}
+
+// pairTargets returns the pairing, at most a second old unless there are very many targets.
+func (r *Reporter) pairTargets() pairing {
+	return r.paired.paced(r.cfg.Now(), fresh, func() pairing {
+		p := pairing{owned: map[string]int{}, sets: map[string]map[string]*set{}}
+		view, now := r.cfg.View.Load(), r.cfg.Now()
+		for t := range r.SharedTargets() {
+			partner, isOwner := findPartner(t, view, r.cfg.Self, now)
+			if isOwner {
+				p.owned[t.Component]++
+			}
+			if partner == "" {
+				continue
+			}
+			if p.sets[partner] == nil {
+				p.sets[partner] = map[string]*set{}
+			}
+			if p.sets[partner][t.Component] == nil {
+				p.sets[partner][t.Component] = &set{component: t.Component, clustered: true}
+			}
+			p.sets[partner][t.Component].add(t)
+		}
+		return p
+	})
+}
+
+// isPartial reports whether a component may list only a part of the targets now.
+func (r *Reporter) isPartial(component string) bool {
+	return r.cfg.HasPartialTargets != nil && r.cfg.View.Load().SharesDiscovery(r.cfg.Now()) && r.cfg.HasPartialTargets(component)
+}
+
+// markPartial completes the digests of partial lists in place, and returns its argument.
+func (r *Reporter) markPartial(digests []Digest) []Digest {
+	for i := range digests {
+		if d := &digests[i]; d.Clustered && r.isPartial(d.Component) {
+			d.IsPartial, d.Owned = true, r.pairTargets().owned[d.Component]
+		}
+	}
+	return digests
+}
+
+// describePair returns the brief of the targets of this node's pair with a partner.
+func (r *Reporter) describePair(partner string) brief {
+	b := brief{View: hash(r.cfg.View.Load().Digest(r.cfg.Now()))}
+	for _, s := range r.pairTargets().sets[partner] {
+		b.Digests = append(b.Digests, s.digest())
+	}
+	return b
+}
+
+// restrictToPair returns the targets of s in this node's pair with a partner, or s if that is "".
+func (r *Reporter) restrictToPair(s *set, partner string) *set {
+	if s == nil || partner == "" {
+		return s
+	}
+	view, now := r.cfg.View.Load(), r.cfg.Now()
+	return &set{component: s.component, clustered: s.clustered, targets: slices.DeleteFunc(slices.Clone(s.targets), func(t status.Target) bool {
+		found, _ := findPartner(&t, view, r.cfg.Self, now)
+		return found != partner
+	})}
+}
+
+// pairChecks is the state of the comparisons with partners, by their names. It belongs to Run.
+type pairChecks map[string]*pairCheck
+
+type pairCheck struct {
+	watch
+	faults []PairCoverage // of the last comparison
+}
+
+// choosePartners forgets former partners, and returns those to poll: first the ones with a
+// disagreement, then the ones that were polled longest ago.
+func (checks *pairChecks) choosePartners(sets map[string]map[string]*set) []string {
+	next := pairChecks{}
+	for partner := range sets {
+		next[partner] = cmp.Or((*checks)[partner], &pairCheck{watch: watch{components: map[string]*dispute{}}})
+	}
+	*checks = next
+	partners := slices.SortedFunc(maps.Keys(next), func(a, b string) int {
+		x, y := next[a], next[b]
+		return cmp.Or(compareBool(len(x.components) == 0, len(y.components) == 0), x.last.Compare(y.last), cmp.Compare(a, b))
+	})
+	return partners[:min(len(partners), maxPartners)]
+}
+
+// checkPairs compares the partial components among all with some partners. It returns the
+// disagreements with any partner.
+func (r *Reporter) checkPairs(ctx context.Context, checks *pairChecks, all map[string]*claims) (faults []PairCoverage) {
+	if !slices.ContainsFunc(slices.Collect(maps.Values(all)), func(c *claims) bool { return c.isPartial }) {
+		*checks = nil
+		return nil
+	}
+	var peers []Peer
+	for _, partner := range checks.choosePartners(r.pairTargets().sets) {
+		peers = append(peers, Peer{Name: partner})
+		(*checks)[partner].faults = nil
+	}
+	heard := askThese(ctx, r, peers, request{Want: wantPair, Partner: r.cfg.Self}, func() brief { return brief{} })
+	for _, theirs := range heard.said[1:] {
+		r.checkPair(ctx, (*checks)[theirs.node], theirs, all)
+	}
+	for _, partner := range slices.Sorted(maps.Keys(*checks)) {
+		faults = append(faults, (*checks)[partner].faults...)
+	}
+	return faults
+}
+
+func (r *Reporter) checkPair(ctx context.Context, check *pairCheck, theirs said[brief], all map[string]*claims) {
+	now, ours := r.cfg.Now(), said[brief]{node: r.cfg.Self, what: r.describePair(theirs.node)}
+	pair := claimsOf([]said[brief]{ours, theirs}, r.cfg.View.Load(), now)
+	maps.DeleteFunc(pair, func(id string, _ *claims) bool { return all[id] == nil || !all[id].isPartial })
+	maps.DeleteFunc(check.components, func(id string, _ *dispute) bool { return pair[id] == nil })
+	for _, id := range slices.Sorted(maps.Keys(pair)) {
+		pair[id].partner = theirs.node
+		if c, _ := r.cover(ctx, &check.watch, pair[id], now); c.Unowned+c.Multiple+len(c.Disagree) > 0 {
+			check.faults = append(check.faults, PairCoverage{theirs.node, c})
+		}
+	}
+	check.last = now
+}
+
+// addPairs adds the faults of those pairs that belong to the component of c.
+func (c *Coverage) addPairs(pairs []PairCoverage) {
+	for _, p := range pairs {
+		if p.Component != c.Component {
+			continue
+		}
+		c.Targets, c.Unowned, c.Multiple = c.Targets+p.Unowned-p.Multiple, c.Unowned+p.Unowned, c.Multiple+p.Multiple
+		c.Disagree = nonNil(slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.Disagree, p.Disagree)))))
+		c.Faults = append(c.Faults, p.Faults[:min(len(p.Faults), maxFaults-len(c.Faults))]...)
+		if c.Since.IsZero() || p.Since.Before(c.Since) {
+			c.Since = p.Since
+		}
+	}
+}
+
+// mergePartial returns the coverage that this node has found, in which that of partial components
+// is replaced by the sum over all nodes.
+func mergePartial(found []Coverage, nodes []Node) []Coverage {
+	owned := map[string]int{}
+	var pairs []PairCoverage
+	isCounted := map[[3]string]bool{} // both nodes of a pair report its faults
+	for i := range nodes {
+		for _, d := range nodes[i].Targets {
+			if d.IsPartial {
+				owned[d.Component] += d.Owned
+			}
+		}
+		for _, p := range nodes[i].Pairs {
+			if key := [3]string{p.Component, min(nodes[i].Name, p.Partner), max(nodes[i].Name, p.Partner)}; !isCounted[key] {
+				isCounted[key], pairs = true, append(pairs, p)
+			}
+		}
+	}
+	merged := slices.DeleteFunc(slices.Clone(found), func(c Coverage) bool { return owned[c.Component] > 0 })
+	for id, n := range owned {
+		if n > 0 { // otherwise no node serves, which this node has found by itself
+			c := Coverage{Component: id, Clustered: true, Targets: n, Disagree: []string{}, Faults: []Fault{}}
+			c.addPairs(pairs)
+			merged = append(merged, c)
+		}
+	}
+	slices.SortFunc(merged, func(a, b Coverage) int { return cmp.Compare(a.Component, b.Component) })
+	return merged
+}

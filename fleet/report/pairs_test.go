@@ -1,0 +1,150 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+const sharedPods = 200
+
+func nameHost(pod int) string { return fmt.Sprint("h", pod%50) }
+
+// newSharingTown returns that many nodes with shared discovery, which list their parts of the pods.
+func newSharingTown(t *testing.T, size int) *town {
+	w := newWatchingTown(t, size)
+	for _, h := range w.houses {
+		members := slices.Clone(h.view.Load().Members())
+		for i := range members {
+			members[i].Sharing.From = members[i].From
+		}
+		h.view.Set(owner.NewView(members...))
+		h.cfg.HasPartialTargets = func(string) bool { return true }
+		h.listPods(func(int) bool { return true })
+	}
+	return w
+}
+
+// listPods makes a node list those of the pods of its hosts that isFound accepts.
+func (h *house) listPods(isFound func(pod int) bool) {
+	var found []string
+	for pod, target := range hosts(sharedPods) {
+		if isFound(pod) {
+			found = append(found, fmt.Sprintf("%s %s=%s", target, owner.PodHostLabel, nameHost(pod)))
+		}
+	}
+	h.know(found...)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for i := range h.targets {
+		h.targets[i].Place = owner.PlaceOf(h.came[h.targets[i].Key])
+	}
+	h.targets = slices.DeleteFunc(h.targets, func(t status.Target) bool {
+		partner, _ := findPartner(&t, h.view.Load(), h.name, time.Now())
+		return partner == ""
+	})
+}
+
+func TestAnyNodeReportsTheCoverageOfSharedDiscovery(t *testing.T) {
+	for _, size := range []int{5, 24} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newSharingTown(t, size)
+			defer w.run()()
+			check := func(unowned int) {
+				t.Helper()
+				time.Sleep(4 * interval)
+				for _, h := range w.houses {
+					f := h.Fleet(t.Context())
+					c := f.Coverage[0]
+					if c.Targets != sharedPods || c.Unowned != unowned || c.Multiple != 0 || len(c.Faults) != unowned || (len(f.Verdict) == 0) != (unowned == 0) {
+						t.Fatalf("%d nodes: %s reports %+v and %q; want %d unowned", size, h.name, c, f.Verdict, unowned)
+					}
+				}
+			}
+			check(0)
+			stale, _ := w.houses[w.names[0]].view.Load().Owner(owner.HostKey(nameHost(7)), time.Now())
+			w.houses[stale.Name].listPods(func(pod int) bool { return nameHost(pod) != nameHost(7) })
+			check(sharedPods / 50)
+			for _, h := range w.houses {
+				page, _ := h.Targets(t.Context(), Query{URL: "http://10.0.0.7:9100/metrics"})
+				if len(page.Targets) != 1 || page.Targets[0].Why != stale.Name+" should scrape it but does not know it" {
+					t.Fatalf("%s finds %+v", h.name, page.Targets)
+				}
+			}
+			w.houses[stale.Name].listPods(func(int) bool { return true })
+			check(0)
+		})
+	}
+}
+
+func TestAnyNodeListsAllTargetsOfSharedDiscovery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newSharingTown(t, 5)
+		for _, h := range w.houses {
+			page, _ := h.Targets(t.Context(), Query{Limit: 1000})
+			if page.Total != sharedPods || len(page.Targets) != sharedPods {
+				t.Fatalf("%s lists %d of %d targets", h.name, len(page.Targets), page.Total)
+			}
+			for _, p := range page.Targets {
+				m, _ := p.Target.Owner(h.view.Load(), time.Now())
+				if p.Owner != m.Name || len(p.Known) != 2 || !strings.Contains(p.Why, "its host, "+p.Place.Location().Host) {
+					t.Fatalf("%s reports %+v", h.name, p)
+				}
+			}
+		}
+	})
+}
+
+func TestEachDroppedPodIsReportedByOneNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newSharingTown(t, 5)
+		for _, h := range w.houses {
+			h.cfg.Explain = func(wanted func(before, after telemetry.Labels) bool) (ways []status.Relabelling) {
+				for _, t := range h.list() {
+					if wanted(h.came[t.Key], labels.EmptyLabels()) {
+						ways = append(ways, status.Relabelling{Before: h.came[t.Key]})
+					}
+				}
+				return ways
+			}
+		}
+		for _, h := range w.houses {
+			found := h.FindDroppedByPeers(t.Context(), DroppedQuery{Text: ":9100", Limit: 3})
+			own := h.cfg.Explain(func(before, _ telemetry.Labels) bool { return !h.IsReportedByPeer(before) })
+			if found.Count+len(own) != sharedPods || len(found.Targets) != 4*3 {
+				t.Errorf("%s finds %d itself, and %d with %d rows on its peers", h.name, len(own), found.Count, len(found.Targets))
+			}
+		}
+	})
+}
+
+func TestThePlacementNamesTheLocality(t *testing.T) {
+	f := func(l owner.Locality, at owner.Location, loans []owner.Loan, want string) {
+		t.Helper()
+		view := owner.NewView(
+			owner.Member{Name: "a", Zone: "x", Host: owner.HostKey("h"), Locality: l},
+			owner.Member{Name: "b", Zone: "y", Locality: l}, owner.Member{Name: "c", Zone: "y", Locality: l},
+		).WithLoans(loans)
+		all := table{at: noon, view: view, history: history{view: view}}
+		r := row{Target: status.Target{Key: 1, Clustered: true, Place: owner.NewPlace(at)}, owners: []string{"a"}}
+		if got := all.placement(&r).Why; got != want {
+			t.Errorf("%q; want %q", got, want)
+		}
+	}
+	f(owner.LocalityOff, owner.Location{Zone: "x"}, nil, "first of 3 nodes clockwise from its key on the ring")
+	f(owner.LocalityHost, owner.Location{Host: "h"}, nil, "a runs on its host, h")
+	f(owner.LocalityZone, owner.Location{Zone: "x"}, nil, "the only node that serves in its zone, x")
+	f(owner.LocalityZone, owner.Location{Zone: "y"}, nil, "first of the 2 nodes in zone y clockwise from its key on the ring")
+	f(owner.LocalityZone, owner.Location{Zone: "z"}, nil, "first of 3 nodes clockwise from its key on the ring; no node serves in its zone, z")
+	f(owner.LocalityZone, owner.Location{Zone: "y"}, []owner.Loan{{At: 1, Holder: "a", Zone: "y", Since: noon}},
+		"lent since 12:00:00 UTC, so that the load is even; the nodes in its zone, y, are overloaded")
+}

@@ -1,0 +1,35 @@
+package selector
+
+import (
+	"strings"
+
+	"github.com/prometheus/prometheus/model/labels"
+)
+
+// ParseSearch returns the test of a search, which is a selector or some words. It returns nil for an
+// empty or invalid one.
+func ParseSearch(text string) func(labels.Labels) bool {
+	if text = strings.TrimSpace(text); text == "" {
+		return nil
+	}
+	if !Like(text) {
+		return func(set labels.Labels) bool { return Mentions(set, text) }
+	}
+	list, err := Parse(text)
+	if err != nil || len(list) == 0 {
+		return nil
+	}
+	return list.Matches
+}
+
+// Mentions reports whether each word of text is part of a label's value, in any case.
+func Mentions(set labels.Labels, text string) bool {
+	for _, word := range strings.Fields(strings.ToLower(text)) {
+		found := false
+		set.Range(func(l labels.Label) { found = found || strings.Contains(strings.ToLower(l.Value), word) })
+		if !found {
+			return false
+		}
+	}
+	return true
+}

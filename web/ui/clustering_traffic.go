@@ -1,0 +1,85 @@
+package ui
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/web/ui/human"
+)
+
+const secondsPerMonth = 30 * 24 * 3600
+
+// A trafficView shows how far the scraped bytes travel. It has no rows if nothing is scraped.
+type trafficView struct {
+	Rows    []trafficRow
+	Tone    string
+	Words   string
+	Sharing string // whether discovery is shared
+}
+
+// A trafficRow is the traffic over one distance.
+type trafficRow struct {
+	ID, Title string
+	Rate      string
+	Share     string
+	Width     int // of its bar, of 1000
+}
+
+func newTrafficView(f report.Fleet) (v trafficView) {
+	var sum report.Traffic
+	for _, n := range f.Nodes {
+		t := n.Load.Traffic
+		sum = report.Traffic{Host: sum.Host + t.Host, Zone: sum.Zone + t.Zone, Across: sum.Across + t.Across, Unknown: sum.Unknown + t.Unknown}
+	}
+	total := sum.Host + sum.Zone + sum.Across + sum.Unknown
+	if total == 0 {
+		return v
+	}
+	addRow := func(d owner.Distance, title string, rate float64) {
+		v.Rows = append(v.Rows, trafficRow{
+			ID: d.String(), Title: title, Rate: human.Bytes(int64(rate)) + "/s",
+			Share: fmt.Sprintf("%.0f %%", 100*rate/total), Width: int(1000 * rate / total),
+		})
+	}
+	addRow(owner.SameHost, "On the same host", sum.Host)
+	addRow(owner.SameZone, "Within a zone", sum.Zone)
+	addRow(owner.AcrossZones, "Across zones", sum.Across)
+	if sum.Unknown > 0 {
+		addRow(owner.UnknownDistance, "Zone not known", sum.Unknown)
+	}
+	v.Tone, v.Words = describeLocality(f, sum)
+	if f.SharesDiscovery {
+		v.Sharing = "Discovery is shared: each node lists only the pods that it scrapes or would inherit."
+	}
+	return v
+}
+
+// describeLocality says what the locality does, or would save.
+func describeLocality(f report.Fleet, sum report.Traffic) (tone, words string) {
+	wanted := slices.MaxFunc(f.Nodes, func(a, b report.Node) int { return cmp.Compare(a.Locality, b.Locality) }).Locality
+	monthly := human.Bytes(int64(sum.Across * secondsPerMonth))
+	switch {
+	case wanted > f.Locality:
+		var lacking []string
+		for _, n := range f.Nodes {
+			if n.Locality < wanted {
+				lacking = append(lacking, n.Name)
+			}
+		}
+		words = fmt.Sprintf("--cluster.locality=%s takes effect once all serving nodes have it.", wanted)
+		if len(lacking) > 0 {
+			words += fmt.Sprintf(" It is missing on %s.", enumerate(lacking))
+		}
+		return "busy", words
+	case sum.Host+sum.Zone+sum.Across == 0:
+		return "", "The zones of the nodes or of their targets are not known."
+	case sum.Across == 0:
+		return "good", fmt.Sprintf("No scrape is known to cross zones. The locality is %s.", f.Locality)
+	case f.Locality == owner.LocalityOff:
+		return "", fmt.Sprintf("%s a month cross zones. With --cluster.locality=zone, targets are scraped from their own zone if a node serves there.", monthly)
+	}
+	return "busy", fmt.Sprintf("%s a month cross zones although the locality is %s: a zone has no node, or its nodes are overloaded.", monthly, f.Locality)
+}
