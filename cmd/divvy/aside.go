@@ -35,10 +35,11 @@ func (c *Collector) newMonitor() *aside.Monitor {
 	return m
 }
 
-// listSharedCensuses returns the censuses of the components that share targets or logs.
+// listSharedCensuses returns the censuses of the components that share targets or logs,
+// without those whose lists differ by design.
 func (c *Collector) listSharedCensuses() (list []status.Census) {
 	for id, l := range pipeline.Powers[component.Lister](c.pipeline) {
-		if census := l.Census(); census.Clustered {
+		if census := l.Census(); census.Clustered && !c.hasPartialTargets(id) {
 			census.Component = id
 			list = append(list, census)
 		}
@@ -63,7 +64,8 @@ func (c *Collector) describeDiscovery() aside.Report {
 }
 
 func (c *Collector) yieldSharedTargets(yield func(aside.Target, aside.Result) bool) {
-	oldest := time.Now().Add(-aside.RecentScrapes)
+	now, view := time.Now().Round(0), c.node.View().Load()
+	oldest := now.Add(-aside.RecentScrapes)
 	for t := range c.reporter.SharedTargets() {
 		result := aside.Succeeded
 		if t.At.Before(oldest) {
@@ -71,10 +73,23 @@ func (c *Collector) yieldSharedTargets(yield func(aside.Target, aside.Result) bo
 		} else if t.Health == status.Down {
 			result = aside.Failed
 		}
-		if !yield(aside.Target{Component: t.Component, Key: t.Key}, result) {
+		target := aside.Target{Component: t.Component, Key: t.Key}
+		if view.SharesDiscovery(now) {
+			target.Witness = findWitness(view, t.Spot(), c.cfg.Cluster.Node.Name, now)
+		}
+		if !yield(target, result) {
 			return
 		}
 	}
+}
+
+// findWitness returns a peer that lists a target although discovery is shared.
+func findWitness(view owner.View, spot owner.Spot, self string, now time.Time) string {
+	m, _ := view.OwnerOf(spot, now)
+	if m.Name == self {
+		m, _ = view.HeirOf(spot, now)
+	}
+	return m.Name
 }
 
 func (c *Collector) connectToTarget(ctx context.Context, t aside.Target) error {

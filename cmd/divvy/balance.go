@@ -26,7 +26,7 @@ func (c *Collector) newAdviser() *advice.Adviser {
 		View:       c.node.View(),
 		Costs:      c.costs,
 		Behind:     c.measureBacklog,
-		Fault:      func() string { return c.monitor.DescribeFault() },
+		Fault:      c.describeFault,
 		Census:     c.listSharedCensuses,
 		Capacity:   containerMemory,
 		ConfigHash: c.configHash,
@@ -36,9 +36,9 @@ func (c *Collector) newAdviser() *advice.Adviser {
 		Ask: func(ctx context.Context, node string, question []byte) ([]byte, error) {
 			return c.node.Ask(ctx, node, balanceKind, question)
 		},
-		Lend:     c.node.Lend,
-		Log:      c.log,
-		Registry: c.registry,
+		LendTokens: c.node.LendTokens,
+		Log:        c.log,
+		Registry:   c.registry,
 	})
 	c.node.Answer(balanceKind, a.Answer)
 	return a
@@ -70,6 +70,8 @@ func (c *Collector) nameOf(key owner.Key) (name, unit string) {
 	}
 	for _, t := range c.targets() {
 		switch {
+		case owner.HostKey(t.Place.Location().Host) == key:
+			return "the set of pods on " + t.Place.Location().Host, ""
 		case t.Key != key && t.Fetch != key:
 		case strings.HasPrefix(t.Component, "pyroscope."):
 			return t.URL, "profiles"

@@ -35,7 +35,7 @@ import (
 // to be found.
 type ClusterConfig struct {
 	Enabled      bool
-	Node         member.Config // flags set Name, Cluster, Zone, Quorum, Rejoin and MaxPeers
+	Node         member.Config // flags set Name, Cluster, Zone, Host, Locality, Quorum, Rejoin and MaxPeers
 	Peers        lookup.Config // flags set Join and Provider
 	Self         lookup.Self   // flags set Address and Interfaces
 	TLS          ClusterTLS
@@ -92,7 +92,10 @@ func (c *ClusterConfig) flags(fs *pflag.FlagSet) {
 	fs.IntVar(&c.Node.Quorum.Size, "cluster.wait-for-size", c.Node.Quorum.Size, "scrape no shared targets until the cluster has `n` nodes")
 	fs.DurationVar(&c.Node.Quorum.Patience, "cluster.wait-timeout", c.Node.Quorum.Patience,
 		"scrape shared targets after this long even if the cluster is smaller; 0 waits forever")
-	fs.StringVar(&c.Node.Zone, "cluster.zone", c.Node.Zone, "`name` of the zone that this node is in, shown to peers")
+	fs.StringVar(&c.Node.Zone, "cluster.zone", c.Node.Zone, "`name` of the zone that this node is in; in Kubernetes, by default that of its host")
+	fs.StringVar(&c.Node.Host, "cluster.host", c.Node.Host, "`name` of the Kubernetes node or machine that this node runs on; by default $K8S_NODE_NAME")
+	fs.TextVar(&c.Node.Locality, "cluster.locality", c.Node.Locality,
+		"`scope` from which a target is scraped whenever a node serves there: off (anywhere), zone or host")
 	fs.StringVar((*string)(&c.Balance), "cluster.balance", string(c.Balance),
 		"whether nodes even out their load by lending each other targets: off, advise (only say what would move) or on")
 	fs.StringVar((*string)(&c.StandAside), "cluster.stand-aside", string(c.StandAside),
@@ -117,6 +120,7 @@ func (c *ClusterTLS) flags(fs *pflag.FlagSet) {
 // the host, and empty items of lists do not count.
 func (c *ClusterConfig) settle() {
 	c.Node.Name = cmp.Or(c.Node.Name, hostName())
+	c.Node.Host = cmp.Or(c.Node.Host, os.Getenv("K8S_NODE_NAME"))
 	c.Balance, c.ShareBacklog = cmp.Or(c.Balance, advice.On), cmp.Or(c.ShareBacklog, "on")
 	c.StandAside = cmp.Or(c.StandAside, aside.On)
 	c.Peers.Join = items(c.Peers.Join)
@@ -184,6 +188,7 @@ func (c *ClusterConfig) validateTexts() (errs []error) {
 		{"node-name", c.Node.Name, roster.MaxName},
 		{"name", c.Node.Cluster, maxClusterName},
 		{"zone", c.Node.Zone, roster.MaxZone},
+		{"host", c.Node.Host, maxHostName},
 		{"advertise-address", c.Self.Address, roster.MaxName},
 	} {
 		if n := len(f.text); n > f.most {
@@ -201,6 +206,9 @@ func printable(text string) bool {
 	odd := func(r rune) bool { return !unicode.IsPrint(r) }
 	return utf8.ValidString(text) && !strings.ContainsFunc(text, odd) && strings.TrimSpace(text) == text
 }
+
+// maxHostName is the length of the longest name in DNS and in Kubernetes, in bytes.
+const maxHostName = 253
 
 // maxClusterName is the most that the gossip writes before each packet, in bytes.
 const maxClusterName = 255

@@ -21,6 +21,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/internal/aside"
+	"github.com/divvy-collector/divvy/internal/topology"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/remotecfg"
@@ -45,6 +46,7 @@ type Collector struct {
 	reporter *report.Reporter     // answers for the fleet
 	adviser  *advice.Adviser      // evens out the load; nil without a cluster
 	monitor  *aside.Monitor       // makes the node stand aside; nil without a cluster
+	topology *topology.Watcher    // finds zones; nil without a cluster
 	started  time.Time
 	loads    loads
 	usage    usage
@@ -115,6 +117,7 @@ func (c *Collector) assemble() {
 			Drain:      c.cfg.drain(),
 			Reaches:    c.reaches(),
 			Host:       c.host(),
+			Sharing:    c.newSharing(),
 
 			HandOverTimeout: c.cfg.ShutdownDeadline / 10 * 8,
 		},
@@ -126,6 +129,7 @@ func (c *Collector) assemble() {
 		ClusterName:      c.cfg.Cluster.Node.Cluster,
 		ShutdownDeadline: c.cfg.ShutdownDeadline,
 	})
+	c.topology = c.newTopology()
 	c.adviser = c.newAdviser()
 	c.reporter = c.newReporter()
 	c.monitor = c.newMonitor()
@@ -300,6 +304,8 @@ func (c *Collector) Run(ctx context.Context) error {
 		gossiping.Go(func() { c.node.Run(gossip) })
 		gossiping.Go(func() { c.adviser.Run(gossip) })
 		gossiping.Go(func() { c.monitor.Run(ctx) })
+		gossiping.Go(func() { c.topology.Run(work) })
+		gossiping.Go(func() { c.followSharing(ctx) })
 	}
 	gossiping.Go(func() { c.reporter.Run(gossip) })
 	taking.Go(func() {

@@ -68,7 +68,7 @@ func (c *Collector) openNode() error {
 	node.Log, node.Registry = c.log, c.registry
 	// The node answers nobody before there is a pipeline.
 	node.Told = func(component, from string, note []byte) { c.pipeline.Told(component, from, note) }
-	node.Has = func(component string) bool { return c.pipeline.Primed(component) }
+	node.Has = c.isPrimed
 	if c.node, err = member.Open(node); err != nil {
 		return fmt.Errorf("open node: %w", err)
 	}
@@ -139,6 +139,7 @@ func (c *Collector) takePart(ctx context.Context) {
 	}
 	c.awaitShare(ctx)
 	if ctx.Err() == nil {
+		c.node.SetSharing(c.pipeline.SharesDiscovery())
 		c.node.Ready()
 	}
 	<-ctx.Done()
@@ -154,7 +155,7 @@ func (c *Collector) takePart(ctx context.Context) {
 // part with less than others have would leave targets to nobody.
 func (c *Collector) awaitShare(ctx context.Context) {
 	for {
-		missing := awaitPrimed(ctx, c.pipeline.Unprimed)
+		missing := awaitPrimed(ctx, c.listUnprimed)
 		if len(missing) == 0 {
 			return
 		}

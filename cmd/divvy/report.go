@@ -44,6 +44,8 @@ func (c *Collector) newReporter() *report.Reporter {
 		Losses:     c.losses,
 		Try:        c.tryTarget,
 		Registry:   c.registry,
+
+		HasPartialTargets: c.hasPartialTargets,
 	}
 	if c.node != nil {
 		cfg.Busy = c.adviser.Busy
@@ -87,7 +89,8 @@ func (c *Collector) describe() report.Node {
 
 // describeMember adds what a node of a cluster says of itself.
 func (c *Collector) describeMember(n *report.Node) {
-	n.Stage, n.Zone = c.node.Stage().String(), c.cfg.Cluster.Node.Zone
+	location := c.topology.Location()
+	n.Stage, n.Zone, n.Host, n.Locality = c.node.Stage().String(), location.Zone, location.Host, c.cfg.Cluster.Node.Locality
 	n.Balance = c.adviser.State()
 	n.Skew = map[string]float64{}
 	for name, skew := range c.node.Skews() {
@@ -149,6 +152,9 @@ func (c *Collector) problems() []string {
 		list = sentences(c.node.Health())
 		if problem := c.monitor.Problem(); problem != "" {
 			list = append(list, problem)
+		}
+		if c.topology.IsSettled() {
+			list = append(list, sentences(c.topology.Problem())...)
 		}
 	}
 	for _, s := range c.pipeline.Components() {

@@ -44,7 +44,7 @@ rules:
   - apiGroups: [""]
     resources: [namespaces]
     verbs: [list, watch]
-  # only for role = "node" and attach_metadata
+  # the zones of nodes, shared discovery, role = "node" and attach_metadata
   - apiGroups: [""]
     resources: [nodes]
     verbs: [list, watch]

@@ -128,6 +128,8 @@ func (p paper) placement(now time.Time, pl report.Placement) {
 	}
 	row("labels", pl.Labels.String())
 	row("component", pl.Component)
+	row("zone", pl.Place.Location().Zone)
+	row("host", pl.Place.Location().Host)
 	row("owner", ownership(now, pl))
 	row("why", pl.Why)
 	row("known on", words.List(pl.Known))

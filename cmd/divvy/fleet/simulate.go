@@ -84,7 +84,7 @@ func (pl *play) config(ctx context.Context) (cfg simulate.Config, err error) {
 		return cfg, fmt.Errorf("read --events: %w", err)
 	}
 	if pl.nodes == "" {
-		cfg.Nodes, cfg.Loans, err = pl.askNodes(ctx)
+		err = pl.askNodes(ctx, &cfg)
 	} else if cfg.Nodes, err = simulate.ParseNodes(pl.nodes); err != nil {
 		err = fmt.Errorf("read --nodes: %w", err)
 	}
@@ -116,32 +116,33 @@ func (pl *play) readTargets() ([]simulate.Target, error) {
 	return list, nil
 }
 
-// askNodes returns the nodes of the running fleet that take part, and their loans. Who is
+// askNodes gives cfg the nodes of the running fleet that take part, their loans and locality. Who is
 // silent may take part or not, so what would be played then is not the fleet.
-func (pl *play) askNodes(ctx context.Context) (nodes []simulate.Node, loans []owner.Loan, err error) {
+func (pl *play) askNodes(ctx context.Context, cfg *simulate.Config) error {
 	var f report.Fleet
 	if _, err := pl.node.ask(ctx, question{path: "status"}, &f); err != nil {
-		return nil, nil, fmt.Errorf("%w; or give --nodes", err)
+		return fmt.Errorf("%w; or give --nodes", err)
 	}
 	for _, s := range f.Silent {
-		return nil, nil, fmt.Errorf("%s gives no answer (%s): the fleet is not known as a whole; give --nodes", s.Name, s.Reason)
+		return fmt.Errorf("%s gives no answer (%s): the fleet is not known as a whole; give --nodes", s.Name, s.Reason)
 	}
 	serving := slices.DeleteFunc(f.Nodes, func(n report.Node) bool { return n.State != "participant" })
 	if len(serving) == 0 {
-		return nil, nil, errors.New("no node of the running fleet takes part; give --nodes")
+		return errors.New("no node of the running fleet takes part; give --nodes")
 	}
 	smallest := slices.MinFunc(serving, func(a, b report.Node) int { return cmp.Compare(a.Load.Capacity, b.Load.Capacity) }).Load.Capacity
 	for _, n := range serving {
-		node := simulate.Node{Name: n.Name}
+		node := simulate.Node{Name: n.Name, Zone: n.Zone, Host: n.Host}
 		if smallest > 0 { // all have a memory limit
 			node.Capacity = float64(n.Load.Capacity) / float64(smallest)
 		}
-		nodes = append(nodes, node)
+		cfg.Nodes = append(cfg.Nodes, node)
 	}
 	for _, l := range f.Loans {
-		loans = append(loans, owner.Loan{At: l.Token, Holder: l.Holder})
+		cfg.Loans = append(cfg.Loans, owner.Loan{At: l.Token, Holder: l.Holder, Zone: l.Zone})
 	}
-	return nodes, loans, nil
+	cfg.Locality = f.Locality
+	return nil
 }
 
 // askTargets returns the targets that the running fleet shares out. Those of
@@ -154,7 +155,12 @@ func (pl *play) askTargets(ctx context.Context) ([]simulate.Target, error) {
 	var targets []simulate.Target
 	for _, t := range page.Targets {
 		if t.Clustered && t.Interval > 0 {
-			targets = append(targets, simulate.Target{Name: t.URL, Key: t.Key, Fetch: t.Fetch, Interval: t.Interval, Samples: float64(t.Samples)})
+			if t.ByHostName {
+				t.Fetch = owner.HostKey(t.Place.Location().Host)
+			}
+			targets = append(targets, simulate.Target{
+				Name: t.URL, Key: t.Key, Fetch: t.Fetch, Interval: t.Interval, Samples: float64(t.Samples), Place: t.Place,
+			})
 		}
 	}
 	if len(targets) == 0 {

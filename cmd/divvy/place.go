@@ -1,0 +1,115 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/member/roster"
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/backoff"
+	"github.com/divvy-collector/divvy/internal/hostshare"
+	"github.com/divvy-collector/divvy/internal/topology"
+	"github.com/divvy-collector/divvy/kube"
+	"github.com/divvy-collector/divvy/pipeline"
+	"github.com/divvy-collector/divvy/pipeline/component"
+)
+
+// topologyID stands for the topology watcher among the IDs of the components that a node waits for.
+const topologyID = "the zones of the Kubernetes nodes"
+
+// newTopology returns the watcher of zones, or nil without a cluster.
+func (c *Collector) newTopology() *topology.Watcher {
+	if c.node == nil {
+		return nil
+	}
+	node := &c.cfg.Cluster.Node
+	return topology.New(topology.Config{
+		Node: c.node, Location: owner.Location{Zone: node.Zone, Host: node.Host}, Locality: node.Locality,
+		HostName: hostName(), FindAPI: c.findKubernetes, Log: c.log,
+	})
+}
+
+// findKubernetes returns the API server that has the hosts of the targets. That is the server of
+// this pod, unless all Kubernetes components use other ones; then it is that of the first.
+func (c *Collector) findKubernetes() (api kube.Config, ok bool) {
+	for _, client := range pipeline.Powers[interface{ KubernetesAPI() kube.Config }](c.pipeline) {
+		if next := client.KubernetesAPI(); next.File == "" && next.Server == "" {
+			return kube.Config{}, true
+		} else if !ok {
+			api, ok = next, true
+		}
+	}
+	return api, ok || os.Getenv("KUBERNETES_SERVICE_HOST") != ""
+}
+
+// listUnprimed returns what this node lacks to do its share.
+func (c *Collector) listUnprimed() []string {
+	ids := c.pipeline.Unprimed()
+	if !c.topology.IsSettled() {
+		ids = append(ids, topologyID)
+	}
+	return ids
+}
+
+// isPrimed reports whether this node has something that listUnprimed has returned on a peer.
+func (c *Collector) isPrimed(id string) bool {
+	if id == topologyID {
+		return c.cfg.Cluster.Node.Locality != owner.LocalityOff && c.topology.IsSettled()
+	}
+	return c.pipeline.Primed(id)
+}
+
+// newSharing returns the node for which shared discovery works, or nil without a cluster.
+func (c *Collector) newSharing() *hostshare.Node {
+	if c.node == nil {
+		return nil
+	}
+	return &hostshare.Node{
+		Name: c.cfg.Cluster.Node.Name, View: c.node.View(), Linger: c.computeLinger,
+		Preview: func() (owner.View, bool) {
+			if c.node.Stage() == roster.Viewing && !c.topology.IsSettled() {
+				return owner.View{}, false
+			}
+			return c.node.Preview()
+		},
+	}
+}
+
+// minLinger is the time that a handover may take beyond the two slots in which it begins.
+const minLinger = 15 * time.Second
+
+func (c *Collector) computeLinger() time.Duration {
+	var longest time.Duration
+	for _, census := range c.census() {
+		if c.hasPartialTargets(census.Component) {
+			longest = max(longest, census.Interval)
+		}
+	}
+	return minLinger + 2*longest
+}
+
+// hasPartialTargets reports whether a component is configured to list only a part of the targets.
+func (c *Collector) hasPartialTargets(id string) bool {
+	sharer, ok := pipeline.PowerOf[component.DiscoverySharer](c.pipeline, id)
+	return ok && sharer.SharesDiscovery() || c.pipeline.HasPartialTargets(id)
+}
+
+// followSharing tells the cluster whether discovery is shared, until ctx is done. Exports and
+// modules can change that without a reload.
+func (c *Collector) followSharing(ctx context.Context) {
+	for backoff.Sleep(ctx, time.Second) {
+		c.node.SetSharing(c.pipeline.SharesDiscovery())
+	}
+}
+
+// describeFault returns why this node must not get loans, or "".
+func (c *Collector) describeFault() string {
+	for id, d := range pipeline.Powers[component.SharedDiscoverer](c.pipeline) {
+		if err := d.DiscoveryErr(); err != nil {
+			return fmt.Sprintf("%s cannot list the pods of further hosts: %s", id, oneLine(err))
+		}
+	}
+	return c.monitor.DescribeFault()
+}
