@@ -103,9 +103,9 @@ debian: package ## install the package on a bare Debian, and upgrade the first v
 
 LONG_E2E = DIVVY_LONG=1 $(E2E) -timeout 60m -alloy='$(abspath $(ALLOY))'
 
-soak-slots: .cache/ci programs .cache/divvy-0358601 ## make slots with long faults, twenty nodes and the first version
-	@$(LONG_E2E) -run Slot -skip 'Kubernetes|TwentyNodes|Overloaded' -at-once 7 -changes -rolling 5 -pause 60s -split 90s
-	@$(LONG_E2E) -run TwentyNodes # they need both cores
+soak-slots: .cache/ci programs .cache/divvy-0358601 ## make slots with long faults, fifty nodes and the first version
+	@$(LONG_E2E) -run Slot -skip 'Kubernetes|TwentyNodes|FiftyNodes|Overloaded' -at-once 7 -changes -rolling 5 -pause 60s -split 90s
+	@$(LONG_E2E) -run 'TwentyNodes|FiftyNodes' # they need both cores
 	@$(LONG_E2E) -run Overloaded
 	@$(LONG_E2E) -run 'Kubernetes.*Slot' -at-once 8 -api-outage 2m
 

@@ -30,6 +30,13 @@ func TestKubernetesChangesCostNoSlot(t *testing.T) {
 	f("many objects cost little", manyObjectsCostLittle)
 }
 
+// The same holds while each node watches only a part of the pods.
+func TestKubernetesSharedDiscoveryCostsNoSlot(t *testing.T) {
+	f := shareAPIServer(t)
+	f("discovery.kubernetes", discoveryIsShared)
+	f("PodMonitors", podMonitorsAreShared)
+}
+
 // shareAPIServer starts an API server, and returns a function that runs a parallel
 // subtest with it. The subtests must not stop the server.
 func shareAPIServer(t *testing.T) func(name string, test func(*testing.T, *kubetest.Server)) {

@@ -54,6 +54,27 @@ func newClusterIn(t *testing.T, n *network, nodes int) *cluster {
 
 var clusterFleet = testbed.FleetConfig{Targets: clusterTargets, Series: 10}
 
+// indexOf returns the number of a node called a, b, …, z, and then aa, ab, ….
+func indexOf(name string) (n int) {
+	for _, letter := range name {
+		n = 26*n + int(letter-'a') + 1
+	}
+	return n - 1
+}
+
+// nameNodes returns the names of the first n nodes, sorted.
+func nameNodes(n int) (names []string) {
+	for i := range n {
+		if name := string(rune('a' + i%26)); i < 26 {
+			names = append(names, name)
+		} else {
+			names = append(names, string(rune('a'+i/26-1))+name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
 // node returns the node of that name, a, b, c, …, and prepares it if it is new.
 func (c *cluster) node(name string) *divvy {
 	c.t.Helper()
@@ -61,7 +82,7 @@ func (c *cluster) node(name string) *divvy {
 		return d
 	}
 	dir := c.t.TempDir()
-	d := &divvy{w: c.world, dir: dir, storage: filepath.Join(dir, "storage"), addr: c.addrs[name[0]-'a']}
+	d := &divvy{w: c.world, dir: dir, storage: filepath.Join(dir, "storage"), addr: c.addrs[indexOf(name)]}
 	d.args = []string{
 		"--cluster.enabled", "--cluster.node-name=" + name, "--cluster.advertise-address=" + d.addr,
 		"--cluster.join-addresses=" + strings.Join(c.addrs, ","),

@@ -76,9 +76,17 @@ func upgradeAndRollBack(t *testing.T, old string) {
 
 // Twenty nodes with default flags are restarted five at a time.
 func TestRollingRestartOfTwentyNodesCostsNoSlot(t *testing.T) {
+	restartInBatches(t, 20, *restarts)
+}
+
+// Fifty nodes that start at the same time form a cluster within a minute, and are restarted likewise.
+func TestRollingRestartOfFiftyNodesCostsNoSlot(t *testing.T) { restartInBatches(t, 50, 1) }
+
+func restartInBatches(t *testing.T, nodes, rounds int) {
 	long.Require(t)
-	names := strings.Split("abcdefghijklmnopqrst", "")
-	c := newCluster(t, len(names)) // not in parallel: twenty nodes use most of a core
+	names := nameNodes(nodes)
+	c := newCluster(t, len(names)) // not in parallel: the nodes use most of the machine
+	launched := time.Now()
 	for _, name := range names {
 		c.node(name).newer = nil
 		c.node(name).launch()
@@ -90,9 +98,13 @@ func TestRollingRestartOfTwentyNodesCostsNoSlot(t *testing.T) {
 		})
 	}
 	awaitAll()
+	t.Logf("%d nodes have formed a cluster after %s", nodes, time.Since(launched).Round(time.Second))
+	if time.Since(launched) > time.Minute {
+		t.Error("that is more than a minute")
+	}
 	c.wait(slotEvery)
 	from := time.Now()
-	for range *restarts {
+	for range rounds {
 		for batch := range slices.Chunk(names, 5) {
 			for _, name := range batch {
 				c.node(name).signal(syscall.SIGTERM)

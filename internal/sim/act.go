@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/divvy-collector/divvy/fleet/member/roster"
+	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
 // act does what the roster wants done, and looks at the new View.
@@ -60,6 +61,7 @@ func (n *Node) learn(from *Node, entries ...roster.Entry) {
 		entries = slices.Clone(entries)
 		for i := range entries {
 			entries[i].Loans, entries[i].Features, entries[i].Aside = roster.Loans{}, 0, roster.NoFault
+			entries[i].Host, entries[i].Sharing = 0, owner.Period{}
 		}
 	}
 	n.roster.Learn(n.clock(), entries...)

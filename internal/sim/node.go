@@ -49,6 +49,7 @@ type Node struct {
 	round     int       // of healing
 	version   int       // of its labels
 	monitor   monitor
+	pods      podWatches
 }
 
 func addrOf(host string) string { return host + ":1" }
@@ -69,7 +70,7 @@ func (w *World) StartAs(name, host string) *Node {
 func (w *World) startWith(name, host string, skew time.Duration) *Node {
 	n := w.place(name, host, skew)
 	w.after(300*time.Millisecond+4*w.cfg.Delay, func() { // its seeds have responded
-		n.deliver(func() { n.roster.Ready(n.clock()) })
+		n.deliver(n.becomeReady)
 	})
 	for _, s := range w.Alive() {
 		if s != n {
@@ -97,7 +98,8 @@ func (w *World) place(name, host string, skew time.Duration) *Node {
 	if n.old = w.old[name]; w.cfg.FetchKeys && !n.old {
 		cfg.Features = roster.FetchKeys
 	}
-	n.roster = roster.New(cfg)
+	n.roster = roster.New(w.locate(cfg, n.old))
+	n.startWatching()
 	w.nodes = append(w.nodes, n)
 	w.byAddr[addrOf(host)] = n
 	n.turn()

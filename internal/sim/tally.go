@@ -94,7 +94,7 @@ func (w *World) Owners() []string {
 		}
 		view := w.viewOf(n.roster)
 		for i, e := range w.entries {
-			m, ok := view.OwnerOf(owner.Spot{Key: e.Key, Fetch: e.Fetch}, n.clock())
+			m, ok := view.OwnerOf(owner.Spot{Key: e.Key, Fetch: e.Fetch, Place: e.Place}, n.clock())
 			switch {
 			case !ok || !serving[m.Name]:
 				return nil

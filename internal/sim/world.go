@@ -36,6 +36,8 @@
 //	  and beside nodes that know none
 //	rollouts of labels: one slot in each interval  TestRolloutsOfLabels…
 //	  upgrades and rollbacks keep every slot       TestUpgradeAndRollback…
+//	zones and hosts: rollouts and crashes          TestRolloutsOfALocality…, TestTheLossOfAZone…
+//	shared discovery: the same, two watchers       TestSharedDiscovery…, TestAMillionTargets…
 //	a sick node: a working owner within 90 s       TestASickNode…, TestAFlappingNode…
 //	  a shared fault moves nothing                 TestAFaultOfAllNodes…, TestTargetsThatFailAtRandom…
 //	  a third at most, and never the quorum        TestAtMostAThird…
@@ -82,6 +84,8 @@ type Config struct {
 
 	FetchKeys  bool // targets have fetch keys, which all but the old nodes know
 	StandAside bool // all but the old nodes look for their own faults
+
+	Hosts int // the Kubernetes nodes that the targets run on, in three zones; 0: targets have no place
 }
 
 // A World is a cluster in virtual time.
@@ -103,6 +107,7 @@ type World struct {
 	served  [][]serves // by key, then slot
 	rollout rollout
 	faults  faults
+	places  places
 	logs    *Logs // nil: there are none
 
 	delivery *Delivery // nil: there is none
@@ -170,6 +175,7 @@ func New(cfg Config) *World {
 			w.entries[i].Fetch = owner.Key(w.rnd.Uint64())
 		}
 	}
+	w.placeTargets()
 	w.served = make([][]serves, len(w.keys))
 	w.compare()
 	return w
@@ -244,7 +250,7 @@ func (w *World) Alive() []*Node {
 // viewOf returns the View of a node. Views with the same names share a ring, but
 // for its loans.
 func (w *World) viewOf(r *roster.Roster) owner.View {
-	return w.ringOf(r.Members()).WithLoans(r.Loans())
+	return w.ringOf(r.Members()).WithLoans(r.Loans()).WithTopology(w.places.topology)
 }
 
 // ringOf returns the View of members.
@@ -267,7 +273,7 @@ func (w *World) slot(s time.Time) int { return int(s.Sub(w.start) / w.cfg.Interv
 
 // serve notes that n serves a slot now.
 func (w *World) serve(n *Node, d schedule.Due) {
-	if d.Slot.Before(w.start) || !n.monitor.scrape(w.index[d.Key]) {
+	if d.Slot.Before(w.start) || !n.lists(w.index[d.Key]) || !n.monitor.scrape(w.index[d.Key]) {
 		return
 	}
 	at, key := w.slot(d.Slot), w.index[d.Key]

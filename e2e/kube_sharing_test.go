@@ -1,0 +1,153 @@
+package e2e
+
+import (
+	"fmt"
+	"net/url"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/internal/kubetest"
+)
+
+const (
+	sharedPods  = 36
+	sharedHosts = 12
+
+	// linger is how long a node may still list the pods that have moved away.
+	linger = 15*time.Second + 2*slotEvery + 5*time.Second + seen
+)
+
+func (k *kube) nameHost(n int) string { return fmt.Sprintf("%s-%d", k.space, n%sharedHosts) }
+
+// newSharedKube prepares four nodes on the first four hosts, and creates the pods. The hosts are in two zones.
+func newSharedKube(t *testing.T, api *kubetest.Server, locality string) *kube {
+	k := newKube(t, api, sharedPods+6, 4)
+	for i := range sharedHosts {
+		k.api.Apply(fmt.Sprintf("{apiVersion: v1, kind: Node, metadata: {name: %s, labels: {topology.kubernetes.io/zone: z%d}}}", k.nameHost(i), i%2))
+	}
+	for i, name := range nameNodes(4) {
+		d := k.node(name)
+		d.env, d.newer = append(d.env, "K8S_NODE_NAME="+k.nameHost(i)), append(d.newer, "--cluster.locality="+locality)
+	}
+	k.bearOnHosts(0, sharedPods)
+	return k
+}
+
+func (k *kube) bearOnHosts(from, to int) {
+	n := from
+	k.bearAs(from, to, func(p *kubetest.Pod) { p.Node, n = k.nameHost(n), n+1 })
+}
+
+// awaitCopies waits until the nodes together list each target that often. Each of them must then
+// report that all pods are scraped once.
+func (k *kube) awaitCopies(copies int, nodes ...string) (f report.Fleet) {
+	k.t.Helper()
+	k.until(linger, fmt.Sprintf("each target is listed %d times", copies), func() bool {
+		k.wait(time.Second)
+		known := 0
+		for _, n := range k.node(nodes[0]).readFleet().Nodes {
+			known += n.Load.Known
+		}
+		return known == copies*sharedPods
+	})
+	for _, name := range nodes {
+		k.until(seen+slotEvery, name+" reports full coverage", func() bool {
+			f = k.node(name).readFleet()
+			return len(f.Verdict) == 0 && len(f.Coverage) == 1 && f.Coverage[0].Targets == sharedPods
+		})
+	}
+	return f
+}
+
+// describeSharedDiscovery returns a configuration whose rules drop the ports beside http, and all
+// labels of discovery if it is shared.
+func describeSharedDiscovery(namespace string, isShared bool) string {
+	return fmt.Sprintf(`
+discovery.kubernetes "pods" {
+  role            = "pod"
+  kubeconfig_file = sys.env("KUBECONFIG")
+  namespaces { names = [%q] }
+  clustering { enabled = %t }
+}
+discovery.relabel "pods" {
+  targets = discovery.kubernetes.pods.targets
+  rule {
+    source_labels = ["__meta_kubernetes_pod_container_port_name"]
+    regex         = "http"
+    action        = "keep"
+  }
+  rule {
+    regex  = %q
+    action = "labeldrop"
+  }
+}
+prometheus.scrape "pods" {
+  targets         = discovery.relabel.pods.output
+  scrape_interval = "5s"
+  scrape_timeout  = "4s"
+  forward_to      = [prometheus.remote_write.sink.receiver]
+  clustering { enabled = true }
+}
+`, namespace, isShared, map[bool]string{true: "__meta_.*", false: "none"}[isShared])
+}
+
+// Reloads turn shared discovery on. Then nodes join, leave and crash while pods are replaced.
+func discoveryIsShared(t *testing.T, api *kubetest.Server) {
+	k := newSharedKube(t, api, "off")
+	k.configured(describeSharedDiscovery(k.space, false), "a", "b", "c")
+	k.start("a", "b", "c")
+	k.reached(seen+2*slotEvery, 0, sharedPods)
+	k.configured(describeSharedDiscovery(k.space, true), nameNodes(4)...)
+	for _, name := range []string{"a", "b", "c"} {
+		k.node(name).signal(syscall.SIGHUP)
+		k.wait(2 * time.Second)
+	}
+	k.start("a", "b", "c", "d")
+	k.bury(0, 6)
+	k.bearOnHosts(sharedPods, sharedPods+6)
+	k.awaitCopies(2, "a", "b", "c", "d")
+	for _, name := range nameNodes(4) {
+		if _, page := k.node(name).get("/targets?q=" + url.QueryEscape("p0007 admin")); !strings.Contains(page, "1 dropped target fits") {
+			t.Errorf("%s does not find the dropped target once", name)
+		}
+		if text, code := k.node(name).fleet("owner", k.instance(7)); code != 0 || !strings.Contains(text, "is scraped by "+k.holders()["p0007"]) || !strings.Contains(text, k.nameHost(7)) {
+			t.Errorf("%s names the owner with code %d: %s", name, code, text)
+		}
+	}
+	k.leaveAndCrash()
+}
+
+func (k *kube) leaveAndCrash() {
+	k.node("b").stop()
+	k.wait(slotEvery)
+	k.rhythm()
+	at := k.node("c").kill()
+	k.wait(3 * slotEvery)
+	k.rhythm(died(at))
+	k.marked(seen + slotEvery)
+	k.arrivedAll(at)
+}
+
+// The nodes find their zones, and scrape the pods of a PodMonitor on their own hosts or in their zones.
+func podMonitorsAreShared(t *testing.T, api *kubetest.Server) {
+	k := newSharedKube(t, api, "host")
+	k.configured(strings.Replace(monitored(k.space), "  clustering {", "  share_discovery = true\n  clustering {", 1), nameNodes(4)...)
+	k.monitor("web", "web", toOnePort)
+	k.start("a", "b", "c", "d")
+	k.reached(seen+2*slotEvery, 0, sharedPods)
+	f := k.awaitCopies(2, "a", "b", "c", "d")
+	if sum := sumTraffic(f); sum.Host == 0 || sum.Zone == 0 || sum.Across+sum.Unknown > 0 || f.Nodes[3].Zone != "z1" {
+		t.Errorf("the traffic is %+v, and d is in zone %q", sum, f.Nodes[3].Zone)
+	}
+	holders := k.holders()
+	for n := range sharedPods {
+		host, node := n%sharedHosts, indexOf(holders[k.pod(n).Name])
+		if host < 4 && node != host || node%2 != host%2 {
+			t.Errorf("node %d scrapes a pod on host %d", node, host)
+		}
+	}
+	k.leaveAndCrash()
+}

@@ -1,0 +1,96 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/report"
+)
+
+// readFleet returns the status of the fleet as d reports it.
+func (d *divvy) readFleet() (f report.Fleet) {
+	d.w.t.Helper()
+	_, body := d.get("/api/v0/fleet/status")
+	if err := json.Unmarshal([]byte(body), &f); err != nil {
+		d.w.t.Fatalf("%v: %s", err, body)
+	}
+	return f
+}
+
+// sumTraffic returns the traffic of all nodes.
+func sumTraffic(f report.Fleet) (sum report.Traffic) {
+	for _, n := range f.Nodes {
+		t := n.Load.Traffic
+		sum = report.Traffic{Host: sum.Host + t.Host, Zone: sum.Zone + t.Zone, Across: sum.Across + t.Across, Unknown: sum.Unknown + t.Unknown}
+	}
+	return sum
+}
+
+// Each of three nodes has a zone of its name. A rolling upgrade turns the locality on. Then a zone
+// loses its node, which returns with the locality off.
+func TestLocalityIsRolledOutAtNoSlot(t *testing.T) {
+	t.Parallel()
+	names, old := []string{"a", "b", "c"}, released(t, "c98868d")
+	c := newCluster(t, len(names))
+	for _, name := range names {
+		d, target := c.node(name), -1
+		text, err := os.ReadFile(d.path("config.alloy"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		d.configure(regexp.MustCompile(`\{"__address__"`).ReplaceAllStringFunc(string(text), func(string) string {
+			target++
+			return fmt.Sprintf(`{"__meta_divvy_zone" = %q, "__address__"`, names[target%3])
+		}))
+		d.args, d.newer = append(d.args, "--cluster.zone="+name), append(d.newer, "--cluster.locality=zone")
+	}
+	c.node("a").program, c.node("b").program = old, old
+	countAcross := func() (n int) {
+		for target := range clusterTargets {
+			if scrapes := c.fleet.Scrapes(target); scrapes[len(scrapes)-1].By != names[target%3] {
+				n++
+			}
+		}
+		return n
+	}
+	from := c.settle(names...)
+	if n, f := countAcross(), c.node("c").readFleet(); n < clusterTargets/2 || sumTraffic(f).Across == 0 {
+		t.Errorf("%d targets cross zones beside older nodes, with the traffic %+v", n, sumTraffic(f))
+	}
+	for _, name := range names[:2] {
+		c.node(name).stop()
+		c.node(name).program = ""
+		c.node(name).start()
+	}
+	c.wait(2 * slotEvery)
+	c.flawless(from)
+	if n, f := countAcross(), c.node("a").readFleet(); n > 0 || sumTraffic(f).Across > 0 || sumTraffic(f).Zone == 0 || len(f.Verdict) > 0 {
+		t.Errorf("%d targets cross zones, with the traffic %+v and the verdict %q", n, sumTraffic(f), f.Verdict)
+	}
+	if _, page := c.node("a").get("/clustering"); !strings.Contains(page, "No scrape is known to cross zones") {
+		t.Error("the page does not show the traffic")
+	}
+
+	at := c.node("b").kill()
+	c.wait(3 * slotEvery)
+	c.survived("b", at)
+	if n := countAcross(); n != clusterTargets/3 {
+		t.Errorf("%d targets cross zones; want those of zone b", n)
+	}
+	back := time.Now()
+	c.node("b").newer = nil
+	c.node("b").start()
+	c.wait(2 * slotEvery)
+	slots := c.tally(back, time.Now(), anybody)
+	c.none("missed", slots.missed)
+	c.none("doubled", slots.doubled)
+	c.unmarked()
+	if n := countAcross(); n < clusterTargets/2 {
+		t.Errorf("only %d targets cross zones with the locality off", n)
+	}
+}
