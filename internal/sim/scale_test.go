@@ -82,11 +82,11 @@ func TestVanishedThirdIsDetectedWithinFiveSeconds(t *testing.T) {
 
 // Adjacent hashes are the worst case: most victims lose all their watchers, so a second round of
 // detection is needed.
-func TestVanishedThirdWithAdjacentHashesIsDetectedWithinTenSeconds(t *testing.T) {
+func TestVanishedThirdWithAdjacentHashesIsDetectedWithinFiveSeconds(t *testing.T) {
 	playSeeds(t, budget{seeds: long.Pick(2, 1), divisor: 1000}, func(seed uint64) string {
 		w := newSettledWorld(seed, long.Pick(120, 500))
 		byHash := func(a, b *Node) int { return cmp.Compare(xxhash.Sum64String(a.Name), xxhash.Sum64String(b.Name)) }
-		if wrong := checkDetection(t, w, selectThird(w, byHash), 10*time.Second); wrong != "" {
+		if wrong := checkDetection(t, w, selectThird(w, byHash), 5*time.Second); wrong != "" {
 			return wrong
 		}
 		w.Run(10 * time.Second)

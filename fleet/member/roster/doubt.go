@@ -35,10 +35,11 @@ func (r *Roster) listen(now time.Time) {
 		case l.departed(now):
 		case slow:
 			l.heard = later(l.heard, now)
-		case l.doubt.since.IsZero() && now.Sub(later(l.heard, l.watched)) > r.cfg.Silence:
+		case l.doubt.since.IsZero() && r.isSilent(now, l):
 			l.doubt.since = now
 		}
 	}
+	r.detectSilence(now)
 }
 
 // Doubt says that a life seems dead: its lifeline broke and was refused. It is

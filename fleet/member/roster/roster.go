@@ -85,6 +85,9 @@ type Roster struct {
 	unreported []*life   // peers that this node found dead and has yet to report
 	reportedAt time.Time // when deaths were last reported in a batch
 
+	successors []*life   // by hash, in a large cluster
+	silencedAt time.Time // when they were last all silent
+
 	contact     contactLog
 	isReturning bool // the node joins, or is about to, after standing aside
 
@@ -118,6 +121,8 @@ type life struct {
 	watched time.Time // since when we keep a lifeline to it; zero: we do not
 	acked   uint32    // the Seq of ours that it has acknowledged
 	sent    time.Time // when our change was last delivered to it
+
+	isProbed bool // the current wide watch has added it
 
 	doubt   doubt
 	skew    time.Duration // its clock less ours

@@ -22,9 +22,13 @@ const (
 	// fail, the chance that one of them loses all these watchers is about 1 in 4,000.
 	hashSuccessors = 12
 
-	// wideWatchDuration is how long a node watches more peers after the death of all its
+	// wideWatchDuration is how long a node watches more peers after the silence or death of all its
 	// successors by hash. It covers a second round of detection.
 	wideWatchDuration = 10 * time.Second
+
+	// wideWatchSilence is the silence of all successors that starts a wide watch. It is also the time
+	// that the added peers get for their first pulse, which is sent at once.
+	wideWatchSilence = 1250 * time.Millisecond
 
 	// Released builds watch up to legacyMaxPeers peers, and beyond that legacySuccessors by name.
 	legacyMaxPeers   = 32
@@ -49,6 +53,9 @@ func (r *Roster) updateWatched(now time.Time) {
 		return
 	}
 	peers, wideUntil := r.alive(now), r.findWideWatchEnd(now)
+	if r.successors = nil; len(peers) > maxSmallPeers {
+		r.successors = r.orderByHash(peers)[:hashSuccessors]
+	}
 	r.chosen, r.watched = dates{changes: r.changes, next: wideUntil}, nil
 	selected := r.selectWatched(peers, !wideUntil.IsZero())
 	for _, l := range peers {
@@ -60,8 +67,9 @@ func (r *Roster) updateWatched(now time.Time) {
 			continue
 		}
 		if l.watched.IsZero() {
-			l.watched = now
+			l.watched, l.isProbed = now, true
 		}
+		l.isProbed = l.isProbed && !wideUntil.IsZero()
 		r.watched = append(r.watched, l)
 	}
 }
@@ -86,12 +94,15 @@ func (r *Roster) selectWatched(peers []*life, isWide bool) map[*life]bool {
 
 // findWideWatchEnd returns the end of the current wide watch, or the zero time if there is none.
 //
-// If all successors by hash have just died, the nodes after them may have died too, and have no
-// watcher left. An isolated node does not widen its watch: it would declare healthy peers dead
+// If all successors by hash are silent or have just died, the nodes after them may have died too,
+// and have no watcher left. An isolated node does not widen its watch: it would declare healthy peers dead
 // even faster.
 func (r *Roster) findWideWatchEnd(now time.Time) (end time.Time) {
 	if now.Sub(r.contact.isolatedAt) < wideWatchDuration {
 		return time.Time{}
+	}
+	if end := r.silencedAt.Add(wideWatchDuration); now.Before(end) {
+		return end
 	}
 	recent := r.orderByHash(slices.DeleteFunc(slices.Clone(r.lives), func(l *life) bool {
 		return l.departed(now) && now.Sub(l.diedAt) >= wideWatchDuration
@@ -106,6 +117,26 @@ func (r *Roster) findWideWatchEnd(now time.Time) (end time.Time) {
 		end = sooner(end, l.diedAt.Add(wideWatchDuration))
 	}
 	return end
+}
+
+// detectSilence starts a wide watch if all successors by hash are silent. Waiting for their deaths
+// would double the time until those of the nodes after them are known.
+func (r *Roster) detectSilence(now time.Time) {
+	isAudible := func(l *life) bool { return now.Sub(later(l.heard, l.watched)) <= wideWatchSilence }
+	if len(r.successors) > 0 && now.Sub(r.silencedAt) >= wideWatchDuration && !slices.ContainsFunc(r.successors, isAudible) {
+		r.silencedAt, r.chosen = now, dates{changes: -1}
+		r.updateWatched(now)
+	}
+}
+
+// isSilent reports whether a watched peer has been silent for too long. A peer that a wide watch has
+// added and never heard is judged sooner, but only once another one has responded, because this
+// node may be the one that is cut off.
+func (r *Roster) isSilent(now time.Time, l *life) bool {
+	if !l.isProbed || l.heard.After(l.watched) {
+		return now.Sub(later(l.heard, l.watched)) > r.cfg.Silence
+	}
+	return now.Sub(l.watched) > wideWatchSilence && slices.ContainsFunc(r.watched, func(o *life) bool { return o.heard.After(l.watched) })
 }
 
 // listWatchers returns the peers that watch this node if they run this build or a released one,
