@@ -52,6 +52,8 @@ type Collector struct {
 	usage    usage
 	throttle throttle
 
+	intervals intervals
+
 	remote *remotecfg.Follower // of the remotecfg block's server
 
 	mu         sync.Mutex        // guards the fields below, and makes loads one after the other
@@ -119,6 +121,7 @@ func (c *Collector) assemble() {
 			Host:       c.host(),
 			Sharing:    c.newSharing(),
 
+			MinInterval:     c.intervals.loadMin,
 			HandOverTimeout: c.cfg.ShutdownDeadline / 10 * 8,
 		},
 		Memory:           newMemoryBudget(),
@@ -306,6 +309,7 @@ func (c *Collector) Run(ctx context.Context) error {
 		gossiping.Go(func() { c.monitor.Run(ctx) })
 		gossiping.Go(func() { c.topology.Run(work) })
 		gossiping.Go(func() { c.followSharing(ctx) })
+		gossiping.Go(func() { c.intervals.follow(work, c.census) })
 	}
 	gossiping.Go(func() { c.reporter.Run(gossip) })
 	taking.Go(func() {

@@ -37,7 +37,7 @@ func NewCluster(env component.Env) *writer.Cluster {
 	}
 	return &writer.Cluster{
 		Self: env.Self, View: env.View, Peers: func() []string { return listPeers(env) },
-		Send: env.Tell, Call: env.HandOver, HandoverTimeout: env.HandOverTimeout,
+		Send: env.Tell, Call: env.HandOver, HandoverTimeout: env.HandOverTimeout, MinInterval: env.MinInterval,
 	}
 }
 

@@ -1,6 +1,7 @@
 package order
 
 import (
+	"slices"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
@@ -15,8 +16,10 @@ const (
 	barrierSpan = 64 * time.Second // after a change; longer than the scrapes that cross it
 
 	// A hold also ends when the target moves on, which may be one short interval after a change.
-	fineStep = time.Second
-	fineSpan = 10 * time.Second
+	// Each barrier costs a round of messages, so a node without such intervals leaves these out.
+	fineStep      = time.Second
+	fineSpan      = 10 * time.Second
+	shortInterval = 10 * time.Second // and above is long
 
 	maxClockSkew = 500 * time.Millisecond
 	maxViewGap   = 2 * time.Second // too short for a change and its reversal
@@ -27,6 +30,9 @@ const (
 
 // Barriers places the barriers of one queue. The zero value is ready to use.
 type Barriers struct {
+	// MinInterval is the shortest scrape interval of the shared targets; 0: it is not known.
+	MinInterval time.Duration
+
 	view   owner.View
 	seen   time.Time   // when view was last known to be current
 	dates  []time.Time // future changes of ownership
@@ -36,15 +42,33 @@ type Barriers struct {
 }
 
 // SetView records the view of the cluster. It must be called before Next whenever the view
-// has changed.
+// has changed. It should be called at once: a change without a date becomes a barrier at now, and
+// nodes whose barriers differ deliver one after the other.
 func (b *Barriers) SetView(view owner.View, now time.Time) {
 	b.passDates(now)
-	// The change may have taken effect already, as that after a crash does. A queue without
-	// recent records may also have missed a change and its reversal.
-	if now.Sub(b.seen) > maxViewGap || view.Digest(now) != b.view.Digest(now) {
+	// The change may have taken effect already, as that after a crash does. A caller that has
+	// not looked recently may also have missed a change and its reversal.
+	if now.Sub(b.seen) > maxViewGap || !hasSameOwners(view, b.view, now) {
 		b.change = now
 	}
 	b.view, b.seen, b.dates = view, now, view.Dates(now, now.AddDate(1, 0, 0))
+}
+
+// Confirm records that the view is still current.
+func (b *Barriers) Confirm(now time.Time) { b.seen = now }
+
+// hasSameOwners reports whether two views agree on all owners at now. They may differ in changes
+// that are only announced.
+func hasSameOwners(a, b owner.View, now time.Time) bool {
+	listServing := func(v owner.View) []owner.Member {
+		return slices.DeleteFunc(slices.Clone(v.Members()), func(m owner.Member) bool { return !m.Serves(now) })
+	}
+	listLoans := func(v owner.View) []owner.Loan {
+		return slices.DeleteFunc(v.Loans(), func(l owner.Loan) bool { return !l.Counts(now) })
+	}
+	return a.Rules(now) == b.Rules(now) && a.Admits(now) == b.Admits(now) &&
+		slices.EqualFunc(listServing(a), listServing(b), func(x, y owner.Member) bool { return x.Name == y.Name && x.From.Equal(y.From) }) &&
+		slices.EqualFunc(listLoans(a), listLoans(b), func(x, y owner.Loan) bool { return x.Token() == y.Token() && x.Holder == y.Holder })
 }
 
 // Next returns the barrier of a record that is written now, or the zero time if it needs none.
@@ -54,7 +78,10 @@ func (b *Barriers) Next(now time.Time) time.Time {
 		return time.Time{}
 	}
 	b.seen = now
-	barrier := latest(b.change, b.findGridPoint(now, fineStep, fineSpan), b.findGridPoint(now, barrierStep, barrierSpan))
+	barrier := latest(b.change, b.findGridPoint(now, barrierStep, barrierSpan))
+	if b.MinInterval < shortInterval {
+		barrier = latest(barrier, b.findGridPoint(now, fineStep, fineSpan))
+	}
 	if !barrier.After(b.last) {
 		return time.Time{}
 	}

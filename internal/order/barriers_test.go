@@ -39,8 +39,22 @@ func TestBarriersFollowChangesOfOwnership(t *testing.T) {
 	f(owner.NewView(a, b), []float64{1000, 1010}, []float64{-1, -1})
 	f(owner.NewView(a), []float64{1000, 1000.5, 1003.5, 1011, 1011.5, 1013, 1015, 1017}, []float64{1000, -1, 1003, 1010, -1, 1012, -1, 1016})
 	f(owner.NewView(a), []float64{1063, 1070, 1080}, []float64{1060, 1064, -1})
-	f(joins, []float64{1100, 1200, 1201.5, 1201.8, 1204}, []float64{1064, -1, 1201, -1, 1204})
+	f(joins, []float64{1100, 1200, 1201.5, 1201.8, 1204}, []float64{-1, -1, 1201, -1, 1204})
 	f(joins, []float64{5000, 5001}, []float64{1264, -1})
+}
+
+func TestLongIntervalsNeedNoFineBarriers(t *testing.T) {
+	barriers := Barriers{MinInterval: shortInterval}
+	barriers.SetView(owner.Alone("a"), at(1001))
+	var got []float64
+	for now := 1001.0; now < 1010; now++ {
+		if barrier := barriers.Next(at(now)); !barrier.IsZero() {
+			got = append(got, barrier.Sub(epoch).Seconds())
+		}
+	}
+	if want := []float64{1001, 1004, 1008}; !slices.Equal(got, want) {
+		t.Errorf("got barriers %v, want %v", got, want)
+	}
 }
 
 func TestRecordIsOrderedBehindASharedBarrierAndAKnownHead(t *testing.T) {

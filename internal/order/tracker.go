@@ -228,13 +228,16 @@ func (t *Tracker) findOldestHead(l Local, now time.Time) (head time.Time, waitsF
 	}
 	name, first := t.findFirstPeer(now)
 	blocks := first != nil && l.HeldBack && first.Head.Before(l.Head)
-	if blocks && first.hasTimedOut(l, now) {
+	hasPassed := blocks && first.hasTimedOut(l, now)
+	if hasPassed {
 		first.passed, first.passedHead = now, first.Head
 		name, first = t.findFirstPeer(now)
 		blocks = false
 	}
 	for _, p := range t.peers {
-		if p != first || !blocks { // it may itself be waiting
+		// Other peers may themselves be waiting, unless they are silent.
+		isAwaited := blocks && p == first || (blocks || hasPassed) && now.Sub(p.heard) >= 2*heartbeat
+		if !isAwaited {
 			p.checkpoint, p.waited = p.Head, now
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/divvy-collector/divvy/internal/long"
+	"github.com/divvy-collector/divvy/internal/order"
 )
 
 // newSettledWorld returns a cluster whose lifelines are all open.
@@ -122,4 +123,35 @@ func TestIdleTrafficOfANodeDoesNotGrowBeyondSixteenNodes(t *testing.T) {
 			t.Errorf("%d nodes: %d lifelines and %g letters each; 16 nodes: %d and %g", nodes, lifelines, letters, maxLifelines, maxLetters)
 		}
 	}
+}
+
+// A node restarts with an empty disk every ten seconds, during an outage of a minute and until the
+// end. Other nodes fall silent for good. The receiver needs an eighth of the outage for the backlog.
+func TestBacklogsDrainInOrderWhileSomeNodeIsAlwaysJoiningOrSilent(t *testing.T) {
+	playSeeds(t, budget{seeds: 1, divisor: 1000}, func(seed uint64) string {
+		nodes, c := long.Pick(24, 200), calm(seed)
+		c.Keys, c.Interval = 4*nodes, 15*time.Second
+		r := &deliveryRun{World: New(c), random: rand.New(rand.NewPCG(seed, 31))}
+		r.Delivery = r.Deliver(DeliveryConfig{Policy: order.ForSamples(time.Hour), Speedup: 8})
+		r.Settled(nodes)
+		r.Run(10 * time.Second)
+		r.SetOutage(Refusing)
+		for round := range 18 {
+			if round == 6 {
+				r.SetOutage(NoOutage)
+			}
+			serving := slices.DeleteFunc(r.serving(), func(n *Node) bool { return n.paused })
+			r.random.Shuffle(len(serving), func(i, j int) { serving[i], serving[j] = serving[j], serving[i] })
+			serving[0].Leave()
+			r.restartAfterExit(serving[0], true)
+			if round == 0 || round == 1 {
+				serving[1].Pause(time.Hour)
+			}
+			r.Run(10 * time.Second)
+		}
+		if len(r.rejected) > 0 {
+			return r.FindLoss()
+		}
+		return r.findMissing(func(s *sample) bool { return r.stored[s.sampleID] || s.node.paused })
+	})
 }

@@ -31,6 +31,10 @@ type writer struct {
 	probing     bool
 	timer       int // number of the update timer that counts
 
+	living   map[string]bool // the nodes that are not known to be dead
+	livingAt int             // the changes of the roster for which that holds
+	isWoken  bool            // an update for received messages is due
+
 	takers     []string  // of the latest plan
 	transfer   *transfer // nil: the queues send directly
 	relayAfter time.Time
@@ -44,6 +48,7 @@ func (d *Delivery) turn(n *Node, round schedule.Round) {
 	if d.writers[n] == nil {
 		d.openWriter(n)
 	}
+	d.writers[n].followView()
 	d.writers[n].scraper.scrapeRound(round)
 }
 
@@ -53,6 +58,7 @@ func (d *Delivery) openWriter(n *Node) {
 		d.disks[n.Host] = &disk{main: &queue{}}
 	}
 	wr := &writer{d: d, node: n, disk: d.disks[n.Host], viewChanges: -1, tracker: order.NewTracker(n.Name, n.clock())}
+	wr.barriers.MinInterval = d.w.cfg.Interval
 	wr.scraper = &scraper{writer: wr, targets: make([]target, len(d.w.keys))}
 	for _, q := range wr.listQueues() {
 		q.sender = sender{}
@@ -96,17 +102,31 @@ func (wr *writer) listPeers() (names []string) {
 			names = append(names, m.Name)
 		}
 	}
-	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return n.w.reached(n, name) == "" })
+	if wr.livingAt != n.roster.Changes() || wr.living == nil {
+		wr.living, wr.livingAt = map[string]bool{}, n.roster.Changes()
+		for _, e := range n.roster.Entries() {
+			wr.living[e.Name] = wr.living[e.Name] || !e.Down
+		}
+	}
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return !wr.living[name] })
+}
+
+// followView passes the node's view to the barriers.
+func (wr *writer) followView() {
+	n := wr.node
+	now := n.clock().Truncate(time.Millisecond)
+	if wr.viewChanges != n.changes {
+		wr.viewChanges = n.changes
+		wr.barriers.SetView(n.view, now)
+	}
+	wr.barriers.Confirm(now)
 }
 
 // appendRecord writes samples to the main queue.
 func (wr *writer) appendRecord(samples []*sample) {
 	n := wr.node
 	r := record{samples: samples, written: n.clock().Truncate(time.Millisecond)}
-	if wr.viewChanges != n.changes {
-		wr.viewChanges = n.changes
-		wr.barriers.SetView(n.view, r.written)
-	}
+	wr.followView()
 	if !wr.d.cfg.NoBarriers {
 		r.barrier = wr.barriers.Next(r.written).Truncate(time.Millisecond)
 	}
@@ -136,6 +156,7 @@ func isOlder(a, b time.Time) bool { return !a.IsZero() && (b.IsZero() || a.Befor
 
 // update makes a plan and carries it out.
 func (wr *writer) update() {
+	wr.followView()
 	local, queues := wr.observe(), wr.listQueues()
 	plan := wr.tracker.Update(local, wr.node.clock())
 	for _, q := range queues {
@@ -207,7 +228,25 @@ func (wr *writer) announce(m order.Message, nodes []string) {
 				panic("BUG: " + err.Error())
 			}
 			to.tracker.Receive(wr.node.Name, received, to.node.clock())
-			to.update()
+			to.wake()
+		})
+	}
+}
+
+// manyNodes is the size of a cluster from which one update covers the messages of busyUpdateEvery.
+// A real coordinator also combines those that arrive during an update.
+const manyNodes = 17
+
+// wake updates the plan after a message.
+func (wr *writer) wake() {
+	switch {
+	case len(wr.node.view.Members()) < manyNodes:
+		wr.update()
+	case !wr.isWoken:
+		wr.isWoken = true
+		wr.after(busyUpdateEvery, func() {
+			wr.isWoken = false
+			wr.update()
 		})
 	}
 }

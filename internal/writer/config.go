@@ -50,6 +50,9 @@ type Cluster struct {
 	Self string
 	View *cell.Cell[owner.View] // nil: no barriers are placed
 
+	// MinInterval returns order.Barriers.MinInterval at once. It may be nil.
+	MinInterval func() time.Duration
+
 	// Peers returns the other nodes that may receive messages.
 	Peers func() []string
 

@@ -94,9 +94,11 @@ func (c *coordinator) run(ctx context.Context) {
 		select {
 		case <-timer.C:
 		case <-c.wake:
+		case <-c.endpoint.followView():
 		case <-ctx.Done():
 			return
 		}
+		c.endpoint.followView()
 		c.update()
 		c.mu.Lock()
 		plan, recipients, probe := c.plan, slices.Sorted(maps.Keys(c.unsent)), c.probe

@@ -96,13 +96,33 @@ func (e *Endpoint) stamp(recs []queue.Record) {
 	r := &e.route
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if view, changed := e.cfg.Cluster.View.Get(); changed != r.viewChanged {
-		r.viewChanged = changed
-		r.barriers.SetView(view, now)
-	}
+	r.followViewLocked(e.cfg.Cluster, now)
 	if barrier := r.barriers.Next(now); !barrier.IsZero() {
 		recs[0].Barrier = barrier.UnixMilli()
 	}
+}
+
+// followView passes the view to the barriers. The result is closed when the view changes, or is nil.
+func (e *Endpoint) followView() <-chan struct{} {
+	if !e.placesBarriers() {
+		return nil
+	}
+	r := &e.route
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.followViewLocked(e.cfg.Cluster, time.Now().Truncate(time.Millisecond))
+	return r.viewChanged
+}
+
+func (r *route) followViewLocked(c *Cluster, now time.Time) {
+	if c.MinInterval != nil {
+		r.barriers.MinInterval = c.MinInterval()
+	}
+	if view, changed := c.View.Get(); changed != r.viewChanged {
+		r.viewChanged = changed
+		r.barriers.SetView(view, now)
+	}
+	r.barriers.Confirm(now)
 }
 
 func (e *Endpoint) placesBarriers() bool {

@@ -65,9 +65,8 @@ type (
 	// returned true; what it returns after that does not matter.
 	Primer interface{ Primed() bool }
 
-	// A SharedDiscoverer may watch only the pods that this node needs. DiscoveryErr returns why
-	// it could not list further ones now; the node then gets no loans.
-	SharedDiscoverer interface{ DiscoveryErr() error }
+	// A SharedDiscoverer may watch only the pods that this node needs. Otherwise its status is zero.
+	SharedDiscoverer interface{ SharingStatus() hostshare.Status }
 
 	// A Listener opens ports. The process is not ready before HasStarted has returned true, which
 	// it does after the first attempt to open each port, even a failed one.
@@ -119,6 +118,10 @@ type Env struct {
 	// bounds all such calls at shutdown together.
 	HandOver        func(ctx context.Context, node string, request []byte) error
 	HandOverTimeout time.Duration
+
+	// MinInterval returns the shortest interval of all shared targets as of some seconds ago, or 0 if
+	// that is not known. It returns at once, and may be nil.
+	MinInterval func() time.Duration
 
 	// Reaches reports whether notes to that node may arrive. Nil: none may.
 	Reaches func(node string) bool
