@@ -7,13 +7,16 @@ import (
 	"path"
 
 	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 )
 
+const podsPerService = 50
+
 // makePod returns a pod whose one target has 32 labels.
 func makePod(n int) *corev1.Pod {
-	app := fmt.Sprintf("shop-%d", n/50)
+	app := fmt.Sprintf("shop-%d", n/podsPerService)
 	return &corev1.Pod{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"},
 		ObjectMeta: metav1.ObjectMeta{
@@ -38,14 +41,42 @@ func makePod(n int) *corev1.Pod {
 	}
 }
 
-// An object has the fields of a resource other than pods. There is one of each.
+// makeSlice returns the endpoints of the service whose pods begin with first, with the pod substitute
+// in place of that one.
+func makeSlice(first, substitute int) *discoveryv1.EndpointSlice {
+	name := fmt.Sprintf("shop-%d", first/podsPerService)
+	slice := &discoveryv1.EndpointSlice{
+		TypeMeta: metav1.TypeMeta{APIVersion: "discovery.k8s.io/v1", Kind: "EndpointSlice"},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: "shop", Name: name, ResourceVersion: fmt.Sprint(substitute + 1), Labels: map[string]string{discoveryv1.LabelServiceName: name},
+		},
+		AddressType: discoveryv1.AddressTypeIPv4,
+		Ports:       []discoveryv1.EndpointPort{{Name: new("web"), Port: new(int32(8080)), Protocol: new(corev1.ProtocolTCP)}},
+	}
+	for i := range podsPerService {
+		pod := makePod(first + i)
+		if i == 0 {
+			pod = makePod(substitute)
+		}
+		slice.Endpoints = append(slice.Endpoints, discoveryv1.Endpoint{
+			Addresses: []string{pod.Status.PodIP}, NodeName: &pod.Spec.NodeName, Conditions: discoveryv1.EndpointConditions{Ready: new(true)},
+			TargetRef: &corev1.ObjectReference{Kind: "Pod", Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID},
+		})
+	}
+	return slice
+}
+
+// An object has the fields of a resource. There is one of each that has a spec.
 type object struct{ apiVersion, kind, namespace, spec string }
 
 var objects = map[string]object{
-	"pods":        {apiVersion: "v1", kind: "Pod"},
-	"namespaces":  {"v1", "Namespace", "", `{}`},
-	"podmonitors": {"monitoring.coreos.com/v1", "PodMonitor", "shop", `{"selector": {}, "podMetricsEndpoints": [{"port": "web", "interval": "15s"}]}`},
-	"podlogs":     {"monitoring.grafana.com/v1alpha2", "PodLogs", "shop", `{"selector": {}}`},
+	"pods":            {apiVersion: "v1", kind: "Pod"},
+	"namespaces":      {"v1", "Namespace", "", `{}`},
+	"podmonitors":     {"monitoring.coreos.com/v1", "PodMonitor", "shop", `{"selector": {}, "podMetricsEndpoints": [{"port": "web", "interval": "15s"}]}`},
+	"services":        {apiVersion: "v1", kind: "Service"},
+	"endpointslices":  {apiVersion: "discovery.k8s.io/v1", kind: "EndpointSlice"},
+	"servicemonitors": {"monitoring.coreos.com/v1", "ServiceMonitor", "shop", `{"selector": {}, "endpoints": [{"port": "web", "interval": "15s"}]}`},
+	"podlogs":         {"monitoring.grafana.com/v1alpha2", "PodLogs", "shop", `{"selector": {}}`},
 }
 
 type event struct {
@@ -56,7 +87,7 @@ type event struct {
 // An apiServer streams generated objects to one client. Its plain lists are empty.
 type apiServer struct {
 	pods    int
-	changes chan event // of pods
+	changes map[string]chan event // by kind
 }
 
 func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -74,13 +105,9 @@ func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.FormValue("sendInitialEvents") == "true" {
 		s.sendInitialEvents(out, o)
 	}
-	var changes chan event
-	if o.kind == "Pod" {
-		changes = s.changes
-	}
 	for http.NewResponseController(w).Flush() == nil {
 		select {
-		case e := <-changes:
+		case e := <-s.changes[o.kind]:
 			_ = out.Encode(e)
 		case <-r.Context().Done():
 			return
@@ -93,11 +120,19 @@ func (s *apiServer) sendInitialEvents(out *json.Encoder, o object) {
 		body := fmt.Sprintf(`{"apiVersion": %q, "kind": %q, %s}`, o.apiVersion, o.kind, fmt.Sprintf(format, args...))
 		_ = out.Encode(event{kind, json.RawMessage(body)})
 	}
-	if o.kind != "Pod" {
+	if o.spec != "" {
 		send("ADDED", `"metadata": {"namespace": %q, "name": "shop", "resourceVersion": "1"}, "spec": %s`, o.namespace, o.spec)
 	}
-	for n := 0; o.kind == "Pod" && n < s.pods; n++ {
-		_ = out.Encode(event{"ADDED", makePod(n)})
+	for n := range s.pods {
+		switch {
+		case o.kind == "Pod":
+			_ = out.Encode(event{"ADDED", makePod(n)})
+		case n%podsPerService != 0:
+		case o.kind == "EndpointSlice":
+			_ = out.Encode(event{"ADDED", makeSlice(n, n)})
+		case o.kind == "Service":
+			send("ADDED", `"metadata": {"namespace": "shop", "name": "shop-%d", "resourceVersion": "1"}, "spec": {"ipFamilies": ["IPv4"]}`, n/podsPerService)
+		}
 	}
 	send("BOOKMARK", `"metadata": {"resourceVersion": "%d", "annotations": {"k8s.io/initial-events-end": "true"}}`, s.pods)
 }

@@ -32,11 +32,12 @@ const (
 
 // configs has the scenarios by name. API and DIR are replaced.
 var configs = map[string]string{
-	"kubernetes": discoverPods + relabel("kubernetes") + scrape,
-	"file":       discoverFiles + relabel("file") + scrape,
-	"podmonitor": "prometheus.operator.podmonitors \"pods\" {\n" + client + shared,
-	"logs":       discoverPods + relabel("kubernetes") + "loki.source.kubernetes \"pods\" {\n  targets = discovery.relabel.pods.output\n" + client + shared,
-	"podlogs":    "loki.source.podlogs \"pods\" {\n" + client + shared,
+	"kubernetes":     discoverPods + relabel("kubernetes") + scrape,
+	"file":           discoverFiles + relabel("file") + scrape,
+	"podmonitor":     "prometheus.operator.podmonitors \"pods\" {\n" + client + shared,
+	"servicemonitor": "prometheus.operator.servicemonitors \"pods\" {\n  kubernetes_role = \"endpointslice\"\n" + client + shared,
+	"logs":           discoverPods + relabel("kubernetes") + "loki.source.kubernetes \"pods\" {\n  targets = discovery.relabel.pods.output\n" + client + shared,
+	"podlogs":        "loki.source.podlogs \"pods\" {\n" + client + shared,
 }
 
 // relabel returns six rules, which keep all targets of a kind of discovery.

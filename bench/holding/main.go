@@ -36,7 +36,7 @@ const (
 func main() {
 	binary := flag.String("binary", "./divvy", "`path` of the program")
 	pods := flag.Int("targets", 100_000, "`number` of targets")
-	names := flag.String("scenario", "kubernetes,file,podmonitor,logs,podlogs", "`names` of the scenarios")
+	names := flag.String("scenario", "kubernetes,file,podmonitor,servicemonitor,logs,podlogs", "`names` of the scenarios")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
@@ -61,12 +61,16 @@ func run(ctx context.Context, binary, name string, pods int) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	api := &apiServer{pods: pods, changes: make(chan event, 2*changes)}
+	api := &apiServer{pods: pods, changes: map[string]chan event{
+		"Pod": make(chan event, 2*changes), "EndpointSlice": make(chan event, changes),
+	}}
 	server := httptest.NewServer(api)
 	defer server.Close()
 	change := func(n int) error {
-		api.changes <- event{"DELETED", makePod(n * pods / changes)}
-		api.changes <- event{"ADDED", makePod(pods + n)}
+		replaced := n * pods / changes / podsPerService * podsPerService
+		api.changes["Pod"] <- event{"DELETED", makePod(replaced)}
+		api.changes["Pod"] <- event{"ADDED", makePod(pods + n)}
+		api.changes["EndpointSlice"] <- event{"MODIFIED", makeSlice(replaced, pods+n)}
 		return nil
 	}
 	if name == "file" {

@@ -22,6 +22,17 @@ func New[K ~uint64](capacity int) Index[K] {
 	return Index[K]{keys: make([]K, 0, capacity), slots: make([]int32, 1<<bits.Len(uint(capacity*3/2)))}
 }
 
+// Reset makes x an empty Index for at most capacity keys. It reuses the memory of x, which no copy
+// of x may read any more, unless that is too little or far too much.
+func (x *Index[K]) Reset(capacity int) {
+	if cap(x.keys) < capacity || cap(x.keys) > 2*capacity || x.slots == nil {
+		*x = New[K](capacity + capacity/64)
+		return
+	}
+	x.keys = x.keys[:0]
+	clear(x.slots)
+}
+
 // Add gives a new key the next position. It returns false if the key has one already.
 func (x *Index[K]) Add(key K) bool {
 	slot := x.findSlot(key)

@@ -29,6 +29,21 @@ func TestIndexEqualsASearch(t *testing.T) {
 	}
 }
 
+func TestResetLeavesAnEmptyIndexWithTheCapacity(t *testing.T) {
+	var x Index[uint64]
+	for _, capacity := range []int{0, 100, 101, 60, 10, 1000, 0} {
+		x.Reset(capacity)
+		for key := range uint64(capacity) {
+			if !x.Add(key) {
+				t.Fatalf("capacity %d: the key %d is left over", capacity, key)
+			}
+		}
+		if x.Contains(uint64(capacity)) {
+			t.Errorf("capacity %d: an old key is found", capacity)
+		}
+	}
+}
+
 func BenchmarkFill(b *testing.B) {
 	const n = 100_000
 	b.Run("index", func(b *testing.B) {

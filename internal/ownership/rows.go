@@ -25,11 +25,34 @@ type listings struct {
 	byKey keyindex.Index[owner.Key]
 }
 
+// reset returns empty listings for n entries in the memory of l and byKey.
+func (l listings) reset(n int, byKey keyindex.Index[owner.Key]) listings {
+	if l.all, l.byKey = l.all[:0], byKey; cap(l.all) < n || cap(l.all) > 2*n {
+		l.all = make([]listing, 0, n+n/64)
+	}
+	l.byID.Reset(n)
+	l.byKey.Reset(n)
+	return l
+}
+
 func (l listings) find(id uint64) *listing {
 	if at, ok := l.byID.Find(id); ok {
 		return &l.all[at]
 	}
 	return nil
+}
+
+// findNext is like find. It looks at *position first, and advances that past the result, which saves
+// most lookups if the entries keep their order.
+func (l listings) findNext(position *int, id uint64) *listing {
+	at, ok := *position, true
+	if at >= len(l.all) || l.all[at].ID != id {
+		if at, ok = l.byID.Find(id); !ok {
+			return nil
+		}
+	}
+	*position = at + 1
+	return &l.all[at]
 }
 
 // A row is the state of an item.
@@ -55,15 +78,21 @@ func (x *row[S]) describe() Item[S] { return Item[S]{Custody: &x.custody, Spot: 
 
 // Set replaces the entries; of those with one ID or key the first counts. The next Turn finds the owners of new and changed ones.
 func (t *Table[S]) Set(now time.Time, entries []Entry) {
+	t.SetEach(now, len(entries), func(i int) Entry { return entries[i] })
+}
+
+// SetEach is like Set for n entries, and spares a long list the garbage of a slice.
+func (t *Table[S]) SetEach(now time.Time, n int, entry func(i int) Entry) {
 	before := t.listings
-	t.listings = listings{make([]listing, 0, len(entries)), keyindex.New[uint64](len(entries)), keyindex.New[owner.Key](len(entries))}
-	t.isChanged = true
-	for _, e := range entries {
+	t.listings, t.spare, t.isChanged = t.spare.reset(n, before.byKey), before, true
+	position := 0
+	for i := range n {
+		e := entry(i)
 		if t.listings.byKey.Contains(e.Spot.Key) || !t.listings.byID.Add(e.ID) {
 			continue
 		}
 		t.listings.byKey.Add(e.Spot.Key)
-		old, next := before.find(e.ID), listing{Entry: e}
+		old, next := before.findNext(&position, e.ID), listing{Entry: e}
 		if old != nil {
 			next.since = old.since
 		}

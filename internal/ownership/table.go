@@ -51,6 +51,7 @@ type Table[S any] struct {
 	policy    Policy
 	driver    *Driver[*row[S], S]
 	listings  listings
+	spare     listings           // the previous ones, whose memory the next Set reuses
 	added     []uint64           // entries without a row that the next Turn examines
 	rows      map[uint64]*row[S] // of the items that this node has owned, or has got messages about
 	dropAt    time.Time          // the first end of a grace period; zero: there is none

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/divvy-collector/divvy/internal/keyindex"
 	"github.com/divvy-collector/divvy/internal/kubefake"
 )
 
@@ -82,7 +83,7 @@ func BenchmarkAllTargets(b *testing.B) {
 				for name, t := range s.tasks {
 					tasks[name] = newTask(t.object, t.scrape, t.sources)
 				}
-				merge(tasks)
+				merge(tasks, new(keyindex.Index[uint64]))
 			}
 		})
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/prometheus/config"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/divvy-collector/divvy/internal/keyindex"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/kube/operator/refs"
 	"github.com/divvy-collector/divvy/kube/operator/sources"
@@ -50,8 +51,9 @@ type session struct {
 	ledger     *ledger
 
 	objects  map[objectKey]*object
-	tasks    map[string]*task // by the name of the job
-	complete bool             // everything was seen once
+	tasks    map[string]*task       // by the name of the job
+	seen     keyindex.Index[uint64] // is kept only for its memory
+	complete bool                   // everything was seen once
 
 	mu    sync.Mutex // guards the field below
 	dirty map[objectKey]bool

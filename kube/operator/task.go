@@ -176,8 +176,8 @@ func (t *task) follows(c *config.ScrapeConfig) bool {
 }
 
 // merge returns the jobs of tasks in the order of their names, and how many
-// targets were left out because an earlier one is equal.
-func merge(tasks map[string]*task) (jobs []*Job, targets, duplicates int) {
+// targets were left out because an earlier one is equal. It overwrites seen.
+func merge(tasks map[string]*task, seen *keyindex.Index[uint64]) (jobs []*Job, targets, duplicates int) {
 	names := slices.Collect(maps.Keys(tasks))
 	sort.Strings(names)
 	lists, total := make([][]ident, len(names)), 0
@@ -185,7 +185,7 @@ func merge(tasks map[string]*task) (jobs []*Job, targets, duplicates int) {
 		lists[i] = tasks[name].targets()
 		total += len(lists[i])
 	}
-	seen := keyindex.New[uint64](total)
+	seen.Reset(total)
 	for i, name := range names {
 		t, all := tasks[name], lists[i]
 		mine := make([]Target, 0, len(all))

@@ -39,16 +39,17 @@ func computeKeys(t telemetry.Target) containerKeys {
 // is ready to use.
 type Lister struct {
 	keys targetlist.Memo[containerKeys]
+	seen keyindex.Index[owner.Key] // is kept only for its memory
 }
 
 // List is like Targets, followed by KeepMeta if keepMeta is set.
 func (m *Lister) List(found []telemetry.Target, job string, keepMeta bool) (l *List, leftOut int) {
 	l = &List{entries: make([]listEntry, 0, len(found)), positions: keyindex.New[uint64](len(found))}
-	seen := keyindex.New[owner.Key](len(found))
+	m.seen.Reset(len(found))
 	for i, keys := range m.keys.Map(found, computeKeys) {
 		if keys == (containerKeys{}) {
 			leftOut++
-		} else if seen.Add(keys.key) {
+		} else if m.seen.Add(keys.key) {
 			l.add(listEntry{keys, uint64(keys.fetch), found[i]})
 		}
 	}

@@ -60,11 +60,10 @@ func (s *Source) setTargets(set Settings) {
 			x.log.retarget(s.list.build(position))
 		}
 	}
-	entries := make([]ownership.Entry, s.list.Len())
-	for i, e := range s.list.entries {
-		entries[i] = ownership.Entry{ID: e.place, Spot: owner.Spot{Key: e.key, Fetch: e.fetch, Place: e.host}}
-	}
-	s.table.Set(time.Now().Round(0), entries)
+	s.table.SetEach(time.Now().Round(0), s.list.Len(), func(i int) ownership.Entry {
+		e := &s.list.entries[i]
+		return ownership.Entry{ID: e.place, Spot: owner.Spot{Key: e.key, Fetch: e.fetch, Place: e.host}}
+	})
 }
 
 // assign starts and stops readers as the View requires. It returns the time until its next call,
