@@ -28,7 +28,7 @@ const (
 const restartAfter = 7 * time.Second
 
 // ParseNodes reads a number of nodes, which are then called a, b, c, …, or their
-// names: a,b,c@2, where what follows the @ is a capacity.
+// names: a,b,c@2, where what follows the @ is a capacity. #ZONE may follow each.
 func ParseNodes(text string) ([]Node, error) {
 	if n, err := strconv.Atoi(text); err == nil {
 		if n < 1 || n > maxNodes {
@@ -60,13 +60,14 @@ func nameOf(i int) string {
 	return nameOf(i/26-1) + name
 }
 
-// parseNode reads NAME or NAME@CAPACITY.
+// parseNode reads NAME[@CAPACITY][#ZONE].
 func parseNode(text string) (Node, error) {
-	name, capacity, limited := strings.Cut(text, "@")
+	rest, zone, _ := strings.Cut(text, "#")
+	name, capacity, limited := strings.Cut(rest, "@")
 	if name == "" {
 		return Node{}, fmt.Errorf("node %q has no name", text)
 	}
-	n := Node{Name: name}
+	n := Node{Name: name, Zone: zone}
 	if limited {
 		c, err := strconv.ParseFloat(capacity, 64)
 		if err != nil || !(c > 0) || math.IsInf(c, 1) {
@@ -112,13 +113,13 @@ func parseEvent(text string) ([]Event, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := Event{At: at, Do: Deed(deed), Node: n.Name, Capacity: n.Capacity}
+	e := Event{At: at, Do: Deed(deed), Node: n.Name, Capacity: n.Capacity, Zone: n.Zone}
 	switch e.Do {
 	case Join, Leave, Kill, Vanish:
 		return []Event{e}, nil
 	case "restart":
 		e.Do = Leave
-		return []Event{e, {At: at + restartAfter, Do: Join, Node: n.Name, Capacity: n.Capacity}}, nil
+		return []Event{e, {At: at + restartAfter, Do: Join, Node: n.Name, Capacity: n.Capacity, Zone: n.Zone}}, nil
 	}
 	return nil, fmt.Errorf("does %q, which is none of join, leave, kill, vanish, restart", deed)
 }

@@ -52,6 +52,7 @@ type Event struct {
 	Node string        `json:"node"`
 
 	Capacity float64 `json:"capacity,omitempty"` // of a node that joins; 0: what it was, or 1
+	Zone     string  `json:"zone,omitempty"`     // of a node that joins for the first time
 }
 
 // Timings are how fast nodes are. Zero durations take the defaults, which are
@@ -83,12 +84,18 @@ type Config struct {
 	Locality owner.Locality // of all nodes
 }
 
-// findNode returns the node of a name. One that comes by an event has no zone and no host.
+// findNode returns the node of a name. One that comes by an event has no host.
 func (c *Config) findNode(name string) Node {
 	if i := slices.IndexFunc(c.Nodes, func(n Node) bool { return n.Name == name }); i >= 0 {
 		return c.Nodes[i]
 	}
-	return Node{Name: name}
+	n := Node{Name: name}
+	for _, e := range c.Events {
+		if e.Node == name {
+			n.Zone = cmp.Or(n.Zone, e.Zone)
+		}
+	}
+	return n
 }
 
 func (c *Config) newMember(n Node, from time.Time) owner.Member {

@@ -277,3 +277,19 @@ func TestLoansOfTheFleetCountWhileTheirHolderServes(t *testing.T) {
 		t.Errorf("got %+v", r)
 	}
 }
+
+func TestANodeThatJoinsAZoneTakesTargetsOnlyFromIt(t *testing.T) {
+	nodes, _ := ParseNodes("a#x,b@2#y")
+	events, _ := ParseEvents("10s:join c#x")
+	targets, _ := Targets(100, Target{Interval: time.Minute})
+	for i := range targets {
+		targets[i].Place = owner.NewPlace(owner.Location{Zone: []string{"x", "y"}[i%2]})
+	}
+	r, err := Run(Config{Nodes: nodes, Events: events, Targets: targets, Locality: owner.LocalityZone})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if s := r.Steps[0]; r.Start.Min != 50 || len(s.Moves) != 1 || s.Moves[0].From != "a" || s.Missed+s.Doubled > 0 {
+		t.Errorf("%+v, and then %+v", r.Start, s)
+	}
+}
