@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/hostshare"
 	"github.com/divvy-collector/divvy/internal/podtargets"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/kube"
@@ -29,7 +30,7 @@ type kubernetesFinder struct {
 	access *cell.Cell[kubernetesAccess]
 	state  component.Condition
 
-	watchErr *cell.Cell[error] // of shared discovery
+	sharing *cell.Cell[hostshare.Status]
 }
 
 // kubernetesAccess is what the arguments need, and who asks for it.
@@ -64,9 +65,9 @@ func newDiscoveryKubernetes(env component.Env, a kubernetesSDArguments) (compone
 	if err != nil {
 		return nil, err
 	}
-	k := &kubernetesFinder{log: env.Log, access: cell.New(access), watchErr: cell.New[error](nil)}
+	k := &kubernetesFinder{log: env.Log, access: cell.New(access), sharing: cell.New(hostshare.Status{})}
 	k.state.Set(component.Healthy, "not connected yet")
-	sharing := &podtargets.Sharing{Node: env.Sharing, Report: k.watchErr.Set}
+	sharing := &podtargets.Sharing{Node: env.Sharing, Report: k.sharing.Set}
 	source := func(a kubernetesSDArguments) sd.Config { return a.source(sharing) }
 	if k.finder, err = buildFinder(env, a, source, k.refused); err != nil {
 		return nil, err
@@ -163,7 +164,6 @@ func (k *kubernetesFinder) Update(a kubernetesSDArguments) error {
 		return err
 	}
 	k.access.Set(access)
-	k.watchErr.Set(nil)
 	return nil
 }
 
@@ -212,21 +212,21 @@ func (k *kubernetesFinder) refused() error {
 	if h := k.state.Health(); h.State == component.Unhealthy {
 		return errors.New(h.Message)
 	}
-	return k.DiscoveryErr()
+	return k.SharingStatus().Err
 }
 
-// DiscoveryErr implements component.SharedDiscoverer.
-func (k *kubernetesFinder) DiscoveryErr() error {
+// SharingStatus implements component.SharedDiscoverer.
+func (k *kubernetesFinder) SharingStatus() hostshare.Status {
 	if !k.access.Load().isShared {
-		return nil
+		return hostshare.Status{}
 	}
-	return k.watchErr.Load()
+	return k.sharing.Load()
 }
 
 // Primed reports whether shared discovery has listed the pods that this node is going to get.
 // Otherwise the components that read the targets decide.
 func (k *kubernetesFinder) Primed() bool {
-	return !k.access.Load().isShared || k.provider.HasAnswered() && k.refused() == nil
+	return !k.access.Load().isShared || k.provider.HasAnswered() && !k.SharingStatus().IsUnfit
 }
 
 // KubernetesAPI returns the server that the component watches.

@@ -139,7 +139,7 @@ func podMonitorsAreShared(t *testing.T, api *kubetest.Server) {
 	k.start("a", "b", "c", "d")
 	k.reached(seen+2*slotEvery, 0, sharedPods)
 	f := k.awaitCopies(2, "a", "b", "c", "d")
-	if sum := sumTraffic(f); sum.Host == 0 || sum.Zone == 0 || sum.Across+sum.Unknown > 0 || f.Nodes[3].Zone != "z1" {
+	if sum := report.SumTraffic(f.Nodes); sum.Host == 0 || sum.Zone == 0 || sum.Across+sum.Unknown > 0 || f.Nodes[3].Zone != "z1" {
 		t.Errorf("the traffic is %+v, and d is in zone %q", sum, f.Nodes[3].Zone)
 	}
 	holders := k.holders()

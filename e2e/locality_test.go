@@ -22,15 +22,6 @@ func (d *divvy) readFleet() (f report.Fleet) {
 	return f
 }
 
-// sumTraffic returns the traffic of all nodes.
-func sumTraffic(f report.Fleet) (sum report.Traffic) {
-	for _, n := range f.Nodes {
-		t := n.Load.Traffic
-		sum = report.Traffic{Host: sum.Host + t.Host, Zone: sum.Zone + t.Zone, Across: sum.Across + t.Across, Unknown: sum.Unknown + t.Unknown}
-	}
-	return sum
-}
-
 // Each of three nodes has a zone of its name. A rolling upgrade turns the locality on. Then a zone
 // loses its node, which returns with the locality off.
 func TestLocalityIsRolledOutAtNoSlot(t *testing.T) {
@@ -59,8 +50,8 @@ func TestLocalityIsRolledOutAtNoSlot(t *testing.T) {
 		return n
 	}
 	from := c.settle(names...)
-	if n, f := countAcross(), c.node("c").readFleet(); n < clusterTargets/2 || sumTraffic(f).Across == 0 {
-		t.Errorf("%d targets cross zones beside older nodes, with the traffic %+v", n, sumTraffic(f))
+	if n, f := countAcross(), c.node("c").readFleet(); n < clusterTargets/2 || report.SumTraffic(f.Nodes).Across == 0 {
+		t.Errorf("%d targets cross zones beside older nodes, with the traffic %+v", n, report.SumTraffic(f.Nodes))
 	}
 	for _, name := range names[:2] {
 		c.node(name).stop()
@@ -69,11 +60,14 @@ func TestLocalityIsRolledOutAtNoSlot(t *testing.T) {
 	}
 	c.wait(2 * slotEvery)
 	c.flawless(from)
-	if n, f := countAcross(), c.node("a").readFleet(); n > 0 || sumTraffic(f).Across > 0 || sumTraffic(f).Zone == 0 || len(f.Verdict) > 0 {
-		t.Errorf("%d targets cross zones, with the traffic %+v and the verdict %q", n, sumTraffic(f), f.Verdict)
+	if n, f := countAcross(), c.node("a").readFleet(); n > 0 || report.SumTraffic(f.Nodes).Across > 0 || report.SumTraffic(f.Nodes).Zone == 0 || len(f.Verdict) > 0 {
+		t.Errorf("%d targets cross zones, with the traffic %+v and the verdict %q", n, report.SumTraffic(f.Nodes), f.Verdict)
 	}
 	if _, page := c.node("a").get("/clustering"); !strings.Contains(page, "No scrape is known to cross zones") {
 		t.Error("the page does not show the traffic")
+	}
+	if text, _ := c.node("a").fleet("status"); !strings.Contains(text, "\nlocality zone\n") || !regexp.MustCompile(`\nb +1 +40 +0 %`).MatchString(text) {
+		t.Errorf("the status does not show the zones:\n%s", text)
 	}
 
 	at := c.node("b").kill()

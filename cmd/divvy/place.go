@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/member/roster"
@@ -107,9 +108,22 @@ func (c *Collector) followSharing(ctx context.Context) {
 // describeFault returns why this node must not get loans, or "".
 func (c *Collector) describeFault() string {
 	for id, d := range pipeline.Powers[component.SharedDiscoverer](c.pipeline) {
-		if err := d.DiscoveryErr(); err != nil {
-			return fmt.Sprintf("%s cannot list the pods of further hosts: %s", id, oneLine(err))
+		if s := d.SharingStatus(); s.IsUnfit {
+			return fmt.Sprintf("%s cannot list the pods of further hosts: %v", id, s.Err)
 		}
 	}
 	return c.monitor.DescribeFault()
+}
+
+// listUnlistedHosts returns the hosts that this node owns and whose pods it has not listed.
+func (c *Collector) listUnlistedHosts() (hosts []string) {
+	view, now := c.node.View().Load(), time.Now().Round(0)
+	for _, d := range pipeline.Powers[component.SharedDiscoverer](c.pipeline) {
+		for _, host := range d.SharingStatus().Unlisted {
+			if m, ok := view.OwnerOf(owner.HostSpot(host), now); ok && m.Name == c.cfg.Cluster.Node.Name && !m.Peer {
+				hosts = append(hosts, host)
+			}
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(hosts)))
 }

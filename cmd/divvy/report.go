@@ -91,7 +91,7 @@ func (c *Collector) describe() report.Node {
 func (c *Collector) describeMember(n *report.Node) {
 	location := c.topology.Location()
 	n.Stage, n.Zone, n.Host, n.Locality = c.node.Stage().String(), location.Zone, location.Host, c.cfg.Cluster.Node.Locality
-	n.Balance = c.adviser.State()
+	n.Balance, n.UnlistedHosts = c.adviser.State(), c.listUnlistedHosts()
 	n.Skew = map[string]float64{}
 	for name, skew := range c.node.Skews() {
 		n.Skew[name] = skew.Seconds()
@@ -153,7 +153,7 @@ func (c *Collector) problems() []string {
 		if problem := c.monitor.Problem(); problem != "" {
 			list = append(list, problem)
 		}
-		if c.topology.IsSettled() {
+		if c.topology.IsSettled() || c.node.Stage() != roster.Viewing {
 			list = append(list, sentences(c.topology.Problem())...)
 		}
 	}

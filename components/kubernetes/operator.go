@@ -48,11 +48,11 @@ func (p podFollower) SharesDiscovery() bool {
 	return p.args.sharesDiscovery
 }
 
-// DiscoveryErr implements component.SharedDiscoverer.
-func (p podFollower) DiscoveryErr() error { return p.engine.PartialErr() }
+// SharingStatus implements component.SharedDiscoverer.
+func (p podFollower) SharingStatus() hostshare.Status { return p.engine.SharingStatus() }
 
 // Primed reports whether the pods that this node is going to get are known.
-func (p podFollower) Primed() bool { return p.follower.Primed() && p.DiscoveryErr() == nil }
+func (p podFollower) Primed() bool { return p.follower.Primed() && !p.SharingStatus().IsUnfit }
 
 // Probes is the kind prometheus.operator.probes.
 func Probes() component.Kind {

@@ -59,6 +59,9 @@ func HostKey(name string) Key {
 	return StringKey(name)
 }
 
+// HostSpot returns a Spot with the owner of the pods on a host, while discovery is shared.
+func HostSpot(host string) Spot { return Spot{Place: NewPlace(Location{Host: host, IsPod: true})} }
+
 // Labels that state the Location of a target. They take precedence over those of discoverers.
 const (
 	ZoneLabel    = "__meta_divvy_zone"

@@ -2,23 +2,39 @@ package owner
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 )
 
 // A Topology has the zones of hosts. It is immutable, and the zero value knows no host.
 type Topology struct {
 	zones  map[string]string
-	digest SetDigest
+	digest SetDigest // of the hosts that exist
 }
 
 // NewTopology returns the Topology of zones, which has them by the names of their hosts.
 func NewTopology(zones map[string]string) Topology {
-	t := Topology{zones: maps.Clone(zones)}
+	t := Topology{zones: make(map[string]string, len(zones))}
 	for host, zone := range zones {
+		t.zones[host] = zone
 		t.digest = t.digest.Add(StringKey(host + "\xff" + zone))
 	}
 	return t
+}
+
+// maxDeleted is the number of deleted hosts from which Follow forgets them.
+const maxDeleted = 10_000
+
+// Follow returns a successor of t with the hosts of zones. Deleted hosts keep their zones, so that
+// their remaining pods do not move. They do not count for Equal and for the digest of a View,
+// because a node that starts later does not know them.
+func (t Topology) Follow(zones map[string]string) Topology {
+	next := NewTopology(zones)
+	for host, zone := range t.zones {
+		if _, exists := zones[host]; !exists && len(t.zones) < len(zones)+maxDeleted {
+			next.zones[host] = zone
+		}
+	}
+	return next
 }
 
 // Equal reports whether both have the same hosts in the same zones.

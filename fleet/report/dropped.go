@@ -54,7 +54,7 @@ func (r *Reporter) findHostOwner(target telemetry.Labels) (owner.Member, bool) {
 	if host == "" || !view.SharesDiscovery(now) {
 		return owner.Member{}, false
 	}
-	return view.OwnerOf(owner.Spot{Place: owner.NewPlace(owner.Location{Host: host, IsPod: true})}, now)
+	return view.OwnerOf(owner.HostSpot(host), now)
 }
 
 // findDropped returns the dropped targets of the hosts that this node owns.

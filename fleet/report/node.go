@@ -37,6 +37,8 @@ type Node struct {
 	Locality owner.Locality `json:"locality,omitzero"` // its flag
 	Pairs    []PairCoverage `json:"pairs,omitempty"`   // its disagreements with peers about shared discovery
 
+	UnlistedHosts []string `json:"unlistedHosts,omitempty"` // that it owns with shared discovery, without knowing their pods
+
 	Balance *balance.State `json:"balance,omitempty"` // how even the load is; one node tells it for all
 }
 
@@ -68,18 +70,6 @@ type Load struct {
 	Traffic Traffic `json:"traffic,omitzero"`
 }
 
-// Traffic is the bytes per second that shared targets send before decompression, by where they run.
-type Traffic struct {
-	Host    float64 `json:"host"`   // on the host of the node that scrapes them
-	Zone    float64 `json:"zone"`   // elsewhere in its zone
-	Across  float64 `json:"across"` // in another zone
-	Unknown float64 `json:"unknown"`
-}
-
-func (t *Traffic) add(d owner.Distance, bytes float64) {
-	*[...]*float64{&t.Host, &t.Zone, &t.Across, &t.Unknown}[d] += bytes
-}
-
 // A Digest says which targets a component of a node knows, in a few bytes. Two
 // nodes with equal digests know the same targets.
 type Digest struct {
@@ -104,6 +94,8 @@ type Event struct {
 	Moved int       `json:"moved"`          // targets that changed hands with it; -1: not known
 	Date  time.Time `json:"date,omitzero"`  // at which owners change with it
 	Busy  string    `json:"busy,omitempty"` // of kind balanced: the node that had too much, if that is known
+
+	IsPartial bool `json:"partial,omitempty"` // Moved counts only the targets that Seen has given to Node or taken from it
 }
 
 // Fleet is what the nodes said, and the answer of /api/v0/fleet/status.
@@ -168,6 +160,8 @@ type Coverage struct {
 	Disagree  []string  `json:"disagree"`       // nodes whose target sets differ from most
 	Since     time.Time `json:"since,omitzero"` // since when the nodes disagree
 	Faults    []Fault   `json:"faults"`         // the first hundred
+
+	UnlistedHosts int `json:"unlistedHosts,omitempty"` // whose pods nobody scrapes; Unowned may lack these
 }
 
 // A Fault is targets at one URL that are not scraped exactly once.

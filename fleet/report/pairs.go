@@ -3,6 +3,7 @@ package report
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -178,6 +179,22 @@ func (c *Coverage) addPairs(pairs []PairCoverage) {
 	}
 }
 
+// addUnlisted adds a fault for each host that its owner has not listed. Its pods may be known to no node.
+func (c *Coverage) addUnlisted(nodes []Node) {
+	for i := range nodes {
+		n := &nodes[i]
+		if len(n.UnlistedHosts) > 0 {
+			c.Disagree = append(c.Disagree, n.Name)
+		}
+		for _, host := range n.UnlistedHosts {
+			if c.UnlistedHosts++; len(c.Faults) < maxFaults {
+				text := fmt.Sprintf("%s has not listed the pods of this host, so nobody scrapes them; see the health of its discovery", n.Name)
+				c.Faults = append(c.Faults, Fault{URL: "host " + host, Owners: []string{}, Text: text})
+			}
+		}
+	}
+}
+
 // mergePartial returns the coverage that this node has found, in which that of partial components
 // is replaced by the sum over all nodes.
 func mergePartial(found []Coverage, nodes []Node) []Coverage {
@@ -200,6 +217,7 @@ func mergePartial(found []Coverage, nodes []Node) []Coverage {
 	for id, n := range owned {
 		if n > 0 { // otherwise no node serves, which this node has found by itself
 			c := Coverage{Component: id, Clustered: true, Targets: n, Disagree: []string{}, Faults: []Fault{}}
+			c.addUnlisted(nodes)
 			c.addPairs(pairs)
 			merged = append(merged, c)
 		}

@@ -148,3 +148,29 @@ func TestThePlacementNamesTheLocality(t *testing.T) {
 	f(owner.LocalityZone, owner.Location{Zone: "y"}, []owner.Loan{{At: 1, Holder: "a", Zone: "y", Since: noon}},
 		"lent since 12:00:00 UTC, so that the load is even; the nodes in its zone, y, are overloaded")
 }
+
+func TestCoverageNamesTheHostsThatNobodyLists(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newSharingTown(t, 5)
+		w.houses["n001"].node.UnlistedHosts = []string{"x", "y"}
+		want := component + ": the pods of 2 hosts are scraped by nobody: at host x, n001 has not listed"
+		if f := w.houses["n000"].Fleet(t.Context()); len(f.Verdict) != 1 || !strings.HasPrefix(f.Verdict[0], want) {
+			t.Errorf("the verdict is %q", f.Verdict)
+		}
+	})
+}
+
+func TestEventsAddUpTheTargetsThatEachNodeHasSeenMove(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newSharingTown(t, 5)
+		defer w.run()()
+		time.Sleep(time.Second)
+		owned, date := w.houses["n001"].Node().Load.Owned, time.Now().Add(5*time.Second)
+		w.change("n001", func(p *Peer) { p.Until = date }, func(m *owner.Member) { m.Until = date })
+		time.Sleep(10 * time.Second)
+		events := w.houses["n000"].Events(t.Context())
+		if last := events[len(events)-1]; last.Moved != owned || last.Text != fmt.Sprintf("n001 left; others took over %d targets", owned) {
+			t.Errorf("the last event is %+v; want %d targets", last, owned)
+		}
+	})
+}

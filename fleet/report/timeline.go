@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -111,8 +112,9 @@ func (t *timeline) follow(self string, peers []Peer, view owner.View, now time.T
 		if e.Kind == eventJoined && troubled[e.Node] {
 			e.Kind = eventReturned
 		}
+		e.IsPartial = view.SharesDiscovery(now)
 		e.Moved = moved(e, was, view, known)
-		if last.IsZero() || e.Node != self && view.SharesDiscovery(now) { // only that node has listed them all
+		if last.IsZero() {
 			e.Moved = -1
 		}
 		e.Text = tell(e)
@@ -266,7 +268,8 @@ func moved(e *Event, before, after owner.View, spots []owner.Spot) (n int) {
 	for _, spot := range spots {
 		a, _ := from.OwnerOf(spot, was)
 		b, _ := to.OwnerOf(spot, is)
-		if a.Name != b.Name && (a.Name == e.Node || b.Name == e.Node) {
+		isCounted := !e.IsPartial || e.Seen != e.Node && (a.Name == e.Seen || b.Name == e.Seen)
+		if a.Name != b.Name && (a.Name == e.Node || b.Name == e.Node) && isCounted {
 			n++
 		}
 	}
@@ -321,11 +324,20 @@ func mergeEvents(lists ...[]Event) []Event {
 			merged = append(merged, e)
 			continue
 		}
-		if first := &merged[seen[about][same]]; e.Moved > first.Moved {
-			first.Moved, first.Text, first.Kind = e.Moved, e.Text, e.Kind
-		}
+		merged[seen[about][same]].merge(e)
 	}
 	return merged
+}
+
+// merge adds what another node has seen of the same event.
+func (e *Event) merge(other Event) {
+	if e.IsPartial && other.IsPartial && e.Moved > 0 && other.Moved > 0 {
+		text := strings.TrimSuffix(e.Text, words.Count(e.Moved, "target"))
+		e.Moved += other.Moved
+		e.Text = text + words.Count(e.Moved, "target")
+	} else if other.Moved > e.Moved {
+		e.Moved, e.Text, e.Kind, e.IsPartial = other.Moved, other.Text, other.Kind, other.IsPartial
+	}
 }
 
 // happening returns the kind of an event as all nodes see it: not all of them

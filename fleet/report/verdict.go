@@ -86,6 +86,9 @@ func (c *Coverage) sentence() string {
 	if c.Unowned > 0 {
 		parts = append(parts, fmt.Sprintf("%d of %s %s scraped by nobody", c.Unowned, words.Count(c.Targets, "target"), words.Verb(c.Unowned, "is", "are")))
 	}
+	if c.UnlistedHosts > 0 {
+		parts = append(parts, fmt.Sprintf("the pods of %s are scraped by nobody", words.Count(c.UnlistedHosts, "host")))
+	}
 	if c.Multiple > 0 {
 		parts = append(parts, fmt.Sprintf("%d of %s %s scraped more than once", c.Multiple, words.Count(c.Targets, "target"), words.Verb(c.Multiple, "is", "are")))
 	}

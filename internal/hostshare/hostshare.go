@@ -79,7 +79,7 @@ func (s *Selector) Select(now time.Time, in Input) Selection {
 }
 
 func needsHost(in Input, host string, instants []time.Time) bool {
-	spot := owner.Spot{Place: owner.NewPlace(owner.Location{Host: host, IsPod: true})}
+	spot := owner.HostSpot(host)
 	isSelf := func(m owner.Member, ok bool) bool { return ok && m.Name == in.Self && !m.Peer }
 	for _, t := range instants {
 		if isSelf(in.View.OwnerOf(spot, t)) || isSelf(in.View.HeirOf(spot, t)) {
@@ -87,4 +87,11 @@ func needsHost(in Input, host string, instants []time.Time) bool {
 		}
 	}
 	return false
+}
+
+// A Status is the state of a shared discoverer. The zero value means that all is well.
+type Status struct {
+	Err      error    // why pods may be missing, or why more than necessary are watched
+	IsUnfit  bool     // it could not list the pods of further hosts, so the node must not get any
+	Unlisted []string // the selected hosts whose pods it has not listed, sorted
 }

@@ -28,8 +28,8 @@ type Config struct {
 type Sharing struct {
 	Node *hostshare.Node // nil: there is no cluster, so the node needs all pods
 
-	// Report is called every few seconds with the reason why pods may be missing, or with nil.
-	Report func(error)
+	// Report is called before the first batch, and then every few seconds.
+	Report func(hostshare.Status)
 }
 
 // listsPerSecond is the rate limit of a shared discoverer, which lists each host separately.

@@ -56,6 +56,7 @@ func (d *discoverer) RunPacked(ctx context.Context, out chan<- []targetlist.Grou
 		}
 		if isFirst && s.isComplete {
 			check.Reset(regularCheck)
+			s.report()
 		} else if isFirst || len(s.groups) == 0 {
 			continue
 		}

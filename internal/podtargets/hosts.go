@@ -26,23 +26,34 @@ func restrictToHost(key watch.Key, host string) watch.Key {
 	return key
 }
 
+// keepDeleted is how long a deleted host still counts. Kubernetes removes its pods a minute later.
+const keepDeleted = 10 * time.Minute
+
 // A hostChooser chooses the hosts whose pods a shared discoverer watches.
 type hostChooser struct {
 	node     *hostshare.Node
 	nodes    *feed // of hostsKey
 	names    map[string]bool
+	deleted  map[string]time.Time // when hosts have left names
 	selector hostshare.Selector
 }
 
 // apply applies a change of the Kubernetes nodes, and reports whether their names may have changed.
 func (h *hostChooser) apply(c change) bool {
 	if c.isComplete {
-		h.names = c.listKeys()
+		listed := c.listKeys()
+		for name := range h.names {
+			if !listed[name] {
+				h.deleted[name] = time.Now()
+			}
+		}
+		h.names = listed
 		return true
 	}
 	for _, o := range c.objects {
 		if c.event == "delete" {
 			delete(h.names, o.key)
+			h.deleted[o.key] = time.Now()
 		} else {
 			h.names[o.key] = true
 		}
@@ -58,10 +69,9 @@ func (h *hostChooser) choose(now time.Time, watched map[string]bool) (hosts []st
 		return nil, false
 	}
 	names := maps.Clone(h.names)
-	for host, hasPods := range watched {
-		if hasPods && host != "" { // pods outlive their deleted node by a minute
-			names[host] = true
-		}
+	maps.DeleteFunc(h.deleted, func(host string, at time.Time) bool { return now.Sub(at) > keepDeleted && !watched[host] })
+	for host := range h.deleted {
+		names[host] = true
 	}
 	selection := h.selector.Select(now, hostshare.Input{Self: h.node.Name, View: view, Hosts: maps.Keys(names), Linger: h.node.Linger()})
 	_, watchesAll := watched[""]

@@ -1,11 +1,13 @@
 package podtargets
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/hostshare"
 	"github.com/divvy-collector/divvy/internal/targetlist"
 	"github.com/divvy-collector/divvy/kube/watch"
 )
@@ -54,7 +56,9 @@ func newSession(d *discoverer, deliver func(update)) *session {
 		s.metadata = append(s.metadata, s.startFeed(key, ""))
 	}
 	if d.sharing != nil && d.sharing.Node != nil {
-		s.hosts = &hostChooser{node: d.sharing.Node, nodes: s.startFeed(hostsKey, ""), names: map[string]bool{}}
+		s.hosts = &hostChooser{
+			node: d.sharing.Node, nodes: s.startFeed(hostsKey, ""), names: map[string]bool{}, deleted: map[string]time.Time{},
+		}
 	}
 	return s
 }
@@ -146,25 +150,37 @@ func (s *session) reconcile() {
 	}
 }
 
-// report passes the failure of a watch to Sharing.Report.
+// report passes the status to Sharing.Report.
 func (s *session) report() {
 	if s.sharing != nil {
-		s.sharing.Report(s.findFailure())
+		s.sharing.Report(s.describe())
 	}
 }
 
-func (s *session) findFailure() error {
-	if s.hosts != nil && s.hosts.nodes.Denied() {
-		return fmt.Errorf("shared discovery needs the names of the Kubernetes nodes, and watches all pods without them: %w", s.hosts.nodes.Err())
-	}
+// describe returns the status. A denial of some watches does not make the node unfit, because its
+// peers have the same rights.
+func (s *session) describe() (status hostshare.Status) {
 	all := slices.AppendSeq(slices.Clone(s.metadata), maps.Values(s.feeds))
 	if s.hosts != nil {
 		all = append(all, s.hosts.nodes)
 	}
 	for _, f := range all {
-		if err := f.Err(); err != nil {
-			return err
+		status.Err = cmp.Or(status.Err, f.Err())
+		status.IsUnfit = status.IsUnfit || f.Err() != nil && !f.Denied()
+	}
+	if s.hosts != nil && s.hosts.nodes.Denied() {
+		status.Err = fmt.Errorf("shared discovery watches all pods, because it needs the names of the Kubernetes nodes: %w", s.hosts.nodes.Err())
+	}
+	denied := 0
+	for key, host := range s.wanted {
+		switch f := s.feeds[key]; {
+		case f != nil && f.Denied():
+			denied++
+		case host != "" && (f == nil || !f.isListed):
+			status.Unlisted = append(status.Unlisted, host)
 		}
 	}
-	return nil
+	status.IsUnfit = status.IsUnfit || denied > 0 && denied == len(s.wanted)
+	status.Unlisted = slices.Compact(slices.Sorted(slices.Values(status.Unlisted)))
+	return status
 }

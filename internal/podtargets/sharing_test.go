@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -24,15 +23,16 @@ const sharedHosts = 20
 
 // A sharingCluster has one discoverer for each node, and one pod on each host.
 type sharingCluster struct {
-	api   *kubefake.Server
-	view  *cell.Cell[owner.View]
-	lists map[string]func() []string
-	err   atomic.Pointer[error] // the last that was reported
+	api    *kubefake.Server
+	view   *cell.Cell[owner.View]
+	lists  map[string]func() []string
+	status map[string]*cell.Cell[hostshare.Status]
 }
 
 func newSharingCluster(t *testing.T) *sharingCluster {
 	t.Parallel()
 	c := &sharingCluster{api: kubefake.Start(t), view: cell.New(owner.View{}), lists: map[string]func() []string{}}
+	c.status = map[string]*cell.Cell[hostshare.Status]{}
 	for i := range sharedHosts {
 		c.api.Set("nodes", &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("h", i)}})
 		c.setPod(fmt.Sprint("p", i), i)
@@ -67,9 +67,10 @@ func (c *sharingCluster) setNodes(t *testing.T, shares bool, names ...string) {
 			Name: name, View: c.view,
 			Preview: func() (owner.View, bool) { return c.view.Load(), true }, Linger: func() time.Duration { return 0 },
 		}
+		c.status[name] = cell.New(hostshare.Status{})
 		c.lists[name] = follow(t, Config{
 			SDConfig: &kubernetes.SDConfig{Role: kubernetes.RolePod}, API: kube.Config{Server: c.api.Config().Host},
-			Sharing: &Sharing{Node: node, Report: func(err error) { c.err.Store(&err) }},
+			Sharing: &Sharing{Node: node, Report: c.status[name].Set},
 		})
 	}
 }
@@ -138,7 +139,7 @@ func TestKnownPodsStayWhileOtherHostsCannotBeListed(t *testing.T) {
 	c.awaitCopies(t, sharedHosts, 1)
 	c.api.Deny("pods", http.StatusInternalServerError)
 	c.setNodes(t, true, "a", "b", "c")
-	await(t, func() bool { err := c.err.Load(); return err != nil && *err != nil })
+	await(t, func() bool { s := c.status["b"].Load(); return s.Err != nil && s.IsUnfit && len(s.Unlisted) > 0 })
 	if n := len(c.lists["a"]()); n != sharedHosts {
 		t.Errorf("%d targets are left", n)
 	}
@@ -151,7 +152,7 @@ func TestAllPodsAreWatchedIfNodesAreForbidden(t *testing.T) {
 	c.api.Deny("nodes", http.StatusForbidden)
 	c.setNodes(t, true, "a", "b", "c")
 	c.awaitCopies(t, sharedHosts, 3)
-	if err := c.err.Load(); err == nil || !strings.Contains(fmt.Sprint(*err), "needs the names of the Kubernetes nodes") {
-		t.Error("the denial is not reported")
+	if s := c.status["a"].Load(); s.IsUnfit || !strings.Contains(fmt.Sprint(s.Err), "needs the names of the Kubernetes nodes") {
+		t.Errorf("the status is %+v", s)
 	}
 }

@@ -147,7 +147,7 @@ func (w *Watcher) follow(ctx context.Context, api kube.Config) error {
 		return err
 	}
 	defer watches.Close()
-	store := newZoneStore()
+	store, topology := newZoneStore(), owner.Topology{}
 	nodes, _ := watches.Reflect(watch.Key{Resource: "nodes", MetadataOnly: true, IsSmall: true}, store, func() {})
 	check := time.NewTicker(startupCheck)
 	defer check.Stop()
@@ -157,7 +157,8 @@ func (w *Watcher) follow(ctx context.Context, api kube.Config) error {
 			return nil
 		case <-store.changed:
 			zones := store.copyZones()
-			w.cfg.Node.SetTopology(owner.NewTopology(zones))
+			topology = topology.Follow(zones)
+			w.cfg.Node.SetTopology(topology)
 			w.status.Set(w.locate(ctx, watches, zones, &api))
 			check.Reset(regularCheck)
 		case <-check.C:
@@ -179,7 +180,7 @@ func (w *Watcher) locate(ctx context.Context, watches *watch.Set, zones map[stri
 		found.Host, s.err = findHost(ctx, watches.Client(), w.cfg.HostName, zones)
 	}
 	if found.Zone = cmp.Or(found.Zone, zones[found.Host]); found.Zone == "" && s.err == nil {
-		s.err = fmt.Errorf("Kubernetes has no node %q with the label %s", found.Host, zoneLabel)
+		s.err = fmt.Errorf("there is no node %q with the label %s in Kubernetes", found.Host, zoneLabel)
 	}
 	switch {
 	case found == s.location:

@@ -98,4 +98,7 @@ func TestZonesFollowTheNodes(t *testing.T) {
 	if got := w.Location().Zone; got != "b" {
 		t.Errorf("the zone of this node has changed to %q", got)
 	}
+	if got := node.topology.Load().Zone(owner.Location{Host: "h2"}); got != "b" {
+		t.Errorf("the pods of a deleted host have moved to the zone %q", got)
+	}
 }

@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v2"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/hostshare"
 	"github.com/divvy-collector/divvy/kube/operator/sources"
 )
 
@@ -148,12 +149,12 @@ func (e *Engine) Health() error {
 	return fmt.Errorf("not everything was seen after %s", late.Round(time.Second))
 }
 
-// PartialErr returns why shared discovery may lack pods, or nil.
-func (e *Engine) PartialErr() error {
+// SharingStatus returns the state of shared discovery.
+func (e *Engine) SharingStatus() hostshare.Status {
 	if s := e.session(); s != nil {
-		return s.pool.PartialErr()
+		return s.pool.SharingStatus()
 	}
-	return nil
+	return hostshare.Status{}
 }
 
 // Objects returns the status of every object, in the order of namespace and

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -81,7 +82,7 @@ func (s *session) finish() {
 			t.adopt(e.published[name])
 		}
 	}
-	jobs, targets, duplicates := merge(s.tasks)
+	jobs, targets, duplicates := merge(s.tasks, &s.seen)
 	e.metrics.jobs.Set(float64(len(jobs)))
 	e.metrics.targets.Set(float64(targets))
 	e.metrics.duplicates.Set(float64(duplicates))
@@ -170,5 +171,5 @@ func (s *session) weather() error {
 	if more := len(errs) - shown; more > 0 {
 		errs = append(errs[:shown], fmt.Errorf("and %d more", more))
 	}
-	return errors.Join(append(errs, s.pool.PartialErr())...)
+	return cmp.Or(errors.Join(errs...), s.pool.SharingStatus().Err)
 }

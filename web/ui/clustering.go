@@ -182,6 +182,9 @@ func coverageViews(f report.Fleet) []coverageView {
 // coverageWords says what is wrong with the coverage of one component.
 func coverageWords(c report.Coverage, now time.Time) string {
 	var parts []string
+	if c.UnlistedHosts > 0 {
+		parts = append(parts, fmt.Sprintf("the pods of %s scraped by nobody", plural(c.UnlistedHosts, "host")))
+	}
 	if c.Unowned > 0 {
 		parts = append(parts, fmt.Sprintf("%s of %s scraped by nobody", human.Count(int64(c.Unowned)), plural(c.Targets, "target")))
 	}

@@ -95,6 +95,8 @@ func balanceWords(s *balance.State) (tone, words string) {
 		return "good", fmt.Sprintf("The load is even: the busiest node, %s, carries %.2f times its fair share.", s.Busiest, s.Worst)
 	case s.Targets == 0:
 		return "busy", busiest + ". No move of targets is worth it."
+	case s.After > s.Worst-0.005 && s.Paused == "":
+		return "busy", fmt.Sprintf("%s. Moving %s helps other nodes or zones, but not that one.", busiest, moves)
 	case s.Acts:
 		return "good", fmt.Sprintf("%s. Moving %s brings that to %.2f.", busiest, moves, s.After)
 	case s.Paused != "":

@@ -29,12 +29,8 @@ type trafficRow struct {
 }
 
 func newTrafficView(f report.Fleet) (v trafficView) {
-	var sum report.Traffic
-	for _, n := range f.Nodes {
-		t := n.Load.Traffic
-		sum = report.Traffic{Host: sum.Host + t.Host, Zone: sum.Zone + t.Zone, Across: sum.Across + t.Across, Unknown: sum.Unknown + t.Unknown}
-	}
-	total := sum.Host + sum.Zone + sum.Across + sum.Unknown
+	sum := report.SumTraffic(f.Nodes)
+	total := sum.Total()
 	if total == 0 {
 		return v
 	}
@@ -63,14 +59,8 @@ func describeLocality(f report.Fleet, sum report.Traffic) (tone, words string) {
 	monthly := human.Bytes(int64(sum.Across * secondsPerMonth))
 	switch {
 	case wanted > f.Locality:
-		var lacking []string
-		for _, n := range f.Nodes {
-			if n.Locality < wanted {
-				lacking = append(lacking, n.Name)
-			}
-		}
 		words = fmt.Sprintf("--cluster.locality=%s takes effect once all serving nodes have it.", wanted)
-		if len(lacking) > 0 {
+		if lacking := f.ListLacking(wanted); len(lacking) > 0 {
 			words += fmt.Sprintf(" It is missing on %s.", enumerate(lacking))
 		}
 		return "busy", words

@@ -36,7 +36,7 @@ func newCoverage(s *session) *cobra.Command {
 
 // uncovered reports whether some target of a component does not have exactly one
 // owner.
-func uncovered(c report.Coverage) bool { return c.Unowned > 0 || c.Multiple > 0 }
+func uncovered(c report.Coverage) bool { return c.Unowned+c.Multiple+c.UnlistedHosts > 0 }
 
 // broken reports whether some target of a component does not have exactly one
 // owner, or will not with the next change.

@@ -51,6 +51,7 @@ func showStatus(p paper, a answer, f report.Fleet) (well bool) {
 	}
 	nodes.write(p)
 	showBacklogs(p, a.at, f.Backlogs)
+	showZones(p, f)
 	return well
 }
 

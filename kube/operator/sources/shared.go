@@ -1,7 +1,7 @@
 package sources
 
 import (
-	"errors"
+	"cmp"
 	"slices"
 	"strings"
 
@@ -38,10 +38,10 @@ func (p *Pool) wantPartialLocked(k *kubernetes.SDConfig) ([]*Source, error) {
 		s.users++
 		return []*Source{s}, nil
 	}
-	s := &Source{key: key, watchErr: cell.New[error](nil)}
+	s := &Source{key: key, sharing: cell.New(hostshare.Status{})}
 	cfg := podtargets.Config{
 		SDConfig: &kubernetes.SDConfig{Role: k.Role, Selectors: k.Selectors, AttachMetadata: k.AttachMetadata},
-		Sharing:  &podtargets.Sharing{Node: p.sharing.node, Report: s.watchErr.Set},
+		Sharing:  &podtargets.Sharing{Node: p.sharing.node, Report: s.sharing.Set},
 	}
 	d, err := cfg.Open(p.sharing.api, p.metrics.events, prometheus.NewCounter(prometheus.CounterOpts{}))
 	if err != nil {
@@ -51,20 +51,21 @@ func (p *Pool) wantPartialLocked(k *kubernetes.SDConfig) ([]*Source, error) {
 	return []*Source{p.startLocked(s)}, nil
 }
 
-// PartialErr returns why the Sources with shared discovery may lack pods, or nil.
-func (p *Pool) PartialErr() error {
+// SharingStatus returns the merged states of the Sources with shared discovery.
+func (p *Pool) SharingStatus() (all hostshare.Status) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	var errs []error
 	for _, s := range p.sources {
 		if s.isPartial() {
-			errs = append(errs, s.watchErr.Load())
+			one := s.sharing.Load()
+			all.Err, all.IsUnfit, all.Unlisted = cmp.Or(all.Err, one.Err), all.IsUnfit || one.IsUnfit, append(all.Unlisted, one.Unlisted...)
 		}
 	}
-	return errors.Join(errs...)
+	all.Unlisted = slices.Compact(slices.Sorted(slices.Values(all.Unlisted)))
+	return all
 }
 
-func (s *Source) isPartial() bool { return s.watchErr != nil }
+func (s *Source) isPartial() bool { return s.sharing != nil }
 
 // NewFilter returns a function that reports whether a group of s belongs to the job whose
 // configurations Want has returned s for.

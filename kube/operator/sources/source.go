@@ -28,6 +28,7 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/hostshare"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/kube/watch"
 )
@@ -51,7 +52,7 @@ type Source struct {
 	users   int // guarded by mu of the Pool
 	changed func()
 
-	watchErr *cell.Cell[error] // of shared discovery, which has no leases; nil without it
+	sharing *cell.Cell[hostshare.Status] // of shared discovery, which has no leases; nil without it
 
 	mu     sync.Mutex // guards the fields below
 	groups map[string]*Group
@@ -73,7 +74,7 @@ func (s *Source) Seen() bool {
 // Err returns why the groups may be out of date; nil if they are current.
 func (s *Source) Err() error {
 	if s.isPartial() {
-		return s.watchErr.Load()
+		return s.sharing.Load().Err
 	}
 	var errs []error
 	for _, l := range s.leases {

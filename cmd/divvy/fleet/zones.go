@@ -1,0 +1,48 @@
+package fleet
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/report/words"
+)
+
+// showZones shows the locality, and the work of each zone. It shows nothing if no node has a zone
+// or a locality, and discovery is not shared.
+func showZones(p paper, f report.Fleet) {
+	byZone, wanted := map[string][]report.Node{}, f.Locality
+	for _, n := range f.Nodes {
+		byZone[n.Zone], wanted = append(byZone[n.Zone], n), max(wanted, n.Locality)
+	}
+	hasZones := len(byZone[""]) < len(f.Nodes)
+	if !hasZones && wanted == owner.LocalityOff && !f.SharesDiscovery {
+		return
+	}
+	text := "locality " + f.Locality.String()
+	if lacking := f.ListLacking(wanted); len(lacking) > 0 {
+		text += fmt.Sprintf(", because %s %s not have --cluster.locality=%s", words.List(lacking), words.Verb(len(lacking), "does", "do"), wanted)
+	}
+	if f.SharesDiscovery {
+		text += "; discovery is shared"
+	}
+	p.line("")
+	if p.line("%s", text); !hasZones {
+		return
+	}
+	zones := table{columns: []column{{title: "ZONE"}, {title: "NODES", right: true}, {title: "TARGETS", right: true}, {title: "FROM OTHER ZONES", right: true}}}
+	for _, zone := range slices.Sorted(maps.Keys(byZone)) {
+		owned, traffic, across := 0, report.SumTraffic(byZone[zone]), "-"
+		for _, n := range byZone[zone] {
+			owned += n.Load.Owned
+		}
+		if traffic.Total() > traffic.Unknown {
+			across = fmt.Sprintf("%.0f %%", 100*traffic.Across/traffic.Total())
+		}
+		zones.add(cells(cmp.Or(zone, "-"), number(len(byZone[zone])), number(owned), across)...)
+	}
+	zones.write(p)
+}

@@ -1,0 +1,37 @@
+package report
+
+import "github.com/divvy-collector/divvy/fleet/owner"
+
+// Traffic is the bytes per second that shared targets send before decompression, by where they run.
+type Traffic struct {
+	Host    float64 `json:"host"`   // on the host of the node that scrapes them
+	Zone    float64 `json:"zone"`   // elsewhere in its zone
+	Across  float64 `json:"across"` // in another zone
+	Unknown float64 `json:"unknown"`
+}
+
+func (t *Traffic) add(d owner.Distance, bytes float64) {
+	*[...]*float64{&t.Host, &t.Zone, &t.Across, &t.Unknown}[d] += bytes
+}
+
+// Total returns the bytes per second over all distances.
+func (t Traffic) Total() float64 { return t.Host + t.Zone + t.Across + t.Unknown }
+
+// SumTraffic returns the traffic of some nodes together.
+func SumTraffic(nodes []Node) (sum Traffic) {
+	for i := range nodes {
+		t := nodes[i].Load.Traffic
+		sum = Traffic{sum.Host + t.Host, sum.Zone + t.Zone, sum.Across + t.Across, sum.Unknown + t.Unknown}
+	}
+	return sum
+}
+
+// ListLacking returns the names of the nodes whose locality is weaker than l.
+func (f *Fleet) ListLacking(l owner.Locality) (names []string) {
+	for i := range f.Nodes {
+		if f.Nodes[i].Locality < l {
+			names = append(names, f.Nodes[i].Name)
+		}
+	}
+	return names
+}
