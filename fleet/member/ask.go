@@ -1,7 +1,6 @@
 package member
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -11,8 +10,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/klauspost/compress/gzip"
 )
 
 // Questions between nodes, apart from the membership's own: what one part of
@@ -104,12 +101,9 @@ func (n *Node) Ask(ctx context.Context, node, kind string, question []byte) ([]b
 
 // livingAddr returns where a node answers that has not been found dead, or "".
 func (n *Node) livingAddr(name string) string {
-	for _, p := range n.Peers() {
-		if p.Name == name && !p.Self && p.Entry.Instance != 0 {
-			return p.Addr
-		}
-	}
-	return ""
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.roster.LivingAddr(time.Now().Round(0), name)
 }
 
 // withoutURL returns what the client met, without the address that people see
@@ -174,31 +168,6 @@ func (n *Node) admitQuestion(w http.ResponseWriter, r *http.Request, question []
 	}
 	n.recordRequest()
 	return nonce, true
-}
-
-// deflate compresses an answer.
-func deflate(b []byte) []byte {
-	var out bytes.Buffer
-	w, err := gzip.NewWriterLevel(&out, gzip.BestSpeed)
-	if err != nil {
-		panic("BUG: make a gzip writer: " + err.Error())
-	}
-	w.Write(b) // a Buffer takes everything
-	w.Close()
-	return out.Bytes()
-}
-
-// inflate is the inverse of deflate. It fails for more than limit bytes.
-func inflate(b []byte, limit int64) ([]byte, error) {
-	r, err := gzip.NewReader(bytes.NewReader(b))
-	if err != nil {
-		return nil, fmt.Errorf("inflate answer: %w", err)
-	}
-	out, err := readAtMost(r, limit)
-	if err != nil {
-		return nil, fmt.Errorf("inflate answer: %w", err)
-	}
-	return out, nil
 }
 
 // readAtMost reads all of r, or fails if that is more than limit bytes.

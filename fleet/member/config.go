@@ -62,6 +62,14 @@ const (
 	probeInterval = 5 * time.Second // of the gossip, as is
 	probeTimeout  = 2 * time.Second // this one
 
+	// gossipInterval is longer than Alloy's 200 ms. Each packet is an HTTP request, and divvy nodes
+	// send their changes to each other directly.
+	gossipInterval = 500 * time.Millisecond
+
+	// idleTimeout is how long an unused connection to a peer stays open. It is short because the
+	// connection is pinged meanwhile, and a node contacts another peer every few seconds.
+	idleTimeout = 5500 * time.Millisecond
+
 	tickEvery     = 250 * time.Millisecond
 	healEvery     = 5 * time.Second
 	pulseEvery    = 500 * time.Millisecond

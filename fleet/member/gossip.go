@@ -12,7 +12,7 @@ import (
 )
 
 // gossipConfig is memberlist's configuration: what Grafana Alloy's nodes have,
-// but for packets of 8 KiB and for pings over streams, which only find more
+// but for gossipInterval, for packets of 8 KiB and for pings over streams, which only find more
 // nodes alive.
 func (n *Node) gossipConfig() *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
@@ -22,6 +22,7 @@ func (n *Node) gossipConfig() *memberlist.Config {
 	c.Transport = n.transport
 	c.AdvertiseAddr, c.AdvertisePort = n.cfg.Advertise.Addr().String(), int(n.cfg.Advertise.Port())
 	c.ProbeInterval, c.ProbeTimeout = probeInterval, probeTimeout
+	c.GossipInterval = gossipInterval
 	c.TCPTimeout = 2 * time.Second
 	c.UDPBufferSize = 8 << 10
 	c.DeadNodeReclaimTime = time.Second

@@ -44,6 +44,27 @@ func (n *Node) Peers() []Peer {
 	return list
 }
 
+// PeerNames returns the sorted names of the other living nodes, of whatever software.
+func (n *Node) PeerNames() []string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	names := n.roster.LivingNames(time.Now().Round(0))
+	for name, k := range n.known {
+		if k.life == 0 {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// Self returns the entry of this node.
+func (n *Node) Self() roster.Entry {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.roster.Self()
+}
+
 // Health returns nil, or all that keeps this node from its part in the
 // cluster: a name that is taken, a clock that is off, peers that were expected
 // and not found, a withdrawal, too few members.

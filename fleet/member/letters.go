@@ -45,7 +45,7 @@ func newClient(cfg Config) *http.Client {
 		DialContext:         cfg.Dial,
 		TLSClientConfig:     cfg.TLS,
 		TLSHandshakeTimeout: dialTimeout,
-		IdleConnTimeout:     30 * time.Second,
+		IdleConnTimeout:     idleTimeout,
 		Protocols:           new(http.Protocols),
 		HTTP2:               &http.HTTP2Config{SendPingTimeout: 2 * time.Second, PingTimeout: 2 * time.Second},
 	}

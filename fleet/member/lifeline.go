@@ -30,14 +30,15 @@ func (n *Node) serveLifeline(w http.ResponseWriter, r *http.Request) {
 	}
 	n.seal.putReply(w, r, n.cfg.Cluster, nonce, nil)
 	rc := http.NewResponseController(w)
-	ticker := time.NewTicker(pulseEvery)
-	defer ticker.Stop()
+	timer := time.NewTimer(pulseEvery)
+	defer timer.Stop()
 	for !n.stale() {
 		b := roster.EncodePulse(n.pulse())
 		_ = rc.SetWriteDeadline(time.Now().Add(letterTimeout))
 		if _, err := w.Write(append([]byte{byte(len(b))}, b...)); err != nil || rc.Flush() != nil {
 			return
 		}
+		timer.Reset(untilTick(time.Now(), pulseEvery))
 		select {
 		case <-r.Context().Done():
 			return
@@ -45,7 +46,7 @@ func (n *Node) serveLifeline(w http.ResponseWriter, r *http.Request) {
 			return
 		case <-n.done:
 			return
-		case <-ticker.C:
+		case <-timer.C:
 		}
 	}
 }
@@ -153,7 +154,14 @@ func (n *Node) readPulses(ctx context.Context, e roster.Entry) (pulses int, err 
 		case p.Instance != e.Instance:
 			return pulses, errAnew
 		case !n.stale():
-			n.decide(func(now time.Time) { n.roster.Compare(now, e.Name, p, -1) })
+			n.recordPulse(e.Name, p)
 		}
 	}
+}
+
+// recordPulse passes a pulse to the roster. Its consequences can wait for the next tick.
+func (n *Node) recordPulse(name string, p roster.Pulse) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.roster.Compare(time.Now().Round(0), name, p, -1)
 }

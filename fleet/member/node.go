@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net/http"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -40,9 +39,9 @@ type Node struct {
 	departed  chan struct{}              // closed when the last slot was served
 	done      chan struct{}              // closed when Run returns
 	noted     chan struct{}              // of capacity 1: notes may have messages
-	sending   chan struct{}              // has an item for each letter on its way
-	answering chan struct{}              // has an item for each letter that is answered
-	leaving   sync.Once                  // the gossip was left
+	sender    *sender
+	answering chan struct{} // has an item for each letter that is answered
+	leaving   sync.Once     // the gossip was left
 	metadata  atomic.Pointer[[]byte]
 	asks      asks                         // of other nodes
 	pulsed    atomic.Pointer[roster.Pulse] // what is said of this node; its Clock is not set
@@ -88,7 +87,7 @@ func Open(cfg Config) (*Node, error) {
 		departed:  make(chan struct{}),
 		done:      make(chan struct{}),
 		noted:     make(chan struct{}, 1),
-		sending:   make(chan struct{}, maxSending),
+		sender:    newSender(),
 		answering: make(chan struct{}, maxAnswering),
 		known:     map[string]known{},
 		lease:     schedule.NewLease(cfg.Stall, time.Now()),
@@ -215,9 +214,8 @@ func (n *Node) publish(now time.Time) {
 		n.view.Set(n.roster.View())
 		n.meters.publishing.Observe(time.Since(begin).Seconds())
 	}
-	same := func(a, b roster.Entry) bool { return a.Instance == b.Instance && a.Addr == b.Addr }
-	if w := n.roster.Watched(); !slices.EqualFunc(w, n.watched.Load(), same) {
-		n.watched.Set(w)
+	if !n.roster.Watches(n.watched.Load()) {
+		n.watched.Set(n.roster.Watched())
 	}
 }
 

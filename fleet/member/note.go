@@ -150,8 +150,8 @@ func (n *Node) addrOf(name string) string {
 	now, addr := time.Now(), ""
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for _, e := range n.roster.Entries()[1:] {
-		if e.Name != name || e.Down {
+	for _, e := range n.roster.Named(name) {
+		if e.Down {
 			continue
 		}
 		addr = e.Addr

@@ -26,17 +26,25 @@ func (n *Node) Run(ctx context.Context) {
 	wg.Go(func() { n.keepLifelines(ctx) })
 	wg.Go(func() { n.warnOfSkew(ctx) })
 	wg.Go(func() { n.sendNotes(ctx) })
-	ticker := time.NewTicker(tickEvery)
-	defer ticker.Stop()
+	timer := time.NewTimer(untilTick(time.Now(), tickEvery))
+	defer timer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-n.kick:
-		case <-ticker.C:
+		case <-timer.C:
+			timer.Reset(untilTick(time.Now(), tickEvery))
 		}
 		n.turn(ctx, &wg)
 	}
+}
+
+// untilTick returns the time to the next tick of a period. The ticks follow the wall clock, so a node
+// sends and receives all its pulses together: a wake-up costs more than a message. They lie between
+// the quarters of a second, on which scrapes start.
+func untilTick(now time.Time, period time.Duration) time.Duration {
+	return period - time.Duration(now.Add(-tickEvery/2).UnixNano()%int64(period))
 }
 
 // turn lets the roster catch up with the time and does what it wants done.
@@ -108,9 +116,9 @@ func (n *Node) perform(ctx context.Context, wg *sync.WaitGroup, a roster.Action)
 	case roster.Announce:
 		signal(n.renew)
 	case roster.Tell:
-		n.post(ctx, wg, func() { n.tell(ctx, a) })
+		n.sender.send(ctx, wg, a, func() { n.tell(ctx, a) })
 	case roster.Sync:
-		n.post(ctx, wg, func() { _ = n.sync(ctx, a.Addr) })
+		n.sender.send(ctx, wg, a, func() { _ = n.sync(ctx, a.Addr) })
 	case roster.Ask:
 		wg.Go(func() { n.ask(ctx, a) })
 	case roster.Participate:
@@ -161,18 +169,6 @@ func (n *Node) leaveGossip() {
 		}
 		if err := n.list.Leave(patience); err != nil && !alone {
 			n.log.Debug("the gossip was not told in time of the end of this node", "err", err)
-		}
-	})
-}
-
-// post sends a letter once there are not too many on their way.
-func (n *Node) post(ctx context.Context, wg *sync.WaitGroup, send func()) {
-	wg.Go(func() {
-		select {
-		case n.sending <- struct{}{}:
-			defer func() { <-n.sending }()
-			send()
-		case <-ctx.Done():
 		}
 	})
 }

@@ -2,6 +2,7 @@ package owner
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -50,6 +51,19 @@ func (list periods) contain(t time.Time) bool {
 	return false
 }
 
+// add adds a period. Of those without an end, only the earliest is kept, as the first element.
+func (list periods) add(p Period) periods {
+	switch {
+	case !p.Until.IsZero():
+		return append(list, p)
+	case len(list) == 0 || !list[0].Until.IsZero():
+		return slices.Insert(list, 0, p)
+	case p.From.Before(list[0].From):
+		list[0] = p
+	}
+	return list
+}
+
 // places is the index of the members by their places and abilities.
 type places struct {
 	onHost map[Key][]int    // indexes of the members with LocalityHost
@@ -64,37 +78,37 @@ func indexPlaces(members []Member) *places {
 	for i, m := range members {
 		window := Period{m.From, m.Until}
 		if m.Locality == LocalityOff {
-			p.withoutZones = append(p.withoutZones, window)
+			p.withoutZones = p.withoutZones.add(window)
 		} else {
 			p.inZone[m.Zone] = append(p.inZone[m.Zone], i)
 		}
 		if m.Locality == LocalityHost {
 			p.onHost[m.Host] = append(p.onHost[m.Host], i)
 		} else {
-			p.withoutHosts = append(p.withoutHosts, window)
+			p.withoutHosts = p.withoutHosts.add(window)
 		}
-		p.withoutSharing = append(p.withoutSharing, m.listUnshared()...)
+		p.withoutSharing = p.withoutSharing.addUnshared(&m)
 	}
 	return p
 }
 
-// listUnshared returns the parts of m's window in which it does not share discovery.
-func (m Member) listUnshared() (list periods) {
+// addUnshared adds the parts of m's window in which it does not share discovery.
+func (list periods) addUnshared(m *Member) periods {
 	if m.Sharing.From.IsZero() {
-		return periods{{m.From, m.Until}}
+		return list.add(Period{m.From, m.Until})
 	}
 	if m.Sharing.From.After(m.From) {
 		until := m.Sharing.From
 		if !m.Until.IsZero() && m.Until.Before(until) {
 			until = m.Until
 		}
-		list = append(list, Period{m.From, until})
+		list = list.add(Period{m.From, until})
 	}
 	if from := m.Sharing.Until; !from.IsZero() {
 		if from.Before(m.From) {
 			from = m.From
 		}
-		list = append(list, Period{from, m.Until})
+		list = list.add(Period{from, m.Until})
 	}
 	return list
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/divvy-collector/divvy/cell"
-	"github.com/divvy-collector/divvy/fleet/member"
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 	"github.com/divvy-collector/divvy/internal/backoff"
 )
@@ -32,7 +31,8 @@ const RequestKind = "aside"
 
 // A Node is the membership of this process: a *member.Node.
 type Node interface {
-	Peers() []member.Peer
+	Self() roster.Entry
+	PeerNames() []string
 	Contact() roster.Contact
 	Ask(ctx context.Context, node, kind string, request []byte) ([]byte, error)
 	StepAside(roster.Fault) error
@@ -68,12 +68,7 @@ func New(cfg Config) *Monitor {
 func (m *Monitor) Run(ctx context.Context) {
 	var d Detector
 	for m.cfg.Mode != Off && backoff.Sleep(ctx, Period) {
-		state := State{Contact: m.cfg.Node.Contact(), Targets: m.cfg.Targets}
-		for _, p := range m.cfg.Node.Peers() {
-			if !p.Self {
-				state.Peers = append(state.Peers, p.Name)
-			}
-		}
+		state := State{Contact: m.cfg.Node.Contact(), Targets: m.cfg.Targets, Peers: m.cfg.Node.PeerNames()}
 		if c := d.Plan(time.Now(), state); !c.IsEmpty() {
 			own, peers := m.runCheck(ctx, c)
 			if ctx.Err() != nil {
@@ -160,7 +155,7 @@ func (m *Monitor) buildReport(ctx context.Context, probe []Target) Report {
 // applyDecision steps aside or returns, and publishes the result.
 func (m *Monitor) applyDecision(d *Detector) {
 	s := status{Finding: d.Finding()}
-	switch d.Decide(time.Now(), m.findOwnEntry().Aside != roster.NoFault) {
+	switch d.Decide(time.Now(), m.cfg.Node.Self().Aside != roster.NoFault) {
 	case StepAside:
 		if s.refusal = errAdviseOnly; m.cfg.Mode == On {
 			s.refusal = m.cfg.Node.StepAside(s.Fault)
@@ -171,17 +166,8 @@ func (m *Monitor) applyDecision(d *Detector) {
 	case Return:
 		m.cfg.Node.Return()
 	}
-	e := m.findOwnEntry()
+	e := m.cfg.Node.Self()
 	s.cause, s.asideAt, s.returnAt = e.Aside, e.AsideAt(), d.returnAt
 	s.logChange(m.cfg.Log, m.status.Load())
 	m.status.Set(s)
-}
-
-func (m *Monitor) findOwnEntry() *roster.Entry {
-	for _, p := range m.cfg.Node.Peers() {
-		if p.Self {
-			return &p.Entry
-		}
-	}
-	panic("BUG: the node is not among its peers")
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/prometheus/common/expfmt"
 
-	"github.com/divvy-collector/divvy/fleet/member"
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
@@ -49,12 +48,19 @@ func (n *fakeNode) lock() func() {
 	return n.cluster.mu.Unlock
 }
 
-func (n *fakeNode) Peers() (peers []member.Peer) {
+func (n *fakeNode) Self() roster.Entry {
+	defer n.lock()()
+	return roster.Entry{Aside: n.aside}
+}
+
+func (n *fakeNode) PeerNames() (names []string) {
 	defer n.lock()()
 	for _, p := range n.cluster.nodes {
-		peers = append(peers, member.Peer{Name: p.name, Self: p == n, Entry: roster.Entry{Aside: p.aside}})
+		if p != n {
+			names = append(names, p.name)
+		}
 	}
-	return peers
+	return names
 }
 
 func (n *fakeNode) Contact() roster.Contact {
@@ -145,7 +151,7 @@ func (c *fakeCluster) checkAfter(t *testing.T, d time.Duration, want roster.Faul
 	t.Helper()
 	time.Sleep(d)
 	synctest.Wait()
-	if got := c.nodes[0].Peers()[0].Entry.Aside; got != want {
+	if got := c.nodes[0].Self().Aside; got != want {
 		t.Errorf("fault is %s, want %s; %s", got, want, c.nodes[0].monitor.Problem())
 	}
 }

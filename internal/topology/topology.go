@@ -42,7 +42,6 @@ type Config struct {
 const (
 	startupCheck = 250 * time.Millisecond // the interval of checks until the nodes are listed
 	regularCheck = 5 * time.Second
-	startupTime  = time.Minute // in which components may appear that name a server
 
 	// The delays after a denial. Without a locality, the zones only serve statistics.
 	retryWithLocality    = time.Minute
@@ -100,9 +99,8 @@ func (w *Watcher) Problem() error {
 func (w *Watcher) Run(ctx context.Context) {
 	started := time.Now()
 	for delay := time.Duration(0); backoff.Sleep(ctx, delay); {
-		if delay = regularCheck; time.Since(started) < startupTime {
-			delay = startupCheck
-		}
+		// Components that name a server usually appear soon after the start.
+		delay = min(max(time.Since(started)/8, startupCheck), regularCheck)
 		api, ok := w.cfg.FindAPI()
 		if !ok {
 			continue

@@ -15,11 +15,18 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
+// The silence after which a connection is pinged, and the time after which an unused one is closed.
+// A node of a large cluster holds packet connections to many peers, so they are pinged rarely. A
+// probe whose packet is lost is repeated over a stream.
+const (
+	packetPing, packetIdle = 12 * time.Second, 22 * time.Second
+	streamPing, streamIdle = 2 * time.Second, 3 * time.Second
+)
+
 // newClient returns a client that speaks HTTP/2 only, with connections of its
-// own. A connection whose peer does not answer a ping within two seconds, sent
-// after two seconds of silence, is given up: otherwise one that a partition
-// has cut would linger for minutes.
-func (t *Transport) newClient() *http.Client {
+// own. A connection whose peer does not answer a ping within two seconds is closed: otherwise one
+// that a partition has cut would linger for minutes.
+func (t *Transport) newClient(ping, idle time.Duration) *http.Client {
 	var protocols http.Protocols
 	protocols.SetHTTP2(t.cfg.TLS != nil)
 	protocols.SetUnencryptedHTTP2(t.cfg.TLS == nil)
@@ -27,10 +34,10 @@ func (t *Transport) newClient() *http.Client {
 		DialContext:         t.dialTCP,
 		Protocols:           &protocols,
 		TLSHandshakeTimeout: dialTimeout,
-		IdleConnTimeout:     30 * time.Second,
+		IdleConnTimeout:     idle,
 		DisableCompression:  true,
 		HTTP2: &http.HTTP2Config{
-			SendPingTimeout:  2 * time.Second,
+			SendPingTimeout:  ping,
 			PingTimeout:      2 * time.Second,
 			WriteByteTimeout: 4 * time.Second,
 		},

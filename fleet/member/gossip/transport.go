@@ -128,7 +128,7 @@ func New(cfg Config) *Transport {
 		open:        newEpoch(),
 	}
 	t.meters = newMeters(cfg.Registry, t.in.waiting, t.out.waiting)
-	t.packetClient, t.streamClient = t.newClient(), t.newClient()
+	t.packetClient, t.streamClient = t.newClient(packetPing, packetIdle), t.newClient(streamPing, streamIdle)
 	return t
 }
 

@@ -237,7 +237,7 @@ func (r *Roster) postpone(now time.Time) {
 	}
 	late := slices.ContainsFunc(r.lives, func(l *life) bool {
 		last := date.Sub(now) <= r.cfg.Lead/5
-		differs := r.stage == Joining && !l.differs.IsZero() && (last || now.Sub(l.differs) > maxDiffer)
+		differs := r.stage == Joining && !l.watched.IsZero() && !l.differs.IsZero() && (last || now.Sub(l.differs) > maxDiffer)
 		return (r.unheard(l, r.self.Seq, now) || differs) && l.doubt.since.IsZero() && !l.departed(now)
 	})
 	if !late {

@@ -45,33 +45,44 @@ func (r *Roster) Compare(now time.Time, name string, p Pulse, rtt time.Duration)
 	}
 }
 
-// compareDigests exchanges entries with peers whose digest has differed for
-// too long. A joining node waits only half as long.
+// compareDigests exchanges entries with watched peers whose digest has differed for too long. A
+// joining node waits only half as long. The digest of another peer comes from a single response,
+// and would cause an exchange between all pairs of nodes after a batch of changes.
 //
-// Other nodes consider only watched peers. The digest of another peer comes from a single
-// response, and after a batch of deaths it would cause an exchange between all pairs of nodes.
+// In a large cluster, a node starts one exchange in each such period, and the peers take turns.
+// Digests differ all the time while many nodes change, and more exchanges would only slow them down.
 func (r *Roster) compareDigests(now time.Time) {
 	patience, all := maxDiffer, true
 	if r.stage == Joining {
 		patience /= 2
 	}
+	var due []*life
+	var lastSync time.Time
 	for _, l := range r.lives {
+		lastSync = later(lastSync, l.synced)
+		if l.watched.IsZero() {
+			l.differs = time.Time{}
+		}
 		if l.differs.IsZero() || l.departed(now) {
 			continue
 		}
-		if l.watched.IsZero() && r.stage != Joining {
-			l.differs = time.Time{}
-			continue
-		}
-		all = false
-		if now.Sub(later(l.differs, l.synced)) > patience {
-			l.synced = now
-			r.counts.Disagreement++
-			r.do(Action{Do: Sync, Peer: l.Name, Addr: l.Addr})
+		if all = false; now.Sub(later(l.differs, l.synced)) > patience {
+			due = append(due, l)
 		}
 	}
 	if all || r.agreed.IsZero() {
 		r.agreed = now
+	}
+	if isLarge := len(r.successors) > 0; isLarge && len(due) > 0 {
+		if now.Sub(lastSync) < patience {
+			return
+		}
+		due = []*life{slices.MinFunc(due, func(a, b *life) int { return a.synced.Compare(b.synced) })}
+	}
+	for _, l := range due {
+		l.synced = now
+		r.counts.Disagreement++
+		r.do(Action{Do: Sync, Peer: l.Name, Addr: l.Addr})
 	}
 }
 

@@ -274,6 +274,35 @@ func (r *Roster) AddrOf(name string, instance Instance) string {
 	return ""
 }
 
+// LivingNames returns the names of the entries of Living.
+func (r *Roster) LivingNames(now time.Time) []string {
+	names := make([]string, 0, len(r.lives))
+	for _, l := range r.lives {
+		if !l.departed(now) {
+			names = append(names, l.Name)
+		}
+	}
+	return names
+}
+
+// LivingAddr returns the address of the peer with a name that has not departed, or "".
+func (r *Roster) LivingAddr(now time.Time, name string) string {
+	for _, l := range r.named(name) {
+		if !l.departed(now) {
+			return l.Addr
+		}
+	}
+	return ""
+}
+
+// Named returns the entries of the peers with a name, the oldest first.
+func (r *Roster) Named(name string) (entries []Entry) {
+	for _, l := range r.named(name) {
+		entries = append(entries, l.Entry)
+	}
+	return entries
+}
+
 // Ended reports whether that life is known and over, so that its name is free.
 func (r *Roster) Ended(now time.Time, name string, instance Instance) bool {
 	l := r.life(name, instance)

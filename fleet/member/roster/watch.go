@@ -47,6 +47,19 @@ func (r *Roster) Watched() []Entry {
 	return list
 }
 
+// Watches reports whether Watched would return these processes at these addresses.
+func (r *Roster) Watches(entries []Entry) bool {
+	if len(entries) != len(r.watched) {
+		return false
+	}
+	for i, l := range r.watched {
+		if l.Instance != entries[i].Instance || l.Addr != entries[i].Addr {
+			return false
+		}
+	}
+	return true
+}
+
 // updateWatched chooses the watched peers again if the membership has changed.
 func (r *Roster) updateWatched(now time.Time) {
 	if r.chosen.hold(r.changes, now) {

@@ -159,20 +159,23 @@ func TestSuspicionOfAnUnwatchedPeerEndsWhenAWitnessReachesIt(t *testing.T) {
 	}
 }
 
-func TestDifferentDigestCausesASyncOnlyWithWatchedPeersUnlessJoining(t *testing.T) {
-	f := func(stage Stage, wantUnwatched int) {
+func TestLargeClusterSyncsWithOneWatchedPeerAtATime(t *testing.T) {
+	f := func(stage Stage, seconds float64) {
 		t.Helper()
 		r := newMemberOf("n000", makeNames(30))
 		r.stage = stage
-		watched, unwatched := r.Watched()[0].Name, r.findUnwatched()
-		for _, name := range []string{watched, unwatched} {
+		watched := r.Watched()
+		for _, name := range makeNames(30)[1:] {
 			r.Compare(at(0), name, Pulse{Instance: idOf(name), Clock: at(0), Digest: 2}, -1)
 		}
-		r.compareDigests(at(1.25))
-		if got := r.countActions(Sync); got[watched] != 1 || got[unwatched] != wantUnwatched {
-			t.Errorf("%s: syncs %v; %s is watched, %s is not", stage, got, watched, unwatched)
+		for now := 0.25; now <= seconds*float64(len(watched))+0.25; now += 0.25 {
+			r.compareDigests(at(now))
+		}
+		got := r.countActions(Sync)
+		if len(got) != len(watched) || slices.ContainsFunc(watched, func(e Entry) bool { return got[e.Name] != 1 }) {
+			t.Errorf("%s: syncs %v, want one with each of the %d watched peers", stage, got, len(watched))
 		}
 	}
-	f(Serving, 0)
-	f(Joining, 1)
+	f(Serving, 1)
+	f(Joining, 0.5)
 }
