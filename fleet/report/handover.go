@@ -3,17 +3,31 @@ package report
 import (
 	"context"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/backoff"
 )
 
 // In a large cluster, a node at rest requests outages only from the peers that it watches, and keeps
 // their lists in case they die. Targets move only when the View changes. After such a change, a
-// node requests a handover from all peers: their own recent lists, and those of departed peers.
+// node with failing targets requests a handover from all peers: their own recent lists, and those of
+// departed peers.
 
-// handoverRounds is the number of rounds for which lists are kept. A handover is at most two rounds late.
-const handoverRounds = 3
+const (
+	// handoverRounds is the number of rounds for which lists are kept. The new owner needs a scrape
+	// interval to see a failure, and then up to three rounds for the handover.
+	handoverRounds = 8
+
+	// recentRounds is that number for the lists of peers that still respond, and so keep their own.
+	recentRounds = 3
+
+	// All nodes request their handovers after the same change, so each spreads its requests.
+	handoverSteps = 50
+	handoverPause = 150 * time.Millisecond
+)
 
 // A process identifies one run of a node. The zero value stands for this one.
 type process struct{ name, instance string }
@@ -29,14 +43,23 @@ func (h *outageHistory) addRound(lists map[process][]Outage) {
 	defer h.mu.Unlock()
 	h.rounds = append(h.rounds, lists)
 	h.rounds = slices.Delete(h.rounds, 0, max(len(h.rounds)-handoverRounds, 0))
+	if old := len(h.rounds) - 1 - recentRounds; old >= 0 {
+		maps.DeleteFunc(h.rounds[old], func(p process, _ []Outage) bool {
+			_, responds := lists[p]
+			return responds && p != process{}
+		})
+	}
 }
 
 // listHandover returns this node's outages and the recent ones that may have a new owner.
 func (r *Reporter) listHandover() []Outage {
-	living := map[process]bool{}
-	for _, p := range r.others() {
-		living[process{p.Name, p.Instance}] = true
-	}
+	listLiving := sync.OnceValue(func() map[process]bool {
+		living := map[process]bool{}
+		for _, p := range r.others() {
+			living[process{p.Name, p.Instance}] = true
+		}
+		return living
+	})
 	latest := map[rowKey]Outage{}
 	add := func(list []Outage) {
 		for _, out := range list {
@@ -50,7 +73,7 @@ func (r *Reporter) listHandover() []Outage {
 	defer r.history.mu.Unlock()
 	for _, lists := range r.history.rounds {
 		for p, list := range lists {
-			if !living[p] {
+			if len(list) > 0 && !listLiving()[p] {
 				add(list)
 			}
 		}
@@ -76,10 +99,10 @@ type handoverState struct {
 	view uint64 // the digest of the View at that time
 }
 
-// maybeRequestHandover requests a handover if the cluster is large, its View has changed, and the
-// last request is at least one period old.
+// maybeRequestHandover requests a handover if this node has failing targets, the cluster is large,
+// its View has changed, and the last request is at least one period old.
 func (r *Reporter) maybeRequestHandover(ctx context.Context, last *handoverState, period time.Duration) {
-	if time.Since(last.at) < period {
+	if time.Since(last.at) < period || len(r.down.list()) == 0 {
 		return
 	}
 	view := r.cfg.View.Load().Digest(r.cfg.Now())
@@ -87,9 +110,20 @@ func (r *Reporter) maybeRequestHandover(ctx context.Context, last *handoverState
 		return
 	}
 	*last = handoverState{at: time.Now(), view: view}
-	lists := ask(ctx, r, request{Want: wantOutages, Handover: true}, func() []Outage { return nil }).values()
-	r.down.hear(lists, r.cfg.Now())
-	r.down.backdate(lists)
+	peers := r.others()
+	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	for batch := range slices.Chunk(peers, len(peers)/handoverSteps+1) {
+		wg.Go(func() {
+			lists := askThese(ctx, r, batch, request{Want: wantOutages, Handover: true}, func() []Outage { return nil }).values()
+			r.down.hear(lists, r.cfg.Now())
+			r.down.backdate(lists)
+		})
+		if !backoff.Sleep(ctx, handoverPause) {
+			return
+		}
+	}
 }
 
 // backdate corrects the start of outages that this node found before the handover arrived.

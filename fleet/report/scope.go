@@ -21,6 +21,12 @@ const (
 	// maxHops is the number of times that a peak is forwarded. It exceeds the distance between any
 	// two nodes, and makes an outdated peak expire.
 	maxHops = 16
+
+	// While nodes of a large cluster join or leave, Views differ all the time, and each node would poll
+	// all others. So Views are not compared until this node's has been the same for settleTime, and
+	// briefs are requested every churnWatch while they show no other difference.
+	settleTime = 6 * time.Second
+	churnWatch = 2 * maxWatch
 )
 
 // An overview is the part of a brief that describes other nodes.
@@ -53,42 +59,53 @@ func (r *Reporter) listWatched() (peers []Peer, isLarge bool) {
 }
 
 // collectBriefs requests the briefs that one comparison needs, and updates this node's overview.
-func (r *Reporter) collectBriefs(ctx context.Context) hearing[brief] {
+// It also returns the least time until the next comparison.
+func (r *Reporter) collectBriefs(ctx context.Context, isChurning bool) (briefs hearing[brief], pause time.Duration) {
 	req := request{Want: wantBrief}
 	peers, isLarge := r.listWatched()
 	if !isLarge {
 		r.overview.Set(overview{})
-		return askThese(ctx, r, peers, req, r.brief)
+		return askThese(ctx, r, peers, req, r.brief), 0
 	}
-	var briefs hearing[brief]
+	poll := func(peers []Peer) {
+		briefs = askThese(ctx, r, peers, req, r.brief)
+		for i := 1; isChurning && i < len(briefs.said); i++ {
+			briefs.said[i].what.View = briefs.said[0].what.View
+		}
+	}
 	needsAll := r.overview.Load().Differs
 	if !needsAll {
-		briefs = askThese(ctx, r, peers, req, r.brief)
-		needsAll = !isRepresentative(briefs, r.cfg.View.Load(), r.cfg.Now())
+		poll(peers)
+		view, now := r.cfg.View.Load(), r.cfg.Now()
+		needsAll = mayHideDifference(briefs.said[1:]) || hasDifference(briefs.said, view, now) || !isChurning && !mostServe(briefs, view, now)
 	}
 	if needsAll {
-		briefs = ask(ctx, r, req, r.brief)
+		poll(r.others())
+	} else if isChurning {
+		pause = churnWatch
 	}
 	r.overview.Set(overview{
 		Differs: hasDifference(briefs.said, r.cfg.View.Load(), r.cfg.Now()),
 		Peaks:   mergePeaks(briefs.said),
 	})
-	return briefs
+	return briefs, pause
 }
 
-// isRepresentative reports whether the briefs of the watched peers stand for all nodes. Most of
-// these peers must respond and serve, and none may run a build that sends no overview.
-func isRepresentative(briefs hearing[brief], view owner.View, now time.Time) bool {
+// mayHideDifference reports whether a peer has found a difference, or runs a build that would not say so.
+func mayHideDifference(peers []said[brief]) bool {
+	return slices.ContainsFunc(peers, func(s said[brief]) bool { return s.what.Overview == nil || s.what.Overview.Differs })
+}
+
+// mostServe reports whether most of the polled peers have responded and serve. Otherwise their
+// briefs do not stand for all nodes.
+func mostServe(briefs hearing[brief], view owner.View, now time.Time) bool {
 	peers, serving := briefs.said[1:], 0
 	for _, s := range peers {
-		if o := s.what.Overview; o == nil || o.Differs {
-			return false
-		}
 		if slices.ContainsFunc(view.Members(), func(m owner.Member) bool { return m.Name == s.node && m.Serves(now) }) {
 			serving++
 		}
 	}
-	return 2*serving > len(peers)+len(briefs.silent) && !hasDifference(briefs.said, view, now)
+	return 2*serving > len(peers)+len(briefs.silent)
 }
 
 // hasDifference reports whether nodes differ in their configuration, shared targets or View.

@@ -130,6 +130,34 @@ func TestEveryNodeOfALargeClusterReportsADeviantNode(t *testing.T) {
 	})
 }
 
+// Node n001 is always one change behind the others.
+func TestChangingLargeClusterComparesTargetsButNotViews(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWatchingTown(t, 40)
+		counter, behind := countRequests(w.houses["n000"]), w.houses["n001"].cfg.View
+		old := behind.Load()
+		defer w.run()()
+		var changes sync.WaitGroup
+		defer changes.Wait()
+		changes.Go(func() {
+			for range 90 {
+				time.Sleep(time.Second)
+				until := time.Now().Add(time.Hour)
+				w.change("n020", func(*Peer) {}, func(m *owner.Member) { m.Until = until })
+				behind.Set(old)
+			}
+		})
+		time.Sleep(2 * maxWatch)
+		if _, peers := counter.measure(); peers > 13 {
+			t.Errorf("a node polls %d peers", peers)
+		}
+		w.houses["n030"].know(hosts(10)...)
+		w.waitForAll(3*interval, "different targets", func(node string) bool {
+			return slices.Equal(w.coverage(node).Disagree, []string{"n030"})
+		})
+	})
+}
+
 // An older build forwards no differences.
 func TestWatcherOfAnOlderBuildPollsAllPeers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -142,8 +170,8 @@ func TestWatcherOfAnOlderBuildPollsAllPeers(t *testing.T) {
 			}
 			return response, err
 		}
-		if got := len(h.collectBriefs(t.Context()).said); got != 20 {
-			t.Errorf("%d briefs were collected", got)
+		if briefs, _ := h.collectBriefs(t.Context(), false); len(briefs.said) != 20 {
+			t.Errorf("%d briefs were collected", len(briefs.said))
 		}
 	})
 }

@@ -61,6 +61,7 @@ type watch struct {
 	components map[string]*dispute
 	drift      drifting
 	pairs      pairChecks
+	changedAt  time.Time // when the View changed last
 }
 
 // A dispute is a component about which nodes disagree.
@@ -130,6 +131,7 @@ func (r *Reporter) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 		case <-changed:
+			w.changedAt = time.Now()
 		case <-time.After(wait):
 		}
 	}
@@ -168,7 +170,7 @@ func (r *Reporter) follow(view owner.View) (date time.Time) {
 // look compares the briefs of the nodes once. It returns the findings and the
 // time until the next comparison.
 func (r *Reporter) look(ctx context.Context, w *watch) (found findings, next time.Duration) {
-	heard := r.collectBriefs(ctx)
+	heard, pause := r.collectBriefs(ctx, time.Since(w.changedAt) < settleTime)
 	now, view := r.cfg.Now(), r.cfg.View.Load()
 	found = findings{at: now, coverage: []Coverage{}}
 	for _, s := range heard.silent {
@@ -199,7 +201,7 @@ func (r *Reporter) look(ctx context.Context, w *watch) (found findings, next tim
 		}
 	}
 	w.last = now
-	again = max(again, time.Duration(len(heard.said))*maxPerNode)
+	again = max(again, pause, time.Duration(len(heard.said))*maxPerNode)
 	return found, min(untilNext(r.cfg.Now(), again), max(soon, minAgain))
 }
 
