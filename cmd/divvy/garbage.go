@@ -19,6 +19,11 @@ const (
 	restPercent = 6
 	quietWork   = 0.1 // processors
 	largeHeap   = 128 << 20
+
+	// Messages between nodes make garbage, and with a small heap most of their cost would be its
+	// collection. So each peer raises the garbage that may pile up.
+	garbagePerPeer = 256 << 10
+	maxPeerGarbage = 16 << 20
 )
 
 const (
@@ -48,6 +53,12 @@ func limitPercent(percent int, busy float64, live uint64) int {
 	return percent
 }
 
+// raisePercent raises the result of limitPercent for a node with so many peers and live bytes.
+func raisePercent(percent, peers int, live uint64) int {
+	garbage := uint64(min(peers*garbagePerPeer, maxPeerGarbage))
+	return max(percent, int(min(100*garbage/max(live, 1), fastPercent)))
+}
+
 // collectGarbage sets thriftyPercent unless GOGC says otherwise.
 func collectGarbage(env func(string) string) {
 	if env("GOGC") == "" {
@@ -56,7 +67,7 @@ func collectGarbage(env func(string) string) {
 }
 
 // weighGarbage has the collector follow nextPercent until ctx is done, unless GOGC is set.
-func weighGarbage(ctx context.Context, env func(string) string) {
+func weighGarbage(ctx context.Context, env func(string) string, countPeers func() int) {
 	if env("GOGC") != "" {
 		return
 	}
@@ -74,14 +85,14 @@ func weighGarbage(ctx context.Context, env func(string) string) {
 		spent := w - work + g - garbage
 		busy := spent / weighEvery.Seconds()
 		percent = nextPercent(percent, busy, (g-garbage)/max(spent, 1e-9))
-		if next := limitPercent(percent, busy, readLiveHeap()); next != applied {
-			applied = next
-			debug.SetGCPercent(applied)
-			if applied == restPercent { // a burst has ended, whose garbage could stay for minutes
-				debug.FreeOSMemory()
-				w, g = collectorTime()
-			}
+		live := readLiveHeap()
+		next := limitPercent(percent, busy, live)
+		debug.SetGCPercent(raisePercent(next, countPeers(), live))
+		if next == restPercent && applied != restPercent { // a burst has ended, whose garbage could stay for minutes
+			debug.FreeOSMemory()
+			w, g = collectorTime()
 		}
+		applied = next
 		work, garbage = w, g
 	}
 }

@@ -29,3 +29,18 @@ func TestOnlyAQuietProcessWithALargeHeapCollectsEarly(t *testing.T) {
 	f(0.01, 30<<20, 20)
 	f(0.4, 400<<20, 20)
 }
+
+func TestManyPeersDelayTheCollectionOfASmallHeap(t *testing.T) {
+	f := func(percent, peers int, live uint64, want int) {
+		t.Helper()
+		if got := raisePercent(percent, peers, live); got != want {
+			t.Errorf("%d, %d peers, %d bytes: %d; want %d", percent, peers, live, got, want)
+		}
+	}
+	f(20, 0, 0, 20)
+	f(20, 2, 8<<20, 20)
+	f(20, 16, 8<<20, 50)
+	f(20, 500, 8<<20, 100)
+	f(20, 500, 32<<20, 50)
+	f(6, 500, 400<<20, 6)
+}

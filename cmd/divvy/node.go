@@ -191,3 +191,11 @@ func awaitPrimed(ctx context.Context, unprimed func() []string) []string {
 		}
 	}
 }
+
+// countPeers returns the number of other living nodes.
+func (c *Collector) countPeers() int {
+	if c.node == nil {
+		return 0
+	}
+	return len(c.node.PeerNames())
+}

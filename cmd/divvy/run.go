@@ -78,7 +78,7 @@ func run(ctx context.Context, cfg Config, path string, con console) error {
 	defer stop()
 	following.Go(func() { c.follow(ctx, hangups) })
 	following.Go(func() { c.throttle.follow(ctx, os.Getenv) })
-	following.Go(func() { weighGarbage(ctx, os.Getenv) })
+	following.Go(func() { weighGarbage(ctx, os.Getenv, c.countPeers) })
 	return c.Run(ctx)
 }
 
