@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"path"
+	"sync/atomic"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
@@ -88,6 +89,8 @@ type event struct {
 type apiServer struct {
 	pods    int
 	changes map[string]chan event // by kind
+
+	isListed atomic.Bool // all pods have been sent
 }
 
 func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -104,6 +107,7 @@ func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	out := json.NewEncoder(w) // a failed write ends the request's context
 	if r.FormValue("sendInitialEvents") == "true" {
 		s.sendInitialEvents(out, o)
+		s.isListed.CompareAndSwap(false, o.kind == "Pod")
 	}
 	for http.NewResponseController(w).Flush() == nil {
 		select {

@@ -33,6 +33,7 @@ const (
 // configs has the scenarios by name. API and DIR are replaced.
 var configs = map[string]string{
 	"kubernetes":     discoverPods + relabel("kubernetes") + scrape,
+	"endpointslice":  strings.Replace(discoverPods, `"pod"`, `"endpointslice"`, 1) + relabel("kubernetes") + scrape,
 	"file":           discoverFiles + relabel("file") + scrape,
 	"podmonitor":     "prometheus.operator.podmonitors \"pods\" {\n" + client + shared,
 	"servicemonitor": "prometheus.operator.servicemonitors \"pods\" {\n  kubernetes_role = \"endpointslice\"\n" + client + shared,

@@ -11,17 +11,14 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"net"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"strings"
 	"time"
 
-	"github.com/prometheus/procfs"
-
+	"github.com/divvy-collector/divvy/bench/internal/nodes"
 	"github.com/divvy-collector/divvy/internal/podtargets"
 	"github.com/divvy-collector/divvy/internal/targetlist"
 )
@@ -29,14 +26,14 @@ import (
 const (
 	settleTime = 25 * time.Second // two periods in which divvy adjusts its garbage collector
 	restTime   = 30 * time.Second // two scrape intervals
-	changes    = 5
-	changeTime = 6 * time.Second // discovery publishes every 5 s
+	changes    = 10               // enough to include garbage collections
+	changeTime = 6 * time.Second  // discovery publishes every 5 s
 )
 
 func main() {
 	binary := flag.String("binary", "./divvy", "`path` of the program")
 	pods := flag.Int("targets", 100_000, "`number` of targets")
-	names := flag.String("scenario", "kubernetes,file,podmonitor,servicemonitor,logs,podlogs", "`names` of the scenarios")
+	names := flag.String("scenario", "kubernetes,endpointslice,file,podmonitor,servicemonitor,logs,podlogs", "`names` of the scenarios")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
@@ -74,6 +71,7 @@ func run(ctx context.Context, binary, name string, pods int) error {
 		return nil
 	}
 	if name == "file" {
+		api.isListed.Store(true)
 		for first := 0; first < pods; first += podsPerFile {
 			if err := writeFile(dir, first, min(first+podsPerFile, pods), first); err != nil {
 				return err
@@ -81,42 +79,38 @@ func run(ctx context.Context, binary, name string, pods int) error {
 		}
 		change = func(n int) error { return writeFile(dir, 0, min(podsPerFile, pods), pods+n) }
 	}
-	cmd, err := start(binary, dir, strings.NewReplacer("API", server.URL, "DIR", dir).Replace(configs[name]))
+	node, err := startNode(ctx, binary, dir, strings.NewReplacer("API", server.URL, "DIR", dir).Replace(configs[name]))
 	if err != nil {
 		return err
 	}
-	defer func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	}()
-	row, err := measure(&meter{ctx: ctx, pid: cmd.Process.Pid}, change)
+	defer node.Kill()
+	row, err := measure(&meter{node: node}, api.isListed.Load, change)
 	if err == nil {
 		fmt.Printf("| `%s` | %s |\n", name, row)
 	}
 	return err
 }
 
-func start(binary, dir, config string) (*exec.Cmd, error) {
+func startNode(ctx context.Context, binary, dir, config string) (*nodes.Group, error) {
 	path := filepath.Join(dir, "config.alloy")
 	if err := os.WriteFile(path, []byte("logging { level = \"error\" }\n"+config), 0o600); err != nil {
 		return nil, err
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	addrs, err := nodes.FindFreeAddrs(1)
 	if err != nil {
 		return nil, err
 	}
-	addr := l.Addr().String()
-	l.Close()
-	cmd := exec.Command(binary, "run", "--storage.path="+filepath.Join(dir, "data"), "--server.http.listen-addr="+addr,
-		"--cluster.enabled", "--cluster.advertise-address="+addr, "--cluster.wait-for-size=2", path)
-	cmd.Stderr = os.Stderr
-	return cmd, cmd.Start()
+	return nodes.Start(ctx, binary, []string{
+		"run", "--storage.path=" + filepath.Join(dir, "data"), "--server.http.listen-addr=" + addrs[0],
+		"--cluster.enabled", "--cluster.advertise-address=" + addrs[0], "--cluster.wait-for-size=2", path,
+	})
 }
 
 // measure returns the cells of a row. change replaces one target.
-func measure(m *meter, change func(n int) error) (string, error) {
-	for isBusy := true; isBusy; {
-		isBusy = m.measureCPU(3*time.Second) > 0.1
+func measure(m *meter, isListed func() bool, change func(n int) error) (string, error) {
+	for isBusy := true; isBusy && m.err == nil; {
+		isBusy = !isListed() || m.measureCPU(3*time.Second) > 0.2
+		m.measureCPU(time.Second)
 	}
 	m.measureCPU(settleTime)
 	started := m.readCPU()
@@ -135,35 +129,28 @@ func measure(m *meter, change func(n int) error) (string, error) {
 
 // A meter reads the usage of a process. After an error it returns zeros.
 type meter struct {
-	ctx context.Context
-	pid int
-	err error
+	node *nodes.Group
+	err  error
+}
+
+func (m *meter) readUsage() (u nodes.Usage) {
+	if m.err == nil {
+		u, m.err = m.node.ReadUsage()
+	}
+	return u
 }
 
 // readCPU returns the CPU seconds since the start.
-func (m *meter) readCPU() float64 { return read(m, procfs.Proc.Stat).CPUTime() }
+func (m *meter) readCPU() float64 { return m.readUsage().CPUSeconds }
 
 // readMemory returns the anonymous memory in bytes.
-func (m *meter) readMemory() uint64 { return read(m, procfs.Proc.NewStatus).RssAnon }
+func (m *meter) readMemory() uint64 { return m.readUsage().MemoryBytes }
 
 // measureCPU waits, and returns the CPU seconds of that time.
 func (m *meter) measureCPU(d time.Duration) float64 {
 	before := m.readCPU()
-	select {
-	case <-m.ctx.Done():
-		m.err = m.ctx.Err()
-	case <-time.After(d):
+	if m.err == nil {
+		m.err = m.node.Sleep(d)
 	}
 	return m.readCPU() - before
-}
-
-func read[T any](m *meter, f func(procfs.Proc) (T, error)) (value T) {
-	var p procfs.Proc
-	if m.err == nil {
-		p, m.err = procfs.NewProc(m.pid)
-	}
-	if m.err == nil {
-		value, m.err = f(p)
-	}
-	return value
 }

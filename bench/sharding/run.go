@@ -3,10 +3,13 @@ package main
 import (
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/divvy-collector/divvy/bench/internal/nodes"
 	"github.com/divvy-collector/divvy/internal/kubetest"
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
@@ -28,7 +31,7 @@ type result struct {
 	startTime                time.Duration
 	startBytes, churnBytes   int64
 	cpuCores                 float64 // of all nodes in the window
-	final                    usage
+	final                    nodes.Usage
 }
 
 // printRow starts the servers and the collectors, measures them and prints the result.
@@ -56,15 +59,15 @@ func (r *run) printRow() error {
 	if err != nil {
 		return err
 	}
-	defer c.killNodes()
+	defer c.Kill()
 	res, err := r.measurePhases(c, recorder, proxy)
 	if err != nil {
 		return err
 	}
-	nodes := float64(r.size)
+	size := float64(r.size)
 	fmt.Printf("| `%s` | %d | %d | %d | %d | %.0f MB | %.0f MB | %.1f %% | %.0f s | %.1f MB | %.1f MB |\n",
 		r.name, r.size, res.targets, res.missed, res.doubled,
-		float64(res.final.totalMemoryBytes)/nodes/1e6, float64(res.final.maxMemoryBytes)/1e6, 100*res.cpuCores/nodes,
+		float64(res.final.MemoryBytes)/size/1e6, float64(res.final.MaxMemoryBytes)/1e6, 100*res.cpuCores/size,
 		res.startTime.Seconds(), float64(res.startBytes)/1e6, float64(res.churnBytes)/1e6)
 	if res.targets != r.pods {
 		return fmt.Errorf("%d of %d targets were scraped within %s", res.targets, r.pods, r.startTimeout)
@@ -72,11 +75,31 @@ func (r *run) printRow() error {
 	return nil
 }
 
+func (r *run) startCluster(s settings) (*nodes.Group, error) {
+	configFile := filepath.Join(r.tb.TempDir(), "config")
+	if err := os.WriteFile(configFile, []byte(s.formatConfig(r.name)), 0o600); err != nil {
+		return nil, err
+	}
+	addrs, err := nodes.FindFreeAddrs(r.size)
+	if err != nil {
+		return nil, err
+	}
+	var arguments [][]string
+	for n := range addrs {
+		arguments = append(arguments, s.listArguments(r.name, configFile, addrs, n))
+	}
+	group, err := nodes.Start(r.tb.Context(), r.selectProgram(r.name), arguments...)
+	if err == nil {
+		r.tb.Cleanup(group.Kill) // a fatal error skips deferred calls
+	}
+	return group, err
+}
+
 // measurePhases runs the three phases on a cluster that has just been started.
-func (r *run) measurePhases(c *cluster, recorder *scrapeRecorder, proxy *countingProxy) (res result, err error) {
+func (r *run) measurePhases(c *nodes.Group, recorder *scrapeRecorder, proxy *countingProxy) (res result, err error) {
 	start := time.Now()
 	for res.targets < r.pods && time.Since(start) < r.startTimeout {
-		if err := c.sleep(100 * time.Millisecond); err != nil {
+		if err := c.Sleep(100 * time.Millisecond); err != nil {
 			return res, err
 		}
 		res.targets = recorder.countTargets()
@@ -84,27 +107,27 @@ func (r *run) measurePhases(c *cluster, recorder *scrapeRecorder, proxy *countin
 	res.startTime, res.startBytes = time.Since(start), proxy.sentBytes.Load()
 
 	windowStart := time.Now()
-	before, err := c.readUsage()
+	before, err := c.ReadUsage()
 	if err != nil {
 		return res, err
 	}
-	if err := c.sleep(windowIntervals * r.interval); err != nil {
+	if err := c.Sleep(windowIntervals * r.interval); err != nil {
 		return res, err
 	}
-	after, err := c.readUsage()
+	after, err := c.ReadUsage()
 	if err != nil {
 		return res, err
 	}
-	res.cpuCores = (after.cpuSeconds - before.cpuSeconds) / time.Since(windowStart).Seconds()
+	res.cpuCores = (after.CPUSeconds - before.CPUSeconds) / time.Since(windowStart).Seconds()
 
 	bytesBefore := proxy.sentBytes.Load()
 	updatePods(r.tb, r.kube, r.options)
 	// The wait lets the last events arrive, and the last slots of the window end.
-	if err := c.sleep(r.interval * 3 / 4); err != nil {
+	if err := c.Sleep(r.interval * 3 / 4); err != nil {
 		return res, err
 	}
 	res.churnBytes = proxy.sentBytes.Load() - bytesBefore
 	res.missed, res.doubled = recorder.countErrors(r.pods, windowStart, r.interval)
-	res.final, err = c.readUsage()
+	res.final, err = c.ReadUsage()
 	return res, err
 }
