@@ -2,7 +2,6 @@ package podtargets
 
 import (
 	"log/slog"
-	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 	sd "github.com/prometheus/prometheus/discovery"
@@ -10,12 +9,13 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/divvy-collector/divvy/internal/hostshare"
+	"github.com/divvy-collector/divvy/internal/kubesd"
 	"github.com/divvy-collector/divvy/kube"
 	"github.com/divvy-collector/divvy/kube/watch"
 )
 
-// Config configures Kubernetes discovery. The role pod gets the discoverer of this package, and the
-// other roles those of Prometheus. All count in Prometheus' metrics.
+// Config configures Kubernetes discovery. The roles that read pods get the discoverers of this
+// package, and the other roles those of Prometheus. All count in Prometheus' metrics.
 type Config struct {
 	*kubernetes.SDConfig
 	API kube.Config // the server of SDConfig
@@ -68,13 +68,16 @@ func (c Config) NewDiscovererMetrics(reg prometheus.Registerer, refresh sd.Refre
 // NewDiscoverer implements sd.Config.
 func (c Config) NewDiscoverer(options sd.DiscovererOptions) (sd.Discoverer, error) {
 	m := options.Metrics.(*metrics)
-	if c.Role != kubernetes.RolePod {
+	if c.Role != kubernetes.RolePod && !kubesd.HasEndpoints(c.Role) {
 		options.Metrics = m.DiscovererMetrics
 		return c.SDConfig.NewDiscoverer(options)
 	}
 	api, err := c.API.REST()
 	if err != nil {
 		return nil, err
+	}
+	if kubesd.HasEndpoints(c.Role) {
+		return c.openEndpoints(api, options.Logger, m)
 	}
 	return c.Open(api, m.events, m.failures)
 }
@@ -86,20 +89,20 @@ func (c Config) Open(api *rest.Config, events *prometheus.CounterVec, failures p
 		api = rest.CopyConfig(api)
 		api.QPS, api.Burst = listsPerSecond, listsPerSecond
 	}
-	watches, err := watch.Open(api, slog.New(slog.DiscardHandler)) // the component reports failures of the server
+	watches, err := openWatches(api)
 	if err != nil {
 		return nil, err
 	}
-	namespaces, err := c.listNamespaces()
+	namespaces, err := kubesd.ListNamespaces(c.SDConfig)
 	if err != nil {
 		return nil, err
 	}
 	d := &discoverer{watches: watches, events: events, failures: failures, sharing: c.Sharing, attached: map[watch.Key]*attachment{}}
 	for _, namespace := range namespaces {
-		d.pods = append(d.pods, c.buildKey(kubernetes.RolePod, namespace))
+		d.pods = append(d.pods, kubesd.NewScope(c.SDConfig, namespace).BuildKey(kubernetes.RolePod))
 	}
 	if c.AttachMetadata.Node {
-		d.attached[c.buildKey(kubernetes.RoleNode, "")] = attachNodes()
+		d.attached[kubesd.NewScope(c.SDConfig, "").BuildKey(kubernetes.RoleNode)] = attachNodes()
 	}
 	if c.AttachMetadata.Namespace {
 		d.attached[watch.Key{Resource: "namespaces"}] = attachNamespaces()
@@ -107,30 +110,25 @@ func (c Config) Open(api *rest.Config, events *prometheus.CounterVec, failures p
 	return d, nil
 }
 
-// listNamespaces returns each watched namespace once; "" stands for all.
-func (c Config) listNamespaces() ([]string, error) {
-	names := slices.Clone(c.NamespaceDiscovery.Names)
-	if c.NamespaceDiscovery.IncludeOwnNamespace {
-		own, err := kube.OwnNamespace()
-		if err != nil {
-			return nil, err
-		}
-		names = append(names, own)
+// openEndpoints returns the discoverer of the role endpoints or endpointslice.
+func (c Config) openEndpoints(api *rest.Config, log *slog.Logger, m *metrics) (sd.Discoverer, error) {
+	namespaces, err := kubesd.ListNamespaces(c.SDConfig)
+	if err != nil {
+		return nil, err
 	}
-	if len(names) == 0 || slices.Contains(names, "") {
-		return []string{""}, nil
+	watches, err := openWatches(api)
+	if err != nil {
+		return nil, err
 	}
-	slices.Sort(names)
-	return slices.Compact(names), nil
+	watches.Configure(watch.Options{KeepsAnnotations: true, OnFailure: m.failures.Inc})
+	d := &endpointsDiscoverer{watches: watches, log: log, events: m.events}
+	for _, namespace := range namespaces {
+		d.scopes = append(d.scopes, kubesd.NewScope(c.SDConfig, namespace))
+	}
+	return d, nil
 }
 
-// buildKey returns the watch of pods or nodes, with the last selector of that role.
-func (c Config) buildKey(role kubernetes.Role, namespace string) watch.Key {
-	key := watch.Key{Resource: string(role) + "s", Namespace: namespace}
-	for _, s := range c.Selectors {
-		if s.Role == role {
-			key.Label, key.Field = s.Label, s.Field
-		}
-	}
-	return key
+// openWatches returns a Set that logs nothing, because the component reports failures of the server.
+func openWatches(api *rest.Config) (*watch.Set, error) {
+	return watch.Open(api, slog.New(slog.DiscardHandler))
 }

@@ -67,6 +67,11 @@ func (d *discoverer) RunPacked(ctx context.Context, out chan<- []targetlist.Grou
 
 // Run implements sd.Discoverer.
 func (d *discoverer) Run(ctx context.Context, out chan<- []*targetgroup.Group) {
+	runUnpacked(ctx, d, out)
+}
+
+// runUnpacked runs d, and sends its groups in the form of Prometheus.
+func runUnpacked(ctx context.Context, d targetlist.Discoverer, out chan<- []*targetgroup.Group) {
 	packed, wg := make(chan []targetlist.Group), supervise.NewGroup(ctx)
 	defer wg.Wait()
 	wg.Go(func() { d.RunPacked(ctx, packed) })

@@ -27,8 +27,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// follow runs a discoverer until the test ends, and returns a function that lists its targets.
-func follow(t *testing.T, c sd.Config) func() []string {
+func newDiscoverer(t *testing.T, c sd.Config) sd.Discoverer {
 	t.Helper()
 	m := c.NewDiscovererMetrics(prometheus.NewRegistry(), nil)
 	if err := m.Register(); err != nil {
@@ -38,6 +37,13 @@ func follow(t *testing.T, c sd.Config) func() []string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return d
+}
+
+// follow runs a discoverer until the test ends, and returns a function that lists its targets.
+func follow(t *testing.T, c sd.Config) func() []string {
+	t.Helper()
+	d := newDiscoverer(t, c)
 	var mu sync.Mutex
 	var groups targetlist.Groups
 	var wg sync.WaitGroup

@@ -5,6 +5,9 @@
 // memory of the targets. This one converts a pod when it arrives and keeps only its targets. When a
 // node or a namespace changes, it replaces the attached labels in these targets.
 //
+// The roles endpoints and endpointslice must look pods up. They run Prometheus' discoverers on packed
+// caches; see package kubesd.
+//
 // With Sharing, there is one watch for each host that package hostshare selects. While one set of
 // watches replaces another, a pod may be in two groups.
 //

@@ -28,10 +28,7 @@ func byNamespace() cache.Indexers {
 func podIndexes() cache.Indexers {
 	out := byNamespace()
 	out[nodeIndex] = func(obj any) ([]string, error) {
-		switch p := obj.(type) {
-		case *packedPod:
-			return []string{p.node}, nil
-		case *corev1.Pod:
+		if p, ok := obj.(*corev1.Pod); ok {
 			return []string{p.Spec.NodeName}, nil
 		}
 		return nil, nil

@@ -25,6 +25,7 @@ import (
 type resource struct {
 	object  runtime.Object // an example
 	trim    cache.TransformFunc
+	pack    cache.TransformFunc // follows trim; nil: the objects are too few to be packed
 	indexes cache.Indexers
 	client  func(kubernetes.Interface) rest.Interface // nil: it is a custom resource
 	group   schema.GroupVersion                       // of a custom resource
@@ -37,15 +38,15 @@ func resources() map[string]resource {
 	v1alpha1 := schema.GroupVersion{Group: "monitoring.coreos.com", Version: "v1alpha1"}
 	custom := &unstructured.Unstructured{}
 	//lint:ignore SA1019 clusters whose configuration says endpoints still have them
-	endpoints := &corev1.Endpoints{}
+	type endpoints = corev1.Endpoints
 	return map[string]resource{
-		"pods":           {object: &corev1.Pod{}, trim: packPod, indexes: podIndexes(), client: core},
+		"pods":           {object: &corev1.Pod{}, trim: trimPod, pack: packObject[corev1.Pod], indexes: podIndexes(), client: core},
 		"services":       {object: &corev1.Service{}, trim: trimService, indexes: byNamespace(), client: core},
-		"endpoints":      {object: endpoints, trim: trimMeta, indexes: endpointsIndexes(), client: core},
+		"endpoints":      {object: &endpoints{}, trim: trimMeta, pack: packObject[endpoints], indexes: endpointsIndexes(), client: core},
 		"nodes":          {object: &corev1.Node{}, trim: trimNode, client: core},
 		"namespaces":     {object: &corev1.Namespace{}, trim: trimMeta, client: core},
 		"replicasets":    {object: &appsv1.ReplicaSet{}, trim: trimReplicaSet, indexes: byNamespace(), client: func(c kubernetes.Interface) rest.Interface { return c.AppsV1().RESTClient() }},
-		"endpointslices": {object: &discoveryv1.EndpointSlice{}, trim: trimMeta, indexes: sliceIndexes(), client: func(c kubernetes.Interface) rest.Interface { return c.DiscoveryV1().RESTClient() }},
+		"endpointslices": {object: &discoveryv1.EndpointSlice{}, trim: trimMeta, pack: packObject[discoveryv1.EndpointSlice], indexes: sliceIndexes(), client: func(c kubernetes.Interface) rest.Interface { return c.DiscoveryV1().RESTClient() }},
 		"ingresses":      {object: &networkingv1.Ingress{}, trim: trimMeta, indexes: byNamespace(), client: func(c kubernetes.Interface) rest.Interface { return c.NetworkingV1().RESTClient() }},
 
 		"alertmanagerconfigs": {object: custom, trim: parse(func() runtime.Object { return &monitoringv1alpha1.AlertmanagerConfig{} }), group: v1alpha1},
@@ -55,6 +56,21 @@ func resources() map[string]resource {
 		"probes":              {object: custom, trim: parse(func() runtime.Object { return &monitoringv1.Probe{} }), group: v1},
 		"prometheusrules":     {object: custom, trim: parse(func() runtime.Object { return &monitoringv1.PrometheusRule{} }), group: v1},
 		"scrapeconfigs":       {object: custom, trim: parse(func() runtime.Object { return &monitoringv1alpha1.ScrapeConfig{} }), group: v1alpha1},
+	}
+}
+
+// newTransform returns the function that prepares objects for the cache.
+func (r resource) newTransform(o Options) cache.TransformFunc {
+	trim := r.trim
+	if o.KeepsAnnotations {
+		trim = keepLastApplied(trim)
+	}
+	return func(obj any) (any, error) {
+		obj, err := trim(obj)
+		if err != nil || r.pack == nil {
+			return obj, err
+		}
+		return r.pack(obj)
 	}
 }
 
@@ -95,15 +111,15 @@ func (s *Set) newListWatch(w *Watch) (resource, *cache.ListWatch) {
 // informer returns the cache of w.
 func (s *Set) informer(w *Watch) cache.SharedIndexInformer {
 	r, lw := s.newListWatch(w)
-	inf := cache.NewSharedIndexInformer(lw, r.object, 0, r.indexes)
+	inf := cache.NewSharedIndexInformer(lw, r.object, 0, adaptIndexes(r.indexes, r.indexes))
 	quiet := func(context.Context, *cache.Reflector, error) {} // answer has told
-	for _, err := range []error{inf.SetTransform(r.trim), inf.SetWatchErrorHandlerWithContext(quiet)} {
+	for _, err := range []error{inf.SetTransform(r.newTransform(s.options)), inf.SetWatchErrorHandlerWithContext(quiet)} {
 		if err != nil {
 			panic(fmt.Sprintf("BUG: an informer that was not started refuses its settings: %v", err))
 		}
 	}
-	if w.Key.Resource == "pods" {
-		return podInformer{inf}
+	if r.pack != nil {
+		return packedInformer{inf, r.indexes}
 	}
 	return inf
 }

@@ -66,6 +66,7 @@ type Set struct {
 	dynamic dynamic.Interface
 	meta    metadata.Interface
 	log     *slog.Logger
+	options Options
 	ctx     context.Context // of all watches
 	stop    context.CancelFunc
 	running supervise.Group
@@ -100,6 +101,15 @@ func Open(cfg *rest.Config, log *slog.Logger) (*Set, error) {
 	return s, nil
 }
 
+// Options change the Watches that Leases start.
+type Options struct {
+	KeepsAnnotations bool   // built-in objects keep kubectl's copy of their manifest
+	OnFailure        func() // is called for each request that fails; may be nil
+}
+
+// Configure sets the options. It must be called before the first Lease.
+func (s *Set) Configure(o Options) { s.options = o }
+
 // Attach has the panics of the watches reported to the component whose context ctx is.
 func (s *Set) Attach(ctx context.Context) { s.running.Attach(ctx) }
 
@@ -122,7 +132,7 @@ func (s *Set) Lease(k Key) *Lease {
 // start begins the Watch of k.
 func (s *Set) start(k Key) *Watch {
 	ctx, cancel := context.WithCancel(s.ctx)
-	w := &Watch{Key: k, stop: cancel, log: s.log}
+	w := &Watch{Key: k, stop: cancel, log: s.log, failed: s.options.OnFailure}
 	w.informer = s.informer(w)
 	s.running.Go(func() { w.informer.RunWithContext(ctx) })
 	return w

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/prometheus/discovery/kubernetes"
 
 	"github.com/divvy-collector/divvy/discovery/region"
+	"github.com/divvy-collector/divvy/internal/kubesd"
 	"github.com/divvy-collector/divvy/internal/sdguard"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/kube/watch"
@@ -95,13 +96,13 @@ func (p *Pool) want(job string, c sd.Config) ([]*Source, error) {
 	if p.sharing != nil && k.Role == kubernetes.RolePod {
 		return p.wantPartialLocked(k)
 	}
-	namespaces, err := namespacesOf(k)
+	namespaces, err := kubesd.ListNamespaces(k)
 	if err != nil {
 		return nil, err
 	}
 	var out []*Source
 	for _, namespace := range namespaces {
-		out = append(out, p.sharedLocked(newView(k, namespace)))
+		out = append(out, p.sharedLocked(kubesd.NewScope(k, namespace)))
 	}
 	return out, nil
 }
@@ -121,15 +122,15 @@ func (p *Pool) startAloneLocked(job string, c sd.Config) (*Source, error) {
 	return p.startLocked(&Source{key: key, run: d}), nil
 }
 
-// sharedLocked returns the Source of v, which it may start; mu is held.
-func (p *Pool) sharedLocked(v view) *Source {
-	key := v.key()
+// sharedLocked returns the Source of a scope, which it may start; mu is held.
+func (p *Pool) sharedLocked(scope kubesd.Scope) *Source {
+	key := scope.ID()
 	if s := p.sources[key]; s != nil {
 		s.users++
 		return s
 	}
-	leases := v.leases(p.set)
-	return p.startLocked(&Source{key: key, leases: leases, run: v.discoverer(leases, p.log, p.metrics)})
+	leases := scope.LeaseWatches(p.set)
+	return p.startLocked(&Source{key: key, leases: leases, run: scope.NewDiscoverer(leases, p.log, p.metrics.events)})
 }
 
 // startLocked starts s for its first user; mu is held.

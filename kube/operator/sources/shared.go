@@ -12,6 +12,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/internal/hostshare"
+	"github.com/divvy-collector/divvy/internal/kubesd"
 	"github.com/divvy-collector/divvy/internal/podtargets"
 	"github.com/divvy-collector/divvy/internal/sdguard"
 )
@@ -33,7 +34,7 @@ func (p *Pool) ShareDiscovery(api *rest.Config, node *hostshare.Node) {
 
 // wantPartialLocked returns the Source of the pods of k with shared discovery; mu is held.
 func (p *Pool) wantPartialLocked(k *kubernetes.SDConfig) ([]*Source, error) {
-	key := "partial " + newView(k, "").key()
+	key := "partial " + kubesd.NewScope(k, "").ID()
 	if s := p.sources[key]; s != nil {
 		s.users++
 		return []*Source{s}, nil

@@ -20,7 +20,6 @@ import (
 	"errors"
 	"iter"
 	"maps"
-	"strings"
 	"sync"
 	"time"
 
@@ -29,17 +28,9 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/internal/hostshare"
+	"github.com/divvy-collector/divvy/internal/kubesd"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/kube/watch"
-)
-
-const (
-	// look is how often a Source that is not complete asks whether it is.
-	look = 50 * time.Millisecond
-
-	// patience is how long a discoverer may be silent before it has found
-	// nothing more.
-	patience = 5 * time.Second
 )
 
 // A Source is one discoverer and what it has found. Any number of goroutines may
@@ -68,7 +59,7 @@ func (s *Source) Key() string { return s.key }
 func (s *Source) Seen() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.seen || s.denied()
+	return s.seen || kubesd.IsDenied(s.leases)
 }
 
 // Err returns why the groups may be out of date; nil if they are current.
@@ -83,16 +74,6 @@ func (s *Source) Err() error {
 	return errors.Join(errs...)
 }
 
-// denied reports whether the API server has refused a watch for good.
-func (s *Source) denied() bool {
-	for _, l := range s.leases {
-		if !l.Seen() && l.Denied() {
-			return true
-		}
-	}
-	return false
-}
-
 // Changed returns the names of the groups that have changed since it was called
 // last.
 func (s *Source) Changed() []string {
@@ -105,7 +86,7 @@ func (s *Source) Changed() []string {
 	for name := range s.dirty {
 		names = append(names, name)
 	}
-	clear(s.dirty)
+	s.dirty = map[string]bool{} // a cleared map would keep the size of the first list
 	return names
 }
 
@@ -130,8 +111,8 @@ func (s *Source) follow(ctx context.Context) {
 	defer wg.Wait()
 	wg.Go(func() { s.run.Run(ctx, updates) })
 
-	first := newFirst(s.leases)
-	tick := time.NewTicker(look)
+	progress, hasBatch := kubesd.NewProgress(s.leases), false
+	tick := time.NewTicker(kubesd.ProgressInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -142,11 +123,12 @@ func (s *Source) follow(ctx context.Context) {
 				updates = nil
 				continue
 			}
-			first.take(list)
+			hasBatch = true
+			progress.Record(list)
 			s.merge(list)
 		case <-tick.C:
 		}
-		if first.over || !s.isPartial() && first.done() { // shared discovery always sends a first batch
+		if (hasBatch || !s.isPartial()) && progress.IsComplete() { // shared discovery always sends a first batch
 			tick.Stop()
 			s.complete()
 		}
@@ -191,58 +173,4 @@ func (s *Source) complete() {
 	if !before {
 		s.changed()
 	}
-}
-
-// A first waits for the groups of all objects that there were at first.
-type first struct {
-	leases  []*watch.Lease
-	taken   map[string]bool // groups that came
-	waiting map[string]bool // objects without one; nil: they are not known yet
-	quiet   time.Time       // since when no group came
-	over    bool
-}
-
-// newFirst begins to wait. Without leases, the first groups are all.
-func newFirst(leases []*watch.Lease) *first {
-	return &first{leases: leases, taken: map[string]bool{}, quiet: time.Now()}
-}
-
-// take notes that groups came. Their names are those of the objects, after a
-// word for their kind.
-func (f *first) take(list []*targetgroup.Group) {
-	if f.over {
-		return
-	}
-	f.quiet = time.Now()
-	f.over = len(f.leases) == 0
-	for _, g := range list {
-		if g != nil {
-			_, name, _ := strings.Cut(g.Source, "/")
-			f.taken[name] = true
-			delete(f.waiting, name)
-		}
-	}
-}
-
-// done reports whether the groups of all objects came, or no more will.
-func (f *first) done() bool {
-	if f.over {
-		return true
-	}
-	for _, l := range f.leases {
-		if !l.Seen() {
-			return false
-		}
-	}
-	if f.waiting == nil && len(f.leases) > 0 {
-		f.waiting = map[string]bool{}
-		for _, name := range f.leases[0].GetStore().ListKeys() {
-			if !f.taken[name] {
-				f.waiting[name] = true
-			}
-		}
-		f.quiet = time.Now()
-	}
-	f.over = len(f.leases) > 0 && len(f.waiting) == 0 || time.Since(f.quiet) > patience
-	return f.over
 }

@@ -19,6 +19,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/divvy-collector/divvy/internal/kubefake"
+	"github.com/divvy-collector/divvy/internal/kubesd"
 	"github.com/divvy-collector/divvy/kube/watch"
 )
 
@@ -96,7 +97,7 @@ func TestGroupSentAgainIsNoNews(t *testing.T) {
 
 func TestFirstGroupsAreAll(t *testing.T) {
 	follow(t, func(t *testing.T, in script, s *Source) {
-		time.Sleep(patience / 2)
+		time.Sleep(kubesd.SilenceTimeout / 2)
 		if s.Seen() {
 			t.Error("seen before anything came")
 		}
@@ -110,7 +111,7 @@ func TestFirstGroupsAreAll(t *testing.T) {
 
 func TestSilentDiscovererHasFoundNothing(t *testing.T) {
 	follow(t, func(t *testing.T, in script, s *Source) {
-		time.Sleep(patience + 2*look)
+		time.Sleep(kubesd.SilenceTimeout + 2*kubesd.ProgressInterval)
 		if !s.Seen() {
 			t.Error("waiting for ever")
 		}
@@ -195,7 +196,7 @@ func TestRolesAreSeenWithAllTheirObjects(t *testing.T) {
 		tick := time.NewTicker(5 * time.Millisecond)
 		defer tick.Stop()
 		for began := time.Now(); !src.Seen(); <-tick.C {
-			if time.Since(began) > patience/2 {
+			if time.Since(began) > kubesd.SilenceTimeout/2 {
 				t.Fatalf("%s: not seen: %v", role, src.Err())
 			}
 		}
