@@ -63,7 +63,7 @@ func (d *discoveryRelabel) Update(a targetRules) error {
 		d.memo = targetlist.Memo[relabelled]{}
 	}
 	rules, b := args.Rules(a.Rules), labels.NewBuilder(labels.EmptyLabels())
-	results := d.memo.Map(args.Targets(a.Targets), func(t telemetry.Target) relabelled {
+	results := d.memo.Map(args.ViewTargets(a.Targets), func(t telemetry.Target) relabelled {
 		if !applyRules(b, t, rules) {
 			return relabelled{}
 		}

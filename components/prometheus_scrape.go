@@ -285,7 +285,7 @@ func (c *prometheusScrape) apply(a scrapeArgs) {
 		c.pool.SetSink(telemetry.Fanout(c.forwardTo))
 	}
 	c.mu.Unlock()
-	c.pool.SetTargets(args.Targets(a.Targets))
+	c.pool.SetTargets(args.ViewTargets(a.Targets))
 	if len(a.Targets) > 0 || !a.clustered() {
 		c.primed.Store(true)
 	}

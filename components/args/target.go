@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"unicode/utf8"
+	"unsafe"
 
 	"github.com/grafana/alloy/syntax"
 	"github.com/prometheus/prometheus/model/labels"
@@ -35,6 +36,16 @@ func Targets(list []Target) []telemetry.Target {
 		out[i] = t.Target
 	}
 	return out
+}
+
+// ViewTargets is like Targets, but the result shares the memory of list and is read-only. That spares
+// each change of a long list a copy.
+func ViewTargets(list []Target) []telemetry.Target {
+	if len(list) == 0 {
+		return nil
+	}
+	_ = struct{ Target telemetry.Target }(list[0]) // fails to compile if the layouts differ
+	return unsafe.Slice(&list[0].Target, len(list))
 }
 
 // FromTargets is the inverse of Targets. The result is never nil, so that an

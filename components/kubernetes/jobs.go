@@ -31,6 +31,7 @@ type translated struct {
 	from    *operator.Job
 	to      *jobs.Job
 	foreign targetlist.Memo[owner.Key] // by the own labels of the targets
+	own     []telemetry.Labels         // is kept only for its memory
 }
 
 // publish returns the jobs for a list of the engine's.
@@ -56,7 +57,19 @@ func (t *translation) with(options scrapeOptions) ([]*jobs.Job, bool) {
 	return t.translateLocked(), true
 }
 
-// latest returns the last list.
+// copyLatest returns a copy of the last list with its targets.
+func (t *translation) copyLatest() []operator.Job {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	list := make([]operator.Job, len(t.list))
+	for i, j := range t.list {
+		list[i] = *j
+		list[i].Targets = slices.Clone(j.Targets)
+	}
+	return list
+}
+
+// latest returns the last list. The caller must not read its targets, whose memory the engine reuses.
 func (t *translation) latest() []*operator.Job {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -92,11 +105,13 @@ func translate(j *operator.Job, before *translated, o scrapeOptions) *jobs.Job {
 	} else {
 		out.Settings = &jobs.Settings{Scrape: settingsOf(j.Scrape, o), Rules: j.Scrape.MetricRelabelConfigs}
 	}
-	own := make([]telemetry.Labels, len(j.Targets))
+	own := targetlist.ResetBuffer(before.own, len(j.Targets))[:len(j.Targets)]
 	for i, t := range j.Targets {
 		out.Targets[i], own[i] = t.Labels, t.Own
 	}
 	out.Foreign = slices.Clone(before.foreign.Map(own, owner.DiscoveredKey))
+	clear(own)
+	before.own = own
 	return out
 }
 

@@ -155,7 +155,7 @@ func (f *follower) config(a serviceArgs) (operator.Config, error) {
 		Kind: f.kind, API: api, Namespaces: o.Namespaces, Selector: selector, Rules: args.Rules(o.Rules),
 		Scrape: o.Scrape.defaults(), Role: o.KubernetesRole, FileAccess: a.AllowFiles,
 		SyncTimeout: o.InformerSyncTimeout, Log: f.env.Log, Registry: f.env.Registry, Sharing: sharing,
-		Publish: func(list []*operator.Job) { f.pools.SetJobs(f.jobs.publish(list)) },
+		Publish: func(list []*operator.Job) { f.pools.SetJobs(f.jobs.publish(list)) }, ReusesTargets: true,
 	}, nil
 }
 

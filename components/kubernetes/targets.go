@@ -68,7 +68,7 @@ func (f *follower) Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.
 // most jobs drop most of what there is.
 func (f *follower) Explain(wanted func(before, after telemetry.Labels) bool) []status.Relabelling {
 	var out []status.Relabelling
-	for _, j := range f.jobs.latest() {
+	for _, j := range f.jobs.copyLatest() {
 		beforeOf := j.Before()
 		for i := range j.Targets {
 			t := &j.Targets[i]

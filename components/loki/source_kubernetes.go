@@ -69,7 +69,7 @@ func newSourceKubernetes(env component.Env, a podsArguments) (component.Instance
 
 // Update replaces the arguments. Containers that stay targets are followed on.
 func (c *sourceKubernetes) Update(a podsArguments) error {
-	list, leftOut := c.lister.List(args.Targets(a.Targets), c.env.ID, false)
+	list, leftOut := c.lister.List(args.ViewTargets(a.Targets), c.env.ID, false)
 	if leftOut > 0 && c.leftOut == 0 {
 		c.env.Log.Warn("targets are left out that name no container: use those of discovery.kubernetes with role = \"pod\"", "targets", leftOut)
 	}

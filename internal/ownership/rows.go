@@ -10,6 +10,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/handover"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/keyindex"
+	"github.com/divvy-collector/divvy/internal/targetlist"
 )
 
 // A listing is all that a Table keeps of an item that concerns only other nodes.
@@ -27,9 +28,7 @@ type listings struct {
 
 // reset returns empty listings for n entries in the memory of l and byKey.
 func (l listings) reset(n int, byKey keyindex.Index[owner.Key]) listings {
-	if l.all, l.byKey = l.all[:0], byKey; cap(l.all) < n || cap(l.all) > 2*n {
-		l.all = make([]listing, 0, n+n/64)
-	}
+	l.all, l.byKey = targetlist.ResetBuffer(l.all, n), byKey
 	l.byID.Reset(n)
 	l.byKey.Reset(n)
 	return l

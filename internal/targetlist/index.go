@@ -14,7 +14,10 @@ import (
 )
 
 // An Index is a list of targets with their hashes. The zero value is empty.
-type Index struct{ entries []entry }
+type Index struct {
+	entries   []entry
+	positions []int32 // the last result of Match
+}
 
 type entry struct {
 	target telemetry.Target
@@ -22,12 +25,13 @@ type entry struct {
 }
 
 // Len returns the number of targets.
-func (x Index) Len() int { return len(x.entries) }
+func (x *Index) Len() int { return len(x.entries) }
 
 // Match returns the position of each target in x, or -1. It reads the labels only of targets that do
-// not follow their predecessor in x.
-func (x Index) Match(targets []telemetry.Target) []int32 {
-	positions, finder := make([]int32, len(targets)), hashFinder{entries: x.entries}
+// not follow their predecessor in x. The result is valid until the next call.
+func (x *Index) Match(targets []telemetry.Target) []int32 {
+	x.positions = ResetBuffer(x.positions, len(targets))[:len(targets)]
+	positions, finder := x.positions, hashFinder{entries: x.entries}
 	var expected int32
 	for i, t := range targets {
 		at := expected

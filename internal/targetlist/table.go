@@ -47,16 +47,27 @@ func findSection[T any](sorted []section[T], source string) (int, []T) {
 }
 
 // List returns the items of all sources.
-func (t *Table[T]) List() []T { return t.AppendTo([]T{}) }
+func (t *Table[T]) List() []T { return slices.AppendSeq(make([]T, 0, t.Len()), t.All) }
 
-// AppendTo appends the items of all sources to a list.
-func (t *Table[T]) AppendTo(list []T) []T {
+// Len returns the number of items of all sources.
+func (t *Table[T]) Len() (n int) {
 	t.applyPending()
-	list = slices.Grow(list, len(t.sorted))
 	for _, s := range t.sorted {
-		list = append(list, s.items...)
+		n += len(s.items)
 	}
-	return list
+	return n
+}
+
+// All yields the items of all sources.
+func (t *Table[T]) All(yield func(T) bool) {
+	t.applyPending()
+	for _, s := range t.sorted {
+		for _, item := range s.items {
+			if !yield(item) {
+				return
+			}
+		}
+	}
 }
 
 func (t *Table[T]) applyPending() {

@@ -55,6 +55,10 @@ type Config struct {
 	// Publish takes every list of jobs, in the order of their names. It must
 	// not change it.
 	Publish func(jobs []*Job)
+
+	// ReusesTargets lets the Engine overwrite the Targets of a job once Publish has returned from a
+	// list without that job. This makes changes of large jobs much cheaper.
+	ReusesTargets bool
 }
 
 // Defaults are the settings of scrapes that objects may leave out.

@@ -7,7 +7,7 @@ import (
 )
 
 // A Job is one scrape configuration that an object asks for, with its targets.
-// It is immutable.
+// It is immutable, except with Config.ReusesTargets.
 type Job struct {
 	Name      string // unique among all jobs: podMonitor/namespace/name/0
 	Namespace string // of the object

@@ -95,6 +95,12 @@ func (s *session) finish() {
 		}
 		s.conf.Publish(jobs)
 	}
+	for _, t := range s.tasks {
+		if t.replaced != nil && s.conf.ReusesTargets {
+			t.recycleTargets(t.replaced)
+		}
+		t.replaced = nil
+	}
 	if first {
 		e.mu.Lock()
 		e.synced = true

@@ -318,7 +318,7 @@ func (s *session) begin(k objectKey, c *config.ScrapeConfig, before *object, i i
 	}
 	t := newTask(k, c, from)
 	if i >= 0 && before.tasks[i].last != nil {
-		t.stale = before.tasks[i].last.Targets
+		t.stale = slices.Clone(before.tasks[i].last.Targets)
 	}
 	return t, nil
 }

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"iter"
 	"maps"
 	"net/url"
 	"reflect"
@@ -31,9 +32,9 @@ type task struct {
 	stale   []Target                  // of the task before, until all sources were seen
 	extra   string                    // parameters beyond the first value of each
 
-	dirty bool    // found has changed since flat was made
-	flat  []ident // all targets, in the order of sources and groups
-	last  *Job    // as it was published; nil: it was not
+	last     *Job     // as it was published; nil: it was not
+	replaced []Target // of the job before last, until the next list is published
+	spare    []Target // memory for the next job
 }
 
 // An ident is a target with the hash of what makes it another than others.
@@ -55,7 +56,6 @@ func newTask(object objectKey, c *config.ScrapeConfig, from []*sources.Source) *
 			t.take(i, name, g)
 		}
 	}
-	t.dirty = true
 	return t
 }
 
@@ -72,7 +72,7 @@ func (t *task) take(source int, name string, g *sources.Group) {
 			t.wrong[name] = wrong
 		}
 	}
-	t.dirty = t.found[source].Set(name, t.hash(nil, targets)) || t.dirty
+	t.found[source].Set(name, t.hash(nil, targets))
 }
 
 // seen reports whether all sources have looked at everything.
@@ -94,23 +94,24 @@ func (t *task) firstWrong() error {
 	return nil
 }
 
-// targets returns all targets, in the order of sources and groups.
-func (t *task) targets() []ident {
-	if t.stale != nil {
-		if !t.seen() {
-			return t.hash(nil, t.stale)
-		}
-		t.stale, t.dirty = nil, true
+// listTargets returns all targets in the order of sources and groups, and their number.
+func (t *task) listTargets() (all iter.Seq[ident], n int) {
+	if t.stale != nil && !t.seen() {
+		return slices.Values(t.hash(nil, t.stale)), len(t.stale)
 	}
-	if !t.dirty {
-		return t.flat
-	}
-	t.dirty = false
-	t.flat = t.flat[:0]
+	t.stale = nil
 	for i := range t.found {
-		t.flat = t.found[i].AppendTo(t.flat)
+		n += t.found[i].Len()
 	}
-	return t.flat
+	return func(yield func(ident) bool) {
+		for i := range t.found {
+			for target := range t.found[i].All {
+				if !yield(target) {
+					return
+				}
+			}
+		}
+	}, n
 }
 
 // hash appends targets with their hashes. Its location, and how often and how long it is
@@ -129,16 +130,23 @@ func (t *task) hash(out []ident, list []Target) []ident {
 	return out
 }
 
-// job returns what is to be published, with the targets that no other job has:
-// the last one if nothing changed.
-func (t *task) job(mine []Target) *Job {
-	if t.last == nil || t.last.Scrape != t.scrape || !slices.EqualFunc(t.last.Targets, mine, sameTarget) {
-		t.last = &Job{
-			Name: t.scrape.JobName, Namespace: t.object.namespace, Object: t.object.name,
-			Scrape: t.scrape, Targets: mine,
-		}
+// updateJob returns the job with these targets, which is the last one if nothing has changed.
+func (t *task) updateJob(targets []Target) *Job {
+	if t.last != nil && t.last.Scrape == t.scrape && slices.EqualFunc(t.last.Targets, targets, sameTarget) {
+		t.recycleTargets(targets)
+		return t.last
 	}
+	if t.spare = nil; t.last != nil {
+		t.replaced = t.last.Targets
+	}
+	t.last = &Job{Name: t.scrape.JobName, Namespace: t.object.namespace, Object: t.object.name, Scrape: t.scrape, Targets: targets}
 	return t.last
+}
+
+// recycleTargets keeps the memory of a list that has no readers.
+func (t *task) recycleTargets(unused []Target) {
+	clear(unused)
+	t.spare = unused
 }
 
 // adopt makes t go on from a job of the same name that was published before,
@@ -180,16 +188,16 @@ func (t *task) follows(c *config.ScrapeConfig) bool {
 func merge(tasks map[string]*task, seen *keyindex.Index[uint64]) (jobs []*Job, targets, duplicates int) {
 	names := slices.Collect(maps.Keys(tasks))
 	sort.Strings(names)
-	lists, total := make([][]ident, len(names)), 0
+	lists, lengths, total := make([]iter.Seq[ident], len(names)), make([]int, len(names)), 0
 	for i, name := range names {
-		lists[i] = tasks[name].targets()
-		total += len(lists[i])
+		lists[i], lengths[i] = tasks[name].listTargets()
+		total += lengths[i]
 	}
 	seen.Reset(total)
 	for i, name := range names {
-		t, all := tasks[name], lists[i]
-		mine := make([]Target, 0, len(all))
-		for _, target := range all {
+		t := tasks[name]
+		mine := targetlist.ResetBuffer(t.spare, lengths[i])
+		for target := range lists[i] {
 			if !seen.Add(target.hash) {
 				duplicates++
 				continue
@@ -197,7 +205,7 @@ func merge(tasks map[string]*task, seen *keyindex.Index[uint64]) (jobs []*Job, t
 			mine = append(mine, target.Target)
 		}
 		targets += len(mine)
-		jobs = append(jobs, t.job(mine))
+		jobs = append(jobs, t.updateJob(mine))
 	}
 	return jobs, targets, duplicates
 }

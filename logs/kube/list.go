@@ -1,6 +1,9 @@
 package kube
 
 import (
+	"cmp"
+	"sync/atomic"
+
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/keyindex"
 	"github.com/divvy-collector/divvy/internal/targetlist"
@@ -8,11 +11,13 @@ import (
 )
 
 // A List has the same containers as the result of Targets, but takes a few words for each. A source
-// builds a Target only for the logs that it reads. A List is immutable.
+// builds a Target only for the logs that it reads. A List is for one Source, and is invalid once
+// that has got another one.
 type List struct {
 	entries   []listEntry
 	positions keyindex.Index[uint64] // by place
 	build     func(position int) Target
+	lister    *Lister // reuses the memory; may be nil
 }
 
 type listEntry struct {
@@ -38,13 +43,16 @@ func computeKeys(t telemetry.Target) containerKeys {
 // A Lister makes one List after another, and reads the labels only of new targets. The zero value
 // is ready to use.
 type Lister struct {
-	keys targetlist.Memo[containerKeys]
-	seen keyindex.Index[owner.Key] // is kept only for its memory
+	keys  targetlist.Memo[containerKeys]
+	seen  keyindex.Index[owner.Key] // is kept only for its memory
+	spare atomic.Pointer[List]      // a released one
 }
 
 // List is like Targets, followed by KeepMeta if keepMeta is set.
 func (m *Lister) List(found []telemetry.Target, job string, keepMeta bool) (l *List, leftOut int) {
-	l = &List{entries: make([]listEntry, 0, len(found)), positions: keyindex.New[uint64](len(found))}
+	spare := cmp.Or(m.spare.Swap(nil), &List{})
+	l = &List{entries: targetlist.ResetBuffer(spare.entries, len(found)), positions: spare.positions, lister: m}
+	l.positions.Reset(len(found))
 	m.seen.Reset(len(found))
 	for i, keys := range m.keys.Map(found, computeKeys) {
 		if keys == (containerKeys{}) {
@@ -66,6 +74,14 @@ func (m *Lister) List(found []telemetry.Target, job string, keepMeta bool) (l *L
 		return t[0]
 	}
 	return l, leftOut
+}
+
+// release returns the memory of l to its Lister.
+func (l *List) release() {
+	if l.lister != nil {
+		clear(l.entries)
+		l.lister.spare.Store(l)
+	}
 }
 
 // add appends an entry. A container that is read twice, with other labels, gets the next free place.

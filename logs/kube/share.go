@@ -52,6 +52,9 @@ func (s *Source) newTable() *ownership.Table[Cursor] {
 func (s *Source) setTargets(set Settings) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.list != set.List {
+		s.list.release()
+	}
 	if s.list = set.List; s.list == nil {
 		s.list = wrapTargets(set.Targets)
 	}

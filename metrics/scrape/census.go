@@ -55,10 +55,11 @@ func (p *Pool) Census() status.Census {
 // without what is secret in them.
 func (p *Pool) Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
 	p.mu.Lock()
-	entries := p.list.entries
+	l := p.list.pin()
 	p.mu.Unlock()
+	defer l.unpin()
 	origins := map[owner.Key]telemetry.Labels{}
-	for _, e := range entries {
+	for _, e := range l.entries {
 		if wanted(e.key) {
 			origins[e.key] = status.HideLabels(e.found)
 		}

@@ -1,11 +1,13 @@
 package scrape
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
 	"github.com/divvy-collector/divvy/internal/keyindex"
+	"github.com/divvy-collector/divvy/internal/targetlist"
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
@@ -54,16 +56,36 @@ func (e entry) identify(set *settings) *identity {
 	return id
 }
 
-// A list has the valid targets of a pool in their order, the first of each key. It is immutable.
+// A list has the valid targets of a pool in their order, the first of each key. It does not change
+// while it is the pool's current list, or is pinned.
 type list struct {
 	set       *settings // of the summaries
 	entries   []entry
 	positions keyindex.Index[owner.Key]
+	pins      atomic.Int32 // readers that do not hold the pool's mu
 }
 
-// newList returns the list of found, which has one summary each. foreign is as in Pool.SetMixed.
-func newList(set *settings, found []telemetry.Target, summaries []*summary, foreign []owner.Key) list {
-	l := list{set: set, entries: make([]entry, 0, len(found)), positions: keyindex.New[owner.Key](len(found))}
+// pin keeps the memory of l from being reused until unpin. It needs the pool's mu.
+func (l *list) pin() *list {
+	l.pins.Add(1)
+	return l
+}
+
+func (l *list) unpin() { l.pins.Add(-1) }
+
+// recycle returns a list to fill, in the memory of l unless that is pinned.
+func (l *list) recycle() *list {
+	if l.pins.Load() > 0 {
+		return &list{}
+	}
+	clear(l.entries)
+	return &list{entries: l.entries, positions: l.positions}
+}
+
+// fill makes l the list of found, which has one summary each. foreign is as in Pool.SetMixed.
+func (l *list) fill(set *settings, found []telemetry.Target, summaries []*summary, foreign []owner.Key) {
+	l.set, l.entries = set, targetlist.ResetBuffer(l.entries, len(found))
+	l.positions.Reset(len(found))
 	for i, s := range summaries {
 		if s.err != nil || !l.positions.Add(s.key) {
 			continue
@@ -74,10 +96,9 @@ func newList(set *settings, found []telemetry.Target, summaries []*summary, fore
 		}
 		l.entries = append(l.entries, e)
 	}
-	return l
 }
 
-func (l list) find(key owner.Key) (entry, bool) {
+func (l *list) find(key owner.Key) (entry, bool) {
 	if at, ok := l.positions.Find(key); ok {
 		return l.entries[at], true
 	}
@@ -86,7 +107,7 @@ func (l list) find(key owner.Key) (entry, bool) {
 
 // compare returns the entries that are new or differ from those of before, and those that only
 // before has.
-func (l list) compare(before list) (changed, removed []entry) {
+func (l *list) compare(before *list) (changed, removed []entry) {
 	isKept := make([]bool, len(before.entries))
 	at, ok := -1, false
 	for _, e := range l.entries {

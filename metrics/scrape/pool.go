@@ -43,7 +43,8 @@ type Pool struct {
 	found     []telemetry.Target
 	foreign   []owner.Key               // by which nodes of other software know found; empty: by their keys
 	summaries targetlist.Memo[*summary] // of found, under set
-	list      list                      // of found
+	list      *list                     // of found
+	spare     *list                     // becomes the next list
 	targets   map[owner.Key]*target     // the active ones, with those that are gone until their series are marked
 	swept     time.Time                 // when idle targets were last deactivated
 	byLabels  map[uint64][]*target      // the listed ones of targets, by the hash of their labels; nil: not made yet
@@ -82,7 +83,7 @@ func New(cfg Config) (*Pool, error) {
 	set.join(commons)
 	p := &Pool{
 		set: set, sink: telemetry.Fanout(nil), targets: map[owner.Key]*target{}, overdue: map[*target]struct{}{},
-		commons: commons, walks: commons.walks,
+		commons: commons, walks: commons.walks, list: &list{}, spare: &list{},
 	}
 	p.driver = p.newDriver(cfg)
 	p.clock = schedule.New(schedule.Config{Self: cfg.Self, View: cfg.View, Lease: cfg.Lease, Log: cfg.Log, Serve: p.serveLocked, Lock: &p.mu})
@@ -93,10 +94,11 @@ func New(cfg Config) (*Pool, error) {
 // owned counts the targets whose slots are ours now.
 func (p *Pool) owned() float64 {
 	p.mu.Lock()
-	entries, view, self := p.list.entries, p.set.cfg.View.Load(), p.set.cfg.Self
+	l, view, self := p.list.pin(), p.set.cfg.View.Load(), p.set.cfg.Self
 	p.mu.Unlock()
+	defer l.unpin()
 	n, now := 0, time.Now().Round(0)
-	for _, e := range entries {
+	for _, e := range l.entries {
 		if m, ok := view.OwnerOf(e.spot(), now); e.isLocal || ok && m.Name == self && !m.Peer {
 			n++
 		}

@@ -102,6 +102,7 @@ func (s *settings) countForwarded(j *job, r *walk.Result) {
 // the order of SetTargets. Component and Clustered are left to the caller.
 func (p *Pool) Targets() []status.Target {
 	l, active := p.takeSnapshot()
+	defer l.unpin()
 	out := make([]status.Target, len(l.entries))
 	for i, e := range l.entries {
 		if a, ok := active[e.key]; ok {
@@ -117,6 +118,7 @@ func (p *Pool) Targets() []status.Target {
 // this pool does not scrape. That is much cheaper.
 func (p *Pool) Summaries(yield func(status.Target) bool) {
 	l, active := p.takeSnapshot()
+	defer l.unpin()
 	for _, e := range l.entries {
 		s := status.Target{
 			Key: e.key, Foreign: e.foreign, Fetch: e.fetch, Place: e.place, Interval: e.interval,
@@ -138,8 +140,8 @@ type activeTarget struct {
 	size int
 }
 
-// takeSnapshot returns the list, and those of its targets that are active.
-func (p *Pool) takeSnapshot() (list, map[owner.Key]activeTarget) {
+// takeSnapshot returns the pinned list, and those of its targets that are active.
+func (p *Pool) takeSnapshot() (*list, map[owner.Key]activeTarget) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	active := make(map[owner.Key]activeTarget, len(p.targets))
@@ -148,7 +150,7 @@ func (p *Pool) takeSnapshot() (list, map[owner.Key]activeTarget) {
 			active[key] = activeTarget{t, t.id, t.size}
 		}
 	}
-	return p.list, active
+	return p.list.pin(), active
 }
 
 func (a activeTarget) status() status.Target {
@@ -168,6 +170,7 @@ func (a activeTarget) status() status.Target {
 // nodes can share them; the caller knows whether they do.
 func (p *Pool) Costs() []status.Cost {
 	l, active := p.takeSnapshot()
+	defer l.unpin()
 	var costs []status.Cost
 	for _, e := range l.entries {
 		t, ok := active[e.key]

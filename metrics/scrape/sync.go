@@ -46,8 +46,10 @@ func (p *Pool) syncLocked() []*target {
 		}
 	}
 	p.leftLocked(left)
-	p.list, p.byLabels = newList(p.set, p.found, summaries, p.foreign), nil
+	p.list, p.byLabels = p.spare, nil
+	p.list.fill(p.set, p.found, summaries, p.foreign)
 	updates := p.applyChangesLocked(before, start)
+	p.spare = before.recycle()
 	forgotten := p.removeLocked(start)
 	p.scheduleLocked(updates)
 	p.limitLocked()
@@ -64,7 +66,7 @@ func (p *Pool) syncLocked() []*target {
 
 // applyChangesLocked updates the active targets that differ from those of the previous list, and
 // returns the changes for the clock. It needs mu.
-func (p *Pool) applyChangesLocked(before list, now time.Time) (updates []schedule.Entry) {
+func (p *Pool) applyChangesLocked(before *list, now time.Time) (updates []schedule.Entry) {
 	changed, removed := p.list.compare(before)
 	for _, e := range changed {
 		if t := p.targets[e.key]; t != nil {

@@ -64,6 +64,19 @@ func TestChangedPoolEqualsANewOne(t *testing.T) {
 	}
 }
 
+func TestReaderKeepsItsListWhileTargetsChange(t *testing.T) {
+	p := poolWith(t, plain())
+	p.SetTargets(targets("a:80", "b:80", "c:80"))
+	want, i := p.Targets(), 0
+	for got := range p.Summaries {
+		if got.Key != want[i].Key {
+			t.Errorf("target %d has changed", i)
+		}
+		p.SetTargets(targets("x:80", "y:80", fmt.Sprint("z:", 80+i)))
+		i++
+	}
+}
+
 // poolWith returns a pool that does not run.
 func poolWith(t *testing.T, cfg Config) *Pool {
 	t.Helper()
