@@ -70,6 +70,10 @@ const (
 	// connection is pinged meanwhile, and a node contacts another peer every few seconds.
 	idleTimeout = 5500 * time.Millisecond
 
+	// turnDelay is the time for which a large cluster collects events, because each View costs all
+	// components some work.
+	turnDelay = 50 * time.Millisecond
+
 	tickEvery     = 250 * time.Millisecond
 	healEvery     = 5 * time.Second
 	pulseEvery    = 500 * time.Millisecond

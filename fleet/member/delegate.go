@@ -99,11 +99,11 @@ func (d delegate) NotifyJoin(peer *memberlist.Node) {
 	d.n.states.Join(peer.Name)
 	hello := d.n.states.Repeat()
 	d.n.mu.Unlock()
+	d.learn(peer)
 	// Only other software needs the state, and all nodes would gossip theirs at every join.
 	if k, _ := knownOf(peer); peer.Name != d.n.cfg.Name && k.foreign() {
 		d.n.broadcast(hello)
 	}
-	d.learn(peer)
 }
 
 // NotifyUpdate notes new metadata of a member.

@@ -12,7 +12,7 @@ import (
 )
 
 // gossipConfig is memberlist's configuration: what Grafana Alloy's nodes have,
-// but for gossipInterval, for packets of 8 KiB and for pings over streams, which only find more
+// but for gossipInterval, for uncompressed packets of 8 KiB and for pings over streams, which only find more
 // nodes alive.
 func (n *Node) gossipConfig() *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
@@ -24,6 +24,7 @@ func (n *Node) gossipConfig() *memberlist.Config {
 	c.ProbeInterval, c.ProbeTimeout = probeInterval, probeTimeout
 	c.GossipInterval = gossipInterval
 	c.TCPTimeout = 2 * time.Second
+	c.EnableCompression = false // it allocates 64 KiB for each packet
 	c.UDPBufferSize = 8 << 10
 	c.DeadNodeReclaimTime = time.Second
 	c.DelegateProtocolVersion, c.DelegateProtocolMin, c.DelegateProtocolMax = 0, 0, 0

@@ -29,9 +29,9 @@ func (n *Node) Peers() []Peer {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	self := n.roster.Self()
-	list := []Peer{{Name: self.Name, Addr: self.Addr, State: stateOf(self, now).String(), Self: true, Entry: self}}
-	skews := n.roster.Skews(now)
-	for _, e := range n.roster.Living(now) {
+	skews, living := n.roster.Skews(now), n.roster.Living(now)
+	list := append(make([]Peer, 0, len(living)+1), Peer{Name: self.Name, Addr: self.Addr, State: stateOf(self, now).String(), Self: true, Entry: self})
+	for _, e := range living {
 		skew, timed := skews[e.Name]
 		list = append(list, Peer{Name: e.Name, Addr: e.Addr, State: stateOf(e, now).String(), Entry: e, Skew: skew, Timed: timed})
 	}

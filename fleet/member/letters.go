@@ -201,7 +201,11 @@ func (n *Node) answer(ctx context.Context, l roster.Letter) roster.Letter {
 			} else {
 				reply.Entries = []roster.Entry{n.roster.Self()}
 			}
-			n.publish(now)
+			if n.roster.IsLarge() { // the next turn builds one View for many messages
+				n.publishPulse(now)
+			} else {
+				n.publish(now)
+			}
 		})
 	case roster.Ask:
 		reply.Suspect, reply.SuspectInstance = l.Suspect, l.SuspectInstance

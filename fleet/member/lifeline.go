@@ -32,9 +32,13 @@ func (n *Node) serveLifeline(w http.ResponseWriter, r *http.Request) {
 	rc := http.NewResponseController(w)
 	timer := time.NewTimer(pulseEvery)
 	defer timer.Stop()
+	var deadline time.Time
 	for !n.stale() {
 		b := roster.EncodePulse(n.pulse())
-		_ = rc.SetWriteDeadline(time.Now().Add(letterTimeout))
+		if time.Until(deadline) < letterTimeout { // a new deadline costs as much as a write
+			deadline = time.Now().Add(2 * letterTimeout)
+			_ = rc.SetWriteDeadline(deadline)
+		}
 		if _, err := w.Write(append([]byte{byte(len(b))}, b...)); err != nil || rc.Flush() != nil {
 			return
 		}

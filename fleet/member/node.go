@@ -204,8 +204,7 @@ func (n *Node) decide(f func(now time.Time)) {
 // publish shows the roster's View and what is said of this node. It needs mu,
 // or to be alone.
 func (n *Node) publish(now time.Time) {
-	p := n.roster.Pulse(now)
-	n.pulsed.Store(&p)
+	n.publishPulse(now)
 	if c := n.roster.Changes(); c != n.changes || n.metadata.Load() == nil {
 		begin := time.Now()
 		n.changes = c
@@ -218,6 +217,9 @@ func (n *Node) publish(now time.Time) {
 		n.watched.Set(n.roster.Watched())
 	}
 }
+
+// publishPulse updates the result of pulse. It needs mu.
+func (n *Node) publishPulse(now time.Time) { n.pulsed.Store(new(n.roster.Pulse(now))) }
 
 // pulse returns what this node says of itself now.
 func (n *Node) pulse() roster.Pulse {

@@ -66,9 +66,27 @@ func (o *outbox) take(overhead, limit, nodes int) [][]byte {
 // broadcast gossips a statement for other software. A node whose name another
 // one has by right says nothing about it.
 func (n *Node) broadcast(st ckit.Statement) {
-	if st.Node == n.cfg.Name && n.Stage() == roster.Displaced {
+	if st.Node == n.cfg.Name && n.Stage() == roster.Displaced || !n.needsStatements() {
 		return
 	}
 	n.meters.broadcasts.Inc()
 	n.outbox.put(st)
+}
+
+// needsStatements returns false in a large cluster without nodes of other software. When one joins,
+// each node repeats its state.
+func (n *Node) needsStatements() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return !n.roster.IsLarge() || n.hasForeignLocked()
+}
+
+// hasForeignLocked reports whether the gossip has a node of other software. It needs mu.
+func (n *Node) hasForeignLocked() bool {
+	for _, k := range n.known {
+		if k.foreign() {
+			return true
+		}
+	}
+	return false
 }

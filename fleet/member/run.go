@@ -2,8 +2,6 @@ package member
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -33,11 +31,21 @@ func (n *Node) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-n.kick:
+			if n.isLarge() && !sleep(ctx, turnDelay) {
+				return
+			}
 		case <-timer.C:
 			timer.Reset(untilTick(time.Now(), tickEvery))
 		}
 		n.turn(ctx, &wg)
 	}
+}
+
+// isLarge reports whether the cluster has more than 16 nodes.
+func (n *Node) isLarge() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.roster.IsLarge()
 }
 
 // untilTick returns the time to the next tick of a period. The ticks follow the wall clock, so a node
@@ -148,7 +156,7 @@ func (n *Node) depart(wg *sync.WaitGroup) {
 func (n *Node) accompanied() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return len(n.roster.Living(time.Now().Round(0))) > 0 || slices.ContainsFunc(slices.Collect(maps.Values(n.known)), known.foreign)
+	return len(n.roster.Living(time.Now().Round(0))) > 0 || n.hasForeignLocked()
 }
 
 // leaveGossip tells the gossip that this node leaves, and waits until that has

@@ -224,20 +224,37 @@ func (n *Node) found(m meeting, why error) {
 	})
 }
 
-// lookUp returns the addresses to try first and the remaining ones, without this
-// node's own.
+// lookUp returns the addresses to try first and the remaining ones, without those
+// of listJoinedAddrs.
 func (n *Node) lookUp(ctx context.Context) (peers, spare []string, err error) {
 	peers, err = n.cfg.Peers(ctx)
 	limit := n.cfg.MaxPeers
 	if err != nil {
 		peers, limit = slices.Sorted(maps.Values(n.recall())), rememberedMax
 	}
-	peers = slices.DeleteFunc(slices.Clone(peers), func(p string) bool { return p == n.cfg.Advertise.String() })
+	joined := n.listJoinedAddrs()
+	peers = slices.DeleteFunc(slices.Clone(peers), func(p string) bool { return joined[p] })
 	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
 	if limit > 0 && len(peers) > limit {
 		peers, spare = peers[:limit], peers[limit:]
 	}
 	return peers, spare, err
+}
+
+// listJoinedAddrs returns the addresses at which there is nothing to join: this node's own, and while
+// it serves, those of the living peers that are in the gossip.
+func (n *Node) listJoinedAddrs() map[string]bool {
+	joined := map[string]bool{n.cfg.Advertise.String(): true}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.roster.Stage() == roster.Serving {
+		for _, e := range n.roster.Living(time.Now().Round(0)) {
+			if n.known[e.Name] == (known{e.Addr, e.Instance}) {
+				joined[e.Addr] = true
+			}
+		}
+	}
+	return joined
 }
 
 // heal keeps in touch with nodes that were there once: every few seconds it

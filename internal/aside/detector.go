@@ -30,9 +30,10 @@ const (
 
 // State describes a node at one instant.
 type State struct {
-	Peers   []string // the living nodes of any build, sorted
-	Contact roster.Contact
-	Targets iter.Seq2[Target, Result] // the shared targets, with the result of a recent scrape here
+	Peers     []string // the living nodes of any build, sorted
+	Connected []string // the peers to which a connection is open anyway; may be empty
+	Contact   roster.Contact
+	Targets   iter.Seq2[Target, Result] // the shared targets, with the result of a recent scrape here
 }
 
 // A Result is the outcome of a scrape.
@@ -111,8 +112,12 @@ func (d *Detector) Plan(now time.Time, s State) Check {
 	} else if c.Probers > 0 && len(c.Probe) > 0 && slices.Contains(s.Peers, c.Probe[0].Witness) {
 		first = slices.Index(s.Peers, c.Probe[0].Witness)
 	}
-	for i := range min(count, len(s.Peers)) {
-		c.Peers = append(c.Peers, s.Peers[(first+i)%len(s.Peers)])
+	candidates := s.Peers
+	if isRoutine := count == 1 && c.Probers == 0; isRoutine && len(s.Peers) > maxCompared && len(s.Connected) > 0 {
+		candidates = s.Connected
+	}
+	for i := range min(count, len(candidates)) {
+		c.Peers = append(c.Peers, candidates[(first+i)%len(candidates)])
 	}
 	c.Probers = min(c.Probers, len(c.Peers))
 	d.lists.isComplete = len(c.Peers) == min(maxCompared, len(s.Peers))

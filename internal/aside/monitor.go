@@ -33,6 +33,7 @@ const RequestKind = "aside"
 type Node interface {
 	Self() roster.Entry
 	PeerNames() []string
+	Watched() []string
 	Contact() roster.Contact
 	Ask(ctx context.Context, node, kind string, request []byte) ([]byte, error)
 	StepAside(roster.Fault) error
@@ -68,7 +69,7 @@ func New(cfg Config) *Monitor {
 func (m *Monitor) Run(ctx context.Context) {
 	var d Detector
 	for m.cfg.Mode != Off && backoff.Sleep(ctx, Period) {
-		state := State{Contact: m.cfg.Node.Contact(), Targets: m.cfg.Targets, Peers: m.cfg.Node.PeerNames()}
+		state := State{Contact: m.cfg.Node.Contact(), Targets: m.cfg.Targets, Peers: m.cfg.Node.PeerNames(), Connected: m.cfg.Node.Watched()}
 		if c := d.Plan(time.Now(), state); !c.IsEmpty() {
 			own, peers := m.runCheck(ctx, c)
 			if ctx.Err() != nil {

@@ -63,6 +63,8 @@ func (n *fakeNode) PeerNames() (names []string) {
 	return names
 }
 
+func (n *fakeNode) Watched() []string { return n.PeerNames() }
+
 func (n *fakeNode) Contact() roster.Contact {
 	defer n.lock()()
 	return n.contact

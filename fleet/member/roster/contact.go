@@ -28,10 +28,21 @@ type contactLog struct {
 	accusedAt     time.Time    // this node learned that it had been found dead
 	requestAt     time.Time    // a request of a peer arrived
 	interruptions [2]time.Time // ends of pauses and isolations, the latest first
+	hasServed     bool         // the node has owned slots
 }
 
 func (c *contactLog) recordInterruption(now time.Time) {
 	c.interruptions = [2]time.Time{now, c.interruptions[0]}
+}
+
+// recordPause notes the end of a pause. Pauses before the first slot count as one: they have cost
+// nothing, and are common while many nodes start together.
+func (c *contactLog) recordPause(now time.Time) {
+	if c.hasServed {
+		c.recordInterruption(now)
+	} else {
+		c.interruptions[0] = now
+	}
 }
 
 // recordRevival notes that a peer which was found dead is alive. A preceding isolation was thus an

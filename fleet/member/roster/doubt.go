@@ -29,7 +29,9 @@ func (r *Roster) heardFrom(l *life, now time.Time) {
 // ticks are late it is us who did not listen, and they get another chance.
 func (r *Roster) listen(now time.Time) {
 	slow := !r.ticked.IsZero() && now.Sub(r.ticked) > lateTick
-	r.ticked = now
+	if r.ticked = now; slow {
+		r.lateAt = now
+	}
 	for _, l := range r.watched {
 		switch {
 		case l.departed(now):

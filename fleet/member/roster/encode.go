@@ -20,7 +20,7 @@ import (
 //	         16 fault, 17 host (fixed64), 18 loans with a zone …, 19 sharing from,
 //	         20 sharing until
 //	Loan   = 1 at (fixed64), 2 from, 3 until, 4 since, if that is not from, 5 zone
-//	Pulse  = 1 instance (fixed64), 2 clock, 3 digest (fixed64)
+//	Pulse  = 1 instance (fixed64), 2 clock, 3 digest (fixed64), 4 checksum (fixed64)
 //	Letter = 1 kind, 2 sender, 3 sender's instance (fixed64), 4 entries …,
 //	         5 suspect, 6 suspect's instance (fixed64), 7 reachable,
 //	         8 clock, 9 digest (fixed64), 10 component, 11 note
@@ -195,7 +195,8 @@ func decodeEntry(b []byte) (Entry, error) {
 func EncodePulse(p Pulse) []byte {
 	b := appendFixed(append([]byte(nil), mark[:]...), 1, uint64(p.Instance))
 	b = appendTime(b, 2, p.Clock)
-	return appendFixed(b, 3, p.Digest)
+	b = appendFixed(b, 3, p.Digest)
+	return appendFixed(b, 4, p.Checksum)
 }
 
 // DecodePulse is the inverse of EncodePulse.
@@ -212,6 +213,8 @@ func DecodePulse(b []byte) (Pulse, error) {
 			p.Clock = v.time()
 		case 3:
 			p.Digest = v.number
+		case 4:
+			p.Checksum = v.number
 		}
 	})
 	return p, err

@@ -18,7 +18,7 @@ func (r *Roster) Ready(now time.Time) {
 // tryJoin announces From unless something stands against it.
 func (r *Roster) tryJoin(now time.Time) {
 	mayJoin := r.stage == Viewing || r.stage == Fenced || r.stage == Aside && r.isReturning
-	if r.ready.IsZero() || !mayJoin || !r.measured(now) || r.skewed(now) {
+	if r.ready.IsZero() || !mayJoin || !r.measured(now) || r.skewed(now) || r.isOverloaded(now) {
 		return
 	}
 	if r.displaced(now) {
@@ -37,6 +37,19 @@ func (r *Roster) tryJoin(now time.Time) {
 	r.takeBack()
 	r.announce(now)
 	r.advance(now)
+}
+
+// A node that lacks CPU time would soon withdraw again, and in a large cluster the messages about
+// that can starve further nodes. So it joins only after its ticks have been on time for recoveryTime.
+const (
+	recoveryTime    = 2 * time.Second
+	maxRecoveryWait = 30 * time.Second
+)
+
+// isOverloaded reports whether this node should delay its join. It does not if no other node serves.
+func (r *Roster) isOverloaded(now time.Time) bool {
+	return r.IsLarge() && now.Sub(r.lateAt).Abs() < recoveryTime && now.Sub(later(r.ready, r.fenced)) < maxRecoveryWait &&
+		r.findServiceEnd(now).IsZero()
 }
 
 // measured reports whether every peer's clock is known, or has been waited for.
@@ -99,7 +112,7 @@ func (r *Roster) Fence(now, served time.Time) {
 			r.do(Action{Do: Sync, Peer: l.Name, Addr: l.Addr})
 		}
 	}
-	r.contact.recordInterruption(now)
+	r.contact.recordPause(now)
 	switch {
 	case r.stage == SteppingAside:
 		r.stage = Aside
@@ -287,7 +300,7 @@ func (r *Roster) pending() *time.Time {
 func (r *Roster) advance(now time.Time) {
 	switch {
 	case r.stage == Joining && !now.Before(r.self.From):
-		r.stage, r.isReturning = Serving, false
+		r.stage, r.isReturning, r.contact.hasServed = Serving, false, true
 		if !r.fenced.IsZero() {
 			r.counts.Fenced += now.Sub(r.fenced)
 			r.fenced = time.Time{}

@@ -18,11 +18,25 @@ type Pulse struct {
 	Instance Instance
 	Clock    time.Time // its wall clock
 	Digest   uint64
+	Checksum uint64 // see Roster.SetChecksum; 0: none
 }
 
 // Pulse returns what this node says of itself.
 func (r *Roster) Pulse(now time.Time) Pulse {
-	return Pulse{Instance: r.cfg.Instance, Clock: now, Digest: r.Digest(now)}
+	return Pulse{Instance: r.cfg.Instance, Clock: now, Digest: r.Digest(now), Checksum: r.checksum}
+}
+
+// SetChecksum sets a value for this node's pulses, which the roster does not interpret.
+func (r *Roster) SetChecksum(sum uint64) { r.checksum = sum }
+
+// LookUpChecksum returns the checksum in the last pulse of a peer's lifeline, or 0 unless that is intact.
+func (r *Roster) LookUpChecksum(now time.Time, name string) uint64 {
+	for _, l := range r.named(name) {
+		if !l.departed(now) && r.hears(l, now) && now.Sub(l.pulsedAt) < r.cfg.Silence {
+			return l.checksum
+		}
+	}
+	return 0
 }
 
 // Compare notes a peer's pulse. rtt is how long ago we asked for it, or
@@ -34,6 +48,9 @@ func (r *Roster) Compare(now time.Time, name string, p Pulse, rtt time.Duration)
 	}
 	r.heardFrom(l, now)
 	l.proof = later(l.proof, p.Clock)
+	if rtt < 0 {
+		l.checksum, l.pulsedAt = p.Checksum, now
+	}
 	if rtt >= 0 && (l.timed.IsZero() || rtt <= l.rtt || now.Sub(l.timed) > skewCounts) {
 		l.skew, l.rtt, l.timed = p.Clock.Sub(now.Add(-rtt/2)), rtt, now
 	}
@@ -73,7 +90,7 @@ func (r *Roster) compareDigests(now time.Time) {
 	if all || r.agreed.IsZero() {
 		r.agreed = now
 	}
-	if isLarge := len(r.successors) > 0; isLarge && len(due) > 0 {
+	if r.IsLarge() && len(due) > 0 {
 		if now.Sub(lastSync) < patience {
 			return
 		}
@@ -162,7 +179,8 @@ func (r *Roster) skewed(now time.Time) bool {
 		}
 		return max(l.skew-l.rtt/2, 0)
 	}
-	return r.medianSkew(now, certain).Abs() > r.cfg.MaxSkew
+	isFar := func(l *life) bool { return l.skew.Abs() > r.cfg.MaxSkew } // spares most ticks the median
+	return slices.ContainsFunc(r.lives, isFar) && r.medianSkew(now, certain).Abs() > r.cfg.MaxSkew
 }
 
 func (r *Roster) medianSkew(now time.Time, skew func(*life) time.Duration) time.Duration {

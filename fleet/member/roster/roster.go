@@ -79,6 +79,7 @@ type Roster struct {
 	moved   bool      // the announced date was moved once
 	refused time.Time // when somebody last said that our name is taken
 	ticked  time.Time // when Tick was last called
+	lateAt  time.Time // when a Tick was last late
 	fenced  time.Time // since when it is fenced and does not serve again; zero: it is not
 	agreed  time.Time // when no digest was known to differ; zero: never yet
 
@@ -91,7 +92,8 @@ type Roster struct {
 	contact     contactLog
 	isReturning bool // the node joins, or is about to, after standing aside
 
-	wantsSharing bool // the configuration shares discovery
+	wantsSharing bool   // the configuration shares discovery
+	checksum     uint64 // of this node's pulses
 
 	self    Entry
 	lives   []*life                 // of everybody else, by name, then instance
@@ -123,6 +125,9 @@ type life struct {
 	sent    time.Time // when our change was last delivered to it
 
 	isProbed bool // the current wide watch has added it
+
+	pulsedAt time.Time // of the last pulse on its lifeline
+	checksum uint64    // in that pulse
 
 	doubt   doubt
 	skew    time.Duration // its clock less ours

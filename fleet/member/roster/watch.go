@@ -38,6 +38,9 @@ const (
 // hashName returns the position of a name in the watch order. All builds must agree on it.
 func hashName(name string) uint64 { return xxhash.Sum64String(name) }
 
+// IsLarge reports whether the cluster had more than 16 nodes at the last Tick.
+func (r *Roster) IsLarge() bool { return len(r.successors) > 0 }
+
 // Watched returns the peers to which this node must keep a lifeline, sorted by name.
 func (r *Roster) Watched() []Entry {
 	list := make([]Entry, 0, len(r.watched))

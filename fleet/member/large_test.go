@@ -1,0 +1,92 @@
+package member
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/long"
+)
+
+func TestTicksOfAllNodesCoincideBetweenScrapes(t *testing.T) {
+	f := func(nowMillis int64, period, want time.Duration) {
+		t.Helper()
+		if got := untilTick(time.UnixMilli(nowMillis), period); got != want*time.Millisecond {
+			t.Errorf("at %d ms, every %s: %s", nowMillis, period, got)
+		}
+	}
+	f(1000, pulseEvery, 125)
+	f(1125, pulseEvery, 500)
+	f(1300, pulseEvery, 325)
+	f(1300, tickEvery, 75)
+}
+
+func TestWatchersKnowAChecksumWhileTheLifelineIsIntact(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		watcher, publisher := b.start("node-0", nil), b.start("node-1", nil)
+		b.settles(time.Minute, "both serve", 2, watcher, publisher)
+		for _, want := range []uint64{0, 7, 9} {
+			publisher.PublishChecksum(want)
+			if b.pass(time.Second); watcher.LookUpChecksum("node-1") != want {
+				t.Errorf("the checksum is %d, want %d", watcher.LookUpChecksum("node-1"), want)
+			}
+		}
+		b.net.Cut(func(_, _ string) bool { return true })
+		if b.pass(2 * time.Second); watcher.LookUpChecksum("node-1") != 0 {
+			t.Error("a silent peer still has a checksum")
+		}
+	})
+}
+
+// A node may contact one address at a time, and only one of six is that of a stranger.
+func TestRejoinContactsOnlyUnknownPeers(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		var addrs []string
+		for i := range 5 {
+			addrs = append(addrs, b.start(fmt.Sprint("node-", i), nil).addr)
+		}
+		const unknown = "10.0.0.99:80"
+		var dials atomic.Int32
+		b.start("node-5", func(c *Config) {
+			withPeers(append(addrs, unknown)...)(c)
+			dial := c.Dial
+			c.Rejoin, c.MaxPeers, c.Dial = 10*time.Second, 1, func(ctx context.Context, network, addr string) (net.Conn, error) {
+				if addr == unknown {
+					dials.Add(1)
+				}
+				return dial(ctx, network, addr)
+			}
+		})
+		b.settles(time.Minute, "all serve", 6, b.all()...)
+		for round := range 6 {
+			dials.Store(0)
+			if b.pass(15 * time.Second); dials.Load() == 0 {
+				t.Fatalf("round %d has not tried the unknown address", round)
+			}
+		}
+	})
+}
+
+// A large cluster gossips no states for Alloy until a node of Alloy joins it.
+func TestAlloyLearnsTheStatesOfALargeCluster(t *testing.T) {
+	if testing.Short() {
+		t.Skip("half a minute")
+	}
+	bin, size := buildForeigner(t), long.Pick(18, 30)
+	ours := []*peer{start(t, "n0")}
+	for i := 1; i < size; i++ {
+		ours = append(ours, start(t, fmt.Sprint("n", i), ours[0].addr))
+	}
+	within(t, time.Minute, "all serve", agree(size, ours...))
+	random, keys := rand.New(rand.NewPCG(1, 2)), make([]owner.Key, 500)
+	for i := range keys {
+		keys[i] = owner.Key(random.Uint64())
+	}
+	alloy := []*foreigner{startForeigner(t, bin, "x", ours[0].addr)}
+	t.Log(within(t, 2*time.Minute, "all agree", func() bool { return disagreement(size+1, keys, ours, alloy) == "" }))
+}
