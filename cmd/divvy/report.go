@@ -50,7 +50,7 @@ func (c *Collector) newReporter() *report.Reporter {
 	if c.node != nil {
 		cfg.Busy = c.adviser.Busy
 		cfg.Peers = func() []report.Peer { return peersOf(c.node) }
-		cfg.Watched = c.node.Watched
+		cfg.Watched, cfg.PublishChecksum, cfg.LookUpChecksum = c.node.Watched, c.node.PublishChecksum, c.node.LookUpChecksum
 		cfg.Ask = func(ctx context.Context, node string, question []byte) ([]byte, error) {
 			return c.node.Ask(ctx, node, reportKind, question)
 		}
@@ -116,9 +116,9 @@ func (c *Collector) countSlots(l *report.Load) {
 
 // peersOf returns all lives of nodes that are known in a cluster.
 func peersOf(n *member.Node) []report.Peer {
-	var list []report.Peer
-	living := map[roster.Instance]bool{}
-	for _, p := range n.Peers() {
+	peers, entries := n.Peers(), n.Entries()
+	list, living := make([]report.Peer, 0, len(entries)), make(map[roster.Instance]bool, len(peers))
+	for _, p := range peers {
 		peer := peerOf(p.Entry)
 		peer.Name, peer.Addr, peer.State = p.Name, p.Addr, p.State
 		peer.Self, peer.Foreign = p.Self, p.Entry.Instance == 0
@@ -126,7 +126,7 @@ func peersOf(n *member.Node) []report.Peer {
 		list = append(list, peer)
 		living[p.Entry.Instance] = true
 	}
-	for _, e := range n.Entries() {
+	for _, e := range entries {
 		if !living[e.Instance] {
 			peer := peerOf(e)
 			peer.Gone = true

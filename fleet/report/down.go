@@ -160,6 +160,13 @@ func (o *outages) list() []Outage {
 	return nonNil(slices.Clone(o.own))
 }
 
+// isEmpty reports whether list would return no outage.
+func (o *outages) isEmpty() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return len(o.own) == 0
+}
+
 // shareOutages keeps the outages current and requests those of peers, until ctx is done.
 func (r *Reporter) shareOutages(ctx context.Context) {
 	var handover handoverState

@@ -83,6 +83,9 @@ func (r *Reporter) listHandover() []Outage {
 
 // pollOutages requests the outages of peers, and keeps the lists for a handover.
 func (r *Reporter) pollOutages(ctx context.Context, peers []Peer) {
+	if r.peersAreUp.Load() {
+		peers = nil
+	}
 	responses := askThese(ctx, r, peers, request{Want: wantOutages}, r.down.list)
 	r.down.hear(responses.values()[1:], r.cfg.Now())
 	lists := map[process][]Outage{{}: responses.said[0].what}

@@ -16,8 +16,14 @@ import (
 // Each node compares the targets of its pairs with its partners, as it would otherwise compare all
 // targets with all nodes. The node that answers for the fleet adds the results up.
 
-// maxPartners is the number of partners that a node polls at a time.
-const maxPartners = 12
+const (
+	// maxPartners is the number of partners that a node polls at a time.
+	maxPartners = 12
+
+	// A pair that has agreed is compared again by the node whose targets change. In case that
+	// fails, each node also polls one such partner in each recheckInterval.
+	recheckInterval = 15 * time.Second
+)
 
 // A PairCoverage is the coverage of the targets that a node and a partner must both list.
 type PairCoverage struct {
@@ -90,6 +96,7 @@ func (r *Reporter) describePair(partner string) brief {
 	for _, s := range r.pairTargets().sets[partner] {
 		b.Digests = append(b.Digests, s.digest())
 	}
+	slices.SortFunc(b.Digests, func(x, y Digest) int { return cmp.Compare(x.Component, y.Component) })
 	return b
 }
 
@@ -105,47 +112,79 @@ func (r *Reporter) restrictToPair(s *set, partner string) *set {
 	})}
 }
 
-// pairChecks is the state of the comparisons with partners, by their names. It belongs to Run.
-type pairChecks map[string]*pairCheck
+// pairChecks is the state of the comparisons with partners. It belongs to Run.
+type pairChecks struct {
+	byPartner   map[string]*pairCheck
+	view        uint64 // the digest of the View at the last comparison
+	recheckedAt time.Time
+}
 
 type pairCheck struct {
 	watch
-	faults []PairCoverage // of the last comparison
+	faults   []PairCoverage // of the last comparison
+	agreed   uint64         // the checksum of this node's brief when both agreed; 0: they did not
+	polledAt time.Time
 }
 
-// choosePartners forgets former partners, and returns those to poll: first the ones with a
-// disagreement, then the ones that were polled longest ago.
-func (checks *pairChecks) choosePartners(sets map[string]map[string]*set) []string {
-	next := pairChecks{}
-	for partner := range sets {
-		next[partner] = cmp.Or((*checks)[partner], &pairCheck{watch: watch{components: map[string]*dispute{}}})
+// updatePartners adds the current partners, and forgets the others after a change of the View. Until
+// then, a pair without targets on this node may be a fault.
+func (checks *pairChecks) updatePartners(sets map[string]map[string]*set, view uint64) {
+	if checks.byPartner == nil {
+		checks.byPartner = map[string]*pairCheck{}
 	}
-	*checks = next
-	partners := slices.SortedFunc(maps.Keys(next), func(a, b string) int {
-		x, y := next[a], next[b]
-		return cmp.Or(compareBool(len(x.components) == 0, len(y.components) == 0), x.last.Compare(y.last), cmp.Compare(a, b))
-	})
-	return partners[:min(len(partners), maxPartners)]
+	if view != checks.view {
+		maps.DeleteFunc(checks.byPartner, func(partner string, _ *pairCheck) bool { return sets[partner] == nil })
+	}
+	for partner := range sets {
+		if checks.byPartner[partner] == nil {
+			checks.byPartner[partner] = &pairCheck{watch: watch{components: map[string]*dispute{}}}
+		}
+	}
+	checks.view = view
+}
+
+// choosePartners returns the partners to poll: first the ones with a disagreement, then the ones
+// that were polled longest ago.
+func (checks *pairChecks) choosePartners(now time.Time, describe func(partner string) brief) (chosen []string) {
+	for _, partner := range slices.SortedFunc(maps.Keys(checks.byPartner), func(a, b string) int {
+		x, y := checks.byPartner[a], checks.byPartner[b]
+		return cmp.Or(compareBool(len(x.components) == 0, len(y.components) == 0), x.polledAt.Compare(y.polledAt), cmp.Compare(a, b))
+	}) {
+		switch {
+		case len(chosen) == maxPartners:
+			return chosen
+		case checks.byPartner[partner].agreed != describe(partner).computeChecksum():
+			chosen = append(chosen, partner)
+		case now.Sub(checks.recheckedAt) >= recheckInterval:
+			chosen, checks.recheckedAt = append(chosen, partner), now
+		default:
+			checks.byPartner[partner].last = now // a later dispute cannot have begun before
+		}
+	}
+	return chosen
 }
 
 // checkPairs compares the partial components among all with some partners. It returns the
 // disagreements with any partner.
 func (r *Reporter) checkPairs(ctx context.Context, checks *pairChecks, all map[string]*claims) (faults []PairCoverage) {
 	if !slices.ContainsFunc(slices.Collect(maps.Values(all)), func(c *claims) bool { return c.isPartial }) {
-		*checks = nil
+		*checks = pairChecks{}
 		return nil
 	}
 	var peers []Peer
-	for _, partner := range checks.choosePartners(r.pairTargets().sets) {
+	now := r.cfg.Now()
+	checks.updatePartners(r.pairTargets().sets, r.cfg.View.Load().Digest(now))
+	for _, partner := range checks.choosePartners(now, r.describePair) {
 		peers = append(peers, Peer{Name: partner})
-		(*checks)[partner].faults = nil
+		check := checks.byPartner[partner]
+		check.faults, check.agreed, check.polledAt = nil, 0, now
 	}
 	heard := askThese(ctx, r, peers, request{Want: wantPair, Partner: r.cfg.Self}, func() brief { return brief{} })
 	for _, theirs := range heard.said[1:] {
-		r.checkPair(ctx, (*checks)[theirs.node], theirs, all)
+		r.checkPair(ctx, checks.byPartner[theirs.node], theirs, all)
 	}
-	for _, partner := range slices.Sorted(maps.Keys(*checks)) {
-		faults = append(faults, (*checks)[partner].faults...)
+	for _, partner := range slices.Sorted(maps.Keys(checks.byPartner)) {
+		faults = append(faults, checks.byPartner[partner].faults...)
 	}
 	return faults
 }
@@ -161,7 +200,9 @@ func (r *Reporter) checkPair(ctx context.Context, check *pairCheck, theirs said[
 			check.faults = append(check.faults, PairCoverage{theirs.node, c})
 		}
 	}
-	check.last = now
+	if check.last = now; len(check.components)+len(check.faults) == 0 {
+		check.agreed = ours.what.computeChecksum()
+	}
 }
 
 // addPairs adds the faults of those pairs that belong to the component of c.

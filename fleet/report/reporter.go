@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -49,6 +50,11 @@ type Config struct {
 	// Watched returns the names of the peers that this node polls at rest in a cluster of more than
 	// 16 nodes. These links must connect all nodes. If it is nil, the node polls all peers.
 	Watched func() []string
+
+	// PublishChecksum sends a value to the nodes that watch this one. LookUpChecksum returns that of a
+	// watched peer, or 0 if it is not known. If they are nil, the node also polls while nothing changes.
+	PublishChecksum func(sum uint64)
+	LookUpChecksum  func(node string) uint64
 
 	Busy func(date time.Time) []string // for whose sake targets are lent at a date, the busiest node first; may be nil
 
@@ -101,8 +107,10 @@ type Reporter struct {
 	down  outages
 	lists lists
 
-	overview *cell.Cell[overview] // by Run
-	history  outageHistory
+	overview   *cell.Cell[overview] // by Run
+	cached     briefCache           // belongs to Run
+	peersAreUp atomic.Bool          // the last briefs have ruled out failing targets
+	history    outageHistory
 
 	summarized memo[inventory] // see summary
 	own        memo[inventory] // this node's targets

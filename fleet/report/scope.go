@@ -61,34 +61,40 @@ func (r *Reporter) listWatched() (peers []Peer, isLarge bool) {
 // collectBriefs requests the briefs that one comparison needs, and updates this node's overview.
 // It also returns the least time until the next comparison.
 func (r *Reporter) collectBriefs(ctx context.Context, isChurning bool) (briefs hearing[brief], pause time.Duration) {
-	req := request{Want: wantBrief}
 	peers, isLarge := r.listWatched()
 	if !isLarge {
-		r.overview.Set(overview{})
-		return askThese(ctx, r, peers, req, r.brief), 0
+		briefs = r.pollWatched(ctx, peers)
+		r.publishOverview(briefs.said[0].what, overview{})
+		return briefs, 0
 	}
-	poll := func(peers []Peer) {
-		briefs = askThese(ctx, r, peers, req, r.brief)
+	accept := func(polled hearing[brief]) {
+		briefs = polled
 		for i := 1; isChurning && i < len(briefs.said); i++ {
 			briefs.said[i].what.View = briefs.said[0].what.View
 		}
 	}
 	needsAll := r.overview.Load().Differs
 	if !needsAll {
-		poll(peers)
+		accept(r.pollWatched(ctx, peers))
 		view, now := r.cfg.View.Load(), r.cfg.Now()
 		needsAll = mayHideDifference(briefs.said[1:]) || hasDifference(briefs.said, view, now) || !isChurning && !mostServe(briefs, view, now)
 	}
 	if needsAll {
-		poll(r.others())
+		accept(askThese(ctx, r, r.others(), request{Want: wantBrief}, r.brief))
 	} else if isChurning {
 		pause = churnWatch
 	}
-	r.overview.Set(overview{
+	r.publishOverview(briefs.said[0].what, overview{
 		Differs: hasDifference(briefs.said, r.cfg.View.Load(), r.cfg.Now()),
 		Peaks:   mergePeaks(briefs.said),
 	})
 	return briefs, pause
+}
+
+// hasDateNearby reports whether a planned change takes effect within settleTime of now. Briefs from
+// before and after it have different Views.
+func hasDateNearby(view owner.View, now time.Time) bool {
+	return len(view.Dates(now.Add(-settleTime), now.Add(settleTime))) > 0
 }
 
 // mayHideDifference reports whether a peer has found a difference, or runs a build that would not say so.

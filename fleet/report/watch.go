@@ -34,12 +34,13 @@ type brief struct {
 	View    string   `json:"view"`   // hash of who owns what from now on
 	Config  string   `json:"config"` // hash of the configuration
 
-	Overview *overview `json:"overview,omitempty"` // nil: the node runs an older build
+	Overview   *overview `json:"overview,omitempty"` // nil: the node runs an older build
+	HasOutages bool      `json:"has_outages,omitempty"`
 }
 
 // brief returns this node's.
 func (r *Reporter) brief() brief {
-	b := brief{View: hash(r.cfg.View.Load().Digest(r.cfg.Now())), Overview: new(r.overview.Load())}
+	b := brief{View: hash(r.cfg.View.Load().Digest(r.cfg.Now())), Overview: new(r.overview.Load()), HasOutages: !r.down.isEmpty()}
 	if r.cfg.Census == nil {
 		b.Digests = r.summary().digests()
 	} else {
@@ -170,7 +171,8 @@ func (r *Reporter) follow(view owner.View) (date time.Time) {
 // look compares the briefs of the nodes once. It returns the findings and the
 // time until the next comparison.
 func (r *Reporter) look(ctx context.Context, w *watch) (found findings, next time.Duration) {
-	heard, pause := r.collectBriefs(ctx, time.Since(w.changedAt) < settleTime)
+	heard, pause := r.collectBriefs(ctx, time.Since(w.changedAt) < settleTime || hasDateNearby(r.cfg.View.Load(), r.cfg.Now()))
+	r.peersAreUp.Store(rulesOutOutages(heard.said[1:]))
 	now, view := r.cfg.Now(), r.cfg.View.Load()
 	found = findings{at: now, coverage: []Coverage{}}
 	for _, s := range heard.silent {

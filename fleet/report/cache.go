@@ -1,0 +1,75 @@
+package report
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+)
+
+// Each node publishes the checksum of its brief, which its pulses carry to its watchers. While no
+// checksum changes, a watcher reuses the briefs of its last poll, so a cluster at rest requests none.
+
+// minCachedPeers is the least number of peers whose briefs are reused. The reuse can delay a finding
+// by one comparison, and would save little with fewer peers.
+const minCachedPeers = 5
+
+// A briefCache has the briefs of one poll, of which the first is this node's.
+type briefCache struct {
+	briefs    []said[brief]
+	checksums []uint64
+}
+
+// computeChecksum returns the checksum of b, which is never 0. Builds whose briefs have different
+// fields get different results, and so keep polling each other.
+func (b brief) computeChecksum() uint64 {
+	encoded, err := json.Marshal(b)
+	if err != nil { // a peer has sent a time that JSON cannot represent
+		return 1
+	}
+	return xxhash.Sum64(encoded) | 1
+}
+
+// isCurrent reports whether c has the latest brief of each peer, and of no other one.
+func (c briefCache) isCurrent(peers []Peer, lookUp func(node string) uint64) bool {
+	if len(c.briefs) != len(peers)+1 {
+		return false
+	}
+	for i := range peers {
+		if name := peers[i].Name; c.briefs[i+1].node != name || c.checksums[i+1] != lookUp(name) {
+			return false
+		}
+	}
+	return true
+}
+
+// pollWatched returns the briefs of this node and of the watched peers.
+func (r *Reporter) pollWatched(ctx context.Context, peers []Peer) hearing[brief] {
+	if c := r.cached; c.isCurrent(peers, r.cfg.LookUpChecksum) && c.checksums[0] == r.brief().computeChecksum() {
+		return hearing[brief]{said: slices.Clone(c.briefs)}
+	}
+	briefs := askThese(ctx, r, peers, request{Want: wantBrief}, r.brief)
+	var next briefCache
+	if r.cfg.LookUpChecksum != nil && len(peers) >= minCachedPeers {
+		next.briefs = slices.Clone(briefs.said)
+		for _, s := range briefs.said {
+			next.checksums = append(next.checksums, s.what.computeChecksum())
+		}
+	}
+	r.cached = next
+	return briefs
+}
+
+// publishOverview makes o part of this node's brief, whose other fields are those of own.
+func (r *Reporter) publishOverview(own brief, o overview) {
+	r.overview.Set(o)
+	if own.Overview = &o; r.cfg.PublishChecksum != nil {
+		r.cfg.PublishChecksum(own.computeChecksum())
+	}
+}
+
+// rulesOutOutages reports whether the briefs of peers replace a poll of their failing targets.
+func rulesOutOutages(peers []said[brief]) bool {
+	return len(peers) >= minCachedPeers && !slices.ContainsFunc(peers, func(s said[brief]) bool { return s.what.HasOutages || s.what.Overview == nil })
+}
