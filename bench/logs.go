@@ -54,7 +54,7 @@ func logScenarios() []scenario {
 		}
 		return s
 	}
-	half, whole := limits{cpu: 0.5, rss: 1}, limits{cpu: 1}
+	half, whole := limits{cpu: 0.5, memory: 1}, limits{cpu: 1}
 	return []scenario{
 		of("logs", "lines of a web server, 200 bytes each", half, flow{kind: "access", files: 10, rate: 50_000}),
 		of("logs-json", "JSON objects, passed on as they are", half, flow{kind: "json", files: 10, rate: 50_000}),

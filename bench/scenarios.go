@@ -34,7 +34,7 @@ type scenario struct {
 
 // limits is what divvy may at most take, as a share of what the peer takes, or
 // of its own median for peak. 0: there is no limit.
-type limits struct{ cpu, rss, wire, peak float64 }
+type limits struct{ cpu, memory, wire, peak float64 }
 
 // limitsBeside returns what divvy may take beside the named collector: the
 // scenario's limits beside its peer, and a tenth of Alloy's memory.
@@ -43,7 +43,7 @@ func (s scenario) limitsBeside(collector string) limits {
 	case collector == s.peer:
 		return s.limits
 	case collector == "alloy" && !s.idle:
-		return limits{rss: 0.1}
+		return limits{memory: 0.1}
 	default:
 		return limits{}
 	}
@@ -65,7 +65,7 @@ func scenarios() []scenario {
 	}
 	return []scenario{
 		of("rw1", "remote write 1.0, no compression of scrapes", func(s *scenario) {
-			s.limits = limits{cpu: 0.25, rss: 1}
+			s.limits = limits{cpu: 0.25, memory: 1}
 		}),
 		of("gzip", "the same, targets answer gzip", func(s *scenario) {
 			s.gzip, s.limits = true, limits{cpu: 0.3}
@@ -80,12 +80,12 @@ func scenarios() []scenario {
 			s.targets, s.series, s.interval = 10, 100_000, 15*time.Second
 			s.warmup, s.measure = 30*time.Second, 30*time.Second
 			s.bed = []string{"-kube", "-renew=200"}
-			s.limits = limits{cpu: 0.35, rss: 1}
+			s.limits = limits{cpu: 0.35, memory: 1}
 		}),
 		of("tiny", "many small targets, each at an address of its own", func(s *scenario) {
 			s.targets, s.series, s.interval = 10_000, 50, time.Minute
 			s.warmup, s.measure = 62*time.Second, time.Minute
-			s.limits = limits{rss: 0.4}
+			s.limits = limits{memory: 0.4}
 		}),
 		of("shuffled", "every scrape in another order, a tenth of the series new every three scrapes", func(s *scenario) {
 			s.mode, s.limits = "kind=unsteady", limits{cpu: 0.4}
@@ -98,7 +98,7 @@ func scenarios() []scenario {
 			s.rules, s.reload, s.limits = true, true, limits{peak: 2}
 		}),
 		of("delay", "targets answer after 5 to 500 ms", func(s *scenario) {
-			s.mode, s.limits = "kind=ok&delay=5ms&until=500ms", limits{cpu: 0.25, rss: 1}
+			s.mode, s.limits = "kind=ok&delay=5ms&until=500ms", limits{cpu: 0.25, memory: 1}
 		}),
 		of("idle", "the quickstart: nothing to scrape but oneself", func(s *scenario) {
 			s.targets, s.series, s.interval, s.idle = 1, 1, 10*time.Second, true

@@ -64,7 +64,7 @@ func (g group) find(name string) (row, bool) {
 // columns are the heads of the table. Each "divvy ×" is of the column before it.
 func columns() []string {
 	return []string{
-		"scenario", "collector", "CPU s per 1M samples", "divvy ×", "core", "peak", "RSS MiB", "divvy ×", "anonymous", "MiB per 1M series",
+		"scenario", "collector", "CPU s per 1M samples", "divvy ×", "core", "peak", "anonymous MiB", "divvy ×", "RSS", "MiB per 1M series",
 		"wire B/sample", "divvy ×", "lost / off", "testbed", "others", "runs", "begun",
 	}
 }
@@ -97,7 +97,7 @@ func markdown(runs []run) string {
 // logColumns are the heads of the table of logs, or of what else is counted one by one.
 func logColumns(item string) []string {
 	return []string{
-		"scenario", "collector", "CPU s per 1M " + item + "s", "divvy ×", "core", "RSS MiB", "divvy ×", "most", "anonymous",
+		"scenario", "collector", "CPU s per 1M " + item + "s", "divvy ×", "core", "anonymous MiB", "divvy ×", "most RSS", "RSS",
 		"wire B/" + item, "lost / doubled", "testbed", "others", "runs", "begun",
 	}
 }
@@ -106,7 +106,7 @@ func logColumns(item string) []string {
 // the core is what counts.
 func (g group) logCells(r row) []string {
 	core := func(m run) float64 { return 100 * m.Core }
-	rss := func(m run) float64 { return m.MeanRSS }
+	memory := func(m run) float64 { return m.Anonymous }
 	limits := g.scenario.limitsBeside(r.collector)
 	cells := []string{g.scenario.name, r.collector}
 	if g.scenario.logs.isIdle() {
@@ -120,9 +120,9 @@ func (g group) logCells(r row) []string {
 		lost, doubled = lost+m.Lost, doubled+m.Again
 	}
 	return append(cells,
-		spread("%.0f", r.values(rss)), g.ratio(r, rss, limits.rss),
+		spread("%.0f", r.values(memory)), g.ratio(r, memory, limits.memory),
 		fmt.Sprintf("%.0f", r.median(func(m run) float64 { return m.MaxRSS })),
-		fmt.Sprintf("%.0f", r.median(func(m run) float64 { return m.Anonymous })),
+		fmt.Sprintf("%.0f", r.median(func(m run) float64 { return m.MeanRSS })),
 		fmt.Sprintf("%.0f", r.median(func(m run) float64 { return m.Wire })),
 		fmt.Sprintf("%d / %d", lost, doubled),
 		fmt.Sprintf("%.0f %%", 100*r.median(func(m run) float64 { return m.Bed })),
@@ -144,22 +144,22 @@ func binaries(runs []run) string {
 // cells returns the line of r.
 func (g group) cells(r row) []string {
 	cpu := func(m run) float64 { return m.CPU }
-	rss := func(m run) float64 { return m.MeanRSS }
+	memory := func(m run) float64 { return m.Anonymous }
 	wire := func(m run) float64 { return m.Wire }
 	percent := func(of func(run) float64) string { return fmt.Sprintf("%.0f %%", 100*r.median(of)) }
 	limits := g.scenario.limitsBeside(r.collector)
 	cells := []string{g.scenario.name, r.collector}
 	if g.scenario.idle {
-		cells = append(cells, "", "", "", "", spread("%.1f", r.values(rss)), g.ratio(r, rss, limits.rss),
-			fmt.Sprintf("%.1f", r.median(func(m run) float64 { return m.Anonymous })), "", "", "", "", "")
+		cells = append(cells, "", "", "", "", spread("%.1f", r.values(memory)), g.ratio(r, memory, limits.memory),
+			fmt.Sprintf("%.1f", r.median(func(m run) float64 { return m.MeanRSS })), "", "", "", "", "")
 	} else {
 		cells = append(cells,
 			spread("%.2f", r.values(cpu)), g.ratio(r, cpu, limits.cpu),
 			percent(func(m run) float64 { return m.Core }),
 			g.peak(r),
-			spread("%.0f", r.values(rss)), g.ratio(r, rss, limits.rss),
-			fmt.Sprintf("%.0f", r.median(func(m run) float64 { return m.Anonymous })),
-			fmt.Sprintf("%.0f", r.median(func(m run) float64 { return m.MeanRSS / float64(m.Series) * 1e6 })),
+			spread("%.0f", r.values(memory)), g.ratio(r, memory, limits.memory),
+			fmt.Sprintf("%.0f", r.median(func(m run) float64 { return m.MeanRSS })),
+			fmt.Sprintf("%.0f", r.median(func(m run) float64 { return m.Anonymous / float64(m.Series) * 1e6 })),
 			spread("%.1f", r.values(wire)), g.ratio(r, wire, limits.wire),
 			r.defects(),
 			percent(func(m run) float64 { return m.Bed }),

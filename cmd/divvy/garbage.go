@@ -22,8 +22,9 @@ const (
 
 	// Messages between nodes make garbage, and with a small heap most of their cost would be its
 	// collection. So each peer raises the garbage that may pile up.
-	garbagePerPeer = 256 << 10
-	maxPeerGarbage = 16 << 20
+	garbagePerPeer = 512 << 10
+	maxPeerGarbage = 24 << 20
+	maxPeerPercent = 300
 )
 
 const (
@@ -56,7 +57,7 @@ func limitPercent(percent int, busy float64, live uint64) int {
 // raisePercent raises the result of limitPercent for a node with so many peers and live bytes.
 func raisePercent(percent, peers int, live uint64) int {
 	garbage := uint64(min(peers*garbagePerPeer, maxPeerGarbage))
-	return max(percent, int(min(100*garbage/max(live, 1), fastPercent)))
+	return max(percent, int(min(100*garbage/max(live, 1), maxPeerPercent)))
 }
 
 // collectGarbage sets thriftyPercent unless GOGC says otherwise.
@@ -67,7 +68,8 @@ func collectGarbage(env func(string) string) {
 }
 
 // weighGarbage has the collector follow nextPercent until ctx is done, unless GOGC is set.
-func weighGarbage(ctx context.Context, env func(string) string, countPeers func() int) {
+// watchPeers returns the number of peers, and a channel that is closed when that may have changed.
+func weighGarbage(ctx context.Context, env func(string) string, watchPeers func() (int, <-chan struct{})) {
 	if env("GOGC") != "" {
 		return
 	}
@@ -75,10 +77,17 @@ func weighGarbage(ctx context.Context, env func(string) string, countPeers func(
 	defer look.Stop()
 	percent, applied := thriftyPercent, thriftyPercent
 	work, garbage := collectorTime()
-	for {
+	for counted := 0; ; {
+		peers, changed := watchPeers()
+		if peers > counted*3/2 { // most messages come with the join
+			counted = peers
+			debug.SetGCPercent(raisePercent(applied, peers, readLiveHeap()))
+		}
 		select {
 		case <-ctx.Done():
 			return
+		case <-changed:
+			continue
 		case <-look.C:
 		}
 		w, g := collectorTime()
@@ -87,7 +96,7 @@ func weighGarbage(ctx context.Context, env func(string) string, countPeers func(
 		percent = nextPercent(percent, busy, (g-garbage)/max(spent, 1e-9))
 		live := readLiveHeap()
 		next := limitPercent(percent, busy, live)
-		debug.SetGCPercent(raisePercent(next, countPeers(), live))
+		debug.SetGCPercent(raisePercent(next, peers, live))
 		if next == restPercent && applied != restPercent { // a burst has ended, whose garbage could stay for minutes
 			debug.FreeOSMemory()
 			w, g = collectorTime()

@@ -192,10 +192,11 @@ func awaitPrimed(ctx context.Context, unprimed func() []string) []string {
 	}
 }
 
-// countPeers returns the number of other living nodes.
-func (c *Collector) countPeers() int {
+// watchPeers returns the number of other living nodes, and a channel that is closed with the next View.
+func (c *Collector) watchPeers() (int, <-chan struct{}) {
 	if c.node == nil {
-		return 0
+		return 0, nil
 	}
-	return len(c.node.PeerNames())
+	_, changed := c.node.View().Get()
+	return len(c.node.PeerNames()), changed
 }

@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"sync"
 	"syscall"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -76,9 +75,9 @@ func run(ctx context.Context, cfg Config, path string, con console) error {
 	var following sync.WaitGroup
 	defer following.Wait()
 	defer stop()
-	following.Go(func() { c.follow(ctx, hangups) })
+	following.Go(func() { c.reloadOnHangup(ctx, hangups) })
 	following.Go(func() { c.throttle.follow(ctx, os.Getenv) })
-	following.Go(func() { weighGarbage(ctx, os.Getenv, c.countPeers) })
+	following.Go(func() { weighGarbage(ctx, os.Getenv, c.watchPeers) })
 	return c.Run(ctx)
 }
 
@@ -92,17 +91,8 @@ func (c *Collector) announce(memoryLimit int64) {
 	}
 }
 
-// trimAfter is when memory that only the start needed is given back: package
-// initialisation and the first load are over.
-const trimAfter = 5 * time.Second
-
-// follow reloads at each hangup until ctx ends, and gives pages of the program
-// back that are not read. Without that, most of what a small configuration shows
-// as resident memory is code that ran once or never.
-func (c *Collector) follow(ctx context.Context, hangups <-chan os.Signal) {
-	var t trimmer
-	trim := time.NewTimer(trimAfter)
-	defer trim.Stop()
+// reloadOnHangup reloads the configuration at each signal until ctx is done.
+func (c *Collector) reloadOnHangup(ctx context.Context, hangups <-chan os.Signal) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -111,12 +101,6 @@ func (c *Collector) follow(ctx context.Context, hangups <-chan os.Signal) {
 		case <-hangups:
 			// The reason of a failure is in the log, and the old configuration runs.
 			_ = c.reload()
-		case <-trim.C:
-			next, err := t.step()
-			if err != nil { // no reason to worry anyone
-				c.log.Debug("pages of the program not given back", "err", err)
-			}
-			trim.Reset(next)
 		}
 	}
 }
