@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"net/http"
 	"net/url"
 	"strings"
 	"syscall"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/internal/kubetest"
+	"github.com/divvy-collector/divvy/internal/profileserver"
+	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
 const (
@@ -132,6 +135,7 @@ func (k *kube) leaveAndCrash() {
 }
 
 // The nodes find their zones, and scrape the pods of a PodMonitor on their own hosts or in their zones.
+// A restart and a reload during an outage of the receiver lose nothing.
 func podMonitorsAreShared(t *testing.T, api *kubetest.Server) {
 	k := newSharedKube(t, api, "host")
 	k.configured(strings.Replace(monitored(k.space), "  clustering {", "  share_discovery = true\n  clustering {", 1), nameNodes(4)...)
@@ -149,5 +153,89 @@ func podMonitorsAreShared(t *testing.T, api *kubetest.Server) {
 			t.Errorf("node %d scrapes a pod on host %d", node, host)
 		}
 	}
+	k.receiver.SetFault(testbed.Fault{Status: http.StatusServiceUnavailable})
+	k.node("a").stop()
+	k.node("d").signal(syscall.SIGHUP)
+	k.node("a").start()
+	k.wait(slotEvery)
+	recovered := time.Now()
+	k.receiver.SetFault(testbed.Fault{})
+	k.until(time.Minute, "the backlogs arrive", func() bool { return len(testbed.Check(k.fleet, k.receiver, recovered).Lost) == 0 })
+	k.arrivedAll()
 	k.leaveAndCrash()
+}
+
+const sharedProfiles = `pyroscope.scrape "pods" {
+  targets         = discovery.relabel.pods.output
+  scrape_interval = "5s"
+  scrape_timeout  = "4s"
+  forward_to      = [pyroscope.write.out.receiver]
+  clustering { enabled = true }
+  profiling_config {
+    profile.process_cpu { enabled = false }
+    profile.memory { enabled = false }
+    profile.block { enabled = false }
+    profile.mutex { enabled = false }
+  }
+}
+pyroscope.write "out" {
+  endpoint { url = "http://%s:4040" }
+}
+`
+
+// Each pod is profiled once in each slot while a node joins and another one leaves.
+func profiledPodsAreShared(t *testing.T, api *kubetest.Server) {
+	k, server := newSharedKube(t, api, "zone"), profileserver.New()
+	listener := k.world.serve(k.host+":4040", server)
+	t.Cleanup(func() { listener.Close() })
+	discovery, _, _ := strings.Cut(describeSharedDiscovery(k.space, true), "prometheus.scrape")
+	k.configured(discovery+fmt.Sprintf(sharedProfiles, k.host), nameNodes(4)...)
+	k.start("a", "b")
+	k.reached(seen+2*slotEvery, 0, sharedPods)
+	k.start("a", "b", "c")
+	k.awaitCopies(2, "a", "b", "c")
+	k.node("a").stop()
+	k.wait(2 * slotEvery)
+	k.rhythm()
+	k.node("b").stop()
+	k.node("c").stop()
+	if got, want := len(server.Pushes()), int(k.fleet.Answered()); got != want {
+		t.Errorf("%d of %d profiles have arrived", got, want)
+	}
+}
+
+// A node joins, one reloads and one restarts while the receiver is down. Each line arrives once.
+func TestKubernetesLogsWithSharedDiscoveryArriveOnce(t *testing.T) {
+	t.Parallel()
+	names := nameNodes(4)
+	s := newScribe(t, 0, names...)
+	for host := range 6 {
+		kubelet := s.api.StartKubelet(fmt.Sprint("host-", host))
+		for range 3 {
+			s.pods = append(s.pods, kubelet.Run(kubetest.Pod{Namespace: s.space, Name: fmt.Sprintf("p%04d", len(s.pods))}))
+		}
+	}
+	s.written = make([]int, len(s.pods))
+	config := strings.Replace(fmt.Sprintf(podLogs, s.space, s.host), "  namespaces {", "  clustering { enabled = true }\n  namespaces {", 1)
+	for i, name := range names {
+		d := s.node(name)
+		d.env, d.newer = append(d.env, fmt.Sprint("K8S_NODE_NAME=host-", i)), append(d.newer, "--cluster.locality=host")
+		d.configure(config)
+	}
+	stop := s.write()
+	s.start("a", "b", "c")
+	s.receiver.Fault(func(*http.Request) int { return http.StatusServiceUnavailable })
+	s.start(names...)
+	s.node("a").configure(strings.Replace(config, `names = [`, `names = ["empty", `, 1))
+	s.node("a").signal(syscall.SIGHUP)
+	s.node("b").stop()
+	s.node("b").start()
+	s.receiver.Fault(nil)
+	s.node("c").stop()
+	s.wait(2 * time.Second)
+	stop()
+	s.verdict(0)
+	if !s.node("d").readFleet().SharesDiscovery {
+		t.Error("discovery is not shared")
+	}
 }

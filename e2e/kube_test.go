@@ -35,6 +35,7 @@ func TestKubernetesSharedDiscoveryCostsNoSlot(t *testing.T) {
 	f := shareAPIServer(t)
 	f("discovery.kubernetes", discoveryIsShared)
 	f("PodMonitors", podMonitorsAreShared)
+	f("profiles", profiledPodsAreShared)
 }
 
 // shareAPIServer starts an API server, and returns a function that runs a parallel

@@ -103,7 +103,7 @@ func restartInBatches(t *testing.T, nodes, rounds int) {
 		t.Error("that is more than a minute")
 	}
 	c.wait(slotEvery)
-	from := time.Now()
+	from, unordered := time.Now(), c.receiver.Report().OutOfOrder // the first nodes may each start alone
 	for range rounds {
 		for batch := range slices.Chunk(names, 5) {
 			for _, name := range batch {
@@ -123,6 +123,9 @@ func restartInBatches(t *testing.T, nodes, rounds int) {
 	awaitAll()
 	c.wait(2 * slotEvery)
 	c.flawless(from)
+	if n := c.receiver.Report().OutOfOrder - unordered; n > 0 {
+		t.Errorf("%d scrapes have arrived out of order since the cluster formed", n)
+	}
 }
 
 // handedOver fails the test if a node has waited in vain for what the former owner of
