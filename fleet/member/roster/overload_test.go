@@ -51,3 +51,17 @@ func TestPausesBeforeTheFirstSlotAreNoFlapping(t *testing.T) {
 		t.Error("a further pause of a serving node is no flapping")
 	}
 }
+
+// Without a request, the node would conclude that no peer can connect to it.
+func TestFalselyAccusedNodeMakesItsWatchersPoll(t *testing.T) {
+	r := me("a", "b")
+	r.SetChecksum(7)
+	accusation := r.Self()
+	accusation.Down = true
+	if r.Learn(at(1), accusation); r.Pulse(at(1)).Checksum != 0 {
+		t.Error("the watchers may still use their caches")
+	}
+	if r.RecordRequest(at(2)); r.Pulse(at(2)).Checksum != 7 {
+		t.Error("the checksum has not returned")
+	}
+}

@@ -23,7 +23,11 @@ type Pulse struct {
 
 // Pulse returns what this node says of itself.
 func (r *Roster) Pulse(now time.Time) Pulse {
-	return Pulse{Instance: r.cfg.Instance, Clock: now, Digest: r.Digest(now), Checksum: r.checksum}
+	p := Pulse{Instance: r.cfg.Instance, Clock: now, Digest: r.Digest(now)}
+	if !r.contact.awaitsRequest() { // otherwise the watchers must poll, which shows that they reach this node
+		p.Checksum = r.checksum
+	}
+	return p
 }
 
 // SetChecksum sets a value for this node's pulses, which the roster does not interpret.
