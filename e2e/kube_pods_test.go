@@ -30,6 +30,9 @@ type kube struct {
 	api   *kubetest.Server
 	space string
 
+	// endpointName makes nodes order their backlogs although each has its own URL; empty: they do not.
+	endpointName string
+
 	port     int32                        // at which pods answer; they have two more
 	ips      []string                     // of pod n
 	lives    []life                       // of pod n
@@ -126,7 +129,7 @@ func (k *kube) configured(text string, nodes ...string) {
 	for _, name := range nodes {
 		d := k.node(name)
 		d.env = append(d.env, "KUBECONFIG="+kubeconfig)
-		d.configure(fmt.Sprintf("%s\nprometheus.remote_write \"sink\" {\n  endpoint {\n    url = %q\n  }\n}\n", text, k.write[name]))
+		d.configure(fmt.Sprintf("%s\nprometheus.remote_write \"sink\" {\n  endpoint {\n    name = %q\n    url = %q\n  }\n}\n", text, k.endpointName, k.write[name]))
 	}
 }
 

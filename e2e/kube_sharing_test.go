@@ -138,6 +138,7 @@ func (k *kube) leaveAndCrash() {
 // A restart and a reload during an outage of the receiver lose nothing.
 func podMonitorsAreShared(t *testing.T, api *kubetest.Server) {
 	k := newSharedKube(t, api, "host")
+	k.endpointName = "sink"
 	k.configured(strings.Replace(monitored(k.space), "  clustering {", "  share_discovery = true\n  clustering {", 1), nameNodes(4)...)
 	k.monitor("web", "web", toOnePort)
 	k.start("a", "b", "c", "d")
