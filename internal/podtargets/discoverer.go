@@ -41,6 +41,7 @@ func (d *discoverer) RunPacked(ctx context.Context, out chan<- []targetlist.Grou
 	defer check.Stop()
 	viewChanged := s.plan(time.Now())
 	for isFirst := true; ; {
+		wasComplete := s.isComplete
 		select {
 		case <-ctx.Done():
 			return
@@ -54,9 +55,11 @@ func (d *discoverer) RunPacked(ctx context.Context, out chan<- []targetlist.Grou
 			viewChanged = s.plan(time.Now())
 			s.report()
 		}
+		if s.isComplete && (isFirst || !wasComplete) {
+			s.report()
+		}
 		if isFirst && s.isComplete {
 			check.Reset(regularCheck)
-			s.report()
 		} else if isFirst || len(s.groups) == 0 {
 			continue
 		}

@@ -171,12 +171,16 @@ func (s *session) describe() (status hostshare.Status) {
 	if s.hosts != nil && s.hosts.nodes.Denied() {
 		status.Err = fmt.Errorf("shared discovery watches all pods, because it needs the names of the Kubernetes nodes: %w", s.hosts.nodes.Err())
 	}
+	isCovered := map[string]bool{} // namespaces whose watch of all hosts has not been replaced yet
+	for _, key := range s.pods {
+		isCovered[key.Namespace] = s.feeds[key] != nil && s.feeds[key].isListed
+	}
 	denied := 0
 	for key, host := range s.wanted {
 		switch f := s.feeds[key]; {
 		case f != nil && f.Denied():
 			denied++
-		case host != "" && (f == nil || !f.isListed):
+		case host != "" && (f == nil || !f.isListed) && !isCovered[key.Namespace]:
 			status.Unlisted = append(status.Unlisted, host)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/hostshare"
 	"github.com/divvy-collector/divvy/internal/kubefake"
 	"github.com/divvy-collector/divvy/kube"
+	"github.com/divvy-collector/divvy/kube/watch"
 )
 
 const sharedHosts = 20
@@ -155,4 +156,21 @@ func TestAllPodsAreWatchedIfNodesAreForbidden(t *testing.T) {
 	if s := c.status["a"].Load(); s.IsUnfit || !strings.Contains(fmt.Sprint(s.Err), "needs the names of the Kubernetes nodes") {
 		t.Errorf("the status is %+v", s)
 	}
+}
+
+func TestWatchOfAllHostsCountsUntilItIsReplaced(t *testing.T) {
+	f := func(isListed bool, want ...string) {
+		t.Helper()
+		all := watch.Key{Resource: "pods", Namespace: "shop"}
+		s := &session{
+			discoverer: &discoverer{pods: []watch.Key{all}},
+			feeds:      map[watch.Key]*feed{all: {Watch: &watch.Watch{}, isListed: isListed}},
+			wanted:     map[watch.Key]string{restrictToHost(all, "h1"): "h1"},
+		}
+		if got := s.describe().Unlisted; !slices.Equal(got, want) {
+			t.Errorf("all hosts are listed: %t; %q are unlisted, want %q", isListed, got, want)
+		}
+	}
+	f(true)
+	f(false, "h1")
 }

@@ -77,7 +77,7 @@ func newClusteringView(f report.Fleet, events []report.Event) clusteringView {
 		Drift:    driftViews(f),
 		Nodes:    nodes,
 		Pictures: pictures(f.Nodes),
-		Balance:  newBalanceView(f.Nodes),
+		Balance:  newBalanceView(f.Nodes, f.SharesDiscovery),
 		Traffic:  newTrafficView(f),
 		Timeline: newTimeline(f, events),
 	}

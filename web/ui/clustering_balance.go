@@ -32,7 +32,7 @@ func (v balanceView) Heavy(node string) bool { return v.Loads[node] > evenLoad }
 const evenLoad = 1.05
 
 // newBalanceView returns what the node says that knows; no words if none does.
-func newBalanceView(nodes []report.Node) (v balanceView) {
+func newBalanceView(nodes []report.Node, sharesDiscovery bool) (v balanceView) {
 	var s *balance.State
 	for _, n := range nodes {
 		if n.Balance != nil && (s == nil || n.Balance.At.After(s.At)) {
@@ -42,7 +42,7 @@ func newBalanceView(nodes []report.Node) (v balanceView) {
 	if s == nil {
 		return v
 	}
-	v.Tone, v.Words = balanceWords(s)
+	v.Tone, v.Words = balanceWords(s, sharesDiscovery)
 	for _, l := range s.Loads {
 		if v.Loads == nil {
 			v.Loads = map[string]float64{}
@@ -85,9 +85,12 @@ func roomWords(s *balance.State) string {
 }
 
 // balanceWords returns a state in words.
-func balanceWords(s *balance.State) (tone, words string) {
+func balanceWords(s *balance.State, sharesDiscovery bool) (tone, words string) {
 	busiest := fmt.Sprintf("%s carries %.2f times its fair share of the load", s.Busiest, s.Worst)
 	moves := fmt.Sprintf("%s to other nodes", plural(s.Targets, "target"))
+	if sharesDiscovery { // the pods of a host move together, and count as one
+		moves = fmt.Sprintf("%s or %s to other nodes", plural(s.Targets, "host"), verb(s.Targets, "other target", "other targets"))
+	}
 	switch {
 	case s.Busiest == "":
 		return "busy", "It is not known how even the load is: " + s.Paused + "."

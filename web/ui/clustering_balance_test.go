@@ -15,7 +15,7 @@ func TestThePageSaysHowEvenTheLoadIs(t *testing.T) {
 		now := time.Unix(1000, 0)
 		s.At = now
 		stale := &balance.State{At: now.Add(-time.Minute), Busiest: "old", Worst: 9}
-		v := newBalanceView([]report.Node{{Balance: stale}, {Balance: &s}, {}})
+		v := newBalanceView([]report.Node{{Balance: stale}, {Balance: &s}, {}}, false)
 		if text := v.Words + strings.Join(v.Others, ""); !strings.Contains(text, words) {
 			t.Errorf("it says %q, which has no %q", text, words)
 		}
@@ -27,7 +27,7 @@ func TestThePageSaysHowEvenTheLoadIs(t *testing.T) {
 	f("b carries 1.20 times its fair share of the load. No move", balance.State{Busiest: "b", Worst: 1.2})
 	f("not known how even the load is: c does not answer.", balance.State{Paused: "c does not answer"})
 	f("http://x/ on b has 1.2M series, 2.1 times the fair share", balance.State{Busiest: "b", Worst: 1, Giants: []balance.Heavy{{URL: "http://x/", Node: "b", Series: 1_200_000, Share: 2.1}}})
-	if v := newBalanceView([]report.Node{{}}); v.Words != "" {
+	if v := newBalanceView([]report.Node{{}}, false); v.Words != "" {
 		t.Errorf("nobody knows, and it says %q", v.Words)
 	}
 }
@@ -37,7 +37,7 @@ func TestThePageSaysWhatHelpsWhereMovingDoesNot(t *testing.T) {
 	f := func(want string, s balance.State) {
 		t.Helper()
 		s.Busiest, s.Worst = "b", 1
-		if v := newBalanceView([]report.Node{{Balance: &s}}); len(v.Others) != 1 || v.Others[0] != want {
+		if v := newBalanceView([]report.Node{{Balance: &s}}, false); len(v.Others) != 1 || v.Others[0] != want {
 			t.Errorf("it says %q; want %q", v.Others, want)
 		}
 	}

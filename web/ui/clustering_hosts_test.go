@@ -1,0 +1,16 @@
+package ui
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/divvy-collector/divvy/fleet/balance"
+)
+
+func TestMovesOfSharedDiscoveryAreCalledHosts(t *testing.T) {
+	var s balance.State
+	s.Busiest, s.Worst, s.After, s.Targets = "a", 1.4, 1.1, 2
+	if _, text := balanceWords(&s, true); !strings.Contains(text, "Moving 2 hosts or other targets") {
+		t.Error(text)
+	}
+}
