@@ -39,33 +39,22 @@ func podIndexes() cache.Indexers {
 // endpointsIndexes indexes endpoints by the pods and nodes that they lead to.
 func endpointsIndexes() cache.Indexers {
 	out := byNamespace()
-	out[podIndex] = func(obj any) ([]string, error) {
-		var pods []string
-		for a := range addresses(obj) {
-			if a.TargetRef != nil && a.TargetRef.Kind == "Pod" {
-				pods = append(pods, a.TargetRef.Namespace+"/"+a.TargetRef.Name)
-			}
+	out[podIndex] = func(obj any) (pods []string, err error) {
+		ready, _ := listAddresses(obj)
+		for _, a := range ready {
+			pods = appendPod(pods, a.TargetRef)
 		}
 		return pods, nil
 	}
-	out[nodeIndex] = func(obj any) ([]string, error) {
-		var nodes []string
-		for a := range addresses(obj) {
+	out[nodeIndex] = func(obj any) (nodes []string, err error) {
+		for _, a := range slices.Concat(listAddresses(obj)) {
 			nodes = appendNode(nodes, a.TargetRef, a.NodeName)
 		}
 		return nodes, nil
 	}
-	out[TargetIndex] = func(obj any) ([]string, error) {
-		//lint:ignore SA1019 clusters whose configuration says endpoints still have them
-		e, ok := obj.(*corev1.Endpoints)
-		if !ok {
-			return nil, nil
-		}
-		var pods []string
-		for _, subset := range e.Subsets {
-			for _, a := range slices.Concat(subset.Addresses, subset.NotReadyAddresses) {
-				pods = appendPod(pods, a.TargetRef)
-			}
+	out[TargetIndex] = func(obj any) (pods []string, err error) {
+		for _, a := range slices.Concat(listAddresses(obj)) {
+			pods = appendPod(pods, a.TargetRef)
 		}
 		return pods, nil
 	}
@@ -80,22 +69,15 @@ func appendPod(pods []string, ref *corev1.ObjectReference) []string {
 	return append(pods, ref.Namespace+"/"+ref.Name)
 }
 
-// addresses calls yield with the ready addresses of endpoints.
-func addresses(obj any) func(yield func(corev1.EndpointAddress) bool) {
-	return func(yield func(corev1.EndpointAddress) bool) {
-		//lint:ignore SA1019 clusters whose configuration says endpoints still have them
-		e, ok := obj.(*corev1.Endpoints)
-		if !ok {
-			return
-		}
+// listAddresses returns the addresses of endpoints. Both kinds become targets.
+func listAddresses(obj any) (ready, notReady []corev1.EndpointAddress) {
+	//lint:ignore SA1019 clusters whose configuration says endpoints still have them
+	if e, ok := obj.(*corev1.Endpoints); ok {
 		for _, subset := range e.Subsets {
-			for _, a := range subset.Addresses {
-				if !yield(a) {
-					return
-				}
-			}
+			ready, notReady = append(ready, subset.Addresses...), append(notReady, subset.NotReadyAddresses...)
 		}
 	}
+	return ready, notReady
 }
 
 // sliceIndexes indexes endpoint slices by their services and nodes.
@@ -133,14 +115,13 @@ func sliceIndexes() cache.Indexers {
 	return out
 }
 
-// appendNode appends the node of an address, if it is known.
+// appendNode appends the nodes whose labels the target of an address may get.
 func appendNode(nodes []string, ref *corev1.ObjectReference, node *string) []string {
-	switch {
-	case ref == nil:
-	case ref.Kind == "Pod" && node != nil:
-		return append(nodes, *node)
-	case ref.Kind == "Node":
-		return append(nodes, ref.Name)
+	if node != nil {
+		nodes = append(nodes, *node)
+	}
+	if ref != nil && ref.Kind == "Node" {
+		nodes = append(nodes, ref.Name)
 	}
 	return nodes
 }

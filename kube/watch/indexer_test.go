@@ -63,3 +63,12 @@ func describeIndexer(x cache.Indexer, example any) (lines []string) {
 	slices.Sort(lines)
 	return lines
 }
+
+// Otherwise their targets would keep the old labels of a node.
+func TestUnreadyAddressesAreIndexedByNode(t *testing.T) {
+	//lint:ignore SA1019 the role endpoints reads them
+	endpoints := &corev1.Endpoints{Subsets: []corev1.EndpointSubset{{NotReadyAddresses: []corev1.EndpointAddress{{NodeName: new("n1")}}}}}
+	if nodes, _ := endpointsIndexes()[nodeIndex](endpoints); !slices.Equal(nodes, []string{"n1"}) {
+		t.Errorf("the nodes are %q", nodes)
+	}
+}
