@@ -173,10 +173,7 @@ func (w *world) downAt() map[string][]time.Time {
 // up returns the samples of up by instance, without markers.
 func (w *world) up() map[string][]testbed.Point {
 	all := map[string][]testbed.Point{}
-	for name, points := range w.receiver.Series() {
-		if !strings.Contains(name, `__name__="up"`) {
-			continue
-		}
+	for name, points := range w.receiver.SelectSeries(`__name__="up"`) {
 		_, rest, _ := strings.Cut(name, `instance="`)
 		instance, _, _ := strings.Cut(rest, `"`)
 		all[instance] = slices.DeleteFunc(points, testbed.Point.Stale)

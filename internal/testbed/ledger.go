@@ -45,6 +45,7 @@ type ledger struct {
 	lag      [40]int64        // number of scrapes by bits.Len of their lag in ms
 	newest   map[uint64]int64 // hash of labels -> time of the newest sample
 	recorded map[string][]Point
+	names    map[uint64]string // hash of labels -> key of recorded
 	scratch  []byte
 }
 
@@ -59,6 +60,7 @@ func (l *ledger) init(cfg ReceiverConfig) {
 	l.targets = map[string]*arrivals{}
 	l.newest = map[uint64]int64{}
 	l.recorded = map[string][]Point{}
+	l.names = map[uint64]string{}
 }
 
 // enter books one series of a request that arrived at now.
@@ -84,9 +86,20 @@ func (l *ledger) enter(s *series, now time.Time) {
 		l.verify(s)
 	}
 	if l.cfg.Record {
-		key := text(s)
-		l.recorded[key] = append(l.recorded[key], s.points...)
+		l.record(s)
 	}
+}
+
+// record stores the samples of a series. Its labels are formatted only once, because that costs
+// more than the rest of a request.
+func (l *ledger) record(s *series) {
+	hash := l.hashLabels(s)
+	name, ok := l.names[hash]
+	if !ok {
+		name = text(s)
+		l.names[hash] = name
+	}
+	l.recorded[name] = append(l.recorded[name], s.points...)
 }
 
 // enterCounts books the counts of one target.
@@ -127,14 +140,18 @@ func (l *ledger) enterScrape(a *arrivals, p Point, now time.Time) {
 	}
 }
 
-// verify books the times of one series.
-func (l *ledger) verify(s *series) {
+func (l *ledger) hashLabels(s *series) uint64 {
 	l.scratch = l.scratch[:0]
 	for _, pair := range s.labels {
 		l.scratch = append(append(l.scratch, pair[0]...), 0xff)
 		l.scratch = append(append(l.scratch, pair[1]...), 0xff)
 	}
-	key := xxhash.Sum64(l.scratch)
+	return xxhash.Sum64(l.scratch)
+}
+
+// verify books the times of one series.
+func (l *ledger) verify(s *series) {
+	key := l.hashLabels(s)
 	newest, known := l.newest[key]
 	for _, p := range s.points {
 		switch {

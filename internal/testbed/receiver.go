@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -81,12 +82,18 @@ func (r *Receiver) Report() Report {
 
 // Series returns all samples by the text of their labels, in the order in
 // which they arrived. It needs ReceiverConfig.Record.
-func (r *Receiver) Series() map[string][]Point {
+func (r *Receiver) Series() map[string][]Point { return r.SelectSeries("") }
+
+// SelectSeries is like Series for the series whose labels contain the text. Requests wait while
+// the samples are copied, so a test that polls should select few series.
+func (r *Receiver) SelectSeries(text string) map[string][]Point {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	all := make(map[string][]Point, len(r.book.recorded))
+	all := map[string][]Point{}
 	for name, points := range r.book.recorded {
-		all[name] = append([]Point(nil), points...)
+		if strings.Contains(name, text) {
+			all[name] = slices.Clone(points)
+		}
 	}
 	return all
 }
