@@ -155,7 +155,11 @@ func podMonitorsAreShared(t *testing.T, api *kubetest.Server) {
 		}
 	}
 	k.receiver.SetFault(testbed.Fault{Status: http.StatusServiceUnavailable})
-	k.node("a").stop()
+	// No peer takes the backlog of another URL. If a peer's is older, a waits for it until its drain ends.
+	const drain = 30 * time.Second
+	if k.node("a").signal(syscall.SIGTERM); k.node("a").ended(lead+slotEvery+drain+starved) != 0 {
+		t.Error("a has ended with an error")
+	}
 	k.node("d").signal(syscall.SIGHUP)
 	k.node("a").start()
 	k.wait(slotEvery)
