@@ -45,6 +45,7 @@ type scrapeArgs struct {
 
 	BodySizeLimit         args.Size `alloy:"body_size_limit,attr,optional"` // bytes of a body, inflated; 0: the engine's bound
 	SampleLimit           uint      `alloy:"sample_limit,attr,optional"`
+	SeriesLimit           uint      `alloy:"series_limit,attr,optional"`
 	TargetLimit           uint      `alloy:"target_limit,attr,optional"`
 	LabelLimit            uint      `alloy:"label_limit,attr,optional"`
 	LabelNameLengthLimit  uint      `alloy:"label_name_length_limit,attr,optional"`
@@ -191,7 +192,7 @@ func (a *scrapeArgs) config(env component.Env) scrape.Config {
 			TypeAndUnitLabels: a.EnableTypeAndUnitLabels, StartTimestamps: a.StartTimestampZeroIngestion,
 			ExtraMetrics: a.ExtraMetrics,
 			Limits: walk.Limits{
-				BodyBytes: int64(a.BodySizeLimit), Samples: a.SampleLimit,
+				BodyBytes: int64(a.BodySizeLimit), Samples: a.SampleLimit, Series: a.SeriesLimit,
 				Labels: a.LabelLimit, LabelNameLength: a.LabelNameLengthLimit, LabelValueLength: a.LabelValueLengthLimit,
 				Buckets: a.NativeHistogramBucketLimit, BucketFactor: a.NativeHistogramMinBucketFactor,
 			},

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
@@ -23,6 +24,7 @@ func Fanout(sinks []Sink) Sink {
 		byKey:  map[string]int{},
 		series: [][]Handle{nil},
 		holds:  []int{0},
+		drops:  []accounting.Drop{nil},
 	}
 }
 
@@ -34,10 +36,11 @@ type fanout struct {
 	sinks []Sink
 
 	mu     sync.RWMutex
-	byKey  map[string]int // encoded list of handles -> index into series
-	series [][]Handle     // index 0 is never used
-	holds  []int          // per entry of series
-	free   []int          // indexes into series that nobody holds
+	byKey  map[string]int    // encoded list of handles -> index into series
+	series [][]Handle        // index 0 is never used
+	holds  []int             // per entry of series
+	drops  []accounting.Drop // the same; for the sinks that drop the series
+	free   []int             // indexes into series that nobody holds
 }
 
 // Epoch is the newest of the sinks' epochs: any change there makes it another.
@@ -59,6 +62,7 @@ func (f *fanout) Resolve(lset Labels, md *Metadata) Handle {
 	if !taken {
 		return Dropped
 	}
+	drop := f.joinDrops(lset, list)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	key := keyOf(list)
@@ -68,7 +72,47 @@ func (f *fanout) Resolve(lset Labels, md *Metadata) Handle {
 		f.byKey[key] = i
 	}
 	f.holds[i]++
+	f.drops[i] = drop
 	return f.id.Handle(i)
+}
+
+// FindDrop implements accounting.DropFinder.
+func (f *fanout) FindDrop(lset Labels) accounting.Drop {
+	return f.joinDrops(lset, make([]Handle, len(f.sinks)))
+}
+
+// joinDrops returns the Drop of all sinks whose handle for a series is Dropped.
+func (f *fanout) joinDrops(lset Labels, handles []Handle) (drop accounting.Drop) {
+	for i, h := range handles {
+		if h == Dropped {
+			drop = accounting.JoinDrops(drop, accounting.FindDrop(f.sinks[i], lset))
+		}
+	}
+	return drop
+}
+
+// tallyDrops returns the samples of b that some of the sinks drop.
+func (f *fanout) tallyDrops(b *Batch) (tally accounting.DropTally) {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	last, run := accounting.Drop(nil), 0 // neighbours usually have the same one
+	add := func(h Handle) {
+		if i, ours := f.id.Index(h); ours && i < len(f.drops) && f.drops[i] != nil {
+			if f.drops[i] != last {
+				tally.Add(last, run)
+				last, run = f.drops[i], 0
+			}
+			run++
+		}
+	}
+	for _, s := range b.Samples {
+		add(s.Handle)
+	}
+	for _, h := range b.Histograms {
+		add(h.Handle)
+	}
+	tally.Add(last, run)
+	return tally
 }
 
 // addLocked returns the index of a new entry of series. It needs mu.
@@ -80,7 +124,7 @@ func (f *fanout) addLocked(list []Handle) int {
 		return i
 	}
 	f.series = append(f.series, list)
-	f.holds = append(f.holds, 0)
+	f.holds, f.drops = append(f.holds, 0), append(f.drops, nil)
 	return len(f.series) - 1
 }
 
@@ -104,7 +148,7 @@ func (f *fanout) Release(handles []Handle) {
 		}
 		if f.holds[i]--; f.holds[i] == 0 {
 			delete(f.byKey, keyOf(f.series[i]))
-			f.series[i] = nil
+			f.series[i], f.drops[i] = nil, nil
 			f.free = append(f.free, i)
 		}
 	}
@@ -130,8 +174,10 @@ func (f *fanout) Append(b *Batch) error {
 		return ErrEpoch
 	}
 	var errs []error
+	hasDrops := false
 	for k, s := range f.sinks {
 		part := f.translate(b, k)
+		hasDrops = hasDrops || len(part.Samples)+len(part.Histograms) < len(b.Samples)+len(b.Histograms)
 		part.Epoch = epochs[k]
 		err := s.Append(part)
 		for errors.Is(err, ErrEpoch) {
@@ -141,6 +187,9 @@ func (f *fanout) Append(b *Batch) error {
 		if err != nil {
 			errs = append(errs, err)
 		}
+	}
+	if hasDrops {
+		f.tallyDrops(b).Commit()
 	}
 	return errors.Join(errs...)
 }

@@ -36,6 +36,7 @@ var mayImport = []struct {
 	{"internal/atomicfile", []string{"vfs"}},
 	{"internal/positions", []string{"vfs"}},
 	{"internal/logsource", []string{"logs", "telemetry/live"}},
+	{"internal/accounting", nil},
 	{"internal/backoff", nil},
 	{"internal/zookeeper", nil},
 	{"internal/sdguard", []string{"internal/cloudguard", "internal/consulguard", "internal/targetlist", "internal/zookeeper"}},
@@ -138,7 +139,8 @@ var mayImport = []struct {
 	{"components/finders", []string{"components/args", "discovery/", "local/dockerd"}},
 	{"components/listen", []string{"cell", "internal/listener", "local/text", "pipeline/component"}},
 	{"components/", []string{"cell", "internal/hostshare", "internal/podtargets", "internal/targetlist", "vfs", "internal/admission", "internal/cloudguard", "internal/connguard", "internal/consulguard", "internal/kafkastats", "internal/github", "internal/listener", "internal/otelreceiver", "internal/redact", "internal/relay", "internal/tailsampling", "internal/tdsguard", "internal/vaultlogin", "internal/writer", "telemetry", "telemetry/enrich", "telemetry/status", "telemetry/live", "pipeline/component", "components/args", "components/delivery", "components/exporter", "components/finders", "components/kubernetes", "components/listen", "components/loki", "components/otelcol", "components/pyroscope", "logs", "logs/", "metrics/", "profiles/", "discovery/", "exporters/", "fleet/once", "fleet/owner", "fleet/schedule", "local/", "kube/", "otel", "otel/", "rules"}},
-	{"web/", []string{"cell", "fleet/", "internal/listener", "internal/redact", "panics", "pipeline/", "telemetry", "telemetry/status", "telemetry/live", "web/"}},
+	{"docs", nil},
+	{"web/", []string{"cell", "docs", "fleet/", "internal/listener", "internal/redact", "panics", "pipeline/", "telemetry", "telemetry/status", "telemetry/live", "web/"}},
 	{"internal/", []string{""}},
 	{"cmd/", []string{""}},
 	{"bench/", []string{""}},
@@ -147,7 +149,7 @@ var mayImport = []struct {
 }
 
 // foundations may be imported by every package, and import only what mayImport names.
-var foundations = []string{"internal/atomicfile", "internal/backoff", "internal/cache", "internal/decodesize", "internal/memory", "internal/probe", "internal/supervise"}
+var foundations = []string{"internal/accounting", "internal/atomicfile", "internal/backoff", "internal/cache", "internal/decodesize", "internal/memory", "internal/probe", "internal/supervise"}
 
 // pure packages decide and never act: they may not reach for these.
 var pure = map[string][]string{

@@ -14,6 +14,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/backoff"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -76,12 +77,13 @@ func (f *Forwarder) TryForward(ctx context.Context, entries []logs.Entry) error 
 	if err := f.cfg.Sink().Append(ctx, entries); err != nil {
 		if ctx.Err() == nil {
 			f.recordRejection(err)
+			f.cfg.Flow.AddForwarded(accounting.Lines, len(entries), err)
 		}
 		return err
 	}
 	f.problem.Store(nil)
 	f.lines.Add(int64(len(entries)))
-	f.cfg.Flow.Add(len(entries))
+	f.cfg.Flow.AddForwarded(accounting.Lines, len(entries), nil)
 	if f.cfg.Lines != nil {
 		f.cfg.Lines.Add(float64(len(entries)))
 	}

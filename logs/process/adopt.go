@@ -32,6 +32,7 @@ func (w *work) adopt() {
 				continue
 			}
 			c := w.translated(b)
+			w.tally.steps[w.prog.keepers[c.keeper].step].adopted += int64(c.lines)
 			w.p.shelf.put(w.spot, keyOf(c.keeper, &c.first), c)
 		}
 	}
@@ -71,11 +72,12 @@ func (w *work) emitAny(b *block) {
 	if b.lines == 0 {
 		return
 	}
-	old := &work{p: w.p, prog: b.by, ctx: w.ctx, next: w.next}
+	old := &work{p: w.p, prog: b.by, ctx: w.ctx, next: w.next, tally: newTally(b.by)}
 	l := b.first.restored(old)
 	l.entry.Line = b.text
 	old.run(l, b.by.keepers[b.keeper].step+1)
 	w.out = append(w.out, old.out...)
+	w.tally.outside.Dropped += old.tally.computeCounts(b.by.steps).Dropped
 	if w.err == nil {
 		w.err = old.err
 	}

@@ -70,11 +70,12 @@ func (s Template) compile(b *builder) error {
 	if err != nil {
 		return fmt.Errorf("template: %w", err)
 	}
-	b.add(&fillTemplate{b.slot(s.Source), t})
+	b.add(&fillTemplate{len(b.steps), b.slot(s.Source), t})
 	return nil
 }
 
 type fillTemplate struct {
+	step int
 	slot int
 	tmpl *templates.Template
 }
@@ -83,7 +84,7 @@ func (f *fillTemplate) do(l *line) verdict {
 	if f.slot == nobody {
 		return next
 	}
-	t, ok := l.filled(f.tmpl, *l.get(f.slot))
+	t, ok := l.filled(f.step, f.tmpl, *l.get(f.slot))
 	switch {
 	case !ok:
 	case len(t) == 0:
@@ -95,10 +96,11 @@ func (f *fillTemplate) do(l *line) verdict {
 }
 
 // filled returns what a template makes of l; own is what it knows as Value.
-func (l *line) filled(t *templates.Template, own value) ([]byte, bool) {
+func (l *line) filled(step int, t *templates.Template, own value) ([]byte, bool) {
 	l.w.own = own
 	out, err := t.Execute(l.w.draft[:0], l)
 	if err != nil {
+		l.countError(step, err.Error)
 		return nil, false
 	}
 	l.w.draft = out
@@ -172,7 +174,7 @@ func (s Replace) compile(b *builder) error {
 	if err != nil {
 		return fmt.Errorf("replace: %w", err)
 	}
-	d := &replaceGroups{source: b.source(s.Source), expr: re, with: t}
+	d := &replaceGroups{step: len(b.steps), source: b.source(s.Source), expr: re, with: t}
 	for _, name := range re.Names() {
 		slot := nobody
 		if name != "" {
@@ -185,6 +187,7 @@ func (s Replace) compile(b *builder) error {
 }
 
 type replaceGroups struct {
+	step   int
 	source int
 	expr   *regex.Regexp
 	with   *templates.Template
@@ -207,7 +210,7 @@ func (r *replaceGroups) do(l *line) verdict {
 			if at[i] < done { // -1, or inside another one
 				continue
 			}
-			with, ok := l.filled(r.with, value{kind: text, text: t[at[i]:at[i+1]]})
+			with, ok := l.filled(r.step, r.with, value{kind: text, text: t[at[i]:at[i+1]]})
 			if !ok {
 				return next
 			}

@@ -150,7 +150,7 @@ func (s Match) compile(b *builder) error {
 	if err != nil {
 		return fmt.Errorf("selector: %w", err)
 	}
-	d := &match{dropper: b.dropper(s.Reason), sel: sel, mark: b.marks, drops: s.Action == "drop"}
+	d := &match{dropper: b.dropper(s.Reason), sel: sel, step: len(b.steps), mark: b.marks, drops: s.Action == "drop"}
 	switch {
 	case s.Action != "keep" && s.Action != "drop":
 		return fmt.Errorf("action %q is unknown: use keep or drop", s.Action)
@@ -172,6 +172,7 @@ func (s Match) compile(b *builder) error {
 type match struct {
 	dropper
 	sel   *selector.Selector
+	step  int
 	mark  int // where label sets remember whether they are chosen
 	drops bool
 }
@@ -198,6 +199,7 @@ func (m *match) do(l *line) verdict {
 	case m.drops:
 		return m.drop()
 	}
+	l.w.tally.steps[m.step].matched++
 	return next
 }
 

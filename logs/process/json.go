@@ -33,7 +33,7 @@ func (s JSON) compile(b *builder) error {
 	if len(s.Expressions) == 0 && s.Regex == "" {
 		return errors.New(`expressions is empty: name the fields to find, such as {level = ""}, or set regex`)
 	}
-	d := &readJSON{source: b.source(s.Source), text: len(b.readers), drop: s.DropMalformed, dropped: b.dropper("json_malformed")}
+	d := &readJSON{step: len(b.steps), source: b.source(s.Source), text: len(b.readers), drop: s.DropMalformed, dropped: b.dropper("json_malformed")}
 	for _, name := range sorted(s.Expressions) {
 		if err := d.add(b, name, s.Expressions[name]); err != nil {
 			return err
@@ -49,6 +49,7 @@ func (s JSON) compile(b *builder) error {
 
 // readJSON finds the fields that somebody reads.
 type readJSON struct {
+	step    int
 	source  int
 	text    int // number of the text that is kept until somebody asks
 	drop    bool
@@ -198,6 +199,9 @@ func (r *readJSON) read(l *line, t []byte, late bool) bool {
 	}
 	found := w.found[:r.paths.Len()]
 	if !r.paths.Find(t, found) {
+		if !r.drop {
+			l.countError(r.step, func() string { return "the text is not a JSON object" })
+		}
 		return false
 	}
 	due := func(slot int) bool { return !late || l.vals[slot].kind == later && l.vals[slot].from == r.text }

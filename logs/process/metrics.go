@@ -67,5 +67,5 @@ func (b *builder) dropper(reason string) dropper {
 // drop counts a line.
 func (d dropper) drop() verdict {
 	d.count.Inc()
-	return gone
+	return discard
 }

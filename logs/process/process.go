@@ -33,6 +33,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -104,6 +105,7 @@ func (p *Pipeline) Update(cfg Config) error {
 	if err != nil {
 		return err
 	}
+	prog.accounts = p.flow.Ledger().SetSteps(accounting.Lines, prog.nameSteps())
 	p.custom.use(prog.families)
 	p.state.Store(&state{stages: cfg.Stages, prog: prog, next: next})
 	return nil
@@ -126,9 +128,7 @@ func (p *Pipeline) Append(ctx context.Context, list []logs.Entry) error {
 	st := p.state.Load()
 	if len(st.prog.steps) == 0 && p.shelf.empty() && !p.live.Watched() {
 		err := st.next.Append(ctx, list)
-		if err == nil {
-			p.flow.Add(len(list))
-		}
+		p.flow.AddForwarded(accounting.Lines, len(list), err)
 		return err
 	}
 	w := st.prog.begin(ctx, st.next)
@@ -139,16 +139,21 @@ func (p *Pipeline) Append(ctx context.Context, list []logs.Entry) error {
 		}
 		w.adopt()
 	}
+	settled := 0
 	for i := 0; i < len(list) && w.err == nil; i++ {
 		w.enter(&list[i])
 		if len(w.out) >= maxBatch || len(w.mem) >= maxMemory {
 			w.pass()
 			w.settle()
-			w.mem = w.mem[:0]
+			if w.mem = w.mem[:0]; w.err == nil {
+				settled = i + 1
+			}
 		}
 	}
 	w.pass()
-	w.settle()
+	if w.settle(); w.err != nil {
+		p.flow.AddForwarded(accounting.Lines, len(list)-settled, w.err)
+	}
 	return w.err
 }
 
@@ -183,6 +188,7 @@ func (w *work) run(l *line, from int) {
 		w.follow(l, from)
 		return
 	}
+	w.tally.steps[from].entered++
 	steps := w.prog.steps
 	var look look
 	for i := from; i < len(steps); {
@@ -198,7 +204,11 @@ func (w *work) run(l *line, from int) {
 			i++
 		case skip:
 			i = s.after
+		case discard:
+			w.tally.steps[i].dropped++
+			return
 		case gone:
+			w.tally.steps[i].gone++
 			return
 		}
 	}
@@ -224,6 +234,7 @@ func (w *work) pass() {
 	}
 	if w.err = w.next.Append(w.ctx, w.out); w.err == nil {
 		w.p.flow.Add(len(w.out))
+		w.tally.forwarded += int64(len(w.out))
 	}
 	clear(w.out)
 	w.out = w.out[:0]

@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/process/fields"
 )
@@ -31,9 +32,10 @@ type doer interface{ do(l *line) verdict }
 type verdict uint8
 
 const (
-	next verdict = iota // to the next step
-	skip                // past the steps that belong to this one
-	gone                // nowhere: it was dropped, or is kept
+	next    verdict = iota // to the next step
+	skip                   // past the steps that belong to this one
+	gone                   // nowhere: it is kept, or was split
+	discard                // nowhere: it was dropped
 )
 
 // A program is a compiled list of stages.
@@ -54,6 +56,7 @@ type program struct {
 	keepers  []keeper       // stages that keep lines
 	families []*family      // metrics of stage.metrics
 	sources  *sources
+	accounts *accounting.Steps
 	pool     sync.Pool // of *work
 
 	explained func() *program // for people who watch
@@ -142,7 +145,7 @@ func compileFor(main *program, stages []Stage, p *Pipeline) (*program, error) {
 	if err := b.stages(stages); err != nil {
 		return nil, err
 	}
-	prog.pool.New = func() any { return &work{prog: prog, p: p} }
+	prog.pool.New = func() any { return &work{prog: prog, p: p, tally: newTally(prog)} }
 	return prog, nil
 }
 
@@ -265,6 +268,7 @@ type work struct {
 	tells bool   // people watch: see story
 	story *story // of the line that they are told of; nil: there is none
 
+	tally tally
 	turn
 }
 

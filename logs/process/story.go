@@ -57,22 +57,32 @@ func (w *work) follow(l *line, from int) {
 // walk sends l through the steps and notes what each of them does.
 func (w *work) walk(l *line, from int) {
 	s, depth, first := w.story, 2*w.depth, l.picture()
+	w.tally.steps[from].entered++
 	for i := from; i < len(w.prog.steps); {
 		step, place := &w.prog.steps[i], w.prog.places[i]
 		before, at := l.picture(), len(s.rows)
 		s.rows = append(s.rows, row{depth: depth + 1, stage: place.String()})
+		tally := &w.tally.steps[i]
+		errors := tally.errors
 		verdict := step.do(l)
 		switch {
 		case w.err != nil:
 			s.rows[at].text = w.err.Error()
 			return
 		case verdict == next:
-			s.rows[at].text = l.changes(&before)
+			if s.rows[at].text = l.changes(&before); tally.errors > errors {
+				s.rows[at].text = strings.TrimSuffix("error: "+tally.failure.Error+"; "+s.rows[at].text, "; ")
+			}
 			i++
 		case verdict == skip:
 			s.rows[at].text = "the line does not match"
 			i = step.after
 		default:
+			if verdict == discard {
+				tally.dropped++
+			} else {
+				tally.gone++
+			}
 			s.rows[at].text = fate(place.stage, len(s.rows) > at+1)
 			return
 		}

@@ -30,7 +30,7 @@ func (s Timestamp) compile(b *builder) error {
 	case s.OnDuplicate != "fudge" && s.OnDuplicate != "keep":
 		return fmt.Errorf("action_on_duplicate_timestamp %q is unknown: use fudge or keep", s.OnDuplicate)
 	}
-	d := &timestamp{slot: b.slot(s.Source), stamp: b.stamps, fudge: s.OnFailure == "fudge", keep: s.OnDuplicate == "keep"}
+	d := &timestamp{cfg: s, step: len(b.steps), slot: b.slot(s.Source), stamp: b.stamps, fudge: s.OnFailure == "fudge", keep: s.OnDuplicate == "keep"}
 	for _, format := range append([]string{s.Format}, s.Fallbacks...) {
 		f, err := times.New(format, s.Location)
 		if err != nil {
@@ -48,9 +48,10 @@ func (s Timestamp) compile(b *builder) error {
 
 // timestamp is Timestamp, compiled.
 type timestamp struct {
-	slot, stamp int
-	formats     []*times.Format
-	fudge, keep bool
+	cfg               Timestamp
+	step, slot, stamp int
+	formats           []*times.Format
+	fudge, keep       bool
 }
 
 // A stamp holds the recent times that one stage has set for lines with the same labels.
@@ -108,6 +109,7 @@ func (w *work) date(last *stamp, ns int64) {
 func (t *timestamp) read(l *line) (int64, bool) {
 	v, ok := l.text(t.slot)
 	if !ok {
+		l.countError(t.step, func() string { return fmt.Sprintf("no earlier stage has extracted the value %q", t.cfg.Source) })
 		return 0, false
 	}
 	now := l.w.now()
@@ -119,5 +121,6 @@ func (t *timestamp) read(l *line) (int64, bool) {
 			return ns, true
 		}
 	}
+	l.countError(t.step, func() string { return fmt.Sprintf("cannot parse the time %.40q with the format %q", v, t.cfg.Format) })
 	return 0, false
 }

@@ -79,6 +79,7 @@ func (w *work) giveBack() {
 // settle makes what the work did to the shelf final, or undoes it if the work has failed:
 // then the lines come again.
 func (w *work) settle() {
+	w.commitTally()
 	if w.busy == nil {
 		return
 	}
@@ -174,6 +175,7 @@ func (w *work) add(b *block, l *line, separator string, text []byte) {
 	b.text = append(b.text, text...)
 	w.p.shelf.bytes.Add(int64(len(b.text) - before))
 	b.lines++
+	w.countHeld(b, 1)
 	b.quiet, b.since = w.p.shelf.quiet.Load(), w.now()
 }
 
@@ -186,6 +188,7 @@ func (w *work) full(b *block) bool {
 func (w *work) drop(b *block) {
 	w.p.shelf.remove(w.spot, b)
 	w.sent = append(w.sent, b)
+	w.countHeld(b, -b.lines)
 }
 
 // emit takes b off the shelf and sends it through the steps after the one that kept it.

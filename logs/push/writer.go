@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/queue"
@@ -137,6 +138,7 @@ func (w *Writer) Append(ctx context.Context, list []logs.Entry) error {
 	recs := c.encode(list, &w.streams, int(w.most.Load()), time.Now().UnixMilli())
 	if len(recs) > 0 {
 		if err := w.keep(ctx, endpoints, list, recs); err != nil {
+			w.cfg.Flow.Ledger().AddReturned(accounting.Lines, len(list), err)
 			return err
 		}
 	}

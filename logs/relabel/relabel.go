@@ -23,6 +23,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -57,7 +58,9 @@ type Rules struct {
 
 // A state is what Append works with. It is replaced, never changed, but for its table.
 type state struct {
+	rules  []*relabel.Config
 	change Change
+	steps  *accounting.Steps
 	next   logs.Sink
 	table  *table
 }
@@ -78,14 +81,8 @@ func (r *Rules) Update(cfg Config) {
 	if next == nil {
 		next = logs.Fanout(nil)
 	}
-	change := cfg.Change
-	if change == nil {
-		change = func(lset telemetry.Labels) (telemetry.Labels, bool) {
-			after, keep := Apply(cfg.Rules, lset)
-			return after, keep && !after.IsEmpty()
-		}
-	}
-	r.state.Store(&state{change: change, next: next, table: newTable(cfg.CacheSize)})
+	steps := r.flow.Ledger().SetSteps(accounting.Lines, accounting.NameRules(cfg.Rules))
+	r.state.Store(&state{rules: cfg.Rules, change: cfg.Change, steps: steps, next: next, table: newTable(cfg.CacheSize)})
 }
 
 // Delivered waits for the next sink.
@@ -107,7 +104,8 @@ func (r *Rules) Append(ctx context.Context, list []logs.Entry) error {
 	if len(kept) == 0 {
 		return nil
 	}
-	if err := st.next.Append(ctx, kept); err != nil {
+	err := st.next.Append(ctx, kept)
+	if st.steps.AddForwarded(len(kept), err); err != nil {
 		return err
 	}
 	r.metrics.written.Add(float64(len(kept)))
@@ -119,24 +117,28 @@ func (r *Rules) Append(ctx context.Context, list []logs.Entry) error {
 // which is looked up once.
 func (r *Rules) apply(st *state, kept, list []logs.Entry) []logs.Entry {
 	watched, misses := r.live.Watched(), 0
-	var from, to *logs.Stream
+	from, to, dropped := (*logs.Stream)(nil), result{}, 0
 	for i := range list {
 		e := &list[i]
 		if e.Stream != from || i == 0 {
-			from = e.Stream
+			st.steps.AddDropped(to.rule, dropped)
+			from, dropped = e.Stream, 0
 			var known bool
-			if to, known = st.stream(from); !known {
+			if to, known = st.findResult(from); !known {
 				misses++
 			}
 		}
 		if watched {
-			r.live.Say(func() string { return way(e, to) })
+			r.live.Say(func() string { return way(e, to.stream) })
 		}
-		if to != nil {
-			kept = append(kept, *e)
-			kept[len(kept)-1].Stream = to
+		if to.stream == nil {
+			dropped++
+			continue
 		}
+		kept = append(kept, *e)
+		kept[len(kept)-1].Stream = to.stream
 	}
+	st.steps.AddDropped(to.rule, dropped)
 	r.metrics.misses.Add(float64(misses))
 	r.metrics.hits.Add(float64(len(list) - misses))
 	return kept
@@ -151,21 +153,32 @@ func way(e *logs.Entry, to *logs.Stream) string {
 	return fmt.Sprintf("entry: %s, labels: %s => %s", e.Line, e.Stream.Labels, after)
 }
 
-// stream returns what becomes of a stream, nil if its lines are dropped, and whether that
-// was known.
-func (st *state) stream(from *logs.Stream) (*logs.Stream, bool) {
+// findResult returns the result for a stream, and whether it was in the table.
+func (st *state) findResult(from *logs.Stream) (result, bool) {
 	if to, known := st.table.get(from); known {
 		return to, true
 	}
-	var to *logs.Stream
-	switch after, keep := st.change(from.Labels); {
+	after, rule, keep := st.relabel(from.Labels)
+	to := result{rule: rule}
+	switch {
 	case !keep:
 	case labels.Equal(after, from.Labels):
-		to = from
+		to.stream = from
 	default:
-		to = &logs.Stream{Labels: after}
+		to.stream = &logs.Stream{Labels: after}
 	}
 	return st.table.put(from, to), false
+}
+
+func (st *state) relabel(lset telemetry.Labels) (after telemetry.Labels, lastRule int, keep bool) {
+	if st.change != nil {
+		after, keep = st.change(lset)
+		return after, -1, keep
+	}
+	b := labels.NewBuilder(lset)
+	lastRule, keep = accounting.ApplyRules(b, st.rules)
+	after = b.Labels()
+	return after, lastRule, keep && !after.IsEmpty()
 }
 
 // Apply returns the relabeled set, or false if a rule drops it. The rules also run on an

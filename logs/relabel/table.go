@@ -14,23 +14,29 @@ const entryBytes = 4 << 10
 // no other one can have its address. It is safe for concurrent use.
 type table struct {
 	mu      sync.Mutex
-	results *cache.Cache[*logs.Stream, *logs.Stream] // nil: its lines are dropped
+	results *cache.Cache[*logs.Stream, result]
+}
+
+// A result is the outcome of the rules for a stream.
+type result struct {
+	stream *logs.Stream // nil: its lines are dropped
+	rule   int          // the last one that was applied
 }
 
 // newTable returns a table of about size streams.
 func newTable(size int) *table {
-	return &table{results: cache.New[*logs.Stream, *logs.Stream](size, min(size, 1<<30)*entryBytes)}
+	return &table{results: cache.New[*logs.Stream, result](size, min(size, 1<<30)*entryBytes)}
 }
 
 // get returns the result for a stream, or false if that is not known.
-func (t *table) get(from *logs.Stream) (*logs.Stream, bool) {
+func (t *table) get(from *logs.Stream) (result, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.results.Get(from)
 }
 
 // put stores the result for a stream and returns it, or that of a faster goroutine.
-func (t *table) put(from, to *logs.Stream) *logs.Stream {
+func (t *table) put(from *logs.Stream, to result) result {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if first, known := t.results.Get(from); known {

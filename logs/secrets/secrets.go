@@ -22,6 +22,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/secrets/rules"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -115,10 +116,10 @@ func (f *Filter) Append(ctx context.Context, list []logs.Entry) error {
 	f.metrics.time.add(len(list), time.Since(began))
 	var err error
 	if len(w.out) > 0 {
-		if err = cfg.Next.Append(ctx, w.out); err == nil {
-			f.flow.Add(len(w.out))
-		}
+		err = cfg.Next.Append(ctx, w.out)
+		f.flow.AddForwarded(accounting.Lines, len(w.out), err)
 	}
+	f.flow.Ledger().AddFailed(accounting.Lines, len(list)-len(w.out), accounting.Failure{Error: "the search for secrets took longer than processing_timeout"})
 	clear(w.out)
 	w.out, w.mem = w.out[:0], w.mem[:0]
 	if cap(w.mem) <= maxMemory {

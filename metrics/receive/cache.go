@@ -7,6 +7,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -76,6 +77,7 @@ type shard struct {
 // Its fields are the shard's.
 type entry struct {
 	handle telemetry.Handle // Dropped is remembered too
+	drop   accounting.Drop  // for a handle that is Dropped
 	epoch  telemetry.Epoch  // when it was resolved
 	md     telemetry.Metadata
 	used   time.Time // start of the last request that used it
@@ -120,6 +122,9 @@ func (c *cache) pin(lane int, q query) *entry {
 	s.mu.Unlock()
 
 	fresh := &entry{handle: c.sink.Resolve(q.labels, q.md), epoch: q.epoch, used: q.now, pins: 1}
+	if fresh.handle == telemetry.Dropped {
+		fresh.drop = accounting.FindDrop(c.sink, q.labels)
+	}
 	if q.md != nil {
 		fresh.md = *q.md
 	}

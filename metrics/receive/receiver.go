@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/common/model"
 	"golang.org/x/time/rate"
 
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -215,6 +216,7 @@ func (r *Receiver) tryStoreLane(s *state, lane int, list []series, members []int
 	pinned := make([]*entry, 0, len(members))
 	var n written
 	var zeros *startZeros
+	var drops accounting.DropTally
 	if s.conf.StartZeros {
 		zeros = &startZeros{shard: &s.cache.shards[lane], latest: map[*entry]int64{}}
 	}
@@ -226,6 +228,7 @@ func (r *Receiver) tryStoreLane(s *state, lane int, list []series, members []int
 		n.histograms += len(item.histograms)
 		n.exemplars += len(item.exemplars)
 		if e.handle == telemetry.Dropped {
+			drops.Add(e.drop, len(item.samples)+len(item.histograms))
 			continue
 		}
 		if zeros != nil {
@@ -239,8 +242,11 @@ func (r *Receiver) tryStoreLane(s *state, lane int, list []series, members []int
 	}
 	r.metrics.latency.Observe(time.Since(now).Seconds())
 	s.cache.unpin(lane, pinned)
+	if !errors.Is(err, telemetry.ErrEpoch) {
+		s.conf.Flow.AddForwarded(accounting.Samples, len(b.Samples)+len(b.Histograms), err)
+	}
 	if err == nil {
-		s.conf.Flow.Add(len(b.Samples) + len(b.Histograms))
+		s.conf.Flow.Ledger().Add(accounting.Entry{Unit: accounting.Samples, Counts: drops.Commit()})
 		s.show(list, members)
 	}
 	return n, err

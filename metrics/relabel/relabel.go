@@ -33,6 +33,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/enrich"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -63,6 +64,7 @@ type Rules struct {
 	mu      sync.RWMutex
 	labels  *enrich.Index
 	rules   program
+	steps   *accounting.Steps // of rules
 	next    telemetry.Sink
 	epoch   telemetry.Epoch
 	revised revised
@@ -84,6 +86,7 @@ func New(cfg Config) *Rules {
 	}
 	r.builders.New = func() any { return labels.NewBuilder(labels.EmptyLabels()) }
 	r.labels, r.rules, r.next = cfg.Labels, compile(cfg.Rules, nil), next(cfg)
+	r.steps = r.flow.Ledger().SetSteps(accounting.Samples, accounting.NameRules(cfg.Rules))
 	r.metrics = newMetrics(r)
 	r.metrics.register(cfg.Registry)
 	return r
@@ -109,6 +112,9 @@ func (r *Rules) Update(cfg Config) {
 	r.revised = revised{former: r.epoch}
 	if cfg.Next == r.next && sameLabels {
 		r.revised.own = r.rules.revision(rules)
+	}
+	if !rules.same(r.rules) {
+		r.steps = r.flow.Ledger().SetSteps(accounting.Samples, accounting.NameRules(cfg.Rules))
 	}
 	r.labels, r.rules, r.next = cfg.Labels, rules, next(cfg)
 	r.epoch = telemetry.NextEpoch()
@@ -192,7 +198,7 @@ func (r *Rules) Append(b *telemetry.Batch) error {
 		r.begin()
 	}
 	r.mu.RLock()
-	epoch, next := r.epoch, r.next
+	epoch, next, steps := r.epoch, r.next, r.steps
 	foreign := r.foreignLocked(next)
 	r.mu.RUnlock()
 	part := *b
@@ -211,8 +217,8 @@ func (r *Rules) Append(b *telemetry.Batch) error {
 		part.Epoch = sink.Epoch()
 		_ = sink.Append(&part)
 	}
-	if err == nil {
-		n := len(b.Samples) + len(b.Histograms)
+	n := len(b.Samples) + len(b.Histograms)
+	if steps.AddForwarded(n, err); err == nil {
 		r.metrics.appended(n, time.Since(start))
 		r.flow.Add(n)
 		r.display.show(b)

@@ -92,7 +92,7 @@ func (p program) revision(q program) *telemetry.Revision {
 	return newRevision(names, func(lset labels.Labels) bool {
 		a, aKept := slices.Concat(first, removed).outcome(lset)
 		b, bKept := slices.Concat(first, added).outcome(lset)
-		return aKept == bKept && (!aKept || labels.Equal(a, b))
+		return aKept && bKept && labels.Equal(a, b) // a dropped series would count for the removed rule
 	})
 }
 

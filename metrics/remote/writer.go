@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -136,6 +137,14 @@ func (w *Writer) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetr
 	return h
 }
 
+// FindDrop implements accounting.DropFinder.
+func (w *Writer) FindDrop(telemetry.Labels) accounting.Drop { return drop{w.cfg.Flow.Ledger()} }
+
+// A drop counts the samples that the rules of all endpoints drop.
+type drop struct{ ledger *accounting.Ledger }
+
+func (d drop) Count(samples int) { d.ledger.AddDropped(accounting.Samples, samples) }
+
 // Epoch changes with external labels, endpoints and their rules.
 func (w *Writer) Epoch() telemetry.Epoch { return w.state.Load().epoch }
 
@@ -162,10 +171,12 @@ func (w *Writer) Append(b *telemetry.Batch) error {
 		}
 		taken = true
 	}
-	if !taken {
-		return errors.Join(errs...)
-	}
 	n := len(b.Samples) + len(b.Histograms)
+	if !taken {
+		err := errors.Join(errs...)
+		w.cfg.Flow.Ledger().AddReturned(accounting.Samples, n, err)
+		return err
+	}
 	w.metrics.appended.Add(float64(n))
 	w.cfg.Flow.Add(n)
 	if w.cfg.Live.Watched() {

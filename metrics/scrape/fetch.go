@@ -33,8 +33,8 @@ func (s *settings) fetch(ctx context.Context, j *job) (fetch.Page, error) {
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
 		// Reading a short answer to its end lets the connection live on.
-		_, _ = io.CopyN(io.Discard, resp.Body, 64<<10)
-		return fetch.Page{}, fetch.StatusError(resp.Status)
+		body, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
+		return fetch.Page{}, fetch.NewStatusError(resp.Status, body)
 	}
 	pg, err := s.depot.ReadPage(ctx, resp.Body, resp.ContentLength, &fetch.Request{Size: j.size, Limit: s.cfg.Limits.MaxBody(), Memory: s.cfg.Memory})
 	pg.Encoding, pg.ContentType = fetch.EncodingOf(resp.Header.Get("Content-Encoding")), resp.Header.Get("Content-Type")

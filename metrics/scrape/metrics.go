@@ -45,6 +45,7 @@ type metrics struct {
 	labelLimit     prometheus.Counter
 	bodyLimit      prometheus.Counter
 	sampleLimit    prometheus.Counter
+	seriesLimit    prometheus.Counter
 	bucketLimit    prometheus.Counter
 
 	// Samples that were refused while their scrape went on.
@@ -114,6 +115,7 @@ func newMetrics(r prometheus.Registerer, owned, shared, left func() float64) (*m
 		targetLimitHit: c.counter("prometheus_target_scrape_pool_exceeded_target_limit_total", "Total number of times scrape pools hit the target limit, during sync or config reload."),
 		labelLimit:     c.counter("prometheus_target_scrape_pool_exceeded_label_limits_total", "Total number of times scrape pools hit the label limits, during sync or config reload."),
 		bodyLimit:      c.counter("prometheus_target_scrapes_exceeded_body_size_limit_total", "Total number of scrapes that hit the body size limit."),
+		seriesLimit:    c.counter("divvy_scrape_series_limit_dropped_samples_total", "Samples of new series that were dropped because their target has reached series_limit."),
 		sampleLimit:    c.counter("prometheus_target_scrapes_exceeded_sample_limit_total", "Total number of scrapes that hit the sample limit and were rejected."),
 		bucketLimit:    c.counter("prometheus_target_scrapes_exceeded_native_histogram_bucket_limit_total", "Total number of scrapes that hit the native histogram bucket limit and were rejected."),
 		duplicates:     c.counter("prometheus_target_scrapes_sample_duplicate_timestamp_total", "Total number of samples rejected because the exposition gives their series twice."),

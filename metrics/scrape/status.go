@@ -42,12 +42,14 @@ func (s *settings) observe(t *target, j *job, start time.Time, r walk.Result) {
 	}
 	s.count(t, j, &r)
 	s.countForwarded(j, &r)
+	s.account(j.id, &r)
 }
 
 // count adds up the samples that were refused. The log names the first series, once
 // for each target: what is wrong with an exposition is so at every scrape.
 func (s *settings) count(t *target, j *job, r *walk.Result) {
 	m := s.metrics
+	m.seriesLimit.Add(float64(r.Limited))
 	m.duplicates.Add(float64(r.Duplicates))
 	m.outOfOrder.Add(float64(r.OutOfOrder))
 	m.outOfBounds.Add(float64(r.OutOfBounds))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/queue"
@@ -97,6 +98,9 @@ func (w *Writer) ReceiveBacklog(ctx context.Context, request []byte) error {
 func (w *Writer) Append(ctx context.Context, list []profiles.Profile) error {
 	begin := time.Now()
 	recs, wrong := w.encode(list)
+	if wrong != nil {
+		w.cfg.Flow.Ledger().AddFailed(accounting.Profiles, len(list)-len(recs), accounting.Failure{Error: wrong.Error()})
+	}
 	if len(recs) == 0 {
 		return wrong
 	}
@@ -110,6 +114,7 @@ func (w *Writer) Append(ctx context.Context, list []profiles.Profile) error {
 		}
 	}
 	if refused > 0 && refused == len(endpoints) {
+		w.cfg.Flow.Ledger().AddReturned(accounting.Profiles, len(recs), errors.Join(errs...))
 		return errors.Join(append(errs, wrong)...)
 	}
 	for i, e := range endpoints {

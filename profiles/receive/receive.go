@@ -28,6 +28,7 @@ import (
 	"github.com/grafana/pyroscope/api/model/labelset"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/decodesize"
 	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/profiles"
@@ -94,11 +95,11 @@ func (r *Receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) { r.mux.S
 
 // append passes on what came in one request.
 func (r *Receiver) append(ctx context.Context, list []profiles.Profile) error {
-	if err := (*r.next.Load()).Append(ctx, list); err != nil {
+	err := (*r.next.Load()).Append(ctx, list)
+	if r.flow.AddForwarded(accounting.Profiles, len(list), err); err != nil {
 		r.log.Warn("cannot pass on profiles that were pushed", "profiles", len(list), "err", err)
 		return err
 	}
-	r.flow.Add(len(list))
 	for _, p := range list {
 		r.live.Say(func() string { return fmt.Sprintf("profile: labels=%s, bytes=%d", p.Labels, len(p.Raw)) })
 	}

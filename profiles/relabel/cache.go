@@ -19,7 +19,10 @@ type cache struct {
 }
 
 // A pair is labels before and after the rules; after is empty if they drop them.
-type pair struct{ before, after telemetry.Labels }
+type pair struct {
+	before, after telemetry.Labels
+	rule          int // the last one that was applied
+}
 
 // newCache returns a cache of about size pairs.
 func newCache(size int) *cache {
@@ -27,21 +30,18 @@ func newCache(size int) *cache {
 }
 
 // get returns the result for lset.
-func (c *cache) get(lset telemetry.Labels) (telemetry.Labels, bool) {
+func (c *cache) get(lset telemetry.Labels) (pair, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p, known := c.pairs.Get(lset.Hash())
-	if !known || !labels.Equal(p.before, lset) {
-		return labels.EmptyLabels(), false
-	}
-	return p.after, true
+	return p, known && labels.Equal(p.before, lset)
 }
 
-// put stores the result for before.
-func (c *cache) put(before, after telemetry.Labels) {
+// put stores a result.
+func (c *cache) put(p pair) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.pairs.Put(before.Hash(), pair{before, after}, int(before.ByteSize()+after.ByteSize()))
+	c.pairs.Put(p.before.Hash(), p, int(p.before.ByteSize()+p.after.ByteSize()))
 }
 
 // size returns the number of pairs.

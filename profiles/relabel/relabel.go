@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -48,6 +49,7 @@ type state struct {
 	rules []*relabel.Config
 	next  profiles.Sink
 	cache *cache
+	steps *accounting.Steps
 }
 
 // New returns the sink that cfg describes.
@@ -66,7 +68,8 @@ func (r *Rules) Update(cfg Config) {
 	if next == nil {
 		next = profiles.Fanout(nil)
 	}
-	r.state.Store(&state{rules: cfg.Rules, next: next, cache: newCache(cfg.CacheSize)})
+	steps := r.flow.Ledger().SetSteps(accounting.Profiles, accounting.NameRules(cfg.Rules))
+	r.state.Store(&state{rules: cfg.Rules, steps: steps, next: next, cache: newCache(cfg.CacheSize)})
 }
 
 // Append passes on those of list that the rules keep. What it returns is what
@@ -75,9 +78,11 @@ func (r *Rules) Append(ctx context.Context, list []profiles.Profile) error {
 	st := r.state.Load()
 	kept := make([]profiles.Profile, 0, len(list))
 	for _, p := range list {
-		lset, keep := r.labels(st, p.Labels)
+		result := r.applyRules(st, p.Labels)
+		lset, keep := result.after, !result.after.IsEmpty() || p.Labels.IsEmpty()
 		r.live.Say(func() string { return way(p.Labels, lset, keep) })
 		if !keep {
+			st.steps.AddDropped(result.rule, 1)
 			continue
 		}
 		p.Labels = lset
@@ -91,7 +96,7 @@ func (r *Rules) Append(ctx context.Context, list []profiles.Profile) error {
 	begin := time.Now()
 	err := st.next.Append(ctx, kept)
 	r.metrics.latency.Observe(time.Since(begin).Seconds())
-	if err == nil {
+	if st.steps.AddForwarded(len(kept), err); err == nil {
 		r.metrics.written.Add(float64(len(kept)))
 		r.flow.Add(len(kept))
 	}
@@ -106,22 +111,22 @@ func way(before, after telemetry.Labels, keep bool) string {
 	return before.String() + " => " + after.String()
 }
 
-// labels returns what the rules make of lset, or false if they drop it. Without
-// labels there is nothing that rules could say.
-func (r *Rules) labels(st *state, lset telemetry.Labels) (telemetry.Labels, bool) {
+// applyRules returns the result for lset. Rules do not apply to a profile without labels.
+func (r *Rules) applyRules(st *state, lset telemetry.Labels) pair {
 	if len(st.rules) == 0 || lset.IsEmpty() {
-		return lset, true
+		return pair{before: lset, after: lset}
 	}
 	if known, ok := st.cache.get(lset); ok {
 		r.metrics.hits.Inc()
-		return known, !known.IsEmpty()
+		return known
 	}
 	r.metrics.misses.Inc()
 	b := labels.NewBuilder(lset)
-	after := labels.EmptyLabels()
-	if relabel.ProcessBuilder(b, st.rules...) {
-		after = b.Labels()
+	rule, keep := accounting.ApplyRules(b, st.rules)
+	result := pair{before: lset, rule: rule}
+	if keep {
+		result.after = b.Labels()
 	}
-	st.cache.put(lset, after)
-	return after, !after.IsEmpty()
+	st.cache.put(result)
+	return result
 }

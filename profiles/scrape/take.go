@@ -11,6 +11,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/handover"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/profiles"
 )
 
@@ -197,11 +198,13 @@ func (p *Pool) append(j *job, raw []byte) error {
 	}})
 	m := j.set.metrics
 	m.latency.Observe(time.Since(start).Seconds())
-	if err == nil {
-		m.forwarded.Inc()
-		j.set.cfg.Flow.Add(1)
+	if err != nil {
+		j.set.cfg.Flow.Ledger().AddFailed(accounting.Profiles, 1, accounting.Failure{Error: err.Error(), Example: j.req.shownURL})
+		return err
 	}
-	return err
+	m.forwarded.Inc()
+	j.set.cfg.Flow.AddForwarded(accounting.Profiles, 1, nil)
+	return nil
 }
 
 // profileID names a profile by what it is, as a UUID of version 8: if it arrives

@@ -25,6 +25,8 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+
+	"github.com/divvy-collector/divvy/internal/accounting"
 )
 
 // What may pass through a component. The HTTP API calls it so.
@@ -38,7 +40,28 @@ const (
 )
 
 // A Flow counts what a component passes on: samples, profiles or targets.
-type Flow struct{ n atomic.Int64 }
+type Flow struct {
+	n      atomic.Int64
+	ledger *accounting.Ledger
+}
+
+// NewFlow returns a Flow with a ledger.
+func NewFlow() *Flow { return &Flow{ledger: accounting.NewLedger()} }
+
+// Ledger returns the accounts of the component. It is nil unless f comes from NewFlow.
+func (f *Flow) Ledger() *accounting.Ledger {
+	if f == nil {
+		return nil
+	}
+	return f.ledger
+}
+
+// AddForwarded counts n items for which the next component has returned err, also in the ledger.
+func (f *Flow) AddForwarded(unit accounting.Unit, n int, err error) {
+	if f.Ledger().AddForwarded(unit, n, err); err == nil {
+		f.Add(n)
+	}
+}
 
 // Add counts n more. It is called once per batch, not once per sample.
 func (f *Flow) Add(n int) {

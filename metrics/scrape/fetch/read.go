@@ -165,7 +165,7 @@ func (l *Loop) finish(c *conn) {
 	case time.Now().Add(-pg.Waited).After(r.Deadline):
 		err = context.DeadlineExceeded
 	case !h.ok():
-		err = StatusError(h.Status)
+		err = NewStatusError(h.Status, pg.Body)
 	}
 	if err != nil {
 		l.depot.Discard(pg)

@@ -1,9 +1,13 @@
 package fetch
 
 import (
+	"bytes"
 	"errors"
+	"fmt"
 	"strconv"
+	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/divvy-collector/divvy/internal/memory"
 )
@@ -62,6 +66,17 @@ type Page struct {
 
 // A StatusError is an answer with another status than 200.
 type StatusError string
+
+// NewStatusError returns a StatusError, and adds the first line of a body in plain text, because
+// exporters give the cause there.
+func NewStatusError(status string, body []byte) error {
+	first, _, _ := bytes.Cut(bytes.TrimSpace(bytes.TrimPrefix(body, []byte("An error has occurred while serving metrics:"))), []byte("\n"))
+	line := strings.TrimSpace(string(first))
+	if strings.Contains(status, line) || line[0] == '<' || !utf8.ValidString(line) {
+		return StatusError(status)
+	}
+	return fmt.Errorf("%w: %.300s", StatusError(status), line)
+}
 
 // Error returns the status line's text.
 func (e StatusError) Error() string { return "server returned HTTP status " + string(e) }

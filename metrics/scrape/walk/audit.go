@@ -80,7 +80,7 @@ func (w *Walk) audit(e *entry, lset telemetry.Labels) bool {
 	h := w.sink.Resolve(withTarget(lset, w.target.Labels, w.rules.HonorLabels), nil)
 	w.one[0] = h
 	w.sink.Release(w.one[:])
-	return h == e.handle || w.sink.Epoch() != w.epoch || w.distrust()
+	return h == e.handle || e.flags&limited != 0 || w.sink.Epoch() != w.epoch || w.distrust()
 }
 
 // auditLine audits the line at the start of body, which the memory takes for e.

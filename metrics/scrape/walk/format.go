@@ -45,6 +45,9 @@ func (w *Walk) read(body []byte, contentType string) error {
 		err = w.readFormat(body, contentType)
 	}
 	if err == nil {
+		err = w.shareRoom(body, contentType)
+	}
+	if err == nil {
 		err = w.chargeGrowth()
 	}
 	if lack, ok := errors.AsType[*memory.Error](err); ok {

@@ -94,5 +94,5 @@ func (w *Walk) releaseGrowth() {
 		w.next, w.resolved, w.inflated = nil, nil, nil
 		w.batch, w.handles = telemetry.Batch{}, map[telemetry.Handle]bool{}
 	}
-	w.growth = growth{}
+	w.growth, w.admission = growth{}, admission{}
 }

@@ -16,6 +16,7 @@ type entry struct {
 	size   uint32           // bytes that were hashed
 	check  uint16           // of the fields above and below: see seal
 	flags  flags
+	drop   uint8 // see dropTable; the seal does not cover it
 }
 
 type flags uint8
@@ -34,6 +35,9 @@ const (
 	// alias marks a series whose handle an entry before it has already: the
 	// exposition gives it twice.
 	alias
+
+	// limited marks a series beyond Limits.Series. Its handle is Dropped.
+	limited
 )
 
 // A Memory is what is remembered of a target between two scrapes. The zero
@@ -54,6 +58,8 @@ type Memory struct {
 	reportGeneration uint64
 
 	pageBytes uint32 // of the last page, decompressed; see growth
+	drops     dropTable
+	cardinality
 
 	owed    int32 // lines walked that no audit was made for yet
 	audited int32 // where the next audit is due, as an index
@@ -108,6 +114,7 @@ func (m *Memory) replace(entries []entry) {
 		m.entries = make([]entry, 0, n)
 	}
 	m.entries = append(m.entries[:0], entries...)
+	m.drops.countEntries(entries)
 }
 
 // Resume prepares for going on with a target that others may have scraped

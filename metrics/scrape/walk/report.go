@@ -73,6 +73,9 @@ func (w *Walk) resolveReports() {
 	for i, h := range m.reports {
 		m.oldReports = append(m.oldReports, oldReport{handle: h, index: i, epoch: m.reportEpoch})
 	}
+	for i := range m.drops {
+		m.drops[i].reports = 0
+	}
 	m.reports = make([]telemetry.Handle, 0, len(reportSeries))
 	for i, r := range reportSeries {
 		if i >= basicReports && !w.rules.ExtraMetrics {
@@ -81,6 +84,12 @@ func (w *Walk) resolveReports() {
 		lb := labels.NewBuilder(w.target.Labels)
 		lb.Set(model.MetricNameLabel, r.name)
 		m.reports = append(m.reports, w.sink.Resolve(lb.Labels(), w.reportMetadata(i)))
+		if m.reports[i] != telemetry.Dropped {
+			continue
+		}
+		if row := m.drops.findRow(w.sink, lb.Labels()); row > 0 {
+			m.drops[row-1].reports++
+		}
 	}
 	m.reportEpoch, m.reportGeneration = w.epoch, w.visit.Generation
 }

@@ -39,6 +39,10 @@ type Limits struct {
 	LabelValueLength uint  // bytes
 	Buckets          uint  // of a native histogram; merged down to it where that is possible
 
+	// Series limits those that the sink does not drop. Further new ones are left out, and the
+	// scrape succeeds.
+	Series uint
+
 	// BucketFactor is the least growth from one bucket of a native histogram
 	// to the next; finer ones are merged. Zero or one: as it comes.
 	BucketFactor float64

@@ -48,6 +48,12 @@ type Result struct {
 	// was appended is right: they were made anew.
 	Damaged int
 
+	Dropped      int // samples that the sink drops without counting them
+	DroppedLater int // those that it counts: see accounting.Drop
+
+	GrownFrom   int    // the series before a sudden growth; 0: there is none
+	GrowthCause string // of that growth or of Limited, such as "the label id of requests_total"; may be empty
+
 	Forwarded int           // samples and histograms that were appended
 	Latency   time.Duration // of Sink.Append; 0: the batch was kept back, or there was none
 }
@@ -58,6 +64,7 @@ type Tally struct {
 	Added       int // those that the sink does not drop
 	Appended    int // those that count towards the sample limit
 	SeriesAdded int // those whose series the memory did not know
+	Limited     int // those beyond Limits.Series
 
 	// Samples that were refused while the scrape went on, and the text of the
 	// first one's series.
@@ -137,6 +144,9 @@ func (w *Walk) try(body []byte, r *Result) (again bool) {
 		return false
 	}
 	w.commit(r.Ended)
+	if w.countDrops(r); !r.Ended {
+		w.commitCardinality(r)
+	}
 	r.Kept, r.Lost = true, w.lost
 	w.show(body, v.Page.ContentType, r)
 	return false

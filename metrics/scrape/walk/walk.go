@@ -81,6 +81,7 @@ type Walk struct {
 
 	scratch
 	growth
+	admission admission
 }
 
 // maxAhead is how far in the future a timestamp may be, in ms.
@@ -118,7 +119,8 @@ func (w *Walk) begin(wall int64) {
 	}
 	w.epoch = w.sink.Epoch()
 	w.other = m.epoch != w.epoch
-	w.fresh = m.generation != w.visit.Generation || m.wrong
+	w.fresh = m.generation != w.visit.Generation || m.wrong || w.isOverLimit()
+	w.admission = admission{room: w.findSeriesLimit() - int(m.series), perMetric: math.MaxInt}
 	if w.by = nil; w.other && !w.fresh {
 		w.fresh = !w.revise(m.epoch)
 	}
@@ -150,7 +152,7 @@ func (w *Walk) restart() {
 		w.sink.Release(w.resolved)
 	}
 	w.batch.Reset()
-	w.Tally = Tally{}
+	w.Tally, w.admission.admitted, w.admission.newcomers = Tally{}, 0, nil
 	w.family, w.outline = family{}, outline{}
 	w.resolved, w.released = w.resolved[:0], w.released[:0]
 	w.at, w.rebuilding, w.newLines, w.newBytes = 0, false, 0, 0
@@ -291,12 +293,18 @@ func (w *Walk) learn(hash uint64, size int, lset telemetry.Labels) (*entry, erro
 	if err != nil {
 		return nil, err
 	}
-	h := w.sink.Resolve(lset, w.metadata(lset.Get(model.MetricNameLabel)))
-	if h != telemetry.Dropped {
-		w.resolved = append(w.resolved, h)
+	learnt := entry{hash: hash, size: uint32(size)}
+	switch h := w.sink.Resolve(lset, w.metadata(lset.Get(model.MetricNameLabel))); {
+	case h == telemetry.Dropped:
+		learnt.drop = w.memory.drops.findRow(w.sink, lset)
+	case w.admitSeries(lset):
+		learnt.handle, w.resolved = h, append(w.resolved, h)
+	default:
+		learnt.flags, w.one[0] = limited, h
+		w.sink.Release(w.one[:])
 	}
-	e := w.push(entry{hash: hash, handle: h, size: uint32(size)})
-	w.noteNewLine(size, h)
+	e := w.push(learnt)
+	w.noteNewLine(size, e.handle)
 	if err := w.chargeGrowth(); err != nil {
 		return nil, err
 	}
@@ -308,6 +316,9 @@ func (w *Walk) learn(hash uint64, size int, lset telemetry.Labels) (*entry, erro
 // exposition.NoTime. It counts the sample and keeps the books about the series' end.
 func (w *Walk) admit(e *entry, t int64) (int64, bool) {
 	if e.handle == telemetry.Dropped {
+		if e.flags&limited != 0 {
+			w.Limited++
+		}
 		return 0, false
 	}
 	w.Added++

@@ -1,0 +1,106 @@
+// Package accounting counts what becomes of the items in a component.
+//
+//	component ── Add ──► Ledger ── Report ──► Balance ── Merge ──► pages, divvy fleet top
+//	pipeline ── Record ──┘  └──── Diagnose ──► Finding ──────────► the list of problems
+//
+// A Ledger has a total for each unit, and an account for each step: a stage, a rule or an
+// endpoint. Components count once per batch.
+//
+// Invariant: in = out + dropped + failed + held. Only the outcomes are stored, so tests must
+// compare In with the number of items that they have sent.
+// Invariant: an account in which nothing happens takes no memory for its history.
+package accounting
+
+import (
+	"strings"
+	"time"
+)
+
+// A Unit is the plural noun for the items of an account.
+type Unit string
+
+// The units.
+const (
+	Samples    Unit = "samples"
+	Lines      Unit = "lines"
+	Profiles   Unit = "profiles"
+	Spans      Unit = "spans"
+	LogRecords Unit = "log records"
+	DataPoints Unit = "data points"
+	Items      Unit = "items" // of any signal of OpenTelemetry
+	Requests   Unit = "requests"
+	Scrapes    Unit = "scrapes"
+	Targets    Unit = "targets" // of the current list, so they have no rates
+)
+
+// IsData reports whether u counts telemetry, and not the requests that bring it.
+func (u Unit) IsData() bool { return u != Requests && u != Scrapes }
+
+// Amounts are the outcomes of items, as counts or as rates.
+type Amounts[N int64 | float64] struct {
+	Out     N `json:"out"`
+	Dropped N `json:"dropped"` // as the configuration demands
+	Failed  N `json:"failed"`
+	Held    N `json:"held"`
+
+	Created  N `json:"created,omitempty"`  // part of In: made by splitting or converting other items
+	Merged   N `json:"merged,omitempty"`   // part of Out: joined with other items, or converted
+	Returned N `json:"returned,omitempty"` // part of Failed: the caller has got an error that has its cause elsewhere
+	Errors   N `json:"errors,omitempty"`   // failures after which the item continues
+}
+
+// Counts are numbers of items, and Rates are items per second.
+type (
+	Counts = Amounts[int64]
+	Rates  = Amounts[float64]
+)
+
+// In returns the items that have entered.
+func (a Amounts[N]) In() N { return max(0, a.Out+a.Dropped+a.Failed+a.Held) }
+
+// Forwarded returns the items that the next component has received.
+func (a Amounts[N]) Forwarded() N { return a.Out - a.Merged }
+
+// Plus returns a + b.
+func (a Amounts[N]) Plus(b Amounts[N]) Amounts[N] { return a.addMultiple(b, 1) }
+
+func (a Amounts[N]) minus(b Amounts[N]) Amounts[N] { return a.addMultiple(b, -1) }
+
+func (a Amounts[N]) addMultiple(b Amounts[N], k N) Amounts[N] {
+	return Amounts[N]{
+		Out: a.Out + k*b.Out, Dropped: a.Dropped + k*b.Dropped, Failed: a.Failed + k*b.Failed, Held: a.Held + k*b.Held,
+		Created: a.Created + k*b.Created, Merged: a.Merged + k*b.Merged, Returned: a.Returned + k*b.Returned, Errors: a.Errors + k*b.Errors,
+	}
+}
+
+// computeRates divides the growth of counts by its duration. Only Held may be negative: other
+// counts shrink if a reload removes an endpoint.
+func computeRates(c Counts, d time.Duration) Rates {
+	if d <= 0 {
+		return Rates{}
+	}
+	rate := func(n int64) float64 { return float64(max(n, 0)) / d.Seconds() }
+	return Rates{
+		Out: rate(c.Out), Dropped: rate(c.Dropped), Failed: rate(c.Failed), Held: float64(c.Held) / d.Seconds(),
+		Created: rate(c.Created), Merged: rate(c.Merged), Returned: rate(c.Returned), Errors: rate(c.Errors),
+	}
+}
+
+// A Failure describes the last item of an account that failed or caused an error.
+type Failure struct {
+	At      time.Time `json:"at"`
+	Node    string    `json:"node,omitempty"`
+	Error   string    `json:"error"`
+	Example string    `json:"example,omitempty"` // identifies the item: its labels, service or sender
+	Content string    `json:"content,omitempty"` // of the item; only live debugging may show it
+}
+
+// MaxTextBytes is the length at which the texts of a Failure are cut.
+const MaxTextBytes = 2000
+
+func truncate(text string) string {
+	if len(text) > MaxTextBytes {
+		text = text[:MaxTextBytes] + "…"
+	}
+	return strings.ToValidUTF8(text, "\uFFFD")
+}

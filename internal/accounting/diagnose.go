@@ -1,0 +1,189 @@
+package accounting
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// A Finding is a fault that the accounts of a component show.
+type Finding struct {
+	Kind      Kind          `json:"kind"`
+	Component string        `json:"component"`
+	Step      string        `json:"step,omitempty"`
+	Unit      Unit          `json:"unit"`
+	Count     int64         `json:"count"`           // of the affected items
+	Total     int64         `json:"total,omitempty"` // of all items in the same time
+	Span      time.Duration `json:"span,omitempty"`  // in which they were counted
+	Reason    string        `json:"reason,omitempty"`
+
+	Reloaded    time.Time `json:"reloaded,omitzero"`     // with DropsAll
+	ShareBefore float64   `json:"shareBefore,omitempty"` // dropped before Reloaded, from 0 to 1
+}
+
+// A Kind classifies a Finding.
+type Kind string
+
+// The kinds.
+const (
+	Fails     Kind = "fails"      // the component loses or rejects items
+	DropsAll  Kind = "drops-all"  // it drops nearly everything since a reload
+	HasErrors Kind = "has-errors" // a step fails for most items, which continue
+	Returns   Kind = "returns"    // it cannot forward most items
+	Grows     Kind = "grows"      // a target has many more series than before
+	IsDown    Kind = "is-down"    // an exporter cannot query its server
+	Discards  Kind = "discards"   // a queue has dropped items; Diagnose leaves that to the status of endpoints
+)
+
+const (
+	findingSpan = 2 * time.Minute // holds two scrapes at the default interval
+
+	// Some errors are normal, such as a plain line among JSON, or a retry during a reload.
+	minErrors, minErrorShare = 3, 0.5
+
+	// After a reload, the kept share must be under maxKeptShare and have fallen by minKeptFactor.
+	// The finding ends after dropReportSpan, since the drop may be intended.
+	minDropped, maxKeptShare, minKeptFactor = 10, 0.02, 10
+	dropReportSpan                          = time.Hour
+)
+
+// A baseline is the state of a total at the last reload.
+type baseline struct {
+	at     time.Time // zero: there is nothing to compare with
+	counts Counts
+	share  float64 // that was dropped before
+}
+
+func computeDropShare(c Counts) float64 {
+	return float64(c.Dropped) / float64(max(c.Dropped+c.Out-c.Merged, 1))
+}
+
+func (a *account) countSinceReload() Counts {
+	if a.unit == Targets {
+		return a.count()
+	}
+	return a.count().minus(a.reload.counts)
+}
+
+// dropsAll reports whether the dropped share has jumped to nearly 100 % at a recent reload.
+func (a *account) dropsAll(now time.Time) bool {
+	c := a.countSinceReload()
+	kept, keptBefore := 1-computeDropShare(c), 1-a.reload.share
+	if a.unit != Targets && float64(c.Dropped)*keptBefore < minDropped { // too few to expect that some are kept
+		return false
+	}
+	return !a.reload.at.IsZero() && now.Sub(a.reload.at) < dropReportSpan && kept < maxKeptShare && kept*minKeptFactor < keptBefore
+}
+
+// NoteReload must precede a reload. An account that drops everything since an earlier reload keeps
+// the share before that one.
+func (l *Ledger) NoteReload(now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.reloaded = now
+	for _, a := range l.totals {
+		if c := a.countSinceReload(); !a.dropsAll(now) {
+			if a.reload.at = now; c.Dropped+c.Out > 0 || a.unit == Targets {
+				a.reload.share = 1 - float64(c.Forwarded())/float64(max(c.Dropped+c.Forwarded(), 1))
+			}
+		}
+		a.reload.counts = a.count()
+	}
+}
+
+// A notice is a fault that a component reports itself.
+type notice struct {
+	Finding
+	until time.Time
+}
+
+// SetNotice reports a fault for the duration d, or ends it if d is 0. A recent notice with a higher
+// Count has precedence.
+func (l *Ledger) SetNotice(f Finding, d time.Duration) {
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if now := time.Now(); f.Count >= l.notice.Count || l.notice.until.Sub(now) < d/2 {
+		f.Reason = truncate(f.Reason)
+		l.notice = notice{f, now.Add(d)}
+	}
+}
+
+// countRecent returns the counts of the last findingSpan.
+func (a *account) countRecent(now time.Time) Counts {
+	return a.count().minus(a.history.findCounts(now.Add(-findingSpan)))
+}
+
+// Diagnose returns the faults of the component with the given ID.
+func (l *Ledger) Diagnose(id string, now time.Time) (list []Finding) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	add := func(kind Kind, a *account, count, total int64) {
+		span := max(min(now.Sub(a.opened), findingSpan), time.Second)
+		list = append(list, Finding{Kind: kind, Component: id, Step: a.step, Unit: a.unit, Count: count, Total: max(total, count), Span: span, Reason: a.last.Error})
+	}
+	var all Counts
+	for _, a := range l.totals {
+		if a.unit.IsData() {
+			all = all.Plus(a.countRecent(now))
+		}
+	}
+	for _, a := range l.totals {
+		c := a.countRecent(now)
+		for _, step := range l.steps {
+			if step.isCopy && step.unit == a.unit {
+				c.Failed -= step.countRecent(now).Failed // see Discards
+			}
+		}
+		switch {
+		case a.unit == Requests && c.Failed <= all.Failed: // the accounts of the items explain them
+		case a.unit == Scrapes: // targets have a health, and exporters set a notice
+		case c.Failed > c.Returned:
+			add(Fails, a, c.Failed-c.Returned, c.In())
+		case isMost(c.Returned, c.In()):
+			add(Returns, a, c.Returned, c.In())
+		}
+		if a.dropsAll(now) {
+			list = append(list, l.describeDropLocked(id, a))
+		}
+	}
+	for _, a := range slices.Concat(l.steps, l.totals) {
+		c := a.countRecent(now)
+		if total := cmp.Or(c.In(), all.In()); a.last.Error != "" && isMost(c.Errors, total) {
+			add(HasErrors, a, c.Errors, total)
+			break // later steps usually fail because they lack its results
+		}
+	}
+	if n := l.notice; now.Before(n.until) {
+		n.Component = id
+		list = append(list, n.Finding)
+	}
+	return list
+}
+
+func isMost(n, total int64) bool { return n >= minErrors && float64(n) >= minErrorShare*float64(total) }
+
+// describeDropLocked blames the step that drops the highest share of its input. It needs mu.
+func (l *Ledger) describeDropLocked(id string, total *account) Finding {
+	c := total.countSinceReload()
+	f := Finding{Kind: DropsAll, Component: id, Unit: total.unit, Count: c.Dropped, Total: c.Dropped + c.Forwarded(), Reloaded: total.reload.at, ShareBefore: total.reload.share}
+	highest := 0.0
+	for _, a := range l.steps {
+		if share := computeDropShare(a.count()); share > highest {
+			f.Step, highest = a.step, share
+		}
+	}
+	return f
+}
+
+// RemoveEffects removes the findings of a node's components that only pass on another's failure.
+func RemoveEffects(list []Finding) []Finding {
+	hasCause := slices.ContainsFunc(list, func(f Finding) bool { return f.Kind == Fails })
+	return slices.DeleteFunc(list, func(f Finding) bool {
+		isEffect := f.Kind == Returns && hasCause
+		hasCause = hasCause || f.Kind == Returns // receivers of data come before their sources
+		return isEffect
+	})
+}

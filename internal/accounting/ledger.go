@@ -1,0 +1,164 @@
+package accounting
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+)
+
+// A Ledger holds the accounts of one component. It is safe for concurrent use, and a nil Ledger
+// counts nothing.
+type Ledger struct {
+	started time.Time
+
+	mu       sync.Mutex
+	totals   []*account
+	steps    []*account
+	recorded time.Time // of the last call of Record
+	reloaded time.Time // of the last call of NoteReload
+	notice   notice
+}
+
+type account struct {
+	step    string // empty for a total
+	unit    Unit
+	opened  time.Time
+	added   Counts
+	copied  Counts // see SetCopies
+	isCopy  bool   // the step exists only through SetCopies
+	last    Failure
+	history history
+	reload  baseline
+}
+
+func (a *account) count() Counts { return a.added.Plus(a.copied) }
+
+func (a *account) setFailure(f Failure) {
+	if f.Error != "" {
+		a.last = Failure{At: time.Now().Round(0), Error: truncate(f.Error), Example: truncate(f.Example), Content: truncate(f.Content)}
+	}
+}
+
+// NewLedger returns a Ledger without accounts.
+func NewLedger() *Ledger { return &Ledger{started: time.Now()} }
+
+type contextKey struct{}
+
+// NewContext returns a context that carries the Ledger of a component to its servers.
+func NewContext(ctx context.Context, l *Ledger) context.Context {
+	return context.WithValue(ctx, contextKey{}, l)
+}
+
+// FromContext returns the Ledger of ctx, or nil.
+func FromContext(ctx context.Context) *Ledger {
+	l, _ := ctx.Value(contextKey{}).(*Ledger)
+	return l
+}
+
+// An Entry is a change of one account.
+type Entry struct {
+	Step string // empty for a total; it must come from the configuration, which bounds the accounts
+	Unit Unit
+	Counts
+	Failure Failure // zero if there is none
+}
+
+// Add applies an entry.
+func (l *Ledger) Add(e Entry) {
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	a := l.openLocked(e.Step, e.Unit)
+	a.added = a.added.Plus(e.Counts)
+	a.setFailure(e.Failure)
+}
+
+// AddForwarded counts n items for which the next component has returned err.
+func (l *Ledger) AddForwarded(unit Unit, n int, err error) {
+	if err != nil {
+		l.AddReturned(unit, n, err)
+		return
+	}
+	l.Add(Entry{Unit: unit, Counts: Counts{Out: int64(n)}})
+}
+
+// AddReturned counts n items that go back to the caller with err.
+func (l *Ledger) AddReturned(unit Unit, n int, err error) {
+	l.Add(Entry{Unit: unit, Counts: Counts{Failed: int64(n), Returned: int64(n)}, Failure: Failure{Error: err.Error()}})
+}
+
+// AddFailed counts n items that have failed in this component.
+func (l *Ledger) AddFailed(unit Unit, n int, f Failure) {
+	if n > 0 {
+		l.Add(Entry{Unit: unit, Counts: Counts{Failed: int64(n)}, Failure: f})
+	}
+}
+
+// AddDropped counts n items that were dropped on purpose.
+func (l *Ledger) AddDropped(unit Unit, n int) {
+	l.Add(Entry{Unit: unit, Counts: Counts{Dropped: int64(n)}})
+}
+
+// SetCopies replaces the counts that the component keeps elsewhere, such as those of its queues.
+// An account shows them in addition to its entries. The list has at most one element per account.
+func (l *Ledger) SetCopies(list []Entry) {
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.steps = slices.DeleteFunc(l.steps, func(a *account) bool { return a.isCopy && !slices.ContainsFunc(list, a.matches) })
+	for _, e := range list {
+		a := l.openLocked(e.Step, e.Unit)
+		if e.Failed > a.copied.Failed || e.Errors > a.copied.Errors || truncate(e.Failure.Error) != a.last.Error {
+			a.setFailure(e.Failure)
+		}
+		a.copied, a.isCopy = e.Counts, true
+	}
+}
+
+// CountAdded returns the sum of the entries for a total, without copies.
+func (l *Ledger) CountAdded(unit Unit) Counts {
+	if l == nil {
+		return Counts{}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.openLocked("", unit).added
+}
+
+// ListFailing returns the counts of the accounts that have had failures or errors.
+func (l *Ledger) ListFailing() (list []Entry) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, a := range slices.Concat(l.totals, l.steps) {
+		if c := a.count(); c.Failed+c.Errors > 0 {
+			list = append(list, Entry{Step: a.step, Unit: a.unit, Counts: c})
+		}
+	}
+	return list
+}
+
+func (a *account) matches(e Entry) bool { return a.step == e.Step && a.unit == e.Unit }
+
+// openLocked returns an account, which it creates if necessary. It needs mu.
+func (l *Ledger) openLocked(step string, unit Unit) *account {
+	list := &l.totals
+	if step != "" {
+		list = &l.steps
+	}
+	for _, a := range *list {
+		if a.step == step && a.unit == unit {
+			return a
+		}
+	}
+	a := &account{step: step, unit: unit, opened: l.started}
+	if unit != Targets { // a new component may well find no target yet
+		a.reload.at = l.reloaded
+	}
+	*list = append(*list, a)
+	return a
+}

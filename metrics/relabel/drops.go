@@ -1,0 +1,52 @@
+package relabel
+
+import (
+	"slices"
+
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/divvy-collector/divvy/internal/accounting"
+	"github.com/divvy-collector/divvy/telemetry"
+)
+
+// FindDrop implements accounting.DropFinder. Rules without a ledger belong to their caller.
+func (r *Rules) FindDrop(lset telemetry.Labels) accounting.Drop {
+	r.mu.RLock()
+	enriched, rules, next := r.labels, r.rules, r.next
+	r.mu.RUnlock()
+	if enriched != nil {
+		lset, _ = enriched.Labels(lset)
+	}
+	b := r.builders.Get().(*labels.Builder)
+	defer r.builders.Put(b)
+	b.Reset(lset)
+	d := drop{rules: r}
+	if i := slices.IndexFunc(rules, func(rule rule) bool { return !rule.apply(b) }); i >= 0 {
+		d.key = rules[i].key
+	} else if lset = b.Labels(); !lset.IsEmpty() {
+		d.next = accounting.FindDrop(next, lset)
+	}
+	if r.flow.Ledger() == nil {
+		return d.next
+	}
+	return d
+}
+
+// A drop counts the samples of a series that is dropped in a Rules or behind it.
+type drop struct {
+	rules *Rules
+	key   string          // of the rule that drops it, which a reload may move
+	next  accounting.Drop // nil: the series ends here
+}
+
+func (d drop) Count(samples int) {
+	d.rules.mu.RLock()
+	rules, steps := d.rules.rules, d.rules.steps
+	d.rules.mu.RUnlock()
+	if d.next == nil {
+		steps.AddDropped(slices.IndexFunc(rules, func(r rule) bool { return r.key == d.key }), samples)
+		return
+	}
+	steps.AddForwarded(samples, nil)
+	d.next.Count(samples)
+}

@@ -1,0 +1,165 @@
+package walk
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/divvy-collector/divvy/telemetry"
+)
+
+// A target's series are watched in two ways. Limits.Series rejects new series beyond a limit, and
+// sudden growth is reported. Both name the metric and the label that have most of the new series.
+
+const (
+	// A target has grown if it has minGrowth more series than within growthSpan before, and
+	// growthFactor times as many.
+	minGrowth, growthFactor = 5000, 3
+	growthSpan              = time.Hour
+
+	maxExamples = 32 // of the new series of one metric
+)
+
+// A cardinality is the part of a Memory that describes the number of series.
+type cardinality struct {
+	series        int32 // that the last scrape has forwarded
+	baseline      int32 // the fewest exposed series since baselineSince
+	baselineSince int64 // Unix ms
+	cause         string
+}
+
+// An admission decides which new series one pass over a page may forward.
+type admission struct {
+	room      int // for further new series
+	perMetric int // series of each metric that have room
+	extra     int // metrics that may have one more
+	admitted  int
+	newcomers map[string]*newcomers // by metric
+}
+
+// The newcomers are the new series of one metric.
+type newcomers struct {
+	count    int
+	examples []telemetry.Labels
+}
+
+func (w *Walk) findSeriesLimit() int {
+	return cmp.Or(int(min(w.rules.Limits.Series, math.MaxInt32)), math.MaxInt32)
+}
+
+// isOverLimit reports whether the limit was lowered below the known series. Then all count as new.
+func (w *Walk) isOverLimit() bool { return int(w.memory.series) > w.findSeriesLimit() }
+
+// admitSeries reports whether the series that is being learnt may be forwarded.
+func (w *Walk) admitSeries(lset telemetry.Labels) bool {
+	isKnown := w.former >= 0 && w.old[w.former].handle != telemetry.Dropped && !w.isOverLimit()
+	if isKnown || len(w.old) == 0 && w.rules.Limits.Series == 0 {
+		return true
+	}
+	a, name := &w.admission, lset.Get(model.MetricNameLabel)
+	if a.newcomers == nil {
+		a.newcomers = map[string]*newcomers{}
+	}
+	n := a.newcomers[name]
+	if n == nil {
+		n = &newcomers{}
+		a.newcomers[name] = n
+	}
+	if n.count++; len(n.examples) < maxExamples {
+		n.examples = append(n.examples, lset)
+	}
+	switch {
+	case a.admitted >= a.room, n.count-1 > a.perMetric, n.count > a.perMetric && a.extra == 0:
+		return false
+	case n.count > a.perMetric:
+		a.extra--
+	}
+	a.admitted++
+	return true
+}
+
+// shareRoom reads the page again if new series compete for room. Small metrics get all their series,
+// so a target keeps them also when another node takes it over and knows none.
+func (w *Walk) shareRoom(body []byte, contentType string) error {
+	if w.Limited == 0 || w.Added >= w.findSeriesLimit() && w.admission.admitted == 0 {
+		return nil
+	}
+	readAgain := func(a admission) error {
+		w.fresh, w.admission = true, a
+		w.relearn()
+		return w.readFormat(body, contentType)
+	}
+	if err := readAgain(admission{}); err != nil { // it counts the known and the new series
+		return err
+	}
+	var demands []int
+	for _, n := range w.admission.newcomers {
+		demands = append(demands, n.count)
+	}
+	return readAgain(divideRoom(max(w.findSeriesLimit()-w.Added, 0), demands))
+}
+
+// divideRoom returns the admission that meets small demands and cuts the others equally.
+func divideRoom(room int, demands []int) admission {
+	slices.Sort(demands)
+	rest := room
+	for i, demand := range demands {
+		if open := len(demands) - i; demand > rest/open {
+			return admission{room: room, perMetric: rest / open, extra: rest % open}
+		}
+		rest -= demand
+	}
+	return admission{room: room, perMetric: room}
+}
+
+// commitCardinality remembers the size of a successful scrape, and describes an excess in r.
+func (w *Walk) commitCardinality(r *Result) {
+	c := &w.memory.cardinality
+	if c.series = int32(r.Added); r.Total <= int(c.baseline) || w.now-c.baselineSince > growthSpan.Milliseconds() {
+		c.baseline, c.baselineSince = int32(r.Total), w.now
+	}
+	if before := int(c.baseline); r.Added >= max(before+minGrowth, before*growthFactor) {
+		r.GrownFrom = max(before, 1)
+	} else if r.Limited == 0 {
+		c.cause = ""
+		return
+	}
+	if c.cause == "" {
+		c.cause, c.baselineSince = describeNewcomers(w.admission.newcomers), w.now
+	}
+	r.GrowthCause = c.cause
+}
+
+// describeNewcomers names the metric with most new series, and its label with most values.
+func describeNewcomers(byMetric map[string]*newcomers) string {
+	if len(byMetric) == 0 {
+		return ""
+	}
+	metric := findLargest(byMetric, func(n *newcomers) int { return n.count })
+	values := map[string]map[string]bool{"": {"": true}} // a label must have more values than this one
+	for _, lset := range byMetric[metric].examples {
+		lset.Range(func(l labels.Label) {
+			if values[l.Name] == nil {
+				values[l.Name] = map[string]bool{}
+			}
+			values[l.Name][l.Value] = true
+		})
+	}
+	delete(values, model.BucketLabel)
+	delete(values, model.QuantileLabel)
+	if label := findLargest(values, func(set map[string]bool) int { return len(set) }); label != "" {
+		return fmt.Sprintf("the label %.100s of %.200s", label, metric)
+	}
+	return fmt.Sprintf("the metric %.200s", metric)
+}
+
+// findLargest returns the key of the largest value; of several, the first in sorted order.
+func findLargest[V any](m map[string]V, size func(V) int) string {
+	return slices.MaxFunc(slices.Sorted(maps.Keys(m)), func(a, b string) int { return size(m[a]) - size(m[b]) })
+}
