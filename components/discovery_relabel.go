@@ -10,6 +10,7 @@ import (
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/targetlist"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -40,6 +41,7 @@ type discoveryRelabel struct {
 type relabelled struct {
 	target telemetry.Target
 	isKept bool
+	rule   int32 // that has dropped it
 }
 
 // newDiscoveryRelabel exports at once.
@@ -61,24 +63,28 @@ func (d *discoveryRelabel) Run(ctx context.Context) error {
 func (d *discoveryRelabel) Update(a targetRules) error {
 	if before := d.args.Load(); before != nil && !reflect.DeepEqual(before.Rules, a.Rules) {
 		d.memo = targetlist.Memo[relabelled]{}
+		d.env.Flow.Ledger().RemoveSteps()
 	}
 	rules, b := args.Rules(a.Rules), labels.NewBuilder(labels.EmptyLabels())
 	results := d.memo.Map(args.ViewTargets(a.Targets), func(t telemetry.Target) relabelled {
-		if !applyRules(b, t, rules) {
-			return relabelled{}
+		if rule, keep := applyRules(b, t, rules); !keep {
+			return relabelled{rule: int32(rule)}
 		}
 		result := b.Labels()
 		if result.ByteSize() < t.ByteSize() { // the builder leaves room for the deleted labels
 			result = result.Copy()
 		}
-		return relabelled{result, true}
+		return relabelled{target: result, isKept: true}
 	})
-	kept := make([]args.Target, 0, len(results))
+	kept, dropped := make([]args.Target, 0, len(results)), make([]int64, len(rules))
 	for _, r := range results {
 		if r.isKept {
 			kept = append(kept, args.Target{Target: r.target})
+		} else {
+			dropped[r.rule]++
 		}
 	}
+	d.env.Flow.Ledger().SetCopies(listRuleCounts(rules, int64(len(results)), dropped))
 	d.args.Store(&a)
 	d.env.Flow.Add(len(kept))
 	if d.env.Live.Watched() {
@@ -90,14 +96,23 @@ func (d *discoveryRelabel) Update(a targetRules) error {
 
 // applyRules leaves the result of rules for t in b, and reports whether they keep it. A target of
 // shared discovery keeps its host, because its owner would otherwise be a node that lacks it.
-func applyRules(b *labels.Builder, t telemetry.Target, rules []*relabel.Config) bool {
-	if b.Reset(t); !relabel.ProcessBuilder(b, rules...) {
-		return false
-	}
+func applyRules(b *labels.Builder, t telemetry.Target, rules []*relabel.Config) (lastRule int, keep bool) {
+	b.Reset(t)
+	lastRule, keep = accounting.ApplyRules(b, rules)
 	if host := t.Get(owner.PodHostLabel); host != "" {
 		b.Set(owner.PodHostLabel, host)
 	}
-	return true
+	return lastRule, keep
+}
+
+// listRuleCounts returns the accounts of a list of targets, of which each rule has dropped some.
+func listRuleCounts(rules []*relabel.Config, targets int64, dropped []int64) (list []accounting.Entry) {
+	kept := targets
+	for i, name := range accounting.NameRules(rules) {
+		kept -= dropped[i]
+		list = append(list, accounting.Entry{Step: name, Unit: accounting.Targets, Counts: accounting.Counts{Out: kept, Dropped: dropped[i]}})
+	}
+	return append(list, accounting.Entry{Unit: accounting.Targets, Counts: accounting.Counts{Out: kept, Dropped: targets - kept}})
 }
 
 // say says what becomes of each target.
@@ -157,7 +172,7 @@ func newWay(rules []*args.Rule) *way {
 
 // end returns what becomes of t; nothing if it is dropped.
 func (w *way) end(t telemetry.Target) telemetry.Labels {
-	if !applyRules(w.b, t, w.rules) {
+	if _, keep := applyRules(w.b, t, w.rules); !keep {
 		return labels.EmptyLabels()
 	}
 	return w.b.Labels()

@@ -6,8 +6,10 @@ import (
 	"os"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/metrics/echo"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry"
 )
 
 // echoArguments are the arguments of prometheus.echo.
@@ -37,7 +39,7 @@ type prometheusEcho struct{ sink *echo.Sink }
 // newPrometheusEcho exports a receiver that stays the same.
 func newPrometheusEcho(env component.Env, a echoArguments) (component.Instance[echoArguments], error) {
 	sink := echo.New(os.Stdout, echo.Format(a.Format))
-	env.Export(echoExport{Receiver: args.Receiver{Sink: sink}})
+	env.Export(echoExport{Receiver: args.Receiver{Sink: countedEcho{sink, env.Flow.Ledger()}}})
 	return &prometheusEcho{sink: sink}, nil
 }
 
@@ -51,4 +53,16 @@ func (e *prometheusEcho) Run(ctx context.Context) error {
 func (e *prometheusEcho) Update(a echoArguments) error {
 	e.sink.SetFormat(echo.Format(a.Format))
 	return nil
+}
+
+// A countedEcho counts the samples that it prints.
+type countedEcho struct {
+	*echo.Sink
+	ledger *accounting.Ledger
+}
+
+func (e countedEcho) Append(b *telemetry.Batch) error {
+	err := e.Sink.Append(b)
+	e.ledger.AddForwarded(accounting.Samples, len(b.Samples)+len(b.Histograms), err)
+	return err
 }

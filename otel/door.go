@@ -14,6 +14,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
@@ -36,6 +37,8 @@ type Input struct {
 type Door struct {
 	name       string                // of the component behind it
 	supervisor *supervise.Supervisor // of that component; nil: the caller's
+	ledger     *accounting.Ledger    // of that component; may be nil
+	role       Role
 
 	findAccumulators *func() []Accumulator // may be nil; a pointer keeps Door comparable
 
@@ -82,7 +85,10 @@ func (d *Door) set(next *room, closed bool) {
 // sender is told to try again.
 const patience = 5 * time.Second
 
-var errNotStarted = errors.New("has not started")
+var (
+	errNotStarted = errors.New("has not started")
+	errStopped    = errors.New("has stopped")
+)
 
 // enter returns what is behind the door. The caller has to leave it.
 func (d *Door) enter(ctx context.Context) (*room, error) {
@@ -109,7 +115,7 @@ func (d *Door) enter(ctx context.Context) (*room, error) {
 		}
 	}
 	if d.closed {
-		return nil, fmt.Errorf("%s has stopped", d.name)
+		return nil, fmt.Errorf("%s %w", d.name, errStopped)
 	}
 	d.room.calls.Add(1)
 	return d.room, nil
@@ -117,17 +123,17 @@ func (d *Door) enter(ctx context.Context) (*room, error) {
 
 // Metrics hands over metrics.
 func (d *Door) Metrics(ctx context.Context, data pmetric.Metrics) error {
-	return through(ctx, d, data, func(in *Input) consumer.ConsumeMetricsFunc { return in.Metrics })
+	return countCall(ctx, d, data, func(in *Input) consumer.ConsumeMetricsFunc { return in.Metrics })
 }
 
 // Logs hands over logs.
 func (d *Door) Logs(ctx context.Context, data plog.Logs) error {
-	return through(ctx, d, data, func(in *Input) consumer.ConsumeLogsFunc { return in.Logs })
+	return countCall(ctx, d, data, func(in *Input) consumer.ConsumeLogsFunc { return in.Logs })
 }
 
 // Traces hands over traces.
 func (d *Door) Traces(ctx context.Context, data ptrace.Traces) error {
-	return through(ctx, d, data, func(in *Input) consumer.ConsumeTracesFunc { return in.Traces })
+	return countCall(ctx, d, data, func(in *Input) consumer.ConsumeTracesFunc { return in.Traces })
 }
 
 // Post hands over an encoded request.

@@ -2,6 +2,7 @@ package otel
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -9,6 +10,8 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 	"golang.org/x/time/rate"
+
+	"github.com/divvy-collector/divvy/internal/accounting"
 )
 
 // zapLogger returns a logger of the library that writes to log.
@@ -74,4 +77,32 @@ func attrs(fields []zapcore.Field) []slog.Attr {
 	}
 	slices.SortFunc(out, func(a, b slog.Attr) int { return strings.Compare(a.Key, b.Key) })
 	return out
+}
+
+// A statementCounter counts the errors of OTTL with error_mode "ignore", which the library only logs.
+type statementCounter struct{ ledger *accounting.Ledger }
+
+func (statementCounter) Enabled(l zapcore.Level) bool        { return l == zapcore.WarnLevel }
+func (c statementCounter) With([]zapcore.Field) zapcore.Core { return c }
+func (statementCounter) Sync() error                         { return nil }
+
+func (c statementCounter) Check(e zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.CheckedEntry {
+	if e.Message == "failed to execute statement" || e.Message == "failed to eval condition" {
+		return to.AddCore(e, c)
+	}
+	return to
+}
+
+func (c statementCounter) Write(_ zapcore.Entry, fields []zapcore.Field) error {
+	e := accounting.Entry{Unit: accounting.Items, Counts: accounting.Counts{Errors: 1}}
+	for _, f := range fields {
+		switch f.Key {
+		case "statement", "condition":
+			e.Step = f.Key + " " + f.String
+		case "error":
+			e.Failure.Error = fmt.Sprint(f.Interface)
+		}
+	}
+	c.ledger.Add(e)
+	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/resource"
 	notraces "go.opentelemetry.io/otel/trace/noop"
 	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
 )
 
 // silent returns what a component may use that is not to be heard of.
@@ -60,6 +61,9 @@ func view(c Config) metric.View {
 func telemetry(c Config) (t component.TelemetrySettings, end func(), err error) {
 	t = silent()
 	t.Logger = zapLogger(c.Log)
+	if c.Next != nil {
+		t.Logger = zap.New(zapcore.NewTee(t.Logger.Core(), statementCounter{c.Next.Flow.Ledger()}))
+	}
 	p := &passage{Registerer: c.Registry}
 	reader, err := bridge.New(bridge.WithRegisterer(p), bridge.WithoutScopeInfo(), bridge.WithoutTargetInfo())
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 // them first, and at last the new sources start.
 func (p *Pipeline) commit(s *stage) {
 	var undo []func()
+	p.noteReload(s.tree)
 	blocks := p.stagedBlocks(s)
 	ok := p.applyBlocks(s, blocks, &undo) && p.updateAll(s, &undo)
 	if !ok {

@@ -29,8 +29,8 @@ type instance struct {
 	id     string
 	kind   component.Kind
 	memory *memory.Account
-	live   live.Feed // what it says of the data that pass through it
-	flow   live.Flow // how many there were
+	live   live.Feed  // what it says of the data that pass through it
+	flow   *live.Flow // how many there were
 
 	cancel context.CancelFunc // ends Run; nil before start
 	done   chan struct{}      // closed when Run has returned, and by a stop without a start
@@ -57,7 +57,7 @@ type instance struct {
 // newInstance returns an instance for n that is not built.
 func (p *Pipeline) newInstance(n *node) *instance {
 	return &instance{
-		p: p, id: n.id, kind: n.Kind, done: make(chan struct{}), memory: p.cfg.Memory.NewAccount(),
+		p: p, id: n.id, kind: n.Kind, done: make(chan struct{}), memory: p.cfg.Memory.NewAccount(), flow: live.NewFlow(),
 		health: component.Health{State: component.Unknown, Message: "not evaluated yet", Since: time.Now()},
 	}
 }
@@ -128,7 +128,7 @@ func (i *instance) env(g *generation) component.Env {
 	env.Registry, env.Memory, env.Supervisor = g.registry, i.memory, g.supervisor
 	env.HTTPPath = "/api/v0/component/" + i.id + "/"
 	env.Export = func(exports any) { i.export(g, exports) }
-	env.Live, env.Flow = &i.live, &i.flow
+	env.Live, env.Flow = &i.live, i.flow
 	env.Stamps = i.p.stamps
 	env.Tell = func(node string, note []byte) {
 		if tell := i.p.cfg.Tell; tell != nil {

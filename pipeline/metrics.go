@@ -62,7 +62,7 @@ func newMetrics(p *Pipeline) *metrics {
 			Name: "divvy_config_load_failures_total", Help: "Loads that failed.",
 		}),
 	}
-	m.register(healthCollector{p}, memoryCollector{p}, panicCollector{p}, m.evaluating, m.queue, m.wait, m.evaluation, m.slowSeconds,
+	m.register(healthCollector{p}, memoryCollector{p}, accountCollector{p}, panicCollector{p}, m.evaluating, m.queue, m.wait, m.evaluation, m.slowSeconds,
 		m.configHash, m.successful, m.lastSuccess, m.loadFailures)
 	return m
 }

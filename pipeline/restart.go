@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/backoff"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -39,7 +40,7 @@ type panicRecord struct {
 
 func (i *instance) newGeneration() *generation {
 	log := i.p.log.With("component", i.id)
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(accounting.NewContext(context.Background(), i.flow.Ledger()))
 	s := supervise.New(log, func(p *supervise.Panic, restart bool) {
 		i.notePanic(p)
 		if restart {

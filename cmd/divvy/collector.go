@@ -303,6 +303,7 @@ func (c *Collector) Run(ctx context.Context) error {
 		cancel()
 	}()
 	var gossiping, taking sync.WaitGroup
+	gossiping.Go(func() { c.pipeline.RecordBalances(gossip) })
 	if c.node != nil {
 		gossiping.Go(func() { c.node.Run(gossip) })
 		gossiping.Go(func() { c.adviser.Run(gossip) })

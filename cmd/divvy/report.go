@@ -14,6 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/aside"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -42,6 +43,7 @@ func (c *Collector) newReporter() *report.Reporter {
 		Histories:  c.histories,
 		Sources:    c.readers,
 		Losses:     c.losses,
+		Balances:   func(q accounting.Query) []accounting.Balance { return c.pipeline.ListBalances(q) },
 		Try:        c.tryTarget,
 		Registry:   c.registry,
 
@@ -76,6 +78,7 @@ func (c *Collector) describe() report.Node {
 		State: "participant", Stage: "serving", Started: c.started, From: c.started,
 		Config:   c.configuration(),
 		Problems: c.problems(),
+		Findings: c.pipeline.Diagnose(),
 		Queues:   c.endpoints(),
 	}
 	n.Load.CPU, n.Load.RSS = c.usage.read(time.Now())

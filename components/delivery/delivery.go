@@ -4,12 +4,15 @@
 package delivery
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -91,6 +94,9 @@ func (c Component) Health() component.Health {
 	if err != nil {
 		return component.Health{State: component.Unhealthy, Message: err.Error(), Since: since}
 	}
+	if !slices.ContainsFunc(c.Status(), func(s deliver.Status) bool { return s.Sent+s.HandedOver > 0 }) {
+		return component.Health{State: component.Healthy, Message: "no " + c.Items + " have been sent yet", Since: since}
+	}
 	return component.Health{State: component.Healthy, Message: c.Items + " are delivered", Since: since}
 }
 
@@ -102,4 +108,20 @@ func (c Component) Endpoints() []status.Endpoint {
 		out = append(out, s.Endpoint)
 	}
 	return out
+}
+
+// ListCounts implements component.Accountant. An item counts once for each endpoint, and only on
+// the node that holds or delivers it.
+func (c Component) ListCounts() []accounting.Entry {
+	list := []accounting.Entry{{Unit: accounting.Unit(c.Items)}}
+	for _, s := range c.Status() {
+		e := accounting.Entry{Step: "endpoint " + s.Name + " (" + s.URL + ")", Unit: list[0].Unit}
+		e.Out, e.Held, e.Failure.Error = s.Sent, s.Backlog+s.Apart, s.LastError
+		for _, reason := range slices.Sorted(maps.Keys(s.Dropped)) {
+			e.Failed, e.Failure.Error = e.Failed+s.Dropped[reason], cmp.Or(e.Failure.Error, s.DropReason(reason))
+		}
+		list[0].Counts = list[0].Plus(e.Counts)
+		list = append(list, e)
+	}
+	return list
 }

@@ -16,6 +16,7 @@ package exporter
 
 import (
 	"context"
+	"log/slog"
 	"net/http"
 	"strconv"
 	"sync"
@@ -49,6 +50,7 @@ const mostHanging = 3
 func kind[A any](name string, open func(component.Env, A) (*source, error)) component.Kind {
 	return component.Of[A, Exports]("prometheus.exporter."+name, func(env component.Env, a A) (component.Instance[A], error) {
 		e := &adapter[A]{env: env, name: name, open: open}
+		e.env.Log = slog.New(errorRecorder{env.Log.Handler(), &e.outcome})
 		if err := e.Update(a); err != nil {
 			return nil, err
 		}
@@ -59,10 +61,11 @@ func kind[A any](name string, open func(component.Env, A) (*source, error)) comp
 
 // An adapter is an instance of any kind that is made of sources.
 type adapter[A any] struct {
-	env   component.Env
-	name  string
-	open  func(component.Env, A) (*source, error)
-	first *source
+	env     component.Env
+	name    string
+	open    func(component.Env, A) (*source, error)
+	first   *source
+	outcome outcome
 
 	mu     sync.Mutex
 	latest *source // answers; nil: the component has ended
@@ -132,8 +135,12 @@ func (e *adapter[A]) Handler() http.Handler {
 			http.Error(w, "the exporter has ended", http.StatusServiceUnavailable)
 			return
 		}
-		patience := timeToAnswer(r) * 19 / 20
-		http.TimeoutHandler(http.HandlerFunc(s.answer), patience, "the exporter has no answer after "+patience.String()).ServeHTTP(w, r)
+		if s.targets == nil { // a failed probe of one of several targets is a result
+			r = r.WithContext(context.WithValue(r.Context(), outcomeKey{}, &e.outcome))
+			defer e.outcome.commit(e.env.Flow.Ledger())
+		}
+		timeout := timeToAnswer(r) * 19 / 20
+		http.TimeoutHandler(http.HandlerFunc(s.answer), timeout, "the exporter has no answer after "+timeout.String()).ServeHTTP(w, r)
 	})
 	return mux
 }

@@ -50,6 +50,7 @@ func gathered(g prometheus.Gatherer) http.Handler {
 func reportPanics(ctx context.Context, g prometheus.Gatherer) prometheus.GathererFunc {
 	return func() ([]*dto.MetricFamily, error) {
 		families, err := g.Gather()
+		inspectFamilies(ctx, families, err)
 		all, ok := errors.AsType[prometheus.MultiError](err)
 		if !ok {
 			all = prometheus.MultiError{err}

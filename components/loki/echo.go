@@ -3,6 +3,8 @@ package loki
 import (
 	"context"
 
+	"github.com/divvy-collector/divvy/internal/accounting"
+	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/echo"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -25,7 +27,7 @@ type lokiEcho struct{}
 
 // newEcho exports a receiver that stays the same.
 func newEcho(env component.Env, _ echoArguments) (component.Instance[echoArguments], error) {
-	env.Export(echoExports{Receiver: Receiver{Sink: echo.New(env.Log, env.ID)}})
+	env.Export(echoExports{Receiver: Receiver{Sink: countedEcho{echo.New(env.Log, env.ID), env.Flow.Ledger()}}})
 	return lokiEcho{}, nil
 }
 
@@ -37,3 +39,15 @@ func (lokiEcho) Run(ctx context.Context) error {
 
 // Update has nothing to change.
 func (lokiEcho) Update(echoArguments) error { return nil }
+
+// A countedEcho counts the lines that it prints.
+type countedEcho struct {
+	*echo.Sink
+	ledger *accounting.Ledger
+}
+
+func (e countedEcho) Append(ctx context.Context, list []logs.Entry) error {
+	err := e.Sink.Append(ctx, list)
+	e.ledger.AddForwarded(accounting.Lines, len(list), err)
+	return err
+}

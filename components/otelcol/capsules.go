@@ -98,7 +98,7 @@ type debugMetrics struct {
 // SetToDefault sets the documented defaults.
 func (d *debugMetrics) SetToDefault() { *d = debugMetrics{LowCardinality: true, Level: "detailed"} }
 
-// exportInput exports the input of a component, which gets the panics that its data cause.
-func exportInput(env kinds.Env, input *otel.Door) {
-	env.Export(consumerExports{Consumer{input.ReportTo(env.Supervisor)}})
+// exportInput exports the input of a component, which counts its data and gets the panics that they cause.
+func exportInput(env kinds.Env, input *otel.Door, role otel.Role) {
+	env.Export(consumerExports{Consumer{input.ReportTo(env.Supervisor).CountIn(env.Flow.Ledger(), role)}})
 }

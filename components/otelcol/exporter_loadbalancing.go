@@ -122,7 +122,7 @@ func (k *kind) balancer(env kinds.Env, args any) (kinds.Instance[any], error) {
 	if err := b.Update(args); err != nil {
 		return nil, err
 	}
-	exportInput(env, b.engine.Door())
+	exportInput(env, b.engine.Door(), otel.Queues)
 	return b, nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/plog"
 
 	"github.com/divvy-collector/divvy/components/loki"
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/admission"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/arrival"
@@ -37,7 +38,7 @@ type toLoki struct {
 
 func newToLoki(env kinds.Env, a lokiArguments) (kinds.Instance[lokiArguments], error) {
 	l := &toLoki{env: env, door: otel.NewDoor(env.ID)}
-	exportInput(env, l.door)
+	exportInput(env, l.door, otel.Converts)
 	return l, l.Update(a)
 }
 
@@ -65,13 +66,15 @@ func (l *toLoki) take(ctx context.Context, d plog.Logs) error {
 	list, err := otlp.Lines(d, table, time.Now().UnixNano())
 	if err != nil {
 		l.env.Log.Warn("log records dropped", "err", err)
+		l.env.Flow.Ledger().AddFailed(accounting.Lines, d.LogRecordCount()-len(list), accounting.Failure{Error: err.Error()})
 	}
-	l.env.Flow.Add(len(list))
 	for _, e := range list {
 		l.env.Live.Say(func() string { return "line: " + e.Stream.Labels.String() + " " + string(e.Line) })
 	}
 	if len(list) == 0 {
 		return nil
 	}
-	return (*l.next.Load()).Append(ctx, list)
+	err = (*l.next.Load()).Append(ctx, list)
+	l.env.Flow.AddForwarded(accounting.Lines, len(list), err)
+	return err
 }

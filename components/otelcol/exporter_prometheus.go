@@ -14,6 +14,7 @@ import (
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/admission"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/metrics/otlp"
@@ -100,7 +101,7 @@ func newPrometheus(env kinds.Env, a prometheusArguments) (kinds.Instance[prometh
 		return nil, err
 	}
 	p.door.SetAccumulators(func() []otel.Accumulator { return []otel.Accumulator{&p.sums} })
-	exportInput(env, p.door)
+	exportInput(env, p.door, otel.Converts)
 	return p, nil
 }
 
@@ -126,7 +127,7 @@ func (p *toPrometheus) Run(ctx context.Context) error {
 			defer p.warnAboutCluster()
 			return p.writeTotals(ctx, func() pmetric.Metrics {
 				if err := p.sums.Accumulate(d, time.Now()); err != nil {
-					p.logDropped(err)
+					p.reportDropped(err)
 				}
 				return d
 			})
@@ -284,7 +285,7 @@ func (p *toPrometheus) appendMetrics(ctx context.Context, d pmetric.Metrics, set
 		return nil, ctx.Err()
 	}
 	if err != nil {
-		p.logDropped(err)
+		p.reportDropped(err)
 	}
 	return p.receiver.Append(request)
 }
@@ -292,8 +293,9 @@ func (p *toPrometheus) appendMetrics(ctx context.Context, d pmetric.Metrics, set
 // maxLogged bounds how many metrics are named in the log.
 const maxLogged = 100
 
-// logDropped logs once why an item is dropped.
-func (p *toPrometheus) logDropped(err error) {
+// reportDropped logs once why items are dropped. It counts one, since the translator gives no number.
+func (p *toPrometheus) reportDropped(err error) {
+	p.env.Flow.Ledger().AddFailed(accounting.Samples, 1, accounting.Failure{Error: err.Error()})
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if text := err.Error(); !p.logged[text] && len(p.logged) < maxLogged {

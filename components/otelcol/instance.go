@@ -44,7 +44,7 @@ func (k *kind) build(env kinds.Env, args any) (kinds.Instance[any], error) {
 	if err != nil {
 		return nil, err
 	}
-	i := &instance{kind: k, outlet: &otel.Outlet{Live: env.Live, Flow: env.Flow}, last: p}
+	i := &instance{kind: k, outlet: &otel.Outlet{Live: env.Live, Flow: env.Flow, Role: k.findRole()}, last: p}
 	i.outlet.Set(to)
 	metrics, _ := reflect.ValueOf(args).FieldByName("Metrics").Interface().(*debugMetrics)
 	factory := k.factory
@@ -71,9 +71,20 @@ func (k *kind) build(env kinds.Env, args any) (kinds.Instance[any], error) {
 		s.addJournal(env)
 		return s, nil
 	case !k.is("receiver"):
-		exportInput(env, i.runner.Door())
+		exportInput(env, i.runner.Door(), k.findRole())
 	}
 	return i, nil
+}
+
+// findRole returns what the component does with items that it does not forward at once.
+func (k *kind) findRole() otel.Role {
+	switch {
+	case k.samples:
+		return otel.Holds
+	case k.is("connector"), k.is("exporter"), k.name == "otelcol.processor.interval":
+		return otel.Converts
+	}
+	return otel.Filters
 }
 
 // report notes how the component is.
@@ -112,6 +123,9 @@ func (i *instance) Update(args any) error {
 	same := reflect.DeepEqual(p.values, i.last.values) && slices.Equal(p.extensions, i.last.extensions) && p.signals == i.last.signals
 	if i.last = p; !same {
 		i.runner.Replace(blueprint)
+		if i.kind.compiles {
+			i.outlet.Flow.Ledger().RemoveSteps() // those of the old statements
+		}
 	}
 	return nil
 }
@@ -129,7 +143,7 @@ func (k *kind) store(env kinds.Env, i *instance) (kinds.Instance[any], error) {
 		URL: i.last.endpoint(), Dir: env.Dir, Log: env.Log, Registry: env.Registry, Drain: env.Drain, Live: env.Live, Flow: env.Flow,
 		Cluster: delivery.NewCluster(env),
 	}, i.runner.Door(), i.last.settings())
-	exportInput(env, s.Door())
+	exportInput(env, s.Door(), otel.Queues)
 	return &exporter{delivery.Component{Engine: s, ID: env.ID, Items: "items"}, i, s}, nil
 }
 

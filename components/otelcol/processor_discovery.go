@@ -72,7 +72,7 @@ type hosts struct {
 
 func newLabeller(env kinds.Env, a discoveryArguments) (kinds.Instance[discoveryArguments], error) {
 	l := &labeller{door: otel.NewDoor(env.ID), outlet: otel.Outlet{Live: env.Live, Flow: env.Flow}}
-	exportInput(env, l.door)
+	exportInput(env, l.door, otel.Filters)
 	return l, l.Update(a)
 }
 

@@ -43,7 +43,7 @@ type podAttributes struct {
 func newPodAttributes(env kinds.Env, a podArguments) (kinds.Instance[podArguments], error) {
 	p := &podAttributes{env: env, door: otel.NewDoor(env.ID), outlet: otel.Outlet{Live: env.Live, Flow: env.Flow}, wanted: cell.New(a)}
 	p.outlet.Set(a.Output.targets())
-	exportInput(env, p.door)
+	exportInput(env, p.door, otel.Filters)
 	return p, nil
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/admission"
 	"github.com/divvy-collector/divvy/internal/tailsampling"
 	"github.com/divvy-collector/divvy/otel"
@@ -28,7 +29,7 @@ func newSampler(env kinds.Env, i *instance) *sampler {
 	s.state = tailsampling.New(tailsampling.Config{
 		Log: env.Log, Registry: env.Registry, Memory: env.Memory,
 		Send: env.HandOver, Self: env.Self, View: env.View, ShutdownTimeout: env.HandOverTimeout,
-		OnSent: func(spans []ptrace.Traces) { s.journal.Cancel(spans) },
+		OnSent: s.finishTransfer,
 	})
 	return s
 }
@@ -38,7 +39,23 @@ func (s *sampler) addJournal(env kinds.Env) {
 	s.journal = otel.NewJournal(env.Dir, env.Log, s.runner.Door())
 	s.journal.Limiter, s.journal.Tracker = admission.NewTraces(env.Memory), s.state
 	s.hold()
-	exportInput(env, s.journal.Door())
+	s.runner.Door().CountIn(env.Flow.Ledger(), otel.Holds)
+	exportInput(env, s.journal.Door(), otel.Queues)
+}
+
+// finishTransfer is called for spans that their owner has stored. They count only on that node.
+func (s *sampler) finishTransfer(spans []ptrace.Traces) {
+	s.journal.Cancel(spans)
+	for _, d := range spans {
+		n := int64(d.SpanCount())
+		s.outlet.Flow.Ledger().Add(accounting.Entry{Unit: accounting.Spans, Counts: accounting.Counts{Held: -n}})
+	}
+}
+
+// ListCounts implements component.Accountant. Spans that are neither forwarded nor undecided were dropped.
+func (s *sampler) ListCounts() []accounting.Entry {
+	dropped := max(s.outlet.Flow.Ledger().CountAdded(accounting.Spans).Held-int64(s.state.CountUndecided()), 0)
+	return []accounting.Entry{{Unit: accounting.Spans, Counts: accounting.Counts{Dropped: dropped, Held: -dropped}}}
 }
 
 // hold tells the journal how long the processor keeps spans. It decides once a second, about

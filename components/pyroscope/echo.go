@@ -4,7 +4,9 @@ import (
 	"context"
 	"os"
 
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/profiles"
 	"github.com/divvy-collector/divvy/profiles/echo"
 )
 
@@ -27,7 +29,7 @@ type pyroscopeEcho struct{}
 
 // newEcho exports a receiver that stays the same.
 func newEcho(env component.Env, _ echoArguments) (component.Instance[echoArguments], error) {
-	env.Export(echoExports{Receiver: Receiver{Sink: echo.New(os.Stdout)}})
+	env.Export(echoExports{Receiver: Receiver{Sink: countedEcho{echo.New(os.Stdout), env.Flow.Ledger()}}})
 	return pyroscopeEcho{}, nil
 }
 
@@ -39,3 +41,15 @@ func (pyroscopeEcho) Run(ctx context.Context) error {
 
 // Update has nothing to change.
 func (pyroscopeEcho) Update(echoArguments) error { return nil }
+
+// A countedEcho counts the profiles that it prints.
+type countedEcho struct {
+	*echo.Sink
+	ledger *accounting.Ledger
+}
+
+func (e countedEcho) Append(ctx context.Context, list []profiles.Profile) error {
+	err := e.Sink.Append(ctx, list)
+	e.ledger.AddForwarded(accounting.Profiles, len(list), err)
+	return err
+}

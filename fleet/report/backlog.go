@@ -177,6 +177,9 @@ func listDeliveryProblems(n *Node, now time.Time) (list []string) {
 // waitsForNode identifies the problem of an endpoint that waits for a peer.
 const waitsForNode = " waits for node "
 
+// areDiscarded identifies the problem of an endpoint whose receiver rejects data for good.
+const areDiscarded = "; they are discarded"
+
 // describeDelivery says what is wrong with an endpoint, or returns "". The text has no counts, so
 // that nodeProblems can merge the texts of several nodes.
 func describeDelivery(e status.Endpoint, now time.Time) string {
@@ -189,7 +192,7 @@ func describeDelivery(e status.Endpoint, now time.Time) string {
 	case b.State == BacklogRelayed:
 		text = fmt.Sprintf("%s delivers to %s through node %s, and cannot reach the receiver directly", e.Component, e.URL, b.Peer)
 	case failing && e.Refused:
-		text = fmt.Sprintf("%s: receiver %s rejects %s since %s; they are discarded", e.Component, e.URL, e.Units(), words.Time(e.FailingSince))
+		text = fmt.Sprintf("%s: receiver %s rejects %s since %s", e.Component, e.URL, e.Units(), words.Time(e.FailingSince)) + areDiscarded
 	case !failing && e.Lag <= maxLag:
 		return ""
 	case b.State == BacklogWaiting:

@@ -5,6 +5,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/balance"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -27,6 +28,8 @@ type Node struct {
 
 	Config   Configuration `json:"config"`
 	Problems []string      `json:"problems"` // all that is wrong with it, one sentence each
+
+	Findings []accounting.Finding `json:"findings,omitempty"` // the first Problems, in a form that can be added up
 
 	Load    Load               `json:"load"`
 	Queues  []status.Endpoint  `json:"queues"`
@@ -131,6 +134,7 @@ type Problem struct {
 	Text      string `json:"text"`
 	About     string `json:"about"`               // targets, delivery, component or cluster: where to look further
 	Component string `json:"component,omitempty"` // its ID, if it is about one
+	IsLoss    bool   `json:"loss,omitempty"`      // data is lost, and not only late
 }
 
 // What a Problem is about.

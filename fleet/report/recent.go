@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/report/words"
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -81,7 +82,7 @@ func (r *recent) name(urls []string, now time.Time) {
 	r.skipped, r.named = urls, now
 }
 
-// problems says what has gone wrong on a node in the last minutes.
+// problems reports the scrapes that a node has skipped in the last minutes.
 func (r *recent) problems(n *Node, now time.Time) (list []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -98,14 +99,26 @@ func (r *recent) problems(n *Node, now time.Time) (list []string) {
 		}
 		list = append(list, text)
 	}
+	return list
+}
+
+// listDiscarded returns the items that a node's endpoints have dropped in the last minutes.
+func (r *recent) listDiscarded(n *Node, now time.Time) (list []accounting.Finding) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.list) == 0 {
+		return nil
+	}
+	before := r.list[0]
 	queues := slices.SortedFunc(slices.Values(n.Queues), func(a, b status.Endpoint) int {
 		return cmp.Or(cmp.Compare(a.Component, b.Component), cmp.Compare(a.Name, b.Name))
 	})
 	for _, q := range queues {
 		for _, reason := range slices.Sorted(maps.Keys(q.Dropped)) {
 			if d := q.Dropped[reason] - before.dropped[drop{q.Component, q.Name, reason}]; d > 0 {
-				list = append(list, fmt.Sprintf("%s dropped by %s in the last %s: %s",
-					words.Count(int(d), strings.TrimSuffix(q.Units(), "s")), q.Component, span, q.DropReason(reason)))
+				list = append(list, accounting.Finding{
+					Kind: accounting.Discards, Component: q.Component, Unit: accounting.Unit(q.Units()), Count: d, Span: now.Sub(before.at), Reason: q.DropReason(reason),
+				})
 			}
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -37,6 +38,8 @@ type Config struct {
 	Histories  func() []History       // of all endpoints
 	Sources    func() []status.Source // of logs
 	Losses     func() []status.Loss   // of logs
+
+	Balances func(accounting.Query) []accounting.Balance
 
 	// HasPartialTargets reports whether a component gets its targets from shared discovery.
 	HasPartialTargets func(component string) bool
@@ -170,7 +173,8 @@ func (r *Reporter) Node() Node {
 	inv.carry(&n.Load)
 	n.Events = r.events()
 	stuck := listDeliveryProblems(&n, r.cfg.Now())
-	n.Problems = nonNil(slices.Concat(unrepeated(n.Problems, stuck), r.ills.problems(&n, r.cfg.Now()), stuck, arrears(r.sources()), refusals(&n)))
+	n.Findings = slices.Concat(n.Findings, r.ills.listDiscarded(&n, r.cfg.Now()))
+	n.Problems = nonNil(slices.Concat(describeFindings(n.Findings), unrepeated(n.Problems, stuck), r.ills.problems(&n, r.cfg.Now()), stuck, arrears(r.sources()), refusals(&n)))
 	n.Queues = nonNil(n.Queues)
 	if n.Skew == nil {
 		n.Skew = map[string]float64{}

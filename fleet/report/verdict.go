@@ -11,8 +11,8 @@ import (
 )
 
 // problems returns all that is wrong with a fleet, the worst first: targets that
-// are not scraped once, nodes that died or do not answer, stranded backlogs, targets
-// that are down, the problems of each node, configurations that differ.
+// are not scraped once, lost data, nodes that died or do not answer, stranded backlogs,
+// targets that are down, the other problems of nodes, configurations that differ.
 func problems(f *Fleet) []Problem {
 	all := []Problem{}
 	add := func(about, text string) { all = append(all, Problem{Text: text, About: about}) }
@@ -21,6 +21,8 @@ func problems(f *Fleet) []Problem {
 			add(AboutCluster, c.sentence())
 		}
 	}
+	ofNodes := addFindings(nodeProblems(f.Nodes), f.Nodes)
+	all = append(all, slices.DeleteFunc(slices.Clone(ofNodes), func(p Problem) bool { return !p.IsLoss })...)
 	died := missing(f)
 	for _, e := range died {
 		add(AboutCluster, fmt.Sprintf("node %s died at %s and has not come back", e.Node, words.Time(e.At)))
@@ -37,7 +39,7 @@ func problems(f *Fleet) []Problem {
 	if down, all := failing(f.Nodes); down > 0 {
 		add(AboutTargets, fmt.Sprintf("%s of %s down", words.Number(down), words.Count(all, "target")))
 	}
-	all = append(all, nodeProblems(f.Nodes)...)
+	all = append(all, slices.DeleteFunc(ofNodes, func(p Problem) bool { return p.IsLoss })...)
 	for i := range f.Drift {
 		add(AboutCluster, f.Drift[i].sentence())
 	}
@@ -114,11 +116,12 @@ func (d *Drift) sentence() string {
 	return text
 }
 
-// moment is what differs where several nodes say the same: since when, and by how much.
-var moment = regexp.MustCompile(`\bsince \d\d:\d\d:\d\d \w+|\bis \S+ behind\b`)
+// moment is what differs where several nodes say the same: since when, by how much, and their own port.
+var moment = regexp.MustCompile(`\bsince \d\d:\d\d:\d\d \w+|\bis \S+ behind\b|\S+:\d+->`)
 
-// nodeProblems returns the problems of all nodes. A problem of several nodes is listed once, in
-// the words of the first. Nodes that wait for a peer come last, after the cause of their wait.
+// nodeProblems returns the problems of all nodes, without their findings. A problem of several nodes
+// is listed once, in the words of the first.
+// Nodes that wait for a peer come last, after the cause of their wait.
 func nodeProblems(nodes []Node) (all []Problem) {
 	who, about := map[string][]string{}, map[string]Problem{}
 	var order []string
@@ -127,7 +130,7 @@ func nodeProblems(nodes []Node) (all []Problem) {
 		for _, q := range nodes[i].Queues {
 			delivers[q.Component] = true
 		}
-		for _, text := range nodes[i].Problems {
+		for _, text := range nodes[i].Problems[min(len(nodes[i].Findings), len(nodes[i].Problems)):] {
 			what := moment.ReplaceAllString(text, "")
 			if who[what] == nil {
 				order = append(order, what)
@@ -157,13 +160,14 @@ func nodeProblems(nodes []Node) (all []Problem) {
 // the IDs of components that deliver to receivers.
 func newProblem(text string, delivers map[string]bool) Problem {
 	id, rest, _ := strings.Cut(text, " ")
-	if _, after, ok := strings.Cut(text, " dropped by "); ok {
+	_, after, isDrop := strings.Cut(text, " dropped by ") // from an older build
+	if isDrop {
 		id, _, _ = strings.Cut(after, " ")
 	}
 	id = strings.TrimSuffix(id, ":")
 	switch {
 	case delivers[id], strings.Contains(rest, " behind in reading "):
-		return Problem{Text: text, About: AboutDelivery, Component: id}
+		return Problem{Text: text, About: AboutDelivery, Component: id, IsLoss: isDrop || strings.Contains(text, areDiscarded)}
 	case strings.HasPrefix(rest, "is unhealthy:"), strings.HasPrefix(rest, "is exited:"):
 		return Problem{Text: text, About: AboutComponent, Component: id}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/report/coverage"
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -32,6 +33,7 @@ import (
 //	{"want":"trial","component":…}  status.Scrape
 //	{"want":"pair","partner":…}     brief
 //	{"want":"dropped","dropped":…}  Dropped
+//	{"want":"balance","balance":…}  []accounting.Balance
 type request struct {
 	Want      string    `json:"want"`
 	Component string    `json:"component,omitempty"`
@@ -43,6 +45,8 @@ type request struct {
 
 	Partner string        `json:"partner,omitempty"` // with pair and book: see pairs.go
 	Dropped *DroppedQuery `json:"dropped,omitempty"`
+
+	Balance accounting.Query `json:"balance,omitzero"`
 }
 
 // What can be wanted.
@@ -63,6 +67,7 @@ const (
 	wantTrial   = "trial"
 	wantPair    = "pair"
 	wantDropped = "dropped"
+	wantBalance = "balance"
 )
 
 // served is which targets a node owns or has scraped lately, and which ones it
@@ -183,6 +188,8 @@ func (r *Reporter) answer(ctx context.Context, req request) (any, error) {
 		return r.describePair(req.Partner), nil
 	case wantDropped:
 		return r.findDropped(*cmp.Or(req.Dropped, &DroppedQuery{})), nil
+	case wantBalance:
+		return r.listBalances(req.Balance), nil
 	case wantMarks:
 		wanted, err := coverage.DecodeKeys(req.Keys)
 		if err != nil {

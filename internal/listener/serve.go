@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/backoff"
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
@@ -80,6 +81,7 @@ func ServeHTTP(ctx context.Context, l *Listener, grace time.Duration, server *ht
 		}
 		discardBody(w, r, body)
 	})
+	server.Handler = countRequests(accounting.FromContext(ctx), server.Handler)
 	server.MaxHeaderBytes, server.ConnState = maxHeaderBytes, trackHeaders(server.ConnState)
 	if server.ReadHeaderTimeout == 0 && server.ReadTimeout == 0 {
 		server.ReadHeaderTimeout = headerTimeout

@@ -18,6 +18,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/listener"
 	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/internal/supervise"
@@ -123,7 +124,10 @@ func (s *Servers) ServeHTTP(cfg *confighttp.ServerConfig, handler http.Handler, 
 func (s *Servers) ServeGRPC(cfg *configgrpc.ServerConfig, methods ...Method) error {
 	limited := *cfg
 	limited.ReadBufferSize = min(cfg.ReadBufferSize, maxReadBuffer)
-	server, err := limited.ToServer(s.ctx, s.host.GetExtensions(), s.Telemetry, configgrpc.WithGrpcServerOption(grpc.MaxHeaderListSize(maxMetadataBytes)))
+	server, err := limited.ToServer(s.ctx, s.host.GetExtensions(), s.Telemetry,
+		configgrpc.WithGrpcServerOption(grpc.MaxHeaderListSize(maxMetadataBytes)),
+		configgrpc.WithGrpcServerOption(grpc.StatsHandler(requestCounter{accounting.FromContext(s.ctx)})),
+		configgrpc.WithGrpcServerOption(grpc.UnknownServiceHandler(rejectUnknown)))
 	if err != nil {
 		return err
 	}

@@ -79,6 +79,16 @@ func (s *Sampler) NoteReplayed(d ptrace.Traces) { s.table.pin(listTraces(d)...) 
 // FindOldest returns the arrival time of the oldest undecided span, or the current time.
 func (s *Sampler) FindOldest() time.Time { return s.table.findOldest() }
 
+// CountUndecided returns the number of spans that wait for a decision.
+func (s *Sampler) CountUndecided() (spans int) {
+	s.table.mu.Lock()
+	defer s.table.mu.Unlock()
+	for _, tr := range s.table.traces {
+		spans += tr.spans.SpanCount()
+	}
+	return spans
+}
+
 // listTraces returns the distinct trace IDs of d.
 func listTraces(d ptrace.Traces) (ids []pcommon.TraceID) {
 	seen := map[pcommon.TraceID]bool{}

@@ -258,7 +258,8 @@ func (k Kind) Translate(name string, f func(exports any) any) Kind {
 	return k
 }
 
-// Manual is the address of the page about a kind.
+// Manual returns the address of the page about a kind in the repository. The binary has the same
+// page: see package docs.
 func Manual(kind string) string {
 	return "https://github.com/divvy-collector/divvy/blob/main/docs/reference/" + kind + ".md"
 }

@@ -2,6 +2,7 @@ package component
 
 import (
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/probe"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -71,6 +72,9 @@ type (
 
 	// A Loser does not pass on all lines of logs that it reads or gets.
 	Loser interface{ Losses() []status.Loss }
+
+	// An Accountant has counts that are not in the ledger of Env.Flow: see Ledger.SetCopies.
+	Accountant interface{ ListCounts() []accounting.Entry }
 
 	// A Deliverer sends what it gets to endpoints.
 	Deliverer interface {

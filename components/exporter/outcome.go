@@ -1,0 +1,112 @@
+package exporter
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"regexp"
+	"sync"
+	"time"
+
+	dto "github.com/prometheus/client_model/go"
+
+	"github.com/divvy-collector/divvy/internal/accounting"
+)
+
+// An outcome collects the signs that an exporter's scrape has failed. Exporters respond with
+// status 200 while their server is down: they set a metric such as pg_up, and log the cause.
+type outcome struct {
+	mu     sync.Mutex
+	sign   string // the metric that shows the outage
+	logged string // the first error since the last scrape
+	cause  string // of the current outage
+}
+
+type outcomeKey struct{}
+
+// noticeSpan is how long an outage is reported after the last scrape, which may have moved to another node.
+const noticeSpan = 5 * time.Minute
+
+var upMetric = regexp.MustCompile(`^([a-z]+_)?up$`)
+
+// inspectFamilies passes the result of Gather to the outcome in ctx, if there is one.
+func inspectFamilies(ctx context.Context, families []*dto.MetricFamily, err error) {
+	o, ok := ctx.Value(outcomeKey{}).(*outcome)
+	if !ok {
+		return
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if err != nil {
+		o.logged = cmp.Or(o.logged, err.Error())
+	}
+	for _, f := range families {
+		isUp := upMetric.MatchString(f.GetName())
+		for _, m := range f.GetMetric() {
+			if isUp && m.GetGauge().GetValue()+m.GetUntyped().GetValue() == 0 {
+				o.sign = f.GetName() + " is 0"
+			}
+			if f.GetName() == "redis_exporter_last_scrape_error" && len(m.GetLabel()) == 1 {
+				o.logged = cmp.Or(o.logged, m.GetLabel()[0].GetValue())
+			}
+		}
+	}
+}
+
+// commit enters a scrape in the ledger.
+func (o *outcome) commit(ledger *accounting.Ledger) {
+	o.mu.Lock()
+	sign, logged := o.sign, o.logged
+	cause := ""
+	if sign != "" {
+		cause = cmp.Or(logged, o.cause, sign)
+	}
+	o.sign, o.logged, o.cause = "", "", cause
+	o.mu.Unlock()
+
+	e, span := accounting.Entry{Unit: accounting.Scrapes, Failure: accounting.Failure{Error: cmp.Or(cause, logged), Example: sign}}, time.Duration(0)
+	switch {
+	case cause != "":
+		e.Failed, span = 1, noticeSpan
+	case logged != "":
+		e.Out, e.Errors = 1, 1
+	default:
+		e.Out = 1
+	}
+	ledger.Add(e)
+	ledger.SetNotice(accounting.Finding{Kind: accounting.IsDown, Reason: cause}, span)
+}
+
+// An errorRecorder is a log handler that also passes errors to an outcome.
+type errorRecorder struct {
+	slog.Handler
+	outcome *outcome
+}
+
+func (h errorRecorder) Enabled(ctx context.Context, level slog.Level) bool {
+	return level >= slog.LevelError || h.Handler.Enabled(ctx, level)
+}
+
+func (h errorRecorder) Handle(ctx context.Context, r slog.Record) error {
+	if r.Level >= slog.LevelError {
+		text := r.Message
+		for a := range r.Attrs {
+			if a.Key == "err" || a.Key == "error" {
+				text = fmt.Sprintf("%s: %s", text, a.Value)
+			}
+		}
+		h.outcome.mu.Lock()
+		h.outcome.logged = cmp.Or(h.outcome.logged, text)
+		h.outcome.mu.Unlock()
+	}
+	return h.Handler.Handle(ctx, r)
+}
+
+func (h errorRecorder) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return errorRecorder{h.Handler.WithAttrs(attrs), h.outcome}
+}
+
+func (h errorRecorder) WithGroup(name string) slog.Handler {
+	return errorRecorder{h.Handler.WithGroup(name), h.outcome}
+}

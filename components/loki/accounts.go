@@ -1,0 +1,44 @@
+package loki
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/divvy-collector/divvy/internal/accounting"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+// The sources implement component.Accountant with the lines that they do not forward.
+
+func (c *sourceFile) ListCounts() []accounting.Entry    { return convertLosses(c.Losses()) }
+func (c *sourceDocker) ListCounts() []accounting.Entry  { return convertLosses(c.Losses()) }
+func (c *podLogs) ListCounts() []accounting.Entry       { return convertLosses(c.Losses()) }
+func (c *sourceJournal) ListCounts() []accounting.Entry { return convertLosses(c.Losses()) }
+func (s *sourceSyslog) ListCounts() []accounting.Entry  { return convertLosses(s.Losses()) }
+func (s *sourceAPI) ListCounts() []accounting.Entry     { return convertLosses(s.Losses()) }
+func (s *sourceGELF) ListCounts() []accounting.Entry    { return convertLosses(s.Losses()) }
+
+// convertLosses returns an entry for each unit, with all its reasons.
+func convertLosses(losses []status.Loss) []accounting.Entry {
+	list := []accounting.Entry{{Unit: accounting.Lines}}
+	slices.SortFunc(losses, func(a, b status.Loss) int { return strings.Compare(a.Reason, b.Reason) })
+	for _, l := range losses {
+		unit := accounting.Unit(l.Units())
+		i := slices.IndexFunc(list, func(e accounting.Entry) bool { return e.Unit == unit })
+		if i < 0 {
+			i, list = len(list), append(list, accounting.Entry{Unit: unit})
+		}
+		e := &list[i]
+		switch {
+		case l.Wanted, l.Reason == "empty_labels", l.Reason == "no_message": // the journal's rules drop by removing all labels
+			e.Dropped += l.Count
+			continue
+		case l.Reason == "too_long":
+			e.Errors += l.Count
+		default:
+			e.Failed += l.Count
+		}
+		e.Failure.Error = strings.TrimPrefix(e.Failure.Error+"; "+l.Units()+" "+l.Text(), "; ")
+	}
+	return list
+}

@@ -1,0 +1,35 @@
+package report
+
+import (
+	"context"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/accounting"
+)
+
+// Balances are the accounts of components on all nodes together, and the response of
+// /api/v0/fleet/balance.
+type Balances struct {
+	Nodes      int                  `json:"nodes"`  // that have responded
+	Window     time.Duration        `json:"window"` // of the rates
+	Components []accounting.Balance `json:"components"`
+	Silent     []Silent             `json:"silent"`
+}
+
+// Balances returns the balances that q selects.
+func (r *Reporter) Balances(ctx context.Context, q accounting.Query) Balances {
+	q = q.Normalize(r.cfg.Now())
+	heard := ask(ctx, r, request{Want: wantBalance, Balance: q}, func() []accounting.Balance { return r.listBalances(q) })
+	return Balances{Nodes: len(heard.said), Window: q.Window, Components: accounting.Merge(heard.values()), Silent: nonNil(heard.silent)}
+}
+
+func (r *Reporter) listBalances(q accounting.Query) []accounting.Balance {
+	if r.cfg.Balances == nil {
+		return nil
+	}
+	list := r.cfg.Balances(q)
+	for _, b := range list {
+		b.EditFailures(func(f *accounting.Failure) { f.Node = r.cfg.Self })
+	}
+	return list
+}

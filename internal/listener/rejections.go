@@ -1,0 +1,71 @@
+package listener
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+
+	"google.golang.org/genproto/googleapis/rpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/divvy-collector/divvy/internal/accounting"
+)
+
+// countRequests counts the requests with data that next accepts or rejects. Those of other methods
+// come from health checks and browsers.
+func countRequests(ledger *accounting.Ledger, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodPost && r.Method != http.MethodPut {
+			next.ServeHTTP(w, r)
+			return
+		}
+		response := &recordingWriter{ResponseWriter: w}
+		if next.ServeHTTP(response, r); response.code < http.StatusBadRequest {
+			ledger.AddForwarded(accounting.Requests, 1, nil)
+			return
+		}
+		sender, _, _ := net.SplitHostPort(r.RemoteAddr)
+		ledger.AddFailed(accounting.Requests, 1, accounting.Failure{
+			Error:   fmt.Sprintf("HTTP %d for %.100s: %s", response.code, r.URL.Path, response.readMessage()),
+			Example: fmt.Sprintf("from %s (%.100s)", sender, r.UserAgent()),
+		})
+	})
+}
+
+// A recordingWriter keeps the status and the beginning of an error response.
+type recordingWriter struct {
+	http.ResponseWriter
+	code int
+	body []byte
+}
+
+func (w *recordingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+func (w *recordingWriter) WriteHeader(code int) {
+	w.code = code
+	w.ResponseWriter.WriteHeader(code)
+}
+
+func (w *recordingWriter) Write(p []byte) (int, error) {
+	if w.code >= http.StatusBadRequest {
+		w.body = append(w.body, p[:min(len(p), accounting.MaxTextBytes-len(w.body))]...)
+	}
+	return w.ResponseWriter.Write(p)
+}
+
+// readMessage returns the text of the response, which OTLP and Connect wrap in a status.
+func (w *recordingWriter) readMessage() string {
+	var s status.Status
+	switch w.Header().Get("Content-Type") {
+	case "application/x-protobuf":
+		_ = proto.Unmarshal(w.body, &s)
+	case "application/json":
+		_ = json.Unmarshal(w.body, &struct{ Message *string }{&s.Message})
+	default:
+		s.Message = strings.TrimSpace(string(w.body))
+	}
+	return cmp.Or(s.Message, http.StatusText(w.code))
+}

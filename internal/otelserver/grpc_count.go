@@ -1,0 +1,53 @@
+package otelserver
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/stats"
+	"google.golang.org/grpc/status"
+
+	"github.com/divvy-collector/divvy/internal/accounting"
+)
+
+// A requestCounter counts gRPC requests. As a stats.Handler it also sees those that the
+// authentication rejects.
+type requestCounter struct{ ledger *accounting.Ledger }
+
+type methodKey struct{}
+
+func (requestCounter) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context { return ctx }
+func (requestCounter) HandleConn(context.Context, stats.ConnStats)                       {}
+
+func (requestCounter) TagRPC(ctx context.Context, info *stats.RPCTagInfo) context.Context {
+	return context.WithValue(ctx, methodKey{}, info.FullMethodName)
+}
+
+func (c requestCounter) HandleRPC(ctx context.Context, event stats.RPCStats) {
+	end, ok := event.(*stats.End)
+	if !ok {
+		return
+	}
+	method, _ := ctx.Value(methodKey{}).(string)
+	switch s := status.Convert(end.Error); {
+	case end.Error == nil:
+		c.ledger.AddForwarded(accounting.Requests, 1, nil)
+	case strings.HasPrefix(method, "/grpc."), s.Code() == codes.Canceled: // health checks, and senders that stop
+	default:
+		f := accounting.Failure{Error: fmt.Sprintf("gRPC %s: %s", s.Code(), s.Message())}
+		if sender, ok := peer.FromContext(ctx); ok {
+			f.Example = "from " + sender.Addr.String()
+		}
+		c.ledger.AddFailed(accounting.Requests, 1, f)
+	}
+}
+
+// rejectUnknown replaces gRPC's own rejection of an unknown method, which no stats.Handler sees.
+func rejectUnknown(_ any, stream grpc.ServerStream) error {
+	method, _ := grpc.MethodFromServerStream(stream)
+	return status.Errorf(codes.Unimplemented, "unknown service or method %.200s; the receiver may have no output for this signal", method)
+}

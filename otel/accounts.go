@@ -1,0 +1,137 @@
+package otel
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"sync/atomic"
+
+	"go.opentelemetry.io/collector/consumer/consumererror"
+	"go.opentelemetry.io/collector/pdata/pcommon"
+	"go.opentelemetry.io/collector/pdata/plog"
+	"go.opentelemetry.io/collector/pdata/pmetric"
+	"go.opentelemetry.io/collector/pdata/ptrace"
+
+	"github.com/divvy-collector/divvy/internal/accounting"
+	"github.com/divvy-collector/divvy/internal/otelserver"
+)
+
+// The library's components do not report what they drop. So the Door and the Outlet of a component
+// count its items, and its Role explains the difference.
+
+// A Role says what has become of the items that a component has accepted without forwarding them.
+type Role uint8
+
+// The roles.
+const (
+	Filters  Role = iota // they were dropped
+	Converts             // they became part of other items, of the same or another signal
+	Holds                // they are forwarded or dropped later
+	Queues               // they are counted behind the Door
+)
+
+// CountIn makes d count its items. It must be called before d is used, and returns d.
+func (d *Door) CountIn(ledger *accounting.Ledger, role Role) *Door {
+	d.ledger, d.role = ledger, role
+	return d
+}
+
+// An amount is the items of one request.
+type amount struct {
+	unit    accounting.Unit
+	items   int
+	service string // of the first resource
+}
+
+func measure(data any) amount {
+	switch d := data.(type) {
+	case pmetric.Metrics:
+		return amount{accounting.DataPoints, d.DataPointCount(), findService(d.ResourceMetrics().All())}
+	case plog.Logs:
+		return amount{accounting.LogRecords, d.LogRecordCount(), findService(d.ResourceLogs().All())}
+	}
+	d := data.(ptrace.Traces)
+	return amount{accounting.Spans, d.SpanCount(), findService(d.ResourceSpans().All())}
+}
+
+func findService[R interface{ Resource() pcommon.Resource }](resources iter.Seq2[int, R]) string {
+	for _, r := range resources {
+		if name, ok := r.Resource().Attributes().Get("service.name"); ok {
+			return name.Str()
+		}
+		break
+	}
+	return ""
+}
+
+// A call is a request inside a component that filters. Its context carries it to the Outlet.
+type call struct {
+	ledger    *accounting.Ledger
+	forwarded atomic.Int64
+}
+
+type callKey struct{}
+
+// countCall passes data to a component, and counts the items that do not reach its Outlet.
+func countCall[D any, F ~func(context.Context, D) error](ctx context.Context, d *Door, data D, choose func(*Input) F) error {
+	if d.ledger == nil {
+		return through(ctx, d, data, choose)
+	}
+	in, c := measure(data), &call{ledger: d.ledger}
+	if d.role == Filters {
+		ctx = context.WithValue(ctx, callKey{}, c)
+	}
+	err := through(ctx, d, data, choose)
+	rest := int64(in.items) - c.forwarded.Load()
+	_, isDownstream := errors.AsType[downstream](err)
+	e := accounting.Entry{Unit: in.unit}
+	switch {
+	case rest <= 0:
+		e.Created = -rest
+	case d.role == Filters && (err == nil || isDownstream):
+		e.Dropped = rest
+	case err != nil && d.role == Holds, err == nil && d.role == Queues: // the component's other Door counts them
+		return err
+	case err != nil:
+		e.Failed, e.Failure = rest, accounting.Failure{Error: err.Error()}
+		if in.service != "" {
+			e.Failure.Example = "service " + in.service
+		}
+		if isDownstream || d.isTemporary(ctx, err) {
+			e.Returned = rest
+		}
+	case d.role == Converts:
+		e.Out, e.Merged = rest, rest
+	default:
+		e.Held = rest
+	}
+	d.ledger.Add(e)
+	return err
+}
+
+// isTemporary reports whether an error has a cause outside the component, such as a reload. The
+// errors of a memory_limiter, which filters, are its own.
+func (d *Door) isTemporary(ctx context.Context, err error) bool {
+	return ctx.Err() != nil || otelserver.IsMemoryError(err) || errors.Is(err, errNotStarted) || errors.Is(err, errStopped) ||
+		d.role != Filters && !consumererror.IsPermanent(err)
+}
+
+// count enters items for which the targets have returned err, and returns that.
+func (o *Outlet) count(ctx context.Context, out amount, err error) error {
+	n, ledger := int64(out.items), o.Flow.Ledger()
+	if c, ok := ctx.Value(callKey{}).(*call); ok && c.ledger == ledger {
+		c.forwarded.Add(n)
+	}
+	e := accounting.Entry{Unit: out.unit, Counts: accounting.Counts{Out: n}}
+	if err != nil {
+		e.Counts, e.Failure = accounting.Counts{Failed: n, Returned: n}, accounting.Failure{Error: err.Error()}
+	}
+	switch o.Role {
+	case Converts:
+		e.Created = n
+	case Holds:
+		e.Held = -n
+	}
+	ledger.Add(e)
+	return err
+}
