@@ -1,17 +1,20 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
+	"time"
 
 	"github.com/klauspost/compress/gzhttp"
 
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/web/ui"
 )
 
@@ -48,6 +51,15 @@ func (s *Server) fleet(mux *http.ServeMux, prefix string) {
 		get("owner", s.fleetOwner)
 		get("target", answerForTarget(s.cfg.Fleet.Detail))
 		get("logs", s.fleetLogs)
+		if accounts, ok := s.cfg.Fleet.(ui.Accounts); ok {
+			get("balance", func(r *http.Request) (any, error) {
+				window, err := time.ParseDuration(cmp.Or(r.FormValue("window"), "1m"))
+				if err != nil {
+					return nil, fmt.Errorf("window %q is not a duration such as 30s", r.FormValue("window"))
+				}
+				return accounts.Balances(r.Context(), accounting.Query{Component: r.FormValue("component"), Window: window}), nil
+			})
+		}
 		if trier, ok := s.cfg.Fleet.(ui.Trier); ok {
 			get("try", answerForTarget(trier.Try))
 		}

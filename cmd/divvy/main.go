@@ -80,6 +80,7 @@ func newRoot(con console) *cobra.Command {
 		newFormatCommand(con),
 		newConvertCommand(con),
 		newFleetCommand(con),
+		newDocCommand(con),
 		newDemoCommand(con),
 		newManCommand(),
 	)

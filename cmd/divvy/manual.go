@@ -8,7 +8,6 @@ import (
 	"github.com/grafana/alloy/syntax/parser"
 
 	"github.com/divvy-collector/divvy/components"
-	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // manuals returns a line for each kind of component that err finds a mistake in: where its
@@ -36,7 +35,7 @@ func manuals(sources map[string][]byte, err error) string {
 		kind := blockAt(body, mistake.StartPos.Line)
 		if untold[kind] {
 			untold[kind] = false
-			fmt.Fprintf(&out, "Arguments of %s: %s\n", kind, component.Manual(kind))
+			fmt.Fprintf(&out, "Arguments of %s: run divvy doc %s\n", kind, kind)
 		}
 	}
 	return out.String()

@@ -61,8 +61,8 @@ func TestKindsHaveAManual(t *testing.T) {
 			t.Errorf("%s: %q; want %q", kind, got, want)
 		}
 	}
-	f("prometheus.remote_write", "https://github.com/divvy-collector/divvy/blob/main/docs/reference/prometheus.remote_write.md")
-	f("remote.kubernetes.secret", "https://github.com/divvy-collector/divvy/blob/main/docs/reference/remote.kubernetes.secret.md")
+	f("prometheus.remote_write", "/docs/reference/prometheus.remote_write")
+	f("remote.kubernetes.secret", "/docs/reference/remote.kubernetes.secret")
 	f("till", "")
 	f("mine.till", "")
 }

@@ -7,8 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/divvy-collector/divvy/docs"
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/pipeline"
-	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/status"
 	"github.com/divvy-collector/divvy/web/excerpt"
 )
@@ -20,13 +21,14 @@ type componentPage struct {
 	Since                     time.Time
 	API                       string // path of the same as JSON
 
+	Balance      balanceSection
 	Sections     []section
 	Dependencies []reference // what its arguments refer to
 	Dependants   []reference
 	Modules      []moduleRows // that it has made
 	Debuggable   bool         // it has live data
 	Fleet        []entry      // pages about what it does; Section: the parameter that takes its ID, "": component
-	Manual       string       // URL of what its arguments mean; "": there is none
+	Manual       string       // path of its page in the reference; "": there is none
 	Trouble      *trouble     // the last; nil: none is remembered
 }
 
@@ -64,6 +66,10 @@ func (u *UI) component(r *http.Request) (any, error) {
 	all := u.cfg.Pipeline.Components()
 	u.troubles.note(all, u.cfg.Now())
 	p := showComponent(c, all)
+	if row := rowOf(c).addProblem(indexProblems(u.problems(r.Context()))); row.State != p.State {
+		p.State, p.Message, p.Since = row.State, row.Message, time.Time{}
+	}
+	p.Balance = newBalanceSection(u.fetchBalances(r.Context(), accounting.Query{Component: id, Window: max(time.Minute, findMinWindow(all))}))
 	if last, ok := u.troubles.of(id); ok {
 		p.Trouble = &last
 	}
@@ -177,15 +183,12 @@ func showComponent(c pipeline.ComponentState, all []pipeline.ComponentState) com
 	return p
 }
 
-// documented are the namespaces of kinds that the reference has pages about.
-var documented = []string{"discovery", "local", "loki", "mimir", "otelcol", "prometheus", "pyroscope", "remote"}
-
-// manualOf returns the address of the page about a kind; "": there is none.
+// manualOf returns the path of the page about a kind, or "" if there is none.
 func manualOf(kind string) string {
-	if namespace, _, _ := strings.Cut(kind, "."); !slices.Contains(documented, namespace) {
+	if _, ok := docs.ReadPage("reference/" + kind); !ok {
 		return ""
 	}
-	return component.Manual(kind)
+	return "/docs/reference/" + kind
 }
 
 // fleetPages returns the pages about what components of a kind do in the fleet.
@@ -197,7 +200,7 @@ func fleetPages(kind string) []entry {
 		return []entry{{Path: "/dropped", Name: "Dropped targets"}, {"of", "/relabel", "Try its rules"}}
 	case "prometheus.relabel":
 		return []entry{{"of", "/relabel", "Try its rules"}}
-	case "prometheus.remote_write", "pyroscope.write":
+	case "prometheus.remote_write", "pyroscope.write", "otelcol.exporter.otlp", "otelcol.exporter.otlphttp", "otelcol.exporter.loadbalancing":
 		return []entry{{Path: "/remote-write", Name: "Remote write"}}
 	}
 	if strings.HasPrefix(kind, "loki.") {

@@ -42,8 +42,9 @@ const componentRows = 200
 // components is the model of the list of components.
 func (u *UI) components(r *http.Request) (any, error) {
 	var all []componentRow
+	problems := indexProblems(u.problems(r.Context()))
 	for _, c := range u.cfg.Pipeline.Components() {
-		all = append(all, rowOf(c))
+		all = append(all, rowOf(c).addProblem(problems))
 	}
 	return listComponents(linkOf(r), all), nil
 }
@@ -96,9 +97,9 @@ func (row componentRow) fits(l link) bool {
 }
 
 // healthOrder is the states with what needs attention first.
-var healthOrder = [...]string{"unhealthy", "exited", "unknown", "healthy"}
+var healthOrder = [...]string{"unhealthy", "exited", failingState, "unknown", "healthy"}
 
-// sortComponents sorts rows by a key: id, which "" is too, health or since, with
+// sortComponents sorts rows by a key: id, health, which "" is too, or since, with
 // "-" in front for the other way round.
 func sortComponents(rows []componentRow, key string) {
 	key, descending := strings.CutPrefix(key, "-")
@@ -108,7 +109,7 @@ func sortComponents(rows []componentRow, key string) {
 		}
 		byID := natural(a.ID, b.ID)
 		switch key {
-		case "health":
+		case "health", "":
 			return cmp.Or(slices.Index(healthOrder[:], a.State)-slices.Index(healthOrder[:], b.State), byID)
 		case "since":
 			return cmp.Or(a.Since.Compare(b.Since), byID)

@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
@@ -8,7 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/pipeline"
+	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/web/ui/human"
 	"github.com/divvy-collector/divvy/web/ui/layered"
 )
@@ -24,10 +28,8 @@ type graphPage struct {
 	Edges   []graphEdge
 	TooMany int // components, if there are too many to draw
 	Rows    []graphRow
-	Pager   pager         // of Rows
-	Rates   bool          // rates are known of some edges
-	Awaited bool          // rates are not known yet, and there will be some
-	Window  time.Duration // over which they are taken
+	Pager   pager // of Rows
+	Fleet   report.Balances
 	Windows []option
 }
 
@@ -41,14 +43,16 @@ type crumb struct {
 type graphNode struct {
 	ID, Kind, Label, State string
 	Modules                []string // that it has made
+	Loss                   string   // the rate of failed or dropped items
+	IsFailing              bool
 	X, Y, W, H             float64
 }
 
 // A graphEdge is a curve from box to box.
 type graphEdge struct {
-	Name       string // what flows from where to where
-	Path       string // of the SVG element
-	Rate       string // "": not known
+	Name       string   // what flows from where to where
+	Path       string   // of the SVG element
+	Rates      []string // one for each unit
 	X, Y       float64
 	Idle, Data bool // Idle: nothing flows; Data: samples, not targets
 }
@@ -57,6 +61,7 @@ type graphEdge struct {
 type graphRow struct {
 	componentRow
 	Local string
+	Node  graphNode
 	To    []flow
 }
 
@@ -73,11 +78,11 @@ func (u *UI) graph(r *http.Request) (any, error) {
 	if module != "" && !slices.ContainsFunc(all, func(c pipeline.ComponentState) bool { return slices.Contains(c.ModuleIDs, module) }) {
 		return nil, refuse(http.StatusNotFound, "There is no module %q.", module)
 	}
-	window := windowOf(r.FormValue("window"))
-	now := read(u.cfg.Now(), all)
-	p := drawGraph(module, all, u.meter.rates(now, window))
-	least := min(fewestScrapes*now.interval, keptReadings)
-	p.Window, p.Windows = max(window, least), windows(window, least)
+	least := findMinWindow(all)
+	seconds, _ := strconv.Atoi(r.FormValue("window"))
+	balances := u.fetchBalances(r.Context(), accounting.Query{Window: max(time.Duration(seconds)*time.Second, least)})
+	p := drawGraph(module, all, listTotals(all, balances.Components))
+	p.Fleet, p.Windows = balances, windows(balances.Window, least)
 	p.Pager = linkOf(r).pager(componentRows, len(p.Rows), len(p.Rows))
 	p.Rows = part(p.Rows, p.Pager)
 	return p, nil
@@ -87,7 +92,7 @@ func (u *UI) graph(r *http.Request) (any, error) {
 // least, which is two scrapes.
 func windows(chosen, least time.Duration) (list []option) {
 	chosen = max(chosen, least)
-	spans := []time.Duration{time.Second, 5 * time.Second, 15 * time.Second, time.Minute}
+	spans := []time.Duration{5 * time.Second, 15 * time.Second, time.Minute, 5 * time.Minute}
 	spans = slices.DeleteFunc(spans, func(d time.Duration) bool { return d < least })
 	if !slices.Contains(spans, chosen) {
 		spans = append(spans, chosen)
@@ -99,30 +104,24 @@ func windows(chosen, least time.Duration) (list []option) {
 	return list
 }
 
-// windowOf reads a number of seconds over which rates are taken.
-func windowOf(text string) time.Duration {
-	n, err := strconv.Atoi(text)
-	if err != nil {
-		return defaultWindow
-	}
-	return min(max(time.Duration(n)*time.Second, time.Second), longestWindow)
-}
-
-// drawGraph returns the page of a module. rates are samples a second by ID.
-func drawGraph(module string, all []pipeline.ComponentState, rates map[string]float64) graphPage {
+// drawGraph returns the page of a module. totals are the accounts by ID.
+func drawGraph(module string, all []pipeline.ComponentState, totals map[string][]accounting.Account) graphPage {
 	p := graphPage{Module: module, Crumbs: crumbs(module, all)}
 	inside := slices.DeleteFunc(slices.Clone(all), func(c pipeline.ComponentState) bool { return c.ModuleID != module })
 	slices.SortFunc(inside, func(a, b pipeline.ComponentState) int { return natural(a.ID, b.ID) })
 	index := map[string]int{}
-	var g layered.Graph
+	g := layered.Graph{Gap: layered.Size{W: 130, H: 18}} // the rates stand between the columns
 	for i, c := range inside {
 		index[c.LocalID] = i
 		n := nodeOf(c)
+		if n.Loss, n.IsFailing = describeLoss(totals[c.ID]); c.Data != "" && c.Data != live.Targets || n.Loss != "" {
+			n.W, n.H = max(n.W, 200), n.H+16
+		}
 		p.Nodes = append(p.Nodes, n)
 		g.Sizes = append(g.Sizes, layered.Size{W: n.W, H: n.H})
 	}
 	for i, c := range inside {
-		row := graphRow{componentRow: rowOf(c), Local: c.LocalID}
+		row := graphRow{componentRow: rowOf(c), Local: c.LocalID, Node: p.Nodes[i]}
 		for _, local := range c.DataFlowTo {
 			to, ok := index[local]
 			if !ok {
@@ -130,10 +129,9 @@ func drawGraph(module string, all []pipeline.ComponentState, rates map[string]fl
 			}
 			f := flow{ID: inside[to].ID, Local: local}
 			e := graphEdge{Name: c.LocalID + " to " + local, Data: slices.Contains(c.ReferencesTo, local)}
-			p.Awaited = p.Awaited || e.Data && rates == nil
-			if perSecond, known := rates[c.ID]; known && e.Data {
-				p.Rates = true
-				f.Rate, e.Rate, e.Idle = human.Rate(perSecond), human.Rate(perSecond), perSecond == 0
+			if e.Data {
+				e.Rates = formatForwarded(totals[c.ID])
+				f.Rate, e.Idle = cmp.Or(strings.Join(e.Rates, ", "), "0/s"), len(e.Rates) == 0
 			}
 			row.To = append(row.To, f)
 			p.Edges = append(p.Edges, e)

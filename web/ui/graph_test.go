@@ -2,12 +2,12 @@ package ui
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -27,7 +27,7 @@ func TestTheGraphOfAModuleIsItsComponents(t *testing.T) {
 	box := state("box", "z")
 	box.ModuleIDs = []string{"box"}
 	all := []pipeline.ComponentState{state("z"), state("a", "box", "gone"), box, inner}
-	root := drawGraph("", all, map[string]float64{"a": 1500, "box": 0})
+	root := drawGraph("", all, map[string][]accounting.Account{"a": newTotals(accounting.Lines, accounting.Rates{Out: 2000, Merged: 500})})
 	got := ""
 	for _, r := range root.Rows {
 		got += r.Local + ":"
@@ -36,13 +36,13 @@ func TestTheGraphOfAModuleIsItsComponents(t *testing.T) {
 		}
 		got += "; "
 	}
-	if want := "a: box (1.5k/s); box: z (0/s); z:; "; got != want {
+	if want := "a: box (1.5k lines/s); box: z (0/s); z:; "; got != want {
 		t.Errorf("the root has %q; want %q", got, want)
 	}
-	if !root.Rates || len(root.Edges) != 2 || root.Edges[0].Idle || !root.Edges[1].Idle {
+	if len(root.Edges) != 2 || root.Edges[0].Idle || !root.Edges[1].Idle {
 		t.Errorf("edges %+v", root.Edges)
 	}
-	if only := drawGraph("box", all, nil); len(only.Nodes) != 1 || only.Nodes[0].ID != "box/in" || only.Rates {
+	if only := drawGraph("box", all, nil); len(only.Nodes) != 1 || only.Nodes[0].ID != "box/in" {
 		t.Errorf("the module has %+v", only)
 	}
 }
@@ -64,39 +64,25 @@ func TestCrumbsLeadOnlyToWhatIsThere(t *testing.T) {
 	f("box/each/a_1", crumb{"box", "/graph/box"}, crumb{"box/each", "/component/box/each"}, crumb{"box/each/a_1", ""})
 }
 
-func TestRatesAreTakenOverTheWindow(t *testing.T) {
-	var m meter
-	at := func(s float64, n int64) reading {
-		return reading{at: noon.Add(time.Duration(s * float64(time.Second))), passed: map[string]int64{"a": n}}
-	}
-	f := func(r reading, window time.Duration, want float64) {
-		t.Helper()
-		if got := m.rates(r, window)["a"]; got != want {
-			t.Errorf("%s after the first reading the rate is %v; want %v", r.at.Sub(noon), got, want)
-		}
-	}
-	f(at(0, 100), 5*time.Second, 0)    // nothing to compare with
-	f(at(0.2, 100), 5*time.Second, 0)  // too near
-	f(at(2, 120), 5*time.Second, 10)   // since the first
-	f(at(10, 200), 5*time.Second, 10)  // since the second
-	f(at(12, 300), time.Second, 50)    // since the last
-	f(at(20, 4), 5*time.Second, 4./8.) // another instance counts anew
-	f(at(900, 100), 5*time.Second, 0)  // all that was read is too old
+func newTotals(unit accounting.Unit, rates accounting.Rates) []accounting.Account {
+	return []accounting.Account{{Unit: unit, Rates: rates}}
 }
 
 func TestAModulePassesOnWhatLeavesIt(t *testing.T) {
 	out := state("m/out")
-	out.ModuleID, out.ReferencesTo, out.DataFlowTo, out.Passed = "m", []string{"argument.to"}, nil, 5
+	out.ModuleID, out.ReferencesTo, out.DataFlowTo = "m", []string{"argument.to"}, nil
 	within := state("m/within", "out")
-	within.ModuleID, within.Passed = "m", 50
+	within.ModuleID = "m"
 	box := state("m")
 	box.Data, box.ModuleIDs = "", []string{"m"}
 	all := []pipeline.ComponentState{box, out, within}
-	targets := state("t")
-	targets.Data = live.Targets
-	got := read(noon, append(all, targets)).passed
-	if want := map[string]int64{"m": 5, "m/out": 5, "m/within": 50}; !maps.Equal(got, want) {
-		t.Errorf("passed on: %v; want %v", got, want)
+	got := listTotals(all, []accounting.Balance{
+		{Component: "m/out", Totals: newTotals(accounting.Lines, accounting.Rates{Out: 5})},
+		{Component: "m/within", Totals: newTotals(accounting.Lines, accounting.Rates{Out: 50})},
+		{Component: "t", Totals: newTotals(accounting.Targets, accounting.Rates{})},
+	})
+	if rates := formatForwarded(got["m"]); !slices.Equal(rates, []string{"5 lines/s"}) || len(got["t"]) > 0 {
+		t.Errorf("the module forwards %q, and the targets have %v", rates, got["t"])
 	}
 }
 
@@ -116,24 +102,22 @@ func TestWindowsAreNotShorterThanTwoScrapes(t *testing.T) {
 			t.Errorf("%s, at least %s: %s; want %s", chosen, least, text, want)
 		}
 	}
-	f(5*time.Second, 0, "1 [5] 15 60")
-	f(5*time.Second, 10*time.Second, "[10] 15 60")
-	f(15*time.Second, 10*time.Second, "[15] 60")
-	f(15*time.Second, 2*time.Minute, "[120]")
-	f(7*time.Second, 2*time.Second, "5 [7] 15 60")
+	f(5*time.Second, 0, "[5] 15 60 300")
+	f(5*time.Second, 10*time.Second, "[10] 15 60 300")
+	f(15*time.Second, 10*time.Second, "[15] 60 300")
+	f(15*time.Second, 2*time.Minute, "[120] 300")
+	f(7*time.Second, 2*time.Second, "5 [7] 15 60 300")
 }
 
-// A graph without rates says whether there will be some.
-func TestRatesAreAwaitedWhereSamplesFlow(t *testing.T) {
-	f := func(rates map[string]float64, referencesTo []string, want bool) {
+func TestBoxesShowFailuresBeforeDrops(t *testing.T) {
+	f := func(rates accounting.Rates, want string) {
 		t.Helper()
-		from := state("a", "b")
-		from.ReferencesTo = referencesTo
-		if got := drawGraph("", []pipeline.ComponentState{from, state("b")}, rates).Awaited; got != want {
-			t.Errorf("with rates %v and references to %v: awaited is %t", rates, referencesTo, got)
+		p := drawGraph("", []pipeline.ComponentState{state("a")}, map[string][]accounting.Account{"a": newTotals(accounting.Spans, rates)})
+		if got := p.Nodes[0].Loss; got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
-	f(nil, []string{"b"}, true)
-	f(nil, nil, false) // targets
-	f(map[string]float64{"a": 1}, []string{"b"}, false)
+	f(accounting.Rates{Out: 1}, "")
+	f(accounting.Rates{Dropped: 20}, "drops 20 spans/s")
+	f(accounting.Rates{Dropped: 20, Failed: 3}, "3 spans/s fail")
 }

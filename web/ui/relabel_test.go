@@ -152,6 +152,6 @@ func BenchmarkPages(b *testing.B) {
 			})
 		}
 		run("component", func() { showComponent(all[0], all); namesOf(all[0], exporters(all)) })
-		run("graph", func() { drawGraph("", all, ratesBetween(reading{at: noon.Add(-1)}, read(noon, all))) })
+		run("graph", func() { drawGraph("", all, listTotals(all, nil)) })
 	}
 }

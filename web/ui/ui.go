@@ -51,7 +51,6 @@ type Trier interface {
 type UI struct {
 	cfg      Config
 	files    files
-	meter    meter
 	drops    dropSearch
 	troubles troubles
 	mux      *http.ServeMux
@@ -85,6 +84,7 @@ func (u *UI) views() []view {
 		{"/remotecfg", "refusal", "", u.remoteConfig},
 		{"/remote-write", "remotewrite", "remote-write", u.remoteWrite},
 		{"/logs", "logs", "logs", u.logs},
+		{"/docs/{page...}", "manual", "", u.manual},
 	}
 }
 

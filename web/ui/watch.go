@@ -13,14 +13,13 @@ import (
 const watchEvery = 5 * time.Second
 
 // Watch keeps what pages tell of the past, until ctx is done: what was wrong with
-// components and how much they have passed on. Where there are so many that
+// components. Where there are so many that
 // looking takes long, it looks less often.
 func (u *UI) Watch(ctx context.Context) {
 	for {
 		began := time.Now()
 		all, now := u.cfg.Pipeline.Components(), u.cfg.Now()
 		u.troubles.note(all, now)
-		u.meter.rates(read(now, all), 0)
 		select {
 		case <-ctx.Done():
 			return

@@ -53,18 +53,16 @@ func TestPagesDateWhatIsWrong(t *testing.T) {
 
 // A rate is taken over two scrapes at least: between them nothing comes.
 func TestRatesAreTakenOverTwoScrapes(t *testing.T) {
-	var m meter
 	type arguments struct {
 		Every time.Duration `alloy:"scrape_interval,attr,optional"`
 	}
-	for second := range 121 {
-		c := pipeline.ComponentState{ID: "a", Data: live.Metrics, Arguments: arguments{15 * time.Second}, Passed: int64(second / 15 * 300)}
-		rate, known := m.rates(read(at(second), []pipeline.ComponentState{c}), time.Second)["a"]
-		if known != (second >= 30) || known && rate != 20 {
-			t.Errorf("after %d s the rate is %v, %t; want 20", second, rate, known)
+	f := func(interval, want time.Duration) {
+		t.Helper()
+		if got := findMinWindow([]pipeline.ComponentState{{ID: "a", Data: live.Metrics, Arguments: arguments{interval}}}); got != want {
+			t.Errorf("with an interval of %s the window is %s; want %s", interval, got, want)
 		}
 	}
-	if n := len(m.readings); n > 75 {
-		t.Errorf("%d readings are kept", n)
-	}
+	f(time.Second, 5*time.Second)
+	f(15*time.Second, 30*time.Second)
+	f(time.Hour, 5*time.Minute)
 }

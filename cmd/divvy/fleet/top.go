@@ -1,0 +1,145 @@
+package fleet
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/internal/accounting"
+	"github.com/divvy-collector/divvy/internal/backoff"
+	"github.com/divvy-collector/divvy/web/ui/human"
+)
+
+// newTop returns divvy fleet top.
+func newTop(s *session) *cobra.Command {
+	var once bool
+	var window time.Duration
+	cmd := &cobra.Command{
+		Use:   "top [COMPONENT]",
+		Short: "Show what becomes of the data in each component",
+		Long: "Show the items per second that enter, leave, are dropped by or fail in each component, summed over\n" +
+			"all nodes. Failing components come first. With a component's ID, show its stages, rules or endpoints.\n\n" +
+			"In a terminal the table is refreshed until Ctrl-C. The exit code does not depend on failures.",
+		Example: "  divvy fleet top\n  divvy fleet top loki.process.app --once --window 15s",
+		Args:    between(0, 1, "at most the ID of one component"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			q := question{"balance", url.Values{"component": args, "window": {window.String()}}}
+			if once || s.json || s.paper().columns == 0 {
+				return tell(cmd.Context(), s, q, showBalances)
+			}
+			return s.followBalances(cmd.Context(), q)
+		},
+	}
+	cmd.Flags().BoolVar(&once, "once", false, "print the table once, as when the output is not a terminal")
+	cmd.Flags().DurationVar(&window, "window", time.Minute, "time over which rates are computed, from 5s to 5m")
+	return cmd
+}
+
+// between accepts a range of arguments, which want describes.
+func between(least, most int, want string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		return exactly(min(max(len(args), least), most), want)(cmd, args)
+	}
+}
+
+// followBalances redraws the terminal until ctx is done. Only the first request must succeed.
+func (s *session) followBalances(ctx context.Context, q question) error {
+	const clearScreen = "\x1b[H\x1b[J"
+	for isFirst := true; ctx.Err() == nil; isFirst = false {
+		var balances report.Balances
+		var screen bytes.Buffer
+		p := s.paper()
+		p.w = &screen
+		switch a, err := s.node.ask(ctx, q, &balances); {
+		case err == nil:
+			showBalances(p, a, balances)
+		case isFirst:
+			return err
+		default:
+			p.say(bad, "%v", err)
+		}
+		lines := slices.Collect(strings.Lines(screen.String()))
+		if _, height, err := term.GetSize(int(s.Out.(*os.File).Fd())); err == nil && height > 2 && len(lines) >= height {
+			lines = append(lines[:height-2], fmt.Sprintf("%d more rows; --once prints all\n", len(lines)-height+2))
+		}
+		fmt.Fprint(s.Out, clearScreen, strings.Join(lines, ""))
+		backoff.Sleep(ctx, 2*time.Second)
+	}
+	return nil
+}
+
+func showBalances(p paper, a answer, balances report.Balances) (well bool) {
+	p.line("Items per second on %s, over the last %s", count(balances.Nodes, "node"), span(balances.Window))
+	p.warnSilent(balances.Silent)
+	if len(balances.Components) == 0 {
+		p.line("Nothing has been counted yet.")
+		return true
+	}
+	slices.SortFunc(balances.Components, func(a, b accounting.Balance) int {
+		return cmp.Or(rankFailures(a)-rankFailures(b), cmp.Compare(a.Component, b.Component))
+	})
+	t := table{columns: []column{
+		{title: "COMPONENT", least: 24, tail: true}, {title: "UNIT"}, {title: "IN", right: true}, {title: "OUT", right: true},
+		{title: "DROPPED", right: true}, {title: "FAILED", right: true}, {title: "ERRORS", right: true}, {title: "HELD", right: true},
+		{title: "LAST ERROR", least: 12},
+	}}
+	for _, b := range balances.Components {
+		for _, account := range slices.Concat(b.Totals, b.Steps) {
+			t.add(formatAccount(b.Component, account)...)
+		}
+	}
+	p.line("")
+	t.write(p)
+	if len(balances.Components) == 1 {
+		showFailures(p, a.at, balances.Components[0])
+	}
+	return true
+}
+
+// rankFailures is lower for a component that needs attention.
+func rankFailures(b accounting.Balance) int {
+	if slices.ContainsFunc(b.Totals, func(a accounting.Account) bool { return a.Rates.Failed+a.Rates.Errors > 0 }) {
+		return 0
+	}
+	return 1
+}
+
+func formatAccount(name string, a accounting.Account) []cell {
+	if a.Step != "" {
+		name = "  " + a.Step
+	}
+	r, unit := a.Rates, string(a.Unit)
+	if a.Unit == accounting.Targets {
+		r, unit = accounting.Rates{Out: float64(a.Counts.Out), Dropped: float64(a.Counts.Dropped)}, "targets now"
+	}
+	row := cells(name, unit)
+	for _, value := range []float64{r.In(), r.Out, r.Dropped, r.Failed, r.Errors, float64(a.Counts.Held)} {
+		row = append(row, cell{text: human.Short(value)})
+	}
+	if r.Failed+r.Errors == 0 {
+		return append(row, cell{})
+	}
+	row[0].tone = bad
+	return append(row, cell{a.Last.Error, bad})
+}
+
+func showFailures(p paper, now time.Time, b accounting.Balance) {
+	for _, a := range slices.Concat(b.Totals, b.Steps) {
+		if f := a.Last; f.Error != "" {
+			p.line("\nLast error of %s, %s on %s: %s", cmp.Or(a.Step, string(a.Unit)), ago(now, f.At), f.Node, f.Error)
+			if example := strings.TrimSpace(f.Example + " " + f.Content); example != "" {
+				p.line("Example: %s", example)
+			}
+		}
+	}
+}

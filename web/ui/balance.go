@@ -1,0 +1,80 @@
+package ui
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/internal/accounting"
+)
+
+// Accounts is a Fleet that adds up the balances of all nodes.
+type Accounts interface {
+	Balances(ctx context.Context, q accounting.Query) report.Balances
+}
+
+// fetchBalances returns the balances of the fleet, or else those of this node.
+func (u *UI) fetchBalances(ctx context.Context, q accounting.Query) report.Balances {
+	if fleet, ok := u.cfg.Fleet.(Accounts); ok {
+		return fleet.Balances(ctx, q)
+	}
+	q = q.Normalize(u.cfg.Now())
+	return report.Balances{Nodes: 1, Window: q.Window, Components: u.cfg.Pipeline.ListBalances(q)}
+}
+
+// A balanceSection is the part of a component's page that shows its accounts.
+type balanceSection struct {
+	report.Balances
+	Rows     []accounting.Account
+	Failures []accounting.Account // the rows that have one
+	Plots    []plot
+}
+
+func newBalanceSection(balances report.Balances) balanceSection {
+	s := balanceSection{Balances: balances}
+	for _, b := range balances.Components {
+		s.Rows = slices.Concat(b.Totals, b.Steps)
+	}
+	for i, a := range s.Rows {
+		if a.Last.Error != "" {
+			s.Failures = append(s.Failures, a)
+		}
+		if a.Step == "" && a.Unit != accounting.Targets {
+			s.Plots = append(s.Plots, plotAccount(fmt.Sprint("account-", i), a))
+		}
+	}
+	return s
+}
+
+func plotAccount(id string, a accounting.Account) plot {
+	p := plot{ID: id, Title: fmt.Sprintf("Rate of %s in the last hour", a.Unit), Unit: "rate"}
+	p.Curves = []curve{{Name: "in"}, {Name: "out", Tone: "good"}, {Name: "dropped", Tone: "busy"}, {Name: "failed", Tone: "bad"}}
+	for _, point := range a.History {
+		p.Times = append(p.Times, point.At)
+		for i, rate := range []float64{point.Rates.In(), point.Rates.Out, point.Rates.Dropped, point.Rates.Failed} {
+			p.Curves[i].Values = append(p.Curves[i].Values, rate)
+		}
+	}
+	return p
+}
+
+// failingState replaces "healthy" on the pages for a component whose data fails.
+const failingState = "failing"
+
+// indexProblems returns the worst problem of each component.
+func indexProblems(list []report.Problem) map[string]string {
+	texts := map[string]string{}
+	for _, p := range slices.Backward(list) {
+		texts[p.Component] = p.Text
+	}
+	return texts
+}
+
+// addProblem marks a healthy component for which the fleet reports a problem.
+func (row componentRow) addProblem(problems map[string]string) componentRow {
+	if text := problems[row.ID]; text != "" && row.State == "healthy" {
+		row.State, row.Message = failingState, text
+	}
+	return row
+}
