@@ -14,6 +14,7 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/otelserver"
+	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 // The library's components do not report what they drop. So the Door and the Outlet of a component
@@ -30,9 +31,10 @@ const (
 	Queues               // they are counted behind the Door
 )
 
-// CountIn makes d count its items. It must be called before d is used, and returns d.
-func (d *Door) CountIn(ledger *accounting.Ledger, role Role) *Door {
-	d.ledger, d.role = ledger, role
+// CountIn makes d count its items, and show those that are dropped or fail.
+// It must be called before d is used, and returns d.
+func (d *Door) CountIn(ledger *accounting.Ledger, feed *live.Feed, role Role) *Door {
+	d.ledger, d.feed, d.role = ledger, feed, role
 	return d
 }
 
@@ -54,12 +56,24 @@ func measure(data any) amount {
 	return amount{accounting.Spans, d.SpanCount(), findService(d.ResourceSpans().All())}
 }
 
-func findService[R interface{ Resource() pcommon.Resource }](resources iter.Seq2[int, R]) string {
-	for _, r := range resources {
-		if name, ok := r.Resource().Attributes().Get("service.name"); ok {
-			return name.Str()
+// listServices yields the service.name of each resource.
+func listServices[R interface{ Resource() pcommon.Resource }](resources iter.Seq2[int, R]) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for _, r := range resources {
+			service := ""
+			if name, ok := r.Resource().Attributes().Get("service.name"); ok {
+				service = name.AsString()
+			}
+			if !yield(service) {
+				return
+			}
 		}
-		break
+	}
+}
+
+func findService[R interface{ Resource() pcommon.Resource }](resources iter.Seq2[int, R]) string {
+	for service := range listServices(resources) {
+		return service
 	}
 	return ""
 }
@@ -68,6 +82,7 @@ func findService[R interface{ Resource() pcommon.Resource }](resources iter.Seq2
 type call struct {
 	ledger    *accounting.Ledger
 	forwarded atomic.Int64
+	watched   *watchList // nil while the component is not watched
 }
 
 type callKey struct{}
@@ -80,6 +95,10 @@ func countCall[D any, F ~func(context.Context, D) error](ctx context.Context, d 
 	in, c := measure(data), &call{ledger: d.ledger}
 	if d.role == Filters {
 		ctx = context.WithValue(ctx, callKey{}, c)
+		if d.feed.Watched() {
+			c.watched = &watchList{texts: map[string]int{}}
+			c.watched.add(data, 1)
+		}
 	}
 	err := through(ctx, d, data, choose)
 	rest := int64(in.items) - c.forwarded.Load()
@@ -90,10 +109,12 @@ func countCall[D any, F ~func(context.Context, D) error](ctx context.Context, d 
 		e.Created = -rest
 	case d.role == Filters && (err == nil || isDownstream):
 		e.Dropped = rest
+		c.watched.showMissing(d.feed, "dropped: ")
 	case err != nil && d.role == Holds, err == nil && d.role == Queues: // the component's other Door counts them
 		return err
 	case err != nil:
 		e.Failed, e.Failure = rest, accounting.Failure{Error: err.Error()}
+		c.watched.showMissing(d.feed, "failed: ")
 		if in.service != "" {
 			e.Failure.Example = "service " + in.service
 		}
@@ -116,12 +137,20 @@ func (d *Door) isTemporary(ctx context.Context, err error) bool {
 		d.role != Filters && !consumererror.IsPermanent(err)
 }
 
-// count enters items for which the targets have returned err, and returns that.
-func (o *Outlet) count(ctx context.Context, out amount, err error) error {
-	n, ledger := int64(out.items), o.Flow.Ledger()
-	if c, ok := ctx.Value(callKey{}).(*call); ok && c.ledger == ledger {
-		c.forwarded.Add(n)
+// observe notes data that is about to leave the component. The targets may change it.
+func (o *Outlet) observe(ctx context.Context, data any) amount {
+	watch(o.Live, o.Flow, data)
+	out := measure(data)
+	if c, ok := ctx.Value(callKey{}).(*call); ok && c.ledger == o.Flow.Ledger() {
+		c.forwarded.Add(int64(out.items))
+		c.watched.add(data, -1)
 	}
+	return out
+}
+
+// count enters items for which the targets have returned err, and returns that.
+func (o *Outlet) count(out amount, err error) error {
+	n, ledger := int64(out.items), o.Flow.Ledger()
 	e := accounting.Entry{Unit: out.unit, Counts: accounting.Counts{Out: n}}
 	if err != nil {
 		e.Counts, e.Failure = accounting.Counts{Failed: n, Returned: n}, accounting.Failure{Error: err.Error()}

@@ -38,6 +38,7 @@ type Door struct {
 	name       string                // of the component behind it
 	supervisor *supervise.Supervisor // of that component; nil: the caller's
 	ledger     *accounting.Ledger    // of that component; may be nil
+	feed       display               // the same
 	role       Role
 
 	findAccumulators *func() []Accumulator // may be nil; a pointer keeps Door comparable

@@ -54,20 +54,17 @@ func (o *Outlet) input() (in Input) {
 
 // Metrics sends metrics to all targets.
 func (o *Outlet) Metrics(ctx context.Context, d pmetric.Metrics) error {
-	watchMetrics(o.Live, o.Flow, d)
-	return o.count(ctx, measure(d), fan(ctx, d, pmetric.NewMetrics, o.targets().Metrics, (*Door).Metrics))
+	return o.count(o.observe(ctx, d), fan(ctx, d, pmetric.NewMetrics, o.targets().Metrics, (*Door).Metrics))
 }
 
 // Logs sends logs to all targets.
 func (o *Outlet) Logs(ctx context.Context, d plog.Logs) error {
-	watchLogs(o.Live, o.Flow, d)
-	return o.count(ctx, measure(d), fan(ctx, d, plog.NewLogs, o.targets().Logs, (*Door).Logs))
+	return o.count(o.observe(ctx, d), fan(ctx, d, plog.NewLogs, o.targets().Logs, (*Door).Logs))
 }
 
 // Traces sends traces to all targets.
 func (o *Outlet) Traces(ctx context.Context, d ptrace.Traces) error {
-	watchTraces(o.Live, o.Flow, d)
-	return o.count(ctx, measure(d), fan(ctx, d, ptrace.NewTraces, o.targets().Traces, (*Door).Traces))
+	return o.count(o.observe(ctx, d), fan(ctx, d, ptrace.NewTraces, o.targets().Traces, (*Door).Traces))
 }
 
 // fan sends data to all of a list: the data themselves to the last, a copy to each of

@@ -3,6 +3,7 @@ package otel
 import (
 	"cmp"
 	"context"
+	"iter"
 	"log/slog"
 	"maps"
 	"path"
@@ -18,6 +19,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
 	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/internal/volume"
 	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -65,6 +67,7 @@ type Store struct {
 	door     *Door // to those who send
 	next     *Door // to the exporter
 	tally    *tally
+	traffic  map[wire.Signal]*volume.Traffic
 	quota    *writer.Quota
 	first    *backlog // otlp, which is always there; people see all backlogs under its name
 
@@ -83,6 +86,7 @@ func NewStore(cfg StoreConfig, next *Door, settings StoreSettings) *Store {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
 	s := &Store{cfg: cfg, door: NewDoor(next.name), next: next, quota: cmp.Or(cfg.Quota, writer.NewQuota())}
+	s.traffic = map[wire.Signal]*volume.Traffic{wire.Metrics: {}, wire.Logs: {}, wire.Traces: {}}
 	s.settings.Store(&settings)
 	s.first = newBacklog(s, firstFolder)
 	s.backlogs = map[string]*backlog{firstFolder: s.first}
@@ -207,25 +211,25 @@ func (s *Store) input() Input {
 	return Input{
 		usesReceived: true,
 		Metrics: func(ctx context.Context, d pmetric.Metrics) error {
-			watchMetrics(s.cfg.Live, s.cfg.Flow, d)
+			watch(s.cfg.Live, s.cfg.Flow, d)
 			r, err := encodeRequest(ctx, wire.Metrics, d.DataPointCount(), d, (&pmetric.ProtoMarshaler{}).MarshalMetrics)
-			return s.take(ctx, r, err)
+			return s.take(ctx, r, listServices(d.ResourceMetrics().All()), err)
 		},
 		Logs: func(ctx context.Context, d plog.Logs) error {
-			watchLogs(s.cfg.Live, s.cfg.Flow, d)
+			watch(s.cfg.Live, s.cfg.Flow, d)
 			r, err := encodeRequest(ctx, wire.Logs, d.LogRecordCount(), d, (&plog.ProtoMarshaler{}).MarshalLogs)
-			return s.take(ctx, r, err)
+			return s.take(ctx, r, listServices(d.ResourceLogs().All()), err)
 		},
 		Traces: func(ctx context.Context, d ptrace.Traces) error {
-			watchTraces(s.cfg.Live, s.cfg.Flow, d)
+			watch(s.cfg.Live, s.cfg.Flow, d)
 			r, err := encodeRequest(ctx, wire.Traces, d.SpanCount(), d, (&ptrace.ProtoMarshaler{}).MarshalTraces)
-			return s.take(ctx, r, err)
+			return s.take(ctx, r, listServices(d.ResourceSpans().All()), err)
 		},
 	}
 }
 
 // take writes a request to its backlog with valid UTF-8, unless encoding it has failed.
-func (s *Store) take(ctx context.Context, r wire.Request, err error) error {
+func (s *Store) take(ctx context.Context, r wire.Request, services iter.Seq[string], err error) error {
 	if err != nil {
 		return consumererror.NewPermanent(err)
 	}
@@ -233,5 +237,9 @@ func (s *Store) take(ctx context.Context, r wire.Request, err error) error {
 		return nil
 	}
 	o := s.settings.Load().Needs.originOf(ctx)
-	return s.backlog(folderOf(r.Signal, o)).take(ctx, entry{r.RepairUTF8(), o})
+	if err := s.backlog(folderOf(r.Signal, o)).take(ctx, entry{r.RepairUTF8(), o}); err != nil {
+		return err
+	}
+	s.countTraffic(r, services)
+	return nil
 }

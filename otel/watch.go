@@ -2,6 +2,9 @@ package otel
 
 import (
 	"fmt"
+	"maps"
+	"slices"
+	"sync"
 
 	"go.opentelemetry.io/collector/pdata/pcommon"
 	"go.opentelemetry.io/collector/pdata/plog"
@@ -11,16 +14,66 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// watchMetrics counts data, and says a line about each metric if somebody watches.
-func watchMetrics(feed *live.Feed, flow *live.Flow, data pmetric.Metrics) {
-	flow.Add(data.DataPointCount())
-	if !feed.Watched() {
+// watch counts data in the flow and shows it in the feed.
+func watch(feed *live.Feed, flow *live.Flow, data any) {
+	if flow.Add(measure(data).items); feed.Watched() {
+		describe(data, feed.Say)
+	}
+}
+
+// describe calls say for each metric, log record or span.
+func describe(data any, say func(text func() string)) {
+	switch d := data.(type) {
+	case pmetric.Metrics:
+		describeMetrics(d, say)
+	case plog.Logs:
+		describeLogs(d, say)
+	case ptrace.Traces:
+		describeTraces(d, say)
+	}
+}
+
+// A display is a *live.Feed. The decoder of the configuration language inspects the type of a Door,
+// and would overflow its stack on that recursive type.
+type display interface {
+	Watched() bool
+	Say(line func() string)
+}
+
+// A watchList has the texts of the items that have entered a watched component and not left it.
+type watchList struct {
+	mu    sync.Mutex
+	texts map[string]int
+}
+
+// add adds n to the count of each item. A nil list ignores them.
+func (l *watchList) add(data any, n int) {
+	if l != nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		describe(data, func(text func() string) { l.texts[text()] += n })
+	}
+}
+
+// showMissing shows the remaining items behind a prefix.
+func (l *watchList) showMissing(feed display, prefix string) {
+	if l == nil {
 		return
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, text := range slices.Sorted(maps.Keys(l.texts)) {
+		for range l.texts[text] {
+			feed.Say(func() string { return prefix + text })
+		}
+	}
+}
+
+func describeMetrics(data pmetric.Metrics, say func(text func() string)) {
 	for _, r := range data.ResourceMetrics().All() {
 		for _, s := range r.ScopeMetrics().All() {
 			for _, m := range s.Metrics().All() {
-				feed.Say(func() string {
+				say(func() string {
 					return fmt.Sprintf("metric: name=%q, type=%s, unit=%q, points=%d, resource=%s", m.Name(), m.Type(), m.Unit(), points(m), attributes(r.Resource().Attributes()))
 				})
 			}
@@ -45,16 +98,11 @@ func points(m pmetric.Metric) int {
 	return 0
 }
 
-// watchLogs does the same for each log record.
-func watchLogs(feed *live.Feed, flow *live.Flow, data plog.Logs) {
-	flow.Add(data.LogRecordCount())
-	if !feed.Watched() {
-		return
-	}
+func describeLogs(data plog.Logs, say func(text func() string)) {
 	for _, r := range data.ResourceLogs().All() {
 		for _, s := range r.ScopeLogs().All() {
 			for _, l := range s.LogRecords().All() {
-				feed.Say(func() string {
+				say(func() string {
 					return fmt.Sprintf("log: severity=%q, body=%q, attributes=%s, resource=%s", l.SeverityText(), l.Body().AsString(), attributes(l.Attributes()), attributes(r.Resource().Attributes()))
 				})
 			}
@@ -62,16 +110,11 @@ func watchLogs(feed *live.Feed, flow *live.Flow, data plog.Logs) {
 	}
 }
 
-// watchTraces does the same for each span.
-func watchTraces(feed *live.Feed, flow *live.Flow, data ptrace.Traces) {
-	flow.Add(data.SpanCount())
-	if !feed.Watched() {
-		return
-	}
+func describeTraces(data ptrace.Traces, say func(text func() string)) {
 	for _, r := range data.ResourceSpans().All() {
 		for _, s := range r.ScopeSpans().All() {
 			for _, x := range s.Spans().All() {
-				feed.Say(func() string {
+				say(func() string {
 					return fmt.Sprintf("span: name=%q, trace=%s, span=%s, took=%s, status=%s, attributes=%s, resource=%s", x.Name(), x.TraceID(), x.SpanID(),
 						x.EndTimestamp().AsTime().Sub(x.StartTimestamp().AsTime()), x.Status().Code(), attributes(x.Attributes()), attributes(r.Resource().Attributes()))
 				})

@@ -40,6 +40,15 @@ func (p *Pipeline) Watch(id string, probability float64) (*live.Watcher, error) 
 	return inst.live.Watch(probability), nil
 }
 
+// FindFeed returns the feed of a component while it may be watched. Its errors are those of Watch.
+func (p *Pipeline) FindFeed(id string) (*live.Feed, error) {
+	inst, err := p.shownInstance(id)
+	if err != nil {
+		return nil, err
+	}
+	return &inst.live, nil
+}
+
 // shownInstance returns the instance whose live data may be watched.
 func (p *Pipeline) shownInstance(id string) (*instance, error) {
 	p.mu.Lock()

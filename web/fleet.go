@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"path"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/klauspost/compress/gzhttp"
@@ -15,6 +17,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/internal/accounting"
+	"github.com/divvy-collector/divvy/internal/volume"
 	"github.com/divvy-collector/divvy/web/ui"
 )
 
@@ -52,13 +55,15 @@ func (s *Server) fleet(mux *http.ServeMux, prefix string) {
 		get("target", answerForTarget(s.cfg.Fleet.Detail))
 		get("logs", s.fleetLogs)
 		if accounts, ok := s.cfg.Fleet.(ui.Accounts); ok {
-			get("balance", func(r *http.Request) (any, error) {
-				window, err := time.ParseDuration(cmp.Or(r.FormValue("window"), "1m"))
-				if err != nil {
-					return nil, fmt.Errorf("window %q is not a duration such as 30s", r.FormValue("window"))
-				}
-				return accounts.Balances(r.Context(), accounting.Query{Component: r.FormValue("component"), Window: window}), nil
-			})
+			get("balance", func(r *http.Request) (any, error) { return s.fleetBalances(r, accounts) })
+			get("volume", func(r *http.Request) (any, error) { return s.fleetVolume(r, accounts) })
+		}
+		mux.HandleFunc("GET "+root+fleetAPI+"tap", func(w http.ResponseWriter, r *http.Request) {
+			target := url.URL{Path: prefix + tapPath + strings.Trim(path.Clean("/"+r.FormValue("component")), "/"), RawQuery: r.URL.RawQuery}
+			http.Redirect(w, r, target.String(), http.StatusTemporaryRedirect)
+		})
+		if t, ok := s.cfg.Fleet.(tapper); ok && root == prefix {
+			mux.HandleFunc("GET "+root+tapPath+"{id...}", s.mask(func(w http.ResponseWriter, r *http.Request) { s.serveTap(w, r, t) }))
 		}
 		if trier, ok := s.cfg.Fleet.(ui.Trier); ok {
 			get("try", answerForTarget(trier.Try))
@@ -124,6 +129,34 @@ func (s *Server) fleetLogs(r *http.Request) (any, error) {
 		return nil, err
 	}
 	return s.cfg.Fleet.Logs(r.Context(), q)
+}
+
+// checkComponent rejects an ID that this node does not have. An empty one selects all components.
+func (s *Server) checkComponent(id string) error {
+	if _, ok := s.cfg.Pipeline.Component(id); !ok && id != "" {
+		return fmt.Errorf("there is no component %q; divvy fleet top lists the components that pass data", id)
+	}
+	return nil
+}
+
+func (s *Server) fleetBalances(r *http.Request, accounts ui.Accounts) (any, error) {
+	window, err := time.ParseDuration(cmp.Or(r.FormValue("window"), "1m"))
+	if err != nil {
+		return nil, fmt.Errorf("window %q is not a duration such as 30s", r.FormValue("window"))
+	}
+	q := accounting.Query{Component: r.FormValue("component"), Window: window}
+	if balances := accounts.Balances(r.Context(), q); len(balances.Components) > 0 || s.checkComponent(q.Component) == nil {
+		return balances, nil
+	}
+	return nil, s.checkComponent(q.Component)
+}
+
+func (s *Server) fleetVolume(r *http.Request, accounts ui.Accounts) (any, error) {
+	q := volume.Query{By: r.FormValue("by"), Selector: r.FormValue("l"), Component: r.FormValue("component")}
+	if err := cmp.Or(numbers(r.Form, map[string]*int{"limit": &q.Limit}), s.checkComponent(q.Component)); err != nil {
+		return nil, err
+	}
+	return accounts.Volume(r.Context(), q)
 }
 
 // fleetQuery reads the parameters of a list of targets.

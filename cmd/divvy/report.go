@@ -14,8 +14,9 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/report"
-	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/aside"
+	"github.com/divvy-collector/divvy/internal/tap"
+	"github.com/divvy-collector/divvy/internal/volume"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -43,7 +44,9 @@ func (c *Collector) newReporter() *report.Reporter {
 		Histories:  c.histories,
 		Sources:    c.readers,
 		Losses:     c.losses,
-		Balances:   func(q accounting.Query) []accounting.Balance { return c.pipeline.ListBalances(q) },
+		Balances:   c.pipeline.ListBalances,
+		AddVolume:  c.addVolume,
+		Taps:       tap.NewHub(c.cfg.Cluster.Node.Name, c.pipeline.FindFeed),
 		Try:        c.tryTarget,
 		Registry:   c.registry,
 
@@ -298,6 +301,15 @@ func (c *Collector) losses() []status.Loss {
 		}
 	}
 	return list
+}
+
+// addVolume adds the data that a component sends to b, or that of all components.
+func (c *Collector) addVolume(b *volume.Builder, only string) {
+	for id, source := range pipeline.Powers[component.VolumeSource](c.pipeline) {
+		if only == "" || only == id {
+			source.AddVolume(b)
+		}
+	}
 }
 
 // endpoints returns where all components deliver to.

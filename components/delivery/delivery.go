@@ -13,6 +13,7 @@ import (
 
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/internal/accounting"
+	"github.com/divvy-collector/divvy/internal/volume"
 	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/status"
@@ -124,4 +125,11 @@ func (c Component) ListCounts() []accounting.Entry {
 		list = append(list, e)
 	}
 	return list
+}
+
+// AddVolume implements component.VolumeSource.
+func (c Component) AddVolume(b *volume.Builder) {
+	if source, ok := c.Engine.(component.VolumeSource); ok {
+		source.AddVolume(b)
+	}
 }

@@ -100,5 +100,5 @@ func (d *debugMetrics) SetToDefault() { *d = debugMetrics{LowCardinality: true, 
 
 // exportInput exports the input of a component, which counts its data and gets the panics that they cause.
 func exportInput(env kinds.Env, input *otel.Door, role otel.Role) {
-	env.Export(consumerExports{Consumer{input.ReportTo(env.Supervisor).CountIn(env.Flow.Ledger(), role)}})
+	env.Export(consumerExports{Consumer{input.ReportTo(env.Supervisor).CountIn(env.Flow.Ledger(), env.Live, role)}})
 }

@@ -39,7 +39,7 @@ func (s *sampler) addJournal(env kinds.Env) {
 	s.journal = otel.NewJournal(env.Dir, env.Log, s.runner.Door())
 	s.journal.Limiter, s.journal.Tracker = admission.NewTraces(env.Memory), s.state
 	s.hold()
-	s.runner.Door().CountIn(env.Flow.Ledger(), otel.Holds)
+	s.runner.Door().CountIn(env.Flow.Ledger(), env.Live, otel.Holds)
 	exportInput(env, s.journal.Door(), otel.Queues)
 }
 

@@ -14,6 +14,8 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/accounting"
+	"github.com/divvy-collector/divvy/internal/tap"
+	"github.com/divvy-collector/divvy/internal/volume"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -39,7 +41,9 @@ type Config struct {
 	Sources    func() []status.Source // of logs
 	Losses     func() []status.Loss   // of logs
 
-	Balances func(accounting.Query) []accounting.Balance
+	Balances  func(accounting.Query) []accounting.Balance
+	AddVolume func(b *volume.Builder, component string) // of that component, or of all
+	Taps      *tap.Hub
 
 	// HasPartialTargets reports whether a component gets its targets from shared discovery.
 	HasPartialTargets func(component string) bool
@@ -114,6 +118,7 @@ type Reporter struct {
 	cached     briefCache           // belongs to Run
 	peersAreUp atomic.Bool          // the last briefs have ruled out failing targets
 	history    outageHistory
+	volume     volumeCache
 
 	summarized memo[inventory] // see summary
 	own        memo[inventory] // this node's targets

@@ -11,6 +11,8 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/report/coverage"
 	"github.com/divvy-collector/divvy/internal/accounting"
+	"github.com/divvy-collector/divvy/internal/tap"
+	"github.com/divvy-collector/divvy/internal/volume"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -34,6 +36,8 @@ import (
 //	{"want":"pair","partner":…}     brief
 //	{"want":"dropped","dropped":…}  Dropped
 //	{"want":"balance","balance":…}  []accounting.Balance
+//	{"want":"volume","volume":…}    volume.Report
+//	{"want":"tap","tap":…}          []tap.Item
 type request struct {
 	Want      string    `json:"want"`
 	Component string    `json:"component,omitempty"`
@@ -47,6 +51,8 @@ type request struct {
 	Dropped *DroppedQuery `json:"dropped,omitempty"`
 
 	Balance accounting.Query `json:"balance,omitzero"`
+	Volume  volume.Query     `json:"volume,omitzero"`
+	Tap     tap.Request      `json:"tap,omitzero"`
 }
 
 // What can be wanted.
@@ -68,6 +74,8 @@ const (
 	wantPair    = "pair"
 	wantDropped = "dropped"
 	wantBalance = "balance"
+	wantVolume  = "volume"
+	wantTap     = "tap"
 )
 
 // served is which targets a node owns or has scraped lately, and which ones it
@@ -190,6 +198,10 @@ func (r *Reporter) answer(ctx context.Context, req request) (any, error) {
 		return r.findDropped(*cmp.Or(req.Dropped, &DroppedQuery{})), nil
 	case wantBalance:
 		return r.listBalances(req.Balance), nil
+	case wantVolume:
+		return r.measureVolume(req.Volume), nil
+	case wantTap:
+		return r.pollTapHere(req.Tap)
 	case wantMarks:
 		wanted, err := coverage.DecodeKeys(req.Keys)
 		if err != nil {

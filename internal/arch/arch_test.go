@@ -37,6 +37,7 @@ var mayImport = []struct {
 	{"internal/positions", []string{"vfs"}},
 	{"internal/logsource", []string{"logs", "telemetry/live"}},
 	{"internal/accounting", nil},
+	{"internal/volume", []string{"fleet/report/selector"}},
 	{"internal/backoff", nil},
 	{"internal/zookeeper", nil},
 	{"internal/sdguard", []string{"internal/cloudguard", "internal/consulguard", "internal/targetlist", "internal/zookeeper"}},
@@ -88,7 +89,8 @@ var mayImport = []struct {
 	{"fleet/handover/", []string{"fleet/owner", "fleet/handover"}},
 	{"internal/ownership", []string{"internal/keyindex", "internal/targetlist", "fleet/handover/", "fleet/owner", "fleet/schedule"}},
 	{"fleet/once", []string{"cell", "fleet/handover/", "fleet/owner", "fleet/schedule", "internal/ownership"}},
-	{"fleet/", []string{"vfs", "cell", "telemetry", "telemetry/status", "fleet/"}},
+	{"internal/tap", []string{"fleet/report/selector", "telemetry/live", "telemetry/status"}},
+	{"fleet/", []string{"internal/tap", "vfs", "cell", "telemetry", "telemetry/status", "fleet/"}},
 	{"metrics/exposition", nil},
 	{"metrics/scrape/fetch", []string{"plainhttp"}},
 	{"metrics/scrape/inflate", nil},
@@ -140,7 +142,7 @@ var mayImport = []struct {
 	{"components/listen", []string{"cell", "internal/listener", "local/text", "pipeline/component"}},
 	{"components/", []string{"cell", "internal/hostshare", "internal/podtargets", "internal/targetlist", "vfs", "internal/admission", "internal/cloudguard", "internal/connguard", "internal/consulguard", "internal/kafkastats", "internal/github", "internal/listener", "internal/otelreceiver", "internal/redact", "internal/relay", "internal/tailsampling", "internal/tdsguard", "internal/vaultlogin", "internal/writer", "telemetry", "telemetry/enrich", "telemetry/status", "telemetry/live", "pipeline/component", "components/args", "components/delivery", "components/exporter", "components/finders", "components/kubernetes", "components/listen", "components/loki", "components/otelcol", "components/pyroscope", "logs", "logs/", "metrics/", "profiles/", "discovery/", "exporters/", "fleet/once", "fleet/owner", "fleet/schedule", "local/", "kube/", "otel", "otel/", "rules"}},
 	{"docs", nil},
-	{"web/", []string{"cell", "docs", "fleet/", "internal/listener", "internal/redact", "panics", "pipeline/", "telemetry", "telemetry/status", "telemetry/live", "web/"}},
+	{"web/", []string{"cell", "docs", "internal/tap", "fleet/", "internal/listener", "internal/redact", "panics", "pipeline/", "telemetry", "telemetry/status", "telemetry/live", "web/"}},
 	{"internal/", []string{""}},
 	{"cmd/", []string{""}},
 	{"bench/", []string{""}},
@@ -149,7 +151,7 @@ var mayImport = []struct {
 }
 
 // foundations may be imported by every package, and import only what mayImport names.
-var foundations = []string{"internal/accounting", "internal/atomicfile", "internal/backoff", "internal/cache", "internal/decodesize", "internal/memory", "internal/probe", "internal/supervise"}
+var foundations = []string{"internal/accounting", "internal/atomicfile", "internal/backoff", "internal/cache", "internal/decodesize", "internal/memory", "internal/probe", "internal/supervise", "internal/volume"}
 
 // pure packages decide and never act: they may not reach for these.
 var pure = map[string][]string{

@@ -12,6 +12,7 @@ import (
 
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/internal/accounting"
+	"github.com/divvy-collector/divvy/internal/volume"
 	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/queue"
@@ -21,6 +22,7 @@ import (
 // A Writer sends lines to the endpoints of its Config. It is a logs.Sink. Any number of
 // goroutines may use it at the same time, but for Update and Run: see there.
 type Writer struct {
+	traffic  *volume.Traffic
 	cfg      Config
 	metrics  *metrics
 	streams  streams
@@ -41,7 +43,7 @@ func New(cfg Config) (*Writer, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	w := &Writer{cfg: cfg}
+	w := &Writer{cfg: cfg, traffic: new(volume.Traffic)}
 	w.streams.log, w.streams.crowd = cfg.Log, &w.crowd
 	w.encoders.New = func() any { return &encoder{} }
 	w.metrics = newMetrics(w)
@@ -148,6 +150,7 @@ func (w *Writer) Append(ctx context.Context, list []logs.Entry) error {
 		}
 	}
 	w.cfg.Flow.Add(len(list))
+	w.countTraffic(list)
 	if w.cfg.Live.Watched() {
 		w.show(list)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/supervise"
+	"github.com/divvy-collector/divvy/internal/volume"
 	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -24,6 +25,7 @@ type Writer struct {
 	metrics *writerMetrics
 	state   atomic.Pointer[state]
 	set     *writer.Set[Endpoint, *endpoint]
+	churn   volume.Churn
 	mu      sync.Mutex // one change of state at a time
 }
 
@@ -90,6 +92,7 @@ func (w *Writer) adopt(external labels.Labels, endpoints []*endpoint) {
 	next := &state{epoch: old.epoch, endpoints: endpoints, current: old.current, older: old.older}
 	if old.current == nil || !old.current.serves(external, endpoints) {
 		next.current = newGeneration(external, endpoints)
+		next.current.table.CountChurn(&w.churn)
 		next.epoch = telemetry.NextEpoch()
 		next.older = held(append(slices.Clone(old.older), old.current))
 	}
@@ -106,6 +109,7 @@ func (w *Writer) renew(st *state) {
 		return
 	}
 	next.current = newGeneration(st.current.external, next.endpoints)
+	next.current.table.CountChurn(&w.churn)
 	next.epoch = telemetry.NextEpoch()
 	next.older = held(append(slices.Clone(next.older), st.current))
 	w.state.Store(&next)

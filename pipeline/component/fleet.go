@@ -4,6 +4,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/probe"
+	"github.com/divvy-collector/divvy/internal/volume"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -75,6 +76,9 @@ type (
 
 	// An Accountant has counts that are not in the ledger of Env.Flow: see Ledger.SetCopies.
 	Accountant interface{ ListCounts() []accounting.Entry }
+
+	// A VolumeSource knows the series or the traffic that it sends.
+	VolumeSource interface{ AddVolume(*volume.Builder) }
 
 	// A Deliverer sends what it gets to endpoints.
 	Deliverer interface {

@@ -136,8 +136,11 @@ func (f *Feed) Greet(greeting func(say func(line string))) {
 
 // Watch returns a new watcher that gets a line with this probability, from 0 to
 // 1. It must be closed.
-func (f *Feed) Watch(probability float64) *Watcher {
-	w := &Watcher{feed: f, probability: probability}
+func (f *Feed) Watch(probability float64) *Watcher { return f.WatchSelected(probability, nil) }
+
+// WatchSelected is like Watch for the lines that selects accepts. Nil accepts all.
+func (f *Feed) WatchSelected(probability float64, selects func(line string) bool) *Watcher {
+	w := &Watcher{feed: f, probability: probability, selects: selects}
 	f.mu.Lock()
 	list := []*Watcher{w}
 	if old := f.watchers.Load(); old != nil {
@@ -182,6 +185,7 @@ const (
 type Watcher struct {
 	feed        *Feed
 	probability float64
+	selects     func(string) bool
 
 	mu    sync.Mutex
 	lines []string
@@ -218,6 +222,9 @@ func (w *Watcher) hasRoom() bool {
 
 // add keeps a line if there is room.
 func (w *Watcher) add(line string) {
+	if w.selects != nil && !w.selects(line) {
+		return
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.lines) == maxLines || w.bytes+len(line) > maxBytes {

@@ -7,11 +7,13 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/report"
 	"github.com/divvy-collector/divvy/internal/accounting"
+	"github.com/divvy-collector/divvy/internal/volume"
 )
 
-// Accounts is a Fleet that adds up the balances of all nodes.
+// Accounts is a Fleet that adds up the balances and the volume of all nodes.
 type Accounts interface {
 	Balances(ctx context.Context, q accounting.Query) report.Balances
+	Volume(ctx context.Context, q volume.Query) (report.Volume, error)
 }
 
 // fetchBalances returns the balances of the fleet, or else those of this node.

@@ -53,6 +53,7 @@ func entries() []entry {
 		{"targets", "/targets", "Targets"},
 		{"logs", "/logs", "Logs"},
 		{"remote-write", "/remote-write", "Remote write"},
+		{"volume", "/volume", "Volume"},
 		{"relabel", "/relabel", "Try rules"},
 	}
 }

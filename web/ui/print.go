@@ -29,6 +29,7 @@ func (u *UI) functions() template.FuncMap {
 		"lasting": func(t time.Time) template.HTML {
 			return stamp(t, human.Span(max(0, u.cfg.Now().Sub(t)).Truncate(time.Second)))
 		},
+		"percent": func(share float64) string { return fmt.Sprintf("%.1f %%", 100*share) },
 		"plural":  plural,
 		"pairs":   pairs,
 		"typed":   typedLabels,

@@ -84,6 +84,7 @@ func (u *UI) views() []view {
 		{"/remotecfg", "refusal", "", u.remoteConfig},
 		{"/remote-write", "remotewrite", "remote-write", u.remoteWrite},
 		{"/logs", "logs", "logs", u.logs},
+		{"/volume", "volume", "volume", u.volume},
 		{"/docs/{page...}", "manual", "", u.manual},
 	}
 }

@@ -42,7 +42,7 @@ func New(cfg Config) *cobra.Command {
 	cmd.PersistentFlags().BoolVar(&s.json, "json", false, "write JSON: the answer of the node, as it is")
 	cmd.AddCommand(
 		newStatus(s), newTargets(s), newOwner(s), newCoverage(s), newLogs(s), newEvents(s), newSimulate(s),
-		newTop(s),
+		newTop(s), newVolume(s), newTap(s),
 	)
 	return cmd
 }

@@ -69,28 +69,39 @@ type answer struct {
 
 // ask asks the node and reads the answer into v. Its errors are an *Exit that
 // says where it asked, what went wrong, and what can be done.
-func (n *node) ask(ctx context.Context, q question, v any) (answer, error) {
+func (n *node) ask(ctx context.Context, q question, v any) (a answer, err error) {
+	ctx, cancel := context.WithTimeout(ctx, n.Timeout)
+	defer cancel()
+	err = n.request(ctx, q, func(resp *http.Response) (err error) {
+		a, err = readAnswer(resp, v)
+		return err
+	})
+	return a, err
+}
+
+// request passes the response to read. The timeout applies only until the response begins.
+func (n *node) request(ctx context.Context, q question, read func(*http.Response) error) error {
 	base, err := parseAddr(cmp.Or(n.Addr, n.Default))
 	if err != nil {
-		return answer{}, unasked(err)
+		return unasked(err)
 	}
 	client, err := n.client()
 	if err != nil {
-		return answer{}, unasked(err)
+		return unasked(err)
 	}
 	defer client.CloseIdleConnections()
-	ctx, cancel := context.WithTimeout(ctx, n.Timeout)
-	defer cancel()
-	a, err := get(ctx, client, base, q)
-	if err == nil {
-		if err = json.Unmarshal(a.body, v); err != nil {
-			err = fmt.Errorf("the answer is not what a divvy node says (%w); name another address with --addr", err)
-		}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	timeout := time.AfterFunc(n.Timeout, func() { cancel(context.DeadlineExceeded) })
+	resp, err := send(ctx, client, base, q)
+	if timeout.Stop(); err == nil {
+		defer resp.Body.Close()
+		err = read(resp)
 	}
 	if err != nil {
-		return answer{}, unasked(fmt.Errorf("ask %s: %w", base.Redacted(), n.explain(err)))
+		return unasked(fmt.Errorf("ask %s: %w", base.Redacted(), n.explain(err)))
 	}
-	return a, nil
+	return nil
 }
 
 // parseAddr returns the URL that an address means. Without a scheme it is that of
@@ -153,27 +164,33 @@ func statusText(status int) string {
 	return strings.TrimSpace(fmt.Sprintf("%d %s", status, http.StatusText(status)))
 }
 
-// get asks one question. What is no answer is a *refusal.
-func get(ctx context.Context, client *http.Client, base *url.URL, q question) (answer, error) {
+// send sends one request, and returns a response with status 200 or an error such as a *refusal.
+func send(ctx context.Context, client *http.Client, base *url.URL, q question) (*http.Response, error) {
 	u := *base
 	u.Path += "/api/v0/fleet/" + q.path
 	u.RawQuery = q.params.Encode()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
-		return answer{}, err
+		return nil, err
 	}
 	resp, err := client.Do(req)
-	if err != nil {
-		return answer{}, err
+	if err != nil || resp.StatusCode == http.StatusOK {
+		return resp, err
 	}
 	defer resp.Body.Close()
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
+	text, _, _ := strings.Cut(strings.TrimSpace(string(body)), "\n")
+	return nil, &refusal{resp.StatusCode, text}
+}
+
+// readAnswer decodes a response into v.
+func readAnswer(resp *http.Response, v any) (answer, error) {
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
 	if err != nil {
 		return answer{}, err
 	}
-	if resp.StatusCode != http.StatusOK {
-		text, _, _ := strings.Cut(strings.TrimSpace(string(body)), "\n")
-		return answer{}, &refusal{resp.StatusCode, text}
+	if err := json.Unmarshal(body, v); err != nil {
+		return answer{}, fmt.Errorf("the answer is not what a divvy node says (%w); name another address with --addr", err)
 	}
 	a := answer{body: body, at: time.Now()}
 	if at, err := http.ParseTime(resp.Header.Get("Date")); err == nil {
@@ -225,6 +242,8 @@ func (n *node) remedy(err error) string {
 // remedy says what can be done about a refusal, or nothing.
 func (r *refusal) remedy() string {
 	switch {
+	case strings.HasPrefix(r.text, "live debugging is off"):
+		return ""
 	case r.status == http.StatusUnauthorized, r.status == http.StatusForbidden:
 		return "give --username and --password-file, or --bearer-token-file"
 	case r.status == http.StatusNotFound:

@@ -36,6 +36,7 @@ type Table struct {
 	index    index
 	live     int
 	scratch  []byte
+	churn    churnCounter
 
 	// Hashes of the labels of a few series, by number * variants + variant:
 	// see Audit.
@@ -72,6 +73,7 @@ func (t *Table) Resolve(variants []telemetry.Labels, md *telemetry.Metadata) (n 
 	if !known {
 		i = t.addLocked(record)
 		t.index.add(hash, i, t.hashOf)
+		t.countAddedLocked(i)
 		if i < 64 || hash>>58 == 0 {
 			t.witnessLocked(i, variants)
 		}
@@ -151,6 +153,7 @@ func (t *Table) Release(n int) (gone bool) {
 	}
 	i := uint32(n)
 	record := t.record(i)
+	t.countEndedLocked(i)
 	t.index.remove(t.hashOf(i), i)
 	eachPair(record, t.pairs.release)
 	t.families.release(e.family)

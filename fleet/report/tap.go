@@ -1,0 +1,27 @@
+package report
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/divvy-collector/divvy/internal/tap"
+)
+
+// PollTap returns the new items of all nodes. If this node rejects the request, the others are not
+// polled, so a client sees nothing through a node that has live debugging off.
+func (r *Reporter) PollTap(ctx context.Context, req tap.Request) ([]tap.Item, []Silent, error) {
+	own, err := r.pollTapHere(req)
+	if err != nil {
+		return nil, nil, err
+	}
+	heard := ask(ctx, r, request{Want: wantTap, Tap: req}, func() []tap.Item { return own })
+	return slices.Concat(heard.values()...), heard.silent, nil
+}
+
+func (r *Reporter) pollTapHere(req tap.Request) ([]tap.Item, error) {
+	if r.cfg.Taps == nil {
+		return nil, errors.New("this node has no live data")
+	}
+	return r.cfg.Taps.Poll(req)
+}

@@ -1,0 +1,62 @@
+package report
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/volume"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+// Volume is the response of /api/v0/fleet/volume.
+type Volume struct {
+	volume.Report
+	Nodes  int      `json:"nodes"` // that have responded
+	Silent []Silent `json:"silent"`
+}
+
+// Volume returns the data that all nodes send. An error says what is wrong with q.
+func (r *Reporter) Volume(ctx context.Context, q volume.Query) (Volume, error) {
+	b, err := volume.NewBuilder(q)
+	if err != nil {
+		return Volume{}, fmt.Errorf("read the selector: %w", err)
+	}
+	q.Limit = 0
+	heard := ask(ctx, r, request{Want: wantVolume, Volume: q}, func() volume.Report { return r.measureVolume(q) })
+	for _, part := range heard.values() {
+		b.AddReport(part)
+	}
+	return Volume{Report: b.Build(), Nodes: len(heard.said), Silent: nonNil(heard.silent)}, nil
+}
+
+// A volumeCache has this node's last report, so that an open page costs little. Its lock also
+// allows only one snapshot of the series at a time.
+type volumeCache struct {
+	mu     sync.Mutex
+	query  volume.Query
+	report volume.Report
+	until  time.Time
+}
+
+func (r *Reporter) measureVolume(q volume.Query) volume.Report {
+	b, err := volume.NewBuilder(q)
+	if err != nil || r.cfg.AddVolume == nil {
+		return volume.Report{}
+	}
+	c := &r.volume
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if start := time.Now(); q != c.query || !start.Before(c.until) {
+		r.cfg.AddVolume(b, q.Component)
+		c.query, c.report = q, b.BuildPart()
+		for _, t := range c.report.Tables {
+			for i := range t.Rows {
+				t.Rows[i].Labels = status.HideLabels(t.Rows[i].Labels)
+			}
+		}
+		c.until = start.Add(min(pace*time.Since(start), 30*time.Second))
+	}
+	return c.report
+}

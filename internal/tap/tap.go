@@ -1,0 +1,117 @@
+// Package tap lets other nodes read the live data of this node's components.
+//
+// The first poll of a request subscribes, and a subscription ends when it is not polled any more.
+// So a client or node that disappears leaves nothing behind, and a node that joins needs no setup.
+package tap
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/report/selector"
+	"github.com/divvy-collector/divvy/telemetry/live"
+	"github.com/divvy-collector/divvy/telemetry/status"
+)
+
+// A Request identifies a subscription and describes it.
+type Request struct {
+	ID        string  `json:"id"`
+	Component string  `json:"component"`
+	Selector  string  `json:"selector,omitempty"`
+	Sample    float64 `json:"sample"` // the share of the items, from 0 to 1
+}
+
+// An Item is one element of the stream.
+type Item struct {
+	Node    string            `json:"node"`
+	Outcome string            `json:"outcome"` // one of the constants
+	Labels  map[string]string `json:"labels,omitempty"`
+	Text    string            `json:"text"` // as live debugging shows it
+}
+
+// The outcomes of an Item.
+const (
+	Passed  = "passed"
+	Dropped = "dropped"
+	Failed  = "failed"
+	Notice  = "notice" // the text is about the stream, such as a node that does not respond
+)
+
+const (
+	// PollEvery is the interval at which a client's node polls all nodes.
+	PollEvery = 500 * time.Millisecond
+
+	idleTimeout      = 5 * time.Second
+	maxSubscriptions = 16
+)
+
+// A Hub holds the subscriptions of one node. It is safe for concurrent use.
+type Hub struct {
+	node     string
+	findFeed func(component string) (*live.Feed, error)
+
+	mu   sync.Mutex
+	open map[Request]*subscription
+}
+
+type subscription struct {
+	feed    *live.Feed
+	watcher *live.Watcher
+	expiry  *time.Timer
+}
+
+// NewHub returns a Hub. findFeed decides at each poll whether a component may be watched.
+func NewHub(node string, findFeed func(component string) (*live.Feed, error)) *Hub {
+	return &Hub{node: node, findFeed: findFeed, open: map[Request]*subscription{}}
+}
+
+// Poll returns the items since the last call with the same request.
+func (h *Hub) Poll(r Request) ([]Item, error) {
+	feed, err := h.findFeed(r.Component)
+	if err != nil {
+		return nil, err
+	}
+	watcher, err := h.subscribe(r, feed)
+	if err != nil {
+		return nil, err
+	}
+	texts, lost := watcher.Take()
+	var items []Item
+	for _, text := range texts {
+		text = status.HidePasswords(text)
+		_, after := parseLabels(text)
+		items = append(items, Item{Node: h.node, Outcome: findOutcome(text), Labels: after.Map(), Text: text})
+	}
+	if lost > 0 {
+		items = append(items, Item{Node: h.node, Outcome: Notice, Text: fmt.Sprintf("%d items came too fast to be shown; use a selector or --sample", lost)})
+	}
+	return items, nil
+}
+
+func (h *Hub) subscribe(r Request, feed *live.Feed) (*live.Watcher, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if s := h.open[r]; s != nil && s.feed == feed && s.expiry.Reset(idleTimeout) {
+		return s.watcher, nil
+	}
+	matchers, err := selector.Parse(r.Selector)
+	if err != nil {
+		return nil, fmt.Errorf("read the selector: %w", err)
+	}
+	if len(h.open) >= maxSubscriptions {
+		return nil, errors.New("too many taps are open; close one")
+	}
+	s := &subscription{feed: feed, watcher: feed.WatchSelected(r.Sample, func(text string) bool { return matchesText(matchers, text) })}
+	s.expiry = time.AfterFunc(idleTimeout, func() {
+		s.watcher.Close()
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		if h.open[r] == s {
+			delete(h.open, r)
+		}
+	})
+	h.open[r] = s
+	return s.watcher, nil
+}

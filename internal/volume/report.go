@@ -1,0 +1,235 @@
+// Package volume finds where the series and bytes that a fleet sends come from.
+//
+//	remote write: Snapshot, Churn ─┐
+//	logs and OTLP: Traffic ────────┴─► Builder ─► Report of a node ─► Builder ─► Report with rules
+//
+// Active series are counted on request, from the table that remote write has anyway. Only a series
+// that begins or ends, and each batch of lines or spans, costs an update of a window.
+//
+// Limitations: a node reports its largest MaxRows rows, so small rows of the fleet may be too low.
+// The series of a target that moves end on one node and begin on another.
+package volume
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/divvy-collector/divvy/fleet/report/selector"
+)
+
+// The signals that have labels. Those of OpenTelemetry are named by their items.
+const (
+	Series = "series"
+	Lines  = "lines"
+)
+
+// The groupings that are not the name of a label.
+const (
+	ByMetric  = "metric"
+	ByTarget  = "target"
+	ByStream  = "stream label"
+	ByService = "service"
+)
+
+// A Query selects the data of a Report.
+type Query struct {
+	By        string `json:"by,omitempty"`        // a label or a grouping; empty: the usual tables
+	Selector  string `json:"selector,omitempty"`  // of series, streams, or the label service
+	Component string `json:"component,omitempty"` // that sends the data; empty: all
+	Limit     int    `json:"limit,omitempty"`     // of the rows in each table; 0: 10
+}
+
+// MaxRows is the number of rows that a node reports for each table.
+const MaxRows = 1000
+
+// A Report describes the data that one or more nodes send.
+type Report struct {
+	Span   time.Duration `json:"span"` // of changes and traffic: about an hour, or the time since the start
+	Tables []Table       `json:"tables"`
+	Labels []Label       `json:"labels"` // those with most values first
+}
+
+// A Table groups the items of a signal, the largest group first.
+type Table struct {
+	Signal     string `json:"signal"`
+	By         string `json:"by"`
+	HasChanges bool   `json:"hasChanges,omitempty"` // Added and Ended are known
+	Total      Amount `json:"total"`                // of all selected items, also those in no row
+	Rows       []Row  `json:"rows"`
+}
+
+// An Amount is a number of active series, or the traffic in Report.Span.
+type Amount struct {
+	Count int64 `json:"count"`
+	Bytes int64 `json:"bytes,omitempty"` // before compression
+	Added int64 `json:"added,omitempty"` // series in Report.Span
+	Ended int64 `json:"ended,omitempty"` // the same; this is the churn
+}
+
+func (a Amount) plus(b Amount) Amount {
+	return Amount{a.Count + b.Count, a.Bytes + b.Bytes, a.Added + b.Added, a.Ended + b.Ended}
+}
+
+// Growth returns the change of the number of series.
+func (a Amount) Growth() int64 { return a.Added - a.Ended }
+
+// A Row is the items with certain labels.
+type Row struct {
+	Labels labels.Labels `json:"labels"`
+	Amount
+	Saving
+}
+
+// A Saving describes how to drop some items.
+type Saving struct {
+	Share   float64 `json:"share"`             // of Table.Total, by bytes if it has any
+	Rule    string  `json:"rule,omitempty"`    // empty if a rule cannot express the selector
+	Example string  `json:"example,omitempty"` // input that Rule drops
+}
+
+// A Label counts the values of one label.
+type Label struct {
+	Signal string `json:"signal"`
+	Name   string `json:"name"`
+	Values int64  `json:"values"` // an estimate if several nodes have more than 1,024 together
+	Count  int64  `json:"count"`  // of the items that have the label
+	Saving
+
+	Sketch sketch `json:"sketch,omitempty"` // only between nodes
+}
+
+// A Builder sums the data of one node, or the reports of several.
+type Builder struct {
+	query    Query
+	selector selector.Selector
+	span     time.Duration
+	tables   map[tableKey]*table
+	labels   map[tableKey]*Label
+}
+
+type tableKey struct{ signal, by string }
+
+type table struct {
+	hasChanges bool
+	total      Amount
+	rows       map[labels.Labels]Amount
+}
+
+func (t *table) addRow(lset labels.Labels, a Amount) { t.rows[lset] = t.rows[lset].plus(a) }
+
+// NewBuilder returns an empty Builder. The error is about the selector.
+func NewBuilder(q Query) (*Builder, error) {
+	s, err := selector.Parse(q.Selector)
+	if q.By == model.MetricNameLabel {
+		q.By = ByMetric
+	}
+	return &Builder{query: q, selector: s, tables: map[tableKey]*table{}, labels: map[tableKey]*Label{}}, err
+}
+
+func (b *Builder) openTable(signal, by string) *table {
+	key := tableKey{signal, by}
+	if b.tables[key] == nil {
+		b.tables[key] = &table{rows: map[labels.Labels]Amount{}}
+	}
+	return b.tables[key]
+}
+
+func (b *Builder) addLabel(l Label) {
+	key := tableKey{l.Signal, l.Name}
+	sum := b.labels[key]
+	if sum == nil {
+		b.labels[key] = &l
+		return
+	}
+	sum.Count, sum.Sketch = sum.Count+l.Count, newSketch(slices.Concat(sum.Sketch, l.Sketch))
+	sum.Values = min(max(sum.Sketch.estimate(), sum.Values, l.Values), sum.Values+l.Values)
+}
+
+// AddReport adds the result of another Builder's BuildPart.
+func (b *Builder) AddReport(r Report) {
+	b.span = max(b.span, r.Span)
+	for _, t := range r.Tables {
+		sum := b.openTable(t.Signal, t.By)
+		sum.total, sum.hasChanges = sum.total.plus(t.Total), t.HasChanges
+		for _, row := range t.Rows {
+			sum.addRow(row.Labels, row.Amount)
+		}
+	}
+	for _, l := range r.Labels {
+		b.addLabel(l)
+	}
+}
+
+// maxLabels is the number of labels that a node reports.
+const maxLabels = 100
+
+// BuildPart returns the report of one node.
+func (b *Builder) BuildPart() Report { return b.build(MaxRows, maxLabels) }
+
+// Build returns the final report, with rules.
+func (b *Builder) Build() Report {
+	limit := cmp.Or(max(b.query.Limit, 0), 10)
+	r := b.build(limit, limit)
+	totals := map[string]int64{}
+	for _, t := range r.Tables {
+		totals[t.Signal] = t.Total.Count
+		for i := range t.Rows {
+			row := &t.Rows[i]
+			row.Saving = b.suggestForRow(t.Signal, row.Labels)
+			row.Share = float64(cmp.Or(row.Bytes, row.Count)) / float64(cmp.Or(t.Total.Bytes, t.Total.Count, 1))
+		}
+	}
+	for i := range r.Labels {
+		l := &r.Labels[i]
+		l.Sketch, l.Saving = nil, b.suggestRule(labels.MustNewMatcher(labels.MatchRegexp, l.Name, ".+"))
+		l.Share = float64(l.Count) / float64(max(totals[l.Signal], 1))
+	}
+	r.Tables = slices.DeleteFunc(r.Tables, func(t Table) bool { return len(t.Rows) == 0 })
+	return r
+}
+
+func (b *Builder) build(rows, names int) Report {
+	r := Report{Span: b.span, Tables: []Table{}, Labels: []Label{}}
+	for key, t := range b.tables {
+		out := Table{Signal: key.signal, By: key.by, HasChanges: t.hasChanges, Total: t.total}
+		for lset, a := range t.rows {
+			out.Rows = append(out.Rows, Row{Labels: lset, Amount: a})
+		}
+		// Series that have ended cost as much as active ones.
+		slices.SortFunc(out.Rows, func(a, b Row) int {
+			return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(b.Count+b.Ended, a.Count+a.Ended), labels.Compare(a.Labels, b.Labels))
+		})
+		out.Rows = out.Rows[:min(len(out.Rows), rows)]
+		r.Tables = append(r.Tables, out)
+	}
+	rank := func(name string) int { return -slices.Index([]string{ByTarget, "job", ByMetric, Lines, Series}, name) }
+	slices.SortFunc(r.Tables, func(a, b Table) int {
+		return cmp.Or(rank(a.Signal)-rank(b.Signal), cmp.Compare(b.Signal, a.Signal), rank(a.By)-rank(b.By))
+	})
+	for _, l := range b.labels {
+		r.Labels = append(r.Labels, *l)
+	}
+	slices.SortFunc(r.Labels, func(a, b Label) int {
+		return cmp.Or(cmp.Compare(b.Values, a.Values), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Signal, b.Signal))
+	})
+	r.Labels = r.Labels[:min(len(r.Labels), names)]
+	return r
+}
+
+// Name returns the labels of a row as a table of the given grouping shows them.
+func (r Row) Name(by string) string {
+	switch by {
+	case ByMetric:
+		return r.Labels.Get(model.MetricNameLabel)
+	case ByTarget:
+		return r.Labels.Get("instance") + " (" + r.Labels.Get("job") + ")"
+	case ByStream:
+		text := r.Labels.String()
+		return text[1 : len(text)-1]
+	}
+	return cmp.Or(r.Labels.Get(by), "(none)")
+}

@@ -1,0 +1,81 @@
+package volume
+
+import (
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/prometheus/prometheus/model/labels"
+)
+
+func (b *Builder) suggestForRow(signal string, lset labels.Labels) Saving {
+	if form, ok := otlpForms[signal]; ok {
+		return form.suggestFilter(lset.Get(ByService))
+	}
+	var matchers []*labels.Matcher
+	lset.Range(func(l labels.Label) {
+		matchers = append(matchers, labels.MustNewMatcher(labels.MatchEqual, l.Name, l.Value))
+	})
+	return b.suggestRule(matchers...)
+}
+
+// suggestRule returns the relabeling rule that drops the selected items which also match matchers.
+func (b *Builder) suggestRule(matchers ...*labels.Matcher) Saving {
+	var names, patterns []string
+	example := labels.NewBuilder(labels.EmptyLabels())
+	for _, m := range slices.Concat(matchers, b.selector) {
+		switch {
+		case example.Get(m.Name) != "" && example.Get(m.Name) != anyValue: // the value is fixed already
+			continue
+		case m.Type == labels.MatchEqual:
+			patterns = append(patterns, regexp.QuoteMeta(m.Value))
+			example.Set(m.Name, m.Value)
+		case m.Type == labels.MatchRegexp && !strings.ContainsAny(m.Value, "^$"):
+			patterns = append(patterns, "("+m.Value+")")
+			example.Set(m.Name, append(m.SetMatches(), m.Prefix()+anyValue)[0])
+		default:
+			return Saving{}
+		}
+		names = append(names, strconv.Quote(m.Name))
+	}
+	return Saving{Example: example.Labels().String(), Rule: fmt.Sprintf("rule {\n\tsource_labels = [%s]\n\tregex         = %q\n\taction        = \"drop\"\n}\n",
+		strings.Join(names, ", "), strings.Join(patterns, ";"))}
+}
+
+// anyValue stands in an example for the value of a label that a regular expression selects.
+const anyValue = "example"
+
+// An otlpForm has the names of one signal in otelcol.processor.filter, and an example of its data.
+type otlpForm struct{ block, list, example string }
+
+var otlpForms = map[string]otlpForm{
+	"spans":       {"traces", "span", `{"resourceSpans": [{"resource": %s, "scopeSpans": [{"spans": [{"name": "example"}]}]}]}`},
+	"log records": {"logs", "log_record", `{"resourceLogs": [{"resource": %s, "scopeLogs": [{"logRecords": [{"body": {"stringValue": "example"}}]}]}]}`},
+	"data points": {"metrics", "metric", `{"resourceMetrics": [{"resource": %s, "scopeMetrics": [{"metrics": [{"name": "example", "gauge": {"dataPoints": [{"asInt": "1"}]}}]}]}]}`},
+}
+
+func (f otlpForm) suggestFilter(service string) Saving {
+	value, resource := "nil", "{}"
+	if service != "" {
+		quoted, _ := json.Marshal(service)
+		value, resource = strconv.Quote(service), fmt.Sprintf(`{"attributes": [{"key": "service.name", "value": {"stringValue": %s}}]}`, quoted)
+	}
+	return Saving{
+		Rule:    fmt.Sprintf("%s {\n\t%s = [%q]\n}\n", f.block, f.list, `resource.attributes["service.name"] == `+value),
+		Example: fmt.Sprintf(f.example, resource),
+	}
+}
+
+// NameComponent returns the type of component that the rules for a signal belong in.
+func NameComponent(signal string) string {
+	switch signal {
+	case Series:
+		return "prometheus.relabel"
+	case Lines:
+		return "loki.relabel"
+	}
+	return "otelcol.processor.filter"
+}

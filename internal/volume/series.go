@@ -1,0 +1,194 @@
+package volume
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+)
+
+// A Snapshot is a set of series whose labels are numbered.
+type Snapshot struct {
+	Size   int                                  // of Series
+	Labels int                                  // all numbers are below it
+	Label  func(id uint32) (name, value []byte) // only for numbers that a series has
+	Series iter.Seq[[]uint32]                   // it may reuse the slice
+}
+
+// ReadLabels returns the labels with the given numbers.
+func (s Snapshot) ReadLabels(ids ...uint32) labels.Labels {
+	b := labels.NewScratchBuilder(len(ids))
+	for _, id := range ids {
+		name, value := s.Label(id)
+		b.Add(string(name), string(value))
+	}
+	b.Sort()
+	return b.Labels()
+}
+
+// A scan counts the selected series of a Snapshot. It examines each label once, not once per series.
+type scan struct {
+	Snapshot
+	matchers []*labels.Matcher
+	labels   []scannedLabel // by number
+	targets  map[[2]uint32]int64
+	total    int64
+}
+
+type scannedLabel struct {
+	series   uint32
+	required uint16 // the matchers of its name that reject a series without it
+	role     uint8
+	rejects  bool
+}
+
+// The roles of a scannedLabel. 0 marks one that is not examined yet.
+const (
+	jobRole = 1 + iota
+	instanceRole
+	otherRole
+)
+
+func (s *scan) examineLabel(id uint32) *scannedLabel {
+	l := &s.labels[id]
+	if l.role != 0 {
+		return l
+	}
+	name, value := s.Label(id)
+	l.role = cmp.Or(uint8(1+slices.Index([]string{model.JobLabel, model.InstanceLabel}, string(name))), otherRole)
+	for _, m := range s.matchers {
+		if m.Name != string(name) {
+			continue
+		}
+		if l.rejects = l.rejects || !m.Matches(string(value)); !m.Matches("") {
+			l.required++
+		}
+	}
+	return l
+}
+
+func (s *scan) countSeries() {
+	required := len(slices.DeleteFunc(slices.Clone(s.matchers), func(m *labels.Matcher) bool { return m.Matches("") }))
+	for ids := range s.Series {
+		var byRole [otherRole + 1]uint32 // the number of a label plus one
+		found, rejects := 0, false
+		for _, id := range ids {
+			l := s.examineLabel(id)
+			byRole[l.role], found, rejects = id+1, found+int(l.required), rejects || l.rejects
+		}
+		if rejects || found < required {
+			continue
+		}
+		for _, id := range ids {
+			s.labels[id].series++
+		}
+		if s.total++; byRole[jobRole] > 0 && byRole[instanceRole] > 0 {
+			s.targets[[2]uint32{byRole[jobRole] - 1, byRole[instanceRole] - 1}]++
+		}
+	}
+}
+
+// listGroupings returns those of the tables of series.
+func (b *Builder) listGroupings() []string {
+	if b.query.By != "" {
+		return []string{b.query.By}
+	}
+	return []string{ByMetric, model.JobLabel, ByTarget}
+}
+
+// AddSeries adds the selected series of a snapshot.
+func (b *Builder) AddSeries(snapshot Snapshot) {
+	s := scan{Snapshot: snapshot, matchers: b.selector, labels: make([]scannedLabel, snapshot.Labels), targets: map[[2]uint32]int64{}}
+	s.countSeries()
+	names := labelTally{}
+	for id, l := range s.labels {
+		if l.series > 0 {
+			name, value := s.Label(uint32(id))
+			names.add(name, value, int64(l.series))
+		}
+	}
+	delete(names, model.MetricNameLabel)
+	names.commit(b, Series)
+	for _, by := range b.listGroupings() {
+		t := b.openTable(Series, by)
+		switch t.total.Count += s.total; by {
+		case ByTarget:
+			for ids, n := range s.targets {
+				t.addRow(s.ReadLabels(ids[:]...), Amount{Count: n})
+			}
+		case ByMetric:
+			s.addLargest(t, model.MetricNameLabel)
+		default:
+			s.addLargest(t, by)
+		}
+	}
+}
+
+// addLargest adds rows for the most frequent values of a label, which may have millions.
+func (s *scan) addLargest(t *table, label string) {
+	var ids []uint32
+	for id, l := range s.labels {
+		if l.series == 0 {
+			continue
+		}
+		if name, _ := s.Label(uint32(id)); string(name) == label {
+			ids = append(ids, uint32(id))
+		}
+	}
+	slices.SortFunc(ids, func(a, b uint32) int { return cmp.Compare(s.labels[b].series, s.labels[a].series) })
+	for _, id := range ids[:min(len(ids), 20*MaxRows)] {
+		t.addRow(s.ReadLabels(id), Amount{Count: int64(s.labels[id].series)})
+	}
+}
+
+// Churn counts the series that begin and end. The zero value is ready, and is safe for concurrent use.
+type Churn struct {
+	metrics window[string]
+	targets window[[2]string]
+}
+
+// An Origin has the labels by which Churn counts a series.
+type Origin struct{ Metric, Job, Instance string }
+
+// Add counts the Added and Ended of a.
+func (c *Churn) Add(o Origin, a Amount) {
+	now := time.Now()
+	c.metrics.add(now, o.Metric, len(o.Metric), a)
+	c.targets.add(now, [2]string{o.Job, o.Instance}, len(o.Job)+len(o.Instance), a)
+}
+
+// AddChurn adds changes to the tables by metric, job and target. It does nothing with a selector,
+// because the other labels of ended series are not known.
+func (b *Builder) AddChurn(c *Churn) {
+	metrics, total := c.metrics.read(b)
+	targets, _ := c.targets.read(b)
+	for _, by := range b.listGroupings() {
+		switch t := b.openTable(Series, by); {
+		case len(b.selector) > 0:
+		case by == ByMetric:
+			t.total, t.hasChanges = t.total.plus(total), true
+			for name, a := range metrics {
+				t.addChange(a, model.MetricNameLabel, name)
+			}
+		case by == model.JobLabel:
+			t.total, t.hasChanges = t.total.plus(total), true
+			for key, a := range targets {
+				t.addChange(a, model.JobLabel, key[0])
+			}
+		case by == ByTarget:
+			t.total, t.hasChanges = t.total.plus(total), true
+			for key, a := range targets {
+				t.addChange(a, model.JobLabel, key[0], model.InstanceLabel, key[1])
+			}
+		}
+	}
+}
+
+func (t *table) addChange(a Amount, namesAndValues ...string) {
+	if a != (Amount{}) && !slices.Contains(namesAndValues, "") {
+		t.addRow(labels.FromStrings(namesAndValues...), a)
+	}
+}

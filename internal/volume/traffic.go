@@ -1,0 +1,79 @@
+package volume
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/prometheus/prometheus/model/labels"
+)
+
+// Traffic counts the items of one signal by their labels. The zero value is ready, and is safe for
+// concurrent use.
+type Traffic struct{ window window[labels.Labels] }
+
+// Add counts items. It keeps lset.
+func (t *Traffic) Add(lset labels.Labels, items, bytes int) {
+	t.window.add(time.Now(), lset, int(lset.ByteSize()), Amount{Count: int64(items), Bytes: int64(bytes)})
+}
+
+// AddTraffic adds a row for each label of the selected items, except for internal labels.
+func (b *Builder) AddTraffic(signal string, traffic *Traffic) {
+	by := ByService
+	if signal == Lines {
+		by = ByStream
+	}
+	t := b.openTable(signal, cmp.Or(b.query.By, by))
+	sums, total := traffic.window.read(b)
+	if len(b.selector) == 0 {
+		t.total = t.total.plus(total)
+	}
+	byLabel := map[labels.Label]Amount{}
+	for lset, a := range sums {
+		if !b.selector.Matches(lset) {
+			continue
+		}
+		if len(b.selector) > 0 {
+			t.total = t.total.plus(a)
+		}
+		lset.Range(func(l labels.Label) {
+			if !strings.HasPrefix(l.Name, "__") {
+				byLabel[l] = byLabel[l].plus(a)
+			}
+		})
+	}
+	names := labelTally{}
+	for l, a := range byLabel {
+		if b.query.By == "" || b.query.By == l.Name {
+			t.addRow(labels.New(l), a)
+		}
+		if signal == Lines {
+			names.add([]byte(l.Name), []byte(l.Value), a.Count)
+		}
+	}
+	names.commit(b, signal)
+}
+
+// A labelTally counts values by the name of their label.
+type labelTally map[string]*Label
+
+// add must be called once for each value.
+func (t labelTally) add(name, value []byte, items int64) {
+	l := t[string(name)]
+	if l == nil {
+		l = &Label{Name: string(name)}
+		t[l.Name] = l
+	}
+	l.Values, l.Count, l.Sketch = l.Values+1, l.Count+items, append(l.Sketch, xxhash.Sum64(value))
+	if len(l.Sketch) >= 8*sketchSize {
+		l.Sketch = newSketch(l.Sketch)
+	}
+}
+
+func (t labelTally) commit(b *Builder, signal string) {
+	for _, l := range t {
+		l.Signal, l.Sketch = signal, newSketch(l.Sketch)
+		b.addLabel(*l)
+	}
+}

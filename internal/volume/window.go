@@ -1,0 +1,66 @@
+package volume
+
+import (
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	bucketSpan = 10 * time.Minute
+	windowSpan = time.Hour
+
+	// Further keys of a bucket count only for the total.
+	maxBucketBytes, entryBytes = 2 << 20, 100
+)
+
+// A window sums amounts by key over the last 50 to 60 minutes. The zero value is ready, and is safe
+// for concurrent use.
+type window[K comparable] struct {
+	mu      sync.Mutex
+	buckets []bucket[K] // the oldest first
+}
+
+type bucket[K comparable] struct {
+	start time.Time
+	sums  map[K]Amount
+	total Amount
+	bytes int
+}
+
+func (w *window[K]) add(now time.Time, key K, keyBytes int, a Amount) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if n := len(w.buckets); n == 0 || now.Sub(w.buckets[n-1].start) >= bucketSpan {
+		w.expireLocked(now)
+		w.buckets = append(w.buckets, bucket[K]{start: now, sums: map[K]Amount{}})
+	}
+	b := &w.buckets[len(w.buckets)-1]
+	b.total = b.total.plus(a)
+	sum, isKnown := b.sums[key]
+	if !isKnown {
+		if b.bytes += keyBytes + entryBytes; b.bytes > maxBucketBytes {
+			return
+		}
+	}
+	b.sums[key] = sum.plus(a)
+}
+
+func (w *window[K]) expireLocked(now time.Time) {
+	w.buckets = slices.DeleteFunc(w.buckets, func(b bucket[K]) bool { return now.Sub(b.start) >= windowSpan })
+}
+
+// read returns the sums and their total, and extends the span of b.
+func (w *window[K]) read(b *Builder) (sums map[K]Amount, total Amount) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.expireLocked(time.Now())
+	sums = map[K]Amount{}
+	for _, bucket := range w.buckets {
+		total, b.span = total.plus(bucket.total), max(b.span, time.Since(bucket.start).Round(time.Second))
+		for key, a := range bucket.sums {
+			sums[key] = sums[key].plus(a)
+		}
+	}
+	return sums, total
+}

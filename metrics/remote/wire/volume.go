@@ -1,0 +1,96 @@
+package wire
+
+import (
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/volume"
+)
+
+// TakeSnapshot returns the series with the labels of their first variant that has any. Only the
+// positions are copied, because the bytes that they refer to never change.
+func (t *Table) TakeSnapshot() volume.Snapshot {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	frozen := &Table{variants: t.variants, slab: t.slab, entries: slices.Clone(t.entries), pairs: pairs{bytes: t.pairs.bytes, at: slices.Clone(t.pairs.at)}}
+	return volume.Snapshot{Size: t.live, Labels: len(frozen.pairs.at), Label: frozen.pairs.label, Series: func(yield func([]uint32) bool) {
+		var ids []pair
+		for i, e := range frozen.entries {
+			if e.holds == 0 {
+				continue
+			}
+			if ids = appendFirstPairs(ids[:0], frozen.record(uint32(i))); !yield(ids) {
+				return
+			}
+		}
+	}}
+}
+
+// appendFirstPairs appends the pairs of the first variant of a record that has any.
+func appendFirstPairs(ids []pair, record []byte) []pair {
+	for record[0] == 0 {
+		record = record[1:]
+	}
+	count, at := binary.Uvarint(record)
+	for range count {
+		p, n := binary.Uvarint(record[at:])
+		ids, at = append(ids, pair(p)), at+n
+	}
+	return ids
+}
+
+// A churnCounter passes the series that begin and end in a table to a volume.Churn.
+type churnCounter struct {
+	to     *volume.Churn
+	origin volume.Origin // of the last series, whose strings the next one usually shares
+	newest uint32
+	added  time.Time // of newest
+}
+
+// CountChurn makes t count in c. It must be called before t is used.
+func (t *Table) CountChurn(c *volume.Churn) { t.churn.to = c }
+
+// countChangeLocked counts the series with the given record.
+func (t *Table) countChangeLocked(record []byte, change volume.Amount) {
+	c := &t.churn
+	if c.to == nil {
+		return
+	}
+	var origin volume.Origin
+	reuse := func(last string, value []byte) string {
+		if last == string(value) {
+			return last
+		}
+		return string(value)
+	}
+	var buffer [32]pair
+	for _, p := range appendFirstPairs(buffer[:0], record) {
+		switch name, value := t.pairs.label(p); string(name) {
+		case "__name__":
+			origin.Metric = reuse(c.origin.Metric, value)
+		case "job":
+			origin.Job = reuse(c.origin.Job, value)
+		case "instance":
+			origin.Instance = reuse(c.origin.Instance, value)
+		}
+	}
+	c.origin = origin
+	c.to.Add(origin, change)
+}
+
+// countAddedLocked counts a new series.
+func (t *Table) countAddedLocked(i uint32) {
+	t.churn.newest, t.churn.added = i, time.Now()
+	t.countChangeLocked(t.record(i), volume.Amount{Added: 1})
+}
+
+// countEndedLocked counts a series that ends. A scrape releases a series beyond its limit as soon as
+// it has resolved it; such a series has never been sent.
+func (t *Table) countEndedLocked(i uint32) {
+	change := volume.Amount{Ended: 1}
+	if i == t.churn.newest && time.Since(t.churn.added) < 50*time.Millisecond {
+		change = volume.Amount{Added: -1}
+	}
+	t.countChangeLocked(t.record(i), change)
+}

@@ -1,0 +1,61 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"net/http"
+
+	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/internal/tap"
+	"github.com/divvy-collector/divvy/pipeline"
+)
+
+// tapPath is followed by the ID of a component. It is below the path of live debugging, so that a
+// filter or proxy that protects one protects both.
+const tapPath = "/api/v0/web/debug/-/fleet/"
+
+// A tapper is a Fleet that reads the live data of all nodes.
+type tapper interface {
+	PollTap(context.Context, tap.Request) ([]tap.Item, []report.Silent, error)
+}
+
+// serveTap streams a line of JSON for each item that passes a component on any node.
+func (s *Server) serveTap(w http.ResponseWriter, r *http.Request, fleet tapper) {
+	sample, err := probabilityOf(r.FormValue("sampleProb"))
+	req := tap.Request{ID: rand.Text(), Component: r.PathValue("id"), Selector: r.FormValue("l"), Sample: sample}
+	var first []tap.Item
+	if err == nil {
+		first, _, err = fleet.PollTap(r.Context(), req)
+	}
+	if errors.Is(err, pipeline.ErrLiveOff) {
+		http.Error(w, err.Error(), http.StatusForbidden)
+		return
+	} else if err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	reported := map[string]bool{} // the nodes that were silent at the last poll
+	s.every(tap.PollEvery, w, r, func(out *stream) bool {
+		items, silent, err := fleet.PollTap(r.Context(), req)
+		if items, first = append(first, items...), nil; err != nil {
+			items = append(items, tap.Item{Node: s.cfg.Self, Outcome: tap.Notice, Text: err.Error()})
+		}
+		before := reported
+		reported = map[string]bool{}
+		for _, node := range silent {
+			if reported[node.Name] = true; !before[node.Name] {
+				items = append(items, tap.Item{Node: node.Name, Outcome: tap.Notice, Text: "its items are missing: " + node.Reason})
+			}
+		}
+		encoder := json.NewEncoder(w)
+		encoder.SetEscapeHTML(false)
+		for _, item := range items {
+			item.Text = string(s.cfg.Secrets.Mask([]byte(item.Text))) // JSON would escape a quoted secret twice
+			out.err = cmp.Or(out.err, encoder.Encode(item))
+		}
+		return err == nil
+	})
+}

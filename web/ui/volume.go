@@ -1,0 +1,57 @@
+package ui
+
+import (
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/fleet/report/selector"
+	"github.com/divvy-collector/divvy/internal/volume"
+	"github.com/divvy-collector/divvy/pipeline"
+	"github.com/divvy-collector/divvy/pipeline/component"
+)
+
+// A volumePage shows where the series and bytes of the fleet come from.
+type volumePage struct {
+	report.Volume
+	Link       link
+	Components []option
+	Limits     []option
+	Fault      string // of the selector
+}
+
+// volume is the model of the page Volume.
+func (u *UI) volume(r *http.Request) (any, error) {
+	fleet, ok := u.cfg.Fleet.(Accounts)
+	if !ok {
+		return nil, refuse(http.StatusNotFound, "This node does not report on its fleet.")
+	}
+	var writers []string
+	for id := range pipeline.Powers[component.VolumeSource](u.cfg.Pipeline) {
+		writers = append(writers, id)
+	}
+	l := linkOf(r)
+	p := volumePage{Link: l, Components: l.options("component", "any", writers), Limits: l.options("limit", "10", []string{"50", "500"})}
+	limit, _ := strconv.Atoi(l.Get("limit"))
+	var err error
+	if p.Volume, err = fleet.Volume(r.Context(), volume.Query{By: strings.TrimSpace(l.Get("by")), Selector: l.Get("l"), Component: l.Get("component"), Limit: limit}); err != nil {
+		p.Fault = err.Error()
+	}
+	return p, nil
+}
+
+// NarrowTo returns the URL of the page about the items of one row.
+func (p volumePage) NarrowTo(row volume.Row) string {
+	text := strings.TrimSuffix(row.Labels.String(), "}")
+	matchers, _ := selector.Parse(p.Link.Get("l"))
+	for _, m := range matchers {
+		if !row.Labels.Has(m.Name) {
+			text += ", " + m.String()
+		}
+	}
+	return p.Link.With("l", text+"}", "by", "")
+}
+
+// NameComponent returns the type of component that the rules for a signal belong in.
+func (volumePage) NameComponent(signal string) string { return volume.NameComponent(signal) }
