@@ -74,12 +74,19 @@ func (p *Pipeline) Fingerprints() map[string]string {
 func fingerprintsOf(t *tree) map[string]string {
 	prints := map[string]string{}
 	for _, n := range t.components() {
-		var text strings.Builder
-		if n.Block == nil || printer.Fprint(&text, n.Block) != nil {
-			continue
+		if hash := computeFingerprint(n); hash != "" {
+			prints[n.id] = hash
 		}
-		sum := sha256.Sum256([]byte(text.String()))
-		prints[n.id] = hex.EncodeToString(sum[:8])
 	}
 	return prints
+}
+
+// computeFingerprint returns "" for a node without text.
+func computeFingerprint(n *node) string {
+	var text strings.Builder
+	if n.Block == nil || printer.Fprint(&text, n.Block) != nil {
+		return ""
+	}
+	sum := sha256.Sum256([]byte(text.String()))
+	return hex.EncodeToString(sum[:8])
 }

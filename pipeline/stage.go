@@ -38,7 +38,8 @@ type stage struct {
 	ds    diag.Diagnostics
 	known graph.Places // where ds begin
 
-	doubts diag.Diagnostics // in a dry run: what cannot be checked here
+	doubts diag.Diagnostics    // in a dry run: what cannot be checked here
+	export func(Evaluated) any // the same: see Evaluate
 
 	body    map[string][]byte // the files of the configuration itself
 	failed  map[*node]bool    // in error: what reads them waits, as if for an export
@@ -273,6 +274,7 @@ func (s *stage) component(n *node) {
 		n.inst = s.p.newInstance(n)
 	}
 	args, unchanged, ds := s.p.evaluateArguments(n)
+	s.exportEvaluated(n, args, ds)
 	s.checkPartialLists(n, args)
 	if ds.Merge(s.types(n)); old == nil && s.deferForAddress(n, ds) {
 		return

@@ -17,9 +17,13 @@ func Validate(cfg Config, sources map[string][]byte) error {
 // Check is Validate that also returns what cannot be checked here, as warnings.
 // They are nil if everything can.
 func Check(cfg Config, sources map[string][]byte) (doubts *Problems, err error) {
+	return check(cfg, sources, nil)
+}
+
+func check(cfg Config, sources map[string][]byte, export func(Evaluated) any) (doubts *Problems, err error) {
 	cfg.Env.Registry, cfg.Env.Log = nil, nil
 	s := New(cfg).newStage(sources)
-	s.dry = true
+	s.dry, s.export = true, export
 	if s.root(); len(s.ds) > 0 {
 		return nil, &Problems{Diagnostics: graph.Summary(s.ds), Sources: s.texts}
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/redact"
+	"github.com/divvy-collector/divvy/internal/snippet"
 	"github.com/divvy-collector/divvy/panics"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/web/ui"
@@ -47,6 +48,10 @@ type Config struct {
 
 	// AnyProbeTarget makes components trust every client: see component.WithUntrustedClient.
 	AnyProbeTarget bool
+
+	// TrySnippet returns what stages or OTTL statements do to an input. If it is nil, Try rules
+	// accepts only relabeling rules.
+	TrySnippet func(context.Context, snippet.Request) (string, error)
 
 	Bundle BundleConfig
 }
@@ -167,6 +172,8 @@ func (s *Server) pages(mux *http.ServeMux) {
 		Version:  s.cfg.Bundle.Build["version"],
 		Prefix:   prefix,
 		Notices:  func() []string { return notices(s.cfg) },
+
+		TrySnippet: s.cfg.TrySnippet,
 	})
 	mux.Handle(prefix+"/", gzhttp.GzipHandler(s.mask(s.ui.ServeHTTP)))
 	if prefix != "" {

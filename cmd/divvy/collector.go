@@ -150,6 +150,7 @@ func (c *Collector) assemble() {
 		Fleet:      c.reporter,
 		Secrets:    c.output.secrets,
 
+		TrySnippet:     new(snippetRunner).run,
 		AnyProbeTarget: c.cfg.HTTP.AnyProbeTarget,
 
 		Bundle: web.BundleConfig{

@@ -77,6 +77,9 @@ func newRoot(con console) *cobra.Command {
 	root.AddCommand(
 		newRunCommand(con),
 		newValidateCommand(con),
+		newTestCommand(con),
+		newTryCommand(con),
+		newSnippetCommand(con),
 		newFormatCommand(con),
 		newConvertCommand(con),
 		newFleetCommand(con),

@@ -29,8 +29,12 @@ func newValidateCommand(con console) *cobra.Command {
 			return validate(args[0], cfg, con)
 		},
 	}
-	// The flags that decide what a configuration may hold are those of divvy run,
-	// with the same meaning; the others say nothing about a file.
+	addLanguageFlags(cmd, &cfg)
+	return cmd
+}
+
+// addLanguageFlags adds the flags of divvy run that decide what a configuration may hold.
+func addLanguageFlags(cmd *cobra.Command, cfg *Config) {
 	all := pflag.NewFlagSet("", pflag.ContinueOnError)
 	cfg.Flags(all)
 	for _, name := range []string{
@@ -39,7 +43,11 @@ func newValidateCommand(con console) *cobra.Command {
 	} {
 		cmd.Flags().AddFlag(all.Lookup(name))
 	}
-	return cmd
+}
+
+// describeLanguage returns the settings for evaluating the configuration at path without running it.
+func describeLanguage(path string, cfg Config) pipeline.Config {
+	return pipeline.Config{Kinds: components.All(), Blocks: idleBlocks(), Level: cfg.Stability, Path: configDir(path)}
 }
 
 // validate checks the configuration at path.
@@ -51,12 +59,7 @@ func validate(path string, cfg Config, con console) error {
 	if from != nil {
 		from.tell(con.err)
 	}
-	doubts, err := pipeline.Check(pipeline.Config{
-		Kinds:  components.All(),
-		Blocks: idleBlocks(),
-		Level:  cfg.Stability,
-		Path:   configDir(path),
-	}, sources)
+	doubts, err := pipeline.Check(describeLanguage(path, cfg), sources)
 	if err != nil {
 		return reportMistakes(con, path, sources, from.locate(err))
 	}

@@ -142,7 +142,7 @@ var mayImport = []struct {
 	{"components/listen", []string{"cell", "internal/listener", "local/text", "pipeline/component"}},
 	{"components/", []string{"cell", "internal/hostshare", "internal/podtargets", "internal/targetlist", "vfs", "internal/admission", "internal/cloudguard", "internal/connguard", "internal/consulguard", "internal/kafkastats", "internal/github", "internal/listener", "internal/otelreceiver", "internal/redact", "internal/relay", "internal/tailsampling", "internal/tdsguard", "internal/vaultlogin", "internal/writer", "telemetry", "telemetry/enrich", "telemetry/status", "telemetry/live", "pipeline/component", "components/args", "components/delivery", "components/exporter", "components/finders", "components/kubernetes", "components/listen", "components/loki", "components/otelcol", "components/pyroscope", "logs", "logs/", "metrics/", "profiles/", "discovery/", "exporters/", "fleet/once", "fleet/owner", "fleet/schedule", "local/", "kube/", "otel", "otel/", "rules"}},
 	{"docs", nil},
-	{"web/", []string{"cell", "docs", "internal/tap", "fleet/", "internal/listener", "internal/redact", "panics", "pipeline/", "telemetry", "telemetry/status", "telemetry/live", "web/"}},
+	{"web/", []string{"cell", "docs", "internal/snippet", "internal/tap", "fleet/", "internal/listener", "internal/redact", "panics", "pipeline/", "telemetry", "telemetry/status", "telemetry/live", "web/"}},
 	{"internal/", []string{""}},
 	{"cmd/", []string{""}},
 	{"bench/", []string{""}},

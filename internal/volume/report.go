@@ -88,7 +88,9 @@ type Row struct {
 type Saving struct {
 	Share   float64 `json:"share"`             // of Table.Total, by bytes if it has any
 	Rule    string  `json:"rule,omitempty"`    // empty if a rule cannot express the selector
-	Example string  `json:"example,omitempty"` // input that Rule drops
+	Example string  `json:"example,omitempty"` // labels that Rule drops
+
+	ExampleOTLP string `json:"exampleOTLP,omitempty"` // the same for a filter
 }
 
 // A Label counts the values of one label.

@@ -64,8 +64,8 @@ func (f otlpForm) suggestFilter(service string) Saving {
 		value, resource = strconv.Quote(service), fmt.Sprintf(`{"attributes": [{"key": "service.name", "value": {"stringValue": %s}}]}`, quoted)
 	}
 	return Saving{
-		Rule:    fmt.Sprintf("%s {\n\t%s = [%q]\n}\n", f.block, f.list, `resource.attributes["service.name"] == `+value),
-		Example: fmt.Sprintf(f.example, resource),
+		Rule:        fmt.Sprintf("%s {\n\t%s = [%q]\n}\n", f.block, f.list, `resource.attributes["service.name"] == `+value),
+		ExampleOTLP: fmt.Sprintf(f.example, resource),
 	}
 }
 

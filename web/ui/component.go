@@ -198,6 +198,10 @@ func fleetPages(kind string) []entry {
 		return []entry{{Path: "/targets", Name: "Targets"}}
 	case "discovery.relabel":
 		return []entry{{Path: "/dropped", Name: "Dropped targets"}, {"of", "/relabel", "Try its rules"}}
+	case "loki.process":
+		return []entry{{Path: "/logs", Name: "Logs"}, {Path: "/relabel", Name: "Try stages"}}
+	case "otelcol.processor.transform", "otelcol.processor.filter":
+		return []entry{{Path: "/relabel", Name: "Try statements"}}
 	case "prometheus.relabel":
 		return []entry{{"of", "/relabel", "Try its rules"}}
 	case "prometheus.remote_write", "pyroscope.write", "otelcol.exporter.otlp", "otelcol.exporter.otlphttp", "otelcol.exporter.loadbalancing":

@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"context"
 	"net/http"
 	"reflect"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/divvy-collector/divvy/internal/snippet"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -23,6 +25,9 @@ type relabelPage struct {
 	LabelsFault, RulesFault string // why they are not understood
 	Tried                   *way   // nil: there are no rules, or no labels
 	After                   []labelPair
+
+	Input string // for stages and statements
+	Steps string // that they take with Input
 
 	Starts   []option // components that series come from
 	Start    string   // the one chosen
@@ -43,7 +48,7 @@ type arrival struct {
 func (u *UI) relabel(r *http.Request) (any, error) {
 	l, all := linkOf(r), u.cfg.Pipeline.Components()
 	typed := func(name string) string { return strings.ReplaceAll(l.Get(name), "\r\n", "\n") }
-	p := relabelPage{Labels: typed("labels"), Rules: typed("rules"), Start: l.Get("from")}
+	p := relabelPage{Labels: typed("labels"), Rules: typed("rules"), Input: typed("input"), Start: l.Get("from")}
 	for _, c := range all {
 		if c.ID == l.Get("of") && p.Rules == "" {
 			p.Rules = rules.Text(rules.Of(c.Arguments, "rule"))
@@ -52,6 +57,11 @@ func (u *UI) relabel(r *http.Request) (any, error) {
 	ls, err := rules.Labels(p.Labels)
 	if err != nil {
 		p.LabelsFault = err.Error()
+	}
+	if snippet.FindKind(p.Rules) != "" && u.cfg.TrySnippet != nil {
+		p.trySnippet(r.Context(), u.cfg)
+		p.follow(ls, all)
+		return p, nil
 	}
 	list, err := rules.Parse(p.Rules)
 	if err != nil {
@@ -64,6 +74,17 @@ func (u *UI) relabel(r *http.Request) (any, error) {
 	}
 	p.follow(ls, all)
 	return p, nil
+}
+
+const maxSnippetBytes = 128 << 10
+
+func (p *relabelPage) trySnippet(ctx context.Context, cfg Config) {
+	var err error
+	if len(p.Rules)+len(p.Labels)+len(p.Input) > maxSnippetBytes {
+		p.RulesFault = "the text is too long; use divvy try on the command line"
+	} else if p.Steps, err = cfg.TrySnippet(ctx, snippet.Request{Rules: p.Rules, Labels: p.Labels, Input: p.Input}); err != nil {
+		p.RulesFault = err.Error()
+	}
 }
 
 // follow fills in where series may come from, and where one with these labels

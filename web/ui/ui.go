@@ -11,6 +11,7 @@ import (
 
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/report"
+	"github.com/divvy-collector/divvy/internal/snippet"
 	"github.com/divvy-collector/divvy/pipeline"
 )
 
@@ -27,6 +28,10 @@ type Config struct {
 	// Notices returns what is wrong with this node's part in the cluster; it is
 	// shown as long as Fleet is nil. nil returns nothing.
 	Notices func() []string
+
+	// TrySnippet returns what stages or OTTL statements do to an input. If it is nil, Try rules
+	// accepts only relabeling rules.
+	TrySnippet func(context.Context, snippet.Request) (string, error)
 
 	Now func() time.Time // nil: time.Now
 }

@@ -1,0 +1,114 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/divvy-collector/divvy/internal/redact"
+	"github.com/divvy-collector/divvy/internal/sandbox"
+	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/web/ui/rules"
+)
+
+// newTryCommand returns divvy try.
+func newTryCommand(con console) *cobra.Command {
+	cfg, in := DefaultConfig(), sandbox.Input{}
+	var labelText string
+	var isQuiet bool
+	cmd := &cobra.Command{
+		Use:   "try [flags] CONFIG COMPONENT",
+		Short: "Pass standard input through a component, step by step",
+		Long: "Read standard input to its end, pass it through a component of the configuration, and show what each\n" +
+			"stage, rule or statement changes. Nothing is sent or stored.\n\n" +
+			"The input is log lines, a metrics page, the labels of one target per line, or OTLP as JSON.",
+		Example: "  head app.log | divvy try config.alloy loki.process.app --labels job=app\n" +
+			"  curl -s localhost:9100/metrics | divvy try config.alloy prometheus.relabel.node --quiet",
+		ValidArgsFunction: completeConfig,
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if len(args) != 2 {
+				return errors.New("divvy try takes a CONFIG and the ID of a COMPONENT; see divvy try --help")
+			}
+			if in.Labels, err = rules.Labels(labelText); err != nil {
+				return fmt.Errorf("read --labels: %w", err)
+			}
+			c, err := loadOffline(con, cfg, args[0], nil)
+			if err != nil {
+				return err
+			}
+			in.Component = args[1]
+			if _, err := c.Run(cmd.Context(), in); err != nil { // before the user types the input
+				return err
+			}
+			if in.Text, err = readInput(con.in); err != nil {
+				return err
+			}
+			text, err := tryInput(cmd.Context(), c.Config, in, !isQuiet)
+			_, _ = con.out.Write(c.secrets.Mask([]byte(text)))
+			return err
+		},
+	}
+	fs := cmd.Flags()
+	fs.StringVar(&labelText, "labels", "", "`labels` of the lines, or to add to each series or target, such as job=app,env=prod")
+	fs.StringVar(&in.Until, "until", "", "follow the configuration, and print what the component with this `ID` receives")
+	fs.BoolVarP(&isQuiet, "quiet", "q", false, "print only the output")
+	addLanguageFlags(cmd, &cfg)
+	return cmd
+}
+
+const maxInputBytes = 16 << 20
+
+func readInput(r io.Reader) (string, error) {
+	data, err := io.ReadAll(io.LimitReader(r, maxInputBytes+1))
+	if len(data) > maxInputBytes {
+		return "", fmt.Errorf("the input is larger than %d MiB; pass a part of it, for example with head", maxInputBytes>>20)
+	}
+	return strings.TrimPrefix(string(data), "\uFEFF"), err
+}
+
+// tryInput returns the steps, if they are wanted, and the output.
+func tryInput(ctx context.Context, c *sandbox.Config, in sandbox.Input, withSteps bool) (string, error) {
+	lines, err := c.Run(ctx, in)
+	if err != nil {
+		return "", err
+	}
+	if withSteps {
+		heading := "Output:"
+		if len(lines) == 0 {
+			heading = "Output: none"
+		}
+		var steps []string
+		steps, err = c.Explain(ctx, in)
+		lines = append(append(steps, heading), lines...)
+	}
+	return strings.Join(append(lines, ""), "\n"), err
+}
+
+// An offlineConfig is a configuration that is evaluated, but does not run.
+type offlineConfig struct {
+	*sandbox.Config
+	sources map[string][]byte
+	secrets *redact.Set
+}
+
+// loadOffline reports the errors of the configuration as divvy validate does.
+func loadOffline(con console, cfg Config, path string, discovered map[string][]telemetry.Target) (c offlineConfig, err error) {
+	if err := cfg.unsupported.validate(); err != nil {
+		return c, err
+	}
+	sources, from, err := cfg.read(path)
+	if err != nil {
+		return c, reportMistakes(con, path, nil, err)
+	}
+	language := describeLanguage(path, cfg)
+	language.Secrets = redact.NewSet()
+	config, err := sandbox.Load(language, sources, discovered)
+	if err != nil {
+		return c, reportMistakes(con, path, sources, from.locate(err))
+	}
+	return offlineConfig{config, sources, language.Secrets}, nil
+}

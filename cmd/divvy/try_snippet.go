@@ -1,0 +1,123 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/prometheus/procfs"
+	"github.com/spf13/cobra"
+
+	"github.com/divvy-collector/divvy/internal/sandbox"
+	"github.com/divvy-collector/divvy/internal/snippet"
+	"github.com/divvy-collector/divvy/web/ui/rules"
+)
+
+// Templates and OTTL can use any amount of time and memory, and the page Try rules accepts them from
+// every visitor. So they run in a child process with limits and without the node's environment.
+const (
+	snippetCommand = "try-snippet"
+	snippetTimeout = 5 * time.Second
+	snippetMemory  = 128 << 20 // in addition to that of the idle process; only on Linux
+	snippetOutput  = 256 << 10
+)
+
+// A snippetRunner runs one snippet at a time. It remembers the last results, since open pages
+// repeat their requests.
+type snippetRunner struct {
+	mu      sync.Mutex
+	results map[snippet.Request]snippetResult
+}
+
+type snippetResult struct {
+	text string
+	err  error
+}
+
+func (s *snippetRunner) run(ctx context.Context, r snippet.Request) (string, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if result, ok := s.results[r]; ok {
+		return result.text, result.err
+	}
+	text, err := startSnippet(ctx, r)
+	if s.results == nil || len(s.results) >= 8 {
+		s.results = map[snippet.Request]snippetResult{}
+	}
+	if ctx.Err() == nil {
+		s.results[r] = snippetResult{text, err}
+	}
+	return text, err
+}
+
+func startSnippet(ctx context.Context, r snippet.Request) (string, error) {
+	program, err := os.Executable()
+	if err != nil {
+		return "", err
+	}
+	ctx, cancel := context.WithTimeout(ctx, snippetTimeout)
+	defer cancel()
+	request, _ := json.Marshal(r)
+	cmd := exec.CommandContext(ctx, program, snippetCommand)
+	cmd.Env, cmd.Stdin = []string{"GOMAXPROCS=1", "GOTRACEBACK=none"}, bytes.NewReader(request)
+	out, err := cmd.Output()
+	switch exit, hasExited := errors.AsType[*exec.ExitError](err); {
+	case !hasExited:
+		return string(out), err
+	case exit.ExitCode() == 1:
+		return "", errors.New(strings.TrimSpace(strings.TrimPrefix(string(exit.Stderr), "Error: ")))
+	}
+	return "", fmt.Errorf("they need more than %s or %d MiB; use divvy try on the command line", snippetTimeout, snippetMemory>>20)
+}
+
+// newSnippetCommand returns the command of the child process.
+func newSnippetCommand(con console) *cobra.Command {
+	return &cobra.Command{Use: snippetCommand, Hidden: true, RunE: func(cmd *cobra.Command, _ []string) error {
+		var r snippet.Request
+		if err := errors.Join(limitOwnResources(), json.NewDecoder(con.in).Decode(&r)); err != nil {
+			return err
+		}
+		text, err := trySnippet(cmd.Context(), r)
+		fmt.Fprint(con.out, strings.ToValidUTF8(text[:min(len(text), snippetOutput)], ""))
+		return err
+	}}
+}
+
+// limitOwnResources also limits the CPU time, in case the parent is killed.
+func limitOwnResources() error {
+	seconds := uint64(2 * snippetTimeout / time.Second)
+	if err := syscall.Setrlimit(syscall.RLIMIT_CPU, &syscall.Rlimit{Cur: seconds, Max: seconds}); err != nil {
+		return err
+	}
+	self, err := procfs.Self()
+	if err != nil {
+		return nil // not Linux
+	}
+	status, err := self.NewStatus()
+	if err != nil {
+		return err
+	}
+	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0)
+	return syscall.Setrlimit(syscall.RLIMIT_DATA, &syscall.Rlimit{Cur: status.VmData + snippetMemory, Max: status.VmData + snippetMemory})
+}
+
+func trySnippet(ctx context.Context, r snippet.Request) (string, error) {
+	id, text, err := snippet.BuildConfig(r)
+	if err != nil {
+		return "", err
+	}
+	config, err := sandbox.Load(describeLanguage(".", DefaultConfig()), map[string][]byte{"rules": []byte(text)}, nil)
+	if found := diagnostics(err); len(found) > 0 {
+		return "", fmt.Errorf("line %d: %s", found[0].StartPos.Line, found[0].Message)
+	}
+	lset, _ := rules.Labels(r.Labels) // the page reports the error
+	return tryInput(ctx, config, sandbox.Input{Component: id, Labels: lset, Text: r.Input}, true)
+}

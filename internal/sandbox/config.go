@@ -1,0 +1,131 @@
+// Package sandbox runs single components of a configuration on given input, for divvy test,
+// divvy try and the page Try rules.
+//
+//	files ─► Load ─► arguments ─► Run: input ─► component ─► … ─► recorder ─► one line per item
+//
+// Load builds nothing that uses the network. Run builds the real components anew for each input,
+// and stops them at its end, so that they forward what they hold.
+//
+// Invariant: the output has no time that depends on when it is made.
+package sandbox
+
+import (
+	"fmt"
+	"log/slog"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/pipeline"
+	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/live"
+)
+
+// A Config is an evaluated configuration.
+type Config struct {
+	Components []Component // receivers of data come before their sources
+	byID       map[string]int
+	byInput    map[any]string // the ID for the placeholder that a component exports
+}
+
+// A Component has arguments in which placeholders stand for the components that it sends to.
+type Component struct {
+	pipeline.Evaluated
+	Exports any
+}
+
+// Load evaluates a configuration. discovered has the targets that components export, by ID; others
+// export none. The error is that of pipeline.Validate.
+func Load(cfg pipeline.Config, sources map[string][]byte, discovered map[string][]telemetry.Target) (*Config, error) {
+	c := &Config{byID: map[string]int{}, byInput: map[any]string{}}
+	err := pipeline.Evaluate(cfg, sources, func(e pipeline.Evaluated) any {
+		exports := c.makeExports(e, discovered[e.ID])
+		c.byID[e.ID], c.Components = len(c.Components), append(c.Components, Component{e, exports})
+		return exports
+	})
+	return c, err
+}
+
+func (c *Config) makeExports(e pipeline.Evaluated, targets []telemetry.Target) (exports any) {
+	if e.Kind.Exports == nil {
+		return nil
+	}
+	if e.Arguments != nil && (e.Kind.Name == "local.file" || e.Kind.Name == "discovery.relabel") {
+		// These export when they are built. A missing file leaves the exports empty.
+		_, _ = e.Kind.Build(newEnv(e.ID, &exports), e.Arguments)
+		return exports
+	}
+	value := reflect.New(e.Kind.Exports).Elem()
+	for _, field := range value.Fields() {
+		if input := new(recorder).newInput(field.Type()); input != nil {
+			c.byInput[input] = e.ID
+			field.Set(reflect.ValueOf(input))
+		} else if field.Type() == reflect.TypeFor[[]args.Target]() {
+			field.Set(reflect.ValueOf(args.FromTargets(targets)))
+		}
+	}
+	return value.Interface()
+}
+
+// newEnv returns an environment without network or cluster.
+func newEnv(id string, exports *any) component.Env {
+	return component.Env{
+		ID: id, Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry(), Export: func(e any) { *exports = e },
+		View: cell.New(owner.Alone("")), Live: new(live.Feed), Flow: live.NewFlow(), Drain: 10 * time.Second,
+	}
+}
+
+// canRun reports whether a kind transforms data without the network.
+func canRun(kind string) bool {
+	switch kind {
+	case "discovery.relabel", "prometheus.relabel", "prometheus.enrich", "loki.process", "loki.relabel", "loki.enrich", "loki.secretfilter",
+		"otelcol.exporter.loki", "otelcol.exporter.prometheus", "otelcol.receiver.loki", "otelcol.receiver.prometheus", "pyroscope.relabel":
+		return true
+	case "otelcol.processor.k8sattributes", "otelcol.processor.resourcedetection":
+		return false
+	}
+	return strings.HasPrefix(kind, "otelcol.processor.") || strings.HasPrefix(kind, "otelcol.connector.")
+}
+
+// findRunnable returns a component that can run here, or explains why it cannot.
+func (c *Config) findRunnable(id string) (Component, error) {
+	i, ok := c.byID[id]
+	if !ok {
+		return Component{}, fmt.Errorf("there is no component %q; %s", id, c.listRunnable())
+	}
+	switch found := c.Components[i]; {
+	case !canRun(found.Kind.Name):
+		return found, fmt.Errorf("%s reads or sends data itself, so it cannot run here; %s", id, c.listRunnable())
+	case found.Arguments == nil:
+		return found, fmt.Errorf("the arguments of %s need a value that is missing here: %s", id, found.Missing)
+	default:
+		return found, nil
+	}
+}
+
+func (c *Config) listRunnable() string {
+	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(c.byID)), func(id string) bool { return !canRun(c.Components[c.byID[id]].Kind.Name) })
+	if len(ids) == 0 {
+		return "the configuration has no component that transforms data"
+	}
+	return "use one of " + strings.Join(ids, ", ")
+}
+
+// leadsTo reports whether data can get from one component to another.
+func (c *Config) leadsTo(from, to string) bool {
+	reached := map[string]bool{to: true}
+	for _, source := range c.Components {
+		for _, input := range ListInputs(source.Arguments) {
+			reached[source.ID] = reached[source.ID] || reached[c.byInput[input]]
+		}
+	}
+	return reached[from]
+}

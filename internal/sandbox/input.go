@@ -1,0 +1,147 @@
+package sandbox
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/model/textparse"
+	"go.opentelemetry.io/collector/pdata/plog"
+	"go.opentelemetry.io/collector/pdata/pmetric"
+	"go.opentelemetry.io/collector/pdata/ptrace"
+
+	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/web/ui/rules"
+)
+
+// splitLines returns the lines of a text without their line breaks.
+func splitLines(text string) (lines []string) {
+	for line := range strings.Lines(text) {
+		lines = append(lines, strings.TrimSuffix(strings.TrimSuffix(line, "\n"), "\r"))
+	}
+	return lines
+}
+
+// addLabels returns lset with the labels of common that it lacks.
+func addLabels(lset, common telemetry.Labels) telemetry.Labels {
+	b := labels.NewBuilder(common)
+	lset.Range(func(l labels.Label) { b.Set(l.Name, l.Value) })
+	return b.Labels()
+}
+
+// parseLabelSets reads one set of labels from each line, or a JSON list of them.
+func parseLabelSets(in Input) (list []telemetry.Labels, err error) {
+	if strings.HasPrefix(strings.TrimSpace(in.Text), "[") {
+		if err := json.Unmarshal([]byte(in.Text), &list); err != nil {
+			return nil, fmt.Errorf("read the input as a JSON list of labels: %w", err)
+		}
+		in.Text = ""
+	}
+	for i, line := range splitLines(in.Text) {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+			continue
+		}
+		lset, err := rules.Labels(line)
+		if err != nil {
+			return nil, fmt.Errorf(`read line %d of the input: %w; write labels such as {__address__="a:80", job="api"}`, i+1, err)
+		}
+		list = append(list, lset)
+	}
+	for i := range list {
+		list[i] = addLabels(list[i], in.Labels)
+	}
+	return list, nil
+}
+
+// A sample is one line of a metrics page.
+type sample struct {
+	labels   telemetry.Labels
+	metadata telemetry.Metadata
+	value    float64
+}
+
+func parsePage(in Input) (list []sample, err error) {
+	contentType, page := "text/plain", strings.TrimSpace(strings.ReplaceAll(in.Text, "\r\n", "\n"))+"\n"
+	if strings.HasSuffix(page, "# EOF\n") {
+		contentType = "application/openmetrics-text"
+	}
+	p, _ := textparse.New([]byte(page), contentType, labels.NewSymbolTable(), textparse.ParserOptions{})
+	var family telemetry.Metadata
+	for {
+		switch entry, err := p.Next(); {
+		case errors.Is(err, io.EOF):
+			return list, nil
+		case err != nil:
+			return nil, fmt.Errorf(`read sample %d of the input: %w; write lines such as up{job="api"} 1`, len(list)+1, err)
+		case entry == textparse.EntryType:
+			name, metricType := p.Type()
+			family = telemetry.Metadata{Family: string(name), Type: metricType}
+		case entry == textparse.EntrySeries:
+			var s sample
+			p.Labels(&s.labels)
+			if _, _, s.value = p.Series(); strings.HasPrefix(s.labels.Get("__name__"), family.Family) {
+				s.metadata = family
+			}
+			s.labels = addLabels(s.labels, in.Labels)
+			list = append(list, s)
+		}
+	}
+}
+
+func appendSamples(sink telemetry.Sink, list []sample, at time.Time) error {
+	b := telemetry.Batch{Epoch: sink.Epoch()}
+	for _, s := range list {
+		var metadata *telemetry.Metadata
+		if s.metadata.Family != "" {
+			metadata = &s.metadata
+		}
+		if h := sink.Resolve(s.labels, metadata); h != telemetry.Dropped {
+			b.Samples = append(b.Samples, telemetry.Sample{Handle: h, T: at.UnixMilli(), V: s.value})
+		}
+	}
+	return sink.Append(&b)
+}
+
+// A request sends decoded OTLP to a component.
+type request func(context.Context, *otel.Door) error
+
+// parseRequests reads one or more requests of OTLP in JSON.
+func parseRequests(text string) (list []request, err error) {
+	for decoder := json.NewDecoder(strings.NewReader(text)); ; {
+		var body json.RawMessage
+		var r request
+		if err = decoder.Decode(&body); err == io.EOF {
+			return list, nil
+		} else if err == nil {
+			r, err = parseRequest(body)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read request %d of the input as OTLP in JSON: %w", len(list)+1, err)
+		}
+		list = append(list, r)
+	}
+}
+
+func parseRequest(body []byte) (request, error) {
+	traces, err1 := new(ptrace.JSONUnmarshaler).UnmarshalTraces(body)
+	records, err2 := new(plog.JSONUnmarshaler).UnmarshalLogs(body)
+	metrics, err3 := new(pmetric.JSONUnmarshaler).UnmarshalMetrics(body)
+	switch err := cmp.Or(err1, err2, err3); {
+	case err != nil:
+		return nil, err
+	case traces.SpanCount() > 0:
+		return func(ctx context.Context, d *otel.Door) error { return d.Traces(ctx, traces) }, nil
+	case records.LogRecordCount() > 0:
+		return func(ctx context.Context, d *otel.Door) error { return d.Logs(ctx, records) }, nil
+	case metrics.MetricCount() > 0:
+		return func(ctx context.Context, d *otel.Door) error { return d.Metrics(ctx, metrics) }, nil
+	}
+	return nil, errors.New(`it has no items; write for example {"resourceSpans": [{"scopeSpans": [{"spans": [{"name": "a"}]}]}]}`)
+}

@@ -1,0 +1,133 @@
+package sandbox
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"go.opentelemetry.io/collector/pdata/plog"
+	"go.opentelemetry.io/collector/pdata/pmetric"
+	"go.opentelemetry.io/collector/pdata/ptrace"
+
+	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/components/loki"
+	"github.com/divvy-collector/divvy/components/otelcol"
+	"github.com/divvy-collector/divvy/components/pyroscope"
+	"github.com/divvy-collector/divvy/logs"
+	"github.com/divvy-collector/divvy/metrics/echo"
+	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/profiles"
+)
+
+// A recorder turns the items that it receives into lines. It is safe for concurrent use.
+type recorder struct {
+	start time.Time // of the run, and the time of its input
+
+	mu      sync.Mutex
+	items   []string
+	samples strings.Builder // as prometheus.echo prints them
+}
+
+func isInput(t reflect.Type) bool {
+	return t == reflect.TypeFor[loki.Receiver]() || t == reflect.TypeFor[args.Receiver]() ||
+		t == reflect.TypeFor[otelcol.Consumer]() || t == reflect.TypeFor[pyroscope.Receiver]()
+}
+
+// newInput returns a value of type t that leads to r, or nil if t is not the type of an input.
+func (r *recorder) newInput(t reflect.Type) any {
+	switch t {
+	case reflect.TypeFor[loki.Receiver]():
+		return loki.Receiver{Sink: lineRecorder{r}}
+	case reflect.TypeFor[pyroscope.Receiver]():
+		return pyroscope.Receiver{Sink: profileRecorder{r}}
+	case reflect.TypeFor[args.Receiver]():
+		return args.Receiver{Sink: echo.New(r, echo.Text)}
+	case reflect.TypeFor[otelcol.Consumer]():
+		door := otel.NewDoor("the output")
+		door.Open(otel.Input{
+			Metrics: func(_ context.Context, d pmetric.Metrics) error {
+				return r.addOTLP(new(pmetric.JSONMarshaler).MarshalMetrics(d))
+			},
+			Logs: func(_ context.Context, d plog.Logs) error { return r.addOTLP(new(plog.JSONMarshaler).MarshalLogs(d)) },
+			Traces: func(_ context.Context, d ptrace.Traces) error {
+				return r.addOTLP(new(ptrace.JSONMarshaler).MarshalTraces(d))
+			},
+		})
+		return otelcol.Consumer{Door: door}
+	}
+	return nil
+}
+
+func (r *recorder) add(items ...string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.items = append(r.items, items...)
+}
+
+// Write receives samples as text.
+func (r *recorder) Write(p []byte) (int, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.samples.Write(p)
+}
+
+// isCurrent reports whether a time in Unix ns comes from the clock during the run.
+func (r *recorder) isCurrent(ns int64) bool {
+	return ns >= r.start.Add(-time.Second).UnixNano() && ns <= time.Now().UnixNano()
+}
+
+func (r *recorder) addOTLP(request []byte, err error) error {
+	if err != nil {
+		return err
+	}
+	r.add(flattenRequest(request, r.isCurrent)...)
+	return nil
+}
+
+// listItems returns the output. Samples and data points are sorted, since their order is not defined.
+func (r *recorder) listItems() []string {
+	var ordered, unordered []string
+	for _, item := range r.items {
+		if strings.HasPrefix(item, "metric ") {
+			unordered = append(unordered, item)
+		} else {
+			ordered = append(ordered, item)
+		}
+	}
+	for line := range strings.Lines(r.samples.String()) {
+		if line = strings.TrimPrefix(line, "# native histogram: "); line[0] != '#' {
+			unordered = append(unordered, line[:max(strings.LastIndexByte(line, ' '), 0)]) // without the time
+		}
+	}
+	slices.Sort(unordered)
+	return append(ordered, unordered...)
+}
+
+type lineRecorder struct{ *recorder }
+
+func (r lineRecorder) Append(_ context.Context, list []logs.Entry) error {
+	for _, e := range list {
+		text := e.Stream.Labels.String()
+		if !r.isCurrent(e.Time) {
+			text = time.Unix(0, e.Time).UTC().Format(time.RFC3339Nano) + " " + text
+		}
+		if !e.Meta.IsEmpty() {
+			text += " metadata=" + e.Meta.String()
+		}
+		r.add(fmt.Sprintf("%s %s", text, e.Line))
+	}
+	return nil
+}
+
+type profileRecorder struct{ *recorder }
+
+func (r profileRecorder) Append(_ context.Context, list []profiles.Profile) error {
+	for _, p := range list {
+		r.add(p.Labels.String())
+	}
+	return nil
+}

@@ -1,0 +1,136 @@
+package sandbox
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/prometheus/prometheus/model/labels"
+	"go.yaml.in/yaml/v3"
+)
+
+// SuiteSuffix ends the name of a test file.
+const SuiteSuffix = ".test.yaml"
+
+// A Suite is a test file.
+type Suite struct {
+	Config string // relative to the file; empty: the configuration with the file's name
+	Tests  []Test
+
+	root yaml.Node // keeps the comments for Encode
+}
+
+// A Test is an input and its expected output.
+type Test struct {
+	Name      string
+	Component string
+	Until     string
+	Labels    map[string]string
+	Input     string
+	Output    *string // nil: not written yet
+
+	node *yaml.Node
+}
+
+// ParseSuite reads a test file. Errors have the number of their line.
+func ParseSuite(text []byte) (*Suite, error) {
+	s := &Suite{}
+	decoder := yaml.NewDecoder(bytes.NewReader(text))
+	if err := decoder.Decode(&s.root); err != nil && err != io.EOF {
+		return nil, err
+	}
+	if decoder.Decode(new(yaml.Node)) != io.EOF {
+		return nil, errors.New("the file has several documents; put all tests in one list")
+	}
+	for _, top := range s.root.Content {
+		if err := cmp.Or(checkKeys(top, "config", "tests"), top.Decode(s)); err != nil {
+			return nil, err
+		}
+	}
+	if len(s.Tests) == 0 {
+		return nil, errors.New("the file has no tests; divvy doc test-changes describes the format")
+	}
+	return s, nil
+}
+
+// UnmarshalYAML implements yaml.Unmarshaler.
+func (t *Test) UnmarshalYAML(node *yaml.Node) error {
+	type plain Test
+	if err := cmp.Or(checkKeys(node, "name", "component", "until", "labels", "input", "output"), node.Decode((*plain)(t))); err != nil {
+		return err
+	}
+	if t.node, t.Name = node, cmp.Or(t.Name, t.Component); t.Component == "" || t.Input == "" {
+		return fmt.Errorf("line %d: a test needs a component and an input", node.Line)
+	}
+	return nil
+}
+
+func checkKeys(node *yaml.Node, known ...string) error {
+	if node.Kind != yaml.MappingNode {
+		return fmt.Errorf("line %d: expected the keys %s", node.Line, strings.Join(known, ", "))
+	}
+	for pair := range slices.Chunk(node.Content, 2) {
+		switch key, value := pair[0], pair[1]; {
+		case !slices.Contains(known, key.Value) && key.Value != "<<":
+			return fmt.Errorf("line %d: unknown key %q; use %s", key.Line, key.Value, strings.Join(known, ", "))
+		case (key.Value == "input" || key.Value == "output") && len(value.Content) > 0:
+			return fmt.Errorf(`line %d: %s must be text; write "%[2]s: |" and indent the lines below it`, key.Line, key.Value)
+		}
+	}
+	return nil
+}
+
+// Line returns the line at which the test begins.
+func (t *Test) Line() int { return t.node.Line }
+
+// BuildInput returns the input for Run.
+func (t *Test) BuildInput() Input {
+	return Input{Component: t.Component, Until: t.Until, Labels: labels.FromMap(t.Labels), Text: t.Input}
+}
+
+// Compare returns the difference between the expected output and got, or nil. It ignores spaces
+// at the ends of lines, which editors remove.
+func (t *Test) Compare(got []string) []string {
+	if t.Output == nil {
+		return append(Diff(nil, got), "The test has no output yet; --update writes it.")
+	}
+	return Diff(trimLines(splitLines(*t.Output)), trimLines(got))
+}
+
+func trimLines(lines []string) (trimmed []string) {
+	for _, line := range lines {
+		if line = strings.TrimRight(line, " \t"); line != "" {
+			trimmed = append(trimmed, line)
+		}
+	}
+	return trimmed
+}
+
+// SetOutput replaces the expected output for Encode.
+func (t *Test) SetOutput(lines []string) {
+	value := &yaml.Node{Kind: yaml.ScalarNode, Style: yaml.DoubleQuotedStyle}
+	if len(lines) > 0 {
+		value.Style, value.Value = yaml.LiteralStyle, strings.Join(trimLines(lines), "\n")+"\n"
+	}
+	for pair := range slices.Chunk(t.node.Content, 2) {
+		if pair[0].Value == "output" {
+			value.Anchor, value.LineComment = pair[1].Anchor, pair[1].LineComment
+			*pair[1] = *value
+			return
+		}
+	}
+	t.node.Content = append(t.node.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: "output"}, value)
+}
+
+// Encode returns the text of the file.
+func (s *Suite) Encode() ([]byte, error) {
+	var out bytes.Buffer
+	encoder := yaml.NewEncoder(&out)
+	encoder.SetIndent(2)
+	err := cmp.Or(encoder.Encode(&s.root), encoder.Close())
+	return out.Bytes(), err
+}

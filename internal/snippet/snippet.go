@@ -1,0 +1,109 @@
+// Package snippet turns the stages or OTTL statements that a visitor types into Try rules into a
+// configuration. The text is not trusted.
+package snippet
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/grafana/alloy/syntax/ast"
+	"github.com/grafana/alloy/syntax/parser"
+)
+
+// A Request is the form of the page.
+type Request struct{ Rules, Labels, Input string }
+
+var (
+	stageBlock     = regexp.MustCompile(`(?m)(^|\{)\s*stage\.\w+\s*\{`)
+	transformBlock = regexp.MustCompile(`(?m)(^|\{)\s*(\w+_)?statements\s*\{`)
+	filterBlock    = regexp.MustCompile(`(?m)(^|\{)\s*(traces|metrics|logs|spans|\w+_conditions)\s*\{`)
+	bareStatement  = regexp.MustCompile(`^\s*[a-z_]+\(`)
+)
+
+// FindKind returns the type of component that a text belongs in, or "" for relabeling rules.
+func FindKind(text string) string {
+	switch {
+	case stageBlock.MatchString(text):
+		return "loki.process"
+	case transformBlock.MatchString(text), bareStatement.MatchString(text):
+		return "otelcol.processor.transform"
+	case filterBlock.MatchString(text):
+		return "otelcol.processor.filter"
+	}
+	return ""
+}
+
+// BuildConfig returns a configuration with one component, and its ID. Blocks keep their line numbers.
+func BuildConfig(r Request) (id, config string, err error) {
+	kind, text := FindKind(r.Rules), r.Rules
+	if bareStatement.MatchString(text) {
+		text = wrapStatements(text, r.Input)
+	}
+	file, err := parser.ParseFile("", []byte(text+"\n"))
+	if err != nil {
+		return "", "", err
+	}
+	body := file.Body
+	for _, statement := range file.Body {
+		if block, ok := statement.(*ast.BlockStmt); ok && block.GetBlockName() == kind {
+			body = block.Body
+			break
+		}
+	}
+	config = kind + ` "try" { `
+	for _, statement := range body {
+		if isWiring(statement) {
+			continue
+		}
+		var g guard
+		if ast.Walk(&g, statement); g.err != nil {
+			return "", "", g.err
+		}
+		start := ast.StartPos(statement)
+		config += strings.Repeat("\n", max(start.Position().Line-1-strings.Count(config, "\n"), 0)) + text[start.Offset():ast.EndPos(statement).Offset()+1]
+	}
+	if kind == "loki.process" {
+		return kind + ".try", config + "\nforward_to = []\n}\n", nil
+	}
+	return kind + ".try", config + "\noutput {}\n}\n", nil
+}
+
+// wrapStatements returns the block for OTTL statements, one on each line, and for the signal of the input.
+func wrapStatements(text, input string) string {
+	signal := "trace"
+	if strings.Contains(input, `"resourceLogs"`) {
+		signal = "log"
+	} else if strings.Contains(input, `"resourceMetrics"`) {
+		signal = "metric"
+	}
+	block := signal + "_statements { statements = ["
+	for line := range strings.Lines(text) {
+		if line = strings.TrimSpace(line); line != "" {
+			block += fmt.Sprintf("%q,\n", line)
+		}
+	}
+	return block + "] }"
+}
+
+func isWiring(statement ast.Stmt) bool {
+	if block, ok := statement.(*ast.BlockStmt); ok {
+		return block.GetBlockName() == "output"
+	}
+	return statement.(*ast.AttributeStmt).Name.Name == "forward_to"
+}
+
+// A guard rejects text that would read the environment or the files of the node.
+type guard struct{ err error }
+
+func (g *guard) Visit(node ast.Node) ast.Visitor {
+	switch n := node.(type) {
+	case *ast.IdentifierExpr:
+		g.err = fmt.Errorf("line %d: %s is not a plain value: write what it stands for", ast.StartPos(n).Position().Line, n.Ident.Name)
+	case *ast.BlockStmt:
+		if strings.HasSuffix(n.GetBlockName(), "geoip") {
+			g.err = fmt.Errorf("line %d: stage.geoip reads a file; use divvy try on the command line", ast.StartPos(n).Position().Line)
+		}
+	}
+	return g
+}
