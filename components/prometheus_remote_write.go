@@ -15,6 +15,7 @@ import (
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/components/delivery"
+	"github.com/divvy-collector/divvy/internal/volume"
 	"github.com/divvy-collector/divvy/metrics/remote"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -365,3 +366,6 @@ func (c *remoteWrite) DebugInfo() any {
 	}
 	return out
 }
+
+// TakeSnapshots implements component.SeriesSource.
+func (c *remoteWrite) TakeSnapshots() []volume.Snapshot { return c.writer.TakeSnapshots() }

@@ -65,6 +65,9 @@ func (s *Server) fleet(mux *http.ServeMux, prefix string) {
 		if t, ok := s.cfg.Fleet.(tapper); ok && root == prefix {
 			mux.HandleFunc("GET "+root+tapPath+"{id...}", s.mask(func(w http.ResponseWriter, r *http.Request) { s.serveTap(w, r, t) }))
 		}
+		if s.cfg.PlanState != nil {
+			get("plan-state", func(r *http.Request) (any, error) { return s.cfg.PlanState(r.Context()), nil })
+		}
 		if trier, ok := s.cfg.Fleet.(ui.Trier); ok {
 			get("try", answerForTarget(trier.Try))
 		}

@@ -53,6 +53,9 @@ type Config struct {
 	// accepts only relabeling rules.
 	TrySnippet func(context.Context, snippet.Request) (string, error)
 
+	// PlanState returns the response for divvy fleet plan. It may be nil.
+	PlanState func(context.Context) any
+
 	Bundle BundleConfig
 }
 

@@ -150,6 +150,7 @@ func (c *Collector) assemble() {
 		Fleet:      c.reporter,
 		Secrets:    c.output.secrets,
 
+		PlanState:      func(ctx context.Context) any { return c.describeState(ctx) },
 		TrySnippet:     new(snippetRunner).run,
 		AnyProbeTarget: c.cfg.HTTP.AnyProbeTarget,
 

@@ -71,18 +71,19 @@ func describeDrift(list []Drift, nodes []Node) []Drift {
 			drifts[n] = true
 		}
 	}
-	var usual *Configuration
+	var usual *Node
 	for i := range nodes {
 		if !drifts[nodes[i].Name] {
-			usual = &nodes[i].Config
+			usual = &nodes[i]
 			break
 		}
 	}
 	out := make([]Drift, len(list))
 	for i, d := range list {
 		if other := byName[d.Nodes[0]]; other != nil && usual != nil {
-			d.Files = different(usual.Files, other.Files)
-			d.Components = different(usual.Components, other.Components)
+			d.ComparedWith = usual.Name
+			d.Files = different(usual.Config.Files, other.Files)
+			d.Components = different(usual.Config.Components, other.Components)
 		}
 		out[i] = d
 	}

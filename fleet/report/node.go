@@ -6,6 +6,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/balance"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/accounting"
+	"github.com/divvy-collector/divvy/internal/configdiff"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -183,6 +184,9 @@ type Drift struct {
 	Nodes      []string  `json:"nodes"`      // that run another configuration than most
 	Files      []string  `json:"files"`      // that differ
 	Components []string  `json:"components"` // that differ
+
+	ComparedWith string              `json:"comparedWith,omitempty"` // a node with the usual configuration
+	Changes      []configdiff.Change `json:"changes,omitempty"`      // from that one to those of Nodes; the first 20
 }
 
 // A Placement is a target and who scrapes it: an element of the answer of

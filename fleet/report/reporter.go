@@ -14,6 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/accounting"
+	"github.com/divvy-collector/divvy/internal/configdiff"
 	"github.com/divvy-collector/divvy/internal/tap"
 	"github.com/divvy-collector/divvy/internal/volume"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -41,9 +42,11 @@ type Config struct {
 	Sources    func() []status.Source // of logs
 	Losses     func() []status.Loss   // of logs
 
-	Balances  func(accounting.Query) []accounting.Balance
-	AddVolume func(b *volume.Builder, component string) // of that component, or of all
-	Taps      *tap.Hub
+	Balances     func(accounting.Query) []accounting.Balance
+	AddVolume    func(b *volume.Builder, component string) // of that component, or of all
+	Taps         *tap.Hub
+	SampleSeries func(limit int) []volume.Sample
+	ConfigText   func() configdiff.Block // without secrets
 
 	// HasPartialTargets reports whether a component gets its targets from shared discovery.
 	HasPartialTargets func(component string) bool
@@ -114,11 +117,12 @@ type Reporter struct {
 	down  outages
 	lists lists
 
-	overview   *cell.Cell[overview] // by Run
-	cached     briefCache           // belongs to Run
-	peersAreUp atomic.Bool          // the last briefs have ruled out failing targets
-	history    outageHistory
-	volume     volumeCache
+	overview    *cell.Cell[overview] // by Run
+	cached      briefCache           // belongs to Run
+	peersAreUp  atomic.Bool          // the last briefs have ruled out failing targets
+	history     outageHistory
+	volume      volumeCache
+	differences differences
 
 	summarized memo[inventory] // see summary
 	own        memo[inventory] // this node's targets
@@ -200,7 +204,9 @@ func refusals(n *Node) []string {
 // takes as long as the slowest node, at most two seconds.
 func (r *Reporter) Fleet(ctx context.Context) Fleet {
 	return r.judge(r.nodes.get(r.cfg.Now(), fresh, func() hearing[Node] {
-		return ask(lasting(ctx), r, request{Want: wantNode}, r.Node)
+		heard := ask(lasting(ctx), r, request{Want: wantNode}, r.Node)
+		r.fetchDifferences(lasting(ctx), heard.values())
+		return heard
 	}))
 }
 
@@ -233,6 +239,7 @@ func (r *Reporter) judge(heard hearing[Node]) Fleet {
 		f.Locality, f.SharesDiscovery = view.Locality(f.At), view.SharesDiscovery(f.At)
 	}
 	f.Coverage, f.Backlogs = mergePartial(f.Coverage, f.Nodes), mergeBacklogs(f.Nodes)
+	r.differences.addTo(&f)
 	f.Problems = problems(&f)
 	for _, p := range f.Problems {
 		f.Verdict = append(f.Verdict, p.Text)

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -106,9 +107,16 @@ func (c *Coverage) sentence() string {
 
 // sentence says which nodes drift, and where.
 func (d *Drift) sentence() string {
-	text := fmt.Sprintf("node %s %s another configuration than most since %s", words.List(d.Nodes),
-		words.Verb(len(d.Nodes), "runs", "run"), words.Time(d.Since))
-	if len(d.Components) > 0 {
+	text := fmt.Sprintf("node %s %s another configuration than %s since %s", words.List(d.Nodes),
+		words.Verb(len(d.Nodes), "runs", "run"), cmp.Or(d.ComparedWith, "most"), words.Time(d.Since))
+	if len(d.Changes) > 0 {
+		c := d.Changes[0]
+		text += fmt.Sprintf(": %s is %.100s on %s and %.100s on %s", strings.TrimSuffix(c.Component+" > "+c.Argument, " > "),
+			cmp.Or(c.After, "not set"), d.Nodes[0], cmp.Or(c.Before, "not set"), d.ComparedWith)
+		if len(d.Changes) > 1 {
+			text += ", with more differences in " + words.List(slices.Concat(d.Components, d.Files))
+		}
+	} else if len(d.Components) > 0 {
 		text += ": " + words.List(d.Components)
 	} else if len(d.Files) > 0 {
 		text += ": " + words.List(d.Files)

@@ -3,6 +3,7 @@ package report
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -59,4 +60,29 @@ func (r *Reporter) measureVolume(q volume.Query) volume.Report {
 		c.until = start.Add(min(pace*time.Since(start), 30*time.Second))
 	}
 	return c.report
+}
+
+// Samples of series are limited for each node and for the fleet.
+const maxNodeSample, maxFleetSample = 20_000, 100_000
+
+// SampleSeries returns samples of the series that all nodes send.
+func (r *Reporter) SampleSeries(ctx context.Context) ([]volume.Sample, []Silent) {
+	limit := maxFleetSample / (1 + len(r.others()))
+	heard := ask(ctx, r, request{Want: wantSeries, Limit: limit}, func() []volume.Sample { return r.sampleSeriesHere(limit) })
+	return slices.Concat(heard.values()...), heard.silent
+}
+
+func (r *Reporter) sampleSeriesHere(limit int) []volume.Sample {
+	if r.cfg.SampleSeries == nil {
+		return nil
+	}
+	r.volume.mu.Lock()
+	defer r.volume.mu.Unlock()
+	samples := r.cfg.SampleSeries(min(limit, maxNodeSample))
+	for _, s := range samples {
+		for i, lset := range s.Series {
+			s.Series[i] = status.HideLabels(lset)
+		}
+	}
+	return samples
 }

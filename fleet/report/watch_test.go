@@ -221,7 +221,7 @@ func TestDriftIsNamedAfterAMinute(t *testing.T) {
 			if len(f.Drift) != 1 || fmt.Sprint(f.Drift[0].Nodes, f.Drift[0].Files, f.Drift[0].Components) != "[b] [y.alloy] [k.b k.c]" {
 				t.Errorf("%s: %+v", node, f.Drift)
 			}
-			if len(f.Verdict) != 1 || !strings.Contains(f.Verdict[0], "node b runs another configuration than most") {
+			if len(f.Verdict) != 1 || !strings.Contains(f.Verdict[0], "node b runs another configuration than a since") {
 				t.Errorf("%s: %q", node, f.Verdict)
 			}
 			if got := w.metric(node, "divvy_fleet_config_drift_nodes"); got != 1 {

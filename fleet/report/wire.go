@@ -38,6 +38,8 @@ import (
 //	{"want":"balance","balance":…}  []accounting.Balance
 //	{"want":"volume","volume":…}    volume.Report
 //	{"want":"tap","tap":…}          []tap.Item
+//	{"want":"series","limit":…}     []volume.Sample
+//	{"want":"config"}               configdiff.Block
 type request struct {
 	Want      string    `json:"want"`
 	Component string    `json:"component,omitempty"`
@@ -53,6 +55,7 @@ type request struct {
 	Balance accounting.Query `json:"balance,omitzero"`
 	Volume  volume.Query     `json:"volume,omitzero"`
 	Tap     tap.Request      `json:"tap,omitzero"`
+	Limit   int              `json:"limit,omitempty"`
 }
 
 // What can be wanted.
@@ -76,6 +79,8 @@ const (
 	wantBalance = "balance"
 	wantVolume  = "volume"
 	wantTap     = "tap"
+	wantSeries  = "series"
+	wantConfig  = "config"
 )
 
 // served is which targets a node owns or has scraped lately, and which ones it
@@ -202,6 +207,10 @@ func (r *Reporter) answer(ctx context.Context, req request) (any, error) {
 		return r.measureVolume(req.Volume), nil
 	case wantTap:
 		return r.pollTapHere(req.Tap)
+	case wantSeries:
+		return r.sampleSeriesHere(req.Limit), nil
+	case wantConfig:
+		return r.readConfigText(), nil
 	case wantMarks:
 		wanted, err := coverage.DecodeKeys(req.Keys)
 		if err != nil {

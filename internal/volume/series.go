@@ -3,6 +3,7 @@ package volume
 import (
 	"cmp"
 	"iter"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -27,6 +28,24 @@ func (s Snapshot) ReadLabels(ids ...uint32) labels.Labels {
 	}
 	b.Sort()
 	return b.Labels()
+}
+
+// A Sample is a random part of the series that a component sends on one node.
+type Sample struct {
+	Component string          `json:"component"`
+	Total     int             `json:"total"`
+	Series    []labels.Labels `json:"series"`
+}
+
+// DrawSample returns about n of the series, or all if there are fewer.
+func (s Snapshot) DrawSample(n int) Sample {
+	sample, random := Sample{Total: s.Size}, rand.New(rand.NewPCG(1, 2))
+	for ids := range s.Series {
+		if random.IntN(s.Size) < n {
+			sample.Series = append(sample.Series, s.ReadLabels(ids...))
+		}
+	}
+	return sample
 }
 
 // A scan counts the selected series of a Snapshot. It examines each label once, not once per series.

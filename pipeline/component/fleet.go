@@ -80,6 +80,9 @@ type (
 	// A VolumeSource knows the series or the traffic that it sends.
 	VolumeSource interface{ AddVolume(*volume.Builder) }
 
+	// A SeriesSource knows the active series that it sends.
+	SeriesSource interface{ TakeSnapshots() []volume.Snapshot }
+
 	// A Deliverer sends what it gets to endpoints.
 	Deliverer interface {
 		Endpoints() []status.Endpoint

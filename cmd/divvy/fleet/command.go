@@ -9,12 +9,17 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/divvy-collector/divvy/internal/plan"
 )
 
 // Config is where the commands write, and what they take from their surroundings.
 type Config struct {
 	Out, Err io.Writer
 	Getenv   func(name string) string
+
+	// Evaluate reads the new configuration of divvy fleet plan.
+	Evaluate func(path string, running plan.State) (plan.Model, error)
 }
 
 // New returns divvy fleet. Its errors are an *Exit.
@@ -42,7 +47,7 @@ func New(cfg Config) *cobra.Command {
 	cmd.PersistentFlags().BoolVar(&s.json, "json", false, "write JSON: the answer of the node, as it is")
 	cmd.AddCommand(
 		newStatus(s), newTargets(s), newOwner(s), newCoverage(s), newLogs(s), newEvents(s), newSimulate(s),
-		newTop(s), newVolume(s), newTap(s),
+		newTop(s), newVolume(s), newTap(s), newPlan(s),
 	)
 	return cmd
 }

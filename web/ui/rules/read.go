@@ -47,7 +47,7 @@ func Parse(text string) ([]*Rule, error) {
 		return nil, err
 	}
 	for i, r := range list {
-		if _, err := r.config(); err != nil {
+		if _, err := r.Compile(); err != nil {
 			return nil, fmt.Errorf("rule %d: %w", i+1, err)
 		}
 	}

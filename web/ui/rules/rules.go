@@ -50,8 +50,8 @@ var actions = []relabel.Action{
 	relabel.Lowercase, relabel.Uppercase,
 }
 
-// config returns r for the library that applies it, or what is wrong with it.
-func (r *Rule) config() (*relabel.Config, error) {
+// Compile returns r for the library that applies it, or what is wrong with it.
+func (r *Rule) Compile() (*relabel.Config, error) {
 	c := &relabel.Config{
 		Separator: r.Separator, Regex: relabel.DefaultRelabelConfig.Regex, Modulus: r.Modulus, TargetLabel: r.TargetLabel,
 		Replacement: r.Replacement, Action: relabel.Action(strings.ToLower(r.Action)), NameValidationScheme: model.UTF8Validation,
@@ -196,7 +196,7 @@ func Apply(before telemetry.Labels, list []*Rule, names model.ValidationScheme) 
 		if r.isTooLarge(size, total) {
 			return append(steps, status.Rule{Rule: r.Line() + ": not tried, because the labels have become too large to show"}), labels.EmptyLabels()
 		}
-		c, err := r.config()
+		c, err := r.Compile()
 		if err != nil {
 			steps = append(steps, status.Rule{Rule: r.Line() + ": " + err.Error(), Labels: status.HideLabels(b.Labels()), Kept: true})
 			total += size

@@ -1,0 +1,118 @@
+package fleet
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/divvy-collector/divvy/fleet/report/words"
+	"github.com/divvy-collector/divvy/internal/configdiff"
+	"github.com/divvy-collector/divvy/internal/plan"
+	"github.com/divvy-collector/divvy/web/ui/human"
+)
+
+// newPlan returns divvy fleet plan.
+func newPlan(s *session) *cobra.Command {
+	return &cobra.Command{
+		Use:   "plan NEW",
+		Short: "Show what a new configuration would change",
+		Long: "Compare the configuration in NEW, a file or a directory, with the one that a node runs: changed\n" +
+			"arguments, targets gained, lost and relabeled, series dropped, and queues left behind.\n" +
+			"NEW is evaluated here, with this environment. It is not sent to the node, and no server in it is contacted.\n\n" +
+			"The exit code is 1 if queued data would be left behind, and 2 if NEW is invalid.",
+		Example:           "  divvy fleet plan config.alloy\n  divvy fleet plan config.alloy --json | jq '.targetsLost | length'",
+		Args:              exactly(1, "the path of the new configuration"),
+		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var running plan.State
+			if s.Evaluate == nil {
+				return unasked(errors.New("this program cannot evaluate configurations"))
+			}
+			if _, err := s.node.ask(cmd.Context(), question{path: "plan-state"}, &running); err != nil {
+				return err
+			}
+			next, err := s.Evaluate(args[0], running)
+			if err != nil {
+				return unasked(err)
+			}
+			result := plan.Compare(running, next)
+			if s.json {
+				_ = json.NewEncoder(s.Out).Encode(result)
+			} else {
+				showPlan(s.paper(), result)
+			}
+			if slices.ContainsFunc(result.Orphans, func(o plan.Orphan) bool { return o.Items > 0 }) {
+				return wrong()
+			}
+			return nil
+		},
+	}
+}
+
+// shownExamples is the length of the lists in a plan. --json has all elements.
+const shownExamples = 10
+
+func showPlan(p paper, result plan.Plan) {
+	p.line("Compared with node %s: %s. Nothing is applied.", result.Node, count(len(result.Changes), "change"))
+	showChanges(p, result.Changes)
+	p.line("\nTargets: %s gained, %s lost, %s relabeled", number(len(result.Gained)), number(len(result.Lost)), number(len(result.Relabeled)))
+	showTargetChanges(p, "+", result.Gained)
+	showTargetChanges(p, "-", result.Lost)
+	showTargetChanges(p, "~", result.Relabeled)
+	showDroppedSeries(p, result)
+	p.line("\nQueues left behind: %d", len(result.Orphans))
+	for _, o := range result.Orphans {
+		p.say(bad, "  ! %s has %s %s for %s; %s", o.Component, human.Count(o.Items), o.Unit, o.URL, o.Remedy)
+	}
+	if len(result.Notes) > 0 {
+		p.line("\nNotes:")
+	}
+	for _, note := range result.Notes {
+		p.line("  %s", note)
+	}
+}
+
+func showChanges(p paper, changes []configdiff.Change) {
+	for _, c := range changes {
+		name, before, after := strings.TrimSuffix(c.Component+" > "+c.Argument, " > "), cut(c.Before, 300, false), cut(c.After, 300, false)
+		switch {
+		case before == "":
+			p.say(good, "  + %s: %s", name, after)
+		case after == "":
+			p.say(bad, "  - %s: %s", name, before)
+		default:
+			p.line("  ~ %s: %s => %s", name, before, after)
+		}
+	}
+}
+
+func showTargetChanges(p paper, sign string, list []plan.TargetChange) {
+	for _, t := range list[:min(len(list), shownExamples)] {
+		labels := map[string]string{"+": t.After.String(), "-": t.Before.String(), "~": t.Before.String() + " => " + t.After.String()}[sign]
+		p.line("  %s %s in %s: %s", sign, t.Target, t.Component, labels)
+	}
+	if more := len(list) - shownExamples; more > 0 {
+		p.line("  %s and %s more; --json lists all", sign, number(more))
+	}
+}
+
+func showDroppedSeries(p paper, result plan.Plan) {
+	var dropped int64
+	for _, d := range result.Dropped {
+		dropped += d.Series
+	}
+	p.line("\nSeries: %s of %s dropped", human.Count(dropped), human.Count(result.Series))
+	for _, d := range result.Dropped {
+		names := slices.SortedFunc(maps.Keys(d.Metrics), func(a, b string) int { return cmp.Or(cmp.Compare(d.Metrics[b], d.Metrics[a]), cmp.Compare(a, b)) })
+		for i, name := range names {
+			names[i] = fmt.Sprintf("%s (%s)", name, human.Count(d.Metrics[name]))
+		}
+		p.line("  - %s: %s, of %s", d.Cause, human.Count(d.Series), words.List(names))
+	}
+}

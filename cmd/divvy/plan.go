@@ -1,0 +1,84 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/divvy-collector/divvy/internal/configdiff"
+	"github.com/divvy-collector/divvy/internal/plan"
+	"github.com/divvy-collector/divvy/internal/redact"
+	"github.com/divvy-collector/divvy/internal/volume"
+	"github.com/divvy-collector/divvy/pipeline"
+	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/web"
+)
+
+// parseMasked returns the text of a configuration without its secrets.
+func parseMasked(sources map[string][]byte, secrets *redact.Set) (text configdiff.Block) {
+	encoded, _ := json.Marshal(configdiff.Parse(web.Veil(secretTypes(), sources)))
+	_ = json.Unmarshal(web.HidePasswords(secrets.Mask(encoded)), &text) // as a response of the API is masked
+	return text
+}
+
+func (c *Collector) readConfigText() configdiff.Block {
+	return parseMasked(c.loaded(), c.output.secrets)
+}
+
+// sampleSeries returns about limit series of each component that sends some.
+func (c *Collector) sampleSeries(limit int) (samples []volume.Sample) {
+	for id, source := range pipeline.Powers[component.SeriesSource](c.pipeline) {
+		for _, snapshot := range source.TakeSnapshots() {
+			sample := snapshot.DrawSample(limit)
+			sample.Component = id
+			samples = append(samples, sample)
+		}
+	}
+	return samples
+}
+
+// describeState returns the running fleet for divvy fleet plan.
+func (c *Collector) describeState(ctx context.Context) plan.State {
+	var instances []plan.Instance
+	for _, s := range c.pipeline.Components() {
+		if _, isModule := s.Exports.(map[string]any); !isModule && len(s.ModuleIDs) == 0 && !strings.HasPrefix(s.Name, "import.") {
+			instances = append(instances, plan.Instance{ID: s.ID, Kind: s.Name, Fingerprint: c.pipeline.Fingerprints()[s.ID], Arguments: s.Arguments, Exports: s.Exports})
+		}
+	}
+	state := plan.State{Model: plan.NewModel(c.readConfigText(), instances), Node: c.cfg.Cluster.Node.Name}
+	fleet := c.reporter.Fleet(ctx)
+	for _, n := range fleet.Nodes {
+		if state.Queues = append(state.Queues, n.Queues...); n.Config.Hash != c.configHash() {
+			state.Notes = append(state.Notes, fmt.Sprintf("Node %s runs another configuration than %s.", n.Name, state.Node))
+		}
+	}
+	if fleet.SharesDiscovery {
+		state.Notes = append(state.Notes, "Discovery is shared, so the plan has only the targets that "+state.Node+" knows.")
+	}
+	series, silent := c.reporter.SampleSeries(ctx)
+	for _, n := range silent {
+		state.Notes = append(state.Notes, fmt.Sprintf("The series of node %s are missing: %s.", n.Name, n.Reason))
+	}
+	state.Series = series
+	return state
+}
+
+// evaluateForPlan evaluates a new configuration with the targets of the running one. It accepts
+// components of every stability level, since it does not know the flags of the nodes.
+func evaluateForPlan(con console, path string, running plan.State) (plan.Model, error) {
+	cfg := DefaultConfig()
+	cfg.Stability = component.Experimental
+	config, err := loadOffline(con, cfg, path, running.ListDiscovered())
+	if errors.Is(err, errReported) {
+		return plan.Model{}, errors.New("the new configuration is invalid")
+	} else if err != nil {
+		return plan.Model{}, err
+	}
+	var instances []plan.Instance
+	for _, c := range config.Components {
+		instances = append(instances, plan.Instance{ID: c.ID, Kind: c.Kind.Name, Fingerprint: c.Fingerprint, Arguments: c.Arguments, Exports: c.Exports})
+	}
+	return plan.NewModel(parseMasked(config.sources, config.secrets), instances), nil
+}

@@ -1,0 +1,196 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/model/relabel"
+
+	"github.com/divvy-collector/divvy/internal/volume"
+	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/web/ui/rules"
+)
+
+// A SeriesDrop is the series that would end for one reason.
+type SeriesDrop struct {
+	Cause   string           `json:"cause"`
+	Series  int64            `json:"series"`
+	Metrics map[string]int64 `json:"metrics"` // the same by name
+}
+
+// A route follows the series of one source through the new configuration.
+type route struct {
+	graph   graph
+	writer  string                          // that sends them now
+	applied map[string]bool                 // the rules that they have passed already
+	pending map[*rules.Rule]*relabel.Config // the others, compiled; nil for those in applied
+}
+
+// collectRules adds the rules between a component and the writer, and reports whether there is a way.
+func (r route) collectRules(running graph, id string) (arrives bool) {
+	c := running[id]
+	if c == nil {
+		return false
+	}
+	arrives = id == r.writer
+	for _, next := range c.ForwardTo {
+		arrives = r.collectRules(running, next) || arrives
+	}
+	for _, rule := range slices.Concat(c.Rules...) {
+		r.applied[rule.Line()] = r.applied[rule.Line()] || arrives
+	}
+	return arrives
+}
+
+// follow returns the reason why a series would not get from a component to the writer, or "".
+func (r route) follow(id string, lset telemetry.Labels) (cause string) {
+	c := r.graph[id]
+	if c == nil {
+		return notForwarded + r.writer
+	}
+	isWriter := id == r.writer || r.graph[r.writer] == nil && c.Kind == "prometheus.remote_write" // a renamed one
+	if !isWriter && len(c.ForwardTo) == 0 {
+		return notForwarded + r.writer
+	}
+	for _, list := range c.Rules { // one endpoint that keeps the series is enough
+		b := labels.NewBuilder(lset)
+		i := slices.IndexFunc(list, func(rule *rules.Rule) bool { return !r.apply(rule, b) })
+		if i < 0 {
+			lset, cause = b.Labels(), ""
+			break
+		}
+		cause = fmt.Sprintf("%s, rule %d", id, i+1)
+	}
+	if isWriter || cause != "" {
+		return cause
+	}
+	for _, next := range c.ForwardTo {
+		found := r.follow(next, lset)
+		if found == "" {
+			return ""
+		}
+		if cause == "" || cause == notForwarded+r.writer {
+			cause = found
+		}
+	}
+	return cause
+}
+
+const notForwarded = "no longer forwarded to "
+
+func (r route) apply(rule *rules.Rule, b *labels.Builder) (keep bool) {
+	compiled, ok := r.pending[rule]
+	if !ok {
+		if !r.applied[rule.Line()] {
+			compiled, _ = rule.Compile()
+		}
+		r.pending[rule] = compiled
+	}
+	return compiled == nil || relabel.ProcessBuilder(b, compiled)
+}
+
+// An origin is the component that a series comes from, now and in the new configuration.
+type origin struct{ before, after string }
+
+// findOrigins returns the origins of scraped series by job and instance. The zero key has the
+// origins of all other series.
+func (p *Plan) findOrigins(before, after graph) map[[2]string][]origin {
+	moved := after.indexTargets()
+	for _, t := range p.Relabeled {
+		moved[targetKey{"prometheus.scrape", t.Target, t.Before}] = t.Component
+	}
+	origins, isReceiver := map[[2]string][]origin{}, map[string]bool{}
+	for _, c := range before {
+		for _, id := range c.ForwardTo {
+			isReceiver[id] = true
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(before)) {
+		if !isReceiver[id] && len(before[id].ForwardTo) > 0 {
+			origins[[2]string{}] = append(origins[[2]string{}], origin{id, id})
+		}
+		for _, t := range before[id].Targets {
+			if key := identifyTarget(t); before[id].Kind == "prometheus.scrape" {
+				origins[key] = append(origins[key], origin{id, moved[newTargetKey("prometheus.scrape", t)]})
+			}
+		}
+	}
+	return origins
+}
+
+func identifyTarget(lset telemetry.Labels) [2]string {
+	return [2]string{lset.Get(model.JobLabel), lset.Get(model.InstanceLabel)}
+}
+
+// A router finds the fate of series.
+type router struct {
+	before, after graph
+	origins       map[[2]string][]origin
+	routes        map[[2]string]*route // by source and writer; nil if there is no way
+}
+
+// findCause returns why a series would end, or "" if it continues from any of its possible origins.
+func (r router) findCause(writer string, lset telemetry.Labels) (cause string) {
+	origins, ok := r.origins[identifyTarget(lset)]
+	if !ok {
+		origins = r.origins[[2]string{}]
+	}
+	for _, o := range origins {
+		switch way := r.findRoute(o.before, writer); {
+		case way == nil:
+		case o.after == "":
+			cause = "targets that " + o.before + " loses"
+		default:
+			if cause = way.follow(o.after, lset); cause == "" {
+				return ""
+			}
+		}
+	}
+	return cause
+}
+
+func (r router) findRoute(source, writer string) *route {
+	way, ok := r.routes[[2]string{source, writer}]
+	if !ok {
+		way = &route{graph: r.after, writer: writer, applied: map[string]bool{}, pending: map[*rules.Rule]*relabel.Config{}}
+		if !way.collectRules(r.before, source) {
+			way = nil
+		}
+		r.routes[[2]string{source, writer}] = way
+	}
+	return way
+}
+
+func (p *Plan) findDropped(samples []volume.Sample, before, after graph) {
+	r := router{before: before, after: after, origins: p.findOrigins(before, after), routes: map[[2]string]*route{}}
+	byCause := map[string]map[string]float64{}
+	for _, s := range samples {
+		if p.Series += int64(s.Total); len(s.Series) < s.Total {
+			p.addNote("The numbers of series are estimated from a sample.")
+		}
+		for _, lset := range s.Series {
+			cause := r.findCause(s.Component, lset)
+			if byCause[cause] == nil {
+				byCause[cause] = map[string]float64{}
+			}
+			byCause[cause][lset.Get(model.MetricNameLabel)] += float64(s.Total) / float64(len(s.Series))
+		}
+	}
+	delete(byCause, "")
+	for cause, metrics := range byCause {
+		d, sum := SeriesDrop{Cause: cause, Metrics: map[string]int64{}}, 0.0
+		for name, n := range metrics {
+			d.Metrics[name], sum = int64(math.Round(n)), sum+n
+		}
+		d.Series = int64(math.Round(sum))
+		p.Dropped = append(p.Dropped, d)
+	}
+	slices.SortFunc(p.Dropped, func(a, b SeriesDrop) int {
+		return cmp.Or(cmp.Compare(b.Series, a.Series), cmp.Compare(a.Cause, b.Cause))
+	})
+}
