@@ -281,6 +281,7 @@ func (s *stage) component(n *node) {
 	}
 	if s.problem(n, ds); len(ds) == 0 {
 		s.examineDefects(n, args)
+		s.lint(n, args)
 	}
 	if len(ds) > 0 || n.pending != "" {
 		return

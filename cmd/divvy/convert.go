@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"io"
@@ -19,7 +20,7 @@ import (
 
 // newConvertCommand returns divvy convert.
 func newConvertCommand(con console) *cobra.Command {
-	var format, output string
+	var format, output, report string
 	var bypass bool
 	cmd := &cobra.Command{
 		Use:   "convert [--source-format=prometheus|promtail] [-o FILE] [FILE]",
@@ -41,11 +42,12 @@ func newConvertCommand(con console) *cobra.Command {
 			if !cmd.Flags().Changed("source-format") {
 				format = "" // the file tells
 			}
-			return convertFile(source{format: format, name: append(args, "-")[0], bypass: bypass}, output, con)
+			return convertFile(source{format: format, name: append(args, "-")[0], bypass: bypass}, output, report, con)
 		},
 	}
 	cmd.Flags().StringVarP(&format, "source-format", "f", "prometheus", "what the file is a configuration of: prometheus or promtail; without the flag the file tells")
 	cmd.Flags().StringVarP(&output, "output", "o", "", "write the result into this file")
+	cmd.Flags().StringVarP(&report, "report", "r", "", "also write the list of differences into this file")
 	cmd.Flags().BoolVarP(&bypass, "bypass-errors", "b", false, "convert a configuration with mistakes, too, without the rules and blocks that they are in")
 	return cmd
 }
@@ -78,7 +80,7 @@ type foreign struct {
 }
 
 // convertFile converts a file ("-" for con.in) into the file output, or onto con.out.
-func convertFile(from source, output string, con console) error {
+func convertFile(from source, output, report string, con console) error {
 	read := func() ([]byte, error) { return os.ReadFile(from.name) }
 	if from.name == "-" {
 		read = func() ([]byte, error) { return io.ReadAll(con.in) }
@@ -93,9 +95,19 @@ func convertFile(from source, output string, con console) error {
 		return reportMistakes(con, from.name, nil, err)
 	}
 	f.tell(con.err)
+	if report != "" {
+		var notes bytes.Buffer
+		f.tell(&notes)
+		if err := os.WriteFile(report, notes.Bytes(), 0o600); err != nil {
+			return err
+		}
+	}
 	if output == "" {
 		_, err = con.out.Write(f.Text)
 		return err
+	}
+	if info, err := os.Stat(output); err == nil && info.Mode().IsRegular() && info.Size() > 0 {
+		fmt.Fprintf(con.err, "Replacing the existing file %s.\n", output)
 	}
 	return os.WriteFile(output, f.Text, 0o600) // it may have passwords
 }

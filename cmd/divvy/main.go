@@ -71,6 +71,7 @@ func newRoot(con console) *cobra.Command {
 		SilenceErrors: true,
 	}
 	root.SetVersionTemplate("{{.Version}}\n")
+	root.SetFlagErrorFunc(explainFlagError)
 	root.SetIn(con.in)
 	root.SetOut(con.out)
 	root.SetErr(con.err)
@@ -86,8 +87,24 @@ func newRoot(con console) *cobra.Command {
 		newDocCommand(con),
 		newDemoCommand(con),
 		newManCommand(),
+		newToolsCommand(),
 	)
 	return root
+}
+
+// explainFlagError adds a remedy for the flag with which Prometheus and Promtail name their configuration.
+func explainFlagError(_ *cobra.Command, err error) error {
+	if !strings.Contains(err.Error(), "config.file") {
+		return err
+	}
+	return fmt.Errorf("%w; the configuration is an argument: divvy run FILE, with --config.format=prometheus or promtail for their YAML", err)
+}
+
+// newToolsCommand names the replacement of alloy tools, which reads a format that divvy does not write.
+func newToolsCommand() *cobra.Command {
+	return &cobra.Command{Use: "tools", Hidden: true, DisableFlagParsing: true, RunE: func(*cobra.Command, []string) error {
+		return errors.New("divvy has no WAL to inspect; divvy fleet volume shows series by metric, job and target, and divvy fleet status shows backlogs")
+	}}
 }
 
 // completeConfig completes the names of configuration files and directories.

@@ -65,7 +65,7 @@ func validate(path string, cfg Config, con console) error {
 	}
 	if doubts != nil {
 		fmt.Fprintln(con.err, explain(sources, from.locate(doubts)))
-		fmt.Fprintf(con.out, "%s is valid. The warnings above say what cannot be checked here.\n", path)
+		fmt.Fprintf(con.out, "%s is valid. The warnings above say what cannot be checked here, or is probably wrong.\n", path)
 		return nil
 	}
 	fmt.Fprintf(con.out, "%s is valid.\n", path)

@@ -11,7 +11,14 @@ import (
 
 // Process is the kind loki.process.
 func Process() component.Kind {
-	return component.Of[processArguments, processExports]("loki.process", newProcess).Shows(live.Logs)
+	kind := component.Of[processArguments, processExports]("loki.process", newProcess).Shows(live.Logs)
+	kind.Lint = func(args any) (found []component.Mistake) {
+		for _, text := range process.Lint(stages(args.(processArguments).Stages)) {
+			found = append(found, component.Mistake{Text: text})
+		}
+		return found
+	}
+	return kind
 }
 
 // processArguments are the arguments of loki.process.

@@ -26,7 +26,19 @@ func SourceFile() component.Kind {
 	build := func(env component.Env, a fileArguments) (component.Instance[fileArguments], error) {
 		return newSourceFile(env, a, circle)
 	}
-	return component.Of[fileArguments, component.None]("loki.source.file", build).Shows(live.Logs)
+	kind := component.Of[fileArguments, component.None]("loki.source.file", build).Shows(live.Logs)
+	kind.Lint = func(args any) []component.Mistake { return lintPatterns(args.(fileArguments)) }
+	return kind
+}
+
+// lintPatterns finds a pattern that would be taken for the name of a file.
+func lintPatterns(a fileArguments) []component.Mistake {
+	for _, t := range a.Targets {
+		if path := t.Target.Get("__path__"); !a.Match.Enabled && strings.Contains(path, "*") {
+			return []component.Mistake{{Path: []string{"targets"}, Text: path + " is read as the name of one file; for a pattern, add file_match { enabled = true }"}}
+		}
+	}
+	return nil
 }
 
 // fileArguments are the arguments of loki.source.file.

@@ -134,6 +134,9 @@ func Kinds() []kinds.Kind {
 	for _, k := range carried() {
 		all = append(all, k.describe())
 	}
+	for i := range all {
+		all[i].Signals = listSignals(all[i].Name)
+	}
 	slices.SortFunc(all, func(a, b kinds.Kind) int { return strings.Compare(a.Name, b.Name) })
 	return all
 }
@@ -169,5 +172,9 @@ func (k *kind) describe() kinds.Kind {
 	case k.balances:
 		d.Build = k.balancer
 	}
-	return d.Kind().Shows(live.OpenTelemetry)
+	described := d.Kind().Shows(live.OpenTelemetry)
+	if k.name == "otelcol.exporter.otlphttp" {
+		described.Lint = k.lintHTTPEndpoint
+	}
+	return described
 }

@@ -90,7 +90,11 @@ func (e *overHTTP) Post(ctx context.Context, r wire.Request) otel.Reply {
 		}
 		defer resp.Body.Close()
 		body, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10)) // the status decides
-		return answerOfHTTP(resp.StatusCode, resp.Header, body)
+		answer, said := answerOfHTTP(resp.StatusCode, resp.Header, body)
+		if resp.StatusCode == http.StatusNotFound { // the configured URL lacks the path of the signal
+			answer.Text += " (POST " + req.URL.Path + ")"
+		}
+		return answer, said
 	})
 }
 

@@ -207,6 +207,12 @@ type Kind struct {
 
 	Check func(args any) error // see Derived; nil: the methods of Arguments check
 
+	// Lint finds valid arguments that are probably not intended. It may be nil.
+	Lint func(args any) []Mistake
+
+	// Signals are those that an input of OpenTelemetry accepts, as the block output names them. Nil: all.
+	Signals []string
+
 	build       func(env Env, args any) (any, error)
 	update      func(instance, args any) error
 	findDefects func(args any) []Defect // nil: there are only those that FindDefects knows

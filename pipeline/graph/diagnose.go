@@ -1,8 +1,10 @@
 package graph
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"path"
 	"reflect"
 	"strconv"
 	"strings"
@@ -154,10 +156,11 @@ func due(message string, t reflect.Type) string {
 		if single, found := strings.CutSuffix(message, " should be array, got capsule"); found {
 			return single + " should be in a list; write [" + single + "]"
 		}
-		what = "a receiver, such as prometheus.remote_write.default.receiver"
-		if strings.HasSuffix(t.PkgPath(), "/pyroscope") {
-			what = "a receiver of profiles, such as pyroscope.write.default.receiver"
-		}
+		what = map[string]string{
+			"pyroscope": "a receiver of profiles, such as pyroscope.write.default.receiver",
+			"loki":      "a receiver of logs, such as loki.write.default.receiver",
+		}[path.Base(t.PkgPath())]
+		what = cmp.Or(what, "a receiver, such as prometheus.remote_write.default.receiver")
 	case "consumer":
 		what = "an input, such as otelcol.exporter.otlp.default.input"
 	case "handler":
@@ -165,15 +168,30 @@ func due(message string, t reflect.Type) string {
 	case "target":
 		what = `a target, such as {"__address__" = "localhost:9090"}`
 	}
+	if export := map[string]string{"Receiver": ".receiver", "Consumer": ".input"}[t.Name()]; export != "" && strings.HasSuffix(message, "got object") {
+		message += "; if it is a component, add " + export
+	}
 	message = strings.Replace(message, "should be capsule", "should be "+what, 1)
 	if before, after, found := strings.Cut(message, "expected capsule("); found {
 		_, got, _ := strings.Cut(after, "), got ")
 		got = strings.TrimSuffix(strings.TrimPrefix(got, `capsule("`), `")`)
+		bridge := bridges[[2]string{t.String(), got}]
 		got = got[strings.LastIndexByte(got, '.')+1:]
 		if got == t.Name() {
 			got = "a receiver of other data"
 		}
 		message = before + "should be " + what + ", got " + got
+		if bridge != "" {
+			message += "; connect them with " + bridge
+		}
 	}
 	return message
+}
+
+// bridges names the component that converts data, by the expected and the given type.
+var bridges = map[[2]string]string{
+	{"otelcol.Consumer", "loki.Receiver"}: "otelcol.exporter.loki",
+	{"otelcol.Consumer", "args.Receiver"}: "otelcol.exporter.prometheus",
+	{"loki.Receiver", "otelcol.Consumer"}: "otelcol.receiver.loki",
+	{"args.Receiver", "otelcol.Consumer"}: "otelcol.receiver.prometheus",
 }

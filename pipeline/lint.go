@@ -1,0 +1,69 @@
+package pipeline
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/grafana/alloy/syntax/ast"
+	"github.com/grafana/alloy/syntax/printer"
+
+	"github.com/divvy-collector/divvy/pipeline/component"
+)
+
+// lint warns of valid arguments that are probably not intended: in the result of a dry run, or else
+// in the log.
+func (s *stage) lint(n *node, args any) {
+	found := findLostSignals(n)
+	if n.Kind.Lint != nil {
+		found = append(found, n.Kind.Lint(args)...)
+	}
+	for _, m := range found {
+		if s.dry {
+			s.doubt(n.Locate(component.Defect{Mistake: m}))
+		} else {
+			s.p.log.Warn("the configuration is probably wrong", "component", n.id, "reason", m.Text)
+		}
+	}
+}
+
+// findLostSignals finds the outputs of OpenTelemetry whose component will reject their signal.
+func findLostSignals(n *node) (found []component.Mistake) {
+	outputs := readOutputs(n.Block)
+	for _, signal := range slices.Sorted(maps.Keys(outputs)) {
+		for _, to := range n.reads {
+			reason := ""
+			switch {
+			case to.frame != n.frame || !strings.Contains(outputs[signal], to.ID()+".input"):
+				continue
+			case to.Kind.Signals != nil && !slices.Contains(to.Kind.Signals, signal):
+				reason = "it accepts only " + strings.Join(to.Kind.Signals, " and ")
+			case strings.HasPrefix(to.Name, "otelcol.processor.") && readOutputs(to.Block)[signal] == "":
+				reason = "its block output has no " + signal
+			default:
+				continue
+			}
+			found = append(found, component.Mistake{Path: []string{"output", signal}, Text: fmt.Sprintf("%s will reject %s, because %s", to.ID(), signal, reason)})
+		}
+	}
+	return found
+}
+
+// readOutputs returns the text of the lists in a component's block output that are not empty.
+func readOutputs(block *ast.BlockStmt) map[string]string {
+	lists := map[string]string{}
+	for _, statement := range block.Body {
+		output, ok := statement.(*ast.BlockStmt)
+		if !ok || output.GetBlockName() != "output" {
+			continue
+		}
+		for _, inner := range output.Body {
+			var text strings.Builder
+			if list, ok := inner.(*ast.AttributeStmt); ok && printer.Fprint(&text, list.Value) == nil && text.String() != "[]" {
+				lists[list.Name.Name] = text.String()
+			}
+		}
+	}
+	return lists
+}
