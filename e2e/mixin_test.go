@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"strings"
 	"testing"
@@ -23,6 +24,7 @@ func TestMixinAsksForWhatIsExposed(t *testing.T) {
 	c, names := newCluster(t, 3), []string{"a", "b", "c"}
 	receiver := c.serve(c.host+":3100", loki.New(loki.Config{}))
 	defer receiver.Close()
+	defer c.serve(c.host+":4418", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})).Close()
 	for i, name := range names {
 		d := c.node(name)
 		text, err := os.ReadFile(d.path("config.alloy"))
@@ -33,10 +35,23 @@ func TestMixinAsksForWhatIsExposed(t *testing.T) {
 discovery.http "fleet" {
   url = "http://%s/sd"
 }
-`, c.targets.Addr()) + fmt.Sprintf(mixinLogs, d.path("config.alloy"), d.path("no.sock"), d.dir, c.host, 3500+i, c.host))
+`, c.targets.Addr()) + fmt.Sprintf(mixinLogs, d.path("config.alloy"), d.path("no.sock"), d.dir, c.host, 3500+i, c.host) +
+			fmt.Sprintf(mixinOTLP, c.host, 4318+i))
 	}
 	c.start("a")
 	c.settle(names...)
+	for signal, body := range map[string]string{
+		"traces":  `{"resourceSpans": [{"scopeSpans": [{"spans": [{"name": "a"}]}]}]}`,
+		"logs":    `{"resourceLogs": [{"scopeLogs": [{"logRecords": [{}]}]}]}`,
+		"metrics": `{"resourceMetrics": [{"scopeMetrics": [{"metrics": [{"name": "a", "gauge": {"dataPoints": [{}]}}]}]}]}`,
+		"unknown": `{}`, // it is rejected, which creates the metrics of failures
+	} {
+		postJSON(t, "http://"+c.host+":4318/v1/"+signal, body)
+	}
+	c.until(30*time.Second, "all signals of OTLP are delivered", func() bool {
+		_, body := c.node("a").get("/metrics")
+		return strings.Count(body, "# TYPE otelcol_exporter_sent_") == 3
+	})
 	exposed := mixin.Metrics{}
 	for _, name := range names {
 		var body string
@@ -59,6 +74,25 @@ discovery.http "fleet" {
 		t.Errorf("%d series of cluster_node_peers; want 3 states on 3 nodes", len(exposed["cluster_node_peers"]))
 	}
 }
+
+const mixinOTLP = `
+otelcol.receiver.otlp "in" {
+  http { endpoint = "%s:%d" }
+  output {
+    traces  = [otelcol.exporter.otlphttp.out.input]
+    logs    = [otelcol.exporter.otlphttp.out.input]
+    metrics = [otelcol.exporter.otlphttp.out.input]
+  }
+}
+
+otelcol.exporter.otlphttp "out" {
+  client { endpoint = "http://%[1]s:4418" }
+}
+
+pyroscope.write "out" {
+  endpoint { url = "http://%[1]s:4418" }
+}
+`
 
 // mixinLogs reads logs from everything that there is, and sends those of one file.
 const mixinLogs = `

@@ -6,7 +6,8 @@
 # right in Kubernetes and elsewhere, with and without --cluster.name, provided
 # that all nodes of a cluster are scraped under one job.
 #
-# alerts_test.yaml tests each of them both ways. docs/runbooks.md says what to do.
+# alerts_test.yaml tests each of them both ways. Every node serves the runbooks; docs/runbooks.md
+# explains how to change the address of the links.
 groups:
   # Who is in the cluster, and whether everybody thinks so.
   - name: divvy-cluster
@@ -22,7 +23,7 @@ groups:
         annotations:
           summary: 'Nodes do not agree on who is in the cluster ({{ $labels.job }}{{ with $labels.cluster_name }}, cluster {{ . }}{{ end }}).'
           description: 'Some nodes count other peers than the rest, or have seen another cluster for over a minute. Targets may be scraped by two nodes, or by none.'
-          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvyclusternotconverging
+          runbook_url: 'http://localhost:12345/docs/runbooks#divvyclusternotconverging'
 
       - alert: DivvyClusterNodeCountMismatch
         expr: |
@@ -34,7 +35,7 @@ groups:
         annotations:
           summary: 'The nodes know another number of nodes than monitoring sees ({{ $labels.job }}{{ with $labels.cluster_name }}, cluster {{ . }}{{ end }}).'
           description: 'A node knows of {{ $value }} nodes; monitoring sees another number. If nodes know fewer, the cluster has split and targets are scraped by each part. If they know more, some node is not monitored.'
-          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvyclusternodecountmismatch
+          runbook_url: 'http://localhost:12345/docs/runbooks#divvyclusternodecountmismatch'
 
       - alert: DivvyClusterNodeUnhealthy
         expr: cluster_node_gossip_health_score > 0
@@ -44,7 +45,7 @@ groups:
         annotations:
           summary: 'The gossip of {{ $labels.instance }} is slow to answer.'
           description: 'Its health score is {{ $value }}; 0 is healthy. The node is short of CPU, or packets between it and the others are lost. Others may take it for dead.'
-          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvyclusternodeunhealthy
+          runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvyclusternodeunhealthy'
 
       - alert: DivvyClusterNodeNameConflict
         expr: |
@@ -57,7 +58,7 @@ groups:
         annotations:
           summary: 'Two nodes have one name ({{ $labels.job }}{{ with $labels.cluster_name }}, cluster {{ . }}{{ end }}).'
           description: 'The later one serves nothing until its name is free. Every node needs a name of its own: --cluster.node-name.'
-          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvyclusternodenameconflict
+          runbook_url: 'http://localhost:12345/docs/runbooks#divvyclusternodenameconflict'
 
       - alert: DivvyClusterNodeStuckTerminating
         expr: max by (cluster, namespace, job, cluster_name) (cluster_node_peers{state="terminating"}) > 0
@@ -67,7 +68,7 @@ groups:
         annotations:
           summary: 'A node has been leaving for 15 minutes ({{ $labels.job }}{{ with $labels.cluster_name }}, cluster {{ . }}{{ end }}).'
           description: 'Leaving takes seconds, and delivering what is left at most --feature.component-shutdown-deadline. The process hangs, or nodes come and go all the time.'
-          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvyclusternodestuckterminating
+          runbook_url: 'http://localhost:12345/docs/runbooks#divvyclusternodestuckterminating'
 
       - alert: DivvyClusterConfigurationDrift
         expr: |
@@ -84,7 +85,7 @@ groups:
         annotations:
           summary: 'Nodes of one cluster run different configurations ({{ $labels.job }}{{ with $labels.cluster_name }}, cluster {{ . }}{{ end }}).'
           description: 'There are {{ $value }} configurations. Nodes whose targets differ do not share them: some are scraped twice, some by nobody.'
-          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvyclusterconfigurationdrift
+          runbook_url: 'http://localhost:12345/docs/runbooks#divvyclusterconfigurationdrift'
 
       - alert: DivvyClusterTooSmall
         expr: cluster_ready_for_traffic == 0
@@ -94,7 +95,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} serves no shared targets: there are too few nodes.'
           description: 'Fewer nodes take part than --cluster.wait-for-size asks for, so none of them scrapes shared targets.'
-          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvyclustertoosmall
+          runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvyclustertoosmall'
 
       - alert: DivvyClusterPeersMissing
         expr: divvy_cluster_peers_missing == 1
@@ -104,7 +105,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} expects peers and finds none.'
           description: 'It goes on alone and serves all targets, as others may do too. Its join addresses lead nowhere, or nobody answers there.'
-          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvyclusterpeersmissing
+          runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvyclusterpeersmissing'
 
       - alert: DivvyClusterNodeFault
         expr: divvy_cluster_node_fault == 1
@@ -114,7 +115,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot do its share of the work: {{ $labels.reason }}.'
           description: 'Most of its peers do not have this fault. They do its work if divvy_cluster_standing_aside is 1.'
-          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvyclusternodefault
+          runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvyclusternodefault'
 
       - alert: DivvyClockSkew
         expr: min by (cluster, namespace, job, cluster_name, peer) (abs(divvy_cluster_clock_skew_seconds)) > 0.1
@@ -124,7 +125,7 @@ groups:
         annotations:
           summary: 'The clock of {{ $labels.peer }} is off.'
           description: 'It differs by {{ $value | humanizeDuration }} from the clock of every other node. Above a second the node serves nothing.'
-          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvyclockskew
+          runbook_url: 'http://localhost:12345/docs/runbooks#divvyclockskew'
 
   # Whether every target is scraped once at each of its slots.
   - name: divvy-coverage
@@ -137,7 +138,7 @@ groups:
         annotations:
           summary: '{{ $value }} targets of {{ $labels.component_id }} are scraped by nobody.'
           description: 'Nodes know different targets, and who should serve these does not know them. divvy fleet coverage names them and the label that differs.'
-          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvytargetsunowned
+          runbook_url: 'http://localhost:12345/docs/runbooks#divvytargetsunowned'
 
       - alert: DivvyTargetsMultiplyOwned
         expr: max by (cluster, namespace, job, component_id) (divvy_fleet_targets_multiple) > 0
@@ -147,7 +148,7 @@ groups:
         annotations:
           summary: '{{ $value }} targets of {{ $labels.component_id }} are scraped by several nodes.'
           description: 'Their labels differ from node to node, so that each takes them for targets of its own. divvy fleet coverage names them and the label that differs.'
-          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvytargetsmultiplyowned
+          runbook_url: 'http://localhost:12345/docs/runbooks#divvytargetsmultiplyowned'
 
       - alert: DivvyNodesDisagree
         expr: max by (cluster, namespace, job, component_id) (divvy_fleet_nodes_disagreeing) > 0
@@ -157,7 +158,7 @@ groups:
         annotations:
           summary: '{{ $value }} nodes know other targets of {{ $labels.component_id }} than most.'
           description: 'Their discovery finds something else. As long as it does, targets may be scraped twice or by nobody.'
-          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvynodesdisagree
+          runbook_url: 'http://localhost:12345/docs/runbooks#divvynodesdisagree'
 
       - alert: DivvyNodesSilent
         expr: max by (cluster, namespace, job) (divvy_fleet_silent_nodes) > 0
@@ -167,7 +168,7 @@ groups:
         annotations:
           summary: '{{ $value }} nodes do not answer their peers ({{ $labels.job }}).'
           description: 'They are members of the cluster and do not say what they do in time, so nobody can tell whether their targets are scraped.'
-          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvynodessilent
+          runbook_url: 'http://localhost:12345/docs/runbooks#divvynodessilent'
 
       - alert: DivvySlotsMissed
         expr: |
@@ -180,7 +181,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} misses slots of {{ $labels.component_id }}.'
           description: 'It missed {{ $value | humanize }} slots in five minutes, and has done so for ten. A crash misses slots once; this goes on.'
-          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvyslotsmissed
+          runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvyslotsmissed'
 
       - alert: DivvySlotsUnserved
         expr: divvy:slots_served:rate15m / divvy:slots_shared:max < 0.9
@@ -190,7 +191,7 @@ groups:
         annotations:
           summary: '{{ $value | humanizePercentage }} of the slots of {{ $labels.component_id }} are served.'
           description: 'The nodes together serve fewer slots than their targets have. Some targets are scraped by nobody.'
-          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvyslotsunserved
+          runbook_url: 'http://localhost:12345/docs/runbooks#divvyslotsunserved'
 
       - alert: DivvySlotsDoubled
         expr: divvy:slots_served:rate15m / divvy:slots_shared:max > 1.1
@@ -200,7 +201,7 @@ groups:
         annotations:
           summary: '{{ $value | humanizePercentage }} of the slots of {{ $labels.component_id }} are served.'
           description: 'The nodes together serve more slots than their targets have. Some targets are scraped by several nodes.'
-          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvyslotsdoubled
+          runbook_url: 'http://localhost:12345/docs/runbooks#divvyslotsdoubled'
 
   # Whether what was scraped arrives.
   - name: divvy-delivery
@@ -221,7 +222,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} is behind in sending to {{ $labels.url }}, and falls further behind.'
           description: 'The oldest sample that was not delivered is {{ $value | humanizeDuration }} old. Nothing is lost while the log on disk has room.'
-          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvybackloggrowing
+          runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvybackloggrowing'
 
       - alert: DivvySeriesRejected
         expr: |
@@ -234,7 +235,7 @@ groups:
         annotations:
           summary: '{{ $labels.url }} keeps rejecting some series of {{ $labels.instance }}.'
           description: 'Their samples wait in a side queue, and the oldest undelivered sample is {{ $value | humanizeDuration }} old. The receiver accepts current samples of other series.'
-          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvyseriesrejected
+          runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvyseriesrejected'
 
       - alert: DivvyMemoryExhausted
         expr: |
@@ -245,7 +246,7 @@ groups:
         annotations:
           summary: '{{ $labels.component_id }} on {{ $labels.instance }} rejects data for lack of memory.'
           description: '{{ $value | humanize }} rejections of the kind {{ $labels.kind }} in five minutes.'
-          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvymemoryexhausted
+          runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvymemoryexhausted'
 
       - alert: DivvyDataDropped
         expr: |
@@ -265,7 +266,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} loses samples for {{ $labels.url }}.'
           description: '{{ $value | humanize }} samples a second are lost for good: refused by the receiver, too old, or beyond the room on disk.'
-          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvydatadropped
+          runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvydatadropped'
 
       - alert: DivvyLogsBehind
         expr: |
@@ -277,7 +278,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} is behind in sending logs to {{ $labels.endpoint }}, and falls further behind.'
           description: 'The oldest line that was not delivered is {{ $value | humanizeDuration }} old. Nothing is lost while the log on disk has room.'
-          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvylogsbehind
+          runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvylogsbehind'
 
       - alert: DivvyLogLinesDropped
         expr: |
@@ -290,7 +291,64 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} loses log lines for {{ $labels.host }}: {{ $labels.reason }}.'
           description: '{{ $value | humanize }} lines a second are lost for good.'
-          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvyloglinesdropped
+          runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvyloglinesdropped'
+
+      - alert: DivvyOTLPBehind
+        expr: |
+          divvy_otel_backlog_seconds > 300
+          and deriv(divvy_otel_backlog_seconds[15m]) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.component_id }} on {{ $labels.instance }} is behind in sending OTLP, and falls further behind.'
+          description: 'The oldest undelivered request is {{ $value | humanizeDuration }} old. Nothing is lost while the queue has room.'
+          runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvyotlpbehind'
+
+      - alert: DivvyOTLPDropped
+        expr: |
+          rate(divvy_otel_rejected_items_total[5m]) + rate(divvy_otel_log_dropped_items_total[5m]) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.component_id }} on {{ $labels.instance }} loses OTLP data.'
+          description: '{{ $value | humanize }} items a second are rejected by the receiver, or do not fit into the queue.'
+          runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvyotlpdropped'
+
+      - alert: DivvyProfilesBehind
+        expr: |
+          divvy_pyroscope_write_backlog_seconds > 300
+          and deriv(divvy_pyroscope_write_backlog_seconds[15m]) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} is behind in sending profiles to {{ $labels.endpoint }}, and falls further behind.'
+          description: 'The oldest undelivered profile is {{ $value | humanizeDuration }} old. Nothing is lost while the queue has room.'
+          runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvyprofilesbehind'
+
+      - alert: DivvyProfilesDropped
+        expr: |
+          rate(pyroscope_write_dropped_profiles_total[5m]) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }} loses profiles for {{ $labels.endpoint }}.'
+          description: '{{ $value | humanize }} profiles a second are rejected by the server, or do not fit into the queue.'
+          runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvyprofilesdropped'
+
+      - alert: DivvyDataFails
+        expr: |
+          divvy_component_data_faults > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Data fails in {{ $labels.component_id }} on {{ $labels.instance }}: {{ $labels.kind }}.'
+          description: 'Data is rejected, dropped or not processed before it reaches a queue. The page of the component has the last error.'
+          runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvydatafails'
 
       - alert: DivvyDiskRefuses
         expr: divvy_remote_log_degraded == 1
@@ -299,8 +357,8 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $labels.instance }} cannot write its log for {{ $labels.url }}.'
-          description: 'The disk is full or read-only. Samples are kept in memory, at most 32 MiB; beyond that, or if the process ends, they are lost.'
-          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvydiskrefuses
+          description: 'The disk is full or read-only. Samples are kept in memory; when that is full, or if the process ends, they are lost.'
+          runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvydiskrefuses'
 
   # Whether nodes run what they were given.
   - name: divvy-configuration
@@ -313,7 +371,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} refused its configuration.'
           description: 'It goes on with the one before. After a restart it would not start at all.'
-          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvyconfigloadfailed
+          runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvyconfigloadfailed'
 
       - alert: DivvyComponentUnhealthy
         expr: |
@@ -326,4 +384,4 @@ groups:
         annotations:
           summary: '{{ $value }} components of {{ $labels.instance }} are {{ $labels.health_type }}.'
           description: 'What they do is not done. The page of the node lists them with the reason.'
-          runbook_url: https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#divvycomponentunhealthy
+          runbook_url: 'http://{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}/docs/runbooks#divvycomponentunhealthy'

@@ -591,3 +591,73 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="DivvyComponentUnhealthy",alertstate="firing",job="divvy",instance="a",controller_path="/",health_type="exited",severity="warning"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 45m}
+
+  - name: a backlog of OTLP
+    interval: 1m
+    input_series:
+      - {series: 'divvy_otel_backlog_seconds{job="divvy",instance="a",component_path="/",component_id="w"}', values: '0x10 60+60x30 0x20'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 20m}
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 30m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="DivvyOTLPBehind",alertstate="firing",job="divvy",instance="a",component_path="/",component_id="w",severity="warning"}', value: 1}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 50m}
+
+  - name: OTLP that the receiver rejects
+    interval: 1m
+    input_series:
+      - {series: 'divvy_otel_rejected_items_total{job="divvy",instance="a",component_path="/",component_id="w"}', values: '0x10 60+60x20 1260x30'}
+      - {series: 'divvy_otel_log_dropped_items_total{job="divvy",instance="a",component_path="/",component_id="w"}', values: '0x60'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 14m}
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 20m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="DivvyOTLPDropped",alertstate="firing",job="divvy",instance="a",component_path="/",component_id="w",severity="critical"}', value: 1}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 50m}
+
+  - name: a backlog of profiles
+    interval: 1m
+    input_series:
+      - {series: 'divvy_pyroscope_write_backlog_seconds{job="divvy",instance="a",component_path="/",component_id="w",endpoint="u"}', values: '0x10 60+60x30 0x20'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 20m}
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 30m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="DivvyProfilesBehind",alertstate="firing",job="divvy",instance="a",component_path="/",component_id="w",endpoint="u",severity="warning"}', value: 1}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 50m}
+
+  - name: profiles that the server rejects
+    interval: 1m
+    input_series:
+      - {series: 'pyroscope_write_dropped_profiles_total{job="divvy",instance="a",component_path="/",component_id="w",endpoint="u"}', values: '0x10 60+60x20 1260x30'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 14m}
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 20m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="DivvyProfilesDropped",alertstate="firing",job="divvy",instance="a",component_path="/",component_id="w",endpoint="u",severity="critical"}', value: 1}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 50m}
+
+  - name: data that fails before the queues
+    interval: 1m
+    input_series:
+      - {series: 'divvy_component_data_faults{job="divvy",instance="a",component_path="/",component_id="w",kind="fails"}', values: '_x10 1x20 stale'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 14m}
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 20m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="DivvyDataFails",alertstate="firing",job="divvy",instance="a",component_path="/",component_id="w",kind="fails",severity="warning"}', value: 1}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 50m}
+    alert_rule_test:
+      - alertname: DivvyDataFails
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: divvy, instance: a, component_path: /, component_id: w, kind: fails, severity: warning}
+            exp_annotations:
+              summary: 'Data fails in w on a: fails.'
+              description: Data is rejected, dropped or not processed before it reaches a queue. The page of the component has the last error.
+              runbook_url: http://a:12345/docs/runbooks#divvydatafails

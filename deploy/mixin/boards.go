@@ -1,7 +1,9 @@
 package mixin
 
 // Dashboards returns all of them.
-func Dashboards() []Dashboard { return []Dashboard{fleet(), node(), scraping(), logs()} }
+func Dashboards() []Dashboard {
+	return []Dashboard{fleet(), node(), scraping(), logs(), otlpAndProfiles()}
+}
 
 // one returns a panel with a single query.
 func one(kind Kind, title, unit, expr, legend, description string) Panel {

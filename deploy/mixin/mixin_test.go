@@ -108,8 +108,11 @@ func TestAlertsAreComplete(t *testing.T) {
 		if a.Annotations["summary"] == "" || a.Annotations["description"] == "" {
 			t.Errorf("%s says nothing", a.Alert)
 		}
-		const docs = "https://github.com/divvy-collector/divvy/blob/main/docs/runbooks.md#"
-		if a.Annotations["runbook_url"] != docs+strings.ToLower(a.Alert) {
+		host := "localhost:12345"
+		if strings.Contains(a.Annotations["summary"]+a.Annotations["description"], "$labels.instance") {
+			host = `{{ reReplaceAll "^[^:]+$" "$0:12345" $labels.instance }}`
+		}
+		if a.Annotations["runbook_url"] != "http://"+host+"/docs/runbooks#"+strings.ToLower(a.Alert) {
 			t.Errorf("%s has runbook_url %s", a.Alert, a.Annotations["runbook_url"])
 		}
 		if !strings.Contains(string(runbooks), "\n## "+a.Alert+"\n") {
