@@ -317,8 +317,7 @@ func (c *prometheusScrape) Health() component.Health {
 	if err != nil {
 		return component.Health{State: component.Unhealthy, Message: err.Error(), Since: since}
 	}
-	// Some may be down all the same.
-	return component.Health{State: component.Healthy, Message: "no target is left out", Since: since}
+	return component.Health{State: component.Healthy, Message: "all targets are valid; the page Targets shows which are up", Since: since}
 }
 
 // scrapeDebug is what the component's page shows.
@@ -356,7 +355,9 @@ func (c *prometheusScrape) DebugInfo() any {
 		by := ""
 		if t.Clustered {
 			m, _ := t.Owner(c.env.View.Load(), now)
-			by = m.Name
+			if by = m.Name; by != c.env.Self { // this node's last result is out of date
+				t.Health, t.Scrape = status.Unknown, status.Scrape{}
+			}
 		}
 		d.Targets = append(d.Targets, scrapeTarget{
 			Job: t.Job, URL: t.URL, Health: t.Health, ScrapedBy: by, Labels: t.Labels.Map(),

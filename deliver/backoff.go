@@ -43,7 +43,9 @@ func (e *Endpoint) waitBackoff(ctx context.Context, a Answer, attempt int) error
 	if a.RetryAfter > 0 {
 		ending, retry = nil, nil
 	}
-	timer := time.NewTimer(computeBackoff(*e.settings.Load(), a, attempt))
+	wait := computeBackoff(*e.settings.Load(), a, attempt)
+	e.health.noteBackoff(wait)
+	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	defer func(begin time.Time) { e.load.busy.Add(int64(time.Since(begin))) }(time.Now())
 	select {

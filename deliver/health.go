@@ -23,6 +23,7 @@ type health struct {
 	since    time.Time     // of the first failure in the streak
 	taken    time.Time     // when the receiver last took something
 	trouble  time.Time     // since when nothing was taken; zero: the last request was
+	retryAt  time.Time     // the end of the backoff that began last
 	refusing bool          // the last answer was a refusal
 	barred   bool          // the receiver does not let us in
 	last     string        // why the last request failed or was refused
@@ -51,6 +52,12 @@ func (h *health) fail(a Answer) (streak int, lasting time.Duration, tell bool) {
 		h.loud, h.told, tell = true, now, true
 	}
 	return h.streak, now.Sub(h.since), tell
+}
+
+func (h *health) noteBackoff(d time.Duration) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.retryAt = time.Now().Add(d).Round(0)
 }
 
 // refuse notes that the receiver answers, and refuses what it was sent.

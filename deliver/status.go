@@ -21,6 +21,7 @@ type Status struct {
 	status.Endpoint           // but for its Component
 	Oldest          time.Time // item that is not delivered; zero: all are
 	LastError       string    // of the last failed request
+	Rejected        int64     // requests that were not retried
 	Lanes           int       // that items are written for; 0: the signal has no choice
 }
 
@@ -32,6 +33,7 @@ func (e *Endpoint) Status(t Totals, now time.Time) Status {
 		Backlog: log.Items, Bytes: log.Bytes, Apart: apart.Items,
 		Sent: t.Sent, SentBytes: t.SentBytes, Dropped: map[string]int64{}, Retried: e.load.retried.Load(),
 	}}
+	s.Rejected = e.load.refused.Load()
 	maps.Copy(s.Dropped, t.Dropped)
 	s.Dropped[FullReason] += log.DroppedItems + apart.DroppedItems
 	maps.DeleteFunc(s.Dropped, func(_ string, n int64) bool { return n == 0 })
@@ -49,6 +51,9 @@ func (e *Endpoint) Status(t Totals, now time.Time) Status {
 	s.LastError = status.HidePasswords(h.last)
 	if !h.trouble.IsZero() {
 		s.FailingSince, s.Err, s.Refused = h.trouble, s.LastError, h.refusing
+		if h.retryAt.After(now) {
+			s.NextAttempt = h.retryAt
+		}
 	}
 	if h.noLog != "" {
 		s.Err = h.noLog
@@ -60,6 +65,7 @@ func (e *Endpoint) Status(t Totals, now time.Time) Status {
 func (s Status) Plus(o Status) Status {
 	s.Backlog, s.Bytes, s.Apart = s.Backlog+o.Backlog, s.Bytes+o.Bytes, s.Apart+o.Apart
 	s.Sent, s.SentBytes, s.Retried = s.Sent+o.Sent, s.SentBytes+o.SentBytes, s.Retried+o.Retried
+	s.Rejected, s.NextAttempt = s.Rejected+o.Rejected, cmp.Or(s.NextAttempt, o.NextAttempt)
 	s.Behind, s.HandedOver = max(s.Behind, o.Behind), s.HandedOver+o.HandedOver
 	s.WaitsFor, s.Via = cmp.Or(s.WaitsFor, o.WaitsFor), cmp.Or(s.Via, o.Via)
 	for _, b := range o.Held {
@@ -88,7 +94,7 @@ func (s Status) Plus(o Status) Status {
 func (e *Endpoint) Remember(s Status, now time.Time) {
 	p := status.Point{
 		At: now.Round(0), Lag: s.Lag, Backlog: s.Backlog, Bytes: s.Bytes,
-		Sent: s.Sent, SentBytes: s.SentBytes, Failed: s.Retried + e.load.refused.Load(),
+		Sent: s.Sent, SentBytes: s.SentBytes, Failed: s.Retried + s.Rejected,
 	}
 	for _, n := range s.Dropped {
 		p.Dropped += n

@@ -1,6 +1,8 @@
 package otel
 
 import (
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
@@ -17,7 +19,7 @@ const failedPrefix = "otelcol_exporter_send_failed_"
 // A tally counts what becomes of the data of a Store.
 type tally struct {
 	failed  map[wire.Signal]*prometheus.CounterVec
-	counter writer.Counter
+	counter writer.Counter // by unit
 }
 
 // newTally registers the metrics of a Store that has these backlogs.
@@ -40,6 +42,22 @@ func newTally(reg prometheus.Registerer, backlogs func() []*backlog) *tally {
 	metrics.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "otelcol_exporter_queue_size", Help: "Requests that wait on disk for the receiver.",
 	}, sum(func(s queue.Stats) int64 { return s.Records }))
+	metrics.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "divvy_otel_backlog_seconds", Help: "Age of the oldest undelivered request.",
+	}, func() (seconds float64) {
+		for _, b := range backlogs() {
+			seconds = max(seconds, b.endpoint.Status(time.Now()).Lag.Seconds())
+		}
+		return seconds
+	})
+	metrics.NewCounterFunc(prometheus.CounterOpts{
+		Name: "divvy_otel_rejected_items_total", Help: "Items of all signals that were discarded because the receiver rejected them, or they were unreadable.",
+	}, func() (items float64) {
+		for _, n := range t.counter.Totals().Dropped {
+			items += float64(n)
+		}
+		return items
+	})
 	metrics.NewCounterFunc(prometheus.CounterOpts{
 		Name: "divvy_otel_log_dropped_items_total", Help: "Items lost to the cap of the log.",
 	}, sum(func(s queue.Stats) int64 { return s.DroppedItems }))
@@ -54,7 +72,7 @@ func (t *tally) sent(r wire.Request, rejected int) {
 	if rejected > 0 {
 		t.dropped(r.Signal, rejected, "partial_success")
 	}
-	t.counter.AddSent("", r.Items-rejected, len(r.Body))
+	t.counter.AddSent(string(units[r.Signal]), r.Items-rejected, len(r.Body))
 }
 
 // dropped counts items that are given up.
@@ -62,5 +80,5 @@ func (t *tally) dropped(signal wire.Signal, items int, reason string) {
 	if c := t.failed[signal]; c != nil {
 		c.WithLabelValues(reason).Add(float64(items))
 	}
-	t.counter.AddDropped("", reason, items, 0)
+	t.counter.AddDropped(string(units[signal]), reason, items, 0)
 }

@@ -1,7 +1,9 @@
 package otel
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -25,7 +27,37 @@ func (s *Store) status(now time.Time) deliver.Status {
 		}
 		sum = sum.Plus(other)
 	}
+	sum.Signals = s.countSignals()
 	return sum.Plus(deliver.Status{Endpoint: status.Endpoint{Sent: totals.Sent, SentBytes: totals.SentBytes, Dropped: totals.Dropped}})
+}
+
+// countSignals returns the counts of the signals that have any. The queue of requests that keep
+// failing mixes signals, so it counts items.
+func (s *Store) countSignals() (list []status.SignalCounts) {
+	byUnit := map[string]status.SignalCounts{}
+	for unit, counts := range s.tally.counter.ByTenant() {
+		c := status.SignalCounts{Sent: counts.Sent.Items}
+		for _, dropped := range counts.Dropped {
+			c.Dropped += dropped.Items
+		}
+		byUnit[unit] = c
+	}
+	for _, b := range s.all() {
+		unit, stats := string(units[b.signal]), b.endpoint.Stats()
+		if b.isAside() {
+			unit = ""
+		}
+		c := byUnit[unit]
+		c.Backlog, c.Dropped = c.Backlog+stats.Items, c.Dropped+stats.DroppedItems
+		byUnit[unit] = c
+	}
+	for _, unit := range slices.Sorted(maps.Keys(byUnit)) {
+		if c := byUnit[unit]; c != (status.SignalCounts{}) {
+			c.Unit = cmp.Or(unit, "items")
+			list = append(list, c)
+		}
+	}
+	return list
 }
 
 // History returns the last hour.

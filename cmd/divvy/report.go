@@ -49,6 +49,7 @@ func (c *Collector) newReporter() *report.Reporter {
 		Taps:         tap.NewHub(c.cfg.Cluster.Node.Name, c.pipeline.FindFeed),
 		SampleSeries: c.sampleSeries,
 		ConfigText:   c.readConfigText,
+		ReadsLogs:    c.readsLogs,
 		Try:          c.tryTarget,
 		Registry:     c.registry,
 
@@ -87,7 +88,7 @@ func (c *Collector) describe() report.Node {
 		Queues:   c.endpoints(),
 	}
 	n.Load.CPU, n.Load.RSS = c.usage.read(time.Now())
-	n.Load.Capacity = containerMemory()
+	n.Load.Capacity, n.Load.Anonymous = containerMemory(), usedMemory()
 	c.countSlots(&n.Load)
 	if c.node != nil {
 		c.describeMember(&n)
@@ -291,6 +292,13 @@ func (c *Collector) readers() []status.Source {
 		}
 	}
 	return list
+}
+
+func (c *Collector) readsLogs() bool {
+	for range pipeline.Powers[component.Reader](c.pipeline) {
+		return true
+	}
+	return false
 }
 
 // losses returns which lines of logs all components have not passed on.

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -114,15 +115,24 @@ func (c Component) Endpoints() []status.Endpoint {
 // ListCounts implements component.Accountant. An item counts once for each endpoint, and only on
 // the node that holds or delivers it.
 func (c Component) ListCounts() []accounting.Entry {
-	list := []accounting.Entry{{Unit: accounting.Unit(c.Items)}}
+	var list []accounting.Entry
+	totals := map[accounting.Unit]accounting.Counts{}
 	for _, s := range c.Status() {
-		e := accounting.Entry{Step: "endpoint " + s.Name + " (" + s.URL + ")", Unit: list[0].Unit}
-		e.Out, e.Held, e.Failure.Error = s.Sent, s.Backlog+s.Apart, s.LastError
-		for _, reason := range slices.Sorted(maps.Keys(s.Dropped)) {
-			e.Failed, e.Failure.Error = e.Failed+s.Dropped[reason], cmp.Or(e.Failure.Error, s.DropReason(reason))
+		all, reason := status.SignalCounts{Unit: c.Items, Sent: s.Sent, Backlog: s.Backlog + s.Apart}, s.LastError
+		for _, code := range slices.Sorted(maps.Keys(s.Dropped)) {
+			all.Dropped, reason = all.Dropped+s.Dropped[code], cmp.Or(reason, s.DropReason(code))
 		}
-		list[0].Counts = list[0].Plus(e.Counts)
-		list = append(list, e)
+		if accounting.Unit(c.Items) != accounting.Items {
+			s.Signals = []status.SignalCounts{all}
+		}
+		for _, n := range s.Signals {
+			e := accounting.Entry{Step: fmt.Sprintf("%s to %s (%s)", n.Unit, s.URL, s.Name), Unit: accounting.Unit(n.Unit)}
+			e.Out, e.Held, e.Failed, e.Failure.Error = n.Sent, n.Backlog, n.Dropped, reason
+			list, totals[e.Unit] = append(list, e), totals[e.Unit].Plus(e.Counts)
+		}
+	}
+	for unit, counts := range totals {
+		list = append(list, accounting.Entry{Unit: unit, Counts: counts})
 	}
 	return list
 }

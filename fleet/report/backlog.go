@@ -212,5 +212,13 @@ func describeDelivery(e status.Endpoint, now time.Time) string {
 	if e.Err != "" {
 		text += beforeErr + e.Err
 	}
-	return text
+	return text + DescribeBackoff(e, now)
+}
+
+// DescribeBackoff returns a clause about the next attempt, unless that is about to be made.
+func DescribeBackoff(e status.Endpoint, now time.Time) string {
+	if wait := e.NextAttempt.Sub(now); wait >= 2*time.Second {
+		return fmt.Sprintf("; next attempt in %.0f s", wait.Seconds())
+	}
+	return ""
 }

@@ -61,6 +61,7 @@ type LogPage struct {
 	Sources    []LogSource    `json:"sources"` // the worst first
 	Losses     []LogLoss      `json:"losses"`  // of the query's component and node
 	Silent     []Silent       `json:"silent"`
+	Unread     []Unread       `json:"unread,omitempty"` // of nodes that died in the last hour
 }
 
 // Logs returns the sources of logs that q selects, of all nodes. An error says what is
@@ -144,7 +145,9 @@ func (r *Reporter) logs(q LogQuery) LogPage {
 	if r.cfg.Losses != nil {
 		losses = r.cfg.Losses()
 	}
-	return selectLogs(r.cfg.Self, r.sources(), losses, q)
+	page := selectLogs(r.cfg.Self, r.sources(), losses, q)
+	page.Unread = r.peerLogs.listUnread(deathsIn(r.times.list(), r.cfg.Now()))
+	return page
 }
 
 // selectLogs returns what a node has for q. Its sources are in order.
@@ -192,7 +195,10 @@ func mergeLogs(parts []LogPage) LogPage {
 		page.Components = append(page.Components, p.Components...)
 		page.Sources = append(page.Sources, p.Sources...)
 		page.Losses = append(page.Losses, p.Losses...)
+		page.Unread = append(page.Unread, p.Unread...)
 	}
+	slices.SortStableFunc(page.Unread, func(a, b Unread) int { return cmp.Compare(a.Node, b.Node) })
+	page.Unread = slices.CompactFunc(page.Unread, func(a, b Unread) bool { return a.Node == b.Node })
 	slices.Sort(page.Components)
 	page.Components = slices.Compact(page.Components)
 	slices.SortStableFunc(page.Sources, func(a, b LogSource) int { return cmp.Or(worse(a.Source, b.Source), strings.Compare(a.Node, b.Node)) })

@@ -63,12 +63,13 @@ type Load struct {
 	Down             int     `json:"down"`    // of those served
 	Failing          int     `json:"failing"` // of those owned, whoever scraped them last
 	SamplesPerSecond float64 `json:"samplesPerSecond"`
-	Series           int     `json:"series"`         // of the targets that it scrapes
-	BytesPerSecond   float64 `json:"bytesPerSecond"` // scraped
-	CPU              float64 `json:"cpu"`            // cores
-	RSS              int64   `json:"rss"`            // bytes
-	Capacity         int64   `json:"capacity"`       // bytes of memory that its container may use; 0: there is no limit
-	SlotsServed      int64   `json:"slotsServed"`    // since the start, as are those below
+	Series           int     `json:"series"`              // of the targets that it scrapes
+	BytesPerSecond   float64 `json:"bytesPerSecond"`      // scraped
+	CPU              float64 `json:"cpu"`                 // cores
+	RSS              int64   `json:"rss"`                 // bytes
+	Anonymous        int64   `json:"anonymous,omitempty"` // the part of RSS that the kernel cannot drop
+	Capacity         int64   `json:"capacity"`            // bytes of memory that its container may use; 0: there is no limit
+	SlotsServed      int64   `json:"slotsServed"`         // since the start, as are those below
 	SlotsMissed      int64   `json:"slotsMissed"`
 
 	Traffic Traffic `json:"traffic,omitzero"`

@@ -47,6 +47,7 @@ type Config struct {
 	Taps         *tap.Hub
 	SampleSeries func(limit int) []volume.Sample
 	ConfigText   func() configdiff.Block // without secrets
+	ReadsLogs    func() bool             // whether a component has Sources
 
 	// HasPartialTargets reports whether a component gets its targets from shared discovery.
 	HasPartialTargets func(component string) bool
@@ -122,6 +123,8 @@ type Reporter struct {
 	peersAreUp  atomic.Bool          // the last briefs have ruled out failing targets
 	history     outageHistory
 	volume      volumeCache
+	peerLogs    peerLogs
+	localLogs   memo[Unread]
 	differences differences
 
 	summarized memo[inventory] // see summary

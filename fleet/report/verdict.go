@@ -124,8 +124,9 @@ func (d *Drift) sentence() string {
 	return text
 }
 
-// moment is what differs where several nodes say the same: since when, by how much, and their own port.
-var moment = regexp.MustCompile(`\bsince \d\d:\d\d:\d\d \w+|\bis \S+ behind\b|\S+:\d+->`)
+// moment is what differs where several nodes say the same: since when, by how much, their own port,
+// and their backoff.
+var moment = regexp.MustCompile(`\bsince \d\d:\d\d:\d\d \w+|\bis \S+ behind\b|\S+:\d+->|; next attempt in \d+ s$`)
 
 // nodeProblems returns the problems of all nodes, without their findings. A problem of several nodes
 // is listed once, in the words of the first.

@@ -109,6 +109,7 @@ func (r *Reporter) Run(ctx context.Context) {
 	var asking sync.WaitGroup
 	asking.Go(func() { r.askAgain(ctx) })
 	asking.Go(func() { r.shareOutages(ctx) })
+	asking.Go(func() { r.followPeerLogs(ctx) })
 	defer asking.Wait()
 	w := watch{components: map[string]*dispute{}}
 	var next time.Time // when to look again

@@ -40,6 +40,7 @@ import (
 //	{"want":"tap","tap":…}          []tap.Item
 //	{"want":"series","limit":…}     []volume.Sample
 //	{"want":"config"}               configdiff.Block
+//	{"want":"local-logs"}           Unread
 type request struct {
 	Want      string    `json:"want"`
 	Component string    `json:"component,omitempty"`
@@ -81,6 +82,8 @@ const (
 	wantTap     = "tap"
 	wantSeries  = "series"
 	wantConfig  = "config"
+
+	wantLocalLogs = "local-logs"
 )
 
 // served is which targets a node owns or has scraped lately, and which ones it
@@ -211,6 +214,8 @@ func (r *Reporter) answer(ctx context.Context, req request) (any, error) {
 		return r.sampleSeriesHere(req.Limit), nil
 	case wantConfig:
 		return r.readConfigText(), nil
+	case wantLocalLogs:
+		return r.listLocalLogs(), nil
 	case wantMarks:
 		wanted, err := coverage.DecodeKeys(req.Keys)
 		if err != nil {

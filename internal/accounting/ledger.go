@@ -111,6 +111,11 @@ func (l *Ledger) SetCopies(list []Entry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.steps = slices.DeleteFunc(l.steps, func(a *account) bool { return a.isCopy && !slices.ContainsFunc(list, a.matches) })
+	for _, a := range l.totals {
+		if !slices.ContainsFunc(list, a.matches) {
+			a.copied = Counts{}
+		}
+	}
 	for _, e := range list {
 		a := l.openLocked(e.Step, e.Unit)
 		if e.Failed > a.copied.Failed || e.Errors > a.copied.Errors || truncate(e.Failure.Error) != a.last.Error {

@@ -140,6 +140,10 @@ type Endpoint struct {
 	FailingSince time.Time `json:"failingSince,omitzero"` // since when nothing was taken; zero: the last request was
 	Refused      bool      `json:"refused,omitempty"`     // the receiver answers, and refuses for good what it is sent: see Dropped
 
+	NextAttempt time.Time `json:"nextAttempt,omitzero"` // the end of the current backoff
+
+	Signals []SignalCounts `json:"signals,omitempty"` // the items of OpenTelemetry, by signal
+
 	// The part of the endpoint in a cluster.
 	Behind     time.Duration `json:"behind,omitempty"`     // time that the oldest item of Backlog has been queued, without rejected tenants
 	WaitsFor   string        `json:"waitsFor,omitempty"`   // node whose older items must arrive first
@@ -153,6 +157,14 @@ type Endpoint struct {
 	SentBytes int64            `json:"sentBytes"` // compressed, on the wire
 	Dropped   map[string]int64 `json:"dropped"`   // samples, by reason
 	Retried   int64            `json:"retried"`   // requests that failed and were made again
+}
+
+// SignalCounts are the counts of an Endpoint for one signal.
+type SignalCounts struct {
+	Unit    string `json:"unit"`
+	Sent    int64  `json:"sent"`
+	Backlog int64  `json:"backlog"`
+	Dropped int64  `json:"dropped"`
 }
 
 // Units returns the name of what is counted, in the plural.

@@ -218,8 +218,8 @@ type driftView struct {
 func driftViews(f report.Fleet) []driftView {
 	var views []driftView
 	for _, d := range f.Drift {
-		views = append(views, driftView{d, fmt.Sprintf("%s %s another configuration than most nodes since %s.",
-			enumerate(d.Nodes), verb(len(d.Nodes), "runs", "run"), human.Clock(f.At, d.Since))})
+		views = append(views, driftView{d, fmt.Sprintf("%s %s another configuration than %s since %s.",
+			enumerate(d.Nodes), verb(len(d.Nodes), "runs", "run"), cmp.Or(d.ComparedWith, "most nodes"), human.Clock(f.At, d.Since))})
 	}
 	return views
 }

@@ -2,6 +2,7 @@ package ui
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/divvy-collector/divvy/fleet/balance"
 	"github.com/divvy-collector/divvy/fleet/report"
@@ -14,6 +15,7 @@ type balanceView struct {
 	Tone   string
 	Words  string
 	Others []string           // sentences about what no placement can solve, each with its remedy
+	At     time.Time          // of the measurement
 	Loads  map[string]float64 // of nodes, as multiples of their fair shares; nil: not known
 }
 
@@ -43,6 +45,9 @@ func newBalanceView(nodes []report.Node, sharesDiscovery bool) (v balanceView) {
 		return v
 	}
 	v.Tone, v.Words = balanceWords(s, sharesDiscovery)
+	if v.At = s.At; len(s.Giants) > 0 && s.Busiest != "" {
+		v.Words += " These figures count a target that is too large for one node as one fair share; the column Load has its whole size."
+	}
 	for _, l := range s.Loads {
 		if v.Loads == nil {
 			v.Loads = map[string]float64{}

@@ -38,6 +38,7 @@ type logsPage struct {
 	Pager      pager
 	Losses     []lossRow
 	Silent     []report.Silent
+	Unread     []report.Unread
 	Endpoints  remoteWritePage
 }
 
@@ -77,7 +78,7 @@ func logQuery(l link) report.LogQuery {
 func listLogs(l link, f report.Fleet, found report.LogPage, past []report.History) logsPage {
 	q := logQuery(l)
 	page := logsPage{
-		Link: l, Search: q.Text, Silent: found.Silent,
+		Link: l, Search: q.Text, Silent: found.Silent, Unread: found.Unread,
 		Reads: len(found.Components) > 0 && q.Component == "" || slices.Contains(found.Components, q.Component),
 		Pager: l.pager(q.Limit, found.Sum.Sources, found.Total), Others: found.Sum, Losses: lossesOf(f, found.Losses, q),
 	}

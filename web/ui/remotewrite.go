@@ -116,6 +116,7 @@ const (
 func newEndpointRow(node string, e status.Endpoint, now time.Time) endpointRow {
 	row := endpointRow{Node: node, Endpoint: e}
 	row.Tone, row.Words = endpointState(e, now)
+	row.Words += report.DescribeBackoff(e, now)
 	for _, n := range e.Dropped {
 		row.Lost += n
 	}

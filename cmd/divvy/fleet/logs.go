@@ -69,6 +69,9 @@ func logParams(q report.LogQuery) url.Values {
 func showLogs(p paper, a answer, page report.LogPage) (well bool) {
 	p.line("%s", countedLogs(page))
 	p.warnSilent(page.Silent)
+	for _, u := range page.Unread {
+		p.say(bad, "%s", u.Describe())
+	}
 	for _, l := range page.Losses {
 		if !l.Wanted {
 			p.line("%s on %s: %s %s %s", l.Component, strings.Join(l.Nodes, ", "), human.Count(l.Count), l.Units(), l.Text())

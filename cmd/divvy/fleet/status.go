@@ -1,9 +1,11 @@
 package fleet
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -58,7 +60,7 @@ func showStatus(p paper, a answer, f report.Fleet) (well bool) {
 // verdict says that all is well, or what is wrong.
 func (p paper) verdict(f report.Fleet) (well bool) {
 	if len(f.Verdict) == 0 {
-		p.say(good, "all is well: %s, %s", count(len(f.Nodes), "node"), covered(f))
+		p.say(good, "all is well: %s", strings.TrimSuffix(count(len(f.Nodes), "node")+", "+covered(f), ", "))
 		return true
 	}
 	p.say(bad, "%s %s wrong:", count(len(f.Verdict), "thing"), words.Verb(len(f.Verdict), "is", "are"))
@@ -80,6 +82,8 @@ func covered(f report.Fleet) string {
 	case targets > 0:
 	case slices.ContainsFunc(f.Nodes, sharing):
 		return "whose targets are not compared yet"
+	case !slices.ContainsFunc(f.Nodes, func(n report.Node) bool { return len(n.Targets) > 0 }):
+		return "" // the fleet scrapes nothing
 	default:
 		return "no targets to share out"
 	}
@@ -97,7 +101,7 @@ func nodeRow(now time.Time, n report.Node, drifts bool) []cell {
 	lag, ahead := lagOf(n), aheadOf(n.Skew)
 	row := cells(
 		n.Name, n.Stage, ago(now, turning(n)), number(n.Load.Owned), number(int(n.Load.SamplesPerSecond+0.5)),
-		fmt.Sprintf("%.2f", n.Load.CPU), human.Bytes(n.Load.RSS), "-", "-", n.Version, short(n.Config.Hash),
+		fmt.Sprintf("%.2f", n.Load.CPU), human.Bytes(cmp.Or(n.Load.Anonymous, n.Load.RSS)), "-", "-", n.Version, short(n.Config.Hash),
 	)
 	if len(n.Queues) > 0 {
 		row[7].text = span(lag)

@@ -1,0 +1,117 @@
+package report
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/report/words"
+	"github.com/divvy-collector/divvy/internal/backoff"
+)
+
+// Unread lists the logs that only a dead node could read, such as its files.
+type Unread struct {
+	Node  string    `json:"node"`
+	Died  time.Time `json:"died"`
+	Count int       `json:"count"`
+	Names []string  `json:"names"` // the first ones
+}
+
+const (
+	maxUnreadNames = 5
+
+	// A node requests the local logs of each peer that it watches once a minute, starting within
+	// noticePeersEvery after the peer has joined.
+	noticePeersEvery, refreshLogsEvery = 10 * time.Second, time.Minute
+)
+
+// peerLogs has the last known local logs of peers. It is safe for concurrent use.
+type peerLogs struct {
+	mu    sync.Mutex
+	known map[string]knownLogs
+}
+
+type knownLogs struct {
+	Unread
+	requested time.Time
+}
+
+// listLocalLogs returns the logs that no other node would take over from this one.
+func (r *Reporter) listLocalLogs() Unread {
+	return r.localLogs.get(r.cfg.Now(), refreshLogsEvery/2, func() Unread {
+		u := Unread{Node: r.cfg.Self}
+		for _, s := range r.sources() {
+			if !s.Since.IsZero() || !s.Open {
+				continue
+			}
+			if u.Count++; u.Count <= maxUnreadNames {
+				u.Names = append(u.Names, s.Name)
+			}
+		}
+		return u
+	})
+}
+
+// followPeerLogs remembers the local logs of peers until ctx is done, if this node reads logs too.
+func (r *Reporter) followPeerLogs(ctx context.Context) {
+	for r.cfg.ReadsLogs != nil && r.cfg.Watched != nil {
+		if backoff.Sleep(ctx, noticePeersEvery); ctx.Err() != nil {
+			return
+		}
+		if r.cfg.ReadsLogs() {
+			due := r.peerLogs.takeDue(r.cfg.Watched(), r.cfg.Now())
+			peers := slices.DeleteFunc(r.others(), func(p Peer) bool { return !slices.Contains(due, p.Name) })
+			r.peerLogs.store(askThese(ctx, r, peers, request{Want: wantLocalLogs}, func() Unread { return Unread{} }).said[1:])
+		}
+	}
+}
+
+// takeDue returns the peers that are to be requested now, and forgets those that are long gone.
+func (p *peerLogs) takeDue(watched []string, now time.Time) (due []string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.known == nil {
+		p.known = map[string]knownLogs{}
+	}
+	maps.DeleteFunc(p.known, func(_ string, k knownLogs) bool { return now.Sub(k.requested) > missed })
+	for _, name := range watched {
+		if k := p.known[name]; now.Sub(k.requested) >= refreshLogsEvery {
+			p.known[name], due = knownLogs{k.Unread, now}, append(due, name)
+		}
+	}
+	return due
+}
+
+func (p *peerLogs) store(responses []said[Unread]) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, s := range responses {
+		p.known[s.node] = knownLogs{s.what, p.known[s.node].requested}
+	}
+}
+
+// listUnread returns the logs of the nodes that have died.
+func (p *peerLogs) listUnread(deaths []Event) (list []Unread) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, death := range deaths {
+		if u := p.known[death.Node].Unread; u.Count > 0 {
+			u.Died = death.At
+			list = append(list, u)
+		}
+	}
+	return list
+}
+
+// Describe returns u as a sentence.
+func (u Unread) Describe() string {
+	text := fmt.Sprintf("Node %s died at %s, and no node reads its %s: %s", u.Node, words.Time(u.Died), words.Count(u.Count, "log"), strings.Join(u.Names, ", "))
+	if u.Count > len(u.Names) {
+		text += ", …"
+	}
+	return text
+}
