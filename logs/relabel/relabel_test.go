@@ -123,9 +123,9 @@ func TestErrorsComeBack(t *testing.T) {
 // comes.
 func TestTableIsBounded(t *testing.T) {
 	tab, stays := newTable(100), stream("a", "b")
-	to := tab.put(stays, stream("a", "c"))
+	to := tab.put(stays, result{stream: stream("a", "c")})
 	for range 1000 {
-		tab.put(stream("a", "x"), nil)
+		tab.put(stream("a", "x"), result{})
 		if got, known := tab.get(stays); !known || got != to {
 			t.Fatal("a stream that goes on is forgotten")
 		}

@@ -167,7 +167,7 @@ func TestFailuresAreToldAndTheNextRequestWorks(t *testing.T) {
 			t.Errorf("after %s: %d bytes, %v", uri, len(body), err)
 		}
 	}
-	f("/503", 1<<20, "server returned HTTP status 503 Service Unavailable")
+	f("/503", 1<<20, "server returned HTTP status 503 Service Unavailable: not now")
 	f("/hang", 1<<20, context.DeadlineExceeded.Error())
 	f("/cut", 1<<20, "unexpected EOF")
 	f("/moved", 1<<20, ErrUnusual.Error())
