@@ -89,6 +89,9 @@ func convertFile(from source, output, report string, con console) error {
 	if err != nil {
 		return fmt.Errorf("read configuration: %w", err)
 	}
+	if isSameFile(from.name, output) || isSameFile(from.name, report) {
+		return fmt.Errorf("%s is the input, and would be lost; write to another file", from.name)
+	}
 	from.format = cmp.Or(from.format, convert.Format(text))
 	f, err := from.convert(text)
 	if err != nil {
@@ -110,6 +113,12 @@ func convertFile(from source, output, report string, con console) error {
 		fmt.Fprintf(con.err, "Replacing the existing file %s.\n", output)
 	}
 	return os.WriteFile(output, f.Text, 0o600) // it may have passwords
+}
+
+func isSameFile(a, b string) bool {
+	first, err1 := os.Stat(a)
+	second, err2 := os.Stat(b)
+	return err1 == nil && err2 == nil && first.Mode().IsRegular() && os.SameFile(first, second)
 }
 
 // tell writes what the converted configuration lacks.

@@ -46,8 +46,9 @@ func readTopic(name string) (string, error) {
 	if strings.HasPrefix(name, "stage.") {
 		name = "loki.process"
 	}
+	name = strings.TrimPrefix(name, "docs/")
 	local := path.Base(name)
-	for _, page := range []string{"reference/" + name, name, "reference/" + strings.TrimSuffix(local, path.Ext(local))} {
+	for _, page := range []string{"reference/" + name, name, name + "/README", "reference/" + strings.TrimSuffix(local, path.Ext(local))} {
 		if text, ok := docs.ReadPage(page); ok {
 			return text, nil
 		}

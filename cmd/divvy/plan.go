@@ -5,6 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/divvy-collector/divvy/internal/configdiff"
@@ -65,12 +68,9 @@ func (c *Collector) describeState(ctx context.Context) plan.State {
 	return state
 }
 
-// evaluateForPlan evaluates a new configuration with the targets of the running one. It accepts
-// components of every stability level, since it does not know the flags of the nodes.
-func evaluateForPlan(con console, path string, running plan.State) (plan.Model, error) {
-	cfg := DefaultConfig()
-	cfg.Stability = component.Experimental
-	config, err := loadOffline(con, cfg, path, running.ListDiscovered())
+// evaluateForPlan evaluates a new configuration with the targets of the running one.
+func evaluateForPlan(con console, cfg Config, path string, running plan.State) (plan.Model, error) {
+	config, err := loadOffline(con, cfg, path, running.ListFetched())
 	if errors.Is(err, errReported) {
 		return plan.Model{}, errors.New("the new configuration is invalid")
 	} else if err != nil {
@@ -80,5 +80,21 @@ func evaluateForPlan(con console, path string, running plan.State) (plan.Model, 
 	for _, c := range config.Components {
 		instances = append(instances, plan.Instance{ID: c.ID, Kind: c.Kind.Name, Fingerprint: c.Fingerprint, Arguments: c.Arguments, Exports: c.Exports})
 	}
-	return plan.NewModel(parseMasked(config.sources, config.secrets), instances), nil
+	model := plan.NewModel(parseMasked(config.sources, config.secrets), instances)
+	if values := listMissingValues(model.Text.String()); len(values) > 0 {
+		model.Notes = []string{"The node's values of these are not known here, so differences that come from them are not real: " + strings.Join(values, ", ") + "."}
+	}
+	return model, nil
+}
+
+var hostValue = regexp.MustCompile(`\benv\("(\w+)"\)|constants\.hostname`)
+
+// listMissingValues returns the expressions that read the host name or an unset environment variable.
+func listMissingValues(text string) (list []string) {
+	for _, m := range hostValue.FindAllStringSubmatch(text, -1) {
+		if os.Getenv(m[1]) == "" && !slices.Contains(list, m[0]) {
+			list = append(list, m[0])
+		}
+	}
+	return list
 }

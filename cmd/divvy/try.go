@@ -11,7 +11,6 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/redact"
 	"github.com/divvy-collector/divvy/internal/sandbox"
-	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/web/ui/rules"
 )
 
@@ -96,7 +95,7 @@ type offlineConfig struct {
 }
 
 // loadOffline reports the errors of the configuration as divvy validate does.
-func loadOffline(con console, cfg Config, path string, discovered map[string][]telemetry.Target) (c offlineConfig, err error) {
+func loadOffline(con console, cfg Config, path string, fetched map[string]sandbox.Fetched) (c offlineConfig, err error) {
 	if err := cfg.unsupported.validate(); err != nil {
 		return c, err
 	}
@@ -106,9 +105,14 @@ func loadOffline(con console, cfg Config, path string, discovered map[string][]t
 	}
 	language := describeLanguage(path, cfg)
 	language.Secrets = redact.NewSet()
-	config, err := sandbox.Load(language, sources, discovered)
+	config, err := sandbox.Load(language, sources, fetched)
 	if err != nil {
 		return c, reportMistakes(con, path, sources, from.locate(err))
+	}
+	for _, found := range config.Components {
+		if fetched == nil && strings.HasPrefix(found.Kind.Name, "remote.") {
+			fmt.Fprintf(con.err, "Warning: %s does not run here, so its exports are empty.\n", found.ID)
+		}
 	}
 	return offlineConfig{config, sources, language.Secrets}, nil
 }

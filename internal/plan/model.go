@@ -15,6 +15,7 @@ import (
 	"reflect"
 	"strings"
 
+	"github.com/grafana/alloy/syntax/alloytypes"
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/divvy-collector/divvy/components/args"
@@ -31,6 +32,7 @@ import (
 type Model struct {
 	Text       configdiff.Block `json:"text"`
 	Components []Component      `json:"components"` // each comes after those that it refers to
+	Notes      []string         `json:"notes"`      // about what is missing
 }
 
 // A State is a running fleet, as one node reports it.
@@ -39,7 +41,6 @@ type State struct {
 	Node   string            `json:"node"`
 	Queues []status.Endpoint `json:"queues"` // of all nodes
 	Series []volume.Sample   `json:"series"` // the same
-	Notes  []string          `json:"notes"`  // about what is missing
 }
 
 // A Component is one component of a Model.
@@ -48,13 +49,14 @@ type Component struct {
 	Kind        string `json:"kind"`
 	Fingerprint string `json:"fingerprint"`
 
-	ForwardTo  []string           `json:"forwardTo,omitempty"`
-	Rules      [][]*rules.Rule    `json:"rules,omitempty"`      // on series; one list for each endpoint
-	Discovered []telemetry.Target `json:"discovered,omitempty"` // that it exports
-	Targets    []telemetry.Target `json:"targets,omitempty"`    // that it scrapes or reads
+	ForwardTo []string           `json:"forwardTo,omitempty"`
+	Rules     [][]*rules.Rule    `json:"rules,omitempty"` // on series; one list for each endpoint
+	Fetched   sandbox.Fetched    `json:"fetched,omitzero"`
+	Targets   []telemetry.Target `json:"targets,omitempty"` // that it scrapes or reads
 
 	isUnknown bool     // its arguments could not be evaluated
-	discovers bool     // it exports targets that it has found
+	fetches   bool     // its exports come from the network
+	lacksURL  bool     // the URL of an endpoint comes from a value that is missing
 	queues    []string // the keys of its endpoints
 }
 
@@ -77,10 +79,7 @@ func NewModel(text configdiff.Block, instances []Instance) Model {
 		for _, input := range sandbox.ListInputs(i.Arguments) {
 			c.ForwardTo = append(c.ForwardTo, byInput[input])
 		}
-		c.discovers = rules.Field(i.Exports, "targets").IsValid()
-		for _, t := range readField[[]args.Target](i.Exports, "targets") {
-			c.Discovered = append(c.Discovered, status.HideLabels(t.Target))
-		}
+		c.addFetched(i)
 		c.addTargets(i)
 		c.addRules(i)
 		m.Components = append(m.Components, c)
@@ -94,6 +93,27 @@ func readField[T any](body any, name string) (value T) {
 		value, _ = reflect.TypeAssert[T](field)
 	}
 	return value
+}
+
+// addFetched adds the exports that come from the network. Secrets are empty.
+func (c *Component) addFetched(i Instance) {
+	c.fetches = rules.Field(i.Exports, "targets").IsValid()
+	for _, t := range readField[[]args.Target](i.Exports, "targets") {
+		c.Fetched.Targets = append(c.Fetched.Targets, status.HideLabels(t.Target))
+	}
+	if !strings.HasPrefix(c.Kind, "remote.") {
+		return
+	}
+	values := readField[map[string]alloytypes.OptionalSecret](i.Exports, "data")
+	if values == nil {
+		values = map[string]alloytypes.OptionalSecret{"": readField[alloytypes.OptionalSecret](i.Exports, "content")}
+	}
+	c.fetches, c.Fetched.Values = true, map[string]string{}
+	for key, v := range values {
+		if c.Fetched.Values[key] = ""; !v.IsSecret {
+			c.Fetched.Values[key] = v.Value
+		}
+	}
 }
 
 // addTargets adds the targets with the labels that their data gets, or that determine what is read.
@@ -146,16 +166,17 @@ func (c *Component) addRules(i Instance) {
 		for _, value := range endpoints.Seq2() {
 			e := value.Interface()
 			c.Rules = append(c.Rules, rules.Of(e, "write_relabel_config"))
+			c.lacksURL = c.lacksURL || !strings.Contains(readField[string](e, "url"), "://")
 			c.queues = append(c.queues, deliver.Place{Name: readField[string](e, "name"), URL: readField[string](e, "url")}.Key())
 		}
 	}
 }
 
-// ListDiscovered returns the targets that components export, by ID.
-func (m Model) ListDiscovered() map[string][]telemetry.Target {
-	byID := map[string][]telemetry.Target{}
+// ListFetched returns the exports that components have from the network, by ID.
+func (m Model) ListFetched() map[string]sandbox.Fetched {
+	byID := map[string]sandbox.Fetched{}
 	for _, c := range m.Components {
-		byID[c.ID] = c.Discovered
+		byID[c.ID] = c.Fetched
 	}
 	return byID
 }

@@ -49,11 +49,12 @@ type Orphan struct {
 // Compare returns the effects of replacing the running configuration by next.
 func Compare(running State, next Model) Plan {
 	p := Plan{
-		Node: running.Node, Changes: configdiff.Compare(running.Text, next.Text), Notes: append([]string{}, running.Notes...),
+		Node: running.Node, Changes: configdiff.Compare(running.Text, next.Text), Notes: append([]string{}, slices.Concat(running.Notes, next.Notes)...),
 		Gained: []TargetChange{}, Lost: []TargetChange{}, Relabeled: []TargetChange{}, Dropped: []SeriesDrop{}, Orphans: []Orphan{},
 	}
 	before, after := running.buildGraph(), next.buildGraph()
 	p.fillGaps(before, after)
+	p.noteUnpredictable()
 	p.compareTargets(before, after)
 	p.findDropped(running.Series, before, after)
 	p.findOrphans(running, before, after)
@@ -66,9 +67,21 @@ func (p *Plan) addNote(format string, args ...any) {
 	}
 }
 
-// hasChange reports whether a component has a change in an argument that begins with prefix.
-func (p *Plan) hasChange(id, prefix string) bool {
-	return slices.ContainsFunc(p.Changes, func(c configdiff.Change) bool { return c.Component == id && strings.HasPrefix(c.Argument, prefix) })
+func (p *Plan) hasChange(id string) bool {
+	return slices.ContainsFunc(p.Changes, func(c configdiff.Change) bool { return c.Component == id })
+}
+
+// noteUnpredictable adds a note for each change whose effect on data is not computed.
+func (p *Plan) noteUnpredictable() {
+	for _, c := range p.Changes {
+		switch {
+		case c.After == "":
+		case strings.HasSuffix(c.Argument, "_limit"):
+			p.addNote("The effect of %s in %s is not computed: targets beyond it lose data. divvy fleet targets shows their sizes.", c.Argument, c.Component)
+		case strings.HasPrefix(c.Component, "import.http."), strings.HasPrefix(c.Component, "import.git."):
+			p.addNote("The module of %s is not fetched, so its effects are not known.", c.Component)
+		}
+	}
 }
 
 // fillGaps assumes that components which cannot be evaluated stay as they are, and notes the limits
@@ -81,14 +94,14 @@ func (p *Plan) fillGaps(before, after graph) {
 		if c.isUnknown && old != nil {
 			c.ForwardTo, c.Rules, c.Targets = old.ForwardTo, old.Rules, old.Targets
 		}
-		switch isWritten := p.hasChange(findRoot(id), ""); {
+		switch isWritten := p.hasChange(findRoot(id)); {
 		case old != nil && old.Fingerprint == c.Fingerprint && (id == findRoot(id) || !isWritten):
 		case c.isUnknown:
 			p.addNote("%s needs a value that is missing here, so its effects are not known.", id)
-		case c.discovers && old == nil:
-			p.addNote("%s is new, so its targets are not known; the plan assumes none.", id)
-		case isWritten && (c.discovers || strings.HasPrefix(c.Kind, "prometheus.operator.")):
-			p.addNote("%s may find other targets; the plan assumes the current ones.", id)
+		case c.fetches && old == nil:
+			p.addNote("%s is new, so its results are not known; the plan assumes none.", id)
+		case isWritten && (c.fetches || strings.HasPrefix(c.Kind, "prometheus.operator.")):
+			p.addNote("%s may have other results; the plan assumes the current ones.", id)
 		case !isWritten && id == findRoot(id):
 			p.addNote("%s differs in a secret or in its layout.", id)
 		case !isWritten:
@@ -173,16 +186,18 @@ func (p *Plan) compareTargets(before, after graph) {
 func (p *Plan) findOrphans(running State, before, after graph) {
 	for _, q := range running.Queues {
 		c, remedy := after[q.Component], ""
-		isEdited := p.hasChange(q.Component, "endpoint") || c != nil && findRoot(c.ID) != c.ID && c != before[c.ID]
 		switch {
 		case before[q.Component] == nil: // only another node has it
 			continue
 		case c == nil:
 			remedy = "keep the name of the component until its queue is empty"
-		case isEdited && !c.isUnknown && strings.HasSuffix(c.Kind, "write") && !slices.Contains(c.queues, q.Name) && !strings.HasPrefix(q.Name, "without-url-"):
-			remedy = fmt.Sprintf("set name = %q in the endpoint that is to send it", q.Name)
-		default:
+		case c == before[c.ID], !strings.HasSuffix(c.Kind, "write"), slices.Contains(c.queues, q.Name), strings.HasPrefix(q.Name, "without-url-"):
 			continue
+		case c.isUnknown || c.lacksURL:
+			p.addNote("The URL of %s needs a value that is missing here; the plan assumes that it stays.", c.ID)
+			continue
+		default:
+			remedy = fmt.Sprintf("its URL or name is different here; set name = %q in the endpoint that is to send it", q.Name)
 		}
 		i := slices.IndexFunc(p.Orphans, func(o Orphan) bool { return o.Component == q.Component && o.Endpoint == q.Name })
 		if i < 0 {

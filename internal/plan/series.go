@@ -25,10 +25,12 @@ type SeriesDrop struct {
 
 // A route follows the series of one source through the new configuration.
 type route struct {
+	plan    *Plan // for notes
 	graph   graph
 	writer  string                          // that sends them now
 	applied map[string]bool                 // the rules that they have passed already
-	pending map[*rules.Rule]*relabel.Config // the others, compiled; nil for those in applied
+	pending map[*rules.Rule]*relabel.Config // the others, compiled; nil for those to skip
+	sent    map[uint64]uint64               // the hash of the current labels by that of the new ones
 }
 
 // collectRules adds the rules between a component and the writer, and reports whether there is a way.
@@ -47,51 +49,84 @@ func (r route) collectRules(running graph, id string) (arrives bool) {
 	return arrives
 }
 
-// follow returns the reason why a series would not get from a component to the writer, or "".
-func (r route) follow(id string, lset telemetry.Labels) (cause string) {
+// follow returns the labels with which a series would get from a component to the writer, or else
+// the reason why it would not.
+func (r route) follow(id string, lset telemetry.Labels) (_ telemetry.Labels, cause string) {
 	c := r.graph[id]
 	if c == nil {
-		return notForwarded + r.writer
+		return lset, notForwarded + r.writer
 	}
 	isWriter := id == r.writer || r.graph[r.writer] == nil && c.Kind == "prometheus.remote_write" // a renamed one
 	if !isWriter && len(c.ForwardTo) == 0 {
-		return notForwarded + r.writer
+		return lset, notForwarded + r.writer
 	}
 	for _, list := range c.Rules { // one endpoint that keeps the series is enough
 		b := labels.NewBuilder(lset)
-		i := slices.IndexFunc(list, func(rule *rules.Rule) bool { return !r.apply(rule, b) })
-		if i < 0 {
-			lset, cause = b.Labels(), ""
+		if cause = r.applyRules(c, list, b); cause == "" {
+			lset = b.Labels()
 			break
 		}
-		cause = fmt.Sprintf("%s, rule %d", id, i+1)
 	}
 	if isWriter || cause != "" {
-		return cause
+		return lset, cause
 	}
 	for _, next := range c.ForwardTo {
-		found := r.follow(next, lset)
+		sent, found := r.follow(next, lset)
 		if found == "" {
-			return ""
+			return sent, ""
 		}
 		if cause == "" || cause == notForwarded+r.writer {
 			cause = found
 		}
 	}
-	return cause
+	return lset, cause
 }
 
 const notForwarded = "no longer forwarded to "
 
-func (r route) apply(rule *rules.Rule, b *labels.Builder) (keep bool) {
-	compiled, ok := r.pending[rule]
-	if !ok {
-		if !r.applied[rule.Line()] {
-			compiled, _ = rule.Compile()
+// applyRules applies the new rules of a list, and returns the name of the one that drops the series.
+func (r route) applyRules(c *Component, list []*rules.Rule, b *labels.Builder) string {
+	for i, rule := range list {
+		compiled, ok := r.pending[rule]
+		if !ok && !r.applied[rule.Line()] {
+			if at := slices.IndexFunc(rule.SourceLabels, func(name string) bool { return r.isChangedLater(name, list[i+1:], c) }); at >= 0 {
+				r.plan.addNote("The effect of %s, rule %d is not computed, because a later rule changes %s; use divvy try.", c.ID, i+1, rule.SourceLabels[at])
+			} else {
+				compiled, _ = rule.Compile()
+			}
 		}
-		r.pending[rule] = compiled
+		if r.pending[rule] = compiled; compiled != nil && !relabel.ProcessBuilder(b, compiled) {
+			return fmt.Sprintf("%s, rule %d", c.ID, i+1)
+		}
 	}
-	return compiled == nil || relabel.ProcessBuilder(b, compiled)
+	return ""
+}
+
+// isChangedLater reports whether a running rule in rest or behind c sets or removes a label, so that
+// its earlier value is not known.
+func (r route) isChangedLater(name string, rest []*rules.Rule, c *Component) bool {
+	return slices.ContainsFunc(rest, func(rule *rules.Rule) bool {
+		compiled, err := rule.Compile()
+		if err != nil || !r.applied[rule.Line()] {
+			return false
+		}
+		if compiled.Action == relabel.LabelDrop || compiled.Action == relabel.LabelKeep {
+			return compiled.Regex.MatchString(name) == (compiled.Action == relabel.LabelDrop)
+		}
+		return rule.TargetLabel == name
+	}) || slices.ContainsFunc(c.ForwardTo, func(id string) bool {
+		next := r.graph[id]
+		return next != nil && r.isChangedLater(name, slices.Concat(next.Rules...), next)
+	})
+}
+
+// detectCollision returns a cause if another series would be sent with the same labels.
+func (r route) detectCollision(now, sent telemetry.Labels) (cause string) {
+	if first, ok := r.sent[sent.Hash()]; ok && first != now.Hash() {
+		return "new rules give them the labels of another series"
+	}
+	r.sent[sent.Hash()] = now.Hash()
+	return ""
 }
 
 // An origin is the component that a series comes from, now and in the new configuration.
@@ -129,6 +164,7 @@ func identifyTarget(lset telemetry.Labels) [2]string {
 
 // A router finds the fate of series.
 type router struct {
+	plan          *Plan
 	before, after graph
 	origins       map[[2]string][]origin
 	routes        map[[2]string]*route // by source and writer; nil if there is no way
@@ -146,8 +182,9 @@ func (r router) findCause(writer string, lset telemetry.Labels) (cause string) {
 		case o.after == "":
 			cause = "targets that " + o.before + " loses"
 		default:
-			if cause = way.follow(o.after, lset); cause == "" {
-				return ""
+			var sent telemetry.Labels
+			if sent, cause = way.follow(o.after, lset); cause == "" {
+				return way.detectCollision(lset, sent)
 			}
 		}
 	}
@@ -157,7 +194,7 @@ func (r router) findCause(writer string, lset telemetry.Labels) (cause string) {
 func (r router) findRoute(source, writer string) *route {
 	way, ok := r.routes[[2]string{source, writer}]
 	if !ok {
-		way = &route{graph: r.after, writer: writer, applied: map[string]bool{}, pending: map[*rules.Rule]*relabel.Config{}}
+		way = &route{plan: r.plan, sent: map[uint64]uint64{}, graph: r.after, writer: writer, applied: map[string]bool{}, pending: map[*rules.Rule]*relabel.Config{}}
 		if !way.collectRules(r.before, source) {
 			way = nil
 		}
@@ -167,7 +204,7 @@ func (r router) findRoute(source, writer string) *route {
 }
 
 func (p *Plan) findDropped(samples []volume.Sample, before, after graph) {
-	r := router{before: before, after: after, origins: p.findOrigins(before, after), routes: map[[2]string]*route{}}
+	r := router{plan: p, before: before, after: after, origins: p.findOrigins(before, after), routes: map[[2]string]*route{}}
 	byCause := map[string]map[string]float64{}
 	for _, s := range samples {
 		if p.Series += int64(s.Total); len(s.Series) < s.Total {

@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/grafana/alloy/syntax/alloytypes"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/divvy-collector/divvy/cell"
@@ -42,19 +43,25 @@ type Component struct {
 	Exports any
 }
 
-// Load evaluates a configuration. discovered has the targets that components export, by ID; others
-// export none. The error is that of pipeline.Validate.
-func Load(cfg pipeline.Config, sources map[string][]byte, discovered map[string][]telemetry.Target) (*Config, error) {
+// Fetched is the data that a running component has from the network and exports.
+type Fetched struct {
+	Targets []telemetry.Target `json:"targets,omitempty"`
+	Values  map[string]string  `json:"values,omitempty"` // a single value has the key ""
+}
+
+// Load evaluates a configuration. fetched has the exports of components by ID; those of other
+// components that need the network are empty. The error is that of pipeline.Validate.
+func Load(cfg pipeline.Config, sources map[string][]byte, fetched map[string]Fetched) (*Config, error) {
 	c := &Config{byID: map[string]int{}, byInput: map[any]string{}}
 	err := pipeline.Evaluate(cfg, sources, func(e pipeline.Evaluated) any {
-		exports := c.makeExports(e, discovered[e.ID])
+		exports := c.makeExports(e, fetched[e.ID])
 		c.byID[e.ID], c.Components = len(c.Components), append(c.Components, Component{e, exports})
 		return exports
 	})
 	return c, err
 }
 
-func (c *Config) makeExports(e pipeline.Evaluated, targets []telemetry.Target) (exports any) {
+func (c *Config) makeExports(e pipeline.Evaluated, fetched Fetched) (exports any) {
 	if e.Kind.Exports == nil {
 		return nil
 	}
@@ -68,8 +75,17 @@ func (c *Config) makeExports(e pipeline.Evaluated, targets []telemetry.Target) (
 		if input := new(recorder).newInput(field.Type()); input != nil {
 			c.byInput[input] = e.ID
 			field.Set(reflect.ValueOf(input))
-		} else if field.Type() == reflect.TypeFor[[]args.Target]() {
-			field.Set(reflect.ValueOf(args.FromTargets(targets)))
+		}
+		switch export := field.Addr().Interface().(type) {
+		case *[]args.Target:
+			*export = args.FromTargets(fetched.Targets)
+		case *alloytypes.OptionalSecret:
+			export.Value = fetched.Values[""]
+		case *map[string]alloytypes.OptionalSecret:
+			*export = map[string]alloytypes.OptionalSecret{}
+			for key, text := range fetched.Values {
+				(*export)[key] = alloytypes.OptionalSecret{Value: text}
+			}
 		}
 	}
 	return value.Interface()

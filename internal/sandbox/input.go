@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/textparse"
 	"go.opentelemetry.io/collector/pdata/plog"
@@ -36,11 +37,24 @@ func addLabels(lset, common telemetry.Labels) telemetry.Labels {
 	return b.Labels()
 }
 
+// addTargetLabels renames conflicting labels of a series, as a scrape without honor_labels does.
+func addTargetLabels(lset, target telemetry.Labels) telemetry.Labels {
+	b := labels.NewBuilder(lset)
+	target.Range(func(l labels.Label) {
+		free := l.Name
+		for b.Get(free) != "" {
+			free = model.ExportedLabelPrefix + free
+		}
+		b.Set(free, lset.Get(l.Name)).Set(l.Name, l.Value)
+	})
+	return b.Labels()
+}
+
 // parseLabelSets reads one set of labels from each line, or a JSON list of them.
 func parseLabelSets(in Input) (list []telemetry.Labels, err error) {
 	if strings.HasPrefix(strings.TrimSpace(in.Text), "[") {
 		if err := json.Unmarshal([]byte(in.Text), &list); err != nil {
-			return nil, fmt.Errorf("read the input as a JSON list of labels: %w", err)
+			return nil, fmt.Errorf("read the input as a JSON list such as %s: %w", `[{"__address__": "a:80", "job": "api"}]`, err)
 		}
 		in.Text = ""
 	}
@@ -89,7 +103,7 @@ func parsePage(in Input) (list []sample, err error) {
 			if _, _, s.value = p.Series(); strings.HasPrefix(s.labels.Get("__name__"), family.Family) {
 				s.metadata = family
 			}
-			s.labels = addLabels(s.labels, in.Labels)
+			s.labels = addTargetLabels(s.labels, in.Labels)
 			list = append(list, s)
 		}
 	}

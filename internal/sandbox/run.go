@@ -151,7 +151,10 @@ func (r *run) start(ctx context.Context, c Component) (_ *instance, err error) {
 		return r.started[at], nil
 	}
 	isUnwired := len(ListInputs(c.Arguments)) == 0
-	arguments := rewriteArguments(c.Arguments, func(_ string, list reflect.Value) reflect.Value {
+	arguments := rewriteArguments(c.Arguments, func(path string, list reflect.Value) reflect.Value {
+		if c.Kind.Name == "otelcol.connector.servicegraph" && path == "metrics_flush_interval" {
+			return reflect.New(list.Type().Elem()) // it does not flush when it stops, and 0 flushes after each request
+		}
 		if isInputList(list) && err == nil && (list.Len() > 0 || isUnwired) {
 			list, err = r.connect(ctx, list)
 		}

@@ -21,7 +21,8 @@ type Suite struct {
 	Config string // relative to the file; empty: the configuration with the file's name
 	Tests  []Test
 
-	root yaml.Node // keeps the comments for Encode
+	root    yaml.Node // keeps the comments for Encode
+	hasCRLF bool
 }
 
 // A Test is an input and its expected output.
@@ -38,9 +39,13 @@ type Test struct {
 
 // ParseSuite reads a test file. Errors have the number of their line.
 func ParseSuite(text []byte) (*Suite, error) {
-	s := &Suite{}
+	s := &Suite{hasCRLF: bytes.Contains(text, []byte("\r\n"))}
+	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	if err := decoder.Decode(&s.root); err != nil && err != io.EOF {
+		if bytes.Contains(text, []byte("\n\t")) || bytes.ContainsRune(text, '\u00a0') {
+			err = fmt.Errorf("%w; the file has tabs or no-break spaces, and YAML needs plain spaces", err)
+		}
 		return nil, err
 	}
 	if decoder.Decode(new(yaml.Node)) != io.EOF {
@@ -132,5 +137,8 @@ func (s *Suite) Encode() ([]byte, error) {
 	encoder := yaml.NewEncoder(&out)
 	encoder.SetIndent(2)
 	err := cmp.Or(encoder.Encode(&s.root), encoder.Close())
+	if s.hasCRLF {
+		return bytes.ReplaceAll(out.Bytes(), []byte("\n"), []byte("\r\n")), err
+	}
 	return out.Bytes(), err
 }

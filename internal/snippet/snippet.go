@@ -3,8 +3,10 @@
 package snippet
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/grafana/alloy/syntax/ast"
@@ -18,7 +20,8 @@ var (
 	stageBlock     = regexp.MustCompile(`(?m)(^|\{)\s*stage\.\w+\s*\{`)
 	transformBlock = regexp.MustCompile(`(?m)(^|\{)\s*(\w+_)?statements\s*\{`)
 	filterBlock    = regexp.MustCompile(`(?m)(^|\{)\s*(traces|metrics|logs|spans|\w+_conditions)\s*\{`)
-	bareStatement  = regexp.MustCompile(`^\s*[a-z_]+\(`)
+	bareStatement  = regexp.MustCompile(`^\s*["\x60]?[a-z_]+\(`)
+	bareCondition  = regexp.MustCompile(`^\s*["\x60]?(not |\()*([A-Z]\w*\(|attributes\[|(span|spanevent|log|metric|datapoint|resource|scope)\.)`)
 )
 
 // FindKind returns the type of component that a text belongs in, or "" for relabeling rules.
@@ -28,7 +31,7 @@ func FindKind(text string) string {
 		return "loki.process"
 	case transformBlock.MatchString(text), bareStatement.MatchString(text):
 		return "otelcol.processor.transform"
-	case filterBlock.MatchString(text):
+	case filterBlock.MatchString(text), bareCondition.MatchString(text):
 		return "otelcol.processor.filter"
 	}
 	return ""
@@ -37,8 +40,13 @@ func FindKind(text string) string {
 // BuildConfig returns a configuration with one component, and its ID. Blocks keep their line numbers.
 func BuildConfig(r Request) (id, config string, err error) {
 	kind, text := FindKind(r.Rules), r.Rules
+	if kind != "loki.process" && strings.TrimSpace(r.Input) != "" && !strings.Contains(r.Input, `"resource`) {
+		return "", "", errors.New(`OTTL needs OTLP in JSON as its input, such as {"resourceLogs": [{"scopeLogs": [{"logRecords": [{"body": {"stringValue": "a"}}]}]}]}`)
+	}
 	if bareStatement.MatchString(text) {
-		text = wrapStatements(text, r.Input)
+		text = wrapLines("statements", text, r.Input)
+	} else if bareCondition.MatchString(text) {
+		text = wrapLines("conditions", text, r.Input)
 	}
 	file, err := parser.ParseFile("", []byte(text+"\n"))
 	if err != nil {
@@ -69,21 +77,31 @@ func BuildConfig(r Request) (id, config string, err error) {
 	return kind + ".try", config + "\noutput {}\n}\n", nil
 }
 
-// wrapStatements returns the block for OTTL statements, one on each line, and for the signal of the input.
-func wrapStatements(text, input string) string {
-	signal := "trace"
+var pathWithContext = regexp.MustCompile(`(^|[\s(,\[])(span|spanevent|log|metric|datapoint|resource|scope)\.`)
+
+// wrapLines returns the block for OTTL statements or conditions, one on each line, and for the signal
+// of the input. A line may be quoted, as in a configuration.
+func wrapLines(list, text, input string) string {
+	signal, context := "trace", "span"
 	if strings.Contains(input, `"resourceLogs"`) {
-		signal = "log"
+		signal, context = "log", "log"
 	} else if strings.Contains(input, `"resourceMetrics"`) {
-		signal = "metric"
+		signal, context = "metric", "datapoint"
 	}
-	block := signal + "_statements { statements = ["
+	block, contextLine := fmt.Sprintf("%s_%s { %[2]s = [", signal, list), fmt.Sprintf("context = %q", context)
 	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line != "" {
+		line = strings.TrimSuffix(strings.TrimSpace(line), ",")
+		if unquoted, err := strconv.Unquote(line); err == nil {
+			line = unquoted
+		}
+		if pathWithContext.MatchString(line) {
+			contextLine = ""
+		}
+		if line != "" {
 			block += fmt.Sprintf("%q,\n", line)
 		}
 	}
-	return block + "] }"
+	return block + "]\n" + contextLine + "}"
 }
 
 func isWiring(statement ast.Stmt) bool {

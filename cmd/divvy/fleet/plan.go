@@ -59,7 +59,7 @@ func newPlan(s *session) *cobra.Command {
 const shownExamples = 10
 
 func showPlan(p paper, result plan.Plan) {
-	p.line("Compared with node %s: %s. Nothing is applied.", result.Node, count(len(result.Changes), "change"))
+	p.line("Compared with node %s: %s in the text, apart from secrets and modules. Nothing is applied.", result.Node, count(len(result.Changes), "change"))
 	showChanges(p, result.Changes)
 	p.line("\nTargets: %s gained, %s lost, %s relabeled", number(len(result.Gained)), number(len(result.Lost)), number(len(result.Relabeled)))
 	showTargetChanges(p, "+", result.Gained)
