@@ -336,9 +336,9 @@ func (s *stage) types(n *node) diag.Diagnostics {
 	return slices.DeleteFunc(ds, func(d diag.Diagnostic) bool { return !lasting(d) })
 }
 
-// build builds a component that is new.
+// build builds a component that is new. It waits for a removed one of the same name to drain.
 func (s *stage) build(n *node, args any) {
-	if gone := s.p.leaving[n.id]; gone != nil && !gone.joined(leaveGrace) {
+	if gone := s.p.leaving[n.id]; gone != nil && !gone.joined(s.p.cfg.Env.Drain+leaveGrace) {
 		s.report(graph.At(n.Block, "%s: the component that had this name is still stopping; try again", n.id))
 		return
 	}
