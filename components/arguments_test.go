@@ -68,6 +68,7 @@ var own = map[string]bool{
 	"prometheus.remote_write argument wal . max_bytes":                             true, // the disk cap of the log
 	"prometheus.remote_write argument endpoint . order_window":                     true, // for clusters with a backlog
 	"prometheus.remote_write argument endpoint > queue_config . retry_on_http_4xx": true, // whether 401, 403 and 404 cost samples
+	"prometheus.scrape argument . series_limit":                                    true,
 	"pyroscope.echo export . receiver":                                             true, // the whole kind
 	"pyroscope.write argument . wal":                                               true,
 	"pyroscope.write argument wal . max_bytes":                                     true, // the disk cap of the log

@@ -91,7 +91,7 @@ func (i *instance) run(ctx context.Context) {
 	g.registry.clear()
 	switch {
 	case ctx.Err() != nil && (err == nil || errors.Is(err, context.Canceled)):
-		i.setHealth(component.Exited, "stopped")
+		i.setHealth(component.Exited, Stopped)
 	case err != nil:
 		i.setHealth(component.Exited, "exited: "+err.Error())
 		i.p.log.Error("component exited", "component", i.id, "err", err)
@@ -195,3 +195,6 @@ func (c panicCollector) Collect(ch chan<- prometheus.Metric) {
 		}
 	}
 }
+
+// Stopped is the health message of a component that has exited because the node stops.
+const Stopped = "stopped"

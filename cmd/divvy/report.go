@@ -167,7 +167,7 @@ func (c *Collector) problems() []string {
 		}
 	}
 	for _, s := range c.pipeline.Components() {
-		if s.Health.State == component.Unhealthy || s.Health.State == component.Exited {
+		if s.Health.State == component.Unhealthy || s.Health.State == component.Exited && s.Health.Message != pipeline.Stopped {
 			list = append(list, s.ID+" is "+s.Health.State.String()+": "+oneLine(errorText(s.Health.Message)))
 		}
 	}

@@ -227,7 +227,7 @@ func (c redisErrors) Collect(ch chan<- prometheus.Metric) {
 	for m := range supervise.Iterate(c.Collector.Collect) {
 		var told dto.Metric
 		if strings.Contains(m.Desc().String(), `"`+c.name+`"`) && m.Write(&told) == nil && told.GetGauge().GetValue() != 0 {
-			c.log.Error("cannot ask the server", "err", cmp.Or(told.GetLabel()[0].GetValue(), "unknown"))
+			c.log.Error("scrape failed", "err", cmp.Or(told.GetLabel()[0].GetValue(), "unknown"))
 		}
 		ch <- m
 	}

@@ -19,8 +19,10 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"go.uber.org/goleak"
 
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry/live"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
@@ -382,4 +384,10 @@ func TestConvertedZerosAreDefaults(t *testing.T) {
 	if err != nil || s.(syslogArguments).Listeners[0].MaxMessage != usualMessage {
 		t.Errorf("%v, %v", s, err)
 	}
+}
+
+// awaitForwarded waits until the balance of a source has n forwarded lines and nothing else.
+func awaitForwarded(t *testing.T, flow *live.Flow, n int) {
+	t.Helper()
+	awaitNet(t, "the balance is right", func() bool { return flow.Ledger().CountAdded(accounting.Lines) == accounting.Counts{Out: int64(n)} })
 }

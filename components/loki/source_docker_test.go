@@ -18,6 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/dockerfake"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 // dockerLines is a sink that passes each line on as text.
@@ -61,7 +62,8 @@ func TestSourceDocker(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := newSourceDocker(component.Env{ID: "x", Log: slog.New(slog.DiscardHandler), Dir: t.TempDir(), Registry: registry}, a)
+	flow := live.NewFlow()
+	c, err := newSourceDocker(component.Env{Flow: flow, ID: "x", Log: slog.New(slog.DiscardHandler), Dir: t.TempDir(), Registry: registry}, a)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,6 +79,7 @@ func TestSourceDocker(t *testing.T) {
 	if got := <-lines; got != `{from="/web;stderr", job="docker"} hello` {
 		t.Errorf("got %s", got)
 	}
+	awaitForwarded(t, flow, 1)
 	s := c.(*sourceDocker)
 	awaitDocker(t, s, component.Healthy, "following 1 of 1 containers")
 	awaitNet(t, "the page says how far it is read", func() bool {

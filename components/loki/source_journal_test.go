@@ -22,6 +22,7 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 // journalArgumentsOf decodes the body of a block, which may refer to vars.
@@ -97,8 +98,9 @@ func TestJournalIsReadByTheRules(t *testing.T) {
 		t.Fatal(err)
 	}
 	registry := prometheus.NewRegistry()
+	flow := live.NewFlow()
 	running, err := SourceJournal().Build(component.Env{
-		ID: "loki.source.journal.a", Log: slog.New(slog.DiscardHandler), Dir: t.TempDir(), Registry: registry,
+		Flow: flow, ID: "loki.source.journal.a", Log: slog.New(slog.DiscardHandler), Dir: t.TempDir(), Registry: registry,
 	}, a)
 	if err != nil {
 		t.Fatal(err)
@@ -115,6 +117,7 @@ func TestJournalIsReadByTheRules(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Error(err)
 	}
+	awaitForwarded(t, flow, len(sink.got))
 	labels := `{component="journal", job="other", level="`
 	if i := slices.IndexFunc(sink.got, func(s string) bool {
 		return !strings.HasPrefix(s, labels) || !strings.Contains(s, `", unit="unit3.service"} message `)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/kubefake"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 func eventsArgumentsOf(t *testing.T, body string, vars map[string]any) (eventsArguments, error) {
@@ -47,8 +48,9 @@ func TestEventsAreSentAsArgumentsSay(t *testing.T) {
 		}
 		return a
 	}
+	flow := live.NewFlow()
 	running, err := SourceKubernetesEvents().Build(component.Env{
-		ID: "loki.source.kubernetes_events.a", Self: "me", Log: slog.New(slog.DiscardHandler), Dir: t.TempDir(),
+		Flow: flow, ID: "loki.source.kubernetes_events.a", Self: "me", Log: slog.New(slog.DiscardHandler), Dir: t.TempDir(),
 	}, with(""))
 	if err != nil {
 		t.Fatal(err)
@@ -81,6 +83,7 @@ func TestEventsAreSentAsArgumentsSay(t *testing.T) {
 	if h, _ := running.Health(); h.State != component.Healthy || h.Message != "reading events" {
 		t.Errorf("health is %+v", h)
 	}
+	awaitForwarded(t, flow, 2)
 	api.Deny("events", 403)
 	for deadline := time.Now().Add(time.Minute); ; <-time.After(10 * time.Millisecond) {
 		h, _ := running.Health()

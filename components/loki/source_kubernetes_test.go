@@ -17,6 +17,7 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/kubeletfake"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 const podsBody = `
@@ -51,8 +52,9 @@ func TestSourceKubernetes(t *testing.T) {
 	if err := vm.New(file).Evaluate(vm.NewScope(map[string]any{"sink": Receiver{Sink: lines}}), &a); err != nil {
 		t.Fatal(err)
 	}
+	flow := live.NewFlow()
 	s, err := newSourceKubernetes(component.Env{
-		ID: "x", Self: "me", Log: slog.New(slog.DiscardHandler), Dir: t.TempDir(), Registry: prometheus.NewRegistry(),
+		Flow: flow, ID: "x", Self: "me", Log: slog.New(slog.DiscardHandler), Dir: t.TempDir(), Registry: prometheus.NewRegistry(),
 	}, a)
 	if err != nil {
 		t.Fatal(err)
@@ -69,6 +71,7 @@ func TestSourceKubernetes(t *testing.T) {
 	if got := <-lines; got != `{app="web", instance="shop/web:app", job="x"} hello` {
 		t.Errorf("got %s", got)
 	}
+	awaitForwarded(t, flow, 1)
 	pods := s.(*sourceKubernetes)
 	awaitHealth(t, pods, component.Healthy, "reading the logs of 1 containers")
 	awaitNet(t, "the page says when the last line came", func() bool {

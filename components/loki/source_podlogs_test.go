@@ -18,6 +18,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/kubeletfake"
 	"github.com/divvy-collector/divvy/kube/watch"
 	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
 // What is refused says what to do; without an API server the component can be loaded.
@@ -73,8 +74,9 @@ func TestSourcePodLogs(t *testing.T) {
 	var a podLogsArguments
 	a.SetToDefault()
 	a.Client.APIServer, a.ForwardTo = args.URL(web.URL), []Receiver{{Sink: lines}}
+	flow := live.NewFlow()
 	s, err := newSourcePodLogs(component.Env{
-		ID: "x", Self: "me", Log: slog.New(slog.DiscardHandler), Dir: t.TempDir(), Registry: prometheus.NewRegistry(),
+		Flow: flow, ID: "x", Self: "me", Log: slog.New(slog.DiscardHandler), Dir: t.TempDir(), Registry: prometheus.NewRegistry(),
 	}, a)
 	if err != nil {
 		t.Fatal(err)
@@ -85,6 +87,7 @@ func TestSourcePodLogs(t *testing.T) {
 	if got, want := <-lines, `{container="app", instance="shop/web:app", job="shop/all"} hello`; got != want {
 		t.Errorf("got %s; want %s", got, want)
 	}
+	awaitForwarded(t, flow, 1)
 	pods := s.(*sourcePodLogs)
 	awaitHealth(t, pods, component.Healthy, "reading the logs of 1 containers")
 	if err := s.Update(a); err != nil || !pods.Primed() {

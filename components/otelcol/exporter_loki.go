@@ -38,6 +38,7 @@ type toLoki struct {
 
 func newToLoki(env kinds.Env, a lokiArguments) (kinds.Instance[lokiArguments], error) {
 	l := &toLoki{env: env, door: otel.NewDoor(env.ID)}
+	env.Flow.Ledger().MarkCreated(accounting.Lines)
 	exportInput(env, l.door, otel.Converts)
 	return l, l.Update(a)
 }

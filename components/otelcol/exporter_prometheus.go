@@ -101,6 +101,7 @@ func newPrometheus(env kinds.Env, a prometheusArguments) (kinds.Instance[prometh
 		return nil, err
 	}
 	p.door.SetAccumulators(func() []otel.Accumulator { return []otel.Accumulator{&p.sums} })
+	env.Flow.Ledger().MarkCreated(accounting.Samples)
 	exportInput(env, p.door, otel.Converts)
 	return p, nil
 }

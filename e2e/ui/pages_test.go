@@ -27,6 +27,8 @@ var routes = []route{
 	{"logs", "/logs", "No component reads or sends logs"},
 	{"relabel", "/relabel?of=discovery.relabel.shops&from=prometheus.scrape.shops&labels=up%7Bshop%3D%22s1%22%2Carticle%3D%22a2%22%7D", "Arrives at"},
 	{"targets-search", "/targets?q=shop%3Ds6", "dropped by rule 1"},
+	{"volume", "/volume", "Labels with most values"},
+	{"manual", "/docs/reference/prometheus.scrape", "series_limit"},
 	{"lost", "/nowhere", "There is no page"},
 }
 

@@ -103,12 +103,12 @@ func TestStrandedBacklogIsOneProblemOnEveryNode(t *testing.T) {
 			got := w.problemsOf(name)
 			if len(got) != 1 || got[0].About != AboutDelivery || !got[0].IsOfLogs() ||
 				!strings.HasPrefix(got[0].Text, "node dead last reported a backlog of 1,200 lines for http://r/push (loki.write.x) at ") {
-				t.Errorf("%s reports %q", name, got)
+				t.Errorf("%s reports %+v", name, got)
 			}
 		}
 		report("b")
 		if got := w.problemsOf("a"); len(got) > 0 {
-			t.Errorf("b answers, and the problems are %q", got)
+			t.Errorf("b answers, and the problems are %+v", got)
 		}
 	})
 }
@@ -130,11 +130,11 @@ func TestRelayingAndWaitingNodesAreNotReportedAsFailing(t *testing.T) {
 			h.mu.Unlock()
 		}
 		want := []Problem{
-			{"c: w delivers to U through node a, and cannot reach the receiver directly", AboutDelivery, "w"},
-			{"a and b: w waits for node d, whose older samples must reach U first", AboutDelivery, "w"},
+			{Text: "c: w delivers to U through node a, and cannot reach the receiver directly", About: AboutDelivery, Component: "w"},
+			{Text: "a and b: w waits for node d, whose older samples must reach U first", About: AboutDelivery, Component: "w"},
 		}
 		if got := w.problemsOf("b"); !slices.Equal(got, want) {
-			t.Errorf("got %q; want %q", got, want)
+			t.Errorf("got %+v; want %+v", got, want)
 		}
 	})
 }

@@ -73,9 +73,8 @@ func describeDrift(list []Drift, nodes []Node) []Drift {
 	}
 	var usual *Node
 	for i := range nodes {
-		if !drifts[nodes[i].Name] {
+		if !drifts[nodes[i].Name] && (usual == nil || nodes[i].Name < usual.Name) {
 			usual = &nodes[i]
-			break
 		}
 	}
 	out := make([]Drift, len(list))

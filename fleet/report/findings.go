@@ -78,7 +78,8 @@ func sumFindings(nodes []Node) (sums []fleetFinding) {
 func addFindings(list []Problem, nodes []Node) []Problem {
 	for _, s := range sumFindings(nodes) {
 		p := Problem{Text: words.List(s.nodes) + ": " + describeFinding(s.Finding), About: AboutComponent, Component: s.Component}
-		p.IsLoss = !slices.Contains([]accounting.Kind{accounting.HasErrors, accounting.Returns, accounting.Grows}, s.Kind)
+		p.IsLoss = !slices.Contains([]accounting.Kind{accounting.HasErrors, accounting.Returns, accounting.Grows}, s.Kind) ||
+			s.Kind == accounting.HasErrors && s.Unit == accounting.Scrapes // the metrics of a failed query are missing
 		if s.Kind == accounting.Discards {
 			p.About = AboutDelivery
 			i := slices.IndexFunc(list, func(p Problem) bool { return p.Component == s.Component && strings.Contains(p.Text, areDiscarded) })

@@ -71,7 +71,7 @@ func TestDownTargetsAreAProblemWhoeverScrapesThem(t *testing.T) {
 					continue
 				}
 				if got := w.problemsOf(h.name); !slices.Equal(got, want) {
-					t.Errorf("%s says %q; want %q", h.name, got, want)
+					t.Errorf("%s says %+v; want %+v", h.name, got, want)
 				}
 			}
 		}
@@ -124,7 +124,7 @@ func TestDeadNodeIsAProblemUntilItReturns(t *testing.T) {
 	f := func(want int, nodes ...Node) {
 		t.Helper()
 		if got := problems(&Fleet{At: at, Nodes: nodes}); len(got) != want {
-			t.Errorf("%q; want %d", got, want)
+			t.Errorf("%+v; want %d", got, want)
 		}
 	}
 	f(1, Node{Name: "a", Events: []Event{died}})
@@ -161,7 +161,7 @@ func TestOutageOfAReceiverShowsWithin15Seconds(t *testing.T) {
 			set()
 			got := a.Problems(t.Context())
 			if len(got) != 1 || got[0].About != AboutDelivery || !strings.Contains(got[0].Text, want) {
-				t.Errorf("problems: %q; want %q", got, want)
+				t.Errorf("problems: %+v; want %+v", got, want)
 			}
 		})
 	}
@@ -211,7 +211,7 @@ func TestSkippedScrapesNameTheirTargets(t *testing.T) {
 			}
 			got := w.problemsOf("a")
 			if wantProblem == "" && len(got) > 0 || wantProblem != "" && (len(got) != 1 || !strings.Contains(got[0].Text, wantProblem)) {
-				t.Errorf("problems: %q; want %q", got, wantProblem)
+				t.Errorf("problems: %+v; want %+v", got, wantProblem)
 			}
 		})
 	}

@@ -280,7 +280,7 @@ func TestVerdictWaitsForNobodyTwice(t *testing.T) {
 			}
 		}
 		if last := a.Problems(t.Context()); len(last) != 0 {
-			t.Errorf("nobody has asked since all answer: %q", last)
+			t.Errorf("nobody has asked since all answer: %+v", last)
 		}
 		cancel()
 		<-ended

@@ -72,7 +72,8 @@ func (a *account) dropsAll(now time.Time) bool {
 	if a.unit != Targets && float64(c.Dropped)*keptBefore < minDropped { // too few to expect that some are kept
 		return false
 	}
-	return !a.reload.at.IsZero() && now.Sub(a.reload.at) < dropReportSpan && kept < maxKeptShare && kept*minKeptFactor < keptBefore
+	isNearlyAll := kept < maxKeptShare || a.unit == Samples // series such as up usually remain
+	return !a.reload.at.IsZero() && now.Sub(a.reload.at) < dropReportSpan && isNearlyAll && kept*minKeptFactor < keptBefore
 }
 
 // NoteReload must precede a reload. An account that drops everything since an earlier reload keeps

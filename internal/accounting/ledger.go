@@ -18,6 +18,7 @@ type Ledger struct {
 	recorded time.Time // of the last call of Record
 	reloaded time.Time // of the last call of NoteReload
 	notice   notice
+	creates  Unit // see MarkCreated
 }
 
 type account struct {
@@ -72,8 +73,21 @@ func (l *Ledger) Add(e Entry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	a := l.openLocked(e.Step, e.Unit)
+	if e.Unit == l.creates {
+		e.Created = e.In()
+	}
 	a.added = a.added.Plus(e.Counts)
 	a.setFailure(e.Failure)
+}
+
+// MarkCreated makes all later items of a unit count as created. It is for a component that converts
+// other items to them.
+func (l *Ledger) MarkCreated(unit Unit) {
+	if l != nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.creates = unit
+	}
 }
 
 // AddForwarded counts n items for which the next component has returned err.

@@ -86,7 +86,8 @@ type Row struct {
 
 // A Saving describes how to drop some items.
 type Saving struct {
-	Share   float64 `json:"share"`             // of Table.Total, by bytes if it has any
+	Share   float64 `json:"share"`             // of Table.Total
+	ShareOf string  `json:"shareOf,omitempty"` // "bytes" or the signal
 	Rule    string  `json:"rule,omitempty"`    // empty if a rule cannot express the selector
 	Example string  `json:"example,omitempty"` // labels that Rule drops
 
@@ -183,12 +184,15 @@ func (b *Builder) Build() Report {
 			row := &t.Rows[i]
 			row.Saving = b.suggestForRow(t.Signal, row.Labels)
 			row.Share = float64(cmp.Or(row.Bytes, row.Count)) / float64(cmp.Or(t.Total.Bytes, t.Total.Count, 1))
+			if row.ShareOf = t.Signal; t.Total.Bytes > 0 {
+				row.ShareOf = "bytes"
+			}
 		}
 	}
 	for i := range r.Labels {
 		l := &r.Labels[i]
 		l.Sketch, l.Saving = nil, b.suggestRule(labels.MustNewMatcher(labels.MatchRegexp, l.Name, ".+"))
-		l.Share = float64(l.Count) / float64(max(totals[l.Signal], 1))
+		l.Share, l.ShareOf = float64(l.Count)/float64(max(totals[l.Signal], 1)), l.Signal
 	}
 	r.Tables = slices.DeleteFunc(r.Tables, func(t Table) bool { return len(t.Rows) == 0 })
 	return r
@@ -201,9 +205,8 @@ func (b *Builder) build(rows, names int) Report {
 		for lset, a := range t.rows {
 			out.Rows = append(out.Rows, Row{Labels: lset, Amount: a})
 		}
-		// Series that have ended cost as much as active ones.
 		slices.SortFunc(out.Rows, func(a, b Row) int {
-			return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(b.Count+b.Ended, a.Count+a.Ended), labels.Compare(a.Labels, b.Labels))
+			return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(b.Count, a.Count), cmp.Compare(b.Ended, a.Ended), labels.Compare(a.Labels, b.Labels))
 		})
 		out.Rows = out.Rows[:min(len(out.Rows), rows)]
 		r.Tables = append(r.Tables, out)

@@ -25,8 +25,7 @@ import (
 // So watching changes nothing but speed, and costs nothing when it has ended.
 type story struct{ rows []row }
 
-// A row is one row of a story. Lines that a stage makes of others have rows of their own
-// below it.
+// A row is one row of a story. A line that a stage makes of others has its own story.
 type row struct {
 	depth int
 	stage string // "": the row is not about a stage
@@ -35,10 +34,10 @@ type row struct {
 
 // follow is run while people watch. A line of which nobody is told takes the usual way.
 func (w *work) follow(l *line, from int) {
-	if w.story != nil { // l has come of another line
-		w.story.note(2*w.depth, "passes on %s %s", l.set.stream.Labels, short(l.entry.Line, shownLine))
-		w.walk(l, from)
-		return
+	if outer := w.story; outer != nil { // a stage has released l while it processes another line
+		outer.note(2*w.depth, "passes on %s %s", l.set.stream.Labels, short(l.entry.Line, shownLine))
+		w.story = nil
+		defer func() { w.story = outer }()
 	}
 	to := w.p.live.Ask()
 	if to == nil {

@@ -2,6 +2,7 @@ package ui
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/balance"
@@ -43,6 +44,11 @@ func newBalanceView(nodes []report.Node, sharesDiscovery bool) (v balanceView) {
 	}
 	if s == nil {
 		return v
+	}
+	if slices.ContainsFunc(nodes, func(n report.Node) bool {
+		return n.Load.Series > 0 && slices.Contains(s.Loads, balance.Share{Node: n.Name})
+	}) {
+		return balanceView{Words: "Targets have moved since the load was measured. The next measurement follows within a minute."}
 	}
 	v.Tone, v.Words = balanceWords(s, sharesDiscovery)
 	if v.At = s.At; len(s.Giants) > 0 && s.Busiest != "" {

@@ -104,7 +104,8 @@ func TestComponentsAreFilteredAndSorted(t *testing.T) {
 			t.Errorf("%s lists %q; want %q", path, got, want)
 		}
 	}
-	f("/", "a.x b.x m/c9.x m/c10.x ")
+	f("/", "a.x m/c9.x b.x m/c10.x ")
+	f("/?sort=id", "a.x b.x m/c9.x m/c10.x ")
 	f("/?sort=-id", "m/c10.x m/c9.x b.x a.x ")
 	f("/?sort=health", "a.x m/c9.x b.x m/c10.x ")
 	f("/?sort=-since", "m/c10.x m/c9.x a.x b.x ")

@@ -25,7 +25,7 @@ type volumePage struct {
 func (u *UI) volume(r *http.Request) (any, error) {
 	fleet, ok := u.cfg.Fleet.(Accounts)
 	if !ok {
-		return nil, refuse(http.StatusNotFound, "This node does not report on its fleet.")
+		return volumePage{Link: linkOf(r), Fault: "This node does not report on its fleet."}, nil
 	}
 	var writers []string
 	for id := range pipeline.Powers[component.VolumeSource](u.cfg.Pipeline) {

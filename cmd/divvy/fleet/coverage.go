@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -57,7 +58,7 @@ func showCoverage(p paper, a answer, f report.Fleet) (well bool) {
 	case faulty:
 		p.say(bad, "each target has one owner, but nodes do not know the same targets")
 	case len(f.Silent) == 0:
-		p.say(good, "all is well: %s, %s", count(len(f.Nodes), "node"), covered(f))
+		p.say(good, "all is well: %s, %s", count(len(f.Nodes), "node"), cmp.Or(covered(f), "no targets to share out"))
 	}
 	if len(f.Coverage) > 0 {
 		p.line("")

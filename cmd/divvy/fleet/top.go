@@ -90,7 +90,7 @@ func showBalances(p paper, a answer, balances report.Balances) (well bool) {
 	})
 	t := table{columns: []column{
 		{title: "COMPONENT", least: 24, tail: true}, {title: "UNIT"}, {title: "IN", right: true}, {title: "OUT", right: true},
-		{title: "DROPPED", right: true}, {title: "FAILED", right: true}, {title: "ERRORS", right: true}, {title: "HELD", right: true},
+		{title: "MERGED", right: true}, {title: "DROPPED", right: true}, {title: "FAILED", right: true}, {title: "ERRORS", right: true}, {title: "HELD", right: true},
 		{title: "LAST ERROR", least: 12},
 	}}
 	for _, b := range balances.Components {
@@ -123,14 +123,14 @@ func formatAccount(name string, a accounting.Account) []cell {
 		r, unit = accounting.Rates{Out: float64(a.Counts.Out), Dropped: float64(a.Counts.Dropped)}, "targets now"
 	}
 	row := cells(name, unit)
-	for _, value := range []float64{r.In(), r.Out, r.Dropped, r.Failed, r.Errors, float64(a.Counts.Held)} {
+	for _, value := range []float64{r.In(), r.Forwarded(), r.Merged, r.Dropped, r.Failed, r.Errors, float64(a.Counts.Held)} {
 		row = append(row, cell{text: human.Short(value)})
 	}
 	if r.Failed+r.Errors == 0 {
 		return append(row, cell{})
 	}
 	row[0].tone = bad
-	return append(row, cell{a.Last.Error, bad})
+	return append(row, cell{cmp.Or(a.Last.Error, "in a step; see divvy fleet top "+name), bad})
 }
 
 func showFailures(p paper, now time.Time, b accounting.Balance) {

@@ -101,6 +101,6 @@ func showSaving(p paper, signal string, items int64, s volume.Saving) {
 		p.line("// One rule cannot express this selector.")
 		return
 	}
-	p.line("\n// In %s, this saves %s %s (%.1f %%).", volume.NameComponent(signal), human.Count(items), signal, 100*s.Share)
+	p.line("\n// In %s, this saves %s %s (%.1f %% of all %s).", volume.NameComponent(signal), human.Count(items), signal, 100*s.Share, s.ShareOf)
 	p.raw(clean(strings.TrimSpace(strings.ReplaceAll(s.Rule, "\t", "  "))))
 }

@@ -1,0 +1,50 @@
+package ui
+
+import (
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// A failing stage is one click from the overview, and a row of Volume opens its rule.
+func TestFailuresAndVolumeLeadToTheirCause(t *testing.T) {
+	t.Parallel()
+	const markup = `<b onclick="alert(1)">`
+	dir := t.TempDir()
+	writeLog(t, dir, "app/"+markup+".log", slices.Repeat([]string{markup + " GET /", "GET /healthz"}, 50)...)
+	w := newLogsWorld(t, dir)
+	w.config = "livedebugging { enabled = true }\n" + strings.Replace(w.config, "  forward_to = [loki.write.store.receiver, loki.write.dead.receiver]", `
+		stage.json { expressions = {level = ""} }
+		stage.labels { values = {level = ""} }
+		forward_to = [loki.write.store.receiver]`, 1)
+	w.start("a", "b")
+	p := openTab(t, looks[0])
+	check := func(name string, texts ...string) {
+		t.Helper()
+		for _, text := range texts {
+			p.sees(text)
+		}
+		for _, l := range looks {
+			p.look(l)
+			p.accessible()
+			p.fits()
+			p.shoot(name + "-" + l.name)
+		}
+	}
+	follow := func(selector string) { p.visit(eval[string](p, "document.querySelector('"+selector+"').href")) }
+
+	p.visit(w.nodes["a"].url("/"))
+	p.sees("stage 2 (json), had errors for 100 of 100 lines")
+	follow(`#strip a[href$="loki.process.app"]`)
+	p.until("the history is drawn", `document.querySelector("#account-0 canvas") !== null`)
+	check("balance", "Sums of 2 nodes", "the text is not a JSON object", markup+" GET /")
+	p.visit(w.nodes["a"].url("/graph?window=300"))
+	check("graph-lines", "lines/s")
+	p.visit(w.nodes["a"].url("/volume?by=filename"))
+	check("volume-lines", "100 lines", markup)
+	follow(`.volume a[href*="relabel"]`)
+	p.sees("dropped here")
+	p.visit(w.nodes["a"].url("/relabel?" + url.Values{"rules": {`stage.logfmt { mapping = {a = ""} }`}, "input": {"a=1 " + markup}}.Encode()))
+	check("try-stages", `1 stage.logfmt: a="1"`, markup)
+}

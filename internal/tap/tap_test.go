@@ -1,0 +1,51 @@
+package tap
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/report/selector"
+	"github.com/divvy-collector/divvy/telemetry/live"
+)
+
+func TestSelectorAndOutcomeFollowTheText(t *testing.T) {
+	f := func(text, query string, matches bool, outcome string) {
+		t.Helper()
+		s, _ := selector.Parse(query)
+		if matchesText(s, text) != matches || findOutcome(text) != outcome {
+			t.Errorf("%s: matches %t, %s", text, matchesText(s, text), findOutcome(text))
+		}
+	}
+	f(`{job="a"} => {job="b"}`, "job=a", true, Passed)
+	f(`{job="a"} => {job="b"}`, "job=b", true, Passed)
+	f(`{job="a", x="}\""} => dropped`, "job=a", true, Dropped)
+	f(`2026-01-02T03:04:05Z {job="a"} level="error" => dropped`, "level=error", false, Passed)
+	f("{job=\"a\"} text\n  1.2 stage.drop: dropped (drop_stage): value", "job!=a", false, Dropped)
+	f(`dropped: span: name="GET /", attributes={}, resource={service.name="cart"}`, `service.name=cart name="GET /"`, true, Dropped)
+}
+
+func TestSubscriptionEndsWithoutPolls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var feed live.Feed
+		var denied error
+		h, r := NewHub("a", func(string) (*live.Feed, error) { return &feed, denied }), Request{Selector: "job=a", Sample: 1}
+		_, _ = h.Poll(r)
+		for range 20 {
+			time.Sleep(PollEvery)
+			feed.Say(func() string { return `{job="a"}` })
+			feed.Say(func() string { return `{job="b"}` })
+			if items, err := h.Poll(r); len(items) != 1 || items[0].Labels["job"] != "a" {
+				t.Fatalf("got %v, %v", items, err)
+			}
+		}
+		denied = errors.New("off")
+		if _, err := h.Poll(r); err != denied {
+			t.Errorf("the error is %v", err)
+		}
+		if time.Sleep(idleTimeout + time.Second); feed.Watched() {
+			t.Error("the feed is still watched")
+		}
+	})
+}
