@@ -106,13 +106,16 @@ func newLawConfig(t *testing.T) *lawConfig {
 	return c
 }
 
-// sumCounts returns the counts of all units of data, by component.
-func (d *divvy) sumCounts() map[string]accounting.Counts {
-	var balances report.Balances
+func (d *divvy) fetchBalances() (balances report.Balances) {
 	_, body := d.get("/api/v0/fleet/balance")
 	_ = json.Unmarshal([]byte(body), &balances) // the caller notices missing counts
+	return balances
+}
+
+// sumCounts returns the counts of all units of data, by component.
+func (d *divvy) sumCounts() map[string]accounting.Counts {
 	sums := map[string]accounting.Counts{}
-	for _, b := range balances.Components {
+	for _, b := range d.fetchBalances().Components {
 		for _, a := range b.Totals {
 			if a.Unit.IsData() {
 				sums[b.Component] = sums[b.Component].Plus(a.Counts)
@@ -161,6 +164,35 @@ func TestEveryComponentBalancesItsItems(t *testing.T) {
 		wrong = c.listViolations(d.sumCounts(), sent)
 		return len(wrong) == 0
 	})
+}
+
+// Each listener that decodes messages reports one that it cannot decode.
+func TestInvalidMessagesAreProblems(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, testbed.FleetConfig{Targets: 1})
+	d, node := w.newDivvy(), senders.Node{Host: w.host, BasePort: 20_000}
+	d.configure(node.FormatConfig(w.host + ":4418"))
+	d.args = append(d.args, "--stability.level=experimental")
+	d.start()
+	countFailed := func() (sum int64) {
+		for _, b := range d.fetchBalances().Components {
+			for _, a := range b.Totals {
+				sum += a.Counts.In() - a.Counts.Out + a.Counts.Errors
+			}
+		}
+		return sum
+	}
+	for _, in := range senders.ListInputs() {
+		before := countFailed()
+		_, _ = in.Send(t.Context(), node, []byte("\xc1 not valid\n"), "")
+		// A listener that accepts any text queues it instead.
+		for i := 0; countFailed() == before; i++ {
+			if w.wait(200 * time.Millisecond); i == 100 {
+				t.Errorf("%s: the message is neither failed nor held", in.Name)
+				break
+			}
+		}
+	}
 }
 
 // sendToSources sends a message to each listener, and returns the items by component.

@@ -117,6 +117,7 @@ type statsdExporter struct {
 
 func newStatsd(env component.Env, a statsdArguments) (component.Instance[statsdArguments], error) {
 	e := &statsdExporter{receiver: statsd.New(env.Log), about: prometheus.NewRegistry(), memory: env.Memory}
+	e.receiver.Ledger = env.Flow.Ledger()
 	e.about.MustRegister(version.NewCollector("statsd_exporter"))
 	if err := e.Update(a); err != nil {
 		return nil, err

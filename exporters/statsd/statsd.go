@@ -35,6 +35,7 @@ import (
 	"github.com/prometheus/statsd_exporter/pkg/registry"
 
 	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/listener"
 	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/internal/supervise"
@@ -60,6 +61,8 @@ type Settings struct {
 
 // A Receiver receives lines. Any number of goroutines may use it.
 type Receiver struct {
+	Ledger *accounting.Ledger // counts the lines; it may be set before Run
+
 	log     *slog.Logger
 	told    *prometheus.Registry // what lines say
 	own     *prometheus.Registry // about the Receiver
@@ -220,6 +223,8 @@ func (r *Receiver) line(text string) {
 	if r.relay != nil {
 		r.relay.add(text)
 	}
+	var list event.Events
+	defer func() { r.countLine(text, len(list) > 0) }()
 	if hasTooManyEvents(text) {
 		r.stats.sampleErrors.WithLabelValues("invalid_sample_factor").Inc()
 		return
@@ -230,12 +235,20 @@ func (r *Receiver) line(text string) {
 			r.log.Debug("line rejected", "line", text, "panic", why)
 		}
 	}()
-	list := r.parser.LineToEvents(text, *r.stats.sampleErrors, r.stats.samples, r.stats.tagErrors, r.stats.tags, r.log)
+	list = r.parser.LineToEvents(text, *r.stats.sampleErrors, r.stats.samples, r.stats.tagErrors, r.stats.tags, r.log)
 	one := make(chan event.Events, 1)
 	one <- list
 	close(one)
 	r.exporter.Listen(one) // until it has counted them
 	r.stats.flushes.Inc()
+}
+
+func (r *Receiver) countLine(text string, isValid bool) {
+	if isValid {
+		r.Ledger.Add(accounting.Entry{Unit: accounting.Lines, Counts: accounting.Counts{Out: 1, Merged: 1}})
+	} else {
+		r.Ledger.AddFailed(accounting.Lines, 1, accounting.Failure{Error: "the line is not valid StatsD", Content: text})
+	}
 }
 
 // Run receives lines until ctx is done.

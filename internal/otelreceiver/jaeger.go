@@ -103,7 +103,7 @@ func (r *jaegerReceiver) serveAgent(cfg *jaegerreceiver.ProtocolUDP, transport s
 		reserved := r.Memory().ReserveForRequest()
 		defer reserved.Release()
 		traces, err := decodeAgentBatch(protocol, data, cfg.MaxPacketSize, &reserved)
-		if err == nil {
+		if r.CountMessage(from, err); err == nil {
 			ctx, spans := report.StartTracesOp(r.WorkContext()), traces.SpanCount()
 			err = r.next.ConsumeTraces(ctx, traces)
 			report.EndTracesOp(ctx, "thrift", spans, err)

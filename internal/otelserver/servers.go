@@ -5,6 +5,7 @@ package otelserver
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"net"
 	"net/http"
 	"time"
@@ -166,4 +167,14 @@ func (s *Servers) ServePackets(cfg listener.PacketConfig, handle func(socket net
 		})
 	}
 	return err
+}
+
+// CountMessage counts a datagram or a message of a connection as a request. err is the reason why
+// it cannot be decoded, or nil.
+func (s *Servers) CountMessage(from net.Addr, err error) {
+	if ledger := accounting.FromContext(s.ctx); err == nil {
+		ledger.AddForwarded(accounting.Requests, 1, nil)
+	} else if s.ctx.Err() == nil {
+		ledger.AddFailed(accounting.Requests, 1, accounting.Failure{Error: err.Error(), Example: fmt.Sprint("from ", from)})
+	}
 }

@@ -7,7 +7,6 @@
 // that begins or ends, and each batch of lines or spans, costs an update of a window.
 //
 // Limitations: a node reports its largest MaxRows rows, so small rows of the fleet may be too low.
-// The series of a target that moves end on one node and begin on another.
 package volume
 
 import (

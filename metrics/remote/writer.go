@@ -21,6 +21,7 @@ import (
 // telemetry.Sink. Any number of goroutines may use it at the same time, but
 // for Update and Run: see there.
 type Writer struct {
+	moves   moveDetector
 	cfg     Config
 	metrics *writerMetrics
 	state   atomic.Pointer[state]
@@ -181,6 +182,7 @@ func (w *Writer) Append(b *telemetry.Batch) error {
 		w.cfg.Flow.Ledger().AddReturned(accounting.Samples, n, err)
 		return err
 	}
+	w.moves.observeBatch(b)
 	w.metrics.appended.Add(float64(n))
 	w.cfg.Flow.Add(n)
 	if w.cfg.Live.Watched() {
@@ -262,10 +264,10 @@ func (w *Writer) Delivered(ctx context.Context) error {
 // Release gives up holds: see telemetry.Sink.
 func (w *Writer) Release(handles []telemetry.Handle) {
 	st := w.state.Load()
-	ended := false
+	ended, hasMoved := false, w.moves.detectMove(st, handles)
 	for _, h := range handles {
 		g, n := st.generation(h)
-		if g == nil || !g.table.Release(n) {
+		if g == nil || !g.table.ReleaseSeries(n, hasMoved) {
 			continue
 		}
 		w.metrics.removed.Inc()

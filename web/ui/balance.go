@@ -80,3 +80,12 @@ func (row componentRow) addProblem(problems map[string]string) componentRow {
 	}
 	return row
 }
+
+// addProblems marks the same components in the drawing and in the list.
+func (p graphPage) addProblems(problems map[string]string) {
+	for i := range p.Rows {
+		if p.Rows[i].componentRow = p.Rows[i].addProblem(problems); p.Nodes != nil {
+			p.Nodes[i].State = p.Rows[i].State
+		}
+	}
+}

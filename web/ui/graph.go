@@ -82,6 +82,7 @@ func (u *UI) graph(r *http.Request) (any, error) {
 	seconds, _ := strconv.Atoi(r.FormValue("window"))
 	balances := u.fetchBalances(r.Context(), accounting.Query{Window: max(time.Duration(seconds)*time.Second, least)})
 	p := drawGraph(module, all, listTotals(all, balances.Components))
+	p.addProblems(indexProblems(u.problems(r.Context())))
 	p.Fleet, p.Windows = balances, windows(balances.Window, least)
 	p.Pager = linkOf(r).pager(componentRows, len(p.Rows), len(p.Rows))
 	p.Rows = part(p.Rows, p.Pager)

@@ -141,7 +141,10 @@ func (t *Table) record(i uint32) []byte {
 func (t *Table) hashOf(i uint32) uint64 { return maphash.Bytes(t.pairs.seed, t.record(i)) }
 
 // Release gives up one hold on series n. It reports whether that was the last.
-func (t *Table) Release(n int) (gone bool) {
+func (t *Table) Release(n int) (gone bool) { return t.ReleaseSeries(n, false) }
+
+// ReleaseSeries is like Release. A series that has moved to another node does not count as churn.
+func (t *Table) ReleaseSeries(n int, hasMoved bool) (gone bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if n >= len(t.entries) || t.entries[n].holds == 0 {
@@ -153,7 +156,7 @@ func (t *Table) Release(n int) (gone bool) {
 	}
 	i := uint32(n)
 	record := t.record(i)
-	t.countEndedLocked(i)
+	t.countEndedLocked(i, hasMoved)
 	t.index.remove(t.hashOf(i), i)
 	eachPair(record, t.pairs.release)
 	t.families.release(e.family)

@@ -87,10 +87,26 @@ func (t *Table) countAddedLocked(i uint32) {
 
 // countEndedLocked counts a series that ends. A scrape releases a series beyond its limit as soon as
 // it has resolved it; such a series has never been sent.
-func (t *Table) countEndedLocked(i uint32) {
+func (t *Table) countEndedLocked(i uint32, hasMoved bool) {
 	change := volume.Amount{Ended: 1}
-	if i == t.churn.newest && time.Since(t.churn.added) < 50*time.Millisecond {
+	if hasMoved || i == t.churn.newest && time.Since(t.churn.added) < 50*time.Millisecond {
 		change = volume.Amount{Added: -1}
 	}
 	t.countChangeLocked(t.record(i), change)
+}
+
+// HasName reports whether series n exists and has the given metric name.
+func (t *Table) HasName(n int, metric string) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if n >= len(t.entries) || t.entries[n].holds == 0 {
+		return false
+	}
+	var buffer [32]pair
+	for _, p := range appendFirstPairs(buffer[:0], t.record(uint32(n))) {
+		if name, value := t.pairs.label(p); string(name) == "__name__" {
+			return string(value) == metric
+		}
+	}
+	return false
 }
