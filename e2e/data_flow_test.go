@@ -139,6 +139,10 @@ func TestOverviewNamesFaultsBeforeTheQueues(t *testing.T) {
 		`exceeds series_limit 100 because of the label user of logins_total`,
 		`prometheus.exporter.postgres.db cannot query its server: .*connection refused`)
 	c.awaitOutput("status", `stage.drop > expression is "debug\|" on b and "debug" on a`)
+	for _, name := range []string{"a", "b"} {
+		c.reload(name, "// SERIES RULES", `rule { source_labels = ["__name__"]; regex = "up"; action = "keep" }`)
+	}
+	c.awaitOutput("status", `prometheus.relabel.app, rule 1 .* drops (9\d|100) % of samples`)
 	c.node("b").kill()
 	c.awaitOutput("logs", `Node b died .* no node reads its 1 log: .*app.log`)
 }

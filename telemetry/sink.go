@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/exemplar"
 	"github.com/prometheus/prometheus/model/histogram"
+	"github.com/prometheus/prometheus/model/value"
 )
 
 // A Sink takes samples of series. It is the one seam between the components of
@@ -166,4 +167,14 @@ func (b *Batch) Reset() {
 		Exemplars:  b.Exemplars[:0],
 		Starts:     b.Starts[:0],
 	}
+}
+
+// CountMarkers returns the number of staleness markers.
+func (b *Batch) CountMarkers() (n int) {
+	for _, s := range b.Samples {
+		if value.IsStaleNaN(s.V) {
+			n++
+		}
+	}
+	return n
 }

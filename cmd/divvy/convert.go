@@ -90,7 +90,7 @@ func convertFile(from source, output, report string, con console) error {
 		return fmt.Errorf("read configuration: %w", err)
 	}
 	if isSameFile(from.name, output) || isSameFile(from.name, report) {
-		return fmt.Errorf("%s is the input, and would be lost; write to another file", from.name)
+		return fmt.Errorf("the output would replace the input %s; write to another file", from.name)
 	}
 	from.format = cmp.Or(from.format, convert.Format(text))
 	f, err := from.convert(text)
@@ -116,6 +116,9 @@ func convertFile(from source, output, report string, con console) error {
 }
 
 func isSameFile(a, b string) bool {
+	if a == "-" {
+		a = os.Stdin.Name()
+	}
 	first, err1 := os.Stat(a)
 	second, err2 := os.Stat(b)
 	return err1 == nil && err2 == nil && first.Mode().IsRegular() && os.SameFile(first, second)

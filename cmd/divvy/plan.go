@@ -82,7 +82,7 @@ func evaluateForPlan(con console, cfg Config, path string, running plan.State) (
 	}
 	model := plan.NewModel(parseMasked(config.sources, config.secrets), instances)
 	if values := listMissingValues(model.Text.String()); len(values) > 0 {
-		model.Notes = []string{"The node's values of these are not known here, so differences that come from them are not real: " + strings.Join(values, ", ") + "."}
+		model.Notes = []string{"The node's values of these are not known here, so differences that come from them may not be real: " + strings.Join(values, ", ") + "."}
 	}
 	return model, nil
 }

@@ -55,7 +55,7 @@ type baseline struct {
 }
 
 func computeDropShare(c Counts) float64 {
-	return float64(c.Dropped) / float64(max(c.Dropped+c.Out-c.Merged, 1))
+	return float64(c.Dropped) / float64(max(c.In()-c.Merged, c.Dropped, 1))
 }
 
 func (a *account) countSinceReload() Counts {
@@ -85,10 +85,23 @@ func (l *Ledger) NoteReload(now time.Time) {
 	for _, a := range l.totals {
 		if c := a.countSinceReload(); !a.dropsAll(now) {
 			if a.reload.at = now; c.Dropped+c.Out > 0 || a.unit == Targets {
-				a.reload.share = 1 - float64(c.Forwarded())/float64(max(c.Dropped+c.Forwarded(), 1))
+				a.reload.share = 1 - float64(max(c.In()-c.Merged-c.Dropped, 0))/float64(max(c.In()-c.Merged, 1))
 			}
 		}
 		a.reload.counts = a.count()
+	}
+}
+
+// ExcludeMarkers removes staleness markers from the share that is kept since a reload. A new rule
+// causes one for each series that it drops. count is called only after a recent reload.
+func (l *Ledger) ExcludeMarkers(count func() int) {
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.reloaded.IsZero() && time.Since(l.reloaded) < MaxWindow {
+		l.openLocked("", Samples).reload.counts.Out += int64(count())
 	}
 }
 
@@ -169,7 +182,7 @@ func isMost(n, total int64) bool { return n >= minErrors && float64(n) >= minErr
 // describeDropLocked blames the step that drops the highest share of its input. It needs mu.
 func (l *Ledger) describeDropLocked(id string, total *account) Finding {
 	c := total.countSinceReload()
-	f := Finding{Kind: DropsAll, Component: id, Unit: total.unit, Count: c.Dropped, Total: c.Dropped + c.Forwarded(), Reloaded: total.reload.at, ShareBefore: total.reload.share}
+	f := Finding{Kind: DropsAll, Component: id, Unit: total.unit, Count: c.Dropped, Total: max(c.In()-c.Merged, c.Dropped), Reloaded: total.reload.at, ShareBefore: total.reload.share}
 	highest := 0.0
 	for _, a := range l.steps {
 		if share := computeDropShare(a.count()); share > highest {

@@ -144,3 +144,17 @@ func TestBalancesOfNodesAddUp(t *testing.T) {
 		}
 	})
 }
+
+func TestKeptShareCountsQueuedSamplesButNotMarkers(t *testing.T) {
+	l := NewLedger()
+	l.AddForwarded(Samples, 100, nil)
+	l.NoteReload(time.Now())
+	l.Add(Entry{Unit: Samples, Counts: Counts{Dropped: 95, Held: 100}})
+	if got := l.Diagnose("a", time.Now()); len(got) > 0 {
+		t.Errorf("during an outage: %+v", got)
+	}
+	l.ExcludeMarkers(func() int { return 95 })
+	if got := l.Diagnose("a", time.Now()); len(got) != 1 || got[0].Count != 95 || got[0].Total != 100 {
+		t.Errorf("without markers: %+v", got)
+	}
+}

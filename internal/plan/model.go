@@ -95,7 +95,10 @@ func readField[T any](body any, name string) (value T) {
 	return value
 }
 
-// addFetched adds the exports that come from the network. Secrets are empty.
+// secretPlaceholder replaces the secrets that a component has fetched.
+const secretPlaceholder = "unknown-secret"
+
+// addFetched adds the exports that come from the network.
 func (c *Component) addFetched(i Instance) {
 	c.fetches = rules.Field(i.Exports, "targets").IsValid()
 	for _, t := range readField[[]args.Target](i.Exports, "targets") {
@@ -110,7 +113,7 @@ func (c *Component) addFetched(i Instance) {
 	}
 	c.fetches, c.Fetched.Values = true, map[string]string{}
 	for key, v := range values {
-		if c.Fetched.Values[key] = ""; !v.IsSecret {
+		if c.Fetched.Values[key] = secretPlaceholder; !v.IsSecret {
 			c.Fetched.Values[key] = v.Value
 		}
 	}
@@ -166,8 +169,9 @@ func (c *Component) addRules(i Instance) {
 		for _, value := range endpoints.Seq2() {
 			e := value.Interface()
 			c.Rules = append(c.Rules, rules.Of(e, "write_relabel_config"))
-			c.lacksURL = c.lacksURL || !strings.Contains(readField[string](e, "url"), "://")
-			c.queues = append(c.queues, deliver.Place{Name: readField[string](e, "name"), URL: readField[string](e, "url")}.Key())
+			url := readField[string](e, "url")
+			c.lacksURL = c.lacksURL || !strings.Contains(url, "://") || strings.Contains(url, secretPlaceholder)
+			c.queues = append(c.queues, deliver.Place{Name: readField[string](e, "name"), URL: url}.Key())
 		}
 	}
 }

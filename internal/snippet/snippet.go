@@ -21,7 +21,7 @@ var (
 	transformBlock = regexp.MustCompile(`(?m)(^|\{)\s*(\w+_)?statements\s*\{`)
 	filterBlock    = regexp.MustCompile(`(?m)(^|\{)\s*(traces|metrics|logs|spans|\w+_conditions)\s*\{`)
 	bareStatement  = regexp.MustCompile(`^\s*["\x60]?[a-z_]+\(`)
-	bareCondition  = regexp.MustCompile(`^\s*["\x60]?(not |\()*([A-Z]\w*\(|attributes\[|(span|spanevent|log|metric|datapoint|resource|scope)\.)`)
+	bareCondition  = regexp.MustCompile(`^\s*["\x60]?(not |\()*([A-Z]\w*\(|\w+\["|[\w.]+\s*(==|!=|<|>)|(span|spanevent|log|metric|datapoint|resource|scope)\.)`)
 )
 
 // FindKind returns the type of component that a text belongs in, or "" for relabeling rules.

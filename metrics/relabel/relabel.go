@@ -221,6 +221,7 @@ func (r *Rules) Append(b *telemetry.Batch) error {
 	if steps.AddForwarded(n, err); err == nil {
 		r.metrics.appended(n, time.Since(start))
 		r.flow.Add(n)
+		r.flow.Ledger().ExcludeMarkers(b.CountMarkers)
 		r.display.show(b)
 	}
 	return err

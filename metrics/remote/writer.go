@@ -183,6 +183,7 @@ func (w *Writer) Append(b *telemetry.Batch) error {
 		return err
 	}
 	w.moves.observeBatch(b)
+	w.cfg.Flow.Ledger().ExcludeMarkers(b.CountMarkers)
 	w.metrics.appended.Add(float64(n))
 	w.cfg.Flow.Add(n)
 	if w.cfg.Live.Watched() {

@@ -45,8 +45,8 @@ func newBalanceView(nodes []report.Node, sharesDiscovery bool) (v balanceView) {
 	if s == nil {
 		return v
 	}
-	if slices.ContainsFunc(nodes, func(n report.Node) bool {
-		return n.Load.Series > 0 && slices.Contains(s.Loads, balance.Share{Node: n.Name})
+	if len(s.Loads) > 0 && slices.ContainsFunc(nodes, func(n report.Node) bool {
+		return n.Load.Series > 0 && (n.From.After(s.At) || slices.Contains(s.Loads, balance.Share{Node: n.Name}))
 	}) {
 		return balanceView{Words: "Targets have moved since the load was measured. The next measurement follows within a minute."}
 	}

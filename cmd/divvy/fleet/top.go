@@ -89,13 +89,16 @@ func showBalances(p paper, a answer, balances report.Balances) (well bool) {
 		return cmp.Or(rankFailures(a)-rankFailures(b), cmp.Compare(a.Component, b.Component))
 	})
 	t := table{columns: []column{
-		{title: "COMPONENT", least: 24, tail: true}, {title: "UNIT"}, {title: "IN", right: true}, {title: "OUT", right: true},
+		{title: "COMPONENT", least: 14, tail: true}, {title: "UNIT"}, {title: "IN", right: true}, {title: "OUT", right: true},
 		{title: "MERGED", right: true}, {title: "DROPPED", right: true}, {title: "FAILED", right: true}, {title: "ERRORS", right: true}, {title: "HELD", right: true},
 		{title: "LAST ERROR", least: 12},
 	}}
+	if p.columns > 0 && p.columns < 120 { // too narrow for errors
+		t.columns = t.columns[:len(t.columns)-1]
+	}
 	for _, b := range balances.Components {
 		for _, account := range slices.Concat(b.Totals, b.Steps) {
-			t.add(formatAccount(b.Component, account)...)
+			t.add(formatAccount(b.Component, account)[:len(t.columns)]...)
 		}
 	}
 	p.line("")
