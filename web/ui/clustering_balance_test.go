@@ -53,3 +53,13 @@ func TestThePageSaysWhatHelpsWhereMovingDoesNot(t *testing.T) {
 	f("a and b use more than 80 % of the memory, and get no more targets.", balance.State{Full: []string{"a", "b"}})
 	f("a uses more than 80 % of the memory, and gets no more targets.", balance.State{Full: []string{"a"}})
 }
+
+func TestLoadsFromBeforeAMoveAreNotShown(t *testing.T) {
+	s := &balance.State{At: noon, Busiest: "a", Worst: 2, Loads: []balance.Share{{Node: "a", Load: 2}, {Node: "b"}}}
+	for _, n := range []report.Node{{Name: "b"}, {Name: "c", From: noon.Add(time.Second)}} {
+		n.Balance, n.Load.Series = s, 100
+		if v := newBalanceView([]report.Node{n}, false); v.Loads != nil || !strings.Contains(v.Words, "have moved") {
+			t.Errorf("with series on %s: %+v", n.Name, v)
+		}
+	}
+}
