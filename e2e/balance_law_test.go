@@ -2,10 +2,15 @@ package e2e
 
 import (
 	"cmp"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
+	"encoding/pem"
 	"fmt"
 	"maps"
+	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"reflect"
 	"slices"
@@ -193,6 +198,43 @@ func TestInvalidMessagesAreProblems(t *testing.T) {
 			}
 		}
 	}
+}
+
+// A sender that does not trust the certificate is counted, and a health check is not.
+func TestFailedHandshakesAreProblems(t *testing.T) {
+	t.Parallel()
+	donor := httptest.NewTLSServer(nil)
+	donor.Close()
+	key, _ := x509.MarshalPKCS8PrivateKey(donor.TLS.Certificates[0].PrivateKey)
+	block := fmt.Sprintf("tls {\ncert_pem = %q\nkey_pem = %q\n}",
+		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: donor.Certificate().Raw}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}))
+	w := newWorld(t, testbed.FleetConfig{Targets: 1})
+	d := w.newDivvy()
+	d.configure(strings.NewReplacer("; ", "\n", "HOST", w.host, "TLS", block, "OUTPUT", "output { logs = [otelcol.exporter.debug.out.input] }").Replace(`
+		otelcol.receiver.otlp "http" { http { endpoint = "HOST:5001"; TLS }; OUTPUT }
+		otelcol.receiver.otlp "grpc" { grpc { endpoint = "HOST:5002"; TLS }; OUTPUT }
+		otelcol.receiver.tcplog "tcp" { listen_address = "HOST:5003"; TLS; OUTPUT }
+		otelcol.exporter.debug "out" { }`))
+	d.args = append(d.args, "--stability.level=experimental")
+	d.start()
+	for _, port := range []string{":5001", ":5002", ":5003"} {
+		probe, err1 := net.Dial("tcp", w.host+port)
+		trusting, err2 := tls.Dial("tcp", w.host+port, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}})
+		if err := cmp.Or(err1, err2); err != nil {
+			t.Fatal(err)
+		}
+		probe.Close()
+		trusting.Close()
+		if _, err := tls.Dial("tcp", w.host+port, nil); err == nil {
+			t.Fatal("the certificate is trusted")
+		}
+	}
+	text := ""
+	defer func() { t.Log(text) }()
+	w.until(30*time.Second, "each listener has one failed handshake", func() bool {
+		text, _ = d.fleet("status")
+		return strings.Count(text, "rejected 1 of 1 request") == 3 && strings.Count(text, "TLS handshake: ") == 3
+	})
 }
 
 // sendToSources sends a message to each listener, and returns the items by component.

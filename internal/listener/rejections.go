@@ -2,8 +2,12 @@ package listener
 
 import (
 	"cmp"
+	"context"
+	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"strings"
@@ -33,6 +37,32 @@ func countRequests(ledger *accounting.Ledger, next http.Handler) http.Handler {
 			Example: fmt.Sprintf("from %s (%.100s)", sender, r.UserAgent()),
 		})
 	})
+}
+
+// CountHandshake counts a TLS handshake that has failed with err as a rejected request. A connection
+// that only ends or stays silent comes from a health check.
+func CountHandshake(ledger *accounting.Ledger, from net.Addr, err error) {
+	op, isOp := errors.AsType[*net.OpError](err)
+	if err == nil || isOp && op.Net != "" || errors.Is(err, io.EOF) || errors.Is(err, context.Canceled) { // an alert has no Net
+		return
+	}
+	ledger.AddFailed(accounting.Requests, 1, accounting.Failure{Error: "TLS handshake: " + err.Error(), Example: fmt.Sprint("from ", from)})
+}
+
+// countClosed counts the handshake of a closed connection, which remembers its error.
+func countClosed(ctx context.Context, c net.Conn) {
+	if secure, ok := c.(*tls.Conn); ok {
+		CountHandshake(accounting.FromContext(ctx), c.RemoteAddr(), secure.Handshake())
+	}
+}
+
+// countHandshakes adds countClosed to the ConnState of a server.
+func countHandshakes(ctx context.Context, next func(net.Conn, http.ConnState)) func(net.Conn, http.ConnState) {
+	return func(c net.Conn, state http.ConnState) {
+		if next(c, state); state == http.StateClosed {
+			countClosed(ctx, c)
+		}
+	}
 }
 
 // A recordingWriter keeps the status and the beginning of an error response.

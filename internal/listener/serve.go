@@ -40,6 +40,7 @@ func ServeConnections(ctx context.Context, l *Listener, grace time.Duration, ser
 		}
 		connections.Go(func() {
 			c := l.addTLS(raw)
+			defer countClosed(ctx, c)
 			defer c.Close()
 			defer context.AfterFunc(ctx, func() {
 				if raw.drain(); l.cfg.OneWay { // the sender notices it, and its last lines are still read
@@ -82,7 +83,7 @@ func ServeHTTP(ctx context.Context, l *Listener, grace time.Duration, server *ht
 		discardBody(w, r, body)
 	})
 	server.Handler = countRequests(accounting.FromContext(ctx), server.Handler)
-	server.MaxHeaderBytes, server.ConnState = maxHeaderBytes, trackHeaders(server.ConnState)
+	server.MaxHeaderBytes, server.ConnState = maxHeaderBytes, countHandshakes(ctx, trackHeaders(server.ConnState))
 	if server.ReadHeaderTimeout == 0 && server.ReadTimeout == 0 {
 		server.ReadHeaderTimeout = headerTimeout
 	}

@@ -3,16 +3,48 @@ package otelserver
 import (
 	"context"
 	"fmt"
+	"net"
 	"strings"
 
+	"go.opentelemetry.io/collector/config/configgrpc"
+	"go.opentelemetry.io/collector/config/configtls"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/stats"
 	"google.golang.org/grpc/status"
 
 	"github.com/divvy-collector/divvy/internal/accounting"
+	"github.com/divvy-collector/divvy/internal/listener"
 )
+
+// listCountingOptions returns the options with which a server counts its requests and handshakes.
+// They include the credentials for secure, unless that is nil.
+func listCountingOptions(ctx context.Context, secure *configtls.ServerConfig) ([]configgrpc.ToServerOption, error) {
+	ledger := accounting.FromContext(ctx)
+	options := []configgrpc.ToServerOption{
+		configgrpc.WithGrpcServerOption(grpc.StatsHandler(requestCounter{ledger})),
+		configgrpc.WithGrpcServerOption(grpc.UnknownServiceHandler(rejectUnknown)),
+	}
+	if secure == nil {
+		return options, nil
+	}
+	loaded, err := secure.LoadTLSConfig(ctx)
+	return append(options, configgrpc.WithGrpcServerOption(grpc.Creds(handshakeCounter{credentials.NewTLS(loaded), ledger}))), err
+}
+
+// A handshakeCounter counts the TLS handshakes that fail.
+type handshakeCounter struct {
+	credentials.TransportCredentials
+	ledger *accounting.Ledger
+}
+
+func (c handshakeCounter) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	conn, info, err := c.TransportCredentials.ServerHandshake(raw)
+	listener.CountHandshake(c.ledger, raw.RemoteAddr(), err)
+	return conn, info, err
+}
 
 // A requestCounter counts gRPC requests. As a stats.Handler it also sees those that the
 // authentication rejects.

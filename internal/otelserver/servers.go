@@ -125,10 +125,13 @@ func (s *Servers) ServeHTTP(cfg *confighttp.ServerConfig, handler http.Handler, 
 func (s *Servers) ServeGRPC(cfg *configgrpc.ServerConfig, methods ...Method) error {
 	limited := *cfg
 	limited.ReadBufferSize = min(cfg.ReadBufferSize, maxReadBuffer)
-	server, err := limited.ToServer(s.ctx, s.host.GetExtensions(), s.Telemetry,
-		configgrpc.WithGrpcServerOption(grpc.MaxHeaderListSize(maxMetadataBytes)),
-		configgrpc.WithGrpcServerOption(grpc.StatsHandler(requestCounter{accounting.FromContext(s.ctx)})),
-		configgrpc.WithGrpcServerOption(grpc.UnknownServiceHandler(rejectUnknown)))
+	limited.TLS = configgrpc.ServerConfig{}.TLS
+	options, err := listCountingOptions(s.ctx, cfg.TLS.Get())
+	if err != nil {
+		return err
+	}
+	options = append(options, configgrpc.WithGrpcServerOption(grpc.MaxHeaderListSize(maxMetadataBytes)))
+	server, err := limited.ToServer(s.ctx, s.host.GetExtensions(), s.Telemetry, options...)
 	if err != nil {
 		return err
 	}
