@@ -82,15 +82,15 @@ func TestRequestsAtRestStopGrowingBeyond16Nodes(t *testing.T) {
 	if peers != 15 {
 		t.Errorf("a node of 16 polls %d peers", peers)
 	}
-	if _, peers := f(60, func(w *town) { w.houses["n000"].cfg.Watched = nil }); peers != 59 {
+	if _, peers := f(pickLargeSize(), func(w *town) { w.houses["n000"].cfg.Watched = nil }); peers != pickLargeSize()-1 {
 		t.Errorf("a node without Config.Watched polls %d peers", peers)
 	}
 	for name, change := range map[string]func(*town){
 		"all respond":   func(*town) {},
 		"one is silent": func(w *town) { w.houses["n001"].stopped.Store(true) },
 	} {
-		if requests, peers := f(60, change); requests > limit || peers > 13 {
-			t.Errorf("%s: a node of 60 sends %d requests to %d peers, and one of 16 sends %d", name, requests, peers, limit)
+		if requests, peers := f(pickLargeSize(), change); requests > limit || peers > 13 {
+			t.Errorf("%s: a node of a large cluster sends %d requests to %d peers, and one of 16 sends %d", name, requests, peers, limit)
 		}
 	}
 }
@@ -106,7 +106,7 @@ func (w *town) waitForAll(limit time.Duration, what string, cond func(node strin
 
 func TestEveryNodeOfALargeClusterReportsADeviantNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWatchingTown(t, 60)
+		w := newWatchingTown(t, pickLargeSize())
 		counter, deviant := countRequests(w.houses["n000"]), w.houses["n030"]
 		defer w.run()()
 		time.Sleep(3 * time.Second)
@@ -229,4 +229,12 @@ func TestOutagesSurviveTheirOwnersInALargeCluster(t *testing.T) {
 			}
 		}
 	})
+}
+
+// pickLargeSize returns fewer nodes for short tests, which also run under the race detector.
+func pickLargeSize() int {
+	if testing.Short() {
+		return 32
+	}
+	return 60
 }

@@ -166,6 +166,7 @@ func TestMovesAreExplained(t *testing.T) {
 
 // change changes what all nodes know of one of them, and its window.
 func (w *town) change(name string, peer func(*Peer), member func(*owner.Member)) {
+	var view owner.View // its ring is reused
 	for _, h := range w.houses {
 		h.mu.Lock()
 		for i := range h.peers {
@@ -180,7 +181,8 @@ func (w *town) change(name string, peer func(*Peer), member func(*owner.Member))
 				member(&members[i])
 			}
 		}
-		h.view.Set(owner.NewView(members...))
+		view = view.With(members...)
+		h.view.Set(view)
 	}
 }
 
