@@ -41,7 +41,8 @@ const (
 	// Some errors are normal, such as a plain line among JSON, or a retry during a reload.
 	minErrors, minErrorShare = 3, 0.5
 
-	// After a reload, the kept share must be under maxKeptShare and have fallen by minKeptFactor.
+	// After a reload, the kept share must have fallen by minKeptFactor and, except for samples, be
+	// under maxKeptShare.
 	// The finding ends after dropReportSpan, since the drop may be intended.
 	minDropped, maxKeptShare, minKeptFactor = 10, 0.02, 10
 	dropReportSpan                          = time.Hour

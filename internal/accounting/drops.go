@@ -9,7 +9,7 @@ import (
 // number. Drops are comparable, and equal if they count in the same accounts.
 type Drop interface{ Count(samples int) }
 
-// A DropFinder is a sink of samples that counts those of the series that it drops.
+// A DropFinder is a sink that counts the samples of the series that it drops.
 type DropFinder interface {
 	FindDrop(labels.Labels) Drop
 }

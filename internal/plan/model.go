@@ -32,7 +32,7 @@ import (
 type Model struct {
 	Text       configdiff.Block `json:"text"`
 	Components []Component      `json:"components"` // each comes after those that it refers to
-	Notes      []string         `json:"notes"`      // about what is missing
+	Notes      []string         `json:"notes"`      // about missing input
 }
 
 // A State is a running fleet, as one node reports it.

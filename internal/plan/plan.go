@@ -25,7 +25,7 @@ type Plan struct {
 	Series  int64        `json:"series"` // that the fleet sends now
 	Dropped []SeriesDrop `json:"seriesDropped"`
 	Orphans []Orphan     `json:"orphans"`
-	Notes   []string     `json:"notes"` // about what cannot be predicted
+	Notes   []string     `json:"notes"` // the limits of this prediction
 }
 
 // A TargetChange is a target with its labels. They are empty where it does not exist.

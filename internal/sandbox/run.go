@@ -79,7 +79,7 @@ func (r *run) process(ctx context.Context, first Component, in Input) ([]string,
 	return lines, cmp.Or(err, ctx.Err())
 }
 
-// feed returns the errors of the input and of the start. Those of processing are in the ledgers.
+// feed returns the errors of the input and of the start. Processing errors are in the ledgers.
 func (r *run) feed(ctx context.Context, first Component, in Input) error {
 	if first.Kind.Data == live.Targets {
 		return r.feedTargets(ctx, first, in)
@@ -145,7 +145,7 @@ func (r *run) feedTargets(ctx context.Context, c Component, in Input) error {
 	return nil
 }
 
-// start runs a component, after those that it forwards to. A component is started only once.
+// start runs a component, after its receivers. A component is started only once.
 func (r *run) start(ctx context.Context, c Component) (_ *instance, err error) {
 	if at := slices.IndexFunc(r.started, func(i *instance) bool { return i.env.ID == c.ID }); at >= 0 {
 		return r.started[at], nil
