@@ -14,6 +14,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/divvy-collector/divvy/internal/testport"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -139,7 +140,7 @@ func (r *itemReceiver) checkOnce(t *testing.T, names []string) {
 // The URL is lost during an outage, and returns with a reload.
 func TestDataWaitsForAUsableURL(t *testing.T) {
 	t.Parallel()
-	receiver, listen, dir := &itemReceiver{counts: map[string]int{}}, fmt.Sprint("127.0.0.1:", freePort(t)), t.TempDir()
+	receiver, listen, dir := &itemReceiver{counts: map[string]int{}}, fmt.Sprint("127.0.0.1:", testport.Reserve(t)), t.TempDir()
 	server := httptest.NewServer(receiver)
 	defer server.Close()
 	withURL := func(url string) string {
@@ -171,7 +172,7 @@ func TestDataWaitsForAUsableURL(t *testing.T) {
 
 func TestComponentsWorkOnceTheirCertificateExists(t *testing.T) {
 	t.Parallel()
-	receiver, listen := &itemReceiver{counts: map[string]int{}}, fmt.Sprint("127.0.0.1:", freePort(t))
+	receiver, listen := &itemReceiver{counts: map[string]int{}}, fmt.Sprint("127.0.0.1:", testport.Reserve(t))
 	receiver.up.Store(true)
 	server := httptest.NewTLSServer(receiver)
 	defer server.Close()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/testport"
 	"github.com/divvy-collector/divvy/metrics/receive"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -28,7 +29,7 @@ func TestRemoteWriteIntoReceiveHTTPIsASink(t *testing.T) {
 func chain(t *testing.T, message string) sinktest.Fixture {
 	t.Helper()
 	out := sinktest.NewRecorder()
-	port := freePort(t)
+	port := testport.Reserve(t)
 	second := start(t, newReceiveHTTP, fmt.Sprintf(`
 		forward_to = [out]
 		accepted_remote_write_protobuf_messages = [%q]

@@ -23,6 +23,7 @@ import (
 	"github.com/prometheus/prometheus/prompb"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/testport"
 	"github.com/divvy-collector/divvy/metrics/receive"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -53,17 +54,6 @@ func push(t *testing.T, client *http.Client, base, name string) int {
 	return resp.StatusCode
 }
 
-// freePort returns a port that was free a moment ago.
-func freePort(t *testing.T) int {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
-}
-
 // client returns an HTTP client without idle connections, for one test.
 func client(t *testing.T, transport *http.Transport) *http.Client {
 	transport.DisableKeepAlives = true
@@ -73,7 +63,7 @@ func client(t *testing.T, transport *http.Transport) *http.Client {
 
 func TestReceiveHTTPTakesWhatIsPushed(t *testing.T) {
 	sink := sinktest.NewRecorder()
-	port := freePort(t)
+	port := testport.Reserve(t)
 	body := func(port int) string {
 		return fmt.Sprintf("forward_to = [out]\nhttp {\n listen_address = \"127.0.0.1\"\n listen_port = %d\n}\n", port)
 	}
@@ -96,7 +86,7 @@ func TestReceiveHTTPTakesWhatIsPushed(t *testing.T) {
 	}
 	checkServerMetrics(t, r)
 
-	other := freePort(t)
+	other := testport.Reserve(t)
 	if err := r.update(body(other)); err != nil {
 		t.Fatal(err)
 	}
@@ -170,7 +160,7 @@ func TestReceiveHTTPFinishesWhatIsUnderWay(t *testing.T) {
 	sink := slowSink{Sink: sinktest.NewRecorder(), flushing: make(chan struct{}), let: make(chan struct{})}
 	e, _, _ := env(t)
 	var a receiveArguments
-	port := freePort(t)
+	port := testport.Reserve(t)
 	body := fmt.Sprintf("forward_to = [out]\ngrpc { }\nhttp {\n listen_address = \"127.0.0.1\"\n listen_port = %d\n conn_limit = 5\n}\n", port)
 	if err := evaluate(t, body, &a, map[string]any{"out": args.Receiver{Sink: sink}}); err != nil {
 		t.Fatal(err)
@@ -231,7 +221,7 @@ func certificate(t *testing.T, dir string) (cert, key string, pool *x509.CertPoo
 func TestReceiveHTTPSpeaksTLS(t *testing.T) {
 	dir := t.TempDir()
 	cert, key, pool := certificate(t, dir)
-	port := freePort(t)
+	port := testport.Reserve(t)
 	body := func(more string) string {
 		return fmt.Sprintf(`
 			forward_to = [sink]
@@ -292,7 +282,7 @@ func TestReceiveHTTPSpeaksTLS(t *testing.T) {
 func TestReceiveHTTPSpeaksPlainHTTP2(t *testing.T) {
 	f := func(enabled bool) error {
 		t.Helper()
-		port := freePort(t)
+		port := testport.Reserve(t)
 		r := start(t, newReceiveHTTP, fmt.Sprintf("forward_to = [sink]\nhttp {\n listen_address = \"127.0.0.1\"\n listen_port = %d\n http2 {\n enabled = %v\n}\n}", port, enabled), nil)
 		awaitHealth(r, component.Healthy, "listening")
 		transport := &http.Transport{Protocols: new(http.Protocols)}
@@ -318,7 +308,7 @@ func TestReceiveHTTPSpeaksPlainHTTP2(t *testing.T) {
 }
 
 func TestReceiveHTTPClosesIdleHTTP2Connections(t *testing.T) {
-	port := freePort(t)
+	port := testport.Reserve(t)
 	r := start(t, newReceiveHTTP, fmt.Sprintf("forward_to = [sink]\nhttp {\n listen_address = \"127.0.0.1\"\n listen_port = %d\n server_idle_timeout = \"1h\"\n"+
 		"http2 {\n enabled = true\n idle_timeout = \"1s\"\n}\n}", port), nil)
 	awaitHealth(r, component.Healthy, "listening")

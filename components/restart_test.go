@@ -20,6 +20,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
+	"github.com/divvy-collector/divvy/internal/testport"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
@@ -125,7 +126,7 @@ func (r *itemReceiver) hasAll(names []string) bool {
 
 // The writers panic when they report the outage, and are reloaded before it ends.
 func TestAcceptedItemsSurviveAPanicAndAReloadDuringAnOutage(t *testing.T) {
-	receiver, listen := &itemReceiver{counts: map[string]int{}}, fmt.Sprint("127.0.0.1:", freePort(t))
+	receiver, listen := &itemReceiver{counts: map[string]int{}}, fmt.Sprint("127.0.0.1:", testport.Reserve(t))
 	server := httptest.NewServer(receiver)
 	defer server.Close()
 	registry := prometheus.NewRegistry()

@@ -5,6 +5,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/testport"
 )
 
 // listeners has a configuration for each way in which a component opens a port.
@@ -23,7 +25,7 @@ func TestReadyMeansThatComponentsHaveTriedToListen(t *testing.T) {
 	for kind, body := range listeners {
 		for _, busy := range []bool{false, true} {
 			t.Run(fmt.Sprint(kind, ", busy ", busy), func(t *testing.T) {
-				l, err := net.Listen("tcp", "127.0.0.1:0")
+				l, err := net.Listen("tcp", testport.ReserveAddr(t))
 				if err != nil {
 					t.Fatal(err)
 				}

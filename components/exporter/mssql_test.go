@@ -1,12 +1,15 @@
 package exporter
 
 import (
+	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/divvy-collector/divvy/internal/testport"
 )
 
 func TestMSSQLThatIsAwayIsDown(t *testing.T) {
-	address := "127.0.0.1:" + freePort(t)
+	address := "127.0.0.1:" + strconv.Itoa(testport.Reserve(t))
 	p := start(t, MSSQL(), `connection_string = "sqlserver://me:hush@`+address+`?dial+timeout=1"
 		connection_name = "shop"`)
 	if got := p.targets[0]["instance"]; got != address {

@@ -3,8 +3,11 @@ package exporter
 import (
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/divvy-collector/divvy/internal/testport"
 )
 
 // startMySQL starts a MariaDB server and returns its address.
@@ -22,7 +25,7 @@ func startMySQL(t *testing.T, flags ...string) string {
 	if out, err := init.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	port := freePort(t)
+	port := strconv.Itoa(testport.Reserve(t))
 	cmd := exec.Command(server, "--no-defaults", data, tmp, "--port="+port, "--bind-address=127.0.0.1", "--socket="+filepath.Join(dir, "s"), "--performance-schema=ON")
 	cmd.Args = append(cmd.Args, flags...)
 	as(t, cmd, dir)
@@ -68,5 +71,5 @@ func TestMySQLTellsAboutServer(t *testing.T) {
 }
 
 func TestMySQLThatIsAwayIsDown(t *testing.T) {
-	start(t, MySQL(), `data_source_name = "u:p@tcp(127.0.0.1:`+freePort(t)+`)/"`).scrape("", "mysql_up 0")
+	start(t, MySQL(), `data_source_name = "u:p@tcp(127.0.0.1:`+strconv.Itoa(testport.Reserve(t))+`)/"`).scrape("", "mysql_up 0")
 }

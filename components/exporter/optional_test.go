@@ -8,14 +8,17 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/gosnmp/gosnmp"
+
+	"github.com/divvy-collector/divvy/internal/testport"
 )
 
 func TestDataSourceComesFromEnvironment(t *testing.T) {
-	address := "127.0.0.1:" + freePort(t)
+	address := "127.0.0.1:" + strconv.Itoa(testport.Reserve(t))
 	t.Setenv("MYSQLD_EXPORTER_DATA_SOURCE_NAME", "u:p@tcp("+address+")/")
 	p := start(t, MySQL(), ``)
 	if instance := p.targets[0]["instance"]; !strings.Contains(instance, address) {
@@ -36,7 +39,7 @@ func TestDataSourceComesFromEnvironment(t *testing.T) {
 }
 
 func TestRedisCountsScrapesOnlyOnRequest(t *testing.T) {
-	address := `redis_addr = "127.0.0.1:` + freePort(t) + `"`
+	address := `redis_addr = "127.0.0.1:` + strconv.Itoa(testport.Reserve(t)) + `"`
 	if page := start(t, Redis(), address).scrape("", "redis_up 0"); strings.Contains(page, "promhttp_") {
 		t.Errorf("scrapes are counted by default:%s", page)
 	}

@@ -6,8 +6,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/divvy-collector/divvy/internal/testport"
 )
 
 // startPostgres starts a PostgreSQL server and returns its port.
@@ -24,7 +27,7 @@ func startPostgres(t *testing.T, flags ...string) string {
 	if out, err := init.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	port := freePort(t)
+	port := strconv.Itoa(testport.Reserve(t))
 	cmd := exec.Command(server, "-D", data, "-p", port, "-F", "-c", "listen_addresses=127.0.0.1", "-c", "unix_socket_directories=",
 		"-c", "shared_preload_libraries=pg_stat_statements")
 	cmd.Args = append(cmd.Args, flags...)
@@ -115,6 +118,6 @@ func testPostgresCollectors(t *testing.T, port string) {
 }
 
 func TestPostgresThatIsAwayIsDown(t *testing.T) {
-	p := start(t, Postgres(), `data_source_names = ["postgres://u:p@127.0.0.1:`+freePort(t)+`/x?sslmode=disable"]`)
+	p := start(t, Postgres(), `data_source_names = ["postgres://u:p@127.0.0.1:`+strconv.Itoa(testport.Reserve(t))+`/x?sslmode=disable"]`)
 	p.scrape("", "pg_up 0")
 }

@@ -5,17 +5,19 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/fuzztest"
+	"github.com/divvy-collector/divvy/internal/testport"
 )
 
 // startRedis starts a server and returns its address.
 func startRedis(t *testing.T, flags ...string) string {
 	t.Helper()
-	port := freePort(t)
+	port := strconv.Itoa(testport.Reserve(t))
 	flags = append([]string{"--port", port, "--bind", "127.0.0.1", "--save", "", "--dir", t.TempDir()}, flags...)
 	serve(t, exec.Command(program(t, "redis-server", "redis-server"), flags...), accepts("tcp", "127.0.0.1:"+port))
 	return "127.0.0.1:" + port
@@ -110,9 +112,9 @@ func TestRedisReadsKeysFromAllNodesOfACluster(t *testing.T) {
 		t.Skip("a cluster takes seconds to form")
 	}
 	t.Parallel()
-	bus := freePort(t)
+	bus := strconv.Itoa(testport.Reserve(t))
 	a := startRedis(t, "--requirepass", "hush", "--cluster-enabled", "yes", "--cluster-port", bus)
-	b := startRedis(t, "--requirepass", "hush", "--cluster-enabled", "yes", "--cluster-port", freePort(t))
+	b := startRedis(t, "--requirepass", "hush", "--cluster-enabled", "yes", "--cluster-port", strconv.Itoa(testport.Reserve(t)))
 	const login = "default:hush@"
 	runRedisCommands(t, login+a, "CLUSTER ADDSLOTSRANGE 0 8191")
 	runRedisCommands(t, login+b, "CLUSTER ADDSLOTSRANGE 8192 16383", "CLUSTER MEET "+strings.Replace(a, ":", " ", 1)+" "+bus)
@@ -138,7 +140,7 @@ func TestRedisReadsKeysFromAllNodesOfACluster(t *testing.T) {
 
 func TestMemcachedTellsAboutServer(t *testing.T) {
 	server := program(t, "memcached", "memcached")
-	port := freePort(t)
+	port := strconv.Itoa(testport.Reserve(t))
 	serve(t, exec.Command(server, "-p", port, "-l", "127.0.0.1", "-u", "nobody"), accepts("tcp", "127.0.0.1:"+port))
 	p := start(t, Memcached(), `address = "127.0.0.1:`+port+`"`)
 	if got := p.targets[0]["instance"]; got != "127.0.0.1:"+port {

@@ -29,17 +29,6 @@ func program(t *testing.T, name, debian string) string {
 	return ""
 }
 
-// freePort returns a TCP port of this host that nobody listens at.
-func freePort(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
-}
-
 // as makes a command run as a user who is not root, to whom the folder belongs then. Some
 // servers insist on that.
 func as(t *testing.T, cmd *exec.Cmd, dir string) {

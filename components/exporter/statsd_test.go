@@ -5,10 +5,12 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/testport"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -48,7 +50,7 @@ func dial(t *testing.T, network, address string) net.Conn {
 
 // A hundred reloads while lines arrive lose none of them, over any socket.
 func TestStatsdLosesNothingAtReloads(t *testing.T) {
-	port, dir := freePort(t), t.TempDir()
+	port, dir := strconv.Itoa(testport.Reserve(t)), t.TempDir()
 	mapping, socket := filepath.Join(dir, "mapping.yaml"), filepath.Join(dir, "s")
 	if err := os.WriteFile(mapping, []byte("mappings:\n- match: web.*.hits\n  name: hits\n  labels: {site: $1}\n"), 0o644); err != nil {
 		t.Fatal(err)
@@ -122,7 +124,7 @@ func TestStatsdRelaysLines(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer next.Close()
-	port := freePort(t)
+	port := strconv.Itoa(testport.Reserve(t))
 	start(t, Statsd(), fmt.Sprintf("listen_udp = \"\"\nlisten_tcp = \"127.0.0.1:%s\"\nrelay_addr = %q", port, next.LocalAddr()))
 	if _, err := dial(t, "tcp", "127.0.0.1:"+port).Write([]byte("a:1|c\nb:2|g\n")); err != nil {
 		t.Fatal(err)
@@ -140,7 +142,7 @@ func TestStatsdRelaysLines(t *testing.T) {
 }
 
 func TestStatsdCountsPacketsAndErrorsByTransport(t *testing.T) {
-	socket, address := filepath.Join(t.TempDir(), "s"), "127.0.0.1:"+freePort(t)
+	socket, address := filepath.Join(t.TempDir(), "s"), "127.0.0.1:"+strconv.Itoa(testport.Reserve(t))
 	p := start(t, Statsd(), fmt.Sprintf("listen_udp = \"\"\nlisten_tcp = %q\nlisten_unixgram = %q", address, socket))
 	fmt.Fprint(dial(t, "unixgram", socket), "a:1|c")
 	p.await("a 1")

@@ -15,12 +15,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/fuzztest"
+	"github.com/divvy-collector/divvy/internal/testport"
 )
 
 // writeCertificate writes a self-signed certificate for 127.0.0.1 and its key into one file,
@@ -158,7 +160,7 @@ func TestMySQLWorksWithTLSAndCompression(t *testing.T) {
 
 func TestRedisWorksWithClientCertificates(t *testing.T) {
 	t.Parallel()
-	certificate, port := writeCertificate(t), freePort(t)
+	certificate, port := writeCertificate(t), strconv.Itoa(testport.Reserve(t))
 	startRedis(t, "--tls-port", port, "--tls-cert-file", certificate, "--tls-key-file", certificate, "--tls-ca-cert-file", certificate)
 	client := fmt.Sprintf("redis_addr = \"rediss://127.0.0.1:%s\"\ntls_client_cert_file = %q\ntls_client_key_file = %[2]q\n", port, certificate)
 	start(t, Redis(), client+fmt.Sprintf("tls_ca_cert_file = %q", certificate)).scrape("", "redis_up 1")
@@ -167,7 +169,7 @@ func TestRedisWorksWithClientCertificates(t *testing.T) {
 
 func TestMemcachedWorksWithTLS(t *testing.T) {
 	t.Parallel()
-	certificate, port := writeCertificate(t), freePort(t)
+	certificate, port := writeCertificate(t), strconv.Itoa(testport.Reserve(t))
 	serve(t, exec.Command(program(t, "memcached", "memcached"), "-p", port, "-l", "127.0.0.1", "-u", "nobody",
 		"-Z", "-o", "ssl_chain_cert="+certificate+",ssl_key="+certificate), accepts("tcp", "127.0.0.1:"+port))
 	arguments := "address = \"127.0.0.1:" + port + "\"\ntimeout = \"30s\"\ntls_config { ca_file = %q }"

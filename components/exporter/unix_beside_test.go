@@ -5,12 +5,15 @@ import (
 	"net/http"
 	"os/exec"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
+
+	"github.com/divvy-collector/divvy/internal/testport"
 )
 
 // notInUnix are metrics of node_exporter that prometheus.exporter.unix does not have by default,
@@ -24,7 +27,7 @@ var notInUnix = []string{
 // The metrics of this machine have the names, types and labels that Debian's node_exporter
 // gives them. Newer metrics and labels are more.
 func TestUnixTellsWhatNodeExporterTells(t *testing.T) {
-	server, address := program(t, "prometheus-node-exporter", "prometheus-node-exporter"), "127.0.0.1:"+freePort(t)
+	server, address := program(t, "prometheus-node-exporter", "prometheus-node-exporter"), "127.0.0.1:"+strconv.Itoa(testport.Reserve(t))
 	var a unixArguments
 	a.SetToDefault()
 	flags := a.settings().Flags

@@ -7,8 +7,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/divvy-collector/divvy/internal/testport"
 )
 
 // write writes a file of settings into a new folder.
@@ -23,7 +26,7 @@ func write(t *testing.T, text string) (dir, file string) {
 }
 
 func TestApacheTellsAboutServer(t *testing.T) {
-	server, port := program(t, "apache2", "apache2-bin"), freePort(t)
+	server, port := program(t, "apache2", "apache2-bin"), strconv.Itoa(testport.Reserve(t))
 	_, file := write(t, `
 ServerName here
 Listen 127.0.0.1:`+port+`
@@ -49,7 +52,7 @@ SetHandler server-status
 }
 
 func TestDnsmasqTellsAboutServer(t *testing.T) {
-	server, port := program(t, "dnsmasq", "dnsmasq-base"), freePort(t)
+	server, port := program(t, "dnsmasq", "dnsmasq-base"), strconv.Itoa(testport.Reserve(t))
 	dir, leases := write(t, "1700000000 aa:bb:cc:dd:ee:ff 10.0.0.7 printer *\n")
 	p := start(t, Dnsmasq(), fmt.Sprintf("address = %q\nleases_file = %q\nexpose_leases = true", "127.0.0.1:"+port, leases))
 	cmd := exec.Command(server, "--keep-in-foreground", "--port="+port, "--listen-address=127.0.0.1", "--bind-interfaces", "--no-resolv", "--no-hosts",
@@ -62,7 +65,7 @@ func TestDnsmasqTellsAboutServer(t *testing.T) {
 }
 
 func TestSquidTellsAboutServer(t *testing.T) {
-	server, port := program(t, "squid", "squid"), freePort(t)
+	server, port := program(t, "squid", "squid"), strconv.Itoa(testport.Reserve(t))
 	_, file := write(t, `
 http_port 127.0.0.1:`+port+`
 visible_hostname here

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/testport"
 )
 
 // A message arrives as the JSON that was sent, also in parts, and from a new address after an
@@ -18,7 +19,7 @@ func TestGELFArrives(t *testing.T) {
 		SourceLabels: []string{"__gelf_message_host", "__gelf_message_level"}, Separator: " ", TargetLabel: "from",
 		Regex: "(.*)", Replacement: "$1", Action: args.Action(relabel.Replace),
 	}}
-	sink, port := &netLines{}, netPort(t, "udp")
+	sink, port := &netLines{}, testport.Reserve(t)
 	body := "forward_to = [out]\nrelabel_rules = rules\nlisten_address = \"127.0.0.1:%d\""
 	vars := map[string]any{"out": Receiver{Sink: sink}, "rules": rules}
 	p := startNet(t, SourceGELF(), fmt.Sprintf(body, port), vars).healthy()
@@ -46,7 +47,7 @@ func TestGELFArrives(t *testing.T) {
 	if !p.has("gelf_target_entries_total 2") || !p.has("gelf_target_parsing_errors_total 1") {
 		t.Error("the metrics do not count what came")
 	}
-	port = netPort(t, "udp")
+	port = testport.Reserve(t)
 	p.update(fmt.Sprintf(body, port), vars)
 	awaitNet(t, "the new address", func() bool {
 		h, _ := p.Health()

@@ -20,6 +20,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/divvy-collector/divvy/internal/accounting"
+	"github.com/divvy-collector/divvy/internal/testport"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry/live"
@@ -152,25 +153,6 @@ func (l *netLines) lines() []string {
 	return append([]string(nil), l.got...)
 }
 
-// netPort returns a port of the loopback that is free for a protocol.
-func netPort(t *testing.T, protocol string) int {
-	t.Helper()
-	if protocol == "udp" {
-		c, err := net.ListenPacket("udp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer c.Close()
-		return c.LocalAddr().(*net.UDPAddr).Port
-	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
-}
-
 // What is pushed to loki.source.api goes through the rules of loki.relabel, which also
 // lends its rules, and both count it. loki.echo takes it, too.
 func TestLinesPassFromAPIThroughRules(t *testing.T) {
@@ -187,7 +169,7 @@ rule {
 	target_label = "via"
 	replacement = "divvy"
 }`, map[string]any{"out": Receiver{Sink: sink}, "echo": echo.exports.(echoExports).Receiver})
-	port, exported := netPort(t, "tcp"), rules.exports.(relabelExports)
+	port, exported := testport.Reserve(t), rules.exports.(relabelExports)
 	body := fmt.Sprintf("forward_to = [rules]\nhttp {\n listen_address = \"127.0.0.1\"\n listen_port = %d\n}\n", port)
 	vars := map[string]any{"rules": exported.Receiver, "lent": exported.Rules}
 	in := startNet(t, SourceAPI(), body, vars).healthy()
@@ -284,7 +266,7 @@ func TestWrongServersAreRefused(t *testing.T) {
 // nobody.
 func TestBadClientsHarmNobody(t *testing.T) {
 	netLeaks(t)
-	sink, port := &netLines{}, netPort(t, "tcp")
+	sink, port := &netLines{}, testport.Reserve(t)
 	startNet(t, SourceAPI(), fmt.Sprintf(`forward_to = [out]
 graceful_shutdown_timeout = "10ms"
 max_send_message_size = "1MiB"
@@ -338,7 +320,7 @@ func (g *gate) Append(ctx context.Context, list []logs.Entry) error {
 // A stop waits for requests under way: their senders learn that the lines were taken.
 func TestStopAnswersRequestsUnderWay(t *testing.T) {
 	netLeaks(t)
-	sink, port := &gate{came: make(chan struct{}), open: make(chan struct{})}, netPort(t, "tcp")
+	sink, port := &gate{came: make(chan struct{}), open: make(chan struct{})}, testport.Reserve(t)
 	p := startNet(t, SourceAPI(), fmt.Sprintf("forward_to = [out]\nhttp {\n listen_address = \"127.0.0.1\"\n listen_port = %d\n}", port),
 		map[string]any{"out": Receiver{Sink: sink}}).healthy()
 	status := make(chan int, 1)

@@ -21,6 +21,7 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/testport"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -50,7 +51,7 @@ func TestLoggerIsUnderstood(t *testing.T) {
 	netLeaks(t)
 	f := func(protocol, format string, arguments ...string) {
 		t.Helper()
-		sink, port := &netLines{}, netPort(t, protocol)
+		sink, port := &netLines{}, testport.Reserve(t)
 		startSyslog(t, sink, port, fmt.Sprintf("protocol = %q\nsyslog_format = %q", protocol, format))
 		all := append([]string{"-n", "127.0.0.1", "-P", fmt.Sprint(port), "--" + protocol, "--" + format, "-t", "shop", "-p", "local0.warning"}, arguments...)
 		if out, err := exec.Command(logger, append(all, "two words")...).CombinedOutput(); err != nil {
@@ -75,7 +76,7 @@ func testRelay(t *testing.T, program, config string, arguments ...string) {
 		t.Skip("needs " + program)
 	}
 	netLeaks(t)
-	sink, port, dir := &netLines{}, netPort(t, "tcp"), t.TempDir()
+	sink, port, dir := &netLines{}, testport.Reserve(t), t.TempDir()
 	p := startSyslog(t, sink, port, ``)
 	write := func(name, text string) {
 		t.Helper()
@@ -168,7 +169,7 @@ func TestSyslogOverTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sink, port := &netLines{}, netPort(t, "tcp")
+	sink, port := &netLines{}, testport.Reserve(t)
 	startSyslog(t, sink, port, fmt.Sprintf("tls_config {\n cert_pem = %q\n key_pem = %q\n ca_pem = %q\n}", cert, key, cert))
 	send := func(line string, mine ...tls.Certificate) {
 		t.Helper()
@@ -194,7 +195,7 @@ func TestSyslogOverTLS(t *testing.T) {
 // those that do not.
 func TestReloadKeepsSyslogConnections(t *testing.T) {
 	netLeaks(t)
-	sink, stays, changes := &netLines{}, netPort(t, "tcp"), netPort(t, "udp")
+	sink, stays, changes := &netLines{}, testport.Reserve(t), testport.Reserve(t)
 	vars := map[string]any{"out": Receiver{Sink: sink}, "rules": syslogRules}
 	second := func(more string) string {
 		return syslogBody(stays, "") + fmt.Sprintf("listener {\n address = \"127.0.0.1:%d\"\n protocol = \"udp\"\n %s\n}", changes, more)

@@ -107,24 +107,6 @@ func (e encodingSink) findMarker(encoded []byte, err error) error {
 	return err
 }
 
-// pickAddress returns a free loopback address of the network "tcp" or "udp".
-func pickAddress(f *testing.F, network string) string {
-	if network == "udp" {
-		conn, err := net.ListenPacket(network, "127.0.0.1:0")
-		if err != nil {
-			f.Fatal(err)
-		}
-		defer conn.Close()
-		return conn.LocalAddr().String()
-	}
-	l, err := net.Listen(network, "127.0.0.1:0")
-	if err != nil {
-		f.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
-}
-
 // waitForListener calls send until the marker that it sends arrives.
 func (n *fuzzedNode) waitForListener(f *testing.F, send func() error) {
 	f.Helper()

@@ -16,6 +16,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/ptrace/ptraceotlp"
 
 	"github.com/divvy-collector/divvy/internal/fuzztest"
+	"github.com/divvy-collector/divvy/internal/testport"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
@@ -52,7 +53,7 @@ func (n *fuzzedNode) newTCPFormat(f *testing.F, addr, seed string) fuzzedFormat 
 }
 
 func FuzzZipkinReceiver(f *testing.F) {
-	addr := pickAddress(f, "tcp")
+	addr := testport.ReserveAddr(f)
 	n := startFuzzedNode(f, `otelcol.receiver.zipkin "x" { endpoint = %q; parse_string_tags = true; output { traces = [OUT] } }`, addr)
 	v1, v2 := "http://"+addr+"/api/v1/spans", "http://"+addr+"/api/v2/spans"
 	n.fuzzFormats(f,
@@ -64,7 +65,7 @@ func FuzzZipkinReceiver(f *testing.F) {
 }
 
 func FuzzJaegerCollector(f *testing.F) {
-	overHTTP, overGRPC := pickAddress(f, "tcp"), pickAddress(f, "tcp")
+	overHTTP, overGRPC := testport.ReserveAddr(f), testport.ReserveAddr(f)
 	n := startFuzzedNode(f, `otelcol.receiver.jaeger "x" { protocols { thrift_http { endpoint = %q }; grpc { endpoint = %q } }; output { traces = [OUT] } }`, overHTTP, overGRPC)
 	call := dialGRPC(f, overGRPC)
 	n.fuzzFormats(f,
@@ -74,7 +75,7 @@ func FuzzJaegerCollector(f *testing.F) {
 }
 
 func FuzzJaegerAgent(f *testing.F) {
-	binaryAddr, compactAddr := pickAddress(f, "udp"), pickAddress(f, "udp")
+	binaryAddr, compactAddr := testport.ReserveAddr(f), testport.ReserveAddr(f)
 	n := startFuzzedNode(f, `otelcol.receiver.jaeger "x" {
 		protocols { thrift_binary { endpoint = %q; workers = 1 }; thrift_compact { endpoint = %q; workers = 1 } }
 		output { traces = [OUT] }
@@ -94,7 +95,7 @@ func FuzzSyslogReceiver(f *testing.F) {
 	)
 	var text string
 	add := func(network, arguments string) string {
-		addr := pickAddress(f, network)
+		addr := testport.ReserveAddr(f)
 		text += fmt.Sprintf(`otelcol.receiver.syslog "x%d" { %s { listen_address = %q }; %s; output { logs = [OUT] } }; `, len(text), network, addr, arguments)
 		return addr
 	}
@@ -116,7 +117,7 @@ func FuzzTCPLogReceiver(f *testing.F) {
 	var text string
 	var addrs, seeds []string
 	add := func(arguments, seed string) {
-		addr := pickAddress(f, "tcp")
+		addr := testport.ReserveAddr(f)
 		text += fmt.Sprintf(`otelcol.receiver.tcplog "x%d" { listen_address = %q; %s; output { logs = [OUT] } }; `, len(text), addr, arguments)
 		addrs, seeds = append(addrs, addr), append(seeds, seed)
 	}
@@ -140,7 +141,7 @@ func FuzzTCPLogReceiver(f *testing.F) {
 
 // The requests continue into the conversions to samples and to log lines.
 func FuzzOTLPReceiver(f *testing.F) {
-	overHTTP, overGRPC := pickAddress(f, "tcp"), pickAddress(f, "tcp")
+	overHTTP, overGRPC := testport.ReserveAddr(f), testport.ReserveAddr(f)
 	n := startFuzzedNode(f, `otelcol.receiver.otlp "x" {
 		http { endpoint = %q }; grpc { endpoint = %q }
 		output { metrics = [OUT, otelcol.exporter.prometheus.p.input]; logs = [OUT, otelcol.exporter.loki.l.input]; traces = [OUT] }
@@ -173,7 +174,7 @@ func FuzzOTLPReceiver(f *testing.F) {
 // The receivers share their decompressors. The limit on the body is low, so that a large
 // allocation is caused by a header and not by the content.
 func FuzzContentEncoding(f *testing.F) {
-	overHTTP, overGRPC := pickAddress(f, "tcp"), pickAddress(f, "tcp")
+	overHTTP, overGRPC := testport.ReserveAddr(f), testport.ReserveAddr(f)
 	n := startFuzzedNode(f, `otelcol.receiver.otlp "x" {
 		http { endpoint = %q; max_request_body_size = "64KiB" }; grpc { endpoint = %q; max_recv_msg_size = "1MiB" }
 		output { traces = [OUT] }

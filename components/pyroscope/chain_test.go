@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"reflect"
@@ -19,6 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/divvy-collector/divvy/internal/profileserver"
+	"github.com/divvy-collector/divvy/internal/testport"
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -102,16 +102,6 @@ func (p *part) metrics(t *testing.T) string {
 	return b.String()
 }
 
-func freePort(t *testing.T) int {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
-}
-
 // What is pushed to pyroscope.receive_http goes through the rules of
 // pyroscope.relabel and arrives where pyroscope.write sends it; each of them
 // counts it.
@@ -130,7 +120,7 @@ rule {
 	target_label = "via"
 	replacement = "divvy"
 }`, map[string]any{"out": out.exports.(writeExports).Receiver})
-	port := freePort(t)
+	port := testport.Reserve(t)
 	in := start(t, ReceiveHTTP(), fmt.Sprintf("forward_to = [rules]\nhttp {\n listen_address = \"127.0.0.1\"\n listen_port = %d\n}", port),
 		map[string]any{"rules": rules.exports.(relabelExports).Receiver})
 	until(t, "the server listens", func() bool { h, _ := in.Health(); return h.State == component.Healthy })

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -15,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/testport"
 )
 
 // A world is what nodes need: targets, a receiver, and a configuration.
@@ -60,19 +61,9 @@ func newWorld(t *testing.T, targets int) *world {
 	}))
 	t.Cleanup(func() { w.fleet.CloseClientConnections(); w.fleet.Close(); w.sink.Close() })
 	for range 3 {
-		w.addrs = append(w.addrs, freeAddr(t))
+		w.addrs = append(w.addrs, testport.ReserveAddr(t))
 	}
 	return w
-}
-
-// freeAddr returns an address that nobody listens on.
-func freeAddr(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }
 
 // expose answers as a target: /metrics/N, of which every 40th fails. /sd lists

@@ -170,7 +170,7 @@ var pure = map[string][]string{
 }
 
 // testsOnly packages are imported by tests, by the demo and by the bench.
-var testsOnly = []string{"internal/arch", "internal/ci", "internal/fuzztest", "internal/configgen", "internal/long", "internal/memory/memorytest", "internal/sim", "internal/script", "internal/testbed", "internal/memnet", "internal/kubetest", "internal/kubefake", "internal/dockerfake", "internal/kubeletfake", "internal/profileserver", "internal/receivers"}
+var testsOnly = []string{"internal/arch", "internal/ci", "internal/fuzztest", "internal/configgen", "internal/long", "internal/memory/memorytest", "internal/sim", "internal/script", "internal/testbed", "internal/testcert", "internal/testport", "internal/memnet", "internal/kubetest", "internal/kubefake", "internal/dockerfake", "internal/kubeletfake", "internal/profileserver", "internal/receivers"}
 
 func TestImportsPointDown(t *testing.T) {
 	for _, f := range sources(t) {

@@ -9,7 +9,6 @@ import (
 	"encoding/pem"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -22,6 +21,8 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
+
+	"github.com/divvy-collector/divvy/internal/testport"
 )
 
 const (
@@ -54,7 +55,7 @@ func Start(t testing.TB) *Server {
 	s.writeKeys()
 	s.startStore()
 	t.Cleanup(func() { s.etcd.kill() })
-	s.port = freePort(t)
+	s.port = strconv.Itoa(testport.Reserve(t))
 	s.launch()
 	t.Cleanup(s.Stop)
 	s.ready()
@@ -97,8 +98,8 @@ func (s *Server) write(name string, text []byte) {
 // leave whole.
 func (s *Server) startStore() {
 	s.t.Helper()
-	s.etcdURL = "http://127.0.0.1:" + freePort(s.t)
-	peers := "http://127.0.0.1:" + freePort(s.t)
+	s.etcdURL = "http://" + testport.ReserveAddr(s.t)
+	peers := "http://" + testport.ReserveAddr(s.t)
 	s.etcd = launch(s.t, s.path("etcd.log"), filepath.Join(s.bin, "etcd"),
 		"--data-dir="+s.path("etcd"), "--unsafe-no-fsync", "--log-level=warn",
 		"--listen-client-urls="+s.etcdURL, "--advertise-client-urls="+s.etcdURL,
@@ -116,18 +117,6 @@ func (s *Server) launch() {
 		"--service-account-key-file="+s.path("accounts.key"), "--service-account-signing-key-file="+s.path("accounts.key"),
 		"--token-auth-file="+s.path("tokens.csv"), "--authorization-mode=RBAC",
 		"--disable-admission-plugins=ServiceAccount", "--service-cluster-ip-range=10.96.0.0/16", "--profiling=false")
-}
-
-// freePort returns a port of loopback that nobody listens on.
-func freePort(t testing.TB) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	_, port, _ := net.SplitHostPort(l.Addr().String())
-	return port
 }
 
 // ready waits until the API server reports that it is ready.

@@ -70,6 +70,18 @@ func (r *receiver) close(is bool) {
 	r.closed = is
 }
 
+func (r *receiver) copyLines(key string) []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clone(r.lines[key])
+}
+
+func (r *receiver) copyTimes(key string) []int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clone(r.times[key])
+}
+
 // await waits until the lines of key are want.
 func (r *receiver) await(t *testing.T, key string, want ...string) {
 	t.Helper()
@@ -290,7 +302,7 @@ func TestHeldLinesComeAgain(t *testing.T) {
 	run(t, d, disk.Crash(), after, "a")
 	after.await(t, "a/out", "last")
 	for _, list := range []*receiver{again, after} {
-		if got := list.lines["a/err"]; len(got) > 0 {
+		if got := list.copyLines("a/err"); len(got) > 0 {
 			t.Errorf("%q comes again, which nobody held", got)
 		}
 	}
@@ -336,7 +348,7 @@ func TestEachLineComesOnce(t *testing.T) {
 			want := chaos(t, rand.New(rand.NewPCG(seed, 1)), d, sink, false)
 			for key, lines := range want {
 				sink.await(t, key, lines...)
-				if !slices.IsSorted(sink.times[key]) {
+				if !slices.IsSorted(sink.copyTimes(key)) {
 					t.Errorf("times of %s are not in order", key)
 				}
 			}
