@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -14,8 +15,6 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/divvy-collector/divvy/internal/testport"
 )
 
 // A world is what nodes need: targets, a receiver, and a configuration.
@@ -61,9 +60,24 @@ func newWorld(t *testing.T, targets int) *world {
 	}))
 	t.Cleanup(func() { w.fleet.CloseClientConnections(); w.fleet.Close(); w.sink.Close() })
 	for range 3 {
-		w.addrs = append(w.addrs, testport.ReserveAddr(t))
+		w.addrs = append(w.addrs, freeAddr(t))
 	}
 	return w
+}
+
+var usedAddrs sync.Map
+
+// freeAddr returns an address without a listener, and never the same one twice.
+func freeAddr(t *testing.T) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	if _, used := usedAddrs.LoadOrStore(l.Addr().String(), true); used {
+		return freeAddr(t)
+	}
+	return l.Addr().String()
 }
 
 // expose answers as a target: /metrics/N, of which every 40th fails. /sd lists
