@@ -14,25 +14,27 @@ import (
 
 // Where a collector under test listens, and where it writes to.
 const (
-	addr     = "127.0.0.1:12399"
-	writeURL = "http://" + bed + "/api/v1/write"
+	addr      = "127.0.0.1:12399"
+	writePath = "/api/v1/write"
 )
 
 // A collector is one of the programs that are compared.
 type collector struct {
-	name   string
-	binary string
-	source string // what to build; empty: the binary is somebody else's
-	dir    string // where to build it
-	cgo    bool   // built with it where there is a C compiler, as its releases are
-	config string // a template of setting
-	quick  string // that of the quickstart
-	logs   string // that for logs; empty: it reads none, or its arguments say all
-	otlp   string // that for OTLP; empty: it takes none
-	args   func(config, storage string, s scenario) []string
-	env    []string      // besides that of the runner
-	late   time.Duration // after which it scrapes at the latest; it is warmed up for so much longer
-	build  string        // what tells the binary from others, once it is there
+	name      string
+	binary    string
+	source    string // what to build; empty: the binary is somebody else's
+	dir       string // where to build it
+	cgo       bool   // built with it where there is a C compiler, as its releases are
+	config    string // a template of setting
+	quick     string // that of the quickstart
+	logs      string // that for logs; empty: it reads none, or its arguments say all
+	otlp      string // that for OTLP; empty: it takes none
+	otlpWrite string // that for OTLP to remote write; empty: it cannot convert
+	otlpURL   string // where it then receives data points
+	args      func(config, storage string, s scenario) []string
+	env       []string      // besides that of the runner
+	late      time.Duration // after which it scrapes at the latest; it is warmed up for so much longer
+	build     string        // what tells the binary from others, once it is there
 }
 
 // build returns the collectors that can be run. Divvy and the testbed are
@@ -136,6 +138,7 @@ func collectors(p plan) []collector {
 		binary: filepath.Join(p.cache, "vmagent"), dir: peers,
 		source: "github.com/VictoriaMetrics/VictoriaMetrics/app/vmagent", cgo: true,
 		config: promConfig, quick: promQuick, args: vmagentArgs,
+		otlpWrite: "scrape_configs: []\n", otlpURL: "http://" + addr + "/opentelemetry/v1/metrics",
 	}
 	tuned := vmagent
 	tuned.name, tuned.args = "vmagent-tuned", vmagentTunedArgs
@@ -144,15 +147,18 @@ func collectors(p plan) []collector {
 		name:   "divvy",
 		binary: filepath.Join(p.cache, "divvy"), source: "./cmd/divvy", dir: p.root,
 		config: alloyConfig, quick: alloyQuick, logs: lokiConfig, otlp: otlpConfig, args: divvyArgs,
+		otlpWrite: otlpWriteConfig, otlpURL: "http://" + otlpIn + "/v1/metrics",
 	}, vmagent, tuned, {
 		name:   "prometheus",
 		binary: filepath.Join(p.cache, "prometheus"), dir: peers,
 		source: "github.com/prometheus/prometheus/cmd/prometheus",
 		config: promConfig + promWrite, quick: promQuick + promWrite, args: prometheusArgs,
+		otlpWrite: promWrite, otlpURL: "http://" + addr + "/api/v1/otlp/v1/metrics",
 		late: 10 * time.Second,
 	}, {
 		name: "alloy", binary: p.alloy,
 		config: alloyConfig, quick: alloyQuick, logs: lokiConfig, otlp: otlpConfig, args: alloyArgs,
+		otlpWrite: otlpWriteConfig, otlpURL: "http://" + otlpIn + "/v1/metrics",
 		late: 10 * time.Second,
 	}, {
 		name:   "vlagent",
@@ -175,12 +181,14 @@ func collectors(p plan) []collector {
 // can reports whether c can do what s asks.
 func (c collector) can(s scenario) bool {
 	switch {
+	case s.convertsOTLP():
+		return c.otlpWrite != ""
 	case s.logs != nil && s.logs.otlp != nil:
 		return c.otlp != ""
 	case s.logs != nil:
 		return c.logs != "" || c.name == "vlagent"
 	}
-	return c.name != "vlagent" && c.name != "otelcol" && (!s.v2 || !strings.HasPrefix(c.name, "vmagent"))
+	return c.name != "vlagent" && c.name != "otelcol" && (!s.v2 && !s.protobuf || !strings.HasPrefix(c.name, "vmagent"))
 }
 
 func divvyArgs(config, storage string, _ scenario) []string {
@@ -197,13 +205,15 @@ func alloyArgs(config, storage string, s scenario) []string {
 }
 
 func vmagentArgs(config, storage string, s scenario) []string {
-	return []string{
-		"-httpListenAddr=" + addr, "-promscrape.config=" + config,
-		"-remoteWrite.tmpDataPath=" + storage, "-remoteWrite.forcePromProto", "-enableMetadata=false",
+	return append(s.victoriaCredentialArgs(),
+		"-httpListenAddr="+addr, "-promscrape.config="+config,
+		"-remoteWrite.tmpDataPath="+storage, "-remoteWrite.forcePromProto", "-enableMetadata=false",
 		"-promscrape.dropOriginalLabels", "-promscrape.maxScrapeSize=64MB",
 		fmt.Sprintf("-promscrape.disableCompression=%t", !s.gzip),
-		"-remoteWrite.url=" + writeURL,
-	}
+		"-remoteWrite.url="+s.receiverURL()+writePath,
+		"-opentelemetry.usePrometheusNaming", "-opentelemetry.promoteScopeMetadata=false", "-opentelemetry.promoteAllResourceAttributes=false",
+		"-opentelemetry.promoteResourceAttributes=service.name,service.instance.id", // like job and instance
+	)
 }
 
 func vmagentTunedArgs(config, storage string, s scenario) []string {
@@ -213,6 +223,6 @@ func vmagentTunedArgs(config, storage string, s scenario) []string {
 func prometheusArgs(config, storage string, _ scenario) []string {
 	return []string{
 		"--agent", "--config.file=" + config, "--storage.agent.path=" + storage,
-		"--web.listen-address=" + addr, "--web.enable-lifecycle",
+		"--web.listen-address=" + addr, "--web.enable-lifecycle", "--web.enable-otlp-receiver",
 	}
 }

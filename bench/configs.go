@@ -15,14 +15,16 @@ type setting struct {
 	AlloyRules, PrometheusRules string
 	Dir, Stages                 string // of logs
 	Batch                       bool   // of OTLP
+	HTTPS, Protobuf             bool
+	Receiver, Credentials       string
 }
 
 // configure returns the configuration of c for s. Variants differ in a rule
 // that finds nothing.
 func (c collector) configure(s scenario, variant int) (string, error) {
 	set := setting{
-		SD: "http://" + bed + "/sd", Write: writeURL, Addr: addr, Message: "prometheus.WriteRequest",
-		Gzip: s.gzip, Rules: s.rules,
+		SD: "http://" + bed + "/sd", Write: s.receiverURL() + writePath, Addr: addr, Message: "prometheus.WriteRequest",
+		Gzip: s.gzip, Rules: s.rules, HTTPS: s.https, Protobuf: s.protobuf, Receiver: s.receiverURL(), Credentials: s.credentials,
 		Interval: s.interval.String(), Timeout: min(s.interval, 10*time.Second).String(),
 	}
 	if s.v2 {
@@ -36,12 +38,14 @@ func (c collector) configure(s scenario, variant int) (string, error) {
 	switch {
 	case s.idle:
 		text = c.quick
+	case s.convertsOTLP():
+		text = c.otlpWrite
 	case s.logs != nil && s.logs.otlp != nil:
 		text, set.Batch = c.otlp, s.logs.otlp.batch
 	case s.logs != nil:
 		text, set.Dir, set.Stages = c.logs, s.dir, s.logs.stages
 	}
-	t, err := template.New(c.name).Parse(text)
+	t, err := template.New(c.name).Parse(text + credentialTemplates)
 	if err != nil {
 		return "", fmt.Errorf("read the configuration of %s: %w", c.name, err)
 	}
@@ -63,6 +67,13 @@ prometheus.scrape "fleet" {
   scrape_timeout     = "{{.Timeout}}"
   enable_compression = {{.Gzip}}
   forward_to         = [prometheus.{{if .Rules}}relabel.rules{{else}}remote_write.sink{{end}}.receiver]
+{{- if .Protobuf}}
+  scrape_protocols         = ["PrometheusProto"]
+  scrape_native_histograms = true
+{{- end}}
+{{- if .HTTPS}}
+  scheme = "https"
+{{- end}}{{template "alloy credentials" .}}
 }
 {{if .Rules}}
 prometheus.relabel "rules" {
@@ -70,10 +81,13 @@ prometheus.relabel "rules" {
   max_cache_size = 2000000
 {{.AlloyRules}}}
 {{end}}
-prometheus.remote_write "sink" {
+` + alloyWrite
+
+const alloyWrite = `prometheus.remote_write "sink" {
   endpoint {
     url              = "{{.Write}}"
     protobuf_message = "{{.Message}}"
+    send_native_histograms = {{.Protobuf}}{{template "alloy credentials" .}}
     metadata_config {
       send = false
     }
@@ -106,6 +120,13 @@ scrape_configs:
   - job_name: fleet
     honor_timestamps: true
     enable_compression: {{.Gzip}}
+{{- if .Protobuf}}
+    scrape_protocols: [PrometheusProto]
+    scrape_native_histograms: true
+{{- end}}
+{{- if .HTTPS}}
+    scheme: https
+{{- end}}{{template "yaml credentials" .}}
     http_sd_configs:
       - url: {{.SD}}
 {{- if .Rules}}
@@ -125,6 +146,7 @@ scrape_configs:
 const promWrite = `remote_write:
   - url: {{.Write}}
     protobuf_message: {{.Message}}
+    send_native_histograms: {{.Protobuf}}{{template "yaml credentials" .}}
     metadata_config:
       send: false
     queue_config:

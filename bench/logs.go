@@ -55,10 +55,13 @@ func logScenarios() []scenario {
 		return s
 	}
 	half, whole := limits{cpu: 0.5, memory: 1}, limits{cpu: 1}
+	plain := of("logs", "lines of a web server, 200 bytes each", limits{cpu: 0.35, memory: 0.5}, flow{kind: "access", files: 10, rate: 50_000})
+	secure := plain
+	secure.name, secure.about, secure.https = "logs-https", "the same with HTTPS and a bearer token", true
 	return []scenario{
-		of("logs", "lines of a web server, 200 bytes each", half, flow{kind: "access", files: 10, rate: 50_000}),
+		plain, secure,
 		of("logs-json", "JSON objects, passed on as they are", half, flow{kind: "json", files: 10, rate: 50_000}),
-		of("logs-stages", "the same as containers write them, through cri, json and labels", whole,
+		of("logs-stages", "the same as containers write them, through cri, json and labels", limits{cpu: 0.6, memory: 0.5},
 			flow{kind: "cri", files: 10, rate: 50_000, stages: threeStages}),
 		of("logs-drop", "lines of a web server, a drop with three words", whole,
 			flow{kind: "access", files: 10, rate: 50_000, stages: dropStage, drops: true}),
@@ -100,31 +103,31 @@ loki.process "stages" {
 {{end}}
 loki.write "sink" {
   endpoint {
-    url = "http://` + bed + `/loki/api/v1/push"
+    url = "{{.Receiver}}/loki/api/v1/push"{{template "alloy credentials" .}}
   }
 }
 `
 
 // vlagentArgs make vlagent send its own format, which costs it the least.
 func vlagentArgs(_, storage string, s scenario) []string {
-	return []string{
-		"-httpListenAddr=" + addr, "-tmpDataPath=" + storage,
-		"-fileCollector.glob=" + s.dir + "/*.log",
-		"-remoteWrite.url=http://" + bed + "/insert/native",
-	}
+	return append(s.victoriaCredentialArgs(),
+		"-httpListenAddr="+addr, "-tmpDataPath="+storage,
+		"-fileCollector.glob="+s.dir+"/*.log",
+		"-remoteWrite.url="+s.receiverURL()+"/insert/native",
+	)
 }
 
 // startFarm starts the writer and receiver of lines on the second core and waits until
 // it answers.
-func startFarm(s scenario) (*exec.Cmd, error) {
+func startFarm(s scenario, agent collector) (*exec.Cmd, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
-	c := logfarm.Config{Addr: bed, Dir: s.dir, Kind: s.logs.kind, Files: s.logs.files, Rate: s.logs.rate}
+	c := logfarm.Config{Addr: bed, Dir: s.dir, Kind: s.logs.kind, Files: s.logs.files, Rate: s.logs.rate, HTTPS: s.describeHTTPS()}
 	args := append([]string{"logfarm"}, c.Args()...)
 	if s.logs.otlp != nil {
-		args = append([]string{"otlpfarm"}, s.logs.otlp.farm().Args()...)
+		args = append([]string{"otlpfarm"}, s.logs.otlp.farm(agent).Args()...)
 	}
 	cmd := pinned(1, self, args...)
 	cmd.Stderr = os.Stderr
@@ -182,7 +185,7 @@ func (p plan) loadLogs(ctx context.Context, s scenario, c collector) (m measurem
 	if err := os.MkdirAll(s.dir, 0o755); err != nil {
 		return m, err
 	}
-	farm, err := startFarm(s)
+	farm, err := startFarm(s, c)
 	if err != nil {
 		return m, err
 	}

@@ -42,7 +42,7 @@ func TestTableOfLogs(t *testing.T) {
 			t.Errorf("%d cells in %s", n-1, line)
 		}
 	}
-	if want := "| logs | vlagent | 1.50 (1.00 to 2.00) | **1.00** (≤ 0.5) |"; !strings.HasPrefix(lines[2], want) {
+	if want := "| logs | vlagent | 1.50 (1.00 to 2.00) | **1.00** (≤ 0.35) |"; !strings.HasPrefix(lines[2], want) {
 		t.Errorf("%s\nwant %s", lines[2], want)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"time"
 
 	"github.com/divvy-collector/divvy/bench/logfarm"
@@ -41,6 +42,9 @@ func (m measurement) String() string {
 
 // load runs c in s and measures it.
 func (p plan) load(ctx context.Context, s scenario, c collector) (m measurement, err error) {
+	if s.credentials, err = filepath.Abs(p.cache); err != nil {
+		return m, err
+	}
 	if s.logs != nil {
 		return p.loadLogs(ctx, s, c)
 	}

@@ -19,6 +19,7 @@ type otlp struct {
 	kind  string // of the items, as otlpfarm knows it
 	rate  int    // items a second
 	batch bool   // the processor of that name is on the way
+	write bool   // the points arrive over HTTP and leave as remote write
 }
 
 // senders is how many programs send.
@@ -28,8 +29,12 @@ const senders = 10
 func (o *otlp) String() string { return fmt.Sprintf("%6d senders, %d %s/s", senders, o.rate, o.kind) }
 
 // farm says what the sender and receiver does.
-func (o *otlp) farm() otlpfarm.Config {
-	return otlpfarm.Config{Addr: bed, To: otlpIn, Sink: otlpOut, Kind: o.kind, Senders: senders, Rate: o.rate}
+func (o *otlp) farm(c collector) otlpfarm.Config {
+	to := otlpIn
+	if o.write {
+		to = c.otlpURL
+	}
+	return otlpfarm.Config{Addr: bed, To: to, Sink: otlpOut, Kind: o.kind, Senders: senders, Rate: o.rate}
 }
 
 // farmOTLP is the program that sends and takes OTLP.
@@ -45,16 +50,41 @@ func farmOTLP(args []string) error {
 func otlpScenarios() []scenario {
 	of := func(name, about string, o otlp) scenario {
 		return scenario{
-			name: name, about: about, logs: &flow{otlp: &o}, peer: "otelcol", limits: limits{cpu: 1.1},
+			name: name, about: about, logs: &flow{otlp: &o}, peer: "otelcol", limits: limits{cpu: 0.5, memory: 1},
 			interval: time.Second, warmup: 12 * time.Second, measure: 15 * time.Second,
 		}
 	}
+	write := of("otlp-write", "points over HTTP, converted to remote write", otlp{kind: "points", rate: 40_000, write: true})
+	write.peer, write.limits = "vmagent", limits{cpu: 0.6, memory: 1}
 	return []scenario{
 		of("otlp-spans", "512 in a request, passed on as they are", otlp{kind: "spans", rate: 20_000}),
 		of("otlp-points", "512 in a request, passed on as they are", otlp{kind: "points", rate: 40_000}),
 		of("otlp-batch", "spans, through the processor batch", otlp{kind: "spans", rate: 20_000, batch: true}),
+		of("otlp-batch-points", "points, through the processor batch", otlp{kind: "points", rate: 40_000, batch: true}),
+		write,
 	}
 }
+
+// convertsOTLP reports whether the collectors turn OTLP into remote write.
+func (s scenario) convertsOTLP() bool {
+	return s.logs != nil && s.logs.otlp != nil && s.logs.otlp.write
+}
+
+const otlpWriteConfig = `otelcol.receiver.otlp "in" {
+  http {
+    endpoint = "` + otlpIn + `"
+  }
+  output {
+    metrics = [otelcol.exporter.prometheus.out.input]
+  }
+}
+
+otelcol.exporter.prometheus "out" {
+  include_scope_labels = false
+  forward_to           = [prometheus.remote_write.sink.receiver]
+}
+
+` + alloyWrite
 
 // otlpConfig is divvy's and Alloy's. Sizes of batches are the Collector's.
 const otlpConfig = `otelcol.receiver.otlp "in" {

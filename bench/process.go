@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -34,9 +35,9 @@ func (p plan) startBed(s scenario) (*exec.Cmd, error) {
 	}
 	args := []string{
 		"-addr", bed, "-targets", strconv.Itoa(s.targets), "-series", strconv.Itoa(s.series - 1),
-		"-hosts", strconv.Itoa(s.targets), fmt.Sprintf("-gzip=%t", s.gzip),
+		"-hosts", strconv.Itoa(s.targets), fmt.Sprintf("-gzip=%t", s.gzip), fmt.Sprintf("-protobuf=%t", s.protobuf),
 	}
-	cmd := pinned(1, p.cache+"/testbed", append(args, s.bed...)...)
+	cmd := pinned(1, p.cache+"/testbed", slices.Concat(args, s.bed, s.describeHTTPS().Args())...)
 	cmd.Stderr = os.Stderr
 	if err := cmd.Start(); err != nil {
 		return nil, err

@@ -13,18 +13,21 @@ type scenario struct {
 	name  string
 	about string
 
-	targets  int
-	series   int // of each target
-	interval time.Duration
-	gzip     bool     // scrape with compression
-	v2       bool     // remote write 2.0, by those who speak it
-	rules    bool     // the ten of relabelRules between scrape and write
-	reload   bool     // a rule changes every three intervals while measured
-	idle     bool     // the quickstart's configuration instead of the fleet
-	bed      []string // more flags of the testbed
-	mode     string   // of the targets, as the testbed's /mode takes it
-	logs     *flow    // lines instead of the fleet
-	dir      string   // where those are, once it is measured
+	targets     int
+	series      int // of each target
+	interval    time.Duration
+	gzip        bool     // scrape with compression
+	https       bool     // targets and receiver require TLS and a bearer token
+	protobuf    bool     // targets respond in protobuf, with native histograms
+	v2          bool     // remote write 2.0, by those who speak it
+	rules       bool     // the ten of relabelRules between scrape and write
+	reload      bool     // a rule changes every three intervals while measured
+	idle        bool     // the quickstart's configuration instead of the fleet
+	bed         []string // more flags of the testbed
+	mode        string   // of the targets, as the testbed's /mode takes it
+	logs        *flow    // lines instead of the fleet
+	dir         string   // where those are, once it is measured
+	credentials string   // directory of the token and the certificate, likewise
 
 	warmup  time.Duration // before it is measured
 	measure time.Duration // for how long it is measured
@@ -65,13 +68,23 @@ func scenarios() []scenario {
 	}
 	return []scenario{
 		of("rw1", "remote write 1.0, no compression of scrapes", func(s *scenario) {
-			s.limits = limits{cpu: 0.25, memory: 1}
+			s.limits = limits{cpu: 0.2, memory: 0.8}
 		}),
 		of("gzip", "the same, targets answer gzip", func(s *scenario) {
 			s.gzip, s.limits = true, limits{cpu: 0.3}
 		}),
 		of("rw2", "the same by remote write 2.0, which vmagent does not speak", func(s *scenario) {
 			s.v2, s.peer, s.limits = true, "prometheus", limits{cpu: 0.1, wire: 1}
+		}),
+		of("https", "HTTPS, a bearer token and gzip, to targets and receiver", func(s *scenario) {
+			s.https, s.gzip, s.limits = true, true, limits{cpu: 0.3, memory: 0.9}
+		}),
+		of("https-small", "the same with many small targets", func(s *scenario) {
+			s.targets, s.series = 2000, 100
+			s.https, s.gzip, s.limits = true, true, limits{cpu: 0.35, memory: 0.7}
+		}),
+		of("protobuf", "protobuf pages; one series in nine is a native histogram", func(s *scenario) {
+			s.protobuf, s.peer, s.limits = true, "prometheus", limits{cpu: 0.15, memory: 0.25}
 		}),
 		of("rules", "ten relabelling rules, which drop three series in ten", func(s *scenario) {
 			s.rules, s.limits = true, limits{cpu: 0.15}
@@ -139,7 +152,7 @@ func (s scenario) kept() int {
 // String describes s in a line.
 func (s scenario) String() string {
 	if s.logs != nil {
-		return fmt.Sprintf("%-11s %s: %s", s.name, s.logs, s.about)
+		return fmt.Sprintf("%-17s %s: %s", s.name, s.logs, s.about)
 	}
-	return fmt.Sprintf("%-11s %6d × %6d series, %3.0f s: %s", s.name, s.targets, s.series, s.interval.Seconds(), s.about)
+	return fmt.Sprintf("%-17s %6d × %6d series, %3.0f s: %s", s.name, s.targets, s.series, s.interval.Seconds(), s.about)
 }

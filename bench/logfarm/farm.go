@@ -21,6 +21,8 @@ import (
 	"net/http"
 	"os"
 	"strconv"
+
+	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
 // A Config says what to write, and where to listen.
@@ -30,6 +32,7 @@ type Config struct {
 	Kind  string // of the lines: access, json or cri
 	Files int
 	Rate  int // lines a second, spread over the files; 0: none but those of /write
+	HTTPS testbed.HTTPS
 }
 
 // Flags binds c to fs.
@@ -39,14 +42,15 @@ func (c *Config) Flags(fs *flag.FlagSet) {
 	fs.StringVar(&c.Kind, "kind", c.Kind, "`kind` of the lines: access, json or cri")
 	fs.IntVar(&c.Files, "files", c.Files, "`number` of files")
 	fs.IntVar(&c.Rate, "rate", c.Rate, "`lines` a second, spread over the files")
+	c.HTTPS.BindFlags(fs)
 }
 
 // Args returns c as Flags reads it.
 func (c Config) Args() []string {
-	return []string{
-		"-addr=" + c.Addr, "-dir=" + c.Dir, "-kind=" + c.Kind,
-		"-files=" + strconv.Itoa(c.Files), "-rate=" + strconv.Itoa(c.Rate),
-	}
+	return append(c.HTTPS.Args(),
+		"-addr="+c.Addr, "-dir="+c.Dir, "-kind="+c.Kind,
+		"-files="+strconv.Itoa(c.Files), "-rate="+strconv.Itoa(c.Rate),
+	)
 }
 
 // Run writes and listens until one of both fails.
@@ -55,11 +59,19 @@ func Run(c Config) error {
 	if err != nil {
 		return err
 	}
+	handler := routes(w, newLedger(c.Files))
+	if c.HTTPS.Addr != "" {
+		secure, err := c.HTTPS.Serve(0, handler)
+		if err != nil {
+			return err
+		}
+		defer secure.Close()
+	}
 	failed := make(chan error, 2)
 	if c.Rate > 0 {
 		go func() { failed <- w.flow(c.Rate) }()
 	}
-	go func() { failed <- http.ListenAndServe(c.Addr, routes(w, newLedger(c.Files))) }()
+	go func() { failed <- http.ListenAndServe(c.Addr, handler) }()
 	return <-failed
 }
 

@@ -9,6 +9,7 @@
 //
 //	GET  /report  what was sent and what arrived: a logfarm.Report as JSON
 //	POST /pause   ends the flow
+//	POST /api/v1/write  receives data points as remote write 1.0
 package otlpfarm
 
 import (
@@ -29,7 +30,7 @@ import (
 // A Config says what to send, and where to listen.
 type Config struct {
 	Addr    string // for reports
-	To      string // where the collector takes OTLP
+	To      string // host:port of the collector for gRPC, or its URL for data points over HTTP
 	Sink    string // where it sends to
 	Kind    string // of the items: spans or points
 	Senders int
@@ -94,5 +95,6 @@ func routes(f *flow, l *ledger) http.Handler {
 		json.NewEncoder(w).Encode(r)
 	})
 	mux.HandleFunc("POST /pause", func(http.ResponseWriter, *http.Request) { f.pause() })
+	mux.HandleFunc("POST /api/v1/write", l.serveRemoteWrite)
 	return mux
 }

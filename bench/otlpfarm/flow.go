@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -85,8 +87,12 @@ func (f *flow) exporter(conn *grpc.ClientConn, sender int) func(first uint64) er
 	r := rand.New(rand.NewPCG(1, uint64(sender)))
 	if f.Kind == "points" {
 		data, client := points(r, sender), pmetricotlp.NewGRPCClient(conn)
+		web := &http.Client{Transport: new(http.Transport)}
 		return func(first uint64) error {
 			numberPoints(data, first)
+			if strings.HasPrefix(f.To, "http://") {
+				return postPoints(web, f.To, data)
+			}
 			_, err := client.Export(context.Background(), pmetricotlp.NewExportRequestFromMetrics(data))
 			return err
 		}
@@ -189,7 +195,7 @@ func numberPoints(data pmetric.Metrics, first uint64) {
 	for _, m := range data.ResourceMetrics().At(0).ScopeMetrics().At(0).Metrics().All() {
 		for _, p := range m.Sum().DataPoints().All() {
 			p.SetIntValue(int64(first))
-			p.SetStartTimestamp(now - 1e12)
+			p.SetStartTimestamp(1.7e18)
 			p.SetTimestamp(now)
 			first++
 		}

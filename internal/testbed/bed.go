@@ -2,6 +2,7 @@ package testbed
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ type Config struct {
 	Fleet    FleetConfig
 	Receiver ReceiverConfig
 	Addr     string // host:port to listen on; empty: a free port of 127.0.0.1
+	HTTPS    HTTPS  // /sd lists the targets at this address, if there is one
 }
 
 // A Bed is a fleet and a receiver that are being served:
@@ -32,6 +34,7 @@ type Bed struct {
 	Receiver *Receiver
 
 	server *Server
+	secure *Server // nil without HTTPS
 }
 
 // Status is what /report answers.
@@ -45,11 +48,15 @@ type Status struct {
 // Open serves a new fleet and a new receiver. Close ends it.
 func Open(cfg Config) (*Bed, error) {
 	b := &Bed{Fleet: NewFleet(cfg.Fleet), Receiver: NewReceiver(cfg.Receiver)}
-	server, err := Serve(cfg.Addr, cfg.Fleet.Hosts, b)
-	if err != nil {
-		return nil, err
+	var err error
+	if cfg.HTTPS.Addr != "" {
+		if b.secure, err = cfg.HTTPS.Serve(cfg.Fleet.Hosts, b); err != nil {
+			return nil, err
+		}
 	}
-	b.server = server
+	if b.server, err = Serve(cfg.Addr, cfg.Fleet.Hosts, b); err != nil {
+		return nil, errors.Join(err, b.Close())
+	}
 	return b, nil
 }
 
@@ -77,7 +84,14 @@ func (b *Bed) Status(settle time.Duration) Status {
 }
 
 // Close closes every connection and waits for the servers to end.
-func (b *Bed) Close() error { return b.server.Close() }
+func (b *Bed) Close() (err error) {
+	for _, s := range []*Server{b.server, b.secure} {
+		if s != nil {
+			err = errors.Join(err, s.Close())
+		}
+	}
+	return err
+}
 
 // ServeHTTP routes a request to the fleet, the receiver or the controls.
 func (b *Bed) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -85,6 +99,11 @@ func (b *Bed) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.Path {
 	case "/api/v1/write":
 		b.Receiver.ServeHTTP(w, r)
+	case "/sd":
+		if b.secure != nil {
+			r.Host = b.secure.Addr()
+		}
+		b.Fleet.ServeHTTP(w, r)
 	case "/report":
 		err = b.report(w, r)
 	case "/mode":
@@ -155,6 +174,10 @@ const manyHosts = 1000
 // port of the first hosts addresses that a fleet spreads over. Closing a
 // Server and serving the same address again is an outage.
 func Serve(addr string, hosts int, h http.Handler) (*Server, error) {
+	return startServer(addr, hosts, &http.Server{Handler: h})
+}
+
+func startServer(addr string, hosts int, h *http.Server) (*Server, error) {
 	if addr == "" {
 		addr = "127.0.0.1:0"
 	}
@@ -197,9 +220,12 @@ func Listen(addr string) (net.Listener, error) {
 }
 
 // newServer serves h on the listeners.
-func newServer(h http.Handler, addr string, listeners ...net.Listener) *Server {
-	s := &Server{http: &http.Server{Handler: h}, addr: addr}
+func newServer(h *http.Server, addr string, listeners ...net.Listener) *Server {
+	s, config := &Server{http: h, addr: addr}, h.TLSConfig.Clone()
 	for _, l := range listeners {
+		if config != nil {
+			l = tls.NewListener(l, config)
+		}
 		s.done.Go(func() { s.http.Serve(l) })
 	}
 	return s

@@ -19,6 +19,7 @@ type FleetConfig struct {
 	Hosts       int  // spread the targets over that many addresses 127.0.1.1, …; 0: one address
 	Gzip        bool // answer gzip to a client that accepts it
 	OpenMetrics bool // answer OpenMetrics 1.0 to a client that accepts it
+	Protobuf    bool // respond in protobuf; one series in nine is a native histogram
 	Kube        bool // show pods, as kube-state-metrics does, instead of an application
 	Renew       int  // with Kube: scrapes in which all pods are replaced, one after the other; 0: never
 }
@@ -155,10 +156,11 @@ type target struct {
 	name string // t0007
 	n    uint64 // 7
 
-	render sync.Mutex // held while an answer is made and written
-	body   *body
-	zipped [][]byte // some variants of body, compressed; made when first wanted
-	buf    []byte
+	render   sync.Mutex // held while an answer is made and written
+	body     *body
+	zipped   [][]byte // some variants of body, compressed; made when first wanted
+	protobuf [][]byte // the same for protobuf
+	buf      []byte
 
 	mu      sync.Mutex // guards what follows; never held while writing
 	mode    Mode

@@ -105,6 +105,9 @@ func (t *target) answer(w http.ResponseWriter, r *http.Request, seq uint64, k Ki
 	}
 	var text []byte // before the tail
 	switch tail := t.tail(nil, seq, openMetrics); {
+	case t.cfg.Protobuf:
+		h.Set("Content-Type", protobufType)
+		text, t.buf = t.loadProtobuf(seq), t.encodeScrapeCount(seq)
 	case k != OK && k != "":
 		t.body.patch(seq)
 		t.buf = append(t.arrange(t.buf[:0], seq, k), tail...)

@@ -27,6 +27,8 @@ func main() {
 	flag.BoolVar(&cfg.Fleet.Kube, "kube", false, "show pods, as kube-state-metrics does")
 	flag.IntVar(&cfg.Fleet.Renew, "renew", 0, "with -kube: `number` of scrapes in which all pods are replaced")
 	flag.BoolVar(&cfg.Receiver.Verify, "verify", false, "check the order of every series")
+	flag.BoolVar(&cfg.Fleet.Protobuf, "protobuf", false, "respond in protobuf, with native histograms")
+	cfg.HTTPS.BindFlags(flag.CommandLine)
 	flag.Parse()
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
