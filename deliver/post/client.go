@@ -1,7 +1,9 @@
 package post
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"net/url"
@@ -27,6 +29,8 @@ type Request struct {
 	Fields  string // header lines, each with its CRLF; without Host and Content-Length
 	Body    []byte
 	Timeout time.Duration // for everything, until the end of the answer
+	URI     string        // escaped; replaces path and query of the Client's URL unless it is empty
+	TLS     *tls.Config   // for https; a connection is reused only with the same pointer
 
 	// See is told each field of the answer that says nothing about its length.
 	// The slices are valid during the call.
@@ -41,32 +45,41 @@ type Answer struct {
 
 // A Client posts to one address. Any number of goroutines may use it.
 type Client struct {
-	addr string // host:port
-	head string // the first lines
-	dial Dial
+	addr   string // host:port
+	host   string // as in the header
+	head   string // the first lines
+	secure bool
+	dial   Dial
 
 	mu     sync.Mutex
 	idle   []*conn // the one used last at the end
 	closed bool    // no connection is kept any more
 }
 
-// New returns a client for u, which Plain must have accepted.
+// New returns a client for u, which Supports must have accepted.
 func New(u *url.URL, dial Dial) *Client {
-	addr := u.Host
-	if u.Port() == "" {
-		addr = net.JoinHostPort(u.Hostname(), "80")
+	c, port := &Client{host: u.Host, secure: u.Scheme == "https", dial: dial}, "80"
+	if c.secure {
+		port = "443"
 	}
-	return &Client{
-		addr: addr, dial: dial,
-		head: "POST " + u.RequestURI() + " HTTP/1.1\r\nHost: " + u.Host + "\r\n",
-	}
+	c.addr, c.head = net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port)), c.formatHead(u.RequestURI())
+	return c
 }
 
-// Plain reports whether u can be asked by a Client: with http, and with a host
-// that is written in the head as it is.
-func Plain(u *url.URL) bool {
+func (c *Client) formatHead(uri string) string {
+	return "POST " + uri + " HTTP/1.1\r\nHost: " + c.host + "\r\n"
+}
+
+// defaultTLS applies to requests for https without a configuration.
+var defaultTLS = new(tls.Config)
+
+// Plain reports whether a Client supports u and needs no TLS for it.
+func Plain(u *url.URL) bool { return u.Scheme == "http" && Supports(u) }
+
+// Supports reports whether a Client can post to u, whose parts it writes without escaping.
+func Supports(u *url.URL) bool {
 	odd := func(r rune) bool { return r <= ' ' || r >= 0x7F || strings.ContainsRune(`%"<>\^{|}`+"`", r) }
-	return u.Scheme == "http" && u.Hostname() != "" && u.User == nil && u.Opaque == "" &&
+	return (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != "" && u.User == nil && u.Opaque == "" &&
 		!strings.ContainsFunc(u.Host, odd) && !strings.HasSuffix(u.Host, ":") &&
 		!strings.ContainsFunc(u.RequestURI(), func(r rune) bool { return r <= ' ' || r == 0x7F })
 }
@@ -96,7 +109,16 @@ func (c *Client) Close() {
 // the request must not be sent again then.
 func (c *Client) Post(ctx context.Context, r Request) (Answer, error) {
 	deadline := time.Now().Add(r.Timeout)
-	a, err := c.post(ctx, &r, deadline, c.take())
+	if r.TLS = cmp.Or(r.TLS, defaultTLS); !c.secure {
+		r.TLS = nil
+	}
+	k := c.take()
+	if k != nil && k.config != r.TLS { // the certificates have changed
+		_ = k.Close()
+		c.Renew()
+		k = nil
+	}
+	a, err := c.post(ctx, &r, deadline, k)
 	if errors.Is(err, errDead) {
 		a, err = c.post(ctx, &r, deadline, nil)
 	}
@@ -113,13 +135,17 @@ func (c *Client) Post(ctx context.Context, r Request) (Answer, error) {
 // post makes one attempt, over k or a new connection.
 func (c *Client) post(ctx context.Context, r *Request, deadline time.Time, k *conn) (a Answer, err error) {
 	if k == nil {
-		if k, err = c.connect(ctx, deadline); err != nil {
+		if k, err = c.connect(ctx, deadline, r.TLS); err != nil {
 			return Answer{}, err
 		}
 	}
 	_ = k.SetDeadline(deadline) // only fails on a closed connection, as does the write
 	stop := context.AfterFunc(ctx, func() { _ = k.SetDeadline(time.Unix(1, 0)) })
-	a, keep, err := k.exchange(ctx, c.head, r)
+	head := c.head
+	if r.URI != "" {
+		head = c.formatHead(r.URI)
+	}
+	a, keep, err := k.exchange(ctx, head, r)
 	if stop() && keep {
 		c.put(k)
 	} else {
@@ -129,7 +155,7 @@ func (c *Client) post(ctx context.Context, r *Request, deadline time.Time, k *co
 }
 
 // connect makes a new connection.
-func (c *Client) connect(ctx context.Context, deadline time.Time) (*conn, error) {
+func (c *Client) connect(ctx context.Context, deadline time.Time, config *tls.Config) (*conn, error) {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	nc, err := c.dial(ctx, "tcp", c.addr)
@@ -139,7 +165,11 @@ func (c *Client) connect(ctx context.Context, deadline time.Time) (*conn, error)
 		}
 		return nil, err
 	}
-	return newConn(nc), nil
+	k := newConn(nc)
+	if config != nil {
+		err = k.startTLS(ctx, c.addr, config)
+	}
+	return k, err
 }
 
 // take returns an idle connection, or nil.

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -12,6 +13,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/tlsclient"
 	"github.com/divvy-collector/divvy/plainhttp"
 )
 
@@ -26,6 +28,10 @@ type conn struct {
 	socket *socket // nil: it is something else than a socket
 	used   bool    // it has had a request before
 	since  time.Time
+
+	config    *tls.Config // nil for plain HTTP, like the next two
+	tls       *tls.Conn   // also in Conn
+	transport *transport
 
 	head []byte // of the request
 	out  [2][]byte
@@ -44,23 +50,28 @@ var errDead = errors.New("connection was closed by the server")
 // exchange sends r and reads the answer. keep says that the connection can be
 // used again.
 func (k *conn) exchange(ctx context.Context, first string, r *Request) (a Answer, keep bool, err error) {
-	if k.used && k.heard() {
+	if k.buf = k.buf[:0]; k.used && k.heard() {
 		return Answer{}, false, errDead
 	}
 	k.head = appendHead(k.head[:0], first, r)
-	k.out = [2][]byte{k.head, r.Body}
-	unsent := k.send(ctx)
-	k.out = [2][]byte{}
-	k.buf = k.buf[:0]
+	unsent := k.sendRequest(ctx, r.Body)
 	a, keep, err = k.receive(r)
 	switch {
+	case k.tls != nil && tlsclient.IsVersionRejected(a.Code):
+		err = ErrUnusual
 	case err == nil:
 		return a, keep && unsent == nil, nil
 	case errors.Is(err, ErrUnusual):
-		return k.readUnusual(r), false, err
+		// Node.js responds with 403 in HTTP/1.0 if it only supports HTTP/2.
+		if a = k.readUnusual(r); !k.mayRequireHTTP2() || a.Code != http.StatusForbidden && !tlsclient.IsVersionRejected(a.Code) {
+			return a, false, err
+		}
 	case ctx.Err() != nil, errors.Is(err, os.ErrDeadlineExceeded):
 	case k.used && len(k.buf) == 0:
 		err = errDead
+	case tlsclient.IsAlert(err):
+	case k.mayRequireHTTP2():
+		err = ErrUnusual
 	case unsent != nil && !errors.Is(unsent, errAnswered):
 		err = unsent
 	}
@@ -83,6 +94,16 @@ const listenEvery = 200 * time.Millisecond
 // before it was sent everything.
 var errAnswered = errors.New("server answered before it had read the request")
 
+// sendRequest sends the head and a body.
+func (k *conn) sendRequest(ctx context.Context, body []byte) error {
+	defer clear(k.out[:])
+	if k.tls != nil && k.socket != nil {
+		return k.sendEncrypted(ctx, body)
+	}
+	k.out = [2][]byte{k.head, body}
+	return k.send(ctx)
+}
+
 // send writes what is in out.
 func (k *conn) send(ctx context.Context) error {
 	if k.socket == nil {
@@ -90,6 +111,9 @@ func (k *conn) send(ctx context.Context) error {
 		return err
 	}
 	err := k.socket.write(&k.out, false)
+	if errors.Is(err, os.ErrDeadlineExceeded) && ctx.Err() == nil {
+		err = nil // the deadline of an earlier part; heard reports that of the request
+	}
 	for err == nil && len(k.out[0])+len(k.out[1]) > 0 {
 		if k.heard() {
 			return errAnswered
@@ -105,7 +129,12 @@ func (k *conn) send(ctx context.Context) error {
 
 // heard reports whether something has come from the server, or its end, or the
 // deadline. Of what is no socket it reports false.
-func (k *conn) heard() bool { return k.socket != nil && k.socket.heard() }
+func (k *conn) heard() bool {
+	if k.tls != nil && k.socket != nil {
+		return k.pollTLS()
+	}
+	return k.socket != nil && k.socket.heard()
+}
 
 // fill reads what has come, at least a byte, into buf.
 func (k *conn) fill() error {
@@ -114,10 +143,10 @@ func (k *conn) fill() error {
 	}
 	free := k.buf[len(k.buf):cap(k.buf)]
 	n, err := 0, error(nil)
-	if k.socket != nil {
-		if len(k.buf) > 0 {
-			k.socket.acknowledge()
-		}
+	if k.socket != nil && len(k.buf) > 0 {
+		k.socket.acknowledge()
+	}
+	if k.socket != nil && k.tls == nil {
 		n, err = k.socket.read(free)
 	} else {
 		n, err = k.Read(free)
@@ -135,15 +164,15 @@ func (k *conn) fill() error {
 // receive reads an answer. Once its head has come it counts, whatever becomes of
 // the rest; err is then nil.
 func (k *conn) receive(r *Request) (a Answer, keep bool, err error) {
-	var h plainhttp.Head
-	body := 0
-	for body == 0 {
+	h, body, err := plainhttp.ParseHead(k.buf, r.see)
+	for body == 0 && err == nil {
 		if err := k.fill(); err != nil {
 			return Answer{}, false, ended(k, err)
 		}
-		if h, body, err = plainhttp.ParseHead(k.buf, r.see); err != nil {
-			return Answer{}, false, err
-		}
+		h, body, err = plainhttp.ParseHead(k.buf, r.see)
+	}
+	if err != nil {
+		return Answer{}, false, err
 	}
 	b := answerBody{length: h.Length, start: body, end: body}
 	for !b.take(k) && k.fill() == nil {

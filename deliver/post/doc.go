@@ -1,5 +1,5 @@
-// Package post sends requests over plain HTTP/1.1 from the goroutine that has
-// them.
+// Package post sends requests over HTTP/1.1, with or without TLS, from the calling
+// goroutine.
 //
 // net/http hands each request to a goroutine that writes and each answer to one
 // that reads, and copies the body through a buffer. A sender of remote write
@@ -16,9 +16,9 @@
 // wake the runtime's monitor thread.
 //
 // It is for addresses that are known in advance and need no more than a fixed
-// head: no TLS, no proxy, no redirects. An answer that plainhttp does
+// head: no proxy, no redirects, no HTTP/2. An answer that plainhttp does
 // not read is ErrUnusual, and the caller uses net/http from then on. It repeats the request
-// only after a redirect or a response that cannot be parsed.
+// only after a redirect, a response that cannot be parsed, or a rejection of HTTP/1.1.
 //
 // Invariant: a connection has one request at a time, and is kept only if its
 // answer was read to the exact end.

@@ -1,7 +1,7 @@
 // Package httpsend is the HTTP client with which metrics, logs and profiles are delivered.
 //
-// A Client uses package post where the endpoint needs no more than plain HTTP/1.1 with constant
-// headers, which takes half the CPU time, and net/http otherwise. The receiver sees no difference.
+// A Client uses package post where the endpoint needs no more than HTTP/1.1, TLS and headers,
+// which takes half the CPU time, and net/http otherwise. Both send the same requests.
 // Connections are renewed regularly and after failures, so that a changed DNS entry is noticed.
 package httpsend
 
@@ -147,14 +147,16 @@ func (c *Client) Close() {
 }
 
 // resolveURL returns the URL of r.
-func (c *Client) resolveURL(r Request) string {
+func (c *Client) resolveURL(r Request) *url.URL {
 	if r.Path == "" && r.Query == "" {
-		return c.cfg.URL
+		return c.url
 	}
-	u := c.url.JoinPath(r.Path)
+	base := *c.url
+	base.Path = cmp.Or(base.Path, "/")
+	u := base.JoinPath(r.Path)
 	if u.RawQuery != "" && r.Query != "" {
 		u.RawQuery += "&" + r.Query
 	}
 	u.RawQuery = cmp.Or(u.RawQuery, r.Query)
-	return u.String()
+	return u
 }

@@ -22,6 +22,7 @@ import (
 
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/internal/memnet"
+	"github.com/divvy-collector/divvy/internal/testcert"
 )
 
 func newClient(t *testing.T, cfg Config, dial DialFunc) *Client {
@@ -44,9 +45,13 @@ func (nopSigner) WrapTransport(next http.RoundTripper) (http.RoundTripper, error
 // The receiver cannot tell how a request was sent, nor the sender how it was
 // answered.
 func TestPlainRequestsAreThoseOfTheLibrary(t *testing.T) {
+	testcert.RunWithBothSchemes(t, compareRequests)
+}
+
+func compareRequests(t *testing.T, scheme string) {
 	asked := make(chan *http.Request, 1)
 	bodies := make(chan string, 1)
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		asked <- r
 		bodies <- string(body)
@@ -61,15 +66,16 @@ func TestPlainRequestsAreThoseOfTheLibrary(t *testing.T) {
 			http.Error(w, strings.Repeat("a", 10_000)+"total ignored: 3 out of 9", http.StatusBadRequest)
 		}
 	}))
+	cert := testcert.New("a").Start(srv, scheme)
 	defer srv.Close()
 	f := func(cfg Config) {
 		t.Helper()
-		cfg.URL = srv.URL + "/push?x=%20y"
+		cfg.URL, cfg.HTTP.TLSConfig.CA = srv.URL+cmp.Or(cfg.URL, "/push?x=%20y"), string(cert.CertPEM)
 		c := newClient(t, cfg, nil)
 		for _, header := range [][]Field{nil, {{"X-Scope-Orgid", "y"}, {"Content-Type", "a/b"}}} {
 			for _, sent := range []string{"", "1", "22"} {
 				var written []string
-				r := Request{Header: header, Buffer: NewBuffer(), See: func(name, value []byte) {
+				r := Request{Path: sent, Query: sent, Header: header, Buffer: NewBuffer(), See: func(name, value []byte) {
 					if strings.HasSuffix(string(name), "-Written") {
 						written = append(written, string(value))
 					}
@@ -106,6 +112,13 @@ func TestPlainRequestsAreThoseOfTheLibrary(t *testing.T) {
 	})
 	f(Config{HTTP: config.HTTPClientConfig{Authorization: &config.Authorization{Type: "Token", Credentials: "s"}}})
 	f(Config{HTTP: config.HTTPClientConfig{BearerToken: "s"}})
+	file := writeFile(t, t.TempDir()+"/secret", []byte(" s \n"))
+	f(Config{URL: "?x", HTTP: config.HTTPClientConfig{BearerTokenFile: file}})
+	f(Config{HTTP: config.HTTPClientConfig{BasicAuth: &config.BasicAuth{UsernameFile: file, PasswordFile: file}}})
+	f(Config{HTTP: config.HTTPClientConfig{Authorization: &config.Authorization{Type: "Token", CredentialsFile: file}}})
+	f(Config{HTTP: config.HTTPClientConfig{HTTPHeaders: &config.Headers{Headers: map[string]config.Header{
+		"x-scope-orgid": {Values: []string{"1", ""}, Secrets: []config.Secret{"2"}, Files: []string{file}},
+	}}}})
 }
 
 func TestWhatIsNotPlainIsLeftToTheLibrary(t *testing.T) {
@@ -116,16 +129,15 @@ func TestWhatIsNotPlainIsLeftToTheLibrary(t *testing.T) {
 		}
 	}
 	f(Config{}, true)
-	f(Config{URL: "https://a/b"}, false)
+	f(Config{URL: "https://a/b"}, true)
 	f(Config{URL: "http://u:p@a/b"}, false)
 	f(Config{Headers: map[string]string{"host": "b"}}, false)
 	f(Config{Signer: nopSigner{}}, false)
-	f(Config{HTTP: config.HTTPClientConfig{BearerTokenFile: "f"}}, false)
-	f(Config{HTTP: config.HTTPClientConfig{BearerToken: "a\nb"}}, false)
-	f(Config{HTTP: config.HTTPClientConfig{BasicAuth: &config.BasicAuth{PasswordFile: "f"}}}, false)
-	f(Config{HTTP: config.HTTPClientConfig{Authorization: &config.Authorization{CredentialsFile: "f"}}}, false)
+	f(Config{HTTP: config.HTTPClientConfig{BearerTokenFile: "f"}}, true)
+	f(Config{HTTP: config.HTTPClientConfig{BasicAuth: &config.BasicAuth{PasswordFile: "f"}}}, true)
+	f(Config{HTTP: config.HTTPClientConfig{Authorization: &config.Authorization{CredentialsFile: "f"}}}, true)
 	f(Config{HTTP: config.HTTPClientConfig{OAuth2: &config.OAuth2{}}}, false)
-	f(Config{HTTP: config.HTTPClientConfig{HTTPHeaders: &config.Headers{}}}, false)
+	f(Config{HTTP: config.HTTPClientConfig{HTTPHeaders: &config.Headers{Headers: map[string]config.Header{"host": {}}}}}, false)
 	f(Config{HTTP: config.HTTPClientConfig{ProxyConfig: config.ProxyConfig{ProxyFromEnvironment: true}}}, false)
 	f(Config{HTTP: config.HTTPClientConfig{ProxyConfig: config.ProxyConfig{ProxyURL: config.URL{URL: &url.URL{Host: "p"}}}}}, false)
 }

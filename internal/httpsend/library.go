@@ -20,7 +20,7 @@ const (
 func (c *Client) postWithLibrary(ctx context.Context, r Request) deliver.Reply {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.resolveURL(r), bytes.NewReader(r.body()))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.resolveURL(r).String(), bytes.NewReader(r.body()))
 	if err != nil {
 		return deliver.Reply{Err: err}
 	}

@@ -13,26 +13,26 @@ import (
 
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/deliver/post"
+	"github.com/divvy-collector/divvy/internal/httpauth"
+	"github.com/divvy-collector/divvy/internal/tlsclient"
 	"github.com/divvy-collector/divvy/plainhttp"
 )
 
 // A plainClient sends requests with package post.
 type plainClient struct {
 	*post.Client
-	fields  []Field     // of every request
-	unusual atomic.Bool // the receiver responds in a way that is left to net/http
+	credentials *httpauth.Source
+	fields      []Field     // of every request
+	unusual     atomic.Bool // the receiver responds in a way that is left to net/http
 }
 
 // newPlainClient returns nil if the endpoint needs net/http.
 func newPlainClient(c *Client, dial DialFunc) *plainClient {
-	auth, constant := post.Authorization(c.cfg.HTTP)
-	if c.cfg.Signer != nil || !post.Plain(c.url) || !constant || !post.Sends(c.cfg.Headers) {
+	credentials := httpauth.New(c.cfg.HTTP)
+	if c.cfg.Signer != nil || !post.Supports(c.url) || credentials == nil || !post.Sends(c.cfg.Headers) {
 		return nil
 	}
-	p := &plainClient{Client: post.New(c.url, post.Dial(dial))}
-	if auth != "" && c.header.Get("Authorization") == "" {
-		p.fields = append(p.fields, Field{"Authorization", auth})
-	}
+	p := &plainClient{Client: post.New(c.url, post.Dial(dial)), credentials: credentials}
 	for name := range c.header {
 		p.fields = append(p.fields, Field{name, c.header.Get(name)})
 	}
@@ -45,10 +45,17 @@ func newPlainClient(c *Client, dial DialFunc) *plainClient {
 func isInvalid(f Field) bool { return !httpguts.ValidHeaderFieldValue(f.Value) }
 
 // formatHeader returns the lines of the header with the fields of a request.
-func (p *plainClient) formatHeader(own []Field) string {
+func (p *plainClient) formatHeader(own []Field, c *httpauth.Credentials) string {
 	var b strings.Builder
-	b.Grow(256)
+	b.Grow(256 + len(c.Header) + len(c.Authorization))
+	authorization := c.Authorization
 	write := func(f Field) {
+		if f.Name == "Authorization" && authorization != "" {
+			if f.Value == "" {
+				return
+			}
+			authorization = ""
+		}
 		b.WriteString(f.Name)
 		b.WriteString(": ")
 		b.WriteString(f.Value)
@@ -62,24 +69,37 @@ func (p *plainClient) formatHeader(own []Field) string {
 	for _, f := range own {
 		write(f)
 	}
+	b.WriteString(c.Header)
+	b.WriteString(authorization)
 	return b.String()
 }
 
 // postPlain sends a request with package post. If ok is false, it must be sent with net/http.
 func (c *Client) postPlain(ctx context.Context, r Request) (reply deliver.Reply, ok bool) {
 	p := c.plain
-	if p == nil || p.unusual.Load() || r.Path != "" || r.Query != "" || slices.ContainsFunc(r.Header, isInvalid) {
+	if p == nil || p.unusual.Load() || slices.ContainsFunc(r.Header, isInvalid) {
 		return reply, false
 	}
-	see := func(name, value []byte) {
+	to := c.resolveURL(r)
+	credentials, err := p.credentials.Load()
+	if err != nil || !post.Supports(to) {
+		return reply, false // net/http reports the error
+	}
+	request := post.Request{Fields: p.formatHeader(r.Header, credentials), Body: r.body(), Timeout: c.cfg.Timeout, TLS: credentials.TLS}
+	if to != c.url {
+		request.URI = to.RequestURI()
+	}
+	request.See = func(name, value []byte) {
 		if plainhttp.Is(name, "Retry-After") {
 			reply.RetryAfter = deliver.RetryAfter(string(value), time.Now())
 		} else if r.See != nil {
 			r.See(name, value)
 		}
 	}
-	a, err := p.Post(ctx, post.Request{Fields: p.formatHeader(r.Header), Body: r.body(), Timeout: c.cfg.Timeout, See: see})
+	a, err := p.Post(ctx, request)
 	switch {
+	case errors.Is(err, tlsclient.ErrHandshake):
+		return deliver.Reply{}, false
 	case errors.Is(err, post.ErrUnusual):
 		p.unusual.Store(true)
 		p.Close()
@@ -87,7 +107,7 @@ func (c *Client) postPlain(ctx context.Context, r Request) (reply deliver.Reply,
 			return deliver.Reply{}, false
 		}
 	case err != nil:
-		return deliver.Reply{Err: &url.Error{Op: "Post", URL: c.url.Redacted(), Err: err}}, true
+		return deliver.Reply{Err: &url.Error{Op: "Post", URL: to.Redacted(), Err: err}}, true
 	}
 	reply.Status, reply.Text = a.Code, shortenBody(a.Body)
 	return reply, true

@@ -1,4 +1,4 @@
-// Package testcert creates certificates for tests and benchmarks.
+// Package testcert creates certificates and TLS servers for tests and benchmarks.
 package testcert
 
 import (

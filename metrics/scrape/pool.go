@@ -3,10 +3,8 @@ package scrape
 import (
 	"cmp"
 	"context"
-	"errors"
 	"log/slog"
 	"maps"
-	"net/url"
 	"slices"
 	"sync"
 	"time"
@@ -14,7 +12,6 @@ import (
 	"github.com/divvy-collector/divvy/fleet/handover/post"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/fleet/schedule"
-	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/internal/ownership"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/internal/targetlist"
@@ -54,6 +51,7 @@ type Pool struct {
 	counted   int                       // targets in the metrics
 	deaf      bool                      // notes come too late
 	renewed   time.Time                 // when Renew was called last
+	unsent    []*job                    // they wait for their credentials
 
 	// Of handovers:
 	driver    *ownership.Driver[*target, nothing]
@@ -250,68 +248,14 @@ func (p *Pool) startLocked(t *target, d schedule.Due, unconfirmed bool) {
 	idle := t.turns == 0 && t.isDone()
 	t.turns++
 	t.back, t.confirmed, t.served = false, false, d.Slot
-	if idle && j.err == nil && p.set.plain && t.id.addr != "" && t.unusual != t.id {
-		p.getLocked(j)
+	if idle && j.err == nil && p.set.credentials != nil && t.id.addr != "" && t.unusual != t.id {
+		p.requestLocked(j)
 		return
 	}
 	p.turnLocked(t, func() {
 		j.start = time.Now()
 		p.settle(j, p.scrape(j))
 	})
-}
-
-// inlineBytes is the size up to which a body is worked on by the goroutine that
-// reads them all. Others do not wait for a larger one.
-const inlineBytes = 256 << 10
-
-// getLocked starts a scrape of a target for which nothing else is to be done,
-// without a goroutine. It needs mu.
-func (p *Pool) getLocked(j *job) {
-	done := make(chan struct{})
-	j.t.turn = done
-	p.wg.Add(1)
-	finish := func(pg fetch.Page, refetch bool) {
-		defer p.wg.Done()
-		defer j.t.endTurn(done)
-		if refetch {
-			p.settle(j, p.scrape(j))
-		} else {
-			p.settle(j, p.work(j, pg))
-		}
-	}
-	p.loop.Get(&fetch.Request{
-		Addr: j.id.addr, Host: j.id.host, URI: j.id.uri, Header: j.set.header, Timeout: j.id.Timeout,
-		Deadline: j.start.Add(j.id.Timeout), Size: j.size, Limit: j.set.cfg.Limits.MaxBody(), Type: j.contentType,
-		Since: j.since, Memory: j.set.cfg.Memory,
-		Done: func(pg fetch.Page, err error) {
-			switch {
-			case errors.Is(err, fetch.ErrUnusual):
-				p.markUnusual(j)
-				p.wg.Go(func() { finish(pg, true) })
-			case len(pg.Body) > inlineBytes:
-				p.wg.Go(func() { finish(pg, false) })
-			default:
-				j.err = fetchError(j.id, err)
-				finish(pg, false)
-			}
-		},
-	})
-}
-
-// markUnusual has a target scraped with net/http from now on.
-func (p *Pool) markUnusual(j *job) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	j.t.unusual = j.id
-}
-
-// fetchError says what went wrong in the words of net/http.
-func fetchError(id *identity, err error) error {
-	var status fetch.StatusError
-	if err == nil || errors.Is(err, fetch.ErrBodyLimit) || errors.As(err, &status) || memory.IsExhausted(err) {
-		return err
-	}
-	return &url.Error{Op: "Get", URL: id.url, Err: err}
 }
 
 // turnLocked does work for t in a goroutine, after all that was begun for t

@@ -29,6 +29,7 @@ type job struct {
 	late  time.Duration // of the clock's call
 	made  time.Time     // when the clock called, by the monotonic clock
 	start time.Time     // when the scrape began
+	turn  chan struct{} // of the target, while package fetch has the request
 
 	size        int    // bytes of the body as it came; first of the one before
 	contentType string // the same of its type

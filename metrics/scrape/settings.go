@@ -12,6 +12,7 @@ import (
 
 	"github.com/prometheus/common/config"
 
+	"github.com/divvy-collector/divvy/internal/httpauth"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
 	"github.com/divvy-collector/divvy/metrics/scrape/walk"
 )
@@ -28,9 +29,9 @@ type settings struct {
 	metrics        *metrics
 	jobLabel       string // of metrics
 	depot          *fetch.Depot
-	plain          bool        // http needs nothing of what the library's client is for
-	header         string      // lines of a request that package fetch makes
-	failures       *failureLog // nil: none
+	credentials    *httpauth.Source // nil: all scrapes need net/http
+	header         string           // lines of a request that package fetch makes
+	failures       *failureLog      // nil: none
 }
 
 // newSettings makes the settings that follow before, or the first ones.
@@ -48,17 +49,19 @@ func newSettings(cfg Config, before *settings) (*settings, error) {
 		s.acceptEncoding = []string{"gzip"}
 	}
 	s.cfg.DefaultType = cfg.Fallback.mediaType()
-	s.plain = asksNothing(&cfg)
 	s.header = "User-Agent: " + userAgent + "\r\nAccept: " + s.accept[0] +
 		"\r\nAccept-Encoding: " + s.acceptEncoding[0] + "\r\n"
 	if before != nil && reflect.DeepEqual(before.cfg.HTTP, cfg.HTTP) {
-		s.client = before.client
+		s.client, s.credentials = before.client, before.credentials
 	} else {
 		client, err := newClient(&cfg)
 		if err != nil {
 			return nil, err
 		}
-		s.client = client
+		s.client, s.credentials = client, httpauth.New(cfg.HTTP)
+		if before != nil {
+			s.credentials.InheritTLS(before.credentials)
+		}
 	}
 	s.inherit(before)
 	return s, nil

@@ -42,7 +42,7 @@ type identity struct {
 	here    string // this node's name, if nobody else can reach the target; "": others can
 	url     string
 	shown   telemetry.Labels // Labels without passwords
-	addr    string           // host:port to connect to for plain HTTP; empty: package fetch is not for it
+	addr    string           // host:port to connect to; empty: package fetch is not for it
 	host    string           // as a request has it, with addr
 	uri     string           // path and query, with addr
 	named   bool             // the address has a name, which may mean another host later
@@ -98,7 +98,7 @@ func identify(set *settings, found telemetry.Target, foreign owner.Key) (*identi
 		id.key = owner.FinalKey(id.url, public)
 	}
 	id.shown, id.Shown = status.HideLabels(public), status.HidePasswords(id.url)
-	id.addr, id.host, id.uri = plainAddress(id.url)
+	id.addr, id.host, id.uri = splitURL(id.url)
 	id.named = isNamed(addr)
 	id.Key = uint64(id.key)
 	id.Scope = public.Get(model.JobLabel) + "/" + public.Get(model.InstanceLabel)
@@ -192,11 +192,11 @@ func targetURL(lb *labels.Builder, configured url.Values) string {
 	return u.String()
 }
 
-// plainAddress takes a URL of plain HTTP apart: where to connect, whom to ask,
-// and for what. It returns empty strings for a URL that needs more: another
-// scheme, a user, a name that is not ASCII.
-func plainAddress(from string) (addr, host, uri string) {
-	rest, ok := strings.CutPrefix(from, "http://")
+// splitURL returns the parts of a URL for package fetch. They are empty if the URL needs net/http,
+// because it has a user or a name that is not ASCII.
+func splitURL(from string) (addr, host, uri string) {
+	scheme, rest, _ := strings.Cut(from, "://")
+	defaultPort, ok := defaultPorts[scheme]
 	at := strings.IndexAny(rest, "/?#")
 	if !ok || at <= 0 || rest[at] != '/' || strings.Contains(rest, "#") {
 		return "", "", ""
@@ -213,8 +213,10 @@ func plainAddress(from string) (addr, host, uri string) {
 	if strings.HasPrefix(host, "[") || strings.Contains(host, ":") {
 		return "", "", ""
 	}
-	return host + ":80", host, uri
+	return host + defaultPort, host, uri
 }
+
+var defaultPorts = map[string]string{"http": ":80", "https": ":443"}
 
 // readTimes reads interval and timeout.
 func (id *identity) readTimes(lb *labels.Builder) error {

@@ -1,5 +1,5 @@
-// Package fetch gets pages over plain HTTP/1.1 for thousands of targets with
-// one goroutine.
+// Package fetch gets pages over HTTP/1.1, with or without TLS, for thousands of
+// targets with one goroutine.
 //
 // net/http keeps two goroutines and two buffers for each connection and wakes
 // four goroutines for each answer. Scraping needs none of that: a Loop keeps a
@@ -8,7 +8,7 @@
 // buffer that it is walked in.
 //
 //	Get ─► queue ─► request written ─► answer read ─► Done
-//	         └ no idle connection: dial, in a goroutine
+//	         └ no idle connection: dial and handshake, in a goroutine
 //
 // It speaks the part of HTTP/1.1 that exporters speak: an answer with a
 // Content-Length or in chunks. Whatever goes beyond that is ErrUnusual: the

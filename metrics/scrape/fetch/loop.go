@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/supervise"
@@ -53,7 +52,7 @@ type Loop struct {
 	waiting bool       // run is in poll.ready, or about to be
 	closed  bool       // nothing is taken any more
 	queue   []sending
-	idle    map[string][]*conn // by address; the one used last at the end
+	idle    map[destination][]*conn // the one used last at the end
 
 	// Of run alone:
 	open     map[int32]*conn // by descriptor; with idle ones
@@ -78,9 +77,7 @@ type sending struct {
 
 // A conn is one connection. Only run uses it, but for since, while it is idle.
 type conn struct {
-	fd    int
-	addr  string
-	made  int64     // when it was connected, Unix ns
+	socket
 	since time.Time // when it became idle
 
 	r      *Request  // nil: it is idle
@@ -100,7 +97,7 @@ type conn struct {
 func New(depot *Depot, dial Dial, quiet func()) *Loop {
 	return &Loop{
 		depot: depot, dial: dial, quiet: quiet,
-		idle: map[string][]*conn{}, open: map[int32]*conn{}, swept: time.Now(),
+		idle: map[destination][]*conn{}, open: map[int32]*conn{}, swept: time.Now(),
 	}
 }
 
@@ -118,9 +115,10 @@ func (l *Loop) Get(r *Request) {
 		l.dials.Go(func() { r.Done(Page{}, net.ErrClosed) })
 		return
 	}
-	list := l.idle[r.Addr]
+	to := destination{r.Addr, r.TLS}
+	list := l.idle[to]
 	if n := len(list); n > 0 && !r.again && (r.Since.IsZero() || list[n-1].made >= r.Since.UnixNano()) {
-		l.idle[r.Addr] = list[:n-1]
+		l.idle[to] = list[:n-1]
 		l.sendLocked(sending{r: r, c: list[n-1], used: true})
 		return
 	}
@@ -139,64 +137,6 @@ func (l *Loop) wakeLocked() {
 		l.waiting = false
 		l.poll.interrupt()
 	}
-}
-
-// connect makes a connection for r.
-func (l *Loop) connect(r *Request) {
-	ctx, cancel := context.WithDeadline(context.Background(), r.Deadline)
-	defer cancel()
-	nc, err := l.dial(ctx, "tcp", r.Addr)
-	if err != nil {
-		if ctx.Err() != nil {
-			err = context.DeadlineExceeded
-		}
-		r.Done(Page{}, err)
-		return
-	}
-	if fd, ok := descriptor(nc); !ok || !l.adopt(fd, r) {
-		r.Done(Page{}, ErrUnusual)
-	}
-}
-
-// adopt gives a new connection to run, which it starts with the first one. It
-// reports whether it could.
-func (l *Loop) adopt(fd int, r *Request) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.closed { // only after a panic, since Close waits for the dials
-		closeDescriptor(fd)
-		return false
-	}
-	if !l.started {
-		if err := l.poll.open(); err != nil {
-			closeDescriptor(fd)
-			return false
-		}
-		l.started = true
-		l.running.Go(l.run)
-	}
-	l.sendLocked(sending{r: r, c: &conn{fd: fd, addr: r.Addr, made: time.Now().UnixNano()}})
-	return true
-}
-
-// descriptor returns a descriptor of nc of its own, and closes nc; false if nc
-// is no socket. The library's poller must not know of it: it would wake up for
-// what nobody waits for there.
-func descriptor(nc net.Conn) (fd int, ok bool) {
-	defer nc.Close()
-	sc, isSocket := nc.(syscall.Conn)
-	if !isSocket {
-		return 0, false
-	}
-	raw, err := sc.SyscallConn()
-	if err != nil {
-		return 0, false
-	}
-	fd = -1
-	if err := raw.Control(func(old uintptr) { fd, err = duplicate(old) }); err != nil || fd < 0 {
-		return 0, false
-	}
-	return fd, true
 }
 
 // Close fails what is on its way, and closes everything. It must be called once;
@@ -327,8 +267,11 @@ func (l *Loop) begin(s sending) {
 		l.bulky++
 	}
 	l.scratch = r.appendHead(l.scratch[:0])
-	if n, err := write(c.fd, l.scratch); err != nil || n < len(l.scratch) {
-		l.fail(c, errDead)
+	if err := c.writeRequest(l.scratch); errors.Is(err, errLongRequest) {
+		l.fail(c, ErrUnusual)
+	} else if err != nil {
+		_, _, err = c.readResponse(l.scratch) // an alert may have the cause
+		l.fail(c, broken(c, err))
 	}
 }
 
@@ -352,8 +295,8 @@ func (l *Loop) drop(c *conn) *Request {
 	l.depot.Discard(Page{buffer: c.buffer})
 	l.poll.remove(c.fd)
 	delete(l.open, int32(c.fd))
-	closeDescriptor(c.fd)
-	*c = conn{fd: -1}
+	c.close()
+	*c = conn{socket: socket{fd: -1}}
 	return r
 }
 
@@ -417,14 +360,14 @@ func (l *Loop) takeStalled() []*conn {
 func (l *Loop) sweep(now time.Time) {
 	var old []*conn
 	l.mu.Lock()
-	for addr, list := range l.idle {
+	for to, list := range l.idle {
 		n := 0
 		for n < len(list) && now.Sub(list[n].since) >= maxIdle {
 			n++
 		}
 		old = append(old, list[:n]...)
-		if l.idle[addr] = list[n:]; n == len(list) {
-			delete(l.idle, addr)
+		if l.idle[to] = list[n:]; n == len(list) {
+			delete(l.idle, to)
 		}
 	}
 	l.mu.Unlock()
@@ -437,15 +380,15 @@ func (l *Loop) sweep(now time.Time) {
 func (l *Loop) park(c *conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	*c = conn{fd: c.fd, addr: c.addr, made: c.made, since: time.Now()}
-	l.idle[c.addr] = append(l.idle[c.addr], c)
+	*c = conn{socket: c.socket, since: time.Now()}
+	l.idle[c.to] = append(l.idle[c.to], c)
 }
 
 // forget takes an idle connection, which the server has closed, from the list.
 // It is not there if a request has just been given to it.
 func (l *Loop) forget(c *conn) {
 	l.mu.Lock()
-	list := l.idle[c.addr]
+	list := l.idle[c.to]
 	at := -1
 	for i, other := range list {
 		if other == c {
@@ -453,7 +396,7 @@ func (l *Loop) forget(c *conn) {
 		}
 	}
 	if at >= 0 {
-		l.idle[c.addr] = append(list[:at], list[at+1:]...)
+		l.idle[c.to] = append(list[:at], list[at+1:]...)
 	}
 	l.mu.Unlock()
 	if at >= 0 {
@@ -465,7 +408,7 @@ func (l *Loop) forget(c *conn) {
 func (l *Loop) shutDown() {
 	l.mu.Lock()
 	queue := l.queue
-	l.queue, l.idle, l.closed = nil, map[string][]*conn{}, true
+	l.queue, l.idle, l.closed = nil, map[destination][]*conn{}, true
 	l.mu.Unlock()
 	for _, s := range queue {
 		if l.open[int32(s.c.fd)] == nil {

@@ -4,6 +4,7 @@ package fetch
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -15,17 +16,20 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/testcert"
 )
 
 // A rig is a loop with a server to ask.
 type rig struct {
 	*Loop
 	addr  string
+	tls   *tls.Config
 	conns atomic.Int32 // that the server has accepted
 	quiet atomic.Int32
 }
 
-func newRig(t *testing.T, serve http.HandlerFunc) *rig {
+func newRig(t *testing.T, scheme string, serve http.HandlerFunc) *rig {
 	t.Helper()
 	g := new(rig)
 	srv := httptest.NewUnstartedServer(serve)
@@ -34,7 +38,9 @@ func newRig(t *testing.T, serve http.HandlerFunc) *rig {
 			g.conns.Add(1)
 		}
 	}
-	srv.Start()
+	if cert := testcert.New("a").Start(srv, scheme); scheme == "https" {
+		g.tls = cert.NewClientConfig()
+	}
 	g.addr = srv.Listener.Addr().String()
 	g.Loop = New(NewDepot(), (&net.Dialer{}).DialContext, func() { g.quiet.Add(1) })
 	t.Cleanup(func() { g.Close(); srv.Close() })
@@ -45,7 +51,7 @@ func newRig(t *testing.T, serve http.HandlerFunc) *rig {
 func (g *rig) get(uri string, timeout time.Duration, limit int64) (body string, err error) {
 	done := make(chan struct{})
 	g.Get(&Request{
-		Addr: g.addr, Host: g.addr, URI: uri, Header: "X-Test: 1\r\n", Timeout: timeout,
+		TLS: g.tls, Addr: g.addr, Host: g.addr, URI: uri, Header: "X-Test: 1\r\n", Timeout: timeout,
 		Deadline: time.Now().Add(timeout), Limit: limit,
 		Done: func(pg Page, e error) {
 			body, err = string(pg.Body), e
@@ -58,62 +64,66 @@ func (g *rig) get(uri string, timeout time.Duration, limit int64) (body string, 
 }
 
 func TestPagesOfManyComeOverKeptConnections(t *testing.T) {
-	g := newRig(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get("X-Test") != "1" || r.Header.Get("X-Prometheus-Scrape-Timeout-Seconds") != "10" {
-			http.Error(w, "header is missing", http.StatusBadRequest)
+	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
+		g := newRig(t, scheme, func(w http.ResponseWriter, r *http.Request) {
+			if r.Header.Get("X-Test") != "1" || r.Header.Get("X-Prometheus-Scrape-Timeout-Seconds") != "10" {
+				http.Error(w, "header is missing", http.StatusBadRequest)
+			}
+			fmt.Fprint(w, strings.Repeat(r.URL.RequestURI(), 1+len(r.URL.Path)*500))
+		})
+		for range 5 {
+			var wg sync.WaitGroup
+			for i := range 40 {
+				wg.Go(func() {
+					uri := fmt.Sprintf("/%d?a=%s", i, strings.Repeat("x", i*i))
+					want := strings.Repeat(uri, 1+len(fmt.Sprint("/", i))*500)
+					if got, err := g.get(uri, 10*time.Second, 1<<30); err != nil || got != want {
+						t.Errorf("%s: %d bytes, %v; want %d bytes", uri, len(got), err, len(want))
+					}
+				})
+			}
+			wg.Wait()
 		}
-		fmt.Fprint(w, strings.Repeat(r.URL.RequestURI(), 1+len(r.URL.Path)*500))
+		if n := g.conns.Load(); n > 40 {
+			t.Errorf("%d connections for 40 requests at a time", n)
+		}
 	})
-	for range 5 {
-		var wg sync.WaitGroup
-		for i := range 40 {
-			wg.Go(func() {
-				uri := fmt.Sprintf("/%d?a=%s", i, strings.Repeat("x", i*i))
-				want := strings.Repeat(uri, 1+len(fmt.Sprint("/", i))*500)
-				if got, err := g.get(uri, 10*time.Second, 1<<30); err != nil || got != want {
-					t.Errorf("%s: %d bytes, %v; want %d bytes", uri, len(got), err, len(want))
-				}
-			})
-		}
-		wg.Wait()
-	}
-	if n := g.conns.Load(); n > 40 {
-		t.Errorf("%d connections for 40 requests at a time", n)
-	}
 }
 
 // Where answers take their time nothing looks for them at once, and it does again
 // when they come at once.
 func TestSlowTargetsAreNotLookedForAtOnce(t *testing.T) {
-	var takes atomic.Int64
-	g := newRig(t, func(w http.ResponseWriter, _ *http.Request) {
-		<-time.After(time.Duration(takes.Load()))
-		fmt.Fprint(w, "here")
-	})
-	ask := func(want bool) {
-		t.Helper()
-		hurries := func() bool { // as the loop itself sees it
-			answer := make(chan bool, 1)
-			g.Get(&Request{
-				Addr: g.addr, Host: g.addr, URI: "/", Deadline: time.Now().Add(10 * time.Second), Limit: 1 << 20,
-				Done: func(pg Page, _ error) {
-					answer <- g.hurries()
-					g.depot.Discard(pg)
-				},
-			})
-			return <-answer
-		}
-		for n := 0; hurries() != want; n++ {
-			if n == 10*maxSlow {
-				t.Fatalf("after %d answers that took %s: looks at once: %t", n, time.Duration(takes.Load()), !want)
+	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
+		var takes atomic.Int64
+		g := newRig(t, scheme, func(w http.ResponseWriter, _ *http.Request) {
+			<-time.After(time.Duration(takes.Load()))
+			fmt.Fprint(w, "here")
+		})
+		ask := func(want bool) {
+			t.Helper()
+			hurries := func() bool { // as the loop itself sees it
+				answer := make(chan bool, 1)
+				g.Get(&Request{
+					TLS: g.tls, Addr: g.addr, Host: g.addr, URI: "/", Deadline: time.Now().Add(10 * time.Second), Limit: 1 << 20,
+					Done: func(pg Page, _ error) {
+						answer <- g.hurries()
+						g.depot.Discard(pg)
+					},
+				})
+				return <-answer
+			}
+			for n := 0; hurries() != want; n++ {
+				if n == 10*maxSlow {
+					t.Fatalf("after %d answers that took %s: looks at once: %t", n, time.Duration(takes.Load()), !want)
+				}
 			}
 		}
-	}
-	ask(true)
-	takes.Store(int64(40 * time.Millisecond))
-	ask(false)
-	takes.Store(0)
-	ask(true)
+		ask(true)
+		takes.Store(int64(40 * time.Millisecond))
+		ask(false)
+		takes.Store(0)
+		ask(true)
+	})
 }
 
 // A kernel that does not say when answers came makes no target slow.
@@ -133,149 +143,159 @@ func TestUnknownTimesTeachNothing(t *testing.T) {
 }
 
 func TestFailuresAreToldAndTheNextRequestWorks(t *testing.T) {
-	release := make(chan struct{})
-	g := newRig(t, func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case "/503":
-			http.Error(w, "not now", http.StatusServiceUnavailable)
-		case "/hang":
-			select {
-			case <-release:
-			case <-r.Context().Done():
+	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
+		release := make(chan struct{})
+		g := newRig(t, scheme, func(w http.ResponseWriter, r *http.Request) {
+			switch r.URL.Path {
+			case "/503":
+				http.Error(w, "not now", http.StatusServiceUnavailable)
+			case "/hang":
+				select {
+				case <-release:
+				case <-r.Context().Done():
+				}
+			case "/cut":
+				w.Header().Set("Content-Length", "100")
+				fmt.Fprint(w, "short")
+			case "/moved":
+				http.Redirect(w, r, "/", http.StatusFound)
+			default:
+				fmt.Fprint(w, strings.Repeat("a", 10_000))
 			}
-		case "/cut":
-			w.Header().Set("Content-Length", "100")
-			fmt.Fprint(w, "short")
-		case "/moved":
-			http.Redirect(w, r, "/", http.StatusFound)
-		default:
-			fmt.Fprint(w, strings.Repeat("a", 10_000))
+		})
+		defer close(release)
+		f := func(uri string, limit int64, want string) {
+			t.Helper()
+			timeout := 10 * time.Second
+			if uri == "/hang" {
+				timeout = 50 * time.Millisecond
+			}
+			_, err := g.get(uri, timeout, limit)
+			if got := fmt.Sprint(err); got != want {
+				t.Errorf("%s: %s; want %s", uri, got, want)
+			}
+			if body, err := g.get("/", 10*time.Second, 1<<30); err != nil || len(body) != 10_000 {
+				t.Errorf("after %s: %d bytes, %v", uri, len(body), err)
+			}
 		}
+		f("/503", 1<<20, "server returned HTTP status 503 Service Unavailable: not now")
+		f("/hang", 1<<20, context.DeadlineExceeded.Error())
+		f("/cut", 1<<20, "unexpected EOF")
+		f("/moved", 1<<20, ErrUnusual.Error())
+		f("/", 10_000, ErrBodyLimit.Error())
+		f("/", 10_001, "<nil>")
 	})
-	defer close(release)
-	f := func(uri string, limit int64, want string) {
-		t.Helper()
-		timeout := 10 * time.Second
-		if uri == "/hang" {
-			timeout = 50 * time.Millisecond
-		}
-		_, err := g.get(uri, timeout, limit)
-		if got := fmt.Sprint(err); got != want {
-			t.Errorf("%s: %s; want %s", uri, got, want)
-		}
-		if body, err := g.get("/", 10*time.Second, 1<<30); err != nil || len(body) != 10_000 {
-			t.Errorf("after %s: %d bytes, %v", uri, len(body), err)
-		}
-	}
-	f("/503", 1<<20, "server returned HTTP status 503 Service Unavailable: not now")
-	f("/hang", 1<<20, context.DeadlineExceeded.Error())
-	f("/cut", 1<<20, "unexpected EOF")
-	f("/moved", 1<<20, ErrUnusual.Error())
-	f("/", 10_000, ErrBodyLimit.Error())
-	f("/", 10_001, "<nil>")
 }
 
 // A server may close a connection while it is idle, or the moment that a
 // request is on its way. Neither fails a scrape.
 func TestConnectionsThatDiedAreMadeAnew(t *testing.T) {
-	served := make(chan net.Conn, 16)
-	g := newRig(t, func(w http.ResponseWriter, _ *http.Request) {
-		c, _, err := http.NewResponseController(w).Hijack()
-		if err != nil {
-			t.Error(err)
-			return
+	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
+		served := make(chan net.Conn, 16)
+		g := newRig(t, scheme, func(w http.ResponseWriter, _ *http.Request) {
+			c, _, err := http.NewResponseController(w).Hijack()
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			fmt.Fprint(c, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok")
+			served <- c
+		})
+		for i := range 20 {
+			if body, err := g.get("/", 10*time.Second, 1<<20); err != nil || body != "ok" {
+				t.Fatalf("request %d: %q, %v", i, body, err)
+			}
+			(<-served).Close()
 		}
-		fmt.Fprint(c, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok")
-		served <- c
 	})
-	for i := range 20 {
-		if body, err := g.get("/", 10*time.Second, 1<<20); err != nil || body != "ok" {
-			t.Fatalf("request %d: %q, %v", i, body, err)
-		}
-		(<-served).Close()
-	}
 }
 
 // An answer that comes while the loop sleeps is read later, and the page says how
 // much later: so the time of its arrival is known.
 func TestPagesKnowWhenTheyCame(t *testing.T) {
-	var sent atomic.Int64 // Unix ns
-	g := newRig(t, func(w http.ResponseWriter, _ *http.Request) {
-		<-time.After(5 * time.Millisecond) // so that it is not there at the first look
-		sent.Store(time.Now().UnixNano())
-		fmt.Fprint(w, "ok")
-	})
-	var waited time.Duration
-	for range 5 {
-		done := make(chan struct{})
-		g.Get(&Request{
-			Addr: g.addr, Host: g.addr, URI: "/", Deadline: time.Now().Add(10 * time.Second), Limit: 1 << 20,
-			Done: func(pg Page, err error) {
-				came := time.Now().Add(-pg.Waited).UnixNano()
-				if err != nil || came < sent.Load() {
-					t.Errorf("came %s before it was sent: %v", time.Duration(sent.Load()-came), err)
-				}
-				waited += pg.Waited
-				g.depot.Discard(pg)
-				close(done)
-			},
+	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
+		var sent atomic.Int64 // Unix ns
+		g := newRig(t, scheme, func(w http.ResponseWriter, _ *http.Request) {
+			<-time.After(5 * time.Millisecond) // so that it is not there at the first look
+			sent.Store(time.Now().UnixNano())
+			fmt.Fprint(w, "ok")
 		})
-		<-done
-	}
-	if waited == 0 {
-		t.Error("no page has waited")
-	}
+		var waited time.Duration
+		for range 5 {
+			done := make(chan struct{})
+			g.Get(&Request{
+				TLS: g.tls, Addr: g.addr, Host: g.addr, URI: "/", Deadline: time.Now().Add(10 * time.Second), Limit: 1 << 20,
+				Done: func(pg Page, err error) {
+					came := time.Now().Add(-pg.Waited).UnixNano()
+					if err != nil || came < sent.Load() {
+						t.Errorf("came %s before it was sent: %v", time.Duration(sent.Load()-came), err)
+					}
+					waited += pg.Waited
+					g.depot.Discard(pg)
+					close(done)
+				},
+			})
+			<-done
+		}
+		if waited == 0 {
+			t.Error("no page has waited")
+		}
+	})
 }
 
 // An answer that came before its deadline counts, also if the loop was busy with
 // another one until after that.
 func TestAnswerInTimeCountsWhenReadLate(t *testing.T) {
-	asked, busy, late := make(chan struct{}), make(chan struct{}), make(chan error, 1)
-	g := newRig(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/late" {
-			close(asked)
-			<-busy
-		}
-		<-asked
-		fmt.Fprint(w, "ok")
-	})
-	deadline := time.Now().Add(500 * time.Millisecond)
-	ask := func(uri string, done func(error)) {
-		g.Get(&Request{
-			Addr: g.addr, Host: g.addr, URI: uri, Deadline: deadline, Limit: 1 << 20, Size: 2,
-			Done: func(pg Page, err error) { g.depot.Discard(pg); done(err) },
+	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
+		asked, busy, late := make(chan struct{}), make(chan struct{}), make(chan error, 1)
+		g := newRig(t, scheme, func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/late" {
+				close(asked)
+				<-busy
+			}
+			<-asked
+			fmt.Fprint(w, "ok")
 		})
-	}
-	ask("/late", func(err error) { late <- err })
-	ask("/busy", func(error) {
-		close(busy)
-		<-time.After(time.Until(deadline) + time.Millisecond)
+		deadline := time.Now().Add(500 * time.Millisecond)
+		ask := func(uri string, done func(error)) {
+			g.Get(&Request{
+				TLS: g.tls, Addr: g.addr, Host: g.addr, URI: uri, Deadline: deadline, Limit: 1 << 20, Size: 2,
+				Done: func(pg Page, err error) { g.depot.Discard(pg); done(err) },
+			})
+		}
+		ask("/late", func(err error) { late <- err })
+		ask("/busy", func(error) {
+			close(busy)
+			<-time.After(time.Until(deadline) + time.Millisecond)
+		})
+		if err := <-late; err != nil {
+			t.Errorf("the answer that came in time: %v", err)
+		}
 	})
-	if err := <-late; err != nil {
-		t.Errorf("the answer that came in time: %v", err)
-	}
 }
 
 func TestLargeBodiesTakeTurns(t *testing.T) {
-	g := newRig(t, func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Length", fmt.Sprint(LargeBytes+LargeBytes/2))
-		page := make([]byte, 1<<16)
-		for sent := 0; sent < LargeBytes+LargeBytes/2; sent += len(page) {
-			w.Write(page)
-		}
-	})
-	var wg sync.WaitGroup
-	for range 5 {
-		wg.Go(func() {
-			if body, err := g.get("/", 20*time.Second, 1<<30); err != nil || len(body) != LargeBytes+LargeBytes/2 {
-				t.Errorf("%d bytes, %v", len(body), err)
+	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
+		g := newRig(t, scheme, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Length", fmt.Sprint(LargeBytes+LargeBytes/2))
+			page := make([]byte, 1<<16)
+			for sent := 0; sent < LargeBytes+LargeBytes/2; sent += len(page) {
+				w.Write(page)
 			}
 		})
-	}
-	wg.Wait()
-	if len(g.depot.Large) != 0 {
-		t.Errorf("%d places are still taken", len(g.depot.Large))
-	}
+		var wg sync.WaitGroup
+		for range 5 {
+			wg.Go(func() {
+				if body, err := g.get("/", 20*time.Second, 1<<30); err != nil || len(body) != LargeBytes+LargeBytes/2 {
+					t.Errorf("%d bytes, %v", len(body), err)
+				}
+			})
+		}
+		wg.Wait()
+		if len(g.depot.Large) != 0 {
+			t.Errorf("%d places are still taken", len(g.depot.Large))
+		}
+	})
 }
 
 func TestDialErrorsAndForeignConnections(t *testing.T) {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"github.com/divvy-collector/divvy/internal/tlsclient"
 )
 
 // room is how much more than the expected body a buffer has: for the head, and
@@ -30,7 +32,7 @@ func (l *Loop) read(c *conn) {
 			}
 			return
 		}
-		n, came, err := receive(c.fd, c.buf[len(c.buf):cap(c.buf)])
+		n, came, err := c.readResponse(c.buf[len(c.buf):cap(c.buf)])
 		if errors.Is(err, errWait) {
 			l.pause = 0 // the rest is on its way
 			return
@@ -54,7 +56,12 @@ func (l *Loop) read(c *conn) {
 
 // broken returns the error of a connection that ended in the middle.
 func broken(c *conn, err error) error {
+	isFirst := c.tls != nil && !c.used && c.body == 0
 	switch {
+	case isFirst && tlsclient.IsAlert(err):
+		return err
+	case isFirst && tlsclient.MayRequireHTTP2(c.tls):
+		return ErrUnusual
 	case len(c.buf) == 0:
 		return errDead
 	case err != nil:
@@ -93,6 +100,9 @@ func (c *conn) take() (done bool, err error) {
 	if c.body == 0 {
 		if c.head, c.body, err = parseHead(c.buf, c.r.Type); c.body == 0 {
 			return false, err
+		}
+		if c.tls != nil && tlsclient.IsVersionRejected(c.head.Code) {
+			return false, ErrUnusual
 		}
 		c.end = c.body
 	}
@@ -152,7 +162,7 @@ func (l *Loop) finish(c *conn) {
 	}
 	l.answers++
 	l.learn(c, pg.Waited)
-	exact := c.end == len(c.buf)
+	exact := c.end == len(c.buf) && c.isDrained()
 	c.buffer = buffer{}
 	if exact && !h.Last {
 		l.account(r)

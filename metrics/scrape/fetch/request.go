@@ -2,6 +2,7 @@ package fetch
 
 import (
 	"bytes"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"strconv"
@@ -28,6 +29,7 @@ type Request struct {
 	Type     string        // content type that is expected
 	Since    time.Time     // connections that were made before are not used: the name may mean another host now
 
+	TLS    *tls.Config     // nil: plain HTTP; only requests with the same pointer share connections
 	Memory *memory.Account // admits a body beyond Size
 
 	// Done is given the page, or the reason why there is none. It may take its

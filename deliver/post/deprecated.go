@@ -1,0 +1,38 @@
+package post
+
+import (
+	"encoding/base64"
+	"strings"
+
+	"github.com/prometheus/common/config"
+)
+
+// Authorization returns the value of the header of that name, if a Client can do what h
+// asks for. constant is false if it cannot: the value is not known in advance, or there is
+// more to do than to set a header.
+//
+// Deprecated: divvy reads credentials for each request.
+func Authorization(h config.HTTPClientConfig) (value string, constant bool) {
+	if h.OAuth2 != nil || h.HTTPHeaders != nil || h.BearerTokenFile != "" || h.ProxyURL.URL != nil || h.ProxyFromEnvironment {
+		return "", false
+	}
+	switch b, a := h.BasicAuth, h.Authorization; {
+	case b != nil:
+		plain := string(b.Username) + ":" + string(b.Password)
+		return "Basic " + base64.StdEncoding.EncodeToString([]byte(plain)),
+			b.UsernameFile == "" && b.UsernameRef == "" && b.PasswordFile == "" && b.PasswordRef == ""
+	case a != nil:
+		return scheme(a) + " " + string(a.Credentials), a.CredentialsFile == "" && a.CredentialsRef == ""
+	case h.BearerToken != "":
+		return "Bearer " + string(h.BearerToken), true
+	}
+	return "", true
+}
+
+// scheme returns the first word of the header.
+func scheme(a *config.Authorization) string {
+	if a.Type == "" {
+		return "Bearer"
+	}
+	return strings.TrimSpace(a.Type)
+}

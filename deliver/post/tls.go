@@ -1,0 +1,102 @@
+package post
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/tlsclient"
+)
+
+// encryptBytes is the part of a body that is encrypted for one system call.
+const encryptBytes = 60 << 10
+
+var recordBuffers = sync.Pool{New: func() any { return new([64 << 10]byte) }}
+
+// A transport carries the records of a tls.Conn. After the handshake it collects those that are
+// written, so that the sender can watch for an early response while the socket is full.
+type transport struct {
+	net.Conn
+	socket  *socket // nil: Conn is used directly
+	records []byte  // not yet sent
+	polling bool    // Read does not wait
+}
+
+// Read returns tlsclient.ErrWouldBlock instead of waiting while polling is set.
+func (t *transport) Read(b []byte) (int, error) {
+	if t.socket == nil {
+		return t.Conn.Read(b)
+	}
+	if t.polling && !t.socket.heard() {
+		return 0, tlsclient.ErrWouldBlock
+	}
+	n, err := t.socket.read(b)
+	if n == 0 && err == nil {
+		err = io.EOF
+	}
+	return n, err
+}
+
+// Write collects records.
+func (t *transport) Write(b []byte) (int, error) {
+	if t.socket == nil {
+		return t.Conn.Write(b)
+	}
+	t.records = append(t.records, b...)
+	return len(b), nil
+}
+
+// Close sends close_notify if the socket has room, and closes it.
+func (t *transport) Close() error {
+	if t.socket != nil && t.SetWriteDeadline(time.Time{}) == nil {
+		_ = t.socket.write(&[2][]byte{t.records}, false)
+	}
+	return t.Conn.Close()
+}
+
+// startTLS completes the handshake, or closes the connection.
+func (k *conn) startTLS(ctx context.Context, addr string, config *tls.Config) (err error) {
+	k.transport = &transport{Conn: k.Conn}
+	if k.tls, err = tlsclient.Handshake(ctx, k.transport, addr, config); err == nil {
+		k.Conn, k.config, k.transport.socket = k.tls, config, k.socket
+	}
+	return err
+}
+
+// sendEncrypted sends the head and a body.
+func (k *conn) sendEncrypted(ctx context.Context, body []byte) error {
+	buffer := recordBuffers.Get().(*[64 << 10]byte)
+	defer recordBuffers.Put(buffer)
+	for head, t := k.head, k.transport; len(head)+len(body) > 0; head = nil {
+		part := body[:min(len(body), encryptBytes)]
+		t.records, body = append(buffer[:0], t.records...), body[len(part):] // a read may have confirmed a key update
+		_, err := k.tls.Write(head)
+		if err == nil {
+			_, err = k.tls.Write(part)
+		}
+		if k.out, t.records = [2][]byte{t.records}, nil; err != nil {
+			return err
+		}
+		if err := k.send(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// pollTLS is like socket.heard, but ignores messages of TLS itself, such as session tickets. The
+// bytes of a response are added to buf.
+func (k *conn) pollTLS() bool {
+	k.transport.polling = true
+	defer func() { k.transport.polling = false }()
+	return !errors.Is(k.fill(), tlsclient.ErrWouldBlock)
+}
+
+// mayRequireHTTP2 reports whether the protocol may be the cause of a failed request.
+func (k *conn) mayRequireHTTP2() bool {
+	return k.tls != nil && !k.used && tlsclient.MayRequireHTTP2(k.tls)
+}

@@ -1,0 +1,66 @@
+// Package tlsclient has the TLS handshake of the HTTP/1.1 clients, metrics/scrape/fetch and
+// deliver/post, and recognises servers that need HTTP/2 and therefore net/http.
+package tlsclient
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+	"syscall"
+
+	"github.com/divvy-collector/divvy/plainhttp"
+)
+
+// ErrHandshake marks a failed handshake that may succeed if HTTP/2 is offered. No request was sent.
+var ErrHandshake = errors.New("TLS handshake for HTTP/1.1")
+
+// ErrWouldBlock is returned by a connection below a tls.Conn while it has no data. The tls.Conn
+// stays usable, because the error is temporary.
+var ErrWouldBlock error = syscall.EAGAIN
+
+var protocols = []string{"http/1.1"}
+
+// Handshake starts TLS on a connection to addr, and closes the connection if that fails. The error
+// is plainhttp.ErrUnusual if the server rejects HTTP/1.1.
+func Handshake(ctx context.Context, conn net.Conn, addr string, config *tls.Config) (*tls.Conn, error) {
+	host, _, _ := net.SplitHostPort(addr)
+	config = config.Clone()
+	config.ServerName, config.NextProtos = cmp.Or(config.ServerName, host), protocols
+	config.DynamicRecordSizingDisabled = true // servers need the whole request anyway
+	secure := tls.Client(conn, config)
+	err := secure.HandshakeContext(ctx)
+	if err == nil {
+		return secure, nil
+	}
+	_ = conn.Close()
+	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted || ctx.Err() != nil {
+		return nil, cmp.Or(ctx.Err(), err)
+	}
+	if IsAlert(err) && strings.HasSuffix(err.Error(), "no application protocol") {
+		return nil, plainhttp.ErrUnusual
+	}
+	return nil, fmt.Errorf("%w: %w", ErrHandshake, err)
+}
+
+// IsAlert reports whether err is an alert from the server. In TLS 1.3 the alert about a rejected
+// client certificate arrives after the handshake.
+func IsAlert(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "remote error"
+}
+
+// MayRequireHTTP2 reports whether the server has not confirmed HTTP/1.1 in the handshake. Some
+// servers that only support HTTP/2 complete it anyway, and then close the connection.
+func MayRequireHTTP2(conn *tls.Conn) bool { return conn.ConnectionState().NegotiatedProtocol == "" }
+
+// IsVersionRejected reports whether a status asks for another version of HTTP.
+func IsVersionRejected(status int) bool {
+	const incompatibleProtocol = 464 // of AWS load balancers
+	return status == http.StatusHTTPVersionNotSupported || status == http.StatusUpgradeRequired ||
+		status == http.StatusMisdirectedRequest || status == incompatibleProtocol
+}

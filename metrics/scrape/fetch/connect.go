@@ -1,0 +1,89 @@
+package fetch
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"syscall"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/tlsclient"
+)
+
+// A destination identifies the connections that a request may use.
+type destination struct {
+	addr string
+	tls  *tls.Config
+}
+
+// connect opens a connection for r, and passes both to the loop.
+func (l *Loop) connect(r *Request) {
+	ctx, cancel := context.WithDeadline(context.Background(), r.Deadline)
+	defer cancel()
+	c, err := l.openConn(ctx, destination{r.Addr, r.TLS})
+	switch {
+	case err != nil && ctx.Err() != nil:
+		r.Done(Page{}, context.DeadlineExceeded)
+	case err != nil:
+		r.Done(Page{}, err)
+	case !l.adopt(c, r):
+		closeDescriptor(c.fd)
+		r.Done(Page{}, ErrUnusual)
+	}
+}
+
+// openConn dials and completes the handshake. The result has its own descriptor, because the
+// runtime's poller would wake up for each response on the original one.
+func (l *Loop) openConn(ctx context.Context, to destination) (*conn, error) {
+	nc, err := l.dial(ctx, "tcp", to.addr)
+	if err != nil {
+		return nil, err
+	}
+	defer nc.Close()
+	fd, ok := duplicateSocket(nc)
+	if !ok {
+		return nil, ErrUnusual
+	}
+	c := &conn{socket: socket{fd: fd, to: to, made: time.Now().UnixNano()}}
+	if to.tls != nil {
+		c.transport = &transport{Conn: nc, fd: fd}
+		if c.tls, err = tlsclient.Handshake(ctx, c.transport, to.addr, to.tls); err != nil {
+			closeDescriptor(fd)
+			return nil, err
+		}
+		c.transport.Conn = nil
+	}
+	return c, nil
+}
+
+// duplicateSocket returns a second descriptor of nc, or false if nc is no socket.
+func duplicateSocket(nc net.Conn) (fd int, ok bool) {
+	sc, isSocket := nc.(syscall.Conn)
+	if !isSocket {
+		return 0, false
+	}
+	raw, err := sc.SyscallConn()
+	if err != nil || raw.Control(func(old uintptr) { fd, err = duplicate(old) }) != nil {
+		return 0, false
+	}
+	return fd, err == nil
+}
+
+// adopt gives a new connection to run, which it starts with the first one. It
+// reports whether it could.
+func (l *Loop) adopt(c *conn, r *Request) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed { // only after a panic, since Close waits for the dials
+		return false
+	}
+	if !l.started {
+		if err := l.poll.open(); err != nil {
+			return false
+		}
+		l.started = true
+		l.running.Go(l.run)
+	}
+	l.sendLocked(sending{r: r, c: c})
+	return true
+}

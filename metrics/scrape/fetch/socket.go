@@ -1,0 +1,118 @@
+package fetch
+
+import (
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/tlsclient"
+)
+
+// A socket is the part of a connection that outlives a request. Its methods never block.
+type socket struct {
+	fd   int
+	to   destination
+	made int64 // when it was connected, Unix ns
+
+	tls       *tls.Conn // nil for plain HTTP
+	transport *transport
+}
+
+// writeRequest writes all of b, or fails.
+func (s *socket) writeRequest(b []byte) (err error) {
+	if s.tls == nil {
+		return writeAll(s.fd, b)
+	}
+	_, err = s.tls.Write(b)
+	return err
+}
+
+// errLongRequest is the error for a request that does not fit into the buffer of its socket.
+var errLongRequest = errors.New("request is too long for one write")
+
+func writeAll(fd int, b []byte) error {
+	n, err := write(fd, b)
+	if err == nil && n < len(b) || errors.Is(err, tlsclient.ErrWouldBlock) {
+		return errLongRequest
+	}
+	return err
+}
+
+// readResponse is like the function receive, and decrypts the bytes.
+func (s *socket) readResponse(b []byte) (n int, came int64, err error) {
+	if s.tls == nil {
+		return receive(s.fd, b)
+	}
+	switch n, err = s.tls.Read(b); {
+	case n > 0, errors.Is(err, io.EOF): // the next call repeats an error
+		err = nil
+	case errors.Is(err, tlsclient.ErrWouldBlock):
+		err = errWait
+	}
+	return n, s.transport.came, err
+}
+
+// isDrained reports whether TLS has buffered neither data nor the end of the connection. The
+// poller would not report these.
+func (s *socket) isDrained() bool {
+	if s.tls == nil {
+		return true
+	}
+	s.transport.paused = true
+	_, err := s.tls.Read(s.transport.probe[:])
+	s.transport.paused = false
+	return errors.Is(err, tlsclient.ErrWouldBlock)
+}
+
+func (s *socket) close() {
+	if s.tls != nil {
+		_ = s.tls.CloseWrite() // some servers log a missing close_notify
+	}
+	closeDescriptor(s.fd)
+}
+
+// A transport carries the records of a tls.Conn. It blocks only during the handshake.
+type transport struct {
+	net.Conn // nil after the handshake
+
+	fd     int
+	came   int64 // when the latest bytes arrived
+	paused bool  // Read leaves the socket alone
+	probe  [1]byte
+}
+
+// Read returns tlsclient.ErrWouldBlock if no data has arrived.
+func (t *transport) Read(b []byte) (int, error) {
+	if t.Conn != nil {
+		return t.Conn.Read(b)
+	}
+	if t.paused {
+		return 0, tlsclient.ErrWouldBlock
+	}
+	n, came, err := receive(t.fd, b)
+	switch {
+	case n > 0:
+		t.came = came
+	case err == nil:
+		err = io.EOF
+	case errors.Is(err, errWait):
+		err = tlsclient.ErrWouldBlock
+	}
+	return n, err
+}
+
+// Write fails if the socket does not accept all of b.
+func (t *transport) Write(b []byte) (int, error) {
+	if t.Conn != nil {
+		return t.Conn.Write(b)
+	}
+	if err := writeAll(t.fd, b); err != nil {
+		return 0, err
+	}
+	return len(b), nil
+}
+
+// SetWriteDeadline does nothing. A tls.Conn calls it when it closes.
+func (*transport) SetWriteDeadline(time.Time) error { return nil }

@@ -1,0 +1,84 @@
+//go:build linux
+
+package fetch
+
+import (
+	"crypto/tls"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/divvy-collector/divvy/internal/testcert"
+)
+
+// A choppingListener returns connections that send their bytes in pieces, with pauses.
+type choppingListener struct{ net.Listener }
+
+func (l choppingListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	return choppingConn{c, rand.New(rand.NewPCG(1, 2))}, err
+}
+
+type choppingConn struct {
+	net.Conn
+	rnd *rand.Rand
+}
+
+func (c choppingConn) Write(b []byte) (n int, err error) {
+	for written := 0; n < len(b) && err == nil; n += written {
+		<-time.After(time.Millisecond)
+		written, err = c.Conn.Write(b[n:min(len(b), n+1<<c.rnd.IntN(14))])
+	}
+	return n, err
+}
+
+func TestRecordsMayArriveInPieces(t *testing.T) {
+	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
+		page := strings.Repeat("0123456789", 5000)
+		srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, page) }))
+		srv.Listener = choppingListener{srv.Listener}
+		g := &rig{Loop: New(NewDepot(), (&net.Dialer{}).DialContext, func() {}), addr: srv.Listener.Addr().String()}
+		g.tls = testcert.New("a").Start(srv, "https").NewClientConfig()
+		g.tls.MaxVersion = version
+		for range 3 {
+			if got, err := g.get("/", time.Minute, 1<<20); got != page {
+				t.Errorf("%s: %d bytes, %v", tls.VersionName(version), len(got), err)
+			}
+		}
+		g.Close()
+		srv.Close()
+	}
+}
+
+// The first response fills the buffer exactly, so that the second one stays inside the tls.Conn.
+func TestSurplusResponseIsNotTheNextPage(t *testing.T) {
+	const head = "HTTP/1.1 200 OK\r\nContent-Length: %4d\r\n\r\n%s"
+	page := strings.Repeat("a", 1<<smallest-len(fmt.Sprintf(head, 0, "")))
+	g := newRig(t, "https", func(w http.ResponseWriter, _ *http.Request) {
+		c, _, _ := http.NewResponseController(w).Hijack()
+		defer c.Close()
+		fmt.Fprintf(c, head+head, len(page), page, 5, "stale")
+		c.Read(make([]byte, 1))
+	})
+	for range 3 {
+		if got, err := g.get("/", time.Minute, 1<<20); got != page {
+			t.Fatalf("%.10q, %v", got, err)
+		}
+	}
+}
+
+func TestConnectionsAreNotSharedAcrossTLSConfigurations(t *testing.T) {
+	g := newRig(t, "https", func(http.ResponseWriter, *http.Request) {})
+	if _, err := g.get("/", time.Minute, 1); err != nil {
+		t.Fatal(err)
+	}
+	g.tls = testcert.New("b").NewClientConfig()
+	if _, err := g.get("/", time.Minute, 1); !strings.Contains(fmt.Sprint(err), "unknown authority") {
+		t.Errorf("with another CA: %v", err)
+	}
+}

@@ -1,0 +1,114 @@
+package scrape
+
+import (
+	"errors"
+	"net/url"
+	"strings"
+
+	"github.com/divvy-collector/divvy/internal/httpauth"
+	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/tlsclient"
+	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
+)
+
+// inlineBytes is the size up to which the goroutine of the fetch.Loop parses a body. A larger one
+// would delay other targets.
+const inlineBytes = 256 << 10
+
+// requestLocked starts the scrape of an idle target with package fetch. It needs mu.
+func (p *Pool) requestLocked(j *job) {
+	j.turn = make(chan struct{})
+	j.t.turn = j.turn
+	p.wg.Add(1)
+	if !j.set.credentials.ReadsFiles() {
+		p.sendRequests(j)
+		return
+	}
+	// The files are read once for all scrapes of a tick, and without mu.
+	if p.unsent = append(p.unsent, j); len(p.unsent) == 1 {
+		p.wg.Go(func() {
+			p.mu.Lock()
+			jobs := p.unsent
+			p.unsent = nil
+			p.mu.Unlock()
+			p.sendRequests(jobs...)
+		})
+	}
+}
+
+// sendRequests loads the credentials and passes the jobs to the fetch.Loop.
+func (p *Pool) sendRequests(jobs ...*job) {
+	var credentials *httpauth.Credentials
+	var header string
+	var err error
+	for i, j := range jobs {
+		if i == 0 || j.set != jobs[i-1].set {
+			if credentials, err = j.set.credentials.Load(); err == nil {
+				header = j.set.header + credentials.Header + credentials.Authorization
+			}
+		}
+		if err != nil {
+			p.retryWithLibrary(j) // which reports the error
+			continue
+		}
+		r := &fetch.Request{
+			Addr: j.id.addr, Host: j.id.host, URI: j.id.uri, Header: header, Timeout: j.id.Timeout,
+			Deadline: j.start.Add(j.id.Timeout), Size: j.size, Limit: j.set.cfg.Limits.MaxBody(), Type: j.contentType,
+			Since: j.since, Memory: j.set.cfg.Memory,
+			Done: func(pg fetch.Page, err error) { p.handleResponse(j, pg, err) },
+		}
+		if strings.HasPrefix(j.id.url, "https:") {
+			r.TLS = credentials.TLS
+		}
+		p.loop.Get(r)
+	}
+}
+
+func (p *Pool) handleResponse(j *job, pg fetch.Page, err error) {
+	switch {
+	case errors.Is(err, fetch.ErrUnusual):
+		p.markUnusual(j)
+		p.retryWithLibrary(j)
+	case errors.Is(err, tlsclient.ErrHandshake):
+		p.retryWithLibrary(j)
+	case len(pg.Body) > inlineBytes:
+		large := pg // only this copy moves to the heap
+		p.wg.Go(func() { p.processPage(j, large) })
+	default:
+		j.err = wrapFetchError(j.id, err)
+		p.processPage(j, pg)
+	}
+}
+
+func (p *Pool) processPage(j *job, pg fetch.Page) {
+	defer p.finishRequest(j)
+	p.settle(j, p.work(j, pg))
+}
+
+// retryWithLibrary scrapes the target with net/http, within the same timeout.
+func (p *Pool) retryWithLibrary(j *job) {
+	p.wg.Go(func() {
+		defer p.finishRequest(j)
+		p.settle(j, p.scrape(j))
+	})
+}
+
+func (p *Pool) finishRequest(j *job) {
+	j.t.endTurn(j.turn)
+	p.wg.Done()
+}
+
+// markUnusual has a target scraped with net/http from now on.
+func (p *Pool) markUnusual(j *job) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	j.t.unusual = j.id
+}
+
+// wrapFetchError returns err in the form that net/http uses.
+func wrapFetchError(id *identity, err error) error {
+	if _, isStatus := errors.AsType[fetch.StatusError](err); err == nil || isStatus || errors.Is(err, fetch.ErrBodyLimit) || memory.IsExhausted(err) {
+		return err
+	}
+	return &url.Error{Op: "Get", URL: id.url, Err: err}
+}

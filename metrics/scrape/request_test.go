@@ -1,0 +1,82 @@
+//go:build linux
+
+package scrape
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prometheus/common/config"
+
+	"github.com/divvy-collector/divvy/internal/testcert"
+)
+
+// startHTTPS scrapes a real server until the test ends. The result waits for a sample with a text.
+func startHTTPS(t *testing.T, addr string, client config.HTTPClientConfig) (await func(text string)) {
+	cfg, sink := plain(), newRecorder()
+	cfg.Scheme, cfg.HTTP, cfg.Interval, cfg.Timeout = "https", client, time.Second/2, time.Second/2
+	p, err := New(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.SetSink(sink)
+	p.SetTargets(targets(addr))
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { _ = p.Run(ctx) })
+	t.Cleanup(func() { cancel(); running.Wait() })
+	return func(text string) {
+		t.Helper()
+		for end := time.Now().Add(time.Minute); !strings.Contains(strings.Join(sink.lines(), "\n"), text); <-time.After(10 * time.Millisecond) {
+			if time.Now().After(end) {
+				t.Fatalf("no sample has %s", text)
+			}
+		}
+	}
+}
+
+func describeRequest(w http.ResponseWriter, r *http.Request) {
+	fmt.Fprintf(w, "request{text=\"%s %s %s\"} 1\n", r.Proto, r.Header.Get("Authorization"), r.Header.Get("X-Team"))
+}
+
+// HTTP/1.1 shows that package fetch has made the request, because net/http would choose HTTP/2.
+func TestHTTPSFollowsRotatedFiles(t *testing.T) {
+	srv := httptest.NewUnstartedServer(http.HandlerFunc(describeRequest))
+	cert, dir := testcert.New("target").Start(srv, "https"), t.TempDir()
+	defer srv.Close()
+	write := func(name string, content []byte) string {
+		if err := os.WriteFile(dir+name, content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return dir + name
+	}
+	await := startHTTPS(t, srv.Listener.Addr().String(), config.HTTPClientConfig{
+		EnableHTTP2: true, BearerTokenFile: write("/token", []byte("a\n")), TLSConfig: config.TLSConfig{CAFile: write("/ca", cert.CertPEM)},
+		HTTPHeaders: &config.Headers{Headers: map[string]config.Header{"x-team": {Values: []string{"x"}}}},
+	})
+	await("HTTP/1.1 Bearer a x")
+	write("/ca", testcert.New("other").CertPEM)
+	await("stale")
+	write("/token", []byte("b"))
+	write("/ca", cert.CertPEM)
+	await("HTTP/1.1 Bearer b x")
+	os.Remove(dir + "/token")
+	await("stale")
+	write("/token", []byte("c"))
+	await("HTTP/1.1 Bearer c x")
+}
+
+func TestHTTP2OnlyTargetIsScraped(t *testing.T) {
+	cert := testcert.New("target")
+	cert.RunWithHTTP2Only(t, describeRequest, func(t *testing.T, addr string) {
+		await := startHTTPS(t, addr, config.HTTPClientConfig{EnableHTTP2: true, BearerToken: "a", TLSConfig: config.TLSConfig{CA: string(cert.CertPEM)}})
+		await("HTTP/2.0 Bearer a")
+	})
+}
