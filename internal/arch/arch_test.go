@@ -55,6 +55,7 @@ var mayImport = []struct {
 	{"internal/consulguard", nil},
 	{"internal/vaultlogin", []string{"internal/cloudguard"}},
 	{"internal/decodesize", nil},
+	{"internal/protofield", nil},
 	{"internal/memory", []string{"internal/backoff"}},
 	{"internal/sqlguard", nil},
 	{"internal/relay", nil},
@@ -97,7 +98,8 @@ var mayImport = []struct {
 	{"metrics/exposition", nil},
 	{"metrics/scrape/fetch", []string{"internal/tlsclient", "plainhttp"}},
 	{"metrics/scrape/inflate", nil},
-	{"metrics/scrape/walk", []string{"telemetry", "telemetry/live", "metrics/exposition", "metrics/scrape/fetch", "metrics/scrape/inflate"}},
+	{"internal/protopage", nil},
+	{"metrics/scrape/walk", []string{"internal/protopage", "telemetry", "telemetry/live", "metrics/exposition", "metrics/scrape/fetch", "metrics/scrape/inflate"}},
 	{"metrics/scrape", []string{"internal/httpauth", "internal/tlsclient", "internal/keyindex", "cell", "internal/targetlist", "telemetry", "telemetry/live", "telemetry/status", "metrics/scrape/fetch", "metrics/scrape/walk", "internal/ownership", "fleet/handover/", "fleet/owner", "fleet/schedule"}},
 	{"metrics/scrape/jobs", []string{"cell", "telemetry", "telemetry/live", "telemetry/status", "metrics/scrape", "metrics/relabel", "fleet/owner", "fleet/schedule"}},
 	{"metrics/relabel", []string{"telemetry", "telemetry/enrich", "telemetry/live"}},
@@ -154,7 +156,7 @@ var mayImport = []struct {
 }
 
 // foundations may be imported by every package, and import only what mayImport names.
-var foundations = []string{"internal/accounting", "internal/atomicfile", "internal/backoff", "internal/cache", "internal/decodesize", "internal/memory", "internal/probe", "internal/supervise", "internal/volume"}
+var foundations = []string{"internal/accounting", "internal/atomicfile", "internal/backoff", "internal/cache", "internal/decodesize", "internal/memory", "internal/probe", "internal/protofield", "internal/supervise", "internal/volume"}
 
 // pure packages decide and never act: they may not reach for these.
 var pure = map[string][]string{

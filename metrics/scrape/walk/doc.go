@@ -2,7 +2,7 @@
 // is remembered of each target.
 //
 //	page ─► inflate ─► by line (text), by comparison (OpenMetrics), ─► Batch ─► Sink.Append
-//	                   or with Prometheus' parser (the rest)             │
+//	                   protopage, or Prometheus' parser                  │
 //	                        ▲                                            ▼
 //	                        └──────────────── Memory ◄────────────────commit
 //

@@ -6,6 +6,7 @@ import (
 	"mime"
 
 	"github.com/divvy-collector/divvy/internal/memory"
+	"github.com/divvy-collector/divvy/internal/protopage"
 )
 
 // Media types that bodies come in.
@@ -15,9 +16,24 @@ const (
 	mediaProtobuf    = "application/vnd.google.protobuf"
 )
 
+// usualTypes has the media of the content types that client libraries send, which saves their parsing.
+var usualTypes = func() map[string]string {
+	types := map[string]string{}
+	for _, escaping := range []string{"", "; escaping=underscores", "; escaping=allow-utf-8", "; escaping=values"} {
+		types[mediaText+"; version=0.0.4"+escaping] = mediaText
+		types[mediaText+"; version=0.0.4; charset=utf-8"+escaping] = mediaText
+		types[mediaOpenMetrics+"; version=1.0.0; charset=utf-8"+escaping] = mediaOpenMetrics
+		types[mediaProtobuf+"; proto=io.prometheus.client.MetricFamily; encoding=delimited"+escaping] = mediaProtobuf
+	}
+	return types
+}()
+
 // mediaOf returns the media type of a body: that of its content type if it is a
 // known one, else the fallback, which may be empty.
 func mediaOf(contentType, fallback string) string {
+	if media, ok := usualTypes[contentType]; ok {
+		return media
+	}
 	media, _, err := mime.ParseMediaType(contentType)
 	if err == nil && (media == mediaText || media == mediaOpenMetrics || media == mediaProtobuf) {
 		return media
@@ -90,6 +106,16 @@ func (w *Walk) readFormat(body []byte, contentType string) (err error) {
 		}
 		w.relearn()
 		w.outline = outline{rest: body}
+	case media == mediaProtobuf && byLine:
+		w.relearn()
+		if w.protobuf == nil {
+			w.protobuf = new(protopage.Parser)
+		}
+		w.protobuf.Reset(body, protopage.Options{Native: w.target.Native, Classic: w.target.Classic})
+		if err := w.readEntries(w.protobuf, body); !w.protobuf.IsUnusual() {
+			return err
+		}
+		w.again()
 	case w.by != nil:
 		w.relearn()
 	}

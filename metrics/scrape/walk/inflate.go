@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/divvy-collector/divvy/internal/protopage"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
 	"github.com/divvy-collector/divvy/metrics/scrape/inflate"
 )
@@ -57,14 +58,18 @@ const smallPageBytes = 1 << 20
 // keptBytes is the size up to which scratch buffers are kept between scrapes.
 const keptBytes = 16 << 20
 
-// A scratch is what inflating needs.
+// A scratch is the reusable memory for decoding pages.
 type scratch struct {
 	decoder  *inflate.Decoder // nil: no body was compressed yet
 	inflated []byte
+	protobuf *protopage.Parser // nil: no body was in protobuf yet
 }
 
 // shrink gives up a buffer that an unusually large body has left.
-func (s *scratch) shrink() {
+func (s *scratch) shrink(pageBytes int) {
+	if pageBytes >= smallPageBytes/2 { // the parser points into the page, whose buffer may be unmapped
+		s.protobuf = nil
+	}
 	if cap(s.inflated) > keptBytes {
 		s.inflated = nil
 	}

@@ -43,6 +43,11 @@ func (w *Walk) parsed(body []byte, contentType string) error {
 	if p == nil {
 		return err
 	}
+	return w.readEntries(p, body)
+}
+
+// readEntries walks all entries of a parser for body.
+func (w *Walk) readEntries(p textparse.Parser, body []byte) error {
 	w.family.parsed = &telemetry.Metadata{}
 	for {
 		kind, err := p.Next()

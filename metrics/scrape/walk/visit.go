@@ -195,7 +195,7 @@ func appendAlways(sink telemetry.Sink, b *telemetry.Batch) (err error) {
 
 // release forgets the target and gives back what it alone needed.
 func (w *Walk) release() {
-	w.shrink()
+	w.shrink(cap(w.page))
 	w.releaseGrowth()
 	w.visit, w.rules, w.target, w.memory, w.sink, w.old = nil, nil, nil, nil, nil, nil
 	w.family, w.outline, w.lost = family{}, outline{}, nil

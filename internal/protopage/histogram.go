@@ -1,0 +1,108 @@
+package protopage
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/prometheus/prometheus/model/histogram"
+	dto "github.com/prometheus/prometheus/prompb/io/prometheus/client"
+)
+
+// A layout is a set of the representations of a histogram.
+type layout uint8
+
+const (
+	native layout = 1 << iota
+	classic
+)
+
+func (p *Parser) readHistogram(b []byte) bool {
+	h := &p.metric.histogram
+	if !decodeHistogram(h, b) || h.SampleCountFloat != 0 || h.ZeroCountFloat != 0 {
+		return false
+	}
+	p.metric.start = convertTime(h.StartTimestamp.GetSeconds(), h.StartTimestamp.GetNanos())
+	l := classic
+	if p.options.Native && (len(h.PositiveSpan)+len(h.NegativeSpan) > 0 || h.ZeroThreshold > 0 || h.ZeroCount > 0) {
+		if l = native; p.options.Classic && len(h.Bucket) > 0 {
+			l |= classic
+		}
+	}
+	p.family.layout = cmp.Or(p.family.layout, l)
+	return p.family.layout == l && (l&native == 0 || p.addNative(h)) && (l&classic == 0 || p.addClassic(h))
+}
+
+// decodeHistogram replaces the content of h, and reuses its memory.
+func decodeHistogram(h *dto.Histogram, b []byte) bool {
+	if h.StartTimestamp != nil {
+		h.StartTimestamp.Reset()
+	}
+	*h = dto.Histogram{
+		Bucket: h.Bucket[:0], Exemplars: h.Exemplars[:0], StartTimestamp: h.StartTimestamp,
+		PositiveSpan: h.PositiveSpan[:0], PositiveDelta: h.PositiveDelta[:0], NegativeSpan: h.NegativeSpan[:0], NegativeDelta: h.NegativeDelta[:0],
+	}
+	return h.Unmarshal(b) == nil
+}
+
+func (p *Parser) addClassic(h *dto.Histogram) bool {
+	m, count := &p.metric, float64(h.SampleCount)
+	m.samples = append(m.samples, sample{suffix: "_count", value: count}, sample{suffix: "_sum", value: h.SampleSum})
+	h.Bucket = append(h.Bucket, dto.Bucket{UpperBound: math.Inf(1), CumulativeCount: h.SampleCount})
+	for i := range h.Bucket {
+		b := &h.Bucket[i]
+		m.samples = append(m.samples, sample{
+			suffix: "_bucket", bound: p.series.formatBound(b.UpperBound),
+			value: cmp.Or(b.CumulativeCountFloat, float64(b.CumulativeCount)), exemplars: m.listExemplar(b.Exemplar),
+		})
+		if math.IsInf(b.UpperBound, 1) {
+			break
+		}
+	}
+	return p.series.addBound(bucketLabel)
+}
+
+func (p *Parser) addNative(from *dto.Histogram) bool {
+	if countBuckets(from.PositiveSpan) != len(from.PositiveDelta) || countBuckets(from.NegativeSpan) != len(from.NegativeDelta) {
+		return false
+	}
+	if p.used == len(p.histograms) {
+		p.histograms = append(p.histograms, new(histogram.Histogram))
+	}
+	h := p.histograms[p.used]
+	p.used++
+	*h = histogram.Histogram{
+		Schema: from.Schema, Count: from.SampleCount, Sum: from.SampleSum, ZeroThreshold: from.ZeroThreshold, ZeroCount: from.ZeroCount,
+		PositiveSpans: appendSpans(h.PositiveSpans[:0], from.PositiveSpan), PositiveBuckets: append(h.PositiveBuckets[:0], from.PositiveDelta...),
+		NegativeSpans: appendSpans(h.NegativeSpans[:0], from.NegativeSpan), NegativeBuckets: append(h.NegativeBuckets[:0], from.NegativeDelta...),
+	}
+	if p.family.kind == dto.MetricType_GAUGE_HISTOGRAM {
+		h.CounterResetHint = histogram.GaugeType
+	}
+	p.metric.samples = append(p.metric.samples, sample{native: h.Compact(0), exemplars: listNativeExemplars(from)})
+	return true
+}
+
+// listNativeExemplars returns the exemplars with a timestamp; those of the classic buckets if h has no others.
+func listNativeExemplars(h *dto.Histogram) []*dto.Exemplar {
+	if len(h.Exemplars) == 0 {
+		for i := range h.Bucket {
+			h.Exemplars = append(h.Exemplars, h.Bucket[i].Exemplar)
+		}
+	}
+	return slices.DeleteFunc(h.Exemplars, func(e *dto.Exemplar) bool { return e.GetTimestamp() == nil })
+}
+
+func countBuckets(spans []dto.BucketSpan) (n int) {
+	for _, s := range spans {
+		n += int(s.Length)
+	}
+	return n
+}
+
+func appendSpans(to []histogram.Span, from []dto.BucketSpan) []histogram.Span {
+	for _, s := range from {
+		to = append(to, histogram.Span{Offset: s.Offset, Length: s.Length})
+	}
+	return to
+}

@@ -1,0 +1,122 @@
+package protopage
+
+import (
+	"encoding/binary"
+
+	"github.com/prometheus/prometheus/model/histogram"
+	dto "github.com/prometheus/prometheus/prompb/io/prometheus/client"
+
+	"github.com/divvy-collector/divvy/internal/protofield"
+)
+
+// A metric is the decoded message Metric, without its labels.
+type metric struct {
+	samples          []sample
+	exemplars        []*dto.Exemplar // of all samples
+	timestamp, start int64
+	summary          dto.Summary
+	histogram        dto.Histogram
+}
+
+type sample struct {
+	suffix    string
+	bound     []byte // the value of le or quantile, or nil
+	value     float64
+	native    *histogram.Histogram
+	exemplars []*dto.Exemplar
+}
+
+// valueFields are the numbers of the fields that have the value, by the type of the family.
+var valueFields = [...]uint64{
+	dto.MetricType_GAUGE: 2, dto.MetricType_COUNTER: 3, dto.MetricType_SUMMARY: 4,
+	dto.MetricType_UNTYPED: 5, dto.MetricType_HISTOGRAM: 7, dto.MetricType_GAUGE_HISTOGRAM: 7,
+}
+
+func (p *Parser) readMetric(b []byte) bool {
+	m, kind := &p.metric, p.family.kind
+	m.samples, m.exemplars, m.timestamp, m.start, p.next = m.samples[:0], m.exemplars[:0], 0, 0, 0
+	p.series.reset()
+	var value []byte
+	for tag, content := range protofield.All(b) {
+		switch {
+		case tag == 1<<3|protofield.Bytes && p.series.addLabel(content):
+		case tag == valueFields[kind]<<3|protofield.Bytes && value == nil:
+			value = content
+		case tag == 6<<3|protofield.Varint:
+			m.timestamp = int64(protofield.Uint(content))
+		default:
+			return false
+		}
+	}
+	switch kind {
+	case dto.MetricType_SUMMARY:
+		return p.readSummary(value)
+	case dto.MetricType_HISTOGRAM, dto.MetricType_GAUGE_HISTOGRAM:
+		return p.readHistogram(value)
+	case dto.MetricType_UNTYPED:
+		return len(value) > 0 && m.readNumber(value, false) // Prometheus' parser would repeat the previous value
+	}
+	return m.readNumber(value, kind == dto.MetricType_COUNTER)
+}
+
+func (m *metric) readNumber(b []byte, isCounter bool) bool {
+	var s sample
+	var seconds, nanos uint64
+	for tag, content := range protofield.All(b) {
+		switch {
+		case tag == 1<<3|protofield.Fixed64:
+			s.value = protofield.Float(content)
+		case tag == 2<<3|protofield.Bytes && isCounter && s.exemplars == nil:
+			e := new(dto.Exemplar)
+			if s.exemplars = m.listExemplar(e); e.Unmarshal(content) != nil {
+				return false
+			}
+		case tag == 3<<3|protofield.Bytes && isCounter && readTimestamp(content, &seconds, &nanos):
+			m.start = convertTime(int64(seconds), int32(nanos))
+		default:
+			return false
+		}
+	}
+	m.samples = append(m.samples, s)
+	return true
+}
+
+// listExemplar returns a list with e, unless that is nil.
+func (m *metric) listExemplar(e *dto.Exemplar) []*dto.Exemplar {
+	if e == nil {
+		return nil
+	}
+	m.exemplars = append(m.exemplars, e)
+	return m.exemplars[len(m.exemplars)-1:]
+}
+
+func readTimestamp(b []byte, seconds, nanos *uint64) bool {
+	for len(b) > 0 {
+		value, n := binary.Uvarint(b[1:])
+		switch {
+		case n > 0 && b[0] == 1<<3|protofield.Varint:
+			*seconds = value
+		case n > 0 && b[0] == 2<<3|protofield.Varint:
+			*nanos = value
+		default:
+			return false
+		}
+		b = b[1+n:]
+	}
+	return true
+}
+
+func convertTime(seconds int64, nanos int32) int64 { return seconds*1000 + int64(nanos)/1e6 }
+
+func (p *Parser) readSummary(b []byte) bool {
+	m, s := &p.metric, &p.metric.summary
+	if *s = (dto.Summary{Quantile: s.Quantile[:0]}); s.Unmarshal(b) != nil {
+		return false
+	}
+	m.start = convertTime(s.StartTimestamp.GetSeconds(), s.StartTimestamp.GetNanos())
+	m.samples = append(m.samples, sample{suffix: "_count", value: float64(s.SampleCount)}, sample{suffix: "_sum", value: s.SampleSum})
+	for _, q := range s.Quantile {
+		m.samples = append(m.samples, sample{bound: p.series.formatBound(q.Quantile), value: q.Value})
+	}
+	return p.series.addBound(quantileLabel)
+}
