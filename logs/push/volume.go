@@ -1,38 +1,47 @@
 package push
 
 import (
+	"slices"
+	"sync"
+
 	"github.com/divvy-collector/divvy/internal/volume"
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// countTraffic counts lines by stream. The streams of a batch may alternate, but are usually few.
+// streamSums add up the lines of one batch.
+type streamSums struct {
+	list  []streamSum
+	index map[*logs.Stream]int
+}
+
+type streamSum struct {
+	stream       *logs.Stream
+	lines, bytes int
+}
+
+var streamSumsPool = sync.Pool{New: func() any { return &streamSums{index: map[*logs.Stream]int{}} }}
+
+// countTraffic counts lines by stream. The streams of a batch may alternate.
 func (w *Writer) countTraffic(list []logs.Entry) {
-	type sum struct {
-		stream       *logs.Stream
-		lines, bytes int
-	}
-	sums := make([]sum, 0, 16)
-	flush := func() {
-		for _, s := range sums {
-			w.traffic.Add(s.stream.Labels, s.lines, s.bytes)
-		}
-		sums = sums[:0]
-	}
+	sums, at := streamSumsPool.Get().(*streamSums), 0
 	for i := range list {
-		e, at := &list[i], len(sums)-1
-		for at >= 0 && sums[at].stream != e.Stream {
-			at--
-		}
-		if at < 0 {
-			if len(sums) == cap(sums) {
-				flush()
+		e := &list[i]
+		if i == 0 || e.Stream != list[i-1].Stream {
+			var known bool
+			if at, known = sums.index[e.Stream]; !known {
+				at, sums.list = len(sums.list), append(sums.list, streamSum{stream: e.Stream})
+				sums.index[e.Stream] = at
 			}
-			at, sums = len(sums), append(sums, sum{stream: e.Stream})
 		}
-		sums[at].lines++
-		sums[at].bytes += len(e.Line) + int(e.Meta.ByteSize())
+		sums.list[at].lines++
+		sums.list[at].bytes += len(e.Line) + int(e.Meta.ByteSize())
 	}
-	flush()
+	for _, s := range sums.list {
+		w.traffic.Add(s.stream.Labels, s.lines, s.bytes)
+	}
+	clear(sums.index)
+	sums.list = slices.Delete(sums.list, 0, len(sums.list))
+	streamSumsPool.Put(sums)
 }
 
 // AddVolume adds the lines of the last hour to b.

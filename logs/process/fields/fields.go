@@ -50,7 +50,10 @@ type Paths struct {
 }
 
 // A node is what is looked for in one object.
-type node struct{ keys []key }
+type node struct {
+	keys    []key
+	lengths uint64 // has the bit len(name)%64 of each key
+}
 
 // A key is a name in an object.
 type key struct {
@@ -71,6 +74,7 @@ func (p *Paths) Add(path ...string) int {
 		if at < 0 {
 			at = len(n.keys)
 			n.keys = append(n.keys, key{name: name, out: -1})
+			n.lengths |= 1 << (len(name) % 64)
 		}
 		k := &n.keys[at]
 		if i == len(path)-1 {
@@ -139,6 +143,9 @@ func (r *reader) object(n *node, depth int) bool {
 		return true
 	}
 	for r.next() == '"' {
+		if r.readCompactMembers(n) {
+			return true
+		}
 		name, ok := r.str()
 		if !ok || r.next() != ':' {
 			return false
@@ -291,9 +298,7 @@ func (r *reader) number() bool {
 // digits reads digits and returns how many there are.
 func (r *reader) digits() int {
 	begin := r.at
-	for r.at < len(r.text) && r.text[r.at]-'0' < 10 {
-		r.at++
-	}
+	r.at = skipDigits(r.text, begin)
 	return r.at - begin
 }
 
@@ -346,14 +351,10 @@ const (
 )
 
 // special returns where text has its first quote, backslash or control character from at
-// on; its length if there is none. It looks at eight bytes at a time: in each word the
-// lowest byte whose high bit is left is the first of them.
+// on; its length if there is none. It looks at eight bytes at a time.
 func special(text []byte, at int) int {
 	for ; at+8 <= len(text); at += 8 {
-		w := binary.LittleEndian.Uint64(text[at:])
-		quote, slash := w^('"'*ones), w^('\\'*ones)
-		hit := (w-' '*ones)&^w | (quote-ones)&^quote | (slash-ones)&^slash
-		if hit &= highs; hit != 0 {
+		if hit := markSpecial(binary.LittleEndian.Uint64(text[at:])); hit != 0 {
 			return at + bits.TrailingZeros64(hit)/8
 		}
 	}

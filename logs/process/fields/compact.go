@@ -1,0 +1,88 @@
+package fields
+
+// readCompactMembers reads members as loggers write them: without blanks, and with a string without
+// escapes or a number. It begins at the quote of a name, and stops at that of the first other
+// member. The result is true if it has passed the end of the object instead.
+func (r *reader) readCompactMembers(n *node) (ended bool) {
+	if r.fold {
+		return false
+	}
+	var lengths uint64
+	if n != nil {
+		lengths = n.lengths
+	}
+	for text := r.text; ; {
+		name := r.at + 1
+		nameEnd := special(text, name)
+		if nameEnd+3 >= len(text) || text[nameEnd] != '"' || text[nameEnd+1] != ':' {
+			return false
+		}
+		kind, begin := Number, nameEnd+2
+		var end, next int
+		if text[begin] == '"' {
+			kind, begin = String, begin+1
+			if end = special(text, begin); end == len(text) || text[end] != '"' {
+				return false
+			}
+			next = end + 1
+		} else {
+			end = skipDecimal(text, begin)
+			next = end
+		}
+		if next == len(text) {
+			return false
+		}
+		if ended = text[next] == '}'; !ended && (text[next] != ',' || next+1 == len(text) || text[next+1] != '"') {
+			return false
+		}
+		if lengths>>(uint(nameEnd-name)%64)&1 != 0 {
+			r.storeScalar(n, text[name:nameEnd], kind, text[begin:end])
+		}
+		if r.at = next + 1; ended {
+			return true
+		}
+	}
+}
+
+// storeScalar sets the value of a name, if that is wanted.
+func (r *reader) storeScalar(n *node, name []byte, kind Kind, text []byte) {
+	for i := range n.keys {
+		k := &n.keys[i]
+		if k.name != string(name) {
+			continue
+		}
+		if k.sub != nil {
+			k.forget(r.out)
+		}
+		if k.out >= 0 {
+			v := &r.out[k.out]
+			v.Kind, v.Escaped, v.Text = kind, false, text
+		}
+		return
+	}
+}
+
+// skipDecimal returns the end of a number without sign and exponent, or len(text) if there is none.
+func skipDecimal(text []byte, begin int) int {
+	end := skipDigits(text, begin)
+	if end == begin || text[begin] == '0' && end > begin+1 {
+		return len(text)
+	}
+	if end+1 < len(text) && text[end] == '.' && text[end+1]-'0' < 10 {
+		return skipDigits(text, end+2)
+	}
+	return end
+}
+
+func skipDigits(text []byte, at int) int {
+	for at < len(text) && text[at]-'0' < 10 {
+		at++
+	}
+	return at
+}
+
+// markSpecial returns a word whose lowest set bit is in the first quote, backslash or control
+// character of w. Flipping bit 1 turns a quote into the byte after the control characters.
+func markSpecial(w uint64) uint64 {
+	return ((w ^ 2*ones - '!'*ones) | (w ^ '\\'*ones - ones)) &^ w & highs
+}
