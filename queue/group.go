@@ -4,7 +4,7 @@ import "slices"
 
 const (
 	freshBytes     = 4 << 20  // of groups on disk that are kept for Next
-	spareGroups    = 8        // buffers kept for use again, also while nothing comes
+	spareGroups    = 2        // buffers kept for use again, also while nothing comes
 	busyGroups     = 64       // the same while they are used again within a second
 	spareBytes     = 1 << 20  // larger buffers are not kept
 	bufferQuantum  = 64 << 10 // large buffers are a multiple of it

@@ -28,10 +28,12 @@ const (
 )
 
 const (
-	weighEvery = 10 * time.Second
-	dearShare  = 0.25 // of the time, for collecting with thriftyPercent: too much
-	cheapShare = 0.04 // with fastPercent: thriftyPercent will do
-	leastWork  = 0.05 // processors: with less, memory counts
+	checkEvery   = 2 * time.Second  // the rate of allocations
+	weighEvery   = 10 * time.Second // the CPU time
+	releaseEvery = time.Minute
+	dearShare    = 0.25 // of the time, for collecting with thriftyPercent: too much
+	cheapShare   = 0.04 // with fastPercent: thriftyPercent will do
+	leastWork    = 0.05 // processors: with less, memory counts
 )
 
 // nextPercent returns how much garbage may pile up after a time in which the program kept
@@ -54,6 +56,12 @@ func limitPercent(percent int, busy float64, live uint64) int {
 	return percent
 }
 
+// isSteady reports whether a process that allocates so many bytes a second can afford restPercent,
+// which then means at most one collection in ten seconds.
+func isSteady(allocationRate float64, live uint64) bool {
+	return 10*allocationRate < float64(live)*restPercent/100
+}
+
 // raisePercent raises the result of limitPercent for a node with so many peers and live bytes.
 func raisePercent(percent, peers int, live uint64) int {
 	garbage := uint64(min(peers*garbagePerPeer, maxPeerGarbage))
@@ -73,36 +81,67 @@ func weighGarbage(ctx context.Context, env func(string) string, watchPeers func(
 	if env("GOGC") != "" {
 		return
 	}
-	look := time.NewTicker(weighEvery)
-	defer look.Stop()
-	percent, applied := thriftyPercent, thriftyPercent
-	work, garbage := collectorTime()
+	check := time.NewTicker(checkEvery)
+	defer check.Stop()
+	t := garbageTuner{weighed: time.Now(), byTime: thriftyPercent, own: thriftyPercent, applied: thriftyPercent, busy: quietWork}
+	t.work, t.garbage = collectorTime()
 	for counted := 0; ; {
 		peers, changed := watchPeers()
 		if peers > counted*3/2 { // most messages come with the join
 			counted = peers
-			debug.SetGCPercent(raisePercent(applied, peers, readLiveHeap()))
+			t.applyPercent(peers)
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-changed:
-			continue
-		case <-look.C:
+		case now := <-check.C:
+			t.choosePercent(now)
+			t.applyPercent(peers)
+			t.releaseMemory(now)
 		}
-		w, g := collectorTime()
-		spent := w - work + g - garbage
-		busy := spent / weighEvery.Seconds()
-		percent = nextPercent(percent, busy, (g-garbage)/max(spent, 1e-9))
-		live := readLiveHeap()
-		next := limitPercent(percent, busy, live)
-		debug.SetGCPercent(raisePercent(next, peers, live))
-		if next == restPercent && applied != restPercent { // a burst has ended, whose garbage could stay for minutes
-			debug.FreeOSMemory()
-			w, g = collectorTime()
-		}
-		applied = next
-		work, garbage = w, g
+	}
+}
+
+// A garbageTuner has the readings and decisions of weighGarbage.
+type garbageTuner struct {
+	weighed, released time.Time
+	work, garbage     float64 // of collectorTime, when it was weighed
+	busy              float64 // processors until then
+	allocated         uint64  // until the last check
+	hadBurst          bool    // own was above restPercent since the last release
+
+	byTime, own, applied int // the percent by CPU time, also by the heap, and also by the peers
+}
+
+func (t *garbageTuner) choosePercent(now time.Time) {
+	if elapsed := now.Sub(t.weighed); elapsed > weighEvery-checkEvery/2 {
+		work, garbage := collectorTime()
+		spent := work - t.work + garbage - t.garbage
+		t.busy = spent / elapsed.Seconds()
+		t.byTime = nextPercent(t.byTime, t.busy, (garbage-t.garbage)/max(spent, 1e-9))
+		t.weighed, t.work, t.garbage = now, work, garbage
+	}
+	live, allocated := readLiveHeap(), readRuntimeBytes("/gc/heap/allocs:bytes")
+	if t.own = limitPercent(t.byTime, t.busy, live); isSteady(float64(allocated-t.allocated)/checkEvery.Seconds(), live) {
+		t.own = restPercent
+	}
+	t.allocated, t.hadBurst = allocated, t.hadBurst || t.own != restPercent
+}
+
+func (t *garbageTuner) applyPercent(peers int) {
+	if percent := raisePercent(t.own, peers, readLiveHeap()); percent != t.applied {
+		t.applied = percent
+		debug.SetGCPercent(percent)
+	}
+}
+
+// releaseMemory returns the garbage of a burst to the system; the runtime would keep it for minutes.
+func (t *garbageTuner) releaseMemory(now time.Time) {
+	if t.hadBurst && t.own == restPercent && t.applied < thriftyPercent && now.Sub(t.released) >= releaseEvery {
+		debug.FreeOSMemory()
+		t.work, t.garbage = collectorTime()
+		t.hadBurst, t.released, t.weighed = false, now, now
 	}
 }
 
@@ -115,8 +154,10 @@ func collectorTime() (work, garbage float64) {
 	return s[0].Value.Float64(), s[1].Value.Float64()
 }
 
-func readLiveHeap() uint64 {
-	s := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+func readLiveHeap() uint64 { return readRuntimeBytes("/gc/heap/live:bytes") }
+
+func readRuntimeBytes(name string) uint64 {
+	s := []metrics.Sample{{Name: name}}
 	metrics.Read(s)
 	return s[0].Value.Uint64()
 }

@@ -44,3 +44,9 @@ func TestManyPeersDelayTheCollectionOfASmallHeap(t *testing.T) {
 	f(20, 500, 32<<20, 75)
 	f(6, 500, 400<<20, 6)
 }
+
+func TestOnlyAProcessWithFewAllocationsIsSteady(t *testing.T) {
+	if !isSteady(100e3, 24e6) || isSteady(200e3, 24e6) || isSteady(0, 0) {
+		t.Error("the limit is not 0.6 % of the heap in a second")
+	}
+}

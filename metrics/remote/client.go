@@ -44,6 +44,12 @@ func (s cloudSigner) WrapTransport(next http.RoundTripper) (http.RoundTripper, e
 	return googleiam.NewRoundTripper(s.google, next)
 }
 
+// A message is the record that is sent.
+type message struct {
+	wire.Record
+	buffer *httpsend.Buffer // has the body; may be nil
+}
+
 // A reply is the response to one request.
 type reply struct {
 	deliver.Reply
@@ -68,8 +74,8 @@ var (
 )
 
 // post sends one request. attempt counts the earlier ones with the same samples.
-func post(ctx context.Context, client *httpsend.Client, r wire.Record, attempt int) (out reply) {
-	request := httpsend.Request{Header: header1, Body: r.Body, Attempt: attempt, See: out.readHeader}
+func post(ctx context.Context, client *httpsend.Client, r message, attempt int) (out reply) {
+	request := httpsend.Request{Header: header1, Body: r.Body, Buffer: r.buffer, Attempt: attempt, See: out.readHeader}
 	if r.Kind == wire.KindWrite2 {
 		request.Header = header2
 	}

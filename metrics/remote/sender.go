@@ -9,6 +9,7 @@ import (
 	"github.com/klauspost/compress/s2"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/httpsend"
 	"github.com/divvy-collector/divvy/metrics/remote/wire"
 	"github.com/divvy-collector/divvy/queue"
 )
@@ -48,15 +49,17 @@ func (e *endpoint) Open(rec queue.Record) (items int, err error) {
 // Post sends recs as the version that the receiver takes. One that may not know the
 // version is asked with the other one, once.
 func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Try) deliver.Answer {
-	r, err := e.request(recs)
+	buffer := httpsend.NewBuffer()
+	defer buffer.Release()
+	r, err := e.buildRequest(recs, buffer)
 	if err != nil {
 		return deliver.Answer{Outcome: deliver.Rejected, Code: "unreadable", Text: err.Error()}
 	}
 	reply := post(ctx, e.Client(), r, try.Before)
 	if e.doubts(reply, r.Kind) {
 		if other, err := r.As(otherKind(r.Kind)); err == nil {
-			if second := post(ctx, e.Client(), other, try.Before); e.learn(reply, second, other.Kind) {
-				r, reply = other, second
+			if second := post(ctx, e.Client(), message{Record: other}, try.Before); e.learn(reply, second, other.Kind) {
+				r.Record, reply = other, second
 			}
 		}
 	}
@@ -68,9 +71,9 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 	switch outcome {
 	case deliver.Taken:
 		e.version.taken.Store(true)
-		e.metrics.sent(r.Counts, r, reply.took, recs)
+		e.metrics.sent(r.Counts, r.Record, reply.took, recs)
 	case deliver.Stored:
-		e.metrics.sentPart(r, reply, recs)
+		e.metrics.sentPart(r.Record, reply, recs)
 	case deliver.Failed, deliver.Barred:
 		e.metrics.retried(r.Counts)
 	}
@@ -84,25 +87,25 @@ func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Tr
 // probe sends a request without samples.
 func (e *endpoint) probe(ctx context.Context) deliver.Answer {
 	emptySnappyBlock := []byte{0}
-	reply := post(ctx, e.Client(), wire.Record{Kind: wire.KindWrite1, Body: emptySnappyBlock}, 0)
+	reply := post(ctx, e.Client(), message{Record: wire.Record{Kind: wire.KindWrite1, Body: emptySnappyBlock}}, 0)
 	return reply.Answer(reply.Outcome(), deliver.Unnamed)
 }
 
-// request returns recs as one request.
-func (e *endpoint) request(recs []queue.Record) (wire.Record, error) {
+// buildRequest returns recs as one request. Several are merged in the buffer.
+func (e *endpoint) buildRequest(recs []queue.Record, buffer *httpsend.Buffer) (r message, err error) {
 	list := make([]wire.Record, len(recs))
 	for i, rec := range recs {
-		r, err := wire.OpenRecord(rec)
-		if err != nil {
+		if list[i], err = wire.OpenRecord(rec); err != nil {
 			return r, err
 		}
-		list[i] = r
 	}
-	r := wire.Merge(list)
+	r.Record = wire.MergeInto(buffer.Bytes, list)
 	if only := e.version.only.Load(); only != 0 {
-		return r.As(uint8(only))
+		r.Record, err = r.As(uint8(only))
+	} else if len(list) > 1 {
+		r.buffer, buffer.Bytes = buffer, r.Body
 	}
-	return r, nil
+	return r, err
 }
 
 // doubts reports whether a reply may mean that the receiver does not know the

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/divvy-collector/divvy/queue"
 )
@@ -41,7 +42,10 @@ func OpenRecord(q queue.Record) (Record, error) {
 // several of KindWrite1. It makes one snappy block of theirs without decoding them:
 // a block is the decoded length and then elements that refer backwards only, and
 // messages that follow each other are one message with all their fields.
-func Merge(list []Record) Record {
+func Merge(list []Record) Record { return MergeInto(nil, list) }
+
+// MergeInto is like Merge, and uses the memory of buffer for the body of several records.
+func MergeInto(buffer []byte, list []Record) Record {
 	if len(list) == 1 {
 		return list[0]
 	}
@@ -53,7 +57,7 @@ func Merge(list []Record) Record {
 		size += len(r.Body)
 		sum.Counts = sum.Counts.Plus(r.Counts)
 	}
-	sum.Body = appendVarint(make([]byte, 0, size), total)
+	sum.Body = appendVarint(slices.Grow(buffer[:0], size), total)
 	for _, r := range list {
 		_, head := binary.Uvarint(r.Body)
 		sum.Body = append(sum.Body, r.Body[max(head, 0):]...)

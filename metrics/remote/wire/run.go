@@ -137,7 +137,7 @@ func (r *run) pairsOf(s *telemetry.Sample) (i, count int, family uint32) {
 	if count = int(slab[i]); count >= 0x80 || i+1+maxPair*count > len(slab) {
 		return 0, -1, 0
 	}
-	return int(e.at) + i + 1, count, e.family
+	return int(e.at) + i + 1, count, r.Table.findFamily(k)
 }
 
 // run1 is addUsual for 1.0.

@@ -21,7 +21,7 @@ import (
 // equal rules share it. n is 0 where the rules drop the series. Two series
 // whose records are equal are one, whatever they were called before the rules.
 //
-// With ten labels a series takes about 20 bytes of slab, 12 of entry and 7 of
+// With ten labels a series takes about 20 bytes of slab, 8 of entry and 7 of
 // index: no pointer, so the garbage collector has nothing to do here.
 type Table struct {
 	variants int // in each record
@@ -32,6 +32,7 @@ type Table struct {
 	slab     []byte
 	garbage  int      // bytes of slab that no entry refers to
 	entries  []series // entries without holds are in free
+	familyOf []uint32 // numbers in families, by entry; it ends with the last entry that has metadata
 	free     []uint32
 	index    index
 	live     int
@@ -48,9 +49,8 @@ type label = labels.Label
 
 // A series is one entry of a table.
 type series struct {
-	at     uint32 // where its record begins in slab
-	holds  uint32 // Resolves less Releases
-	family uint32 // what describes it, in families; 0: nothing does
+	at    uint32 // where its record begins in slab
+	holds uint32 // Resolves less Releases
 }
 
 // NewTable returns a table of series that each have this many variants.
@@ -78,10 +78,12 @@ func (t *Table) Resolve(variants []telemetry.Labels, md *telemetry.Metadata) (n 
 			t.witnessLocked(i, variants)
 		}
 	}
-	e := &t.entries[i]
-	e.holds++
+	t.entries[i].holds++
 	if md != nil {
-		e.family = t.families.replace(e.family, *md)
+		for len(t.familyOf) <= int(i) {
+			t.familyOf = append(growSlowly(t.familyOf, 1), 0)
+		}
+		t.familyOf[i] = t.families.replace(t.familyOf[i], *md)
 	}
 	return int(i), !known, true
 }
@@ -114,7 +116,7 @@ func (t *Table) encodeLocked(variants []telemetry.Labels) (record []byte, empty 
 func (t *Table) addLocked(record []byte) uint32 {
 	eachPair(record, t.pairs.hold)
 	at := uint32(len(t.slab))
-	t.slab = appendVarint(t.slab, uint64(len(record)))
+	t.slab = appendVarint(growSlowly(t.slab, len(record)+binary.MaxVarintLen32), uint64(len(record)))
 	t.slab = append(t.slab, record...)
 	t.live++
 	if n := len(t.free); n > 0 {
@@ -123,8 +125,24 @@ func (t *Table) addLocked(record []byte) uint32 {
 		t.entries[i] = series{at: at}
 		return i
 	}
-	t.entries = append(t.entries, series{at: at})
+	t.entries = append(growSlowly(t.entries, 1), series{at: at})
 	return uint32(len(t.entries) - 1)
+}
+
+// growSlowly is like slices.Grow, and adds a tenth instead of a quarter or more.
+func growSlowly[T any](list []T, n int) []T {
+	if len(list)+n <= cap(list) {
+		return list
+	}
+	return append(make([]T, 0, len(list)+len(list)/10+n+64), list...)
+}
+
+// findFamily returns the number of the metadata of series n, or 0.
+func (t *Table) findFamily(n int) uint32 {
+	if n >= len(t.familyOf) {
+		return 0
+	}
+	return t.familyOf[n]
 }
 
 // record returns the record of entry i without its size.
@@ -159,7 +177,10 @@ func (t *Table) ReleaseSeries(n int, hasMoved bool) (gone bool) {
 	t.countEndedLocked(i, hasMoved)
 	t.index.remove(t.hashOf(i), i)
 	eachPair(record, t.pairs.release)
-	t.families.release(e.family)
+	if family := t.findFamily(n); family != 0 {
+		t.families.release(family)
+		t.familyOf[n] = 0
+	}
 	t.garbage += len(record) + varintLen(uint64(len(record)))
 	*e = series{}
 	for v := range t.variants {
@@ -235,7 +256,7 @@ func (t *Table) LineLocked(n, variant int) (Line, bool) {
 
 // line returns the line of series n, which has these pairs at a variant.
 func (t *Table) line(n, variant int, pairs []byte) Line {
-	return Line{table: t, pairs: pairs, family: t.entries[n].family, number: uint32(n), variant: variant}
+	return Line{table: t, pairs: pairs, family: t.findFamily(n), number: uint32(n), variant: variant}
 }
 
 // witness is the number of l in witnesses.
