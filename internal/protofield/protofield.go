@@ -20,9 +20,18 @@ const (
 // Next returns the first field of a message, and the fields after it. The content is that of a
 // length-delimited field, or the encoded number. The tag is 0 if the field is malformed or a group.
 func Next(b []byte) (tag uint64, content, rest []byte) {
-	if len(b) >= 2 && b[0]&0x87 == Bytes && b[0] != Bytes && b[1] < 0x80 { // most fields are short texts or messages
-		if end := 2 + int(b[1]); end <= len(b) {
-			return uint64(b[0]), b[2:end], b[end:]
+	if len(b) > 2 && b[0]-8 < 0x78 { // most fields have a number below 16, and less than 16 KiB
+		begin, end := 1, math.MaxInt
+		switch kind := b[0] & 7; {
+		case kind == Bytes && b[1] < 0x80:
+			begin, end = 2, 2+int(b[1])
+		case kind == Fixed64:
+			end = 9
+		case kind == Bytes && b[2] < 0x80:
+			begin, end = 3, 3+int(b[1]&0x7f)+int(b[2])<<7
+		}
+		if end <= len(b) {
+			return uint64(b[0]), b[begin:end], b[end:]
 		}
 	}
 	tag, n := binary.Uvarint(b)

@@ -79,7 +79,26 @@ func (p *Parser) addNative(from *dto.Histogram) bool {
 	if p.family.kind == dto.MetricType_GAUGE_HISTOGRAM {
 		h.CounterResetHint = histogram.GaugeType
 	}
-	p.metric.samples = append(p.metric.samples, sample{native: h.Compact(0), exemplars: listNativeExemplars(from)})
+	if !isCompact(h.PositiveSpans, h.PositiveBuckets) || !isCompact(h.NegativeSpans, h.NegativeBuckets) {
+		h.Compact(0)
+	}
+	p.metric.samples = append(p.metric.samples, sample{native: h, exemplars: listNativeExemplars(from)})
+	return true
+}
+
+// isCompact reports whether there are no empty buckets, and no empty or adjacent spans.
+func isCompact(spans []histogram.Span, deltas []int64) bool {
+	var count int64
+	for _, delta := range deltas {
+		if count += delta; count == 0 {
+			return false
+		}
+	}
+	for i, s := range spans {
+		if s.Length == 0 || i > 0 && s.Offset <= 0 {
+			return false
+		}
+	}
 	return true
 }
 

@@ -36,10 +36,13 @@ func (p *Parser) readMetric(b []byte) bool {
 	m, kind := &p.metric, p.family.kind
 	m.samples, m.exemplars, m.timestamp, m.start, p.next = m.samples[:0], m.exemplars[:0], 0, 0, 0
 	p.series.reset()
+	if kind == dto.MetricType_COUNTER || kind == dto.MetricType_GAUGE || kind == dto.MetricType_UNTYPED {
+		b = p.series.formatSorted(p.family.name, b)
+	}
 	var value []byte
 	for tag, content := range protofield.All(b) {
 		switch {
-		case tag == 1<<3|protofield.Bytes && p.series.addLabel(content):
+		case tag == labelTag && p.series.encoded == nil && p.series.addLabel(content):
 		case tag == valueFields[kind]<<3|protofield.Bytes && value == nil:
 			value = content
 		case tag == 6<<3|protofield.Varint:

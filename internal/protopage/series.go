@@ -28,13 +28,40 @@ type series struct {
 	name    int    // index in pairs
 	bound   int    // the same; negative: none
 	text    []byte
+	encoded []byte // labels that are in text and not yet in pairs
 	builder labels.ScratchBuilder
 	bounds  map[uint64][]byte // formatted, by their bits
 }
 
 func (s *series) reset() {
+	s.encoded = nil
+
 	s.pairs, s.name, s.bound = append(s.pairs[:0], pair{name: nameLabel}), 0, -1
 }
+
+// formatSorted is a shortcut for a metric with one sample, whose labels come first, in order and
+// with short texts. It sets the text, and returns the fields after the labels, or all.
+func (s *series) formatSorted(family, metric []byte) (rest []byte) {
+	text, previous := append(s.text[:0], family...), nameLabel
+	for rest = metric; len(rest) > 6 && rest[0] == labelTag; {
+		nameEnd, end := 4+int(rest[3]), 2+int(rest[1])
+		if rest[1] >= 0x80 || rest[2] != labelTag || nameEnd == 4 || nameEnd+2 > end || end > len(rest) ||
+			rest[nameEnd] != 2<<3|protofield.Bytes || int(rest[nameEnd+1]) != end-nameEnd-2 {
+			return metric
+		}
+		name := rest[4:nameEnd]
+		if previous[0] >= name[0] && bytes.Compare(previous, name) >= 0 {
+			return metric
+		}
+		text = append(append(text, model.SeparatorByte), name...)
+		text = append(append(text, model.SeparatorByte), rest[nameEnd+2:end]...)
+		previous, rest = name, rest[end:]
+	}
+	s.text, s.encoded, s.pairs[0].value = text, metric[:len(metric)-len(rest)], family
+	return rest
+}
+
+const labelTag = 1<<3 | protofield.Bytes
 
 // addLabel adds an encoded LabelPair.
 func (s *series) addLabel(b []byte) bool {
@@ -90,6 +117,9 @@ func (s *series) formatBound(bound float64) []byte {
 
 // formatText completes the pairs for a sample, and joins them as Prometheus' parser does.
 func (s *series) formatText(family []byte, of *sample) {
+	if s.encoded != nil {
+		return
+	}
 	b := s.text[:0]
 	for i := range s.pairs {
 		p := &s.pairs[i]
@@ -112,6 +142,10 @@ func (s *series) formatText(family []byte, of *sample) {
 
 // buildLabels returns no labels if one is not valid UTF-8.
 func (s *series) buildLabels() labels.Labels {
+	for _, label := range protofield.All(s.encoded) {
+		s.addLabel(label)
+	}
+	s.encoded = nil
 	s.builder.Reset()
 	for i, p := range s.pairs {
 		if !utf8.Valid(p.name) || !utf8.Valid(p.value) {
