@@ -14,6 +14,7 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/accounting"
 	"github.com/divvy-collector/divvy/internal/otelserver"
+	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -47,6 +48,12 @@ type amount struct {
 
 func measure(data any) amount {
 	switch d := data.(type) {
+	case wire.Request:
+		a := amount{unit: units[d.Signal], items: d.Items}
+		for a.service = range d.ByService() {
+			break
+		}
+		return a
 	case pmetric.Metrics:
 		return amount{accounting.DataPoints, d.DataPointCount(), findService(d.ResourceMetrics().All())}
 	case plog.Logs:
@@ -56,24 +63,12 @@ func measure(data any) amount {
 	return amount{accounting.Spans, d.SpanCount(), findService(d.ResourceSpans().All())}
 }
 
-// listServices yields the service.name of each resource.
-func listServices[R interface{ Resource() pcommon.Resource }](resources iter.Seq2[int, R]) iter.Seq[string] {
-	return func(yield func(string) bool) {
-		for _, r := range resources {
-			service := ""
-			if name, ok := r.Resource().Attributes().Get("service.name"); ok {
-				service = name.AsString()
-			}
-			if !yield(service) {
-				return
-			}
-		}
-	}
-}
-
+// findService returns the service.name of the first resource that has one.
 func findService[R interface{ Resource() pcommon.Resource }](resources iter.Seq2[int, R]) string {
-	for service := range listServices(resources) {
-		return service
+	for _, r := range resources {
+		if name, ok := r.Resource().Attributes().Get("service.name"); ok {
+			return name.AsString()
+		}
 	}
 	return ""
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/internal/order"
 	"github.com/divvy-collector/divvy/internal/writer"
 	"github.com/divvy-collector/divvy/otel/wire"
@@ -36,6 +37,7 @@ type backlog struct {
 	folder   string
 	signal   wire.Signal // 0: it has the requests that were put aside
 	endpoint *writer.Endpoint
+	bodies   memory.BufferPool // of joined requests
 
 	turn         atomic.Uint64          // picks the lane of data without a Batch
 	items, bytes atomic.Int64           // maximum of a request of several records
@@ -146,7 +148,7 @@ func (b *backlog) mayJoin() bool {
 
 // Post gives records to the exporter as one request.
 func (b *backlog) Post(ctx context.Context, recs []queue.Record, try deliver.Try) deliver.Answer {
-	e := joined(recs)
+	e := joinRecords(recs, b.bodies.Get)
 	r := b.store.next.Post(e.origin.restore(ctx), e.Request)
 	if r.Size = len(e.Body); r.Outcome != deliver.Taken {
 		return b.judge(ctx, recs, try, r)
@@ -155,6 +157,9 @@ func (b *backlog) Post(ctx context.Context, recs []queue.Record, try deliver.Try
 		b.origin.Store(new(e.origin))
 	}
 	b.store.tally.sent(e.Request, r.Rejected)
+	if len(recs) > 1 { // after a failure the transport may still read the body
+		b.bodies.Put(e.Body)
+	}
 	return r.Answer
 }
 

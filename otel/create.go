@@ -55,7 +55,13 @@ func create(f component.Factory, id component.ID, t component.TelemetrySettings,
 	case receiver.Factory:
 		m.receiver(f, receiver.Settings{ID: id, TelemetrySettings: t}, cfg, next)
 	case processor.Factory:
-		m.processor(f, processor.Settings{ID: id, TelemetrySettings: t}, cfg, next)
+		if s := (processor.Settings{ID: id, TelemetrySettings: t}); f.Type().String() == "memory_limiter" {
+			m.processor(f, s, cfg, restoreRequests(next))
+			m.in = replaceRequests(m.in) // its errors are temporary, unlike those of other processors
+		} else {
+			m.processor(f, s, cfg, next)
+			m.in = Input{Metrics: final(m.in.Metrics), Logs: final(m.in.Logs), Traces: final(m.in.Traces), Validated: final(m.in.Validated)}
+		}
 	case connector.Factory:
 		m.connector(f, connector.Settings{ID: id, TelemetrySettings: t}, cfg, next)
 	case Posting:
@@ -87,25 +93,29 @@ func (m *made) receiver(f receiver.Factory, s receiver.Settings, cfg component.C
 }
 
 func (m *made) processor(f processor.Factory, s processor.Settings, cfg component.Config, next Input) {
-	ctx := context.Background()
+	ctx, parts := context.Background(), map[wire.Signal]any{}
 	metrics, logs, traces := next.consumers()
 	if metrics != nil {
 		if p, err := f.CreateMetrics(ctx, s, cfg, metrics); m.keep(p, err) {
-			m.in.Metrics = p.ConsumeMetrics
+			m.in.Metrics, parts[wire.Metrics] = p.ConsumeMetrics, p
 		}
 	}
 	if logs != nil {
 		if p, err := f.CreateLogs(ctx, s, cfg, logs); m.keep(p, err) {
-			m.in.Logs = p.ConsumeLogs
+			m.in.Logs, parts[wire.Logs] = p.ConsumeLogs, p
 		}
 	}
 	if traces != nil {
 		if p, err := f.CreateTraces(ctx, s, cfg, traces); m.keep(p, err) {
-			m.in.Traces = p.ConsumeTraces
+			m.in.Traces, parts[wire.Traces] = p.ConsumeTraces, p
 		}
 	}
-	if f.Type().String() != "memory_limiter" { // it alone refuses for a while
-		m.in = Input{Metrics: final(m.in.Metrics), Logs: final(m.in.Logs), Traces: final(m.in.Traces)}
+	decoded := m.in
+	m.in.Validated = func(ctx context.Context, r wire.Request) error {
+		if f, ok := parts[r.Signal].(Forwarder); ok {
+			return f.Forward(ctx, r)
+		}
+		return decoded.Decode(ctx, r)
 	}
 }
 

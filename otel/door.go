@@ -29,7 +29,9 @@ type Input struct {
 	// Encoded takes what a Store has on disk as it is. Nil: that is decoded for the others.
 	Encoded func(context.Context, wire.Request) Reply
 
-	usesReceived bool // see receivedKey
+	// Validated is used instead of the first three for requests that have passed wire.Validate.
+	// It must neither change nor keep their bytes. Nil: they are decoded.
+	Validated func(context.Context, wire.Request) error
 }
 
 // A Door leads to an Input that may be replaced while data come. Any number of
@@ -190,8 +192,5 @@ func through[D any, F ~func(context.Context, D) error](ctx context.Context, d *D
 			err = consumererror.NewPermanent(fmt.Errorf("%s: the data has caused a panic: %s", d.name, p.Value))
 		}
 	}()
-	if !r.usesReceived {
-		ctx = withoutReceived(ctx)
-	}
 	return take(ctx, data)
 }

@@ -1,7 +1,6 @@
 package otel
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"slices"
@@ -44,14 +43,24 @@ func entryOf(rec queue.Record) (entry, error) {
 }
 
 // joined returns one entry of records that can be read, and have one kind and origin.
-func joined(recs []queue.Record) (all entry) {
-	bodies, items := make([][]byte, len(recs)), 0
-	for i, rec := range recs {
-		all, _ = entryOf(rec)
-		bodies[i], items = all.Body, items+all.Items
+func joined(recs []queue.Record) entry {
+	return joinRecords(recs, func(size int) []byte { return make([]byte, 0, size) })
+}
+
+// joinRecords is like joined, and calls allocate for the body of several records.
+func joinRecords(recs []queue.Record, allocate func(size int) []byte) entry {
+	all, _ := entryOf(recs[0])
+	if len(recs) == 1 {
+		return all
 	}
-	if len(recs) > 1 {
-		all.Body, all.Items = bytes.Join(bodies, nil), items
+	size := 0
+	for _, rec := range recs {
+		size += len(rec.Payload)
+	}
+	all.Body, all.Items = allocate(size), 0
+	for _, rec := range recs {
+		e, _ := entryOf(rec)
+		all.Body, all.Items = append(all.Body, e.Body...), all.Items+e.Items
 	}
 	return all
 }

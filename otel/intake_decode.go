@@ -44,13 +44,39 @@ func (r encodedRequest) decode(to unmarshaler, message *decodesize.Message, rese
 	return nil
 }
 
+// validate returns r for a Forwarder, with an estimator of its decoded size. That is nil if r must be decoded.
+func (r encodedRequest) validate() (request wire.Request, estimate func([]byte) (int, error)) {
+	if r.isJSON {
+		return request, nil
+	}
+	request, bytes, ok := wire.Validate(r.signal, r.body)
+	switch {
+	case !ok:
+		return request, nil
+	case bytes > maxRoughBytes:
+		return request, selectBySignal(r.signal, decodesize.OTLPMetrics, decodesize.OTLPLogs, decodesize.OTLPTraces).Estimate
+	}
+	return request, func([]byte) (int, error) { return bytes, nil }
+}
+
+// maxRoughBytes is the size from which a reservation is worth a second pass for a closer estimate.
+const maxRoughBytes = 16 << 20
+
 // format is what the metrics call both protobuf and JSON, as the library's do.
 const format = "protobuf"
 
-// consume decodes a request and passes it on. The error is a status.
+// consume passes a request on, and decodes it first unless it is ordinary protobuf. The error is a status.
 func (in *intake) consume(ctx context.Context, r encodedRequest, reserved *memory.Reservation) (err error) {
-	if ctx = writer.WithRetryingSender(ctx); !r.isJSON {
-		ctx = withReceived(ctx, r.body)
+	ctx = writer.WithRetryingSender(ctx)
+	if next, ok := selectBySignal[any](r.signal, in.metrics, in.logs, in.traces).(Forwarder); ok {
+		if request, estimate := r.validate(); estimate != nil {
+			if err := otelserver.ReserveDecoded(reserved, r.body, estimate); err != nil { // a later component may decode it
+				return err
+			}
+			start := selectBySignal(r.signal, r.report.StartMetricsOp, r.report.StartLogsOp, r.report.StartTracesOp)
+			end := selectBySignal(r.signal, r.report.EndMetricsOp, r.report.EndLogsOp, r.report.EndTracesOp)
+			return otelserver.ConvertConsumerError(forward(reserved.AllowCopies(ctx), request, request.Items, next.Forward, start, end))
+		}
 	}
 	switch r.signal {
 	case wire.Metrics:

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/internal/otelserver"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
@@ -36,6 +37,7 @@ func (in *intake) routes(cfg *otlpreceiver.HTTPConfig) http.Handler {
 
 // newHandler returns the handler for the requests of one signal.
 func (in *intake) newHandler(signal wire.Signal) http.HandlerFunc {
+	var bodies memory.BufferPool
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodPost {
 			http.Error(w, "405 method not allowed, supported: [POST]", http.StatusMethodNotAllowed)
@@ -48,7 +50,8 @@ func (in *intake) newHandler(signal wire.Signal) http.HandlerFunc {
 		}
 		reserved := in.Memory().ReserveForRequest()
 		defer reserved.Release()
-		body, err := reserved.ReadAll(r.Body, r.ContentLength)
+		body, err := reserved.ReadInto(bodies.Get(0), r.Body, r.ContentLength)
+		defer bodies.Put(body)
 		if err == nil {
 			err = in.consume(r.Context(), encodedRequest{signal: signal, body: body, isJSON: format == typeJSON, report: in.http}, &reserved)
 		} else {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -20,18 +19,15 @@ import (
 	"go.opentelemetry.io/collector/receiver/otlpreceiver"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/divvy-collector/divvy/internal/testport"
 )
 
 // receive runs a receiver of OTLP over HTTP until the test ends, and returns its URL. What
 // it gets is refused with the error that the span is named after.
 func receive(t *testing.T, factory func() component.Factory, errs map[string]error) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := l.Addr().String()
-	l.Close()
+	addr := testport.ReserveAddr(t)
 	cfg := factory().CreateDefaultConfig()
 	if err := confmap.NewFromStringMap(map[string]any{"protocols": map[string]any{"http": map[string]any{"endpoint": addr}}}).Unmarshal(cfg); err != nil {
 		t.Fatal(err)

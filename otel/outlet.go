@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"go.opentelemetry.io/collector/consumer"
 	"go.opentelemetry.io/collector/consumer/consumererror"
 	"go.opentelemetry.io/collector/pdata/plog"
 	"go.opentelemetry.io/collector/pdata/pmetric"
@@ -40,6 +39,7 @@ func (o *Outlet) targets() Targets { return *o.to.Load() }
 // nil, so that nothing is made for them.
 func (o *Outlet) input() (in Input) {
 	t := o.targets()
+	in.Validated = o.Forward
 	if len(t.Metrics) > 0 {
 		in.Metrics = o.Metrics
 	}
@@ -88,6 +88,11 @@ func fan[D interface{ CopyTo(D) }](ctx context.Context, data D, empty func() D, 
 			errs = append(errs, err)
 		}
 	}
+	return joinDownstream(errs)
+}
+
+// joinDownstream returns the errors of several targets as one, or nil.
+func joinDownstream(errs []error) error {
 	if len(errs) == 0 {
 		return nil
 	}
@@ -117,18 +122,4 @@ func final[D any](process func(context.Context, D) error) func(context.Context, 
 		}
 		return consumererror.NewPermanent(err)
 	}
-}
-
-// consumers returns in as the components of the library want it.
-func (in Input) consumers() (m consumer.Metrics, l consumer.Logs, t consumer.Traces) {
-	if in.Metrics != nil {
-		m, _ = consumer.NewMetrics(in.Metrics)
-	}
-	if in.Logs != nil {
-		l, _ = consumer.NewLogs(in.Logs)
-	}
-	if in.Traces != nil {
-		t, _ = consumer.NewTraces(in.Traces)
-	}
-	return m, l, t
 }

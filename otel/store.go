@@ -3,7 +3,6 @@ package otel
 import (
 	"cmp"
 	"context"
-	"iter"
 	"log/slog"
 	"maps"
 	"path"
@@ -206,40 +205,40 @@ func newStoppableGroup(ctx context.Context) (begin func(func(context.Context)), 
 	return func(f func(context.Context)) { wg.Go(func() { f(ctx) }) }, func() { cancel(); wg.Wait() }
 }
 
-// input takes data by writing them to a backlog.
+// input returns the Input that writes to the queues.
 func (s *Store) input() Input {
 	return Input{
-		usesReceived: true,
-		Metrics: func(ctx context.Context, d pmetric.Metrics) error {
-			watch(s.cfg.Live, s.cfg.Flow, d)
-			r, err := encodeRequest(ctx, wire.Metrics, d.DataPointCount(), d, (&pmetric.ProtoMarshaler{}).MarshalMetrics)
-			return s.take(ctx, r, listServices(d.ResourceMetrics().All()), err)
-		},
-		Logs: func(ctx context.Context, d plog.Logs) error {
-			watch(s.cfg.Live, s.cfg.Flow, d)
-			r, err := encodeRequest(ctx, wire.Logs, d.LogRecordCount(), d, (&plog.ProtoMarshaler{}).MarshalLogs)
-			return s.take(ctx, r, listServices(d.ResourceLogs().All()), err)
-		},
-		Traces: func(ctx context.Context, d ptrace.Traces) error {
-			watch(s.cfg.Live, s.cfg.Flow, d)
-			r, err := encodeRequest(ctx, wire.Traces, d.SpanCount(), d, (&ptrace.ProtoMarshaler{}).MarshalTraces)
-			return s.take(ctx, r, listServices(d.ResourceSpans().All()), err)
-		},
+		Validated: s.appendRequest,
+		Metrics:   encodeFor(s, wire.Metrics, (&pmetric.ProtoMarshaler{}).MarshalMetrics),
+		Logs:      encodeFor(s, wire.Logs, (&plog.ProtoMarshaler{}).MarshalLogs),
+		Traces:    encodeFor(s, wire.Traces, (&ptrace.ProtoMarshaler{}).MarshalTraces),
 	}
 }
 
-// take writes a request to its backlog with valid UTF-8, unless encoding it has failed.
-func (s *Store) take(ctx context.Context, r wire.Request, services iter.Seq[string], err error) error {
-	if err != nil {
-		return consumererror.NewPermanent(err)
+// encodeFor returns a function that encodes data with valid UTF-8, and appends it to s.
+func encodeFor[D any](s *Store, signal wire.Signal, marshal func(D) ([]byte, error)) func(context.Context, D) error {
+	return func(ctx context.Context, data D) error {
+		body, err := marshal(data)
+		if err != nil {
+			return consumererror.NewPermanent(err)
+		}
+		r, _, ok := wire.Validate(signal, body) // faster than a repair that finds nothing
+		if !ok {
+			r = wire.Request{Signal: signal, Items: measure(data).items, Body: body}.RepairUTF8()
+		}
+		return s.appendRequest(ctx, r)
 	}
-	if r.Items == 0 {
+}
+
+// appendRequest writes a request to its queue.
+func (s *Store) appendRequest(ctx context.Context, r wire.Request) error {
+	if watch(s.cfg.Live, s.cfg.Flow, r); r.Items == 0 {
 		return nil
 	}
 	o := s.settings.Load().Needs.originOf(ctx)
-	if err := s.backlog(folderOf(r.Signal, o)).take(ctx, entry{r.RepairUTF8(), o}); err != nil {
+	if err := s.backlog(folderOf(r.Signal, o)).take(ctx, entry{r, o}); err != nil {
 		return err
 	}
-	s.countTraffic(r, services)
+	s.countTraffic(r)
 	return nil
 }

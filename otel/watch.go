@@ -1,6 +1,7 @@
 package otel
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
+	"github.com/divvy-collector/divvy/otel/wire"
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
@@ -24,6 +26,12 @@ func watch(feed *live.Feed, flow *live.Flow, data any) {
 // describe calls say for each metric, log record or span.
 func describe(data any, say func(text func() string)) {
 	switch d := data.(type) {
+	case wire.Request:
+		_ = Input{ // the request is valid
+			Metrics: func(_ context.Context, d pmetric.Metrics) error { describeMetrics(d, say); return nil },
+			Logs:    func(_ context.Context, d plog.Logs) error { describeLogs(d, say); return nil },
+			Traces:  func(_ context.Context, d ptrace.Traces) error { describeTraces(d, say); return nil },
+		}.Decode(context.Background(), d)
 	case pmetric.Metrics:
 		describeMetrics(d, say)
 	case plog.Logs:

@@ -15,7 +15,6 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/fleet/owner"
 	"github.com/divvy-collector/divvy/internal/accounting"
-	"github.com/divvy-collector/divvy/internal/admission"
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/metrics/otlp"
 	"github.com/divvy-collector/divvy/metrics/receive"
@@ -77,6 +76,7 @@ type toPrometheus struct {
 	env      kinds.Env
 	door     *otel.Door
 	receiver *receive.Receiver
+	cache    *otlp.Cache
 	sums     otlp.Sums      // of metrics with delta temporality
 	warning  rate.Sometimes // limits the log messages about deltas in a cluster
 
@@ -91,11 +91,15 @@ type toPrometheus struct {
 	logged   map[string]bool // conversion errors that are in the log
 }
 
+// maxCacheBytes bounds the cache of labels, whose text is mostly shared with the receive.Receiver.
+const maxCacheBytes = 512 << 20
+
 func newPrometheus(env kinds.Env, a prometheusArguments) (kinds.Instance[prometheusArguments], error) {
 	p := &toPrometheus{env: env, door: otel.NewDoor(env.ID), settings: a.settings(), logged: map[string]bool{}}
 	p.sums.Memory, p.warning.Interval = env.Memory, time.Hour
 	p.sums.Started, p.ordering, p.collisionWarning.Interval = time.Now(), make(chan struct{}, 1), time.Hour
 	p.sums.SetSettings(p.settings)
+	p.cache = otlp.NewCache(int(min(maxCacheBytes, env.Memory.Limit()/16)), &p.collisions)
 	var err error
 	if p.receiver, err = receive.New(p.config(a), telemetry.Fanout(args.Sinks(a.ForwardTo))); err != nil {
 		return nil, err
@@ -118,22 +122,7 @@ func (p *toPrometheus) Run(ctx context.Context) error {
 	repeating := supervise.NewGroup(ctx)
 	defer repeating.Wait()
 	repeating.Go(func() { p.repeat(ctx) })
-	p.door.Open(otel.Input{Metrics: func(ctx context.Context, d pmetric.Metrics) error {
-		estimate := func() int { return admission.EstimateSamples(d, p.loadSettings().ResourceLabels) }
-		return admission.Expand(p.env.Memory, estimate, func() error {
-			p.warnAboutCollisions(d)
-			if !otlp.HasDeltas(d) {
-				return p.writeMetrics(ctx, d)
-			}
-			defer p.warnAboutCluster()
-			return p.writeTotals(ctx, func() pmetric.Metrics {
-				if err := p.sums.Accumulate(d, time.Now()); err != nil {
-					p.reportDropped(err)
-				}
-				return d
-			})
-		})
-	}})
+	p.door.Open(otel.Input{Metrics: p.consumeMetrics, Validated: p.consumeRequest})
 	defer p.door.Close()
 	p.receiver.Run(ctx)
 	return nil
@@ -182,14 +171,18 @@ func (p *toPrometheus) Health() kinds.Health {
 	return kinds.Health{State: kinds.Healthy, Message: "started"}
 }
 
-// repeat writes idle totals again, until ctx is done.
+// repeat writes idle totals again and expires the cache, until ctx is done.
 func (p *toPrometheus) repeat(ctx context.Context) {
 	tick := time.NewTicker(time.Minute)
 	defer tick.Stop()
+	expiry := time.NewTicker(150 * time.Second) // SDKs send every minute
+	defer expiry.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
+		case <-expiry.C:
+			p.cache.Expire()
 		case <-tick.C:
 			p.warnAboutCluster()
 			p.repeatTotals(ctx)

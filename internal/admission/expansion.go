@@ -53,10 +53,12 @@ func EstimateLines(data plog.Logs) (bytes int) {
 	return bytes
 }
 
+// EstimateLabelled returns the memory of samples whose labels have the given total length.
+func EstimateLabelled(samples, labelBytes int) int { return 384*samples + textCopies*labelBytes }
+
 // EstimateSamples returns the memory of metrics as samples of Prometheus. With resourceLabels, each
 // series has all attributes of its resource.
 func EstimateSamples(data pmetric.Metrics, resourceLabels bool) (bytes int) {
-	const sampleBytes = 384
 	for _, r := range data.ResourceMetrics().All() {
 		resource := 0
 		for name, value := range r.Resource().Attributes().All() {
@@ -72,7 +74,7 @@ func EstimateSamples(data pmetric.Metrics, resourceLabels bool) (bytes int) {
 					if m.Type() == pmetric.MetricTypeHistogram || m.Type() == pmetric.MetricTypeSummary {
 						samples = buckets + 2
 					}
-					bytes += samples * (sampleBytes + textCopies*(shared+len(m.Name())+measureText(attributes)))
+					bytes += samples * EstimateLabelled(1, shared+len(m.Name())+measureText(attributes))
 					return false
 				})
 			}

@@ -123,7 +123,7 @@ var mayImport = []struct {
 	{"logs/kube", []string{"internal/keyindex", "internal/targetlist", "logs/places", "internal/logsource", "internal/ownership", "internal/positions", "cell", "fleet/handover/", "fleet/owner", "fleet/schedule", "kube", "logs", "telemetry", "telemetry/live", "vfs"}},
 	{"logs/", []string{"internal/yearless", "internal/logsource", "internal/positions", "internal/listener", "local/text", "logs", "logs/", "telemetry", "telemetry/live", "vfs"}},
 	{"otel", []string{"cell", "deliver", "internal/fluent", "internal/listener", "internal/order", "internal/otelserver", "internal/writer", "otel/wire", "queue", "telemetry/live", "telemetry/status", "vfs"}},
-	{"otel/batch", []string{"otel"}},
+	{"otel/batch", []string{"otel", "otel/wire"}},
 	{"otel/export", []string{"deliver", "internal/httpsend", "otel", "otel/wire"}},
 	{"otel/detect", []string{"internal/cloudguard"}},
 	{"otel/hostinfo", nil},

@@ -50,16 +50,22 @@ func GetBytes[V any](c *Cache[string, V], key []byte) (V, bool) {
 // whether other entries were evicted.
 func (c *Cache[K, V]) Put(key K, value V, bytes int) (evicted bool) {
 	if len(c.young) >= c.maxEntries || c.bytes >= c.maxBytes && c.bytes > 0 {
-		if evicted = len(c.old) > 0; c.OnEvict != nil {
-			for key := range c.old {
-				c.OnEvict(key)
-			}
-		}
-		c.young, c.old, c.bytes = map[K]entry[V]{}, c.young, 0
+		evicted = len(c.old) > 0
+		c.Rotate()
 	}
 	delete(c.old, key)
 	c.young[key], c.bytes = entry[V]{value, bytes}, c.bytes+bytes
 	return evicted
+}
+
+// Rotate evicts the entries that were not used since the last rotation.
+func (c *Cache[K, V]) Rotate() {
+	if c.OnEvict != nil {
+		for key := range c.old {
+			c.OnEvict(key)
+		}
+	}
+	c.young, c.old, c.bytes = map[K]entry[V]{}, c.young, 0
 }
 
 // Len returns the number of entries.

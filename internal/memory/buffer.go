@@ -22,7 +22,16 @@ func (r *Reservation) Enlarge(b []byte, capacity int) ([]byte, error) {
 
 // ReadAll is like io.ReadAll, and reserves its buffer. The buffer grows with the bytes that
 // arrive, so a slow sender holds little memory. size is the announced length, or less than 1.
-func (r *Reservation) ReadAll(in io.Reader, size int64) (b []byte, err error) {
+func (r *Reservation) ReadAll(in io.Reader, size int64) ([]byte, error) {
+	return r.ReadInto(nil, in, size)
+}
+
+// ReadInto is like ReadAll, and begins with the memory of a used buffer if the body needs most of it.
+func (r *Reservation) ReadInto(buffer []byte, in io.Reader, size int64) (b []byte, err error) {
+	if cap(buffer) > 0 && (size < 0 || int64(cap(buffer)) < 4*size) {
+		b = buffer[:0]
+		r.Force(cap(b)) // it exists already
+	}
 	for {
 		if len(b) == cap(b) {
 			capacity := max(firstBytes, 2*len(b))

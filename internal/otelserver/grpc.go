@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 
 	"github.com/divvy-collector/divvy/internal/listener"
@@ -26,7 +27,8 @@ const (
 type Method struct {
 	Name string // /service/method
 
-	// Handle gets the encoded request and the reservation that holds it. Its error is a status.
+	// Handle gets the encoded request and the reservation that holds it. It must not keep the
+	// bytes. Its error is a status.
 	Handle func(ctx context.Context, body []byte, reserved *memory.Reservation) error
 }
 
@@ -38,6 +40,7 @@ func (s *Servers) describeService(l *listener.Listener, m Method, maxBytes int) 
 		if err != nil {
 			return err
 		}
+		defer bodies.Put(body)
 		reserved := s.Memory().ReserveForRequest()
 		defer reserved.Release()
 		if err := reserved.Grow(len(body)); err != nil {
@@ -88,13 +91,20 @@ func (s *Servers) receiveMessage(stream grpc.ServerStream, maxBytes int) ([]byte
 	}
 }
 
-// A rawMessage is an encoded message. Its methods are those that the codec of pdata calls.
+var bodies memory.BufferPool
+
+// A rawMessage is an encoded request, or an empty response.
 type rawMessage struct{ body []byte }
 
-func (m *rawMessage) SizeProto() int            { return len(m.body) }
-func (m *rawMessage) MarshalProto(b []byte) int { return copy(b, m.body) }
+// A rawCodec is the codec for *rawMessage.
+type rawCodec struct{}
 
-func (m *rawMessage) UnmarshalProto(b []byte) error {
-	m.body = append(m.body, b...) // the codec reuses b
+func (rawCodec) Name() string                         { return "proto" }
+func (rawCodec) Marshal(any) (mem.BufferSlice, error) { return nil, nil }
+
+func (rawCodec) Unmarshal(data mem.BufferSlice, v any) error {
+	body := bodies.Get(data.Len())[:data.Len()]
+	data.CopyTo(body)
+	v.(*rawMessage).body = body
 	return nil
 }

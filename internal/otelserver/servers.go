@@ -130,7 +130,9 @@ func (s *Servers) ServeGRPC(cfg *configgrpc.ServerConfig, methods ...Method) err
 	if err != nil {
 		return err
 	}
-	options = append(options, configgrpc.WithGrpcServerOption(grpc.MaxHeaderListSize(maxMetadataBytes)))
+	options = append(options,
+		configgrpc.WithGrpcServerOption(grpc.MaxHeaderListSize(maxMetadataBytes)),
+		configgrpc.WithGrpcServerOption(grpc.ForceServerCodecV2(rawCodec{})))
 	server, err := limited.ToServer(s.ctx, s.host.GetExtensions(), s.Telemetry, options...)
 	if err != nil {
 		return err

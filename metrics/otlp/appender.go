@@ -16,7 +16,7 @@ import (
 
 // An appender collects what the translator appends.
 type appender struct {
-	to     receive.Request
+	add    func(receive.Point)
 	origin origin
 	told   map[info]bool
 }
@@ -47,7 +47,7 @@ func (a *appender) Append(_ storage.SeriesRef, ls labels.Labels, start, t int64,
 	if a.origin == open {
 		ls = openBounds(ls, o.Metadata.Type)
 	}
-	a.to.Add(receive.Point{
+	a.add(receive.Point{
 		Labels: ls, Start: start, T: t, V: v, H: h, FH: fh, Exemplars: slices.Clone(o.Exemplars),
 		Metadata: &telemetry.Metadata{Family: o.MetricFamilyName, Type: o.Metadata.Type, Unit: repairText(o.Metadata.Unit), Help: repairText(o.Metadata.Help)},
 	})

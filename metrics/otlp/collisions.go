@@ -54,6 +54,22 @@ func (t sourceTable) add(key, source uint64) (isShared, isFirst bool) {
 // Observe records the cumulative streams of d, which Convert gets with these settings. It returns
 // the name of a metric of d that has a collision, or "".
 func (c *Collisions) Observe(d pmetric.Metrics, settings Settings, now time.Time) (metric string) {
+	visitStreams(d, settings, func(m pmetric.Metric, s metricSource) {
+		if s.isCumulative && c.observeMetric(m, s, now) {
+			metric = m.Name()
+		}
+	})
+	return metric
+}
+
+// A metricSource identifies the output of a metric, and the resource and scope that it comes from.
+type metricSource struct {
+	key, source  uint64
+	isCumulative bool
+}
+
+// visitStreams calls visit for each metric, in order.
+func visitStreams(d pmetric.Metrics, settings Settings, visit func(pmetric.Metric, metricSource)) {
 	for _, r := range d.ResourceMetrics().All() {
 		attributes := r.Resource().Attributes()
 		resource := hashAttributes(attributes)
@@ -65,34 +81,36 @@ func (c *Collisions) Observe(d pmetric.Metrics, settings Settings, now time.Time
 			scope := mixHash(mixHash(hashAttributes(s.Scope().Attributes()), s.Scope().Name()), s.Scope().Version())
 			source := mixHash(resource, "") + scope
 			for _, m := range s.Metrics().All() {
-				if !isCumulative(m) {
-					continue
-				}
 				key := mixHash(mixHash(target, m.Name()), m.Unit())
 				if settings.ScopeLabels || originOf(m) != elsewhere {
 					key += scope
 				}
-				if c.observeMetric(m, key, source, now) {
-					metric = m.Name()
-				}
+				visit(m, metricSource{key, source, isCumulative(m)})
 			}
 		}
 	}
-	return metric
 }
 
-// observeMetric records the source of m, and reports whether a series of m has a collision.
-func (c *Collisions) observeMetric(m pmetric.Metric, key, source uint64, now time.Time) (found bool) {
+// addSource records the source of a metric, and reports whether it has several.
+func (c *Collisions) addSource(s metricSource, now time.Time) (isShared bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.metrics == nil || now.Sub(c.cleared) >= collisionWindow {
 		c.metrics, c.series, c.cleared = sourceTable{}, sourceTable{}, now
 	}
-	if isShared, _ := c.metrics.add(key, source); !isShared {
+	isShared, _ = c.metrics.add(s.key, s.source)
+	return isShared
+}
+
+// observeMetric records the source of m, and reports whether a series of m has a collision.
+func (c *Collisions) observeMetric(m pmetric.Metric, s metricSource, now time.Time) (found bool) {
+	if !c.addSource(s, now) {
 		return false
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	visitPoints(m, func(attributes pcommon.Map) {
-		if isShared, isFirst := c.series.add(key+hashAttributes(attributes), source); isShared && isFirst {
+		if isShared, isFirst := c.series.add(s.key+hashAttributes(attributes), s.source); isShared && isFirst {
 			found, c.metric, c.detected = true, m.Name(), now
 		}
 	})

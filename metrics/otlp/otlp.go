@@ -4,7 +4,8 @@
 //	resource, scope, metric, data point ─► series with job and instance     Convert
 //	series, samples ─► data points of metrics, with a resource per target   Metrics
 //
-// Convert is a function around Prometheus' own translator. A Sink takes batches of samples
+// Convert is a function around Prometheus' own translator, and a Cache remembers its labels
+// for encoded requests. A Sink takes batches of samples
 // and sends what Metrics makes of them.
 //
 // Invariant: of what Metrics made of samples, Convert makes the same samples, though it
@@ -38,7 +39,13 @@ type Settings struct {
 // such as deltas; all other items are converted. Convert removes invalid points, exemplars and
 // resource attributes from metrics, unless metrics is read-only.
 func Convert(ctx context.Context, metrics pmetric.Metrics, s Settings) (*receive.Request, error) {
-	a := appender{told: map[info]bool{}}
+	request := new(receive.Request)
+	return request, convertPoints(ctx, metrics, s, request.Add)
+}
+
+// convertPoints is like Convert, and calls add for each sample.
+func convertPoints(ctx context.Context, metrics pmetric.Metrics, s Settings, add func(receive.Point)) error {
+	a := appender{add: add, told: map[info]bool{}}
 	if metrics.IsReadOnly() {
 		shared := metrics
 		metrics = pmetric.NewMetrics()
@@ -53,9 +60,9 @@ func Convert(ctx context.Context, metrics pmetric.Metrics, s Settings) (*receive
 		errs = append(errs, err)
 	}
 	if s.ScopeInfo {
-		addScopeInfo(&a.to, metrics)
+		addScopeInfo(add, metrics)
 	}
-	return &a.to, errors.Join(errs...)
+	return errors.Join(errs...)
 }
 
 // translator returns the translator's settings for metrics of an origin.

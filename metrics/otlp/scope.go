@@ -17,7 +17,7 @@ const scopeInfoName = scopePrefix + "info"
 
 // addScopeInfo adds one sample of otel_scope_info for each scope, at the time of its latest point.
 // Resources with the same job and instance share the sample.
-func addScopeInfo(to *receive.Request, metrics pmetric.Metrics) {
+func addScopeInfo(add func(receive.Point), metrics pmetric.Metrics) {
 	latest := map[telemetry.Labels]pcommon.Timestamp{}
 	for _, resource := range metrics.ResourceMetrics().All() {
 		for _, scope := range resource.ScopeMetrics().All() {
@@ -33,7 +33,7 @@ func addScopeInfo(to *receive.Request, metrics pmetric.Metrics) {
 	}
 	md := &telemetry.Metadata{Family: scopeInfoName, Type: model.MetricTypeGauge}
 	for lset, t := range latest {
-		to.Add(receive.Point{Labels: lset, Metadata: md, T: t.AsTime().UnixMilli(), V: 1})
+		add(receive.Point{Labels: lset, Metadata: md, T: t.AsTime().UnixMilli(), V: 1})
 	}
 }
 

@@ -167,21 +167,46 @@ type written struct{ samples, histograms, exemplars int }
 // errBusy says that the rules of the sink changed again and again.
 var errBusy = errors.New("the rules of the receivers keep changing")
 
+// A workspace is the reusable memory for storing one request.
+type workspace struct {
+	list   []series
+	byLane [lanes][]int // indexes in list
+	labels []byte
+	pinned []*entry
+	batch  telemetry.Batch
+}
+
+var workspaces = sync.Pool{New: func() any { return new(workspace) }}
+
+// maxPooledSeries is the size of the largest request whose memory is reused.
+const maxPooledSeries = 20_000
+
+func (w *workspace) release() {
+	if max(len(w.list), cap(w.batch.Samples)) <= maxPooledSeries {
+		for i := range w.byLane {
+			w.byLane[i] = w.byLane[i][:0]
+		}
+		w.list = nil
+		workspaces.Put(w)
+	}
+}
+
 // store appends the series of a request, lane by lane. On an error some lanes
 // may have been taken.
 func (r *Receiver) store(s *state, list []series) (written, error) {
-	var byLane [lanes][]int
-	var buf []byte
+	w := workspaces.Get().(*workspace)
+	defer w.release()
+	w.list = list
 	for i := range list {
-		lane := laneOf(list[i].labels, &buf)
-		byLane[lane] = append(byLane[lane], i)
+		lane := laneOf(list[i].labels, &w.labels)
+		w.byLane[lane] = append(w.byLane[lane], i)
 	}
 	var done written
-	for lane, members := range byLane {
+	for lane, members := range w.byLane {
 		if len(members) == 0 {
 			continue
 		}
-		n, err := r.storeLane(s, lane, list, members)
+		n, err := r.storeLane(s, lane, w)
 		if err != nil {
 			return done, err
 		}
@@ -195,11 +220,11 @@ func (r *Receiver) store(s *state, list []series) (written, error) {
 
 // storeLane appends the members of one lane as one batch, and resolves them
 // once more when the rules of the sink change meanwhile.
-func (r *Receiver) storeLane(s *state, lane int, list []series, members []int) (written, error) {
+func (r *Receiver) storeLane(s *state, lane int, w *workspace) (written, error) {
 	// Rules change when a configuration is loaded: twice in a row is rare,
 	// and without a bound a broken sink could hold the request for ever.
 	for range 5 {
-		n, err := r.tryStoreLane(s, lane, list, members)
+		n, err := r.tryStoreLane(s, lane, w)
 		if !errors.Is(err, telemetry.ErrEpoch) {
 			return n, err
 		}
@@ -209,11 +234,12 @@ func (r *Receiver) storeLane(s *state, lane int, list []series, members []int) (
 
 // tryStoreLane returns ErrEpoch if the rules of the sink have changed since the
 // first series was resolved; then nothing was appended.
-func (r *Receiver) tryStoreLane(s *state, lane int, list []series, members []int) (written, error) {
+func (r *Receiver) tryStoreLane(s *state, lane int, w *workspace) (written, error) {
 	now := time.Now()
 	sink := s.cache.sink
-	b := telemetry.Batch{Epoch: sink.Epoch(), Key: s.keys[lane], Scope: s.conf.Name}
-	pinned := make([]*entry, 0, len(members))
+	b, list, members := &w.batch, w.list, w.byLane[lane]
+	defer b.Reset()
+	b.Epoch, b.Key, b.Scope, w.pinned = sink.Epoch(), s.keys[lane], s.conf.Name, w.pinned[:0]
 	var n written
 	var zeros *startZeros
 	var drops accounting.DropTally
@@ -223,7 +249,7 @@ func (r *Receiver) tryStoreLane(s *state, lane int, list []series, members []int
 	for _, i := range members {
 		item := &list[i]
 		e := s.cache.pin(lane, query{labels: item.labels, md: r.metadata(s, item), epoch: b.Epoch, now: now})
-		pinned = append(pinned, e)
+		w.pinned = append(w.pinned, e)
 		n.samples += len(item.samples)
 		n.histograms += len(item.histograms)
 		n.exemplars += len(item.exemplars)
@@ -232,16 +258,16 @@ func (r *Receiver) tryStoreLane(s *state, lane int, list []series, members []int
 			continue
 		}
 		if zeros != nil {
-			zeros.add(&b, e, item)
+			zeros.add(b, e, item)
 		}
-		item.appendTo(&b, e.handle)
+		item.appendTo(b, e.handle)
 	}
-	err := sink.Append(&b)
+	err := sink.Append(b)
 	if err == nil && zeros != nil {
 		zeros.commit()
 	}
 	r.metrics.latency.Observe(time.Since(now).Seconds())
-	s.cache.unpin(lane, pinned)
+	s.cache.unpin(lane, w.pinned)
 	if !errors.Is(err, telemetry.ErrEpoch) {
 		s.conf.Flow.AddForwarded(accounting.Samples, len(b.Samples)+len(b.Histograms), err)
 	}

@@ -12,7 +12,16 @@ import (
 
 // A Request collects samples that came by another way than remote write. The zero Request
 // is empty.
-type Request struct{ series []series }
+type Request struct {
+	series  []series
+	samples []sample // the memory for those of the series
+}
+
+// Reset empties q and keeps its memory.
+func (q *Request) Reset() {
+	clear(q.series)
+	q.series, q.samples = q.series[:0], q.samples[:0]
+}
 
 // A Point is one sample of one series. Times are Unix milliseconds.
 type Point struct {
@@ -29,7 +38,8 @@ type Point struct {
 func (q *Request) Add(p Point) {
 	s := series{labels: p.Labels, md: p.Metadata, exemplars: p.Exemplars}
 	if p.H == nil && p.FH == nil {
-		s.samples = []sample{{t: p.T, start: p.Start, v: p.V}}
+		q.samples = append(q.samples, sample{t: p.T, start: p.Start, v: p.V})
+		s.samples = q.samples[len(q.samples)-1:]
 	} else {
 		s.histograms = []telemetry.HistogramSample{{T: p.T, ST: p.Start, H: p.H, FH: p.FH}}
 	}

@@ -27,6 +27,7 @@ import (
 
 	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/wire"
 )
 
 // NewFactory returns the factory of otelcol.processor.batch.
@@ -34,15 +35,23 @@ func NewFactory() processor.Factory {
 	library, level := batchprocessor.NewFactory(), component.StabilityLevelBeta
 	return processor.NewFactory(library.Type(), library.CreateDefaultConfig,
 		processor.WithMetrics(func(_ context.Context, set processor.Settings, cfg component.Config, next consumer.Metrics) (processor.Metrics, error) {
-			return newBatcher(set, cfg, otel.Input{Metrics: next.ConsumeMetrics})
+			return newBatcher(set, cfg, otel.Input{Metrics: next.ConsumeMetrics, Validated: findForward(next)})
 		}, level),
 		processor.WithLogs(func(_ context.Context, set processor.Settings, cfg component.Config, next consumer.Logs) (processor.Logs, error) {
-			return newBatcher(set, cfg, otel.Input{Logs: next.ConsumeLogs})
+			return newBatcher(set, cfg, otel.Input{Logs: next.ConsumeLogs, Validated: findForward(next)})
 		}, level),
 		processor.WithTraces(func(_ context.Context, set processor.Settings, cfg component.Config, next consumer.Traces) (processor.Traces, error) {
-			return newBatcher(set, cfg, otel.Input{Traces: next.ConsumeTraces})
+			return newBatcher(set, cfg, otel.Input{Traces: next.ConsumeTraces, Validated: findForward(next)})
 		}, level),
 	)
+}
+
+// findForward returns the method of a consumer that is an otel.Forwarder, or nil.
+func findForward(next any) func(context.Context, wire.Request) error {
+	if f, ok := next.(otel.Forwarder); ok {
+		return f.Forward
+	}
+	return nil
 }
 
 // A batcher says of the data of one signal which batch they belong to.
@@ -95,6 +104,11 @@ func (b *batcher) ConsumeLogs(ctx context.Context, d plog.Logs) error {
 // ConsumeTraces passes traces on.
 func (b *batcher) ConsumeTraces(ctx context.Context, d ptrace.Traces) error {
 	return b.answer(b.next.Traces(b.mark(ctx, d.SpanCount(), (&ptrace.ProtoMarshaler{}).TracesSize(d)), d))
+}
+
+// Forward implements otel.Forwarder.
+func (b *batcher) Forward(ctx context.Context, r wire.Request) error {
+	return b.answer(b.next.Forward(b.mark(ctx, r.Items, len(r.Body)), r))
 }
 
 // answer returns what the sender hears of an error behind the processor: only what another

@@ -1,7 +1,9 @@
 package export
 
 import (
+	"bufio"
 	"bytes"
+	"errors"
 	"io"
 	"sync"
 
@@ -16,27 +18,37 @@ func init() { encoding.RegisterCompressor(fastGzip{}) }
 
 type fastGzip struct{}
 
-var writers, readers sync.Pool // of *gzip.Writer and *gzip.Reader
+var writers, readers sync.Pool // of *writer and *gzip.Reader
 
 // Name returns the name in the protocol.
 func (fastGzip) Name() string { return "gzip" }
 
 // Compress returns what compresses to w until it is closed. It never fails.
 func (fastGzip) Compress(w io.Writer) (io.WriteCloser, error) {
-	z, ok := writers.Get().(*gzip.Writer)
+	z, ok := writers.Get().(*writer)
 	if !ok {
-		z = gzip.NewWriter(nil)
+		z = &writer{out: bufio.NewWriterSize(nil, 16<<10)}
+		z.Writer, _ = gzip.NewWriterLevel(nil, gzipLevel) // the level is valid
 	}
-	z.Reset(w)
-	return writer{z}, nil
+	z.out.Reset(w)
+	z.Reset(z.out)
+	return z, nil
 }
 
-type writer struct{ *gzip.Writer }
+// gzipLevel takes 30 % less time than the default, for 5 to 7 % more bytes.
+const gzipLevel = 3
+
+// A writer buffers its output, because gRPC allocates memory for each small write.
+type writer struct {
+	*gzip.Writer
+	out *bufio.Writer
+}
 
 // Close writes the rest.
-func (w writer) Close() error {
-	defer writers.Put(w.Writer)
-	return w.Writer.Close()
+func (w *writer) Close() error {
+	defer writers.Put(w)
+	defer w.out.Reset(nil)
+	return errors.Join(w.Writer.Close(), w.out.Flush())
 }
 
 // Decompress returns what r has.

@@ -1,4 +1,5 @@
-// Package wire has requests of OTLP in protobuf, and halves and repairs them without decoding. It is pure.
+// Package wire has requests of OTLP in protobuf, and validates, halves and repairs them without
+// decoding. It is pure.
 //
 //	request ─1─► resource ─2─► scope ─2─► span, log record
 //	                                 └2─► metric ─5, 7, 9, 10, 11─► data ─1─► data point
@@ -11,9 +12,12 @@
 package wire
 
 import (
+	"iter"
 	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/divvy-collector/divvy/internal/protofield"
 )
 
 // A Signal is a kind of telemetry. Its value is the kind of its records on disk.
@@ -135,4 +139,31 @@ func (p path) split(message []byte, first int) (head, tail []byte) {
 		first -= items
 	})
 	return head, tail
+}
+
+// ByService yields each resource as a request, with its service.name if that is a string.
+func (r Request) ByService() iter.Seq2[string, Request] {
+	return func(yield func(string, Request) bool) {
+		for b := r.Body; len(b) > 0; {
+			tag, content, rest := protofield.Next(b)
+			part := Request{r.Signal, r.Items, b[:len(b)-len(rest)]}
+			if b = rest; len(part.Body) < len(r.Body) {
+				part.Items = part.CountItems()
+			}
+			if tag == firstField && !yield(findService(protofield.Find(content, firstField)), part) {
+				return
+			}
+		}
+	}
+}
+
+const firstField, secondField = 1<<3 | protofield.Bytes, 2<<3 | protofield.Bytes
+
+func findService(resource []byte) string {
+	for tag, attribute := range protofield.All(resource) {
+		if tag == firstField && string(protofield.Find(attribute, firstField)) == "service.name" {
+			return string(protofield.Find(protofield.Find(attribute, secondField), firstField))
+		}
+	}
+	return ""
 }

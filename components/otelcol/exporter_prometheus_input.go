@@ -1,0 +1,64 @@
+package otelcol
+
+import (
+	"context"
+	"time"
+
+	"go.opentelemetry.io/collector/pdata/pmetric"
+
+	"github.com/divvy-collector/divvy/internal/admission"
+	"github.com/divvy-collector/divvy/metrics/otlp"
+	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/wire"
+)
+
+// consumeMetrics returns once the samples of d are committed.
+func (p *toPrometheus) consumeMetrics(ctx context.Context, d pmetric.Metrics) error {
+	estimate := func() int { return admission.EstimateSamples(d, p.loadSettings().ResourceLabels) }
+	return admission.Expand(p.env.Memory, estimate, func() error {
+		p.warnAboutCollisions(d)
+		if !otlp.HasDeltas(d) {
+			return p.writeMetrics(ctx, d)
+		}
+		defer p.warnAboutCluster()
+		return p.writeTotals(ctx, func() pmetric.Metrics {
+			if err := p.sums.Accumulate(d, time.Now()); err != nil {
+				p.reportDropped(err)
+			}
+			return d
+		})
+	})
+}
+
+// consumeRequest is like consumeMetrics, and decodes only the metrics that are not in the cache.
+func (p *toPrometheus) consumeRequest(ctx context.Context, r wire.Request) error {
+	commit, err := p.appendCached(ctx, r)
+	switch {
+	case err != nil:
+		return err
+	case commit == nil:
+		return otel.Input{Metrics: p.consumeMetrics}.Decode(ctx, r)
+	}
+	return commit(ctx)
+}
+
+// appendCached appends the samples of r. Both results are nil if the cache does not support r.
+func (p *toPrometheus) appendCached(ctx context.Context, r wire.Request) (commit commitFunc, err error) {
+	settings := p.loadSettings()
+	conversion := p.cache.Begin(r.Body, settings, time.Now())
+	if conversion == nil {
+		return nil, nil
+	}
+	defer conversion.Release()
+	estimate := func() int {
+		return admission.EstimateSamples(conversion.Rest, settings.ResourceLabels) + admission.EstimateLabelled(conversion.MeasureKnown())
+	}
+	err = admission.Expand(p.env.Memory, estimate, func() (err error) {
+		if request := conversion.Finish(ctx); request != nil {
+			p.warnAboutCollisions(conversion.Rest)
+			commit, err = p.receiver.Append(request)
+		}
+		return err
+	})
+	return commit, err
+}

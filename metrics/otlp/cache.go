@@ -1,0 +1,129 @@
+package otlp
+
+import (
+	"context"
+	"hash/maphash"
+	"math"
+	"math/bits"
+	"sync"
+
+	"go.opentelemetry.io/collector/pdata/pmetric"
+
+	"github.com/divvy-collector/divvy/internal/cache"
+	"github.com/divvy-collector/divvy/internal/protofield"
+	"github.com/divvy-collector/divvy/metrics/receive"
+	"github.com/divvy-collector/divvy/telemetry"
+)
+
+// A Cache remembers the labels that Convert has given to data points, by a hash of their encoded
+// resource, scope, metric and attributes. Known points are converted without being decoded. A Cache
+// is safe for concurrent use.
+//
+// Invariant: a Conversion gives the samples that Convert gives, in the same order.
+type Cache struct {
+	collisions *Collisions
+
+	mu      sync.Mutex
+	entries *cache.Cache[uint64, cachedPoint]
+}
+
+// A cachedPoint has the series of a data point, or the target_info of a resource.
+type cachedPoint struct {
+	labels []telemetry.Labels
+	metric *cachedMetric
+}
+
+type cachedMetric struct {
+	metadata telemetry.Metadata
+	source   metricSource
+}
+
+// NewCache returns a Cache of about maxBytes, which reports the sources of known metrics to collisions.
+func NewCache(maxBytes int, collisions *Collisions) *Cache {
+	return &Cache{collisions: collisions, entries: cache.New[uint64, cachedPoint](math.MaxInt, maxBytes)}
+}
+
+// Expire removes the points that have not arrived since its last call.
+func (c *Cache) Expire() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.entries.Rotate()
+}
+
+func (c *Cache) findPoint(key uint64) (cachedPoint, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.entries.Get(key)
+}
+
+// addPoint stores the labels of samples, unless the key is known.
+func (c *Cache) addPoint(key uint64, metric *cachedMetric, samples []receive.Point) cachedPoint {
+	if p, ok := c.findPoint(key); ok {
+		return p
+	}
+	p, bytes := cachedPoint{make([]telemetry.Labels, len(samples)), metric}, 128+len(metric.metadata.Help)+len(metric.metadata.Unit)
+	for i, s := range samples {
+		p.labels[i], bytes = s.Labels, bytes+16+int(s.Labels.ByteSize())
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.entries.Put(key, p, bytes)
+	return p
+}
+
+// loadTargetInfo returns the target_info of encoded ResourceMetrics, which may have no series.
+func (c *Cache) loadTargetInfo(key uint64, resource []byte, s Settings) (_ cachedPoint, ok bool) {
+	if p, ok := c.findPoint(key); ok {
+		return p, true
+	}
+	d, err := new(pmetric.ProtoUnmarshaler).UnmarshalMetrics(protofield.Append(nil, 1, replaceChildren(resource, nil)))
+	if err != nil {
+		return cachedPoint{}, false
+	}
+	probe := d.ResourceMetrics().At(0).ScopeMetrics().AppendEmpty().Metrics().AppendEmpty()
+	probe.SetName("probe") // the translator skips a resource without points
+	probe.SetEmptyGauge().DataPoints().AppendEmpty()
+	samples, err := listSamples(context.Background(), d, s)
+	if err != nil {
+		return cachedPoint{}, false
+	}
+	return c.addPoint(key, &cachedMetric{metadata: *samples[len(samples)-1].Metadata}, samples[1:]), true
+}
+
+func listSamples(ctx context.Context, d pmetric.Metrics, s Settings) (list []receive.Point, err error) {
+	err = convertPoints(ctx, d, s, func(p receive.Point) { list = append(list, p) })
+	return list, err
+}
+
+var keySeed = maphash.MakeSeed()
+
+// mixField returns a hash of a hash and a field.
+func mixField(hash, tag uint64, content []byte) uint64 {
+	const odd = 0x9E3779B97F4A7C15
+	return (bits.RotateLeft64(hash*odd, 31)+tag)*odd ^ maphash.Bytes(keySeed, content)
+}
+
+// childTag is the field with the scopes of a resource, and with the metrics of a scope.
+const childTag = 2<<3 | protofield.Bytes
+
+// mixParent returns a hash of a hash and of a resource or scope without its children.
+func mixParent(hash uint64, message []byte) uint64 {
+	for tag, content := range protofield.All(message) {
+		if tag != childTag {
+			hash = mixField(hash, tag, content)
+		}
+	}
+	return mixField(hash, childTag, nil)
+}
+
+// replaceChildren appends the other fields of a resource or scope to encoded children.
+func replaceChildren(message, children []byte) []byte {
+	for len(message) > 0 {
+		tag, _, rest := protofield.Next(message)
+		if tag != childTag {
+			children = append(children, message[:len(message)-len(rest)]...)
+		}
+		message = rest
+	}
+	return children
+}

@@ -1,0 +1,185 @@
+package otlp
+
+import (
+	"context"
+	"hash/maphash"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"go.opentelemetry.io/collector/pdata/pmetric"
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/divvy-collector/divvy/internal/protofield"
+	"github.com/divvy-collector/divvy/metrics/receive"
+)
+
+// A Conversion is one encoded request on its way through a Cache.
+type Conversion struct {
+	// Rest has the metrics that need the translator: those with new points, exemplars, quantiles,
+	// native histograms or several sources.
+	Rest pmetric.Metrics
+
+	cache    *Cache
+	settings Settings
+	now      time.Time
+	known    []receive.Point
+	gaps     []gap      // one for each metric of Rest
+	keys     []pointKey // one for each point of Rest
+	times    timeRange  // of the current resource
+	infos    map[info]bool
+	request  receive.Request
+}
+
+// A gap is the place of a metric among the known samples.
+type gap struct{ index, points int }
+
+type pointKey struct {
+	hash    uint64 // 0: the point cannot be cached
+	samples int
+}
+
+var conversions = sync.Pool{New: func() any { return &Conversion{infos: map[info]bool{}} }}
+
+// Begin converts the known points of a request, which must be valid protobuf with valid UTF-8. The
+// result is nil if the whole request needs Convert, for example because it has deltas.
+func (c *Cache) Begin(body []byte, s Settings, now time.Time) *Conversion {
+	if s.ScopeInfo {
+		return nil
+	}
+	v := conversions.Get().(*Conversion)
+	v.cache, v.settings, v.now = c, s, now
+	rest, ok := filterChildren(body, 1, v.readResource)
+	var err error
+	if v.Rest, err = new(pmetric.ProtoUnmarshaler).UnmarshalMetrics(rest); !ok || err != nil {
+		v.Release()
+		return nil
+	}
+	return v
+}
+
+// filterChildren calls read for each field with a number, and returns its results as such fields.
+func filterChildren(message []byte, number protowire.Number, read func([]byte) ([]byte, bool)) (rest []byte, ok bool) {
+	for tag, content := range protofield.All(message) {
+		if tag != uint64(number)<<3|protofield.Bytes {
+			continue
+		}
+		child, ok := read(content)
+		if !ok {
+			return nil, false
+		}
+		if child != nil {
+			rest = protofield.Append(rest, number, child)
+		}
+	}
+	return rest, true
+}
+
+// readResource converts the known metrics of a resource, and returns it with the others, or nil.
+func (v *Conversion) readResource(b []byte) (rest []byte, ok bool) {
+	key := mixParent(maphash.Comparable(keySeed, v.settings), b)
+	v.times = timeRange{earliest: math.MaxUint64}
+	if rest, ok = filterChildren(b, 2, func(scope []byte) ([]byte, bool) { return v.readScope(key, scope) }); rest != nil {
+		rest = replaceChildren(b, rest)
+	}
+	return rest, ok && v.addTargetInfo(key, b)
+}
+
+// readScope is like readResource.
+func (v *Conversion) readScope(key uint64, b []byte) (rest []byte, ok bool) {
+	key = mixParent(key, b)
+	if rest, ok = filterChildren(b, 2, func(metric []byte) ([]byte, bool) { return v.readMetric(key, metric) }); rest != nil {
+		rest = replaceChildren(b, rest)
+	}
+	return rest, ok
+}
+
+// addTargetInfo adds a sample at the first and the last time of a resource. It fails if the
+// translator would add others in between.
+func (v *Conversion) addTargetInfo(key uint64, resource []byte) bool {
+	first, last := v.times.earliest, v.times.latest
+	if last > math.MaxInt64 || first < last && time.Duration(last-first) >= defaultLookback/2 {
+		return false
+	}
+	target, ok := v.cache.loadTargetInfo(key, resource, v.settings)
+	if first > last || len(target.labels) == 0 {
+		return ok
+	}
+	for _, t := range [...]int64{int64(first) / 1e6, int64(last) / 1e6} {
+		if sample := (info{target.labels[0], t}); !v.infos[sample] {
+			v.infos[sample] = true
+			v.known = append(v.known, receive.Point{Labels: sample.labels, Metadata: &target.metric.metadata, T: t, V: 1})
+		}
+	}
+	return true
+}
+
+// MeasureKnown returns the number of the known samples, and the bytes of their labels.
+func (v *Conversion) MeasureKnown() (samples, bytes int) {
+	for i := range v.known {
+		bytes += int(v.known[i].Labels.ByteSize())
+	}
+	return len(v.known), bytes
+}
+
+// Finish converts Rest, and returns all samples. They are valid until Release. The result is nil if
+// the translator rejects an item; Convert then reports the cause.
+func (v *Conversion) Finish(ctx context.Context) *receive.Request {
+	var samples []receive.Point
+	var sources []metricSource
+	if len(v.gaps) > 0 {
+		if samples = v.convertRest(ctx); samples == nil {
+			return nil
+		}
+		visitStreams(v.Rest, v.settings, func(_ pmetric.Metric, s metricSource) { sources = append(sources, s) })
+	}
+	keys, next := v.keys, 0
+	for i, g := range v.gaps {
+		v.addSamples(v.known[next:g.index])
+		metric := &cachedMetric{*samples[0].Metadata, sources[i]}
+		for _, key := range keys[:g.points] {
+			if v.addSamples(samples[:key.samples]); key.hash != 0 {
+				v.cache.addPoint(key.hash, metric, samples[:key.samples])
+			}
+			samples = samples[key.samples:]
+		}
+		keys, next = keys[g.points:], g.index
+	}
+	v.addSamples(v.known[next:])
+	return &v.request
+}
+
+// convertRest returns the samples of Rest, or nil unless they can be assigned to its points.
+func (v *Conversion) convertRest(ctx context.Context) []receive.Point {
+	settings, expected := v.settings, 0
+	settings.TargetInfo = false
+	for _, key := range v.keys {
+		expected += key.samples
+	}
+	samples, err := listSamples(ctx, v.Rest, settings)
+	isInfo := func(p receive.Point) bool { return p.Metadata.Family == infoName } // Convert removes its duplicates
+	if err != nil || len(samples) != expected || slices.ContainsFunc(samples, isInfo) {
+		return nil
+	}
+	return samples
+}
+
+func (v *Conversion) addSamples(list []receive.Point) {
+	for i := range list {
+		v.request.Add(list[i])
+	}
+}
+
+// maxPooledPoints is the size of the largest request whose memory is reused.
+const maxPooledPoints = 20_000
+
+// Release ends the use of v.
+func (v *Conversion) Release() {
+	if cap(v.known)+cap(v.keys) <= maxPooledPoints {
+		v.request.Reset()
+		clear(v.infos)
+		*v = Conversion{known: v.known[:0], gaps: v.gaps[:0], keys: v.keys[:0], infos: v.infos, request: v.request}
+		conversions.Put(v)
+	}
+}

@@ -1,0 +1,142 @@
+package otlp
+
+import (
+	"math"
+	"math/rand/v2"
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"go.opentelemetry.io/collector/pdata/pcommon"
+	"go.opentelemetry.io/collector/pdata/pmetric"
+
+	"github.com/divvy-collector/divvy/otel/wire"
+)
+
+// generateRequest returns cumulative metrics. The seed decides the series, and r the values.
+func generateRequest(seed uint64, r *rand.Rand) []byte {
+	d := generateDeltas(rand.New(rand.NewPCG(seed, 1)), time.Unix(1e9, 0), pmetric.AggregationTemporalityCumulative)
+	list := d.ResourceMetrics().At(0).ScopeMetrics().At(0).Metrics()
+	for range r.IntN(4) {
+		m, flags := list.AppendEmpty(), pmetric.DataPointFlags(r.IntN(5)/4)
+		m.SetName([]string{"a", "b.c"}[r.IntN(2)])
+		at := pcommon.Timestamp(1e18 + r.Int64N(16e10))
+		switch r.IntN(5) {
+		case 0, 1:
+			p := m.SetEmptyGauge().DataPoints().AppendEmpty()
+			p.SetIntValue(-r.Int64N(100))
+			p.SetTimestamp(at)
+			p.SetFlags(flags)
+			p.CopyTo(m.Gauge().DataPoints().AppendEmpty())
+			p.SetDoubleValue(r.Float64())
+			p.Attributes().PutInt("n", r.Int64N(2))
+		case 2, 3:
+			m.SetEmptyHistogram().SetAggregationTemporality(pmetric.AggregationTemporalityCumulative)
+			p := m.Histogram().DataPoints().AppendEmpty()
+			p.ExplicitBounds().Append(0.5, float64(1+r.IntN(2)))
+			p.BucketCounts().Append([]uint64{r.Uint64N(9), 2, 3}[:1+r.IntN(3)]...)
+			p.SetCount(r.Uint64N(99))
+			p.SetStartTimestamp(at - 5e9)
+			p.SetTimestamp(at)
+			if p.SetFlags(flags); r.IntN(4) > 0 {
+				p.SetSum(r.Float64())
+			}
+			if r.IntN(4) == 0 {
+				p.Exemplars().AppendEmpty().SetIntValue(1)
+			}
+		default:
+			p := m.SetEmptySummary().DataPoints().AppendEmpty()
+			p.QuantileValues().AppendEmpty().SetValue(r.Float64())
+			p.SetTimestamp(at)
+		}
+	}
+	body, _ := new(pmetric.ProtoMarshaler).MarshalMetrics(d)
+	return body
+}
+
+// compareConversions returns the number of points that the cache has converted by itself.
+func compareConversions(t *testing.T, c *Cache, body []byte, s Settings) int {
+	r, _, ok := wire.Validate(wire.Metrics, body)
+	if !ok {
+		return 0
+	}
+	v := c.Begin(body, s, time.Time{})
+	if v == nil {
+		return 0
+	}
+	defer v.Release()
+	got := v.Finish(t.Context())
+	if got == nil {
+		return 0
+	}
+	d, _ := new(pmetric.ProtoUnmarshaler).UnmarshalMetrics(body)
+	want, err := Convert(t.Context(), d, s)
+	if err == nil && reflect.DeepEqual(want, got) {
+		return r.Items - v.Rest.DataPointCount()
+	}
+	sameBits := cmp.Comparer(func(a, b float64) bool { return math.Float64bits(a) == math.Float64bits(b) })
+	if diff := cmp.Diff(want, got, sameBits, cmpopts.EquateEmpty(), cmp.Exporter(func(reflect.Type) bool { return true })); diff != "" || err != nil {
+		t.Fatalf("%q with %+v: %v (-Convert +Cache):\n%s", body, s, err, diff)
+	}
+	return r.Items - v.Rest.DataPointCount()
+}
+
+func TestCacheGivesTheSamplesOfConvert(t *testing.T) {
+	cached := 0
+	for seed := range uint64(40) {
+		r, c := rand.New(rand.NewPCG(seed, 2)), NewCache(1<<20, new(Collisions))
+		flip := func() bool { return r.IntN(2) == 0 }
+		s := Settings{TargetInfo: flip(), Suffixes: flip(), ScopeLabels: flip(), IdentifyingInfo: flip(), NativeHistograms: flip() && flip()}
+		for i := range 40 {
+			s.ResourceLabels = i > 25
+			body := generateRequest(seed, r)
+			cached += compareConversions(t, c, body, s)
+			body[r.IntN(len(body))] ^= 1 << r.IntN(8)
+			compareConversions(t, c, body, s)
+		}
+		c.Expire()
+		if c.Expire(); c.entries.Len() > 0 {
+			t.Fatalf("seed %d: %d idle entries remain", seed, c.entries.Len())
+		}
+	}
+	if cached < 1600 {
+		t.Errorf("only %d points of 1,600 requests came from the cache", cached)
+	}
+}
+
+func TestCollisionOfCachedPointsIsDetected(t *testing.T) {
+	var collisions Collisions
+	c, now := NewCache(1<<20, &collisions), time.Unix(1e9, 0)
+	for i := range 30 {
+		d := risen(1, 1)
+		d.ResourceMetrics().At(0).Resource().Attributes().PutInt("process.pid", int64(i%2))
+		for m := range each(d) {
+			if m.Type() == pmetric.MetricTypeSum {
+				m.Sum().SetAggregationTemporality(pmetric.AggregationTemporalityCumulative)
+			}
+		}
+		body, _ := new(pmetric.ProtoMarshaler).MarshalMetrics(d)
+		now = now.Add(time.Minute)
+		v := c.Begin(body, Settings{}, now)
+		v.Finish(t.Context())
+		collisions.Observe(v.Rest, Settings{}, now)
+		if v.Release(); i >= 3 && collisions.FindRecent(now) == "" {
+			t.Fatalf("no collision after %d minutes", i)
+		}
+	}
+}
+
+func FuzzCache(f *testing.F) {
+	for seed := range uint64(8) {
+		r := rand.New(rand.NewPCG(seed, 2))
+		f.Add(generateRequest(seed, r), generateRequest(seed, r))
+	}
+	f.Fuzz(func(t *testing.T, first, second []byte) {
+		c := NewCache(1<<20, new(Collisions))
+		for _, body := range [][]byte{first, second, first} {
+			compareConversions(t, c, body, Settings{TargetInfo: true, Suffixes: true, ScopeLabels: true})
+		}
+	})
+}
