@@ -8,6 +8,7 @@ import (
 
 	"github.com/golang/snappy"
 	"github.com/klauspost/compress/s2"
+	"github.com/klauspost/compress/zstd"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/textparse"
 	"github.com/prometheus/prometheus/prompb"
@@ -113,5 +114,21 @@ func TestEncodersAgree(t *testing.T) {
 				t.Errorf("%s by %s is not what it was: %v", name, encoder, err)
 			}
 		}
+	}
+}
+
+// BenchmarkZstd compresses a request as for VictoriaMetrics' variant of remote write.
+func BenchmarkZstd(b *testing.B) {
+	body := request1(b)
+	for _, level := range []zstd.EncoderLevel{zstd.SpeedFastest, zstd.SpeedDefault} {
+		b.Run(level.String(), func(b *testing.B) {
+			encoder, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(level), zstd.WithEncoderCRC(false), zstd.WithEncoderConcurrency(1))
+			if err != nil {
+				b.Fatal(err)
+			}
+			out := encoder.EncodeAll(body, nil)
+			measure(b, "sample", samples, func() { out = encoder.EncodeAll(body, out[:0]) })
+			b.ReportMetric(float64(len(out))/samples, "B/sample")
+		})
 	}
 }

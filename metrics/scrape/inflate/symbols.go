@@ -7,8 +7,10 @@ import (
 
 const (
 	// slack is the room that must be behind w for one round of symbols: two
-	// literals and the longest match.
-	slack = 2 + 258
+	// literals and the longest match, which is copied in whole chunks.
+	slack = 2 + 258 + chunk
+
+	chunk = 32
 
 	// stretch is how many bytes are written between two looks at the clock.
 	stretch = 256 << 10
@@ -128,13 +130,14 @@ func (d *Decoder) symbols(stop int) (end outcome) {
 }
 
 // repeat copies length bytes from from to w. Where the two overlap, the bytes
-// in between repeat.
+// in between repeat. It calls nothing, so that its caller keeps its registers.
 func repeat(out []byte, from, w, length int) {
-	if from+length <= w {
-		copy(out[w:w+length], out[from:from+length])
-		return
+	end := w + length
+	for ; w < end && w-from >= chunk; w, from = w+chunk, from+chunk {
+		move := [chunk]byte(out[from : from+chunk])
+		*(*[chunk]byte)(out[w : w+chunk]) = move
 	}
-	for end := w + length; w < end; w++ {
+	for ; w < end; w++ {
 		out[w] = out[from]
 		from++
 	}
