@@ -186,10 +186,13 @@ func (k *conn) receive(r *Request) (a Answer, keep bool, err error) {
 }
 
 // readUnusual reads a response that plainhttp does not, such as one in HTTP/1.0. It returns the
-// zero Answer unless the response is final and no redirect.
+// zero Answer for a redirect, and skips informational responses.
 func (k *conn) readUnusual(r *Request) Answer {
-	rest := io.LimitReader(k.Conn, 2*maxAnswer)
-	resp, err := http.ReadResponse(bufio.NewReader(io.MultiReader(bytes.NewReader(k.buf), rest)), nil)
+	in := bufio.NewReader(io.MultiReader(bytes.NewReader(k.buf), io.LimitReader(k.Conn, 2*maxAnswer)))
+	resp, err := http.ReadResponse(in, nil)
+	for err == nil && resp.StatusCode/100 == 1 && resp.StatusCode != http.StatusSwitchingProtocols {
+		resp, err = http.ReadResponse(in, nil)
+	}
 	if err != nil || resp.StatusCode < 200 || resp.StatusCode/100 == 3 {
 		return Answer{}
 	}

@@ -32,6 +32,7 @@ type Config struct {
 	HTTP          config.HTTPClientConfig
 	Signer        Signer // may be nil
 	RoundRobinDNS bool   // connect to a random address of the host
+	PreferHTTP2   bool   // use it also if the receiver supports HTTP/1.1
 
 	AllowDefects bool // a missing or invalid certificate fails the requests instead of New
 }

@@ -130,6 +130,8 @@ func TestWhatIsNotPlainIsLeftToTheLibrary(t *testing.T) {
 	}
 	f(Config{}, true)
 	f(Config{URL: "https://a/b"}, true)
+	f(Config{URL: "https://a/b", PreferHTTP2: true}, false)
+	f(Config{PreferHTTP2: true}, true)
 	f(Config{URL: "http://u:p@a/b"}, false)
 	f(Config{Headers: map[string]string{"host": "b"}}, false)
 	f(Config{Signer: nopSigner{}}, false)
@@ -253,6 +255,7 @@ func TestResponseInHTTP10IsNotAskedForTwice(t *testing.T) {
 	}
 	f("HTTP/1.0 204 No Content\r\n\r\n", deliver.Taken)
 	f("HTTP/1.1 200 OK\r\n\r\nno length", deliver.Taken)
+	f("HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Early Hints\r\n\r\nHTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n", deliver.Taken)
 	f("HTTP/1.0 400 Bad Request\r\n\r\nout of order", deliver.Refused)
 	f("HTTP/1.0 200 OK\r\n\r\n<html>Sign in</html>", deliver.Barred)
 }

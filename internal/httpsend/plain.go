@@ -29,7 +29,7 @@ type plainClient struct {
 // newPlainClient returns nil if the endpoint needs net/http.
 func newPlainClient(c *Client, dial DialFunc) *plainClient {
 	credentials := httpauth.New(c.cfg.HTTP)
-	if c.cfg.Signer != nil || !post.Supports(c.url) || credentials == nil || !post.Sends(c.cfg.Headers) {
+	if c.cfg.Signer != nil || c.cfg.PreferHTTP2 && c.url.Scheme == "https" || !post.Supports(c.url) || credentials == nil || !post.Sends(c.cfg.Headers) {
 		return nil
 	}
 	p := &plainClient{Client: post.New(c.url, post.Dial(dial)), credentials: credentials}

@@ -20,6 +20,7 @@ import (
 // buildClientConfig returns the configuration of the endpoint's HTTP client.
 func (e Endpoint) buildClientConfig() *httpsend.Config {
 	c := &httpsend.Config{Name: "remote_write", URL: e.URL, Timeout: e.Timeout, Headers: e.Headers, HTTP: e.HTTP, RoundRobinDNS: e.RoundRobinDNS}
+	c.PreferHTTP2 = e.HTTP.EnableHTTP2 // it is off by default, so the user has asked for it
 	if signer := (cloudSigner{e.SigV4, e.AzureAD, e.GoogleIAM}); signer != (cloudSigner{}) {
 		c.Signer = signer
 	}
