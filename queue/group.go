@@ -7,7 +7,7 @@ const (
 	spareGroups    = 2        // buffers kept for use again, also while nothing comes
 	busyGroups     = 64       // the same while they are used again within a second
 	spareBytes     = 1 << 20  // larger buffers are not kept
-	bufferQuantum  = 64 << 10 // large buffers are a multiple of it
+	bufferQuantum  = 16 << 10 // large buffers are a multiple of it
 	bufferLeast    = 1 << 10  // smaller ones double from here
 	readAheadBytes = 256 << 10
 )

@@ -109,6 +109,7 @@ type garbageTuner struct {
 	work, garbage     float64 // of collectorTime, when it was weighed
 	busy              float64 // processors until then
 	allocated         uint64  // until the last check
+	kept              uint64  // live bytes after the last release
 	hadBurst          bool    // own was above restPercent since the last release
 
 	byTime, own, applied int // the percent by CPU time, also by the heap, and also by the peers
@@ -138,10 +139,11 @@ func (t *garbageTuner) applyPercent(peers int) {
 
 // releaseMemory returns the garbage of a burst to the system; the runtime would keep it for minutes.
 func (t *garbageTuner) releaseMemory(now time.Time) {
-	if t.hadBurst && t.own == restPercent && t.applied < thriftyPercent && now.Sub(t.released) >= releaseEvery {
+	isDue := now.Sub(t.released) >= releaseEvery || readLiveHeap() > t.kept+t.kept/4 // as during the start
+	if isDue && t.hadBurst && t.own == restPercent && t.applied < thriftyPercent {
 		debug.FreeOSMemory()
 		t.work, t.garbage = collectorTime()
-		t.hadBurst, t.released, t.weighed = false, now, now
+		t.hadBurst, t.released, t.weighed, t.kept = false, now, now, readLiveHeap()
 	}
 }
 

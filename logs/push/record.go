@@ -102,7 +102,15 @@ var errMixed = errors.New("there are lines of several tenants")
 
 // merge returns recs as one request, whose body takes the place of room. Nothing is decoded.
 func merge(recs []queue.Record, room []byte) (r request, err error) {
-	size := binary.MaxVarintLen64
+	if r, err = readRequest(recs); err == nil {
+		r.joinBlocks(room)
+	}
+	return r, err
+}
+
+// readRequest is the first step of merge, which leaves the body empty.
+func readRequest(recs []queue.Record) (r request, err error) {
+	r.blocks = make([]block, 0, len(recs))
 	for i, rec := range recs {
 		if rec.Kind == kindMixed {
 			return r, errMixed
@@ -114,14 +122,22 @@ func merge(recs []queue.Record, room []byte) (r request, err error) {
 		if i > 0 && b.tenant != r.tenant {
 			return r, errMixed
 		}
-		r.tenant, r.raw, r.lines, size = b.tenant, r.raw+b.raw, r.lines+int(rec.Items), size+len(b.body)
+		r.tenant, r.raw, r.lines = b.tenant, r.raw+b.raw, r.lines+int(rec.Items)
 		r.blocks = append(r.blocks, b)
+	}
+	return r, nil
+}
+
+// joinBlocks sets the body, in the memory of room.
+func (r *request) joinBlocks(room []byte) {
+	size := binary.MaxVarintLen64
+	for _, b := range r.blocks {
+		size += len(b.body)
 	}
 	r.body = binary.AppendUvarint(slices.Grow(room[:0], size), uint64(r.raw))
 	for _, b := range r.blocks {
 		r.body = append(r.body, b.body...)
 	}
-	return r, nil
 }
 
 // A line is one entry of a record that was taken apart.

@@ -21,20 +21,21 @@ func (e *endpoint) Open(rec queue.Record) (items int, err error) {
 
 // Post sends recs in one request.
 func (e *endpoint) Post(ctx context.Context, recs []queue.Record, try deliver.Try) deliver.Answer {
-	buffer := httpsend.NewBuffer()
-	defer buffer.Release()
-	r, err := merge(recs, buffer.Bytes)
+	r, err := readRequest(recs)
 	switch {
 	case errors.Is(err, errMixed):
 		return e.postEach(ctx, recs, try)
 	case err != nil:
 		return deliver.Answer{Outcome: deliver.Rejected, Code: deliver.UnreadableReason, Text: err.Error()}
 	}
-	buffer.Bytes = r.body
 	c := e.config.Load()
 	if try.Before == 0 && recs[0].Lanes == lanes && 2*r.raw < c.BatchBytes && e.awaited.Load() == 0 {
 		e.pace.wait(ctx, recs[0].Lane, c.BatchWait)
 	}
+	buffer := httpsend.NewBuffer()
+	defer buffer.Release()
+	r.joinBlocks(buffer.Bytes)
+	buffer.Bytes = r.body
 	begin := time.Now()
 	reply := e.Client().Post(ctx, httpsend.Request{Header: c.buildHeader(r.tenant), Buffer: buffer, Attempt: try.Before})
 	e.metrics.observe(c.URL, e.labelOf(r.tenant), r, reply, time.Since(begin))

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"math/rand/v2"
+	"sync"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -66,12 +67,15 @@ func (p *position) extendHead(r io.ReaderAt, limit int64) bool {
 	return true
 }
 
+var headBuffers = sync.Pool{New: func() any { return new([headBytes]byte) }}
+
 // matchesHead reports whether r begins with the content of p.
 func (p *position) matchesHead(r io.ReaderAt) bool {
 	if p.headSize == 0 {
 		return true
 	}
-	var buf [headBytes]byte
+	buf := headBuffers.Get().(*[headBytes]byte)
+	defer headBuffers.Put(buf)
 	n, _ := r.ReadAt(buf[:p.headSize], 0)
 	return n == p.headSize && xxhash.Sum64(buf[:n]) == p.head
 }
