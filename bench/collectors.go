@@ -101,8 +101,8 @@ func (p plan) wants(s scenario, c collector) bool {
 	}
 }
 
-// compile builds c as its release is built, but for the commit that Go notes in
-// a binary: with it one that changes only documentation would make another build.
+// compile builds c like its release, with two exceptions. A recorded commit would make another
+// build of a change in the documentation, and -trimpath would compile all dependencies again.
 func compile(ctx context.Context, c collector) error {
 	binary, err := filepath.Abs(c.binary)
 	if err != nil {
@@ -113,7 +113,7 @@ func compile(ctx context.Context, c collector) error {
 		cgo = "CGO_ENABLED=1"
 	}
 	fmt.Println("build", c.source, cgo)
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w", "-o", binary, c.source)
+	cmd := exec.CommandContext(ctx, "go", "build", "-buildvcs=false", "-ldflags", "-s -w", "-o", binary, c.source)
 	cmd.Dir = c.dir
 	cmd.Env = append(os.Environ(), cgo)
 	if out, err := cmd.CombinedOutput(); err != nil {

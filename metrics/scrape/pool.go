@@ -3,10 +3,12 @@ package scrape
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"log/slog"
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/handover/post"
@@ -30,6 +32,7 @@ type Pool struct {
 	clock   *schedule.Clock
 	walks   chan *walk.Walk // as many as there are processors
 	loop    *fetch.Loop
+	tls     atomic.Pointer[tls.Config] // of its connections in loop
 	wg      supervise.Group
 	outbox  *post.Outbox
 	commons *Commons
@@ -182,6 +185,7 @@ func (p *Pool) Run(ctx context.Context) error {
 	set.metrics.poolTargets.WithLabelValues(set.jobLabel).Sub(float64(p.counted))
 	p.counted = 0
 	p.mu.Unlock()
+	p.replaceTLS(nil)
 	p.commons.remove(p)
 	forget(all)
 	set.client.CloseIdleConnections()

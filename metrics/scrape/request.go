@@ -1,6 +1,7 @@
 package scrape
 
 import (
+	"crypto/tls"
 	"errors"
 	"net/url"
 	"strings"
@@ -59,8 +60,16 @@ func (p *Pool) sendRequests(jobs ...*job) {
 		}
 		if strings.HasPrefix(j.id.url, "https:") {
 			r.TLS = credentials.TLS
+			p.replaceTLS(r.TLS)
 		}
 		p.loop.Get(r)
+	}
+}
+
+// replaceTLS closes the connections of the previous configuration, if that is another one.
+func (p *Pool) replaceTLS(config *tls.Config) {
+	if previous := p.tls.Swap(config); previous != nil && previous != config {
+		p.loop.CloseIdle(previous)
 	}
 }
 

@@ -5,6 +5,7 @@ package scrape
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -49,6 +50,16 @@ func describeRequest(w http.ResponseWriter, r *http.Request) {
 // HTTP/1.1 shows that package fetch has made the request, because net/http would choose HTTP/2.
 func TestHTTPSFollowsRotatedFiles(t *testing.T) {
 	srv := httptest.NewUnstartedServer(http.HandlerFunc(describeRequest))
+	closed := make(chan struct{})
+	noteClosed := sync.OnceFunc(func() { close(closed) })
+	var used sync.Map
+	srv.Config.ConnState = func(c net.Conn, state http.ConnState) {
+		if state == http.StateActive {
+			used.Store(c, true)
+		} else if _, ok := used.Load(c); ok && state == http.StateClosed {
+			noteClosed()
+		}
+	}
 	cert, dir := testcert.New("target").Start(srv, "https"), t.TempDir()
 	defer srv.Close()
 	write := func(name string, content []byte) string {
@@ -64,6 +75,11 @@ func TestHTTPSFollowsRotatedFiles(t *testing.T) {
 	await("HTTP/1.1 Bearer a x")
 	write("/ca", testcert.New("other").CertPEM)
 	await("stale")
+	select {
+	case <-closed:
+	case <-time.After(time.Minute):
+		t.Error("the connection of the previous CA stays open")
+	}
 	write("/token", []byte("b"))
 	write("/ca", cert.CertPEM)
 	await("HTTP/1.1 Bearer b x")

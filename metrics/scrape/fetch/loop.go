@@ -2,9 +2,11 @@ package fetch
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/supervise"
@@ -52,6 +54,7 @@ type Loop struct {
 	waiting bool       // run is in poll.ready, or about to be
 	closed  bool       // nothing is taken any more
 	queue   []sending
+	retired atomic.Bool             // CloseIdle has marked connections for sweep
 	idle    map[destination][]*conn // the one used last at the end
 
 	// Of run alone:
@@ -205,7 +208,7 @@ func (l *Loop) await() {
 		until = l.deadline
 	}
 	l.mu.Lock()
-	if len(l.queue) > 0 || l.closed {
+	if len(l.queue) > 0 || l.closed || l.retired.Load() {
 		l.mu.Unlock()
 		return
 	}
@@ -334,7 +337,7 @@ func (l *Loop) expire(now time.Time) {
 		}
 		l.deadline = next
 	}
-	if now.Sub(l.swept) >= maxIdle/2 {
+	if l.retired.Swap(false) || now.Sub(l.swept) >= maxIdle/2 {
 		l.swept = now
 		l.sweep(now)
 	}
@@ -373,6 +376,22 @@ func (l *Loop) sweep(now time.Time) {
 	l.mu.Unlock()
 	for _, c := range old {
 		l.drop(c)
+	}
+}
+
+// CloseIdle closes the idle connections of a TLS configuration that is no longer used. It does not wait.
+func (l *Loop) CloseIdle(config *tls.Config) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for to, list := range l.idle {
+		if to.tls != config {
+			continue
+		}
+		for _, c := range list {
+			c.since = time.Time{}
+		}
+		l.retired.Store(true)
+		l.wakeLocked()
 	}
 }
 
