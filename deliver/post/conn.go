@@ -1,14 +1,12 @@
 package post
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
 	"io"
 	"net"
-	"net/http"
 	"os"
 	"strconv"
 	"time"
@@ -62,10 +60,7 @@ func (k *conn) exchange(ctx context.Context, first string, r *Request) (a Answer
 	case err == nil:
 		return a, keep && unsent == nil, nil
 	case errors.Is(err, ErrUnusual):
-		// Node.js responds with 403 in HTTP/1.0 if it only supports HTTP/2.
-		if a = k.readUnusual(r); !k.mayRequireHTTP2() || a.Code != http.StatusForbidden && !tlsclient.IsVersionRejected(a.Code) {
-			return a, false, err
-		}
+		return k.readUnusual(r), false, err
 	case ctx.Err() != nil, errors.Is(err, os.ErrDeadlineExceeded):
 	case k.used && len(k.buf) == 0:
 		err = errDead
@@ -186,14 +181,10 @@ func (k *conn) receive(r *Request) (a Answer, keep bool, err error) {
 }
 
 // readUnusual reads a response that plainhttp does not, such as one in HTTP/1.0. It returns the
-// zero Answer for a redirect, and skips informational responses.
+// zero Answer for a redirect or a rejection of HTTP/1.1.
 func (k *conn) readUnusual(r *Request) Answer {
-	in := bufio.NewReader(io.MultiReader(bytes.NewReader(k.buf), io.LimitReader(k.Conn, 2*maxAnswer)))
-	resp, err := http.ReadResponse(in, nil)
-	for err == nil && resp.StatusCode/100 == 1 && resp.StatusCode != http.StatusSwitchingProtocols {
-		resp, err = http.ReadResponse(in, nil)
-	}
-	if err != nil || resp.StatusCode < 200 || resp.StatusCode/100 == 3 {
+	resp, err := plainhttp.ReadFinalResponse(io.MultiReader(bytes.NewReader(k.buf), io.LimitReader(k.Conn, 2*maxAnswer)))
+	if err != nil || resp.StatusCode < 200 || resp.StatusCode/100 == 3 || k.tls != nil && tlsclient.RejectsHTTP1(k.tls, resp) {
 		return Answer{}
 	}
 	for name, values := range resp.Header {

@@ -64,3 +64,8 @@ func IsVersionRejected(status int) bool {
 	return status == http.StatusHTTPVersionNotSupported || status == http.StatusUpgradeRequired ||
 		status == http.StatusMisdirectedRequest || status == incompatibleProtocol
 }
+
+// RejectsHTTP1 is like IsVersionRejected, and also knows the 403 in HTTP/1.0 of Node.js.
+func RejectsHTTP1(conn *tls.Conn, resp *http.Response) bool {
+	return IsVersionRejected(resp.StatusCode) || resp.StatusCode == http.StatusForbidden && resp.ProtoMinor == 0 && MayRequireHTTP2(conn)
+}

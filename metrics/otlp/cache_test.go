@@ -88,7 +88,7 @@ func TestCacheGivesTheSamplesOfConvert(t *testing.T) {
 	for seed := range uint64(40) {
 		r, c := rand.New(rand.NewPCG(seed, 2)), NewCache(1<<20, new(Collisions))
 		flip := func() bool { return r.IntN(2) == 0 }
-		s := Settings{TargetInfo: flip(), Suffixes: flip(), ScopeLabels: flip(), IdentifyingInfo: flip(), NativeHistograms: flip() && flip()}
+		s := Settings{TargetInfo: flip(), Suffixes: flip(), ScopeLabels: flip(), IdentifyingInfo: flip(), NativeHistograms: r.IntN(4) == 0}
 		for i := range 40 {
 			s.ResourceLabels = i > 25
 			body := generateRequest(seed, r)

@@ -69,16 +69,16 @@ func (p *Pool) sendRequests(jobs ...*job) {
 // replaceTLS closes the connections of the previous configuration, if that is another one.
 func (p *Pool) replaceTLS(config *tls.Config) {
 	if previous := p.tls.Swap(config); previous != nil && previous != config {
-		p.loop.CloseIdle(previous)
+		p.loop.Retire(previous)
 	}
 }
 
 func (p *Pool) handleResponse(j *job, pg fetch.Page, err error) {
-	switch {
-	case errors.Is(err, fetch.ErrUnusual):
+	if pg.Unusual || errors.Is(err, fetch.ErrUnusual) {
 		p.markUnusual(j)
-		p.retryWithLibrary(j)
-	case errors.Is(err, tlsclient.ErrHandshake):
+	}
+	switch {
+	case errors.Is(err, fetch.ErrUnusual), errors.Is(err, tlsclient.ErrHandshake):
 		p.retryWithLibrary(j)
 	case len(pg.Body) > inlineBytes:
 		large := pg // only this copy moves to the heap

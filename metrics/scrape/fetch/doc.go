@@ -11,15 +11,16 @@
 //	         └ no idle connection: dial and handshake, in a goroutine
 //
 // It speaks the part of HTTP/1.1 that exporters speak: an answer with a
-// Content-Length or in chunks. Whatever goes beyond that is ErrUnusual: the
-// caller asks again with net/http. Nothing is guessed.
+// Content-Length or in chunks. Other responses, such as those in HTTP/1.0, are read
+// by a goroutine. A redirect, a rejection of HTTP/1.1 or an unreadable response is
+// ErrUnusual, and the caller repeats the request with net/http.
 //
 // Reads and writes never block, so they are made without telling the
 // scheduler (syscall.RawSyscall). Otherwise each would wake the runtime's
 // monitor thread from its sleep, which then polls for a millisecond and costs
 // more than the scrape.
 //
-// Invariant: Done is called once for each Get, by the Loop's goroutine, at most
+// Invariant: Done is called once for each Get, by a goroutine of the Loop, at most
 // a moment after the deadline; then the page is the callee's until it is given to Depot.Discard.
 // Invariant: a connection is idle, or has exactly one request on its way.
 // Invariant: a connection whose answer was not read to its exact end is closed.

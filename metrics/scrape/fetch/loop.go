@@ -6,7 +6,6 @@ import (
 	"errors"
 	"net"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/divvy-collector/divvy/internal/supervise"
@@ -54,7 +53,7 @@ type Loop struct {
 	waiting bool       // run is in poll.ready, or about to be
 	closed  bool       // nothing is taken any more
 	queue   []sending
-	retired atomic.Bool             // CloseIdle has marked connections for sweep
+	retired []*tls.Config           // whose connections run has to close
 	idle    map[destination][]*conn // the one used last at the end
 
 	// Of run alone:
@@ -86,6 +85,7 @@ type conn struct {
 	r      *Request  // nil: it is idle
 	sent   time.Time // when r was written
 	used   bool      // r is not its first request
+	last   bool      // it is closed after r
 	buffer           // of the answer so far: head, body, and what is not decoded yet
 	head   head
 	body   int   // where the body begins in buf; 0: the head is not complete
@@ -160,7 +160,8 @@ func (l *Loop) run() {
 	for {
 		l.mu.Lock()
 		queue, l.queue = l.queue, queue[:0]
-		closed := l.closed
+		closed, retired := l.closed, l.retired
+		l.retired = nil
 		l.mu.Unlock()
 		for i := range queue {
 			l.begin(queue[i])
@@ -168,6 +169,9 @@ func (l *Loop) run() {
 		}
 		if closed {
 			return
+		}
+		for _, config := range retired {
+			l.closeConnections(config)
 		}
 		if len(queue) > 0 {
 			l.gather()
@@ -208,7 +212,7 @@ func (l *Loop) await() {
 		until = l.deadline
 	}
 	l.mu.Lock()
-	if len(l.queue) > 0 || l.closed || l.retired.Load() {
+	if len(l.queue) > 0 || l.closed || len(l.retired) > 0 {
 		l.mu.Unlock()
 		return
 	}
@@ -291,16 +295,21 @@ func (l *Loop) account(r *Request) {
 
 // drop closes a connection and returns the request that was on its way.
 func (l *Loop) drop(c *conn) *Request {
-	r := c.r
-	if r != nil {
-		l.account(r)
+	r, s := c.r, c.socket
+	l.remove(c)
+	s.close()
+	return r
+}
+
+// remove ends the loop's use of a connection, and leaves its socket open.
+func (l *Loop) remove(c *conn) {
+	if c.r != nil {
+		l.account(c.r)
 	}
 	l.depot.Discard(Page{buffer: c.buffer})
 	l.poll.remove(c.fd)
 	delete(l.open, int32(c.fd))
-	c.close()
 	*c = conn{socket: socket{fd: -1}}
-	return r
 }
 
 // fail ends the request of c without a page. A request that met a connection
@@ -337,7 +346,7 @@ func (l *Loop) expire(now time.Time) {
 		}
 		l.deadline = next
 	}
-	if l.retired.Swap(false) || now.Sub(l.swept) >= maxIdle/2 {
+	if now.Sub(l.swept) >= maxIdle/2 {
 		l.swept = now
 		l.sweep(now)
 	}
@@ -379,19 +388,24 @@ func (l *Loop) sweep(now time.Time) {
 	}
 }
 
-// CloseIdle closes the idle connections of a TLS configuration that is no longer used. It does not wait.
-func (l *Loop) CloseIdle(config *tls.Config) {
+// Retire closes the connections of a TLS configuration, each after its current request. It does not wait.
+func (l *Loop) Retire(config *tls.Config) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for to, list := range l.idle {
-		if to.tls != config {
+	if l.started {
+		l.retired = append(l.retired, config)
+		l.wakeLocked()
+	}
+}
+
+func (l *Loop) closeConnections(config *tls.Config) {
+	for _, c := range l.open {
+		if c.to.tls != config {
 			continue
 		}
-		for _, c := range list {
-			c.since = time.Time{}
+		if c.last = true; c.r == nil {
+			l.forget(c)
 		}
-		l.retired.Store(true)
-		l.wakeLocked()
 	}
 }
 

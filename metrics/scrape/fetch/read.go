@@ -43,6 +43,10 @@ func (l *Loop) read(c *conn) {
 		}
 		c.buf, c.came = c.buf[:len(c.buf)+n], came
 		done, err := c.take()
+		if c.body == 0 && errors.Is(err, ErrUnusual) {
+			l.detach(c)
+			return
+		}
 		if err != nil {
 			l.fail(c, err)
 			return
@@ -164,7 +168,7 @@ func (l *Loop) finish(c *conn) {
 	l.learn(c, pg.Waited)
 	exact := c.end == len(c.buf) && c.isDrained()
 	c.buffer = buffer{}
-	if exact && !h.Last {
+	if exact && !h.Last && !c.last {
 		l.account(r)
 		l.park(c)
 	} else {

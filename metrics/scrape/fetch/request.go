@@ -62,6 +62,7 @@ type Page struct {
 	Encoding    Encoding
 	ContentType string
 	Waited      time.Duration // between its arrival and its being read
+	Unusual     bool          // only net/http could parse it, and the connection was closed
 
 	buffer
 }

@@ -73,9 +73,9 @@ func (s *socket) close() {
 	closeDescriptor(s.fd)
 }
 
-// A transport carries the records of a tls.Conn. It blocks only during the handshake.
+// A transport carries the records of a tls.Conn. It blocks only outside the loop.
 type transport struct {
-	net.Conn // nil after the handshake
+	net.Conn // nil while the loop has the connection
 
 	fd     int
 	came   int64 // when the latest bytes arrived

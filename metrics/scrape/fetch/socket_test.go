@@ -5,6 +5,7 @@ package fetch
 import (
 	"crypto/tls"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -80,5 +81,56 @@ func TestConnectionsAreNotSharedAcrossTLSConfigurations(t *testing.T) {
 	g.tls = testcert.New("b").NewClientConfig()
 	if _, err := g.get("/", time.Minute, 1); !strings.Contains(fmt.Sprint(err), "unknown authority") {
 		t.Errorf("with another CA: %v", err)
+	}
+}
+
+func TestUnusualResponsesNeedNoSecondRequest(t *testing.T) {
+	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
+		page := strings.Repeat("a 1\n", 1<<19)
+		f := func(response, want string) {
+			t.Helper()
+			g := newRig(t, scheme, func(w http.ResponseWriter, _ *http.Request) {
+				c, _, _ := http.NewResponseController(w).Hijack()
+				defer c.Close()
+				fmt.Fprint(c, response)
+			})
+			if got, err := g.get("/", time.Minute, 3<<20); got != want && fmt.Sprint(err) != want {
+				t.Errorf("%.40q: %d bytes, %v", response, len(got), err)
+			}
+		}
+		f("HTTP/1.0 200 OK\r\n\r\n"+page, page)
+		f("HTTP/1.1 200 OK\n\n"+page, page)
+		f("HTTP/1.1 103 Early Hints\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok", "ok")
+		f("HTTP/1.0 200 OK\r\n\r\n"+page+page, ErrBodyLimit.Error())
+		f("HTTP/1.0 500 Oops\r\n\r\nno database", "server returned HTTP status 500 Oops: no database")
+	})
+}
+
+func TestRetiredConnectionIsClosedAfterItsRequest(t *testing.T) {
+	requested, retired, closed := make(chan struct{}), make(chan struct{}), make(chan error, 1)
+	g := newRig(t, "https", func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/slow" {
+			return
+		}
+		c, _, _ := http.NewResponseController(w).Hijack()
+		defer c.Close()
+		close(requested)
+		<-retired
+		fmt.Fprint(c, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok")
+		c.SetDeadline(time.Now().Add(time.Minute))
+		_, err := c.Read(make([]byte, 1))
+		closed <- err
+	})
+	go func() {
+		<-requested
+		g.Retire(g.tls)
+		g.get("/", time.Minute, 1) // afterwards the loop has seen the call
+		close(retired)
+	}()
+	if got, err := g.get("/slow", time.Minute, 9); got != "ok" {
+		t.Errorf("%q, %v", got, err)
+	}
+	if err := <-closed; err != io.EOF {
+		t.Errorf("the connection stays open: %v", err)
 	}
 }

@@ -1,0 +1,59 @@
+package fetch
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"math"
+	"net"
+	"net/http"
+	"os"
+
+	"github.com/divvy-collector/divvy/internal/tlsclient"
+	"github.com/divvy-collector/divvy/plainhttp"
+)
+
+// detach removes a connection with an unusual head from the loop. A goroutine reads its response
+// with the parser of net/http, so that the target is not scraped twice.
+func (l *Loop) detach(c *conn) {
+	r, s, head := c.r, c.socket, bytes.Clone(c.buf)
+	l.remove(c)
+	l.dials.Go(func() {
+		pg, err := l.readUnusual(s, head, r)
+		if errors.Is(err, os.ErrDeadlineExceeded) {
+			err = context.DeadlineExceeded
+		}
+		r.Done(pg, err)
+	})
+}
+
+// readUnusual reads the response that begins with head, and closes the socket.
+func (l *Loop) readUnusual(s socket, head []byte, r *Request) (Page, error) {
+	file := os.NewFile(uintptr(s.fd), r.Addr)
+	nc, err := net.FileConn(file)
+	if _ = file.Close(); err != nil {
+		return Page{}, err
+	}
+	if s.tls != nil {
+		s.transport.Conn, nc = nc, s.tls
+	}
+	defer nc.Close()
+	_ = nc.SetDeadline(r.Deadline) // the connection is open
+	rest := &io.LimitedReader{R: nc, N: maxUnusualHead}
+	resp, err := plainhttp.ReadFinalResponse(io.MultiReader(bytes.NewReader(head), rest))
+	if err != nil || resp.StatusCode/100 == 3 || s.tls != nil && tlsclient.RejectsHTTP1(s.tls, resp) {
+		return Page{}, ErrUnusual
+	}
+	if rest.N = math.MaxInt64; resp.StatusCode != http.StatusOK {
+		body, _ := io.ReadAll(io.LimitReader(resp.Body, maxRefusal))
+		return Page{}, NewStatusError(resp.Status, body)
+	}
+	ctx, cancel := context.WithDeadline(context.Background(), r.Deadline)
+	defer cancel()
+	pg, err := l.depot.ReadPage(ctx, resp.Body, resp.ContentLength, r)
+	pg.Encoding, pg.ContentType, pg.Unusual = EncodingOf(resp.Header.Get("Content-Encoding")), resp.Header.Get("Content-Type"), true
+	return pg, err
+}
+
+const maxUnusualHead = 1 << 20

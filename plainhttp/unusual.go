@@ -1,0 +1,18 @@
+package plainhttp
+
+import (
+	"bufio"
+	"io"
+	"net/http"
+)
+
+// ReadFinalResponse parses an unusual response with net/http, and skips informational ones. The
+// caller closes the connection instead of the body, whose Close would read on.
+func ReadFinalResponse(r io.Reader) (*http.Response, error) {
+	for in := bufio.NewReader(r); ; {
+		resp, err := http.ReadResponse(in, nil)
+		if err != nil || resp.StatusCode/100 != 1 || resp.StatusCode == http.StatusSwitchingProtocols {
+			return resp, err
+		}
+	}
+}
