@@ -280,7 +280,7 @@ func TestScenariosAreChosenByName(t *testing.T) {
 	}
 	f("rw1", "rw1")
 	f("tiny,gzip", "tiny gzip")
-	f("all", "rw1 gzip rw2 rules ksm tiny shuffled million reload delay idle logs logs-json logs-stages logs-drop logs-burst logs-idle otlp-spans otlp-points otlp-batch")
+	f("all", "rw1 gzip rw2 https https-small protobuf rules ksm tiny shuffled million reload delay idle logs logs-https logs-json logs-stages logs-drop logs-burst logs-idle otlp-spans otlp-points otlp-batch otlp-batch-points otlp-write")
 	f("rw3", `find scenario "rw3": use -list to see them`)
 }
 
@@ -327,7 +327,7 @@ func TestTableHasAsManyCellsAsHeads(t *testing.T) {
 			t.Errorf("%d cells in %s", n-1, line)
 		}
 	}
-	if want := 2 + 11*5 - 2; len(lines) != want { // vmagent cannot do rw2
+	if want := 2 + 14*5 - 4; len(lines) != want { // vmagent cannot do rw2 and protobuf
 		t.Errorf("%d lines; want %d", len(lines), want)
 	}
 	f := func(line int, want string) {

@@ -120,11 +120,13 @@ func TestGiantAttributeFailsOnlyItsRequest(t *testing.T) {
 }
 
 func TestCopiesForSeveralOutputsAreCharged(t *testing.T) {
+	const two, decoded = "[otelcol.exporter.otlphttp.x.input, otelcol.processor.batch.x.input]", "[otelcol.processor.transform.x.input]"
 	f := func(outputs string, live int64, want int) {
 		t.Helper()
 		b, heap := newBackend(t), &memorytest.Heap{}
 		heap.SetLive(live)
 		startWithBudget(t, memory.NewBudget(memory.Config{Limit: 20 << 20, Heap: heap}), b.config("", "", `otelcol.processor.batch "x" { output { logs = OUT } }
+			otelcol.processor.transform "x" { output { logs = `+two+` } }
 			otelcol.receiver.otlp "x" { http { endpoint = IN }; output { logs = `+outputs+` } }`))
 		dialWhenListening(t, b.in)
 		client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
@@ -137,10 +139,10 @@ func TestCopiesForSeveralOutputsAreCharged(t *testing.T) {
 			t.Errorf("%s beside %d bytes: got %d; want %d", outputs, live, resp.StatusCode, want)
 		}
 	}
-	const two = "[otelcol.exporter.otlphttp.x.input, otelcol.processor.batch.x.input]"
 	f("OUT", 11<<20, http.StatusOK)
-	f(two, 11<<20, http.StatusServiceUnavailable)
-	f(two, 9<<20, http.StatusOK)
+	f(two, 11<<20, http.StatusOK) // both share the encoded request
+	f(decoded, 11<<20, http.StatusServiceUnavailable)
+	f(decoded, 9<<20, http.StatusOK)
 }
 
 func TestCopiesOfAResourceAreCharged(t *testing.T) {
