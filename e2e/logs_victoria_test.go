@@ -60,7 +60,7 @@ func (v *victoria) get(path string) ([]byte, error) { return get(v.url + path) }
 
 // get returns what a server answers, or an error if that is not 200.
 func get(url string) ([]byte, error) {
-	client := http.Client{Transport: direct, Timeout: 10 * time.Second}
+	client := http.Client{Transport: direct, Timeout: time.Minute} // a count of distinct lines takes seconds of CPU time
 	resp, err := client.Get(url)
 	if err != nil {
 		return nil, err
@@ -75,8 +75,12 @@ func get(url string) ([]byte, error) {
 
 // count returns how many lines there are, and how many of them differ.
 func (v *victoria) count() (lines, different int) {
+	return v.queryCounts("count() lines, count_uniq(_msg) different")
+}
+
+func (v *victoria) queryCounts(stats string) (lines, different int) {
 	v.l.world.t.Helper()
-	body, err := v.get("/select/logsql/query?query=" + url.QueryEscape("* | stats count() lines, count_uniq(_msg) different"))
+	body, err := v.get("/select/logsql/query?query=" + url.QueryEscape("* | stats "+stats))
 	v.l.do(err)
 	var answer struct {
 		Lines     int `json:"lines,string"`
@@ -120,13 +124,13 @@ func TestKillsInABacklogRepeatNoLine(t *testing.T) {
 	}
 	v.away.Store(false)
 	l.start()
-	stored, different := 0, 0
 	l.until(2*time.Minute, "all lines are stored", func() bool {
-		stored, different = v.count()
-		return different >= files*lines
+		l.wait(time.Second)
+		stored, _ := v.queryCounts("count() lines")
+		return stored >= files*lines
 	})
 	l.stop()
-	if stored, different = v.count(); stored != files*lines || different != files*lines {
+	if stored, different := v.count(); stored != files*lines || different != files*lines {
 		t.Errorf("%d lines are stored, %d different ones; want %d", stored, different, files*lines)
 	}
 }
