@@ -20,6 +20,7 @@ type FleetConfig struct {
 	Gzip        bool // answer gzip to a client that accepts it
 	OpenMetrics bool // answer OpenMetrics 1.0 to a client that accepts it
 	Protobuf    bool // respond in protobuf; one series in nine is a native histogram
+	Precompress bool // with Gzip: compress all pages at the start, so that the first scrapes do not time out
 	Kube        bool // show pods, as kube-state-metrics does, instead of an application
 	Renew       int  // with Kube: scrapes in which all pods are replaced, one after the other; 0: never
 }
@@ -181,6 +182,9 @@ func newTarget(cfg FleetConfig, i int) *target {
 	t.body = render(t.name, cfg)
 	if i == 0 {
 		t.body.addDefective(cfg.Defective)
+	}
+	if cfg.Gzip && cfg.Precompress {
+		t.zip(0)
 	}
 	return t
 }

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/klauspost/compress/gzip"
@@ -163,6 +164,8 @@ func (t *target) arrange(dst []byte, seq uint64, k Kind) []byte {
 	return dst
 }
 
+var gzipWriters = sync.Pool{New: func() any { return gzip.NewWriter(nil) }}
+
 // zip returns the body of scrape seq as one gzip member, out of a few that
 // are made once. It needs render.
 func (t *target) zip(seq uint64) []byte {
@@ -170,9 +173,11 @@ func (t *target) zip(seq uint64) []byte {
 		for i := range zipVariants {
 			t.body.patch(uint64(i))
 			var out bytes.Buffer
-			z := gzip.NewWriter(&out)
+			z := gzipWriters.Get().(*gzip.Writer)
+			z.Reset(&out)
 			z.Write(t.body.text)
 			z.Close()
+			gzipWriters.Put(z)
 			t.zipped = append(t.zipped, out.Bytes())
 		}
 	}

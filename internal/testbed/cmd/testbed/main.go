@@ -17,7 +17,7 @@ import (
 )
 
 func main() {
-	var cfg testbed.Config
+	cfg := testbed.Config{Fleet: testbed.FleetConfig{Precompress: true}}
 	flag.StringVar(&cfg.Addr, "addr", "127.0.0.1:9900", "`host:port` to listen on")
 	flag.IntVar(&cfg.Fleet.Targets, "targets", 200, "`number` of targets")
 	flag.IntVar(&cfg.Fleet.Series, "series", 1000, "`number` of series of each target")
