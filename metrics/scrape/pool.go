@@ -252,14 +252,17 @@ func (p *Pool) startLocked(t *target, d schedule.Due, unconfirmed bool) {
 	idle := t.turns == 0 && t.isDone()
 	t.turns++
 	t.back, t.confirmed, t.served = false, false, d.Slot
-	if idle && j.err == nil && p.set.credentials != nil && t.id.addr != "" && t.unusual != t.id {
+	switch canFetch := j.err == nil && p.set.credentials != nil && t.id.addr != "" && t.unusual != t.id; {
+	case canFetch && idle:
 		p.requestLocked(j)
-		return
+	case canFetch && j.id.usesTLS():
+		p.requestLaterLocked(j)
+	default:
+		p.turnLocked(t, func() {
+			j.start = time.Now()
+			p.settle(j, p.scrape(j))
+		})
 	}
-	p.turnLocked(t, func() {
-		j.start = time.Now()
-		p.settle(j, p.scrape(j))
-	})
 }
 
 // turnLocked does work for t in a goroutine, after all that was begun for t

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/divvy-collector/divvy/internal/httpauth"
 	"github.com/divvy-collector/divvy/internal/memory"
@@ -37,6 +38,24 @@ func (p *Pool) requestLocked(j *job) {
 	}
 }
 
+// requestLaterLocked is like requestLocked for a busy target. net/http would need a handshake of
+// its own, which an overloaded node cannot afford.
+func (p *Pool) requestLaterLocked(j *job) {
+	before := j.t.turn
+	j.turn = make(chan struct{})
+	j.t.turn = j.turn
+	p.wg.Add(1)
+	p.wg.Go(func() {
+		if before != nil {
+			<-before
+		}
+		j.start = time.Now()
+		p.sendRequests(j)
+	})
+}
+
+func (id *identity) usesTLS() bool { return strings.HasPrefix(id.url, "https:") }
+
 // sendRequests loads the credentials and passes the jobs to the fetch.Loop.
 func (p *Pool) sendRequests(jobs ...*job) {
 	var credentials *httpauth.Credentials
@@ -58,7 +77,7 @@ func (p *Pool) sendRequests(jobs ...*job) {
 			Since: j.since, Memory: j.set.cfg.Memory,
 			Done: func(pg fetch.Page, err error) { p.handleResponse(j, pg, err) },
 		}
-		if strings.HasPrefix(j.id.url, "https:") {
+		if j.id.usesTLS() {
 			r.TLS = credentials.TLS
 			p.replaceTLS(r.TLS)
 		}

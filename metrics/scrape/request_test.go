@@ -11,6 +11,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -95,4 +96,22 @@ func TestHTTP2OnlyTargetIsScraped(t *testing.T) {
 		await := startHTTPS(t, addr, config.HTTPClientConfig{EnableHTTP2: true, BearerToken: "a", TLSConfig: config.TLSConfig{CA: string(cert.CertPEM)}})
 		await("HTTP/2.0 Bearer a")
 	})
+}
+
+// The first scrapes time out, so that the following slots find the target busy.
+func TestScrapeOfABusyTargetNeedsNoOtherClient(t *testing.T) {
+	var requests atomic.Int32
+	srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.ProtoMajor != 1 {
+			t.Error("net/http has made a request")
+		}
+		if requests.Add(1) <= 4 {
+			<-r.Context().Done()
+		}
+		describeRequest(w, r)
+	}))
+	cert := testcert.New("target").Start(srv, "https")
+	t.Cleanup(srv.Close)
+	await := startHTTPS(t, srv.Listener.Addr().String(), config.HTTPClientConfig{EnableHTTP2: true, TLSConfig: config.TLSConfig{CA: string(cert.CertPEM)}})
+	await("HTTP/1.1")
 }
