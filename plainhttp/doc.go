@@ -12,11 +12,11 @@
 // What it reads, net/http reads the same way. The other way round is not wanted:
 // an answer of HTTP/1.0, one that comes before another or points elsewhere, one
 // without a length, trailers, extensions of chunks, and whatever two readers
-// could understand in two ways, is ErrUnusual. Then the caller leaves it to
-// net/http. Nothing is guessed.
+// could understand in two ways, is ErrUnusual. The caller then passes it to
+// ReadFinalResponse, which uses net/http.
 //
-// Invariant: it does no I/O, keeps no buffer, and allocates only for texts that
-// the caller asked for.
+// Invariant: ParseHead and Chunks do no I/O, keep no buffer, and allocate only for
+// texts that the caller asked for.
 //
 // It is not a client; metrics/scrape/fetch and deliver/post are.
 package plainhttp

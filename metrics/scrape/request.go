@@ -19,9 +19,7 @@ const inlineBytes = 256 << 10
 
 // requestLocked starts the scrape of an idle target with package fetch. It needs mu.
 func (p *Pool) requestLocked(j *job) {
-	j.turn = make(chan struct{})
-	j.t.turn = j.turn
-	p.wg.Add(1)
+	p.beginRequestLocked(j)
 	if !j.set.credentials.ReadsFiles() {
 		p.sendRequests(j)
 		return
@@ -41,10 +39,7 @@ func (p *Pool) requestLocked(j *job) {
 // requestLaterLocked is like requestLocked for a busy target. net/http would need a handshake of
 // its own, which an overloaded node cannot afford.
 func (p *Pool) requestLaterLocked(j *job) {
-	before := j.t.turn
-	j.turn = make(chan struct{})
-	j.t.turn = j.turn
-	p.wg.Add(1)
+	before := p.beginRequestLocked(j)
 	p.wg.Go(func() {
 		if before != nil {
 			<-before
@@ -119,6 +114,15 @@ func (p *Pool) retryWithLibrary(j *job) {
 		defer p.finishRequest(j)
 		p.settle(j, p.scrape(j))
 	})
+}
+
+// beginRequestLocked makes j the latest work of its target, until finishRequest. The result is
+// closed when the previous work has ended, and may be nil. It needs mu.
+func (p *Pool) beginRequestLocked(j *job) (before <-chan struct{}) {
+	before, j.turn = j.t.turn, make(chan struct{})
+	j.t.turn = j.turn
+	p.wg.Add(1)
+	return before
 }
 
 func (p *Pool) finishRequest(j *job) {
