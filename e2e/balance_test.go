@@ -82,11 +82,7 @@ func TestRollingUpgradeToEvenLoadAndBackCostsNoSlot(t *testing.T) {
 	for _, name := range names {
 		u.restart(name, "")
 	}
-	u.wait(2 * unevenEvery) // most targets have just moved, and a mix of both placements can look even
-	u.becomesEven(names...)
-	if u.lent(names...) == 0 {
-		t.Error("nothing is lent")
-	}
+	u.waitForEvenLoans(names...)
 	for i, name := range []string{"c", "b", "a"} {
 		u.restart(name, old)
 		if i > 0 {
@@ -116,7 +112,7 @@ func TestRollingUpgradeWithLoansCostsNoSlot(t *testing.T) {
 		u.node(name).program = old
 	}
 	from := u.join(names...)
-	u.becomesEven(names...)
+	u.waitForEvenLoans(names...)
 	for _, program := range []string{"", old} {
 		for _, name := range names {
 			u.restart(name, program)
@@ -138,7 +134,7 @@ func TestNodeOfAlloysKindEndsLoansAndCostsNoSlot(t *testing.T) {
 	names := []string{"a", "b", "c"}
 	u.prepare(names)
 	from := u.join(names...)
-	u.becomesEven(names...)
+	u.waitForEvenLoans(names...)
 	u.flawless(from, all)
 	foreign := startCkit(t, u.host+":12400", "z", u.addrs...)
 	u.until(unhurried, "all nodes take part", func() bool {

@@ -199,6 +199,17 @@ func (u *uneven) becomesEven(names ...string) {
 	})
 }
 
+// waitForEvenLoans waits for loans, and then until the load is even. Without loans it can look even
+// for a moment, while targets move to a new node. The names must be those of prepare.
+func (u *uneven) waitForEvenLoans(names ...string) {
+	u.t.Helper()
+	u.until(10*time.Minute, "there are loans", func() bool {
+		u.wait(time.Second)
+		return u.lent(names...) > 0
+	})
+	u.becomesEven(names...)
+}
+
 // worst returns what the busiest node has, over the mean.
 func (u *uneven) worst(names ...string) float64 {
 	loads, sum, most := u.book.loads(time.Now()), 0, 0
