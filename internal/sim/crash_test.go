@@ -217,3 +217,25 @@ func TestAPauseLeavesAHoleOfIntervalAndFiveSeconds(t *testing.T) {
 		return w.survived(settled-5*time.Second, 5*time.Second)
 	})
 }
+
+// The samples of a node's last scrapes end with its process, even if a pulse has followed them.
+func TestHeirsRepeatTheScrapesThatWereNotStored(t *testing.T) {
+	each(t, 20, func(seed uint64) string {
+		c := calm(seed)
+		c.Keys, c.Skew = 300, 0
+		w := New(c)
+		w.begin(3)
+		w.Run(time.Duration(seed) * 53 * time.Millisecond)
+		killed, victim := w.Now(), w.Node("node-1")
+		victim.Kill()
+		w.Run(10 * time.Second)
+		for i := range w.keys {
+			for slot := range w.slots(i, killed-commitTime+time.Millisecond, killed) {
+				if got := w.at(i, slot); got.count == 1 && got.by[0] == victim {
+					return w.describe(i, slot)
+				}
+			}
+		}
+		return ""
+	})
+}

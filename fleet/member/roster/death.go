@@ -9,13 +9,18 @@ import (
 // the regular tick. Tick alone sets no limit, because it also runs after each message.
 const reportInterval = 200 * time.Millisecond
 
+// storeLag is how long the samples of a scrape may be in memory only. The service of a dead node
+// ends that much before its last proof of life, so that its heirs repeat these scrapes. Pulses and
+// slots follow the same clock, so a pulse is usually sent while scrapes are running.
+const storeLag = 250 * time.Millisecond
+
 // markDown records a death and reports it: at once in a small cluster, otherwise with the next
 // batch. The dead node receives the report too, so that it can object if it is alive.
 func (r *Roster) markDown(now time.Time, l *life) {
 	peers := r.alive(now)
-	l.Down, l.DownAt = true, round(l.proof)
+	l.Down, l.DownAt = true, round(l.proof.Add(-storeLag))
 	r.changes++
-	r.died(now, l, l.DownAt)
+	r.died(now, l, round(l.proof))
 	if len(peers) > maxSmallPeers {
 		r.unreported = append(r.unreported, l)
 		return

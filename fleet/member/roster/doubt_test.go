@@ -23,7 +23,7 @@ func TestADeathNeedsAWitness(t *testing.T) {
 	r.Answered(at(10.2), "a", idOf("a"), false)
 	r.want(t, "a -3600, b -3600, c -3600") // the other one may know better
 	r.Answered(at(10.3), "a", idOf("a"), false)
-	r.want(t, "a -3600..10, b -3600, c -3600") // until its last pulse, by its own clock
+	r.want(t, "a -3600..9.75, b -3600, c -3600") // until storeLag before its last pulse, by its own clock
 	if got := r.did(); got != "tell a, tell b, tell c" {
 		t.Errorf("%s: a is told too, it might object", got)
 	}
@@ -37,7 +37,7 @@ func TestOneWitnessIsEnoughIfTheOtherIsSilent(t *testing.T) {
 	r.Doubt(at(10.1), "a", idOf("a"))
 	r.Answered(at(10.2), "a", idOf("a"), false)
 	r.run(10.5, 10.75, func(now time.Time) { r.pulse(now, "b", "c") })
-	r.want(t, "a -3600..10, b -3600, c -3600")
+	r.want(t, "a -3600..9.75, b -3600, c -3600")
 }
 
 func TestWhoIsVouchedForLives(t *testing.T) {
@@ -68,13 +68,13 @@ func TestOneDenialDoesNotEndWhoWasLongVouchedFor(t *testing.T) {
 		}
 	}
 	r.Answered(at(22.7), "a", idOf("a"), false)
-	r.want(t, "a -3600..10, b -3600")
+	r.want(t, "a -3600..9.75, b -3600")
 }
 
 func TestWithNobodyToAskADoubtIsEnough(t *testing.T) {
 	r := doubting("a")
 	r.Doubt(at(10.1), "a", idOf("a"))
-	r.want(t, "a -3600..10")
+	r.want(t, "a -3600..9.75")
 }
 
 func TestSilenceIsADoubt(t *testing.T) {
@@ -96,7 +96,7 @@ func TestSilenceOfEverybodyDuringALateTickIsOurs(t *testing.T) {
 	r.run(15.25, 17, nil)
 	r.want(t, "a -3600, b -3600")
 	r.run(17.25, 20, nil)
-	r.want(t, "a -3600..10, b -3600..10")
+	r.want(t, "a -3600..9.75, b -3600..9.75")
 }
 
 func TestWhoIsHeardIsNotBelievedDead(t *testing.T) {

@@ -38,7 +38,7 @@ type Entry struct {
 	From     time.Time // serves slots at or after From; zero: does not take part yet
 	Until    time.Time // serves slots before Until; zero: no end announced
 	Down     bool      // found dead
-	DownAt   time.Time // latest proof of life known to who found it dead
+	DownAt   time.Time // the last proof of life that the reporting node had, less storeLag
 
 	// Former are windows of this life that are over or were called off, the
 	// latest first: it was fenced, or moved its From. So who owned a slot that

@@ -78,7 +78,7 @@ func (r *Roster) merge(now time.Time, e Entry) bool {
 		r.do(Action{Do: Tell, Peer: l.Name, Addr: l.Addr, Entries: []Entry{e}})
 		return isExtended
 	case e.Down && !l.Down:
-		r.died(now, l, e.DownAt)
+		r.died(now, l, e.DownAt.Add(storeLag))
 	case l.Down && !e.Down:
 		r.contact.recordRevival(now)
 	}

@@ -10,7 +10,7 @@ func TestARestartInPlaceEndsTheFormerLife(t *testing.T) {
 	anew := serving("a")
 	anew.Instance, anew.From = NewInstance(at(11), 0), at(17)
 	r.Learn(at(11.5), anew)
-	r.want(t, "a -3600..10, a 17, b -3600")
+	r.want(t, "a -3600..9.75, a 17, b -3600")
 }
 
 // Whose clock went back at a restart has the lower instance. It knows that its
