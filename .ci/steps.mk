@@ -62,7 +62,7 @@ kube-slots: .cache/ci programs ## the same with a real Kubernetes API server
 	@$(E2E) -run 'Kubernetes.*Slot|Slot.*Kubernetes' -timeout 15m -at-once 8
 
 e2e: .cache/ci programs ## the other tests of the built binary; needs make package
-	@$(E2E) -skip 'Slot|Kubernetes|Debian' -timeout 20m -at-once 12 -image='$(IMAGE)'
+	@$(E2E) -skip 'Slot|Kubernetes|Debian' -timeout 20m -at-once 8 -image='$(IMAGE)'
 
 kube: .cache/ci programs ## the other tests with a real Kubernetes API server
 	@$(E2E) -run Kubernetes -skip Slot -timeout 20m -at-once 12

@@ -11,9 +11,9 @@ import (
 	"github.com/divvy-collector/divvy/internal/long"
 )
 
-// One node restarts with its disk and one without, all reload, and the third leaves.
+// One node restarts with its disk and one without, all reload, and the third leaves. The test
+// runs alone, because a span that waits three seconds for a processor misses the decision.
 func TestOtelPlannedChangesSplitNoTrace(t *testing.T) {
-	t.Parallel()
 	s := newSamplingCluster(t, 5*time.Second)
 	s.startAll()
 	s.restart("a", true)
