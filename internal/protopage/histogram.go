@@ -30,7 +30,13 @@ func (p *Parser) readHistogram(b []byte) bool {
 		}
 	}
 	p.family.layout = cmp.Or(p.family.layout, l)
-	return p.family.layout == l && (l&native == 0 || p.addNative(h)) && (l&classic == 0 || p.addClassic(h))
+	if p.family.layout != l || l&native != 0 && !p.addNative(h) {
+		return false
+	}
+	if l&classic != 0 {
+		p.metric.addClassic(h)
+	}
+	return true
 }
 
 // decodeHistogram replaces the content of h, and reuses its memory.
@@ -45,21 +51,19 @@ func decodeHistogram(h *dto.Histogram, b []byte) bool {
 	return h.Unmarshal(b) == nil
 }
 
-func (p *Parser) addClassic(h *dto.Histogram) bool {
-	m, count := &p.metric, float64(h.SampleCount)
-	m.samples = append(m.samples, sample{suffix: "_count", value: count}, sample{suffix: "_sum", value: h.SampleSum})
+func (m *metric) addClassic(h *dto.Histogram) {
+	m.addTotals(h.SampleCount, h.SampleSum)
 	h.Bucket = append(h.Bucket, dto.Bucket{UpperBound: math.Inf(1), CumulativeCount: h.SampleCount})
 	for i := range h.Bucket {
 		b := &h.Bucket[i]
 		m.samples = append(m.samples, sample{
-			suffix: "_bucket", bound: p.series.formatBound(b.UpperBound),
+			suffix: "_bucket", kind: bucketBound, bound: b.UpperBound,
 			value: cmp.Or(b.CumulativeCountFloat, float64(b.CumulativeCount)), exemplars: m.listExemplar(b.Exemplar),
 		})
 		if math.IsInf(b.UpperBound, 1) {
 			break
 		}
 	}
-	return p.series.addBound(bucketLabel)
 }
 
 func (p *Parser) addNative(from *dto.Histogram) bool {
@@ -82,7 +86,7 @@ func (p *Parser) addNative(from *dto.Histogram) bool {
 	if !isCompact(h.PositiveSpans, h.PositiveBuckets) || !isCompact(h.NegativeSpans, h.NegativeBuckets) {
 		h.Compact(0)
 	}
-	p.metric.samples = append(p.metric.samples, sample{native: h, exemplars: listNativeExemplars(from)})
+	p.metric.samples = append(p.metric.samples, sample{kind: noBound, native: h, exemplars: listNativeExemplars(from)})
 	return true
 }
 

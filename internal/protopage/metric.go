@@ -9,8 +9,9 @@ import (
 	"github.com/divvy-collector/divvy/internal/protofield"
 )
 
-// A metric is the decoded message Metric, without its labels.
+// A metric is the decoded message Metric.
 type metric struct {
+	labels           []byte // still encoded
 	samples          []sample
 	exemplars        []*dto.Exemplar // of all samples
 	timestamp, start int64
@@ -20,7 +21,8 @@ type metric struct {
 
 type sample struct {
 	suffix    string
-	bound     []byte // the value of le or quantile, or nil
+	kind      boundKind
+	bound     float64
 	value     float64
 	native    *histogram.Histogram
 	exemplars []*dto.Exemplar
@@ -35,14 +37,10 @@ var valueFields = [...]uint64{
 func (p *Parser) readMetric(b []byte) bool {
 	m, kind := &p.metric, p.family.kind
 	m.samples, m.exemplars, m.timestamp, m.start, p.next = m.samples[:0], m.exemplars[:0], 0, 0, 0
-	p.series.reset()
-	if kind == dto.MetricType_COUNTER || kind == dto.MetricType_GAUGE || kind == dto.MetricType_UNTYPED {
-		b = p.series.formatSorted(p.family.name, b)
-	}
+	m.labels, b = cutLabels(b)
 	var value []byte
 	for tag, content := range protofield.All(b) {
 		switch {
-		case tag == labelTag && p.series.encoded == nil && p.series.addLabel(content):
 		case tag == valueFields[kind]<<3|protofield.Bytes && value == nil:
 			value = content
 		case tag == 6<<3|protofield.Varint:
@@ -63,7 +61,7 @@ func (p *Parser) readMetric(b []byte) bool {
 }
 
 func (m *metric) readNumber(b []byte, isCounter bool) bool {
-	var s sample
+	s := sample{kind: noBound}
 	var seconds, nanos uint64
 	for tag, content := range protofield.All(b) {
 		switch {
@@ -117,9 +115,13 @@ func (p *Parser) readSummary(b []byte) bool {
 		return false
 	}
 	m.start = convertTime(s.StartTimestamp.GetSeconds(), s.StartTimestamp.GetNanos())
-	m.samples = append(m.samples, sample{suffix: "_count", value: float64(s.SampleCount)}, sample{suffix: "_sum", value: s.SampleSum})
+	m.addTotals(s.SampleCount, s.SampleSum)
 	for _, q := range s.Quantile {
-		m.samples = append(m.samples, sample{bound: p.series.formatBound(q.Quantile), value: q.Value})
+		m.samples = append(m.samples, sample{kind: quantileBound, bound: q.Quantile, value: q.Value})
 	}
-	return p.series.addBound(quantileLabel)
+	return true
+}
+
+func (m *metric) addTotals(count uint64, sum float64) {
+	m.samples = append(m.samples, sample{suffix: "_count", kind: noBound, value: float64(count)}, sample{suffix: "_sum", kind: noBound, value: sum})
 }

@@ -1,5 +1,6 @@
 // Package protopage parses Prometheus' protobuf exposition format as client libraries write it.
 // Unlike Prometheus' parser it builds and checks labels only on request, and reuses its memory.
+// In place of the text of a series it returns a key: equal keys mean equal labels.
 //
 // Invariant: unless IsUnusual reports true after all labels were requested, the results equal
 // those of Prometheus' parser, except that the latter skips exemplars of the second and later
@@ -40,7 +41,8 @@ type Parser struct {
 	metric  metric
 	next    int     // index in metric.samples
 	sample  *sample // the current one
-	series  series
+	key     []byte  // of its series; it begins with the name of the family
+	builder labels.ScratchBuilder
 
 	histograms []*histogram.Histogram // reused after Reset
 	used       int
@@ -82,7 +84,7 @@ func (p *Parser) Next() (textparse.Entry, error) {
 		case p.next < len(p.metric.samples):
 			p.sample = &p.metric.samples[p.next]
 			p.next++
-			if p.series.formatText(f.name, p.sample); p.sample.native != nil {
+			if p.key = appendKey(p.key[:len(f.name)], p.sample, p.metric.labels); p.sample.native != nil {
 				return textparse.EntryHistogram, nil
 			}
 			return textparse.EntrySeries, nil
@@ -111,8 +113,10 @@ func (p *Parser) readFamily() bool {
 		return false
 	}
 	f := &p.family
-	*f, p.page = family{rest: p.page[n:][:size]}, p.page[n:][size:]
-	for tag, content := range protofield.All(f.rest) {
+	fields := p.page[n:][:size]
+	*f, p.page = family{}, p.page[n:][size:]
+	for len(fields) > 0 {
+		tag, content, rest := protofield.Next(fields)
 		switch tag {
 		case 1<<3 | protofield.Bytes:
 			f.name = content
@@ -121,36 +125,40 @@ func (p *Parser) readFamily() bool {
 		case 3<<3 | protofield.Varint:
 			f.kind = dto.MetricType(protofield.Uint(content))
 		case metricTag:
-			f.metadata = withoutUnit
+			if f.rest == nil {
+				f.rest, f.metadata = fields, withoutUnit
+			}
 		case 5<<3 | protofield.Bytes:
 			f.unit = content
 		default:
 			return false
 		}
+		fields = rest
 	}
+	p.key = append(p.key[:0], f.name...)
 	if f.metadata != nil && len(f.unit) > 0 {
 		f.metadata = withUnit
 	}
 	return len(f.name) > 0 && utf8.Valid(f.name) && utf8.Valid(f.help) && f.kind >= 0 && int(f.kind) < len(metricTypes)
 }
 
-// Series returns the text, the timestamp and the value of a sample.
+// Series returns the key of the series, the timestamp and the value of a sample.
 func (p *Parser) Series() ([]byte, *int64, float64) {
 	if p.metric.timestamp == 0 {
-		return p.series.text, nil, p.sample.value
+		return p.key, nil, p.sample.value
 	}
-	return p.series.text, &p.metric.timestamp, p.sample.value
+	return p.key, &p.metric.timestamp, p.sample.value
 }
 
 // Histogram is like Series for a native histogram.
 func (p *Parser) Histogram() ([]byte, *int64, *histogram.Histogram, *histogram.FloatHistogram) {
-	text, t, _ := p.Series()
-	return text, t, p.sample.native, nil
+	key, t, _ := p.Series()
+	return key, t, p.sample.native, nil
 }
 
 // Labels builds the labels of a sample. Invalid ones are left empty, and make the page unusual.
 func (p *Parser) Labels(l *labels.Labels) {
-	*l = p.series.buildLabels()
+	*l = p.buildLabels()
 	p.unusual = p.unusual || l.IsEmpty()
 }
 
@@ -160,7 +168,7 @@ func (p *Parser) Exemplar(e *exemplar.Exemplar) bool {
 	if len(s.exemplars) == 0 {
 		return false
 	}
-	from, b := s.exemplars[0], &p.series.builder
+	from, b := s.exemplars[0], &p.builder
 	b.Reset()
 	for _, l := range from.Label {
 		b.Add(l.Name, l.Value)

@@ -79,7 +79,7 @@ func describePage(p textparse.Parser) (lines []string) {
 		}
 		var lset labels.Labels
 		p.Labels(&lset)
-		if add(text, lset, fmt.Sprint(value, p.StartTimestamp())); at != nil {
+		if add(lset, fmt.Sprint(value, p.StartTimestamp())); at != nil {
 			add(fmt.Sprint(*at))
 		}
 		for e := (exemplar.Exemplar{}); natives < 2 && p.Exemplar(&e); e = (exemplar.Exemplar{}) {
@@ -90,6 +90,7 @@ func describePage(p textparse.Parser) (lines []string) {
 
 // compareParsers reports whether p supports the page with all options.
 func compareParsers(t *testing.T, p *Parser, page []byte) bool {
+	compareNumbers(t, p, page)
 	for _, o := range []Options{{}, {Native: true}, {Native: true, Classic: true}} {
 		p.Reset(page, o)
 		got := describePage(p)
@@ -102,6 +103,59 @@ func compareParsers(t *testing.T, p *Parser, page []byte) bool {
 		}
 	}
 	return true
+}
+
+// listNumbers returns the key and the value of each float sample. It also checks that a key has
+// only one set of labels.
+func listNumbers(t *testing.T, p *Parser, accepts func() bool) (list []string) {
+	known := map[string]labels.Labels{}
+	for {
+		p.ReadNumbers(func(key []byte, value float64) bool {
+			ok := accepts()
+			if ok {
+				list = append(list, fmt.Sprintf("%q %v false false", key, value))
+			}
+			return ok
+		})
+		kind, err := p.Next()
+		if err != nil {
+			return append(list, err.Error())
+		}
+		if kind != textparse.EntrySeries {
+			continue
+		}
+		key, at, value := p.Series()
+		list = append(list, fmt.Sprintf("%q %v %t %t", key, value, at != nil, p.Exemplar(new(exemplar.Exemplar))))
+		lset := p.buildLabels()
+		if other, ok := known[string(key)]; ok && !labels.Equal(lset, other) {
+			t.Fatalf("%s and %s have the key %q", lset, other, key)
+		}
+		known[string(key)] = lset
+	}
+}
+
+// compareNumbers checks ReadNumbers against Next, and returns the number of samples that it has offered.
+func compareNumbers(t *testing.T, p *Parser, page []byte) (offered int) {
+	p.Reset(page, Options{})
+	want := listNumbers(t, p, func() bool { return false })
+	p.Reset(page, Options{})
+	if got := listNumbers(t, p, func() bool { offered++; return offered%4 != 0 }); !slices.Equal(want, got) {
+		t.Fatalf("%q (-Next +ReadNumbers):\n%s", page, cmp.Diff(want, got))
+	}
+	return offered
+}
+
+func TestReadNumbersReadsCountersWithStartTimestamps(t *testing.T) {
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(prometheus.NewCounter(prometheus.CounterOpts{Name: "c"}), prometheus.NewGauge(prometheus.GaugeOpts{Name: "g"}))
+	families, err := registry.Gather()
+	var page bytes.Buffer
+	for _, f := range families {
+		err = errors.Join(err, expfmt.NewEncoder(&page, expfmt.NewFormat(expfmt.TypeProtoDelim)).Encode(f))
+	}
+	if n := compareNumbers(t, new(Parser), page.Bytes()); n != 2 || err != nil {
+		t.Errorf("%d samples, want 2: %v", n, err)
+	}
 }
 
 func TestResultsEqualThoseOfPrometheus(t *testing.T) {

@@ -6,7 +6,6 @@ import (
 	"mime"
 
 	"github.com/divvy-collector/divvy/internal/memory"
-	"github.com/divvy-collector/divvy/internal/protopage"
 )
 
 // Media types that bodies come in.
@@ -106,16 +105,9 @@ func (w *Walk) readFormat(body []byte, contentType string) (err error) {
 		}
 		w.relearn()
 		w.outline = outline{rest: body}
-	case media == mediaProtobuf && byLine:
+	case media == mediaProtobuf && byLine && !w.memory.isUnusual:
 		w.relearn()
-		if w.protobuf == nil {
-			w.protobuf = new(protopage.Parser)
-		}
-		w.protobuf.Reset(body, protopage.Options{Native: w.target.Native, Classic: w.target.Classic})
-		if err := w.readEntries(w.protobuf, body); !w.protobuf.IsUnusual() {
-			return err
-		}
-		w.again()
+		return w.readProtobuf(body, contentType)
 	case w.by != nil:
 		w.relearn()
 	}

@@ -65,6 +65,8 @@ type Memory struct {
 	audited int32 // where the next audit is due, as an index
 	wrong   bool  // found by a scrape that failed, which left it as it is
 
+	isUnusual bool // a valid page in protobuf has needed Prometheus' parser
+
 	stamps map[telemetry.Handle]int64     // last timestamp of series that give their own
 	marks  map[telemetry.Handle]markStamp // last exemplar of series that have some
 }

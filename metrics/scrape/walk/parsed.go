@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/textparse"
 
+	"github.com/divvy-collector/divvy/internal/protopage"
 	"github.com/divvy-collector/divvy/metrics/exposition"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -49,7 +50,11 @@ func (w *Walk) parsed(body []byte, contentType string) error {
 // readEntries walks all entries of a parser for body.
 func (w *Walk) readEntries(p textparse.Parser, body []byte) error {
 	w.family.parsed = &telemetry.Metadata{}
+	own, _ := p.(*protopage.Parser)
 	for {
+		if own != nil {
+			w.readKnownNumbers(own)
+		}
 		kind, err := p.Next()
 		if errors.Is(err, io.EOF) {
 			w.noteLines(nil)
@@ -149,7 +154,7 @@ func (w *Walk) parsedSample(p textparse.Parser, kind textparse.Entry) (text []by
 	last := w.lastOf(h)
 	at, ok := w.admit(e, d.t)
 	if !ok {
-		w.noteRefused(d.text)
+		w.noteRefusedEntry(p, d.text)
 		return d.text, nil
 	}
 	if isNew {

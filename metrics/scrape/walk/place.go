@@ -8,7 +8,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/prometheus/prometheus/model/textparse"
+
 	"github.com/divvy-collector/divvy/metrics/exposition"
+	"github.com/divvy-collector/divvy/telemetry"
 )
 
 // placed returns err with the number of the line at which rest begins, a part of
@@ -78,7 +81,21 @@ func (l *Limits) tooLarge() error {
 
 // noteRefused keeps the text of the first sample that was refused.
 func (w *Walk) noteRefused(text []byte) {
-	if w.Refused == "" && w.Duplicates+w.OutOfOrder+w.OutOfBounds > 0 {
+	if w.needsExample() {
 		w.Refused = string(text)
 	}
+}
+
+// noteRefusedEntry is noteRefused for the sample of a parser. Protobuf has no readable text.
+func (w *Walk) noteRefusedEntry(p textparse.Parser, text []byte) {
+	if w.needsExample() && mediaOf(w.visit.Page.ContentType, w.rules.DefaultType) == mediaProtobuf {
+		var lset telemetry.Labels
+		p.Labels(&lset)
+		text = []byte(lset.String())
+	}
+	w.noteRefused(text)
+}
+
+func (w *Walk) needsExample() bool {
+	return w.Refused == "" && w.Duplicates+w.OutOfOrder+w.OutOfBounds > 0
 }

@@ -1,0 +1,47 @@
+package walk
+
+import (
+	"github.com/divvy-collector/divvy/internal/protopage"
+	"github.com/divvy-collector/divvy/telemetry"
+)
+
+// readProtobuf walks a page in protobuf. A target with an unusual page stays with Prometheus'
+// parser, because the two parsers identify series differently and each change resolves all again.
+func (w *Walk) readProtobuf(body []byte, contentType string) error {
+	if w.protobuf == nil {
+		w.protobuf = new(protopage.Parser)
+	}
+	w.protobuf.Reset(body, protopage.Options{Native: w.target.Native, Classic: w.target.Classic})
+	if err := w.readEntries(w.protobuf, body); !w.protobuf.IsUnusual() {
+		return err
+	}
+	w.again()
+	err := w.parsed(body, contentType)
+	w.memory.isUnusual = err == nil
+	return err
+}
+
+// readKnownNumbers reads samples for as long as each is of the expected series, as steady does for text.
+func (w *Walk) readKnownNumbers(p *protopage.Parser) {
+	if w.rebuilding || w.family.changed != "" || w.by != nil || w.rules.StartTimestamps {
+		return
+	}
+	p.ReadNumbers(func(key []byte, value float64) bool {
+		if w.at >= len(w.old) || w.at == w.due {
+			return false
+		}
+		switch e := &w.old[w.at]; {
+		case !e.is(w.hash(key), len(key)) || !e.intact():
+			return false
+		case e.flags == tracked:
+			w.batch.Samples = append(w.batch.Samples, telemetry.Sample{Handle: e.handle, T: w.now, V: value})
+			w.Added++
+			w.Appended++
+		case e.flags != 0 || e.handle != telemetry.Dropped:
+			return false
+		}
+		w.at++
+		w.Total++
+		return true
+	})
+}
