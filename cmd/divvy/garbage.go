@@ -31,9 +31,10 @@ const (
 	checkEvery   = 2 * time.Second  // the rate of allocations
 	weighEvery   = 10 * time.Second // the CPU time
 	releaseEvery = time.Minute
-	dearShare    = 0.25 // of the time, for collecting with thriftyPercent: too much
-	cheapShare   = 0.04 // with fastPercent: thriftyPercent will do
-	leastWork    = 0.05 // processors: with less, memory counts
+	startPeriod  = 20 * time.Second // whose bursts are not expected again
+	dearShare    = 0.25             // of the time, for collecting with thriftyPercent: too much
+	cheapShare   = 0.04             // with fastPercent: thriftyPercent will do
+	leastWork    = 0.05             // processors: with less, memory counts
 )
 
 // nextPercent returns how much garbage may pile up after a time in which the program kept
@@ -56,10 +57,12 @@ func limitPercent(percent int, busy float64, live uint64) int {
 	return percent
 }
 
-// isSteady reports whether a process that allocates so many bytes a second can afford restPercent,
-// which then means at most one collection in ten seconds.
-func isSteady(allocationRate float64, live uint64) bool {
-	return 10*allocationRate < float64(live)*restPercent/100
+// addExcess returns the allocated bytes beyond the rate at which restPercent means one collection
+// in ten seconds. excess is the result of the previous check. It is carried for up to a minute, so
+// the pauses between regular bursts do not count as rest.
+func addExcess(excess, allocated, live uint64) uint64 {
+	allowed := live * restPercent / 100 / uint64(10*time.Second/checkEvery)
+	return min(max(excess+allocated, allowed)-allowed, allowed*uint64(time.Minute/checkEvery))
 }
 
 // raisePercent raises the result of limitPercent for a node with so many peers and live bytes.
@@ -83,7 +86,7 @@ func weighGarbage(ctx context.Context, env func(string) string, watchPeers func(
 	}
 	check := time.NewTicker(checkEvery)
 	defer check.Stop()
-	t := garbageTuner{weighed: time.Now(), byTime: thriftyPercent, own: thriftyPercent, applied: thriftyPercent, busy: quietWork}
+	t := garbageTuner{started: time.Now(), weighed: time.Now(), byTime: thriftyPercent, own: thriftyPercent, applied: thriftyPercent, busy: quietWork}
 	t.work, t.garbage = collectorTime()
 	for counted := 0; ; {
 		peers, changed := watchPeers()
@@ -105,12 +108,13 @@ func weighGarbage(ctx context.Context, env func(string) string, watchPeers func(
 
 // A garbageTuner has the readings and decisions of weighGarbage.
 type garbageTuner struct {
-	weighed, released time.Time
-	work, garbage     float64 // of collectorTime, when it was weighed
-	busy              float64 // processors until then
-	allocated         uint64  // until the last check
-	kept              uint64  // live bytes after the last release
-	hadBurst          bool    // own was above restPercent since the last release
+	started, weighed, released time.Time
+	work, garbage              float64 // of collectorTime, when it was weighed
+	busy                       float64 // processors until then
+	allocated                  uint64  // until the last check
+	excess                     uint64  // see addExcess
+	kept                       uint64  // live bytes after the last release
+	hadBurst                   bool    // own was above restPercent since the last release
 
 	byTime, own, applied int // the percent by CPU time, also by the heap, and also by the peers
 }
@@ -124,7 +128,11 @@ func (t *garbageTuner) choosePercent(now time.Time) {
 		t.weighed, t.work, t.garbage = now, work, garbage
 	}
 	live, allocated := readLiveHeap(), readRuntimeBytes("/gc/heap/allocs:bytes")
-	if t.own = limitPercent(t.byTime, t.busy, live); isSteady(float64(allocated-t.allocated)/checkEvery.Seconds(), live) {
+	if now.Sub(t.started) < startPeriod {
+		t.excess = 0
+	}
+	t.own, t.excess = limitPercent(t.byTime, t.busy, live), addExcess(t.excess, allocated-t.allocated, live)
+	if t.excess == 0 {
 		t.own = restPercent
 	}
 	t.allocated, t.hadBurst = allocated, t.hadBurst || t.own != restPercent

@@ -45,8 +45,25 @@ func TestManyPeersDelayTheCollectionOfASmallHeap(t *testing.T) {
 	f(6, 500, 400<<20, 6)
 }
 
-func TestOnlyAProcessWithFewAllocationsIsSteady(t *testing.T) {
-	if !isSteady(100e3, 24e6) || isSteady(200e3, 24e6) || isSteady(0, 0) {
-		t.Error("the limit is not 0.6 % of the heap in a second")
+func TestPausesBetweenBurstsDoNotCountAsRest(t *testing.T) {
+	f := func(burst uint64, everyChecks, wantChecksAtRest int) {
+		t.Helper()
+		excess, atRest := uint64(0), 0
+		for i := range 100 {
+			var allocated uint64
+			if i%everyChecks == 0 {
+				allocated = burst
+			}
+			if excess = addExcess(excess, allocated, 24e6); excess == 0 {
+				atRest++
+			}
+		}
+		if atRest != wantChecksAtRest {
+			t.Errorf("%d bytes in %d checks: %d at rest, want %d", burst, everyChecks, atRest, wantChecksAtRest)
+		}
 	}
+	f(200e3, 1, 100)
+	f(400e3, 1, 0)
+	f(5e6, 5, 0)
+	f(1e9, 100, 70)
 }
