@@ -2,11 +2,15 @@ package protopage
 
 import (
 	"cmp"
+	"encoding/binary"
 	"math"
 	"slices"
 
 	"github.com/prometheus/prometheus/model/histogram"
 	dto "github.com/prometheus/prometheus/prompb/io/prometheus/client"
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/divvy-collector/divvy/internal/protofield"
 )
 
 // A layout is a set of the representations of a histogram.
@@ -48,7 +52,57 @@ func decodeHistogram(h *dto.Histogram, b []byte) bool {
 		Bucket: h.Bucket[:0], Exemplars: h.Exemplars[:0], StartTimestamp: h.StartTimestamp,
 		PositiveSpan: h.PositiveSpan[:0], PositiveDelta: h.PositiveDelta[:0], NegativeSpan: h.NegativeSpan[:0], NegativeDelta: h.NegativeDelta[:0],
 	}
-	return h.Unmarshal(b) == nil
+	return h.Unmarshal(decodeUsualFields(h, b)) == nil
+}
+
+// decodeUsualFields decodes the leading fields that most native histograms consist of, faster than
+// the generated decoder. It returns the other fields.
+func decodeUsualFields(h *dto.Histogram, b []byte) (rest []byte) {
+	for len(b) > 0 {
+		if b[0] == positiveDeltaTag {
+			h.PositiveDelta, b = appendDeltas(h.PositiveDelta, b)
+		}
+		var first, second uint64
+		tag, content, rest := protofield.Next(b)
+		switch {
+		case tag == 1<<3|protofield.Varint:
+			h.SampleCount = protofield.Uint(content)
+		case tag == 2<<3|protofield.Fixed64:
+			h.SampleSum = protofield.Float(content)
+		case tag == 5<<3|protofield.Varint:
+			h.Schema = decodeSigned(protofield.Uint(content))
+		case tag == 6<<3|protofield.Fixed64:
+			h.ZeroThreshold = protofield.Float(content)
+		case tag == 7<<3|protofield.Varint:
+			h.ZeroCount = protofield.Uint(content)
+		case tag == 12<<3|protofield.Bytes && readTwoVarints(content, &first, &second):
+			h.PositiveSpan = append(h.PositiveSpan, dto.BucketSpan{Offset: decodeSigned(first), Length: uint32(second)})
+		default:
+			return b
+		}
+		b = rest
+	}
+	return nil
+}
+
+func decodeSigned(v uint64) int32 { return int32(protowire.DecodeZigZag(v & math.MaxUint32)) }
+
+const positiveDeltaTag = 13<<3 | protofield.Varint
+
+// appendDeltas decodes the buckets with which b begins. Those of one and two bytes alternate at
+// random, so they share a path without a branch.
+func appendDeltas(list []int64, b []byte) (_ []int64, rest []byte) {
+	for len(b) > 2 && b[0] == positiveDeltaTag {
+		more := uint64(b[1] >> 7)
+		v, n := uint64(b[1]&0x7F)|more*uint64(b[2])<<7, 1+int(more)
+		if b[1]&b[2] >= 0x80 {
+			if v, n = binary.Uvarint(b[1:]); n <= 0 {
+				break
+			}
+		}
+		list, b = append(list, protowire.DecodeZigZag(v)), b[1+n:]
+	}
+	return list, b
 }
 
 func (m *metric) addClassic(h *dto.Histogram) {

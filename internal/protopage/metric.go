@@ -72,7 +72,7 @@ func (m *metric) readNumber(b []byte, isCounter bool) bool {
 			if s.exemplars = m.listExemplar(e); e.Unmarshal(content) != nil {
 				return false
 			}
-		case tag == 3<<3|protofield.Bytes && isCounter && readTimestamp(content, &seconds, &nanos):
+		case tag == 3<<3|protofield.Bytes && isCounter && readTwoVarints(content, &seconds, &nanos):
 			m.start = convertTime(int64(seconds), int32(nanos))
 		default:
 			return false
@@ -91,14 +91,15 @@ func (m *metric) listExemplar(e *dto.Exemplar) []*dto.Exemplar {
 	return m.exemplars[len(m.exemplars)-1:]
 }
 
-func readTimestamp(b []byte, seconds, nanos *uint64) bool {
+// readTwoVarints reads a message such as Timestamp or BucketSpan.
+func readTwoVarints(b []byte, first, second *uint64) bool {
 	for len(b) > 0 {
 		value, n := binary.Uvarint(b[1:])
 		switch {
 		case n > 0 && b[0] == 1<<3|protofield.Varint:
-			*seconds = value
+			*first = value
 		case n > 0 && b[0] == 2<<3|protofield.Varint:
-			*nanos = value
+			*second = value
 		default:
 			return false
 		}
