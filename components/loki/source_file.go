@@ -217,21 +217,15 @@ func (c *sourceFile) Health() component.Health {
 		return component.Health{State: component.Unhealthy, Message: lacking.Text}
 	}
 	const most = 5 // of those that are named
-	var problems []string
-	list := c.tailer.Status()
-	for _, s := range list {
-		if s.Problem != "" && !s.OnPurpose {
-			problems = append(problems, s.Path+": "+s.Problem)
-		}
-	}
+	problems, files := c.tailer.ListProblems()
 	if len(problems) == 0 {
-		text := fmt.Sprintf("logs: %d", len(list))
+		text := fmt.Sprintf("logs: %d", files)
 		if lacking.Text != "" {
 			text += "; " + lacking.Text
 		}
 		return component.Health{State: component.Healthy, Message: text}
 	}
-	text := fmt.Sprintf("cannot read %d of %d files: %s", len(problems), len(list), strings.Join(problems[:min(most, len(problems))], "; "))
+	text := fmt.Sprintf("cannot read %d of %d files: %s", len(problems), files, strings.Join(problems[:min(most, len(problems))], "; "))
 	if len(problems) > most {
 		text += "; …"
 	}

@@ -65,8 +65,14 @@ type Found struct {
 
 // Expand looks for files.
 func Expand(c Config, now time.Time) Found {
+	found, _ := search(c, now)
+	return found
+}
+
+// search is Expand, and also returns what the result depends on, apart from the age of files.
+func search(c Config, now time.Time) (Found, snapshot) {
 	var out Found
-	looked := look{dirs: map[string]bool{}, denied: map[string]bool{}}
+	looked := &look{dirs: map[string]bool{}, denied: map[string]bool{}}
 	for _, t := range c.Targets {
 		pattern, exclude := t.Get(Path), t.Get(Exclude)
 		if pattern == "" {
@@ -81,7 +87,7 @@ func Expand(c Config, now time.Time) Found {
 		}
 	}
 	out.Dirs, out.Denied = slices.Sorted(maps.Keys(looked.dirs)), slices.Sorted(maps.Keys(looked.denied))
-	return out
+	return out, looked.answers
 }
 
 // isOld reports whether a file has not changed for too long.
@@ -94,10 +100,13 @@ func (c Config) isOld(path string, now time.Time) bool {
 }
 
 // A look notes which directories were read, and which may not be.
-type look struct{ dirs, denied map[string]bool }
+type look struct {
+	dirs, denied map[string]bool
+	answers      snapshot
+}
 
 // files returns the absolute paths of the files that match.
-func (l look) files(pattern string) []string {
+func (l *look) files(pattern string) []string {
 	if abs, err := filepath.Abs(pattern); err == nil {
 		pattern = abs
 	}
@@ -113,7 +122,7 @@ func (l look) files(pattern string) []string {
 }
 
 // glob returns the files in f, the tree below base, that match.
-func (l look) glob(f fs.FS, base, pattern string) []string {
+func (l *look) glob(f fs.FS, base, pattern string) []string {
 	names, _ := doublestar.Glob(seenFS{f, base, l}, pattern, doublestar.WithFilesOnly()) // what cannot be read has no files
 	return names
 }
@@ -122,14 +131,19 @@ func (l look) glob(f fs.FS, base, pattern string) []string {
 type seenFS struct {
 	fs.FS
 	base string
-	look look
+	look *look
 }
 
 // ReadDir reads a directory.
 func (s seenFS) ReadDir(name string) ([]fs.DirEntry, error) {
 	dir := filepath.Join(s.base, name)
 	s.look.dirs[dir] = true
+	digest := digestDirectory(dir) // first, so that a change in between is noticed later
 	entries, err := fs.ReadDir(s.FS, name)
+	if err != nil {
+		digest = digestType(nil, err)
+	}
+	s.look.answers = append(s.look.answers, answer{dir, true, digest})
 	if errors.Is(err, fs.ErrPermission) {
 		s.look.denied[dir] = true
 	}
@@ -139,8 +153,10 @@ func (s seenFS) ReadDir(name string) ([]fs.DirEntry, error) {
 // Stat follows links.
 func (s seenFS) Stat(name string) (fs.FileInfo, error) {
 	about, err := fs.Stat(s.FS, name)
+	path := filepath.Join(s.base, name)
+	s.look.answers = append(s.look.answers, answer{path, false, digestType(about, err)})
 	if errors.Is(err, fs.ErrPermission) {
-		s.look.denied[filepath.Dir(filepath.Join(s.base, name))] = true
+		s.look.denied[filepath.Dir(path)] = true
 	}
 	return about, err
 }
@@ -212,15 +228,21 @@ func (f *Finder) Run(ctx context.Context) {
 	defer context.AfterFunc(ctx, notices.Wake)()
 	watched := watched{notices: notices, ids: map[string]notice.Dir{}}
 	var last []telemetry.Target
+	var searched Config
+	var found Found
+	var answers snapshot
 	for first := true; ctx.Err() == nil; first = false {
 		f.mu.Lock()
 		c := f.config
 		f.mu.Unlock()
 		began := time.Now()
-		found := Expand(c, began)
-		if watched.set(found.Dirs) {
-			found = Expand(c, began) // something may have come before it was watched
+		if max(c.OlderThan, searched.OlderThan) > 0 || !slices.EqualFunc(c.Targets, searched.Targets, labels.Equal) || !answers.isCurrent() {
+			found, answers = search(c, began)
 		}
+		if watched.set(found.Dirs) {
+			found, answers = search(c, began) // something may have come before it was watched
+		}
+		searched = c
 		f.keep(found)
 		if first || !slices.EqualFunc(found.Targets, last, labels.Equal) {
 			f.publish(found.Targets)

@@ -134,6 +134,21 @@ func (t *Tailer) Status() []Status {
 	return list
 }
 
+// ListProblems returns the unintended problems of files, each after its path, and the number of all
+// files. Unlike Status it allocates nothing for the other files.
+func (t *Tailer) ListProblems() (problems []string, files int) {
+	shown := t.shown.Load()
+	if shown == nil {
+		return nil, 0
+	}
+	for _, l := range *shown {
+		if p := l.state.problem.Load(); p != nil && p.text != "" && !p.intended {
+			problems = append(problems, l.path+": "+p.text)
+		}
+	}
+	return problems, len(*shown)
+}
+
 // Trouble returns the problem of all files: the sink rejects lines, or positions cannot be
 // written. It is empty if there is none.
 func (t *Tailer) Trouble() string {
