@@ -11,6 +11,7 @@ func (w *Walk) readProtobuf(body []byte, contentType string) error {
 	if w.protobuf == nil {
 		w.protobuf = new(protopage.Parser)
 	}
+	defer w.correctSeriesAdded()
 	w.protobuf.Reset(body, protopage.Options{Native: w.target.Native, Classic: w.target.Classic})
 	if err := w.readEntries(w.protobuf, body); !w.protobuf.IsUnusual() {
 		return err
@@ -19,6 +20,22 @@ func (w *Walk) readProtobuf(body []byte, contentType string) error {
 	err := w.parsed(body, contentType)
 	w.memory.isUnusual = err == nil
 	return err
+}
+
+// correctSeriesAdded leaves out known series that only have a new key, because the parser or the
+// order of their labels has changed.
+func (w *Walk) correctSeriesAdded() {
+	if w.SeriesAdded == 0 || len(w.old) == 0 {
+		return
+	}
+	added := make(map[telemetry.Handle]bool, len(w.resolved))
+	for _, h := range w.resolved {
+		added[h] = true
+	}
+	for _, e := range w.old {
+		delete(added, e.handle)
+	}
+	w.SeriesAdded = min(w.SeriesAdded, len(added))
 }
 
 // readKnownNumbers reads samples for as long as each is of the expected series, as steady does for text.
