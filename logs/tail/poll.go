@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"maps"
 	"math"
+	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -169,6 +170,9 @@ func (t *Tailer) handleMissing(p *target, err error, now time.Time) {
 	if !p.missing {
 		t.findRotatedFiles(p.log, now)
 		t.cfg.Log.Info("a file does not exist; it is read as soon as it does", "path", p.path)
+	}
+	if _, err := os.Lstat(p.path); err == nil { // a link, whose destination cannot be watched yet
+		p.watched, p.retry = false, time.Time{}
 	}
 	p.missing = true
 	t.reportProblem(p.log, p.path, nil)

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/divvy-collector/divvy/logs/notice"
 )
 
 // pack does what gzip does: the packed file has the time of the other, which is deleted.
@@ -217,4 +219,18 @@ func TestMissingFilesAreSaidOnce(t *testing.T) {
 	if looks > 50*240 {
 		t.Errorf("%d looks in a minute", looks)
 	}
+}
+
+// No notification reports that the destination of a dangling link has appeared.
+func TestDestinationOfADanglingLinkIsReadAtOnce(t *testing.T) {
+	r := newRig(t, Settings{}, "link.log")
+	notices, _ := notice.Open() // without them every target is polled
+	defer notices.Close()
+	r.notices = notices
+	r.do(os.Symlink("0.log", r.path("link.log")))
+	r.pass(2 * time.Second)
+	r.write("0.log", lines(0, 10))
+	r.poll(r.clock.Add(2 * time.Second)) // pass would check all targets
+	r.read1()
+	r.expect(upTo(10)...)
 }
