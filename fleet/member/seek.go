@@ -266,7 +266,7 @@ func (n *Node) heal(ctx context.Context) {
 		n.mu.Lock()
 		living := n.roster.Living(time.Now().Round(0))
 		n.mu.Unlock()
-		if addPeers(remembered, living) {
+		if hasLost := addLostPeers(remembered, n.Entries(), time.Now()); addPeers(remembered, living) || hasLost {
 			n.remember(remembered)
 		}
 		if addr := missing(remembered, living, turn); addr != "" {
@@ -290,6 +290,16 @@ func addPeers(remembered map[string]string, living []roster.Entry) (news bool) {
 		}
 	}
 	return news
+}
+
+// addLostPeers is like addPeers for those that have joined and were found dead between two turns of
+// heal. Without them, a split right after a join would last until the next lookup of peers. The
+// first entry is that of this node.
+func addLostPeers(remembered map[string]string, entries []roster.Entry, now time.Time) bool {
+	const maxAge = 30 * time.Second // of a death; a turn with failing requests takes less
+	return addPeers(remembered, slices.DeleteFunc(slices.Clone(entries), func(e roster.Entry) bool {
+		return !e.Down || e.Name == entries[0].Name || now.Sub(e.DownAt) > maxAge || remembered[e.Name] != ""
+	}))
 }
 
 // missing returns the address of one remembered peer that is not among the
