@@ -8,11 +8,11 @@ import (
 func TestSplitRightAfterTheJoinHeals(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		x, y := b.start("node-0", nil), b.start("node-1", nil)
-		if time.Sleep(time.Second); !x.Reaches("node-1") {
+		if b.pass(time.Second); !x.Reaches("node-1") {
 			t.Fatal("the nodes have not met")
 		}
 		b.net.Cut(func(string, string) bool { return true })
-		time.Sleep(time.Minute)
+		b.pass(time.Minute)
 		b.settles(time.Second, "one serves", 1, x)
 		b.net.Cut(nil)
 		b.settles(2*healEvery, "two serve again", 2, x, y)
