@@ -31,7 +31,7 @@ const (
 	checkEvery   = 2 * time.Second  // the rate of allocations
 	weighEvery   = 10 * time.Second // the CPU time
 	releaseEvery = time.Minute
-	startPeriod  = 20 * time.Second // whose bursts are not expected again
+	startPeriod  = 20 * time.Second // bursts in this period do not count as regular
 	dearShare    = 0.25             // of the time, for collecting with thriftyPercent: too much
 	cheapShare   = 0.04             // with fastPercent: thriftyPercent will do
 	leastWork    = 0.05             // processors: with less, memory counts

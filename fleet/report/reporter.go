@@ -87,7 +87,7 @@ type Peer struct {
 
 	From, Until time.Time // when it serves, as far as that is announced
 	Down        bool      // it was found dead
-	DownAt      time.Time // its last proof of life then
+	DownAt      time.Time // the end of its service, shortly before its last proof of life
 	Aside       string    // the reason why it stands aside; "": it does not
 	AsideAt     time.Time // the date from which it does
 

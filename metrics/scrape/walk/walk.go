@@ -16,7 +16,7 @@ import (
 )
 
 // A Walk turns one body into one batch, with the help of the target's memory
-// of the body before. It reads the memory and changes nothing in it until
+// of the body before. It reads the memory and changes none of its entries until
 // commit; so a walk that fails is forgotten by not committing it.
 //
 // The body and the memory are walked side by side. As long as line after line
