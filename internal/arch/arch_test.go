@@ -67,7 +67,15 @@ var mayImport = []struct {
 	{"internal/admission", []string{"internal/otelserver"}},
 	{"internal/listener", []string{"cell"}},
 	{"internal/otelserver", []string{"internal/listener"}},
-	{"internal/otelreceiver", []string{"internal/listener", "internal/otelserver"}},
+	{"internal/httpbody", nil},
+	{"internal/sourcemaps", nil},
+	{"internal/logbatch", []string{"internal/httpbody", "internal/logsource", "internal/writer", "logs", "logs/arrival", "telemetry"}},
+	{"internal/logdrain", []string{"cell", "internal/httpbody", "internal/logbatch"}},
+	{"internal/faro", []string{"internal/httpbody", "internal/logbatch", "internal/sourcemaps", "internal/writer"}},
+	{"internal/kafka", []string{"cell", "internal/httpbody", "internal/logbatch", "logs"}},
+	{"internal/hostprofile", []string{"cell", "profiles", "telemetry", "telemetry/live"}},
+	{"internal/otelexporter", []string{"deliver", "internal/kafka", "otel", "otel/wire"}},
+	{"internal/otelreceiver", []string{"internal/kafka", "internal/kafkastats", "internal/writer", "otel/wire", "internal/listener", "internal/otelserver"}},
 	{"internal/redact", []string{"telemetry/status"}},
 	{"internal/probe", []string{"telemetry/status"}},
 	{"panics", nil},
@@ -144,8 +152,8 @@ var mayImport = []struct {
 	{"components/args", []string{"local/text", "pipeline/component", "telemetry", "telemetry/status"}},
 	{"components/delivery", []string{"components/args", "deliver", "internal/writer", "pipeline/component", "telemetry/status"}},
 	{"components/finders", []string{"components/args", "discovery/", "local/dockerd"}},
-	{"components/listen", []string{"cell", "internal/listener", "local/text", "pipeline/component"}},
-	{"components/", []string{"cell", "internal/hostshare", "internal/podtargets", "internal/targetlist", "vfs", "internal/admission", "internal/cloudguard", "internal/connguard", "internal/consulguard", "internal/kafkastats", "internal/github", "internal/listener", "internal/otelreceiver", "internal/redact", "internal/relay", "internal/tailsampling", "internal/tdsguard", "internal/vaultlogin", "internal/writer", "telemetry", "telemetry/enrich", "telemetry/status", "telemetry/live", "pipeline/component", "components/args", "components/delivery", "components/exporter", "components/finders", "components/kubernetes", "components/listen", "components/loki", "components/otelcol", "components/pyroscope", "logs", "logs/", "metrics/", "profiles/", "discovery/", "exporters/", "fleet/once", "fleet/owner", "fleet/schedule", "local/", "kube/", "otel", "otel/", "rules"}},
+	{"components/listen", []string{"cell", "internal/listener", "local/text", "pipeline/component", "telemetry/status"}},
+	{"components/", []string{"cell", "internal/faro", "internal/hostprofile", "internal/kafka", "internal/logbatch", "internal/logdrain", "internal/logsource", "internal/otelexporter", "internal/sourcemaps", "internal/hostshare", "internal/podtargets", "internal/targetlist", "vfs", "internal/admission", "internal/cloudguard", "internal/connguard", "internal/consulguard", "internal/kafkastats", "internal/github", "internal/listener", "internal/otelreceiver", "internal/redact", "internal/relay", "internal/tailsampling", "internal/tdsguard", "internal/vaultlogin", "internal/writer", "telemetry", "telemetry/enrich", "telemetry/status", "telemetry/live", "pipeline/component", "components/args", "components/delivery", "components/exporter", "components/finders", "components/kubernetes", "components/listen", "components/loki", "components/otelcol", "components/pyroscope", "logs", "logs/", "metrics/", "profiles/", "discovery/", "exporters/", "fleet/once", "fleet/owner", "fleet/schedule", "local/", "kube/", "otel", "otel/", "rules"}},
 	{"docs", nil},
 	{"web/", []string{"cell", "docs", "internal/snippet", "internal/tap", "fleet/", "internal/listener", "internal/redact", "panics", "pipeline/", "telemetry", "telemetry/status", "telemetry/live", "web/"}},
 	{"internal/", []string{""}},
@@ -174,7 +182,7 @@ var pure = map[string][]string{
 }
 
 // testsOnly packages are imported by tests, by the demo and by the bench.
-var testsOnly = []string{"internal/arch", "internal/ci", "internal/fuzztest", "internal/configgen", "internal/long", "internal/memory/memorytest", "internal/sim", "internal/script", "internal/testbed", "internal/testcert", "internal/testport", "internal/memnet", "internal/kubetest", "internal/kubefake", "internal/dockerfake", "internal/kubeletfake", "internal/profileserver", "internal/receivers"}
+var testsOnly = []string{"internal/arch", "internal/ci", "internal/fuzztest", "internal/configgen", "internal/long", "internal/kafka/kafkatest", "internal/logbatch/logbatchtest", "internal/memory/memorytest", "internal/sim", "internal/script", "internal/testbed", "internal/testcert", "internal/testport", "internal/memnet", "internal/kubetest", "internal/kubefake", "internal/dockerfake", "internal/kubeletfake", "internal/profileserver", "internal/receivers"}
 
 func TestImportsPointDown(t *testing.T) {
 	for _, f := range sources(t) {
