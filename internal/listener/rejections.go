@@ -86,14 +86,14 @@ func (w *recordingWriter) Write(p []byte) (int, error) {
 	return w.ResponseWriter.Write(p)
 }
 
-// readMessage returns the text of the response, which OTLP and Connect wrap in a status.
+// readMessage returns the text of the response, which OTLP, Connect and Firehose wrap in a status.
 func (w *recordingWriter) readMessage() string {
 	var s status.Status
 	switch w.Header().Get("Content-Type") {
 	case "application/x-protobuf":
 		_ = proto.Unmarshal(w.body, &s)
 	case "application/json":
-		_ = json.Unmarshal(w.body, &struct{ Message *string }{&s.Message})
+		_ = json.Unmarshal(w.body, &struct{ Message, ErrorMessage *string }{&s.Message, &s.Message})
 	default:
 		s.Message = strings.TrimSpace(string(w.body))
 	}
