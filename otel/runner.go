@@ -1,6 +1,7 @@
 package otel
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -177,7 +178,7 @@ func (h host) GetExtensions() map[component.ID]component.Component { return h.ex
 func (h host) Report(e *componentstatus.Event) {
 	switch {
 	case componentstatus.StatusIsError(e.Status()):
-		h.report(fmt.Errorf("%s: %w", e.Status(), e.Err()))
+		h.report(cmp.Or(e.Err(), errors.New(e.Status().String())))
 	case e.Status() == componentstatus.StatusOK:
 		h.report(nil)
 	}

@@ -11,25 +11,61 @@ import (
 	"github.com/jcmturner/gokrb5/v8/iana/keyusage"
 	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
+	"github.com/twmb/franz-go/pkg/sasl"
+
+	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// logInWithGSSAPI authenticates a new connection to the broker on host (RFC 4752).
+// NewGSSAPI returns the login with Kerberos (RFC 4752) for a client of franz-go.
+func NewGSSAPI(s SASL) sasl.Mechanism {
+	return gssapiMechanism{&Config{SASL: &s, Dial: new(net.Dialer).DialContext}}
+}
+
+type gssapiMechanism struct{ config *Config }
+
+func (gssapiMechanism) Name() string { return "GSSAPI" }
+
+// Authenticate returns the first token for a broker. Its goroutine may belong to a library.
+func (m gssapiMechanism) Authenticate(ctx context.Context, address string) (session sasl.Session, token []byte, err error) {
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	err = supervise.Catch(func() error {
+		client, err := loadKerberosClient(m.config)
+		if err != nil {
+			return err
+		}
+		host, _, _ := net.SplitHostPort(address)
+		ticket, err := client.fetchServiceTicket(ctx, host)
+		if err != nil {
+			return err
+		}
+		session = gssapiSession{ticket.DecryptedEncPart.Key}
+		token, err = encodeInitialToken(ticket, m.config.SASL.Realm)
+		return err
+	})
+	return session, token, err
+}
+
+type gssapiSession struct{ key types.EncryptionKey }
+
+// Challenge returns the last token.
+func (s gssapiSession) Challenge(challenge []byte) (done bool, token []byte, err error) {
+	err = supervise.Catch(func() (err error) {
+		token, err = answerChallenge(challenge, s.key)
+		return err
+	})
+	return true, token, err
+}
+
+// logInWithGSSAPI authenticates a new connection to the broker on host.
 func (c *Config) logInWithGSSAPI(ctx context.Context, broker net.Conn, host string) error {
-	client, err := loadKerberosClient(c)
-	if err != nil {
-		return err
-	}
-	ticket, err := client.fetchServiceTicket(ctx, host)
-	if err != nil {
-		return err
-	}
-	token, err := encodeInitialToken(ticket, c.SASL.Realm)
+	session, token, err := gssapiMechanism{c}.Authenticate(ctx, net.JoinHostPort(host, "0"))
 	if err != nil {
 		return err
 	}
 	challenge, err := exchangeFrames(broker, token)
 	if err == nil {
-		token, err = answerChallenge(challenge, ticket.DecryptedEncPart.Key)
+		_, token, err = session.Challenge(challenge)
 	}
 	if err != nil {
 		return fmt.Errorf("read the token of the broker: %w", err)

@@ -1,0 +1,95 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/divvy-collector/divvy/internal/backoff"
+)
+
+const (
+	checkInterval = 5 * time.Second
+	errorLifetime = 2 * checkInterval // the client retries more often, so a lasting fault stays visible
+)
+
+// A healthCheck reports the faults that the client retries silently.
+type healthCheck struct {
+	report    func(error)
+	lastError atomic.Int64 // Unix ns
+}
+
+// noteError reports err, unless it is nil or the result of a stop.
+func (h *healthCheck) noteError(err error) {
+	if err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, kgo.ErrClientClosed) {
+		h.lastError.Store(time.Now().UnixNano())
+		h.report(err)
+	}
+}
+
+// OnBrokerConnect implements kgo.HookBrokerConnect. It ignores the configured addresses, of which
+// one is enough.
+func (h *healthCheck) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
+	if err != nil && broker.NodeID >= 0 {
+		h.noteError(fmt.Errorf("connect to broker %d at its advertised address: %w", broker.NodeID, err))
+	}
+}
+
+// checkCommit notes the errors of a commit. One that fails during a rebalance is repeated.
+func (h *healthCheck) checkCommit(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, response *kmsg.OffsetCommitResponse, err error) {
+	if err == nil {
+		for _, t := range response.Topics {
+			for _, p := range t.Partitions {
+				err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+			}
+		}
+	}
+	if err != nil && !errors.Is(err, kerr.RebalanceInProgress) {
+		h.noteError(fmt.Errorf("commit offsets: %w", err))
+	}
+}
+
+// watchTopics checks until ctx is done that a broker responds and has the topics.
+func (h *healthCheck) watchTopics(ctx context.Context, client *kgo.Client, topics []string) {
+	for ; ctx.Err() == nil; backoff.Sleep(ctx, checkInterval) {
+		h.noteError(checkMetadata(ctx, client, topics))
+		if ctx.Err() == nil && time.Since(time.Unix(0, h.lastError.Load())) > errorLifetime {
+			h.report(nil)
+		}
+	}
+}
+
+func checkMetadata(ctx context.Context, client *kgo.Client, topics []string) error {
+	ctx, cancel := context.WithTimeout(ctx, errorLifetime)
+	defer cancel()
+	if err := client.Ping(ctx); err != nil { // other requests would retry, and hide the cause
+		return fmt.Errorf("connect to Kafka: %w; check the brokers, TLS and the credentials", err)
+	}
+	request := kmsg.NewPtrMetadataRequest()
+	for _, name := range topics {
+		if !isPattern(name) {
+			request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+		}
+	}
+	if request.Topics == nil {
+		return nil
+	}
+	response, err := request.RequestWith(ctx, client)
+	if err != nil {
+		return fmt.Errorf("request metadata: %w", err)
+	}
+	for _, t := range response.Topics {
+		if err := kerr.ErrorForCode(t.ErrorCode); err != nil && t.Topic != nil {
+			return fmt.Errorf("topic %s: %w", *t.Topic, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,82 @@
+package kafka
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// An offsetMap holds an offset for each topic and partition.
+type offsetMap map[string]map[int32]kgo.EpochOffset
+
+func (m offsetMap) set(topic string, partition int32, offset kgo.EpochOffset) {
+	if m[topic] == nil {
+		m[topic] = map[int32]kgo.EpochOffset{}
+	}
+	m[topic][partition] = offset
+}
+
+// markOffsets sets the offsets for the next commit.
+func (c *consumer) markOffsets(client *kgo.Client) {
+	offsets := offsetMap{}
+	c.mu.Lock()
+	for _, p := range c.partitions {
+		offsets.set(p.Topic, p.Number, kgo.EpochOffset{Epoch: p.next.Epoch, Offset: p.Origin.Position(p.next.Offset)})
+	}
+	c.mu.Unlock()
+	client.MarkCommitOffsets(offsets)
+}
+
+// commitRevoked commits before other members get the partitions, so that they repeat nothing.
+func (c *consumer) commitRevoked(ctx context.Context, client *kgo.Client, revoked map[string][]int32) {
+	if err := client.CommitMarkedOffsets(ctx); err != nil {
+		c.health.noteError(fmt.Errorf("commit offsets: %w", err))
+	}
+	c.removePartitions(ctx, client, revoked)
+}
+
+func (c *consumer) removePartitions(_ context.Context, _ *kgo.Client, removed map[string][]int32) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for key, p := range c.partitions {
+		if slices.Contains(removed[key.topic], key.number) {
+			p.Origin.Close()
+			delete(c.partitions, key)
+		}
+	}
+}
+
+// commitStartOffsets replaces each offset that means "the end" with its number, and commits that.
+// Otherwise a partition that has had no record yet would skip those that arrive during a restart.
+func (c *consumer) commitStartOffsets(ctx context.Context, offsets map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
+	client, created := c.client.Get()
+	if client == nil {
+		<-created
+		client = c.client.Load()
+	}
+	isAtEnd := func(o kgo.Offset) bool { return o.EpochOffset().Offset == kgo.NewOffset().AtEnd().EpochOffset().Offset }
+	starts := offsetMap{}
+	for topic, partitions := range offsets {
+		if !slices.ContainsFunc(slices.Collect(maps.Values(partitions)), isAtEnd) {
+			continue
+		}
+		ends, err := kadm.NewClient(client).ListEndOffsets(ctx, topic)
+		if err != nil {
+			return nil, fmt.Errorf("list the offsets of %s: %w", topic, err)
+		}
+		for number, end := range ends[topic] {
+			if o, isAssigned := partitions[number]; isAssigned && isAtEnd(o) && end.Err == nil {
+				partitions[number] = kgo.NewOffset().At(end.Offset)
+				starts.set(topic, number, kgo.EpochOffset{Epoch: -1, Offset: end.Offset})
+			}
+		}
+	}
+	if len(starts) > 0 {
+		client.CommitOffsetsSync(ctx, starts, c.health.checkCommit)
+	}
+	return offsets, nil
+}
