@@ -1,0 +1,173 @@
+package otelexporter
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"iter"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+	"go.opentelemetry.io/collector/component"
+	"go.opentelemetry.io/collector/component/componentstatus"
+	"go.opentelemetry.io/collector/consumer"
+	"go.opentelemetry.io/collector/consumer/consumererror"
+	"go.opentelemetry.io/collector/exporter"
+	"go.opentelemetry.io/collector/pdata/pcommon"
+	"go.opentelemetry.io/collector/pdata/plog"
+	"go.opentelemetry.io/collector/pdata/pmetric"
+	"go.opentelemetry.io/collector/pdata/ptrace"
+
+	"github.com/divvy-collector/divvy/internal/accounting"
+)
+
+// File returns the factory of an exporter for files in the Collector's formats. The Collector's own
+// acknowledges buffered data, and empties its file at each reload. Without append and rotation, this
+// one empties only a file that was last written before the time started.
+func File(started time.Time) component.Factory {
+	return exporter.NewFactory(component.MustNewType("file"), newFileConfig,
+		exporter.WithLogs(createFileExporter[exporter.Logs](started), component.StabilityLevelBeta),
+		exporter.WithMetrics(createFileExporter[exporter.Metrics](started), component.StabilityLevelBeta),
+		exporter.WithTraces(createFileExporter[exporter.Traces](started), component.StabilityLevelBeta))
+}
+
+func createFileExporter[E any](started time.Time) func(context.Context, exporter.Settings, component.Config) (E, error) {
+	return func(_ context.Context, _ exporter.Settings, cfg component.Config) (_ E, err error) {
+		e := &fileExporter{cfg: cfg.(*fileConfig)}
+		if e.writer.rotation = e.cfg.Rotation.Get(); e.writer.rotation == nil && !e.cfg.Append {
+			e.writer.staleBefore = started
+		}
+		if e.cfg.Compression != "" {
+			level := zstd.EncoderLevelFromZstd(cmp.Or(int(e.cfg.Parameters.Level), 3))
+			e.compressor, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(level))
+		}
+		return any(e).(E), err
+	}
+}
+
+type fileExporter struct {
+	component.ShutdownFunc
+	cfg        *fileConfig
+	compressor *zstd.Encoder // may be nil
+	writer     fileWriter
+	host       component.Host
+	ledger     *accounting.Ledger
+}
+
+// Start creates the file, so that a wrong path shows before data arrives.
+func (e *fileExporter) Start(ctx context.Context, host component.Host) error {
+	if e.host, e.ledger = host, accounting.FromContext(ctx); e.cfg.GroupBy.Enabled {
+		return nil
+	}
+	return e.writer.appendFrame(e.cfg.Path, nil)
+}
+
+// Capabilities implements the consumers.
+func (*fileExporter) Capabilities() consumer.Capabilities {
+	return consumer.Capabilities{MutatesData: true}
+}
+
+// ConsumeLogs implements consumer.Logs.
+func (e *fileExporter) ConsumeLogs(_ context.Context, data plog.Logs) error {
+	groups := groupResources(e.cfg, data, plog.NewLogs, plog.Logs.ResourceLogs)
+	err := groups.writeFiles(e, new(plog.JSONMarshaler).MarshalLogs, new(plog.ProtoMarshaler).MarshalLogs)
+	if err == nil {
+		groups.countRejected(e.ledger, accounting.LogRecords, plog.Logs.LogRecordCount)
+	}
+	return err
+}
+
+// ConsumeMetrics implements consumer.Metrics.
+func (e *fileExporter) ConsumeMetrics(_ context.Context, data pmetric.Metrics) error {
+	groups := groupResources(e.cfg, data, pmetric.NewMetrics, pmetric.Metrics.ResourceMetrics)
+	err := groups.writeFiles(e, new(pmetric.JSONMarshaler).MarshalMetrics, new(pmetric.ProtoMarshaler).MarshalMetrics)
+	if err == nil {
+		groups.countRejected(e.ledger, accounting.DataPoints, pmetric.Metrics.DataPointCount)
+	}
+	return err
+}
+
+// ConsumeTraces implements consumer.Traces.
+func (e *fileExporter) ConsumeTraces(_ context.Context, data ptrace.Traces) error {
+	groups := groupResources(e.cfg, data, ptrace.NewTraces, ptrace.Traces.ResourceSpans)
+	err := groups.writeFiles(e, new(ptrace.JSONMarshaler).MarshalTraces, new(ptrace.ProtoMarshaler).MarshalTraces)
+	if err == nil {
+		groups.countRejected(e.ledger, accounting.Spans, ptrace.Traces.SpanCount)
+	}
+	return err
+}
+
+// encodeFrame returns a request as a line of JSON, or else with its length before it.
+//
+//	| length: 4, big-endian | request, compressed or not |
+func (e *fileExporter) encodeFrame(request []byte) []byte {
+	if e.compressor != nil {
+		request = e.compressor.EncodeAll(request, nil)
+	} else if e.cfg.Format == "json" {
+		return append(request, '\n')
+	}
+	return append(binary.BigEndian.AppendUint32(nil, uint32(len(request))), request...)
+}
+
+// fileGroups are the parts of one request.
+type fileGroups[D any] struct {
+	byPath   map[string]D
+	rejected D     // the resources without a path
+	reason   error // nil if there are none
+}
+
+type resourceItem[R any] interface {
+	Resource() pcommon.Resource
+	MoveTo(R)
+}
+
+type resourceList[R any] interface {
+	All() iter.Seq2[int, R]
+	AppendEmpty() R
+}
+
+// groupResources moves the resources of data to the parts for their files.
+func groupResources[D any, R resourceItem[R], L resourceList[R]](cfg *fileConfig, data D, newData func() D, list func(D) L) (g fileGroups[D]) {
+	if !cfg.GroupBy.Enabled {
+		return fileGroups[D]{byPath: map[string]D{cfg.Path: data}}
+	}
+	g.byPath, g.rejected = map[string]D{}, newData()
+	for _, r := range list(data).All() {
+		name, err := cfg.choosePath(r.Resource())
+		part, exists := g.byPath[name]
+		if err != nil {
+			part, g.reason = g.rejected, err
+		} else if !exists {
+			part = newData()
+			g.byPath[name] = part
+		}
+		r.MoveTo(list(part).AppendEmpty())
+	}
+	return g
+}
+
+// countRejected corrects the balance, in which all items of a successful call count as written.
+func (g fileGroups[D]) countRejected(ledger *accounting.Ledger, unit accounting.Unit, count func(D) int) {
+	if g.reason != nil {
+		n := int64(count(g.rejected))
+		ledger.Add(accounting.Entry{Unit: unit, Counts: accounting.Counts{Failed: n, Out: -n, Merged: -n}, Failure: accounting.Failure{Error: g.reason.Error()}})
+	}
+}
+
+func (g fileGroups[D]) writeFiles(e *fileExporter, marshal, marshalProto func(D) ([]byte, error)) error {
+	if e.cfg.Format == "proto" {
+		marshal = marshalProto
+	}
+	for name, data := range g.byPath {
+		request, err := marshal(data)
+		if err != nil {
+			return consumererror.NewPermanent(err)
+		}
+		if err := e.writer.appendFrame(name, e.encodeFrame(request)); err != nil {
+			componentstatus.ReportStatus(e.host, componentstatus.NewRecoverableErrorEvent(err))
+			return err
+		}
+	}
+	componentstatus.ReportStatus(e.host, componentstatus.NewEvent(componentstatus.StatusOK))
+	return nil
+}
