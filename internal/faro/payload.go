@@ -1,0 +1,180 @@
+package faro
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/divvy-collector/divvy/internal/sourcemaps"
+)
+
+// A payload is the body of a request.
+type payload struct {
+	Logs         []logItem
+	Exceptions   []exception
+	Measurements []measurement
+	Events       []event
+	Traces       json.RawMessage // OTLP
+	Meta         meta
+}
+
+// A text accepts any JSON value, because applications put numbers and objects where strings belong.
+type text string
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (t *text) UnmarshalJSON(value []byte) error {
+	if value[0] == '"' || value[0] == 'n' {
+		return json.Unmarshal(value, (*string)(t))
+	}
+	*t = text(value)
+	return nil
+}
+
+// common holds the fields of all items.
+type common struct {
+	Timestamp text
+	Context   map[string]text
+	Trace     struct {
+		TraceID text `json:"trace_id"`
+		SpanID  text `json:"span_id"`
+	}
+}
+
+type logItem struct {
+	common
+	Message, Level text
+}
+
+type exception struct {
+	common
+	Type, Value text
+	Stacktrace  struct{ Frames []sourcemaps.Frame }
+}
+
+type measurement struct {
+	common
+	Type   text
+	Values map[string]float64
+}
+
+type event struct {
+	common
+	Name, Domain text
+	Attributes   map[string]text
+}
+
+// meta describes the sender of all items of a payload.
+type meta struct {
+	SDK struct {
+		Name, Version text
+		Integrations  []struct{ Name, Version text }
+	}
+	App                 struct{ Name, Namespace, Release, Version, Environment text }
+	User, Session, Page struct {
+		ID, Email, Username, URL text
+		Attributes               map[string]text
+	}
+	Browser struct{ Name, Version, OS, Mobile, UserAgent, Language, ViewportWidth, ViewportHeight text }
+	View    struct{ Name text }
+}
+
+// The names, the order and the formats of the fields below are those that dashboards for Alloy expect.
+
+func (c common) startLine(kind text) (l line) {
+	if t, err := time.Parse(time.RFC3339Nano, string(c.Timestamp)); err == nil {
+		c.Timestamp = text(t.String())
+	}
+	l.addPairs("", "timestamp", c.Timestamp, "kind", kind)
+	return l
+}
+
+func (c common) addTrace(l *line) {
+	l.addPairs("", "traceID", c.Trace.TraceID, "spanID", c.Trace.SpanID)
+}
+
+func (i logItem) buildLine() line {
+	l := i.startLine("log")
+	l.addPairs("", "message", i.Message, "level", i.Level)
+	l.addMap("context_", i.Context)
+	i.addTrace(&l)
+	return l
+}
+
+func (e exception) buildLine() line {
+	stack := fmt.Appendf(nil, "%s: %s", e.Type, e.Value)
+	for _, f := range e.Stacktrace.Frames {
+		if f.Module != "" {
+			f.Filename = f.Module + "|" + f.Filename
+		}
+		stack = fmt.Appendf(stack, "\n  at %s (%s:%d:%d)", f.Function, f.Filename, f.Line, f.Column)
+	}
+	l := e.startLine("exception")
+	l.addPairs("", "type", e.Type, "value", e.Value, "stacktrace", text(stack), "hash", text(fmt.Sprint(xxh3.HashString(string(e.Value)))))
+	l.addMap("context_", e.Context)
+	e.addTrace(&l)
+	return l
+}
+
+func (m measurement) buildLine() line {
+	l, names := m.startLine("measurement"), slices.Sorted(maps.Keys(m.Values))
+	l.addPairs("", "type", m.Type)
+	for _, name := range names {
+		if name != "timestamp" && name != "kind" && name != "type" {
+			l = append(l, field{name, fmt.Sprintf("%f", m.Values[name])})
+		}
+	}
+	m.addTrace(&l)
+	l.addMap("context_", m.Context)
+	for _, name := range names {
+		l = append(l, field{"value_" + name, m.Values[name]})
+	}
+	return l
+}
+
+func (e event) buildLine() line {
+	l := e.startLine("event")
+	l.addPairs("event_", "name", e.Name, "domain", e.Domain)
+	l.addMap("event_data_", e.Attributes)
+	e.addTrace(&l)
+	return l
+}
+
+func (m *meta) buildLine() (l line) {
+	var integrations []string
+	for _, i := range m.SDK.Integrations {
+		integrations = append(integrations, string(i.Name+":"+i.Version))
+	}
+	a, b := m.App, m.Browser
+	l.addPairs("sdk_", "name", m.SDK.Name, "version", m.SDK.Version, "integrations", text(strings.Join(integrations, ",")))
+	l.addPairs("app_", "name", a.Name, "namespace", a.Namespace, "release", a.Release, "version", a.Version, "environment", a.Environment)
+	l.addPairs("user_", "email", m.User.Email, "id", m.User.ID, "username", m.User.Username)
+	l.addMap("user_attr_", m.User.Attributes)
+	l.addPairs("session_", "id", m.Session.ID)
+	l.addMap("session_attr_", m.Session.Attributes)
+	l.addPairs("page_", "id", m.Page.ID, "url", m.Page.URL)
+	l.addMap("page_attr_", m.Page.Attributes)
+	l.addPairs("browser_", "name", b.Name, "version", b.Version, "os", b.OS, "mobile", cmp.Or(b.Mobile, "false"),
+		"userAgent", b.UserAgent, "language", b.Language, "viewportWidth", b.ViewportWidth, "viewportHeight", b.ViewportHeight)
+	l.addPairs("view_", "name", m.View.Name)
+	return l
+}
+
+// An item becomes one line.
+type item interface{ buildLine() line }
+
+func (p *payload) listItems() []item {
+	return appendItems(appendItems(appendItems(appendItems(nil, p.Logs), p.Exceptions), p.Measurements), p.Events)
+}
+
+func appendItems[I item](list []item, more []I) []item {
+	for _, i := range more {
+		list = append(list, i)
+	}
+	return list
+}
