@@ -131,7 +131,7 @@ func writeCompressed(name string, write func(io.Writer) error) error {
 // writeArchive writes divvy-VERSION-OS-ARCH.tar.gz: the binary and what belongs to it, in
 // one folder.
 func (r *Release) writeArchive(b Binary) error {
-	top := fmt.Sprintf("divvy-%s-%s-%s", strings.TrimPrefix(r.Version, "v"), b.OS, b.Arch)
+	top := r.nameFiles(b)
 	files := []File{{Path: top + "/divvy", Source: b.Path, Mode: 0o755}}
 	for _, f := range r.common {
 		f.Path = strings.TrimPrefix(f.Path, "/usr/")

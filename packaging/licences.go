@@ -89,7 +89,7 @@ type goPackage struct {
 
 // linked returns the packages of others that b is linked from.
 func linked(source string, b Binary) ([]goPackage, error) {
-	cmd := exec.Command("go", "list", "-deps", "-json=ImportPath,Dir,Module", "./cmd/divvy")
+	cmd := exec.Command("go", "list", "-deps", "-tags="+b.Tags, "-json=ImportPath,Dir,Module", "./cmd/divvy")
 	cmd.Dir = source
 	cmd.Env = append(os.Environ(), "GOOS="+b.OS, "GOARCH="+b.Arch, "CGO_ENABLED=0")
 	out, err := cmd.Output()
@@ -148,7 +148,18 @@ func (p goPackage) collect(goRoot string, texts map[string]*statement, missing m
 	if !covered {
 		missing[p.ImportPath] = true
 	}
+	if p.ImportPath == "go.opentelemetry.io/ebpf-profiler/support" {
+		return addBPFLicence(p.Dir, owner, texts)
+	}
 	return nil
+}
+
+// addBPFLicence adds the GPL for the programs that the profiler embeds as data and loads into the kernel.
+func addBPFLicence(dir, module string, texts map[string]*statement) error {
+	text, err := os.ReadFile(filepath.Join(dir, "ebpf", "LICENSE"))
+	name := "the BPF programs of " + module + ", whose source is in the folder support/ebpf of that module"
+	texts[name] = &statement{text: string(text), of: map[string]bool{name: true}}
+	return err
 }
 
 // kindsOf returns the licences that a text holds.

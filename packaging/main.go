@@ -37,7 +37,17 @@ type Release struct {
 type Binary struct {
 	OS, Arch string
 	Path     string
+	Tags     string // of the build; the full variant has some, and beside others gets no package or image
 	info     *buildinfo.BuildInfo
+}
+
+// nameFiles returns the name of a binary's archive and list of parts, without the extension.
+func (r *Release) nameFiles(b Binary) string {
+	variant := "divvy"
+	if b.Tags != "" {
+		variant = "divvy-full"
+	}
+	return fmt.Sprintf("%s-%s-%s-%s", variant, strings.TrimPrefix(r.Version, "v"), b.OS, b.Arch)
 }
 
 func main() {
@@ -82,12 +92,16 @@ func openBinary(arg string) (Binary, error) {
 	if err != nil {
 		return Binary{}, err
 	}
+	b := Binary{OS: system, Arch: arch, Path: path, info: info}
 	for _, s := range info.Settings {
+		if s.Key == "-tags" {
+			b.Tags = s.Value
+		}
 		if s.Key == "GOOS" && s.Value != system || s.Key == "GOARCH" && s.Value != arch {
 			return Binary{}, fmt.Errorf("%s is not for %s: %s=%s", path, platform, s.Key, s.Value)
 		}
 	}
-	return Binary{OS: system, Arch: arch, Path: path, info: info}, nil
+	return b, nil
 }
 
 // Pack writes everything for the given binaries.
@@ -111,7 +125,7 @@ func (r *Release) Pack(binaries []Binary) error {
 		if err := errors.Join(r.writeArchive(b), r.writeParts(b)); err != nil {
 			return err
 		}
-		if b.OS != "linux" {
+		if b.OS != "linux" || b.Tags != "" && len(binaries) > 1 {
 			continue
 		}
 		linux = append(linux, b)

@@ -89,3 +89,19 @@ func TestLicencesAreRecognised(t *testing.T) {
 		t.Errorf("divvy's licence is %v", kinds)
 	}
 }
+
+func TestFullVariantHasItsOwnNameAndAllLicences(t *testing.T) {
+	b, name := Binary{OS: "linux", Arch: "amd64", Tags: "mongodb,cloudwatch"}, filepath.Join(t.TempDir(), "licences")
+	if got := (&Release{Version: "v1.2.3"}).nameFiles(b); got != "divvy-full-1.2.3-linux-amd64" {
+		t.Errorf("the name is %s", got)
+	}
+	if err := writeLicences("..", name, []Binary{b}); err != nil {
+		t.Fatal(err)
+	}
+	text, _ := os.ReadFile(name)
+	for _, want := range []string{"mongodb_exporter", "yet-another-cloudwatch-exporter", "the BPF programs of", "GNU GENERAL PUBLIC LICENSE"} {
+		if !bytes.Contains(text, []byte(want)) {
+			t.Errorf("the licences lack %q", want)
+		}
+	}
+}

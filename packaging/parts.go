@@ -69,6 +69,6 @@ func (r *Release) writeParts(b Binary) error {
 	if err != nil {
 		return err
 	}
-	name := fmt.Sprintf("divvy-%s-%s-%s.cdx.json", strings.TrimPrefix(r.Version, "v"), b.OS, b.Arch)
+	name := r.nameFiles(b) + ".cdx.json"
 	return os.WriteFile(filepath.Join(r.Out, name), append(text, '\n'), 0o644)
 }

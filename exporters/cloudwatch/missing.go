@@ -11,7 +11,7 @@ import (
 )
 
 // ErrMissing says why this build cannot ask CloudWatch.
-var ErrMissing = errors.New("this build has no exporter for CloudWatch: build divvy with the tag cloudwatch, as in GOFLAGS=-tags=cloudwatch make build")
+var ErrMissing = errors.New("this build has no exporter for CloudWatch: use the release archive divvy-full, or build divvy with the tag cloudwatch, as in GOFLAGS=-tags=cloudwatch make build")
 
 // Namespace returns name.
 func Namespace(name string) string { return name }

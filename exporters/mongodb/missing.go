@@ -9,7 +9,7 @@ import (
 )
 
 // ErrMissing says why this build cannot ask MongoDB.
-var ErrMissing = errors.New("this build has no exporter for MongoDB: build divvy with the tag mongodb, as in GOFLAGS=-tags=mongodb make build")
+var ErrMissing = errors.New("this build has no exporter for MongoDB: use the release archive divvy-full, or build divvy with the tag mongodb, as in GOFLAGS=-tags=mongodb make build")
 
 // New returns nothing that could answer.
 func New(Settings, *slog.Logger) http.Handler { return nil }
