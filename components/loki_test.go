@@ -74,8 +74,7 @@ func note(given map[string]bool, kind, block string, body ast.Body) {
 func TestMissingSourcesOfLogsAreNamed(t *testing.T) {
 	var text strings.Builder
 	missing := []string{
-		"loki.source.awsfirehose", "loki.source.azure_event_hubs", "loki.source.cloudflare", "loki.source.gcplog",
-		"loki.source.heroku", "loki.source.kafka", "loki.source.windowsevent",
+		"loki.source.cloudflare", "loki.source.gcplog",
 	}
 	for _, kind := range missing {
 		text.WriteString(kind + " \"a\" {\n  forward_to = []\n}\n")

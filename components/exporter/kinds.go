@@ -29,5 +29,6 @@ func Kinds() []component.Kind {
 		Static(),
 		Statsd(),
 		Unix(),
+		Windows(),
 	}
 }

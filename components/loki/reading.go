@@ -9,7 +9,6 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/divvy-collector/divvy/internal/supervise"
-	"github.com/divvy-collector/divvy/pipeline/component"
 	"github.com/divvy-collector/divvy/telemetry"
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
@@ -99,13 +98,8 @@ func (s *sourceSyslog) Losses() []status.Loss { return losses(s.metrics.Losses()
 // Sources returns the server.
 func (s *sourceAPI) Sources() []status.Source {
 	lines, waiting := s.receiver.Status()
-	one := status.Source{Name: "http " + s.server.Address(), Lines: lines, Lag: since(waiting)}
-	switch h := s.server.Health(); h.State {
-	case component.Healthy:
-		one.Open = true
-	case component.Unhealthy:
-		one.Err = h.Message
-	}
+	one := s.server.DescribeSource(lines)
+	one.Lag = since(waiting)
 	return []status.Source{one}
 }
 

@@ -72,6 +72,9 @@ func TestArgumentsAreThoseOfTheManual(t *testing.T) {
 	for _, r := range table(t) {
 		id := r.Block + "." + r.Name
 		for _, fault := range r.faults(all[r.Component], places[r.Component]) {
+			if own := r.Component + " " + id; deviations[own] != "" {
+				id = own
+			}
 			if reason, known := deviations[id]; known {
 				t.Logf("%s: %s: %s", id, fault, reason)
 				missed[id] = true
@@ -145,7 +148,9 @@ func (k *kind) try(path []string, text string) (any, error) {
 	if err := k.shape().translate(args.Elem(), m); err != nil {
 		return nil, err
 	}
-	replaceUnusable(m)
+	if replaceUnusable(m); k.adjust != nil {
+		k.adjust(m)
+	}
 	cfg := k.factory().CreateDefaultConfig()
 	return cfg, confmap.NewFromStringMap(m).Unmarshal(cfg)
 }
@@ -271,6 +276,16 @@ var deviations = map[string]string{
 	"thrift_http.compression_algorithms": whenMade,
 	"thrift_http.max_request_body_size":  whenMade,
 	"multiline.line_end_pattern":         "over UDP one that matches nothing",
+
+	"otelcol.exporter.kafka .encoding":                 "each signal has that default",
+	"otelcol.receiver.kafka .brokers":                  "it is optional, as in the Collector",
+	"otelcol.receiver.kafka .group_rebalance_strategy": whenMade,
+	"otelcol.receiver.kafka logs.encoding":             whenMade,
+	"otelcol.receiver.kafka logs.topics":               whenMade,
+	"otelcol.receiver.kafka metrics.encoding":          whenMade,
+	"otelcol.receiver.kafka metrics.topics":            whenMade,
+	"otelcol.receiver.kafka traces.encoding":           whenMade,
+	"otelcol.receiver.kafka traces.topics":             whenMade,
 }
 
 // whenMade is the reason of defaults that the component sets itself when it is made.

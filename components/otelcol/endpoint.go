@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/divvy-collector/divvy/internal/kafka"
 	kinds "github.com/divvy-collector/divvy/pipeline/component"
 )
 
@@ -113,5 +114,15 @@ func (k *kind) findDefects(args any) []kinds.Defect {
 	if names, _ := below(m, []string{"resolver", "static"})["hostnames"].([]string); slices.Contains(names, "") {
 		defects = append(defects, kinds.NewDefect(errors.New("an element is empty"), "resolver", "static", "hostnames"))
 	}
+	brokers, _ := m["brokers"].([]string)
+	defects = append(defects, kinds.ListDefect(kafka.CheckBrokers(brokers...), "brokers")...)
 	return defects
+}
+
+// checkSyslogEndpoint reports a host with a scheme or a port, to which the library would append its own.
+func checkSyslogEndpoint(m values) error {
+	if _, _, err := net.SplitHostPort(fmt.Sprint(m["endpoint"])); err == nil && m["network"] != "unix" {
+		return errors.New("endpoint: write only the host, and set the port with the argument port")
+	}
+	return nil
 }

@@ -15,11 +15,13 @@ type exception struct {
 	standard any                    // the language's default, where it is not the library's
 	typ      reflect.Type           // the language's
 	convert  func(any) (any, error) // makes the configuration's value of the language's
+
+	derivedFrom reflect.Type // replaces the library's type in the rules of shape
 }
 
 var text, secret = reflect.TypeFor[string](), reflect.TypeFor[alloytypes.Secret]()
 
-var objects = reflect.TypeFor[[]map[string]any]()
+var objects, boolean = reflect.TypeFor[[]map[string]any](), reflect.TypeFor[bool]()
 
 // exceptions by the type that has the field, for all components that share it, or by
 // component and place.
@@ -94,6 +96,29 @@ var exceptions = map[string]exception{
 	"otelcol.exporter.loadbalancing protocol.otlp.retry_on_failure": {name: "retry"},
 	"otelcol.exporter.loadbalancing protocol.otlp.client.endpoint":  {hidden: true},
 
+	"countconnector.Config.spans":          describeCounts("spans", "trace.span.count"),
+	"countconnector.Config.spanevents":     describeCounts("spanevents", "trace.span.event.count"),
+	"countconnector.Config.metrics":        describeCounts("metrics", "metric.count"),
+	"countconnector.Config.datapoints":     describeCounts("datapoints", "metric.datapoint.count"),
+	"countconnector.Config.logs":           describeCounts("logs", "log.record.count"),
+	"countconnector.Config.profiles":       {hidden: true},
+	"countconnector.MetricInfo.attributes": {name: "attributes"},
+
+	"configkafka.ClientConfig.auth":                      {name: "authentication"},
+	"configkafka.AuthenticationConfig.plain_text":        {name: "plaintext"},
+	"configkafka.PlainTextConfig.password":               {typ: secret},
+	"configkafka.SASLConfig.password":                    {typ: secret},
+	"configkafka.KerberosConfig.password":                {typ: secret},
+	"configkafka.MetadataRetryConfig.max":                {name: "max_retries"},
+	"configkafka.ConsumerConfig.heartbeat_interval":      {convert: positive},
+	"kafkaexporter.Config.profiles":                      {hidden: true},
+	"kafkaexporter.RecordPartitionerConfig.extension":    {hidden: true},
+	"kafkaexporter.RecordPartitionerConfig.round_robin":  {typ: boolean},
+	"kafkaexporter.RecordPartitionerConfig.least_backup": {typ: boolean},
+	"kafkaexporter.StickyKeyPartitionerConfig.hasher":    {standard: "sarama_compat"},
+	"otelcol.receiver.kafka message_marking.after":       {name: "after_execution"},
+	"otelcol.receiver.kafka message_marking.on_error":    {name: "include_unsuccessful"},
+
 	"intervalprocessor.Config.pass_through":           {name: "passthrough"},
 	"cumulativetodeltaprocessor.Config.max_staleness": {standard: "0s"},
 	"otelcol.receiver.zipkin endpoint":                {standard: "0.0.0.0:9411", convert: withPort},
@@ -147,6 +172,13 @@ var additions = map[string][]addition{
 	"otelcol.exporter.otlp sending_queue":          {maxBytes},
 	"otelcol.exporter.otlphttp sending_queue":      {maxBytes},
 	"otelcol.exporter.loadbalancing sending_queue": {maxBytes},
+	"otelcol.exporter.kafka sending_queue":         {maxBytes},
+	"otelcol.exporter.syslog sending_queue":        {maxBytes},
+	"otelcol.exporter.kafka ": {
+		{"topic", []string{"topic"}, text, nil},
+		{"encoding", []string{"encoding"}, text, nil},
+		{"allow_auto_topic_creation", []string{"producer", "allow_auto_topic_creation"}, boolean, nil},
+	},
 	"otelcol.auth.basic ": {
 		{"username", []string{"client_auth", "username"}, text, nil},
 		{"password", []string{"client_auth", "password"}, secret, nil},

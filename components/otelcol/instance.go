@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/divvy-collector/divvy/components/delivery"
@@ -150,6 +151,11 @@ func (k *kind) store(env kinds.Env, i *instance) (kinds.Instance[any], error) {
 // endpoint returns where the exporter sends to, for people.
 func (p plan) endpoint() string {
 	url, _ := p.values["endpoint"].(string)
+	if brokers, ok := p.values["brokers"].([]string); ok {
+		return strings.Join(brokers, ",")
+	} else if port, ok := p.values["port"]; ok {
+		return fmt.Sprint(url, ":", port)
+	}
 	return url
 }
 
@@ -165,6 +171,9 @@ func (p plan) hashDestination() string {
 		url, _ := p.values[name].(string)
 		urls = append(urls, url)
 	}
+	if p.values["brokers"] != nil { // topics and encodings
+		urls = append(urls, fmt.Sprint(p.values["logs"], p.values["metrics"], p.values["traces"]))
+	}
 	return writer.HashDestination(p.endpoint(), headers, urls...)
 }
 
@@ -173,6 +182,7 @@ func (p plan) settings() otel.StoreSettings {
 	queue, _ := p.values["sending_queue"].(values)
 	retry, _ := p.values["retry_on_failure"].(values)
 	s := otel.StoreSettings{Lanes: 10, MinBackoff: 5 * time.Second, MaxBackoff: 30 * time.Second, Needs: otel.NeedsOf(p.extensions)}
+	s.Needs.Headers = append(s.Needs.Headers, listKafkaHeaders(p.values)...)
 	s.URL, s.Destination = p.endpoint(), p.hashDestination()
 	s.MaxBytes, _ = queue[maxBytes.name].(int64)
 	if n, ok := queue["num_consumers"].(int64); ok {

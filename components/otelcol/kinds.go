@@ -15,7 +15,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
+	"github.com/open-telemetry/opentelemetry-collector-contrib/connector/countconnector"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/bearertokenauthextension"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/headerssetterextension"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/oauth2clientauthextension"
@@ -33,6 +35,7 @@ import (
 	"go.opentelemetry.io/collector/processor/memorylimiterprocessor"
 
 	"github.com/divvy-collector/divvy/internal/admission"
+	"github.com/divvy-collector/divvy/internal/otelexporter"
 	"github.com/divvy-collector/divvy/internal/otelreceiver"
 	"github.com/divvy-collector/divvy/otel"
 	"github.com/divvy-collector/divvy/otel/batch"
@@ -54,6 +57,7 @@ type kind struct {
 	samples  bool               // keeps spans in memory for long, so it has a journal of ours before it
 	balances bool               // is our balancer: see balancing
 	check    func(values) error // finds mistakes that the library does not; may be nil
+	adjust   func(values)       // rewrites arguments that the library has in another form; may be nil
 	shape    func() *shape
 
 	delegatesDeltas bool // has a deltaBypass
@@ -62,20 +66,25 @@ type kind struct {
 
 // carried lists the components in the order of the manual.
 func carried() []*kind {
+	started := time.Now()
 	return []*kind{
 		{name: "otelcol.auth.basic", factory: of(basicAuth)},
 		{name: "otelcol.auth.bearer", factory: of(bearertokenauthextension.NewFactory)},
 		{name: "otelcol.auth.headers", factory: of(headerssetterextension.NewFactory)},
 		{name: "otelcol.auth.oauth2", factory: of(oauth2clientauthextension.NewFactory)},
 		{name: "otelcol.auth.sigv4", factory: of(sigV4)},
+		{name: "otelcol.connector.count", factory: of(countconnector.NewFactory)},
 		{name: "otelcol.connector.host_info", factory: of(hostinfo.NewFactory)},
 		{name: "otelcol.connector.servicegraph", factory: of(admission.ServiceGraph)},
 		{name: "otelcol.connector.spanlogs", factory: of(spanlogs.NewFactory)},
 		{name: "otelcol.connector.spanmetrics", factory: of(spanmetrics.NewFactory)},
 		{name: "otelcol.exporter.debug", factory: of(debugexporter.NewFactory)},
+		{name: "otelcol.exporter.file", factory: func() component.Factory { return otelexporter.File(started) }},
+		{name: "otelcol.exporter.kafka", factory: otelexporter.Kafka, stored: true, adjust: adjustKafkaExporter, check: checkKafkaEncodings},
 		{name: "otelcol.exporter.loadbalancing", factory: of(balancingFactory), balances: true},
 		{name: "otelcol.exporter.otlp", factory: export.GRPC, stored: true},
 		{name: "otelcol.exporter.otlphttp", factory: export.HTTP, stored: true},
+		{name: "otelcol.exporter.syslog", factory: otelexporter.Syslog, stored: true, check: checkSyslogEndpoint},
 		{name: "otelcol.processor.attributes", factory: of(attributesprocessor.NewFactory), compiles: true},
 		{name: "otelcol.processor.batch", factory: of(batch.NewFactory), preservesDeltas: true},
 		{name: "otelcol.processor.cumulativetodelta", factory: newCumulativeToDelta},
@@ -94,6 +103,7 @@ func carried() []*kind {
 		{name: "otelcol.receiver.filelog", factory: ofLines(filelogreceiver.NewFactory), compiles: true},
 		{name: "otelcol.receiver.fluentforward", factory: of(otel.FluentForward)},
 		{name: "otelcol.receiver.jaeger", factory: of(otelreceiver.Jaeger)},
+		{name: "otelcol.receiver.kafka", factory: of(otelreceiver.Kafka), compiles: true},
 		{name: "otelcol.receiver.otlp", factory: of(otel.OTLP)},
 		{name: "otelcol.receiver.syslog", factory: ofLines(otelreceiver.Syslog), compiles: true},
 		{name: "otelcol.receiver.tcplog", factory: ofLines(otelreceiver.TCPLog), compiles: true},

@@ -14,7 +14,7 @@ func listSignals(name string) []string {
 	switch name = strings.TrimPrefix(name, "otelcol."); name {
 	case "exporter.prometheus", "processor.cumulativetodelta", "processor.deltatocumulative", "processor.interval", "processor.metric_start_time":
 		return []string{"metrics"}
-	case "exporter.loki":
+	case "exporter.loki", "exporter.syslog":
 		return []string{"logs"}
 	case "processor.probabilistic_sampler":
 		return []string{"logs", "traces"}

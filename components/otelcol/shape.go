@@ -1,6 +1,7 @@
 package otelcol
 
 import (
+	"cmp"
 	"encoding"
 	"fmt"
 	"reflect"
@@ -31,7 +32,8 @@ import (
 //	authenticator, ID of an extension  handler of otelcol.auth.*
 //
 // Each attribute is a pointer: nil is what nobody has written. What the rules do not say
-// is in exceptions.
+// is in exceptions. A field whose key differs from its name has the key in the tag "collector",
+// for package convert.
 type shape struct {
 	typ    reflect.Type
 	fields []field // in the order of those of typ
@@ -76,9 +78,11 @@ func (d *deriver) add(f field, t reflect.Type, tag string) {
 	if slices.ContainsFunc(d.fields, func(other field) bool { return other.name == f.name }) {
 		return
 	}
-	d.tagged = append(d.tagged, reflect.StructField{
-		Name: fmt.Sprintf("F%d", len(d.fields)), Type: t, Tag: reflect.StructTag(fmt.Sprintf(`alloy:"%s,%s"`, f.name, tag)),
-	})
+	tag = fmt.Sprintf(`alloy:"%s,%s"`, f.name, tag)
+	if key := strings.Join(f.key, "::"); key != f.name {
+		tag += fmt.Sprintf(" collector:%q", key)
+	}
+	d.tagged = append(d.tagged, reflect.StructField{Name: fmt.Sprintf("F%d", len(d.fields)), Type: t, Tag: reflect.StructTag(tag)})
 	d.fields = append(d.fields, f)
 }
 
@@ -115,6 +119,7 @@ func (d *deriver) all(t reflect.Type, key []string) {
 
 // one adds the field f, whose type in the configuration is t.
 func (d *deriver) one(f field, t reflect.Type, optional bool, x exception) {
+	t = cmp.Or(x.derivedFrom, t)
 	many := t.Kind() == reflect.Slice && t != headers && isBlock(t.Elem())
 	if many && x.typ == nil {
 		f.name = singular(f.name)

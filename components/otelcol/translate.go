@@ -44,7 +44,13 @@ func (f field) translate(v reflect.Value, m values) error {
 			}
 			list[i] = one
 		}
-		put(m, f.key, list)
+		if f.convert == nil {
+			put(m, f.key, list)
+			return nil
+		}
+		converted, err := f.convert(list)
+		put(m, f.key, converted)
+		return err
 	case f.many, v.IsNil() && f.standard == nil:
 	case v.IsNil():
 		put(m, f.key, f.standard)
@@ -113,7 +119,9 @@ func (k *kind) configure(args any) (component.Config, values, error) {
 	if err := k.shape().translate(reflect.ValueOf(args), m); err != nil {
 		return nil, nil, err
 	}
-	replaceUnusable(m)
+	if replaceUnusable(m); k.adjust != nil {
+		k.adjust(m)
+	}
 	cfg, err := k.decode(m)
 	if err == nil && k.stored {
 		own := maps.Clone(m)

@@ -25,6 +25,14 @@ var families = []string{
 	"mimir", "otelcol", "prometheus", "pyroscope", "remote",
 }
 
+// alternatives complete the message for components that only wrap another program.
+var alternatives = map[string]string{
+	"beyla.ebpf": "; run Beyla beside divvy with OTEL_EXPORTER_OTLP_ENDPOINT=http://127.0.0.1:4318, " +
+		"and receive its data with otelcol.receiver.otlp and a block http",
+	"pyroscope.java": "; start the JVM with -javaagent:pyroscope.jar and PYROSCOPE_SERVER_ADDRESS=http://127.0.0.1:8080, " +
+		"and receive its profiles with pyroscope.receive_http",
+}
+
 // lacking reports block b, whose kind divvy does not have.
 func (p *problems) lacking(b *ast.BlockStmt) {
 	p.header(b, "divvy has no component %s yet", b.GetBlockName())
@@ -58,7 +66,7 @@ func Summary(ds diag.Diagnostics) diag.Diagnostics {
 		if count[kind] > 1 {
 			blocks = fmt.Sprintf("%d blocks", count[kind])
 		}
-		d.Message += " (" + blocks + ")"
+		d.Message += " (" + blocks + ")" + alternatives[kind]
 		out = append(out, d)
 	}
 	return append(out, rest...)

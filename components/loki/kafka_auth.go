@@ -1,0 +1,102 @@
+package loki
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/grafana/alloy/syntax/alloytypes"
+	"github.com/prometheus/common/config"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
+
+	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/internal/kafka"
+)
+
+// kafkaAuthentication is the block authentication of loki.source.kafka.
+type kafkaAuthentication struct {
+	Type string    `alloy:"type,attr,optional"`
+	TLS  args.TLS  `alloy:"tls_config,block,optional"`
+	SASL kafkaSASL `alloy:"sasl_config,block,optional"`
+}
+
+type kafkaSASL struct {
+	Mechanism string            `alloy:"mechanism,attr,optional"`
+	User      string            `alloy:"user,attr,optional"`
+	Password  alloytypes.Secret `alloy:"password,attr,optional"`
+	UseTLS    bool              `alloy:"use_tls,attr,optional"`
+	TLS       args.TLS          `alloy:"tls_config,block,optional"`
+	OAuth     *kafkaOAuth       `alloy:"oauth_config,block,optional"`
+}
+
+type kafkaOAuth struct {
+	Provider string   `alloy:"token_provider,attr"`
+	Scopes   []string `alloy:"scopes,attr"`
+}
+
+const oauthBearer = "OAUTHBEARER"
+
+// SetToDefault sets the documented defaults.
+func (a *kafkaAuthentication) SetToDefault() {
+	*a = kafkaAuthentication{Type: "none"}
+	a.SASL.SetToDefault()
+}
+
+// Validate reports an unknown type.
+func (a *kafkaAuthentication) Validate() error {
+	if !slices.Contains([]string{"", "none", "ssl", "sasl"}, a.Type) {
+		return fmt.Errorf("type %q is not known; use none, ssl or sasl", a.Type)
+	}
+	return nil
+}
+
+// SetToDefault sets the documented defaults.
+func (s *kafkaSASL) SetToDefault() { *s = kafkaSASL{Mechanism: "PLAIN"} }
+
+// Validate reports an unknown mechanism or token provider.
+func (s *kafkaSASL) Validate() error {
+	if s.Mechanism != oauthBearer {
+		_, err := s.newLogin()
+		return err
+	}
+	if s.OAuth == nil || s.OAuth.Provider != "azure" {
+		return errors.New(`mechanism OAUTHBEARER needs a block oauth_config with token_provider = "azure"`)
+	}
+	return nil
+}
+
+func (s *kafkaSASL) newLogin() (sasl.Mechanism, error) {
+	if s.Mechanism == oauthBearer {
+		return kafka.NewAzureLogin(s.OAuth.Scopes)
+	}
+	return kafka.NewPasswordLogin(cmp.Or(s.Mechanism, "PLAIN"), s.User, string(s.Password))
+}
+
+// loadOptions returns the options of a client for TLS and SASL.
+func (a *kafkaAuthentication) loadOptions() (options []kgo.Opt, err error) {
+	secure, usesTLS := a.TLS, a.Type == "ssl"
+	if a.Type == "sasl" {
+		login, err := a.SASL.newLogin()
+		if err != nil {
+			return nil, err
+		}
+		options, secure, usesTLS = []kgo.Opt{kgo.SASL(login)}, a.SASL.TLS, a.SASL.UseTLS
+	}
+	if !usesTLS {
+		return options, nil
+	}
+	// Each connection reads the files again, so that certificates can be rotated.
+	return append(options, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+		cfg, err := config.NewTLSConfig(new(secure.Prometheus()))
+		if err != nil {
+			return nil, err
+		}
+		return (&tls.Dialer{NetDialer: &net.Dialer{Timeout: 10 * time.Second}, Config: cfg}).DialContext(ctx, network, address)
+	})), nil
+}

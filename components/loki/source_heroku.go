@@ -1,0 +1,50 @@
+package loki
+
+import (
+	"errors"
+	"net/http"
+
+	"github.com/divvy-collector/divvy/components/listen"
+	"github.com/divvy-collector/divvy/internal/logbatch"
+	"github.com/divvy-collector/divvy/internal/logdrain"
+	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry/live"
+)
+
+// SourceHeroku is the kind loki.source.heroku.
+func SourceHeroku() component.Kind {
+	return component.Of[herokuArguments, component.None]("loki.source.heroku", newSourceHeroku).Shows(live.Logs)
+}
+
+type herokuArguments struct {
+	Labels map[string]string `alloy:"labels,attr,optional"`
+	Drain  drainArguments    `alloy:",squash"`
+}
+
+// SetToDefault sets the documented defaults.
+func (a *herokuArguments) SetToDefault() { *a = herokuArguments{Drain: newDrainArguments()} }
+
+// Validate reports all invalid arguments.
+func (a *herokuArguments) Validate() error {
+	return errors.Join(a.Drain.validate(), checkLabels(a.Labels))
+}
+
+type sourceHeroku struct{ drain }
+
+func newSourceHeroku(env component.Env, a herokuArguments) (component.Instance[herokuArguments], error) {
+	cfg := newDrainConfig(env, "loki_source_heroku_drain_entries_total")
+	server, err := listen.NewForRoutes(env, "loki_source_heroku_drain_target", a.Drain.buildSettings(), map[string]http.Handler{
+		"POST /heroku/api/v1/drain": logdrain.NewHeroku(cfg),
+		"GET /healthy":              http.HandlerFunc(listen.ServeReady),
+	})
+	if err != nil {
+		return nil, err
+	}
+	s := &sourceHeroku{drain{server, cfg.Source}}
+	return s, s.Update(a)
+}
+
+// Update implements component.Instance.
+func (s *sourceHeroku) Update(a herokuArguments) error {
+	return s.applyArguments(a.Drain, logbatch.Route{Labels: a.Labels})
+}
