@@ -139,9 +139,12 @@ func merge(n *yaml.Node) {
 	}
 }
 
-// Format returns what text is a configuration of: "promtail" or "prometheus".
+// Format returns the format of a configuration: "otelcol", "promtail" or "prometheus".
 func Format(text []byte) string {
 	root, err := settings("", text)
+	if get(root, "service") != nil || get(root, "exporters") != nil {
+		return "otelcol"
+	}
 	if err == nil && (get(root, "clients") != nil || get(root, "client") != nil || get(root, "positions") != nil) {
 		return "promtail"
 	}

@@ -25,7 +25,7 @@ func TestConvertedFiles(t *testing.T) {
 	script.Run(t, "testdata/*.txt", func(t *testing.T) func(script.Command) string {
 		return func(c script.Command) string {
 			from := map[string]func(convert.Source, []component.Kind) (convert.Result, error){
-				"prometheus": convert.Prometheus, "promtail": convert.Promtail,
+				"prometheus": convert.Prometheus, "promtail": convert.Promtail, "otelcol": convert.Collector,
 			}
 			r, err := from[c.Words[0]](convert.Source{Text: []byte(c.Input)}, components.All())
 			var unreadable diag.Diagnostics
@@ -42,6 +42,7 @@ func TestConvertedFiles(t *testing.T) {
 				return places(mistakes)
 			}
 			cfg := pipeline.Config{Kinds: components.All(), Level: component.Experimental}
+			cfg.Blocks = []pipeline.Block{pipeline.BlockOf("logging", func(loggingArguments) error { return nil })}
 			if _, err := pipeline.Check(cfg, map[string][]byte{"x.alloy": r.Text}); err != nil {
 				errors.As(err, &mistakes)
 				return "later:\n" + places(r.Locate(mistakes))

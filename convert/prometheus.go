@@ -166,8 +166,8 @@ func (p *prometheus) scrape(s *yaml.Node) {
 		}
 	}
 	interval, timeout := p.times(s)
-	fmt.Fprintf(&p.out, "%sscrape_interval = %q\n%sscrape_timeout = %q\n%s",
-		p.markSetting(s, "scrape_interval"), duration(interval), p.markSetting(s, "scrape_timeout"), duration(timeout), p.mark(s))
+	fmt.Fprintf(&p.out, "%sscrape_interval = %s\n%sscrape_timeout = %s\n%s",
+		p.markSetting(s, "scrape_interval"), p.quote(duration(interval)), p.markSetting(s, "scrape_timeout"), p.quote(duration(timeout)), p.mark(s))
 	if p.setting(s, "metric_name_validation_scheme") == "" {
 		p.out.WriteString("metric_name_validation_scheme = \"utf8\"\n")
 	}

@@ -3,6 +3,7 @@ package convert
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -42,6 +43,10 @@ func (p *promtail) scrape(s *yaml.Node) {
 			p.syslog(s, value, job, forward)
 		case name == "loki_push_api":
 			p.pushAPI(s, value, job, forward)
+		case name == "kafka", name == "azure_event_hubs":
+			p.writeKafka(s, name, job, forward)
+		case name == "heroku_drain":
+			p.writeHeroku(s, value, job, forward)
 		case name == "gelf":
 			p.gelf(s, value, job, forward)
 		default:
@@ -180,11 +185,7 @@ func (p *promtail) gelf(s, n *yaml.Node, job, forward string) {
 
 // syslog writes a source that listens for syslog.
 func (p *promtail) syslog(s, n *yaml.Node, job, forward string) {
-	rules := p.ruleSet(s, job, "")
-	p.open("loki.source.syslog", job, forward)
-	if rules != "" {
-		fmt.Fprintf(&p.out, "relabel_rules = %s\n", rules)
-	}
+	p.openWithRules(s, "loki.source.syslog", job, forward)
 	n = withoutUnusedTLS(withoutZero(n, "listen_protocol", "idle_timeout", "syslog_format"), "tls_config")
 	listener := fieldsOf(p.kinds["loki.source.syslog"])["listener"].t
 	p.out.WriteString("listener {\n")
@@ -209,16 +210,17 @@ var serverNames = map[string]string{"tls_config": "tls", "listen_conn_limit": "c
 
 // pushAPI writes a source that others push to.
 func (p *promtail) pushAPI(s, n *yaml.Node, job, forward string) {
-	rules := p.ruleSet(s, job, "")
 	kind := p.kinds["loki.source.api"]
-	p.open("loki.source.api", job, forward)
-	if rules != "" {
-		fmt.Fprintf(&p.out, "relabel_rules = %s\n", rules)
-	}
+	p.openWithRules(s, "loki.source.api", job, forward)
 	p.body(n, kind, "server", "max_send_msg_size")
 	if size := get(n, "max_send_msg_size"); size != nil && !isZero(size) {
 		fmt.Fprintf(&p.out, "%smax_send_message_size = %s\n", p.mark(size), p.quote(size.Value+"B"))
 	}
+	p.writeServer(n, kind, "loki_push_api")
+}
+
+// writeServer writes the setting server of the source with the given name, and ends the source.
+func (p *promtail) writeServer(n *yaml.Node, kind reflect.Type, source string) {
 	server := withoutZero(withoutUnusedTLS(cmp.Or(get(n, "server"), &yaml.Node{}), "http_tls_config"),
 		"graceful_shutdown_timeout", "http_server_read_timeout", "http_server_write_timeout", "http_server_idle_timeout")
 	p.named(server, kind, map[string]string{"graceful_shutdown_timeout": "graceful_shutdown_timeout"})
@@ -233,7 +235,7 @@ func (p *promtail) pushAPI(s, n *yaml.Node, job, forward string) {
 		}
 	}
 	if get(http, "listen_port") == nil {
-		p.note(n, "loki_push_api has no http_listen_port: divvy listens on port 8080, which is not Promtail's default")
+		p.note(n, "%s has no http_listen_port: divvy listens on port 8080, which is not Promtail's default", source)
 	}
 	p.out.WriteString("http {\n")
 	p.body(http, fieldsOf(kind)["http"].t)
@@ -243,6 +245,14 @@ func (p *promtail) pushAPI(s, n *yaml.Node, job, forward string) {
 // open begins a source.
 func (p *promtail) open(kind, job, forward string) {
 	fmt.Fprintf(&p.out, "%s %q {\nforward_to = %s\n", kind, p.label(kind, job), forward)
+}
+
+// openWithRules begins a source that applies the rules of its job itself.
+func (p *promtail) openWithRules(s *yaml.Node, kind, job, forward string) {
+	rules := p.ruleSet(s, job, "")
+	if p.open(kind, job, forward); rules != "" {
+		fmt.Fprintf(&p.out, "relabel_rules = %s\n", rules)
+	}
 }
 
 // hostRule keeps the targets whose __host__ is empty or the name of this machine.

@@ -23,9 +23,10 @@ func newConvertCommand(con console) *cobra.Command {
 	var format, output, report string
 	var bypass bool
 	cmd := &cobra.Command{
-		Use:   "convert [--source-format=prometheus|promtail] [-o FILE] [FILE]",
-		Short: "Convert a configuration of Prometheus or Promtail",
-		Long: "Write a configuration of Prometheus, its agent or Promtail in divvy's language to standard output.\n" +
+		Use:   "convert [--source-format=prometheus|promtail|otelcol] [-o FILE] [FILE]",
+		Short: "Convert a configuration of Prometheus, Promtail or the OpenTelemetry Collector",
+		Long: "Write a configuration of Prometheus, its agent, Promtail or the OpenTelemetry Collector\n" +
+			"in divvy's language to standard output.\n" +
 			"Without a file, or with -, it reads standard input.\n" +
 			"What has no counterpart is listed on standard error, with the line that it is in.\n" +
 			"A configuration that Prometheus or divvy's components would refuse is refused, with every mistake.",
@@ -45,7 +46,7 @@ func newConvertCommand(con console) *cobra.Command {
 			return convertFile(source{format: format, name: append(args, "-")[0], bypass: bypass}, output, report, con)
 		},
 	}
-	cmd.Flags().StringVarP(&format, "source-format", "f", "prometheus", "what the file is a configuration of: prometheus or promtail; without the flag the file tells")
+	cmd.Flags().StringVarP(&format, "source-format", "f", "prometheus", "format of the file: prometheus, promtail or otelcol; without the flag it is detected")
 	cmd.Flags().StringVarP(&output, "output", "o", "", "write the result into this file")
 	cmd.Flags().StringVarP(&report, "report", "r", "", "also write the list of differences into this file")
 	cmd.Flags().BoolVarP(&bypass, "bypass-errors", "b", false, "convert a configuration with mistakes, too, without the rules and blocks that they are in")
@@ -54,6 +55,7 @@ func newConvertCommand(con console) *cobra.Command {
 
 // converters read what the language of divvy is not, by the name of the format.
 var converters = map[string]func(convert.Source, []component.Kind) (convert.Result, error){
+	"otelcol":    convert.Collector,
 	"prometheus": convert.Prometheus,
 	"promtail":   convert.Promtail,
 }
@@ -61,7 +63,7 @@ var converters = map[string]func(convert.Source, []component.Kind) (convert.Resu
 // checkFormat refuses what cannot be converted.
 func checkFormat(format string) error {
 	if converters[format] == nil {
-		return fmt.Errorf("divvy converts configurations of Prometheus and Promtail, not of %q: use alloy convert for others", format)
+		return fmt.Errorf("divvy converts configurations in the formats prometheus, promtail and otelcol, not %q: use alloy convert for others", format)
 	}
 	return nil
 }
@@ -168,7 +170,7 @@ func (f *foreign) mistakes() diag.Diagnostics {
 	if len(f.Mistakes) > 0 {
 		return f.Mistakes
 	}
-	cfg := pipeline.Config{Kinds: components.All(), Level: component.Experimental}
+	cfg := pipeline.Config{Kinds: components.All(), Blocks: idleBlocks(), Level: component.Experimental}
 	_, err := pipeline.Check(cfg, map[string][]byte{f.name: f.Text})
 	return f.Locate(diagnostics(err))
 }

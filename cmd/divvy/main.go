@@ -97,7 +97,7 @@ func explainFlagError(_ *cobra.Command, err error) error {
 	if !strings.Contains(err.Error(), "config.file") {
 		return err
 	}
-	return fmt.Errorf("%w; the configuration is an argument: divvy run FILE, with --config.format=prometheus or promtail for their YAML", err)
+	return fmt.Errorf("%w; the configuration is an argument: divvy run FILE, with --config.format=prometheus, promtail or otelcol for their YAML", err)
 }
 
 // newToolsCommand names the replacement of alloy tools, which reads a format that divvy does not write.

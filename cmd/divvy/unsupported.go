@@ -22,7 +22,7 @@ type unsupported struct {
 
 func (u *unsupported) flags(fs *pflag.FlagSet) {
 	const only = "accepted at its default only: "
-	fs.StringVar(&u.format, "config.format", "alloy", "what PATH is: alloy, or prometheus or promtail for a configuration file of those")
+	fs.StringVar(&u.format, "config.format", "alloy", "format of PATH: alloy, prometheus, promtail or otelcol")
 	fs.BoolVar(&u.bypass, "config.bypass-conversion-errors", false, "run a converted configuration with mistakes, too, without what they are about")
 	fs.StringVar(&u.extraArgs, "config.extra-args", "", "ignored for the format alloy; promtail accepts -config.expand-env, which always applies")
 	fs.BoolVar(&u.graphQL, "server.http.enable-graphql", false, only+"there is no GraphQL API")
@@ -45,7 +45,7 @@ func (u *unsupported) validate() error {
 		}
 	}
 	refuse(u.format != "alloy" && u.format != "" && !u.foreign(), "config.format="+u.format,
-		"divvy reads configurations of Alloy, Prometheus and Promtail; convert the file first")
+		"divvy reads the formats alloy, prometheus, promtail and otelcol; convert the file first")
 	refuse(u.foreign() && !expandEnv.MatchString(u.extraArgs), "config.extra-args="+u.extraArgs, "only -config.expand-env is supported; put other settings into the file")
 	refuse(u.graphQL, "server.http.enable-graphql", "divvy has no GraphQL API; use /api/v0/web")
 	refuse(u.graphQLPlayground, "server.http.enable-graphql-playground", "divvy has no GraphQL API; use /api/v0/web")

@@ -1,0 +1,235 @@
+package convert
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/pipeline/graph"
+)
+
+// Collector converts a configuration of the OpenTelemetry Collector. As there, receivers, exporters
+// and connectors exist once, processors once for each pipeline, and unused components not at all.
+func Collector(from Source, kinds []component.Kind) (Result, error) {
+	root, err := settings(from.Name, from.Text)
+	if err != nil {
+		return Result{}, err
+	}
+	c := &collector{writer: newWriter(from, kinds), root: root, byKey: map[string]*instance{}}
+	c.quote = c.quoteText
+	c.omit(root, from.omitted)
+	c.checkProviders(root)
+	service := cmp.Or(get(root, "service"), root)
+	c.only(root, "receivers", "processors", "exporters", "connectors", "extensions", "service")
+	c.only(get(root, "service"), "pipelines", "extensions", "telemetry")
+	if pipelines := get(service, "pipelines"); pipelines == nil || pipelines.Kind != yaml.MappingNode || len(pipelines.Content) == 0 {
+		c.mistake(service, "service has no pipelines, so nothing would run")
+	}
+	for name, pipeline := range pairs(get(service, "pipelines")) {
+		c.connectPipeline(name, pipeline)
+	}
+	c.writeLogging(get(service, "telemetry"))
+	for i := 0; i < len(c.instances); i++ { // a reference to an extension appends it
+		c.writeInstance(c.instances[i])
+	}
+	c.noteExtensions(get(service, "extensions"))
+	c.writeFiles()
+	return c.finish()
+}
+
+// A collector is one conversion.
+type collector struct {
+	*writer
+	root      *yaml.Node
+	instances []*instance
+	byKey     map[string]*instance
+	files     []string // that values refer to
+}
+
+// An instance is a component of the result.
+type instance struct {
+	kind, label  string
+	id, settings *yaml.Node
+	outputs      map[string][]*instance // by signal
+}
+
+// The types of the Collector that do not become one component of the same name.
+const (
+	forwardKind     = "otelcol.connector.forward"
+	scrapeKind      = "otelcol.receiver.prometheus"
+	remoteWriteKind = "otelcol.exporter.prometheus"
+)
+
+// collectorKinds are the types with another name. Underscores in a type are ignored.
+var collectorKinds = map[string]string{
+	"exporter.otlpgrpc":              "otelcol.exporter.otlp",
+	"exporter.prometheusremotewrite": remoteWriteKind,
+	"exporter.prometheus":            "", // it serves a page, unlike divvy's
+	"exporter.loki":                  "", // these two use the network, unlike divvy's
+	"receiver.loki":                  "",
+	"connector.forward":              forwardKind,
+	"connector.grafanacloud":         "otelcol.connector.host_info",
+	"extension.basicauth":            "otelcol.auth.basic",
+	"extension.bearertokenauth":      "otelcol.auth.bearer",
+	"extension.headerssetter":        "otelcol.auth.headers",
+	"extension.oauth2client":         "otelcol.auth.oauth2",
+	"extension.sigv4auth":            "otelcol.auth.sigv4",
+	"extension.filestorage":          "otelcol.storage.file",
+}
+
+// findKind returns the kind for a type in a section such as "receivers", or "".
+func (c *collector) findKind(section, typ string) string {
+	name := strings.TrimSuffix(section, "s") + "." + strings.ReplaceAll(typ, "_", "")
+	if kind, ok := collectorKinds[name]; ok {
+		return kind
+	}
+	for kind := range c.kinds {
+		if strings.ReplaceAll(kind, "_", "") == "otelcol."+name {
+			return kind
+		}
+	}
+	return ""
+}
+
+// findInstance returns the component that a reference names, or nil after reporting a mistake.
+// Processors have their pipeline as a scope.
+func (c *collector) findInstance(section string, reference *yaml.Node, scope string) *instance {
+	if (section == "receivers" || section == "exporters") && get(get(c.root, "connectors"), reference.Value) != nil {
+		section = "connectors"
+	}
+	key := section + " " + reference.Value + " " + scope
+	if in := c.byKey[key]; in != nil {
+		return in
+	}
+	typ, name, _ := strings.Cut(reference.Value, "/")
+	in := &instance{kind: c.findKind(section, typ), outputs: map[string][]*instance{}}
+	var defined []string
+	for id, settings := range pairs(get(c.root, section)) {
+		if defined = append(defined, id.Value); id.Value == reference.Value {
+			in.id, in.settings = id, settings
+		}
+	}
+	switch {
+	case in.id == nil:
+		c.mistake(reference, "%q is not defined in %s%s", reference.Value, section, graph.DidYouMean(reference.Value, defined))
+	case in.kind == "":
+		c.mistake(reference, "divvy has no %s %s; remove it, or keep it in a Collector that exchanges OTLP with divvy", strings.TrimSuffix(section, "s"), typ)
+	default:
+		in.label = c.label(in.kind, cmp.Or(strings.Trim(scope+"_"+name, "_"), "default"))
+		c.byKey[key], c.instances = in, append(c.instances, in)
+		return in
+	}
+	return nil
+}
+
+var signals = []string{"metrics", "logs", "traces"}
+
+// connectPipeline sets the outputs of the receivers and processors of a pipeline.
+func (c *collector) connectPipeline(name, pipeline *yaml.Node) {
+	signal, _, _ := strings.Cut(name.Value, "/")
+	if !slices.Contains(signals, signal) {
+		c.mistake(name, "the name of a pipeline must be metrics, logs or traces, optionally followed by /NAME")
+		return
+	}
+	c.only(pipeline, "receivers", "processors", "exporters")
+	listInstances := func(section, scope string) (list []*instance) {
+		references := listOf(get(pipeline, section))
+		if len(references) == 0 && section != "processors" {
+			c.mistake(name, "the pipeline %s has no %s", name.Value, section)
+		}
+		for _, reference := range references {
+			if in := c.findInstance(section, reference, scope); slices.Contains(list, in) {
+				c.mistake(reference, "the pipeline %s lists %s twice", name.Value, reference.Value)
+			} else if in != nil {
+				list = append(list, in)
+			}
+		}
+		return list
+	}
+	receivers, processors, next := listInstances("receivers", ""), listInstances("processors", name.Value), listInstances("exporters", "")
+	for _, p := range slices.Backward(processors) {
+		p.outputs[signal], next = next, []*instance{p}
+	}
+	for _, r := range receivers {
+		r.outputs[signal] = append(r.outputs[signal], next...)
+	}
+}
+
+// listInputs returns the expressions for the outputs of the last instance of a path, with each
+// forward connector replaced by its own outputs.
+func (c *collector) listInputs(signal string, path ...*instance) (inputs []string) {
+	for _, to := range path[len(path)-1].outputs[signal] {
+		switch {
+		case to.kind != forwardKind:
+			inputs = append(inputs, to.kind+"."+to.label+".input")
+		case slices.Contains(path, to) || len(to.outputs[signal]) == 0:
+			c.mistake(to.id, "the connector %s must be the receiver of a pipeline for %s that does not lead back to it", to.id.Value, signal)
+		default:
+			inputs = append(inputs, c.listInputs(signal, append(path, to)...)...)
+		}
+	}
+	return inputs
+}
+
+func (c *collector) writeInstance(in *instance) {
+	settings := in.settings
+	switch in.kind {
+	case forwardKind:
+		return
+	case remoteWriteKind:
+		c.writeRemoteWrite(in)
+		return
+	case scrapeKind:
+		c.writeScrapes(in)
+		settings = without(settings, "config")
+	}
+	if strings.HasPrefix(in.kind, "otelcol.connector.") && len(in.outputs) == 0 {
+		c.mistake(in.id, "the connector %s is the receiver of no pipeline", in.id.Value)
+	}
+	fmt.Fprintf(&c.out, "%s%s %q {\n", c.mark(in.id), in.kind, in.label)
+	c.writeSettings(settings, c.kinds[in.kind], strings.TrimPrefix(in.kind, "otelcol."))
+	if fieldsOf(c.kinds[in.kind])["output"].block {
+		c.out.WriteString(c.mark(in.id) + "output {\n")
+		for _, signal := range signals {
+			if inputs := c.listInputs(signal, in); len(inputs) > 0 {
+				fmt.Fprintf(&c.out, "%s = [%s]\n", signal, strings.Join(inputs, ", "))
+			}
+		}
+		c.out.WriteString("}\n")
+	}
+	c.out.WriteString("}\n\n")
+}
+
+// noteExtensions reports the enabled extensions to which no component refers.
+func (c *collector) noteExtensions(enabled *yaml.Node) {
+	replacements := map[string]string{"health_check": "/-/ready and /-/healthy", "pprof": "/debug/pprof", "zpages": "its own pages"}
+	for _, id := range listOf(enabled) {
+		if typ, _, _ := strings.Cut(id.Value, "/"); replacements[typ] != "" {
+			c.note(id, "the extension %s is left out: divvy serves %s at --server.http.listen-addr", id.Value, replacements[typ])
+		} else if c.byKey["extensions "+id.Value+" "] == nil {
+			c.note(id, "the extension %s is left out: no component uses it", id.Value)
+		}
+	}
+}
+
+// writeLogging converts the Collector's own telemetry, of which the level of its log is kept.
+func (c *collector) writeLogging(telemetry *yaml.Node) {
+	for key := range pairs(telemetry) {
+		if key.Value != "logs" {
+			c.note(key, "telemetry > %s is left out: divvy serves its own metrics at /metrics", key.Value)
+		}
+	}
+	c.only(get(telemetry, "logs"), "level")
+	if level := get(get(telemetry, "logs"), "level"); level != nil {
+		value := strconv.Quote(strings.ToLower(level.Value))
+		if strings.Contains(level.Value, "$") {
+			value = "string.to_lower(" + c.quote(level.Value) + ")"
+		}
+		fmt.Fprintf(&c.out, "%slogging {\nlevel = %s\n}\n\n", c.mark(level), value)
+	}
+}

@@ -1,0 +1,96 @@
+package convert
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// collectorDefaults are the defaults of the Collector that differ from those of the language, by
+// component and block.
+var collectorDefaults = map[string]string{
+	"auth.oauth2":                                "expiry_buffer: 5m",
+	"processor.batch":                            "{send_batch_size: 8192, send_batch_max_size: 0}",
+	"processor.cumulativetodelta":                "max_staleness: 1h",
+	"processor.k8sattributes filter label":       `value: ""`,
+	"processor.probabilistic_sampler":            `mode: ""`,
+	"receiver.filelog":                           "fingerprint_size: 1000",
+	"receiver.filelog ordering_criteria sort_by": "ascending: false",
+	"receiver.jaeger protocols grpc":             "endpoint: localhost:14250",
+	"receiver.jaeger protocols thrift_binary":    "endpoint: localhost:6832",
+	"receiver.jaeger protocols thrift_compact":   "endpoint: localhost:6831",
+	"receiver.jaeger protocols thrift_http":      "endpoint: localhost:14268",
+	"receiver.otlp grpc":                         "endpoint: localhost:4317",
+	"receiver.otlp http":                         "endpoint: localhost:4318",
+	"receiver.zipkin":                            "endpoint: localhost:9411",
+}
+
+// collectorKeys are the keys that divvy's own implementations name as Alloy does.
+var collectorKeys = map[string]map[string]string{
+	"exporter.loadbalancing resolver": {"k8s": "kubernetes"},
+	"exporter.prometheus tls":         {"server_name_override": "server_name"},
+	"processor.k8sattributes exclude": {"pods": "pod"},
+	"processor.k8sattributes extract": {"labels": "label", "annotations": "annotation"},
+	"processor.k8sattributes filter":  {"labels": "label", "fields": "field"},
+	"processor.resourcedetection":     {"k8snode": "kubernetes_node", "k8s_api": "kubernetes_node", "elastic_beanstalk": "elasticbeanstalk"},
+
+	"processor.k8sattributes pod_association": {"sources": "source"},
+}
+
+// adaptSettings returns a copy of a mapping with the keys, values and defaults that the block at path needs.
+func adaptSettings(n *yaml.Node, path string) *yaml.Node {
+	out, keys := &yaml.Node{Kind: yaml.MappingNode}, collectorKeys[path]
+	for key, value := range pairs(n) {
+		name := cmp.Or(keys[key.Value], key.Value)
+		switch path + " " + name {
+		case "receiver.otlp protocols":
+			for protocol, settings := range pairs(value) {
+				out.Content = append(out.Content, scalar("protocols::"+protocol.Value, protocol), settings)
+			}
+			continue
+		case "processor.k8sattributes filter node_from_env_var":
+			name, value = "node", scalar("${env:"+value.Value+"}", value)
+		case "processor.resourcedetection detectors":
+			for _, item := range value.Content {
+				item.Value = cmp.Or(keys[item.Value], item.Value)
+			}
+		case "exporter.kafka producer required_acks":
+			value = scalar(strings.Replace(value.Value, "all", "-1", 1), value)
+		case "exporter.kafka record_partitioner round_robin", "exporter.kafka record_partitioner least_backup":
+			value = scalar("true", value)
+		}
+		out.Content = append(out.Content, scalar(name, key), value)
+	}
+	defaults, _ := settings("", []byte(collectorDefaults[path])) // nil if there are none
+	for key, value := range pairs(defaults) {
+		if given := get(out, key.Value); given == nil || given.Tag == "!!null" {
+			value.Line = 0 // it is not in the source
+			out = withSetting(out, key.Value, value)
+		}
+	}
+	return out
+}
+
+// isEnabledByNull reports whether a key without a value enables its block, as "grpc:" does.
+func isEnabledByNull(path string) bool {
+	name := path[strings.LastIndex(path, " ")+1:]
+	return slices.Contains([]string{"grpc", "http", "rotation", "exponential"}, name) || strings.HasPrefix(name, "thrift_")
+}
+
+// listBlockItems returns a mapping for each of the blocks at path.
+func listBlockItems(n *yaml.Node, path string) (items []*yaml.Node) {
+	if strings.HasPrefix(path, "connector.count ") && n.Kind == yaml.MappingNode {
+		for name, settings := range pairs(n) {
+			items = append(items, withSetting(settings, "name", name))
+		}
+		return items
+	}
+	// Statements and conditions of OTTL may stand without a group.
+	if group := path[strings.LastIndex(path, "_")+1:]; (group == "statements" || group == "conditions") &&
+		n.Kind == yaml.SequenceNode && len(n.Content) > 0 && n.Content[0].Kind == yaml.ScalarNode {
+		return []*yaml.Node{withSetting(&yaml.Node{}, group, n)}
+	}
+	return listOf(n)
+}

@@ -1,0 +1,182 @@
+package convert
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// An argument is a field with its key in the Collector's configuration.
+type argument struct {
+	field
+	key string // nested keys are joined with "::"; empty: the block's settings are in its parent
+}
+
+// listArguments returns the arguments of a struct, or of a list of them.
+func listArguments(t reflect.Type) (list []argument) {
+	fields := fieldsOf(t)
+	for t.Kind() != reflect.Struct {
+		t = t.Elem()
+	}
+	for f := range t.Fields() {
+		name, _, _ := strings.Cut(f.Tag.Get("alloy"), ",")
+		key, ok := f.Tag.Lookup("collector")
+		if !ok {
+			key = name
+		}
+		if name != "output" && name != "debug_metrics" && (name != "statements" || key != "") { // only the language has these
+			list = append(list, argument{fields[name], key})
+		}
+	}
+	return list
+}
+
+// writeSettings writes a mapping as the body of a block of type t. path names the component and
+// the enclosing blocks.
+func (c *collector) writeSettings(n *yaml.Node, t reflect.Type, path string) {
+	if n.Kind != yaml.MappingNode && n.Tag != "!!null" {
+		c.mistake(n, "the settings of %s must be a mapping", strings.ReplaceAll(path, " ", " > "))
+		return
+	}
+	rest, known := c.writeArguments(adaptSettings(n, path), t, path)
+	for key := range pairs(rest) {
+		c.unknown(key, known, "%s has no counterpart in otelcol.%s and is left out", key.Value, strings.ReplaceAll(path, " ", " > "))
+	}
+}
+
+// writeArguments returns the settings that t does not have, and the keys that it has.
+func (c *collector) writeArguments(n *yaml.Node, t reflect.Type, path string) (rest *yaml.Node, known []string) {
+	arguments := listArguments(t)
+	findArgument := func(key string) int {
+		return slices.IndexFunc(arguments, func(a argument) bool { return a.key == key })
+	}
+	rest = &yaml.Node{Kind: yaml.MappingNode}
+	for key, value := range pairs(n) {
+		i := findArgument(key.Value)
+		if i < 0 {
+			rest.Content = append(rest.Content, key, value)
+			continue
+		}
+		switch a := arguments[i]; {
+		case a.block:
+			c.writeBlocks(a, key, value, path+" "+a.name)
+		case value.Tag != "!!null":
+			fmt.Fprintf(&c.out, "%s%s = %s\n", c.mark(key), a.name, c.convertArgument(a, value))
+		}
+	}
+	if i := findArgument(""); i >= 0 {
+		c.out.WriteString(arguments[i].name + " {\n")
+		rest, known = c.writeArguments(rest, arguments[i].t, path+" "+arguments[i].name)
+		c.out.WriteString("}\n")
+	}
+	for _, a := range arguments {
+		known = append(known, a.key)
+	}
+	return rest, known
+}
+
+// writeBlocks writes one block, or one for each item of a list.
+func (c *collector) writeBlocks(a argument, key, value *yaml.Node, path string) {
+	items := []*yaml.Node{value}
+	if a.t.Kind() == reflect.Slice {
+		items = listBlockItems(value, path)
+	} else if value.Tag == "!!null" && !isEnabledByNull(path) {
+		return
+	}
+	for _, item := range items {
+		c.out.WriteString(c.mark(key) + a.name + " {\n")
+		c.writeSettings(item, a.t, path)
+		c.out.WriteString("}\n")
+	}
+}
+
+// convertArgument returns the expression for the value of an attribute.
+func (c *collector) convertArgument(a argument, n *yaml.Node) string {
+	t := a.t
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	switch isText := t.Kind() == reflect.String && n.Kind == yaml.ScalarNode; {
+	case t.Name() == "Handler":
+		c.only(n, "authenticator")
+		if in := c.findInstance("extensions", cmp.Or(get(n, "authenticator"), n), ""); in != nil {
+			return in.kind + "." + in.label + ".handler"
+		}
+		return "null"
+	case isText && strings.HasSuffix(a.key, "_mib"):
+		return c.quote(n.Value + "MiB")
+	case isText && strings.HasSuffix(a.key, "_size") && (n.Tag == "!!int" || strings.HasSuffix(n.Value, "}")):
+		return c.quote(n.Value + "B")
+	}
+	return c.convertValue(n, t)
+}
+
+// convertValue returns the expression for a value of type t. The language reports a wrong type.
+func (c *collector) convertValue(n *yaml.Node, t reflect.Type) string {
+	element := reflect.TypeFor[any]()
+	if t.Kind() == reflect.Slice || t.Kind() == reflect.Map {
+		element = t.Elem()
+	}
+	var parts []string
+	switch {
+	case n.Kind == yaml.ScalarNode:
+		return c.mark(n) + c.convertScalar(n, t)
+	case n.Kind == yaml.MappingNode:
+		for key, value := range pairs(n) {
+			parts = append(parts, fmt.Sprintf("%q = %s", key.Value, c.convertValue(value, element)))
+		}
+	case t.Kind() == reflect.Map: // headers may be a list
+		for _, item := range n.Content {
+			parts = append(parts, fmt.Sprintf("%q = %s", getText(item, "name", ""), c.quote(getText(item, "value", ""))))
+		}
+	default:
+		for _, item := range n.Content {
+			parts = append(parts, c.convertValue(item, element))
+		}
+		return "[" + joinElements(parts) + "]"
+	}
+	return "{" + joinElements(parts) + "}"
+}
+
+// joinElements puts the elements of a long list on separate lines.
+func joinElements(parts []string) string {
+	if line := strings.Join(parts, ", "); len(line) <= 100 {
+		return line
+	}
+	return "\n" + strings.Join(parts, ",\n") + ",\n"
+}
+
+func (c *collector) convertScalar(n *yaml.Node, t reflect.Type) string {
+	isDuration := t == reflect.TypeFor[time.Duration]()
+	var value any
+	_ = n.Decode(&value) // an invalid scalar stays text
+	switch {
+	case isDuration && n.Tag == "!!int":
+		return strconv.Quote(n.Value + "ns")
+	case isDuration, t.Kind() == reflect.String, t.Kind() == reflect.Struct: // a struct is a secret
+		return c.quote(n.Value)
+	case t.Kind() == reflect.Slice: // the Collector splits text at commas
+		return "string.split(" + c.quote(n.Value) + `, ",")`
+	case t.Kind() != reflect.Interface && strings.HasPrefix(n.Value, "${"):
+		return "encoding.from_yaml(" + c.quote(n.Value) + ")"
+	case n.Tag == "!!null":
+		return "null"
+	}
+	switch v := value.(type) {
+	case bool, int, uint64:
+		return fmt.Sprint(v)
+	case float64:
+		if v == math.Trunc(v) && !math.IsInf(v, 0) {
+			return strconv.FormatFloat(v, 'f', 1, 64)
+		}
+		return c.plain(n, reflect.TypeFor[float64]())
+	}
+	return c.quote(n.Value)
+}

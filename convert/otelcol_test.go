@@ -1,0 +1,31 @@
+package convert_test
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/divvy-collector/divvy/components"
+	"github.com/divvy-collector/divvy/convert"
+)
+
+func FuzzCollector(f *testing.F) {
+	seeds, err := os.ReadFile("testdata/otelcol.txt")
+	if err != nil {
+		f.Fatal(err)
+	}
+	for _, m := range regexp.MustCompile(`(?s)\notelcol(\n.*?)\n----`).FindAllStringSubmatch(string(seeds), -1) {
+		f.Add(strings.ReplaceAll(m[1], "\n\t", "\n"))
+	}
+	kinds := components.All()
+	f.Fuzz(func(t *testing.T, text string) {
+		if _, err := convert.Collector(convert.Source{Text: []byte(text)}, kinds); err != nil && strings.HasPrefix(err.Error(), "BUG") {
+			t.Error(err)
+		}
+	})
+}
+
+type loggingArguments struct {
+	Level string `alloy:"level,attr"`
+}
