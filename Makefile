@@ -30,7 +30,7 @@ GOFMT = find . -name '.?*' -prune -o -name '*.go' -print0 | xargs -0 gofmt
 .DEFAULT_GOAL := help
 .PHONY: help build demo check test long release package debian bench vuln update cover hooks fmt clean \
   programs kubeserver format lint api unit race mixin slots kube-slots e2e kube ui \
-  typecheck tagged lint-heavy race-rest seeds cortex soak-slots soak fuzz
+  typecheck tagged faro lint-heavy race-rest seeds cortex soak-slots soak fuzz
 
 help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  %-11s %s\n", $$1, $$2}'
@@ -38,7 +38,7 @@ help: ## list the targets
 build: ## build ./divvy
 	$(COMPILE) build $(TRIM) -ldflags '$(LDFLAGS)' -o divvy ./cmd/divvy
 
-demo check test long programs package debian slots kube-slots e2e kube ui soak-slots soak: export TRIM =
+demo check test long programs package debian slots kube-slots e2e kube ui faro soak-slots soak: export TRIM =
 
 demo: build ## targets, three nodes and a receiver in your terminal; DEMO= takes flags
 	./divvy demo $(DEMO)
@@ -59,7 +59,7 @@ test: .cache/ci ## what CI runs; needs root
 
 long: .cache/ci ## what takes too long for make test; needs root; ALLOY= names Alloy's program
 	@./.ci/install
-	@'$(RUNNER)' steps typecheck tagged lint-heavy race-rest seeds cortex debian soak-slots soak fuzz
+	@'$(RUNNER)' steps typecheck tagged faro lint-heavy race-rest seeds cortex debian soak-slots soak fuzz
 
 vuln: ## look for known vulnerabilities in the code that divvy calls
 	./.ci/vuln
@@ -70,6 +70,8 @@ include .ci/programs.mk .ci/steps.mk
 
 DIST     ?= dist
 RELEASED  = linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
+# The full variant also has the exporters for CloudWatch and MongoDB.
+FULL = $(filter linux/%,$(RELEASED))
 # All packed files get the time of the commit, so that packing them again gives the same bytes.
 PACK = cd packaging && $(GO) run . -version '$(VERSION)' -time $(shell git show -s --format=%ct 2>/dev/null || echo 0) -source .. -native ../divvy
 
@@ -80,8 +82,13 @@ release: build ## packages, archives and the image of all platforms in dist; see
 	  echo "build for $$platform"; \
 	  GOOS=$${platform%/*} GOARCH=$${platform#*/} $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(PACKAGING)/divvy-$${platform%/*}-$${platform#*/} ./cmd/divvy || exit 1; \
 	done
+	@for platform in $(FULL); do \
+	  echo "build the full variant for $$platform"; \
+	  GOOS=$${platform%/*} GOARCH=$${platform#*/} $(GO) build -tags mongodb,cloudwatch -trimpath -ldflags '$(LDFLAGS)' -o $(PACKAGING)/divvy-full-$${platform%/*}-$${platform#*/} ./cmd/divvy || exit 1; \
+	done
 	rm -rf $(DIST)
-	$(PACK) -out '$(abspath $(DIST))' $(foreach p,$(RELEASED),$(p)=.cache/divvy-$(subst /,-,$(p)))
+	$(PACK) -out '$(abspath $(DIST))' $(foreach p,$(RELEASED),$(p)=.cache/divvy-$(subst /,-,$(p))) \
+	  $(foreach p,$(FULL),$(p)=.cache/divvy-full-$(subst /,-,$(p)))
 
 package: build .cache/ci ## the same for this machine only; make e2e then runs the image as Alloy's chart does
 	rm -rf $(PACKAGING)/dist

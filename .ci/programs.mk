@@ -22,6 +22,18 @@ $(KUBESERVER)/%: e2e/kubeserver/go.mod e2e/kubeserver/%/main.go
 .cache/cortex: e2e/cortex/go.mod
 	cd e2e/cortex && $(BUILD) github.com/cortexproject/cortex/cmd/cortex
 
+.cache/otelcol: bench/peers/otel/go.mod $(wildcard bench/peers/otel/*.go)
+	cd bench/peers/otel && $(BUILD) .
+
+.cache/mongodb:
+	micromamba create -y -q -p '$(CURDIR)/$@' -c conda-forge mongodb
+
+.cache/faro:
+	mkdir -p $@.new && cd $@.new && for name in sdk tracing; do \
+	  tar -xzf "$$(npm pack --silent @grafana/faro-web-$$name@2.13.0)" --strip-components=3 package/dist/bundle || exit 1; \
+	done
+	mv $@.new $@
+
 .cache/ckit: e2e/ckit/go.mod $(wildcard e2e/ckit/*.go)
 	cd e2e/ckit && $(BUILD) .
 

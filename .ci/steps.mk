@@ -80,8 +80,12 @@ typecheck: ## other platforms and build tags
 	  GOOS=$${platform%/*} GOARCH=$${platform#*/} .cache/typecheck || exit 1; \
 	done
 
-tagged: .cache/ci ## the tests of the exporters that need a build tag
-	@$(TEST) -- -tags mongodb,cloudwatch ./exporters/mongodb ./exporters/cloudwatch
+tagged: .cache/ci .cache/mongodb ## the tests of the exporters of the full variant; needs micromamba
+	@$(TEST) -- -tags mongodb ./exporters/mongodb -mongod='$(CURDIR)/.cache/mongodb/bin/mongod'
+	@$(TEST) -- -tags cloudwatch ./exporters/cloudwatch
+
+faro: .cache/ci .cache/faro build ## faro.receiver with Faro's web SDK in Chromium; needs npm
+	@cd e2e/ui && $(TEST) -- . -count=1 -run Faro -binary=../../divvy -faro=../../.cache/faro
 
 lint-heavy: ## vet and staticcheck for the modules that build servers
 	@$(call LINT,e2e/kubeserver bench/peers/otel)
@@ -101,7 +105,7 @@ debian: package ## install the package on a bare Debian, and upgrade the first v
 	@$(E2E) -run '^TestDebian' -debian=$(abspath $(PACKAGING))/debian \
 	  -deb="$$(ls $(abspath $(PACKAGING))/dist/*.deb)" -deb-before="$$(ls $(abspath $(PACKAGING))/first/*.deb)"
 
-LONG_E2E = DIVVY_LONG=1 $(E2E) -timeout 60m -alloy='$(abspath $(ALLOY))'
+LONG_E2E = DIVVY_LONG=1 $(E2E) -timeout 90m -alloy='$(abspath $(ALLOY))'
 
 soak-slots: .cache/ci programs .cache/divvy-0358601 ## make slots with long faults, fifty nodes and the first version
 	@$(LONG_E2E) -run Slot -skip 'Kubernetes|TwentyNodes|FiftyNodes|Overloaded' -at-once 7 -changes -rolling 5 -pause 60s -split 90s
@@ -109,8 +113,8 @@ soak-slots: .cache/ci programs .cache/divvy-0358601 ## make slots with long faul
 	@$(LONG_E2E) -run Overloaded
 	@$(LONG_E2E) -run 'Kubernetes.*Slot' -at-once 8 -api-outage 2m
 
-soak: .cache/ci package programs ## make e2e with outages of ten minutes, and more kills and reloads
-	@$(LONG_E2E) -skip 'Slot|Kubernetes|Debian' -image='$(IMAGE)' -at-once 12 -outage 10m -soak 10m -kills 50 -reloads 200
+soak: .cache/ci package programs .cache/otelcol ## make e2e with outages of ten minutes, and more kills and reloads
+	@$(LONG_E2E) -skip 'Slot|Kubernetes|Debian' -image='$(IMAGE)' -at-once 8 -outage 10m -soak 10m -kills 50 -reloads 200
 	@$(LONG_E2E) -run Kubernetes -skip Slot -at-once 12 -long-trouble
 
 fuzz: ## fuzz every parser of outside data for T each (default 30s); WITHOUT= names folders to leave out

@@ -37,6 +37,7 @@ var unservedComponents = []string{
 	"discovery.dockerswarm", "discovery.eureka", "discovery.kuma", "discovery.nerve",
 	"discovery.openstack", "discovery.ovhcloud", "discovery.puppetdb", "discovery.serverset", "discovery.uyuni",
 	"loki.source.journal", "mimir.alerts.kubernetes", "prometheus.exporter.kafka", "prometheus.exporter.snmp",
+	"loki.source.azure_event_hubs", "loki.source.kafka", "otelcol.receiver.kafka", "pyroscope.ebpf",
 }
 
 // taggedExamples has the pages whose components are only in builds with a tag.

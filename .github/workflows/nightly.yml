@@ -35,6 +35,8 @@ jobs:
           check-latest: true
           cache-dependency-path: "**/go.sum"
       - run: .ci/install
+      - run: apt-get install -y -q --no-install-recommends npm
+      - uses: mamba-org/setup-micromamba@v2
       - run: make long
 
   vuln:

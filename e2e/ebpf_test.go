@@ -1,0 +1,125 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/google/pprof/profile"
+
+	"github.com/divvy-collector/divvy/internal/profileserver"
+	"github.com/divvy-collector/divvy/internal/testbed"
+)
+
+// startBusyProgram runs a shell command that builds the program $0, starts that, and returns its process ID.
+func startBusyProgram(t *testing.T, build string) int {
+	program := filepath.Join(t.TempDir(), "busy")
+	if out, err := exec.Command("sh", "-c", build, program).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	cmd := exec.CommandContext(t.Context(), program)
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = cmd.Wait() })
+	return cmd.Process.Pid
+}
+
+// listStacks returns a line for each sample: its service, its team and its functions, the leaf first.
+func listStacks(t *testing.T, pushes []profileserver.Push) string {
+	var out strings.Builder
+	for _, push := range pushes {
+		p, err := profile.ParseData(push.Raw)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, s := range p.Sample {
+			fmt.Fprintf(&out, "\n%s/%s", push.Labels.Get("service_name"), push.Labels.Get("team"))
+			for _, l := range s.Location {
+				out.WriteString(" " + l.Line[0].Function.Name)
+			}
+		}
+	}
+	return out.String()
+}
+
+func TestEBPFShowsHotFunctionsBeforeAndAfterAReload(t *testing.T) {
+	if namespace, _ := os.Readlink("/proc/self/ns/pid"); os.Getuid() != 0 || namespace != "pid:[4026531836]" {
+		t.Skip("needs root in the PID namespace of the host")
+	}
+	t.Parallel()
+	const compile = `gcc -O2 -fomit-frame-pointer -o "$0" testdata/busy/busy.c`
+	inGo, inC := startBusyProgram(t, `go build -ldflags=-s -o "$0" testdata/busy/busy.go`), startBusyProgram(t, compile)
+	stripped := startBusyProgram(t, compile+` -no-pie && objcopy --only-keep-debug "$0" "$0.debug" && objcopy -S --add-gnu-debuglink="$0.debug" "$0"`)
+	w, receiver := newWorld(t, testbed.FleetConfig{Targets: 1}), profileserver.New()
+	defer w.serve(w.host+":4040", receiver).Close()
+	defer func() {
+		if t.Failed() {
+			t.Logf("the stacks begin with%.4000s", listStacks(t, receiver.Pushes()))
+		}
+	}()
+	d := w.newDivvy()
+	for i, suffix := range []string{"", " busy"} {
+		d.configure(fmt.Sprintf(`
+			pyroscope.ebpf "host" {
+				targets = [
+					{__process_pid__ = "%d", service_name = "go"},
+					{__process_pid__ = "%d", service_name = "c"},
+					{__process_pid__ = "%d", service_name = "stripped"},
+				]
+				collect_interval = "1s"
+				sample_rate      = %d
+				comm             = %q
+				forward_to       = [pyroscope.enrich.teams.receiver]
+			}
+			pyroscope.enrich "teams" {
+				targets            = [{service_name = "c", team = "core"}]
+				target_match_label = "service_name"
+				forward_to         = [pyroscope.write.out.receiver]
+			}
+			pyroscope.write "out" {
+				endpoint { url = "http://%s:4040" }
+			}`, inGo, inC, stripped, 97+i, []string{"none", "stackframe"}[i], w.host))
+		if d.args = []string{"--stability.level=experimental"}; i == 0 {
+			d.start()
+		} else {
+			d.signal(syscall.SIGHUP)
+		}
+		for _, want := range []string{"go/ main.burnInGo .*runtime.main", "c/core burn_in_c main", "stripped/ burn_in_c main"} {
+			pattern := regexp.MustCompile("(?m)^" + want + ".*" + suffix + "$")
+			w.until(time.Minute, pattern.String(), func() bool { return pattern.MatchString(listStacks(t, receiver.Pushes())) })
+		}
+	}
+	d.stop()
+}
+
+func TestComponentsThatCannotWorkHereSayWhy(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, testbed.FleetConfig{Targets: 1})
+	d := w.newDivvy()
+	if os.Getuid() == 0 {
+		d.wrap = []string{"setpriv", "--bounding-set=-bpf,-sys_admin", "--inh-caps=-all"}
+	}
+	d.configure(`
+		pyroscope.ebpf "a" { forward_to = [] }
+		loki.source.windowsevent "a" { forward_to = [] }
+		prometheus.exporter.windows "a" { }`)
+	d.start()
+	for kind, want := range map[string]string{
+		"pyroscope.ebpf":              `"unhealthy".*lacks the capabilities BPF.*grant them`,
+		"loki.source.windowsevent":    `"healthy".*reads no events`,
+		"prometheus.exporter.windows": `"healthy".*exports no targets`,
+	} {
+		w.until(time.Minute, want, func() bool {
+			_, body := d.get("/api/v0/web/components/" + kind + ".a")
+			return regexp.MustCompile(want).MatchString(body)
+		})
+	}
+	d.stop()
+}

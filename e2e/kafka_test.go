@@ -1,0 +1,186 @@
+package e2e
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/divvy-collector/divvy/internal/kafka"
+	"github.com/divvy-collector/divvy/internal/kafka/kafkatest"
+	"github.com/divvy-collector/divvy/internal/receivers/loki"
+	"github.com/divvy-collector/divvy/internal/testbed"
+	"github.com/divvy-collector/divvy/internal/testcert"
+	"github.com/divvy-collector/divvy/internal/testport"
+)
+
+// Two members read lines while Loki is down. One reloads, the other is killed and comes back.
+func TestKafkaLinesSurviveOutageKillAndRebalance(t *testing.T) {
+	t.Parallel()
+	w, b := newWorld(t, testbed.FleetConfig{Targets: 1}), kafkatest.StartBroker(t, kfake.SeedTopics(4, "logs", "more"))
+	client, first, second := b.Connect(), w.newDivvy(), w.newDivvy()
+	second.addr = w.host + ":12346"
+	configure := func(d *divvy, topics string) {
+		d.configure(fmt.Sprintf(`
+			loki.source.kafka "in" {
+				brokers    = [%q]
+				topics     = [%s]
+				group_id   = "g"
+				labels     = {job = "kafka"}
+				forward_to = [loki.process.join.receiver]
+			}
+			loki.process "join" {
+				stage.multiline {
+					firstline     = "^line"
+					max_wait_time = "1s"
+				}
+				forward_to = [loki.write.out.receiver]
+			}`, b.Address, topics) + writeToLoki(w))
+	}
+	written := 0
+	produceFor := func(members int) {
+		end := written + 500
+		w.until(time.Minute, "the group reads", func() bool {
+			var lines []string
+			for ; len(lines) < 20; written++ {
+				lines = append(lines, fmt.Sprint("line ", written))
+			}
+			client.ProduceValues("logs", lines...)
+			return client.CountMembers("g") == members && client.SumCommitted("g") > end
+		})
+	}
+	for _, d := range []*divvy{first, second} {
+		configure(d, `"logs"`)
+		d.start()
+	}
+	produceFor(2)
+	second.kill()
+	configure(first, `"logs", "more"`)
+	first.signal(syscall.SIGHUP)
+	produceFor(1)
+	second.start()
+	produceFor(2)
+
+	receiver := loki.New(loki.Config{})
+	defer w.serve(w.host+":3100", receiver).Close()
+	w.until(time.Minute, "all lines arrive", func() bool {
+		distinct := map[string]bool{}
+		for _, line := range receiver.Lines() {
+			distinct[line.Text] = true
+		}
+		return len(distinct) == written
+	})
+	t.Logf("%d of %d lines were doubled", len(receiver.Lines())-written, written)
+}
+
+func writeToLoki(w *world) string {
+	return fmt.Sprintf(`
+		loki.write "out" {
+			endpoint {
+				url                = "http://%s:3100/loki/api/v1/push"
+				max_backoff_period = "1s"
+			}
+		}`, w.host)
+}
+
+// Spans pass OTLP, Kafka and OTLP. First the broker is down, then the receiver, and divvy is killed in both.
+func TestKafkaSpansSurviveOutagesAndKills(t *testing.T) {
+	t.Parallel()
+	o, port := newOtelWorld(t), testport.Reserve(t)
+	o.configure(o.toInbox() + o.takes("", "otelcol.exporter.kafka.out") + fmt.Sprintf(`
+		otelcol.exporter.kafka "out" {
+			brokers = ["127.0.0.1:%[1]d"]
+		}
+		otelcol.receiver.kafka "in" {
+			brokers           = ["127.0.0.1:%[1]d"]
+			initial_offset    = "earliest"
+			group_instance_id = "a"
+			output { traces = [otelcol.processor.batch.slow.input] }
+		}
+		otelcol.processor.batch "slow" {
+			timeout = "5s"
+			output { traces = [otelcol.exporter.otlp.inbox.input] }
+		}`, port))
+	o.inbox.close()
+	s := o.overHTTP("a")
+	o.start()
+	s.some(t.Context(), 50)
+	o.kill()
+	client := kafkatest.StartBroker(t, kfake.Ports(port), kfake.SeedTopics(3, "otlp_spans")).Connect()
+	for range 3 {
+		o.start()
+		before := max(client.SumCommitted("otel-collector"), 0)
+		o.until(time.Minute, "a commit", func() bool {
+			s.some(t.Context(), 10)
+			return client.SumCommitted("otel-collector") > before
+		})
+		o.kill()
+	}
+	o.inbox.listen()
+	o.start()
+	o.has(s.taken)
+	o.stop()
+}
+
+func TestEventHubsAndDrainsReachLoki(t *testing.T) {
+	t.Parallel()
+	l, cert := newLogWorld(t, loki.Config{}), testcert.New("hubs")
+	b := kafkatest.StartBroker(t, kfake.SeedTopics(1, "hub"), kfake.TLS(cert.NewServerConfig()), kfake.EnableSASL(), kfake.Superuser("PLAIN", "$ConnectionString", "Endpoint=sb"))
+	login, _ := kafka.NewPasswordLogin("PLAIN", "$ConnectionString", "Endpoint=sb")
+	b.Connect(kgo.SASL(login), kgo.DialTLSConfig(cert.NewClientConfig())).ProduceValues("hub", `{"records": [{"from":"azure"}]}`)
+	l.append("ca.pem", string(cert.CertPEM))
+	l.env = []string{"SSL_CERT_FILE=" + l.path("ca.pem")}
+	l.configure(writeToLoki(l.world) + fmt.Sprintf(`
+		loki.source.azure_event_hubs "in" {
+			fully_qualified_namespace = %q
+			event_hubs                = ["hub"]
+			forward_to                = [loki.relabel.job.receiver]
+			authentication {
+				mechanism         = "connection_string"
+				connection_string = "Endpoint=sb"
+			}
+		}
+		loki.source.heroku "in" {
+			http { listen_address = %[2]q }
+			forward_to = [loki.relabel.job.receiver]
+		}
+		loki.source.awsfirehose "in" {
+			http {
+				listen_address = %[2]q
+				listen_port    = 8081
+			}
+			forward_to = [loki.relabel.job.receiver]
+		}
+		faro.receiver "in" {
+			server { listen_address = %[2]q }
+			output { logs = [loki.relabel.job.receiver] }
+		}
+		loki.relabel "job" {
+			rule {
+				target_label = "job"
+				replacement  = "test"
+			}
+			forward_to = [loki.write.out.receiver]
+		}`, b.Address, l.host))
+	l.start()
+	l.until(time.Minute, "the event arrives", func() bool { return l.has(`{"from":"azure"}`) })
+	for target, body := range map[string]string{
+		":8080/heroku/api/v1/drain":     "21 <1>1 - h a p - heroku",
+		":8081/awsfirehose/api/v1/push": `{"records": [{"data": "YXdz"}]}`,
+		":12347/collect":                `{"logs": [{"message": "faro"}]}`,
+	} {
+		response, err := http.Post("http://"+l.host+target, "text/plain", strings.NewReader(body))
+		l.do(err)
+		l.do(response.Body.Close())
+	}
+	l.kill()
+	l.start()
+	l.until(time.Minute, "the lines arrive", func() bool {
+		return l.has("heroku") && l.has("aws") && l.has("kind=log message=faro browser_mobile=false")
+	})
+}
