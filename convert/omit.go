@@ -63,7 +63,7 @@ type cutter struct {
 // Mappings whose names are not settings: each can go by itself. And settings without which what
 // they are in means nothing.
 var (
-	freeNames = []string{"external_labels", "labels", "params", "headers"}
+	freeNames = []string{"external_labels", "labels", "params", "headers", "receivers", "processors", "exporters"}
 	essential = []string{"job_name", "url"}
 )
 

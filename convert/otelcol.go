@@ -20,10 +20,11 @@ func Collector(from Source, kinds []component.Kind) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	c := &collector{writer: newWriter(from, kinds), root: root, byKey: map[string]*instance{}}
+	c := &collector{writer: newWriter(from, kinds), root: root, available: kinds, byKey: map[string]*instance{}}
 	c.quote = c.quoteText
 	c.omit(root, from.omitted)
 	c.checkProviders(root)
+	expandKeys(root)
 	service := cmp.Or(get(root, "service"), root)
 	c.only(root, "receivers", "processors", "exporters", "connectors", "extensions", "service")
 	c.only(get(root, "service"), "pipelines", "extensions", "telemetry")
@@ -46,6 +47,7 @@ func Collector(from Source, kinds []component.Kind) (Result, error) {
 type collector struct {
 	*writer
 	root      *yaml.Node
+	available []component.Kind
 	instances []*instance
 	byKey     map[string]*instance
 	files     []string // that values refer to
@@ -63,10 +65,15 @@ const (
 	forwardKind     = "otelcol.connector.forward"
 	scrapeKind      = "otelcol.receiver.prometheus"
 	remoteWriteKind = "otelcol.exporter.prometheus"
+	nopKind         = "nop"
+	transformKind   = "otelcol.processor.transform"
 )
 
 // collectorKinds are the types with another name. Underscores in a type are ignored.
 var collectorKinds = map[string]string{
+	"receiver.nop":                   nopKind,
+	"processor.resource":             transformKind,
+	"exporter.logging":               "otelcol.exporter.debug",
 	"exporter.otlpgrpc":              "otelcol.exporter.otlp",
 	"exporter.prometheusremotewrite": remoteWriteKind,
 	"exporter.prometheus":            "", // it serves a page, unlike divvy's
@@ -80,6 +87,15 @@ var collectorKinds = map[string]string{
 	"extension.oauth2client":         "otelcol.auth.oauth2",
 	"extension.sigv4auth":            "otelcol.auth.sigv4",
 	"extension.filestorage":          "otelcol.storage.file",
+}
+
+// replacements are the remedies for common components that divvy lacks.
+var replacements = map[string]string{
+	"receivers hostmetrics":  "convert without it, and scrape prometheus.exporter.unix, whose metrics have other names",
+	"receivers kubeletstats": "scrape the kubelet with the receiver prometheus, which gives other metrics",
+	"exporters prometheus":   "send the metrics with prometheusremotewrite or otlphttp",
+	"exporters nop":          "use the exporter debug, or remove the pipeline",
+	"exporters loki":         "send the logs to Loki's path /otlp with otlphttp",
 }
 
 // findKind returns the kind for a type in a section such as "receivers", or "".
@@ -118,7 +134,8 @@ func (c *collector) findInstance(section string, reference *yaml.Node, scope str
 	case in.id == nil:
 		c.mistake(reference, "%q is not defined in %s%s", reference.Value, section, graph.DidYouMean(reference.Value, defined))
 	case in.kind == "":
-		c.mistake(reference, "divvy has no %s %s; remove it, or keep it in a Collector that exchanges OTLP with divvy", strings.TrimSuffix(section, "s"), typ)
+		c.mistake(reference, "divvy has no %s %s; %s", strings.TrimSuffix(section, "s"), typ,
+			cmp.Or(replacements[section+" "+strings.ReplaceAll(typ, "_", "")], "remove it, or keep it in a Collector that exchanges OTLP with divvy"))
 	default:
 		in.label = c.label(in.kind, cmp.Or(strings.Trim(scope+"_"+name, "_"), "default"))
 		c.byKey[key], c.instances = in, append(c.instances, in)
@@ -145,7 +162,9 @@ func (c *collector) connectPipeline(name, pipeline *yaml.Node) {
 		for _, reference := range references {
 			if in := c.findInstance(section, reference, scope); slices.Contains(list, in) {
 				c.mistake(reference, "the pipeline %s lists %s twice", name.Value, reference.Value)
-			} else if in != nil {
+			} else if in != nil && !c.supportsSignal(in.kind, section, signal) {
+				c.mistake(reference, "%s does not support %s; move it to another pipeline", reference.Value, signal)
+			} else if in != nil && in.kind != nopKind {
 				list = append(list, in)
 			}
 		}
@@ -158,6 +177,23 @@ func (c *collector) connectPipeline(name, pipeline *yaml.Node) {
 	for _, r := range receivers {
 		r.outputs[signal] = append(r.outputs[signal], next...)
 	}
+}
+
+// supportsSignal reports whether a kind may be in a section of a pipeline for a signal.
+func (c *collector) supportsSignal(kind, section, signal string) bool {
+	if section != "receivers" {
+		i := slices.IndexFunc(c.available, func(k component.Kind) bool { return k.Name == kind })
+		return i < 0 || c.available[i].Signals == nil || slices.Contains(c.available[i].Signals, signal)
+	}
+	switch kind[strings.LastIndex(kind, ".")+1:] {
+	case "jaeger", "zipkin":
+		return signal == "traces"
+	case "filelog", "fluentforward", "spanlogs", "syslog", "tcplog":
+		return signal == "logs"
+	case "count", "host_info", "prometheus", "servicegraph", "spanmetrics":
+		return signal == "metrics"
+	}
+	return true
 }
 
 // listInputs returns the expressions for the outputs of the last instance of a path, with each
@@ -179,7 +215,7 @@ func (c *collector) listInputs(signal string, path ...*instance) (inputs []strin
 func (c *collector) writeInstance(in *instance) {
 	settings := in.settings
 	switch in.kind {
-	case forwardKind:
+	case forwardKind, nopKind:
 		return
 	case remoteWriteKind:
 		c.writeRemoteWrite(in)
@@ -192,7 +228,11 @@ func (c *collector) writeInstance(in *instance) {
 		c.mistake(in.id, "the connector %s is the receiver of no pipeline", in.id.Value)
 	}
 	fmt.Fprintf(&c.out, "%s%s %q {\n", c.mark(in.id), in.kind, in.label)
-	c.writeSettings(settings, c.kinds[in.kind], strings.TrimPrefix(in.kind, "otelcol."))
+	if in.kind == transformKind && strings.HasPrefix(in.id.Value, "resource") {
+		c.writeResourceActions(in)
+	} else {
+		c.writeSettings(settings, c.kinds[in.kind], strings.TrimPrefix(in.kind, "otelcol."))
+	}
 	if fieldsOf(c.kinds[in.kind])["output"].block {
 		c.out.WriteString(c.mark(in.id) + "output {\n")
 		for _, signal := range signals {
@@ -207,10 +247,10 @@ func (c *collector) writeInstance(in *instance) {
 
 // noteExtensions reports the enabled extensions to which no component refers.
 func (c *collector) noteExtensions(enabled *yaml.Node) {
-	replacements := map[string]string{"health_check": "/-/ready and /-/healthy", "pprof": "/debug/pprof", "zpages": "its own pages"}
+	routes := map[string]string{"health_check": "/-/ready and /-/healthy", "pprof": "/debug/pprof", "zpages": "its own pages"}
 	for _, id := range listOf(enabled) {
-		if typ, _, _ := strings.Cut(id.Value, "/"); replacements[typ] != "" {
-			c.note(id, "the extension %s is left out: divvy serves %s at --server.http.listen-addr", id.Value, replacements[typ])
+		if typ, _, _ := strings.Cut(id.Value, "/"); routes[typ] != "" {
+			c.note(id, "the extension %s is left out: divvy serves %s at --server.http.listen-addr", id.Value, routes[typ])
 		} else if c.byKey["extensions "+id.Value+" "] == nil {
 			c.note(id, "the extension %s is left out: no component uses it", id.Value)
 		}
@@ -221,7 +261,7 @@ func (c *collector) noteExtensions(enabled *yaml.Node) {
 func (c *collector) writeLogging(telemetry *yaml.Node) {
 	for key := range pairs(telemetry) {
 		if key.Value != "logs" {
-			c.note(key, "telemetry > %s is left out: divvy serves its own metrics at /metrics", key.Value)
+			c.note(key, "telemetry > %s is left out: divvy serves its own metrics at /metrics of --server.http.listen-addr, not on port 8888", key.Value)
 		}
 	}
 	c.only(get(telemetry, "logs"), "level")

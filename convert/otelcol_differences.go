@@ -94,3 +94,17 @@ func listBlockItems(n *yaml.Node, path string) (items []*yaml.Node) {
 	}
 	return listOf(n)
 }
+
+// expandKeys turns each key such as "tls::insecure" into nested mappings.
+func expandKeys(n *yaml.Node) {
+	for key, value := range pairs(without(n)) {
+		if outer, inner, ok := strings.Cut(key.Value, "::"); ok {
+			parent := without(cmp.Or(get(n, outer), key))
+			parent.Content = append(parent.Content, scalar(inner, key), value)
+			n.Content = withSetting(without(n, key.Value), outer, parent).Content
+		}
+	}
+	for _, value := range pairs(n) {
+		expandKeys(value)
+	}
+}

@@ -46,9 +46,22 @@ func (c *collector) writeSettings(n *yaml.Node, t reflect.Type, path string) {
 		return
 	}
 	rest, known := c.writeArguments(adaptSettings(n, path), t, path)
+	kind, _, _ := strings.Cut(path, " ")
 	for key := range pairs(rest) {
+		// Such a setting may be the authentication or TLS, which must not vanish.
+		if hasKey(c.kinds["otelcol."+kind], key.Value) {
+			c.mistake(key, "%s belongs to another level of this component; check its indentation", key.Value)
+			continue
+		}
 		c.unknown(key, known, "%s has no counterpart in otelcol.%s and is left out", key.Value, strings.ReplaceAll(path, " ", " > "))
 	}
+}
+
+// hasKey reports whether a block or one inside it has a key.
+func hasKey(t reflect.Type, key string) bool {
+	return slices.ContainsFunc(listArguments(t), func(a argument) bool {
+		return strings.HasSuffix("::"+a.key, "::"+key) || a.block && hasKey(a.t, key)
+	})
 }
 
 // writeArguments returns the settings that t does not have, and the keys that it has.
@@ -110,6 +123,8 @@ func (c *collector) convertArgument(a argument, n *yaml.Node) string {
 			return in.kind + "." + in.label + ".handler"
 		}
 		return "null"
+	case t.Kind() == reflect.Interface && len(n.Value) > 2 && collectorReference.FindString(n.Value) == n.Value:
+		return fmt.Sprintf(`encoding.from_yaml(coalesce(%s, "''"))`, c.quote(n.Value)) // the variable decides the type
 	case isText && strings.HasSuffix(a.key, "_mib"):
 		return c.quote(n.Value + "MiB")
 	case isText && strings.HasSuffix(a.key, "_size") && (n.Tag == "!!int" || strings.HasSuffix(n.Value, "}")):
@@ -162,6 +177,8 @@ func (c *collector) convertScalar(n *yaml.Node, t reflect.Type) string {
 		return strconv.Quote(n.Value + "ns")
 	case isDuration, t.Kind() == reflect.String, t.Kind() == reflect.Struct: // a struct is a secret
 		return c.quote(n.Value)
+	case t.Kind() == reflect.Slice && strings.HasPrefix(n.Value, "${"): // the variable may have a list such as [a, b]
+		return fmt.Sprintf(`string.split(string.replace(string.trim(%s, "[] "), ", ", ","), ",")`, c.quote(n.Value))
 	case t.Kind() == reflect.Slice: // the Collector splits text at commas
 		return "string.split(" + c.quote(n.Value) + `, ",")`
 	case t.Kind() != reflect.Interface && strings.HasPrefix(n.Value, "${"):

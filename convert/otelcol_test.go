@@ -29,3 +29,14 @@ func FuzzCollector(f *testing.F) {
 type loggingArguments struct {
 	Level string `alloy:"level,attr"`
 }
+
+func TestMissingReceiverIsOmittedWithoutItsPipeline(t *testing.T) {
+	from := convert.Source{Text: []byte(`{receivers: {zipkin: , datadog: }, exporters: {debug: },
+  service: {pipelines: {traces: {receivers: [zipkin, datadog], exporters: [debug]}}}}`)}
+	r, _ := convert.Collector(from, components.All())
+	from.Omit(r.Mistakes)
+	r, err := convert.Collector(from, components.All())
+	if err != nil || len(r.Mistakes) > 0 || len(r.Notes) != 1 || !strings.Contains(string(r.Text), "otelcol.receiver.zipkin") {
+		t.Errorf("%v %v %v\n%s", err, r.Mistakes, r.Notes, r.Text)
+	}
+}

@@ -150,7 +150,7 @@ func checkExample(p *process, e example) error {
 			}
 			return fmt.Errorf("it is %s: %s", c.Health.State, c.Health.Message)
 		})
-		if err == nil && strings.HasPrefix(block[1], "prometheus.exporter.") {
+		if err == nil && strings.HasPrefix(block[1], "prometheus.exporter.") && block[1] != "prometheus.exporter.windows" { // it has no targets
 			err = scrapeExample(p, id, mayFail)
 		}
 		if err != nil {

@@ -97,6 +97,9 @@ func convertFile(from source, output, report string, con console) error {
 	from.format = cmp.Or(from.format, convert.Format(text))
 	f, err := from.convert(text)
 	if err != nil {
+		if report != "" {
+			_ = os.WriteFile(report, []byte(err.Error()+"\n"), 0o600) // the command fails in any case
+		}
 		return reportMistakes(con, from.name, nil, err)
 	}
 	f.tell(con.err)
@@ -145,6 +148,7 @@ func (s source) convert(encoded []byte) (*foreign, error) {
 	}
 	f := &foreign{name: s.name, texts: map[string][]byte{s.name: plain}}
 	from := convert.Source{Text: plain, Name: s.name, Dir: dir, Files: f.files}
+	var original diag.Diagnostics
 	for tries := 0; ; tries++ { // what is left out may leave a rest that is wrong
 		f.Result, err = converters[s.format](from, components.All())
 		mistakes := diagnostics(err)
@@ -157,8 +161,11 @@ func (s source) convert(encoded []byte) (*foreign, error) {
 		if len(mistakes) == 0 {
 			return f, nil
 		}
+		if tries == 0 {
+			original = mistakes
+		}
 		if err != nil || !s.bypass || tries == 100 {
-			return nil, &pipeline.Problems{Diagnostics: mistakes, Sources: f.texts}
+			return nil, &pipeline.Problems{Diagnostics: original, Sources: f.texts}
 		}
 		from.Omit(mistakes)
 	}

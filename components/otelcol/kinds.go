@@ -15,7 +15,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/open-telemetry/opentelemetry-collector-contrib/connector/countconnector"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/extension/bearertokenauthextension"
@@ -66,7 +65,7 @@ type kind struct {
 
 // carried lists the components in the order of the manual.
 func carried() []*kind {
-	started := time.Now()
+	openedFiles := new(sync.Map)
 	return []*kind{
 		{name: "otelcol.auth.basic", factory: of(basicAuth)},
 		{name: "otelcol.auth.bearer", factory: of(bearertokenauthextension.NewFactory)},
@@ -79,7 +78,7 @@ func carried() []*kind {
 		{name: "otelcol.connector.spanlogs", factory: of(spanlogs.NewFactory)},
 		{name: "otelcol.connector.spanmetrics", factory: of(spanmetrics.NewFactory)},
 		{name: "otelcol.exporter.debug", factory: of(debugexporter.NewFactory)},
-		{name: "otelcol.exporter.file", factory: func() component.Factory { return otelexporter.File(started) }},
+		{name: "otelcol.exporter.file", factory: func() component.Factory { return otelexporter.File(openedFiles) }},
 		{name: "otelcol.exporter.kafka", factory: otelexporter.Kafka, stored: true, adjust: adjustKafkaExporter, check: checkKafkaEncodings},
 		{name: "otelcol.exporter.loadbalancing", factory: of(balancingFactory), balances: true},
 		{name: "otelcol.exporter.otlp", factory: export.GRPC, stored: true},

@@ -11,6 +11,8 @@ import (
 	"regexp"
 	"testing"
 	"time"
+
+	"github.com/chromedp/chromedp"
 )
 
 var faroSDK = flag.String("faro", "", "`folder` with the bundles of Faro's web SDK")
@@ -70,7 +72,7 @@ func TestFaroReceivesEverySignalOfTheWebSDK(t *testing.T) {
 	_, port, _ := net.SplitHostPort(address)
 	w.config = fmt.Sprintf(faroConfig, port, site.URL)
 	w.start("a")
-	openTab(t, looks[0]).visit(site.URL)
+	openTab(t, looks[0]).do(chromedp.Navigate(site.URL))
 
 	deadline := time.After(30 * time.Second)
 	for _, want := range []string{

@@ -190,7 +190,7 @@ func (p Problem) FindsTargets() bool {
 }
 
 // IsOfLogs reports whether p is about a component that reads or sends logs.
-func (p Problem) IsOfLogs() bool { return p.isOf("loki.") }
+func (p Problem) IsOfLogs() bool { return p.isOf("loki.", "faro.") }
 
 // isOf reports whether p is about a component whose local ID begins in one of these ways.
 func (p Problem) isOf(kinds ...string) bool {

@@ -27,7 +27,7 @@ const example = `{
 	"meta": {"sdk": {"name": "web"}, "app": {"name": "shop"}, "session": {"id": "s1", "attributes": {"n": 7}}},
 	"logs": [{"message": "a \"b\"\nkind=x", "level": "info", "timestamp": "2026-03-01T10:00:00.250Z", "trace": {"trace_id": "t1"}}],
 	"exceptions": [{"type": "Error", "value": "boom", "stacktrace": {"frames": [{"function": "f", "filename": "app.js", "lineno": 1, "colno": 2}]}}],
-	"measurements": [{"type": "web-vitals", "values": {"lcp": 1.5}}],
+	"measurements": [{"type": "web-vitals", "values": {"lcp": 1.5, "nan": null}}],
 	"events": [{"name": "click", "attributes": {"id": "buy", "none": null}}],
 	"traces": {"resourceSpans": [{"scopeSpans": [{"spans": [{"name": "GET", "spanId": "0102030405060708"}]}]}]}
 }`

@@ -60,7 +60,7 @@ type exception struct {
 type measurement struct {
 	common
 	Type   text
-	Values map[string]float64
+	Values map[string]*float64 // the SDK sends NaN as null
 }
 
 type event struct {
@@ -122,17 +122,18 @@ func (e exception) buildLine() line {
 }
 
 func (m measurement) buildLine() line {
+	maps.DeleteFunc(m.Values, func(_ string, v *float64) bool { return v == nil })
 	l, names := m.startLine("measurement"), slices.Sorted(maps.Keys(m.Values))
 	l.addPairs("", "type", m.Type)
 	for _, name := range names {
 		if name != "timestamp" && name != "kind" && name != "type" {
-			l = append(l, field{name, fmt.Sprintf("%f", m.Values[name])})
+			l = append(l, field{name, fmt.Sprintf("%f", *m.Values[name])})
 		}
 	}
 	m.addTrace(&l)
 	l.addMap("context_", m.Context)
 	for _, name := range names {
-		l = append(l, field{"value_" + name, m.Values[name]})
+		l = append(l, field{"value_" + name, *m.Values[name]})
 	}
 	return l
 }

@@ -1,7 +1,11 @@
 package hostprofile
 
 import (
+	"bytes"
+	"debug/elf"
+	"encoding/binary"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -58,4 +62,39 @@ func TestAddressBetweenFunctionsHasNoName(t *testing.T) {
 			t.Errorf("%d: got %q; want %q", address, got, want)
 		}
 	}
+}
+
+// encodeELF returns a file with one symbol table.
+func encodeELF(entries, names []byte) []byte {
+	const headerBytes = 4 * 64
+	file, _ := binary.Append(nil, binary.LittleEndian, struct {
+		Header   elf.Header64
+		Sections [3]elf.Section64
+	}{
+		elf.Header64{Ident: [16]byte{0x7f, 'E', 'L', 'F', 2, 1, 1}, Version: 1, Shoff: 64, Shentsize: 64, Shnum: 3},
+		[3]elf.Section64{
+			1: {Type: uint32(elf.SHT_SYMTAB), Off: headerBytes, Size: uint64(len(entries)), Link: 2},
+			2: {Type: uint32(elf.SHT_STRTAB), Off: uint64(headerBytes + len(entries)), Size: uint64(len(names))},
+		},
+	})
+	return slices.Concat(file, entries, names)
+}
+
+func FuzzSymbolsAreThoseOfTheLibrary(f *testing.F) {
+	entries, _ := binary.Append(nil, binary.LittleEndian, elf.Sym64{Name: 1, Info: byte(elf.STT_FUNC), Value: 16, Size: 4})
+	f.Add(entries, []byte("\x00main\x00"))
+	f.Fuzz(func(t *testing.T, entries, names []byte) {
+		file, err := elf.NewFile(bytes.NewReader(encodeELF(append(make([]byte, elf.Sym64Size), entries...), names)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		table, _ := readSymbols(file, nil)
+		want, _ := file.Symbols()
+		for _, s := range want {
+			isFunction := elf.ST_TYPE(s.Info) == elf.STT_FUNC && s.Size > 0 && s.Name != "" && len(s.Name) < maxNameBytes
+			if isFunction && !slices.Contains(table, symbol{s.Value, s.Value + s.Size, s.Name}) {
+				t.Errorf("%v lacks %v", table, s)
+			}
+		}
+	})
 }

@@ -21,6 +21,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
+const unknownFunction = "[unknown]"
+
 const maxCachedFiles, maxCachedBytes = 4096, 256 << 20
 
 // A symbolizer names native frames. It reads the symbols of a file at its first sample.
@@ -39,7 +41,7 @@ func newSymbolizer(cfg Config) *symbolizer {
 // nameFrame returns the function of a frame, or else its file.
 func (s *symbolizer) nameFrame(pid int, f libpf.Frame) string {
 	if name := f.FunctionName.String(); name != "" || !f.Mapping.Valid() {
-		return cmp.Or(name, "[unknown]")
+		return cmp.Or(name, unknownFunction)
 	}
 	file := f.Mapping.Value().File.Value()
 	table, ok := s.tables.Get(file.FileID)

@@ -79,7 +79,7 @@ func (s *session) loadTracer(ctx context.Context, settings TracerSettings) (*tra
 		TraceReporter: s, Intervals: times.New(time.Minute, 5*time.Second, time.Minute), IncludeTracers: interpreters,
 		SamplesPerSecond: settings.SampleRate, OffCPUThreshold: uint32(settings.OffCPUShare * math.MaxUint32),
 		ProbeLinks: settings.Probes, LoadProbe: settings.LoadsProbe, KernelVersionCheck: !settings.SkipsKernelCheck,
-		VerboseMode: settings.Verbose, FilterErrorFrames: true, FilterIdleFrames: true,
+		VerboseMode: settings.Verbose, FilterIdleFrames: true,
 	})
 }
 
@@ -140,10 +140,13 @@ func (s *session) ReportTraceEvent(trace *libpf.Trace, meta *samples.TraceEventM
 		out.kind, out.value = profileType{"uprobe", "uprobe", "count", 1}, 1
 	}
 	for _, handle := range trace.Frames {
-		if f := handle.Value(); f.Type != libpf.KernelFrame || settings.KernelFrames {
+		if f := handle.Value(); !f.Type.IsError() && (f.Type != libpf.KernelFrame || settings.KernelFrames) {
 			name := demangleName(s.symbols.nameFrame(int(meta.PID), f), settings.Demangle)
 			out.stack = append(out.stack, frame{name, f.SourceFile.String(), int64(f.SourceLine)})
 		}
+	}
+	if len(out.stack) == 0 { // the time still counts for the target
+		out.stack = []frame{{function: unknownFunction}}
 	}
 	if settings.CommFrame {
 		out.stack = append(out.stack, frame{function: meta.Comm.String()})
@@ -154,8 +157,6 @@ func (s *session) ReportTraceEvent(trace *libpf.Trace, meta *samples.TraceEventM
 	if settings.PIDLabel {
 		out.pid = fmt.Sprint(meta.PID)
 	}
-	if len(out.stack) > 0 {
-		s.window.addSample(out)
-	}
+	s.window.addSample(out)
 	return nil
 }

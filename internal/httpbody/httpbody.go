@@ -77,7 +77,10 @@ func DecodeJSON(text []byte, to any, reserved *memory.Reservation) error {
 	if err := reserved.Grow(size + len(text)); err != nil {
 		return err
 	}
-	if err := json.Unmarshal(text, to); err != nil {
+	err = json.Unmarshal(text, to)
+	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok { // its message names types of Go
+		return fmt.Errorf("decode JSON: unexpected %.40s at byte %d", e.Value, e.Offset)
+	} else if err != nil {
 		return fmt.Errorf("decode JSON: %w", err)
 	}
 	return nil

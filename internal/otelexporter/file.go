@@ -5,7 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"iter"
-	"time"
+	"sync"
 
 	"github.com/klauspost/compress/zstd"
 	"go.opentelemetry.io/collector/component"
@@ -23,20 +23,18 @@ import (
 
 // File returns the factory of an exporter for files in the Collector's formats. The Collector's own
 // acknowledges buffered data, and empties its file at each reload. Without append and rotation, this
-// one empties only a file that was last written before the time started.
-func File(started time.Time) component.Factory {
+// one empties only a file that is not in opened, which must last as long as the process.
+func File(opened *sync.Map) component.Factory {
 	return exporter.NewFactory(component.MustNewType("file"), newFileConfig,
-		exporter.WithLogs(createFileExporter[exporter.Logs](started), component.StabilityLevelBeta),
-		exporter.WithMetrics(createFileExporter[exporter.Metrics](started), component.StabilityLevelBeta),
-		exporter.WithTraces(createFileExporter[exporter.Traces](started), component.StabilityLevelBeta))
+		exporter.WithLogs(createFileExporter[exporter.Logs](opened), component.StabilityLevelBeta),
+		exporter.WithMetrics(createFileExporter[exporter.Metrics](opened), component.StabilityLevelBeta),
+		exporter.WithTraces(createFileExporter[exporter.Traces](opened), component.StabilityLevelBeta))
 }
 
-func createFileExporter[E any](started time.Time) func(context.Context, exporter.Settings, component.Config) (E, error) {
+func createFileExporter[E any](opened *sync.Map) func(context.Context, exporter.Settings, component.Config) (E, error) {
 	return func(_ context.Context, _ exporter.Settings, cfg component.Config) (_ E, err error) {
 		e := &fileExporter{cfg: cfg.(*fileConfig)}
-		if e.writer.rotation = e.cfg.Rotation.Get(); e.writer.rotation == nil && !e.cfg.Append {
-			e.writer.staleBefore = started
-		}
+		e.writer = fileWriter{rotation: e.cfg.Rotation.Get(), keepsOld: e.cfg.Append || e.cfg.Rotation.HasValue(), opened: opened}
 		if e.cfg.Compression != "" {
 			level := zstd.EncoderLevelFromZstd(cmp.Or(int(e.cfg.Parameters.Level), 3))
 			e.compressor, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(level))

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/klauspost/compress/zstd"
 	"go.opentelemetry.io/collector/exporter"
@@ -20,7 +19,7 @@ import (
 )
 
 // writeLogs starts an exporter, and gives it a resource for each of the path segments.
-func writeLogs(t *testing.T, started time.Time, cfg *fileConfig, segments ...string) *accounting.Ledger {
+func writeLogs(t *testing.T, opened *sync.Map, cfg *fileConfig, segments ...string) *accounting.Ledger {
 	t.Helper()
 	data, ledger := plog.NewLogs(), accounting.NewLedger()
 	for _, segment := range segments {
@@ -28,7 +27,7 @@ func writeLogs(t *testing.T, started time.Time, cfg *fileConfig, segments ...str
 		r.Resource().Attributes().PutStr("segment", segment)
 		r.ScopeLogs().AppendEmpty().LogRecords().AppendEmpty()
 	}
-	e, err := createFileExporter[exporter.Logs](started)(t.Context(), exporter.Settings{}, cfg)
+	e, err := createFileExporter[exporter.Logs](opened)(t.Context(), exporter.Settings{}, cfg)
 	if err := errors.Join(err, e.Start(accounting.NewContext(t.Context(), ledger), nil), e.ConsumeLogs(t.Context(), data)); err != nil {
 		t.Fatal(err)
 	}
@@ -44,16 +43,13 @@ func checkLineCount(t *testing.T, name string, want int) {
 
 func TestOnlyARestartWithoutAppendEmptiesTheFile(t *testing.T) {
 	cfg := &fileConfig{Path: filepath.Join(t.TempDir(), "a.json"), Format: "json"}
-	started, before := time.Now().Add(-time.Minute), time.Now().Add(-time.Hour)
-	writeLogs(t, started, cfg, "a")
-	writeLogs(t, started, cfg, "after a reload")
+	opened := new(sync.Map)
+	writeLogs(t, opened, cfg, "a")
+	writeLogs(t, opened, cfg, "after a reload")
 	checkLineCount(t, cfg.Path, 2)
 	for i, want := range []int{3, 1} {
-		if err := os.Chtimes(cfg.Path, before, before); err != nil {
-			t.Fatal(err)
-		}
 		cfg.Append = i == 0
-		writeLogs(t, started, cfg, "after a restart")
+		writeLogs(t, new(sync.Map), cfg, "after a restart")
 		checkLineCount(t, cfg.Path, want)
 	}
 }
@@ -61,7 +57,7 @@ func TestOnlyARestartWithoutAppendEmptiesTheFile(t *testing.T) {
 func TestGroupsStayInTheirFolder(t *testing.T) {
 	dir := t.TempDir()
 	cfg := &fileConfig{Path: dir + "/out/*.json", Format: "json", GroupBy: grouping{Enabled: true, Attribute: "segment"}}
-	ledger := writeLogs(t, time.Time{}, cfg, "a/b", "../c", "..", "a/b")
+	ledger := writeLogs(t, new(sync.Map), cfg, "a/b", "../c", "..", "a/b")
 	checkLineCount(t, dir+"/out/a/b.json", 1)
 	checkLineCount(t, dir+"/out/c.json", 1)
 	if c := ledger.CountAdded(accounting.LogRecords); c.Failed != 1 {
@@ -71,7 +67,7 @@ func TestGroupsStayInTheirFolder(t *testing.T) {
 
 func TestCompressedProtobufHasALengthPrefix(t *testing.T) {
 	cfg := &fileConfig{Path: filepath.Join(t.TempDir(), "a"), Format: "proto", Compression: "zstd"}
-	writeLogs(t, time.Time{}, cfg, "a", "b")
+	writeLogs(t, new(sync.Map), cfg, "a", "b")
 	content, _ := os.ReadFile(cfg.Path)
 	request, _ := zstd.DecodeTo(nil, content[4:])
 	data, err := new(plog.ProtoUnmarshaler).UnmarshalLogs(request)
@@ -83,10 +79,11 @@ func TestCompressedProtobufHasALengthPrefix(t *testing.T) {
 func TestConcurrentRotationKeepsWholeFrames(t *testing.T) {
 	for backups, wantFiles := range map[int]int{0: 8, 2: 3} {
 		dir := t.TempDir()
+		w := fileWriter{rotation: &rotation{MaxMegabytes: 1, MaxBackups: backups}, keepsOld: true, opened: new(sync.Map)}
 		var writers sync.WaitGroup
 		for range 16 {
 			writers.Go(func() {
-				if err := (fileWriter{rotation: &rotation{MaxMegabytes: 1, MaxBackups: backups}}).appendFrame(dir+"/a.json", make([]byte, 1<<19)); err != nil {
+				if err := w.appendFrame(dir+"/a.json", make([]byte, 1<<19)); err != nil {
 					t.Error(err)
 				}
 			})

@@ -8,14 +8,16 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 )
 
 // A fileWriter appends frames to files. It keeps no file open, so others may move or delete them.
 type fileWriter struct {
-	rotation    *rotation // may be nil
-	staleBefore time.Time // a file that was last written before is emptied
+	rotation *rotation // may be nil
+	keepsOld bool      // otherwise a file is emptied when it is first opened
+	opened   *sync.Map // its keys are the absolute paths of the files so far
 }
 
 // appendFrame writes a frame whole or not at all.
@@ -25,10 +27,12 @@ func (w fileWriter) appendFrame(name string, frame []byte) error {
 		return err
 	}
 	defer f.Close()
+	absolute, _ := filepath.Abs(name)
+	_, wasOpened := w.opened.LoadOrStore(absolute, true)
 	size := info.Size()
 	switch {
 	case size == 0 || !info.Mode().IsRegular():
-	case info.ModTime().Before(w.staleBefore):
+	case !wasOpened && !w.keepsOld && !strings.HasPrefix(absolute, "/dev/std"):
 		if size, err = 0, f.Truncate(0); err != nil {
 			return err
 		}

@@ -103,7 +103,7 @@ func newEnv(id string, exports *any) component.Env {
 func canRun(kind string) bool {
 	switch kind {
 	case "discovery.relabel", "prometheus.relabel", "prometheus.enrich", "loki.process", "loki.relabel", "loki.enrich", "loki.secretfilter",
-		"otelcol.exporter.loki", "otelcol.exporter.prometheus", "otelcol.receiver.loki", "otelcol.receiver.prometheus", "pyroscope.relabel":
+		"otelcol.exporter.loki", "otelcol.exporter.prometheus", "otelcol.receiver.loki", "otelcol.receiver.prometheus", "pyroscope.relabel", "pyroscope.enrich":
 		return true
 	case "otelcol.processor.k8sattributes", "otelcol.processor.resourcedetection":
 		return false

@@ -204,10 +204,11 @@ func fleetPages(kind string) []entry {
 		return []entry{{Path: "/relabel", Name: "Try statements"}}
 	case "prometheus.relabel":
 		return []entry{{"of", "/relabel", "Try its rules"}}
-	case "prometheus.remote_write", "pyroscope.write", "otelcol.exporter.otlp", "otelcol.exporter.otlphttp", "otelcol.exporter.loadbalancing":
+	case "prometheus.remote_write", "pyroscope.write", "otelcol.exporter.otlp", "otelcol.exporter.otlphttp", "otelcol.exporter.loadbalancing",
+		"otelcol.exporter.kafka", "otelcol.exporter.syslog":
 		return []entry{{Path: "/remote-write", Name: "Remote write"}}
 	}
-	if strings.HasPrefix(kind, "loki.") {
+	if strings.HasPrefix(kind, "loki.") || kind == "faro.receiver" {
 		return []entry{{Path: "/logs", Name: "Logs"}}
 	}
 	return nil

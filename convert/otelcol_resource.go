@@ -1,0 +1,62 @@
+package convert
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// writeResourceActions writes the processor resource as the body of otelcol.processor.transform.
+func (c *collector) writeResourceActions(in *instance) {
+	c.only(in.settings, "attributes")
+	var statements []string
+	for _, action := range listOf(get(in.settings, "attributes")) {
+		statements = append(statements, c.mark(action)+c.convertAction(action))
+	}
+	for signal := range in.outputs { // a processor has one
+		fmt.Fprintf(&c.out, "%s_statements {\ncontext = \"resource\"\nstatements = [%s]\n}\n", strings.TrimSuffix(signal, "s"), joinElements(statements))
+	}
+}
+
+// convertAction returns the expression for the OTTL statement that equals an action.
+func (c *collector) convertAction(n *yaml.Node) string {
+	key, value, source := get(n, "key"), get(n, "value"), get(n, "from_attribute")
+	action := strings.ToLower(getText(n, "action", ""))
+	condition, sets := map[string]string{"insert": " where attributes[%[1]q] == nil", "update": " where attributes[%[1]q] != nil", "upsert": ""}[action]
+	switch pattern := get(n, "pattern"); {
+	case action == "delete" && key == nil && pattern != nil:
+		return c.formatStatement("delete_matching_keys(attributes, %q)", pattern)
+	case key == nil || len(without(n, "key", "action", "value", "from_attribute").Content) > 0:
+	case action == "delete":
+		return c.formatStatement("delete_key(attributes, %q)", key)
+	case sets && source != nil:
+		return c.formatStatement("set(attributes[%[1]q], attributes[%[2]q])"+cmp.Or(condition, " where true")+" and attributes[%[2]q] != nil", key, source)
+	case sets && value != nil && slices.Contains([]string{"!!int", "!!float", "!!bool"}, value.Tag):
+		return c.formatStatement("set(attributes[%[1]q], "+c.convertScalar(value, reflect.TypeFor[any]())+")"+condition, key)
+	case sets && value != nil && value.Kind == yaml.ScalarNode:
+		return c.formatStatement("set(attributes[%[1]q], %[2]q)"+condition, key, value)
+	}
+	c.mistake(n, "divvy converts the actions delete, and insert, update and upsert with value or from_attribute; use the processor transform for others")
+	return `""`
+}
+
+// formatStatement returns an expression for fmt.Sprintf with texts that may refer to variables.
+func (c *collector) formatStatement(format string, texts ...*yaml.Node) string {
+	expressions, literals := []string{strconv.Quote(format)}, []any{}
+	for _, n := range texts {
+		expression := c.quote(n.Value)
+		if literal, err := strconv.Unquote(expression); err == nil {
+			literals = append(literals, literal)
+		}
+		expressions = append(expressions, expression)
+	}
+	if len(literals) == len(texts) {
+		return strconv.Quote(fmt.Sprintf(format, literals...))
+	}
+	return "string.format(" + strings.Join(expressions, ", ") + ")"
+}
