@@ -17,6 +17,7 @@ import (
 
 	"github.com/divvy-collector/divvy/components/args"
 	"github.com/divvy-collector/divvy/internal/kafka"
+	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
 // kafkaAuthentication is the block authentication of loki.source.kafka.
@@ -52,6 +53,14 @@ func (a *kafkaAuthentication) SetToDefault() {
 func (a *kafkaAuthentication) Validate() error {
 	if !slices.Contains([]string{"", "none", "ssl", "sasl"}, a.Type) {
 		return fmt.Errorf("type %q is not known; use none, ssl or sasl", a.Type)
+	}
+	return nil
+}
+
+// FindDefects implements component.DefectFinder.
+func (a kafkaAuthentication) FindDefects() []component.Defect {
+	if a.Type == "sasl" && a.SASL.Mechanism != oauthBearer && a.SASL.User == "" {
+		return component.ListDefect(errors.New("sasl needs a block sasl_config with a user"), "type")
 	}
 	return nil
 }

@@ -119,7 +119,7 @@ func (k *kind) findDefects(args any) []kinds.Defect {
 	return defects
 }
 
-// checkSyslogEndpoint reports a host with a scheme or a port, to which the library would append its own.
+// checkSyslogEndpoint reports a host with a scheme or a port.
 func checkSyslogEndpoint(m values) error {
 	if _, _, err := net.SplitHostPort(fmt.Sprint(m["endpoint"])); err == nil && m["network"] != "unix" {
 		return errors.New("endpoint: write only the host, and set the port with the argument port")

@@ -111,6 +111,7 @@ var exceptions = map[string]exception{
 	"configkafka.KerberosConfig.password":                {typ: secret},
 	"configkafka.MetadataRetryConfig.max":                {name: "max_retries"},
 	"configkafka.ConsumerConfig.heartbeat_interval":      {convert: positive},
+	"syslogexporter.Config.port":                         {standard: 514},
 	"kafkaexporter.Config.profiles":                      {hidden: true},
 	"kafkaexporter.RecordPartitionerConfig.extension":    {hidden: true},
 	"kafkaexporter.RecordPartitionerConfig.round_robin":  {typ: boolean},

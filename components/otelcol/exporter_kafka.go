@@ -38,7 +38,7 @@ func adjustKafkaExporter(m values) {
 	}
 }
 
-// checkKafkaEncodings reports encodings that the library would reject only when it starts.
+// checkKafkaEncodings reports unknown encodings.
 func checkKafkaEncodings(m values) error {
 	for _, signal := range wire.Signals {
 		if name, ok := below(m, []string{signal.String()})["encoding"]; ok {

@@ -1,8 +1,10 @@
 package otelcol
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"net"
 	"reflect"
 	"slices"
 	"strings"
@@ -152,9 +154,9 @@ func (k *kind) store(env kinds.Env, i *instance) (kinds.Instance[any], error) {
 func (p plan) endpoint() string {
 	url, _ := p.values["endpoint"].(string)
 	if brokers, ok := p.values["brokers"].([]string); ok {
-		return strings.Join(brokers, ",")
+		return "kafka://" + cmp.Or(brokers...)
 	} else if port, ok := p.values["port"]; ok {
-		return fmt.Sprint(url, ":", port)
+		return "syslog://" + net.JoinHostPort(strings.Trim(url, "[]"), fmt.Sprint(port))
 	}
 	return url
 }

@@ -11,11 +11,13 @@ package kafka
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/divvy-collector/divvy/cell"
@@ -43,7 +45,7 @@ type Handler func(context.Context, *Partition, []*kgo.Record) (int, error)
 type Config struct {
 	Topics     []string // a name that begins with ^ is a regular expression
 	Group      string
-	StartAtEnd bool // a partition without a committed offset is read from its end
+	StartAtEnd bool // a partition without a committed offset is read from the time of the call of Consume
 
 	// LoadOptions returns the brokers, the login and further options. It is retried after an error.
 	LoadOptions func(context.Context) ([]kgo.Opt, error)
@@ -63,6 +65,7 @@ const (
 // A consumer is one member of a group.
 type consumer struct {
 	cfg    Config
+	since  time.Time               // of the call of Consume
 	client *cell.Cell[*kgo.Client] // nil at first: the callbacks may run before NewClient returns
 	health *healthCheck
 
@@ -77,8 +80,12 @@ type partitionKey struct {
 
 // Consume passes records to the handler until ctx is done. Then it commits, and leaves the group.
 func Consume(ctx context.Context, cfg Config) {
+	since := time.Now()
 	for retry := (backoff.Backoff{Min: time.Second, Max: 10 * time.Second}); ctx.Err() == nil; retry.Wait(ctx) {
-		c := &consumer{cfg: cfg, client: cell.New[*kgo.Client](nil), health: &healthCheck{report: cfg.Report}, partitions: map[partitionKey]*Partition{}}
+		c := &consumer{
+			cfg: cfg, since: since, client: cell.New[*kgo.Client](nil), health: &healthCheck{report: cfg.Report},
+			partitions: map[partitionKey]*Partition{},
+		}
 		if err := c.runClient(ctx); err != nil {
 			cfg.Report(err)
 		}
@@ -101,13 +108,15 @@ func (c *consumer) runClient(ctx context.Context) error {
 
 	checking := supervise.NewGroup(ctx)
 	defer checking.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
 	checking.Go(func() { c.health.watchTopics(ctx, client, c.cfg.Topics) })
-	for ctx.Err() == nil {
-		c.pollRecords(ctx, client)
+	for ctx.Err() == nil && err == nil {
+		err = c.pollRecords(ctx, client)
 		c.markOffsets(client)
 		client.AllowRebalance()
 	}
-	return nil
+	return err
 }
 
 // extendContext returns a context that is done a given time after ctx.
@@ -130,18 +139,22 @@ func (c *consumer) buildOptions() []kgo.Opt {
 		kgo.OnPartitionsRevoked(c.commitRevoked), kgo.OnPartitionsLost(c.removePartitions),
 		kgo.FetchMaxBytes(maxFetchBytes), kgo.FetchMaxWait(250*time.Millisecond), kgo.MaxConcurrentFetches(4),
 		kgo.MetadataMaxAge(30*time.Second), kgo.WithDecompressor(newDecompressor(c.cfg.Memory)),
+		kgo.DisableFetchSessions(), // a session can hide that its topic was recreated
 		kgo.WithHooks(c.health), kgo.DisableClientMetrics(),
 	)
 }
 
-// pollRecords stores the records of one poll. The group cannot rebalance meanwhile.
-func (c *consumer) pollRecords(ctx context.Context, client *kgo.Client) {
+// pollRecords stores the records of one poll. The group cannot rebalance meanwhile. After an error
+// the client must be replaced.
+func (c *consumer) pollRecords(ctx context.Context, client *kgo.Client) (err error) {
 	pollCtx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	fetches := client.PollRecords(pollCtx, maxPollRecords)
 	memberID, _ := client.GroupMetadata()
 	fetches.EachPartition(func(f kgo.FetchTopicPartition) {
-		if f.Err != nil && f.Topic != "" {
+		if errors.Is(f.Err, kerr.UnknownTopicID) { // the client would never read a new topic of that name
+			err = fmt.Errorf("topic %s was deleted: %w", f.Topic, f.Err)
+		} else if f.Err != nil && f.Topic != "" {
 			c.health.noteError(fmt.Errorf("read partition %d of %s: %w", f.Partition, f.Topic, f.Err))
 		} else if f.Err != pollCtx.Err() {
 			c.health.noteError(f.Err)
@@ -155,6 +168,7 @@ func (c *consumer) pollRecords(ctx context.Context, client *kgo.Client) {
 	if fetches.Empty() { // the client would fetch a damaged batch again at once
 		backoff.Sleep(pollCtx, pollTimeout/10)
 	}
+	return err
 }
 
 // storeRecords calls the handler until it has stored all records, or ctx is done.

@@ -6,11 +6,14 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/divvy-collector/divvy/cell"
 	"github.com/divvy-collector/divvy/internal/backoff"
@@ -194,4 +197,42 @@ func FuzzEventHubs(f *testing.F) {
 			}
 		})
 	})
+}
+
+func TestLateAndRecreatedTopicsAreRead(t *testing.T) {
+	t.Parallel()
+	b := kafkatest.StartBroker(t)
+	admin, m := kadm.NewClient(b.Connect().Client), startMember(t, b, func(cfg *Config) { cfg.StartAtEnd = true })
+	m.awaitProblem(t, "UNKNOWN_TOPIC")
+	var want []string
+	for _, values := range [][]string{{"a", "b"}, {"c"}} {
+		_, _ = admin.DeleteTopic(t.Context(), "logs") // it does not exist at first
+		if _, err := admin.CreateTopic(t.Context(), 1, 1, nil, "logs"); err != nil {
+			t.Fatal(err)
+		}
+		b.Connect().ProduceValues("logs", values...)
+		want = append(want, values...)
+		m.awaitLines(t, want...)
+		client := b.Connect()
+		waitUntil(t, "a commit", func() bool { return client.SumCommitted("g") == len(values) })
+	}
+}
+
+func TestRestartAfterALeaderChangeRepeatsNothing(t *testing.T) {
+	t.Parallel()
+	b := kafkatest.StartBroker(t, kfake.SeedTopics(1, "logs"))
+	b.Connect().ProduceValues("logs", "a")
+	first := startMember(t, b, nil)
+	first.awaitLines(t, "a")
+	first.stop()
+	b.ShufflePartitionLeaders()
+	var isFetching atomic.Bool
+	b.ControlKey(int16(kmsg.Fetch), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		isFetching.Store(true)
+		return nil, nil, false
+	})
+	second := startMember(t, b, nil)
+	waitUntil(t, "a fetch", isFetching.Load)
+	b.Connect().ProduceValues("logs", "b")
+	second.awaitLines(t, "b")
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -60,14 +61,16 @@ func (h *healthCheck) checkCommit(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, re
 // watchTopics checks until ctx is done that a broker responds and has the topics.
 func (h *healthCheck) watchTopics(ctx context.Context, client *kgo.Client, topics []string) {
 	for ; ctx.Err() == nil; backoff.Sleep(ctx, checkInterval) {
-		h.noteError(checkMetadata(ctx, client, topics))
+		h.noteError(CheckTopics(ctx, client, slices.DeleteFunc(slices.Clone(topics), isPattern), false))
 		if ctx.Err() == nil && time.Since(time.Unix(0, h.lastError.Load())) > errorLifetime {
 			h.report(nil)
 		}
 	}
 }
 
-func checkMetadata(ctx context.Context, client *kgo.Client, topics []string) error {
+// CheckTopics returns an error unless a broker responds and has the named topics. With create, the
+// broker may create them.
+func CheckTopics(ctx context.Context, client *kgo.Client, topics []string, create bool) error {
 	ctx, cancel := context.WithTimeout(ctx, errorLifetime)
 	defer cancel()
 	if err := client.Ping(ctx); err != nil { // other requests would retry, and hide the cause
@@ -75,11 +78,9 @@ func checkMetadata(ctx context.Context, client *kgo.Client, topics []string) err
 	}
 	request := kmsg.NewPtrMetadataRequest()
 	for _, name := range topics {
-		if !isPattern(name) {
-			request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &name})
-		}
+		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
-	if request.Topics == nil {
+	if request.AllowAutoTopicCreation = create; request.Topics == nil {
 		return nil
 	}
 	response, err := request.RequestWith(ctx, client)

@@ -50,8 +50,9 @@ func (c *consumer) removePartitions(_ context.Context, _ *kgo.Client, removed ma
 	}
 }
 
-// commitStartOffsets replaces each offset that means "the end" with its number, and commits that.
-// Otherwise a partition that has had no record yet would skip those that arrive during a restart.
+// commitStartOffsets replaces each offset that means "the end" with that of the first record since
+// the start, and commits it. Otherwise a new partition would skip its first records, and an idle one
+// those that arrive during a restart.
 func (c *consumer) commitStartOffsets(ctx context.Context, offsets map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
 	client, created := c.client.Get()
 	if client == nil {
@@ -61,10 +62,14 @@ func (c *consumer) commitStartOffsets(ctx context.Context, offsets map[string]ma
 	isAtEnd := func(o kgo.Offset) bool { return o.EpochOffset().Offset == kgo.NewOffset().AtEnd().EpochOffset().Offset }
 	starts := offsetMap{}
 	for topic, partitions := range offsets {
+		for number, o := range partitions {
+			// The client would read the whole partition again if the leader does not know the epoch.
+			partitions[number] = o.WithEpoch(-1)
+		}
 		if !slices.ContainsFunc(slices.Collect(maps.Values(partitions)), isAtEnd) {
 			continue
 		}
-		ends, err := kadm.NewClient(client).ListEndOffsets(ctx, topic)
+		ends, err := kadm.NewClient(client).ListOffsetsAfterMilli(ctx, c.since.UnixMilli()+1, topic)
 		if err != nil {
 			return nil, fmt.Errorf("list the offsets of %s: %w", topic, err)
 		}

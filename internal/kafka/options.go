@@ -16,14 +16,13 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
-	"golang.org/x/oauth2"
 
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
 func isPattern(topic string) bool { return strings.HasPrefix(topic, "^") }
 
-// ValidateTopics reports an empty list and invalid regular expressions.
+// ValidateTopics reports an empty list, invalid names and invalid regular expressions.
 func ValidateTopics(topics []string) error {
 	if len(topics) == 0 {
 		return errors.New("name at least one topic")
@@ -31,6 +30,8 @@ func ValidateTopics(topics []string) error {
 	for _, topic := range topics {
 		if _, err := regexp.Compile(topic); err != nil && isPattern(topic) {
 			return fmt.Errorf("topic %q: %w", topic, err)
+		} else if !isPattern(topic) && strings.ContainsAny(topic, " ,*") {
+			return fmt.Errorf("topic %q is not a name; write a list, or begin a regular expression with ^", topic)
 		}
 	}
 	return nil
@@ -108,21 +109,4 @@ func CheckBrokers(addresses ...string) error {
 		}
 	}
 	return nil
-}
-
-// NewOAuth2Login returns a mechanism with the tokens of an extension of the Collector.
-func NewOAuth2Login(extension any) (sasl.Mechanism, error) {
-	source, ok := extension.(interface {
-		Token(context.Context) (*oauth2.Token, error)
-	})
-	if !ok {
-		return nil, errors.New("oauthbearer_token_source must be the handler of an otelcol.auth.oauth2")
-	}
-	return NewTokenLogin(func(ctx context.Context) (string, error) {
-		token, err := source.Token(ctx)
-		if err != nil {
-			return "", err
-		}
-		return token.AccessToken, nil
-	}), nil
 }

@@ -70,7 +70,7 @@ func (e *fileExporter) ConsumeLogs(_ context.Context, data plog.Logs) error {
 	groups := groupResources(e.cfg, data, plog.NewLogs, plog.Logs.ResourceLogs)
 	err := groups.writeFiles(e, new(plog.JSONMarshaler).MarshalLogs, new(plog.ProtoMarshaler).MarshalLogs)
 	if err == nil {
-		groups.countRejected(e.ledger, accounting.LogRecords, plog.Logs.LogRecordCount)
+		groups.countItems(e.ledger, accounting.LogRecords, plog.Logs.LogRecordCount)
 	}
 	return err
 }
@@ -80,7 +80,7 @@ func (e *fileExporter) ConsumeMetrics(_ context.Context, data pmetric.Metrics) e
 	groups := groupResources(e.cfg, data, pmetric.NewMetrics, pmetric.Metrics.ResourceMetrics)
 	err := groups.writeFiles(e, new(pmetric.JSONMarshaler).MarshalMetrics, new(pmetric.ProtoMarshaler).MarshalMetrics)
 	if err == nil {
-		groups.countRejected(e.ledger, accounting.DataPoints, pmetric.Metrics.DataPointCount)
+		groups.countItems(e.ledger, accounting.DataPoints, pmetric.Metrics.DataPointCount)
 	}
 	return err
 }
@@ -90,7 +90,7 @@ func (e *fileExporter) ConsumeTraces(_ context.Context, data ptrace.Traces) erro
 	groups := groupResources(e.cfg, data, ptrace.NewTraces, ptrace.Traces.ResourceSpans)
 	err := groups.writeFiles(e, new(ptrace.JSONMarshaler).MarshalTraces, new(ptrace.ProtoMarshaler).MarshalTraces)
 	if err == nil {
-		groups.countRejected(e.ledger, accounting.Spans, ptrace.Traces.SpanCount)
+		groups.countItems(e.ledger, accounting.Spans, ptrace.Traces.SpanCount)
 	}
 	return err
 }
@@ -122,11 +122,12 @@ type resourceItem[R any] interface {
 type resourceList[R any] interface {
 	All() iter.Seq2[int, R]
 	AppendEmpty() R
+	Len() int
 }
 
 // groupResources moves the resources of data to the parts for their files.
 func groupResources[D any, R resourceItem[R], L resourceList[R]](cfg *fileConfig, data D, newData func() D, list func(D) L) (g fileGroups[D]) {
-	if !cfg.GroupBy.Enabled {
+	if !cfg.GroupBy.Enabled && list(data).Len() > 0 {
 		return fileGroups[D]{byPath: map[string]D{cfg.Path: data}}
 	}
 	g.byPath, g.rejected = map[string]D{}, newData()
@@ -144,12 +145,17 @@ func groupResources[D any, R resourceItem[R], L resourceList[R]](cfg *fileConfig
 	return g
 }
 
-// countRejected corrects the balance, in which all items of a successful call count as written.
-func (g fileGroups[D]) countRejected(ledger *accounting.Ledger, unit accounting.Unit, count func(D) int) {
+// countItems corrects the balance, in which all items of a successful call count as converted.
+func (g fileGroups[D]) countItems(ledger *accounting.Ledger, unit accounting.Unit, count func(D) int) {
+	e := accounting.Entry{Unit: unit}
 	if g.reason != nil {
 		n := int64(count(g.rejected))
-		ledger.Add(accounting.Entry{Unit: unit, Counts: accounting.Counts{Failed: n, Out: -n, Merged: -n}, Failure: accounting.Failure{Error: g.reason.Error()}})
+		e.Counts, e.Failure.Error = accounting.Counts{Failed: n, Out: -n, Merged: -n}, g.reason.Error()
 	}
+	for _, data := range g.byPath {
+		e.Merged -= int64(count(data))
+	}
+	ledger.Add(e)
 }
 
 func (g fileGroups[D]) writeFiles(e *fileExporter, marshal, marshalProto func(D) ([]byte, error)) error {

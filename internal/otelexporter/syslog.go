@@ -2,72 +2,129 @@ package otelexporter
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
-	"net/netip"
+	"io"
+	"net"
+	"os"
+	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/open-telemetry/opentelemetry-collector-contrib/exporter/syslogexporter"
 	"go.opentelemetry.io/collector/component"
-	"go.opentelemetry.io/collector/consumer/consumererror"
 	"go.opentelemetry.io/collector/exporter"
-	"go.opentelemetry.io/collector/pdata/pcommon"
 	"go.opentelemetry.io/collector/pdata/plog"
 
 	"github.com/divvy-collector/divvy/deliver"
 	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/wire"
 )
 
-// Syslog returns the factory of the Collector's exporter for syslog.
+// Syslog returns the factory of an exporter for syslog. The Collector's own has no timeout for
+// writes, and lets values end a field or a message.
 func Syslog() component.Factory {
-	library := syslogexporter.NewFactory()
-	return otel.Posting{Factory: library, Create: func(set exporter.Settings, c component.Config) (otel.Poster, error) {
-		cfg := *c.(*syslogexporter.Config)
-		if ip, err := netip.ParseAddr(cfg.Endpoint); err == nil && ip.Is6() {
-			cfg.Endpoint = "[" + cfg.Endpoint + "]"
-		}
-		p, err := newPoster(library, set, &cfg)
-		if p.classify = classifySyslogError; cfg.Network == "tcp" {
-			p.servers = []string{fmt.Sprint(cfg.Endpoint, ":", cfg.Port)}
-		}
-		if send := p.input.Logs; cfg.Network != "udp" && !cfg.EnableOctetCounting {
-			p.input.Logs = func(ctx context.Context, data plog.Logs) error { return send(ctx, escapeRecords(data)) }
-		}
-		return p, err
+	return otel.Posting{Factory: syslogexporter.NewFactory(), Create: func(set exporter.Settings, c component.Config) (otel.Poster, error) {
+		return &syslogExporter{reporter: reporter{set}, cfg: c.(*syslogexporter.Config)}, nil
 	}}
 }
 
-// classifySyslogError drops the messages that fit into no datagram. The others were sent.
-func classifySyslogError(err error) otel.Reply {
-	unsent, ok := errors.AsType[consumererror.Logs](err)
-	if !ok || !strings.Contains(err.Error(), syscall.EMSGSIZE.Error()) { // the library does not wrap repeated errors
-		return classifyError(err)
-	}
-	r := newReply(deliver.Rejected, "too_large", err)
-	r.Stored, r.Rejected = otel.StoredValid, unsent.Data().LogRecordCount()
-	return r
+// A syslogExporter opens a connection for each request. Syslog has no acknowledgements, so data
+// written to an old connection could vanish.
+type syslogExporter struct {
+	component.ShutdownFunc
+	reporter
+	cfg    *syslogexporter.Config
+	secure *tls.Config // may be nil
 }
 
-// escapeRecords keeps each record one message where a newline ends a message.
-func escapeRecords(data plog.Logs) plog.Logs {
-	for _, resource := range data.ResourceLogs().All() {
-		for _, scope := range resource.ScopeLogs().All() {
-			for _, record := range scope.LogRecords().All() {
-				escapeNewlines(record.Attributes())
-			}
-		}
+// Start implements component.Component.
+func (e *syslogExporter) Start(ctx context.Context, _ component.Host) (err error) {
+	if e.cfg.Network == "tcp" {
+		e.secure, err = e.cfg.TLS.LoadTLSConfig(ctx)
 	}
-	return data
+	return err
 }
 
-// escapeNewlines writes the newlines in values as rsyslog does.
-func escapeNewlines(attributes pcommon.Map) {
-	for _, value := range attributes.All() {
-		if value.Type() == pcommon.ValueTypeMap {
-			escapeNewlines(value.Map())
-		} else if strings.Contains(value.Str(), "\n") {
-			value.SetStr(strings.ReplaceAll(strings.TrimSuffix(value.Str(), "\n"), "\n", "#012"))
+// Post implements otel.Poster.
+func (e *syslogExporter) Post(ctx context.Context, request wire.Request) otel.Reply {
+	if request.Signal != wire.Logs && request.Items > 0 {
+		return newReply(deliver.Rejected, "signal", fmt.Errorf("syslog cannot carry %s", request.Signal))
+	}
+	data, err := new(plog.ProtoUnmarshaler).UnmarshalLogs(request.Body)
+	if err != nil {
+		return newReply(deliver.Rejected, "encoding", err)
+	}
+	ctx, cancel := limitTime(ctx, e.cfg.TimeoutSettings.Timeout)
+	defer cancel()
+	conn, err := e.dialServer(ctx)
+	if err != nil {
+		return newNetworkReply(err)
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })()
+	dropped, err := e.writeMessages(conn, data)
+	if err != nil {
+		return newNetworkReply(err)
+	}
+	return e.acceptRequest(ctx, request, dropped, syscall.EMSGSIZE)
+}
+
+func (e *syslogExporter) dialServer(ctx context.Context) (net.Conn, error) {
+	address := e.cfg.Endpoint
+	if e.cfg.Network != "unix" {
+		address = net.JoinHostPort(strings.Trim(address, "[]"), strconv.Itoa(e.cfg.Port))
+	}
+	if e.secure != nil {
+		return (&tls.Dialer{Config: e.secure}).DialContext(ctx, e.cfg.Network, address)
+	}
+	return new(net.Dialer).DialContext(ctx, e.cfg.Network, address)
+}
+
+// writeMessages drops the messages that exceed a datagram.
+func (e *syslogExporter) writeMessages(conn net.Conn, data plog.Logs) (dropped int, err error) {
+	stream, isStream := conn.(halfCloser)
+	var pending []byte
+	for record := range iterateRecords(data) {
+		message := formatMessage(record, e.cfg.Protocol)
+		if e.cfg.EnableOctetCounting {
+			message = fmt.Sprint(len(message)+1, " ", message)
+		} else if isStream { // as rsyslog escapes it
+			message = strings.ReplaceAll(message, "\n", "#012")
+		}
+		if isStream {
+			pending = append(append(pending, message...), '\n')
+		} else if _, err := io.WriteString(conn, message+"\n"); errors.Is(err, syscall.EMSGSIZE) {
+			dropped++
+		} else if err != nil {
+			return 0, err
 		}
 	}
+	if isStream {
+		err = writeAndConfirm(stream, pending)
+	}
+	return dropped, err
+}
+
+type halfCloser interface {
+	net.Conn
+	CloseWrite() error
+}
+
+// writeAndConfirm waits for the server to close its side. A reset or an alert then shows that it has
+// not read the data. Silence does not, because some servers keep the connection open.
+func writeAndConfirm(conn halfCloser, data []byte) error {
+	if _, err := conn.Write(data); err != nil {
+		return err
+	}
+	if err := conn.CloseWrite(); err != nil {
+		return err
+	}
+	_ = conn.SetReadDeadline(time.Now().Add(time.Second))
+	if _, err := io.Copy(io.Discard, conn); !errors.Is(err, os.ErrDeadlineExceeded) {
+		return err
+	}
+	return nil
 }

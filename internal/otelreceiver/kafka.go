@@ -139,8 +139,11 @@ func (r *kafkaReceiver[D]) Start(ctx context.Context, host component.Host) error
 	r.memory = host.(memory.Provider).MemoryAccount()
 	cfg := kafka.Config{
 		Topics: r.cfg.resolveSignal(r.signal).Topics, Group: r.cfg.Consumer.GroupID, Handle: r.storeRecords, Memory: r.memory,
-		StartAtEnd:  r.cfg.Consumer.InitialOffset == configkafka.LatestOffset,
-		LoadOptions: func(ctx context.Context) ([]kgo.Opt, error) { return r.cfg.loadOptions(ctx, host, r.signal) },
+		StartAtEnd: r.cfg.Consumer.InitialOffset == configkafka.LatestOffset,
+		LoadOptions: func(ctx context.Context) ([]kgo.Opt, error) {
+			options, err := kafka.LoadClientOptions(ctx, r.cfg.Client, host)
+			return append(options, r.cfg.buildOptions(r.signal)...), err
+		},
 		Report: func(err error) {
 			event, isNew := r.health.setProblem(r.signal, err)
 			if componentstatus.ReportStatus(host, event); isNew {

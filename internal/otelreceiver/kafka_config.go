@@ -2,19 +2,15 @@ package otelreceiver
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 
-	"github.com/aws/aws-msk-iam-sasl-signer-go/signer"
 	"github.com/open-telemetry/opentelemetry-collector-contrib/pkg/kafka/configkafka"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl"
 	"go.opentelemetry.io/collector/component"
 	"go.opentelemetry.io/collector/config/configretry"
 
 	"github.com/divvy-collector/divvy/internal/kafka"
-	"github.com/divvy-collector/divvy/internal/kafkastats"
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
@@ -70,11 +66,14 @@ func (c *kafkaConfig) resolveSignal(signal wire.Signal) kafkaSignal {
 	return s
 }
 
-// Validate reports invalid topics and strategies. Encodings are checked for the signals in use.
+// Validate reports invalid topics, strategies and limits. Encodings are checked for the signals in use.
 func (c *kafkaConfig) Validate() error {
 	_, err := c.listBalancers()
 	for _, signal := range wire.Signals {
-		err = errors.Join(err, kafka.ValidateTopics(c.resolveSignal(signal).Topics))
+		err = cmp.Or(err, kafka.ValidateTopics(c.resolveSignal(signal).Topics), kgo.ValidateOpts(append(c.buildOptions(signal), kgo.ConsumeRegex())...))
+	}
+	if c.Consumer.HeartbeatInterval >= c.Consumer.SessionTimeout {
+		return errors.New("'session_timeout' must be longer than heartbeat_interval")
 	}
 	return err
 }
@@ -97,12 +96,12 @@ func (c *kafkaConfig) listBalancers() (list []kgo.GroupBalancer, err error) {
 	return list, nil
 }
 
-// loadOptions returns the options of the client for one signal.
-func (c *kafkaConfig) loadOptions(ctx context.Context, host component.Host, signal wire.Signal) ([]kgo.Opt, error) {
-	client, group := c.Client, c.Consumer
+// buildOptions returns the options of the consumer for one signal.
+func (c *kafkaConfig) buildOptions(signal wire.Signal) []kgo.Opt {
+	group := c.Consumer
 	balancers, _ := c.listBalancers() // they were validated
 	options := []kgo.Opt{
-		kgo.SeedBrokers(client.Brokers...), kgo.ClientID(client.ClientID), kgo.Rack(client.RackID), kgo.ConnIdleTimeout(client.ConnIdleTimeout),
+		kgo.ConnIdleTimeout(c.Client.ConnIdleTimeout),
 		kgo.Balancers(balancers...), kgo.SessionTimeout(group.SessionTimeout), kgo.HeartbeatInterval(group.HeartbeatInterval),
 		kgo.FetchMinBytes(max(group.MinFetchSize, 1)), kgo.FetchMaxWait(group.MaxFetchWait),
 		kgo.FetchMaxBytes(cmp.Or(group.MaxFetchSize, 1<<20)), kgo.FetchMaxPartitionBytes(cmp.Or(group.MaxPartitionFetchSize, 1<<20)),
@@ -113,39 +112,5 @@ func (c *kafkaConfig) loadOptions(ctx context.Context, host component.Host, sign
 	if group.GroupInstanceID != "" { // each signal is a member, and equal IDs would fence each other
 		options = append(options, kgo.InstanceID(group.GroupInstanceID+"-"+signal.String()))
 	}
-	if secure := cmp.Or(client.TLS, client.Authentication.TLS); secure != nil { //lint:ignore SA1019 configurations still use it
-		cfg, err := secure.LoadTLSConfig(ctx)
-		if err != nil {
-			return nil, err
-		}
-		options = append(options, kgo.DialTLSConfig(cfg))
-	}
-	login, err := newKafkaLogin(client.Authentication, host)
-	if login != nil {
-		options = append(options, kgo.SASL(login))
-	}
-	return options, cmp.Or(kafka.CheckBrokers(client.Brokers...), err)
-}
-
-// newKafkaLogin returns the configured SASL mechanism, or nil.
-func newKafkaLogin(a configkafka.AuthenticationConfig, host component.Host) (sasl.Mechanism, error) {
-	switch k, plain := a.Kerberos, a.PlainText; { //lint:ignore SA1019 configurations still use it
-	case k != nil:
-		return kafkastats.NewGSSAPI(kafkastats.SASL{
-			User: k.Username, Password: k.Password, Service: cmp.Or(k.ServiceName, "kafka"), Realm: k.Realm, NoFAST: k.DisablePAFXFAST,
-			KerberosConfig: cmp.Or(k.ConfigPath, "/etc/krb5.conf"), UseKeytab: k.KeyTabPath != "", Keytab: k.KeyTabPath,
-		}), nil
-	case plain != nil:
-		return kafka.NewPasswordLogin("PLAIN", plain.Username, plain.Password)
-	case a.SASL == nil:
-		return nil, nil
-	case a.SASL.Mechanism == "AWS_MSK_IAM_OAUTHBEARER":
-		return kafka.NewTokenLogin(func(ctx context.Context) (string, error) {
-			token, _, err := signer.GenerateAuthToken(ctx, a.SASL.AWSMSK.Region)
-			return token, err
-		}), nil
-	case a.SASL.Mechanism == "OAUTHBEARER":
-		return kafka.NewOAuth2Login(host.GetExtensions()[a.SASL.OAuthBearerTokenSource])
-	}
-	return kafka.NewPasswordLogin(a.SASL.Mechanism, a.SASL.Username, a.SASL.Password)
+	return options
 }

@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"net/netip"
 	"net/url"
 	"regexp"
 	"strings"
@@ -61,6 +62,9 @@ func HidePasswords(text string) string {
 // HideURL returns a URL without a password, and without parameters that are secret
 // by name.
 func HideURL(text string) string {
+	if _, err := netip.ParseAddrPort(text); err == nil {
+		return text
+	}
 	u, err := url.Parse(text)
 	if err != nil {
 		return "(not a URL)"

@@ -1,0 +1,51 @@
+// Package otelexporter has the OpenTelemetry exporters for Kafka, syslog and files, with the
+// Collector's settings and formats.
+//
+// The first two make one attempt for an otel.Store, which retries. A request without items is a
+// probe. The exporter for files writes before it returns, and needs no queue.
+package otelexporter
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"go.opentelemetry.io/collector/exporter"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric"
+	"go.uber.org/zap"
+
+	"github.com/divvy-collector/divvy/deliver"
+	"github.com/divvy-collector/divvy/otel"
+	"github.com/divvy-collector/divvy/otel/wire"
+)
+
+// A reporter counts the items of an exporter under the Collector's names.
+type reporter struct{ exporter.Settings }
+
+// acceptRequest returns the reply for a request that was sent without its dropped items.
+func (r reporter) acceptRequest(ctx context.Context, request wire.Request, dropped int, reason error) otel.Reply {
+	if sent, err := r.MeterProvider.Meter("divvy").Int64Counter(otel.SentPrefix + request.Signal.Items()); err == nil {
+		sent.Add(ctx, int64(request.Items-dropped), metric.WithAttributes(attribute.String("exporter", r.ID.String())))
+	}
+	if dropped > 0 {
+		r.Logger.Warn("items dropped", zap.Int("items", dropped), zap.Error(reason))
+	}
+	return otel.Reply{Rejected: dropped}
+}
+
+// newNetworkReply returns the reply for a request to which no server has responded.
+func newNetworkReply(err error) otel.Reply {
+	r := newReply(deliver.Failed, "network", err)
+	r.Unheard = true
+	return r
+}
+
+func newReply(outcome deliver.Outcome, code string, err error) otel.Reply {
+	return otel.Reply{Answer: deliver.Answer{Outcome: outcome, Code: code, Text: deliver.Text([]byte(err.Error()))}}
+}
+
+// limitTime returns a context with the timeout of one attempt. Without one, a minute applies.
+func limitTime(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, cmp.Or(timeout, time.Minute))
+}
