@@ -18,7 +18,7 @@ import (
 // LoadClientOptions returns the brokers, TLS and the login of an OpenTelemetry component.
 func LoadClientOptions(ctx context.Context, c configkafka.ClientConfig, host component.Host) ([]kgo.Opt, error) {
 	options := []kgo.Opt{kgo.SeedBrokers(c.Brokers...), kgo.ClientID(c.ClientID), kgo.Rack(c.RackID), kgo.DisableClientMetrics()}
-	if secure := cmp.Or(c.TLS, c.Authentication.TLS); secure != nil { //lint:ignore SA1019 configurations still use it
+	if secure := cmp.Or(c.TLS, c.Authentication.TLS); secure != nil {
 		cfg, err := secure.LoadTLSConfig(ctx)
 		if err != nil {
 			return nil, err
@@ -34,7 +34,7 @@ func LoadClientOptions(ctx context.Context, c configkafka.ClientConfig, host com
 
 // newCollectorLogin returns the configured SASL mechanism, or nil.
 func newCollectorLogin(a configkafka.AuthenticationConfig, host component.Host) (sasl.Mechanism, error) {
-	switch k, plain := a.Kerberos, a.PlainText; { //lint:ignore SA1019 configurations still use it
+	switch k, plain := a.Kerberos, a.PlainText; {
 	case k != nil:
 		return kafkastats.NewGSSAPI(kafkastats.SASL{
 			User: k.Username, Password: k.Password, Service: cmp.Or(k.ServiceName, "kafka"), Realm: k.Realm, NoFAST: k.DisablePAFXFAST,
