@@ -1,7 +1,6 @@
 package convert
 
 import (
-	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -27,19 +26,22 @@ func (c *collector) writeResourceActions(in *instance) {
 func (c *collector) convertAction(n *yaml.Node) string {
 	key, value, source := get(n, "key"), get(n, "value"), get(n, "from_attribute")
 	action := strings.ToLower(getText(n, "action", ""))
-	condition, sets := map[string]string{"insert": " where attributes[%[1]q] == nil", "update": " where attributes[%[1]q] != nil", "upsert": ""}[action]
+	condition, sets := map[string]string{
+		"insert": " where resource.attributes[%[1]q] == nil", "update": " where resource.attributes[%[1]q] != nil", "upsert": "",
+	}[action]
 	switch pattern := get(n, "pattern"); {
 	case action == "delete" && key == nil && pattern != nil:
-		return c.formatStatement("delete_matching_keys(attributes, %q)", pattern)
+		return c.formatStatement("delete_matching_keys(resource.attributes, %q)", pattern)
 	case key == nil || len(without(n, "key", "action", "value", "from_attribute").Content) > 0:
 	case action == "delete":
-		return c.formatStatement("delete_key(attributes, %q)", key)
+		return c.formatStatement("delete_key(resource.attributes, %q)", key)
 	case sets && source != nil:
-		return c.formatStatement("set(attributes[%[1]q], attributes[%[2]q])"+cmp.Or(condition, " where true")+" and attributes[%[2]q] != nil", key, source)
+		condition = " where resource.attributes[%[2]q] != nil" + strings.Replace(condition, "where", "and", 1)
+		return c.formatStatement("set(resource.attributes[%[1]q], resource.attributes[%[2]q])"+condition, key, source)
 	case sets && value != nil && slices.Contains([]string{"!!int", "!!float", "!!bool"}, value.Tag):
-		return c.formatStatement("set(attributes[%[1]q], "+c.convertScalar(value, reflect.TypeFor[any]())+")"+condition, key)
+		return c.formatStatement("set(resource.attributes[%[1]q], "+c.convertScalar(value, reflect.TypeFor[any]())+")"+condition, key)
 	case sets && value != nil && value.Kind == yaml.ScalarNode:
-		return c.formatStatement("set(attributes[%[1]q], %[2]q)"+condition, key, value)
+		return c.formatStatement("set(resource.attributes[%[1]q], %[2]q)"+condition, key, value)
 	}
 	c.mistake(n, "divvy converts the actions delete, and insert, update and upsert with value or from_attribute; use the processor transform for others")
 	return `""`

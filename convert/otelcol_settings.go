@@ -124,7 +124,7 @@ func (c *collector) convertArgument(a argument, n *yaml.Node) string {
 		}
 		return "null"
 	case t.Kind() == reflect.Interface && len(n.Value) > 2 && collectorReference.FindString(n.Value) == n.Value:
-		return fmt.Sprintf(`encoding.from_yaml(coalesce(%s, "''"))`, c.quote(n.Value)) // the variable decides the type
+		c.note(n, "%s is always text here; for a number or a boolean, wrap it in encoding.from_yaml", a.key)
 	case isText && strings.HasSuffix(a.key, "_mib"):
 		return c.quote(n.Value + "MiB")
 	case isText && strings.HasSuffix(a.key, "_size") && (n.Tag == "!!int" || strings.HasSuffix(n.Value, "}")):
@@ -178,7 +178,7 @@ func (c *collector) convertScalar(n *yaml.Node, t reflect.Type) string {
 	case isDuration, t.Kind() == reflect.String, t.Kind() == reflect.Struct: // a struct is a secret
 		return c.quote(n.Value)
 	case t.Kind() == reflect.Slice && strings.HasPrefix(n.Value, "${"): // the variable may have a list such as [a, b]
-		return fmt.Sprintf(`string.split(string.replace(string.trim(%s, "[] "), ", ", ","), ",")`, c.quote(n.Value))
+		return fmt.Sprintf(`string.split(string.replace(string.trim(string.replace(%s, "\"", ""), "[] "), ", ", ","), ",")`, c.quote(n.Value))
 	case t.Kind() == reflect.Slice: // the Collector splits text at commas
 		return "string.split(" + c.quote(n.Value) + `, ",")`
 	case t.Kind() != reflect.Interface && strings.HasPrefix(n.Value, "${"):

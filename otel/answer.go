@@ -16,7 +16,8 @@ import (
 // or Rejected.
 type Reply struct {
 	deliver.Answer
-	Rejected int // items that the receiver has dropped of a request that it took
+	Rejected   int    // items that the receiver has dropped of a request that it took
+	DropReason string // of these items, as a label value; empty: "partial_success"
 
 	// Stored says what a receiver that has rejected the request has kept of it.
 	Stored Extent
@@ -57,7 +58,7 @@ func (b *backlog) judge(ctx context.Context, recs []queue.Record, try deliver.Tr
 	a := r.Answer
 	switch {
 	case a.Outcome == deliver.Rejected && r.Stored == StoredValid && r.Rejected > 0:
-		b.store.tally.sent(joined(recs).Request, r.Rejected)
+		b.store.tally.sent(joined(recs).Request, r)
 		a.Outcome = deliver.Stored
 	case len(recs) > 1 && a.Outcome == deliver.TooLarge:
 		b.bytes.Store(min(b.bytes.Load(), int64(len(joined(recs).Body)/2+1)))

@@ -156,7 +156,7 @@ func (b *backlog) Post(ctx context.Context, recs []queue.Record, try deliver.Try
 	if b.asides.Store(0); e.origin != "" {
 		b.origin.Store(new(e.origin))
 	}
-	b.store.tally.sent(e.Request, r.Rejected)
+	b.store.tally.sent(e.Request, r)
 	if len(recs) > 1 { // after a failure the transport may still read the body
 		b.bodies.Put(e.Body)
 	}

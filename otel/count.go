@@ -1,6 +1,7 @@
 package otel
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -68,11 +69,11 @@ func newTally(reg prometheus.Registerer, backlogs func() []*backlog) *tally {
 }
 
 // sent counts a request that the receiver has taken, but for some items.
-func (t *tally) sent(r wire.Request, rejected int) {
-	if rejected > 0 {
-		t.dropped(r.Signal, rejected, "partial_success")
+func (t *tally) sent(r wire.Request, reply Reply) {
+	if reply.Rejected > 0 {
+		t.dropped(r.Signal, reply.Rejected, cmp.Or(reply.DropReason, "partial_success"))
 	}
-	t.counter.AddSent(string(units[r.Signal]), r.Items-rejected, len(r.Body))
+	t.counter.AddSent(string(units[r.Signal]), r.Items-reply.Rejected, len(r.Body))
 }
 
 // dropped counts items that are given up.

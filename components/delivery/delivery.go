@@ -96,7 +96,11 @@ func (c Component) Health() component.Health {
 	if err != nil {
 		return component.Health{State: component.Unhealthy, Message: err.Error(), Since: since}
 	}
-	if !slices.ContainsFunc(c.Status(), func(s deliver.Status) bool { return s.Sent+s.HandedOver > 0 }) {
+	endpoints := c.Status()
+	if i := slices.IndexFunc(endpoints, func(s deliver.Status) bool { return !s.FailingSince.IsZero() }); i >= 0 { // a short outage is no fault
+		return component.Health{State: component.Healthy, Message: c.Items + " wait for a retry: " + endpoints[i].Err, Since: since}
+	}
+	if !slices.ContainsFunc(endpoints, func(s deliver.Status) bool { return s.Sent+s.HandedOver > 0 }) {
 		return component.Health{State: component.Healthy, Message: "no " + c.Items + " have been sent yet", Since: since}
 	}
 	return component.Health{State: component.Healthy, Message: c.Items + " are delivered", Since: since}

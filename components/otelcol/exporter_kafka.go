@@ -3,6 +3,7 @@ package otelcol
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/divvy-collector/divvy/otel/wire"
 )
@@ -15,7 +16,7 @@ func adjustKafkaExporter(m values) {
 	delete(m, "topic")
 	delete(m, "encoding")
 	supports := func(s wire.Signal) bool { return slices.Contains(listKafkaEncodings(s), encoding) }
-	isUnknown := encoding != "" && !slices.ContainsFunc(wire.Signals[:], supports) // checkKafkaEncodings reports it
+	isUnknown := encoding != "" && !slices.ContainsFunc(wire.Signals[:], supports) // checkKafkaSignals reports it
 	for _, signal := range wire.Signals {
 		own := below(m, []string{signal.String()})
 		if own["topic"] == nil && topic != "" {
@@ -38,9 +39,12 @@ func adjustKafkaExporter(m values) {
 	}
 }
 
-// checkKafkaEncodings reports unknown encodings.
-func checkKafkaEncodings(m values) error {
+// checkKafkaSignals reports invalid topics and unknown encodings.
+func checkKafkaSignals(m values) error {
 	for _, signal := range wire.Signals {
+		if topic, ok := below(m, []string{signal.String()})["topic"].(string); ok && strings.ContainsAny(topic, " ,*^") {
+			return fmt.Errorf("%s::topic: %q is not a name; use letters, digits, dots, - and _", signal, topic)
+		}
 		if name, ok := below(m, []string{signal.String()})["encoding"]; ok {
 			if _, err := oneOf(listKafkaEncodings(signal)...)(name); err != nil {
 				return fmt.Errorf("%s::encoding: %w", signal, err)

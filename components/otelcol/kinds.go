@@ -79,7 +79,7 @@ func carried() []*kind {
 		{name: "otelcol.connector.spanmetrics", factory: of(spanmetrics.NewFactory)},
 		{name: "otelcol.exporter.debug", factory: of(debugexporter.NewFactory)},
 		{name: "otelcol.exporter.file", factory: func() component.Factory { return otelexporter.File(openedFiles) }},
-		{name: "otelcol.exporter.kafka", factory: otelexporter.Kafka, stored: true, compiles: true, adjust: adjustKafkaExporter, check: checkKafkaEncodings},
+		{name: "otelcol.exporter.kafka", factory: otelexporter.Kafka, stored: true, compiles: true, adjust: adjustKafkaExporter, check: checkKafkaSignals},
 		{name: "otelcol.exporter.loadbalancing", factory: of(balancingFactory), balances: true},
 		{name: "otelcol.exporter.otlp", factory: export.GRPC, stored: true},
 		{name: "otelcol.exporter.otlphttp", factory: export.HTTP, stored: true},

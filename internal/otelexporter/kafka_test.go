@@ -65,7 +65,7 @@ func TestMissingTopicsAndOversizedItemsDoubleNothing(t *testing.T) {
 	if r := postLogs(t, p, newLogs("a", "early", "missing", "x")); !r.Broken || !strings.Contains(r.Text, "topic missing: UNKNOWN_TOPIC") {
 		t.Errorf("got %+v", r)
 	}
-	if r := postLogs(t, p, newLogs("a", "1", "a", strings.Repeat("x", 2000), "a", "2")); r.Outcome != deliver.Taken || r.Rejected != 1 {
+	if r := postLogs(t, p, newLogs("a", "1", "a", strings.Repeat("x", 2000), "a", "2")); r.Outcome != deliver.Taken || r.Rejected != 1 || r.DropReason != "too_large" {
 		t.Fatalf("got %+v", r)
 	}
 	got := ""

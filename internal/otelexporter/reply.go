@@ -8,6 +8,7 @@ package otelexporter
 import (
 	"cmp"
 	"context"
+	"syscall"
 	"time"
 
 	"go.opentelemetry.io/collector/exporter"
@@ -31,7 +32,10 @@ func (r reporter) acceptRequest(ctx context.Context, request wire.Request, dropp
 	if dropped > 0 {
 		r.Logger.Warn("items dropped", zap.Int("items", dropped), zap.Error(reason))
 	}
-	return otel.Reply{Rejected: dropped}
+	if reason == errTooLarge || reason == syscall.EMSGSIZE {
+		return otel.Reply{Rejected: dropped, DropReason: "too_large"}
+	}
+	return otel.Reply{Rejected: dropped, DropReason: "not_encodable"}
 }
 
 // newNetworkReply returns the reply for a request to which no server has responded.
