@@ -49,11 +49,11 @@ func listStacks(t *testing.T, pushes []profileserver.Push) string {
 	return out.String()
 }
 
+// The test runs alone, because the profiler analyses the programs of all running tests.
 func TestEBPFShowsHotFunctionsBeforeAndAfterAReload(t *testing.T) {
 	if namespace, _ := os.Readlink("/proc/self/ns/pid"); os.Getuid() != 0 || namespace != "pid:[4026531836]" {
 		t.Skip("needs root in the PID namespace of the host")
 	}
-	t.Parallel()
 	const compile = `gcc -O2 -fomit-frame-pointer -o "$0" testdata/busy/busy.c`
 	inGo, inC := startBusyProgram(t, `go build -ldflags=-s -o "$0" testdata/busy/busy.go`), startBusyProgram(t, compile)
 	stripped := startBusyProgram(t, compile+` -no-pie && objcopy --only-keep-debug "$0" "$0.debug" && objcopy -S --add-gnu-debuglink="$0.debug" "$0"`)
