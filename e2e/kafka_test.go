@@ -7,6 +7,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+	"os"
+	"path/filepath"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -183,4 +185,35 @@ func TestEventHubsAndDrainsReachLoki(t *testing.T) {
 	l.until(time.Minute, "the lines arrive", func() bool {
 		return l.has("heroku") && l.has("aws") && l.has("kind=log message=faro browser_mobile=false")
 	})
+}
+
+func TestKafkaKeepsRecordsWhileDiskAndReceiverFail(t *testing.T) {
+	t.Parallel()
+	w, b := newWorld(t, testbed.FleetConfig{Targets: 1}), kafkatest.StartBroker(t, kfake.SeedTopics(2, "logs"))
+	client, d := b.Connect(), w.newDivvy()
+	d.mount("size=256k")
+	if err := os.WriteFile(filepath.Join(d.storage, "ballast"), make([]byte, 1<<20), 0o644); err == nil {
+		t.Fatal("the disk is not full")
+	}
+	d.configure(fmt.Sprintf(`
+		loki.source.kafka "in" {
+			brokers    = [%q]
+			topics     = ["logs"]
+			labels     = {job = "kafka"}
+			forward_to = [loki.write.out.receiver]
+		}`, b.Address) + writeToLoki(w))
+	client.ProduceValues("logs", "a", "b", "c", "d")
+	d.start()
+	w.until(time.Minute, "the source waits", func() bool { return strings.Contains(d.log(), "cannot write to the disk or deliver") })
+	d.stop()
+	if n := client.SumCommitted("loki.source.kafka"); n > 0 {
+		t.Fatalf("%d records are committed", n)
+	}
+	receiver := loki.New(loki.Config{})
+	defer w.serve(w.host+":3100", receiver).Close()
+	d.start()
+	w.until(time.Minute, "all records are committed", func() bool { return client.SumCommitted("loki.source.kafka") == 4 })
+	if lines := receiver.Lines(); len(lines) != 4 {
+		t.Errorf("got %v", lines)
+	}
 }

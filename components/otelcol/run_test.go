@@ -292,9 +292,8 @@ func TestTwoNodesPassThreeSignals(t *testing.T) {
 	send(t, a[0], "metrics", "a metric")
 	end.await(t, "a span", "a line", "a metric")
 	for _, name := range []string{"otelcol_receiver_accepted_spans_total", "otelcol_exporter_sent_log_records_total", "otelcol_exporter_queue_size"} {
-		if !n.counts(name) {
-			t.Errorf("there is no metric %s", name)
-		}
+		// The sender counts after the response, which follows the arrival.
+		until(t, func() bool { return n.counts(name) }, func() string { return "there is no metric " + name })
 	}
 	n.load(`otelcol.exporter.debug "alone" { }`)
 	until(t, func() bool { return !n.counts("otelcol_receiver_accepted_spans_total") }, func() string { return "metrics outlive their component" })
