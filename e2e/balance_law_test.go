@@ -40,6 +40,9 @@ var lawSources = map[string]string{
 var lawElsewhere = []string{
 	"prometheus.scrape", "prometheus.operator.", "pyroscope.scrape", "otelcol.processor.k8sattributes",
 	"loki.source.docker", "loki.source.journal", "loki.source.kubernetes", "loki.source.podlogs",
+	// The callers of awaitForwarded check these.
+	"faro.receiver", "loki.source.awsfirehose", "loki.source.azure_event_hubs", "loki.source.heroku", "loki.source.kafka",
+	"otelcol.receiver.kafka", "pyroscope.ebpf",
 }
 
 // lawArguments are required, or make a component drop items.
@@ -49,12 +52,16 @@ var lawArguments = map[string]string{
 	"prometheus.relabel": `rule { source_labels = ["id"]; regex = "1.*"; action = "drop" }`,
 	"pyroscope.relabel":  `rule { source_labels = ["id"]; regex = "1.*"; action = "drop" }`,
 	"loki.enrich":        `targets = []; target_match_label = "a"`,
+	"pyroscope.enrich":   `targets = []; target_match_label = "a"`,
 	"prometheus.enrich":  `targets = []; target_match_label = "a"`,
 
 	"loki.write":                     `endpoint { url = "http://SINK" }`,
 	"prometheus.remote_write":        `endpoint { url = "http://SINK"; write_relabel_config { source_labels = ["id"]; regex = "1.*"; action = "drop" } }`,
 	"pyroscope.write":                `endpoint { url = "http://SINK/reject" }`,
 	"otelcol.exporter.otlphttp":      `client { endpoint = "http://SINK/reject" }`,
+	"otelcol.exporter.file":          `path = "/dev/null"`,
+	"otelcol.exporter.kafka":         `brokers = ["SINK"]`,
+	"otelcol.exporter.syslog":        `endpoint = "/dev/null"; network = "unix"`,
 	"otelcol.exporter.otlp":          `client { endpoint = "SINK" }`,
 	"otelcol.exporter.loadbalancing": `resolver { static { hostnames = ["SINK"] } }; protocol { otlp { client { } } }`,
 
@@ -128,6 +135,12 @@ func (d *divvy) sumCounts() map[string]accounting.Counts {
 		}
 	}
 	return sums
+}
+
+// awaitForwarded waits until the balance of a source has the wanted number of items, all forwarded.
+func (d *divvy) awaitForwarded(id string, want func() int) {
+	d.w.t.Helper()
+	d.w.until(time.Minute, "the balance of "+id, func() bool { return d.sumCounts()[id] == accounting.Counts{Out: int64(want())} })
 }
 
 // Each component has received what its source has sent, and forwarded what its echo has received.
@@ -263,7 +276,8 @@ func (c *lawConfig) listViolations(counts map[string]accounting.Counts, sent map
 	}
 	for id, n := range map[string]int64{
 		"otelcol.exporter.otlp.law": counts["otelcol.exporter.otlp.law"].Held, "otelcol.exporter.otlphttp.law": counts["otelcol.exporter.otlphttp.law"].Failed,
-		"loki.write.law": counts["loki.write.law"].Out,
+		"loki.write.law": counts["loki.write.law"].Out, "otelcol.exporter.file.law": counts["otelcol.exporter.file.law"].Forwarded(),
+		"otelcol.exporter.kafka.law": counts["otelcol.exporter.kafka.law"].Held, "otelcol.exporter.syslog.law": counts["otelcol.exporter.syslog.law"].Held,
 	} {
 		if n != sent[id] {
 			wrong = append(wrong, fmt.Sprintf("%s has the wrong outcome: %+v", id, counts[id]))

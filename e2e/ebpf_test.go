@@ -96,6 +96,7 @@ func TestEBPFShowsHotFunctionsBeforeAndAfterAReload(t *testing.T) {
 			w.until(time.Minute, pattern.String(), func() bool { return pattern.MatchString(listStacks(t, receiver.Pushes())) })
 		}
 	}
+	d.awaitForwarded("pyroscope.ebpf.host", func() int { return len(receiver.Pushes()) })
 	d.stop()
 }
 

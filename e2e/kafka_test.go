@@ -3,12 +3,12 @@ package e2e
 import (
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
-	"os"
-	"path/filepath"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -180,6 +180,9 @@ func TestEventHubsAndDrainsReachLoki(t *testing.T) {
 		l.do(err)
 		l.do(response.Body.Close())
 	}
+	for _, kind := range []string{"faro.receiver", "loki.source.awsfirehose", "loki.source.azure_event_hubs", "loki.source.heroku"} {
+		l.awaitForwarded(kind+".in", func() int { return 1 })
+	}
 	l.kill()
 	l.start()
 	l.until(time.Minute, "the lines arrive", func() bool {
@@ -213,7 +216,28 @@ func TestKafkaKeepsRecordsWhileDiskAndReceiverFail(t *testing.T) {
 	defer w.serve(w.host+":3100", receiver).Close()
 	d.start()
 	w.until(time.Minute, "all records are committed", func() bool { return client.SumCommitted("loki.source.kafka") == 4 })
+	d.awaitForwarded("loki.source.kafka.in", func() int { return 4 })
 	if lines := receiver.Lines(); len(lines) != 4 {
 		t.Errorf("got %v", lines)
 	}
+}
+
+func TestKafkaReceiverBalancesItsItems(t *testing.T) {
+	t.Parallel()
+	d, b := newWorld(t, testbed.FleetConfig{Targets: 1}).newDivvy(), kafkatest.StartBroker(t, kfake.SeedTopics(2, "otlp_logs"))
+	b.Connect().ProduceValues("otlp_logs", "1", "not JSON", "2", "3")
+	d.configure(fmt.Sprintf(`
+		otelcol.exporter.debug "out" { }
+		otelcol.receiver.kafka "in" {
+			brokers        = [%q]
+			initial_offset = "earliest"
+			encoding       = "json"
+			output { logs = [otelcol.exporter.debug.out.input] }
+		}`, b.Address))
+	d.start()
+	d.awaitForwarded("otelcol.receiver.kafka.in", func() int { return 3 })
+	d.w.until(time.Minute, "the invalid record is a problem", func() bool {
+		text, _ := d.fleet("status")
+		return strings.Contains(text, "decode json")
+	})
 }
