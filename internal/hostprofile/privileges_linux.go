@@ -15,7 +15,7 @@ import (
 // The kernel gives its initial namespaces fixed numbers.
 const hostPIDNamespace, hostUserNamespace = "pid:[4026531836]", "user:[4026531837]"
 
-// checkPrivileges reports the conditions under which the library fails obscurely, or samples nothing.
+// checkPrivileges reports the conditions under which the library gives an unclear error or no samples.
 func checkPrivileges() error {
 	var sets [2]unix.CapUserData
 	if err := unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &sets[0]); err != nil {

@@ -27,7 +27,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// TracerSettings are those whose change loads the BPF programs again.
+// TracerSettings configure the BPF programs. A change reloads the programs.
 type TracerSettings struct {
 	SampleRate       int      // per second and CPU
 	Interpreters     []string // such as "python"
@@ -55,7 +55,7 @@ type Settings struct {
 // Config holds the dependencies of a Profiler. Log and Report are required.
 type Config struct {
 	Log      *slog.Logger
-	Report   func(error) // gets the reason why nothing is sampled, or nil
+	Report   func(error) // the callback for the error that prevents sampling, or nil
 	Registry prometheus.Registerer
 	Memory   *memory.Account
 	Live     *live.Feed

@@ -70,7 +70,7 @@ type consumer struct {
 	health *healthCheck
 
 	mu         sync.Mutex
-	partitions map[partitionKey]*Partition // those from which records were polled
+	partitions map[partitionKey]*Partition // the partitions from which records were polled
 }
 
 type partitionKey struct {

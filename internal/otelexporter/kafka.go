@@ -183,7 +183,7 @@ func (p *producer) produceRecords(ctx context.Context, records []*kgo.Record) (e
 var errNoAcknowledgement = errors.New("the brokers have not acknowledged the records within the timeout")
 
 // classifyKafkaError rejects only invalid records: an operator can correct everything else. If the
-// data chooses the topic, a request for an unusable one must not block those behind it.
+// data chooses the topic, a request for an unusable one must not block later requests.
 func classifyKafkaError(err error, isTopicFromData bool) otel.Reply {
 	cause, ok := errors.AsType[*kerr.Error](err)
 	if !ok {
