@@ -9,7 +9,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 )
 
-// skewWarning is the distance to the peers' median clock that is worth a word.
+// skewWarning is the distance to the peers' median clock above which the node warns.
 const skewWarning = 100 * time.Millisecond
 
 // Run keeps the membership until ctx is done. Handler is served meanwhile.
@@ -234,15 +234,18 @@ func (n *Node) ask(ctx context.Context, a roster.Action) {
 	n.decide(func(now time.Time) { n.roster.Answered(now, a.Suspect, a.Instance, reply.Reachable) })
 }
 
-// warnOfSkew says when this node's clock differs from the others'.
+// warnOfSkew logs when this node's clock begins and ceases to differ from those of its peers.
 func (n *Node) warnOfSkew(ctx context.Context) {
 	for warned := false; sleep(ctx, 10*time.Second); {
 		n.mu.Lock()
 		skew := n.roster.Skew(time.Now().Round(0))
 		n.mu.Unlock()
-		if off := skew.Abs() > skewWarning; off != warned {
-			warned = off
-			n.log.Warn("this node's clock differs from those of its peers; if it differs by more than too_far, this node stops scraping", "peers_ahead", skew, "too_far", off)
+		isSkewed := skew.Abs() > skewWarning
+		if isSkewed && !warned {
+			n.log.Warn("this node's clock differs from those of its peers; above 1s the node stops scraping", "peers_ahead", skew)
+		} else if !isSkewed && warned {
+			n.log.Info("this node's clock agrees with those of its peers again")
 		}
+		warned = isSkewed
 	}
 }
