@@ -236,3 +236,23 @@ func TestRestartAfterALeaderChangeRepeatsNothing(t *testing.T) {
 	b.Connect().ProduceValues("logs", "b")
 	second.awaitLines(t, "b")
 }
+
+func TestStartAtEndSkipsNothingIfOffsetsCannotBeListed(t *testing.T) {
+	t.Parallel()
+	b := kafkatest.StartBroker(t, kfake.SeedTopics(1, "logs"))
+	client := b.Connect()
+	client.ProduceValues("logs", "old")
+	b.ControlKey(int16(kmsg.ListOffsets), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		return r.ResponseKind(), nil, true // it lacks the partition
+	})
+	startMember(t, b, func(cfg *Config) {
+		loadOptions := cfg.LoadOptions
+		cfg.StartAtEnd, cfg.LoadOptions = true, func(ctx context.Context) ([]kgo.Opt, error) {
+			record := &kgo.Record{Topic: "logs", Value: []byte("before the join"), Timestamp: time.Now().Add(time.Second)}
+			if err := client.ProduceSync(ctx, record).FirstErr(); err != nil {
+				return nil, err
+			}
+			return loadOptions(ctx)
+		}
+	}).awaitLines(t, "before the join")
+}

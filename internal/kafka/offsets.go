@@ -60,7 +60,7 @@ func (c *consumer) commitStartOffsets(ctx context.Context, offsets map[string]ma
 		client = c.client.Load()
 	}
 	isAtEnd := func(o kgo.Offset) bool { return o.EpochOffset().Offset == kgo.NewOffset().AtEnd().EpochOffset().Offset }
-	starts := offsetMap{}
+	starts, since := offsetMap{}, c.since.UnixMilli()+1
 	for topic, partitions := range offsets {
 		for number, o := range partitions {
 			// The client would read the whole partition again if the leader does not know the epoch.
@@ -69,12 +69,16 @@ func (c *consumer) commitStartOffsets(ctx context.Context, offsets map[string]ma
 		if !slices.ContainsFunc(slices.Collect(maps.Values(partitions)), isAtEnd) {
 			continue
 		}
-		ends, err := kadm.NewClient(client).ListOffsetsAfterMilli(ctx, c.since.UnixMilli()+1, topic)
+		ends, err := kadm.NewClient(client).ListOffsetsAfterMilli(ctx, since, topic)
 		if err != nil {
 			return nil, fmt.Errorf("list the offsets of %s: %w", topic, err)
 		}
-		for number, end := range ends[topic] {
-			if o, isAssigned := partitions[number]; isAssigned && isAtEnd(o) && end.Err == nil {
+		for number, o := range partitions {
+			switch end, isListed := ends.Lookup(topic, number); {
+			case !isAtEnd(o):
+			case !isListed || end.Err != nil: // a new partition may have no leader yet; the client retries
+				partitions[number] = kgo.NewOffset().AfterMilli(since)
+			default:
 				partitions[number] = kgo.NewOffset().At(end.Offset)
 				starts.set(topic, number, kgo.EpochOffset{Epoch: -1, Offset: end.Offset})
 			}
