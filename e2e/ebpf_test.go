@@ -2,11 +2,13 @@ package e2e
 
 import (
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -97,6 +99,36 @@ func TestEBPFShowsHotFunctionsBeforeAndAfterAReload(t *testing.T) {
 		}
 	}
 	d.awaitForwarded("pyroscope.ebpf.host", func() int { return len(receiver.Pushes()) })
+	checkProfilesSurviveOutage(d, receiver)
+}
+
+// checkProfilesSurviveOutage reloads and kills divvy while the receiver fails. After the restart the
+// profiler is gone, so all further profiles come from the queue.
+func checkProfilesSurviveOutage(d *divvy, receiver *profileserver.Server) {
+	var isUp atomic.Bool
+	receiver.Answer(func(*http.Request) int {
+		if isUp.Load() {
+			return http.StatusOK
+		}
+		return http.StatusServiceUnavailable
+	})
+	forwarded := 0
+	d.signal(syscall.SIGHUP)
+	d.w.until(time.Minute, "profiles are queued", func() bool {
+		forwarded = int(d.sumCounts()["pyroscope.ebpf.host"].Out)
+		return forwarded >= len(receiver.Pushes())+6
+	})
+	d.kill()
+	d.configure(fmt.Sprintf(`pyroscope.write "out" { endpoint { url = "http://%s:4040" } }`, d.w.host))
+	isUp.Store(true)
+	d.start()
+	d.w.until(time.Minute, "the queued profiles arrive", func() bool {
+		distinct := map[string]bool{}
+		for _, push := range receiver.Pushes() {
+			distinct[push.ID] = true
+		}
+		return len(distinct) >= forwarded
+	})
 	d.stop()
 }
 

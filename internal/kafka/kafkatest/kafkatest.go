@@ -2,12 +2,14 @@
 package kafkatest
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // A Broker is a cluster of one broker on loopback.
@@ -71,4 +73,19 @@ func (c Client) CountMembers(group string) int {
 		return len(groups[group].Members)
 	}
 	return 0
+}
+
+// AcceptTokens adds the mechanism OAUTHBEARER, which kfake lacks. Any token is valid, and is passed
+// to record.
+func (b *Broker) AcceptTokens(record func(token string)) {
+	b.ControlKey(int16(kmsg.SASLHandshake), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		b.KeepControl()
+		return r.ResponseKind(), nil, r.(*kmsg.SASLHandshakeRequest).Mechanism == "OAUTHBEARER"
+	})
+	b.ControlKey(int16(kmsg.SASLAuthenticate), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		b.KeepControl()
+		_, token, ok := strings.Cut(string(r.(*kmsg.SASLAuthenticateRequest).SASLAuthBytes), "\x01auth=Bearer ")
+		record(strings.TrimRight(token, "\x01"))
+		return r.ResponseKind(), nil, ok
+	})
 }

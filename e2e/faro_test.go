@@ -1,0 +1,96 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"go.opentelemetry.io/collector/pdata/ptrace/ptraceotlp"
+
+	"github.com/divvy-collector/divvy/internal/receivers/loki"
+)
+
+// Each request has a line and a span. Both receivers are down while divvy reloads and is killed.
+func TestFaroDataSurvivesOutageReloadAndKill(t *testing.T) {
+	t.Parallel()
+	o := newOtelWorld(t)
+	o.inbox.close()
+	configure := func(version int) {
+		o.configure(o.toInbox() + writeToLoki(o.world) + fmt.Sprintf(`
+			faro.receiver "in" {
+				extra_log_labels = {job = "v%d"}
+				server { listen_address = %q }
+				output {
+					logs   = [loki.write.out.receiver]
+					traces = [otelcol.exporter.otlp.inbox.input]
+				}
+			}`, version, o.host))
+	}
+	var accepted atomic.Int64
+	s := &sender{name: "page", post: func(_ context.Context, spans ptraceotlp.ExportRequest) error {
+		err := postToFaro(o.host, accepted.Load(), spans)
+		if err == nil {
+			accepted.Add(1)
+		}
+		return err
+	}}
+	awaitRequests := func() {
+		want := accepted.Load() + 20
+		o.until(time.Minute, "requests are accepted", func() bool { return accepted.Load() >= want })
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	var sending sync.WaitGroup
+	sending.Go(func() { s.flow(ctx) })
+	t.Cleanup(sending.Wait)
+	configure(0)
+	for version := range 2 {
+		o.start()
+		awaitRequests()
+		configure(version + 1)
+		o.reload()
+		awaitRequests()
+		o.kill()
+	}
+	cancel()
+	sending.Wait()
+
+	receiver := loki.New(loki.Config{})
+	defer o.serve(o.host+":3100", receiver).Close()
+	o.inbox.listen()
+	o.start()
+	o.has(s.taken)
+	o.until(time.Minute, "all lines arrive", func() bool {
+		distinct := map[int]bool{}
+		for _, line := range receiver.Lines() {
+			var n int
+			if _, err := fmt.Sscanf(line.Text, "kind=log message=%d", &n); err == nil && n < len(s.taken) {
+				distinct[n] = true
+			}
+		}
+		return len(distinct) == len(s.taken)
+	})
+	o.stop()
+}
+
+func postToFaro(host string, message int64, spans ptraceotlp.ExportRequest) error {
+	traces, err := spans.MarshalJSON()
+	if err != nil {
+		return err
+	}
+	body := fmt.Sprintf(`{"logs": [{"message": "%d"}], "traces": %s}`, message, traces)
+	response, err := http.Post("http://"+host+":12347/collect", "application/json", strings.NewReader(body))
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusAccepted {
+		return errors.New(response.Status)
+	}
+	return nil
+}
