@@ -4,14 +4,20 @@
 PACKAGES = $(shell $(GO) list ./... | grep -v /e2e)
 
 # make race covers the packages that use goroutines, locks or HTTP, and all of otel. It leaves
-# the others to make long, and also those that link all exporters, all discovery or the
-# Prometheus Operator's types, because the detector needs every dependency compiled again.
-HEAVY = cmd/divvy components $(addprefix components/,exporter finders kubernetes loki otelcol) convert examples \
-  fleet/lookup/kube kube/operator kube/operator/refs kube/operator/translate rules
+# the others to make long, and also those that link the clients of Kubernetes or of clouds,
+# because the detector needs every dependency compiled again.
+HEAVY = cmd/divvy cmd/divvy/fleet components $(addprefix components/,exporter finders kubernetes loki otelcol) convert examples \
+  discovery/kubelet fleet/lookup fleet/lookup/kube logs/kube logs/kubeevents logs/podlogs otel/detect otel/members rules \
+  kube $(addprefix kube/,attributes watch operator operator/refs operator/sources operator/translate)
 CONCURRENT = $(shell $(GO) list -f '{{.ImportPath}} {{join .Imports " "}} ' ./... | \
   awk '$$1 !~ /\/(e2e|bench|internal)/ && / (sync|sync\/atomic|context|net\/http) / || $$1 ~ /divvy\/(otel|internal\/(writer|httpsend|listener|supervise))/ { print $$1 }')
 RACED ?= $(filter-out $(addprefix %/divvy/,$(HEAVY)),$(CONCURRENT))
 RACE   = CGO_ENABLED=1 $(TEST) -- -race -short
+
+# These tests simulate large clusters or many series, which takes minutes under the detector.
+# make unit runs them without it, and make race-rest with it.
+LARGE := LargeCluster|Beyond16Nodes|HundredsOf|CoverageOfSharedDiscovery|ClusterAtRest|QuietCluster
+LARGE := $(LARGE)|LoadIsEvenAgain|KeepBeingEvenedOut|OthersStayInConflict|CacheIsBoundedInBytes
 
 E2E   = $(TEST) -v -repeat-after-stall -- ./e2e -count=1 -binary=../divvy
 IMAGE = $(wildcard $(abspath $(PACKAGING))/dist/*-image.tar)
@@ -43,7 +49,7 @@ unit: .cache/ci kubeserver ## the tests of all packages
 	@$(TEST) -- -p 4 $(WAITING) $(PACKAGES)
 
 race: .cache/ci ## short tests under the race detector; RACED= names the packages
-	@$(RACE) -p 3 $(RACED)
+	@$(RACE) -p 3 -skip '$(LARGE)' $(RACED)
 
 MIXIN = deploy/mixin
 
@@ -90,7 +96,8 @@ faro: .cache/ci .cache/faro build ## faro.receiver with Faro's web SDK in Chromi
 lint-heavy: ## vet and staticcheck for the modules that build servers
 	@$(call LINT,e2e/kubeserver bench/peers/otel)
 
-race-rest: .cache/ci ## the race detector for the packages that make race leaves out
+race-rest: .cache/ci ## the race detector for the packages and tests that make race leaves out
+	@$(RACE) -run '$(LARGE)' $(RACED)
 	@$(RACE) $(filter-out $(RACED),$(PACKAGES))
 
 seeds: .cache/ci ## thousands of seeds and the largest clusters, in virtual time
