@@ -68,6 +68,7 @@ type consumer struct {
 	since  time.Time               // of the call of Consume
 	client *cell.Cell[*kgo.Client] // nil at first: the callbacks may run before NewClient returns
 	health *healthCheck
+	topics topicIDs // shared with earlier clients
 
 	mu         sync.Mutex
 	partitions map[partitionKey]*Partition // the partitions from which records were polled
@@ -80,11 +81,11 @@ type partitionKey struct {
 
 // Consume passes records to the handler until ctx is done. Then it commits, and leaves the group.
 func Consume(ctx context.Context, cfg Config) {
-	since := time.Now()
+	since, topics := time.Now(), topicIDs{}
 	for retry := (backoff.Backoff{Min: time.Second, Max: 10 * time.Second}); ctx.Err() == nil; retry.Wait(ctx) {
 		c := &consumer{
 			cfg: cfg, since: since, client: cell.New[*kgo.Client](nil), health: &healthCheck{report: cfg.Report},
-			partitions: map[partitionKey]*Partition{},
+			topics: topics, partitions: map[partitionKey]*Partition{},
 		}
 		if err := c.runClient(ctx); err != nil {
 			cfg.Report(err)

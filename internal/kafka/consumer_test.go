@@ -205,7 +205,7 @@ func TestLateAndRecreatedTopicsAreRead(t *testing.T) {
 	admin, m := kadm.NewClient(b.Connect().Client), startMember(t, b, func(cfg *Config) { cfg.StartAtEnd = true })
 	m.awaitProblem(t, "UNKNOWN_TOPIC")
 	var want []string
-	for _, values := range [][]string{{"a", "b"}, {"c"}} {
+	for _, values := range [][]string{{"a", "b"}, {"c"}, {"d", "e", "f"}} {
 		_, _ = admin.DeleteTopic(t.Context(), "logs") // it does not exist at first
 		if _, err := admin.CreateTopic(t.Context(), 1, 1, nil, "logs"); err != nil {
 			t.Fatal(err)
