@@ -7,6 +7,7 @@
 // no stage holds a line of them.
 //
 // Limitation: after a crash, the records since the last commit are read again.
+// Limitation: a recreated topic is recognised only within one call of Consume.
 package kafka
 
 import (
