@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -105,22 +104,26 @@ func TestEBPFShowsHotFunctionsBeforeAndAfterAReload(t *testing.T) {
 // checkProfilesSurviveOutage reloads and kills divvy while the receiver fails. After the restart the
 // profiler is gone, so all further profiles come from the queue.
 func checkProfilesSurviveOutage(d *divvy, receiver *profileserver.Server) {
-	var isUp atomic.Bool
-	receiver.Answer(func(*http.Request) int {
-		if isUp.Load() {
-			return http.StatusOK
-		}
-		return http.StatusServiceUnavailable
+	receiver.Answer(func(*http.Request) int { return http.StatusServiceUnavailable })
+	config, err := os.ReadFile(d.path("config.alloy"))
+	if err != nil {
+		d.w.t.Fatal(err)
+	}
+	d.configure(strings.Replace(string(config), "collect_interval", "perl_enabled = false\ncollect_interval", 1))
+	d.signal(syscall.SIGHUP)
+	thirdSession := regexp.MustCompile(`(?m)^pyroscope_ebpf_profiling_sessions_total.* 3$`)
+	d.w.until(time.Minute, "the reload restarts the profiler", func() bool {
+		_, metrics := d.get("/metrics")
+		return thirdSession.MatchString(metrics)
 	})
 	forwarded := 0
-	d.signal(syscall.SIGHUP)
 	d.w.until(time.Minute, "profiles are queued", func() bool {
 		forwarded = int(d.sumCounts()["pyroscope.ebpf.host"].Out)
 		return forwarded >= len(receiver.Pushes())+6
 	})
 	d.kill()
 	d.configure(fmt.Sprintf(`pyroscope.write "out" { endpoint { url = "http://%s:4040" } }`, d.w.host))
-	isUp.Store(true)
+	receiver.Answer(nil)
 	d.start()
 	d.w.until(time.Minute, "the queued profiles arrive", func() bool {
 		distinct := map[string]bool{}
