@@ -3,7 +3,7 @@
 # PACKAGES are all but the tests over real processes.
 PACKAGES = $(shell $(GO) list ./... | grep -v /e2e)
 
-# make race covers the packages that use goroutines, locks or HTTP, and all of otel. It leaves
+# make race covers the packages that use goroutines, locks or HTTP, and otel. It leaves
 # the others to make long, and also those that link the clients of Kubernetes or of clouds,
 # because the detector needs every dependency compiled again.
 HEAVY = cmd/divvy cmd/divvy/fleet components $(addprefix components/,exporter finders kubernetes loki otelcol) convert examples \
@@ -16,7 +16,8 @@ RACE   = CGO_ENABLED=1 $(TEST) -- -race -short
 
 # These tests simulate large clusters or many series, which takes minutes under the detector.
 # make unit runs them without it, and make race-rest with it.
-LARGE := LargeCluster|Beyond16Nodes|HundredsOf|CoverageOfSharedDiscovery|ClusterAtRest|QuietCluster
+LARGE := EveryNodeOfALargeCluster|ChangingLargeCluster|OwnersInALargeCluster|Beyond16Nodes|ClusterAtRest
+LARGE := $(LARGE)|HundredsOfSingleSeries|HundredsOfRejectedTenants|CoverageOfSharedDiscovery|QuietCluster
 LARGE := $(LARGE)|LoadIsEvenAgain|KeepBeingEvenedOut|OthersStayInConflict|CacheIsBoundedInBytes
 
 E2E   = $(TEST) -v -repeat-after-stall -- ./e2e -count=1 -binary=../divvy
