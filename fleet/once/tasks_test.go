@@ -193,9 +193,14 @@ func TestListIsFollowed(t *testing.T) {
 		w.nodes["a"].Set(nil)
 		w.expect("a has to end what is its own", `a ends for ""`)
 		w.nodes["a"].Set(do)
-		w.nodes["a"].Set(nil)
-		w.nodes["a"].Set(do)
 		w.expect(`a begins with ""`)
+		w.mu.Lock() // the task cannot end during these changes
+		for range 2 {
+			w.nodes["a"].Set(nil)
+			w.nodes["a"].Set(do)
+		}
+		w.mu.Unlock()
+		w.expect("a has to end what is its own", `a ends for ""`, `a begins with "state of a"`)
 		w.stops["a"]()
 		w.expect("a has to end what is its own", `a ends for ""`)
 	})
