@@ -92,15 +92,22 @@ const freshBook = 50 * time.Millisecond
 
 // compare fetches books from nodes of each opinion and judges them. It reports
 // whether there was anything to compare.
-func (r *Reporter) compare(ctx context.Context, c *claims) (coverage.Judgement, bool) {
+func (r *Reporter) compare(ctx context.Context, c *claims) (comparison, bool) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	books := r.fetchBooks(ctx, c)
 	if len(books) < 2 {
-		return coverage.Judgement{}, false
+		return comparison{}, false
 	}
 	odd, whole := coverage.Compare(books)
-	return coverage.Judge(books, odd, whole, r.fetchMarks(ctx, c.component, books, odd)), true
+	marks, isOutdated := r.fetchMarks(ctx, c.component, books, odd)
+	return comparison{coverage.Judge(books, odd, whole, marks), isOutdated}, true
+}
+
+// A comparison is the result of compare.
+type comparison struct {
+	coverage.Judgement
+	isOutdated bool // a node has replaced its targets between the requests for keys and labels
 }
 
 // An opinion is what nodes have in common that know the same targets and see
@@ -152,9 +159,11 @@ func (r *Reporter) fetchBooks(ctx context.Context, c *claims) []coverage.Book {
 	return had
 }
 
-// fetchMarks returns the marks of the odd keys of each book.
-func (r *Reporter) fetchMarks(ctx context.Context, component string, books []coverage.Book, odd coverage.Odd) [][]coverage.Mark {
-	marks := make([][]coverage.Mark, len(books))
+// fetchMarks returns the marks of the odd keys of each book. isOutdated says that a node no longer
+// has most of these keys.
+func (r *Reporter) fetchMarks(ctx context.Context, component string, books []coverage.Book, odd coverage.Odd) (marks [][]coverage.Mark, isOutdated bool) {
+	marks = make([][]coverage.Mark, len(books))
+	outdated := make([]bool, len(books))
 	var wg sync.WaitGroup
 	for n := range books {
 		var keys []owner.Key
@@ -167,17 +176,18 @@ func (r *Reporter) fetchMarks(ctx context.Context, component string, books []cov
 			continue
 		}
 		wg.Go(func() {
+			var err error // without marks, the keys are still counted
 			if slices.Contains(books[n].Nodes, r.cfg.Self) {
 				marks[n] = r.marks(r.latest(component), keys)
-				return
+			} else {
+				marks[n], err = askOne[[]coverage.Mark](ctx, r, Peer{Name: books[n].Nodes[0]},
+					request{Want: wantMarks, Component: component, Keys: coverage.AppendKeys(nil, keys)})
 			}
-			// Without marks the keys are still counted.
-			marks[n], _ = askOne[[]coverage.Mark](ctx, r, Peer{Name: books[n].Nodes[0]},
-				request{Want: wantMarks, Component: component, Keys: coverage.AppendKeys(nil, keys)})
+			outdated[n] = err == nil && 2*len(marks[n]) < min(len(keys), maxMarks)
 		})
 	}
 	wg.Wait()
-	return marks
+	return marks, slices.Contains(outdated, true)
 }
 
 // faultOf returns a place as people are told of it. fresh says that the values

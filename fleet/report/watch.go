@@ -72,6 +72,7 @@ type dispute struct {
 	compared  time.Time     // when books were last compared; zero: never
 	cost      time.Duration // of that
 	signature string        // of what they were compared of
+	discarded int           // outdated comparisons in a row
 	judgement coverage.Judgement
 	places    map[string]*standing // by URL
 }
@@ -367,14 +368,21 @@ func (r *Reporter) cover(ctx context.Context, w *watch, c *claims, now time.Time
 	}
 	d.interval = tolerance
 	if signature := c.signature(now); signature != d.signature && d.due(now) {
-		if j, ok := r.compare(ctx, c); ok {
-			d.take(j, signature, now)
-			d.cost = r.cfg.Now().Sub(now)
+		switch result, ok := r.compare(ctx, c); {
+		case result.isOutdated && d.discarded < maxDiscarded:
+			d.discarded++
+		case ok:
+			d.take(result.Judgement, signature, now)
+			d.cost, d.discarded = r.cfg.Now().Sub(now), 0
 		}
 	}
 	d.report(&out, c, now)
 	return out, d.again(now)
 }
+
+// maxDiscarded limits the outdated comparisons that are ignored in a row. They lack labels, so they
+// would reset the age of every fault.
+const maxDiscarded = 3
 
 // rest is how many times as long as comparing takes it is not done again: targets
 // that change all the time must not keep nodes busy.

@@ -125,6 +125,27 @@ func TestFreshLabelsAreNamed(t *testing.T) {
 	})
 }
 
+func TestFaultStaysReportedIfTargetsChangeDuringAComparison(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTown(t, "a", "b", "c")
+		refresh := func() {
+			w.know(func(node string) []string {
+				return each(hosts(30), fmt.Sprintf("__param_sig=%s%d", node, time.Now().Unix()))
+			})
+		}
+		refresh()
+		defer w.run()()
+		time.Sleep(2500 * time.Microsecond) // after the requests for briefs and keys, and before those for labels
+		for second := range 30 {
+			refresh()
+			time.Sleep(time.Second)
+			if c := w.coverage("a"); second > 10 && (c.Targets != 30 || len(c.Faults) != 30 || !strings.Contains(c.Faults[0].Text, "fresh value")) {
+				t.Fatalf("after %d s: %d targets, %d faults, the first %+v", second, c.Targets, len(c.Faults), c.Faults[:min(1, len(c.Faults))])
+			}
+		}
+	})
+}
+
 // Discovery that reaches one node before the other is no fault, however often it
 // happens.
 func TestHonestChangesAreNoFault(t *testing.T) {
