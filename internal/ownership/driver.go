@@ -7,6 +7,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/handover"
 	"github.com/divvy-collector/divvy/fleet/handover/post"
 	"github.com/divvy-collector/divvy/fleet/owner"
+	"github.com/divvy-collector/divvy/fleet/schedule"
 )
 
 // Config connects an engine, whose items have states of type S, to the other nodes.
@@ -169,13 +170,27 @@ func (d *Driver[T, S]) Close() {
 func (d *Driver[T, S]) Leave(x T) bool {
 	it, from := d.describe(x), d.now
 	if it.Interval > 0 {
-		from = owner.NextSlot(it.Spot.Key, it.Interval, d.now)
+		from = d.findHandoverSlot(it)
 	}
 	heir, slot := d.findSuccessor(it, from)
 	if heir != "" && it.Custody.Ours() {
 		d.Release(x, slot, heir, false)
 	}
 	return heir != ""
+}
+
+// findHandoverSlot returns the first slot of the next owner of an item. That slot may have passed
+// while the engine waited for its work in flight.
+func (d *Driver[T, S]) findHandoverSlot(it Item[S]) time.Time {
+	slot := owner.NextSlot(it.Spot.Key, it.Interval, d.now)
+	next, _ := d.findOwner(it, slot)
+	for range schedule.MaxLost {
+		if peer, _ := d.findOwner(it, slot.Add(-it.Interval)); peer == "" || peer != next {
+			break
+		}
+		slot = slot.Add(-it.Interval)
+	}
+	return slot
 }
 
 // earliest returns the earlier of two times, of which a zero one does not count.

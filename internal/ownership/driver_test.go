@@ -93,6 +93,15 @@ func TestLeaveSendsTheStateForTheNextSlot(t *testing.T) {
 	e.expect(11, `c: "own" for 20s, hops 0`)
 }
 
+// The new owner rejects a message for its second slot, and would wait until its timeout.
+func TestLateLeaveNamesTheFirstSlotOfTheNewOwner(t *testing.T) {
+	e := newSlotEngine(t, false, reign{"b", 0}, reign{"c", 19})
+	e.Acquire(0, at(10), "")
+	e.Observe(at(20.5), e.view)
+	e.Leave(0)
+	e.expect(20.5, `c: "" for 20s, hops 0`)
+}
+
 func TestWaitOfAnEarlierTermDoesNotEndALaterOne(t *testing.T) {
 	e := newSlotEngine(t, false, reign{"b", 0})
 	e.Acquire(0, at(10), "a")
