@@ -55,7 +55,7 @@ check: .cache/ci format ## the quick loop: changed packages and their importers;
 
 test: .cache/ci ## what CI runs; needs root
 	@./.ci/install
-	@'$(RUNNER)' steps programs lint api unit race mixin package slots kube-slots e2e kube ui
+	@'$(RUNNER)' steps programs lint api unit race mixin package slots e2e kube ui
 
 long: .cache/ci ## what takes too long for make test; needs root; ALLOY= names Alloy's program
 	@./.ci/install

@@ -65,7 +65,7 @@ mixin: .cache/promtool ## alerts, each both ways
 slots: .cache/ci programs ## the tests that count slots, with the machine to themselves
 	@$(E2E) -run Slot -skip Kubernetes -timeout 15m -at-once 9
 
-kube-slots: .cache/ci programs ## the same with a real Kubernetes API server
+kube-slots: .cache/ci programs ## the same with a real Kubernetes API server; make long runs these tests
 	@$(E2E) -run 'Kubernetes.*Slot|Slot.*Kubernetes' -timeout 15m -at-once 8
 
 e2e: .cache/ci programs ## the other tests of the built binary; needs make package

@@ -20,6 +20,7 @@ import (
 // with -changes while nodes join, leave and restart. When the one with that target is killed,
 // nobody gets much too much.
 func TestLoadIsEvenedOutWithoutCostingASlot(t *testing.T) {
+	long.Require(t)
 	t.Parallel()
 	u := newUneven(t, 6)
 	u.prepare([]string{"a", "b", "c", "d", "e", "f"})
