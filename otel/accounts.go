@@ -34,7 +34,7 @@ const (
 
 // CountIn makes d count its items, and show those that are dropped or fail.
 // It must be called before d is used, and returns d.
-func (d *Door) CountIn(ledger *accounting.Ledger, feed *live.Feed, role Role) *Door {
+func (d *Gate) CountIn(ledger *accounting.Ledger, feed *live.Feed, role Role) *Gate {
 	d.ledger, d.feed, d.role = ledger, feed, role
 	return d
 }
@@ -83,7 +83,7 @@ type call struct {
 type callKey struct{}
 
 // countCall passes data to a component, and counts the items that do not reach its Outlet.
-func countCall[D any, F ~func(context.Context, D) error](ctx context.Context, d *Door, data D, choose func(*Input) F) error {
+func countCall[D any, F ~func(context.Context, D) error](ctx context.Context, d *Gate, data D, choose func(*Input) F) error {
 	if d.ledger == nil {
 		return through(ctx, d, data, choose)
 	}
@@ -127,7 +127,7 @@ func countCall[D any, F ~func(context.Context, D) error](ctx context.Context, d 
 
 // isTemporary reports whether an error has a cause outside the component, such as a reload. The
 // errors of a memory_limiter, which filters, are its own.
-func (d *Door) isTemporary(ctx context.Context, err error) bool {
+func (d *Gate) isTemporary(ctx context.Context, err error) bool {
 	return ctx.Err() != nil || otelserver.IsMemoryError(err) || errors.Is(err, errNotStarted) || errors.Is(err, errStopped) ||
 		d.role != Filters && !consumererror.IsPermanent(err)
 }

@@ -8,7 +8,7 @@ type Accumulator interface {
 
 // SetAccumulators sets the function that returns the Accumulators behind d. Its result is nil
 // unless all metrics reach only Accumulators, unchanged. It must be called before d is used.
-func (d *Door) SetAccumulators(find func() []Accumulator) { d.findAccumulators = &find }
+func (d *Gate) SetAccumulators(find func() []Accumulator) { d.findAccumulators = &find }
 
 // FindAccumulators returns the Accumulators of all targets, or nil if a target has none.
 func (o *Outlet) FindAccumulators() (all []Accumulator) {

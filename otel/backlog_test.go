@@ -65,7 +65,7 @@ func (g *rig) spans(ctx context.Context, names ...string) {
 	for _, name := range names {
 		list.AppendEmpty().SetName(name)
 	}
-	if err := g.Door().Traces(ctx, d); err != nil {
+	if err := g.Gate().Traces(ctx, d); err != nil {
 		g.t.Fatal(err)
 	}
 }

@@ -30,9 +30,9 @@ func Check(f func() component.Factory, cfg component.Config, signals ...wire.Sig
 // trial reports whether f makes anything for these signals. A processor runs for a moment, since
 // a sampler reads its policies only then; nothing else is started.
 func trial(f component.Factory, cfg component.Config, signals ...wire.Signal) (bool, error) {
-	to, nowhere := map[wire.Signal][]*Door{}, &Outlet{}
+	to, nowhere := map[wire.Signal][]*Gate{}, &Outlet{}
 	for _, signal := range signals {
-		to[signal] = []*Door{NewDoor("nobody")}
+		to[signal] = []*Gate{NewGate("nobody")}
 	}
 	nowhere.Set(Targets{to[wire.Metrics], to[wire.Logs], to[wire.Traces]})
 	m, err := create(f, component.NewID(f.Type()), silent(), cfg, nowhere.input())

@@ -34,9 +34,9 @@ type Input struct {
 	Validated func(context.Context, wire.Request) error
 }
 
-// A Door leads to an Input that may be replaced while data come. Any number of
+// A Gate leads to an Input that may be replaced while data come. Any number of
 // goroutines may use it.
-type Door struct {
+type Gate struct {
 	name       string                // of the component behind it
 	supervisor *supervise.Supervisor // of that component; nil: the caller's
 	ledger     *accounting.Ledger    // of that component; may be nil
@@ -57,22 +57,22 @@ type room struct {
 	calls sync.WaitGroup // those that have entered and not left
 }
 
-// NewDoor returns a Door that is not open yet.
-func NewDoor(name string) *Door { return &Door{name: name, change: make(chan struct{})} }
+// NewGate returns a Door that is not open yet.
+func NewGate(name string) *Gate { return &Gate{name: name, change: make(chan struct{})} }
 
 // ReportTo has panics behind d reported to s. It must be called before d is used, and returns d.
-func (d *Door) ReportTo(s *supervise.Supervisor) *Door {
+func (d *Gate) ReportTo(s *supervise.Supervisor) *Gate {
 	d.supervisor = s
 	return d
 }
 
 // Open lets in to in from now on. It returns when nobody is with the Input before.
-func (d *Door) Open(in Input) { d.set(&room{Input: in}, false) }
+func (d *Gate) Open(in Input) { d.set(&room{Input: in}, false) }
 
 // Close lets nobody in any more. It returns when nobody is inside.
-func (d *Door) Close() { d.set(nil, true) }
+func (d *Gate) Close() { d.set(nil, true) }
 
-func (d *Door) set(next *room, closed bool) {
+func (d *Gate) set(next *room, closed bool) {
 	d.mu.Lock()
 	last := d.room
 	d.room, d.closed = next, closed
@@ -94,7 +94,7 @@ var (
 )
 
 // enter returns what is behind the door. The caller has to leave it.
-func (d *Door) enter(ctx context.Context) (*room, error) {
+func (d *Gate) enter(ctx context.Context) (*room, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.room == nil && !d.closed {
@@ -125,22 +125,22 @@ func (d *Door) enter(ctx context.Context) (*room, error) {
 }
 
 // Metrics hands over metrics.
-func (d *Door) Metrics(ctx context.Context, data pmetric.Metrics) error {
+func (d *Gate) Metrics(ctx context.Context, data pmetric.Metrics) error {
 	return countCall(ctx, d, data, func(in *Input) consumer.ConsumeMetricsFunc { return in.Metrics })
 }
 
 // Logs hands over logs.
-func (d *Door) Logs(ctx context.Context, data plog.Logs) error {
+func (d *Gate) Logs(ctx context.Context, data plog.Logs) error {
 	return countCall(ctx, d, data, func(in *Input) consumer.ConsumeLogsFunc { return in.Logs })
 }
 
 // Traces hands over traces.
-func (d *Door) Traces(ctx context.Context, data ptrace.Traces) error {
+func (d *Gate) Traces(ctx context.Context, data ptrace.Traces) error {
 	return countCall(ctx, d, data, func(in *Input) consumer.ConsumeTracesFunc { return in.Traces })
 }
 
 // Post hands over an encoded request.
-func (d *Door) Post(ctx context.Context, request wire.Request) Reply {
+func (d *Gate) Post(ctx context.Context, request wire.Request) Reply {
 	r, err := d.enter(ctx)
 	if err != nil {
 		return replyOf(err)
@@ -174,7 +174,7 @@ func decode[D any](ctx context.Context, r wire.Request, read func([]byte) (D, er
 	return take(ctx, data)
 }
 
-func through[D any, F ~func(context.Context, D) error](ctx context.Context, d *Door, data D, choose func(*Input) F) (err error) {
+func through[D any, F ~func(context.Context, D) error](ctx context.Context, d *Gate, data D, choose func(*Input) F) (err error) {
 	r, err := d.enter(ctx)
 	if err != nil {
 		return err

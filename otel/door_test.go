@@ -24,7 +24,7 @@ func nameOf(d ptrace.Traces) string {
 
 func TestWhoComesTooEarlyWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, got := NewDoor("next"), make(chan string, 1)
+		d, got := NewGate("next"), make(chan string, 1)
 		go func() {
 			time.Sleep(patience / 2)
 			d.Open(Input{Traces: func(_ context.Context, d ptrace.Traces) error { got <- nameOf(d); return nil }})
@@ -32,7 +32,7 @@ func TestWhoComesTooEarlyWaits(t *testing.T) {
 		if err := d.Traces(t.Context(), span("early")); err != nil || <-got != "early" {
 			t.Error(err)
 		}
-		if err := NewDoor("never").Traces(t.Context(), span("a")); !errors.Is(err, errNotStarted) || consumererror.IsPermanent(err) {
+		if err := NewGate("never").Traces(t.Context(), span("a")); !errors.Is(err, errNotStarted) || consumererror.IsPermanent(err) {
 			t.Errorf("got %v", err)
 		}
 	})
@@ -41,7 +41,7 @@ func TestWhoComesTooEarlyWaits(t *testing.T) {
 // A component is told to stop only when nobody is with it any more.
 func TestOpenReturnsWhenTheRoomBeforeIsEmpty(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, leave, left := NewDoor("next"), make(chan struct{}), false
+		d, leave, left := NewGate("next"), make(chan struct{}), false
 		d.Open(Input{Traces: func(context.Context, ptrace.Traces) error { <-leave; left = true; return nil }})
 		go func() { _ = d.Traces(t.Context(), span("slow")) }()
 		synctest.Wait()
@@ -58,10 +58,10 @@ func TestOpenReturnsWhenTheRoomBeforeIsEmpty(t *testing.T) {
 
 // What one target does to the data, and how long it keeps them, is not the others' affair.
 func TestTargetsGetDataOfTheirOwn(t *testing.T) {
-	var doors []*Door
+	var doors []*Gate
 	var got []ptrace.Traces
 	for range 3 {
-		d := NewDoor("next")
+		d := NewGate("next")
 		d.Open(Input{Traces: func(_ context.Context, d ptrace.Traces) error {
 			got = append(got, d)
 			if nameOf(d) != "a" {
@@ -84,9 +84,9 @@ func TestTargetsGetDataOfTheirOwn(t *testing.T) {
 func TestOneRefusalForGoodDoesNotSpeakForAll(t *testing.T) {
 	f := func(permanent bool, errs ...error) {
 		t.Helper()
-		var doors []*Door
+		var doors []*Gate
 		for _, err := range errs {
-			d := NewDoor("next")
+			d := NewGate("next")
 			d.Open(Input{Traces: func(context.Context, ptrace.Traces) error { return err }})
 			doors = append(doors, d)
 		}

@@ -29,7 +29,7 @@ func (in Input) Forward(ctx context.Context, r wire.Request) error {
 }
 
 // Forward implements Forwarder.
-func (d *Door) Forward(ctx context.Context, r wire.Request) error {
+func (d *Gate) Forward(ctx context.Context, r wire.Request) error {
 	return countCall(ctx, d, r, func(in *Input) forwardFunc {
 		if !selectBySignal(r.Signal, in.Metrics != nil, in.Logs != nil, in.Traces != nil) {
 			return nil

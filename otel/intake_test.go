@@ -32,9 +32,9 @@ func receive(t *testing.T, factory func() component.Factory, errs map[string]err
 	if err := confmap.NewFromStringMap(map[string]any{"protocols": map[string]any{"http": map[string]any{"endpoint": addr}}}).Unmarshal(cfg); err != nil {
 		t.Fatal(err)
 	}
-	next, door := &Outlet{}, NewDoor("end")
+	next, door := &Outlet{}, NewGate("end")
 	door.Open(Input{Traces: func(_ context.Context, d ptrace.Traces) error { return errs[nameOf(d)] }})
-	next.Set(Targets{Traces: []*Door{door}})
+	next.Set(Targets{Traces: []*Gate{door}})
 	running := make(chan error, 10)
 	r := NewRunner(Config{
 		Name: "in", Factory: factory, Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry(), Next: next,

@@ -42,22 +42,22 @@ type Journal struct {
 	}
 
 	cfg  queue.Config
-	door *Door // to those who send
-	next *Door // to the sampler
+	door *Gate // to those who send
+	next *Gate // to the sampler
 	hold atomic.Int64
 	log  atomic.Pointer[queue.Log] // set by Run
 }
 
 // NewJournal returns a Journal in dir, before the sampler behind next.
-func NewJournal(dir string, log *slog.Logger, next *Door) *Journal {
-	return &Journal{cfg: queue.Config{FS: vfs.OS(), Dir: dir, Log: log}, door: NewDoor(next.name), next: next}
+func NewJournal(dir string, log *slog.Logger, next *Gate) *Journal {
+	return &Journal{cfg: queue.Config{FS: vfs.OS(), Dir: dir, Log: log}, door: NewGate(next.name), next: next}
 }
 
 // Hold says how long the sampler keeps a span at most.
 func (j *Journal) Hold(d time.Duration) { j.hold.Store(int64(d)) }
 
-// Door leads through the Journal.
-func (j *Journal) Door() *Door { return j.door }
+// Gate leads through the Journal.
+func (j *Journal) Gate() *Gate { return j.door }
 
 // Run takes spans until ctx is done. Then it calls end, which returns once the sampler has
 // passed on all that it had.

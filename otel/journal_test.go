@@ -21,7 +21,7 @@ func TestAJournalRepeatsWhatASamplerMayHaveLost(t *testing.T) {
 		// run sends a span every ten seconds. It returns what the sampler got, and the disk
 		// as a crash before the end would have left it.
 		run := func(disk *vfs.Mem, names ...string) (got []string, crashed *vfs.Mem) {
-			sampler := NewDoor("sampler")
+			sampler := NewGate("sampler")
 			sampler.Open(Input{Traces: func(_ context.Context, d ptrace.Traces) error {
 				got = append(got, nameOf(d))
 				return nil
@@ -33,7 +33,7 @@ func TestAJournalRepeatsWhatASamplerMayHaveLost(t *testing.T) {
 			done := make(chan error)
 			go func() { done <- j.Run(ctx, sampler.Close) }()
 			for _, name := range names {
-				if err := j.Door().Traces(ctx, span(name)); err != nil {
+				if err := j.Gate().Traces(ctx, span(name)); err != nil {
 					t.Error(err)
 				}
 				time.Sleep(10 * time.Second)
@@ -81,7 +81,7 @@ func (f *fakeTracker) FindOldest() time.Time {
 func TestJournalKeepsUndecidedSpansBeyondTheHold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := func(disk *vfs.Mem) (j *Journal, tracker *fakeTracker, stop func()) {
-			sampler := NewDoor("sampler")
+			sampler := NewGate("sampler")
 			sampler.Open(Input{Traces: func(context.Context, ptrace.Traces) error { return nil }})
 			j, tracker = NewJournal("journal", slog.New(slog.DiscardHandler), sampler), &fakeTracker{first: time.Now()}
 			j.cfg.FS, j.Tracker = disk, tracker
@@ -104,7 +104,7 @@ func TestJournalKeepsUndecidedSpansBeyondTheHold(t *testing.T) {
 		}
 		j, tracker, stop := start(disk)
 		defer stop()
-		if err := j.Door().Traces(t.Context(), span("a")); err != nil {
+		if err := j.Gate().Traces(t.Context(), span("a")); err != nil {
 			t.Fatal(err)
 		}
 		requireReplay("a")
@@ -119,7 +119,7 @@ func TestJournalDoesNotReplayCancelledSpans(t *testing.T) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
 			run := func(disk *vfs.Mem, steps []string) (replayed []string, crashed *vfs.Mem) {
-				sampler, tracker := NewDoor("sampler"), &fakeTracker{}
+				sampler, tracker := NewGate("sampler"), &fakeTracker{}
 				sampler.Open(Input{Traces: func(context.Context, ptrace.Traces) error { return nil }})
 				tracker.isDecided.Store(true)
 				j := NewJournal("journal", slog.New(slog.DiscardHandler), sampler)
@@ -135,7 +135,7 @@ func TestJournalDoesNotReplayCancelledSpans(t *testing.T) {
 						j.Cancel([]ptrace.Traces{span(name)})
 					} else if step == "wait" {
 						time.Sleep(6 * time.Second)
-					} else if err := j.Door().Traces(ctx, span(step)); err != nil {
+					} else if err := j.Gate().Traces(ctx, span(step)); err != nil {
 						t.Error(err)
 					}
 				}

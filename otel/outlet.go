@@ -17,7 +17,7 @@ import (
 )
 
 // Targets are where a component sends each signal.
-type Targets struct{ Metrics, Logs, Traces []*Door }
+type Targets struct{ Metrics, Logs, Traces []*Gate }
 
 // An Outlet is where a component sends what it has. It stays the same while its
 // targets are replaced. Any number of goroutines may use it.
@@ -54,22 +54,22 @@ func (o *Outlet) input() (in Input) {
 
 // Metrics sends metrics to all targets.
 func (o *Outlet) Metrics(ctx context.Context, d pmetric.Metrics) error {
-	return o.count(o.observe(ctx, d), fan(ctx, d, pmetric.NewMetrics, o.targets().Metrics, (*Door).Metrics))
+	return o.count(o.observe(ctx, d), fan(ctx, d, pmetric.NewMetrics, o.targets().Metrics, (*Gate).Metrics))
 }
 
 // Logs sends logs to all targets.
 func (o *Outlet) Logs(ctx context.Context, d plog.Logs) error {
-	return o.count(o.observe(ctx, d), fan(ctx, d, plog.NewLogs, o.targets().Logs, (*Door).Logs))
+	return o.count(o.observe(ctx, d), fan(ctx, d, plog.NewLogs, o.targets().Logs, (*Gate).Logs))
 }
 
 // Traces sends traces to all targets.
 func (o *Outlet) Traces(ctx context.Context, d ptrace.Traces) error {
-	return o.count(o.observe(ctx, d), fan(ctx, d, ptrace.NewTraces, o.targets().Traces, (*Door).Traces))
+	return o.count(o.observe(ctx, d), fan(ctx, d, ptrace.NewTraces, o.targets().Traces, (*Gate).Traces))
 }
 
 // fan sends data to all of a list: the data themselves to the last, a copy to each of
 // the others, since whoever gets them may change them.
-func fan[D interface{ CopyTo(D) }](ctx context.Context, data D, empty func() D, to []*Door, send func(*Door, context.Context, D) error) error {
+func fan[D interface{ CopyTo(D) }](ctx context.Context, data D, empty func() D, to []*Gate, send func(*Gate, context.Context, D) error) error {
 	if len(to) > 1 {
 		reserved, err := memory.ReserveCopy(ctx) // one copy exists at a time
 		if err != nil {

@@ -45,7 +45,7 @@ type Blueprint struct {
 type Runner struct {
 	cfg    Config
 	wanted *cell.Cell[Blueprint]
-	door   *Door
+	door   *Gate
 
 	telemetry  component.TelemetrySettings // set by Run
 	sockets    listener.Sockets
@@ -54,11 +54,11 @@ type Runner struct {
 
 // NewRunner returns a Runner that does not run yet.
 func NewRunner(cfg Config, b Blueprint) *Runner {
-	return &Runner{cfg: cfg, wanted: cell.New(b), door: NewDoor(cfg.Name)}
+	return &Runner{cfg: cfg, wanted: cell.New(b), door: NewGate(cfg.Name)}
 }
 
-// Door leads to the component, whichever it is.
-func (r *Runner) Door() *Door { return r.door }
+// Gate leads to the component, whichever it is.
+func (r *Runner) Gate() *Gate { return r.door }
 
 // HasStarted reports whether Run has tried to start the component.
 func (r *Runner) HasStarted() bool { return r.hasStarted.Load() }

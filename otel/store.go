@@ -63,8 +63,8 @@ type StoreSettings struct {
 type Store struct {
 	cfg      StoreConfig
 	settings atomic.Pointer[StoreSettings]
-	door     *Door // to those who send
-	next     *Door // to the exporter
+	door     *Gate // to those who send
+	next     *Gate // to the exporter
 	tally    *tally
 	traffic  map[wire.Signal]*volume.Traffic
 	quota    *writer.Quota
@@ -77,14 +77,14 @@ type Store struct {
 }
 
 // NewStore returns a Store before the exporter behind next.
-func NewStore(cfg StoreConfig, next *Door, settings StoreSettings) *Store {
+func NewStore(cfg StoreConfig, next *Gate, settings StoreSettings) *Store {
 	if cfg.FS == nil {
 		cfg.FS = vfs.OS()
 	}
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	s := &Store{cfg: cfg, door: NewDoor(next.name), next: next, quota: cmp.Or(cfg.Quota, writer.NewQuota())}
+	s := &Store{cfg: cfg, door: NewGate(next.name), next: next, quota: cmp.Or(cfg.Quota, writer.NewQuota())}
 	s.traffic = map[wire.Signal]*volume.Traffic{wire.Metrics: {}, wire.Logs: {}, wire.Traces: {}}
 	s.settings.Store(&settings)
 	s.first = newBacklog(s, firstFolder)
@@ -165,8 +165,8 @@ func (s *Store) Configure(to StoreSettings) {
 	}
 }
 
-// Door leads into the Store.
-func (s *Store) Door() *Door { return s.door }
+// Gate leads into the Store.
+func (s *Store) Gate() *Gate { return s.door }
 
 // Run is the life of a Store:
 //

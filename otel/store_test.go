@@ -48,7 +48,7 @@ var (
 func newRig(t *testing.T, disk *vfs.Mem, fail error) *rig {
 	t.Helper()
 	g := &rig{t: t, disk: disk, registry: prometheus.NewRegistry(), fail: fail}
-	exporter := NewDoor("exporter")
+	exporter := NewGate("exporter")
 	exporter.Open(Input{Encoded: g.post})
 	g.Store = NewStore(StoreConfig{
 		URL: "next:4317", Dir: "log", FS: disk, Registry: g.registry, Drain: time.Minute, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
@@ -133,7 +133,7 @@ func (g *rig) delivered() []string {
 func (g *rig) take(name string) {
 	g.t.Helper()
 	begin := time.Now()
-	if err := errors.Join(g.Door().Traces(g.t.Context(), span("span "+name)), g.Door().Metrics(g.t.Context(), gauge("metric "+name))); err != nil {
+	if err := errors.Join(g.Gate().Traces(g.t.Context(), span("span "+name)), g.Gate().Metrics(g.t.Context(), gauge("metric "+name))); err != nil {
 		g.t.Fatal(err)
 	}
 	if d := time.Since(begin); d > 0 {

@@ -111,7 +111,7 @@ func (c *Collector) tell() func(node, component string, note []byte) {
 	if c.node == nil {
 		return nil
 	}
-	return c.node.Tell
+	return c.node.SendMessage
 }
 
 // reaches returns how components ask whether their notes may arrive, or nil.

@@ -17,7 +17,7 @@ import (
 type Process struct {
 	Join            []args.Target `alloy:"join,attr,optional"` // targets of containers, whose labels processes get
 	RefreshInterval time.Duration `alloy:"refresh_interval,attr,optional"`
-	Tell            processLabels `alloy:"discover_config,block,optional"`
+	Labels          processLabels `alloy:"discover_config,block,optional"`
 }
 
 // processLabels is the block discover_config: what is told about a process.
@@ -34,7 +34,7 @@ type processLabels struct {
 // SetToDefault sets the documented defaults.
 func (a *Process) SetToDefault() {
 	*a = Process{RefreshInterval: time.Minute}
-	a.Tell = processLabels{Dir: true, Executable: true, CommandLine: true, User: true, UID: true, Container: true}
+	a.Labels = processLabels{Dir: true, Executable: true, CommandLine: true, User: true, UID: true, Container: true}
 }
 
 // Validate reports what is wrong.
@@ -47,8 +47,8 @@ func (a *Process) Validate() error {
 
 func (a Process) config() (sd.Config, error) {
 	return &process.Config{
-		Every: a.RefreshInterval, Join: args.Targets(a.Join), Dir: a.Tell.Dir, Executable: a.Tell.Executable,
-		CommandLine: a.Tell.CommandLine, User: a.Tell.User, UID: a.Tell.UID, Container: a.Tell.Container, CGroup: a.Tell.CGroup,
+		Every: a.RefreshInterval, Join: args.Targets(a.Join), Dir: a.Labels.Dir, Executable: a.Labels.Executable,
+		CommandLine: a.Labels.CommandLine, User: a.Labels.User, UID: a.Labels.UID, Container: a.Labels.Container, CGroup: a.Labels.CGroup,
 	}, nil
 }
 

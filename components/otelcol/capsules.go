@@ -14,7 +14,7 @@ import (
 
 // A Consumer is the capsule around what takes data: the export `input`, and the elements
 // of the lists in `output`. Consumers are equal if they have the same Door.
-type Consumer struct{ Door *otel.Door }
+type Consumer struct{ Door *otel.Gate }
 
 // A Handler is the capsule around an extension: the export `handler` of otelcol.auth.*.
 type Handler struct{ Extension *otel.Extension }
@@ -77,7 +77,7 @@ func (o *output) targets() (t otel.Targets) {
 	return t
 }
 
-func doors(list []Consumer) (out []*otel.Door) {
+func doors(list []Consumer) (out []*otel.Gate) {
 	for _, c := range list {
 		if c.Door != nil {
 			out = append(out, c.Door)
@@ -99,6 +99,6 @@ type debugMetrics struct {
 func (d *debugMetrics) SetToDefault() { *d = debugMetrics{LowCardinality: true, Level: "detailed"} }
 
 // exportInput exports the input of a component, which counts its data and gets the panics that they cause.
-func exportInput(env kinds.Env, input *otel.Door, role otel.Role) {
+func exportInput(env kinds.Env, input *otel.Gate, role otel.Role) {
 	env.Export(consumerExports{Consumer{input.ReportTo(env.Supervisor).CountIn(env.Flow.Ledger(), env.Live, role)}})
 }

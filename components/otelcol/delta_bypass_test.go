@@ -25,7 +25,7 @@ func (pipelineEnds[A]) Update(A) error                { return nil }
 
 // startDeltaPipeline runs deltatocumulative with these arguments before a Prometheus exporter.
 // It returns the input of the processor, the samples, and a function that replaces the arguments.
-func startDeltaPipeline(t *testing.T, arguments string) (input *otel.Door, got *sinktest.Recorder, reload func(string)) {
+func startDeltaPipeline(t *testing.T, arguments string) (input *otel.Gate, got *sinktest.Recorder, reload func(string)) {
 	type sinkExports struct {
 		Receiver args.Receiver `alloy:"receiver,attr"`
 	}
@@ -56,7 +56,7 @@ func startDeltaPipeline(t *testing.T, arguments string) (input *otel.Door, got *
 	return input, got, func(arguments string) { n.load(config(arguments)); synctest.Wait() }
 }
 
-func sendWorkerDelta(t *testing.T, input *otel.Door, pid, second int) {
+func sendWorkerDelta(t *testing.T, input *otel.Gate, pid, second int) {
 	t.Helper()
 	if err := input.Metrics(t.Context(), newWorkerRequest(pid, second, pmetric.AggregationTemporalityDelta)); err != nil {
 		t.Fatal(err)

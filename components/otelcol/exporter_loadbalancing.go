@@ -122,7 +122,7 @@ func (k *kind) balancer(env kinds.Env, args any) (kinds.Instance[any], error) {
 	if err := b.Update(args); err != nil {
 		return nil, err
 	}
-	exportInput(env, b.engine.Door(), otel.Queues)
+	exportInput(env, b.engine.Gate(), otel.Queues)
 	return b, nil
 }
 

@@ -31,13 +31,13 @@ type lokiArguments struct {
 // A toLoki passes log records on as lines.
 type toLoki struct {
 	env    kinds.Env
-	door   *otel.Door
+	door   *otel.Gate
 	tables arrival.Tables
 	next   atomic.Pointer[logs.Sink]
 }
 
 func newToLoki(env kinds.Env, a lokiArguments) (kinds.Instance[lokiArguments], error) {
-	l := &toLoki{env: env, door: otel.NewDoor(env.ID)}
+	l := &toLoki{env: env, door: otel.NewGate(env.ID)}
 	env.Flow.Ledger().MarkCreated(accounting.Lines)
 	exportInput(env, l.door, otel.Converts)
 	return l, l.Update(a)

@@ -74,7 +74,7 @@ func (a *prometheusArguments) settings() otlp.Settings {
 // A toPrometheus passes metrics on as samples.
 type toPrometheus struct {
 	env      kinds.Env
-	door     *otel.Door
+	door     *otel.Gate
 	receiver *receive.Receiver
 	cache    *otlp.Cache
 	sums     otlp.Sums      // of metrics with delta temporality
@@ -95,7 +95,7 @@ type toPrometheus struct {
 const maxCacheBytes = 512 << 20
 
 func newPrometheus(env kinds.Env, a prometheusArguments) (kinds.Instance[prometheusArguments], error) {
-	p := &toPrometheus{env: env, door: otel.NewDoor(env.ID), settings: a.settings(), logged: map[string]bool{}}
+	p := &toPrometheus{env: env, door: otel.NewGate(env.ID), settings: a.settings(), logged: map[string]bool{}}
 	p.sums.Memory, p.warning.Interval = env.Memory, time.Hour
 	p.sums.Started, p.ordering, p.collisionWarning.Interval = time.Now(), make(chan struct{}, 1), time.Hour
 	p.sums.SetSettings(p.settings)

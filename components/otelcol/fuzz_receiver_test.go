@@ -47,7 +47,7 @@ type fuzzedNode struct {
 func startFuzzedNode(f *testing.F, format string, args ...any) *fuzzedNode {
 	n := &fuzzedNode{markers: make(chan struct{}, 1), client: http.Client{Transport: &http.Transport{}, Timeout: patience}}
 	sink := kinds.Of[struct{}, consumerExports]("test.encoder", func(env kinds.Env, _ struct{}) (kinds.Instance[struct{}], error) {
-		e := encodingSink{otel.NewDoor(env.ID), n.markers}
+		e := encodingSink{otel.NewGate(env.ID), n.markers}
 		env.Export(consumerExports{Consumer{e.door}})
 		return e, nil
 	})
@@ -74,7 +74,7 @@ func startFuzzedNode(f *testing.F, format string, args ...any) *fuzzedNode {
 
 // An encodingSink encodes its input as an exporter does, and signals each fuzzMarker in it.
 type encodingSink struct {
-	door    *otel.Door
+	door    *otel.Gate
 	markers chan struct{}
 }
 

@@ -63,9 +63,9 @@ func (k *kind) build(env kinds.Env, args any) (kinds.Instance[any], error) {
 		Name: env.ID, Factory: factory, Log: env.Log, Registry: env.Registry, Next: i.outlet, Report: i.report,
 		Detail: metrics != nil && !metrics.LowCardinality, Stored: k.stored, Memory: env.Memory,
 	}, blueprint)
-	i.runner.Door().ReportTo(env.Supervisor)
+	i.runner.Gate().ReportTo(env.Supervisor)
 	if k.preservesDeltas {
-		i.runner.Door().SetAccumulators(i.outlet.FindAccumulators)
+		i.runner.Gate().SetAccumulators(i.outlet.FindAccumulators)
 	}
 	switch {
 	case k.stored:
@@ -74,7 +74,7 @@ func (k *kind) build(env kinds.Env, args any) (kinds.Instance[any], error) {
 		s.addJournal(env)
 		return s, nil
 	case !k.is("receiver"):
-		exportInput(env, i.runner.Door(), k.findRole())
+		exportInput(env, i.runner.Gate(), k.findRole())
 	}
 	return i, nil
 }
@@ -145,8 +145,8 @@ func (k *kind) store(env kinds.Env, i *instance) (kinds.Instance[any], error) {
 	s := otel.NewStore(otel.StoreConfig{
 		URL: i.last.endpoint(), Dir: env.Dir, Log: env.Log, Registry: env.Registry, Drain: env.Drain, Live: env.Live, Flow: env.Flow,
 		Cluster: delivery.NewCluster(env),
-	}, i.runner.Door(), i.last.settings())
-	exportInput(env, s.Door(), otel.Queues)
+	}, i.runner.Gate(), i.last.settings())
+	exportInput(env, s.Gate(), otel.Queues)
 	return &exporter{delivery.Component{Engine: s, ID: env.ID, Items: "items"}, i, s}, nil
 }
 

@@ -248,9 +248,9 @@ func TestNoNumberEndsTheProcess(t *testing.T) {
 
 // runBriefly starts a component, gives it a trace if it has started, and ends it.
 func runBriefly(t *testing.T, k *kind, cfg any) {
-	nowhere, next, started := otel.NewDoor("nowhere"), &otel.Outlet{}, make(chan error, 100)
+	nowhere, next, started := otel.NewGate("nowhere"), &otel.Outlet{}, make(chan error, 100)
 	nowhere.Close()
-	next.Set(otel.Targets{Metrics: []*otel.Door{nowhere}, Logs: []*otel.Door{nowhere}, Traces: []*otel.Door{nowhere}})
+	next.Set(otel.Targets{Metrics: []*otel.Gate{nowhere}, Logs: []*otel.Gate{nowhere}, Traces: []*otel.Gate{nowhere}})
 	r := otel.NewRunner(otel.Config{
 		Name: k.name, Factory: k.factory, Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry(), Next: next, Report: func(err error) { started <- err },
 	}, otel.Blueprint{Config: cfg})
@@ -259,7 +259,7 @@ func runBriefly(t *testing.T, k *kind, cfg any) {
 	wg.Go(func() { r.Run(ctx) })
 	if <-started == nil {
 		d, _ := (&ptrace.JSONUnmarshaler{}).UnmarshalTraces([]byte(checkout))
-		r.Door().Traces(ctx, d)
+		r.Gate().Traces(ctx, d)
 	}
 	cancel()
 	wg.Wait()

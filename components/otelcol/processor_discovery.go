@@ -59,7 +59,7 @@ func (a *discoveryArguments) Validate() error {
 
 // A labeller adds the labels of targets to the spans of their hosts.
 type labeller struct {
-	door   *otel.Door
+	door   *otel.Gate
 	outlet otel.Outlet
 	hosts  atomic.Pointer[hosts]
 }
@@ -71,7 +71,7 @@ type hosts struct {
 }
 
 func newLabeller(env kinds.Env, a discoveryArguments) (kinds.Instance[discoveryArguments], error) {
-	l := &labeller{door: otel.NewDoor(env.ID), outlet: otel.Outlet{Live: env.Live, Flow: env.Flow}}
+	l := &labeller{door: otel.NewGate(env.ID), outlet: otel.Outlet{Live: env.Live, Flow: env.Flow}}
 	exportInput(env, l.door, otel.Filters)
 	return l, l.Update(a)
 }

@@ -31,7 +31,7 @@ func processorK8sAttributes() kinds.Kind {
 // podAttributes adds what Kubernetes knows of the pods that data come from.
 type podAttributes struct {
 	env    kinds.Env
-	door   *otel.Door
+	door   *otel.Gate
 	outlet otel.Outlet
 	wanted *cell.Cell[podArguments]
 
@@ -41,7 +41,7 @@ type podAttributes struct {
 }
 
 func newPodAttributes(env kinds.Env, a podArguments) (kinds.Instance[podArguments], error) {
-	p := &podAttributes{env: env, door: otel.NewDoor(env.ID), outlet: otel.Outlet{Live: env.Live, Flow: env.Flow}, wanted: cell.New(a)}
+	p := &podAttributes{env: env, door: otel.NewGate(env.ID), outlet: otel.Outlet{Live: env.Live, Flow: env.Flow}, wanted: cell.New(a)}
 	p.outlet.Set(a.Output.targets())
 	exportInput(env, p.door, otel.Filters)
 	return p, nil

@@ -18,7 +18,7 @@ type resources chan string
 
 func (r resources) kind() kinds.Kind {
 	return kinds.Of[struct{}, consumerExports]("test.resources", func(env kinds.Env, _ struct{}) (kinds.Instance[struct{}], error) {
-		d := otel.NewDoor(env.ID)
+		d := otel.NewGate(env.ID)
 		d.Open(otel.Input{Traces: func(_ context.Context, d ptrace.Traces) error {
 			r <- fmt.Sprint(d.ResourceSpans().At(0).Resource().Attributes().AsRaw())
 			return nil

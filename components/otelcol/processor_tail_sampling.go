@@ -36,11 +36,11 @@ func newSampler(env kinds.Env, i *instance) *sampler {
 
 // addJournal puts a journal before the runner of the instance.
 func (s *sampler) addJournal(env kinds.Env) {
-	s.journal = otel.NewJournal(env.Dir, env.Log, s.runner.Door())
+	s.journal = otel.NewJournal(env.Dir, env.Log, s.runner.Gate())
 	s.journal.Limiter, s.journal.Tracker = admission.NewTraces(env.Memory), s.state
 	s.hold()
-	s.runner.Door().CountIn(env.Flow.Ledger(), env.Live, otel.Holds)
-	exportInput(env, s.journal.Door(), otel.Queues)
+	s.runner.Gate().CountIn(env.Flow.Ledger(), env.Live, otel.Holds)
+	exportInput(env, s.journal.Gate(), otel.Queues)
 }
 
 // finishTransfer is called for spans that their owner has stored. They count only on that node.
@@ -73,7 +73,7 @@ func (s *sampler) Update(args any) error {
 
 // ReceiveBacklog accepts the undecided spans or the decisions of another node.
 func (s *sampler) ReceiveBacklog(ctx context.Context, request []byte) error {
-	return s.state.Receive(ctx, request, s.journal.Door().Traces)
+	return s.state.Receive(ctx, request, s.journal.Gate().Traces)
 }
 
 // Run samples until ctx is done. Then it transfers the traces of other nodes, and decides the rest.

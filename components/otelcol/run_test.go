@@ -76,7 +76,7 @@ func until(t *testing.T, ok func() bool, otherwise func() string) {
 // kind is the component test.inbox, which others send to.
 func (b *inbox) kind() kinds.Kind {
 	return kinds.Of[struct{}, consumerExports]("test.inbox", func(env kinds.Env, _ struct{}) (kinds.Instance[struct{}], error) {
-		d := otel.NewDoor(env.ID)
+		d := otel.NewGate(env.ID)
 		env.Export(consumerExports{Consumer{d}})
 		return opened{d, b}, nil
 	})
@@ -84,7 +84,7 @@ func (b *inbox) kind() kinds.Kind {
 
 // opened is a test.inbox.
 type opened struct {
-	door *otel.Door
+	door *otel.Gate
 	to   *inbox
 }
 
@@ -406,7 +406,7 @@ func TestMetricsAndLogsCrossToPrometheusAndLoki(t *testing.T) {
 	lines := make(chan string, 10)
 	receivers := kinds.Of[struct{}, sinksExport]("test.sinks", func(env kinds.Env, _ struct{}) (kinds.Instance[struct{}], error) {
 		env.Export(sinksExport{args.Receiver{Sink: samples}, loki.Receiver{Sink: written(lines)}})
-		return opened{otel.NewDoor("unused"), &inbox{}}, nil
+		return opened{otel.NewGate("unused"), &inbox{}}, nil
 	})
 	start(t, t.TempDir(), fmt.Sprintf(`
 otelcol.receiver.otlp "in" {

@@ -12,8 +12,8 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// A Word is what one node says to another about one thing.
-type Word struct {
+// A Message is what one node says to another about one thing.
+type Message struct {
 	Kind Kind
 	Key  owner.Key
 	Part string    // which of the things that share the key; empty: there is one
@@ -44,7 +44,7 @@ const (
 const lastKind = Scheduled
 
 // FindScheduled returns the slots of the Scheduled words, by their keys.
-func FindScheduled(words []Word) map[owner.Key]time.Time {
+func FindScheduled(words []Message) map[owner.Key]time.Time {
 	slots := map[owner.Key]time.Time{}
 	for _, w := range words {
 		if w.Kind == Scheduled {
@@ -69,8 +69,8 @@ func FindScheduled(words []Word) map[owner.Key]time.Time {
 const MaxState = 3 << 20
 
 // Encode returns words as a note. It sorts those without a state.
-func Encode(words []Word) []byte {
-	slices.SortStableFunc(words, func(a, b Word) int {
+func Encode(words []Message) []byte {
+	slices.SortStableFunc(words, func(a, b Message) int {
 		switch {
 		case a.bare() && b.bare():
 			return cmp.Or(cmp.Compare(a.Kind, b.Kind), a.Slot.Compare(b.Slot), cmp.Compare(a.Key, b.Key))
@@ -91,7 +91,7 @@ func Encode(words []Word) []byte {
 		if words[0].bare() {
 			b = protowire.AppendBytes(b, encodeGroup(words[:n]))
 		} else {
-			b = protowire.AppendBytes(b, encodeWord(words[0]))
+			b = protowire.AppendBytes(b, encodeMessage(words[0]))
 		}
 		words = words[n:]
 	}
@@ -99,10 +99,10 @@ func Encode(words []Word) []byte {
 }
 
 // bare reports whether a word fits into a group.
-func (w *Word) bare() bool { return w.Part == "" && w.State == nil }
+func (w *Message) bare() bool { return w.Part == "" && w.State == nil }
 
 // encodeGroup encodes bare words of one kind and slot.
-func encodeGroup(words []Word) []byte {
+func encodeGroup(words []Message) []byte {
 	b := appendNumber(nil, 1, uint64(words[0].Kind))
 	b = appendNumber(b, 2, uint64(words[0].Slot.UnixMilli()))
 	b = protowire.AppendVarint(protowire.AppendTag(b, 3, protowire.BytesType), uint64(8*len(words)))
@@ -112,7 +112,7 @@ func encodeGroup(words []Word) []byte {
 	return b
 }
 
-func encodeWord(w Word) []byte {
+func encodeMessage(w Message) []byte {
 	b := protowire.AppendFixed64(protowire.AppendTag(nil, 1, protowire.Fixed64Type), uint64(w.Key))
 	b = protowire.AppendString(protowire.AppendTag(b, 2, protowire.BytesType), w.Part)
 	b = appendNumber(b, 3, uint64(w.Slot.UnixNano()))
@@ -137,7 +137,7 @@ const MaxHops = 3
 
 // Decode is the inverse of Encode. Words of a kind that it does not know are left
 // out. States share the bytes of the note.
-func Decode(note []byte) (words []Word, err error) {
+func Decode(note []byte) (words []Message, err error) {
 	err = eachField(note, func(f field) error {
 		if f.tag != (tag{1, protowire.BytesType}) {
 			return nil
@@ -150,8 +150,8 @@ func Decode(note []byte) (words []Word, err error) {
 }
 
 // decode reads a group or a word.
-func decode(b []byte) (words []Word, err error) {
-	var w Word
+func decode(b []byte) (words []Message, err error) {
+	var w Message
 	var keys []byte
 	err = eachField(b, func(f field) error {
 		switch f.tag {

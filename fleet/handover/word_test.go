@@ -14,7 +14,7 @@ import (
 // Notes of the commit by whose name they are kept are read, and written to the same
 // bytes.
 func TestNotesOfOlderVersionsAreUnderstood(t *testing.T) {
-	f := func(name string, want ...Word) {
+	f := func(name string, want ...Message) {
 		t.Helper()
 		note, err := os.ReadFile(filepath.Join("testdata", "notes-0358601", name))
 		if err != nil {
@@ -30,20 +30,20 @@ func TestNotesOfOlderVersionsAreUnderstood(t *testing.T) {
 	}
 	at := time.UnixMilli(1797617470250)
 	f("metrics",
-		Word{Kind: Answered, Slot: at, Key: 1},
-		Word{Kind: Answered, Slot: at, Key: 0xfedcba9876543210},
-		Word{Kind: Failed, Slot: at.Add(250 * time.Millisecond), Key: 2},
-		Word{Kind: Vanished, Slot: at, Key: 3},
-		Word{Kind: Given, Slot: at.Add(10 * time.Second), Key: 4})
+		Message{Kind: Answered, Slot: at, Key: 1},
+		Message{Kind: Answered, Slot: at, Key: 0xfedcba9876543210},
+		Message{Kind: Failed, Slot: at.Add(250 * time.Millisecond), Key: 2},
+		Message{Kind: Vanished, Slot: at, Key: 3},
+		Message{Kind: Given, Slot: at.Add(10 * time.Second), Key: 4})
 	f("profiles",
-		Word{Kind: Given, Slot: at, Key: 0xfedcba9876543210, Part: "memory", State: []byte("baseline"), Remark: "no delta before this one"},
-		Word{Kind: Given, Slot: at, Key: 1, Part: "block", State: []byte("another"), Hops: 2},
-		Word{Kind: Given, Slot: at.Add(time.Second), Key: 1, Part: "mutex"})
+		Message{Kind: Given, Slot: at, Key: 0xfedcba9876543210, Part: "memory", State: []byte("baseline"), Remark: "no delta before this one"},
+		Message{Kind: Given, Slot: at, Key: 1, Part: "block", State: []byte("another"), Hops: 2},
+		Message{Kind: Given, Slot: at.Add(time.Second), Key: 1, Part: "mutex"})
 }
 
-func someWords() []Word {
+func someWords() []Message {
 	at := time.UnixMilli(1_700_000_000_000)
-	return []Word{
+	return []Message{
 		{Kind: Answered, Slot: at, Key: 1}, {Kind: Answered, Slot: at, Key: 2}, {Kind: Given, Slot: at, Key: 2},
 		{Kind: Copied, Slot: at.Add(1), Key: 3, State: []byte("cursor")},
 		{Kind: Given, Slot: at.Add(1), Key: 3, State: []byte("cursor"), Hops: 1},
@@ -51,7 +51,7 @@ func someWords() []Word {
 }
 
 func TestNoteIsReadAsItWasWritten(t *testing.T) {
-	f := func(words ...Word) {
+	f := func(words ...Message) {
 		t.Helper()
 		got, err := Decode(Encode(words))
 		if diff := cmp.Diff(words, got); diff != "" || err != nil {
@@ -61,7 +61,7 @@ func TestNoteIsReadAsItWasWritten(t *testing.T) {
 	f()
 	f(someWords()[0])
 	f(someWords()...)
-	f(Word{Kind: Query, Slot: time.UnixMilli(250), Key: 1}, Word{Kind: Unserved, Slot: time.UnixMilli(250), Key: 2})
+	f(Message{Kind: Query, Slot: time.UnixMilli(250), Key: 1}, Message{Kind: Unserved, Slot: time.UnixMilli(250), Key: 2})
 }
 
 // A newer version may add fields and kinds.
@@ -69,7 +69,7 @@ func TestUnknownPartsOfANoteAreSkipped(t *testing.T) {
 	b := protowire.AppendVarint(protowire.AppendTag(nil, 7, protowire.VarintType), 9)
 	b = protowire.AppendFixed32(protowire.AppendTag(b, 8, protowire.Fixed32Type), 9)
 	b = protowire.AppendString(protowire.AppendTag(b, 9, protowire.BytesType), "new")
-	b = append(b, Encode([]Word{{Kind: 77, Slot: time.Unix(1, 0), Key: 1}, {Kind: 78, Key: 1, Part: "x"}})...)
+	b = append(b, Encode([]Message{{Kind: 77, Slot: time.Unix(1, 0), Key: 1}, {Kind: 78, Key: 1, Part: "x"}})...)
 	got, err := Decode(append(b, Encode(someWords())...))
 	if diff := cmp.Diff(someWords(), got); diff != "" || err != nil {
 		t.Errorf("%v (-want +got)\n%s", err, diff)
@@ -79,7 +79,7 @@ func TestUnknownPartsOfANoteAreSkipped(t *testing.T) {
 // A state that does not fit into a letter is not handed over; the new owner does
 // not wait for it.
 func TestTooLargeAStateIsNone(t *testing.T) {
-	got, err := Decode(Encode([]Word{{Kind: Given, Slot: time.Unix(1, 0), Key: 1, State: make([]byte, MaxState)}}))
+	got, err := Decode(Encode([]Message{{Kind: Given, Slot: time.Unix(1, 0), Key: 1, State: make([]byte, MaxState)}}))
 	if err != nil || len(got) != 1 || got[0].State != nil || got[0].Kind != Given {
 		t.Errorf("%d words, %v", len(got), err)
 	}

@@ -192,7 +192,7 @@ func (n *Node) serveLetter(w http.ResponseWriter, r *http.Request) {
 func (n *Node) answer(ctx context.Context, l roster.Letter) roster.Letter {
 	reply := roster.Letter{Kind: l.Kind, Sender: n.cfg.Name, Instance: n.self}
 	switch l.Kind {
-	case roster.Tell, roster.Sync:
+	case roster.Send, roster.Sync:
 		n.decide(func(now time.Time) {
 			n.roster.Heard(now, l.Sender, l.Instance)
 			n.roster.Learn(now, l.Entries...)

@@ -21,11 +21,11 @@ type note struct {
 // noteTimeout bounds one try to send a note.
 const noteTimeout = 2 * time.Second
 
-// Tell sends a note to a component on another node, which gets it by its
+// SendMessage sends a note to a component on another node, which gets it by its
 // Config.Told. It returns at once and promises nothing: it is tried again for
 // some seconds, and lost if that node is dead or does not answer in that time,
 // or if too many notes wait to be sent. text is not changed any more.
-func (n *Node) Tell(node, component string, text []byte) {
+func (n *Node) SendMessage(node, component string, text []byte) {
 	n.queueNote(note{node: node, component: component, text: text})
 }
 

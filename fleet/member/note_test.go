@@ -49,10 +49,10 @@ func TestNotesReachTheNodeThatIsMeant(t *testing.T) {
 		z := b.start("node-2", nil) // listens to nobody
 		b.settles(15*time.Second, "three serve", 3, x, y, z)
 		long := strings.Repeat("long", 1<<18)
-		x.Tell("nobody", "x", []byte("lost"))
-		x.Tell("node-2", "x", []byte("lost"))
-		x.Tell("node-1", "m.i/kind.label", []byte("one"))
-		y.Tell("node-0", "kind", []byte(long))
+		x.SendMessage("nobody", "x", []byte("lost"))
+		x.SendMessage("node-2", "x", []byte("lost"))
+		x.SendMessage("node-1", "m.i/kind.label", []byte("one"))
+		y.SendMessage("node-0", "kind", []byte(long))
 		time.Sleep(time.Second)
 		synctest.Wait()
 		e.want(t, "a second later", "node-1 hears from node-0's m.i/kind.label: one", "node-0 hears from node-1's kind: "+long)
@@ -70,14 +70,14 @@ func TestNotesReachWhoHasLeft(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(20 * time.Second) // it finishes its work
-		x.Tell("node-1", "c", []byte("still there?"))
-		y.Tell("node-0", "c", []byte("yes"))
+		x.SendMessage("node-1", "c", []byte("still there?"))
+		y.SendMessage("node-0", "c", []byte("yes"))
 		time.Sleep(time.Second)
 		e.want(t, "after its last slot", "node-1 hears from node-0's c: still there?", "node-0 hears from node-1's c: yes")
 		if err := x.sync(b.t.Context(), y.addr); err == nil {
 			t.Error("who has left exchanges entries still")
 		}
-		y.Tell("node-0", "c", []byte("farewell"))
+		y.SendMessage("node-0", "c", []byte("farewell"))
 		b.leave(y)
 		e.want(t, "at its end", "node-0 hears from node-1's c: farewell")
 	})
@@ -100,7 +100,7 @@ func TestNotesAreTriedAgain(t *testing.T) {
 		x, y := b.start("node-0", e.of), b.start("node-1", e.of)
 		b.settles(15*time.Second, "two serve", 2, x, y)
 		b.net.Cut(func(string, string) bool { return true })
-		x.Tell("node-1", "c", []byte("early"))
+		x.SendMessage("node-1", "c", []byte("early"))
 		time.Sleep(1500 * time.Millisecond)
 		e.want(t, "before")
 		b.net.Cut(nil)
@@ -130,7 +130,7 @@ func TestMessagesToAllPeersOfALargeClusterArrive(t *testing.T) {
 		x.view.Set(owner.NewView(members...))
 		var want []string
 		for i := range 2 * 499 {
-			x.Tell("node-1", "c", fmt.Append(nil, i))
+			x.SendMessage("node-1", "c", fmt.Append(nil, i))
 			want = append(want, fmt.Sprint("node-1 hears from node-0's c: ", i))
 		}
 		time.Sleep(5 * time.Second)
@@ -163,7 +163,7 @@ func TestTooManyNotesAreDropped(t *testing.T) {
 	n.cancel()
 	<-n.done // nobody sends
 	for range maxNotes + 10 {
-		n.Tell("b", "c", nil)
+		n.SendMessage("b", "c", nil)
 	}
 	if len(n.notes) != maxNotes {
 		t.Errorf("%d notes wait", len(n.notes))

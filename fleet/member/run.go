@@ -123,7 +123,7 @@ func (n *Node) perform(ctx context.Context, wg *sync.WaitGroup, a roster.Action)
 	switch a.Do {
 	case roster.Announce:
 		signal(n.renew)
-	case roster.Tell:
+	case roster.Send:
 		n.sender.send(ctx, wg, a, func() { n.tell(ctx, a) })
 	case roster.Sync:
 		n.sender.send(ctx, wg, a, func() { _ = n.sync(ctx, a.Addr) })
@@ -207,7 +207,7 @@ func (n *Node) state(to ckit.State) {
 }
 
 func (n *Node) tell(ctx context.Context, a roster.Action) {
-	reply, err := n.write(ctx, a.Addr, roster.Letter{Kind: roster.Tell, Entries: a.Entries})
+	reply, err := n.write(ctx, a.Addr, roster.Letter{Kind: roster.Send, Entries: a.Entries})
 	if err != nil {
 		return // the roster tells again
 	}

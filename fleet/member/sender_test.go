@@ -10,7 +10,7 @@ import (
 
 func TestOnlyRetriesOfPendingMessagesAreDropped(t *testing.T) {
 	tell := func(addr string, entries ...roster.Entry) roster.Action {
-		return roster.Action{Do: roster.Tell, Addr: addr, Entries: entries}
+		return roster.Action{Do: roster.Send, Addr: addr, Entries: entries}
 	}
 	entry := roster.Entry{Instance: 1, Seq: 1}
 	messages := []roster.Action{

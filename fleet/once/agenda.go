@@ -11,22 +11,22 @@ import (
 
 // An Act is what an Agenda wants done.
 type Act struct {
-	Do    Deed
+	Do    ActionKind
 	Key   owner.Key
-	Since time.Time     // Begin, End: since when the task is its owner's; zero: nobody knows
-	State []byte        // Begin: what others have left; nil: nothing
-	Peer  string        // End: whose it is now; "": nobody's. Tell: to whom
-	Word  handover.Word // Tell
+	Since time.Time        // Begin, End: since when the task is its owner's; zero: nobody knows
+	State []byte           // Begin: what others have left; nil: nothing
+	Peer  string           // End: whose it is now; "": nobody's. Tell: to whom
+	Word  handover.Message // Tell
 }
 
-// A Deed is a kind of Act.
-type Deed uint8
+// An ActionKind is a kind of Act.
+type ActionKind uint8
 
 // Deeds.
 const (
-	Begin Deed = iota // do the task
-	End               // stop, and then call Ended
-	Tell              // send Word to Peer
+	Begin ActionKind = iota // do the task
+	End                     // stop, and then call Ended
+	Send                    // send Word to Peer
 )
 
 // An Agenda decides when this node runs which task. It reads no clock and starts nothing. One
@@ -43,11 +43,11 @@ func NewAgenda(self string, reaches func(node string) bool) *Agenda {
 	a := &Agenda{}
 	a.table = ownership.NewTable(ownership.Config[[]byte]{
 		Self: self, Reaches: reaches,
-		Send: func(node string, m handover.Word) {
-			a.messages = append(a.messages, Act{Do: Tell, Key: m.Key, Peer: node, Word: m})
+		Send: func(node string, m handover.Message) {
+			a.messages = append(a.messages, Act{Do: Send, Key: m.Key, Peer: node, Word: m})
 		},
 		Encode: func(state []byte) ([]byte, string) { return state, "" },
-		Decode: func(m handover.Word) ([]byte, error) { return bytes.Clone(m.State), nil },
+		Decode: func(m handover.Message) ([]byte, error) { return bytes.Clone(m.State), nil },
 	}, ownership.Policy{Timeout: 5 * time.Second, CopyDelay: 2 * time.Second})
 	return a
 }
@@ -97,7 +97,7 @@ func (a *Agenda) Copy(key owner.Key, state []byte) bool {
 }
 
 // Told handles a message from another node.
-func (a *Agenda) Told(w handover.Word) []Act {
+func (a *Agenda) Told(w handover.Message) []Act {
 	a.table.Receive(w)
 	return a.takeActs()
 }

@@ -198,7 +198,7 @@ func (s *Tasks) performLocked(acts []Act) {
 			s.beginLocked(a)
 		case End:
 			s.ends[a.Key](Moved{At: a.Since, To: a.Peer})
-		case Tell:
+		case Send:
 			s.outbox.Say(a.Peer, a.Word)
 		}
 	}

@@ -113,7 +113,7 @@ func parseEvent(text string) ([]Event, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := Event{At: at, Do: Deed(deed), Node: n.Name, Capacity: n.Capacity, Zone: n.Zone}
+	e := Event{At: at, Do: Action(deed), Node: n.Name, Capacity: n.Capacity, Zone: n.Zone}
 	switch e.Do {
 	case Join, Leave, Kill, Vanish:
 		return []Event{e}, nil

@@ -34,21 +34,21 @@ type Target struct {
 
 func (t *Target) spot() owner.Spot { return owner.Spot{Key: cmp.Or(t.Fetch, t.Key), Place: t.Place} }
 
-// A Deed is what happens to a node.
-type Deed string
+// An Action is what happens to a node.
+type Action string
 
 // Deeds. A restart is a Leave and a Join.
 const (
-	Join   Deed = "join"
-	Leave  Deed = "leave"
-	Kill   Deed = "kill"
-	Vanish Deed = "vanish"
+	Join   Action = "join"
+	Leave  Action = "leave"
+	Kill   Action = "kill"
+	Vanish Action = "vanish"
 )
 
 // An Event is what happens when, since the start.
 type Event struct {
 	At   time.Duration `json:"at"`
-	Do   Deed          `json:"do"`
+	Do   Action        `json:"do"`
 	Node string        `json:"node"`
 
 	Capacity float64 `json:"capacity,omitempty"` // of a node that joins; 0: what it was, or 1

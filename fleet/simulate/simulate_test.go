@@ -75,7 +75,7 @@ func TestJoinMovesOnlyToNewcomerAndLeaveOnlyFromLeaver(t *testing.T) {
 // A crash costs no more than a slot of each target of the dead node, when the
 // interval is longer than it takes to be noticed.
 func TestCrashCostsOneSlotOfTheDeadNodesTargets(t *testing.T) {
-	f := func(deed Deed, dark time.Duration) {
+	f := func(deed Action, dark time.Duration) {
 		t.Helper()
 		r := play(t, "3", 3000, fmt.Sprintf("20.1s:%s b", deed))
 		s := r.Steps[0]
@@ -236,7 +236,7 @@ func TestSlotsEqualTheDumbOnes(t *testing.T) {
 		cfg.Timings = cfg.Timings.defaulted()
 		const last = 60
 		for at := time.Duration(2); at < last; at += time.Duration(1 + rnd.IntN(8)) {
-			e := Event{At: at * time.Second, Do: []Deed{Join, Leave, Kill, Vanish}[rnd.IntN(4)], Node: nameOf(rnd.IntN(6))}
+			e := Event{At: at * time.Second, Do: []Action{Join, Leave, Kill, Vanish}[rnd.IntN(4)], Node: nameOf(rnd.IntN(6))}
 			if _, err := newWorld(&Config{Nodes: cfg.Nodes, Events: append(slices.Clone(cfg.Events), e), Timings: cfg.Timings}); err == nil {
 				cfg.Events = append(cfg.Events, e)
 			}

@@ -41,11 +41,11 @@ func buildView(reigns ...reign) owner.View {
 	return owner.NewView(members...)
 }
 
-func buildConfig(self string, send func(string, handover.Word)) Config[string] {
+func buildConfig(self string, send func(string, handover.Message)) Config[string] {
 	return Config[string]{
 		Self: self, Reaches: func(node string) bool { return node != "dead" }, Send: send,
 		Encode: func(s string) ([]byte, string) { return []byte(s), "" },
-		Decode: func(m handover.Word) (string, error) { return string(m.State), nil },
+		Decode: func(m handover.Message) (string, error) { return string(m.State), nil },
 	}
 }
 
@@ -59,7 +59,7 @@ type cluster struct {
 	stopTime time.Duration        // that a run needs to stop
 	timers   []timer
 	events   []string
-	sent     []handover.Word
+	sent     []handover.Message
 }
 
 type timer struct {
@@ -89,7 +89,7 @@ func newCluster(t *testing.T, view owner.View) *cluster {
 
 func (c *cluster) startNode(name string) {
 	n := &node{name: name}
-	cfg := buildConfig(name, func(to string, m handover.Word) {
+	cfg := buildConfig(name, func(to string, m handover.Message) {
 		if c.sent = append(c.sent, m); !n.isMuted {
 			c.after(c.delay(), func() { c.nodes[to].Receive(m) })
 		}

@@ -12,14 +12,14 @@ import (
 
 // Config connects an engine, whose items have states of type S, to the other nodes.
 type Config[S any] struct {
-	Self    string                             // this node's name in the View
-	Reaches func(node string) bool             // whether messages may arrive; nil: none does
-	Send    func(node string, m handover.Word) // queues a message
-	Timeout time.Duration                      // of the wait for a former owner; 0: the engine ends it by Custody.Take
+	Self    string                                // this node's name in the View
+	Reaches func(node string) bool                // whether messages may arrive; nil: none does
+	Send    func(node string, m handover.Message) // queues a message
+	Timeout time.Duration                         // of the wait for a former owner; 0: the engine ends it by Custody.Take
 
 	// Encode and Decode convert the state in a message. Both are nil if items have no state.
 	Encode func(S) (state []byte, remark string)
-	Decode func(handover.Word) (S, error)
+	Decode func(handover.Message) (S, error)
 }
 
 // An Item describes one item of an engine.

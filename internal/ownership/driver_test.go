@@ -21,7 +21,7 @@ type slotEngine struct {
 
 func newSlotEngine(t *testing.T, hasState bool, reigns ...reign) *slotEngine {
 	e := &slotEngine{t: t}
-	cfg := buildConfig("b", func(to string, m handover.Word) {
+	cfg := buildConfig("b", func(to string, m handover.Message) {
 		e.sent = append(e.sent, fmt.Sprintf("%s: %q for %v, hops %d", to, m.State, m.Slot.Sub(epoch), m.Hops))
 	})
 	if cfg.Timeout = 5 * time.Second; !hasState {
@@ -40,7 +40,7 @@ func newSlotEngine(t *testing.T, hasState bool, reigns ...reign) *slotEngine {
 
 func (e *slotEngine) receive(slot float64, hops int) {
 	e.t.Helper()
-	if _, err := e.Receive(0, handover.Word{Kind: handover.Given, Slot: at(slot), State: []byte("x"), Hops: hops}); err != nil {
+	if _, err := e.Receive(0, handover.Message{Kind: handover.Given, Slot: at(slot), State: []byte("x"), Hops: hops}); err != nil {
 		e.t.Fatal(err)
 	}
 }
@@ -119,7 +119,7 @@ func TestValidateChecksAgeAndSender(t *testing.T) {
 	f := func(hasState bool, from string, kind handover.Kind, slot float64, want bool) {
 		t.Helper()
 		e := newSlotEngine(t, hasState, reign{"a", 0}, reign{"b", 15}, reign{"c", 25})
-		if got := e.Validate(0, from, handover.Word{Kind: kind, Slot: at(slot)}); got != want {
+		if got := e.Validate(0, from, handover.Message{Kind: kind, Slot: at(slot)}); got != want {
 			t.Errorf("got %t", got)
 		}
 	}
@@ -134,9 +134,9 @@ func TestValidateChecksAgeAndSender(t *testing.T) {
 
 func TestInvalidStateIsRejected(t *testing.T) {
 	e := newSlotEngine(t, true, reign{"b", 0})
-	e.cfg.Decode = func(handover.Word) (string, error) { return "", errors.New("invalid") }
+	e.cfg.Decode = func(handover.Message) (string, error) { return "", errors.New("invalid") }
 	e.Acquire(0, at(10), "a")
-	if _, err := e.Receive(0, handover.Word{Kind: handover.Given, Slot: at(10)}); err == nil || e.custody.Stage() != handover.Waiting {
+	if _, err := e.Receive(0, handover.Message{Kind: handover.Given, Slot: at(10)}); err == nil || e.custody.Stage() != handover.Waiting {
 		t.Errorf("the item is %s; error %v", e.custody.Stage(), err)
 	}
 }

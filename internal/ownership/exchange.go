@@ -26,7 +26,7 @@ type earlyKey struct {
 
 // Receive handles a message from a peer. It keeps an early message until its item is listed, and
 // ignores a message with an invalid state.
-func (t *Table[S]) Receive(m handover.Word) {
+func (t *Table[S]) Receive(m handover.Message) {
 	var x *row[S]
 	if at, ok := t.listings.byKey.Find(m.Key); ok {
 		x = t.ensureRow(t.listings.all[at].ID)
@@ -43,7 +43,7 @@ func (t *Table[S]) Receive(m handover.Word) {
 
 // replayEarly receives the early messages again, oldest first.
 func (t *Table[S]) replayEarly() {
-	messages := slices.SortedFunc(maps.Values(t.early), func(a, b handover.Word) int {
+	messages := slices.SortedFunc(maps.Values(t.early), func(a, b handover.Message) int {
 		return cmp.Or(a.Slot.Compare(b.Slot), cmp.Compare(a.Key, b.Key), cmp.Compare(b.Kind, a.Kind))
 	})
 	clear(t.early)
@@ -74,6 +74,6 @@ func (t *Table[S]) sendCheckpoint(x *row[S]) {
 	d := t.driver
 	if heir, _ := d.view.HeirOf(x.Spot, d.now); d.Reachable(heir.Name) != "" {
 		x.isCopied = true
-		d.cfg.Send(heir.Name, handover.Word{Kind: handover.Copied, Key: x.Spot.Key, Part: x.part, Slot: d.now, State: x.checkpoint})
+		d.cfg.Send(heir.Name, handover.Message{Kind: handover.Copied, Key: x.Spot.Key, Part: x.part, Slot: d.now, State: x.checkpoint})
 	}
 }

@@ -23,7 +23,7 @@ type arrival[T any] struct {
 // Announce sends each move to its new owner, which passes handover.FindScheduled to its clock.
 func (d *Driver[T, S]) Announce(moves []schedule.Move) {
 	for _, m := range moves {
-		d.cfg.Send(m.Owner, handover.Word{Kind: handover.Scheduled, Key: m.Key, Slot: m.Slot})
+		d.cfg.Send(m.Owner, handover.Message{Kind: handover.Scheduled, Key: m.Key, Slot: m.Slot})
 	}
 }
 
@@ -46,8 +46,8 @@ func (d *Driver[T, S]) perform(x T, s handover.Step[S], hops int) {
 	d.apply(x, s)
 }
 
-func (d *Driver[T, S]) buildMessage(it Item[S], kind handover.Kind, slot time.Time, state S) handover.Word {
-	m := handover.Word{Kind: kind, Key: it.Spot.Key, Part: it.Part, Slot: slot}
+func (d *Driver[T, S]) buildMessage(it Item[S], kind handover.Kind, slot time.Time, state S) handover.Message {
+	m := handover.Message{Kind: kind, Key: it.Spot.Key, Part: it.Part, Slot: slot}
 	if d.cfg.Encode != nil {
 		m.State, m.Remark = d.cfg.Encode(state)
 	}
@@ -71,7 +71,7 @@ func (d *Driver[T, S]) redirect(it Item[S], s *handover.Step[S]) {
 // Validate reports whether a message about an item with slots is recent, and whether its sender
 // may send it. Without a state, Given is never forwarded, so it must come from the former owner.
 // Other kinds must come from the owner of their slot.
-func (d *Driver[T, S]) Validate(x T, from string, m handover.Word) bool {
+func (d *Driver[T, S]) Validate(x T, from string, m handover.Message) bool {
 	it, slot := d.describe(x), m.Slot
 	if d.now.Sub(slot).Abs() > schedule.MaxLost*it.Interval {
 		return false
@@ -88,7 +88,7 @@ func (d *Driver[T, S]) Validate(x T, from string, m handover.Word) bool {
 
 // Receive handles a Given or Copied message, and ignores others. It reports whether the custody
 // has accepted a Given state.
-func (d *Driver[T, S]) Receive(x T, m handover.Word) (accepted bool, err error) {
+func (d *Driver[T, S]) Receive(x T, m handover.Message) (accepted bool, err error) {
 	if m.Kind != handover.Given && m.Kind != handover.Copied {
 		return false, nil
 	}

@@ -57,13 +57,13 @@ type Table[S any] struct {
 	dropAt    time.Time          // the first end of a grace period; zero: there is none
 	isChanged bool               // Set was called after the last Turn
 	copyAt    time.Time          // when checkpoints are sent; zero: the heirs have all of them
-	early     map[earlyKey]handover.Word
+	early     map[earlyKey]handover.Message
 	actions   []Action[S]
 }
 
 // NewTable returns a Table without entries. Items have a state, so cfg needs Encode and Decode.
 func NewTable[S any](cfg Config[S], policy Policy) *Table[S] {
-	t := &Table[S]{policy: policy, rows: map[uint64]*row[S]{}, early: map[earlyKey]handover.Word{}}
+	t := &Table[S]{policy: policy, rows: map[uint64]*row[S]{}, early: map[earlyKey]handover.Message{}}
 	cfg.Timeout = policy.Timeout
 	t.driver = NewDriver(cfg, (*row[S]).describe, t.apply)
 	return t
@@ -93,7 +93,7 @@ func (t *Table[S]) Turn(now time.Time, view owner.View, isNewView bool) {
 			t.sendCheckpoint(x)
 		}
 	}
-	maps.DeleteFunc(t.early, func(_ earlyKey, m handover.Word) bool { return now.Sub(m.Slot).Abs() > maxEarlyAge })
+	maps.DeleteFunc(t.early, func(_ earlyKey, m handover.Message) bool { return now.Sub(m.Slot).Abs() > maxEarlyAge })
 }
 
 func isDue(at, now time.Time) bool { return !at.IsZero() && !now.Before(at) }

@@ -97,7 +97,7 @@ func TestMessageAboutAnUnknownItemIsKeptForAMinute(t *testing.T) {
 func TestMessagesAboutUnknownItemsAreBounded(t *testing.T) {
 	table := NewTable(buildConfig("a", nil), LogPolicy())
 	for i := range owner.Key(maxEarly + 10) {
-		table.Receive(handover.Word{Kind: handover.Given, Key: i, Slot: epoch})
+		table.Receive(handover.Message{Kind: handover.Given, Key: i, Slot: epoch})
 	}
 	if len(table.early) != maxEarly {
 		t.Errorf("%d messages are kept", len(table.early))
@@ -141,7 +141,7 @@ func TestStoredStateCountsUnlessACopyIsNewer(t *testing.T) {
 		c.list("a")
 		a := c.nodes["a"]
 		a.Load = func(uint64) (string, time.Time, bool) { return "disk", epoch.Add(-time.Minute), true }
-		a.Receive(handover.Word{Kind: handover.Copied, Key: key, Slot: at(copied), State: []byte("copy")})
+		a.Receive(handover.Message{Kind: handover.Copied, Key: key, Slot: at(copied), State: []byte("copy")})
 		c.list("a", key)
 		c.expect(1, want)
 	}
@@ -207,7 +207,7 @@ func TestEachRunContinuesThePreviousOne(t *testing.T) {
 }
 
 func TestTableKeepsNoStateForItemsOfOtherNodes(t *testing.T) {
-	table := NewTable(Config[int]{Self: "a", Send: func(string, handover.Word) {}}, LogPolicy())
+	table := NewTable(Config[int]{Self: "a", Send: func(string, handover.Message) {}}, LogPolicy())
 	view, now := owner.NewView(owner.Member{Name: "a"}, owner.Member{Name: "b"}), time.Unix(1000, 0)
 	var entries []Entry
 	owned := 0

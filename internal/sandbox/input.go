@@ -124,7 +124,7 @@ func appendSamples(sink telemetry.Sink, list []sample, at time.Time) error {
 }
 
 // A request sends decoded OTLP to a component.
-type request func(context.Context, *otel.Door) error
+type request func(context.Context, *otel.Gate) error
 
 // parseRequests reads one or more requests of OTLP in JSON.
 func parseRequests(text string) (list []request, err error) {
@@ -151,11 +151,11 @@ func parseRequest(body []byte) (request, error) {
 	case err != nil:
 		return nil, err
 	case traces.SpanCount() > 0:
-		return func(ctx context.Context, d *otel.Door) error { return d.Traces(ctx, traces) }, nil
+		return func(ctx context.Context, d *otel.Gate) error { return d.Traces(ctx, traces) }, nil
 	case records.LogRecordCount() > 0:
-		return func(ctx context.Context, d *otel.Door) error { return d.Logs(ctx, records) }, nil
+		return func(ctx context.Context, d *otel.Gate) error { return d.Logs(ctx, records) }, nil
 	case metrics.MetricCount() > 0:
-		return func(ctx context.Context, d *otel.Door) error { return d.Metrics(ctx, metrics) }, nil
+		return func(ctx context.Context, d *otel.Gate) error { return d.Metrics(ctx, metrics) }, nil
 	}
 	return nil, errors.New(`it has no items; write for example {"resourceSpans": [{"scopeSpans": [{"spans": [{"name": "a"}]}]}]}`)
 }

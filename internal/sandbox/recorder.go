@@ -47,7 +47,7 @@ func (r *recorder) newInput(t reflect.Type) any {
 	case reflect.TypeFor[args.Receiver]():
 		return args.Receiver{Sink: echo.New(r, echo.Text)}
 	case reflect.TypeFor[otelcol.Consumer]():
-		door := otel.NewDoor("the output")
+		door := otel.NewGate("the output")
 		door.Open(otel.Input{
 			Metrics: func(_ context.Context, d pmetric.Metrics) error {
 				return r.addOTLP(new(pmetric.JSONMarshaler).MarshalMetrics(d))

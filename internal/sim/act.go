@@ -23,7 +23,7 @@ func (n *Node) act() {
 
 func (n *Node) perform(a roster.Action) {
 	switch a.Do {
-	case roster.Tell:
+	case roster.Send:
 		n.tell(n.w.byAddr[a.Addr], a)
 	case roster.Ask:
 		n.ask(n.w.byAddr[a.Addr], a)

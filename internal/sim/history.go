@@ -20,27 +20,27 @@ type History struct {
 
 // A Step is one thing that happens.
 type Step struct {
-	Do   Deed
+	Do   Action
 	Node string        // host: start, usurp, leave, kill, vanish, pause; several, with commas: cut, mute
 	For  time.Duration // wait, pause
 }
 
-// A Deed says what happens in a Step.
-type Deed string
+// An Action says what happens in a Step.
+type Action string
 
 // Deeds.
 const (
-	Start  Deed = "start"  // a node joins, or comes back after it was stopped
-	Usurp  Deed = "usurp"  // a process on another host takes the node's name
-	Leave  Deed = "leave"  // SIGTERM
-	Kill   Deed = "kill"   // SIGKILL; its connections are reset
-	Vanish Deed = "vanish" // the host is gone; nothing answers
-	Pause  Deed = "pause"  // SIGSTOP, and SIGCONT later
-	Cut    Deed = "cut"    // the nodes and all others do not hear each other
-	Mute   Deed = "mute"   // the others do not hear the nodes
-	Heal   Deed = "heal"   // ends cuts
-	Wait   Deed = "wait"   // time passes
-	Settle Deed = "settle" // cuts end, and time passes until the laws of a settled cluster hold
+	Start  Action = "start"  // a node joins, or comes back after it was stopped
+	Usurp  Action = "usurp"  // a process on another host takes the node's name
+	Leave  Action = "leave"  // SIGTERM
+	Kill   Action = "kill"   // SIGKILL; its connections are reset
+	Vanish Action = "vanish" // the host is gone; nothing answers
+	Pause  Action = "pause"  // SIGSTOP, and SIGCONT later
+	Cut    Action = "cut"    // the nodes and all others do not hear each other
+	Mute   Action = "mute"   // the others do not hear the nodes
+	Heal   Action = "heal"   // ends cuts
+	Wait   Action = "wait"   // time passes
+	Settle Action = "settle" // cuts end, and time passes until the laws of a settled cluster hold
 )
 
 // settling is how long a cluster may take to see itself as one again.
@@ -74,7 +74,7 @@ func (s Step) String() string {
 // fetchKeysLine is the text of Config.FetchKeys.
 const fetchKeysLine = "fetch-keys"
 
-var deeds = []Deed{Start, Usurp, Leave, Kill, Vanish, Pause, Cut, Mute, Heal, Wait, Settle}
+var deeds = []Action{Start, Usurp, Leave, Kill, Vanish, Pause, Cut, Mute, Heal, Wait, Settle}
 
 // ParseHistory reads the text of a History. Lines that begin with # are
 // comments.
@@ -104,7 +104,7 @@ func ParseHistory(text string) (History, error) {
 			d, err := time.ParseDuration(word)
 			switch {
 			case i == 0:
-				s.Do = Deed(word)
+				s.Do = Action(word)
 			case err == nil:
 				s.For = d
 			default:
@@ -130,7 +130,7 @@ func RandomHistory(c Config, nodes, steps int) History {
 	node := func() string { return fmt.Sprintf("node-%d", rnd.IntN(nodes+2)) }
 	for len(h.Steps) < steps {
 		for range 1 + rnd.IntN(3) {
-			s := Step{Do: drawDeed(rnd), Node: node()}
+			s := Step{Do: drawAction(rnd), Node: node()}
 			switch s.Do {
 			case Pause:
 				s.For = pauseOf(rnd)
@@ -159,9 +159,9 @@ func pauseOf(rnd *rand.Rand) time.Duration {
 	}
 }
 
-// drawDeed draws what happens: mostly what happens mostly.
-func drawDeed(rnd *rand.Rand) Deed {
-	list := []Deed{Start, Start, Start, Leave, Leave, Leave, Kill, Kill, Vanish, Pause, Cut, Mute, Usurp}
+// drawAction draws what happens: mostly what happens mostly.
+func drawAction(rnd *rand.Rand) Action {
+	list := []Action{Start, Start, Start, Leave, Leave, Leave, Kill, Kill, Vanish, Pause, Cut, Mute, Usurp}
 	return list[rnd.IntN(len(list))]
 }
 

@@ -65,7 +65,7 @@ func (l *Logs) openSource(n *Node) *logSource {
 	s.table = ownership.NewTable(ownership.Config[int]{
 		Self: n.Name, Reaches: func(node string) bool { return l.w.reached(n, node) != "" }, Send: s.send,
 		Encode: func(cursor int) ([]byte, string) { return state(cursor), "" },
-		Decode: func(m handover.Word) (int, error) { return int(binary.LittleEndian.Uint64(m.State)), nil },
+		Decode: func(m handover.Message) (int, error) { return int(binary.LittleEndian.Uint64(m.State)), nil },
 	}, ownership.LogPolicy())
 	s.table.Load = func(id uint64) (int, time.Time, bool) {
 		x, ok := s.saved[id]
@@ -169,8 +169,8 @@ func (s *logSource) checkpoint() {
 }
 
 // send delivers a message twice, or not at all. A process that has stopped receives none.
-func (s *logSource) send(node string, m handover.Word) {
-	to, data := s.w.Node(node), handover.Encode([]handover.Word{m})
+func (s *logSource) send(node string, m handover.Message) {
+	to, data := s.w.Node(node), handover.Encode([]handover.Message{m})
 	for range 2 {
 		s.w.send(s.node, to, func() {
 			messages, _ := handover.Decode(data)

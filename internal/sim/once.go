@@ -103,7 +103,7 @@ func (d *Duties) perform(n *Node, acts []once.Act) {
 			d.pass(n, a.Key)
 			delete(k.runs, a.Key)
 			d.end(n, a.Key)
-		case once.Tell:
+		case once.Send:
 			for range 2 { // notes may come twice
 				to := d.w.Node(a.Peer)
 				d.w.send(n, to, func() {

@@ -17,7 +17,7 @@ type play struct {
 	woken   time.Duration   // when the last pause ends
 	owners  []string        // of each key, then
 	changed map[string]bool // nodes to which something happened since
-	deeds   map[Deed]bool   // that were done since
+	deeds   map[Action]bool // that were done since
 }
 
 // Play plays h and returns the first law that it breaks, or nil:
@@ -95,7 +95,7 @@ const maxSplit = 10 * time.Second
 // begin takes note of a settled cluster.
 func (p *play) begin() {
 	p.settled = p.Now() - p.cfg.Interval
-	p.changed, p.deeds = map[string]bool{}, map[Deed]bool{}
+	p.changed, p.deeds = map[string]bool{}, map[Action]bool{}
 	p.Split()
 }
 
@@ -227,7 +227,7 @@ func (p *play) moved(before, after []string) string {
 	return ""
 }
 
-func (p *play) any(deeds ...Deed) bool {
+func (p *play) any(deeds ...Action) bool {
 	for _, d := range deeds {
 		if p.deeds[d] {
 			return true

@@ -61,7 +61,7 @@ func (s *scraper) scrapeRound(round schedule.Round) {
 	d.Advance()
 }
 
-func (s *scraper) send(node string, m handover.Word) {
+func (s *scraper) send(node string, m handover.Message) {
 	s.sendMessage(node, 0, func(to *writer) {
 		if d, i := to.scraper.observe(), s.node.w.index[m.Key]; d.Validate(i, s.node.Name, m) {
 			_, _ = d.Receive(i, m)

@@ -34,7 +34,7 @@ func (s *Source) newTable() *ownership.Table[Cursor] {
 	table := ownership.NewTable(ownership.Config[Cursor]{
 		Self: s.conf.Self, Reaches: s.conf.Reaches, Send: s.outbox.Say,
 		Encode: func(c Cursor) ([]byte, string) { return c.encode(), "" },
-		Decode: func(m handover.Word) (Cursor, error) {
+		Decode: func(m handover.Message) (Cursor, error) {
 			if c, ok := decodeCursor(m.State); ok {
 				return c, nil
 			}

@@ -35,7 +35,7 @@ type Commons struct {
 	mu     sync.Mutex
 	pools  map[*Pool]struct{} // that have not ended
 	loop   *fetch.Loop        // of all of them; nil: there are none
-	outbox *post.Outbox       // of all of them; nil: there was no pool and no call of SetTell yet
+	outbox *post.Outbox       // of all of them; nil: there was no pool and no call of SetSender yet
 }
 
 // NewCommons returns the Commons of pools that are still to be made, whose
@@ -68,10 +68,10 @@ func (c *Commons) Slots() (served, missed int64) {
 	return value(c.metrics.slotsServed), value(c.metrics.slotsMissed)
 }
 
-// SetTell sets the function that sends messages to other nodes, in place of the
+// SetSender sets the function that sends messages to other nodes, in place of the
 // Config.Tell of the first pool. A Commons needs it to respond to queries while it
-// has no pool. SetTell must be called before the first pool is made.
-func (c *Commons) SetTell(tell func(node string, note []byte)) {
+// has no pool. SetSender must be called before the first pool is made.
+func (c *Commons) SetSender(tell func(node string, note []byte)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.outbox = post.New(tell)

@@ -82,7 +82,7 @@ func (p *Pool) checkMoveLocked(t *target, slot time.Time, heir string) {
 	}
 	for i := range m.open {
 		m.open[i].sent++
-		p.outbox.Say(m.open[i].node, handover.Word{Kind: handover.Query, Key: t.id.key, Slot: m.first})
+		p.outbox.Say(m.open[i].node, handover.Message{Kind: handover.Query, Key: t.id.key, Slot: m.first})
 	}
 }
 
@@ -115,7 +115,7 @@ func (t *target) receiveUnserved(from string, first time.Time) {
 }
 
 // receiveResultLocked handles the result of a slot that another node owned. It needs mu.
-func (p *Pool) receiveResultLocked(t *target, from string, w handover.Word) {
+func (p *Pool) receiveResultLocked(t *target, from string, w handover.Message) {
 	m := t.move
 	if w.Kind == handover.Failed && (t.confirmed || m != nil && m.findQuery(from) > 0) {
 		return // an earlier owner has or may have scraped the target, and then marks the series

@@ -16,7 +16,7 @@ import (
 
 // dropMessages drops the messages for which drop returns true. drop is called once
 // per packet and target, with the messages about that target.
-func (b *band) dropMessages(drop func(from, to string, words []handover.Word) bool) {
+func (b *band) dropMessages(drop func(from, to string, words []handover.Message) bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.filter = func(from, to string, note []byte) []byte {
@@ -24,11 +24,11 @@ func (b *band) dropMessages(drop func(from, to string, words []handover.Word) bo
 		if err != nil {
 			b.t.Error(err)
 		}
-		byKey := map[owner.Key][]handover.Word{}
+		byKey := map[owner.Key][]handover.Message{}
 		for _, w := range words {
 			byKey[w.Key] = append(byKey[w.Key], w)
 		}
-		maps.DeleteFunc(byKey, func(_ owner.Key, list []handover.Word) bool { return drop(from, to, list) })
+		maps.DeleteFunc(byKey, func(_ owner.Key, list []handover.Message) bool { return drop(from, to, list) })
 		return handover.Encode(slices.Concat(slices.Collect(maps.Values(byKey))...))
 	}
 }
@@ -36,7 +36,7 @@ func (b *band) dropMessages(drop func(from, to string, words []handover.Word) bo
 // dropFirstPacket drops the first packet about each target that a node sends.
 func (b *band) dropFirstPacket(node string) {
 	seen := map[owner.Key]bool{}
-	b.dropMessages(func(from, _ string, words []handover.Word) bool {
+	b.dropMessages(func(from, _ string, words []handover.Message) bool {
 		if from != node || seen[words[0].Key] {
 			return false
 		}
@@ -178,7 +178,7 @@ func TestTargetThatReturnsUnconfirmedAndFailsIsMarkedOnce(t *testing.T) {
 func TestTargetThatFailsAfterTwoMovesIsMarkedOnce(t *testing.T) {
 	play(t, 60, func(b *band) {
 		restored := time.Now().Add(lead + 2*interval)
-		b.dropMessages(func(from, _ string, _ []handover.Word) bool { return from == "d" && time.Now().Before(restored) })
+		b.dropMessages(func(from, _ string, _ []handover.Message) bool { return from == "d" && time.Now().Before(restored) })
 		b.joinWith("d", b.hosts...)
 		b.advance(interval - lead)
 		b.withdraw("d")
@@ -231,7 +231,7 @@ func TestDeletedTargetIsStillReportedAsScraped(t *testing.T) {
 	play(t, 24, func(b *band) {
 		b.joinWith("d", b.hosts...)
 		restored := time.Now().Add(2 * interval)
-		b.dropMessages(func(from, _ string, _ []handover.Word) bool { return from == "d" && time.Now().Before(restored) })
+		b.dropMessages(func(from, _ string, _ []handover.Message) bool { return from == "d" && time.Now().Before(restored) })
 		b.advance(interval)
 		b.setTargets(nil, "d")
 		b.advance(3 * interval)
@@ -250,8 +250,8 @@ func TestSlowFirstScrapeIsNotReportedAsUnserved(t *testing.T) {
 				_, _ = w.Write([]byte("x 1\n"))
 			})
 		}
-		b.dropMessages(func(_, _ string, words []handover.Word) bool {
-			if slices.ContainsFunc(words, func(w handover.Word) bool { return w.Kind == handover.Unserved }) {
+		b.dropMessages(func(_, _ string, words []handover.Message) bool {
+			if slices.ContainsFunc(words, func(w handover.Message) bool { return w.Kind == handover.Unserved }) {
 				t.Errorf("got %v", words)
 			}
 			return false
@@ -267,7 +267,7 @@ func TestNewOwnerOfOlderVersionMarksAlone(t *testing.T) {
 	play(t, 24, func(b *band) {
 		b.filter = func(from, to string, note []byte) []byte {
 			words, _ := handover.Decode(note)
-			return handover.Encode(slices.DeleteFunc(words, func(w handover.Word) bool {
+			return handover.Encode(slices.DeleteFunc(words, func(w handover.Message) bool {
 				return w.Kind > handover.Copied && (from == "d" || to == "d")
 			}))
 		}
@@ -318,7 +318,7 @@ func (b *band) dropOnePacketPerTarget(r *rand.Rand) {
 	for _, target := range targets(b.hosts...) {
 		left[owner.TargetKey(target)] = 1 + r.IntN(6)
 	}
-	b.dropMessages(func(_, _ string, words []handover.Word) bool {
+	b.dropMessages(func(_, _ string, words []handover.Message) bool {
 		left[words[0].Key]--
 		return left[words[0].Key] == 0
 	})

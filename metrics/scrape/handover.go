@@ -31,7 +31,7 @@ type nothing struct{}
 func (p *Pool) newDriver(cfg Config) *ownership.Driver[*target, nothing] {
 	return ownership.NewDriver(ownership.Config[nothing]{
 		Self: cfg.Self, Reaches: cfg.Reaches, Timeout: holdTime,
-		Send: func(node string, m handover.Word) { p.outbox.Say(node, m) },
+		Send: func(node string, m handover.Message) { p.outbox.Say(node, m) },
 	}, func(t *target) ownership.Item[nothing] {
 		return ownership.Item[nothing]{Custody: &t.custody, Spot: t.id.spot(), Interval: t.id.Interval, IsLocal: t.id.here != ""}
 	}, p.applyLocked)
@@ -65,7 +65,7 @@ func (p *Pool) Told(from string, note []byte) {
 
 // receive handles messages, some of which may be about the targets of other pools. A pool that is
 // stopping ignores them, because Run waits only for work that began before.
-func (p *Pool) receive(from string, messages []handover.Word) {
+func (p *Pool) receive(from string, messages []handover.Message) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.deaf {
@@ -187,7 +187,7 @@ func (p *Pool) settle(j *job, r walk.Result) {
 		if failed {
 			kind = handover.Failed
 		}
-		p.outbox.Say(j.from, handover.Word{Kind: kind, Key: j.id.key, Slot: j.slot})
+		p.outbox.Say(j.from, handover.Message{Kind: kind, Key: j.id.key, Slot: j.slot})
 	}
 	p.answerDeferredLocked(j.t)
 }

@@ -415,7 +415,7 @@ func TestOverdueScrapeIsDiscarded(t *testing.T) {
 
 // note returns a note of one word.
 func note(kind handover.Kind, slot time.Time, key owner.Key) []byte {
-	return handover.Encode([]handover.Word{{Kind: kind, Slot: slot, Key: key}})
+	return handover.Encode([]handover.Message{{Kind: kind, Slot: slot, Key: key}})
 }
 
 // Notes that make no sense change nothing.

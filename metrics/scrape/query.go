@@ -29,26 +29,26 @@ func (h *history) record(slot time.Time, returned, failed bool) {
 }
 
 // buildResponse returns the response to a query.
-func (h history) buildResponse(query handover.Word) handover.Word {
+func (h history) buildResponse(query handover.Message) handover.Message {
 	switch first := query.Slot.UnixMilli(); {
 	case h.last == 0 || h.last < first:
-		return handover.Word{Kind: handover.Unserved, Key: query.Key, Slot: query.Slot}
+		return handover.Message{Kind: handover.Unserved, Key: query.Key, Slot: query.Slot}
 	case h.failed != 0 && h.failed >= first:
-		return handover.Word{Kind: handover.Failed, Key: query.Key, Slot: time.UnixMilli(h.failed)}
+		return handover.Message{Kind: handover.Failed, Key: query.Key, Slot: time.UnixMilli(h.failed)}
 	}
-	return handover.Word{Kind: handover.Answered, Key: query.Key, Slot: time.UnixMilli(h.last)}
+	return handover.Message{Kind: handover.Answered, Key: query.Key, Slot: time.UnixMilli(h.last)}
 }
 
 // A deferredQuery is a query that arrived during a scrape of its target.
 type deferredQuery struct {
 	from  string
-	query handover.Word
+	query handover.Message
 }
 
 // answerQueries responds to the queries among the messages of a node, including
 // queries for targets that no pool has.
-func (c *Commons) answerQueries(from string, words []handover.Word) {
-	queries := slices.DeleteFunc(slices.Clone(words), func(w handover.Word) bool { return w.Kind != handover.Query })
+func (c *Commons) answerQueries(from string, words []handover.Message) {
+	queries := slices.DeleteFunc(slices.Clone(words), func(w handover.Message) bool { return w.Kind != handover.Query })
 	c.mu.Lock()
 	outbox := c.outbox
 	c.mu.Unlock()
@@ -65,10 +65,10 @@ func (c *Commons) answerQueries(from string, words []handover.Word) {
 
 // answerQueries responds to the queries for targets that this pool has scraped or is
 // scraping. It returns the other queries.
-func (p *Pool) answerQueries(from string, queries []handover.Word) []handover.Word {
+func (p *Pool) answerQueries(from string, queries []handover.Message) []handover.Message {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.DeleteFunc(queries, func(q handover.Word) bool {
+	return slices.DeleteFunc(queries, func(q handover.Message) bool {
 		t := p.targets[q.Key]
 		if t == nil {
 			return false

@@ -71,7 +71,7 @@ type Settings struct {
 type Balancer struct {
 	supervisor atomic.Pointer[supervise.Supervisor] // set by Run
 	cfg        Config
-	door       *otel.Door
+	door       *otel.Gate
 	census     *census
 	quota      *writer.Quota // of all members
 	now        atomic.Pointer[present]
@@ -86,19 +86,19 @@ type Balancer struct {
 type present struct {
 	keys  Keys
 	view  owner.View            // of those that have not left
-	doors map[string]*otel.Door // into their logs
+	doors map[string]*otel.Gate // into their logs
 }
 
 // New returns a Balancer that does not run yet.
 func New(cfg Config, s Settings) *Balancer {
-	b := &Balancer{cfg: cfg, door: otel.NewDoor(cfg.Name), census: &census{}, quota: writer.NewQuota(), settings: s, members: map[string]*member{}}
+	b := &Balancer{cfg: cfg, door: otel.NewGate(cfg.Name), census: &census{}, quota: writer.NewQuota(), settings: s, members: map[string]*member{}}
 	b.census.of.Store(b)
 	cfg.Registry.MustRegister(b.census)
 	return b
 }
 
-// Door leads into the Balancer.
-func (b *Balancer) Door() *otel.Door { return b.door }
+// Gate leads into the Balancer.
+func (b *Balancer) Gate() *otel.Gate { return b.door }
 
 // Configure replaces the settings.
 func (b *Balancer) Configure(s Settings) {
@@ -177,15 +177,15 @@ func (b *Balancer) input() otel.Input {
 	return otel.Input{
 		Traces: func(ctx context.Context, d ptrace.Traces) error {
 			p := b.now.Load()
-			return send(ctx, p, p.keys.traces(d, p.whose(time.Now())), (*otel.Door).Traces)
+			return send(ctx, p, p.keys.traces(d, p.whose(time.Now())), (*otel.Gate).Traces)
 		},
 		Logs: func(ctx context.Context, d plog.Logs) error {
 			p := b.now.Load()
-			return send(ctx, p, p.keys.logs(d, p.whose(time.Now())), (*otel.Door).Logs)
+			return send(ctx, p, p.keys.logs(d, p.whose(time.Now())), (*otel.Gate).Logs)
 		},
 		Metrics: func(ctx context.Context, d pmetric.Metrics) error {
 			p := b.now.Load()
-			return send(ctx, p, p.keys.metrics(d, p.whose(time.Now())), (*otel.Door).Metrics)
+			return send(ctx, p, p.keys.metrics(d, p.whose(time.Now())), (*otel.Gate).Metrics)
 		},
 	}
 }
@@ -193,7 +193,7 @@ func (b *Balancer) input() otel.Input {
 var errNobody = errors.New("no member is there to take it")
 
 // send writes each part to the log of its member.
-func send[D any](ctx context.Context, p *present, parts map[string]D, to func(*otel.Door, context.Context, D) error) error {
+func send[D any](ctx context.Context, p *present, parts map[string]D, to func(*otel.Gate, context.Context, D) error) error {
 	for member := range parts {
 		if p.doors[member] == nil {
 			return errNobody // before anything is written, since all of it comes again
@@ -258,7 +258,7 @@ func (b *Balancer) arrange(now Members, at time.Time) (left []*member) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.problem = now.Err
-	next := &present{keys: b.settings.Keys, view: now.View, doors: map[string]*otel.Door{}}
+	next := &present{keys: b.settings.Keys, view: now.View, doors: map[string]*otel.Gate{}}
 	var serving []owner.Member
 	for _, m := range now.View.Members() {
 		address := now.address(m.Name)
@@ -267,7 +267,7 @@ func (b *Balancer) arrange(now Members, at time.Time) (left []*member) {
 		}
 		one := b.memberLocked(m.Name)
 		one.serve(address, b)
-		next.doors[m.Name] = one.store.Door()
+		next.doors[m.Name] = one.store.Gate()
 		serving = append(serving, m)
 	}
 	if len(serving) < len(now.View.Members()) {

@@ -158,7 +158,7 @@ func TestNodesComeAndGoWithoutALostSpan(t *testing.T) {
 			for trace := range uint64(5) {
 				for range 3 {
 					sent++
-					if err := nodes[r.IntN(3)].Door().Traces(t.Context(), span(uint64(second)*10+trace, sent)); err != nil {
+					if err := nodes[r.IntN(3)].Gate().Traces(t.Context(), span(uint64(second)*10+trace, sent)); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -187,7 +187,7 @@ func TestLogOfAGoneMemberIsGivenAway(t *testing.T) {
 		s.down["10.0.0.1:4317"] = true
 		b, stop := s.start(t, dir)
 		for i := range uint64(20) {
-			if err := b.Door().Traces(t.Context(), span(i, i)); err != nil {
+			if err := b.Gate().Traces(t.Context(), span(i, i)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -217,7 +217,7 @@ func TestANodeThatLeavesGivesAwayWhatWaitsForItself(t *testing.T) {
 		s.down["self"] = true
 		b, stop := s.start(t, t.TempDir())
 		for i := range uint64(20) {
-			if err := b.Door().Traces(t.Context(), span(i, i)); err != nil {
+			if err := b.Gate().Traces(t.Context(), span(i, i)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -240,7 +240,7 @@ func TestQueueIsRedirectedWhenTheWindowOfItsMemberEnds(t *testing.T) {
 		settings.Store.MinBackoff, settings.Store.MaxBackoff = time.Minute, time.Minute
 		b.Configure(settings)
 		for i := range uint64(20) {
-			if err := b.Door().Traces(t.Context(), span(i, i)); err != nil {
+			if err := b.Gate().Traces(t.Context(), span(i, i)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -267,7 +267,7 @@ func TestStoppingNodeHandsItsQueuesToAPeer(t *testing.T) {
 		})
 		const traces = 20
 		for trace := range uint64(traces) {
-			if err := errors.Join(giver.Door().Traces(t.Context(), span(trace, 2*trace)), taker.Door().Traces(t.Context(), span(trace, 2*trace+1))); err != nil {
+			if err := errors.Join(giver.Gate().Traces(t.Context(), span(trace, 2*trace)), taker.Gate().Traces(t.Context(), span(trace, 2*trace+1))); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -20,7 +20,7 @@ type member struct {
 	name, dir string
 	log       *slog.Logger
 	store     *otel.Store
-	gate      *otel.Door
+	gate      *otel.Gate
 	meters    *meters
 	registry  prometheus.Registerer // leads to meters
 	failure   atomic.Pointer[error] // of the exporter's start
@@ -35,7 +35,7 @@ type member struct {
 // begin starts the log of a member.
 func (b *Balancer) begin(name string) *member {
 	m := &member{
-		name: name, dir: folder(b.cfg.Dir, name), log: b.cfg.Log.With("member", name), gate: otel.NewDoor(name),
+		name: name, dir: folder(b.cfg.Dir, name), log: b.cfg.Log.With("member", name), gate: otel.NewGate(name),
 		meters: &meters{},
 	}
 	m.registry = prometheus.WrapRegistererWith(prometheus.Labels{"member": name}, m.meters)
@@ -75,7 +75,7 @@ func (m *member) serve(address string, b *Balancer) {
 	}
 	m.address, m.given = address, false
 	if opens {
-		m.gate.Open(otel.Input{Encoded: m.runner.Door().Post})
+		m.gate.Open(otel.Input{Encoded: m.runner.Gate().Post})
 	}
 }
 

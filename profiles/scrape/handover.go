@@ -27,7 +27,7 @@ func (p *Pool) newDriver(cfg Config) *ownership.Driver[item, inheritance] {
 	}, p.applyLocked)
 }
 
-func decodeInheritance(m handover.Word) (inheritance, error) {
+func decodeInheritance(m handover.Message) (inheritance, error) {
 	base, err := wire.ParseBaseline(bytes.Clone(m.State))
 	return inheritance{base: base, gap: m.Remark}, err
 }
@@ -112,7 +112,7 @@ func (p *Pool) Told(from string, note []byte) {
 }
 
 // receiveLocked handles a message about a source that has counters. It needs mu.
-func (p *Pool) receiveLocked(from string, m handover.Word) {
+func (p *Pool) receiveLocked(from string, m handover.Message) {
 	t := p.targets[m.Key]
 	if t == nil {
 		return

@@ -270,9 +270,9 @@ func TestRestartedTargetIsCountedFromZero(t *testing.T) {
 }
 
 func FuzzNote(f *testing.F) {
-	f.Add(handover.Encode([]handover.Word{{Kind: handover.Given, Key: 1, Part: "memory", Slot: time.Unix(1, 2), Hops: 1, Remark: "x"}}))
+	f.Add(handover.Encode([]handover.Message{{Kind: handover.Given, Key: 1, Part: "memory", Slot: time.Unix(1, 2), Hops: 1, Remark: "x"}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		decode := func(b []byte) ([]handover.Word, error) {
+		decode := func(b []byte) ([]handover.Message, error) {
 			messages, err := handover.Decode(b)
 			for _, m := range messages {
 				if _, err := decodeInheritance(m); err != nil {

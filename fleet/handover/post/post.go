@@ -31,8 +31,8 @@ type Outbox struct {
 	sending    sync.Mutex // held while notes are told: they keep their order
 
 	mu    sync.Mutex
-	words map[string][]handover.Word // by node
-	timer *time.Timer                // until they are sent; nil: there are none
+	words map[string][]handover.Message // by node
+	timer *time.Timer                   // until they are sent; nil: there are none
 }
 
 // New returns an empty outbox. tell sends a note and returns at once; nil: there is
@@ -43,14 +43,14 @@ func New(tell func(node string, note []byte)) *Outbox { return &Outbox{tell: tel
 func (o *Outbox) Attach(ctx context.Context) { o.supervisor.Store(supervise.FromContext(ctx)) }
 
 // Say has a word sent to a node soon.
-func (o *Outbox) Say(node string, w handover.Word) {
+func (o *Outbox) Say(node string, w handover.Message) {
 	if o.tell == nil {
 		return
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.timer == nil {
-		o.words, o.timer = map[string][]handover.Word{}, time.AfterFunc(delay, func() {
+		o.words, o.timer = map[string][]handover.Message{}, time.AfterFunc(delay, func() {
 			defer o.supervisor.Load().Recover()
 			o.Flush()
 		})
@@ -79,9 +79,9 @@ func (o *Outbox) Flush() {
 }
 
 // dropReplaced keeps only the last Scheduled message for each key, because Encode reorders them.
-func dropReplaced(words []handover.Word) []handover.Word {
+func dropReplaced(words []handover.Message) []handover.Message {
 	latest := handover.FindScheduled(words)
-	return slices.DeleteFunc(words, func(w handover.Word) bool {
+	return slices.DeleteFunc(words, func(w handover.Message) bool {
 		if w.Kind != handover.Scheduled {
 			return false
 		}
@@ -94,7 +94,7 @@ func dropReplaced(words []handover.Word) []handover.Word {
 }
 
 // fitting returns how many words there is room for in a note.
-func fitting(words []handover.Word) (n int) {
+func fitting(words []handover.Message) (n int) {
 	for size := 0; n < len(words) && size < maxNote; n++ {
 		size += 32 + len(words[n].Part) + len(words[n].Remark) + len(words[n].State)
 	}
@@ -103,7 +103,7 @@ func fitting(words []handover.Word) (n int) {
 
 // Decode returns the messages that a peer has sent. It logs an error, and then returns the
 // messages before it.
-func Decode(log *slog.Logger, from string, data []byte) []handover.Word {
+func Decode(log *slog.Logger, from string, data []byte) []handover.Message {
 	messages, err := handover.Decode(data)
 	if err != nil {
 		log.Warn("cannot decode note from peer", "peer", from, "err", err)

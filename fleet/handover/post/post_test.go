@@ -23,19 +23,19 @@ func TestWordsForOneNodeGoTogether(t *testing.T) {
 			got[node] += len(words)
 		})
 		for i := range 20_000 {
-			o.Say("many", handover.Word{Kind: handover.Given, Key: owner.Key(i)})
+			o.Say("many", handover.Message{Kind: handover.Given, Key: owner.Key(i)})
 		}
 		for range 5 {
-			o.Say("large", handover.Word{Kind: handover.Given, State: make([]byte, 200<<10)})
+			o.Say("large", handover.Message{Kind: handover.Given, State: make([]byte, 200<<10)})
 		}
-		o.Say("one", handover.Word{Kind: handover.Failed})
+		o.Say("one", handover.Message{Kind: handover.Failed})
 		time.Sleep(delay)
 		synctest.Wait()
 		if got["many"] != 20_000 || notes["many"] != 2 || got["large"] != 5 || notes["large"] != 2 || notes["one"] != 1 {
 			t.Errorf("sent %v in %v notes", got, notes)
 		}
 		o.Flush()
-		o.Say("one", handover.Word{Kind: handover.Failed})
+		o.Say("one", handover.Message{Kind: handover.Failed})
 		if o.Flush(); got["one"] != 2 {
 			t.Error("Flush has not sent all")
 		}
@@ -59,10 +59,10 @@ func TestNodesAreAskedAboutOnce(t *testing.T) {
 }
 
 func TestOnlyTheLastScheduledSlotIsSent(t *testing.T) {
-	var got []handover.Word
+	var got []handover.Message
 	o := New(func(_ string, note []byte) { got, _ = handover.Decode(note) })
 	for _, slot := range []int64{1000, 3000, 1000} {
-		o.Say("b", handover.Word{Kind: handover.Scheduled, Key: 7, Slot: time.UnixMilli(slot)})
+		o.Say("b", handover.Message{Kind: handover.Scheduled, Key: 7, Slot: time.UnixMilli(slot)})
 	}
 	if o.Flush(); len(got) != 1 || got[0].Slot.UnixMilli() != 1000 {
 		t.Errorf("sent %+v", got)

@@ -5,7 +5,7 @@ import "time"
 // An Action is something that the roster wants done. The shell does it and
 // reports the outcome with another call.
 type Action struct {
-	Do   Deed
+	Do   ActionKind
 	Peer string // whom to tell or to ask: a node's name
 	Addr string // of Peer, host:port
 
@@ -14,25 +14,25 @@ type Action struct {
 	Instance Instance // for Ask: the life of Suspect
 }
 
-// A Deed is a kind of Action.
-type Deed uint8
+// An ActionKind is a kind of Action.
+type ActionKind uint8
 
 // Deeds.
 const (
-	Announce    Deed = iota // put Self into the gossip metadata
-	Tell                    // deliver Entries to Peer; report Acked, and Learn what it answers
-	Ask                     // ask Peer whether it can reach Suspect; report Answered
-	Sync                    // exchange all entries with Peer; report Learn
-	Participate             // From has come: tell others' software that this node takes part
-	Withdraw                // this node takes no part for now: tell others' software
-	Terminate               // Until was announced and has come: tell others' software
-	Depart                  // the last slot was served: finish and leave
-	Note                    // never wanted by the roster: the kind of a Letter between components
-	Has                     // nor this: asks whether a component on another node can do its share
+	Announce    ActionKind = iota // put Self into the gossip metadata
+	Send                          // deliver Entries to Peer; report Acked, and Learn what it answers
+	Ask                           // ask Peer whether it can reach Suspect; report Answered
+	Sync                          // exchange all entries with Peer; report Learn
+	Participate                   // From has come: tell others' software that this node takes part
+	Withdraw                      // this node takes no part for now: tell others' software
+	Terminate                     // Until was announced and has come: tell others' software
+	Depart                        // the last slot was served: finish and leave
+	Note                          // never wanted by the roster: the kind of a Letter between components
+	Has                           // nor this: asks whether a component on another node can do its share
 )
 
 // String returns the deed in one word.
-func (d Deed) String() string {
+func (d ActionKind) String() string {
 	return [...]string{"announce", "tell", "ask", "sync", "participate", "withdraw", "terminate", "depart", "note", "has"}[d]
 }
 

@@ -59,5 +59,5 @@ func (r *Roster) reportDeaths(now time.Time) {
 
 // sendEntries sends entries to a peer once. Several actions may share the slice.
 func (r *Roster) sendEntries(to *life, entries []Entry) {
-	r.do(Action{Do: Tell, Peer: to.Name, Addr: to.Addr, Entries: entries})
+	r.do(Action{Do: Send, Peer: to.Name, Addr: to.Addr, Entries: entries})
 }

@@ -18,7 +18,7 @@ func (r *Roster) confirmDeath(now time.Time, name string) {
 func (r *Roster) takeReports() map[string]string {
 	reports := map[string]string{}
 	for _, a := range r.Take() {
-		if a.Do != Tell || !a.Entries[0].Down {
+		if a.Do != Send || !a.Entries[0].Down {
 			continue
 		}
 		var names []string

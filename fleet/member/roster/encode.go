@@ -222,7 +222,7 @@ func DecodePulse(b []byte) (Pulse, error) {
 
 // A Letter is a direct message from one node to another, and its answer.
 type Letter struct {
-	Kind     Deed // Tell, Sync, Ask, Note or Has
+	Kind     ActionKind // Tell, Sync, Ask, Note or Has
 	Sender   string
 	Instance Instance // of Sender
 
@@ -272,7 +272,7 @@ func DecodeLetter(b []byte) (Letter, error) {
 	err := eachField(b, func(n protowire.Number, v field) {
 		switch n {
 		case 1:
-			l.Kind = Deed(v.number)
+			l.Kind = ActionKind(v.number)
 		case 2:
 			l.Sender = v.text()
 		case 3:

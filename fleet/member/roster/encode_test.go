@@ -77,7 +77,7 @@ func TestStrangersAreRecognised(t *testing.T) {
 }
 
 func FuzzLetter(f *testing.F) {
-	f.Add(EncodeLetter(Letter{Kind: Tell, Sender: "a", Entries: []Entry{someEntry}}))
+	f.Add(EncodeLetter(Letter{Kind: Send, Sender: "a", Entries: []Entry{someEntry}}))
 	f.Add(EncodeLetter(Letter{Kind: Note, Sender: "a", Component: "c", Note: []byte("n")}))
 	f.Add(EncodeMetadata(someEntry))
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -152,7 +152,7 @@ func (r *Roster) announce(now time.Time) {
 // tell delivers our entry to a peer.
 func (r *Roster) tell(l *life, now time.Time) {
 	l.sent = now
-	r.do(Action{Do: Tell, Peer: l.Name, Addr: l.Addr, Entries: []Entry{r.self}})
+	r.do(Action{Do: Send, Peer: l.Name, Addr: l.Addr, Entries: []Entry{r.self}})
 }
 
 // Acked says that a life has our entry at seq.

@@ -75,7 +75,7 @@ func (r *Roster) merge(now time.Time, e Entry) bool {
 		return isExtended
 	case e.Down && !l.Down && r.hears(l, now):
 		// Let it object itself: somebody else cannot reach it, but we do.
-		r.do(Action{Do: Tell, Peer: l.Name, Addr: l.Addr, Entries: []Entry{e}})
+		r.do(Action{Do: Send, Peer: l.Name, Addr: l.Addr, Entries: []Entry{e}})
 		return isExtended
 	case e.Down && !l.Down:
 		r.died(now, l, e.DownAt.Add(storeLag))

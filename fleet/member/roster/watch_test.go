@@ -135,7 +135,7 @@ func (r *Roster) findUnwatched() string {
 }
 
 // countActions returns the number of pending actions of one kind for each peer.
-func (r *Roster) countActions(kind Deed) map[string]int {
+func (r *Roster) countActions(kind ActionKind) map[string]int {
 	counts := map[string]int{}
 	for _, a := range r.Take() {
 		if a.Do == kind {

@@ -54,7 +54,7 @@ func New(name string, env scrape.Config) (*Pools, error) {
 	if err != nil {
 		return nil, err
 	}
-	commons.SetTell(env.Tell)
+	commons.SetSender(env.Tell)
 	return &Pools{
 		commons: commons, jobs: cell.New[[]*Job](nil), env: env, sink: telemetry.Fanout(nil),
 		pools: map[string]*pool{}, errs: map[string]error{},
