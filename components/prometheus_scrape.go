@@ -202,7 +202,7 @@ func (a *scrapeArgs) config(env component.Env) scrape.Config {
 		ConvertToNHCB: a.ConvertClassicHistogramsToNHCB,
 		FailureLog:    a.ScrapeFailureLogFile,
 		Self:          env.Self, View: env.View, Lease: env.Lease, Log: env.Log, Registry: env.Registry, Dial: env.Dial,
-		Tell: env.Tell, Reaches: env.Reaches,
+		SendMessage: env.SendMessage, Reaches: env.Reaches,
 		Live: env.Live, Flow: env.Flow, Memory: env.Memory, IsPrivate: env.IsMemoryAddr,
 	}
 	if c.JobName == "" {

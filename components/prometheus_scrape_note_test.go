@@ -65,7 +65,7 @@ func TestScrapesTellEachOtherWhatEnded(t *testing.T) {
 	for _, name := range []string{"old", "new"} {
 		e, _, _ := env(t)
 		e.Self, e.View = name, cell.New(view)
-		e.Tell = func(node string, note []byte) {
+		e.SendMessage = func(node string, note []byte) {
 			if to, ok := instances.Load(node); ok {
 				to.(*prometheusScrape).Told(name, note)
 			}

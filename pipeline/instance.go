@@ -130,8 +130,8 @@ func (i *instance) env(g *generation) component.Env {
 	env.Export = func(exports any) { i.export(g, exports) }
 	env.Live, env.Flow = &i.live, i.flow
 	env.Stamps = i.p.stamps
-	env.Tell = func(node string, note []byte) {
-		if tell := i.p.cfg.Tell; tell != nil {
+	env.SendMessage = func(node string, note []byte) {
+		if tell := i.p.cfg.SendMessage; tell != nil {
 			tell(node, i.id, note)
 		}
 	}

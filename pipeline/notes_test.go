@@ -14,7 +14,7 @@ type correspondent struct{ fake[text] }
 
 func (c *correspondent) Told(from string, note []byte) {
 	c.rec.note("%s was told by %s: %s", c.env.ID, from, note)
-	c.env.Tell(c.args.Value, []byte("thanks"))
+	c.env.SendMessage(c.args.Value, []byte("thanks"))
 }
 
 func TestNotesReachTheComponentOfTheSameID(t *testing.T) {
@@ -44,7 +44,7 @@ func TestNotesReachTheComponentOfTheSameID(t *testing.T) {
 	test.source "s" { forward_to = [] }`
 	const told = "m.a/test.correspondent.in was told by peer: hello\n"
 	f(config, "m.a/test.correspondent.in", told) // and its thanks go nowhere
-	cfg.Tell = func(node, component string, note []byte) { rec.note("%s tells %s: %s", component, node, note) }
+	cfg.SendMessage = func(node, component string, note []byte) { rec.note("%s tells %s: %s", component, node, note) }
 	f(config, "m.a/test.correspondent.in", told+"m.a/test.correspondent.in tells node: thanks\n")
 	f(config, "test.source.s", "")
 	f(config, "test.correspondent.in", "")

@@ -34,9 +34,9 @@ type Config struct {
 	// Registry too, which keeps no metrics.
 	Env component.Env
 
-	// Tell sends a note to a component of the same ID on another node, whose
+	// SendMessage sends a note to a component of the same ID on another node, whose
 	// Told gets it, or not. It returns at once. Nil: there are no other nodes.
-	Tell func(node, component string, note []byte)
+	SendMessage func(node, component string, note []byte)
 
 	// HandOver passes a request to ReceiveBacklog on another node, and returns its error.
 	// Nil: backlogs stay on their nodes.

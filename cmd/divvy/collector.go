@@ -126,7 +126,7 @@ func (c *Collector) assemble() {
 		},
 		Memory:           newMemoryBudget(),
 		Secrets:          c.output.secrets,
-		Tell:             c.tell(),
+		SendMessage:      c.tell(),
 		HandOver:         c.shareBacklogs(),
 		Path:             configDir(c.path),
 		ClusterName:      c.cfg.Cluster.Node.Cluster,

@@ -42,7 +42,7 @@ func NewCluster(env component.Env) *writer.Cluster {
 	}
 	return &writer.Cluster{
 		Self: env.Self, View: env.View, Peers: func() []string { return listPeers(env) },
-		Send: env.Tell, Call: env.HandOver, HandoverTimeout: env.HandOverTimeout, MinInterval: env.MinInterval,
+		Send: env.SendMessage, Call: env.HandOver, HandoverTimeout: env.HandOverTimeout, MinInterval: env.MinInterval,
 	}
 }
 
@@ -59,7 +59,7 @@ func listPeers(env component.Env) (names []string) {
 
 // A peer is an Engine that works together with those of other nodes.
 type peer interface {
-	component.Addressee
+	component.MessageReceiver
 	component.BacklogReceiver
 }
 

@@ -120,7 +120,7 @@ func newFollower(env component.Env, kind operator.Kind, a serviceArgs) (*followe
 	var err error
 	f.pools, err = jobs.New(env.ID, scrape.Config{
 		Self: env.Self, View: view, Lease: lease, Log: env.Log, Registry: env.Registry, Dial: dialNetwork(env),
-		Tell: env.Tell, Reaches: env.Reaches, Live: env.Live, Flow: env.Flow, Memory: env.Memory,
+		SendMessage: env.SendMessage, Reaches: env.Reaches, Live: env.Live, Flow: env.Flow, Memory: env.Memory,
 	})
 	if err != nil {
 		return nil, err

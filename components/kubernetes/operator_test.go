@@ -29,14 +29,14 @@ import (
 // The powers are found by their types: one whose method has another signature
 // would be lost without a word.
 var (
-	_ component.Scraper    = plain{}
-	_ component.Relabeller = plain{}
-	_ component.Primer     = plain{}
-	_ component.Addressee  = plain{}
-	_ component.Healther   = plain{}
-	_ component.Debugger   = plain{}
-	_ component.Server     = plain{}
-	_ component.Scraper    = (*follower)(nil)
+	_ component.Scraper         = plain{}
+	_ component.Relabeller      = plain{}
+	_ component.Primer          = plain{}
+	_ component.MessageReceiver = plain{}
+	_ component.Healther        = plain{}
+	_ component.Debugger        = plain{}
+	_ component.Server          = plain{}
+	_ component.Scraper         = (*follower)(nil)
 )
 
 // decode evaluates the body of a block. It may refer to a receiver as sink.

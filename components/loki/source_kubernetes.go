@@ -123,7 +123,7 @@ func (c *podLogs) configure(client kubernetes.Client, clustered bool, set kube.S
 	var err error
 	c.source, err = kube.New(kube.Config{
 		Settings: set, Self: c.env.Self, Disk: vfs.OS(), Dir: c.env.Dir, Log: c.env.Log, Registry: c.env.Registry,
-		Tell: c.env.Tell, Reaches: c.env.Reaches, Live: c.env.Live, Flow: c.env.Flow,
+		SendMessage: c.env.SendMessage, Reaches: c.env.Reaches, Live: c.env.Live, Flow: c.env.Flow,
 	})
 	return err
 }

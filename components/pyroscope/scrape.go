@@ -119,7 +119,7 @@ func (a *scrapeArguments) config(env component.Env) scrape.Config {
 		JobName: telemetry.Text(a.JobName), Interval: a.ScrapeInterval, Timeout: a.ScrapeTimeout, Scheme: a.Scheme,
 		PathPrefix: a.Profiling.PathPrefix, Params: a.Params, HTTP: a.HTTP.Prometheus(), Types: a.Profiling.types(),
 		Drain: env.Drain, Self: env.Self, View: env.View, Lease: env.Lease, Log: env.Log, Registry: env.Registry,
-		Live: env.Live, Flow: env.Flow, Dial: env.Dial, Tell: env.Tell, Reaches: env.Reaches,
+		Live: env.Live, Flow: env.Flow, Dial: env.Dial, SendMessage: env.SendMessage, Reaches: env.Reaches,
 	}
 	if a.DeltaDuration != defaultLasting {
 		c.Lasting = a.DeltaDuration

@@ -42,9 +42,9 @@ type Config struct {
 
 	Dir string // where peers are remembered; empty: they are not
 
-	// Told takes what a component of another node sent to the one of the same ID
+	// OnMessage takes what a component of another node sent to the one of the same ID
 	// here; see Tell. It returns at once. Nil: nobody listens.
-	Told func(component, from string, note []byte)
+	OnMessage func(component, from string, note []byte)
 
 	// Has reports whether a component here can do its share of the work: it has
 	// targets. It returns at once. Nil: none can. See AnyHas.

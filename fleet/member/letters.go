@@ -213,8 +213,8 @@ func (n *Node) answer(ctx context.Context, l roster.Letter) roster.Letter {
 	case roster.Has:
 		reply.Reachable = n.cfg.Has != nil && n.cfg.Has(l.Component)
 	case roster.Note:
-		if n.cfg.Told != nil {
-			n.cfg.Told(l.Component, l.Sender, l.Note)
+		if n.cfg.OnMessage != nil {
+			n.cfg.OnMessage(l.Component, l.Sender, l.Note)
 		}
 	}
 	p := n.pulse()

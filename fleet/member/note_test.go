@@ -22,7 +22,7 @@ type ear struct {
 // of lets a node listen.
 func (e *ear) of(c *Config) {
 	name := c.Name
-	c.Told = func(component, from string, note []byte) {
+	c.OnMessage = func(component, from string, note []byte) {
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		e.heard = append(e.heard, fmt.Sprintf("%s hears from %s's %s: %s", name, from, component, note))

@@ -18,12 +18,12 @@ import (
 
 // Config says among which nodes tasks are shared.
 type Config struct {
-	Self    string                         // this node's name in View
-	View    *cell.Cell[owner.View]         // who is in the cluster
-	Lease   *schedule.Lease                // how long View may be acted upon; nil: always
-	Tell    func(node string, note []byte) // sends a note to the Tasks of the same name there; nil: nobody gets any
-	Reaches func(node string) bool         // whether notes may arrive there; nil: none may
-	Log     *slog.Logger                   // nil discards
+	Self        string                         // this node's name in View
+	View        *cell.Cell[owner.View]         // who is in the cluster
+	Lease       *schedule.Lease                // how long View may be acted upon; nil: always
+	SendMessage func(node string, note []byte) // sends a note to the Tasks of the same name there; nil: nobody gets any
+	Reaches     func(node string) bool         // whether notes may arrive there; nil: none may
+	Log         *slog.Logger                   // nil discards
 }
 
 // A Do does a task until ctx is done, and returns what the next owner goes on from; nil:
@@ -89,7 +89,7 @@ func New(cfg Config) *Tasks {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
 	return &Tasks{
-		cfg: cfg, outbox: post.New(cfg.Tell), wake: make(chan struct{}, 1),
+		cfg: cfg, outbox: post.New(cfg.SendMessage), wake: make(chan struct{}, 1),
 		view: cfg.View, lease: cfg.Lease, agenda: NewAgenda(cfg.Self, cfg.Reaches),
 		ends: map[owner.Key]context.CancelCauseFunc{},
 	}

@@ -37,8 +37,8 @@ func newTown(t *testing.T, names ...string) *town {
 		w.views[name] = cell.New(owner.View{})
 		w.nodes[name] = New(Config{
 			Self: name, View: w.views[name],
-			Reaches: w.reaches,
-			Tell:    func(node string, note []byte) { w.nodes[node].Told(name, note) },
+			Reaches:     w.reaches,
+			SendMessage: func(node string, note []byte) { w.nodes[node].Told(name, note) },
 		})
 		w.nodes[name].Set(map[owner.Key]Do{w.key: func(ctx context.Context, turn *Turn) []byte {
 			w.note("%s begins with %q", name, turn.State)

@@ -106,8 +106,8 @@ func (f *fleet) start(name string, from time.Time) {
 	var err error
 	n.source, err = New(Config{
 		Settings: n.set, Self: name, Disk: vfs.NewMem(), Log: slog.New(slog.DiscardHandler),
-		Tell:    func(to string, note []byte) { time.AfterFunc(noteTime, func() { f.tell(n, name, to, note) }) },
-		Reaches: func(node string) bool { f.mu.Lock(); defer f.mu.Unlock(); return f.nodes[node] != nil },
+		SendMessage: func(to string, note []byte) { time.AfterFunc(noteTime, func() { f.tell(n, name, to, note) }) },
+		Reaches:     func(node string) bool { f.mu.Lock(); defer f.mu.Unlock(); return f.nodes[node] != nil },
 	})
 	if err != nil {
 		f.t.Fatal(err)

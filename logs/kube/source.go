@@ -48,10 +48,10 @@ type Config struct {
 	Log      *slog.Logger
 	Registry prometheus.Registerer // nil: no metrics
 
-	// Tell sends a note to the source of the same name on another node, and Reaches says
+	// SendMessage sends a note to the source of the same name on another node, and Reaches says
 	// whether it may arrive. Nil: there is none.
-	Tell    func(node string, note []byte)
-	Reaches func(node string) bool
+	SendMessage func(node string, note []byte)
+	Reaches     func(node string) bool
 
 	// Live is told of the lines that pass, Flow how many do. Both may be nil.
 	Live *live.Feed
@@ -87,7 +87,7 @@ func New(cfg Config) (*Source, error) {
 	}
 	s := &Source{
 		conf: cfg, log: cfg.Log, metrics: newMetrics(cfg.Registry), settings: cell.New(cfg.Settings),
-		shelf: newShelf(), outbox: post.New(cfg.Tell), made: time.Now(), wake: make(chan struct{}, 1),
+		shelf: newShelf(), outbox: post.New(cfg.SendMessage), made: time.Now(), wake: make(chan struct{}, 1),
 		shares: map[uint64]*share{}, list: &List{},
 	}
 	s.table = s.newTable()

@@ -91,7 +91,7 @@ func (n *node) start() {
 	set.Share = once.Config{
 		Self: n.name, View: n.view,
 		Reaches: func(name string) bool { return !n.g.nodes[name].killed() },
-		Tell: func(name string, note []byte) {
+		SendMessage: func(name string, note []byte) {
 			if !n.killed() {
 				n.g.nodes[name].Told(n.name, note)
 			}

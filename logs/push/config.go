@@ -36,8 +36,8 @@ type Config struct {
 
 	// Peers and Tell order the backlogs of several Writers without a Cluster. Peers returns the
 	// other nodes. Tell sends a message to Told of one of them; it may be lost.
-	Peers func() []string
-	Tell  func(node string, note []byte)
+	Peers       func() []string
+	SendMessage func(node string, note []byte)
 }
 
 // An Endpoint is one receiver.

@@ -84,7 +84,7 @@ func (w *town) start(name string) {
 			defer w.mu.Unlock()
 			return slices.DeleteFunc(slices.Sorted(maps.Keys(w.nodes)), func(s string) bool { return s == name })
 		},
-		Tell: func(node string, note []byte) {
+		SendMessage: func(node string, note []byte) {
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			if to := w.nodes[node]; to != nil {

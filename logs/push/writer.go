@@ -48,7 +48,7 @@ func New(cfg Config) (*Writer, error) {
 	w.encoders.New = func() any { return &encoder{} }
 	w.metrics = newMetrics(w)
 	if cfg.Cluster == nil && cfg.Peers != nil {
-		cfg.Cluster = &writer.Cluster{Peers: cfg.Peers, Send: cfg.Tell}
+		cfg.Cluster = &writer.Cluster{Peers: cfg.Peers, Send: cfg.SendMessage}
 	}
 	w.set = writer.NewSet(writer.Config{
 		Dir: cfg.Dir, FS: cfg.FS, Log: cfg.Log, Items: "lines", Drain: cfg.Drain, Dial: cfg.Dial, Cluster: cfg.Cluster,

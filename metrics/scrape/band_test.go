@@ -91,7 +91,7 @@ func (b *band) startWith(name string, hosts []string) {
 	}
 	cfg := plain()
 	cfg.Self, cfg.View, cfg.Dial, cfg.Registry = name, p.view, b.dial, p.registry
-	cfg.Tell = func(node string, note []byte) {
+	cfg.SendMessage = func(node string, note []byte) {
 		go func() {
 			time.Sleep(noteTime)
 			if to := b.player(node); to != nil {

@@ -86,7 +86,7 @@ func (c *Commons) add(p *Pool) {
 		c.loop = fetch.New(c.depot, dialer(&p.set.cfg), c.commitSoon)
 	}
 	if c.outbox == nil {
-		c.outbox = post.New(p.set.cfg.Tell)
+		c.outbox = post.New(p.set.cfg.SendMessage)
 	}
 	p.loop, p.outbox = c.loop, c.outbox
 }

@@ -79,9 +79,9 @@ type Config struct {
 	// Dial connects to targets; nil is a plain net.Dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
-	// Tell sends a note to the pool of the same name on another node, which
+	// SendMessage sends a note to the pool of the same name on another node, which
 	// gets it by Told, or not. It returns at once. Nil: there is nobody.
-	Tell func(node string, note []byte)
+	SendMessage func(node string, note []byte)
 
 	// Reaches reports whether notes to a node may arrive: it lives and knows
 	// what they mean. Nil: none may.

@@ -130,7 +130,7 @@ func (p *Pool) Update(cfg Config) error {
 	before := p.set
 	m := before.metrics
 	cfg.Self, cfg.Log = before.cfg.Self, before.cfg.Log
-	cfg.Registry, cfg.Dial, cfg.Tell, cfg.Reaches = before.cfg.Registry, before.cfg.Dial, before.cfg.Tell, before.cfg.Reaches
+	cfg.Registry, cfg.Dial, cfg.SendMessage, cfg.Reaches = before.cfg.Registry, before.cfg.Dial, before.cfg.SendMessage, before.cfg.Reaches
 	set, err := newSettings(cfg, before)
 	if err != nil {
 		m.reloadsFailed.Inc()

@@ -72,10 +72,10 @@ type (
 	// it does after the first attempt to open each port, even a failed one.
 	Listener interface{ HasStarted() bool }
 
-	// An Addressee gets the notes that the instance of the same ID on another
+	// A MessageReceiver gets the notes that the instance of the same ID on another
 	// node sent by Env.Tell. Told returns at once; from is that node's name. The
 	// note may be from another version of the program.
-	Addressee interface {
+	MessageReceiver interface {
 		Told(from string, note []byte)
 	}
 
@@ -108,10 +108,10 @@ type Env struct {
 	// Sharing tells shared discovery which pods this node needs. Nil: there is no cluster.
 	Sharing *hostshare.Node
 
-	// Tell sends a note to the instance of the same ID on another node: see
+	// SendMessage sends a note to the instance of the same ID on another node: see
 	// Addressee. It returns at once; the note may be lost. Without a cluster it
 	// does nothing.
-	Tell func(node string, note []byte)
+	SendMessage func(node string, note []byte)
 
 	// HandOver passes a request to the instance of the same ID on another node, and returns its
 	// error: see BacklogReceiver. It is nil if backlogs stay on their nodes. HandOverTimeout
@@ -320,7 +320,7 @@ func (r Running) HasStarted() bool {
 // Told hands a note from another node to the instance, if it wants any: see
 // Addressee.
 func (r Running) Told(from string, note []byte) {
-	if a, ok := r.instance.(Addressee); ok {
+	if a, ok := r.instance.(MessageReceiver); ok {
 		a.Told(from, note)
 	}
 }

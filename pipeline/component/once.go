@@ -9,7 +9,7 @@ import (
 // Once returns among whom an instance shares what must be done once: the nodes of the
 // cluster, or nobody. The instance hands what it is Told to its once.Tasks.
 func (e Env) Once(clustered bool) once.Config {
-	c := once.Config{Self: e.Self, View: e.View, Lease: e.Lease, Tell: e.Tell, Reaches: e.Reaches, Log: e.Log}
+	c := once.Config{Self: e.Self, View: e.View, Lease: e.Lease, SendMessage: e.SendMessage, Reaches: e.Reaches, Log: e.Log}
 	if !clustered {
 		c.View, c.Lease = cell.New(owner.Alone(e.Self)), nil
 	}

@@ -261,7 +261,7 @@ func (b *band) start(name string) {
 		JobName: "test", Interval: interval, Timeout: 18 * time.Second, Scheme: "http", Types: types(),
 		HTTP: config.HTTPClientConfig{FollowRedirects: true, EnableHTTP2: true},
 		Self: name, View: p.view, Registry: p.registry, Dial: b.net.Dialer("10.1.0.1"),
-		Tell: func(node string, note []byte) {
+		SendMessage: func(node string, note []byte) {
 			go func() {
 				time.Sleep(noteTime)
 				b.mu.Lock()

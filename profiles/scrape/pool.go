@@ -67,7 +67,7 @@ func New(cfg Config) (*Pool, error) {
 	}
 	p := &Pool{
 		set: set, sink: profiles.Fanout(nil), targets: map[owner.Key]*target{},
-		outbox: post.New(cfg.Tell), stopping: make(chan struct{}),
+		outbox: post.New(cfg.SendMessage), stopping: make(chan struct{}),
 	}
 	p.driver = p.newDriver(cfg)
 	if set.metrics, err = newMetrics(cfg.Registry, p.owned); err != nil {
@@ -106,7 +106,7 @@ func (p *Pool) Update(cfg Config) error {
 	defer p.mu.Unlock()
 	before := p.set
 	cfg.Self, cfg.Log = before.cfg.Self, before.cfg.Log
-	cfg.Registry, cfg.Dial, cfg.Tell, cfg.Reaches = before.cfg.Registry, before.cfg.Dial, before.cfg.Tell, before.cfg.Reaches
+	cfg.Registry, cfg.Dial, cfg.SendMessage, cfg.Reaches = before.cfg.Registry, before.cfg.Dial, before.cfg.SendMessage, before.cfg.Reaches
 	set, err := newSettings(cfg, before)
 	if err != nil {
 		return err

@@ -153,7 +153,7 @@ func (c *crew) start(name string) {
 	}
 	env := scrape.Config{
 		Self: name, View: h.view, Dial: c.net.Dialer("10.0.1.1"), Registry: h.registry,
-		Tell: func(node string, note []byte) {
+		SendMessage: func(node string, note []byte) {
 			go func() {
 				time.Sleep(noteTime)
 				if to := c.hand(node); to != nil {

@@ -54,7 +54,7 @@ func New(name string, env scrape.Config) (*Pools, error) {
 	if err != nil {
 		return nil, err
 	}
-	commons.SetSender(env.Tell)
+	commons.SetSender(env.SendMessage)
 	return &Pools{
 		commons: commons, jobs: cell.New[[]*Job](nil), env: env, sink: telemetry.Fanout(nil),
 		pools: map[string]*pool{}, errs: map[string]error{},
@@ -191,7 +191,7 @@ func (p *Pools) config(s *Settings) scrape.Config {
 	p.mu.Unlock()
 	c := s.Scrape
 	c.Self, c.View, c.Lease, c.Log, c.Dial = e.Self, e.View, e.Lease, e.Log, e.Dial
-	c.Tell, c.Reaches, c.Live, c.Flow, c.Memory = e.Tell, e.Reaches, e.Live, e.Flow, e.Memory
+	c.SendMessage, c.Reaches, c.Live, c.Flow, c.Memory = e.SendMessage, e.Reaches, e.Live, e.Flow, e.Memory
 	c.Registry, c.Commons, c.FinalKeys = nil, p.commons, true
 	return c
 }
