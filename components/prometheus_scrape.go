@@ -295,8 +295,10 @@ func (c *prometheusScrape) apply(a scrapeArgs) {
 // Primed reports whether there have been targets to share.
 func (c *prometheusScrape) Primed() bool { return c.primed.Load() }
 
-// Told takes a note about targets that another node took over.
-func (c *prometheusScrape) Told(from string, note []byte) { c.pool.Told(from, note) }
+// ReceiveMessage takes a note about targets that another node took over.
+func (c *prometheusScrape) ReceiveMessage(from string, note []byte) {
+	c.pool.ReceiveMessage(from, note)
+}
 
 // Renew has the names of the targets resolved anew.
 func (c *prometheusScrape) Renew() { c.pool.Renew() }

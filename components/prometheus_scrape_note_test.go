@@ -67,7 +67,7 @@ func TestScrapesTellEachOtherWhatEnded(t *testing.T) {
 		e.Self, e.View = name, cell.New(view)
 		e.SendMessage = func(node string, note []byte) {
 			if to, ok := instances.Load(node); ok {
-				to.(*prometheusScrape).Told(name, note)
+				to.(*prometheusScrape).ReceiveMessage(name, note)
 			}
 		}
 		e.Reaches = func(string) bool { return true }

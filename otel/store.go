@@ -118,8 +118,8 @@ func (s *Store) findEndpoint(folder string, create bool) *writer.Endpoint {
 	return nil
 }
 
-// Told receives a message from the Store of another node. It does not block.
-func (s *Store) Told(node string, note []byte) {
+// ReceiveMessage receives a message from the Store of another node. It does not block.
+func (s *Store) ReceiveMessage(node string, note []byte) {
 	if err := writer.ReceiveMessage(node, note, s.findEndpoint); err != nil {
 		s.cfg.Log.Warn("cannot decode a peer's message", "peer", node, "err", err)
 	}

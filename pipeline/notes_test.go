@@ -12,7 +12,7 @@ import (
 // told.
 type correspondent struct{ fake[text] }
 
-func (c *correspondent) Told(from string, note []byte) {
+func (c *correspondent) ReceiveMessage(from string, note []byte) {
 	c.rec.note("%s was told by %s: %s", c.env.ID, from, note)
 	c.env.SendMessage(c.args.Value, []byte("thanks"))
 }
@@ -27,12 +27,12 @@ func TestNotesReachTheComponentOfTheSameID(t *testing.T) {
 	f := func(config, id, want string) {
 		t.Helper()
 		p := New(cfg)
-		p.Told(id, "early", nil)
+		p.ReceiveMessage(id, "early", nil)
 		if err := p.Load(main(config)); err != nil {
 			t.Fatal(err)
 		}
 		rec.take()
-		p.Told(id, "peer", []byte("hello"))
+		p.ReceiveMessage(id, "peer", []byte("hello"))
 		if got := rec.take(); got != want {
 			t.Errorf("%q at %s gives\n%swant\n%s", config, id, got, want)
 		}

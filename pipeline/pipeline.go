@@ -35,7 +35,7 @@ type Config struct {
 	Env component.Env
 
 	// SendMessage sends a note to a component of the same ID on another node, whose
-	// Told gets it, or not. It returns at once. Nil: there are no other nodes.
+	// ReceiveMessage gets it, or not. It returns at once. Nil: there are no other nodes.
 	SendMessage func(node, component string, note []byte)
 
 	// HandOver passes a request to ReceiveBacklog on another node, and returns its error.
@@ -51,6 +51,9 @@ type Config struct {
 
 	Memory  *memory.Budget // each component gets an account of it; nil: there is no limit
 	Secrets *redact.Set    // learns the secrets in all arguments; may be nil
+
+	// Deprecated: Use SendMessage.
+	Tell func(node, component string, note []byte)
 }
 
 // A Pipeline runs a configuration. Any number of goroutines may use it at the
@@ -110,6 +113,7 @@ const (
 
 // New returns a Pipeline that has loaded nothing.
 func New(cfg Config) *Pipeline {
+	cfg.applyDeprecated()
 	cfg.Env.Log = cmp.Or(cfg.Env.Log, slog.New(slog.DiscardHandler))
 	cfg.ShutdownDeadline = cmp.Or(cfg.ShutdownDeadline, 10*time.Minute)
 	if cfg.Env.Registry == nil {
@@ -185,11 +189,11 @@ func (p *Pipeline) Ready() bool {
 	return p.ready
 }
 
-// Told hands a note from another node to the component with the given ID. It is
+// ReceiveMessage hands a note from another node to the component with the given ID. It is
 // lost if there is none, or none that listens.
-func (p *Pipeline) Told(component, from string, note []byte) {
+func (p *Pipeline) ReceiveMessage(component, from string, note []byte) {
 	if r, s, ok := p.findRunning(component); ok {
-		_ = s.Call(func() error { r.Told(from, note); return nil })
+		_ = s.Call(func() error { r.ReceiveMessage(from, note); return nil })
 	}
 }
 

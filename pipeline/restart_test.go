@@ -92,7 +92,7 @@ func (c *faulty) Run(ctx context.Context) error {
 	return nil
 }
 
-func (c *faulty) Told(string, []byte) { panic("bad message") }
+func (c *faulty) ReceiveMessage(string, []byte) { panic("bad message") }
 
 func (c *faulty) Handler() http.Handler {
 	return http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic("bad request") })
@@ -220,7 +220,7 @@ func TestRestartRetriesABuildThatFails(t *testing.T) {
 
 func TestPanicInACallFailsOnlyThatCall(t *testing.T) {
 	runFaultTest(t, func(t faultTest) {
-		t.p.Told("test.faulty.x", "peer", nil)
+		t.p.ReceiveMessage("test.faulty.x", "peer", nil)
 		_ = supervise.Catch(func() error {
 			t.p.Handler("test.faulty.x").ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("GET", "/", nil))
 			return nil

@@ -67,7 +67,7 @@ func (c *Collector) openNode() error {
 	node.Version, node.Dir = currentBuild().Version, filepath.Join(c.cfg.StoragePath, "cluster")
 	node.Log, node.Registry = c.log, c.registry
 	// The node answers nobody before there is a pipeline.
-	node.OnMessage = func(component, from string, note []byte) { c.pipeline.Told(component, from, note) }
+	node.OnMessage = func(component, from string, note []byte) { c.pipeline.ReceiveMessage(component, from, note) }
 	node.Has = c.isPrimed
 	if c.node, err = member.Open(node); err != nil {
 		return fmt.Errorf("open node: %w", err)

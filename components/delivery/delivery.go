@@ -63,10 +63,10 @@ type peer interface {
 	component.BacklogReceiver
 }
 
-// Told passes a message of another node to the engine.
-func (c Component) Told(from string, note []byte) {
+// ReceiveMessage passes a message of another node to the engine.
+func (c Component) ReceiveMessage(from string, note []byte) {
 	if p, ok := c.Engine.(peer); ok {
-		p.Told(from, note)
+		p.ReceiveMessage(from, note)
 	}
 }
 

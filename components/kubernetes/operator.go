@@ -238,8 +238,8 @@ func (f *follower) shares() bool {
 	return f.clustered
 }
 
-// Told takes a note about targets that another node took over.
-func (f *follower) Told(from string, note []byte) { f.pools.Told(from, note) }
+// ReceiveMessage takes a note about targets that another node took over.
+func (f *follower) ReceiveMessage(from string, note []byte) { f.pools.ReceiveMessage(from, note) }
 
 // dialNetwork returns a dialer for the targets of Kubernetes objects, whose authors must not reach
 // the collector's own exporters.

@@ -334,8 +334,10 @@ func (w *objectWriter[A]) Run(ctx context.Context) error {
 	return nil
 }
 
-// Told takes a note from the node that wrote before.
-func (w *objectWriter[A]) Told(from string, note []byte) { w.tasks.Told(from, note) }
+// ReceiveMessage takes a note from the node that wrote before.
+func (w *objectWriter[A]) ReceiveMessage(from string, note []byte) {
+	w.tasks.ReceiveMessage(from, note)
+}
 
 // noun says what the server gets.
 func (w *objectWriter[A]) noun() string {

@@ -163,8 +163,8 @@ func (c *podLogs) Costs() (costs []status.Cost) {
 // NameOf returns the container whose log has a key: see component.Namer.
 func (c *podLogs) NameOf(key owner.Key) string { return c.source.NameOf(key) }
 
-// Told takes what another node hands over with its logs.
-func (c *podLogs) Told(from string, note []byte) { c.source.Told(from, note) }
+// ReceiveMessage takes what another node hands over with its logs.
+func (c *podLogs) ReceiveMessage(from string, note []byte) { c.source.ReceiveMessage(from, note) }
 
 // Health names why lines are not read.
 func (c *podLogs) Health() component.Health {

@@ -110,8 +110,8 @@ func (c *sourceEvents) Update(a eventsArguments) error {
 	return nil
 }
 
-// Told takes what another node says about the namespaces that it has read.
-func (c *sourceEvents) Told(from string, note []byte) { c.source.Told(from, note) }
+// ReceiveMessage takes what another node says about the namespaces that it has read.
+func (c *sourceEvents) ReceiveMessage(from string, note []byte) { c.source.ReceiveMessage(from, note) }
 
 // Health names what the API server refuses, or who reads.
 func (c *sourceEvents) Health() component.Health {

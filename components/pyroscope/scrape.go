@@ -188,8 +188,8 @@ func (c *pyroscopeScrape) apply(a scrapeArguments) {
 // Primed reports whether there have been targets to share.
 func (c *pyroscopeScrape) Primed() bool { return c.primed.Load() }
 
-// Told takes what another node hands over with its targets.
-func (c *pyroscopeScrape) Told(from string, note []byte) { c.pool.Told(from, note) }
+// ReceiveMessage takes what another node hands over with its targets.
+func (c *pyroscopeScrape) ReceiveMessage(from string, note []byte) { c.pool.ReceiveMessage(from, note) }
 
 // isClustered reports whether the targets are shared.
 func (c *pyroscopeScrape) isClustered() bool {

@@ -55,6 +55,9 @@ type Config struct {
 
 	Dial  func(ctx context.Context, network, addr string) (net.Conn, error) // nil: a net.Dialer
 	Stall time.Duration                                                     // lateness that counts as having been stopped; 0: 1.5 s
+
+	// Deprecated: Use OnMessage.
+	Told func(component, from string, note []byte)
 }
 
 // Timings and limits that are not worth a setting.

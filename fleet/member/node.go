@@ -71,6 +71,7 @@ type Node struct {
 // Open makes the node a viewer of its own cluster of one. It answers peers
 // once Handler is served, and looks for them in Run.
 func Open(cfg Config) (*Node, error) {
+	cfg.applyDeprecated()
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}

@@ -22,7 +22,7 @@ type note struct {
 const noteTimeout = 2 * time.Second
 
 // SendMessage sends a note to a component on another node, which gets it by its
-// Config.Told. It returns at once and promises nothing: it is tried again for
+// Config.OnMessage. It returns at once and promises nothing: it is tried again for
 // some seconds, and lost if that node is dead or does not answer in that time,
 // or if too many notes wait to be sent. text is not changed any more.
 func (n *Node) SendMessage(node, component string, text []byte) {

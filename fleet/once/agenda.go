@@ -96,8 +96,8 @@ func (a *Agenda) Copy(key owner.Key, state []byte) bool {
 	return a.table.Checkpoint(uint64(key), state)
 }
 
-// Told handles a message from another node.
-func (a *Agenda) Told(w handover.Message) []Act {
+// ReceiveMessage handles a message from another node.
+func (a *Agenda) ReceiveMessage(w handover.Message) []Act {
 	a.table.Receive(w)
 	return a.takeActs()
 }

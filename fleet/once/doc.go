@@ -12,7 +12,7 @@
 // makes these decisions, by the rules of internal/ownership; Tasks runs it.
 //
 // A component gets a Config from component.Env.Once, hands notes from other nodes to
-// Told, and says what is to be done:
+// ReceiveMessage, and says what is to be done:
 //
 //	tasks := once.New(env.Once(clustered))
 //	tasks.Set(map[owner.Key]once.Do{owner.StringKey(env.ID): func(ctx context.Context, t *once.Turn) []byte {

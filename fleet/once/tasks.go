@@ -24,6 +24,9 @@ type Config struct {
 	SendMessage func(node string, note []byte) // sends a note to the Tasks of the same name there; nil: nobody gets any
 	Reaches     func(node string) bool         // whether notes may arrive there; nil: none may
 	Log         *slog.Logger                   // nil discards
+
+	// Deprecated: Use SendMessage.
+	Tell func(node string, note []byte)
 }
 
 // A Do does a task until ctx is done, and returns what the next owner goes on from; nil:
@@ -85,6 +88,7 @@ type Tasks struct {
 
 // New returns Tasks with an empty list.
 func New(cfg Config) *Tasks {
+	cfg.applyDeprecated()
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
@@ -235,13 +239,13 @@ func (s *Tasks) copied(key owner.Key, state []byte) {
 	}
 }
 
-// Told takes a note from the Tasks of another node. It returns at once.
-func (s *Tasks) Told(from string, note []byte) {
+// ReceiveMessage takes a note from the Tasks of another node. It returns at once.
+func (s *Tasks) ReceiveMessage(from string, note []byte) {
 	messages := post.Decode(s.cfg.Log, from, note)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, m := range messages {
-		s.performLocked(s.agenda.Told(m))
+		s.performLocked(s.agenda.ReceiveMessage(m))
 	}
 	s.signal()
 }

@@ -38,7 +38,7 @@ func newTown(t *testing.T, names ...string) *town {
 		w.nodes[name] = New(Config{
 			Self: name, View: w.views[name],
 			Reaches:     w.reaches,
-			SendMessage: func(node string, note []byte) { w.nodes[node].Told(name, note) },
+			SendMessage: func(node string, note []byte) { w.nodes[node].ReceiveMessage(name, note) },
 		})
 		w.nodes[name].Set(map[owner.Key]Do{w.key: func(ctx context.Context, turn *Turn) []byte {
 			w.note("%s begins with %q", name, turn.State)

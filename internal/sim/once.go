@@ -108,7 +108,7 @@ func (d *Duties) perform(n *Node, acts []once.Act) {
 				to := d.w.Node(a.Peer)
 				d.w.send(n, to, func() {
 					if d.workers[to] != nil {
-						d.perform(to, d.workers[to].agenda.Told(a.Word))
+						d.perform(to, d.workers[to].agenda.ReceiveMessage(a.Word))
 					}
 				})
 			}

@@ -251,7 +251,7 @@ func (wr *writer) wake() {
 	}
 }
 
-// sendMessage runs receive in the process of a node. Like member.Node.Tell it retries with
+// sendMessage runs receive in the process of a node. Like member.Node.SendMessage it retries with
 // backoff, so messages may overtake each other.
 func (wr *writer) sendMessage(node string, attempt int, receive func(to *writer)) {
 	w := wr.node.w

@@ -145,7 +145,7 @@ func (f *fleet) tell(sender *node, from, to string, note []byte) {
 	}
 	f.mu.Unlock()
 	if n != nil {
-		n.source.Told(from, note)
+		n.source.ReceiveMessage(from, note)
 	}
 }
 

@@ -162,8 +162,8 @@ func (c *crew) finishReader(x *share, gone bool) {
 	signal(c.wake)
 }
 
-// Told handles messages from another node's source of the same name. It returns at once.
-func (s *Source) Told(from string, note []byte) {
+// ReceiveMessage handles messages from another node's source of the same name. It returns at once.
+func (s *Source) ReceiveMessage(from string, note []byte) {
 	messages := post.Decode(s.log, from, note)
 	s.mu.Lock()
 	defer s.mu.Unlock()

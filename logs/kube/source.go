@@ -56,6 +56,9 @@ type Config struct {
 	// Live is told of the lines that pass, Flow how many do. Both may be nil.
 	Live *live.Feed
 	Flow *live.Flow
+
+	// Deprecated: Use SendMessage.
+	Tell func(node string, note []byte)
 }
 
 // A Source follows the logs of containers. Run is called once; any number of goroutines may
@@ -82,6 +85,7 @@ type Source struct {
 
 // New returns a source that reads nothing yet. It fails if cfg.API makes no client.
 func New(cfg Config) (*Source, error) {
+	cfg.applyDeprecated()
 	if _, err := newAPI(cfg.API); err != nil {
 		return nil, err
 	}

@@ -93,7 +93,7 @@ func (n *node) start() {
 		Reaches: func(name string) bool { return !n.g.nodes[name].killed() },
 		SendMessage: func(name string, note []byte) {
 			if !n.killed() {
-				n.g.nodes[name].Told(n.name, note)
+				n.g.nodes[name].ReceiveMessage(n.name, note)
 			}
 		},
 	}

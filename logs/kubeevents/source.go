@@ -114,8 +114,8 @@ func (s *Source) list(set Settings) map[owner.Key]once.Do {
 	return tasks
 }
 
-// Told takes a note of the source of the same name on another node.
-func (s *Source) Told(from string, note []byte) { s.tasks.Told(from, note) }
+// ReceiveMessage takes a note of the source of the same name on another node.
+func (s *Source) ReceiveMessage(from string, note []byte) { s.tasks.ReceiveMessage(from, note) }
 
 // Run reads events until ctx is done. An error says that there are positions that cannot be
 // read: to begin without them would send all events again.

@@ -35,9 +35,12 @@ type Config struct {
 	Cluster  *writer.Cluster // nil: there are no other nodes
 
 	// Peers and Tell order the backlogs of several Writers without a Cluster. Peers returns the
-	// other nodes. Tell sends a message to Told of one of them; it may be lost.
+	// other nodes. Tell sends a message to ReceiveMessage of one of them; it may be lost.
 	Peers       func() []string
 	SendMessage func(node string, note []byte)
+
+	// Deprecated: Use SendMessage.
+	Tell func(node string, note []byte)
 }
 
 // An Endpoint is one receiver.

@@ -88,7 +88,7 @@ func (w *town) start(name string) {
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			if to := w.nodes[node]; to != nil {
-				time.AfterFunc(20*time.Millisecond, func() { to.Told(name, note) })
+				time.AfterFunc(20*time.Millisecond, func() { to.ReceiveMessage(name, note) })
 			}
 		},
 	}

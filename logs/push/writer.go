@@ -40,6 +40,7 @@ var errStopped = fmt.Errorf("loki.write has stopped: %w", logs.ErrGone)
 // New returns a Writer. It reads no more than the certificates that cfg names; logs are
 // opened by Run, and Append waits for that.
 func New(cfg Config) (*Writer, error) {
+	cfg.applyDeprecated()
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
@@ -105,8 +106,8 @@ func (w *Writer) Opened() bool { return w.set.IsOpen() }
 // Health returns the Writer's current error, or nil, and the time at which that state began.
 func (w *Writer) Health() (since time.Time, err error) { return w.set.Health() }
 
-// Told receives a message from the Writer of another node. It does not block.
-func (w *Writer) Told(node string, note []byte) { w.set.ReceiveMessage(node, note) }
+// ReceiveMessage receives a message from the Writer of another node. It does not block.
+func (w *Writer) ReceiveMessage(node string, note []byte) { w.set.ReceiveMessage(node, note) }
 
 // ReceiveBacklog stores a part of the backlog of another node, which must be a member of the cluster.
 func (w *Writer) ReceiveBacklog(ctx context.Context, request []byte) error {

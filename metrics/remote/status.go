@@ -35,8 +35,8 @@ func (w *Writer) Opened() bool { return w.set.IsOpen() }
 // Health returns why the Writer does not do its work, or nil, and since when that is so.
 func (w *Writer) Health() (since time.Time, err error) { return w.set.Health() }
 
-// Told receives a message from the Writer of another node. It does not block.
-func (w *Writer) Told(node string, note []byte) { w.set.ReceiveMessage(node, note) }
+// ReceiveMessage receives a message from the Writer of another node. It does not block.
+func (w *Writer) ReceiveMessage(node string, note []byte) { w.set.ReceiveMessage(node, note) }
 
 // ReceiveBacklog stores a part of the backlog of another node, which must be a member of the cluster.
 func (w *Writer) ReceiveBacklog(ctx context.Context, request []byte) error {

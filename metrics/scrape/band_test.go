@@ -95,7 +95,7 @@ func (b *band) startWith(name string, hosts []string) {
 		go func() {
 			time.Sleep(noteTime)
 			if to := b.player(node); to != nil {
-				to.pool.Told(name, b.applyFilter(name, node, note))
+				to.pool.ReceiveMessage(name, b.applyFilter(name, node, note))
 			}
 		}()
 	}

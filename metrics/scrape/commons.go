@@ -69,7 +69,7 @@ func (c *Commons) Slots() (served, missed int64) {
 }
 
 // SetSender sets the function that sends messages to other nodes, in place of the
-// Config.Tell of the first pool. A Commons needs it to respond to queries while it
+// Config.SendMessage of the first pool. A Commons needs it to respond to queries while it
 // has no pool. SetSender must be called before the first pool is made.
 func (c *Commons) SetSender(tell func(node string, note []byte)) {
 	c.mu.Lock()
@@ -135,9 +135,9 @@ func (c *Commons) sum(of func(*Pool) float64) func() float64 {
 	}
 }
 
-// Told takes a note from another node about targets of any of the pools: see
-// Pool.Told.
-func (c *Commons) Told(log *slog.Logger, from string, note []byte) {
+// ReceiveMessage takes a note from another node about targets of any of the pools: see
+// Pool.ReceiveMessage.
+func (c *Commons) ReceiveMessage(log *slog.Logger, from string, note []byte) {
 	words := post.Decode(log, from, note)
 	scheduled := handover.FindScheduled(words)
 	for _, p := range c.list() {

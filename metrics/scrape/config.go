@@ -80,12 +80,15 @@ type Config struct {
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
 	// SendMessage sends a note to the pool of the same name on another node, which
-	// gets it by Told, or not. It returns at once. Nil: there is nobody.
+	// gets it by ReceiveMessage, or not. It returns at once. Nil: there is nobody.
 	SendMessage func(node string, note []byte)
 
 	// Reaches reports whether notes to a node may arrive: it lives and knows
 	// what they mean. Nil: none may.
 	Reaches func(node string) bool
+
+	// Deprecated: Use SendMessage.
+	Tell func(node string, note []byte)
 }
 
 // Validate reports everything that is wrong with c, joined. It changes nothing.

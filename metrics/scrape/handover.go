@@ -49,8 +49,8 @@ func (p *Pool) driveLocked(f func()) {
 	p.scheduleLocked(nil)
 }
 
-// Told handles messages from another node's pool of the same name. It returns at once.
-func (p *Pool) Told(from string, note []byte) {
+// ReceiveMessage handles messages from another node's pool of the same name. It returns at once.
+func (p *Pool) ReceiveMessage(from string, note []byte) {
 	p.mu.Lock()
 	log, ended := p.set.log, p.deaf
 	p.mu.Unlock()

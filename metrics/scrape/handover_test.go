@@ -428,12 +428,12 @@ func TestForeignNotesChangeNothing(t *testing.T) {
 			for _, h := range b.hosts {
 				key := owner.TargetKey(targets(h)[0])
 				slot := owner.Slot(key, interval, time.Now().Round(0))
-				p.pool.Told("stranger", note(handover.Failed, slot, key))
-				p.pool.Told(name, note(handover.Vanished, slot, key))
-				p.pool.Told("d", note(handover.Vanished, slot.AddDate(0, 0, -1), key))
-				p.pool.Told("d", note(handover.Vanished, slot.AddDate(1e6, 0, 0), key+1))
+				p.pool.ReceiveMessage("stranger", note(handover.Failed, slot, key))
+				p.pool.ReceiveMessage(name, note(handover.Vanished, slot, key))
+				p.pool.ReceiveMessage("d", note(handover.Vanished, slot.AddDate(0, 0, -1), key))
+				p.pool.ReceiveMessage("d", note(handover.Vanished, slot.AddDate(1e6, 0, 0), key+1))
 			}
-			p.pool.Told("d", []byte("rubbish"))
+			p.pool.ReceiveMessage("d", []byte("rubbish"))
 		}
 		time.Sleep(20 * time.Second)
 		b.expectEverySlotOnce(start, time.Now().Add(-time.Second))
@@ -492,7 +492,7 @@ func TestPoolThatHasEndedHeedsNoNotes(t *testing.T) {
 			}
 			remembered++
 			slot := owner.NextSlot(key, interval, time.Now().Round(0))
-			pool.Told(b.owner(h), note(handover.Vanished, slot, key))
+			pool.ReceiveMessage(b.owner(h), note(handover.Vanished, slot, key))
 			if pool.targets[key].custody.Stage() == handover.Away {
 				t.Errorf("the end of %s was heeded", h)
 			}

@@ -170,7 +170,7 @@ func sameSeries(a, b Config) bool {
 		c.Limits, c.TargetLimit = walk.Limits{BucketFactor: c.Limits.BucketFactor}, 0
 		c.Compression, c.Protocols, c.FailureLog, c.IsPrivate, c.Here = false, nil, "", nil, nil
 		c.View, c.Lease, c.Log, c.Registry, c.Dial, c.Commons = nil, nil, nil, nil, nil, nil
-		c.SendMessage, c.Reaches, c.Live, c.Flow, c.Memory = nil, nil, nil, nil, nil
+		c.SendMessage, c.Tell, c.Reaches, c.Live, c.Flow, c.Memory = nil, nil, nil, nil, nil, nil
 	}
 	return reflect.DeepEqual(a, b)
 }

@@ -262,7 +262,7 @@ func TestStoppingNodeHandsItsQueuesToAPeer(t *testing.T) {
 		defer stopTaker()
 		giver, stopGiver := s.startNode(t, t.TempDir(), &writer.Cluster{
 			Self: "giver", Peers: func() []string { return []string{"taker"} }, HandoverTimeout: time.Minute,
-			Send: func(_ string, message []byte) { taker.Told("giver", message) },
+			Send: func(_ string, message []byte) { taker.ReceiveMessage("giver", message) },
 			Call: func(ctx context.Context, _ string, request []byte) error { return taker.ReceiveBacklog(ctx, request) },
 		})
 		const traces = 20

@@ -45,11 +45,11 @@ func (b *Balancer) findStore(data []byte) (*otel.Store, []byte, error) {
 	return m.store, data[n:], nil
 }
 
-// Told receives a message from the Balancer of another node. It does not block.
-func (b *Balancer) Told(node string, message []byte) {
+// ReceiveMessage receives a message from the Balancer of another node. It does not block.
+func (b *Balancer) ReceiveMessage(node string, message []byte) {
 	// The nodes may know different members for a while, so an unknown one is no error.
 	if store, rest, err := b.findStore(message); err == nil {
-		store.Told(node, rest)
+		store.ReceiveMessage(node, rest)
 	}
 }
 

@@ -73,10 +73,10 @@ type (
 	Listener interface{ HasStarted() bool }
 
 	// A MessageReceiver gets the notes that the instance of the same ID on another
-	// node sent by Env.Tell. Told returns at once; from is that node's name. The
+	// node sent by Env.SendMessage. ReceiveMessage returns at once; from is that node's name. The
 	// note may be from another version of the program.
 	MessageReceiver interface {
-		Told(from string, note []byte)
+		ReceiveMessage(from string, note []byte)
 	}
 
 	// A BacklogReceiver stores the undelivered data that the instance of the same ID on another
@@ -109,7 +109,7 @@ type Env struct {
 	Sharing *hostshare.Node
 
 	// SendMessage sends a note to the instance of the same ID on another node: see
-	// Addressee. It returns at once; the note may be lost. Without a cluster it
+	// MessageReceiver. It returns at once; the note may be lost. Without a cluster it
 	// does nothing.
 	SendMessage func(node string, note []byte)
 
@@ -154,6 +154,9 @@ type Env struct {
 
 	Gatherer prometheus.Gatherer // the collector's own metrics
 	Drain    time.Duration       // how long Run may deliver what is left after ctx is cancelled
+
+	// Deprecated: Use SendMessage.
+	Tell func(node string, note []byte)
 }
 
 // Health is the state of an instance.
@@ -278,6 +281,7 @@ type Running struct {
 
 // Build makes an instance; args is a value of type k.Arguments().
 func (k Kind) Build(env Env, args any) (Running, error) {
+	env.applyDeprecated()
 	instance, err := k.build(env, args)
 	if err != nil {
 		return Running{}, err
@@ -317,11 +321,14 @@ func (r Running) HasStarted() bool {
 	return !ok || l.HasStarted()
 }
 
-// Told hands a note from another node to the instance, if it wants any: see
-// Addressee.
-func (r Running) Told(from string, note []byte) {
-	if a, ok := r.instance.(MessageReceiver); ok {
-		a.Told(from, note)
+// ReceiveMessage hands a note from another node to the instance, if it wants any: see
+// MessageReceiver.
+func (r Running) ReceiveMessage(from string, note []byte) {
+	switch instance := r.instance.(type) {
+	case Addressee: // first, because it may override a MessageReceiver that it embeds
+		instance.Told(from, note)
+	case MessageReceiver:
+		instance.ReceiveMessage(from, note)
 	}
 }
 

@@ -34,7 +34,9 @@ func (*able) Health() Health        { return Health{State: Unhealthy, Message: "
 func (*able) DebugInfo() any        { return "inner" }
 func (*able) Handler() http.Handler { return http.NotFoundHandler() }
 
-func (a *able) Told(from string, note []byte) { a.told = append(a.told, from+": "+string(note)) }
+func (a *able) ReceiveMessage(from string, note []byte) {
+	a.told = append(a.told, from+": "+string(note))
+}
 
 // A kind builds what it was made of, with the types it was made of.
 func TestKindBuildsItsInstance(t *testing.T) {
@@ -61,7 +63,7 @@ func TestKindBuildsItsInstance(t *testing.T) {
 	if err := r.Run(t.Context()); err != nil {
 		t.Error(err)
 	}
-	r.Told("a", nil)
+	r.ReceiveMessage("a", nil)
 	if _, ok := r.Health(); ok || r.DebugInfo() != nil || r.Handler() != nil {
 		t.Error("powers that the instance has not")
 	}
@@ -84,7 +86,7 @@ func TestRunningHasThePowersOfItsInstance(t *testing.T) {
 	if h, ok := r.Health(); !ok || h.State.String() != "unhealthy" {
 		t.Errorf("health %v, %v", h, ok)
 	}
-	r.Told("node", []byte("text"))
+	r.ReceiveMessage("node", []byte("text"))
 	if r.DebugInfo() != "inner" || r.Handler() == nil || len(a.told) != 1 || a.told[0] != "node: text" {
 		t.Error("a power is missing")
 	}

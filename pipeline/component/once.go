@@ -7,8 +7,9 @@ import (
 )
 
 // Once returns among whom an instance shares what must be done once: the nodes of the
-// cluster, or nobody. The instance hands what it is Told to its once.Tasks.
+// cluster, or nobody. The instance hands what it is ReceiveMessage to its once.Tasks.
 func (e Env) Once(clustered bool) once.Config {
+	e.applyDeprecated()
 	c := once.Config{Self: e.Self, View: e.View, Lease: e.Lease, SendMessage: e.SendMessage, Reaches: e.Reaches, Log: e.Log}
 	if !clustered {
 		c.View, c.Lease = cell.New(owner.Alone(e.Self)), nil

@@ -268,7 +268,7 @@ func (b *band) start(name string) {
 				to, lose := b.latest(node), b.lose
 				b.mu.Unlock()
 				if to != nil && !to.crashed && !lose {
-					to.pool.Told(name, note)
+					to.pool.ReceiveMessage(name, note)
 				}
 			}()
 		},

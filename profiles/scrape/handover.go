@@ -95,8 +95,8 @@ func (p *Pool) leave() {
 	p.outbox.Flush()
 }
 
-// Told handles messages from another node's pool of the same name. It returns at once.
-func (p *Pool) Told(from string, note []byte) {
+// ReceiveMessage handles messages from another node's pool of the same name. It returns at once.
+func (p *Pool) ReceiveMessage(from string, note []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.deaf {

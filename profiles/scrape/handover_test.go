@@ -222,7 +222,7 @@ func TestPoolThatHasEndedTakesNoBaselines(t *testing.T) {
 				offered++
 				s.custody.Lose(slot, "", false)
 				s.custody.Finished()
-				pool.Told("b", handover.Encode([]handover.Message{{Kind: handover.Given, Key: key, Part: s.req.name, Slot: slot, State: x.base}}))
+				pool.ReceiveMessage("b", handover.Encode([]handover.Message{{Kind: handover.Given, Key: key, Part: s.req.name, Slot: slot, State: x.base}}))
 				s.custody.Due(slot, "")
 				if x, _ = s.custody.Take(s.custody.Term()); x.base != nil {
 					t.Errorf("the baseline of %s was taken", s.req.name)

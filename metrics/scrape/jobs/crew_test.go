@@ -157,7 +157,7 @@ func (c *crew) start(name string) {
 			go func() {
 				time.Sleep(noteTime)
 				if to := c.hand(node); to != nil {
-					to.pools.Told(name, note)
+					to.pools.ReceiveMessage(name, note)
 				}
 			}()
 		},

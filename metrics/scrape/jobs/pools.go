@@ -54,6 +54,7 @@ func New(name string, env scrape.Config) (*Pools, error) {
 	if err != nil {
 		return nil, err
 	}
+	applyDeprecated(&env)
 	commons.SetSender(env.SendMessage)
 	return &Pools{
 		commons: commons, jobs: cell.New[[]*Job](nil), env: env, sink: telemetry.Fanout(nil),

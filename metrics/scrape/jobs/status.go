@@ -32,16 +32,16 @@ func (p *Pools) Errs() map[string]error {
 	return errs
 }
 
-// Told takes a note from the Pools of the same component on another node: see
-// scrape.Pool.Told.
-func (p *Pools) Told(from string, note []byte) {
+// ReceiveMessage takes a note from the Pools of the same component on another node: see
+// scrape.Pool.ReceiveMessage.
+func (p *Pools) ReceiveMessage(from string, note []byte) {
 	p.mu.Lock()
 	log := p.env.Log
 	p.mu.Unlock()
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	p.commons.Told(log, from, note)
+	p.commons.ReceiveMessage(log, from, note)
 }
 
 // Targets returns every target of every job, by the names of the jobs: see

@@ -1,0 +1,6 @@
+package simulate
+
+// Deed is the former name of Action.
+//
+// Deprecated: Use [Action].
+type Deed = Action

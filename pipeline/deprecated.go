@@ -1,0 +1,13 @@
+package pipeline
+
+// Told is the former name of ReceiveMessage.
+//
+// Deprecated: Use [Pipeline.ReceiveMessage].
+func (p *Pipeline) Told(component, from string, note []byte) { p.ReceiveMessage(component, from, note) }
+
+// applyDeprecated copies deprecated fields to their replacements.
+func (c *Config) applyDeprecated() {
+	if c.SendMessage == nil {
+		c.SendMessage = c.Tell
+	}
+}
