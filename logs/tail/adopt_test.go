@@ -17,8 +17,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// gathered returns the sum of a metric's values.
-func gathered(t *testing.T, r *rig, name string) (sum float64) {
+// sumMetric returns the sum of a metric's values.
+func sumMetric(t *testing.T, r *fixture, name string) (sum float64) {
 	t.Helper()
 	reg := prometheus.NewPedanticRegistry()
 	reg.MustRegister(r.metrics)
@@ -37,11 +37,11 @@ func gathered(t *testing.T, r *rig, name string) (sum float64) {
 }
 
 // After Alloy, its positions are taken over: nothing comes twice, nothing is skipped.
-func TestPositionsOfAlloyAreTakenOver(t *testing.T) {
+func TestAlloyPositionsAreImported(t *testing.T) {
 	f := func(name, format string, s Settings, want ...string) {
 		t.Helper()
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, s)
+			r := newFixture(t, s)
 			r.cfg.Dir = t.TempDir()
 			r.write("app.log", lines(0, 5))
 			text := fmt.Sprintf(format, r.path("app.log"))
@@ -49,9 +49,9 @@ func TestPositionsOfAlloyAreTakenOver(t *testing.T) {
 			if r.config.Legacy != "" {
 				own = r.config.Legacy
 			}
-			r.do(os.WriteFile(own, []byte(text), 0o600))
-			r.pass(tick)
-			r.expect(want...)
+			r.must(os.WriteFile(own, []byte(text), 0o600))
+			r.advance(tick)
+			r.expectLines(want...)
 		})
 	}
 	alloy := "positions:\n  ? path: %s\n    labels: '{job=\"test\"}'\n  : \"%%s\"\n  ? path: cursor-x\n    labels: \"\"\n  : \"9\"\n"
@@ -79,40 +79,40 @@ func TestPositionsOfAlloyAreTakenOver(t *testing.T) {
 }
 
 func TestTailFromEnd(t *testing.T) {
-	r := newRig(t, Settings{FromEnd: true}, "app.log", "new.log")
+	r := newFixture(t, Settings{FromEnd: true}, "app.log", "new.log")
 	r.write("app.log", "line x\nline y\nli")
 	r.clock = r.clock.Add(time.Minute) // so the file is older than the process
 	r.started = r.clock
-	r.pass(tick)
+	r.advance(tick)
 	r.write("app.log", "ne 0\n")
-	r.pass(tick)
-	r.expect(upTo(1)...)
+	r.advance(tick)
+	r.expectLines(upTo(1)...)
 	r.started = time.Now().Add(-time.Minute)
 	r.write("new.log", "line 1\n")
-	r.pass(tick)
-	r.expect(upTo(2)...)
+	r.advance(tick)
+	r.expectLines(upTo(2)...)
 	r.rename("app.log", "app.log.1")
 	r.write("app.log", "line 2\n")
 	r.started = r.clock
-	r.pass(tick)
-	r.expect(upTo(3)...)
+	r.advance(tick)
+	r.expectLines(upTo(3)...)
 }
 
 // Labels are no part of a position.
 func TestChangedLabelsKeepThePosition(t *testing.T) {
-	r := newRig(t, Settings{})
+	r := newFixture(t, Settings{})
 	r.write("app.log", lines(0, 2))
-	r.pass(tick)
+	r.advance(tick)
 	for i := range 5 {
 		r.targets = []telemetry.Target{labels.FromStrings(match.Path, r.path("app.log"), "annotation", fmt.Sprint(i))}
 		if r.SetTargets(r.targets); i%2 == 1 {
 			r.restart()
 		}
-		r.pass(tick)
+		r.advance(tick)
 	}
 	r.write("app.log", lines(2, 3))
-	r.pass(tick)
-	r.expect(upTo(3)...)
+	r.advance(tick)
+	r.expectLines(upTo(3)...)
 	if got := r.Status()[0].Labels.Get("annotation"); got != "4" {
 		t.Errorf("labels are those of %q", got)
 	}
@@ -120,12 +120,12 @@ func TestChangedLabelsKeepThePosition(t *testing.T) {
 
 // Several targets of one path are several streams; the file is read once.
 func TestPathWithTwoSetsOfLabels(t *testing.T) {
-	r := newRig(t, Settings{})
+	r := newFixture(t, Settings{})
 	r.targets = append(r.targets, labels.FromStrings(match.Path, r.path("app.log"), "job", "other"), r.targets[0])
 	r.SetTargets(r.targets)
 	r.write("app.log", "a\nb\n")
-	r.pass(tick)
-	r.expect("a", "b", "a", "b")
+	r.advance(tick)
+	r.expectLines("a", "b", "a", "b")
 	if len(r.sink.times) != 2 {
 		t.Errorf("%d streams; want 2", len(r.sink.times))
 	}
@@ -133,26 +133,26 @@ func TestPathWithTwoSetsOfLabels(t *testing.T) {
 
 // A target that goes while its file stays is not read on; when it comes back, reading goes
 // on where it was.
-func TestTargetThatComesBack(t *testing.T) {
-	r := newRig(t, Settings{})
+func TestRestoredTargetResumesAtItsPosition(t *testing.T) {
+	r := newFixture(t, Settings{})
 	r.write("app.log", lines(0, 2))
-	r.pass(tick)
-	r.aim()
-	r.pass(tick)
+	r.advance(tick)
+	r.selectFiles()
+	r.advance(tick)
 	r.write("app.log", lines(2, 3))
-	r.pass(tick)
-	r.expect(upTo(2)...)
+	r.advance(tick)
+	r.expectLines(upTo(2)...)
 	if len(r.open)+len(r.logs) != 0 {
 		t.Errorf("%d files are open, %d logs are known", len(r.open), len(r.logs))
 	}
-	r.aim("app.log")
-	r.pass(tick)
-	r.expect(upTo(3)...)
+	r.selectFiles("app.log")
+	r.advance(tick)
+	r.expectLines(upTo(3)...)
 }
 
 // Lines that a stage holds are read again after a restart, and only they.
 func TestHeldLinesAreReadAgain(t *testing.T) {
-	r := newRig(t, Settings{})
+	r := newFixture(t, Settings{})
 	var held []logs.Entry
 	r.sink.hold = func(e logs.Entry) bool {
 		if hold := strings.HasPrefix(string(e.Line), "line 3"); hold {
@@ -162,77 +162,77 @@ func TestHeldLinesAreReadAgain(t *testing.T) {
 		return false
 	}
 	r.write("app.log", lines(0, 6))
-	r.pass(tick)
+	r.advance(tick)
 	r.restart()
 	r.sink.lines, r.sink.hold = nil, nil
-	r.pass(tick)
-	r.expect("line 3", "line 4", "line 5")
+	r.advance(tick)
+	r.expectLines("line 3", "line 4", "line 5")
 
 	r.sink.hold = func(e logs.Entry) bool { held = append(held[:0], e); return true }
 	r.write("app.log", "line 6\n")
-	r.pass(tick)
+	r.advance(tick)
 	held[0].Origin.Release(held[0].At) // the stage has passed it on
-	r.pass(tick)
+	r.advance(tick)
 	r.restart()
 	r.sink.lines, r.sink.hold = nil, nil
-	r.pass(tick)
-	r.expect()
+	r.advance(tick)
+	r.expectLines()
 }
 
 // A process that is killed at any write of its positions, or in the middle of one, reads no
 // line under another name that a log has already, and loses none.
-func TestKillAtEachWriteRepeatsNothing(t *testing.T) {
+func TestKillAtEachWriteCausesNoDuplicates(t *testing.T) {
 	for changes := range 60 {
 		for _, torn := range []int{0, 1, 17, 1000} {
-			r := newRig(t, Settings{})
-			r.sink.had = map[lineID]bool{}
+			r := newFixture(t, Settings{})
+			r.sink.seen = map[lineID]bool{}
 			r.killAt(changes, torn)
 			n := 0
 			for !r.sink.dead && n < 1000 {
 				last := n
 				n += 1 + n%3
 				r.write("app.log", lines(last, n))
-				r.pass(tick)
+				r.advance(tick)
 				if n%4 == 0 {
 					r.rename("app.log", fmt.Sprintf("app.log.%d", n))
 				}
 			}
 			r.restart()
-			r.pass(tick)
-			r.pass(time.Minute)
-			r.expect(upTo(n)...)
+			r.advance(tick)
+			r.advance(time.Minute)
+			r.expectLines(upTo(n)...)
 		}
 	}
 }
 
 // What cannot be read is said, with the remedy, and once there is no reason any more, not.
-func TestProblemsAreSaid(t *testing.T) {
-	r := newRig(t, Settings{}, "dir", "app.log", "*.log")
-	r.do(os.Mkdir(r.path("dir"), 0o700))
+func TestProblemsAreReportedAndCleared(t *testing.T) {
+	r := newFixture(t, Settings{}, "dir", "app.log", "*.log")
+	r.must(os.Mkdir(r.path("dir"), 0o700))
 	r.write("app.log", "a\n")
-	r.pass(tick)
+	r.advance(tick)
 	for _, s := range r.Status() {
 		if is := s.Problem != ""; is != (filepath.Base(s.Path) != "app.log") {
 			t.Errorf("%s: %q", s.Path, s.Problem)
 		}
 	}
-	r.do(os.Remove(r.path("dir")))
+	r.must(os.Remove(r.path("dir")))
 	r.write("dir", "b\n")
-	r.pass(time.Minute)
+	r.advance(time.Minute)
 	if s := r.Status()[2]; s.Problem != "" || !s.Running {
 		t.Errorf("%+v", s)
 	}
-	r.expect("a", "b")
+	r.expectLines("a", "b")
 }
 
 // While a receiver takes nothing, one sees by how much and for how long one is behind.
-func TestStatusSaysHowFarBehind(t *testing.T) {
-	r := newRig(t, Settings{})
+func TestStatusReportsLag(t *testing.T) {
+	r := newFixture(t, Settings{})
 	r.write("app.log", lines(0, 10))
-	r.sink.refuse = 1 << 30
+	r.sink.rejections = 1 << 30
 	r.poll(r.clock)
 	for range 3 {
-		if _, err := r.step(t.Context(), noRetry); err == nil {
+		if _, err := r.forwardBatch(t.Context(), noRetry); err == nil {
 			t.Fatal("the sink took lines")
 		}
 	}
@@ -240,13 +240,13 @@ func TestStatusSaysHowFarBehind(t *testing.T) {
 	if s := r.Status()[0]; s.Behind != 70 || s.BehindFor < time.Hour || r.Trouble() == "" {
 		t.Errorf("%+v, trouble %q", s, r.Trouble())
 	}
-	r.sink.refuse = 0
-	r.pass(tick)
-	r.expect(upTo(10)...)
+	r.sink.rejections = 0
+	r.advance(tick)
+	r.expectLines(upTo(10)...)
 	if s := r.Status()[0]; s.Behind != 0 || s.BehindFor != 0 || s.Lines != 10 || s.Offset != 70 || r.Trouble() != "" {
 		t.Errorf("%+v, trouble %q", s, r.Trouble())
 	}
-	if got := gathered(t, r, "loki_source_file_read_lines_total"); got != 10 {
+	if got := sumMetric(t, r, "loki_source_file_read_lines_total"); got != 10 {
 		t.Errorf("%v lines are counted", got)
 	}
 }

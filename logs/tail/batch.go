@@ -15,21 +15,21 @@ type batch struct {
 	used    int
 	text    []byte // lines that were decoded from another encoding
 	entries []logs.Entry
-	parts   []part
+	parts   []batchPart
 	full    bool
 	held    map[*file]bool // of which a stage holds delivered lines
 }
 
-// A part describes the lines that a batch has from one file.
-type part struct {
+// A batchPart describes the lines that a batch has from one file.
+type batchPart struct {
 	f     *file
 	lines int
 	at    int64 // Unix ns, before which the file had no further bytes; 0: unknown
 	more  bool  // the file has further lines
 }
 
-// enlarge makes room for a line that is longer than the rest of the buffer. It returns true.
-func (b *batch) enlarge() bool {
+// growBuffer makes room for a line that is longer than the rest of the buffer. It returns true.
+func (b *batch) growBuffer() bool {
 	if b.used == 0 {
 		b.buf = make([]byte, maxLine+tailBytes+minFreeBytes)
 	}

@@ -16,63 +16,63 @@ import (
 // one looks at multiples of their number. So a file is cut into lines first, and each is
 // decoded then.
 type charset struct {
-	decoder *encoding.Decoder // nil: the bytes are sent as they are, which UTF-8 wants
-	newline []byte
-	mark    int // bytes of the byte-order mark that the file begins with
+	decoder  *encoding.Decoder // nil: the bytes are sent as they are, which UTF-8 wants
+	newline  []byte
+	bomBytes int // bytes of the byte-order mark that the file begins with
 }
 
-// plain is UTF-8.
-var plain = charset{newline: []byte("\n")}
+// utf8Charset is UTF-8.
+var utf8Charset = charset{newline: []byte("\n")}
 
 // newCharset returns the charset with an IANA name; empty: UTF-8.
 func newCharset(name string) (charset, error) {
 	if name == "" {
-		return plain, nil
+		return utf8Charset, nil
 	}
 	e, err := ianaindex.IANA.Encoding(name)
 	if err != nil || e == nil {
-		return plain, fmt.Errorf("unknown encoding %q: use a name that IANA lists, for instance utf-16le or windows-1252", name)
+		return utf8Charset, fmt.Errorf("unknown encoding %q: use a name that IANA lists, for instance utf-16le or windows-1252", name)
 	}
 	switch canonical, _ := ianaindex.IANA.Name(e); canonical {
 	case "UTF-8", "US-ASCII":
-		return plain, nil
+		return utf8Charset, nil
 	case "UTF-16":
-		e = utf16(unicode.BigEndian) // unless the file says otherwise
+		e = newUTF16(unicode.BigEndian) // unless the file says otherwise
 	}
 	newline, err := e.NewEncoder().Bytes([]byte("\n"))
 	if err != nil || len(newline) == 0 {
-		return plain, fmt.Errorf("encoding %q has no newline: no file of lines can have it", name)
+		return utf8Charset, fmt.Errorf("encoding %q has no newline: no file of lines can have it", name)
 	}
 	return charset{decoder: e.NewDecoder(), newline: newline}, nil
 }
 
-func utf16(order unicode.Endianness) encoding.Encoding {
+func newUTF16(order unicode.Endianness) encoding.Encoding {
 	return unicode.UTF16(order, unicode.IgnoreBOM)
 }
 
-// of returns the charset of a file that begins so. A byte-order mark overrules the name;
+// detectFrom returns the charset of a file that begins so. A byte-order mark overrules the name;
 // without one, UTF-16 is of the order in which its first character is a Latin one.
-func (c charset) of(r io.ReaderAt) charset {
+func (c charset) detectFrom(r io.ReaderAt) charset {
 	var b [3]byte
 	n, _ := r.ReadAt(b[:], 0)
-	begin, wide := b[:n], len(c.newline) == 2
+	head, wide := b[:n], len(c.newline) == 2
 	switch {
-	case bytes.HasPrefix(begin, []byte("\xef\xbb\xbf")):
-		return charset{newline: plain.newline, mark: 3}
-	case bytes.HasPrefix(begin, []byte("\xff\xfe")):
-		return charset{decoder: utf16(unicode.LittleEndian).NewDecoder(), newline: []byte("\n\x00"), mark: 2}
-	case bytes.HasPrefix(begin, []byte("\xfe\xff")):
-		return charset{decoder: utf16(unicode.BigEndian).NewDecoder(), newline: []byte("\x00\n"), mark: 2}
+	case bytes.HasPrefix(head, []byte("\xef\xbb\xbf")):
+		return charset{newline: utf8Charset.newline, bomBytes: 3}
+	case bytes.HasPrefix(head, []byte("\xff\xfe")):
+		return charset{decoder: newUTF16(unicode.LittleEndian).NewDecoder(), newline: []byte("\n\x00"), bomBytes: 2}
+	case bytes.HasPrefix(head, []byte("\xfe\xff")):
+		return charset{decoder: newUTF16(unicode.BigEndian).NewDecoder(), newline: []byte("\x00\n"), bomBytes: 2}
 	case wide && n >= 2 && b[0] != 0 && b[1] == 0:
-		return charset{decoder: utf16(unicode.LittleEndian).NewDecoder(), newline: []byte("\n\x00")}
+		return charset{decoder: newUTF16(unicode.LittleEndian).NewDecoder(), newline: []byte("\n\x00")}
 	case wide && n >= 2 && b[0] == 0 && b[1] != 0:
-		return charset{decoder: utf16(unicode.BigEndian).NewDecoder(), newline: []byte("\x00\n")}
+		return charset{decoder: newUTF16(unicode.BigEndian).NewDecoder(), newline: []byte("\x00\n")}
 	}
 	return c
 }
 
-// next returns where the first newline in b is, or -1. b begins with a character.
-func (c *charset) next(b []byte) int {
+// indexNewline returns where the first newline in b is, or -1. b begins with a character.
+func (c *charset) indexNewline(b []byte) int {
 	for from := 0; ; {
 		at := bytes.Index(b[from:], c.newline)
 		if at < 0 {
@@ -85,8 +85,8 @@ func (c *charset) next(b []byte) int {
 	}
 }
 
-// append appends a line in UTF-8 to text. What is no character becomes U+FFFD.
-func (c *charset) append(text, line []byte) []byte {
+// appendUTF8 appends a line in UTF-8 to text. What is no character becomes U+FFFD.
+func (c *charset) appendUTF8(text, line []byte) []byte {
 	c.decoder.Reset()
 	out, _, err := transform.Append(c.decoder, text, line)
 	if err != nil {

@@ -16,8 +16,8 @@ type Circle struct {
 	members []*Tailer // that are running
 }
 
-// startTime is how long a Tailer waits for the other members to start.
-const startTime = time.Second
+// startupDelay is how long a Tailer waits for the other members to start.
+const startupDelay = time.Second
 
 func (c *Circle) join(t *Tailer) {
 	if c != nil {
@@ -41,7 +41,7 @@ func (c *Circle) findPosition(t *Tailer, f *file, now time.Time) (own *position,
 	if base := trimRotation(f.path); c == nil || base == f.path || t.targets.byPath[base] != nil || f.size == 0 {
 		return nil, false
 	}
-	if now.Sub(t.started) < startTime {
+	if now.Sub(t.started) < startupDelay {
 		return nil, true
 	}
 	c.mu.Lock()
@@ -55,7 +55,7 @@ func (c *Circle) findPosition(t *Tailer, f *file, now time.Time) (own *position,
 			return nil, true
 		} else if p != nil {
 			own = t.store.add(f.id, f.log.path, p.at)
-			own.name, own.off, own.final, own.head, own.headSize, own.tail = p.name, p.off, p.final, p.head, p.headSize, p.tail
+			own.originID, own.off, own.final, own.head, own.headSize, own.tail = p.originID, p.off, p.final, p.head, p.headSize, p.tail
 			return own, false
 		}
 	}
@@ -80,7 +80,7 @@ func (t *Tailer) lookUpContent(f *file, sink logs.Sink, now time.Time) (found *p
 			continue
 		}
 		reader := t.findReader(p)
-		if reader != nil && reader.target != nil && leadsTo(reader.path, reader.id) && reader.id != f.id && reader.hasContent(p) {
+		if reader != nil && reader.target != nil && resolvesTo(reader.path, reader.id) && reader.id != f.id && reader.hasContent(p) {
 			return nil, f.mayBeCopying(now) // the original still has the content
 		}
 		isRead := p.final || f.compressed == nil && p.off == f.size || f.compressed != nil && f.compressed.hasLength(p.off)

@@ -8,54 +8,54 @@ import (
 
 // One component follows the log, another unpacks what it was rotated to: each line comes
 // once, whichever of them is behind when it happens, and over a restart of both.
-func TestPackedByOneFollowedByAnother(t *testing.T) {
+func TestArchiveResumesAtPositionOfAnotherTailer(t *testing.T) {
 	for _, unread := range []bool{false, true} {
 		for _, killed := range []string{"", "before", "after"} {
 			t.Run(fmt.Sprintf("unread %v, killed %s", unread, killed), func(t *testing.T) {
-				live := newRig(t, Settings{})
-				rest := newRig(t, Settings{Format: "gz"})
-				rest.dir, rest.sink, rest.births = live.dir, live.sink, live.births
-				rest.aim("app.log.1.gz", "app.log.2.gz")
+				live := newFixture(t, Settings{})
+				archives := newFixture(t, Settings{Format: "gz"})
+				archives.dir, archives.sink, archives.birthTimes = live.dir, live.sink, live.birthTimes
+				archives.selectFiles("app.log.1.gz", "app.log.2.gz")
 				live.circle = &Circle{}
-				rest.circle = live.circle
-				both := func(do func(*rig)) {
-					rest.clock = live.clock
-					do(rest)
+				archives.circle = live.circle
+				both := func(do func(*fixture)) {
+					archives.clock = live.clock
+					do(archives)
 					do(live)
 				}
-				both((*rig).restart)
-				pass := func(d time.Duration) { both(func(r *rig) { r.pass(d) }) }
+				both((*fixture).restart)
+				pass := func(d time.Duration) { both(func(r *fixture) { r.advance(d) }) }
 				live.write("app.log", lines(0, 100))
 				pass(2 * time.Second)
 				if unread {
 					live.write("app.log", lines(100, 200))
 				}
 				if killed == "before" {
-					both((*rig).restart)
+					both((*fixture).restart)
 				}
 				live.rename("app.log", "app.log.1")
 				if killed == "" {
 					pass(tick) // or else it is packed before anybody has seen the new lines
 				}
-				live.pack("app.log.1")
+				live.compress("app.log.1")
 				n := 100
 				if unread {
 					n = 200
 				}
 				live.write("app.log", lines(n, 300))
 				if killed == "after" {
-					both((*rig).restart)
+					both((*fixture).restart)
 				}
 				for range 5 {
 					pass(2 * time.Second)
 				}
-				live.expect(upTo(300)...)
-				both((*rig).restart)
+				live.expectLines(upTo(300)...)
+				both((*fixture).restart)
 				live.rename("app.log.1.gz", "app.log.2.gz")
 				for range 3 {
 					pass(time.Minute)
 				}
-				live.expect(upTo(300)...)
+				live.expectLines(upTo(300)...)
 			})
 		}
 	}
@@ -63,12 +63,12 @@ func TestPackedByOneFollowedByAnother(t *testing.T) {
 
 // Who sends the packed files elsewhere gets all their lines, and so does who follows the log
 // itself.
-func TestOthersReadForThemselves(t *testing.T) {
+func TestTailersWithDifferentSinksReadIndependently(t *testing.T) {
 	for _, names := range [][]string{{"app.log.1.gz"}, {"app.log", "app.log.1.gz"}} {
-		live := newRig(t, Settings{})
-		other := newRig(t, Settings{Format: "gz"}, names...)
+		live := newFixture(t, Settings{})
+		other := newFixture(t, Settings{Format: "gz"}, names...)
 		other.dir = live.dir
-		other.aim(names...)
+		other.selectFiles(names...)
 		live.circle = &Circle{}
 		other.circle = live.circle
 		live.restart()
@@ -77,15 +77,15 @@ func TestOthersReadForThemselves(t *testing.T) {
 			other.sink.lines = nil
 		}
 		live.write("app.log", lines(0, 10))
-		live.pass(tick)
-		other.pass(2 * time.Second)
+		live.advance(tick)
+		other.advance(2 * time.Second)
 		live.rename("app.log", "app.log.1")
-		live.pack("app.log.1")
-		live.pass(tick)
+		live.compress("app.log.1")
+		live.advance(tick)
 		for range 3 {
-			other.pass(time.Minute)
+			other.advance(time.Minute)
 		}
-		live.expect(upTo(10)...)
-		other.expect(upTo(10)...)
+		live.expectLines(upTo(10)...)
+		other.expectLines(upTo(10)...)
 	}
 }

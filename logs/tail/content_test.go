@@ -18,22 +18,22 @@ import (
 )
 
 func TestEncodings(t *testing.T) {
-	f := func(name, begin string, encode func(string) ([]byte, error)) {
+	f := func(name, bom string, encode func(string) ([]byte, error)) {
 		t.Helper()
-		t.Run(name+begin, func(t *testing.T) {
-			r := newRig(t, Settings{Encoding: name})
+		t.Run(name+bom, func(t *testing.T) {
+			r := newFixture(t, Settings{Encoding: name})
 			put := func(text string) {
 				b, err := encode(text)
-				r.do(err)
+				r.must(err)
 				r.write("app.log", string(b))
 			}
-			r.write("app.log", begin)
+			r.write("app.log", bom)
 			put("Grüße\r\nੴ half")
-			r.pass(tick)
+			r.advance(tick)
 			r.restart()
 			put(" a line\n\nend\n")
-			r.pass(tick)
-			r.expect("Grüße", "ੴ half a line", "", "end")
+			r.advance(tick)
+			r.expectLines("Grüße", "ੴ half a line", "", "end")
 		})
 	}
 	utf8 := func(s string) ([]byte, error) { return []byte(s), nil }
@@ -52,15 +52,15 @@ func TestEncodings(t *testing.T) {
 	f("", "\xfe\xff", wide(unicode.BigEndian))
 	f("windows-1252", "\xff\xfe", wide(unicode.LittleEndian)) // the mark overrules the name
 
-	r := newRig(t, Settings{Encoding: "windows-1252"})
+	r := newFixture(t, Settings{Encoding: "windows-1252"})
 	b, err := charmap.Windows1252.NewEncoder().String("Preis: 5 €\n")
-	r.do(err)
+	r.must(err)
 	r.write("app.log", b)
-	r.pass(tick)
-	r.expect("Preis: 5 €")
+	r.advance(tick)
+	r.expectLines("Preis: 5 €")
 }
 
-func TestUnknownEncodingIsRefused(t *testing.T) {
+func TestInvalidSettingsAreRejected(t *testing.T) {
 	for _, s := range []Settings{{Encoding: "utf-99"}, {Format: "zip"}, {BadPosition: "ignore"}} {
 		if err := s.Validate(); err == nil {
 			t.Errorf("%+v is taken", s)
@@ -71,80 +71,80 @@ func TestUnknownEncodingIsRefused(t *testing.T) {
 // twoLinesInBzip2 is "one\ntwo\n".
 const twoLinesInBzip2 = "425a6839314159265359a7142b77000002c180001002018480200021800c0238f51b8bb9229c2848538a15bb80"
 
-func TestPackedFilesAreReadOnce(t *testing.T) {
-	pack := map[string]func(io.Writer) io.WriteCloser{
+func TestCompressedFilesAreReadOnce(t *testing.T) {
+	writers := map[string]func(io.Writer) io.WriteCloser{
 		"gz": func(w io.Writer) io.WriteCloser { return gzip.NewWriter(w) },
 		"z":  func(w io.Writer) io.WriteCloser { return zlib.NewWriter(w) },
 	}
-	for format, writer := range pack {
-		r := newRig(t, Settings{Format: format, Delay: 5 * time.Second}, "a.log."+format, "plain.log")
+	for format, writer := range writers {
+		r := newFixture(t, Settings{Format: format, Delay: 5 * time.Second}, "a.log."+format, "plain.log")
 		var b bytes.Buffer
 		w := writer(&b)
 		fmt.Fprint(w, lines(0, 5000), "line 5000")
-		r.do(w.Close())
+		r.must(w.Close())
 		r.write("a.log."+format, b.String())
-		r.pass(time.Second)
-		r.expect() // it may not be whole yet
-		r.pass(5 * time.Second)
-		r.expect(upTo(5001)...)
+		r.advance(time.Second)
+		r.expectLines() // it may not be whole yet
+		r.advance(5 * time.Second)
+		r.expectLines(upTo(5001)...)
 		r.restart()
-		r.pass(10 * time.Second)
+		r.advance(10 * time.Second)
 		r.write("plain.log", lines(5001, 5003))
-		r.pass(10 * time.Second)
-		r.expect(upTo(5003)...)
+		r.advance(10 * time.Second)
+		r.expectLines(upTo(5003)...)
 		if len(r.open) != 1 {
 			t.Errorf("%d files are open; want only the plain one", len(r.open))
 		}
 	}
-	r := newRig(t, Settings{Format: "bz2"}, "a.log.bz2")
+	r := newFixture(t, Settings{Format: "bz2"}, "a.log.bz2")
 	b, err := hex.DecodeString(twoLinesInBzip2)
-	r.do(err)
+	r.must(err)
 	r.write("a.log.bz2", string(b))
-	r.pass(time.Minute)
-	r.pass(time.Minute)
-	r.expect("one", "two")
+	r.advance(time.Minute)
+	r.advance(time.Minute)
+	r.expectLines("one", "two")
 }
 
 // A packed file that is damaged gives what is before the damage, and says so.
-func TestDamagedPackedFile(t *testing.T) {
-	r := newRig(t, Settings{Format: "gz"}, "a.log.gz")
+func TestCorruptCompressedFile(t *testing.T) {
+	r := newFixture(t, Settings{Format: "gz"}, "a.log.gz")
 	var b bytes.Buffer
 	w := gzip.NewWriter(&b)
 	fmt.Fprint(w, lines(0, 5))
-	r.do(w.Close())
-	packed := b.Bytes()
-	packed[len(packed)-6] ^= 1 // of the checksum
-	r.write("a.log.gz", string(packed))
-	r.pass(time.Minute)
-	r.pass(time.Minute)
-	r.expect(upTo(5)...)
+	r.must(w.Close())
+	compressed := b.Bytes()
+	compressed[len(compressed)-6] ^= 1 // of the checksum
+	r.write("a.log.gz", string(compressed))
+	r.advance(time.Minute)
+	r.advance(time.Minute)
+	r.expectLines(upTo(5)...)
 	if problem := r.Status()[0].Problem; !strings.Contains(problem, "checksum") {
 		t.Errorf("the problem is %q", problem)
 	}
 }
 
 // Packed files that a pattern matches, but nobody asked for, are no lines of binary.
-func TestPackedFilesAreLeftAloneByDefault(t *testing.T) {
-	r := newRig(t, Settings{}, "a.log.gz")
+func TestCompressedFilesAreSkippedByDefault(t *testing.T) {
+	r := newFixture(t, Settings{}, "a.log.gz")
 	var b bytes.Buffer
 	w := gzip.NewWriter(&b)
 	fmt.Fprint(w, lines(0, 5))
-	r.do(w.Close())
+	r.must(w.Close())
 	r.write("a.log.gz", b.String())
-	r.pass(time.Minute)
-	r.expect()
+	r.advance(time.Minute)
+	r.expectLines()
 	if problem := r.Status()[0].Problem; !strings.Contains(problem, "decompression") {
 		t.Errorf("the problem is %q", problem)
 	}
 }
 
 func TestLongLinesAreCutAndMemoryIsBounded(t *testing.T) {
-	r := newRig(t, Settings{})
+	r := newFixture(t, Settings{})
 	r.write("app.log", "a\n"+strings.Repeat("ü", maxLine*5/2)+"\n"+strings.Repeat("x", 300_000)+"\nb\n")
 	var before, after runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
-	r.pass(tick)
+	r.advance(tick)
 	got := r.sink.lines
 	r.sink.lines = nil
 	runtime.GC()
@@ -167,41 +167,41 @@ func TestLongLinesAreCutAndMemoryIsBounded(t *testing.T) {
 // After a truncation a program that does not append leaves a hole of zeros before what it
 // writes. It is no line.
 func TestHolesAreSkipped(t *testing.T) {
-	r := newRig(t, Settings{})
+	r := newFixture(t, Settings{})
 	r.write("app.log", lines(0, 2))
-	r.pass(tick)
+	r.advance(tick)
 	f, err := os.OpenFile(r.path("app.log"), os.O_WRONLY, 0)
-	r.do(err)
+	r.must(err)
 	defer f.Close()
-	r.do(f.Truncate(0))
+	r.must(f.Truncate(0))
 	_, err = f.WriteAt([]byte("line 2\nline 3\n"), 40<<20)
-	r.do(err)
-	r.stamp("app.log")
-	r.pass(tick)
-	r.expect(upTo(4)...)
+	r.must(err)
+	r.touch("app.log")
+	r.advance(tick)
+	r.expectLines(upTo(4)...)
 }
 
 // A last line without a newline is sent once: when its file is gone, or nothing has been
 // written for long.
 func TestLastLineWithoutNewline(t *testing.T) {
-	r := newRig(t, Settings{})
+	r := newFixture(t, Settings{})
 	r.write("app.log", "line 0\nline 1")
-	r.pass(tick)
-	r.pass(time.Minute)
-	r.expect("line 0")
-	r.pass(lastLineTimeout)
-	r.pass(lastLineTimeout)
-	r.expect("line 0", "line 1")
+	r.advance(tick)
+	r.advance(time.Minute)
+	r.expectLines("line 0")
+	r.advance(lastLineTimeout)
+	r.advance(lastLineTimeout)
+	r.expectLines("line 0", "line 1")
 	r.restart()
 	r.write("app.log", "\nline 2\nline 3")
-	r.pass(tick)
-	r.expect(upTo(3)...)
+	r.advance(tick)
+	r.expectLines(upTo(3)...)
 	r.remove("app.log")
-	r.pass(tick)
-	r.pass(deletedTimeout + time.Second)
-	r.pass(time.Second)
-	r.pass(time.Second)
-	r.expect(upTo(4)...)
+	r.advance(tick)
+	r.advance(deletedTimeout + time.Second)
+	r.advance(time.Second)
+	r.advance(time.Second)
+	r.expectLines(upTo(4)...)
 	if len(r.open) != 0 {
 		t.Error("the deleted file is still open")
 	}
@@ -209,7 +209,7 @@ func TestLastLineWithoutNewline(t *testing.T) {
 
 // Deleted files are kept until they are read, but not more of them than the disk bears.
 func TestDeletedFilesHaveALimit(t *testing.T) {
-	r := newRig(t, Settings{}, "a.log", "b.log", "c.log")
+	r := newFixture(t, Settings{}, "a.log", "b.log", "c.log")
 	r.maxDeletedBytes = 100_000
 	for i, name := range []string{"a.log", "b.log", "c.log"} {
 		r.write(name, strings.Repeat(fmt.Sprintf("%s %d\n", name, i), 5000+i*1000))
@@ -221,11 +221,11 @@ func TestDeletedFilesHaveALimit(t *testing.T) {
 	r.clock = r.clock.Add(tick)
 	r.Tailer.targets.lost = true
 	r.poll(r.clock)
-	r.read1()
+	r.readAll()
 	if n := len(r.sink.lines); n != 5000+6000 {
 		t.Errorf("%d lines; want those of all but the largest file", n)
 	}
-	if got := gathered(t, r, "loki_source_file_given_up_bytes_total"); got != 8*7000 {
+	if got := sumMetric(t, r, "loki_source_file_given_up_bytes_total"); got != 8*7000 {
 		t.Errorf("%v bytes given up; want %d", got, 8*7000)
 	}
 }

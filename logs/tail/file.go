@@ -65,7 +65,7 @@ func (info fileInfo) checkType() error {
 	return errors.New("it is a pipe, a socket or a device, not a file")
 }
 
-func leadsTo(path string, id inode) bool {
+func resolvesTo(path string, id inode) bool {
 	info, err := statPath(path)
 	return err == nil && info.id == id
 }
@@ -78,13 +78,13 @@ func resolveLink(path string) string {
 	return ""
 }
 
-// An ending says when a file without a target is closed.
-type ending uint8
+// A closePolicy says when a file without a target is closed.
+type closePolicy uint8
 
 const (
-	keepOpen   ending = iota
-	closeAtEOL        // after its last whole line; it may be selected again
-	closeAtEOF        // after its last byte; it is no longer written
+	keepOpen   closePolicy = iota
+	closeAtEOL             // after its last whole line; it may be selected again
+	closeAtEOF             // after its last byte; it is no longer written
 )
 
 // A descriptor gives access to the content of a file.
@@ -92,7 +92,7 @@ type descriptor struct {
 	fileInfo   // at the last poll
 	fd         *os.File
 	path       string // under which it was last found
-	born       int64  // Unix ns; 0: unknown
+	birthTime  int64  // Unix ns; 0: unknown
 	src        io.ReaderAt
 	compressed *decompressor // src of a compressed file; else nil
 	chars      charset
@@ -117,7 +117,7 @@ type file struct {
 	opened, changed time.Time
 	isRestarted     bool // it had other content since it was opened
 	isRewritten     bool // it has been empty for longer than an editor takes
-	ending          ending
+	closePolicy     closePolicy
 	closed          bool
 }
 
@@ -135,7 +135,7 @@ func (t *Tailer) openFile(path string, l *log, now time.Time) (*file, error) {
 		_ = fd.Close() // it was not read
 		return nil, err
 	}
-	f.born, f.changed = t.findBirthTime(fd), earlier(now, time.Unix(0, f.modified))
+	f.birthTime, f.changed = t.findBirthTime(fd), minTime(now, time.Unix(0, f.modified))
 	t.detectFormat(f)
 	return f, nil
 }
@@ -157,7 +157,7 @@ func (t *Tailer) detectFormat(f *file) {
 		f.compressed = &decompressor{fd: f.fd, format: format}
 		f.src = f.compressed
 	}
-	f.chars = t.chars.of(f.src)
+	f.chars = t.chars.detectFrom(f.src)
 }
 
 func (t *Tailer) closeFile(f *file) {
@@ -180,16 +180,16 @@ func (f *file) setInfo(info fileInfo, now time.Time) bool {
 	return changed
 }
 
-func (f *file) setPosition(p *position) { f.pos, f.origin = p, &logs.Origin{ID: p.name} }
+func (f *file) setPosition(p *position) { f.pos, f.origin = p, &logs.Origin{ID: p.originID} }
 
-func (f *file) isUndecided() bool { return f.pos == nil && !f.closed }
+func (f *file) isUnidentified() bool { return f.pos == nil && !f.closed }
 
 // isMisplaced reports whether f has been renamed to another selected path than that of its log.
 func (f *file) isMisplaced() bool { return !f.closed && f.target != nil && f.target.log != f.log }
 
 // isFileOf reports whether f is the very file that p was saved for, with the same content.
 func (f *file) isFileOf(p *position) bool {
-	if f.id != p.id || f.born > p.at {
+	if f.id != p.id || f.birthTime > p.at {
 		return false
 	}
 	return p.isEmpty() || f.compressed != nil && p.matchesHead(f.src) || f.hasContent(p)
@@ -208,7 +208,7 @@ func (f *file) hasContent(p *position) bool {
 		return true
 	}
 	before, err := readBefore(f.src, p.off)
-	return errors.Is(err, errLater) || err == nil && xxhash.Sum64(before) == p.tail
+	return errors.Is(err, errSeekPending) || err == nil && xxhash.Sum64(before) == p.tail
 }
 
 // isPrefix reports whether g begins with the content of f, judging by its first and last bytes.

@@ -13,58 +13,58 @@ import (
 	"github.com/divvy-collector/divvy/internal/long"
 )
 
-// A program writes numbered lines into app.log, and somebody rotates it.
-type program struct {
-	*rig
+// A simulation writes numbered lines into app.log, and somebody rotates it.
+type simulation struct {
+	*fixture
 	r       *rand.Rand
 	fd      *os.File // what it writes to; it may have another name by now
 	written int
-	begun   bool   // the last line has no newline yet
+	inLine  bool   // the last line has no newline yet
 	copies  bool   // rotation copies and truncates
 	oldDir  string // of rotated files, with its slash
-	log     []string
+	trace   []string
 
 	unseen bool // the log may be rotated before the Tailer has seen its content
 	days   int  // of the nightly job
 }
 
-func (p *program) say(format string, args ...any) {
-	p.log = append(p.log, fmt.Sprintf(format, args...))
+func (p *simulation) tracef(format string, args ...any) {
+	p.trace = append(p.trace, fmt.Sprintf(format, args...))
 }
 
 // reopen opens app.log, as programs do after a signal.
-func (p *program) reopen() {
+func (p *simulation) reopen() {
 	p.finishLine()
 	p.fd.Close()
-	p.open1()
+	p.openLog()
 }
 
-func (p *program) open1() {
+func (p *simulation) openLog() {
 	isNew := !p.exists("app.log")
 	var err error
 	p.fd, err = os.OpenFile(p.path("app.log"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
-	if p.do(err); isNew {
-		p.stamp("app.log")
+	if p.must(err); isNew {
+		p.touch("app.log")
 	}
 }
 
-func (p *program) put(text string) {
+func (p *simulation) writeText(text string) {
 	_, err := p.fd.WriteString(text)
-	p.do(err)
+	p.must(err)
 	p.clock = p.clock.Add(time.Millisecond)
 	// The time of an open file, whatever its name is.
-	p.do(os.Chtimes(fmt.Sprintf("/proc/self/fd/%d", p.fd.Fd()), p.clock, p.clock))
+	p.must(os.Chtimes(fmt.Sprintf("/proc/self/fd/%d", p.fd.Fd()), p.clock, p.clock))
 }
 
-func (p *program) finishLine() {
-	if p.begun {
-		p.begun = false
-		p.put(" end\n")
+func (p *simulation) finishLine() {
+	if p.inLine {
+		p.inLine = false
+		p.writeText(" end\n")
 	}
 }
 
 // writes some lines, of which the last one may not be whole.
-func (p *program) some() {
+func (p *simulation) writeRandomLines() {
 	p.finishLine()
 	var b strings.Builder
 	for range p.r.IntN(40) {
@@ -74,22 +74,22 @@ func (p *program) some() {
 	if p.r.IntN(3) == 0 {
 		fmt.Fprintf(&b, "line %d", p.written)
 		p.written++
-		p.begun = true
+		p.inLine = true
 	}
-	p.put(b.String())
-	p.say("written up to %d", p.written)
+	p.writeText(b.String())
+	p.tracef("written up to %d", p.written)
 }
 
 // exists reports whether there is a file.
-func (p *program) exists(name string) bool {
+func (p *simulation) exists(name string) bool {
 	_, err := os.Stat(p.path(name))
 	return err == nil
 }
 
 // rotate does what logrotate does.
-func (p *program) rotate() {
+func (p *simulation) rotate() {
 	if !p.unseen {
-		p.some()
+		p.writeRandomLines()
 		p.finishLine()
 		p.writeLine()
 		p.observe()
@@ -102,34 +102,34 @@ func (p *program) rotate() {
 		}
 	}
 	if p.exists(p.oldDir+"app.log.2") && p.r.IntN(2) == 0 {
-		p.pack(p.oldDir + "app.log.2")
-		p.say("packed app.log.2")
+		p.compress(p.oldDir + "app.log.2")
+		p.tracef("packed app.log.2")
 	}
 	if p.copies {
 		p.finishLine()
 		p.copyTruncate("app.log", p.oldDir+"app.log.1")
-		p.say("copied and truncated")
+		p.tracef("copied and truncated")
 		return
 	}
 	p.rename("app.log", p.oldDir+"app.log.1")
-	p.say("renamed")
+	p.tracef("renamed")
 	for range p.r.IntN(3) { // it goes on writing to the old file
 		if p.r.IntN(2) == 0 {
-			p.pass(tick)
+			p.advance(tick)
 		}
-		p.some()
+		p.writeRandomLines()
 	}
 	p.reopen()
-	p.say("reopened")
+	p.tracef("reopened")
 }
 
-func (p *program) writeLine() {
-	p.put(fmt.Sprintf("line %d end\n", p.written))
+func (p *simulation) writeLine() {
+	p.writeText(fmt.Sprintf("line %d end\n", p.written))
 	p.written++
 }
 
 // observe lets a living process poll and try one batch.
-func (p *program) observe() {
+func (p *simulation) observe() {
 	for alive := false; !alive; alive = !p.sink.dead {
 		if p.sink.dead {
 			p.restart()
@@ -138,10 +138,10 @@ func (p *program) observe() {
 			p.clock = p.clock.Add(tick)
 			p.Tailer.targets.lost = true
 			p.poll(p.clock)
-			_, _ = p.step(p.t.Context(), noRetry)
+			_, _ = p.forwardBatch(p.t.Context(), noRetry)
 		}
 	}
-	p.say("observed")
+	p.tracef("observed")
 }
 
 const (
@@ -151,8 +151,8 @@ const (
 
 func nightlyName(day int) string { return fmt.Sprintf("backup-2026030%d.log", day) }
 
-// disturb changes the files around the log, or replaces it by a copy.
-func (p *program) disturb() {
+// changeNeighbours changes the files around the log, or replaces it by a copy.
+func (p *simulation) changeNeighbours() {
 	switch n := p.r.IntN(4); {
 	case n == 0:
 		p.write("app.log.3307", "line of a neighbour\n")
@@ -162,7 +162,7 @@ func (p *program) disturb() {
 		}
 		p.days++
 		p.write(nightlyName(p.days), nightlyText)
-		p.say("nightly file %d", p.days)
+		p.tracef("nightly file %d", p.days)
 	case n == 2:
 		p.finishLine()
 		p.writeLine()
@@ -170,17 +170,17 @@ func (p *program) disturb() {
 		p.replace("app.log", "")
 		p.reopen()
 		p.observe()
-		p.say("replaced by a copy")
+		p.tracef("replaced by a copy")
 	case n == 3:
 		b, err := os.ReadFile(p.path("app.log"))
-		p.do(err)
+		p.must(err)
 		p.write("app.log.4000", string(b)+"line of an excluded copy\n")
 	}
 }
 
 // Whatever happens to the files, to the process and to the receiver, each selected file delivers
 // each line once, the lines of a log are in order, and no other file is read.
-func TestEachLineComesOnceAndInOrder(t *testing.T) {
+func TestEachLineIsDeliveredOnceAndInOrder(t *testing.T) {
 	seeds := uint64(long.Pick(450, 2000))
 	if testing.Short() {
 		seeds = 30
@@ -192,7 +192,7 @@ func TestEachLineComesOnceAndInOrder(t *testing.T) {
 }
 
 func playHistory(t *testing.T, seed uint64) {
-	p := &program{r: rand.New(rand.NewPCG(seed, 2))}
+	p := &simulation{r: rand.New(rand.NewPCG(seed, 2))}
 	names, hasRotated, hasLink := []string{"app.log"}, p.r.IntN(2) == 0, p.r.IntN(3) == 0
 	if seed%3 == 2 {
 		p.oldDir = "old/"
@@ -203,33 +203,33 @@ func playHistory(t *testing.T, seed uint64) {
 		}
 	}
 	p.copies, p.unseen = p.r.IntN(2) == 0, hasRotated && !hasLink
-	p.rig = newRig(t, Settings{Format: "gz"})
-	p.do(os.Mkdir(p.path("old"), 0o700))
+	p.fixture = newFixture(t, Settings{Format: "gz"})
+	p.must(os.Mkdir(p.path("old"), 0o700))
 	if p.exclude = "*.4000"; hasLink {
-		p.do(os.Symlink("app.log", p.path("link.log")))
+		p.must(os.Symlink("app.log", p.path("link.log")))
 		names = append(names, "link.log")
 	}
-	p.aim(names...)
-	p.sink.had = map[lineID]bool{}
-	p.open1()
-	p.pass(tick)
+	p.selectFiles(names...)
+	p.sink.seen = map[lineID]bool{}
+	p.openLog()
+	p.advance(tick)
 	for range 50 {
-		p.act()
+		p.runRandomAction()
 	}
 	p.finishLine()
 	for range 4 {
-		p.pass(time.Minute)
+		p.advance(time.Minute)
 	}
 	p.fd.Close()
 	p.restart()
-	p.pass(time.Minute)
-	p.pass(time.Minute)
+	p.advance(time.Minute)
+	p.advance(time.Minute)
 	if err := p.checkLines(hasLink); err != nil {
-		t.Fatalf("seed %d, rotated %t in %q, link %t: %v\n%s", seed, hasRotated, p.oldDir, hasLink, err, strings.Join(p.log, "\n"))
+		t.Fatalf("seed %d, rotated %t in %q, link %t: %v\n%s", seed, hasRotated, p.oldDir, hasLink, err, strings.Join(p.trace, "\n"))
 	}
 }
 
-func (p *program) checkLines(hasLink bool) error {
+func (p *simulation) checkLines(hasLink bool) error {
 	byFile, rotated := map[string][]string{}, []string(nil)
 	for i, name := range p.sink.files {
 		if byFile[name] = append(byFile[name], p.sink.lines[i]); strings.HasPrefix(name, "app.log") {
@@ -250,47 +250,47 @@ func (p *program) checkLines(hasLink bool) error {
 	if !slices.IsSortedFunc(byFile["app.log"], compare) {
 		return errors.New("the lines of app.log are out of order")
 	}
-	if err := numbered(byFile["link.log"], p.written); hasLink && err != nil {
+	if err := checkNumbering(byFile["link.log"], p.written); hasLink && err != nil {
 		return fmt.Errorf("link.log: %w", err)
 	}
 	slices.SortStableFunc(rotated, compare)
-	return numbered(rotated, p.written)
+	return checkNumbering(rotated, p.written)
 }
 
-// act lets one thing happen.
-func (p *program) act() {
+// runRandomAction lets one thing happen.
+func (p *simulation) runRandomAction() {
 	if p.sink.dead {
 		p.restart()
-		p.say("started again")
+		p.tracef("started again")
 	}
 	switch n := p.r.IntN(25); {
 	case n >= 21:
-		p.disturb()
+		p.changeNeighbours()
 	case n < 8:
-		p.some()
+		p.writeRandomLines()
 	case n < 10:
 		p.rotate()
 	case n < 12:
 		p.clock = p.clock.Add(tick)
 		p.poll(p.clock) // the receiver takes nothing: only the other goroutine runs
-		p.say("looked")
+		p.tracef("looked")
 	case n < 13:
 		p.restart()
-		p.say("killed")
+		p.tracef("killed")
 	case n < 14:
 		p.killAt(p.r.IntN(4), p.r.IntN(100))
-		p.say("to be killed")
+		p.tracef("to be killed")
 	case n < 15:
-		p.sink.refuse = 1 + p.r.IntN(3)
-		p.say("refusing")
+		p.sink.rejections = 1 + p.r.IntN(3)
+		p.tracef("refusing")
 	default:
-		p.pass(tick)
-		p.say("passed up to %d", len(p.sink.lines))
+		p.advance(tick)
+		p.tracef("passed up to %d", len(p.sink.lines))
 	}
 }
 
-// numbered returns an error unless lines are whole, and numbered from 0 to before n.
-func numbered(lines []string, n int) error {
+// checkNumbering returns an error unless lines are whole, and numbered from 0 to before n.
+func checkNumbering(lines []string, n int) error {
 	for i, line := range lines {
 		var got int
 		if _, err := fmt.Sscanf(line, "line %d", &got); err != nil || got != i || !strings.HasSuffix(line, " end") {

@@ -34,7 +34,7 @@ func (t *Tailer) admitFile(f *file, now time.Time) error {
 		defer t.findRotatedFiles(f.log, now)
 	}
 	if p := t.findByInode(f); p != nil {
-		t.resume(f, p)
+		t.resumeFile(f, p)
 		return nil
 	}
 	return t.identifyContent(f, now)
@@ -48,7 +48,7 @@ func (t *Tailer) findByInode(f *file) (found *position) {
 		case t.findReader(p) != nil:
 		case !f.isFileOf(p): // it was truncated, or its inode was reused
 			t.releasePosition(p)
-		case other != nil && other != f.target && (leadsTo(p.path, f.id) || t.isSecondName(other.log)):
+		case other != nil && other != f.target && (resolvesTo(p.path, f.id) || t.isSecondName(other.log)):
 		case found == nil || isCloser(p.path, found.path, f.path):
 			found = p
 		}
@@ -78,7 +78,7 @@ func (t *Tailer) findReader(p *position) *file {
 
 // releasePosition records that the file of p no longer has its content.
 func (t *Tailer) releasePosition(p *position) {
-	if t.store.assign(p, inode{}); p.isEmpty() {
+	if t.store.setInode(p, inode{}); p.isEmpty() {
 		t.store.drop(p)
 	}
 }
@@ -94,11 +94,11 @@ func (t *Tailer) identifyContent(f *file, now time.Time) error {
 		t.findRotatedFiles(f.log, now)
 		p, wait = t.findOriginal(f, now)
 	}
-	if p == nil && !wait && f.isUndecided() {
+	if p == nil && !wait && f.isUnidentified() {
 		p, wait = t.cfg.Circle.findPosition(t, f, now)
 	}
 	switch {
-	case !f.isUndecided(): // the search has found it as the copy of another file
+	case !f.isUnidentified(): // the search has found it as the copy of another file
 	case wait:
 		t.waiting[f] = true
 	case p == nil:
@@ -106,7 +106,7 @@ func (t *Tailer) identifyContent(f *file, now time.Time) error {
 	case t.findReader(p) != nil:
 		t.replaceFile(t.findReader(p), f)
 	default:
-		t.resume(f, p)
+		t.resumeFile(f, p)
 	}
 	return nil
 }
@@ -161,7 +161,7 @@ func (t *Tailer) findOriginal(f *file, now time.Time) (*position, bool) {
 			t.verifyContent(original, now)
 		}
 		switch original := t.findReader(p); {
-		case !f.isUndecided():
+		case !f.isUnidentified():
 			return nil, false
 		case t.store.byKey[p.key] != p: // it was empty
 		case original != nil:
@@ -180,9 +180,9 @@ func (t *Tailer) findOriginal(f *file, now time.Time) (*position, bool) {
 
 // hasFile reports whether the file of p, which is closed, still exists beside its log or beside f.
 func (t *Tailer) hasFile(p *position, f *file, now time.Time) bool {
-	paths := slices.Concat(t.listing.listRelatives(f.path, now), t.listing.listRelatives(p.path, now), []string{p.path, trimRotation(p.path)})
+	paths := slices.Concat(t.dirs.listRelatives(f.path, now), t.dirs.listRelatives(p.path, now), []string{p.path, trimRotation(p.path)})
 	return slices.ContainsFunc(paths, func(path string) bool {
-		return path != f.path && leadsTo(path, p.id) && t.inspectFile(path, now, func(g *file) bool { return g.isFileOf(p) })
+		return path != f.path && resolvesTo(path, p.id) && t.inspectFile(path, now, func(g *file) bool { return g.isFileOf(p) })
 	})
 }
 
@@ -196,7 +196,7 @@ func (t *Tailer) startFile(f *file, now time.Time) error {
 		t.closeFile(f)
 		return err
 	}
-	at := max(f.modified, f.born)
+	at := max(f.modified, f.birthTime)
 	if f.size == 0 {
 		at = max(at, now.UnixNano())
 	}
@@ -209,8 +209,8 @@ func (t *Tailer) startFile(f *file, now time.Time) error {
 	return nil
 }
 
-// resume continues f at a position.
-func (t *Tailer) resume(f *file, p *position) {
+// resumeFile continues f at a position.
+func (t *Tailer) resumeFile(f *file, p *position) {
 	t.assignPosition(p, f)
 	f.setPosition(p)
 	off := p.off
@@ -236,15 +236,15 @@ func (t *Tailer) resume(f *file, p *position) {
 	if l := t.logs[p.path]; l != nil && (f.target == nil || canRotateTo(p.path, f.target.path)) {
 		f.log = l
 	} else if p.path != f.log.path {
-		t.store.move(p, f.log.path)
+		t.store.moveToLog(p, f.log.path)
 	}
 	t.followFile(f, f.log)
 }
 
 func (t *Tailer) assignPosition(p *position, f *file) {
-	if p.id != f.id || p.at < f.born {
-		p.at = max(p.at, f.born)
-		t.store.assign(p, f.id)
+	if p.id != f.id || p.at < f.birthTime {
+		p.at = max(p.at, f.birthTime)
+		t.store.setInode(p, f.id)
 	}
 }
 
@@ -272,7 +272,7 @@ func (t *Tailer) moveToTarget(f *file) {
 	old.removeFile(f)
 	old.updateProgress(t.now())
 	t.retireLog(old)
-	t.store.move(f.pos, f.target.path)
+	t.store.moveToLog(f.pos, f.target.path)
 	t.followFile(f, f.target.log)
 }
 
@@ -282,16 +282,16 @@ func (t *Tailer) retryWaiting(now time.Time) {
 	t.waiting = map[*file]bool{}
 	for f := range waiting {
 		switch {
-		case !f.isUndecided():
+		case !f.isUnidentified():
 		case f.target == nil:
 			t.closeFile(f)
 		default:
-			t.reidentify(f, now)
+			t.reidentifyFile(f, now)
 		}
 	}
 }
 
-func (t *Tailer) reidentify(f *file, now time.Time) {
+func (t *Tailer) reidentifyFile(f *file, now time.Time) {
 	if info, err := statFile(f.fd); err == nil {
 		f.setInfo(info, now)
 	}
@@ -352,5 +352,5 @@ func (t *Tailer) restartFile(f *file, now time.Time) {
 	f.isRewritten = wasEmpty && info.modified-p.at > int64(saveTime)
 	f.hole = hole{afterTruncation: !wasEmpty || f.hole.afterTruncation}
 	f.seek(0)
-	t.reidentify(f, now)
+	t.reidentifyFile(f, now)
 }

@@ -14,10 +14,10 @@ import (
 )
 
 // expectFiles waits until every file is decided, and compares the number of lines by file name.
-func (r *rig) expectFiles(want map[string]int) {
+func (r *fixture) expectFiles(want map[string]int) {
 	r.t.Helper()
 	for range 4 {
-		r.pass(20 * time.Second)
+		r.advance(20 * time.Second)
 	}
 	got := map[string]int{}
 	for _, name := range r.sink.files {
@@ -31,87 +31,87 @@ func (r *rig) expectFiles(want map[string]int) {
 // Each change follows 200 delivered lines of app.log, while the Tailer runs and while it is stopped.
 func TestContentDecidesWhereAFileIsRead(t *testing.T) {
 	type counts = map[string]int
-	f := func(name string, change func(*rig), want counts, others ...string) {
+	f := func(name string, change func(*fixture), want counts, others ...string) {
 		t.Helper()
 		for _, stopped := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, ", stopped ", stopped), func(t *testing.T) {
-				r := newRig(t, Settings{})
+				r := newFixture(t, Settings{})
 				r.exclude = "*.9"
-				r.aim(append(others, "app.log")...)
+				r.selectFiles(append(others, "app.log")...)
 				r.write("app.log", lines(0, 200))
-				r.pass(tick)
+				r.advance(tick)
 				if change(r); stopped {
 					r.restart()
 				}
-				r.pass(tick)
+				r.advance(tick)
 				r.expectFiles(want)
 				r.restart()
 				r.expectFiles(want)
 			})
 		}
 	}
-	f("longer copy", func(r *rig) { r.replace("app.log", lines(200, 210)) }, counts{"app.log": 210})
+	f("longer copy", func(r *fixture) { r.replace("app.log", lines(200, 210)) }, counts{"app.log": 210})
 	for _, backup := range []string{"app.log~", "app.log.bak"} {
-		f("editor with "+backup, func(r *rig) { r.rename("app.log", backup); r.write("app.log", lines(0, 201)) }, counts{"app.log": 201})
+		f("editor with "+backup, func(r *fixture) { r.rename("app.log", backup); r.write("app.log", lines(0, 201)) }, counts{"app.log": 201})
 	}
-	f("editor in place", func(r *rig) { r.truncate("app.log"); r.pass(tick); r.write("app.log", lines(0, 201)) }, counts{"app.log": 201})
-	f("slow restore", func(r *rig) {
+	f("editor in place", func(r *fixture) { r.truncate("app.log"); r.advance(tick); r.write("app.log", lines(0, 201)) }, counts{"app.log": 201})
+	f("slow restore", func(r *fixture) {
 		r.remove("app.log")
 		r.write("app.log", lines(0, 150))
-		r.pass(tick)
+		r.advance(tick)
 		r.write("app.log", lines(150, 210))
 	}, counts{"app.log": 210})
-	f("emptied and written again", func(r *rig) {
+	f("emptied and written again", func(r *fixture) {
 		r.truncate("app.log")
-		r.pass(tick)
-		r.pass(time.Second)
+		r.advance(tick)
+		r.advance(time.Second)
 		r.write("app.log", lines(0, 200))
 	}, counts{"app.log": 400})
-	f("rotated and written again", func(r *rig) { r.rename("app.log", "app.log.1"); r.write("app.log", lines(0, 200)) }, counts{"app.log": 400})
-	f("selected copy", func(r *rig) { r.write("app.log.1", lines(0, 200)) }, counts{"app.log": 200, "app.log.1": 200}, "app.log.1")
-	f("similar name", func(r *rig) { r.write("app-10.20.30.41.log", lines(0, 3)) }, counts{"app.log": 200, "app-10.20.30.41.log": 3}, "app-10.20.30.41.log")
-	f("later link", func(r *rig) { r.do(os.Symlink("app.log", r.path("link"))) }, counts{"app.log": 200, "link": 200}, "link")
-	f("new name", func(r *rig) { r.rename("app.log", "other.log"); r.write("other.log", lines(200, 203)) }, counts{"app.log": 200, "other.log": 3}, "other.log")
-	f("late writer", func(r *rig) {
+	f("rotated and written again", func(r *fixture) { r.rename("app.log", "app.log.1"); r.write("app.log", lines(0, 200)) }, counts{"app.log": 400})
+	f("selected copy", func(r *fixture) { r.write("app.log.1", lines(0, 200)) }, counts{"app.log": 200, "app.log.1": 200}, "app.log.1")
+	f("similar name", func(r *fixture) { r.write("app-10.20.30.41.log", lines(0, 3)) }, counts{"app.log": 200, "app-10.20.30.41.log": 3}, "app-10.20.30.41.log")
+	f("later link", func(r *fixture) { r.must(os.Symlink("app.log", r.path("link"))) }, counts{"app.log": 200, "link": 200}, "link")
+	f("new name", func(r *fixture) { r.rename("app.log", "other.log"); r.write("other.log", lines(200, 203)) }, counts{"app.log": 200, "other.log": 3}, "other.log")
+	f("late writer", func(r *fixture) {
 		r.write("app.log", lines(200, 202))
 		r.rename("app.log", "app.log.1")
-		r.pass(tick)
+		r.advance(tick)
 		r.write("app.log.1", lines(202, 205))
 	}, counts{"app.log": 202, "app.log.1": 3}, "app.log.1")
-	f("neighbour with the same start", func(r *rig) {
+	f("neighbour with the same start", func(r *fixture) {
 		r.write("app.log.3307", lines(0, 190)+lines(500, 600))
 		r.truncate("app.log")
 	}, counts{"app.log": 200})
 	for _, selected := range [][]string{nil, {"app.1.log"}} {
-		f(fmt.Sprint("index before the extension ", selected), func(r *rig) {
+		f(fmt.Sprint("index before the extension ", selected), func(r *fixture) {
 			r.write("app.log", lines(200, 210))
 			r.copyTruncate("app.log", "app.1.log")
 		}, counts{"app.log": 210}, selected...)
 	}
-	f("excluded copy", func(r *rig) { r.write("app.log", lines(200, 210)); r.copyTruncate("app.log", "app.log.9") }, counts{"app.log": 200})
-	f("excluded new name", func(r *rig) {
+	f("excluded copy", func(r *fixture) { r.write("app.log", lines(200, 210)); r.copyTruncate("app.log", "app.log.9") }, counts{"app.log": 200})
+	f("excluded new name", func(r *fixture) {
 		r.write("app.log", lines(200, 202))
 		r.rename("app.log", "app.log.9")
-		r.pass(tick)
+		r.advance(tick)
 		r.write("app.log.9", lines(202, 205))
 	}, counts{"app.log": 202})
 }
 
 func TestOlderNeighbourWithTheSameHeaderIsNotRead(t *testing.T) {
-	r := newRig(t, Settings{})
+	r := newFixture(t, Settings{})
 	r.write("app.log.1", "time,value\n")
-	r.pass(time.Minute)
+	r.advance(time.Minute)
 	r.write("app.log", "time,value\n")
-	r.pass(tick)
+	r.advance(tick)
 	r.write("app.log.1", "1,2\n")
 	r.truncate("app.log")
 	r.expectFiles(map[string]int{"app.log": 1})
 }
 
 func TestUnseenRotatedFileIsReportedAndNotRead(t *testing.T) {
-	r := newRig(t, Settings{})
+	r := newFixture(t, Settings{})
 	r.write("app.log", lines(0, 2))
-	r.pass(tick)
+	r.advance(tick)
 	r.rename("app.log", "app.log.2")
 	r.write("app.log.1", lines(2, 4))
 	r.write("app.log", lines(4, 6))
@@ -124,34 +124,34 @@ func TestUnseenRotatedFileIsReportedAndNotRead(t *testing.T) {
 }
 
 // writeAt writes without changing the time of the file, as mmap may.
-func (r *rig) writeAt(name string, off int, text string) {
+func (r *fixture) writeAt(name string, off int, text string) {
 	r.t.Helper()
 	f, err := os.OpenFile(r.path(name), os.O_WRONLY, 0)
-	r.do(err)
+	r.must(err)
 	defer f.Close()
 	info, err := f.Stat()
-	r.do(err)
+	r.must(err)
 	_, err = f.WriteAt([]byte(text), int64(off))
-	r.do(err)
-	r.do(os.Chtimes(r.path(name), info.ModTime(), info.ModTime()))
+	r.must(err)
+	r.must(os.Chtimes(r.path(name), info.ModTime(), info.ModTime()))
 }
 
 func TestZerosAreReadWhenTheyAreFilled(t *testing.T) {
 	for _, first := range []int{0, 3, 300} {
 		for _, delay := range []time.Duration{time.Second, time.Minute} {
-			r := newRig(t, Settings{})
+			r := newFixture(t, Settings{})
 			r.write("app.log", lines(0, first)+strings.Repeat("\x00", len(lines(first, first+2)))+lines(first+2, first+3))
-			r.pass(tick)
-			r.pass(delay)
+			r.advance(tick)
+			r.advance(delay)
 			r.writeAt("app.log", len(lines(0, first)), lines(first, first+2))
 			r.write("app.log", lines(first+3, first+4))
-			r.pass(tick)
+			r.advance(tick)
 			r.restart()
-			r.pass(time.Minute)
+			r.advance(time.Minute)
 			if all := upTo(first + 4); delay < holeTimeout {
-				r.expect(all...)
+				r.expectLines(all...)
 			} else {
-				r.expect(append(all[:first], all[first+2:]...)...)
+				r.expectLines(append(all[:first], all[first+2:]...)...)
 			}
 		}
 	}
@@ -159,20 +159,20 @@ func TestZerosAreReadWhenTheyAreFilled(t *testing.T) {
 
 func TestPreallocatedFileIsFollowed(t *testing.T) {
 	for _, fromEnd := range []bool{false, true} {
-		r := newRig(t, Settings{FromEnd: fromEnd})
+		r := newFixture(t, Settings{FromEnd: fromEnd})
 		r.write("app.log", "line 0\n"+strings.Repeat("\x00", 3<<20))
 		r.started = r.clock.Add(time.Second)
 		for n := 1; n < 6; n++ {
-			r.pass(time.Hour)
+			r.advance(time.Hour)
 			r.writeAt("app.log", len(lines(0, n)), lines(n, n+1))
-			if r.pass(tick); n%2 == 0 {
+			if r.advance(tick); n%2 == 0 {
 				r.restart()
 			}
 		}
 		if want := upTo(6); fromEnd {
-			r.expect(want[1:]...)
+			r.expectLines(want[1:]...)
 		} else {
-			r.expect(want...)
+			r.expectLines(want...)
 		}
 		if behind := r.Status()[0].Behind; behind != 0 {
 			t.Errorf("the log is %d bytes behind", behind)
@@ -181,23 +181,23 @@ func TestPreallocatedFileIsFollowed(t *testing.T) {
 }
 
 func TestRestOfADatedFileIsReadAfterItsCompression(t *testing.T) {
-	r := newRig(t, Settings{}, "app-20260301.log")
+	r := newFixture(t, Settings{}, "app-20260301.log")
 	r.write("app-20260301.log", lines(0, 100))
-	r.pass(tick)
+	r.advance(tick)
 	r.write("app-20260301.log", lines(100, 110))
-	r.pack("app-20260301.log")
+	r.compress("app-20260301.log")
 	r.restart()
 	r.expectFiles(map[string]int{"app-20260301.log": 110})
 }
 
 func TestRestOfAFileIsReadWhereverItWasMoved(t *testing.T) {
 	for to, want := range map[string]int{"2026-12-26.txt": 115, "old/app.log.1": 115, "excluded.9": 105} {
-		r := newRig(t, Settings{})
+		r := newFixture(t, Settings{})
 		r.exclude = "*.9"
-		r.aim("app.log")
-		r.do(os.Mkdir(r.path("old"), 0o700))
+		r.selectFiles("app.log")
+		r.must(os.Mkdir(r.path("old"), 0o700))
 		r.write("app.log", lines(0, 100))
-		r.pass(tick)
+		r.advance(tick)
 		r.write("app.log", lines(100, 110))
 		r.rename("app.log", to)
 		r.write("app.log", lines(110, 115))
@@ -207,24 +207,24 @@ func TestRestOfAFileIsReadWhereverItWasMoved(t *testing.T) {
 }
 
 func TestRestOfALinksFormerDestinationIsRead(t *testing.T) {
-	r := newRig(t, Settings{})
+	r := newFixture(t, Settings{})
 	r.write("app.log.20261225", lines(0, 100))
-	r.do(os.Symlink("app.log.20261225", r.path("app.log")))
-	r.pass(tick)
+	r.must(os.Symlink("app.log.20261225", r.path("app.log")))
+	r.advance(tick)
 	r.write("app.log.20261225", lines(100, 110))
 	r.write("app.log.20261226", lines(110, 115))
 	r.remove("app.log")
-	r.do(os.Symlink("app.log.20261226", r.path("app.log")))
+	r.must(os.Symlink("app.log.20261226", r.path("app.log")))
 	r.restart()
-	r.pass(tick)
-	r.expect(upTo(115)...)
+	r.advance(tick)
+	r.expectLines(upTo(115)...)
 }
 
 func TestUnsupportedArchiveIsReported(t *testing.T) {
-	r := newRig(t, Settings{})
+	r := newFixture(t, Settings{})
 	r.write("app.log", lines(0, 100))
-	r.pass(tick)
-	r.pass(tick)
+	r.advance(tick)
+	r.advance(tick)
 	r.write("app.log", lines(100, 110))
 	r.write("app.log.1.xz", "\xfd7zXZ\x00")
 	r.truncate("app.log")
@@ -232,36 +232,36 @@ func TestUnsupportedArchiveIsReported(t *testing.T) {
 	r.restart()
 	var logged bytes.Buffer
 	r.cfg.Log = slog.New(slog.NewTextHandler(&logged, nil))
-	if r.pass(tick); !strings.Contains(logged.String(), "compression is not supported") {
+	if r.advance(tick); !strings.Contains(logged.String(), "compression is not supported") {
 		t.Errorf("the log is %q", logged.String())
 	}
 }
 
 // logrotate with delaycompress creates app.log.1.gz, and renames it at once.
 func TestArchiveThatWasOpenedEmptyIsNotReadAgain(t *testing.T) {
-	r := newRig(t, Settings{Format: "gz"}, "app.log.1", "app.log.1.gz")
+	r := newFixture(t, Settings{Format: "gz"}, "app.log.1", "app.log.1.gz")
 	r.write("app.log.1", lines(0, 100))
-	r.pass(tick)
+	r.advance(tick)
 	r.write("app.log.1.gz", "")
-	r.pass(tick)
-	r.pack("app.log.1")
+	r.advance(tick)
+	r.compress("app.log.1")
 	r.rename("app.log.1.gz", "app.log.2.gz")
-	r.pass(tick)
-	r.pass(time.Second)
-	r.aim("app.log.2.gz")
+	r.advance(tick)
+	r.advance(time.Second)
+	r.selectFiles("app.log.2.gz")
 	r.expectFiles(map[string]int{"app.log.1": 100})
 }
 
 func TestRestOfACopyInASubdirectoryIsRead(t *testing.T) {
 	for _, compressed := range []bool{false, true} {
-		r := newRig(t, Settings{})
-		r.do(os.Mkdir(r.path("old"), 0o700))
+		r := newFixture(t, Settings{})
+		r.must(os.Mkdir(r.path("old"), 0o700))
 		r.write("app.log", lines(0, 100))
-		r.pass(tick)
+		r.advance(tick)
 		r.write("app.log", lines(100, 110))
 		r.write("old/app.log.2", lines(0, 90)+lines(500, 600))
 		if r.copyTruncate("app.log", "old/app.log.1"); compressed {
-			r.pack("old/app.log.1")
+			r.compress("old/app.log.1")
 		}
 		r.write("app.log", lines(110, 115))
 		r.restart()
@@ -273,27 +273,27 @@ func TestSelectedCopyInAnotherDirectoryContinuesItsLog(t *testing.T) {
 	for _, to := range []string{"logs/old/app.log.1", "archive/app.log.1"} {
 		for _, when := range []string{"running", "stopped", "selected later", "seen before the truncation"} {
 			t.Run(to+", "+when, func(t *testing.T) {
-				r := newRig(t, Settings{}, "logs/app.log")
-				r.do(os.MkdirAll(r.path("logs/old"), 0o700))
-				r.do(os.Mkdir(r.path("archive"), 0o700))
+				r := newFixture(t, Settings{}, "logs/app.log")
+				r.must(os.MkdirAll(r.path("logs/old"), 0o700))
+				r.must(os.Mkdir(r.path("archive"), 0o700))
 				r.write("logs/app.log", lines(0, 100))
-				r.pass(tick)
+				r.advance(tick)
 				r.write("logs/app.log", lines(100, 110))
 				if when == "seen before the truncation" {
 					r.write(to, lines(0, 110))
-					r.aim("logs/app.log", to)
-					r.pass(tick)
+					r.selectFiles("logs/app.log", to)
+					r.advance(tick)
 				}
 				r.copyTruncate("logs/app.log", to)
 				r.write("logs/app.log", lines(110, 115))
 				if when == "selected later" {
-					r.pass(tick)
-					r.pass(10 * time.Second)
+					r.advance(tick)
+					r.advance(10 * time.Second)
 				}
-				if r.aim("logs/app.log", to); when == "stopped" {
+				if r.selectFiles("logs/app.log", to); when == "stopped" {
 					r.restart()
 				}
-				r.pass(tick)
+				r.advance(tick)
 				r.expectFiles(map[string]int{"app.log": 115})
 				r.restart()
 				r.expectFiles(map[string]int{"app.log": 115})
@@ -308,11 +308,11 @@ func TestEqualFileOfAnotherDirectoryIsReadFromItsStart(t *testing.T) {
 		truncate bool
 	}{"short content": {3, true}, "original is unchanged": {200, false}} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, Settings{}, "a/app.log", "b/app.log.1")
-			r.do(os.Mkdir(r.path("a"), 0o700))
-			r.do(os.Mkdir(r.path("b"), 0o700))
+			r := newFixture(t, Settings{}, "a/app.log", "b/app.log.1")
+			r.must(os.Mkdir(r.path("a"), 0o700))
+			r.must(os.Mkdir(r.path("b"), 0o700))
 			r.write("a/app.log", lines(0, c.lines))
-			r.pass(tick)
+			r.advance(tick)
 			if r.write("b/app.log.1", lines(0, c.lines)); c.truncate {
 				r.truncate("a/app.log")
 			}
@@ -323,9 +323,9 @@ func TestEqualFileOfAnotherDirectoryIsReadFromItsStart(t *testing.T) {
 
 func TestNumberedLogsWithEqualLinesAreEachRead(t *testing.T) {
 	for first, second := range map[string]string{"job.1.log": "job.2.log", "job.log.1": "job.log.2"} {
-		r := newRig(t, Settings{}, first, second)
+		r := newFixture(t, Settings{}, first, second)
 		r.write(first, lines(0, 200))
-		r.pass(tick)
+		r.advance(tick)
 		r.write(second, lines(0, 220))
 		r.remove(first)
 		r.restart()
@@ -334,12 +334,12 @@ func TestNumberedLogsWithEqualLinesAreEachRead(t *testing.T) {
 }
 
 func TestRotatedFileBesideItsOwnLogIsNoCopyFromElsewhere(t *testing.T) {
-	r := newRig(t, Settings{}, "a/app.log", "b/app.log", "b/app.log.1")
-	r.do(os.Mkdir(r.path("a"), 0o700))
-	r.do(os.Mkdir(r.path("b"), 0o700))
+	r := newFixture(t, Settings{}, "a/app.log", "b/app.log", "b/app.log.1")
+	r.must(os.Mkdir(r.path("a"), 0o700))
+	r.must(os.Mkdir(r.path("b"), 0o700))
 	r.write("a/app.log", lines(0, 200))
 	r.write("b/app.log", lines(500, 501))
-	r.pass(tick)
+	r.advance(tick)
 	r.truncate("a/app.log")
 	r.write("b/app.log.1", lines(0, 220))
 	r.expectFiles(map[string]int{"app.log": 201, "app.log.1": 220})
@@ -350,10 +350,10 @@ func TestArchiveIsRecognizedAfterItsFirstByte(t *testing.T) {
 	w := gzip.NewWriter(&archive)
 	fmt.Fprint(w, lines(0, 400))
 	w.Close()
-	r := newRig(t, Settings{Format: "gz"}, "app.log.1.gz")
+	r := newFixture(t, Settings{Format: "gz"}, "app.log.1.gz")
 	r.write("app.log.1.gz", archive.String()[:1])
-	r.pass(tick)
+	r.advance(tick)
 	r.write("app.log.1.gz", archive.String()[1:])
 	r.expectFiles(map[string]int{"app.log.1.gz": 400})
-	r.expect(upTo(400)...)
+	r.expectLines(upTo(400)...)
 }

@@ -12,11 +12,11 @@ import (
 // metrics are those of a Tailer. The first four have the names and kinds that Alloy gives
 // them, so that its dashboards work.
 type metrics struct {
-	t       *Tailer
-	cut     prometheus.Counter
-	refused prometheus.Counter
-	givenUp prometheus.Counter
-	deleted prometheus.Gauge
+	t            *Tailer
+	cutLines     prometheus.Counter
+	rejections   prometheus.Counter
+	droppedBytes prometheus.Counter
+	deletedBytes prometheus.Gauge
 
 	unsaved atomic.Pointer[string] // why positions cannot be written
 }
@@ -37,23 +37,23 @@ func newMetrics(t *Tailer) *metrics {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: prefix + name, Help: help})
 	}
 	return &metrics{
-		t:       t,
-		cut:     counter("cut_lines_total", "Pieces of lines that were longer than a mebibyte."),
-		refused: counter("refused_appends_total", "How often a receiver refused lines. They are given to it again."),
-		givenUp: counter("given_up_bytes_total", "Bytes of deleted files that were not read, because the files kept too much of the disk."),
-		deleted: prometheus.NewGauge(prometheus.GaugeOpts{
+		t:            t,
+		cutLines:     counter("cut_lines_total", "Pieces of lines that were longer than a mebibyte."),
+		rejections:   counter("refused_appends_total", "How often a receiver refused lines. They are given to it again."),
+		droppedBytes: counter("given_up_bytes_total", "Bytes of deleted files that were not read, because the files kept too much of the disk."),
+		deletedBytes: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: prefix + "deleted_bytes", Help: "Bytes on the disk that deleted files keep because they are still read.",
 		}),
 	}
 }
 
-func (m *metrics) own() []prometheus.Collector {
-	return []prometheus.Collector{m.cut, m.refused, m.givenUp, m.deleted}
+func (m *metrics) listCollectors() []prometheus.Collector {
+	return []prometheus.Collector{m.cutLines, m.rejections, m.droppedBytes, m.deletedBytes}
 }
 
 // Losses returns the counter of bytes that were never read, by reason.
 func (t *Tailer) Losses() map[string]prometheus.Collector {
-	return map[string]prometheus.Collector{"deleted_files": t.metrics.givenUp}
+	return map[string]prometheus.Collector{"deleted_files": t.metrics.droppedBytes}
 }
 
 // Describe sends all descriptions.
@@ -61,7 +61,7 @@ func (m *metrics) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{readBytes, fileBytes, readLines, filesActive, behindBytes, behindSeconds} {
 		out <- d
 	}
-	for _, c := range m.own() {
+	for _, c := range m.listCollectors() {
 		c.Describe(out)
 	}
 }
@@ -87,7 +87,7 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 		out <- prometheus.MustNewConstMetric(readLines, prometheus.CounterValue, float64(s.Lines), path)
 	}
 	out <- prometheus.MustNewConstMetric(filesActive, prometheus.GaugeValue, float64(active))
-	for _, c := range m.own() {
+	for _, c := range m.listCollectors() {
 		c.Collect(out)
 	}
 }
@@ -108,13 +108,13 @@ type Status struct {
 
 // Status returns how each log is read, by path. It waits for no file.
 func (t *Tailer) Status() []Status {
-	shown := t.shown.Load()
-	if shown == nil {
+	published := t.published.Load()
+	if published == nil {
 		return nil
 	}
 	now := t.now()
-	list := make([]Status, 0, len(*shown))
-	for _, l := range *shown {
+	list := make([]Status, 0, len(*published))
+	for _, l := range *published {
 		p := &l.state
 		s := Status{
 			Path: l.path, Running: p.running.Load(), Offset: p.read.Load(), Size: p.size.Load(),
@@ -137,16 +137,16 @@ func (t *Tailer) Status() []Status {
 // ListProblems returns the unintended problems of files, each after its path, and the number of all
 // files. Unlike Status it allocates nothing for the other files.
 func (t *Tailer) ListProblems() (problems []string, files int) {
-	shown := t.shown.Load()
-	if shown == nil {
+	published := t.published.Load()
+	if published == nil {
 		return nil, 0
 	}
-	for _, l := range *shown {
+	for _, l := range *published {
 		if p := l.state.problem.Load(); p != nil && p.text != "" && !p.intended {
 			problems = append(problems, l.path+": "+p.text)
 		}
 	}
-	return problems, len(*shown)
+	return problems, len(*published)
 }
 
 // Trouble returns the problem of all files: the sink rejects lines, or positions cannot be

@@ -24,8 +24,8 @@ func (t *Tailer) findMovedFile(l *log, p *position, now time.Time) {
 	}
 	var archives []string
 	for _, name := range slices.Compact([]string{t.resolvePath(l), l.path}) {
-		dir := t.listing.searchDirectory(filepath.Dir(name), now)
-		if path := dir.findInode(p.id); path != "" && isMissing() && !leadsTo(l.path, p.id) && !l.excludes(path) {
+		dir := t.dirs.searchDirectory(filepath.Dir(name), now)
+		if path := dir.findInode(p.id); path != "" && isMissing() && !resolvesTo(l.path, p.id) && !l.excludes(path) {
 			// The target of another name continues the position itself, unless it is that of a link.
 			if t.targets.byPath[path] == nil || canRotateTo(name, path) || t.isSecondName(l) {
 				t.resumeRotated(p, path, (*file).isFileOf, now)
@@ -61,7 +61,7 @@ type searchedDir struct {
 	rotated map[string][]string // paths with a rotated name, by the name of their log
 }
 
-func (c *listing) searchDirectory(dir string, now time.Time) *searchedDir {
+func (c *dirCache) searchDirectory(dir string, now time.Time) *searchedDir {
 	c.expire(now)
 	found, ok := c.searched[dir]
 	if !ok {
@@ -110,7 +110,7 @@ func (d *searchedDir) findInode(id inode) string {
 // listOriginals returns the positions whose content a rotation may have copied to f, the most
 // likely last. A position of another directory must have the first bytes of f. A few bytes, such
 // as a header, suffice only for the parent directory.
-func (s *store) listOriginals(f *file) (list []*position) {
+func (s *positionStore) listOriginals(f *file) (list []*position) {
 	var head position
 	if !s.isRotatedWithoutLog(f.path) || !head.extendHead(f.src, headBytes) {
 		return s.listRelatives(f.path)
@@ -129,7 +129,7 @@ func (s *store) listOriginals(f *file) (list []*position) {
 }
 
 // isRotatedWithoutLog reports whether path has a rotated name, and no current log beside it.
-func (s *store) isRotatedWithoutLog(path string) bool {
+func (s *positionStore) isRotatedWithoutLog(path string) bool {
 	base := trimRotation(path)
 	return base != path && s.findLatest(base) == nil
 }

@@ -85,21 +85,21 @@ func parseIndex(path, base string) int {
 	return -1
 }
 
-// A listing caches directories for one poll.
-type listing struct {
+// A dirCache caches directories for one poll.
+type dirCache struct {
 	at       time.Time
 	dirs     map[string]map[string][]string // by directory, then by trimRotation
 	searched map[string]*searchedDir
 }
 
-func (c *listing) expire(now time.Time) {
+func (c *dirCache) expire(now time.Time) {
 	if c.at != now {
-		*c = listing{at: now, dirs: map[string]map[string][]string{}, searched: map[string]*searchedDir{}}
+		*c = dirCache{at: now, dirs: map[string]map[string][]string{}, searched: map[string]*searchedDir{}}
 	}
 }
 
 // listRelatives returns the other paths that differ from path only by the additions of a rotation.
-func (c *listing) listRelatives(path string, now time.Time) (relatives []string) {
+func (c *dirCache) listRelatives(path string, now time.Time) (relatives []string) {
 	c.expire(now)
 	dir := filepath.Dir(path)
 	if c.dirs[dir] == nil {

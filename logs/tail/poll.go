@@ -26,14 +26,14 @@ func (t *Tailer) poll(now time.Time) time.Time {
 	next := now.Add(maxPollInterval)
 	for i, p := range t.targets.list {
 		if i%targetsPerLock == targetsPerLock-1 {
-			t.yield()
+			t.yieldToReader()
 		}
 		waitsAtHole := p.file != nil && !p.file.closed && p.file.hole.waits
 		if p.notified || t.targets.lost || waitsAtHole || !now.Before(p.next) {
 			t.checkTarget(p, now)
 		}
-		if next = earlier(next, p.next); waitsAtHole {
-			next = earlier(next, now.Add(t.settings.MaxPoll))
+		if next = minTime(next, p.next); waitsAtHole {
+			next = minTime(next, now.Add(t.settings.MaxPoll))
 		}
 	}
 	t.targets.lost = false
@@ -46,29 +46,29 @@ func (t *Tailer) poll(now time.Time) time.Time {
 		t.retryWaiting(now)
 	}
 	if len(t.detached)+len(t.waiting) > 0 {
-		next = earlier(next, now.Add(time.Second))
+		next = minTime(next, now.Add(time.Second))
 	}
 	if t.releaseHeldFiles() {
 		next = now
 	}
 	if now.Sub(t.pruned) > time.Minute {
 		t.pruned = now
-		t.store.restore()
-		t.store.prune(now, func(p *position) bool { return t.findReader(p) != nil || leadsTo(p.path, p.id) })
+		t.store.restoreFile()
+		t.store.prune(now, func(p *position) bool { return t.findReader(p) != nil || resolvesTo(p.path, p.id) })
 	}
 	t.publishLogs()
 	t.wakeReader()
 	return now.Add(max(next.Sub(now), t.settings.MinPoll))
 }
 
-func (t *Tailer) yield() {
+func (t *Tailer) yieldToReader() {
 	t.wakeReader()
 	t.filesMu.Unlock()
 	runtime.Gosched()
 	t.filesMu.Lock()
 }
 
-func earlier(a, b time.Time) time.Time {
+func minTime(a, b time.Time) time.Time {
 	if a.Before(b) {
 		return a
 	}
@@ -87,8 +87,8 @@ func (t *Tailer) wakeReader() {
 // applyUpdates applies the latest settings and targets.
 func (t *Tailer) applyUpdates(now time.Time) {
 	t.mu.Lock()
-	u := t.update
-	t.update.isNew = false
+	u := t.desired
+	t.desired.isNew = false
 	t.mu.Unlock()
 	if !u.isNew {
 		return
@@ -99,7 +99,7 @@ func (t *Tailer) applyUpdates(now time.Time) {
 		for _, files := range t.open {
 			for _, f := range files {
 				if f.compressed == nil {
-					f.chars = t.chars.of(f.src)
+					f.chars = t.chars.detectFrom(f.src)
 				}
 			}
 		}
@@ -115,13 +115,13 @@ func (t *Tailer) applyUpdates(now time.Time) {
 func (t *Tailer) publishLogs() {
 	if t.logsChanged {
 		t.logsChanged = false
-		t.shown.Store(new(slices.SortedFunc(maps.Values(t.logs), func(a, b *log) int { return strings.Compare(a.path, b.path) })))
+		t.published.Store(new(slices.SortedFunc(maps.Values(t.logs), func(a, b *log) int { return strings.Compare(a.path, b.path) })))
 	}
 }
 
 func (t *Tailer) checkTarget(p *target, now time.Time) {
 	p.notified = false
-	t.targets.watch(p, t.notices, now)
+	t.targets.watch(p, t.watcher, now)
 	info, err := statPath(p.path)
 	switch f := p.file; {
 	case err != nil:
@@ -185,7 +185,7 @@ func (t *Tailer) updateFile(f *file, info fileInfo, now time.Time) {
 	}
 	if f.setInfo(info, now) {
 		if f.compressed != nil {
-			f.compressed.retry()
+			f.compressed.resetIfIncomplete()
 		}
 		// The reader notices a truncation itself, unless it is blocked while several happen.
 		if f.pos != nil && (len(t.batch.parts) > 0 || f.log.queued || f.size < f.off || f.pos.isEmpty()) {
@@ -228,7 +228,7 @@ func (t *Tailer) openTarget(p *target, info fileInfo, now time.Time) error {
 // findRenamed returns an open file with this inode that has lost its former name, or nil.
 func (t *Tailer) findRenamed(p *target, id inode, now time.Time) (found *file) {
 	for _, f := range t.open[id] {
-		if old := f.target; old != nil && !leadsTo(old.path, id) {
+		if old := f.target; old != nil && !resolvesTo(old.path, id) {
 			t.detachFile(old, now)
 			t.checkTarget(old, now)
 		}
@@ -248,12 +248,12 @@ func (t *Tailer) checkDetached(f *file, now time.Time) {
 	if f.links == 0 {
 		timeout = deletedTimeout
 	} else if len(f.log.exclusions) > 0 && f.limit == math.MaxInt64 && f.log.excludes(findCurrentPath(f.fd)) {
-		f.limit, f.ending, f.log.inRound = f.size, closeAtEOF, false
+		f.limit, f.closePolicy, f.log.inRound = f.size, closeAtEOF, false
 	}
-	if f.ending == keepOpen && now.Sub(f.changed) > timeout {
-		f.ending = closeAtEOF
+	if f.closePolicy == keepOpen && now.Sub(f.changed) > timeout {
+		f.closePolicy = closeAtEOF
 	}
-	if f.ending != keepOpen {
+	if f.closePolicy != keepOpen {
 		t.enqueue(f.log)
 	}
 }
@@ -277,11 +277,11 @@ func (t *Tailer) limitDeleted() {
 		}
 		sum -= f.blocks
 		if n := f.countUnread(); n > 0 {
-			t.metrics.givenUp.Add(float64(n))
+			t.metrics.droppedBytes.Add(float64(n))
 			t.cfg.Log.Warn("dropped the rest of a deleted file, because deleted files hold too much of the disk",
 				"path", f.log.path, "unread", n, "limit", t.maxDeletedBytes)
 		}
 		t.closeFile(f)
 	}
-	t.metrics.deleted.Set(float64(sum))
+	t.metrics.deletedBytes.Set(float64(sum))
 }

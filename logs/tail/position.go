@@ -24,11 +24,11 @@ const (
 
 // A position says how far some content has been delivered, and how to recognize it.
 type position struct {
-	key  uint64 // in the store; later content has a higher one
-	name uint64 // the ID of its Origin
-	id   inode  // of the file that has the content; zero: unknown
-	path string // of its log
-	off  int64  // of the first line that has not been delivered
+	key      uint64 // in the store; later content has a higher one
+	originID uint64 // the ID of its Origin
+	id       inode  // of the file that has the content; zero: unknown
+	path     string // of its log
+	off      int64  // of the first line that has not been delivered
 
 	head     uint64 // hash of the first headSize bytes
 	headSize int    // at most headBytes
@@ -43,8 +43,8 @@ type position struct {
 	read   int64
 	origin *logs.Origin
 
-	named   bool // path and name have been saved
-	unsaved bool // changed since the last save
+	pathSaved bool // path and name have been saved
+	unsaved   bool // changed since the last save
 }
 
 // isEmpty reports whether p belongs to an empty file, and so cannot identify any content.
@@ -118,7 +118,7 @@ const (
 
 func appendPosition(b []byte, p *position, dropped bool) []byte {
 	flags := byte(0)
-	if !p.named {
+	if !p.pathSaved {
 		flags |= hasPath | hasName
 	}
 	if p.final {
@@ -141,7 +141,7 @@ func appendPosition(b []byte, p *position, dropped bool) []byte {
 	if flags&hasPath != 0 {
 		b = binary.AppendUvarint(b, uint64(len(p.path)))
 		b = append(b, p.path...)
-		b = binary.LittleEndian.AppendUint64(b, p.name)
+		b = binary.LittleEndian.AppendUint64(b, p.originID)
 	}
 	return b
 }
@@ -175,7 +175,7 @@ func (d *decoder) readBytes(n uint64) []byte {
 // decodeRecord applies a record to byKey, and reports whether it is valid.
 func decodeRecord(record []byte, byKey map[uint64]*position) bool {
 	for d := (decoder{b: record}); len(d.b) > 0; {
-		p := &position{key: d.readVarint(), named: true}
+		p := &position{key: d.readVarint(), pathSaved: true}
 		flags := d.readBytes(1)[0]
 		p.id = inode{dev: d.readVarint(), ino: d.readVarint()}
 		p.off = int64(d.readVarint())
@@ -185,12 +185,12 @@ func decodeRecord(record []byte, byKey map[uint64]*position) bool {
 		p.at = int64(d.readVarint())
 		p.final, p.isMoved = flags&isFinal != 0, flags&isMoved != 0
 		if flags&hasPath != 0 {
-			p.path, p.name = string(d.readBytes(d.readVarint())), rand.Uint64()
+			p.path, p.originID = string(d.readBytes(d.readVarint())), rand.Uint64()
 		} else if old := byKey[p.key]; old != nil {
-			p.path, p.name = old.path, old.name
+			p.path, p.originID = old.path, old.originID
 		}
 		if flags&hasName != 0 {
-			p.name = binary.LittleEndian.Uint64(d.readBytes(8))
+			p.originID = binary.LittleEndian.Uint64(d.readBytes(8))
 		}
 		if d.invalid || p.off < 0 || p.headSize < 0 || p.headSize > headBytes || p.path == "" {
 			return false

@@ -10,9 +10,9 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// step reads one batch and forwards it. It returns true if there may be more. After an error the
+// forwardBatch reads one batch and forwards it. It returns true if there may be more. After an error the
 // next step forwards the same batch.
-func (t *Tailer) step(ctx context.Context, stop <-chan struct{}) (more bool, err error) {
+func (t *Tailer) forwardBatch(ctx context.Context, stop <-chan struct{}) (more bool, err error) {
 	t.filesMu.Lock()
 	b := &t.batch
 	if len(b.parts) == 0 {
@@ -70,7 +70,7 @@ func (t *Tailer) readLog(l *log, now time.Time) (more bool) {
 		switch {
 		case t.readFile(f, now):
 			return true
-		case f.ending == keepOpen && (f.compressed == nil || !f.compressed.whole):
+		case f.closePolicy == keepOpen && (f.compressed == nil || !f.compressed.complete):
 			if f.isMisplaced() { // later lines are written under its new name
 				t.moveToTarget(f)
 			}
@@ -85,7 +85,7 @@ func (t *Tailer) readLog(l *log, now time.Time) (more bool) {
 }
 
 func (t *Tailer) finishFile(f *file) {
-	if f.pos.final = f.ending != closeAtEOL; f.pos.final {
+	if f.pos.final = f.closePolicy != closeAtEOL; f.pos.final {
 		t.store.markChanged(f.pos)
 	}
 	t.closeFile(f)
@@ -105,7 +105,7 @@ func (t *Tailer) readFile(f *file, now time.Time) (more bool) {
 	}
 	n, err := f.src.ReadAt(buf, f.off-int64(k))
 	switch {
-	case errors.Is(err, errLater):
+	case errors.Is(err, errSeekPending):
 		return true
 	case err != nil && !errors.Is(err, io.EOF):
 		if t.reportProblem(f.log, f.path, err); n <= k {
@@ -122,17 +122,17 @@ func (t *Tailer) readFile(f *file, now time.Time) (more bool) {
 	waited := f.hole.waits
 	data, atHole := f.cutAtHole(buf[k:n], now)
 	if atHole && !waited {
-		t.notices.Wake() // only a poll notices that the hole is filled
+		t.watcher.Wake() // only a poll notices that the hole is filled
 	}
 	atEnd := atHole || n < len(buf) || int64(n-k) == f.until-f.off
 	size, lines := t.splitLines(f, data, atEnd, now)
 	f.origin.Lag(!atEnd || size > 0)
 	if size == 0 {
-		return !atEnd && b.enlarge()
+		return !atEnd && b.growBuffer()
 	}
 	f.advance(buf[:k+size], size)
 	b.used += k + size
-	added := part{f: f, lines: lines, more: !atEnd}
+	added := batchPart{f: f, lines: lines, more: !atEnd}
 	if k+size == n && n < len(buf) {
 		added.at = f.log.polled
 	}
@@ -147,7 +147,7 @@ func (t *Tailer) splitLines(f *file, data []byte, atEnd bool, now time.Time) (si
 	b, c := &t.batch, &f.chars
 	at := 0
 	if f.off == 0 {
-		at = min(c.mark, len(data))
+		at = min(c.bomBytes, len(data))
 	} else if !bytes.HasSuffix(f.before, c.newline) { // the previous line was sent without its newline
 		if rest := bytes.TrimPrefix(data, []byte("\r")); bytes.HasPrefix(rest, c.newline) {
 			at = len(data) - len(rest) + len(c.newline)
@@ -162,9 +162,9 @@ func (t *Tailer) splitLines(f *file, data []byte, atEnd bool, now time.Time) (si
 	}
 	size += at
 	rest := data[size:]
-	isLast := atEnd && (f.ending == closeAtEOF || f.compressed != nil && f.compressed.whole || now.Sub(f.changed) > lastLineTimeout)
-	if len(rest) > 0 && (isLast || len(rest) > maxLine) && c.next(rest) < 0 {
-		size += t.addFragment(f, rest[:c.cutAt(rest, maxLine)], f.off+int64(size))
+	isLast := atEnd && (f.closePolicy == closeAtEOF || f.compressed != nil && f.compressed.complete || now.Sub(f.changed) > lastLineTimeout)
+	if len(rest) > 0 && (isLast || len(rest) > maxLine) && c.indexNewline(rest) < 0 {
+		size += t.addFragment(f, rest[:c.findSplitPoint(rest, maxLine)], f.off+int64(size))
 	}
 	lines = len(b.entries) - first
 	b.assignStreams(f.log, first, now)
@@ -175,11 +175,11 @@ func (t *Tailer) splitLines(f *file, data []byte, atEnd bool, now time.Time) (si
 // fragment of zeros is skipped.
 func (t *Tailer) addFragment(f *file, line []byte, at int64) int {
 	b := &t.batch
-	if text := f.chars.decode(line, &b.text); len(text) > 0 {
+	if text := f.chars.decodeLine(line, &b.text); len(text) > 0 {
 		b.entries = append(b.entries, logs.Entry{Line: text, Origin: f.origin, At: at})
 	}
 	if len(line) >= maxLine-8 {
-		t.metrics.cut.Inc()
+		t.metrics.cutLines.Inc()
 	}
 	return len(line)
 }

@@ -21,18 +21,18 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// A sink remembers lines, in order, and refuses them when it is told to.
-type sink struct {
-	lines  []string
-	files  []string // the last element of the label filename, for each line
-	times  map[*logs.Stream]int64
-	refuse int // how many appends to refuse
-	hold   func(logs.Entry) bool
-	t      *testing.T
-	dead   bool // the process is: nothing is appended any more
+// A recordingSink remembers lines, in order, and refuses them when it is told to.
+type recordingSink struct {
+	lines      []string
+	files      []string // the last element of the label filename, for each line
+	times      map[*logs.Stream]int64
+	rejections int // how many appends to refuse
+	hold       func(logs.Entry) bool
+	t          *testing.T
+	dead       bool // the process is: nothing is appended any more
 
-	// had is what a log leaves out when it comes again; nil: nothing is.
-	had map[lineID]bool
+	// seen is what a log leaves out when it comes again; nil: nothing is.
+	seen map[lineID]bool
 }
 
 // A lineID names a line as logs know it.
@@ -41,15 +41,15 @@ type lineID struct {
 	at     int64
 }
 
-var errRefused = errors.New("no room")
+var errRejected = errors.New("no room")
 
-func (s *sink) Append(_ context.Context, list []logs.Entry) error {
+func (s *recordingSink) Append(_ context.Context, list []logs.Entry) error {
 	if s.dead {
-		return errRefused
+		return errRejected
 	}
-	if s.refuse > 0 {
-		s.refuse--
-		return errRefused
+	if s.rejections > 0 {
+		s.rejections--
+		return errRejected
 	}
 	for _, e := range list {
 		if s.times == nil {
@@ -59,11 +59,11 @@ func (s *sink) Append(_ context.Context, list []logs.Entry) error {
 			s.t.Errorf("%q is not later than the line before", e.Line)
 		}
 		s.times[e.Stream] = e.Time
-		if here := (lineID{e.Origin.ID, e.At}); s.had != nil {
-			if s.had[here] {
+		if here := (lineID{e.Origin.ID, e.At}); s.seen != nil {
+			if s.seen[here] {
 				continue
 			}
-			s.had[here] = true
+			s.seen[here] = true
 		}
 		if s.hold != nil && s.hold(e) {
 			e.Origin.Hold(e.At)
@@ -74,36 +74,36 @@ func (s *sink) Append(_ context.Context, list []logs.Entry) error {
 	return nil
 }
 
-// A rig is a Tailer whose looks and steps the test makes, at the times that it says.
-type rig struct {
+// A fixture is a Tailer whose looks and steps the test makes, at the times that it says.
+type fixture struct {
 	*Tailer
-	t       *testing.T
-	dir     string
-	sink    *sink
-	clock   time.Time
-	disk    *vfs.Mem
-	targets []telemetry.Target
-	config  Settings
-	circle  *Circle
-	exclude string          // __path_exclude__ of all targets, relative to dir
-	births  map[inode]int64 // by the clock of the rig
+	t          *testing.T
+	dir        string
+	sink       *recordingSink
+	clock      time.Time
+	disk       *vfs.Mem
+	targets    []telemetry.Target
+	config     Settings
+	circle     *Circle
+	exclude    string          // __path_exclude__ of all targets, relative to dir
+	birthTimes map[inode]int64 // by the clock of the rig
 }
 
-// newRig returns a rig whose target is app.log in an empty directory.
-func newRig(t *testing.T, s Settings, names ...string) *rig {
+// newFixture returns a rig whose target is app.log in an empty directory.
+func newFixture(t *testing.T, s Settings, names ...string) *fixture {
 	t.Helper()
-	r := &rig{t: t, dir: t.TempDir(), sink: &sink{t: t}, clock: time.Now(), disk: vfs.NewMem(), config: s, births: map[inode]int64{}}
+	r := &fixture{t: t, dir: t.TempDir(), sink: &recordingSink{t: t}, clock: time.Now(), disk: vfs.NewMem(), config: s, birthTimes: map[inode]int64{}}
 	if len(names) == 0 {
 		names = []string{"app.log"}
 	}
-	r.aim(names...)
+	r.selectFiles(names...)
 	r.restart()
 	t.Cleanup(func() { r.Tailer.stop() })
 	return r
 }
 
-// aim sets the targets of the next look.
-func (r *rig) aim(names ...string) {
+// selectFiles sets the targets of the next look.
+func (r *fixture) selectFiles(names ...string) {
 	r.targets = nil
 	for _, name := range names {
 		r.targets = append(r.targets, labels.FromStrings(match.Path, r.path(name), "job", "test", match.Exclude, r.path(r.exclude)))
@@ -113,10 +113,10 @@ func (r *rig) aim(names ...string) {
 	}
 }
 
-func (r *rig) path(name string) string { return filepath.Join(r.dir, name) }
+func (r *fixture) path(name string) string { return filepath.Join(r.dir, name) }
 
 // restart kills the process and starts the next one on what is on the disk.
-func (r *rig) restart() {
+func (r *fixture) restart() {
 	r.t.Helper()
 	if r.Tailer != nil {
 		r.circle.leave(r.Tailer)
@@ -125,7 +125,7 @@ func (r *rig) restart() {
 				f.fd.Close()
 			}
 		}
-		r.notices.Close()
+		r.watcher.Close()
 		r.disk.Intercept(nil)
 		r.disk = r.disk.Crash()
 		r.sink.dead = false
@@ -140,13 +140,13 @@ func (r *rig) restart() {
 	}
 	r.findBirthTime = func(f *os.File) int64 {
 		info, _ := statFile(f)
-		return r.births[info.id]
+		return r.birthTimes[info.id]
 	}
 	r.now = func() time.Time { return r.clock }
 	if r.store, err = openStore(r.disk, "data"); err != nil && !strings.Contains(err.Error(), "damaged") {
 		r.t.Fatal(err)
 	}
-	r.notices = &notice.Watcher{} // none: the clock alone makes it look
+	r.watcher = &notice.Watcher{} // none: the clock alone makes it look
 	r.started = r.clock
 	r.circle.join(r.Tailer)
 	r.SetTargets(r.targets)
@@ -154,8 +154,8 @@ func (r *rig) restart() {
 }
 
 // killAt lets the process live for some more changes of its disk and a part of one.
-func (r *rig) killAt(changes, torn int) {
-	cut := after(changes, torn)
+func (r *fixture) killAt(changes, torn int) {
+	cut := failAfter(changes, torn)
 	r.disk.Intercept(func(op vfs.Op) error {
 		err := cut(op)
 		r.sink.dead = r.sink.dead || err != nil
@@ -163,20 +163,20 @@ func (r *rig) killAt(changes, torn int) {
 	})
 }
 
-// pass lets time go by, looks, and reads all that there is.
-func (r *rig) pass(d time.Duration) {
+// advance lets time go by, looks, and reads all that there is.
+func (r *fixture) advance(d time.Duration) {
 	r.t.Helper()
 	r.clock = r.clock.Add(d)
 	r.Tailer.targets.lost = true // every place is looked at
 	r.poll(r.clock)
-	r.read1()
+	r.readAll()
 }
 
-// read1 reads all that was seen.
-func (r *rig) read1() {
+// readAll reads all that was seen.
+func (r *fixture) readAll() {
 	r.t.Helper()
 	for n := 0; ; n++ {
-		more, err := r.step(r.t.Context(), noRetry)
+		more, err := r.forwardBatch(r.t.Context(), noRetry)
 		if !more && err == nil || r.sink.dead {
 			return
 		}
@@ -187,7 +187,7 @@ func (r *rig) read1() {
 }
 
 // write appends to a file, or makes it.
-func (r *rig) write(name, text string) {
+func (r *fixture) write(name, text string) {
 	r.t.Helper()
 	f, err := os.OpenFile(r.path(name), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -199,58 +199,58 @@ func (r *rig) write(name, text string) {
 	if err := f.Close(); err != nil {
 		r.t.Fatal(err)
 	}
-	r.stamp(name)
+	r.touch(name)
 }
 
-// stamp gives a file that was written to the time of the rig.
-func (r *rig) stamp(name string) {
+// touch gives a file that was written to the time of the rig.
+func (r *fixture) touch(name string) {
 	r.t.Helper()
 	r.clock = r.clock.Add(time.Millisecond)
-	r.do(os.Chtimes(r.path(name), r.clock, r.clock))
-	if info, _ := statPath(r.path(name)); r.births[info.id] == 0 {
-		r.births[info.id] = r.clock.UnixNano()
+	r.must(os.Chtimes(r.path(name), r.clock, r.clock))
+	if info, _ := statPath(r.path(name)); r.birthTimes[info.id] == 0 {
+		r.birthTimes[info.id] = r.clock.UnixNano()
 	}
 }
 
 // truncate empties a file.
-func (r *rig) truncate(name string) {
+func (r *fixture) truncate(name string) {
 	r.t.Helper()
-	r.do(os.Truncate(r.path(name), 0))
-	r.stamp(name)
+	r.must(os.Truncate(r.path(name), 0))
+	r.touch(name)
 }
 
-// do fails the test on an error.
-func (r *rig) do(err error) {
+// must fails the test on an error.
+func (r *fixture) must(err error) {
 	r.t.Helper()
 	if err != nil {
 		r.t.Fatal(err)
 	}
 }
 
-func (r *rig) rename(from, to string) {
+func (r *fixture) rename(from, to string) {
 	r.t.Helper()
 	r.forgetBirth(to)
-	r.do(os.Rename(r.path(from), r.path(to)))
+	r.must(os.Rename(r.path(from), r.path(to)))
 }
 
-func (r *rig) remove(name string) {
+func (r *fixture) remove(name string) {
 	r.t.Helper()
 	r.forgetBirth(name)
-	r.do(os.Remove(r.path(name)))
+	r.must(os.Remove(r.path(name)))
 }
 
 // forgetBirth lets the next file with the same inode have its own time.
-func (r *rig) forgetBirth(name string) {
+func (r *fixture) forgetBirth(name string) {
 	if info, err := statPath(r.path(name)); err == nil {
-		delete(r.births, info.id)
+		delete(r.birthTimes, info.id)
 	}
 }
 
 // replace gives a name a new inode with the old content and more, as rsync does.
-func (r *rig) replace(name, more string) {
+func (r *fixture) replace(name, more string) {
 	r.t.Helper()
 	b, err := os.ReadFile(r.path(name))
-	r.do(err)
+	r.must(err)
 	r.write(".part", string(b)+more)
 	r.rename(".part", name)
 }
@@ -263,17 +263,17 @@ var noRetry = func() <-chan struct{} {
 }()
 
 // copyTruncate does what logrotate does with that option.
-func (r *rig) copyTruncate(from, to string) {
+func (r *fixture) copyTruncate(from, to string) {
 	r.t.Helper()
 	b, err := os.ReadFile(r.path(from))
-	r.do(err)
-	r.do(os.WriteFile(r.path(to), b, 0o600))
-	r.stamp(to)
+	r.must(err)
+	r.must(os.WriteFile(r.path(to), b, 0o600))
+	r.touch(to)
 	r.truncate(from)
 }
 
-// expect compares all lines that came so far.
-func (r *rig) expect(want ...string) {
+// expectLines compares all lines that came so far.
+func (r *fixture) expectLines(want ...string) {
 	r.t.Helper()
 	if slices.Equal(r.sink.lines, want) {
 		return

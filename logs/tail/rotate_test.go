@@ -13,46 +13,46 @@ import (
 	"github.com/divvy-collector/divvy/logs/notice"
 )
 
-// pack does what gzip does: the packed file has the time of the other, which is deleted.
-func (r *rig) pack(name string) {
+// compress does what gzip does: the packed file has the time of the other, which is deleted.
+func (r *fixture) compress(name string) {
 	r.t.Helper()
 	b, err := os.ReadFile(r.path(name))
-	r.do(err)
-	about, err := os.Stat(r.path(name))
-	r.do(err)
+	r.must(err)
+	info, err := os.Stat(r.path(name))
+	r.must(err)
 	f, err := os.Create(r.path(name + ".gz"))
-	r.do(err)
+	r.must(err)
 	w := gzip.NewWriter(f)
 	_, err = w.Write(b)
-	r.do(err)
-	r.do(w.Close())
-	r.do(f.Close())
-	r.stamp(name + ".gz")
-	r.do(os.Chtimes(r.path(name+".gz"), about.ModTime(), about.ModTime()))
+	r.must(err)
+	r.must(w.Close())
+	r.must(f.Close())
+	r.touch(name + ".gz")
+	r.must(os.Chtimes(r.path(name+".gz"), info.ModTime(), info.ModTime()))
 	r.remove(name)
 }
 
 const tick = 250 * time.Millisecond
 
-func TestLinesComeOnceAsTheyAreWritten(t *testing.T) {
-	r := newRig(t, Settings{})
-	r.pass(tick)
+func TestLinesAreDeliveredOnceAsTheyAreWritten(t *testing.T) {
+	r := newFixture(t, Settings{})
+	r.advance(tick)
 	r.write("app.log", "line 0\nline 1\r\nli")
-	r.pass(tick)
-	r.expect(upTo(2)...)
+	r.advance(tick)
+	r.expectLines(upTo(2)...)
 	r.write("app.log", "ne 2\n"+lines(3, 5))
-	r.pass(tick)
-	r.pass(tick)
-	r.expect(upTo(5)...)
+	r.advance(tick)
+	r.advance(tick)
+	r.expectLines(upTo(5)...)
 	r.restart()
-	r.pass(tick)
+	r.advance(tick)
 	r.write("app.log", lines(5, 6))
-	r.pass(tick)
-	r.expect(upTo(6)...)
+	r.advance(tick)
+	r.expectLines(upTo(6)...)
 }
 
 // What Alloy skips or cuts: facts about files that were replaced while nobody looked.
-func TestReplacedWhileAway(t *testing.T) {
+func TestReplacedWhileStopped(t *testing.T) {
 	for name, text := range map[string]string{
 		"shorter":                 "line 3\n",
 		"longer":                  lines(3, 60),
@@ -61,9 +61,9 @@ func TestReplacedWhileAway(t *testing.T) {
 	} {
 		for _, way := range []string{"truncated", "replaced"} {
 			t.Run(name+" "+way, func(t *testing.T) {
-				r := newRig(t, Settings{})
+				r := newFixture(t, Settings{})
 				r.write("app.log", lines(0, 3))
-				r.pass(tick)
+				r.advance(tick)
 				if way == "replaced" {
 					r.write("new", text)
 					r.rename("new", "app.log")
@@ -72,15 +72,15 @@ func TestReplacedWhileAway(t *testing.T) {
 					r.write("app.log", text)
 				}
 				r.restart()
-				r.pass(tick)
-				r.expect(append(upTo(3), strings.Split(strings.TrimSuffix(text, "\n"), "\n")...)...)
+				r.advance(tick)
+				r.expectLines(append(upTo(3), strings.Split(strings.TrimSuffix(text, "\n"), "\n")...)...)
 			})
 		}
 	}
 }
 
 // The same within 250 ms, while the file is followed.
-func TestReplacedBetweenTwoLooks(t *testing.T) {
+func TestReplacedBetweenTwoPolls(t *testing.T) {
 	for name, text := range map[string]string{
 		"less":           "line 3\n",
 		"more":           lines(3, 60),
@@ -88,28 +88,28 @@ func TestReplacedBetweenTwoLooks(t *testing.T) {
 		"same beginning": "line 0\n" + lines(4, 50),
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, Settings{})
+			r := newFixture(t, Settings{})
 			r.write("app.log", lines(0, 3))
-			r.pass(tick)
+			r.advance(tick)
 			r.truncate("app.log")
 			r.write("app.log", text)
-			r.pass(tick)
-			r.expect(append(upTo(3), strings.Split(strings.TrimSuffix(text, "\n"), "\n")...)...)
+			r.advance(tick)
+			r.expectLines(append(upTo(3), strings.Split(strings.TrimSuffix(text, "\n"), "\n")...)...)
 		})
 	}
 }
 
 // Every rotation, with lines that nobody has read yet, with patterns that match the old
 // files and with some that do not, while running and over a restart.
-func TestRotationLosesAndDoublesNothing(t *testing.T) {
-	rotations := map[string]func(r *rig){
-		"renamed":                 func(r *rig) { r.rename("app.log", "app.log.1") },
-		"renamed and packed":      func(r *rig) { r.rename("app.log", "app.log.1"); r.pack("app.log.1") },
-		"copied and truncated":    func(r *rig) { r.copyTruncate("app.log", "app.log.1") },
-		"copied, truncated, date": func(r *rig) { r.copyTruncate("app.log", "app-20261231.log") },
-		"copied, truncated, packed": func(r *rig) {
+func TestRotationCausesNoLossOrDuplicates(t *testing.T) {
+	rotations := map[string]func(r *fixture){
+		"renamed":                 func(r *fixture) { r.rename("app.log", "app.log.1") },
+		"renamed and packed":      func(r *fixture) { r.rename("app.log", "app.log.1"); r.compress("app.log.1") },
+		"copied and truncated":    func(r *fixture) { r.copyTruncate("app.log", "app.log.1") },
+		"copied, truncated, date": func(r *fixture) { r.copyTruncate("app.log", "app-20261231.log") },
+		"copied, truncated, packed": func(r *fixture) {
 			r.copyTruncate("app.log", "app.log.1")
-			r.pack("app.log.1")
+			r.compress("app.log.1")
 		},
 	}
 	targets := map[string][]string{
@@ -120,13 +120,13 @@ func TestRotationLosesAndDoublesNothing(t *testing.T) {
 		for which, names := range targets {
 			for _, restarts := range []string{"running", "killed before", "killed after"} {
 				t.Run(fmt.Sprintf("%s, %s, %s", way, which, restarts), func(t *testing.T) {
-					r := newRig(t, Settings{}, names...)
+					r := newFixture(t, Settings{}, names...)
 					r.write("app.log", lines(0, 100))
-					r.pass(tick)
+					r.advance(tick)
 					if restarts == "running" {
 						r.write("app.log", lines(100, 200))
 						if strings.Contains(way, "packed") {
-							r.pass(tick) // or else it is packed later than it is looked for
+							r.advance(tick) // or else it is packed later than it is looked for
 						}
 					} else {
 						r.write("app.log", lines(100, 200))
@@ -136,18 +136,18 @@ func TestRotationLosesAndDoublesNothing(t *testing.T) {
 						r.restart()
 					}
 					r.write("app.log", lines(200, 300))
-					r.pass(tick)
+					r.advance(tick)
 					if restarts == "killed after" {
 						r.restart()
 					}
 					for range 3 {
-						r.pass(time.Minute)
+						r.advance(time.Minute)
 					}
-					r.expect(upTo(300)...)
+					r.expectLines(upTo(300)...)
 					r.restart()
-					r.pass(time.Minute)
-					r.pass(time.Minute)
-					r.expect(upTo(300)...)
+					r.advance(time.Minute)
+					r.advance(time.Minute)
+					r.expectLines(upTo(300)...)
 				})
 			}
 		}
@@ -156,28 +156,28 @@ func TestRotationLosesAndDoublesNothing(t *testing.T) {
 
 // As /var/log/containers has links to files that the kubelet rotates.
 func TestRotationBehindALink(t *testing.T) {
-	for _, pack := range []bool{false, true} {
-		r := newRig(t, Settings{}, "link.log")
+	for _, compress := range []bool{false, true} {
+		r := newFixture(t, Settings{}, "link.log")
 		r.write("0.log", lines(0, 10))
-		r.do(os.Symlink("0.log", r.path("link.log")))
-		r.pass(tick)
+		r.must(os.Symlink("0.log", r.path("link.log")))
+		r.advance(tick)
 		r.write("0.log", lines(10, 20))
 		r.rename("0.log", "0.log.20261231-120000")
-		if pack {
-			r.pack("0.log.20261231-120000")
+		if compress {
+			r.compress("0.log.20261231-120000")
 		}
 		r.write("0.log", lines(20, 30))
 		r.restart()
-		r.pass(tick)
-		r.expect(upTo(30)...)
+		r.advance(tick)
+		r.expectLines(upTo(30)...)
 	}
 }
 
 // The program writes on in the old file for two seconds after each rotation.
-func TestLateProgram(t *testing.T) {
-	r := newRig(t, Settings{})
+func TestLateWritesToRotatedFileAreRead(t *testing.T) {
+	r := newFixture(t, Settings{})
 	r.write("app.log", lines(0, 10))
-	r.pass(tick)
+	r.advance(tick)
 	n := 10
 	for i := range 20 {
 		old := fmt.Sprintf("app.log.%d", i)
@@ -185,52 +185,52 @@ func TestLateProgram(t *testing.T) {
 		for range 8 {
 			r.write(old, lines(n, n+3))
 			n += 3
-			r.pass(tick)
+			r.advance(tick)
 		}
 		r.write("app.log", lines(n, n+1))
 		n++
-		r.pass(tick)
+		r.advance(tick)
 	}
-	r.expect(upTo(n)...)
+	r.expectLines(upTo(n)...)
 }
 
 // Files that do not exist are said once, and cost no more than idle ones.
-func TestMissingFilesAreSaidOnce(t *testing.T) {
+func TestMissingFilesAreLoggedOnce(t *testing.T) {
 	var names []string
 	for i := range 50 {
 		names = append(names, fmt.Sprintf("pods/%d/0.log", i))
 	}
-	r := newRig(t, Settings{}, names...)
-	var said bytes.Buffer
-	r.cfg.Log = slog.New(slog.NewTextHandler(&said, nil))
-	looks := 0
+	r := newFixture(t, Settings{}, names...)
+	var logged bytes.Buffer
+	r.cfg.Log = slog.New(slog.NewTextHandler(&logged, nil))
+	checks := 0
 	for range 240 { // a minute
 		r.clock = r.clock.Add(tick)
 		for _, p := range r.Tailer.targets.list {
 			if !r.clock.Before(p.next) {
-				looks++
+				checks++
 			}
 		}
 		r.poll(r.clock)
 	}
-	if n := strings.Count(said.String(), "\n"); n != 50 {
-		t.Errorf("%d messages; want 50:\n%.500s", n, said.String())
+	if n := strings.Count(logged.String(), "\n"); n != 50 {
+		t.Errorf("%d messages; want 50:\n%.500s", n, logged.String())
 	}
-	if looks > 50*240 {
-		t.Errorf("%d looks in a minute", looks)
+	if checks > 50*240 {
+		t.Errorf("%d looks in a minute", checks)
 	}
 }
 
 // No notification reports that the destination of a dangling link has appeared.
 func TestDestinationOfADanglingLinkIsReadAtOnce(t *testing.T) {
-	r := newRig(t, Settings{}, "link.log")
-	notices, _ := notice.Open() // without them every target is polled
-	defer notices.Close()
-	r.notices = notices
-	r.do(os.Symlink("0.log", r.path("link.log")))
-	r.pass(2 * time.Second)
+	r := newFixture(t, Settings{}, "link.log")
+	watcher, _ := notice.Open() // without them every target is polled
+	defer watcher.Close()
+	r.watcher = watcher
+	r.must(os.Symlink("0.log", r.path("link.log")))
+	r.advance(2 * time.Second)
 	r.write("0.log", lines(0, 10))
 	r.poll(r.clock.Add(2 * time.Second)) // pass would check all targets
-	r.read1()
-	r.expect(upTo(10)...)
+	r.readAll()
+	r.expectLines(upTo(10)...)
 }

@@ -18,7 +18,7 @@ func (t *Tailer) listRelatives(l *log, now time.Time) []string {
 		// A dated file can only be compressed, and may have thousands of relatives.
 		return slices.DeleteFunc([]string{path + ".gz", path + ".bz2", path + ".z"}, l.excludes)
 	}
-	return slices.DeleteFunc(t.listing.listRelatives(path, now), l.excludes)
+	return slices.DeleteFunc(t.dirs.listRelatives(path, now), l.excludes)
 }
 
 func (t *Tailer) resolvePath(l *log) string {
@@ -40,7 +40,7 @@ func (t *Tailer) findRotatedFiles(l *log, now time.Time) {
 			continue
 		}
 		for _, path := range paths {
-			if leadsTo(path, p.id) {
+			if resolvesTo(path, p.id) {
 				t.resumeRotated(p, path, (*file).isFileOf, now)
 			}
 		}
@@ -85,21 +85,21 @@ func (t *Tailer) resumeRotated(p *position, path string, matches func(*file, *po
 		_ = f.fd.Close() // it was only read
 		return
 	}
-	if target := t.targets.byPath[path]; target != nil && target.file != nil && target.file.id == f.id && target.file.isUndecided() {
+	if target := t.targets.byPath[path]; target != nil && target.file != nil && target.file.id == f.id && target.file.isUnidentified() {
 		_ = f.fd.Close() // the target has opened it already
 		target.file.fileInfo, f = f.fileInfo, target.file
 		t.detectFormat(f)
 	} else {
 		t.open[f.id], t.detached[f] = append(t.open[f.id], f), true
 	}
-	t.resume(f, p)
+	t.resumeFile(f, p)
 }
 
 // isCopyOf reports whether an unselected file provably has the content of p. A few equal bytes,
 // such as a header, prove that only for a file that was created after they were read.
 func (f *file) isCopyOf(p *position) bool {
 	isShort := max(p.off, int64(p.headSize)) < tailBytes
-	return f.hasContent(p) && (!isShort || f.born == 0 || f.born >= p.at-int64(copySlack))
+	return f.hasContent(p) && (!isShort || f.birthTime == 0 || f.birthTime >= p.at-int64(copySlack))
 }
 
 // reportUnreadFiles logs the unselected files that seem to have been created and rotated unseen.
@@ -111,7 +111,7 @@ func (t *Tailer) reportUnreadFiles(l *log, paths []string, since int64, now time
 		}
 		if t.inspectFile(path, now, func(f *file) bool {
 			isKnown := func(p *position) bool { return p.id == f.id || p.headSize > 0 && p.matchesHead(f.src) }
-			return f.born >= since && !slices.ContainsFunc(t.store.listRelatives(l.path), isKnown)
+			return f.birthTime >= since && !slices.ContainsFunc(t.store.listRelatives(l.path), isKnown)
 		}) {
 			t.cfg.Log.Warn("a new file looks like a rotated log, but no target selects it, so it is not read; use a pattern to read it", "path", path, "log", l.path)
 		}

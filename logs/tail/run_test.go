@@ -24,11 +24,11 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience bounds how long something may take; a test that passes never waits it.
-const patience = 20 * time.Second
+// waitTimeout bounds how long something may take; a test that passes never waits it.
+const waitTimeout = 20 * time.Second
 
-// A counter counts lines, and remembers the last one of each append.
-type counter struct {
+// A countingSink counts lines, and remembers the last one of each append.
+type countingSink struct {
 	n     atomic.Int64
 	block atomic.Pointer[chan struct{}] // while set, Append waits for it
 
@@ -36,7 +36,7 @@ type counter struct {
 	lines []string // nil: they are not kept
 }
 
-func (c *counter) Append(ctx context.Context, list []logs.Entry) error {
+func (c *countingSink) Append(ctx context.Context, list []logs.Entry) error {
 	if gate := c.block.Load(); gate != nil {
 		select {
 		case <-*gate:
@@ -55,20 +55,20 @@ func (c *counter) Append(ctx context.Context, list []logs.Entry) error {
 	return nil
 }
 
-// await waits until n lines came.
-func (c *counter) await(t testing.TB, n int64) {
+// waitForLines waits until n lines came.
+func (c *countingSink) waitForLines(t testing.TB, n int64) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for end := time.Now().Add(patience); c.n.Load() < n; <-tick.C {
+	for end := time.Now().Add(waitTimeout); c.n.Load() < n; <-tick.C {
 		if time.Now().After(end) {
 			t.Fatalf("%d lines came; want %d", c.n.Load(), n)
 		}
 	}
 }
 
-// running follows files until the returned function is called.
-func running(t testing.TB, s logs.Sink, dir string, paths ...string) (*Tailer, func()) {
+// startTailer follows files until the returned function is called.
+func startTailer(t testing.TB, s logs.Sink, dir string, paths ...string) (*Tailer, func()) {
 	t.Helper()
 	tailer, err := New(Config{Dir: dir, Log: slog.New(slog.DiscardHandler)}, Settings{MinPoll: 250 * time.Millisecond, MaxPoll: 250 * time.Millisecond})
 	if err != nil {
@@ -99,20 +99,20 @@ func appendTo(t testing.TB, path, text string) {
 
 // While the receiver takes nothing, the log is rotated three times and the old files are
 // deleted: all lines come when it is back.
-func TestRotationsWhileTheReceiverIsAway(t *testing.T) {
+func TestRotationsWhileTheSinkBlocks(t *testing.T) {
 	dir, data := t.TempDir(), t.TempDir()
 	path := filepath.Join(dir, "app.log")
 	gate := make(chan struct{})
-	c := &counter{lines: []string{}}
+	c := &countingSink{lines: []string{}}
 	c.block.Store(&gate)
 	appendTo(t, path, lines(0, 10))
-	tailer, stop := running(t, c, data, path)
+	tailer, stop := startTailer(t, c, data, path)
 	defer stop()
-	isOpen := func(n int) {
+	waitForOpenFiles := func(n int) {
 		t.Helper()
 		tick := time.NewTicker(time.Millisecond)
 		defer tick.Stop()
-		for end := time.Now().Add(patience); ; <-tick.C {
+		for end := time.Now().Add(waitTimeout); ; <-tick.C {
 			tailer.filesMu.Lock()
 			open := len(tailer.open)
 			tailer.filesMu.Unlock()
@@ -124,48 +124,48 @@ func TestRotationsWhileTheReceiverIsAway(t *testing.T) {
 			}
 		}
 	}
-	isOpen(1)
+	waitForOpenFiles(1)
 	for i := 1; i < 4; i++ {
 		if err := os.Rename(path, path+".1"); err != nil {
 			t.Fatal(err)
 		}
 		appendTo(t, path+".1", lines(10*i, 10*i+5)) // the program is late
 		appendTo(t, path, lines(10*i+5, 10*i+10))
-		isOpen(i + 1)
+		waitForOpenFiles(i + 1)
 		if err := os.Remove(path + ".1"); err != nil {
 			t.Fatal(err)
 		}
 	}
 	close(gate)
-	c.await(t, 40)
+	c.waitForLines(t, 40)
 	if got := strings.Join(c.lines, "\n") + "\n"; got != lines(0, 40) {
 		t.Errorf("got\n%s", got)
 	}
 }
 
 // A restart with lines in flight: none is lost, and none doubled that was answered.
-func TestRunEndsAndGoesOn(t *testing.T) {
+func TestRunResumesAfterRestart(t *testing.T) {
 	dir, data := t.TempDir(), t.TempDir()
 	path := filepath.Join(dir, "app.log")
-	c := &counter{lines: []string{}}
+	c := &countingSink{lines: []string{}}
 	for i := range 5 {
-		_, stop := running(t, c, data, path)
+		_, stop := startTailer(t, c, data, path)
 		appendTo(t, path, lines(100*i, 100*i+100))
 		if i%2 == 0 {
-			c.await(t, int64(100*i+100))
+			c.waitForLines(t, int64(100*i+100))
 		}
 		stop()
 	}
-	_, stop := running(t, c, data, path)
-	c.await(t, 500)
+	_, stop := startTailer(t, c, data, path)
+	c.waitForLines(t, 500)
 	stop()
 	if got := strings.Join(c.lines, "\n") + "\n"; got != lines(0, 500) {
 		t.Errorf("%d lines", len(c.lines))
 	}
 }
 
-// cpu returns what the process has used.
-func cpu() time.Duration {
+// readCPUTime returns what the process has used.
+func readCPUTime() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
 		return 0
@@ -183,18 +183,18 @@ func BenchmarkLine(b *testing.B) {
 		b.Fatal(err)
 	}
 	b.SetBytes(200)
-	c := &counter{}
+	c := &countingSink{}
 	used := time.Duration(0)
 	total := 0
 	for total < b.N {
 		if err := os.RemoveAll(data); err != nil {
 			b.Fatal(err)
 		}
-		before, from := cpu(), c.n.Load()
-		_, stop := running(b, c, data, path)
-		c.await(b, from+perFile)
+		before, from := readCPUTime(), c.n.Load()
+		_, stop := startTailer(b, c, data, path)
+		c.waitForLines(b, from+perFile)
 		stop()
-		used += cpu() - before
+		used += readCPUTime() - before
 		total += perFile
 	}
 	b.ReportMetric(float64(used.Nanoseconds())/float64(total), "cpu-ns/line")
@@ -210,21 +210,21 @@ func BenchmarkIdleFiles(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
-	c := &counter{}
-	start := cpu()
-	tailer, stop := running(b, c, data, paths...)
+	c := &countingSink{}
+	start := readCPUTime()
+	tailer, stop := startTailer(b, c, data, paths...)
 	for c.n.Load() < 10_000 {
 		<-time.After(10 * time.Millisecond)
 	}
-	b.ReportMetric((cpu()-start).Seconds()*1000, "start-cpu-ms")
+	b.ReportMetric((readCPUTime()-start).Seconds()*1000, "start-cpu-ms")
 	var m runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&m)
 	b.ReportMetric(float64(m.HeapAlloc)/10_000, "heap-B/file")
-	const lasts = 20 * time.Second
-	before := cpu()
-	<-time.After(lasts)
-	b.ReportMetric(100*(cpu()-before).Seconds()/lasts.Seconds(), "%cpu")
+	const duration = 20 * time.Second
+	before := readCPUTime()
+	<-time.After(duration)
+	b.ReportMetric(100*(readCPUTime()-before).Seconds()/duration.Seconds(), "%cpu")
 	_ = tailer
 	stop()
 }

@@ -10,14 +10,14 @@ import (
 // appendLines appends each line of data that has its newline to list, up to room of them,
 // and returns how many bytes they take. The first is like first, which says where data
 // begins; each next one is a nanosecond later.
-func appendLines(list []logs.Entry, data []byte, first logs.Entry, room int) ([]logs.Entry, int) {
+func appendLines(list []logs.Entry, data []byte, first logs.Entry, limit int) ([]logs.Entry, int) {
 	e, at := first, 0
-	for range room {
+	for range limit {
 		size := bytes.IndexByte(data[at:], '\n')
 		if size < 0 {
 			break
 		}
-		e.Line, e.At = clean(data[at:at+size]), first.At+int64(at)
+		e.Line, e.At = trimLine(data[at:at+size]), first.At+int64(at)
 		list = append(list, e)
 		e.Time++
 		at += size + 1
@@ -25,9 +25,9 @@ func appendLines(list []logs.Entry, data []byte, first logs.Entry, room int) ([]
 	return list, at
 }
 
-// clean returns a line without the carriage return at its end, and without the zeros that
+// trimLine returns a line without the carriage return at its end, and without the zeros that
 // it begins with where a program went on writing at its old place in a truncated file.
-func clean(line []byte) []byte {
+func trimLine(line []byte) []byte {
 	if n := len(line); n > 0 && line[n-1] == '\r' {
 		line = line[:n-1]
 	}
@@ -39,14 +39,14 @@ func clean(line []byte) []byte {
 
 // appendLines is what the function of that name is, for lines in another charset than
 // UTF-8. Their text is put into text, which grows.
-func (c *charset) appendLines(list []logs.Entry, data []byte, first logs.Entry, room int, text *[]byte) ([]logs.Entry, int) {
+func (c *charset) appendLines(list []logs.Entry, data []byte, first logs.Entry, limit int, text *[]byte) ([]logs.Entry, int) {
 	e, at := first, 0
-	for range room {
-		size := c.next(data[at:])
+	for range limit {
+		size := c.indexNewline(data[at:])
 		if size < 0 {
 			break
 		}
-		e.Line, e.At = c.decode(data[at:at+size], text), first.At+int64(at)
+		e.Line, e.At = c.decodeLine(data[at:at+size], text), first.At+int64(at)
 		list = append(list, e)
 		e.Time++
 		at += size + len(c.newline)
@@ -54,19 +54,19 @@ func (c *charset) appendLines(list []logs.Entry, data []byte, first logs.Entry, 
 	return list, at
 }
 
-// decode returns a line in UTF-8. Its bytes are in text.
-func (c *charset) decode(line []byte, text *[]byte) []byte {
+// decodeLine returns a line in UTF-8. Its bytes are in text.
+func (c *charset) decodeLine(line []byte, text *[]byte) []byte {
 	if c.decoder == nil {
-		return clean(line)
+		return trimLine(line)
 	}
 	from := len(*text)
-	*text = c.append(*text, line)
-	return clean((*text)[from:len(*text):len(*text)])
+	*text = c.appendUTF8(*text, line)
+	return trimLine((*text)[from:len(*text):len(*text)])
 }
 
-// cutAt returns how many bytes of a line that is too long become one of its pieces: at
+// findSplitPoint returns how many bytes of a line that is too long become one of its pieces: at
 // most max, and no part of a character.
-func (c *charset) cutAt(line []byte, max int) int {
+func (c *charset) findSplitPoint(line []byte, max int) int {
 	if len(line) <= max {
 		return len(line)
 	}

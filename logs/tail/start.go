@@ -67,7 +67,7 @@ func (t *Tailer) findFirstLine(f *file) (int64, error) {
 	if f.isRestarted || t.store.wasRead(f.path) {
 		return 0, nil
 	}
-	fromEnd := t.settings.FromEnd && f.born < t.started.UnixNano() && !isRotatedUnseen
+	fromEnd := t.settings.FromEnd && f.birthTime < t.started.UnixNano() && !isRotatedUnseen
 	if value, ok := t.imported.findValue(f.path, f.log.labels); ok {
 		off, err := strconv.ParseInt(value, 10, 64)
 		switch {

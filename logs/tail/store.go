@@ -20,9 +20,9 @@ const (
 	maxUnused     = 20_000
 )
 
-// A store has all positions, in memory and on disk. A failed write only repeats lines after the
+// A positionStore has all positions, in memory and on disk. A failed write only repeats lines after the
 // next start.
-type store struct {
+type positionStore struct {
 	log *positions.Log
 
 	byKey   map[uint64]*position
@@ -37,8 +37,8 @@ type store struct {
 
 // openStore reads the positions in dir, and rewrites them. After an error the store is usable, but
 // may lack some.
-func openStore(disk vfs.FS, dir string) (*store, error) {
-	s := &store{
+func openStore(disk vfs.FS, dir string) (*positionStore, error) {
+	s := &positionStore{
 		log: positions.NewFileLog(disk, dir), byKey: map[uint64]*position{}, byID: map[inode][]*position{},
 		byBase: map[string][]*position{}, byName: map[string]map[*position]bool{},
 	}
@@ -52,12 +52,12 @@ func openStore(disk vfs.FS, dir string) (*store, error) {
 		err = positions.ErrDamaged
 	}
 	for _, s.lastKey = range slices.Sorted(maps.Keys(s.byKey)) {
-		s.index(s.byKey[s.lastKey])
+		s.addToIndexes(s.byKey[s.lastKey])
 	}
 	return s, errors.Join(err, s.rewrite())
 }
 
-func (s *store) index(p *position) {
+func (s *positionStore) addToIndexes(p *position) {
 	s.byKey[p.key] = p
 	if p.id != (inode{}) {
 		s.byID[p.id] = append(s.byID[p.id], p)
@@ -79,10 +79,10 @@ func removeFrom[K, V comparable](lists map[K][]V, key K, value V) {
 }
 
 // listRelatives returns the positions whose paths differ from path at most by a rotation, oldest first.
-func (s *store) listRelatives(path string) []*position { return s.byBase[trimRotation(path)] }
+func (s *positionStore) listRelatives(path string) []*position { return s.byBase[trimRotation(path)] }
 
 // findLatest returns the latest position of a log, or nil.
-func (s *store) findLatest(path string) *position {
+func (s *positionStore) findLatest(path string) *position {
 	for _, p := range slices.Backward(s.listRelatives(path)) {
 		if p.path == path {
 			return p
@@ -92,16 +92,18 @@ func (s *store) findLatest(path string) *position {
 }
 
 // isNumberedLog reports whether p has a name such as job.log.1 although no job.log is known.
-func (s *store) isNumberedLog(p *position) bool { return !p.isMoved && s.isRotatedWithoutLog(p.path) }
+func (s *positionStore) isNumberedLog(p *position) bool {
+	return !p.isMoved && s.isRotatedWithoutLog(p.path)
+}
 
 // wasRead reports whether an earlier file at this path has been read. Its position may have moved
 // to a rotated name.
-func (s *store) wasRead(path string) bool {
+func (s *positionStore) wasRead(path string) bool {
 	return s.findLatest(path) != nil || slices.ContainsFunc(s.listRelatives(path), func(p *position) bool { return p.isMoved && canRotateTo(path, p.path) })
 }
 
 // findReadTime returns the time up to which a log has been read completely, in Unix ns.
-func (s *store) findReadTime(path string) (at int64) {
+func (s *positionStore) findReadTime(path string) (at int64) {
 	open := false
 	for _, p := range s.listRelatives(path) {
 		switch {
@@ -116,16 +118,16 @@ func (s *store) findReadTime(path string) (at int64) {
 }
 
 // add returns a new position at the start of a file.
-func (s *store) add(id inode, path string, at int64) *position {
+func (s *positionStore) add(id inode, path string, at int64) *position {
 	s.lastKey++
-	p := &position{key: s.lastKey, name: rand.Uint64(), id: id, path: path, at: at}
-	s.index(p)
+	p := &position{key: s.lastKey, originID: rand.Uint64(), id: id, path: path, at: at}
+	s.addToIndexes(p)
 	s.markChanged(p)
 	return p
 }
 
-// assign records the file that has the content of p. The zero inode means none.
-func (s *store) assign(p *position, id inode) {
+// setInode records the file that has the content of p. The zero inode means none.
+func (s *positionStore) setInode(p *position, id inode) {
 	removeFrom(s.byID, p.id, p)
 	if p.id = id; id != (inode{}) {
 		s.byID[id] = append(s.byID[id], p)
@@ -133,22 +135,22 @@ func (s *store) assign(p *position, id inode) {
 	s.markChanged(p)
 }
 
-// move makes p the latest position of another log.
-func (s *store) move(p *position, path string) {
+// moveToLog makes p the latest position of another log.
+func (s *positionStore) moveToLog(p *position, path string) {
 	s.drop(p)
 	s.lastKey++
-	p.key, p.path, p.named, p.isMoved = s.lastKey, path, false, true
-	s.index(p)
+	p.key, p.path, p.pathSaved, p.isMoved = s.lastKey, path, false, true
+	s.addToIndexes(p)
 	s.markChanged(p)
 }
 
-func (s *store) markChanged(p *position) {
+func (s *positionStore) markChanged(p *position) {
 	if !p.unsaved {
 		p.unsaved, s.unsaved = true, append(s.unsaved, p)
 	}
 }
 
-func (s *store) drop(p *position) {
+func (s *positionStore) drop(p *position) {
 	delete(s.byKey, p.key)
 	removeFrom(s.byID, p.id, p)
 	removeFrom(s.byBase, trimRotation(p.path), p)
@@ -160,7 +162,7 @@ func (s *store) drop(p *position) {
 }
 
 // save writes all changes with one write. After an error the next call includes them.
-func (s *store) save() error {
+func (s *positionStore) save() error {
 	if len(s.unsaved)+len(s.dropped) == 0 {
 		return nil
 	}
@@ -180,20 +182,20 @@ func (s *store) save() error {
 }
 
 // rewrite replaces the file by one that has each position once.
-func (s *store) rewrite() error {
+func (s *positionStore) rewrite() error {
 	var snapshot []byte
 	for _, key := range slices.Sorted(maps.Keys(s.byKey)) {
 		p := *s.byKey[key]
-		p.named = false
+		p.pathSaved = false
 		snapshot = appendPosition(snapshot, &p, false)
 	}
 	return s.finishSave(s.log.Rewrite(snapshot))
 }
 
-func (s *store) finishSave(err error) error {
+func (s *positionStore) finishSave(err error) error {
 	if err == nil {
 		for _, p := range s.unsaved {
-			p.unsaved, p.named = false, true
+			p.unsaved, p.pathSaved = false, true
 		}
 		s.unsaved, s.dropped = s.unsaved[:0], s.dropped[:0]
 	}
@@ -201,7 +203,7 @@ func (s *store) finishSave(err error) error {
 }
 
 // prune drops unused positions by age and number.
-func (s *store) prune(now time.Time, isUsed func(*position) bool) {
+func (s *positionStore) prune(now time.Time, isUsed func(*position) bool) {
 	unused := slices.DeleteFunc(slices.Collect(maps.Values(s.byKey)), isUsed)
 	slices.SortFunc(unused, func(a, b *position) int { return cmp.Or(cmp.Compare(b.at, a.at), cmp.Compare(b.key, a.key)) })
 	for i, p := range unused {
@@ -211,15 +213,15 @@ func (s *store) prune(now time.Time, isUsed func(*position) bool) {
 	}
 }
 
-// restore rewrites the file if it has been deleted or replaced.
-func (s *store) restore() {
+// restoreFile rewrites the file if it has been deleted or replaced.
+func (s *positionStore) restoreFile() {
 	if s.log.IsLost() {
 		_ = s.rewrite() // the next save reports the error
 	}
 }
 
 // closeOrigins closes the origins of content that no file has.
-func (s *store) closeOrigins() {
+func (s *positionStore) closeOrigins() {
 	for _, p := range s.byKey {
 		if p.origin != nil {
 			p.origin.Close()
@@ -227,4 +229,4 @@ func (s *store) closeOrigins() {
 	}
 }
 
-func (s *store) close() error { return errors.Join(s.save(), s.log.Close()) }
+func (s *positionStore) close() error { return errors.Join(s.save(), s.log.Close()) }

@@ -32,8 +32,8 @@ func TestTrimRotation(t *testing.T) {
 
 var errDead = errors.New("the process is dead")
 
-// after lets a disk take some changes, a part of one more, and then nothing.
-func after(changes, torn int) func(vfs.Op) error {
+// failAfter lets a disk take some changes, a part of one more, and then nothing.
+func failAfter(changes, torn int) func(vfs.Op) error {
 	return func(op vfs.Op) error {
 		if !op.Changes() {
 			return nil
@@ -48,38 +48,38 @@ func after(changes, torn int) func(vfs.Op) error {
 	}
 }
 
-// positions returns what the marks say, as text.
-func (s *store) positions() string {
+// formatPositions returns what the marks say, as text.
+func (s *positionStore) formatPositions() string {
 	var b strings.Builder
 	for _, key := range slices.Sorted(maps.Keys(s.byKey)) {
-		m := s.byKey[key]
-		fmt.Fprintf(&b, "%d %s %v %d %d %v\n", m.key, m.path, m.id, m.off, m.headSize, m.final)
+		p := s.byKey[key]
+		fmt.Fprintf(&b, "%d %s %v %d %d %v\n", p.key, p.path, p.id, p.off, p.headSize, p.final)
 	}
 	return b.String()
 }
 
-// change does something to the marks, as a reader does.
-func (s *store) change(r *rand.Rand) {
+// changeRandomly does something to the marks, as a reader does.
+func (s *positionStore) changeRandomly(r *rand.Rand) {
 	keys := slices.Sorted(maps.Keys(s.byKey))
 	if len(keys) == 0 || r.IntN(4) == 0 {
 		s.add(inode{1, r.Uint64N(20) + 1}, fmt.Sprintf("/logs/%d.log", r.IntN(9)), 1)
 		return
 	}
-	m := s.byKey[keys[r.IntN(len(keys))]]
+	p := s.byKey[keys[r.IntN(len(keys))]]
 	switch r.IntN(8) {
 	case 0:
-		s.drop(m)
+		s.drop(p)
 	case 1:
-		s.assign(m, inode{1, r.Uint64N(20) + 1})
+		s.setInode(p, inode{1, r.Uint64N(20) + 1})
 	default:
-		m.off += r.Int64N(1000)
-		m.final = r.IntN(5) == 0
-		s.markChanged(m)
+		p.off += r.Int64N(1000)
+		p.final = r.IntN(5) == 0
+		s.markChanged(p)
 	}
 }
 
 // A process that dies at any write, or in the middle of one, finds what it saved last.
-func TestPositionsSurviveDeathAtEachWrite(t *testing.T) {
+func TestPositionsSurviveKillAtEachWrite(t *testing.T) {
 	for seed := range uint64(300) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		disk := vfs.NewMem()
@@ -87,13 +87,13 @@ func TestPositionsSurviveDeathAtEachWrite(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		disk.Intercept(after(r.IntN(40), r.IntN(200)))
-		saved, tried := s.positions(), ""
+		disk.Intercept(failAfter(r.IntN(40), r.IntN(200)))
+		saved, tried := s.formatPositions(), ""
 		for err == nil {
 			for range 1 + r.IntN(3) {
-				s.change(r)
+				s.changeRandomly(r)
 			}
-			if tried = s.positions(); r.IntN(10) == 0 {
+			if tried = s.formatPositions(); r.IntN(10) == 0 {
 				err = s.rewrite()
 			} else {
 				err = s.save()
@@ -107,7 +107,7 @@ func TestPositionsSurviveDeathAtEachWrite(t *testing.T) {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
 		// A write that was cut off may be there whole, if only the answer was missing.
-		if got := next.positions(); got != saved && got != tried {
+		if got := next.formatPositions(); got != saved && got != tried {
 			t.Fatalf("seed %d: found\n%s\nwant\n%s", seed, got, saved)
 		}
 	}
@@ -119,9 +119,9 @@ func TestPositionsAreWrittenWhenThereIsRoomAgain(t *testing.T) {
 	disk := vfs.NewMem()
 	s, _ := openStore(disk, "/data")
 	for i := range 50 {
-		s.change(r)
+		s.changeRandomly(r)
 		if i%7 < 4 {
-			disk.Intercept(after(0, r.IntN(100)))
+			disk.Intercept(failAfter(0, r.IntN(100)))
 		} else {
 			disk.Intercept(nil)
 		}
@@ -132,26 +132,26 @@ func TestPositionsAreWrittenWhenThereIsRoomAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	next, err := openStore(disk.Crash(), "/data")
-	if got, want := next.positions(), s.positions(); got != want {
+	if got, want := next.formatPositions(), s.formatPositions(); got != want {
 		t.Errorf("%v: found\n%s\nwant\n%s", err, got, want)
 	}
 }
 
 // Somebody who deletes the file of positions costs nothing but its history.
-func TestDeletedPositionsAreWrittenAnew(t *testing.T) {
+func TestDeletedPositionsFileIsRestored(t *testing.T) {
 	disk := vfs.NewMem()
 	s, _ := openStore(disk, "/data")
 	s.add(inode{1, 2}, "/a.log", 0)
 	if err := errors.Join(s.save(), disk.Remove("/data/positions")); err != nil {
 		t.Fatal(err)
 	}
-	s.restore()
-	if next, _ := openStore(disk.Crash(), "/data"); next.positions() != s.positions() {
+	s.restoreFile()
+	if next, _ := openStore(disk.Crash(), "/data"); next.formatPositions() != s.formatPositions() {
 		t.Error("positions are lost")
 	}
 }
 
-func TestOldPositionsAreForgotten(t *testing.T) {
+func TestOldPositionsArePruned(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	s, _ := openStore(vfs.NewMem(), "/data")
 	for i := range maxUnused + 10 {
@@ -159,7 +159,7 @@ func TestOldPositionsAreForgotten(t *testing.T) {
 	}
 	open := s.add(inode{2, 1}, "/b.log", 0)
 	s.add(inode{2, 2}, "/c.log", now.Add(-keepUnusedFor-1).UnixNano())
-	s.prune(now, func(m *position) bool { return m == open })
+	s.prune(now, func(p *position) bool { return p == open })
 	if len(s.byKey) != maxUnused+1 || !s.wasRead("/b.log") || s.wasRead("/c.log") {
 		t.Errorf("%d marks are left; want %d", len(s.byKey), maxUnused+1)
 	}
@@ -170,7 +170,7 @@ func FuzzReadPositions(f *testing.F) {
 	s, _ := openStore(disk, "/data")
 	r := rand.New(rand.NewPCG(1, 1))
 	for range 20 {
-		s.change(r)
+		s.changeRandomly(r)
 		_ = s.save()
 	}
 	b, _ := atomicfile.Read(disk, "/data/positions")
@@ -186,7 +186,7 @@ func FuzzReadPositions(f *testing.F) {
 			t.Fatal(err)
 		}
 		s, _ := openStore(disk, ".")
-		if next, err := openStore(disk, "."); err != nil || next.positions() != s.positions() {
+		if next, err := openStore(disk, "."); err != nil || next.formatPositions() != s.formatPositions() {
 			t.Errorf("%v: what was read is not what is written", err)
 		}
 	})

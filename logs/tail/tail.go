@@ -105,11 +105,11 @@ func (s Settings) Validate() error {
 // A Tailer follows files.
 type Tailer struct {
 	cfg       Config
-	notices   *notice.Watcher
+	watcher   *notice.Watcher
 	work      chan struct{} // has an element if the queue may have logs
 	forwarder *logsource.Forwarder
 	metrics   *metrics
-	shown     atomic.Pointer[[]*log] // for status and metrics
+	published atomic.Pointer[[]*log] // for status and metrics
 	started   time.Time
 
 	// Tests replace these.
@@ -117,14 +117,14 @@ type Tailer struct {
 	findBirthTime   func(*os.File) int64
 	maxDeletedBytes int64
 
-	mu     sync.Mutex
-	update update
+	mu      sync.Mutex
+	desired desiredState
 
 	// filesMu is held while files are polled or read, but not during Append.
 	filesMu         sync.Mutex
 	settings        Settings
 	chars           charset
-	store           *store
+	store           *positionStore
 	imported        importedPositions
 	targets         *targetSet
 	logs            map[string]*log // by path
@@ -134,12 +134,12 @@ type Tailer struct {
 	waiting         map[*file]bool // open files that cannot be identified yet
 	queue           []*log         // that may have unread lines
 	batch           batch
-	listing         listing
+	dirs            dirCache
 	retried, pruned time.Time
 }
 
-// An update is the input of the next poll.
-type update struct {
+// A desiredState is the input of the next poll.
+type desiredState struct {
 	targets  []telemetry.Target
 	settings Settings
 	sink     logs.Sink
@@ -157,10 +157,10 @@ func New(cfg Config, s Settings) (*Tailer, error) {
 	t := &Tailer{
 		cfg: cfg, work: make(chan struct{}, 1), now: time.Now, findBirthTime: findBirthTime, maxDeletedBytes: maxDeletedBytes,
 		targets: newTargetSet(), logs: map[string]*log{}, open: map[inode][]*file{}, detached: map[*file]bool{}, waiting: map[*file]bool{},
-		batch: batch{held: map[*file]bool{}}, update: update{settings: s, sink: logs.Fanout(nil), isNew: true},
+		batch: batch{held: map[*file]bool{}}, desired: desiredState{settings: s, sink: logs.Fanout(nil), isNew: true},
 	}
 	t.metrics = newMetrics(t)
-	t.forwarder = logsource.NewForwarder(logsource.Config{Sink: t.loadSink, Log: cfg.Log, Live: cfg.Live, Flow: cfg.Flow, Rejections: t.metrics.refused})
+	t.forwarder = logsource.NewForwarder(logsource.Config{Sink: t.loadSink, Log: cfg.Log, Live: cfg.Live, Flow: cfg.Flow, Rejections: t.metrics.rejections})
 	if cfg.Registry != nil {
 		if err := cfg.Registry.Register(t.metrics); err != nil {
 			return nil, fmt.Errorf("register metrics: %w", err)
@@ -172,34 +172,34 @@ func New(cfg Config, s Settings) (*Tailer, error) {
 // SetTargets replaces the targets. The label __path__ names a file, which need not exist, and
 // __path_exclude__ the files that are never read. Labels without "__" are sent with the lines.
 func (t *Tailer) SetTargets(list []telemetry.Target) {
-	t.changeUpdate(func(u *update) { u.targets = list })
+	t.changeDesired(func(u *desiredState) { u.targets = list })
 }
 
 // SetSink replaces the receiver of the lines.
-func (t *Tailer) SetSink(s logs.Sink) { t.changeUpdate(func(u *update) { u.sink = s }) }
+func (t *Tailer) SetSink(s logs.Sink) { t.changeDesired(func(u *desiredState) { u.sink = s }) }
 
 // Update replaces the settings. Open files continue at their positions.
 func (t *Tailer) Update(s Settings) error {
 	if err := s.Validate(); err != nil {
 		return err
 	}
-	t.changeUpdate(func(u *update) { u.settings = s })
+	t.changeDesired(func(u *desiredState) { u.settings = s })
 	return nil
 }
 
-func (t *Tailer) changeUpdate(change func(*update)) {
+func (t *Tailer) changeDesired(change func(*desiredState)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	change(&t.update)
-	if t.update.isNew = true; t.notices != nil {
-		t.notices.Wake()
+	change(&t.desired)
+	if t.desired.isNew = true; t.watcher != nil {
+		t.watcher.Wake()
 	}
 }
 
 func (t *Tailer) loadSink() logs.Sink {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.update.sink
+	return t.desired.sink
 }
 
 // Run follows files until ctx is done. Then it delivers its last batch, and saves the positions.
@@ -213,19 +213,19 @@ func (t *Tailer) Run(ctx context.Context) error {
 	poller.Go(func() {
 		for ctx.Err() == nil {
 			if next := t.poll(t.now()); backoff.Sleep(ctx, minPollInterval) {
-				t.notices.Wait(next, t.targets.handleEvent)
+				t.watcher.Wait(next, t.targets.handleEvent)
 			}
 		}
 	})
 	for ctx.Err() == nil {
-		if more, _ := t.step(work, ctx.Done()); !more { // an error means that ctx is done
+		if more, _ := t.forwardBatch(work, ctx.Done()); !more { // an error means that ctx is done
 			select {
 			case <-ctx.Done():
 			case <-t.work:
 			}
 		}
 	}
-	t.notices.Wake()
+	t.watcher.Wake()
 	return nil
 }
 
@@ -237,12 +237,12 @@ func (t *Tailer) start() {
 	if t.store, err = openStore(t.cfg.FS, filepath.ToSlash(t.cfg.Dir)); err != nil {
 		t.cfg.Log.Warn("cannot read or write the positions of files; lines may be sent twice", "err", err)
 	}
-	notices, err := notice.Open()
+	watcher, err := notice.Open()
 	if err != nil {
 		t.cfg.Log.Info("the system has no notifications of changed files; polling them instead", "err", err)
 	}
 	t.mu.Lock()
-	t.notices = notices
+	t.watcher = watcher
 	t.mu.Unlock()
 	t.started = t.now()
 	t.cfg.Circle.join(t)
@@ -268,6 +268,6 @@ func (t *Tailer) stop() {
 	t.store.closeOrigins()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.notices.Close()
-	t.notices = nil
+	t.watcher.Close()
+	t.watcher = nil
 }

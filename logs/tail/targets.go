@@ -74,17 +74,17 @@ func (s *targetSet) handleEvent(e notice.Event) {
 }
 
 // watch requests notifications for a target, and for the destination of its link.
-func (s *targetSet) watch(p *target, notices *notice.Watcher, now time.Time) {
+func (s *targetSet) watch(p *target, watcher *notice.Watcher, now time.Time) {
 	if p.watched || now.Before(p.retry) {
 		return
 	}
-	p.retry, p.watched = now.Add(time.Minute), s.watchName(p, p.path, notices)
+	p.retry, p.watched = now.Add(time.Minute), s.watchName(p, p.path, watcher)
 	if to := resolveLink(p.path); to != "" {
-		p.watched = s.watchName(p, to, notices) && p.watched
+		p.watched = s.watchName(p, to, watcher) && p.watched
 	}
 }
 
-func (s *targetSet) watchName(p *target, path string, notices *notice.Watcher) bool {
+func (s *targetSet) watchName(p *target, path string, watcher *notice.Watcher) bool {
 	name, base := filepath.Split(path)
 	d := s.dirs[name]
 	if d == nil {
@@ -95,7 +95,7 @@ func (s *targetSet) watchName(p *target, path string, notices *notice.Watcher) b
 		p.names, d.names[base] = append(p.names, path), append(d.names[base], p)
 	}
 	if !d.watched {
-		if id, err := notices.Add(name, true); err == nil {
+		if id, err := watcher.Add(name, true); err == nil {
 			d.id, d.watched, s.byID[id] = id, true, d
 		}
 	}
@@ -103,7 +103,7 @@ func (s *targetSet) watchName(p *target, path string, notices *notice.Watcher) b
 }
 
 // remove removes a target, and the directories that have no other.
-func (s *targetSet) remove(p *target, notices *notice.Watcher) {
+func (s *targetSet) remove(p *target, watcher *notice.Watcher) {
 	delete(s.byPath, p.path)
 	for _, path := range p.names {
 		name, base := filepath.Split(path)
@@ -113,7 +113,7 @@ func (s *targetSet) remove(p *target, notices *notice.Watcher) {
 		}
 		if delete(s.dirs, name); d.watched {
 			delete(s.byID, d.id)
-			notices.Remove(d.id)
+			watcher.Remove(d.id)
 		}
 	}
 }
@@ -196,11 +196,11 @@ func (t *Tailer) replaceTargets(list []selection, now time.Time) {
 	}
 	for _, p := range removed {
 		p.log.selected = false
-		s.remove(p, t.notices)
+		s.remove(p, t.watcher)
 		// A file that was deleted or renamed is read to its end; any other is left as it is.
 		if f := p.file; f != nil {
-			if t.detachFile(p, now); leadsTo(p.path, f.id) {
-				f.ending = closeAtEOL
+			if t.detachFile(p, now); resolvesTo(p.path, f.id) {
+				f.closePolicy = closeAtEOL
 			}
 		}
 		t.retireLog(p.log)
@@ -210,7 +210,7 @@ func (t *Tailer) replaceTargets(list []selection, now time.Time) {
 
 // attachFile records that a target leads to f.
 func (t *Tailer) attachFile(p *target, f *file) {
-	p.file, f.target, f.path, f.ending, f.limit = f, p, p.path, keepOpen, math.MaxInt64
+	p.file, f.target, f.path, f.closePolicy, f.limit = f, p, p.path, keepOpen, math.MaxInt64
 	delete(t.detached, f)
 }
 
