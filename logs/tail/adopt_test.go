@@ -36,7 +36,7 @@ func sumMetric(t *testing.T, r *fixture, name string) (sum float64) {
 	return sum
 }
 
-// After Alloy, its positions are taken over: nothing comes twice, nothing is skipped.
+// After a migration from Alloy, no line is duplicated or skipped.
 func TestAlloyPositionsAreImported(t *testing.T) {
 	f := func(name, format string, s Settings, want ...string) {
 		t.Helper()
@@ -98,7 +98,7 @@ func TestTailFromEnd(t *testing.T) {
 	r.expectLines(upTo(3)...)
 }
 
-// Labels are no part of a position.
+// Labels are not part of a position.
 func TestChangedLabelsKeepThePosition(t *testing.T) {
 	r := newFixture(t, Settings{})
 	r.write("app.log", lines(0, 2))
@@ -114,7 +114,7 @@ func TestChangedLabelsKeepThePosition(t *testing.T) {
 	r.advance(tick)
 	r.expectLines(upTo(3)...)
 	if got := r.Status()[0].Labels.Get("annotation"); got != "4" {
-		t.Errorf("labels are those of %q", got)
+		t.Errorf("the annotation is %q; want 4", got)
 	}
 }
 
@@ -131,8 +131,7 @@ func TestPathWithTwoSetsOfLabels(t *testing.T) {
 	}
 }
 
-// A target that goes while its file stays is not read on; when it comes back, reading goes
-// on where it was.
+// The file of a removed target is not read until the target is added again.
 func TestRestoredTargetResumesAtItsPosition(t *testing.T) {
 	r := newFixture(t, Settings{})
 	r.write("app.log", lines(0, 2))
@@ -150,7 +149,7 @@ func TestRestoredTargetResumesAtItsPosition(t *testing.T) {
 	r.expectLines(upTo(3)...)
 }
 
-// Lines that a stage holds are read again after a restart, and only they.
+// After a restart, reading resumes at the first line that a stage held.
 func TestHeldLinesAreReadAgain(t *testing.T) {
 	r := newFixture(t, Settings{})
 	var held []logs.Entry
@@ -179,8 +178,8 @@ func TestHeldLinesAreReadAgain(t *testing.T) {
 	r.expectLines()
 }
 
-// A process that is killed at any write of its positions, or in the middle of one, reads no
-// line under another name that a log has already, and loses none.
+// A process that is killed before or during any write of its positions loses no line, and repeats
+// none under a new origin ID.
 func TestKillAtEachWriteCausesNoDuplicates(t *testing.T) {
 	for changes := range 60 {
 		for _, torn := range []int{0, 1, 17, 1000} {
@@ -205,7 +204,6 @@ func TestKillAtEachWriteCausesNoDuplicates(t *testing.T) {
 	}
 }
 
-// What cannot be read is said, with the remedy, and once there is no reason any more, not.
 func TestProblemsAreReportedAndCleared(t *testing.T) {
 	r := newFixture(t, Settings{}, "dir", "app.log", "*.log")
 	r.must(os.Mkdir(r.path("dir"), 0o700))
@@ -225,7 +223,7 @@ func TestProblemsAreReportedAndCleared(t *testing.T) {
 	r.expectLines("a", "b")
 }
 
-// While a receiver takes nothing, one sees by how much and for how long one is behind.
+// While the sink rejects lines, the status shows the lag in bytes and in time.
 func TestStatusReportsLag(t *testing.T) {
 	r := newFixture(t, Settings{})
 	r.write("app.log", lines(0, 10))
@@ -233,7 +231,7 @@ func TestStatusReportsLag(t *testing.T) {
 	r.poll(r.clock)
 	for range 3 {
 		if _, err := r.forwardBatch(t.Context(), noRetry); err == nil {
-			t.Fatal("the sink took lines")
+			t.Fatal("the sink accepted lines")
 		}
 	}
 	r.clock = r.clock.Add(time.Hour)

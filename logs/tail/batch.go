@@ -17,7 +17,7 @@ type batch struct {
 	entries []logs.Entry
 	parts   []batchPart
 	full    bool
-	held    map[*file]bool // of which a stage holds delivered lines
+	held    map[*file]bool // files with delivered lines that a stage still holds
 }
 
 // A batchPart describes the lines that a batch has from one file.

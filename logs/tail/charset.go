@@ -11,17 +11,15 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// A charset says how the bytes of a file are text. In every charset that has been used
-// for logs, the bytes of a newline are found at the end of a line, and nowhere else if
-// one looks at multiples of their number. So a file is cut into lines first, and each is
-// decoded then.
+// A charset is the character encoding of a file. In every encoding used for logs, the bytes of a
+// newline occur at an aligned offset only at the end of a line. So a file is split into lines
+// first, and each line is then decoded.
 type charset struct {
-	decoder  *encoding.Decoder // nil: the bytes are sent as they are, which UTF-8 wants
+	decoder  *encoding.Decoder // nil for UTF-8, which is sent unchanged
 	newline  []byte
-	bomBytes int // bytes of the byte-order mark that the file begins with
+	bomBytes int // length of the file's byte-order mark
 }
 
-// utf8Charset is UTF-8.
 var utf8Charset = charset{newline: []byte("\n")}
 
 // newCharset returns the charset with an IANA name; empty: UTF-8.
@@ -37,11 +35,11 @@ func newCharset(name string) (charset, error) {
 	case "UTF-8", "US-ASCII":
 		return utf8Charset, nil
 	case "UTF-16":
-		e = newUTF16(unicode.BigEndian) // unless the file says otherwise
+		e = newUTF16(unicode.BigEndian) // unless the file has a byte-order mark
 	}
 	newline, err := e.NewEncoder().Bytes([]byte("\n"))
 	if err != nil || len(newline) == 0 {
-		return utf8Charset, fmt.Errorf("encoding %q has no newline: no file of lines can have it", name)
+		return utf8Charset, fmt.Errorf("encoding %q has no newline, so it cannot be used for log files", name)
 	}
 	return charset{decoder: e.NewDecoder(), newline: newline}, nil
 }
@@ -50,8 +48,8 @@ func newUTF16(order unicode.Endianness) encoding.Encoding {
 	return unicode.UTF16(order, unicode.IgnoreBOM)
 }
 
-// detectFrom returns the charset of a file that begins so. A byte-order mark overrules the name;
-// without one, UTF-16 is of the order in which its first character is a Latin one.
+// detectFrom returns the charset of a file, judging by its first bytes. A byte-order mark overrides
+// c. Without one, UTF-16 gets the byte order in which the first character is Latin.
 func (c charset) detectFrom(r io.ReaderAt) charset {
 	var b [3]byte
 	n, _ := r.ReadAt(b[:], 0)
@@ -71,7 +69,8 @@ func (c charset) detectFrom(r io.ReaderAt) charset {
 	return c
 }
 
-// indexNewline returns where the first newline in b is, or -1. b begins with a character.
+// indexNewline returns the index of the first newline in b, or -1. b must start at a character
+// boundary.
 func (c *charset) indexNewline(b []byte) int {
 	for from := 0; ; {
 		at := bytes.Index(b[from:], c.newline)
@@ -85,7 +84,7 @@ func (c *charset) indexNewline(b []byte) int {
 	}
 }
 
-// appendUTF8 appends a line in UTF-8 to text. What is no character becomes U+FFFD.
+// appendUTF8 decodes a line and appends it to text. Invalid sequences become U+FFFD.
 func (c *charset) appendUTF8(text, line []byte) []byte {
 	c.decoder.Reset()
 	out, _, err := transform.Append(c.decoder, text, line)

@@ -13,7 +13,7 @@ import (
 // first. The zero Circle is ready; nil has no members.
 type Circle struct {
 	mu      sync.Mutex
-	members []*Tailer // that are running
+	members []*Tailer // the running Tailers
 }
 
 // startupDelay is how long a Tailer waits for the other members to start.
@@ -62,8 +62,8 @@ func (c *Circle) findPosition(t *Tailer, f *file, now time.Time) (own *position,
 	return nil, false
 }
 
-// lookUpContent returns a copy of the position for a file of another Tailer. That one holds its
-// own lock, so this one's is not waited for.
+// lookUpContent returns a copy of the position for a file of another Tailer. The caller holds that
+// Tailer's lock, so waiting for this one's could deadlock.
 func (t *Tailer) lookUpContent(f *file, sink logs.Sink, now time.Time) (found *position, wait bool) {
 	if !logs.SameSinks(t.loadSink(), sink) {
 		return nil, false

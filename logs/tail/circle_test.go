@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// One component follows the log, another unpacks what it was rotated to: each line comes
-// once, whichever of them is behind when it happens, and over a restart of both.
+// One component follows the log while another decompresses its rotated files. Each line is
+// delivered once, whichever component lags, and across a restart of both.
 func TestArchiveResumesAtPositionOfAnotherTailer(t *testing.T) {
 	for _, unread := range []bool{false, true} {
 		for _, killed := range []string{"", "before", "after"} {
@@ -35,7 +35,7 @@ func TestArchiveResumesAtPositionOfAnotherTailer(t *testing.T) {
 				}
 				live.rename("app.log", "app.log.1")
 				if killed == "" {
-					pass(tick) // or else it is packed before anybody has seen the new lines
+					pass(tick) // otherwise it is compressed before the new lines are seen
 				}
 				live.compress("app.log.1")
 				n := 100
@@ -61,8 +61,8 @@ func TestArchiveResumesAtPositionOfAnotherTailer(t *testing.T) {
 	}
 }
 
-// Who sends the packed files elsewhere gets all their lines, and so does who follows the log
-// itself.
+// A Tailer with another sink gets all lines of the archives, whether or not it also follows the
+// log.
 func TestTailersWithDifferentSinksReadIndependently(t *testing.T) {
 	for _, names := range [][]string{{"app.log.1.gz"}, {"app.log", "app.log.1.gz"}} {
 		live := newFixture(t, Settings{})

@@ -50,7 +50,7 @@ func TestEncodings(t *testing.T) {
 	f("utf-16", "", wide(unicode.BigEndian))
 	f("", "\xff\xfe", wide(unicode.LittleEndian))
 	f("", "\xfe\xff", wide(unicode.BigEndian))
-	f("windows-1252", "\xff\xfe", wide(unicode.LittleEndian)) // the mark overrules the name
+	f("windows-1252", "\xff\xfe", wide(unicode.LittleEndian)) // the byte-order mark overrides the name
 
 	r := newFixture(t, Settings{Encoding: "windows-1252"})
 	b, err := charmap.Windows1252.NewEncoder().String("Preis: 5 €\n")
@@ -63,7 +63,7 @@ func TestEncodings(t *testing.T) {
 func TestInvalidSettingsAreRejected(t *testing.T) {
 	for _, s := range []Settings{{Encoding: "utf-99"}, {Format: "zip"}, {BadPosition: "ignore"}} {
 		if err := s.Validate(); err == nil {
-			t.Errorf("%+v is taken", s)
+			t.Errorf("%+v is accepted", s)
 		}
 	}
 }
@@ -84,7 +84,7 @@ func TestCompressedFilesAreReadOnce(t *testing.T) {
 		r.must(w.Close())
 		r.write("a.log."+format, b.String())
 		r.advance(time.Second)
-		r.expectLines() // it may not be whole yet
+		r.expectLines() // it may be incomplete
 		r.advance(5 * time.Second)
 		r.expectLines(upTo(5001)...)
 		r.restart()
@@ -105,7 +105,7 @@ func TestCompressedFilesAreReadOnce(t *testing.T) {
 	r.expectLines("one", "two")
 }
 
-// A packed file that is damaged gives what is before the damage, and says so.
+// The lines before the corruption are delivered, and the error is reported.
 func TestCorruptCompressedFile(t *testing.T) {
 	r := newFixture(t, Settings{Format: "gz"}, "a.log.gz")
 	var b bytes.Buffer
@@ -123,7 +123,7 @@ func TestCorruptCompressedFile(t *testing.T) {
 	}
 }
 
-// Packed files that a pattern matches, but nobody asked for, are no lines of binary.
+// A compressed file that a pattern happens to match must not be sent as binary lines.
 func TestCompressedFilesAreSkippedByDefault(t *testing.T) {
 	r := newFixture(t, Settings{}, "a.log.gz")
 	var b bytes.Buffer
@@ -164,8 +164,8 @@ func TestLongLinesAreCutAndMemoryIsBounded(t *testing.T) {
 	}
 }
 
-// After a truncation a program that does not append leaves a hole of zeros before what it
-// writes. It is no line.
+// After a truncation, a program that does not append leaves a hole of zeros before its output. The
+// hole is not a line.
 func TestHolesAreSkipped(t *testing.T) {
 	r := newFixture(t, Settings{})
 	r.write("app.log", lines(0, 2))
@@ -181,8 +181,7 @@ func TestHolesAreSkipped(t *testing.T) {
 	r.expectLines(upTo(4)...)
 }
 
-// A last line without a newline is sent once: when its file is gone, or nothing has been
-// written for long.
+// A last line without a newline is sent once, when its file is deleted or has long been idle.
 func TestLastLineWithoutNewline(t *testing.T) {
 	r := newFixture(t, Settings{})
 	r.write("app.log", "line 0\nline 1")
@@ -207,7 +206,7 @@ func TestLastLineWithoutNewline(t *testing.T) {
 	}
 }
 
-// Deleted files are kept until they are read, but not more of them than the disk bears.
+// Deleted files stay open until they are read, up to a limit of disk space.
 func TestDeletedFilesHaveALimit(t *testing.T) {
 	r := newFixture(t, Settings{}, "a.log", "b.log", "c.log")
 	r.maxDeletedBytes = 100_000
@@ -226,6 +225,6 @@ func TestDeletedFilesHaveALimit(t *testing.T) {
 		t.Errorf("%d lines; want those of all but the largest file", n)
 	}
 	if got := sumMetric(t, r, "loki_source_file_given_up_bytes_total"); got != 8*7000 {
-		t.Errorf("%v bytes given up; want %d", got, 8*7000)
+		t.Errorf("%v bytes dropped; want %d", got, 8*7000)
 	}
 }

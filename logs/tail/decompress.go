@@ -13,29 +13,30 @@ import (
 	"github.com/klauspost/compress/zlib"
 )
 
-// errSeekPending says that a compressed file has to be read on to get where one wants to be.
+// errSeekPending means that the requested offset has not been reached yet. The next call continues
+// to decompress.
 var errSeekPending = errors.New("not decompressed that far yet")
 
-// maxSkipBytes bounds how much is decompressed at a time to get to a position, so that the lines
-// of other files do not wait.
+// maxSkipBytes limits the data that one call decompresses to reach an offset, so that other files
+// are not delayed.
 const maxSkipBytes = 8 << 20
 
-// A decompressor is the content of a compressed file, as an io.ReaderAt. It keeps the part that was
-// read last, so reading on costs nothing, and going back means to begin anew. A file that
-// is still being compressed ends where it ends, and goes on when it has grown.
+// A decompressor is an io.ReaderAt for the content of a compressed file. It buffers the last range
+// read, so sequential reads are cheap, while seeking backwards restarts from the beginning. A file
+// that is still being compressed is read to its current end, and again when it has grown.
 type decompressor struct {
 	fd     *os.File
 	format string
 
-	stream   io.Reader // nil: not begun, or nothing is left
-	base     int64     // position of window
+	stream   io.Reader // nil before the first read and after the end
+	base     int64     // offset of window in the content
 	window   []byte
-	complete bool  // the end was reached, and the checksum is right
-	err      error // the file is damaged; nothing comes after what is in window
+	complete bool  // the end was reached, and the checksum is valid
+	err      error // the file is corrupt after window
 }
 
-// detectCompression returns the format of a file by how it begins, or "". Only zlib needs to be
-// expected: two letters of text may look like it.
+// detectCompression returns the format of a file by its first bytes, or "". zlib is only detected
+// if it is expected, because two letters of text can look like its header.
 func detectCompression(r io.ReaderAt, expected string) string {
 	var b [4]byte
 	switch n, _ := r.ReadAt(b[:], 0); {
@@ -69,20 +70,20 @@ func (u *decompressor) rewind() {
 	}
 }
 
-// endStream notes why reading has ended.
+// endStream records why reading has ended.
 func (u *decompressor) endStream(err error) {
 	switch {
 	case err == io.EOF && u.stream != nil:
 		u.complete = true
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF): // it is being compressed
 	default:
-		u.err = fmt.Errorf("unpack: %w", err)
+		u.err = fmt.Errorf("decompress: %w", err)
 	}
 	u.stream = nil
 }
 
-// ReadAt reads what is in the compressed file. An error that is not io.EOF or errSeekPending says
-// that the file is damaged there.
+// ReadAt reads decompressed content. Any error other than io.EOF and errSeekPending means that the
+// file is corrupt at that offset.
 func (u *decompressor) ReadAt(p []byte, off int64) (int, error) {
 	if off < u.base || u.stream == nil && u.base == 0 && u.window == nil {
 		u.rewind()
@@ -109,7 +110,7 @@ func (u *decompressor) ReadAt(p []byte, off int64) (int, error) {
 	return n, io.EOF
 }
 
-// fillWindow reads another piece into the window.
+// fillWindow decompresses another chunk into the window.
 func (u *decompressor) fillWindow() {
 	const chunkBytes = 64 << 10
 	have := len(u.window)
@@ -121,15 +122,16 @@ func (u *decompressor) fillWindow() {
 	}
 }
 
-// resetIfIncomplete has a file that was not whole read again: it has changed.
+// resetIfIncomplete makes the next read of an incomplete file start over. It is called when the
+// file has changed.
 func (u *decompressor) resetIfIncomplete() {
 	if !u.complete {
 		u.stream, u.base, u.window = nil, 0, nil
 	}
 }
 
-// hasLength reports whether a compressed file says itself that it holds so many bytes: gzip
-// writes them at the end, modulo 2³². So nothing has to be decompressed if all was read.
+// hasLength reports whether the gzip trailer states this content size, modulo 2³². That avoids
+// decompressing a file whose lines have all been read.
 func (u *decompressor) hasLength(size int64) bool {
 	info, err := u.fd.Stat()
 	if err != nil || u.format != "gz" || info.Size() < 18 {

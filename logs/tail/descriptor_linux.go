@@ -7,13 +7,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// findBirthTime returns when a file was created, Unix ns; 0: the file system does not say.
+// findBirthTime returns when a file was created in Unix ns, or 0 if the file system does not record
+// it.
 func findBirthTime(f *os.File) (at int64) {
 	conn, err := f.SyscallConn()
 	if err != nil {
 		return 0
 	}
-	_ = conn.Control(func(fd uintptr) { // without an answer it is not known
+	_ = conn.Control(func(fd uintptr) { // an error leaves the time unknown
 		var st unix.Statx_t
 		if unix.Statx(int(fd), "", unix.AT_EMPTY_PATH, unix.STATX_BTIME, &st) == nil && st.Mask&unix.STATX_BTIME != 0 {
 			at = st.Btime.Sec*1e9 + int64(st.Btime.Nsec)

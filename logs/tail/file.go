@@ -78,7 +78,7 @@ func resolveLink(path string) string {
 	return ""
 }
 
-// A closePolicy says when a file without a target is closed.
+// A closePolicy determines when a file without a target is closed.
 type closePolicy uint8
 
 const (
@@ -91,7 +91,7 @@ const (
 type descriptor struct {
 	fileInfo   // at the last poll
 	fd         *os.File
-	path       string // under which it was last found
+	path       string // where the file was last found
 	birthTime  int64  // Unix ns; 0: unknown
 	src        io.ReaderAt
 	compressed *decompressor // src of a compressed file; else nil
@@ -102,7 +102,7 @@ type descriptor struct {
 type file struct {
 	descriptor
 	log    *log
-	target *target   // that leads to it; nil: it is detached
+	target *target   // nil: the file is detached
 	pos    *position // nil: it has not been identified
 	origin *logs.Origin
 
@@ -230,7 +230,8 @@ func (f *file) mayBeCopying(now time.Time) bool {
 	return min(now.Sub(f.opened), now.Sub(f.changed)) < copyTime+syncTime && now.Sub(f.opened) < maxCopyTime+syncTime
 }
 
-// countUnread returns the bytes that wait in f. For a compressed file it returns the size on disk.
+// countUnread returns the undelivered bytes of f. For a compressed file it returns the size on
+// disk.
 func (f *file) countUnread() int64 {
 	switch {
 	case f.closed || f.pos == nil:
@@ -250,7 +251,7 @@ func (f *file) seek(off int64) {
 	}
 }
 
-// advance records that size more bytes have been read, which end with those in b.
+// advance records that size more bytes have been read. b ends at the new offset.
 func (f *file) advance(b []byte, size int) {
 	f.off += int64(size)
 	f.before = append(f.before[:0], b[max(0, len(b)-tailBytes):]...)

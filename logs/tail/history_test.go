@@ -13,11 +13,11 @@ import (
 	"github.com/divvy-collector/divvy/internal/long"
 )
 
-// A simulation writes numbered lines into app.log, and somebody rotates it.
+// A simulation writes numbered lines to app.log, and rotates it.
 type simulation struct {
 	*fixture
 	r       *rand.Rand
-	fd      *os.File // what it writes to; it may have another name by now
+	fd      *os.File // the file being written, which may have been renamed
 	written int
 	inLine  bool   // the last line has no newline yet
 	copies  bool   // rotation copies and truncates
@@ -52,7 +52,7 @@ func (p *simulation) writeText(text string) {
 	_, err := p.fd.WriteString(text)
 	p.must(err)
 	p.clock = p.clock.Add(time.Millisecond)
-	// The time of an open file, whatever its name is.
+	// Set the time through the descriptor, because the name may have changed.
 	p.must(os.Chtimes(fmt.Sprintf("/proc/self/fd/%d", p.fd.Fd()), p.clock, p.clock))
 }
 
@@ -63,7 +63,7 @@ func (p *simulation) finishLine() {
 	}
 }
 
-// writes some lines, of which the last one may not be whole.
+// writeRandomLines writes a random number of lines. The last may be incomplete.
 func (p *simulation) writeRandomLines() {
 	p.finishLine()
 	var b strings.Builder
@@ -80,13 +80,12 @@ func (p *simulation) writeRandomLines() {
 	p.tracef("written up to %d", p.written)
 }
 
-// exists reports whether there is a file.
 func (p *simulation) exists(name string) bool {
 	_, err := os.Stat(p.path(name))
 	return err == nil
 }
 
-// rotate does what logrotate does.
+// rotate imitates logrotate.
 func (p *simulation) rotate() {
 	if !p.unseen {
 		p.writeRandomLines()
@@ -103,7 +102,7 @@ func (p *simulation) rotate() {
 	}
 	if p.exists(p.oldDir+"app.log.2") && p.r.IntN(2) == 0 {
 		p.compress(p.oldDir + "app.log.2")
-		p.tracef("packed app.log.2")
+		p.tracef("compressed app.log.2")
 	}
 	if p.copies {
 		p.finishLine()
@@ -113,7 +112,7 @@ func (p *simulation) rotate() {
 	}
 	p.rename("app.log", p.oldDir+"app.log.1")
 	p.tracef("renamed")
-	for range p.r.IntN(3) { // it goes on writing to the old file
+	for range p.r.IntN(3) { // the program continues to write to the old file
 		if p.r.IntN(2) == 0 {
 			p.advance(tick)
 		}
@@ -128,7 +127,7 @@ func (p *simulation) writeLine() {
 	p.written++
 }
 
-// observe lets a living process poll and try one batch.
+// observe polls and attempts a batch, restarting the process until it survives that.
 func (p *simulation) observe() {
 	for alive := false; !alive; alive = !p.sink.dead {
 		if p.sink.dead {
@@ -178,8 +177,8 @@ func (p *simulation) changeNeighbours() {
 	}
 }
 
-// Whatever happens to the files, to the process and to the receiver, each selected file delivers
-// each line once, the lines of a log are in order, and no other file is read.
+// Under random faults of the files, the process and the receiver, each selected file delivers each
+// line once, the lines of a log are in order, and no other file is read.
 func TestEachLineIsDeliveredOnceAndInOrder(t *testing.T) {
 	seeds := uint64(long.Pick(450, 2000))
 	if testing.Short() {
@@ -257,7 +256,6 @@ func (p *simulation) checkLines(hasLink bool) error {
 	return checkNumbering(rotated, p.written)
 }
 
-// runRandomAction lets one thing happen.
 func (p *simulation) runRandomAction() {
 	if p.sink.dead {
 		p.restart()
@@ -272,8 +270,8 @@ func (p *simulation) runRandomAction() {
 		p.rotate()
 	case n < 12:
 		p.clock = p.clock.Add(tick)
-		p.poll(p.clock) // the receiver takes nothing: only the other goroutine runs
-		p.tracef("looked")
+		p.poll(p.clock) // the receiver blocks, so only the poller runs
+		p.tracef("polled")
 	case n < 13:
 		p.restart()
 		p.tracef("killed")
@@ -282,14 +280,14 @@ func (p *simulation) runRandomAction() {
 		p.tracef("to be killed")
 	case n < 15:
 		p.sink.rejections = 1 + p.r.IntN(3)
-		p.tracef("refusing")
+		p.tracef("rejecting")
 	default:
 		p.advance(tick)
 		p.tracef("passed up to %d", len(p.sink.lines))
 	}
 }
 
-// checkNumbering returns an error unless lines are whole, and numbered from 0 to before n.
+// checkNumbering returns an error unless the lines are complete and numbered from 0 to n-1.
 func checkNumbering(lines []string, n int) error {
 	for i, line := range lines {
 		var got int
@@ -298,7 +296,7 @@ func checkNumbering(lines []string, n int) error {
 		}
 	}
 	if len(lines) != n {
-		return fmt.Errorf("%d lines came; %d were written", len(lines), n)
+		return fmt.Errorf("%d lines arrived; %d were written", len(lines), n)
 	}
 	return nil
 }

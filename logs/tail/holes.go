@@ -76,8 +76,8 @@ func findDataEnd(r io.ReaderAt, from, to int64) int64 {
 	return from
 }
 
-// matchBefore reports whether current, the bytes before f.off, are those that were read. Skipped
-// zeros may have been filled in since.
+// matchBefore reports whether current, the bytes before f.off, are unchanged since they were read.
+// Skipped zeros may have been filled in since.
 func (t *Tailer) matchBefore(f *file, current []byte) bool {
 	if len(current) < len(f.before) {
 		return false

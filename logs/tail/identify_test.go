@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// expectFiles waits until every file is decided, and compares the number of lines by file name.
+// expectFiles waits until every file is identified, and compares the number of lines by file name.
 func (r *fixture) expectFiles(want map[string]int) {
 	r.t.Helper()
 	for range 4 {

@@ -9,8 +9,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// metrics are those of a Tailer. The first four have the names and kinds that Alloy gives
-// them, so that its dashboards work.
+// metrics collects the metrics of a Tailer. The first four descriptors below have Alloy's names and
+// types, so that its dashboards work.
 type metrics struct {
 	t            *Tailer
 	cutLines     prometheus.Counter
@@ -29,7 +29,7 @@ var (
 	readLines     = prometheus.NewDesc(prefix+"read_lines_total", "Number of lines read.", []string{"path"}, nil)
 	filesActive   = prometheus.NewDesc(prefix+"files_active_total", "Number of active files.", nil, nil)
 	behindBytes   = prometheus.NewDesc(prefix+"behind_bytes", "Bytes in files of the log that are not delivered yet.", []string{"path"}, nil)
-	behindSeconds = prometheus.NewDesc(prefix+"behind_seconds", "For how long something in the log has been waiting to be delivered.", []string{"path"}, nil)
+	behindSeconds = prometheus.NewDesc(prefix+"behind_seconds", "How long the log has had undelivered bytes.", []string{"path"}, nil)
 )
 
 func newMetrics(t *Tailer) *metrics {
@@ -39,10 +39,10 @@ func newMetrics(t *Tailer) *metrics {
 	return &metrics{
 		t:            t,
 		cutLines:     counter("cut_lines_total", "Pieces of lines that were longer than a mebibyte."),
-		rejections:   counter("refused_appends_total", "How often a receiver refused lines. They are given to it again."),
-		droppedBytes: counter("given_up_bytes_total", "Bytes of deleted files that were not read, because the files kept too much of the disk."),
+		rejections:   counter("refused_appends_total", "Number of batches that a receiver rejected. They are retried."),
+		droppedBytes: counter("given_up_bytes_total", "Bytes of deleted files that were not read, because the files used too much disk space."),
 		deletedBytes: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: prefix + "deleted_bytes", Help: "Bytes on the disk that deleted files keep because they are still read.",
+			Name: prefix + "deleted_bytes", Help: "Disk space used by deleted files that are still being read.",
 		}),
 	}
 }
@@ -56,7 +56,7 @@ func (t *Tailer) Losses() map[string]prometheus.Collector {
 	return map[string]prometheus.Collector{"deleted_files": t.metrics.droppedBytes}
 }
 
-// Describe sends all descriptions.
+// Describe implements prometheus.Collector.
 func (m *metrics) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{readBytes, fileBytes, readLines, filesActive, behindBytes, behindSeconds} {
 		out <- d
@@ -66,7 +66,7 @@ func (m *metrics) Describe(out chan<- *prometheus.Desc) {
 	}
 }
 
-// Collect sends all values. It waits for no file.
+// Collect implements prometheus.Collector. It does not block on file I/O.
 func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	active := 0
 	for _, s := range m.t.Status() {
@@ -92,21 +92,21 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// A Status says how a log is read.
+// A Status is the read progress of a log.
 type Status struct {
 	Path      string
-	Labels    telemetry.Labels // of its lines; those of the first target, if several name the path
+	Labels    telemetry.Labels // of the first target that selects the path
 	Running   bool             // a file is open
 	Offset    int64            // in the latest file, up to which lines were delivered
 	Size      int64            // of the latest file
-	Lines     int64            // that were delivered since the start
+	Lines     int64            // delivered since the start
 	Behind    int64            // bytes not delivered yet, in all files
-	BehindFor time.Duration    // for how long something has been waiting
-	Problem   string           // why it is not read; empty: it is, or there is no file
-	OnPurpose bool             // Problem is nothing that must be solved
+	BehindFor time.Duration    // how long Behind has been above zero
+	Problem   string           // why the log is not read; empty if it is read or has no file
+	OnPurpose bool             // Problem is intended and needs no action
 }
 
-// Status returns how each log is read, by path. It waits for no file.
+// Status returns the progress of each log, sorted by path. It does not block on file I/O.
 func (t *Tailer) Status() []Status {
 	published := t.published.Load()
 	if published == nil {
@@ -134,8 +134,8 @@ func (t *Tailer) Status() []Status {
 	return list
 }
 
-// ListProblems returns the unintended problems of files, each after its path, and the number of all
-// files. Unlike Status it allocates nothing for the other files.
+// ListProblems returns the unintended problems of files, each prefixed with its path, and the
+// number of all files. Unlike Status it does not allocate for healthy files.
 func (t *Tailer) ListProblems() (problems []string, files int) {
 	published := t.published.Load()
 	if published == nil {
@@ -153,7 +153,7 @@ func (t *Tailer) ListProblems() (problems []string, files int) {
 // written. It is empty if there is none.
 func (t *Tailer) Trouble() string {
 	if text := t.metrics.unsaved.Load(); text != nil && t.forwarder.Problem() == "" {
-		return "positions cannot be written, so lines may come twice after a restart: " + *text
+		return "positions cannot be written, so lines may be sent twice after a restart: " + *text
 	}
 	return t.forwarder.Problem()
 }

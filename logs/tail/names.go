@@ -85,7 +85,7 @@ func parseIndex(path, base string) int {
 	return -1
 }
 
-// A dirCache caches directories for one poll.
+// A dirCache caches directory listings for one poll.
 type dirCache struct {
 	at       time.Time
 	dirs     map[string]map[string][]string // by directory, then by trimRotation

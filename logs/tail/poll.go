@@ -258,8 +258,8 @@ func (t *Tailer) checkDetached(f *file, now time.Time) {
 	}
 }
 
-// limitDeleted closes deleted files until the others hold at most maxDeletedBytes on the disk:
-// first those that have been read, then the largest.
+// limitDeleted closes deleted files until the others use at most maxDeletedBytes of disk space:
+// first fully read files, then the largest.
 func (t *Tailer) limitDeleted() {
 	var list []*file
 	sum := int64(0)

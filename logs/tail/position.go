@@ -22,10 +22,10 @@ const (
 	tailBytes = 256
 )
 
-// A position says how far some content has been delivered, and how to recognize it.
+// A position records how far some content has been delivered, and how to recognise that content.
 type position struct {
 	key      uint64 // in the store; later content has a higher one
-	originID uint64 // the ID of its Origin
+	originID uint64 // the logs.Origin.ID of its lines
 	id       inode  // of the file that has the content; zero: unknown
 	path     string // of its log
 	off      int64  // of the first line that has not been delivered
@@ -43,7 +43,7 @@ type position struct {
 	read   int64
 	origin *logs.Origin
 
-	pathSaved bool // path and name have been saved
+	pathSaved bool // path and originID have been saved
 	unsaved   bool // changed since the last save
 }
 
@@ -106,8 +106,9 @@ func readBefore(r io.ReaderAt, off int64) ([]byte, error) {
 //
 //	| key | flags | device | inode | off | head | headSize | tail | at | path | name |
 //
-// Numbers are varints; hashes and the name are little-endian uint64. The path, after its length,
-// and the name are present if the flags say so. A position replaces an earlier one with its key.
+// Numbers are varints; hashes and the name (originID) are little-endian uint64. The length-prefixed
+// path and the name are present if their flags are set. A position replaces an earlier one with the
+// same key.
 const (
 	hasPath = 1 << iota
 	isFinal

@@ -10,8 +10,8 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// forwardBatch reads one batch and forwards it. It returns true if there may be more. After an error the
-// next step forwards the same batch.
+// forwardBatch reads one batch and forwards it. It returns true if there may be more. After an
+// error the next call forwards the same batch.
 func (t *Tailer) forwardBatch(ctx context.Context, stop <-chan struct{}) (more bool, err error) {
 	t.filesMu.Lock()
 	b := &t.batch

@@ -21,21 +21,21 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// A recordingSink remembers lines, in order, and refuses them when it is told to.
+// A recordingSink records lines in order, and can be set to reject them.
 type recordingSink struct {
 	lines      []string
 	files      []string // the last element of the label filename, for each line
 	times      map[*logs.Stream]int64
-	rejections int // how many appends to refuse
+	rejections int // number of appends still to reject
 	hold       func(logs.Entry) bool
 	t          *testing.T
-	dead       bool // the process is: nothing is appended any more
+	dead       bool // the process has been killed, so every append fails
 
-	// seen is what a log leaves out when it comes again; nil: nothing is.
+	// seen deduplicates lines as a queue does; nil disables that.
 	seen map[lineID]bool
 }
 
-// A lineID names a line as logs know it.
+// A lineID is the key by which a queue deduplicates a line.
 type lineID struct {
 	origin uint64
 	at     int64
@@ -74,7 +74,7 @@ func (s *recordingSink) Append(_ context.Context, list []logs.Entry) error {
 	return nil
 }
 
-// A fixture is a Tailer whose looks and steps the test makes, at the times that it says.
+// A fixture is a Tailer that the test drives step by step, with a fake clock.
 type fixture struct {
 	*Tailer
 	t          *testing.T
@@ -86,10 +86,10 @@ type fixture struct {
 	config     Settings
 	circle     *Circle
 	exclude    string          // __path_exclude__ of all targets, relative to dir
-	birthTimes map[inode]int64 // by the clock of the rig
+	birthTimes map[inode]int64 // by the fake clock
 }
 
-// newFixture returns a rig whose target is app.log in an empty directory.
+// newFixture returns a fixture with an empty directory. The default target is app.log.
 func newFixture(t *testing.T, s Settings, names ...string) *fixture {
 	t.Helper()
 	r := &fixture{t: t, dir: t.TempDir(), sink: &recordingSink{t: t}, clock: time.Now(), disk: vfs.NewMem(), config: s, birthTimes: map[inode]int64{}}
@@ -102,7 +102,7 @@ func newFixture(t *testing.T, s Settings, names ...string) *fixture {
 	return r
 }
 
-// selectFiles sets the targets of the next look.
+// selectFiles sets the targets of the next poll.
 func (r *fixture) selectFiles(names ...string) {
 	r.targets = nil
 	for _, name := range names {
@@ -115,7 +115,7 @@ func (r *fixture) selectFiles(names ...string) {
 
 func (r *fixture) path(name string) string { return filepath.Join(r.dir, name) }
 
-// restart kills the process and starts the next one on what is on the disk.
+// restart simulates a kill, and starts a new Tailer on the same disk.
 func (r *fixture) restart() {
 	r.t.Helper()
 	if r.Tailer != nil {
@@ -146,14 +146,14 @@ func (r *fixture) restart() {
 	if r.store, err = openStore(r.disk, "data"); err != nil && !strings.Contains(err.Error(), "damaged") {
 		r.t.Fatal(err)
 	}
-	r.watcher = &notice.Watcher{} // none: the clock alone makes it look
+	r.watcher = &notice.Watcher{} // no notifications: only the clock triggers checks
 	r.started = r.clock
 	r.circle.join(r.Tailer)
 	r.SetTargets(r.targets)
 	r.SetSink(r.sink)
 }
 
-// killAt lets the process live for some more changes of its disk and a part of one.
+// killAt kills the process after a number of disk changes and torn bytes of the next write.
 func (r *fixture) killAt(changes, torn int) {
 	cut := failAfter(changes, torn)
 	r.disk.Intercept(func(op vfs.Op) error {
@@ -163,16 +163,16 @@ func (r *fixture) killAt(changes, torn int) {
 	})
 }
 
-// advance lets time go by, looks, and reads all that there is.
+// advance moves the clock, polls, and reads all available lines.
 func (r *fixture) advance(d time.Duration) {
 	r.t.Helper()
 	r.clock = r.clock.Add(d)
-	r.Tailer.targets.lost = true // every place is looked at
+	r.Tailer.targets.lost = true // check every target
 	r.poll(r.clock)
 	r.readAll()
 }
 
-// readAll reads all that was seen.
+// readAll reads until no log is queued.
 func (r *fixture) readAll() {
 	r.t.Helper()
 	for n := 0; ; n++ {
@@ -186,7 +186,7 @@ func (r *fixture) readAll() {
 	}
 }
 
-// write appends to a file, or makes it.
+// write appends to a file, creating it if necessary.
 func (r *fixture) write(name, text string) {
 	r.t.Helper()
 	f, err := os.OpenFile(r.path(name), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
@@ -202,7 +202,7 @@ func (r *fixture) write(name, text string) {
 	r.touch(name)
 }
 
-// touch gives a file that was written to the time of the rig.
+// touch sets the times of a file from the fake clock.
 func (r *fixture) touch(name string) {
 	r.t.Helper()
 	r.clock = r.clock.Add(time.Millisecond)
@@ -255,14 +255,14 @@ func (r *fixture) replace(name, more string) {
 	r.rename(".part", name)
 }
 
-// noRetry makes a step return after one attempt.
+// noRetry makes forwardBatch return after one attempt.
 var noRetry = func() <-chan struct{} {
 	c := make(chan struct{})
 	close(c)
 	return c
 }()
 
-// copyTruncate does what logrotate does with that option.
+// copyTruncate imitates logrotate's option copytruncate.
 func (r *fixture) copyTruncate(from, to string) {
 	r.t.Helper()
 	b, err := os.ReadFile(r.path(from))
@@ -272,7 +272,7 @@ func (r *fixture) copyTruncate(from, to string) {
 	r.truncate(from)
 }
 
-// expectLines compares all lines that came so far.
+// expectLines compares all lines delivered so far.
 func (r *fixture) expectLines(want ...string) {
 	r.t.Helper()
 	if slices.Equal(r.sink.lines, want) {
@@ -286,7 +286,7 @@ func (r *fixture) expectLines(want ...string) {
 	r.t.Fatalf("%d lines; want %d; from line %d on got %.100q, want %.100q", len(r.sink.lines), len(want), at, near(r.sink.lines), near(want))
 }
 
-// lines returns numbered lines, from one number up to before another.
+// lines returns the lines numbered from from to to-1.
 func lines(from, to int) string {
 	var b strings.Builder
 	for i := from; i < to; i++ {
@@ -295,5 +295,5 @@ func lines(from, to int) string {
 	return b.String()
 }
 
-// upTo returns what expect wants of numbered lines.
+// upTo returns the first n numbered lines, for expectLines.
 func upTo(n int) []string { return strings.Split(strings.TrimSuffix(lines(0, n), "\n"), "\n") }

@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/logs/notice"
 )
 
-// compress does what gzip does: the packed file has the time of the other, which is deleted.
+// compress imitates gzip: the archive gets the time of the original, which is deleted.
 func (r *fixture) compress(name string) {
 	r.t.Helper()
 	b, err := os.ReadFile(r.path(name))
@@ -51,7 +51,8 @@ func TestLinesAreDeliveredOnceAsTheyAreWritten(t *testing.T) {
 	r.expectLines(upTo(6)...)
 }
 
-// What Alloy skips or cuts: facts about files that were replaced while nobody looked.
+// A file that is replaced while the Tailer is stopped is read from its start. Alloy skips or cuts
+// lines in these cases.
 func TestReplacedWhileStopped(t *testing.T) {
 	for name, text := range map[string]string{
 		"shorter":                 "line 3\n",
@@ -99,15 +100,15 @@ func TestReplacedBetweenTwoPolls(t *testing.T) {
 	}
 }
 
-// Every rotation, with lines that nobody has read yet, with patterns that match the old
-// files and with some that do not, while running and over a restart.
+// Each kind of rotation is tested with unread lines, with and without targets for the rotated
+// files, while running and across a restart.
 func TestRotationCausesNoLossOrDuplicates(t *testing.T) {
 	rotations := map[string]func(r *fixture){
 		"renamed":                 func(r *fixture) { r.rename("app.log", "app.log.1") },
-		"renamed and packed":      func(r *fixture) { r.rename("app.log", "app.log.1"); r.compress("app.log.1") },
+		"renamed and compressed":  func(r *fixture) { r.rename("app.log", "app.log.1"); r.compress("app.log.1") },
 		"copied and truncated":    func(r *fixture) { r.copyTruncate("app.log", "app.log.1") },
 		"copied, truncated, date": func(r *fixture) { r.copyTruncate("app.log", "app-20261231.log") },
-		"copied, truncated, packed": func(r *fixture) {
+		"copied, truncated, compressed": func(r *fixture) {
 			r.copyTruncate("app.log", "app.log.1")
 			r.compress("app.log.1")
 		},
@@ -125,8 +126,8 @@ func TestRotationCausesNoLossOrDuplicates(t *testing.T) {
 					r.advance(tick)
 					if restarts == "running" {
 						r.write("app.log", lines(100, 200))
-						if strings.Contains(way, "packed") {
-							r.advance(tick) // or else it is packed later than it is looked for
+						if strings.Contains(way, "compressed") {
+							r.advance(tick) // otherwise it is compressed after the search for it
 						}
 					} else {
 						r.write("app.log", lines(100, 200))
@@ -154,7 +155,7 @@ func TestRotationCausesNoLossOrDuplicates(t *testing.T) {
 	}
 }
 
-// As /var/log/containers has links to files that the kubelet rotates.
+// /var/log/containers has such links to files that the kubelet rotates.
 func TestRotationBehindALink(t *testing.T) {
 	for _, compress := range []bool{false, true} {
 		r := newFixture(t, Settings{}, "link.log")
@@ -173,7 +174,7 @@ func TestRotationBehindALink(t *testing.T) {
 	}
 }
 
-// The program writes on in the old file for two seconds after each rotation.
+// The program continues to write to the old file for two seconds after each rotation.
 func TestLateWritesToRotatedFileAreRead(t *testing.T) {
 	r := newFixture(t, Settings{})
 	r.write("app.log", lines(0, 10))
@@ -194,7 +195,7 @@ func TestLateWritesToRotatedFileAreRead(t *testing.T) {
 	r.expectLines(upTo(n)...)
 }
 
-// Files that do not exist are said once, and cost no more than idle ones.
+// Missing files are logged once, and cost no more than idle ones.
 func TestMissingFilesAreLoggedOnce(t *testing.T) {
 	var names []string
 	for i := range 50 {
@@ -217,7 +218,7 @@ func TestMissingFilesAreLoggedOnce(t *testing.T) {
 		t.Errorf("%d messages; want 50:\n%.500s", n, logged.String())
 	}
 	if checks > 50*240 {
-		t.Errorf("%d looks in a minute", checks)
+		t.Errorf("%d checks in a minute", checks)
 	}
 }
 
@@ -230,7 +231,7 @@ func TestDestinationOfADanglingLinkIsReadAtOnce(t *testing.T) {
 	r.must(os.Symlink("0.log", r.path("link.log")))
 	r.advance(2 * time.Second)
 	r.write("0.log", lines(0, 10))
-	r.poll(r.clock.Add(2 * time.Second)) // pass would check all targets
+	r.poll(r.clock.Add(2 * time.Second)) // advance would check all targets
 	r.readAll()
 	r.expectLines(upTo(10)...)
 }

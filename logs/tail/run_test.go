@@ -24,10 +24,10 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// waitTimeout bounds how long something may take; a test that passes never waits it.
+// waitTimeout limits each wait. A passing test never reaches it.
 const waitTimeout = 20 * time.Second
 
-// A countingSink counts lines, and remembers the last one of each append.
+// A countingSink counts lines, and optionally records them.
 type countingSink struct {
 	n     atomic.Int64
 	block atomic.Pointer[chan struct{}] // while set, Append waits for it
@@ -55,14 +55,13 @@ func (c *countingSink) Append(ctx context.Context, list []logs.Entry) error {
 	return nil
 }
 
-// waitForLines waits until n lines came.
 func (c *countingSink) waitForLines(t testing.TB, n int64) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
 	for end := time.Now().Add(waitTimeout); c.n.Load() < n; <-tick.C {
 		if time.Now().After(end) {
-			t.Fatalf("%d lines came; want %d", c.n.Load(), n)
+			t.Fatalf("%d lines arrived; want %d", c.n.Load(), n)
 		}
 	}
 }
@@ -97,8 +96,8 @@ func appendTo(t testing.TB, path, text string) {
 	}
 }
 
-// While the receiver takes nothing, the log is rotated three times and the old files are
-// deleted: all lines come when it is back.
+// While the sink blocks, the log is rotated three times and the old files are deleted. All lines
+// are delivered afterwards.
 func TestRotationsWhileTheSinkBlocks(t *testing.T) {
 	dir, data := t.TempDir(), t.TempDir()
 	path := filepath.Join(dir, "app.log")
@@ -143,7 +142,7 @@ func TestRotationsWhileTheSinkBlocks(t *testing.T) {
 	}
 }
 
-// A restart with lines in flight: none is lost, and none doubled that was answered.
+// A restart with lines in flight loses no line, and duplicates no acknowledged one.
 func TestRunResumesAfterRestart(t *testing.T) {
 	dir, data := t.TempDir(), t.TempDir()
 	path := filepath.Join(dir, "app.log")
@@ -164,7 +163,7 @@ func TestRunResumesAfterRestart(t *testing.T) {
 	}
 }
 
-// readCPUTime returns what the process has used.
+// readCPUTime returns the CPU time of the process.
 func readCPUTime() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
@@ -173,7 +172,7 @@ func readCPUTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// What a line of 200 bytes costs, from a file to a sink that counts.
+// BenchmarkLine measures a line of 200 bytes, from a file to a counting sink.
 func BenchmarkLine(b *testing.B) {
 	dir, data := b.TempDir(), b.TempDir()
 	path := filepath.Join(dir, "app.log")
@@ -200,7 +199,7 @@ func BenchmarkLine(b *testing.B) {
 	b.ReportMetric(float64(used.Nanoseconds())/float64(total), "cpu-ns/line")
 }
 
-// What ten thousand files cost in which nothing happens, in percent of a processor.
+// BenchmarkIdleFiles measures ten thousand idle files, in percent of a core.
 func BenchmarkIdleFiles(b *testing.B) {
 	dir, data := b.TempDir(), b.TempDir()
 	var paths []string

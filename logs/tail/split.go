@@ -7,9 +7,9 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// appendLines appends each line of data that has its newline to list, up to room of them,
-// and returns how many bytes they take. The first is like first, which says where data
-// begins; each next one is a nanosecond later.
+// appendLines appends up to limit complete lines of data to list, and returns the bytes consumed.
+// first is the template of the entries and has the offset of data. Each entry is a nanosecond later
+// than the previous one.
 func appendLines(list []logs.Entry, data []byte, first logs.Entry, limit int) ([]logs.Entry, int) {
 	e, at := first, 0
 	for range limit {
@@ -25,8 +25,8 @@ func appendLines(list []logs.Entry, data []byte, first logs.Entry, limit int) ([
 	return list, at
 }
 
-// trimLine returns a line without the carriage return at its end, and without the zeros that
-// it begins with where a program went on writing at its old place in a truncated file.
+// trimLine removes a trailing carriage return, and the leading zeros left by a program that
+// continues to write at its old offset in a truncated file.
 func trimLine(line []byte) []byte {
 	if n := len(line); n > 0 && line[n-1] == '\r' {
 		line = line[:n-1]
@@ -37,8 +37,8 @@ func trimLine(line []byte) []byte {
 	return line
 }
 
-// appendLines is what the function of that name is, for lines in another charset than
-// UTF-8. Their text is put into text, which grows.
+// appendLines is like the function appendLines, for charsets other than UTF-8. It appends the
+// decoded lines to text.
 func (c *charset) appendLines(list []logs.Entry, data []byte, first logs.Entry, limit int, text *[]byte) ([]logs.Entry, int) {
 	e, at := first, 0
 	for range limit {
@@ -54,7 +54,7 @@ func (c *charset) appendLines(list []logs.Entry, data []byte, first logs.Entry, 
 	return list, at
 }
 
-// decodeLine returns a line in UTF-8. Its bytes are in text.
+// decodeLine returns a line in UTF-8. Decoded bytes are appended to text.
 func (c *charset) decodeLine(line []byte, text *[]byte) []byte {
 	if c.decoder == nil {
 		return trimLine(line)
@@ -64,8 +64,8 @@ func (c *charset) decodeLine(line []byte, text *[]byte) []byte {
 	return trimLine((*text)[from:len(*text):len(*text)])
 }
 
-// findSplitPoint returns how many bytes of a line that is too long become one of its pieces: at
-// most max, and no part of a character.
+// findSplitPoint returns the length of the first fragment of an oversized line: at most max bytes,
+// ending at a character boundary.
 func (c *charset) findSplitPoint(line []byte, max int) int {
 	if len(line) <= max {
 		return len(line)

@@ -58,7 +58,7 @@ func (imported importedPositions) findValue(path, labels string) (value string, 
 	return value, ok
 }
 
-var errPosition = errors.New("its position in " + positions.AlloyName + " is no number, and on_positions_file_error is " + Skip)
+var errPosition = errors.New("its position in " + positions.AlloyName + " is not a number, and on_positions_file_error is " + Skip)
 
 // findFirstLine returns the offset at which new content is first read.
 func (t *Tailer) findFirstLine(f *file) (int64, error) {

@@ -32,7 +32,8 @@ func TestTrimRotation(t *testing.T) {
 
 var errDead = errors.New("the process is dead")
 
-// failAfter lets a disk take some changes, a part of one more, and then nothing.
+// failAfter lets a number of disk changes succeed, tears the next write, and fails all later
+// changes.
 func failAfter(changes, torn int) func(vfs.Op) error {
 	return func(op vfs.Op) error {
 		if !op.Changes() {
@@ -48,7 +49,6 @@ func failAfter(changes, torn int) func(vfs.Op) error {
 	}
 }
 
-// formatPositions returns what the marks say, as text.
 func (s *positionStore) formatPositions() string {
 	var b strings.Builder
 	for _, key := range slices.Sorted(maps.Keys(s.byKey)) {
@@ -58,7 +58,7 @@ func (s *positionStore) formatPositions() string {
 	return b.String()
 }
 
-// changeRandomly does something to the marks, as a reader does.
+// changeRandomly adds, drops or updates a position, as a reader does.
 func (s *positionStore) changeRandomly(r *rand.Rand) {
 	keys := slices.Sorted(maps.Keys(s.byKey))
 	if len(keys) == 0 || r.IntN(4) == 0 {
@@ -78,7 +78,7 @@ func (s *positionStore) changeRandomly(r *rand.Rand) {
 	}
 }
 
-// A process that dies at any write, or in the middle of one, finds what it saved last.
+// After a kill before or during any write, the last saved positions are found.
 func TestPositionsSurviveKillAtEachWrite(t *testing.T) {
 	for seed := range uint64(300) {
 		r := rand.New(rand.NewPCG(seed, 1))
@@ -106,14 +106,14 @@ func TestPositionsSurviveKillAtEachWrite(t *testing.T) {
 		if err != nil && !strings.Contains(err.Error(), "damaged") {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
-		// A write that was cut off may be there whole, if only the answer was missing.
+		// A write that returned an error may still be complete on disk.
 		if got := next.formatPositions(); got != saved && got != tried {
 			t.Fatalf("seed %d: found\n%s\nwant\n%s", seed, got, saved)
 		}
 	}
 }
 
-// A full disk costs nothing once there is room again.
+// A temporarily full disk loses no position.
 func TestPositionsAreWrittenWhenThereIsRoomAgain(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	disk := vfs.NewMem()
@@ -137,7 +137,6 @@ func TestPositionsAreWrittenWhenThereIsRoomAgain(t *testing.T) {
 	}
 }
 
-// Somebody who deletes the file of positions costs nothing but its history.
 func TestDeletedPositionsFileIsRestored(t *testing.T) {
 	disk := vfs.NewMem()
 	s, _ := openStore(disk, "/data")
@@ -161,7 +160,7 @@ func TestOldPositionsArePruned(t *testing.T) {
 	s.add(inode{2, 2}, "/c.log", now.Add(-keepUnusedFor-1).UnixNano())
 	s.prune(now, func(p *position) bool { return p == open })
 	if len(s.byKey) != maxUnused+1 || !s.wasRead("/b.log") || s.wasRead("/c.log") {
-		t.Errorf("%d marks are left; want %d", len(s.byKey), maxUnused+1)
+		t.Errorf("%d positions are left; want %d", len(s.byKey), maxUnused+1)
 	}
 }
 
@@ -187,7 +186,7 @@ func FuzzReadPositions(f *testing.F) {
 		}
 		s, _ := openStore(disk, ".")
 		if next, err := openStore(disk, "."); err != nil || next.formatPositions() != s.formatPositions() {
-			t.Errorf("%v: what was read is not what is written", err)
+			t.Errorf("%v: the positions changed when they were rewritten", err)
 		}
 	})
 }

@@ -71,7 +71,7 @@ type Settings struct {
 	// Legacy is the positions file of another collector.
 	Legacy string
 
-	// BadPosition handles an imported position that is no number: one of the constants below;
+	// BadPosition handles an imported position that is not a number: one of the constants below;
 	// empty: Restart.
 	BadPosition string
 }
@@ -138,7 +138,7 @@ type Tailer struct {
 	retried, pruned time.Time
 }
 
-// A desiredState is the input of the next poll.
+// A desiredState holds the latest targets, settings and sink. The next poll applies it.
 type desiredState struct {
 	targets  []telemetry.Target
 	settings Settings

@@ -22,11 +22,11 @@ const labelFile = "filename"
 type target struct {
 	path    string
 	log     *log
-	file    *file // that it last led to; may be nil or closed
+	file    *file // the last file at path; may be nil or closed
 	missing bool  // it did not exist at the last poll
 	next    time.Time
 
-	names    []string  // whose notifications concern it: its path, and last the destination of a link
+	names    []string  // watched paths: its own, and last the destination of a link
 	watched  bool      // it has notifications
 	retry    time.Time // of the next attempt to watch it
 	notified bool
