@@ -45,7 +45,7 @@ var dependsOnMachine = regexp.MustCompile(`no such file or directory|is a direct
 	`environment variable|DATA_SOURCE_NAME is not set|shared config profile`)
 
 // Every argument gets odd values. The components are built but not run.
-func TestWhatValidateAcceptsAlsoLoads(t *testing.T) {
+func TestValidatedConfigurationsLoad(t *testing.T) {
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
 	t.Setenv("AWS_REGION", "eu-west-1")
 	t.Setenv("GCE_METADATA_HOST", "127.0.0.1:1")

@@ -23,31 +23,31 @@ type row struct {
 	Required bool
 }
 
-// documented is a row of the table with its default; empty if there is none.
-type documented struct {
+// documentedRow is a row of the table with its default; empty if there is none.
+type documentedRow struct {
 	row
 	Default string
 }
 
-// table reads testdata/arguments.tsv: by component, then by
+// readArgumentTable reads testdata/arguments.tsv: by component, then by
 // "section block > block . name".
-func table(t *testing.T) map[string]map[string]documented {
+func readArgumentTable(t *testing.T) map[string]map[string]documentedRow {
 	t.Helper()
 	text, err := os.ReadFile("testdata/arguments.tsv")
 	if err != nil {
 		t.Fatal(err)
 	}
-	out := map[string]map[string]documented{}
+	out := map[string]map[string]documentedRow{}
 	for line := range strings.Lines(string(text)) {
 		f := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
 		if len(f) != 7 || f[0] == "component" {
 			continue
 		}
 		if out[f[0]] == nil {
-			out[f[0]] = map[string]documented{}
+			out[f[0]] = map[string]documentedRow{}
 		}
 		required := f[5] == "yes" || f[1] == "export"
-		out[f[0]][pathOf(f[1], f[2], f[4])] = documented{row: row{Kind: f[3], Required: required}, Default: f[6]}
+		out[f[0]][pathOf(f[1], f[2], f[4])] = documentedRow{row: row{Kind: f[3], Required: required}, Default: f[6]}
 	}
 	return out
 }
@@ -56,8 +56,8 @@ func pathOf(section, block, name string) string {
 	return strings.TrimSpace(section+" "+block) + " . " + name
 }
 
-// own are arguments that only divvy has.
-var own = map[string]bool{
+// divvyOnlyArguments are arguments that only divvy has.
+var divvyOnlyArguments = map[string]bool{
 	"discovery.kubernetes argument . clustering":                                   true, // shared discovery
 	"discovery.kubernetes argument clustering . enabled":                           true,
 	"prometheus.operator.podmonitors argument . share_discovery":                   true,
@@ -75,17 +75,17 @@ var own = map[string]bool{
 }
 
 // Every documented argument, block and export is there, and nothing else.
-func TestArgumentsAreThoseOfTheTable(t *testing.T) {
-	want := table(t)
+func TestArgumentsMatchTable(t *testing.T) {
+	want := readArgumentTable(t)
 	for _, kind := range All() {
 		if kind.Check != nil { // derived from what a library has: see components/otelcol
 			continue
 		}
 		t.Run(kind.Name, func(t *testing.T) {
 			got := map[string]row{}
-			for path, a := range arguments(kind) {
+			for path, a := range listArguments(kind) {
 				kindOf := map[bool]string{true: "block", false: "attr"}[a.Block]
-				if !own[kind.Name+" "+path] {
+				if !divvyOnlyArguments[kind.Name+" "+path] {
 					got[path] = row{Kind: kindOf, Required: a.Required}
 				}
 			}
@@ -104,8 +104,8 @@ func TestArgumentsAreThoseOfTheTable(t *testing.T) {
 	}
 }
 
-// arguments returns what a kind takes and gives, as the table names it.
-func arguments(kind component.Kind) map[string]reference.Argument {
+// listArguments returns what a kind takes and gives, as the table names it.
+func listArguments(kind component.Kind) map[string]reference.Argument {
 	out := map[string]reference.Argument{}
 	add := func(section string, t reflect.Type) {
 		for _, a := range reference.Arguments(t, func(reflect.Type) bool { return false }) {
@@ -128,10 +128,10 @@ var undocumentedDefaults = map[string]string{
 }
 
 // An empty block has the documented defaults.
-func TestDefaultsAreThoseOfTheTable(t *testing.T) {
-	want := table(t)
+func TestDefaultsMatchTable(t *testing.T) {
+	want := readArgumentTable(t)
 	for _, kind := range All() {
-		got := arguments(kind)
+		got := listArguments(kind)
 		for path, d := range want[kind.Name] {
 			expect, special := undocumentedDefaults[kind.Name+" "+path]
 			if !special {
@@ -140,15 +140,15 @@ func TestDefaultsAreThoseOfTheTable(t *testing.T) {
 			if d.Default == "" {
 				continue
 			}
-			if text := spell(got[path].Default); !sameDefault(expect, text) {
+			if text := formatDefault(got[path].Default); !sameDefault(expect, text) {
 				t.Errorf("%s: %s is %s by default; want %s", kind.Name, path, text, expect)
 			}
 		}
 	}
 }
 
-// spell writes a value as the table does.
-func spell(v any) string {
+// formatDefault writes a value as the table does.
+func formatDefault(v any) string {
 	switch v := v.(type) {
 	case time.Duration:
 		return v.String()

@@ -20,11 +20,11 @@ type outlet[X any] struct {
 // publish exports next if it differs from the last.
 func (e *outlet[X]) publish(next X, message string) {
 	e.mu.Lock()
-	news := e.last == nil || !reflect.DeepEqual(next, *e.last)
+	changed := e.last == nil || !reflect.DeepEqual(next, *e.last)
 	e.last = &next
 	e.mu.Unlock()
 	e.Set(component.Healthy, message)
-	if news {
+	if changed {
 		e.export(next)
 	}
 }

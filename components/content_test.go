@@ -61,7 +61,7 @@ func TestLocalFileFollowsItsFile(t *testing.T) {
 	f("poll")
 }
 
-func TestLocalFileMustBeThereAtFirst(t *testing.T) {
+func TestLocalFileMustExistAtStart(t *testing.T) {
 	e, _, _ := env(t)
 	a := localFileArguments{Filename: filepath.Join(t.TempDir(), "none"), Detector: "poll", PollFrequency: 1}
 	if _, err := newLocalFile(e, a); err == nil {
@@ -82,21 +82,21 @@ func TestLocalFileKeepsItsFileWhenTheNewOneIsBad(t *testing.T) {
 	await(r, holds("two", false))
 }
 
-// A page is a server with one answer that a test can change.
-type page struct {
+// A contentServer is a server with one answer that a test can change.
+type contentServer struct {
 	*httptest.Server
-	status atomic.Int64
-	body   atomic.Value
-	asked  atomic.Value // method, header and body of the last request
+	status      atomic.Int64
+	body        atomic.Value
+	lastRequest atomic.Value // method, header and body of the last request
 }
 
-func newPage(t *testing.T, body string) *page {
-	p := &page{}
+func newContentServer(t *testing.T, body string) *contentServer {
+	p := &contentServer{}
 	p.status.Store(http.StatusOK)
 	p.body.Store(body)
 	p.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		text, _ := io.ReadAll(req.Body)
-		p.asked.Store(fmt.Sprintf("%s %s %s %s", req.Method, req.Header.Get("X-Test"), req.Header.Get("Authorization"), text))
+		p.lastRequest.Store(fmt.Sprintf("%s %s %s %s", req.Method, req.Header.Get("X-Test"), req.Header.Get("Authorization"), text))
 		w.WriteHeader(int(p.status.Load()))
 		fmt.Fprint(w, p.body.Load())
 	}))
@@ -105,7 +105,7 @@ func newPage(t *testing.T, body string) *page {
 }
 
 func TestRemoteHTTPFollowsItsURL(t *testing.T) {
-	p := newPage(t, "one")
+	p := newContentServer(t, "one")
 	body := fmt.Sprintf("url = %q\npoll_frequency = \"20ms\"\npoll_timeout = \"19ms\"\n", p.URL)
 	r := start(t, newRemoteHTTP, body, nil)
 	await(r, holds("one", false))
@@ -127,8 +127,8 @@ func TestRemoteHTTPFollowsItsURL(t *testing.T) {
 	await(r, holds("two", true))
 }
 
-func TestRemoteHTTPSendsWhatItIsTold(t *testing.T) {
-	p := newPage(t, "x")
+func TestRemoteHTTPSendsConfiguredRequest(t *testing.T) {
+	p := newContentServer(t, "x")
 	r := start(t, newRemoteHTTP, fmt.Sprintf(`
 		url     = %q
 		method  = "POST"
@@ -138,14 +138,14 @@ func TestRemoteHTTPSendsWhatItIsTold(t *testing.T) {
 			bearer_token = secret
 		}`, p.URL), map[string]any{"secret": secretText})
 	await(r, holds("x", false))
-	if got := p.asked.Load(); got != "POST h Bearer hush question" {
+	if got := p.lastRequest.Load(); got != "POST h Bearer hush question" {
 		t.Errorf("asked %s", got)
 	}
 }
 
 // Until there is an answer nothing is exported: what refers to it waits.
-func TestRemoteHTTPExportsNothingBeforeAnAnswer(t *testing.T) {
-	p := newPage(t, "late")
+func TestRemoteHTTPExportsOnlyAfterSuccessfulPoll(t *testing.T) {
+	p := newContentServer(t, "late")
 	p.status.Store(http.StatusInternalServerError)
 	r := start(t, newRemoteHTTP, fmt.Sprintf("url = %q\npoll_frequency = \"20ms\"\npoll_timeout = \"19ms\"", p.URL), nil)
 	awaitHealth(r, component.Unhealthy, "server answered 500")

@@ -44,9 +44,9 @@ func (a *dnsSDArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// source returns the set-up of the discoverer.
-func (a dnsSDArguments) source() sd.Config {
-	return &records{&dns.SDConfig{
+// buildConfig returns the set-up of the discoverer.
+func (a dnsSDArguments) buildConfig() sd.Config {
+	return &dnsConfig{&dns.SDConfig{
 		Names:           a.Names,
 		RefreshInterval: model.Duration(a.RefreshInterval),
 		Type:            a.Type,
@@ -54,28 +54,28 @@ func (a dnsSDArguments) source() sd.Config {
 	}}
 }
 
-// records is the set-up of Prometheus' discoverer with a word about names that
+// dnsConfig is the set-up of Prometheus' discoverer with a word about names that
 // have no records: a mistyped one is found nowhere, which is no error to it.
-type records struct{ *dns.SDConfig }
+type dnsConfig struct{ *dns.SDConfig }
 
 // NewDiscoverer returns a discoverer that has not asked yet.
-func (r *records) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error) {
+func (r *dnsConfig) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error) {
 	d, err := r.SDConfig.NewDiscoverer(opts)
 	if err != nil {
 		return nil, err
 	}
-	return &recordFinder{Discoverer: d, log: opts.Logger, kind: strings.ToUpper(r.Type)}, nil
+	return &dnsDiscoverer{Discoverer: d, log: opts.Logger, recordType: strings.ToUpper(r.Type)}, nil
 }
 
-// A recordFinder passes groups on and logs which names have none.
-type recordFinder struct {
+// A dnsDiscoverer passes groups on and logs which names have none.
+type dnsDiscoverer struct {
 	sd.Discoverer
-	log  *slog.Logger
-	kind string // of the records
+	log        *slog.Logger
+	recordType string // of the records
 }
 
 // Run runs the discoverer until ctx is done.
-func (f *recordFinder) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
+func (f *dnsDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
 	found := make(chan []*targetgroup.Group)
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
@@ -89,7 +89,7 @@ func (f *recordFinder) Run(ctx context.Context, up chan<- []*targetgroup.Group) 
 		}
 		for _, g := range list {
 			if len(g.Targets) == 0 {
-				f.log.Error("DNS name has no records", "err", fmt.Errorf("%s has no %s records", g.Source, f.kind))
+				f.log.Error("DNS name has no records", "err", fmt.Errorf("%s has no %s records", g.Source, f.recordType))
 			}
 		}
 		select {

@@ -11,10 +11,10 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 )
 
-// answered is a discoverer with one answer.
-type answered []*targetgroup.Group
+// staticDiscoverer is a discoverer with one answer.
+type staticDiscoverer []*targetgroup.Group
 
-func (a answered) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
+func (a staticDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
 	select {
 	case up <- a:
 	case <-ctx.Done():
@@ -24,9 +24,9 @@ func (a answered) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
 // A name without records is one that somebody has mistyped.
 func TestNamesWithoutRecordsAreLogged(t *testing.T) {
 	var log bytes.Buffer
-	f := &recordFinder{
-		Discoverer: answered{{Source: "db.exmaple.com"}, {Source: "web.example.com", Targets: []model.LabelSet{{"__address__": "a:1"}}}},
-		log:        slog.New(slog.NewTextHandler(&log, nil)), kind: "A",
+	f := &dnsDiscoverer{
+		Discoverer: staticDiscoverer{{Source: "db.exmaple.com"}, {Source: "web.example.com", Targets: []model.LabelSet{{"__address__": "a:1"}}}},
+		log:        slog.New(slog.NewTextHandler(&log, nil)), recordType: "A",
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	up, done := make(chan []*targetgroup.Group), make(chan struct{})

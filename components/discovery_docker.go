@@ -55,8 +55,8 @@ func (a *dockerSDArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// source returns the set-up of the discoverer.
-func (a dockerSDArguments) source() sd.Config {
+// buildConfig returns the set-up of the discoverer.
+func (a dockerSDArguments) buildConfig() sd.Config {
 	c := &moby.DockerSDConfig{
 		HTTPClientConfig: a.HTTP.Prometheus(), Host: a.Host, Port: a.Port, HostNetworkingHost: a.HostNetworkingHost,
 		RefreshInterval: model.Duration(a.RefreshInterval), MatchFirstNetwork: a.MatchFirstNetwork,
@@ -71,7 +71,7 @@ func (a dockerSDArguments) source() sd.Config {
 type dockerFinder struct{ *finder[dockerSDArguments] }
 
 func newDiscoveryDocker(env component.Env, a dockerSDArguments) (component.Instance[dockerSDArguments], error) {
-	f, err := buildFinder(env, a, dockerSDArguments.source, nil)
+	f, err := buildFinder(env, a, dockerSDArguments.buildConfig, nil)
 	if err != nil {
 		return nil, err
 	}

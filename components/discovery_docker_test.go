@@ -28,7 +28,7 @@ func TestContainersBecomeTargets(t *testing.T) {
 	awaitHealth(r, component.Healthy, "discovery works")
 }
 
-func TestDaemonThatIsNotThereIsAProblem(t *testing.T) {
+func TestMissingDockerDaemonIsUnhealthy(t *testing.T) {
 	host := "unix://" + t.TempDir() + "/none.sock"
 	r := start(t, func(env component.Env, a dockerSDArguments) (component.Instance[dockerSDArguments], error) {
 		env.Log = slog.New(slog.NewTextHandler(io.Discard, nil)) // problems are what is logged

@@ -50,7 +50,7 @@ func validateFileSDPath(path string) error {
 	return nil
 }
 
-// source returns the set-up of the discoverer.
-func (a fileSDArguments) source() sd.Config {
+// buildConfig returns the set-up of the discoverer.
+func (a fileSDArguments) buildConfig() sd.Config {
 	return &lists.Files{Paths: a.Files, Every: a.RefreshInterval}
 }

@@ -38,7 +38,7 @@ func (a *httpSDArguments) Validate() error {
 	)
 }
 
-// source returns the set-up of the discoverer.
-func (a httpSDArguments) source() sd.Config {
+// buildConfig returns the set-up of the discoverer.
+func (a httpSDArguments) buildConfig() sd.Config {
 	return &lists.Server{URL: string(a.URL), Every: a.RefreshInterval, HTTP: a.HTTP.Prometheus()}
 }

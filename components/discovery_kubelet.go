@@ -34,8 +34,8 @@ func (a *kubeletSDArguments) Validate() error {
 	)
 }
 
-// source returns the set-up of the discoverer.
-func (a kubeletSDArguments) source() sd.Config {
+// buildConfig returns the set-up of the discoverer.
+func (a kubeletSDArguments) buildConfig() sd.Config {
 	return &kubelet.Config{
 		URL:        string(a.URL),
 		Every:      a.RefreshInterval,

@@ -63,7 +63,7 @@ func (a *kubernetesSDArguments) SetToDefault() {
 // the last has, as with Prometheus; so have arguments of the HTTP client without
 // api_server.
 func (a *kubernetesSDArguments) Validate() error {
-	errs := []error{a.Client.ValidateServer(), a.validateOwn()}
+	errs := []error{a.Client.ValidateServer(), a.validateOwnNamespace()}
 	roles := []string{"pod", "service", "endpoints", "endpointslice", "node", "ingress"}
 	if !slices.Contains(roles, a.Role) {
 		errs = append(errs, fmt.Errorf("unknown role %q: use one of %s", a.Role, strings.Join(roles, ", ")))
@@ -80,8 +80,8 @@ func (a *kubernetesSDArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// validateOwn refuses the pod's own namespace where there is no pod.
-func (a *kubernetesSDArguments) validateOwn() error {
+// validateOwnNamespace refuses the pod's own namespace where there is no pod.
+func (a *kubernetesSDArguments) validateOwnNamespace() error {
 	if a.Namespaces.Own && !a.Client.InPod() {
 		return errors.New("namespaces > own_namespace is for collectors in a pod, without api_server and kubeconfig_file: give the names")
 	}
@@ -100,8 +100,8 @@ func (s kubernetesSelector) validate() error {
 	return errors.Join(errs...)
 }
 
-// source returns the set-up of the discoverer.
-func (a kubernetesSDArguments) source(sharing *podtargets.Sharing) sd.Config {
+// buildConfig returns the set-up of the discoverer.
+func (a kubernetesSDArguments) buildConfig(sharing *podtargets.Sharing) sd.Config {
 	out := &kubernetes.SDConfig{
 		Role:             kubernetes.Role(a.Role),
 		APIServer:        a.Client.Server(),

@@ -42,8 +42,8 @@ type kubernetesAccess struct {
 	isShared bool
 }
 
-// resources returns the names of what is watched, each once.
-func (a kubernetesAccess) resources() string {
+// formatResources returns the names of what is watched, each once.
+func (a kubernetesAccess) formatResources() string {
 	var out []string
 	for _, q := range a.lists {
 		if !slices.Contains(out, q.Resource) {
@@ -54,9 +54,9 @@ func (a kubernetesAccess) resources() string {
 }
 
 const (
-	accessEvery   = time.Minute      // how often access is looked at
-	accessRetry   = 10 * time.Second // the same while something is refused
-	accessTimeout = 10 * time.Second // for one list
+	accessCheckInterval = time.Minute      // how often access is looked at
+	accessRetryInterval = 10 * time.Second // the same while something is refused
+	accessTimeout       = 10 * time.Second // for one list
 )
 
 // newDiscoveryKubernetes asks nothing yet: Run does.
@@ -68,8 +68,8 @@ func newDiscoveryKubernetes(env component.Env, a kubernetesSDArguments) (compone
 	k := &kubernetesFinder{log: env.Log, access: cell.New(access), sharing: cell.New(hostshare.Status{})}
 	k.state.Set(component.Healthy, "not connected yet")
 	sharing := &podtargets.Sharing{Node: env.Sharing, Report: k.sharing.Set}
-	source := func(a kubernetesSDArguments) sd.Config { return a.source(sharing) }
-	if k.finder, err = buildFinder(env, a, source, k.refused); err != nil {
+	source := func(a kubernetesSDArguments) sd.Config { return a.buildConfig(sharing) }
+	if k.finder, err = buildFinder(env, a, source, k.accessError); err != nil {
 		return nil, err
 	}
 	return k, nil
@@ -89,12 +89,12 @@ func newKubernetesAccess(a kubernetesSDArguments) (kubernetesAccess, error) {
 		}
 		namespaces = append(namespaces[:len(namespaces):len(namespaces)], own)
 	}
-	return kubernetesAccess{client: c, lists: a.lists(namespaces), api: a.Client.Kube(), isShared: a.SharesDiscovery()}, nil
+	return kubernetesAccess{client: c, lists: a.buildListRequests(namespaces), api: a.Client.Kube(), isShared: a.SharesDiscovery()}, nil
 }
 
-// lists returns what the discoverer lists and watches: in each of the
+// buildListRequests returns what the discoverer lists and watches: in each of the
 // namespaces, or in all if there is none.
-func (a kubernetesSDArguments) lists(namespaces []string) []kube.Question {
+func (a kubernetesSDArguments) buildListRequests(namespaces []string) []kube.Question {
 	var out []kube.Question
 	add := func(role, resource, namespace string) {
 		q := kube.Question{Verb: "list", Resource: resource, Namespace: namespace}
@@ -114,7 +114,7 @@ func (a kubernetesSDArguments) lists(namespaces []string) []kube.Question {
 	}
 	for _, namespace := range namespaces {
 		for _, role := range watchedRoles(a.Role) {
-			add(role, role+pluralOf(role), namespace)
+			add(role, role+pluralSuffix(role), namespace)
 		}
 	}
 	if roles := watchedRoles(a.Role); a.Attach.Node && roles[len(roles)-1] == "pod" {
@@ -135,8 +135,8 @@ func watchedRoles(role string) []string {
 	return []string{role}
 }
 
-// pluralOf returns the ending of the resource of a role.
-func pluralOf(role string) string {
+// pluralSuffix returns the ending of the resource of a role.
+func pluralSuffix(role string) string {
 	switch role {
 	case "endpoints":
 		return ""
@@ -172,9 +172,9 @@ func (k *kubernetesFinder) Update(a kubernetesSDArguments) error {
 func (k *kubernetesFinder) watchAccess(ctx context.Context) {
 	for {
 		access, changed := k.access.Get()
-		next := time.NewTimer(accessEvery)
-		if k.look(ctx, access) != nil {
-			next.Reset(accessRetry)
+		next := time.NewTimer(accessCheckInterval)
+		if k.checkAccess(ctx, access) != nil {
+			next.Reset(accessRetryInterval)
 		}
 		select {
 		case <-ctx.Done():
@@ -188,27 +188,27 @@ func (k *kubernetesFinder) watchAccess(ctx context.Context) {
 	}
 }
 
-// look asks for every list and tells the outcome, which it returns.
-func (k *kubernetesFinder) look(ctx context.Context, access kubernetesAccess) error {
+// checkAccess asks for every list and tells the outcome, which it returns.
+func (k *kubernetesFinder) checkAccess(ctx context.Context, access kubernetesAccess) error {
 	var errs []error
 	for _, q := range access.lists {
-		within, cancel := context.WithTimeout(ctx, accessTimeout)
-		errs = append(errs, kube.May(within, access.client, q))
+		listCtx, cancel := context.WithTimeout(ctx, accessTimeout)
+		errs = append(errs, kube.May(listCtx, access.client, q))
 		cancel()
 	}
 	err := errors.Join(errs...)
 	switch {
 	case ctx.Err() != nil:
 	case err == nil:
-		k.state.Set(component.Healthy, "watching "+access.resources())
+		k.state.Set(component.Healthy, "watching "+access.formatResources())
 	case k.state.Fail(err):
 		k.log.Error("cannot watch everything that is configured; known targets are kept", "err", err)
 	}
 	return err
 }
 
-// refused returns what the API server refused at the last look.
-func (k *kubernetesFinder) refused() error {
+// accessError returns what the API server refused at the last look.
+func (k *kubernetesFinder) accessError() error {
 	if h := k.state.Health(); h.State == component.Unhealthy {
 		return errors.New(h.Message)
 	}

@@ -34,11 +34,11 @@ type targetRulesExport struct {
 type discoveryRelabel struct {
 	env  component.Env
 	args atomic.Pointer[targetRules]
-	memo targetlist.Memo[relabelled] // for the rules in args; only Update uses it
+	memo targetlist.Memo[relabelResult] // for the rules in args; only Update uses it
 }
 
-// relabelled is the result of the rules for one target.
-type relabelled struct {
+// relabelResult is the result of the rules for one target.
+type relabelResult struct {
 	target telemetry.Target
 	isKept bool
 	rule   int32 // that has dropped it
@@ -48,7 +48,7 @@ type relabelled struct {
 func newDiscoveryRelabel(env component.Env, a targetRules) (component.Instance[targetRules], error) {
 	d := &discoveryRelabel{env: env}
 	err := d.Update(a)
-	env.Live.Greet(func(say func(string)) { d.say(func(line func() string) { say(line()) }) })
+	env.Live.Greet(func(emit func(string)) { d.emitResults(func(line func() string) { emit(line()) }) })
 	return d, err
 }
 
@@ -62,19 +62,19 @@ func (d *discoveryRelabel) Run(ctx context.Context) error {
 // begin with "__" stay: they steer the scrape.
 func (d *discoveryRelabel) Update(a targetRules) error {
 	if before := d.args.Load(); before != nil && !reflect.DeepEqual(before.Rules, a.Rules) {
-		d.memo = targetlist.Memo[relabelled]{}
+		d.memo = targetlist.Memo[relabelResult]{}
 		d.env.Flow.Ledger().RemoveSteps()
 	}
 	rules, b := args.Rules(a.Rules), labels.NewBuilder(labels.EmptyLabels())
-	results := d.memo.Map(args.ViewTargets(a.Targets), func(t telemetry.Target) relabelled {
+	results := d.memo.Map(args.ViewTargets(a.Targets), func(t telemetry.Target) relabelResult {
 		if rule, keep := applyRules(b, t, rules); !keep {
-			return relabelled{rule: int32(rule)}
+			return relabelResult{rule: int32(rule)}
 		}
 		result := b.Labels()
 		if result.ByteSize() < t.ByteSize() { // the builder leaves room for the deleted labels
 			result = result.Copy()
 		}
-		return relabelled{target: result, isKept: true}
+		return relabelResult{target: result, isKept: true}
 	})
 	kept, dropped := make([]args.Target, 0, len(results)), make([]int64, len(rules))
 	for _, r := range results {
@@ -88,7 +88,7 @@ func (d *discoveryRelabel) Update(a targetRules) error {
 	d.args.Store(&a)
 	d.env.Flow.Add(len(kept))
 	if d.env.Live.Watched() {
-		d.say(d.env.Live.Say)
+		d.emitResults(d.env.Live.Say)
 	}
 	d.env.Export(targetRulesExport{Output: kept, Rules: a.Rules})
 	return nil
@@ -115,14 +115,14 @@ func listRuleCounts(rules []*relabel.Config, targets int64, dropped []int64) (li
 	return append(list, accounting.Entry{Unit: accounting.Targets, Counts: accounting.Counts{Out: kept, Dropped: targets - kept}})
 }
 
-// say says what becomes of each target.
-func (d *discoveryRelabel) say(say func(line func() string)) {
+// emitResults says what becomes of each target.
+func (d *discoveryRelabel) emitResults(emit func(line func() string)) {
 	a := d.args.Load()
-	w := newWay(a.Rules)
+	tracer := newRuleTracer(a.Rules)
 	for _, t := range a.Targets {
-		say(func() string {
+		emit(func() string {
 			before, after := status.HideLabels(t.Target).String(), "dropped"
-			if end := w.end(t.Target); !end.IsEmpty() {
+			if end := tracer.relabelTarget(t.Target); !end.IsEmpty() {
 				after = status.HideLabels(end).String()
 			}
 			return before + " => " + after
@@ -134,60 +134,60 @@ func (d *discoveryRelabel) say(say func(line func() string)) {
 // component.Relabeller.
 func (d *discoveryRelabel) Explain(wanted func(before, after telemetry.Labels) bool) []status.Relabelling {
 	a := d.args.Load()
-	w := newWay(a.Rules)
+	tracer := newRuleTracer(a.Rules)
 	var out []status.Relabelling
 	for _, t := range a.Targets {
 		before := status.HideLabels(t.Target)
-		if wanted(before, status.HideLabels(w.end(t.Target))) {
-			out = append(out, status.Relabelling{Component: d.env.ID, Before: before, Steps: w.steps(t.Target)})
+		if wanted(before, status.HideLabels(tracer.relabelTarget(t.Target))) {
+			out = append(out, status.Relabelling{Component: d.env.ID, Before: before, Steps: tracer.traceSteps(t.Target)})
 		}
 	}
 	return out
 }
 
-// A way is that of a target through rules. One goroutine may use it at a time.
+// A ruleTracer is that of a target through rules. One goroutine may use it at a time.
 //
 // The rules work on one builder from the first to the last, and are never given
 // a set of labels that was read from it: what a rule for many labels does
 // depends on the order in which the rules before have added them.
-type way struct {
-	rules []*relabel.Config
-	lines []string
-	b     *labels.Builder
-	read  labels.ScratchBuilder
+type ruleTracer struct {
+	rules   []*relabel.Config
+	lines   []string
+	b       *labels.Builder
+	scratch labels.ScratchBuilder
 }
 
-// newWay returns the way through rules.
-func newWay(rules []*args.Rule) *way {
-	w := &way{
-		rules: args.Rules(rules),
-		b:     labels.NewBuilder(labels.EmptyLabels()),
-		read:  labels.NewScratchBuilder(16),
+// newRuleTracer returns the way through rules.
+func newRuleTracer(rules []*args.Rule) *ruleTracer {
+	tracer := &ruleTracer{
+		rules:   args.Rules(rules),
+		b:       labels.NewBuilder(labels.EmptyLabels()),
+		scratch: labels.NewScratchBuilder(16),
 	}
 	for _, r := range rules {
-		w.lines = append(w.lines, r.Line())
+		tracer.lines = append(tracer.lines, r.Line())
 	}
-	return w
+	return tracer
 }
 
-// end returns what becomes of t; nothing if it is dropped.
-func (w *way) end(t telemetry.Target) telemetry.Labels {
-	if _, keep := applyRules(w.b, t, w.rules); !keep {
+// relabelTarget returns what becomes of t; nothing if it is dropped.
+func (tracer *ruleTracer) relabelTarget(t telemetry.Target) telemetry.Labels {
+	if _, keep := applyRules(tracer.b, t, tracer.rules); !keep {
 		return labels.EmptyLabels()
 	}
-	return w.b.Labels()
+	return tracer.b.Labels()
 }
 
-// steps returns what each rule makes of t, up to the one that drops it.
-func (w *way) steps(t telemetry.Target) []status.Rule {
-	steps := make([]status.Rule, 0, len(w.rules))
-	w.b.Reset(t)
-	for i, rule := range w.rules {
-		kept := relabel.ProcessBuilder(w.b, rule)
-		w.read.Reset()
-		w.b.Range(func(l labels.Label) { w.read.Add(l.Name, l.Value) })
-		w.read.Sort()
-		steps = append(steps, status.Rule{Rule: w.lines[i], Labels: status.HideLabels(w.read.Labels()), Kept: kept})
+// traceSteps returns what each rule makes of t, up to the one that drops it.
+func (tracer *ruleTracer) traceSteps(t telemetry.Target) []status.Rule {
+	steps := make([]status.Rule, 0, len(tracer.rules))
+	tracer.b.Reset(t)
+	for i, rule := range tracer.rules {
+		kept := relabel.ProcessBuilder(tracer.b, rule)
+		tracer.scratch.Reset()
+		tracer.b.Range(func(l labels.Label) { tracer.scratch.Add(l.Name, l.Value) })
+		tracer.scratch.Sort()
+		steps = append(steps, status.Rule{Rule: tracer.lines[i], Labels: status.HideLabels(tracer.scratch.Labels()), Kept: kept})
 		if !kept {
 			break
 		}

@@ -19,17 +19,17 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// told renders relabellings, a step a line.
-func told(list []status.Relabelling) string {
+// formatRelabellings renders relabellings, a step a line.
+func formatRelabellings(list []status.Relabelling) string {
 	var b strings.Builder
 	for _, r := range list {
 		fmt.Fprintf(&b, "%s\n", r.Before)
 		for _, s := range r.Steps {
-			fate := "dropped"
+			result := "dropped"
 			if s.Kept {
-				fate = s.Labels.String()
+				result = s.Labels.String()
 			}
-			fmt.Fprintf(&b, "  %s\n    %s\n", s.Rule, fate)
+			fmt.Fprintf(&b, "  %s\n    %s\n", s.Rule, result)
 		}
 	}
 	return b.String()
@@ -73,7 +73,7 @@ func TestRelabellingIsExplainedStepByStep(t *testing.T) {
   keep: [__meta_role] =~ "web"
     dropped
 `
-	if diff := cmp.Diff(want, told(all)); diff != "" {
+	if diff := cmp.Diff(want, formatRelabellings(all)); diff != "" {
 		t.Error(diff)
 	}
 	if all[0].Component != "kind.test.default" {
@@ -82,7 +82,7 @@ func TestRelabellingIsExplainedStepByStep(t *testing.T) {
 }
 
 // An explanation holds no password that stands in an address, a URL or a rule.
-func TestExplanationsTellNoSecrets(t *testing.T) {
+func TestExplanationsHideSecrets(t *testing.T) {
 	r := start(t, newDiscoveryRelabel, `
 		targets = [{"__address__" = "me:hush1@a:1", "__meta_url" = "http://me:hush2@sd/", "__param_token" = "hush3"}]
 		rule {
@@ -131,10 +131,10 @@ func FuzzStepsAreTheWholeWay(f *testing.F) {
 	f.Add([]byte("labelmap after a label that sorts first"))
 	f.Add([]byte{9, 3, 1, 4, 1, 5, 9, 2, 6, 5, 3, 5, 8, 9, 7, 9, 3, 2, 3, 8, 4, 6, 2, 6, 4, 3})
 	f.Fuzz(func(t *testing.T, seed []byte) {
-		d := &drawing{seed: seed}
-		target, rules := d.target(), d.rules()
-		w := newWay(rules)
-		steps := w.steps(target)
+		d := &generator{seed: seed}
+		target, rules := d.newTarget(), d.newRules()
+		w := newRuleTracer(rules)
+		steps := w.traceSteps(target)
 		after, kept := target, true
 		for _, s := range steps {
 			after, kept = s.Labels, s.Kept
@@ -146,17 +146,17 @@ func FuzzStepsAreTheWholeWay(f *testing.F) {
 			t.Errorf("steps end at %s, %v; together the rules give %s, %v\n%s",
 				after, kept, want, wantKept, strings.Join(w.lines, "\n"))
 		}
-		if end := w.end(target); kept && !labels.Equal(end, want) || !kept && !end.IsEmpty() {
+		if end := w.relabelTarget(target); kept && !labels.Equal(end, want) || !kept && !end.IsEmpty() {
 			t.Errorf("the way ends at %s, %v", end, kept)
 		}
 	})
 }
 
-// A drawing makes things from bytes.
-type drawing struct{ seed []byte }
+// A generator makes things from bytes.
+type generator struct{ seed []byte }
 
 // pick returns one of list.
-func (d *drawing) pick(list ...string) string {
+func (d *generator) pick(list ...string) string {
 	if len(d.seed) == 0 {
 		return list[0]
 	}
@@ -165,17 +165,17 @@ func (d *drawing) pick(list ...string) string {
 	return list[n%len(list)]
 }
 
-func (d *drawing) name() string { return d.pick("a", "b", "x_a", "z_a", "x_b", "z_b", "job") }
+func (d *generator) pickName() string { return d.pick("a", "b", "x_a", "z_a", "x_b", "z_b", "job") }
 
-func (d *drawing) target() telemetry.Target {
+func (d *generator) newTarget() telemetry.Target {
 	b := labels.NewBuilder(labels.EmptyLabels())
 	for range 4 {
-		b.Set(d.name(), d.pick("1", "2", "x", ""))
+		b.Set(d.pickName(), d.pick("1", "2", "x", ""))
 	}
 	return b.Labels()
 }
 
-func (d *drawing) rules() (list []*args.Rule) {
+func (d *generator) newRules() (list []*args.Rule) {
 	for range 8 {
 		r := new(args.Rule)
 		r.SetToDefault()
@@ -187,15 +187,15 @@ func (d *drawing) rules() (list []*args.Rule) {
 		case "labeldrop", "labelkeep":
 			r.Regex = args.Regex(d.pick("z_.*", "x_.*", ".*"))
 		default:
-			r.SourceLabels = []string{d.name()}
+			r.SourceLabels = []string{d.pickName()}
 		}
 		switch action {
 		case "replace":
-			r.Regex, r.TargetLabel, r.Replacement = args.Regex(d.pick("(.*)", "(1)", ".+")), d.name(), d.pick("$1", "", "v")
+			r.Regex, r.TargetLabel, r.Replacement = args.Regex(d.pick("(.*)", "(1)", ".+")), d.pickName(), d.pick("$1", "", "v")
 		case "keep", "drop":
 			r.Regex = args.Regex(d.pick(".*", "1", "x?"))
 		case "keepequal", "dropequal", "uppercase", "hashmod":
-			r.TargetLabel, r.Modulus = d.name(), 2
+			r.TargetLabel, r.Modulus = d.pickName(), 2
 		}
 		if action != "hashmod" {
 			r.Modulus = 0
@@ -205,7 +205,7 @@ func (d *drawing) rules() (list []*args.Rule) {
 	return list
 }
 
-func TestRememberedResultsEqualThoseOfANewComponent(t *testing.T) {
+func TestCachedResultsMatchNewComponent(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	build := func(a targetRules, output *[]args.Target) component.Instance[targetRules] {
 		c, err := newDiscoveryRelabel(component.Env{Export: func(e any) { *output = e.(targetRulesExport).Output }}, a)

@@ -19,8 +19,8 @@ import (
 
 const secretText = alloytypes.Secret("hush")
 
-// text returns targets as people write them.
-func text(list []args.Target) []string {
+// formatTargets returns targets as people write them.
+func formatTargets(list []args.Target) []string {
 	out := []string{}
 	for _, t := range list {
 		out = append(out, t.Target.String())
@@ -30,7 +30,7 @@ func text(list []args.Target) []string {
 
 // areTargets reports whether the targets are these.
 func areTargets(want ...string) func(targetsExport) bool {
-	return func(x targetsExport) bool { return cmp.Equal(text(x.Targets), want) }
+	return func(x targetsExport) bool { return cmp.Equal(formatTargets(x.Targets), want) }
 }
 
 func TestDiscoveryFileExportsTargets(t *testing.T) {
@@ -39,7 +39,7 @@ func TestDiscoveryFileExportsTargets(t *testing.T) {
 		t.Fatal(err)
 	}
 	meta := fmt.Sprintf("%q", path)
-	r := start(t, newFinder(fileSDArguments.source), `files = ["`+path+`"]`, nil)
+	r := start(t, newFinder(fileSDArguments.buildConfig), `files = ["`+path+`"]`, nil)
 	await(r, areTargets(
 		`{__address__="b:1", __meta_filepath=`+meta+`, env="prod"}`,
 		`{__address__="a:1", __meta_filepath=`+meta+`, env="prod"}`,
@@ -56,7 +56,7 @@ func TestDiscoveryHTTPAuthenticates(t *testing.T) {
 		fmt.Fprint(w, `[{"targets": ["a:1"]}]`)
 	}))
 	defer srv.Close()
-	r := start(t, newFinder(httpSDArguments.source), `
+	r := start(t, newFinder(httpSDArguments.buildConfig), `
 		url = "`+srv.URL+`"
 		basic_auth {
 			username = "u"
@@ -68,18 +68,18 @@ func TestDiscoveryHTTPAuthenticates(t *testing.T) {
 	}
 }
 
-func TestDiscoveryDNSHandsItsArgumentsOn(t *testing.T) {
+func TestDiscoveryDNSPassesArguments(t *testing.T) {
 	var a dnsSDArguments
 	if err := evaluate(t, "names = [\"a\", \"b\"]\ntype = \"aaaa\"\nport = 90\nrefresh_interval = \"1m\"", &a, nil); err != nil {
 		t.Fatal(err)
 	}
 	want := &dns.SDConfig{Names: []string{"a", "b"}, Type: "aaaa", Port: 90, RefreshInterval: model.Duration(time.Minute)}
-	if diff := cmp.Diff(want, a.source().(*records).SDConfig); diff != "" {
+	if diff := cmp.Diff(want, a.buildConfig().(*dnsConfig).SDConfig); diff != "" {
 		t.Error(diff)
 	}
 }
 
-func TestDiscoveryRelabelExportsWhatItKeeps(t *testing.T) {
+func TestDiscoveryRelabelExportsKeptTargets(t *testing.T) {
 	r := start(t, newDiscoveryRelabel, `
 		targets = [
 			{"__address__" = "a:1", "__meta_role" = "web"},
@@ -100,7 +100,7 @@ func TestDiscoveryRelabelExportsWhatItKeeps(t *testing.T) {
 		`{__address__="a:1", __meta_role="web", role="web"}`,
 		`{__address__="c:1", __meta_role="web", role="web"}`,
 	}
-	if diff := cmp.Diff(want, text(x.Output)); diff != "" {
+	if diff := cmp.Diff(want, formatTargets(x.Output)); diff != "" {
 		t.Error(diff)
 	}
 	if len(x.Rules) != 2 || x.Rules[1].TargetLabel != "role" {

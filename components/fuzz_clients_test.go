@@ -55,12 +55,12 @@ func newDNSClient(record string) fuzzedClient {
 	message.Answer, message.Compress = []dns.RR{answer}, true
 	seed, _ := message.Pack()
 	return fuzzedClient{string(seed), func(t testing.TB, response []byte) bool {
-		c, registry := dnsSDArguments{Names: []string{"a"}, RefreshInterval: time.Hour, Type: "SRV"}.source(), prometheus.NewRegistry()
+		c, registry := dnsSDArguments{Names: []string{"a"}, RefreshInterval: time.Hour, Type: "SRV"}.buildConfig(), prometheus.NewRegistry()
 		d, err := c.NewDiscoverer(sd.DiscovererOptions{Logger: slog.New(slog.DiscardHandler), Metrics: c.NewDiscovererMetrics(registry, sd.NewRefreshMetrics(registry))})
 		if err != nil {
 			t.Fatal(err)
 		}
-		lookup := reflect.ValueOf(d.(*recordFinder).Discoverer).Elem().FieldByName("lookupFn")
+		lookup := reflect.ValueOf(d.(*dnsDiscoverer).Discoverer).Elem().FieldByName("lookupFn")
 		reflect.NewAt(lookup.Type(), lookup.Addr().UnsafePointer()).Elem().Set(reflect.ValueOf(func(string, uint16, *slog.Logger) (*dns.Msg, error) {
 			m := new(dns.Msg)
 			return m, m.Unpack(response)
@@ -157,7 +157,7 @@ func FuzzClientResponse(f *testing.F) {
 		newServerClient(f, token, readTokenWithBlock),
 		newServerClient(f, token, readTokenWithExtension),
 		{`<?xml version="1.0"?><Error><Code>NoSuchKey</Code><Message>m</Message></Error>`, func(_ testing.TB, body []byte) bool {
-			return strings.Contains(s3Refusal("404", body).Error(), "NoSuchKey")
+			return strings.Contains(parseS3Error("404", body).Error(), "NoSuchKey")
 		}},
 	}
 	for i, c := range clients {

@@ -20,13 +20,13 @@ import (
 func TestRemoteWriteIntoReceiveHTTPIsASink(t *testing.T) {
 	for _, message := range []string{receive.MessageV1, receive.MessageV2} {
 		t.Run(message, func(t *testing.T) {
-			sinktest.TestSink(t, func(t *testing.T) sinktest.Fixture { return chain(t, message) })
+			sinktest.TestSink(t, func(t *testing.T) sinktest.Fixture { return startGateway(t, message) })
 		})
 	}
 }
 
-// chain starts both and returns them as one sink.
-func chain(t *testing.T, message string) sinktest.Fixture {
+// startGateway starts both and returns them as one sink.
+func startGateway(t *testing.T, message string) sinktest.Fixture {
 	t.Helper()
 	out := sinktest.NewRecorder()
 	port := testport.Reserve(t)

@@ -22,11 +22,11 @@ import (
 type cluster struct {
 	*httptest.Server
 
-	mu      sync.Mutex
-	objects map[string][]string // by path, in JSON
-	denied  map[string]bool     // paths that are refused
-	asked   []url.URL
-	changed chan struct{} // closed by the next change
+	mu       sync.Mutex
+	objects  map[string][]string // by path, in JSON
+	denied   map[string]bool     // paths that are refused
+	requests []url.URL
+	changed  chan struct{} // closed by the next change
 }
 
 // kinds are the kinds of the objects of lists.
@@ -51,7 +51,7 @@ func (c *cluster) set(path string, objects ...string) {
 }
 
 // deny makes the path one that the account may not read, or may again.
-func (c *cluster) deny(path string, is bool) { c.change(func() { c.denied[path] = is }) }
+func (c *cluster) deny(path string, denied bool) { c.change(func() { c.denied[path] = denied }) }
 
 func (c *cluster) change(f func()) {
 	c.mu.Lock()
@@ -61,19 +61,19 @@ func (c *cluster) change(f func()) {
 	c.changed = make(chan struct{})
 }
 
-// look returns what is at a path now, and what is closed when that changes.
-func (c *cluster) look(path string) (objects []string, there, denied bool, changed <-chan struct{}) {
+// lookUpPath returns what is at a path now, and what is closed when that changes.
+func (c *cluster) lookUpPath(path string) (objects []string, exists, denied bool, changed <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	objects, there = c.objects[path]
-	return objects, there, c.denied[path], c.changed
+	objects, exists = c.objects[path]
+	return objects, exists, c.denied[path], c.changed
 }
 
 // saw reports whether a request for the path had all of the parameters.
 func (c *cluster) saw(path string, want url.Values) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.ContainsFunc(c.asked, func(u url.URL) bool {
+	return slices.ContainsFunc(c.requests, func(u url.URL) bool {
 		for name := range want {
 			if u.Query().Get(name) != want.Get(name) {
 				return false
@@ -86,43 +86,43 @@ func (c *cluster) saw(path string, want url.Values) bool {
 // ServeHTTP answers as an API server does.
 func (c *cluster) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	c.mu.Lock()
-	c.asked = append(c.asked, *req.URL)
+	c.requests = append(c.requests, *req.URL)
 	c.mu.Unlock()
 	parts := strings.Split(req.URL.Path, "/")
 	last := parts[len(parts)-1]
 	w.Header().Set("Content-Type", "application/json")
-	objects, there, denied, _ := c.look(req.URL.Path)
+	objects, exists, denied, _ := c.lookUpPath(req.URL.Path)
 	kind, list := kinds[last]
 	switch {
 	case denied:
-		refuse(w, http.StatusForbidden, "Forbidden", fmt.Sprintf(`%s is forbidden: User "u" cannot do that`, last))
-	case !there && !list:
-		refuse(w, http.StatusNotFound, "NotFound", fmt.Sprintf("%q not found", last))
+		writeFailure(w, http.StatusForbidden, "Forbidden", fmt.Sprintf(`%s is forbidden: User "u" cannot do that`, last))
+	case !exists && !list:
+		writeFailure(w, http.StatusNotFound, "NotFound", fmt.Sprintf("%q not found", last))
 	case !list:
 		fmt.Fprint(w, objects[0])
 	case req.URL.Query().Get("watch") != "":
-		c.watch(w, req, kind)
+		c.serveWatch(w, req, kind)
 	default:
 		fmt.Fprintf(w, `{"apiVersion": %q, "kind": "%sList", "metadata": {"resourceVersion": "1"}, "items": [%s]}`, kind[0], kind[1], strings.Join(objects, ","))
 	}
 }
 
-// refuse answers with a refusal.
-func refuse(w http.ResponseWriter, code int, reason, message string) {
+// writeFailure answers with a refusal.
+func writeFailure(w http.ResponseWriter, code int, reason, message string) {
 	w.WriteHeader(code)
 	_ = json.NewEncoder(w).Encode(map[string]any{
 		"apiVersion": "v1", "kind": "Status", "status": "Failure", "reason": reason, "message": message, "code": code,
 	})
 }
 
-// watch tells of each object that comes or goes until the client leaves.
-func (c *cluster) watch(w http.ResponseWriter, req *http.Request, kind [2]string) {
+// serveWatch tells of each object that comes or goes until the client leaves.
+func (c *cluster) serveWatch(w http.ResponseWriter, req *http.Request, kind [2]string) {
 	var known []string
-	tell := func(event, object string) {
+	sendEvent := func(event, object string) {
 		object = strings.Replace(object, "{", fmt.Sprintf(`{"apiVersion": %q, "kind": %q,`, kind[0], kind[1]), 1)
 		fmt.Fprintf(w, "{\"type\": %q, \"object\": %s}\n", event, object)
 	}
-	objects, _, _, changed := c.look(req.URL.Path)
+	objects, _, _, changed := c.lookUpPath(req.URL.Path)
 	initial := req.URL.Query().Get("sendInitialEvents") == "true"
 	if !initial {
 		known = objects
@@ -130,16 +130,16 @@ func (c *cluster) watch(w http.ResponseWriter, req *http.Request, kind [2]string
 	for {
 		for _, o := range objects {
 			if !slices.Contains(known, o) {
-				tell("ADDED", o)
+				sendEvent("ADDED", o)
 			}
 		}
 		for _, o := range known {
 			if !slices.Contains(objects, o) {
-				tell("DELETED", o)
+				sendEvent("DELETED", o)
 			}
 		}
 		if initial {
-			tell("BOOKMARK", `{"metadata": {"resourceVersion": "1", "annotations": {"k8s.io/initial-events-end": "true"}}}`)
+			sendEvent("BOOKMARK", `{"metadata": {"resourceVersion": "1", "annotations": {"k8s.io/initial-events-end": "true"}}}`)
 			initial = false
 		}
 		w.(http.Flusher).Flush()
@@ -149,7 +149,7 @@ func (c *cluster) watch(w http.ResponseWriter, req *http.Request, kind [2]string
 			return
 		case <-changed:
 		}
-		objects, _, _, changed = c.look(req.URL.Path)
+		objects, _, _, changed = c.lookUpPath(req.URL.Path)
 	}
 }
 
@@ -160,8 +160,8 @@ func podAt(name, ip string) string {
 		"status": {"podIP": %q}}`, name, ip)
 }
 
-// at reports whether the targets are at these addresses, in any order.
-func at(want ...string) func(targetsExport) bool {
+// hasAddresses reports whether the targets are at these addresses, in any order.
+func hasAddresses(want ...string) func(targetsExport) bool {
 	return func(x targetsExport) bool {
 		got := []string{}
 		for _, t := range x.Targets {
@@ -186,10 +186,10 @@ func TestDiscoveryKubernetesFollowsTheWatch(t *testing.T) {
 			label = "app=web"
 			field = "spec.nodeName=n1"
 		}`, c.URL), nil)
-	await(r, at("10.0.0.1:80"))
+	await(r, hasAddresses("10.0.0.1:80"))
 	awaitHealth(r, component.Healthy, "watching pods")
 	c.set(path, podAt("a", "10.0.0.1"), podAt("b", "10.0.0.2"))
-	await(r, at("10.0.0.1:80", "10.0.0.2:80"))
+	await(r, hasAddresses("10.0.0.1:80", "10.0.0.2:80"))
 	if !c.saw(path, url.Values{"watch": {"true"}, "labelSelector": {"app=web"}, "fieldSelector": {"spec.nodeName=n1"}}) {
 		t.Error("the selectors are not in the request for the watch")
 	}
@@ -206,7 +206,7 @@ func TestDiscoveryKubernetesFindsEveryRole(t *testing.T) {
 	f := func(role, want string) {
 		t.Run(role, func(t *testing.T) {
 			r := start(t, newDiscoveryKubernetes, fmt.Sprintf("api_server = %q\nrole = %q", c.URL, role), nil)
-			await(r, at(want))
+			await(r, hasAddresses(want))
 			awaitHealth(r, component.Healthy, "watching")
 		})
 	}
@@ -217,7 +217,7 @@ func TestDiscoveryKubernetesFindsEveryRole(t *testing.T) {
 }
 
 // What the API server refuses is the health of the component, in its words.
-func TestDiscoveryKubernetesSaysWhatIsRefused(t *testing.T) {
+func TestDiscoveryKubernetesReportsDeniedAccess(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	c.deny("/api/v1/namespaces/shop/services", true)
@@ -234,7 +234,7 @@ func TestDiscoveryKubernetesSaysWhatIsRefused(t *testing.T) {
 	awaitHealth(r, component.Healthy, "watching endpointslices, services, pods")
 }
 
-func TestKubernetesArgumentsThatExcludeEachOtherAreRefused(t *testing.T) {
+func TestConflictingKubernetesArgumentsAreRejected(t *testing.T) {
 	f := func(body, want string) {
 		t.Helper()
 		var a kubernetesSDArguments
@@ -254,8 +254,8 @@ func TestKubernetesArgumentsThatExcludeEachOtherAreRefused(t *testing.T) {
 	}
 }
 
-// entries reports whether the entries are these, each as name=value.
-func entries(secret bool, want ...string) func(kubernetesExport) bool {
+// hasEntries reports whether the entries are these, each as name=value.
+func hasEntries(secret bool, want ...string) func(kubernetesExport) bool {
 	return func(x kubernetesExport) bool {
 		got := []string{}
 		for name, value := range x.Data {
@@ -287,7 +287,7 @@ func TestRemoteKubernetesFollowsItsObject(t *testing.T) {
 				t.Errorf("exported %v before an answer", <-r.exports)
 			}
 			c.set(path, fmt.Sprintf(`{"data": {"user": %q}}`, one))
-			await(r, entries(secret, "user=one"))
+			await(r, hasEntries(secret, "user=one"))
 			awaitHealth(r, component.Healthy, "polled 1 entries")
 			c.deny(path, true)
 			awaitHealth(r, component.Unhealthy, "get "+object.resource+" shop/db: db is forbidden")
@@ -296,7 +296,7 @@ func TestRemoteKubernetesFollowsItsObject(t *testing.T) {
 			}
 			c.deny(path, false)
 			c.set(path, fmt.Sprintf(`{"data": {"user": %q, "x": ""}}`, two))
-			await(r, entries(secret, "user=two", "x="))
+			await(r, hasEntries(secret, "user=two", "x="))
 		})
 	}
 	f(kubernetesConfigMap(), "one", "two", false)
@@ -311,7 +311,7 @@ func TestEntriesOfSecretsAreNeverShown(t *testing.T) {
 	}
 }
 
-func TestDiscoveryKubeletHandsItsArgumentsOn(t *testing.T) {
+func TestDiscoveryKubeletPassesArguments(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		if req.Header.Get("Authorization") != "Bearer hush" || req.URL.Path != "/sub/pods" {
 			w.WriteHeader(http.StatusUnauthorized)
@@ -320,9 +320,9 @@ func TestDiscoveryKubeletHandsItsArgumentsOn(t *testing.T) {
 		fmt.Fprintf(w, `{"items": [%s]}`, podAt("a", "10.0.0.1"))
 	}))
 	defer srv.Close()
-	r := start(t, newFinder(kubeletSDArguments.source), fmt.Sprintf(`
+	r := start(t, newFinder(kubeletSDArguments.buildConfig), fmt.Sprintf(`
 		url          = "%s/sub"
 		bearer_token = secret
 		namespaces   = ["shop"]`, srv.URL), map[string]any{"secret": secretText})
-	await(r, at("10.0.0.1:80"))
+	await(r, hasAddresses("10.0.0.1:80"))
 }

@@ -14,24 +14,24 @@ import (
 // watch is told the latest list first.
 func showTargets(env component.Env) func([]telemetry.Target) {
 	var latest atomic.Pointer[[]telemetry.Target]
-	env.Live.Greet(func(say func(string)) {
+	env.Live.Greet(func(emit func(string)) {
 		if list := latest.Load(); list != nil {
-			sayTargets(*list, func(line func() string) { say(line()) })
+			emitTargets(*list, func(line func() string) { emit(line()) })
 		}
 	})
 	return func(list []telemetry.Target) {
 		latest.Store(&list)
 		env.Flow.Add(len(list))
 		if env.Live.Watched() {
-			sayTargets(list, env.Live.Say)
+			emitTargets(list, env.Live.Say)
 		}
 	}
 }
 
-// sayTargets says a list of targets.
-func sayTargets(list []telemetry.Target, say func(line func() string)) {
-	say(func() string { return fmt.Sprintf("targets: %d found", len(list)) })
+// emitTargets says a list of targets.
+func emitTargets(list []telemetry.Target, emit func(line func() string)) {
+	emit(func() string { return fmt.Sprintf("targets: %d found", len(list)) })
 	for _, t := range list {
-		say(func() string { return "target: " + status.HideLabels(t).String() })
+		emit(func() string { return "target: " + status.HideLabels(t).String() })
 	}
 }

@@ -11,15 +11,15 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// watching returns an Env that somebody may watch.
-func watching(t *testing.T) component.Env {
+// newLiveEnv returns an Env that somebody may watch.
+func newLiveEnv(t *testing.T) component.Env {
 	e, _, _ := env(t)
 	e.Live, e.Flow = new(live.Feed), new(live.Flow)
 	return e
 }
 
-// check compares what a watcher has seen since the last look.
-func check(t *testing.T, w *live.Watcher, want ...string) {
+// checkLiveLines compares what a watcher has seen since the last look.
+func checkLiveLines(t *testing.T, w *live.Watcher, want ...string) {
 	t.Helper()
 	got, _ := w.Take()
 	if diff := cmp.Diff(want, got); diff != "" {
@@ -30,16 +30,16 @@ func check(t *testing.T, w *live.Watcher, want ...string) {
 // Who begins to watch is told the latest list, and then each new one, without
 // passwords.
 func TestTargetsAreShown(t *testing.T) {
-	e := watching(t)
+	e := newLiveEnv(t)
 	show := showTargets(e)
 	early := e.Live.Watch(1)
 	show([]telemetry.Target{labels.FromStrings("__address__", "a:1")})
 	late := e.Live.Watch(1)
 	for _, w := range []*live.Watcher{early, late} {
-		check(t, w, "targets: 1 found", `target: {__address__="a:1"}`)
+		checkLiveLines(t, w, "targets: 1 found", `target: {__address__="a:1"}`)
 	}
 	show([]telemetry.Target{labels.FromStrings("__address__", "me:hush@b:1"), labels.FromStrings("__address__", "c:1")})
-	check(t, early, "targets: 2 found", `target: {__address__="me:(redacted)@b:1"}`, `target: {__address__="c:1"}`)
+	checkLiveLines(t, early, "targets: 2 found", `target: {__address__="me:(redacted)@b:1"}`, `target: {__address__="c:1"}`)
 	if e.Flow.Count() != 3 {
 		t.Errorf("counted %d targets", e.Flow.Count())
 	}
@@ -61,18 +61,18 @@ func TestRelabelledTargetsAreShown(t *testing.T) {
 	if err := evaluate(t, `targets = [{"__address__" = "a"}, {"__address__" = "b"}]`+rules, &a, nil); err != nil {
 		t.Fatal(err)
 	}
-	e := watching(t)
+	e := newLiveEnv(t)
 	r, err := newDiscoveryRelabel(e, a)
 	if err != nil {
 		t.Fatal(err)
 	}
 	w := e.Live.Watch(1)
-	check(t, w, `{__address__="a"} => {__address__="a", x="1"}`, `{__address__="b"} => dropped`)
+	checkLiveLines(t, w, `{__address__="a"} => {__address__="a", x="1"}`, `{__address__="b"} => dropped`)
 	a.Targets = a.Targets[:1]
 	if err := r.Update(a); err != nil {
 		t.Fatal(err)
 	}
-	check(t, w, `{__address__="a"} => {__address__="a", x="1"}`)
+	checkLiveLines(t, w, `{__address__="a"} => {__address__="a", x="1"}`)
 	if e.Flow.Count() != 2 {
 		t.Errorf("counted %d targets", e.Flow.Count())
 	}

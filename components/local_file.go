@@ -84,7 +84,7 @@ func newLocalFile(env component.Env, a localFileArguments) (component.Instance[l
 
 // Update reads the file, and refuses the arguments if that cannot be done.
 func (f *localFile) Update(a localFileArguments) error {
-	if err := f.read(a); err != nil {
+	if err := f.exportContent(a); err != nil {
 		return err
 	}
 	f.args.Set(a)
@@ -95,13 +95,13 @@ func (f *localFile) Update(a localFileArguments) error {
 func (f *localFile) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		a, changed := f.args.Get()
-		f.watch(ctx, a, changed)
+		f.watchFile(ctx, a, changed)
 	}
 	return nil
 }
 
-// watch follows the file until ctx is done or the arguments have changed.
-func (f *localFile) watch(ctx context.Context, a localFileArguments, changed <-chan struct{}) {
+// watchFile follows the file until ctx is done or the arguments have changed.
+func (f *localFile) watchFile(ctx context.Context, a localFileArguments, changed <-chan struct{}) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	wg := supervise.NewGroup(ctx)
@@ -115,14 +115,14 @@ func (f *localFile) watch(ctx context.Context, a localFileArguments, changed <-c
 	})
 	conf := local.Config{Path: a.Filename, Every: a.PollFrequency, Poll: a.Detector == "poll", Log: f.log}
 	local.Watch(ctx, conf, func() {
-		if err := f.read(a); err != nil && f.out.Fail(err) {
+		if err := f.exportContent(a); err != nil && f.out.Fail(err) {
 			f.log.Error("cannot read the file; the last content is still used", "path", a.Filename, "err", err)
 		}
 	})
 }
 
-// read exports the file's content.
-func (f *localFile) read(a localFileArguments) error {
+// exportContent exports the file's content.
+func (f *localFile) exportContent(a localFileArguments) error {
 	content, err := textfile.ReadFile(a.Filename)
 	if err != nil {
 		return fmt.Errorf("read file: %w", textfile.NameFile(a.Filename, err))

@@ -36,11 +36,11 @@ func (a *fileMatchArguments) SetToDefault() {
 
 // Validate reports what cannot work, joined.
 func (a *fileMatchArguments) Validate() error {
-	return errors.Join(positive("sync_period", a.SyncPeriod), a.config().Validate())
+	return errors.Join(positive("sync_period", a.SyncPeriod), a.buildConfig().Validate())
 }
 
-// config translates the arguments for the engine.
-func (a *fileMatchArguments) config() match.Config {
+// buildConfig translates the arguments for the engine.
+func (a *fileMatchArguments) buildConfig() match.Config {
 	return match.Config{Targets: args.Targets(a.PathTargets), Every: a.SyncPeriod, OlderThan: a.IgnoreOlderThan}
 }
 
@@ -49,8 +49,8 @@ type fileMatch struct {
 	log    *slog.Logger
 	finder *match.Finder
 
-	mu      sync.Mutex
-	lacking match.Note
+	mu           sync.Mutex
+	missingPaths match.Note
 }
 
 // newFileMatch looks for files before it returns, so that what refers to them begins with
@@ -61,18 +61,18 @@ func newFileMatch(env component.Env, a fileMatchArguments) (component.Instance[f
 		show(list)
 		env.Export(targetsExport{Targets: args.FromTargets(list)})
 	}
-	publish(match.Expand(a.config(), time.Now()).Targets)
-	f := &fileMatch{log: env.Log, finder: match.NewFinder(env.Log, a.config(), publish)}
-	f.note(a)
+	publish(match.Expand(a.buildConfig(), time.Now()).Targets)
+	f := &fileMatch{log: env.Log, finder: match.NewFinder(env.Log, a.buildConfig(), publish)}
+	f.warnOfMissingPaths(a)
 	return f, nil
 }
 
-// note says once that targets name no file.
-func (f *fileMatch) note(a fileMatchArguments) {
+// warnOfMissingPaths says once that targets name no file.
+func (f *fileMatch) warnOfMissingPaths(a fileMatchArguments) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.lacking.Set(args.Targets(a.PathTargets)) {
-		f.log.Warn(f.lacking.Text)
+	if f.missingPaths.Set(args.Targets(a.PathTargets)) {
+		f.log.Warn(f.missingPaths.Text)
 	}
 }
 
@@ -84,8 +84,8 @@ func (f *fileMatch) Run(ctx context.Context) error {
 
 // Update replaces what to look for.
 func (f *fileMatch) Update(a fileMatchArguments) error {
-	f.finder.Update(a.config())
-	f.note(a)
+	f.finder.Update(a.buildConfig())
+	f.warnOfMissingPaths(a)
 	return nil
 }
 
@@ -93,10 +93,10 @@ func (f *fileMatch) Update(a fileMatchArguments) error {
 // that may be why there are none.
 func (f *fileMatch) Health() component.Health {
 	f.mu.Lock()
-	lacking := f.lacking
+	missingPaths := f.missingPaths
 	f.mu.Unlock()
-	if lacking.All {
-		return component.Health{State: component.Unhealthy, Message: lacking.Text}
+	if missingPaths.All {
+		return component.Health{State: component.Unhealthy, Message: missingPaths.Text}
 	}
 	found := f.finder.Found()
 	h := component.Health{State: component.Healthy, Message: fmt.Sprintf("files that match: %d", len(found.Targets))}
@@ -106,8 +106,8 @@ func (f *fileMatch) Health() component.Health {
 			h.State = component.Unhealthy
 		}
 	}
-	if lacking.Text != "" {
-		h.Message += "; " + lacking.Text
+	if missingPaths.Text != "" {
+		h.Message += "; " + missingPaths.Text
 	}
 	return h
 }

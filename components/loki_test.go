@@ -12,8 +12,8 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// refused are arguments that are known and cannot work; the message says what to do.
-var refused = map[string]bool{
+// rejectedArguments are arguments that are known and cannot work; the message says what to do.
+var rejectedArguments = map[string]bool{
 	"loki.source.api argument http > http2 . idle_timeout": true, // server_idle_timeout holds for HTTP/2, too
 }
 
@@ -32,29 +32,29 @@ func TestEveryArgumentForLogsIsAccepted(t *testing.T) {
 	for _, s := range file.Body {
 		b := s.(*ast.BlockStmt)
 		kinds[b.GetBlockName()] = true
-		note(given, b.GetBlockName()+" ", "", b.Body)
+		collectPaths(given, b.GetBlockName()+" ", "", b.Body)
 	}
-	rows := table(t)
+	rows := readArgumentTable(t)
 	for kind := range kinds {
 		for path := range rows[kind] {
-			if row := kind + " " + path; strings.Contains(row, " argument ") && !given[row] && !refused[row] {
+			if row := kind + " " + path; strings.Contains(row, " argument ") && !given[row] && !rejectedArguments[row] {
 				t.Errorf("%s lacks %s", name, row)
 			}
 		}
 	}
-	doubts, err := pipeline.Check(pipeline.Config{Kinds: All(), Level: component.Experimental}, map[string][]byte{name: text})
+	warnings, err := pipeline.Check(pipeline.Config{Kinds: All(), Level: component.Experimental}, map[string][]byte{name: text})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, d := range doubts.Diagnostics {
+	for _, d := range warnings.Diagnostics {
 		if !strings.Contains(d.Message, "_pem: ") { // the certificates are placeholders
 			t.Error(d)
 		}
 	}
 }
 
-// note adds the paths of everything in a body to given, as the table has them.
-func note(given map[string]bool, kind, block string, body ast.Body) {
+// collectPaths adds the paths of everything in a body to given, as the table has them.
+func collectPaths(given map[string]bool, kind, block string, body ast.Body) {
 	for _, s := range body {
 		switch s := s.(type) {
 		case *ast.AttributeStmt:
@@ -65,7 +65,7 @@ func note(given map[string]bool, kind, block string, body ast.Body) {
 				around = ""
 			}
 			given[kind+pathOf("argument", around, name)] = true
-			note(given, kind, strings.TrimPrefix(around+" > "+name, " > "), s.Body)
+			collectPaths(given, kind, strings.TrimPrefix(around+" > "+name, " > "), s.Body)
 		}
 	}
 }

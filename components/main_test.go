@@ -105,13 +105,13 @@ func (r *rig[A]) update(body string) error {
 }
 
 // await reads exports until one is right.
-func await[X, A any](r *rig[A], right func(X) bool) X {
+func await[X, A any](r *rig[A], matches func(X) bool) X {
 	r.t.Helper()
 	timeout := time.After(patience)
 	for {
 		select {
 		case v := <-r.exports:
-			if x := v.(X); right(x) {
+			if x := v.(X); matches(x) {
 				return x
 			}
 		case <-timeout:

@@ -18,7 +18,7 @@ var (
 )
 
 // Targets are told with their component, and whether they are shared.
-func TestScraperTellsWhoseItsTargetsAre(t *testing.T) {
+func TestTargetsIncludeComponentID(t *testing.T) {
 	f := func(clustering string, want bool) {
 		t.Helper()
 		e, _, _ := env(t)
@@ -47,7 +47,7 @@ func TestScraperTellsWhoseItsTargetsAre(t *testing.T) {
 }
 
 // Endpoints are told with their component; their history is asked for by name.
-func TestDelivererTellsWhoseItsEndpointsAre(t *testing.T) {
+func TestEndpointsIncludeComponentID(t *testing.T) {
 	e, _, _ := env(t)
 	var a remoteWriteArguments
 	if err := evaluate(t, `endpoint {

@@ -52,16 +52,16 @@ type prometheusEnrich struct {
 // newEnrich exports a receiver that stays the same.
 func newEnrich(env component.Env, a enrichArguments) (component.Instance[enrichArguments], error) {
 	c := &prometheusEnrich{env: env}
-	cfg := c.apply(a)
+	cfg := c.updateConfig(a)
 	cfg.Registry, cfg.Live, cfg.Flow = env.Registry, env.Live, env.Flow
 	c.rules = relabel.New(cfg)
 	env.Export(enrichExports{Receiver: args.Receiver{Sink: c.rules}})
 	return c, nil
 }
 
-// apply returns what the engine is to do. What has not changed stays the same, so that
+// updateConfig returns what the engine is to do. What has not changed stays the same, so that
 // series need not be resolved again.
-func (c *prometheusEnrich) apply(a enrichArguments) relabel.Config {
+func (c *prometheusEnrich) updateConfig(a enrichArguments) relabel.Config {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if sinks := args.Sinks(a.ForwardTo); c.next == nil || !slices.Equal(sinks, c.forwardTo) {
@@ -82,6 +82,6 @@ func (c *prometheusEnrich) Run(ctx context.Context) error {
 
 // Update replaces targets and receivers.
 func (c *prometheusEnrich) Update(a enrichArguments) error {
-	c.rules.Update(c.apply(a))
+	c.rules.Update(c.updateConfig(a))
 	return nil
 }

@@ -63,8 +63,8 @@ func (a *receiveArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// server returns what concerns the server.
-func (a *receiveArguments) server() listen.Settings {
+// serverSettings returns what concerns the server.
+func (a *receiveArguments) serverSettings() listen.Settings {
 	return listen.Settings{HTTP: a.HTTP, Graceful: a.GracefulShutdown}
 }
 
@@ -79,7 +79,7 @@ type receiveHTTP struct {
 func newReceiveHTTP(env component.Env, a receiveArguments) (component.Instance[receiveArguments], error) {
 	r := &receiveHTTP{env: env}
 	var err error
-	if r.receiver, err = receive.New(r.config(a), telemetry.Fanout(args.Sinks(a.ForwardTo))); err != nil {
+	if r.receiver, err = receive.New(r.receiverConfig(a), telemetry.Fanout(args.Sinks(a.ForwardTo))); err != nil {
 		return nil, err
 	}
 	m, err := listen.NewMetrics(env.Registry, "prometheus_receive_http", map[string]string{receive.Path: "api_v1_metrics_write"})
@@ -88,16 +88,16 @@ func newReceiveHTTP(env component.Env, a receiveArguments) (component.Instance[r
 	}
 	mux := http.NewServeMux()
 	mux.Handle(receive.Path, r.receiver)
-	if r.server, err = listen.New(env.Log, a.server(), m, mux); err != nil {
+	if r.server, err = listen.New(env.Log, a.serverSettings(), m, mux); err != nil {
 		return nil, err
 	}
 	r.server.Memory = env.Memory
-	r.warn(a)
+	r.warnOfIgnoredArguments(a)
 	return r, nil
 }
 
-// config returns what concerns the receiver.
-func (r *receiveHTTP) config(a receiveArguments) receive.Config {
+// receiverConfig returns what concerns the receiver.
+func (r *receiveHTTP) receiverConfig(a receiveArguments) receive.Config {
 	return receive.Config{
 		Name:     r.env.ID,
 		Messages: a.Messages,
@@ -111,8 +111,8 @@ func (r *receiveHTTP) config(a receiveArguments) receive.Config {
 	}
 }
 
-// warn says what of the arguments has no effect.
-func (r *receiveHTTP) warn(a receiveArguments) {
+// warnOfIgnoredArguments says what of the arguments has no effect.
+func (r *receiveHTTP) warnOfIgnoredArguments(a receiveArguments) {
 	if a.GRPC != nil {
 		r.env.Log.Warn("the block grpc has no effect: nothing is offered over gRPC")
 	}
@@ -121,11 +121,11 @@ func (r *receiveHTTP) warn(a receiveArguments) {
 // Update listens anew only if the server's arguments changed; requests under
 // way end where they began.
 func (r *receiveHTTP) Update(a receiveArguments) error {
-	if err := r.server.Update(a.server()); err != nil {
+	if err := r.server.Update(a.serverSettings()); err != nil {
 		return err
 	}
-	r.warn(a)
-	return r.receiver.Update(r.config(a), telemetry.Fanout(args.Sinks(a.ForwardTo)))
+	r.warnOfIgnoredArguments(a)
+	return r.receiver.Update(r.receiverConfig(a), telemetry.Fanout(args.Sinks(a.ForwardTo)))
 }
 
 // HasStarted implements component.Listener.
@@ -133,11 +133,11 @@ func (r *receiveHTTP) HasStarted() bool { return r.server.HasStarted() }
 
 // Run serves; the receiver outlives the last request.
 func (r *receiveHTTP) Run(ctx context.Context) error {
-	beside, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	receiverCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
 	defer cancel()
-	wg.Go(func() { r.receiver.Run(beside) })
+	wg.Go(func() { r.receiver.Run(receiverCtx) })
 	r.server.Run(ctx)
 	return nil
 }

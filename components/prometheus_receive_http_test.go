@@ -43,8 +43,8 @@ func oneSample(name string) []byte {
 	return snappy.Encode(nil, raw)
 }
 
-// push sends one sample and returns the status.
-func push(t *testing.T, client *http.Client, base, name string) int {
+// pushSample sends one sample and returns the status.
+func pushSample(t *testing.T, client *http.Client, base, name string) int {
 	t.Helper()
 	resp, err := client.Post(base+receive.Path, "application/x-protobuf", bytes.NewReader(oneSample(name)))
 	if err != nil {
@@ -54,14 +54,14 @@ func push(t *testing.T, client *http.Client, base, name string) int {
 	return resp.StatusCode
 }
 
-// client returns an HTTP client without idle connections, for one test.
-func client(t *testing.T, transport *http.Transport) *http.Client {
+// newHTTPClient returns an HTTP client without idle connections, for one test.
+func newHTTPClient(t *testing.T, transport *http.Transport) *http.Client {
 	transport.DisableKeepAlives = true
 	t.Cleanup(transport.CloseIdleConnections)
 	return &http.Client{Transport: transport, Timeout: patience}
 }
 
-func TestReceiveHTTPTakesWhatIsPushed(t *testing.T) {
+func TestReceiveHTTPAcceptsSamples(t *testing.T) {
 	sink := sinktest.NewRecorder()
 	port := testport.Reserve(t)
 	body := func(port int) string {
@@ -69,9 +69,9 @@ func TestReceiveHTTPTakesWhatIsPushed(t *testing.T) {
 	}
 	r := start(t, newReceiveHTTP, body(port), map[string]any{"out": args.Receiver{Sink: sink}})
 	awaitHealth(r, component.Healthy, fmt.Sprintf("listening on 127.0.0.1:%d", port))
-	c := client(t, &http.Transport{})
+	c := newHTTPClient(t, &http.Transport{})
 	base := fmt.Sprintf("http://127.0.0.1:%d", port)
-	if status := push(t, c, base, "first"); status != http.StatusNoContent {
+	if status := pushSample(t, c, base, "first"); status != http.StatusNoContent {
 		t.Fatalf("status %d", status)
 	}
 	if n := len(sink.Points()); n != 1 {
@@ -91,7 +91,7 @@ func TestReceiveHTTPTakesWhatIsPushed(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitHealth(r, component.Healthy, fmt.Sprintf("listening on 127.0.0.1:%d", other))
-	if status := push(t, c, fmt.Sprintf("http://127.0.0.1:%d", other), "second"); status != http.StatusNoContent {
+	if status := pushSample(t, c, fmt.Sprintf("http://127.0.0.1:%d", other), "second"); status != http.StatusNoContent {
 		t.Errorf("status %d after an update", status)
 	}
 	if _, err := c.Get(base); err == nil {
@@ -142,13 +142,13 @@ func TestReceiveHTTPWaitsForItsPort(t *testing.T) {
 // A slowSink commits when it is let.
 type slowSink struct {
 	telemetry.Sink
-	flushing, let chan struct{}
+	flushing, release chan struct{}
 }
 
 func (s slowSink) Flush(ctx context.Context) error {
 	close(s.flushing)
 	select {
-	case <-s.let:
+	case <-s.release:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
@@ -156,8 +156,8 @@ func (s slowSink) Flush(ctx context.Context) error {
 }
 
 // A request under way when the component stops is committed and answered.
-func TestReceiveHTTPFinishesWhatIsUnderWay(t *testing.T) {
-	sink := slowSink{Sink: sinktest.NewRecorder(), flushing: make(chan struct{}), let: make(chan struct{})}
+func TestReceiveHTTPFinishesInFlightRequests(t *testing.T) {
+	sink := slowSink{Sink: sinktest.NewRecorder(), flushing: make(chan struct{}), release: make(chan struct{})}
 	e, _, _ := env(t)
 	var a receiveArguments
 	port := testport.Reserve(t)
@@ -173,12 +173,12 @@ func TestReceiveHTTPFinishesWhatIsUnderWay(t *testing.T) {
 	stopped := make(chan struct{})
 	go func() { _ = instance.Run(ctx); close(stopped) }()
 	awaitHealth(&rig[receiveArguments]{t: t, instance: instance}, component.Healthy, "listening")
-	c := client(t, &http.Transport{})
+	c := newHTTPClient(t, &http.Transport{})
 	status := make(chan int, 1)
-	go func() { status <- push(t, c, fmt.Sprintf("http://127.0.0.1:%d", port), "m") }()
+	go func() { status <- pushSample(t, c, fmt.Sprintf("http://127.0.0.1:%d", port), "m") }()
 	<-sink.flushing
 	cancel()
-	close(sink.let)
+	close(sink.release)
 	if got := <-status; got != http.StatusNoContent {
 		t.Errorf("status %d", got)
 	}
@@ -188,8 +188,8 @@ func TestReceiveHTTPFinishesWhatIsUnderWay(t *testing.T) {
 	}
 }
 
-// certificate writes a new certificate for 127.0.0.1 and its key to dir.
-func certificate(t *testing.T, dir string) (cert, key string, pool *x509.CertPool) {
+// writeCertificate writes a new certificate for 127.0.0.1 and its key to dir.
+func writeCertificate(t *testing.T, dir string) (cert, key string, pool *x509.CertPool) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -220,7 +220,7 @@ func certificate(t *testing.T, dir string) (cert, key string, pool *x509.CertPoo
 
 func TestReceiveHTTPSpeaksTLS(t *testing.T) {
 	dir := t.TempDir()
-	cert, key, pool := certificate(t, dir)
+	cert, key, pool := writeCertificate(t, dir)
 	port := testport.Reserve(t)
 	body := func(more string) string {
 		return fmt.Sprintf(`
@@ -242,29 +242,29 @@ func TestReceiveHTTPSpeaksTLS(t *testing.T) {
 	awaitHealth(r, component.Healthy, "listening")
 	base := fmt.Sprintf("https://127.0.0.1:%d", port)
 
-	stranger := client(t, &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool}})
-	if _, err := stranger.Get(base); err == nil {
+	anonymous := newHTTPClient(t, &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool}})
+	if _, err := anonymous.Get(base); err == nil {
 		t.Error("a client without a certificate is served")
 	}
 	pair, err := tls.LoadX509KeyPair(cert, key)
 	if err != nil {
 		t.Fatal(err)
 	}
-	friend := func(pool *x509.CertPool, pair tls.Certificate) *http.Client {
-		return client(t, &http.Transport{
+	newTLSClient := func(pool *x509.CertPool, pair tls.Certificate) *http.Client {
+		return newHTTPClient(t, &http.Transport{
 			ForceAttemptHTTP2: true,
 			TLSClientConfig:   &tls.Config{RootCAs: pool, Certificates: []tls.Certificate{pair}},
 		})
 	}
-	if status := push(t, friend(pool, pair), base, "m"); status != http.StatusNoContent {
+	if status := pushSample(t, newTLSClient(pool, pair), base, "m"); status != http.StatusNoContent {
 		t.Errorf("status %d", status)
 	}
 
-	_, _, pool = certificate(t, dir) // the files are replaced
+	_, _, pool = writeCertificate(t, dir) // the files are replaced
 	if pair, err = tls.LoadX509KeyPair(cert, key); err != nil {
 		t.Fatal(err)
 	}
-	if status := push(t, friend(pool, pair), base, "m"); status != http.StatusNoContent {
+	if status := pushSample(t, newTLSClient(pool, pair), base, "m"); status != http.StatusNoContent {
 		t.Errorf("status %d with the new certificate", status)
 	}
 
@@ -273,7 +273,7 @@ func TestReceiveHTTPSpeaksTLS(t *testing.T) {
 		t.Error("a key that is none is accepted")
 	}
 	var alert net.Error
-	if _, err := friend(pool, pair).Get(base); err == nil || errors.As(err, &alert) && alert.Timeout() {
+	if _, err := newTLSClient(pool, pair).Get(base); err == nil || errors.As(err, &alert) && alert.Timeout() {
 		t.Errorf("with a broken key: %v", err)
 	}
 }

@@ -67,7 +67,7 @@ func (e *remoteWriteEndpoint) Validate() error {
 	if err != nil {
 		rest.HTTP = args.HTTPClient{} // what is wrong cannot be converted
 	}
-	return errors.Join(err, remote.Config{Endpoints: []remote.Endpoint{rest.endpoint(0)}}.Validate())
+	return errors.Join(err, remote.Config{Endpoints: []remote.Endpoint{rest.buildEndpoint(0)}}.Validate())
 }
 
 // remoteWriteQueue is the block queue_config.
@@ -224,10 +224,10 @@ func (a *remoteWriteArguments) SetToDefault() {
 func (a remoteWriteArguments) Stamps() map[string]string { return a.ExternalLabels }
 
 // Validate reports endpoints that cannot be told apart.
-func (a *remoteWriteArguments) Validate() error { return a.config(component.Env{}).Validate() }
+func (a *remoteWriteArguments) Validate() error { return a.buildConfig(component.Env{}).Validate() }
 
-// config returns what the engine is to do.
-func (a *remoteWriteArguments) config(env component.Env) remote.Config {
+// buildConfig returns what the engine is to do.
+func (a *remoteWriteArguments) buildConfig(env component.Env) remote.Config {
 	c := remote.Config{
 		ExternalLabels: labels.FromMap(a.ExternalLabels),
 		Dir:            env.Dir,
@@ -248,15 +248,15 @@ func (a *remoteWriteArguments) config(env component.Env) remote.Config {
 		list = append(list, args.Endpoint{Name: e.Name, URL: e.URL, More: more})
 	}
 	for i, name := range delivery.NameEndpoints(list) {
-		e := a.Endpoints[i].endpoint(a.WAL.MaxBytes)
+		e := a.Endpoints[i].buildEndpoint(a.WAL.MaxBytes)
 		e.Name = name
 		c.Endpoints = append(c.Endpoints, e)
 	}
 	return c
 }
 
-// endpoint returns e for the engine.
-func (e *remoteWriteEndpoint) endpoint(maxBytes int64) remote.Endpoint {
+// buildEndpoint returns e for the engine.
+func (e *remoteWriteEndpoint) buildEndpoint(maxBytes int64) remote.Endpoint {
 	q, m := e.Queue, e.Metadata
 	out := remote.Endpoint{
 		Name: e.Name, URL: e.URL, Timeout: e.Timeout, Headers: e.Headers, Message: e.Message,
@@ -269,8 +269,8 @@ func (e *remoteWriteEndpoint) endpoint(maxBytes int64) remote.Endpoint {
 		Metadata: remote.Metadata{Send: m.Send, Interval: m.Interval, MaxEntries: m.MaxSamples},
 		Rules:    seriesRules(e.Rules),
 		HTTP:     e.HTTP.Prometheus(),
-		SigV4:    e.SigV4.prometheus(),
-		AzureAD:  e.AzureAD.prometheus(),
+		SigV4:    e.SigV4.toPrometheus(),
+		AzureAD:  e.AzureAD.toPrometheus(),
 	}
 	if e.Google != nil {
 		out.GoogleIAM = &googleiam.Config{CredentialsFile: e.Google.CredentialsFile}
@@ -278,7 +278,7 @@ func (e *remoteWriteEndpoint) endpoint(maxBytes int64) remote.Endpoint {
 	return out
 }
 
-func (s *remoteWriteSigV4) prometheus() *sigv4.SigV4Config {
+func (s *remoteWriteSigV4) toPrometheus() *sigv4.SigV4Config {
 	if s == nil {
 		return nil
 	}
@@ -288,7 +288,7 @@ func (s *remoteWriteSigV4) prometheus() *sigv4.SigV4Config {
 	}
 }
 
-func (a *remoteWriteAzureAD) prometheus() *azuread.AzureADConfig {
+func (a *remoteWriteAzureAD) toPrometheus() *azuread.AzureADConfig {
 	if a == nil {
 		return nil
 	}
@@ -318,7 +318,7 @@ type remoteWrite struct {
 }
 
 func newRemoteWrite(env component.Env, a remoteWriteArguments) (component.Instance[remoteWriteArguments], error) {
-	cfg := a.config(env)
+	cfg := a.buildConfig(env)
 	if err := resolveRegions(&cfg); err != nil {
 		return nil, err
 	}
@@ -332,7 +332,7 @@ func newRemoteWrite(env component.Env, a remoteWriteArguments) (component.Instan
 
 // Update replaces the endpoints; those that did not change keep running.
 func (c *remoteWrite) Update(a remoteWriteArguments) error {
-	cfg := a.config(c.env)
+	cfg := a.buildConfig(c.env)
 	if err := resolveRegions(&cfg); err != nil {
 		return err
 	}

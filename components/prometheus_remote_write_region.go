@@ -12,9 +12,9 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// metadataWait is how long loading a configuration waits for the metadata of the
+// metadataTimeout is how long loading a configuration waits for the metadata of the
 // machine, all endpoints together.
-const metadataWait = 2 * time.Second
+const metadataTimeout = 2 * time.Second
 
 // resolveRegions gives each endpoint that signs for AWS, and does not say for
 // which region, the one that the AWS SDK finds: in the environment, in the
@@ -22,7 +22,7 @@ const metadataWait = 2 * time.Second
 // for endpoints that say it. The region belongs to the signature, so an endpoint
 // without one would have every request refused.
 func resolveRegions(c *remote.Config) error {
-	ctx, cancel := context.WithTimeout(context.Background(), metadataWait)
+	ctx, cancel := context.WithTimeout(context.Background(), metadataTimeout)
 	defer cancel()
 	var errs []error
 	for _, e := range c.Endpoints {

@@ -78,7 +78,7 @@ func TestSigV4SignsForTheRegionThatTheSDKFinds(t *testing.T) {
 
 // Where no region is to be found the configuration is refused, with a remedy for
 // each endpoint that lacks one. Checking the arguments asks nobody.
-func TestSigV4WithoutARegionIsRefused(t *testing.T) {
+func TestSigV4WithoutARegionIsRejected(t *testing.T) {
 	isolateAWS(t, "")
 	const body = `
 		endpoint {

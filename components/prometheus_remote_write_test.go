@@ -14,7 +14,7 @@ import (
 )
 
 // Every argument of an endpoint reaches the engine.
-func TestRemoteWriteHandsItsArgumentsOn(t *testing.T) {
+func TestRemoteWritePassesArguments(t *testing.T) {
 	var a remoteWriteArguments
 	err := evaluate(t, `
 		external_labels = {cluster = "a"}
@@ -58,7 +58,7 @@ func TestRemoteWriteHandsItsArgumentsOn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := a.config(component.Env{Dir: "dir"})
+	c := a.buildConfig(component.Env{Dir: "dir"})
 	e := c.Endpoints[0]
 	if c.ExternalLabels.Get("cluster") != "a" || c.Dir != "dir" || len(e.Rules) != 1 || e.SigV4.Region != "r" {
 		t.Errorf("config %+v", c)
@@ -77,7 +77,7 @@ func TestRemoteWriteHandsItsArgumentsOn(t *testing.T) {
 	}
 }
 
-func TestRemoteWriteRefusesWhatCannotWork(t *testing.T) {
+func TestRemoteWriteRejectsInvalidArguments(t *testing.T) {
 	f := func(body, want string) {
 		t.Helper()
 		var a remoteWriteArguments
@@ -128,9 +128,9 @@ func TestRemoteWriteMetricsHaveTheirNames(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	there := map[string]bool{}
+	registered := map[string]bool{}
 	for _, f := range families {
-		there[f.GetName()] = true
+		registered[f.GetName()] = true
 	}
 	for _, name := range strings.Fields(`
 		storage_bytes_total storage_enqueue_retries_total storage_exemplars_dropped_total
@@ -147,7 +147,7 @@ func TestRemoteWriteMetricsHaveTheirNames(t *testing.T) {
 		write_wal_metadata_updates_total write_wal_samples_appended_total
 		write_wal_storage_active_series write_wal_storage_created_series_total
 		write_wal_storage_deleted_series write_wal_storage_removed_series_total`) {
-		if !there["prometheus_remote_"+name] {
+		if !registered["prometheus_remote_"+name] {
 			t.Errorf("prometheus_remote_%s is not there", name)
 		}
 	}
@@ -172,7 +172,7 @@ func receiverOf(r *sinktest.Recorder) args.Receiver { return args.Receiver{Sink:
 
 // Two ways to authenticate are refused with a reason, together with what else is
 // wrong with the endpoint.
-func TestRemoteWriteRefusesTwoWaysToAuthenticate(t *testing.T) {
+func TestRemoteWriteRejectsTwoAuthMethods(t *testing.T) {
 	var a remoteWriteArguments
 	err := evaluate(t, `
 		endpoint {

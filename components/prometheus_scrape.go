@@ -176,11 +176,11 @@ func (a *scrapeArgs) validateNames() error {
 	return nil
 }
 
-// clustered reports whether the targets are shared among the nodes of a cluster.
-func (a *scrapeArgs) clustered() bool { return a.Clustering != nil && a.Clustering.Enabled }
+// isClustered reports whether the targets are shared among the nodes of a cluster.
+func (a *scrapeArgs) isClustered() bool { return a.Clustering != nil && a.Clustering.Enabled }
 
-// config translates the arguments for the engine.
-func (a *scrapeArgs) config(env component.Env) scrape.Config {
+// buildConfig translates the arguments for the engine.
+func (a *scrapeArgs) buildConfig(env component.Env) scrape.Config {
 	c := scrape.Config{
 		JobName: telemetry.Text(a.JobName), Interval: a.ScrapeInterval, Timeout: a.ScrapeTimeout,
 		MetricsPath: a.MetricsPath, Scheme: a.Scheme, Params: a.Params,
@@ -208,8 +208,8 @@ func (a *scrapeArgs) config(env component.Env) scrape.Config {
 	if c.JobName == "" {
 		c.JobName = env.ID
 	}
-	if a.clustered() {
-		c.Here = aboutThisHost
+	if a.isClustered() {
+		c.Here = isHostExporter
 	} else {
 		c.View, c.Lease = cell.New(owner.Alone(env.Self)), nil
 	}
@@ -233,20 +233,20 @@ type prometheusScrape struct {
 
 	primed atomic.Bool // has had targets, or needs none because it shares them with nobody
 
-	mu        sync.Mutex
-	forwardTo []telemetry.Sink
-	clustered bool
-	queried   string // the metrics_path with a query that was warned of last
+	mu         sync.Mutex
+	forwardTo  []telemetry.Sink
+	clustered  bool
+	warnedPath string // the metrics_path with a query that was warned of last
 }
 
 // newScrape builds a prometheus.scrape.
 func newScrape(env component.Env, a scrapeArgs) (component.Instance[scrapeArgs], error) {
-	pool, err := scrape.New(a.config(env))
+	pool, err := scrape.New(a.buildConfig(env))
 	if err != nil {
 		return nil, err
 	}
 	c := &prometheusScrape{env: env, pool: pool}
-	c.apply(a)
+	c.applyArguments(a)
 	return c, nil
 }
 
@@ -256,30 +256,30 @@ func (c *prometheusScrape) Run(ctx context.Context) error { return c.pool.Run(ct
 // Update replaces the arguments. Targets that stay keep what is remembered of
 // them.
 func (c *prometheusScrape) Update(a scrapeArgs) error {
-	if !reflect.DeepEqual(a.settings(), c.settings) { // the pool would examine all targets again
-		if err := c.pool.Update(a.config(c.env)); err != nil {
+	if !reflect.DeepEqual(a.poolSettings(), c.settings) { // the pool would examine all targets again
+		if err := c.pool.Update(a.buildConfig(c.env)); err != nil {
 			return err
 		}
 	}
-	c.apply(a)
+	c.applyArguments(a)
 	return nil
 }
 
-// settings returns the arguments that the configuration of the pool depends on.
-func (a scrapeArgs) settings() scrapeArgs {
+// poolSettings returns the arguments that the configuration of the pool depends on.
+func (a scrapeArgs) poolSettings() scrapeArgs {
 	a.Targets, a.ForwardTo = nil, nil
 	return a
 }
 
-// apply hands receivers and targets to the pool. A list of the same receivers
+// applyArguments hands receivers and targets to the pool. A list of the same receivers
 // stays the same sink, so that series need not be resolved again.
-func (c *prometheusScrape) apply(a scrapeArgs) {
+func (c *prometheusScrape) applyArguments(a scrapeArgs) {
 	c.mu.Lock()
-	if strings.Contains(a.MetricsPath, "?") && a.MetricsPath != c.queried {
-		c.queried = a.MetricsPath
+	if strings.Contains(a.MetricsPath, "?") && a.MetricsPath != c.warnedPath {
+		c.warnedPath = a.MetricsPath
 		c.env.Log.Warn("metrics_path contains a query, which belongs into params; it is sent all the same", "metrics_path", status.HidePasswords(a.MetricsPath))
 	}
-	c.clustered, c.settings = a.clustered(), a.settings()
+	c.clustered, c.settings = a.isClustered(), a.poolSettings()
 	sinks := args.Sinks(a.ForwardTo)
 	if c.forwardTo == nil || !slices.Equal(sinks, c.forwardTo) {
 		c.forwardTo = append([]telemetry.Sink{}, sinks...)
@@ -287,7 +287,7 @@ func (c *prometheusScrape) apply(a scrapeArgs) {
 	}
 	c.mu.Unlock()
 	c.pool.SetTargets(args.ViewTargets(a.Targets))
-	if len(a.Targets) > 0 || !a.clustered() {
+	if len(a.Targets) > 0 || !a.isClustered() {
 		c.primed.Store(true)
 	}
 }
@@ -402,9 +402,9 @@ func (c *prometheusScrape) Discovered(key owner.Key) (telemetry.Labels, bool) {
 	return c.pool.Discovered(key)
 }
 
-// aboutThisHost reports whether a target is an exporter that tells about the machine or the
+// isHostExporter reports whether a target is an exporter that tells about the machine or the
 // process that it runs in. Other nodes have one of their own, with the same address.
-func aboutThisHost(t telemetry.Target) bool {
+func isHostExporter(t telemetry.Target) bool {
 	switch t.Get("__meta_component_name") {
 	case "prometheus.exporter.cadvisor", "prometheus.exporter.unix", "prometheus.exporter.self", "prometheus.exporter.process", "prometheus.exporter.statsd":
 		return true

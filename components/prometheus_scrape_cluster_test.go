@@ -21,7 +21,7 @@ func TestOnlyClusteredScrapesShare(t *testing.T) {
 		if err := evaluate(t, "targets = []\nforward_to = []\n"+body, &a, nil); err != nil {
 			t.Fatal(err)
 		}
-		view, mine := a.config(e).View.Load(), 0
+		view, mine := a.buildConfig(e).View.Load(), 0
 		for key := range owner.Key(1000) {
 			if m, ok := view.Owner(key*0x9E3779B97F4A7C15, start); ok && m.Name == e.Self {
 				mine++

@@ -20,8 +20,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
 )
 
-// endings counts the markers of the series "seen".
-func endings(r *sinktest.Recorder) int {
+// countStaleMarkers counts the markers of the series "seen".
+func countStaleMarkers(r *sinktest.Recorder) int {
 	n := 0
 	for _, p := range r.Points() {
 		if strings.Contains(p.Series, `"seen"`) && value.IsStaleNaN(p.V) {
@@ -34,7 +34,7 @@ func endings(r *sinktest.Recorder) int {
 // Targets that die while they move from one node to another: the new owner
 // tells the old one through the seam between them, and that one marks the
 // series.
-func TestScrapesTellEachOtherWhatEnded(t *testing.T) {
+func TestPreviousOwnerMarksFailedTargetsStale(t *testing.T) {
 	if testing.Short() {
 		t.Skip("real time")
 	}
@@ -65,9 +65,9 @@ func TestScrapesTellEachOtherWhatEnded(t *testing.T) {
 	for _, name := range []string{"old", "new"} {
 		e, _, _ := env(t)
 		e.Self, e.View = name, cell.New(view)
-		e.SendMessage = func(node string, note []byte) {
+		e.SendMessage = func(node string, message []byte) {
 			if to, ok := instances.Load(node); ok {
-				to.(*prometheusScrape).ReceiveMessage(name, note)
+				to.(*prometheusScrape).ReceiveMessage(name, message)
 			}
 		}
 		e.Reaches = func(string) bool { return true }
@@ -79,18 +79,18 @@ func TestScrapesTellEachOtherWhatEnded(t *testing.T) {
 	deadline := time.Now().Add(patience)
 	for range tick.C {
 		if moved = 0; time.Now().After(deadline) {
-			t.Fatalf("the old owner marked %d series, the new one %d; want 20 and 0", endings(sinks["old"]), endings(sinks["new"]))
+			t.Fatalf("the old owner marked %d series, the new one %d; want 20 and 0", countStaleMarkers(sinks["old"]), countStaleMarkers(sinks["new"]))
 		}
 		for _, p := range sinks["new"].Points() {
 			if strings.Contains(p.Series, `"up"`) && p.V == 0 {
 				moved++
 			}
 		}
-		if moved > 0 && endings(sinks["old"]) == 20 {
+		if moved > 0 && countStaleMarkers(sinks["old"]) == 20 {
 			break
 		}
 	}
-	if n := endings(sinks["new"]); n > 0 {
+	if n := countStaleMarkers(sinks["new"]); n > 0 {
 		t.Errorf("the new owner marked %d series, which it did not know", n)
 	}
 }

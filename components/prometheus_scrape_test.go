@@ -14,7 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-func TestScrapeRefusesWhatCannotBe(t *testing.T) {
+func TestScrapeRejectsInvalidArguments(t *testing.T) {
 	f := func(body, want string) {
 		t.Helper()
 		var a scrapeArgs
@@ -49,7 +49,7 @@ func TestScrapeArgumentsReachTheEngine(t *testing.T) {
 			t.Errorf("%q: %v", body, err)
 			return
 		}
-		if c := a.config(e); !right(c) {
+		if c := a.buildConfig(e); !right(c) {
 			t.Errorf("%q gives %+v", body, c)
 		}
 	}
@@ -69,27 +69,27 @@ func TestScrapeArgumentsReachTheEngine(t *testing.T) {
 	f("clustering {\nenabled = true\n}", func(c scrape.Config) bool { return c.View == e.View })
 }
 
-// names is a sink that tells the names of the series that it resolves.
-type names chan string
+// labelSink is a sink that tells the names of the series that it resolves.
+type labelSink chan string
 
-func (n names) Resolve(lset telemetry.Labels, _ *telemetry.Metadata) telemetry.Handle {
+func (n labelSink) Resolve(lset telemetry.Labels, _ *telemetry.Metadata) telemetry.Handle {
 	select {
 	case n <- lset.String():
 	default:
 	}
 	return telemetry.Dropped
 }
-func (n names) Epoch() telemetry.Epoch        { return 1 }
-func (n names) Append(*telemetry.Batch) error { return nil }
-func (n names) Flush(context.Context) error   { return nil }
-func (n names) Release([]telemetry.Handle)    {}
+func (n labelSink) Epoch() telemetry.Epoch        { return 1 }
+func (n labelSink) Append(*telemetry.Batch) error { return nil }
+func (n labelSink) Flush(context.Context) error   { return nil }
+func (n labelSink) Release([]telemetry.Handle)    {}
 
-func TestScrapeForwardsWhatTargetsExpose(t *testing.T) {
+func TestScrapeForwardsExposedSeries(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintf(w, "seen{path=\"%s\",agent=\"%s\"} 1\n", r.URL, r.UserAgent())
 	}))
 	defer srv.Close()
-	sink := make(names, 1000)
+	sink := make(labelSink, 1000)
 	r := start(t, newScrape, fmt.Sprintf(`
 		targets         = [{"__address__" = "%s", "zone" = "a"}]
 		forward_to      = [out]

@@ -19,8 +19,8 @@ import (
 
 var update = flag.Bool("update", false, "rewrite docs/reference")
 
-// shared have a page of their own in the reference.
-var shared = map[reflect.Type]string{
+// sharedPages have a page of their own in the reference.
+var sharedPages = map[reflect.Type]string{
 	reflect.TypeFor[args.HTTPClient]():     "http-client",
 	reflect.TypeFor[args.TLS]():            "tls-config",
 	reflect.TypeFor[args.Rule]():           "rule",
@@ -36,7 +36,7 @@ var shared = map[reflect.Type]string{
 // derivedDefaults returns those of an otelcol kind, from the table that its tests hold it to.
 func derivedDefaults(t *testing.T, kind string) map[string]string {
 	defaults := map[string]string{}
-	for line := range strings.Lines(file(t, "otelcol/testdata/arguments.tsv")) {
+	for line := range strings.Lines(readOptionalFile(t, "otelcol/testdata/arguments.tsv")) {
 		f := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
 		if f[0] == kind && !slices.Contains([]string{`""`, "[]", "{}"}, f[5]) {
 			defaults[reference.Argument{Within: f[1], Name: f[2]}.Path()] = f[5]
@@ -53,7 +53,7 @@ func TestReferenceIsComplete(t *testing.T) {
 		pages = append(pages, reference.Page{Name: kind.Name, Arguments: kind.Arguments(), Exports: kind.Exports, Defaults: derivedDefaults(t, kind.Name)})
 	}
 	first := len(pages)
-	for fields, name := range shared {
+	for fields, name := range sharedPages {
 		pages = append(pages, reference.Page{Name: name, Arguments: fields})
 	}
 	slices.SortFunc(pages[first:], func(a, b reference.Page) int { return strings.Compare(a.Name, b.Name) })
@@ -61,14 +61,14 @@ func TestReferenceIsComplete(t *testing.T) {
 	for _, p := range pages {
 		path := filepath.Join("../docs/reference", p.Name+".md")
 		known[filepath.Base(path)] = true
-		text, missing := p.Update(file(t, path), shared)
-		golden(t, path, text)
+		text, missing := p.Update(readOptionalFile(t, path), sharedPages)
+		checkGoldenFile(t, path, text)
 		list.Add(p.Name, text)
 		for _, name := range missing {
 			t.Errorf("%s does not say what this means: %s", path, name)
 		}
 	}
-	golden(t, "../docs/reference/README.md", list.String())
+	checkGoldenFile(t, "../docs/reference/README.md", list.String())
 	files, err := os.ReadDir("../docs/reference")
 	if err != nil {
 		t.Fatal(err)
@@ -80,21 +80,21 @@ func TestReferenceIsComplete(t *testing.T) {
 	}
 }
 
-// golden compares a file with what it should be, or writes it.
-func golden(t *testing.T, path, want string) {
+// checkGoldenFile compares a file with what it should be, or writes it.
+func checkGoldenFile(t *testing.T, path, want string) {
 	t.Helper()
 	if *update {
 		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if diff := cmp.Diff(want, file(t, path)); diff != "" {
+	if diff := cmp.Diff(want, readOptionalFile(t, path)); diff != "" {
 		t.Errorf("%s is not up to date; run make update: %s", path, diff)
 	}
 }
 
-// file reads a file; one that is not there is empty.
-func file(t *testing.T, path string) string {
+// readOptionalFile reads a file; one that is not there is empty.
+func readOptionalFile(t *testing.T, path string) string {
 	t.Helper()
 	text, err := os.ReadFile(path)
 	if err != nil && !os.IsNotExist(err) {

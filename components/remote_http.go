@@ -86,19 +86,19 @@ const maxRemoteBytes = 64 << 20
 // content waits for it; while there is no other answer the last one stands.
 type remoteHTTP struct {
 	log  *slog.Logger
-	poll *cell.Cell[poll]
+	poll *cell.Cell[httpPoll]
 	out  outlet[contentExport]
 }
 
-// A poll is what is asked, and who asks.
-type poll struct {
+// A httpPoll is what is asked, and who asks.
+type httpPoll struct {
 	args   remoteHTTPArguments
 	client *http.Client
 }
 
 // newRemoteHTTP asks nothing yet: Run does.
 func newRemoteHTTP(env component.Env, a remoteHTTPArguments) (component.Instance[remoteHTTPArguments], error) {
-	p, err := newPoll(a)
+	p, err := newHTTPPoll(a)
 	if err != nil {
 		return nil, err
 	}
@@ -107,18 +107,18 @@ func newRemoteHTTP(env component.Env, a remoteHTTPArguments) (component.Instance
 	return r, nil
 }
 
-// newPoll reports files of the client that cannot be used.
-func newPoll(a remoteHTTPArguments) (poll, error) {
+// newHTTPPoll reports files of the client that cannot be used.
+func newHTTPPoll(a remoteHTTPArguments) (httpPoll, error) {
 	client, err := config.NewClientFromConfig(a.Client.HTTP.Prometheus(), "remote.http")
 	if err != nil {
-		return poll{}, fmt.Errorf("set up HTTP client: %w", err)
+		return httpPoll{}, fmt.Errorf("set up HTTP client: %w", err)
 	}
-	return poll{args: a, client: client}, nil
+	return httpPoll{args: a, client: client}, nil
 }
 
 // Update makes the next poll the one for a, at once.
 func (r *remoteHTTP) Update(a remoteHTTPArguments) error {
-	p, err := newPoll(a)
+	p, err := newHTTPPoll(a)
 	if err != nil {
 		return err
 	}
@@ -130,24 +130,24 @@ func (r *remoteHTTP) Update(a remoteHTTPArguments) error {
 func (r *remoteHTTP) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		p, changed := r.poll.Get()
-		r.follow(ctx, p, changed)
+		r.pollUntilChanged(ctx, p, changed)
 	}
 	return nil
 }
 
-// follow asks until ctx is done or the arguments have changed.
-func (r *remoteHTTP) follow(ctx context.Context, p poll, changed <-chan struct{}) {
+// pollUntilChanged asks until ctx is done or the arguments have changed.
+func (r *remoteHTTP) pollUntilChanged(ctx context.Context, p httpPoll, changed <-chan struct{}) {
 	defer p.client.CloseIdleConnections()
-	repeat(ctx, changed, p.args.PollFrequency, func() {
-		if err := r.ask(ctx, p); err != nil && ctx.Err() == nil && r.out.Fail(err) {
+	runPeriodically(ctx, changed, p.args.PollFrequency, func() {
+		if err := r.pollOnce(ctx, p); err != nil && ctx.Err() == nil && r.out.Fail(err) {
 			r.log.Error("cannot fetch the URL; the last content is still used", "url", args.URL(p.args.URL).Redacted(), "err", err)
 		}
 	})
 }
 
-// repeat calls f at once and then every so often, until ctx is done or changed
+// runPeriodically calls f at once and then every so often, until ctx is done or changed
 // is closed.
-func repeat(ctx context.Context, changed <-chan struct{}, every time.Duration, f func()) {
+func runPeriodically(ctx context.Context, changed <-chan struct{}, every time.Duration, f func()) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	for {
@@ -162,8 +162,8 @@ func repeat(ctx context.Context, changed <-chan struct{}, every time.Duration, f
 	}
 }
 
-// ask asks once and exports the answer.
-func (r *remoteHTTP) ask(ctx context.Context, p poll) error {
+// pollOnce asks once and exports the answer.
+func (r *remoteHTTP) pollOnce(ctx context.Context, p httpPoll) error {
 	ctx, cancel := context.WithTimeout(ctx, p.args.PollTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, p.args.Method, p.args.URL, strings.NewReader(p.args.Body))
@@ -173,7 +173,7 @@ func (r *remoteHTTP) ask(ctx context.Context, p poll) error {
 	for name, value := range p.args.Headers {
 		req.Header.Set(name, strings.TrimRight(value, "\r\n"))
 	}
-	text, err := fetch(p.client, req)
+	text, err := fetchBody(p.client, req)
 	if err != nil {
 		return fmt.Errorf("poll: %w", err)
 	}
@@ -181,10 +181,10 @@ func (r *remoteHTTP) ask(ctx context.Context, p poll) error {
 	return nil
 }
 
-// fetch returns the body of the answer to req, which must be 200, without the
+// fetchBody returns the body of the answer to req, which must be 200, without the
 // white space around it: most servers end a text with a newline, which no token
 // or address may have.
-func fetch(client *http.Client, req *http.Request) (string, error) {
+func fetchBody(client *http.Client, req *http.Request) (string, error) {
 	resp, err := client.Do(req)
 	if err != nil {
 		return "", err

@@ -138,22 +138,22 @@ func (r *remoteKubernetes) Update(a remoteKubernetesArguments) error {
 func (r *remoteKubernetes) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		p, changed := r.poll.Get()
-		r.follow(ctx, p, changed)
+		r.pollUntilChanged(ctx, p, changed)
 	}
 	return nil
 }
 
-// follow asks until ctx is done or the arguments have changed.
-func (r *remoteKubernetes) follow(ctx context.Context, p kubernetesPoll, changed <-chan struct{}) {
-	repeat(ctx, changed, p.args.PollFrequency, func() {
-		if err := r.ask(ctx, p); err != nil && ctx.Err() == nil && r.out.Fail(err) {
+// pollUntilChanged asks until ctx is done or the arguments have changed.
+func (r *remoteKubernetes) pollUntilChanged(ctx context.Context, p kubernetesPoll, changed <-chan struct{}) {
+	runPeriodically(ctx, changed, p.args.PollFrequency, func() {
+		if err := r.pollOnce(ctx, p); err != nil && ctx.Err() == nil && r.out.Fail(err) {
 			r.log.Error("cannot read the object; the last entries are still used", "err", err)
 		}
 	})
 }
 
-// ask asks once and exports the answer.
-func (r *remoteKubernetes) ask(ctx context.Context, p kubernetesPoll) error {
+// pollOnce asks once and exports the answer.
+func (r *remoteKubernetes) pollOnce(ctx context.Context, p kubernetesPoll) error {
 	ctx, cancel := context.WithTimeout(ctx, p.args.PollTimeout)
 	defer cancel()
 	entries, err := r.object.get(ctx, p.client, p.args)

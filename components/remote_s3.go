@@ -52,7 +52,7 @@ func (a *s3Arguments) SetToDefault() { *a = s3Arguments{PollFrequency: 10 * time
 // Validate reports everything that is wrong, joined.
 func (a *s3Arguments) Validate() error {
 	errs := []error{positive("poll_frequency", a.PollFrequency)}
-	if bucket, key := a.object(); bucket == "" || key == "" {
+	if bucket, key := a.splitPath(); bucket == "" || key == "" {
 		errs = append(errs, fmt.Errorf("path %q must be s3://BUCKET/KEY", a.Path))
 	}
 	if (a.Client.Key == "") != (a.Client.Secret == "") {
@@ -61,8 +61,8 @@ func (a *s3Arguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// object returns what path names; empty if it is no such path.
-func (a *s3Arguments) object() (bucket, key string) {
+// splitPath returns what path names; empty if it is no such path.
+func (a *s3Arguments) splitPath() (bucket, key string) {
 	rest, _ := strings.CutPrefix(a.Path, "s3://")
 	if rest == a.Path {
 		return "", ""
@@ -71,9 +71,9 @@ func (a *s3Arguments) object() (bucket, key string) {
 	return bucket, key
 }
 
-// url returns the URL of the object at an endpoint.
-func (a *s3Arguments) url(endpoint string) (string, error) {
-	bucket, key := a.object()
+// objectURL returns the URL of the object at an endpoint.
+func (a *s3Arguments) objectURL(endpoint string) (string, error) {
+	bucket, key := a.splitPath()
 	u, err := url.Parse(strings.TrimRight(endpoint, "/"))
 	if err != nil {
 		return "", err
@@ -166,24 +166,24 @@ func (r *remoteS3) Update(a s3Arguments) error {
 func (r *remoteS3) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		p, changed := r.poll.Get()
-		r.follow(ctx, p, changed)
+		r.pollUntilChanged(ctx, p, changed)
 	}
 	return nil
 }
 
-// follow asks until ctx is done or the arguments have changed.
-func (r *remoteS3) follow(ctx context.Context, p *s3Poll, changed <-chan struct{}) {
+// pollUntilChanged asks until ctx is done or the arguments have changed.
+func (r *remoteS3) pollUntilChanged(ctx context.Context, p *s3Poll, changed <-chan struct{}) {
 	defer func() { p.client.CloseIdleConnections() }() // the first request replaces the client
-	repeat(ctx, changed, p.args.PollFrequency, func() {
-		if err := r.ask(ctx, p); err != nil && ctx.Err() == nil && r.out.Fail(err) {
+	runPeriodically(ctx, changed, p.args.PollFrequency, func() {
+		if err := r.pollOnce(ctx, p); err != nil && ctx.Err() == nil && r.out.Fail(err) {
 			r.log.Error("cannot read the object; the last content is still used", "path", p.args.Path, "err", err)
 		}
 	})
 }
 
-// ask asks once and exports the answer, if the object has changed.
-func (r *remoteS3) ask(ctx context.Context, p *s3Poll) error {
-	req, err := p.request(ctx)
+// pollOnce asks once and exports the answer, if the object has changed.
+func (r *remoteS3) pollOnce(ctx context.Context, p *s3Poll) error {
+	req, err := p.newRequest(ctx)
 	if err != nil {
 		return err
 	}
@@ -198,7 +198,7 @@ func (r *remoteS3) ask(ctx context.Context, p *s3Poll) error {
 		r.out.Set(component.Healthy, "polled")
 		return nil
 	case resp.StatusCode != http.StatusOK:
-		return s3Refusal(resp.Status, body)
+		return parseS3Error(resp.Status, body)
 	case err != nil:
 		return err
 	case len(body) > maxRemoteBytes:
@@ -209,17 +209,17 @@ func (r *remoteS3) ask(ctx context.Context, p *s3Poll) error {
 	return nil
 }
 
-// s3Refusal says why the server refuses.
-func s3Refusal(status string, body []byte) error {
-	var why struct{ Code, Message string }
-	if xml.Unmarshal(body, &why) != nil || why.Code == "" {
+// parseS3Error says why the server refuses.
+func parseS3Error(status string, body []byte) error {
+	var details struct{ Code, Message string }
+	if xml.Unmarshal(body, &details) != nil || details.Code == "" {
 		return fmt.Errorf("server answered %s", status)
 	}
-	return fmt.Errorf("server answered %s: %s: %s", status, why.Code, why.Message)
+	return fmt.Errorf("server answered %s: %s: %s", status, details.Code, details.Message)
 }
 
-// request returns the signed request for the object.
-func (p *s3Poll) request(ctx context.Context) (*http.Request, error) {
+// newRequest returns the signed request for the object.
+func (p *s3Poll) newRequest(ctx context.Context) (*http.Request, error) {
 	c := p.args.Client
 	if p.aws == nil {
 		settings, err := loadS3Settings(ctx)
@@ -237,7 +237,7 @@ func (p *s3Poll) request(ctx context.Context) (*http.Request, error) {
 	if err != nil {
 		return nil, err
 	}
-	to, err := p.args.url(endpoint)
+	to, err := p.args.objectURL(endpoint)
 	if err != nil {
 		return nil, err
 	}
@@ -248,17 +248,17 @@ func (p *s3Poll) request(ctx context.Context) (*http.Request, error) {
 	if p.etag != "" {
 		req.Header.Set("If-None-Match", p.etag)
 	}
-	who := aws.Credentials{AccessKeyID: c.Key, SecretAccessKey: string(c.Secret)}
+	credentials := aws.Credentials{AccessKeyID: c.Key, SecretAccessKey: string(c.Secret)}
 	if c.Key == "" {
-		if who, err = p.aws.Credentials.Retrieve(ctx); err != nil {
+		if credentials, err = p.aws.Credentials.Retrieve(ctx); err != nil {
 			return nil, fmt.Errorf("find AWS credentials: %w", err)
 		}
 	}
-	nothing := sha256.Sum256(nil)
-	hash := hex.EncodeToString(nothing[:])
+	emptySum := sha256.Sum256(nil)
+	hash := hex.EncodeToString(emptySum[:])
 	req.Header.Set("X-Amz-Content-Sha256", hash)
 	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
-	err = signer.SignHTTP(ctx, who, req, hash, "s3", cmp.Or(c.SigningRegion, region, "us-east-1"), time.Now())
+	err = signer.SignHTTP(ctx, credentials, req, hash, "s3", cmp.Or(c.SigningRegion, region, "us-east-1"), time.Now())
 	return req, err
 }
 

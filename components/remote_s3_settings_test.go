@@ -40,7 +40,7 @@ func TestRemoteS3TakesEndpointFromAWSSettings(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		req, err := p.request(t.Context())
+		req, err := p.newRequest(t.Context())
 		if err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: got %v, want %s", variables, err, want)
 		} else if err == nil && req.URL.String() != want {

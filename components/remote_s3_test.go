@@ -56,8 +56,8 @@ func (b *bucket) signature(r *http.Request) string {
 		b.t.Error(err)
 	}
 	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
-	who := aws.Credentials{AccessKeyID: "id", SecretAccessKey: "hush"}
-	if err := signer.SignHTTP(r.Context(), who, again, r.Header.Get("X-Amz-Content-Sha256"), "s3", "eu-west-1", at); err != nil {
+	credentials := aws.Credentials{AccessKeyID: "id", SecretAccessKey: "hush"}
+	if err := signer.SignHTTP(r.Context(), credentials, again, r.Header.Get("X-Amz-Content-Sha256"), "s3", "eu-west-1", at); err != nil {
 		b.t.Error(err)
 	}
 	return again.Header.Get("Authorization")
@@ -113,13 +113,13 @@ func TestRemoteS3FollowsItsObjectAndFetchesItOnce(t *testing.T) {
 	}
 }
 
-func TestRemoteS3SaysWhyItIsRefused(t *testing.T) {
+func TestRemoteS3ReportsErrorCode(t *testing.T) {
 	b := newBucket(t, "/things/x", "one")
 	r := start(t, newRemoteS3, s3Body(b, "wrong"), nil)
 	awaitHealth(r, component.Unhealthy, "SignatureDoesNotMatch")
 }
 
-func TestRemoteS3KnowsWhereAnObjectIs(t *testing.T) {
+func TestRemoteS3BuildsObjectURL(t *testing.T) {
 	f := func(path, region string, pathStyle bool, want string) {
 		t.Helper()
 		a := s3Arguments{Path: path, Client: s3Client{PathStyle: pathStyle}}
@@ -127,20 +127,20 @@ func TestRemoteS3KnowsWhereAnObjectIs(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := a.url(endpoint); got != want || err != nil {
+		if got, err := a.objectURL(endpoint); got != want || err != nil {
 			t.Errorf("%s is at %s (%v); want %s", path, got, err, want)
 		}
 	}
 	f("s3://b/k/l", "eu-west-1", false, "https://b.s3.eu-west-1.amazonaws.com/k/l")
 	f("s3://b/k", "eu-west-1", true, "https://s3.eu-west-1.amazonaws.com/b/k")
 	a := s3Arguments{Path: "s3://b/k", Client: s3Client{Endpoint: "http://127.0.0.1:9000"}}
-	if got, err := a.url(a.Client.Endpoint); got != "http://127.0.0.1:9000/b/k" || err != nil {
+	if got, err := a.objectURL(a.Client.Endpoint); got != "http://127.0.0.1:9000/b/k" || err != nil {
 		t.Errorf("at an address without a name it is at %s (%v)", got, err)
 	}
 	f("s3://b.c/k", "cn-north-1", false, "https://s3.cn-north-1.amazonaws.com.cn/b.c/k")
 }
 
-func TestRemoteS3RefusesWhatCannotWork(t *testing.T) {
+func TestRemoteS3RejectsInvalidArguments(t *testing.T) {
 	f := func(body, want string) {
 		t.Helper()
 		var a s3Arguments

@@ -76,35 +76,35 @@ func (v *remoteVault) Update(a vaultArguments) error {
 func (v *remoteVault) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		p, changed := v.poll.Get()
-		v.follow(ctx, p, changed)
+		v.pollUntilChanged(ctx, p, changed)
 	}
 	return nil
 }
 
 // Pauses between attempts that fail: the first, and the longest.
 const (
-	firstVaultPause = time.Second
-	lastVaultPause  = time.Minute
+	minVaultBackoff = time.Second
+	maxVaultBackoff = time.Minute
 )
 
-// follow reads until ctx is done or the arguments have changed.
-func (v *remoteVault) follow(ctx context.Context, p vaultPoll, changed <-chan struct{}) {
+// pollUntilChanged reads until ctx is done or the arguments have changed.
+func (v *remoteVault) pollUntilChanged(ctx context.Context, p vaultPoll, changed <-chan struct{}) {
 	defer p.client.http.CloseIdleConnections()
-	s, retry := vaultSession{vaultPoll: p}, backoff.Backoff{Min: firstVaultPause, Max: lastVaultPause}
+	s, retry := vaultSession{vaultPoll: p}, backoff.Backoff{Min: minVaultBackoff, Max: maxVaultBackoff}
 	for {
 		var due <-chan time.Time
-		if err := v.work(ctx, &s); err != nil {
+		if err := v.refreshSession(ctx, &s); err != nil {
 			if ctx.Err() == nil && v.out.Fail(err) {
 				v.log.Error("cannot read the secret; the last version is still used", "err", err)
 			}
 			delay := retry.Next()
-			if untilRenewal := time.Until(s.extend); untilRenewal > 0 {
+			if untilRenewal := time.Until(s.renewAt); untilRenewal > 0 {
 				delay = min(delay, untilRenewal)
 			}
 			due = time.After(delay)
 		} else {
 			retry.Reset()
-			if next := s.next(); !next.IsZero() {
+			if next := s.nextDeadline(); !next.IsZero() {
 				due = time.After(time.Until(next))
 			}
 		}
@@ -121,38 +121,38 @@ func (v *remoteVault) follow(ctx context.Context, p vaultPoll, changed <-chan st
 // A vaultSession is a token, and when something is to be done. A zero time is never.
 type vaultSession struct {
 	vaultPoll
-	token  vaultToken
-	extend time.Time // when the token is to be renewed or replaced
-	reread time.Time // when the secret is to be read
-	read   bool      // it has been read with this token
+	token    vaultToken
+	renewAt  time.Time // when the token is to be renewed or replaced
+	rereadAt time.Time // when the secret is to be read
+	read     bool      // it has been read with this token
 
 	expiry  time.Time       // when the token's lease ends
 	renewal backoff.Backoff // between failed renewals
 }
 
-// next returns when there is something to do.
-func (s *vaultSession) next() time.Time {
-	if s.extend.IsZero() || !s.reread.IsZero() && s.reread.Before(s.extend) {
-		return s.reread
+// nextDeadline returns when there is something to do.
+func (s *vaultSession) nextDeadline() time.Time {
+	if s.renewAt.IsZero() || !s.rereadAt.IsZero() && s.rereadAt.Before(s.renewAt) {
+		return s.rereadAt
 	}
-	return s.extend
+	return s.renewAt
 }
 
-// due reports whether it is that time.
-func due(at time.Time) bool { return !at.IsZero() && !time.Now().Before(at) }
+// isDue reports whether it is that time.
+func isDue(at time.Time) bool { return !at.IsZero() && !time.Now().Before(at) }
 
-// hold takes a token. It is extended after two thirds of its life.
-func (s *vaultSession) hold(t vaultToken) {
-	s.token, s.extend, s.expiry = t, time.Time{}, time.Now().Add(t.Life)
-	s.renewal = backoff.Backoff{Min: firstVaultPause, Max: lastVaultPause}
-	if t.Life > 0 && (t.Renewable || !s.args.fixedToken()) {
-		s.extend = time.Now().Add(max(t.Life*2/3, time.Second))
+// setToken takes a token. It is extended after two thirds of its life.
+func (s *vaultSession) setToken(t vaultToken) {
+	s.token, s.renewAt, s.expiry = t, time.Time{}, time.Now().Add(t.Life)
+	s.renewal = backoff.Backoff{Min: minVaultBackoff, Max: maxVaultBackoff}
+	if t.Life > 0 && (t.Renewable || !s.args.hasStaticToken()) {
+		s.renewAt = time.Now().Add(max(t.Life*2/3, time.Second))
 	}
 }
 
-// work does what is due: it logs in, renews the token, and reads.
-func (v *remoteVault) work(ctx context.Context, s *vaultSession) error {
-	if s.token.Text != "" && due(s.extend) {
+// refreshSession does what is due: it logs in, renews the token, and reads.
+func (v *remoteVault) refreshSession(ctx context.Context, s *vaultSession) error {
+	if s.token.Text != "" && isDue(s.renewAt) {
 		v.renewToken(ctx, s)
 	}
 	for {
@@ -162,12 +162,12 @@ func (v *remoteVault) work(ctx context.Context, s *vaultSession) error {
 				return err
 			}
 		}
-		if s.read && !due(s.reread) {
+		if s.read && !isDue(s.rereadAt) {
 			return nil
 		}
 		err := v.readSecret(ctx, s)
-		var refused *vaultError
-		if err != nil && !fresh && errors.As(err, &refused) && refused.status == 403 {
+		var rejection *vaultError
+		if err != nil && !fresh && errors.As(err, &rejection) && rejection.status == 403 {
 			s.token = vaultToken{} // revoked, perhaps
 			continue
 		}
@@ -182,7 +182,7 @@ func (v *remoteVault) logIn(ctx context.Context, s *vaultSession) error {
 		return fmt.Errorf("log in: %w", err)
 	}
 	v.logins.Inc()
-	s.hold(t)
+	s.setToken(t)
 	s.read = false
 	return nil
 }
@@ -190,13 +190,13 @@ func (v *remoteVault) logIn(ctx context.Context, s *vaultSession) error {
 // renewToken renews the token, or replaces it if Vault will not renew it. After a failure the
 // token stays in use until its lease ends, because the credentials may allow only one login.
 func (v *remoteVault) renewToken(ctx context.Context, s *vaultSession) {
-	renewed, err := s.client.renew(ctx, s.token)
+	renewed, err := s.client.renewToken(ctx, s.token)
 	if err == nil {
 		v.renewals.Inc()
-		s.hold(renewed)
+		s.setToken(renewed)
 		return
 	}
-	if due(s.expiry) {
+	if isDue(s.expiry) {
 		s.token = vaultToken{}
 		return
 	}
@@ -208,7 +208,7 @@ func (v *remoteVault) renewToken(ctx context.Context, s *vaultSession) {
 	if ctx.Err() == nil {
 		v.log.Warn("cannot renew the token; it stays in use until its lease ends", "expiry", s.expiry, "err", err)
 	}
-	s.extend = time.Now().Add(max(min(s.renewal.Next(), time.Until(s.expiry)/2), firstVaultPause))
+	s.renewAt = time.Now().Add(max(min(s.renewal.Next(), time.Until(s.expiry)/2), minVaultBackoff))
 }
 
 // isVaultRejection reports whether Vault rejected a request, so that a retry would fail too.
@@ -219,7 +219,7 @@ func isVaultRejection(err error) bool {
 
 // readSecret reads and exports the secret.
 func (v *remoteVault) readSecret(ctx context.Context, s *vaultSession) error {
-	data, err := s.client.secret(ctx, s.token, s.args)
+	data, err := s.client.readSecret(ctx, s.token, s.args)
 	if err != nil {
 		s.read = false
 		return fmt.Errorf("read secret: %w", err)
@@ -239,9 +239,9 @@ func (v *remoteVault) readSecret(ctx context.Context, s *vaultSession) error {
 	if len(skipped) > 0 {
 		v.log.Warn("entries of the secret are left out: they are no text", "entries", skipped)
 	}
-	s.read, s.reread = true, time.Time{}
+	s.read, s.rereadAt = true, time.Time{}
 	if s.args.Reread > 0 {
-		s.reread = time.Now().Add(s.args.Reread)
+		s.rereadAt = time.Now().Add(s.args.Reread)
 	}
 	v.out.publish(out, fmt.Sprintf("read %d entries", len(out.Data)))
 	return nil

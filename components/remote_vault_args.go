@@ -18,15 +18,15 @@ type vaultArguments struct {
 	Reread    time.Duration `alloy:"reread_frequency,attr,optional"`
 	Client    vaultOptions  `alloy:"client_options,block,optional"`
 
-	Token      *vaultFixed      `alloy:"auth.token,block,optional"`
-	AppRole    *vaultAppRole    `alloy:"auth.approle,block,optional"`
-	AWS        *vaultAWS        `alloy:"auth.aws,block,optional"`
-	Azure      *vaultAzure      `alloy:"auth.azure,block,optional"`
-	GCP        *vaultGCP        `alloy:"auth.gcp,block,optional"`
-	Kubernetes *vaultKubernetes `alloy:"auth.kubernetes,block,optional"`
-	LDAP       *vaultLDAP       `alloy:"auth.ldap,block,optional"`
-	UserPass   *vaultUserPass   `alloy:"auth.userpass,block,optional"`
-	Custom     *vaultCustom     `alloy:"auth.custom,block,optional"`
+	Token      *vaultStaticToken `alloy:"auth.token,block,optional"`
+	AppRole    *vaultAppRole     `alloy:"auth.approle,block,optional"`
+	AWS        *vaultAWS         `alloy:"auth.aws,block,optional"`
+	Azure      *vaultAzure       `alloy:"auth.azure,block,optional"`
+	GCP        *vaultGCP         `alloy:"auth.gcp,block,optional"`
+	Kubernetes *vaultKubernetes  `alloy:"auth.kubernetes,block,optional"`
+	LDAP       *vaultLDAP        `alloy:"auth.ldap,block,optional"`
+	UserPass   *vaultUserPass    `alloy:"auth.userpass,block,optional"`
+	Custom     *vaultCustom      `alloy:"auth.custom,block,optional"`
 }
 
 type vaultOptions struct {
@@ -36,7 +36,7 @@ type vaultOptions struct {
 	Timeout time.Duration `alloy:"timeout,attr,optional"`     // of one request
 }
 
-type vaultFixed struct {
+type vaultStaticToken struct {
 	Token alloytypes.Secret `alloy:"token,attr"`
 }
 
@@ -132,11 +132,11 @@ func (a *vaultArguments) Validate() error {
 		errs = append(errs, errors.New("reread_frequency must not be negative"))
 	}
 	given := 0
-	for _, there := range []bool{
+	for _, isSet := range []bool{
 		a.Token != nil, a.AppRole != nil, a.AWS != nil, a.Azure != nil, a.GCP != nil,
 		a.Kubernetes != nil, a.LDAP != nil, a.UserPass != nil, a.Custom != nil,
 	} {
-		if there {
+		if isSet {
 			given++
 		}
 	}
@@ -167,5 +167,5 @@ func (a *vaultArguments) secretPath() (mount, secret string) {
 	return mount, secret
 }
 
-// fixedToken reports whether logging in always gives the same token.
-func (a *vaultArguments) fixedToken() bool { return a.Token != nil }
+// hasStaticToken reports whether logging in always gives the same token.
+func (a *vaultArguments) hasStaticToken() bool { return a.Token != nil }

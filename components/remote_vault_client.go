@@ -67,8 +67,8 @@ type vaultRequest struct {
 	body      any
 }
 
-// A vaultAnswer is what is used of the one form that all answers have.
-type vaultAnswer struct {
+// A vaultResponse is what is used of the one form that all answers have.
+type vaultResponse struct {
 	Auth *struct {
 		Token     string `json:"client_token"`
 		Life      int    `json:"lease_duration"` // seconds
@@ -79,7 +79,7 @@ type vaultAnswer struct {
 }
 
 // token returns the token that a login or a renewal gave.
-func (a vaultAnswer) token() (vaultToken, error) {
+func (a vaultResponse) token() (vaultToken, error) {
 	if a.Auth == nil || a.Auth.Token == "" {
 		return vaultToken{}, errors.New("the answer has no token")
 	}
@@ -101,34 +101,34 @@ func (e *vaultError) Error() string {
 	return text
 }
 
-// call asks, and again after errors of the server.
-func (c *vaultClient) call(ctx context.Context, r vaultRequest) (vaultAnswer, error) {
+// sendWithRetries asks, and again after errors of the server.
+func (c *vaultClient) sendWithRetries(ctx context.Context, r vaultRequest) (vaultResponse, error) {
 	for try := 0; ; try++ {
-		answer, err := c.once(ctx, r)
-		var refused *vaultError
-		if err == nil || errors.As(err, &refused) && refused.status < 500 || try >= c.options.Retries {
-			return answer, err
+		response, err := c.sendRequest(ctx, r)
+		var rejection *vaultError
+		if err == nil || errors.As(err, &rejection) && rejection.status < 500 || try >= c.options.Retries {
+			return response, err
 		}
 		if !backoff.Sleep(ctx, backoff.Delay(c.options.MinWait, c.options.MaxWait, try)) {
-			return answer, err
+			return response, err
 		}
 	}
 }
 
-// once asks once.
-func (c *vaultClient) once(ctx context.Context, r vaultRequest) (vaultAnswer, error) {
+// sendRequest asks once.
+func (c *vaultClient) sendRequest(ctx context.Context, r vaultRequest) (vaultResponse, error) {
 	method, body := http.MethodGet, []byte(nil)
 	if r.body != nil {
 		method = http.MethodPost
 		var err error
 		if body, err = json.Marshal(r.body); err != nil {
-			return vaultAnswer{}, err
+			return vaultResponse{}, err
 		}
 	}
 	path := url.URL{Path: "/v1/" + strings.Trim(r.path, "/")}
 	req, err := http.NewRequestWithContext(ctx, method, c.server+path.EscapedPath(), bytes.NewReader(body))
 	if err != nil {
-		return vaultAnswer{}, err
+		return vaultResponse{}, err
 	}
 	req.Header.Set("X-Vault-Request", "true") // which Vault Agent may demand
 	if r.token != "" {
@@ -139,20 +139,20 @@ func (c *vaultClient) once(ctx context.Context, r vaultRequest) (vaultAnswer, er
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return vaultAnswer{}, err
+		return vaultResponse{}, err
 	}
 	defer resp.Body.Close()
-	var answer vaultAnswer
+	var response vaultResponse
 	d := json.NewDecoder(io.LimitReader(resp.Body, maxRemoteBytes))
 	d.UseNumber()
-	err = d.Decode(&answer)
+	err = d.Decode(&response)
 	switch {
 	case resp.StatusCode >= 300:
-		return answer, &vaultError{resp.StatusCode, answer.Errors}
+		return response, &vaultError{resp.StatusCode, response.Errors}
 	case err != nil && !errors.Is(err, io.EOF):
-		return answer, fmt.Errorf("read the answer: %w", err)
+		return response, fmt.Errorf("read the answer: %w", err)
 	}
-	return answer, nil
+	return response, nil
 }
 
 // login returns a token by the auth block that is given.
@@ -160,7 +160,7 @@ func (c *vaultClient) login(ctx context.Context, a vaultArguments) (vaultToken, 
 	var r vaultRequest
 	switch {
 	case a.Token != nil:
-		return c.lookUp(ctx, string(a.Token.Token))
+		return c.lookUpToken(ctx, string(a.Token.Token))
 	case a.AppRole != nil:
 		secret, err := c.appRoleSecret(ctx, *a.AppRole)
 		if err != nil {
@@ -189,26 +189,26 @@ func (c *vaultClient) login(ctx context.Context, a vaultArguments) (vaultToken, 
 		}
 		r = vaultRequest{path: a.Custom.Path, namespace: a.Custom.Namespace, body: data}
 	}
-	answer, err := c.call(ctx, r)
+	response, err := c.sendWithRetries(ctx, r)
 	if err != nil {
 		return vaultToken{}, err
 	}
-	return answer.token()
+	return response.token()
 }
 
-// lookUp asks how long a token lives. One that may not ask is taken as it is.
-func (c *vaultClient) lookUp(ctx context.Context, text string) (vaultToken, error) {
-	answer, err := c.call(ctx, vaultRequest{path: "auth/token/lookup-self", token: text})
-	var refused *vaultError
-	if errors.As(err, &refused) && refused.status == http.StatusForbidden {
+// lookUpToken asks how long a token lives. One that may not ask is taken as it is.
+func (c *vaultClient) lookUpToken(ctx context.Context, text string) (vaultToken, error) {
+	response, err := c.sendWithRetries(ctx, vaultRequest{path: "auth/token/lookup-self", token: text})
+	var rejection *vaultError
+	if errors.As(err, &rejection) && rejection.status == http.StatusForbidden {
 		return vaultToken{Text: text}, nil
 	}
 	if err != nil {
 		return vaultToken{}, err
 	}
 	t := vaultToken{Text: text}
-	t.Renewable, _ = answer.Data["renewable"].(bool)
-	if ttl, ok := answer.Data["ttl"].(json.Number); ok {
+	t.Renewable, _ = response.Data["renewable"].(bool)
+	if ttl, ok := response.Data["ttl"].(json.Number); ok {
 		seconds, _ := ttl.Int64()
 		t.Life = time.Duration(seconds) * time.Second
 	}
@@ -223,11 +223,11 @@ func (c *vaultClient) appRoleSecret(ctx context.Context, a vaultAppRole) (string
 	if c.unwrapped != "" {
 		return c.unwrapped, nil
 	}
-	answer, err := c.call(ctx, vaultRequest{path: "sys/wrapping/unwrap", token: string(a.Secret), body: struct{}{}})
+	response, err := c.sendWithRetries(ctx, vaultRequest{path: "sys/wrapping/unwrap", token: string(a.Secret), body: struct{}{}})
 	if err != nil {
 		return "", fmt.Errorf("unwrap the secret ID: %w", err)
 	}
-	secret, ok := answer.Data["secret_id"].(string)
+	secret, ok := response.Data["secret_id"].(string)
 	if !ok {
 		return "", errors.New("the wrapping token has no secret_id")
 	}
@@ -235,30 +235,30 @@ func (c *vaultClient) appRoleSecret(ctx context.Context, a vaultAppRole) (string
 	return secret, nil
 }
 
-// renew returns t with a longer life.
-func (c *vaultClient) renew(ctx context.Context, t vaultToken) (vaultToken, error) {
+// renewToken returns t with a longer life.
+func (c *vaultClient) renewToken(ctx context.Context, t vaultToken) (vaultToken, error) {
 	if !t.Renewable {
 		return t, errors.New("the token cannot be renewed")
 	}
-	answer, err := c.call(ctx, vaultRequest{path: "auth/token/renew-self", token: t.Text, body: struct{}{}})
+	response, err := c.sendWithRetries(ctx, vaultRequest{path: "auth/token/renew-self", token: t.Text, body: struct{}{}})
 	if err != nil {
 		return t, err
 	}
-	renewed, err := answer.token()
+	renewed, err := response.token()
 	if err == nil && renewed.Life < t.Life/2 { // it comes to its last end
 		renewed.Renewable = false
 	}
 	return renewed, err
 }
 
-// secret returns the entries of the newest version of a secret.
-func (c *vaultClient) secret(ctx context.Context, t vaultToken, a vaultArguments) (map[string]any, error) {
+// readSecret returns the entries of the newest version of a secret.
+func (c *vaultClient) readSecret(ctx context.Context, t vaultToken, a vaultArguments) (map[string]any, error) {
 	mount, name := a.secretPath()
-	answer, err := c.call(ctx, vaultRequest{path: mount + "/data/" + name, token: t.Text})
+	response, err := c.sendWithRetries(ctx, vaultRequest{path: mount + "/data/" + name, token: t.Text})
 	if err != nil {
 		return nil, err
 	}
-	entries, ok := answer.Data["data"].(map[string]any)
+	entries, ok := response.Data["data"].(map[string]any)
 	if !ok {
 		return nil, fmt.Errorf("%s/%s has no data: it is deleted, or %s is no KV engine of version 2", mount, name, mount)
 	}

@@ -17,10 +17,10 @@ func FuzzVaultResponse(f *testing.F) {
 		}
 		c := &vaultClient{http: &http.Client{Transport: response}, server: "http://127.0.0.1"}
 		fuzztest.CheckAllocation(t, len(body), func() {
-			_, lookUpErr := c.lookUp(t.Context(), "t")
+			_, lookUpErr := c.lookUpToken(t.Context(), "t")
 			_, unwrapErr := c.appRoleSecret(t.Context(), vaultAppRole{Wrapped: true})
-			_, secretErr := c.secret(t.Context(), vaultToken{}, vaultArguments{Path: "secret/a"})
-			token, renewErr := c.renew(t.Context(), vaultToken{Renewable: true})
+			_, secretErr := c.readSecret(t.Context(), vaultToken{}, vaultArguments{Path: "secret/a"})
+			token, renewErr := c.renewToken(t.Context(), vaultToken{Renewable: true})
 			if isError && (lookUpErr == nil || unwrapErr == nil || secretErr == nil || renewErr == nil) {
 				t.Error("a response with the status 404 is accepted")
 			}

@@ -18,22 +18,22 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// A vault answers as Vault's API documentation says. A login gives the token "t1", then
+// A fakeVault answers as Vault's API documentation says. A login gives the token "t1", then
 // "t2" and so on; only the last one is good.
-type vault struct {
+type fakeVault struct {
 	*httptest.Server
 
 	mu     sync.Mutex
 	logins map[string]map[string]any // which body a login path expects
 	tokens int
-	life   int // of a token, in seconds
+	ttl    int // of a token, in seconds
 	down   bool
 	secret map[string]any
 	seen   []string // calls, with their namespace
 }
 
-func newVault(t *testing.T) *vault {
-	v := &vault{life: 3600, secret: map[string]any{"user": "me", "port": 5432, "list": []string{"x"}}, logins: map[string]map[string]any{
+func newVault(t *testing.T) *fakeVault {
+	v := &fakeVault{ttl: 3600, secret: map[string]any{"user": "me", "port": 5432, "list": []string{"x"}}, logins: map[string]map[string]any{
 		"/v1/auth/userpass/login/me":  {"password": "hush"},
 		"/v1/auth/corp/login/me":      {"password": "hush"},
 		"/v1/auth/approle/login":      {"role_id": "r", "secret_id": "unwrapped"},
@@ -45,17 +45,17 @@ func newVault(t *testing.T) *vault {
 	return v
 }
 
-func (v *vault) change(f func()) {
+func (v *fakeVault) change(f func()) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	f()
 }
 
-func (v *vault) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (v *fakeVault) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.seen = append(v.seen, r.Method+" "+r.URL.Path+" "+r.Header.Get("X-Vault-Namespace"))
-	answer := func(status int, body map[string]any) {
+	respond := func(status int, body map[string]any) {
 		w.WriteHeader(status)
 		_ = json.NewEncoder(w).Encode(body)
 	}
@@ -65,32 +65,32 @@ func (v *vault) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	token := r.Header.Get("X-Vault-Token")
 	good := token == "root" || token == fmt.Sprintf("t%d", v.tokens)
 	auth := func() map[string]any {
-		return map[string]any{"auth": map[string]any{"client_token": fmt.Sprintf("t%d", v.tokens), "lease_duration": v.life, "renewable": true}}
+		return map[string]any{"auth": map[string]any{"client_token": fmt.Sprintf("t%d", v.tokens), "lease_duration": v.ttl, "renewable": true}}
 	}
 	switch want, login := v.logins[r.URL.Path]; {
 	case v.down:
-		answer(http.StatusServiceUnavailable, map[string]any{"errors": []string{"Vault is sealed"}})
+		respond(http.StatusServiceUnavailable, map[string]any{"errors": []string{"Vault is sealed"}})
 	case login && fmt.Sprint(body) == fmt.Sprint(want):
 		v.tokens++
-		answer(http.StatusOK, auth())
+		respond(http.StatusOK, auth())
 	case login:
-		answer(http.StatusBadRequest, map[string]any{"errors": []string{"invalid username or password"}})
+		respond(http.StatusBadRequest, map[string]any{"errors": []string{"invalid username or password"}})
 	case r.URL.Path == "/v1/sys/wrapping/unwrap" && token == "wrap":
-		answer(http.StatusOK, map[string]any{"data": map[string]any{"secret_id": "unwrapped"}})
+		respond(http.StatusOK, map[string]any{"data": map[string]any{"secret_id": "unwrapped"}})
 	case !good:
-		answer(http.StatusForbidden, denied)
+		respond(http.StatusForbidden, denied)
 	case r.URL.Path == "/v1/auth/token/lookup-self":
-		answer(http.StatusOK, map[string]any{"data": map[string]any{"ttl": 0, "renewable": false}})
+		respond(http.StatusOK, map[string]any{"data": map[string]any{"ttl": 0, "renewable": false}})
 	case r.URL.Path == "/v1/auth/token/renew-self":
-		answer(http.StatusOK, auth())
+		respond(http.StatusOK, auth())
 	case r.URL.Path == "/v1/secret/data/app/db":
-		answer(http.StatusOK, map[string]any{"lease_duration": 0, "data": map[string]any{"data": v.secret, "metadata": map[string]any{"version": 1}}})
+		respond(http.StatusOK, map[string]any{"lease_duration": 0, "data": map[string]any{"data": v.secret, "metadata": map[string]any{"version": 1}}})
 	default:
-		answer(http.StatusNotFound, map[string]any{"errors": []string{}})
+		respond(http.StatusNotFound, map[string]any{"errors": []string{}})
 	}
 }
 
-func vaultBody(v *vault, auth string) string {
+func vaultBody(v *fakeVault, auth string) string {
 	return fmt.Sprintf(`
 		server           = %q
 		path             = "secret/app/db"
@@ -102,8 +102,8 @@ func vaultBody(v *vault, auth string) string {
 		%s`, v.URL, auth)
 }
 
-// user reports whether the secret has this user.
-func user(name string) func(vaultExport) bool {
+// hasUser reports whether the secret has this user.
+func hasUser(name string) func(vaultExport) bool {
 	return func(x vaultExport) bool { return string(x.Data["user"]) == name }
 }
 
@@ -115,7 +115,7 @@ func TestRemoteVaultLogsInByEveryMethod(t *testing.T) {
 	f := func(auth string) {
 		t.Helper()
 		r := start(t, newRemoteVault, vaultBody(newVault(t), auth), nil)
-		x := await(r, user("me"))
+		x := await(r, hasUser("me"))
 		if len(x.Data) != 2 || x.Data["port"] != "5432" { // the list is left out
 			t.Errorf("%s: exported %d entries, port %s", auth, len(x.Data), x.Data["port"])
 		}
@@ -131,18 +131,18 @@ func TestRemoteVaultLogsInByEveryMethod(t *testing.T) {
 
 const userPass = "auth.userpass {\n username = \"me\"\n password = \"hush\"\n}"
 
-func TestRemoteVaultReadsAgainAndSurvivesWhatVaultDoes(t *testing.T) {
+func TestRemoteVaultRereadsAfterRevocationAndOutage(t *testing.T) {
 	v := newVault(t)
 	r := start(t, newRemoteVault, "namespace = \"team\"\n"+vaultBody(v, userPass), nil)
-	await(r, user("me"))
+	await(r, hasUser("me"))
 	v.change(func() { v.secret = map[string]any{"user": "you"} })
-	await(r, user("you"))
+	await(r, hasUser("you"))
 	v.change(func() { v.tokens, v.secret = 7, map[string]any{"user": "them"} }) // the token is revoked
-	await(r, user("them"))
+	await(r, hasUser("them"))
 	v.change(func() { v.down = true })
 	awaitHealth(r, component.Unhealthy, "Vault is sealed")
 	v.change(func() { v.down, v.secret = false, map[string]any{"user": "us"} })
-	await(r, user("us"))
+	await(r, hasUser("us"))
 	v.change(func() {
 		for _, call := range v.seen {
 			if !strings.HasSuffix(call, " team") {
@@ -152,8 +152,8 @@ func TestRemoteVaultReadsAgainAndSurvivesWhatVaultDoes(t *testing.T) {
 	})
 }
 
-// count returns the value of a counter.
-func count(c prometheus.Counter) float64 {
+// readCounter returns the value of a counter.
+func readCounter(c prometheus.Counter) float64 {
 	var m dto.Metric
 	_ = c.Write(&m)
 	return m.GetCounter().GetValue()
@@ -161,25 +161,25 @@ func count(c prometheus.Counter) float64 {
 
 func TestRemoteVaultRenewsItsToken(t *testing.T) {
 	v := newVault(t)
-	v.life = 1
+	v.ttl = 1
 	r := start(t, newRemoteVault, strings.Replace(vaultBody(v, userPass), `"20ms"`, `"0s"`, 1), nil)
-	await(r, user("me"))
+	await(r, hasUser("me"))
 	renewals, logins := r.instance.(*remoteVault).renewals, r.instance.(*remoteVault).logins
-	look, late := time.NewTicker(10*time.Millisecond), time.After(patience)
-	defer look.Stop()
-	for count(renewals) < 1 {
+	ticker, timeout := time.NewTicker(10*time.Millisecond), time.After(patience)
+	defer ticker.Stop()
+	for readCounter(renewals) < 1 {
 		select {
-		case <-look.C:
-		case <-late:
+		case <-ticker.C:
+		case <-timeout:
 			t.Fatal("the token is not renewed")
 		}
 	}
-	if n := count(logins); n != 1 {
+	if n := readCounter(logins); n != 1 {
 		t.Errorf("logged in %v times; want once", n)
 	}
 }
 
-func TestRemoteVaultRefusesWhatCannotWork(t *testing.T) {
+func TestRemoteVaultRejectsInvalidArguments(t *testing.T) {
 	f := func(body, want string) {
 		t.Helper()
 		var a vaultArguments

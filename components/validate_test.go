@@ -23,7 +23,7 @@ func kindOf(t *testing.T, name string) component.Kind {
 }
 
 // What cannot work is refused, with the reason and the remedy.
-func TestArgumentsThatCannotWorkAreRefused(t *testing.T) {
+func TestInvalidArgumentsAreRejected(t *testing.T) {
 	f := func(kind, body, want string) {
 		t.Helper()
 		err := evaluate(t, body, reflect.New(kindOf(t, kind).Arguments()).Interface(), nil)
@@ -101,7 +101,7 @@ func TestSecretsStaySecret(t *testing.T) {
 	}
 }
 
-func TestValidateRejectsWhatCannotRunOnAnyMachine(t *testing.T) {
+func TestValidateReportsMachineIndependentErrors(t *testing.T) {
 	f := func(config string, wantError bool) {
 		t.Helper()
 		if err := pipeline.Validate(pipeline.Config{Kinds: All()}, map[string][]byte{"a.alloy": []byte(config)}); (err != nil) != wantError {
