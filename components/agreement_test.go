@@ -40,7 +40,7 @@ func listOddValues(a reference.Argument) []string {
 	return nil
 }
 
-// dependsOnMachine matches the errors that validate cannot know.
+// dependsOnMachine matches the errors that validation cannot detect.
 var dependsOnMachine = regexp.MustCompile(`no such file or directory|is a directory|in-cluster configuration|(default|Google|SigV4) credentials|` +
 	`environment variable|DATA_SOURCE_NAME is not set|shared config profile`)
 

@@ -17,7 +17,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// A row is one argument, block or export, as the table and the code have it.
+// A row describes one argument, block or export.
 type row struct {
 	Kind     string // attr or block
 	Required bool
@@ -56,29 +56,29 @@ func pathOf(section, block, name string) string {
 	return strings.TrimSpace(section+" "+block) + " . " + name
 }
 
-// divvyOnlyArguments are arguments that only divvy has.
+// divvyOnlyArguments do not exist in Alloy.
 var divvyOnlyArguments = map[string]bool{
 	"discovery.kubernetes argument . clustering":                                   true, // shared discovery
 	"discovery.kubernetes argument clustering . enabled":                           true,
 	"prometheus.operator.podmonitors argument . share_discovery":                   true,
 	"loki.write argument endpoint . order_window":                                  true, // for clusters with a backlog
-	"loki.write argument wal . max_bytes":                                          true, // the disk cap of the log
+	"loki.write argument wal . max_bytes":                                          true, // size limit of the queue
 	"loki.rules.kubernetes argument . loki_namespace_template":                     true, // names that a separator cannot make
 	"mimir.rules.kubernetes argument . mimir_namespace_template":                   true,
-	"prometheus.remote_write argument wal . max_bytes":                             true, // the disk cap of the log
+	"prometheus.remote_write argument wal . max_bytes":                             true, // size limit of the queue
 	"prometheus.remote_write argument endpoint . order_window":                     true, // for clusters with a backlog
-	"prometheus.remote_write argument endpoint > queue_config . retry_on_http_4xx": true, // whether 401, 403 and 404 cost samples
+	"prometheus.remote_write argument endpoint > queue_config . retry_on_http_4xx": true, // whether 401, 403 and 404 drop samples
 	"prometheus.scrape argument . series_limit":                                    true,
-	"pyroscope.echo export . receiver":                                             true, // the whole kind
+	"pyroscope.echo export . receiver":                                             true, // the whole component
 	"pyroscope.write argument . wal":                                               true,
-	"pyroscope.write argument wal . max_bytes":                                     true, // the disk cap of the log
+	"pyroscope.write argument wal . max_bytes":                                     true, // size limit of the queue
 }
 
-// Every documented argument, block and export is there, and nothing else.
+// The code has exactly the documented arguments, blocks and exports.
 func TestArgumentsMatchTable(t *testing.T) {
 	want := readArgumentTable(t)
 	for _, kind := range All() {
-		if kind.Check != nil { // derived from what a library has: see components/otelcol
+		if kind.Check != nil { // derived from a library's configuration: see components/otelcol
 			continue
 		}
 		t.Run(kind.Name, func(t *testing.T) {
@@ -104,7 +104,7 @@ func TestArgumentsMatchTable(t *testing.T) {
 	}
 }
 
-// listArguments returns what a kind takes and gives, as the table names it.
+// listArguments returns the arguments and exports of a component type, keyed as in the table.
 func listArguments(kind component.Kind) map[string]reference.Argument {
 	out := map[string]reference.Argument{}
 	add := func(section string, t reflect.Type) {
@@ -188,7 +188,7 @@ func sameDefault(a, b string) bool {
 	return plain(a) == plain(b) || plain(a) == "0" && plain(b) == "0s"
 }
 
-// Every kind has a name of its own, and the list is in the order of the manual.
+// Component types have unique names and are sorted by them.
 func TestKindsAreInOrder(t *testing.T) {
 	last := ""
 	for _, k := range All() {
@@ -197,7 +197,7 @@ func TestKindsAreInOrder(t *testing.T) {
 		}
 		last = k.Name
 		if k.Arguments() == reflect.TypeFor[component.None]() && k.Exports == nil {
-			t.Errorf("%s takes nothing and gives nothing", k.Name)
+			t.Errorf("%s has neither arguments nor exports", k.Name)
 		}
 	}
 }

@@ -1,17 +1,16 @@
-// Package components adapts the engines to the pipeline: one small file for
-// each kind of component, and All, the list of them.
+// Package components is the registry of all component types. Its subdirectories hold the adapters
+// between the pipeline and the engines.
 //
-// An adapter has three parts: the arguments and exports as structs with alloy
-// tags, with their defaults and rules; a function that builds an instance from
-// them; and the instance, which hands the arguments to an engine and runs it.
-// What an engine does is told there, not here.
+// An adapter has three parts: the arguments and exports as structs with alloy tags, with their
+// defaults and validation; a function that builds an instance from them; and the instance, which
+// passes the arguments to an engine and runs it. The behaviour of an engine is documented in its
+// own package.
 //
-// To add a kind, write its file and add a line to All. The test of the
-// argument tables then says what is missing.
+// To add a component type, write its adapter and add it to All. The tests of the argument tables
+// then report any missing argument.
 //
-// Invariant: an argument that cannot work is refused by Validate, with the
-// reason; one that is accepted has its effect, or the comment of its field
-// says why it has none.
+// Invariant: Validate rejects an argument that cannot work, with the reason. An accepted argument
+// takes effect, or the comment of its field explains why it does not.
 package components
 
 import (
@@ -27,7 +26,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// All lists every kind of component, in the order of the manual.
+// All returns every component type, sorted by name.
 func All() []component.Kind {
 	return slices.Concat(listDiscoveryKinds(), []component.Kind{
 		component.Of[faroArguments, component.None]("faro.receiver", newFaroReceiver).Shows(live.Logs),
@@ -120,7 +119,7 @@ func listDiscoveryKinds() []component.Kind {
 	}
 }
 
-// newRegistryKind returns a kind of discovery whose arguments are in package finders.
+// newRegistryKind returns a component type whose arguments are declared in package finders.
 func newRegistryKind[A finders.Arguments](name string) component.Kind {
 	return component.Of[A, targetsExport](name, newFinder(finders.Source[A])).Shows(live.Targets)
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// holds reports whether the content is this.
+// holds returns a predicate that matches an export with this content.
 func holds(text string, secret bool) func(contentExport) bool {
 	return func(x contentExport) bool {
 		return x.Content == alloytypes.OptionalSecret{IsSecret: secret, Value: text}
@@ -49,7 +49,7 @@ func TestLocalFileFollowsItsFile(t *testing.T) {
 		awaitHealth(r, component.Unhealthy, "no such file")
 		write(t, path, "three")
 		x := await(r, func(contentExport) bool { return true })
-		if x.Content.Value != "three" { // the last content stood meanwhile
+		if x.Content.Value != "three" { // the failed read caused no export
 			t.Errorf("exported %q", x.Content.Value)
 		}
 		if err := r.update(body + "is_secret = true"); err != nil {
@@ -69,7 +69,7 @@ func TestLocalFileMustExistAtStart(t *testing.T) {
 	}
 }
 
-// A change to a file that cannot be read is refused, and changes nothing.
+// An update that names an unreadable file is rejected and has no effect.
 func TestLocalFileKeepsItsFileWhenTheNewOneIsBad(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "good")
 	write(t, path, "one")
@@ -82,7 +82,7 @@ func TestLocalFileKeepsItsFileWhenTheNewOneIsBad(t *testing.T) {
 	await(r, holds("two", false))
 }
 
-// A contentServer is a server with one answer that a test can change.
+// A contentServer serves one response, which a test can change.
 type contentServer struct {
 	*httptest.Server
 	status      atomic.Int64
@@ -109,7 +109,7 @@ func TestRemoteHTTPFollowsItsURL(t *testing.T) {
 	body := fmt.Sprintf("url = %q\npoll_frequency = \"20ms\"\npoll_timeout = \"19ms\"\n", p.URL)
 	r := start(t, newRemoteHTTP, body, nil)
 	await(r, holds("one", false))
-	p.body.Store(" two\r\n") // the white space around it does not count
+	p.body.Store(" two\r\n") // surrounding white space is trimmed
 	await(r, holds("two", false))
 	awaitHealth(r, component.Healthy, "polled")
 	p.status.Store(http.StatusNotFound)
@@ -139,11 +139,11 @@ func TestRemoteHTTPSendsConfiguredRequest(t *testing.T) {
 		}`, p.URL), map[string]any{"secret": secretText})
 	await(r, holds("x", false))
 	if got := p.lastRequest.Load(); got != "POST h Bearer hush question" {
-		t.Errorf("asked %s", got)
+		t.Errorf("got request %s", got)
 	}
 }
 
-// Until there is an answer nothing is exported: what refers to it waits.
+// Dependent components must wait for the first successful poll.
 func TestRemoteHTTPExportsOnlyAfterSuccessfulPoll(t *testing.T) {
 	p := newContentServer(t, "late")
 	p.status.Store(http.StatusInternalServerError)

@@ -13,19 +13,19 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// targetsExport is what every component that finds targets exports.
+// targetsExport is the export of every component that discovers targets.
 type targetsExport struct {
 	Targets []args.Target `alloy:"targets,attr"`
 }
 
-// A finder is an instance of a discovery kind with arguments of type A. All of
-// them are the same but for how arguments become the set-up of a discoverer.
+// A finder is a discovery component with arguments of type A. These components differ only in how
+// they convert their arguments to the configuration of a discoverer.
 type finder[A any] struct {
 	source   func(A) sd.Config
 	provider *discovery.Provider
 }
 
-// newFinder returns the build function of a discovery kind.
+// newFinder returns the build function of a discovery component type.
 func newFinder[A any](source func(A) sd.Config) func(component.Env, A) (component.Instance[A], error) {
 	return func(env component.Env, a A) (component.Instance[A], error) {
 		f, err := buildFinder(env, a, source, nil)
@@ -60,17 +60,17 @@ func buildFinder[A any](env component.Env, a A, source func(A) sd.Config, access
 	return &finder[A]{source: source, provider: p}, nil
 }
 
-// Run follows the discoverer until ctx is done.
+// Run runs the discoverer until ctx is done.
 func (f *finder[A]) Run(ctx context.Context) error {
 	f.provider.Run(ctx)
 	return nil
 }
 
-// Update replaces the discoverer; its list stays until the new one has
-// answered.
+// Update replaces the discoverer. The old targets remain until the new discoverer has sent its
+// first result.
 func (f *finder[A]) Update(a A) error { return f.provider.Update(f.source(a)) }
 
-// Health names what keeps the component from finding all of its targets.
+// Health reports the problems that prevent the discovery of all targets.
 func (f *finder[A]) Health() component.Health {
 	p := f.provider.Problems()
 	if len(p.List) > 0 {
@@ -79,15 +79,15 @@ func (f *finder[A]) Health() component.Health {
 	return component.Health{State: component.Healthy, Message: "discovery works", Since: p.Since}
 }
 
-// finderDebug is what the component's page shows.
+// finderDebug is the debug information on the component's page.
 type finderDebug struct {
-	Problems []string `alloy:"problems,attr,optional"` // what keeps it from finding all targets
+	Problems []string `alloy:"problems,attr,optional"` // reasons why targets may be missing
 }
 
 // DebugInfo shows all problems.
 func (f *finder[A]) DebugInfo() any { return finderDebug{Problems: f.provider.Problems().List} }
 
-// positive is the rule of every interval, frequency and timeout.
+// positive validates an interval, frequency or timeout.
 func positive(name string, d time.Duration) error {
 	if d <= 0 {
 		return fmt.Errorf("%s must be greater than 0, for instance \"30s\"", name)

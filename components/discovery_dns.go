@@ -19,7 +19,7 @@ import (
 // dnsSDArguments are the arguments of discovery.dns: a target for each record.
 type dnsSDArguments struct {
 	Names           []string      `alloy:"names,attr"`                     // each becomes __meta_dns_name
-	RefreshInterval time.Duration `alloy:"refresh_interval,attr,optional"` // records' lifetimes are not looked at
+	RefreshInterval time.Duration `alloy:"refresh_interval,attr,optional"` // the TTLs of records are ignored
 	Type            string        `alloy:"type,attr,optional"`             // SRV, A, AAAA, MX or NS
 	Port            int           `alloy:"port,attr,optional"`             // not used for SRV, whose records have one
 }
@@ -29,7 +29,7 @@ func (a *dnsSDArguments) SetToDefault() {
 	*a = dnsSDArguments{RefreshInterval: 30 * time.Second, Type: "SRV"}
 }
 
-// Validate requires a port where records have none.
+// Validate requires a port for record types that contain none.
 func (a *dnsSDArguments) Validate() error {
 	errs := []error{positive("refresh_interval", a.RefreshInterval)}
 	switch strings.ToUpper(a.Type) {
@@ -44,7 +44,6 @@ func (a *dnsSDArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// buildConfig returns the set-up of the discoverer.
 func (a dnsSDArguments) buildConfig() sd.Config {
 	return &dnsConfig{&dns.SDConfig{
 		Names:           a.Names,
@@ -54,11 +53,11 @@ func (a dnsSDArguments) buildConfig() sd.Config {
 	}}
 }
 
-// dnsConfig is the set-up of Prometheus' discoverer with a word about names that
-// have no records: a mistyped one is found nowhere, which is no error to it.
+// dnsConfig configures Prometheus' discoverer and adds logging of names without records. The
+// discoverer does not treat these as errors, although they are often typos.
 type dnsConfig struct{ *dns.SDConfig }
 
-// NewDiscoverer returns a discoverer that has not asked yet.
+// NewDiscoverer implements sd.Config.
 func (r *dnsConfig) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, error) {
 	d, err := r.SDConfig.NewDiscoverer(opts)
 	if err != nil {
@@ -67,11 +66,11 @@ func (r *dnsConfig) NewDiscoverer(opts sd.DiscovererOptions) (sd.Discoverer, err
 	return &dnsDiscoverer{Discoverer: d, log: opts.Logger, recordType: strings.ToUpper(r.Type)}, nil
 }
 
-// A dnsDiscoverer passes groups on and logs which names have none.
+// A dnsDiscoverer forwards target groups and logs the names that have no records.
 type dnsDiscoverer struct {
 	sd.Discoverer
 	log        *slog.Logger
-	recordType string // of the records
+	recordType string
 }
 
 // Run runs the discoverer until ctx is done.

@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 )
 
-// staticDiscoverer is a discoverer with one answer.
+// A staticDiscoverer sends its groups once.
 type staticDiscoverer []*targetgroup.Group
 
 func (a staticDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Group) {
@@ -21,7 +21,7 @@ func (a staticDiscoverer) Run(ctx context.Context, up chan<- []*targetgroup.Grou
 	}
 }
 
-// A name without records is one that somebody has mistyped.
+// A name without records is probably a typo.
 func TestNamesWithoutRecordsAreLogged(t *testing.T) {
 	var log bytes.Buffer
 	f := &dnsDiscoverer{

@@ -15,14 +15,14 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// dockerSDArguments are the arguments of discovery.docker: a target for each port and
-// network of a container that runs.
+// dockerSDArguments are the arguments of discovery.docker: a target for each port and network of a
+// running container.
 type dockerSDArguments struct {
 	Host string          `alloy:"host,attr"`          // unix:///var/run/docker.sock, or a URL
 	HTTP args.HTTPClient `alloy:",squash"`            // for http:// and https:// only
-	Port int             `alloy:"port,attr,optional"` // of containers that have none
+	Port int             `alloy:"port,attr,optional"` // for containers that expose no port
 
-	// HostNetworkingHost is the address of containers that have the network of the host.
+	// HostNetworkingHost is the address of containers that use host networking.
 	HostNetworkingHost string `alloy:"host_networking_host,attr,optional"`
 
 	// MatchFirstNetwork makes targets for one network of a container, not for each.
@@ -34,7 +34,7 @@ type dockerSDArguments struct {
 	Filters []dockerFilter `alloy:"filter,block,optional"`
 }
 
-// dockerFilter is a block filter, which the daemon applies: see "docker ps --filter".
+// dockerFilter is a filter block, which the daemon applies: see "docker ps --filter".
 type dockerFilter struct {
 	Name   string   `alloy:"name,attr"`
 	Values []string `alloy:"values,attr"` // one of them must match
@@ -46,7 +46,7 @@ func (a *dockerSDArguments) SetToDefault() {
 	a.HTTP.SetToDefault()
 }
 
-// Validate reports everything that is wrong, joined.
+// Validate returns all argument errors, joined.
 func (a *dockerSDArguments) Validate() error {
 	errs := []error{dockerd.CheckHost(a.Host), positive("refresh_interval", a.RefreshInterval), a.HTTP.Validate()}
 	if a.Port <= 0 || a.Port > 65535 {
@@ -55,7 +55,6 @@ func (a *dockerSDArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// buildConfig returns the set-up of the discoverer.
 func (a dockerSDArguments) buildConfig() sd.Config {
 	c := &moby.DockerSDConfig{
 		HTTPClientConfig: a.HTTP.Prometheus(), Host: a.Host, Port: a.Port, HostNetworkingHost: a.HostNetworkingHost,
@@ -67,7 +66,7 @@ func (a dockerSDArguments) buildConfig() sd.Config {
 	return docker.Config{DockerSDConfig: c}
 }
 
-// A dockerFinder is a finder whose health says what to do where the daemon refuses it.
+// A dockerFinder is a finder whose health message includes a remedy if the daemon denies access.
 type dockerFinder struct{ *finder[dockerSDArguments] }
 
 func newDiscoveryDocker(env component.Env, a dockerSDArguments) (component.Instance[dockerSDArguments], error) {
@@ -78,7 +77,7 @@ func newDiscoveryDocker(env component.Env, a dockerSDArguments) (component.Insta
 	return dockerFinder{f}, nil
 }
 
-// Health names what keeps the component from finding all of its targets.
+// Health reports the problems that prevent the discovery of all targets.
 func (f dockerFinder) Health() component.Health {
 	h := f.finder.Health()
 	h.Message = dockerd.Explain(h.Message)

@@ -31,7 +31,7 @@ func TestContainersBecomeTargets(t *testing.T) {
 func TestMissingDockerDaemonIsUnhealthy(t *testing.T) {
 	host := "unix://" + t.TempDir() + "/none.sock"
 	r := start(t, func(env component.Env, a dockerSDArguments) (component.Instance[dockerSDArguments], error) {
-		env.Log = slog.New(slog.NewTextHandler(io.Discard, nil)) // problems are what is logged
+		env.Log = slog.New(slog.NewTextHandler(io.Discard, nil)) // problems are collected from the log
 		return newDiscoveryDocker(env, a)
 	}, fmt.Sprintf("host = %q", host), nil)
 	awaitHealth(r, component.Unhealthy, "check if the path is correct and if the daemon is running")

@@ -18,8 +18,8 @@ type fileSDArguments struct {
 	// a pattern.
 	Files []string `alloy:"files,attr"`
 
-	// RefreshInterval is how often files are read in any case; changes are
-	// noticed at once where the file system tells of them.
+	// RefreshInterval is how often the files are reread. Changes are detected immediately if the
+	// file system supports notifications.
 	RefreshInterval time.Duration `alloy:"refresh_interval,attr,optional"`
 }
 
@@ -37,7 +37,7 @@ func (a *fileSDArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// validateFileSDPath has the discoverer's own rule, with a reason.
+// validateFileSDPath applies the discoverer's rule for paths, with a more specific error.
 func validateFileSDPath(path string) error {
 	switch path[strings.LastIndexByte(path, '.')+1:] {
 	case "json", "yml", "yaml", "JSON", "YML", "YAML":
@@ -50,7 +50,6 @@ func validateFileSDPath(path string) error {
 	return nil
 }
 
-// buildConfig returns the set-up of the discoverer.
 func (a fileSDArguments) buildConfig() sd.Config {
 	return &lists.Files{Paths: a.Files, Every: a.RefreshInterval}
 }

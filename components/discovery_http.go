@@ -10,17 +10,16 @@ import (
 	"github.com/divvy-collector/divvy/discovery/lists"
 )
 
-// httpSDArguments are the arguments of discovery.http: target groups in JSON
-// from a URL. A request ends with the refresh interval, or after a minute.
+// httpSDArguments are the arguments of discovery.http: target groups in JSON from a URL. A request
+// times out after the refresh interval, or after a minute.
 type httpSDArguments struct {
 	HTTP args.HTTPClient `alloy:",squash"`
 
-	// RefreshInterval is sent along, so that the server can tell how fresh
-	// its answer has to be.
+	// RefreshInterval is also sent to the server, to indicate how fresh the response must be.
 	RefreshInterval time.Duration `alloy:"refresh_interval,attr,optional"`
 
-	// URL answers with a JSON list of target groups. It becomes the label
-	// __meta_url of the targets, so it is better to hold no password.
+	// URL serves a JSON list of target groups. It becomes the __meta_url label of the targets, so
+	// it should not contain a password.
 	URL args.URL `alloy:"url,attr" check:"url"`
 }
 
@@ -30,7 +29,7 @@ func (a *httpSDArguments) SetToDefault() {
 	a.HTTP.SetToDefault()
 }
 
-// Validate reports everything that is wrong, joined.
+// Validate returns all argument errors, joined.
 func (a *httpSDArguments) Validate() error {
 	return errors.Join(
 		positive("refresh_interval", a.RefreshInterval),
@@ -38,7 +37,6 @@ func (a *httpSDArguments) Validate() error {
 	)
 }
 
-// buildConfig returns the set-up of the discoverer.
 func (a httpSDArguments) buildConfig() sd.Config {
 	return &lists.Server{URL: string(a.URL), Every: a.RefreshInterval, HTTP: a.HTTP.Prometheus()}
 }

@@ -10,14 +10,13 @@ import (
 	"github.com/divvy-collector/divvy/discovery/kubelet"
 )
 
-// kubeletSDArguments are the arguments of discovery.kubelet: the pods of one
-// node, from its kubelet, which has 30 s to answer, or the refresh interval if that
-// is longer.
+// kubeletSDArguments are the arguments of discovery.kubelet: the pods of one node, from its
+// kubelet. The request timeout is 30 s, or the refresh interval if that is longer.
 type kubeletSDArguments struct {
 	URL             args.URL        `alloy:"url,attr,optional" check:"url"` // without the path /pods
 	RefreshInterval time.Duration   `alloy:"refresh_interval,attr,optional"`
 	HTTP            args.HTTPClient `alloy:",squash"`
-	Namespaces      []string        `alloy:"namespaces,attr,optional"` // none: all
+	Namespaces      []string        `alloy:"namespaces,attr,optional"` // empty: all namespaces
 }
 
 // SetToDefault sets the documented defaults.
@@ -26,7 +25,7 @@ func (a *kubeletSDArguments) SetToDefault() {
 	a.HTTP.SetToDefault()
 }
 
-// Validate reports everything that is wrong, joined.
+// Validate returns all argument errors, joined.
 func (a *kubeletSDArguments) Validate() error {
 	return errors.Join(
 		positive("refresh_interval", a.RefreshInterval),
@@ -34,7 +33,6 @@ func (a *kubeletSDArguments) Validate() error {
 	)
 }
 
-// buildConfig returns the set-up of the discoverer.
 func (a kubeletSDArguments) buildConfig() sd.Config {
 	return &kubelet.Config{
 		URL:        string(a.URL),

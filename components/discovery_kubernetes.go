@@ -31,17 +31,16 @@ func (a kubernetesSDArguments) SharesDiscovery() bool {
 	return a.Clustering != nil && a.Clustering.Enabled
 }
 
-// kubernetesNamespaces are those that are looked into; none: all.
+// kubernetesNamespaces selects the namespaces to watch. The zero value selects all.
 type kubernetesNamespaces struct {
-	Own   bool     `alloy:"own_namespace,attr,optional"` // that of the collector's pod
+	Own   bool     `alloy:"own_namespace,attr,optional"` // the namespace of the collector's pod
 	Names []string `alloy:"names,attr,optional"`
 }
 
-// kubernetesSelector narrows the objects of a role where they are listed, so
-// that the API server sends no others.
+// kubernetesSelector filters the objects of a role on the API server.
 type kubernetesSelector struct {
 	Role  string `alloy:"role,attr"`
-	Label string `alloy:"label,attr,optional"` // as kubectl takes it
+	Label string `alloy:"label,attr,optional"` // in kubectl syntax
 	Field string `alloy:"field,attr,optional"`
 }
 
@@ -58,10 +57,9 @@ func (a *kubernetesSDArguments) SetToDefault() {
 	a.Client.SetToDefault()
 }
 
-// Validate reports everything that is wrong, joined. Selectors for objects that
-// the role does not look at have no effect, and of two for one kind of object
-// the last has, as with Prometheus; so have arguments of the HTTP client without
-// api_server.
+// Validate returns all argument errors, joined. As in Prometheus, selectors for objects that the
+// role does not watch are ignored, and the last of several selectors for one role applies. The HTTP
+// client arguments are ignored without api_server.
 func (a *kubernetesSDArguments) Validate() error {
 	errs := []error{a.Client.ValidateServer(), a.validateOwnNamespace()}
 	roles := []string{"pod", "service", "endpoints", "endpointslice", "node", "ingress"}
@@ -80,7 +78,7 @@ func (a *kubernetesSDArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// validateOwnNamespace refuses the pod's own namespace where there is no pod.
+// validateOwnNamespace rejects own_namespace unless the client uses the in-cluster configuration.
 func (a *kubernetesSDArguments) validateOwnNamespace() error {
 	if a.Namespaces.Own && !a.Client.InPod() {
 		return errors.New("namespaces > own_namespace is for collectors in a pod, without api_server and kubeconfig_file: give the names")
@@ -100,7 +98,6 @@ func (s kubernetesSelector) validate() error {
 	return errors.Join(errs...)
 }
 
-// buildConfig returns the set-up of the discoverer.
 func (a kubernetesSDArguments) buildConfig(sharing *podtargets.Sharing) sd.Config {
 	out := &kubernetes.SDConfig{
 		Role:             kubernetes.Role(a.Role),

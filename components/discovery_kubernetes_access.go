@@ -19,10 +19,9 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// A kubernetesFinder is a finder that knows why it finds nothing. The watches of
-// the discoverer tell nobody that they are refused, so the same lists are asked
-// for beside them, for one object each, and what comes back is the health of
-// the component.
+// A kubernetesFinder is a finder that reports access errors. The discoverer does not expose errors
+// of its watches, so the finder sends the same list requests itself, each limited to one object,
+// and derives its health from the responses.
 type kubernetesFinder struct {
 	*finder[kubernetesSDArguments]
 
@@ -33,7 +32,7 @@ type kubernetesFinder struct {
 	sharing *cell.Cell[hostshare.Status]
 }
 
-// kubernetesAccess is what the arguments need, and who asks for it.
+// kubernetesAccess holds the list requests that must be permitted, and the client that sends them.
 type kubernetesAccess struct {
 	client kubernetes.Interface
 	lists  []kube.Question
@@ -42,7 +41,7 @@ type kubernetesAccess struct {
 	isShared bool
 }
 
-// formatResources returns the names of what is watched, each once.
+// formatResources returns the distinct names of the watched resources.
 func (a kubernetesAccess) formatResources() string {
 	var out []string
 	for _, q := range a.lists {
@@ -54,12 +53,12 @@ func (a kubernetesAccess) formatResources() string {
 }
 
 const (
-	accessCheckInterval = time.Minute      // how often access is looked at
-	accessRetryInterval = 10 * time.Second // the same while something is refused
+	accessCheckInterval = time.Minute
+	accessRetryInterval = 10 * time.Second // after a failed check
 	accessTimeout       = 10 * time.Second // for one list
 )
 
-// newDiscoveryKubernetes asks nothing yet: Run does.
+// newDiscoveryKubernetes builds the component. Requests start with Run.
 func newDiscoveryKubernetes(env component.Env, a kubernetesSDArguments) (component.Instance[kubernetesSDArguments], error) {
 	access, err := newKubernetesAccess(a)
 	if err != nil {
@@ -75,7 +74,7 @@ func newDiscoveryKubernetes(env component.Env, a kubernetesSDArguments) (compone
 	return k, nil
 }
 
-// newKubernetesAccess reports files of the client that cannot be used.
+// newKubernetesAccess returns an error if a file of the client is unusable.
 func newKubernetesAccess(a kubernetesSDArguments) (kubernetesAccess, error) {
 	c, err := kube.New(a.Client.Kube())
 	if err != nil {
@@ -92,8 +91,8 @@ func newKubernetesAccess(a kubernetesSDArguments) (kubernetesAccess, error) {
 	return kubernetesAccess{client: c, lists: a.buildListRequests(namespaces), api: a.Client.Kube(), isShared: a.SharesDiscovery()}, nil
 }
 
-// buildListRequests returns what the discoverer lists and watches: in each of the
-// namespaces, or in all if there is none.
+// buildListRequests returns a request for each resource that the discoverer watches in each
+// namespace. An empty list means all namespaces.
 func (a kubernetesSDArguments) buildListRequests(namespaces []string) []kube.Question {
 	var out []kube.Question
 	add := func(role, resource, namespace string) {
@@ -135,7 +134,7 @@ func watchedRoles(role string) []string {
 	return []string{role}
 }
 
-// pluralSuffix returns the ending of the resource of a role.
+// pluralSuffix returns the suffix that turns a role into its resource name.
 func pluralSuffix(role string) string {
 	switch role {
 	case "endpoints":
@@ -146,7 +145,7 @@ func pluralSuffix(role string) string {
 	return "s"
 }
 
-// Run follows the discoverer, and looks at its access, until ctx is done.
+// Run runs the discoverer and the access checks until ctx is done.
 func (k *kubernetesFinder) Run(ctx context.Context) error {
 	wg := supervise.NewGroup(ctx)
 	defer wg.Wait()
@@ -154,7 +153,7 @@ func (k *kubernetesFinder) Run(ctx context.Context) error {
 	return k.finder.Run(ctx)
 }
 
-// Update replaces the discoverer, and what its access is.
+// Update replaces the discoverer and the access checks.
 func (k *kubernetesFinder) Update(a kubernetesSDArguments) error {
 	access, err := newKubernetesAccess(a)
 	if err != nil {
@@ -167,8 +166,7 @@ func (k *kubernetesFinder) Update(a kubernetesSDArguments) error {
 	return nil
 }
 
-// watchAccess looks at the access at once, on its interval, and when it is
-// another, until ctx is done.
+// watchAccess checks access immediately, periodically and after each update, until ctx is done.
 func (k *kubernetesFinder) watchAccess(ctx context.Context) {
 	for {
 		access, changed := k.access.Get()
@@ -188,7 +186,7 @@ func (k *kubernetesFinder) watchAccess(ctx context.Context) {
 	}
 }
 
-// checkAccess asks for every list and tells the outcome, which it returns.
+// checkAccess sends every list request, updates the health and returns the errors.
 func (k *kubernetesFinder) checkAccess(ctx context.Context, access kubernetesAccess) error {
 	var errs []error
 	for _, q := range access.lists {
@@ -202,12 +200,12 @@ func (k *kubernetesFinder) checkAccess(ctx context.Context, access kubernetesAcc
 	case err == nil:
 		k.state.Set(component.Healthy, "watching "+access.formatResources())
 	case k.state.Fail(err):
-		k.log.Error("cannot watch everything that is configured; known targets are kept", "err", err)
+		k.log.Error("cannot watch all configured resources; known targets are kept", "err", err)
 	}
 	return err
 }
 
-// accessError returns what the API server refused at the last look.
+// accessError returns the error of the last access check, or else the error of shared discovery.
 func (k *kubernetesFinder) accessError() error {
 	if h := k.state.Health(); h.State == component.Unhealthy {
 		return errors.New(h.Message)
@@ -232,7 +230,7 @@ func (k *kubernetesFinder) Primed() bool {
 // KubernetesAPI returns the server that the component watches.
 func (k *kubernetesFinder) KubernetesAPI() kube.Config { return k.access.Load().api }
 
-// Health tells what the API server refuses, and what else is wrong.
+// Health reports access errors, or else the problems of the discoverer.
 func (k *kubernetesFinder) Health() component.Health {
 	if h := k.state.Health(); h.State == component.Unhealthy || len(k.provider.Problems().List) == 0 {
 		return h

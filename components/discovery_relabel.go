@@ -23,14 +23,13 @@ type targetRules struct {
 	Rules   []*args.Rule  `alloy:"rule,block,optional"` // applied in this order
 }
 
-// targetRulesExport is the targets that the rules keep, in order, and the
-// rules themselves.
+// targetRulesExport holds the kept targets, in order, and the rules.
 type targetRulesExport struct {
 	Output []args.Target `alloy:"output,attr"`
 	Rules  args.RuleSet  `alloy:"rules,attr"`
 }
 
-// A discoveryRelabel has no life of its own: it exports when it is updated.
+// A discoveryRelabel is one discovery.relabel. It does all its work in Update.
 type discoveryRelabel struct {
 	env  component.Env
 	args atomic.Pointer[targetRules]
@@ -41,10 +40,10 @@ type discoveryRelabel struct {
 type relabelResult struct {
 	target telemetry.Target
 	isKept bool
-	rule   int32 // that has dropped it
+	rule   int32 // index of the rule that dropped the target
 }
 
-// newDiscoveryRelabel exports at once.
+// newDiscoveryRelabel exports the relabelled targets before it returns.
 func newDiscoveryRelabel(env component.Env, a targetRules) (component.Instance[targetRules], error) {
 	d := &discoveryRelabel{env: env}
 	err := d.Update(a)
@@ -52,14 +51,14 @@ func newDiscoveryRelabel(env component.Env, a targetRules) (component.Instance[t
 	return d, err
 }
 
-// Run has nothing to do.
+// Run blocks until ctx is done.
 func (d *discoveryRelabel) Run(ctx context.Context) error {
 	<-ctx.Done()
 	return nil
 }
 
 // Update applies the rules to the new targets, or to all if the rules have changed. Labels that
-// begin with "__" stay: they steer the scrape.
+// begin with "__" are kept, because they configure the scrape.
 func (d *discoveryRelabel) Update(a targetRules) error {
 	if before := d.args.Load(); before != nil && !reflect.DeepEqual(before.Rules, a.Rules) {
 		d.memo = targetlist.Memo[relabelResult]{}
@@ -105,7 +104,8 @@ func applyRules(b *labels.Builder, t telemetry.Target, rules []*relabel.Config) 
 	return lastRule, keep
 }
 
-// listRuleCounts returns the accounts of a list of targets, of which each rule has dropped some.
+// listRuleCounts returns the accounting entries for a list of targets, of which rule i has dropped
+// dropped[i].
 func listRuleCounts(rules []*relabel.Config, targets int64, dropped []int64) (list []accounting.Entry) {
 	kept := targets
 	for i, name := range accounting.NameRules(rules) {
@@ -115,7 +115,7 @@ func listRuleCounts(rules []*relabel.Config, targets int64, dropped []int64) (li
 	return append(list, accounting.Entry{Unit: accounting.Targets, Counts: accounting.Counts{Out: kept, Dropped: targets - kept}})
 }
 
-// emitResults says what becomes of each target.
+// emitResults emits a live debugging line with the result for each target.
 func (d *discoveryRelabel) emitResults(emit func(line func() string)) {
 	a := d.args.Load()
 	tracer := newRuleTracer(a.Rules)
@@ -130,8 +130,7 @@ func (d *discoveryRelabel) emitResults(emit func(line func() string)) {
 	}
 }
 
-// Explain returns the ways of targets through the rules: see
-// component.Relabeller.
+// Explain implements component.Relabeller.
 func (d *discoveryRelabel) Explain(wanted func(before, after telemetry.Labels) bool) []status.Relabelling {
 	a := d.args.Load()
 	tracer := newRuleTracer(a.Rules)
@@ -145,11 +144,10 @@ func (d *discoveryRelabel) Explain(wanted func(before, after telemetry.Labels) b
 	return out
 }
 
-// A ruleTracer is that of a target through rules. One goroutine may use it at a time.
+// A ruleTracer traces targets through relabelling rules. It is not safe for concurrent use.
 //
-// The rules work on one builder from the first to the last, and are never given
-// a set of labels that was read from it: what a rule for many labels does
-// depends on the order in which the rules before have added them.
+// All rules operate on one builder, which is never reset from an intermediate label set: the result
+// of a rule such as labelmap depends on the order in which earlier rules added labels.
 type ruleTracer struct {
 	rules   []*relabel.Config
 	lines   []string
@@ -157,7 +155,6 @@ type ruleTracer struct {
 	scratch labels.ScratchBuilder
 }
 
-// newRuleTracer returns the way through rules.
 func newRuleTracer(rules []*args.Rule) *ruleTracer {
 	tracer := &ruleTracer{
 		rules:   args.Rules(rules),
@@ -170,7 +167,7 @@ func newRuleTracer(rules []*args.Rule) *ruleTracer {
 	return tracer
 }
 
-// relabelTarget returns what becomes of t; nothing if it is dropped.
+// relabelTarget returns the final labels of t, which are empty if t is dropped.
 func (tracer *ruleTracer) relabelTarget(t telemetry.Target) telemetry.Labels {
 	if _, keep := applyRules(tracer.b, t, tracer.rules); !keep {
 		return labels.EmptyLabels()
@@ -178,7 +175,7 @@ func (tracer *ruleTracer) relabelTarget(t telemetry.Target) telemetry.Labels {
 	return tracer.b.Labels()
 }
 
-// traceSteps returns what each rule makes of t, up to the one that drops it.
+// traceSteps returns the labels of t after each rule, up to the rule that drops it.
 func (tracer *ruleTracer) traceSteps(t telemetry.Target) []status.Rule {
 	steps := make([]status.Rule, 0, len(tracer.rules))
 	tracer.b.Reset(t)

@@ -19,7 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// formatRelabellings renders relabellings, a step a line.
+// formatRelabellings renders each step and its result.
 func formatRelabellings(list []status.Relabelling) string {
 	var b strings.Builder
 	for _, r := range list {
@@ -35,7 +35,7 @@ func formatRelabellings(list []status.Relabelling) string {
 	return b.String()
 }
 
-// The way of a target is told rule by rule, up to the one that drops it.
+// An explanation lists each rule, up to the one that drops the target.
 func TestRelabellingIsExplainedStepByStep(t *testing.T) {
 	r := start(t, newDiscoveryRelabel, `
 		targets = [
@@ -81,7 +81,7 @@ func TestRelabellingIsExplainedStepByStep(t *testing.T) {
 	}
 }
 
-// An explanation holds no password that stands in an address, a URL or a rule.
+// An explanation hides passwords in addresses, URLs and rules.
 func TestExplanationsHideSecrets(t *testing.T) {
 	r := start(t, newDiscoveryRelabel, `
 		targets = [{"__address__" = "me:hush1@a:1", "__meta_url" = "http://me:hush2@sd/", "__param_token" = "hush3"}]
@@ -97,7 +97,7 @@ func TestExplanationsHideSecrets(t *testing.T) {
 		}`, nil)
 	all := r.instance.(component.Relabeller).Explain(func(before, after telemetry.Labels) bool {
 		if strings.Contains(before.String()+after.String(), "hush") {
-			t.Errorf("asked about %s and %s", before, after)
+			t.Errorf("the filter received %s and %s", before, after)
 		}
 		return true
 	})
@@ -107,7 +107,7 @@ func TestExplanationsHideSecrets(t *testing.T) {
 	}
 }
 
-// Anybody may ask at any time.
+// Explain may run concurrently with Update.
 func TestExplainsWhileUpdated(t *testing.T) {
 	r := start(t, newDiscoveryRelabel, `targets = []`, nil)
 	var wg sync.WaitGroup
@@ -124,8 +124,8 @@ func TestExplainsWhileUpdated(t *testing.T) {
 	wg.Wait()
 }
 
-// FuzzStepsAreTheWholeWay draws rules and a target. Taken one by one, the rules
-// must end where they end together.
+// FuzzStepsAreTheWholeWay generates rules and a target. Tracing the rules one by one must give the
+// same result as applying them together.
 func FuzzStepsAreTheWholeWay(f *testing.F) {
 	f.Add([]byte{0})
 	f.Add([]byte("labelmap after a label that sorts first"))
@@ -147,12 +147,12 @@ func FuzzStepsAreTheWholeWay(f *testing.F) {
 				after, kept, want, wantKept, strings.Join(w.lines, "\n"))
 		}
 		if end := w.relabelTarget(target); kept && !labels.Equal(end, want) || !kept && !end.IsEmpty() {
-			t.Errorf("the way ends at %s, %v", end, kept)
+			t.Errorf("relabelTarget returns %s, %v", end, kept)
 		}
 	})
 }
 
-// A generator makes things from bytes.
+// A generator derives targets and rules from fuzz input.
 type generator struct{ seed []byte }
 
 // pick returns one of list.

@@ -19,7 +19,6 @@ import (
 
 const secretText = alloytypes.Secret("hush")
 
-// formatTargets returns targets as people write them.
 func formatTargets(list []args.Target) []string {
 	out := []string{}
 	for _, t := range list {
@@ -28,7 +27,7 @@ func formatTargets(list []args.Target) []string {
 	return out
 }
 
-// areTargets reports whether the targets are these.
+// areTargets returns a predicate that matches exactly these targets.
 func areTargets(want ...string) func(targetsExport) bool {
 	return func(x targetsExport) bool { return cmp.Equal(formatTargets(x.Targets), want) }
 }

@@ -9,14 +9,14 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// Each documented argument can be set in a configuration that is valid. What its type does
-// not say is in internal/configgen/hints.txt.
+// Each documented argument can be set in a valid configuration. Constraints beyond its type are in
+// internal/configgen/hints.txt.
 func TestEveryArgumentIsAccepted(t *testing.T) {
 	hints := configgen.DefaultHints()
 	for _, kind := range All() {
 		switch area, _, _ := strings.Cut(kind.Name, "."); {
 		case area == "loki" && kind.Name != "loki.rules.kubernetes":
-			continue // testdata/loki.alloy has them, with what they need of each other
+			continue // testdata/loki.alloy covers these interdependent arguments
 		case area == "otelcol", hints.Value(kind.Name, "") == "unchecked":
 			continue
 		}

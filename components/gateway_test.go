@@ -14,9 +14,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
 )
 
-// Two collectors in a row are a sink: what is appended to the first one's
-// prometheus.remote_write comes out of the second one's prometheus.receive_http
-// unchanged, in both versions of the protocol.
+// Two chained collectors behave as a sink: samples appended to prometheus.remote_write of the first
+// leave prometheus.receive_http of the second unchanged, in both protocol versions.
 func TestRemoteWriteIntoReceiveHTTPIsASink(t *testing.T) {
 	for _, message := range []string{receive.MessageV1, receive.MessageV2} {
 		t.Run(message, func(t *testing.T) {
@@ -25,7 +24,7 @@ func TestRemoteWriteIntoReceiveHTTPIsASink(t *testing.T) {
 	}
 }
 
-// startGateway starts both and returns them as one sink.
+// startGateway starts both components and returns them as one sink.
 func startGateway(t *testing.T, message string) sinktest.Fixture {
 	t.Helper()
 	out := sinktest.NewRecorder()

@@ -17,19 +17,18 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// A cluster is an API server with one page for each path: an object, or a list
-// that can be watched.
+// A cluster is a fake Kubernetes API server. Each path serves an object or a watchable list.
 type cluster struct {
 	*httptest.Server
 
 	mu       sync.Mutex
 	objects  map[string][]string // by path, in JSON
-	denied   map[string]bool     // paths that are refused
+	denied   map[string]bool     // forbidden paths
 	requests []url.URL
 	changed  chan struct{} // closed by the next change
 }
 
-// kinds are the kinds of the objects of lists.
+// kinds maps each listable resource to its API version and kind.
 var kinds = map[string][2]string{
 	"pods": {"v1", "Pod"}, "services": {"v1", "Service"}, "nodes": {"v1", "Node"}, "namespaces": {"v1", "Namespace"},
 	"endpointslices": {"discovery.k8s.io/v1", "EndpointSlice"},
@@ -45,12 +44,12 @@ func newCluster(t *testing.T) *cluster {
 	return c
 }
 
-// set makes the objects those at a path, and tells who watches.
+// set replaces the objects at path and notifies watchers.
 func (c *cluster) set(path string, objects ...string) {
 	c.change(func() { c.objects[path] = objects })
 }
 
-// deny makes the path one that the account may not read, or may again.
+// deny forbids or permits reading path.
 func (c *cluster) deny(path string, denied bool) { c.change(func() { c.denied[path] = denied }) }
 
 func (c *cluster) change(f func()) {
@@ -61,7 +60,7 @@ func (c *cluster) change(f func()) {
 	c.changed = make(chan struct{})
 }
 
-// lookUpPath returns what is at a path now, and what is closed when that changes.
+// lookUpPath returns the current state of path, and a channel that the next change closes.
 func (c *cluster) lookUpPath(path string) (objects []string, exists, denied bool, changed <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -83,7 +82,7 @@ func (c *cluster) saw(path string, want url.Values) bool {
 	})
 }
 
-// ServeHTTP answers as an API server does.
+// ServeHTTP handles get, list and watch requests.
 func (c *cluster) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	c.mu.Lock()
 	c.requests = append(c.requests, *req.URL)
@@ -107,7 +106,7 @@ func (c *cluster) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 }
 
-// writeFailure answers with a refusal.
+// writeFailure responds with a Status object.
 func writeFailure(w http.ResponseWriter, code int, reason, message string) {
 	w.WriteHeader(code)
 	_ = json.NewEncoder(w).Encode(map[string]any{
@@ -115,7 +114,7 @@ func writeFailure(w http.ResponseWriter, code int, reason, message string) {
 	})
 }
 
-// serveWatch tells of each object that comes or goes until the client leaves.
+// serveWatch streams an event for each added or deleted object until the client disconnects.
 func (c *cluster) serveWatch(w http.ResponseWriter, req *http.Request, kind [2]string) {
 	var known []string
 	sendEvent := func(event, object string) {
@@ -160,7 +159,7 @@ func podAt(name, ip string) string {
 		"status": {"podIP": %q}}`, name, ip)
 }
 
-// hasAddresses reports whether the targets are at these addresses, in any order.
+// hasAddresses returns a predicate that matches targets with these addresses, in any order.
 func hasAddresses(want ...string) func(targetsExport) bool {
 	return func(x targetsExport) bool {
 		got := []string{}
@@ -216,7 +215,7 @@ func TestDiscoveryKubernetesFindsEveryRole(t *testing.T) {
 	f("node", "192.0.2.1:10250")
 }
 
-// What the API server refuses is the health of the component, in its words.
+// The health message includes the API server's error.
 func TestDiscoveryKubernetesReportsDeniedAccess(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -245,16 +244,16 @@ func TestConflictingKubernetesArgumentsAreRejected(t *testing.T) {
 	f(`role = "pods"`, "unknown role")
 	f("role = \"pod\"\napi_server = \"http://x\"\nkubeconfig_file = \"x\"", "exclude each other")
 	f("role = \"pod\"\napi_server = \"http://x\"\nnamespaces { own_namespace = true }", "give the names")
-	f("role = \"node\"\nselectors { role = \"pods\" }", `selectors > unknown role "pods"`) // what is quoted is where the mistake is shown
+	f("role = \"node\"\nselectors { role = \"pods\" }", `selectors > unknown role "pods"`) // the quoted value locates the error
 	f("role = \"pod\"\nselectors {\nrole = \"pod\"\nlabel = \"a in (\"\n}", `label "a in ("`)
 
 	var a kubernetesSDArguments
 	if err := evaluate(t, "role = \"node\"\nbearer_token_file = \"x\"\nselectors { role = \"pod\" }\nselectors { role = \"pod\" }", &a, nil); err != nil {
-		t.Errorf("what has no effect is refused: %v", err)
+		t.Errorf("ignored arguments are rejected: %v", err)
 	}
 }
 
-// hasEntries reports whether the entries are these, each as name=value.
+// hasEntries returns a predicate that matches these entries, each given as name=value.
 func hasEntries(secret bool, want ...string) func(kubernetesExport) bool {
 	return func(x kubernetesExport) bool {
 		got := []string{}
@@ -284,7 +283,7 @@ func TestRemoteKubernetesFollowsItsObject(t *testing.T) {
 				}`, c.URL), nil)
 			awaitHealth(r, component.Unhealthy, "get "+object.resource+` shop/db: "db" not found`)
 			if len(r.exports) != 0 {
-				t.Errorf("exported %v before an answer", <-r.exports)
+				t.Errorf("exported %v before a successful poll", <-r.exports)
 			}
 			c.set(path, fmt.Sprintf(`{"data": {"user": %q}}`, one))
 			await(r, hasEntries(secret, "user=one"))
@@ -292,7 +291,7 @@ func TestRemoteKubernetesFollowsItsObject(t *testing.T) {
 			c.deny(path, true)
 			awaitHealth(r, component.Unhealthy, "get "+object.resource+" shop/db: db is forbidden")
 			if len(r.exports) != 0 {
-				t.Errorf("exported %v while the last entries stand", <-r.exports)
+				t.Errorf("exported %v after a failed poll", <-r.exports)
 			}
 			c.deny(path, false)
 			c.set(path, fmt.Sprintf(`{"data": {"user": %q, "x": ""}}`, two))

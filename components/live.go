@@ -9,9 +9,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// showTargets returns what tells those who watch an instance about each list of
-// targets that it has found: how many there are, and each of them. Who begins to
-// watch is told the latest list first.
+// showTargets returns a function that counts a list of discovered targets and sends it to the live
+// debugging feed. A new watcher first receives the latest list.
 func showTargets(env component.Env) func([]telemetry.Target) {
 	var latest atomic.Pointer[[]telemetry.Target]
 	env.Live.Greet(func(emit func(string)) {
@@ -28,7 +27,7 @@ func showTargets(env component.Env) func([]telemetry.Target) {
 	}
 }
 
-// emitTargets says a list of targets.
+// emitTargets emits the number of targets, followed by one line per target.
 func emitTargets(list []telemetry.Target, emit func(line func() string)) {
 	emit(func() string { return fmt.Sprintf("targets: %d found", len(list)) })
 	for _, t := range list {

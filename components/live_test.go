@@ -11,14 +11,14 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// newLiveEnv returns an Env that somebody may watch.
+// newLiveEnv returns an Env with live debugging.
 func newLiveEnv(t *testing.T) component.Env {
 	e, _, _ := env(t)
 	e.Live, e.Flow = new(live.Feed), new(live.Flow)
 	return e
 }
 
-// checkLiveLines compares what a watcher has seen since the last look.
+// checkLiveLines compares the lines that w has received since the last call.
 func checkLiveLines(t *testing.T, w *live.Watcher, want ...string) {
 	t.Helper()
 	got, _ := w.Take()
@@ -27,8 +27,7 @@ func checkLiveLines(t *testing.T, w *live.Watcher, want ...string) {
 	}
 }
 
-// Who begins to watch is told the latest list, and then each new one, without
-// passwords.
+// A new watcher receives the latest list and then each new one, without passwords.
 func TestTargetsAreShown(t *testing.T) {
 	e := newLiveEnv(t)
 	show := showTargets(e)
@@ -45,7 +44,7 @@ func TestTargetsAreShown(t *testing.T) {
 	}
 }
 
-// The way of each target through the rules is shown at once and when it changes.
+// The result for each target is shown immediately and after each update.
 func TestRelabelledTargetsAreShown(t *testing.T) {
 	const rules = `
 		rule {

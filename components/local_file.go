@@ -21,13 +21,12 @@ import (
 type localFileArguments struct {
 	Filename string `alloy:"filename,attr"`
 
-	// Detector is fsnotify or poll: whether the file system is asked to
-	// tell of changes. The file is looked at on PollFrequency either way.
+	// Detector is fsnotify, which uses file system notifications, or poll. Both also check the file
+	// every PollFrequency.
 	Detector      string        `alloy:"detector,attr,optional"`
 	PollFrequency time.Duration `alloy:"poll_frequency,attr,optional"`
 
-	// IsSecret makes the content a secret, which is never shown and cannot
-	// be used where a string is due.
+	// IsSecret makes the content a secret, which is never shown and cannot be used as a string.
 	IsSecret bool `alloy:"is_secret,attr,optional"`
 }
 
@@ -36,7 +35,7 @@ func (a *localFileArguments) SetToDefault() {
 	*a = localFileArguments{Detector: "fsnotify", PollFrequency: time.Minute}
 }
 
-// Validate reports everything that is wrong, joined.
+// Validate returns all argument errors, joined.
 func (a *localFileArguments) Validate() error {
 	errs := []error{positive("poll_frequency", a.PollFrequency)}
 	if a.Filename == "" {
@@ -51,13 +50,13 @@ func (a *localFileArguments) Validate() error {
 // File is the file that is read: see pipeline.Check.
 func (a localFileArguments) File() string { return a.Filename }
 
-// contentExport is what components export that read one text.
+// contentExport is the export of components that read a single string.
 type contentExport struct {
 	Content alloytypes.OptionalSecret `alloy:"content,attr"`
 }
 
-// A localFile exports a file's content, and again when it changes. While the
-// file cannot be read the last content stands and the component is unhealthy.
+// A localFile exports a file's content whenever it changes. While the file cannot be read, the last
+// content remains exported and the component is unhealthy.
 type localFile struct {
 	log      *slog.Logger
 	accessed prometheus.Gauge
@@ -65,7 +64,7 @@ type localFile struct {
 	out      outlet[contentExport]
 }
 
-// newLocalFile reads the file, so that what refers to it can be evaluated.
+// newLocalFile reads the file, so that dependent components can be evaluated.
 func newLocalFile(env component.Env, a localFileArguments) (component.Instance[localFileArguments], error) {
 	f := &localFile{
 		log: env.Log,
@@ -82,7 +81,7 @@ func newLocalFile(env component.Env, a localFileArguments) (component.Instance[l
 	return f, f.Update(a)
 }
 
-// Update reads the file, and refuses the arguments if that cannot be done.
+// Update reads the file, and rejects the arguments if that fails.
 func (f *localFile) Update(a localFileArguments) error {
 	if err := f.exportContent(a); err != nil {
 		return err
@@ -91,7 +90,7 @@ func (f *localFile) Update(a localFileArguments) error {
 	return nil
 }
 
-// Run follows the file until ctx is done.
+// Run watches the file until ctx is done.
 func (f *localFile) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		a, changed := f.args.Get()
@@ -100,7 +99,7 @@ func (f *localFile) Run(ctx context.Context) error {
 	return nil
 }
 
-// watchFile follows the file until ctx is done or the arguments have changed.
+// watchFile watches the file until ctx is done or the arguments change.
 func (f *localFile) watchFile(ctx context.Context, a localFileArguments, changed <-chan struct{}) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -121,7 +120,7 @@ func (f *localFile) watchFile(ctx context.Context, a localFileArguments, changed
 	})
 }
 
-// exportContent exports the file's content.
+// exportContent reads the file and exports its content.
 func (f *localFile) exportContent(a localFileArguments) error {
 	content, err := textfile.ReadFile(a.Filename)
 	if err != nil {
@@ -132,5 +131,5 @@ func (f *localFile) exportContent(a localFileArguments) error {
 	return nil
 }
 
-// Health tells how the last read went.
+// Health reports the outcome of the last read.
 func (f *localFile) Health() component.Health { return f.out.Health() }

@@ -17,15 +17,15 @@ import (
 
 // fileMatchArguments are the arguments of local.file_match.
 type fileMatchArguments struct {
-	// PathTargets have a pattern in __path__, and perhaps one of what to leave out in
+	// PathTargets have a glob pattern in __path__, and an optional exclusion pattern in
 	// __path_exclude__.
 	PathTargets []args.Target `alloy:"path_targets,attr"`
 
-	// SyncPeriod is how often files are looked for in any case; new ones are found at once
-	// where the file system tells of them.
+	// SyncPeriod is the interval between scans. New files are detected immediately if the file
+	// system supports notifications.
 	SyncPeriod time.Duration `alloy:"sync_period,attr,optional"`
 
-	// IgnoreOlderThan leaves out files that have not changed for so long; 0: none.
+	// IgnoreOlderThan excludes files that have not changed for this duration; 0 disables it.
 	IgnoreOlderThan time.Duration `alloy:"ignore_older_than,attr,optional"`
 }
 
@@ -34,7 +34,7 @@ func (a *fileMatchArguments) SetToDefault() {
 	*a = fileMatchArguments{SyncPeriod: 10 * time.Second}
 }
 
-// Validate reports what cannot work, joined.
+// Validate returns all argument errors, joined.
 func (a *fileMatchArguments) Validate() error {
 	return errors.Join(positive("sync_period", a.SyncPeriod), a.buildConfig().Validate())
 }
@@ -53,8 +53,8 @@ type fileMatch struct {
 	missingPaths match.Note
 }
 
-// newFileMatch looks for files before it returns, so that what refers to them begins with
-// all of them.
+// newFileMatch scans for files before it returns, so that dependent components start with the full
+// list.
 func newFileMatch(env component.Env, a fileMatchArguments) (component.Instance[fileMatchArguments], error) {
 	show := showTargets(env)
 	publish := func(list []telemetry.Target) {
@@ -67,7 +67,7 @@ func newFileMatch(env component.Env, a fileMatchArguments) (component.Instance[f
 	return f, nil
 }
 
-// warnOfMissingPaths says once that targets name no file.
+// warnOfMissingPaths logs a warning, once, if targets have no path.
 func (f *fileMatch) warnOfMissingPaths(a fileMatchArguments) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -76,21 +76,21 @@ func (f *fileMatch) warnOfMissingPaths(a fileMatchArguments) {
 	}
 }
 
-// Run looks for files until ctx is done.
+// Run scans for files until ctx is done.
 func (f *fileMatch) Run(ctx context.Context) error {
 	f.finder.Run(ctx)
 	return nil
 }
 
-// Update replaces what to look for.
+// Update replaces the patterns.
 func (f *fileMatch) Update(a fileMatchArguments) error {
 	f.finder.Update(a.buildConfig())
 	f.warnOfMissingPaths(a)
 	return nil
 }
 
-// Health says how many files there are, and which folders may not be read. It is bad if
-// that may be why there are none.
+// Health reports the number of matching files and the unreadable directories. The component is
+// unhealthy if no target has a path, or if no file matches and a directory is unreadable.
 func (f *fileMatch) Health() component.Health {
 	f.mu.Lock()
 	missingPaths := f.missingPaths

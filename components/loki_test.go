@@ -12,7 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// rejectedArguments are arguments that are known and cannot work; the message says what to do.
+// rejectedArguments are recognised but unsupported; the error gives a remedy.
 var rejectedArguments = map[string]bool{
 	"loki.source.api argument http > http2 . idle_timeout": true, // server_idle_timeout holds for HTTP/2, too
 }
@@ -53,7 +53,7 @@ func TestEveryArgumentForLogsIsAccepted(t *testing.T) {
 	}
 }
 
-// collectPaths adds the paths of everything in a body to given, as the table has them.
+// collectPaths adds the path of each attribute and block in body to given, in the table's format.
 func collectPaths(given map[string]bool, kind, block string, body ast.Body) {
 	for _, s := range body {
 		switch s := s.(type) {
@@ -61,7 +61,7 @@ func collectPaths(given map[string]bool, kind, block string, body ast.Body) {
 			given[kind+pathOf("argument", block, s.Name.Name)] = true
 		case *ast.BlockStmt:
 			name, around := s.GetBlockName(), block
-			if strings.HasPrefix(name, "stage.") { // those in stage.match are the same
+			if strings.HasPrefix(name, "stage.") { // stages nested in stage.match share the rows of top-level stages
 				around = ""
 			}
 			given[kind+pathOf("argument", around, name)] = true
@@ -70,7 +70,7 @@ func collectPaths(given map[string]bool, kind, block string, body ast.Body) {
 	}
 }
 
-// Sources of logs that divvy does not have are refused by name, each once.
+// Each unsupported log source is reported once, by name.
 func TestMissingSourcesOfLogsAreNamed(t *testing.T) {
 	var text strings.Builder
 	missing := []string{

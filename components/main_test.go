@@ -19,12 +19,11 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience bounds how long something may take; a test that passes never waits
-// it.
+// patience limits each wait. A passing test never reaches it.
 const patience = 20 * time.Second
 
-// evaluate decodes the body of a block into v. It may refer to a receiver that
-// drops everything as sink, and to the variables.
+// evaluate decodes the body of a block into v. The body may refer to vars, and to sink, a receiver
+// that discards all samples.
 func evaluate(t *testing.T, body string, v any, vars map[string]any) error {
 	t.Helper()
 	file, err := parser.ParseFile(t.Name(), []byte(body))
@@ -38,7 +37,7 @@ func evaluate(t *testing.T, body string, v any, vars map[string]any) error {
 	return vm.New(file).Evaluate(vm.NewScope(scope), v)
 }
 
-// A rig is an instance with arguments of type A under test.
+// A rig is a component under test, with arguments of type A.
 type rig[A any] struct {
 	t        *testing.T
 	instance component.Instance[A]
@@ -47,7 +46,7 @@ type rig[A any] struct {
 	vars     map[string]any
 }
 
-// env returns what an instance is lent, and where its exports go.
+// env returns a component environment, its registry and the channel that receives its exports.
 func env(t *testing.T) (component.Env, *prometheus.Registry, chan any) {
 	reg, exports := prometheus.NewRegistry(), make(chan any, 1024)
 	return component.Env{
@@ -63,7 +62,8 @@ func env(t *testing.T) (component.Env, *prometheus.Registry, chan any) {
 	}, reg, exports
 }
 
-// start builds an instance and runs it until the test ends; then it must stop.
+// start builds a component and runs it until the test ends. The test fails if it does not stop
+// then.
 func start[A any](t *testing.T, build func(component.Env, A) (component.Instance[A], error), body string, vars map[string]any) *rig[A] {
 	t.Helper()
 	e, reg, exports := env(t)
@@ -104,7 +104,7 @@ func (r *rig[A]) update(body string) error {
 	return r.instance.Update(r.decode(body))
 }
 
-// await reads exports until one is right.
+// await returns the first matching export.
 func await[X, A any](r *rig[A], matches func(X) bool) X {
 	r.t.Helper()
 	timeout := time.After(patience)
@@ -115,12 +115,12 @@ func await[X, A any](r *rig[A], matches func(X) bool) X {
 				return x
 			}
 		case <-timeout:
-			r.t.Fatal("what was expected is never exported")
+			r.t.Fatal("timeout while waiting for a matching export")
 		}
 	}
 }
 
-// awaitHealth waits for a state of the instance; each look costs a millisecond.
+// awaitHealth polls until the component has this state and its health message contains message.
 func awaitHealth[A any](r *rig[A], state component.HealthState, message string) {
 	r.t.Helper()
 	tick := time.NewTicker(time.Millisecond)

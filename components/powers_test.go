@@ -9,15 +9,15 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// The powers are found by their types: one whose method has another signature
-// would be lost without a word.
+// Optional interfaces are detected by type assertion, so a wrong method signature would go
+// unnoticed.
 var (
 	_ component.Scraper    = (*prometheusScrape)(nil)
 	_ component.Relabeller = (*discoveryRelabel)(nil)
 	_ component.Deliverer  = (*remoteWrite)(nil)
 )
 
-// Targets are told with their component, and whether they are shared.
+// Each target also reports whether it is clustered.
 func TestTargetsIncludeComponentID(t *testing.T) {
 	f := func(clustering string, want bool) {
 		t.Helper()
@@ -46,7 +46,7 @@ func TestTargetsIncludeComponentID(t *testing.T) {
 	f(`clustering { enabled = true }`, true)
 }
 
-// Endpoints are told with their component; their history is asked for by name.
+// The history of an endpoint is looked up by its name.
 func TestEndpointsIncludeComponentID(t *testing.T) {
 	e, _, _ := env(t)
 	var a remoteWriteArguments

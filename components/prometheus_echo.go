@@ -20,7 +20,7 @@ type echoArguments struct {
 // SetToDefault sets the documented defaults.
 func (a *echoArguments) SetToDefault() { *a = echoArguments{Format: string(echo.Text)} }
 
-// Validate reports a format that there is not.
+// Validate reports an unknown format.
 func (a *echoArguments) Validate() error {
 	if f := echo.Format(a.Format); f != echo.Text && f != echo.OpenMetrics {
 		return fmt.Errorf("unknown format %q: use text or openmetrics", a.Format)
@@ -28,7 +28,7 @@ func (a *echoArguments) Validate() error {
 	return nil
 }
 
-// echoExport is where samples to be printed are sent.
+// echoExport is the export of prometheus.echo.
 type echoExport struct {
 	Receiver args.Receiver `alloy:"receiver,attr"`
 }
@@ -36,20 +36,20 @@ type echoExport struct {
 // A prometheusEcho prints to the standard output.
 type prometheusEcho struct{ sink *echo.Sink }
 
-// newPrometheusEcho exports a receiver that stays the same.
+// newPrometheusEcho exports a receiver that remains valid across updates.
 func newPrometheusEcho(env component.Env, a echoArguments) (component.Instance[echoArguments], error) {
 	sink := echo.New(os.Stdout, echo.Format(a.Format))
 	env.Export(echoExport{Receiver: args.Receiver{Sink: countedEcho{sink, env.Flow.Ledger()}}})
 	return &prometheusEcho{sink: sink}, nil
 }
 
-// Run has nothing to do: the sink prints when it is given something.
+// Run blocks until ctx is done. The sink prints samples as they are appended.
 func (e *prometheusEcho) Run(ctx context.Context) error {
 	<-ctx.Done()
 	return nil
 }
 
-// Update changes the format of what is printed from now on.
+// Update changes the output format.
 func (e *prometheusEcho) Update(a echoArguments) error {
 	e.sink.SetFormat(echo.Format(a.Format))
 	return nil

@@ -17,16 +17,16 @@ import (
 type enrichArguments struct {
 	Targets   []args.Target   `alloy:"targets,attr"`
 	ForwardTo []args.Receiver `alloy:"forward_to,attr"`
-	Copy      []string        `alloy:"labels_to_copy,attr,optional"` // empty: all but those that begin with __
+	Copy      []string        `alloy:"labels_to_copy,attr,optional"` // empty: all labels without the prefix __
 
-	// Match has the label of series for each label of targets that must be equal to it. The
-	// older arguments are one such pair, and have no effect beside it.
+	// Match maps each target label to the series label that must equal it. The two older arguments
+	// name a single pair, and are ignored if Match is set.
 	Match        map[string]string `alloy:"target_to_metric_match,attr,optional"`
 	TargetLabel  string            `alloy:"target_match_label,attr,optional"`
 	MetricsLabel string            `alloy:"metrics_match_label,attr,optional"` // default: TargetLabel
 }
 
-// Validate reports labels without a name, and when there are none.
+// Validate requires at least one pair of labels to match, with non-empty names.
 func (a *enrichArguments) Validate() error {
 	_, err := args.MatchLabels(a.Match, a.TargetLabel, a.MetricsLabel)
 	return err
@@ -49,7 +49,7 @@ type prometheusEnrich struct {
 	index     *enrich.Index
 }
 
-// newEnrich exports a receiver that stays the same.
+// newEnrich exports a receiver that remains valid across updates.
 func newEnrich(env component.Env, a enrichArguments) (component.Instance[enrichArguments], error) {
 	c := &prometheusEnrich{env: env}
 	cfg := c.updateConfig(a)
@@ -59,8 +59,8 @@ func newEnrich(env component.Env, a enrichArguments) (component.Instance[enrichA
 	return c, nil
 }
 
-// updateConfig returns what the engine is to do. What has not changed stays the same, so that
-// series need not be resolved again.
+// updateConfig returns the engine's configuration for a. It reuses an unchanged index and sink, so
+// that series need not be resolved again.
 func (c *prometheusEnrich) updateConfig(a enrichArguments) relabel.Config {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -74,7 +74,7 @@ func (c *prometheusEnrich) updateConfig(a enrichArguments) relabel.Config {
 	return relabel.Config{Labels: c.index, Next: c.next}
 }
 
-// Run waits for ctx: samples are passed on by those who append them.
+// Run blocks until ctx is done. Samples are forwarded in the goroutine that appends them.
 func (c *prometheusEnrich) Run(ctx context.Context) error {
 	<-ctx.Done()
 	return nil

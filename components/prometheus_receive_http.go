@@ -20,22 +20,21 @@ type receiveArguments struct {
 	HTTP listen.HTTP  `alloy:"http,block,optional"`
 	GRPC *listen.GRPC `alloy:"grpc,block,optional"` // no effect: see listen.GRPC
 
-	// GracefulShutdown is how long requests under way may take when the
-	// component stops or listens anew.
+	// GracefulShutdown is the grace period for in-flight requests when the server stops or
+	// restarts.
 	GracefulShutdown time.Duration `alloy:"graceful_shutdown_timeout,attr,optional"`
 
-	// ForwardTo gets everything; a request is acknowledged when all of them
-	// have committed it.
+	// ForwardTo lists the receivers. A request is acknowledged once all of them have committed it.
 	ForwardTo []args.Receiver `alloy:"forward_to,attr"`
 
-	// AppendMetadata passes on what senders say about types, units and help.
+	// AppendMetadata forwards the type, unit and help text of metrics.
 	AppendMetadata bool `alloy:"append_metadata,attr,optional"`
 
-	// TypeAndUnit makes them labels of the series, of version 2.0 only: in
-	// version 1.0 they come apart from the series.
+	// TypeAndUnit adds the type and unit as labels. It needs protocol version 2.0, because version
+	// 1.0 sends metadata separately from the series.
 	TypeAndUnit bool `alloy:"enable_type_and_unit_labels,attr,optional"`
 
-	// Messages are the versions of the protocol that are taken.
+	// Messages are the accepted protocol versions.
 	Messages []string `alloy:"accepted_remote_write_protobuf_messages,attr,optional"`
 }
 
@@ -48,7 +47,7 @@ func (a *receiveArguments) SetToDefault() {
 	a.HTTP.SetToDefault()
 }
 
-// Validate reports everything that is wrong, joined.
+// Validate returns all argument errors, joined.
 func (a *receiveArguments) Validate() error {
 	errs := []error{a.HTTP.Validate()}
 	if a.GracefulShutdown < 0 {
@@ -63,19 +62,18 @@ func (a *receiveArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// serverSettings returns what concerns the server.
 func (a *receiveArguments) serverSettings() listen.Settings {
 	return listen.Settings{HTTP: a.HTTP, Graceful: a.GracefulShutdown}
 }
 
-// A receiveHTTP is a server of its own around a receiver.
+// A receiveHTTP serves a remote write receiver on its own HTTP server.
 type receiveHTTP struct {
 	env      component.Env
 	receiver *receive.Receiver
 	server   *listen.Server
 }
 
-// newReceiveHTTP listens to nothing yet: Run does.
+// newReceiveHTTP builds the component. Run opens the port.
 func newReceiveHTTP(env component.Env, a receiveArguments) (component.Instance[receiveArguments], error) {
 	r := &receiveHTTP{env: env}
 	var err error
@@ -96,7 +94,6 @@ func newReceiveHTTP(env component.Env, a receiveArguments) (component.Instance[r
 	return r, nil
 }
 
-// receiverConfig returns what concerns the receiver.
 func (r *receiveHTTP) receiverConfig(a receiveArguments) receive.Config {
 	return receive.Config{
 		Name:     r.env.ID,
@@ -111,15 +108,14 @@ func (r *receiveHTTP) receiverConfig(a receiveArguments) receive.Config {
 	}
 }
 
-// warnOfIgnoredArguments says what of the arguments has no effect.
 func (r *receiveHTTP) warnOfIgnoredArguments(a receiveArguments) {
 	if a.GRPC != nil {
 		r.env.Log.Warn("the block grpc has no effect: nothing is offered over gRPC")
 	}
 }
 
-// Update listens anew only if the server's arguments changed; requests under
-// way end where they began.
+// Update restarts the server only if its arguments changed. In-flight requests finish on the old
+// server.
 func (r *receiveHTTP) Update(a receiveArguments) error {
 	if err := r.server.Update(a.serverSettings()); err != nil {
 		return err
@@ -142,5 +138,5 @@ func (r *receiveHTTP) Run(ctx context.Context) error {
 	return nil
 }
 
-// Health is that of the server: unhealthy while it cannot listen.
+// Health reports the component as unhealthy while the server cannot listen.
 func (r *receiveHTTP) Health() component.Health { return r.server.Health() }

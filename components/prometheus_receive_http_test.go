@@ -99,7 +99,7 @@ func TestReceiveHTTPAcceptsSamples(t *testing.T) {
 	}
 }
 
-// checkServerMetrics looks for the metrics that dashboards know.
+// checkServerMetrics checks for the metrics that dashboards use.
 func checkServerMetrics(t *testing.T, r *rig[receiveArguments]) {
 	t.Helper()
 	families, err := r.registry.Gather()
@@ -139,7 +139,7 @@ func TestReceiveHTTPWaitsForItsPort(t *testing.T) {
 	awaitHealth(r, component.Healthy, "listening on")
 }
 
-// A slowSink commits when it is let.
+// A slowSink blocks in Flush until release is closed.
 type slowSink struct {
 	telemetry.Sink
 	flushing, release chan struct{}
@@ -155,7 +155,7 @@ func (s slowSink) Flush(ctx context.Context) error {
 	}
 }
 
-// A request under way when the component stops is committed and answered.
+// A request that is in flight when the component stops is committed and acknowledged.
 func TestReceiveHTTPFinishesInFlightRequests(t *testing.T) {
 	sink := slowSink{Sink: sinktest.NewRecorder(), flushing: make(chan struct{}), release: make(chan struct{})}
 	e, _, _ := env(t)
@@ -270,7 +270,7 @@ func TestReceiveHTTPSpeaksTLS(t *testing.T) {
 
 	write(t, key, "no key")
 	if err := r.update(body(`cipher_suites = "TLS_AES_128_GCM_SHA256"`)); err == nil {
-		t.Error("a key that is none is accepted")
+		t.Error("an invalid key is accepted")
 	}
 	var alert net.Error
 	if _, err := newTLSClient(pool, pair).Get(base); err == nil || errors.As(err, &alert) && alert.Timeout() {
@@ -278,7 +278,7 @@ func TestReceiveHTTPSpeaksTLS(t *testing.T) {
 	}
 }
 
-// Clients may begin with HTTP/2 without encryption, if that is configured.
+// Clients may use unencrypted HTTP/2 with prior knowledge, if it is enabled.
 func TestReceiveHTTPSpeaksPlainHTTP2(t *testing.T) {
 	f := func(enabled bool) error {
 		t.Helper()

@@ -21,9 +21,8 @@ type relabelArguments struct {
 	ForwardTo []args.Receiver `alloy:"forward_to,attr"`
 	Rules     []*args.Rule    `alloy:"rule,block,optional"`
 
-	// MaxCacheSize and CacheTTL size a cache that there is no need for: labels
-	// are worked out once per series and kept for as long as the series lives.
-	// They are accepted and have no effect.
+	// MaxCacheSize and CacheTTL are accepted and have no effect. No cache is needed, because labels
+	// are computed once per series and kept for its lifetime.
 	MaxCacheSize int           `alloy:"max_cache_size,attr,optional"`
 	CacheTTL     time.Duration `alloy:"cache_ttl,attr,optional"`
 }
@@ -31,7 +30,7 @@ type relabelArguments struct {
 // SetToDefault sets the documented defaults.
 func (a *relabelArguments) SetToDefault() { *a = relabelArguments{MaxCacheSize: 100_000} }
 
-// Validate reports what no cache could be.
+// Validate reports invalid cache settings.
 func (a *relabelArguments) Validate() error {
 	switch {
 	case a.MaxCacheSize < 0:
@@ -44,9 +43,8 @@ func (a *relabelArguments) Validate() error {
 	return nil
 }
 
-// seriesRules returns rules for series. A replacement whose target is not a legacy
-// label name, such as one taken from a value "a.b", is skipped, as Alloy does;
-// rules for targets know UTF-8 names.
+// seriesRules converts rules for use on series. As in Alloy, a replacement is skipped if its target
+// is not a legacy label name, such as "a.b". Rules for targets allow UTF-8 names.
 func seriesRules(list []*args.Rule) []*prometheus.Config {
 	rules := args.Rules(list)
 	for _, r := range rules {
@@ -81,14 +79,13 @@ func newPrometheusRelabel(env component.Env, a relabelArguments) (component.Inst
 	return c, nil
 }
 
-// Run waits for ctx: samples are passed on by those who append them.
+// Run blocks until ctx is done. Samples are forwarded in the goroutine that appends them.
 func (c *prometheusRelabel) Run(ctx context.Context) error {
 	<-ctx.Done()
 	return nil
 }
 
-// Update replaces rules and receivers; series are resolved again if that
-// matters to them.
+// Update replaces the rules and receivers. Series are resolved again if either has changed.
 func (c *prometheusRelabel) Update(a relabelArguments) error {
 	c.mu.Lock()
 	if sinks := args.Sinks(a.ForwardTo); !slices.Equal(sinks, c.forwardTo) {

@@ -39,8 +39,8 @@ type remoteWriteEndpoint struct {
 	RoundRobinDNS    bool              `alloy:"round_robin_dns,attr,optional"`
 	HTTP             args.HTTPClient   `alloy:",squash"`
 
-	// Window is how much older than its newest sample the receiver accepts one. Only divvy has it.
-	// With 0 the receiver accepts any order, and nodes do not wait for each other's older samples.
+	// Window is the receiver's out-of-order window. The argument is specific to divvy. With 0 the
+	// receiver accepts any order, and nodes do not wait for each other's older samples.
 	Window time.Duration `alloy:"order_window,attr,optional"`
 
 	Queue    remoteWriteQueue    `alloy:"queue_config,block,optional"`
@@ -60,12 +60,12 @@ func (e *remoteWriteEndpoint) SetToDefault() {
 	e.Metadata.SetToDefault()
 }
 
-// Validate reports what is wrong with the endpoint, all at once.
+// Validate returns all errors of the endpoint, joined.
 func (e *remoteWriteEndpoint) Validate() error {
 	rest := *e
 	err := e.HTTP.Validate()
 	if err != nil {
-		rest.HTTP = args.HTTPClient{} // what is wrong cannot be converted
+		rest.HTTP = args.HTTPClient{} // an invalid client cannot be converted
 	}
 	return errors.Join(err, remote.Config{Endpoints: []remote.Endpoint{rest.buildEndpoint(0)}}.Validate())
 }
@@ -77,8 +77,8 @@ type remoteWriteQueue struct {
 	MinShards  int `alloy:"min_shards,attr,optional"`
 	MaxSamples int `alloy:"max_samples_per_send,attr,optional"`
 
-	// BatchDeadline is an upper bound that always holds: what was appended is
-	// sent after a quarter of a second, if a sender is free.
+	// BatchDeadline is an upper bound that always holds: appended samples are sent after 250 ms, if
+	// a sender is free.
 	BatchDeadline time.Duration `alloy:"batch_send_deadline,attr,optional"`
 
 	MinBackoff   time.Duration `alloy:"min_backoff,attr,optional"`
@@ -86,8 +86,8 @@ type remoteWriteQueue struct {
 	Retry429     bool          `alloy:"retry_on_http_429,attr,optional"`
 	SampleMaxAge time.Duration `alloy:"sample_age_limit,attr,optional"`
 
-	// Retry4xx keeps what a receiver answers with 401, 403, 404 and the like, which
-	// the specification of remote write wants dropped. Only divvy knows it.
+	// Retry4xx retries requests that are rejected with 401, 403, 404 and similar statuses, although
+	// the remote write specification requires dropping them. The argument is specific to divvy.
 	Retry4xx bool `alloy:"retry_on_http_4xx,attr,optional"`
 }
 
@@ -111,17 +111,17 @@ func (m *remoteWriteMetadata) SetToDefault() {
 	*m = remoteWriteMetadata{Send: true, Interval: time.Minute, MaxSamples: 2000}
 }
 
-// remoteWriteWAL is the block wal. What is not delivered stays on disk until
-// it is, or until the cap is reached; what is delivered is deleted at once. So
-// the three times have nothing to steer: they are accepted, and have no effect.
-// In particular max_keepalive_time does not delete what is undelivered.
+// remoteWriteWAL is the wal block. Samples stay on disk until they are delivered or the size limit
+// is reached, and are deleted immediately after delivery. The three durations are therefore
+// accepted and have no effect. In particular, max_keepalive_time does not delete undelivered
+// samples.
 type remoteWriteWAL struct {
 	TruncateFrequency time.Duration `alloy:"truncate_frequency,attr,optional"`
 	MinKeepaliveTime  time.Duration `alloy:"min_keepalive_time,attr,optional"`
 	MaxKeepaliveTime  time.Duration `alloy:"max_keepalive_time,attr,optional"`
 
-	// MaxBytes caps the log of each endpoint on disk; 0 is 10 GiB. Beyond it
-	// the oldest samples are dropped and counted. Only divvy knows it.
+	// MaxBytes limits the queue of each endpoint on disk; 0 means 10 GiB. Beyond it the oldest
+	// samples are dropped and counted. The argument is specific to divvy.
 	MaxBytes int64 `alloy:"max_bytes,attr,optional"`
 }
 
@@ -130,7 +130,7 @@ func (w *remoteWriteWAL) SetToDefault() {
 	*w = remoteWriteWAL{TruncateFrequency: 2 * time.Hour, MinKeepaliveTime: 5 * time.Minute, MaxKeepaliveTime: 8 * time.Hour}
 }
 
-// Validate reports times that contradict each other.
+// Validate reports inconsistent durations and a negative size limit.
 func (w *remoteWriteWAL) Validate() error {
 	switch {
 	case w.TruncateFrequency <= 0:
@@ -223,10 +223,10 @@ func (a *remoteWriteArguments) SetToDefault() {
 // Stamps returns the labels that are added to each series: see component.Stamper.
 func (a remoteWriteArguments) Stamps() map[string]string { return a.ExternalLabels }
 
-// Validate reports endpoints that cannot be told apart.
+// Validate reports indistinguishable endpoints.
 func (a *remoteWriteArguments) Validate() error { return a.buildConfig(component.Env{}).Validate() }
 
-// buildConfig returns what the engine is to do.
+// buildConfig converts the arguments for the engine.
 func (a *remoteWriteArguments) buildConfig(env component.Env) remote.Config {
 	c := remote.Config{
 		ExternalLabels: labels.FromMap(a.ExternalLabels),
@@ -255,7 +255,7 @@ func (a *remoteWriteArguments) buildConfig(env component.Env) remote.Config {
 	return c
 }
 
-// buildEndpoint returns e for the engine.
+// buildEndpoint converts e for the engine.
 func (e *remoteWriteEndpoint) buildEndpoint(maxBytes int64) remote.Endpoint {
 	q, m := e.Queue, e.Metadata
 	out := remote.Endpoint{
@@ -330,7 +330,7 @@ func newRemoteWrite(env component.Env, a remoteWriteArguments) (component.Instan
 	return &remoteWrite{Component: delivery.Component{Engine: w, ID: env.ID, Items: "samples"}, env: env, writer: w}, nil
 }
 
-// Update replaces the endpoints; those that did not change keep running.
+// Update replaces the endpoints. Unchanged endpoints keep running.
 func (c *remoteWrite) Update(a remoteWriteArguments) error {
 	cfg := a.buildConfig(c.env)
 	if err := resolveRegions(&cfg); err != nil {
@@ -339,7 +339,7 @@ func (c *remoteWrite) Update(a remoteWriteArguments) error {
 	return c.writer.Update(cfg)
 }
 
-// remoteWriteDebug is what the component page shows.
+// remoteWriteDebug is the debug information on the component's page.
 type remoteWriteDebug struct {
 	Endpoints []remoteWriteStatus `alloy:"endpoint,block,optional"`
 }

@@ -12,15 +12,14 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// metadataTimeout is how long loading a configuration waits for the metadata of the
-// machine, all endpoints together.
+// metadataTimeout limits how long a configuration load waits for the instance metadata service, for
+// all endpoints together.
 const metadataTimeout = 2 * time.Second
 
-// resolveRegions gives each endpoint that signs for AWS, and does not say for
-// which region, the one that the AWS SDK finds: in the environment, in the
-// shared configuration file, or in the metadata of the machine. It asks nobody
-// for endpoints that say it. The region belongs to the signature, so an endpoint
-// without one would have every request refused.
+// resolveRegions fills in the region of each SigV4 endpoint that has none. The AWS SDK finds it in
+// the environment, the shared configuration file or the instance metadata. Endpoints with a region
+// cause no lookup. The region is part of the signature, so every request without it would be
+// rejected.
 func resolveRegions(c *remote.Config) error {
 	ctx, cancel := context.WithTimeout(context.Background(), metadataTimeout)
 	defer cancel()

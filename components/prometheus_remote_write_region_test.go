@@ -14,15 +14,15 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// isolateAWS leaves the AWS SDK nothing to find but a shared configuration file
-// with these lines, and the variables, as name=value.
+// isolateAWS restricts the AWS SDK to a shared configuration file with this content and to the
+// variables, given as name=value.
 func isolateAWS(t *testing.T, file string, variables ...string) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "config")
 	if err := os.WriteFile(path, []byte(file), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("AWS_EC2_METADATA_DISABLED", "true") // nobody is asked
+	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
 	t.Setenv("AWS_CONFIG_FILE", path)
 	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", path+".none")
 	for _, name := range []string{"AWS_REGION", "AWS_DEFAULT_REGION", "AWS_PROFILE", "AWS_DEFAULT_PROFILE"} {
@@ -76,8 +76,8 @@ func TestSigV4SignsForTheRegionThatTheSDKFinds(t *testing.T) {
 	f("of-profile", `profile = "other"`, file)
 }
 
-// Where no region is to be found the configuration is refused, with a remedy for
-// each endpoint that lacks one. Checking the arguments asks nobody.
+// If no region is found, the configuration is rejected with a remedy for each affected endpoint.
+// Validation alone performs no lookup.
 func TestSigV4WithoutARegionIsRejected(t *testing.T) {
 	isolateAWS(t, "")
 	const body = `

@@ -117,7 +117,7 @@ func TestRemoteWriteShowsItsBacklog(t *testing.T) {
 	}
 }
 
-// Dashboards find every metric under the name that they know.
+// Existing dashboards depend on these metric names.
 func TestRemoteWriteMetricsHaveTheirNames(t *testing.T) {
 	r := start(t, newRemoteWrite, `
 		endpoint {
@@ -153,7 +153,7 @@ func TestRemoteWriteMetricsHaveTheirNames(t *testing.T) {
 	}
 }
 
-// Receivers that stay the same do not make every series be resolved again.
+// An update with unchanged receivers does not resolve the series again.
 func TestRelabelKeepsItsEpochWithItsReceivers(t *testing.T) {
 	a, b := sinktest.NewRecorder(), sinktest.NewRecorder()
 	vars := map[string]any{"a": receiverOf(a), "b": receiverOf(b)}
@@ -170,8 +170,7 @@ func TestRelabelKeepsItsEpochWithItsReceivers(t *testing.T) {
 
 func receiverOf(r *sinktest.Recorder) args.Receiver { return args.Receiver{Sink: r} }
 
-// Two ways to authenticate are refused with a reason, together with what else is
-// wrong with the endpoint.
+// The conflict is reported together with the endpoint's other errors.
 func TestRemoteWriteRejectsTwoAuthMethods(t *testing.T) {
 	var a remoteWriteArguments
 	err := evaluate(t, `

@@ -43,7 +43,7 @@ type scrapeArgs struct {
 	MetricsPath              string        `alloy:"metrics_path,attr,optional"`
 	Scheme                   string        `alloy:"scheme,attr,optional"`
 
-	BodySizeLimit         args.Size `alloy:"body_size_limit,attr,optional"` // bytes of a body, inflated; 0: the engine's bound
+	BodySizeLimit         args.Size `alloy:"body_size_limit,attr,optional"` // uncompressed bytes; 0: the engine's limit
 	SampleLimit           uint      `alloy:"sample_limit,attr,optional"`
 	SeriesLimit           uint      `alloy:"series_limit,attr,optional"`
 	TargetLimit           uint      `alloy:"target_limit,attr,optional"`
@@ -56,7 +56,7 @@ type scrapeArgs struct {
 	ExtraMetrics                   bool    `alloy:"extra_metrics,attr,optional"`
 	EnableProtobufNegotiation      bool    `alloy:"enable_protobuf_negotiation,attr,optional"`
 	MetricNameValidationScheme     string  `alloy:"metric_name_validation_scheme,attr,optional"`
-	MetricNameEscapingScheme       string  `alloy:"metric_name_escaping_scheme,attr,optional"` // empty: what suits the validation scheme
+	MetricNameEscapingScheme       string  `alloy:"metric_name_escaping_scheme,attr,optional"` // empty: derived from the validation scheme
 	ScrapeFallbackProtocol         string  `alloy:"scrape_fallback_protocol,attr,optional"`
 	ConvertClassicHistogramsToNHCB bool    `alloy:"convert_classic_histograms_to_nhcb,attr,optional"`
 	EnableCompression              bool    `alloy:"enable_compression,attr,optional"`
@@ -95,8 +95,8 @@ func (a *scrapeArgs) SetToDefault() {
 	a.HTTP.SetToDefault()
 }
 
-// Validate reports every combination of arguments that cannot be, joined. It
-// fills in the defaults that depend on other arguments.
+// Validate returns all argument errors, joined. It fills in the defaults that depend on other
+// arguments.
 func (a *scrapeArgs) Validate() error {
 	errs := []error{a.validateTimes(), a.validateProtocols(), a.validateNames(), a.HTTP.Validate()}
 	if a.Scheme != "http" && a.Scheme != "https" {
@@ -118,8 +118,8 @@ func (a *scrapeArgs) validateTimes() error {
 	return nil
 }
 
-// validateProtocols puts protobuf first where native histograms are wanted:
-// no other format has them.
+// validateProtocols checks the protocols. With native histograms it prefers protobuf, the only
+// format that carries them.
 func (a *scrapeArgs) validateProtocols() error {
 	isDefault := slices.Equal(a.ScrapeProtocols, textProtocols())
 	if a.EnableProtobufNegotiation {
@@ -149,8 +149,8 @@ func (a *scrapeArgs) validateProtocols() error {
 	return nil
 }
 
-// validateNames fills in the escaping scheme, which follows from the validation
-// scheme, and refuses to ask targets for names that would not be valid.
+// validateNames derives the default escaping scheme from the validation scheme, and rejects an
+// escaping scheme that would request invalid names.
 func (a *scrapeArgs) validateNames() error {
 	utf8 := model.UTF8Validation.String()
 	switch a.MetricNameValidationScheme {
@@ -231,12 +231,12 @@ type prometheusScrape struct {
 	pool     *scrape.Pool
 	settings scrapeArgs // of pool; only Update reads them
 
-	primed atomic.Bool // has had targets, or needs none because it shares them with nobody
+	primed atomic.Bool // has had targets, or is not clustered
 
 	mu         sync.Mutex
 	forwardTo  []telemetry.Sink
 	clustered  bool
-	warnedPath string // the metrics_path with a query that was warned of last
+	warnedPath string // the last metrics_path that caused a warning about its query
 }
 
 // newScrape builds a prometheus.scrape.
@@ -253,8 +253,7 @@ func newScrape(env component.Env, a scrapeArgs) (component.Instance[scrapeArgs],
 // Run scrapes until ctx is cancelled.
 func (c *prometheusScrape) Run(ctx context.Context) error { return c.pool.Run(ctx) }
 
-// Update replaces the arguments. Targets that stay keep what is remembered of
-// them.
+// Update replaces the arguments. Unchanged targets keep their scrape caches.
 func (c *prometheusScrape) Update(a scrapeArgs) error {
 	if !reflect.DeepEqual(a.poolSettings(), c.settings) { // the pool would examine all targets again
 		if err := c.pool.Update(a.buildConfig(c.env)); err != nil {
@@ -271,13 +270,13 @@ func (a scrapeArgs) poolSettings() scrapeArgs {
 	return a
 }
 
-// applyArguments hands receivers and targets to the pool. A list of the same receivers
-// stays the same sink, so that series need not be resolved again.
+// applyArguments passes the receivers and targets to the pool. It keeps the sink if the receivers
+// are unchanged, so that series need not be resolved again.
 func (c *prometheusScrape) applyArguments(a scrapeArgs) {
 	c.mu.Lock()
 	if strings.Contains(a.MetricsPath, "?") && a.MetricsPath != c.warnedPath {
 		c.warnedPath = a.MetricsPath
-		c.env.Log.Warn("metrics_path contains a query, which belongs into params; it is sent all the same", "metrics_path", status.HidePasswords(a.MetricsPath))
+		c.env.Log.Warn("metrics_path contains a query, which belongs in params; it is sent anyway", "metrics_path", status.HidePasswords(a.MetricsPath))
 	}
 	c.clustered, c.settings = a.isClustered(), a.poolSettings()
 	sinks := args.Sinks(a.ForwardTo)
@@ -295,16 +294,15 @@ func (c *prometheusScrape) applyArguments(a scrapeArgs) {
 // Primed reports whether there have been targets to share.
 func (c *prometheusScrape) Primed() bool { return c.primed.Load() }
 
-// ReceiveMessage takes a note about targets that another node took over.
+// ReceiveMessage handles a peer's message about targets that the peer took over.
 func (c *prometheusScrape) ReceiveMessage(from string, note []byte) {
 	c.pool.ReceiveMessage(from, note)
 }
 
-// Renew has the names of the targets resolved anew.
+// Renew makes the pool resolve the host names of the targets again.
 func (c *prometheusScrape) Renew() { c.pool.Renew() }
 
-// LeftOut returns the first hundred targets that were found and are not scraped,
-// and how many there are.
+// LeftOut returns the first 100 discovered targets that are not scraped, and their total number.
 func (c *prometheusScrape) LeftOut() ([]status.LeftOut, int) {
 	list, n, _ := c.pool.LeftOut()
 	for i := range list {
@@ -313,7 +311,7 @@ func (c *prometheusScrape) LeftOut() ([]status.LeftOut, int) {
 	return list, n
 }
 
-// Health says why targets that were found are not scraped.
+// Health reports why discovered targets are not scraped.
 func (c *prometheusScrape) Health() component.Health {
 	since, err := c.pool.Fault()
 	if err != nil {
@@ -322,7 +320,7 @@ func (c *prometheusScrape) Health() component.Health {
 	return component.Health{State: component.Healthy, Message: "all targets are valid; the page Targets shows which are up", Since: since}
 }
 
-// scrapeDebug is what the component's page shows.
+// scrapeDebug is the debug information on the component's page.
 type scrapeDebug struct {
 	LeftOut []scrapeLeftOut `alloy:"left_out,block,optional"`
 	Targets []scrapeTarget  `alloy:"target,block,optional"`
@@ -338,14 +336,14 @@ type scrapeTarget struct {
 	Job                string            `alloy:"job,attr"`
 	URL                string            `alloy:"url,attr"`
 	Health             string            `alloy:"health,attr"`
-	ScrapedBy          string            `alloy:"scraped_by,attr,optional"` // with clustering: the node that does
+	ScrapedBy          string            `alloy:"scraped_by,attr,optional"` // the owning node, with clustering
 	LastScrape         time.Time         `alloy:"last_scrape,attr"`
 	LastScrapeDuration time.Duration     `alloy:"last_scrape_duration,attr,optional"`
 	LastError          string            `alloy:"last_error,attr,optional"`
 	Labels             map[string]string `alloy:"labels,attr"`
 }
 
-// DebugInfo shows each target and how its last scrape went.
+// DebugInfo returns each target with the result of its last scrape.
 func (c *prometheusScrape) DebugInfo() any {
 	var d scrapeDebug
 	left, _ := c.LeftOut()
@@ -382,7 +380,7 @@ func (c *prometheusScrape) Targets() []status.Target {
 	return list
 }
 
-// Summaries yields the targets in short: see component.Summarizer.
+// Summaries implements component.Summarizer.
 func (c *prometheusScrape) Summaries(yield func(status.Target) bool) {
 	c.mu.Lock()
 	clustered := c.clustered
@@ -397,13 +395,13 @@ func (c *prometheusScrape) Summaries(yield func(status.Target) bool) {
 // Scrapes returns the recent scrapes of a target: see component.Scraper.
 func (c *prometheusScrape) Scrapes(key owner.Key) []status.Scrape { return c.pool.Scrapes(key) }
 
-// Discovered returns the labels that a target came with: see component.Scraper.
+// Discovered returns the discovered labels of a target: see component.Scraper.
 func (c *prometheusScrape) Discovered(key owner.Key) (telemetry.Labels, bool) {
 	return c.pool.Discovered(key)
 }
 
-// isHostExporter reports whether a target is an exporter that tells about the machine or the
-// process that it runs in. Other nodes have one of their own, with the same address.
+// isHostExporter reports whether t is an exporter that describes the local machine or process.
+// Every node has its own, at the same address.
 func isHostExporter(t telemetry.Target) bool {
 	switch t.Get("__meta_component_name") {
 	case "prometheus.exporter.cadvisor", "prometheus.exporter.unix", "prometheus.exporter.self", "prometheus.exporter.process", "prometheus.exporter.statsd":

@@ -7,7 +7,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// Census returns which targets there are, in short: see component.Scraper.
+// Census returns a summary of the target set: see component.Scraper.
 func (c *prometheusScrape) Census() status.Census {
 	census := c.pool.Census()
 	c.mu.Lock()
@@ -16,7 +16,7 @@ func (c *prometheusScrape) Census() status.Census {
 	return census
 }
 
-// Costs returns what the targets cost: see component.Weigher.
+// Costs returns the cost of each target: see component.Weigher.
 func (c *prometheusScrape) Costs() []status.Cost {
 	c.mu.Lock()
 	clustered := c.clustered
@@ -28,7 +28,7 @@ func (c *prometheusScrape) Costs() []status.Cost {
 	return costs
 }
 
-// Origins returns the labels that targets came with: see component.Scraper.
+// Origins returns the discovered labels of the selected targets: see component.Scraper.
 func (c *prometheusScrape) Origins(wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
 	return c.pool.Origins(wanted)
 }

@@ -9,8 +9,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// Only a component that asks for it shares its targets; the others serve all
-// of theirs on every node.
+// Without clustering, a component scrapes all of its targets on every node.
 func TestOnlyClusteredScrapesShare(t *testing.T) {
 	e, _, _ := env(t)
 	start := time.Unix(1_000_000, 0)
@@ -36,8 +35,8 @@ func TestOnlyClusteredScrapesShare(t *testing.T) {
 	f("clustering {\nenabled = true\n}", true)
 }
 
-// A node takes no part before it knows what there is to share. What is not
-// shared keeps nobody waiting.
+// A node does not take part before it has discovered the targets to share. Components without
+// clustering do not delay it.
 func TestScrapeIsPrimedByItsFirstTargets(t *testing.T) {
 	f := func(clustering string, targets string, want bool) {
 		t.Helper()
@@ -74,8 +73,8 @@ func TestScrapeIsPrimedByItsFirstTargets(t *testing.T) {
 	f(on, `[{"__address__" = "a:1"}]`, true)
 }
 
-// The component's page says which node scrapes a target, for this one knows nothing
-// of the scrapes of others.
+// The component's page names the owner of each target, because a node has no results for its peers'
+// scrapes.
 func TestDebugInfoNamesTheOwner(t *testing.T) {
 	f := func(clustering string, want ...string) {
 		t.Helper()
@@ -101,8 +100,8 @@ func TestDebugInfoNamesTheOwner(t *testing.T) {
 	f("clustering {\nenabled = true\n}", "other")
 }
 
-// An exporter that tells about its own host is scraped by that host, whoever owns its key;
-// it is no target that nodes share. That of a database is.
+// A host exporter is scraped by its own node, regardless of the owner of its key. A database
+// exporter is shared.
 func TestExportersOfThisHostAreNotShared(t *testing.T) {
 	e, _, _ := env(t)
 	e.View = cell.New(owner.NewView(owner.Member{Name: "other", From: time.Unix(1_000_000, 0)}))

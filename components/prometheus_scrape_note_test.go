@@ -20,7 +20,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
 )
 
-// countStaleMarkers counts the markers of the series "seen".
+// countStaleMarkers counts the staleness markers of the series "seen".
 func countStaleMarkers(r *sinktest.Recorder) int {
 	n := 0
 	for _, p := range r.Points() {
@@ -31,9 +31,8 @@ func countStaleMarkers(r *sinktest.Recorder) int {
 	return n
 }
 
-// Targets that die while they move from one node to another: the new owner
-// tells the old one through the seam between them, and that one marks the
-// series.
+// Targets fail during a handover. The new owner notifies the previous owner, which marks the series
+// stale.
 func TestPreviousOwnerMarksFailedTargetsStale(t *testing.T) {
 	if testing.Short() {
 		t.Skip("real time")

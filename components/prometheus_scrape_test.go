@@ -69,7 +69,7 @@ func TestScrapeArgumentsReachTheEngine(t *testing.T) {
 	f("clustering {\nenabled = true\n}", func(c scrape.Config) bool { return c.View == e.View })
 }
 
-// labelSink is a sink that tells the names of the series that it resolves.
+// A labelSink sends the labels of each resolved series on its channel.
 type labelSink chan string
 
 func (n labelSink) Resolve(lset telemetry.Labels, _ *telemetry.Metadata) telemetry.Handle {

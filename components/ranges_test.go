@@ -38,8 +38,8 @@ func TestValuesThatExhaustTheProcessAreRejected(t *testing.T) {
 	f("discovery.dns", `names = ["a"]; refresh_interval = "1ms"`, "<nil>")
 }
 
-// Every number, size and duration gets 0, -1, the smallest and huge values. A test in e2e starts
-// the components with those that are valid.
+// Every number, size and duration gets 0, -1, tiny and huge values. A test in e2e starts the
+// components with the valid values.
 func TestExtremeValuesAreCheckedWithoutAPanic(t *testing.T) {
 	hints, tried := configgen.DefaultHints(), 0
 	for _, kind := range All() {

@@ -19,7 +19,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite docs/reference")
 
-// sharedPages have a page of their own in the reference.
+// sharedPages lists the argument types that have their own reference page.
 var sharedPages = map[reflect.Type]string{
 	reflect.TypeFor[args.HTTPClient]():     "http-client",
 	reflect.TypeFor[args.TLS]():            "tls-config",
@@ -33,7 +33,8 @@ var sharedPages = map[reflect.Type]string{
 	}](): "switch", // as otelcol derives it
 }
 
-// derivedDefaults returns those of an otelcol kind, from the table that its tests hold it to.
+// derivedDefaults returns the defaults of an otelcol component type, from the table that its tests
+// verify.
 func derivedDefaults(t *testing.T, kind string) map[string]string {
 	defaults := map[string]string{}
 	for line := range strings.Lines(readOptionalFile(t, "otelcol/testdata/arguments.tsv")) {
@@ -45,8 +46,8 @@ func derivedDefaults(t *testing.T, kind string) map[string]string {
 	return defaults
 }
 
-// The reference has a page for every kind, with all arguments, their types and defaults,
-// and says of each what it means.
+// The reference has a page for every component type, with the type, default and description of each
+// argument.
 func TestReferenceIsComplete(t *testing.T) {
 	var pages []reference.Page
 	for _, kind := range All() {
@@ -65,7 +66,7 @@ func TestReferenceIsComplete(t *testing.T) {
 		checkGoldenFile(t, path, text)
 		list.Add(p.Name, text)
 		for _, name := range missing {
-			t.Errorf("%s does not say what this means: %s", path, name)
+			t.Errorf("%s has no description of %s", path, name)
 		}
 	}
 	checkGoldenFile(t, "../docs/reference/README.md", list.String())
@@ -75,12 +76,12 @@ func TestReferenceIsComplete(t *testing.T) {
 	}
 	for _, f := range files {
 		if !known[f.Name()] {
-			t.Errorf("docs/reference/%s is about nothing that is there; remove it", f.Name())
+			t.Errorf("docs/reference/%s describes no existing component; remove it", f.Name())
 		}
 	}
 }
 
-// checkGoldenFile compares a file with what it should be, or writes it.
+// checkGoldenFile compares a file with want. With -update it rewrites the file first.
 func checkGoldenFile(t *testing.T, path, want string) {
 	t.Helper()
 	if *update {
@@ -93,7 +94,7 @@ func checkGoldenFile(t *testing.T, path, want string) {
 	}
 }
 
-// readOptionalFile reads a file; one that is not there is empty.
+// readOptionalFile returns the content of a file, or "" if it does not exist.
 func readOptionalFile(t *testing.T, path string) string {
 	t.Helper()
 	text, err := os.ReadFile(path)

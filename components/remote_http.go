@@ -23,7 +23,7 @@ import (
 
 // remoteHTTPArguments are the arguments of remote.http.
 type remoteHTTPArguments struct {
-	URL string `alloy:"url,attr" check:"url"` // which must answer 200
+	URL string `alloy:"url,attr" check:"url"` // must respond with status 200
 
 	// A poll must end before the next one begins.
 	PollFrequency time.Duration `alloy:"poll_frequency,attr,optional"`
@@ -31,7 +31,7 @@ type remoteHTTPArguments struct {
 
 	IsSecret bool `alloy:"is_secret,attr,optional"` // the content is a secret
 
-	// What is sent.
+	// The request to send.
 	Method  string            `alloy:"method,attr,optional"`
 	Headers map[string]string `alloy:"headers,attr,optional"`
 	Body    string            `alloy:"body,attr,optional"`
@@ -44,10 +44,10 @@ type clientBlock struct {
 	HTTP args.HTTPClient `alloy:",squash"`
 }
 
-// SetToDefault sets the defaults of every client.
+// SetToDefault sets the documented defaults.
 func (c *clientBlock) SetToDefault() { c.HTTP.SetToDefault() }
 
-// Validate has the rules of every client.
+// Validate checks the HTTP client arguments.
 func (c *clientBlock) Validate() error { return c.HTTP.Validate() }
 
 // SetToDefault sets the documented defaults.
@@ -60,7 +60,7 @@ func (a *remoteHTTPArguments) SetToDefault() {
 	a.Client.SetToDefault()
 }
 
-// Validate reports everything that is wrong, joined.
+// Validate returns all argument errors, joined.
 func (a *remoteHTTPArguments) Validate() error {
 	errs := []error{
 		positive("poll_frequency", a.PollFrequency),
@@ -73,41 +73,40 @@ func (a *remoteHTTPArguments) Validate() error {
 		errs = append(errs, args.CheckHeader(fmt.Sprintf("headers > %q", name), alloytypes.Secret(a.Headers[name])))
 	}
 	if _, err := http.NewRequest(a.Method, "http://x", nil); err != nil {
-		errs = append(errs, fmt.Errorf("method %q is no HTTP method", a.Method))
+		errs = append(errs, fmt.Errorf("method %q is not a valid HTTP method", a.Method))
 	}
 	return errors.Join(errs...)
 }
 
-// maxRemoteBytes bounds the answer of a server.
+// maxRemoteBytes limits the size of a response body.
 const maxRemoteBytes = 64 << 20
 
-// A remoteHTTP exports the body that a URL answers with, and again when it
-// changes. Until the first answer it exports nothing, and what refers to the
-// content waits for it; while there is no other answer the last one stands.
+// A remoteHTTP polls a URL and exports the response body whenever it changes. Dependent components
+// wait for the first successful poll. After a failure the last content remains exported.
 type remoteHTTP struct {
 	log  *slog.Logger
 	poll *cell.Cell[httpPoll]
 	out  outlet[contentExport]
 }
 
-// A httpPoll is what is asked, and who asks.
+// An httpPoll holds the arguments and the client built from them.
 type httpPoll struct {
 	args   remoteHTTPArguments
 	client *http.Client
 }
 
-// newRemoteHTTP asks nothing yet: Run does.
+// newRemoteHTTP builds the component. Polling starts with Run.
 func newRemoteHTTP(env component.Env, a remoteHTTPArguments) (component.Instance[remoteHTTPArguments], error) {
 	p, err := newHTTPPoll(a)
 	if err != nil {
 		return nil, err
 	}
 	r := &remoteHTTP{log: env.Log, poll: cell.New(p), out: outlet[contentExport]{export: env.Export}}
-	r.out.Fail(errors.New("no answer yet"))
+	r.out.Fail(errors.New("no response yet"))
 	return r, nil
 }
 
-// newHTTPPoll reports files of the client that cannot be used.
+// newHTTPPoll returns an error if a file of the client is unusable.
 func newHTTPPoll(a remoteHTTPArguments) (httpPoll, error) {
 	client, err := config.NewClientFromConfig(a.Client.HTTP.Prometheus(), "remote.http")
 	if err != nil {
@@ -116,7 +115,7 @@ func newHTTPPoll(a remoteHTTPArguments) (httpPoll, error) {
 	return httpPoll{args: a, client: client}, nil
 }
 
-// Update makes the next poll the one for a, at once.
+// Update triggers an immediate poll with the new arguments.
 func (r *remoteHTTP) Update(a remoteHTTPArguments) error {
 	p, err := newHTTPPoll(a)
 	if err != nil {
@@ -135,7 +134,7 @@ func (r *remoteHTTP) Run(ctx context.Context) error {
 	return nil
 }
 
-// pollUntilChanged asks until ctx is done or the arguments have changed.
+// pollUntilChanged polls until ctx is done or the arguments change.
 func (r *remoteHTTP) pollUntilChanged(ctx context.Context, p httpPoll, changed <-chan struct{}) {
 	defer p.client.CloseIdleConnections()
 	runPeriodically(ctx, changed, p.args.PollFrequency, func() {
@@ -145,8 +144,8 @@ func (r *remoteHTTP) pollUntilChanged(ctx context.Context, p httpPoll, changed <
 	})
 }
 
-// runPeriodically calls f at once and then every so often, until ctx is done or changed
-// is closed.
+// runPeriodically calls f immediately and then at each interval, until ctx is done or changed is
+// closed.
 func runPeriodically(ctx context.Context, changed <-chan struct{}, every time.Duration, f func()) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
@@ -162,7 +161,7 @@ func runPeriodically(ctx context.Context, changed <-chan struct{}, every time.Du
 	}
 }
 
-// pollOnce asks once and exports the answer.
+// pollOnce sends one request and exports the response body.
 func (r *remoteHTTP) pollOnce(ctx context.Context, p httpPoll) error {
 	ctx, cancel := context.WithTimeout(ctx, p.args.PollTimeout)
 	defer cancel()
@@ -181,9 +180,9 @@ func (r *remoteHTTP) pollOnce(ctx context.Context, p httpPoll) error {
 	return nil
 }
 
-// fetchBody returns the body of the answer to req, which must be 200, without the
-// white space around it: most servers end a text with a newline, which no token
-// or address may have.
+// fetchBody sends req and returns the response body. The status must be 200. Surrounding white
+// space is trimmed, because most servers append a newline, which is invalid in a token or an
+// address.
 func fetchBody(client *http.Client, req *http.Request) (string, error) {
 	resp, err := client.Do(req)
 	if err != nil {
@@ -197,10 +196,10 @@ func fetchBody(client *http.Client, req *http.Request) (string, error) {
 	case err != nil:
 		return "", err
 	case len(body) > maxRemoteBytes:
-		return "", fmt.Errorf("answer is longer than %d bytes", maxRemoteBytes)
+		return "", fmt.Errorf("response is longer than %d bytes", maxRemoteBytes)
 	}
 	return strings.TrimSpace(local.Text(body)), nil
 }
 
-// Health tells how the last poll went.
+// Health reports the outcome of the last poll.
 func (r *remoteHTTP) Health() component.Health { return r.out.Health() }

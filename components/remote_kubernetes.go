@@ -35,7 +35,7 @@ func (a *remoteKubernetesArguments) SetToDefault() {
 	a.Client.SetToDefault()
 }
 
-// Validate reports everything that is wrong, joined.
+// Validate returns all argument errors, joined.
 func (a *remoteKubernetesArguments) Validate() error {
 	errs := []error{
 		positive("poll_frequency", a.PollFrequency),
@@ -58,7 +58,7 @@ type kubernetesObject struct {
 	get      func(context.Context, kubernetes.Interface, remoteKubernetesArguments) (map[string]alloytypes.OptionalSecret, error)
 }
 
-// kubernetesSecret has entries that are never shown.
+// kubernetesSecret reads a Secret. Its entries are exported as secrets.
 func kubernetesSecret() kubernetesObject {
 	return kubernetesObject{"secrets", func(ctx context.Context, c kubernetes.Interface, a remoteKubernetesArguments) (map[string]alloytypes.OptionalSecret, error) {
 		s, err := c.CoreV1().Secrets(a.Namespace).Get(ctx, a.Name, metav1.GetOptions{})
@@ -73,8 +73,8 @@ func kubernetesSecret() kubernetesObject {
 	}}
 }
 
-// kubernetesConfigMap has entries that anybody may see; those that are not text
-// are left out.
+// kubernetesConfigMap reads a ConfigMap. Its entries are not secret, and binary entries are
+// omitted.
 func kubernetesConfigMap() kubernetesObject {
 	return kubernetesObject{"configmaps", func(ctx context.Context, c kubernetes.Interface, a remoteKubernetesArguments) (map[string]alloytypes.OptionalSecret, error) {
 		m, err := c.CoreV1().ConfigMaps(a.Namespace).Get(ctx, a.Name, metav1.GetOptions{})
@@ -89,9 +89,8 @@ func kubernetesConfigMap() kubernetesObject {
 	}}
 }
 
-// A remoteKubernetes exports the entries of an object, and again when they
-// change. Until the first answer it exports nothing, and what refers to the
-// entries waits for it; while there is no other answer the last ones stand.
+// A remoteKubernetes polls an object and exports its entries whenever they change. Dependent
+// components wait for the first successful poll. After a failure the last entries remain exported.
 type remoteKubernetes struct {
 	log    *slog.Logger
 	object kubernetesObject
@@ -99,14 +98,13 @@ type remoteKubernetes struct {
 	out    outlet[kubernetesExport]
 }
 
-// A kubernetesPoll is what is asked, and who asks.
+// A kubernetesPoll holds the arguments and the client built from them.
 type kubernetesPoll struct {
 	args   remoteKubernetesArguments
 	client kubernetes.Interface
 }
 
-// newRemoteKubernetes returns the build function for a kind of object. What it
-// builds asks nothing before it runs.
+// newRemoteKubernetes returns the build function for a kind of object. Polling starts with Run.
 func newRemoteKubernetes(object kubernetesObject) func(component.Env, remoteKubernetesArguments) (component.Instance[remoteKubernetesArguments], error) {
 	return func(env component.Env, a remoteKubernetesArguments) (component.Instance[remoteKubernetesArguments], error) {
 		c, err := kube.New(a.Client.Kube())
@@ -119,12 +117,12 @@ func newRemoteKubernetes(object kubernetesObject) func(component.Env, remoteKube
 			poll:   cell.New(kubernetesPoll{a, c}),
 			out:    outlet[kubernetesExport]{export: env.Export},
 		}
-		r.out.Fail(errors.New("no answer yet"))
+		r.out.Fail(errors.New("no response yet"))
 		return r, nil
 	}
 }
 
-// Update makes the next poll the one for a, at once.
+// Update triggers an immediate poll with the new arguments.
 func (r *remoteKubernetes) Update(a remoteKubernetesArguments) error {
 	c, err := kube.New(a.Client.Kube())
 	if err != nil {
@@ -143,7 +141,7 @@ func (r *remoteKubernetes) Run(ctx context.Context) error {
 	return nil
 }
 
-// pollUntilChanged asks until ctx is done or the arguments have changed.
+// pollUntilChanged polls until ctx is done or the arguments change.
 func (r *remoteKubernetes) pollUntilChanged(ctx context.Context, p kubernetesPoll, changed <-chan struct{}) {
 	runPeriodically(ctx, changed, p.args.PollFrequency, func() {
 		if err := r.pollOnce(ctx, p); err != nil && ctx.Err() == nil && r.out.Fail(err) {
@@ -152,7 +150,7 @@ func (r *remoteKubernetes) pollUntilChanged(ctx context.Context, p kubernetesPol
 	})
 }
 
-// pollOnce asks once and exports the answer.
+// pollOnce fetches the object and exports its entries.
 func (r *remoteKubernetes) pollOnce(ctx context.Context, p kubernetesPoll) error {
 	ctx, cancel := context.WithTimeout(ctx, p.args.PollTimeout)
 	defer cancel()
@@ -165,5 +163,5 @@ func (r *remoteKubernetes) pollOnce(ctx context.Context, p kubernetesPoll) error
 	return nil
 }
 
-// Health tells how the last poll went.
+// Health reports the outcome of the last poll.
 func (r *remoteKubernetes) Health() component.Health { return r.out.Health() }

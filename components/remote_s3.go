@@ -34,8 +34,8 @@ type s3Arguments struct {
 	Client        s3Client      `alloy:"client,block,optional"`
 }
 
-// s3Client says who asks which server. What is not given comes from the AWS settings of
-// the environment, the user or the machine.
+// s3Client selects the server and the credentials. Omitted values come from the AWS settings of the
+// environment, the user or the machine.
 type s3Client struct {
 	Key           string            `alloy:"key,attr,optional"`
 	Secret        alloytypes.Secret `alloy:"secret,attr,optional"`
@@ -43,13 +43,13 @@ type s3Client struct {
 	DisableSSL    bool              `alloy:"disable_ssl,attr,optional"`                   // trust any certificate
 	PathStyle     bool              `alloy:"use_path_style,attr,optional"`                // HOST/BUCKET/KEY instead of BUCKET.HOST/KEY
 	Region        string            `alloy:"region,attr,optional"`
-	SigningRegion string            `alloy:"signing_region,attr,optional"` // if it differs
+	SigningRegion string            `alloy:"signing_region,attr,optional"` // empty: Region
 }
 
 // SetToDefault sets the documented defaults.
 func (a *s3Arguments) SetToDefault() { *a = s3Arguments{PollFrequency: 10 * time.Minute} }
 
-// Validate reports everything that is wrong, joined.
+// Validate returns all argument errors, joined.
 func (a *s3Arguments) Validate() error {
 	errs := []error{positive("poll_frequency", a.PollFrequency)}
 	if bucket, key := a.splitPath(); bucket == "" || key == "" {
@@ -61,7 +61,7 @@ func (a *s3Arguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// splitPath returns what path names; empty if it is no such path.
+// splitPath returns the bucket and key in Path, or empty strings if it is not an S3 path.
 func (a *s3Arguments) splitPath() (bucket, key string) {
 	rest, _ := strings.CutPrefix(a.Path, "s3://")
 	if rest == a.Path {
@@ -79,7 +79,7 @@ func (a *s3Arguments) objectURL(endpoint string) (string, error) {
 		return "", err
 	}
 	_, notIP := netip.ParseAddr(u.Hostname())
-	if a.Client.PathStyle || notIP == nil || strings.Contains(bucket, ".") { // no certificate has a name with two more dots
+	if a.Client.PathStyle || notIP == nil || strings.Contains(bucket, ".") { // a wildcard certificate does not match a bucket name with dots
 		u.Path += "/" + bucket
 	} else {
 		u.Host = bucket + "." + u.Host
@@ -89,8 +89,8 @@ func (a *s3Arguments) objectURL(endpoint string) (string, error) {
 	return u.String(), nil
 }
 
-// s3Escape escapes a path as S3 does when it checks a signature: everything but
-// letters, digits and a few others, which is more than a URL needs.
+// s3Escape escapes a path as S3 does when it checks a signature. Only unreserved characters and
+// slashes remain, which is stricter than URL escaping.
 func s3Escape(path string) string {
 	var out strings.Builder
 	for _, b := range []byte(path) {
@@ -103,15 +103,15 @@ func s3Escape(path string) string {
 	return out.String()
 }
 
-// A remoteS3 exports the content of an object, and again when it changes. Until the
-// first answer it exports nothing; while there is no other answer the last one stands.
+// A remoteS3 polls an object and exports its content whenever it changes. There is no export before
+// the first successful poll. After a failure the last content remains exported.
 type remoteS3 struct {
 	log  *slog.Logger
 	poll *cell.Cell[*s3Poll]
 	out  outlet[contentExport]
 }
 
-// An s3Poll is what is asked, who asks, and what is known.
+// An s3Poll holds the arguments, client and last ETag.
 type s3Poll struct {
 	args   s3Arguments
 	client *http.Client
@@ -141,18 +141,18 @@ func newS3HTTPClient(c s3Client, caFile string) (*http.Client, error) {
 	return client, nil
 }
 
-// newRemoteS3 asks nothing yet: Run does.
+// newRemoteS3 builds the component. Polling starts with Run.
 func newRemoteS3(env component.Env, a s3Arguments) (component.Instance[s3Arguments], error) {
 	p, err := newS3Poll(a)
 	if err != nil {
 		return nil, err
 	}
 	r := &remoteS3{log: env.Log, poll: cell.New(p), out: outlet[contentExport]{export: env.Export}}
-	r.out.Fail(errors.New("no answer yet"))
+	r.out.Fail(errors.New("no response yet"))
 	return r, nil
 }
 
-// Update asks by the new arguments at once.
+// Update triggers an immediate poll with the new arguments.
 func (r *remoteS3) Update(a s3Arguments) error {
 	p, err := newS3Poll(a)
 	if err != nil {
@@ -171,7 +171,7 @@ func (r *remoteS3) Run(ctx context.Context) error {
 	return nil
 }
 
-// pollUntilChanged asks until ctx is done or the arguments have changed.
+// pollUntilChanged polls until ctx is done or the arguments change.
 func (r *remoteS3) pollUntilChanged(ctx context.Context, p *s3Poll, changed <-chan struct{}) {
 	defer func() { p.client.CloseIdleConnections() }() // the first request replaces the client
 	runPeriodically(ctx, changed, p.args.PollFrequency, func() {
@@ -181,7 +181,7 @@ func (r *remoteS3) pollUntilChanged(ctx context.Context, p *s3Poll, changed <-ch
 	})
 }
 
-// pollOnce asks once and exports the answer, if the object has changed.
+// pollOnce fetches and exports the object if it has changed.
 func (r *remoteS3) pollOnce(ctx context.Context, p *s3Poll) error {
 	req, err := p.newRequest(ctx)
 	if err != nil {
@@ -209,7 +209,7 @@ func (r *remoteS3) pollOnce(ctx context.Context, p *s3Poll) error {
 	return nil
 }
 
-// parseS3Error says why the server refuses.
+// parseS3Error converts an error response to an error.
 func parseS3Error(status string, body []byte) error {
 	var details struct{ Code, Message string }
 	if xml.Unmarshal(body, &details) != nil || details.Code == "" {
@@ -262,5 +262,5 @@ func (p *s3Poll) newRequest(ctx context.Context) (*http.Request, error) {
 	return req, err
 }
 
-// Health tells how the last poll went.
+// Health reports the outcome of the last poll.
 func (r *remoteS3) Health() component.Health { return r.out.Health() }

@@ -15,7 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// A bucket is a server with one object, for who signs with the key "id" and "hush".
+// A bucket serves one object to clients that sign with the key "id" and the secret "hush".
 type bucket struct {
 	*httptest.Server
 	t *testing.T
@@ -39,7 +39,7 @@ func (b *bucket) set(text string) {
 	b.text = text
 }
 
-// signature returns what the client should have signed.
+// signature returns the expected Authorization header of r.
 func (b *bucket) signature(r *http.Request) string {
 	again, err := http.NewRequest(r.Method, "http://"+r.Host+r.URL.EscapedPath(), nil)
 	if err != nil {
@@ -135,7 +135,7 @@ func TestRemoteS3BuildsObjectURL(t *testing.T) {
 	f("s3://b/k", "eu-west-1", true, "https://s3.eu-west-1.amazonaws.com/b/k")
 	a := s3Arguments{Path: "s3://b/k", Client: s3Client{Endpoint: "http://127.0.0.1:9000"}}
 	if got, err := a.objectURL(a.Client.Endpoint); got != "http://127.0.0.1:9000/b/k" || err != nil {
-		t.Errorf("at an address without a name it is at %s (%v)", got, err)
+		t.Errorf("with an IP address as endpoint the URL is %s (%v)", got, err)
 	}
 	f("s3://b.c/k", "cn-north-1", false, "https://s3.cn-north-1.amazonaws.com.cn/b.c/k")
 }

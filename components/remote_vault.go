@@ -23,9 +23,8 @@ type vaultExport struct {
 	Data map[string]alloytypes.Secret `alloy:"data,attr"`
 }
 
-// A remoteVault exports a secret of Vault, and again when it reads another version.
-// Until the first answer it exports nothing, and what refers to the secret waits; while
-// Vault is away the last version stands.
+// A remoteVault exports a Vault secret whenever it changes. Dependent components wait for the first
+// successful read. While Vault is unavailable the last version remains exported.
 type remoteVault struct {
 	log  *slog.Logger
 	poll *cell.Cell[vaultPoll]
@@ -34,13 +33,13 @@ type remoteVault struct {
 	logins, reads, renewals prometheus.Counter
 }
 
-// A vaultPoll is what is read, and who asks.
+// A vaultPoll holds the arguments and the client built from them.
 type vaultPoll struct {
 	args   vaultArguments
 	client *vaultClient
 }
 
-// newRemoteVault asks nothing yet: Run does.
+// newRemoteVault builds the component. Requests start with Run.
 func newRemoteVault(env component.Env, a vaultArguments) (component.Instance[vaultArguments], error) {
 	c, err := newVaultClient(a)
 	if err != nil {
@@ -57,12 +56,12 @@ func newRemoteVault(env component.Env, a vaultArguments) (component.Instance[vau
 		reads:    counter("remote_vault_secret_reads_total", "Total number of times the secret was read from Vault."),
 		renewals: counter("remote_vault_auth_lease_renewal_total", "Total number of times the component renewed its authentication token lease."),
 	}
-	counter("remote_vault_secret_lease_renewal_total", "Total number of times the component renewed its secret token lease.") // KV has none
-	v.out.Fail(errors.New("no answer yet"))
+	counter("remote_vault_secret_lease_renewal_total", "Total number of times the component renewed its secret token lease.") // KV secrets have no lease
+	v.out.Fail(errors.New("no response yet"))
 	return v, nil
 }
 
-// Update reads by the new arguments at once.
+// Update triggers an immediate read with the new arguments.
 func (v *remoteVault) Update(a vaultArguments) error {
 	c, err := newVaultClient(a)
 	if err != nil {
@@ -81,7 +80,7 @@ func (v *remoteVault) Run(ctx context.Context) error {
 	return nil
 }
 
-// Pauses between attempts that fail: the first, and the longest.
+// Limits of the backoff between failed attempts.
 const (
 	minVaultBackoff = time.Second
 	maxVaultBackoff = time.Minute
@@ -118,19 +117,19 @@ func (v *remoteVault) pollUntilChanged(ctx context.Context, p vaultPoll, changed
 	}
 }
 
-// A vaultSession is a token, and when something is to be done. A zero time is never.
+// A vaultSession holds a token and the schedule of renewals and reads. A zero time means never.
 type vaultSession struct {
 	vaultPoll
 	token    vaultToken
 	renewAt  time.Time // when the token is to be renewed or replaced
 	rereadAt time.Time // when the secret is to be read
-	read     bool      // it has been read with this token
+	read     bool      // the secret has been read with this token
 
 	expiry  time.Time       // when the token's lease ends
 	renewal backoff.Backoff // between failed renewals
 }
 
-// nextDeadline returns when there is something to do.
+// nextDeadline returns the time of the next renewal or read.
 func (s *vaultSession) nextDeadline() time.Time {
 	if s.renewAt.IsZero() || !s.rereadAt.IsZero() && s.rereadAt.Before(s.renewAt) {
 		return s.rereadAt
@@ -138,10 +137,10 @@ func (s *vaultSession) nextDeadline() time.Time {
 	return s.renewAt
 }
 
-// isDue reports whether it is that time.
+// isDue reports whether at is set and has been reached.
 func isDue(at time.Time) bool { return !at.IsZero() && !time.Now().Before(at) }
 
-// setToken takes a token. It is extended after two thirds of its life.
+// setToken stores t and schedules its renewal after two thirds of its TTL.
 func (s *vaultSession) setToken(t vaultToken) {
 	s.token, s.renewAt, s.expiry = t, time.Time{}, time.Now().Add(t.Life)
 	s.renewal = backoff.Backoff{Min: minVaultBackoff, Max: maxVaultBackoff}
@@ -150,7 +149,7 @@ func (s *vaultSession) setToken(t vaultToken) {
 	}
 }
 
-// refreshSession does what is due: it logs in, renews the token, and reads.
+// refreshSession renews the token, logs in and reads the secret, each only if needed.
 func (v *remoteVault) refreshSession(ctx context.Context, s *vaultSession) error {
 	if s.token.Text != "" && isDue(s.renewAt) {
 		v.renewToken(ctx, s)
@@ -168,7 +167,7 @@ func (v *remoteVault) refreshSession(ctx context.Context, s *vaultSession) error
 		err := v.readSecret(ctx, s)
 		var rejection *vaultError
 		if err != nil && !fresh && errors.As(err, &rejection) && rejection.status == 403 {
-			s.token = vaultToken{} // revoked, perhaps
+			s.token = vaultToken{} // the token may have been revoked
 			continue
 		}
 		return err
@@ -237,7 +236,7 @@ func (v *remoteVault) readSecret(ctx context.Context, s *vaultSession) error {
 		}
 	}
 	if len(skipped) > 0 {
-		v.log.Warn("entries of the secret are left out: they are no text", "entries", skipped)
+		v.log.Warn("skipped entries of the secret that are not strings, numbers or booleans", "entries", skipped)
 	}
 	s.read, s.rereadAt = true, time.Time{}
 	if s.args.Reread > 0 {
@@ -247,5 +246,5 @@ func (v *remoteVault) readSecret(ctx context.Context, s *vaultSession) error {
 	return nil
 }
 
-// Health tells how the last attempt went.
+// Health reports the outcome of the last attempt.
 func (v *remoteVault) Health() component.Health { return v.out.Health() }

@@ -32,7 +32,7 @@ type vaultArguments struct {
 type vaultOptions struct {
 	MinWait time.Duration `alloy:"min_retry_wait,attr,optional"`
 	MaxWait time.Duration `alloy:"max_retry_wait,attr,optional"`
-	Retries int           `alloy:"max_retries,attr,optional"` // of answers 5xx
+	Retries int           `alloy:"max_retries,attr,optional"` // after 5xx responses and network errors
 	Timeout time.Duration `alloy:"timeout,attr,optional"`     // of one request
 }
 
@@ -49,7 +49,7 @@ type vaultAppRole struct {
 
 type vaultKubernetes struct {
 	Role  string `alloy:"role,attr"`
-	File  string `alloy:"service_account_file,attr,optional"` // "": that of the pod
+	File  string `alloy:"service_account_file,attr,optional"` // empty: the pod's token file
 	Mount string `alloy:"mount_path,attr,optional"`
 }
 
@@ -122,7 +122,7 @@ func (a *vaultAzure) SetToDefault() { a.Mount = "azure" }
 // SetToDefault sets the documented defaults.
 func (a *vaultGCP) SetToDefault() { a.Mount = "gcp" }
 
-// Validate reports everything that is wrong, joined.
+// Validate returns all argument errors, joined.
 func (a *vaultArguments) Validate() error {
 	var errs []error
 	if mount, secret := a.secretPath(); mount == "" || secret == "" {
@@ -146,7 +146,7 @@ func (a *vaultArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// Validate reports everything that is wrong, joined.
+// Validate returns all argument errors, joined.
 func (o *vaultOptions) Validate() error {
 	errs := []error{positive("timeout", o.Timeout)}
 	if o.MinWait < 0 || o.MaxWait < o.MinWait {
@@ -158,7 +158,7 @@ func (o *vaultOptions) Validate() error {
 	return errors.Join(errs...)
 }
 
-// secretPath returns where the secret is.
+// secretPath returns the mount and the name of the secret.
 func (a *vaultArguments) secretPath() (mount, secret string) {
 	if a.Key != "" {
 		return strings.Trim(a.Path, "/"), strings.Trim(a.Key, "/")

@@ -21,7 +21,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/vaultlogin"
 )
 
-// A vaultClient asks the HTTP API of Vault.
+// A vaultClient is a client of Vault's HTTP API.
 type vaultClient struct {
 	http      *http.Client
 	server    string
@@ -31,8 +31,8 @@ type vaultClient struct {
 	unwrapped string // secret ID of a wrapping token, which can be used once
 }
 
-// newVaultClient reports files that cannot be used. There are no arguments for TLS:
-// where Vault's own client takes it from the environment, so does this one.
+// newVaultClient returns an error if a TLS file is unusable. Like Vault's own client, it reads the
+// TLS settings from the environment.
 func newVaultClient(a vaultArguments) (*vaultClient, error) {
 	insecure, _ := strconv.ParseBool(os.Getenv("VAULT_SKIP_VERIFY"))
 	client, err := config.NewClientFromConfig(config.HTTPClientConfig{
@@ -52,10 +52,10 @@ func newVaultClient(a vaultArguments) (*vaultClient, error) {
 	}, nil
 }
 
-// A vaultToken is what a login gives.
+// A vaultToken is the result of a login.
 type vaultToken struct {
 	Text      string
-	Life      time.Duration // from when it was given; 0: no end
+	Life      time.Duration // from the time of issue; 0: no expiry
 	Renewable bool
 }
 
@@ -63,11 +63,11 @@ type vaultToken struct {
 type vaultRequest struct {
 	path      string // below /v1/
 	token     string
-	namespace string // "": that of the client
+	namespace string // empty: the client's namespace
 	body      any
 }
 
-// A vaultResponse is what is used of the one form that all answers have.
+// A vaultResponse holds the fields that divvy uses of Vault's common response format.
 type vaultResponse struct {
 	Auth *struct {
 		Token     string `json:"client_token"`
@@ -81,18 +81,18 @@ type vaultResponse struct {
 // token returns the token that a login or a renewal gave.
 func (a vaultResponse) token() (vaultToken, error) {
 	if a.Auth == nil || a.Auth.Token == "" {
-		return vaultToken{}, errors.New("the answer has no token")
+		return vaultToken{}, errors.New("the response has no token")
 	}
 	return vaultToken{Text: a.Auth.Token, Life: time.Duration(a.Auth.Life) * time.Second, Renewable: a.Auth.Renewable}, nil
 }
 
-// A vaultError is an answer that is no success.
+// A vaultError is an unsuccessful response.
 type vaultError struct {
 	status int
 	text   []string
 }
 
-// Error has what Vault says, which does not repeat secrets.
+// Error includes Vault's error messages, which contain no secrets.
 func (e *vaultError) Error() string {
 	text := fmt.Sprintf("Vault answered %d %s", e.status, http.StatusText(e.status))
 	if len(e.text) > 0 {
@@ -101,7 +101,8 @@ func (e *vaultError) Error() string {
 	return text
 }
 
-// sendWithRetries asks, and again after errors of the server.
+// sendWithRetries sends r and retries after failures, except for rejections with a status below
+// 500.
 func (c *vaultClient) sendWithRetries(ctx context.Context, r vaultRequest) (vaultResponse, error) {
 	for try := 0; ; try++ {
 		response, err := c.sendRequest(ctx, r)
@@ -115,7 +116,7 @@ func (c *vaultClient) sendWithRetries(ctx context.Context, r vaultRequest) (vaul
 	}
 }
 
-// sendRequest asks once.
+// sendRequest makes a single attempt.
 func (c *vaultClient) sendRequest(ctx context.Context, r vaultRequest) (vaultResponse, error) {
 	method, body := http.MethodGet, []byte(nil)
 	if r.body != nil {
@@ -130,7 +131,7 @@ func (c *vaultClient) sendRequest(ctx context.Context, r vaultRequest) (vaultRes
 	if err != nil {
 		return vaultResponse{}, err
 	}
-	req.Header.Set("X-Vault-Request", "true") // which Vault Agent may demand
+	req.Header.Set("X-Vault-Request", "true") // Vault Agent may require this header
 	if r.token != "" {
 		req.Header.Set("X-Vault-Token", r.token)
 	}
@@ -150,12 +151,12 @@ func (c *vaultClient) sendRequest(ctx context.Context, r vaultRequest) (vaultRes
 	case resp.StatusCode >= 300:
 		return response, &vaultError{resp.StatusCode, response.Errors}
 	case err != nil && !errors.Is(err, io.EOF):
-		return response, fmt.Errorf("read the answer: %w", err)
+		return response, fmt.Errorf("read the response: %w", err)
 	}
 	return response, nil
 }
 
-// login returns a token by the auth block that is given.
+// login obtains a token with the configured auth method.
 func (c *vaultClient) login(ctx context.Context, a vaultArguments) (vaultToken, error) {
 	var r vaultRequest
 	switch {
@@ -196,7 +197,8 @@ func (c *vaultClient) login(ctx context.Context, a vaultArguments) (vaultToken, 
 	return response.token()
 }
 
-// lookUpToken asks how long a token lives. One that may not ask is taken as it is.
+// lookUpToken fetches the TTL of a token. A token without permission for the lookup is assumed not
+// to expire.
 func (c *vaultClient) lookUpToken(ctx context.Context, text string) (vaultToken, error) {
 	response, err := c.sendWithRetries(ctx, vaultRequest{path: "auth/token/lookup-self", token: text})
 	var rejection *vaultError
@@ -235,7 +237,7 @@ func (c *vaultClient) appRoleSecret(ctx context.Context, a vaultAppRole) (string
 	return secret, nil
 }
 
-// renewToken returns t with a longer life.
+// renewToken extends the lease of t.
 func (c *vaultClient) renewToken(ctx context.Context, t vaultToken) (vaultToken, error) {
 	if !t.Renewable {
 		return t, errors.New("the token cannot be renewed")
@@ -245,7 +247,7 @@ func (c *vaultClient) renewToken(ctx context.Context, t vaultToken) (vaultToken,
 		return t, err
 	}
 	renewed, err := response.token()
-	if err == nil && renewed.Life < t.Life/2 { // it comes to its last end
+	if err == nil && renewed.Life < t.Life/2 { // the token is near its maximum TTL
 		renewed.Renewable = false
 	}
 	return renewed, err
@@ -260,7 +262,7 @@ func (c *vaultClient) readSecret(ctx context.Context, t vaultToken, a vaultArgum
 	}
 	entries, ok := response.Data["data"].(map[string]any)
 	if !ok {
-		return nil, fmt.Errorf("%s/%s has no data: it is deleted, or %s is no KV engine of version 2", mount, name, mount)
+		return nil, fmt.Errorf("%s/%s has no data: it is deleted, or %s is not a KV version 2 engine", mount, name, mount)
 	}
 	return entries, nil
 }

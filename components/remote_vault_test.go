@@ -18,8 +18,8 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// A fakeVault answers as Vault's API documentation says. A login gives the token "t1", then
-// "t2" and so on; only the last one is good.
+// A fakeVault follows Vault's API documentation. Logins return the tokens "t1", "t2" and so on;
+// only the latest is valid.
 type fakeVault struct {
 	*httptest.Server
 

@@ -22,7 +22,7 @@ func kindOf(t *testing.T, name string) component.Kind {
 	return component.Kind{}
 }
 
-// What cannot work is refused, with the reason and the remedy.
+// Each error gives the reason and the remedy.
 func TestInvalidArgumentsAreRejected(t *testing.T) {
 	f := func(kind, body, want string) {
 		t.Helper()
@@ -52,7 +52,7 @@ func TestInvalidArgumentsAreRejected(t *testing.T) {
 	f("local.file", "filename = \"x\"\npoll_frequency = \"0s\"", "greater than 0")
 
 	f("remote.http", "url = \"http://x\"\nheaders = {\"X-Key\" = \"a\\nb\"}", `headers > "X-Key" has a line break`)
-	f("remote.http", "url = \"http://x\"\nmethod = \"G E T\"", "no HTTP method")
+	f("remote.http", "url = \"http://x\"\nmethod = \"G E T\"", "not a valid HTTP method")
 	f("remote.http", "url = \"http://x\"\npoll_frequency = \"5s\"", "poll_timeout 10s must be less than poll_frequency 5s")
 	f("remote.http", "url = \"http://x\"\nclient {\n bearer_token = \"a\"\n bearer_token_file = \"b\"\n}", "at most one of")
 
@@ -81,7 +81,7 @@ func TestInvalidArgumentsAreRejected(t *testing.T) {
 	f("prometheus.receive_http", h2(`max_upload_buffer_per_connection = 5`), "max_upload_buffer_per_connection must be 0 or from")
 }
 
-// The authorities of clients may be given under the name in Alloy's documentation.
+// The client CA may also be given under the name in Alloy's documentation.
 func TestClientAuthoritiesHaveTwoNames(t *testing.T) {
 	for _, name := range []string{"client_ca_pem", "client_ca"} {
 		var a receiveArguments
@@ -92,7 +92,7 @@ func TestClientAuthoritiesHaveTwoNames(t *testing.T) {
 	}
 }
 
-// Secrets do not decode into what is shown.
+// A secret cannot be assigned to a plain string argument.
 func TestSecretsStaySecret(t *testing.T) {
 	var a fileSDArguments
 	err := evaluate(t, `files = [secret]`, &a, map[string]any{"secret": secretText})
