@@ -13,8 +13,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// pageOf is an exposition of these series with values at random.
-func pageOf(series []string, media string, r *rand.Rand) string {
+// formatPage is an exposition of these series with values at random.
+func formatPage(series []string, media string, r *rand.Rand) string {
 	var b strings.Builder
 	for i, s := range series {
 		if i%7 == 0 {
@@ -37,11 +37,11 @@ func seriesTexts(n int) []string {
 	return list
 }
 
-// expected is what a walk without memory appends for body, and the ends of the
+// scrapeUncached is what a walk without memory appends for body, and the ends of the
 // series that are gone.
-func expected(body, media string, ended ...string) []string {
+func scrapeUncached(body, media string, ended ...string) []string {
 	r := newRecorder()
-	lines, _ := walked(newTestWalk(plain(), r), r, body, media)
+	lines, _ := scrapeAndCommit(newTestWalk(defaultRules(), r), r, body, media)
 	for _, s := range ended {
 		name, label, _ := strings.Cut(strings.TrimSuffix(s, "}"), "{")
 		k, v, _ := strings.Cut(label, "=")
@@ -58,11 +58,11 @@ func TestCollisionIsFoundWithinARound(t *testing.T) {
 	f := func(media string, every, at int) {
 		t.Helper()
 		r, sink := rand.New(rand.NewPCG(uint64(at), 1)), newRecorder()
-		w := newTestWalk(plain(), sink)
+		w := newTestWalk(defaultRules(), sink)
 		w.every = every
 		series := seriesTexts(40)
 		for range 3 {
-			if _, live := walked(w, sink, pageOf(series, media, r), media); len(live) != len(series) || w.damaged != 0 {
+			if _, live := scrapeAndCommit(w, sink, formatPage(series, media, r), media); len(live) != len(series) || w.damaged != 0 {
 				t.Fatalf("%d series, %d wrong", len(live), w.damaged)
 			}
 		}
@@ -71,17 +71,17 @@ func TestCollisionIsFoundWithinARound(t *testing.T) {
 		for i := range w.memory.entries {
 			// The new text shall have the old one's hash.
 			e := &w.memory.entries[i]
-			if e.hash == w.hash([]byte(before)) {
-				e.hash = w.hash([]byte(series[at]))
-				e.check = e.seal()
+			if e.hash == w.hashText([]byte(before)) {
+				e.hash = w.hashText([]byte(series[at]))
+				e.checksum = e.computeChecksum()
 			}
 		}
 		for n := 1; ; n++ {
-			body := pageOf(series, media, r)
-			got, _ := walked(w, sink, body, media)
+			body := formatPage(series, media, r)
+			got, _ := scrapeAndCommit(w, sink, body, media)
 			slices.Sort(got)
 			if w.damaged > 0 {
-				if diff := cmp.Diff(expected(body, media, before), got); diff != "" {
+				if diff := cmp.Diff(scrapeUncached(body, media, before), got); diff != "" {
 					t.Errorf("scrape %d finds it and appends (-want +got):\n%s", n, diff)
 				}
 				break
@@ -90,9 +90,9 @@ func TestCollisionIsFoundWithinARound(t *testing.T) {
 				t.Fatalf("not found after %d scrapes", n)
 			}
 		}
-		checkSound(t, w, sink, pageOf(series, media, r), media)
-		if len(sink.held()) != 0 {
-			t.Errorf("held: %v", sink.held())
+		checkNextScrape(t, w, sink, formatPage(series, media, r), media)
+		if len(sink.heldSeries()) != 0 {
+			t.Errorf("held: %v", sink.heldSeries())
 		}
 	}
 	for at := range 40 {
@@ -103,12 +103,12 @@ func TestCollisionIsFoundWithinARound(t *testing.T) {
 	}
 }
 
-// checkSound makes one more scrape and gives the memory up.
-func checkSound(t *testing.T, w *testWalk, sink *recorder, body, media string) {
+// checkNextScrape makes one more scrape and gives the memory up.
+func checkNextScrape(t *testing.T, w *testWalk, sink *recorder, body, media string) {
 	t.Helper()
-	got, _ := walked(w, sink, body, media)
+	got, _ := scrapeAndCommit(w, sink, body, media)
 	slices.Sort(got)
-	if diff := cmp.Diff(expected(body, media), got); diff != "" || w.damaged != 0 || len(sink.faults) > 0 {
+	if diff := cmp.Diff(scrapeUncached(body, media), got); diff != "" || w.damaged != 0 || len(sink.faults) > 0 {
 		t.Errorf("later: %d wrong, faults %v, (-want +got):\n%s", w.damaged, sink.faults, diff)
 	}
 	w.memory.Forget()
@@ -117,20 +117,20 @@ func checkSound(t *testing.T, w *testWalk, sink *recorder, body, media string) {
 // A hash of no bits makes all texts of one length equal, and lines that move are
 // taken for others; the audit finds that out, here of as many lines as there are,
 // within a round, even where the confusion makes scrapes fail before it.
-func TestHashOfNoBitsIsFoundOut(t *testing.T) {
+func TestAuditDetectsCollisionsOfConstantHash(t *testing.T) {
 	for _, media := range []string{mediaText, mediaOpenMetrics} {
 		r, sink := rand.New(rand.NewPCG(3, 1)), newRecorder()
-		w := newTestWalk(plain(), sink)
+		w := newTestWalk(defaultRules(), sink)
 		w.every, w.mask = 1, 0
 		series := seriesTexts(40)
 		for round := range 50 {
 			series = append(series[1:], fmt.Sprintf("new{k=\"%02d\"}", round))
 			for n := 1; ; n++ {
-				body := pageOf(series, media, r)
-				got, _ := walked(w, sink, body, media)
+				body := formatPage(series, media, r)
+				got, _ := scrapeAndCommit(w, sink, body, media)
 				got = slices.DeleteFunc(got, func(l string) bool { return strings.HasSuffix(l, " stale") })
 				slices.Sort(got)
-				diff := cmp.Diff(expected(body, media), got)
+				diff := cmp.Diff(scrapeUncached(body, media), got)
 				if diff == "" {
 					break
 				}
@@ -144,25 +144,25 @@ func TestHashOfNoBitsIsFoundOut(t *testing.T) {
 
 // Whatever happens to an entry, it is noticed by the next scrape, which appends
 // what is right all the same.
-func TestTornEntryIsNotUsed(t *testing.T) {
-	tear := []func(e, other *entry, r *rand.Rand){
+func TestCorruptEntryIsNotUsed(t *testing.T) {
+	corruptions := []func(e, other *entry, r *rand.Rand){
 		func(e, _ *entry, r *rand.Rand) { e.hash ^= 1 << r.IntN(64) },
 		func(e, _ *entry, r *rand.Rand) { e.handle ^= 1 << r.IntN(64) },
 		func(e, _ *entry, r *rand.Rand) { e.size ^= 1 << r.IntN(32) },
 		func(e, _ *entry, r *rand.Rand) { e.flags ^= 1 << r.IntN(8) },
-		func(e, _ *entry, r *rand.Rand) { e.check ^= 1 << r.IntN(16) },
+		func(e, _ *entry, r *rand.Rand) { e.checksum ^= 1 << r.IntN(16) },
 		func(e, other *entry, _ *rand.Rand) { e.handle, other.handle = other.handle, e.handle },
 		func(e, _ *entry, _ *rand.Rand) { *e = entry{} },
 	}
 	r, missed := rand.New(rand.NewPCG(5, 1)), 0
 	for round := range 40 {
-		for i, f := range tear {
+		for i, f := range corruptions {
 			media := []string{mediaText, mediaOpenMetrics}[round%2]
 			sink := newRecorder()
-			w := newTestWalk(plain(), sink)
+			w := newTestWalk(defaultRules(), sink)
 			w.every = math.MaxInt
 			series := seriesTexts(40)
-			walked(w, sink, pageOf(series, media, r), media)
+			scrapeAndCommit(w, sink, formatPage(series, media, r), media)
 			list := w.memory.entries
 			one, other := &list[r.IntN(len(list))], &list[r.IntN(len(list))]
 			was, otherWas := *one, *other
@@ -170,34 +170,34 @@ func TestTornEntryIsNotUsed(t *testing.T) {
 			if *one == was {
 				continue // a swap with itself, or of two lines without a series
 			}
-			if one.intact() || *other != otherWas && other.intact() {
+			if one.isIntact() || *other != otherWas && other.isIntact() {
 				if missed++; missed > 1 { // once is one time in 200
 					t.Errorf("tear %d is not noticed", i)
 				}
 				continue
 			}
-			body := pageOf(series, media, r)
-			got, _ := walked(w, sink, body, media)
+			body := formatPage(series, media, r)
+			got, _ := scrapeAndCommit(w, sink, body, media)
 			slices.Sort(got)
-			if diff := cmp.Diff(expected(body, media), got); diff != "" || w.damaged == 0 {
+			if diff := cmp.Diff(scrapeUncached(body, media), got); diff != "" || w.damaged == 0 {
 				t.Errorf("tear %d: %d noticed, (-want +got):\n%s", i, w.damaged, diff)
 			}
-			checkSound(t, w, sink, pageOf(series, media, r), media)
+			checkNextScrape(t, w, sink, formatPage(series, media, r), media)
 		}
 	}
 }
 
 // The seal covers every bit of an entry, and all of them at once: of 2,000 changes
 // 0.03 go unnoticed on average.
-func TestSealCoversEveryBit(t *testing.T) {
+func TestChecksumCoversEveryBit(t *testing.T) {
 	r := rand.New(rand.NewPCG(8, 1))
 	f := func(name string, change func(e *entry)) {
 		t.Helper()
 		missed := 0
 		for range 2000 {
 			e := entry{hash: r.Uint64(), handle: telemetry.SinkID(3).Handle(r.IntN(1 << 20)), size: uint32(r.IntN(300)), flags: tracked}
-			e.check = e.seal()
-			if change(&e); e.intact() {
+			e.checksum = e.computeChecksum()
+			if change(&e); e.isIntact() {
 				missed++
 			}
 		}
@@ -210,7 +210,7 @@ func TestSealCoversEveryBit(t *testing.T) {
 		f(fmt.Sprintf("bit %d of handle", i), func(e *entry) { e.handle ^= 1 << i })
 		f(fmt.Sprintf("bit %d of size", i%32), func(e *entry) { e.size ^= 1 << (i % 32) })
 		f(fmt.Sprintf("bit %d of flags", i%8), func(e *entry) { e.flags ^= 1 << (i % 8) })
-		f(fmt.Sprintf("bit %d of check", i%16), func(e *entry) { e.check ^= 1 << (i % 16) })
+		f(fmt.Sprintf("bit %d of check", i%16), func(e *entry) { e.checksum ^= 1 << (i % 16) })
 	}
 	f("another handle", func(e *entry) { e.handle += telemetry.Handle(1 + r.IntN(100)) })
 	f("zeros", func(e *entry) { *e = entry{} })
@@ -218,52 +218,52 @@ func TestSealCoversEveryBit(t *testing.T) {
 
 // A failed scrape marks what it can, and a target that moves away releases what
 // it can; neither touches another's series.
-func TestTornEntryIsNotReleased(t *testing.T) {
+func TestCorruptEntryIsNotReleased(t *testing.T) {
 	sink := newRecorder()
-	w := newTestWalk(plain(), sink)
-	walked(w, sink, "x 1\ny 2\nz 3\n", mediaText)
+	w := newTestWalk(defaultRules(), sink)
+	scrapeAndCommit(w, sink, "x 1\ny 2\nz 3\n", mediaText)
 	w.memory.entries[1].handle = sink.id.Handle(77)
-	got, _ := walked(w, sink, "{", mediaText)
+	got, _ := scrapeAndCommit(w, sink, "{", mediaText)
 	if want := []string{`{__name__="x", instance="a:80", job="j"} stale`, `{__name__="z", instance="a:80", job="j"} stale`}; !slices.Equal(got, want) {
 		t.Errorf("markers: %v", got)
 	}
 	w.memory.Forget()
-	if len(sink.faults) > 0 || len(sink.held()) != 1 {
-		t.Errorf("faults %v, held %v", sink.faults, sink.held())
+	if len(sink.faults) > 0 || len(sink.heldSeries()) != 1 {
+		t.Errorf("faults %v, held %v", sink.faults, sink.heldSeries())
 	}
 }
 
 // A scrape that finds the memory wrong and fails all the same does not replace
 // it, so the next one trusts nothing of it.
-func TestWrongMemoryIsNotTrustedAfterAFailure(t *testing.T) {
+func TestCorruptCacheIsNotUsedAfterFailedScrape(t *testing.T) {
 	for _, media := range []string{mediaText, mediaOpenMetrics} {
 		r, sink := rand.New(rand.NewPCG(9, 1)), newRecorder()
-		w := newTestWalk(plain(), sink)
+		w := newTestWalk(defaultRules(), sink)
 		w.every = 1
 		series := seriesTexts(40)
-		walked(w, sink, pageOf(series, media, r), media)
+		scrapeAndCommit(w, sink, formatPage(series, media, r), media)
 		one, other := &w.memory.entries[5], &w.memory.entries[6]
 		one.handle, other.handle = other.handle, one.handle
-		one.set(one.flags)
-		other.set(other.flags)
-		if walked(w, sink, pageOf(series, media, r)+"{", media); w.damaged == 0 {
+		one.setFlags(one.flags)
+		other.setFlags(other.flags)
+		if scrapeAndCommit(w, sink, formatPage(series, media, r)+"{", media); w.damaged == 0 {
 			t.Fatalf("%s: not found", media)
 		}
 		w.every = math.MaxInt
-		checkSound(t, w, sink, pageOf(series, media, r), media)
+		checkNextScrape(t, w, sink, formatPage(series, media, r), media)
 	}
 }
 
 // No false alarm: a body may end with or without a newline.
-func TestAuditHeedsMissingNewline(t *testing.T) {
+func TestAuditAcceptsMissingNewline(t *testing.T) {
 	f := func(media string, bodies ...string) {
 		t.Helper()
 		sink := newRecorder()
-		w := newTestWalk(plain(), sink)
+		w := newTestWalk(defaultRules(), sink)
 		w.every = 1
 		for i, body := range bodies {
-			got, _ := walked(w, sink, body, media)
-			if diff := cmp.Diff(expected(body, media), got); diff != "" || w.damaged != 0 {
+			got, _ := scrapeAndCommit(w, sink, body, media)
+			if diff := cmp.Diff(scrapeUncached(body, media), got); diff != "" || w.damaged != 0 {
 				t.Errorf("body %d: %d damaged, (-want +got):\n%s", i, w.damaged, diff)
 			}
 		}
@@ -273,16 +273,16 @@ func TestAuditHeedsMissingNewline(t *testing.T) {
 }
 
 // No false alarm: a sink whose rules change between two audits is no damage.
-func TestAuditHeedsNewRules(t *testing.T) {
+func TestAuditAcceptsRuleChange(t *testing.T) {
 	sink := newRecorder()
-	w := newTestWalk(plain(), sink)
+	w := newTestWalk(defaultRules(), sink)
 	w.every = 1
-	walked(w, sink, "x 1\ny 2\n", mediaText)
+	scrapeAndCommit(w, sink, "x 1\ny 2\n", mediaText)
 	w.t += 10_000
 	w.now = w.t
-	w.begin(w.t)
-	sink.change()
-	if err := w.read([]byte("x 1\ny 2\n"), mediaText); err != nil || w.damaged != 0 {
+	w.startScrape(w.t)
+	sink.changeRules()
+	if err := w.readPage([]byte("x 1\ny 2\n"), mediaText); err != nil || w.damaged != 0 {
 		t.Errorf("%v, %d damaged", err, w.damaged)
 	}
 }

@@ -51,8 +51,8 @@ func newTestWalk(rules Rules, sink telemetry.Sink) *testWalk {
 	return &testWalk{Walk: w}
 }
 
-// plain are the rules of Prometheus' defaults.
-func plain() Rules {
+// defaultRules are the rules of Prometheus' defaults.
+func defaultRules() Rules {
 	return Rules{DefaultType: mediaText, ValidationScheme: model.UTF8Validation, HonorTimestamps: true}
 }
 
@@ -60,8 +60,8 @@ func plain() Rules {
 func (w *testWalk) scrape(body []byte, contentType string) error {
 	w.t += 10_000
 	w.now = w.t
-	w.begin(w.t)
-	return w.read(body, contentType)
+	w.startScrape(w.t)
+	return w.readPage(body, contentType)
 }
 
 // textPage is an exposition of n series with values at random.
@@ -110,7 +110,7 @@ func BenchmarkWalk(b *testing.B) {
 	b.Run("known", func(b *testing.B) {
 		b.ReportAllocs()
 		began = processTime()
-		w := newTestWalk(plain(), &nullSink{})
+		w := newTestWalk(defaultRules(), &nullSink{})
 		for i := 0; b.Loop(); i++ {
 			if err := w.scrape(pages[i%len(pages)], "text/plain"); err != nil || w.Total != n {
 				b.Fatal(err, w.Total)
@@ -122,13 +122,13 @@ func BenchmarkWalk(b *testing.B) {
 	b.Run("tenth new", func(b *testing.B) {
 		b.ReportAllocs()
 		began = processTime()
-		w := newTestWalk(plain(), &nullSink{})
+		w := newTestWalk(defaultRules(), &nullSink{})
 		for i := 0; b.Loop(); i++ {
 			body := bytes.ReplaceAll(pages[i%len(pages)], []byte(`code="1`), fmt.Appendf(nil, `code="%d-1`, i))
 			if err := w.scrape(body, "text/plain"); err != nil {
 				b.Fatal(err)
 			}
-			w.finish()
+			w.finishPage()
 			w.commit(false)
 		}
 		perSample(b)
@@ -136,7 +136,7 @@ func BenchmarkWalk(b *testing.B) {
 	b.Run("openmetrics", func(b *testing.B) {
 		b.ReportAllocs()
 		began = processTime()
-		w := newTestWalk(plain(), &nullSink{})
+		w := newTestWalk(defaultRules(), &nullSink{})
 		om := make([][]byte, len(pages))
 		for i, p := range pages {
 			om[i] = append(bytes.ReplaceAll(p, []byte("_total counter"), []byte("_total gauge")), "# EOF\n"...)

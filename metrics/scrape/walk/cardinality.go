@@ -34,17 +34,17 @@ type cardinality struct {
 	cause         string
 }
 
-// An admission decides which new series one pass over a page may forward.
-type admission struct {
-	room      int // for further new series
+// A seriesLimiter decides which new series one pass over a page may forward.
+type seriesLimiter struct {
+	quota     int // for further new series
 	perMetric int // series of each metric that have room
 	extra     int // metrics that may have one more
 	admitted  int
-	newcomers map[string]*newcomers // by metric
+	byMetric  map[string]*newSeries // by metric
 }
 
-// The newcomers are the new series of one metric.
-type newcomers struct {
+// The newSeries are the new series of one metric.
+type newSeries struct {
 	count    int
 	examples []telemetry.Labels
 }
@@ -58,24 +58,24 @@ func (w *Walk) isOverLimit() bool { return int(w.memory.series) > w.findSeriesLi
 
 // admitSeries reports whether the series that is being learnt may be forwarded.
 func (w *Walk) admitSeries(lset telemetry.Labels) bool {
-	isKnown := w.former >= 0 && w.old[w.former].handle != telemetry.Dropped && !w.isOverLimit()
+	isKnown := w.replaced >= 0 && w.old[w.replaced].handle != telemetry.Dropped && !w.isOverLimit()
 	if isKnown || len(w.old) == 0 && w.rules.Limits.Series == 0 {
 		return true
 	}
-	a, name := &w.admission, lset.Get(model.MetricNameLabel)
-	if a.newcomers == nil {
-		a.newcomers = map[string]*newcomers{}
+	a, name := &w.limiter, lset.Get(model.MetricNameLabel)
+	if a.byMetric == nil {
+		a.byMetric = map[string]*newSeries{}
 	}
-	n := a.newcomers[name]
+	n := a.byMetric[name]
 	if n == nil {
-		n = &newcomers{}
-		a.newcomers[name] = n
+		n = &newSeries{}
+		a.byMetric[name] = n
 	}
 	if n.count++; len(n.examples) < maxExamples {
 		n.examples = append(n.examples, lset)
 	}
 	switch {
-	case a.admitted >= a.room, n.count-1 > a.perMetric, n.count > a.perMetric && a.extra == 0:
+	case a.admitted >= a.quota, n.count-1 > a.perMetric, n.count > a.perMetric && a.extra == 0:
 		return false
 	case n.count > a.perMetric:
 		a.extra--
@@ -84,38 +84,38 @@ func (w *Walk) admitSeries(lset telemetry.Labels) bool {
 	return true
 }
 
-// shareRoom reads the page again if new series compete for room. Small metrics get all their series,
+// applySeriesQuota reads the page again if new series compete for room. Small metrics get all their series,
 // so a target keeps them also when another node takes it over and knows none.
-func (w *Walk) shareRoom(body []byte, contentType string) error {
-	if w.Limited == 0 || w.Added >= w.findSeriesLimit() && w.admission.admitted == 0 {
+func (w *Walk) applySeriesQuota(body []byte, contentType string) error {
+	if w.Limited == 0 || w.Added >= w.findSeriesLimit() && w.limiter.admitted == 0 {
 		return nil
 	}
-	readAgain := func(a admission) error {
-		w.fresh, w.admission = true, a
-		w.relearn()
+	readAgain := func(a seriesLimiter) error {
+		w.resolveAll, w.limiter = true, a
+		w.restartUnfiltered()
 		return w.readFormat(body, contentType)
 	}
-	if err := readAgain(admission{}); err != nil { // it counts the known and the new series
+	if err := readAgain(seriesLimiter{}); err != nil { // it counts the known and the new series
 		return err
 	}
 	var demands []int
-	for _, n := range w.admission.newcomers {
+	for _, n := range w.limiter.byMetric {
 		demands = append(demands, n.count)
 	}
-	return readAgain(divideRoom(max(w.findSeriesLimit()-w.Added, 0), demands))
+	return readAgain(divideQuota(max(w.findSeriesLimit()-w.Added, 0), demands))
 }
 
-// divideRoom returns the admission that meets small demands and cuts the others equally.
-func divideRoom(room int, demands []int) admission {
+// divideQuota returns the admission that meets small demands and cuts the others equally.
+func divideQuota(quota int, demands []int) seriesLimiter {
 	slices.Sort(demands)
-	rest := room
+	rest := quota
 	for i, demand := range demands {
 		if open := len(demands) - i; demand > rest/open {
-			return admission{room: room, perMetric: rest / open, extra: rest % open}
+			return seriesLimiter{quota: quota, perMetric: rest / open, extra: rest % open}
 		}
 		rest -= demand
 	}
-	return admission{room: room, perMetric: room}
+	return seriesLimiter{quota: quota, perMetric: quota}
 }
 
 // commitCardinality remembers the size of a successful scrape, and describes an excess in r.
@@ -131,17 +131,17 @@ func (w *Walk) commitCardinality(r *Result) {
 		return
 	}
 	if c.cause == "" {
-		c.cause, c.baselineSince = describeNewcomers(w.admission.newcomers), w.now
+		c.cause, c.baselineSince = describeNewSeries(w.limiter.byMetric), w.now
 	}
 	r.GrowthCause = c.cause
 }
 
-// describeNewcomers names the metric with most new series, and its label with most values.
-func describeNewcomers(byMetric map[string]*newcomers) string {
+// describeNewSeries names the metric with most new series, and its label with most values.
+func describeNewSeries(byMetric map[string]*newSeries) string {
 	if len(byMetric) == 0 {
 		return ""
 	}
-	metric := findLargest(byMetric, func(n *newcomers) int { return n.count })
+	metric := findLargest(byMetric, func(n *newSeries) int { return n.count })
 	values := map[string]map[string]bool{"": {"": true}} // a label must have more values than this one
 	for _, lset := range byMetric[metric].examples {
 		lset.Range(func(l labels.Label) {

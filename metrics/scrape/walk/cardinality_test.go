@@ -26,7 +26,7 @@ type scraper struct {
 }
 
 func newScraper(sink telemetry.Sink, limit uint, contentType string) *scraper {
-	rules := plain()
+	rules := defaultRules()
 	rules.Limits.Series = limit
 	s := &scraper{New(maphash.MakeSeed()), Visit{
 		Rules: &rules, Memory: &Memory{}, Sink: sink, Time: time.Unix(1e9, 0), Page: fetch.Page{ContentType: contentType},
@@ -36,7 +36,7 @@ func newScraper(sink telemetry.Sink, limit uint, contentType string) *scraper {
 	return s
 }
 
-func (s *scraper) take(t *testing.T, page string) Result {
+func (s *scraper) scrapePage(t *testing.T, page string) Result {
 	t.Helper()
 	s.visit.Page.Body, s.visit.Time = []byte(page+"# EOF\n"), s.visit.Time.Add(time.Minute)
 	r := s.walk.Take(&s.visit)
@@ -61,7 +61,7 @@ func TestSeriesLimitKeepsKnownSeries(t *testing.T) {
 		f := func(page string, added, limited int, held ...string) {
 			t.Helper()
 			for range 2 { // the second scrape uses the memory
-				r, series := s.take(t, page), sink.Held()
+				r, series := s.scrapePage(t, page), sink.Held()
 				if r.Added != added || r.Limited != limited || len(series) != added+basicReports || limited > 0 && r.GrowthCause != "the label id of big" {
 					t.Errorf("%s: %+v, with %d series in the sink", contentType, r, len(series))
 				}
@@ -91,9 +91,9 @@ func TestSeriesLimitKeepsKnownSeries(t *testing.T) {
 func TestSuddenGrowthIsReportedForAnHour(t *testing.T) {
 	s, small := newScraper(&nullSink{}, 0, mediaText), formatSeries("small", 0, 61)
 	s.walk.every = auditEvery
-	s.take(t, small)
+	s.scrapePage(t, small)
 	for minute := range 63 {
-		r := s.take(t, small+formatSeries("big", 0, 5000))
+		r := s.scrapePage(t, small+formatSeries("big", 0, 5000))
 		if got := r.GrownFrom == 61 && r.GrowthCause == "the label id of big"; got != (minute <= 60) {
 			t.Fatalf("after %d minutes: %+v", minute, r)
 		}
@@ -128,7 +128,7 @@ func TestDroppedSamplesCountInEachComponent(t *testing.T) {
 		}
 	}
 	for range 2 {
-		if r := s.take(t, page); r.Forwarded != 103 || r.DroppedLater != 1014 || r.Dropped != 0 {
+		if r := s.scrapePage(t, page); r.Forwarded != 103 || r.DroppedLater != 1014 || r.Dropped != 0 {
 			t.Errorf("the result is %+v", r)
 		}
 	}
@@ -137,6 +137,6 @@ func TestDroppedSamplesCountInEachComponent(t *testing.T) {
 	f(right, "226-22 226-22 ")
 
 	rules.Update(relabel.Config{Rules: newDropRules("none", "a|e|scrape_.*"), Next: branches})
-	s.take(t, page)
+	s.scrapePage(t, page)
 	f(first, "3351-3012 1117-0 1117-1004 ")
 }

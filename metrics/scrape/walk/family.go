@@ -21,8 +21,8 @@ type family struct {
 	parsed *telemetry.Metadata
 }
 
-// passed notes a line of metadata of the text format.
-func (f *family) passed(kind flags, line []byte) {
+// observeLine notes a line of metadata of the text format.
+func (f *family) observeLine(kind entryFlags, line []byte) {
 	switch {
 	case kind&isType != 0:
 		f.typeLine, f.helpLast = line, false
@@ -40,8 +40,8 @@ func (f *family) passed(kind flags, line []byte) {
 	}
 }
 
-// metric returns the type that the last TYPE line gave.
-func (f *family) metric() model.MetricType {
+// metricType returns the type that the last TYPE line gave.
+func (f *family) metricType() model.MetricType {
 	if f.typeLine == nil {
 		return ""
 	}
@@ -52,14 +52,14 @@ func (f *family) metric() model.MetricType {
 	return l.Metric
 }
 
-// metadata returns what is known of the series called name, or nil.
-func (w *Walk) metadata(name string) *telemetry.Metadata {
+// findMetadata returns what is known of the series called name, or nil.
+func (w *Walk) findMetadata(name string) *telemetry.Metadata {
 	if !w.rules.HonorMetadata {
 		return nil
 	}
 	md := w.family.parsed
 	if md == nil {
-		md = w.family.fromLines()
+		md = w.family.parseLines()
 	}
 	if md.Family == "" || !exposition.InFamily(name, md.Family, md.Type) {
 		return nil
@@ -67,9 +67,9 @@ func (w *Walk) metadata(name string) *telemetry.Metadata {
 	return md
 }
 
-// fromLines reads the two lines of the text format. The later one names the
+// parseLines reads the two lines of the text format. The later one names the
 // family; the other one counts if it names the same.
-func (f *family) fromLines() *telemetry.Metadata {
+func (f *family) parseLines() *telemetry.Metadata {
 	var typ, help exposition.Line
 	if f.typeLine != nil && typ.Parse(f.typeLine) != nil || f.helpLine != nil && help.Parse(f.helpLine) != nil {
 		return &telemetry.Metadata{}

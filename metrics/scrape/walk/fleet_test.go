@@ -10,19 +10,19 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// pickySink is a nullSink that drops a part of the series.
-type pickySink struct{ nullSink }
+// droppingSink is a nullSink that drops a part of the series.
+type droppingSink struct{ nullSink }
 
-func (s *pickySink) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetry.Handle {
+func (s *droppingSink) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetry.Handle {
 	if lset.Hash()%100 < 29 {
 		return telemetry.Dropped
 	}
 	return s.nullSink.Resolve(lset, md)
 }
-func (s *pickySink) Flush(context.Context) error { return nil }
+func (s *droppingSink) Flush(context.Context) error { return nil }
 
-// shuffled is page with its lines in an order at random.
-func shuffled(page []byte, r *rand.Rand) []byte {
+// shuffleLines is page with its lines in an order at random.
+func shuffleLines(page []byte, r *rand.Rand) []byte {
 	lines := bytes.SplitAfter(page, []byte("\n"))
 	r.Shuffle(len(lines), func(i, j int) { lines[i], lines[j] = lines[j], lines[i] })
 	return bytes.Join(lines, nil)
@@ -35,7 +35,7 @@ func BenchmarkFleet(b *testing.B) {
 	fleet := testbed.NewFleet(testbed.FleetConfig{Targets: targets, Series: series - 1})
 	run := func(name string, every int, sink telemetry.Sink, change func(page []byte) []byte) {
 		b.Run(name, func(b *testing.B) {
-			w := newTestWalk(plain(), sink)
+			w := newTestWalk(defaultRules(), sink)
 			w.every = every
 			memories, pages := make([]Memory, targets), make([][]byte, targets)
 			visit := func(i int) {
@@ -61,7 +61,7 @@ func BenchmarkFleet(b *testing.B) {
 	run("known", auditEvery, &nullSink{}, same)
 	run("without audit", 1<<40, &nullSink{}, same)
 	run("all audited", 1, &nullSink{}, same)
-	run("dropped", auditEvery, &pickySink{}, same)
+	run("dropped", auditEvery, &droppingSink{}, same)
 }
 
 // BenchmarkShuffled is BenchmarkFleet for pages whose lines come in another
@@ -72,10 +72,10 @@ func BenchmarkShuffled(b *testing.B) {
 	var pages [10][20][]byte
 	for k := range pages {
 		for i := range pages[k] {
-			pages[k][i] = shuffled(fleet.Exposition(i, uint64(1+k)), r)
+			pages[k][i] = shuffleLines(fleet.Exposition(i, uint64(1+k)), r)
 		}
 	}
-	w := newTestWalk(plain(), &nullSink{})
+	w := newTestWalk(defaultRules(), &nullSink{})
 	var memories [20]Memory
 	began, n := processTime(), 0
 	for b.Loop() {

@@ -15,8 +15,8 @@ const (
 	mediaProtobuf    = "application/vnd.google.protobuf"
 )
 
-// usualTypes has the media of the content types that client libraries send, which saves their parsing.
-var usualTypes = func() map[string]string {
+// commonContentTypes has the media of the content types that client libraries send, which saves their parsing.
+var commonContentTypes = func() map[string]string {
 	types := map[string]string{}
 	for _, escaping := range []string{"", "; escaping=underscores", "; escaping=allow-utf-8", "; escaping=values"} {
 		types[mediaText+"; version=0.0.4"+escaping] = mediaText
@@ -27,10 +27,10 @@ var usualTypes = func() map[string]string {
 	return types
 }()
 
-// mediaOf returns the media type of a body: that of its content type if it is a
+// parseMediaType returns the media type of a body: that of its content type if it is a
 // known one, else the fallback, which may be empty.
-func mediaOf(contentType, fallback string) string {
-	if media, ok := usualTypes[contentType]; ok {
+func parseMediaType(contentType, fallback string) string {
+	if media, ok := commonContentTypes[contentType]; ok {
 		return media
 	}
 	media, _, err := mime.ParseMediaType(contentType)
@@ -40,33 +40,33 @@ func mediaOf(contentType, fallback string) string {
 	return fallback
 }
 
-// terminated returns body with a newline at its end.
-func terminated(body []byte) []byte {
+// withFinalNewline returns body with a newline at its end.
+func withFinalNewline(body []byte) []byte {
 	if body[len(body)-1] == '\n' {
 		return body
 	}
 	return append(body, '\n')
 }
 
-// read walks the body in the way that its format wants, and checks the limits
+// readPage walks the body in the way that its format wants, and checks the limits
 // on what it found.
-func (w *Walk) read(body []byte, contentType string) error {
+func (w *Walk) readPage(body []byte, contentType string) error {
 	if len(body) == 0 {
 		return nil
 	}
 	err := w.readFormat(body, contentType)
-	if errors.Is(err, errWrong) {
-		w.again()
+	if errors.Is(err, errCorruptCache) {
+		w.startPass()
 		err = w.readFormat(body, contentType)
 	}
 	if err == nil {
-		err = w.shareRoom(body, contentType)
+		err = w.applySeriesQuota(body, contentType)
 	}
 	if err == nil {
 		err = w.chargeGrowth()
 	}
-	if lack, ok := errors.AsType[*memory.Error](err); ok {
-		return lack // no single line is to blame
+	if budgetErr, ok := errors.AsType[*memory.Error](err); ok {
+		return budgetErr // no single line is to blame
 	}
 	if err != nil {
 		return fmt.Errorf("read exposition: %w", err)
@@ -78,7 +78,7 @@ func (w *Walk) read(body []byte, contentType string) error {
 	if w.BucketLimit {
 		return fmt.Errorf("native_histogram_bucket_limit exceeded (limit: %d)", w.rules.Limits.Buckets)
 	}
-	w.finish()
+	w.finishPage()
 	return nil
 }
 
@@ -87,29 +87,29 @@ func (w *Walk) read(body []byte, contentType string) error {
 func (w *Walk) readFormat(body []byte, contentType string) (err error) {
 	defer func() {
 		// Prometheus' parsers and rules panic when they build a label of 16 MiB.
-		if why := recover(); why != nil {
-			err = fmt.Errorf("the page has caused a panic: %v", why)
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("the page has caused a panic: %v", cause)
 		}
 	}()
-	media := mediaOf(contentType, w.rules.DefaultType)
+	media := parseMediaType(contentType, w.rules.DefaultType)
 	byLine := !w.target.NHCB && !w.rules.TypeAndUnitLabels
 	switch {
 	case media == mediaText && byLine:
-		if err := w.text(terminated(body)); !errors.Is(err, errForeign) {
+		if err := w.readText(withFinalNewline(body)); !errors.Is(err, errNULByte) {
 			return err
 		}
-		w.relearn()
+		w.restartUnfiltered()
 	case media == mediaOpenMetrics && byLine && !w.rules.StartTimestamps:
-		if w.same(body) {
+		if w.tryReadUnchanged(body) {
 			return nil
 		}
-		w.relearn()
-		w.outline = outline{rest: body}
+		w.restartUnfiltered()
+		w.cursor = lineCursor{rest: body}
 	case media == mediaProtobuf && byLine && !w.memory.isUnusual:
-		w.relearn()
+		w.restartUnfiltered()
 		return w.readProtobuf(body, contentType)
-	case w.by != nil:
-		w.relearn()
+	case w.revision != nil:
+		w.restartUnfiltered()
 	}
-	return w.parsed(body, contentType)
+	return w.readWithParser(body, contentType)
 }

@@ -19,7 +19,7 @@ import (
 // checkScrapes scrapes a page twice. Each bit of options enables one setting.
 func checkScrapes(t *testing.T, page []byte, media string, options uint8) {
 	isSet := func(bit int) bool { return options>>bit&1 == 1 }
-	rules := plain()
+	rules := defaultRules()
 	rules.StartTimestamps, rules.TypeAndUnitLabels, rules.HonorMetadata, rules.HonorLabels = isSet(0), isSet(1), isSet(2), isSet(3)
 	if isSet(4) {
 		rules.Limits = Limits{Buckets: 2, BucketFactor: 1.5}
@@ -43,7 +43,7 @@ func checkScrapes(t *testing.T, page []byte, media string, options uint8) {
 	if _, err := w.End(memory, Ending{Target: target, At: 1002_000, Reports: true}); err != nil {
 		t.Error(err)
 	}
-	if held := sink.held(); len(held) > 0 {
+	if held := sink.heldSeries(); len(held) > 0 {
 		t.Errorf("handles are not released: %v", held)
 	}
 }

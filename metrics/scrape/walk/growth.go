@@ -20,8 +20,8 @@ const (
 	forecastEvery, forecastFactor = 4096, 8
 )
 
-// A growth is what one scrape adds to the memory of its target.
-type growth struct {
+// A growthMeter is what one scrape adds to the memory of its target.
+type growthMeter struct {
 	page               []byte
 	pageLines          int // 0: not counted yet
 	newLines, newBytes int // of the lines that the target's memory does not have
@@ -36,9 +36,9 @@ func (w *Walk) hasPageGrown() bool {
 	return len(w.page) > last+last/8
 }
 
-// noteNewLine adds the line that was just learnt to the growth, unless it was known.
-func (w *Walk) noteNewLine(size int, h telemetry.Handle) {
-	if w.former >= 0 {
+// addLine adds the line that was just learnt to the growth, unless it was known.
+func (w *Walk) addLine(size int, h telemetry.Handle) {
+	if w.replaced >= 0 {
 		return
 	}
 	if w.newLines, w.newBytes = w.newLines+1, w.newBytes+lineBytes; h != telemetry.Dropped {
@@ -94,5 +94,5 @@ func (w *Walk) releaseGrowth() {
 		w.next, w.resolved, w.inflated = nil, nil, nil
 		w.batch, w.handles = telemetry.Batch{}, map[telemetry.Handle]bool{}
 	}
-	w.growth, w.admission = growth{}, admission{}
+	w.growthMeter, w.limiter = growthMeter{}, seriesLimiter{}
 }

@@ -46,7 +46,7 @@ func (h *Hold) LetGo() (err error) {
 			c.sink.Release(c.handles)
 			continue
 		}
-		if rejected := appendAlways(c.sink, c.batch); rejected != nil {
+		if rejected := appendInCurrentEpoch(c.sink, c.batch); rejected != nil {
 			err = rejected
 		}
 		c.discardCopy()

@@ -15,10 +15,10 @@ import (
 // errZstd is clearer than what the parser would say of such a body.
 var errZstd = errors.New("target answers with zstd, which it was not asked for")
 
-// inflate decompresses body into the walk's scratch space. The limit on the size
+// inflateBody decompresses body into the walk's scratch space. The limit on the size
 // holds for what comes out, so a bomb is not unpacked further than that; and
 // the deadline stops one that unpacks slowly.
-func (w *Walk) inflate(deadline time.Time, body []byte) ([]byte, error) {
+func (w *Walk) inflateBody(deadline time.Time, body []byte) ([]byte, error) {
 	if w.decoder == nil {
 		w.decoder = new(inflate.Decoder)
 	}
@@ -55,8 +55,8 @@ func (w *Walk) inflate(deadline time.Time, body []byte) ([]byte, error) {
 // smallPageBytes is the size up to which a page is decompressed without asking the memory budget.
 const smallPageBytes = 1 << 20
 
-// keptBytes is the size up to which scratch buffers are kept between scrapes.
-const keptBytes = 16 << 20
+// maxRetainedBytes is the size up to which scratch buffers are kept between scrapes.
+const maxRetainedBytes = 16 << 20
 
 // A scratch is the reusable memory for decoding pages.
 type scratch struct {
@@ -70,7 +70,7 @@ func (s *scratch) shrink(pageBytes int) {
 	if pageBytes >= smallPageBytes/2 { // the parser points into the page, whose buffer may be unmapped
 		s.protobuf = nil
 	}
-	if cap(s.inflated) > keptBytes {
+	if cap(s.inflated) > maxRetainedBytes {
 		s.inflated = nil
 	}
 }

@@ -13,12 +13,12 @@ import (
 
 var errNoName = errors.New("metric name is missing")
 
-// complete adds the target's labels to those of a series and checks the
+// completeLabels adds the target's labels to those of a series and checks the
 // result. An error fails the scrape: a target with one bad series is a target
 // that is not what its owner thinks, and half of it would hide that.
-func (w *Walk) complete(lset telemetry.Labels) (telemetry.Labels, error) {
+func (w *Walk) completeLabels(lset telemetry.Labels) (telemetry.Labels, error) {
 	cfg := w.rules
-	lset = withTarget(lset, w.target.Labels, cfg.HonorLabels)
+	lset = addTargetLabels(lset, w.target.Labels, cfg.HonorLabels)
 	if !lset.Has(model.MetricNameLabel) {
 		return lset, errNoName
 	}
@@ -35,9 +35,9 @@ func (w *Walk) complete(lset telemetry.Labels) (telemetry.Labels, error) {
 	return lset, nil
 }
 
-// withTarget adds the labels of the target. Where both have a label, with
+// addTargetLabels adds the labels of the target. Where both have a label, with
 // honor that of the series stays; otherwise it is renamed to exported_….
-func withTarget(lset, target telemetry.Labels, honor bool) telemetry.Labels {
+func addTargetLabels(lset, target telemetry.Labels, honor bool) telemetry.Labels {
 	lb := labels.NewBuilder(lset)
 	var renamed []labels.Label
 	target.Range(func(l labels.Label) {

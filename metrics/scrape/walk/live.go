@@ -8,10 +8,10 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// show tells those who watch about a scrape: a line for itself, and one for
+// publishLive tells those who watch about a scrape: a line for itself, and one for
 // each sample of its body. The walk does not know the labels of samples that it
 // has seen before, so the body is parsed once more, by a parser that does.
-func (w *Walk) show(body []byte, contentType string, r *Result) {
+func (w *Walk) publishLive(body []byte, contentType string, r *Result) {
 	feed := w.visit.Live
 	if !feed.Watched() {
 		return
@@ -27,23 +27,23 @@ func (w *Walk) show(body []byte, contentType string, r *Result) {
 	if r.Err != nil || len(body) == 0 {
 		return
 	}
-	p, _ := textparse.New(terminated(body), contentType, nil, w.parserOptions())
+	p, _ := textparse.New(withFinalNewline(body), contentType, nil, w.parserOptions())
 	for p != nil {
 		kind, err := p.Next()
 		switch {
 		case err != nil:
 			return
 		case kind == textparse.EntrySeries || kind == textparse.EntryHistogram:
-			feed.Say(func() string { return w.sampleLine(p, kind) })
+			feed.Say(func() string { return w.formatSample(p, kind) })
 		}
 	}
 }
 
-// sampleLine describes the sample that the parser is at.
-func (w *Walk) sampleLine(p textparse.Parser, kind textparse.Entry) string {
+// formatSample describes the sample that the parser is at.
+func (w *Walk) formatSample(p textparse.Parser, kind textparse.Entry) string {
 	var lset telemetry.Labels
 	p.Labels(&lset)
-	lset = withTarget(lset, w.target.Labels, w.rules.HonorLabels)
+	lset = addTargetLabels(lset, w.target.Labels, w.rules.HonorLabels)
 	var t *int64
 	var value any
 	switch kind {

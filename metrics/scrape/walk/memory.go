@@ -11,19 +11,19 @@ import (
 // exposition. It has no pointer, so that a million of them cost the garbage
 // collector nothing.
 type entry struct {
-	hash   uint64           // of the series text, or of the whole line if meta
-	handle telemetry.Handle // of the series in the sink; one hold
-	size   uint32           // bytes that were hashed
-	check  uint16           // of the fields above and below: see seal
-	flags  flags
-	drop   uint8 // see dropTable; the seal does not cover it
+	hash     uint64           // of the series text, or of the whole line if meta
+	handle   telemetry.Handle // of the series in the sink; one hold
+	size     uint32           // bytes that were hashed
+	checksum uint16           // of the fields above and below: see seal
+	flags    entryFlags
+	drop     uint8 // see dropTable; the seal does not cover it
 }
 
-type flags uint8
+type entryFlags uint8
 
 const (
 	// meta marks a line that is no sample: a comment, TYPE, HELP or blank line.
-	meta flags = 1 << iota
+	meta entryFlags = 1 << iota
 	isType
 	isHelp
 	isEnd // "# EOF"
@@ -61,14 +61,14 @@ type Memory struct {
 	drops     dropTable
 	cardinality
 
-	owed    int32 // lines walked that no audit was made for yet
-	audited int32 // where the next audit is due, as an index
-	wrong   bool  // found by a scrape that failed, which left it as it is
+	unaudited int32 // lines walked that no audit was made for yet
+	auditPos  int32 // where the next audit is due, as an index
+	isCorrupt bool  // found by a scrape that failed, which left it as it is
 
 	isUnusual bool // a valid page in protobuf has needed Prometheus' parser
 
-	stamps map[telemetry.Handle]int64     // last timestamp of series that give their own
-	marks  map[telemetry.Handle]markStamp // last exemplar of series that have some
+	timestamps map[telemetry.Handle]int64      // last timestamp of series that give their own
+	exemplars  map[telemetry.Handle]exemplarID // last exemplar of series that have some
 }
 
 // An oldReport is the handle that a report series had under other rules.
@@ -93,25 +93,25 @@ func (m *Memory) Holds() []telemetry.Handle {
 		list = append(list, r.handle)
 	}
 	for _, e := range m.entries {
-		if e.handle != telemetry.Dropped && e.intact() {
+		if e.handle != telemetry.Dropped && e.isIntact() {
 			list = append(list, e.handle)
 		}
 	}
 	return list
 }
 
-// live calls f for each series that would get a staleness marker.
-func (m *Memory) live(f func(telemetry.Handle)) {
+// forEachTracked calls f for each series that would get a staleness marker.
+func (m *Memory) forEachTracked(f func(telemetry.Handle)) {
 	for _, e := range m.entries {
-		if e.flags&(tracked|alias) == tracked && e.intact() {
+		if e.flags&(tracked|alias) == tracked && e.isIntact() {
 			f(e.handle)
 		}
 	}
 }
 
-// replace makes entries the memory. It copies them, because the walk goes on to
+// replaceEntries makes entries the memory. It copies them, because the walk goes on to
 // use its slice for other targets, and keeps about as much memory as they need.
-func (m *Memory) replace(entries []entry) {
+func (m *Memory) replaceEntries(entries []entry) {
 	if n := len(entries); cap(m.entries) < n || cap(m.entries) > 2*n+64 {
 		m.entries = make([]entry, 0, n)
 	}
@@ -121,38 +121,38 @@ func (m *Memory) replace(entries []entry) {
 
 // Resume prepares for going on with a target that others may have scraped
 // since. While its former owner lives, that one marks what has ended.
-func (m *Memory) Resume(back, formerLives bool) {
-	if back {
+func (m *Memory) Resume(resetLastScrape, previousOwnerAlive bool) {
+	if resetLastScrape {
 		m.lastT = 0
 	}
-	if formerLives {
-		m.untrack()
+	if previousOwnerAlive {
+		m.untrackAll()
 	}
 }
 
-// untrack remembers that every series was marked as ended.
-func (m *Memory) untrack() {
+// untrackAll remembers that every series was marked as ended.
+func (m *Memory) untrackAll() {
 	for i := range m.entries {
-		if e := &m.entries[i]; e.intact() {
-			e.set(e.flags &^ tracked)
+		if e := &m.entries[i]; e.isIntact() {
+			e.setFlags(e.flags &^ tracked)
 		}
 	}
 }
 
-// remember adds what the scrape saw of timestamps and exemplars.
-func (m *Memory) remember(stamped map[telemetry.Handle]int64, marked map[telemetry.Handle]markStamp) {
-	if m.stamps == nil && len(stamped) > 0 {
-		m.stamps = map[telemetry.Handle]int64{}
+// storeLatest adds what the scrape saw of timestamps and exemplars.
+func (m *Memory) storeLatest(timestamps map[telemetry.Handle]int64, exemplars map[telemetry.Handle]exemplarID) {
+	if m.timestamps == nil && len(timestamps) > 0 {
+		m.timestamps = map[telemetry.Handle]int64{}
 	}
-	if m.marks == nil && len(marked) > 0 {
-		m.marks = map[telemetry.Handle]markStamp{}
+	if m.exemplars == nil && len(exemplars) > 0 {
+		m.exemplars = map[telemetry.Handle]exemplarID{}
 	}
-	maps.Copy(m.stamps, stamped)
-	maps.Copy(m.marks, marked)
+	maps.Copy(m.timestamps, timestamps)
+	maps.Copy(m.exemplars, exemplars)
 }
 
-// drop removes what is remembered of a handle that nothing holds any more.
-func (m *Memory) drop(h telemetry.Handle) {
-	delete(m.stamps, h)
-	delete(m.marks, h)
+// deleteLatest removes what is remembered of a handle that nothing holds any more.
+func (m *Memory) deleteLatest(h telemetry.Handle) {
+	delete(m.timestamps, h)
+	delete(m.exemplars, h)
 }

@@ -15,7 +15,7 @@ func TestMillionLinesAreScraped(t *testing.T) {
 	for i := range 1_000_000 {
 		fmt.Fprintf(&b, "million{line=\"%d\",some=\"more text to make it longer\"} %d\n", i, i)
 	}
-	w := newTestWalk(plain(), &nullSink{})
+	w := newTestWalk(defaultRules(), &nullSink{})
 	for range 3 {
 		if err := w.scrape(b.Bytes(), "text/plain"); err != nil {
 			t.Fatal(err)

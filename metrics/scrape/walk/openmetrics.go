@@ -10,44 +10,44 @@ import "bytes"
 // the same, or that has a timestamp or an exemplar, the body is parsed after
 // all.
 
-// same walks a body in OpenMetrics if it has the lines of the one before, in
+// tryReadUnchanged walks a body in OpenMetrics if it has the lines of the one before, in
 // their order, with plain values. Otherwise it returns false, and the walk is
 // to be started over.
-func (w *Walk) same(body []byte) bool {
-	if w.fresh || len(w.old) == 0 {
+func (w *Walk) tryReadUnchanged(body []byte) bool {
+	if w.resolveAll || len(w.old) == 0 {
 		return false
 	}
 	for len(body) > 0 {
-		if body = w.steady(body); len(body) == 0 || w.at == len(w.old) {
+		if body = w.readKnownLines(body); len(body) == 0 || w.pos == len(w.old) {
 			return false // a body has an end
 		}
-		e := &w.old[w.at]
-		n := w.hit(e, body)
-		if n == 0 || e.flags&meta == 0 && !isPlain(body[e.size:n]) {
+		e := &w.old[w.pos]
+		n := w.readExpectedLine(e, body)
+		if n == 0 || e.flags&meta == 0 && !isPlainTail(body[e.size:n]) {
 			return false
 		}
 		body = body[n:]
 	}
-	return w.at == len(w.old) && w.old[w.at-1].flags&isEnd != 0
+	return w.pos == len(w.old) && w.old[w.pos-1].flags&isEnd != 0
 }
 
-// isPlain reports whether the tail of a line is one that OpenMetrics allows
+// isPlainTail reports whether the tail of a line is one that OpenMetrics allows
 // too, and has no timestamp: a space, a value, a newline.
-func isPlain(tail []byte) bool {
+func isPlainTail(tail []byte) bool {
 	last := len(tail) - 1
 	return tail[0] == ' ' && !bytes.ContainsAny(tail[1:last], " \t")
 }
 
-// An outline follows the lines of a body in OpenMetrics while it is parsed.
-type outline struct {
+// A lineCursor follows the lines of a body in OpenMetrics while it is parsed.
+type lineCursor struct {
 	rest []byte // lines that were not noted yet; nil: nothing is followed
 }
 
-// noteLines takes the lines above the sample with this series text into the
+// cacheLinesBefore takes the lines above the sample with this series text into the
 // memory, and passes the sample's own. At the end of the body text is nil.
-func (w *Walk) noteLines(text []byte) {
-	for len(w.outline.rest) > 0 {
-		rest := w.outline.rest
+func (w *Walk) cacheLinesBefore(text []byte) {
+	for len(w.cursor.rest) > 0 {
+		rest := w.cursor.rest
 		size := bytes.IndexByte(rest, '\n') + 1
 		if size == 0 {
 			size = len(rest)
@@ -55,21 +55,21 @@ func (w *Walk) noteLines(text []byte) {
 		line := rest[:size]
 		isSample := line[0] != '#'
 		if isSample && (text == nil || !bytes.HasPrefix(line, text)) {
-			w.outline.rest = nil // it is not as expected; the next body is parsed too
+			w.cursor.rest = nil // it is not as expected; the next body is parsed too
 			return
 		}
-		w.outline.rest = rest[size:]
+		w.cursor.rest = rest[size:]
 		if isSample {
 			return
 		}
-		if known := w.note(line, kindOf(line)); !known && w.rules.HonorMetadata {
+		if known := w.cacheMetaLine(line, classifyMetaLine(line)); !known && w.rules.HonorMetadata {
 			w.family.changed = w.family.parsed.Family
 		}
 	}
 }
 
-// kindOf returns the flags of a line that is no sample.
-func kindOf(line []byte) flags {
+// classifyMetaLine returns the flags of a line that is no sample.
+func classifyMetaLine(line []byte) entryFlags {
 	switch {
 	case bytes.HasPrefix(line, []byte("# EOF")):
 		return meta | isEnd
@@ -81,5 +81,5 @@ func kindOf(line []byte) flags {
 	return meta
 }
 
-// follows reports whether an outline is kept.
-func (o *outline) follows() bool { return o.rest != nil }
+// isActive reports whether an outline is kept.
+func (o *lineCursor) isActive() bool { return o.rest != nil }

@@ -19,15 +19,15 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A markStamp tells an exemplar from the one before it.
-type markStamp struct {
+// An exemplarID tells an exemplar from the one before it.
+type exemplarID struct {
 	t    int64
 	hash uint64 // of its labels
 	v    float64
 }
 
-// A datum is one sample as a parser gives it.
-type datum struct {
+// A parserSample is one sample as a parser gives it.
+type parserSample struct {
 	text []byte
 	t    int64 // exposition.NoTime: none
 	v    float64
@@ -35,11 +35,11 @@ type datum struct {
 	fh   *histogram.FloatHistogram
 }
 
-func (d *datum) isHistogram() bool { return d.h != nil || d.fh != nil }
+func (d *parserSample) isHistogram() bool { return d.h != nil || d.fh != nil }
 
-// parsed walks a body with Prometheus' parser: in every format but text, and
+// readWithParser walks a body with Prometheus' parser: in every format but text, and
 // in text where samples depend on more than their own line.
-func (w *Walk) parsed(body []byte, contentType string) error {
+func (w *Walk) readWithParser(body []byte, contentType string) error {
 	p, err := textparse.New(body, contentType, nil, w.parserOptions())
 	if p == nil {
 		return err
@@ -50,25 +50,25 @@ func (w *Walk) parsed(body []byte, contentType string) error {
 // readEntries walks all entries of a parser for body.
 func (w *Walk) readEntries(p textparse.Parser, body []byte) error {
 	w.family.parsed = &telemetry.Metadata{}
-	own, _ := p.(*protopage.Parser)
+	protoParser, _ := p.(*protopage.Parser)
 	for {
-		if own != nil {
-			w.readKnownNumbers(own)
+		if protoParser != nil {
+			w.readKnownNumbers(protoParser)
 		}
 		kind, err := p.Next()
 		if errors.Is(err, io.EOF) {
-			w.noteLines(nil)
+			w.cacheLinesBefore(nil)
 			return nil
 		}
 		if err != nil {
-			return w.placedParsed(body, nil, err)
+			return w.annotateParserError(body, nil, err)
 		}
 		switch kind {
 		case textparse.EntryType, textparse.EntryHelp, textparse.EntryUnit:
-			w.parsedMeta(p, kind)
+			w.readMetaEntry(p, kind)
 		case textparse.EntrySeries, textparse.EntryHistogram:
-			if text, err := w.parsedSample(p, kind); err != nil {
-				return w.placedParsed(body, text, err)
+			if text, err := w.readSampleEntry(p, kind); err != nil {
+				return w.annotateParserError(body, text, err)
 			}
 		}
 	}
@@ -87,9 +87,9 @@ func (w *Walk) parserOptions() textparse.ParserOptions {
 	}
 }
 
-// parsedMeta takes one entry of metadata. The parser gives type, help and unit
+// readMetaEntry takes one entry of metadata. The parser gives type, help and unit
 // of a family one after another; they add up until another family begins.
-func (w *Walk) parsedMeta(p textparse.Parser, kind textparse.Entry) {
+func (w *Walk) readMetaEntry(p textparse.Parser, kind textparse.Entry) {
 	if !w.rules.HonorMetadata {
 		return
 	}
@@ -119,59 +119,59 @@ func (w *Walk) parsedMeta(p textparse.Parser, kind textparse.Entry) {
 		md.Unit = string(text)
 	}
 	f.parsed = &md
-	if w.outline.follows() {
+	if w.cursor.isActive() {
 		return // the line is noted as it is
 	}
 	line := slices.Concat([]byte{byte(kind)}, name, []byte{0xFF}, text)
-	if !w.note(line, meta) {
+	if !w.cacheMetaLine(line, meta) {
 		f.changed = md.Family
 	}
 }
 
-// parsedSample takes one sample with all that hangs on it: its start timestamp
+// readSampleEntry takes one sample with all that hangs on it: its start timestamp
 // and its exemplars. A histogram that cannot be reduced to the limits is counted
 // and left out; the scrape fails at its end. It returns the text of the series.
-func (w *Walk) parsedSample(p textparse.Parser, kind textparse.Entry) (text []byte, err error) {
+func (w *Walk) readSampleEntry(p textparse.Parser, kind textparse.Entry) (text []byte, err error) {
 	w.Total++
-	d := read(p, kind)
-	w.noteLines(d.text)
+	d := currentSample(p, kind)
+	w.cacheLinesBefore(d.text)
 	if kind == textparse.EntryHistogram && !d.isHistogram() {
 		return d.text, fmt.Errorf("parse histogram %q: it is empty", d.text)
 	}
-	e, isNew, err := w.series(d.text, func() (lset telemetry.Labels) {
+	e, isNew, err := w.findOrResolve(d.text, func() (lset telemetry.Labels) {
 		p.Labels(&lset)
 		return lset
 	})
 	if e == nil {
 		return d.text, err
 	}
-	if d.isHistogram() && !w.reduce(&d) && e.handle != telemetry.Dropped {
+	if d.isHistogram() && !w.reduceHistogram(&d) && e.handle != telemetry.Dropped {
 		w.BucketLimit = true
 		w.Added++
 		return d.text, nil
 	}
 	h := e.handle
-	last := w.lastOf(h)
-	at, ok := w.admit(e, d.t)
+	last := w.findLastWrite(h)
+	at, ok := w.admitSample(e, d.t)
 	if !ok {
-		w.noteRefusedEntry(p, d.text)
+		w.recordRejectedEntry(p, d.text)
 		return d.text, nil
 	}
 	if isNew {
 		w.SeriesAdded++
 	}
 	if w.rules.StartTimestamps {
-		w.start(h, at, p.StartTimestamp(), last, &d)
+		w.appendWithStart(h, at, p.StartTimestamp(), last, &d)
 	} else {
-		w.put(h, at, 0, &d)
+		w.appendSample(h, at, 0, &d)
 	}
-	w.exemplars(p, h, at, d.isHistogram())
+	w.appendExemplars(p, h, at, d.isHistogram())
 	return d.text, nil
 }
 
-// read returns the sample that the parser is at.
-func read(p textparse.Parser, kind textparse.Entry) datum {
-	var d datum
+// currentSample returns the sample that the parser is at.
+func currentSample(p textparse.Parser, kind textparse.Entry) parserSample {
+	var d parserSample
 	var t *int64
 	if kind == textparse.EntryHistogram {
 		d.text, t, d.h, d.fh = p.Histogram()
@@ -188,8 +188,8 @@ func read(p textparse.Parser, kind textparse.Entry) datum {
 	return d
 }
 
-// put appends the datum; st is its start timestamp or 0.
-func (w *Walk) put(h telemetry.Handle, t, st int64, d *datum) {
+// appendSample appends the datum; st is its start timestamp or 0.
+func (w *Walk) appendSample(h telemetry.Handle, t, st int64, d *parserSample) {
 	b := &w.batch
 	if d.isHistogram() {
 		b.Histograms = append(b.Histograms, telemetry.HistogramSample{Handle: h, T: t, ST: st, H: d.h, FH: d.fh})
@@ -201,11 +201,11 @@ func (w *Walk) put(h telemetry.Handle, t, st int64, d *datum) {
 	b.Samples = append(b.Samples, telemetry.Sample{Handle: h, T: t, V: d.v})
 }
 
-// lastOf returns a time before which nobody can still want to write the series
+// findLastWrite returns a time before which nobody can still want to write the series
 // of h: its last sample, or the target's last scrape, or one interval before
 // this one if there was none.
-func (w *Walk) lastOf(h telemetry.Handle) int64 {
-	if last, ok := w.memory.stamps[h]; ok {
+func (w *Walk) findLastWrite(h telemetry.Handle) int64 {
+	if last, ok := w.memory.timestamps[h]; ok {
 		return last
 	}
 	if w.memory.lastT != 0 {
@@ -214,39 +214,39 @@ func (w *Walk) lastOf(h telemetry.Handle) int64 {
 	return w.now - w.target.Interval.Milliseconds()
 }
 
-// start appends the datum with its start timestamp st, and before it a zero
+// appendWithStart appends the datum with its start timestamp st, and before it a zero
 // sample at that time if the series began after last: so the receiver sees the
 // first increase, and never a sample that is older than one it has.
-func (w *Walk) start(h telemetry.Handle, t, st, last int64, d *datum) {
+func (w *Walk) appendWithStart(h telemetry.Handle, t, st, last int64, d *parserSample) {
 	if st > last && st < t {
-		var zero datum
+		var zero parserSample
 		zero.h, zero.fh = telemetry.ZeroHistogram(d.h, d.fh)
-		w.put(h, st, 0, &zero)
+		w.appendSample(h, st, 0, &zero)
 	}
-	w.put(h, t, st, d)
+	w.appendSample(h, t, st, d)
 }
 
-// reduce merges buckets of the histogram until it keeps the limits, and
+// reduceHistogram merges buckets of the histogram until it keeps the limits, and
 // reports whether it does.
-func (w *Walk) reduce(d *datum) bool {
+func (w *Walk) reduceHistogram(d *parserSample) bool {
 	l := &w.rules.Limits
 	limit, schema := int(l.Buckets), l.maxSchema()
 	if d.h != nil {
-		return reduce(d.h, &d.h.Schema, schema, func() bool {
+		return reduceSchema(d.h, &d.h.Schema, schema, func() bool {
 			return limit == 0 || len(d.h.PositiveBuckets)+len(d.h.NegativeBuckets) <= limit
 		})
 	}
-	return reduce(d.fh, &d.fh.Schema, schema, func() bool {
+	return reduceSchema(d.fh, &d.fh.Schema, schema, func() bool {
 		return limit == 0 || len(d.fh.PositiveBuckets)+len(d.fh.NegativeBuckets) <= limit
 	})
 }
 
-// reduce lowers the schema of h to most, and further until fits.
-func reduce(h interface{ ReduceResolution(int32) error }, schema *int32, most int32, fits func() bool) bool {
+// reduceSchema lowers the schema of h to most, and further until fits.
+func reduceSchema(h interface{ ReduceResolution(int32) error }, schema *int32, maxSchema int32, fits func() bool) bool {
 	if !histogram.IsExponentialSchema(*schema) {
 		return fits()
 	}
-	if *schema > most && h.ReduceResolution(most) != nil {
+	if *schema > maxSchema && h.ReduceResolution(maxSchema) != nil {
 		return false
 	}
 	for !fits() {
@@ -257,9 +257,9 @@ func reduce(h interface{ ReduceResolution(int32) error }, schema *int32, most in
 	return true
 }
 
-// exemplars appends the exemplars of the sample that the parser is at, in
+// appendExemplars appends the exemplars of the sample that the parser is at, in
 // order, without those that the series had at its last scrape.
-func (w *Walk) exemplars(p textparse.Parser, h telemetry.Handle, t int64, ofHistogram bool) {
+func (w *Walk) appendExemplars(p textparse.Parser, h telemetry.Handle, t int64, ofHistogram bool) {
 	e, list := &w.example, w.examples[:0]
 	for {
 		if *e = (exemplar.Exemplar{}); !p.Exemplar(e) {
@@ -277,48 +277,48 @@ func (w *Walk) exemplars(p textparse.Parser, h telemetry.Handle, t int64, ofHist
 		return
 	}
 	slices.SortFunc(list, exemplar.Compare)
-	refused := 0
+	rejected := 0
 	for _, e := range list {
-		if !w.exemplar(h, e) {
-			refused++
+		if !w.appendExemplar(h, e) {
+			rejected++
 		}
 	}
-	if refused == len(list) {
-		w.ExemplarsOutOfOrder += refused
+	if rejected == len(list) {
+		w.ExemplarsOutOfOrder += rejected
 	}
 	clear(list)
 	w.examples = list
 }
 
-// tooLong reports whether the labels of an exemplar have more characters than
+// isExemplarTooLong reports whether the labels of an exemplar have more characters than
 // OpenMetrics allows: receivers refuse it.
-func tooLong(lset labels.Labels) bool {
+func isExemplarTooLong(lset labels.Labels) bool {
 	n := 0
 	lset.Range(func(l labels.Label) { n += utf8.RuneCountInString(l.Name) + utf8.RuneCountInString(l.Value) })
 	return n > exemplar.ExemplarMaxLabelSetLength
 }
 
-// exemplar appends e unless it repeats the latest of the series, or has too long
+// appendExemplar appends e unless it repeats the latest of the series, or has too long
 // labels. It returns false if e is older than the latest.
-func (w *Walk) exemplar(h telemetry.Handle, e exemplar.Exemplar) bool {
-	if tooLong(e.Labels) {
+func (w *Walk) appendExemplar(h telemetry.Handle, e exemplar.Exemplar) bool {
+	if isExemplarTooLong(e.Labels) {
 		return true
 	}
-	mark := markStamp{t: e.Ts, hash: e.Labels.Hash(), v: e.Value}
+	id := exemplarID{t: e.Ts, hash: e.Labels.Hash(), v: e.Value}
 	last, ok := w.marked[h]
 	if !ok {
-		last, ok = w.memory.marks[h]
+		last, ok = w.memory.exemplars[h]
 	}
 	if ok {
-		same := last.hash == mark.hash && last.v == mark.v && (last.t == mark.t || !e.HasTs)
+		same := last.hash == id.hash && last.v == id.v && (last.t == id.t || !e.HasTs)
 		if same {
 			return true
 		}
-		if mark.t < last.t {
+		if id.t < last.t {
 			return false
 		}
 	}
-	w.marked[h] = mark
+	w.marked[h] = id
 	w.batch.Exemplars = append(w.batch.Exemplars, telemetry.ExemplarSample{Handle: h, Exemplar: e})
 	return true
 }

@@ -14,10 +14,10 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// placed returns err with the number of the line at which rest begins, a part of
+// annotateLineError returns err with the number of the line at which rest begins, a part of
 // body, and the series that it is of as far as that could be read.
-func (w *Walk) placed(body, rest []byte, err error) error {
-	if errors.Is(err, errWrong) || errors.Is(err, errForeign) {
+func (w *Walk) annotateLineError(body, rest []byte, err error) error {
+	if errors.Is(err, errCorruptCache) || errors.Is(err, errNULByte) {
 		return err
 	}
 	line := 1 + bytes.Count(body[:len(body)-len(rest)], []byte("\n"))
@@ -31,11 +31,11 @@ func (w *Walk) placed(body, rest []byte, err error) error {
 // quoted matches the part of the body that Prometheus' parser names in an error.
 var quotedPart = regexp.MustCompile(`while parsing: ("(?:[^"\\]|\\.)*")$`)
 
-// placedParsed is placed for errors of Prometheus' parser, and for those about the
+// annotateParserError is placed for errors of Prometheus' parser, and for those about the
 // series that it has read: last is the text of the one read last. A body in
 // protobuf has no lines.
-func (w *Walk) placedParsed(body, last []byte, err error) error {
-	if errors.Is(err, errWrong) || mediaOf(w.visit.Page.ContentType, w.rules.DefaultType) == mediaProtobuf {
+func (w *Walk) annotateParserError(body, last []byte, err error) error {
+	if errors.Is(err, errCorruptCache) || parseMediaType(w.visit.Page.ContentType, w.rules.DefaultType) == mediaProtobuf {
 		return err
 	}
 	part := last
@@ -46,15 +46,15 @@ func (w *Walk) placedParsed(body, last []byte, err error) error {
 		}
 		part = []byte(strings.TrimSuffix(text, "\n"))
 	}
-	at := lineOf(body, part)
+	at := findLineNumber(body, part)
 	if at == 0 {
 		return err
 	}
 	return fmt.Errorf("line %d: %w", at, err)
 }
 
-// lineOf returns the number of the only line that begins with part, or 0.
-func lineOf(body, part []byte) (found int) {
+// findLineNumber returns the number of the only line that begins with part, or 0.
+func findLineNumber(body, part []byte) (found int) {
 	if len(part) == 0 {
 		return 0
 	}
@@ -71,29 +71,29 @@ func lineOf(body, part []byte) (found int) {
 	return found
 }
 
-// tooLarge says which limit a body has hit.
-func (l *Limits) tooLarge() error {
+// bodyLimitError says which limit a body has hit.
+func (l *Limits) bodyLimitError() error {
 	if l.BodyBytes > 0 {
 		return fmt.Errorf("body_size_limit exceeded (limit: %d bytes)", l.BodyBytes)
 	}
 	return fmt.Errorf("body is larger than %d MiB, the most that is read without a limit: set body_size_limit to allow more", l.MaxBody()>>20)
 }
 
-// noteRefused keeps the text of the first sample that was refused.
-func (w *Walk) noteRefused(text []byte) {
+// recordRejected keeps the text of the first sample that was refused.
+func (w *Walk) recordRejected(text []byte) {
 	if w.needsExample() {
 		w.Refused = string(text)
 	}
 }
 
-// noteRefusedEntry is noteRefused for the sample of a parser. Protobuf has no readable text.
-func (w *Walk) noteRefusedEntry(p textparse.Parser, text []byte) {
-	if w.needsExample() && mediaOf(w.visit.Page.ContentType, w.rules.DefaultType) == mediaProtobuf {
+// recordRejectedEntry is recordRejected for the sample of a parser. Protobuf has no readable text.
+func (w *Walk) recordRejectedEntry(p textparse.Parser, text []byte) {
+	if w.needsExample() && parseMediaType(w.visit.Page.ContentType, w.rules.DefaultType) == mediaProtobuf {
 		var lset telemetry.Labels
 		p.Labels(&lset)
 		text = []byte(lset.String())
 	}
-	w.noteRefused(text)
+	w.recordRejected(text)
 }
 
 func (w *Walk) needsExample() bool {

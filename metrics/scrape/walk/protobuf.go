@@ -16,8 +16,8 @@ func (w *Walk) readProtobuf(body []byte, contentType string) error {
 	if err := w.readEntries(w.protobuf, body); !w.protobuf.IsUnusual() {
 		return err
 	}
-	w.again()
-	err := w.parsed(body, contentType)
+	w.startPass()
+	err := w.readWithParser(body, contentType)
 	w.memory.isUnusual = err == nil
 	return err
 }
@@ -40,15 +40,15 @@ func (w *Walk) correctSeriesAdded() {
 
 // readKnownNumbers reads samples for as long as each is of the expected series, as steady does for text.
 func (w *Walk) readKnownNumbers(p *protopage.Parser) {
-	if w.rebuilding || w.family.changed != "" || w.by != nil || w.rules.StartTimestamps {
+	if w.rebuilding || w.family.changed != "" || w.revision != nil || w.rules.StartTimestamps {
 		return
 	}
 	p.ReadNumbers(func(key []byte, value float64) bool {
-		if w.at >= len(w.old) || w.at == w.due {
+		if w.pos >= len(w.old) || w.pos == w.due {
 			return false
 		}
-		switch e := &w.old[w.at]; {
-		case !e.is(w.hash(key), len(key)) || !e.intact():
+		switch e := &w.old[w.pos]; {
+		case !e.hasText(w.hashText(key), len(key)) || !e.isIntact():
 			return false
 		case e.flags == tracked:
 			w.batch.Samples = append(w.batch.Samples, telemetry.Sample{Handle: e.handle, T: w.now, V: value})
@@ -57,7 +57,7 @@ func (w *Walk) readKnownNumbers(p *protopage.Parser) {
 		case e.flags != 0 || e.handle != telemetry.Dropped:
 			return false
 		}
-		w.at++
+		w.pos++
 		w.Total++
 		return true
 	})

@@ -53,15 +53,15 @@ func encodeRandomPage(t *testing.T, r *rand.Rand, timestamp int64, isUnusual boo
 func TestBothProtobufParsersGiveTheSameSamplesAndMarkers(t *testing.T) {
 	const unusualScrape = 25
 	for seed := range uint64(100) {
-		r, rules := rand.New(rand.NewPCG(seed, 1)), plain()
+		r, rules := rand.New(rand.NewPCG(seed, 1)), defaultRules()
 		rules.HonorMetadata = seed%2 == 0
 		ownSink, librarySink := newRecorder(), newRecorder()
 		own, library := newTestWalk(rules, ownSink), newTestWalk(rules, librarySink)
 		own.every, library.memory.sink, library.memory.isUnusual = 7, librarySink, true
 		for scrape := range 30 {
 			page := string(encodeRandomPage(t, r, own.t+15_000, scrape == unusualScrape))
-			got, _ := walked(own, ownSink, page, mediaProtobuf)
-			want, _ := walked(library, librarySink, page, mediaProtobuf)
+			got, _ := scrapeAndCommit(own, ownSink, page, mediaProtobuf)
+			want, _ := scrapeAndCommit(library, librarySink, page, mediaProtobuf)
 			slices.Sort(got)
 			slices.Sort(want)
 			own.Refused, library.Refused = "", ""

@@ -13,14 +13,14 @@ import (
 // A recorder is a sink that writes everything down. It drops series whose
 // label drop is not empty, and checks that holds and handles are used well.
 type recorder struct {
-	id     telemetry.SinkID
-	epoch  telemetry.Epoch
-	byText map[string]int
-	series []string // by index
-	holds  []int
-	asked  int      // how often Resolve was called
-	lines  []string // what was appended, one line for each sample
-	faults []string
+	id           telemetry.SinkID
+	epoch        telemetry.Epoch
+	byText       map[string]int
+	series       []string // by index
+	holds        []int
+	resolveCalls int      // how often Resolve was called
+	lines        []string // what was appended, one line for each sample
+	faults       []string
 }
 
 func newRecorder() *recorder {
@@ -31,7 +31,7 @@ func newRecorder() *recorder {
 }
 
 func (r *recorder) Resolve(lset telemetry.Labels, _ *telemetry.Metadata) telemetry.Handle {
-	r.asked++
+	r.resolveCalls++
 	if lset.Get("drop") != "" {
 		return telemetry.Dropped
 	}
@@ -48,25 +48,25 @@ func (r *recorder) Resolve(lset telemetry.Labels, _ *telemetry.Metadata) telemet
 
 func (r *recorder) Epoch() telemetry.Epoch { return r.epoch }
 
-// change makes everything that was resolved out of date: equal labels get
+// changeRules makes everything that was resolved out of date: equal labels get
 // other handles from now on.
-func (r *recorder) change() { r.epoch, r.byText = telemetry.NextEpoch(), map[string]int{} }
+func (r *recorder) changeRules() { r.epoch, r.byText = telemetry.NextEpoch(), map[string]int{} }
 
 func (r *recorder) Append(b *telemetry.Batch) error {
 	if b.Epoch != r.epoch {
 		return telemetry.ErrEpoch
 	}
 	for _, s := range b.Samples {
-		r.lines = append(r.lines, fmt.Sprintf("%s %s @%d", r.name(s.Handle), number(s.V), s.T))
+		r.lines = append(r.lines, fmt.Sprintf("%s %s @%d", r.seriesName(s.Handle), formatValue(s.V), s.T))
 	}
 	for _, h := range b.Histograms {
-		r.lines = append(r.lines, fmt.Sprintf("%s histogram @%d", r.name(h.Handle), h.T))
+		r.lines = append(r.lines, fmt.Sprintf("%s histogram @%d", r.seriesName(h.Handle), h.T))
 	}
 	return nil
 }
 
-// name returns the labels of a series that somebody holds.
-func (r *recorder) name(h telemetry.Handle) string {
+// seriesName returns the labels of a series that somebody holds.
+func (r *recorder) seriesName(h telemetry.Handle) string {
 	i, ok := r.id.Index(h)
 	if !ok || i >= len(r.series) || r.holds[i] <= 0 {
 		r.faults = append(r.faults, fmt.Sprintf("appended to a handle that nobody holds: %x", h))
@@ -90,8 +90,8 @@ func (r *recorder) Release(handles []telemetry.Handle) {
 	}
 }
 
-// held lists the series that are held, with the number of holds.
-func (r *recorder) held() map[string]int {
+// heldSeries lists the series that are held, with the number of holds.
+func (r *recorder) heldSeries() map[string]int {
 	out := map[string]int{}
 	for i, n := range r.holds {
 		if n > 0 {
@@ -101,15 +101,15 @@ func (r *recorder) held() map[string]int {
 	return out
 }
 
-// take returns the lines so far and forgets them.
-func (r *recorder) take() []string {
+// drainLines returns the lines so far and forgets them.
+func (r *recorder) drainLines() []string {
 	lines := r.lines
 	r.lines = nil
 	return lines
 }
 
-// number formats a value, so that a staleness marker shows.
-func number(v float64) string {
+// formatValue formats a value, so that a staleness marker shows.
+func formatValue(v float64) string {
 	if value.IsStaleNaN(v) {
 		return "stale"
 	}

@@ -28,8 +28,8 @@ var reportSeries = [...]struct{ name, unit, help string }{
 		"Scrapes failing because body_size_limit is exceeded report -1, other scrape failures report 0."},
 }
 
-// report appends the report series. bytes is the size of the body.
-func (w *Walk) report(up bool, took time.Duration, bytes int) {
+// appendReports appends the report series. bytes is the size of the body.
+func (w *Walk) appendReports(up bool, took time.Duration, bytes int) {
 	w.resolveReports()
 	health := 0.0
 	if up {
@@ -45,22 +45,22 @@ func (w *Walk) report(up bool, took time.Duration, bytes int) {
 		}
 	}
 	for _, r := range w.memory.oldReports {
-		if w.memory.lastT != 0 && w.reportEnded(r) {
-			w.stale(r.handle, w.now)
+		if w.memory.lastT != 0 && w.hasEnded(r) {
+			w.appendStale(r.handle, w.now)
 		}
 	}
 }
 
-// reportEnded reports whether a report series of former rules goes on under no
+// hasEnded reports whether a report series of former rules goes on under no
 // handle. As with other series, a handle of an earlier epoch of the sink may
 // stand for the series that has another one now.
-func (w *Walk) reportEnded(r oldReport) bool {
+func (w *Walk) hasEnded(r oldReport) bool {
 	reports := w.memory.reports
 	if r.handle == telemetry.Dropped || slices.Contains(reports, r.handle) {
 		return false
 	}
-	goesOn := r.index < len(reports) && reports[r.index] != telemetry.Dropped
-	return !goesOn || r.epoch == w.epoch
+	continues := r.index < len(reports) && reports[r.index] != telemetry.Dropped
+	return !continues || r.epoch == w.epoch
 }
 
 // resolveReports gets handles for the report series if those at hand are of
@@ -103,15 +103,15 @@ func (w *Walk) reportMetadata(i int) *telemetry.Metadata {
 	return &telemetry.Metadata{Family: r.name, Type: model.MetricTypeGauge, Unit: r.unit, Help: r.help}
 }
 
-// staleAll appends the end of every series, as e says.
-func (w *Walk) staleAll(e Ending) {
+// appendFinalMarkers appends the end of every series, as e says.
+func (w *Walk) appendFinalMarkers(e Ending) {
 	end := func(h telemetry.Handle) {
 		kept := e.GoesOn[h] || !e.Reports && slices.Contains(w.memory.reports, h)
 		if h != telemetry.Dropped && !kept {
-			w.stale(h, e.At)
+			w.appendStale(h, e.At)
 		}
 	}
-	w.memory.live(end)
+	w.memory.forEachTracked(end)
 	for _, h := range w.memory.reports {
 		end(h)
 	}

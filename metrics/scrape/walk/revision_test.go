@@ -14,8 +14,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// someRules returns rules that keep some series of a scribe.
-func someRules(r *rand.Rand) (rules []*promrelabel.Config) {
+// randomDropRules returns rules that keep some series of a scribe.
+func randomDropRules(r *rand.Rand) (rules []*promrelabel.Config) {
 	pick := func(list ...string) string { return list[r.IntN(len(list))] }
 	for range r.IntN(4) {
 		c := promrelabel.DefaultRelabelConfig
@@ -31,46 +31,46 @@ func someRules(r *rand.Rand) (rules []*promrelabel.Config) {
 
 // When rules change, a walk that resolves again only what they concern appends
 // what one appends that knows nothing of the time before.
-func TestChangeOfRulesConcernsNothingElse(t *testing.T) {
+func TestRuleChangeResolvesOnlyAffectedSeries(t *testing.T) {
 	rounds := 300
 	if testing.Short() {
 		rounds = 50
 	}
 	resolved, lines := 0, 0
 	for seed := range uint64(rounds) {
-		s := &scribe{r: rand.New(rand.NewPCG(seed, 3)), om: seed%3 == 0}
+		s := &pageGenerator{r: rand.New(rand.NewPCG(seed, 3)), om: seed%3 == 0}
 		media := mediaText
 		if s.om {
 			media = mediaOpenMetrics
 		}
-		clever := newRecorder()
-		rules := relabel.New(relabel.Config{Next: clever})
-		cw, live := newTestWalk(plain(), clever), map[string]bool{}
-		cw.sink = rules
+		cachedSink := newRecorder()
+		rules := relabel.New(relabel.Config{Next: cachedSink})
+		cached, live := newTestWalk(defaultRules(), cachedSink), map[string]bool{}
+		cached.sink = rules
 		for range 20 {
-			body, list := s.next(), someRules(s.r)
-			rules.Update(relabel.Config{Next: clever, Rules: list})
-			dumb := newRecorder()
-			dw := newTestWalk(plain(), dumb)
-			dw.sink, dw.t = relabel.New(relabel.Config{Next: dumb, Rules: list}), cw.t
-			want, tracked := walked(dw, dumb, body, media)
+			body, list := s.nextPage(), randomDropRules(s.r)
+			rules.Update(relabel.Config{Next: cachedSink, Rules: list})
+			uncachedSink := newRecorder()
+			uncached := newTestWalk(defaultRules(), uncachedSink)
+			uncached.sink, uncached.t = relabel.New(relabel.Config{Next: uncachedSink, Rules: list}), cached.t
+			want, tracked := scrapeAndCommit(uncached, uncachedSink, body, media)
 			for series := range live {
 				if !tracked[series] {
 					want = append(want, series+" stale")
 				}
 			}
-			before := clever.asked
-			got, _ := walked(cw, clever, body, media)
-			resolved, lines, live = resolved+clever.asked-before, lines+len(got), tracked
+			before := cachedSink.resolveCalls
+			got, _ := scrapeAndCommit(cached, cachedSink, body, media)
+			resolved, lines, live = resolved+cachedSink.resolveCalls-before, lines+len(got), tracked
 			slices.Sort(want)
 			slices.Sort(got)
 			if diff := cmp.Diff(want, got); diff != "" {
-				t.Fatalf("seed %d, %s, rules %v, body:\n%s(-without memory +with):\n%s", seed, media, describe(list), body, diff)
+				t.Fatalf("seed %d, %s, rules %v, body:\n%s(-without memory +with):\n%s", seed, media, formatRules(list), body, diff)
 			}
 		}
-		cw.memory.Forget()
-		if held := clever.held(); len(held) > 0 || len(clever.faults) > 0 {
-			t.Fatalf("seed %d: held %v, faults %v", seed, held, clever.faults)
+		cached.memory.Forget()
+		if held := cachedSink.heldSeries(); len(held) > 0 || len(cachedSink.faults) > 0 {
+			t.Fatalf("seed %d: held %v, faults %v", seed, held, cachedSink.faults)
 		}
 	}
 	if resolved > 2*lines/3 {
@@ -78,8 +78,8 @@ func TestChangeOfRulesConcernsNothingElse(t *testing.T) {
 	}
 }
 
-// describe returns rules as text.
-func describe(rules []*promrelabel.Config) (list []string) {
+// formatRules returns rules as text.
+func formatRules(rules []*promrelabel.Config) (list []string) {
 	for _, c := range rules {
 		list = append(list, fmt.Sprint(c.SourceLabels, c.Regex))
 	}

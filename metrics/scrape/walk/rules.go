@@ -32,7 +32,7 @@ type Rules struct {
 // Limits make a scrape fail that goes beyond them. Zero is no limit.
 type Limits struct {
 	BodyBytes        int64 // of the body, inflated; zero is Room
-	Room             int64 // of a body without a limit: memory is bounded; zero is defaultRoom
+	Room             int64 // of a body without a limit: memory is bounded; zero is defaultMaxBodyBytes
 	Samples          uint  // that the sink does not drop
 	Labels           uint  // of a series
 	LabelNameLength  uint  // bytes
@@ -48,14 +48,14 @@ type Limits struct {
 	BucketFactor float64
 }
 
-const defaultRoom = 256 << 20
+const defaultMaxBodyBytes = 256 << 20
 
 // MaxBody returns the limit on a body's size, in bytes.
 func (l *Limits) MaxBody() int64 {
 	if l.BodyBytes > 0 {
 		return l.BodyBytes
 	}
-	return cmp.Or(l.Room, defaultRoom)
+	return cmp.Or(l.Room, defaultMaxBodyBytes)
 }
 
 // maxSchema returns the finest schema of native histograms that keeps

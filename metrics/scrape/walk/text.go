@@ -9,54 +9,54 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// errForeign is returned by text for a body that package exposition does not
+// errNULByte is returned by text for a body that package exposition does not
 // read. It is looked for only when a line is not the expected one: a line that
 // is has been read before and has no such byte.
-var errForeign = errors.New("body has a NUL byte")
+var errNULByte = errors.New("body has a NUL byte")
 
-// text walks a body in the text format. The body ends in a newline.
-func (w *Walk) text(body []byte) error {
+// readText walks a body in the text format. The body ends in a newline.
+func (w *Walk) readText(body []byte) error {
 	whole, checked := body, false
 	for len(body) > 0 {
-		body = w.steady(body)
+		body = w.readKnownLines(body)
 		if len(body) == 0 {
 			break
 		}
-		if w.at < len(w.old) {
-			if n := w.hit(&w.old[w.at], body); n > 0 {
+		if w.pos < len(w.old) {
+			if n := w.readExpectedLine(&w.old[w.pos], body); n > 0 {
 				body = body[n:]
 				continue
 			}
-			if w.wrong && !w.fresh {
-				return errWrong
+			if w.failed && !w.resolveAll {
+				return errCorruptCache
 			}
 		}
 		if !checked && bytes.IndexByte(body, 0) >= 0 {
-			return errForeign
+			return errNULByte
 		}
 		checked = true
-		n, err := w.miss(body)
+		n, err := w.readUnexpectedLine(body)
 		if err != nil {
-			return w.placed(whole, body, err)
+			return w.annotateLineError(whole, body, err)
 		}
 		body = body[n:]
 	}
 	return nil
 }
 
-// steady takes lines from the start of body as long as each is the expected
+// readKnownLines takes lines from the start of body as long as each is the expected
 // one with a plain value, and returns the rest. This is the path that nearly
 // every line goes, so what it needs is in local variables.
-func (w *Walk) steady(body []byte) []byte {
-	if w.rebuilding || w.family.changed != "" || w.by != nil {
+func (w *Walk) readKnownLines(body []byte) []byte {
+	if w.rebuilding || w.family.changed != "" || w.revision != nil {
 		return body
 	}
-	old, at, due, kept := w.old, w.at, w.due, len(w.batch.Samples)
+	old, at, due, kept := w.old, w.pos, w.due, len(w.batch.Samples)
 	samples, seed, mask, now := w.batch.Samples, w.seed, w.mask, w.now
 	for at < len(old) && at != due {
 		e := &old[at]
 		size := int(e.size)
-		if e.flags&^tracked != 0 || size >= len(body) || body[size] != ' ' || maphash.Bytes(seed, body[:size])&mask != e.hash || !e.intact() {
+		if e.flags&^tracked != 0 || size >= len(body) || body[size] != ' ' || maphash.Bytes(seed, body[:size])&mask != e.hash || !e.isIntact() {
 			break
 		}
 		v, n := exposition.Plain(body[size:])
@@ -73,35 +73,35 @@ func (w *Walk) steady(body []byte) []byte {
 	}
 	kept = len(samples) - kept
 	w.batch.Samples = samples
-	w.Total += at - w.at
+	w.Total += at - w.pos
 	w.Added += kept
 	w.Appended += kept
-	w.at = at
+	w.pos = at
 	return body
 }
 
-// hit takes the line at the start of body if it is the expected one, e, and
+// readExpectedLine takes the line at the start of body if it is the expected one, e, and
 // returns its length, else 0.
-func (w *Walk) hit(e *entry, body []byte) int {
-	if w.rebuilding && w.seen[w.at] {
+func (w *Walk) readExpectedLine(e *entry, body []byte) int {
+	if w.rebuilding && w.seen[w.pos] {
 		return 0
 	}
 	n := int(e.size)
-	if n >= len(body) && (n > len(body) || e.flags&meta == 0) || w.hash(body[:n]) != e.hash {
+	if n >= len(body) && (n > len(body) || e.flags&meta == 0) || w.hashText(body[:n]) != e.hash {
 		return 0
 	}
-	if !e.intact() {
+	if !e.isIntact() {
 		return 0
 	}
 	if e.flags&meta != 0 {
 		if n < len(body) && body[n-1] != '\n' {
 			return 0 // it was the end of the body, and more follows now
 		}
-		if w.at == w.due && !w.auditLine(e, body) {
+		if w.pos == w.due && !w.auditLine(e, body) {
 			return 0
 		}
-		w.family.passed(e.flags, body[:n])
-		w.keep(e)
+		w.family.observeLine(e.flags, body[:n])
+		w.keepEntry(e)
 		return n
 	}
 	// A name without braces must not be the beginning of a longer name. And
@@ -113,39 +113,39 @@ func (w *Walk) hit(e *entry, body []byte) int {
 	if err != nil {
 		return 0
 	}
-	if w.concernsLine(body, n) || w.at == w.due && !w.auditLine(e, body) {
+	if w.affectsText(body, n) || w.pos == w.due && !w.auditLine(e, body) {
 		return 0
 	}
 	w.Total++
-	if !w.sample(w.keep(e), v, t) {
-		w.noteRefused(body[:n])
+	if !w.tryAppendFloat(w.keepEntry(e), v, t) {
+		w.recordRejected(body[:n])
 	}
 	return n + tail
 }
 
-// sample appends a sample of the latest entry, if it is admitted.
-func (w *Walk) sample(e *entry, v float64, t int64) bool {
+// tryAppendFloat appends a sample of the latest entry, if it is admitted.
+func (w *Walk) tryAppendFloat(e *entry, v float64, t int64) bool {
 	h := e.handle
-	at, ok := w.admit(e, t)
+	at, ok := w.admitSample(e, t)
 	if ok {
 		w.batch.Samples = append(w.batch.Samples, telemetry.Sample{Handle: h, T: at, V: v})
 	}
 	return ok
 }
 
-// miss takes the line at the start of body when it is not the expected one,
+// readUnexpectedLine takes the line at the start of body when it is not the expected one,
 // and returns its length.
-func (w *Walk) miss(body []byte) (int, error) {
+func (w *Walk) readUnexpectedLine(body []byte) (int, error) {
 	l := &w.line
 	if err := l.Parse(body); err != nil {
 		return 0, err
 	}
 	if l.Kind != exposition.Series {
-		w.missMeta(body[:l.Size])
+		w.readMetaLine(body[:l.Size])
 		return l.Size, w.chargeGrowth()
 	}
 	w.Total++
-	e, isNew, err := w.series(l.Text, func() telemetry.Labels { return l.Labels(w.family.metric(), &w.build) })
+	e, isNew, err := w.findOrResolve(l.Text, func() telemetry.Labels { return l.Labels(w.family.metricType(), &w.builder) })
 	if e == nil {
 		return l.Size, err
 	}
@@ -154,16 +154,16 @@ func (w *Walk) miss(body []byte) (int, error) {
 		t = l.T
 	}
 	switch {
-	case !w.sample(e, l.Value, t):
-		w.noteRefused(l.Text)
+	case !w.tryAppendFloat(e, l.Value, t):
+		w.recordRejected(l.Text)
 	case isNew:
 		w.SeriesAdded++
 	}
 	return l.Size, nil
 }
 
-// missMeta takes a line without a sample. w.line has it parsed.
-func (w *Walk) missMeta(line []byte) {
+// readMetaLine takes a line without a sample. w.line has it parsed.
+func (w *Walk) readMetaLine(line []byte) {
 	f := meta
 	switch w.line.Kind {
 	case exposition.Type:
@@ -171,19 +171,19 @@ func (w *Walk) missMeta(line []byte) {
 	case exposition.Help:
 		f |= isHelp
 	}
-	w.family.passed(f, line)
-	if known := w.note(line, f); !known && f != meta && w.rules.HonorMetadata {
+	w.family.observeLine(f, line)
+	if known := w.cacheMetaLine(line, f); !known && f != meta && w.rules.HonorMetadata {
 		w.family.changed = string(w.line.Family)
 	}
 }
 
-// note takes a line that is no sample and reports whether the memory had it.
-func (w *Walk) note(line []byte, f flags) (known bool) {
-	hash := w.hash(line)
-	e, known := w.find(hash, len(line), false)
+// cacheMetaLine takes a line that is no sample and reports whether the memory had it.
+func (w *Walk) cacheMetaLine(line []byte, f entryFlags) (known bool) {
+	hash := w.hashText(line)
+	e, known := w.findEntry(hash, len(line), false)
 	if e == nil {
-		w.push(entry{hash: hash, size: uint32(len(line)), flags: f})
-		w.noteNewLine(0, telemetry.Dropped)
+		w.addEntry(entry{hash: hash, size: uint32(len(line)), flags: f})
+		w.addLine(0, telemetry.Dropped)
 	}
 	return known
 }

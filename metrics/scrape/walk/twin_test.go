@@ -12,21 +12,21 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A scribe writes expositions that resemble the one before: values change,
+// A pageGenerator writes expositions that resemble the one before: values change,
 // lines come, go, move, are given twice or are spoilt.
-type scribe struct {
+type pageGenerator struct {
 	r     *rand.Rand
 	om    bool
 	lines []string
 	pages int
 }
 
-// next returns another page.
-func (s *scribe) next() string {
+// nextPage returns another page.
+func (s *pageGenerator) nextPage() string {
 	s.pages++
 	if s.r.IntN(3) > 0 {
 		for range s.r.IntN(4) {
-			s.change()
+			s.mutateLines()
 		}
 	}
 	var b strings.Builder
@@ -35,7 +35,7 @@ func (s *scribe) next() string {
 			b.WriteString(l + "\n")
 			continue
 		}
-		b.WriteString(l + s.tail(i) + "\n")
+		b.WriteString(l + s.randomTail(i) + "\n")
 	}
 	if s.om {
 		b.WriteString("# EOF\n")
@@ -43,8 +43,8 @@ func (s *scribe) next() string {
 	return b.String()
 }
 
-// tail is the end of line i.
-func (s *scribe) tail(i int) string {
+// randomTail is the end of line i.
+func (s *pageGenerator) randomTail(i int) string {
 	switch s.r.IntN(60) {
 	case 0:
 		return " 0x1"
@@ -65,8 +65,8 @@ func (s *scribe) tail(i int) string {
 	return fmt.Sprintf(" %d", s.r.IntN(10))
 }
 
-// change changes the lines.
-func (s *scribe) change() {
+// mutateLines changes the lines.
+func (s *pageGenerator) mutateLines() {
 	at := s.r.IntN(len(s.lines) + 1)
 	switch s.r.IntN(8) {
 	case 0, 1:
@@ -88,15 +88,15 @@ func (s *scribe) change() {
 
 // A walk that remembers appends what one without memory appends, and in
 // addition the markers of what was there before and is not any more.
-func TestMemoryChangesNothing(t *testing.T) {
+func TestCachedAndUncachedScrapesAgree(t *testing.T) {
 	rounds := 400
 	if testing.Short() {
 		rounds = 60
 	}
 	for _, media := range []string{mediaText, mediaOpenMetrics} {
 		for seed := range uint64(rounds) {
-			s := &scribe{r: rand.New(rand.NewPCG(seed, 9)), om: media == mediaOpenMetrics}
-			checkTwins(t, s, media)
+			s := &pageGenerator{r: rand.New(rand.NewPCG(seed, 9)), om: media == mediaOpenMetrics}
+			compareWithUncached(t, s, media)
 			if t.Failed() {
 				t.Fatalf("seed %d, %s", seed, media)
 			}
@@ -104,29 +104,29 @@ func TestMemoryChangesNothing(t *testing.T) {
 	}
 }
 
-func checkTwins(t *testing.T, s *scribe, media string) {
+func compareWithUncached(t *testing.T, s *pageGenerator, media string) {
 	t.Helper()
-	cfg := plain()
+	cfg := defaultRules()
 	cfg.HonorMetadata = s.r.IntN(2) == 0
-	clever, dumb := newRecorder(), newRecorder()
-	cw, live := newTestWalk(cfg, clever), map[string]bool{}
+	cachedSink, uncachedSink := newRecorder(), newRecorder()
+	cached, live := newTestWalk(cfg, cachedSink), map[string]bool{}
 	for range 30 {
-		body := s.next()
-		dw := newTestWalk(cfg, dumb)
-		dw.t = cw.t
-		cw.every = 1 + s.pages%3
-		want, tracked := walked(dw, dumb, body, media)
+		body := s.nextPage()
+		uncached := newTestWalk(cfg, uncachedSink)
+		uncached.t = cached.t
+		cached.every = 1 + s.pages%3
+		want, tracked := scrapeAndCommit(uncached, uncachedSink, body, media)
 		for series := range live {
 			if !tracked[series] {
 				want = append(want, series+" stale")
 			}
 		}
 		if s.r.IntN(20) == 0 {
-			clever.change()
+			cachedSink.changeRules()
 		}
-		got, _ := walked(cw, clever, body, media)
-		if cw.damaged > 0 {
-			t.Fatalf("body:\n%s: false alarm: %d entries are not wrong", body, cw.damaged)
+		got, _ := scrapeAndCommit(cached, cachedSink, body, media)
+		if cached.damaged > 0 {
+			t.Fatalf("body:\n%s: false alarm: %d entries are not wrong", body, cached.damaged)
 		}
 		live = tracked
 		slices.Sort(want)
@@ -135,31 +135,31 @@ func checkTwins(t *testing.T, s *scribe, media string) {
 			t.Fatalf("body:\n%s(-without memory +with):\n%s", body, diff)
 		}
 	}
-	cw.memory.Forget()
-	if held := clever.held(); len(held) > 0 || len(clever.faults) > 0 {
-		t.Fatalf("held %v, faults %v", held, clever.faults)
+	cached.memory.Forget()
+	if held := cachedSink.heldSeries(); len(held) > 0 || len(cachedSink.faults) > 0 {
+		t.Fatalf("held %v, faults %v", held, cachedSink.faults)
 	}
 }
 
-// walked scrapes body and returns what was appended, and the series that are
+// scrapeAndCommit scrapes body and returns what was appended, and the series that are
 // to be marked when they end.
-func walked(w *testWalk, r *recorder, body, media string) (lines []string, live map[string]bool) {
+func scrapeAndCommit(w *testWalk, r *recorder, body, media string) (lines []string, live map[string]bool) {
 	err := w.scrape([]byte(body), media)
 	if err != nil || body == "" {
-		w.fail()
+		w.failScrape()
 	}
-	if appendErr := w.append(new(Result)); appendErr != nil {
+	if appendErr := w.sendBatch(new(Result)); appendErr != nil {
 		return []string{appendErr.Error()}, nil
 	}
 	w.commit(err != nil || body == "")
-	for _, l := range r.take() {
+	for _, l := range r.drainLines() {
 		if strings.HasSuffix(l, fmt.Sprintf(" @%d", w.now)) {
 			l = l[:strings.LastIndex(l, " @")]
 		}
 		lines = append(lines, l)
 	}
 	live = map[string]bool{}
-	w.memory.live(func(h telemetry.Handle) { live[r.name(h)] = true })
+	w.memory.forEachTracked(func(h telemetry.Handle) { live[r.seriesName(h)] = true })
 	return lines, live
 }
 
@@ -177,13 +177,13 @@ func FuzzMemory(f *testing.F) {
 		if om {
 			media = mediaOpenMetrics
 		}
-		clever, dumb := newRecorder(), newRecorder()
-		cw, dw := newTestWalk(plain(), clever), newTestWalk(plain(), dumb)
-		cw.every = 1
-		_, before := walked(cw, clever, string(first), media)
-		dw.t = cw.t
-		want, after := walked(dw, dumb, string(second), media)
-		if len(cw.memory.stamps)+len(dw.memory.stamps) > 0 {
+		cachedSink, uncachedSink := newRecorder(), newRecorder()
+		cached, uncached := newTestWalk(defaultRules(), cachedSink), newTestWalk(defaultRules(), uncachedSink)
+		cached.every = 1
+		_, before := scrapeAndCommit(cached, cachedSink, string(first), media)
+		uncached.t = cached.t
+		want, after := scrapeAndCommit(uncached, uncachedSink, string(second), media)
+		if len(cached.memory.timestamps)+len(uncached.memory.timestamps) > 0 {
 			return // the memory of timestamps is meant to make a difference
 		}
 		for series := range before {
@@ -191,9 +191,9 @@ func FuzzMemory(f *testing.F) {
 				want = append(want, series+" stale")
 			}
 		}
-		got, _ := walked(cw, clever, string(second), media)
-		if cw.damaged > 0 {
-			t.Fatalf("first:\n%s\nsecond:\n%s: false alarm: %d entries are not wrong", first, second, cw.damaged)
+		got, _ := scrapeAndCommit(cached, cachedSink, string(second), media)
+		if cached.damaged > 0 {
+			t.Fatalf("first:\n%s\nsecond:\n%s: false alarm: %d entries are not wrong", first, second, cached.damaged)
 		}
 		slices.Sort(want)
 		slices.Sort(got)

@@ -75,24 +75,24 @@ type Tally struct {
 	LabelLimit, SampleLimit, BucketLimit bool
 }
 
-var errChanges = errors.New("the receivers' rules kept changing")
+var errRulesKeepChanging = errors.New("the receivers' rules kept changing")
 
-// maxChanges is how often a scrape is made again because the sink's rules
+// maxAttempts is how often a scrape is made again because the sink's rules
 // changed before it was appended.
-const maxChanges = 5
+const maxAttempts = 5
 
 // Take turns a page, or the reason why there is none, into one batch, with the
 // report series, and appends it. When the rules change meanwhile it starts over.
 func (w *Walk) Take(v *Visit) Result {
 	w.visit, w.rules, w.target, w.memory, w.sink = v, v.Rules, v.Target, v.Memory, v.Sink
 	w.now = v.Time.UnixMilli()
-	defer w.release()
+	defer w.detachTarget()
 	r := Result{Err: v.Err}
 	body := v.Page.Body
 	switch {
 	case r.Err != nil:
 	case v.Page.Encoding == fetch.Gzip:
-		body, r.Err = w.inflate(v.Start.Add(w.target.Timeout+v.Page.Waited), body)
+		body, r.Err = w.inflateBody(v.Start.Add(w.target.Timeout+v.Page.Waited), body)
 	case v.Page.Encoding == fetch.Zstd:
 		r.Err = errZstd
 	}
@@ -100,43 +100,43 @@ func (w *Walk) Take(v *Visit) Result {
 	case r.Err == nil:
 		r.Bytes = len(body)
 	case errors.Is(r.Err, fetch.ErrBodyLimit):
-		r.Bytes, r.Err = -1, w.rules.Limits.tooLarge()
+		r.Bytes, r.Err = -1, w.rules.Limits.bodyLimitError()
 	}
 	w.page = body
 	reason := r.Err
-	for range maxChanges {
+	for range maxAttempts {
 		r.Err = reason
-		if again := w.try(body, &r); !again {
+		if retry := w.attemptScrape(body, &r); !retry {
 			return r
 		}
 	}
-	r.Lost = errChanges
+	r.Lost = errRulesKeepChanging
 	return r
 }
 
-// try walks the body once and appends the batch. It returns true if the sink's
+// attemptScrape walks the body once and appends the batch. It returns true if the sink's
 // rules changed meanwhile.
-func (w *Walk) try(body []byte, r *Result) (again bool) {
+func (w *Walk) attemptScrape(body []byte, r *Result) (retry bool) {
 	v := w.visit
-	w.begin(time.Now().UnixMilli())
+	w.startScrape(time.Now().UnixMilli())
 	if r.Err == nil {
-		r.Err = w.read(body, v.Page.ContentType)
+		r.Err = w.readPage(body, v.Page.ContentType)
 	}
 	// An empty body ends every series too, but is no failure.
 	r.Ended = r.Err != nil || len(body) == 0
 	if r.Ended {
-		w.fail()
+		w.failScrape()
 	}
 	r.Took, r.Tally, r.Damaged = time.Since(v.Start)-v.Page.Waited, w.Tally, w.damaged
-	w.report(r.Err == nil, r.Took, r.Bytes)
+	w.appendReports(r.Err == nil, r.Took, r.Bytes)
 	if err := v.Check(); err != nil {
-		w.restart()
+		w.discardPass()
 		r.Err = err
 		return false
 	}
-	err := w.append(r)
+	err := w.sendBatch(r)
 	if err != nil {
-		w.restart()
+		w.discardPass()
 		if errors.Is(err, telemetry.ErrEpoch) {
 			return true
 		}
@@ -148,14 +148,14 @@ func (w *Walk) try(body []byte, r *Result) (again bool) {
 		w.commitCardinality(r)
 	}
 	r.Kept, r.Lost = true, w.lost
-	w.show(body, v.Page.ContentType, r)
+	w.publishLive(body, v.Page.ContentType, r)
 	return false
 }
 
-// append gives the batch to the sink. The sink commits by itself, together with
+// sendBatch gives the batch to the sink. The sink commits by itself, together with
 // what other scrapes of the moment append: asking it for that after each scrape
 // would cost more than the scrape.
-func (w *Walk) append(r *Result) error {
+func (w *Walk) sendBatch(r *Result) error {
 	w.batch.Epoch, w.batch.Key, w.batch.Scope = w.epoch, w.target.Key, w.target.Scope
 	w.batch.Discovery = w.target.Discovery
 	var err error
@@ -172,8 +172,8 @@ func (w *Walk) append(r *Result) error {
 	return err
 }
 
-// giveUp releases handles, after what is kept back.
-func (w *Walk) giveUp(handles []telemetry.Handle) {
+// releaseHandles releases handles, after what is kept back.
+func (w *Walk) releaseHandles(handles []telemetry.Handle) {
 	if hold := w.visit.Hold; hold != nil {
 		hold.delayRelease(w.sink, handles)
 	} else {
@@ -181,10 +181,10 @@ func (w *Walk) giveUp(handles []telemetry.Handle) {
 	}
 }
 
-// appendAlways appends a batch of handles that are held, whatever the sink's
+// appendInCurrentEpoch appends a batch of handles that are held, whatever the sink's
 // rules have become.
-func appendAlways(sink telemetry.Sink, b *telemetry.Batch) (err error) {
-	for range maxChanges {
+func appendInCurrentEpoch(sink telemetry.Sink, b *telemetry.Batch) (err error) {
+	for range maxAttempts {
 		b.Epoch = sink.Epoch()
 		if err = sink.Append(b); !errors.Is(err, telemetry.ErrEpoch) {
 			break
@@ -193,12 +193,12 @@ func appendAlways(sink telemetry.Sink, b *telemetry.Batch) (err error) {
 	return err
 }
 
-// release forgets the target and gives back what it alone needed.
-func (w *Walk) release() {
+// detachTarget forgets the target and gives back what it alone needed.
+func (w *Walk) detachTarget() {
 	w.shrink(cap(w.page))
 	w.releaseGrowth()
 	w.visit, w.rules, w.target, w.memory, w.sink, w.old = nil, nil, nil, nil, nil, nil
-	w.family, w.outline, w.lost = family{}, outline{}, nil
+	w.family, w.cursor, w.lost = family{}, lineCursor{}, nil
 	w.batch.Reset()
 }
 
@@ -216,13 +216,13 @@ func (w *Walk) End(m *Memory, e Ending) (n int, err error) {
 	if m.sink == nil {
 		return 0, nil
 	}
-	defer w.release()
+	defer w.detachTarget()
 	defer m.Forget()
 	w.memory = m
 	w.batch.Reset()
-	w.staleAll(e)
+	w.appendFinalMarkers(e)
 	w.batch.Key, w.batch.Scope, w.batch.Discovery = e.Target.Key, e.Target.Scope, e.Target.Discovery
-	if err := appendAlways(m.sink, &w.batch); err != nil {
+	if err := appendInCurrentEpoch(m.sink, &w.batch); err != nil {
 		return 0, fmt.Errorf("append the markers: %w", err)
 	}
 	return len(w.batch.Samples), nil
