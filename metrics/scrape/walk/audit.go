@@ -9,8 +9,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A memory that is wrong would give samples to the wrong series, and nobody
-// would notice. Two checks notice it:
+// A corrupt scrape cache would silently attribute samples to the wrong series. Two checks detect
+// corruption:
 //
 //   - Each entry bears a seal, a checksum of itself. It is checked whenever the
 //     entry is used, so an entry that anything but the walk has changed is not
@@ -23,37 +23,37 @@ import (
 //     filled wrongly. Then nothing of the memory is trusted, and the scrape
 //     is read again without.
 
-// auditEvery is how many lines are walked for each one that is audited. So each
-// line of a target whose lines keep their order is audited once in as many
-// scrapes. An audit costs about as much as ten lines.
+// auditEvery is the number of lines read per audited line. Each line of a target whose lines keep
+// their order is therefore audited once in that many scrapes. An audit costs about as much as
+// reading ten lines.
 const auditEvery = 1024
 
-// errCorruptCache stops a walk whose memory was found to be wrong.
-var errCorruptCache = errors.New("what is remembered of the target is wrong")
+// errCorruptCache aborts a pass over a page after a failed audit.
+var errCorruptCache = errors.New("the scrape cache of the target is corrupt")
 
-// An auditor says which lines of a scrape are audited.
+// An auditor selects the lines of a scrape to audit, and records the results.
 type auditor struct {
-	every     int  // lines walked for each that is audited
-	due       int  // index in the memory of the line to audit next, or -1
-	remaining int  // how many are to be audited in this scrape
-	unaudited int  // lines walked that no audit was made for yet
-	resumeAt  int  // where the next scrape goes on
+	every     int  // lines read per audited line
+	due       int  // cache index of the next line to audit, or -1
+	remaining int  // audits left in this scrape
+	unaudited int  // lines read that count towards the next audit
+	resumeAt  int  // cache index at which the next scrape continues
 	failed    bool // an audit has failed
 	one       [1]telemetry.Handle
 }
 
-// planAudits begins the audits of a scrape.
+// planAudits selects the audits of a scrape. key identifies the target.
 func (a *auditor) planAudits(m *Memory, key uint64) {
 	unaudited := int(m.unaudited) + len(m.entries)
 	if len(m.entries) == 0 {
-		unaudited = int(key % uint64(a.every)) // so that targets do not come all at once
+		unaudited = int(key % uint64(a.every)) // staggers the audits of different targets
 	}
 	a.remaining, a.unaudited = unaudited/a.every, unaudited%a.every
 	a.failed = false
 	a.scheduleLine(len(m.entries), int(m.auditPos))
 }
 
-// scheduleLine sets the line to audit, of so many: i, or the first.
+// scheduleLine makes line i the next one to audit, wrapping around at lines.
 func (a *auditor) scheduleLine(lines, i int) {
 	if i >= lines {
 		i = 0
@@ -64,8 +64,8 @@ func (a *auditor) scheduleLine(lines, i int) {
 	}
 }
 
-// saveProgress remembers how far the audits have come. A line that did not come is
-// left out.
+// saveProgress stores the audit position in m. A due line that was missing from the page is
+// skipped.
 func (a *auditor) saveProgress(m *Memory) {
 	if a.due >= 0 {
 		a.resumeAt++
@@ -73,8 +73,8 @@ func (a *auditor) saveProgress(m *Memory) {
 	m.unaudited, m.auditPos = int32(a.unaudited), int32(a.resumeAt)
 }
 
-// auditSeries resolves the series with these labels, those of a line that the memory
-// knows as e, and reports whether e has the same handle.
+// auditSeries resolves lset, the labels of a line that matched e, and reports whether e has the
+// same handle.
 func (w *Walk) auditSeries(e *entry, lset telemetry.Labels) bool {
 	w.advanceAudit()
 	h := w.sink.Resolve(addTargetLabels(lset, w.target.Labels, w.rules.HonorLabels), nil)
@@ -83,7 +83,7 @@ func (w *Walk) auditSeries(e *entry, lset telemetry.Labels) bool {
 	return h == e.handle || e.flags&limited != 0 || w.sink.Epoch() != w.epoch || w.recordMismatch()
 }
 
-// auditLine audits the line at the start of body, which the memory takes for e.
+// auditLine audits the line at the start of body, which matched e.
 func (w *Walk) auditLine(e *entry, body []byte) bool {
 	l := &w.line
 	err := l.Parse(body)
@@ -94,7 +94,7 @@ func (w *Walk) auditLine(e *entry, body []byte) bool {
 		return w.auditSeries(e, l.Labels(w.family.metricType(), &w.builder))
 	}
 	w.advanceAudit()
-	if err != nil { // metadata as only OpenMetrics has it, or the end
+	if err != nil { // OpenMetrics-only metadata, or the end of the page
 		if l.Size = bytes.IndexByte(body, '\n') + 1; l.Size == 0 {
 			l.Size = len(body)
 		}
@@ -102,7 +102,7 @@ func (w *Walk) auditLine(e *entry, body []byte) bool {
 	return l.Kind != exposition.Series && l.Size == int(e.size) || w.recordMismatch()
 }
 
-// advanceAudit moves on to the next line. Once round is enough for one scrape.
+// advanceAudit schedules the next line. A scrape stops auditing when the position wraps around.
 func (w *Walk) advanceAudit() {
 	w.remaining--
 	w.scheduleLine(len(w.old), w.due+1)
@@ -111,26 +111,26 @@ func (w *Walk) advanceAudit() {
 	}
 }
 
-// recordMismatch notes that the memory is wrong, and returns false.
+// recordMismatch records a failed audit and returns false.
 func (w *Walk) recordMismatch() bool {
 	w.failed = true
 	w.damaged++
 	return false
 }
 
-// computeChecksum returns the checksum of e. That of an entry of zeros is not zero. Every
-// entry pays for it in every scrape, so it is one multiplication: a bit that has
-// changed anywhere changes the upper 16 bits of the product.
+// computeChecksum returns the checksum of e, which is not zero for a zeroed entry. It runs for
+// every entry in every scrape, so it uses a single multiplication: a bit flip anywhere changes the
+// upper 16 bits of the product.
 func (e *entry) computeChecksum() uint16 {
 	const odd = 0x9E3779B97F4A7C15 // 2^64 divided by the golden ratio
 	x := e.hash ^ bits.RotateLeft64(uint64(e.handle), 40) ^ uint64(e.size)<<20 ^ uint64(e.flags)<<52
 	return ^uint16(x * odd >> 48)
 }
 
-// isIntact reports whether nothing but the walk has changed e.
+// isIntact reports whether e matches its checksum.
 func (e *entry) isIntact() bool { return e.checksum == e.computeChecksum() }
 
-// setFlags gives e other flags.
+// setFlags replaces the flags and updates the checksum.
 func (e *entry) setFlags(f entryFlags) {
 	e.flags = f
 	e.checksum = e.computeChecksum()

@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// formatPage is an exposition of these series with values at random.
+// formatPage returns a page of these series with random values.
 func formatPage(series []string, media string, r *rand.Rand) string {
 	var b strings.Builder
 	for i, s := range series {
@@ -28,7 +28,7 @@ func formatPage(series []string, media string, r *rand.Rand) string {
 	return b.String()
 }
 
-// seriesTexts are n texts of equal length.
+// seriesTexts returns n series texts of equal length.
 func seriesTexts(n int) []string {
 	var list []string
 	for i := range n {
@@ -37,8 +37,8 @@ func seriesTexts(n int) []string {
 	return list
 }
 
-// scrapeUncached is what a walk without memory appends for body, and the ends of the
-// series that are gone.
+// scrapeUncached returns the samples of body read with an empty cache, plus staleness markers for
+// ended.
 func scrapeUncached(body, media string, ended ...string) []string {
 	r := newRecorder()
 	lines, _ := scrapeAndCommit(newTestWalk(defaultRules(), r), r, body, media)
@@ -51,9 +51,9 @@ func scrapeUncached(body, media string, ended ...string) []string {
 	return lines
 }
 
-// Two texts with the same hash and length: the memory takes one for the other
-// until the line is audited, within as many scrapes as auditor.every. What that
-// scrape appends is right again, the end of the former series included.
+// The cache confuses two texts with the same hash and length until the line is audited, within
+// auditor.every scrapes. That scrape is correct again, including the staleness marker of the
+// previous series.
 func TestCollisionIsFoundWithinARound(t *testing.T) {
 	f := func(media string, every, at int) {
 		t.Helper()
@@ -69,7 +69,7 @@ func TestCollisionIsFoundWithinARound(t *testing.T) {
 		before := series[at]
 		series[at] = strings.Replace(before, "i=", "j=", 1)
 		for i := range w.memory.entries {
-			// The new text shall have the old one's hash.
+			// Simulate a collision of the old and the new text.
 			e := &w.memory.entries[i]
 			if e.hash == w.hashText([]byte(before)) {
 				e.hash = w.hashText([]byte(series[at]))
@@ -103,7 +103,7 @@ func TestCollisionIsFoundWithinARound(t *testing.T) {
 	}
 }
 
-// checkNextScrape makes one more scrape and gives the memory up.
+// checkNextScrape checks that one more scrape is correct, and empties the cache.
 func checkNextScrape(t *testing.T, w *testWalk, sink *recorder, body, media string) {
 	t.Helper()
 	got, _ := scrapeAndCommit(w, sink, body, media)
@@ -114,9 +114,9 @@ func checkNextScrape(t *testing.T, w *testWalk, sink *recorder, body, media stri
 	w.memory.Forget()
 }
 
-// A hash of no bits makes all texts of one length equal, and lines that move are
-// taken for others; the audit finds that out, here of as many lines as there are,
-// within a round, even where the confusion makes scrapes fail before it.
+// With a constant hash all texts of equal length collide, so moved lines match the wrong entries.
+// Auditing every line detects that within one round, even if the collisions make earlier scrapes
+// fail.
 func TestAuditDetectsCollisionsOfConstantHash(t *testing.T) {
 	for _, media := range []string{mediaText, mediaOpenMetrics} {
 		r, sink := rand.New(rand.NewPCG(3, 1)), newRecorder()
@@ -142,8 +142,7 @@ func TestAuditDetectsCollisionsOfConstantHash(t *testing.T) {
 	}
 }
 
-// Whatever happens to an entry, it is noticed by the next scrape, which appends
-// what is right all the same.
+// The next scrape detects any corruption of an entry, and still appends the correct samples.
 func TestCorruptEntryIsNotUsed(t *testing.T) {
 	corruptions := []func(e, other *entry, r *rand.Rand){
 		func(e, _ *entry, r *rand.Rand) { e.hash ^= 1 << r.IntN(64) },
@@ -171,8 +170,8 @@ func TestCorruptEntryIsNotUsed(t *testing.T) {
 				continue // a swap with itself, or of two lines without a series
 			}
 			if one.isIntact() || *other != otherWas && other.isIntact() {
-				if missed++; missed > 1 { // once is one time in 200
-					t.Errorf("tear %d is not noticed", i)
+				if missed++; missed > 1 { // a single miss occurs in one run of 200
+					t.Errorf("corruption %d is not noticed", i)
 				}
 				continue
 			}
@@ -180,15 +179,14 @@ func TestCorruptEntryIsNotUsed(t *testing.T) {
 			got, _ := scrapeAndCommit(w, sink, body, media)
 			slices.Sort(got)
 			if diff := cmp.Diff(scrapeUncached(body, media), got); diff != "" || w.damaged == 0 {
-				t.Errorf("tear %d: %d noticed, (-want +got):\n%s", i, w.damaged, diff)
+				t.Errorf("corruption %d: %d noticed, (-want +got):\n%s", i, w.damaged, diff)
 			}
 			checkNextScrape(t, w, sink, formatPage(series, media, r), media)
 		}
 	}
 }
 
-// The seal covers every bit of an entry, and all of them at once: of 2,000 changes
-// 0.03 go unnoticed on average.
+// On average, 0.03 of 2,000 changes go undetected.
 func TestChecksumCoversEveryBit(t *testing.T) {
 	r := rand.New(rand.NewPCG(8, 1))
 	f := func(name string, change func(e *entry)) {
@@ -216,8 +214,7 @@ func TestChecksumCoversEveryBit(t *testing.T) {
 	f("zeros", func(e *entry) { *e = entry{} })
 }
 
-// A failed scrape marks what it can, and a target that moves away releases what
-// it can; neither touches another's series.
+// Neither a failed scrape nor Forget uses a corrupt handle, which may belong to another target.
 func TestCorruptEntryIsNotReleased(t *testing.T) {
 	sink := newRecorder()
 	w := newTestWalk(defaultRules(), sink)
@@ -233,8 +230,8 @@ func TestCorruptEntryIsNotReleased(t *testing.T) {
 	}
 }
 
-// A scrape that finds the memory wrong and fails all the same does not replace
-// it, so the next one trusts nothing of it.
+// A failed scrape cannot replace a cache that it found corrupt, so the next scrape must ignore the
+// cache.
 func TestCorruptCacheIsNotUsedAfterFailedScrape(t *testing.T) {
 	for _, media := range []string{mediaText, mediaOpenMetrics} {
 		r, sink := rand.New(rand.NewPCG(9, 1)), newRecorder()
@@ -254,7 +251,7 @@ func TestCorruptCacheIsNotUsedAfterFailedScrape(t *testing.T) {
 	}
 }
 
-// No false alarm: a body may end with or without a newline.
+// A body may end with or without a newline.
 func TestAuditAcceptsMissingNewline(t *testing.T) {
 	f := func(media string, bodies ...string) {
 		t.Helper()
@@ -272,7 +269,7 @@ func TestAuditAcceptsMissingNewline(t *testing.T) {
 	f(mediaOpenMetrics, "x 1\n# EOF", "x 2\n# EOF", "x 3\n# EOF\n", "x 4\n# EOF\n", "x 5\n# EOF")
 }
 
-// No false alarm: a sink whose rules change between two audits is no damage.
+// A change of the sink's rules during a scrape does not count as corruption.
 func TestAuditAcceptsRuleChange(t *testing.T) {
 	sink := newRecorder()
 	w := newTestWalk(defaultRules(), sink)

@@ -17,7 +17,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// nullSink takes everything and keeps but the numbers of series.
+// A nullSink assigns handles and discards all samples.
 type nullSink struct{ known map[uint64]telemetry.Handle }
 
 func (s *nullSink) Resolve(lset telemetry.Labels, _ *telemetry.Metadata) telemetry.Handle {
@@ -51,7 +51,7 @@ func newTestWalk(rules Rules, sink telemetry.Sink) *testWalk {
 	return &testWalk{Walk: w}
 }
 
-// defaultRules are the rules of Prometheus' defaults.
+// defaultRules returns Prometheus' defaults.
 func defaultRules() Rules {
 	return Rules{DefaultType: mediaText, ValidationScheme: model.UTF8Validation, HonorTimestamps: true}
 }
@@ -64,7 +64,7 @@ func (w *testWalk) scrape(body []byte, contentType string) error {
 	return w.readPage(body, contentType)
 }
 
-// textPage is an exposition of n series with values at random.
+// textPage returns a page of n series with random values.
 func textPage(n int, r *rand.Rand) []byte {
 	var b bytes.Buffer
 	for i := range n {
@@ -76,7 +76,7 @@ func textPage(n int, r *rand.Rand) []byte {
 	return b.Bytes()
 }
 
-// randomValue is a number as expositions have them: mostly small integers.
+// randomValue returns a typical sample value, most often a small integer.
 func randomValue(r *rand.Rand) any {
 	switch r.IntN(4) {
 	case 0:
@@ -89,8 +89,8 @@ func randomValue(r *rand.Rand) any {
 	return float64(r.IntN(1e9)) / 1e4
 }
 
-// processTime is the processor time that the process has used. On a machine
-// with other work it says more than the time on the wall.
+// processTime returns the CPU time of the process, which is more reliable than wall time on a busy
+// machine.
 func processTime() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {

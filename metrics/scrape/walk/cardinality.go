@@ -26,9 +26,9 @@ const (
 	maxExamples = 32 // of the new series of one metric
 )
 
-// A cardinality is the part of a Memory that describes the number of series.
+// A cardinality is the part of a Memory that tracks the number of series.
 type cardinality struct {
-	series        int32 // that the last scrape has forwarded
+	series        int32 // forwarded by the last scrape
 	baseline      int32 // the fewest exposed series since baselineSince
 	baselineSince int64 // Unix ms
 	cause         string
@@ -36,14 +36,14 @@ type cardinality struct {
 
 // A seriesLimiter decides which new series one pass over a page may forward.
 type seriesLimiter struct {
-	quota     int // for further new series
-	perMetric int // series of each metric that have room
+	quota     int // new series allowed in total
+	perMetric int // new series allowed per metric
 	extra     int // metrics that may have one more
 	admitted  int
-	byMetric  map[string]*newSeries // by metric
+	byMetric  map[string]*newSeries // includes rejected series
 }
 
-// The newSeries are the new series of one metric.
+// A newSeries summarises the new series of one metric.
 type newSeries struct {
 	count    int
 	examples []telemetry.Labels
@@ -56,7 +56,7 @@ func (w *Walk) findSeriesLimit() int {
 // isOverLimit reports whether the limit was lowered below the known series. Then all count as new.
 func (w *Walk) isOverLimit() bool { return int(w.memory.series) > w.findSeriesLimit() }
 
-// admitSeries reports whether the series that is being learnt may be forwarded.
+// admitSeries counts a new series and reports whether it may be forwarded.
 func (w *Walk) admitSeries(lset telemetry.Labels) bool {
 	isKnown := w.replaced >= 0 && w.old[w.replaced].handle != telemetry.Dropped && !w.isOverLimit()
 	if isKnown || len(w.old) == 0 && w.rules.Limits.Series == 0 {
@@ -84,8 +84,8 @@ func (w *Walk) admitSeries(lset telemetry.Labels) bool {
 	return true
 }
 
-// applySeriesQuota reads the page again if new series compete for room. Small metrics get all their series,
-// so a target keeps them also when another node takes it over and knows none.
+// applySeriesQuota reads the page again if new series compete for the quota. Small metrics get all
+// their series, so a target keeps them even when a node with an empty cache takes it over.
 func (w *Walk) applySeriesQuota(body []byte, contentType string) error {
 	if w.Limited == 0 || w.Added >= w.findSeriesLimit() && w.limiter.admitted == 0 {
 		return nil
@@ -105,7 +105,7 @@ func (w *Walk) applySeriesQuota(body []byte, contentType string) error {
 	return readAgain(divideQuota(max(w.findSeriesLimit()-w.Added, 0), demands))
 }
 
-// divideQuota returns the admission that meets small demands and cuts the others equally.
+// divideQuota returns a limiter that meets small demands and cuts the others equally.
 func divideQuota(quota int, demands []int) seriesLimiter {
 	slices.Sort(demands)
 	rest := quota
@@ -118,7 +118,7 @@ func divideQuota(quota int, demands []int) seriesLimiter {
 	return seriesLimiter{quota: quota, perMetric: quota}
 }
 
-// commitCardinality remembers the size of a successful scrape, and describes an excess in r.
+// commitCardinality records the size of a successful scrape, and describes any excess in r.
 func (w *Walk) commitCardinality(r *Result) {
 	c := &w.memory.cardinality
 	if c.series = int32(r.Added); r.Total <= int(c.baseline) || w.now-c.baselineSince > growthSpan.Milliseconds() {
@@ -136,7 +136,7 @@ func (w *Walk) commitCardinality(r *Result) {
 	r.GrowthCause = c.cause
 }
 
-// describeNewSeries names the metric with most new series, and its label with most values.
+// describeNewSeries names the metric with the most new series, and its label with the most values.
 func describeNewSeries(byMetric map[string]*newSeries) string {
 	if len(byMetric) == 0 {
 		return ""

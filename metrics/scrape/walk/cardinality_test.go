@@ -19,7 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/sinktest"
 )
 
-// A scraper takes whole scrapes of one target.
+// A scraper runs complete scrapes of one target.
 type scraper struct {
 	walk  *Walk
 	visit Visit
@@ -60,7 +60,7 @@ func TestSeriesLimitKeepsKnownSeries(t *testing.T) {
 		s := newScraper(sink, 10, contentType)
 		f := func(page string, added, limited int, held ...string) {
 			t.Helper()
-			for range 2 { // the second scrape uses the memory
+			for range 2 { // the second scrape uses the cache
 				r, series := s.scrapePage(t, page), sink.Held()
 				if r.Added != added || r.Limited != limited || len(series) != added+basicReports || limited > 0 && r.GrowthCause != "the label id of big" {
 					t.Errorf("%s: %+v, with %d series in the sink", contentType, r, len(series))

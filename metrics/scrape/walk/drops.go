@@ -8,8 +8,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A dropTable has the ways on which the sink drops series of one target. An entry refers to a row
-// by its index plus one. The rows are counted when the entries change, so that a scrape does no
+// A dropTable lists the paths on which the sink drops series of one target. An entry refers to a
+// row by its index plus one. The rows are counted when the entries change, so that a scrape does no
 // work per dropped sample.
 type dropTable []dropRow
 

@@ -7,21 +7,21 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// family is what the lines of metadata above a sample say. In the text format
-// the lines are kept as they are and parsed when a series is learnt.
+// A family holds the metadata of the current metric family. In the text format the raw lines are
+// kept, and parsed only when a series is resolved.
 type family struct {
 	typeLine, helpLine []byte
 	helpLast           bool // the help line is the later of the two
 
-	// changed is the family whose metadata was not in the memory, or "": its
-	// series are learnt anew, so that the sink gets the new metadata.
+	// changed is the name of the family if its metadata was not cached, or "". Its series are
+	// resolved again, so that the sink gets the new metadata.
 	changed string
 
 	// parsed is set instead of the lines in the other formats.
 	parsed *telemetry.Metadata
 }
 
-// observeLine notes a line of metadata of the text format.
+// observeLine records a metadata line of the text format.
 func (f *family) observeLine(kind entryFlags, line []byte) {
 	switch {
 	case kind&isType != 0:
@@ -40,7 +40,7 @@ func (f *family) observeLine(kind entryFlags, line []byte) {
 	}
 }
 
-// metricType returns the type that the last TYPE line gave.
+// metricType returns the type declared by the last TYPE line.
 func (f *family) metricType() model.MetricType {
 	if f.typeLine == nil {
 		return ""
@@ -52,7 +52,7 @@ func (f *family) metricType() model.MetricType {
 	return l.Metric
 }
 
-// findMetadata returns what is known of the series called name, or nil.
+// findMetadata returns the metadata of the series called name, or nil.
 func (w *Walk) findMetadata(name string) *telemetry.Metadata {
 	if !w.rules.HonorMetadata {
 		return nil
@@ -67,8 +67,8 @@ func (w *Walk) findMetadata(name string) *telemetry.Metadata {
 	return md
 }
 
-// parseLines reads the two lines of the text format. The later one names the
-// family; the other one counts if it names the same.
+// parseLines parses the TYPE and HELP lines. The later one names the family; the other applies only
+// if it has the same name.
 func (f *family) parseLines() *telemetry.Metadata {
 	var typ, help exposition.Line
 	if f.typeLine != nil && typ.Parse(f.typeLine) != nil || f.helpLine != nil && help.Parse(f.helpLine) != nil {

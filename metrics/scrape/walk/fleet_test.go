@@ -21,15 +21,14 @@ func (s *droppingSink) Resolve(lset telemetry.Labels, md *telemetry.Metadata) te
 }
 func (s *droppingSink) Flush(context.Context) error { return nil }
 
-// shuffleLines is page with its lines in an order at random.
 func shuffleLines(page []byte, r *rand.Rand) []byte {
 	lines := bytes.SplitAfter(page, []byte("\n"))
 	r.Shuffle(len(lines), func(i, j int) { lines[i], lines[j] = lines[j], lines[i] })
 	return bytes.Join(lines, nil)
 }
 
-// BenchmarkFleet walks the pages of 200 targets in turn, so that nothing of
-// one is in a cache any more when its turn comes again.
+// BenchmarkFleet reads the pages of 200 targets in turn, so that each is evicted from the CPU
+// caches before its next scrape.
 func BenchmarkFleet(b *testing.B) {
 	const targets, series = 200, 1000
 	fleet := testbed.NewFleet(testbed.FleetConfig{Targets: targets, Series: series - 1})

@@ -8,14 +8,15 @@ import (
 	"github.com/divvy-collector/divvy/internal/memory"
 )
 
-// Media types that bodies come in.
+// Media types of the exposition formats.
 const (
 	mediaText        = "text/plain"
 	mediaOpenMetrics = "application/openmetrics-text"
 	mediaProtobuf    = "application/vnd.google.protobuf"
 )
 
-// commonContentTypes has the media of the content types that client libraries send, which saves their parsing.
+// commonContentTypes maps the content types that client libraries send to media types, to avoid
+// parsing them.
 var commonContentTypes = func() map[string]string {
 	types := map[string]string{}
 	for _, escaping := range []string{"", "; escaping=underscores", "; escaping=allow-utf-8", "; escaping=values"} {
@@ -27,8 +28,8 @@ var commonContentTypes = func() map[string]string {
 	return types
 }()
 
-// parseMediaType returns the media type of a body: that of its content type if it is a
-// known one, else the fallback, which may be empty.
+// parseMediaType returns the media type in contentType if it is supported, and otherwise fallback,
+// which may be empty.
 func parseMediaType(contentType, fallback string) string {
 	if media, ok := commonContentTypes[contentType]; ok {
 		return media
@@ -40,7 +41,6 @@ func parseMediaType(contentType, fallback string) string {
 	return fallback
 }
 
-// withFinalNewline returns body with a newline at its end.
 func withFinalNewline(body []byte) []byte {
 	if body[len(body)-1] == '\n' {
 		return body
@@ -48,8 +48,7 @@ func withFinalNewline(body []byte) []byte {
 	return append(body, '\n')
 }
 
-// readPage walks the body in the way that its format wants, and checks the limits
-// on what it found.
+// readPage reads body into the batch and checks the limits.
 func (w *Walk) readPage(body []byte, contentType string) error {
 	if len(body) == 0 {
 		return nil
@@ -66,7 +65,7 @@ func (w *Walk) readPage(body []byte, contentType string) error {
 		err = w.chargeGrowth()
 	}
 	if budgetErr, ok := errors.AsType[*memory.Error](err); ok {
-		return budgetErr // no single line is to blame
+		return budgetErr // not caused by a single line
 	}
 	if err != nil {
 		return fmt.Errorf("read exposition: %w", err)
@@ -82,8 +81,8 @@ func (w *Walk) readPage(body []byte, contentType string) error {
 	return nil
 }
 
-// readFormat walks the body line by line where a sample depends on its own line
-// alone, else with Prometheus' parser.
+// readFormat makes one pass over body. It reads line by line if each sample depends only on its own
+// line, and uses Prometheus' parser otherwise.
 func (w *Walk) readFormat(body []byte, contentType string) (err error) {
 	defer func() {
 		// Prometheus' parsers and rules panic when they build a label of 16 MiB.

@@ -8,8 +8,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A page is charged to the memory budget for what it has in addition to the target's last page.
-// A target that has not grown is therefore never rejected, even if all its series are new.
+// A page is charged to the memory budget only for its growth since the target's last page. A target
+// that has not grown is therefore never rejected, even if all its series are new.
 const (
 	lineBytes   = 100 // of an entry and its scratch space
 	seriesBytes = 150 // of a series in the sinks, besides its text
@@ -20,11 +20,12 @@ const (
 	forecastEvery, forecastFactor = 4096, 8
 )
 
-// A growthMeter is what one scrape adds to the memory of its target.
+// A growthMeter measures the memory that one scrape adds to its target, and charges it to the
+// budget.
 type growthMeter struct {
 	page               []byte
 	pageLines          int // 0: not counted yet
-	newLines, newBytes int // of the lines that the target's memory does not have
+	newLines, newBytes int // of the lines that are not cached
 	charged            int
 	rejected           bool
 	reserved           memory.Reservation // for the decompressed page
@@ -36,7 +37,7 @@ func (w *Walk) hasPageGrown() bool {
 	return len(w.page) > last+last/8
 }
 
-// addLine adds the line that was just learnt to the growth, unless it was known.
+// addLine counts a line that was not cached. size is the length of its series text.
 func (w *Walk) addLine(size int, h telemetry.Handle) {
 	if w.replaced >= 0 {
 		return

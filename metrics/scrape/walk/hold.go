@@ -6,8 +6,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A Hold has the delayed calls to the sinks of one target, in order. It is not safe for
-// concurrent use; the scrapes of a target follow each other.
+// A Hold buffers the delayed sink calls of one target, in order. It is not safe for concurrent use;
+// the scrapes of a target are sequential.
 type Hold struct{ calls []delayedCall }
 
 // A delayedCall appends a batch or, without one, releases handles.

@@ -12,8 +12,8 @@ import (
 	"github.com/divvy-collector/divvy/metrics/scrape/inflate"
 )
 
-// errZstd is clearer than what the parser would say of such a body.
-var errZstd = errors.New("target answers with zstd, which it was not asked for")
+// errZstd is clearer than the parse error that such a body would cause.
+var errZstd = errors.New("target responded with zstd, which was not requested")
 
 // inflateBody decompresses body into the walk's scratch space. The limit on the size
 // holds for what comes out, so a bomb is not unpacked further than that; and
@@ -52,7 +52,7 @@ func (w *Walk) inflateBody(deadline time.Time, body []byte) ([]byte, error) {
 	return b, nil
 }
 
-// smallPageBytes is the size up to which a page is decompressed without asking the memory budget.
+// smallPageBytes is the size up to which a page is decompressed without a memory reservation.
 const smallPageBytes = 1 << 20
 
 // maxRetainedBytes is the size up to which scratch buffers are kept between scrapes.

@@ -13,9 +13,8 @@ import (
 
 var errNoName = errors.New("metric name is missing")
 
-// completeLabels adds the target's labels to those of a series and checks the
-// result. An error fails the scrape: a target with one bad series is a target
-// that is not what its owner thinks, and half of it would hide that.
+// completeLabels adds the target's labels to lset and validates the result. An error fails the
+// whole scrape, because a partial result would hide that the target is faulty.
 func (w *Walk) completeLabels(lset telemetry.Labels) (telemetry.Labels, error) {
 	cfg := w.rules
 	lset = addTargetLabels(lset, w.target.Labels, cfg.HonorLabels)
@@ -35,8 +34,8 @@ func (w *Walk) completeLabels(lset telemetry.Labels) (telemetry.Labels, error) {
 	return lset, nil
 }
 
-// addTargetLabels adds the labels of the target. Where both have a label, with
-// honor that of the series stays; otherwise it is renamed to exported_….
+// addTargetLabels merges target into lset. On a conflict, the series' label wins if honor is set,
+// and is renamed to exported_… otherwise.
 func addTargetLabels(lset, target telemetry.Labels, honor bool) telemetry.Labels {
 	lb := labels.NewBuilder(lset)
 	var renamed []labels.Label
@@ -62,7 +61,7 @@ func addTargetLabels(lset, target telemetry.Labels, honor bool) telemetry.Labels
 	return lb.Labels()
 }
 
-// checkLabels reports a series that goes beyond the limits on labels.
+// checkLabels returns an error if lset exceeds a label limit.
 func (l *Limits) checkLabels(lset telemetry.Labels) error {
 	name := lset.Get(model.MetricNameLabel)
 	if n := lset.Len(); l.Labels > 0 && n > int(l.Labels) {

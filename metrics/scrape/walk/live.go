@@ -8,9 +8,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// publishLive tells those who watch about a scrape: a line for itself, and one for
-// each sample of its body. The walk does not know the labels of samples that it
-// has seen before, so the body is parsed once more, by a parser that does.
+// publishLive sends a scrape to the live debugging feed: a summary line, and one line per sample.
+// The cache holds no labels, so the body is parsed again with Prometheus' parser.
 func (w *Walk) publishLive(body []byte, contentType string, r *Result) {
 	feed := w.visit.Live
 	if !feed.Watched() {
@@ -39,7 +38,7 @@ func (w *Walk) publishLive(body []byte, contentType string, r *Result) {
 	}
 }
 
-// formatSample describes the sample that the parser is at.
+// formatSample describes the parser's current sample.
 func (w *Walk) formatSample(p textparse.Parser, kind textparse.Entry) string {
 	var lset telemetry.Labels
 	p.Labels(&lset)

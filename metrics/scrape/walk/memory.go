@@ -7,22 +7,21 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// An entry is what a target's memory holds of one line of its last
-// exposition. It has no pointer, so that a million of them cost the garbage
-// collector nothing.
+// An entry caches one line of a target's last page. It contains no pointers, so the garbage
+// collector does not scan entries.
 type entry struct {
 	hash     uint64           // of the series text, or of the whole line if meta
-	handle   telemetry.Handle // of the series in the sink; one hold
+	handle   telemetry.Handle // of the series in the sink; one reference
 	size     uint32           // bytes that were hashed
-	checksum uint16           // of the fields above and below: see seal
+	checksum uint16           // see computeChecksum
 	flags    entryFlags
-	drop     uint8 // see dropTable; the seal does not cover it
+	drop     uint8 // see dropTable; not covered by the checksum
 }
 
 type entryFlags uint8
 
 const (
-	// meta marks a line that is no sample: a comment, TYPE, HELP or blank line.
+	// meta marks a line without a sample: a comment, TYPE, HELP or blank line.
 	meta entryFlags = 1 << iota
 	isType
 	isHelp
@@ -32,21 +31,19 @@ const (
 	// last sample was appended and had no timestamp of its own.
 	tracked
 
-	// alias marks a series whose handle an entry before it has already: the
-	// exposition gives it twice.
+	// alias marks a duplicate series: an earlier entry has the same handle.
 	alias
 
 	// limited marks a series beyond Limits.Series. Its handle is Dropped.
 	limited
 )
 
-// A Memory is what is remembered of a target between two scrapes. The zero
-// Memory is that of a target that was never scraped. One goroutine at a time may
-// use it.
+// A Memory is the scrape cache of one target. The zero Memory represents a target that was never
+// scraped. It is not safe for concurrent use.
 type Memory struct {
-	sink       telemetry.Sink  // that gave the handles; nil: none yet
-	epoch      telemetry.Epoch // when the entries were resolved
-	generation uint64          // of the settings under which they were
+	sink       telemetry.Sink  // issuer of the handles; nil: none yet
+	epoch      telemetry.Epoch // in which the entries were resolved
+	generation uint64          // of the Rules with which they were resolved
 	entries    []entry         // in the order of the last exposition
 	lastT      int64           // timestamp of the last scrape; 0: none
 
@@ -57,28 +54,28 @@ type Memory struct {
 	reportEpoch      telemetry.Epoch
 	reportGeneration uint64
 
-	pageBytes uint32 // of the last page, decompressed; see growth
+	pageBytes uint32 // of the last page, decompressed; see growthMeter
 	drops     dropTable
 	cardinality
 
-	unaudited int32 // lines walked that no audit was made for yet
-	auditPos  int32 // where the next audit is due, as an index
-	isCorrupt bool  // found by a scrape that failed, which left it as it is
+	unaudited int32 // lines read that count towards the next audit
+	auditPos  int32 // index of the next entry to audit
+	isCorrupt bool  // detected by a failed scrape, which could not replace the entries
 
-	isUnusual bool // a valid page in protobuf has needed Prometheus' parser
+	isUnusual bool // a valid protobuf page required Prometheus' parser
 
-	timestamps map[telemetry.Handle]int64      // last timestamp of series that give their own
-	exemplars  map[telemetry.Handle]exemplarID // last exemplar of series that have some
+	timestamps map[telemetry.Handle]int64      // latest explicit timestamp, by series
+	exemplars  map[telemetry.Handle]exemplarID // latest exemplar, by series
 }
 
-// An oldReport is the handle that a report series had under other rules.
+// An oldReport is the handle that a report series had under previous rules.
 type oldReport struct {
 	handle telemetry.Handle
 	index  int             // in reports
 	epoch  telemetry.Epoch // in which it was resolved
 }
 
-// Forget gives up every hold. Nothing is marked as ended.
+// Forget releases all handles and empties the cache, without writing staleness markers.
 func (m *Memory) Forget() {
 	if m.sink != nil {
 		m.sink.Release(m.Holds())
@@ -86,7 +83,7 @@ func (m *Memory) Forget() {
 	*m = Memory{lastT: m.lastT}
 }
 
-// Holds lists every handle that m holds, once for each hold.
+// Holds lists the handles that m holds, once per reference.
 func (m *Memory) Holds() []telemetry.Handle {
 	list := slices.Clone(m.reports)
 	for _, r := range m.oldReports {
@@ -109,8 +106,8 @@ func (m *Memory) forEachTracked(f func(telemetry.Handle)) {
 	}
 }
 
-// replaceEntries makes entries the memory. It copies them, because the walk goes on to
-// use its slice for other targets, and keeps about as much memory as they need.
+// replaceEntries stores a copy of entries, because the Walk reuses the slice for other targets. The
+// copy has little spare capacity.
 func (m *Memory) replaceEntries(entries []entry) {
 	if n := len(entries); cap(m.entries) < n || cap(m.entries) > 2*n+64 {
 		m.entries = make([]entry, 0, n)
@@ -119,8 +116,8 @@ func (m *Memory) replaceEntries(entries []entry) {
 	m.drops.countEntries(entries)
 }
 
-// Resume prepares for going on with a target that others may have scraped
-// since. While its former owner lives, that one marks what has ended.
+// Resume prepares for scraping a target that other nodes may have scraped in the meantime. If the
+// previous owner is alive, it writes the staleness markers.
 func (m *Memory) Resume(resetLastScrape, previousOwnerAlive bool) {
 	if resetLastScrape {
 		m.lastT = 0
@@ -130,7 +127,7 @@ func (m *Memory) Resume(resetLastScrape, previousOwnerAlive bool) {
 	}
 }
 
-// untrackAll remembers that every series was marked as ended.
+// untrackAll records that every series has been marked stale.
 func (m *Memory) untrackAll() {
 	for i := range m.entries {
 		if e := &m.entries[i]; e.isIntact() {
@@ -139,7 +136,7 @@ func (m *Memory) untrackAll() {
 	}
 }
 
-// storeLatest adds what the scrape saw of timestamps and exemplars.
+// storeLatest merges the timestamps and exemplars of a scrape into the cache.
 func (m *Memory) storeLatest(timestamps map[telemetry.Handle]int64, exemplars map[telemetry.Handle]exemplarID) {
 	if m.timestamps == nil && len(timestamps) > 0 {
 		m.timestamps = map[telemetry.Handle]int64{}
@@ -151,7 +148,7 @@ func (m *Memory) storeLatest(timestamps map[telemetry.Handle]int64, exemplars ma
 	maps.Copy(m.exemplars, exemplars)
 }
 
-// deleteLatest removes what is remembered of a handle that nothing holds any more.
+// deleteLatest deletes the timestamp and exemplar of a released handle.
 func (m *Memory) deleteLatest(h telemetry.Handle) {
 	delete(m.timestamps, h)
 	delete(m.exemplars, h)

@@ -6,7 +6,6 @@ import (
 	"testing"
 )
 
-// A million lines without a limit are a lot, but no fault.
 func TestMillionLinesAreScraped(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes some seconds")

@@ -2,24 +2,20 @@ package walk
 
 import "bytes"
 
-// OpenMetrics is left to Prometheus' parser, which checks far more than single
-// lines. But a body that differs from the one before in nothing but values of
-// plain samples is as valid as that one was. So while a body is parsed, all of
-// its lines go into the memory, those without a sample too, and the next body
-// is first compared with them line by line. With the first line that is not
-// the same, or that has a timestamp or an exemplar, the body is parsed after
-// all.
+// OpenMetrics is read by Prometheus' parser, which validates more than single lines. However, a
+// page that differs from the previous one only in plain sample values is equally valid. All lines
+// of a parsed page are therefore cached, including metadata, and the next page is first compared
+// with them. If a line differs, or has a timestamp or an exemplar, the page is parsed in full.
 
-// tryReadUnchanged walks a body in OpenMetrics if it has the lines of the one before, in
-// their order, with plain values. Otherwise it returns false, and the walk is
-// to be started over.
+// tryReadUnchanged reads an OpenMetrics page that has the cached lines in the same order, with
+// plain values. For any other page it returns false, and the caller must restart the pass.
 func (w *Walk) tryReadUnchanged(body []byte) bool {
 	if w.resolveAll || len(w.old) == 0 {
 		return false
 	}
 	for len(body) > 0 {
 		if body = w.readKnownLines(body); len(body) == 0 || w.pos == len(w.old) {
-			return false // a body has an end
+			return false // a page must end with "# EOF"
 		}
 		e := &w.old[w.pos]
 		n := w.readExpectedLine(e, body)
@@ -31,20 +27,20 @@ func (w *Walk) tryReadUnchanged(body []byte) bool {
 	return w.pos == len(w.old) && w.old[w.pos-1].flags&isEnd != 0
 }
 
-// isPlainTail reports whether the tail of a line is one that OpenMetrics allows
-// too, and has no timestamp: a space, a value, a newline.
+// isPlainTail reports whether tail is valid OpenMetrics without a timestamp: a space, a value and a
+// newline.
 func isPlainTail(tail []byte) bool {
 	last := len(tail) - 1
 	return tail[0] == ' ' && !bytes.ContainsAny(tail[1:last], " \t")
 }
 
-// A lineCursor follows the lines of a body in OpenMetrics while it is parsed.
+// A lineCursor tracks the parser's position in the lines of an OpenMetrics page.
 type lineCursor struct {
-	rest []byte // lines that were not noted yet; nil: nothing is followed
+	rest []byte // lines not cached yet; nil: the cursor is inactive
 }
 
-// cacheLinesBefore takes the lines above the sample with this series text into the
-// memory, and passes the sample's own. At the end of the body text is nil.
+// cacheLinesBefore caches the metadata lines before the sample with this series text, and skips the
+// sample's line. text is nil at the end of the page.
 func (w *Walk) cacheLinesBefore(text []byte) {
 	for len(w.cursor.rest) > 0 {
 		rest := w.cursor.rest
@@ -55,7 +51,7 @@ func (w *Walk) cacheLinesBefore(text []byte) {
 		line := rest[:size]
 		isSample := line[0] != '#'
 		if isSample && (text == nil || !bytes.HasPrefix(line, text)) {
-			w.cursor.rest = nil // it is not as expected; the next body is parsed too
+			w.cursor.rest = nil // out of step with the parser; the next page is parsed in full too
 			return
 		}
 		w.cursor.rest = rest[size:]
@@ -68,7 +64,7 @@ func (w *Walk) cacheLinesBefore(text []byte) {
 	}
 }
 
-// classifyMetaLine returns the flags of a line that is no sample.
+// classifyMetaLine returns the flags of a line without a sample.
 func classifyMetaLine(line []byte) entryFlags {
 	switch {
 	case bytes.HasPrefix(line, []byte("# EOF")):
@@ -81,5 +77,4 @@ func classifyMetaLine(line []byte) entryFlags {
 	return meta
 }
 
-// isActive reports whether an outline is kept.
 func (o *lineCursor) isActive() bool { return o.rest != nil }

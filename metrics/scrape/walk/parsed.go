@@ -19,14 +19,14 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// An exemplarID tells an exemplar from the one before it.
+// An exemplarID distinguishes an exemplar from the previous one of its series.
 type exemplarID struct {
 	t    int64
 	hash uint64 // of its labels
 	v    float64
 }
 
-// A parserSample is one sample as a parser gives it.
+// A parserSample is a float or histogram sample returned by a parser.
 type parserSample struct {
 	text []byte
 	t    int64 // exposition.NoTime: none
@@ -37,8 +37,7 @@ type parserSample struct {
 
 func (d *parserSample) isHistogram() bool { return d.h != nil || d.fh != nil }
 
-// readWithParser walks a body with Prometheus' parser: in every format but text, and
-// in text where samples depend on more than their own line.
+// readWithParser reads body with Prometheus' parser, which supports all formats and options.
 func (w *Walk) readWithParser(body []byte, contentType string) error {
 	p, err := textparse.New(body, contentType, nil, w.parserOptions())
 	if p == nil {
@@ -47,7 +46,7 @@ func (w *Walk) readWithParser(body []byte, contentType string) error {
 	return w.readEntries(p, body)
 }
 
-// readEntries walks all entries of a parser for body.
+// readEntries reads all entries of p, a parser for body.
 func (w *Walk) readEntries(p textparse.Parser, body []byte) error {
 	w.family.parsed = &telemetry.Metadata{}
 	protoParser, _ := p.(*protopage.Parser)
@@ -74,7 +73,6 @@ func (w *Walk) readEntries(p textparse.Parser, body []byte) error {
 	}
 }
 
-// parserOptions says what the parser makes of histograms and start timestamps.
 func (w *Walk) parserOptions() textparse.ParserOptions {
 	cfg := w.rules
 	return textparse.ParserOptions{
@@ -87,8 +85,7 @@ func (w *Walk) parserOptions() textparse.ParserOptions {
 	}
 }
 
-// readMetaEntry takes one entry of metadata. The parser gives type, help and unit
-// of a family one after another; they add up until another family begins.
+// readMetaEntry reads a type, help or unit entry.
 func (w *Walk) readMetaEntry(p textparse.Parser, kind textparse.Entry) {
 	if !w.rules.HonorMetadata {
 		return
@@ -120,7 +117,7 @@ func (w *Walk) readMetaEntry(p textparse.Parser, kind textparse.Entry) {
 	}
 	f.parsed = &md
 	if w.cursor.isActive() {
-		return // the line is noted as it is
+		return // cacheLinesBefore caches the raw line
 	}
 	line := slices.Concat([]byte{byte(kind)}, name, []byte{0xFF}, text)
 	if !w.cacheMetaLine(line, meta) {
@@ -128,9 +125,9 @@ func (w *Walk) readMetaEntry(p textparse.Parser, kind textparse.Entry) {
 	}
 }
 
-// readSampleEntry takes one sample with all that hangs on it: its start timestamp
-// and its exemplars. A histogram that cannot be reduced to the limits is counted
-// and left out; the scrape fails at its end. It returns the text of the series.
+// readSampleEntry reads a sample with its start timestamp and exemplars, and returns its series
+// text. A histogram that cannot be reduced to the limits is counted and skipped; the scrape then
+// fails at its end.
 func (w *Walk) readSampleEntry(p textparse.Parser, kind textparse.Entry) (text []byte, err error) {
 	w.Total++
 	d := currentSample(p, kind)
@@ -169,7 +166,6 @@ func (w *Walk) readSampleEntry(p textparse.Parser, kind textparse.Entry) (text [
 	return d.text, nil
 }
 
-// currentSample returns the sample that the parser is at.
 func currentSample(p textparse.Parser, kind textparse.Entry) parserSample {
 	var d parserSample
 	var t *int64
@@ -180,7 +176,7 @@ func currentSample(p textparse.Parser, kind textparse.Entry) parserSample {
 	}
 	d.t = exposition.NoTime
 	if t != nil {
-		// A number of seconds that is too large comes as the least one of ms.
+		// A timestamp in seconds that overflows arrives as math.MinInt64.
 		if d.t = *t; d.t == exposition.NoTime {
 			d.t = math.MaxInt64
 		}
@@ -188,7 +184,7 @@ func currentSample(p textparse.Parser, kind textparse.Entry) parserSample {
 	return d
 }
 
-// appendSample appends the datum; st is its start timestamp or 0.
+// appendSample appends d at time t. st is its start timestamp, or 0.
 func (w *Walk) appendSample(h telemetry.Handle, t, st int64, d *parserSample) {
 	b := &w.batch
 	if d.isHistogram() {
@@ -201,9 +197,8 @@ func (w *Walk) appendSample(h telemetry.Handle, t, st int64, d *parserSample) {
 	b.Samples = append(b.Samples, telemetry.Sample{Handle: h, T: t, V: d.v})
 }
 
-// findLastWrite returns a time before which nobody can still want to write the series
-// of h: its last sample, or the target's last scrape, or one interval before
-// this one if there was none.
+// findLastWrite returns the latest time at which the series h may have been written: its last
+// explicit timestamp, or else the target's last scrape, or else one interval ago.
 func (w *Walk) findLastWrite(h telemetry.Handle) int64 {
 	if last, ok := w.memory.timestamps[h]; ok {
 		return last
@@ -214,9 +209,9 @@ func (w *Walk) findLastWrite(h telemetry.Handle) int64 {
 	return w.now - w.target.Interval.Milliseconds()
 }
 
-// appendWithStart appends the datum with its start timestamp st, and before it a zero
-// sample at that time if the series began after last: so the receiver sees the
-// first increase, and never a sample that is older than one it has.
+// appendWithStart appends d with its start timestamp. If the series started after last, a zero
+// sample at the start timestamp precedes it. The receiver thus sees the first increase, but never
+// an out-of-order sample.
 func (w *Walk) appendWithStart(h telemetry.Handle, t, st, last int64, d *parserSample) {
 	if st > last && st < t {
 		var zero parserSample
@@ -226,8 +221,8 @@ func (w *Walk) appendWithStart(h telemetry.Handle, t, st, last int64, d *parserS
 	w.appendSample(h, t, st, d)
 }
 
-// reduceHistogram merges buckets of the histogram until it keeps the limits, and
-// reports whether it does.
+// reduceHistogram merges buckets until the histogram is within the limits, and reports whether it
+// succeeded.
 func (w *Walk) reduceHistogram(d *parserSample) bool {
 	l := &w.rules.Limits
 	limit, schema := int(l.Buckets), l.maxSchema()
@@ -241,7 +236,7 @@ func (w *Walk) reduceHistogram(d *parserSample) bool {
 	})
 }
 
-// reduceSchema lowers the schema of h to most, and further until fits.
+// reduceSchema lowers the schema of h to maxSchema, and further until fits returns true.
 func reduceSchema(h interface{ ReduceResolution(int32) error }, schema *int32, maxSchema int32, fits func() bool) bool {
 	if !histogram.IsExponentialSchema(*schema) {
 		return fits()
@@ -257,8 +252,7 @@ func reduceSchema(h interface{ ReduceResolution(int32) error }, schema *int32, m
 	return true
 }
 
-// appendExemplars appends the exemplars of the sample that the parser is at, in
-// order, without those that the series had at its last scrape.
+// appendExemplars appends the new exemplars of the parser's current sample, in order.
 func (w *Walk) appendExemplars(p textparse.Parser, h telemetry.Handle, t int64, ofHistogram bool) {
 	e, list := &w.example, w.examples[:0]
 	for {
@@ -266,7 +260,7 @@ func (w *Walk) appendExemplars(p textparse.Parser, h telemetry.Handle, t int64, 
 			break
 		}
 		if !e.HasTs && ofHistogram {
-			continue // cannot be told from the same one seen before
+			continue // indistinguishable from a repetition
 		}
 		if !e.HasTs {
 			e.Ts = t
@@ -290,16 +284,16 @@ func (w *Walk) appendExemplars(p textparse.Parser, h telemetry.Handle, t int64, 
 	w.examples = list
 }
 
-// isExemplarTooLong reports whether the labels of an exemplar have more characters than
-// OpenMetrics allows: receivers refuse it.
+// isExemplarTooLong reports whether the labels of an exemplar exceed the OpenMetrics limit.
+// Receivers reject such exemplars.
 func isExemplarTooLong(lset labels.Labels) bool {
 	n := 0
 	lset.Range(func(l labels.Label) { n += utf8.RuneCountInString(l.Name) + utf8.RuneCountInString(l.Value) })
 	return n > exemplar.ExemplarMaxLabelSetLength
 }
 
-// appendExemplar appends e unless it repeats the latest of the series, or has too long
-// labels. It returns false if e is older than the latest.
+// appendExemplar appends e unless it repeats the latest exemplar of the series or its labels are
+// too long. It returns false if e is out of order.
 func (w *Walk) appendExemplar(h telemetry.Handle, e exemplar.Exemplar) bool {
 	if isExemplarTooLong(e.Labels) {
 		return true

@@ -14,8 +14,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// annotateLineError returns err with the number of the line at which rest begins, a part of
-// body, and the series that it is of as far as that could be read.
+// annotateLineError adds to err the number of the line at which rest, a suffix of body, starts. It
+// also adds the series text if that was parsed.
 func (w *Walk) annotateLineError(body, rest []byte, err error) error {
 	if errors.Is(err, errCorruptCache) || errors.Is(err, errNULByte) {
 		return err
@@ -28,12 +28,11 @@ func (w *Walk) annotateLineError(body, rest []byte, err error) error {
 	return fmt.Errorf("line %d: %.200s: %w", line, text, err)
 }
 
-// quoted matches the part of the body that Prometheus' parser names in an error.
+// quotedPart matches the part of the body that Prometheus' parser quotes in an error.
 var quotedPart = regexp.MustCompile(`while parsing: ("(?:[^"\\]|\\.)*")$`)
 
-// annotateParserError is placed for errors of Prometheus' parser, and for those about the
-// series that it has read: last is the text of the one read last. A body in
-// protobuf has no lines.
+// annotateParserError adds a line number to an error from Prometheus' parser, or to an error about
+// the series that it read last, whose text is last. Protobuf has no lines.
 func (w *Walk) annotateParserError(body, last []byte, err error) error {
 	if errors.Is(err, errCorruptCache) || parseMediaType(w.visit.Page.ContentType, w.rules.DefaultType) == mediaProtobuf {
 		return err
@@ -71,7 +70,7 @@ func findLineNumber(body, part []byte) (found int) {
 	return found
 }
 
-// bodyLimitError says which limit a body has hit.
+// bodyLimitError returns an error that names the exceeded body size limit.
 func (l *Limits) bodyLimitError() error {
 	if l.BodyBytes > 0 {
 		return fmt.Errorf("body_size_limit exceeded (limit: %d bytes)", l.BodyBytes)
@@ -79,14 +78,15 @@ func (l *Limits) bodyLimitError() error {
 	return fmt.Errorf("body is larger than %d MiB, the most that is read without a limit: set body_size_limit to allow more", l.MaxBody()>>20)
 }
 
-// recordRejected keeps the text of the first sample that was refused.
+// recordRejected keeps the series text of the first rejected sample.
 func (w *Walk) recordRejected(text []byte) {
 	if w.needsExample() {
 		w.Refused = string(text)
 	}
 }
 
-// recordRejectedEntry is recordRejected for the sample of a parser. Protobuf has no readable text.
+// recordRejectedEntry is recordRejected for a parser's current sample. Protobuf has no readable
+// series text.
 func (w *Walk) recordRejectedEntry(p textparse.Parser, text []byte) {
 	if w.needsExample() && parseMediaType(w.visit.Page.ContentType, w.rules.DefaultType) == mediaProtobuf {
 		var lset telemetry.Labels

@@ -5,8 +5,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// readProtobuf walks a page in protobuf. A target with an unusual page stays with Prometheus'
-// parser, because the two parsers identify series differently and each change resolves all again.
+// readProtobuf reads a protobuf page. A target with an unusual page stays with Prometheus' parser,
+// because the two parsers identify series differently and each switch resolves all series again.
 func (w *Walk) readProtobuf(body []byte, contentType string) error {
 	if w.protobuf == nil {
 		w.protobuf = new(protopage.Parser)
@@ -38,7 +38,8 @@ func (w *Walk) correctSeriesAdded() {
 	w.SeriesAdded = min(w.SeriesAdded, len(added))
 }
 
-// readKnownNumbers reads samples for as long as each is of the expected series, as steady does for text.
+// readKnownNumbers reads samples as long as each belongs to the expected series, as readKnownLines
+// does for text.
 func (w *Walk) readKnownNumbers(p *protopage.Parser) {
 	if w.rebuilding || w.family.changed != "" || w.revision != nil || w.rules.StartTimestamps {
 		return

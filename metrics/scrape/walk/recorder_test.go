@@ -10,16 +10,16 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A recorder is a sink that writes everything down. It drops series whose
-// label drop is not empty, and checks that holds and handles are used well.
+// A recorder is a sink that records all samples. It drops series that have the label drop, and
+// detects the use of released handles.
 type recorder struct {
 	id           telemetry.SinkID
 	epoch        telemetry.Epoch
 	byText       map[string]int
 	series       []string // by index
 	holds        []int
-	resolveCalls int      // how often Resolve was called
-	lines        []string // what was appended, one line for each sample
+	resolveCalls int
+	lines        []string // one per appended sample
 	faults       []string
 }
 
@@ -48,8 +48,7 @@ func (r *recorder) Resolve(lset telemetry.Labels, _ *telemetry.Metadata) telemet
 
 func (r *recorder) Epoch() telemetry.Epoch { return r.epoch }
 
-// changeRules makes everything that was resolved out of date: equal labels get
-// other handles from now on.
+// changeRules starts a new epoch, in which the same labels get different handles.
 func (r *recorder) changeRules() { r.epoch, r.byText = telemetry.NextEpoch(), map[string]int{} }
 
 func (r *recorder) Append(b *telemetry.Batch) error {
@@ -65,11 +64,11 @@ func (r *recorder) Append(b *telemetry.Batch) error {
 	return nil
 }
 
-// seriesName returns the labels of a series that somebody holds.
+// seriesName returns the labels of h, which must be held.
 func (r *recorder) seriesName(h telemetry.Handle) string {
 	i, ok := r.id.Index(h)
 	if !ok || i >= len(r.series) || r.holds[i] <= 0 {
-		r.faults = append(r.faults, fmt.Sprintf("appended to a handle that nobody holds: %x", h))
+		r.faults = append(r.faults, fmt.Sprintf("appended to a handle that is not held: %x", h))
 		return "?"
 	}
 	return r.series[i]
@@ -83,14 +82,14 @@ func (r *recorder) Release(handles []telemetry.Handle) {
 			continue
 		}
 		if i, ok := r.id.Index(h); !ok || r.holds[i] == 0 {
-			r.faults = append(r.faults, fmt.Sprintf("released a handle that nobody holds: %x", h))
+			r.faults = append(r.faults, fmt.Sprintf("released a handle that is not held: %x", h))
 		} else {
 			r.holds[i]--
 		}
 	}
 }
 
-// heldSeries lists the series that are held, with the number of holds.
+// heldSeries returns the reference count of each held series.
 func (r *recorder) heldSeries() map[string]int {
 	out := map[string]int{}
 	for i, n := range r.holds {
@@ -101,14 +100,14 @@ func (r *recorder) heldSeries() map[string]int {
 	return out
 }
 
-// drainLines returns the lines so far and forgets them.
+// drainLines returns and clears the recorded lines.
 func (r *recorder) drainLines() []string {
 	lines := r.lines
 	r.lines = nil
 	return lines
 }
 
-// formatValue formats a value, so that a staleness marker shows.
+// formatValue formats v, distinguishing staleness markers from other NaNs.
 func formatValue(v float64) string {
 	if value.IsStaleNaN(v) {
 		return "stale"

@@ -10,12 +10,12 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// basicReports is how many of the report series every target has. The others
-// are there with Config.ExtraMetrics.
+// basicReports is the number of report series that every target has. Rules.ExtraMetrics enables the
+// others.
 const basicReports = 5
 
-// reportSeries lists the series that say how a scrape went. They bear the
-// target's labels and nothing else; no rule of the scrape touches them.
+// reportSeries lists the series that describe a scrape. They have only the target's labels, and the
+// scrape's rules do not apply to them.
 var reportSeries = [...]struct{ name, unit, help string }{
 	{"up", "targets", "Health of the scrape target. 1 means the target is healthy, 0 if the scrape failed."},
 	{"scrape_duration_seconds", "seconds", "Duration of the last scrape in seconds."},
@@ -51,9 +51,8 @@ func (w *Walk) appendReports(up bool, took time.Duration, bytes int) {
 	}
 }
 
-// hasEnded reports whether a report series of former rules goes on under no
-// handle. As with other series, a handle of an earlier epoch of the sink may
-// stand for the series that has another one now.
+// hasEnded reports whether a report series from previous rules has no successor. As with other
+// series, a handle from an earlier sink epoch may denote a series that now has another handle.
 func (w *Walk) hasEnded(r oldReport) bool {
 	reports := w.memory.reports
 	if r.handle == telemetry.Dropped || slices.Contains(reports, r.handle) {
@@ -63,8 +62,7 @@ func (w *Walk) hasEnded(r oldReport) bool {
 	return !continues || r.epoch == w.epoch
 }
 
-// resolveReports gets handles for the report series if those at hand are of
-// other rules.
+// resolveReports resolves the report series, unless their handles are up to date.
 func (w *Walk) resolveReports() {
 	m := w.memory
 	if m.reports != nil && m.reportEpoch == w.epoch && m.reportGeneration == w.visit.Generation {
@@ -103,7 +101,7 @@ func (w *Walk) reportMetadata(i int) *telemetry.Metadata {
 	return &telemetry.Metadata{Family: r.name, Type: model.MetricTypeGauge, Unit: r.unit, Help: r.help}
 }
 
-// appendFinalMarkers appends the end of every series, as e says.
+// appendFinalMarkers appends staleness markers for the series that e selects.
 func (w *Walk) appendFinalMarkers(e Ending) {
 	end := func(h telemetry.Handle) {
 		kept := e.GoesOn[h] || !e.Reports && slices.Contains(w.memory.reports, h)

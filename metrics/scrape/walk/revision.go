@@ -10,24 +10,22 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A change of the sink's rules concerns few series as a rule, but each of them
-// must be found. So in the first scrape after it every line is asked for the
-// labels by which the sink decides that (telemetry.Revision); the lines of series
-// that it does not concern are taken as they are remembered.
+// A change of the sink's rules usually affects few series, but all of them must be found. The first
+// scrape after a change therefore checks, for every line, the labels that the change depends on
+// (telemetry.Revision). Unaffected series keep their cached handles.
 
-// A revisionFilter asks lines.
+// A revisionFilter finds the lines that a change of the sink's rules affects.
 type revisionFilter struct {
-	revision   *telemetry.Revision // nil: no line is asked
-	byNameOnly bool                // by nothing but the metric's name
+	revision   *telemetry.Revision // nil: the filter is inactive
+	byNameOnly bool                // the revision depends only on the metric name
 	values     []byte
-	hasResult  bool   // in this scrape
-	last       []byte // values that were asked about last; many lines in a row have the same
-	unchanged  bool   // the answer
+	hasResult  bool   // last and unchanged are from this scrape
+	last       []byte // values checked last; consecutive lines often share them
+	unchanged  bool   // the result for last
 }
 
-// loadRevision prepares for the lines of a scrape that follows a change of the sink's
-// rules. It reports whether they can be asked; otherwise every series is to be
-// resolved again.
+// loadRevision activates the filter for the changes of the sink's rules since an epoch. If it
+// returns false, every series must be resolved again.
 func (w *Walk) loadRevision(since telemetry.Epoch) bool {
 	w.revision = telemetry.Revise(w.sink, since)
 	if w.revision == nil {
@@ -35,7 +33,7 @@ func (w *Walk) loadRevision(since telemetry.Epoch) bool {
 	}
 	for _, name := range w.revision.Names {
 		if strings.HasPrefix(name, model.ExportedLabelPrefix) {
-			w.revision = nil // a line does not say which label will be called so
+			w.revision = nil // a line does not show which label will get that name
 			return false
 		}
 	}
@@ -44,14 +42,15 @@ func (w *Walk) loadRevision(since telemetry.Epoch) bool {
 	return true
 }
 
-// restartUnfiltered starts the walk over for a parser that has no lines to ask.
+// restartUnfiltered restarts the pass for a parser, which provides no lines to the revision filter.
+// If the filter was active, all series are resolved again.
 func (w *Walk) restartUnfiltered() {
 	w.resolveAll = w.resolveAll || w.revision != nil
 	w.revision = nil
 	w.startPass()
 }
 
-// affectsValues asks about a series with these values.
+// affectsValues reports whether a series with r.values is affected.
 func (r *revisionFilter) affectsValues() bool {
 	if !r.hasResult || !bytes.Equal(r.values, r.last) {
 		r.hasResult, r.unchanged = true, r.revision.Same(r.values)
@@ -60,8 +59,7 @@ func (r *revisionFilter) affectsValues() bool {
 	return !r.unchanged
 }
 
-// affectsText reports whether the series at the start of body, whose text has
-// this size, is to be resolved again.
+// affectsText reports whether the series whose text is body[:size] must be resolved again.
 func (w *Walk) affectsText(body []byte, size int) bool {
 	if w.revision == nil {
 		return false
@@ -79,7 +77,7 @@ func (w *Walk) affectsText(body []byte, size int) bool {
 	return w.line.Parse(body) != nil || w.affectsLine(&w.line)
 }
 
-// affectsLine is affectsText for a line that is parsed.
+// affectsLine is affectsText for a parsed line.
 func (w *Walk) affectsLine(l *exposition.Line) bool {
 	if w.revision == nil {
 		return false
@@ -91,8 +89,7 @@ func (w *Walk) affectsLine(l *exposition.Line) bool {
 	return w.affectsValues()
 }
 
-// labelValue returns the value that a series has for a label once it has those of
-// the target: see addTargetLabels.
+// labelValue returns the value that a label of the line has after addTargetLabels.
 func (w *Walk) labelValue(l *exposition.Line, name string) string {
 	targetValue := w.target.Labels.Get(name)
 	if targetValue != "" && !w.rules.HonorLabels {

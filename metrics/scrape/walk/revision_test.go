@@ -14,7 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// randomDropRules returns rules that keep some series of a scribe.
+// randomDropRules returns rules that drop some series of a pageGenerator.
 func randomDropRules(r *rand.Rand) (rules []*promrelabel.Config) {
 	pick := func(list ...string) string { return list[r.IntN(len(list))] }
 	for range r.IntN(4) {
@@ -29,8 +29,7 @@ func randomDropRules(r *rand.Rand) (rules []*promrelabel.Config) {
 	return rules
 }
 
-// When rules change, a walk that resolves again only what they concern appends
-// what one appends that knows nothing of the time before.
+// After a rule change, resolving only the affected series gives the same samples as an empty cache.
 func TestRuleChangeResolvesOnlyAffectedSeries(t *testing.T) {
 	rounds := 300
 	if testing.Short() {
@@ -65,7 +64,7 @@ func TestRuleChangeResolvesOnlyAffectedSeries(t *testing.T) {
 			slices.Sort(want)
 			slices.Sort(got)
 			if diff := cmp.Diff(want, got); diff != "" {
-				t.Fatalf("seed %d, %s, rules %v, body:\n%s(-without memory +with):\n%s", seed, media, formatRules(list), body, diff)
+				t.Fatalf("seed %d, %s, rules %v, body:\n%s(-without cache +with):\n%s", seed, media, formatRules(list), body, diff)
 			}
 		}
 		cached.memory.Forget()
@@ -74,11 +73,10 @@ func TestRuleChangeResolvesOnlyAffectedSeries(t *testing.T) {
 		}
 	}
 	if resolved > 2*lines/3 {
-		t.Errorf("%d series were resolved for %d samples: the memory was of no use", resolved, lines)
+		t.Errorf("%d series were resolved for %d samples: the cache was not used", resolved, lines)
 	}
 }
 
-// formatRules returns rules as text.
 func formatRules(rules []*promrelabel.Config) (list []string) {
 	for _, c := range rules {
 		list = append(list, fmt.Sprint(c.SourceLabels, c.Regex))

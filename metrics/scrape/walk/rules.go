@@ -11,16 +11,16 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// Rules say what is made of an exposition. The zero Rules take everything as
-// text and know no limits; ValidationScheme must be set.
+// Rules control how a page is converted to samples. By default there are no limits.
+// ValidationScheme must be set.
 type Rules struct {
-	DefaultType      string // media type of bodies whose own is not a known one; empty: they are refused
+	DefaultType      string // fallback for unknown media types; empty: such pages are rejected
 	ValidationScheme model.ValidationScheme
 
 	HonorLabels     bool // labels of the exposition win over those of the target
-	HonorTimestamps bool // timestamps of the exposition count
+	HonorTimestamps bool // use the timestamps of the exposition
 	TrackTimestamps bool // series with timestamps of their own go stale too
-	HonorMetadata   bool // pass type, unit and help on
+	HonorMetadata   bool // forward type, unit and help
 
 	TypeAndUnitLabels bool // add __type__ and __unit__ to every series
 	StartTimestamps   bool // read start timestamps and write a zero sample there
@@ -29,22 +29,22 @@ type Rules struct {
 	Limits Limits
 }
 
-// Limits make a scrape fail that goes beyond them. Zero is no limit.
+// Limits bound a scrape, which fails if it exceeds them. Zero means no limit.
 type Limits struct {
-	BodyBytes        int64 // of the body, inflated; zero is Room
-	Room             int64 // of a body without a limit: memory is bounded; zero is defaultMaxBodyBytes
+	BodyBytes        int64 // of the decompressed body; zero means Room
+	Room             int64 // bounds memory use if BodyBytes is zero; zero means 256 MiB
 	Samples          uint  // that the sink does not drop
 	Labels           uint  // of a series
 	LabelNameLength  uint  // bytes
 	LabelValueLength uint  // bytes
 	Buckets          uint  // of a native histogram; merged down to it where that is possible
 
-	// Series limits those that the sink does not drop. Further new ones are left out, and the
+	// Series limits the series that the sink does not drop. Further new series are skipped, and the
 	// scrape succeeds.
 	Series uint
 
-	// BucketFactor is the least growth from one bucket of a native histogram
-	// to the next; finer ones are merged. Zero or one: as it comes.
+	// BucketFactor is the minimum growth factor between the buckets of a native histogram; finer
+	// buckets are merged. Zero or one disables merging.
 	BucketFactor float64
 }
 
@@ -58,8 +58,8 @@ func (l *Limits) MaxBody() int64 {
 	return cmp.Or(l.Room, defaultMaxBodyBytes)
 }
 
-// maxSchema returns the finest schema of native histograms that keeps
-// BucketFactor: buckets of schema s grow by 2^(2^-s).
+// maxSchema returns the finest native histogram schema that satisfies BucketFactor: buckets of
+// schema s grow by 2^(2^-s).
 func (l *Limits) maxSchema() int32 {
 	if l.BucketFactor <= 1 {
 		return histogram.ExponentialSchemaMax
@@ -68,10 +68,10 @@ func (l *Limits) maxSchema() int32 {
 	return int32(min(max(s, float64(histogram.ExponentialSchemaMin)), float64(histogram.ExponentialSchemaMax)))
 }
 
-// A Target is what a walk needs to know of whose exposition it reads.
+// A Target describes the source of a page.
 type Target struct {
 	Shown    string           // URL without its password
-	Labels   telemetry.Labels // that its series get
+	Labels   telemetry.Labels // added to its series
 	Key      uint64           // of its batches
 	Scope    string           // of its batches
 	Interval time.Duration
@@ -80,6 +80,6 @@ type Target struct {
 	Discovery *telemetry.Discovery // of its batches; may be nil
 
 	NHCB    bool // convert classic histograms to native ones
-	Classic bool // take classic histograms beside native ones
-	Native  bool // take native histograms
+	Classic bool // keep classic histograms in addition to native ones
+	Native  bool // accept native histograms
 }

@@ -9,12 +9,11 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// errNULByte is returned by text for a body that package exposition does not
-// read. It is looked for only when a line is not the expected one: a line that
-// is has been read before and has no such byte.
+// errNULByte is returned by readText for a body that package exposition does not support. The check
+// runs only after an unexpected line, since cached lines have already passed it.
 var errNULByte = errors.New("body has a NUL byte")
 
-// readText walks a body in the text format. The body ends in a newline.
+// readText reads a body in the text format. The body must end in a newline.
 func (w *Walk) readText(body []byte) error {
 	whole, checked := body, false
 	for len(body) > 0 {
@@ -44,9 +43,8 @@ func (w *Walk) readText(body []byte) error {
 	return nil
 }
 
-// readKnownLines takes lines from the start of body as long as each is the expected
-// one with a plain value, and returns the rest. This is the path that nearly
-// every line goes, so what it needs is in local variables.
+// readKnownLines reads lines as long as each is the expected one and has a plain value, and returns
+// the rest of body. Nearly every line takes this path, so its state is in local variables.
 func (w *Walk) readKnownLines(body []byte) []byte {
 	if w.rebuilding || w.family.changed != "" || w.revision != nil {
 		return body
@@ -80,8 +78,8 @@ func (w *Walk) readKnownLines(body []byte) []byte {
 	return body
 }
 
-// readExpectedLine takes the line at the start of body if it is the expected one, e, and
-// returns its length, else 0.
+// readExpectedLine reads the first line of body if it matches the expected entry e. It returns the
+// length of the line, or 0.
 func (w *Walk) readExpectedLine(e *entry, body []byte) int {
 	if w.rebuilding && w.seen[w.pos] {
 		return 0
@@ -95,7 +93,7 @@ func (w *Walk) readExpectedLine(e *entry, body []byte) int {
 	}
 	if e.flags&meta != 0 {
 		if n < len(body) && body[n-1] != '\n' {
-			return 0 // it was the end of the body, and more follows now
+			return 0 // the cached line ended the body, but this one continues
 		}
 		if w.pos == w.due && !w.auditLine(e, body) {
 			return 0
@@ -104,8 +102,8 @@ func (w *Walk) readExpectedLine(e *entry, body []byte) int {
 		w.keepEntry(e)
 		return n
 	}
-	// A name without braces must not be the beginning of a longer name. And
-	// while a family's metadata is new, its series are learnt anew.
+	// A name without braces must not be the prefix of a longer name. The series of a family with
+	// new metadata are resolved again.
 	if body[n-1] != '}' && body[n] != ' ' && body[n] != '\t' || w.family.changed != "" {
 		return 0
 	}
@@ -123,7 +121,7 @@ func (w *Walk) readExpectedLine(e *entry, body []byte) int {
 	return n + tail
 }
 
-// tryAppendFloat appends a sample of the latest entry, if it is admitted.
+// tryAppendFloat appends a sample for the latest entry e, and reports whether it was admitted.
 func (w *Walk) tryAppendFloat(e *entry, v float64, t int64) bool {
 	h := e.handle
 	at, ok := w.admitSample(e, t)
@@ -133,8 +131,7 @@ func (w *Walk) tryAppendFloat(e *entry, v float64, t int64) bool {
 	return ok
 }
 
-// readUnexpectedLine takes the line at the start of body when it is not the expected one,
-// and returns its length.
+// readUnexpectedLine parses the first line of body in full, and returns its length.
 func (w *Walk) readUnexpectedLine(body []byte) (int, error) {
 	l := &w.line
 	if err := l.Parse(body); err != nil {
@@ -162,7 +159,7 @@ func (w *Walk) readUnexpectedLine(body []byte) (int, error) {
 	return l.Size, nil
 }
 
-// readMetaLine takes a line without a sample. w.line has it parsed.
+// readMetaLine reads a line without a sample, already parsed into w.line.
 func (w *Walk) readMetaLine(line []byte) {
 	f := meta
 	switch w.line.Kind {
@@ -177,7 +174,7 @@ func (w *Walk) readMetaLine(line []byte) {
 	}
 }
 
-// cacheMetaLine takes a line that is no sample and reports whether the memory had it.
+// cacheMetaLine caches a line without a sample, and reports whether it was known.
 func (w *Walk) cacheMetaLine(line []byte, f entryFlags) (known bool) {
 	hash := w.hashText(line)
 	e, known := w.findEntry(hash, len(line), false)

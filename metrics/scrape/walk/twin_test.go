@@ -12,8 +12,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A pageGenerator writes expositions that resemble the one before: values change,
-// lines come, go, move, are given twice or are spoilt.
+// A pageGenerator produces pages that resemble the previous one: values change, and lines are
+// added, removed, moved, duplicated or made invalid.
 type pageGenerator struct {
 	r     *rand.Rand
 	om    bool
@@ -21,7 +21,6 @@ type pageGenerator struct {
 	pages int
 }
 
-// nextPage returns another page.
 func (s *pageGenerator) nextPage() string {
 	s.pages++
 	if s.r.IntN(3) > 0 {
@@ -43,7 +42,7 @@ func (s *pageGenerator) nextPage() string {
 	return b.String()
 }
 
-// randomTail is the end of line i.
+// randomTail returns the text after the series text of line i.
 func (s *pageGenerator) randomTail(i int) string {
 	switch s.r.IntN(60) {
 	case 0:
@@ -65,7 +64,6 @@ func (s *pageGenerator) randomTail(i int) string {
 	return fmt.Sprintf(" %d", s.r.IntN(10))
 }
 
-// mutateLines changes the lines.
 func (s *pageGenerator) mutateLines() {
 	at := s.r.IntN(len(s.lines) + 1)
 	switch s.r.IntN(8) {
@@ -86,8 +84,7 @@ func (s *pageGenerator) mutateLines() {
 	}
 }
 
-// A walk that remembers appends what one without memory appends, and in
-// addition the markers of what was there before and is not any more.
+// The cache only adds staleness markers for series that have disappeared.
 func TestCachedAndUncachedScrapesAgree(t *testing.T) {
 	rounds := 400
 	if testing.Short() {
@@ -126,13 +123,13 @@ func compareWithUncached(t *testing.T, s *pageGenerator, media string) {
 		}
 		got, _ := scrapeAndCommit(cached, cachedSink, body, media)
 		if cached.damaged > 0 {
-			t.Fatalf("body:\n%s: false alarm: %d entries are not wrong", body, cached.damaged)
+			t.Fatalf("body:\n%s: %d intact entries were reported as corrupt", body, cached.damaged)
 		}
 		live = tracked
 		slices.Sort(want)
 		slices.Sort(got)
 		if diff := cmp.Diff(want, got); diff != "" {
-			t.Fatalf("body:\n%s(-without memory +with):\n%s", body, diff)
+			t.Fatalf("body:\n%s(-without cache +with):\n%s", body, diff)
 		}
 	}
 	cached.memory.Forget()
@@ -141,8 +138,8 @@ func compareWithUncached(t *testing.T, s *pageGenerator, media string) {
 	}
 }
 
-// scrapeAndCommit scrapes body and returns what was appended, and the series that are
-// to be marked when they end.
+// scrapeAndCommit scrapes body, and returns the appended samples and the series tracked for
+// staleness.
 func scrapeAndCommit(w *testWalk, r *recorder, body, media string) (lines []string, live map[string]bool) {
 	err := w.scrape([]byte(body), media)
 	if err != nil || body == "" {
@@ -163,8 +160,7 @@ func scrapeAndCommit(w *testWalk, r *recorder, body, media string) (lines []stri
 	return lines, live
 }
 
-// Two pages from anywhere: the second gives the same with the memory of the
-// first and without.
+// For any two pages, the second gives the same samples with and without the cache of the first.
 func FuzzMemory(f *testing.F) {
 	f.Add([]byte("x 1\ny 2\n"), []byte("y 1\nx 2\n"), false)
 	f.Add([]byte("# TYPE x gauge\nx{a=\"b\"} 1\n"), []byte("x{a=\"b\"} 1\nx{a=\"b\"} 2\nx 3\n"), false)
@@ -184,7 +180,7 @@ func FuzzMemory(f *testing.F) {
 		uncached.t = cached.t
 		want, after := scrapeAndCommit(uncached, uncachedSink, string(second), media)
 		if len(cached.memory.timestamps)+len(uncached.memory.timestamps) > 0 {
-			return // the memory of timestamps is meant to make a difference
+			return // cached timestamps are meant to change the result
 		}
 		for series := range before {
 			if !after[series] {
@@ -193,12 +189,12 @@ func FuzzMemory(f *testing.F) {
 		}
 		got, _ := scrapeAndCommit(cached, cachedSink, string(second), media)
 		if cached.damaged > 0 {
-			t.Fatalf("first:\n%s\nsecond:\n%s: false alarm: %d entries are not wrong", first, second, cached.damaged)
+			t.Fatalf("first:\n%s\nsecond:\n%s: %d intact entries were reported as corrupt", first, second, cached.damaged)
 		}
 		slices.Sort(want)
 		slices.Sort(got)
 		if diff := cmp.Diff(want, got); diff != "" {
-			t.Fatalf("first:\n%s\nsecond:\n%s\n(-without memory +with):\n%s", first, second, diff)
+			t.Fatalf("first:\n%s\nsecond:\n%s\n(-without cache +with):\n%s", first, second, diff)
 		}
 	})
 }

@@ -11,78 +11,76 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// A Visit is one scrape of one target: a page, or the reason why there is none,
-// and what it is to become.
+// A Visit is the input of one scrape: the page or the fetch error, the rules, and the destination
+// of the samples.
 type Visit struct {
 	Rules      *Rules
-	Generation uint64 // of Rules; another one: series may have other labels than before
+	Generation uint64 // of Rules; after a change, series may have different labels
 	Target     *Target
-	Memory     *Memory // changed once the sink has taken the batch
+	Memory     *Memory // updated once the sink has accepted the batch
 	Sink       telemetry.Sink
-	Hold       *Hold // keeps the batch back; nil: nothing does
+	Hold       *Hold // delays the batch; nil: no delay
 
 	Start time.Time // when the scrape began
-	Time  time.Time // that its samples carry
+	Time  time.Time // timestamp of its samples
 	Page  fetch.Page
 	Err   error // why there is no page
 
-	// Check is asked before the batch is appended. An error throws it away, and
-	// the target's series neither end nor go on.
+	// Check is called before the batch is appended. An error discards the batch, so neither samples
+	// nor staleness markers are written.
 	Check func() error
 
-	Live   *live.Feed      // told of the samples; may be nil
+	Live   *live.Feed      // receives the samples for live debugging; may be nil
 	Budget *memory.Account // admits the growth of the page; may be nil
 }
 
-// A Result is what became of a Visit.
+// A Result is the outcome of a Visit.
 type Result struct {
 	Err   error         // why the target is down
-	Lost  error         // why the sink did not take all of it
-	Bytes int           // of the body, inflated; -1: beyond the limit
-	Took  time.Duration // since Start, without the time for which the page waited
-	Kept  bool          // the sink took the batch
-	Ended bool          // no series goes on
+	Lost  error         // why the sink did not accept all samples
+	Bytes int           // of the decompressed body; -1: over the limit
+	Took  time.Duration // since Start, excluding Page.Waited
+	Kept  bool          // the sink accepted the batch
+	Ended bool          // all series have ended
 	Tally
 
-	// Damaged is how many entries of the memory were found to be wrong. What
-	// was appended is right: they were made anew.
+	// Damaged is the number of corrupt cache entries found. They were rebuilt, so the appended
+	// samples are correct.
 	Damaged int
 
 	Dropped      int // samples that the sink drops without counting them
-	DroppedLater int // those that it counts: see accounting.Drop
+	DroppedLater int // samples that it drops and counts: see accounting.Drop
 
 	GrownFrom   int    // the series before a sudden growth; 0: there is none
 	GrowthCause string // of that growth or of Limited, such as "the label id of requests_total"; may be empty
 
 	Forwarded int           // samples and histograms that were appended
-	Latency   time.Duration // of Sink.Append; 0: the batch was kept back, or there was none
+	Latency   time.Duration // of Sink.Append; 0: the batch was delayed, or there was none
 }
 
-// A Tally counts what a scrape did.
+// A Tally holds the counters of a scrape.
 type Tally struct {
 	Total       int // samples in the body
-	Added       int // those that the sink does not drop
-	Appended    int // those that count towards the sample limit
-	SeriesAdded int // those whose series the memory did not know
-	Limited     int // those beyond Limits.Series
+	Added       int // samples that the sink does not drop
+	Appended    int // samples that count towards the sample limit
+	SeriesAdded int // samples whose series was not cached
+	Limited     int // samples beyond Limits.Series
 
-	// Samples that were refused while the scrape went on, and the text of the
-	// first one's series.
+	// Samples that were rejected without failing the scrape, and the series text of the first one.
 	Duplicates, OutOfOrder, OutOfBounds, ExemplarsOutOfOrder int
 	Refused                                                  string
 
-	// The limit that the scrape failed by.
+	// The limit that failed the scrape.
 	LabelLimit, SampleLimit, BucketLimit bool
 }
 
 var errRulesKeepChanging = errors.New("the receivers' rules kept changing")
 
-// maxAttempts is how often a scrape is made again because the sink's rules
-// changed before it was appended.
+// maxAttempts bounds the attempts to append a scrape while the sink's rules keep changing.
 const maxAttempts = 5
 
-// Take turns a page, or the reason why there is none, into one batch, with the
-// report series, and appends it. When the rules change meanwhile it starts over.
+// Take converts a page, or a fetch error, into one batch that includes the report series, and
+// appends it. It retries if the sink's rules change meanwhile.
 func (w *Walk) Take(v *Visit) Result {
 	w.visit, w.rules, w.target, w.memory, w.sink = v, v.Rules, v.Target, v.Memory, v.Sink
 	w.now = v.Time.UnixMilli()
@@ -114,15 +112,15 @@ func (w *Walk) Take(v *Visit) Result {
 	return r
 }
 
-// attemptScrape walks the body once and appends the batch. It returns true if the sink's
-// rules changed meanwhile.
+// attemptScrape reads body and appends the batch. It returns true if the sink's rules changed
+// meanwhile.
 func (w *Walk) attemptScrape(body []byte, r *Result) (retry bool) {
 	v := w.visit
 	w.startScrape(time.Now().UnixMilli())
 	if r.Err == nil {
 		r.Err = w.readPage(body, v.Page.ContentType)
 	}
-	// An empty body ends every series too, but is no failure.
+	// An empty body also ends every series, but is not a failure.
 	r.Ended = r.Err != nil || len(body) == 0
 	if r.Ended {
 		w.failScrape()
@@ -152,9 +150,8 @@ func (w *Walk) attemptScrape(body []byte, r *Result) (retry bool) {
 	return false
 }
 
-// sendBatch gives the batch to the sink. The sink commits by itself, together with
-// what other scrapes of the moment append: asking it for that after each scrape
-// would cost more than the scrape.
+// sendBatch passes the batch to the sink or the Hold. It does not flush: the sink commits
+// concurrent scrapes together, and a flush per scrape would cost more than the scrape.
 func (w *Walk) sendBatch(r *Result) error {
 	w.batch.Epoch, w.batch.Key, w.batch.Scope = w.epoch, w.target.Key, w.target.Scope
 	w.batch.Discovery = w.target.Discovery
@@ -172,7 +169,7 @@ func (w *Walk) sendBatch(r *Result) error {
 	return err
 }
 
-// releaseHandles releases handles, after what is kept back.
+// releaseHandles releases handles, after any delayed batches.
 func (w *Walk) releaseHandles(handles []telemetry.Handle) {
 	if hold := w.visit.Hold; hold != nil {
 		hold.delayRelease(w.sink, handles)
@@ -181,8 +178,8 @@ func (w *Walk) releaseHandles(handles []telemetry.Handle) {
 	}
 }
 
-// appendInCurrentEpoch appends a batch of handles that are held, whatever the sink's
-// rules have become.
+// appendInCurrentEpoch appends b even if the sink's rules have changed. The caller must still hold
+// its handles.
 func appendInCurrentEpoch(sink telemetry.Sink, b *telemetry.Batch) (err error) {
 	for range maxAttempts {
 		b.Epoch = sink.Epoch()
@@ -193,7 +190,7 @@ func appendInCurrentEpoch(sink telemetry.Sink, b *telemetry.Batch) (err error) {
 	return err
 }
 
-// detachTarget forgets the target and gives back what it alone needed.
+// detachTarget drops all references to the target, and frees oversized buffers.
 func (w *Walk) detachTarget() {
 	w.shrink(cap(w.page))
 	w.releaseGrowth()
@@ -202,16 +199,16 @@ func (w *Walk) detachTarget() {
 	w.batch.Reset()
 }
 
-// An Ending says which series of a target are to be marked, and when.
+// An Ending selects the series of a target to mark stale.
 type Ending struct {
 	Target  *Target
 	At      int64                     // timestamp of the markers, Unix ms
-	Reports bool                      // the report series, too
-	GoesOn  map[telemetry.Handle]bool // but not these
+	Reports bool                      // include the report series
+	GoesOn  map[telemetry.Handle]bool // series to exclude
 }
 
-// End marks the series in m as ended and forgets them. It returns how many
-// markers the sink has taken, or why it took none.
+// End marks the series in m stale and empties m. It returns the number of staleness markers
+// appended.
 func (w *Walk) End(m *Memory, e Ending) (n int, err error) {
 	if m.sink == nil {
 		return 0, nil

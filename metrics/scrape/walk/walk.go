@@ -84,14 +84,13 @@ type Walk struct {
 	limiter seriesLimiter
 }
 
-// maxAheadMillis is how far in the future a timestamp may be, in ms.
+// maxAheadMillis is how far in the future a timestamp may be.
 const maxAheadMillis = 10 * 60 * 1000
 
-// lookAhead is how many lines may be missing before the table is asked.
+// lookAhead is the number of entries that findIndex scans before it uses the index.
 const lookAhead = 8
 
-// New returns a Walk without a target. Walks that share memories need the same
-// seed, of the hash by which these know their lines.
+// New returns a Walk that hashes lines with seed. Walks that share a Memory must use the same seed.
 func New(seed maphash.Seed) *Walk {
 	return &Walk{
 		seed:      seed,
@@ -106,9 +105,8 @@ func New(seed maphash.Seed) *Walk {
 	}
 }
 
-// startScrape prepares for one scrape, whose fields are set. wall is the present in
-// Unix ms. It compares the epoch of the sink with that of the memory: handles of
-// another epoch must not be appended to, so every series is resolved again.
+// startScrape prepares for w.visit. wall is the current time in Unix ms. Handles from an earlier
+// epoch of the sink are resolved again, unless the revision filter finds them unaffected.
 func (w *Walk) startScrape(wall int64) {
 	w.maxT = wall + maxAheadMillis
 	m := w.memory
@@ -136,17 +134,17 @@ func (w *Walk) settleHold() {
 	}
 }
 
-// startPass starts the walk over.
+// startPass starts or restarts reading the page.
 func (w *Walk) startPass() {
 	w.discardPass()
 	w.resolveAll = w.resolveAll || w.failed
 	if w.resolveAll {
 		w.startRebuild()
-		w.pos = len(w.old) // nothing is expected
+		w.pos = len(w.old) // no line is expected
 	}
 }
 
-// discardPass forgets what was done since begin and gives up the holds taken.
+// discardPass undoes the current pass and releases the handles that it resolved.
 func (w *Walk) discardPass() {
 	if len(w.resolved) > 0 {
 		w.sink.Release(w.resolved)
@@ -163,7 +161,7 @@ func (w *Walk) discardPass() {
 // hashText returns the hash of a series text or line.
 func (w *Walk) hashText(b []byte) uint64 { return maphash.Bytes(w.seed, b) & w.mask }
 
-// startRebuild begins a new memory with what was walked so far.
+// startRebuild starts a new list of entries with the lines matched so far.
 func (w *Walk) startRebuild() {
 	w.rebuilding = true
 	w.next = append(w.next[:0], w.old[:w.pos]...)
@@ -179,8 +177,7 @@ func (w *Walk) startRebuild() {
 	}
 }
 
-// resetMap returns m without elements, or a new map if m has become too large
-// for n elements to be worth clearing.
+// resetMap clears and returns m, or returns a new map if m is far larger than n elements need.
 func resetMap[K comparable, V any](m map[K]V, n int) map[K]V {
 	if len(m) > 8*n+4096 {
 		return map[K]V{}
@@ -189,9 +186,8 @@ func resetMap[K comparable, V any](m map[K]V, n int) map[K]V {
 	return m
 }
 
-// keepEntry moves on behind the expected line e, which has come. The entry that it
-// returns is the one to change, and only once the walk is rebuilding: the old
-// memory must stay as it is, in case the walk fails.
+// keepEntry advances past the expected entry e, which has matched. The returned entry may be
+// modified only during a rebuild: the old entries must stay unchanged in case the scrape fails.
 func (w *Walk) keepEntry(e *entry) *entry {
 	w.replaced = -1
 	if w.rebuilding {
@@ -203,8 +199,8 @@ func (w *Walk) keepEntry(e *entry) *entry {
 	return e
 }
 
-// addEntry adds e to the new memory. A series whose handle is there already is an
-// alias: it holds the handle too, but is never live by itself.
+// addEntry appends e to the new entries. A series whose handle is already there becomes an alias:
+// it holds a reference too, but gets no staleness marker of its own.
 func (w *Walk) addEntry(e entry) *entry {
 	if e.flags&meta == 0 && e.handle != telemetry.Dropped {
 		e.flags &^= alias
@@ -219,9 +215,8 @@ func (w *Walk) addEntry(e entry) *entry {
 	return &w.next[len(w.next)-1]
 }
 
-// findEntry looks for a line that is not the expected one. It returns nil if the
-// memory has none, or none that may be used; known says that it has one. With
-// anew it may not be used.
+// findEntry looks up a line and keeps its entry. It returns nil if the line is not cached, the
+// entry is unusable, or mustResolve is set. known reports whether the line is cached.
 func (w *Walk) findEntry(hash uint64, size int, mustResolve bool) (e *entry, known bool) {
 	if !w.rebuilding {
 		if w.pos < len(w.old) && w.old[w.pos].hasText(hash, size) && w.old[w.pos].isIntact() && !mustResolve {
@@ -241,7 +236,7 @@ func (w *Walk) findEntry(hash uint64, size int, mustResolve bool) (e *entry, kno
 	return w.keepEntry(&w.old[i]), true
 }
 
-// findIndex returns the index of a line in the memory, or -1.
+// findIndex returns the index of a line in the old entries, or -1.
 func (w *Walk) findIndex(hash uint64, size int) int {
 	for i := w.pos; i < min(w.pos+lookAhead, len(w.old)); i++ {
 		if w.old[i].hasText(hash, size) {
@@ -263,9 +258,9 @@ func (e *entry) hasText(hash uint64, size int) bool {
 	return e.hash == hash && int(e.size) == size
 }
 
-// findOrResolve returns the entry of the series with this text: from the memory, or
-// learnt with the labels that read returns. isNew says that the memory had
-// none. There is no entry and no error for a series beyond the sample limit.
+// findOrResolve returns the entry of the series with this text, either from the cache or resolved
+// from readLabels. isNew reports that it was not cached. For a series beyond the sample limit, both
+// e and err are nil.
 func (w *Walk) findOrResolve(text []byte, readLabels func() telemetry.Labels) (e *entry, isNew bool, err error) {
 	if len(text) > telemetry.MaxLabelBytes {
 		return nil, false, fmt.Errorf("the labels of a series have %d bytes; the limit is %d", len(text), telemetry.MaxLabelBytes)
@@ -281,9 +276,8 @@ func (w *Walk) findOrResolve(text []byte, readLabels func() telemetry.Labels) (e
 	return e, !known, err
 }
 
-// resolveSeries resolves a series that the memory does not have and adds it. It
-// returns nil without an error if the sample limit is passed already: the
-// scrape fails anyway, so the sink is spared the series.
+// resolveSeries resolves a series in the sink and adds its entry. It returns nil, nil if the sample
+// limit is already exceeded, since the scrape will fail anyway.
 func (w *Walk) resolveSeries(hash uint64, size int, lset telemetry.Labels) (*entry, error) {
 	if limit := int(w.rules.Limits.Samples); limit > 0 && w.Appended > limit {
 		w.Added++
@@ -311,9 +305,9 @@ func (w *Walk) resolveSeries(hash uint64, size int, lset telemetry.Labels) (*ent
 	return e, nil
 }
 
-// admitSample has the rules about single samples: whether one of e, the latest entry, is
-// appended, and at which time. t is the timestamp in the exposition, or
-// exposition.NoTime. It counts the sample and keeps the books about the series' end.
+// admitSample returns the timestamp for a sample of the latest entry e, and whether to append it. t
+// is the exposed timestamp, or exposition.NoTime. It also updates the counters and the staleness
+// tracking.
 func (w *Walk) admitSample(e *entry, t int64) (int64, bool) {
 	if e.handle == telemetry.Dropped {
 		if e.flags&limited != 0 {
@@ -344,8 +338,8 @@ func (w *Walk) admitSample(e *entry, t int64) (int64, bool) {
 	return t, ok
 }
 
-// tryAdvance reports whether t is later than the last sample of a series that
-// gives its own timestamps, and remembers it.
+// tryAdvance records the explicit timestamp t for the series of e. It returns false if t is not
+// later than the previous sample.
 func (w *Walk) tryAdvance(e *entry, t int64) bool {
 	last, known := w.stamped[e.handle]
 	if !known {
@@ -361,8 +355,8 @@ func (w *Walk) tryAdvance(e *entry, t int64) bool {
 	return true
 }
 
-// setTracked notes whether the series of e gets a marker when it ends. A series
-// that loses the mark ends now.
+// setTracked sets whether the series of the latest entry e gets a staleness marker when it ends. A
+// series that stops being tracked gets its marker now.
 func (w *Walk) setTracked(e *entry, on bool) {
 	if on == (e.flags&tracked != 0) {
 		return
@@ -387,10 +381,9 @@ func (w *Walk) appendStale(h telemetry.Handle, t int64) {
 		telemetry.Sample{Handle: h, T: t, V: math.Float64frombits(value.StaleNaN)})
 }
 
-// finishPage ends a walk that has read its whole body: series that were not seen
-// have ended. But a handle from before the sink's rules changed may stand for a
-// series that has another handle now, and a series must not get a marker and a
-// sample at the same time; so there is no marker then.
+// finishPage appends staleness markers for the cached series that the page did not have. A handle
+// from before a change of the sink's rules gets none if its series continues under another handle,
+// because a series must not have a marker and a sample with the same timestamp.
 func (w *Walk) finishPage() {
 	if !w.rebuilding && w.pos < len(w.old) {
 		w.startRebuild()
@@ -413,7 +406,7 @@ func (w *Walk) finishPage() {
 	}
 }
 
-// failScrape makes the batch that of a failed scrape: every series has ended.
+// failScrape replaces the batch with staleness markers for all series.
 func (w *Walk) failScrape() {
 	counts := w.Tally
 	w.discardPass()
@@ -421,7 +414,7 @@ func (w *Walk) failScrape() {
 	w.memory.forEachTracked(func(h telemetry.Handle) { w.appendStale(h, w.now) })
 }
 
-// commit makes the walk's new memory the target's, after the batch was taken.
+// commit updates the target's cache after the sink has accepted the batch.
 func (w *Walk) commit(failed bool) {
 	m := w.memory
 	m.lastT = w.now
@@ -440,7 +433,7 @@ func (w *Walk) commit(failed bool) {
 	w.resolved = w.resolved[:0]
 }
 
-// commitEntries is the part of commit for a walk that did not fail.
+// commitEntries stores the entries of a successful scrape in the cache.
 func (w *Walk) commitEntries() {
 	m := w.memory
 	if w.rebuilding {
