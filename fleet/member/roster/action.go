@@ -58,4 +58,4 @@ func (r *Roster) Deaths() []Death {
 	return list
 }
 
-func (r *Roster) do(a Action) { r.actions = append(r.actions, a) }
+func (r *Roster) queueAction(a Action) { r.actions = append(r.actions, a) }

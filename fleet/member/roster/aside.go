@@ -62,13 +62,13 @@ func (r *Roster) StepAside(now time.Time, fault Fault) error {
 	if r.stage != Serving {
 		return ErrNotServing
 	}
-	date := round(now.Add(r.cfg.Lead))
-	if err := r.checkRoomAside(now, date, r.countNodes(r.alive(now))); err != nil {
+	effective := truncateMillis(now.Add(r.cfg.Lead))
+	if err := r.checkRoomAside(now, effective, r.countNodes(r.listAlive(now))); err != nil {
 		return err
 	}
-	r.self.retire(date)
+	r.self.closeWindow(effective)
 	r.self.Aside = fault
-	r.stage, r.moved = SteppingAside, false
+	r.stage, r.isPostponed = SteppingAside, false
 	r.announce(now)
 	return nil
 }
@@ -107,23 +107,23 @@ func (r *Roster) returnIfNeeded(now time.Time) {
 	if r.self.Aside == NoFault {
 		return
 	}
-	isIsolated := len(r.alive(now)) == 0 && now.Sub(r.contact.isolatedAt) < isolationTimeout
+	isIsolated := len(r.listAlive(now)) == 0 && now.Sub(r.contact.isolatedAt) < isolationTimeout
 	if r.self.Aside == Flapping && isIsolated {
 		return
 	}
-	if r.checkRoomAside(now, r.self.AsideAt(), r.countNodes(r.lives)) != nil {
+	if r.checkRoomAside(now, r.self.AsideAt(), r.countNodes(r.peers)) != nil {
 		r.Return(now)
 	}
 }
 
 // checkRoomAside returns why this node may not stand aside from date on, in a cluster of that many
 // nodes. A peer with a later date counts as serving, because that peer has to yield.
-func (r *Roster) checkRoomAside(now, date time.Time, nodes int) error {
+func (r *Roster) checkRoomAside(now, effective time.Time, nodes int) error {
 	aside, staying := 1, 0
-	for _, l := range r.lives {
+	for _, l := range r.peers {
 		switch {
-		case !l.claims():
-		case l.Aside != NoFault && cmp.Or(l.AsideAt().Compare(date), cmp.Compare(l.Name, r.cfg.Name)) < 0:
+		case !l.claimsName():
+		case l.Aside != NoFault && cmp.Or(l.AsideAt().Compare(effective), cmp.Compare(l.Name, r.cfg.Name)) < 0:
 			aside++
 		case l.Aside != NoFault, !l.From.IsZero() && !now.Before(l.From):
 			staying++
@@ -144,7 +144,7 @@ func (r *Roster) checkRoomAside(now, date time.Time, nodes int) error {
 }
 
 // countNodes returns the number of names among peers, which are sorted, the foreign nodes and this node.
-func (r *Roster) countNodes(peers []*life) int {
+func (r *Roster) countNodes(peers []*peerState) int {
 	count := 1 + len(r.foreign)
 	for i, l := range peers {
 		if l.Name != r.cfg.Name && (i == 0 || l.Name != peers[i-1].Name) {
@@ -158,9 +158,9 @@ func (r *Roster) countNodes(peers []*life) int {
 func (r *Roster) limitReturn(now, from time.Time) time.Time {
 	view := r.View()
 	dates := view.Dates(now, from)
-	i := slices.IndexFunc(dates, func(date time.Time) bool { return view.Size(date) < r.cfg.Quorum.Size })
+	i := slices.IndexFunc(dates, func(effective time.Time) bool { return view.Size(effective) < r.cfg.Quorum.Size })
 	if i < 0 {
 		return from
 	}
-	return later(dates[i], round(now.Add(r.cfg.Lead/5)))
+	return maxTime(dates[i], truncateMillis(now.Add(r.cfg.Lead/5)))
 }

@@ -15,7 +15,7 @@ func newServingRoster(quorum int, peers ...string) *Roster {
 	r := New(Config{Name: "me", Addr: "me:1", Instance: NewInstance(at(-10), 0), Quorum: owner.Quorum{Size: quorum}})
 	r.Ready(at(-10))
 	for _, p := range peers {
-		r.Learn(begin, serving(p))
+		r.Learn(epoch, newServingEntry(p))
 	}
 	r.Take()
 	return r
@@ -24,8 +24,8 @@ func newServingRoster(quorum int, peers ...string) *Roster {
 // runWithPeers lets time pass while the peers respond.
 func (r *Roster) runWithPeers(from, to float64, peers ...string) {
 	r.run(from, to, func(now time.Time) {
-		r.pulse(now, peers...)
-		r.ack(now, peers...)
+		r.receivePulses(now, peers...)
+		r.receiveAcks(now, peers...)
 	})
 }
 
@@ -36,22 +36,22 @@ func (r *Roster) mustStepAside(t *testing.T, seconds float64, fault Fault) {
 	}
 }
 
-func newAsideEntry(name string, date float64) Entry {
-	e := serving(name)
-	e.retire(at(date))
+func newAsideEntry(name string, effective float64) Entry {
+	e := newServingEntry(name)
+	e.closeWindow(at(effective))
 	e.Seq, e.Aside = 3, StaleDiscovery
 	return e
 }
 
-func TestNodeStepsAsideAtADateAndReturnsAtAnother(t *testing.T) {
+func TestNodeStepsAsideAndReturnsAtAnnouncedTimes(t *testing.T) {
 	r := newServingRoster(0, "a", "b")
 	r.mustStepAside(t, 0, StaleDiscovery)
-	r.want(t, "a -3600, b -3600, me -10..5")
+	r.wantMembers(t, "a -3600, b -3600, me -10..5")
 	check := func(until float64, stage Stage, action string) {
 		t.Helper()
 		r.runWithPeers(until, until, "a", "b")
-		if did := r.did(); r.Stage() != stage || !r.IsReady() || !strings.Contains(did, action) {
-			t.Errorf("at %g: stage %s, ready %t, actions %q", until, r.Stage(), r.IsReady(), did)
+		if actions := r.drainActions(); r.Stage() != stage || !r.IsReady() || !strings.Contains(actions, action) {
+			t.Errorf("at %g: stage %s, ready %t, actions %q", until, r.Stage(), r.IsReady(), actions)
 		}
 	}
 	check(0.25, SteppingAside, "announce")
@@ -59,44 +59,44 @@ func TestNodeStepsAsideAtADateAndReturnsAtAnother(t *testing.T) {
 	r.Return(at(60))
 	check(60, Joining, "announce")
 	check(65, Serving, "participate")
-	r.want(t, "a -3600, b -3600, me -10..5, me 65")
+	r.wantMembers(t, "a -3600, b -3600, me -10..5, me 65")
 }
 
 func TestStepAsideIsRefusedIfTheClusterNeedsTheNode(t *testing.T) {
 	f := func(r *Roster, want error) {
 		t.Helper()
-		if err := r.StepAside(begin, Flapping); !errors.Is(err, want) {
+		if err := r.StepAside(epoch, Flapping); !errors.Is(err, want) {
 			t.Errorf("got %v, want %v", err, want)
 		}
 	}
-	f(me("a", "b"), ErrNotServing)
+	f(newTestRoster("a", "b"), ErrNotServing)
 	f(newServingRoster(0, "a"), errTooManyAside)
 	f(newServingRoster(3, "a", "b"), errTooFewLeft)
 	f(newServingRoster(2, "a", "b"), nil)
 	for peers, want := range map[string]error{"b c d": errTooManyAside, "b c d e": nil} {
 		r := newServingRoster(0, strings.Fields(peers)...)
-		r.Learn(begin, newAsideEntry("a", -20))
+		r.Learn(epoch, newAsideEntry("a", -20))
 		f(r, want)
 	}
 }
 
 func TestLaterOfTwoStepsAsideIsCancelled(t *testing.T) {
-	for date, want := range map[float64]string{4.9: "me -10", 5.1: "me -10..5"} {
+	for effective, want := range map[float64]string{4.9: "me -10", 5.1: "me -10..5"} {
 		r := newServingRoster(0, "a", "b")
 		r.mustStepAside(t, 0, StaleDiscovery)
-		r.Learn(at(0.2), newAsideEntry("a", date))
+		r.Learn(at(0.2), newAsideEntry("a", effective))
 		r.runWithPeers(0.25, 6, "a", "b")
-		if got := r.members(); !strings.HasSuffix(got, want) {
-			t.Errorf("with a peer's date %g the members are %q", date, got)
+		if got := r.formatMembers(); !strings.HasSuffix(got, want) {
+			t.Errorf("with a peer's date %g the members are %q", effective, got)
 		}
 	}
 }
 
-func TestStepAsideIsPostponedForAPeerThatHasNotHeardOfIt(t *testing.T) {
+func TestUnacknowledgedStepAsideIsPostponed(t *testing.T) {
 	r := newServingRoster(0, "a", "b")
 	r.mustStepAside(t, 0, StaleDiscovery)
-	r.run(0, 6, func(now time.Time) { r.pulse(now, "a", "b") })
-	r.want(t, "a -3600, b -3600, me -10..10")
+	r.run(0, 6, func(now time.Time) { r.receivePulses(now, "a", "b") })
+	r.wantMembers(t, "a -3600, b -3600, me -10..10")
 }
 
 func TestNodeReturnsWhenALeavingPeerWouldBreakTheQuorum(t *testing.T) {
@@ -104,11 +104,11 @@ func TestNodeReturnsWhenALeavingPeerWouldBreakTheQuorum(t *testing.T) {
 		r := newServingRoster(quorum, "a", "b")
 		r.mustStepAside(t, 0, StaleDiscovery)
 		r.runWithPeers(0, 10, "a", "b")
-		leaving := serving("a")
+		leaving := newServingEntry("a")
 		leaving.Seq, leaving.Until = 3, at(14)
 		r.Learn(at(10), leaving)
 		r.runWithPeers(10.25, 20, "b")
-		r.want(t, "a -3600..14, b -3600, "+want)
+		r.wantMembers(t, "a -3600..14, b -3600, "+want)
 	}
 }
 
@@ -118,7 +118,7 @@ func TestIsolatedNodeReturnsAtOnceUnlessItFlaps(t *testing.T) {
 		r.mustStepAside(t, 0, fault)
 		r.runWithPeers(0, 10, "a", "b")
 		r.run(10.25, 50, nil)
-		if got := r.members(); !strings.HasSuffix(got, want) {
+		if got := r.formatMembers(); !strings.HasSuffix(got, want) {
 			t.Errorf("%s: the members are %q", fault, got)
 		}
 	}
@@ -131,30 +131,30 @@ func TestNodeThatStandsAsideLeavesWithAnAnnouncement(t *testing.T) {
 		r.runWithPeers(0, when, "a", "b")
 		r.Leave(at(when))
 		r.runWithPeers(when, 9, "a", "b")
-		r.want(t, "a -3600, b -3600, me -10..5")
+		r.wantMembers(t, "a -3600, b -3600, me -10..5")
 		if r.Stage() != Left || !r.Self().Until.Equal(at(want)) || r.IsReady() {
 			t.Errorf("left at %g: stage %s, entry %+v", when, r.Stage(), r.Self())
 		}
 	}
 }
 
-func TestDeathOrPauseBeforeTheDateEndsTheWindowEarly(t *testing.T) {
+func TestDeathOrPauseWhileSteppingAsideEndsWindowEarly(t *testing.T) {
 	r := newServingRoster(0, "a", "b")
 	r.mustStepAside(t, 0, StaleDiscovery)
 	r.Fence(at(4), at(1.999))
 	r.wantStage(t, Aside)
-	r.want(t, "a -3600, b -3600, me -10..2")
+	r.wantMembers(t, "a -3600, b -3600, me -10..2")
 
 	dead := newAsideEntry("a", 5)
 	dead.Down, dead.DownAt = true, at(1)
-	r = me()
+	r = newTestRoster()
 	r.Learn(at(2), dead)
-	r.want(t, "a -3600..1")
+	r.wantMembers(t, "a -3600..1")
 }
 
 func TestFaultSurvivesARelayByAnOlderBuild(t *testing.T) {
 	full := newAsideEntry("a", 5)
-	letter, err := DecodeLetter(EncodeLetter(Letter{Entries: []Entry{full}}))
+	message, err := DecodeLetter(EncodeLetter(Letter{Entries: []Entry{full}}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,17 +162,17 @@ func TestFaultSurvivesARelayByAnOlderBuild(t *testing.T) {
 	relayed.Aside = NoFault
 	dead := relayed
 	dead.Down, dead.DownAt = true, at(1)
-	for _, order := range [][]Entry{{relayed, letter.Entries[0]}, {full, relayed}, {full, dead}} {
-		r := me()
-		r.Learn(begin, order...)
+	for _, order := range [][]Entry{{relayed, message.Entries[0]}, {full, relayed}, {full, dead}} {
+		r := newTestRoster()
+		r.Learn(epoch, order...)
 		if got := r.Entries()[1].Aside; got != StaleDiscovery {
 			t.Errorf("fault is %s after %+v", got, order)
 		}
 	}
 }
 
-// accuse tells the node that it was found dead.
-func (r *Roster) accuse(now time.Time) {
+// receiveOwnDeath tells the node that it was found dead.
+func (r *Roster) receiveOwnDeath(now time.Time) {
 	e := r.Self()
 	e.Down, e.DownAt = true, now
 	r.Learn(now, e)
@@ -180,17 +180,17 @@ func (r *Roster) accuse(now time.Time) {
 
 func TestUnreachableNodeSendsHeartbeatsUntilARequestArrives(t *testing.T) {
 	r := newServingRoster(0, "a", "b")
-	r.accuse(at(1))
+	r.receiveOwnDeath(at(1))
 	r.runWithPeers(1, 10, "a", "b")
 	r.Take()
 	r.runWithPeers(10.25, 11, "a", "b")
-	if did := r.did(); did != "tell a, tell b, tell a, tell b" || !r.Contact(at(11)).IsUnreachable {
-		t.Errorf("actions %q, contact %+v", did, r.Contact(at(11)))
+	if actions := r.drainActions(); actions != "tell a, tell b, tell a, tell b" || !r.Contact(at(11)).IsUnreachable {
+		t.Errorf("actions %q, contact %+v", actions, r.Contact(at(11)))
 	}
 	r.RecordRequest(at(11))
 	r.runWithPeers(11.25, 13, "a", "b")
-	if did := r.did(); did != "" || r.Contact(at(13)) != (Contact{}) {
-		t.Errorf("after a request: actions %q, contact %+v", did, r.Contact(at(13)))
+	if actions := r.drainActions(); actions != "" || r.Contact(at(13)) != (Contact{}) {
+		t.Errorf("after a request: actions %q, contact %+v", actions, r.Contact(at(13)))
 	}
 }
 
@@ -200,7 +200,7 @@ func TestHeartbeatsInALargeClusterGoToTheWatchersOnly(t *testing.T) {
 		peers = append(peers, string(c)+"1", string(c)+"2")
 	}
 	r := newServingRoster(0, peers...)
-	r.accuse(at(1))
+	r.receiveOwnDeath(at(1))
 	r.runWithPeers(1, 2, peers...)
 	r.Take()
 	r.runWithPeers(2.25, 2.5, peers...)
@@ -224,7 +224,7 @@ func TestOnlyRepeatedInterruptionsOfItsOwnMakeANodeFlap(t *testing.T) {
 	f := func(events string, want bool) {
 		t.Helper()
 		var c contactLog
-		now := begin
+		now := epoch
 		for event := range strings.FieldsSeq(events) {
 			switch now = now.Add(time.Second); event {
 			case "isolated":
@@ -251,15 +251,15 @@ func TestOnlyRepeatedInterruptionsOfItsOwnMakeANodeFlap(t *testing.T) {
 	f("isolated isolated", false)                // the peers have crashed
 }
 
-func TestUnreachableNodePostponesNoDate(t *testing.T) {
+func TestUnreachableNodePostponesNoChange(t *testing.T) {
 	r := newServingRoster(0, "b")
 	e := newAsideEntry("a", -20)
 	e.Aside = UnreachableNode
-	r.Learn(begin, e)
-	r.Leave(begin)
+	r.Learn(epoch, e)
+	r.Leave(epoch)
 	r.run(0, 6, func(now time.Time) {
-		r.pulse(now, "a", "b")
-		r.ack(now, "b")
+		r.receivePulses(now, "a", "b")
+		r.receiveAcks(now, "b")
 	})
-	r.want(t, "a -3600..-20, b -3600, me -10..5")
+	r.wantMembers(t, "a -3600..-20, b -3600, me -10..5")
 }

@@ -18,7 +18,7 @@ func (r *Roster) announceChange(now time.Time) {
 	case Left:
 	case Displaced:
 		r.self.Seq++ // the gossip knows nodes by their names, and this one is another's
-		r.resend(now)
+		r.resendUnacked(now)
 	default:
 		r.announce(now)
 	}

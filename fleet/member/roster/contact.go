@@ -68,7 +68,7 @@ func (c *contactLog) summarize(now time.Time) Contact {
 	return Contact{
 		IsUnreachable:  c.awaitsRequest() && now.Sub(c.accusedAt) >= unreachableAfter,
 		IsFlapping:     !previous.IsZero() && latest.Sub(previous) < flapWindow && now.Sub(latest) < flapDuration,
-		WasInterrupted: now.Sub(later(latest, c.isolatedAt)) < 2*flapDuration,
+		WasInterrupted: now.Sub(maxTime(latest, c.isolatedAt)) < 2*flapDuration,
 	}
 }
 
@@ -85,8 +85,8 @@ func (r *Roster) sendHeartbeats(now time.Time) {
 		return
 	}
 	for _, l := range r.listWatchers(now) {
-		if now.Sub(l.sent) >= r.cfg.Resend {
-			r.tell(l, now)
+		if now.Sub(l.sentAt) >= r.cfg.Resend {
+			r.sendSelf(l, now)
 		}
 	}
 }

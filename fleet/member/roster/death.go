@@ -16,11 +16,11 @@ const storeLag = 250 * time.Millisecond
 
 // markDown records a death and reports it: at once in a small cluster, otherwise with the next
 // batch. The dead node receives the report too, so that it can object if it is alive.
-func (r *Roster) markDown(now time.Time, l *life) {
-	peers := r.alive(now)
-	l.Down, l.DownAt = true, round(l.proof.Add(-storeLag))
+func (r *Roster) markDown(now time.Time, l *peerState) {
+	peers := r.listAlive(now)
+	l.Down, l.DownAt = true, truncateMillis(l.lastClock.Add(-storeLag))
 	r.changes++
-	r.died(now, l, round(l.proof))
+	r.recordDeath(now, l, truncateMillis(l.lastClock))
 	if len(peers) > maxSmallPeers {
 		r.unreported = append(r.unreported, l)
 		return
@@ -36,7 +36,7 @@ func (r *Roster) reportDeaths(now time.Time) {
 	if len(r.unreported) == 0 || now.Sub(r.reportedAt).Abs() < reportInterval {
 		return
 	}
-	dead := slices.DeleteFunc(r.unreported, func(l *life) bool { return !l.Down })
+	dead := slices.DeleteFunc(r.unreported, func(l *peerState) bool { return !l.Down })
 	if r.unreported = nil; len(dead) == 0 {
 		return
 	}
@@ -47,8 +47,8 @@ func (r *Roster) reportDeaths(now time.Time) {
 	}
 	// A message to a vanished host delays later messages until it times out. Each sender
 	// therefore starts after its own name, and the dead nodes come last.
-	for _, p := range r.orderByName(r.alive(now)) {
-		if p.doubt.since.IsZero() {
+	for _, p := range r.orderByName(r.listAlive(now)) {
+		if p.suspicion.since.IsZero() {
 			r.sendEntries(p, entries)
 		}
 	}
@@ -58,6 +58,6 @@ func (r *Roster) reportDeaths(now time.Time) {
 }
 
 // sendEntries sends entries to a peer once. Several actions may share the slice.
-func (r *Roster) sendEntries(to *life, entries []Entry) {
-	r.do(Action{Do: Send, Peer: to.Name, Addr: to.Addr, Entries: entries})
+func (r *Roster) sendEntries(to *peerState, entries []Entry) {
+	r.queueAction(Action{Do: Send, Peer: to.Name, Addr: to.Addr, Entries: entries})
 }

@@ -9,7 +9,7 @@ import (
 // confirmDeath suspects a peer and lets all witnesses confirm its death.
 func (r *Roster) confirmDeath(now time.Time, name string) {
 	r.Doubt(now, name, idOf(name))
-	for range maxAsked {
+	for range maxWitnesses {
 		r.Answered(now, name, idOf(name), false)
 	}
 }
@@ -33,7 +33,7 @@ func (r *Roster) takeReports() map[string]string {
 func TestLargeClusterReportsDeathsInOneMessage(t *testing.T) {
 	names := makeNames(30)
 	r := newMemberOf("n000", names)
-	r.pulse(at(0), makeNames(30)...)
+	r.receivePulses(at(0), makeNames(30)...)
 	r.confirmDeath(at(0.1), "n001")
 	r.confirmDeath(at(0.2), "n002")
 	r.Doubt(at(0.2), "n003", idOf("n003"))
@@ -60,13 +60,13 @@ func TestDeathReportsAreRateLimitedAndOmitRevivedNodes(t *testing.T) {
 			t.Errorf("at %g s: reported %q, want %q", seconds, got, want)
 		}
 	}
-	r.pulse(at(0), makeNames(30)...)
+	r.receivePulses(at(0), makeNames(30)...)
 	r.confirmDeath(at(0.1), "n001")
 	f(0.1, "n001;")
 	r.confirmDeath(at(0.15), "n002")
 	r.confirmDeath(at(0.15), "n003")
 	f(0.15, "")
-	revived := serving("n002")
+	revived := newServingEntry("n002")
 	revived.Seq++
 	r.Learn(at(0.2), revived)
 	f(0.35, "n003;")
@@ -75,7 +75,7 @@ func TestDeathReportsAreRateLimitedAndOmitRevivedNodes(t *testing.T) {
 
 func TestWitnessesAreRecentlyHeardPeersOrAVaryingSample(t *testing.T) {
 	r := newMemberOf("n000", makeNames(100))
-	r.pulse(at(10), "n050")
+	r.receivePulses(at(10), "n050")
 	asked := map[string]int{}
 	for _, name := range makeNames(11)[1:] {
 		r.Doubt(at(10.1), name, idOf(name))

@@ -7,24 +7,24 @@ import (
 )
 
 // The beginning of a death among peers that were heard at second 10.
-func doubting(peers ...string) *Roster {
-	r := me(peers...)
-	r.run(0, 10, func(now time.Time) { r.pulse(now, peers...) })
+func newWatchingRoster(peers ...string) *Roster {
+	r := newTestRoster(peers...)
+	r.run(0, 10, func(now time.Time) { r.receivePulses(now, peers...) })
 	r.Take()
 	return r
 }
 
 func TestADeathNeedsAWitness(t *testing.T) {
-	r := doubting("a", "b", "c")
+	r := newWatchingRoster("a", "b", "c")
 	r.Doubt(at(10.1), "a", idOf("a"))
-	if got := r.did(); got != "ask b, ask c" {
+	if got := r.drainActions(); got != "ask b, ask c" {
 		t.Error(got)
 	}
 	r.Answered(at(10.2), "a", idOf("a"), false)
-	r.want(t, "a -3600, b -3600, c -3600") // the other one may know better
+	r.wantMembers(t, "a -3600, b -3600, c -3600") // the other one may know better
 	r.Answered(at(10.3), "a", idOf("a"), false)
-	r.want(t, "a -3600..9.75, b -3600, c -3600") // until storeLag before its last pulse, by its own clock
-	if got := r.did(); got != "tell a, tell b, tell c" {
+	r.wantMembers(t, "a -3600..9.75, b -3600, c -3600") // until storeLag before its last pulse, by its own clock
+	if got := r.drainActions(); got != "tell a, tell b, tell c" {
 		t.Errorf("%s: a is told too, it might object", got)
 	}
 	if d := r.Deaths(); len(d) != 1 || !d[0].Proof.Equal(at(10)) || !d[0].Known.Equal(at(10.3)) {
@@ -33,102 +33,102 @@ func TestADeathNeedsAWitness(t *testing.T) {
 }
 
 func TestOneWitnessIsEnoughIfTheOtherIsSilent(t *testing.T) {
-	r := doubting("a", "b", "c")
+	r := newWatchingRoster("a", "b", "c")
 	r.Doubt(at(10.1), "a", idOf("a"))
 	r.Answered(at(10.2), "a", idOf("a"), false)
-	r.run(10.5, 10.75, func(now time.Time) { r.pulse(now, "b", "c") })
-	r.want(t, "a -3600..9.75, b -3600, c -3600")
+	r.run(10.5, 10.75, func(now time.Time) { r.receivePulses(now, "b", "c") })
+	r.wantMembers(t, "a -3600..9.75, b -3600, c -3600")
 }
 
-func TestWhoIsVouchedForLives(t *testing.T) {
-	r := doubting("a", "b", "c")
+func TestSuspectReachedByAWitnessStaysAlive(t *testing.T) {
+	r := newWatchingRoster("a", "b", "c")
 	r.Doubt(at(10.1), "a", idOf("a"))
 	r.run(10.25, 30, func(now time.Time) {
-		r.pulse(now, "b", "c")
+		r.receivePulses(now, "b", "c")
 		r.Answered(now, "a", idOf("a"), true) // by b
 		r.Answered(now, "a", idOf("a"), false)
 	})
-	r.want(t, "a -3600, b -3600, c -3600")
+	r.wantMembers(t, "a -3600, b -3600, c -3600")
 }
 
 // Two nodes cannot talk to each other, and the one between them vouches for both. One
 // denial after that may come of a lost message; two do not.
-func TestOneDenialDoesNotEndWhoWasLongVouchedFor(t *testing.T) {
-	r := doubting("a", "b")
+func TestOneFailedProbeAfterManySuccessesIsRetried(t *testing.T) {
+	r := newWatchingRoster("a", "b")
 	r.Doubt(at(10.1), "a", idOf("a"))
-	vouch := func(now time.Time) { r.pulse(now, "b"); r.Answered(now, "a", idOf("a"), true) }
+	reach := func(now time.Time) { r.receivePulses(now, "b"); r.Answered(now, "a", idOf("a"), true) }
 	for _, from := range []float64{10.25, 17} {
-		r.run(from, from+4, vouch)
-		r.run(from+4.25, from+5.5, func(now time.Time) { r.pulse(now, "b") })
+		r.run(from, from+4, reach)
+		r.run(from+4.25, from+5.5, func(now time.Time) { r.receivePulses(now, "b") })
 		r.Take()
 		r.Answered(at(from+5.6), "a", idOf("a"), false)
-		r.want(t, "a -3600, b -3600")
-		if got := r.did(); got != "ask b" {
+		r.wantMembers(t, "a -3600, b -3600")
+		if got := r.drainActions(); got != "ask b" {
 			t.Errorf("did %s", got)
 		}
 	}
 	r.Answered(at(22.7), "a", idOf("a"), false)
-	r.want(t, "a -3600..9.75, b -3600")
+	r.wantMembers(t, "a -3600..9.75, b -3600")
 }
 
-func TestWithNobodyToAskADoubtIsEnough(t *testing.T) {
-	r := doubting("a")
+func TestSuspicionSufficesWithoutWitnesses(t *testing.T) {
+	r := newWatchingRoster("a")
 	r.Doubt(at(10.1), "a", idOf("a"))
-	r.want(t, "a -3600..9.75")
+	r.wantMembers(t, "a -3600..9.75")
 }
 
-func TestSilenceIsADoubt(t *testing.T) {
-	r := doubting("a", "b")
-	r.run(10.25, 12.5, func(now time.Time) { r.pulse(now, "b") })
-	if got := r.did(); strings.Contains(got, "ask") {
+func TestSilentPeerBecomesSuspect(t *testing.T) {
+	r := newWatchingRoster("a", "b")
+	r.run(10.25, 12.5, func(now time.Time) { r.receivePulses(now, "b") })
+	if got := r.drainActions(); strings.Contains(got, "ask") {
 		t.Error(got)
 	}
-	r.run(12.75, 12.75, func(now time.Time) { r.pulse(now, "b") })
-	if got := r.did(); !strings.Contains(got, "ask b") {
+	r.run(12.75, 12.75, func(now time.Time) { r.receivePulses(now, "b") })
+	if got := r.drainActions(); !strings.Contains(got, "ask b") {
 		t.Error(got)
 	}
 }
 
 // Who was starved itself does not take others for dead.
-func TestSilenceOfEverybodyDuringALateTickIsOurs(t *testing.T) {
-	r := doubting("a", "b")
+func TestLateTickRestartsSilenceTimeouts(t *testing.T) {
+	r := newWatchingRoster("a", "b")
 	r.Tick(at(15))
 	r.run(15.25, 17, nil)
-	r.want(t, "a -3600, b -3600")
+	r.wantMembers(t, "a -3600, b -3600")
 	r.run(17.25, 20, nil)
-	r.want(t, "a -3600..9.75, b -3600..9.75")
+	r.wantMembers(t, "a -3600..9.75, b -3600..9.75")
 }
 
-func TestWhoIsHeardIsNotBelievedDead(t *testing.T) {
-	r := doubting("a", "b")
-	dead := serving("a")
+func TestIntactLifelineOverridesDeathReport(t *testing.T) {
+	r := newWatchingRoster("a", "b")
+	dead := newServingEntry("a")
 	dead.Down, dead.DownAt = true, at(9)
 	r.Learn(at(10), dead)
-	r.want(t, "a -3600, b -3600")
-	if got := r.did(); got != "tell a" { // it objects, or is silent
+	r.wantMembers(t, "a -3600, b -3600")
+	if got := r.drainActions(); got != "tell a" { // it objects, or is silent
 		t.Error(got)
 	}
 	r.Learn(at(11.5), dead)
-	r.want(t, "a -3600..9, b -3600")
+	r.wantMembers(t, "a -3600..9, b -3600")
 }
 
-func TestAFalseDeathIsObjectedTo(t *testing.T) {
-	r := me("a")
-	r.pulse(at(0), "a")
+func TestFalseDeathIsRefuted(t *testing.T) {
+	r := newTestRoster("a")
+	r.receivePulses(at(0), "a")
 	r.Ready(at(0))
-	r.run(0.25, 6, func(now time.Time) { r.ack(now, "a"); r.pulse(now, "a") })
-	said := r.Self()
-	said.Down, said.DownAt = true, at(6)
-	r.did()
-	r.Learn(at(7), said)
-	if got := r.did(); got != "announce, tell a" {
+	r.run(0.25, 6, func(now time.Time) { r.receiveAcks(now, "a"); r.receivePulses(now, "a") })
+	report := r.Self()
+	report.Down, report.DownAt = true, at(6)
+	r.drainActions()
+	r.Learn(at(7), report)
+	if got := r.drainActions(); got != "announce, tell a" {
 		t.Error(got)
 	}
-	if now := r.Self(); now.Seq != said.Seq+1 || !now.From.Equal(said.From) || r.Counts(at(7)).FalseDeaths != 1 {
+	if now := r.Self(); now.Seq != report.Seq+1 || !now.From.Equal(report.From) || r.Counts(at(7)).FalseDeaths != 1 {
 		t.Errorf("%+v", now)
 	}
-	other := me("x")
-	other.Learn(at(7), said)
+	other := newTestRoster("x")
+	other.Learn(at(7), report)
 	other.Learn(at(7), r.Self())
-	other.want(t, "x -3600") // both are called me here: not its own business
+	other.wantMembers(t, "x -3600") // both are called me here: not its own business
 }

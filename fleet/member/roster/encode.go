@@ -28,7 +28,7 @@ import (
 // Times are Unix milliseconds as varints. Metadata and pulses travel inside
 // messages that other software reads too; they begin with mark, so that a
 // stranger's bytes are not taken for ours.
-var mark = [2]byte{0xD1, 0x76}
+var magic = [2]byte{0xD1, 0x76}
 
 // ErrStranger is returned for bytes that are not ours.
 var ErrStranger = errors.New("not written by divvy")
@@ -48,16 +48,16 @@ const (
 func EncodeMetadata(e Entry) []byte {
 	e.Name, e.Addr = "", ""
 	e.Loans = Loans{Seq: min(e.Loans.Seq, 1)}
-	return appendEntry(append([]byte(nil), mark[:]...), e)
+	return appendEntry(append([]byte(nil), magic[:]...), e)
 }
 
 // DecodeMetadata returns the entry of the node name at addr. It returns
 // ErrStranger if the node is not one of ours.
 func DecodeMetadata(b []byte, name, addr string) (Entry, error) {
-	if len(b) < len(mark) || [2]byte(b) != mark {
+	if len(b) < len(magic) || [2]byte(b) != magic {
 		return Entry{}, ErrStranger
 	}
-	e, err := decodeEntry(b[len(mark):])
+	e, err := decodeEntry(b[len(magic):])
 	e.Name, e.Addr = name, addr
 	return e, err
 }
@@ -108,7 +108,7 @@ func appendLoan(b []byte, l Loan) []byte {
 }
 
 func decodeLoan(b []byte) (l Loan, err error) {
-	err = eachField(b, func(n protowire.Number, v field) {
+	err = eachField(b, func(n protowire.Number, v fieldValue) {
 		switch n {
 		case 1:
 			l.At = owner.Key(v.number)
@@ -130,9 +130,9 @@ func decodeLoan(b []byte) (l Loan, err error) {
 
 func decodeEntry(b []byte) (Entry, error) {
 	var e Entry
-	var bad error
+	var nestedErr error
 	former := 0
-	err := eachField(b, func(n protowire.Number, v field) {
+	err := eachField(b, func(n protowire.Number, v fieldValue) {
 		switch n {
 		case 1:
 			e.Name = v.text()
@@ -157,14 +157,14 @@ func decodeEntry(b []byte) (Entry, error) {
 		case 11:
 			e.Config = v.number
 		case 12:
-			if w, ok := v.window(); ok && former < maxFormer {
+			if w, ok := v.decodeWindow(); ok && former < maxFormer {
 				e.Former[former] = w
 				former++
 			}
 		case 13, 18:
 			if len(e.Loans.List) < maxLoans {
 				l, err := decodeLoan(v.bytes)
-				bad = errors.Join(bad, err)
+				nestedErr = errors.Join(nestedErr, err)
 				e.Loans.List = append(e.Loans.List, l)
 			}
 		case 14:
@@ -184,7 +184,7 @@ func decodeEntry(b []byte) (Entry, error) {
 	if e.Loans.Seq = min(e.Loans.Seq, e.Seq); e.Loans.Seq == 0 {
 		e.Loans.List = nil
 	}
-	err = errors.Join(err, bad)
+	err = errors.Join(err, nestedErr)
 	if err == nil && e.Instance == 0 {
 		err = errors.New("entry has no instance")
 	}
@@ -193,7 +193,7 @@ func decodeEntry(b []byte) (Entry, error) {
 
 // EncodePulse returns p as the payload of an answer to a ping.
 func EncodePulse(p Pulse) []byte {
-	b := appendFixed(append([]byte(nil), mark[:]...), 1, uint64(p.Instance))
+	b := appendFixed(append([]byte(nil), magic[:]...), 1, uint64(p.Instance))
 	b = appendTime(b, 2, p.Clock)
 	b = appendFixed(b, 3, p.Digest)
 	return appendFixed(b, 4, p.Checksum)
@@ -201,11 +201,11 @@ func EncodePulse(p Pulse) []byte {
 
 // DecodePulse is the inverse of EncodePulse.
 func DecodePulse(b []byte) (Pulse, error) {
-	if len(b) < len(mark) || [2]byte(b) != mark {
+	if len(b) < len(magic) || [2]byte(b) != magic {
 		return Pulse{}, ErrStranger
 	}
 	var p Pulse
-	err := eachField(b[len(mark):], func(n protowire.Number, v field) {
+	err := eachField(b[len(magic):], func(n protowire.Number, v fieldValue) {
 		switch n {
 		case 1:
 			p.Instance = Instance(v.number)
@@ -268,8 +268,8 @@ func EncodeLetter(l Letter) []byte {
 // DecodeLetter is the inverse of EncodeLetter.
 func DecodeLetter(b []byte) (Letter, error) {
 	var l Letter
-	var bad error
-	err := eachField(b, func(n protowire.Number, v field) {
+	var nestedErr error
+	err := eachField(b, func(n protowire.Number, v fieldValue) {
 		switch n {
 		case 1:
 			l.Kind = ActionKind(v.number)
@@ -282,7 +282,7 @@ func DecodeLetter(b []byte) (Letter, error) {
 			if err == nil && e.Name == "" {
 				err = errors.New("entry has no name")
 			}
-			bad = errors.Join(bad, err)
+			nestedErr = errors.Join(nestedErr, err)
 			l.Entries = append(l.Entries, e)
 		case 5:
 			l.Suspect = v.text()
@@ -300,30 +300,30 @@ func DecodeLetter(b []byte) (Letter, error) {
 			l.Note = v.bytes
 		}
 	})
-	return l, errors.Join(err, bad)
+	return l, errors.Join(err, nestedErr)
 }
 
-// A field is the value of one field: a number or bytes.
-type field struct {
+// A fieldValue is the value of one field: a number or bytes.
+type fieldValue struct {
 	number uint64
 	bytes  []byte
 }
 
-func (f field) text() string    { return string(f.bytes[:min(len(f.bytes), MaxName)]) }
-func (f field) time() time.Time { return time.UnixMilli(int64(f.number)) }
+func (f fieldValue) text() string    { return string(f.bytes[:min(len(f.bytes), MaxName)]) }
+func (f fieldValue) time() time.Time { return time.UnixMilli(int64(f.number)) }
 
-// window reads two varints: a time, and a duration in milliseconds. One that
+// decodeWindow reads two varints: a time, and a duration in milliseconds. One that
 // says something impossible is left out.
-func (f field) window() (Window, bool) {
+func (f fieldValue) decodeWindow() (Window, bool) {
 	from, size := protowire.ConsumeVarint(f.bytes)
 	if size < 0 || from > maxMillis {
 		return Window{}, false
 	}
-	took, size := protowire.ConsumeVarint(f.bytes[size:])
-	if size < 0 || took > maxMillis {
+	millis, size := protowire.ConsumeVarint(f.bytes[size:])
+	if size < 0 || millis > maxMillis {
 		return Window{}, false
 	}
-	return Window{From: time.UnixMilli(int64(from)), Until: time.UnixMilli(int64(from + took))}, true
+	return Window{From: time.UnixMilli(int64(from)), Until: time.UnixMilli(int64(from + millis))}, true
 }
 
 // maxMillis is the greatest time or duration of a window: some 140 years, in
@@ -331,14 +331,14 @@ func (f field) window() (Window, bool) {
 const maxMillis = 1 << 42
 
 // eachField calls f for every field of b of a known wire type.
-func eachField(b []byte, f func(protowire.Number, field)) error {
+func eachField(b []byte, f func(protowire.Number, fieldValue)) error {
 	for len(b) > 0 {
 		n, typ, size := protowire.ConsumeTag(b)
 		if size < 0 {
 			return fmt.Errorf("read tag: %w", protowire.ParseError(size))
 		}
 		b = b[size:]
-		var v field
+		var v fieldValue
 		switch typ {
 		case protowire.VarintType:
 			v.number, size = protowire.ConsumeVarint(b)

@@ -32,7 +32,7 @@ var gossiped = func() Entry {
 	return e
 }()
 
-func TestWhatIsEncodedDecodes(t *testing.T) {
+func TestEncodingRoundTrips(t *testing.T) {
 	e, err := DecodeMetadata(EncodeMetadata(someEntry), someEntry.Name, someEntry.Addr)
 	if err != nil || !cmp.Equal(e, gossiped) {
 		t.Errorf("metadata: %v, %s", err, cmp.Diff(gossiped, e))
@@ -59,7 +59,7 @@ func TestMetadataFitsTheGossip(t *testing.T) {
 	}
 }
 
-func TestFieldsFromTheFutureAreSkipped(t *testing.T) {
+func TestUnknownFieldsAreSkipped(t *testing.T) {
 	b := EncodeMetadata(someEntry)
 	b = protowire.AppendString(protowire.AppendTag(b, 99, protowire.BytesType), "new")
 	b = protowire.AppendFixed32(protowire.AppendTag(b, 98, protowire.Fixed32Type), 1)
@@ -68,7 +68,7 @@ func TestFieldsFromTheFutureAreSkipped(t *testing.T) {
 	}
 }
 
-func TestStrangersAreRecognised(t *testing.T) {
+func TestForeignMetadataIsRecognised(t *testing.T) {
 	for _, b := range [][]byte{nil, {0xD1}, []byte("ckit"), {0, 0, 0}} {
 		if _, err := DecodeMetadata(b, "n", "a"); err != ErrStranger {
 			t.Errorf("%q: %v; want %v", b, err, ErrStranger)

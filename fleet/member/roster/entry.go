@@ -91,7 +91,7 @@ func (f Features) locality() owner.Locality {
 // mergeExtensions gives a what b knows of the same instance in the fields that older builds leave
 // out. It reports whether a has changed.
 func (a *Entry) mergeExtensions(b *Entry) bool {
-	loans, sharing := latest(a.Loans, b.Loans), latestPeriod(a.Sharing, b.Sharing)
+	loans, sharing := latestLoans(a.Loans, b.Loans), latestPeriod(a.Sharing, b.Sharing)
 	isChanged := loans.supersedes(a.Loans) || sharing != a.Sharing || b.Features&^a.Features != 0 || a.Host == 0 && b.Host != 0
 	a.Loans, a.Sharing, a.Features, a.Host = loans, sharing, a.Features|b.Features, cmp.Or(a.Host, b.Host)
 	return isChanged
@@ -108,8 +108,8 @@ func (a *Entry) supersedes(b *Entry) bool {
 	return a.Down && a.DownAt.After(b.DownAt)
 }
 
-// end returns when the entry stops serving, or the zero time.
-func (a *Entry) end() time.Time {
+// endTime returns when the entry stops serving, or the zero time.
+func (a *Entry) endTime() time.Time {
 	end := a.Until
 	if a.Down && (end.IsZero() || a.DownAt.Before(end)) {
 		end = a.DownAt
@@ -117,13 +117,13 @@ func (a *Entry) end() time.Time {
 	return end
 }
 
-// windows appends the entry's windows to list as members. An empty one is
+// appendWindows appends the entry's windows to list as members. An empty one is
 // among them if it died or left before its From: who hears of that late learns
 // that it has served nothing.
-func (a *Entry) windows(list []owner.Member) []owner.Member {
+func (a *Entry) appendWindows(list []owner.Member) []owner.Member {
 	for i, w := range a.Former {
 		if i == 0 && a.Down && a.Aside != NoFault { // the node may have died before the date
-			w.Until = sooner(w.Until, later(a.DownAt, w.From))
+			w.Until = minNonZeroTime(w.Until, maxTime(a.DownAt, w.From))
 		}
 		if !w.From.IsZero() {
 			list = append(list, a.toMember(w.From, w.Until))
@@ -132,9 +132,9 @@ func (a *Entry) windows(list []owner.Member) []owner.Member {
 	if a.From.IsZero() {
 		return list
 	}
-	end := a.end()
+	end := a.endTime()
 	if !end.IsZero() {
-		end = later(end, a.From)
+		end = maxTime(end, a.From)
 	}
 	return append(list, a.toMember(a.From, end))
 }
@@ -146,26 +146,26 @@ func (a *Entry) toMember(from, until time.Time) owner.Member {
 	}
 }
 
-// retire makes the present window a former one that ended at end, and leaves
+// closeWindow makes the present window a former one that ended at end, and leaves
 // the entry without one.
-func (a *Entry) retire(end time.Time) {
+func (a *Entry) closeWindow(end time.Time) {
 	copy(a.Former[1:], a.Former[:])
-	a.Former[0] = Window{From: a.From, Until: later(end, a.From)}
+	a.Former[0] = Window{From: a.From, Until: maxTime(end, a.From)}
 	a.From, a.Until = time.Time{}, time.Time{}
 }
 
-// departed reports whether the entry's life is over at now.
-func (a *Entry) departed(now time.Time) bool {
+// hasDeparted reports whether the entry's life is over at now.
+func (a *Entry) hasDeparted(now time.Time) bool {
 	return a.Down || !a.Until.IsZero() && !now.Before(a.Until)
 }
 
-// claims reports whether the entry's life holds its name for as long as is
+// claimsName reports whether the entry's life holds its name for as long as is
 // known.
-func (a *Entry) claims() bool { return !a.Down && a.Until.IsZero() }
+func (a *Entry) claimsName() bool { return !a.Down && a.Until.IsZero() }
 
-// before orders two lives that claim one name at the same time: the one that
+// hasPriorityOver orders two lives that claim one name at the same time: the one that
 // serves for longer stays, then the one that started first.
-func (a *Entry) before(b *Entry) bool {
+func (a *Entry) hasPriorityOver(b *Entry) bool {
 	if a.From.IsZero() != b.From.IsZero() {
 		return b.From.IsZero()
 	}

@@ -12,7 +12,7 @@ func TestFeaturesSurviveOlderBuilds(t *testing.T) {
 		relayed := own
 		relayed.Seq, relayed.Features = seq, 0
 		for _, order := range [][]Entry{{own, relayed}, {relayed, own}} {
-			r := me()
+			r := newTestRoster()
 			r.Learn(at(0), order[0])
 			if got, want := r.View().UsesFetchKeys(at(0)), order[0].Features != 0; got != want {
 				t.Errorf("Seq %d: fetch keys are used after the first entry: %t", seq, got)

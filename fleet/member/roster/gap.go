@@ -23,15 +23,15 @@ func (r *Roster) findServiceEnd(now time.Time) time.Time {
 			return time.Time{}
 		}
 	}
-	end := round(now)
-	for _, l := range r.lives {
-		if l.From.IsZero() || l.From.After(now) || l.departed(now) {
+	end := truncateMillis(now)
+	for _, l := range r.peers {
+		if l.From.IsZero() || l.From.After(now) || l.hasDeparted(now) {
 			continue
 		}
 		if l.Until.IsZero() {
 			return time.Time{}
 		}
-		end = later(end, l.Until)
+		end = maxTime(end, l.Until)
 	}
 	return end
 }
@@ -45,11 +45,11 @@ func (r *Roster) limitFrom(now, from time.Time) time.Time {
 	if !end.After(now) || !end.Before(from) {
 		return from
 	}
-	startsInTime := func(l *life) bool { return l.claims() && !l.From.IsZero() && !l.From.After(end) }
-	if slices.ContainsFunc(r.lives, startsInTime) {
+	startsInTime := func(l *peerState) bool { return l.claimsName() && !l.From.IsZero() && !l.From.After(end) }
+	if slices.ContainsFunc(r.peers, startsInTime) {
 		return from
 	}
-	return sooner(from, later(end, round(now.Add(r.cfg.Lead/5))))
+	return minNonZeroTime(from, maxTime(end, truncateMillis(now.Add(r.cfg.Lead/5))))
 }
 
 // closeGap moves an announced From forward if a gap has appeared before it.
@@ -58,7 +58,7 @@ func (r *Roster) closeGap(now time.Time) {
 		return
 	}
 	if from := r.limitFrom(now, r.self.From); from.Before(r.self.From) {
-		r.self.retire(r.self.From)
+		r.self.closeWindow(r.self.From)
 		r.self.From = from
 		r.announce(now)
 	}

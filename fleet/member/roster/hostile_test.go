@@ -11,15 +11,15 @@ import (
 func FuzzRosterHearsAnything(f *testing.F) {
 	entry := someEntry
 	f.Add(EncodeLetter(Letter{Kind: Send, Entries: []Entry{entry, {Name: "me", Addr: "x:1", Instance: 3, Seq: 9, From: at(1)}}}), uint16(300))
-	f.Add(EncodeLetter(Letter{Kind: Send, Entries: []Entry{{Name: "me", Instance: NewInstance(begin, 0), Seq: 7, Down: true}}}), uint16(9))
+	f.Add(EncodeLetter(Letter{Kind: Send, Entries: []Entry{{Name: "me", Instance: NewInstance(epoch, 0), Seq: 7, Down: true}}}), uint16(9))
 	f.Add(EncodeLetter(Letter{Kind: Send, Entries: []Entry{{Name: "a", Addr: "a:1", Instance: 5, Seq: 1<<32 - 1, From: at(9), Until: at(-9)}}}), uint16(60))
 	f.Fuzz(func(t *testing.T, b []byte, seconds uint16) {
 		l, err := DecodeLetter(b)
 		if err != nil {
 			return
 		}
-		r := me("a")
-		r.pulse(at(0), "a")
+		r := newTestRoster("a")
+		r.receivePulses(at(0), "a")
 		r.Ready(at(0))
 		r.Learn(at(1), l.Entries...)
 		for _, now := range []time.Time{at(1), at(2), at(7), at(float64(seconds))} {
@@ -47,14 +47,14 @@ func BenchmarkNamesakes(b *testing.B) {
 		b.Run(fmt.Sprintf("names=%d", names), func(b *testing.B) {
 			var entries []Entry
 			for n := range names {
-				for life := range 10_000 / names {
-					e := serving(fmt.Sprint("n", n))
-					e.Addr, e.Instance = fmt.Sprint(life), Instance(life+1)
+				for i := range 10_000 / names {
+					e := newServingEntry(fmt.Sprint("n", n))
+					e.Addr, e.Instance = fmt.Sprint(i), Instance(i+1)
 					entries = append(entries, e)
 				}
 			}
 			for b.Loop() {
-				r := me()
+				r := newTestRoster()
 				r.Learn(at(0), entries...)
 				r.Tick(at(0))
 				r.View()

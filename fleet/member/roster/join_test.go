@@ -6,26 +6,26 @@ import (
 	"time"
 )
 
-func TestAloneANodeServesAtOnce(t *testing.T) {
-	r := me()
+func TestSingleNodeServesAtOnce(t *testing.T) {
+	r := newTestRoster()
 	r.Ready(at(0))
 	r.wantStage(t, Serving)
-	r.want(t, "me 0")
-	if got := r.did(); got != "announce, participate" {
+	r.wantMembers(t, "me 0")
+	if got := r.drainActions(); got != "announce, participate" {
 		t.Error(got)
 	}
 }
 
 func TestAJoinIsALeadAhead(t *testing.T) {
-	r := me("a", "b")
-	r.pulse(at(0), "a", "b")
+	r := newTestRoster("a", "b")
+	r.receivePulses(at(0), "a", "b")
 	r.Ready(at(0))
 	r.wantStage(t, Joining)
-	r.want(t, "a -3600, b -3600, me 5")
-	if got := r.did(); got != "announce, tell a, tell b" {
+	r.wantMembers(t, "a -3600, b -3600, me 5")
+	if got := r.drainActions(); got != "announce, tell a, tell b" {
 		t.Error(got)
 	}
-	r.run(0.25, 4.75, func(now time.Time) { r.ack(now, "a", "b"); r.pulse(now, "a", "b") })
+	r.run(0.25, 4.75, func(now time.Time) { r.receiveAcks(now, "a", "b"); r.receivePulses(now, "a", "b") })
 	r.wantStage(t, Joining)
 	r.run(5, 5, nil)
 	r.wantStage(t, Serving)
@@ -35,15 +35,15 @@ func TestAJoinIsALeadAhead(t *testing.T) {
 }
 
 func TestAJoinWaitsUntilClocksAreKnown(t *testing.T) {
-	r := me("a", "b")
-	r.pulse(at(0), "a")
+	r := newTestRoster("a", "b")
+	r.receivePulses(at(0), "a")
 	r.Ready(at(0))
 	r.wantStage(t, Viewing)
-	r.pulse(at(0.5), "b")
+	r.receivePulses(at(0.5), "b")
 	r.run(0.5, 0.5, nil)
 	r.wantStage(t, Joining)
 
-	r = me("a")
+	r = newTestRoster("a")
 	r.Ready(at(0))
 	r.run(0, 3, func(now time.Time) { r.Heard(now, "a", idOf("a")) })
 	r.wantStage(t, Joining) // it has waited for long enough
@@ -52,7 +52,7 @@ func TestAJoinWaitsUntilClocksAreKnown(t *testing.T) {
 func TestAWrongClockDoesNotServe(t *testing.T) {
 	f := func(ahead, rtt time.Duration, want Stage) {
 		t.Helper()
-		r := me("a", "b")
+		r := newTestRoster("a", "b")
 		for _, p := range []string{"a", "b"} {
 			r.Compare(at(0), p, Pulse{Instance: idOf(p), Clock: at(0).Add(ahead - rtt/2), Digest: r.Digest(at(0))}, rtt)
 		}
@@ -66,10 +66,10 @@ func TestAWrongClockDoesNotServe(t *testing.T) {
 	f(1200*time.Millisecond, time.Second, Joining) // may be the network's doing
 	f(30*time.Second, time.Second, Viewing)
 
-	r := me("a", "b")
-	r.pulse(at(0), "a", "b")
+	r := newTestRoster("a", "b")
+	r.receivePulses(at(0), "a", "b")
 	r.Ready(at(0))
-	r.run(0.25, 6, func(now time.Time) { r.ack(now, "a", "b"); r.pulse(now, "a", "b") })
+	r.run(0.25, 6, func(now time.Time) { r.receiveAcks(now, "a", "b"); r.receivePulses(now, "a", "b") })
 	r.wantStage(t, Serving)
 	for _, p := range []string{"a", "b"} {
 		r.Compare(at(6.25), p, Pulse{Instance: idOf(p), Clock: at(16), Digest: r.Digest(at(6.25))}, 0)
@@ -80,33 +80,33 @@ func TestAWrongClockDoesNotServe(t *testing.T) {
 	r.wantStage(t, Fenced)
 }
 
-func TestADateMovesOnceIfAPeerHasNotHeard(t *testing.T) {
-	r := me("a", "b")
-	r.pulse(at(0), "a", "b")
+func TestUnacknowledgedJoinIsPostponedOnce(t *testing.T) {
+	r := newTestRoster("a", "b")
+	r.receivePulses(at(0), "a", "b")
 	r.Ready(at(0))
-	deaf := func(now time.Time) { r.ack(now, "a"); r.pulse(now, "a", "b") } // b does not acknowledge
-	r.run(0.25, 2.75, deaf)
-	r.want(t, "a -3600, b -3600, me 5")
-	r.run(3, 3, deaf)
-	r.want(t, "a -3600, b -3600, me 5..5, me 10") // told two seconds ahead
-	r.run(3.25, 10, deaf)
+	ackOnlyA := func(now time.Time) { r.receiveAcks(now, "a"); r.receivePulses(now, "a", "b") } // b does not acknowledge
+	r.run(0.25, 2.75, ackOnlyA)
+	r.wantMembers(t, "a -3600, b -3600, me 5")
+	r.run(3, 3, ackOnlyA)
+	r.wantMembers(t, "a -3600, b -3600, me 5..5, me 10") // told two seconds ahead
+	r.run(3.25, 10, ackOnlyA)
 	r.wantStage(t, Serving)
 	if c := r.Counts(at(10)); c.Postponed != 1 {
 		t.Errorf("%+v", c)
 	}
 }
 
-func TestADateMovesIfWeDoNotAgreeBeforeIt(t *testing.T) {
-	r := me("a")
-	r.pulse(at(0), "a")
+func TestJoinIsPostponedIfDigestsDiffer(t *testing.T) {
+	r := newTestRoster("a")
+	r.receivePulses(at(0), "a")
 	r.Ready(at(0))
-	r.did()
+	r.drainActions()
 	r.run(0.25, 3, func(now time.Time) {
-		r.ack(now, "a")
+		r.receiveAcks(now, "a")
 		r.Compare(now, "a", Pulse{Instance: idOf("a"), Clock: now, Digest: 1}, 0)
 	})
-	r.want(t, "a -3600, me 5..5, me 10")
-	if got := r.did(); !strings.HasPrefix(got, "sync a") {
+	r.wantMembers(t, "a -3600, me 5..5, me 10")
+	if got := r.drainActions(); !strings.HasPrefix(got, "sync a") {
 		t.Error(got)
 	}
 	if r.Counts(at(3)).Disagreement == 0 || r.Disagreed(at(3)) < 2*time.Second {
@@ -115,50 +115,50 @@ func TestADateMovesIfWeDoNotAgreeBeforeIt(t *testing.T) {
 }
 
 func TestALeaveIsALeadAhead(t *testing.T) {
-	r := me("a")
-	r.Learn(at(0), serving("a"))
-	r.pulse(at(-10), "a")
+	r := newTestRoster("a")
+	r.Learn(at(0), newServingEntry("a"))
+	r.receivePulses(at(-10), "a")
 	r.Ready(at(-10))
-	r.run(-9.75, 0, func(now time.Time) { r.ack(now, "a"); r.pulse(now, "a") })
-	r.did()
+	r.run(-9.75, 0, func(now time.Time) { r.receiveAcks(now, "a"); r.receivePulses(now, "a") })
+	r.drainActions()
 	r.Leave(at(0))
-	r.want(t, "a -3600, me -5..5")
-	r.run(0.25, 5, func(now time.Time) { r.ack(now, "a"); r.pulse(now, "a") })
+	r.wantMembers(t, "a -3600, me -5..5")
+	r.run(0.25, 5, func(now time.Time) { r.receiveAcks(now, "a"); r.receivePulses(now, "a") })
 	r.wantStage(t, Left)
-	if got := r.did(); !strings.HasSuffix(got, "terminate, depart") {
+	if got := r.drainActions(); !strings.HasSuffix(got, "terminate, depart") {
 		t.Error(got)
 	}
 	r.Ready(at(6)) // too late
 	r.wantStage(t, Left)
 }
 
-func TestWhoLeavesBeforeItsFromNeverServes(t *testing.T) {
-	r := me("a")
-	r.pulse(at(0), "a")
+func TestNodeLeavingBeforeFromNeverServes(t *testing.T) {
+	r := newTestRoster("a")
+	r.receivePulses(at(0), "a")
 	r.Ready(at(0))
 	r.Leave(at(1))
-	r.want(t, "a -3600, me 5..5")
-	r.run(1.25, 5, func(now time.Time) { r.ack(now, "a"); r.pulse(now, "a") })
+	r.wantMembers(t, "a -3600, me 5..5")
+	r.run(1.25, 5, func(now time.Time) { r.receiveAcks(now, "a"); r.receivePulses(now, "a") })
 	r.wantStage(t, Left)
 }
 
-func TestWhoLeavesJustBeforeItsFromServesForALead(t *testing.T) {
+func TestNodeLeavingJustBeforeFromServesForALead(t *testing.T) {
 	f := func(now float64, want string) {
 		t.Helper()
-		r := me("a")
-		r.pulse(at(0), "a")
+		r := newTestRoster("a")
+		r.receivePulses(at(0), "a")
 		r.Ready(at(0))
 		r.Leave(at(now))
-		r.want(t, want)
+		r.wantMembers(t, want)
 	}
 	f(4, "a -3600, me 5..10")
 	f(5, "a -3600, me 5..10") // it serves, though no Tick has said so
 }
 
-func TestWhoDoesNotServeLeavesAtOnce(t *testing.T) {
-	r := me("a")
+func TestViewerLeavesAtOnce(t *testing.T) {
+	r := newTestRoster("a")
 	r.Leave(at(0))
-	if got := r.did(); got != "depart" {
+	if got := r.drainActions(); got != "depart" {
 		t.Error(got)
 	}
 }

@@ -9,33 +9,33 @@ import (
 
 // Learn merges entries that a peer sent, by gossip or directly. It reports
 // whether any of them was news.
-func (r *Roster) Learn(now time.Time, entries ...Entry) (news bool) {
+func (r *Roster) Learn(now time.Time, entries ...Entry) (isChanged bool) {
 	for _, e := range entries {
 		if e.Name == r.cfg.Name && e.Instance == r.cfg.Instance {
-			r.hearOfSelf(now, e)
+			r.refuteIfWrong(now, e)
 			continue
 		}
-		if r.merge(now, e) {
-			news = true
-			r.endFormerLives(now, e.Name)
+		if r.mergeEntry(now, e) {
+			isChanged = true
+			r.markReplacedDown(now, e.Name)
 		}
 	}
-	if news {
-		r.settleName(now)
+	if isChanged {
+		r.resolveNameConflict(now)
 	}
-	return news
+	return isChanged
 }
 
-// maxAhead is how far ahead of our own Seq another may claim it to be. Nobody
+// maxSeqAhead is how far ahead of our own Seq another may claim it to be. Nobody
 // raises it but us, so whoever claims more is broken, or means harm.
-const maxAhead = 1 << 16
+const maxSeqAhead = 1 << 16
 
-// hearOfSelf corrects those who hold this life for dead, or know loans of it that
+// refuteIfWrong corrects those who hold this life for dead, or know loans of it that
 // it never had. The dates stay: this node went on serving, as its heirs did, and
 // they stop when they hear.
-func (r *Roster) hearOfSelf(now time.Time, e Entry) {
+func (r *Roster) refuteIfWrong(now time.Time, e Entry) {
 	known := e.Seq < r.self.Seq || e.Seq == r.self.Seq && !e.Down
-	if known && e.Loans.Seq <= r.self.Loans.Seq || e.Seq > r.self.Seq && e.Seq-r.self.Seq > maxAhead {
+	if known && e.Loans.Seq <= r.self.Loans.Seq || e.Seq > r.self.Seq && e.Seq-r.self.Seq > maxSeqAhead {
 		return
 	}
 	if e.Down {
@@ -48,19 +48,19 @@ func (r *Roster) hearOfSelf(now time.Time, e Entry) {
 	}
 }
 
-// merge takes e in if it is newer than what is known.
-func (r *Roster) merge(now time.Time, e Entry) bool {
-	i, known := r.find(e.Name, e.Instance)
+// mergeEntry takes e in if it is newer than what is known.
+func (r *Roster) mergeEntry(now time.Time, e Entry) bool {
+	i, known := r.findIndex(e.Name, e.Instance)
 	if !known {
-		if len(r.lives) >= maxLives || len(r.named(e.Name)) >= maxNamesakes || e.departed(now) && now.Sub(e.end()) > r.cfg.Retain {
+		if len(r.peers) >= maxPeers || len(r.listNamed(e.Name)) >= maxNamesakes || e.hasDeparted(now) && now.Sub(e.endTime()) > r.cfg.Retain {
 			return false
 		}
-		e = r.recall(e)
-		r.lives = slices.Insert(r.lives, i, &life{Entry: e, hash: hashName(e.Name), met: now, heard: now, proof: e.Instance.Started()})
+		e = r.applyTombstone(e)
+		r.peers = slices.Insert(r.peers, i, &peerState{Entry: e, hash: hashName(e.Name), discoveredAt: now, seenAt: now, lastClock: e.Instance.Started()})
 		r.changes++
 		return true
 	}
-	l := r.lives[i]
+	l := r.peers[i]
 	// Older builds leave some fields out, so these are merged separately.
 	isExtended := l.mergeExtensions(&e) || e.Seq == l.Seq && e.Aside > l.Aside
 	if e.Seq == l.Seq {
@@ -73,30 +73,30 @@ func (r *Roster) merge(now time.Time, e Entry) bool {
 	switch {
 	case !e.supersedes(&l.Entry):
 		return isExtended
-	case e.Down && !l.Down && r.hears(l, now):
+	case e.Down && !l.Down && r.hasIntactLifeline(l, now):
 		// Let it object itself: somebody else cannot reach it, but we do.
-		r.do(Action{Do: Send, Peer: l.Name, Addr: l.Addr, Entries: []Entry{e}})
+		r.queueAction(Action{Do: Send, Peer: l.Name, Addr: l.Addr, Entries: []Entry{e}})
 		return isExtended
 	case e.Down && !l.Down:
-		r.died(now, l, e.DownAt.Add(storeLag))
+		r.recordDeath(now, l, e.DownAt.Add(storeLag))
 	case l.Down && !e.Down:
 		r.contact.recordRevival(now)
 	}
 	if e.Seq > l.Seq {
-		r.heardFrom(l, now) // it was alive to say so
+		r.markSeen(l, now) // it was alive to say so
 	}
 	l.Entry = e
 	r.changes++
 	return true
 }
 
-// hears reports whether our own lifeline to l is intact.
-func (r *Roster) hears(l *life, now time.Time) bool {
-	return !l.watched.IsZero() && l.doubt.since.IsZero() && now.Sub(l.heard) < r.cfg.Silence/2
+// hasIntactLifeline reports whether our own lifeline to l is intact.
+func (r *Roster) hasIntactLifeline(l *peerState, now time.Time) bool {
+	return !l.watchedSince.IsZero() && l.suspicion.since.IsZero() && now.Sub(l.seenAt) < r.cfg.Silence/2
 }
 
-// died records a death for metrics and for the choice of watched peers.
-func (r *Roster) died(now time.Time, l *life, proof time.Time) {
+// recordDeath records a death for metrics and for the choice of watched peers.
+func (r *Roster) recordDeath(now time.Time, l *peerState, proof time.Time) {
 	l.diedAt = now
 	r.counts.Deaths++
 	if !l.From.IsZero() && !now.Before(l.From) {
@@ -104,25 +104,25 @@ func (r *Roster) died(now time.Time, l *life, proof time.Time) {
 	}
 }
 
-// endFormerLives marks lives of a node down that has started anew at the same
+// markReplacedDown marks lives of a node down that has started anew at the same
 // address: two processes cannot have it.
-func (r *Roster) endFormerLives(now time.Time, name string) {
-	lives := r.named(name)
-	for _, old := range lives {
-		ours := name == r.cfg.Name && old.Addr == r.cfg.Addr
-		anew := slices.ContainsFunc(lives, func(l *life) bool {
+func (r *Roster) markReplacedDown(now time.Time, name string) {
+	namesakes := r.listNamed(name)
+	for _, old := range namesakes {
+		hasOwnAddr := name == r.cfg.Name && old.Addr == r.cfg.Addr
+		isRestarted := slices.ContainsFunc(namesakes, func(l *peerState) bool {
 			return !l.Down && l.Addr == old.Addr && l.Instance > old.Instance
 		})
-		if !old.departed(now) && (ours || anew) && !r.ignorant(now, old) {
+		if !old.hasDeparted(now) && (hasOwnAddr || isRestarted) && !r.lacksProof(now, old) {
 			r.markDown(now, old)
 		}
 	}
 }
 
-// rival returns a living entry that has this node's name by right, or nil.
-func (r *Roster) rival() *life {
-	for _, l := range r.named(r.cfg.Name) {
-		if l.claims() && l.Addr != r.cfg.Addr && l.before(&r.self) {
+// findRival returns a living entry that has this node's name by right, or nil.
+func (r *Roster) findRival() *peerState {
+	for _, l := range r.listNamed(r.cfg.Name) {
+		if l.claimsName() && l.Addr != r.cfg.Addr && l.hasPriorityOver(&r.self) {
 			return l
 		}
 	}
@@ -132,46 +132,46 @@ func (r *Roster) rival() *life {
 // Rival returns the address of the process that keeps this node out because it
 // has the same name; "" if there is none or its address is not known.
 func (r *Roster) Rival() string {
-	if l := r.rival(); l != nil {
+	if l := r.findRival(); l != nil {
 		return l.Addr
 	}
 	return ""
 }
 
-// settleName withdraws this node if another process has its name by right.
-func (r *Roster) settleName(now time.Time) {
-	if r.stage != Left && r.stage != Displaced && r.rival() != nil {
-		r.displace(now)
+// resolveNameConflict withdraws this node if another process has its name by right.
+func (r *Roster) resolveNameConflict(now time.Time) {
+	if r.stage != Left && r.stage != Displaced && r.findRival() != nil {
+		r.yieldName(now)
 	}
 }
 
 // Refused says that the gossip does not take this node in because its name is
 // taken. Unless that is said again, the name is free after a while.
 func (r *Roster) Refused(now time.Time) {
-	r.refused = now
+	r.rejectedAt = now
 	if r.stage != Left && r.stage != Displaced {
-		r.displace(now)
+		r.yieldName(now)
 	}
 }
 
-// refusalCounts is how long a refusal keeps this node out.
-const refusalCounts = 3 * time.Second
+// nameRejectionTimeout is how long a refusal keeps this node out.
+const nameRejectionTimeout = 3 * time.Second
 
-// displaced reports whether another process has this node's name.
-func (r *Roster) displaced(now time.Time) bool {
-	return r.rival() != nil || !r.refused.IsZero() && now.Sub(r.refused) < refusalCounts
+// isNameTaken reports whether another process has this node's name.
+func (r *Roster) isNameTaken(now time.Time) bool {
+	return r.findRival() != nil || !r.rejectedAt.IsZero() && now.Sub(r.rejectedAt) < nameRejectionTimeout
 }
 
-// displace withdraws this node in favour of another with its name. Peers hear
+// yieldName withdraws this node in favour of another with its name. Peers hear
 // of it directly, and not by gossip, which knows nodes by their names.
-func (r *Roster) displace(now time.Time) {
+func (r *Roster) yieldName(now time.Time) {
 	r.stage = Displaced
 	r.changes++
 	r.self.From, r.self.Until, r.self.Aside = time.Time{}, time.Time{}, NoFault
 	r.isReturning = false
 	r.self.Seq++
 	r.self.Loans = Loans{Seq: r.self.Seq}
-	r.resend(now)
+	r.resendUnacked(now)
 }
 
 // SetForeign says that a node without our metadata takes part, or no longer
@@ -180,39 +180,39 @@ func (r *Roster) SetForeign(now time.Time, name string, takesPart bool) {
 	m, known := r.foreign[name]
 	switch {
 	case takesPart && (!known || !m.Until.IsZero()):
-		r.foreign[name] = owner.Member{Name: name, From: round(now), Peer: true, Foreign: true}
+		r.foreign[name] = owner.Member{Name: name, From: truncateMillis(now), Peer: true, Foreign: true}
 		r.changes++
 	case !takesPart && known && m.Until.IsZero():
-		m.Until = round(now)
+		m.Until = truncateMillis(now)
 		r.foreign[name] = m
 		r.changes++
 	}
 }
 
-const forgetEvery = time.Second
+const expiryInterval = time.Second
 
-// forget drops from the View what departed long ago. Below the quorum nothing is dropped:
+// expireDeparted drops from the View what departed long ago. Below the quorum nothing is dropped:
 // the deadline is reckoned from when the missing ones left.
-func (r *Roster) forget(now time.Time) {
-	if now.Sub(r.swept).Abs() < forgetEvery {
+func (r *Roster) expireDeparted(now time.Time) {
+	if now.Sub(r.expiredAt).Abs() < expiryInterval {
 		return
 	}
-	r.swept = now
+	r.expiredAt = now
 	if r.cfg.Quorum.Size > 1 {
 		if _, below := r.View().Below(now); below {
 			return
 		}
 	}
-	var over []*life
-	r.lives = slices.DeleteFunc(r.lives, func(l *life) bool {
-		if !l.departed(now) || now.Sub(later(l.end(), l.heard)) <= r.cfg.Retain {
+	var ended []*peerState
+	r.peers = slices.DeleteFunc(r.peers, func(l *peerState) bool {
+		if !l.hasDeparted(now) || now.Sub(maxTime(l.endTime(), l.seenAt)) <= r.cfg.Retain {
 			return false
 		}
-		over = append(over, l)
+		ended = append(ended, l)
 		return true
 	})
-	r.bury(now, over)
-	if len(over) > 0 {
+	r.addTombstones(now, ended)
+	if len(ended) > 0 {
 		r.changes++
 	}
 	for name, m := range r.foreign {
@@ -223,20 +223,20 @@ func (r *Roster) forget(now time.Time) {
 	}
 }
 
-func later(a, b time.Time) time.Time {
+func maxTime(a, b time.Time) time.Time {
 	if a.After(b) {
 		return a
 	}
 	return b
 }
 
-// sooner returns the earlier of two times, of which zero ones are none.
-func sooner(a, b time.Time) time.Time {
+// minNonZeroTime returns the earlier of two times, of which zero ones are none.
+func minNonZeroTime(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b
 	}
 	return a
 }
 
-// round cuts t to what an Entry can carry. It strips the monotonic reading.
-func round(t time.Time) time.Time { return time.UnixMilli(t.UnixMilli()) }
+// truncateMillis cuts t to what an Entry can carry. It strips the monotonic reading.
+func truncateMillis(t time.Time) time.Time { return time.UnixMilli(t.UnixMilli()) }

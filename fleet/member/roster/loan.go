@@ -36,13 +36,13 @@ const (
 	maxLoans    = 512     // of a node
 	maxAllLoans = 100_000 // of all nodes together
 
-	// recovery is how long a life must have lasted for the next one to take its
+	// minUptimeToInherit is how long a life must have lasted for the next one to take its
 	// loans again after a crash: they may have been the cause.
-	recovery = 10 * time.Minute
+	minUptimeToInherit = 10 * time.Minute
 )
 
-// latest returns the Loans that were changed last.
-func latest(a, b Loans) Loans {
+// latestLoans returns the Loans that were changed last.
+func latestLoans(a, b Loans) Loans {
 	if b.supersedes(a) {
 		return b
 	}
@@ -55,53 +55,53 @@ func (l Loans) supersedes(other Loans) bool {
 	return l.Seq > other.Seq || l.Seq == other.Seq && len(l.List) > len(other.List)
 }
 
-// pending returns the date of a change that is announced; zero: there is none.
-func (l Loans) pending(now time.Time) (date time.Time) {
+// pendingTime returns the date of a change that is announced; zero: there is none.
+func (l Loans) pendingTime(now time.Time) (effective time.Time) {
 	for _, x := range l.List {
 		for _, d := range []time.Time{x.From, x.Until} {
 			if d.After(now) {
-				date = sooner(date, d)
+				effective = minNonZeroTime(effective, d)
 			}
 		}
 	}
-	return date
+	return effective
 }
 
-// lends reports whether the entry's build knows loans.
-func (a *Entry) lends() bool { return a.Loans.Seq > 0 }
+// supportsLoans reports whether the entry's build knows loans.
+func (a *Entry) supportsLoans() bool { return a.Loans.Seq > 0 }
 
 // Loans returns the loans that View has: those of all lives, none for longer than
 // its life, or than all nodes that serve know loans.
 func (r *Roster) Loans() []owner.Loan {
 	var list []owner.Loan
-	strangers := r.strangers()
+	unaware := r.listLoanUnaware()
 	add := func(e *Entry) {
 		for _, l := range e.Loans.List {
-			until := sooner(sooner(l.Until, e.end()), void(l, strangers))
+			until := minNonZeroTime(minNonZeroTime(l.Until, e.endTime()), findVoidTime(l, unaware))
 			if until.IsZero() || until.After(l.From) {
 				list = append(list, owner.Loan{At: l.At, Holder: e.Name, From: l.From, Until: until, Since: l.Since, Zone: l.Zone})
 			}
 		}
 	}
-	if r.stage != Displaced && !r.usurps(&r.self) {
+	if r.stage != Displaced && !r.isOutranked(&r.self) {
 		add(&r.self)
 	}
-	for _, l := range r.lives {
-		if len(l.Loans.List) > 0 && !r.usurps(&l.Entry) {
+	for _, l := range r.peers {
+		if len(l.Loans.List) > 0 && !r.isOutranked(&l.Entry) {
 			add(&l.Entry)
 		}
 	}
 	return list
 }
 
-// strangers returns the windows of the nodes that know no loans. Of lives that were
+// listLoanUnaware returns the windows of the nodes that know no loans. Of lives that were
 // over when we heard of them first nothing is certain: who told of them may have left
 // their loans out. Loans that they made void were ended by then.
-func (r *Roster) strangers() (list []owner.Member) {
-	for _, l := range r.lives {
-		end := l.end()
-		if wasOver := !end.IsZero() && !l.met.Before(end); !wasOver && !l.lends() && !r.usurps(&l.Entry) {
-			list = l.windows(list)
+func (r *Roster) listLoanUnaware() (list []owner.Member) {
+	for _, l := range r.peers {
+		end := l.endTime()
+		if wasOver := !end.IsZero() && !l.discoveredAt.Before(end); !wasOver && !l.supportsLoans() && !r.isOutranked(&l.Entry) {
+			list = l.appendWindows(list)
 		}
 	}
 	for _, m := range r.foreign {
@@ -110,12 +110,12 @@ func (r *Roster) strangers() (list []owner.Member) {
 	return list
 }
 
-// void returns from when on l counts for nobody because of strangers; zero: it
+// findVoidTime returns from when on l counts for nobody because of strangers; zero: it
 // does count.
-func void(l Loan, strangers []owner.Member) (from time.Time) {
-	for _, m := range strangers {
-		if both := later(l.From, m.From); m.Until.IsZero() || both.Before(m.Until) {
-			from = sooner(from, both)
+func findVoidTime(l Loan, unaware []owner.Member) (from time.Time) {
+	for _, m := range unaware {
+		if both := maxTime(l.From, m.From); m.Until.IsZero() || both.Before(m.Until) {
+			from = minNonZeroTime(from, both)
 		}
 	}
 	return from
@@ -140,25 +140,25 @@ func (a Reply) String() string {
 }
 
 // Lend is LendTokens for tokens without a zone.
-func (r *Roster) Lend(now, date time.Time, take, giveUp []owner.Key) Reply {
+func (r *Roster) Lend(now, effective time.Time, acquire, release []owner.Key) Reply {
 	toTokens := func(keys []owner.Key) (tokens []owner.Token) {
 		for _, key := range keys {
 			tokens = append(tokens, owner.Token{At: key})
 		}
 		return tokens
 	}
-	return r.LendTokens(now, date, toTokens(take), toTokens(giveUp))
+	return r.LendTokens(now, effective, toTokens(acquire), toTokens(release))
 }
 
 // LendTokens announces that from date on this node has more tokens, and others no longer.
-func (r *Roster) LendTokens(now, date time.Time, take, giveUp []owner.Token) Reply {
-	date = round(date)
+func (r *Roster) LendTokens(now, effective time.Time, acquire, release []owner.Token) Reply {
+	effective = truncateMillis(effective)
 	switch {
-	case r.stage != Serving || len(r.strangers()) > 0 || r.doubts(now):
+	case r.stage != Serving || len(r.listLoanUnaware()) > 0 || r.hasSuspects(now):
 		return Unfit
-	case !r.self.Loans.pending(now).IsZero():
+	case !r.self.Loans.pendingTime(now).IsZero():
 		return Busy
-	case date.Sub(round(now)) < r.cfg.Lead:
+	case effective.Sub(truncateMillis(now)) < r.cfg.Lead:
 		return Late
 	}
 	var list []Loan
@@ -167,29 +167,29 @@ func (r *Roster) LendTokens(now, date time.Time, take, giveUp []owner.Token) Rep
 		if !l.Until.IsZero() && now.Sub(l.Until) > r.cfg.Retain {
 			continue
 		}
-		if l.Until.IsZero() && slices.Contains(giveUp, l.token()) {
-			l.Until = date
+		if l.Until.IsZero() && slices.Contains(release, l.token()) {
+			l.Until = effective
 		}
 		held[l.token()] = held[l.token()] || l.Until.IsZero()
 		list = append(list, l)
 	}
-	for _, token := range take {
+	for _, token := range acquire {
 		if !held[token] {
 			held[token] = true
-			list = append(list, Loan{At: token.At, From: date, Since: date, Zone: token.Zone})
+			list = append(list, Loan{At: token.At, From: effective, Since: effective, Zone: token.Zone})
 		}
 	}
-	if len(list) > min(maxLoans, maxAllLoans/(len(r.alive(now))+1)) {
+	if len(list) > min(maxLoans, maxAllLoans/(len(r.listAlive(now))+1)) {
 		return Full
 	}
 	r.announceLoans(now, list)
 	return Taken
 }
 
-// doubts reports whether somebody who may live does not talk to this node. Others would
+// hasSuspects reports whether somebody who may live does not talk to this node. Others would
 // have to pass a date on, which takes as long as a lead.
-func (r *Roster) doubts(now time.Time) bool {
-	return slices.ContainsFunc(r.alive(now), func(l *life) bool { return !l.doubt.since.IsZero() })
+func (r *Roster) hasSuspects(now time.Time) bool {
+	return slices.ContainsFunc(r.listAlive(now), func(l *peerState) bool { return !l.suspicion.since.IsZero() })
 }
 
 // announceLoans makes another list of this node's loans known.
@@ -198,40 +198,40 @@ func (r *Roster) announceLoans(now time.Time, list []Loan) {
 	r.announce(now)
 }
 
-// callOff takes the announced change of loans back if its date is close and
+// cancelUnackedLoans takes the announced change of loans back if its date is close and
 // somebody alive has not heard of it. Nothing depends on it, so it is not moved.
-func (r *Roster) callOff(now time.Time) {
-	date := r.self.Loans.pending(now)
-	if date.IsZero() || r.stage == Joining || !r.closeTo(date, now) {
+func (r *Roster) cancelUnackedLoans(now time.Time) {
+	effective := r.self.Loans.pendingTime(now)
+	if effective.IsZero() || r.stage == Joining || !r.isImminent(effective, now) {
 		return
 	}
-	unheard := func(l *life) bool { return r.unheard(l, r.self.Loans.Seq, now) && l.doubt.since.IsZero() }
-	if !slices.ContainsFunc(r.lives, unheard) {
+	isOverdue := func(l *peerState) bool { return r.isAckOverdue(l, r.self.Loans.Seq, now) && l.suspicion.since.IsZero() }
+	if !slices.ContainsFunc(r.peers, isOverdue) {
 		return
 	}
 	var list []Loan
 	for _, l := range r.self.Loans.List {
-		if l.Until.Equal(date) {
+		if l.Until.Equal(effective) {
 			l.Until = time.Time{}
 		}
-		if !l.From.Equal(date) {
+		if !l.From.Equal(effective) {
 			list = append(list, l)
 		}
 	}
 	r.announceLoans(now, list)
 }
 
-// endVoid ends for good the loans that count no longer because of a node that knows
+// endVoidLoans ends for good the loans that count no longer because of a node that knows
 // none, before View forgets that node.
-func (r *Roster) endVoid(now time.Time) {
+func (r *Roster) endVoidLoans(now time.Time) {
 	if len(r.self.Loans.List) == 0 {
 		return
 	}
-	strangers, changed := r.strangers(), false
+	unaware, changed := r.listLoanUnaware(), false
 	list := slices.Clone(r.self.Loans.List)
 	for i := range list {
 		l := &list[i]
-		end := void(*l, strangers)
+		end := findVoidTime(*l, unaware)
 		if !end.IsZero() && !now.Before(end) && (l.Until.IsZero() || l.Until.After(end)) {
 			l.Until, changed = end, true
 		}
@@ -241,24 +241,24 @@ func (r *Roster) endVoid(now time.Time) {
 	}
 }
 
-// takeBack lets a life that joins for the first time have the loans that its
+// inheritLoans lets a life that joins for the first time have the loans that its
 // node's former life had at its end. So a restart moves keys away and back, and
 // no others. Peers remember that life for a minute, and tell of it in the first exchange. If
 // that is lost with every peer, the node begins without loans, and a plan lends it new ones.
-func (r *Roster) takeBack() {
+func (r *Roster) inheritLoans() {
 	if list := r.listInherited(r.self.From); len(list) > 0 {
 		r.self.Loans = Loans{Seq: r.self.Seq + 1, List: list}
 	}
 }
 
-// listInherited returns the loans that takeBack takes for a life that joins at from.
+// listInherited returns the loans that inheritLoans takes for a life that joins at from.
 func (r *Roster) listInherited(from time.Time) (list []Loan) {
-	lives := r.named(r.cfg.Name)
-	if len(lives) == 0 || r.self.Loans.Seq > 1 || len(r.strangers()) > 0 {
+	namesakes := r.listNamed(r.cfg.Name)
+	if len(namesakes) == 0 || r.self.Loans.Seq > 1 || len(r.listLoanUnaware()) > 0 {
 		return nil
 	}
-	former := lives[len(lives)-1]
-	if former.claims() || former.Down && former.DownAt.Sub(former.Instance.Started()) < recovery {
+	former := namesakes[len(namesakes)-1]
+	if former.claimsName() || former.Down && former.DownAt.Sub(former.Instance.Started()) < minUptimeToInherit {
 		return nil
 	}
 	for _, l := range former.Loans.List {

@@ -13,23 +13,23 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// lender returns a node that serves beside a and b since long.
-func lender() *Roster {
-	r := me("a", "b")
-	r.pulse(at(0), "a", "b")
+// newLendingRoster returns a node that serves beside a and b since long.
+func newLendingRoster() *Roster {
+	r := newTestRoster("a", "b")
+	r.receivePulses(at(0), "a", "b")
 	r.Ready(at(0))
-	r.run(0, 20, func(now time.Time) { r.pulse(now, "a", "b"); r.ack(now, "a", "b") })
+	r.run(0, 20, func(now time.Time) { r.receivePulses(now, "a", "b"); r.receiveAcks(now, "a", "b") })
 	r.Take()
 	return r
 }
 
-// loans returns what View has, in order, with seconds from the beginning.
-func (r *Roster) loans() string {
+// formatLoans returns what View has, in order, with seconds from the beginning.
+func (r *Roster) formatLoans() string {
 	var list []string
 	for _, l := range r.View().Loans() {
-		text := fmt.Sprintf("%d: %s %g", l.At, l.Holder, l.From.Sub(begin).Seconds())
+		text := fmt.Sprintf("%d: %s %g", l.At, l.Holder, l.From.Sub(epoch).Seconds())
 		if !l.Until.IsZero() {
-			text += fmt.Sprintf("..%g", l.Until.Sub(begin).Seconds())
+			text += fmt.Sprintf("..%g", l.Until.Sub(epoch).Seconds())
 		}
 		list = append(list, text)
 	}
@@ -38,106 +38,106 @@ func (r *Roster) loans() string {
 
 func (r *Roster) wantLoans(t *testing.T, loans string) {
 	t.Helper()
-	if got := r.loans(); got != loans {
+	if got := r.formatLoans(); got != loans {
 		t.Errorf("loans are %q, want %q", got, loans)
 	}
 }
 
-func TestLoansAreTakenAndGivenUpAtADate(t *testing.T) {
-	r := lender()
+func TestLoansChangeAtTheEffectiveTime(t *testing.T) {
+	r := newLendingRoster()
 	if got := r.Lend(at(20), at(25), []owner.Key{1, 2, 2}, nil); got != Taken {
 		t.Fatal(got)
 	}
-	if did := r.did(); did != "announce, tell a, tell b" {
-		t.Errorf("did %s", did)
+	if actions := r.drainActions(); actions != "announce, tell a, tell b" {
+		t.Errorf("did %s", actions)
 	}
-	r.run(20, 30, func(now time.Time) { r.pulse(now, "a", "b"); r.ack(now, "a", "b") })
+	r.run(20, 30, func(now time.Time) { r.receivePulses(now, "a", "b"); r.receiveAcks(now, "a", "b") })
 	r.wantLoans(t, "1: me 25, 2: me 25")
 	r.Lend(at(30), at(36), []owner.Key{2, 3}, []owner.Key{1, 7})
 	r.wantLoans(t, "1: me 25..36, 2: me 25, 3: me 36")
-	r.run(30, 100, func(now time.Time) { r.pulse(now, "a", "b"); r.ack(now, "a", "b") })
+	r.run(30, 100, func(now time.Time) { r.receivePulses(now, "a", "b"); r.receiveAcks(now, "a", "b") })
 	r.Lend(at(100), at(105), nil, nil)
 	r.wantLoans(t, "2: me 25, 3: me 36") // what is long over was dropped
 }
 
 // A date of which somebody alive has not heard in time is called off.
-func TestLoansThatNotAllHaveHeardOfAreCalledOff(t *testing.T) {
-	r := lender()
+func TestUnacknowledgedLoansAreCancelled(t *testing.T) {
+	r := newLendingRoster()
 	r.Lend(at(20), at(25), []owner.Key{1}, nil)
-	r.run(20, 30, func(now time.Time) { r.pulse(now, "a", "b"); r.ack(now, "a", "b") })
+	r.run(20, 30, func(now time.Time) { r.receivePulses(now, "a", "b"); r.receiveAcks(now, "a", "b") })
 	r.Lend(at(30), at(35), []owner.Key{2}, []owner.Key{1})
-	r.run(30, 32.75, func(now time.Time) { r.pulse(now, "a", "b"); r.ack(now, "a") })
+	r.run(30, 32.75, func(now time.Time) { r.receivePulses(now, "a", "b"); r.receiveAcks(now, "a") })
 	r.wantLoans(t, "1: me 25..35, 2: me 35")
-	r.run(33, 33, func(now time.Time) { r.pulse(now, "a", "b"); r.ack(now, "a") })
+	r.run(33, 33, func(now time.Time) { r.receivePulses(now, "a", "b"); r.receiveAcks(now, "a") })
 	r.wantLoans(t, "1: me 25")
-	r.run(33.25, 40, func(now time.Time) { r.pulse(now, "a", "b") })
+	r.run(33.25, 40, func(now time.Time) { r.receivePulses(now, "a", "b") })
 	r.wantLoans(t, "1: me 25")
 }
 
-func TestANodeSaysWhyItTakesNoLoans(t *testing.T) {
-	f := func(want Reply, r *Roster, date float64, count int) {
+func TestRejectedLoansHaveAReason(t *testing.T) {
+	f := func(want Reply, r *Roster, effective float64, count int) {
 		t.Helper()
 		var take []owner.Key
 		for i := range count {
 			take = append(take, owner.Key(i))
 		}
-		if got := r.Lend(at(20), at(date), take, nil); got != want {
+		if got := r.Lend(at(20), at(effective), take, nil); got != want {
 			t.Errorf("it says %s, want %s", got, want)
 		}
 	}
-	f(Late, lender(), 24.9, 1)
-	f(Full, lender(), 25, maxLoans+1)
-	f(Unfit, me("a"), 25, 1)
-	busy := lender()
+	f(Late, newLendingRoster(), 24.9, 1)
+	f(Full, newLendingRoster(), 25, maxLoans+1)
+	f(Unfit, newTestRoster("a"), 25, 1)
+	busy := newLendingRoster()
 	f(Taken, busy, 30, 1)
 	f(Busy, busy, 31, 1)
-	old := serving("old")
+	old := newServingEntry("old")
 	old.Loans = Loans{}
-	beside := lender()
+	beside := newLendingRoster()
 	beside.Learn(at(20), old)
 	f(Unfit, beside, 25, 1)
-	apart := lender()
+	apart := newLendingRoster()
 	apart.Doubt(at(19.9), "a", idOf("a"))
 	f(Unfit, apart, 25, 1)
-	alloy := lender()
+	alloy := newLendingRoster()
 	alloy.SetForeign(at(20), "x", true)
 	f(Unfit, alloy, 25, 1)
 }
 
 // From the date on which a node serves that knows no loans, none counts that began
 // before, for anybody, and the holder ends its own.
-func TestLoansEndWhenANodeServesThatKnowsNone(t *testing.T) {
-	r := lender()
+func TestLoansEndWhenALoanUnawareNodeServes(t *testing.T) {
+	r := newLendingRoster()
 	r.Lend(at(20), at(25), []owner.Key{1}, nil)
-	others := serving("a")
+	others := newServingEntry("a")
 	others.Seq, others.Loans = 3, Loans{Seq: 3, List: []Loan{{At: 5, From: at(10), Since: at(10)}}}
 	r.Learn(at(21), others)
-	r.run(20, 30, func(now time.Time) { r.pulse(now, "a", "b"); r.ack(now, "a", "b") })
+	r.run(20, 30, func(now time.Time) { r.receivePulses(now, "a", "b"); r.receiveAcks(now, "a", "b") })
 	r.wantLoans(t, "1: me 25, 5: a 10")
-	old := serving("old")
+	old := newServingEntry("old")
 	old.Loans, old.From = Loans{}, at(40)
 	r.Learn(at(35), old)
 	r.wantLoans(t, "1: me 25..40, 5: a 10..40")
 	if l := r.Self().Loans.List[0]; !l.Until.IsZero() {
 		t.Errorf("it ends its loan %s before the date", at(40).Sub(l.Until))
 	}
-	r.run(35, 40, func(now time.Time) { r.pulse(now, "a", "b", "old"); r.ack(now, "a", "b", "old") })
+	r.run(35, 40, func(now time.Time) { r.receivePulses(now, "a", "b", "old"); r.receiveAcks(now, "a", "b", "old") })
 	if l := r.Self().Loans.List[0]; !l.Until.Equal(at(40)) {
 		t.Errorf("its loan ends at %s", l.Until)
 	}
 	old.Seq, old.Until = 3, at(50)
 	r.Learn(at(45), old)
-	r.run(45, 120, func(now time.Time) { r.pulse(now, "a", "b"); r.ack(now, "a", "b") })
-	r.want(t, "a -3600, b -3600, me 5")
+	r.run(45, 120, func(now time.Time) { r.receivePulses(now, "a", "b"); r.receiveAcks(now, "a", "b") })
+	r.wantMembers(t, "a -3600, b -3600, me 5")
 	r.wantLoans(t, "1: me 25..40, 5: a 10") // a has to end its own
 }
 
 // An older node tells of a life that is over, and of its loans nothing: it may have
 // known them.
-func TestALifeThatWasOverSaysNothingAgainstLoans(t *testing.T) {
-	r := lender()
+func TestAlreadyDepartedNodeDoesNotVoidLoans(t *testing.T) {
+	r := newLendingRoster()
 	r.Lend(at(20), at(25), []owner.Key{1}, nil)
-	gone := serving("gone")
+	gone := newServingEntry("gone")
 	gone.Loans, gone.Until = Loans{}, at(26)
 	r.Learn(at(27), gone)
 	r.wantLoans(t, "1: me 25")
@@ -145,11 +145,11 @@ func TestALifeThatWasOverSaysNothingAgainstLoans(t *testing.T) {
 
 // Who claims loans of ours that we do not have is corrected.
 func TestForgedLoansAreCorrected(t *testing.T) {
-	r := lender()
+	r := newLendingRoster()
 	forged := r.Self()
 	forged.Loans = Loans{Seq: forged.Seq, List: []Loan{{At: 9, From: at(1)}}}
 	r.Learn(at(20), forged)
-	if self := r.Self(); self.Loans.Seq <= forged.Loans.Seq || len(self.Loans.List) > 0 || r.did() != "announce, tell a, tell b" {
+	if self := r.Self(); self.Loans.Seq <= forged.Loans.Seq || len(self.Loans.List) > 0 || r.drainActions() != "announce, tell a, tell b" {
 		t.Errorf("it says %+v", self.Loans)
 	}
 }
@@ -161,8 +161,8 @@ func TestLoansOfTheFirstBuildAreRead(t *testing.T) {
 		{At: 0xABCD, From: time.UnixMilli(1790000010000), Until: time.UnixMilli(1790000020000), Since: time.UnixMilli(1790000010000)},
 		{At: 0xEF01, From: time.UnixMilli(1790000030000), Since: time.UnixMilli(1790000010000)},
 	}}}
-	const letter = "22490a016119070000000000000020092880d8c1a28c346a1709cdab0000000000001090a6c2a28c3418a0f4c2a28c346a170901ef00000000000010b0c2c3a28c342090a6c2a28c347008"
-	b, err := hex.DecodeString(letter)
+	const message = "22490a016119070000000000000020092880d8c1a28c346a1709cdab0000000000001090a6c2a28c3418a0f4c2a28c346a170901ef00000000000010b0c2c3a28c342090a6c2a28c347008"
+	b, err := hex.DecodeString(message)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,9 +9,9 @@ func TestStarvedNodeOfALargeClusterDelaysItsJoin(t *testing.T) {
 	// The ticks are a second apart until starvedUntil, and the node is ready from the first.
 	f := func(nodes int, peersServe bool, starvedUntil, want float64) {
 		t.Helper()
-		r, names := me(), makeNames(nodes-1)
+		r, names := newTestRoster(), makeNames(nodes-1)
 		for _, name := range names {
-			e := serving(name)
+			e := newServingEntry(name)
 			if !peersServe {
 				e.From = time.Time{}
 			}
@@ -23,7 +23,7 @@ func TestStarvedNodeOfALargeClusterDelaysItsJoin(t *testing.T) {
 			if now += 0.25; now < starvedUntil {
 				now += 0.75
 			}
-			r.pulse(at(now), names...)
+			r.receivePulses(at(now), names...)
 			r.Tick(at(now))
 			r.Ready(at(now))
 		}
@@ -39,14 +39,14 @@ func TestStarvedNodeOfALargeClusterDelaysItsJoin(t *testing.T) {
 }
 
 func TestPausesBeforeTheFirstSlotAreNoFlapping(t *testing.T) {
-	r := me("a", "b")
+	r := newTestRoster("a", "b")
 	r.Fence(at(1), at(1))
 	r.Fence(at(3), at(3))
 	if c := r.Contact(at(3)); c.IsFlapping || !c.WasInterrupted {
 		t.Errorf("before the first slot: %+v", c)
 	}
 	r.Ready(at(3))
-	r.run(3, 15, func(now time.Time) { r.pulse(now, "a", "b"); r.ack(now, "a", "b") })
+	r.run(3, 15, func(now time.Time) { r.receivePulses(now, "a", "b"); r.receiveAcks(now, "a", "b") })
 	if r.Fence(at(17), at(15)); !r.Contact(at(17)).IsFlapping {
 		t.Error("a further pause of a serving node is no flapping")
 	}
@@ -54,7 +54,7 @@ func TestPausesBeforeTheFirstSlotAreNoFlapping(t *testing.T) {
 
 // Without a request, the node would conclude that no peer can connect to it.
 func TestFalselyAccusedNodeMakesItsWatchersPoll(t *testing.T) {
-	r := me("a", "b")
+	r := newTestRoster("a", "b")
 	r.SetChecksum(7)
 	accusation := r.Self()
 	accusation.Down = true

@@ -57,9 +57,9 @@ func (r *Roster) updateSharing(now time.Time) {
 	case r.wantsSharing == isOpen:
 		return
 	case isOpen:
-		r.self.Sharing.Until = round(now.Add(unshareLeads * lead))
-	case period.From.IsZero() || now.Sub(period.Until) > r.cfg.Retain || lead == 0 && round(now).After(period.From):
-		r.self.Sharing = owner.Period{From: round(now.Add(lead))}
+		r.self.Sharing.Until = truncateMillis(now.Add(unshareLeads * lead))
+	case period.From.IsZero() || now.Sub(period.Until) > r.cfg.Retain || lead == 0 && truncateMillis(now).After(period.From):
+		r.self.Sharing = owner.Period{From: truncateMillis(now.Add(lead))}
 	default:
 		return
 	}
@@ -92,16 +92,16 @@ func (r *Roster) Preview(now time.Time) owner.View {
 	var added []owner.Member
 	var inherited []owner.Loan
 	if r.stage == Viewing || r.stage == Fenced || r.stage == Aside || r.stage == SteppingAside {
-		self := r.self.toMember(round(now), time.Time{})
+		self := r.self.toMember(truncateMillis(now), time.Time{})
 		self.Sharing = owner.Period{From: self.From}
 		added = append(added, self)
 		for _, l := range r.listInherited(self.From) {
 			inherited = append(inherited, owner.Loan{At: l.At, Holder: r.cfg.Name, From: l.From, Since: l.Since, Zone: l.Zone})
 		}
 	}
-	for _, l := range r.lives {
-		if l.Features&Places == 0 && l.From.IsZero() && !l.departed(now) {
-			added = append(added, owner.Member{Name: l.Name, From: round(now), Peer: true})
+	for _, l := range r.peers {
+		if l.Features&Places == 0 && l.From.IsZero() && !l.hasDeparted(now) {
+			added = append(added, owner.Member{Name: l.Name, From: truncateMillis(now), Peer: true})
 		}
 	}
 	if len(added) == 0 {

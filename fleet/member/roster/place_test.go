@@ -27,7 +27,7 @@ func relayByOlderBuild(t *testing.T, e Entry) Entry {
 	return relayed
 }
 
-func TestAPlaceSurvivesARelayByAnOlderBuild(t *testing.T) {
+func TestLocationSurvivesARelayByAnOlderBuild(t *testing.T) {
 	now := time.UnixMilli(1_800_000_000_000)
 	e := Entry{
 		Name: "b", Addr: "b:1", Instance: NewInstance(now, 1), Seq: 3, From: now, Zone: "z", Host: owner.HostKey("h"),

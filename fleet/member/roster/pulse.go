@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	maxDiffer  = time.Second      // how long a digest may differ before entries are exchanged
-	skewCounts = 30 * time.Second // how long a clock's reading is kept for a worse one
+	maxDigestMismatch = time.Second      // how long a digest may differ before entries are exchanged
+	skewMaxAge        = 30 * time.Second // how long a clock's reading is kept for a worse one
 )
 
 // A Pulse is what a node says of itself in every answer.
@@ -35,8 +35,8 @@ func (r *Roster) SetChecksum(sum uint64) { r.checksum = sum }
 
 // LookUpChecksum returns the checksum in the last pulse of a peer's lifeline, or 0 unless that is intact.
 func (r *Roster) LookUpChecksum(now time.Time, name string) uint64 {
-	for _, l := range r.named(name) {
-		if !l.departed(now) && r.hears(l, now) && now.Sub(l.pulsedAt) < r.cfg.Silence {
+	for _, l := range r.listNamed(name) {
+		if !l.hasDeparted(now) && r.hasIntactLifeline(l, now) && now.Sub(l.pulsedAt) < r.cfg.Silence {
 			return l.checksum
 		}
 	}
@@ -46,23 +46,23 @@ func (r *Roster) LookUpChecksum(now time.Time, name string) uint64 {
 // Compare notes a peer's pulse. rtt is how long ago we asked for it, or
 // negative if it came unasked: then it tells nothing about clocks.
 func (r *Roster) Compare(now time.Time, name string, p Pulse, rtt time.Duration) {
-	l := r.life(name, p.Instance)
+	l := r.findPeer(name, p.Instance)
 	if l == nil {
 		return
 	}
-	r.heardFrom(l, now)
-	l.proof = later(l.proof, p.Clock)
+	r.markSeen(l, now)
+	l.lastClock = maxTime(l.lastClock, p.Clock)
 	if rtt < 0 {
 		l.checksum, l.pulsedAt = p.Checksum, now
 	}
-	if rtt >= 0 && (l.timed.IsZero() || rtt <= l.rtt || now.Sub(l.timed) > skewCounts) {
-		l.skew, l.rtt, l.timed = p.Clock.Sub(now.Add(-rtt/2)), rtt, now
+	if rtt >= 0 && (l.measuredAt.IsZero() || rtt <= l.rtt || now.Sub(l.measuredAt) > skewMaxAge) {
+		l.skew, l.rtt, l.measuredAt = p.Clock.Sub(now.Add(-rtt/2)), rtt, now
 	}
 	switch {
 	case p.Digest == r.Digest(now):
-		l.differs = time.Time{}
-	case l.differs.IsZero():
-		l.differs = now
+		l.differsSince = time.Time{}
+	case l.differsSince.IsZero():
+		l.differsSince = now
 	}
 }
 
@@ -73,51 +73,51 @@ func (r *Roster) Compare(now time.Time, name string, p Pulse, rtt time.Duration)
 // In a large cluster, a node starts one exchange in each such period, and the peers take turns.
 // Digests differ all the time while many nodes change, and more exchanges would only slow them down.
 func (r *Roster) compareDigests(now time.Time) {
-	patience, all := maxDiffer, true
+	timeout, allAgree := maxDigestMismatch, true
 	if r.stage == Joining {
-		patience /= 2
+		timeout /= 2
 	}
-	var due []*life
+	var due []*peerState
 	var lastSync time.Time
-	for _, l := range r.lives {
-		lastSync = later(lastSync, l.synced)
-		if l.watched.IsZero() {
-			l.differs = time.Time{}
+	for _, l := range r.peers {
+		lastSync = maxTime(lastSync, l.syncedAt)
+		if l.watchedSince.IsZero() {
+			l.differsSince = time.Time{}
 		}
-		if l.differs.IsZero() || l.departed(now) {
+		if l.differsSince.IsZero() || l.hasDeparted(now) {
 			continue
 		}
-		if all = false; now.Sub(later(l.differs, l.synced)) > patience {
+		if allAgree = false; now.Sub(maxTime(l.differsSince, l.syncedAt)) > timeout {
 			due = append(due, l)
 		}
 	}
-	if all || r.agreed.IsZero() {
-		r.agreed = now
+	if allAgree || r.agreedAt.IsZero() {
+		r.agreedAt = now
 	}
 	if r.IsLarge() && len(due) > 0 {
-		if now.Sub(lastSync) < patience {
+		if now.Sub(lastSync) < timeout {
 			return
 		}
-		due = []*life{slices.MinFunc(due, func(a, b *life) int { return a.synced.Compare(b.synced) })}
+		due = []*peerState{slices.MinFunc(due, func(a, b *peerState) int { return a.syncedAt.Compare(b.syncedAt) })}
 	}
 	for _, l := range due {
-		l.synced = now
+		l.syncedAt = now
 		r.counts.Disagreement++
-		r.do(Action{Do: Sync, Peer: l.Name, Addr: l.Addr})
+		r.queueAction(Action{Do: Sync, Peer: l.Name, Addr: l.Addr})
 	}
 }
 
 // Disagreed returns for how long some peer has been known to see the cluster
 // otherwise than we do; 0: none is.
 func (r *Roster) Disagreed(now time.Time) time.Duration {
-	if r.agreed.IsZero() || !r.ticked.After(r.agreed) {
+	if r.agreedAt.IsZero() || !r.tickedAt.After(r.agreedAt) {
 		return 0
 	}
-	return now.Sub(r.agreed)
+	return now.Sub(r.agreedAt)
 }
 
-// A digest is one that was computed, and how long it holds.
-type digest struct {
+// A cachedDigest is one that was computed, and how long it holds.
+type cachedDigest struct {
 	sum     uint64
 	changes int       // of the roster
 	until   time.Time // when the next entry departs; zero: none will
@@ -133,15 +133,15 @@ func (r *Roster) Digest(now time.Time) uint64 {
 	return d.sum
 }
 
-func (r *Roster) makeDigest(now time.Time) digest {
-	d := digest{changes: r.changes}
+func (r *Roster) makeDigest(now time.Time) cachedDigest {
+	d := cachedDigest{changes: r.changes}
 	var sum xxhash.Digest
 	sum.Reset()
 	// Older builds compare by Seq alone, so while there are such, so do we.
-	stranger := slices.ContainsFunc(r.lives, func(l *life) bool { return !l.lends() && !l.departed(now) })
+	hasOlderBuild := slices.ContainsFunc(r.peers, func(l *peerState) bool { return !l.supportsLoans() && !l.hasDeparted(now) })
 	var buf [64]byte
 	add := func(e *Entry) {
-		if e.departed(now) {
+		if e.hasDeparted(now) {
 			return
 		}
 		if !e.Until.IsZero() && (d.until.IsZero() || e.Until.Before(d.until)) {
@@ -151,17 +151,17 @@ func (r *Roster) makeDigest(now time.Time) digest {
 		b = append(b, 0xFF)
 		b = binary.BigEndian.AppendUint64(b, uint64(e.Instance))
 		b = binary.BigEndian.AppendUint32(b, e.Seq)
-		if !stranger {
+		if !hasOlderBuild {
 			b = binary.BigEndian.AppendUint32(b, e.Loans.Seq)
 		}
 		sum.Write(b)
 	}
-	at, _ := r.find(r.cfg.Name, r.cfg.Instance)
-	for _, l := range r.lives[:at] {
+	at, _ := r.findIndex(r.cfg.Name, r.cfg.Instance)
+	for _, l := range r.peers[:at] {
 		add(&l.Entry)
 	}
 	add(&r.self)
-	for _, l := range r.lives[at:] {
+	for _, l := range r.peers[at:] {
 		add(&l.Entry)
 	}
 	d.sum = sum.Sum64() | 1 // never 0, which means none
@@ -171,26 +171,26 @@ func (r *Roster) makeDigest(now time.Time) digest {
 // Skew returns how far our clock is from the median of the peers': positive
 // when theirs are ahead. Our own clock has a vote.
 func (r *Roster) Skew(now time.Time) time.Duration {
-	return r.medianSkew(now, func(l *life) time.Duration { return l.skew })
+	return r.medianSkew(now, func(l *peerState) time.Duration { return l.skew })
 }
 
-// skewed reports whether our clock is too far off to serve, whatever part of
+// isSkewed reports whether our clock is too far off to serve, whatever part of
 // the round trips each way took.
-func (r *Roster) skewed(now time.Time) bool {
-	certain := func(l *life) time.Duration {
+func (r *Roster) isSkewed(now time.Time) bool {
+	lowerBound := func(l *peerState) time.Duration {
 		if l.skew < 0 {
 			return min(l.skew+l.rtt/2, 0)
 		}
 		return max(l.skew-l.rtt/2, 0)
 	}
-	isFar := func(l *life) bool { return l.skew.Abs() > r.cfg.MaxSkew } // spares most ticks the median
-	return slices.ContainsFunc(r.lives, isFar) && r.medianSkew(now, certain).Abs() > r.cfg.MaxSkew
+	isFar := func(l *peerState) bool { return l.skew.Abs() > r.cfg.MaxSkew } // spares most ticks the median
+	return slices.ContainsFunc(r.peers, isFar) && r.medianSkew(now, lowerBound).Abs() > r.cfg.MaxSkew
 }
 
-func (r *Roster) medianSkew(now time.Time, skew func(*life) time.Duration) time.Duration {
+func (r *Roster) medianSkew(now time.Time, skew func(*peerState) time.Duration) time.Duration {
 	list := []time.Duration{0}
-	for _, l := range r.lives {
-		if !l.timed.IsZero() && !l.departed(now) {
+	for _, l := range r.peers {
+		if !l.measuredAt.IsZero() && !l.hasDeparted(now) {
 			list = append(list, skew(l))
 		}
 	}
@@ -201,8 +201,8 @@ func (r *Roster) medianSkew(now time.Time, skew func(*life) time.Duration) time.
 // Skews returns each peer's clock less ours, by name, as far as it is known.
 func (r *Roster) Skews(now time.Time) map[string]time.Duration {
 	skews := map[string]time.Duration{}
-	for _, l := range r.lives {
-		if !l.timed.IsZero() && !l.departed(now) {
+	for _, l := range r.peers {
+		if !l.measuredAt.IsZero() && !l.hasDeparted(now) {
 			skews[l.Name] = l.skew
 		}
 	}

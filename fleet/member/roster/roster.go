@@ -29,8 +29,8 @@ type Config struct {
 	Quorum  owner.Quorum
 }
 
-// defaulted returns c with its zero durations filled in.
-func (c Config) defaulted() Config {
+// withDefaults returns c with its zero durations filled in.
+func (c Config) withDefaults() Config {
 	c.Lead = cmp.Or(c.Lead, 5*time.Second)
 	c.Measure = cmp.Or(c.Measure, 3*time.Second)
 	c.Resend = cmp.Or(c.Resend, 500*time.Millisecond)
@@ -66,28 +66,28 @@ func (s Stage) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
 // Bounds on what a peer can make us remember.
 const (
-	maxLives     = 10_000
+	maxPeers     = 10_000
 	maxNamesakes = 100 // lives of one node; one that dies as soon as it starts has many
 )
 
 // A Roster is one node's knowledge of the cluster. Make one with New; every
 // method takes the wall clock's time.
 type Roster struct {
-	cfg     Config
-	stage   Stage
-	ready   time.Time // since when it can and wants to serve; zero: it does not
-	moved   bool      // the announced date was moved once
-	refused time.Time // when somebody last said that our name is taken
-	ticked  time.Time // when Tick was last called
-	lateAt  time.Time // when a Tick was last late
-	fenced  time.Time // since when it is fenced and does not serve again; zero: it is not
-	agreed  time.Time // when no digest was known to differ; zero: never yet
+	cfg         Config
+	stage       Stage
+	readyAt     time.Time // since when it can and wants to serve; zero: it does not
+	isPostponed bool      // the announced date was moved once
+	rejectedAt  time.Time // when somebody last said that our name is taken
+	tickedAt    time.Time // when Tick was last called
+	lateAt      time.Time // when a Tick was last late
+	fencedAt    time.Time // since when it is fenced and does not serve again; zero: it is not
+	agreedAt    time.Time // when no digest was known to differ; zero: never yet
 
-	unreported []*life   // peers that this node found dead and has yet to report
-	reportedAt time.Time // when deaths were last reported in a batch
+	unreported []*peerState // peers that this node found dead and has yet to report
+	reportedAt time.Time    // when deaths were last reported in a batch
 
-	successors []*life   // by hash, in a large cluster
-	silencedAt time.Time // when they were last all silent
+	successors []*peerState // by hash, in a large cluster
+	silencedAt time.Time    // when they were last all silent
 
 	contact     contactLog
 	isReturning bool // the node joins, or is about to, after standing aside
@@ -95,56 +95,56 @@ type Roster struct {
 	wantsSharing bool   // the configuration shares discovery
 	checksum     uint64 // of this node's pulses
 
-	self    Entry
-	lives   []*life                 // of everybody else, by name, then instance
-	graves  []grave                 // of those that View has forgotten, the oldest first
-	foreign map[string]owner.Member // participants without our metadata, by name
-	actions []Action
-	deaths  []Death
-	counts  Counts
-	coming  dates     // that are to be counted
-	swept   time.Time // when what departed was last dropped
-	chosen  dates     // when whom to watch was last decided
-	watched []*life   // that are to be watched, by name
-	changes int       // times that something which View answers from has changed
-	view    owner.View
-	viewed  int // changes when view was made
-	digest  digest
+	self        Entry
+	peers       []*peerState            // of everybody else, by name, then instance
+	tombstones  []tombstone             // of those that View has forgotten, the oldest first
+	foreign     map[string]owner.Member // participants without our metadata, by name
+	actions     []Action
+	deaths      []Death
+	counts      Counts
+	counted     validity     // that are to be counted
+	expiredAt   time.Time    // when what departed was last dropped
+	selection   validity     // when whom to watch was last decided
+	watched     []*peerState // that are to be watched, by name
+	changes     int          // times that something which View answers from has changed
+	view        owner.View
+	viewChanges int // changes when view was made
+	digest      cachedDigest
 }
 
-// A life is a peer's entry and what we have seen of it ourselves.
-type life struct {
+// A peerState is a peer's entry and what we have seen of it ourselves.
+type peerState struct {
 	Entry
-	hash    uint64    // of Name; the position in the watch order
-	diedAt  time.Time // when its latest death became known here; zero: never
-	met     time.Time // when we first heard of it
-	heard   time.Time // last proof of life, by our clock
-	proof   time.Time // the same by its own clock: it has asked about the slots until then
-	watched time.Time // since when we keep a lifeline to it; zero: we do not
-	acked   uint32    // the Seq of ours that it has acknowledged
-	sent    time.Time // when our change was last delivered to it
+	hash         uint64    // of Name; the position in the watch order
+	diedAt       time.Time // when its latest death became known here; zero: never
+	discoveredAt time.Time // when we first heard of it
+	seenAt       time.Time // last proof of life, by our clock
+	lastClock    time.Time // the same by its own clock: it has asked about the slots until then
+	watchedSince time.Time // since when we keep a lifeline to it; zero: we do not
+	ackedSeq     uint32    // the Seq of ours that it has acknowledged
+	sentAt       time.Time // when our change was last delivered to it
 
 	isProbed bool // the current wide watch has added it
 
 	pulsedAt time.Time // of the last pulse on its lifeline
 	checksum uint64    // in that pulse
 
-	doubt   doubt
-	skew    time.Duration // its clock less ours
-	rtt     time.Duration // of the round trip that told skew
-	timed   time.Time     // when skew was found; zero: never
-	differs time.Time     // since when its digest differs from ours; zero: it does not
-	synced  time.Time     // when entries were last exchanged for that
+	suspicion    suspicion
+	skew         time.Duration // its clock less ours
+	rtt          time.Duration // of the round trip that told skew
+	measuredAt   time.Time     // when skew was found; zero: never
+	differsSince time.Time     // since when its digest differs from ours; zero: it does not
+	syncedAt     time.Time     // when entries were last exchanged for that
 }
 
-// A doubt is the question whether a life is over.
-type doubt struct {
+// A suspicion is the question whether a life is over.
+type suspicion struct {
 	since     time.Time // zero: there is none
-	asked     time.Time // when peers were last asked; zero: not yet
-	vouched   time.Time // when a peer last said that it can reach it
-	asking    int       // peers asked in this round
-	unreached int       // those of them who could not reach it
-	denied    bool      // the round before denied what peers had long vouched for
+	probedAt  time.Time // when peers were last asked; zero: not yet
+	reachedAt time.Time // when a peer last said that it can reach it
+	witnesses int       // peers asked in this round
+	failures  int       // those of them who could not reach it
+	isRetry   bool      // the round before denied what peers had long vouched for
 }
 
 // Counts are events since the start, for metrics.
@@ -159,7 +159,7 @@ type Counts struct {
 
 // New returns the roster of a node that has met nobody.
 func New(cfg Config) *Roster {
-	cfg = cfg.defaulted()
+	cfg = cfg.withDefaults()
 	return &Roster{
 		cfg: cfg,
 		self: Entry{
@@ -167,8 +167,8 @@ func New(cfg Config) *Roster {
 			Version: cfg.Version, Zone: cfg.Zone, Config: cfg.Config, Loans: Loans{Seq: 1}, Features: cfg.Features,
 			Host: owner.HostKey(cfg.Host),
 		},
-		foreign: map[string]owner.Member{},
-		viewed:  -1,
+		foreign:     map[string]owner.Member{},
+		viewChanges: -1,
 	}
 }
 
@@ -184,8 +184,8 @@ func (r *Roster) Changes() int { return r.changes }
 // Counts returns the events until now.
 func (r *Roster) Counts(now time.Time) Counts {
 	c := r.counts
-	if !r.fenced.IsZero() {
-		c.Fenced += max(now.Sub(r.fenced), 0)
+	if !r.fencedAt.IsZero() {
+		c.Fenced += max(now.Sub(r.fencedAt), 0)
 	}
 	return c
 }
@@ -193,9 +193,9 @@ func (r *Roster) Counts(now time.Time) Counts {
 // Entries returns everything that is known, own entry first, then by name and
 // instance.
 func (r *Roster) Entries() []Entry {
-	list := make([]Entry, 0, len(r.lives)+1)
+	list := make([]Entry, 0, len(r.peers)+1)
 	list = append(list, r.self)
-	for _, l := range r.lives {
+	for _, l := range r.peers {
 		list = append(list, l.Entry)
 	}
 	return list
@@ -203,9 +203,9 @@ func (r *Roster) Entries() []Entry {
 
 // Living returns the entries of others that have not departed, by name.
 func (r *Roster) Living(now time.Time) []Entry {
-	list := make([]Entry, 0, len(r.lives))
-	for _, l := range r.lives {
-		if !l.departed(now) {
+	list := make([]Entry, 0, len(r.peers))
+	for _, l := range r.peers {
+		if !l.hasDeparted(now) {
 			list = append(list, l.Entry)
 		}
 	}
@@ -214,8 +214,8 @@ func (r *Roster) Living(now time.Time) []Entry {
 
 // View returns who serves when.
 func (r *Roster) View() owner.View {
-	if r.viewed != r.changes {
-		r.view, r.viewed = r.view.With(r.Members()...).WithLoans(r.Loans()).WithQuorum(r.cfg.Quorum), r.changes
+	if r.viewChanges != r.changes {
+		r.view, r.viewChanges = r.view.With(r.Members()...).WithLoans(r.Loans()).WithQuorum(r.cfg.Quorum), r.changes
 	}
 	return r.view
 }
@@ -223,14 +223,14 @@ func (r *Roster) View() owner.View {
 // Members returns what View is made from. Of two lives that claim one name at
 // the same time, the one that came first counts.
 func (r *Roster) Members() []owner.Member {
-	members := make([]owner.Member, 0, len(r.lives)+len(r.foreign)+1)
-	if r.stage != Displaced && !r.usurps(&r.self) {
-		members = r.self.windows(members)
+	members := make([]owner.Member, 0, len(r.peers)+len(r.foreign)+1)
+	if r.stage != Displaced && !r.isOutranked(&r.self) {
+		members = r.self.appendWindows(members)
 	}
 	own := len(members)
-	for _, l := range r.lives {
-		if !r.usurps(&l.Entry) {
-			members = l.windows(members)
+	for _, l := range r.peers {
+		if !r.isOutranked(&l.Entry) {
+			members = l.appendWindows(members)
 		}
 	}
 	for i := range members[own:] {
@@ -242,30 +242,30 @@ func (r *Roster) Members() []owner.Member {
 	return members
 }
 
-// usurps reports whether e claims a name that another life has by right.
-func (r *Roster) usurps(e *Entry) bool {
-	if !e.claims() {
+// isOutranked reports whether e claims a name that another life has by right.
+func (r *Roster) isOutranked(e *Entry) bool {
+	if !e.claimsName() {
 		return false
 	}
-	if r.self.Name == e.Name && r.stage != Displaced && &r.self != e && r.self.claims() && r.self.before(e) {
+	if r.self.Name == e.Name && r.stage != Displaced && &r.self != e && r.self.claimsName() && r.self.hasPriorityOver(e) {
 		return true
 	}
-	return slices.ContainsFunc(r.named(e.Name), func(o *life) bool {
-		return &o.Entry != e && o.claims() && o.before(e)
+	return slices.ContainsFunc(r.listNamed(e.Name), func(o *peerState) bool {
+		return &o.Entry != e && o.claimsName() && o.hasPriorityOver(e)
 	})
 }
 
-// find returns where the life is or would be in lives.
-func (r *Roster) find(name string, instance Instance) (int, bool) {
-	return slices.BinarySearchFunc(r.lives, instance, func(l *life, instance Instance) int {
+// findIndex returns where the life is or would be in lives.
+func (r *Roster) findIndex(name string, instance Instance) (int, bool) {
+	return slices.BinarySearchFunc(r.peers, instance, func(l *peerState, instance Instance) int {
 		return cmp.Or(cmp.Compare(l.Name, name), cmp.Compare(l.Instance, instance))
 	})
 }
 
-// life returns a known life, or nil.
-func (r *Roster) life(name string, instance Instance) *life {
-	if i, ok := r.find(name, instance); ok {
-		return r.lives[i]
+// findPeer returns a known life, or nil.
+func (r *Roster) findPeer(name string, instance Instance) *peerState {
+	if i, ok := r.findIndex(name, instance); ok {
+		return r.peers[i]
 	}
 	return nil
 }
@@ -273,7 +273,7 @@ func (r *Roster) life(name string, instance Instance) *life {
 // AddrOf returns the address of a life that is known and has not been found
 // dead, or "".
 func (r *Roster) AddrOf(name string, instance Instance) string {
-	if l := r.life(name, instance); l != nil && !l.Down {
+	if l := r.findPeer(name, instance); l != nil && !l.Down {
 		return l.Addr
 	}
 	return ""
@@ -281,9 +281,9 @@ func (r *Roster) AddrOf(name string, instance Instance) string {
 
 // LivingNames returns the names of the entries of Living.
 func (r *Roster) LivingNames(now time.Time) []string {
-	names := make([]string, 0, len(r.lives))
-	for _, l := range r.lives {
-		if !l.departed(now) {
+	names := make([]string, 0, len(r.peers))
+	for _, l := range r.peers {
+		if !l.hasDeparted(now) {
 			names = append(names, l.Name)
 		}
 	}
@@ -292,8 +292,8 @@ func (r *Roster) LivingNames(now time.Time) []string {
 
 // LivingAddr returns the address of the peer with a name that has not departed, or "".
 func (r *Roster) LivingAddr(now time.Time, name string) string {
-	for _, l := range r.named(name) {
-		if !l.departed(now) {
+	for _, l := range r.listNamed(name) {
+		if !l.hasDeparted(now) {
 			return l.Addr
 		}
 	}
@@ -302,7 +302,7 @@ func (r *Roster) LivingAddr(now time.Time, name string) string {
 
 // Named returns the entries of the peers with a name, the oldest first.
 func (r *Roster) Named(name string) (entries []Entry) {
-	for _, l := range r.named(name) {
+	for _, l := range r.listNamed(name) {
 		entries = append(entries, l.Entry)
 	}
 	return entries
@@ -310,26 +310,26 @@ func (r *Roster) Named(name string) (entries []Entry) {
 
 // Ended reports whether that life is known and over, so that its name is free.
 func (r *Roster) Ended(now time.Time, name string, instance Instance) bool {
-	l := r.life(name, instance)
-	return l != nil && l.departed(now)
+	l := r.findPeer(name, instance)
+	return l != nil && l.hasDeparted(now)
 }
 
-// named returns the lives of the peers called name.
-func (r *Roster) named(name string) []*life {
-	from, _ := r.find(name, 0)
+// listNamed returns the lives of the peers called name.
+func (r *Roster) listNamed(name string) []*peerState {
+	from, _ := r.findIndex(name, 0)
 	to := from
-	for to < len(r.lives) && r.lives[to].Name == name {
+	for to < len(r.peers) && r.peers[to].Name == name {
 		to++
 	}
-	return r.lives[from:to]
+	return r.peers[from:to]
 }
 
-// alive returns the lives that have not departed, by name: those who must hear
+// listAlive returns the lives that have not departed, by name: those who must hear
 // of a change.
-func (r *Roster) alive(now time.Time) []*life {
-	list := make([]*life, 0, len(r.lives))
-	for _, l := range r.lives {
-		if !l.departed(now) {
+func (r *Roster) listAlive(now time.Time) []*peerState {
+	list := make([]*peerState, 0, len(r.peers))
+	for _, l := range r.peers {
+		if !l.hasDeparted(now) {
 			list = append(list, l)
 		}
 	}
@@ -344,5 +344,5 @@ func (r *Roster) HasParticipants(now time.Time) bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(r.lives, func(l *life) bool { return (!l.From.IsZero() || l.Aside != NoFault) && !l.departed(now) })
+	return slices.ContainsFunc(r.peers, func(l *peerState) bool { return (!l.From.IsZero() || l.Aside != NoFault) && !l.hasDeparted(now) })
 }

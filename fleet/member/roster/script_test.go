@@ -25,80 +25,80 @@ import (
 //	view                stage and members
 func TestRosterDecidesAsScripts(t *testing.T) {
 	script.Run(t, "testdata/*.txt", func(t *testing.T) func(script.Command) string {
-		s := &scene{t: t, Roster: me()}
-		return s.do
+		s := &scriptRunner{t: t, Roster: newTestRoster()}
+		return s.runCommand
 	})
 }
 
-// A scene is a roster and who answers it.
-type scene struct {
+// A scriptRunner is a roster and who answers it.
+type scriptRunner struct {
 	*Roster
-	t     *testing.T
-	now   float64
-	heard []string
-	acked []string
+	t       *testing.T
+	now     float64
+	pulsing []string
+	acking  []string
 }
 
-func (s *scene) do(c script.Command) string {
+func (s *scriptRunner) runCommand(c script.Command) string {
 	words := append(c.Words, "", "", "", "")
 	now := at(s.now)
 	switch words[0] {
 	case "meet":
 		for _, name := range c.Words[1:] {
-			s.Learn(now, serving(name))
+			s.Learn(now, newServingEntry(name))
 		}
 	case "hear":
-		s.heard = c.Words[1:]
-		s.pulse(now, s.heard...)
+		s.pulsing = c.Words[1:]
+		s.receivePulses(now, s.pulsing...)
 	case "ack":
-		s.acked = c.Words[1:]
+		s.acking = c.Words[1:]
 	case "ready":
 		s.Ready(now)
 	case "leave":
 		s.Leave(now)
 	case "fence":
-		s.now = s.seconds(words[2])
-		s.Fence(at(s.now), at(s.seconds(words[1])))
+		s.now = s.parseSeconds(words[2])
+		s.Fence(at(s.now), at(s.parseSeconds(words[1])))
 	case "doubt":
 		s.Doubt(now, words[1], idOf(words[1]))
 	case "answer":
 		s.Answered(now, words[1], idOf(words[1]), words[2] == "alive")
 	case "learn":
-		e := serving(words[1])
+		e := newServingEntry(words[1])
 		seq, _ := strconv.Atoi(words[2])
-		e.Seq, e.From, e.Until = uint32(seq), s.date(words[3]), s.date(words[4])
+		e.Seq, e.From, e.Until = uint32(seq), s.parseTime(words[3]), s.parseTime(words[4])
 		s.Learn(now, e)
 	case "wait":
-		return s.wait(s.seconds(words[1]))
+		return s.wait(s.parseSeconds(words[1]))
 	case "view":
-		return fmt.Sprintf("%s; %s\n", s.Stage(), s.members())
+		return fmt.Sprintf("%s; %s\n", s.Stage(), s.formatMembers())
 	default:
 		s.t.Fatalf("unknown command %q", words[0])
 	}
-	return s.said()
+	return s.formatActions()
 }
 
 // wait lets time pass.
-func (s *scene) wait(until float64) (text string) {
+func (s *scriptRunner) wait(until float64) (text string) {
 	for s.now < until {
 		s.now += 0.25
-		s.pulse(at(s.now), s.heard...)
-		s.ack(at(s.now), s.acked...)
+		s.receivePulses(at(s.now), s.pulsing...)
+		s.receiveAcks(at(s.now), s.acking...)
 		s.Tick(at(s.now))
-		text += s.said()
+		text += s.formatActions()
 	}
 	return text
 }
 
-// said returns what the roster wants done since it was last asked.
-func (s *scene) said() string {
-	if did := s.did(); did != "" {
-		return fmt.Sprintf("%g: %s\n", s.now, did)
+// formatActions returns what the roster wants done since it was last asked.
+func (s *scriptRunner) formatActions() string {
+	if actions := s.drainActions(); actions != "" {
+		return fmt.Sprintf("%g: %s\n", s.now, actions)
 	}
 	return ""
 }
 
-func (s *scene) seconds(word string) float64 {
+func (s *scriptRunner) parseSeconds(word string) float64 {
 	f, err := strconv.ParseFloat(word, 64)
 	if err != nil {
 		s.t.Fatal(err)
@@ -106,9 +106,9 @@ func (s *scene) seconds(word string) float64 {
 	return f
 }
 
-func (s *scene) date(word string) time.Time {
+func (s *scriptRunner) parseTime(word string) time.Time {
 	if strings.Trim(word, "-") == "" {
 		return time.Time{}
 	}
-	return at(s.seconds(word))
+	return at(s.parseSeconds(word))
 }

@@ -65,25 +65,25 @@ func (r *Roster) Watches(entries []Entry) bool {
 
 // updateWatched chooses the watched peers again if the membership has changed.
 func (r *Roster) updateWatched(now time.Time) {
-	if r.chosen.hold(r.changes, now) {
+	if r.selection.isValid(r.changes, now) {
 		return
 	}
-	peers, wideUntil := r.alive(now), r.findWideWatchEnd(now)
+	peers, wideUntil := r.listAlive(now), r.findWideWatchEnd(now)
 	if r.successors = nil; len(peers) > maxSmallPeers {
 		r.successors = r.orderByHash(peers)[:hashSuccessors]
 	}
-	r.chosen, r.watched = dates{changes: r.changes, next: wideUntil}, nil
+	r.selection, r.watched = validity{changes: r.changes, until: wideUntil}, nil
 	selected := r.selectWatched(peers, !wideUntil.IsZero())
 	for _, l := range peers {
-		r.chosen.next = sooner(r.chosen.next, l.Until)
+		r.selection.until = minNonZeroTime(r.selection.until, l.Until)
 	}
-	for _, l := range r.lives {
+	for _, l := range r.peers {
 		if !selected[l] {
-			l.watched = time.Time{}
+			l.watchedSince = time.Time{}
 			continue
 		}
-		if l.watched.IsZero() {
-			l.watched, l.isProbed = now, true
+		if l.watchedSince.IsZero() {
+			l.watchedSince, l.isProbed = now, true
 		}
 		l.isProbed = l.isProbed && !wideUntil.IsZero()
 		r.watched = append(r.watched, l)
@@ -91,7 +91,7 @@ func (r *Roster) updateWatched(now time.Time) {
 }
 
 // selectWatched returns the set of peers to watch. A wide watch covers a third of the cluster.
-func (r *Roster) selectWatched(peers []*life, isWide bool) map[*life]bool {
+func (r *Roster) selectWatched(peers []*peerState, isWide bool) map[*peerState]bool {
 	count, nextName := hashSuccessors, ""
 	if isWide {
 		count += len(peers) / 3
@@ -99,7 +99,7 @@ func (r *Roster) selectWatched(peers []*life, isWide bool) map[*life]bool {
 	if byName := r.orderByName(peers); len(byName) > 0 {
 		nextName = byName[0].Name
 	}
-	selected := map[*life]bool{}
+	selected := map[*peerState]bool{}
 	for i, l := range r.orderByHash(peers) {
 		if len(peers) <= maxSmallPeers || i < count || l.Name == nextName || l.Name == r.cfg.Name {
 			selected[l] = true
@@ -120,8 +120,8 @@ func (r *Roster) findWideWatchEnd(now time.Time) (end time.Time) {
 	if end := r.silencedAt.Add(wideWatchDuration); now.Before(end) {
 		return end
 	}
-	recent := r.orderByHash(slices.DeleteFunc(slices.Clone(r.lives), func(l *life) bool {
-		return l.departed(now) && now.Sub(l.diedAt) >= wideWatchDuration
+	recent := r.orderByHash(slices.DeleteFunc(slices.Clone(r.peers), func(l *peerState) bool {
+		return l.hasDeparted(now) && now.Sub(l.diedAt) >= wideWatchDuration
 	}))
 	if len(recent) < hashSuccessors {
 		return time.Time{}
@@ -130,7 +130,7 @@ func (r *Roster) findWideWatchEnd(now time.Time) (end time.Time) {
 		if !l.Down {
 			return time.Time{}
 		}
-		end = sooner(end, l.diedAt.Add(wideWatchDuration))
+		end = minNonZeroTime(end, l.diedAt.Add(wideWatchDuration))
 	}
 	return end
 }
@@ -138,9 +138,9 @@ func (r *Roster) findWideWatchEnd(now time.Time) (end time.Time) {
 // detectSilence starts a wide watch if all successors by hash are silent. Waiting for their deaths
 // would double the time until those of the nodes after them are known.
 func (r *Roster) detectSilence(now time.Time) {
-	isAudible := func(l *life) bool { return now.Sub(later(l.heard, l.watched)) <= wideWatchSilence }
-	if len(r.successors) > 0 && now.Sub(r.silencedAt) >= wideWatchDuration && !slices.ContainsFunc(r.successors, isAudible) {
-		r.silencedAt, r.chosen = now, dates{changes: -1}
+	isResponsive := func(l *peerState) bool { return now.Sub(maxTime(l.seenAt, l.watchedSince)) <= wideWatchSilence }
+	if len(r.successors) > 0 && now.Sub(r.silencedAt) >= wideWatchDuration && !slices.ContainsFunc(r.successors, isResponsive) {
+		r.silencedAt, r.selection = now, validity{changes: -1}
 		r.updateWatched(now)
 	}
 }
@@ -148,31 +148,31 @@ func (r *Roster) detectSilence(now time.Time) {
 // isSilent reports whether a watched peer has been silent for too long. A peer that a wide watch has
 // added and never heard is judged sooner, but only once another one has responded, because this
 // node may be the one that is cut off.
-func (r *Roster) isSilent(now time.Time, l *life) bool {
-	if !l.isProbed || l.heard.After(l.watched) {
-		return now.Sub(later(l.heard, l.watched)) > r.cfg.Silence
+func (r *Roster) isSilent(now time.Time, l *peerState) bool {
+	if !l.isProbed || l.seenAt.After(l.watchedSince) {
+		return now.Sub(maxTime(l.seenAt, l.watchedSince)) > r.cfg.Silence
 	}
-	return now.Sub(l.watched) > wideWatchSilence && slices.ContainsFunc(r.watched, func(o *life) bool { return o.heard.After(l.watched) })
+	return now.Sub(l.watchedSince) > wideWatchSilence && slices.ContainsFunc(r.watched, func(o *peerState) bool { return o.seenAt.After(l.watchedSince) })
 }
 
 // listWatchers returns the peers that watch this node if they run this build or a released one,
 // sorted by name. It leaves wide watches out.
-func (r *Roster) listWatchers(now time.Time) []*life {
-	peers := r.alive(now)
+func (r *Roster) listWatchers(now time.Time) []*peerState {
+	peers := r.listAlive(now)
 	if len(peers) <= legacyMaxPeers {
 		return peers
 	}
 	byHash := r.orderByHash(peers)[len(peers)-hashSuccessors:]
 	byName := r.orderByName(peers)[len(peers)-legacySuccessors:]
 	// The processes with this node's name watch it too.
-	watchers := slices.Concat(byHash, byName, r.named(r.cfg.Name))
-	return slices.DeleteFunc(peers, func(l *life) bool { return !slices.Contains(watchers, l) })
+	watchers := slices.Concat(byHash, byName, r.listNamed(r.cfg.Name))
+	return slices.DeleteFunc(peers, func(l *peerState) bool { return !slices.Contains(watchers, l) })
 }
 
 // orderByHash returns a copy of peers in the cyclic order of hashes that starts after this node.
-func (r *Roster) orderByHash(peers []*life) []*life {
+func (r *Roster) orderByHash(peers []*peerState) []*peerState {
 	list, first := slices.Clone(peers), hashName(r.cfg.Name)+1
-	slices.SortFunc(list, func(a, b *life) int {
+	slices.SortFunc(list, func(a, b *peerState) int {
 		if a.hash != b.hash {
 			return cmp.Compare(a.hash-first, b.hash-first) // the subtraction wraps around
 		}
@@ -183,7 +183,7 @@ func (r *Roster) orderByHash(peers []*life) []*life {
 
 // orderByName returns a copy of peers, which are sorted by name, in the cyclic order that starts
 // after this node.
-func (r *Roster) orderByName(peers []*life) []*life {
-	first := max(slices.IndexFunc(peers, func(l *life) bool { return l.Name > r.cfg.Name }), 0)
+func (r *Roster) orderByName(peers []*peerState) []*peerState {
+	first := max(slices.IndexFunc(peers, func(l *peerState) bool { return l.Name > r.cfg.Name }), 0)
 	return slices.Concat(peers[first:], peers[:first])
 }

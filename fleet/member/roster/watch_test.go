@@ -21,7 +21,7 @@ func newMemberOf(name string, names []string) *Roster {
 	r := New(Config{Name: name, Addr: name + ":1", Instance: idOf(name)})
 	for _, p := range names {
 		if p != name {
-			r.Learn(at(0), serving(p))
+			r.Learn(at(0), newServingEntry(p))
 		}
 	}
 	r.Tick(at(0))
@@ -81,7 +81,7 @@ func TestMixedClusterWatchesEveryNodeAndHeartbeatsReachAllWatchers(t *testing.T)
 			for i, peer := range names {
 				byOld, byNew := isWatchedByReleasedBuild(i, j, n), slices.Contains(watched[peer], name)
 				isCovered = isCovered || byOld && byNew
-				if got := slices.Contains(recipients, r.life(peer, idOf(peer))); got != (byOld || byNew) {
+				if got := slices.Contains(recipients, r.findPeer(peer, idOf(peer))); got != (byOld || byNew) {
 					t.Errorf("%d nodes: heartbeat from %s to %s: %t", n, name, peer, got)
 				}
 			}
@@ -94,7 +94,7 @@ func TestMixedClusterWatchesEveryNodeAndHeartbeatsReachAllWatchers(t *testing.T)
 
 func TestLargeClusterWatchesANamesake(t *testing.T) {
 	r := newMemberOf("n000", makeNames(50))
-	namesake := serving("n000")
+	namesake := newServingEntry("n000")
 	namesake.Addr, namesake.Instance = "elsewhere:1", namesake.Instance+1
 	r.Learn(at(0), namesake)
 	r.Tick(at(0.25))
@@ -108,13 +108,13 @@ func TestWatchWidensForAWhileAfterAllSuccessorsDied(t *testing.T) {
 		t.Helper()
 		names := makeNames(100)
 		r := newMemberOf("n000", names)
-		for _, l := range r.orderByHash(r.lives)[:deaths] {
+		for _, l := range r.orderByHash(r.peers)[:deaths] {
 			r.markDown(at(1), l)
 		}
 		if isIsolated {
 			r.contact.isolatedAt = at(1)
 		}
-		pulse := func(now time.Time) { r.pulse(now, names...) }
+		pulse := func(now time.Time) { r.receivePulses(now, names...) }
 		r.run(1, 10, pulse)
 		if got := len(r.Watched()); got > 33 != wantWide {
 			t.Errorf("%d deaths, isolated %t: %d are watched", deaths, isIsolated, got)
@@ -131,7 +131,7 @@ func TestWatchWidensForAWhileAfterAllSuccessorsDied(t *testing.T) {
 
 // findUnwatched returns the name of a peer that r does not watch.
 func (r *Roster) findUnwatched() string {
-	return r.lives[slices.IndexFunc(r.lives, func(l *life) bool { return l.watched.IsZero() })].Name
+	return r.peers[slices.IndexFunc(r.peers, func(l *peerState) bool { return l.watchedSince.IsZero() })].Name
 }
 
 // countActions returns the number of pending actions of one kind for each peer.
@@ -149,7 +149,7 @@ func TestSuspicionOfAnUnwatchedPeerEndsWhenAWitnessReachesIt(t *testing.T) {
 	r := newMemberOf("n000", makeNames(30))
 	suspect := r.findUnwatched()
 	r.GivenUp(at(0.1), suspect, idOf(suspect))
-	if asked := r.countActions(Ask); len(asked) != maxAsked {
+	if asked := r.countActions(Ask); len(asked) != maxWitnesses {
 		t.Errorf("asked %v at first", asked)
 	}
 	r.Answered(at(0.2), suspect, idOf(suspect), true)
