@@ -2,49 +2,49 @@ package roster
 
 import "time"
 
-// An Action is something that the roster wants done. The shell does it and
-// reports the outcome with another call.
+// An Action is a task for the caller of the roster, which performs it and reports the outcome with
+// another call.
 type Action struct {
 	Do   ActionKind
-	Peer string // whom to tell or to ask: a node's name
+	Peer string // the name of the recipient
 	Addr string // of Peer, host:port
 
-	Entries  []Entry  // for Tell: what to tell
+	Entries  []Entry  // for Send: the entries to send
 	Suspect  string   // for Ask: the node that may be dead
-	Instance Instance // for Ask: the life of Suspect
+	Instance Instance // for Ask: the incarnation of Suspect
 }
 
 // An ActionKind is a kind of Action.
 type ActionKind uint8
 
-// Deeds.
+// Kinds of actions.
 const (
 	Announce    ActionKind = iota // put Self into the gossip metadata
-	Send                          // deliver Entries to Peer; report Acked, and Learn what it answers
-	Ask                           // ask Peer whether it can reach Suspect; report Answered
-	Sync                          // exchange all entries with Peer; report Learn
-	Participate                   // From has come: tell others' software that this node takes part
-	Withdraw                      // this node takes no part for now: tell others' software
-	Terminate                     // Until was announced and has come: tell others' software
+	Send                          // send Entries to Peer; call Acked, and Learn with the response
+	Ask                           // request that Peer probes Suspect; call Answered
+	Sync                          // exchange all entries with Peer; call Learn
+	Participate                   // From has been reached: notify foreign nodes that this node participates
+	Withdraw                      // this node has stopped participating for now: notify foreign nodes
+	Terminate                     // Until has been reached: notify foreign nodes
 	Depart                        // the last slot was served: finish and leave
-	Note                          // never wanted by the roster: the kind of a Letter between components
-	Has                           // nor this: asks whether a component on another node can do its share
+	Note                          // only in a Letter: a message between components
+	Has                           // only in a Letter: checks whether a component on another node can do its share
 )
 
-// String returns the deed in one word.
+// String returns the name of the kind.
 func (d ActionKind) String() string {
 	return [...]string{"announce", "tell", "ask", "sync", "participate", "withdraw", "terminate", "depart", "note", "has"}[d]
 }
 
-// A Death is one that became known here.
+// A Death describes an incarnation that was found dead.
 type Death struct {
 	Name     string
 	Instance Instance
 	Proof    time.Time // latest proof of life, by the dead node's clock
-	Known    time.Time // since when View is without it, by our clock
+	Known    time.Time // when it was removed from the View, by the local clock
 }
 
-// Take returns the actions that became due and forgets them.
+// Take removes and returns the pending actions.
 func (r *Roster) Take() []Action {
 	list := r.actions
 	r.actions = nil

@@ -7,10 +7,11 @@ import (
 	"time"
 )
 
-// A node that cannot do its work steps aside: its window ends at an announced time, and its life
-// continues. The entry has the window as a former one, which older builds follow as well.
+// A node that cannot do its work steps aside: its window ends at an announced time, and its
+// incarnation continues. The entry has the window as a former one, which older builds follow as
+// well.
 //
-//	Serving ── StepAside ──► SteppingAside ── date ──► Aside ── Return ──► Joining ──► Serving
+//	Serving ── StepAside ──► SteppingAside ── time ──► Aside ── Return ──► Joining ──► Serving
 //	   ▲                           │
 //	   └──────── cancelled ────────┘
 //
@@ -73,8 +74,8 @@ func (r *Roster) StepAside(now time.Time, fault Fault) error {
 	return nil
 }
 
-// Return makes a node that stands aside join again. It cancels a step whose date is far enough
-// ahead for all peers to learn of that.
+// Return makes a node that stands aside join again. It cancels a pending step if enough time
+// remains to notify all peers.
 func (r *Roster) Return(now time.Time) {
 	switch {
 	case r.stage == SteppingAside && r.self.AsideAt().Sub(now) >= r.cfg.Lead*2/5:
@@ -116,8 +117,9 @@ func (r *Roster) returnIfNeeded(now time.Time) {
 	}
 }
 
-// checkRoomAside returns why this node may not stand aside from date on, in a cluster of that many
-// nodes. A peer with a later date counts as serving, because that peer has to yield.
+// checkRoomAside returns an error if this node may not stand aside from the effective time on, in a
+// cluster of that many nodes. A peer that steps aside later counts as serving, because that peer
+// has to yield.
 func (r *Roster) checkRoomAside(now, effective time.Time, nodes int) error {
 	aside, staying := 1, 0
 	for _, l := range r.peers {
@@ -154,7 +156,7 @@ func (r *Roster) countNodes(peers []*peerState) int {
 	return count
 }
 
-// limitReturn returns from, or the earlier date at which a leaving peer would break the quorum.
+// limitReturn returns from, or the earlier time at which a leaving peer would break the quorum.
 func (r *Roster) limitReturn(now, from time.Time) time.Time {
 	view := r.View()
 	dates := view.Dates(now, from)

@@ -87,7 +87,7 @@ func TestLaterOfTwoStepsAsideIsCancelled(t *testing.T) {
 		r.Learn(at(0.2), newAsideEntry("a", effective))
 		r.runWithPeers(0.25, 6, "a", "b")
 		if got := r.formatMembers(); !strings.HasSuffix(got, want) {
-			t.Errorf("with a peer's date %g the members are %q", effective, got)
+			t.Errorf("with a peer stepping aside at %g the members are %q", effective, got)
 		}
 	}
 }
@@ -171,7 +171,7 @@ func TestFaultSurvivesARelayByAnOlderBuild(t *testing.T) {
 	}
 }
 
-// receiveOwnDeath tells the node that it was found dead.
+// receiveOwnDeath delivers a report that this node was found dead.
 func (r *Roster) receiveOwnDeath(now time.Time) {
 	e := r.Self()
 	e.Down, e.DownAt = true, now

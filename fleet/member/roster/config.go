@@ -2,8 +2,8 @@ package roster
 
 import "time"
 
-// SetConfig says that another configuration runs, with that hash. Peers are
-// told as of a change of dates; the dates stay.
+// SetConfig sets the hash of the running configuration and announces it. From and Until do not
+// change.
 func (r *Roster) SetConfig(now time.Time, hash uint64) {
 	if r.self.Config == hash {
 		return
@@ -12,12 +12,12 @@ func (r *Roster) SetConfig(now time.Time, hash uint64) {
 	r.announceChange(now)
 }
 
-// announceChange tells peers of a change that leaves the window as it is.
+// announceChange announces a change that does not affect the window.
 func (r *Roster) announceChange(now time.Time) {
 	switch r.stage {
 	case Left:
 	case Displaced:
-		r.self.Seq++ // the gossip knows nodes by their names, and this one is another's
+		r.self.Seq++ // not gossiped: the gossip identifies nodes by name, and another process has this name
 		r.resendUnacked(now)
 	default:
 		r.announce(now)

@@ -24,7 +24,7 @@ type Contact struct {
 
 // A contactLog has the latest events that decide a Contact. A zero time means never.
 type contactLog struct {
-	isolatedAt    time.Time    // a death was believed without a peer to confirm it
+	isolatedAt    time.Time    // a peer was marked down without a witness
 	accusedAt     time.Time    // this node learned that it had been found dead
 	requestAt     time.Time    // a request of a peer arrived
 	interruptions [2]time.Time // ends of pauses and isolations, the latest first
@@ -35,8 +35,8 @@ func (c *contactLog) recordInterruption(now time.Time) {
 	c.interruptions = [2]time.Time{now, c.interruptions[0]}
 }
 
-// recordPause notes the end of a pause. Pauses before the first slot count as one: they have cost
-// nothing, and are common while many nodes start together.
+// recordPause records the end of a pause. Pauses before the first slot count as one: they lose no
+// scrapes, and are common while many nodes start together.
 func (c *contactLog) recordPause(now time.Time) {
 	if c.hasServed {
 		c.recordInterruption(now)
@@ -45,7 +45,7 @@ func (c *contactLog) recordPause(now time.Time) {
 	}
 }
 
-// recordRevival notes that a peer which was found dead is alive. A preceding isolation was thus an
+// recordRevival records that a peer which was found dead is alive. A preceding isolation was thus an
 // interruption, and not a crash of the peers.
 func (c *contactLog) recordRevival(now time.Time) {
 	if c.isolatedAt.After(c.interruptions[0]) && now.Sub(c.isolatedAt) < flapWindow {
@@ -53,7 +53,7 @@ func (c *contactLog) recordRevival(now time.Time) {
 	}
 }
 
-// recordAccusation notes that this node was found dead.
+// recordAccusation records that this node was found dead.
 func (c *contactLog) recordAccusation(now time.Time) {
 	if !c.awaitsRequest() {
 		c.accusedAt = now
@@ -75,7 +75,7 @@ func (c *contactLog) summarize(now time.Time) Contact {
 // Contact returns the quality of this node's connection to the cluster.
 func (r *Roster) Contact(now time.Time) Contact { return r.contact.summarize(now) }
 
-// RecordRequest notes that a peer has connected to this node.
+// RecordRequest records that a peer has connected to this node.
 func (r *Roster) RecordRequest(now time.Time) { r.contact.requestAt = now }
 
 // sendHeartbeats replaces the lifelines that peers cannot open to this node. Each message is a

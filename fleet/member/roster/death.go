@@ -10,12 +10,12 @@ import (
 const reportInterval = 200 * time.Millisecond
 
 // storeLag is how long the samples of a scrape may be in memory only. The service of a dead node
-// ends that much before its last proof of life, so that its heirs repeat these scrapes. Pulses and
-// slots follow the same clock, so a pulse is usually sent while scrapes are running.
+// ends that much before its last proof of life, so that the new owners repeat these scrapes. Pulses
+// and slots follow the same clock, so a pulse is usually sent while scrapes are running.
 const storeLag = 250 * time.Millisecond
 
 // markDown records a death and reports it: at once in a small cluster, otherwise with the next
-// batch. The dead node receives the report too, so that it can object if it is alive.
+// batch. The dead node receives the report too, so that it can refute it if it is alive.
 func (r *Roster) markDown(now time.Time, l *peerState) {
 	peers := r.listAlive(now)
 	l.Down, l.DownAt = true, truncateMillis(l.lastClock.Add(-storeLag))

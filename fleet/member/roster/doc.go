@@ -1,52 +1,48 @@
-// Package roster decides who is in the cluster and when: the pure core of
-// membership. It is told what happened (a peer spoke, fell silent, announced a
-// date; time passed; this node can serve, or wants to leave) and answers with
-// what to do (tell peers, ask them, announce) and with the owner.View that
-// follows. It is deterministic, reads no clock and does no I/O, so a
-// thousand histories of it can be played in a second.
+// Package roster decides which nodes are in the cluster at which time. It is the pure core of
+// membership. Its inputs are events: a peer sent a message or fell silent, time passed, this node
+// became ready or is stopping. Its outputs are actions for the caller to perform, and the resulting
+// owner.View. It is deterministic, reads no clock and does no I/O, so a thousand histories can be
+// simulated in a second.
 //
-// Each life of a node, that is each start of its process, is an Entry:
+// Each incarnation of a node, that is each run of its process, has an Entry:
 //
 //	announced ──► From ──serves──► Until ──► departed, kept a minute
 //	    │                  │
 //	    ├──────────────────┴──► down: found dead at DownAt
 //	    └── fenced, or moved ─► former window; announced anew
 //
-// Entries are merged like this: the higher Seq wins; at the same Seq an entry
-// that says down wins. Only the node itself raises its Seq, so a node that was
-// wrongly found dead corrects that by announcing itself again. The merge is
-// commutative, associative and idempotent: nodes that exchange their entries
-// in any order end up with the same ones. A life that is over is remembered for
-// a day outside the View: whoever slept and takes it for alive hears of its end.
+// When entries are merged, the higher Seq wins, and at the same Seq the entry that is marked down.
+// Only the node itself raises its Seq, so a node refutes a false death by announcing itself again.
+// The merge is commutative, associative and idempotent: nodes that exchange their entries in any
+// order converge. An incarnation that has ended leaves a tombstone for a day, so that a node which
+// was suspended meanwhile cannot revive it.
 //
-// Planned changes are dated ahead. A node that is ready to serve announces
-// From, one that is asked to stop announces Until, both a Lead from now when
-// others take part; everybody switches at that instant. The change is
-// delivered to every peer until it acknowledges, and the date is moved once by
-// a lead if somebody alive is still missing shortly before it. If all serving
-// nodes are leaving, a joining node starts when the last of them stops.
+// Planned changes have an effective time in the future, at which all nodes switch. A node that is
+// ready announces From, and a node that is stopping announces Until. Both are Config.Lead ahead if
+// other nodes participate. The change is sent to each peer until the peer acknowledges it. If a
+// live peer has not done so shortly before the effective time, the change is postponed once by a
+// lead. If all serving nodes are leaving, a joining node starts when the last of them stops.
 //
-// A node that was stopped is fenced: it withdraws at once, says until when it
-// had served, and joins anew. Its entry keeps that window, and also one that it
-// announced and moved before it began, which is empty. So nobody has to guess
-// whether a slot that has passed was served.
+// A node that was paused is fenced: it withdraws at once, announces until when it served, and joins
+// again. Its entry keeps that window, and an empty window for a postponed join. So every node can
+// determine whether a past slot was served.
 //
-// A node that cannot do its work steps aside at a date, and stays a member: see StepAside.
-// A node that no peer can connect to sends heartbeats in place of the lifelines.
+// A node that cannot do its work steps aside at an announced time, and stays a member: see
+// StepAside. A node that no peer can connect to sends heartbeats in place of the lifelines.
 //
-// A node may have more tokens than those of its name: see Loans. They have dates,
-// too, and a change of them is delivered like any other.
+// A node may hold tokens in addition to the ones derived from its name: see Loans. Changes of loans
+// have effective times and are delivered like other changes.
 //
 // In a cluster of up to 16 nodes, each node keeps a lifeline to every peer. In a larger
 // one it keeps 13 at most, to peers that are chosen by a hash of their names.
 //
-// A crash has no date: the dead node's keys have one heir each, who starts as
-// soon as it knows. A death is believed when the node's lifeline broke and
-// redialling was refused, or the gossip gave the node up, and one other peer,
-// where there is one, cannot reach it either.
+// A crash is not announced. Each key of the dead node has one new owner, which starts as soon as it
+// learns of the death. A node becomes suspect when its lifeline is silent, when its lifeline breaks
+// and redialling is refused, or when the gossip declares it dead. It is marked down once another
+// peer, if there is one, cannot reach it either.
 //
-// Invariant: what View answers for a past instant changes only for the keys of
-// a life that was found dead, or when parts of the cluster meet that did not
-// know each other.
+// Invariant: the owner of a past slot changes only for the keys of an incarnation that was found
+// dead, or when partitions of the cluster merge.
+//
 // Invariant: a Roster is used by one goroutine at a time.
 package roster

@@ -7,14 +7,13 @@ import (
 )
 
 const (
-	probeInterval = time.Second            // between two rounds of questions about a doubted life
-	probeTimeout  = 600 * time.Millisecond // how long an answer may take
-	maxWitnesses  = 3                      // peers that are asked in one round
-	lateTick      = 750 * time.Millisecond // a Tick this late says that it is we who are slow
+	probeInterval = time.Second            // between two rounds of indirect probes of a suspect
+	probeTimeout  = 600 * time.Millisecond // for the response of a witness
+	maxWitnesses  = 3                      // peers that probe a suspect in one round
+	lateTick      = 750 * time.Millisecond // a longer interval between Ticks means that this node is slow
 )
 
-// Heard says that a life gave a proof of itself: it answered a ping or sent
-// something.
+// Heard records a proof of life: the incarnation has responded to a ping or sent a message.
 func (r *Roster) Heard(now time.Time, name string, instance Instance) {
 	if l := r.findPeer(name, instance); l != nil {
 		r.markSeen(l, now)
@@ -25,8 +24,8 @@ func (r *Roster) markSeen(l *peerState, now time.Time) {
 	l.seenAt, l.suspicion = now, suspicion{}
 }
 
-// suspectSilentPeers doubts watched lives that have been silent for too long. If our own
-// ticks are late it is us who did not listen, and they get another chance.
+// suspectSilentPeers suspects watched peers that have been silent for too long. After a late tick
+// the cause is local, so their timeouts restart instead.
 func (r *Roster) suspectSilentPeers(now time.Time) {
 	isLate := !r.tickedAt.IsZero() && now.Sub(r.tickedAt) > lateTick
 	if r.tickedAt = now; isLate {
@@ -44,9 +43,8 @@ func (r *Roster) suspectSilentPeers(now time.Time) {
 	r.detectSilence(now)
 }
 
-// Doubt says that a life seems dead: its lifeline broke and was refused. It is
-// believed when another peer cannot reach it either, or when there is no other
-// peer.
+// Doubt marks an incarnation as suspect, because its lifeline broke and redialling was refused. It
+// is marked down when another peer cannot reach it either, or if there is no other peer.
 func (r *Roster) Doubt(now time.Time, name string, instance Instance) {
 	l := r.findPeer(name, instance)
 	if l == nil || l.hasDeparted(now) || !l.suspicion.since.IsZero() {
@@ -56,16 +54,16 @@ func (r *Roster) Doubt(now time.Time, name string, instance Instance) {
 	r.checkSuspect(now, l)
 }
 
-// GivenUp says that the gossip holds a life for dead. That counts as a doubt
-// unless our own lifeline knows better.
+// GivenUp records that the gossip has declared an incarnation dead. The incarnation becomes suspect
+// unless the lifeline to it is intact.
 func (r *Roster) GivenUp(now time.Time, name string, instance Instance) {
 	if l := r.findPeer(name, instance); l != nil && !r.hasIntactLifeline(l, now) {
 		r.Doubt(now, name, instance)
 	}
 }
 
-// Answered says what a peer found when it tried to reach a doubted life. While
-// any peer vouches for it, it is alive.
+// Answered records the result of a witness's probe. A suspect counts as alive while any witness
+// reaches it.
 func (r *Roster) Answered(now time.Time, name string, instance Instance, reachable bool) {
 	l := r.findPeer(name, instance)
 	if l == nil || l.Down || l.suspicion.since.IsZero() {
@@ -82,8 +80,7 @@ func (r *Roster) Answered(now time.Time, name string, instance Instance, reachab
 	r.checkSuspect(now, l)
 }
 
-// checkSuspects asks again about lives that are still doubted, and believes
-// what nobody speaks against.
+// checkSuspects calls checkSuspect for each suspect.
 func (r *Roster) checkSuspects(now time.Time) {
 	for _, l := range r.peers {
 		if !l.suspicion.since.IsZero() && !l.hasDeparted(now) {
@@ -92,8 +89,8 @@ func (r *Roster) checkSuspects(now time.Time) {
 	}
 }
 
-// checkSuspect settles the doubt about l, or asks peers. With nobody to ask, the
-// doubt is enough.
+// checkSuspect marks a suspect down or starts another round of probes, if either is due. Without
+// witnesses, the suspicion alone is sufficient.
 func (r *Roster) checkSuspect(now time.Time, l *peerState) {
 	d := &l.suspicion
 	isReached := !d.reachedAt.IsZero() && !d.reachedAt.Before(d.probedAt)
@@ -104,7 +101,7 @@ func (r *Roster) checkSuspect(now time.Time, l *peerState) {
 	case isFailed && r.lacksProof(now, l):
 		return
 	case isFailed && isPartitioned && !d.isRetry:
-		d.isRetry = true // one lost message must not end what has lived on without us: ask again at once
+		d.isRetry = true // witnesses have long reached it, so this may be one lost message: probe again at once
 	case isFailed:
 		r.markDown(now, l)
 		return
@@ -123,20 +120,20 @@ func (r *Roster) checkSuspect(now time.Time, l *peerState) {
 	}
 }
 
-// newPeerGracePeriod is how long after having met a life others are left to date its
-// death, if they can.
+// newPeerGracePeriod is how long this node leaves it to others to declare a newly discovered peer
+// dead.
 const newPeerGracePeriod = 5 * time.Second
 
-// lacksProof reports whether we have no proof of that life of our own, and just
-// met it, so that somebody else can date its death better.
+// lacksProof reports whether a peer was just discovered and has sent this node no pulse, so that
+// another node can determine its time of death more accurately.
 func (r *Roster) lacksProof(now time.Time, l *peerState) bool {
 	return l.lastClock.Equal(l.Instance.Started()) && now.Sub(l.discoveredAt) < newPeerGracePeriod &&
 		slices.ContainsFunc(r.peers, func(o *peerState) bool { return o.Name != l.Name && !o.hasDeparted(now) })
 }
 
-// selectWitnesses returns the peers to ask about l: living peers that are not suspected, the most
-// recently heard first. After a round without a response, only peers that were heard since the
-// suspicion began qualify.
+// selectWitnesses returns the peers that are to probe a suspect: live peers that are not suspected,
+// the most recently seen first. After a round without a response, only peers that were seen since
+// the suspicion began qualify.
 func (r *Roster) selectWitnesses(now time.Time, l *peerState) []*peerState {
 	list := r.listAlive(now)
 	isLarge := len(list) > maxSmallPeers
@@ -146,8 +143,8 @@ func (r *Roster) selectWitnesses(now time.Time, l *peerState) []*peerState {
 	})
 	slices.SortStableFunc(list, func(a, b *peerState) int { return b.seenAt.Compare(a.seenAt) })
 	if isLarge {
-		// An old message says little about a peer, and the watched peers may have failed together.
-		// Each suspect and round therefore gets a different sample of the other peers.
+		// An old message is weak evidence, and the watched peers may have failed together. Each
+		// suspect and round therefore gets a different sample of the other peers.
 		if i := slices.IndexFunc(list, func(w *peerState) bool { return now.Sub(w.seenAt) >= r.cfg.Silence/2 }); i >= 0 && i < maxWitnesses {
 			shufflePeers(list[i:], l.hash+uint64(now.UnixMilli()))
 		}
@@ -160,8 +157,7 @@ func shufflePeers(peers []*peerState, seed uint64) {
 	rand.New(rand.NewPCG(seed, 0)).Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
 }
 
-// Hears reports whether we have just had a proof of that life, so that we can
-// vouch for it.
+// Hears reports whether the lifeline to an incarnation is intact, so that no probe is needed.
 func (r *Roster) Hears(now time.Time, name string, instance Instance) bool {
 	l := r.findPeer(name, instance)
 	return l != nil && !l.Down && r.hasIntactLifeline(l, now)

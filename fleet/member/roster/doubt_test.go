@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// The beginning of a death among peers that were heard at second 10.
+// newWatchingRoster returns a roster that has received pulses from its peers until second 10.
 func newWatchingRoster(peers ...string) *Roster {
 	r := newTestRoster(peers...)
 	r.run(0, 10, func(now time.Time) { r.receivePulses(now, peers...) })
@@ -21,11 +21,11 @@ func TestADeathNeedsAWitness(t *testing.T) {
 		t.Error(got)
 	}
 	r.Answered(at(10.2), "a", idOf("a"), false)
-	r.wantMembers(t, "a -3600, b -3600, c -3600") // the other one may know better
+	r.wantMembers(t, "a -3600, b -3600, c -3600") // the other witness may still reach it
 	r.Answered(at(10.3), "a", idOf("a"), false)
 	r.wantMembers(t, "a -3600..9.75, b -3600, c -3600") // until storeLag before its last pulse, by its own clock
 	if got := r.drainActions(); got != "tell a, tell b, tell c" {
-		t.Errorf("%s: a is told too, it might object", got)
+		t.Errorf("%s: want a report to all peers, including a", got)
 	}
 	if d := r.Deaths(); len(d) != 1 || !d[0].Proof.Equal(at(10)) || !d[0].Known.Equal(at(10.3)) {
 		t.Errorf("%v", d)
@@ -51,8 +51,8 @@ func TestSuspectReachedByAWitnessStaysAlive(t *testing.T) {
 	r.wantMembers(t, "a -3600, b -3600, c -3600")
 }
 
-// Two nodes cannot talk to each other, and the one between them vouches for both. One
-// denial after that may come of a lost message; two do not.
+// Two nodes cannot connect to each other, and a third reaches both. One failed probe may then be
+// due to a lost message, but two are not.
 func TestOneFailedProbeAfterManySuccessesIsRetried(t *testing.T) {
 	r := newWatchingRoster("a", "b")
 	r.Doubt(at(10.1), "a", idOf("a"))
@@ -89,7 +89,7 @@ func TestSilentPeerBecomesSuspect(t *testing.T) {
 	}
 }
 
-// Who was starved itself does not take others for dead.
+// A starved node does not declare its peers dead.
 func TestLateTickRestartsSilenceTimeouts(t *testing.T) {
 	r := newWatchingRoster("a", "b")
 	r.Tick(at(15))
@@ -105,7 +105,7 @@ func TestIntactLifelineOverridesDeathReport(t *testing.T) {
 	dead.Down, dead.DownAt = true, at(9)
 	r.Learn(at(10), dead)
 	r.wantMembers(t, "a -3600, b -3600")
-	if got := r.drainActions(); got != "tell a" { // it objects, or is silent
+	if got := r.drainActions(); got != "tell a" { // so that a can refute the report
 		t.Error(got)
 	}
 	r.Learn(at(11.5), dead)
@@ -130,5 +130,5 @@ func TestFalseDeathIsRefuted(t *testing.T) {
 	other := newTestRoster("x")
 	other.Learn(at(7), report)
 	other.Learn(at(7), r.Self())
-	other.wantMembers(t, "x -3600") // both are called me here: not its own business
+	other.wantMembers(t, "x -3600") // other has the same identity, so it does not store the entry
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// What nodes tell each other is encoded in the protobuf wire format, so that a
-// node skips fields that it does not know and a newer version may add some:
+// Messages between nodes use the protobuf wire format, so that a node skips unknown fields and a
+// newer version may add some:
 //
 //	Entry  = 1 name, 2 addr, 3 instance (fixed64), 4 seq, 5 from, 6 until,
 //	         7 down, 8 down at, 9 version, 10 zone, 11 config (fixed64),
@@ -25,34 +25,33 @@ import (
 //	         5 suspect, 6 suspect's instance (fixed64), 7 reachable,
 //	         8 clock, 9 digest (fixed64), 10 component, 11 note
 //
-// Times are Unix milliseconds as varints. Metadata and pulses travel inside
-// messages that other software reads too; they begin with mark, so that a
-// stranger's bytes are not taken for ours.
+// Times are Unix milliseconds as varints. Metadata and pulses travel inside messages that other
+// software uses too, so they begin with magic.
 var magic = [2]byte{0xD1, 0x76}
 
-// ErrStranger is returned for bytes that are not ours.
+// ErrStranger is returned for data that divvy has not encoded.
 var ErrStranger = errors.New("not written by divvy")
 
-// MaxMetadata is the most that gossip carries as the metadata of a node, bytes.
+// MaxMetadata is the maximum size of a node's gossip metadata, in bytes.
 const MaxMetadata = 512
 
-// Longer texts are cut, to so many bytes.
+// Maximum lengths in bytes. Longer strings are truncated.
 const (
-	MaxName = 200           // of a node, and of an address
-	MaxZone = owner.MaxZone // and of a version
+	MaxName = 200           // of a node name or an address
+	MaxZone = owner.MaxZone // of a zone or a version
 )
 
-// EncodeMetadata returns e as the metadata of its node in the gossip: without
-// name and address, which the gossip carries itself, and of loans only that its
-// build knows them, which it did not have when it began.
+// EncodeMetadata encodes e as gossip metadata. It omits the name and address, which the gossip
+// carries itself. It replaces the loans by the initial empty list, which only shows that the build
+// supports loans.
 func EncodeMetadata(e Entry) []byte {
 	e.Name, e.Addr = "", ""
 	e.Loans = Loans{Seq: min(e.Loans.Seq, 1)}
 	return appendEntry(append([]byte(nil), magic[:]...), e)
 }
 
-// DecodeMetadata returns the entry of the node name at addr. It returns
-// ErrStranger if the node is not one of ours.
+// DecodeMetadata returns the entry of the node name at addr. It returns ErrStranger if the node
+// does not run divvy.
 func DecodeMetadata(b []byte, name, addr string) (Entry, error) {
 	if len(b) < len(magic) || [2]byte(b) != magic {
 		return Entry{}, ErrStranger
@@ -191,7 +190,7 @@ func decodeEntry(b []byte) (Entry, error) {
 	return e, err
 }
 
-// EncodePulse returns p as the payload of an answer to a ping.
+// EncodePulse encodes p for a lifeline or the response to a ping.
 func EncodePulse(p Pulse) []byte {
 	b := appendFixed(append([]byte(nil), magic[:]...), 1, uint64(p.Instance))
 	b = appendTime(b, 2, p.Clock)
@@ -220,31 +219,31 @@ func DecodePulse(b []byte) (Pulse, error) {
 	return p, err
 }
 
-// A Letter is a direct message from one node to another, and its answer.
+// A Letter is a direct request from one node to another, or the response.
 type Letter struct {
-	Kind     ActionKind // Tell, Sync, Ask, Note or Has
+	Kind     ActionKind // Send, Sync, Ask, Note or Has
 	Sender   string
 	Instance Instance // of Sender
 
-	Entries []Entry // Tell and Sync: what the sender knows; answers have it too
+	Entries []Entry // Send and Sync, in both directions
 
-	Suspect         string // Ask: can you reach this node?
+	Suspect         string // Ask: the node to probe
 	SuspectInstance Instance
-	Reachable       bool // the answer to Ask, and yes to Has
+	Reachable       bool // the result of Ask or Has
 
-	Clock  time.Time // of the sender, and
-	Digest uint64    // its digest, as in a Pulse; in answers
+	Clock  time.Time // in responses: the sender's clock, as in a Pulse
+	Digest uint64    // in responses: the sender's digest
 
 	Component string // Note and Has: the ID of a component on either node
-	Note      []byte // and what the one tells the other
+	Note      []byte // Note: the payload
 }
 
-// Pulse returns what the sender says of itself.
+// Pulse returns the pulse that a response carries.
 func (l *Letter) Pulse() Pulse {
 	return Pulse{Instance: l.Instance, Clock: l.Clock, Digest: l.Digest}
 }
 
-// EncodeLetter returns l in bytes.
+// EncodeLetter returns l in the wire format.
 func EncodeLetter(l Letter) []byte {
 	b := appendNumber(nil, 1, uint64(l.Kind))
 	b = appendText(b, 2, l.Sender)
@@ -303,7 +302,7 @@ func DecodeLetter(b []byte) (Letter, error) {
 	return l, errors.Join(err, nestedErr)
 }
 
-// A fieldValue is the value of one field: a number or bytes.
+// A fieldValue is the value of one protobuf field: a number or bytes.
 type fieldValue struct {
 	number uint64
 	bytes  []byte
@@ -312,8 +311,8 @@ type fieldValue struct {
 func (f fieldValue) text() string    { return string(f.bytes[:min(len(f.bytes), MaxName)]) }
 func (f fieldValue) time() time.Time { return time.UnixMilli(int64(f.number)) }
 
-// decodeWindow reads two varints: a time, and a duration in milliseconds. One that
-// says something impossible is left out.
+// decodeWindow reads two varints: a time, and a duration in milliseconds. It returns false if
+// either is invalid.
 func (f fieldValue) decodeWindow() (Window, bool) {
 	from, size := protowire.ConsumeVarint(f.bytes)
 	if size < 0 || from > maxMillis {

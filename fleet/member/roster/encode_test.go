@@ -25,7 +25,7 @@ var someEntry = Entry{
 	}},
 }
 
-// gossiped is what the gossip says of someEntry.
+// gossiped is someEntry as the gossip metadata carries it.
 var gossiped = func() Entry {
 	e := someEntry
 	e.Loans = Loans{Seq: 1}

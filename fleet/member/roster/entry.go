@@ -7,12 +7,12 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// An Instance is one life of a node: a process from its start to its end.
-// Later starts have greater numbers.
+// An Instance identifies an incarnation of a node: a process from its start to its end. Later
+// starts have greater numbers.
 type Instance uint64
 
-// NewInstance returns the instance that started at start. random tells
-// instances of the same millisecond apart.
+// NewInstance returns the instance that started at start. random distinguishes instances of the
+// same millisecond.
 func NewInstance(start time.Time, random uint16) Instance {
 	return Instance(uint64(start.UnixMilli())<<16 | uint64(random))
 }
@@ -20,19 +20,18 @@ func NewInstance(start time.Time, random uint16) Instance {
 // Started returns when the instance started, to the millisecond.
 func (i Instance) Started() time.Time { return time.UnixMilli(int64(i >> 16)) }
 
-// maxFormer is how many former windows an Entry keeps. Each costs its node a
-// lead at least, so they reach back further than any slot that is caught up.
+// maxFormer is the number of former windows that an Entry keeps. Each takes at least a lead, so
+// together they reach back further than any slot that is caught up.
 const maxFormer = 3
 
-// A Window is a stretch of time in which a life served: slots at or after
-// From and before Until. It is empty if they are equal.
+// A Window is a period in which an incarnation served: slots at or after From and before Until. It
+// is empty if they are equal.
 type Window struct{ From, Until time.Time }
 
-// An Entry is what is known of one life of a node. Times are to the
-// millisecond.
+// An Entry is the replicated state of one incarnation. Times have millisecond precision.
 type Entry struct {
 	Name     string
-	Addr     string // host:port where it answers
+	Addr     string // host:port of its listener
 	Instance Instance
 	Seq      uint32    // rises with every announcement of this instance
 	From     time.Time // serves slots at or after From; zero: does not take part yet
@@ -40,9 +39,8 @@ type Entry struct {
 	Down     bool      // found dead
 	DownAt   time.Time // the last proof of life that the reporting node had, less storeLag
 
-	// Former are windows of this life that are over or were called off, the
-	// latest first: it was fenced, or moved its From. So who owned a slot that
-	// has passed has the same answer at every node.
+	// Former holds the windows that have ended or were cancelled, the latest first: the node was
+	// fenced, or moved its From. They let all nodes agree on the owner of a past slot.
 	Former [maxFormer]Window
 
 	// Aside is the reason why the node ends Former[0] and has no From. Older builds pass entries
@@ -58,7 +56,7 @@ type Entry struct {
 	// Older builds pass entries on without the fields below.
 	Features Features
 	Host     owner.Key    // see owner.HostKey
-	Sharing  owner.Period // the latest in which it shares discovery; see owner.Member
+	Sharing  owner.Period // the latest period in which it shares discovery; see owner.Member
 }
 
 // Features are the abilities of a node's build. Older builds pass entries on without them, so an
@@ -68,7 +66,7 @@ type Features uint64
 // The features.
 const (
 	FetchKeys    Features = 1 << iota // it can place targets by owner.Spot.Fetch
-	Places                            // it knows owner.Spot.Place, and says when it shares discovery
+	Places                            // it supports owner.Spot.Place, and announces when it shares discovery
 	ZoneLocality                      // it runs with owner.LocalityZone
 	HostLocality                      // it runs with owner.LocalityHost
 )
@@ -88,8 +86,8 @@ func (f Features) locality() owner.Locality {
 	return owner.LocalityOff
 }
 
-// mergeExtensions gives a what b knows of the same instance in the fields that older builds leave
-// out. It reports whether a has changed.
+// mergeExtensions merges the fields that older builds omit from b, an entry of the same instance.
+// It reports whether the receiver has changed.
 func (a *Entry) mergeExtensions(b *Entry) bool {
 	loans, sharing := latestLoans(a.Loans, b.Loans), latestPeriod(a.Sharing, b.Sharing)
 	isChanged := loans.supersedes(a.Loans) || sharing != a.Sharing || b.Features&^a.Features != 0 || a.Host == 0 && b.Host != 0
@@ -117,12 +115,11 @@ func (a *Entry) endTime() time.Time {
 	return end
 }
 
-// appendWindows appends the entry's windows to list as members. An empty one is
-// among them if it died or left before its From: who hears of that late learns
-// that it has served nothing.
+// appendWindows appends the entry's windows to list as members. If the node died or left before its
+// From, the window is empty, which shows late recipients that it served no slot.
 func (a *Entry) appendWindows(list []owner.Member) []owner.Member {
 	for i, w := range a.Former {
-		if i == 0 && a.Down && a.Aside != NoFault { // the node may have died before the date
+		if i == 0 && a.Down && a.Aside != NoFault { // the node may have died before it stepped aside
 			w.Until = minNonZeroTime(w.Until, maxTime(a.DownAt, w.From))
 		}
 		if !w.From.IsZero() {
@@ -146,25 +143,23 @@ func (a *Entry) toMember(from, until time.Time) owner.Member {
 	}
 }
 
-// closeWindow makes the present window a former one that ended at end, and leaves
-// the entry without one.
+// closeWindow ends the current window at end and moves it to Former.
 func (a *Entry) closeWindow(end time.Time) {
 	copy(a.Former[1:], a.Former[:])
 	a.Former[0] = Window{From: a.From, Until: maxTime(end, a.From)}
 	a.From, a.Until = time.Time{}, time.Time{}
 }
 
-// hasDeparted reports whether the entry's life is over at now.
+// hasDeparted reports whether the incarnation has died or left by now.
 func (a *Entry) hasDeparted(now time.Time) bool {
 	return a.Down || !a.Until.IsZero() && !now.Before(a.Until)
 }
 
-// claimsName reports whether the entry's life holds its name for as long as is
-// known.
+// claimsName reports whether the incarnation is alive and has announced no end.
 func (a *Entry) claimsName() bool { return !a.Down && a.Until.IsZero() }
 
-// hasPriorityOver orders two lives that claim one name at the same time: the one that
-// serves for longer stays, then the one that started first.
+// hasPriorityOver orders two incarnations that claim the same name: the earlier From wins, then the
+// earlier start.
 func (a *Entry) hasPriorityOver(b *Entry) bool {
 	if a.From.IsZero() != b.From.IsZero() {
 		return b.From.IsZero()

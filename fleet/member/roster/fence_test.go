@@ -37,8 +37,7 @@ func TestFenceCompletesALeave(t *testing.T) {
 	r.wantMembers(t, "a -3600, me 5..7.501")
 }
 
-// What a node says when it is fenced, others answer from; so does who hears it
-// only with the next date.
+// Both the withdrawal and the next join carry the window in which the node served.
 func TestPeersAgreeOnTheWindowOfAFencedNode(t *testing.T) {
 	f := func(stage Stage, fence, served float64, want string) {
 		t.Helper()
@@ -85,7 +84,7 @@ func TestAnEntryKeepsItsLatestFormerWindows(t *testing.T) {
 	}
 }
 
-// There is nobody who could have taken over.
+// No other node can have taken over.
 func TestSingleNodeIsNotFenced(t *testing.T) {
 	r := newTestRoster()
 	r.Ready(at(0))

@@ -5,21 +5,20 @@ import (
 	"time"
 )
 
-// How many lives are remembered beyond their time in the View, and for how
-// long: about as long as a machine may sleep.
+// Limits for tombstones. The retention is about as long as a machine may be suspended.
 const (
 	maxTombstones      = 4096
 	tombstoneRetention = 24 * time.Hour
 )
 
-// A tombstone is a life that is over and no longer in the View. A node that slept
-// meanwhile, or was cut off, still holds it for alive: what is over stays over.
+// A tombstone records an incarnation that has ended and was removed from the View. It prevents a
+// node that was suspended or partitioned meanwhile from reviving the incarnation.
 type tombstone struct {
 	Entry
 	createdAt time.Time
 }
 
-// addTombstones remembers lives that View forgets. The oldest graves give way.
+// addTombstones adds tombstones for ended, and drops the oldest ones that exceed the limits.
 func (r *Roster) addTombstones(now time.Time, ended []*peerState) {
 	for _, l := range ended {
 		r.tombstones = append(r.tombstones, tombstone{Entry: l.Entry, createdAt: now})
@@ -32,12 +31,11 @@ func (r *Roster) addTombstones(now time.Time, ended []*peerState) {
 	r.tombstones = slices.Delete(r.tombstones, 0, old)
 }
 
-// applyTombstone returns the newest that is known of a life which View does not have,
-// and of which e was said: that, or how it ended. The latter goes back among
-// the lives for a while, so that who said e hears of it.
+// applyTombstone returns the entry to insert for an incarnation that is not in the View: e, or its
+// tombstone if that is newer. Inserting the tombstone propagates the end to the sender of e.
 //
-// The end that a node announced itself is certain. Others may have found it
-// dead without reason, so that counts only if a later life has its name.
+// An end that the node announced itself is certain. A death may be false, so it counts only if a
+// later incarnation has the name.
 func (r *Roster) applyTombstone(e Entry) Entry {
 	i := slices.IndexFunc(r.tombstones, func(g tombstone) bool { return g.Instance == e.Instance && g.Name == e.Name })
 	if i < 0 {
@@ -53,7 +51,7 @@ func (r *Roster) applyTombstone(e Entry) Entry {
 	return e
 }
 
-// hasSuccessor reports whether a later life has the name of e.
+// hasSuccessor reports whether a later incarnation claims the name of e.
 func (r *Roster) hasSuccessor(e *Entry) bool {
 	follows := func(o *Entry) bool { return o.Name == e.Name && o.Instance > e.Instance && o.claimsName() }
 	return follows(&r.self) || slices.ContainsFunc(r.listNamed(e.Name), func(l *peerState) bool { return follows(&l.Entry) })

@@ -8,8 +8,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// newRosterWithTombstone returns a roster that has forgotten a life of a, which ended as end
-// says. If there is an heir, a later process has the name.
+// newRosterWithTombstone returns a roster in which an incarnation of a was ended by end and has
+// expired. With hasSuccessor, a later process has the name.
 func newRosterWithTombstone(t *testing.T, hasSuccessor bool, end func(*Entry)) *Roster {
 	t.Helper()
 	r := newTestRoster("a", "b")
@@ -23,7 +23,7 @@ func newRosterWithTombstone(t *testing.T, hasSuccessor bool, end func(*Entry)) *
 	}
 	r.run(1.25, 90, func(now time.Time) { r.markSeen(r.findPeer("b", idOf("b")), now) })
 	if r.findPeer("a", idOf("a")) != nil {
-		t.Fatal("it is not forgotten")
+		t.Fatal("the entry has not expired")
 	}
 	return r
 }
@@ -41,7 +41,7 @@ func TestTombstonePreventsRevival(t *testing.T) {
 		ended := newServingEntry("a")
 		end(&ended)
 		if diff := cmp.Diff(ended, r.findPeer("a", idOf("a")).Entry); diff != "" {
-			t.Errorf("who believes that it lives is told:\n%s", diff)
+			t.Errorf("the entry differs from the tombstone:\n%s", diff)
 		}
 	}
 	f(false, markLeft, "a -3600..5, b -3600")
@@ -49,14 +49,13 @@ func TestTombstonePreventsRevival(t *testing.T) {
 	f(true, markDead, "a -3600..0, a 6, b -3600")
 }
 
-// Who was found dead by mistake, and not told, is taken in again.
+// A node that never received the report of its false death is accepted again.
 func TestDeadNodeWithoutSuccessorCanRevive(t *testing.T) {
 	r := newRosterWithTombstone(t, false, markDead)
 	r.Learn(at(90), newServingEntry("a"))
 	r.wantMembers(t, "a -3600, b -3600")
 }
 
-// A life that goes on says so with a higher Seq.
 func TestHigherSeqOverridesTombstone(t *testing.T) {
 	r := newRosterWithTombstone(t, false, markLeft)
 	newer := newServingEntry("a")
@@ -64,11 +63,10 @@ func TestHigherSeqOverridesTombstone(t *testing.T) {
 	r.Learn(at(90), newer)
 	r.wantMembers(t, "a 100, b -3600")
 	if len(r.tombstones) != 0 {
-		t.Error("a living node has a grave")
+		t.Error("a live node has a tombstone")
 	}
 }
 
-// Graves are bounded in number and in time.
 func TestTombstonesAreBoundedInNumberAndAge(t *testing.T) {
 	r := newTestRoster()
 	for i := range maxTombstones + 10 {
@@ -77,14 +75,14 @@ func TestTombstonesAreBoundedInNumberAndAge(t *testing.T) {
 		r.addTombstones(at(float64(i)), []*peerState{{Entry: e}})
 	}
 	if len(r.tombstones) != maxTombstones || r.tombstones[0].Name != "10" {
-		t.Errorf("%d graves, the first is %s's", len(r.tombstones), r.tombstones[0].Name)
+		t.Errorf("%d tombstones, the first is %s's", len(r.tombstones), r.tombstones[0].Name)
 	}
 	r.addTombstones(at(10+tombstoneRetention.Seconds()+0.5), nil)
 	if len(r.tombstones) != maxTombstones-1 {
-		t.Errorf("%d graves after a day", len(r.tombstones))
+		t.Errorf("%d tombstones after a day", len(r.tombstones))
 	}
 	r.addTombstones(at(2*tombstoneRetention.Seconds()), nil)
 	if len(r.tombstones) != 0 {
-		t.Errorf("%d graves after two days", len(r.tombstones))
+		t.Errorf("%d tombstones after two days", len(r.tombstones))
 	}
 }

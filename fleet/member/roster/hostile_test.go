@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Whatever peers tell, a roster holds what it promises: bounds, its own life,
-// and a View in which each slot has one owner.
+// For any input from peers, a roster keeps its size limits, its own entry, and a View in which each
+// slot has one owner.
 func FuzzRosterHearsAnything(f *testing.F) {
 	entry := someEntry
 	f.Add(EncodeLetter(Letter{Kind: Send, Entries: []Entry{entry, {Name: "me", Addr: "x:1", Instance: 3, Seq: 9, From: at(1)}}}), uint16(300))
@@ -40,8 +40,7 @@ func FuzzRosterHearsAnything(f *testing.F) {
 	})
 }
 
-// A node that dies as soon as it starts has many lives; who makes them up cannot
-// make each look at them costly.
+// Many incarnations of one node, from a crash loop or forged, must not make the roster slow.
 func BenchmarkNamesakes(b *testing.B) {
 	for _, names := range []int{1, 100} {
 		b.Run(fmt.Sprintf("names=%d", names), func(b *testing.B) {

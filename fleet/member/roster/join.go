@@ -5,9 +5,8 @@ import (
 	"time"
 )
 
-// Ready says that this node can serve from now on. It announces From: a lead
-// from now, sooner if all serving nodes leave before that, or now if no other
-// node takes part.
+// Ready records that this node can serve. It announces From: a lead from now, sooner if all serving
+// nodes leave before that, or now if no other node participates.
 func (r *Roster) Ready(now time.Time) {
 	if r.readyAt.IsZero() && r.stage != Leaving && r.stage != Left {
 		r.readyAt = now
@@ -15,7 +14,7 @@ func (r *Roster) Ready(now time.Time) {
 	r.tryJoin(now)
 }
 
-// tryJoin announces From unless something stands against it.
+// tryJoin announces From if all conditions for joining are met.
 func (r *Roster) tryJoin(now time.Time) {
 	mayJoin := r.stage == Viewing || r.stage == Fenced || r.stage == Aside && r.isReturning
 	if r.readyAt.IsZero() || !mayJoin || !r.areClocksMeasured(now) || r.isSkewed(now) || r.isOverloaded(now) {
@@ -52,15 +51,16 @@ func (r *Roster) isOverloaded(now time.Time) bool {
 		r.findServiceEnd(now).IsZero()
 }
 
-// areClocksMeasured reports whether every peer's clock is known, or has been waited for.
+// areClocksMeasured reports whether the skew of every peer is known, or the wait for it has timed
+// out.
 func (r *Roster) areClocksMeasured(now time.Time) bool {
 	return now.Sub(r.readyAt) >= r.cfg.Measure || !slices.ContainsFunc(r.listAlive(now), func(l *peerState) bool { return l.measuredAt.IsZero() })
 }
 
-// Leave says that this node is about to stop. It announces Until: a lead from
-// now, or now if nobody else could take over; if its From is still to come,
-// Until is the same, or a lead later if that is too close to be told. A node that
-// steps aside keeps that date. The Depart action tells when.
+// Leave starts a graceful departure. It announces Until: a lead from now, or now if no other node
+// could take over. If From is still ahead, Until equals From, or is a lead later if too little time
+// remains to notify the peers. A node that is stepping aside keeps that effective time. The Depart
+// action marks the end.
 func (r *Roster) Leave(now time.Time) {
 	r.readyAt = time.Time{}
 	r.advanceStage(now)
@@ -92,18 +92,16 @@ func (r *Roster) Leave(now time.Time) {
 	r.advanceStage(now)
 }
 
-// Fence withdraws this node at once: its process was stopped or starved, or
-// its clock is wrong, and others may have taken its targets over. It joins
-// again by itself, unless it was leaving. What it knows of its peers is out of
-// date, so nobody counts as silent, and some of them are asked for news.
+// Fence withdraws this node at once: its process was paused or starved, or its clock is wrong, and
+// peers may have taken over its targets. It joins again automatically, unless it was leaving. Its
+// state is out of date, so it restarts all silence timeouts and synchronises with some peers.
 //
-// Until served it has served its slots, and none after that: so it says in its
-// entry, and whoever takes a slot over knows which was the last that is done.
-// A node that is alone goes on; nobody can have taken over from it.
+// served is the time of the last slot that the node has served. The entry records it, so that the
+// new owners resume after it. A node without peers continues to serve.
 func (r *Roster) Fence(now, served time.Time) {
 	end := truncateMillis(served).Add(time.Millisecond)
 	if end.After(now) {
-		end = truncateMillis(now) // the clock went back; others serve again what it was ahead
+		end = truncateMillis(now) // the clock went back; peers serve the slots after now again
 	}
 	peers := r.listAlive(now)
 	for i, l := range peers {
@@ -138,8 +136,8 @@ func (r *Roster) Fence(now, served time.Time) {
 	r.announce(now)
 }
 
-// announce raises our Seq and makes it known: by gossip, and directly to every
-// living peer.
+// announce increments this node's Seq and distributes its entry: by gossip, and directly to every
+// live peer.
 func (r *Roster) announce(now time.Time) {
 	r.self.Seq++
 	r.changes++
@@ -149,13 +147,13 @@ func (r *Roster) announce(now time.Time) {
 	}
 }
 
-// sendSelf delivers our entry to a peer.
+// sendSelf sends this node's entry to a peer.
 func (r *Roster) sendSelf(l *peerState, now time.Time) {
 	l.sentAt = now
 	r.queueAction(Action{Do: Send, Peer: l.Name, Addr: l.Addr, Entries: []Entry{r.self}})
 }
 
-// Acked says that a life has our entry at seq.
+// Acked records that an incarnation has acknowledged this node's entry at seq.
 func (r *Roster) Acked(now time.Time, name string, instance Instance, seq uint32) {
 	if l := r.findPeer(name, instance); l != nil {
 		r.markSeen(l, now)
@@ -163,7 +161,7 @@ func (r *Roster) Acked(now time.Time, name string, instance Instance, seq uint32
 	}
 }
 
-// Tick does what has become due: call it some four times a second.
+// Tick performs the work that has become due. Call it about four times a second.
 func (r *Roster) Tick(now time.Time) {
 	r.countTransitions(now)
 	r.updateWatched(now)
@@ -191,7 +189,7 @@ func (r *Roster) Tick(now time.Time) {
 	}
 }
 
-// countTransitions counts the dates that have come since the last Tick.
+// countTransitions counts the effective times that have passed since the last Tick.
 func (r *Roster) countTransitions(now time.Time) {
 	if r.counted.isValid(r.changes, now) {
 		return
@@ -217,18 +215,18 @@ func (r *Roster) countTransitions(now time.Time) {
 	}
 }
 
-// validity are those to come.
+// A validity describes how long a result that was derived from the entries remains correct.
 type validity struct {
-	changes int       // of the roster, when they were looked at
-	until   time.Time // zero: none
+	changes int       // the change count at which the result was computed
+	until   time.Time // when the result expires; zero: never
 }
 
-// isValid reports whether none has come or changed since they were looked at.
+// isValid reports whether the entries are unchanged and the result has not expired.
 func (d *validity) isValid(changes int, now time.Time) bool {
 	return d.changes == changes && (d.until.IsZero() || now.Before(d.until))
 }
 
-// resendUnacked delivers our change again to those who have not acknowledged it.
+// resendUnacked sends this node's entry again to the peers that have not acknowledged it.
 func (r *Roster) resendUnacked(now time.Time) {
 	for _, l := range r.peers {
 		if l.ackedSeq < r.self.Seq && now.Sub(l.sentAt) >= r.cfg.Resend && !l.hasDeparted(now) {
@@ -237,12 +235,13 @@ func (r *Roster) resendUnacked(now time.Time) {
 	}
 }
 
-// postponeIfNeeded moves a date that is close by a lead, once, if somebody alive has
-// not heard of it, or if before our From we do not agree with everybody. What
-// remains of the lead is time to tell the new date; where that is too little,
-// or for somebody whom we have just met, the date stays. From never moves past
-// the end of the last serving node, nor does that of a returning node which the quorum
-// needs, because slots would have no owner.
+// postponeIfNeeded postpones an imminent change by a lead, once, if a live peer has not
+// acknowledged it, or if a peer's digest differs before a join. The rest of the lead is needed to
+// distribute the new time. The change is not postponed if too little of it remains, or for a newly
+// discovered peer.
+//
+// From never moves past the end of the last serving node, and does not move for a returning node
+// that the quorum needs, because slots would have no owner.
 func (r *Roster) postponeIfNeeded(now time.Time) {
 	effective := r.pendingTime()
 	if effective == nil || r.isPostponed || !r.isImminent(*effective, now) {
@@ -270,20 +269,20 @@ func (r *Roster) postponeIfNeeded(now time.Time) {
 	r.announce(now)
 }
 
-// isImminent reports whether date is so close that it is time to see whether all know
-// of it, and yet far enough for them to hear of another one.
+// isImminent reports whether an effective time is close enough to check the acknowledgements, but
+// far enough to announce another time.
 func (r *Roster) isImminent(effective, now time.Time) bool {
 	left := effective.Sub(now)
 	return left <= r.cfg.Lead*2/5 && left >= r.cfg.Lead/10
 }
 
-// isAckOverdue reports whether somebody alive has not acknowledged what we said with seq,
-// although it had the time. A node that stands aside because it is unreachable polls instead.
+// isAckOverdue reports whether a live peer has had time to acknowledge seq and has not done so. A
+// node that stands aside because it is unreachable polls instead.
 func (r *Roster) isAckOverdue(l *peerState, seq uint32, now time.Time) bool {
 	return l.ackedSeq < seq && now.Sub(l.discoveredAt) > 2*r.cfg.Resend && !l.hasDeparted(now) && l.Aside != UnreachableNode
 }
 
-// pendingTime returns the date that we have announced and that is to come, or nil.
+// pendingTime returns the field with the effective time of this node's pending change, or nil.
 func (r *Roster) pendingTime() *time.Time {
 	switch {
 	case r.stage == Joining:
@@ -296,7 +295,7 @@ func (r *Roster) pendingTime() *time.Time {
 	return nil
 }
 
-// advanceStage enters the stage whose date has come.
+// advanceStage enters the next stage if its effective time has been reached.
 func (r *Roster) advanceStage(now time.Time) {
 	switch {
 	case r.stage == Joining && !now.Before(r.self.From):

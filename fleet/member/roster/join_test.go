@@ -63,7 +63,7 @@ func TestAWrongClockDoesNotServe(t *testing.T) {
 	f(900*time.Millisecond, 0, Joining)
 	f(30*time.Second, 0, Viewing)
 	f(-30*time.Second, 0, Viewing)
-	f(1200*time.Millisecond, time.Second, Joining) // may be the network's doing
+	f(1200*time.Millisecond, time.Second, Joining) // network delay may explain it
 	f(30*time.Second, time.Second, Viewing)
 
 	r := newTestRoster("a", "b")
@@ -84,11 +84,11 @@ func TestUnacknowledgedJoinIsPostponedOnce(t *testing.T) {
 	r := newTestRoster("a", "b")
 	r.receivePulses(at(0), "a", "b")
 	r.Ready(at(0))
-	ackOnlyA := func(now time.Time) { r.receiveAcks(now, "a"); r.receivePulses(now, "a", "b") } // b does not acknowledge
+	ackOnlyA := func(now time.Time) { r.receiveAcks(now, "a"); r.receivePulses(now, "a", "b") }
 	r.run(0.25, 2.75, ackOnlyA)
 	r.wantMembers(t, "a -3600, b -3600, me 5")
 	r.run(3, 3, ackOnlyA)
-	r.wantMembers(t, "a -3600, b -3600, me 5..5, me 10") // told two seconds ahead
+	r.wantMembers(t, "a -3600, b -3600, me 5..5, me 10") // announced two seconds ahead
 	r.run(3.25, 10, ackOnlyA)
 	r.wantStage(t, Serving)
 	if c := r.Counts(at(10)); c.Postponed != 1 {
@@ -152,7 +152,7 @@ func TestNodeLeavingJustBeforeFromServesForALead(t *testing.T) {
 		r.wantMembers(t, want)
 	}
 	f(4, "a -3600, me 5..10")
-	f(5, "a -3600, me 5..10") // it serves, though no Tick has said so
+	f(5, "a -3600, me 5..10") // it is serving, although no Tick has advanced the stage
 }
 
 func TestViewerLeavesAtOnce(t *testing.T) {

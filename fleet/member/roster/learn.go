@@ -7,8 +7,8 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// Learn merges entries that a peer sent, by gossip or directly. It reports
-// whether any of them was news.
+// Learn merges entries that a peer sent, by gossip or directly. It reports whether any of them was
+// new.
 func (r *Roster) Learn(now time.Time, entries ...Entry) (isChanged bool) {
 	for _, e := range entries {
 		if e.Name == r.cfg.Name && e.Instance == r.cfg.Instance {
@@ -26,13 +26,13 @@ func (r *Roster) Learn(now time.Time, entries ...Entry) (isChanged bool) {
 	return isChanged
 }
 
-// maxSeqAhead is how far ahead of our own Seq another may claim it to be. Nobody
-// raises it but us, so whoever claims more is broken, or means harm.
+// maxSeqAhead limits how far a received copy of this node's entry may be ahead in Seq. Only this
+// node raises its Seq, so a higher value comes from a faulty or malicious peer.
 const maxSeqAhead = 1 << 16
 
-// refuteIfWrong corrects those who hold this life for dead, or know loans of it that
-// it never had. The dates stay: this node went on serving, as its heirs did, and
-// they stop when they hear.
+// refuteIfWrong announces this node again if a received copy of its entry is marked down or has
+// loans that it never had. From and Until do not change: this node has continued to serve, and the
+// new owners of its keys stop when they receive the announcement.
 func (r *Roster) refuteIfWrong(now time.Time, e Entry) {
 	known := e.Seq < r.self.Seq || e.Seq == r.self.Seq && !e.Down
 	if known && e.Loans.Seq <= r.self.Loans.Seq || e.Seq > r.self.Seq && e.Seq-r.self.Seq > maxSeqAhead {
@@ -48,7 +48,8 @@ func (r *Roster) refuteIfWrong(now time.Time, e Entry) {
 	}
 }
 
-// mergeEntry takes e in if it is newer than what is known.
+// mergeEntry stores e if it is newer than the known entry, and reports whether the entry has
+// changed.
 func (r *Roster) mergeEntry(now time.Time, e Entry) bool {
 	i, known := r.findIndex(e.Name, e.Instance)
 	if !known {
@@ -74,7 +75,7 @@ func (r *Roster) mergeEntry(now time.Time, e Entry) bool {
 	case !e.supersedes(&l.Entry):
 		return isExtended
 	case e.Down && !l.Down && r.hasIntactLifeline(l, now):
-		// Let it object itself: somebody else cannot reach it, but we do.
+		// The peer is reachable from here. Forward the report, so that the peer refutes it.
 		r.queueAction(Action{Do: Send, Peer: l.Name, Addr: l.Addr, Entries: []Entry{e}})
 		return isExtended
 	case e.Down && !l.Down:
@@ -83,14 +84,14 @@ func (r *Roster) mergeEntry(now time.Time, e Entry) bool {
 		r.contact.recordRevival(now)
 	}
 	if e.Seq > l.Seq {
-		r.markSeen(l, now) // it was alive to say so
+		r.markSeen(l, now) // only a live node raises its Seq
 	}
 	l.Entry = e
 	r.changes++
 	return true
 }
 
-// hasIntactLifeline reports whether our own lifeline to l is intact.
+// hasIntactLifeline reports whether the peer is watched, is not suspected and was seen recently.
 func (r *Roster) hasIntactLifeline(l *peerState, now time.Time) bool {
 	return !l.watchedSince.IsZero() && l.suspicion.since.IsZero() && now.Sub(l.seenAt) < r.cfg.Silence/2
 }
@@ -104,8 +105,8 @@ func (r *Roster) recordDeath(now time.Time, l *peerState, proof time.Time) {
 	}
 }
 
-// markReplacedDown marks lives of a node down that has started anew at the same
-// address: two processes cannot have it.
+// markReplacedDown marks the previous incarnations of a node down if it has restarted at the same
+// address, which two processes cannot share.
 func (r *Roster) markReplacedDown(now time.Time, name string) {
 	namesakes := r.listNamed(name)
 	for _, old := range namesakes {
@@ -119,7 +120,7 @@ func (r *Roster) markReplacedDown(now time.Time, name string) {
 	}
 }
 
-// findRival returns a living entry that has this node's name by right, or nil.
+// findRival returns a live peer that has this node's name and priority over it, or nil.
 func (r *Roster) findRival() *peerState {
 	for _, l := range r.listNamed(r.cfg.Name) {
 		if l.claimsName() && l.Addr != r.cfg.Addr && l.hasPriorityOver(&r.self) {
@@ -138,15 +139,15 @@ func (r *Roster) Rival() string {
 	return ""
 }
 
-// resolveNameConflict withdraws this node if another process has its name by right.
+// resolveNameConflict withdraws this node if another process has priority for its name.
 func (r *Roster) resolveNameConflict(now time.Time) {
 	if r.stage != Left && r.stage != Displaced && r.findRival() != nil {
 		r.yieldName(now)
 	}
 }
 
-// Refused says that the gossip does not take this node in because its name is
-// taken. Unless that is said again, the name is free after a while.
+// Refused records that the gossip has rejected this node because its name is in use. The rejection
+// expires unless it is repeated.
 func (r *Roster) Refused(now time.Time) {
 	r.rejectedAt = now
 	if r.stage != Left && r.stage != Displaced {
@@ -154,7 +155,7 @@ func (r *Roster) Refused(now time.Time) {
 	}
 }
 
-// nameRejectionTimeout is how long a refusal keeps this node out.
+// nameRejectionTimeout is how long a rejection prevents this node from joining.
 const nameRejectionTimeout = 3 * time.Second
 
 // isNameTaken reports whether another process has this node's name.
@@ -162,8 +163,8 @@ func (r *Roster) isNameTaken(now time.Time) bool {
 	return r.findRival() != nil || !r.rejectedAt.IsZero() && now.Sub(r.rejectedAt) < nameRejectionTimeout
 }
 
-// yieldName withdraws this node in favour of another with its name. Peers hear
-// of it directly, and not by gossip, which knows nodes by their names.
+// yieldName withdraws this node in favour of another process with its name. Peers are notified
+// directly, because the gossip identifies nodes by name.
 func (r *Roster) yieldName(now time.Time) {
 	r.stage = Displaced
 	r.changes++
@@ -174,8 +175,7 @@ func (r *Roster) yieldName(now time.Time) {
 	r.resendUnacked(now)
 }
 
-// SetForeign says that a node without our metadata takes part, or no longer
-// does.
+// SetForeign records whether a foreign node, which has no divvy metadata, participates.
 func (r *Roster) SetForeign(now time.Time, name string, takesPart bool) {
 	m, known := r.foreign[name]
 	switch {
@@ -191,8 +191,8 @@ func (r *Roster) SetForeign(now time.Time, name string, takesPart bool) {
 
 const expiryInterval = time.Second
 
-// expireDeparted drops from the View what departed long ago. Below the quorum nothing is dropped:
-// the deadline is reckoned from when the missing ones left.
+// expireDeparted removes members that departed more than Config.Retain ago. It keeps them while the
+// cluster is below the quorum, whose timeout starts at their departure.
 func (r *Roster) expireDeparted(now time.Time) {
 	if now.Sub(r.expiredAt).Abs() < expiryInterval {
 		return
@@ -230,7 +230,7 @@ func maxTime(a, b time.Time) time.Time {
 	return b
 }
 
-// minNonZeroTime returns the earlier of two times, of which zero ones are none.
+// minNonZeroTime returns the earlier of two times, ignoring a zero time.
 func minNonZeroTime(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b
@@ -238,5 +238,5 @@ func minNonZeroTime(a, b time.Time) time.Time {
 	return a
 }
 
-// truncateMillis cuts t to what an Entry can carry. It strips the monotonic reading.
+// truncateMillis truncates t to the precision of an Entry. It strips the monotonic reading.
 func truncateMillis(t time.Time) time.Time { return time.UnixMilli(t.UnixMilli()) }

@@ -7,26 +7,26 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// Loans are the tokens that a life has beside those of its name. They have a Seq
-// of their own, since an Entry may come without them: the gossip has no room for
-// the list, and older builds pass Entries on without what they do not know. So of
-// two Loans the later ones count, whatever the rest of their Entries says.
+// Loans are the tokens that an incarnation holds in addition to the ones derived from its name.
+// They have their own Seq, because an Entry may arrive without them: the gossip has no room for the
+// list, and older builds drop unknown fields when they relay an entry. So the later of two Loans
+// wins, regardless of the rest of their entries.
 //
 //	announced ──► From ──held──► Until ──► over, kept until the next change
-//	    └── called off: somebody had not heard of it in time
+//	    └── cancelled: a peer did not acknowledge it in time
 //
-// A node that knows no loans serves by the ring alone. From its From on no loan
-// that began before counts, for anybody, and the holders end theirs for good.
+// A node without support for loans serves by the ring alone. From its From on, all earlier loans
+// are void on all nodes, and their holders end them permanently.
 type Loans struct {
-	Seq  uint32 // of the Entry when List last changed; 0: this build knows no loans
-	List []Loan // is replaced and never changed
+	Seq  uint32 // of the Entry when List last changed; 0: the build does not support loans
+	List []Loan // is replaced, never modified
 }
 
-// A Loan is one token. It counts while the life that has it serves.
+// A Loan is one token. It applies while its holder serves.
 type Loan struct {
 	At          owner.Key
 	From, Until time.Time // zero Until: no end is known
-	Since       time.Time // first given, maybe to a former life; of equal tokens the youngest counts
+	Since       time.Time // first granted, possibly to a previous incarnation; the latest of equal tokens wins
 	Zone        string    // see owner.Loan
 }
 
@@ -36,8 +36,8 @@ const (
 	maxLoans    = 512     // of a node
 	maxAllLoans = 100_000 // of all nodes together
 
-	// minUptimeToInherit is how long a life must have lasted for the next one to take its
-	// loans again after a crash: they may have been the cause.
+	// minUptimeToInherit is how long a crashed incarnation must have run for the next one to
+	// inherit its loans. They may have caused an earlier crash.
 	minUptimeToInherit = 10 * time.Minute
 )
 
@@ -55,7 +55,7 @@ func (l Loans) supersedes(other Loans) bool {
 	return l.Seq > other.Seq || l.Seq == other.Seq && len(l.List) > len(other.List)
 }
 
-// pendingTime returns the date of a change that is announced; zero: there is none.
+// pendingTime returns the effective time of the announced change, or zero if there is none.
 func (l Loans) pendingTime(now time.Time) (effective time.Time) {
 	for _, x := range l.List {
 		for _, d := range []time.Time{x.From, x.Until} {
@@ -67,11 +67,10 @@ func (l Loans) pendingTime(now time.Time) (effective time.Time) {
 	return effective
 }
 
-// supportsLoans reports whether the entry's build knows loans.
 func (a *Entry) supportsLoans() bool { return a.Loans.Seq > 0 }
 
-// Loans returns the loans that View has: those of all lives, none for longer than
-// its life, or than all nodes that serve know loans.
+// Loans returns the loans of all incarnations, as in the View. A loan ends at the latest when its
+// holder does, or when a node without support for loans starts to serve.
 func (r *Roster) Loans() []owner.Loan {
 	var list []owner.Loan
 	unaware := r.listLoanUnaware()
@@ -94,9 +93,9 @@ func (r *Roster) Loans() []owner.Loan {
 	return list
 }
 
-// listLoanUnaware returns the windows of the nodes that know no loans. Of lives that were
-// over when we heard of them first nothing is certain: who told of them may have left
-// their loans out. Loans that they made void were ended by then.
+// listLoanUnaware returns the windows of the nodes that do not support loans. It skips incarnations
+// that had already ended when they were discovered, because a relay may have dropped their loans.
+// Any loans that they voided had been ended by then.
 func (r *Roster) listLoanUnaware() (list []owner.Member) {
 	for _, l := range r.peers {
 		end := l.endTime()
@@ -110,8 +109,7 @@ func (r *Roster) listLoanUnaware() (list []owner.Member) {
 	return list
 }
 
-// findVoidTime returns from when on l counts for nobody because of strangers; zero: it
-// does count.
+// findVoidTime returns the time from which the unaware members make l void, or zero if they do not.
 func findVoidTime(l Loan, unaware []owner.Member) (from time.Time) {
 	for _, m := range unaware {
 		if both := maxTime(l.From, m.From); m.Until.IsZero() || both.Before(m.Until) {
@@ -121,20 +119,20 @@ func findVoidTime(l Loan, unaware []owner.Member) (from time.Time) {
 	return from
 }
 
-// A Reply is what a node says to a change of its loans that it is asked for.
+// A Reply is the result of a request to change a node's loans.
 type Reply uint8
 
 // Replies.
 const (
-	Refused Reply = iota // it did not understand
-	Taken                // it is announced
-	Busy                 // another change is announced
-	Full                 // it has as many as it may have
+	Refused Reply = iota // the request was not understood
+	Taken                // the change is announced
+	Busy                 // another change is pending
+	Full                 // the node would have too many loans
 	Late                 // less than a lead is left
-	Unfit                // it does not serve, cannot reach somebody, or knows of a node that knows no loans
+	Unfit                // the node is not serving, suspects a peer, or has a peer without support for loans
 )
 
-// String returns the reply in one word.
+// String returns the name of the reply.
 func (a Reply) String() string {
 	return [...]string{"refused", "taken", "busy", "full", "late", "unfit"}[a]
 }
@@ -150,7 +148,8 @@ func (r *Roster) Lend(now, effective time.Time, acquire, release []owner.Key) Re
 	return r.LendTokens(now, effective, toTokens(acquire), toTokens(release))
 }
 
-// LendTokens announces that from date on this node has more tokens, and others no longer.
+// LendTokens announces that this node acquires some tokens and releases others at the effective
+// time.
 func (r *Roster) LendTokens(now, effective time.Time, acquire, release []owner.Token) Reply {
 	effective = truncateMillis(effective)
 	switch {
@@ -186,20 +185,20 @@ func (r *Roster) LendTokens(now, effective time.Time, acquire, release []owner.T
 	return Taken
 }
 
-// hasSuspects reports whether somebody who may live does not talk to this node. Others would
-// have to pass a date on, which takes as long as a lead.
+// hasSuspects reports whether a live peer is suspected. Other nodes would have to relay a change to
+// it, which takes as long as a lead.
 func (r *Roster) hasSuspects(now time.Time) bool {
 	return slices.ContainsFunc(r.listAlive(now), func(l *peerState) bool { return !l.suspicion.since.IsZero() })
 }
 
-// announceLoans makes another list of this node's loans known.
+// announceLoans replaces this node's loans and announces them.
 func (r *Roster) announceLoans(now time.Time, list []Loan) {
 	r.self.Loans = Loans{Seq: r.self.Seq + 1, List: list}
 	r.announce(now)
 }
 
-// cancelUnackedLoans takes the announced change of loans back if its date is close and
-// somebody alive has not heard of it. Nothing depends on it, so it is not moved.
+// cancelUnackedLoans cancels an imminent change of loans that a live peer has not acknowledged. The
+// change is optional, so it is not postponed.
 func (r *Roster) cancelUnackedLoans(now time.Time) {
 	effective := r.self.Loans.pendingTime(now)
 	if effective.IsZero() || r.stage == Joining || !r.isImminent(effective, now) {
@@ -221,8 +220,8 @@ func (r *Roster) cancelUnackedLoans(now time.Time) {
 	r.announceLoans(now, list)
 }
 
-// endVoidLoans ends for good the loans that count no longer because of a node that knows
-// none, before View forgets that node.
+// endVoidLoans permanently ends the loans that are void because of a node without support for
+// loans, before that node expires from the View.
 func (r *Roster) endVoidLoans(now time.Time) {
 	if len(r.self.Loans.List) == 0 {
 		return
@@ -241,17 +240,17 @@ func (r *Roster) endVoidLoans(now time.Time) {
 	}
 }
 
-// inheritLoans lets a life that joins for the first time have the loans that its
-// node's former life had at its end. So a restart moves keys away and back, and
-// no others. Peers remember that life for a minute, and tell of it in the first exchange. If
-// that is lost with every peer, the node begins without loans, and a plan lends it new ones.
+// inheritLoans gives an incarnation that joins for the first time the final loans of its
+// predecessor, so that a restart moves only the node's own keys. Peers keep the predecessor's entry
+// for a minute, and send it in the first exchange. If all these exchanges fail, the node starts
+// without loans, and a later plan assigns new ones.
 func (r *Roster) inheritLoans() {
 	if list := r.listInherited(r.self.From); len(list) > 0 {
 		r.self.Loans = Loans{Seq: r.self.Seq + 1, List: list}
 	}
 }
 
-// listInherited returns the loans that inheritLoans takes for a life that joins at from.
+// listInherited returns the loans that this node inherits if it joins at from.
 func (r *Roster) listInherited(from time.Time) (list []Loan) {
 	namesakes := r.listNamed(r.cfg.Name)
 	if len(namesakes) == 0 || r.self.Loans.Seq > 1 || len(r.listLoanUnaware()) > 0 {

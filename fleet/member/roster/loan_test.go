@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// newLendingRoster returns a node that serves beside a and b since long.
+// newLendingRoster returns a roster that serves with the peers a and b, at second 20.
 func newLendingRoster() *Roster {
 	r := newTestRoster("a", "b")
 	r.receivePulses(at(0), "a", "b")
@@ -23,7 +23,7 @@ func newLendingRoster() *Roster {
 	return r
 }
 
-// formatLoans returns what View has, in order, with seconds from the beginning.
+// formatLoans returns the loans of the View in order, with times in seconds.
 func (r *Roster) formatLoans() string {
 	var list []string
 	for _, l := range r.View().Loans() {
@@ -57,10 +57,9 @@ func TestLoansChangeAtTheEffectiveTime(t *testing.T) {
 	r.wantLoans(t, "1: me 25..36, 2: me 25, 3: me 36")
 	r.run(30, 100, func(now time.Time) { r.receivePulses(now, "a", "b"); r.receiveAcks(now, "a", "b") })
 	r.Lend(at(100), at(105), nil, nil)
-	r.wantLoans(t, "2: me 25, 3: me 36") // what is long over was dropped
+	r.wantLoans(t, "2: me 25, 3: me 36") // the expired loan was dropped
 }
 
-// A date of which somebody alive has not heard in time is called off.
 func TestUnacknowledgedLoansAreCancelled(t *testing.T) {
 	r := newLendingRoster()
 	r.Lend(at(20), at(25), []owner.Key{1}, nil)
@@ -82,7 +81,7 @@ func TestRejectedLoansHaveAReason(t *testing.T) {
 			take = append(take, owner.Key(i))
 		}
 		if got := r.Lend(at(20), at(effective), take, nil); got != want {
-			t.Errorf("it says %s, want %s", got, want)
+			t.Errorf("the reply is %s, want %s", got, want)
 		}
 	}
 	f(Late, newLendingRoster(), 24.9, 1)
@@ -104,8 +103,8 @@ func TestRejectedLoansHaveAReason(t *testing.T) {
 	f(Unfit, alloy, 25, 1)
 }
 
-// From the date on which a node serves that knows no loans, none counts that began
-// before, for anybody, and the holder ends its own.
+// Once a node without support for loans serves, all earlier loans are void, and each holder ends
+// its own.
 func TestLoansEndWhenALoanUnawareNodeServes(t *testing.T) {
 	r := newLendingRoster()
 	r.Lend(at(20), at(25), []owner.Key{1}, nil)
@@ -119,7 +118,7 @@ func TestLoansEndWhenALoanUnawareNodeServes(t *testing.T) {
 	r.Learn(at(35), old)
 	r.wantLoans(t, "1: me 25..40, 5: a 10..40")
 	if l := r.Self().Loans.List[0]; !l.Until.IsZero() {
-		t.Errorf("it ends its loan %s before the date", at(40).Sub(l.Until))
+		t.Errorf("it ends its loan %s early", at(40).Sub(l.Until))
 	}
 	r.run(35, 40, func(now time.Time) { r.receivePulses(now, "a", "b", "old"); r.receiveAcks(now, "a", "b", "old") })
 	if l := r.Self().Loans.List[0]; !l.Until.Equal(at(40)) {
@@ -132,8 +131,8 @@ func TestLoansEndWhenALoanUnawareNodeServes(t *testing.T) {
 	r.wantLoans(t, "1: me 25..40, 5: a 10") // a has to end its own
 }
 
-// An older node tells of a life that is over, and of its loans nothing: it may have
-// known them.
+// An older build relays the entry of a departed incarnation without loans, although that
+// incarnation may have supported them.
 func TestAlreadyDepartedNodeDoesNotVoidLoans(t *testing.T) {
 	r := newLendingRoster()
 	r.Lend(at(20), at(25), []owner.Key{1}, nil)
@@ -143,19 +142,17 @@ func TestAlreadyDepartedNodeDoesNotVoidLoans(t *testing.T) {
 	r.wantLoans(t, "1: me 25")
 }
 
-// Who claims loans of ours that we do not have is corrected.
 func TestForgedLoansAreCorrected(t *testing.T) {
 	r := newLendingRoster()
 	forged := r.Self()
 	forged.Loans = Loans{Seq: forged.Seq, List: []Loan{{At: 9, From: at(1)}}}
 	r.Learn(at(20), forged)
 	if self := r.Self(); self.Loans.Seq <= forged.Loans.Seq || len(self.Loans.List) > 0 || r.drainActions() != "announce, tell a, tell b" {
-		t.Errorf("it says %+v", self.Loans)
+		t.Errorf("the loans are %+v", self.Loans)
 	}
 }
 
-// What is on the wire stays readable: this letter was written by the first build
-// that knows loans.
+// The wire format stays readable: the first build with loans wrote this message.
 func TestLoansOfTheFirstBuildAreRead(t *testing.T) {
 	want := Entry{Name: "a", Instance: 7, Seq: 9, From: time.UnixMilli(1790000000000), Loans: Loans{Seq: 8, List: []Loan{
 		{At: 0xABCD, From: time.UnixMilli(1790000010000), Until: time.UnixMilli(1790000020000), Since: time.UnixMilli(1790000010000)},
@@ -171,6 +168,6 @@ func TestLoansOfTheFirstBuildAreRead(t *testing.T) {
 		t.Errorf("%v, %s\nit is written as %x", err, cmp.Diff([]Entry{want}, l.Entries), EncodeLetter(Letter{Entries: []Entry{want}}))
 	}
 	if !slices.Equal(b, EncodeLetter(l)) {
-		t.Error("it is written otherwise now")
+		t.Error("the encoding has changed")
 	}
 }

@@ -13,15 +13,15 @@ func TestRestartAtSameAddressEndsPreviousIncarnation(t *testing.T) {
 	r.wantMembers(t, "a -3600..9.75, a 17, b -3600")
 }
 
-// Whose clock went back at a restart has the lower instance. It knows that its
-// address is its own.
+// If the clock went back, the new incarnation has the lower instance. The address shows that the
+// other one has ended.
 func TestARestartWithAClockThatWentBack(t *testing.T) {
 	r := newTestRoster()
 	past := newServingEntry("me")
 	past.Addr, past.Instance, past.From = "me:1", NewInstance(at(100), 0), at(-50)
 	r.Learn(at(0), past)
 	if !r.Ended(at(0), "me", past.Instance) {
-		t.Error("the former life is held for alive")
+		t.Error("the previous incarnation still counts as alive")
 	}
 }
 
@@ -35,7 +35,7 @@ func TestTheFirstWithANameKeepsIt(t *testing.T) {
 	r.wantStage(t, Displaced)
 	r.wantMembers(t, "a -3600, me -3600")
 	if m := r.View().Members()[1]; !m.Peer {
-		t.Error("the member of our name is not us")
+		t.Error("the member with this node's name is not marked as a peer")
 	}
 	if r.Rival() != "elsewhere:1" {
 		t.Error(r.Rival())

@@ -13,7 +13,7 @@ import (
 const unshareLeads = 6
 
 // SetLocation sets the zone of this node, and its host if it has none. It reports false if the node
-// has joined with a locality, because the change would then move targets without a date.
+// has joined with a locality, because the change would then move targets without an effective time.
 func (r *Roster) SetLocation(now time.Time, zone, host string) bool {
 	hostKey := cmp.Or(r.self.Host, owner.HostKey(host))
 	if zone == r.self.Zone && hostKey == r.self.Host {
@@ -38,8 +38,8 @@ func (r *Roster) SetTopology(t owner.Topology) {
 	}
 }
 
-// SetSharing says whether the configuration shares discovery. Once the node has joined, a change
-// takes effect at a date.
+// SetSharing sets whether the configuration shares discovery. Once the node has joined, a change
+// takes effect at an announced time.
 func (r *Roster) SetSharing(now time.Time, shares bool) {
 	r.wantsSharing = shares
 	r.updateSharing(now)
@@ -74,7 +74,7 @@ func latestPeriod(a, b owner.Period) owner.Period {
 	return a
 }
 
-// chooseJoinLead returns the time from the announcement of a join to its date.
+// chooseJoinLead returns the interval between the announcement of a join and its effective time.
 func (r *Roster) chooseJoinLead(now time.Time) time.Duration {
 	if view := r.View(); !r.wantsSharing && view.Size(now) > 0 && view.SharesDiscovery(now) {
 		return unshareLeads * r.cfg.Lead

@@ -10,10 +10,10 @@ import (
 
 const (
 	maxDigestMismatch = time.Second      // how long a digest may differ before entries are exchanged
-	skewMaxAge        = 30 * time.Second // how long a clock's reading is kept for a worse one
+	skewMaxAge        = 30 * time.Second // age at which a less precise measurement may replace a skew
 )
 
-// A Pulse is what a node says of itself in every answer.
+// A Pulse is the status that a node sends on its lifelines and in every response.
 type Pulse struct {
 	Instance Instance
 	Clock    time.Time // its wall clock
@@ -21,7 +21,7 @@ type Pulse struct {
 	Checksum uint64 // see Roster.SetChecksum; 0: none
 }
 
-// Pulse returns what this node says of itself.
+// Pulse returns the current pulse of this node.
 func (r *Roster) Pulse(now time.Time) Pulse {
 	p := Pulse{Instance: r.cfg.Instance, Clock: now, Digest: r.Digest(now)}
 	if !r.contact.awaitsRequest() { // otherwise the watchers must poll, which shows that they reach this node
@@ -43,8 +43,8 @@ func (r *Roster) LookUpChecksum(now time.Time, name string) uint64 {
 	return 0
 }
 
-// Compare notes a peer's pulse. rtt is how long ago we asked for it, or
-// negative if it came unasked: then it tells nothing about clocks.
+// Compare records a peer's pulse. rtt is the round-trip time of the request, or negative for a
+// pulse on a lifeline, which is not used to measure skew.
 func (r *Roster) Compare(now time.Time, name string, p Pulse, rtt time.Duration) {
 	l := r.findPeer(name, p.Instance)
 	if l == nil {
@@ -107,8 +107,8 @@ func (r *Roster) compareDigests(now time.Time) {
 	}
 }
 
-// Disagreed returns for how long some peer has been known to see the cluster
-// otherwise than we do; 0: none is.
+// Disagreed returns how long the digest of some peer has differed from this node's, or 0 if none
+// differs.
 func (r *Roster) Disagreed(now time.Time) time.Duration {
 	if r.agreedAt.IsZero() || !r.tickedAt.After(r.agreedAt) {
 		return 0
@@ -116,15 +116,15 @@ func (r *Roster) Disagreed(now time.Time) time.Duration {
 	return now.Sub(r.agreedAt)
 }
 
-// A cachedDigest is one that was computed, and how long it holds.
+// A cachedDigest is a digest with the limits of its validity.
 type cachedDigest struct {
 	sum     uint64
-	changes int       // of the roster
+	changes int       // the change count at which sum was computed
 	until   time.Time // when the next entry departs; zero: none will
 }
 
-// Digest sums up everything that decides who owns what. Nodes with equal
-// digests agree on every owner from now on.
+// Digest returns a hash of the state that determines ownership. Nodes with equal digests agree on
+// every owner from now on.
 func (r *Roster) Digest(now time.Time) uint64 {
 	d := &r.digest
 	if d.sum == 0 || d.changes != r.changes || !d.until.IsZero() && !now.Before(d.until) {
@@ -137,7 +137,7 @@ func (r *Roster) makeDigest(now time.Time) cachedDigest {
 	d := cachedDigest{changes: r.changes}
 	var sum xxhash.Digest
 	sum.Reset()
-	// Older builds compare by Seq alone, so while there are such, so do we.
+	// Older builds hash Seq alone, so this node does the same while one is alive.
 	hasOlderBuild := slices.ContainsFunc(r.peers, func(l *peerState) bool { return !l.supportsLoans() && !l.hasDeparted(now) })
 	var buf [64]byte
 	add := func(e *Entry) {
@@ -168,14 +168,14 @@ func (r *Roster) makeDigest(now time.Time) cachedDigest {
 	return d
 }
 
-// Skew returns how far our clock is from the median of the peers': positive
-// when theirs are ahead. Our own clock has a vote.
+// Skew returns the offset of the median clock of all nodes, including this one, from the local
+// clock. It is positive if the peers are ahead.
 func (r *Roster) Skew(now time.Time) time.Duration {
 	return r.medianSkew(now, func(l *peerState) time.Duration { return l.skew })
 }
 
-// isSkewed reports whether our clock is too far off to serve, whatever part of
-// the round trips each way took.
+// isSkewed reports whether the local clock is too far off to serve, however asymmetric the round
+// trips were.
 func (r *Roster) isSkewed(now time.Time) bool {
 	lowerBound := func(l *peerState) time.Duration {
 		if l.skew < 0 {
@@ -183,7 +183,7 @@ func (r *Roster) isSkewed(now time.Time) bool {
 		}
 		return max(l.skew-l.rtt/2, 0)
 	}
-	isFar := func(l *peerState) bool { return l.skew.Abs() > r.cfg.MaxSkew } // spares most ticks the median
+	isFar := func(l *peerState) bool { return l.skew.Abs() > r.cfg.MaxSkew } // avoids the median in most ticks
 	return slices.ContainsFunc(r.peers, isFar) && r.medianSkew(now, lowerBound).Abs() > r.cfg.MaxSkew
 }
 
@@ -198,7 +198,7 @@ func (r *Roster) medianSkew(now time.Time, skew func(*peerState) time.Duration) 
 	return list[(len(list)-1)/2]
 }
 
-// Skews returns each peer's clock less ours, by name, as far as it is known.
+// Skews returns each peer's clock minus the local clock, by name, where it has been measured.
 func (r *Roster) Skews(now time.Time) map[string]time.Duration {
 	skews := map[string]time.Duration{}
 	for _, l := range r.peers {

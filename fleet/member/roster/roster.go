@@ -8,8 +8,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// Config is what a Roster knows of its own node, and its timings.
-// Zero durations take the defaults.
+// Config describes the local node and the timings of a Roster. Zero durations select the defaults.
 type Config struct {
 	Name     string
 	Addr     string
@@ -20,12 +19,12 @@ type Config struct {
 	Config   uint64
 	Features Features
 
-	Lead    time.Duration // between an announcement and its date; 5 s
+	Lead    time.Duration // between an announcement and its effective time; 5 s
 	Measure time.Duration // how long a join waits until every peer's clock is known; 3 s
 	Resend  time.Duration // between two deliveries of an unacknowledged change; 500 ms
-	Silence time.Duration // of a watched peer that makes it seem dead; 2.5 s
-	Retain  time.Duration // how long departed lives stay in the View; 1 min
-	MaxSkew time.Duration // of our clock to the peers' median; beyond it we do not serve; 1 s
+	Silence time.Duration // after which a watched peer becomes suspect; 2.5 s
+	Retain  time.Duration // how long departed incarnations stay in the View; 1 min
+	MaxSkew time.Duration // from the median clock; beyond it the node does not serve; 1 s
 	Quorum  owner.Quorum
 }
 
@@ -40,23 +39,23 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// A Stage is how far this node is in taking part.
+// A Stage is the state of this node's participation in the cluster.
 type Stage uint8
 
 // Stages of a node.
 const (
-	Viewing       Stage = iota // sees the cluster, serves nothing
-	Joining                    // announced From, which has not come
+	Viewing       Stage = iota // follows the cluster without serving
+	Joining                    // has announced From, which is still ahead
 	Serving                    // between From and Until
-	Leaving                    // announced Until, which has not come
+	Leaving                    // has announced Until, which is still ahead
 	Left                       // Until has passed
 	Fenced                     // withdrew at once; joins again when it may
 	Displaced                  // another process has this node's name; waits for its end
-	SteppingAside              // announced the end of its window, which has not come
-	Aside                      // serves nothing because of a Fault, and stays a member
+	SteppingAside              // has announced the end of its window, which is still ahead
+	Aside                      // does not serve because of a Fault, but stays a member
 )
 
-// String returns the stage in one word.
+// String returns the name of the stage.
 func (s Stage) String() string {
 	return [...]string{"viewing", "joining", "serving", "leaving", "left", "fenced", "displaced", "stepping-aside", "aside"}[s]
 }
@@ -64,10 +63,10 @@ func (s Stage) String() string {
 // MarshalText returns the name: JSON would show the number.
 func (s Stage) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-// Bounds on what a peer can make us remember.
+// Limits on the number of entries that peers can add.
 const (
 	maxPeers     = 10_000
-	maxNamesakes = 100 // lives of one node; one that dies as soon as it starts has many
+	maxNamesakes = 100 // incarnations of one node; a node in a crash loop has many
 )
 
 // A Roster is one node's knowledge of the cluster. Make one with New; every
@@ -112,17 +111,17 @@ type Roster struct {
 	digest      cachedDigest
 }
 
-// A peerState is a peer's entry and what we have seen of it ourselves.
+// A peerState is the entry of another incarnation, with this node's own observations of it.
 type peerState struct {
 	Entry
 	hash         uint64    // of Name; the position in the watch order
 	diedAt       time.Time // when its latest death became known here; zero: never
-	discoveredAt time.Time // when we first heard of it
-	seenAt       time.Time // last proof of life, by our clock
-	lastClock    time.Time // the same by its own clock: it has asked about the slots until then
-	watchedSince time.Time // since when we keep a lifeline to it; zero: we do not
-	ackedSeq     uint32    // the Seq of ours that it has acknowledged
-	sentAt       time.Time // when our change was last delivered to it
+	discoveredAt time.Time // when its entry first arrived
+	seenAt       time.Time // the last proof of life, by the local clock
+	lastClock    time.Time // the same by its own clock; it has processed the slots until then
+	watchedSince time.Time // zero: this node keeps no lifeline to it
+	ackedSeq     uint32    // the latest Seq of this node that it has acknowledged
+	sentAt       time.Time // when this node's entry was last sent to it
 
 	isProbed bool // the current wide watch has added it
 
@@ -130,34 +129,34 @@ type peerState struct {
 	checksum uint64    // in that pulse
 
 	suspicion    suspicion
-	skew         time.Duration // its clock less ours
-	rtt          time.Duration // of the round trip that told skew
-	measuredAt   time.Time     // when skew was found; zero: never
-	differsSince time.Time     // since when its digest differs from ours; zero: it does not
-	syncedAt     time.Time     // when entries were last exchanged for that
+	skew         time.Duration // its clock minus the local clock
+	rtt          time.Duration // of the request that measured skew
+	measuredAt   time.Time     // when skew was measured; zero: never
+	differsSince time.Time     // since when its digest differs from the local one; zero: they are equal
+	syncedAt     time.Time     // when a differing digest last caused an exchange of entries
 }
 
-// A suspicion is the question whether a life is over.
+// A suspicion tracks the indirect probes of a peer that may be dead.
 type suspicion struct {
-	since     time.Time // zero: there is none
-	probedAt  time.Time // when peers were last asked; zero: not yet
-	reachedAt time.Time // when a peer last said that it can reach it
-	witnesses int       // peers asked in this round
-	failures  int       // those of them who could not reach it
-	isRetry   bool      // the round before denied what peers had long vouched for
+	since     time.Time // zero: the peer is not suspected
+	probedAt  time.Time // the start of the latest round; zero: none yet
+	reachedAt time.Time // when a witness last reached the peer
+	witnesses int       // in this round
+	failures  int       // witnesses in this round that did not reach the peer
+	isRetry   bool      // the previous round failed after a long series of successes
 }
 
 // Counts are events since the start, for metrics.
 type Counts struct {
-	Transitions  int           // dates that came into force, own and others'
-	Deaths       int           // lives found dead
-	FalseDeaths  int           // times that this node was found dead while it lived
-	Postponed    int           // dates that were moved because a peer was missing
+	Transitions  int           // changes of any node that took effect
+	Deaths       int           // incarnations found dead
+	FalseDeaths  int           // times that this node was wrongly found dead
+	Postponed    int           // changes that were postponed for a peer
 	Disagreement int           // times that a digest differed for over a second
 	Fenced       time.Duration // between withdrawing at once and serving again
 }
 
-// New returns the roster of a node that has met nobody.
+// New returns a roster without peers.
 func New(cfg Config) *Roster {
 	cfg = cfg.withDefaults()
 	return &Roster{
@@ -175,10 +174,10 @@ func New(cfg Config) *Roster {
 // Self returns this node's own entry.
 func (r *Roster) Self() Entry { return r.self }
 
-// Stage returns how far this node is in taking part.
+// Stage returns the stage of this node.
 func (r *Roster) Stage() Stage { return r.stage }
 
-// Changes rises whenever View may have another answer than before.
+// Changes returns a counter that increases whenever the View may have changed.
 func (r *Roster) Changes() int { return r.changes }
 
 // Counts returns the events until now.
@@ -190,8 +189,7 @@ func (r *Roster) Counts(now time.Time) Counts {
 	return c
 }
 
-// Entries returns everything that is known, own entry first, then by name and
-// instance.
+// Entries returns all entries: this node's first, the others sorted by name and instance.
 func (r *Roster) Entries() []Entry {
 	list := make([]Entry, 0, len(r.peers)+1)
 	list = append(list, r.self)
@@ -201,7 +199,7 @@ func (r *Roster) Entries() []Entry {
 	return list
 }
 
-// Living returns the entries of others that have not departed, by name.
+// Living returns the entries of the peers that have not departed, sorted by name.
 func (r *Roster) Living(now time.Time) []Entry {
 	list := make([]Entry, 0, len(r.peers))
 	for _, l := range r.peers {
@@ -212,7 +210,7 @@ func (r *Roster) Living(now time.Time) []Entry {
 	return list
 }
 
-// View returns who serves when.
+// View returns the current assignment of slots to nodes.
 func (r *Roster) View() owner.View {
 	if r.viewChanges != r.changes {
 		r.view, r.viewChanges = r.view.With(r.Members()...).WithLoans(r.Loans()).WithQuorum(r.cfg.Quorum), r.changes
@@ -220,8 +218,8 @@ func (r *Roster) View() owner.View {
 	return r.view
 }
 
-// Members returns what View is made from. Of two lives that claim one name at
-// the same time, the one that came first counts.
+// Members returns the members of the View. Of two incarnations that claim the same name, only the
+// first is included.
 func (r *Roster) Members() []owner.Member {
 	members := make([]owner.Member, 0, len(r.peers)+len(r.foreign)+1)
 	if r.stage != Displaced && !r.isOutranked(&r.self) {
@@ -242,7 +240,7 @@ func (r *Roster) Members() []owner.Member {
 	return members
 }
 
-// isOutranked reports whether e claims a name that another life has by right.
+// isOutranked reports whether e claims a name for which another incarnation has priority.
 func (r *Roster) isOutranked(e *Entry) bool {
 	if !e.claimsName() {
 		return false
@@ -255,14 +253,15 @@ func (r *Roster) isOutranked(e *Entry) bool {
 	})
 }
 
-// findIndex returns where the life is or would be in lives.
+// findIndex returns the index at which an incarnation is or would be inserted, and whether it is
+// there.
 func (r *Roster) findIndex(name string, instance Instance) (int, bool) {
 	return slices.BinarySearchFunc(r.peers, instance, func(l *peerState, instance Instance) int {
 		return cmp.Or(cmp.Compare(l.Name, name), cmp.Compare(l.Instance, instance))
 	})
 }
 
-// findPeer returns a known life, or nil.
+// findPeer returns the state of an incarnation, or nil.
 func (r *Roster) findPeer(name string, instance Instance) *peerState {
 	if i, ok := r.findIndex(name, instance); ok {
 		return r.peers[i]
@@ -270,8 +269,7 @@ func (r *Roster) findPeer(name string, instance Instance) *peerState {
 	return nil
 }
 
-// AddrOf returns the address of a life that is known and has not been found
-// dead, or "".
+// AddrOf returns the address of an incarnation, or "" if it is unknown or was found dead.
 func (r *Roster) AddrOf(name string, instance Instance) string {
 	if l := r.findPeer(name, instance); l != nil && !l.Down {
 		return l.Addr
@@ -308,13 +306,13 @@ func (r *Roster) Named(name string) (entries []Entry) {
 	return entries
 }
 
-// Ended reports whether that life is known and over, so that its name is free.
+// Ended reports whether an incarnation is known to have departed, so that its name is free.
 func (r *Roster) Ended(now time.Time, name string, instance Instance) bool {
 	l := r.findPeer(name, instance)
 	return l != nil && l.hasDeparted(now)
 }
 
-// listNamed returns the lives of the peers called name.
+// listNamed returns the incarnations with a name, the oldest first.
 func (r *Roster) listNamed(name string) []*peerState {
 	from, _ := r.findIndex(name, 0)
 	to := from
@@ -324,8 +322,7 @@ func (r *Roster) listNamed(name string) []*peerState {
 	return r.peers[from:to]
 }
 
-// listAlive returns the lives that have not departed, by name: those who must hear
-// of a change.
+// listAlive returns a new list of the peers that have not departed.
 func (r *Roster) listAlive(now time.Time) []*peerState {
 	list := make([]*peerState, 0, len(r.peers))
 	for _, l := range r.peers {

@@ -13,15 +13,15 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// epoch is when every test begins.
+// epoch is second 0 of every test.
 var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// at returns the time so many seconds after the beginning.
+// at returns the time that many seconds after epoch.
 func at(seconds float64) time.Time {
 	return epoch.Add(time.Duration(seconds * float64(time.Second))).Truncate(time.Millisecond)
 }
 
-// newTestRoster returns the roster of the node "me", which met peers that serve.
+// newTestRoster returns the roster of the node "me" with serving peers.
 func newTestRoster(peers ...string) *Roster {
 	r := New(Config{Name: "me", Addr: "me:1", Instance: NewInstance(epoch, 0)})
 	for _, p := range peers {
@@ -36,25 +36,24 @@ func newServingEntry(name string) Entry {
 	return Entry{Name: name, Addr: name + ":1", Instance: NewInstance(at(-3600), 0), Seq: 2, From: at(-3600), Loans: Loans{Seq: 1}}
 }
 
-// idOf returns the instance that serving gives.
+// idOf returns the instance that newServingEntry uses.
 func idOf(string) Instance { return NewInstance(at(-3600), 0) }
 
-// receivePulses lets a peer say that it sees what r sees.
+// receivePulses delivers a pulse with a matching digest from each named peer.
 func (r *Roster) receivePulses(now time.Time, names ...string) {
 	for _, name := range names {
 		r.Compare(now, name, Pulse{Instance: idOf(name), Clock: now, Digest: r.Digest(now)}, time.Millisecond)
 	}
 }
 
-// receiveAcks lets peers acknowledge what r announced.
+// receiveAcks makes the named peers acknowledge the latest announcement.
 func (r *Roster) receiveAcks(now time.Time, names ...string) {
 	for _, name := range names {
 		r.Acked(now, name, idOf(name), r.Self().Seq)
 	}
 }
 
-// drainActions returns the actions that became due, each as "deed peer", without
-// repetitions.
+// drainActions removes the pending actions and formats each as "kind peer", without repetitions.
 func (r *Roster) drainActions() string {
 	var list []string
 	for _, a := range r.Take() {
@@ -63,7 +62,7 @@ func (r *Roster) drainActions() string {
 	return strings.Join(slices.Compact(list), ", ")
 }
 
-// run ticks four times a second until a time; each does what happens there.
+// run ticks four times a second, and calls each, unless it is nil, before every tick.
 func (r *Roster) run(from, to float64, each func(now time.Time)) {
 	for s := from; s <= to; s += 0.25 {
 		if each != nil {
@@ -73,7 +72,7 @@ func (r *Roster) run(from, to float64, each func(now time.Time)) {
 	}
 }
 
-// formatMembers returns who is in the View, with seconds from the beginning.
+// formatMembers returns the members of the View, with times in seconds.
 func (r *Roster) formatMembers() string {
 	var list []string
 	for _, m := range r.View().Members() {
@@ -130,7 +129,7 @@ func TestChangesOfForeignNodesApplyAtOnce(t *testing.T) {
 	r.SetForeign(at(2), "x", true)
 	r.wantMembers(t, "x 1")
 	r.Ready(at(3))
-	r.wantMembers(t, "me 8, x 1") // somebody is there to take over from
+	r.wantMembers(t, "me 8, x 1") // the join needs a lead, because x participates
 	r.SetForeign(at(4), "x", false)
 	r.wantMembers(t, "me 8, x 1..4")
 	if v := r.View(); v.RingKey(1, 2, at(3)) != 2 || v.RingKey(1, 2, at(4)) != 1 {
@@ -140,8 +139,8 @@ func TestChangesOfForeignNodesApplyAtOnce(t *testing.T) {
 	r.wantMembers(t, "me 8")
 }
 
-// relayEntry returns e as it comes from its node, by the gossip, or by a node whose
-// build knows no loans.
+// relayEntry returns e as it arrives from its node (0), through the gossip (1), or through a build
+// without loans (2).
 func relayEntry(e Entry, way int) Entry {
 	switch way {
 	case 1:
@@ -161,7 +160,7 @@ func TestMergingIsIndependentOfOrder(t *testing.T) {
 		for range 12 {
 			e := newServingEntry(fmt.Sprint("n", rnd.IntN(3)))
 			e.Seq = uint32(rnd.IntN(5))
-			e.From = at(float64(e.Seq)) // what a life says with a Seq is always the same
+			e.From = at(float64(e.Seq)) // entries with the same Seq have the same content
 			if e.Loans.Seq = e.Seq / 2 * 2; e.Loans.Seq > 0 {
 				e.Loans.List = []Loan{{At: owner.Key(e.Loans.Seq), From: at(float64(e.Loans.Seq))}}
 			}

@@ -10,17 +10,17 @@ import (
 	"github.com/divvy-collector/divvy/internal/script"
 )
 
-// Rosters decide as the texts in testdata say. Times are seconds from the
-// beginning; ticks come every quarter of one. A command is:
+// The scripts in testdata give times in seconds since epoch. There are four ticks a second. The
+// commands are:
 //
 //	meet a b            nodes that have served for an hour
-//	hear a b            from now on these give pulses
+//	hear a b            from now on these send pulses
 //	ack a b             and these acknowledge
 //	ready, leave        as the methods
 //	fence 7.9 10        it was stopped after 7.9, and wakes at 10
 //	doubt a             its lifeline broke and was refused
-//	answer a dead       what a witness found; or alive
-//	learn a 2 30 50     a says with Seq 2: From 30, Until 50; - is none
+//	answer a dead       the result of a probe; or alive
+//	learn a 2 30 50     a announces Seq 2: From 30, Until 50; - is none
 //	wait 12             until 12
 //	view                stage and members
 func TestRosterDecidesAsScripts(t *testing.T) {
@@ -30,7 +30,7 @@ func TestRosterDecidesAsScripts(t *testing.T) {
 	})
 }
 
-// A scriptRunner is a roster and who answers it.
+// A scriptRunner drives a roster and simulates its peers.
 type scriptRunner struct {
 	*Roster
 	t       *testing.T
@@ -90,7 +90,7 @@ func (s *scriptRunner) wait(until float64) (text string) {
 	return text
 }
 
-// formatActions returns what the roster wants done since it was last asked.
+// formatActions drains the pending actions and returns them with the current time.
 func (s *scriptRunner) formatActions() string {
 	if actions := s.drainActions(); actions != "" {
 		return fmt.Sprintf("%g: %s\n", s.now, actions)

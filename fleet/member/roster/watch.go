@@ -145,9 +145,9 @@ func (r *Roster) detectSilence(now time.Time) {
 	}
 }
 
-// isSilent reports whether a watched peer has been silent for too long. A peer that a wide watch has
-// added and never heard is judged sooner, but only once another one has responded, because this
-// node may be the one that is cut off.
+// isSilent reports whether a watched peer has been silent for too long. A peer that a wide watch
+// has added has a shorter timeout for its first pulse, but only once another peer has responded,
+// because this node may be the one that is cut off.
 func (r *Roster) isSilent(now time.Time, l *peerState) bool {
 	if !l.isProbed || l.seenAt.After(l.watchedSince) {
 		return now.Sub(maxTime(l.seenAt, l.watchedSince)) > r.cfg.Silence
