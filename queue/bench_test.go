@@ -26,9 +26,9 @@ func benchGroup() (recs []Record) {
 	return recs
 }
 
-// cpu returns the processor time that the process has taken, which, unlike the
+// readCPUTime returns the processor time that the process has taken, which, unlike the
 // time that went by, does not depend on what else the machine does.
-func cpu(b *testing.B) time.Duration {
+func readCPUTime(b *testing.B) time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
 		b.Fatal(err)
@@ -36,9 +36,9 @@ func cpu(b *testing.B) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// report gives the figures per sample, of processor time since begin.
-func report(b *testing.B, begin time.Duration) {
-	b.ReportMetric(float64(cpu(b)-begin)/float64(b.N)/groupSamples, "cpu-ns/sample")
+// reportPerSample gives the figures per sample, of processor time since begin.
+func reportPerSample(b *testing.B, start time.Duration) {
+	b.ReportMetric(float64(readCPUTime(b)-start)/float64(b.N)/groupSamples, "cpu-ns/sample")
 	b.SetBytes(groupSamples * sampleBytes)
 	b.ReportAllocs()
 }
@@ -52,7 +52,7 @@ func BenchmarkAppendNextAck(b *testing.B) {
 	}
 	recs := benchGroup()
 	seqs := make([]uint64, len(recs))
-	n, begin := 0, cpu(b)
+	n, start := 0, readCPUTime(b)
 	for b.Loop() {
 		if err := l.Append(recs...); err != nil {
 			b.Fatal(err)
@@ -70,7 +70,7 @@ func BenchmarkAppendNextAck(b *testing.B) {
 			l.trim()
 		}
 	}
-	report(b, begin)
+	reportPerSample(b, start)
 	if err := l.Close(); err != nil {
 		b.Fatal(err)
 	}
@@ -86,11 +86,11 @@ func BenchmarkAck(b *testing.B) {
 	const batch = 10_000
 	recs := make([]Record, batch)
 	var seqs []uint64
-	begin, spent := cpu(b), time.Duration(0)
+	start, spent := readCPUTime(b), time.Duration(0)
 	for b.Loop() {
 		if len(seqs) == 0 {
 			b.StopTimer()
-			spent += cpu(b) - begin
+			spent += readCPUTime(b) - start
 			if err := l.Append(recs...); err != nil {
 				b.Fatal(err)
 			}
@@ -98,13 +98,13 @@ func BenchmarkAck(b *testing.B) {
 				e, _ := l.TryNext()
 				seqs = append(seqs, e.Seq)
 			}
-			begin = cpu(b)
+			start = readCPUTime(b)
 			b.StartTimer()
 		}
 		l.Ack(seqs[0])
 		seqs = seqs[1:]
 	}
-	b.ReportMetric(float64(spent+cpu(b)-begin)/float64(b.N), "cpu-ns/op")
+	b.ReportMetric(float64(spent+readCPUTime(b)-start)/float64(b.N), "cpu-ns/op")
 	if err := l.Close(); err != nil {
 		b.Fatal(err)
 	}
@@ -119,7 +119,7 @@ func BenchmarkAppendTwin(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer f.Close()
-	off, begin := int64(0), cpu(b)
+	off, start := int64(0), readCPUTime(b)
 	for b.Loop() {
 		for _, r := range recs {
 			buf := binary.LittleEndian.AppendUint32(nil, uint32(len(r.Payload)))
@@ -130,7 +130,7 @@ func BenchmarkAppendTwin(b *testing.B) {
 			off += int64(n)
 		}
 	}
-	report(b, begin)
+	reportPerSample(b, start)
 }
 
 // BenchmarkReadBacklog takes records from files.

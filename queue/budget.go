@@ -41,28 +41,28 @@ func (b *Budget) Free() int64 {
 	return b.limit - b.used
 }
 
-// limits are the bounds of one Log at one moment.
-type limits struct {
+// sizeLimits are the bounds of one Log at one moment.
+type sizeLimits struct {
 	total, segment int64
 	tight          bool // the budget is nearly used up
 }
 
-// reserve records that l needs size bytes, and returns its limits.
-func (b *Budget) reserve(l *Log, size int64) limits {
+// reserveBytes records that l needs size bytes, and returns its limits.
+func (b *Budget) reserveBytes(l *Log, size int64) sizeLimits {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.used += size - b.sizes[l]
 	b.sizes[l] = size
 	// Open segments cannot be dropped, so together they get an eighth of the cap.
-	lim := limits{total: b.limit, segment: b.limit / 8 / int64(len(b.sizes)), tight: b.used > b.limit-b.limit/8}
+	lim := sizeLimits{total: b.limit, segment: b.limit / 8 / int64(len(b.sizes)), tight: b.used > b.limit-b.limit/8}
 	if b.used > b.limit {
 		lim.total = computeFairShare(slices.Sorted(maps.Values(b.sizes)), b.limit)
 	}
 	return lim
 }
 
-// release removes a closed Log.
-func (b *Budget) release(l *Log) {
+// removeQueue removes a closed Log.
+func (b *Budget) removeQueue(l *Log) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.used -= b.sizes[l]
@@ -82,16 +82,16 @@ func computeFairShare(sizes []int64, limit int64) int64 {
 }
 
 // reserve tells the budget that n more bytes are about to be written, and returns the limits.
-func (l *Log) reserve(n int64) limits {
-	own := limits{total: l.cfg.MaxBytes, segment: l.cfg.SegmentBytes}
+func (l *Log) reserve(n int64) sizeLimits {
+	own := sizeLimits{total: l.cfg.MaxBytes, segment: l.cfg.SegmentBytes}
 	if l.cfg.Budget == nil {
 		return own
 	}
 	l.mu.Lock()
 	size := l.diskBytesLocked()
 	l.mu.Unlock()
-	shared := l.cfg.Budget.reserve(l, size+n)
-	return limits{min(own.total, shared.total), min(own.segment, shared.segment), shared.tight}
+	shared := l.cfg.Budget.reserveBytes(l, size+n)
+	return sizeLimits{min(own.total, shared.total), min(own.segment, shared.segment), shared.tight}
 }
 
 // enforceBudget frees space for the other Logs of the budget. The caller holds l.writing.

@@ -8,20 +8,20 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-func TestBudgetIsKeptAtTheCostOfTheLargestLog(t *testing.T) {
+func TestBudgetDropsFromLargestQueue(t *testing.T) {
 	const limit = 200_000
 	disk, budget := vfs.NewMem(), NewBudget(limit)
-	var logs []logAt
+	var queues []testQueue
 	for i := range 20 {
-		l := open(t, Config{FS: disk, Dir: fmt.Sprint("q", i), Budget: budget})
+		l := openQueue(t, Config{FS: disk, Dir: fmt.Sprint("q", i), Budget: budget})
 		defer l.Close()
-		logs = append(logs, l)
+		queues = append(queues, l)
 	}
 	check := func(limit int64) {
 		t.Helper()
 		sum := int64(0)
-		for _, l := range logs {
-			l.upkeep()
+		for _, l := range queues {
+			l.runMaintenance()
 			sum += l.Stats().DiskBytes
 		}
 		if sum > limit || sum < limit/2 {
@@ -29,11 +29,11 @@ func TestBudgetIsKeptAtTheCostOfTheLargestLog(t *testing.T) {
 		}
 	}
 	for n := range 5000 {
-		logs[0].append(n, n+1)
+		queues[0].appendRange(n, n+1)
 	}
 	check(limit)
-	for i, l := range logs[1:] {
-		if l.append(0, 20); l.Stats().DroppedRecords > 0 {
+	for i, l := range queues[1:] {
+		if l.appendRange(0, 20); l.Stats().DroppedRecords > 0 {
 			t.Errorf("the small log %d has dropped records", i+1)
 		}
 	}
@@ -47,11 +47,11 @@ func TestWriteTimeAndBarrierAreStored(t *testing.T) {
 	f := func(written, barrier, wantBarrier int64) {
 		t.Helper()
 		disk := vfs.NewMem()
-		l := open(t, small(disk))
+		l := openQueue(t, smallConfig(disk))
 		if err := errors.Join(l.Append(Record{Kind: 255, Written: written, Barrier: barrier}), l.Close()); err != nil {
 			t.Fatal(err)
 		}
-		l = open(t, small(disk))
+		l = openQueue(t, smallConfig(disk))
 		defer l.Close()
 		if e, _ := l.TryNext(); e.Kind != 255 || e.Written != written || e.Barrier != wantBarrier {
 			t.Errorf("read %+v; want written %d and barrier %d", e.Record, written, wantBarrier)
@@ -66,7 +66,7 @@ func TestWriteTimeAndBarrierAreStored(t *testing.T) {
 
 func TestAppendToDiskKeepsNothingInMemory(t *testing.T) {
 	disk := vfs.NewMem()
-	l := open(t, small(disk))
+	l := openQueue(t, smallConfig(disk))
 	defer l.Close()
 	disk.Intercept(func(op vfs.Op) error {
 		if op.Kind == vfs.Write {
@@ -74,10 +74,10 @@ func TestAppendToDiskKeepsNothingInMemory(t *testing.T) {
 		}
 		return nil
 	})
-	if err := l.AppendToDisk(numbered(1)); !errors.Is(err, ErrDisk) || l.Stats().Records != 0 {
+	if err := l.AppendToDisk(makeRecord(1)); !errors.Is(err, ErrDisk) || l.Stats().Records != 0 {
 		t.Errorf("got %v and %d records; want ErrDisk and none", err, l.Stats().Records)
 	}
-	if l.append(2, 3); l.Sync() == nil {
+	if l.appendRange(2, 3); l.Sync() == nil {
 		t.Error("Sync succeeds while a record is in memory only")
 	}
 	disk.Intercept(nil)

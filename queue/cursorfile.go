@@ -92,7 +92,7 @@ func (l *Log) advance() {
 		err := l.tryAdvance()
 		l.cursor.turn.Unlock()
 		if err != nil {
-			l.report(partCursor, err)
+			l.report(opCursor, err)
 		}
 	}
 }
@@ -138,7 +138,7 @@ func (l *Log) persist() {
 	l.mu.Lock()
 	l.follow.live = err == nil
 	l.mu.Unlock()
-	l.report(partCursor, err)
+	l.report(opCursor, err)
 	l.advance() // for acks that found the turn taken
 }
 

@@ -11,21 +11,21 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// cursorWrite picks writes of the cursor.
-func cursorWrite(op vfs.Op) bool {
+// isCursorWrite picks writes of the cursor.
+func isCursorWrite(op vfs.Op) bool {
 	return op.Kind == vfs.Write && strings.HasSuffix(op.Name, "/cursor")
 }
 
 // A process that is killed repeats nothing whose Ack has returned.
-func TestKillRepeatsNothingAcked(t *testing.T) {
+func TestKillRepeatsNoAckedRecord(t *testing.T) {
 	disk := vfs.NewMem()
-	l := open(t, small(disk))
-	l.append(0, 20)
+	l := openQueue(t, smallConfig(disk))
+	l.appendRange(0, 20)
 	_, seqs := l.drain()
 	next := func(want int) {
 		t.Helper()
-		again := open(t, small(disk.Crash()))
-		again.take(want, 20)
+		again := openQueue(t, smallConfig(disk.Crash()))
+		again.consumeRange(want, 20)
 		again.close()
 	}
 	next(0)
@@ -45,7 +45,7 @@ func TestKillRepeatsNothingAcked(t *testing.T) {
 // older one is still under way.
 func TestAckWritesCursorOnce(t *testing.T) {
 	disk, writes := vfs.NewMem(), 0
-	l := open(t, small(disk))
+	l := openQueue(t, smallConfig(disk))
 	f := func(want int, seqs ...uint64) {
 		t.Helper()
 		writes = 0
@@ -54,10 +54,10 @@ func TestAckWritesCursorOnce(t *testing.T) {
 			t.Errorf("ack of %v: %d writes; want %d", seqs, writes, want)
 		}
 	}
-	l.append(0, 20)
+	l.appendRange(0, 20)
 	_, seqs := l.drain()
 	disk.Intercept(func(op vfs.Op) error {
-		if !cursorWrite(op) {
+		if !isCursorWrite(op) {
 			t.Errorf("ack does %s", op)
 		}
 		writes++
@@ -75,39 +75,39 @@ func TestAckWritesCursorOnce(t *testing.T) {
 
 // Between two syncs one slot is written, and the other holds what was synced.
 // So whatever a power cut does to the slot being written, one is good.
-func TestOneSlotIsLeftAsItWasSynced(t *testing.T) {
+func TestSyncedSlotIsNotOverwritten(t *testing.T) {
 	disk := vfs.NewMem()
-	l := open(t, small(disk))
+	l := openQueue(t, smallConfig(disk))
 	written := map[int64]bool{}
 	disk.Intercept(func(op vfs.Op) error {
-		if cursorWrite(op) {
+		if isCursorWrite(op) {
 			written[op.Off] = true
 		}
 		return nil
 	})
-	r := dice(5)
+	r := newRand(5)
 	for n := range 200 {
-		l.append(n, n+1)
-		l.take(n, n+1)
+		l.appendRange(n, n+1)
+		l.consumeRange(n, n+1)
 		if r.IntN(5) > 0 {
 			continue
 		}
 		if len(written) != 1 {
 			t.Fatalf("slots written without a sync between them: %v", written)
 		}
-		harmed := disk.Crash()
-		edit(t, harmed, "q/cursor", func(b []byte) []byte {
+		damaged := disk.Crash()
+		editFile(t, damaged, "q/cursor", func(b []byte) []byte {
 			for off := range written {
 				clear(b[off : off+slotBytes])
 			}
 			return b
 		})
-		again := open(t, small(harmed))
-		if s := again.Stats(); s.DamagedRecords+int64(s.SetAside) > 0 || strings.Contains(files(t, harmed), "cursor.damaged") {
-			t.Fatalf("after record %d: %+v, files %s", n, s, files(t, harmed))
+		again := openQueue(t, smallConfig(damaged))
+		if s := again.Stats(); s.DamagedRecords+int64(s.SetAside) > 0 || strings.Contains(listFiles(t, damaged), "cursor.damaged") {
+			t.Fatalf("after record %d: %+v, files %s", n, s, listFiles(t, damaged))
 		}
 		again.close()
-		l.keep()
+		l.repairAndMaintain()
 		clear(written)
 	}
 	l.close()
@@ -118,11 +118,11 @@ func TestOneSlotIsLeftAsItWasSynced(t *testing.T) {
 func TestConcurrentAcksMoveCursorForward(t *testing.T) {
 	const records = 2000
 	disk := vfs.NewMem()
-	l := open(t, Config{FS: disk, Dir: "q"})
-	l.append(0, records)
+	l := openQueue(t, Config{FS: disk, Dir: "q"})
+	l.appendRange(0, records)
 	_, seqs := l.drain()
 	inFile := func() uint64 {
-		c, ok := decodeCursor(content(t, disk, "q/cursor"))
+		c, ok := decodeCursor(readContent(t, disk, "q/cursor"))
 		if !ok {
 			t.Error("no slot is good")
 		}
@@ -138,7 +138,7 @@ func TestConcurrentAcksMoveCursorForward(t *testing.T) {
 	}
 	done := make(chan struct{})
 	var others sync.WaitGroup
-	look := func(f func()) {
+	repeat := func(f func()) {
 		others.Go(func() {
 			for {
 				select {
@@ -151,14 +151,14 @@ func TestConcurrentAcksMoveCursorForward(t *testing.T) {
 		})
 	}
 	last := uint64(0)
-	look(func() {
+	repeat(func() {
 		now := inFile()
 		if now < last {
 			t.Errorf("the cursor goes back from %d to %d", last, now)
 		}
 		last = now
 	})
-	look(l.keep)
+	repeat(l.repairAndMaintain)
 	acks.Wait()
 	close(done)
 	others.Wait()
@@ -170,35 +170,35 @@ func TestConcurrentAcksMoveCursorForward(t *testing.T) {
 
 // A disk that refuses the cursor is asked once a second, not at each ack, and
 // the log says so once.
-func TestRefusedCursorCostsAcksNothing(t *testing.T) {
-	disk, full, asked := vfs.NewMem(), true, 0
+func TestAcksDoNotRetryFailedCursorWrite(t *testing.T) {
+	disk, full, attempts := vfs.NewMem(), true, 0
 	var out bytes.Buffer
-	cfg := small(disk)
+	cfg := smallConfig(disk)
 	cfg.Log = slog.New(slog.NewTextHandler(&out, nil))
-	l := open(t, cfg)
-	l.append(0, 100)
+	l := openQueue(t, cfg)
+	l.appendRange(0, 100)
 	_, seqs := l.drain()
 	disk.Intercept(func(op vfs.Op) error {
-		if !full || !cursorWrite(op) {
+		if !full || !isCursorWrite(op) {
 			return nil
 		}
-		asked++
+		attempts++
 		return syscall.ENOSPC
 	})
 	for i, seq := range seqs[:90] {
 		l.Ack(seq)
 		if i%30 == 29 {
-			l.keep()
+			l.repairAndMaintain()
 		}
 	}
-	if lines := strings.Count(out.String(), "\n"); asked != 4 || lines != 1 {
-		t.Errorf("asked %d times; log:\n%s", asked, out.String())
+	if lines := strings.Count(out.String(), "\n"); attempts != 4 || lines != 1 {
+		t.Errorf("asked %d times; log:\n%s", attempts, out.String())
 	}
 	full = false
-	l.keep()
+	l.repairAndMaintain()
 	l.Ack(seqs[90])
-	again := open(t, small(disk.Crash()))
-	again.take(91, 100)
+	again := openQueue(t, smallConfig(disk.Crash()))
+	again.consumeRange(91, 100)
 	again.close()
 	l.Ack(seqs[91:]...)
 	l.close()
@@ -206,19 +206,19 @@ func TestRefusedCursorCostsAcksNothing(t *testing.T) {
 
 // The cursor does not pass damage before the name of the file says that it is
 // to be kept: the next process would take the file for done with.
-func TestAckDoesNotPassUnnamedDamage(t *testing.T) {
-	disk := filled(t, 20)
-	edit(t, disk, "q/0000000001.log", func(b []byte) []byte {
+func TestCursorWaitsForQuarantine(t *testing.T) {
+	disk := newFilledDisk(t, 20)
+	editFile(t, disk, "q/0000000001.log", func(b []byte) []byte {
 		b[segmentHeaderBytes+headerBytes+3] ^= 1 // payload of record 0
 		return b
 	})
-	l := open(t, small(disk))
-	l.take(1, 20)
+	l := openQueue(t, smallConfig(disk))
+	l.consumeRange(1, 20)
 	killed := disk.Crash()
-	again := open(t, small(killed))
-	again.take(1, 20)
+	again := openQueue(t, smallConfig(killed))
+	again.consumeRange(1, 20)
 	again.close()
-	if got := files(t, killed); !strings.Contains(got, "0000000001.damaged") {
+	if got := listFiles(t, killed); !strings.Contains(got, "0000000001.damaged") {
 		t.Errorf("damage was deleted: %s", got)
 	}
 	l.close()

@@ -12,13 +12,13 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// filled returns a disk with a closed log of the records below n.
-func filled(t *testing.T, n int) *vfs.Mem {
+// newFilledDisk returns a disk with a closed log of the records below n.
+func newFilledDisk(t *testing.T, n int) *vfs.Mem {
 	t.Helper()
 	fs := vfs.NewMem()
-	l := open(t, small(fs))
+	l := openQueue(t, smallConfig(fs))
 	for i := range n {
-		l.append(i, i+1)
+		l.appendRange(i, i+1)
 	}
 	l.close()
 	return fs
@@ -27,7 +27,7 @@ func filled(t *testing.T, n int) *vfs.Mem {
 // segmentFiles returns the names of the segments on fs that are not empty.
 func segmentFiles(t *testing.T, fs vfs.FS) (names []string) {
 	t.Helper()
-	for _, name := range strings.Fields(files(t, fs)) {
+	for _, name := range strings.Fields(listFiles(t, fs)) {
 		if _, _, ok := parseSegmentName(name); ok {
 			names = append(names, name)
 		}
@@ -37,20 +37,20 @@ func segmentFiles(t *testing.T, fs vfs.FS) (names []string) {
 
 // A byte that changes costs the record that it is in, and no other; the file is
 // kept when it is done with, and so is what is found in it.
-func TestDamagedByteCostsItsRecord(t *testing.T) {
-	r := dice(3)
-	for round := range rounds(300) {
-		fs := filled(t, 40)
+func TestDamagedByteLosesOnlyItsRecord(t *testing.T) {
+	r := newRand(3)
+	for round := range scaleRounds(300) {
+		fs := newFilledDisk(t, 40)
 		names := segmentFiles(t, fs)
 		name := names[r.IntN(len(names))]
 		var at int
-		edit(t, fs, "q/"+name, func(b []byte) []byte {
+		editFile(t, fs, "q/"+name, func(b []byte) []byte {
 			at = r.IntN(len(b))
 			b[at] ^= byte(1 + r.IntN(255))
 			return b
 		})
-		harmed := content(t, fs, "q/"+name)
-		l := open(t, small(fs))
+		damaged := readContent(t, fs, "q/"+name)
+		l := openQueue(t, smallConfig(fs))
 		got, seqs := l.drain()
 		missing := 40 - len(got)
 		if inHeader := at < segmentHeaderBytes; !slices.IsSorted(got) || missing > 1 || inHeader != (missing == 0) {
@@ -62,13 +62,13 @@ func TestDamagedByteCostsItsRecord(t *testing.T) {
 		if s := l.Stats(); s.DamagedRecords != 1 || s.DamagedBytes == 0 || s.Records != 0 || s.SetAside != 0 {
 			t.Fatalf("round %d: byte %d of %s: %+v", round, at, name, s)
 		}
-		l.keep()
+		l.repairAndMaintain()
 		l.close()
 		kept := strings.TrimSuffix(name, liveSuffix) + damagedSuffix
-		if !bytes.Equal(content(t, fs, "q/"+kept), harmed) {
-			t.Fatalf("round %d: %s was not kept: %s", round, kept, files(t, fs))
+		if !bytes.Equal(readContent(t, fs, "q/"+kept), damaged) {
+			t.Fatalf("round %d: %s was not kept: %s", round, kept, listFiles(t, fs))
 		}
-		l = open(t, small(fs))
+		l = openQueue(t, smallConfig(fs))
 		if s := l.Stats(); s.DamagedRecords != 0 || s.Records != 0 {
 			t.Fatalf("round %d: known damage is counted again: %+v", round, s)
 		}
@@ -78,21 +78,21 @@ func TestDamagedByteCostsItsRecord(t *testing.T) {
 
 // Whole stretches of rubbish, cuts and insertions: what comes out was put in, in
 // order, and the log goes on.
-func TestAnyDamageLeavesTrueRecords(t *testing.T) {
-	r := dice(4)
-	for range rounds(300) {
-		fs := filled(t, 40)
+func TestDamageNeverYieldsCorruptRecords(t *testing.T) {
+	r := newRand(4)
+	for range scaleRounds(300) {
+		fs := newFilledDisk(t, 40)
 		cut := 0 // files that look like after a crash, where nothing is damaged
 		for _, name := range segmentFiles(t, fs) {
-			edit(t, fs, "q/"+name, func(b []byte) []byte {
+			editFile(t, fs, "q/"+name, func(b []byte) []byte {
 				how := r.IntN(6)
 				if how < 2 {
 					cut++
 				}
-				return harm(how, r.IntN, b)
+				return corruptBytes(how, r.IntN, b)
 			})
 		}
-		l := open(t, small(fs))
+		l := openQueue(t, smallConfig(fs))
 		got, seqs := l.drain()
 		if !slices.IsSorted(got) || len(slices.Compact(slices.Clone(got))) != len(got) {
 			t.Fatalf("out of order: %v", got)
@@ -100,12 +100,12 @@ func TestAnyDamageLeavesTrueRecords(t *testing.T) {
 		if s := l.Stats(); s.Records != int64(len(got)) || len(got) < 40 && s.DamagedRecords+int64(s.SetAside+cut) == 0 {
 			t.Fatalf("%d records came out: %+v", len(got), s)
 		}
-		goesOn(t, l, seqs)
+		checkStillUsable(t, l, seqs)
 	}
 }
 
-// harm does one of six things to b. The first two may leave what a crash leaves.
-func harm(how int, pick func(int) int, b []byte) []byte {
+// corruptBytes does one of six things to b. The first two may leave what a crash leaves.
+func corruptBytes(how int, pick func(int) int, b []byte) []byte {
 	at := pick(len(b))
 	n := min(pick(200), len(b)-at)
 	switch how {
@@ -130,18 +130,18 @@ func harm(how int, pick func(int) int, b []byte) []byte {
 // A payload may hold anything, even what looks like a record; after damage it
 // is not taken for one.
 func TestRecordInsideDamagedRecordIsNotFound(t *testing.T) {
-	fs := filled(t, 3)
-	inner := content(t, fs, "q/0000000001.log")
+	fs := newFilledDisk(t, 3)
+	inner := readContent(t, fs, "q/0000000001.log")
 	fs = vfs.NewMem()
-	l := open(t, small(fs))
+	l := openQueue(t, smallConfig(fs))
 	if err := l.Append(Record{Items: 1, Payload: inner}); err != nil {
 		t.Fatal(err)
 	}
-	l.append(7, 8)
+	l.appendRange(7, 8)
 	l.close()
-	edit(t, fs, "q/0000000001.log", func(b []byte) []byte { b[segmentHeaderBytes+9]++; return b })
-	l = open(t, small(fs))
-	l.take(7, 8)
+	editFile(t, fs, "q/0000000001.log", func(b []byte) []byte { b[segmentHeaderBytes+9]++; return b })
+	l = openQueue(t, smallConfig(fs))
+	l.consumeRange(7, 8)
 	l.close()
 }
 
@@ -149,22 +149,22 @@ func TestDamagedCursorFallsBack(t *testing.T) {
 	f := func(from int, why string, damage func(b []byte)) {
 		t.Helper()
 		fs := vfs.NewMem()
-		l := open(t, small(fs))
-		l.append(0, 10)
+		l := openQueue(t, smallConfig(fs))
+		l.appendRange(0, 10)
 		_, seqs := l.drain()
 		l.Ack(seqs[0])
-		l.keep()
+		l.repairAndMaintain()
 		l.Ack(seqs[1])
 		l.close()
-		edit(t, fs, "q/cursor", func(b []byte) []byte { damage(b); return b })
+		editFile(t, fs, "q/cursor", func(b []byte) []byte { damage(b); return b })
 		var out bytes.Buffer
-		cfg := small(fs)
+		cfg := smallConfig(fs)
 		cfg.Log = slog.New(slog.NewTextHandler(&out, nil))
-		l = open(t, cfg)
-		l.take(from, 10)
+		l = openQueue(t, cfg)
+		l.consumeRange(from, 10)
 		l.close()
-		if !strings.Contains(out.String(), why) || (why != "") != strings.Contains(files(t, fs), "cursor.damaged") {
-			t.Errorf("files %s, log %q", files(t, fs), out.String())
+		if !strings.Contains(out.String(), why) || (why != "") != strings.Contains(listFiles(t, fs), "cursor.damaged") {
+			t.Errorf("files %s, log %q", listFiles(t, fs), out.String())
 		}
 	}
 	f(2, "", func([]byte) {})
@@ -175,10 +175,10 @@ func TestDamagedCursorFallsBack(t *testing.T) {
 }
 
 func TestForeignFilesAreLeftAlone(t *testing.T) {
-	fs := filled(t, 20)
+	fs := newFilledDisk(t, 20)
 	other := encodeSegmentHeader(77, 1)
 	other[8] = 9 // version
-	sum := segmentCheck(other)
+	sum := segmentChecksum(other)
 	other[12], other[13], other[14], other[15] = byte(sum), byte(sum>>8), byte(sum>>16), byte(sum>>24)
 	foreign := map[string]string{
 		"0000000005.log":     "short",
@@ -190,9 +190,9 @@ func TestForeignFilesAreLeftAlone(t *testing.T) {
 	}
 	for name, text := range foreign {
 		_ = fs.Remove("q/" + name)
-		edit(t, fs, "q/"+name, func([]byte) []byte { return []byte(text) })
+		editFile(t, fs, "q/"+name, func([]byte) []byte { return []byte(text) })
 	}
-	l := open(t, small(fs))
+	l := openQueue(t, smallConfig(fs))
 	if s := l.Stats(); s.SetAside != len(foreign) || s.DamagedRecords != 0 {
 		t.Errorf("%+v", s)
 	}
@@ -200,9 +200,9 @@ func TestForeignFilesAreLeftAlone(t *testing.T) {
 	if !slices.IsSorted(got) || len(got) < 14 {
 		t.Errorf("got %v", got)
 	}
-	goesOn(t, l, seqs)
+	checkStillUsable(t, l, seqs)
 	for name, text := range foreign {
-		if got := string(content(t, fs, "q/"+name)); got != text {
+		if got := string(readContent(t, fs, "q/"+name)); got != text {
 			t.Errorf("%s holds %q", name, got)
 		}
 	}
@@ -211,18 +211,18 @@ func TestForeignFilesAreLeftAlone(t *testing.T) {
 // The bytes of a log are for other versions to read: they do not change.
 func TestFormatIsFixed(t *testing.T) {
 	fs := vfs.NewMem()
-	l := open(t, small(fs))
-	l.append(0, 2)
+	l := openQueue(t, smallConfig(fs))
+	l.appendRange(0, 2)
 	e, _ := l.TryNext()
 	l.Ack(e.Seq)
 	l.close()
 	for _, name := range []string{"0000000001.log", "cursor"} {
-		golden(t, name+".hex", dump(content(t, fs, "q/"+name)))
+		checkGolden(t, name+".hex", dumpHex(readContent(t, fs, "q/"+name)))
 	}
-	again := open(t, small(fs))
-	again.take(1, 2)
+	again := openQueue(t, smallConfig(fs))
+	again.consumeRange(1, 2)
 	again.close()
-	if d := cmp.Diff("0000000001.log cursor lock", files(t, filled(t, 1))); d != "" {
+	if d := cmp.Diff("0000000001.log cursor lock", listFiles(t, newFilledDisk(t, 1))); d != "" {
 		t.Error(d)
 	}
 }

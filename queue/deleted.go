@@ -23,23 +23,23 @@ import (
 //	           are copied to new files of their names. Of the others, what Next
 //	           has open or memory holds is delivered, but not after a restart
 
-// readFile is what Next reads a segment from.
-type readFile interface {
+// segmentSource is what Next reads a segment from.
+type segmentSource interface {
 	io.ReaderAt
 	io.Closer
 }
 
-// remains is the end of a deleted file, as far as it is in memory.
-type remains struct {
+// cachedSuffix is the end of a deleted file, as far as it is in memory.
+type cachedSuffix struct {
 	off  int64 // of data in the file
 	data []byte
 }
 
-func (r remains) ReadAt(p []byte, off int64) (int, error) {
+func (r cachedSuffix) ReadAt(p []byte, off int64) (int, error) {
 	return bytes.NewReader(r.data).ReadAt(p, off-r.off)
 }
 
-func (remains) Close() error { return nil }
+func (cachedSuffix) Close() error { return nil }
 
 // replaceDeleted notices deleted files and goes on without them. The caller has
 // the turn to write.
@@ -51,9 +51,9 @@ func (l *Log) replaceDeleted() {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return // nothing is known
 	}
-	gone := slices.DeleteFunc(l.segments(func(s *segment) bool { return !s.gone }), func(s *segment) bool {
-		_, there := slices.BinarySearch(names, s.name())
-		return there && !(s == l.w.seg && l.lostName(l.w.file, s.name()))
+	gone := slices.DeleteFunc(l.segments(func(s *segment) bool { return !s.deleted }), func(s *segment) bool {
+		_, there := slices.BinarySearch(names, s.fileName())
+		return there && !(s == l.w.seg && l.lostName(l.w.file, s.fileName()))
 	})
 	files := len(gone)
 	if l.lostName(l.w.lock, "lock") {
@@ -67,10 +67,10 @@ func (l *Log) replaceDeleted() {
 	if files == 0 {
 		return
 	}
-	var lost amount
+	var lost recordTotals
 	for _, s := range gone {
 		if f := l.takeFile(s); f == nil || l.restore(s, f) != nil {
-			lost.plus(l.orphan(s, f))
+			lost.addTotals(l.orphan(s, f))
 		}
 	}
 	l.w.renamed = true
@@ -92,7 +92,7 @@ func (l *Log) lockAnew() {
 	l.w.lock = nil
 	if err := l.claim(); errors.Is(err, ErrLocked) {
 		l.w.blind = fmt.Errorf("lock file was deleted (in memory until the log is opened again): %w", err)
-		l.report(partDir, l.w.blind)
+		l.report(opDir, l.w.blind)
 		_ = l.closeCursor()
 	}
 }
@@ -118,9 +118,9 @@ func (l *Log) takeFile(s *segment) vfs.File {
 // meanwhile: a fraction of a second for a segment of 64 MiB.
 func (l *Log) restore(s *segment, f vfs.File) error {
 	if l.w.lock == nil {
-		return errNoFile // the directory is not to be had
+		return errFileDeleted // the directory is not to be had
 	}
-	name := l.path(s.name())
+	name := l.path(s.fileName())
 	to, err := l.cfg.FS.Create(name, true)
 	if err != nil {
 		return err
@@ -130,32 +130,32 @@ func (l *Log) restore(s *segment, f vfs.File) error {
 		_ = l.cfg.FS.Remove(name)
 		return err
 	}
-	l.w.rolled = append(l.w.rolled, rolled{to, s})
+	l.w.rolled = append(l.w.rolled, finishedFile{to, s})
 	_ = f.Close() // its content is in the new file
 	return nil
 }
 
 // orphan notes that the file of s is deleted and returns what is lost of it:
 // nothing if Next has the file open or f is it, and else what is not in memory.
-func (l *Log) orphan(s *segment, f vfs.File) amount {
+func (l *Log) orphan(s *segment, f vfs.File) recordTotals {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s.gone = true
+	s.deleted = true
 	switch {
 	case f != nil:
-		s.kept = f
-		return amount{}
+		s.retained = f
+		return recordTotals{}
 	case s.open:
-		return amount{}
+		return recordTotals{}
 	}
-	lost := s.left
-	lost.minus(l.flights.between(s.first, s.last))
-	s.left = l.remainsLocked(s) // from now on s may begin later
-	lost.minus(s.left)
-	s.left.plus(l.flights.between(s.first, s.last))
-	l.backlog.minus(lost)
+	lost := s.unacked
+	lost.subtractTotals(l.flights.sumUnacked(s.first, s.last))
+	s.unacked = l.remainsLocked(s) // from now on s may begin later
+	lost.subtractTotals(s.unacked)
+	s.unacked.addTotals(l.flights.sumUnacked(s.first, s.last))
+	l.backlog.subtractTotals(lost)
 	l.lost.DamagedRecords += lost.records
-	if s.kept == nil {
+	if s.retained == nil {
 		l.segs = slices.DeleteFunc(l.segs, func(o *segment) bool { return o == s })
 	}
 	return lost
@@ -163,8 +163,8 @@ func (l *Log) orphan(s *segment, f vfs.File) amount {
 
 // remainsLocked makes s readable from the newest records in memory, and returns
 // what of them was not handed out.
-func (l *Log) remainsLocked(s *segment) (sum amount) {
-	var r remains
+func (l *Log) remainsLocked(s *segment) (sum recordTotals) {
+	var r cachedSuffix
 	for _, g := range l.tail {
 		if g.seg != s || g.last < l.next {
 			continue
@@ -177,44 +177,44 @@ func (l *Log) remainsLocked(s *segment) (sum amount) {
 		for buf := g.buf; len(buf) > 0; {
 			h := parseHeader(buf)
 			if h.seq >= l.next {
-				sum.add(h)
+				sum.addRecord(h)
 			}
 			buf = buf[h.size():]
 		}
 	}
 	if r.data != nil {
-		s.kept = r
+		s.retained = r
 	}
 	return sum
 }
 
 // borrow returns the file of s if s was deleted and its file is still open, and
 // the offset from which on s can be read. Next gives the file back.
-func (l *Log) borrow(s *segment) (f readFile, start int64) {
+func (l *Log) borrow(s *segment) (f segmentSource, start int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	f, s.kept, s.open = s.kept, nil, true
+	f, s.retained, s.open = s.retained, nil, true
 	return f, s.start
 }
 
 // giveBack notes that Next does not read s any more. It reports whether f is
 // kept, since it cannot be opened again.
-func (l *Log) giveBack(s *segment, f readFile) bool {
+func (l *Log) giveBack(s *segment, f segmentSource) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s.open = false
-	if f == nil || !s.gone || s.kept != nil || !slices.Contains(l.segs, s) {
+	if f == nil || !s.deleted || s.retained != nil || !slices.Contains(l.segs, s) {
 		return false
 	}
-	s.kept = f
+	s.retained = f
 	return true
 }
 
 // closeKept closes the file of s, which was deleted.
 func (l *Log) closeKept(s *segment) error {
 	l.mu.Lock()
-	f := s.kept
-	s.kept = nil
+	f := s.retained
+	s.retained = nil
 	l.mu.Unlock()
 	if f == nil {
 		return nil

@@ -17,15 +17,15 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// telling returns a configuration whose messages end up in out.
-func telling(fs vfs.FS) (cfg Config, out *bytes.Buffer) {
-	cfg, out = small(fs), new(bytes.Buffer)
+// newLoggingConfig returns a configuration whose messages end up in out.
+func newLoggingConfig(fs vfs.FS) (cfg Config, out *bytes.Buffer) {
+	cfg, out = smallConfig(fs), new(bytes.Buffer)
 	cfg.Log = slog.New(slog.NewTextHandler(out, nil))
 	return cfg, out
 }
 
-// said fails the test if out has not just one error, with text in it.
-func said(t *testing.T, out *bytes.Buffer, text string) {
+// checkOneErrorLogged fails the test if out has not just one error, with text in it.
+func checkOneErrorLogged(t *testing.T, out *bytes.Buffer, text string) {
 	t.Helper()
 	if got := out.String(); strings.Count(got, "level=ERROR") != 1 || !strings.Contains(got, text) {
 		t.Errorf("log says:\n%s\nwant one error with %q", got, text)
@@ -38,27 +38,27 @@ func said(t *testing.T, out *bytes.Buffer, text string) {
 func TestLogSurvivesDeletedDirectory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
-		cfg, out := telling(disk)
+		cfg, out := newLoggingConfig(disk)
 		cfg.SegmentBytes = 10_000 // one segment
-		l := open(t, cfg)
+		l := openQueue(t, cfg)
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { l.Run(ctx); close(done) }()
-		l.append(0, 10)
+		l.appendRange(0, 10)
 		time.Sleep(time.Minute + time.Second/2) // between two rounds
 		disk.RemoveAll("q")
-		l.append(10, 12)
-		time.Sleep(lookRounds * time.Second)
+		l.appendRange(10, 12)
+		time.Sleep(deletionCheckRounds * time.Second)
 		synctest.Wait()
-		said(t, out, "dir=q files=3 lost_records=0")
-		l.append(12, 20)
-		again := open(t, small(disk.Crash()))
-		again.take(0, 20)
+		checkOneErrorLogged(t, out, "dir=q files=3 lost_records=0")
+		l.appendRange(12, 20)
+		again := openQueue(t, smallConfig(disk.Crash()))
+		again.consumeRange(0, 20)
 		again.close()
-		l.take(0, 20)
+		l.consumeRange(0, 20)
 		time.Sleep(time.Hour)
 		synctest.Wait()
-		said(t, out, "")
+		checkOneErrorLogged(t, out, "")
 		cancel()
 		<-done
 		l.close()
@@ -70,10 +70,10 @@ func TestLogSurvivesDeletedDirectory(t *testing.T) {
 
 // Of files that were deleted, the one that is being read is delivered to its
 // end. The others are lost, and counted.
-func TestDeletedFilesCostWhatNobodyHasOpen(t *testing.T) {
-	disk := filled(t, 40)
-	cfg, out := telling(disk)
-	l := open(t, cfg)
+func TestDeletedSegmentsAreLostUnlessOpen(t *testing.T) {
+	disk := newFilledDisk(t, 40)
+	cfg, out := newLoggingConfig(disk)
+	l := openQueue(t, cfg)
 	second := l.segs[1].first
 	e, _ := l.TryNext()
 	l.Ack(e.Seq)
@@ -82,16 +82,16 @@ func TestDeletedFilesCostWhatNobodyHasOpen(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	l.keep()
+	l.repairAndMaintain()
 	last := int(second - 1) // record 0 has the number 1
 	lost := int64(40 - last)
-	said(t, out, "dir=q")
+	checkOneErrorLogged(t, out, "dir=q")
 	if s := l.Stats(); s.DamagedRecords != lost || s.Records != int64(last-1) {
 		t.Errorf("%d records should be lost: %+v", lost, s)
 	}
-	l.append(40, 45)
+	l.appendRange(40, 45)
 	got, seqs := l.drain()
-	if d := cmp.Diff(append(span(1, last), span(40, 45)...), got); d != "" {
+	if d := cmp.Diff(append(makeRange(1, last), makeRange(40, 45)...), got); d != "" {
 		t.Errorf("records (-want +got):\n%s", d)
 	}
 	l.Ack(seqs...)
@@ -105,9 +105,9 @@ func TestDeletedFilesCostWhatNobodyHasOpen(t *testing.T) {
 // again, is read on from the file that was being written, also when Next turns to
 // it again and again.
 func TestDeletedSegmentIsReadFromOpenFile(t *testing.T) {
-	disk, full := vfs.NewMem(), toggle(false)
-	disk.Intercept(refusing(full, vfs.Short{N: 60, Err: syscall.ENOSPC}, segmentWrite))
-	l := open(t, Config{FS: disk, Dir: "q", MaxBytes: 1 << 30})
+	disk, full := vfs.NewMem(), newToggle(false)
+	disk.Intercept(failWhile(full, vfs.Short{N: 60, Err: syscall.ENOSPC}, isSegmentWrite))
+	l := openQueue(t, Config{FS: disk, Dir: "q", MaxBytes: 1 << 30})
 	big := make([]byte, 300<<10)
 	add := func(from, to int) {
 		for i := from; i < to; i++ {
@@ -130,12 +130,12 @@ func TestDeletedSegmentIsReadFromOpenFile(t *testing.T) {
 	take(0, 5)
 	disk.RemoveAll("q")
 	full.Store(true)
-	l.keep()
+	l.repairAndMaintain()
 	full.Store(false)
 	take(5, 38)
 	add(40, 80)
 	take(38, 80)
-	l.keep()
+	l.repairAndMaintain()
 	if s := l.Stats(); s.DamagedRecords != 0 || s.Records != 0 || s.Segments != 1 {
 		t.Errorf("%+v", s)
 	}
@@ -146,75 +146,75 @@ func TestDeletedSegmentIsReadFromOpenFile(t *testing.T) {
 }
 
 // Close tells what only this process could have delivered.
-func TestCloseTellsOfDeletedRecords(t *testing.T) {
+func TestCloseReportsDeletedRecords(t *testing.T) {
 	disk := vfs.NewMem()
-	full := toggle(true)
-	l := open(t, small(disk))
-	l.append(0, 3)
+	full := newToggle(true)
+	l := openQueue(t, smallConfig(disk))
+	l.appendRange(0, 3)
 	disk.RemoveAll("q")
-	disk.Intercept(refusing(full, syscall.ENOSPC, segmentWrite))
-	l.keep()
+	disk.Intercept(failWhile(full, syscall.ENOSPC, isSegmentWrite))
+	l.repairAndMaintain()
 	full.Store(false)
-	l.append(3, 5)
-	if err := l.Close(); !errors.Is(err, errNoFile) || !strings.Contains(err.Error(), "3 records") {
+	l.appendRange(3, 5)
+	if err := l.Close(); !errors.Is(err, errFileDeleted) || !strings.Contains(err.Error(), "3 records") {
 		t.Errorf("close: %v", err)
 	}
-	l = open(t, small(disk))
-	l.take(3, 5)
+	l = openQueue(t, smallConfig(disk))
+	l.consumeRange(3, 5)
 	l.close()
 }
 
 // A deleted cursor is made anew: nothing acked comes again.
-func TestDeletedCursorIsMadeAnew(t *testing.T) {
+func TestDeletedCursorIsRecreated(t *testing.T) {
 	disk := vfs.NewMem()
-	cfg, out := telling(disk)
-	l := open(t, cfg)
-	l.append(0, 10)
+	cfg, out := newLoggingConfig(disk)
+	l := openQueue(t, cfg)
+	l.appendRange(0, 10)
 	_, seqs := l.drain()
 	l.Ack(seqs[:4]...)
 	if err := disk.Remove("q/cursor"); err != nil {
 		t.Fatal(err)
 	}
-	l.keep()
+	l.repairAndMaintain()
 	l.Ack(seqs[4])
-	said(t, out, "files=1 lost_records=0")
-	again := open(t, small(disk.Crash()))
-	again.take(5, 10)
+	checkOneErrorLogged(t, out, "files=1 lost_records=0")
+	again := openQueue(t, smallConfig(disk.Crash()))
+	again.consumeRange(5, 10)
 	again.close()
 	l.Ack(seqs...)
 	l.close()
 }
 
 // A deleted lock file is locked anew, before anybody else comes.
-func TestDeletedLockIsTakenAnew(t *testing.T) {
+func TestDeletedLockIsReacquired(t *testing.T) {
 	disk := vfs.NewMem()
-	cfg, out := telling(disk)
-	l := open(t, cfg)
+	cfg, out := newLoggingConfig(disk)
+	l := openQueue(t, cfg)
 	if err := disk.Remove("q/lock"); err != nil {
 		t.Fatal(err)
 	}
-	l.keep()
-	said(t, out, "files=1 lost_records=0")
-	if _, err := Open(small(disk)); !errors.Is(err, ErrLocked) {
+	l.repairAndMaintain()
+	checkOneErrorLogged(t, out, "files=1 lost_records=0")
+	if _, err := Open(smallConfig(disk)); !errors.Is(err, ErrLocked) {
 		t.Errorf("second Open: %v", err)
 	}
-	l.append(0, 3)
-	l.take(0, 3)
+	l.appendRange(0, 3)
+	l.consumeRange(0, 3)
 	l.close()
 }
 
 // Where another process has taken the directory after the lock file was
 // deleted, it is that one's: the first log writes nothing more and delivers
 // from memory.
-func TestDirectoryBelongsToWhoLockedItLast(t *testing.T) {
+func TestDirectoryBelongsToLatestLockHolder(t *testing.T) {
 	disk := vfs.NewMem()
-	l := open(t, small(disk))
-	l.append(0, 3)
+	l := openQueue(t, smallConfig(disk))
+	l.appendRange(0, 3)
 	if err := disk.Remove("q/lock"); err != nil {
 		t.Fatal(err)
 	}
-	other := open(t, small(disk))
-	l.keep()
+	other := openQueue(t, smallConfig(disk))
+	l.repairAndMaintain()
 	if s := l.Stats(); !errors.Is(s.Degraded, ErrLocked) {
 		t.Errorf("%+v", s)
 	}
@@ -224,59 +224,59 @@ func TestDirectoryBelongsToWhoLockedItLast(t *testing.T) {
 		}
 		return nil
 	})
-	l.append(50, 52)
+	l.appendRange(50, 52)
 	got, seqs := l.drain()
 	if d := cmp.Diff([]int{0, 1, 2, 50, 51}, got); d != "" {
 		t.Errorf("records (-want +got):\n%s", d)
 	}
 	l.Ack(seqs...)
-	l.keep()
+	l.repairAndMaintain()
 	l.close()
 	disk.Intercept(nil)
-	other.append(3, 5)
-	other.take(0, 5)
+	other.appendRange(3, 5)
+	other.consumeRange(0, 5)
 	other.close()
 }
 
 // Whatever is deleted and whenever: each record is delivered, in order, or
 // counted as lost; and what is appended after the log has noticed is on disk.
-func TestDeletionLosesNothingUncounted(t *testing.T) {
-	for seed := range uint64(rounds(600)) {
-		r := dice(seed)
+func TestDeletionCountsEveryLostRecord(t *testing.T) {
+	for seed := range uint64(scaleRounds(600)) {
+		r := newRand(seed)
 		disk := vfs.NewMem()
-		l := open(t, small(disk))
+		l := openQueue(t, smallConfig(disk))
 		var out []int
-		var flying []uint64
+		var inflight []uint64
 		n := 0
 		for range 150 {
 			switch k := r.IntN(100); {
 			case k < 35:
-				l.append(n, n+1+k%4)
+				l.appendRange(n, n+1+k%4)
 				n += 1 + k%4
 			case k < 65:
 				if e, ok := l.TryNext(); ok {
-					out, flying = append(out, numberOf(t, e.Record)), append(flying, e.Seq)
+					out, inflight = append(out, numberOf(t, e.Record)), append(inflight, e.Seq)
 				}
-			case k < 85 && len(flying) > 0:
-				i := r.IntN(len(flying))
-				l.Ack(flying[i])
-				flying = slices.Delete(flying, i, i+1)
+			case k < 85 && len(inflight) > 0:
+				i := r.IntN(len(inflight))
+				l.Ack(inflight[i])
+				inflight = slices.Delete(inflight, i, i+1)
 			case k < 94:
-				l.keep()
+				l.repairAndMaintain()
 			case k < 95:
 				disk.RemoveAll("q")
-				l.keep() // else what is appended now is lost with the process
+				l.repairAndMaintain() // else what is appended now is lost with the process
 			case k < 98:
-				for _, name := range strings.Fields(files(t, disk)) {
+				for _, name := range strings.Fields(listFiles(t, disk)) {
 					if r.IntN(2) == 0 {
 						_ = disk.Remove("q/" + name)
 					}
 				}
-				l.keep()
+				l.repairAndMaintain()
 			}
 		}
-		killed := open(t, small(disk.Crash()))
-		l.append(n, n+3)
+		killed := openQueue(t, smallConfig(disk.Crash()))
+		l.appendRange(n, n+3)
 		disk2 := disk.Crash()
 		killed.close()
 		rest, seqs := l.drain()
@@ -285,12 +285,12 @@ func TestDeletionLosesNothingUncounted(t *testing.T) {
 		if !slices.IsSorted(out) || int64(len(out))+s.DamagedRecords != int64(n+3) {
 			t.Fatalf("seed %d: %d of %d records came out, %d are counted as lost: %v", seed, len(out), n+3, s.DamagedRecords, out)
 		}
-		again := open(t, small(disk2))
-		if got, _ := again.drain(); len(got) < 3 || !slices.Equal(got[len(got)-3:], span(n, n+3)) {
+		again := openQueue(t, smallConfig(disk2))
+		if got, _ := again.drain(); len(got) < 3 || !slices.Equal(got[len(got)-3:], makeRange(n, n+3)) {
 			t.Fatalf("seed %d: after a kill there is %v; want %d and on", seed, got, n)
 		}
 		_ = again.Close()
-		l.Ack(append(flying, seqs...)...)
+		l.Ack(append(inflight, seqs...)...)
 		if s := l.Stats(); s.Records != 0 || s.Items != 0 {
 			t.Fatalf("seed %d: %+v", seed, s)
 		}
@@ -303,31 +303,31 @@ func TestDeletionLosesNothingUncounted(t *testing.T) {
 
 // A kill while the log begins anew leaves a log that opens, without damage, and
 // holds some first records, or all.
-func TestKillWhileBeginningAnewLeavesGoodLog(t *testing.T) {
+func TestKillDuringRestoreLeavesValidQueue(t *testing.T) {
 	for n := 0; ; n++ {
 		keeps := []int{0}
 		for i := 0; i < len(keeps); i++ {
 			disk := vfs.NewMem()
-			l := open(t, small(disk))
-			l.append(0, 5)
-			l.keep()
+			l := openQueue(t, smallConfig(disk))
+			l.appendRange(0, 5)
+			l.repairAndMaintain()
 			disk.RemoveAll("q")
-			cut, length := cutAt(disk, n, keeps[i])
-			l.keep()
+			cut, length := failDiskAt(disk, n, keeps[i])
+			l.repairAndMaintain()
 			if i == 0 && *length > 0 {
-				keeps = inside(*length)
+				keeps = pickWriteOffsets(*length)
 			}
 			disk.Intercept(nil)
-			again := open(t, small(disk.Crash()))
+			again := openQueue(t, smallConfig(disk.Crash()))
 			got, seqs := again.drain()
-			if d := cmp.Diff(span(0, len(got)), got); d != "" || !*cut && len(got) != 5 {
+			if d := cmp.Diff(makeRange(0, len(got)), got); d != "" || !*cut && len(got) != 5 {
 				t.Fatalf("cut at %d, %d bytes in: got %v", n, keeps[i], got)
 			}
 			if s := again.Stats(); s.DamagedRecords != 0 || s.SetAside != 0 {
 				t.Fatalf("cut at %d, %d bytes in: %+v", n, keeps[i], s)
 			}
-			goesOn(t, again, seqs)
-			l.take(0, 5) // this process has them all the same
+			checkStillUsable(t, again, seqs)
+			l.consumeRange(0, 5) // this process has them all the same
 			if !*cut {
 				return
 			}

@@ -15,7 +15,7 @@ func FuzzSegment(f *testing.F) {
 	f.Add([]byte{})
 	f.Add([]byte(segmentMagic))
 	f.Add(encodeSegmentHeader(1, 1))
-	f.Add(bytes.Repeat(mark, 100))
+	f.Add(bytes.Repeat(recordMagic, 100))
 	whole := wholeSegment()
 	f.Add(whole)
 	f.Add(whole[:len(whole)-7])
@@ -26,8 +26,8 @@ func FuzzSegment(f *testing.F) {
 		if err := fs.MkdirAll("q"); err != nil {
 			t.Fatal(err)
 		}
-		edit(t, fs, "q/0000000001.log", func([]byte) []byte { return b })
-		l := open(t, small(fs))
+		editFile(t, fs, "q/0000000001.log", func([]byte) []byte { return b })
+		l := openQueue(t, smallConfig(fs))
 		var total int
 		var seqs []uint64
 		last := uint64(0)
@@ -44,8 +44,8 @@ func FuzzSegment(f *testing.F) {
 			return // numbers have run out: no one can append
 		}
 		damaged := l.Stats().DamagedRecords > 0
-		goesOn(t, l, seqs)
-		if names := files(t, fs); damaged && !strings.Contains(names, "0000000001.damaged") {
+		checkStillUsable(t, l, seqs)
+		if names := listFiles(t, fs); damaged && !strings.Contains(names, "0000000001.damaged") {
 			t.Fatalf("damage was found, files are %s", names)
 		}
 	})
@@ -55,10 +55,10 @@ func FuzzSegment(f *testing.F) {
 func wholeSegment() []byte {
 	b := encodeSegmentHeader(1, 1)
 	for n := range 3 {
-		b = appendRecord(b, numbered(n))
+		b = appendRecord(b, makeRecord(n))
 	}
-	stamp(b[segmentHeaderBytes:], 1)
-	seal(b[segmentHeaderBytes:], 1, segmentHeaderBytes)
+	assignSeqs(b[segmentHeaderBytes:], 1)
+	writeChecksums(b[segmentHeaderBytes:], 1, segmentHeaderBytes)
 	return b
 }
 
@@ -87,7 +87,7 @@ func FuzzCursor(f *testing.F) {
 func FuzzFind(f *testing.F) {
 	f.Add(wholeSegment(), int64(0))
 	f.Add(wholeSegment()[33:], int64(33))
-	f.Add(append(bytes.Repeat(mark, 3), wholeSegment()...), int64(-12))
+	f.Add(append(bytes.Repeat(recordMagic, 3), wholeSegment()...), int64(-12))
 	f.Fuzz(func(t *testing.T, b []byte, off int64) {
 		want := -1
 		for i := range b {

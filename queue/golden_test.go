@@ -15,8 +15,8 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files")
 
-// golden compares got with a file in testdata.
-func golden(t *testing.T, name, got string) {
+// checkGolden compares got with a file in testdata.
+func checkGolden(t *testing.T, name, got string) {
 	t.Helper()
 	name = filepath.Join("testdata", name)
 	if *update {
@@ -33,8 +33,8 @@ func golden(t *testing.T, name, got string) {
 	}
 }
 
-// dump returns b as text, without long runs of zeros.
-func dump(b []byte) string {
+// dumpHex returns b as text, without long runs of zeros.
+func dumpHex(b []byte) string {
 	var out []string
 	for _, line := range strings.SplitAfter(hex.Dump(b), "\n") {
 		if !strings.Contains(line, strings.Repeat("00 ", 8)+" "+strings.Repeat("00 ", 8)) {
@@ -53,32 +53,32 @@ func TestOrderOfFileOperations(t *testing.T) {
 		out.WriteString(op.String() + "\n")
 		return nil
 	})
-	say := func(what string) { out.WriteString("# " + what + "\n") }
-	say("open")
-	l := open(t, small(fs))
-	say("append three")
-	l.append(0, 3)
-	say("append two")
-	l.append(3, 5)
-	say("append more than the segment holds")
-	l.append(5, 9)
-	say("take and ack all, from memory")
-	l.take(0, 9)
-	say("housekeeping")
-	l.keep()
-	say("housekeeping, with nothing to do")
-	l.keep()
-	say("append one")
-	l.append(9, 10)
-	say("close")
+	step := func(title string) { out.WriteString("# " + title + "\n") }
+	step("open")
+	l := openQueue(t, smallConfig(fs))
+	step("append three")
+	l.appendRange(0, 3)
+	step("append two")
+	l.appendRange(3, 5)
+	step("append more than the segment holds")
+	l.appendRange(5, 9)
+	step("take and ack all, from memory")
+	l.consumeRange(0, 9)
+	step("housekeeping")
+	l.repairAndMaintain()
+	step("housekeeping, with nothing to do")
+	l.repairAndMaintain()
+	step("append one")
+	l.appendRange(9, 10)
+	step("close")
 	l.close()
-	say("open again")
-	l = open(t, small(fs))
-	say("take and ack, from the file")
-	l.take(9, 10)
-	say("append one")
-	l.append(10, 11)
-	say("close")
+	step("open again")
+	l = openQueue(t, smallConfig(fs))
+	step("take and ack, from the file")
+	l.consumeRange(9, 10)
+	step("append one")
+	l.appendRange(10, 11)
+	step("close")
 	l.close()
-	golden(t, "operations.txt", out.String())
+	checkGolden(t, "operations.txt", out.String())
 }

@@ -3,19 +3,19 @@ package queue
 import "slices"
 
 const (
-	freshBytes     = 4 << 20  // of groups on disk that are kept for Next
-	spareGroups    = 2        // buffers kept for use again, also while nothing comes
-	busyGroups     = 64       // the same while they are used again within a second
-	spareBytes     = 1 << 20  // larger buffers are not kept
+	maxCachedBytes = 4 << 20  // of groups on disk that are kept for Next
+	idlePoolSize   = 2        // buffers kept for use again, also while nothing comes
+	maxPoolSize    = 64       // the same while they are used again within a second
+	maxPooledBytes = 1 << 20  // larger buffers are not kept
 	bufferQuantum  = 16 << 10 // large buffers are a multiple of it
-	bufferLeast    = 1 << 10  // smaller ones double from here
+	minBufferBytes = 1 << 10  // smaller ones double from here
 	readAheadBytes = 256 << 10
 )
 
-// A group is a run of encoded records in memory: what one Append was given, or
+// A recordGroup is a run of encoded records in memory: what one Append was given, or
 // what was read from a file at a time. Log.mu guards all but the content of
 // buf, which does not change while anybody holds the group.
-type group struct {
+type recordGroup struct {
 	buf         []byte
 	refs        int      // holders: the tail, the reader, each record in flight
 	first, last uint64   // sequence numbers; only of groups that were appended
@@ -25,7 +25,7 @@ type group struct {
 }
 
 // fetchGroup returns an empty group with room for n bytes, held once.
-func (l *Log) fetchGroup(n int) *group {
+func (l *Log) fetchGroup(n int) *recordGroup {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i, g := range l.spare {
@@ -33,21 +33,21 @@ func (l *Log) fetchGroup(n int) *group {
 			l.spare[i] = l.spare[len(l.spare)-1]
 			l.spare = l.spare[:len(l.spare)-1]
 			l.unused = min(l.unused, len(l.spare))
-			*g = group{buf: g.buf[:0], refs: 1}
+			*g = recordGroup{buf: g.buf[:0], refs: 1}
 			return g
 		}
 	}
-	return &group{buf: make([]byte, 0, roundUp(n)), refs: 1}
+	return &recordGroup{buf: make([]byte, 0, roundUpCapacity(n)), refs: 1}
 }
 
-// roundUp returns the capacity of a new buffer for n bytes. What is appended
+// roundUpCapacity returns the capacity of a new buffer for n bytes. What is appended
 // alone may stay in memory for as long as its receiver is away, so it must not
 // take much more than it needs.
-func roundUp(n int) int {
+func roundUpCapacity(n int) int {
 	if n > bufferQuantum/2 {
 		return (n + bufferQuantum - 1) / bufferQuantum * bufferQuantum
 	}
-	size := bufferLeast
+	size := minBufferBytes
 	for size < n {
 		size *= 2
 	}
@@ -55,16 +55,16 @@ func roundUp(n int) int {
 }
 
 // dropLocked gives up one hold on g; l.mu is held.
-func (l *Log) dropLocked(g *group) {
+func (l *Log) dropLocked(g *recordGroup) {
 	g.refs--
 	switch {
 	case g.refs < 0:
 		panic("BUG: group dropped too often")
-	case g.refs > 0 || cap(g.buf) > spareBytes:
+	case g.refs > 0 || cap(g.buf) > maxPooledBytes:
 		return
-	case len(l.spare) == busyGroups: // the newest replaces the oldest, which may be too small
+	case len(l.spare) == maxPoolSize: // the newest replaces the oldest, which may be too small
 		copy(l.spare, l.spare[1:])
-		l.spare[busyGroups-1] = g
+		l.spare[maxPoolSize-1] = g
 	default:
 		l.spare = append(l.spare, g)
 	}
@@ -74,21 +74,21 @@ func (l *Log) dropLocked(g *group) {
 func (l *Log) shed() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if n := l.unused - spareGroups; n > 0 {
+	if n := l.unused - idlePoolSize; n > 0 {
 		l.spare = slices.Delete(l.spare, 0, n)
 	}
 	l.unused = len(l.spare)
 }
 
 // drop gives up one hold on g.
-func (l *Log) drop(g *group) {
+func (l *Log) drop(g *recordGroup) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.dropLocked(g)
 }
 
 // pushLocked puts g at the end of the tail, which takes over a hold.
-func (l *Log) pushLocked(g *group) {
+func (l *Log) pushLocked(g *recordGroup) {
 	g.queued = true
 	l.tail = append(l.tail, g)
 	l.accountLocked(g, 1)
@@ -97,7 +97,7 @@ func (l *Log) pushLocked(g *group) {
 
 // accountLocked adds g to, or with a sign of -1 takes it from, the memory that
 // the tail uses.
-func (l *Log) accountLocked(g *group, sign int64) {
+func (l *Log) accountLocked(g *recordGroup, sign int64) {
 	n := sign * int64(len(g.buf))
 	if g.seg != nil {
 		l.freshBytes += n
@@ -112,7 +112,7 @@ func (l *Log) accountLocked(g *group, sign int64) {
 func (l *Log) trimTailLocked() {
 	low, n := l.watermarkLocked(), 0
 	for _, g := range l.tail {
-		if g.last >= low && !(g.seg != nil && (g.last < l.next || l.freshBytes > freshBytes)) {
+		if g.last >= low && !(g.seg != nil && (g.last < l.next || l.freshBytes > maxCachedBytes)) {
 			break
 		}
 		l.accountLocked(g, -1)

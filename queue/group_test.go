@@ -5,18 +5,18 @@ import "testing"
 // A buffer has room for what it is made for, and takes little more than that.
 func TestBuffersFit(t *testing.T) {
 	for n := 1; n < 16*bufferQuantum; n += 97 {
-		got := roundUp(n)
-		if got < n || got > max(2*n, bufferLeast) {
+		got := roundUpCapacity(n)
+		if got < n || got > max(2*n, minBufferBytes) {
 			t.Fatalf("%d bytes get a buffer of %d", n, got)
 		}
 	}
 }
 
 // A burst needs many buffers. They are used again while it lasts, and forgotten after it.
-func TestSpareBuffersAreForgottenWhenNobodyNeedsThem(t *testing.T) {
+func TestIdleBuffersAreFreed(t *testing.T) {
 	l := &Log{}
 	burst := func() {
-		var list []*group
+		var list []*recordGroup
 		for range 40 {
 			list = append(list, l.fetchGroup(1000))
 		}
@@ -34,6 +34,6 @@ func TestSpareBuffersAreForgottenWhenNobodyNeedsThem(t *testing.T) {
 	f(40)
 	burst()
 	f(40)
-	f(spareGroups)
-	f(spareGroups)
+	f(idlePoolSize)
+	f(idlePoolSize)
 }

@@ -26,17 +26,17 @@ func (l *Log) Run(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		if round%lookRounds == 0 {
-			l.keep()
+		if round%deletionCheckRounds == 0 {
+			l.repairAndMaintain()
 		} else {
-			l.upkeep()
+			l.runMaintenance()
 		}
 	}
 }
 
-// lookRounds is how many rounds of housekeeping there are to a look for deleted
+// deletionCheckRounds is how many rounds of housekeeping there are to a look for deleted
 // files, which costs as much as the rest of a round.
-const lookRounds = 4
+const deletionCheckRounds = 4
 
 // Sync returns nil once all records that were appended before survive a power cut. It never
 // does after a sync has failed, because the kernel may have discarded the data.
@@ -56,19 +56,19 @@ func (l *Log) Sync() error {
 	return l.syncErr
 }
 
-// keep replaces deleted files, and does the rest of the housekeeping.
-func (l *Log) keep() {
+// repairAndMaintain replaces deleted files, and does the rest of the housekeeping.
+func (l *Log) repairAndMaintain() {
 	l.writing.Lock()
 	l.replaceDeleted()
 	l.writing.Unlock()
-	l.upkeep()
+	l.runMaintenance()
 }
 
-// upkeep is one round of housekeeping. The order matters: the cursor moves over
+// runMaintenance is one round of housekeeping. The order matters: the cursor moves over
 // damage only after the file's name says that it is to be kept. The cursor goes
 // before the deletions, but they do not depend on it: a full disk that cannot
 // take it needs them, and a cursor that points at what is gone does no harm.
-func (l *Log) upkeep() {
+func (l *Log) runMaintenance() {
 	l.shed()
 	l.syncing.Lock()
 	c, err := l.heal()
@@ -83,9 +83,9 @@ func (l *Log) upkeep() {
 
 // chores is what is to be synced.
 type chores struct {
-	rolled []rolled // to be closed, too
-	active vfs.File // being written; nil: as it was
-	names  bool     // those in the directory have changed
+	rolled []finishedFile // to be closed, too
+	active vfs.File       // being written; nil: as it was
+	names  bool           // those in the directory have changed
 }
 
 // heal writes what waits for the disk, marks damaged files, and returns what is to be
@@ -114,7 +114,7 @@ func (l *Log) heal() (chores, error) {
 }
 
 // firstWaiting returns the oldest group that waits for the disk, held, or nil.
-func (l *Log) firstWaiting() *group {
+func (l *Log) firstWaiting() *recordGroup {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, g := range l.tail {
@@ -159,7 +159,7 @@ func (l *Log) sync(c chores) error {
 		errs = append(errs, l.cfg.FS.SyncDir(l.cfg.Dir))
 	}
 	err := errors.Join(errs...)
-	l.report(partSync, err)
+	l.report(opSync, err)
 	if err != nil {
 		l.syncErr = err
 	}
@@ -197,7 +197,7 @@ func (l *Log) forgetAcked() *segment {
 	}
 	s := l.segs[0]
 	l.segs = l.segs[1:]
-	if s.left.records > 0 {
+	if s.unacked.records > 0 {
 		s.damaged = true
 		l.lost.DamagedRecords += l.undeliveredLocked(s).records
 	}
@@ -208,12 +208,12 @@ func (l *Log) forgetAcked() *segment {
 // Run must have returned. The error tells what is lost because the disk did not
 // take it.
 func (l *Log) Close() error {
-	l.keep()
+	l.repairAndMaintain()
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	l.w.closed = true
 	if l.cfg.Budget != nil {
-		l.cfg.Budget.release(l)
+		l.cfg.Budget.removeQueue(l)
 	}
 	err := errors.Join(l.lostAtClose(), l.closeFiles())
 	if err != nil {
@@ -222,7 +222,7 @@ func (l *Log) Close() error {
 	return nil
 }
 
-var errNoFile = errors.New("their file was deleted")
+var errFileDeleted = errors.New("their file was deleted")
 
 // lostAtClose tells what the next Open will not find: what still waits for the
 // disk, and what is left of deleted files.
@@ -231,14 +231,14 @@ func (l *Log) lostAtClose() error {
 	defer l.mu.Unlock()
 	lost := l.backlog
 	for _, s := range l.segs {
-		if !s.gone {
-			lost.minus(s.left)
+		if !s.deleted {
+			lost.subtractTotals(s.unacked)
 		}
 	}
 	if lost.records == 0 {
 		return nil
 	}
-	return fmt.Errorf("%d records with %d items are lost: %w", lost.records, lost.items, cmp.Or(l.faults.first(), errNoFile))
+	return fmt.Errorf("%d records with %d items are lost: %w", lost.records, lost.items, cmp.Or(l.faults.firstError(), errFileDeleted))
 }
 
 // closeFiles closes what is open.
@@ -255,7 +255,7 @@ func (l *Log) closeFiles() error {
 	if l.r.seg != nil {
 		l.closeReader()
 	}
-	for _, s := range l.segments(func(s *segment) bool { return s.gone }) {
+	for _, s := range l.segments(func(s *segment) bool { return s.deleted }) {
 		errs = append(errs, l.closeKept(s))
 	}
 	if l.w.lock != nil {

@@ -6,12 +6,12 @@ import "hash/crc32"
 // the last bytes of the log's files, up to most of them. It hands nothing out. Who wants to
 // know what a log was given before the last process died asks it before Run, which deletes
 // what was acked. The record's Payload is valid until f returns.
-func (l *Log) Last(most int64, f func(Record)) {
+func (l *Log) Last(maxBytes int64, f func(Record)) {
 	var list []segment // as they are now
 	l.mu.Lock()
-	for i := len(l.segs) - 1; i >= 0 && most > 0; i-- {
-		if s := *l.segs[i]; !s.gone {
-			most -= s.size
+	for i := len(l.segs) - 1; i >= 0 && maxBytes > 0; i-- {
+		if s := *l.segs[i]; !s.deleted {
+			maxBytes -= s.size
 			list = append(list, s)
 		}
 	}
@@ -19,7 +19,7 @@ func (l *Log) Last(most int64, f func(Record)) {
 	for i := len(list) - 1; i >= 0; i-- {
 		s := list[i]
 		if i == len(list)-1 {
-			s.start = max(s.start, -most)
+			s.start = max(s.start, -maxBytes)
 		}
 		l.reread(s, f)
 	}
@@ -27,7 +27,7 @@ func (l *Log) Last(most int64, f func(Record)) {
 
 // reread calls f with each whole record of s.
 func (l *Log) reread(s segment, f func(Record)) {
-	file, err := l.cfg.FS.Open(l.path(s.name()))
+	file, err := l.cfg.FS.Open(l.path(s.fileName()))
 	if err != nil {
 		return // Next says so
 	}
@@ -35,7 +35,7 @@ func (l *Log) reread(s segment, f func(Record)) {
 	sc := &scanner{f: file, id: s.id, size: s.size}
 	var payload []byte
 	for off := s.start; ; {
-		h, at, ok := sc.locate(off)
+		h, at, ok := sc.findRecord(off)
 		if !ok {
 			return
 		}
@@ -45,7 +45,7 @@ func (l *Log) reread(s segment, f func(Record)) {
 		payload = payload[:h.length]
 		readPages(file, payload, at+headerBytes)
 		if crc32.Checksum(payload, castagnoli) == h.crc {
-			f(h.record(payload))
+			f(h.toRecord(payload))
 		}
 		off = at + h.size()
 	}

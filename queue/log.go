@@ -106,20 +106,20 @@ type Log struct {
 	syncing sync.Mutex // held from heal to the end of sync; taken before writing
 	syncErr error      // of the last failed sync; guarded by syncing
 
-	mu           sync.Mutex // guards what follows; never held while the disk works
-	segs         []*segment // oldest first; last and first rise
-	tail         []*group   // newest records, in order: first those on disk, then those waiting for it
-	freshBytes   int64      // in tail, on disk
-	waitingBytes int64      // in tail, not on disk
-	spare        []*group   // to be used again
-	unused       int        // the fewest there were in spare since the last shed
-	flights      flights    // handed out
-	next         uint64     // lowest sequence number to be handed out
-	handedTime   int64      // MinTime of the record handed out last, Unix ms
-	backlog      amount     // not acked
-	lost         Stats      // its counts of what went wrong
+	mu           sync.Mutex     // guards what follows; never held while the disk works
+	segs         []*segment     // oldest first; last and first rise
+	tail         []*recordGroup // newest records, in order: first those on disk, then those waiting for it
+	freshBytes   int64          // in tail, on disk
+	waitingBytes int64          // in tail, not on disk
+	spare        []*recordGroup // to be used again
+	unused       int            // the fewest there were in spare since the last shed
+	flights      inflightList   // handed out
+	next         uint64         // lowest sequence number to be handed out
+	handedTime   int64          // MinTime of the record handed out last, Unix ms
+	backlog      recordTotals   // not acked
+	lost         Stats          // its counts of what went wrong
 	follow       follower
-	faults       faults
+	faults       diskFaults
 }
 
 // Open recovers the log in cfg.Dir and makes it ready. Damage is stepped over
@@ -149,7 +149,7 @@ func (l *Log) claim() error {
 	if err == nil {
 		l.w.lock, err = l.cfg.FS.Lock(l.path("lock"))
 	}
-	l.report(partDir, err)
+	l.report(opDir, err)
 	return err
 }
 
@@ -194,16 +194,16 @@ func (l *Log) ack(seqs []uint64) (acked, behind bool) {
 
 // ackLocked notes that seq was acked, if it was in flight.
 func (l *Log) ackLocked(seq uint64) bool {
-	x := l.flights.find(seq)
+	x := l.flights.findUnacked(seq)
 	if x == nil {
 		return false
 	}
-	l.backlog.remove(x.h)
+	l.backlog.removeRecord(x.h)
 	if i := l.segmentLocked(seq); i < len(l.segs) && l.segs[i].first <= seq {
-		l.segs[i].left.remove(x.h)
+		l.segs[i].unacked.removeRecord(x.h)
 	}
 	l.dropLocked(x.g)
-	l.flights.ack(x)
+	l.flights.markAcked(x)
 	return true
 }
 

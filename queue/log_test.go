@@ -20,8 +20,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// numbered returns record n, of which everything follows from n.
-func numbered(n int) Record {
+// makeRecord returns record n, of which everything follows from n.
+func makeRecord(n int) Record {
 	p := binary.LittleEndian.AppendUint64(nil, uint64(n))
 	for len(p) < 20+n*37%200 {
 		p = append(p, byte(n*len(p)))
@@ -37,41 +37,41 @@ func numbered(n int) Record {
 func numberOf(t *testing.T, r Record) int {
 	t.Helper()
 	n := int(binary.LittleEndian.Uint64(r.Payload))
-	if n < 0 || n > 1<<20 || !same(numbered(n), r) {
+	if n < 0 || n > 1<<20 || !equalRecords(makeRecord(n), r) {
 		t.Fatalf("a record that was never appended: %+v", r)
 	}
 	return n
 }
 
-func same(a, b Record) bool {
+func equalRecords(a, b Record) bool {
 	return bytes.Equal(a.Payload, b.Payload) && a.Kind == b.Kind && a.Lane == b.Lane && a.Lanes == b.Lanes &&
 		a.Items == b.Items && a.MinTime == b.MinTime && a.MaxTime == b.MaxTime
 }
 
-// logAt is a Log in a test, with small segments.
-type logAt struct {
+// testQueue is a Log in a test, with small segments.
+type testQueue struct {
 	*Log
 	t *testing.T
 }
 
-func small(fs vfs.FS) Config {
+func smallConfig(fs vfs.FS) Config {
 	return Config{FS: fs, Dir: "q", SegmentBytes: 1000, MaxBytes: 1 << 20, MaxMemoryBytes: 4000}
 }
 
-func open(t *testing.T, cfg Config) logAt {
+func openQueue(t *testing.T, cfg Config) testQueue {
 	t.Helper()
 	l, err := Open(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return logAt{l, t}
+	return testQueue{l, t}
 }
 
-func (l logAt) append(from, to int) {
+func (l testQueue) appendRange(from, to int) {
 	l.t.Helper()
 	var recs []Record
 	for n := from; n < to; n++ {
-		recs = append(recs, numbered(n))
+		recs = append(recs, makeRecord(n))
 	}
 	if err := l.Append(recs...); err != nil {
 		l.t.Fatal(err)
@@ -79,7 +79,7 @@ func (l logAt) append(from, to int) {
 }
 
 // drain takes all records there are, without acking them.
-func (l logAt) drain() (numbers []int, seqs []uint64) {
+func (l testQueue) drain() (numbers []int, seqs []uint64) {
 	l.t.Helper()
 	for {
 		e, ok := l.TryNext()
@@ -90,41 +90,41 @@ func (l logAt) drain() (numbers []int, seqs []uint64) {
 	}
 }
 
-// take fails the test if the records waiting are not those from from to to, and
+// consumeRange fails the test if the records waiting are not those from from to to, and
 // acks them.
-func (l logAt) take(from, to int) {
+func (l testQueue) consumeRange(from, to int) {
 	l.t.Helper()
 	got, seqs := l.drain()
-	if d := cmp.Diff(span(from, to), got); d != "" {
+	if d := cmp.Diff(makeRange(from, to), got); d != "" {
 		l.t.Fatalf("records (-want +got):\n%s", d)
 	}
 	l.Ack(seqs...)
 }
 
-func span(from, to int) (list []int) {
+func makeRange(from, to int) (list []int) {
 	for n := from; n < to; n++ {
 		list = append(list, n)
 	}
 	return list
 }
 
-func (l logAt) close() {
+func (l testQueue) close() {
 	l.t.Helper()
 	if err := l.Close(); err != nil {
 		l.t.Fatal(err)
 	}
 }
 
-// rounds is how often a test is to try something that it may try n times.
-func rounds(n int) int {
+// scaleRounds is how often a test is to try something that it may try n times.
+func scaleRounds(n int) int {
 	if testing.Short() {
 		return n / 6
 	}
 	return n
 }
 
-// files returns the names in the directory of a log.
-func files(t *testing.T, fs vfs.FS) string {
+// listFiles returns the names in the directory of a log.
+func listFiles(t *testing.T, fs vfs.FS) string {
 	t.Helper()
 	names, err := fs.List("q")
 	if err != nil {
@@ -133,10 +133,10 @@ func files(t *testing.T, fs vfs.FS) string {
 	return strings.Join(names, " ")
 }
 
-// edit replaces the content of a file by what f makes of it.
-func edit(t *testing.T, fs vfs.FS, name string, f func([]byte) []byte) {
+// editFile replaces the content of a file by what f makes of it.
+func editFile(t *testing.T, fs vfs.FS, name string, f func([]byte) []byte) {
 	t.Helper()
-	b := f(content(t, fs, name))
+	b := f(readContent(t, fs, name))
 	_ = fs.Remove(name)
 	w, err := fs.Create(name, true)
 	if err != nil {
@@ -150,7 +150,7 @@ func edit(t *testing.T, fs vfs.FS, name string, f func([]byte) []byte) {
 	}
 }
 
-func content(t *testing.T, fs vfs.FS, name string) []byte {
+func readContent(t *testing.T, fs vfs.FS, name string) []byte {
 	t.Helper()
 	f, err := fs.Open(name)
 	if err != nil {
@@ -167,19 +167,19 @@ func content(t *testing.T, fs vfs.FS, name string) []byte {
 }
 
 func TestRecordsComeOutInOrder(t *testing.T) {
-	l := open(t, small(vfs.NewMem()))
-	l.append(0, 3)
-	l.append(3, 4)
-	l.take(0, 4)
-	l.append(4, 40)
-	l.take(4, 40)
+	l := openQueue(t, smallConfig(vfs.NewMem()))
+	l.appendRange(0, 3)
+	l.appendRange(3, 4)
+	l.consumeRange(0, 4)
+	l.appendRange(4, 40)
+	l.consumeRange(4, 40)
 	l.close()
 }
 
-func TestUnackedRecordsComeAgainAfterReopen(t *testing.T) {
+func TestUnackedRecordsAreRedeliveredAfterReopen(t *testing.T) {
 	fs := vfs.NewMem()
-	l := open(t, small(fs))
-	l.append(0, 30)
+	l := openQueue(t, smallConfig(fs))
+	l.appendRange(0, 30)
 	numbers, seqs := l.drain()
 	for i, n := range numbers {
 		if n < 10 || n == 20 {
@@ -187,30 +187,30 @@ func TestUnackedRecordsComeAgainAfterReopen(t *testing.T) {
 		}
 	}
 	l.close()
-	l = open(t, small(fs))
+	l = openQueue(t, smallConfig(fs))
 	if s := l.Stats(); s.Records != 20 || s.OldestTime != 10_000 || s.Watermark != seqs[10] {
 		t.Errorf("after reopen: %+v", s)
 	}
-	l.take(10, 30)
+	l.consumeRange(10, 30)
 	l.close()
 }
 
 func TestStatsCountUntilAcked(t *testing.T) {
-	l := open(t, small(vfs.NewMem()))
+	l := openQueue(t, smallConfig(vfs.NewMem()))
 	check := func(records, inFlight int, oldest int64) {
 		t.Helper()
 		s := l.Stats()
-		var want amount
+		var want recordTotals
 		for n := 10 - records; n < 10; n++ {
-			r := numbered(n)
-			want.plus(amount{1, int64(r.Items), int64(len(r.Payload))})
+			r := makeRecord(n)
+			want.addTotals(recordTotals{1, int64(r.Items), int64(len(r.Payload))})
 		}
-		if got := (amount{s.Records, s.Items, s.Bytes}); got != want || s.InFlight != inFlight || s.OldestTime != oldest {
+		if got := (recordTotals{s.Records, s.Items, s.Bytes}); got != want || s.InFlight != inFlight || s.OldestTime != oldest {
 			t.Errorf("stats %+v; want %+v, %d in flight, oldest %d", s, want, inFlight, oldest)
 		}
 	}
 	check(0, 0, 0)
-	l.append(0, 10)
+	l.appendRange(0, 10)
 	check(10, 0, 0)
 	_, seqs := l.drain()
 	check(10, 10, 0)
@@ -226,29 +226,29 @@ func TestStatsCountUntilAcked(t *testing.T) {
 
 func TestAckedSegmentsAreDeleted(t *testing.T) {
 	fs := vfs.NewMem()
-	l := open(t, small(fs))
+	l := openQueue(t, smallConfig(fs))
 	for n := range 12 {
-		l.append(2*n, 2*n+2)
+		l.appendRange(2*n, 2*n+2)
 	}
 	before := l.Stats().Segments
 	if before < 3 {
 		t.Fatalf("%d segments; the test needs some", before)
 	}
-	l.take(0, 24)
-	l.keep()
+	l.consumeRange(0, 24)
+	l.repairAndMaintain()
 	if s := l.Stats(); s.Segments != 1 || s.Records != 0 {
 		t.Errorf("after all was acked: %+v", s)
 	}
-	l.append(24, 25)
-	l.take(24, 25)
+	l.appendRange(24, 25)
+	l.consumeRange(24, 25)
 	l.close()
-	l = open(t, small(fs))
-	l.keep()
-	if got := files(t, fs); got != "cursor lock" {
+	l = openQueue(t, smallConfig(fs))
+	l.repairAndMaintain()
+	if got := listFiles(t, fs); got != "cursor lock" {
 		t.Errorf("an empty log leaves %s", got)
 	}
-	l.append(25, 26)
-	l.take(25, 26)
+	l.appendRange(25, 26)
+	l.consumeRange(25, 26)
 	l.close()
 }
 
@@ -256,7 +256,7 @@ func TestAckedSegmentsAreDeleted(t *testing.T) {
 // and the memory is used again.
 func TestReaderFallsBackToFiles(t *testing.T) {
 	cfg := Config{FS: vfs.NewMem(), Dir: "q", SegmentBytes: 3 << 20, MaxBytes: 1 << 30}
-	l := open(t, cfg)
+	l := openQueue(t, cfg)
 	big := make([]byte, 300<<10)
 	for i := range 60 {
 		big[0] = byte(i)
@@ -264,7 +264,7 @@ func TestReaderFallsBackToFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if l.freshBytes > freshBytes {
+	if l.freshBytes > maxCachedBytes {
 		t.Errorf("%d bytes kept in memory", l.freshBytes)
 	}
 	for i := range 60 {
@@ -281,10 +281,10 @@ func TestReaderFallsBackToFiles(t *testing.T) {
 }
 
 func TestPayloadIsValidUntilAcked(t *testing.T) {
-	l := open(t, small(vfs.NewMem()))
+	l := openQueue(t, smallConfig(vfs.NewMem()))
 	var held []Entry
 	for n := range 200 {
-		l.append(n, n+1)
+		l.appendRange(n, n+1)
 		e, _ := l.TryNext()
 		if held = append(held, e); len(held) > 10 {
 			numberOf(t, held[0].Record)
@@ -298,29 +298,29 @@ func TestPayloadIsValidUntilAcked(t *testing.T) {
 	l.close()
 }
 
-func TestSecondLogOnDirectoryIsRefused(t *testing.T) {
+func TestSecondOpenOfDirectoryFails(t *testing.T) {
 	f := func(cfg Config) {
 		t.Helper()
-		l := open(t, cfg)
+		l := openQueue(t, cfg)
 		_, err := Open(cfg)
 		if !errors.Is(err, ErrLocked) || !strings.Contains(err.Error(), cfg.Dir) {
 			t.Errorf("second Open: %v", err)
 		}
-		l.append(0, 1)
+		l.appendRange(0, 1)
 		l.close()
-		l = open(t, cfg)
-		l.take(0, 1)
+		l = openQueue(t, cfg)
+		l.consumeRange(0, 1)
 		l.close()
 	}
-	f(small(vfs.NewMem()))
-	cfg := small(vfs.OS())
+	f(smallConfig(vfs.NewMem()))
+	cfg := smallConfig(vfs.OS())
 	cfg.Dir = path.Join(t.TempDir(), "log")
 	f(cfg)
 }
 
 func TestNextWaitsForAppend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := open(t, small(vfs.NewMem()))
+		l := openQueue(t, smallConfig(vfs.NewMem()))
 		got := make(chan int)
 		go func() {
 			for range 2 {
@@ -332,7 +332,7 @@ func TestNextWaitsForAppend(t *testing.T) {
 			}
 		}()
 		synctest.Wait()
-		l.append(7, 9)
+		l.appendRange(7, 9)
 		if a, b := <-got, <-got; a != 7 || b != 8 {
 			t.Errorf("got %d, %d", a, b)
 		}
@@ -345,8 +345,8 @@ func TestNextWaitsForAppend(t *testing.T) {
 	})
 }
 
-func TestChangeOfLanesWaitsForAllBefore(t *testing.T) {
-	l := open(t, small(vfs.NewMem()))
+func TestLaneCountChangeWaitsForEarlierAcks(t *testing.T) {
+	l := openQueue(t, smallConfig(vfs.NewMem()))
 	for i, lanes := range []uint16{2, 2, 3, 3, 2} {
 		if err := l.Append(Record{Lanes: lanes, Items: uint32(i), Payload: []byte{1}}); err != nil {
 			t.Fatal(err)
@@ -375,13 +375,13 @@ func TestChangeOfLanesWaitsForAllBefore(t *testing.T) {
 
 func TestCapDropsOldestAndCounts(t *testing.T) {
 	fs := vfs.NewMem()
-	cfg := small(fs)
+	cfg := smallConfig(fs)
 	cfg.MaxBytes = 8000
-	l := open(t, cfg)
-	l.append(0, 2)
+	l := openQueue(t, cfg)
+	l.appendRange(0, 2)
 	e, _ := l.TryNext() // in flight: not counted as dropped, delivered after all
 	for n := 2; n < 200; n += 2 {
-		l.append(n, n+2)
+		l.appendRange(n, n+2)
 		if s := l.Stats(); s.DiskBytes > cfg.MaxBytes {
 			t.Fatalf("%d bytes on disk", s.DiskBytes)
 		}
@@ -390,12 +390,12 @@ func TestCapDropsOldestAndCounts(t *testing.T) {
 	l.Ack(e.Seq)
 	numbers, seqs := l.drain()
 	first := numbers[0]
-	if d := cmp.Diff(span(first, 200), numbers); d != "" || first < 100 {
+	if d := cmp.Diff(makeRange(first, 200), numbers); d != "" || first < 100 {
 		t.Fatalf("kept from %d on: %s", first, d)
 	}
 	items := int64(0)
 	for n := 1; n < first; n++ {
-		items += int64(numbered(n).Items)
+		items += int64(makeRecord(n).Items)
 	}
 	if s := l.Stats(); s.DroppedRecords != int64(first-1) || s.DroppedItems != items || s.Records != int64(len(seqs)) {
 		t.Errorf("first kept is %d, dropped items %d: %+v", first, items, s)
@@ -409,8 +409,8 @@ func TestCapDropsOldestAndCounts(t *testing.T) {
 	l.close()
 }
 
-func TestAppendRefusesHugeAndClosed(t *testing.T) {
-	l := open(t, small(vfs.NewMem()))
+func TestAppendRejectsHugePayloadAndClosedQueue(t *testing.T) {
+	l := openQueue(t, smallConfig(vfs.NewMem()))
 	if err := l.Append(Record{Payload: make([]byte, maxPayloadBytes+1)}); err == nil {
 		t.Error("a huge payload was taken")
 	}
@@ -418,7 +418,7 @@ func TestAppendRefusesHugeAndClosed(t *testing.T) {
 		t.Error(err)
 	}
 	l.close()
-	if err := l.Append(numbered(1)); !errors.Is(err, ErrClosed) {
+	if err := l.Append(makeRecord(1)); !errors.Is(err, ErrClosed) {
 		t.Errorf("append to a closed log: %v", err)
 	}
 }
@@ -426,18 +426,18 @@ func TestAppendRefusesHugeAndClosed(t *testing.T) {
 func TestRunSyncsAndPersistsEachSecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewMem()
-		l := open(t, small(fs))
+		l := openQueue(t, smallConfig(fs))
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { l.Run(ctx); close(done) }()
-		l.append(0, 5)
+		l.appendRange(0, 5)
 		_, seqs := l.drain()
 		l.Ack(seqs[0])
 		l.Ack(seqs[2])
 		time.Sleep(time.Second + time.Millisecond)
 		synctest.Wait()
-		again := open(t, small(fs.PowerCut(dice(1))))
-		again.take(1, 5)
+		again := openQueue(t, smallConfig(fs.PowerCut(newRand(1))))
+		again.consumeRange(1, 5)
 		again.close()
 		cancel()
 		<-done

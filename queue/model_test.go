@@ -15,29 +15,29 @@ import (
 type model struct {
 	appended int
 	next     int   // to be handed out
-	flying   []int // handed out, not acked
-	waiting  []int // not taken by the disk
+	inflight []int // handed out, not acked
+	pending  []int // not taken by the disk
 }
 
-// low is the lowest record that was not acked.
-func (m *model) low() int {
-	if len(m.flying) > 0 {
-		return min(m.flying[0], m.next)
+// watermark is the lowest record that was not acked.
+func (m *model) watermark() int {
+	if len(m.inflight) > 0 {
+		return min(m.inflight[0], m.next)
 	}
 	return m.next
 }
 
-// left is how many records were not acked.
-func (m *model) left() int64 { return int64(m.appended - m.next + len(m.flying)) }
+// countUnacked is how many records were not acked.
+func (m *model) countUnacked() int64 { return int64(m.appended - m.next + len(m.inflight)) }
 
 // restart makes the model one of the log that the next process finds.
 func (m *model) restart(from int) {
-	m.next, m.flying, m.waiting = from, nil, nil
+	m.next, m.inflight, m.pending = from, nil, nil
 }
 
-// player plays the same operations on a Log and on its model.
-type player struct {
-	logAt
+// modelDriver plays the same operations on a Log and on its model.
+type modelDriver struct {
+	testQueue
 	m    model
 	disk *vfs.Mem
 	seqs map[int]uint64
@@ -45,30 +45,30 @@ type player struct {
 }
 
 // intercept makes the disk refuse records, but not the cursor.
-func (p *player) intercept(op vfs.Op) error {
+func (p *modelDriver) intercept(op vfs.Op) error {
 	if p.full && (op.Kind == vfs.Write || op.Kind == vfs.Create) && strings.HasSuffix(op.Name, liveSuffix) {
 		return syscall.ENOSPC
 	}
 	return nil
 }
 
-func (p *player) doAppend(n int) {
-	err := p.Append(manyFrom(p.m.appended, n)...)
+func (p *modelDriver) doAppend(n int) {
+	err := p.Append(makeRecords(p.m.appended, n)...)
 	if err != nil {
-		if !p.full && len(p.m.waiting) == 0 {
+		if !p.full && len(p.m.pending) == 0 {
 			p.t.Fatal(err)
 		}
 		return
 	}
 	for range n {
-		if p.full || len(p.m.waiting) > 0 {
-			p.m.waiting = append(p.m.waiting, p.m.appended)
+		if p.full || len(p.m.pending) > 0 {
+			p.m.pending = append(p.m.pending, p.m.appended)
 		}
 		p.m.appended++
 	}
 }
 
-func (p *player) doNext() {
+func (p *modelDriver) doNext() {
 	e, ok := p.TryNext()
 	if ok != (p.m.next < p.m.appended) {
 		p.t.Fatalf("next: %v, with %d of %d handed out", ok, p.m.next, p.m.appended)
@@ -80,54 +80,54 @@ func (p *player) doNext() {
 		p.t.Fatalf("got record %d; want %d", n, p.m.next)
 	}
 	p.seqs[p.m.next] = e.Seq
-	p.m.flying = append(p.m.flying, p.m.next)
+	p.m.inflight = append(p.m.inflight, p.m.next)
 	p.m.next++
 }
 
-func (p *player) doAck(pick int) {
-	if len(p.m.flying) == 0 {
+func (p *modelDriver) doAck(pick int) {
+	if len(p.m.inflight) == 0 {
 		return
 	}
-	i := pick % len(p.m.flying)
-	p.Ack(p.seqs[p.m.flying[i]])
-	p.m.flying = slices.Delete(p.m.flying, i, i+1)
+	i := pick % len(p.m.inflight)
+	p.Ack(p.seqs[p.m.inflight[i]])
+	p.m.inflight = slices.Delete(p.m.inflight, i, i+1)
 }
 
-func (p *player) doKeep() {
-	p.keep()
+func (p *modelDriver) doMaintenance() {
+	p.repairAndMaintain()
 	if !p.full {
-		p.m.waiting = nil
+		p.m.pending = nil
 	}
 }
 
-func (p *player) doReopen() {
+func (p *modelDriver) doReopen() {
 	if p.full {
 		return
 	}
 	p.close()
-	p.logAt = open(p.t, p.cfg)
-	p.m.restart(p.m.low())
+	p.testQueue = openQueue(p.t, p.cfg)
+	p.m.restart(p.m.watermark())
 }
 
 // doCrash kills the process. Nothing below the watermark comes again, however
 // long ago the last housekeeping was. What waits in memory is lost, and with it what
 // nobody may notice; so the model counts on from there.
-func (p *player) doCrash() {
-	if len(p.m.waiting) > 0 {
+func (p *modelDriver) doCrash() {
+	if len(p.m.pending) > 0 {
 		return
 	}
 	p.disk = p.disk.Crash()
 	p.disk.Intercept(p.intercept)
 	p.cfg.FS = p.disk
-	p.logAt = open(p.t, p.cfg)
-	p.m.restart(p.m.low())
+	p.testQueue = openQueue(p.t, p.cfg)
+	p.m.restart(p.m.watermark())
 }
 
-func (p *player) check() {
+func (p *modelDriver) check() {
 	s := p.Stats()
-	want := []int64{p.m.left(), int64(len(p.m.flying)), int64(min(len(p.m.waiting), 1))}
+	want := []int64{p.m.countUnacked(), int64(len(p.m.inflight)), int64(min(len(p.m.pending), 1))}
 	got := []int64{s.Records, int64(s.InFlight), min(s.MemoryBytes, 1)}
-	if p.acks() { // what waited may have been acked by now
+	if p.hasAckedPending() { // what waited may have been acked by now
 		got[2] = want[2]
 	}
 	if d := cmp.Diff(want, got); d != "" || s.DamagedRecords != 0 || s.SetAside != 0 {
@@ -135,18 +135,18 @@ func (p *player) check() {
 	}
 }
 
-// acks reports whether some of what waits was acked.
-func (p *player) acks() bool {
-	return slices.ContainsFunc(p.m.waiting, func(n int) bool { return n < p.m.low() })
+// hasAckedPending reports whether some of what waits was acked.
+func (p *modelDriver) hasAckedPending() bool {
+	return slices.ContainsFunc(p.m.pending, func(n int) bool { return n < p.m.watermark() })
 }
 
 // Whatever is done to a log, in whatever order, it answers like a slice.
-func TestLogAnswersLikeItsModel(t *testing.T) {
-	for seed := range uint64(rounds(150)) {
-		p := &player{disk: vfs.NewMem(), seqs: map[int]uint64{}}
+func TestLogMatchesModel(t *testing.T) {
+	for seed := range uint64(scaleRounds(150)) {
+		p := &modelDriver{disk: vfs.NewMem(), seqs: map[int]uint64{}}
 		p.disk.Intercept(p.intercept)
-		p.logAt = open(t, small(p.disk))
-		r := dice(seed)
+		p.testQueue = openQueue(t, smallConfig(p.disk))
+		r := newRand(seed)
 		for range 400 {
 			switch k := r.IntN(100); {
 			case k < 30:
@@ -156,7 +156,7 @@ func TestLogAnswersLikeItsModel(t *testing.T) {
 			case k < 88:
 				p.doAck(r.IntN(1 << 20))
 			case k < 94:
-				p.doKeep()
+				p.doMaintenance()
 			case k < 96:
 				p.full = !p.full
 			case k < 98:
@@ -170,7 +170,7 @@ func TestLogAnswersLikeItsModel(t *testing.T) {
 			}
 		}
 		p.full = false
-		p.doKeep()
+		p.doMaintenance()
 		p.close()
 	}
 }

@@ -12,9 +12,9 @@ import (
 
 // Four appenders, a consumer, three that ack and a housekeeper: each record
 // comes out once, those of one appender in order.
-func TestManyGoroutinesLoseNothing(t *testing.T) {
+func TestConcurrentUseLosesNoRecords(t *testing.T) {
 	const appenders, each = 4, 200
-	l := open(t, Config{
+	l := openQueue(t, Config{
 		FS: vfs.NewMem(), Dir: "q", SegmentBytes: 20_000, MaxBytes: 1 << 30, SyncEvery: time.Millisecond,
 	})
 	ctx, cancel := context.WithCancel(t.Context())
@@ -34,7 +34,7 @@ func TestManyGoroutinesLoseNothing(t *testing.T) {
 	wg.Go(func() {
 		defer cancel()
 		defer close(acks)
-		consume(ctx, t, l.Log, appenders*each, acks)
+		forwardRecords(ctx, t, l.Log, appenders*each, acks)
 	})
 	for range 3 {
 		wg.Go(func() {
@@ -55,8 +55,8 @@ func TestManyGoroutinesLoseNothing(t *testing.T) {
 	}
 }
 
-// consume passes n records on and checks the order in each lane.
-func consume(ctx context.Context, t *testing.T, l *Log, n int, acks chan<- Entry) {
+// forwardRecords passes n records on and checks the order in each lane.
+func forwardRecords(ctx context.Context, t *testing.T, l *Log, n int, acks chan<- Entry) {
 	next := map[uint16]uint32{}
 	for range n {
 		e, err := l.Next(ctx)
@@ -71,16 +71,16 @@ func consume(ctx context.Context, t *testing.T, l *Log, n int, acks chan<- Entry
 
 // Somebody deletes the directory again and again while a log is busy: each
 // record comes out once, in order, or is counted as lost.
-func TestDeletionUnderLoadLosesNothingUncounted(t *testing.T) {
+func TestDeletionUnderLoadCountsEveryLostRecord(t *testing.T) {
 	const records = 3000
 	disk := vfs.NewMem()
-	l := open(t, Config{FS: disk, Dir: "q", SegmentBytes: 5000, MaxBytes: 1 << 30, SyncEvery: time.Millisecond})
+	l := openQueue(t, Config{FS: disk, Dir: "q", SegmentBytes: 5000, MaxBytes: 1 << 30, SyncEvery: time.Millisecond})
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	wg.Go(func() { l.Run(ctx) })
 	wg.Go(func() {
 		for n := range records {
-			if err := l.Append(numbered(n)); err != nil {
+			if err := l.Append(makeRecord(n)); err != nil {
 				t.Error(err)
 			}
 			if n%500 == 250 {
@@ -88,8 +88,8 @@ func TestDeletionUnderLoadLosesNothingUncounted(t *testing.T) {
 			}
 		}
 	})
-	came, last := int64(0), -1
-	for came+l.Stats().DamagedRecords < records {
+	delivered, last := int64(0), -1
+	for delivered+l.Stats().DamagedRecords < records {
 		e, ok := l.TryNext()
 		if !ok {
 			runtime.Gosched()
@@ -99,14 +99,14 @@ func TestDeletionUnderLoadLosesNothingUncounted(t *testing.T) {
 		if n <= last {
 			t.Fatalf("record %d comes after %d", n, last)
 		}
-		came, last = came+1, n
+		delivered, last = delivered+1, n
 		wg.Go(func() { l.Ack(e.Seq) })
 	}
 	cancel()
 	wg.Wait()
-	l.keep()
-	if s := l.Stats(); s.Records != 0 || came+s.DamagedRecords != records {
-		t.Errorf("%d of %d records came: %+v", came, records, s)
+	l.repairAndMaintain()
+	if s := l.Stats(); s.Records != 0 || delivered+s.DamagedRecords != records {
+		t.Errorf("%d of %d records came: %+v", delivered, records, s)
 	}
 	l.close()
 	if n := disk.OpenFiles(); n != 0 {

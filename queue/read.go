@@ -8,14 +8,14 @@ import (
 // reader is where Next stands: in a group of the tail, or in a group that was
 // read from a file. It belongs to the goroutine that calls Next.
 type reader struct {
-	cur   *group // being handed out; nil: find another
-	pos   int    // of the next record in cur
-	at    int64  // offset of cur in its file
-	disk  bool   // cur was read from seg
-	lanes uint16 // of the record handed out last
+	cur   *recordGroup // being handed out; nil: find another
+	pos   int          // of the next record in cur
+	at    int64        // offset of cur in its file
+	disk  bool         // cur was read from seg
+	lanes uint16       // of the record handed out last
 
 	seg *segment // segment that f is open for
-	f   readFile
+	f   segmentSource
 	off int64 // every record of seg that was not handed out is at or after off
 	sc  scanner
 }
@@ -40,7 +40,7 @@ func (l *Log) TryNext() (Entry, bool) {
 			}
 			if handed {
 				l.r.pos += int(h.size())
-				return Entry{Seq: h.seq, Record: h.record(payload)}, true
+				return Entry{Seq: h.seq, Record: h.toRecord(payload)}, true
 			}
 		}
 		l.r.pos += int(h.size())
@@ -49,7 +49,7 @@ func (l *Log) TryNext() (Entry, bool) {
 
 // record returns the record that the reader stands at. ok is false where cur
 // ends, or where it cannot be made out in cur what follows.
-func (r *reader) record() (h header, payload []byte, ok bool) {
+func (r *reader) record() (h recordHeader, payload []byte, ok bool) {
 	b := r.cur.buf[r.pos:]
 	if !r.disk {
 		if len(b) == 0 {
@@ -63,7 +63,7 @@ func (r *reader) record() (h header, payload []byte, ok bool) {
 }
 
 // due reports whether h is to be handed out; else it was before, or is dropped.
-func (l *Log) due(h header) bool {
+func (l *Log) due(h recordHeader) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return h.seq >= l.next
@@ -71,13 +71,13 @@ func (l *Log) due(h header) bool {
 
 // hand notes that h, which is in cur, is handed out. held is true if it must
 // wait because the number of lanes changes.
-func (l *Log) hand(h header) (handed, held bool) {
+func (l *Log) hand(h recordHeader) (handed, held bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
 	case h.seq < l.next:
 		return false, false
-	case l.flights.open > 0 && h.lanes != l.r.lanes:
+	case l.flights.unacked > 0 && h.lanes != l.r.lanes:
 		return false, true
 	}
 	l.regainLocked(h)
@@ -89,23 +89,23 @@ func (l *Log) hand(h header) (handed, held bool) {
 
 // regainLocked counts h, which is where the reader stands, if the disk would not
 // read it at Open.
-func (l *Log) regainLocked(h header) {
+func (l *Log) regainLocked(h recordHeader) {
 	if l.r.disk && l.r.seg.inGap(l.r.at+int64(l.r.pos)) {
-		l.backlog.add(h)
-		l.r.seg.left.add(h)
+		l.backlog.addRecord(h)
+		l.r.seg.unacked.addRecord(h)
 	}
 }
 
 // lose counts a record whose payload is damaged. The damage is noted first:
 // from then on no ack moves the cursor over it.
-func (l *Log) lose(h header) {
+func (l *Log) lose(h recordHeader) {
 	l.foundDamage(h.size())
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.regainLocked(h)
 	l.next = max(l.next, h.seq+1)
-	l.backlog.remove(h)
-	l.r.seg.left.remove(h)
+	l.backlog.removeRecord(h)
+	l.r.seg.unacked.removeRecord(h)
 	l.lost.DamagedRecords++
 }
 
@@ -113,7 +113,7 @@ func (l *Log) lose(h header) {
 func (l *Log) foundDamage(bytes int64) {
 	l.mu.Lock()
 	l.lost.DamagedBytes += bytes
-	news, name := !l.r.seg.damaged, l.r.seg.name()
+	news, name := !l.r.seg.damaged, l.r.seg.fileName()
 	l.r.seg.damaged, l.follow.held = true, true
 	l.mu.Unlock()
 	if news {
@@ -132,7 +132,7 @@ func (l *Log) leave() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.r.disk && g.seg != nil {
-		g.seg.read = g.off + int64(len(g.buf))
+		g.seg.readOffset = g.off + int64(len(g.buf))
 	}
 	l.dropLocked(g)
 	l.trimTailLocked()
@@ -160,7 +160,7 @@ func (l *Log) position() bool {
 
 // source returns where the next record is: in a group of the tail, which is now
 // held, or in the first size bytes of a segment.
-func (l *Log) source() (*group, *segment, int64) {
+func (l *Log) source() (*recordGroup, *segment, int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	i := l.segmentLocked(l.next)
@@ -185,7 +185,7 @@ func (l *Log) readAhead(s *segment, size int64) bool {
 		return false
 	}
 	r.sc.reset(r.f, s.id, size)
-	h, at, ok := r.sc.locate(r.off)
+	h, at, ok := r.sc.findRecord(r.off)
 	if at > r.off && !s.inGap(r.off) {
 		l.foundDamage(at - r.off)
 	}
@@ -237,14 +237,14 @@ func (l *Log) openReader(s *segment) error {
 			return err
 		}
 	}
-	l.r.seg, l.r.f, l.r.off = s, f, max(start, s.read)
+	l.r.seg, l.r.f, l.r.off = s, f, max(start, s.readOffset)
 	return nil
 }
 
 // closeReader gives up the file being read, so that a deleted one frees its
 // place.
 func (l *Log) closeReader() {
-	l.r.seg.read = l.r.off
+	l.r.seg.readOffset = l.r.off
 	if !l.giveBack(l.r.seg, l.r.f) {
 		_ = l.r.f.Close() // it was only read
 	}

@@ -9,18 +9,18 @@ import (
 
 const (
 	headerBytes     = 56       // length of a record without its payload
-	checkFrom       = 8        // where the part begins that the check covers
+	checksumStart   = 8        // where the part begins that the check covers
 	maxPayloadBytes = 64 << 20 // a longer payload is a mistake of the caller
 )
 
-// mark begins each record. Its first byte occurs in no valid UTF-8.
-var mark = []byte{0xF5, 'd', 'v', 'q'}
+// recordMagic begins each record. Its first byte occurs in no valid UTF-8.
+var recordMagic = []byte{0xF5, 'd', 'v', 'q'}
 
 // castagnoli is the table of CRC-32C, which processors compute by themselves.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// header is a record without its payload; package comment, "Format".
-type header struct {
+// recordHeader is a record without its payload; package comment, "Format".
+type recordHeader struct {
 	seq              uint64
 	minTime, maxTime int64  // Unix ms
 	order            uint64 // Written and Barrier; see encodeOrder
@@ -31,10 +31,10 @@ type header struct {
 }
 
 // size is the length of the whole record in its file.
-func (h header) size() int64 { return headerBytes + int64(h.length) }
+func (h recordHeader) size() int64 { return headerBytes + int64(h.length) }
 
-// record returns what Append was given.
-func (h header) record(payload []byte) Record {
+// toRecord returns what Append was given.
+func (h recordHeader) toRecord(payload []byte) Record {
 	written, barrier := decodeOrder(h.order)
 	return Record{
 		Kind: h.kind, Lane: h.lane, Lanes: h.lanes, Items: h.items,
@@ -72,7 +72,7 @@ func decodeOrder(order uint64) (written, barrier int64) {
 // they are given by stamp and seal, once the record's place is known.
 func appendRecord(dst []byte, r Record) []byte {
 	le := binary.LittleEndian
-	dst = append(dst, mark...)
+	dst = append(dst, recordMagic...)
 	dst = le.AppendUint32(dst, 0)
 	dst = le.AppendUint32(dst, crc32.Checksum(r.Payload, castagnoli))
 	dst = le.AppendUint32(dst, uint32(len(r.Payload)))
@@ -87,9 +87,9 @@ func appendRecord(dst []byte, r Record) []byte {
 }
 
 // parseHeader reads the header at the start of b, unchecked.
-func parseHeader(b []byte) header {
+func parseHeader(b []byte) recordHeader {
 	le := binary.LittleEndian
-	return header{
+	return recordHeader{
 		crc: le.Uint32(b[8:]), length: le.Uint32(b[12:]), seq: le.Uint64(b[16:]),
 		minTime: int64(le.Uint64(b[24:])), maxTime: int64(le.Uint64(b[32:])),
 		items: le.Uint32(b[40:]), lane: le.Uint16(b[44:]), lanes: le.Uint16(b[46:]), kind: b[48],
@@ -97,20 +97,20 @@ func parseHeader(b []byte) header {
 	}
 }
 
-// headerCheck computes the check of the header at the start of b for a record
+// headerChecksum computes the check of the header at the start of b for a record
 // at offset off of segment id.
-func headerCheck(b []byte, id uint64, off int64) uint32 {
-	place := (id*0x9E3779B97F4A7C15 ^ uint64(off)) * 0xD6E8FEB86659FD93
-	return crc32.Checksum(b[checkFrom:headerBytes], castagnoli) ^ uint32(place>>32)
+func headerChecksum(b []byte, id uint64, off int64) uint32 {
+	salt := (id*0x9E3779B97F4A7C15 ^ uint64(off)) * 0xD6E8FEB86659FD93
+	return crc32.Checksum(b[checksumStart:headerBytes], castagnoli) ^ uint32(salt>>32)
 }
 
 // headerAt reads the header at the start of b if it is whole and checks.
-func headerAt(b []byte, id uint64, off int64) (header, bool) {
-	if len(b) < headerBytes || !bytes.HasPrefix(b, mark) {
-		return header{}, false
+func headerAt(b []byte, id uint64, off int64) (recordHeader, bool) {
+	if len(b) < headerBytes || !bytes.HasPrefix(b, recordMagic) {
+		return recordHeader{}, false
 	}
-	if binary.LittleEndian.Uint32(b[4:]) != headerCheck(b, id, off) {
-		return header{}, false
+	if binary.LittleEndian.Uint32(b[4:]) != headerChecksum(b, id, off) {
+		return recordHeader{}, false
 	}
 	return parseHeader(b), true
 }
@@ -119,7 +119,7 @@ func headerAt(b []byte, id uint64, off int64) (header, bool) {
 // b[0] is at offset off of segment id.
 func findHeader(b []byte, id uint64, off int64) int {
 	for i := 0; ; i++ {
-		j := bytes.Index(b[i:], mark)
+		j := bytes.Index(b[i:], recordMagic)
 		if j < 0 {
 			return -1
 		}
@@ -130,8 +130,8 @@ func findHeader(b []byte, id uint64, off int64) int {
 	}
 }
 
-// stamp numbers the records in buf from seq on and returns the next number.
-func stamp(buf []byte, seq uint64) uint64 {
+// assignSeqs numbers the records in buf from seq on and returns the next number.
+func assignSeqs(buf []byte, seq uint64) uint64 {
 	for len(buf) > 0 {
 		binary.LittleEndian.PutUint64(buf[16:], seq)
 		seq++
@@ -140,11 +140,11 @@ func stamp(buf []byte, seq uint64) uint64 {
 	return seq
 }
 
-// seal gives the records in buf the checks for offset off of segment id. It
+// writeChecksums gives the records in buf the checks for offset off of segment id. It
 // writes nothing but the checks, which nobody reads in memory.
-func seal(buf []byte, id uint64, off int64) {
+func writeChecksums(buf []byte, id uint64, off int64) {
 	for len(buf) > 0 {
-		binary.LittleEndian.PutUint32(buf[4:], headerCheck(buf, id, off))
+		binary.LittleEndian.PutUint32(buf[4:], headerChecksum(buf, id, off))
 		n := parseHeader(buf).size()
 		buf, off = buf[n:], off+n
 	}

@@ -14,10 +14,10 @@ import (
 // would then pass for copies.
 const unreadSeqs = 1 << 32
 
-// A relic is a file that Open finds under the name of a segment.
-type relic struct {
+// A foundSegment is a file that Open finds under the name of a segment.
+type foundSegment struct {
 	seg   *segment
-	kin   kinship
+	kin   headerStatus
 	first uint64 // as its header has it; only of ours
 	err   error  // why it cannot be read
 }
@@ -31,13 +31,13 @@ func (l *Log) recover() {
 	}
 	if err != nil {
 		l.w.blind = fmt.Errorf("list log (in memory until it is opened again): %w", err)
-		l.report(partDir, l.w.blind)
+		l.report(opDir, l.w.blind)
 		return
 	}
 	l.readCursor(names)
 	l.next = max(l.cursor.cur.watermark, 1)
 	l.adopt(l.relics(names))
-	l.follow.held = slices.ContainsFunc(l.segs, (*segment).unnamed)
+	l.follow.held = slices.ContainsFunc(l.segs, (*segment).needsQuarantine)
 	l.w.nextSeq = l.next
 	if n := len(l.segs); n > 0 {
 		l.w.nextSeq = max(l.next, l.segs[n-1].last+1)
@@ -69,26 +69,26 @@ func (l *Log) readCursor(names []string) {
 
 // relics reads the headers of the files that are named like segments, oldest
 // first, and counts those with names that nobody here gives.
-func (l *Log) relics(names []string) []relic {
-	var list []relic
+func (l *Log) relics(names []string) []foundSegment {
+	var list []foundSegment
 	for _, name := range names {
 		id, damaged, ok := parseSegmentName(name)
 		switch {
 		case ok:
-			list = append(list, l.relic(&segment{id: id, named: damaged, damaged: damaged}))
+			list = append(list, l.relic(&segment{id: id, quarantined: damaged, damaged: damaged}))
 			l.w.nextID = max(l.w.nextID, id+1)
 		case !slices.Contains([]string{"cursor", "cursor.damaged", "lock"}, name):
 			l.setAside(name, errors.New("not a file of the log"))
 		}
 	}
-	slices.SortStableFunc(list, func(a, b relic) int { return cmp.Compare(a.seg.id, b.seg.id) })
+	slices.SortStableFunc(list, func(a, b foundSegment) int { return cmp.Compare(a.seg.id, b.seg.id) })
 	return list
 }
 
 // relic reads the header of s.
-func (l *Log) relic(s *segment) relic {
-	r := relic{seg: s}
-	f, err := l.cfg.FS.Open(l.path(s.name()))
+func (l *Log) relic(s *segment) foundSegment {
+	r := foundSegment{seg: s}
+	f, err := l.cfg.FS.Open(l.path(s.fileName()))
 	if err != nil {
 		r.err = err
 		return r
@@ -105,24 +105,24 @@ func (l *Log) relic(s *segment) relic {
 		return r
 	}
 	r.first, r.kin = decodeSegmentHeader(b[:n], s.id)
-	if r.kin == ours {
+	if r.kin == headerValid {
 		s.start = segmentHeaderBytes
 	}
 	return r
 }
 
 // adopt makes the log of what was found.
-func (l *Log) adopt(list []relic) {
+func (l *Log) adopt(list []foundSegment) {
 	last := uint64(0)
 	for i, r := range list {
 		r.seg.first, r.seg.last = last+1, last
-		done := i+1 < len(list) && r.kin == ours && list[i+1].kin == ours && list[i+1].first <= l.next
+		done := i+1 < len(list) && r.kin == headerValid && list[i+1].kin == headerValid && list[i+1].first <= l.next
 		if done { // all of it was acked: no need to read
 			r.seg.last = max(last, list[i+1].first-1)
 		}
 		if l.adoptOne(r, done) {
 			l.segs = append(l.segs, r.seg)
-			l.backlog.plus(r.seg.left)
+			l.backlog.addTotals(r.seg.unacked)
 			last = r.seg.last
 		}
 	}
@@ -130,28 +130,28 @@ func (l *Log) adopt(list []relic) {
 
 // adoptOne looks into the file, unless it is done with, and reports whether it
 // becomes part of the log.
-func (l *Log) adoptOne(r relic, done bool) bool {
+func (l *Log) adoptOne(r foundSegment, done bool) bool {
 	s := r.seg
 	switch {
 	case r.err != nil: // kept, under another name, so that nobody takes it for acked
 		s.damaged = true
-		l.setAside(s.name(), r.err)
+		l.setAside(s.fileName(), r.err)
 		return true
-	case r.kin == foreign:
-		l.setAside(s.name(), errors.New("segment of another version"))
+	case r.kin == headerOtherVersion:
+		l.setAside(s.fileName(), errors.New("segment of another version"))
 		return false
-	case done || r.kin == unborn:
-		return !s.named
+	case done || r.kin == headerTruncated:
+		return !s.quarantined
 	}
 	before := s.last
 	err := l.scan(s)
 	switch {
-	case r.kin == unknown && s.last == before:
-		l.setAside(s.name(), errors.New("not a segment"))
+	case r.kin == headerInvalid && s.last == before:
+		l.setAside(s.fileName(), errors.New("not a segment"))
 		return false
-	case s.named && s.left.records == 0: // known already
+	case s.quarantined && s.unacked.records == 0: // known already
 		return false
-	case len(s.gaps) > 0 || err != nil || r.kin == unknown:
+	case len(s.gaps) > 0 || err != nil || r.kin == headerInvalid:
 		l.harmed(s, err)
 	}
 	return true
@@ -167,17 +167,17 @@ func (l *Log) harmed(s *segment, err error) {
 	l.lost.DamagedRecords += int64(len(s.gaps))
 	l.lost.DamagedBytes += bytes
 	l.cfg.Log.Error("the log is damaged; the file is kept",
-		"dir", l.cfg.Dir, "file", s.name(), "bytes", bytes, "err", err)
+		"dir", l.cfg.Dir, "file", s.fileName(), "bytes", bytes, "err", err)
 }
 
 // scan reads the headers of the records of s.
 func (l *Log) scan(s *segment) error {
-	f, err := l.cfg.FS.Open(l.path(s.name()))
+	f, err := l.cfg.FS.Open(l.path(s.fileName()))
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	s.scan(f, l.next)
+	s.scanHeaders(f, l.next)
 	return nil
 }
 

@@ -19,30 +19,30 @@ type scanner struct {
 	buf  []byte
 }
 
-// locate returns the first record at or after off. What lies between is damage.
+// findRecord returns the first record at or after off. What lies between is damage.
 //
 // Without a record, end tells where damage ends: at the end of the file, or
 // earlier if what follows is what a crash leaves of a write: a record cut
 // short, less than a header, or nothing but zeros.
-func (s *scanner) locate(off int64) (h header, end int64, ok bool) {
-	h, ok = headerAt(s.bytes(off), s.id, off)
+func (s *scanner) findRecord(off int64) (h recordHeader, end int64, ok bool) {
+	h, ok = headerAt(s.peekAt(off), s.id, off)
 	if !ok {
-		if off, ok = s.search(off); !ok {
-			return header{}, off, false
+		if off, ok = s.searchHeader(off); !ok {
+			return recordHeader{}, off, false
 		}
-		h, _ = headerAt(s.bytes(off), s.id, off)
+		h, _ = headerAt(s.peekAt(off), s.id, off)
 	}
 	return h, off, off+h.size() <= s.size
 }
 
-// search looks for a header that checks at or after off.
-func (s *scanner) search(off int64) (end int64, ok bool) {
+// searchHeader looks for a header that checks at or after off.
+func (s *scanner) searchHeader(off int64) (end int64, ok bool) {
 	zero := s.size-off >= headerBytes // else: less than a header
 	if !zero {
 		return off, false
 	}
 	for at := off; at < s.size; {
-		b := s.bytes(at)
+		b := s.peekAt(at)
 		if i := findHeader(b, s.id, at); i >= 0 {
 			return at + int64(i), true
 		}
@@ -58,9 +58,9 @@ func (s *scanner) search(off int64) (end int64, ok bool) {
 	return s.size, false
 }
 
-// bytes returns some bytes of the file from off on: at least a header, unless
+// peekAt returns some bytes of the file from off on: at least a header, unless
 // the file ends before.
-func (s *scanner) bytes(off int64) []byte {
+func (s *scanner) peekAt(off int64) []byte {
 	want := min(headerBytes, max(s.size-off, 0))
 	if i := off - s.off; i >= 0 && i+want <= int64(len(s.buf)) {
 		return s.buf[i:]

@@ -2,36 +2,36 @@ package queue
 
 import "time"
 
-// A part is something that the disk does for a Log and may fail to do.
-type part int
+// A diskOp is something that the disk does for a Log and may fail to do.
+type diskOp int
 
 const (
-	partDir    part = iota // make, lock and list the directory
-	partAppend             // write records
-	partSync               // fsync
-	partCursor             // write the cursor
-	partRemove             // delete or rename what is done with
-	parts
+	opDir    diskOp = iota // make, lock and list the directory
+	opAppend               // write records
+	opSync                 // fsync
+	opCursor               // write the cursor
+	opRemove               // delete or rename what is done with
+	numDiskOps
 )
 
-// faults is what the disk fails to do at present. Log.mu guards it.
-type faults struct {
-	errs  [parts]error
+// diskFaults is what the disk fails to do at present. Log.mu guards it.
+type diskFaults struct {
+	errs  [numDiskOps]error
 	since time.Time // when the first of errs came up
 }
 
-// set records the outcome of p and reports whether that is news.
-func (f *faults) set(p part, err error, now time.Time) bool {
-	news := (err == nil) != (f.errs[p] == nil)
-	if err != nil && f.first() == nil {
+// setResult records the outcome of p and reports whether that is news.
+func (f *diskFaults) setResult(op diskOp, err error, now time.Time) bool {
+	changed := (err == nil) != (f.errs[op] == nil)
+	if err != nil && f.firstError() == nil {
 		f.since = now
 	}
-	f.errs[p] = err
-	return news
+	f.errs[op] = err
+	return changed
 }
 
-// first returns the error to show, or nil.
-func (f *faults) first() error {
+// firstError returns the error to show, or nil.
+func (f *diskFaults) firstError() error {
 	for _, err := range f.errs {
 		if err != nil {
 			return err
@@ -42,14 +42,14 @@ func (f *faults) first() error {
 
 // report notes the outcome of something that the disk was to do, and logs it
 // when it changes.
-func (l *Log) report(p part, err error) {
+func (l *Log) report(op diskOp, err error) {
 	l.mu.Lock()
-	news := l.faults.set(p, err, time.Now())
+	changed := l.faults.setResult(op, err, time.Now())
 	l.mu.Unlock()
 	switch {
-	case news && err != nil:
+	case changed && err != nil:
 		l.cfg.Log.Warn("cannot write the log to disk; what comes waits in memory", "dir", l.cfg.Dir, "err", err)
-	case news:
+	case changed:
 		l.cfg.Log.Info("the log is written to disk again", "dir", l.cfg.Dir)
 	}
 }
@@ -79,13 +79,13 @@ func (l *Log) Stats() Stats {
 	defer l.mu.Unlock()
 	s := l.lost
 	s.Records, s.Items, s.Bytes = l.backlog.records, l.backlog.items, l.backlog.bytes
-	s.InFlight = l.flights.open
+	s.InFlight = l.flights.unacked
 	s.OldestTime = l.oldestLocked()
 	s.Watermark = l.watermarkLocked()
 	s.DiskBytes = l.diskBytesLocked()
 	s.MemoryBytes = l.waitingBytes
 	s.Segments = len(l.segs)
-	if s.Degraded = l.faults.first(); s.Degraded != nil {
+	if s.Degraded = l.faults.firstError(); s.Degraded != nil {
 		s.DegradedSince = l.faults.since
 	}
 	return s
@@ -93,7 +93,7 @@ func (l *Log) Stats() Stats {
 
 // watermarkLocked returns the lowest sequence number that was not acked.
 func (l *Log) watermarkLocked() uint64 {
-	if live := l.flights.live(); len(live) > 0 {
+	if live := l.flights.records(); len(live) > 0 {
 		return live[0].h.seq
 	}
 	return l.next
@@ -102,14 +102,14 @@ func (l *Log) watermarkLocked() uint64 {
 // oldestLocked looks where the oldest record can be: in flight, in the first
 // segment that has any left, in the first group of the tail.
 func (l *Log) oldestLocked() int64 {
-	if live := l.flights.live(); len(live) > 0 {
+	if live := l.flights.records(); len(live) > 0 {
 		return live[0].h.minTime
 	}
 	if l.backlog.records == 0 {
 		return 0
 	}
 	for _, s := range l.segs {
-		if s.left.records > 0 {
+		if s.unacked.records > 0 {
 			return max(s.oldest, l.handedTime)
 		}
 	}

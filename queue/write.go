@@ -12,22 +12,22 @@ import (
 
 // writer is what the one who has the turn to write knows. Log.writing guards it.
 type writer struct {
-	lock     vfs.Handle // nil: the directory is not claimed yet
-	blind    error      // why the directory was not recovered: it must not be written
-	file     vfs.File   // of seg; nil: the next group begins a segment
-	seg      *segment   // being written
-	rolled   []rolled   // to be synced and closed by the keeper
-	nextID   uint64     // of the next segment
-	nextSeq  uint64     // of the next record
-	unsynced bool       // file has bytes that were not synced
-	renamed  bool       // names in the directory were not synced
-	leftover []*segment // forgotten, and the disk refused to delete or rename their files
-	tried    time.Time  // when a write was last tried
+	lock     vfs.Handle     // nil: the directory is not claimed yet
+	blind    error          // why the directory was not recovered: it must not be written
+	file     vfs.File       // of seg; nil: the next group begins a segment
+	seg      *segment       // being written
+	rolled   []finishedFile // to be synced and closed by the keeper
+	nextID   uint64         // of the next segment
+	nextSeq  uint64         // of the next record
+	unsynced bool           // file has bytes that were not synced
+	renamed  bool           // names in the directory were not synced
+	leftover []*segment     // forgotten, and the disk refused to delete or rename their files
+	tried    time.Time      // when a write was last tried
 	closed   bool
 }
 
-// rolled is the file of a segment that was ended.
-type rolled struct {
+// finishedFile is the file of a segment that was ended.
+type finishedFile struct {
 	vfs.File
 	seg *segment
 }
@@ -70,13 +70,13 @@ func (l *Log) End() uint64 {
 
 // place numbers the records of g and finds them a place, on disk or in memory.
 // After an error the caller still holds g.
-func (l *Log) place(g *group, mayWait bool) error {
+func (l *Log) place(g *recordGroup, mayWait bool) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	if l.w.closed {
 		return ErrClosed
 	}
-	next := stamp(g.buf, l.w.nextSeq)
+	next := assignSeqs(g.buf, l.w.nextSeq)
 	g.first, g.last = l.w.nextSeq, next-1
 	if l.waiting() || l.tryWrite(g) != nil {
 		if !mayWait {
@@ -89,7 +89,7 @@ func (l *Log) place(g *group, mayWait bool) error {
 	l.w.nextSeq = next
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.backlog.plus(amountOf(g.buf))
+	l.backlog.addTotals(sumRecords(g.buf))
 	l.pushLocked(g)
 	return nil
 }
@@ -102,28 +102,28 @@ func (l *Log) waiting() bool {
 }
 
 // wait reports whether g may wait in memory.
-func (l *Log) wait(g *group) error {
+func (l *Log) wait(g *recordGroup) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.waitingBytes+int64(len(g.buf)) <= l.cfg.MaxMemoryBytes {
 		return nil
 	}
-	l.lost.RefusedItems += amountOf(g.buf).items
+	l.lost.RefusedItems += sumRecords(g.buf).items
 	return ErrFull
 }
 
-// amountOf sums up the records in buf.
-func amountOf(buf []byte) (sum amount) {
+// sumRecords sums up the records in buf.
+func sumRecords(buf []byte) (sum recordTotals) {
 	for len(buf) > 0 {
 		h := parseHeader(buf)
-		sum.add(h)
+		sum.addRecord(h)
 		buf = buf[h.size():]
 	}
 	return sum
 }
 
 // tryWrite puts g on disk. The caller has the turn to write.
-func (l *Log) tryWrite(g *group) error {
+func (l *Log) tryWrite(g *recordGroup) error {
 	if err := l.claim(); err != nil {
 		return err // is reported
 	}
@@ -141,7 +141,7 @@ func (l *Log) tryWrite(g *group) error {
 // wrote reports how writing went.
 func (l *Log) wrote(err error) {
 	l.w.tried = time.Now()
-	l.report(partAppend, err)
+	l.report(opAppend, err)
 }
 
 // probeAfter is how long nothing is written to a disk that has refused before
@@ -153,7 +153,7 @@ const probeAfter = 5 * time.Second
 // then nothing else would find out that the disk is well again.
 func (l *Log) probe() {
 	l.mu.Lock()
-	refuses := l.faults.errs[partAppend] != nil && l.waitingBytes == 0
+	refuses := l.faults.errs[opAppend] != nil && l.waitingBytes == 0
 	l.mu.Unlock()
 	if refuses && time.Since(l.w.tried) >= probeAfter {
 		l.wrote(l.roll(l.w.nextSeq))
@@ -161,7 +161,7 @@ func (l *Log) probe() {
 }
 
 // write appends g to the segment that is being written, or to a new one.
-func (l *Log) write(g *group) error {
+func (l *Log) write(g *recordGroup) error {
 	n := int64(len(g.buf))
 	lim := l.reserve(n + segmentHeaderBytes)
 	l.dropOldest(n+segmentHeaderBytes, lim.total)
@@ -170,7 +170,7 @@ func (l *Log) write(g *group) error {
 			return fmt.Errorf("begin segment: %w", err)
 		}
 	}
-	seal(g.buf, l.w.seg.id, l.w.seg.size)
+	writeChecksums(g.buf, l.w.seg.id, l.w.seg.size)
 	if _, err := l.w.file.WriteAt(g.buf, l.w.seg.size); err != nil {
 		l.abandon()
 		return fmt.Errorf("append to segment: %w", err)
@@ -181,18 +181,18 @@ func (l *Log) write(g *group) error {
 
 // committedLocked takes into account that g is on disk. Records that were acked
 // while they waited are not counted as left.
-func (l *Log) committedLocked(g *group) {
+func (l *Log) committedLocked(g *recordGroup) {
 	s := l.w.seg
 	g.seg, g.off = s, s.size
 	s.size += int64(len(g.buf))
 	s.last = g.last
 	for buf := g.buf; len(buf) > 0; {
 		h := parseHeader(buf)
-		if h.seq >= l.next || l.flights.find(h.seq) != nil {
-			if s.left.records == 0 {
+		if h.seq >= l.next || l.flights.findUnacked(h.seq) != nil {
+			if s.unacked.records == 0 {
 				s.oldest = h.minTime
 			}
-			s.left.add(h)
+			s.unacked.addRecord(h)
 		}
 		buf = buf[h.size():]
 	}
@@ -206,7 +206,7 @@ func (l *Log) committedLocked(g *group) {
 // roll begins a segment whose first record will be first.
 func (l *Log) roll(first uint64) error {
 	s := &segment{id: l.w.nextID, start: segmentHeaderBytes, size: segmentHeaderBytes, first: first, last: first - 1}
-	name := l.path(s.name())
+	name := l.path(s.fileName())
 	f, err := l.cfg.FS.Create(name, true)
 	if errors.Is(err, fs.ErrExist) { // somebody else's: step over it
 		l.w.nextID++
@@ -231,7 +231,7 @@ func (l *Log) roll(first uint64) error {
 // endSegment leaves the file that is being written to the keeper.
 func (l *Log) endSegment() {
 	if l.w.file != nil {
-		l.w.rolled = append(l.w.rolled, rolled{l.w.file, l.w.seg})
+		l.w.rolled = append(l.w.rolled, finishedFile{l.w.file, l.w.seg})
 	}
 	l.w.file, l.w.seg = nil, nil
 }
@@ -247,7 +247,7 @@ func (l *Log) abandon() {
 	l.mu.Lock()
 	l.segs = slices.DeleteFunc(l.segs, func(o *segment) bool { return o == s })
 	l.mu.Unlock()
-	_ = l.cfg.FS.Remove(l.path(s.name())) // Open removes it otherwise
+	_ = l.cfg.FS.Remove(l.path(s.fileName())) // Open removes it otherwise
 }
 
 // dropOldest makes room for n more bytes under maxBytes.
@@ -282,11 +282,11 @@ func (l *Log) forgetOldest(n, maxBytes int64) *segment {
 
 // undeliveredLocked takes from the backlog, and returns, what is left of s
 // without the records in flight.
-func (l *Log) undeliveredLocked(s *segment) amount {
-	gone := s.left
-	gone.minus(l.flights.between(s.first, s.last))
-	s.left.minus(gone)
-	l.backlog.minus(gone)
+func (l *Log) undeliveredLocked(s *segment) recordTotals {
+	gone := s.unacked
+	gone.subtractTotals(l.flights.sumUnacked(s.first, s.last))
+	s.unacked.subtractTotals(gone)
+	l.backlog.subtractTotals(gone)
 	return gone
 }
 
@@ -321,19 +321,19 @@ func (l *Log) tidy() {
 // left over.
 func (l *Log) tidied(err error) {
 	if err != nil || len(l.w.leftover) == 0 {
-		l.report(partRemove, err)
+		l.report(opRemove, err)
 	}
 }
 
 // tryDiscard deletes or renames the file of s. A file that is gone is deleted.
 func (l *Log) tryDiscard(s *segment) error {
-	if s.gone {
+	if s.deleted {
 		return l.closeKept(s)
 	}
 	if s.damaged {
 		return l.tryMark(s)
 	}
-	err := l.cfg.FS.Remove(l.path(s.name()))
+	err := l.cfg.FS.Remove(l.path(s.fileName()))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -343,26 +343,26 @@ func (l *Log) tryDiscard(s *segment) error {
 // markAllDamaged gives the damaged files of the log names that say that they
 // are kept.
 func (l *Log) markAllDamaged() {
-	for _, s := range l.segments((*segment).unnamed) {
+	for _, s := range l.segments((*segment).needsQuarantine) {
 		l.tidied(l.tryMark(s))
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.follow.held = slices.ContainsFunc(l.segs, (*segment).unnamed)
+	l.follow.held = slices.ContainsFunc(l.segs, (*segment).needsQuarantine)
 }
 
 // tryMark gives the file of s its name as a damaged one.
 func (l *Log) tryMark(s *segment) error {
-	if s.named {
+	if s.quarantined {
 		return nil
 	}
-	err := l.cfg.FS.Rename(l.path(s.name()), l.path(segmentName(s.id, true)))
+	err := l.cfg.FS.Rename(l.path(s.fileName()), l.path(segmentName(s.id, true)))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // a file that is gone needs no name
 		return err
 	}
 	l.w.renamed = true
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s.named = true
+	s.quarantined = true
 	return nil
 }
