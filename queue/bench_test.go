@@ -18,7 +18,7 @@ const (
 	recordSamples = 1000
 )
 
-// benchGroup is what a 250 ms commit of ten targets looks like.
+// benchGroup returns the records of a typical 250 ms commit of ten targets.
 func benchGroup() (recs []Record) {
 	for range groupSamples / recordSamples {
 		recs = append(recs, Record{Kind: 1, Items: recordSamples, Payload: make([]byte, recordSamples*sampleBytes)})
@@ -26,8 +26,8 @@ func benchGroup() (recs []Record) {
 	return recs
 }
 
-// readCPUTime returns the processor time that the process has taken, which, unlike the
-// time that went by, does not depend on what else the machine does.
+// readCPUTime returns the CPU time of the process, which, unlike wall time, does not depend on
+// other load.
 func readCPUTime(b *testing.B) time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
@@ -36,15 +36,14 @@ func readCPUTime(b *testing.B) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// reportPerSample gives the figures per sample, of processor time since begin.
+// reportPerSample reports the CPU time per sample since start.
 func reportPerSample(b *testing.B, start time.Duration) {
 	b.ReportMetric(float64(readCPUTime(b)-start)/float64(b.N)/groupSamples, "cpu-ns/sample")
 	b.SetBytes(groupSamples * sampleBytes)
 	b.ReportAllocs()
 }
 
-// BenchmarkAppendNextAck is the life of a group: appended, handed out from
-// memory, acked.
+// BenchmarkAppendNextAck appends a group, reads it from memory and acks it.
 func BenchmarkAppendNextAck(b *testing.B) {
 	l, err := Open(Config{FS: vfs.OS(), Dir: b.TempDir(), MaxBytes: 1 << 30})
 	if err != nil {
@@ -60,13 +59,13 @@ func BenchmarkAppendNextAck(b *testing.B) {
 		for i := range recs {
 			e, ok := l.TryNext()
 			if !ok {
-				b.Fatal("nothing to take")
+				b.Fatal("the queue is empty")
 			}
 			seqs[i] = e.Seq
 		}
 		l.Ack(seqs...)
 		if n++; n%100 == 0 {
-			l.persist() // as each second
+			l.persist() // as Run does each second
 			l.trim()
 		}
 	}
@@ -76,8 +75,7 @@ func BenchmarkAppendNextAck(b *testing.B) {
 	}
 }
 
-// BenchmarkAck is what an acknowledged request costs that carried one record:
-// the watermark moves, and the cursor is written.
+// BenchmarkAck acks one record at a time, which moves the watermark and writes the cursor.
 func BenchmarkAck(b *testing.B) {
 	l, err := Open(Config{FS: vfs.OS(), Dir: b.TempDir()})
 	if err != nil {
@@ -110,8 +108,8 @@ func BenchmarkAck(b *testing.B) {
 	}
 }
 
-// BenchmarkAppendTwin is the dumbest thing that could be compared: each record
-// with its length, written by itself, no check, nothing handed out.
+// BenchmarkAppendTwin is a naive baseline: one write per length-prefixed record, without checksums
+// or reads.
 func BenchmarkAppendTwin(b *testing.B) {
 	recs := benchGroup()
 	f, err := os.Create(filepath.Join(b.TempDir(), "twin"))
@@ -133,7 +131,7 @@ func BenchmarkAppendTwin(b *testing.B) {
 	reportPerSample(b, start)
 }
 
-// BenchmarkReadBacklog takes records from files.
+// BenchmarkReadBacklog reads records from files.
 func BenchmarkReadBacklog(b *testing.B) {
 	cfg := Config{FS: vfs.OS(), Dir: b.TempDir()}
 	l, err := Open(cfg)
@@ -152,7 +150,7 @@ func BenchmarkReadBacklog(b *testing.B) {
 		for range 40 * len(recs) {
 			e, ok := l.TryNext()
 			if !ok {
-				b.Fatal("nothing to take")
+				b.Fatal("the queue is empty")
 			}
 			l.Ack(e.Seq)
 		}

@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// defaultMaxBytes is the cap of a Log or a Budget that was given none.
+// defaultMaxBytes is the default cap of a Log or a Budget.
 const defaultMaxBytes = 10 << 30
 
 // A Budget caps the disk space of several Logs together. Above the cap the largest Logs drop
@@ -41,7 +41,7 @@ func (b *Budget) Free() int64 {
 	return b.limit - b.used
 }
 
-// sizeLimits are the bounds of one Log at one moment.
+// sizeLimits are the current limits of one Log, in bytes.
 type sizeLimits struct {
 	total, segment int64
 	tight          bool // the budget is nearly used up

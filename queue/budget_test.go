@@ -34,7 +34,7 @@ func TestBudgetDropsFromLargestQueue(t *testing.T) {
 	check(limit)
 	for i, l := range queues[1:] {
 		if l.appendRange(0, 20); l.Stats().DroppedRecords > 0 {
-			t.Errorf("the small log %d has dropped records", i+1)
+			t.Errorf("the small queue %d has dropped records", i+1)
 		}
 	}
 	check(limit)

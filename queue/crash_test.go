@@ -11,23 +11,22 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// newRand returns seeded randomness.
 func newRand(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 7)) }
 
 var errCut = errors.New("cut")
 
-// workloadResult is what happened to a log before it was cut off.
+// A workloadResult is the progress of runWorkload when the disk failed.
 type workloadResult struct {
 	tried      int // records given to Append
-	committed  int // of them: Append returned nil and the disk had taken them
-	synced     int // of them: before the end of a round of housekeeping
-	acked      int // records below: all acked
-	ackWritten int // of them: before an Ack returned that the disk had taken
-	persisted  int // of them: before the end of a round of housekeeping
+	committed  int // tried records that Append wrote to disk
+	synced     int // committed records at the last successful maintenance
+	acked      int // all lower records are acked
+	ackWritten int // acked records at the last Ack that wrote the cursor
+	persisted  int // acked records at the last successful maintenance
 }
 
-// runWorkload lets a log live until the disk is cut off: it appends groups, hands out,
-// acks, keeps house and is reopened. All is the same each time.
+// runWorkload appends, reads, acks, maintains and reopens a queue until the disk fails. It is
+// deterministic.
 func runWorkload(t *testing.T, disk *vfs.Mem) (s workloadResult) {
 	cfg := smallConfig(disk)
 	l := openQueue(t, cfg)
@@ -60,10 +59,10 @@ func runWorkload(t *testing.T, disk *vfs.Mem) (s workloadResult) {
 			l = openQueue(t, cfg)
 		}
 		if !healthy() {
-			break // cut
+			break // the disk has failed
 		}
 	}
-	_ = l.Close() // may be cut off
+	_ = l.Close() // the disk may have failed
 	return s
 }
 
@@ -74,9 +73,9 @@ func makeRecords(from, n int) (recs []Record) {
 	return recs
 }
 
-// failDiskAt makes the n-th change of the disk from now on, and all that follow,
-// fail; if that is a write, keep bytes of it are done. It tells whether it came
-// to that, and how long the write was.
+// failDiskAt makes the n-th next change to the disk fail, and all operations after it. If that
+// change is a write, keep bytes are written. The results are set when the failure occurs; length is
+// the size of the write.
 func failDiskAt(disk *vfs.Mem, n, keep int) (cut *bool, length *int) {
 	cut, length = new(bool), new(int)
 	disk.Intercept(func(op vfs.Op) error {
@@ -95,8 +94,8 @@ func failDiskAt(disk *vfs.Mem, n, keep int) (cut *bool, length *int) {
 	return cut, length
 }
 
-// forEachCrashPoint calls f with a disk that was cut off at each change, and inside each
-// write, of the story; with -short at some of them.
+// forEachCrashPoint runs the workload with a failure at each change and inside each write, and
+// calls f with the resulting disk. With -short it skips some changes.
 func forEachCrashPoint(t *testing.T, f func(n, keep int, disk *vfs.Mem, s workloadResult)) {
 	step := 300 / scaleRounds(300)
 	for n := 0; ; n += step {
@@ -107,7 +106,7 @@ func forEachCrashPoint(t *testing.T, f func(n, keep int, disk *vfs.Mem, s worklo
 			s := runWorkload(t, disk)
 			if !*cut {
 				if n < 80 {
-					t.Fatalf("the story has only %d changes", n)
+					t.Fatalf("the workload has only %d changes", n)
 				}
 				return
 			}
@@ -120,7 +119,7 @@ func forEachCrashPoint(t *testing.T, f func(n, keep int, disk *vfs.Mem, s worklo
 	}
 }
 
-// pickWriteOffsets picks places in a write of n bytes: around headers and at both ends.
+// pickWriteOffsets returns offsets in a write of n bytes: around headers and at both ends.
 func pickWriteOffsets(n int) []int {
 	keeps := []int{0, 1, 4, 27, 31, headerBytes - 1, headerBytes, headerBytes + 1, n / 3, n / 2, n - 1, n}
 	keeps = slices.DeleteFunc(keeps, func(k int) bool { return k > n })
@@ -128,10 +127,9 @@ func pickWriteOffsets(n int) []int {
 	return slices.Compact(keeps)
 }
 
-// A log that was killed at any write holds what was committed and not acked,
-// in order, whole, and at most what was on its way besides. What was acked comes
-// again only where the write of the cursor itself was cut in two, which a kill
-// alone does not do: then it is what was acked since the last housekeeping.
+// After a kill at any write, the queue holds all committed, unacked records, complete and in order,
+// and possibly the records being appended. Acked records are repeated only after a torn cursor
+// write, which a kill alone does not cause, and then only back to the last maintenance.
 func TestKillAnywhereYieldsPrefix(t *testing.T) {
 	forEachCrashPoint(t, func(n, keep int, disk *vfs.Mem, s workloadResult) {
 		ackWritten := s.ackWritten
@@ -157,7 +155,7 @@ func TestKillAnywhereYieldsPrefix(t *testing.T) {
 	})
 }
 
-// checkStillUsable acks seqs and checks that the log is as good as new.
+// checkStillUsable acks seqs and checks that the queue appends, delivers and reopens normally.
 func checkStillUsable(t *testing.T, l testQueue, seqs []uint64) {
 	t.Helper()
 	for _, s := range seqs {
@@ -168,14 +166,13 @@ func checkStillUsable(t *testing.T, l testQueue, seqs []uint64) {
 	l.close()
 	l = openQueue(t, l.cfg)
 	if s := l.Stats(); s.Records != 0 || s.Degraded != nil {
-		t.Fatalf("after a clean end: %+v", s)
+		t.Fatalf("after a clean close: %+v", s)
 	}
 	l.consumeRange(0, 0)
 	l.close()
 }
 
-// A power cut loses nothing that was synced and not acked, and yields nothing
-// wrong and nothing out of order, whatever it leaves of the rest.
+// A power cut loses no synced, unacked record, and yields no corrupt or reordered record.
 func TestSyncedRecordsSurvivePowerCut(t *testing.T) {
 	r := newRand(42)
 	forEachCrashPoint(t, func(n, keep int, disk *vfs.Mem, s workloadResult) {

@@ -8,18 +8,18 @@ import (
 const (
 	cursorMagic = "divvycur"
 	slotBytes   = 28   // length of a slot
-	slotStride  = 4096 // from one slot to the other: never in one sector
+	slotStride  = 4096 // distance between the slots, so that they never share a sector
 )
 
-// A cursor is a persisted watermark: everything with a lower sequence number
-// has been acked. The slot with the higher generation counts.
+// A cursor is a persisted watermark: all records with a lower sequence number are acked. The slot
+// with the higher generation is current.
 type cursor struct {
 	generation uint64
 	watermark  uint64
 }
 
-// decodeCursor reads the two slots of a cursor file. ok is false if neither
-// checks; the cursor is then the zero cursor, the start of the log.
+// decodeCursor reads the two slots of a cursor file. If neither is valid, it returns false and the
+// zero cursor, which is the start of the queue.
 func decodeCursor(b []byte) (c cursor, ok bool) {
 	for _, off := range []int{0, slotStride} {
 		if s, good := decodeSlot(b, off); good && (!ok || s.generation > c.generation) {
@@ -51,6 +51,6 @@ func (c cursor) encode() []byte {
 	return le.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// offset is where c belongs in the file. The next generation goes to the other
-// slot, and the one after that to the same again.
+// offset returns the file offset of the slot for c. Successive generations alternate between the
+// slots.
 func (c cursor) offset() int64 { return int64(c.generation%2) * slotStride }

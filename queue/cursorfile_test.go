@@ -11,12 +11,11 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// isCursorWrite picks writes of the cursor.
 func isCursorWrite(op vfs.Op) bool {
 	return op.Kind == vfs.Write && strings.HasSuffix(op.Name, "/cursor")
 }
 
-// A process that is killed repeats nothing whose Ack has returned.
+// A record whose Ack has returned is not repeated after a kill.
 func TestKillRepeatsNoAckedRecord(t *testing.T) {
 	disk := vfs.NewMem()
 	l := openQueue(t, smallConfig(disk))
@@ -41,8 +40,7 @@ func TestKillRepeatsNoAckedRecord(t *testing.T) {
 	l.close()
 }
 
-// One request costs one write, however many records are in it, and none if an
-// older one is still under way.
+// An Ack causes one write for any number of records, and none while an older record is in flight.
 func TestAckWritesCursorOnce(t *testing.T) {
 	disk, writes := vfs.NewMem(), 0
 	l := openQueue(t, smallConfig(disk))
@@ -73,8 +71,7 @@ func TestAckWritesCursorOnce(t *testing.T) {
 	l.close()
 }
 
-// Between two syncs one slot is written, and the other holds what was synced.
-// So whatever a power cut does to the slot being written, one is good.
+// Only one slot is written between two syncs, so the other one is valid after a power cut.
 func TestSyncedSlotIsNotOverwritten(t *testing.T) {
 	disk := vfs.NewMem()
 	l := openQueue(t, smallConfig(disk))
@@ -113,8 +110,7 @@ func TestSyncedSlotIsNotOverwritten(t *testing.T) {
 	l.close()
 }
 
-// Acks that come at the same time leave the newest watermark in the cursor, and
-// never an older one after a newer.
+// Concurrent acks leave the newest watermark in the cursor and never move it backwards.
 func TestConcurrentAcksMoveCursorForward(t *testing.T) {
 	const records = 2000
 	disk := vfs.NewMem()
@@ -124,7 +120,7 @@ func TestConcurrentAcksMoveCursorForward(t *testing.T) {
 	inFile := func() uint64 {
 		c, ok := decodeCursor(readContent(t, disk, "q/cursor"))
 		if !ok {
-			t.Error("no slot is good")
+			t.Error("no slot is valid")
 		}
 		return c.watermark
 	}
@@ -168,8 +164,7 @@ func TestConcurrentAcksMoveCursorForward(t *testing.T) {
 	l.close()
 }
 
-// A disk that refuses the cursor is asked once a second, not at each ack, and
-// the log says so once.
+// A failed cursor write is retried once a second, not at each ack, and is logged once.
 func TestAcksDoNotRetryFailedCursorWrite(t *testing.T) {
 	disk, full, attempts := vfs.NewMem(), true, 0
 	var out bytes.Buffer
@@ -192,7 +187,7 @@ func TestAcksDoNotRetryFailedCursorWrite(t *testing.T) {
 		}
 	}
 	if lines := strings.Count(out.String(), "\n"); attempts != 4 || lines != 1 {
-		t.Errorf("asked %d times; log:\n%s", attempts, out.String())
+		t.Errorf("%d write attempts; log:\n%s", attempts, out.String())
 	}
 	full = false
 	l.repairAndMaintain()
@@ -204,8 +199,8 @@ func TestAcksDoNotRetryFailedCursorWrite(t *testing.T) {
 	l.close()
 }
 
-// The cursor does not pass damage before the name of the file says that it is
-// to be kept: the next process would take the file for done with.
+// The cursor does not pass damage until the file is quarantined. Otherwise the next process would
+// delete the file as fully acked.
 func TestCursorWaitsForQuarantine(t *testing.T) {
 	disk := newFilledDisk(t, 20)
 	editFile(t, disk, "q/0000000001.log", func(b []byte) []byte {

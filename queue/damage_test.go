@@ -12,7 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// newFilledDisk returns a disk with a closed log of the records below n.
+// newFilledDisk returns a disk with a closed queue that holds records 0 to n-1.
 func newFilledDisk(t *testing.T, n int) *vfs.Mem {
 	t.Helper()
 	fs := vfs.NewMem()
@@ -24,7 +24,7 @@ func newFilledDisk(t *testing.T, n int) *vfs.Mem {
 	return fs
 }
 
-// segmentFiles returns the names of the segments on fs that are not empty.
+// segmentFiles returns the names of the segments on fs.
 func segmentFiles(t *testing.T, fs vfs.FS) (names []string) {
 	t.Helper()
 	for _, name := range strings.Fields(listFiles(t, fs)) {
@@ -35,8 +35,7 @@ func segmentFiles(t *testing.T, fs vfs.FS) (names []string) {
 	return names
 }
 
-// A byte that changes costs the record that it is in, and no other; the file is
-// kept when it is done with, and so is what is found in it.
+// A changed byte loses only the record that contains it. The file is kept unchanged after delivery.
 func TestDamagedByteLosesOnlyItsRecord(t *testing.T) {
 	r := newRand(3)
 	for round := range scaleRounds(300) {
@@ -76,13 +75,13 @@ func TestDamagedByteLosesOnlyItsRecord(t *testing.T) {
 	}
 }
 
-// Whole stretches of rubbish, cuts and insertions: what comes out was put in, in
-// order, and the log goes on.
+// After overwritten, removed or inserted ranges, the queue returns only appended records, in order,
+// and remains usable.
 func TestDamageNeverYieldsCorruptRecords(t *testing.T) {
 	r := newRand(4)
 	for range scaleRounds(300) {
 		fs := newFilledDisk(t, 40)
-		cut := 0 // files that look like after a crash, where nothing is damaged
+		cut := 0 // files that may look like the result of a crash, which does not count as damage
 		for _, name := range segmentFiles(t, fs) {
 			editFile(t, fs, "q/"+name, func(b []byte) []byte {
 				how := r.IntN(6)
@@ -104,7 +103,7 @@ func TestDamageNeverYieldsCorruptRecords(t *testing.T) {
 	}
 }
 
-// corruptBytes does one of six things to b. The first two may leave what a crash leaves.
+// corruptBytes damages b in one of six ways. The first two may look like the result of a crash.
 func corruptBytes(how int, pick func(int) int, b []byte) []byte {
 	at := pick(len(b))
 	n := min(pick(200), len(b)-at)
@@ -127,8 +126,7 @@ func corruptBytes(how int, pick func(int) int, b []byte) []byte {
 	return b
 }
 
-// A payload may hold anything, even what looks like a record; after damage it
-// is not taken for one.
+// An encoded record inside a payload is not mistaken for a record after damage.
 func TestRecordInsideDamagedRecordIsNotFound(t *testing.T) {
 	fs := newFilledDisk(t, 3)
 	inner := readContent(t, fs, "q/0000000001.log")
@@ -168,10 +166,10 @@ func TestDamagedCursorFallsBack(t *testing.T) {
 		}
 	}
 	f(2, "", func([]byte) {})
-	f(1, "", func(b []byte) { b[20] ^= 1 })                                       // generation 4, the newest
-	f(2, "", func(b []byte) { b[slotStride] = 0 })                                // generation 3
-	f(0, "cursor of the log is damaged", func(b []byte) { b[0]++; b[4100] ^= 1 }) // both
-	f(0, "cursor of the log is damaged", func(b []byte) { clear(b) })
+	f(1, "", func(b []byte) { b[20] ^= 1 })                                  // generation 4, the newest
+	f(2, "", func(b []byte) { b[slotStride] = 0 })                           // generation 3
+	f(0, "queue cursor is damaged", func(b []byte) { b[0]++; b[4100] ^= 1 }) // both
+	f(0, "queue cursor is damaged", func(b []byte) { clear(b) })
 }
 
 func TestForeignFilesAreLeftAlone(t *testing.T) {
@@ -208,7 +206,7 @@ func TestForeignFilesAreLeftAlone(t *testing.T) {
 	}
 }
 
-// The bytes of a log are for other versions to read: they do not change.
+// The format must not change, because other versions read it.
 func TestFormatIsFixed(t *testing.T) {
 	fs := vfs.NewMem()
 	l := openQueue(t, smallConfig(fs))

@@ -74,7 +74,7 @@ func (l *Log) replaceDeleted() {
 		}
 	}
 	l.w.renamed = true
-	l.cfg.Log.Error("files of the log were deleted while in use",
+	l.cfg.Log.Error("queue files were deleted while in use",
 		"dir", l.cfg.Dir, "files", files, "lost_records", lost.records, "lost_items", lost.items)
 }
 
@@ -91,7 +91,7 @@ func (l *Log) lockAnew() {
 	_ = l.w.lock.Close() // nobody can ask for it
 	l.w.lock = nil
 	if err := l.claim(); errors.Is(err, ErrLocked) {
-		l.w.blind = fmt.Errorf("lock file was deleted (in memory until the log is opened again): %w", err)
+		l.w.blind = fmt.Errorf("lock file was deleted (using only memory until the queue is reopened): %w", err)
 		l.report(opDir, l.w.blind)
 		_ = l.closeCursor()
 	}

@@ -17,24 +17,23 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// newLoggingConfig returns a configuration whose messages end up in out.
+// newLoggingConfig returns a configuration that logs to out.
 func newLoggingConfig(fs vfs.FS) (cfg Config, out *bytes.Buffer) {
 	cfg, out = smallConfig(fs), new(bytes.Buffer)
 	cfg.Log = slog.New(slog.NewTextHandler(out, nil))
 	return cfg, out
 }
 
-// checkOneErrorLogged fails the test if out has not just one error, with text in it.
+// checkOneErrorLogged fails the test unless out has exactly one error and contains text.
 func checkOneErrorLogged(t *testing.T, out *bytes.Buffer, text string) {
 	t.Helper()
 	if got := out.String(); strings.Count(got, "level=ERROR") != 1 || !strings.Contains(got, text) {
-		t.Errorf("log says:\n%s\nwant one error with %q", got, text)
+		t.Errorf("log output:\n%s\nwant one error with %q", got, text)
 	}
 }
 
-// Somebody deletes the directory of a log that runs. Within four seconds the log
-// says so and begins anew; what was in the file being written is there again, and
-// what is appended then survives a restart, too.
+// Within four seconds, a running queue logs the deletion of its directory and recreates it. The
+// active segment is restored, and later records also survive a restart.
 func TestLogSurvivesDeletedDirectory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
@@ -68,8 +67,8 @@ func TestLogSurvivesDeletedDirectory(t *testing.T) {
 	})
 }
 
-// Of files that were deleted, the one that is being read is delivered to its
-// end. The others are lost, and counted.
+// A deleted segment that is being read is delivered to its end. The other deleted segments are
+// counted as lost.
 func TestDeletedSegmentsAreLostUnlessOpen(t *testing.T) {
 	disk := newFilledDisk(t, 40)
 	cfg, out := newLoggingConfig(disk)
@@ -101,9 +100,8 @@ func TestDeletedSegmentsAreLostUnlessOpen(t *testing.T) {
 	}
 }
 
-// A segment that is too large for memory, and that a full disk does not take
-// again, is read on from the file that was being written, also when Next turns to
-// it again and again.
+// A deleted segment that is too large for the cache and cannot be restored to a full disk is read
+// from the writer's open file, even if Next returns to it repeatedly.
 func TestDeletedSegmentIsReadFromOpenFile(t *testing.T) {
 	disk, full := vfs.NewMem(), newToggle(false)
 	disk.Intercept(failWhile(full, vfs.Short{N: 60, Err: syscall.ENOSPC}, isSegmentWrite))
@@ -145,7 +143,7 @@ func TestDeletedSegmentIsReadFromOpenFile(t *testing.T) {
 	}
 }
 
-// Close tells what only this process could have delivered.
+// Close reports the records that only this process could have delivered.
 func TestCloseReportsDeletedRecords(t *testing.T) {
 	disk := vfs.NewMem()
 	full := newToggle(true)
@@ -164,7 +162,7 @@ func TestCloseReportsDeletedRecords(t *testing.T) {
 	l.close()
 }
 
-// A deleted cursor is made anew: nothing acked comes again.
+// A deleted cursor is recreated, so acked records are not repeated.
 func TestDeletedCursorIsRecreated(t *testing.T) {
 	disk := vfs.NewMem()
 	cfg, out := newLoggingConfig(disk)
@@ -185,7 +183,6 @@ func TestDeletedCursorIsRecreated(t *testing.T) {
 	l.close()
 }
 
-// A deleted lock file is locked anew, before anybody else comes.
 func TestDeletedLockIsReacquired(t *testing.T) {
 	disk := vfs.NewMem()
 	cfg, out := newLoggingConfig(disk)
@@ -203,9 +200,8 @@ func TestDeletedLockIsReacquired(t *testing.T) {
 	l.close()
 }
 
-// Where another process has taken the directory after the lock file was
-// deleted, it is that one's: the first log writes nothing more and delivers
-// from memory.
+// If another process locks the directory after the lock file was deleted, the first queue stops
+// writing and delivers from memory.
 func TestDirectoryBelongsToLatestLockHolder(t *testing.T) {
 	disk := vfs.NewMem()
 	l := openQueue(t, smallConfig(disk))
@@ -220,7 +216,7 @@ func TestDirectoryBelongsToLatestLockHolder(t *testing.T) {
 	}
 	disk.Intercept(func(op vfs.Op) error {
 		if op.Changes() {
-			t.Errorf("a log without its lock does %s", op)
+			t.Errorf("a queue without its lock does %s", op)
 		}
 		return nil
 	})
@@ -238,8 +234,8 @@ func TestDirectoryBelongsToLatestLockHolder(t *testing.T) {
 	other.close()
 }
 
-// Whatever is deleted and whenever: each record is delivered, in order, or
-// counted as lost; and what is appended after the log has noticed is on disk.
+// After random deletions, each record is delivered in order or counted as lost. Records appended
+// after the deletion is detected are on disk.
 func TestDeletionCountsEveryLostRecord(t *testing.T) {
 	for seed := range uint64(scaleRounds(600)) {
 		r := newRand(seed)
@@ -265,7 +261,7 @@ func TestDeletionCountsEveryLostRecord(t *testing.T) {
 				l.repairAndMaintain()
 			case k < 95:
 				disk.RemoveAll("q")
-				l.repairAndMaintain() // else what is appended now is lost with the process
+				l.repairAndMaintain() // otherwise the next records would be lost with the process
 			case k < 98:
 				for _, name := range strings.Fields(listFiles(t, disk)) {
 					if r.IntN(2) == 0 {
@@ -301,8 +297,8 @@ func TestDeletionCountsEveryLostRecord(t *testing.T) {
 	}
 }
 
-// A kill while the log begins anew leaves a log that opens, without damage, and
-// holds some first records, or all.
+// A kill while deleted files are being restored leaves an undamaged queue with a prefix of the
+// records.
 func TestKillDuringRestoreLeavesValidQueue(t *testing.T) {
 	for n := 0; ; n++ {
 		keeps := []int{0}
@@ -327,7 +323,7 @@ func TestKillDuringRestoreLeavesValidQueue(t *testing.T) {
 				t.Fatalf("cut at %d, %d bytes in: %+v", n, keeps[i], s)
 			}
 			checkStillUsable(t, again, seqs)
-			l.consumeRange(0, 5) // this process has them all the same
+			l.consumeRange(0, 5) // this process still has them
 			if !*cut {
 				return
 			}

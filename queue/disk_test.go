@@ -14,7 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// failWhile returns an intercept that fails what match picks while on is set.
+// failWhile returns an intercept that fails matching operations while on is set.
 func failWhile(on *atomic.Bool, err error, match func(vfs.Op) bool) func(vfs.Op) error {
 	return func(op vfs.Op) error {
 		if on.Load() && match(op) {
@@ -24,20 +24,19 @@ func failWhile(on *atomic.Bool, err error, match func(vfs.Op) bool) func(vfs.Op)
 	}
 }
 
-// newToggle returns a switch for refusing.
+// newToggle returns a switch for failWhile.
 func newToggle(on bool) *atomic.Bool {
 	b := new(atomic.Bool)
 	b.Store(on)
 	return b
 }
 
-// isSegmentWrite picks writes of records, and of the headers before them.
+// isSegmentWrite matches writes of records and segment headers.
 func isSegmentWrite(op vfs.Op) bool {
 	return op.Kind == vfs.Write && strings.HasSuffix(op.Name, liveSuffix)
 }
 
-// While a disk is full, records go through memory; once there is room they are
-// written, by themselves.
+// While the disk is full, records are buffered in memory. Run writes them once there is space.
 func TestQueueRecoversFromFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk, full := vfs.NewMem(), newToggle(false)
@@ -64,7 +63,7 @@ func TestQueueRecoversFromFullDisk(t *testing.T) {
 		full.Store(false)
 		time.Sleep(2 * time.Second)
 		if s := l.Stats(); s.Degraded != nil || s.MemoryBytes != 0 || s.Records != 3 {
-			t.Errorf("healed: %+v", s)
+			t.Errorf("after recovery: %+v", s)
 		}
 		l.appendRange(12, 14)
 		again := openQueue(t, smallConfig(disk.Crash()))
@@ -76,8 +75,8 @@ func TestQueueRecoversFromFullDisk(t *testing.T) {
 	})
 }
 
-// What the disk refused was delivered from memory, and nothing comes after it:
-// the log finds out by itself that the disk is well again.
+// The queue detects that the disk has recovered even if all buffered records were delivered from
+// memory and no more are appended.
 func TestIdleQueueDetectsDiskRecovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk, full := vfs.NewMem(), newToggle(false)
@@ -97,7 +96,7 @@ func TestIdleQueueDetectsDiskRecovery(t *testing.T) {
 		full.Store(false)
 		time.Sleep(2 * probeAfter)
 		if s := l.Stats(); s.Degraded != nil {
-			t.Errorf("the disk is well: %+v", s)
+			t.Errorf("after recovery: %+v", s)
 		}
 		l.appendRange(3, 5)
 		cancel()
@@ -109,8 +108,7 @@ func TestIdleQueueDetectsDiskRecovery(t *testing.T) {
 	})
 }
 
-// A file that could not be deleted, or renamed because it is damaged, is tried
-// again until it can.
+// A failed deletion is retried until it succeeds.
 func TestFailedDeletionIsRetried(t *testing.T) {
 	disk, stuck := newFilledDisk(t, 20), newToggle(true)
 	before := listFiles(t, disk)
@@ -126,7 +124,7 @@ func TestFailedDeletionIsRetried(t *testing.T) {
 	stuck.Store(false)
 	l.repairAndMaintain()
 	if s := l.Stats(); s.Degraded != nil {
-		t.Errorf("the disk is well: %+v", s)
+		t.Errorf("after recovery: %+v", s)
 	}
 	if left := listFiles(t, disk); strings.Contains(left, liveSuffix) {
 		t.Errorf("files %s; were %s", left, before)
@@ -154,12 +152,12 @@ func TestMemoryIsBounded(t *testing.T) {
 	l.consumeRange(0, n)
 	l.appendRange(n, n+2)
 	if err := l.Close(); err == nil || !strings.Contains(err.Error(), "2 records") || !errors.Is(err, syscall.ENOSPC) {
-		t.Errorf("close with records that the disk did not take: %v", err)
+		t.Errorf("close with unwritten records: %v", err)
 	}
 }
 
-// On a read-only disk the log opens, hands out what is there, and takes more in
-// memory; nothing is deleted.
+// On a read-only disk the queue opens, delivers the existing records and buffers new ones in
+// memory. No file is deleted.
 func TestReadOnlyDiskIsReadAndNotWritten(t *testing.T) {
 	disk := newFilledDisk(t, 20)
 	before := listFiles(t, disk)
@@ -179,7 +177,7 @@ func TestReadOnlyDiskIsReadAndNotWritten(t *testing.T) {
 	ro.Store(false)
 	l.repairAndMaintain()
 	if s := l.Stats(); s.Degraded != nil || s.MemoryBytes != 0 {
-		t.Errorf("healed: %+v", s)
+		t.Errorf("after recovery: %+v", s)
 	}
 	l.close()
 	l = openQueue(t, smallConfig(disk))
@@ -187,8 +185,7 @@ func TestReadOnlyDiskIsReadAndNotWritten(t *testing.T) {
 	l.close()
 }
 
-// A directory that does not exist and cannot be made is as good as an empty one
-// that is read-only.
+// A directory that cannot be created behaves like an empty, read-only one.
 func TestDirectoryCreationIsRetried(t *testing.T) {
 	disk, ro := vfs.NewMem(), newToggle(true)
 	disk.Intercept(failWhile(ro, syscall.EROFS, vfs.Op.Changes))
@@ -203,8 +200,8 @@ func TestDirectoryCreationIsRetried(t *testing.T) {
 	l.close()
 }
 
-// A directory that cannot be listed may hold records that must not be written
-// over: the log stays in memory.
+// A directory that cannot be listed may hold records that must not be overwritten, so the queue
+// uses only memory.
 func TestUnlistableDirectoryIsNotTouched(t *testing.T) {
 	disk, broken := newFilledDisk(t, 5), newToggle(true)
 	disk.Intercept(failWhile(broken, fs.ErrPermission, func(op vfs.Op) bool { return op.Kind == vfs.List }))
@@ -222,8 +219,7 @@ func TestUnlistableDirectoryIsNotTouched(t *testing.T) {
 	l.close()
 }
 
-// A lock that somebody takes while the directory was not to be had keeps the
-// log from writing.
+// A queue does not write if another one locked the directory while it was unavailable.
 func TestLateLockIsRespected(t *testing.T) {
 	disk, broken := vfs.NewMem(), newToggle(true)
 	disk.Intercept(failWhile(broken, syscall.EROFS, vfs.Op.Changes))
@@ -243,7 +239,6 @@ func TestLateLockIsRespected(t *testing.T) {
 	late.close()
 }
 
-// A page that cannot be read costs the records in it.
 func TestUnreadablePageLosesOnlyItsRecords(t *testing.T) {
 	disk := vfs.NewMem()
 	cfg := smallConfig(disk)
@@ -294,7 +289,7 @@ func TestUnreadableFileIsKept(t *testing.T) {
 	}
 }
 
-// What could not be read for a while does not push out what came meanwhile.
+// Records that were temporarily unreadable do not displace records appended in the meantime.
 func TestRecordsReadLateAreNotMixedUp(t *testing.T) {
 	disk, broken := newFilledDisk(t, 20), newToggle(true)
 	names := segmentFiles(t, disk)
@@ -311,7 +306,7 @@ func TestRecordsReadLateAreNotMixedUp(t *testing.T) {
 	l.close()
 }
 
-// A full disk that has no room for the cursor gets room from what was acked.
+// Acked segments are deleted to free space even if the disk is too full to write the cursor.
 func TestAckedSegmentsAreDeletedDespiteCursorError(t *testing.T) {
 	disk, full := newFilledDisk(t, 20), newToggle(false)
 	disk.Intercept(failWhile(full, syscall.ENOSPC, func(op vfs.Op) bool { return op.Kind == vfs.Write }))
@@ -328,8 +323,8 @@ func TestAckedSegmentsAreDeletedDespiteCursorError(t *testing.T) {
 	l.close()
 }
 
-// What a kernel could not sync it may have thrown away: the segment is ended,
-// and the log says so until a sync succeeds.
+// The kernel may discard data after a failed sync, so the segment is finished, and the queue is
+// degraded until a sync succeeds.
 func TestFailedSyncEndsSegment(t *testing.T) {
 	disk, broken := vfs.NewMem(), newToggle(true)
 	disk.Intercept(failWhile(broken, syscall.EIO, func(op vfs.Op) bool {
@@ -356,8 +351,8 @@ func TestFailedSyncEndsSegment(t *testing.T) {
 	}
 }
 
-// Each single operation of a life may fail, once: what was appended comes out,
-// or what is lost is told, and no file stays open.
+// After any single failed operation, every record is delivered or reported as lost, and no file
+// stays open.
 func TestAnyOperationMayFailOnce(t *testing.T) {
 	for n := 0; ; n++ {
 		disk, count := vfs.NewMem(), n
@@ -380,8 +375,8 @@ func TestAnyOperationMayFailOnce(t *testing.T) {
 	}
 }
 
-// checkAppendAndReopen appends, takes and reopens. The failure of one read or write may make
-// records come twice, and must not lose any.
+// checkAppendAndReopen appends, reads and reopens. One failed read or write may duplicate records
+// but must not lose any.
 func checkAppendAndReopen(t *testing.T, disk *vfs.Mem) {
 	t.Helper()
 	seen := map[int]bool{}
@@ -403,7 +398,7 @@ func checkAppendAndReopen(t *testing.T, disk *vfs.Mem) {
 			}
 		}
 		if err := l.Close(); err != nil && strings.Contains(err.Error(), "lost") {
-			return // said so
+			return // the loss was reported
 		}
 	}
 	disk.Intercept(nil)

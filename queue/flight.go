@@ -5,30 +5,30 @@ import (
 	"slices"
 )
 
-// inflightRecord is one record that Next has handed out.
+// An inflightRecord is a record that Next has returned.
 type inflightRecord struct {
 	h     recordHeader
 	g     *recordGroup // holds the payload
 	acked bool
 }
 
-// inflightList are the records that were handed out and are not acked, or wait for
-// an older one to be acked, in order. Log.mu guards them.
+// An inflightList holds the records that Next has returned, in order, from the oldest unacked one
+// on.
 type inflightList struct {
-	list    []inflightRecord // list[head:] counts
+	list    []inflightRecord // only list[head:] is in use
 	head    int
-	unacked int // not acked
+	unacked int
 }
 
 func (f *inflightList) records() []inflightRecord { return f.list[f.head:] }
 
-// add appends a record, which has the highest sequence number of all.
+// add appends a record, which must have the highest sequence number so far.
 func (f *inflightList) add(h recordHeader, g *recordGroup) {
 	f.list = append(f.list, inflightRecord{h: h, g: g})
 	f.unacked++
 }
 
-// findUnacked returns the record with seq that is not acked, or nil.
+// findUnacked returns the unacked record with seq, or nil.
 func (f *inflightList) findUnacked(seq uint64) *inflightRecord {
 	live := f.records()
 	i, ok := slices.BinarySearchFunc(live, seq, func(x inflightRecord, seq uint64) int {
@@ -40,7 +40,7 @@ func (f *inflightList) findUnacked(seq uint64) *inflightRecord {
 	return &live[i]
 }
 
-// markAcked marks x, which find has returned, and forgets what is acked in front.
+// markAcked marks x, a result of findUnacked, and removes the acked records at the front.
 func (f *inflightList) markAcked(x *inflightRecord) {
 	x.acked, x.g = true, nil
 	f.unacked--
@@ -54,7 +54,7 @@ func (f *inflightList) markAcked(x *inflightRecord) {
 	}
 }
 
-// sumUnacked sums up the records from first to last that are not acked.
+// sumUnacked sums the unacked records from first to last inclusive.
 func (f *inflightList) sumUnacked(first, last uint64) (sum recordTotals) {
 	for _, x := range f.records() {
 		if !x.acked && x.h.seq >= first && x.h.seq <= last {

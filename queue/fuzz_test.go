@@ -8,9 +8,8 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// FuzzSegment opens a log with a segment of foreign bytes. Whatever they are,
-// the log opens, hands out no more than is there, and goes on; a file that is
-// not wholly a segment is not deleted.
+// FuzzSegment opens a queue with a segment of arbitrary bytes. The queue must open, return no more
+// data than the file holds, and remain usable. A damaged file must be kept.
 func FuzzSegment(f *testing.F) {
 	f.Add([]byte{})
 	f.Add([]byte(segmentMagic))
@@ -41,7 +40,7 @@ func FuzzSegment(f *testing.F) {
 			}
 		}
 		if last >= 1<<63 {
-			return // numbers have run out: no one can append
+			return // the sequence numbers are exhausted
 		}
 		damaged := l.Stats().DamagedRecords > 0
 		checkStillUsable(t, l, seqs)
@@ -62,7 +61,7 @@ func wholeSegment() []byte {
 	return b
 }
 
-// FuzzCursor reads foreign bytes as a cursor: what is read was written as such.
+// FuzzCursor decodes arbitrary bytes. A decoded cursor must occur in the input.
 func FuzzCursor(f *testing.F) {
 	a := cursor{generation: 4, watermark: 17}.encode()
 	b := cursor{generation: 5, watermark: 18}.encode()
@@ -75,15 +74,14 @@ func FuzzCursor(f *testing.F) {
 		c, ok := decodeCursor(file)
 		switch {
 		case !ok && c != cursor{}:
-			t.Fatalf("a cursor that does not check reads as %+v", c)
+			t.Fatalf("an invalid cursor reads as %+v", c)
 		case ok && !bytes.Contains(file, c.encode()):
 			t.Fatalf("%+v is not in the file", c)
 		}
 	})
 }
 
-// FuzzFind compares the search for a header with its dumb twin, which tries
-// each byte.
+// FuzzFind compares findHeader with a naive search that tries every offset.
 func FuzzFind(f *testing.F) {
 	f.Add(wholeSegment(), int64(0))
 	f.Add(wholeSegment()[33:], int64(33))

@@ -44,8 +44,8 @@ func dumpHex(b []byte) string {
 	return strings.Join(out, "")
 }
 
-// The order in which a log touches the disk is what its promises rest on: one
-// write for a group, the cursor before the deletion, the names synced.
+// The queue's guarantees depend on the order of disk operations: one write per group, the cursor
+// before deletions, and a directory sync after name changes.
 func TestOrderOfFileOperations(t *testing.T) {
 	fs := vfs.NewMem()
 	var out strings.Builder

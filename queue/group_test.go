@@ -2,7 +2,7 @@ package queue
 
 import "testing"
 
-// A buffer has room for what it is made for, and takes little more than that.
+// A buffer is large enough for the requested size, and not much larger.
 func TestBuffersFit(t *testing.T) {
 	for n := 1; n < 16*bufferQuantum; n += 97 {
 		got := roundUpCapacity(n)
@@ -12,7 +12,7 @@ func TestBuffersFit(t *testing.T) {
 	}
 }
 
-// A burst needs many buffers. They are used again while it lasts, and forgotten after it.
+// The buffers of a burst are reused while it lasts and freed afterwards.
 func TestIdleBuffersAreFreed(t *testing.T) {
 	l := &Log{}
 	burst := func() {

@@ -217,7 +217,7 @@ func (l *Log) Close() error {
 	}
 	err := errors.Join(l.lostAtClose(), l.closeFiles())
 	if err != nil {
-		return fmt.Errorf("close log in %s: %w", l.cfg.Dir, err)
+		return fmt.Errorf("close queue in %s: %w", l.cfg.Dir, err)
 	}
 	return nil
 }

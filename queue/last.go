@@ -2,10 +2,10 @@ package queue
 
 import "hash/crc32"
 
-// Last calls f with the newest records on disk, acked or not, in order: those that begin in
-// the last bytes of the log's files, up to most of them. It hands nothing out. Who wants to
-// know what a log was given before the last process died asks it before Run, which deletes
-// what was acked. The record's Payload is valid until f returns.
+// Last calls f, in order, with the records that start in the last maxBytes of the queue's files,
+// whether or not they are acked. It does not affect Next. To read the records of the previous
+// process, call it before Run, which deletes acked segments. The record's Payload is valid until f
+// returns.
 func (l *Log) Last(maxBytes int64, f func(Record)) {
 	var list []segment // as they are now
 	l.mu.Lock()

@@ -8,8 +8,6 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// The newest records are there after a crash, also if all of them were acked, and none that
-// is damaged.
 func TestLastReturnsAckedRecordsAfterCrash(t *testing.T) {
 	disk := vfs.NewMem()
 	l := openQueue(t, smallConfig(disk))

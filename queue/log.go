@@ -14,30 +14,29 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// ErrFull says that neither the disk nor the memory set aside for a disk that
-// refuses took the records. None of them was kept.
-var ErrFull = errors.New("the log is full: the disk takes no writes, and the memory for that is used up")
+// ErrFull is returned when records can neither be written to disk nor buffered in memory. None of
+// them is kept.
+var ErrFull = errors.New("the queue is full: cannot write to the disk, and the memory buffer is exhausted")
 
-// ErrLocked says that another process, or another Log of this one, uses the
-// directory.
+// ErrLocked is returned when another process, or another Log in this process, uses the directory.
 var ErrLocked = vfs.ErrLocked
 
-// ErrClosed says that the Log was closed.
-var ErrClosed = errors.New("log is closed")
+// ErrClosed is returned after Close.
+var ErrClosed = errors.New("queue is closed")
 
-// Config says where a Log lives and how much it may hold.
+// Config holds the location and limits of a Log.
 type Config struct {
 	FS             vfs.FS        // the disk
-	Dir            string        // directory of this Log alone; made if missing
+	Dir            string        // used only by this Log; created if missing
 	MaxBytes       int64         // cap on segments on disk; beyond it the oldest are dropped and counted; 0: 10 GiB
 	Budget         *Budget       // cap that is shared with other Logs; with it, a MaxBytes of 0 is no cap
-	SegmentBytes   int64         // length at which a new segment is begun; 0: 64 MiB; at most an eighth of MaxBytes
+	SegmentBytes   int64         // size at which a new segment is started; 0: 64 MiB; at most an eighth of MaxBytes
 	SyncEvery      time.Duration // period of fsync; 0: 1 s; negative: never
-	MaxMemoryBytes int64         // bound on what waits for a disk that refuses; 0: 32 MiB
-	Log            *slog.Logger  // nil: silence
+	MaxMemoryBytes int64         // cap on records buffered in memory while writes fail; 0: 32 MiB
+	Log            *slog.Logger  // nil: no logging
 }
 
-// withDefaults returns c with each zero replaced by what it stands for.
+// withDefaults returns c with defaults in place of zero values.
 func (c Config) withDefaults() Config {
 	switch {
 	case c.MaxBytes != 0:
@@ -64,9 +63,9 @@ func (c Config) withDefaults() Config {
 
 // A Record is one block to be delivered.
 type Record struct {
-	Kind    uint8  // what Payload is; the caller's affair
-	Lane    uint16 // records of one lane are to be delivered in order; the caller's affair, too
-	Lanes   uint16 // number of lanes when written; where it changes, Next waits until all before is acked
+	Kind    uint8  // type of Payload; defined by the caller
+	Lane    uint16 // the caller delivers the records of one lane in order
+	Lanes   uint16 // number of lanes when written; at a change, Next waits until all earlier records are acked
 	Items   uint32 // samples in Payload, for counts
 	MinTime int64  // oldest sample, Unix ms
 	MaxTime int64  // newest sample, Unix ms
@@ -81,9 +80,9 @@ type Record struct {
 	Barrier int64
 }
 
-// An Entry is a Record on its way out. Its Payload is valid until it is acked.
+// An Entry is a Record returned by Next. Its Payload is valid until it is acked.
 type Entry struct {
-	Seq uint64 // names the record for Ack; rises along the log, with gaps
+	Seq uint64 // identifies the record for Ack; increasing, with gaps
 	Record
 }
 
@@ -129,7 +128,7 @@ func Open(cfg Config) (*Log, error) {
 	l := &Log{cfg: cfg.withDefaults(), wake: make(chan struct{}, 1)}
 	l.cursor.synced = true // what the file holds, or nothing
 	if err := l.claim(); errors.Is(err, ErrLocked) {
-		return nil, fmt.Errorf("open log in %s: %w", l.cfg.Dir, err)
+		return nil, fmt.Errorf("open queue in %s: %w", l.cfg.Dir, err)
 	}
 	l.recover()
 	if l.claim() == nil {

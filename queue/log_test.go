@@ -20,7 +20,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// makeRecord returns record n, of which everything follows from n.
+// makeRecord returns a record whose fields are all derived from n.
 func makeRecord(n int) Record {
 	p := binary.LittleEndian.AppendUint64(nil, uint64(n))
 	for len(p) < 20+n*37%200 {
@@ -32,8 +32,7 @@ func makeRecord(n int) Record {
 	}
 }
 
-// numberOf returns the n of a record that numbered has made, or fails the test
-// if it is any other.
+// numberOf is the inverse of makeRecord. It fails the test for any other record.
 func numberOf(t *testing.T, r Record) int {
 	t.Helper()
 	n := int(binary.LittleEndian.Uint64(r.Payload))
@@ -48,7 +47,7 @@ func equalRecords(a, b Record) bool {
 		a.Items == b.Items && a.MinTime == b.MinTime && a.MaxTime == b.MaxTime
 }
 
-// testQueue is a Log in a test, with small segments.
+// A testQueue is a Log with methods that fail the test on errors.
 type testQueue struct {
 	*Log
 	t *testing.T
@@ -78,7 +77,7 @@ func (l testQueue) appendRange(from, to int) {
 	}
 }
 
-// drain takes all records there are, without acking them.
+// drain reads all available records without acking them.
 func (l testQueue) drain() (numbers []int, seqs []uint64) {
 	l.t.Helper()
 	for {
@@ -90,8 +89,7 @@ func (l testQueue) drain() (numbers []int, seqs []uint64) {
 	}
 }
 
-// consumeRange fails the test if the records waiting are not those from from to to, and
-// acks them.
+// consumeRange checks that the available records are exactly [from, to), and acks them.
 func (l testQueue) consumeRange(from, to int) {
 	l.t.Helper()
 	got, seqs := l.drain()
@@ -115,7 +113,7 @@ func (l testQueue) close() {
 	}
 }
 
-// scaleRounds is how often a test is to try something that it may try n times.
+// scaleRounds returns n, or fewer with -short.
 func scaleRounds(n int) int {
 	if testing.Short() {
 		return n / 6
@@ -123,7 +121,7 @@ func scaleRounds(n int) int {
 	return n
 }
 
-// listFiles returns the names in the directory of a log.
+// listFiles returns the file names in the queue directory.
 func listFiles(t *testing.T, fs vfs.FS) string {
 	t.Helper()
 	names, err := fs.List("q")
@@ -133,7 +131,7 @@ func listFiles(t *testing.T, fs vfs.FS) string {
 	return strings.Join(names, " ")
 }
 
-// editFile replaces the content of a file by what f makes of it.
+// editFile replaces the content of a file with the result of f.
 func editFile(t *testing.T, fs vfs.FS, name string, f func([]byte) []byte) {
 	t.Helper()
 	b := f(readContent(t, fs, name))
@@ -215,7 +213,7 @@ func TestStatsCountUntilAcked(t *testing.T) {
 	_, seqs := l.drain()
 	check(10, 10, 0)
 	l.Ack(seqs[0])
-	l.Ack(seqs[0]) // a second time changes nothing
+	l.Ack(seqs[0]) // a repeated ack is ignored
 	check(9, 9, 1000)
 	for _, s := range seqs {
 		l.Ack(s)
@@ -245,15 +243,14 @@ func TestAckedSegmentsAreDeleted(t *testing.T) {
 	l = openQueue(t, smallConfig(fs))
 	l.repairAndMaintain()
 	if got := listFiles(t, fs); got != "cursor lock" {
-		t.Errorf("an empty log leaves %s", got)
+		t.Errorf("an empty queue leaves %s", got)
 	}
 	l.appendRange(25, 26)
 	l.consumeRange(25, 26)
 	l.close()
 }
 
-// What does not fit the memory set aside for fresh groups is read from files,
-// and the memory is used again.
+// Records that do not fit into the cache are read from files, and the cache is released afterwards.
 func TestReaderFallsBackToFiles(t *testing.T) {
 	cfg := Config{FS: vfs.NewMem(), Dir: "q", SegmentBytes: 3 << 20, MaxBytes: 1 << 30}
 	l := openQueue(t, cfg)
@@ -275,7 +272,7 @@ func TestReaderFallsBackToFiles(t *testing.T) {
 		l.Ack(e.Seq)
 	}
 	if len(l.tail) != 0 || l.freshBytes != 0 {
-		t.Errorf("all was handed out, %d groups are kept", len(l.tail))
+		t.Errorf("all records were read, but %d groups are kept", len(l.tail))
 	}
 	l.close()
 }
@@ -404,7 +401,7 @@ func TestCapDropsOldestAndCounts(t *testing.T) {
 		l.Ack(s)
 	}
 	if s := l.Stats(); s.Records != 0 || s.Items != 0 || s.Bytes != 0 {
-		t.Errorf("backlog of an empty log: %+v", s)
+		t.Errorf("backlog of an empty queue: %+v", s)
 	}
 	l.close()
 }
@@ -412,14 +409,14 @@ func TestCapDropsOldestAndCounts(t *testing.T) {
 func TestAppendRejectsHugePayloadAndClosedQueue(t *testing.T) {
 	l := openQueue(t, smallConfig(vfs.NewMem()))
 	if err := l.Append(Record{Payload: make([]byte, maxPayloadBytes+1)}); err == nil {
-		t.Error("a huge payload was taken")
+		t.Error("a huge payload was accepted")
 	}
 	if err := l.Append(); err != nil {
 		t.Error(err)
 	}
 	l.close()
 	if err := l.Append(makeRecord(1)); !errors.Is(err, ErrClosed) {
-		t.Errorf("append to a closed log: %v", err)
+		t.Errorf("append to a closed queue: %v", err)
 	}
 }
 

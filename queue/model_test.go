@@ -11,12 +11,12 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// model is the dumb twin of a Log: slices of record numbers.
+// model is a reference implementation of Log on slices of record numbers.
 type model struct {
 	appended int
-	next     int   // to be handed out
-	inflight []int // handed out, not acked
-	pending  []int // not taken by the disk
+	next     int   // the next record to read
+	inflight []int // read but not acked
+	pending  []int // not yet on disk
 }
 
 // watermark is the lowest record that was not acked.
@@ -27,24 +27,23 @@ func (m *model) watermark() int {
 	return m.next
 }
 
-// countUnacked is how many records were not acked.
 func (m *model) countUnacked() int64 { return int64(m.appended - m.next + len(m.inflight)) }
 
-// restart makes the model one of the log that the next process finds.
+// restart resets the model to the state after a process restart.
 func (m *model) restart(from int) {
 	m.next, m.inflight, m.pending = from, nil, nil
 }
 
-// modelDriver plays the same operations on a Log and on its model.
+// A modelDriver applies the same operations to a Log and its model.
 type modelDriver struct {
 	testQueue
 	m    model
 	disk *vfs.Mem
 	seqs map[int]uint64
-	full bool // the disk takes no records
+	full bool // segment writes fail
 }
 
-// intercept makes the disk refuse records, but not the cursor.
+// intercept fails segment writes, but not cursor writes.
 func (p *modelDriver) intercept(op vfs.Op) error {
 	if p.full && (op.Kind == vfs.Write || op.Kind == vfs.Create) && strings.HasSuffix(op.Name, liveSuffix) {
 		return syscall.ENOSPC
@@ -109,9 +108,8 @@ func (p *modelDriver) doReopen() {
 	p.m.restart(p.m.watermark())
 }
 
-// doCrash kills the process. Nothing below the watermark comes again, however
-// long ago the last housekeeping was. What waits in memory is lost, and with it what
-// nobody may notice; so the model counts on from there.
+// doCrash kills the process. Records below the watermark are not repeated, however long ago the
+// last maintenance was. The crash is skipped while records are pending, because they would be lost.
 func (p *modelDriver) doCrash() {
 	if len(p.m.pending) > 0 {
 		return
@@ -127,7 +125,7 @@ func (p *modelDriver) check() {
 	s := p.Stats()
 	want := []int64{p.m.countUnacked(), int64(len(p.m.inflight)), int64(min(len(p.m.pending), 1))}
 	got := []int64{s.Records, int64(s.InFlight), min(s.MemoryBytes, 1)}
-	if p.hasAckedPending() { // what waited may have been acked by now
+	if p.hasAckedPending() { // the pending records may have been acked by now
 		got[2] = want[2]
 	}
 	if d := cmp.Diff(want, got); d != "" || s.DamagedRecords != 0 || s.SetAside != 0 {
@@ -135,12 +133,12 @@ func (p *modelDriver) check() {
 	}
 }
 
-// hasAckedPending reports whether some of what waits was acked.
+// hasAckedPending reports whether any pending record was acked.
 func (p *modelDriver) hasAckedPending() bool {
 	return slices.ContainsFunc(p.m.pending, func(n int) bool { return n < p.m.watermark() })
 }
 
-// Whatever is done to a log, in whatever order, it answers like a slice.
+// A Log behaves like its model under random operations.
 func TestLogMatchesModel(t *testing.T) {
 	for seed := range uint64(scaleRounds(150)) {
 		p := &modelDriver{disk: vfs.NewMem(), seqs: map[int]uint64{}}

@@ -10,8 +10,8 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// Four appenders, a consumer, three that ack and a housekeeper: each record
-// comes out once, those of one appender in order.
+// With four appenders, a consumer, three acking goroutines and Run, each record is delivered once,
+// in order per appender.
 func TestConcurrentUseLosesNoRecords(t *testing.T) {
 	const appenders, each = 4, 200
 	l := openQueue(t, Config{
@@ -55,7 +55,7 @@ func TestConcurrentUseLosesNoRecords(t *testing.T) {
 	}
 }
 
-// forwardRecords passes n records on and checks the order in each lane.
+// forwardRecords sends n records to acks and checks the order in each lane.
 func forwardRecords(ctx context.Context, t *testing.T, l *Log, n int, acks chan<- Entry) {
 	next := map[uint16]uint32{}
 	for range n {
@@ -69,8 +69,8 @@ func forwardRecords(ctx context.Context, t *testing.T, l *Log, n int, acks chan<
 	}
 }
 
-// Somebody deletes the directory again and again while a log is busy: each
-// record comes out once, in order, or is counted as lost.
+// While the directory of a busy queue is deleted repeatedly, each record is delivered once and in
+// order, or counted as lost.
 func TestDeletionUnderLoadCountsEveryLostRecord(t *testing.T) {
 	const records = 3000
 	disk := vfs.NewMem()

@@ -117,7 +117,7 @@ func (l *Log) foundDamage(bytes int64) {
 	l.r.seg.damaged, l.follow.held = true, true
 	l.mu.Unlock()
 	if news {
-		l.cfg.Log.Error("the log is damaged; the file is kept",
+		l.cfg.Log.Error("the queue is damaged; the file is kept",
 			"dir", l.cfg.Dir, "file", name, "bytes", bytes)
 	}
 }
@@ -180,7 +180,7 @@ func (l *Log) source() (*recordGroup, *segment, int64) {
 func (l *Log) readAhead(s *segment, size int64) bool {
 	r := &l.r
 	if err := l.openReader(s); err != nil {
-		l.cfg.Log.Error("cannot read a file of the log", "dir", l.cfg.Dir, "err", err)
+		l.cfg.Log.Error("cannot read a queue file", "dir", l.cfg.Dir, "err", err)
 		l.giveUp(s, size)
 		return false
 	}

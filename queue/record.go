@@ -9,17 +9,17 @@ import (
 
 const (
 	headerBytes     = 56       // length of a record without its payload
-	checksumStart   = 8        // where the part begins that the check covers
-	maxPayloadBytes = 64 << 20 // a longer payload is a mistake of the caller
+	checksumStart   = 8        // offset of the first byte that the header checksum covers
+	maxPayloadBytes = 64 << 20 // Append rejects longer payloads
 )
 
-// recordMagic begins each record. Its first byte occurs in no valid UTF-8.
+// recordMagic starts each record. Its first byte never occurs in valid UTF-8.
 var recordMagic = []byte{0xF5, 'd', 'v', 'q'}
 
-// castagnoli is the table of CRC-32C, which processors compute by themselves.
+// castagnoli is the table for CRC-32C, which has hardware support.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// recordHeader is a record without its payload; package comment, "Format".
+// A recordHeader is a record without its payload. See "Format" in the package comment.
 type recordHeader struct {
 	seq              uint64
 	minTime, maxTime int64  // Unix ms
@@ -33,7 +33,7 @@ type recordHeader struct {
 // size is the length of the whole record in its file.
 func (h recordHeader) size() int64 { return headerBytes + int64(h.length) }
 
-// toRecord returns what Append was given.
+// toRecord returns the Record as it was passed to Append.
 func (h recordHeader) toRecord(payload []byte) Record {
 	written, barrier := decodeOrder(h.order)
 	return Record{
@@ -68,8 +68,8 @@ func decodeOrder(order uint64) (written, barrier int64) {
 	return written, barrier
 }
 
-// appendRecord encodes r at the end of dst, without sequence number and check:
-// they are given by stamp and seal, once the record's place is known.
+// appendRecord appends the encoding of r to dst, without sequence number and header checksum.
+// assignSeqs and writeChecksums add them once the record's position is known.
 func appendRecord(dst []byte, r Record) []byte {
 	le := binary.LittleEndian
 	dst = append(dst, recordMagic...)
@@ -97,14 +97,14 @@ func parseHeader(b []byte) recordHeader {
 	}
 }
 
-// headerChecksum computes the check of the header at the start of b for a record
-// at offset off of segment id.
+// headerChecksum computes the checksum of the header at the start of b for a record at offset off
+// of segment id.
 func headerChecksum(b []byte, id uint64, off int64) uint32 {
 	salt := (id*0x9E3779B97F4A7C15 ^ uint64(off)) * 0xD6E8FEB86659FD93
 	return crc32.Checksum(b[checksumStart:headerBytes], castagnoli) ^ uint32(salt>>32)
 }
 
-// headerAt reads the header at the start of b if it is whole and checks.
+// headerAt reads the header at the start of b if it is complete and valid.
 func headerAt(b []byte, id uint64, off int64) (recordHeader, bool) {
 	if len(b) < headerBytes || !bytes.HasPrefix(b, recordMagic) {
 		return recordHeader{}, false
@@ -115,8 +115,8 @@ func headerAt(b []byte, id uint64, off int64) (recordHeader, bool) {
 	return parseHeader(b), true
 }
 
-// findHeader returns the first place in b where a header checks, or -1, when
-// b[0] is at offset off of segment id.
+// findHeader returns the index of the first valid header in b, or -1. b[0] is at offset off of
+// segment id.
 func findHeader(b []byte, id uint64, off int64) int {
 	for i := 0; ; i++ {
 		j := bytes.Index(b[i:], recordMagic)
@@ -140,8 +140,8 @@ func assignSeqs(buf []byte, seq uint64) uint64 {
 	return seq
 }
 
-// writeChecksums gives the records in buf the checks for offset off of segment id. It
-// writes nothing but the checks, which nobody reads in memory.
+// writeChecksums sets the header checksums in buf for offset off of segment id. It changes no other
+// bytes, and readers of records in memory ignore the checksums.
 func writeChecksums(buf []byte, id uint64, off int64) {
 	for len(buf) > 0 {
 		binary.LittleEndian.PutUint32(buf[4:], headerChecksum(buf, id, off))

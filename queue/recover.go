@@ -30,7 +30,7 @@ func (l *Log) recover() {
 		return
 	}
 	if err != nil {
-		l.w.blind = fmt.Errorf("list log (in memory until it is opened again): %w", err)
+		l.w.blind = fmt.Errorf("list queue directory (using only memory until the queue is reopened): %w", err)
 		l.report(opDir, l.w.blind)
 		return
 	}
@@ -62,7 +62,7 @@ func (l *Log) readCursor(names []string) {
 	var ok bool
 	if l.cursor.cur, ok = decodeCursor(b); !ok {
 		l.cursor.bad = true
-		l.cfg.Log.Error("the cursor of the log is damaged; delivery begins at the oldest record",
+		l.cfg.Log.Error("the queue cursor is damaged; delivery starts at the oldest record",
 			"dir", l.cfg.Dir, "err", err)
 	}
 }
@@ -78,7 +78,7 @@ func (l *Log) relics(names []string) []foundSegment {
 			list = append(list, l.relic(&segment{id: id, quarantined: damaged, damaged: damaged}))
 			l.w.nextID = max(l.w.nextID, id+1)
 		case !slices.Contains([]string{"cursor", "cursor.damaged", "lock"}, name):
-			l.setAside(name, errors.New("not a file of the log"))
+			l.setAside(name, errors.New("not a queue file"))
 		}
 	}
 	slices.SortStableFunc(list, func(a, b foundSegment) int { return cmp.Compare(a.seg.id, b.seg.id) })
@@ -166,7 +166,7 @@ func (l *Log) harmed(s *segment, err error) {
 	}
 	l.lost.DamagedRecords += int64(len(s.gaps))
 	l.lost.DamagedBytes += bytes
-	l.cfg.Log.Error("the log is damaged; the file is kept",
+	l.cfg.Log.Error("the queue is damaged; the file is kept",
 		"dir", l.cfg.Dir, "file", s.fileName(), "bytes", bytes, "err", err)
 }
 
@@ -184,5 +184,5 @@ func (l *Log) scan(s *segment) error {
 // setAside counts and logs a file that is left alone.
 func (l *Log) setAside(name string, why error) {
 	l.lost.SetAside++
-	l.cfg.Log.Error("a file of the log is set aside", "dir", l.cfg.Dir, "file", name, "err", why)
+	l.cfg.Log.Error("skipping a file in the queue directory", "dir", l.cfg.Dir, "file", name, "err", why)
 }

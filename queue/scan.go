@@ -5,25 +5,24 @@ import (
 	"io"
 )
 
-// pageBytes is what a scanner reads at a time, and the least that is given up
-// where the disk cannot read.
+// pageBytes is the size of a scanner's reads, and the least amount of data that a read error loses.
 const pageBytes = 4096
 
-// A scanner finds records in a segment file, whatever else is in it. It is for
-// one goroutine.
+// A scanner finds the records in a possibly damaged segment file. It is not safe for concurrent
+// use.
 type scanner struct {
 	f    io.ReaderAt
 	id   uint64
-	size int64 // bytes at and after size are not looked at
+	size int64 // bytes from this offset on are ignored
 	off  int64 // offset of buf
 	buf  []byte
 }
 
-// findRecord returns the first record at or after off. What lies between is damage.
+// findRecord returns the first record at or after off, and its offset. Any bytes in between are
+// damaged.
 //
-// Without a record, end tells where damage ends: at the end of the file, or
-// earlier if what follows is what a crash leaves of a write: a record cut
-// short, less than a header, or nothing but zeros.
+// If there is no record, end is the end of the damage. That is the end of the file, unless the file
+// ends in a torn write: a truncated record, less than a header, or only zeros.
 func (s *scanner) findRecord(off int64) (h recordHeader, end int64, ok bool) {
 	h, ok = headerAt(s.peekAt(off), s.id, off)
 	if !ok {
@@ -35,9 +34,9 @@ func (s *scanner) findRecord(off int64) (h recordHeader, end int64, ok bool) {
 	return h, off, off+h.size() <= s.size
 }
 
-// searchHeader looks for a header that checks at or after off.
+// searchHeader finds the first valid header at or after off.
 func (s *scanner) searchHeader(off int64) (end int64, ok bool) {
-	zero := s.size-off >= headerBytes // else: less than a header
+	zero := s.size-off >= headerBytes // false: less than a header remains
 	if !zero {
 		return off, false
 	}
@@ -58,8 +57,8 @@ func (s *scanner) searchHeader(off int64) (end int64, ok bool) {
 	return s.size, false
 }
 
-// peekAt returns some bytes of the file from off on: at least a header, unless
-// the file ends before.
+// peekAt returns bytes of the file starting at off: at least a header, unless the file ends
+// earlier.
 func (s *scanner) peekAt(off int64) []byte {
 	want := min(headerBytes, max(s.size-off, 0))
 	if i := off - s.off; i >= 0 && i+want <= int64(len(s.buf)) {
@@ -79,8 +78,8 @@ func (s *scanner) reset(f io.ReaderAt, id uint64, size int64) {
 	s.f, s.id, s.size, s.off, s.buf = f, id, size, 0, s.buf[:0]
 }
 
-// readPages fills buf from off on. What cannot be read becomes zeros, which are
-// damage to whoever looks at them; a bad page does not cost its neighbours.
+// readPages fills buf from offset off. Unreadable pages become zeros, which callers detect as
+// damage. The pages around them are still read.
 func readPages(f io.ReaderAt, buf []byte, off int64) {
 	n, err := f.ReadAt(buf, off)
 	if n == len(buf) {

@@ -20,7 +20,7 @@ const (
 	damagedSuffix = ".damaged"
 )
 
-// recordTotals is how much of something there is.
+// recordTotals is the size of a set of records.
 type recordTotals struct {
 	records, items, bytes int64 // bytes of payload
 }
@@ -46,25 +46,25 @@ func (a *recordTotals) addTotals(b recordTotals) {
 	a.bytes += b.bytes
 }
 
-// A segment is a file of records. Log.mu guards it, id apart, which is fixed.
+// A segment is a file of records. Log.mu guards all fields except id, which is constant.
 type segment struct {
 	id          uint64
-	start       int64         // offset of the first record
-	size        int64         // bytes that may be read
-	first       uint64        // lowest sequence number that may be in it
-	last        uint64        // sequence number of the last record, here or, without any, before
-	oldest      int64         // MinTime of the first record not acked at Open, Unix ms
-	unacked     recordTotals  // records not acked
-	readOffset  int64         // Next's: records before this offset were handed out
-	gaps        []gap         // what Open took for damage, and has counted
-	damaged     bool          // to be kept
-	quarantined bool          // the file's name says so
-	deleted     bool          // somebody has deleted the file
+	start       int64  // offset of the first record
+	size        int64  // bytes that may be read
+	first       uint64 // lowest sequence number that may be in it
+	last        uint64 // sequence number of the last record; if the segment is empty, of the preceding record
+	oldest      int64  // MinTime of the first record not acked at Open, Unix ms
+	unacked     recordTotals
+	readOffset  int64         // used only by Next, which has returned the records before it
+	gaps        []gap         // damage that Open has found and counted
+	damaged     bool          // the file must be kept
+	quarantined bool          // the file name has damagedSuffix
+	deleted     bool          // the file was deleted externally
 	open        bool          // Next has the file open
-	retained    segmentSource // of a file that is gone: what can still be read, unless Next has it
+	retained    segmentSource // the readable data of a deleted file, unless Next has borrowed it
 }
 
-// needsQuarantine reports whether the file is damaged, and its name does not say so yet.
+// needsQuarantine reports whether the file is damaged and not yet renamed.
 func (s *segment) needsQuarantine() bool { return s.damaged && !s.quarantined && !s.deleted }
 
 // fileName returns the name of the segment's file, without the directory.
@@ -95,19 +95,19 @@ func encodeSegmentHeader(id, first uint64) []byte {
 	return b
 }
 
-// segmentChecksum is the check of a segment header, which leaves itself out.
+// segmentChecksum computes the checksum of a segment header, excluding the checksum field.
 func segmentChecksum(b []byte) uint32 {
 	sum := crc32.Checksum(b[:12], castagnoli)
 	return crc32.Update(sum, castagnoli, b[16:segmentHeaderBytes])
 }
 
-// What the first bytes of a file say about it.
+// A headerStatus classifies a file by its segment header.
 type headerStatus int
 
 const (
-	headerInvalid      headerStatus = iota // no header that checks: records may follow all the same
+	headerInvalid      headerStatus = iota // valid records may still follow
 	headerValid                            // a segment of this version
-	headerTruncated                        // cut short within the header: no record was ever in it
+	headerTruncated                        // the file never held a record
 	headerOtherVersion                     // a segment of another version
 )
 
@@ -129,17 +129,16 @@ func decodeSegmentHeader(b []byte, id uint64) (first uint64, status headerStatus
 	return le.Uint64(b[24:]), headerValid
 }
 
-// A gap is a part of a segment in which Open found no header that checks.
+// A gap is a part of a segment in which Open found no valid header.
 type gap struct{ from, to int64 }
 
-// inGap reports whether off is in what Open took for damage.
+// inGap reports whether Open counted the byte at off as damaged.
 func (s *segment) inGap(off int64) bool {
 	return slices.ContainsFunc(s.gaps, func(g gap) bool { return g.from <= off && off < g.to })
 }
 
-// scanHeaders reads the headers of all records of the segment in f, and counts those
-// that are not below watermark. A record that an earlier segment has too, after
-// a write that failed half-way, is left to that one.
+// scanHeaders reads all record headers in f and counts the records at or above watermark. It skips
+// records that are also in an earlier segment, which happens after a partial write.
 func (s *segment) scanHeaders(f vfs.File, watermark uint64) {
 	sc := &scanner{f: f, id: s.id, size: s.size}
 	for off := s.start; ; {
@@ -157,7 +156,7 @@ func (s *segment) scanHeaders(f vfs.File, watermark uint64) {
 	}
 }
 
-// countRecord takes a record into account that scan found.
+// countRecord accounts for a record that scanHeaders has found.
 func (s *segment) countRecord(h recordHeader, watermark uint64) {
 	s.last = h.seq
 	if h.seq < watermark {

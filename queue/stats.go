@@ -2,25 +2,25 @@ package queue
 
 import "time"
 
-// A diskOp is something that the disk does for a Log and may fail to do.
+// A diskOp is a class of disk operations whose failures are tracked together.
 type diskOp int
 
 const (
-	opDir    diskOp = iota // make, lock and list the directory
+	opDir    diskOp = iota // create, lock and list the directory
 	opAppend               // write records
 	opSync                 // fsync
 	opCursor               // write the cursor
-	opRemove               // delete or rename what is done with
+	opRemove               // delete or quarantine segments
 	numDiskOps
 )
 
-// diskFaults is what the disk fails to do at present. Log.mu guards it.
+// diskFaults holds the current error of each diskOp.
 type diskFaults struct {
 	errs  [numDiskOps]error
-	since time.Time // when the first of errs came up
+	since time.Time // start of the current period with errors
 }
 
-// setResult records the outcome of p and reports whether that is news.
+// setResult records the result of op and reports whether op changed between success and failure.
 func (f *diskFaults) setResult(op diskOp, err error, now time.Time) bool {
 	changed := (err == nil) != (f.errs[op] == nil)
 	if err != nil && f.firstError() == nil {
@@ -48,29 +48,29 @@ func (l *Log) report(op diskOp, err error) {
 	l.mu.Unlock()
 	switch {
 	case changed && err != nil:
-		l.cfg.Log.Warn("cannot write the log to disk; what comes waits in memory", "dir", l.cfg.Dir, "err", err)
+		l.cfg.Log.Warn("cannot write the queue to disk; new data is buffered in memory", "dir", l.cfg.Dir, "err", err)
 	case changed:
-		l.cfg.Log.Info("the log is written to disk again", "dir", l.cfg.Dir)
+		l.cfg.Log.Info("the queue is written to disk again", "dir", l.cfg.Dir)
 	}
 }
 
-// Stats is a snapshot of a Log. Counts of what went wrong begin at Open.
+// Stats is a snapshot of a Log. The loss and damage counters start at Open.
 type Stats struct {
 	Records, Items, Bytes int64     // accepted and not acked; Bytes are payloads
-	InFlight              int       // of Records: handed out by Next
-	OldestTime            int64     // MinTime of about the oldest record not acked, Unix ms, rather too old; 0: none
+	InFlight              int       // Records that Next has returned
+	OldestTime            int64     // estimated MinTime of the oldest unacked record, Unix ms, erring on the old side; 0: none
 	Watermark             uint64    // every record with a lower Seq was acked
 	DiskBytes             int64     // in segments
-	MemoryBytes           int64     // waiting for a disk that refuses
+	MemoryBytes           int64     // buffered in memory because writes fail
 	Segments              int       // files on disk
 	DroppedRecords        int64     // lost to MaxBytes
-	DroppedItems          int64     // in them
-	RefusedItems          int64     // refused with ErrFull
-	DamagedRecords        int64     // damaged, or in files that somebody deleted; a stretch without a readable header counts as one
-	DamagedBytes          int64     // length of what was damaged
+	DroppedItems          int64     // items in DroppedRecords
+	RefusedItems          int64     // rejected with ErrFull
+	DamagedRecords        int64     // damaged, or in externally deleted files; a range without a readable header counts as one
+	DamagedBytes          int64     // size of the damaged data
 	SetAside              int       // files in the directory that Open could not read as a segment
-	Degraded              error     // what the disk fails to do; nil: nothing
-	DegradedSince         time.Time // when that began
+	Degraded              error     // the current disk error; nil: healthy
+	DegradedSince         time.Time // start of the disk errors
 }
 
 // Stats returns a snapshot.

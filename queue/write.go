@@ -39,7 +39,7 @@ type finishedFile struct {
 func (l *Log) Append(recs ...Record) error { return l.append(recs, true) }
 
 // ErrDisk says that the disk did not take the records of AppendToDisk. None of them was kept.
-var ErrDisk = errors.New("the disk takes no writes")
+var ErrDisk = errors.New("cannot write to the disk")
 
 // AppendToDisk is like Append, but returns ErrDisk instead of keeping records in memory.
 func (l *Log) AppendToDisk(recs ...Record) error { return l.append(recs, false) }
@@ -167,7 +167,7 @@ func (l *Log) write(g *recordGroup) error {
 	l.dropOldest(n+segmentHeaderBytes, lim.total)
 	if s := l.w.seg; s == nil || s.size+n > lim.segment {
 		if err := l.roll(g.first); err != nil {
-			return fmt.Errorf("begin segment: %w", err)
+			return fmt.Errorf("create segment: %w", err)
 		}
 	}
 	writeChecksums(g.buf, l.w.seg.id, l.w.seg.size)
