@@ -13,13 +13,13 @@ import (
 func Log(next http.Handler, log *slog.Logger) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer func() {
-			why := recover()
-			switch why {
+			recovered := recover()
+			switch recovered {
 			case nil:
 				return
 			case http.ErrAbortHandler: // it means to
 			default:
-				p := supervise.NewPanic(why)
+				p := supervise.NewPanic(recovered)
 				log.Error("BUG: a request could not be answered; please report this", "method", r.Method, "path", r.URL.Path, "panic", p.Value, "at", p.Origin, "stack", p.Stack)
 			}
 			panic(http.ErrAbortHandler)

@@ -16,8 +16,8 @@ func TestPanicLeavesOneLine(t *testing.T) {
 		var log bytes.Buffer
 		func() {
 			defer func() {
-				if why := recover(); why != http.ErrAbortHandler {
-					t.Errorf("the server sees %v", why)
+				if recovered := recover(); recovered != http.ErrAbortHandler {
+					t.Errorf("the server sees %v", recovered)
 				}
 			}()
 			Log(handler, slog.New(slog.NewTextHandler(&log, nil))).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("GET", "/page?token=x", nil))

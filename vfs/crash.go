@@ -16,18 +16,18 @@ func (m *Mem) Crash() *Mem {
 	defer m.mu.Unlock()
 	c := NewMem()
 	maps.Copy(c.dirs, m.dirs)
-	twins := map[*inode]*inode{}
-	twin := func(f *inode) *inode {
-		if twins[f] == nil {
-			twins[f] = &inode{data: slices.Clone(f.data), synced: slices.Clone(f.synced)}
+	clones := map[*inode]*inode{}
+	clone := func(f *inode) *inode {
+		if clones[f] == nil {
+			clones[f] = &inode{data: slices.Clone(f.data), synced: slices.Clone(f.synced)}
 		}
-		return twins[f]
+		return clones[f]
 	}
 	for name, f := range m.names {
-		c.names[name] = twin(f)
+		c.names[name] = clone(f)
 	}
 	for name, f := range m.durable {
-		c.durable[name] = twin(f)
+		c.durable[name] = clone(f)
 	}
 	return c
 }

@@ -49,42 +49,42 @@ func (m *Mem) Intercept(f func(Op) error) {
 	m.intercept = f
 }
 
-// start takes m.mu and asks the intercept. The caller unlocks m.mu.
-func (m *Mem) start(op Op) error {
+// startOp takes m.mu and asks the intercept. The caller unlocks m.mu.
+func (m *Mem) startOp(op Op) error {
 	m.mu.Lock()
 	if m.intercept == nil {
 		return nil
 	}
-	return failed(op, m.intercept(op))
+	return wrapPathError(op, m.intercept(op))
 }
 
-// failed gives an error the operation and the name, as os does.
-func failed(op Op, err error) error {
+// wrapPathError gives an error the operation and the name, as os does.
+func wrapPathError(op Op, err error) error {
 	if err == nil {
 		return nil
 	}
 	return &fs.PathError{Op: op.Kind.String(), Path: op.Name, Err: err}
 }
 
-// find returns the file of op. m.mu is held.
-func (m *Mem) find(op Op) (*inode, error) {
+// findInode returns the file of op. m.mu is held.
+func (m *Mem) findInode(op Op) (*inode, error) {
 	if f := m.names[op.Name]; f != nil {
 		return f, nil
 	}
-	return nil, failed(op, fs.ErrNotExist)
+	return nil, wrapPathError(op, fs.ErrNotExist)
 }
 
 // MkdirAll makes dir and its parents.
 func (m *Mem) MkdirAll(dir string) error {
 	dir = path.Clean(dir)
-	err := m.start(Op{Kind: Mkdir, Name: dir})
+	err := m.startOp(Op{Kind: Mkdir, Name: dir})
 	defer m.mu.Unlock()
 	if err != nil {
 		return err
 	}
 	for ; !m.dirs[dir]; dir = path.Dir(dir) {
 		if m.names[dir] != nil {
-			return failed(Op{Kind: Mkdir, Name: dir}, syscall.ENOTDIR)
+			return wrapPathError(Op{Kind: Mkdir, Name: dir}, syscall.ENOTDIR)
 		}
 		m.dirs[dir] = true
 	}
@@ -94,13 +94,13 @@ func (m *Mem) MkdirAll(dir string) error {
 // List returns the names of the files in dir, sorted.
 func (m *Mem) List(dir string) ([]string, error) {
 	op := Op{Kind: List, Name: path.Clean(dir)}
-	err := m.start(op)
+	err := m.startOp(op)
 	defer m.mu.Unlock()
 	if err != nil {
 		return nil, err
 	}
 	if !m.dirs[op.Name] {
-		return nil, failed(op, fs.ErrNotExist)
+		return nil, wrapPathError(op, fs.ErrNotExist)
 	}
 	var names []string
 	for name := range m.names {
@@ -115,12 +115,12 @@ func (m *Mem) List(dir string) ([]string, error) {
 // Open opens an existing file for reading.
 func (m *Mem) Open(name string) (File, error) {
 	op := Op{Kind: Open, Name: path.Clean(name)}
-	err := m.start(op)
+	err := m.startOp(op)
 	defer m.mu.Unlock()
 	if err != nil {
 		return nil, err
 	}
-	f, err := m.find(op)
+	f, err := m.findInode(op)
 	if err != nil {
 		return nil, err
 	}
@@ -129,18 +129,18 @@ func (m *Mem) Open(name string) (File, error) {
 }
 
 // Create opens a file for reading and writing, and makes it if need be.
-func (m *Mem) Create(name string, fresh bool) (File, error) {
+func (m *Mem) Create(name string, exclusive bool) (File, error) {
 	op := Op{Kind: Create, Name: path.Clean(name)}
-	err := m.start(op)
+	err := m.startOp(op)
 	defer m.mu.Unlock()
 	f := m.names[op.Name]
 	switch {
 	case err != nil:
 		return nil, err
-	case f != nil && fresh, m.dirs[op.Name]:
-		return nil, failed(op, fs.ErrExist)
+	case f != nil && exclusive, m.dirs[op.Name]:
+		return nil, wrapPathError(op, fs.ErrExist)
 	case !m.dirs[path.Dir(op.Name)]:
-		return nil, failed(op, fs.ErrNotExist)
+		return nil, wrapPathError(op, fs.ErrNotExist)
 	case f == nil:
 		f = &inode{}
 		m.names[op.Name] = f
@@ -152,12 +152,12 @@ func (m *Mem) Create(name string, fresh bool) (File, error) {
 // Rename gives a file another name; a file of that name is replaced.
 func (m *Mem) Rename(old, new string) error {
 	op := Op{Kind: Rename, Name: path.Clean(old), To: path.Clean(new)}
-	err := m.start(op)
+	err := m.startOp(op)
 	defer m.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	f, err := m.find(op)
+	f, err := m.findInode(op)
 	if err != nil {
 		return err
 	}
@@ -169,12 +169,12 @@ func (m *Mem) Rename(old, new string) error {
 // Remove deletes a file.
 func (m *Mem) Remove(name string) error {
 	op := Op{Kind: Remove, Name: path.Clean(name)}
-	err := m.start(op)
+	err := m.startOp(op)
 	defer m.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	if _, err := m.find(op); err != nil {
+	if _, err := m.findInode(op); err != nil {
 		return err
 	}
 	delete(m.names, op.Name)
@@ -184,7 +184,7 @@ func (m *Mem) Remove(name string) error {
 // SyncDir makes the names in dir survive PowerCut.
 func (m *Mem) SyncDir(dir string) error {
 	op := Op{Kind: SyncDir, Name: path.Clean(dir)}
-	err := m.start(op)
+	err := m.startOp(op)
 	defer m.mu.Unlock()
 	if err != nil {
 		return err
@@ -214,7 +214,7 @@ func (m *Mem) RemoveAll(dir string) {
 // Lock takes the lock on the file name.
 func (m *Mem) Lock(name string) (Handle, error) {
 	op := Op{Kind: Lock, Name: path.Clean(name)}
-	err := m.start(op)
+	err := m.startOp(op)
 	defer m.mu.Unlock()
 	switch {
 	case err != nil:
@@ -222,7 +222,7 @@ func (m *Mem) Lock(name string) (Handle, error) {
 	case m.locks[m.names[op.Name]]:
 		return nil, fmt.Errorf("lock %s: %w", op.Name, ErrLocked)
 	case !m.dirs[path.Dir(op.Name)]:
-		return nil, failed(op, fs.ErrNotExist)
+		return nil, wrapPathError(op, fs.ErrNotExist)
 	}
 	if m.names[op.Name] == nil {
 		m.names[op.Name] = &inode{}
@@ -240,19 +240,19 @@ type memLock struct {
 }
 
 // Named reports whether name leads to the file that is locked.
-func (l *memLock) Named(name string) (bool, error) { return l.m.leads(name, l.node) }
+func (l *memLock) Named(name string) (bool, error) { return l.m.refersTo(name, l.node) }
 
 func (l *memLock) Close() error {
-	err := l.m.start(Op{Kind: Unlock, Name: l.name})
+	err := l.m.startOp(Op{Kind: Unlock, Name: l.name})
 	defer l.m.mu.Unlock()
 	delete(l.m.locks, l.node)
 	return err
 }
 
-// leads reports whether name leads to f.
-func (m *Mem) leads(name string, f *inode) (bool, error) {
+// refersTo reports whether name leads to f.
+func (m *Mem) refersTo(name string, f *inode) (bool, error) {
 	op := Op{Kind: Named, Name: path.Clean(name)}
-	err := m.start(op)
+	err := m.startOp(op)
 	defer m.mu.Unlock()
 	return err == nil && m.names[op.Name] == f, err
 }
@@ -273,19 +273,19 @@ type memFile struct {
 	closed   bool // guarded by m.mu
 }
 
-// start is Mem's, and fails where the file is closed.
-func (f *memFile) start(op Op) error {
+// startOp is Mem's, and fails where the file is closed.
+func (f *memFile) startOp(op Op) error {
 	op.Name = f.name
-	err := f.m.start(op)
+	err := f.m.startOp(op)
 	if f.closed {
-		return failed(op, fs.ErrClosed)
+		return wrapPathError(op, fs.ErrClosed)
 	}
 	return err
 }
 
 // ReadAt reads from off on, as io.ReaderAt says.
 func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
-	err := f.start(Op{Kind: Read, Off: off, Len: len(p)})
+	err := f.startOp(Op{Kind: Read, Off: off, Len: len(p)})
 	defer f.m.mu.Unlock()
 	if err != nil {
 		return 0, err
@@ -303,10 +303,10 @@ func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
 // WriteAt writes all of p, or, if the intercept says so, its beginning.
 func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 	op := Op{Kind: Write, Off: off, Len: len(p)}
-	err := f.start(op)
+	err := f.startOp(op)
 	defer f.m.mu.Unlock()
 	if err == nil && f.readOnly {
-		err = failed(op, syscall.EBADF)
+		err = wrapPathError(op, syscall.EBADF)
 	}
 	var short Short
 	if err != nil && (!errors.As(err, &short) || f.closed) {
@@ -322,18 +322,18 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 }
 
 // Named reports whether name leads to this file.
-func (f *memFile) Named(name string) (bool, error) { return f.m.leads(name, f.node) }
+func (f *memFile) Named(name string) (bool, error) { return f.m.refersTo(name, f.node) }
 
 // Size returns the length in bytes.
 func (f *memFile) Size() (int64, error) {
-	err := f.start(Op{Kind: Size})
+	err := f.startOp(Op{Kind: Size})
 	defer f.m.mu.Unlock()
 	return int64(len(f.node.data)), err
 }
 
 // Sync makes what was written survive PowerCut, if the name does.
 func (f *memFile) Sync() error {
-	err := f.start(Op{Kind: Sync})
+	err := f.startOp(Op{Kind: Sync})
 	defer f.m.mu.Unlock()
 	if err == nil {
 		f.node.synced = slices.Clone(f.node.data)
@@ -343,7 +343,7 @@ func (f *memFile) Sync() error {
 
 // Close closes the file. A second time is an error.
 func (f *memFile) Close() error {
-	err := f.start(Op{Kind: Close})
+	err := f.startOp(Op{Kind: Close})
 	defer f.m.mu.Unlock()
 	if !f.closed {
 		f.m.open--

@@ -26,7 +26,7 @@ func (f osFile) Size() (int64, error) {
 }
 
 func (f osFile) Named(name string) (bool, error) {
-	there, err := os.Stat(name)
+	named, err := os.Stat(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
@@ -34,7 +34,7 @@ func (f osFile) Named(name string) (bool, error) {
 		return false, err
 	}
 	st, err := f.Stat()
-	return err == nil && os.SameFile(st, there), err
+	return err == nil && os.SameFile(st, named), err
 }
 
 func (osFS) MkdirAll(dir string) error    { return os.MkdirAll(dir, 0o700) }
@@ -56,19 +56,19 @@ func (osFS) List(dir string) ([]string, error) {
 }
 
 func (osFS) Open(name string) (File, error) {
-	return wrap(os.Open(name))
+	return wrapFile(os.Open(name))
 }
 
-func (osFS) Create(name string, fresh bool) (File, error) {
+func (osFS) Create(name string, exclusive bool) (File, error) {
 	flags := os.O_RDWR | os.O_CREATE
-	if fresh {
+	if exclusive {
 		flags |= os.O_EXCL
 	}
-	return wrap(os.OpenFile(name, flags, 0o600))
+	return wrapFile(os.OpenFile(name, flags, 0o600))
 }
 
-// wrap keeps a nil *os.File from becoming a File that is not nil.
-func wrap(f *os.File, err error) (File, error) {
+// wrapFile keeps a nil *os.File from becoming a File that is not nil.
+func wrapFile(f *os.File, err error) (File, error) {
 	if err != nil {
 		return nil, err
 	}

@@ -37,7 +37,7 @@ type FS interface {
 	Open(name string) (File, error)
 	// Create opens a file for reading and writing. If it exists, Create fails
 	// with ErrExist where fresh is set, and else leaves its content as it is.
-	Create(name string, fresh bool) (File, error)
+	Create(name string, exclusive bool) (File, error)
 	// Rename gives a file another name in the same directory.
 	Rename(old, new string) error
 	// Remove deletes a file. Who has it open may go on reading it.

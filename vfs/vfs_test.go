@@ -14,12 +14,12 @@ import (
 	"github.com/divvy-collector/divvy/vfs/vfstest"
 )
 
-func TestOSKeepsPromises(t *testing.T) { vfstest.TestFS(t, vfs.OS(), path.Join(t.TempDir(), "d")) }
+func TestOSConformance(t *testing.T) { vfstest.TestFS(t, vfs.OS(), path.Join(t.TempDir(), "d")) }
 
-func TestMemKeepsPromises(t *testing.T) { vfstest.TestFS(t, vfs.NewMem(), "d") }
+func TestMemConformance(t *testing.T) { vfstest.TestFS(t, vfs.NewMem(), "d") }
 
-// disk returns a Mem with a file "f" that holds synced, and then written.
-func disk(t *testing.T, synced, written string) (*vfs.Mem, vfs.File) {
+// newDiskWithFile returns a Mem with a file "f" that holds synced, and then written.
+func newDiskWithFile(t *testing.T, synced, written string) (*vfs.Mem, vfs.File) {
 	t.Helper()
 	m := vfs.NewMem()
 	f, err := m.Create("f", true)
@@ -36,8 +36,8 @@ func disk(t *testing.T, synced, written string) (*vfs.Mem, vfs.File) {
 	return m, f
 }
 
-// content returns what m holds under name, or "" if there is no such file.
-func content(t *testing.T, m *vfs.Mem, name string) string {
+// readContent returns what m holds under name, or "" if there is no such file.
+func readContent(t *testing.T, m *vfs.Mem, name string) string {
 	t.Helper()
 	f, err := m.Open(name)
 	if err != nil {
@@ -49,13 +49,13 @@ func content(t *testing.T, m *vfs.Mem, name string) string {
 	return string(b)
 }
 
-func TestCrashKeepsWhatWasWritten(t *testing.T) {
-	m, f := disk(t, "safe", " and sound")
+func TestCrashKeepsWrittenData(t *testing.T) {
+	m, f := newDiskWithFile(t, "safe", " and sound")
 	c := m.Crash()
 	if _, err := f.WriteAt([]byte("X"), 0); err != nil {
 		t.Fatal(err)
 	}
-	if got := content(t, c, "f"); got != "safe and sound" {
+	if got := readContent(t, c, "f"); got != "safe and sound" {
 		t.Errorf("after the crash: %q", got)
 	}
 }
@@ -70,11 +70,11 @@ func TestCrashReleasesLocks(t *testing.T) {
 	}
 }
 
-func TestPowerCutKeepsWhatWasSynced(t *testing.T) {
+func TestPowerCutKeepsSyncedData(t *testing.T) {
 	seen := map[string]bool{}
 	for seed := range uint64(200) {
-		m, _ := disk(t, "safe", "-new")
-		got := content(t, m.PowerCut(rand.New(rand.NewPCG(seed, 0))), "f")
+		m, _ := newDiskWithFile(t, "safe", "-new")
+		got := readContent(t, m.PowerCut(rand.New(rand.NewPCG(seed, 0))), "f")
 		if len(got) < 4 || got[:4] != "safe" {
 			t.Fatalf("seed %d: %q", seed, got)
 		}
@@ -90,13 +90,13 @@ func TestPowerCutKeepsWhatWasSynced(t *testing.T) {
 func TestPowerCutMayUndoNames(t *testing.T) {
 	seen := map[string]bool{}
 	for seed := range uint64(200) {
-		m, _ := disk(t, "x", "")
+		m, _ := newDiskWithFile(t, "x", "")
 		if err := m.Rename("f", "g"); err != nil {
 			t.Fatal(err)
 		}
 		c := m.PowerCut(rand.New(rand.NewPCG(seed, 0)))
 		names, err := c.List(".")
-		if err != nil || len(names) != 1 || content(t, c, names[0]) != "x" {
+		if err != nil || len(names) != 1 || readContent(t, c, names[0]) != "x" {
 			t.Fatalf("seed %d: a rename left %q, %v", seed, names, err)
 		}
 		seen[names[0]] = true
@@ -107,7 +107,7 @@ func TestPowerCutMayUndoNames(t *testing.T) {
 }
 
 func TestShortWriteLeavesPrefix(t *testing.T) {
-	m, f := disk(t, "", "")
+	m, f := newDiskWithFile(t, "", "")
 	m.Intercept(func(op vfs.Op) error {
 		if op.Kind == vfs.Write {
 			return vfs.Short{N: 2, Err: syscall.ENOSPC}
@@ -115,8 +115,8 @@ func TestShortWriteLeavesPrefix(t *testing.T) {
 		return nil
 	})
 	n, err := f.WriteAt([]byte("abcdef"), 0)
-	if n != 2 || !errors.Is(err, syscall.ENOSPC) || content(t, m, "f") != "ab" {
-		t.Errorf("wrote %d, %v; file holds %q", n, err, content(t, m, "f"))
+	if n != 2 || !errors.Is(err, syscall.ENOSPC) || readContent(t, m, "f") != "ab" {
+		t.Errorf("wrote %d, %v; file holds %q", n, err, readContent(t, m, "f"))
 	}
 }
 
@@ -143,7 +143,7 @@ func TestDeletedDirectoryLeavesOpenFiles(t *testing.T) {
 
 // What is stored in a mapping is in the file, also for others; a file that was
 // truncated is an error and no crash.
-func TestMappingIsTheFile(t *testing.T) {
+func TestMappingWritesThroughToFile(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "f")
 	f, err := vfs.OS().Create(name, true)
 	if err != nil {

@@ -23,9 +23,9 @@ const (
 	// maxCompared is the number of peers that represent a larger cluster.
 	maxCompared = 16
 
-	// The time aside doubles from minStay to maxStay. It is minStay again after maxStay of service.
-	minStay = time.Minute
-	maxStay = 30 * time.Minute
+	// The time aside doubles from minAsideTime to maxAsideTime. It is minAsideTime again after maxAsideTime of service.
+	minAsideTime = time.Minute
+	maxAsideTime = 30 * time.Minute
 )
 
 // State describes a node at one instant.
@@ -95,7 +95,7 @@ func (d *Detector) Plan(now time.Time, s State) Check {
 		return Check{}
 	}
 	var c Check
-	c.Probe, c.Probers = d.reach.plan(now, s.Targets)
+	c.Probe, c.Probers = d.reach.planProbes(now, s.Targets)
 	count := c.Probers
 	isDue := now.Sub(d.polledAt) >= pollPeriod
 	isFlapCheckDue := d.contact.IsFlapping && !d.flapsAlone && now.Sub(d.polledAt) >= flapPollPeriod
@@ -127,12 +127,12 @@ func (d *Detector) Plan(now time.Time, s State) Check {
 // Record evaluates a Check. The map has the reports of the peers that responded.
 func (d *Detector) Record(now time.Time, c Check, own Report, peers map[string]Report) {
 	if len(c.Probe) > 0 {
-		d.reach.record(now, c, own, peers)
+		d.reach.recordProbes(now, c, own, peers)
 	}
 	if len(c.Peers) == 0 {
 		return
 	}
-	d.lists.record(now, own, peers, len(c.Peers)+1)
+	d.lists.recordReports(now, own, peers, len(c.Peers)+1)
 	if d.contact.IsFlapping && !d.flapsAlone {
 		steady := 0
 		for _, r := range peers {
@@ -159,18 +159,18 @@ func (d *Detector) Finding() Finding {
 func (d *Detector) Decide(now time.Time, isAside bool) Action {
 	switch wasAside := !d.returnAt.IsZero(); {
 	case isAside && !wasAside:
-		if now.Sub(d.returnedAt) >= maxStay {
+		if now.Sub(d.returnedAt) >= maxAsideTime {
 			d.steps = 0
 		}
-		d.returnAt = now.Add(backoff.Delay(minStay, maxStay, d.steps))
+		d.returnAt = now.Add(backoff.Delay(minAsideTime, maxAsideTime, d.steps))
 		d.steps++
 	case !isAside && wasAside:
 		d.returnAt, d.returnedAt = time.Time{}, now
 	}
-	switch isWell := d.Finding().Fault == roster.NoFault; {
-	case !isAside && !isWell:
+	switch isHealthy := d.Finding().Fault == roster.NoFault; {
+	case !isAside && !isHealthy:
 		return StepAside
-	case isAside && isWell && !now.Before(d.returnAt):
+	case isAside && isHealthy && !now.Before(d.returnAt):
 		return Return
 	}
 	return Stay

@@ -18,12 +18,12 @@ const staleAfter = 45 * time.Second
 // the same configuration, agree on a list that is ahead of this node's. It is stale if the list
 // here then stays unchanged and behind for staleAfter. The other lists may change meanwhile.
 type listCheck struct {
-	suspects   map[string]*suspect // by component
-	isUrgent   bool                // one peer is ahead, so all are to be asked
-	isComplete bool                // the current Check asks all peers
+	suspects   map[string]*suspectList // by component
+	isUrgent   bool                    // one peer is ahead, so all are to be asked
+	isComplete bool                    // the current Check asks all peers
 }
 
-type suspect struct {
+type suspectList struct {
 	since   time.Time
 	digest  owner.SetDigest // of this node's list at that time
 	isStale bool
@@ -40,10 +40,10 @@ func isAhead(peer, own Report, component string) bool {
 		(l.Changed.After(mine.Changed) || l.Count > mine.Count) && !slices.ContainsFunc(peer.Failing, failsOnlyThere)
 }
 
-// record evaluates the reports of a Check that covers that many nodes, including this one.
-func (c *listCheck) record(now time.Time, own Report, peers map[string]Report, nodes int) {
+// recordReports evaluates the reports of a Check that covers that many nodes, including this one.
+func (c *listCheck) recordReports(now time.Time, own Report, peers map[string]Report, nodes int) {
 	if c.suspects == nil {
-		c.suspects = map[string]*suspect{}
+		c.suspects = map[string]*suspectList{}
 	}
 	components := map[string]bool{}
 	for _, r := range peers {
@@ -60,12 +60,12 @@ func (c *listCheck) record(now time.Time, own Report, peers map[string]Report, n
 		components[id] = true
 	}
 	for id := range components {
-		c.update(now, id, countLists(id, own, peers), nodes)
+		c.updateSuspect(now, id, countLists(id, own, peers), nodes)
 	}
 }
 
-// A tally counts the nodes by their lists of one component.
-type tally struct {
+// A listTally counts the nodes by their lists of one component.
+type listTally struct {
 	own      List
 	level    int  // nodes that are known not to be ahead, including this node
 	ahead    int  // nodes whose list is ahead
@@ -73,8 +73,8 @@ type tally struct {
 	common   List // that list
 }
 
-func countLists(component string, own Report, peers map[string]Report) tally {
-	t, groups := tally{own: own.Lists[component], level: 1}, map[owner.SetDigest]int{}
+func countLists(component string, own Report, peers map[string]Report) listTally {
+	t, groups := listTally{own: own.Lists[component], level: 1}, map[owner.SetDigest]int{}
 	for _, r := range peers {
 		switch l := r.Lists[component]; {
 		case isAhead(r, own, component):
@@ -89,16 +89,16 @@ func countLists(component string, own Report, peers map[string]Report) tally {
 	return t
 }
 
-// update advances the state of one component. A stale one recovers only when most nodes are seen
+// updateSuspect advances the state of one component. A stale one recovers only when most nodes are seen
 // level with this one, so silent peers or a reload do not end the fault.
-func (c *listCheck) update(now time.Time, component string, t tally, nodes int) {
+func (c *listCheck) updateSuspect(now time.Time, component string, t listTally, nodes int) {
 	s := c.suspects[component]
 	if s != nil && (2*t.level > nodes || !s.isStale && s.digest != t.own.Digest) {
 		delete(c.suspects, component)
 		s = nil
 	}
 	if s == nil && 2*t.agreeing > nodes {
-		s = &suspect{since: now, digest: t.own.Digest}
+		s = &suspectList{since: now, digest: t.own.Digest}
 		c.suspects[component] = s
 	}
 	if s != nil && 2*t.ahead > nodes {

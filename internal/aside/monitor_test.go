@@ -135,8 +135,8 @@ func startCluster(t *testing.T, mode Mode, size int) *fakeCluster {
 	return c
 }
 
-// change applies f to the nodes with these one-letter names.
-func (c *fakeCluster) change(names string, f func(*fakeNode)) {
+// updateNodes applies f to the nodes with these one-letter names.
+func (c *fakeCluster) updateNodes(names string, f func(*fakeNode)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, name := range names {
@@ -145,7 +145,7 @@ func (c *fakeCluster) change(names string, f func(*fakeNode)) {
 }
 
 func (c *fakeCluster) setList(names string, digest owner.SetDigest, count int) {
-	c.change(names, func(n *fakeNode) { n.list = List{Digest: digest, Count: count, Changed: time.Now()} })
+	c.updateNodes(names, func(n *fakeNode) { n.list = List{Digest: digest, Count: count, Changed: time.Now()} })
 }
 
 // checkAfter fails the test unless node a stands aside for that fault after d.
@@ -183,11 +183,11 @@ func TestFaultsAreFoundByComparison(t *testing.T) {
 	f("every node has another list", roster.NoFault, func(c *fakeCluster) { c.setList("b", 2, 12); c.setList("c", 3, 12) })
 	f("the others run another configuration", roster.NoFault, func(c *fakeCluster) {
 		c.setList("bc", 2, 12)
-		c.change("bc", func(n *fakeNode) { n.config = "new" })
+		c.updateNodes("bc", func(n *fakeNode) { n.config = "new" })
 	})
 	fail := func(n *fakeNode) { n.failing = []string{"discovery.http.x"} }
-	f("the longer lists come from failing discovery", roster.NoFault, func(c *fakeCluster) { c.setList("a", 2, 6); c.change("bc", fail) })
-	f("a discovery component fails everywhere", roster.StaleDiscovery, func(c *fakeCluster) { c.setList("bc", 2, 12); c.change("abc", fail) })
+	f("the longer lists come from failing discovery", roster.NoFault, func(c *fakeCluster) { c.setList("a", 2, 6); c.updateNodes("bc", fail) })
+	f("a discovery component fails everywhere", roster.StaleDiscovery, func(c *fakeCluster) { c.setList("bc", 2, 12); c.updateNodes("abc", fail) })
 	f("this node overtakes the others", roster.NoFault, func(c *fakeCluster) {
 		c.setList("a", 2, 6)
 		c.checkAfter(t, 70*time.Second, roster.StaleDiscovery)
@@ -200,23 +200,23 @@ func TestFaultsAreFoundByComparison(t *testing.T) {
 	})
 
 	cutOff := func(n *fakeNode) { n.scrapes, n.connects = "--+-", false }
-	f("only this node cannot connect", roster.UnreachableTargets, func(c *fakeCluster) { c.change("a", cutOff) })
-	f("no node can connect", roster.NoFault, func(c *fakeCluster) { c.change("abc", cutOff) })
+	f("only this node cannot connect", roster.UnreachableTargets, func(c *fakeCluster) { c.updateNodes("a", cutOff) })
+	f("no node can connect", roster.NoFault, func(c *fakeCluster) { c.updateNodes("abc", cutOff) })
 	f("few scrapes fail", roster.NoFault, func(c *fakeCluster) {
-		c.change("a", func(n *fakeNode) { n.scrapes, n.connects = "-+++", false })
+		c.updateNodes("a", func(n *fakeNode) { n.scrapes, n.connects = "-+++", false })
 	})
 
 	flap := func(n *fakeNode) { n.contact = roster.Contact{IsFlapping: true, WasInterrupted: true} }
-	f("only this node flaps", roster.Flapping, func(c *fakeCluster) { c.change("a", flap) })
-	f("most nodes flap", roster.NoFault, func(c *fakeCluster) { c.change("ab", flap) })
+	f("only this node flaps", roster.Flapping, func(c *fakeCluster) { c.updateNodes("a", flap) })
+	f("most nodes flap", roster.NoFault, func(c *fakeCluster) { c.updateNodes("ab", flap) })
 }
 
 func TestTargetsThatAcceptConnectionsAreNotProbedByPeers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, On, 3)
-		c.change("a", func(n *fakeNode) { n.scrapes = "----" })
+		c.updateNodes("a", func(n *fakeNode) { n.scrapes = "----" })
 		c.checkAfter(t, time.Minute, roster.NoFault)
-		c.change("abc", func(n *fakeNode) {
+		c.updateNodes("abc", func(n *fakeNode) {
 			if (n.attempted > 0) != (n.name == "a") {
 				t.Errorf("%s has made %d probes", n.name, n.attempted)
 			}
@@ -230,14 +230,14 @@ func TestStaleNodeStaysAsideUntilItsListIsRight(t *testing.T) {
 		c.setList("bc", 2, 12)
 		c.checkAfter(t, 3*time.Minute, roster.StaleDiscovery)
 		for _, change := range []func(){
-			func() { c.change("a", func(n *fakeNode) { n.config = "new" }) },
+			func() { c.updateNodes("a", func(n *fakeNode) { n.config = "new" }) },
 			func() { c.setList("a", 3, 11) },
-			func() { c.change("bc", func(n *fakeNode) { n.isSilent = true }) },
+			func() { c.updateNodes("bc", func(n *fakeNode) { n.isSilent = true }) },
 		} {
 			change()
 			c.checkAfter(t, 20*time.Second, roster.StaleDiscovery)
 		}
-		c.change("bc", func(n *fakeNode) { n.isSilent = false })
+		c.updateNodes("bc", func(n *fakeNode) { n.isSilent = false })
 		c.setList("a", 2, 12)
 		c.checkAfter(t, 10*time.Second, roster.NoFault)
 	})
@@ -248,11 +248,11 @@ func TestTimeAsideDoublesAndIsResetByService(t *testing.T) {
 		c := startCluster(t, On, 3)
 		for i, minutes := range []time.Duration{1, 2, 4, 8, 16, 30, 30, 1} {
 			if i == 7 {
-				time.Sleep(maxStay)
+				time.Sleep(maxAsideTime)
 			}
-			c.change("a", func(n *fakeNode) { n.contact.IsUnreachable = true })
+			c.updateNodes("a", func(n *fakeNode) { n.contact.IsUnreachable = true })
 			c.checkAfter(t, 2*time.Second, roster.UnreachableNode)
-			c.change("a", func(n *fakeNode) { n.contact.IsUnreachable = false })
+			c.updateNodes("a", func(n *fakeNode) { n.contact.IsUnreachable = false })
 			c.checkAfter(t, minutes*time.Minute-2*time.Second, roster.UnreachableNode)
 			c.checkAfter(t, 4*time.Second, roster.NoFault)
 		}
@@ -264,7 +264,7 @@ func TestProblemAndMetricsNameTheFault(t *testing.T) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
 			c := startCluster(t, mode, 3)
-			c.change("a", func(n *fakeNode) { n.refusal = refusal })
+			c.updateNodes("a", func(n *fakeNode) { n.refusal = refusal })
 			c.setList("bc", 2, 12)
 			time.Sleep(2 * time.Minute)
 			a := c.nodes[0]
@@ -289,7 +289,7 @@ func TestHealthyNodeSendsOneRequestInFiveSeconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, On, 25)
 		c.checkAfter(t, time.Minute, roster.NoFault)
-		c.change("a", func(n *fakeNode) {
+		c.updateNodes("a", func(n *fakeNode) {
 			if c.requests != 12 || n.attempted > 0 {
 				t.Errorf("%d requests and %d probes in a minute", c.requests, n.attempted)
 			}
@@ -308,7 +308,7 @@ func TestInvalidRequestsAreRejected(t *testing.T) {
 	})
 }
 
-func TestATrialAsksThePeerThatListsTheTargets(t *testing.T) {
+func TestTrialUsesPeerThatListsTheTargets(t *testing.T) {
 	state := State{Peers: []string{"b", "c", "d", "e", "f"}, Targets: func(yield func(Target, Result) bool) {
 		for i := range 20 {
 			if !yield(Target{Component: "scrape", Key: owner.Key(i), Witness: []string{"e", "c"}[i%2]}, Failed) {

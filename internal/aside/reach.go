@@ -37,8 +37,8 @@ type reachCheck struct {
 	finding Finding
 }
 
-// plan returns the targets to probe now, and the number of peers that probe them too.
-func (c *reachCheck) plan(now time.Time, targets iter.Seq2[Target, Result]) (probe []Target, probers int) {
+// planProbes returns the targets to probe now, and the number of peers that probe them too.
+func (c *reachCheck) planProbes(now time.Time, targets iter.Seq2[Target, Result]) (probe []Target, probers int) {
 	if now.Before(c.next) {
 		return nil, 0
 	}
@@ -98,7 +98,7 @@ func (c *reachCheck) pickSample(candidates []Target) []Target {
 	return sample
 }
 
-func (c *reachCheck) record(now time.Time, check Check, own Report, peers map[string]Report) {
+func (c *reachCheck) recordProbes(now time.Time, check Check, own Report, peers map[string]Report) {
 	best, witness := 0, ""
 	for _, name := range check.Peers[:check.Probers] {
 		if n := peers[name].Connected; n > best {

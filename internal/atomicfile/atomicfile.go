@@ -30,7 +30,7 @@ func Create(disk vfs.FS, name string, content []byte) (vfs.File, error) {
 	if err := disk.MkdirAll(path.Dir(name)); err != nil {
 		return nil, err
 	}
-	f, err := replace(disk, name, content, vfs.File.Sync)
+	f, err := replaceFile(disk, name, content, vfs.File.Sync)
 	if err != nil {
 		return nil, err
 	}
@@ -43,14 +43,14 @@ func Create(disk vfs.FS, name string, content []byte) (vfs.File, error) {
 // WriteUnsynced replaces a file in an existing directory without waiting for the disk. A power cut
 // may leave the file empty.
 func WriteUnsynced(disk vfs.FS, name string, content []byte) error {
-	f, err := replace(disk, name, content, func(vfs.File) error { return nil })
+	f, err := replaceFile(disk, name, content, func(vfs.File) error { return nil })
 	if err != nil {
 		return err
 	}
 	return f.Close()
 }
 
-func replace(disk vfs.FS, name string, content []byte, sync func(vfs.File) error) (vfs.File, error) {
+func replaceFile(disk vfs.FS, name string, content []byte, sync func(vfs.File) error) (vfs.File, error) {
 	temp := name + ".new"
 	if err := disk.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err

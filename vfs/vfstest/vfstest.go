@@ -18,17 +18,17 @@ import (
 // does not.
 func TestFS(t *testing.T, fsys vfs.FS, dir string) {
 	s := suite{T: t, fs: fsys, dir: path.Join(dir, "deep")}
-	t.Run("MissingThingsAreErrNotExist", func(t *testing.T) { s.with(t).missing() })
-	s.ok(fsys.MkdirAll(s.dir))
-	s.ok(fsys.MkdirAll(s.dir))
-	t.Run("WritesAreReadBackThroughAnyFile", func(t *testing.T) { s.with(t).readBack() })
-	t.Run("CreateFreshRefusesAnExistingFile", func(t *testing.T) { s.with(t).fresh() })
-	t.Run("NamesFollowRenameAndRemove", func(t *testing.T) { s.with(t).names() })
-	t.Run("RemovedFileIsReadable", func(t *testing.T) { s.with(t).removed() })
-	t.Run("NamedFollowsRenameAndRemove", func(t *testing.T) { s.with(t).named() })
-	t.Run("ClosedFileFails", func(t *testing.T) { s.with(t).closed() })
-	t.Run("LockHasOneHolder", func(t *testing.T) { s.with(t).lock() })
-	t.Run("LockIsLostWithItsFile", func(t *testing.T) { s.with(t).lostLock() })
+	t.Run("MissingThingsAreErrNotExist", func(t *testing.T) { s.withTest(t).testMissingPaths() })
+	s.requireNoError(fsys.MkdirAll(s.dir))
+	s.requireNoError(fsys.MkdirAll(s.dir))
+	t.Run("WritesAreReadBackThroughAnyFile", func(t *testing.T) { s.withTest(t).testReadBack() })
+	t.Run("CreateFreshRefusesAnExistingFile", func(t *testing.T) { s.withTest(t).testExclusiveCreate() })
+	t.Run("NamesFollowRenameAndRemove", func(t *testing.T) { s.withTest(t).testRenameAndRemove() })
+	t.Run("RemovedFileIsReadable", func(t *testing.T) { s.withTest(t).testRemovedFile() })
+	t.Run("NamedFollowsRenameAndRemove", func(t *testing.T) { s.withTest(t).testNamed() })
+	t.Run("ClosedFileFails", func(t *testing.T) { s.withTest(t).testClosedFile() })
+	t.Run("LockHasOneHolder", func(t *testing.T) { s.withTest(t).testLock() })
+	t.Run("LockIsLostWithItsFile", func(t *testing.T) { s.withTest(t).testDeletedLock() })
 }
 
 // suite is a test with a file system.
@@ -38,83 +38,83 @@ type suite struct {
 	dir string
 }
 
-func (s suite) with(t *testing.T) suite {
+func (s suite) withTest(t *testing.T) suite {
 	s.T = t
 	return s
 }
 
 func (s suite) path(name string) string { return path.Join(s.dir, name) }
 
-// ok fails the test if err is not nil.
-func (s suite) ok(err error) {
+// requireNoError fails the test if err is not nil.
+func (s suite) requireNoError(err error) {
 	s.Helper()
 	if err != nil {
 		s.Fatal(err)
 	}
 }
 
-// is fails the test if err does not match want.
-func (s suite) is(err, want error) {
+// requireErrorIs fails the test if err does not match want.
+func (s suite) requireErrorIs(err, want error) {
 	s.Helper()
 	if !errors.Is(err, want) {
 		s.Fatalf("error is %v; want %v", err, want)
 	}
 }
 
-// make writes a file and closes it.
-func (s suite) make(name, content string) {
+// writeFile writes a file and closes it.
+func (s suite) writeFile(name, content string) {
 	s.Helper()
 	f, err := s.fs.Create(s.path(name), true)
-	s.ok(err)
+	s.requireNoError(err)
 	_, err = f.WriteAt([]byte(content), 0)
-	s.ok(err)
-	s.ok(f.Sync())
-	s.ok(f.Close())
-	s.ok(s.fs.SyncDir(s.dir))
+	s.requireNoError(err)
+	s.requireNoError(f.Sync())
+	s.requireNoError(f.Close())
+	s.requireNoError(s.fs.SyncDir(s.dir))
 }
 
-// content fails the test if f does not hold want.
-func (s suite) content(f vfs.File, want string) {
+// checkContent fails the test if f does not hold want.
+func (s suite) checkContent(f vfs.File, want string) {
 	s.Helper()
 	n, err := f.Size()
-	s.ok(err)
+	s.requireNoError(err)
 	b := make([]byte, n)
 	_, err = f.ReadAt(b, 0)
 	if err != io.EOF {
-		s.ok(err)
+		s.requireNoError(err)
 	}
 	if string(b) != want {
 		s.Fatalf("file holds %q; want %q", b, want)
 	}
 }
 
-func (s suite) missing() {
+func (s suite) testMissingPaths() {
 	_, err := s.fs.List(s.dir)
-	s.is(err, fs.ErrNotExist)
+	s.requireErrorIs(err, fs.ErrNotExist)
 	_, err = s.fs.Create(s.path("a"), false)
-	s.is(err, fs.ErrNotExist)
+	s.requireErrorIs(err, fs.ErrNotExist)
 	_, err = s.fs.Open(s.path("a"))
-	s.is(err, fs.ErrNotExist)
-	s.is(s.fs.Rename(s.path("a"), s.path("b")), fs.ErrNotExist)
-	s.is(s.fs.Remove(s.path("a")), fs.ErrNotExist)
+	s.requireErrorIs(err, fs.ErrNotExist)
+	s.requireErrorIs(s.fs.Rename(s.path("a"), s.path("b")), fs.ErrNotExist)
+	s.requireErrorIs(s.fs.Remove(s.path("a")), fs.ErrNotExist)
 	_, err = s.fs.Lock(s.path("lock"))
-	s.is(err, fs.ErrNotExist)
+	s.requireErrorIs(err, fs.ErrNotExist)
 }
 
-func (s suite) readBack() {
+func (s suite) testReadBack() {
 	f, err := s.fs.Create(s.path("rw"), true)
-	s.ok(err)
+	s.requireNoError(err)
 	other, err := s.fs.Open(s.path("rw"))
-	s.ok(err)
+	s.requireNoError(err)
 	write := func(text string, off int64, want string) {
 		s.Helper()
 		n, err := f.WriteAt([]byte(text), off)
-		s.ok(err)
+		s.requireNoError(err)
 		if n != len(text) {
 			s.Fatalf("wrote %d of %d bytes", n, len(text))
 		}
-		s.content(f, want)
-		s.content(other, want)
+		s.checkContent(f, want)
+		s.checkContent(other, want)
 	}
 	write("hello", 0, "hello")
 	write(" you", 5, "hello you")
@@ -132,115 +132,115 @@ func (s suite) readBack() {
 	if n, err := f.ReadAt(b, 99); n != 0 || err != io.EOF {
 		s.Fatalf("read behind the end: %d, %v", n, err)
 	}
-	s.ok(f.Sync())
-	s.ok(errors.Join(f.Close(), other.Close(), s.fs.Remove(s.path("rw"))))
+	s.requireNoError(f.Sync())
+	s.requireNoError(errors.Join(f.Close(), other.Close(), s.fs.Remove(s.path("rw"))))
 }
 
-func (s suite) fresh() {
-	s.make("f", "old")
+func (s suite) testExclusiveCreate() {
+	s.writeFile("f", "old")
 	_, err := s.fs.Create(s.path("f"), true)
-	s.is(err, fs.ErrExist)
+	s.requireErrorIs(err, fs.ErrExist)
 	f, err := s.fs.Create(s.path("f"), false)
-	s.ok(err)
-	s.content(f, "old")
-	s.ok(errors.Join(f.Close(), s.fs.Remove(s.path("f"))))
+	s.requireNoError(err)
+	s.checkContent(f, "old")
+	s.requireNoError(errors.Join(f.Close(), s.fs.Remove(s.path("f"))))
 }
 
-func (s suite) names() {
+func (s suite) testRenameAndRemove() {
 	list := func(want ...string) {
 		s.Helper()
 		names, err := s.fs.List(s.dir)
-		s.ok(err)
+		s.requireNoError(err)
 		if !slices.Equal(names, want) {
 			s.Fatalf("directory holds %q; want %q", names, want)
 		}
 	}
 	list()
-	s.make("b", "B")
-	s.make("a", "A")
+	s.writeFile("b", "B")
+	s.writeFile("a", "A")
 	list("a", "b")
-	s.ok(s.fs.Rename(s.path("a"), s.path("c")))
+	s.requireNoError(s.fs.Rename(s.path("a"), s.path("c")))
 	list("b", "c")
-	s.ok(s.fs.Rename(s.path("c"), s.path("b"))) // replaces
+	s.requireNoError(s.fs.Rename(s.path("c"), s.path("b"))) // replaces
 	list("b")
 	f, err := s.fs.Open(s.path("b"))
-	s.ok(err)
-	s.content(f, "A")
-	s.ok(errors.Join(f.Close(), s.fs.Remove(s.path("b"))))
+	s.requireNoError(err)
+	s.checkContent(f, "A")
+	s.requireNoError(errors.Join(f.Close(), s.fs.Remove(s.path("b"))))
 	list()
 }
 
-func (s suite) removed() {
-	s.make("f", "still here")
+func (s suite) testRemovedFile() {
+	s.writeFile("f", "still here")
 	f, err := s.fs.Open(s.path("f"))
-	s.ok(err)
-	s.ok(s.fs.Remove(s.path("f")))
-	s.content(f, "still here")
-	s.ok(f.Close())
+	s.requireNoError(err)
+	s.requireNoError(s.fs.Remove(s.path("f")))
+	s.checkContent(f, "still here")
+	s.requireNoError(f.Close())
 }
 
-// leads fails the test if Named does not say want.
-func (s suite) leads(name string, to vfs.Handle, want bool) {
+// checkNamed fails the test if Named does not say want.
+func (s suite) checkNamed(name string, to vfs.Handle, want bool) {
 	s.Helper()
 	got, err := to.Named(s.path(name))
-	s.ok(err)
+	s.requireNoError(err)
 	if got != want {
 		s.Fatalf("%s leads to the open file: %v; want %v", name, got, want)
 	}
 }
 
-func (s suite) named() {
-	s.make("f", "first")
+func (s suite) testNamed() {
+	s.writeFile("f", "first")
 	f, err := s.fs.Open(s.path("f"))
-	s.ok(err)
-	s.leads("f", f, true)
-	s.leads("g", f, false)
-	s.leads("missing/f", f, false)
-	s.ok(s.fs.Rename(s.path("f"), s.path("g")))
-	s.leads("f", f, false)
-	s.leads("g", f, true)
-	s.ok(s.fs.Remove(s.path("g")))
-	s.leads("g", f, false)
-	s.make("g", "second") // another file
-	s.leads("g", f, false)
-	s.ok(errors.Join(f.Close(), s.fs.Remove(s.path("g"))))
+	s.requireNoError(err)
+	s.checkNamed("f", f, true)
+	s.checkNamed("g", f, false)
+	s.checkNamed("missing/f", f, false)
+	s.requireNoError(s.fs.Rename(s.path("f"), s.path("g")))
+	s.checkNamed("f", f, false)
+	s.checkNamed("g", f, true)
+	s.requireNoError(s.fs.Remove(s.path("g")))
+	s.checkNamed("g", f, false)
+	s.writeFile("g", "second") // another file
+	s.checkNamed("g", f, false)
+	s.requireNoError(errors.Join(f.Close(), s.fs.Remove(s.path("g"))))
 }
 
-func (s suite) closed() {
+func (s suite) testClosedFile() {
 	f, err := s.fs.Create(s.path("f"), true)
-	s.ok(err)
-	s.ok(f.Close())
+	s.requireNoError(err)
+	s.requireNoError(f.Close())
 	_, err = f.WriteAt([]byte("x"), 0)
-	s.is(err, fs.ErrClosed)
+	s.requireErrorIs(err, fs.ErrClosed)
 	_, err = f.ReadAt(make([]byte, 1), 0)
-	s.is(err, fs.ErrClosed)
-	s.is(f.Sync(), fs.ErrClosed)
-	s.is(f.Close(), fs.ErrClosed)
-	s.ok(s.fs.Remove(s.path("f")))
+	s.requireErrorIs(err, fs.ErrClosed)
+	s.requireErrorIs(f.Sync(), fs.ErrClosed)
+	s.requireErrorIs(f.Close(), fs.ErrClosed)
+	s.requireNoError(s.fs.Remove(s.path("f")))
 }
 
-func (s suite) lock() {
+func (s suite) testLock() {
 	a, err := s.fs.Lock(s.path("lock"))
-	s.ok(err)
+	s.requireNoError(err)
 	_, err = s.fs.Lock(s.path("lock"))
-	s.is(err, vfs.ErrLocked)
-	s.ok(a.Close())
+	s.requireErrorIs(err, vfs.ErrLocked)
+	s.requireNoError(a.Close())
 	b, err := s.fs.Lock(s.path("lock"))
-	s.ok(err)
-	s.ok(b.Close())
+	s.requireNoError(err)
+	s.requireNoError(b.Close())
 }
 
-func (s suite) lostLock() {
+func (s suite) testDeletedLock() {
 	a, err := s.fs.Lock(s.path("lock"))
-	s.ok(err)
-	s.leads("lock", a, true)
-	s.ok(s.fs.Remove(s.path("lock")))
-	s.leads("lock", a, false)
+	s.requireNoError(err)
+	s.checkNamed("lock", a, true)
+	s.requireNoError(s.fs.Remove(s.path("lock")))
+	s.checkNamed("lock", a, false)
 	b, err := s.fs.Lock(s.path("lock"))
-	s.ok(err)
-	s.leads("lock", b, true)
-	s.ok(a.Close()) // does not release b
+	s.requireNoError(err)
+	s.checkNamed("lock", b, true)
+	s.requireNoError(a.Close()) // does not release b
 	_, err = s.fs.Lock(s.path("lock"))
-	s.is(err, vfs.ErrLocked)
-	s.ok(b.Close())
+	s.requireErrorIs(err, vfs.ErrLocked)
+	s.requireNoError(b.Close())
 }
