@@ -1,17 +1,16 @@
-// Package cell holds the latest value of something, for many readers.
+// Package cell publishes the latest version of a value to many readers.
 //
-// A Cell replaces observers, notify methods and their queues: a writer
-// replaces the value, readers take the newest one and may wait until it is out
-// of date. A slow reader skips values; it never blocks the writer.
+// A Cell replaces observers, notify methods and their queues: a writer replaces the value, and
+// readers load the newest one and may wait for the next change. A slow reader skips values; it
+// never blocks the writer.
 //
-// Invariant: a value that is in a cell is not changed any more. Who wants
-// another value sets another value.
+// Invariant: a value in a Cell is never modified. Writers set a new value instead.
 package cell
 
 import "sync"
 
-// A Cell holds one value of type T. Any number of goroutines may use it at the
-// same time. The zero Cell is not usable; make one with New.
+// A Cell holds one value of type T. It is safe for concurrent use. The zero Cell is not usable;
+// create one with New.
 type Cell[T any] struct {
 	mu      sync.Mutex
 	val     T             // latest value

@@ -1,5 +1,5 @@
-// Package panics names the place at which a handler of HTTP requests panics. The server of
-// net/http goes on after that, and tells a debug log at most.
+// Package panics logs the panics of HTTP handlers with their origin. The net/http server recovers
+// from them, but reports them at most to a debug log.
 package panics
 
 import (
@@ -9,7 +9,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// Log returns next, whose panics leave a line in the log. The connection is closed as without it.
+// Log wraps next so that each panic is logged in one line. The server still closes the connection.
 func Log(next http.Handler, log *slog.Logger) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer func() {
@@ -17,7 +17,7 @@ func Log(next http.Handler, log *slog.Logger) http.Handler {
 			switch recovered {
 			case nil:
 				return
-			case http.ErrAbortHandler: // it means to
+			case http.ErrAbortHandler: // a deliberate abort
 			default:
 				p := supervise.NewPanic(recovered)
 				log.Error("BUG: a request could not be answered; please report this", "method", r.Method, "path", r.URL.Path, "panic", p.Value, "at", p.Origin, "stack", p.Stack)

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// A handler that panics leaves one line, which names the request and the place.
+// A panic is logged in one line with the request and the source position.
 func TestPanicLeavesOneLine(t *testing.T) {
 	f := func(want string, handler http.HandlerFunc) {
 		t.Helper()

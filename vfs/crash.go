@@ -6,11 +6,11 @@ import (
 	"slices"
 )
 
-// sectorBytes is what a disk writes whole or not at all.
+// sectorBytes is the unit that a disk writes atomically.
 const sectorBytes = 512
 
-// Crash returns the disk as the next process finds it when this one was killed:
-// everything that was written, and no lock. m can go on being used.
+// Crash returns a copy of the disk as it would be after a kill: all written data, and no locks. m
+// remains usable.
 func (m *Mem) Crash() *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -32,11 +32,10 @@ func (m *Mem) Crash() *Mem {
 	return c
 }
 
-// PowerCut returns the disk as it may be found after the machine lost power:
-// what was synced, and of what was not, whatever r picks. A name that was made
-// or deleted since the last SyncDir is there or not; a sector that was written
-// since the last Sync is new or old (zeros, where the file was shorter), and
-// the file has some length between the old and the new one.
+// PowerCut returns a possible state of the disk after a power cut: all synced data, and a part of
+// the rest chosen by r. A name created or deleted since the last SyncDir may or may not exist. A
+// sector written since the last Sync has its new or old content (zeros, if the file was shorter),
+// and the file's length is between the old and the new one.
 func (m *Mem) PowerCut(r *rand.Rand) *Mem {
 	c := m.Crash()
 	c.names = pickNames(r, c.durable, c.names)
@@ -49,8 +48,8 @@ func (m *Mem) PowerCut(r *rand.Rand) *Mem {
 	return c
 }
 
-// pickNames keeps what old and now agree on, and any part of the rest. Of two
-// names for one file, after a rename, just one is kept.
+// pickNames keeps the entries common to old and now, and a random subset of the others. A renamed
+// file keeps only one of its names.
 func pickNames(r *rand.Rand, old, now map[string]*inode) map[string]*inode {
 	picked, placed := map[string]*inode{}, map[*inode]bool{}
 	pick := func(from, other map[string]*inode) {

@@ -8,12 +8,12 @@ import (
 
 // A Mapper is a File that can be written without a system call.
 type Mapper interface {
-	// Map returns the first n bytes, which must be there.
+	// Map maps the first n bytes of the file, which must exist.
 	Map(n int) (*Mapping, error)
 }
 
-// A Mapping is the beginning of a file as memory. What was stored in it survives
-// kill -9, and after the file's Sync a power cut.
+// A Mapping is the start of a file, mapped into memory. Stored data survives kill -9, and after the
+// file's Sync also a power cut.
 type Mapping struct{ mem []byte }
 
 func (f osFile) Map(n int) (*Mapping, error) {
@@ -37,5 +37,5 @@ func (m *Mapping) Store(b []byte, off int64) (err error) {
 	return nil
 }
 
-// Close ends the use of the memory.
+// Close unmaps the memory.
 func (m *Mapping) Close() error { return syscall.Munmap(m.mem) }

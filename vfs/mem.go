@@ -13,15 +13,15 @@ import (
 	"syscall"
 )
 
-// Mem is a disk in memory, for tests. Any number of goroutines may use it.
-// Crash and PowerCut return what another process would find.
+// Mem is an in-memory disk for tests. It is safe for concurrent use. Crash and PowerCut return its
+// state after a failure.
 type Mem struct {
 	mu        sync.Mutex
 	intercept func(Op) error
 	dirs      map[string]bool
 	names     map[string]*inode // as the process sees them
 	durable   map[string]*inode // as of the last SyncDir
-	locks     map[*inode]bool   // that are held
+	locks     map[*inode]bool   // the locked files
 	open      int               // files that are not closed
 }
 
@@ -41,15 +41,15 @@ func NewMem() *Mem {
 	}
 }
 
-// Intercept has f see each operation before it is done. The error of f, if any,
-// is returned instead of doing it; see Short. f must not use the Mem.
+// Intercept sets a function that is called before each operation. If f returns an error, the
+// operation fails with it and is not performed; see Short. f must not use the Mem.
 func (m *Mem) Intercept(f func(Op) error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.intercept = f
 }
 
-// startOp takes m.mu and asks the intercept. The caller unlocks m.mu.
+// startOp locks m.mu and calls the intercept. The caller must unlock m.mu.
 func (m *Mem) startOp(op Op) error {
 	m.mu.Lock()
 	if m.intercept == nil {
@@ -58,7 +58,7 @@ func (m *Mem) startOp(op Op) error {
 	return wrapPathError(op, m.intercept(op))
 }
 
-// wrapPathError gives an error the operation and the name, as os does.
+// wrapPathError adds the operation and file name to an error, as package os does.
 func wrapPathError(op Op, err error) error {
 	if err == nil {
 		return nil
@@ -66,7 +66,7 @@ func wrapPathError(op Op, err error) error {
 	return &fs.PathError{Op: op.Kind.String(), Path: op.Name, Err: err}
 }
 
-// findInode returns the file of op. m.mu is held.
+// findInode returns the file of op. The caller must hold m.mu.
 func (m *Mem) findInode(op Op) (*inode, error) {
 	if f := m.names[op.Name]; f != nil {
 		return f, nil
@@ -74,7 +74,7 @@ func (m *Mem) findInode(op Op) (*inode, error) {
 	return nil, wrapPathError(op, fs.ErrNotExist)
 }
 
-// MkdirAll makes dir and its parents.
+// MkdirAll creates dir and its parents.
 func (m *Mem) MkdirAll(dir string) error {
 	dir = path.Clean(dir)
 	err := m.startOp(Op{Kind: Mkdir, Name: dir})
@@ -128,7 +128,7 @@ func (m *Mem) Open(name string) (File, error) {
 	return &memFile{m: m, node: f, name: op.Name, readOnly: true}, nil
 }
 
-// Create opens a file for reading and writing, and makes it if need be.
+// Create opens a file for reading and writing, creating it if necessary.
 func (m *Mem) Create(name string, exclusive bool) (File, error) {
 	op := Op{Kind: Create, Name: path.Clean(name)}
 	err := m.startOp(op)
@@ -149,7 +149,7 @@ func (m *Mem) Create(name string, exclusive bool) (File, error) {
 	return &memFile{m: m, node: f, name: op.Name}, nil
 }
 
-// Rename gives a file another name; a file of that name is replaced.
+// Rename renames a file, replacing any file with the new name.
 func (m *Mem) Rename(old, new string) error {
 	op := Op{Kind: Rename, Name: path.Clean(old), To: path.Clean(new)}
 	err := m.startOp(op)
@@ -199,8 +199,8 @@ func (m *Mem) SyncDir(dir string) error {
 	return nil
 }
 
-// RemoveAll deletes dir and all below it, for good, as somebody else may do at
-// any time. No Intercept sees it. What is open can still be used.
+// RemoveAll durably deletes dir and its contents, to simulate another process. It is not
+// intercepted. Open files remain usable.
 func (m *Mem) RemoveAll(dir string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -239,7 +239,7 @@ type memLock struct {
 	name string
 }
 
-// Named reports whether name leads to the file that is locked.
+// Named reports whether name refers to the locked file.
 func (l *memLock) Named(name string) (bool, error) { return l.m.refersTo(name, l.node) }
 
 func (l *memLock) Close() error {
@@ -249,7 +249,7 @@ func (l *memLock) Close() error {
 	return err
 }
 
-// refersTo reports whether name leads to f.
+// refersTo reports whether name refers to f.
 func (m *Mem) refersTo(name string, f *inode) (bool, error) {
 	op := Op{Kind: Named, Name: path.Clean(name)}
 	err := m.startOp(op)
@@ -273,7 +273,7 @@ type memFile struct {
 	closed   bool // guarded by m.mu
 }
 
-// startOp is Mem's, and fails where the file is closed.
+// startOp is like Mem.startOp, but fails if the file is closed.
 func (f *memFile) startOp(op Op) error {
 	op.Name = f.name
 	err := f.m.startOp(op)
@@ -283,7 +283,7 @@ func (f *memFile) startOp(op Op) error {
 	return err
 }
 
-// ReadAt reads from off on, as io.ReaderAt says.
+// ReadAt implements io.ReaderAt.
 func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
 	err := f.startOp(Op{Kind: Read, Off: off, Len: len(p)})
 	defer f.m.mu.Unlock()
@@ -300,7 +300,7 @@ func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
 	return n, nil
 }
 
-// WriteAt writes all of p, or, if the intercept says so, its beginning.
+// WriteAt writes all of p, or a prefix if the intercept returns a Short.
 func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 	op := Op{Kind: Write, Off: off, Len: len(p)}
 	err := f.startOp(op)
@@ -321,7 +321,7 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 	return copy(f.node.data[min(off, int64(len(f.node.data))):], p), err
 }
 
-// Named reports whether name leads to this file.
+// Named reports whether name refers to this file.
 func (f *memFile) Named(name string) (bool, error) { return f.m.refersTo(name, f.node) }
 
 // Size returns the length in bytes.
@@ -331,7 +331,7 @@ func (f *memFile) Size() (int64, error) {
 	return int64(len(f.node.data)), err
 }
 
-// Sync makes what was written survive PowerCut, if the name does.
+// Sync makes the written data survive PowerCut, provided that the name does.
 func (f *memFile) Sync() error {
 	err := f.startOp(Op{Kind: Sync})
 	defer f.m.mu.Unlock()
@@ -341,7 +341,7 @@ func (f *memFile) Sync() error {
 	return err
 }
 
-// Close closes the file. A second time is an error.
+// Close closes the file. Closing it again is an error.
 func (f *memFile) Close() error {
 	err := f.startOp(Op{Kind: Close})
 	defer f.m.mu.Unlock()

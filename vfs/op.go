@@ -2,7 +2,7 @@ package vfs
 
 import "fmt"
 
-// Kind is what an operation does.
+// Kind is the type of an operation.
 type Kind int
 
 // The kinds of operations on a Mem.
@@ -32,17 +32,16 @@ var kindNames = [...]string{
 // String returns the kind in lower case.
 func (k Kind) String() string { return kindNames[k] }
 
-// An Op is one operation on a Mem, as its Intercept sees it.
+// An Op is one operation on a Mem, as passed to its intercept.
 type Op struct {
 	Kind Kind
-	Name string // of the file or directory; of an open file, the name that it was opened by; of Named, the one asked for
+	Name string // the file or directory; for an open file, its name when opened; for Named, the argument
 	To   string // Rename's new name
 	Off  int64  // of a Read or Write, in bytes
 	Len  int    // of a Read or Write, in bytes
 }
 
-// Changes reports whether the operation changes what is on the disk. On a disk
-// that is read-only, these fail.
+// Changes reports whether the operation modifies the disk, and so would fail on a read-only one.
 func (o Op) Changes() bool {
 	switch o.Kind {
 	case Mkdir, Create, Rename, Remove, Write:

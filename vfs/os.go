@@ -8,8 +8,8 @@ import (
 	"syscall"
 )
 
-// OS returns the file system of this machine. Files are made with mode 0600
-// and directories with 0700: what divvy stores is its user's alone.
+// OS returns the real file system. Files are created with mode 0600 and directories with 0700, so
+// that only divvy's user can read them.
 func OS() FS { return osFS{} }
 
 type osFS struct{}
@@ -83,8 +83,8 @@ func (osFS) SyncDir(dir string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// Lock uses flock(2), which the kernel releases when the process dies, however
-// it dies. Where nothing can be written, a lock file that exists will do.
+// Lock uses flock(2), which the kernel releases however the process ends. If the lock file is not
+// writable, it is opened read-only.
 func (osFS) Lock(name string) (Handle, error) {
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600)
 	if errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission) {
@@ -100,6 +100,6 @@ func (osFS) Lock(name string) (Handle, error) {
 	case errors.Is(err, syscall.EWOULDBLOCK):
 		err = ErrLocked
 	}
-	_ = f.Close() // nothing was written through it
+	_ = f.Close() // the file was not written
 	return nil, fmt.Errorf("lock %s: %w", name, err)
 }

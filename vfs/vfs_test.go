@@ -36,7 +36,7 @@ func newDiskWithFile(t *testing.T, synced, written string) (*vfs.Mem, vfs.File) 
 	return m, f
 }
 
-// readContent returns what m holds under name, or "" if there is no such file.
+// readContent returns the content of a file, or "" if it does not exist.
 func readContent(t *testing.T, m *vfs.Mem, name string) string {
 	t.Helper()
 	f, err := m.Open(name)
@@ -141,8 +141,8 @@ func TestDeletedDirectoryLeavesOpenFiles(t *testing.T) {
 	}
 }
 
-// What is stored in a mapping is in the file, also for others; a file that was
-// truncated is an error and no crash.
+// Data stored in a mapping is visible to other readers of the file. A store to a truncated file
+// returns an error and does not crash.
 func TestMappingWritesThroughToFile(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "f")
 	f, err := vfs.OS().Create(name, true)

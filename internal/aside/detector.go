@@ -14,23 +14,25 @@ const (
 	// Period is the time between two calls of Plan.
 	Period = time.Second
 
-	// pollPeriod is the time between two comparisons with peers, and between two looks at the scrapes.
+	// pollPeriod is the interval between comparisons with peers, and between checks of the scrape
+	// results.
 	pollPeriod = 5 * time.Second
 
-	// flapPollPeriod replaces it while the node flaps, because the next flap may be close.
+	// flapPollPeriod replaces pollPeriod while the node flaps, because the next flap may come soon.
 	flapPollPeriod = 2 * time.Second
 
 	// maxCompared is the number of peers that represent a larger cluster.
 	maxCompared = 16
 
-	// The time aside doubles from minAsideTime to maxAsideTime. It is minAsideTime again after maxAsideTime of service.
+	// The time aside doubles from minAsideTime to maxAsideTime. It is reset after maxAsideTime in
+	// service.
 	minAsideTime = time.Minute
 	maxAsideTime = 30 * time.Minute
 )
 
 // State describes a node at one instant.
 type State struct {
-	Peers     []string // the living nodes of any build, sorted
+	Peers     []string // the live nodes of any build, sorted
 	Connected []string // the peers to which a connection is open anyway; may be empty
 	Contact   roster.Contact
 	Targets   iter.Seq2[Target, Result] // the shared targets, with the result of a recent scrape here
@@ -48,18 +50,18 @@ const (
 
 // A Check lists requests that are made at the same time.
 type Check struct {
-	Peers   []string // the nodes that are asked for a Report
+	Peers   []string // the nodes from which a Report is requested
 	Probe   []Target // the targets that this node and the first Probers of Peers connect to
 	Probers int
 }
 
-// IsEmpty reports whether there is nothing to do.
+// IsEmpty reports whether c has no requests or probes.
 func (c *Check) IsEmpty() bool { return len(c.Peers)+len(c.Probe) == 0 }
 
-// A Finding is a fault of this node. The zero Finding means that the node is well.
+// A Finding is a fault of this node. The zero Finding means that the node is healthy.
 type Finding struct {
 	Fault  roster.Fault
-	Detail string // the evidence, for people
+	Detail string // human-readable evidence
 }
 
 // An Action is the decision of a Detector.
@@ -82,7 +84,7 @@ type Detector struct {
 	polledAt time.Time
 	polls    int // selects the peers
 
-	steps      int       // recent times aside
+	steps      int       // how often the node has stepped aside recently
 	returnAt   time.Time // the earliest return; zero: the node is not aside
 	returnedAt time.Time
 }
@@ -155,7 +157,7 @@ func (d *Detector) Finding() Finding {
 	return cmp.Or(d.reach.finding, d.lists.findFault())
 }
 
-// Decide returns the action for a node that has announced to stand aside, or has not.
+// Decide returns the next action. isAside is true if the node has announced that it stands aside.
 func (d *Detector) Decide(now time.Time, isAside bool) Action {
 	switch wasAside := !d.returnAt.IsZero(); {
 	case isAside && !wasAside:

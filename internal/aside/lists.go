@@ -11,7 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/report/words"
 )
 
-// staleAfter is how long a list may stay behind those of most nodes.
+// staleAfter is how long a list may lag behind the majority's list.
 const staleAfter = 45 * time.Second
 
 // A listCheck finds stale discovery. A component is suspect when more than half of the nodes, with
@@ -19,8 +19,8 @@ const staleAfter = 45 * time.Second
 // here then stays unchanged and behind for staleAfter. The other lists may change meanwhile.
 type listCheck struct {
 	suspects   map[string]*suspectList // by component
-	isUrgent   bool                    // one peer is ahead, so all are to be asked
-	isComplete bool                    // the current Check asks all peers
+	isUrgent   bool                    // one peer is ahead, so all peers must be polled
+	isComplete bool                    // the current Check polls all peers
 }
 
 type suspectList struct {
@@ -40,7 +40,8 @@ func isAhead(peer, own Report, component string) bool {
 		(l.Changed.After(mine.Changed) || l.Count > mine.Count) && !slices.ContainsFunc(peer.Failing, failsOnlyThere)
 }
 
-// recordReports evaluates the reports of a Check that covers that many nodes, including this one.
+// recordReports evaluates the reports of a Check. nodes is the number of nodes that it covers,
+// including this one.
 func (c *listCheck) recordReports(now time.Time, own Report, peers map[string]Report, nodes int) {
 	if c.suspects == nil {
 		c.suspects = map[string]*suspectList{}
@@ -69,7 +70,7 @@ type listTally struct {
 	own      List
 	level    int  // nodes that are known not to be ahead, including this node
 	ahead    int  // nodes whose list is ahead
-	agreeing int  // the largest number of those with one list
+	agreeing int  // the largest number of nodes ahead that share one list
 	common   List // that list
 }
 

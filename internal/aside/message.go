@@ -6,7 +6,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// A Request asks a peer for its Report. Both are sent as JSON.
+// A Request is sent to a peer to get its Report. Both are encoded as JSON.
 type Request struct {
 	Probe []Target `json:"probe,omitempty"` // the targets to connect to
 }
@@ -16,7 +16,7 @@ type Target struct {
 	Component string    `json:"component"`
 	Key       owner.Key `json:"key,string"`
 
-	Witness string `json:"-"` // the only peer that surely lists it; "": all do
+	Witness string `json:"-"` // the only peer that is certain to list it; "": all do
 }
 
 // A Report is the state by which nodes compare themselves.

@@ -16,12 +16,12 @@ import (
 	"github.com/divvy-collector/divvy/internal/backoff"
 )
 
-// A Mode is the value of --cluster.stand-aside. Nodes answer their peers in every mode.
+// A Mode is the value of --cluster.stand-aside. Nodes respond to their peers in every mode.
 type Mode string
 
 // Modes.
 const (
-	Off    Mode = "off"    // the node does not look for faults
+	Off    Mode = "off"    // the node does not check for faults
 	Advise Mode = "advise" // the node reports a fault and keeps its work
 	On     Mode = "on"
 )
@@ -51,7 +51,7 @@ type Config struct {
 	Registry  prometheus.Registerer
 }
 
-// A Monitor runs the Detector of a node and answers those of its peers.
+// A Monitor runs the Detector of a node and responds to the requests of its peers.
 type Monitor struct {
 	cfg    Config
 	status *cell.Cell[status]

@@ -27,12 +27,12 @@ const (
 	trialPeriod = 15 * time.Second
 )
 
-// A reachCheck finds out whether this node alone fails to connect to targets. A trial begins with a
-// round without peers, since most failures are no failures to connect.
+// A reachCheck detects whether only this node fails to connect to targets. A trial starts with a
+// round without peers, since most scrape failures are not connection failures.
 type reachCheck struct {
 	next    time.Time
 	sample  []Target // of the current trial; nil: there is none
-	rounds  int      // that all probes have failed in here
+	rounds  int      // rounds in which all local probes failed
 	trials  int      // selects the sample and the probers
 	finding Finding
 }
@@ -55,8 +55,8 @@ func (c *reachCheck) planProbes(now time.Time, targets iter.Seq2[Target, Result]
 }
 
 // listCandidates returns the failed targets of the components in which at least half of the scrapes
-// fail, if those are enough for a sample or half of all scrapes. A node that has the fault
-// may scrape nothing, so all targets are candidates then.
+// fail, if they fill a sample or make up half of all scrapes. A node that has the fault may have no
+// scrapes, so all targets are candidates then.
 func (c *reachCheck) listCandidates(targets iter.Seq2[Target, Result]) []Target {
 	var failed []Target
 	scraped, excess := 0, map[string]int{} // failures less successes
@@ -83,7 +83,8 @@ func (c *reachCheck) listCandidates(targets iter.Seq2[Target, Result]) []Target 
 	return candidates
 }
 
-// pickSample returns other candidates for each trial, all with the same witness. Few candidates are repeated.
+// pickSample returns different candidates for each trial, all with the same witness. If there are
+// too few, it repeats them.
 func (c *reachCheck) pickSample(candidates []Target) []Target {
 	if len(candidates) == 0 {
 		return nil
@@ -115,10 +116,10 @@ func (c *reachCheck) recordProbes(now time.Time, check Check, own Report, peers 
 		c.next = now.Add(trialPeriod)
 		c.finding = Finding{Fault: roster.UnreachableTargets, Detail: fmt.Sprintf(
 			"%d attempts failed here and %d succeeded from %s; %s", probesPerRound, best, witness, own.ProbeErr)}
-	default: // the targets may be gone, which says nothing about this node
+	default: // the targets may be gone, which is no evidence about this node
 		c.next, c.sample = now.Add(trialPeriod), nil
 	}
 }
 
-// endTrial leaves the node without the fault.
+// endTrial clears the fault and schedules the next trial.
 func (c *reachCheck) endTrial(next time.Time) { *c = reachCheck{next: next, trials: c.trials} }

@@ -23,7 +23,7 @@ const AlloyName = "positions.yml"
 //	    labels: '{app="x"}'
 //	  : "5120"
 //
-// The path of a log that is no file begins with "cursor-".
+// The path of a log that is not a file starts with "cursor-".
 type AlloyEntry struct{ Path, Labels, Value string }
 
 // An alloyKey is either a path or a path with labels.

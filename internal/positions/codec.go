@@ -12,7 +12,7 @@ import (
 type codec interface {
 	header() string
 	appendRecord(b, record []byte) []byte
-	// splitRecords returns the valid records of a file, and whether it has nothing else.
+	// splitRecords returns the valid records of a file, and whether the whole file is valid.
 	splitRecords(content []byte) (records [][]byte, complete bool)
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// ErrDamaged says that a part of a Log cannot be read.
+// ErrDamaged is returned when part of a Log cannot be read.
 var ErrDamaged = errors.New("the file is damaged")
 
 // A Log is a file to which changes of positions are appended, each with one write. Its user
@@ -18,7 +18,7 @@ type Log struct {
 	disk     vfs.FS
 	name     string
 	codec    codec
-	minBytes int64 // below which the file is not large
+	minBytes int64 // IsLarge is false up to this size
 
 	file      vfs.File // nil: Rewrite must come first
 	end       int64    // of the last whole record
@@ -36,7 +36,7 @@ func NewJournalLog(disk vfs.FS, dir string) *Log {
 	return &Log{disk: disk, name: path.Join(dir, "position"), codec: lineCodec{}, minBytes: 64 << 10}
 }
 
-// Read returns the valid records, oldest first, even beside ErrDamaged. A missing file gives
+// Read returns the valid records, oldest first, even with ErrDamaged. For a missing file it returns
 // fs.ErrNotExist.
 func (l *Log) Read() ([][]byte, error) {
 	content, err := atomicfile.Read(l.disk, l.name)
@@ -88,7 +88,7 @@ func (l *Log) Rewrite(snapshot []byte) error {
 		}
 		return fmt.Errorf("write positions: %w", err)
 	}
-	_ = l.Close() // the old file has no name
+	_ = l.Close() // the old file is already unlinked
 	l.file, l.end, l.compacted = file, int64(len(content)), int64(len(content))
 	return nil
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// numberFormat is a format of places that are numbers.
+// numberFormat returns a format with numeric names and positions.
 func numberFormat() SlotFormat[uint64, int64] {
 	return SlotFormat[uint64, int64]{
 		Encode: func(name uint64, position int64) []byte {
@@ -28,7 +28,7 @@ func numberFormat() SlotFormat[uint64, int64] {
 	}
 }
 
-// openNumberSlots opens a file of numbers, which inherits nothing.
+// openNumberSlots opens a file in numberFormat without inherited positions.
 func openNumberSlots(t *testing.T, disk vfs.FS) *Slots[uint64, int64] {
 	t.Helper()
 	f, err := OpenSlots(disk, "dir", numberFormat(), func() (map[uint64]int64, error) { return nil, nil })
@@ -38,7 +38,6 @@ func openNumberSlots(t *testing.T, disk vfs.FS) *Slots[uint64, int64] {
 	return f
 }
 
-// copyPositions returns what a file knows.
 func (f *Slots[K, P]) copyPositions() map[K]P {
 	out := map[K]P{}
 	for name, s := range f.known {
@@ -47,7 +46,6 @@ func (f *Slots[K, P]) copyPositions() map[K]P {
 	return out
 }
 
-// writeFile makes a file on disk.
 func writeFile(t *testing.T, disk *vfs.Mem, name, text string) {
 	t.Helper()
 	if err := disk.MkdirAll("dir"); err != nil {
@@ -62,8 +60,8 @@ func writeFile(t *testing.T, disk *vfs.Mem, name, text string) {
 	}
 }
 
-// The file is a map that survives the death of the process at any instant, and a power cut
-// loses at most changes.
+// The file behaves like a map that survives a kill at any time. A power cut may lose updates but
+// never invents a position.
 func TestSlotsAreAMap(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	disk := vfs.NewMem()
@@ -134,7 +132,7 @@ func TestFullDiskChangesNoPosition(t *testing.T) {
 	}
 }
 
-// A new file has what was inherited, whole or not at all; later that counts no more.
+// A new file is created atomically with the inherited positions. An existing file ignores them.
 func TestPositionsAreInheritedOnce(t *testing.T) {
 	disk := vfs.NewMem()
 	writeFile(t, disk, "dir/positions.new", strings.Repeat("unfinished", 100))
@@ -178,7 +176,7 @@ func TestPositionsOfAlloy(t *testing.T) {
 	}
 }
 
-// Whatever the bytes, a file opens or says why, and takes new places.
+// A file with arbitrary content opens and stores new positions.
 func FuzzOpen(f *testing.F) {
 	f.Add([]byte{}, "")
 	f.Add((&Slots[uint64, int64]{format: numberFormat()}).encodeSlot(1, 9), "positions:\n  ? path: cursor-a\n    labels: x\n  : \"1\"\n")

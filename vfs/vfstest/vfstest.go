@@ -1,5 +1,4 @@
-// Package vfstest holds the promises of vfs.FS as a test that each
-// implementation passes.
+// Package vfstest is the conformance suite for implementations of vfs.FS.
 package vfstest
 
 import (
@@ -14,15 +13,14 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// TestFS checks fsys, using the directory dir, whose parent exists and which
-// does not.
+// TestFS tests fsys in the directory dir. dir must not exist, but its parent must.
 func TestFS(t *testing.T, fsys vfs.FS, dir string) {
 	s := suite{T: t, fs: fsys, dir: path.Join(dir, "deep")}
-	t.Run("MissingThingsAreErrNotExist", func(t *testing.T) { s.withTest(t).testMissingPaths() })
+	t.Run("MissingPathsAreErrNotExist", func(t *testing.T) { s.withTest(t).testMissingPaths() })
 	s.requireNoError(fsys.MkdirAll(s.dir))
 	s.requireNoError(fsys.MkdirAll(s.dir))
 	t.Run("WritesAreReadBackThroughAnyFile", func(t *testing.T) { s.withTest(t).testReadBack() })
-	t.Run("CreateFreshRefusesAnExistingFile", func(t *testing.T) { s.withTest(t).testExclusiveCreate() })
+	t.Run("ExclusiveCreateRejectsExistingFile", func(t *testing.T) { s.withTest(t).testExclusiveCreate() })
 	t.Run("NamesFollowRenameAndRemove", func(t *testing.T) { s.withTest(t).testRenameAndRemove() })
 	t.Run("RemovedFileIsReadable", func(t *testing.T) { s.withTest(t).testRemovedFile() })
 	t.Run("NamedFollowsRenameAndRemove", func(t *testing.T) { s.withTest(t).testNamed() })
@@ -45,7 +43,6 @@ func (s suite) withTest(t *testing.T) suite {
 
 func (s suite) path(name string) string { return path.Join(s.dir, name) }
 
-// requireNoError fails the test if err is not nil.
 func (s suite) requireNoError(err error) {
 	s.Helper()
 	if err != nil {
@@ -53,7 +50,6 @@ func (s suite) requireNoError(err error) {
 	}
 }
 
-// requireErrorIs fails the test if err does not match want.
 func (s suite) requireErrorIs(err, want error) {
 	s.Helper()
 	if !errors.Is(err, want) {
@@ -130,7 +126,7 @@ func (s suite) testReadBack() {
 		s.Fatalf("read at the end: %d, %v, %q", n, err, b)
 	}
 	if n, err := f.ReadAt(b, 99); n != 0 || err != io.EOF {
-		s.Fatalf("read behind the end: %d, %v", n, err)
+		s.Fatalf("read past the end: %d, %v", n, err)
 	}
 	s.requireNoError(f.Sync())
 	s.requireNoError(errors.Join(f.Close(), other.Close(), s.fs.Remove(s.path("rw"))))
@@ -179,13 +175,13 @@ func (s suite) testRemovedFile() {
 	s.requireNoError(f.Close())
 }
 
-// checkNamed fails the test if Named does not say want.
+// checkNamed fails the test unless Named returns want.
 func (s suite) checkNamed(name string, to vfs.Handle, want bool) {
 	s.Helper()
 	got, err := to.Named(s.path(name))
 	s.requireNoError(err)
 	if got != want {
-		s.Fatalf("%s leads to the open file: %v; want %v", name, got, want)
+		s.Fatalf("%s refers to the open file: %v; want %v", name, got, want)
 	}
 }
 
