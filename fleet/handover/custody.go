@@ -32,28 +32,28 @@ type Custody[S any] struct {
 	// gone on from it: what they did comes twice then, instead of being missed.
 	AtLeastOnce bool
 
-	state S
-	worth worth
-	stage Stage
-	term  Term
-	peer  string // of Waiting and Serving: the former owner, until it is told how the first slot went; then the new one
+	state     S
+	freshness freshness
+	stage     Stage
+	term      Term
+	peer      string // of Waiting and Serving: the former owner, until it is told how the first slot went; then the new one
 
 	// Unix ns; 0: never
-	date   int64 // of state: the slot that it was given for, or as of when it is
-	served int64 // last slot that was ours
-	lost   int64 // first slot of the new owner
-	gone   int64 // since when the thing is not on this node's list
-	passed int64 // first slot since then
+	stateTime  int64 // of state: the slot that it was given for, or as of when it is
+	lastServed int64 // last slot that was ours
+	firstLost  int64 // first slot of the new owner
+	removedAt  int64 // since when the thing is not on this node's list
+	endSlot    int64 // first slot since then
 }
 
-// worth is what there is to think of a state. A later one is better.
-type worth uint8
+// freshness is what there is to think of a state. A later one is better.
+type freshness uint8
 
 const (
-	none   worth = iota // the former owner has not said what there is
-	copied              // nor here, but it was so once
-	given               // by the former owner, who does not go on
-	own                 // we have gone on from it
+	stateNone   freshness = iota // the former owner has not said what there is
+	stateCopied                  // nor here, but it was so once
+	stateGiven                   // by the former owner, who does not go on
+	stateOwned                   // we have gone on from it
 )
 
 // Stage returns how far this node is in having the thing.
@@ -68,64 +68,64 @@ func (c *Custody[S]) Term() Term { return c.term }
 // Due says that a slot has come that is ours. If another node had the slot before
 // and notes to it may arrive, former is its name: it says what there is, and
 // wants to know how this slot goes.
-func (c *Custody[S]) Due(slot time.Time, former string) Step[S] {
-	enters := former != "" || !c.Ours()
+func (c *Custody[S]) Due(slot time.Time, previousOwner string) Step[S] {
+	enters := previousOwner != "" || !c.Ours()
 	if enters {
-		c.peer = former
+		c.peer = previousOwner
 	}
 	switch {
-	case c.gone != 0 && c.peer != "":
+	case c.removedAt != 0 && c.peer != "":
 		peer := c.peer
-		c.leave(Away)
+		c.endTerm(Away)
 		return Step[S]{Do: Disown, Peer: peer, At: slot}
-	case c.gone != 0:
-		return c.pass(slot)
+	case c.removedAt != 0:
+		return c.advanceRemoval(slot)
 	case enters:
-		c.enter(slot)
+		c.startTerm(slot)
 	}
-	c.served = slot.UnixNano()
+	c.lastServed = slot.UnixNano()
 	if enters && c.stage == Waiting {
-		return Step[S]{Do: Wait, Peer: former}
+		return Step[S]{Do: Wait, Peer: previousOwner}
 	}
 	return Step[S]{Do: Serve}
 }
 
-// enter begins a term, with the state that is there already if it is for this slot.
-func (c *Custody[S]) enter(slot time.Time) {
+// startTerm begins a term, with the state that is there already if it is for this slot.
+func (c *Custody[S]) startTerm(slot time.Time) {
 	if c.stage != Away && c.stage != Left { // what was to be given away was not
 		c.term++
-		c.age()
-	} else if c.worth == given && slot.UnixNano() > c.date {
-		c.age()
+		c.markStateStale()
+	} else if c.freshness == stateGiven && slot.UnixNano() > c.stateTime {
+		c.markStateStale()
 	}
-	if c.peer != "" && c.worth != given {
+	if c.peer != "" && c.freshness != stateGiven {
 		c.stage = Waiting
 		return
 	}
-	c.begin()
+	c.startServing()
 }
 
-// begin goes on from the state that there is.
-func (c *Custody[S]) begin() { c.stage, c.worth = Serving, own }
+// startServing goes on from the state that there is.
+func (c *Custody[S]) startServing() { c.stage, c.freshness = Serving, stateOwned }
 
 // Receive takes what a former owner leaves for a slot that is ours, or for one
 // that is still to come. Nothing is wanted if it is not taken.
 func (c *Custody[S]) Receive(slot time.Time, state S) Step[S] {
-	late := slot.UnixNano() <= c.served
-	waits := c.worth < given && (c.stage == Leaving || c.stage == Passing)
+	late := slot.UnixNano() <= c.lastServed
+	waits := c.freshness < stateGiven && (c.stage == Leaving || c.stage == Passing)
 	switch {
 	case c.stage == Serving, late && !waits && c.stage != Waiting:
 		return Step[S]{} // it came twice, or too late
 	case c.stage == Leaving && !waits, !late && waits:
-		c.leave(Left) // a later owner says more than we know
+		c.endTerm(Left) // a later owner says more than we know
 	}
-	c.state, c.worth, c.date = state, given, slot.UnixNano()
+	c.state, c.freshness, c.stateTime = state, stateGiven, slot.UnixNano()
 	switch c.stage {
 	case Waiting:
-		c.begin()
+		c.startServing()
 		return Step[S]{Do: Start}
 	case Passing:
-		return c.send()
+		return c.sendState()
 	}
 	return Step[S]{Do: Keep}
 }
@@ -133,11 +133,11 @@ func (c *Custody[S]) Receive(slot time.Time, state S) Step[S] {
 // Copy takes a state as it was at a time: one that its owner has spread, or that
 // this node has stored. It is used if nothing better comes, and only AtLeastOnce.
 func (c *Custody[S]) Copy(at time.Time, state S) {
-	older := c.worth != none && at.UnixNano() < c.date
-	if !c.AtLeastOnce || older || c.stage == Serving || c.stage == Leaving && c.worth >= given {
+	older := c.freshness != stateNone && at.UnixNano() < c.stateTime
+	if !c.AtLeastOnce || older || c.stage == Serving || c.stage == Leaving && c.freshness >= stateGiven {
 		return
 	}
-	c.state, c.worth, c.date = state, copied, at.UnixNano()
+	c.state, c.freshness, c.stateTime = state, stateCopied, at.UnixNano()
 }
 
 // Expire ends Waiting: it took too long, or the former owner has died.
@@ -145,7 +145,7 @@ func (c *Custody[S]) Expire() Step[S] {
 	if c.stage != Waiting {
 		return Step[S]{}
 	}
-	c.begin()
+	c.startServing()
 	return Step[S]{Do: Start}
 }
 
@@ -155,13 +155,13 @@ func (c *Custody[S]) Take(term Term) (state S, ok bool) {
 	if term != c.term || !c.Ours() {
 		return state, false
 	}
-	c.begin()
+	c.startServing()
 	return c.state, true
 }
 
 // Put replaces what the next owner gets. It returns false if the term is over.
 func (c *Custody[S]) Put(term Term, state S) bool {
-	if term != c.term || c.worth != own {
+	if term != c.term || c.freshness != stateOwned {
 		return false
 	}
 	c.state = state
@@ -171,22 +171,22 @@ func (c *Custody[S]) Put(term Term, state S) bool {
 // Lose says that a slot has come, or is the next one, that is another node's. If
 // notes to it may arrive, heir is its name. It is told for some slots in a row; the
 // last of them ends what is remembered.
-func (c *Custody[S]) Lose(slot time.Time, heir string, last bool) Step[S] {
-	unused := c.worth == given && c.date <= slot.UnixNano() && c.stage != Leaving
+func (c *Custody[S]) Lose(slot time.Time, newOwner string, last bool) Step[S] {
+	unused := c.freshness == stateGiven && c.stateTime <= slot.UnixNano() && c.stage != Leaving
 	switch {
-	case c.gone != 0 && c.passed != 0 && !c.Ours():
-		return c.pass(slot)
+	case c.removedAt != 0 && c.endSlot != 0 && !c.Ours():
+		return c.advanceRemoval(slot)
 	case last && !c.Ours() && c.stage != Away:
-		c.leave(Away)
+		c.endTerm(Away)
 		return Step[S]{Do: Forget}
 	case !c.Ours() && !unused:
 		return Step[S]{}
 	}
-	if c.gone != 0 && c.passed == 0 {
-		c.passed = slot.UnixNano()
+	if c.removedAt != 0 && c.endSlot == 0 {
+		c.endSlot = slot.UnixNano()
 	}
-	c.stage, c.peer, c.lost = Leaving, heir, slot.UnixNano()
-	return Step[S]{Do: Finish, Peer: heir, At: slot}
+	c.stage, c.peer, c.firstLost = Leaving, newOwner, slot.UnixNano()
+	return Step[S]{Do: Finish, Peer: newOwner, At: slot}
 }
 
 // Finished says that what was begun here before Leaving is done, and that the last
@@ -196,21 +196,21 @@ func (c *Custody[S]) Finished() Step[S] {
 	switch {
 	case c.stage != Leaving:
 		return Step[S]{}
-	case c.worth >= given || c.peer == "":
-		return c.send()
+	case c.freshness >= stateGiven || c.peer == "":
+		return c.sendState()
 	}
 	c.stage = Passing
-	if c.worth == none {
+	if c.freshness == stateNone {
 		return Step[S]{}
 	}
-	return Step[S]{Do: Spread, Peer: c.peer, At: time.Unix(0, c.date), State: c.state}
+	return Step[S]{Do: Spread, Peer: c.peer, At: time.Unix(0, c.stateTime), State: c.state}
 }
 
-// send gives the thing to its new owner.
-func (c *Custody[S]) send() Step[S] {
-	s := Step[S]{Do: Send, Peer: c.peer, At: time.Unix(0, c.lost), State: c.state}
-	c.worth = own // or the new owner's
-	c.leave(Left)
+// sendState gives the thing to its new owner.
+func (c *Custody[S]) sendState() Step[S] {
+	s := Step[S]{Do: Send, Peer: c.peer, At: time.Unix(0, c.firstLost), State: c.state}
+	c.freshness = stateOwned // or the new owner's
+	c.endTerm(Left)
 	if s.Peer == "" {
 		return Step[S]{}
 	}
@@ -219,8 +219,8 @@ func (c *Custody[S]) send() Step[S] {
 
 // Answer returns whether the former owner is to be told now how the first slot here
 // went. That is so once, and only if it is still the same one.
-func (c *Custody[S]) Answer(former string) bool {
-	if former == "" || c.Former() != former {
+func (c *Custody[S]) Answer(previousOwner string) bool {
+	if previousOwner == "" || c.Former() != previousOwner {
 		return false
 	}
 	c.peer = ""
@@ -235,21 +235,21 @@ func (c *Custody[S]) Former() string {
 	return c.peer
 }
 
-// leave ends a term. What was given for a slot ahead is still good.
-func (c *Custody[S]) leave(next Stage) {
+// endTerm ends a term. What was given for a slot ahead is still good.
+func (c *Custody[S]) endTerm(next Stage) {
 	c.stage, c.peer, c.term = next, "", c.term+1
-	if c.worth == own {
-		c.date = max(c.served, c.lost)
-		c.age()
+	if c.freshness == stateOwned {
+		c.stateTime = max(c.lastServed, c.firstLost)
+		c.markStateStale()
 	}
 }
 
-// age says that somebody else may have gone on from the state.
-func (c *Custody[S]) age() {
+// markStateStale says that somebody else may have gone on from the state.
+func (c *Custody[S]) markStateStale() {
 	if c.AtLeastOnce {
-		c.worth = min(c.worth, copied)
+		c.freshness = min(c.freshness, stateCopied)
 		return
 	}
-	var nothing S
-	c.state, c.worth = nothing, none
+	var zero S
+	c.state, c.freshness = zero, stateNone
 }

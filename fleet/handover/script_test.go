@@ -26,7 +26,7 @@ import (
 //	a answer b          whether b is to be told how that slot went
 //	a once              from now on, what others went on from is worth nothing to a
 //	a remove 9, a return, a close 12    the thing is not on a's list, is on it again; a ends
-func TestThingsMoveAsScripts(t *testing.T) {
+func TestHandoverScripts(t *testing.T) {
 	script.Run(t, "testdata/*.txt", func(t *testing.T) func(script.Command) string {
 		nodes := map[string]*Custody[string]{}
 		return func(c script.Command) string {
@@ -34,66 +34,66 @@ func TestThingsMoveAsScripts(t *testing.T) {
 			if nodes[name] == nil {
 				nodes[name] = &Custody[string]{AtLeastOnce: true}
 			}
-			said := tell(t, nodes[name], c.Words[1], append(c.Words[2:], "", "", ""))
-			return fmt.Sprintf("%s: %s; %s\n", name, said, nodes[name].Stage())
+			result := applyEvent(t, nodes[name], c.Words[1], append(c.Words[2:], "", "", ""))
+			return fmt.Sprintf("%s: %s; %s\n", name, result, nodes[name].Stage())
 		}
 	})
 }
 
-// tell tells c what happened, and returns what it wants.
-func tell(t *testing.T, c *Custody[string], event string, args []string) string {
+// applyEvent tells c what happened, and returns what it wants.
+func applyEvent(t *testing.T, c *Custody[string], event string, args []string) string {
 	for i := range args {
 		args[i] = strings.Trim(args[i], "-")
 	}
 	switch event {
 	case "due":
-		return describe(c.Due(at(t, args[0]), args[1]))
+		return formatStep(c.Due(parseTime(t, args[0]), args[1]))
 	case "lose":
-		return describe(c.Lose(at(t, args[0]), args[1], args[2] == "last"))
+		return formatStep(c.Lose(parseTime(t, args[0]), args[1], args[2] == "last"))
 	case "put":
 		return fmt.Sprint(c.Put(c.Term(), args[0]))
 	case "take":
 		state, ok := c.Take(c.Term())
 		return fmt.Sprintf("%q, %t", state, ok)
 	case "finished":
-		return describe(c.Finished())
+		return formatStep(c.Finished())
 	case "receive":
-		return describe(c.Receive(at(t, args[0]), args[1]))
+		return formatStep(c.Receive(parseTime(t, args[0]), args[1]))
 	case "once":
 		c.AtLeastOnce = false
 		return "so be it"
 	case "copy":
-		c.Copy(at(t, args[0]), args[1])
+		c.Copy(parseTime(t, args[0]), args[1])
 		return "kept"
 	case "expire":
-		return describe(c.Expire())
+		return formatStep(c.Expire())
 	case "answered":
 		kinds := map[string]Kind{"well": Answered, "failed": Failed, "vanished": Vanished}
-		return describe(c.Answered(at(t, args[0]), kinds[args[1]]))
+		return formatStep(c.Answered(parseTime(t, args[0]), kinds[args[1]]))
 	case "answer":
 		return fmt.Sprint(c.Answer(args[0]))
 	case "remove":
-		c.Remove(at(t, args[0]))
+		c.Remove(parseTime(t, args[0]))
 		return "gone"
 	case "return":
 		c.Return()
 		return "back"
 	case "close":
-		return describe(c.Close(at(t, args[0])))
+		return formatStep(c.Close(parseTime(t, args[0])))
 	}
 	t.Fatalf("unknown event %q", event)
 	return ""
 }
 
-func at(t *testing.T, word string) time.Time {
-	seconds, err := strconv.ParseInt(word, 10, 64)
+func parseTime(t *testing.T, text string) time.Time {
+	seconds, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return time.Unix(seconds, 0)
 }
 
-func describe(s Step[string]) string {
+func formatStep(s Step[string]) string {
 	text := s.Do.String()
 	if s.Peer != "" {
 		text += " " + s.Peer

@@ -44,11 +44,11 @@ const (
 const lastKind = Scheduled
 
 // FindScheduled returns the slots of the Scheduled words, by their keys.
-func FindScheduled(words []Message) map[owner.Key]time.Time {
+func FindScheduled(messages []Message) map[owner.Key]time.Time {
 	slots := map[owner.Key]time.Time{}
-	for _, w := range words {
-		if w.Kind == Scheduled {
-			slots[w.Key] = w.Slot
+	for _, m := range messages {
+		if m.Kind == Scheduled {
+			slots[m.Key] = m.Slot
 		}
 	}
 	return slots
@@ -69,60 +69,60 @@ func FindScheduled(words []Message) map[owner.Key]time.Time {
 const MaxState = 3 << 20
 
 // Encode returns words as a note. It sorts those without a state.
-func Encode(words []Message) []byte {
-	slices.SortStableFunc(words, func(a, b Message) int {
+func Encode(messages []Message) []byte {
+	slices.SortStableFunc(messages, func(a, b Message) int {
 		switch {
-		case a.bare() && b.bare():
+		case a.isGroupable() && b.isGroupable():
 			return cmp.Or(cmp.Compare(a.Kind, b.Kind), a.Slot.Compare(b.Slot), cmp.Compare(a.Key, b.Key))
-		case a.bare():
+		case a.isGroupable():
 			return -1
-		case b.bare():
+		case b.isGroupable():
 			return 1
 		}
 		return 0
 	})
 	var b []byte
-	for len(words) > 0 {
+	for len(messages) > 0 {
 		n := 1
-		for n < len(words) && words[0].bare() && words[n].bare() && words[n].Kind == words[0].Kind && words[n].Slot.Equal(words[0].Slot) {
+		for n < len(messages) && messages[0].isGroupable() && messages[n].isGroupable() && messages[n].Kind == messages[0].Kind && messages[n].Slot.Equal(messages[0].Slot) {
 			n++
 		}
 		b = protowire.AppendTag(b, 1, protowire.BytesType)
-		if words[0].bare() {
-			b = protowire.AppendBytes(b, encodeGroup(words[:n]))
+		if messages[0].isGroupable() {
+			b = protowire.AppendBytes(b, encodeGroup(messages[:n]))
 		} else {
-			b = protowire.AppendBytes(b, encodeMessage(words[0]))
+			b = protowire.AppendBytes(b, encodeMessage(messages[0]))
 		}
-		words = words[n:]
+		messages = messages[n:]
 	}
 	return b
 }
 
-// bare reports whether a word fits into a group.
-func (w *Message) bare() bool { return w.Part == "" && w.State == nil }
+// isGroupable reports whether a word fits into a group.
+func (m *Message) isGroupable() bool { return m.Part == "" && m.State == nil }
 
 // encodeGroup encodes bare words of one kind and slot.
-func encodeGroup(words []Message) []byte {
-	b := appendNumber(nil, 1, uint64(words[0].Kind))
-	b = appendNumber(b, 2, uint64(words[0].Slot.UnixMilli()))
-	b = protowire.AppendVarint(protowire.AppendTag(b, 3, protowire.BytesType), uint64(8*len(words)))
-	for _, w := range words {
-		b = protowire.AppendFixed64(b, uint64(w.Key))
+func encodeGroup(messages []Message) []byte {
+	b := appendNumber(nil, 1, uint64(messages[0].Kind))
+	b = appendNumber(b, 2, uint64(messages[0].Slot.UnixMilli()))
+	b = protowire.AppendVarint(protowire.AppendTag(b, 3, protowire.BytesType), uint64(8*len(messages)))
+	for _, m := range messages {
+		b = protowire.AppendFixed64(b, uint64(m.Key))
 	}
 	return b
 }
 
-func encodeMessage(w Message) []byte {
-	b := protowire.AppendFixed64(protowire.AppendTag(nil, 1, protowire.Fixed64Type), uint64(w.Key))
-	b = protowire.AppendString(protowire.AppendTag(b, 2, protowire.BytesType), w.Part)
-	b = appendNumber(b, 3, uint64(w.Slot.UnixNano()))
-	if len(w.State) > 0 && len(w.State) < MaxState {
-		b = protowire.AppendBytes(protowire.AppendTag(b, 4, protowire.BytesType), w.State)
-		b = protowire.AppendString(protowire.AppendTag(b, 5, protowire.BytesType), w.Remark)
+func encodeMessage(m Message) []byte {
+	b := protowire.AppendFixed64(protowire.AppendTag(nil, 1, protowire.Fixed64Type), uint64(m.Key))
+	b = protowire.AppendString(protowire.AppendTag(b, 2, protowire.BytesType), m.Part)
+	b = appendNumber(b, 3, uint64(m.Slot.UnixNano()))
+	if len(m.State) > 0 && len(m.State) < MaxState {
+		b = protowire.AppendBytes(protowire.AppendTag(b, 4, protowire.BytesType), m.State)
+		b = protowire.AppendString(protowire.AppendTag(b, 5, protowire.BytesType), m.Remark)
 	}
-	b = appendNumber(b, 6, uint64(w.Hops))
-	if w.Kind != Given {
-		b = appendNumber(b, 7, uint64(w.Kind))
+	b = appendNumber(b, 6, uint64(m.Hops))
+	if m.Kind != Given {
+		b = appendNumber(b, 7, uint64(m.Kind))
 	}
 	return b
 }
@@ -137,57 +137,57 @@ const MaxHops = 3
 
 // Decode is the inverse of Encode. Words of a kind that it does not know are left
 // out. States share the bytes of the note.
-func Decode(note []byte) (words []Message, err error) {
-	err = eachField(note, func(f field) error {
+func Decode(payload []byte) (messages []Message, err error) {
+	err = eachField(payload, func(f field) error {
 		if f.tag != (tag{1, protowire.BytesType}) {
 			return nil
 		}
-		list, err := decode(f.bytes)
-		words = append(words, list...)
+		list, err := decodeEntry(f.bytes)
+		messages = append(messages, list...)
 		return err
 	})
-	return words, err
+	return messages, err
 }
 
-// decode reads a group or a word.
-func decode(b []byte) (words []Message, err error) {
-	var w Message
+// decodeEntry reads a group or a word.
+func decodeEntry(b []byte) (messages []Message, err error) {
+	var m Message
 	var keys []byte
 	err = eachField(b, func(f field) error {
 		switch f.tag {
 		case tag{1, protowire.VarintType}, tag{7, protowire.VarintType}:
-			w.Kind = Kind(min(f.number, uint64(lastKind)+1))
+			m.Kind = Kind(min(f.number, uint64(lastKind)+1))
 		case tag{2, protowire.VarintType}:
-			w.Slot = time.UnixMilli(int64(f.number))
+			m.Slot = time.UnixMilli(int64(f.number))
 		case tag{3, protowire.BytesType}:
 			keys = append(keys, f.bytes...)
 		case tag{1, protowire.Fixed64Type}:
-			keys, w.Kind = protowire.AppendFixed64(nil, f.number), Given
+			keys, m.Kind = protowire.AppendFixed64(nil, f.number), Given
 		case tag{2, protowire.BytesType}:
-			w.Part = string(f.bytes)
+			m.Part = string(f.bytes)
 		case tag{3, protowire.VarintType}:
-			w.Slot = time.Unix(0, int64(f.number))
+			m.Slot = time.Unix(0, int64(f.number))
 		case tag{4, protowire.BytesType}:
-			w.State = f.bytes
+			m.State = f.bytes
 		case tag{5, protowire.BytesType}:
-			w.Remark = string(f.bytes)
+			m.Remark = string(f.bytes)
 		case tag{6, protowire.VarintType}:
-			w.Hops = int(min(f.number, MaxHops))
+			m.Hops = int(min(f.number, MaxHops))
 		}
 		return nil
 	})
-	if err != nil || w.Kind == 0 || w.Kind > lastKind {
+	if err != nil || m.Kind == 0 || m.Kind > lastKind {
 		return nil, err
 	}
 	for ; len(keys) >= 8; keys = keys[8:] {
 		key, _ := protowire.ConsumeFixed64(keys)
-		w.Key = owner.Key(key)
-		words = append(words, w)
+		m.Key = owner.Key(key)
+		messages = append(messages, m)
 	}
 	if len(keys) > 0 {
 		err = errors.New("read keys: the last one is cut off")
 	}
-	return words, err
+	return messages, err
 }
 
 // A tag is a field's number and type.

@@ -13,19 +13,19 @@ import (
 
 // Notes of the commit by whose name they are kept are read, and written to the same
 // bytes.
-func TestNotesOfOlderVersionsAreUnderstood(t *testing.T) {
+func TestPayloadsOfOlderVersionsRoundTrip(t *testing.T) {
 	f := func(name string, want ...Message) {
 		t.Helper()
-		note, err := os.ReadFile(filepath.Join("testdata", "notes-0358601", name))
+		payload, err := os.ReadFile(filepath.Join("testdata", "notes-0358601", name))
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := Decode(note)
+		got, err := Decode(payload)
 		if diff := cmp.Diff(want, got); diff != "" || err != nil {
 			t.Errorf("%s: %v (-want +got)\n%s", name, err, diff)
 		}
-		if again := Encode(got); !bytes.Equal(again, note) {
-			t.Errorf("%s is written as\n%x, not\n%x", name, again, note)
+		if again := Encode(got); !bytes.Equal(again, payload) {
+			t.Errorf("%s is written as\n%x, not\n%x", name, again, payload)
 		}
 	}
 	at := time.UnixMilli(1797617470250)
@@ -41,7 +41,7 @@ func TestNotesOfOlderVersionsAreUnderstood(t *testing.T) {
 		Message{Kind: Given, Slot: at.Add(time.Second), Key: 1, Part: "mutex"})
 }
 
-func someWords() []Message {
+func sampleMessages() []Message {
 	at := time.UnixMilli(1_700_000_000_000)
 	return []Message{
 		{Kind: Answered, Slot: at, Key: 1}, {Kind: Answered, Slot: at, Key: 2}, {Kind: Given, Slot: at, Key: 2},
@@ -50,35 +50,35 @@ func someWords() []Message {
 	}
 }
 
-func TestNoteIsReadAsItWasWritten(t *testing.T) {
-	f := func(words ...Message) {
+func TestMessagesRoundTrip(t *testing.T) {
+	f := func(messages ...Message) {
 		t.Helper()
-		got, err := Decode(Encode(words))
-		if diff := cmp.Diff(words, got); diff != "" || err != nil {
+		got, err := Decode(Encode(messages))
+		if diff := cmp.Diff(messages, got); diff != "" || err != nil {
 			t.Errorf("%v (-want +got)\n%s", err, diff)
 		}
 	}
 	f()
-	f(someWords()[0])
-	f(someWords()...)
+	f(sampleMessages()[0])
+	f(sampleMessages()...)
 	f(Message{Kind: Query, Slot: time.UnixMilli(250), Key: 1}, Message{Kind: Unserved, Slot: time.UnixMilli(250), Key: 2})
 }
 
 // A newer version may add fields and kinds.
-func TestUnknownPartsOfANoteAreSkipped(t *testing.T) {
+func TestUnknownFieldsAndKindsAreSkipped(t *testing.T) {
 	b := protowire.AppendVarint(protowire.AppendTag(nil, 7, protowire.VarintType), 9)
 	b = protowire.AppendFixed32(protowire.AppendTag(b, 8, protowire.Fixed32Type), 9)
 	b = protowire.AppendString(protowire.AppendTag(b, 9, protowire.BytesType), "new")
 	b = append(b, Encode([]Message{{Kind: 77, Slot: time.Unix(1, 0), Key: 1}, {Kind: 78, Key: 1, Part: "x"}})...)
-	got, err := Decode(append(b, Encode(someWords())...))
-	if diff := cmp.Diff(someWords(), got); diff != "" || err != nil {
+	got, err := Decode(append(b, Encode(sampleMessages())...))
+	if diff := cmp.Diff(sampleMessages(), got); diff != "" || err != nil {
 		t.Errorf("%v (-want +got)\n%s", err, diff)
 	}
 }
 
 // A state that does not fit into a letter is not handed over; the new owner does
 // not wait for it.
-func TestTooLargeAStateIsNone(t *testing.T) {
+func TestOversizedStateIsOmitted(t *testing.T) {
 	got, err := Decode(Encode([]Message{{Kind: Given, Slot: time.Unix(1, 0), Key: 1, State: make([]byte, MaxState)}}))
 	if err != nil || len(got) != 1 || got[0].State != nil || got[0].Kind != Given {
 		t.Errorf("%d words, %v", len(got), err)
@@ -88,19 +88,19 @@ func TestTooLargeAStateIsNone(t *testing.T) {
 func FuzzDecode(f *testing.F) {
 	f.Add([]byte{})
 	f.Add([]byte("rubbish"))
-	f.Add(Encode(someWords()))
-	f.Add(Encode(someWords())[:20])
+	f.Add(Encode(sampleMessages()))
+	f.Add(Encode(sampleMessages())[:20])
 	f.Fuzz(func(t *testing.T, b []byte) {
-		words, err := Decode(b)
+		messages, err := Decode(b)
 		if err != nil {
 			return
 		}
-		if 8*len(words) > len(b) {
-			t.Errorf("%d words from %d bytes", len(words), len(b))
+		if 8*len(messages) > len(b) {
+			t.Errorf("%d words from %d bytes", len(messages), len(b))
 		}
-		again, err := Decode(Encode(words))
-		if err != nil || len(again) != len(words) {
-			t.Errorf("%d words, then %d: %v", len(words), len(again), err)
+		again, err := Decode(Encode(messages))
+		if err != nil || len(again) != len(messages) {
+			t.Errorf("%d words, then %d: %v", len(messages), len(again), err)
 		}
 	})
 }

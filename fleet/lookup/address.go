@@ -12,26 +12,26 @@ import (
 
 // Prefixes of addresses.
 const (
-	onlyHosts   = "dns+"       // A and AAAA
-	onlySRV     = "dnssrv+"    // SRV, then A and AAAA
-	onlySRVName = "dnssrvnoa+" // SRV
+	prefixDNS    = "dns+"       // A and AAAA
+	prefixSRV    = "dnssrv+"    // SRV, then A and AAAA
+	prefixSRVNoA = "dnssrvnoa+" // SRV
 )
 
 // An address is one element of Config.Join, taken apart.
 type address struct {
-	text string // as written
-	how  string // prefix, or ""
-	host string // name, or IP address without brackets
-	port uint16 // 0: none is written
+	text   string // as written
+	prefix string // prefix, or ""
+	host   string // name, or IP address without brackets
+	port   uint16 // 0: none is written
 }
 
 // parseAddress takes an address apart. It fails if text cannot be one.
 func parseAddress(text string) (address, error) {
 	a := address{text: strings.TrimSpace(text)}
 	rest := a.text
-	for _, prefix := range []string{onlyHosts, onlySRV, onlySRVName} {
+	for _, prefix := range []string{prefixDNS, prefixSRV, prefixSRVNoA} {
 		if after, ok := strings.CutPrefix(rest, prefix); ok {
-			a.how, rest = prefix, after
+			a.prefix, rest = prefix, after
 		}
 	}
 	if ip, err := netip.ParseAddr(strings.Trim(rest, "[]")); err == nil {
@@ -53,9 +53,9 @@ func parseAddress(text string) (address, error) {
 	return a, nil
 }
 
-// A found is what one step yields: an IP address or a name, and the port of
+// A hostPort is what one step yields: an IP address or a name, and the port of
 // its SRV record, or 0.
-type found struct {
+type hostPort struct {
 	host string
 	port uint16
 }
@@ -68,10 +68,10 @@ func (c *Config) resolveOne(ctx context.Context, text string) ([]string, error) 
 		return nil, err
 	}
 	var tried []string
-	for _, step := range c.steps(a) {
-		list, err := step.look(ctx, a.host)
+	for _, step := range c.planSteps(a) {
+		list, err := step.resolve(ctx, a.host)
 		if len(list) > 0 {
-			return c.spell(a, list), nil
+			return c.formatAddresses(a, list), nil
 		}
 		if err == nil {
 			err = errors.New("no record")
@@ -81,31 +81,31 @@ func (c *Config) resolveOne(ctx context.Context, text string) ([]string, error) 
 	return nil, fmt.Errorf("%q (%s)", a.text, strings.Join(tried, ", "))
 }
 
-// A step is one way to find what is behind a host.
-type step struct {
-	name string
-	look func(ctx context.Context, host string) ([]found, error)
+// A lookupStep is one way to find what is behind a host.
+type lookupStep struct {
+	name    string
+	resolve func(ctx context.Context, host string) ([]hostPort, error)
 }
 
-// steps returns what is to be tried for a, in order.
-func (c *Config) steps(a address) []step {
-	hosts, srv := step{"A/AAAA", c.hosts}, step{"SRV", c.services}
+// planSteps returns what is to be tried for a, in order.
+func (c *Config) planSteps(a address) []lookupStep {
+	hosts, srv := lookupStep{"A/AAAA", c.lookupHost}, lookupStep{"SRV", c.resolveSRV}
 	_, notIP := netip.ParseAddr(a.host)
 	switch {
 	case notIP == nil:
-		return []step{{"IP", func(context.Context, string) ([]found, error) { return []found{{host: a.host}}, nil }}}
-	case a.how == onlyHosts:
-		return []step{hosts}
-	case a.how == onlySRV:
-		return []step{srv}
-	case a.how == onlySRVName:
-		return []step{{"SRV", c.serviceNames}}
+		return []lookupStep{{"IP", func(context.Context, string) ([]hostPort, error) { return []hostPort{{host: a.host}}, nil }}}
+	case a.prefix == prefixDNS:
+		return []lookupStep{hosts}
+	case a.prefix == prefixSRV:
+		return []lookupStep{srv}
+	case a.prefix == prefixSRVNoA:
+		return []lookupStep{{"SRV", c.lookupSRV}}
 	}
-	return []step{hosts, srv}
+	return []lookupStep{hosts, srv}
 }
 
-// spell returns host:port of each, with the port that counts.
-func (c *Config) spell(a address, list []found) []string {
+// formatAddresses returns host:port of each, with the port that counts.
+func (c *Config) formatAddresses(a address, list []hostPort) []string {
 	var out []string
 	for _, f := range list {
 		port := c.Port
@@ -127,46 +127,46 @@ func (c *Config) resolver() Resolver {
 	return net.DefaultResolver
 }
 
-// hosts looks up A and AAAA records.
-func (c *Config) hosts(ctx context.Context, host string) ([]found, error) {
+// lookupHost looks up A and AAAA records.
+func (c *Config) lookupHost(ctx context.Context, host string) ([]hostPort, error) {
 	addrs, err := c.resolver().LookupNetIP(ctx, "ip", host)
-	var list []found
+	var list []hostPort
 	for _, a := range addrs {
-		list = append(list, found{host: a.Unmap().String()})
+		list = append(list, hostPort{host: a.Unmap().String()})
 	}
 	return list, err
 }
 
-// serviceNames looks up SRV records.
-func (c *Config) serviceNames(ctx context.Context, host string) ([]found, error) {
+// lookupSRV looks up SRV records.
+func (c *Config) lookupSRV(ctx context.Context, host string) ([]hostPort, error) {
 	_, records, err := c.resolver().LookupSRV(ctx, "", "", host)
-	var list []found
+	var list []hostPort
 	for _, r := range records {
-		list = append(list, found{strings.TrimSuffix(r.Target, "."), r.Port})
+		list = append(list, hostPort{strings.TrimSuffix(r.Target, "."), r.Port})
 	}
 	return list, err
 }
 
-// services looks up SRV records and the addresses of their targets. Targets
+// resolveSRV looks up SRV records and the addresses of their targets. Targets
 // without an address are left out while others have one.
-func (c *Config) services(ctx context.Context, host string) ([]found, error) {
-	targets, err := c.serviceNames(ctx, host)
+func (c *Config) resolveSRV(ctx context.Context, host string) ([]hostPort, error) {
+	targets, err := c.lookupSRV(ctx, host)
 	if err != nil {
 		return nil, err
 	}
-	var all []found
+	var all []hostPort
 	var errs []error
 	for _, t := range targets {
-		at, err := c.hosts(ctx, t.host)
+		at, err := c.lookupHost(ctx, t.host)
 		if err != nil {
 			errs = append(errs, err)
 		}
 		for _, f := range at {
-			all = append(all, found{f.host, t.port})
+			all = append(all, hostPort{f.host, t.port})
 		}
 	}
 	if len(errs) > 0 {
-		err = list(errs)
+		err = joinErrors(errs)
 	}
 	return all, err
 }

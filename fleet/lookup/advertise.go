@@ -29,21 +29,21 @@ type Self struct {
 func (s *Self) Find(ctx context.Context) (netip.AddrPort, error) {
 	port := s.Listen.Port()
 	if s.Address != "" {
-		return s.explicit(ctx, port)
+		return s.resolveAddress(ctx, port)
 	}
 	if at := s.Listen.Addr(); at.IsValid() && !at.IsUnspecified() {
 		return netip.AddrPortFrom(at.Unmap(), port), nil
 	}
-	if at, ok := s.best(); ok {
+	if at, ok := s.findInterfaceAddr(); ok {
 		return netip.AddrPortFrom(at, port), nil
 	}
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), port), nil
 }
 
-// explicit returns what Address says.
-func (s *Self) explicit(ctx context.Context, port uint16) (netip.AddrPort, error) {
+// resolveAddress returns what Address says.
+func (s *Self) resolveAddress(ctx context.Context, port uint16) (netip.AddrPort, error) {
 	a, err := parseAddress(s.Address)
-	if err != nil || a.how != "" {
+	if err != nil || a.prefix != "" {
 		return netip.AddrPort{}, fmt.Errorf("advertise address %q is not host or host:port", s.Address)
 	}
 	if a.port != 0 {
@@ -59,15 +59,15 @@ func (s *Self) explicit(ctx context.Context, port uint16) (netip.AddrPort, error
 	if err != nil || len(ips) == 0 {
 		return netip.AddrPort{}, fmt.Errorf("advertise address %q leads nowhere: %w", s.Address, err)
 	}
-	return netip.AddrPortFrom(slices.MinFunc(ips, byGoodness).Unmap(), port), nil
+	return netip.AddrPortFrom(slices.MinFunc(ips, compareRanks).Unmap(), port), nil
 }
 
-// best returns the first good address of the interfaces. An interface that
+// findInterfaceAddr returns the first good address of the interfaces. An interface that
 // does not exist has none.
-func (s *Self) best() (netip.Addr, bool) {
+func (s *Self) findInterfaceAddr() (netip.Addr, bool) {
 	addrs := s.Addrs
 	if addrs == nil {
-		addrs = ofMachine
+		addrs = listInterfaceAddrs
 	}
 	var all []netip.Addr
 	for _, name := range s.Interfaces {
@@ -79,36 +79,36 @@ func (s *Self) best() (netip.Addr, bool) {
 	for i := range all {
 		all[i] = all[i].Unmap()
 	}
-	slices.SortStableFunc(all, byGoodness)
-	if len(all) == 0 || goodness(all[0]) == useless {
+	slices.SortStableFunc(all, compareRanks)
+	if len(all) == 0 || rankAddr(all[0]) == unusableRank {
 		return netip.Addr{}, false
 	}
 	return all[0], true
 }
 
-// useless is the goodness of addresses that no peer can use.
-const useless = 4
+// unusableRank is the goodness of addresses that no peer can use.
+const unusableRank = 4
 
-// goodness ranks addresses, the best first.
-func goodness(a netip.Addr) int {
+// rankAddr ranks addresses, the best first.
+func rankAddr(a netip.Addr) int {
 	a = a.Unmap()
-	rank := useless
+	rank := unusableRank
 	switch {
 	case a.IsGlobalUnicast():
 		rank = 0
 	case a.IsLinkLocalUnicast():
 		rank = 2
 	}
-	if rank < useless && a.Is6() {
+	if rank < unusableRank && a.Is6() {
 		rank++
 	}
 	return rank
 }
 
-func byGoodness(a, b netip.Addr) int { return goodness(a) - goodness(b) }
+func compareRanks(a, b netip.Addr) int { return rankAddr(a) - rankAddr(b) }
 
-// ofMachine returns the addresses of an interface of this machine.
-func ofMachine(name string) ([]netip.Addr, error) {
+// listInterfaceAddrs returns the addresses of an interface of this machine.
+func listInterfaceAddrs(name string) ([]netip.Addr, error) {
 	list, err := net.InterfaceAddrs()
 	if name != "all" {
 		i, noInterface := net.InterfaceByName(name)

@@ -8,7 +8,7 @@ import (
 )
 
 // Peers are told the address that they can use.
-func TestSelfIsFoundWhereItAnswers(t *testing.T) {
+func TestSelfFindsReachableAddress(t *testing.T) {
 	machine := func(name string) ([]netip.Addr, error) {
 		var list []netip.Addr
 		for _, text := range strings.Fields(map[string]string{
@@ -30,7 +30,7 @@ func TestSelfIsFoundWhereItAnswers(t *testing.T) {
 		t.Helper()
 		s := Self{
 			Address: address, Interfaces: strings.Fields(interfaces), Listen: netip.MustParseAddrPort(listen),
-			Resolver: internet(), Addrs: machine,
+			Resolver: newFakeResolver(), Addrs: machine,
 		}
 		got, err := s.Find(t.Context())
 		if err != nil || got.String() != want {
@@ -57,10 +57,10 @@ func TestSelfIsFoundWhereItAnswers(t *testing.T) {
 }
 
 // An address that was asked for is used or refused, never replaced.
-func TestSelfRefusesWhatCannotBeAdvertised(t *testing.T) {
+func TestSelfRejectsInvalidAddress(t *testing.T) {
 	f := func(address, want string) {
 		t.Helper()
-		s := Self{Address: address, Interfaces: []string{"all"}, Listen: netip.MustParseAddrPort("0.0.0.0:80"), Resolver: internet()}
+		s := Self{Address: address, Interfaces: []string{"all"}, Listen: netip.MustParseAddrPort("0.0.0.0:80"), Resolver: newFakeResolver()}
 		if got, err := s.Find(t.Context()); err == nil || err.Error() != want {
 			t.Errorf("%q gives %s and %v, want %s", address, got, err, want)
 		}
@@ -72,11 +72,11 @@ func TestSelfRefusesWhatCannotBeAdvertised(t *testing.T) {
 
 // The machine of the test has a loopback address at least.
 func TestMachineHasAddresses(t *testing.T) {
-	all, err := ofMachine("all")
+	all, err := listInterfaceAddrs("all")
 	if err != nil || len(all) == 0 {
 		t.Errorf("got %v, %v", all, err)
 	}
-	if _, err := ofMachine("no-such-interface"); err == nil {
+	if _, err := listInterfaceAddrs("no-such-interface"); err == nil {
 		t.Error("an interface that does not exist has addresses")
 	}
 }

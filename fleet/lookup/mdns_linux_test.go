@@ -47,7 +47,7 @@ func startMDNSServer(t testing.TB) (lookUp func(response []byte, timeout, v6 str
 	return func(response []byte, timeout, v6 string) (addresses []string, err error) {
 		pending.Store(new(slices.Clone(response)))
 		run(func() {
-			addresses, err = providers()["mdns"].Addrs(map[string]string{"service": "_divvy._tcp", "timeout": timeout, "v6": v6}, nil)
+			addresses, err = builtinProviders()["mdns"].Addrs(map[string]string{"service": "_divvy._tcp", "timeout": timeout, "v6": v6}, nil)
 		})
 		return addresses, err
 	}

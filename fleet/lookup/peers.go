@@ -47,7 +47,7 @@ func (c *Config) Validate() error {
 		errs = append(errs, err)
 	}
 	if c.Provider != "" {
-		_, _, err := c.chosen()
+		_, _, err := c.selectProvider()
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
@@ -62,34 +62,34 @@ func (c *Config) Peers(ctx context.Context) ([]string, error) {
 	defer cancel()
 	switch {
 	case c.Provider != "":
-		return c.ask(ctx)
+		return c.queryProvider(ctx)
 	case len(c.Join) > 0:
-		return c.resolve(ctx)
+		return c.resolveAll(ctx)
 	}
 	return nil, nil
 }
 
-// resolve looks all addresses of Join up at the same time.
-func (c *Config) resolve(ctx context.Context) ([]string, error) {
+// resolveAll looks all addresses of Join up at the same time.
+func (c *Config) resolveAll(ctx context.Context) ([]string, error) {
 	found, errs := make([][]string, len(c.Join)), make([]error, len(c.Join))
 	var wg sync.WaitGroup
 	for i, text := range c.Join {
 		wg.Go(func() { found[i], errs[i] = c.resolveOne(ctx, text) })
 	}
 	wg.Wait()
-	peers := unique(slices.Concat(found...))
-	why := slices.DeleteFunc(errs, func(err error) bool { return err == nil })
+	peers := removeDuplicates(slices.Concat(found...))
+	failures := slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 	if len(peers) == 0 {
-		return nil, fmt.Errorf("static peer discovery: failed to find any valid join addresses: %w", list(why))
+		return nil, fmt.Errorf("static peer discovery: failed to find any valid join addresses: %w", joinErrors(failures))
 	}
-	if len(why) > 0 && c.Log != nil {
-		c.Log.Warn("some join addresses lead nowhere; the others are used", "err", list(why))
+	if len(failures) > 0 && c.Log != nil {
+		c.Log.Warn("some join addresses lead nowhere; the others are used", "err", joinErrors(failures))
 	}
 	return peers, nil
 }
 
-// unique returns list without repetitions, in order.
-func unique(list []string) []string {
+// removeDuplicates returns list without repetitions, in order.
+func removeDuplicates(list []string) []string {
 	var out []string
 	for _, s := range list {
 		if !slices.Contains(out, s) {
@@ -99,8 +99,8 @@ func unique(list []string) []string {
 	return out
 }
 
-// list joins errors in one line.
-func list(errs []error) error {
+// joinErrors joins errors in one line.
+func joinErrors(errs []error) error {
 	text := make([]string, len(errs))
 	for i, err := range errs {
 		text[i] = err.Error()

@@ -13,13 +13,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// A zone is a Resolver that knows what it is given: addresses of hosts, and
+// A fakeResolver is a Resolver that knows what it is given: addresses of hosts, and
 // "target:port" of services.
-type zone map[string][]string
+type fakeResolver map[string][]string
 
 var errNoSuchHost = errors.New("no such host")
 
-func (z zone) LookupNetIP(_ context.Context, _, host string) ([]netip.Addr, error) {
+func (z fakeResolver) LookupNetIP(_ context.Context, _, host string) ([]netip.Addr, error) {
 	var list []netip.Addr
 	for _, text := range z[host] {
 		if a, err := netip.ParseAddr(text); err == nil {
@@ -32,7 +32,7 @@ func (z zone) LookupNetIP(_ context.Context, _, host string) ([]netip.Addr, erro
 	return list, nil
 }
 
-func (z zone) LookupSRV(_ context.Context, service, proto, name string) (string, []*net.SRV, error) {
+func (z fakeResolver) LookupSRV(_ context.Context, service, proto, name string) (string, []*net.SRV, error) {
 	var list []*net.SRV
 	for _, text := range z[name] {
 		target, port, ok := strings.Cut(text, ".:")
@@ -49,9 +49,9 @@ func (z zone) LookupSRV(_ context.Context, service, proto, name string) (string,
 	return name, list, nil
 }
 
-// internet is the zone of the tests.
-func internet() zone {
-	return zone{
+// newFakeResolver is the zone of the tests.
+func newFakeResolver() fakeResolver {
+	return fakeResolver{
 		"one":    {"10.0.0.1"},
 		"many":   {"10.0.0.1", "10.0.0.2", "fd00::3"},
 		"mapped": {"::ffff:10.0.0.9"},
@@ -65,10 +65,10 @@ func internet() zone {
 }
 
 // Where an address leads: the table of what people write.
-func TestPeersFindsWhatAddressesMean(t *testing.T) {
+func TestPeersResolvesJoinAddresses(t *testing.T) {
 	f := func(join string, want ...string) {
 		t.Helper()
-		c := Config{Join: strings.Split(join, ","), Port: 12345, Resolver: internet()}
+		c := Config{Join: strings.Split(join, ","), Port: 12345, Resolver: newFakeResolver()}
 		if err := c.Validate(); err != nil {
 			t.Errorf("%s: %v", join, err)
 		}
@@ -114,10 +114,10 @@ func TestPeersFindsWhatAddressesMean(t *testing.T) {
 }
 
 // What leads nowhere is said address by address, with all that was tried.
-func TestPeersSaysWhatWasTried(t *testing.T) {
+func TestPeersErrorListsAllAttempts(t *testing.T) {
 	f := func(join, want string) {
 		t.Helper()
-		c := Config{Join: strings.Split(join, ","), Port: 12345, Resolver: internet()}
+		c := Config{Join: strings.Split(join, ","), Port: 12345, Resolver: newFakeResolver()}
 		got, err := c.Peers(t.Context())
 		if err == nil || err.Error() != want {
 			t.Errorf("%s gives %v and\n%v, want\n%s", join, got, err, want)
@@ -134,7 +134,7 @@ func TestPeersSaysWhatWasTried(t *testing.T) {
 }
 
 // What cannot be an address is known before the DNS is asked.
-func TestValidateNamesWhatIsNoAddress(t *testing.T) {
+func TestValidateRejectsMalformedAddresses(t *testing.T) {
 	f := func(join, want string) {
 		t.Helper()
 		c := Config{Join: []string{join}}
@@ -156,10 +156,10 @@ func TestValidateNamesWhatIsNoAddress(t *testing.T) {
 }
 
 // Half of the addresses is enough, and the other half is told of.
-func TestPeersWarnsOfWhatIsMissing(t *testing.T) {
+func TestPeersWarnsOfUnresolvedAddresses(t *testing.T) {
 	var log strings.Builder
 	c := Config{
-		Join: []string{"one", "nowhere"}, Port: 1, Resolver: internet(),
+		Join: []string{"one", "nowhere"}, Port: 1, Resolver: newFakeResolver(),
 		Log: slog.New(slog.NewTextHandler(&log, nil)),
 	}
 	if _, err := c.Peers(t.Context()); err != nil {
@@ -171,7 +171,7 @@ func TestPeersWarnsOfWhatIsMissing(t *testing.T) {
 }
 
 // Nobody to ask is no error: the node waits to be found.
-func TestPeersOfNobodyAreNone(t *testing.T) {
+func TestEmptyConfigFindsNoPeers(t *testing.T) {
 	var c Config
 	if peers, err := c.Peers(t.Context()); len(peers) > 0 || err != nil {
 		t.Errorf("got %v, %v", peers, err)

@@ -23,13 +23,13 @@ import (
 type Provider interface {
 	// Addrs returns host or host:port of each. question is what
 	// Config.Provider says.
-	Addrs(question map[string]string, log *log.Logger) ([]string, error)
+	Addrs(args map[string]string, log *log.Logger) ([]string, error)
 }
 
-// providers are those that Config.Provider may always name: they cost less
+// builtinProviders are those that Config.Provider may always name: they cost less
 // than a megabyte each, and their vendors' libraries are looked after. See
 // docs/dependencies.md for those that are left out.
-func providers() map[string]Provider {
+func builtinProviders() map[string]Provider {
 	return map[string]Provider{
 		"gce":          &gce.Provider{},
 		"linode":       &linode.Provider{},
@@ -38,65 +38,65 @@ func providers() map[string]Provider {
 	}
 }
 
-// leftOut are providers that people may know from elsewhere.
-var leftOut = []string{
+// omittedProviders are providers that people may know from elsewhere.
+var omittedProviders = []string{
 	"aliyun", "aws", "azure", "digitalocean", "os", "packet", "scaleway", "softlayer", "triton", "vsphere",
 }
 
-// chosen returns the question and whom to ask.
-func (c *Config) chosen() (map[string]string, Provider, error) {
-	question, err := parseQuestion(c.Provider)
+// selectProvider returns the question and whom to ask.
+func (c *Config) selectProvider() (map[string]string, Provider, error) {
+	args, err := parseProviderArgs(c.Provider)
 	if err != nil {
 		return nil, nil, fmt.Errorf("read %q: %w", c.Provider, err)
 	}
-	known := providers()
+	known := builtinProviders()
 	maps.Copy(known, c.Providers)
-	name := question["provider"]
+	name := args["provider"]
 	if p := known[name]; p != nil {
-		return question, p, nil
+		return args, p, nil
 	}
 	reason := "is unknown"
-	if slices.Contains(leftOut, name) {
+	if slices.Contains(omittedProviders, name) {
 		reason = "is not part of this build"
 	}
 	return nil, nil, fmt.Errorf("provider %q %s; there are %s. Addresses that the DNS knows can be joined without one",
 		name, reason, strings.Join(slices.Sorted(maps.Keys(known)), ", "))
 }
 
-// ask returns the addresses from the provider. Providers take no context, so a
+// queryProvider returns the addresses from the provider. Providers take no context, so a
 // call continues in the background when ctx is done. A panic is an error:
 // providers dereference optional fields of responses without a check.
-func (c *Config) ask(ctx context.Context) ([]string, error) {
-	question, p, err := c.chosen()
+func (c *Config) queryProvider(ctx context.Context) ([]string, error) {
+	args, p, err := c.selectProvider()
 	if err != nil {
 		return nil, err
 	}
-	type answer struct {
+	type result struct {
 		addrs []string
 		err   error
 	}
-	answers := make(chan answer, 1)
+	results := make(chan result, 1)
 	go func() {
-		var a answer
+		var a result
 		a.err = supervise.Catch(func() (err error) {
-			a.addrs, err = p.Addrs(question, c.lines())
+			a.addrs, err = p.Addrs(args, c.newProviderLogger())
 			return err
 		})
-		answers <- a
+		results <- a
 	}()
 	select {
 	case <-ctx.Done():
-		return nil, fmt.Errorf("ask provider %s for peers: %w", question["provider"], ctx.Err())
-	case a := <-answers:
+		return nil, fmt.Errorf("ask provider %s for peers: %w", args["provider"], ctx.Err())
+	case a := <-results:
 		if a.err != nil {
-			return nil, fmt.Errorf("ask provider %s for peers: %w", question["provider"], a.err)
+			return nil, fmt.Errorf("ask provider %s for peers: %w", args["provider"], a.err)
 		}
-		return unique(c.complete(a.addrs)), nil
+		return removeDuplicates(c.addDefaultPort(a.addrs)), nil
 	}
 }
 
-// complete adds the port to addresses that have none.
-func (c *Config) complete(addrs []string) []string {
+// addDefaultPort adds the port to addresses that have none.
+func (c *Config) addDefaultPort(addrs []string) []string {
 	list := slices.Clone(addrs)
 	for i, addr := range list {
 		if _, _, err := net.SplitHostPort(addr); err != nil {
@@ -106,9 +106,9 @@ func (c *Config) complete(addrs []string) []string {
 	return list
 }
 
-// lines returns a logger for what providers have to say, which is for those
+// newProviderLogger returns a logger for what providers have to say, which is for those
 // who look for a mistake.
-func (c *Config) lines() *log.Logger {
+func (c *Config) newProviderLogger() *log.Logger {
 	if c.Log == nil {
 		return slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug)
 	}

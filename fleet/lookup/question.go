@@ -7,37 +7,37 @@ import (
 	"strings"
 )
 
-// parseQuestion reads "provider=name key=value …" of Config.Provider. Keys and
+// parseProviderArgs reads "provider=name key=value …" of Config.Provider. Keys and
 // values that hold spaces, quotes, backslashes or equals signs stand in double
 // quotes, with backslashes before quotes and backslashes.
-func parseQuestion(text string) (map[string]string, error) {
-	question := map[string]string{}
+func parseProviderArgs(text string) (map[string]string, error) {
+	args := map[string]string{}
 	for rest := strings.TrimSpace(text); rest != ""; rest = strings.TrimSpace(rest) {
 		var key, value string
 		var err error
-		if key, rest, err = word(rest, "= \t"); err != nil {
+		if key, rest, err = cutToken(rest, "= \t"); err != nil {
 			return nil, err
 		}
 		after, ok := strings.CutPrefix(rest, "=")
 		if !ok {
 			return nil, fmt.Errorf("%s: missing '='", key)
 		}
-		if value, rest, err = word(after, " \t"); err != nil {
+		if value, rest, err = cutToken(after, " \t"); err != nil {
 			return nil, fmt.Errorf("%s: %w", key, err)
 		}
-		if _, twice := question[key]; twice {
+		if _, twice := args[key]; twice {
 			return nil, fmt.Errorf("%s: duplicate key", key)
 		}
-		question[key] = value
+		args[key] = value
 	}
-	if question["provider"] == "" {
+	if args["provider"] == "" {
 		return nil, errors.New("no provider")
 	}
-	return question, nil
+	return args, nil
 }
 
-// word returns what text begins with, up to one of end, and the rest.
-func word(text, end string) (w, rest string, err error) {
+// cutToken returns what text begins with, up to one of end, and the rest.
+func cutToken(text, end string) (w, rest string, err error) {
 	if !strings.HasPrefix(text, `"`) {
 		i := strings.IndexAny(text, end)
 		if i < 0 {

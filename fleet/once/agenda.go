@@ -97,8 +97,8 @@ func (a *Agenda) Copy(key owner.Key, state []byte) bool {
 }
 
 // ReceiveMessage handles a message from another node.
-func (a *Agenda) ReceiveMessage(w handover.Message) []Act {
-	a.table.Receive(w)
+func (a *Agenda) ReceiveMessage(m handover.Message) []Act {
+	a.table.Receive(m)
 	return a.takeActs()
 }
 

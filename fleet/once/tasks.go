@@ -18,15 +18,15 @@ import (
 
 // Config says among which nodes tasks are shared.
 type Config struct {
-	Self        string                         // this node's name in View
-	View        *cell.Cell[owner.View]         // who is in the cluster
-	Lease       *schedule.Lease                // how long View may be acted upon; nil: always
-	SendMessage func(node string, note []byte) // sends a note to the Tasks of the same name there; nil: nobody gets any
-	Reaches     func(node string) bool         // whether notes may arrive there; nil: none may
-	Log         *slog.Logger                   // nil discards
+	Self        string                            // this node's name in View
+	View        *cell.Cell[owner.View]            // who is in the cluster
+	Lease       *schedule.Lease                   // how long View may be acted upon; nil: always
+	SendMessage func(node string, payload []byte) // sends a note to the Tasks of the same name there; nil: nobody gets any
+	Reaches     func(node string) bool            // whether notes may arrive there; nil: none may
+	Log         *slog.Logger                      // nil discards
 
 	// Deprecated: Use SendMessage.
-	Tell func(node string, note []byte)
+	Tell func(node string, payload []byte)
 }
 
 // A Do does a task until ctx is done, and returns what the next owner goes on from; nil:
@@ -58,7 +58,7 @@ type Turn struct {
 // that must not be done by two nodes: a process that was stopped learns here that others
 // went on.
 func (t *Turn) Mine() bool {
-	view, lease := t.tasks.followed()
+	view, lease := t.tasks.viewAndLease()
 	if !lease.Use(time.Now()) {
 		return false
 	}
@@ -68,7 +68,7 @@ func (t *Turn) Mine() bool {
 
 // Copy says what an heir could go on from if this node died now. It is sent every few
 // seconds if it has changed, and must not be written to afterwards.
-func (t *Turn) Copy(state []byte) { t.tasks.copied(t.key, state) }
+func (t *Turn) Copy(state []byte) { t.tasks.saveCheckpoint(t.key, state) }
 
 // Tasks does those of a list that are this node's. Any number of goroutines may use it.
 type Tasks struct {
@@ -77,13 +77,13 @@ type Tasks struct {
 	wake   chan struct{} // of capacity 1
 	wg     supervise.Group
 
-	mu     sync.Mutex
-	view   *cell.Cell[owner.View]
-	lease  *schedule.Lease
-	agenda *Agenda
-	do     map[owner.Key]Do
-	ends   map[owner.Key]context.CancelCauseFunc // of what runs
-	ctx    context.Context                       // of what runs; nil: Run has not begun, or ends
+	mu      sync.Mutex
+	view    *cell.Cell[owner.View]
+	lease   *schedule.Lease
+	agenda  *Agenda
+	do      map[owner.Key]Do
+	cancels map[owner.Key]context.CancelCauseFunc // of what runs
+	ctx     context.Context                       // of what runs; nil: Run has not begun, or ends
 }
 
 // New returns Tasks with an empty list.
@@ -95,7 +95,7 @@ func New(cfg Config) *Tasks {
 	return &Tasks{
 		cfg: cfg, outbox: post.New(cfg.SendMessage), wake: make(chan struct{}, 1),
 		view: cfg.View, lease: cfg.Lease, agenda: NewAgenda(cfg.Self, cfg.Reaches),
-		ends: map[owner.Key]context.CancelCauseFunc{},
+		cancels: map[owner.Key]context.CancelCauseFunc{},
 	}
 }
 
@@ -106,7 +106,7 @@ func (s *Tasks) Set(do map[owner.Key]Do) {
 	defer s.mu.Unlock()
 	s.do = maps.Clone(do)
 	s.performLocked(s.agenda.Set(slices.Collect(maps.Keys(do))))
-	s.signal()
+	s.wakeRun()
 }
 
 // Follow asks view for owners from now on, for as long as lease allows.
@@ -114,10 +114,10 @@ func (s *Tasks) Follow(view *cell.Cell[owner.View], lease *schedule.Lease) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.view, s.lease = view, lease
-	s.signal()
+	s.wakeRun()
 }
 
-func (s *Tasks) followed() (*cell.Cell[owner.View], *schedule.Lease) {
+func (s *Tasks) viewAndLease() (*cell.Cell[owner.View], *schedule.Lease) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.view, s.lease
@@ -125,13 +125,13 @@ func (s *Tasks) followed() (*cell.Cell[owner.View], *schedule.Lease) {
 
 // Owner returns the name of the node that has a task now; "": none has.
 func (s *Tasks) Owner(key owner.Key) string {
-	view, _ := s.followed()
+	view, _ := s.viewAndLease()
 	m, _ := view.Load().Owner(key, time.Now().Round(0))
 	return m.Name
 }
 
-// signal has Run look at the agenda.
-func (s *Tasks) signal() {
+// wakeRun has Run look at the agenda.
+func (s *Tasks) wakeRun() {
 	select {
 	case s.wake <- struct{}{}:
 	default:
@@ -152,7 +152,7 @@ func (s *Tasks) Run(ctx context.Context) {
 	s.mu.Unlock()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	var asked, changed <-chan struct{} // of the View that was asked last
+	var lastUsed, changed <-chan struct{} // of the View that was asked last
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
@@ -162,18 +162,18 @@ func (s *Tasks) Run(ctx context.Context) {
 		}
 		wait := leasePoll
 		changed = nil
-		if cell, lease := s.followed(); lease.Use(time.Now()) {
+		if cell, lease := s.viewAndLease(); lease.Use(time.Now()) {
 			view, current := cell.Get() // only now: what the lease was renewed for is in it
-			wait = s.turn(view, current != asked)
-			asked, changed = current, current
+			wait = s.advanceAgenda(view, current != lastUsed)
+			lastUsed, changed = current, current
 		}
 		timer.Reset(wait)
 	}
 	s.close()
 }
 
-// turn lets the agenda look, and returns when it wants to again.
-func (s *Tasks) turn(view owner.View, changed bool) time.Duration {
+// advanceAgenda lets the agenda look, and returns when it wants to again.
+func (s *Tasks) advanceAgenda(view owner.View, changed bool) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now().Round(0)
@@ -199,53 +199,53 @@ func (s *Tasks) performLocked(acts []Act) {
 	for _, a := range acts {
 		switch a.Do {
 		case Begin:
-			s.beginLocked(a)
+			s.startTaskLocked(a)
 		case End:
-			s.ends[a.Key](Moved{At: a.Since, To: a.Peer})
+			s.cancels[a.Key](Moved{At: a.Since, To: a.Peer})
 		case Send:
 			s.outbox.Say(a.Peer, a.Word)
 		}
 	}
 }
 
-// beginLocked begins a task. It needs mu.
-func (s *Tasks) beginLocked(a Act) {
+// startTaskLocked begins a task. It needs mu.
+func (s *Tasks) startTaskLocked(a Act) {
 	if s.ctx == nil {
 		return
 	}
 	do := s.do[a.Key]
 	ctx, cancel := context.WithCancelCause(s.ctx)
-	s.ends[a.Key] = cancel
+	s.cancels[a.Key] = cancel
 	s.wg.Go(func() {
 		defer cancel(nil)
-		s.ended(a.Key, do(ctx, &Turn{Since: a.Since, State: a.State, tasks: s, key: a.Key}))
+		s.finishTask(a.Key, do(ctx, &Turn{Since: a.Since, State: a.State, tasks: s, key: a.Key}))
 	})
 }
 
-// ended takes what a task has left.
-func (s *Tasks) ended(key owner.Key, state []byte) {
+// finishTask takes what a task has left.
+func (s *Tasks) finishTask(key owner.Key, state []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.performLocked(s.agenda.Ended(key, state))
-	s.signal()
+	s.wakeRun()
 }
 
-// copied takes what an heir would go on from.
-func (s *Tasks) copied(key owner.Key, state []byte) {
+// saveCheckpoint takes what an heir would go on from.
+func (s *Tasks) saveCheckpoint(key owner.Key, state []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.agenda.Copy(key, state) {
-		s.signal()
+		s.wakeRun()
 	}
 }
 
 // ReceiveMessage takes a note from the Tasks of another node. It returns at once.
-func (s *Tasks) ReceiveMessage(from string, note []byte) {
-	messages := post.Decode(s.cfg.Log, from, note)
+func (s *Tasks) ReceiveMessage(from string, payload []byte) {
+	messages := post.Decode(s.cfg.Log, from, payload)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, m := range messages {
 		s.performLocked(s.agenda.ReceiveMessage(m))
 	}
-	s.signal()
+	s.wakeRun()
 }

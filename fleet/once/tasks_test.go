@@ -14,22 +14,22 @@ import (
 	"github.com/divvy-collector/divvy/fleet/schedule"
 )
 
-// A town is some nodes that share one task, and what they have noted. It lives in a synctest
+// A testCluster is some nodes that share one task, and what they have noted. It lives in a synctest
 // bubble.
-type town struct {
+type testCluster struct {
 	t     *testing.T
 	key   owner.Key
 	nodes map[string]*Tasks
 	views map[string]*cell.Cell[owner.View]
 	stops map[string]func()
 
-	mu    sync.Mutex
-	dead  map[string]bool
-	notes []string
+	mu     sync.Mutex
+	dead   map[string]bool
+	events []string
 }
 
-func newTown(t *testing.T, names ...string) *town {
-	w := &town{
+func newTestCluster(t *testing.T, names ...string) *testCluster {
+	w := &testCluster{
 		t: t, key: owner.StringKey("task"), nodes: map[string]*Tasks{}, views: map[string]*cell.Cell[owner.View]{},
 		stops: map[string]func(){}, dead: map[string]bool{},
 	}
@@ -38,17 +38,17 @@ func newTown(t *testing.T, names ...string) *town {
 		w.nodes[name] = New(Config{
 			Self: name, View: w.views[name],
 			Reaches:     w.reaches,
-			SendMessage: func(node string, note []byte) { w.nodes[node].ReceiveMessage(name, note) },
+			SendMessage: func(node string, payload []byte) { w.nodes[node].ReceiveMessage(name, payload) },
 		})
 		w.nodes[name].Set(map[owner.Key]Do{w.key: func(ctx context.Context, turn *Turn) []byte {
-			w.note("%s begins with %q", name, turn.State)
+			w.recordEvent("%s begins with %q", name, turn.State)
 			turn.Copy([]byte("copy of " + name))
 			<-ctx.Done()
 			if turn.Mine() {
-				w.note("%s has to end what is its own", name)
+				w.recordEvent("%s has to end what is its own", name)
 			}
 			if moved, ok := context.Cause(ctx).(Moved); ok {
-				w.note("%s ends for %q", name, moved.To)
+				w.recordEvent("%s ends for %q", name, moved.To)
 			}
 			return []byte("state of " + name)
 		}})
@@ -65,39 +65,39 @@ func newTown(t *testing.T, names ...string) *town {
 	return w
 }
 
-func (w *town) reaches(node string) bool {
+func (w *testCluster) reaches(node string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return !w.dead[node]
 }
 
 // kill has a node not be reached any more.
-func (w *town) kill(node string) {
+func (w *testCluster) kill(node string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.dead[node] = true
 }
 
-func (w *town) note(format string, args ...any) {
+func (w *testCluster) recordEvent(format string, args ...any) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.notes = append(w.notes, fmt.Sprintf(format, args...))
+	w.events = append(w.events, fmt.Sprintf(format, args...))
 }
 
-// expect checks what was noted since the last time.
-func (w *town) expect(want ...string) {
+// expectEvents checks what was noted since the last time.
+func (w *testCluster) expectEvents(want ...string) {
 	w.t.Helper()
 	synctest.Wait()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !slices.Equal(w.notes, want) {
-		w.t.Errorf("got  %q\nwant %q", w.notes, want)
+	if !slices.Equal(w.events, want) {
+		w.t.Errorf("got  %q\nwant %q", w.events, want)
 	}
-	w.notes = nil
+	w.events = nil
 }
 
-// see shows all nodes the same members.
-func (w *town) see(members ...owner.Member) {
+// setMembers shows all nodes the same members.
+func (w *testCluster) setMembers(members ...owner.Member) {
 	for name, view := range w.views {
 		for i := range members {
 			members[i].Peer = members[i].Name != name
@@ -107,49 +107,49 @@ func (w *town) see(members ...owner.Member) {
 }
 
 // A task is begun by its owner, and goes to the next one at the date, with its state.
-func TestTaskGoesFromNodeToNode(t *testing.T) {
+func TestTaskMovesWithItsState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, "a", "b")
-		w.expect()
+		w := newTestCluster(t, "a", "b")
+		w.expectEvents()
 		now := time.Now().Round(0)
-		w.see(owner.Member{Name: "a"})
-		w.expect(`a begins with ""`)
+		w.setMembers(owner.Member{Name: "a"})
+		w.expectEvents(`a begins with ""`)
 
-		date := now.Add(5 * time.Second)
-		w.see(owner.Member{Name: "a", Until: date}, owner.Member{Name: "b", From: now.Add(time.Second)})
+		effectiveTime := now.Add(5 * time.Second)
+		w.setMembers(owner.Member{Name: "a", Until: effectiveTime}, owner.Member{Name: "b", From: now.Add(time.Second)})
 		time.Sleep(5*time.Second - 1)
-		w.expect()
+		w.expectEvents()
 		if got := w.nodes["b"].Owner(w.key); got != "a" {
 			t.Errorf("before the date %q has it", got)
 		}
 		time.Sleep(time.Second)
-		w.expect(`a ends for "b"`, `b begins with "state of a"`)
+		w.expectEvents(`a ends for "b"`, `b begins with "state of a"`)
 
 		w.stops["a"]()
 		w.stops["b"]()
-		w.expect("b has to end what is its own", `b ends for ""`)
+		w.expectEvents("b has to end what is its own", `b ends for ""`)
 	})
 }
 
 // An heir goes on from the last copy of a dead node, at once.
-func TestHeirGoesOnFromTheLastCopy(t *testing.T) {
+func TestSuccessorResumesFromLastCheckpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, "a", "b")
-		w.see(owner.Member{Name: "a"}, owner.Member{Name: "b"})
+		w := newTestCluster(t, "a", "b")
+		w.setMembers(owner.Member{Name: "a"}, owner.Member{Name: "b"})
 		time.Sleep(time.Minute)
 		first := w.nodes["a"].Owner(w.key)
-		heir := map[string]string{"a": "b", "b": "a"}[first]
-		w.expect(fmt.Sprintf(`%s begins with ""`, first))
+		successor := map[string]string{"a": "b", "b": "a"}[first]
+		w.expectEvents(fmt.Sprintf(`%s begins with ""`, first))
 		w.kill(first)
-		w.views[heir].Set(owner.NewView(owner.Member{Name: heir}, owner.Member{Name: first, Until: time.Now(), Peer: true}))
-		w.expect(fmt.Sprintf(`%s begins with "copy of %s"`, heir, first))
+		w.views[successor].Set(owner.NewView(owner.Member{Name: successor}, owner.Member{Name: first, Until: time.Now(), Peer: true}))
+		w.expectEvents(fmt.Sprintf(`%s begins with "copy of %s"`, successor, first))
 		w.stops["a"]()
 		w.stops["b"]()
 	})
 }
 
 // A process that was stopped finds that its task is not its own before it goes on.
-func TestNobodyActsWithoutTheLease(t *testing.T) {
+func TestMineRequiresTheLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lease := schedule.NewLease(time.Second, time.Now())
 		key := owner.StringKey("x")
@@ -184,24 +184,24 @@ func TestNobodyActsWithoutTheLease(t *testing.T) {
 }
 
 // A task that is taken off the list ends; one that comes back begins when it has ended.
-func TestListIsFollowed(t *testing.T) {
+func TestSetStopsAndRestartsTasks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, "a")
-		w.see(owner.Member{Name: "a"})
-		w.expect(`a begins with ""`)
+		w := newTestCluster(t, "a")
+		w.setMembers(owner.Member{Name: "a"})
+		w.expectEvents(`a begins with ""`)
 		do := w.nodes["a"].do
 		w.nodes["a"].Set(nil)
-		w.expect("a has to end what is its own", `a ends for ""`)
+		w.expectEvents("a has to end what is its own", `a ends for ""`)
 		w.nodes["a"].Set(do)
-		w.expect(`a begins with ""`)
+		w.expectEvents(`a begins with ""`)
 		w.mu.Lock() // the task cannot end during these changes
 		for range 2 {
 			w.nodes["a"].Set(nil)
 			w.nodes["a"].Set(do)
 		}
 		w.mu.Unlock()
-		w.expect("a has to end what is its own", `a ends for ""`, `a begins with "state of a"`)
+		w.expectEvents("a has to end what is its own", `a ends for ""`, `a begins with "state of a"`)
 		w.stops["a"]()
-		w.expect("a has to end what is its own", `a ends for ""`)
+		w.expectEvents("a has to end what is its own", `a ends for ""`)
 	})
 }

@@ -9,18 +9,18 @@ import (
 // their owners, in order. At any other time Owner gives the same answer as a
 // moment before.
 func (v View) Dates(from, to time.Time) []time.Time {
-	var dates []time.Time
+	var effectiveTimes []time.Time
 	add := func(t time.Time) {
 		if t.After(from) && !t.After(to) {
-			dates = append(dates, t)
+			effectiveTimes = append(effectiveTimes, t)
 		}
 	}
 	for _, m := range v.members {
 		add(m.From)
 		add(m.Until)
-		for _, date := range []time.Time{m.Sharing.From, m.Sharing.Until} {
-			if m.Serves(date) {
-				add(date)
+		for _, effectiveTime := range []time.Time{m.Sharing.From, m.Sharing.Until} {
+			if m.Serves(effectiveTime) {
+				add(effectiveTime)
 			}
 		}
 	}
@@ -28,13 +28,13 @@ func (v View) Dates(from, to time.Time) []time.Time {
 		add(l.From)
 		add(l.Until)
 	}
-	for _, e := range v.edges {
+	for _, e := range v.sizeChanges {
 		if e.below && !e.since.IsZero() && v.quorum.Patience > 0 {
 			add(e.since.Add(v.quorum.Patience))
 		}
 	}
-	slices.SortFunc(dates, time.Time.Compare)
-	return slices.CompactFunc(dates, time.Time.Equal)
+	slices.SortFunc(effectiveTimes, time.Time.Compare)
+	return slices.CompactFunc(effectiveTimes, time.Time.Equal)
 }
 
 // Reign returns since when the owner of key at t, or nobody, has had it, and who
@@ -46,10 +46,10 @@ func (v View) Reign(key Key, t time.Time) (since time.Time, former Member) {
 // ReignOf is like Reign, for a target with several keys.
 func (v View) ReignOf(s Spot, t time.Time) (since time.Time, former Member) {
 	m, _ := v.OwnerOf(s, t)
-	for _, date := range slices.Backward(v.Dates(time.Time{}, t)) {
-		before, _ := v.OwnerOf(s, date.Add(-1))
+	for _, effectiveTime := range slices.Backward(v.Dates(time.Time{}, t)) {
+		before, _ := v.OwnerOf(s, effectiveTime.Add(-1))
 		if before.Name != m.Name || before.Peer != m.Peer {
-			return date, before
+			return effectiveTime, before
 		}
 	}
 	return time.Time{}, Member{}

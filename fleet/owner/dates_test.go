@@ -28,22 +28,22 @@ func randomView(rnd *rand.Rand) View {
 	return v.WithQuorum(Quorum{Size: rnd.IntN(4), Patience: time.Duration(rnd.IntN(20)) * time.Second})
 }
 
-func TestOwnersChangeAtDatesOnly(t *testing.T) {
+func TestOwnersChangeOnlyAtEffectiveTimes(t *testing.T) {
 	for seed := range uint64(300) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		v, key := randomView(rnd), Key(rnd.Uint64()>>1)
-		dates := map[int64]bool{}
+		effectiveTimes := map[int64]bool{}
 		for _, d := range v.Dates(time.Unix(5, 0), time.Unix(90, 0)) {
-			dates[d.Unix()] = true
+			effectiveTimes[d.Unix()] = true
 		}
-		if dates[5] || dates[91] {
+		if effectiveTimes[5] || effectiveTimes[91] {
 			t.Errorf("seed %d: dates out of bounds", seed)
 		}
 		since := time.Time{}
 		for at := time.Unix(6, 0); at.Unix() <= 90; at = at.Add(time.Second) {
 			before, _ := v.Owner(key, at.Add(-1))
 			now, _ := v.Owner(key, at)
-			if before != now && !dates[at.Unix()] {
+			if before != now && !effectiveTimes[at.Unix()] {
 				t.Errorf("seed %d: %s goes from %q to %q, which is no date", seed, at, before.Name, now.Name)
 			}
 			if before.Name != now.Name {
@@ -57,7 +57,7 @@ func TestOwnersChangeAtDatesOnly(t *testing.T) {
 }
 
 // The heir is who owns the key in a cluster without its owner.
-func TestHeirIsTheOwnerWithoutTheOwner(t *testing.T) {
+func TestSuccessorOwnsKeyOnceOwnerIsRemoved(t *testing.T) {
 	now := time.Unix(100, 0)
 	for n := range 6 {
 		var members []Member

@@ -32,7 +32,7 @@ func (v View) Digest(t time.Time) uint64 {
 		sum.Write(b)
 	}
 	for _, l := range v.loans {
-		if l.name < 0 || l.Zone != "" && !isLocal || !l.Until.IsZero() && !t.Before(l.Until) {
+		if l.nameIndex < 0 || l.Zone != "" && !isLocal || !l.Until.IsZero() && !t.Before(l.Until) {
 			continue
 		}
 		b = binary.BigEndian.AppendUint64(b[:0], uint64(l.At))
@@ -50,7 +50,7 @@ func (v View) Digest(t time.Time) uint64 {
 	if v.quorum.Size > 1 {
 		b = binary.BigEndian.AppendUint64(b[:0], uint64(v.quorum.Size))
 		b = binary.BigEndian.AppendUint64(b, uint64(v.quorum.Patience))
-		if since, below := v.below(t); below && v.quorum.Patience > 0 {
+		if since, below := v.findBelowSince(t); below && v.quorum.Patience > 0 {
 			b = binary.BigEndian.AppendUint64(b, uint64(since.UnixMilli()))
 		}
 		sum.Write(b)
@@ -59,11 +59,11 @@ func (v View) Digest(t time.Time) uint64 {
 }
 
 // appendInstant appends a date that lies after t; all others are one.
-func appendInstant(b []byte, date, t time.Time) []byte {
-	if !date.After(t) {
+func appendInstant(b []byte, effectiveTime, t time.Time) []byte {
+	if !effectiveTime.After(t) {
 		return binary.BigEndian.AppendUint64(b, 0)
 	}
-	return binary.BigEndian.AppendUint64(b, uint64(date.UnixMilli()))
+	return binary.BigEndian.AppendUint64(b, uint64(effectiveTime.UnixMilli()))
 }
 
 // Quorum returns what WithQuorum was given.

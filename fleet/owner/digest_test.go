@@ -33,8 +33,8 @@ func TestDigestsDifferWhereOwnersDo(t *testing.T) {
 	f(true, both, loan(Loan{At: 1, Holder: "a", Until: at}))
 	f(false, both, both.WithQuorum(Quorum{Size: 2}))
 	// When the wait for more ends follows from when one left.
-	patient := Quorum{Size: 3, Patience: time.Hour}
-	f(false, both.WithQuorum(patient), NewView(Member{Name: "a"}, Member{Name: "b"}, Member{Name: "c", Until: before}).WithQuorum(patient))
+	withTimeout := Quorum{Size: 3, Patience: time.Hour}
+	f(false, both.WithQuorum(withTimeout), NewView(Member{Name: "a"}, Member{Name: "b"}, Member{Name: "c", Until: before}).WithQuorum(withTimeout))
 	f(false, both.WithQuorum(Quorum{Size: 2}), both.WithQuorum(Quorum{Size: 2, Patience: time.Minute}))
 }
 

@@ -34,12 +34,12 @@ func TestKeysEqualTheVectors(t *testing.T) {
 		t.Fatal("no vectors")
 	}
 	for _, c := range v.Targets {
-		if got, want := TargetKey(labels.FromMap(c.Labels)), Key(hex(t, c.Hash)); got != want {
+		if got, want := TargetKey(labels.FromMap(c.Labels)), Key(parseHex(t, c.Hash)); got != want {
 			t.Errorf("key of target %v is %x; want %x", c.Labels, got, want)
 		}
 	}
 	for _, c := range v.Strings {
-		if got, want := StringKey(c.String), Key(hex(t, c.Hash)); got != want {
+		if got, want := StringKey(c.String), Key(parseHex(t, c.Hash)); got != want {
 			t.Errorf("key of %q is %x; want %x", c.String, got, want)
 		}
 	}
@@ -58,7 +58,7 @@ func TestKeyIgnoresMetaLabelsOnly(t *testing.T) {
 }
 
 // What rules have made equal is one target, whatever it was before.
-func TestFinalKeyIsOfWhatIsFetchedAndOfTheSeries(t *testing.T) {
+func TestFinalKeyHashesURLAndLabels(t *testing.T) {
 	base := labels.FromStrings("instance", "a:1", "job", "x")
 	f := func(url string, public labels.Labels, same bool) {
 		t.Helper()
@@ -72,7 +72,7 @@ func TestFinalKeyIsOfWhatIsFetchedAndOfTheSeries(t *testing.T) {
 	f("http://a:1/metrics", labels.FromStrings("instance", "a:1", "job", "x", "pod", "p"), false)
 }
 
-func TestDiscoveredKeyIsOfTheLabelsAsText(t *testing.T) {
+func TestDiscoveredKeyHashesLabelString(t *testing.T) {
 	f := func(want string, own ...string) {
 		t.Helper()
 		if got := DiscoveredKey(labels.FromStrings(own...)); got != StringKey(want) {

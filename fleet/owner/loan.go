@@ -26,10 +26,10 @@ type Token struct {
 // Token returns the token that is lent.
 func (l *Loan) Token() Token { return Token{l.At, l.Zone} }
 
-// A loan is one as a View has it.
-type loan struct {
+// An indexedLoan is one as a View has it.
+type indexedLoan struct {
 	Loan
-	name int // whose: the n-th name; -1: the holder is no member
+	nameIndex int // whose: the n-th name; -1: the holder is no member
 }
 
 // Counts reports whether t is in the loan's window.
@@ -42,35 +42,35 @@ func (v View) WithLoans(loans []Loan) View {
 	if len(loans) == 0 && len(v.loans) == 0 {
 		return v
 	}
-	list := make([]loan, len(loans))
+	list := make([]indexedLoan, len(loans))
 	for i, l := range loans {
 		list[i].Loan = l
 	}
-	slices.SortFunc(list, func(a, b loan) int {
+	slices.SortFunc(list, func(a, b indexedLoan) int {
 		return cmp.Or(cmp.Compare(a.At, b.At), b.Since.Compare(a.Since), cmp.Compare(a.Holder, b.Holder), a.From.Compare(b.From),
 			cmp.Compare(a.Zone, b.Zone))
 	})
-	if !slices.EqualFunc(list, v.loans, func(a, b loan) bool { return a.Loan == b.Loan }) {
-		v.lend(list)
+	if !slices.EqualFunc(list, v.loans, func(a, b indexedLoan) bool { return a.Loan == b.Loan }) {
+		v.applyLoans(list)
 	}
 	return v
 }
 
-// lend puts the tokens of loans, which are in order, into v's ring, which is
+// applyLoans puts the tokens of loans, which are in order, into v's ring, which is
 // another one then.
-func (v *View) lend(loans []loan) {
+func (v *View) applyLoans(loans []indexedLoan) {
 	if v.loans = nil; len(loans) > 0 {
 		names := v.names()
 		v.loans = slices.Clone(loans)
 		for i := range v.loans {
 			l, found := &v.loans[i], false
-			if l.name, found = slices.BinarySearch(names, l.Holder); !found {
-				l.name = -1
+			if l.nameIndex, found = slices.BinarySearch(names, l.Holder); !found {
+				l.nameIndex = -1
 			}
 		}
 	}
 	if v.ring != nil {
-		v.ring = v.ring.with(v.loans)
+		v.ring = v.ring.withLoans(v.loans)
 	}
 }
 

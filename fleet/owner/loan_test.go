@@ -26,10 +26,10 @@ func randomLoans(rnd *rand.Rand, v View, keys []Key) []Loan {
 	return loans
 }
 
-// dumbBorrower looks at every token that there is: the nearest one, clockwise,
+// naiveOwnerWithLoans looks at every token that there is: the nearest one, clockwise,
 // that counts; a loan before a token of the same place, a younger one before that.
-func dumbBorrower(v View, loans []Loan, key Key, t time.Time) string {
-	best, who := uint64(0), ""
+func naiveOwnerWithLoans(v View, loans []Loan, key Key, t time.Time) string {
+	best, holder := uint64(0), ""
 	since, borrowed := time.Time{}, false
 	serves := func(name string) bool {
 		return slices.ContainsFunc(v.members, func(m Member) bool { return m.Name == name && m.Serves(t) })
@@ -39,22 +39,22 @@ func dumbBorrower(v View, loans []Loan, key Key, t time.Time) string {
 			continue
 		}
 		d := uint64(l.At - key)
-		younger := l.Since.After(since) || l.Since.Equal(since) && l.Holder < who
+		younger := l.Since.After(since) || l.Since.Equal(since) && l.Holder < holder
 		if !borrowed || d < best || d == best && younger {
-			best, who, since, borrowed = d, l.Holder, l.Since, true
+			best, holder, since, borrowed = d, l.Holder, l.Since, true
 		}
 	}
 	for _, name := range v.names() {
 		for _, token := range tokensOf([]string{name}) {
-			if d := token - uint64(key); serves(name) && (who == "" || d < best) {
-				best, who = d, name
+			if d := token - uint64(key); serves(name) && (holder == "" || d < best) {
+				best, holder = d, name
 			}
 		}
 	}
-	return who
+	return holder
 }
 
-func TestOwnerWithLoansEqualsTheDumbRing(t *testing.T) {
+func TestOwnerWithLoansMatchesNaiveRing(t *testing.T) {
 	borrowed := 0
 	for seed := range uint64(100) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
@@ -68,7 +68,7 @@ func TestOwnerWithLoansEqualsTheDumbRing(t *testing.T) {
 		for range 30 {
 			key, at := keys[rnd.IntN(len(keys))], time.Unix(int64(rnd.IntN(60)), 0)
 			got, _ := lending.Owner(key, at)
-			if want := dumbBorrower(v, loans, key, at); got.Name != want {
+			if want := naiveOwnerWithLoans(v, loans, key, at); got.Name != want {
 				t.Fatalf("seed %d: owner of %016x at %s is %q; want %q", seed, uint64(key), at, got.Name, want)
 			}
 			if m, _ := v.Owner(key, at); m != got {
@@ -107,8 +107,8 @@ func TestLoansAreReplacedAndStayWithTheView(t *testing.T) {
 	if got := lending.WithLoans(nil); !slices.Equal(got.ring.tokens, v.ring.tokens) || got.Digest(now) != v.Digest(now) {
 		t.Error("something of the loan is left")
 	}
-	if heir, _ := lending.Heir(key, now); heir != m {
-		t.Errorf("the heir of what is lent is %s; want %s", heir.Name, m.Name)
+	if successor, _ := lending.Heir(key, now); successor != m {
+		t.Errorf("the heir of what is lent is %s; want %s", successor.Name, m.Name)
 	}
 }
 

@@ -40,9 +40,9 @@ func (p Period) contains(t time.Time) bool {
 	return !t.Before(p.From) && (p.Until.IsZero() || t.Before(p.Until))
 }
 
-type periods []Period
+type periodSet []Period
 
-func (list periods) contain(t time.Time) bool {
+func (list periodSet) contains(t time.Time) bool {
 	for _, p := range list {
 		if p.contains(t) {
 			return true
@@ -52,7 +52,7 @@ func (list periods) contain(t time.Time) bool {
 }
 
 // add adds a period. Of those without an end, only the earliest is kept, as the first element.
-func (list periods) add(p Period) periods {
+func (list periodSet) add(p Period) periodSet {
 	switch {
 	case !p.Until.IsZero():
 		return append(list, p)
@@ -64,17 +64,17 @@ func (list periods) add(p Period) periods {
 	return list
 }
 
-// places is the index of the members by their places and abilities.
-type places struct {
+// localityIndex is the index of the members by their places and abilities.
+type localityIndex struct {
 	onHost map[Key][]int    // indexes of the members with LocalityHost
 	inZone map[string][]int // indexes of the members with any locality
 
 	// The periods in which a serving member prevents a way of placing targets.
-	withoutZones, withoutHosts, withoutSharing periods
+	withoutZones, withoutHosts, withoutSharing periodSet
 }
 
-func indexPlaces(members []Member) *places {
-	p := &places{onHost: map[Key][]int{}, inZone: map[string][]int{}}
+func newLocalityIndex(members []Member) *localityIndex {
+	p := &localityIndex{onHost: map[Key][]int{}, inZone: map[string][]int{}}
 	for i, m := range members {
 		window := Period{m.From, m.Until}
 		if m.Locality == LocalityOff {
@@ -93,7 +93,7 @@ func indexPlaces(members []Member) *places {
 }
 
 // addUnshared adds the parts of m's window in which it does not share discovery.
-func (list periods) addUnshared(m *Member) periods {
+func (list periodSet) addUnshared(m *Member) periodSet {
 	if m.Sharing.From.IsZero() {
 		return list.add(Period{m.From, m.Until})
 	}
@@ -116,9 +116,9 @@ func (list periods) addUnshared(m *Member) periods {
 // Locality returns the weakest locality of the members that serve at t.
 func (v View) Locality(t time.Time) Locality {
 	switch {
-	case v.places == nil || len(v.places.inZone) == 0 || v.places.withoutZones.contain(t):
+	case v.places == nil || len(v.places.inZone) == 0 || v.places.withoutZones.contains(t):
 		return LocalityOff
-	case v.places.withoutHosts.contain(t):
+	case v.places.withoutHosts.contains(t):
 		return LocalityZone
 	}
 	return LocalityHost
@@ -127,18 +127,18 @@ func (v View) Locality(t time.Time) Locality {
 // SharesDiscovery reports whether all members that serve at t share discovery. The targets of pods
 // are then placed by the names of their hosts, so that a node needs only the pods of some hosts.
 func (v View) SharesDiscovery(t time.Time) bool {
-	return v.places != nil && !v.places.withoutSharing.contain(t)
+	return v.places != nil && !v.places.withoutSharing.contains(t)
 }
 
-// A position is a Spot as it counts at an instant.
-type position struct {
+// A ringPosition is a Spot as it counts at an instant.
+type ringPosition struct {
 	key  Key
 	zone string // only members in this zone and its loans count; "": all members, and loans without a zone
 	host Key    // a member on this host comes first; zero: none does
 }
 
-func (v View) resolve(s Spot, t time.Time) position {
-	p := position{key: v.Locate(s, t)}
+func (v View) resolveSpot(s Spot, t time.Time) ringPosition {
+	p := ringPosition{key: v.Locate(s, t)}
 	if s.Place == (Place{}) {
 		return p
 	}
@@ -158,7 +158,7 @@ func (v View) resolve(s Spot, t time.Time) position {
 
 // findOnHost returns the member on p's host that serves at t and is not called except. Several
 // members on one host divide its keys by rendezvous hashing.
-func (v View) findOnHost(p position, t time.Time, except string) (best Member, ok bool) {
+func (v View) findOnHost(p ringPosition, t time.Time, except string) (best Member, ok bool) {
 	score := func(m Member) SetDigest { return SetDigest(0).Add(p.key ^ StringKey(m.Name)) }
 	for _, i := range v.places.onHost[p.host] {
 		if m := v.members[i]; m.Serves(t) && m.Name != except && (!ok || score(best) < score(m)) {

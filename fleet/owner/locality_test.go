@@ -35,7 +35,7 @@ func placePods(seed uint64) (spots []Spot, t Topology) {
 	return spots, NewTopology(zones)
 }
 
-func TestTargetsStayAsCloseAsAMemberServes(t *testing.T) {
+func TestTargetsGetClosestServingMember(t *testing.T) {
 	f := func(l Locality, members int, want map[Distance]int) {
 		t.Helper()
 		spots, topology := placePods(1)
@@ -91,7 +91,7 @@ func TestPlacesCountOnlyWhileAllServingMembersUseThem(t *testing.T) {
 
 // A member that leaves gives up its own targets to their heirs, and no other target moves. The
 // exception is the first or last member of a zone.
-func TestALeaveMovesOnlyTheTargetsOfTheMemberToTheirHeirs(t *testing.T) {
+func TestLeaveMovesOnlyOwnTargetsToSuccessors(t *testing.T) {
 	for seed := range uint64(24) {
 		random := rand.New(rand.NewPCG(seed, 2))
 		spots, topology := placePods(seed)
@@ -140,8 +140,8 @@ func TestSharedDiscoveryGivesAllPodsOfAHostOneOwner(t *testing.T) {
 	members[1].Sharing.From, members[2].Sharing.Until = from, until
 	_, topology := placePods(3)
 	view := NewView(members...).WithTopology(topology)
-	if dates := view.Dates(placedAt.Add(-time.Minute), until); !slices.Equal(dates, []time.Time{from, until}) {
-		t.Errorf("the dates are %v", dates)
+	if effectiveTimes := view.Dates(placedAt.Add(-time.Minute), until); !slices.Equal(effectiveTimes, []time.Time{from, until}) {
+		t.Errorf("the dates are %v", effectiveTimes)
 	}
 	for at, isShared := range map[time.Time]bool{from.Add(-1): false, from: true, until.Add(-1): true, until: false} {
 		owners := map[string]bool{}

@@ -12,8 +12,8 @@ type Quorum struct {
 	Patience time.Duration // after so long below Size, serve all the same; 0: never
 }
 
-// An edge is an instant from which on count members serve, until the next.
-type edge struct {
+// A sizeChange is an instant from which on count members serve, until the next.
+type sizeChange struct {
 	at    time.Time
 	count int
 	since time.Time // since when there have been too few; zero: since ever
@@ -25,30 +25,30 @@ type edge struct {
 // every node that has the same members comes to the same one.
 func (v View) WithQuorum(q Quorum) View {
 	v.quorum = q
-	v.edges = nil
+	v.sizeChanges = nil
 	if q.Size > 1 {
-		v.edges = edgesOf(v.members, q.Size)
+		v.sizeChanges = findSizeChanges(v.members, q.Size)
 	}
 	return v
 }
 
-// edgesOf returns the instants at which the number of serving members changes,
+// findSizeChanges returns the instants at which the number of serving members changes,
 // ascending, and whether there are fewer than size from then on. Two lives of
 // a node that overlap count twice; they do not in a View that is well made.
-func edgesOf(members []Member, size int) []edge {
-	var changes []edge
+func findSizeChanges(members []Member, size int) []sizeChange {
+	var changes []sizeChange
 	for _, m := range members {
 		if !m.Until.IsZero() && !m.From.Before(m.Until) {
 			continue
 		}
-		changes = append(changes, edge{at: m.From, count: 1})
+		changes = append(changes, sizeChange{at: m.From, count: 1})
 		if !m.Until.IsZero() {
-			changes = append(changes, edge{at: m.Until, count: -1})
+			changes = append(changes, sizeChange{at: m.Until, count: -1})
 		}
 	}
-	slices.SortStableFunc(changes, func(a, b edge) int { return a.at.Compare(b.at) })
-	edges := changes[:0]
-	last := edge{below: true}
+	slices.SortStableFunc(changes, func(a, b sizeChange) int { return a.at.Compare(b.at) })
+	merged := changes[:0]
+	last := sizeChange{below: true}
 	for i, e := range changes {
 		last.at = e.at
 		last.count += e.count
@@ -61,9 +61,9 @@ func edgesOf(members []Member, size int) []edge {
 		case !last.below || last.since.IsZero():
 			last.since, last.below = e.at, true
 		}
-		edges = append(edges, last)
+		merged = append(merged, last)
 	}
-	return edges
+	return merged
 }
 
 // Admits reports whether members own anything at t: there are enough of them,
@@ -72,7 +72,7 @@ func (v View) Admits(t time.Time) bool {
 	if v.quorum.Size <= 1 {
 		return true
 	}
-	since, below := v.below(t)
+	since, below := v.findBelowSince(t)
 	return !below || v.quorum.Patience > 0 && !since.IsZero() && t.Sub(since) >= v.quorum.Patience
 }
 
@@ -82,13 +82,13 @@ func (v View) Below(t time.Time) (since time.Time, below bool) {
 	if v.quorum.Size <= 1 {
 		return time.Time{}, false
 	}
-	return v.below(t)
+	return v.findBelowSince(t)
 }
 
-// below looks from the latest edge backwards: who asks mostly asks about now.
-func (v View) below(t time.Time) (since time.Time, below bool) {
-	for i := len(v.edges) - 1; i >= 0; i-- {
-		if e := &v.edges[i]; !e.at.After(t) {
+// findBelowSince looks from the latest edge backwards: who asks mostly asks about now.
+func (v View) findBelowSince(t time.Time) (since time.Time, below bool) {
+	for i := len(v.sizeChanges) - 1; i >= 0; i-- {
+		if e := &v.sizeChanges[i]; !e.at.After(t) {
 			return e.since, e.below
 		}
 	}

@@ -10,7 +10,7 @@ var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 
 func after(d time.Duration) time.Time { return noon.Add(d) }
 
-func TestNobodyOwnsAnythingBelowTheQuorum(t *testing.T) {
+func TestNoOwnersBelowQuorum(t *testing.T) {
 	members := []Member{
 		{Name: "a", From: after(0)},
 		{Name: "b", From: after(time.Minute)},
@@ -32,16 +32,16 @@ func TestNobodyOwnsAnythingBelowTheQuorum(t *testing.T) {
 	f(three, 10*time.Minute, false)
 	f(three, time.Hour, false)
 
-	patient := Quorum{Size: 3, Patience: 90 * time.Second}
-	f(patient, 89*time.Second, false)
-	f(patient, 90*time.Second, true) // a and b have waited since a came
-	f(patient, 5*time.Minute, true)
-	f(patient, 10*time.Minute, false) // c has gone: the wait begins anew
-	f(patient, 11*time.Minute+29*time.Second, false)
-	f(patient, 11*time.Minute+30*time.Second, true)
+	withTimeout := Quorum{Size: 3, Patience: 90 * time.Second}
+	f(withTimeout, 89*time.Second, false)
+	f(withTimeout, 90*time.Second, true) // a and b have waited since a came
+	f(withTimeout, 5*time.Minute, true)
+	f(withTimeout, 10*time.Minute, false) // c has gone: the wait begins anew
+	f(withTimeout, 11*time.Minute+29*time.Second, false)
+	f(withTimeout, 11*time.Minute+30*time.Second, true)
 }
 
-func TestAChangeOfHandsAtOneInstantIsNotAGap(t *testing.T) {
+func TestSimultaneousLeaveAndJoinKeepQuorum(t *testing.T) {
 	v := NewView(
 		Member{Name: "a", Until: after(time.Minute)},
 		Member{Name: "b"},
@@ -52,8 +52,8 @@ func TestAChangeOfHandsAtOneInstantIsNotAGap(t *testing.T) {
 	}
 }
 
-// dumbBelow asks about every second from the first one on.
-func dumbBelow(v View, at time.Duration) (since time.Time, below bool) {
+// naiveBelow asks about every second from the first one on.
+func naiveBelow(v View, at time.Duration) (since time.Time, below bool) {
 	below = true
 	for s := time.Duration(0); s <= at; s += time.Second {
 		switch now := v.Size(after(s)) < v.quorum.Size; {
@@ -66,7 +66,7 @@ func dumbBelow(v View, at time.Duration) (since time.Time, below bool) {
 	return since, below
 }
 
-func TestQuorumEqualsTheDumbOne(t *testing.T) {
+func TestBelowMatchesNaiveScan(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(7, 8))
 	for range 300 {
 		members := []Member{{Name: "first", From: after(0)}}
@@ -80,7 +80,7 @@ func TestQuorumEqualsTheDumbOne(t *testing.T) {
 		v := NewView(members...).WithQuorum(Quorum{Size: 2 + rnd.IntN(3)})
 		for at := time.Duration(0); at < 90*time.Second; at += time.Second {
 			since, below := v.Below(after(at))
-			if wantSince, want := dumbBelow(v, at); below != want || !since.Equal(wantSince) {
+			if wantSince, want := naiveBelow(v, at); below != want || !since.Equal(wantSince) {
 				t.Fatalf("%+v at %s: below since %s, %t; want %s, %t", v.members, at, since, below, wantSince, want)
 			}
 		}

@@ -10,8 +10,8 @@ import (
 // tokensPerNode is how many tokens a node has on the ring.
 const tokensPerNode = 512
 
-// lent marks what is the index of a loan and not of a name.
-const lent = 1 << 31
+// loanFlag marks what is the index of a loan and not of a name.
+const loanFlag = 1 << 31
 
 // A ring is the consistent hash ring of a set of names, with the tokens that
 // are lent. It is immutable.
@@ -33,43 +33,43 @@ type ring struct {
 // for sorted, distinct names.
 func newRing(tokens []uint64) *ring {
 	r := &ring{tokens: make([]uint64, len(tokens)), names: make([]uint32, len(tokens))}
-	r.divide(tokens)
-	r.place(tokens)
-	r.order()
+	r.indexBuckets(tokens)
+	r.fillBuckets(tokens)
+	r.sortBuckets()
 	return r
 }
 
-// with returns r with these loans instead of those that it has. They are
+// withLoans returns r with these loans instead of those that it has. They are
 // ascending. One that has the place of another token comes before it.
-func (r *ring) with(loans []loan) *ring {
+func (r *ring) withLoans(loans []indexedLoan) *ring {
 	w := &ring{
 		tokens: make([]uint64, 0, len(r.tokens)+len(loans)),
 		names:  make([]uint32, 0, len(r.tokens)+len(loans)),
 	}
 	add := func(token uint64, name uint32) { w.tokens, w.names = append(w.tokens, token), append(w.names, name) }
 	next := 0
-	lend := func(upTo uint64) {
+	addLoans := func(upTo uint64) {
 		for ; next < len(loans) && uint64(loans[next].At) <= upTo; next++ {
-			if loans[next].name >= 0 {
-				add(uint64(loans[next].At), lent+uint32(next))
+			if loans[next].nameIndex >= 0 {
+				add(uint64(loans[next].At), loanFlag+uint32(next))
 			}
 		}
 	}
 	for i, token := range r.tokens {
-		if r.names[i]&lent == 0 {
-			lend(token)
+		if r.names[i]&loanFlag == 0 {
+			addLoans(token)
 			add(token, r.names[i])
 		}
 	}
-	lend(1<<64 - 1)
-	w.divide(w.tokens)
+	addLoans(1<<64 - 1)
+	w.indexBuckets(w.tokens)
 	return w
 }
 
-// divide finds out how many tokens come before each part of the ring.
-func (r *ring) divide(tokens []uint64) {
-	parts := bits.Len(uint(len(tokens))) // 2^parts is more than there are: about one token in two parts
-	r.first, r.shift = make([]uint32, 1<<parts+1), uint(64-parts)
+// indexBuckets finds out how many tokens come before each part of the ring.
+func (r *ring) indexBuckets(tokens []uint64) {
+	bucketBits := bits.Len(uint(len(tokens))) // 2^parts is more than there are: about one token in two parts
+	r.first, r.shift = make([]uint32, 1<<bucketBits+1), uint(64-bucketBits)
 	for _, t := range tokens {
 		r.first[t>>r.shift+1]++
 	}
@@ -96,8 +96,8 @@ func tokensOf(names []string) []uint64 {
 	return tokens
 }
 
-// place puts each token into its part of the ring: a counting sort.
-func (r *ring) place(tokens []uint64) {
+// fillBuckets puts each token into its part of the ring: a counting sort.
+func (r *ring) fillBuckets(tokens []uint64) {
 	next := slices.Clone(r.first)
 	for i, t := range tokens {
 		at := next[t>>r.shift]
@@ -106,8 +106,8 @@ func (r *ring) place(tokens []uint64) {
 	}
 }
 
-// order sorts the few tokens within each part, equal ones by name.
-func (r *ring) order() {
+// sortBuckets sorts the few tokens within each part, equal ones by name.
+func (r *ring) sortBuckets() {
 	for i := 1; i < len(r.tokens); i++ {
 		for j := i; j > 0 && r.less(j, j-1); j-- {
 			r.tokens[j], r.tokens[j-1] = r.tokens[j-1], r.tokens[j]
@@ -123,8 +123,8 @@ func (r *ring) less(i, j int) bool {
 	return r.names[i] < r.names[j]
 }
 
-// successor returns the index of the first token at or after key.
-func (r *ring) successor(key Key) int {
+// findSuccessor returns the index of the first token at or after key.
+func (r *ring) findSuccessor(key Key) int {
 	i := int(r.first[uint64(key)>>r.shift])
 	for i < len(r.tokens) && r.tokens[i] < uint64(key) {
 		i++

@@ -49,7 +49,7 @@ func (r *ring) mergeTokens(oldIndexes []uint32, added *ring, size int) *ring {
 	tokens, names := make([]uint64, size), make([]uint32, size)
 	n, next := 0, 0
 	for i, token := range r.tokens {
-		if r.names[i]&lent != 0 || oldIndexes[r.names[i]] == removed {
+		if r.names[i]&loanFlag != 0 || oldIndexes[r.names[i]] == removed {
 			continue
 		}
 		name := oldIndexes[r.names[i]]
@@ -63,6 +63,6 @@ func (r *ring) mergeTokens(oldIndexes []uint32, added *ring, size int) *ring {
 	copy(tokens[n:], added.tokens[next:])
 	copy(names[n:], added.names[next:])
 	merged := &ring{tokens: tokens, names: names}
-	merged.divide(tokens)
+	merged.indexBuckets(tokens)
 	return merged
 }

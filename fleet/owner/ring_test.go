@@ -40,7 +40,7 @@ func readVectors(t *testing.T) (v vectors) {
 	return v
 }
 
-func hex(t *testing.T, s string) uint64 {
+func parseHex(t *testing.T, s string) uint64 {
 	t.Helper()
 	n, err := strconv.ParseUint(s, 16, 64)
 	if err != nil {
@@ -54,7 +54,7 @@ func TestTokensEqualTheVectors(t *testing.T) {
 		got := tokensOf([]string{name})
 		f := func(i int, want string) {
 			t.Helper()
-			if got[i] != hex(t, want) {
+			if got[i] != parseHex(t, want) {
 				t.Errorf("token %d of %s is %016x; want %s", i, name, got[i], want)
 			}
 		}
@@ -78,7 +78,7 @@ func TestOwnersEqualTheVectors(t *testing.T) {
 		}
 		v := viewOf(o.Participants...)
 		for _, l := range o.Lookups {
-			if m, ok := v.Owner(Key(hex(t, l[0])), time.Now()); !ok || m.Name != l[1] {
+			if m, ok := v.Owner(Key(parseHex(t, l[0])), time.Now()); !ok || m.Name != l[1] {
 				t.Errorf("%v: owner of %s is %q; want %s", o.Participants, l[0], m.Name, l[1])
 			}
 			checked++
@@ -97,8 +97,8 @@ func viewOf(names ...string) View {
 	return NewView(members...)
 }
 
-// dumbOwner is the ring as one sorted slice, made anew for each question.
-func dumbOwner(names []string, key Key) string {
+// naiveOwner is the ring as one sorted slice, made anew for each question.
+func naiveOwner(names []string, key Key) string {
 	type token struct {
 		at   uint64
 		name string
@@ -118,15 +118,15 @@ func dumbOwner(names []string, key Key) string {
 	return ring[i%len(ring)].name
 }
 
-func TestOwnerEqualsTheDumbRing(t *testing.T) {
+func TestOwnerMatchesNaiveRing(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for n := 1; n <= 9; n++ {
 		names := nodeNames(n)
 		v := viewOf(names...)
 		for range 50 {
 			key := Key(rnd.Uint64())
-			if m, _ := v.Owner(key, time.Now()); m.Name != dumbOwner(names, key) {
-				t.Fatalf("%d nodes: owner of %016x is %s; want %s", n, uint64(key), m.Name, dumbOwner(names, key))
+			if m, _ := v.Owner(key, time.Now()); m.Name != naiveOwner(names, key) {
+				t.Fatalf("%d nodes: owner of %016x is %s; want %s", n, uint64(key), m.Name, naiveOwner(names, key))
 			}
 		}
 	}
@@ -140,7 +140,7 @@ func nodeNames(n int) []string {
 	return names
 }
 
-func TestNobodyOwnsAnythingInAnEmptyView(t *testing.T) {
+func TestEmptyViewHasNoOwners(t *testing.T) {
 	if m, ok := (View{}).Owner(1, time.Now()); ok {
 		t.Errorf("the zero View names %q", m.Name)
 	}
@@ -182,7 +182,7 @@ func TestOnlyKeysOfTheChangedNodeMove(t *testing.T) {
 
 // A process that is restarted under its name owns the same keys again, each
 // life in its own window.
-func TestTwoLivesOfANodeShareItsKeys(t *testing.T) {
+func TestIncarnationsOfANodeShareItsKeys(t *testing.T) {
 	end := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	again := end.Add(time.Minute)
 	v := NewView(Member{Name: "b"}, Member{Name: "a", From: again}, Member{Name: "a", Until: end})

@@ -65,13 +65,13 @@ func (v View) Locate(s Spot, t time.Time) Key {
 // OwnerOf is like Owner, for a target with several keys and a place. Depending on the Locality, a
 // member on its host comes first, and then the ring is limited to the members in its zone.
 func (v View) OwnerOf(s Spot, t time.Time) (Member, bool) {
-	m, at := v.findOwner(v.resolve(s, t), t, "")
+	m, at := v.findOwner(v.resolveSpot(s, t), t, "")
 	return m, at != noOwner
 }
 
 // HeirOf is like Heir, for a target with several keys and a place.
 func (v View) HeirOf(s Spot, t time.Time) (Member, bool) {
-	p := v.resolve(s, t)
+	p := v.resolveSpot(s, t)
 	m, at := v.findOwner(p, t, "")
 	if at != noOwner {
 		m, at = v.findOwner(p, t, m.Name)
@@ -90,13 +90,13 @@ type Assignment struct {
 
 // Assign returns why a target has its owner at t, or false if it has none.
 func (v View) Assign(s Spot, t time.Time) (Assignment, bool) {
-	p := v.resolve(s, t)
+	p := v.resolveSpot(s, t)
 	m, at := v.findOwner(p, t, "")
 	a := Assignment{Owner: m, Key: p.key, IsByHost: at == byHost, Token: Token{Zone: p.zone}}
 	if at >= 0 {
 		a.Token.At = Key(v.ring.tokens[at])
-		if n := v.ring.names[at]; n&lent != 0 {
-			a.LentSince = v.loans[n-lent].Since
+		if n := v.ring.names[at]; n&loanFlag != 0 {
+			a.LentSince = v.loans[n-loanFlag].Since
 		}
 	}
 	return a, at != noOwner

@@ -12,16 +12,16 @@ import (
 // A node that restarted under its name may have two members in a View, the old
 // process and the new one; they have the same tokens and different windows.
 type View struct {
-	members []Member // by name, then From
-	lives   []int    // lives[n]: index of the first member with the n-th name; one more at the end
-	foreign []int    // indexes of the members that are Foreign
-	older   []int    // indexes of the members that lack KnowsFetchKeys
-	loans   []loan   // by At; of equal ones the youngest first
-	ring    *ring
-	quorum  Quorum
-	edges   []edge // of the number of serving members; only with a quorum
+	members     []Member      // by name, then From
+	firstMember []int         // lives[n]: index of the first member with the n-th name; one more at the end
+	foreign     []int         // indexes of the members that are Foreign
+	older       []int         // indexes of the members that lack KnowsFetchKeys
+	loans       []indexedLoan // by At; of equal ones the youngest first
+	ring        *ring
+	quorum      Quorum
+	sizeChanges []sizeChange // of the number of serving members; only with a quorum
 
-	places   *places // nil: there are no members
+	places   *localityIndex // nil: there are no members
 	topology Topology
 }
 
@@ -61,7 +61,7 @@ func (v View) With(members ...Member) View {
 	for i, m := range w.members {
 		if len(names) == 0 || names[len(names)-1] != m.Name {
 			names = append(names, m.Name)
-			w.lives = append(w.lives, i)
+			w.firstMember = append(w.firstMember, i)
 		}
 		if m.Foreign {
 			w.foreign = append(w.foreign, i)
@@ -70,14 +70,14 @@ func (v View) With(members ...Member) View {
 			w.older = append(w.older, i)
 		}
 	}
-	w.lives = append(w.lives, len(w.members))
+	w.firstMember = append(w.firstMember, len(w.members))
 	if len(members) > 0 {
-		w.places = indexPlaces(w.members)
+		w.places = newLocalityIndex(w.members)
 	}
 	if w.ring, w.loans = v.ring, v.loans; v.ring == nil || !slices.Equal(names, v.names()) {
 		w.ring = v.ring.replaceNames(v.names(), names, tokensOf)
 		if len(v.loans) > 0 {
-			w.lend(v.loans)
+			w.applyLoans(v.loans)
 		}
 	}
 	return w.WithQuorum(v.quorum)
@@ -86,7 +86,7 @@ func (v View) With(members ...Member) View {
 // names returns the distinct names of the members.
 func (v View) names() []string {
 	var names []string
-	for _, first := range v.lives[:max(len(v.lives)-1, 0)] {
+	for _, first := range v.firstMember[:max(len(v.firstMember)-1, 0)] {
 		names = append(names, v.members[first].Name)
 	}
 	return names
@@ -101,7 +101,7 @@ func (v View) Members() []Member { return v.members }
 // the token its own or lent to it. So a member that comes or goes takes or
 // leaves its own keys and moves no other.
 func (v View) Owner(key Key, t time.Time) (Member, bool) {
-	m, at := v.findOwner(position{key: key}, t, "")
+	m, at := v.findOwner(ringPosition{key: key}, t, "")
 	return m, at != noOwner
 }
 
@@ -117,7 +117,7 @@ const (
 
 // findOwner returns the owner of p among the members that are not called except, and the index of
 // its token.
-func (v View) findOwner(p position, t time.Time, except string) (m Member, at int) {
+func (v View) findOwner(p ringPosition, t time.Time, except string) (m Member, at int) {
 	if len(v.members) == 0 || !v.Admits(t) {
 		return Member{}, noOwner
 	}
@@ -127,7 +127,7 @@ func (v View) findOwner(p position, t time.Time, except string) (m Member, at in
 		}
 	}
 	isConfined := p.zone != "" && v.servesZone(p.zone, t, except)
-	first := v.ring.successor(p.key)
+	first := v.ring.findSuccessor(p.key)
 	for i := range v.ring.tokens {
 		if i == longWalk && !isConfined && !v.hasServingMember(t, except) {
 			break
@@ -137,15 +137,15 @@ func (v View) findOwner(p position, t time.Time, except string) (m Member, at in
 			at -= len(v.ring.tokens)
 		}
 		n := v.ring.names[at]
-		isLent := n&lent != 0
+		isLent := n&loanFlag != 0
 		if isLent {
-			l := &v.loans[n-lent]
+			l := &v.loans[n-loanFlag]
 			if l.Zone != p.zone || !l.Counts(t) {
 				continue
 			}
-			n = uint32(l.name)
+			n = uint32(l.nameIndex)
 		}
-		for i := v.lives[n]; i < v.lives[n+1]; i++ {
+		for i := v.firstMember[n]; i < v.firstMember[n+1]; i++ {
 			if m := &v.members[i]; (isLent || !isConfined || m.Zone == p.zone) && m.Serves(t) && m.Name != except {
 				return *m, at
 			}

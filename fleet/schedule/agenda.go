@@ -18,15 +18,15 @@ const maxLate = 1500 * time.Millisecond
 type Agenda struct {
 	self        string
 	view        owner.View // that the last Turn asked
-	entries     map[owner.Key]*timed
-	queue       queue
-	late        []catchUp // ascending by at
+	entries     map[owner.Key]*scheduledEntry
+	queue       slotHeap
+	catchUps    []catchUp // ascending by at
 	isRealigned bool      // Align has changed slots that may have been announced
 	round       Round     // being made; its slices are used again
 }
 
-// timed is one entry with its place in its schedule. Times are Unix ns.
-type timed struct {
+// scheduledEntry is one entry with its place in its schedule. Times are Unix ns.
+type scheduledEntry struct {
 	Entry
 	since  int64 // when the key was set
 	next   int64 // slot that comes next
@@ -39,25 +39,25 @@ type timed struct {
 
 	ordinal   int32 // among the listed entries with its fetch key
 	lost      uint8 // slots that were reported as lost since the last one that was ours
-	ours      bool  // the last slot that was asked about was ours
+	isOwned   bool  // the last slot that was asked about was ours
 	isShifted bool  // next may be off the phase of the key
 	isDeleted bool  // the entry is about to leave the queue
 }
 
-// owner returns who serves a slot of t, by view.
-func (a *Agenda) owner(t *timed, view owner.View, slot time.Time) (owner.Member, bool) {
+// findOwner returns who serves a slot of t, by view.
+func (a *Agenda) findOwner(t *scheduledEntry, view owner.View, slot time.Time) (owner.Member, bool) {
 	if t.Here {
 		return owner.Member{Name: a.self}, true
 	}
 	return view.OwnerOf(owner.Spot{Key: t.Key, Foreign: t.Foreign, Fetch: t.Fetch, Place: t.Place}, slot)
 }
 
-// latest returns the latest slot that has passed.
-func (t *timed) latest() int64 { return t.previous }
+// latestSlot returns the latest slot that has passed.
+func (t *scheduledEntry) latestSlot() int64 { return t.previous }
 
 // NewAgenda returns the agenda of the node called self, without entries.
 func NewAgenda(self string) *Agenda {
-	return &Agenda{self: self, entries: map[owner.Key]*timed{}}
+	return &Agenda{self: self, entries: map[owner.Key]*scheduledEntry{}}
 }
 
 // Set replaces the entries; see Update.
@@ -79,19 +79,19 @@ func (a *Agenda) Set(now time.Time, entries []Entry) {
 // schedule; a new one continues the slots of the target that it replaces, or else starts with its
 // next slot. Of entries with equal keys the last counts.
 func (a *Agenda) Update(now time.Time, entries []Entry, deleted []owner.Key) {
-	var added, removed []*timed
+	var added, removed []*scheduledEntry
 	renumber := map[owner.Key]bool{} // fetch keys
 	for _, e := range entries {
 		t := a.entries[e.Key]
 		wasListed := t != nil && !t.Gone
 		if t == nil {
-			t = &timed{}
-			a.entries[e.Key], a.queue = t, append(a.queue, queued{entry: t})
+			t = &scheduledEntry{}
+			a.entries[e.Key], a.queue = t, append(a.queue, heapItem{entry: t})
 		}
 		before := t.Entry
 		if t.Entry = e; e.Interval != before.Interval { // otherwise slots stay, whoever owns them
 			t.since = now.UnixNano()
-			t.plan(now)
+			t.planNextSlot(now)
 		}
 		if wasListed && e.Gone {
 			removed = append(removed, t)
@@ -112,22 +112,22 @@ func (a *Agenda) Update(now time.Time, entries []Entry, deleted []owner.Key) {
 	}
 	a.numberEntries(renumber)
 	continueReplaced(added, removed)
-	a.queue.restore()
+	a.queue.rebuild()
 }
 
 // Replan starts every entry over with its next slot after now.
 func (a *Agenda) Replan(now time.Time) {
 	for _, t := range a.entries {
 		t.since = now.UnixNano()
-		t.plan(now)
+		t.planNextSlot(now)
 	}
-	a.late = nil
-	a.queue.restore()
+	a.catchUps = nil
+	a.queue.rebuild()
 }
 
-// plan sets the next slot: the first after now, and after the last that was
+// planNextSlot sets the next slot: the first after now, and after the last that was
 // asked about.
-func (t *timed) plan(now time.Time) {
+func (t *scheduledEntry) planNextSlot(now time.Time) {
 	if now.UnixNano() < t.passed {
 		now = time.Unix(0, t.passed)
 	}
@@ -139,12 +139,12 @@ func (t *timed) plan(now time.Time) {
 // Next returns when there is something to do, or false if there never is.
 func (a *Agenda) Next() (at time.Time, ok bool) {
 	switch {
-	case len(a.queue) == 0 && len(a.late) == 0:
+	case len(a.queue) == 0 && len(a.catchUps) == 0:
 		return time.Time{}, false
-	case len(a.late) == 0 || len(a.queue) > 0 && a.queue[0].next < a.late[0].at:
+	case len(a.catchUps) == 0 || len(a.queue) > 0 && a.queue[0].next < a.catchUps[0].at:
 		return time.Unix(0, a.queue[0].next), true
 	default:
-		return time.Unix(0, a.late[0].at), true
+		return time.Unix(0, a.catchUps[0].at), true
 	}
 }
 
@@ -157,46 +157,46 @@ func (a *Agenda) Turn(now time.Time, view owner.View, changed bool) Round {
 	a.view = view
 	for len(a.queue) > 0 && a.queue[0].next <= now.UnixNano() {
 		t := a.queue[0].entry
-		a.pass(t, now)
-		a.queue.sink(0, t)
+		a.advanceEntry(t, now)
+		a.queue.siftDown(0, t)
 	}
 	if changed {
-		a.look(now, before)
+		a.findCatchUps(now, before)
 	}
 	if changed || a.isRealigned {
 		a.isRealigned = false
 		a.announceMoves(now)
 	}
-	a.catchUp(now)
+	a.serveCatchUps(now)
 	return a.round
 }
 
 // isSelf reports whether m is this process, and not just one of its name.
 func (a *Agenda) isSelf(m owner.Member) bool { return m.Name == a.self && !m.Peer }
 
-// over reports whether m's window has ended at now.
-func over(m owner.Member, now time.Time) bool { return !m.Until.IsZero() && !now.Before(m.Until) }
+// hasEnded reports whether m's window has ended at now.
+func hasEnded(m owner.Member, now time.Time) bool { return !m.Until.IsZero() && !now.Before(m.Until) }
 
-// pass moves t past a slot that has come: past the latest one, if more than
+// advanceEntry moves t past a slot that has come: past the latest one, if more than
 // one has.
-func (a *Agenda) pass(t *timed, now time.Time) {
+func (a *Agenda) advanceEntry(t *scheduledEntry, now time.Time) {
 	slot := time.Unix(0, t.next)
 	if now.Sub(slot) >= t.Interval {
 		latest := slot.Add(now.Sub(slot).Truncate(t.Interval))
-		if m, ok := a.owner(t, a.view, slot); ok && a.isSelf(m) {
+		if m, ok := a.findOwner(t, a.view, slot); ok && a.isSelf(m) {
 			a.round.Missed += countSlots(slot, latest, m.Until, t.Interval)
 		}
 		slot = latest
 	}
-	m, ok := a.owner(t, a.view, slot)
+	m, ok := a.findOwner(t, a.view, slot)
 	late := now.Sub(slot)
 	switch {
 	case !ok || !a.isSelf(m):
-		a.lose(t, slot, m.Name)
-	case late > maxLate && over(m, now):
+		a.addLost(t, slot, m.Name)
+	case late > maxLate && hasEnded(m, now):
 		a.round.Missed++
 	default:
-		a.serve(t, Due{Key: t.Key, Slot: slot, Late: late, From: a.predecessor(t, slot)})
+		a.addDue(t, Due{Key: t.Key, Slot: slot, Late: late, From: a.findPreviousOwner(t, slot)})
 	}
 	t.passed, t.previous = slot.UnixNano(), slot.UnixNano()
 	t.next = t.findNextSlot(t.passed)
@@ -211,29 +211,29 @@ func countSlots(first, end, until time.Time, interval time.Duration) int {
 	return max(int((end.Sub(first)+interval-1)/interval), 0)
 }
 
-// serve adds a slot that is ours to the round.
-func (a *Agenda) serve(t *timed, d Due) {
-	t.served, t.ours, t.lost = d.Slot.UnixNano(), true, 0
+// addDue adds a slot that is ours to the round.
+func (a *Agenda) addDue(t *scheduledEntry, d Due) {
+	t.served, t.isOwned, t.lost = d.Slot.UnixNano(), true, 0
 	a.round.Due = append(a.round.Due, d)
 }
 
-// lose adds a slot that is not ours to the round, if one shortly before was.
-func (a *Agenda) lose(t *timed, slot time.Time, heir string) {
-	if !t.ours && t.lost == 0 || t.lost == MaxLost {
+// addLost adds a slot that is not ours to the round, if one shortly before was.
+func (a *Agenda) addLost(t *scheduledEntry, slot time.Time, newOwner string) {
+	if !t.isOwned && t.lost == 0 || t.lost == MaxLost {
 		return
 	}
-	t.ours = false
+	t.isOwned = false
 	t.lost++
-	a.round.Lost = append(a.round.Lost, Lost{Key: t.Key, Slot: slot, Owner: heir, Slots: int(t.lost)})
+	a.round.Lost = append(a.round.Lost, Lost{Key: t.Key, Slot: slot, Owner: newOwner, Slots: int(t.lost)})
 }
 
-// predecessor returns the node that owned the slot before, if it is another
+// findPreviousOwner returns the node that owned the slot before, if it is another
 // one. It may have left or died: the engine knows whom it can ask.
-func (a *Agenda) predecessor(t *timed, slot time.Time) string {
-	if t.ours {
+func (a *Agenda) findPreviousOwner(t *scheduledEntry, slot time.Time) string {
+	if t.isOwned {
 		return ""
 	}
-	m, ok := a.owner(t, a.view, slot.Add(-t.Interval))
+	m, ok := a.findOwner(t, a.view, slot.Add(-t.Interval))
 	if !ok || m.Name == a.self {
 		return ""
 	}

@@ -17,7 +17,7 @@ type alarm struct {
 // newAlarm returns an alarm that is not set. stop must follow.
 func newAlarm() *alarm {
 	if k, err := openKernelTimer(); err == nil {
-		return &alarm{C: k.rung, kernel: k}
+		return &alarm{C: k.fired, kernel: k}
 	}
 	t := time.NewTimer(time.Hour)
 	t.Stop()

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestAlarmRingsOnceForEachTimeThatItIsSet(t *testing.T) {
+func TestAlarmFiresOncePerSet(t *testing.T) {
 	a := newAlarm()
 	defer a.stop()
 	for _, d := range []time.Duration{0, -time.Second, time.Millisecond, 5 * time.Millisecond} {
@@ -26,7 +26,7 @@ func TestAlarmRingsOnceForEachTimeThatItIsSet(t *testing.T) {
 }
 
 // In a time of its own a process cannot use the kernel's timers.
-func TestAlarmRingsInTheTimeOfTheProcess(t *testing.T) {
+func TestAlarmFollowsFakeClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newAlarm()
 		defer a.stop()

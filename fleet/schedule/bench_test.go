@@ -10,7 +10,7 @@ import (
 )
 
 // A look at 100,000 keys after one of 1,000 nodes died.
-func BenchmarkLook100kKeys1000Nodes(b *testing.B) {
+func BenchmarkViewChange100kKeys1000Nodes(b *testing.B) {
 	for _, q := range []owner.Quorum{{}, {Size: 900, Patience: time.Minute}} {
 		b.Run(fmt.Sprintf("quorum=%d", q.Size), func(b *testing.B) {
 			now := time.Now().Round(0)
@@ -34,7 +34,7 @@ func BenchmarkLook100kKeys1000Nodes(b *testing.B) {
 				t.since = 0
 			}
 			for b.Loop() {
-				a.late, a.view = nil, before
+				a.catchUps, a.view = nil, before
 				a.Turn(now, after, true)
 			}
 		})

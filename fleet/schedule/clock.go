@@ -117,7 +117,7 @@ func (c *Clock) Set(entries []Entry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.agenda.Set(c.cfg.now(), entries)
-	c.signal()
+	c.wakeRun()
 }
 
 // Update is like Agenda.Update.
@@ -125,7 +125,7 @@ func (c *Clock) Update(entries []Entry, deleted []owner.Key) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.agenda.Update(c.cfg.now(), entries, deleted)
-	c.signal()
+	c.wakeRun()
 }
 
 // Align is like Agenda.Align.
@@ -136,7 +136,7 @@ func (c *Clock) Align(firstSlots map[owner.Key]time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.agenda.Align(c.cfg.now(), firstSlots)
-	c.signal()
+	c.wakeRun()
 }
 
 // Follow asks view for owners from the next slot on, for as long as lease
@@ -145,11 +145,11 @@ func (c *Clock) Follow(view *cell.Cell[owner.View], lease *Lease) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.view, c.lease = view, lease
-	c.signal()
+	c.wakeRun()
 }
 
-// signal wakes Run up to look at the queue.
-func (c *Clock) signal() {
+// wakeRun wakes Run up to look at the queue.
+func (c *Clock) wakeRun() {
 	select {
 	case c.wake <- struct{}{}:
 	default:
@@ -159,62 +159,62 @@ func (c *Clock) signal() {
 // Run serves slots until ctx is done. A slot that has come by then is still
 // served.
 func (c *Clock) Run(ctx context.Context) {
-	bell := newAlarm()
-	defer bell.stop()
-	bell.set(0)
-	w := watch{mono: time.Now(), wall: c.cfg.now()}
-	var asked, changed <-chan struct{} // of the View that was asked last; nil: none was
+	timer := newAlarm()
+	defer timer.stop()
+	timer.set(0)
+	reading := clockReading{mono: time.Now(), wall: c.cfg.now()}
+	var lastUsed, changed <-chan struct{} // of the View that was asked last; nil: none was
 	for {
 		select {
 		case <-ctx.Done():
-		case <-bell.C:
+		case <-timer.C:
 		case <-c.wake:
 		case <-changed:
 		}
 		wait := leasePoll
-		if changed = c.serveRound(&w, asked); changed != nil {
-			asked, wait = changed, c.sleep()
+		if changed = c.serveRound(&reading, lastUsed); changed != nil {
+			lastUsed, wait = changed, c.sleepDuration()
 		}
 		if ctx.Err() != nil {
 			return
 		}
-		bell.set(wait)
+		timer.set(wait)
 	}
 }
 
 // serveRound serves the slots that have come. asked and the result are the channels of the Views
 // that the previous round and this one have used. The result is nil if the lease has lapsed.
-func (c *Clock) serveRound(w *watch, asked <-chan struct{}) <-chan struct{} {
+func (c *Clock) serveRound(reading *clockReading, lastUsed <-chan struct{}) <-chan struct{} {
 	c.cfg.Lock.Lock()
 	defer c.cfg.Lock.Unlock()
-	now := c.keepTime(w)
-	cell, lease := c.followed()
+	now := c.readClock(reading)
+	cell, lease := c.viewAndLease()
 	if !lease.Use(time.Now()) {
 		return nil
 	}
 	view, current := cell.Get() // only now: what the lease was renewed for is in it
-	if r := c.turn(now, view, asked != nil && current != asked); !r.empty() {
+	if r := c.advanceAgenda(now, view, lastUsed != nil && current != lastUsed); !r.isEmpty() {
 		c.cfg.Serve(r)
 	}
 	return current
 }
 
-// followed returns whose slots are served, and by what leave.
-func (c *Clock) followed() (*cell.Cell[owner.View], *Lease) {
+// viewAndLease returns whose slots are served, and by what leave.
+func (c *Clock) viewAndLease() (*cell.Cell[owner.View], *Lease) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.view, c.lease
 }
 
-// A watch remembers when Run last looked at the clocks.
-type watch struct{ mono, wall time.Time }
+// A clockReading remembers when Run last looked at the clocks.
+type clockReading struct{ mono, wall time.Time }
 
-// keepTime returns the present. If the wall clock has moved against the
+// readClock returns the present. If the wall clock has moved against the
 // monotonic one it plans anew.
-func (c *Clock) keepTime(w *watch) time.Time {
-	elapsed, now := time.Since(w.mono), c.cfg.now()
-	step := now.Sub(w.wall) - elapsed
-	w.mono, w.wall = w.mono.Add(elapsed), now
+func (c *Clock) readClock(reading *clockReading) time.Time {
+	elapsed, now := time.Since(reading.mono), c.cfg.now()
+	step := now.Sub(reading.wall) - elapsed
+	reading.mono, reading.wall = reading.mono.Add(elapsed), now
 	if step.Abs() > maxStep {
 		c.cfg.Log.Warn("wall clock stepped; going on with the next slots", "step", step)
 		c.mu.Lock()
@@ -224,15 +224,15 @@ func (c *Clock) keepTime(w *watch) time.Time {
 	return now
 }
 
-// turn lets the agenda pass what has come.
-func (c *Clock) turn(now time.Time, view owner.View, changed bool) Round {
+// advanceAgenda lets the agenda pass what has come.
+func (c *Clock) advanceAgenda(now time.Time, view owner.View, changed bool) Round {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.agenda.Turn(now, view, changed)
 }
 
-// sleep returns the time until there is something to do, at most maxSleep.
-func (c *Clock) sleep() time.Duration {
+// sleepDuration returns the time until there is something to do, at most maxSleep.
+func (c *Clock) sleepDuration() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	at, ok := c.agenda.Next()

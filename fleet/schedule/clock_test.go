@@ -18,31 +18,31 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A desk runs a clock and writes down what it serves. Its wall clock can be
+// A clockFixture runs a clock and writes down what it serves. Its wall clock can be
 // moved.
-type desk struct {
+type clockFixture struct {
 	clock *Clock
 	view  *cell.Cell[owner.View]
 
-	mu    sync.Mutex
-	shift time.Duration
-	calls int
-	dues  []Due
-	lost  []Lost
-	skips int
+	mu     sync.Mutex
+	shift  time.Duration
+	calls  int
+	dues   []Due
+	lost   []Lost
+	missed int
 }
 
-func newDesk() *desk {
-	d := &desk{view: cell.New(owner.Alone("me"))}
+func newClockFixture() *clockFixture {
+	d := &clockFixture{view: cell.New(owner.Alone("me"))}
 	d.clock = New(Config{Self: "me", View: d.view, Serve: d.serve, now: d.now})
 	return d
 }
 
-// run calls f in a bubble with a running clock.
-func run(t *testing.T, f func(d *desk)) {
+// runWithClock calls f in a bubble with a running clock.
+func runWithClock(t *testing.T, f func(d *clockFixture)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		d := newDesk()
+		d := newClockFixture()
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { defer close(done); d.clock.Run(ctx) }()
@@ -52,30 +52,30 @@ func run(t *testing.T, f func(d *desk)) {
 	})
 }
 
-func (d *desk) now() time.Time {
+func (d *clockFixture) now() time.Time {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return time.Now().Round(0).Add(d.shift)
 }
 
-func (d *desk) serve(r Round) {
+func (d *clockFixture) serve(r Round) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.calls++
 	d.dues = append(d.dues, r.Due...)
 	d.lost = append(d.lost, r.Lost...)
-	d.skips += r.Missed
+	d.missed += r.Missed
 }
 
-// step moves the wall clock.
-func (d *desk) step(by time.Duration) {
+// stepWallClock moves the wall clock.
+func (d *clockFixture) stepWallClock(by time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.shift += by
 }
 
-// take waits for a while and returns what was served meanwhile.
-func (d *desk) take(wait time.Duration) (dues []Due, calls int) {
+// collectDue waits for a while and returns what was served meanwhile.
+func (d *clockFixture) collectDue(wait time.Duration) (dues []Due, calls int) {
 	time.Sleep(wait)
 	synctest.Wait()
 	d.mu.Lock()
@@ -86,7 +86,7 @@ func (d *desk) take(wait time.Duration) (dues []Due, calls int) {
 }
 
 func TestEverySlotIsServedOnceOnTime(t *testing.T) {
-	run(t, func(d *desk) {
+	runWithClock(t, func(d *clockFixture) {
 		r := rand.New(rand.NewPCG(1, 1))
 		var entries []Entry
 		for range 500 {
@@ -94,7 +94,7 @@ func TestEverySlotIsServedOnceOnTime(t *testing.T) {
 		}
 		d.clock.Set(entries)
 		start := d.now()
-		dues, _ := d.take(time.Minute)
+		dues, _ := d.collectDue(time.Minute)
 		served := map[owner.Key][]time.Time{}
 		for _, x := range dues {
 			served[x.Key] = append(served[x.Key], x.Slot)
@@ -115,13 +115,13 @@ func TestEverySlotIsServedOnceOnTime(t *testing.T) {
 }
 
 func TestOneCallServesATick(t *testing.T) {
-	run(t, func(d *desk) {
+	runWithClock(t, func(d *clockFixture) {
 		var entries []Entry
 		for i := range 1000 {
 			entries = append(entries, Entry{Key: owner.StringKey(fmt.Sprint(i)), Interval: 10 * time.Second})
 		}
 		d.clock.Set(entries)
-		dues, calls := d.take(10 * time.Second)
+		dues, calls := d.collectDue(10 * time.Second)
 		if len(dues) != 1000 || calls != 40 {
 			t.Errorf("%d slots in %d calls; want 1000 in 40", len(dues), calls)
 		}
@@ -129,17 +129,17 @@ func TestOneCallServesATick(t *testing.T) {
 }
 
 func TestOnlyOwnSlotsAreServed(t *testing.T) {
-	run(t, func(d *desk) {
+	runWithClock(t, func(d *clockFixture) {
 		const key = owner.Key(12345)
 		d.clock.Set([]Entry{{Key: key, Interval: time.Second}})
 		d.view.Set(owner.Alone("other"))
-		if dues, _ := d.take(5 * time.Second); len(dues) != 0 {
+		if dues, _ := d.collectDue(5 * time.Second); len(dues) != 0 {
 			t.Errorf("served the other's slots: %v", dues)
 		}
 		// The other serves up to a date, then we do: no slot is missed or doubled.
 		at := d.now().Add(3 * time.Second).Truncate(time.Second)
 		d.view.Set(owner.NewView(owner.Member{Name: "other", Until: at}, owner.Member{Name: "me", From: at}))
-		dues, _ := d.take(6 * time.Second)
+		dues, _ := d.collectDue(6 * time.Second)
 		if len(dues) != 3 && len(dues) != 4 || dues[0].Slot.Before(at) || !dues[0].Slot.Before(at.Add(time.Second)) {
 			t.Errorf("served %v; want every slot from %s on", dues, at)
 		}
@@ -147,22 +147,22 @@ func TestOnlyOwnSlotsAreServed(t *testing.T) {
 }
 
 func TestFollowChangesTheView(t *testing.T) {
-	run(t, func(d *desk) {
+	runWithClock(t, func(d *clockFixture) {
 		d.clock.Set([]Entry{{Key: 1, Interval: time.Second}})
 		d.clock.Follow(cell.New(owner.Alone("other")), nil)
-		if dues, _ := d.take(5 * time.Second); len(dues) != 0 {
+		if dues, _ := d.collectDue(5 * time.Second); len(dues) != 0 {
 			t.Errorf("served the other's slots: %v", dues)
 		}
 	})
 }
 
-func TestKeptKeysKeepTheirPlace(t *testing.T) {
-	run(t, func(d *desk) {
+func TestSetKeepsScheduleOfExistingKeys(t *testing.T) {
+	runWithClock(t, func(d *clockFixture) {
 		d.clock.Set([]Entry{{Key: 1, Interval: 10 * time.Second}, {Key: 2, Interval: 10 * time.Second}})
 		n := 0
 		for range 30 { // the list changes more often than slots come
 			d.clock.Set([]Entry{{Key: 1, Interval: 10 * time.Second}})
-			dues, _ := d.take(time.Second)
+			dues, _ := d.collectDue(time.Second)
 			n += len(dues)
 		}
 		if n != 3 {
@@ -172,11 +172,11 @@ func TestKeptKeysKeepTheirPlace(t *testing.T) {
 }
 
 func TestAnotherIntervalStartsWithItsNextSlot(t *testing.T) {
-	run(t, func(d *desk) {
+	runWithClock(t, func(d *clockFixture) {
 		d.clock.Set([]Entry{{Key: 7, Interval: 10 * time.Second}})
-		d.take(25 * time.Second)
+		d.collectDue(25 * time.Second)
 		d.clock.Set([]Entry{{Key: 7, Interval: time.Second}})
-		if dues, _ := d.take(5 * time.Second); len(dues) != 5 {
+		if dues, _ := d.collectDue(5 * time.Second); len(dues) != 5 {
 			t.Errorf("%d slots in 5 s; want 5", len(dues))
 		}
 	})
@@ -184,13 +184,13 @@ func TestAnotherIntervalStartsWithItsNextSlot(t *testing.T) {
 
 // A delay serves the latest slot, late, and none of those before.
 func TestDelayServesTheLatestSlot(t *testing.T) {
-	run(t, func(d *desk) {
+	runWithClock(t, func(d *clockFixture) {
 		d.clock.Set([]Entry{{Key: 0, Interval: time.Second}})
-		d.take(3 * time.Second)
+		d.collectDue(3 * time.Second)
 		base := time.Now()
 		// The step is small enough to count as a delay, not as a step.
-		d.step(200 * time.Millisecond)
-		dues, _ := d.take(time.Second)
+		d.stepWallClock(200 * time.Millisecond)
+		dues, _ := d.collectDue(time.Second)
 		if len(dues) != 1 || dues[0].Late != 200*time.Millisecond {
 			t.Errorf("served %v after %s; want one slot, 200 ms late", dues, base)
 		}
@@ -198,17 +198,17 @@ func TestDelayServesTheLatestSlot(t *testing.T) {
 }
 
 func TestStepForwardMakesNoBurst(t *testing.T) {
-	run(t, func(d *desk) {
+	runWithClock(t, func(d *clockFixture) {
 		var entries []Entry
 		for i := range 200 {
 			entries = append(entries, Entry{Key: owner.StringKey(fmt.Sprint(i)), Interval: 20 * time.Second})
 		}
 		d.clock.Set(entries)
-		d.take(30 * time.Second)
-		d.step(time.Hour)
+		d.collectDue(30 * time.Second)
+		d.stepWallClock(time.Hour)
 		seen := map[owner.Key]int{}
 		for range 80 {
-			dues, _ := d.take(250 * time.Millisecond)
+			dues, _ := d.collectDue(250 * time.Millisecond)
 			if len(dues) > 20 {
 				t.Fatalf("%d slots in one tick", len(dues))
 			}
@@ -225,13 +225,13 @@ func TestStepForwardMakesNoBurst(t *testing.T) {
 }
 
 func TestStepBackRepeatsNoSlot(t *testing.T) {
-	run(t, func(d *desk) {
+	runWithClock(t, func(d *clockFixture) {
 		d.clock.Set([]Entry{{Key: 3, Interval: time.Second}, {Key: 400_000_000, Interval: 5 * time.Second}})
 		last := map[owner.Key]time.Time{}
 		total := 0
 		check := func(wait time.Duration) {
 			t.Helper()
-			dues, _ := d.take(wait)
+			dues, _ := d.collectDue(wait)
 			for _, x := range dues {
 				if !x.Slot.After(last[x.Key]) {
 					t.Fatalf("key %x: slot %s after %s", x.Key, x.Slot, last[x.Key])
@@ -241,7 +241,7 @@ func TestStepBackRepeatsNoSlot(t *testing.T) {
 			total = len(dues)
 		}
 		check(20 * time.Second)
-		d.step(-10 * time.Second)
+		d.stepWallClock(-10 * time.Second)
 		check(9 * time.Second)
 		if total != 0 {
 			t.Errorf("%d slots while the clock caught up", total)
@@ -253,15 +253,15 @@ func TestStepBackRepeatsNoSlot(t *testing.T) {
 	})
 }
 
-func TestNothingIsServedAfterRun(t *testing.T) {
+func TestNoSlotIsServedAfterRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDesk()
+		d := newClockFixture()
 		d.clock.Set([]Entry{{Key: 1, Interval: time.Second}})
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
 		d.clock.Run(ctx)
-		d.take(0)
-		if dues, _ := d.take(time.Minute); len(dues) != 0 {
+		d.collectDue(0)
+		if dues, _ := d.collectDue(time.Minute); len(dues) != 0 {
 			t.Errorf("served %v after Run", dues)
 		}
 	})
@@ -278,7 +278,7 @@ func BenchmarkTick(b *testing.B) {
 	n := 0
 	for b.Loop() {
 		now = now.Add(250 * time.Millisecond)
-		n += len(c.turn(now, view, false).Due)
+		n += len(c.advanceAgenda(now, view, false).Due)
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(max(n, 1)), "ns/slot")
 }
@@ -293,7 +293,7 @@ func (l channelLock) Unlock() { <-l }
 func TestSlotThatComesDuringAReloadIsServedWithTheNewKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const interval = 10 * time.Second
-		d, lock := newDesk(), make(channelLock, 1)
+		d, lock := newClockFixture(), make(channelLock, 1)
 		d.clock = New(Config{Self: "me", View: d.view, Serve: d.serve, Lock: lock})
 		d.clock.Set([]Entry{{Key: 1, Fetch: 7, Interval: interval}})
 		go d.clock.Run(t.Context())

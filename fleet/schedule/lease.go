@@ -17,7 +17,7 @@ import (
 // Any number of goroutines may use one. A nil Lease never lapses: there are no
 // others.
 type Lease struct {
-	stall time.Duration
+	timeout time.Duration
 
 	mu      sync.Mutex
 	renewed time.Time // with its monotonic reading
@@ -25,8 +25,8 @@ type Lease struct {
 }
 
 // NewLease returns a lease that lapses when it is not renewed for stall.
-func NewLease(stall time.Duration, now time.Time) *Lease {
-	return &Lease{stall: stall, renewed: now}
+func NewLease(timeout time.Duration, now time.Time) *Lease {
+	return &Lease{timeout: timeout, renewed: now}
 }
 
 // Renew says that what this process believes is up to date.
@@ -49,8 +49,8 @@ func (l *Lease) Lapsed(now time.Time) bool {
 }
 
 func (l *Lease) lapsedLocked(now time.Time) bool {
-	ran, passed := now.Sub(l.renewed), now.Round(0).Sub(l.renewed.Round(0))
-	return ran.Abs() > l.stall || (passed-ran).Abs() > l.stall
+	monoElapsed, wallElapsed := now.Sub(l.renewed), now.Round(0).Sub(l.renewed.Round(0))
+	return monoElapsed.Abs() > l.timeout || (wallElapsed-monoElapsed).Abs() > l.timeout
 }
 
 // Use asks for leave to serve slots up to now, and notes that this is done. It

@@ -8,13 +8,13 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// stall is how long the lease of a test may not be renewed.
-const stall = 1500 * time.Millisecond
+// leaseTimeout is how long the lease of a test may not be renewed.
+const leaseTimeout = 1500 * time.Millisecond
 
 func TestALeaseThatIsNotRenewedLapses(t *testing.T) {
 	begin := time.Now()
 	at := func(d time.Duration) time.Time { return begin.Add(d) }
-	l := NewLease(stall, at(0))
+	l := NewLease(leaseTimeout, at(0))
 	f := func(now time.Duration, used bool, served time.Duration) {
 		t.Helper()
 		if got := l.Use(at(now)); got != used || l.Lapsed(at(now)) == used {
@@ -37,7 +37,7 @@ func TestALeaseThatIsNotRenewedLapses(t *testing.T) {
 // While a machine sleeps its wall clock goes on alone.
 func TestALeaseLapsesByTheWallClockToo(t *testing.T) {
 	renewed := time.Now()
-	l := NewLease(stall, renewed)
+	l := NewLease(leaseTimeout, renewed)
 	for _, wall := range []time.Duration{time.Hour, -time.Hour} {
 		if l.Use(renewed.Round(0).Add(wall)) {
 			t.Errorf("the wall clock moved by %s and the lease holds", wall)
@@ -52,26 +52,26 @@ func TestWithoutALeaseThereIsNoLimit(t *testing.T) {
 	}
 }
 
-// lease gives d's clock a lease that the test renews.
-func (d *desk) lease() *Lease {
-	l := NewLease(stall, time.Now())
+// attachLease gives d's clock a lease that the test renews.
+func (d *clockFixture) attachLease() *Lease {
+	l := NewLease(leaseTimeout, time.Now())
 	d.clock.Follow(d.view, l)
 	return l
 }
 
 // A process that was stopped serves nothing until its View is right again, and
 // then what that says: nothing of after its window.
-func TestAStoppedClockServesWhatTheViewSaysThen(t *testing.T) {
+func TestSuspendedClockWaitsForCorrectedView(t *testing.T) {
 	f := func(fenced bool, wantLate int) {
 		t.Helper()
-		run(t, func(d *desk) {
-			l := d.lease()
+		runWithClock(t, func(d *clockFixture) {
+			l := d.attachLease()
 			d.view.Set(owner.NewView(owner.Member{Name: "me"}, owner.Member{Name: "other", From: time.Unix(1<<40, 0)}))
 			d.clock.Set([]Entry{{Key: 1, Interval: time.Second}, {Key: 2, Interval: time.Second}, {Key: 3, Interval: time.Second}})
-			if dues, _ := d.take(stall); len(dues) < 3 {
+			if dues, _ := d.collectDue(leaseTimeout); len(dues) < 3 {
 				t.Fatalf("%d slots before the stop", len(dues))
 			}
-			if dues, _ := d.take(10 * time.Second); len(dues) > 0 {
+			if dues, _ := d.collectDue(10 * time.Second); len(dues) > 0 {
 				t.Errorf("%d slots without a lease", len(dues))
 			}
 			if fenced {
@@ -79,7 +79,7 @@ func TestAStoppedClockServesWhatTheViewSaysThen(t *testing.T) {
 					owner.Member{Name: "me", From: d.now().Add(5 * time.Second)}, owner.Member{Name: "other"}))
 			}
 			l.Renew(time.Now())
-			dues, _ := d.take(leasePoll)
+			dues, _ := d.collectDue(leasePoll)
 			late := 0
 			for _, x := range dues {
 				if x.Late > leasePoll {
@@ -115,15 +115,15 @@ func TestAStaleSlotOfAnEndedWindowIsMissed(t *testing.T) {
 }
 
 // A machine that slept finds its wall clock ahead.
-func TestASleepingMachineServesNothingOfItsSleep(t *testing.T) {
-	run(t, func(d *desk) {
-		l := d.lease()
+func TestSlotsDuringMachineSleepAreSkipped(t *testing.T) {
+	runWithClock(t, func(d *clockFixture) {
+		l := d.attachLease()
 		d.clock.Set([]Entry{{Key: 2, Interval: 250 * time.Millisecond}})
-		d.take(time.Second)
-		d.step(time.Minute)
+		d.collectDue(time.Second)
+		d.stepWallClock(time.Minute)
 		woke := d.now()
 		l.Renew(time.Now())
-		dues, _ := d.take(time.Second)
+		dues, _ := d.collectDue(time.Second)
 		for _, x := range dues {
 			if x.Slot.Before(woke) {
 				t.Errorf("%+v", x)

@@ -31,25 +31,25 @@ type catchUp struct {
 	slot, at int64
 }
 
-// look compares the View with the one before, and schedules the latest slot of
+// findCatchUps compares the View with the one before, and schedules the latest slot of
 // each key that became ours although it has passed.
 //
 // The owner by the View before must not have served the slot, and the View has
 // to say so: that window of its ended before the slot. Otherwise the slot would
 // be served twice.
-func (a *Agenda) look(now time.Time, before owner.View) {
+func (a *Agenda) findCatchUps(now time.Time, before owner.View) {
 	for t := range a.queue.all {
-		slot := t.latest()
+		slot := t.latestSlot()
 		if slot < t.since || slot <= t.served || now.UnixNano()-slot > int64(maxAge) {
 			continue
 		}
 		at := time.Unix(0, slot)
-		m, ok := a.owner(t, a.view, at)
+		m, ok := a.findOwner(t, a.view, at)
 		if !ok || !a.isSelf(m) {
 			continue
 		}
-		if former, owned := a.owner(t, before, at); owned {
-			end, known := endOf(a.view, former)
+		if former, owned := a.findOwner(t, before, at); owned {
+			end, known := findWindowEnd(a.view, former)
 			if !known || a.isSelf(former) { // or it was ours in time, and was left out for a reason
 				continue
 			}
@@ -58,17 +58,17 @@ func (a *Agenda) look(now time.Time, before owner.View) {
 			}
 			a.round.Missed += missedSince(t, end)
 		}
-		if over(m, now) { // nobody knows what others made of it meanwhile
+		if hasEnded(m, now) { // nobody knows what others made of it meanwhile
 			a.round.Missed++
 			continue
 		}
-		a.inherit(t, now)
+		a.scheduleCatchUp(t, now)
 	}
-	slices.SortStableFunc(a.late, func(a, b catchUp) int { return cmp.Compare(a.at, b.at) })
+	slices.SortStableFunc(a.catchUps, func(a, b catchUp) int { return cmp.Compare(a.at, b.at) })
 }
 
-// inherit schedules t's latest slot.
-func (a *Agenda) inherit(t *timed, now time.Time) {
+// scheduleCatchUp schedules t's latest slot.
+func (a *Agenda) scheduleCatchUp(t *scheduledEntry, now time.Time) {
 	left := time.Duration(t.next - now.UnixNano())
 	if left < minGap {
 		a.round.Missed++
@@ -76,32 +76,32 @@ func (a *Agenda) inherit(t *timed, now time.Time) {
 	}
 	wait := time.Duration(uint64(t.Key)>>32%uint64(spread/spreadStep)) * spreadStep
 	at := now.Add(min(wait, left/2)).UnixNano()
-	a.late = append(a.late, catchUp{key: t.Key, slot: t.latest(), at: at})
+	a.catchUps = append(a.catchUps, catchUp{key: t.Key, slot: t.latestSlot(), at: at})
 }
 
-// catchUp serves the slots whose time to be caught up has come, unless
+// serveCatchUps serves the slots whose time to be caught up has come, unless
 // something has changed since.
-func (a *Agenda) catchUp(now time.Time) {
+func (a *Agenda) serveCatchUps(now time.Time) {
 	n := 0
-	for ; n < len(a.late) && a.late[n].at <= now.UnixNano(); n++ {
-		l := a.late[n]
+	for ; n < len(a.catchUps) && a.catchUps[n].at <= now.UnixNano(); n++ {
+		l := a.catchUps[n]
 		t, slot := a.entries[l.key], time.Unix(0, l.slot)
-		if t == nil || t.latest() != l.slot || t.served >= l.slot {
+		if t == nil || t.latestSlot() != l.slot || t.served >= l.slot {
 			continue
 		}
-		switch m, ok := a.owner(t, a.view, slot); {
+		switch m, ok := a.findOwner(t, a.view, slot); {
 		case !ok || !a.isSelf(m):
-		case over(m, now):
+		case hasEnded(m, now):
 			a.round.Missed++
 		default:
-			a.serve(t, Due{Key: l.key, Slot: slot, Late: now.Sub(slot), CaughtUp: true})
+			a.addDue(t, Due{Key: l.key, Slot: slot, Late: now.Sub(slot), CaughtUp: true})
 		}
 	}
-	a.late = append(a.late[:0], a.late[n:]...)
+	a.catchUps = append(a.catchUps[:0], a.catchUps[n:]...)
 }
 
-// endOf returns when a member's life ended, if view knows of its end.
-func endOf(view owner.View, former owner.Member) (end time.Time, known bool) {
+// findWindowEnd returns when a member's life ended, if view knows of its end.
+func findWindowEnd(view owner.View, former owner.Member) (end time.Time, known bool) {
 	members := view.Members()
 	i := sort.Search(len(members), func(i int) bool { return members[i].Name >= former.Name })
 	for ; i < len(members) && members[i].Name == former.Name; i++ {
@@ -114,7 +114,7 @@ func endOf(view owner.View, former owner.Member) (end time.Time, known bool) {
 
 // missedSince counts the slots of t before its latest that nobody served since
 // its owner's end.
-func missedSince(t *timed, end time.Time) int {
+func missedSince(t *scheduledEntry, end time.Time) int {
 	first := owner.NextSlot(t.Key, t.Interval, end.Add(-1))
-	return max(int((t.latest()-first.UnixNano())/int64(t.Interval)), 0)
+	return max(int((t.latestSlot()-first.UnixNano())/int64(t.Interval)), 0)
 }

@@ -11,14 +11,14 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// takeLost waits like take and returns what was told as lost, and the number
+// collectLost waits like take and returns what was told as lost, and the number
 // of slots that were missed.
-func (d *desk) takeLost(wait time.Duration) (lost []Lost, missed int) {
-	d.take(wait)
+func (d *clockFixture) collectLost(wait time.Duration) (lost []Lost, missed int) {
+	d.collectDue(wait)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	lost, missed = d.lost, d.skips
-	d.lost, d.skips = nil, 0
+	lost, missed = d.lost, d.missed
+	d.lost, d.missed = nil, 0
 	return lost, missed
 }
 
@@ -32,26 +32,26 @@ func manyKeys(n int, interval time.Duration) []Entry {
 	return entries
 }
 
-// dead returns the View of me and a node that died.
-func dead(name string, at time.Time) owner.View {
+// viewWithDeadPeer returns the View of me and a node that died.
+func viewWithDeadPeer(name string, at time.Time) owner.View {
 	return owner.NewView(owner.Member{Name: "me"}, owner.Member{Name: name, Until: at})
 }
 
-func TestHeirCatchesUpTheLatestSlotWithinASecond(t *testing.T) {
-	run(t, func(d *desk) {
+func TestSuccessorCatchesUpLatestSlotWithinASecond(t *testing.T) {
+	runWithClock(t, func(d *clockFixture) {
 		const interval = 5 * time.Second
 		both := owner.NewView(owner.Member{Name: "me"}, owner.Member{Name: "other"})
 		d.view.Set(both)
 		entries := manyKeys(400, interval)
 		d.clock.Set(entries)
-		d.take(12 * time.Second)
+		d.collectDue(12 * time.Second)
 		death := d.now()
-		d.takeLost(8*time.Second + 120*time.Millisecond)
+		d.collectLost(8*time.Second + 120*time.Millisecond)
 		known := d.now()
-		d.view.Set(dead("other", death))
+		d.view.Set(viewWithDeadPeer("other", death))
 		synctest.Wait()
-		dues, _ := d.take(time.Second)
-		_, missed := d.takeLost(0)
+		dues, _ := d.collectDue(time.Second)
+		_, missed := d.collectLost(0)
 		caught := map[owner.Key]time.Time{}
 		for _, x := range dues {
 			if x.CaughtUp {
@@ -86,15 +86,15 @@ func TestHeirCatchesUpTheLatestSlotWithinASecond(t *testing.T) {
 
 // What is caught up does not come at once.
 func TestCaughtUpSlotsAreSpread(t *testing.T) {
-	run(t, func(d *desk) {
+	runWithClock(t, func(d *clockFixture) {
 		d.view.Set(owner.Alone("other"))
 		d.clock.Set(manyKeys(2000, 20*time.Second))
-		d.take(30 * time.Second)
-		d.view.Set(dead("other", d.now().Add(-20*time.Second)))
+		d.collectDue(30 * time.Second)
+		d.view.Set(viewWithDeadPeer("other", d.now().Add(-20*time.Second)))
 		synctest.Wait()
 		most := 0
 		for range 20 {
-			dues, _ := d.take(50 * time.Millisecond)
+			dues, _ := d.collectDue(50 * time.Millisecond)
 			most = max(most, len(dues))
 		}
 		if most > 300 {
@@ -103,20 +103,20 @@ func TestCaughtUpSlotsAreSpread(t *testing.T) {
 	})
 }
 
-func TestPlannedChangesCatchNothingUp(t *testing.T) {
-	run(t, func(d *desk) {
+func TestPlannedChangesCauseNoCatchUp(t *testing.T) {
+	runWithClock(t, func(d *clockFixture) {
 		d.view.Set(owner.NewView(owner.Member{Name: "me"}, owner.Member{Name: "other"}))
 		d.clock.Set(manyKeys(200, 5*time.Second))
-		d.take(12 * time.Second)
-		d.view.Set(dead("other", d.now().Add(5*time.Second)))
-		d.takeLost(0)
-		dues, _ := d.take(20 * time.Second)
+		d.collectDue(12 * time.Second)
+		d.view.Set(viewWithDeadPeer("other", d.now().Add(5*time.Second)))
+		d.collectLost(0)
+		dues, _ := d.collectDue(20 * time.Second)
 		for _, x := range dues {
 			if x.CaughtUp || x.Late > 0 {
 				t.Fatalf("%+v", x)
 			}
 		}
-		if _, missed := d.takeLost(0); missed > 0 {
+		if _, missed := d.collectLost(0); missed > 0 {
 			t.Errorf("%d slots missed", missed)
 		}
 	})
@@ -128,11 +128,11 @@ func TestPlannedChangesCatchNothingUp(t *testing.T) {
 func TestAfterAFenceTheSlotsSinceThenAreCaughtUp(t *testing.T) {
 	f := func(back bool) {
 		t.Helper()
-		run(t, func(d *desk) {
+		runWithClock(t, func(d *clockFixture) {
 			d.view.Set(owner.NewView(owner.Member{Name: "me"}, owner.Member{Name: "other"}))
 			entries := manyKeys(400, 10*time.Second)
 			d.clock.Set(entries)
-			d.take(50 * time.Second)
+			d.collectDue(50 * time.Second)
 			fenced, known := d.now().Add(-3*time.Second), d.now()
 			members := []owner.Member{{Name: "me"}, {Name: "other", Until: fenced}}
 			if back {
@@ -141,7 +141,7 @@ func TestAfterAFenceTheSlotsSinceThenAreCaughtUp(t *testing.T) {
 			theirs := d.view.Load()
 			d.view.Set(owner.NewView(members...))
 			synctest.Wait()
-			dues, _ := d.take(time.Second)
+			dues, _ := d.collectDue(time.Second)
 			caught := map[owner.Key]bool{}
 			for _, x := range dues {
 				if x.CaughtUp {
@@ -163,14 +163,14 @@ func TestAfterAFenceTheSlotsSinceThenAreCaughtUp(t *testing.T) {
 }
 
 // Who merely vanishes from the View may have served.
-func TestWithoutAWordOfItsEndNothingIsCaughtUp(t *testing.T) {
-	run(t, func(d *desk) {
+func TestNoCatchUpWithoutKnownWindowEnd(t *testing.T) {
+	runWithClock(t, func(d *clockFixture) {
 		d.view.Set(owner.NewView(owner.Member{Name: "me"}, owner.Member{Name: "other"}))
 		d.clock.Set(manyKeys(400, 10*time.Second))
-		d.take(50 * time.Second)
+		d.collectDue(50 * time.Second)
 		d.view.Set(owner.Alone("me"))
 		synctest.Wait()
-		dues, _ := d.take(time.Second)
+		dues, _ := d.collectDue(time.Second)
 		for _, x := range dues {
 			if x.CaughtUp {
 				t.Fatalf("%+v", x)
@@ -181,18 +181,18 @@ func TestWithoutAWordOfItsEndNothingIsCaughtUp(t *testing.T) {
 
 // A joining node moves its date, and word of it comes late: it has served
 // nothing yet.
-func TestSlotsBeforeAMovedDateAreCaughtUp(t *testing.T) {
-	run(t, func(d *desk) {
+func TestSlotsBeforePostponedJoinAreCaughtUp(t *testing.T) {
+	runWithClock(t, func(d *clockFixture) {
 		first := d.now().Add(20 * time.Second)
 		other := owner.Member{Name: "other", From: first}
 		d.clock.Set(manyKeys(400, 10*time.Second))
 		d.view.Set(owner.NewView(owner.Member{Name: "me"}, other))
-		d.take(24 * time.Second)
+		d.collectDue(24 * time.Second)
 		moved := owner.Member{Name: "other", From: d.now().Add(2 * time.Second)}
 		other.Until = first // it was called off
 		d.view.Set(owner.NewView(owner.Member{Name: "me"}, other, moved))
 		synctest.Wait()
-		dues, _ := d.take(time.Second)
+		dues, _ := d.collectDue(time.Second)
 		caught := 0
 		for _, x := range dues {
 			if x.CaughtUp {
@@ -206,13 +206,13 @@ func TestSlotsBeforeAMovedDateAreCaughtUp(t *testing.T) {
 }
 
 func TestSlotsFromBeforeTheKeyAreNotCaughtUp(t *testing.T) {
-	run(t, func(d *desk) {
+	runWithClock(t, func(d *clockFixture) {
 		d.view.Set(owner.Alone("other"))
-		d.take(20 * time.Second)
+		d.collectDue(20 * time.Second)
 		d.clock.Set(manyKeys(100, 10*time.Second))
-		d.view.Set(dead("other", d.now().Add(-time.Second)))
+		d.view.Set(viewWithDeadPeer("other", d.now().Add(-time.Second)))
 		synctest.Wait()
-		if dues, _ := d.take(0); len(dues) > 0 {
+		if dues, _ := d.collectDue(0); len(dues) > 0 {
 			t.Errorf("served %v", dues[0])
 		}
 	})
@@ -220,18 +220,18 @@ func TestSlotsFromBeforeTheKeyAreNotCaughtUp(t *testing.T) {
 
 // The engine hears who goes on with a key, for three slots, and who had it
 // before.
-func TestLostAndGainedKeysAreTold(t *testing.T) {
-	run(t, func(d *desk) {
+func TestLostAndGainedKeysAreReported(t *testing.T) {
+	runWithClock(t, func(d *clockFixture) {
 		const key = owner.Key(12345)
 		d.clock.Set([]Entry{{Key: key, Interval: time.Second}})
-		d.take(3500 * time.Millisecond)
+		d.collectDue(3500 * time.Millisecond)
 		view := func(join, back time.Duration) owner.View {
 			at := d.now().Truncate(time.Second)
 			return owner.NewView(owner.Member{Name: "me", Until: at.Add(join)}, owner.Member{Name: "me", From: at.Add(back)},
 				owner.Member{Name: "other", From: at.Add(join)})
 		}
 		d.view.Set(view(2*time.Second, time.Hour))
-		lost, _ := d.takeLost(10 * time.Second)
+		lost, _ := d.collectLost(10 * time.Second)
 		if len(lost) != MaxLost {
 			t.Fatalf("told as lost: %v", lost)
 		}
@@ -245,7 +245,7 @@ func TestLostAndGainedKeysAreTold(t *testing.T) {
 			mine = owner.NewView(owner.Member{Name: "me", From: d.now()}, owner.Member{Name: "other", Until: d.now()})
 		}
 		d.view.Set(mine)
-		dues, _ := d.take(3 * time.Second)
+		dues, _ := d.collectDue(3 * time.Second)
 		if len(dues) != 3 || dues[1].From != "" {
 			t.Errorf("due: %+v", dues)
 		}
@@ -253,14 +253,14 @@ func TestLostAndGainedKeysAreTold(t *testing.T) {
 }
 
 func TestGainedKeyNamesItsFormerOwner(t *testing.T) {
-	run(t, func(d *desk) {
+	runWithClock(t, func(d *clockFixture) {
 		entries := manyKeys(50, time.Second)
 		d.view.Set(owner.Alone("other"))
 		d.clock.Set(entries)
-		d.take(5 * time.Second)
+		d.collectDue(5 * time.Second)
 		joined := d.now().Add(time.Second)
 		d.view.Set(owner.NewView(owner.Member{Name: "me", From: joined}, owner.Member{Name: "other"}))
-		dues, _ := d.take(5 * time.Second)
+		dues, _ := d.collectDue(5 * time.Second)
 		named := map[owner.Key]int{}
 		served := map[owner.Key]bool{}
 		for _, x := range dues {
@@ -275,7 +275,7 @@ func TestGainedKeyNamesItsFormerOwner(t *testing.T) {
 		}
 		left := d.now().Add(time.Second)
 		d.view.Set(owner.NewView(owner.Member{Name: "me"}, owner.Member{Name: "other", Until: left}))
-		dues, _ = d.take(5 * time.Second)
+		dues, _ = d.collectDue(5 * time.Second)
 		for _, x := range dues {
 			if first := !served[x.Key]; first != (x.From == "other") {
 				t.Fatalf("%+v, of who has left; first: %t", x, first)
@@ -290,21 +290,21 @@ func TestGainedKeyNamesItsFormerOwner(t *testing.T) {
 func TestSlotAtTheEndIsServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for range 50 {
-			d := newDesk()
+			d := newClockFixture()
 			d.clock.Set([]Entry{{Key: 0, Interval: time.Second}})
 			end := owner.NextSlot(0, time.Second, d.now())
 			ctx, cancel := context.WithDeadline(t.Context(), end)
 			d.clock.Run(ctx)
 			cancel()
-			if dues, _ := d.take(0); len(dues) != 1 {
+			if dues, _ := d.collectDue(0); len(dues) != 1 {
 				t.Fatalf("%d slots", len(dues))
 			}
 		}
 	})
 }
 
-// A dumb clock looks at every key again and again.
-type dumb struct {
+// A naiveClock clock looks at every key again and again.
+type naiveClock struct {
 	entries []Entry
 	start   time.Time
 	served  map[string]int
@@ -312,35 +312,35 @@ type dumb struct {
 	view    owner.View
 }
 
-func (d *dumb) serve(key owner.Key, slot time.Time, late bool) {
+func (d *naiveClock) serve(key owner.Key, slot time.Time, late bool) {
 	d.served[fmt.Sprintf("%x %d %t", key, slot.UnixNano(), late)]++
 	d.last[key] = slot
 }
 
-func (d *dumb) mine(v owner.View, key owner.Key, slot time.Time) bool {
+func (d *naiveClock) ownsSlot(v owner.View, key owner.Key, slot time.Time) bool {
 	m, ok := v.Owner(key, slot)
 	return ok && m.Name == "me"
 }
 
-// pass serves the slots in (from, to] that are ours.
-func (d *dumb) pass(from, to time.Time) {
+// serveRange serves the slots in (from, to] that are ours.
+func (d *naiveClock) serveRange(from, to time.Time) {
 	for _, e := range d.entries {
 		for s := owner.NextSlot(e.Key, e.Interval, from); !s.After(to); s = s.Add(e.Interval) {
-			if d.mine(d.view, e.Key, s) {
+			if d.ownsSlot(d.view, e.Key, s) {
 				d.serve(e.Key, s, false)
 			}
 		}
 	}
 }
 
-// over reports whether the window that contains the slot has ended.
-func (d *dumb) over(v owner.View, key owner.Key, slot, now time.Time) bool {
+// hasEnded reports whether the window that contains the slot has ended.
+func (d *naiveClock) hasEnded(v owner.View, key owner.Key, slot, now time.Time) bool {
 	m, _ := v.Owner(key, slot)
 	return !m.Until.IsZero() && !now.Before(m.Until)
 }
 
-// change takes another View.
-func (d *dumb) change(now time.Time, view owner.View) {
+// setView takes another View.
+func (d *naiveClock) setView(now time.Time, view owner.View) {
 	ended := func(former owner.Member) bool {
 		for _, m := range view.Members() {
 			if m.Name == former.Name && m.From.Equal(former.From) && !m.Until.IsZero() {
@@ -354,10 +354,10 @@ func (d *dumb) change(now time.Time, view owner.View) {
 		former, owned := d.view.Owner(e.Key, s)
 		switch {
 		case s.Before(d.start), !s.After(d.last[e.Key]), now.Sub(s) > maxAge:
-		case !d.mine(view, e.Key, s), d.mine(d.view, e.Key, s):
+		case !d.ownsSlot(view, e.Key, s), d.ownsSlot(d.view, e.Key, s):
 		case owned && !ended(former):
 		case s.Add(e.Interval).Sub(now) < minGap:
-		case d.over(view, e.Key, s, now):
+		case d.hasEnded(view, e.Key, s, now):
 		default:
 			d.serve(e.Key, s, true)
 		}
@@ -366,53 +366,53 @@ func (d *dumb) change(now time.Time, view owner.View) {
 }
 
 // Whatever becomes of the View, the clock serves what a dumb one does.
-func TestClockEqualsADumbOne(t *testing.T) {
+func TestClockMatchesNaiveClock(t *testing.T) {
 	for seed := range uint64(20) {
-		run(t, func(d *desk) {
+		runWithClock(t, func(d *clockFixture) {
 			r := rand.New(rand.NewPCG(seed, 77))
 			members := []owner.Member{{Name: "me"}, {Name: "a"}, {Name: "b"}}
-			twin := &dumb{start: d.now(), served: map[string]int{}, last: map[owner.Key]time.Time{}}
+			model := &naiveClock{start: d.now(), served: map[string]int{}, last: map[owner.Key]time.Time{}}
 			for i := range 40 {
 				interval := []time.Duration{time.Second, 5 * time.Second, 20 * time.Second, 50 * time.Second}[i%4]
-				twin.entries = append(twin.entries, Entry{Key: owner.Key(r.Uint64()), Interval: interval})
+				model.entries = append(model.entries, Entry{Key: owner.Key(r.Uint64()), Interval: interval})
 			}
-			twin.view = owner.NewView(members...)
-			d.view.Set(twin.view)
-			d.clock.Set(twin.entries)
+			model.view = owner.NewView(members...)
+			d.view.Set(model.view)
+			d.clock.Set(model.entries)
 			for range 40 {
 				from := d.now()
 				time.Sleep(1500*time.Millisecond + time.Duration(r.IntN(8000))*time.Millisecond + 137*time.Microsecond)
 				synctest.Wait()
-				twin.pass(from, d.now())
-				members = mutate(r, members, d.now())
+				model.serveRange(from, d.now())
+				members = mutateMembers(r, members, d.now())
 				view := owner.NewView(members...)
-				twin.change(d.now(), view)
+				model.setView(d.now(), view)
 				d.view.Set(view)
 				synctest.Wait()
 			}
 			time.Sleep(time.Second)
-			twin.pass(d.now().Add(-time.Second), d.now())
-			dues, _ := d.take(0)
+			model.serveRange(d.now().Add(-time.Second), d.now())
+			dues, _ := d.collectDue(0)
 			got := map[string]int{}
 			for _, x := range dues {
 				got[fmt.Sprintf("%x %d %t", x.Key, x.Slot.UnixNano(), x.CaughtUp)]++
 			}
-			for s, n := range twin.served {
+			for s, n := range model.served {
 				if got[s] != n {
 					t.Errorf("seed %d: slot %s served %d times; want %d", seed, s, got[s], n)
 				}
 			}
 			for s, n := range got {
-				if twin.served[s] != n {
-					t.Errorf("seed %d: slot %s served %d times; want %d", seed, s, n, twin.served[s])
+				if model.served[s] != n {
+					t.Errorf("seed %d: slot %s served %d times; want %d", seed, s, n, model.served[s])
 				}
 			}
 		})
 	}
 }
 
-// mutate changes one member: it dies, leaves, joins or is forgotten.
-func mutate(r *rand.Rand, members []owner.Member, now time.Time) []owner.Member {
+// mutateMembers changes one member: it dies, leaves, joins or is forgotten.
+func mutateMembers(r *rand.Rand, members []owner.Member, now time.Time) []owner.Member {
 	list := append([]owner.Member(nil), members...)
 	i := r.IntN(len(list))
 	m := &list[i]
@@ -433,15 +433,15 @@ func mutate(r *rand.Rand, members []owner.Member, now time.Time) []owner.Member 
 }
 
 // What only this node can serve it serves at each slot, whoever owns the key.
-func TestEntriesOfThisNodeAreAlwaysItsOwn(t *testing.T) {
-	run(t, func(d *desk) {
+func TestLocalEntriesAreAlwaysServed(t *testing.T) {
+	runWithClock(t, func(d *clockFixture) {
 		d.view.Set(owner.NewView(owner.Member{Name: "other"}))
 		entries := manyKeys(10, 5*time.Second)
 		for i := range entries[:4] {
 			entries[i].Here = true
 		}
 		d.clock.Set(entries)
-		dues, _ := d.take(10*time.Second + 300*time.Millisecond)
+		dues, _ := d.collectDue(10*time.Second + 300*time.Millisecond)
 		served := map[owner.Key]int{}
 		for _, x := range dues {
 			served[x.Key]++

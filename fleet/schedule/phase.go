@@ -23,7 +23,7 @@ import (
 const maxLead = 10 * time.Minute
 
 // findNextSlot returns the slot of t after the one at slot.
-func (t *timed) findNextSlot(slot int64) int64 {
+func (t *scheduledEntry) findNextSlot(slot int64) int64 {
 	next := slot + int64(t.Interval)
 	if !t.isShifted || next <= t.holdUntil {
 		return next
@@ -43,7 +43,7 @@ func (a *Agenda) numberEntries(fetchKeys map[owner.Key]bool) {
 	if delete(fetchKeys, 0); len(fetchKeys) == 0 {
 		return
 	}
-	byFetch := make(map[owner.Key][]*timed, len(fetchKeys))
+	byFetch := make(map[owner.Key][]*scheduledEntry, len(fetchKeys))
 	for t := range a.queue.all {
 		if fetchKeys[t.Fetch] && !t.Gone && !t.isDeleted {
 			byFetch[t.Fetch] = append(byFetch[t.Fetch], t)
@@ -60,8 +60,8 @@ func (a *Agenda) numberEntries(fetchKeys map[owner.Key]bool) {
 }
 
 // sortByLabels sorts entries by their labels without those that begin with two underscores.
-func sortByLabels(list []*timed) {
-	public, b := make(map[*timed]labels.Labels, len(list)), labels.NewScratchBuilder(8)
+func sortByLabels(list []*scheduledEntry) {
+	public, b := make(map[*scheduledEntry]labels.Labels, len(list)), labels.NewScratchBuilder(8)
 	for _, t := range list {
 		b.Reset()
 		t.Labels.Range(func(l labels.Label) {
@@ -71,23 +71,23 @@ func sortByLabels(list []*timed) {
 		})
 		public[t] = b.Labels()
 	}
-	slices.SortFunc(list, func(a, b *timed) int {
+	slices.SortFunc(list, func(a, b *scheduledEntry) int {
 		return cmp.Or(labels.Compare(public[a], public[b]), cmp.Compare(a.Key, b.Key))
 	})
 }
 
 // moveKey returns the key of t in a Move.
-func (t *timed) moveKey() owner.Key { return t.Fetch + owner.Key(t.ordinal) }
+func (t *scheduledEntry) moveKey() owner.Key { return t.Fetch + owner.Key(t.ordinal) }
 
 // continueReplaced lets each added entry continue the slots of a removed one with its fetch key.
-func continueReplaced(added, removed []*timed) {
+func continueReplaced(added, removed []*scheduledEntry) {
 	if len(added) == 0 || len(removed) == 0 {
 		return
 	}
-	byOrdinal := func(a, b *timed) int { return cmp.Compare(a.ordinal, b.ordinal) }
+	byOrdinal := func(a, b *scheduledEntry) int { return cmp.Compare(a.ordinal, b.ordinal) }
 	slices.SortFunc(added, byOrdinal)
 	slices.SortFunc(removed, byOrdinal)
-	byFetch := map[owner.Key][]*timed{}
+	byFetch := map[owner.Key][]*scheduledEntry{}
 	for _, old := range removed {
 		if old.Fetch != 0 {
 			byFetch[old.Fetch] = append(byFetch[old.Fetch], old)
@@ -104,31 +104,31 @@ func continueReplaced(added, removed []*timed) {
 
 // announceMoves adds the targets that leave this node at a coming date to the round.
 func (a *Agenda) announceMoves(now time.Time) {
-	dates := a.view.Dates(now, now.Add(maxLead))
-	for i, date := range dates {
-		if !a.view.UsesFetchKeys(date) {
+	effectiveTimes := a.view.Dates(now, now.Add(maxLead))
+	for i, effectiveTime := range effectiveTimes {
+		if !a.view.UsesFetchKeys(effectiveTime) {
 			continue
 		}
 		for t := range a.queue.all {
-			if t.Fetch != 0 && !t.Gone && a.ownsSlot(t, date.Add(-1)) && !a.ownsSlot(t, date) {
-				a.announceMove(t, dates[i:])
+			if t.Fetch != 0 && !t.Gone && a.ownsSlot(t, effectiveTime.Add(-1)) && !a.ownsSlot(t, effectiveTime) {
+				a.announceMove(t, effectiveTimes[i:])
 			}
 		}
 	}
 	if len(a.round.Moves) > 0 {
-		a.queue.restore()
+		a.queue.rebuild()
 	}
 }
 
 // announceMove adds a Move for each node that owns t between dates[0] and its first slot after
 // that. Only the owner of the slot before, and the nodes that it has told, know that time. The
 // slots do not shift until then.
-func (a *Agenda) announceMove(t *timed, dates []time.Time) {
-	next, date := t.next, dates[0].UnixNano()
-	if t.previous < date && next-int64(t.Interval) >= date {
+func (a *Agenda) announceMove(t *scheduledEntry, effectiveTimes []time.Time) {
+	next, effectiveTime := t.next, effectiveTimes[0].UnixNano()
+	if t.previous < effectiveTime && next-int64(t.Interval) >= effectiveTime {
 		next = t.previous + int64(t.Interval) // the new owner would infer another slot before a delayed one
 	}
-	first := time.Unix(0, findFirstSlot(next, t.Interval, date))
+	first := time.Unix(0, findFirstSlot(next, t.Interval, effectiveTime))
 	before := first.Add(-t.Interval)
 	if first.UnixNano() == next {
 		before = time.Unix(0, t.previous)
@@ -136,16 +136,16 @@ func (a *Agenda) announceMove(t *timed, dates []time.Time) {
 	if t.aligned != first.UnixNano() && !a.ownsSlot(t, before) {
 		return
 	}
-	for _, date := range dates {
-		if m, ok := a.owner(t, a.view, date); ok && m.Name != a.self && !date.After(first) {
+	for _, effectiveTime := range effectiveTimes {
+		if m, ok := a.findOwner(t, a.view, effectiveTime); ok && m.Name != a.self && !effectiveTime.After(first) {
 			t.next, t.isShifted, t.holdUntil = next, t.isShifted || next != t.next, max(t.holdUntil, first.UnixNano())
 			a.round.Moves = append(a.round.Moves, Move{Key: t.moveKey(), Slot: first, Owner: m.Name})
 		}
 	}
 }
 
-func (a *Agenda) ownsSlot(t *timed, at time.Time) bool {
-	m, ok := a.owner(t, a.view, at)
+func (a *Agenda) ownsSlot(t *scheduledEntry, at time.Time) bool {
+	m, ok := a.findOwner(t, a.view, at)
 	return ok && a.isSelf(m)
 }
 
@@ -166,7 +166,7 @@ func (a *Agenda) Align(now time.Time, firstSlots map[owner.Key]time.Time) {
 		if t.Fetch == 0 || t.Gone || !first.After(now) || first.Sub(now) > maxLead+t.Interval {
 			continue
 		}
-		if t.ours { // the target moves away and back, so the message repeats the slots of this node
+		if t.isOwned { // the target moves away and back, so the message repeats the slots of this node
 			t.holdUntil = max(t.holdUntil, first.UnixNano())
 			continue
 		}
@@ -176,6 +176,6 @@ func (a *Agenda) Align(now time.Time, firstSlots map[owner.Key]time.Time) {
 		t.holdUntil, t.isShifted = max(t.holdUntil, t.aligned), true
 	}
 	if a.isRealigned {
-		a.queue.restore()
+		a.queue.rebuild()
 	}
 }

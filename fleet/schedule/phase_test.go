@@ -65,8 +65,8 @@ func TestTargetsWithOneFetchKeyKeepTheirOwnSlots(t *testing.T) {
 	a, b := NewAgenda("a"), NewAgenda("b")
 	a.Set(start, before)
 	b.Set(start, after)
-	date := start.Add(5 * time.Second)
-	view := owner.NewView(owner.Member{Name: "a", Until: date, KnowsFetchKeys: true}, owner.Member{Name: "b", From: date, KnowsFetchKeys: true})
+	effectiveTime := start.Add(5 * time.Second)
+	view := owner.NewView(owner.Member{Name: "a", Until: effectiveTime, KnowsFetchKeys: true}, owner.Member{Name: "b", From: effectiveTime, KnowsFetchKeys: true})
 	firstSlots := map[owner.Key]time.Time{}
 	for _, m := range a.Turn(start, view, true).Moves {
 		firstSlots[m.Key] = m.Slot

@@ -18,7 +18,7 @@ type Round struct {
 	Missed int
 }
 
-func (r Round) empty() bool {
+func (r Round) isEmpty() bool {
 	return len(r.Due) == 0 && len(r.Lost) == 0 && len(r.Moves) == 0 && r.Missed == 0
 }
 

@@ -11,16 +11,16 @@ import (
 
 // Words that come within a moment make one note for each node, or several where
 // one would not fit into a letter.
-func TestWordsForOneNodeGoTogether(t *testing.T) {
+func TestMessagesAreBatchedPerNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		got, notes, start := map[string]int{}, map[string]int{}, time.Now()
-		o := New(func(node string, note []byte) {
-			words, err := handover.Decode(note)
-			if took := time.Since(start); err != nil || len(note) > maxNote+handover.MaxState+100 || took != delay {
-				t.Errorf("a note of %d bytes after %s: %v", len(note), took, err)
+		got, payloads, start := map[string]int{}, map[string]int{}, time.Now()
+		o := New(func(node string, payload []byte) {
+			messages, err := handover.Decode(payload)
+			if took := time.Since(start); err != nil || len(payload) > maxNote+handover.MaxState+100 || took != delay {
+				t.Errorf("a note of %d bytes after %s: %v", len(payload), took, err)
 			}
-			notes[node]++
-			got[node] += len(words)
+			payloads[node]++
+			got[node] += len(messages)
 		})
 		for i := range 20_000 {
 			o.Say("many", handover.Message{Kind: handover.Given, Key: owner.Key(i)})
@@ -31,8 +31,8 @@ func TestWordsForOneNodeGoTogether(t *testing.T) {
 		o.Say("one", handover.Message{Kind: handover.Failed})
 		time.Sleep(delay)
 		synctest.Wait()
-		if got["many"] != 20_000 || notes["many"] != 2 || got["large"] != 5 || notes["large"] != 2 || notes["one"] != 1 {
-			t.Errorf("sent %v in %v notes", got, notes)
+		if got["many"] != 20_000 || payloads["many"] != 2 || got["large"] != 5 || payloads["large"] != 2 || payloads["one"] != 1 {
+			t.Errorf("sent %v in %v notes", got, payloads)
 		}
 		o.Flush()
 		o.Say("one", handover.Message{Kind: handover.Failed})
@@ -47,11 +47,11 @@ func TestWordsForOneNodeGoTogether(t *testing.T) {
 }
 
 // A node is asked about once for all that moves at one moment.
-func TestNodesAreAskedAboutOnce(t *testing.T) {
-	asked := 0
-	p := Peers{Reaches: func(node string) bool { asked++; return node == "a" }}
-	if p.Reached("a")+p.Reached("a")+p.Reached("b")+p.Reached("b")+p.Reached("") != "aa" || asked != 2 {
-		t.Errorf("asked %d times", asked)
+func TestReachabilityIsCached(t *testing.T) {
+	calls := 0
+	p := Peers{Reaches: func(node string) bool { calls++; return node == "a" }}
+	if p.Reached("a")+p.Reached("a")+p.Reached("b")+p.Reached("b")+p.Reached("") != "aa" || calls != 2 {
+		t.Errorf("asked %d times", calls)
 	}
 	if new(Peers).Reached("a") != "" {
 		t.Error("a is reached without a way")
@@ -60,7 +60,7 @@ func TestNodesAreAskedAboutOnce(t *testing.T) {
 
 func TestOnlyTheLastScheduledSlotIsSent(t *testing.T) {
 	var got []handover.Message
-	o := New(func(_ string, note []byte) { got, _ = handover.Decode(note) })
+	o := New(func(_ string, payload []byte) { got, _ = handover.Decode(payload) })
 	for _, slot := range []int64{1000, 3000, 1000} {
 		o.Say("b", handover.Message{Kind: handover.Scheduled, Key: 7, Slot: time.UnixMilli(slot)})
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/divvy-collector/divvy/fleet/lookup"
 )
 
-// A pod is what an API server tells of one, as far as it matters here.
-func pod(name, ip, phase string, ready bool) map[string]any {
+// A newPod is what an API server tells of one, as far as it matters here.
+func newPod(name, ip, phase string, ready bool) map[string]any {
 	status := "False"
 	if ready {
 		status = "True"
@@ -30,12 +30,12 @@ func pod(name, ip, phase string, ready bool) map[string]any {
 	}
 }
 
-// api answers for the pods app=divvy of the namespace monitoring, and writes
+// startAPIServer answers for the pods app=divvy of the namespace monitoring, and writes
 // down what it was asked.
-func api(t *testing.T, asked *[]string, pods ...map[string]any) (kubeconfig string) {
+func startAPIServer(t *testing.T, requests *[]string, pods ...map[string]any) (kubeconfig string) {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		*asked = append(*asked, r.URL.Path+" "+r.URL.Query().Get("labelSelector"))
+		*requests = append(*requests, r.URL.Path+" "+r.URL.Query().Get("labelSelector"))
 		list := map[string]any{"kind": "PodList", "apiVersion": "v1", "items": []map[string]any{}}
 		if r.URL.Path == "/api/v1/namespaces/monitoring/pods" && r.URL.Query().Get("labelSelector") == "app=divvy" {
 			list["items"] = pods
@@ -58,9 +58,9 @@ current-context: x
 	return kubeconfig
 }
 
-// look asks as --cluster.discover-peers does.
-func look(t *testing.T, question string) ([]string, error) {
-	c := lookup.Config{Provider: question, Port: 12345, Providers: map[string]lookup.Provider{Name: Provider()}}
+// discoverPeers asks as --cluster.discover-peers does.
+func discoverPeers(t *testing.T, args string) ([]string, error) {
+	c := lookup.Config{Provider: args, Port: 12345, Providers: map[string]lookup.Provider{Name: Provider()}}
 	if err := c.Validate(); err != nil {
 		t.Error(err)
 	}
@@ -68,15 +68,15 @@ func look(t *testing.T, question string) ([]string, error) {
 }
 
 func TestReadyPodsAreFoundByTheirLabels(t *testing.T) {
-	named := pod("d", "10.1.0.5", "Running", true)
+	named := newPod("d", "10.1.0.5", "Running", true)
 	named["metadata"].(map[string]any)["annotations"] = map[string]string{"consul.hashicorp.com/auto-join-port": "8080"}
-	var asked []string
-	config := api(t, &asked,
-		pod("a", "10.1.0.1", "Running", true), pod("b", "10.1.0.2", "Pending", false),
-		pod("c", "10.1.0.3", "Running", false), named, pod("e", "", "Running", true))
+	var requests []string
+	config := startAPIServer(t, &requests,
+		newPod("a", "10.1.0.1", "Running", true), newPod("b", "10.1.0.2", "Pending", false),
+		newPod("c", "10.1.0.3", "Running", false), named, newPod("e", "", "Running", true))
 	f := func(keys string, want ...string) {
 		t.Helper()
-		got, err := look(t, "provider=k8s kubeconfig="+config+" "+keys)
+		got, err := discoverPeers(t, "provider=k8s kubeconfig="+config+" "+keys)
 		if diff := cmp.Diff(want, got); diff != "" || err != nil {
 			t.Errorf("%s: %v (-want +got):\n%s", keys, err, diff)
 		}
@@ -85,17 +85,17 @@ func TestReadyPodsAreFoundByTheirLabels(t *testing.T) {
 	f(`namespace=monitoring label_selector="app=divvy" host_network=true`, "192.168.0.1:12345", "192.168.0.1:8080")
 	f(`namespace=monitoring label_selector="app=other"`)
 	f(`label_selector="app=divvy"`)
-	if want := "/api/v1/namespaces/monitoring/pods app=divvy"; asked[0] != want {
-		t.Errorf("asked %q; want %q", asked[0], want)
+	if want := "/api/v1/namespaces/monitoring/pods app=divvy"; requests[0] != want {
+		t.Errorf("asked %q; want %q", requests[0], want)
 	}
 }
 
-func TestWhatIsWrongIsSaid(t *testing.T) {
-	var asked []string
-	config := api(t, &asked)
+func TestInvalidArgumentsAreReported(t *testing.T) {
+	var requests []string
+	config := startAPIServer(t, &requests)
 	f := func(keys, want string) {
 		t.Helper()
-		if _, err := look(t, "provider=k8s "+keys); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := discoverPeers(t, "provider=k8s "+keys); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v; want %q", keys, err, want)
 		}
 	}
