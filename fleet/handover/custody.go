@@ -2,72 +2,71 @@ package handover
 
 import "time"
 
-// A Stage is how far a node is in having a thing.
+// A Stage is a state of the handover state machine.
 type Stage uint8
 
 // Stages.
 const (
-	Away    Stage = iota // another node has it, or nobody, and nothing is remembered of it here
-	Waiting              // it is ours, and its former owner has not said yet what there is
-	Serving              // it is ours
-	Leaving              // it is another node's, and what was begun here is not finished yet
-	Passing              // that is finished, but the former owner has still not said what there is
-	Left                 // its new owner was told; what is remembered here may still be of use
+	Away    Stage = iota // the item has another owner or none, and this node has no cache for it
+	Waiting              // this node owns it, and waits for the previous owner's state
+	Serving              // this node owns it
+	Leaving              // another node owns it, and local work is still in progress
+	Passing              // local work is done, but the previous owner's state has not arrived
+	Left                 // the new owner was notified; the local cache may still be useful
 )
 
-// String returns the stage in one word.
+// String returns the name of the stage.
 func (s Stage) String() string {
 	return [...]string{"away", "waiting", "serving", "leaving", "passing", "left"}[s]
 }
 
-// A Term is the time from getting a thing to giving it away. What was begun in a
-// term that is over does not count.
+// A Term identifies one period of ownership of an item. Results of work from an earlier term are
+// ignored.
 type Term uint32
 
-// A Custody is one node's part in the moves of one thing, with the state S that
-// moves along. The zero value is Away. Slots are instants at which somebody looks
-// whose the thing is.
+// A Custody is one node's side of the handovers of one item, whose state has type S. The zero value
+// is Away. Slots are the instants at which the caller checks ownership.
 type Custody[S any] struct {
-	// AtLeastOnce says that an old state is better than none, although others have
-	// gone on from it: what they did comes twice then, instead of being missed.
+	// AtLeastOnce allows resuming from a stale state that other nodes have already used. Their work
+	// is then repeated, so that none is missed.
 	AtLeastOnce bool
 
 	state     S
 	freshness freshness
 	stage     Stage
 	term      Term
-	peer      string // of Waiting and Serving: the former owner, until it is told how the first slot went; then the new one
+	peer      string // in Waiting and Serving, the previous owner until Answer; later, the new owner
 
 	// Unix ns; 0: never
-	stateTime  int64 // of state: the slot that it was given for, or as of when it is
-	lastServed int64 // last slot that was ours
+	stateTime  int64 // the slot that state was handed over for, or the time of its checkpoint
+	lastServed int64 // last slot that this node owned
 	firstLost  int64 // first slot of the new owner
-	removedAt  int64 // since when the thing is not on this node's list
-	endSlot    int64 // first slot since then
+	removedAt  int64 // when the item was removed from this node's list
+	endSlot    int64 // first slot after the removal
 }
 
-// freshness is what there is to think of a state. A later one is better.
+// freshness ranks states; higher is better.
 type freshness uint8
 
 const (
-	stateNone   freshness = iota // the former owner has not said what there is
-	stateCopied                  // nor here, but it was so once
-	stateGiven                   // by the former owner, who does not go on
-	stateOwned                   // we have gone on from it
+	stateNone   freshness = iota // no state has arrived
+	stateCopied                  // a checkpoint that may be out of date
+	stateGiven                   // the final state of the previous owner
+	stateOwned                   // this node has resumed from the state
 )
 
-// Stage returns how far this node is in having the thing.
+// Stage returns the current stage.
 func (c *Custody[S]) Stage() Stage { return c.stage }
 
-// Ours reports whether the last slot was ours.
+// Ours reports whether this node owned the last slot.
 func (c *Custody[S]) Ours() bool { return c.stage == Waiting || c.stage == Serving }
 
-// Term returns the present term, or the next one.
+// Term returns the current term, or the next one between terms.
 func (c *Custody[S]) Term() Term { return c.term }
 
-// Due says that a slot has come that is ours. If another node had the slot before
-// and notes to it may arrive, former is its name: it says what there is, and
-// wants to know how this slot goes.
+// Due handles a slot that this node owns. previousOwner names the owner of the previous slot if
+// that is another, reachable node. That node will send its state, and expects the result of this
+// slot.
 func (c *Custody[S]) Due(slot time.Time, previousOwner string) Step[S] {
 	enters := previousOwner != "" || !c.Ours()
 	if enters {
@@ -90,9 +89,9 @@ func (c *Custody[S]) Due(slot time.Time, previousOwner string) Step[S] {
 	return Step[S]{Do: Serve}
 }
 
-// startTerm begins a term, with the state that is there already if it is for this slot.
+// startTerm starts a term. It uses the stored state if that was handed over for this slot.
 func (c *Custody[S]) startTerm(slot time.Time) {
-	if c.stage != Away && c.stage != Left { // what was to be given away was not
+	if c.stage != Away && c.stage != Left { // the previous handover did not complete
 		c.term++
 		c.markStateStale()
 	} else if c.freshness == stateGiven && slot.UnixNano() > c.stateTime {
@@ -105,19 +104,19 @@ func (c *Custody[S]) startTerm(slot time.Time) {
 	c.startServing()
 }
 
-// startServing goes on from the state that there is.
+// startServing resumes from the stored state.
 func (c *Custody[S]) startServing() { c.stage, c.freshness = Serving, stateOwned }
 
-// Receive takes what a former owner leaves for a slot that is ours, or for one
-// that is still to come. Nothing is wanted if it is not taken.
+// Receive handles the state that a previous owner hands over for a current or future slot. It
+// returns the zero Step if it ignores the state.
 func (c *Custody[S]) Receive(slot time.Time, state S) Step[S] {
 	late := slot.UnixNano() <= c.lastServed
 	waits := c.freshness < stateGiven && (c.stage == Leaving || c.stage == Passing)
 	switch {
 	case c.stage == Serving, late && !waits && c.stage != Waiting:
-		return Step[S]{} // it came twice, or too late
+		return Step[S]{} // a duplicate, or too late
 	case c.stage == Leaving && !waits, !late && waits:
-		c.endTerm(Left) // a later owner says more than we know
+		c.endTerm(Left) // the state of a later owner supersedes ours
 	}
 	c.state, c.freshness, c.stateTime = state, stateGiven, slot.UnixNano()
 	switch c.stage {
@@ -130,8 +129,8 @@ func (c *Custody[S]) Receive(slot time.Time, state S) Step[S] {
 	return Step[S]{Do: Keep}
 }
 
-// Copy takes a state as it was at a time: one that its owner has spread, or that
-// this node has stored. It is used if nothing better comes, and only AtLeastOnce.
+// Copy records a checkpoint, received from the owner or stored by this node. The checkpoint is used
+// only with AtLeastOnce, and only if no fresher state arrives.
 func (c *Custody[S]) Copy(at time.Time, state S) {
 	older := c.freshness != stateNone && at.UnixNano() < c.stateTime
 	if !c.AtLeastOnce || older || c.stage == Serving || c.stage == Leaving && c.freshness >= stateGiven {
@@ -140,7 +139,7 @@ func (c *Custody[S]) Copy(at time.Time, state S) {
 	c.state, c.freshness, c.stateTime = state, stateCopied, at.UnixNano()
 }
 
-// Expire ends Waiting: it took too long, or the former owner has died.
+// Expire ends Waiting after a timeout or the death of the previous owner.
 func (c *Custody[S]) Expire() Step[S] {
 	if c.stage != Waiting {
 		return Step[S]{}
@@ -149,8 +148,7 @@ func (c *Custody[S]) Expire() Step[S] {
 	return Step[S]{Do: Start}
 }
 
-// Take returns what there is to go on from, and ends Waiting. It returns false if the
-// term is over.
+// Take returns the state to resume from, and ends Waiting. It returns false if the term is over.
 func (c *Custody[S]) Take(term Term) (state S, ok bool) {
 	if term != c.term || !c.Ours() {
 		return state, false
@@ -159,7 +157,7 @@ func (c *Custody[S]) Take(term Term) (state S, ok bool) {
 	return c.state, true
 }
 
-// Put replaces what the next owner gets. It returns false if the term is over.
+// Put replaces the state for the next owner. It returns false if the term is over.
 func (c *Custody[S]) Put(term Term, state S) bool {
 	if term != c.term || c.freshness != stateOwned {
 		return false
@@ -168,9 +166,9 @@ func (c *Custody[S]) Put(term Term, state S) bool {
 	return true
 }
 
-// Lose says that a slot has come, or is the next one, that is another node's. If
-// notes to it may arrive, heir is its name. It is told for some slots in a row; the
-// last of them ends what is remembered.
+// Lose handles a current or upcoming slot that another node owns. newOwner names that node if it is
+// reachable. Lose is called for several consecutive slots, and the last call discards the item's
+// cache.
 func (c *Custody[S]) Lose(slot time.Time, newOwner string, last bool) Step[S] {
 	unused := c.freshness == stateGiven && c.stateTime <= slot.UnixNano() && c.stage != Leaving
 	switch {
@@ -189,9 +187,9 @@ func (c *Custody[S]) Lose(slot time.Time, newOwner string, last bool) Step[S] {
 	return Step[S]{Do: Finish, Peer: newOwner, At: slot}
 }
 
-// Finished says that what was begun here before Leaving is done, and that the last
-// Put was the last one. Nothing is wanted if the thing has come back meanwhile, or if
-// there is nobody to be told, or nothing to be said yet.
+// Finished records that the work started before Leaving is done, including its final Put. It
+// returns the zero Step if the item has moved back, the new owner is unreachable, or there is no
+// state to send yet.
 func (c *Custody[S]) Finished() Step[S] {
 	switch {
 	case c.stage != Leaving:
@@ -206,10 +204,10 @@ func (c *Custody[S]) Finished() Step[S] {
 	return Step[S]{Do: Spread, Peer: c.peer, At: time.Unix(0, c.stateTime), State: c.state}
 }
 
-// sendState gives the thing to its new owner.
+// sendState hands the item over to its new owner.
 func (c *Custody[S]) sendState() Step[S] {
 	s := Step[S]{Do: Send, Peer: c.peer, At: time.Unix(0, c.firstLost), State: c.state}
-	c.freshness = stateOwned // or the new owner's
+	c.freshness = stateOwned // so that endTerm marks the state stale
 	c.endTerm(Left)
 	if s.Peer == "" {
 		return Step[S]{}
@@ -217,8 +215,8 @@ func (c *Custody[S]) sendState() Step[S] {
 	return s
 }
 
-// Answer returns whether the former owner is to be told now how the first slot here
-// went. That is so once, and only if it is still the same one.
+// Answer reports whether the result of the first slot must now be sent to previousOwner. It returns
+// true at most once, and only if that node is still the previous owner.
 func (c *Custody[S]) Answer(previousOwner string) bool {
 	if previousOwner == "" || c.Former() != previousOwner {
 		return false
@@ -227,7 +225,7 @@ func (c *Custody[S]) Answer(previousOwner string) bool {
 	return true
 }
 
-// Former returns who waits for an Answer, or "".
+// Former returns the node that waits for an Answer, or "".
 func (c *Custody[S]) Former() string {
 	if !c.Ours() {
 		return ""
@@ -235,7 +233,7 @@ func (c *Custody[S]) Former() string {
 	return c.peer
 }
 
-// endTerm ends a term. What was given for a slot ahead is still good.
+// endTerm ends a term. A state that was received for a future slot stays valid.
 func (c *Custody[S]) endTerm(next Stage) {
 	c.stage, c.peer, c.term = next, "", c.term+1
 	if c.freshness == stateOwned {
@@ -244,7 +242,7 @@ func (c *Custody[S]) endTerm(next Stage) {
 	}
 }
 
-// markStateStale says that somebody else may have gone on from the state.
+// markStateStale records that another node may have resumed from the state.
 func (c *Custody[S]) markStateStale() {
 	if c.AtLeastOnce {
 		c.freshness = min(c.freshness, stateCopied)

@@ -2,18 +2,18 @@ package handover
 
 import "time"
 
-// Remove says that the thing is not on this node's list any more. It may be said
-// again. Unless it returns, it ends two slots later, or with the new owner.
+// Remove records that the item is no longer on this node's list. It is idempotent. Unless the item
+// returns, it ends two slots later, or when the new owner responds.
 func (c *Custody[S]) Remove(now time.Time) {
 	if c.removedAt == 0 {
 		c.removedAt = now.UnixNano()
 	}
 }
 
-// Return says that the thing is on this node's list.
+// Return records that the item is on this node's list.
 func (c *Custody[S]) Return() { c.removedAt, c.endSlot = 0, 0 }
 
-// Gone returns since when the thing is not on this node's list; zero: it is.
+// Gone returns when the item was removed from this node's list, or zero if it is listed.
 func (c *Custody[S]) Gone() time.Time {
 	if c.removedAt == 0 {
 		return time.Time{}
@@ -21,7 +21,7 @@ func (c *Custody[S]) Gone() time.Time {
 	return time.Unix(0, c.removedAt)
 }
 
-// Answered takes the new owner's answer about its first slot.
+// Answered handles the result of the new owner's first slot.
 func (c *Custody[S]) Answered(slot time.Time, kind Kind) Step[S] {
 	if c.stage == Away || slot.UnixNano() <= c.lastServed {
 		return Step[S]{}
@@ -35,14 +35,14 @@ func (c *Custody[S]) Answered(slot time.Time, kind Kind) Step[S] {
 	case c.removedAt != 0:
 		s.Do = Forget
 	default:
-		return Step[S]{} // it may come back
+		return Step[S]{} // the item may move back
 	}
 	c.endTerm(Away)
 	return s
 }
 
-// Close says that this node ends. What has ended and would be said in time is said
-// now; what another node has served since is left to that one.
+// Close handles the shutdown of this node. A removed item whose End is pending ends now. An item
+// that another node has served since is left to that node.
 func (c *Custody[S]) Close(now time.Time) Step[S] {
 	if c.removedAt == 0 || c.stage == Away || c.endSlot == 0 && !c.Ours() {
 		return Step[S]{}
@@ -53,8 +53,8 @@ func (c *Custody[S]) Close(now time.Time) Step[S] {
 	return c.advanceRemoval(now)
 }
 
-// advanceRemoval counts the slots since the thing is gone. With the second one it has ended,
-// at the time of the first.
+// advanceRemoval handles a slot after the item's removal. At the second such slot the item ends,
+// with the time of the first.
 func (c *Custody[S]) advanceRemoval(slot time.Time) Step[S] {
 	if c.endSlot == 0 {
 		c.endSlot = slot.UnixNano()

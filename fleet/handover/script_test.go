@@ -10,22 +10,22 @@ import (
 	"github.com/divvy-collector/divvy/internal/script"
 )
 
-// Nodes hand one thing over as the texts in testdata say. A line is a node and what
-// it is told; times are seconds. What one node says another is told by a line of its
-// own, or it is lost. A dash stands for no node and for no state.
+// The scripts in testdata hand one item over between nodes. Each line has a node and an event;
+// times are in seconds. A message is lost unless a line delivers it. A dash means no node or no
+// state.
 //
-//	a due 10 b          a slot has come that is a's; b had the one before
-//	a lose 10 b         one that is b's; "last" after it: the last that is told
-//	a put x             x is what there is to go on with
+//	a due 10 b          a owns slot 10; b owned the previous one
+//	a lose 10 b         b owns slot 10; a trailing "last" marks the last call
+//	a put x             sets the state to x
 //	a take              returns it
-//	a finished          what a had begun is done
-//	a receive 10 x      the former owner leaves x for the slot 10
-//	a copy 9 x          x is how it was at 9
-//	a expire            it takes too long, or the former owner died
-//	a answered 10 failed    what the new owner says of its first slot; or well, vanished
-//	a answer b          whether b is to be told how that slot went
-//	a once              from now on, what others went on from is worth nothing to a
-//	a remove 9, a return, a close 12    the thing is not on a's list, is on it again; a ends
+//	a finished          a has finished its work
+//	a receive 10 x      the previous owner hands over x for slot 10
+//	a copy 9 x          x is a checkpoint taken at 9
+//	a expire            the wait times out, or the previous owner died
+//	a answered 10 failed    the result of the new owner's first slot; or "well", "vanished"
+//	a answer b          whether that result must be sent to b
+//	a once              clears AtLeastOnce
+//	a remove 9, a return, a close 12    the item is removed, is listed again; a stops
 func TestHandoverScripts(t *testing.T) {
 	script.Run(t, "testdata/*.txt", func(t *testing.T) func(script.Command) string {
 		nodes := map[string]*Custody[string]{}
@@ -40,7 +40,7 @@ func TestHandoverScripts(t *testing.T) {
 	})
 }
 
-// applyEvent tells c what happened, and returns what it wants.
+// applyEvent applies an event to c and returns the result as text.
 func applyEvent(t *testing.T, c *Custody[string], event string, args []string) string {
 	for i := range args {
 		args[i] = strings.Trim(args[i], "-")

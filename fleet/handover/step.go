@@ -2,34 +2,34 @@ package handover
 
 import "time"
 
-// A Step is what a Custody wants done.
+// A Step is an action that the caller of a Custody must perform.
 type Step[S any] struct {
 	Do    Action
-	Peer  string    // Wait: who is waited for; Finish, Send, Spread, Disown: who is to be told; empty: nobody
-	At    time.Time // Finish, Send, Disown: the slot; Mark, End: since when it has ended
-	State S         // Send, Spread: what the new owner gets
+	Peer  string    // Wait: the previous owner; Finish, Send, Spread, Disown: the recipient; may be empty
+	At    time.Time // Finish, Send, Disown: the slot; Mark, End: the end time
+	State S         // Send, Spread: the state for the new owner
 }
 
 // An Action is a kind of Step.
 type Action uint8
 
-// Deeds.
+// Actions.
 const (
 	Nothing Action = iota
-	Serve          // serve the slot; Take returns what to go on with
-	Wait           // the same, but pass on nothing that needs the former owner, before Start or Expire
-	Start          // there is nothing to wait for any more; Take returns what to go on with
-	Keep           // what came is kept for its slot
-	Finish         // finish what was begun, then call Finished
-	Send           // tell Peer with a Word that it can go on: State is Given
-	Spread         // tell Peer what was once: State is Copied, as of At
-	Mark           // it goes on elsewhere, but what was remembered of it has ended: say so
-	End            // it has ended, and nobody else will say so: say it
-	Forget         // give up what is remembered of it, and say nothing
-	Disown         // the same, and tell Peer that it is Vanished
+	Serve          // serve the slot; Take returns the state to resume from
+	Wait           // like Serve, but hold output that depends on the previous owner until Start or Expire
+	Start          // the wait is over; Take returns the state to resume from
+	Keep           // the received state is stored until its slot
+	Finish         // finish the work in progress, then call Finished
+	Send           // send State to Peer in a Given message
+	Spread         // send State to Peer in a Copied message, as a checkpoint taken at At
+	Mark           // the item continues elsewhere, but its cached series have ended: mark them stale
+	End            // the item has ended: report its end, because no other node will
+	Forget         // discard the item's cache silently
+	Disown         // like Forget, and send Vanished to Peer
 )
 
-// String returns the deed in one word.
+// String returns the name of the action.
 func (d Action) String() string {
 	return [...]string{"nothing", "serve", "wait", "start", "keep", "finish", "send", "spread", "mark", "end", "forget", "disown"}[d]
 }

@@ -12,29 +12,29 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// A Message is what one node says to another about one thing.
+// A Message is sent from one node to another and concerns one item.
 type Message struct {
 	Kind Kind
 	Key  owner.Key
-	Part string    // which of the things that share the key; empty: there is one
-	Slot time.Time // Given: the first of the new owner; Copied: as of when; Query, Unserved: the first in question; else the one that was served
+	Part string    // distinguishes items that share the key; empty if there is only one
+	Slot time.Time // Given: the new owner's first; Copied: the checkpoint time; Query, Unserved: the first in question; else the one served
 
-	// Only of Given and Copied, and only with a Part or with a State:
+	// These fields are sent only for Given and Copied, and only with a Part or a State.
 	State  []byte // nil: there is none
-	Remark string // on State, for people
-	Hops   int    // how many nodes have passed the word on
+	Remark string // a human-readable comment on State
+	Hops   int    // the number of nodes that have forwarded the message
 }
 
-// A Kind says what a Word means.
+// A Kind is the type of a Message.
 type Kind uint8
 
 // Kinds.
 const (
-	Answered  Kind = iota + 1 // to the former owner: its first slot went well here
-	Failed                    // to the former owner: it went badly, so what was remembered has ended
-	Vanished                  // to the former owner: it is on no list here, so it has ended
-	Given                     // to the new owner: go on, with State
-	Copied                    // to who may be the next owner: State as it is now
+	Answered  Kind = iota + 1 // to the previous owner: the first slot succeeded
+	Failed                    // to the previous owner: the first slot failed, so the cached series have ended
+	Vanished                  // to the previous owner: the item is not listed here, so it has ended
+	Given                     // to the new owner: resume from State
+	Copied                    // to a possible successor: State is a checkpoint
 	Query                     // to a later owner: a request for the result of its slots from Slot on
 	Unserved                  // to the sender of a Query: no such slot was served here
 	Scheduled                 // to the next owner, before a move: Slot is its first; Key is that of a schedule.Move
@@ -43,7 +43,7 @@ const (
 // lastKind is the highest Kind that this version decodes.
 const lastKind = Scheduled
 
-// FindScheduled returns the slots of the Scheduled words, by their keys.
+// FindScheduled returns the slots of the Scheduled messages, by key.
 func FindScheduled(messages []Message) map[owner.Key]time.Time {
 	slots := map[owner.Key]time.Time{}
 	for _, m := range messages {
@@ -54,21 +54,22 @@ func FindScheduled(messages []Message) map[owner.Key]time.Time {
 	return slots
 }
 
-// A note is words for one node, in the protobuf wire format, so that what a newer
-// version adds is skipped. Things that move together mostly share their slot, so
-// words without a state are grouped and cost little more than their keys:
+// A payload holds the messages for one node. It uses the protobuf wire format, so that fields added
+// by newer versions are skipped. Items that move together usually share their slot, so messages
+// without a state are grouped and cost little more than their keys:
 //
-//	note  = 1 (group | word) …
-//	group = 1 kind (varint), 2 slot (Unix ms), 3 keys (fixed64, packed)
-//	word  = 1 key (fixed64), 2 part, 3 slot (Unix ns), 4 state, 5 remark, 6 hops, 7 kind (none: Given)
+//	payload = 1 (group | message) …
+//	group   = 1 kind (varint), 2 slot (Unix ms), 3 keys (fixed64, packed)
+//	message = 1 key (fixed64), 2 part, 3 slot (Unix ns), 4 state, 5 remark, 6 hops, 7 kind (none: Given)
 //
-// Nodes of commit 0358601 know groups of metrics and words of profiles, but no kind
-// in a word. Nodes of commits 0358601 and c98868d skip Query, Unserved and Scheduled.
+// Nodes of commit 0358601 decode groups for metrics and single messages for profiles, but not the
+// kind of a single message. Nodes of commits 0358601 and c98868d skip Query, Unserved and
+// Scheduled.
 
-// MaxState is how large a State may be; a larger one is not handed over.
+// MaxState limits the size of a State in bytes. A larger one is not handed over.
 const MaxState = 3 << 20
 
-// Encode returns words as a note. It sorts those without a state.
+// Encode returns the payload for messages. It sorts the messages without a state in place.
 func Encode(messages []Message) []byte {
 	slices.SortStableFunc(messages, func(a, b Message) int {
 		switch {
@@ -98,10 +99,10 @@ func Encode(messages []Message) []byte {
 	return b
 }
 
-// isGroupable reports whether a word fits into a group.
+// isGroupable reports whether the message can be encoded as part of a group.
 func (m *Message) isGroupable() bool { return m.Part == "" && m.State == nil }
 
-// encodeGroup encodes bare words of one kind and slot.
+// encodeGroup encodes groupable messages of one kind and slot.
 func encodeGroup(messages []Message) []byte {
 	b := appendNumber(nil, 1, uint64(messages[0].Kind))
 	b = appendNumber(b, 2, uint64(messages[0].Slot.UnixMilli()))
@@ -131,12 +132,11 @@ func appendNumber(b []byte, field protowire.Number, v uint64) []byte {
 	return protowire.AppendVarint(protowire.AppendTag(b, field, protowire.VarintType), v)
 }
 
-// MaxHops is how often a word is passed on, where a thing moves again before its
-// slot, or nodes do not agree.
+// MaxHops limits how often a message is forwarded when an item moves again before its slot, or when
+// nodes disagree.
 const MaxHops = 3
 
-// Decode is the inverse of Encode. Words of a kind that it does not know are left
-// out. States share the bytes of the note.
+// Decode is the inverse of Encode. It skips messages of unknown kinds. The states alias payload.
 func Decode(payload []byte) (messages []Message, err error) {
 	err = eachField(payload, func(f field) error {
 		if f.tag != (tag{1, protowire.BytesType}) {
@@ -149,7 +149,7 @@ func Decode(payload []byte) (messages []Message, err error) {
 	return messages, err
 }
 
-// decodeEntry reads a group or a word.
+// decodeEntry decodes a group or a single message.
 func decodeEntry(b []byte) (messages []Message, err error) {
 	var m Message
 	var keys []byte

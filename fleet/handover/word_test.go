@@ -11,8 +11,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// Notes of the commit by whose name they are kept are read, and written to the same
-// bytes.
+// The payloads in testdata were written by the commit that their directory is named after.
 func TestPayloadsOfOlderVersionsRoundTrip(t *testing.T) {
 	f := func(name string, want ...Message) {
 		t.Helper()
@@ -76,12 +75,11 @@ func TestUnknownFieldsAndKindsAreSkipped(t *testing.T) {
 	}
 }
 
-// A state that does not fit into a letter is not handed over; the new owner does
-// not wait for it.
+// The message is still sent, so that the new owner does not wait for the state.
 func TestOversizedStateIsOmitted(t *testing.T) {
 	got, err := Decode(Encode([]Message{{Kind: Given, Slot: time.Unix(1, 0), Key: 1, State: make([]byte, MaxState)}}))
 	if err != nil || len(got) != 1 || got[0].State != nil || got[0].Kind != Given {
-		t.Errorf("%d words, %v", len(got), err)
+		t.Errorf("%d messages, %v", len(got), err)
 	}
 }
 
@@ -96,11 +94,11 @@ func FuzzDecode(f *testing.F) {
 			return
 		}
 		if 8*len(messages) > len(b) {
-			t.Errorf("%d words from %d bytes", len(messages), len(b))
+			t.Errorf("%d messages from %d bytes", len(messages), len(b))
 		}
 		again, err := Decode(Encode(messages))
 		if err != nil || len(again) != len(messages) {
-			t.Errorf("%d words, then %d: %v", len(messages), len(again), err)
+			t.Errorf("%d messages, then %d: %v", len(messages), len(again), err)
 		}
 	})
 }

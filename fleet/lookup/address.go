@@ -17,15 +17,14 @@ const (
 	prefixSRVNoA = "dnssrvnoa+" // SRV
 )
 
-// An address is one element of Config.Join, taken apart.
+// An address is a parsed element of Config.Join.
 type address struct {
 	text   string // as written
-	prefix string // prefix, or ""
+	prefix string // may be empty
 	host   string // name, or IP address without brackets
-	port   uint16 // 0: none is written
+	port   uint16 // 0 if omitted
 }
 
-// parseAddress takes an address apart. It fails if text cannot be one.
 func parseAddress(text string) (address, error) {
 	a := address{text: strings.TrimSpace(text)}
 	rest := a.text
@@ -53,15 +52,14 @@ func parseAddress(text string) (address, error) {
 	return a, nil
 }
 
-// A hostPort is what one step yields: an IP address or a name, and the port of
-// its SRV record, or 0.
+// A hostPort is a result of a lookupStep: an IP address or a name, and the port of its SRV record,
+// or 0.
 type hostPort struct {
 	host string
 	port uint16
 }
 
-// resolveOne returns host:port of every peer behind one address. The error
-// names all that was tried.
+// resolveOne returns host:port of every peer behind one address. The error lists all attempts.
 func (c *Config) resolveOne(ctx context.Context, text string) ([]string, error) {
 	a, err := parseAddress(text)
 	if err != nil {
@@ -81,13 +79,13 @@ func (c *Config) resolveOne(ctx context.Context, text string) ([]string, error) 
 	return nil, fmt.Errorf("%q (%s)", a.text, strings.Join(tried, ", "))
 }
 
-// A lookupStep is one way to find what is behind a host.
+// A lookupStep is one way to resolve a host.
 type lookupStep struct {
 	name    string
 	resolve func(ctx context.Context, host string) ([]hostPort, error)
 }
 
-// planSteps returns what is to be tried for a, in order.
+// planSteps returns the lookups to try for a, in order.
 func (c *Config) planSteps(a address) []lookupStep {
 	hosts, srv := lookupStep{"A/AAAA", c.lookupHost}, lookupStep{"SRV", c.resolveSRV}
 	_, notIP := netip.ParseAddr(a.host)
@@ -104,7 +102,7 @@ func (c *Config) planSteps(a address) []lookupStep {
 	return []lookupStep{hosts, srv}
 }
 
-// formatAddresses returns host:port of each, with the port that counts.
+// formatAddresses returns host:port of each result, with the port that takes precedence.
 func (c *Config) formatAddresses(a address, list []hostPort) []string {
 	var out []string
 	for _, f := range list {

@@ -8,24 +8,23 @@ import (
 	"slices"
 )
 
-// Self says where a node is. The zero value looks at nothing.
+// Self configures how a node finds its advertise address. The zero value checks no interface.
 type Self struct {
-	Address    string   // host or host:port that peers are told; empty: found out
-	Interfaces []string // whose addresses count when Address is empty; "all": every one
+	Address    string   // host or host:port to advertise; empty: detect it
+	Interfaces []string // searched if Address is empty; "all" selects every interface
 
-	Listen   netip.AddrPort // that the node answers on; its port is that of Address, where that has none
+	Listen   netip.AddrPort // the listen address; its port is the default for Address
 	Resolver Resolver       // of a name in Address; nil: net.DefaultResolver
 
-	// Addrs returns the addresses of one interface, or of all for "all". nil:
-	// those of this machine.
+	// Addrs returns the addresses of one interface, or of all for "all". If it is nil, the
+	// interfaces of this machine are used.
 	Addrs func(name string) ([]netip.Addr, error)
 }
 
-// Find returns where peers reach the node: Address, else the one address that
-// it listens on, else the first good address of its interfaces: global ones
-// before link-local ones, IPv4 before IPv6. If there is none it is the
-// loopback address, which only nodes of the same machine reach. An error says
-// that Address cannot be used.
+// Find returns the advertise address: Address, else the listen address if it is specific, else the
+// best address of the interfaces (global before link-local, IPv4 before IPv6). It falls back to the
+// loopback address, which only nodes on the same machine can reach. It fails only if Address is
+// unusable.
 func (s *Self) Find(ctx context.Context) (netip.AddrPort, error) {
 	port := s.Listen.Port()
 	if s.Address != "" {
@@ -40,7 +39,7 @@ func (s *Self) Find(ctx context.Context) (netip.AddrPort, error) {
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), port), nil
 }
 
-// resolveAddress returns what Address says.
+// resolveAddress parses and resolves Address.
 func (s *Self) resolveAddress(ctx context.Context, port uint16) (netip.AddrPort, error) {
 	a, err := parseAddress(s.Address)
 	if err != nil || a.prefix != "" {
@@ -57,13 +56,13 @@ func (s *Self) resolveAddress(ctx context.Context, port uint16) (netip.AddrPort,
 	c := Config{Resolver: s.Resolver}
 	ips, err := c.resolver().LookupNetIP(ctx, "ip", a.host)
 	if err != nil || len(ips) == 0 {
-		return netip.AddrPort{}, fmt.Errorf("advertise address %q leads nowhere: %w", s.Address, err)
+		return netip.AddrPort{}, fmt.Errorf("advertise address %q cannot be resolved: %w", s.Address, err)
 	}
 	return netip.AddrPortFrom(slices.MinFunc(ips, compareRanks).Unmap(), port), nil
 }
 
-// findInterfaceAddr returns the first good address of the interfaces. An interface that
-// does not exist has none.
+// findInterfaceAddr returns the best usable address of the interfaces. It skips interfaces that do
+// not exist.
 func (s *Self) findInterfaceAddr() (netip.Addr, bool) {
 	addrs := s.Addrs
 	if addrs == nil {
@@ -86,10 +85,10 @@ func (s *Self) findInterfaceAddr() (netip.Addr, bool) {
 	return all[0], true
 }
 
-// unusableRank is the goodness of addresses that no peer can use.
+// unusableRank is the rank of addresses that no peer can use.
 const unusableRank = 4
 
-// rankAddr ranks addresses, the best first.
+// rankAddr ranks an address; lower is better.
 func rankAddr(a netip.Addr) int {
 	a = a.Unmap()
 	rank := unusableRank

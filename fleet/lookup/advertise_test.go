@@ -7,7 +7,6 @@ import (
 	"testing"
 )
 
-// Peers are told the address that they can use.
 func TestSelfFindsReachableAddress(t *testing.T) {
 	machine := func(name string) ([]netip.Addr, error) {
 		var list []netip.Addr
@@ -56,7 +55,7 @@ func TestSelfFindsReachableAddress(t *testing.T) {
 	f("", "", "0.0.0.0:80", "127.0.0.1:80")
 }
 
-// An address that was asked for is used or refused, never replaced.
+// An explicit address is used or rejected, never replaced.
 func TestSelfRejectsInvalidAddress(t *testing.T) {
 	f := func(address, want string) {
 		t.Helper()
@@ -67,7 +66,7 @@ func TestSelfRejectsInvalidAddress(t *testing.T) {
 	}
 	f("a:b:c", `advertise address "a:b:c" is not host or host:port`)
 	f("dns+one", `advertise address "dns+one" is not host or host:port`)
-	f("nowhere", `advertise address "nowhere" leads nowhere: lookup nowhere: no such host`)
+	f("nowhere", `advertise address "nowhere" cannot be resolved: lookup nowhere: no such host`)
 }
 
 // The machine of the test has a loopback address at least.

@@ -1,26 +1,24 @@
-// Package lookup answers two questions of a node that joins a cluster: where
-// its peers are, and where it is itself.
+// Package lookup finds the addresses that a node needs to join a cluster: the addresses of its
+// peers, and its own advertise address.
 //
-// Peers are named by addresses of people's making. Each is
+// A join address has the form
 //
 //	[dns+ | dnssrv+ | dnssrvnoa+] host [:port]
 //
-// and is tried in this order until a step yields something:
+// and is resolved as follows, until a step returns a result:
 //
 //	dns+        A and AAAA records of host
 //	dnssrv+     SRV records of host, then A and AAAA records of their targets
-//	dnssrvnoa+  SRV records of host; their targets are names that whoever
-//	            connects resolves
+//	dnssrvnoa+  SRV records of host; their targets are resolved
+//	            when the caller connects
 //	no prefix   host as an IP address; as dns+; as dnssrv+
 //
-// The port is the one that the address spells out, else the one of the SRV
-// record, else Config.Port. Or a provider is asked: see Config.Provider.
+// The port comes from the address, else from the SRV record, else from Config.Port. Alternatively,
+// a provider discovers the peers: see Config.Provider.
 //
-// Invariant: an address that leads nowhere costs itself only. Peers fails when
-// nothing at all was found, and then says of each address what was tried.
-// Invariant: nothing is remembered. Every call asks anew, for peers come and
-// go behind a name.
+// Invariant: an address that does not resolve does not affect the others. Peers fails only if none
+// resolves, and the error lists the attempts for each. Invariant: results are not cached, because
+// the peers behind a name change.
 //
-// The package does not connect to peers and does not know whether what it
-// finds is one.
+// The package does not connect to the addresses, so it does not verify that they are peers.
 package lookup

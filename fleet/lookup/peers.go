@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// A Resolver asks the DNS. *net.Resolver is one.
+// A Resolver queries the DNS. *net.Resolver implements it.
 type Resolver interface {
 	// LookupNetIP returns the addresses of host; network is "ip".
 	LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error)
@@ -22,24 +22,22 @@ type Resolver interface {
 	LookupSRV(ctx context.Context, service, proto, name string) (string, []*net.SRV, error)
 }
 
-// Config says where to look for peers. The zero value finds none. It may be
-// used by any number of goroutines.
+// Config configures peer discovery. The zero value finds no peers. It is safe for concurrent use.
 type Config struct {
-	Join     []string // addresses, as the package comment spells them
-	Provider string   // whom to ask instead: "provider=name key=value …"; empty: nobody
-	Port     uint16   // of peers whose port nothing tells
+	Join     []string // addresses; see the package comment for their form
+	Provider string   // "provider=name key=value …"; if set, it is used instead of Join
+	Port     uint16   // the default port of peers
 
-	Providers map[string]Provider // that Provider may name, besides those of this package
+	Providers map[string]Provider // in addition to the built-in providers
 
 	Resolver Resolver     // nil: net.DefaultResolver
-	Log      *slog.Logger // gets addresses that lead nowhere while others do; nil: none
+	Log      *slog.Logger // for addresses that fail while others resolve; may be nil
 }
 
-// timeout bounds one look.
+// timeout bounds one lookup.
 const timeout = 10 * time.Second
 
-// Validate returns everything that is known to be wrong with c before anybody
-// is asked, or nil.
+// Validate returns all errors in c that can be found without a lookup.
 func (c *Config) Validate() error {
 	var errs []error
 	for _, text := range c.Join {
@@ -53,10 +51,9 @@ func (c *Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// Peers returns host:port of the peers that can be found now, each once, in
-// the order of Join. Without Join and Provider there are none. It takes at
-// most some seconds. An error says that there is nothing where there should
-// be, and why.
+// Peers returns the distinct host:port addresses of the current peers, in the order of Join.
+// Without Join and Provider there are none. It fails if no join address resolves or the provider
+// fails, and times out after 10 seconds.
 func (c *Config) Peers(ctx context.Context) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -69,7 +66,7 @@ func (c *Config) Peers(ctx context.Context) ([]string, error) {
 	return nil, nil
 }
 
-// resolveAll looks all addresses of Join up at the same time.
+// resolveAll resolves the addresses of Join concurrently.
 func (c *Config) resolveAll(ctx context.Context) ([]string, error) {
 	found, errs := make([][]string, len(c.Join)), make([]error, len(c.Join))
 	var wg sync.WaitGroup
@@ -83,12 +80,12 @@ func (c *Config) resolveAll(ctx context.Context) ([]string, error) {
 		return nil, fmt.Errorf("static peer discovery: failed to find any valid join addresses: %w", joinErrors(failures))
 	}
 	if len(failures) > 0 && c.Log != nil {
-		c.Log.Warn("some join addresses lead nowhere; the others are used", "err", joinErrors(failures))
+		c.Log.Warn("cannot resolve some join addresses; using the others", "err", joinErrors(failures))
 	}
 	return peers, nil
 }
 
-// removeDuplicates returns list without repetitions, in order.
+// removeDuplicates returns the distinct elements of list, in order.
 func removeDuplicates(list []string) []string {
 	var out []string
 	for _, s := range list {

@@ -13,8 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// A fakeResolver is a Resolver that knows what it is given: addresses of hosts, and
-// "target:port" of services.
+// A fakeResolver maps hosts to addresses, and services to "target:port".
 type fakeResolver map[string][]string
 
 var errNoSuchHost = errors.New("no such host")
@@ -49,7 +48,6 @@ func (z fakeResolver) LookupSRV(_ context.Context, service, proto, name string) 
 	return name, list, nil
 }
 
-// newFakeResolver is the zone of the tests.
 func newFakeResolver() fakeResolver {
 	return fakeResolver{
 		"one":    {"10.0.0.1"},
@@ -64,7 +62,6 @@ func newFakeResolver() fakeResolver {
 	}
 }
 
-// Where an address leads: the table of what people write.
 func TestPeersResolvesJoinAddresses(t *testing.T) {
 	f := func(join string, want ...string) {
 		t.Helper()
@@ -113,7 +110,6 @@ func TestPeersResolvesJoinAddresses(t *testing.T) {
 	f("dnssrv+lost,two", "10.0.0.2:12345")
 }
 
-// What leads nowhere is said address by address, with all that was tried.
 func TestPeersErrorListsAllAttempts(t *testing.T) {
 	f := func(join, want string) {
 		t.Helper()
@@ -133,7 +129,6 @@ func TestPeersErrorListsAllAttempts(t *testing.T) {
 	f("dns+x,dns+y", start+`"dns+x" (A/AAAA: lookup x: no such host); "dns+y" (A/AAAA: lookup y: no such host)`)
 }
 
-// What cannot be an address is known before the DNS is asked.
 func TestValidateRejectsMalformedAddresses(t *testing.T) {
 	f := func(join, want string) {
 		t.Helper()
@@ -155,7 +150,6 @@ func TestValidateRejectsMalformedAddresses(t *testing.T) {
 	f("a/b", `address "a/b" has no host`)
 }
 
-// Half of the addresses is enough, and the other half is told of.
 func TestPeersWarnsOfUnresolvedAddresses(t *testing.T) {
 	var log strings.Builder
 	c := Config{
@@ -170,7 +164,7 @@ func TestPeersWarnsOfUnresolvedAddresses(t *testing.T) {
 	}
 }
 
-// Nobody to ask is no error: the node waits to be found.
+// An empty Config is valid: the node waits for other nodes to join it.
 func TestEmptyConfigFindsNoPeers(t *testing.T) {
 	var c Config
 	if peers, err := c.Peers(t.Context()); len(peers) > 0 || err != nil {

@@ -18,17 +18,14 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// A Provider looks up the addresses of machines that have been marked as
-// peers, in ways of its own.
+// A Provider discovers the addresses of machines that are tagged as peers.
 type Provider interface {
-	// Addrs returns host or host:port of each. question is what
-	// Config.Provider says.
+	// Addrs returns host or host:port of each peer. args holds the pairs of Config.Provider.
 	Addrs(args map[string]string, log *log.Logger) ([]string, error)
 }
 
-// builtinProviders are those that Config.Provider may always name: they cost less
-// than a megabyte each, and their vendors' libraries are looked after. See
-// docs/dependencies.md for those that are left out.
+// builtinProviders returns the providers that are always available. Each adds less than a megabyte,
+// and its vendor's library is maintained. See docs/dependencies.md for the omitted ones.
 func builtinProviders() map[string]Provider {
 	return map[string]Provider{
 		"gce":          &gce.Provider{},
@@ -38,12 +35,12 @@ func builtinProviders() map[string]Provider {
 	}
 }
 
-// omittedProviders are providers that people may know from elsewhere.
+// omittedProviders are the providers of go-discover that this build lacks.
 var omittedProviders = []string{
 	"aliyun", "aws", "azure", "digitalocean", "os", "packet", "scaleway", "softlayer", "triton", "vsphere",
 }
 
-// selectProvider returns the question and whom to ask.
+// selectProvider returns the arguments in Config.Provider and the provider that they name.
 func (c *Config) selectProvider() (map[string]string, Provider, error) {
 	args, err := parseProviderArgs(c.Provider)
 	if err != nil {
@@ -59,7 +56,7 @@ func (c *Config) selectProvider() (map[string]string, Provider, error) {
 	if slices.Contains(omittedProviders, name) {
 		reason = "is not part of this build"
 	}
-	return nil, nil, fmt.Errorf("provider %q %s; there are %s. Addresses that the DNS knows can be joined without one",
+	return nil, nil, fmt.Errorf("provider %q %s; there are %s. DNS names can be joined without a provider",
 		name, reason, strings.Join(slices.Sorted(maps.Keys(known)), ", "))
 }
 
@@ -86,10 +83,10 @@ func (c *Config) queryProvider(ctx context.Context) ([]string, error) {
 	}()
 	select {
 	case <-ctx.Done():
-		return nil, fmt.Errorf("ask provider %s for peers: %w", args["provider"], ctx.Err())
+		return nil, fmt.Errorf("query provider %s for peers: %w", args["provider"], ctx.Err())
 	case a := <-results:
 		if a.err != nil {
-			return nil, fmt.Errorf("ask provider %s for peers: %w", args["provider"], a.err)
+			return nil, fmt.Errorf("query provider %s for peers: %w", args["provider"], a.err)
 		}
 		return removeDuplicates(c.addDefaultPort(a.addrs)), nil
 	}
@@ -106,8 +103,7 @@ func (c *Config) addDefaultPort(addrs []string) []string {
 	return list
 }
 
-// newProviderLogger returns a logger for what providers have to say, which is for those
-// who look for a mistake.
+// newProviderLogger returns a logger that writes the output of providers at debug level.
 func (c *Config) newProviderLogger() *log.Logger {
 	if c.Log == nil {
 		return slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug)

@@ -11,12 +11,12 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// A providerFunc is a provider of a test.
+// A providerFunc adapts a function to Provider.
 type providerFunc func(args map[string]string) ([]string, error)
 
 func (c providerFunc) Addrs(args map[string]string, _ *log.Logger) ([]string, error) { return c(args) }
 
-// The question is what people know from go-discover.
+// The syntax is that of go-discover.
 func TestParseProviderArgs(t *testing.T) {
 	f := func(text string, pairs ...string) {
 		t.Helper()
@@ -50,7 +50,7 @@ func TestParseProviderArgs(t *testing.T) {
 	expectError("=a", "missing value")
 }
 
-// A provider's answer is completed with the port, and each peer is there once.
+// A provider's addresses get the default port and are deduplicated.
 func TestPeersQueriesProvider(t *testing.T) {
 	known := map[string]Provider{
 		"sky":  providerFunc(func(q map[string]string) ([]string, error) { return strings.Split(q["list"], ","), nil }),
@@ -74,13 +74,12 @@ func TestPeersQueriesProvider(t *testing.T) {
 			t.Errorf("%s gives %v and %v, want %s", args, got, err, want)
 		}
 	}
-	expectError("provider=rain", "ask provider rain for peers: no umbrella")
+	expectError("provider=rain", "query provider rain for peers: no umbrella")
 	expectError("provider", `read "provider": provider: missing '='`)
-	expectError("provider=sun", `provider "sun" is unknown; there are gce, linode, mdns, rain, sky, tencentcloud. Addresses that the DNS knows can be joined without one`)
-	expectError("provider=aws", `provider "aws" is not part of this build; there are gce, linode, mdns, rain, sky, tencentcloud. Addresses that the DNS knows can be joined without one`)
+	expectError("provider=sun", `provider "sun" is unknown; there are gce, linode, mdns, rain, sky, tencentcloud. DNS names can be joined without a provider`)
+	expectError("provider=aws", `provider "aws" is not part of this build; there are gce, linode, mdns, rain, sky, tencentcloud. DNS names can be joined without a provider`)
 }
 
-// What the build has is known before it is asked.
 func TestValidateListsProviders(t *testing.T) {
 	c := Config{Provider: "provider=gce project_name=x"}
 	if err := c.Validate(); err != nil {
@@ -93,7 +92,6 @@ func TestValidateListsProviders(t *testing.T) {
 	}
 }
 
-// A provider that does not answer costs some seconds, not the node.
 func TestUnresponsiveProviderTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		release := make(chan struct{})

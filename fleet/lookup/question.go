@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// parseProviderArgs reads "provider=name key=value …" of Config.Provider. Keys and
-// values that hold spaces, quotes, backslashes or equals signs stand in double
-// quotes, with backslashes before quotes and backslashes.
+// parseProviderArgs parses "provider=name key=value …". Keys and values that contain spaces,
+// quotes, backslashes or equals signs must be double-quoted, with quotes and backslashes escaped by
+// a backslash.
 func parseProviderArgs(text string) (map[string]string, error) {
 	args := map[string]string{}
 	for rest := strings.TrimSpace(text); rest != ""; rest = strings.TrimSpace(rest) {
@@ -36,7 +36,8 @@ func parseProviderArgs(text string) (map[string]string, error) {
 	return args, nil
 }
 
-// cutToken returns what text begins with, up to one of end, and the rest.
+// cutToken returns the first token of text and the rest. An unquoted token ends at any character of
+// end.
 func cutToken(text, end string) (w, rest string, err error) {
 	if !strings.HasPrefix(text, `"`) {
 		i := strings.IndexAny(text, end)

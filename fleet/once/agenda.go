@@ -9,28 +9,28 @@ import (
 	"github.com/divvy-collector/divvy/internal/ownership"
 )
 
-// An Act is what an Agenda wants done.
+// An Act is an action that the caller of an Agenda must perform.
 type Act struct {
 	Do    ActionKind
 	Key   owner.Key
-	Since time.Time        // Begin, End: since when the task is its owner's; zero: nobody knows
-	State []byte           // Begin: what others have left; nil: nothing
-	Peer  string           // End: whose it is now; "": nobody's. Tell: to whom
-	Word  handover.Message // Tell
+	Since time.Time        // Begin, End: when the current owner got the task; zero if unknown
+	State []byte           // Begin: the state from previous owners, or nil
+	Peer  string           // End: the new owner, or "". Send: the recipient
+	Word  handover.Message // Send: the message
 }
 
 // An ActionKind is a kind of Act.
 type ActionKind uint8
 
-// Deeds.
+// Kinds of actions.
 const (
-	Begin ActionKind = iota // do the task
-	End                     // stop, and then call Ended
+	Begin ActionKind = iota // start the task
+	End                     // stop the task, and then call Ended
 	Send                    // send Word to Peer
 )
 
-// An Agenda decides when this node runs which task. It reads no clock and starts nothing. One
-// goroutine may use it at a time.
+// An Agenda decides when this node runs which task. It reads no clock and starts no goroutine. It
+// is not safe for concurrent use.
 type Agenda struct {
 	table    *ownership.Table[[]byte]
 	now      time.Time // of the last Turn
@@ -77,7 +77,8 @@ func (a *Agenda) Set(keys []owner.Key) []Act {
 	return a.takeActs()
 }
 
-// Turn finds the owners of the tasks. changed says that view is not the View of the previous Turn.
+// Turn finds the owners of the tasks. changed must be true if view differs from the View of the
+// previous Turn.
 func (a *Agenda) Turn(now time.Time, view owner.View, changed bool) []Act {
 	a.now = now
 	a.table.Turn(now, view, changed)
@@ -90,7 +91,7 @@ func (a *Agenda) Ended(key owner.Key, state []byte) []Act {
 	return a.takeActs()
 }
 
-// Copy records the state from which an heir continues if this node dies. It returns true if Next
+// Copy records the state from which a successor resumes if this node dies. It returns true if Next
 // has changed.
 func (a *Agenda) Copy(key owner.Key, state []byte) bool {
 	return a.table.Checkpoint(uint64(key), state)
@@ -105,7 +106,7 @@ func (a *Agenda) ReceiveMessage(m handover.Message) []Act {
 // Ours reports whether a task was this node's at the last Turn.
 func (a *Agenda) Ours(key owner.Key) bool { return a.table.Owns(uint64(key)) }
 
-// Next returns when Turn has work to do, if nothing happens before.
+// Next returns when Turn must be called next, unless another event comes first.
 func (a *Agenda) Next() (at time.Time, ok bool) {
 	at = a.table.Next()
 	return at, !at.IsZero()

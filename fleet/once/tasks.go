@@ -16,61 +16,59 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// Config says among which nodes tasks are shared.
+// Config describes the cluster that shares the tasks.
 type Config struct {
 	Self        string                            // this node's name in View
-	View        *cell.Cell[owner.View]            // who is in the cluster
+	View        *cell.Cell[owner.View]            // the cluster's membership
 	Lease       *schedule.Lease                   // how long View may be acted upon; nil: always
-	SendMessage func(node string, payload []byte) // sends a note to the Tasks of the same name there; nil: nobody gets any
-	Reaches     func(node string) bool            // whether notes may arrive there; nil: none may
+	SendMessage func(node string, payload []byte) // sends to the Tasks of the same name on node; nil drops messages
+	Reaches     func(node string) bool            // reports whether node is reachable; nil: none is
 	Log         *slog.Logger                      // nil discards
 
 	// Deprecated: Use SendMessage.
 	Tell func(node string, payload []byte)
 }
 
-// A Do does a task until ctx is done, and returns what the next owner goes on from; nil:
-// there is nothing to know. The cause of ctx is a Moved. One that returns earlier is not
-// begun again in the same Turn.
+// A Do runs a task until ctx is done, and returns the state for the next owner, or nil. The cause
+// of ctx is a Moved. A Do that returns early is not restarted in the same Turn.
 type Do func(ctx context.Context, t *Turn) (state []byte)
 
-// Moved says whose a task is that ends here.
+// Moved is the cancellation cause of a task. It names the new owner.
 type Moved struct {
-	At time.Time // since when: the same on both nodes
-	To string    // "": nobody's that can be told; or this process ends
+	At time.Time // the effective time, which is the same on both nodes
+	To string    // empty if there is no reachable owner, or if this process is stopping
 }
 
-// Error returns who has the task since when.
+// Error describes the move.
 func (m Moved) Error() string {
 	return fmt.Sprintf("moved to %q at %s", m.To, m.At.Format(time.RFC3339Nano))
 }
 
-// A Turn is the time in which a task is this node's.
+// A Turn is a period in which this node owns a task.
 type Turn struct {
-	Since time.Time // zero: nobody else is known to have had it
-	State []byte    // what others have left, at least; nil: nothing. What was done here the task knows itself
+	Since time.Time // zero if no previous owner is known
+	State []byte    // the state from previous owners, or nil; the task itself must track local progress
 
 	tasks *Tasks
 	key   owner.Key
 }
 
-// Mine reports whether the task is this node's at this moment. It is asked before each act
-// that must not be done by two nodes: a process that was stopped learns here that others
-// went on.
+// Mine reports whether this node owns the task now. Call it before each action that two nodes must
+// not both perform, because another node may have taken over while the process was suspended.
 func (t *Turn) Mine() bool {
 	view, lease := t.tasks.viewAndLease()
 	if !lease.Use(time.Now()) {
 		return false
 	}
-	m, ok := view.Load().Owner(t.key, time.Now().Round(0)) // only now: what the lease was renewed for is in it
+	m, ok := view.Load().Owner(t.key, time.Now().Round(0)) // load after the lease check, to see the View of the last renewal
 	return ok && m.Name == t.tasks.cfg.Self && !m.Peer
 }
 
-// Copy says what an heir could go on from if this node died now. It is sent every few
-// seconds if it has changed, and must not be written to afterwards.
+// Copy records a checkpoint from which a successor resumes if this node dies. A changed checkpoint
+// is sent every few seconds. The caller must not modify state afterwards.
 func (t *Turn) Copy(state []byte) { t.tasks.saveCheckpoint(t.key, state) }
 
-// Tasks does those of a list that are this node's. Any number of goroutines may use it.
+// Tasks runs the tasks of a list that this node owns. It is safe for concurrent use.
 type Tasks struct {
 	cfg    Config
 	outbox *post.Outbox
@@ -82,8 +80,8 @@ type Tasks struct {
 	lease   *schedule.Lease
 	agenda  *Agenda
 	do      map[owner.Key]Do
-	cancels map[owner.Key]context.CancelCauseFunc // of what runs
-	ctx     context.Context                       // of what runs; nil: Run has not begun, or ends
+	cancels map[owner.Key]context.CancelCauseFunc // of the running tasks
+	ctx     context.Context                       // the parent of their contexts; nil before Run and during shutdown
 }
 
 // New returns Tasks with an empty list.
@@ -99,8 +97,8 @@ func New(cfg Config) *Tasks {
 	}
 }
 
-// Set replaces the list. A task that is on both goes on as it is, and is done by its new Do
-// from its next Turn on.
+// Set replaces the list. A task that stays on it keeps running, and uses its new Do from its next
+// Turn.
 func (s *Tasks) Set(do map[owner.Key]Do) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -109,7 +107,7 @@ func (s *Tasks) Set(do map[owner.Key]Do) {
 	s.wakeRun()
 }
 
-// Follow asks view for owners from now on, for as long as lease allows.
+// Follow replaces the View and lease that decide ownership.
 func (s *Tasks) Follow(view *cell.Cell[owner.View], lease *schedule.Lease) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -123,14 +121,14 @@ func (s *Tasks) viewAndLease() (*cell.Cell[owner.View], *schedule.Lease) {
 	return s.view, s.lease
 }
 
-// Owner returns the name of the node that has a task now; "": none has.
+// Owner returns the name of a task's current owner, or "" if it has none.
 func (s *Tasks) Owner(key owner.Key) string {
 	view, _ := s.viewAndLease()
 	m, _ := view.Load().Owner(key, time.Now().Round(0))
 	return m.Name
 }
 
-// wakeRun has Run look at the agenda.
+// wakeRun makes Run check the agenda.
 func (s *Tasks) wakeRun() {
 	select {
 	case s.wake <- struct{}{}:
@@ -139,12 +137,12 @@ func (s *Tasks) wakeRun() {
 }
 
 const (
-	leasePoll = 20 * time.Millisecond // how often a lapsed lease is asked for again
-	maxSleep  = 5 * time.Second       // after that a step of the wall clock is noticed
+	leasePoll = 20 * time.Millisecond // how often a lapsed lease is checked
+	maxSleep  = 5 * time.Second       // bounds the time to notice a step of the wall clock
 )
 
-// Run does tasks until ctx is done, and hands over what others have next. It is called
-// once. When it returns, no Do runs.
+// Run runs tasks until ctx is done, and then hands them over to their next owners. It must be
+// called only once. When it returns, no Do is running.
 func (s *Tasks) Run(ctx context.Context) {
 	s.wg.Attach(ctx)
 	s.mu.Lock()
@@ -152,7 +150,7 @@ func (s *Tasks) Run(ctx context.Context) {
 	s.mu.Unlock()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	var lastUsed, changed <-chan struct{} // of the View that was asked last
+	var lastUsed, changed <-chan struct{} // change channels of the View that was used last
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
@@ -163,7 +161,7 @@ func (s *Tasks) Run(ctx context.Context) {
 		wait := leasePoll
 		changed = nil
 		if cell, lease := s.viewAndLease(); lease.Use(time.Now()) {
-			view, current := cell.Get() // only now: what the lease was renewed for is in it
+			view, current := cell.Get() // load after the lease check, to see the View of the last renewal
 			wait = s.advanceAgenda(view, current != lastUsed)
 			lastUsed, changed = current, current
 		}
@@ -172,7 +170,7 @@ func (s *Tasks) Run(ctx context.Context) {
 	s.close()
 }
 
-// advanceAgenda lets the agenda look, and returns when it wants to again.
+// advanceAgenda performs the actions that are due, and returns the time until the next call.
 func (s *Tasks) advanceAgenda(view owner.View, changed bool) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -194,7 +192,7 @@ func (s *Tasks) close() {
 	s.outbox.Flush()
 }
 
-// performLocked does what the agenda wants. It needs mu.
+// performLocked performs the agenda's actions. The caller must hold mu.
 func (s *Tasks) performLocked(acts []Act) {
 	for _, a := range acts {
 		switch a.Do {
@@ -208,7 +206,7 @@ func (s *Tasks) performLocked(acts []Act) {
 	}
 }
 
-// startTaskLocked begins a task. It needs mu.
+// startTaskLocked starts a task. The caller must hold mu.
 func (s *Tasks) startTaskLocked(a Act) {
 	if s.ctx == nil {
 		return
@@ -222,7 +220,7 @@ func (s *Tasks) startTaskLocked(a Act) {
 	})
 }
 
-// finishTask takes what a task has left.
+// finishTask records the final state of a task that has returned.
 func (s *Tasks) finishTask(key owner.Key, state []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -230,7 +228,6 @@ func (s *Tasks) finishTask(key owner.Key, state []byte) {
 	s.wakeRun()
 }
 
-// saveCheckpoint takes what an heir would go on from.
 func (s *Tasks) saveCheckpoint(key owner.Key, state []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -239,7 +236,7 @@ func (s *Tasks) saveCheckpoint(key owner.Key, state []byte) {
 	}
 }
 
-// ReceiveMessage takes a note from the Tasks of another node. It returns at once.
+// ReceiveMessage handles a payload from the Tasks of another node. It does not block.
 func (s *Tasks) ReceiveMessage(from string, payload []byte) {
 	messages := post.Decode(s.cfg.Log, from, payload)
 	s.mu.Lock()

@@ -14,7 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/schedule"
 )
 
-// A testCluster is some nodes that share one task, and what they have noted. It lives in a synctest
+// A testCluster is a set of nodes that share one task and record its events. It runs in a synctest
 // bubble.
 type testCluster struct {
 	t     *testing.T
@@ -45,7 +45,7 @@ func newTestCluster(t *testing.T, names ...string) *testCluster {
 			turn.Copy([]byte("copy of " + name))
 			<-ctx.Done()
 			if turn.Mine() {
-				w.recordEvent("%s has to end what is its own", name)
+				w.recordEvent("%s stops while it owns the task", name)
 			}
 			if moved, ok := context.Cause(ctx).(Moved); ok {
 				w.recordEvent("%s ends for %q", name, moved.To)
@@ -71,7 +71,7 @@ func (w *testCluster) reaches(node string) bool {
 	return !w.dead[node]
 }
 
-// kill has a node not be reached any more.
+// kill makes a node unreachable.
 func (w *testCluster) kill(node string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -84,7 +84,7 @@ func (w *testCluster) recordEvent(format string, args ...any) {
 	w.events = append(w.events, fmt.Sprintf(format, args...))
 }
 
-// expectEvents checks what was noted since the last time.
+// expectEvents checks the events since its previous call.
 func (w *testCluster) expectEvents(want ...string) {
 	w.t.Helper()
 	synctest.Wait()
@@ -96,7 +96,7 @@ func (w *testCluster) expectEvents(want ...string) {
 	w.events = nil
 }
 
-// setMembers shows all nodes the same members.
+// setMembers gives all nodes a View of the same members.
 func (w *testCluster) setMembers(members ...owner.Member) {
 	for name, view := range w.views {
 		for i := range members {
@@ -106,7 +106,7 @@ func (w *testCluster) setMembers(members ...owner.Member) {
 	}
 }
 
-// A task is begun by its owner, and goes to the next one at the date, with its state.
+// The task moves exactly at the effective time.
 func TestTaskMovesWithItsState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b")
@@ -120,18 +120,18 @@ func TestTaskMovesWithItsState(t *testing.T) {
 		time.Sleep(5*time.Second - 1)
 		w.expectEvents()
 		if got := w.nodes["b"].Owner(w.key); got != "a" {
-			t.Errorf("before the date %q has it", got)
+			t.Errorf("before the effective time the owner is %q", got)
 		}
 		time.Sleep(time.Second)
 		w.expectEvents(`a ends for "b"`, `b begins with "state of a"`)
 
 		w.stops["a"]()
 		w.stops["b"]()
-		w.expectEvents("b has to end what is its own", `b ends for ""`)
+		w.expectEvents("b stops while it owns the task", `b ends for ""`)
 	})
 }
 
-// An heir goes on from the last copy of a dead node, at once.
+// The successor of a dead node does not wait for a handover.
 func TestSuccessorResumesFromLastCheckpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b")
@@ -148,7 +148,7 @@ func TestSuccessorResumesFromLastCheckpoint(t *testing.T) {
 	})
 }
 
-// A process that was stopped finds that its task is not its own before it goes on.
+// A process that was suspended must not act on its old View.
 func TestMineRequiresTheLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lease := schedule.NewLease(time.Second, time.Now())
@@ -168,22 +168,22 @@ func TestMineRequiresTheLease(t *testing.T) {
 		}()
 		synctest.Wait()
 		if turn == nil || !turn.Mine() {
-			t.Fatal("the task was not begun")
+			t.Fatal("the task did not start")
 		}
 		time.Sleep(2 * time.Second)
 		if turn.Mine() {
-			t.Error("it goes on although the lease has lapsed")
+			t.Error("Mine is true although the lease has lapsed")
 		}
 		lease.Renew(time.Now())
 		if !turn.Mine() {
-			t.Error("it does not go on with the lease")
+			t.Error("Mine is false after the lease was renewed")
 		}
 		cancel()
 		<-done
 	})
 }
 
-// A task that is taken off the list ends; one that comes back begins when it has ended.
+// A removed task stops. If it is added again, it restarts only after it has stopped.
 func TestSetStopsAndRestartsTasks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a")
@@ -191,7 +191,7 @@ func TestSetStopsAndRestartsTasks(t *testing.T) {
 		w.expectEvents(`a begins with ""`)
 		do := w.nodes["a"].do
 		w.nodes["a"].Set(nil)
-		w.expectEvents("a has to end what is its own", `a ends for ""`)
+		w.expectEvents("a stops while it owns the task", `a ends for ""`)
 		w.nodes["a"].Set(do)
 		w.expectEvents(`a begins with ""`)
 		w.mu.Lock() // the task cannot end during these changes
@@ -200,8 +200,8 @@ func TestSetStopsAndRestartsTasks(t *testing.T) {
 			w.nodes["a"].Set(do)
 		}
 		w.mu.Unlock()
-		w.expectEvents("a has to end what is its own", `a ends for ""`, `a begins with "state of a"`)
+		w.expectEvents("a stops while it owns the task", `a ends for ""`, `a begins with "state of a"`)
 		w.stops["a"]()
-		w.expectEvents("a has to end what is its own", `a ends for ""`)
+		w.expectEvents("a stops while it owns the task", `a ends for ""`)
 	})
 }

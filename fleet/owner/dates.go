@@ -5,9 +5,8 @@ import (
 	"time"
 )
 
-// Dates returns the instants after from, up to to, at which keys may change
-// their owners, in order. At any other time Owner gives the same answer as a
-// moment before.
+// Dates returns the effective times in (from, to], in order. These are the only instants at which
+// the result of Owner can change.
 func (v View) Dates(from, to time.Time) []time.Time {
 	var effectiveTimes []time.Time
 	add := func(t time.Time) {
@@ -37,8 +36,8 @@ func (v View) Dates(from, to time.Time) []time.Time {
 	return slices.CompactFunc(effectiveTimes, time.Time.Equal)
 }
 
-// Reign returns since when the owner of key at t, or nobody, has had it, and who
-// had it before that; a zero time if no change is known.
+// Reign returns the time of the last change of key's owner up to t, and the previous owner. Gaining
+// or losing any owner counts as a change. The time is zero if no change is known.
 func (v View) Reign(key Key, t time.Time) (since time.Time, former Member) {
 	return v.ReignOf(Spot{Key: key}, t)
 }

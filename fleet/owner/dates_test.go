@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// randomView draws members that come and go within a minute.
+// randomView returns a View whose members join and leave within a minute.
 func randomView(rnd *rand.Rand) View {
 	at := func() time.Time { return time.Unix(int64(rnd.IntN(60)), 0) }
 	var members []Member
@@ -37,26 +37,25 @@ func TestOwnersChangeOnlyAtEffectiveTimes(t *testing.T) {
 			effectiveTimes[d.Unix()] = true
 		}
 		if effectiveTimes[5] || effectiveTimes[91] {
-			t.Errorf("seed %d: dates out of bounds", seed)
+			t.Errorf("seed %d: effective times out of bounds", seed)
 		}
 		since := time.Time{}
 		for at := time.Unix(6, 0); at.Unix() <= 90; at = at.Add(time.Second) {
 			before, _ := v.Owner(key, at.Add(-1))
 			now, _ := v.Owner(key, at)
 			if before != now && !effectiveTimes[at.Unix()] {
-				t.Errorf("seed %d: %s goes from %q to %q, which is no date", seed, at, before.Name, now.Name)
+				t.Errorf("seed %d: %s goes from %q to %q, which is not an effective time", seed, at, before.Name, now.Name)
 			}
 			if before.Name != now.Name {
 				since = at
 			}
 			if got, former := v.Reign(key, at); !since.IsZero() && (!got.Equal(since) || got.Equal(at) && former.Name != before.Name) {
-				t.Errorf("seed %d: at %s %q reigns since %s; want %s", seed, at, now.Name, got, since)
+				t.Errorf("seed %d: at %s %q is the owner since %s; want %s", seed, at, now.Name, got, since)
 			}
 		}
 	}
 }
 
-// The heir is who owns the key in a cluster without its owner.
 func TestSuccessorOwnsKeyOnceOwnerIsRemoved(t *testing.T) {
 	now := time.Unix(100, 0)
 	for n := range 6 {
@@ -76,7 +75,7 @@ func TestSuccessorOwnsKeyOnceOwnerIsRemoved(t *testing.T) {
 			}
 			want, has := NewView(others...).Owner(key, now)
 			if got, ok := v.Heir(key, now); ok != has || got != want {
-				t.Fatalf("of %d members %q, %t is heir to %q; want %q, %t", n, got.Name, ok, m.Name, want.Name, has)
+				t.Fatalf("of %d members %q, %t is the successor of %q; want %q, %t", n, got.Name, ok, m.Name, want.Name, has)
 			}
 		}
 	}

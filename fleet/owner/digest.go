@@ -7,9 +7,9 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// Digest sums up all that decides who owns what from t on: Views with equal
-// digests name the same owner for every slot at or after t. KnowsFetchKeys is left out,
-// and places count only if they do at t, because older builds must compute the same digest.
+// Digest hashes all inputs of ownership from t on: Views with equal digests name the same owner for
+// every slot at or after t. KnowsFetchKeys is omitted, and places are included only if they apply
+// at t, because older builds must compute the same digest.
 func (v View) Digest(t time.Time) uint64 {
 	var sum xxhash.Digest
 	sum.Reset()
@@ -58,7 +58,7 @@ func (v View) Digest(t time.Time) uint64 {
 	return sum.Sum64()
 }
 
-// appendInstant appends a date that lies after t; all others are one.
+// appendInstant appends effectiveTime if it is after t, and zero otherwise.
 func appendInstant(b []byte, effectiveTime, t time.Time) []byte {
 	if !effectiveTime.After(t) {
 		return binary.BigEndian.AppendUint64(b, 0)
@@ -66,18 +66,16 @@ func appendInstant(b []byte, effectiveTime, t time.Time) []byte {
 	return binary.BigEndian.AppendUint64(b, uint64(effectiveTime.UnixMilli()))
 }
 
-// Quorum returns what WithQuorum was given.
+// Quorum returns the argument of WithQuorum.
 func (v View) Quorum() Quorum { return v.quorum }
 
-// A SetDigest sums up a set of keys, which may come in any order. Equal sets have
-// equal digests; of two others one in 2^64 have. The zero SetDigest is that of no
-// key.
+// A SetDigest is an order-independent hash of a set of keys. Different sets collide with a
+// probability of 1 in 2^64. The zero SetDigest is that of the empty set.
 type SetDigest uint64
 
 // Add returns the digest of the set with one more key.
 func (d SetDigest) Add(key Key) SetDigest {
-	// Sums of keys would be equal for sets that differ by what they have too
-	// many of; those of scattered keys are not.
+	// Mix the key first, because plain sums collide for sets such as {0, 3} and {1, 2}.
 	x := uint64(key) + 0x9E3779B97F4A7C15
 	x = (x ^ x>>30) * 0xBF58476D1CE4E5B9
 	x = (x ^ x>>27) * 0x94D049BB133111EB

@@ -32,7 +32,7 @@ func TestDigestsDifferWhereOwnersDo(t *testing.T) {
 	f(true, loan(Loan{At: 1, Holder: "a"}), loan(Loan{At: 1, Holder: "a", From: before, Since: before}))
 	f(true, both, loan(Loan{At: 1, Holder: "a", Until: at}))
 	f(false, both, both.WithQuorum(Quorum{Size: 2}))
-	// When the wait for more ends follows from when one left.
+	// The end of the quorum's timeout depends on when a member left.
 	withTimeout := Quorum{Size: 3, Patience: time.Hour}
 	f(false, both.WithQuorum(withTimeout), NewView(Member{Name: "a"}, Member{Name: "b"}, Member{Name: "c", Until: before}).WithQuorum(withTimeout))
 	f(false, both.WithQuorum(Quorum{Size: 2}), both.WithQuorum(Quorum{Size: 2, Patience: time.Minute}))

@@ -1,18 +1,17 @@
-// Package owner is the arithmetic of who does what, when: keys of targets,
-// slots of their schedules, and the View that names the owner of a key at a
-// time. Nothing here reads a clock, starts a goroutine or talks to anybody.
+// Package owner computes which node scrapes which target, and when. It defines the keys of targets,
+// the slots of their schedules, and the View that names the owner of a key at a time. It does not
+// read a clock, start goroutines or perform I/O.
 //
 // A target is scraped at the instants
 //
 //	t = k·interval + phase
 //
-// on the wall clock, where phase depends on the target's key alone. So a
-// target's schedule is the same on every machine, and a node that takes it
-// over goes on where the other one stopped.
+// on the wall clock, where phase depends only on the target's key. A target's schedule is therefore
+// the same on every machine, and a new owner continues where the previous one stopped.
 //
-// Invariant: keys are those of Grafana Alloy (XXH64 with seed 0), so that nodes
-// of both kinds agree on every owner. The exceptions are FinalKey and FetchKey,
-// which are looked up only while no such node takes part (Locate).
+// Invariant: keys equal Grafana Alloy's (XXH64 with seed 0), so that divvy and Alloy nodes agree on
+// every owner. The exceptions are FinalKey and FetchKey, which are used only while no Alloy node
+// participates (see Locate).
 package owner
 
 import (
@@ -44,9 +43,8 @@ func TargetKey(target labels.Labels) Key {
 	return Key(xxhash.Sum64(b))
 }
 
-// PartKey returns the key of a target by those of its labels that names has, which are in
-// ascending order. It is XXH64 over them as in TargetKey; those that begin with __meta_
-// count, too.
+// PartKey is like TargetKey, but hashes only the labels in names, which must be sorted. It does not
+// skip labels that begin with __meta_.
 func PartKey(target labels.Labels, names []string) Key {
 	var buf [1024]byte
 	b := buf[:0]
@@ -59,10 +57,9 @@ func PartKey(target labels.Labels, names []string) Key {
 	return Key(xxhash.Sum64(b))
 }
 
-// FinalKey returns the key of a target by what rules have made of it: the URL
-// that is fetched and the labels of its series. So what was discovered twice and
-// came to the same in the end is one target. It is XXH64 over the URL and over
-// each label as in TargetKey.
+// FinalKey returns the key of a target after relabelling, so that discovered targets with the same
+// result count as one. It is XXH64 over the URL and over the labels of the target's series, as in
+// TargetKey.
 func FinalKey(url string, public labels.Labels) Key {
 	var buf [1024]byte
 	b := append(append(buf[:0], url...), 0xFF)
@@ -73,10 +70,9 @@ func FinalKey(url string, public labels.Labels) Key {
 	return Key(xxhash.Sum64(b))
 }
 
-// DiscoveredKey returns the key by which Grafana Alloy knows a target that rules
-// are still to be applied to: XXH64 of {name="value", …}, over the labels that
-// were discovered for this target alone, without those of its group and those
-// that begin with __meta_.
+// DiscoveredKey returns Grafana Alloy's key of a target before relabelling: XXH64 of {name="value",
+// …} over the target's own discovered labels. Group labels and labels that begin with __meta_ are
+// excluded.
 func DiscoveredKey(own labels.Labels) Key {
 	var parts []string
 	own.Range(func(l labels.Label) {
@@ -88,9 +84,8 @@ func DiscoveredKey(own labels.Labels) Key {
 	return StringKey("{" + strings.Join(parts, ", ") + "}")
 }
 
-// RingKey returns by which key the owner of a target's slot at t is looked up:
-// by key, or, while a node of other software takes part, by the one that such
-// nodes know the target by. foreign is zero where that is key itself.
+// RingKey returns the key that decides the owner of a target's slot at t: foreign while a Foreign
+// member serves, and key otherwise. A zero foreign means that both are the same.
 func (v View) RingKey(key, foreign Key, t time.Time) Key {
 	if foreign == 0 {
 		return key
@@ -103,5 +98,5 @@ func (v View) RingKey(key, foreign Key, t time.Time) Key {
 	return key
 }
 
-// StringKey returns the key of a thing that has a name and no labels.
+// StringKey returns the key of an item that has a name and no labels.
 func StringKey(name string) Key { return Key(xxhash.Sum64String(name)) }

@@ -57,7 +57,7 @@ func TestKeyIgnoresMetaLabelsOnly(t *testing.T) {
 	}
 }
 
-// What rules have made equal is one target, whatever it was before.
+// Targets that are equal after relabelling have the same key.
 func TestFinalKeyHashesURLAndLabels(t *testing.T) {
 	base := labels.FromStrings("instance", "a:1", "job", "x")
 	f := func(url string, public labels.Labels, same bool) {

@@ -6,18 +6,17 @@ import (
 	"time"
 )
 
-// A Loan is a token that a member has beside those of its name, from one date
-// to another: it serves the keys up to At, from the token before it on. If its
-// holder does not serve, it is as if there were no loan.
+// A Loan gives a member an additional token for a period. The holder serves the keys after the
+// preceding token, up to At. A loan is ignored while its holder does not serve.
 type Loan struct {
 	At          Key
-	Holder      string    // name of the member that has it
-	From, Until time.Time // it counts from From on and before Until; zero Until: no end is known
-	Since       time.Time // first given; of equal tokens that count the youngest does
-	Zone        string    // it serves only targets of this zone, wherever the holder is; "": only those without one
+	Holder      string    // the member's name
+	From, Until time.Time // the loan applies in [From, Until); a zero Until means no known end
+	Since       time.Time // when it was first granted; the newest of several active loans of a token wins
+	Zone        string    // it applies only to targets of this zone, wherever the holder is; "": to targets without a zone
 }
 
-// A Token is a point on the ring for the targets of one zone, or for those without a zone.
+// A Token is a point on the ring for the targets of one zone, or for targets without a zone.
 type Token struct {
 	At   Key
 	Zone string
@@ -26,10 +25,10 @@ type Token struct {
 // Token returns the token that is lent.
 func (l *Loan) Token() Token { return Token{l.At, l.Zone} }
 
-// An indexedLoan is one as a View has it.
+// An indexedLoan is a Loan whose holder has been looked up in a View.
 type indexedLoan struct {
 	Loan
-	nameIndex int // whose: the n-th name; -1: the holder is no member
+	nameIndex int // of the holder; -1 if the holder is not a member
 }
 
 // Counts reports whether t is in the loan's window.
@@ -56,8 +55,7 @@ func (v View) WithLoans(loans []Loan) View {
 	return v
 }
 
-// applyLoans puts the tokens of loans, which are in order, into v's ring, which is
-// another one then.
+// applyLoans replaces v's ring by a copy with the tokens of loans, which must be sorted.
 func (v *View) applyLoans(loans []indexedLoan) {
 	if v.loans = nil; len(loans) > 0 {
 		names := v.names()
@@ -74,14 +72,14 @@ func (v *View) applyLoans(loans []indexedLoan) {
 	}
 }
 
-// Token returns the token by which key has its owner at t, and since when that is lent;
-// zero: it is the owner's own. It returns 0 if there is no owner.
+// Token returns the token that decides the owner of key at t, or 0 if there is no owner. lentSince
+// is zero unless the token is a loan.
 func (v View) Token(key Key, t time.Time) (token Key, lentSince time.Time) {
 	a, _ := v.Assign(Spot{Key: key}, t)
 	return a.Token.At, a.LentSince
 }
 
-// Loans returns the loans, by At; of equal ones the youngest first.
+// Loans returns the loans, sorted by At and then newest first.
 func (v View) Loans() []Loan {
 	list := make([]Loan, len(v.loans))
 	for i, l := range v.loans {

@@ -26,8 +26,8 @@ func randomLoans(rnd *rand.Rand, v View, keys []Key) []Loan {
 	return loans
 }
 
-// naiveOwnerWithLoans looks at every token that there is: the nearest one, clockwise,
-// that counts; a loan before a token of the same place, a younger one before that.
+// naiveOwnerWithLoans scans all tokens for the nearest active one, clockwise. On a tie, loans come
+// first, and the newest of them wins.
 func naiveOwnerWithLoans(v View, loans []Loan, key Key, t time.Time) string {
 	best, holder := uint64(0), ""
 	since, borrowed := time.Time{}, false
@@ -81,8 +81,7 @@ func TestOwnerWithLoansMatchesNaiveRing(t *testing.T) {
 	}
 }
 
-// Loans that are taken away leave no trace, and those of a View outlive a change
-// of its members.
+// Removed loans leave no trace, and a View keeps its loans when its members change.
 func TestLoansAreReplacedAndStayWithTheView(t *testing.T) {
 	now := time.Unix(100, 0)
 	v := viewOf(nodeNames(4)...)
@@ -105,10 +104,10 @@ func TestLoansAreReplacedAndStayWithTheView(t *testing.T) {
 	f(lending.With(Member{Name: m.Name}), m.Name)
 	f(lending.With(Member{Name: m.Name}).With(v.members...), other)
 	if got := lending.WithLoans(nil); !slices.Equal(got.ring.tokens, v.ring.tokens) || got.Digest(now) != v.Digest(now) {
-		t.Error("something of the loan is left")
+		t.Error("the removed loan still affects the ring or the digest")
 	}
 	if successor, _ := lending.Heir(key, now); successor != m {
-		t.Errorf("the heir of what is lent is %s; want %s", successor.Name, m.Name)
+		t.Errorf("the successor for the lent key is %s; want %s", successor.Name, m.Name)
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// A Locality says how close to a target its owner must be, if a member serves there.
+// A Locality specifies how close to a target its owner must be, if a member serves there.
 type Locality uint8
 
 // Localities, the weakest first.
@@ -51,7 +51,7 @@ func (list periodSet) contains(t time.Time) bool {
 	return false
 }
 
-// add adds a period. Of those without an end, only the earliest is kept, as the first element.
+// add adds a period. Of the open-ended periods, only the earliest is kept, as the first element.
 func (list periodSet) add(p Period) periodSet {
 	switch {
 	case !p.Until.IsZero():
@@ -64,7 +64,7 @@ func (list periodSet) add(p Period) periodSet {
 	return list
 }
 
-// localityIndex is the index of the members by their places and abilities.
+// A localityIndex indexes the members by location and capability.
 type localityIndex struct {
 	onHost map[Key][]int    // indexes of the members with LocalityHost
 	inZone map[string][]int // indexes of the members with any locality
@@ -130,7 +130,7 @@ func (v View) SharesDiscovery(t time.Time) bool {
 	return v.places != nil && !v.places.withoutSharing.contains(t)
 }
 
-// A ringPosition is a Spot as it counts at an instant.
+// A ringPosition is a Spot resolved under the rules of one instant.
 type ringPosition struct {
 	key  Key
 	zone string // only members in this zone and its loans count; "": all members, and loans without a zone
@@ -148,7 +148,7 @@ func (v View) resolveSpot(s Spot, t time.Time) ringPosition {
 	}
 	l := s.Place.Location()
 	if l.IsPod && v.SharesDiscovery(t) {
-		l.Zone = "" // all pods of a host need the same owner, whatever their labels say
+		l.Zone = "" // all pods of a host need the same owner, regardless of their labels
 	}
 	if p.zone = v.topology.Zone(l); locality == LocalityHost {
 		p.host = HostKey(l.Host)
@@ -178,7 +178,8 @@ func (v View) servesZone(zone string, t time.Time, except string) bool {
 	return false
 }
 
-// Rules are the inputs of placement that a crash or a new Topology can change without a date.
+// Rules are the inputs of placement that a crash or a new Topology can change without an effective
+// time.
 type Rules struct {
 	fetchKeys, sharing bool
 	locality           Locality

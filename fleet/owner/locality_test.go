@@ -89,7 +89,7 @@ func TestPlacesCountOnlyWhileAllServingMembersUseThem(t *testing.T) {
 	}
 }
 
-// A member that leaves gives up its own targets to their heirs, and no other target moves. The
+// The targets of a leaving member move to their successors, and no other target moves. The
 // exception is the first or last member of a zone.
 func TestLeaveMovesOnlyOwnTargetsToSuccessors(t *testing.T) {
 	for seed := range uint64(24) {
@@ -141,7 +141,7 @@ func TestSharedDiscoveryGivesAllPodsOfAHostOneOwner(t *testing.T) {
 	_, topology := placePods(3)
 	view := NewView(members...).WithTopology(topology)
 	if effectiveTimes := view.Dates(placedAt.Add(-time.Minute), until); !slices.Equal(effectiveTimes, []time.Time{from, until}) {
-		t.Errorf("the dates are %v", effectiveTimes)
+		t.Errorf("the effective times are %v", effectiveTimes)
 	}
 	for at, isShared := range map[time.Time]bool{from.Add(-1): false, from: true, until.Add(-1): true, until: false} {
 		owners := map[string]bool{}

@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 )
 
-// A Location says where a target runs. Empty fields are not known.
+// A Location describes where a target runs. Empty fields are unknown.
 type Location struct {
 	Zone  string `json:"zone,omitempty"`
 	Host  string `json:"host,omitempty"`
@@ -62,7 +62,7 @@ func HostKey(name string) Key {
 // HostSpot returns a Spot with the owner of the pods on a host, while discovery is shared.
 func HostSpot(host string) Spot { return Spot{Place: NewPlace(Location{Host: host, IsPod: true})} }
 
-// Labels that state the Location of a target. They take precedence over those of discoverers.
+// Labels that state the Location of a target. They take precedence over the labels of discoverers.
 const (
 	ZoneLabel    = "__meta_divvy_zone"
 	HostLabel    = "__meta_divvy_host"

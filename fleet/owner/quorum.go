@@ -5,24 +5,23 @@ import (
 	"time"
 )
 
-// A Quorum is how many members must serve before any of them owns anything.
-// The zero Quorum asks for nothing.
+// A Quorum is the number of members that must serve before any key has an owner. The zero Quorum
+// sets no minimum.
 type Quorum struct {
-	Size     int           // members that are needed; 0 or 1: none but the owner itself
-	Patience time.Duration // after so long below Size, serve all the same; 0: never
+	Size     int           // the minimum number of members; 0 or 1: no minimum
+	Patience time.Duration // the timeout after which fewer than Size members serve anyway; 0: never
 }
 
-// A sizeChange is an instant from which on count members serve, until the next.
+// A sizeChange is an instant at which the number of serving members becomes count.
 type sizeChange struct {
 	at    time.Time
 	count int
-	since time.Time // since when there have been too few; zero: since ever
-	below bool      // there are too few
+	since time.Time // when count fell below the quorum; zero: it always was
+	below bool      // count is below the quorum
 }
 
-// WithQuorum returns v under q. The deadline after which the members serve
-// although they are too few is a date that follows from the windows alone, so
-// every node that has the same members comes to the same one.
+// WithQuorum returns v with the quorum q. The end of the quorum's timeout depends only on the
+// members' windows, so all nodes with the same members compute the same time.
 func (v View) WithQuorum(q Quorum) View {
 	v.quorum = q
 	v.sizeChanges = nil
@@ -32,9 +31,9 @@ func (v View) WithQuorum(q Quorum) View {
 	return v
 }
 
-// findSizeChanges returns the instants at which the number of serving members changes,
-// ascending, and whether there are fewer than size from then on. Two lives of
-// a node that overlap count twice; they do not in a View that is well made.
+// findSizeChanges returns the changes of the number of serving members, in ascending order, for a
+// quorum of size. Overlapping incarnations of a node would count twice, but a well-formed View has
+// none.
 func findSizeChanges(members []Member, size int) []sizeChange {
 	var changes []sizeChange
 	for _, m := range members {
@@ -66,8 +65,7 @@ func findSizeChanges(members []Member, size int) []sizeChange {
 	return merged
 }
 
-// Admits reports whether members own anything at t: there are enough of them,
-// or have been too few for longer than the quorum's patience.
+// Admits reports whether keys have owners at t: the quorum is met, or its timeout has expired.
 func (v View) Admits(t time.Time) bool {
 	if v.quorum.Size <= 1 {
 		return true
@@ -76,8 +74,7 @@ func (v View) Admits(t time.Time) bool {
 	return !below || v.quorum.Patience > 0 && !since.IsZero() && t.Sub(since) >= v.quorum.Patience
 }
 
-// Below returns since when there have been fewer members than the quorum asks
-// for at t, or false if there are enough.
+// Below reports whether the cluster is below its quorum at t, and since when.
 func (v View) Below(t time.Time) (since time.Time, below bool) {
 	if v.quorum.Size <= 1 {
 		return time.Time{}, false
@@ -85,7 +82,7 @@ func (v View) Below(t time.Time) (since time.Time, below bool) {
 	return v.findBelowSince(t)
 }
 
-// findBelowSince looks from the latest edge backwards: who asks mostly asks about now.
+// findBelowSince implements Below. It searches backwards, because t is usually the present.
 func (v View) findBelowSince(t time.Time) (since time.Time, below bool) {
 	for i := len(v.sizeChanges) - 1; i >= 0; i-- {
 		if e := &v.sizeChanges[i]; !e.at.After(t) {

@@ -34,9 +34,9 @@ func TestNoOwnersBelowQuorum(t *testing.T) {
 
 	withTimeout := Quorum{Size: 3, Patience: 90 * time.Second}
 	f(withTimeout, 89*time.Second, false)
-	f(withTimeout, 90*time.Second, true) // a and b have waited since a came
+	f(withTimeout, 90*time.Second, true) // the timeout started when a joined
 	f(withTimeout, 5*time.Minute, true)
-	f(withTimeout, 10*time.Minute, false) // c has gone: the wait begins anew
+	f(withTimeout, 10*time.Minute, false) // c has left, so the timeout restarts
 	f(withTimeout, 11*time.Minute+29*time.Second, false)
 	f(withTimeout, 11*time.Minute+30*time.Second, true)
 }
@@ -48,11 +48,11 @@ func TestSimultaneousLeaveAndJoinKeepQuorum(t *testing.T) {
 		Member{Name: "c", From: after(time.Minute)},
 	).WithQuorum(Quorum{Size: 2})
 	if _, ok := v.Owner(1, after(time.Minute)); !ok {
-		t.Error("nobody owns the key although two members serve at every instant")
+		t.Error("the key has no owner although two members serve at every instant")
 	}
 }
 
-// naiveBelow asks about every second from the first one on.
+// naiveBelow checks the cluster size at every second up to at.
 func naiveBelow(v View, at time.Duration) (since time.Time, below bool) {
 	below = true
 	for s := time.Duration(0); s <= at; s += time.Second {

@@ -10,15 +10,15 @@ import (
 // tokensPerNode is how many tokens a node has on the ring.
 const tokensPerNode = 512
 
-// loanFlag marks what is the index of a loan and not of a name.
+// loanFlag marks an element of ring.names as the index of a loan instead of a name.
 const loanFlag = 1 << 31
 
 // A ring is the consistent hash ring of a set of names, with the tokens that
 // are lent. It is immutable.
 //
 //	tokens   0x0028… 0x018f… 0x0a17… … 0xffa7…      ascending
-//	names        2       0    lent+5 …     1        whose token it is
-//	first    index of the first token in each of 2^(64-shift) equal parts
+//	names        2       0  loan 5 …       1      the token's holder
+//	first    index of the first token in each of 2^(64-shift) equal buckets
 //
 // The successor of a key is the first token at or after it, around the end of
 // the ring; first makes finding it one step instead of a binary search.
@@ -39,8 +39,8 @@ func newRing(tokens []uint64) *ring {
 	return r
 }
 
-// withLoans returns r with these loans instead of those that it has. They are
-// ascending. One that has the place of another token comes before it.
+// withLoans returns a copy of r with its loans replaced by loans, which must be sorted. A loan
+// precedes an equal token of a member.
 func (r *ring) withLoans(loans []indexedLoan) *ring {
 	w := &ring{
 		tokens: make([]uint64, 0, len(r.tokens)+len(loans)),
@@ -66,9 +66,9 @@ func (r *ring) withLoans(loans []indexedLoan) *ring {
 	return w
 }
 
-// indexBuckets finds out how many tokens come before each part of the ring.
+// indexBuckets computes the index of the first token in each bucket of the ring.
 func (r *ring) indexBuckets(tokens []uint64) {
-	bucketBits := bits.Len(uint(len(tokens))) // 2^parts is more than there are: about one token in two parts
+	bucketBits := bits.Len(uint(len(tokens))) // more buckets than tokens: about two per token
 	r.first, r.shift = make([]uint32, 1<<bucketBits+1), uint(64-bucketBits)
 	for _, t := range tokens {
 		r.first[t>>r.shift+1]++
@@ -96,7 +96,7 @@ func tokensOf(names []string) []uint64 {
 	return tokens
 }
 
-// fillBuckets puts each token into its part of the ring: a counting sort.
+// fillBuckets puts each token into its bucket by a counting sort.
 func (r *ring) fillBuckets(tokens []uint64) {
 	next := slices.Clone(r.first)
 	for i, t := range tokens {
@@ -106,7 +106,7 @@ func (r *ring) fillBuckets(tokens []uint64) {
 	}
 }
 
-// sortBuckets sorts the few tokens within each part, equal ones by name.
+// sortBuckets sorts the few tokens within each bucket, equal ones by name.
 func (r *ring) sortBuckets() {
 	for i := 1; i < len(r.tokens); i++ {
 		for j := i; j > 0 && r.less(j, j-1); j-- {

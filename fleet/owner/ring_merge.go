@@ -43,8 +43,8 @@ func matchNames(oldNames, names []string) (oldIndexes, addedIndexes []uint32) {
 	return oldIndexes, addedIndexes
 }
 
-// mergeTokens returns a ring of size tokens: those of added, and those of r that are neither lent
-// nor removed. oldIndexes renumbers the names of r. Equal tokens are ordered by name.
+// mergeTokens returns a ring of size tokens: all tokens of added, and the tokens of r that are
+// neither lent nor removed. oldIndexes renumbers the names of r. Equal tokens are ordered by name.
 func (r *ring) mergeTokens(oldIndexes []uint32, added *ring, size int) *ring {
 	tokens, names := make([]uint64, size), make([]uint32, size)
 	n, next := 0, 0

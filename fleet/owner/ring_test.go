@@ -97,7 +97,7 @@ func viewOf(names ...string) View {
 	return NewView(members...)
 }
 
-// naiveOwner is the ring as one sorted slice, made anew for each question.
+// naiveOwner builds the ring as one sorted slice for each lookup.
 func naiveOwner(names []string, key Key) string {
 	type token struct {
 		at   uint64
@@ -149,7 +149,6 @@ func TestEmptyViewHasNoOwners(t *testing.T) {
 	}
 }
 
-// A node that joins or leaves takes or leaves its own keys; no other key moves.
 func TestOnlyKeysOfTheChangedNodeMove(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 4))
 	joined := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -175,13 +174,13 @@ func TestOnlyKeysOfTheChangedNodeMove(t *testing.T) {
 			}
 		}
 		if moved == 0 {
-			t.Errorf("%d nodes: the newcomer took nothing", n)
+			t.Errorf("%d nodes: the new node got no keys", n)
 		}
 	}
 }
 
-// A process that is restarted under its name owns the same keys again, each
-// life in its own window.
+// A process that restarts under its name owns the same keys again, each incarnation in its own
+// window.
 func TestIncarnationsOfANodeShareItsKeys(t *testing.T) {
 	end := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	again := end.Add(time.Minute)
@@ -195,7 +194,7 @@ func TestIncarnationsOfANodeShareItsKeys(t *testing.T) {
 			t.Fatalf("%016x: %s, then %s, then %s", uint64(key), old.Name, gap.Name, young.Name)
 		}
 		if old.Name == "a" && (old.Until.IsZero() || young.From.IsZero()) {
-			t.Fatalf("%016x: the wrong life of a answered", uint64(key))
+			t.Fatalf("%016x: the owner is the wrong incarnation of a", uint64(key))
 		}
 	}
 }
@@ -222,8 +221,7 @@ func BenchmarkNewView1000Nodes(b *testing.B) {
 	}
 }
 
-// While a node of other software takes part, owners are those that it knows;
-// before and after, and for targets that have one key, they are our own.
+// A foreign key applies only while a Foreign member serves, and only to targets that have one.
 func TestForeignKeysCountWhileForeignNodesTakePart(t *testing.T) {
 	start := time.Unix(1000, 0)
 	v := NewView(Member{Name: "a"}, Member{Name: "b"},

@@ -21,9 +21,9 @@ func TestTickDividesIntoATwentieth(t *testing.T) {
 	f(time.Millisecond, time.Millisecond)
 }
 
-// A slot is at or before now and less than an interval old; the next one is an
-// interval later; both are on the grid of ticks; and every machine agrees,
-// because nothing but key, interval and time goes in.
+// A slot is at or before now and less than an interval old. The next one is an interval later, and
+// both are on the grid of ticks. All machines agree, because the only inputs are key, interval and
+// time.
 func TestSlotsAreOnePerInterval(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 10_000 {

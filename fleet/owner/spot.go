@@ -10,7 +10,7 @@ import (
 )
 
 // A Spot has the keys by which a target may be placed on the ring. The members that serve at an
-// instant decide which one counts, so all nodes switch at the date of a join or leave.
+// instant decide which key applies, so all nodes switch at the effective time of a join or leave.
 type Spot struct {
 	Key     Key // the identity, which also gives the phase; older builds place the target by it
 	Foreign Key // by which Alloy places it; zero: by Key
@@ -39,7 +39,7 @@ func isURLLabel(name string) bool {
 		strings.HasPrefix(name, model.ParamLabelPrefix) || strings.HasPrefix(name, "__profile_path")
 }
 
-// UsesFetchKeys reports whether all members that serve at t know Spot.Fetch.
+// UsesFetchKeys reports whether all members that serve at t support Spot.Fetch.
 func (v View) UsesFetchKeys(t time.Time) bool {
 	for _, i := range v.older {
 		if v.members[i].Serves(t) {
@@ -83,8 +83,8 @@ func (v View) HeirOf(s Spot, t time.Time) (Member, bool) {
 type Assignment struct {
 	Owner     Member
 	Key       Key       // see Locate
-	IsByHost  bool      // the owner runs on the target's host, so the ring has no say
-	Token     Token     // by which the owner has it; the zone is that of the target, if zones count
+	IsByHost  bool      // the owner runs on the target's host, so the ring is not used
+	Token     Token     // the deciding token; its zone is that of the target, if zones apply
 	LentSince time.Time // zero: the token is the owner's own
 }
 

@@ -5,13 +5,13 @@ import (
 	"slices"
 )
 
-// A Topology has the zones of hosts. It is immutable, and the zero value knows no host.
+// A Topology has the zones of hosts. It is immutable, and the zero value is empty.
 type Topology struct {
 	zones  map[string]string
 	digest SetDigest // of the hosts that exist
 }
 
-// NewTopology returns the Topology of zones, which has them by the names of their hosts.
+// NewTopology returns the Topology of zones, which maps host names to zones.
 func NewTopology(zones map[string]string) Topology {
 	t := Topology{zones: make(map[string]string, len(zones))}
 	for host, zone := range zones {
@@ -48,7 +48,8 @@ func (t Topology) Zone(l Location) string {
 	return t.zones[l.Host]
 }
 
-// WithTopology returns v with other zones of hosts. The change has no date.
+// WithTopology returns v with the topology t. The change applies at once, without an effective
+// time.
 func (v View) WithTopology(t Topology) View {
 	v.topology = t
 	return v
@@ -57,7 +58,7 @@ func (v View) WithTopology(t Topology) View {
 // Topology returns the argument of WithTopology.
 func (v View) Topology() Topology { return v.topology }
 
-// A Distance says how far a target is from a member.
+// A Distance describes how far a target is from a member.
 type Distance uint8
 
 // Distances.

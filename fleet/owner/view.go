@@ -6,17 +6,17 @@ import (
 	"time"
 )
 
-// A View is who takes part in the cluster, and when. It is an immutable value;
-// a change makes another View. The zero View has no members and no owners.
+// A View describes which nodes participate in the cluster, and when. It is immutable; a change
+// returns a new View. The zero View has no members and no owners.
 //
 // A node that restarted under its name may have two members in a View, the old
 // process and the new one; they have the same tokens and different windows.
 type View struct {
 	members     []Member      // by name, then From
-	firstMember []int         // lives[n]: index of the first member with the n-th name; one more at the end
+	firstMember []int         // for each name, the index of its first member; then len(members)
 	foreign     []int         // indexes of the members that are Foreign
 	older       []int         // indexes of the members that lack KnowsFetchKeys
-	loans       []indexedLoan // by At; of equal ones the youngest first
+	loans       []indexedLoan // by At, then newest first
 	ring        *ring
 	quorum      Quorum
 	sizeChanges []sizeChange // of the number of serving members; only with a quorum
@@ -25,14 +25,14 @@ type View struct {
 	topology Topology
 }
 
-// A Member is one node during one life of its process.
+// A Member is one incarnation of a node.
 type Member struct {
 	Name  string    // unique in the cluster
-	From  time.Time // serves slots at or after From; zero: since ever
+	From  time.Time // serves slots at or after From; zero: no lower bound
 	Until time.Time // serves slots before Until; zero: no end is known
-	Peer  bool      // another process than the one whose View this is, even if it has its name
+	Peer  bool      // not the process that holds this View, even if the name is the same
 
-	Foreign bool // of other software: it knows some targets by other keys
+	Foreign bool // runs other software, which uses different keys for some targets
 
 	KnowsFetchKeys bool // it can place targets by Spot.Fetch
 
@@ -49,9 +49,9 @@ func Alone(name string) View { return NewView(Member{Name: name}) }
 // that Grafana Alloy's nodes compute from the same names.
 func NewView(members ...Member) View { return View{}.With(members...) }
 
-// With returns the View of members, in any order, with v's quorum, topology and
-// loans. Where the names are v's, it takes v's ring over, so that a change of
-// dates costs next to nothing. Otherwise it computes only the tokens of new names.
+// With returns the View of members, in any order, with v's quorum, topology and loans. If the names
+// are unchanged it reuses v's ring, so a change of effective times is cheap. Otherwise it computes
+// only the tokens of new names.
 func (v View) With(members ...Member) View {
 	w := View{members: slices.Clone(members), topology: v.topology}
 	slices.SortFunc(w.members, func(a, b Member) int {
@@ -92,24 +92,22 @@ func (v View) names() []string {
 	return names
 }
 
-// Members returns the members, by name and then by From. The slice is the
-// View's own.
+// Members returns the members, by name and then by From. The caller must not modify the slice.
 func (v View) Members() []Member { return v.members }
 
-// Owner returns the member that serves key's slot at t, or false if nobody
-// does: clockwise from key, the first with a token whose window contains t, be
-// the token its own or lent to it. So a member that comes or goes takes or
-// leaves its own keys and moves no other.
+// Owner returns the member that serves key's slot at t, or false if there is none. It is the first
+// member clockwise from key that has a token, its own or a loan, and whose window contains t. A
+// join or leave therefore moves only the keys of that member.
 func (v View) Owner(key Key, t time.Time) (Member, bool) {
 	m, at := v.findOwner(ringPosition{key: key}, t, "")
 	return m, at != noOwner
 }
 
-// Heir returns who would serve key's slot at t if its owner were gone, or false
-// if there is nobody else.
+// Heir returns the successor: the member that would serve key's slot at t without its owner. It
+// returns false if there is none.
 func (v View) Heir(key Key, t time.Time) (Member, bool) { return v.HeirOf(Spot{Key: key}, t) }
 
-// Results of findOwner that are no index of a token.
+// Results of findOwner that are not token indexes.
 const (
 	noOwner = -1
 	byHost  = -2

@@ -7,44 +7,42 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// maxLate is by how much a slot of a window that has ended may be held up and
-// still be served. Longer takes a stop, and then another node may have served
-// it.
+// maxLate is how late a slot may be served after this node's window has ended. A longer delay
+// implies that the process was suspended, so another node may have served the slot.
 const maxLate = 1500 * time.Millisecond
 
-// An Agenda is what a Clock decides by: the entries with their next slots, and
-// what is to be caught up. It reads no clock and starts nothing. One goroutine
-// may use it at a time.
+// An Agenda makes the decisions of a Clock. It holds the entries with their next slots, and the
+// slots to catch up. It reads no clock and starts no goroutine. It is not safe for concurrent use.
 type Agenda struct {
 	self        string
-	view        owner.View // that the last Turn asked
+	view        owner.View // of the last Turn
 	entries     map[owner.Key]*scheduledEntry
 	queue       slotHeap
 	catchUps    []catchUp // ascending by at
 	isRealigned bool      // Align has changed slots that may have been announced
-	round       Round     // being made; its slices are used again
+	round       Round     // being built; its slices are reused
 }
 
-// scheduledEntry is one entry with its place in its schedule. Times are Unix ns.
+// A scheduledEntry is an Entry with its position in its schedule. Times are Unix ns.
 type scheduledEntry struct {
 	Entry
 	since  int64 // when the key was set
 	next   int64 // slot that comes next
-	passed int64 // last slot that was asked about; 0: none
+	passed int64 // last slot whose owner was checked; 0: none
 	served int64 // last slot that was served here; 0: none
 
-	previous  int64 // slot before next, whether or not it was asked about
+	previous  int64 // slot before next, whether or not it was checked
 	holdUntil int64 // slots up to it do not shift
 	aligned   int64 // first slot here, as the former owner has announced it
 
 	ordinal   int32 // among the listed entries with its fetch key
 	lost      uint8 // slots that were reported as lost since the last one that was ours
-	isOwned   bool  // the last slot that was asked about was ours
+	isOwned   bool  // this node owned the last checked slot
 	isShifted bool  // next may be off the phase of the key
 	isDeleted bool  // the entry is about to leave the queue
 }
 
-// findOwner returns who serves a slot of t, by view.
+// findOwner returns the owner of a slot of t in view.
 func (a *Agenda) findOwner(t *scheduledEntry, view owner.View, slot time.Time) (owner.Member, bool) {
 	if t.Here {
 		return owner.Member{Name: a.self}, true
@@ -75,9 +73,9 @@ func (a *Agenda) Set(now time.Time, entries []Entry) {
 	a.Update(now, entries, deleted)
 }
 
-// Update adds or replaces entries, and then deletes keys. A key that stays keeps its place in its
-// schedule; a new one continues the slots of the target that it replaces, or else starts with its
-// next slot. Of entries with equal keys the last counts.
+// Update adds or replaces entries, and then deletes keys. An existing key keeps its schedule. A new
+// one continues the slots of the target that it replaces, or else starts with its next slot. Of
+// entries with equal keys the last wins.
 func (a *Agenda) Update(now time.Time, entries []Entry, deleted []owner.Key) {
 	var added, removed []*scheduledEntry
 	renumber := map[owner.Key]bool{} // fetch keys
@@ -89,7 +87,7 @@ func (a *Agenda) Update(now time.Time, entries []Entry, deleted []owner.Key) {
 			a.entries[e.Key], a.queue = t, append(a.queue, heapItem{entry: t})
 		}
 		before := t.Entry
-		if t.Entry = e; e.Interval != before.Interval { // otherwise slots stay, whoever owns them
+		if t.Entry = e; e.Interval != before.Interval { // otherwise the slots stay, regardless of their owner
 			t.since = now.UnixNano()
 			t.planNextSlot(now)
 		}
@@ -125,8 +123,7 @@ func (a *Agenda) Replan(now time.Time) {
 	a.queue.rebuild()
 }
 
-// planNextSlot sets the next slot: the first after now, and after the last that was
-// asked about.
+// planNextSlot sets next to the first slot after both now and the last checked slot.
 func (t *scheduledEntry) planNextSlot(now time.Time) {
 	if now.UnixNano() < t.passed {
 		now = time.Unix(0, t.passed)
@@ -136,7 +133,7 @@ func (t *scheduledEntry) planNextSlot(now time.Time) {
 	t.previous, t.isShifted = t.next-int64(t.Interval), false
 }
 
-// Next returns when there is something to do, or false if there never is.
+// Next returns when Turn must be called next, or false if no slot is scheduled.
 func (a *Agenda) Next() (at time.Time, ok bool) {
 	switch {
 	case len(a.queue) == 0 && len(a.catchUps) == 0:
@@ -148,9 +145,8 @@ func (a *Agenda) Next() (at time.Time, ok bool) {
 	}
 }
 
-// Turn passes every slot that has come and returns what follows. If view is
-// another one than the Turn before asked, changed says so, and every key is
-// looked at. The Round is valid until the next Turn.
+// Turn processes all slots up to now. changed must be true if view differs from the View of the
+// previous Turn; all keys are then checked again. The Round is valid until the next Turn.
 func (a *Agenda) Turn(now time.Time, view owner.View, changed bool) Round {
 	a.round = Round{Due: a.round.Due[:0], Lost: a.round.Lost[:0], Moves: a.round.Moves[:0]}
 	before := a.view
@@ -171,14 +167,13 @@ func (a *Agenda) Turn(now time.Time, view owner.View, changed bool) Round {
 	return a.round
 }
 
-// isSelf reports whether m is this process, and not just one of its name.
+// isSelf reports whether m is this process, and not another one with its name.
 func (a *Agenda) isSelf(m owner.Member) bool { return m.Name == a.self && !m.Peer }
 
 // hasEnded reports whether m's window has ended at now.
 func hasEnded(m owner.Member, now time.Time) bool { return !m.Until.IsZero() && !now.Before(m.Until) }
 
-// advanceEntry moves t past a slot that has come: past the latest one, if more than
-// one has.
+// advanceEntry processes the slot of t that is due, or the latest one if several are.
 func (a *Agenda) advanceEntry(t *scheduledEntry, now time.Time) {
 	slot := time.Unix(0, t.next)
 	if now.Sub(slot) >= t.Interval {
@@ -211,13 +206,14 @@ func countSlots(first, end, until time.Time, interval time.Duration) int {
 	return max(int((end.Sub(first)+interval-1)/interval), 0)
 }
 
-// addDue adds a slot that is ours to the round.
+// addDue adds a slot that this node owns to the round.
 func (a *Agenda) addDue(t *scheduledEntry, d Due) {
 	t.served, t.isOwned, t.lost = d.Slot.UnixNano(), true, 0
 	a.round.Due = append(a.round.Due, d)
 }
 
-// addLost adds a slot that is not ours to the round, if one shortly before was.
+// addLost adds a slot that this node does not own to the round, if it owned one of the MaxLost
+// slots before.
 func (a *Agenda) addLost(t *scheduledEntry, slot time.Time, newOwner string) {
 	if !t.isOwned && t.lost == 0 || t.lost == MaxLost {
 		return
@@ -227,8 +223,8 @@ func (a *Agenda) addLost(t *scheduledEntry, slot time.Time, newOwner string) {
 	a.round.Lost = append(a.round.Lost, Lost{Key: t.Key, Slot: slot, Owner: newOwner, Slots: int(t.lost)})
 }
 
-// findPreviousOwner returns the node that owned the slot before, if it is another
-// one. It may have left or died: the engine knows whom it can ask.
+// findPreviousOwner returns the owner of the previous slot if that is another node. The node may
+// have left or died; the engine checks whether it is reachable.
 func (a *Agenda) findPreviousOwner(t *scheduledEntry, slot time.Time) string {
 	if t.isOwned {
 		return ""

@@ -2,19 +2,19 @@ package schedule
 
 import "time"
 
-// An alarm rings once after each set, like a time.Timer. One that was set again
-// before may ring once too often.
+// An alarm fires once after each call of set, like a time.Timer. Resetting a pending alarm may
+// cause one spurious firing.
 //
-// Where it can it is a timer of the kernel's. For a timer of its own the runtime
-// wakes up twice, because its poller counts in milliseconds, and wakes its
-// monitor thread as well, which then interrupts what is done at the tick.
+// It uses a kernel timer where possible. A runtime timer causes two wake-ups, because the poller
+// has millisecond resolution. It also wakes the monitor thread, which then preempts the work of the
+// tick.
 type alarm struct {
 	C      <-chan time.Time
 	timer  *time.Timer // of the runtime
 	kernel *kernelTimer
 }
 
-// newAlarm returns an alarm that is not set. stop must follow.
+// newAlarm returns an alarm that is not set. The caller must call stop.
 func newAlarm() *alarm {
 	if k, err := openKernelTimer(); err == nil {
 		return &alarm{C: k.fired, kernel: k}
@@ -24,7 +24,7 @@ func newAlarm() *alarm {
 	return &alarm{C: t.C, timer: t}
 }
 
-// set has it ring in d.
+// set makes the alarm fire after d.
 func (a *alarm) set(d time.Duration) {
 	if a.kernel != nil {
 		a.kernel.set(d)
@@ -33,7 +33,7 @@ func (a *alarm) set(d time.Duration) {
 	a.timer.Reset(d)
 }
 
-// stop gives back what it has taken. It must not be set again.
+// stop releases the alarm's resources. The alarm must not be set again.
 func (a *alarm) stop() {
 	if a.kernel != nil {
 		a.kernel.close()

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A kernelTimer is a timer of the kernel's, with a goroutine that waits for it.
+// A kernelTimer is a timerfd with a goroutine that waits for it.
 type kernelTimer struct {
 	fd    int // of file
 	file  *os.File
@@ -19,11 +19,11 @@ type kernelTimer struct {
 	done  sync.WaitGroup
 }
 
-// errFakeClock says that the process has a time of its own, as tests do.
+// errFakeClock means that the runtime's clock is simulated, as in tests.
 var errFakeClock = errors.New("the kernel's clock is not that of the runtime")
 
-// openKernelTimer returns a timer that is not set. It is of use only where the
-// runtime's time is that of the kernel.
+// openKernelTimer returns a timer that is not set. It fails if the runtime's clock differs from the
+// kernel's.
 func openKernelTimer() (*kernelTimer, error) {
 	var now unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_REALTIME, &now); err != nil {
@@ -39,7 +39,7 @@ func openKernelTimer() (*kernelTimer, error) {
 	k := &kernelTimer{fd: fd, file: os.NewFile(uintptr(fd), "timer"), fired: make(chan time.Time, 1)}
 	raw, err := k.file.SyscallConn()
 	if err == nil {
-		err = k.file.SetReadDeadline(time.Time{}) // fails if the runtime does not watch it
+		err = k.file.SetReadDeadline(time.Time{}) // fails if the runtime does not poll the file
 	}
 	if err != nil {
 		return nil, errors.Join(err, k.file.Close())
@@ -48,13 +48,13 @@ func openKernelTimer() (*kernelTimer, error) {
 	return k, nil
 }
 
-// set has it ring in d.
+// set makes the timer fire after d.
 func (k *kernelTimer) set(d time.Duration) {
 	spec := unix.ItimerSpec{Value: unix.NsecToTimespec(max(1, int64(d)))}
-	_ = unix.TimerfdSettime(k.fd, 0, &spec, nil) // only fails for what it is not
+	_ = unix.TimerfdSettime(k.fd, 0, &spec, nil) // fails only for invalid arguments
 }
 
-// forwardExpirations tells each time that it has rung, until the file is closed.
+// forwardExpirations signals each expiration on fired, until the file is closed.
 func (k *kernelTimer) forwardExpirations(raw syscall.RawConn) {
 	for raw.Read(k.hasExpired) == nil {
 		select {
@@ -64,16 +64,16 @@ func (k *kernelTimer) forwardExpirations(raw syscall.RawConn) {
 	}
 }
 
-// hasExpired reports whether it has rung since the last call. It does not block, so
-// the scheduler need not know.
+// hasExpired reports whether the timer has expired since the last call. The read does not block, so
+// a raw system call is safe.
 func (k *kernelTimer) hasExpired(fd uintptr) bool {
 	var count [8]byte
 	_, _, errno := syscall.RawSyscall(unix.SYS_READ, fd, uintptr(unsafe.Pointer(&count[0])), uintptr(len(count)))
 	return errno == 0
 }
 
-// close ends the goroutine.
+// close stops the goroutine.
 func (k *kernelTimer) close() {
-	_ = k.file.Close() // nothing was written
+	_ = k.file.Close() // the file is only read
 	k.done.Wait()
 }

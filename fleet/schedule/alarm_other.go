@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// A kernelTimer cannot be had here.
-type kernelTimer struct{ rung chan time.Time }
+// A kernelTimer is not supported on this platform.
+type kernelTimer struct{ fired chan time.Time }
 
 func openKernelTimer() (*kernelTimer, error) { return nil, errors.ErrUnsupported }
 

@@ -15,28 +15,28 @@ func TestAlarmFiresOncePerSet(t *testing.T) {
 		a.set(d)
 		<-a.C
 		if took := time.Since(start); took < d {
-			t.Errorf("rang after %s; want %s", took, d)
+			t.Errorf("fired after %s; want %s", took, d)
 		}
 		select {
 		case <-a.C:
-			t.Error("rang twice")
+			t.Error("fired twice")
 		default:
 		}
 	}
 }
 
-// In a time of its own a process cannot use the kernel's timers.
+// Kernel timers cannot be used with a simulated clock.
 func TestAlarmFollowsFakeClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newAlarm()
 		defer a.stop()
 		if a.kernel != nil {
-			t.Error("the alarm is the kernel's")
+			t.Error("the alarm uses a kernel timer")
 		}
 		start := time.Now()
 		a.set(time.Hour)
 		if <-a.C; time.Since(start) != time.Hour {
-			t.Errorf("rang after %s", time.Since(start))
+			t.Errorf("fired after %s", time.Since(start))
 		}
 	})
 }

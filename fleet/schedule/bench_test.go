@@ -9,7 +9,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// A look at 100,000 keys after one of 1,000 nodes died.
+// The benchmark scans 100,000 keys after one of 1,000 nodes has died.
 func BenchmarkViewChange100kKeys1000Nodes(b *testing.B) {
 	for _, q := range []owner.Quorum{{}, {Size: 900, Patience: time.Minute}} {
 		b.Run(fmt.Sprintf("quorum=%d", q.Size), func(b *testing.B) {
@@ -30,7 +30,7 @@ func BenchmarkViewChange100kKeys1000Nodes(b *testing.B) {
 			a.Set(now, entries)
 			now = now.Add(15 * time.Second)
 			a.Turn(now, before, false)
-			for _, t := range a.entries { // so that every slot is looked at
+			for _, t := range a.entries { // so that every slot is checked
 				t.since = 0
 			}
 			for b.Loop() {

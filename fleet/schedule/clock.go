@@ -1,33 +1,28 @@
-// Package schedule is the clock of every slot: it knows when the next slot of
-// each key is, asks who owns it, and calls the engine with those that are
-// ours.
+// Package schedule tracks the next slot of each key, looks up its owner, and calls the engine with
+// the slots that this node owns.
 //
-// A slot is an instant k·interval + phase on the wall clock (package owner).
-// Keys that share an instant are served by one wake-up and handed over in one
-// call, because waking costs more than most of the work that is done then.
+// A slot is an instant k·interval + phase on the wall clock (package owner). Keys that share an
+// instant are served by one wake-up and one call, because a wake-up costs more than most of the
+// work that follows it.
 //
 //	Set(entries) ─► Run: sleep ─► slots that came ─► View.Owner ─► Serve(Round)
 //	                  ▲                                  │ ours: due
-//	                  └── the View changed: look ◄───────┘ were ours: lost
+//	                  └── the View changed: scan ◄───────┘ were ours: lost
 //
-// Nothing is done when a View changes but one look at every key: planned
-// changes are dated ahead, so a move is the next slot being answered by another
-// node. Only a slot that has passed already and that the new View makes ours,
-// because it says that its owner ended before it, is caught up.
+// A change of the View causes only one scan of the keys. Planned changes take effect in the future,
+// so a move just means that the next slot has another owner. A past slot is caught up only if the
+// new View assigns it to this node because its owner's window ended before it.
 //
-// The clock does not know what serving means: metrics are scraped and profiles
-// are taken by the same rules. What it decides is in Agenda, which can be asked
-// without a clock; Clock sleeps and wakes.
+// The clock is independent of the work: metrics and profiles are scraped by the same rules. Agenda
+// makes the decisions without reading a clock, and Clock sleeps between them.
 //
-// Invariant: a slot of a key is served at most once, and never one at or below
-// the last one served, whatever the wall clock does.
-// Invariant: there is no burst. After a delay or a step of the wall clock a
-// key is served for its latest slot at most, and after a step only from its
-// next slot on. What a death leaves is spread over a second.
-// Invariant: a slot from before its target was set, under this key or a replaced one, is never served.
-// Invariant: nothing is served without the Lease. A process that was stopped
-// asks the View that is right again, in which its window has ended.
-// Invariant: Serve is called by one goroutine, and not again when Run returns.
+// Invariant: a slot of a key is served at most once, and never one at or before the last one
+// served, even if the wall clock steps. Invariant: there is no burst. After a delay or a step of
+// the wall clock a key is served for its latest slot at most, and after a step only from its next
+// slot on. The slots of a dead node are spread over a second. Invariant: a slot from before its
+// target was set, under this key or a replaced one, is never served. Invariant: no slot is served
+// without the Lease. A process that was suspended waits for the corrected View, in which its window
+// has ended. Invariant: Serve is called by one goroutine, and never after Run returns.
 package schedule
 
 import (
@@ -43,24 +38,24 @@ import (
 )
 
 const (
-	// maxStep is how far the wall clock may move against the monotonic one
-	// between two looks before that counts as a step.
+	// maxStep is how far the wall clock may move against the monotonic one between two readings
+	// before that counts as a step.
 	maxStep = 250 * time.Millisecond
 
 	// maxSleep bounds the time after which a step is noticed.
 	maxSleep = 5 * time.Second
 
-	// leasePoll is how often a lapsed lease is asked for again.
+	// leasePoll is how often a lapsed lease is checked.
 	leasePoll = 20 * time.Millisecond
 )
 
-// Config says whose slots a Clock serves.
+// Config configures a Clock.
 type Config struct {
 	Self  string                 // this node's name in View
-	View  *cell.Cell[owner.View] // who is in the cluster
+	View  *cell.Cell[owner.View] // the cluster's membership
 	Lease *Lease                 // how long View may be acted upon; nil: always
 	Log   *slog.Logger           // nil discards
-	Serve func(Round)            // called by Run; must return at once and not keep what it is given
+	Serve func(Round)            // called by Run; must not block or retain the Round
 
 	// Lock is held from the computation of a Round until Serve returns; it may be nil. An engine
 	// that calls Set under this lock never gets a Round for entries that it has replaced.
@@ -69,12 +64,12 @@ type Config struct {
 	now func() time.Time // wall clock; overridden for tests
 }
 
-// An Entry asks for the slots of Key at every Interval, which is positive.
+// An Entry schedules a slot of Key at every Interval, which must be positive.
 type Entry struct {
 	Key      owner.Key
-	Foreign  owner.Key // by which nodes of other software know it; zero: by Key
+	Foreign  owner.Key // as in owner.Spot
 	Interval time.Duration
-	Here     bool // only this node can serve it, whatever the View
+	Here     bool // only this node can serve it, regardless of the View
 
 	Gone       bool          // the target is no longer listed, and has slots only to end its series
 	Continuous bool          // its work may take the whole interval, so slots shift only to later times
@@ -83,8 +78,7 @@ type Entry struct {
 	Labels     labels.Labels // order the targets with one fetch key; equal ones are ordered by Key
 }
 
-// A Clock calls Serve at the slots of its entries. Any number of goroutines
-// may use it.
+// A Clock calls Serve at the slots of its entries. It is safe for concurrent use.
 type Clock struct {
 	cfg  Config
 	wake chan struct{} // of capacity 1: entries or the cell of Views changed
@@ -139,8 +133,7 @@ func (c *Clock) Align(firstSlots map[owner.Key]time.Time) {
 	c.wakeRun()
 }
 
-// Follow asks view for owners from the next slot on, for as long as lease
-// allows.
+// Follow replaces the View and lease that decide ownership, from the next slot on.
 func (c *Clock) Follow(view *cell.Cell[owner.View], lease *Lease) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -148,7 +141,7 @@ func (c *Clock) Follow(view *cell.Cell[owner.View], lease *Lease) {
 	c.wakeRun()
 }
 
-// wakeRun wakes Run up to look at the queue.
+// wakeRun makes Run check the agenda.
 func (c *Clock) wakeRun() {
 	select {
 	case c.wake <- struct{}{}:
@@ -156,14 +149,13 @@ func (c *Clock) wakeRun() {
 	}
 }
 
-// Run serves slots until ctx is done. A slot that has come by then is still
-// served.
+// Run serves slots until ctx is done. A slot that is due by then is still served.
 func (c *Clock) Run(ctx context.Context) {
 	timer := newAlarm()
 	defer timer.stop()
 	timer.set(0)
 	reading := clockReading{mono: time.Now(), wall: c.cfg.now()}
-	var lastUsed, changed <-chan struct{} // of the View that was asked last; nil: none was
+	var lastUsed, changed <-chan struct{} // change channels of the View that was used last; nil at first
 	for {
 		select {
 		case <-ctx.Done():
@@ -182,8 +174,8 @@ func (c *Clock) Run(ctx context.Context) {
 	}
 }
 
-// serveRound serves the slots that have come. asked and the result are the channels of the Views
-// that the previous round and this one have used. The result is nil if the lease has lapsed.
+// serveRound serves the slots that are due. lastUsed and the result are the change channels of the
+// Views of the previous round and of this one. The result is nil if the lease has lapsed.
 func (c *Clock) serveRound(reading *clockReading, lastUsed <-chan struct{}) <-chan struct{} {
 	c.cfg.Lock.Lock()
 	defer c.cfg.Lock.Unlock()
@@ -192,31 +184,30 @@ func (c *Clock) serveRound(reading *clockReading, lastUsed <-chan struct{}) <-ch
 	if !lease.Use(time.Now()) {
 		return nil
 	}
-	view, current := cell.Get() // only now: what the lease was renewed for is in it
+	view, current := cell.Get() // load after the lease check, to see the View of the last renewal
 	if r := c.advanceAgenda(now, view, lastUsed != nil && current != lastUsed); !r.isEmpty() {
 		c.cfg.Serve(r)
 	}
 	return current
 }
 
-// viewAndLease returns whose slots are served, and by what leave.
+// viewAndLease returns the View and lease that decide ownership.
 func (c *Clock) viewAndLease() (*cell.Cell[owner.View], *Lease) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.view, c.lease
 }
 
-// A clockReading remembers when Run last looked at the clocks.
+// A clockReading is the last time that Run has read from both clocks.
 type clockReading struct{ mono, wall time.Time }
 
-// readClock returns the present. If the wall clock has moved against the
-// monotonic one it plans anew.
+// readClock returns the wall clock time. It replans the agenda if the wall clock has stepped.
 func (c *Clock) readClock(reading *clockReading) time.Time {
 	elapsed, now := time.Since(reading.mono), c.cfg.now()
 	step := now.Sub(reading.wall) - elapsed
 	reading.mono, reading.wall = reading.mono.Add(elapsed), now
 	if step.Abs() > maxStep {
-		c.cfg.Log.Warn("wall clock stepped; going on with the next slots", "step", step)
+		c.cfg.Log.Warn("wall clock stepped; continuing with the next slots", "step", step)
 		c.mu.Lock()
 		c.agenda.Replan(now)
 		c.mu.Unlock()
@@ -224,14 +215,14 @@ func (c *Clock) readClock(reading *clockReading) time.Time {
 	return now
 }
 
-// advanceAgenda lets the agenda pass what has come.
+// advanceAgenda calls Agenda.Turn under mu.
 func (c *Clock) advanceAgenda(now time.Time, view owner.View, changed bool) Round {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.agenda.Turn(now, view, changed)
 }
 
-// sleepDuration returns the time until there is something to do, at most maxSleep.
+// sleepDuration returns the time until the next round, at most maxSleep.
 func (c *Clock) sleepDuration() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -18,8 +18,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A clockFixture runs a clock and writes down what it serves. Its wall clock can be
-// moved.
+// A clockFixture runs a Clock and records the served slots. Its wall clock can be stepped.
 type clockFixture struct {
 	clock *Clock
 	view  *cell.Cell[owner.View]
@@ -67,14 +66,13 @@ func (d *clockFixture) serve(r Round) {
 	d.missed += r.Missed
 }
 
-// stepWallClock moves the wall clock.
 func (d *clockFixture) stepWallClock(by time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.shift += by
 }
 
-// collectDue waits for a while and returns what was served meanwhile.
+// collectDue sleeps, and returns the slots served since its previous call.
 func (d *clockFixture) collectDue(wait time.Duration) (dues []Due, calls int) {
 	time.Sleep(wait)
 	synctest.Wait()
@@ -136,7 +134,7 @@ func TestOnlyOwnSlotsAreServed(t *testing.T) {
 		if dues, _ := d.collectDue(5 * time.Second); len(dues) != 0 {
 			t.Errorf("served the other's slots: %v", dues)
 		}
-		// The other serves up to a date, then we do: no slot is missed or doubled.
+		// Ownership changes at an effective time, and no slot is missed or duplicated.
 		at := d.now().Add(3 * time.Second).Truncate(time.Second)
 		d.view.Set(owner.NewView(owner.Member{Name: "other", Until: at}, owner.Member{Name: "me", From: at}))
 		dues, _ := d.collectDue(6 * time.Second)
@@ -182,7 +180,7 @@ func TestAnotherIntervalStartsWithItsNextSlot(t *testing.T) {
 	})
 }
 
-// A delay serves the latest slot, late, and none of those before.
+// After a delay only the latest slot is served.
 func TestDelayServesTheLatestSlot(t *testing.T) {
 	runWithClock(t, func(d *clockFixture) {
 		d.clock.Set([]Entry{{Key: 0, Interval: time.Second}})

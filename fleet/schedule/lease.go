@@ -5,17 +5,16 @@ import (
 	"time"
 )
 
-// A Lease lets clocks act on what this process believes of its cluster, for as
-// long as the membership keeps renewing it. A process that was stopped finds it
-// lapsed: others may serve its slots by then. The membership withdraws first,
-// says until when slots were served here, and then renews.
+// A Lease allows clocks to act on this process's View for as long as the membership layer renews
+// it. It lapses while the process is suspended, because other nodes may take over its slots. The
+// membership layer then withdraws, announces until when slots were served here, and only then
+// renews the lease.
 //
 //	renew   renew   renew ─── stopped ───┐ lapsed │ withdrawn, renewed
 //	───────use─use──────use──────────────┴────────┴──────use────────► time
-//	                     └ Served: the last word about what was done here
+//	                     └ Served: no later slot was served here
 //
-// Any number of goroutines may use one. A nil Lease never lapses: there are no
-// others.
+// A Lease is safe for concurrent use. A nil Lease, for a node without peers, never lapses.
 type Lease struct {
 	timeout time.Duration
 
@@ -24,21 +23,21 @@ type Lease struct {
 	used    time.Time // slots until then were served
 }
 
-// NewLease returns a lease that lapses when it is not renewed for stall.
+// NewLease returns a lease that lapses unless it is renewed within timeout.
 func NewLease(timeout time.Duration, now time.Time) *Lease {
 	return &Lease{timeout: timeout, renewed: now}
 }
 
-// Renew says that what this process believes is up to date.
+// Renew records that the View of this process is up to date.
 func (l *Lease) Renew(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.renewed = now
 }
 
-// Lapsed reports whether the lease was not renewed for too long, by the
-// monotonic clock or by the wall clock, which goes on while a machine sleeps;
-// a clock that was set counts as that.
+// Lapsed reports whether the timeout has passed since the last renewal, by the monotonic clock or
+// by the wall clock, which keeps running while a machine sleeps. A step of the wall clock counts as
+// such a sleep.
 func (l *Lease) Lapsed(now time.Time) bool {
 	if l == nil {
 		return false
@@ -53,8 +52,8 @@ func (l *Lease) lapsedLocked(now time.Time) bool {
 	return monoElapsed.Abs() > l.timeout || (wallElapsed-monoElapsed).Abs() > l.timeout
 }
 
-// Use asks for leave to serve slots up to now, and notes that this is done. It
-// returns false if the lease has lapsed.
+// Use records that slots up to now are being served. If the lease has lapsed it returns false, and
+// the caller must not serve them.
 func (l *Lease) Use(now time.Time) bool {
 	if l == nil {
 		return true

@@ -8,7 +8,6 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// leaseTimeout is how long the lease of a test may not be renewed.
 const leaseTimeout = 1500 * time.Millisecond
 
 func TestALeaseThatIsNotRenewedLapses(t *testing.T) {
@@ -34,7 +33,7 @@ func TestALeaseThatIsNotRenewedLapses(t *testing.T) {
 	f(time.Minute, true, time.Minute)
 }
 
-// While a machine sleeps its wall clock goes on alone.
+// Only the wall clock advances while a machine sleeps.
 func TestALeaseLapsesByTheWallClockToo(t *testing.T) {
 	renewed := time.Now()
 	l := NewLease(leaseTimeout, renewed)
@@ -48,7 +47,7 @@ func TestALeaseLapsesByTheWallClockToo(t *testing.T) {
 func TestWithoutALeaseThereIsNoLimit(t *testing.T) {
 	var none *Lease
 	if !none.Use(time.Now()) || none.Lapsed(time.Now()) {
-		t.Error("no lease has lapsed")
+		t.Error("a nil lease has lapsed")
 	}
 }
 
@@ -59,8 +58,8 @@ func (d *clockFixture) attachLease() *Lease {
 	return l
 }
 
-// A process that was stopped serves nothing until its View is right again, and
-// then what that says: nothing of after its window.
+// A suspended process serves no slot until its View is corrected, and then none after the end of
+// its window.
 func TestSuspendedClockWaitsForCorrectedView(t *testing.T) {
 	f := func(fenced bool, wantLate int) {
 		t.Helper()
@@ -91,11 +90,11 @@ func TestSuspendedClockWaitsForCorrectedView(t *testing.T) {
 			}
 		})
 	}
-	f(false, 3) // nobody took over: the latest of each
+	f(false, 3) // no node took over, so the latest slot of each key is served
 	f(true, 0)
 }
 
-// What was due before the stop and is too late now counts as missed.
+// A slot that was due before a suspension and is now too late counts as missed.
 func TestAStaleSlotOfAnEndedWindowIsMissed(t *testing.T) {
 	f := func(late time.Duration, due, missed int) {
 		t.Helper()
@@ -111,7 +110,7 @@ func TestAStaleSlotOfAnEndedWindowIsMissed(t *testing.T) {
 	f(0, 1, 0)
 	f(maxLate, 1, 0)
 	f(maxLate+1, 0, 1)
-	f(10*time.Minute, 0, 1) // of the nine after it nobody knows here
+	f(10*time.Minute, 0, 1) // the nine later slots are outside this node's window
 }
 
 // A machine that slept finds its wall clock ahead.

@@ -10,17 +10,15 @@ import (
 )
 
 const (
-	// maxAge is how old a slot may be to be caught up: a death is known sooner
-	// than that, and what comes of older ones is no use to anybody.
+	// maxAge is the age of the oldest slot that is caught up. A crash is detected sooner than that,
+	// and results for older slots are useless.
 	maxAge = 30 * time.Second
 
-	// spread is how long the slots of a look are spread over, in steps that
-	// serve many of them at once.
+	// spread is the period over which catch-ups are distributed, in steps that each serve many.
 	spread     = time.Second
 	spreadStep = 50 * time.Millisecond
 
-	// minGap is how far the next slot must be for the one before it to be
-	// caught up: the two must not overtake each other.
+	// minGap is the minimum time until the next slot for a catch-up, so that the two stay in order.
 	minGap = 250 * time.Millisecond
 )
 
@@ -31,12 +29,11 @@ type catchUp struct {
 	slot, at int64
 }
 
-// findCatchUps compares the View with the one before, and schedules the latest slot of
-// each key that became ours although it has passed.
+// findCatchUps compares the View with the previous one, and schedules the latest past slot of each
+// key if this node has become its owner.
 //
-// The owner by the View before must not have served the slot, and the View has
-// to say so: that window of its ended before the slot. Otherwise the slot would
-// be served twice.
+// The new View must show that the previous owner's window ended before the slot. Otherwise the slot
+// could be served twice.
 func (a *Agenda) findCatchUps(now time.Time, before owner.View) {
 	for t := range a.queue.all {
 		slot := t.latestSlot()
@@ -50,7 +47,7 @@ func (a *Agenda) findCatchUps(now time.Time, before owner.View) {
 		}
 		if former, owned := a.findOwner(t, before, at); owned {
 			end, known := findWindowEnd(a.view, former)
-			if !known || a.isSelf(former) { // or it was ours in time, and was left out for a reason
+			if !known || a.isSelf(former) { // a slot that this node already owned was skipped deliberately
 				continue
 			}
 			if end.After(at) && before.Rules(at) != a.view.Rules(at) { // the former owner has served it under the old rules
@@ -58,7 +55,7 @@ func (a *Agenda) findCatchUps(now time.Time, before owner.View) {
 			}
 			a.round.Missed += missedSince(t, end)
 		}
-		if hasEnded(m, now) { // nobody knows what others made of it meanwhile
+		if hasEnded(m, now) { // another node may have served it meanwhile
 			a.round.Missed++
 			continue
 		}
@@ -79,8 +76,7 @@ func (a *Agenda) scheduleCatchUp(t *scheduledEntry, now time.Time) {
 	a.catchUps = append(a.catchUps, catchUp{key: t.Key, slot: t.latestSlot(), at: at})
 }
 
-// serveCatchUps serves the slots whose time to be caught up has come, unless
-// something has changed since.
+// serveCatchUps adds the catch-ups that are due to the round, unless they have become obsolete.
 func (a *Agenda) serveCatchUps(now time.Time) {
 	n := 0
 	for ; n < len(a.catchUps) && a.catchUps[n].at <= now.UnixNano(); n++ {
@@ -100,7 +96,7 @@ func (a *Agenda) serveCatchUps(now time.Time) {
 	a.catchUps = append(a.catchUps[:0], a.catchUps[n:]...)
 }
 
-// findWindowEnd returns when a member's life ended, if view knows of its end.
+// findWindowEnd returns the end of an incarnation's window, if view has one.
 func findWindowEnd(view owner.View, former owner.Member) (end time.Time, known bool) {
 	members := view.Members()
 	i := sort.Search(len(members), func(i int) bool { return members[i].Name >= former.Name })
@@ -112,8 +108,7 @@ func findWindowEnd(view owner.View, former owner.Member) (end time.Time, known b
 	return time.Time{}, false
 }
 
-// missedSince counts the slots of t before its latest that nobody served since
-// its owner's end.
+// missedSince counts the slots of t from its owner's end until before its latest slot.
 func missedSince(t *scheduledEntry, end time.Time) int {
 	first := owner.NextSlot(t.Key, t.Interval, end.Add(-1))
 	return max(int((t.latestSlot()-first.UnixNano())/int64(t.Interval)), 0)

@@ -11,8 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// collectLost waits like take and returns what was told as lost, and the number
-// of slots that were missed.
+// collectLost is like collectDue, but returns the lost slots and the number of missed ones.
 func (d *clockFixture) collectLost(wait time.Duration) (lost []Lost, missed int) {
 	d.collectDue(wait)
 	d.mu.Lock()
@@ -84,7 +83,6 @@ func TestSuccessorCatchesUpLatestSlotWithinASecond(t *testing.T) {
 	})
 }
 
-// What is caught up does not come at once.
 func TestCaughtUpSlotsAreSpread(t *testing.T) {
 	runWithClock(t, func(d *clockFixture) {
 		d.view.Set(owner.Alone("other"))
@@ -122,9 +120,8 @@ func TestPlannedChangesCauseNoCatchUp(t *testing.T) {
 	})
 }
 
-// A node that withdraws says until when it served; so it does if it says in the
-// same breath when it comes back. What came after that is caught up, and nothing
-// before.
+// A fenced node announces until when it served, possibly together with the time of its return. Only
+// the slots after the fence are caught up.
 func TestAfterAFenceTheSlotsSinceThenAreCaughtUp(t *testing.T) {
 	f := func(back bool) {
 		t.Helper()
@@ -162,7 +159,7 @@ func TestAfterAFenceTheSlotsSinceThenAreCaughtUp(t *testing.T) {
 	f(true)
 }
 
-// Who merely vanishes from the View may have served.
+// A member that just disappears from the View may have served its slots.
 func TestNoCatchUpWithoutKnownWindowEnd(t *testing.T) {
 	runWithClock(t, func(d *clockFixture) {
 		d.view.Set(owner.NewView(owner.Member{Name: "me"}, owner.Member{Name: "other"}))
@@ -179,8 +176,8 @@ func TestNoCatchUpWithoutKnownWindowEnd(t *testing.T) {
 	})
 }
 
-// A joining node moves its date, and word of it comes late: it has served
-// nothing yet.
+// A node postpones its join, and the announcement arrives late. The node has not served any slot
+// yet.
 func TestSlotsBeforePostponedJoinAreCaughtUp(t *testing.T) {
 	runWithClock(t, func(d *clockFixture) {
 		first := d.now().Add(20 * time.Second)
@@ -189,7 +186,7 @@ func TestSlotsBeforePostponedJoinAreCaughtUp(t *testing.T) {
 		d.view.Set(owner.NewView(owner.Member{Name: "me"}, other))
 		d.collectDue(24 * time.Second)
 		moved := owner.Member{Name: "other", From: d.now().Add(2 * time.Second)}
-		other.Until = first // it was called off
+		other.Until = first // the first join was cancelled
 		d.view.Set(owner.NewView(owner.Member{Name: "me"}, other, moved))
 		synctest.Wait()
 		dues, _ := d.collectDue(time.Second)
@@ -218,8 +215,8 @@ func TestSlotsFromBeforeTheKeyAreNotCaughtUp(t *testing.T) {
 	})
 }
 
-// The engine hears who goes on with a key, for three slots, and who had it
-// before.
+// The engine gets the new owner of a lost key for three slots, and the previous owner of a gained
+// key.
 func TestLostAndGainedKeysAreReported(t *testing.T) {
 	runWithClock(t, func(d *clockFixture) {
 		const key = owner.Key(12345)
@@ -233,7 +230,7 @@ func TestLostAndGainedKeysAreReported(t *testing.T) {
 		d.view.Set(view(2*time.Second, time.Hour))
 		lost, _ := d.collectLost(10 * time.Second)
 		if len(lost) != MaxLost {
-			t.Fatalf("told as lost: %v", lost)
+			t.Fatalf("reported as lost: %v", lost)
 		}
 		for i, l := range lost {
 			if l.Key != key || l.Owner != "other" || l.Slots != i+1 || i > 0 && l.Slot.Sub(lost[i-1].Slot) != time.Second {
@@ -278,15 +275,14 @@ func TestGainedKeyNamesItsFormerOwner(t *testing.T) {
 		dues, _ = d.collectDue(5 * time.Second)
 		for _, x := range dues {
 			if first := !served[x.Key]; first != (x.From == "other") {
-				t.Fatalf("%+v, of who has left; first: %t", x, first)
+				t.Fatalf("%+v, from the node that left; first: %t", x, first)
 			}
 			served[x.Key] = true
 		}
 	})
 }
 
-// A slot that has come is served although Run is told to stop at the same
-// instant.
+// A due slot is served even if Run is cancelled at the same instant.
 func TestSlotAtTheEndIsServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for range 50 {
@@ -303,7 +299,7 @@ func TestSlotAtTheEndIsServed(t *testing.T) {
 	})
 }
 
-// A naiveClock clock looks at every key again and again.
+// A naiveClock is a reference implementation that checks every key each time.
 type naiveClock struct {
 	entries []Entry
 	start   time.Time
@@ -339,7 +335,7 @@ func (d *naiveClock) hasEnded(v owner.View, key owner.Key, slot, now time.Time) 
 	return !m.Until.IsZero() && !now.Before(m.Until)
 }
 
-// setView takes another View.
+// setView replaces the View and catches up slots.
 func (d *naiveClock) setView(now time.Time, view owner.View) {
 	ended := func(former owner.Member) bool {
 		for _, m := range view.Members() {
@@ -365,7 +361,7 @@ func (d *naiveClock) setView(now time.Time, view owner.View) {
 	d.view = view
 }
 
-// Whatever becomes of the View, the clock serves what a dumb one does.
+// The clocks must agree under random changes of the View.
 func TestClockMatchesNaiveClock(t *testing.T) {
 	for seed := range uint64(20) {
 		runWithClock(t, func(d *clockFixture) {
@@ -432,7 +428,7 @@ func mutateMembers(r *rand.Rand, members []owner.Member, now time.Time) []owner.
 	return list
 }
 
-// What only this node can serve it serves at each slot, whoever owns the key.
+// An entry with Here is served at each slot, regardless of the key's owner.
 func TestLocalEntriesAreAlwaysServed(t *testing.T) {
 	runWithClock(t, func(d *clockFixture) {
 		d.view.Set(owner.NewView(owner.Member{Name: "other"}))

@@ -59,7 +59,7 @@ func (a *Agenda) numberEntries(fetchKeys map[owner.Key]bool) {
 	}
 }
 
-// sortByLabels sorts entries by their labels without those that begin with two underscores.
+// sortByLabels sorts entries by their labels, ignoring names that begin with two underscores.
 func sortByLabels(list []*scheduledEntry) {
 	public, b := make(map[*scheduledEntry]labels.Labels, len(list)), labels.NewScratchBuilder(8)
 	for _, t := range list {
@@ -102,7 +102,7 @@ func continueReplaced(added, removed []*scheduledEntry) {
 	}
 }
 
-// announceMoves adds the targets that leave this node at a coming date to the round.
+// announceMoves adds the targets that leave this node at an upcoming effective time to the round.
 func (a *Agenda) announceMoves(now time.Time) {
 	effectiveTimes := a.view.Dates(now, now.Add(maxLead))
 	for i, effectiveTime := range effectiveTimes {
@@ -120,9 +120,9 @@ func (a *Agenda) announceMoves(now time.Time) {
 	}
 }
 
-// announceMove adds a Move for each node that owns t between dates[0] and its first slot after
-// that. Only the owner of the slot before, and the nodes that it has told, know that time. The
-// slots do not shift until then.
+// announceMove adds a Move for each node that owns t between effectiveTimes[0] and its first slot
+// after that. Only the owner of the previous slot, and the nodes that it has notified, have the
+// time of that slot. The slots do not shift until then.
 func (a *Agenda) announceMove(t *scheduledEntry, effectiveTimes []time.Time) {
 	next, effectiveTime := t.next, effectiveTimes[0].UnixNano()
 	if t.previous < effectiveTime && next-int64(t.Interval) >= effectiveTime {

@@ -6,15 +6,15 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// A Round is what one wake-up of the clock found.
+// A Round is the result of one wake-up of the clock.
 type Round struct {
 	Due   []Due
 	Lost  []Lost
 	Moves []Move
 
-	// Missed counts slots that were ours and that nobody serves, as far as this
-	// node can know: those of a delay but for the latest, and those of a node
-	// that died or was stopped that are too old to be caught up.
+	// Missed counts this node's slots that no node serves, as far as it can determine: all but the
+	// latest slot after a delay, and the slots of a dead or suspended node that are too old to
+	// catch up.
 	Missed int
 }
 
@@ -22,31 +22,31 @@ func (r Round) isEmpty() bool {
 	return len(r.Due) == 0 && len(r.Lost) == 0 && len(r.Moves) == 0 && r.Missed == 0
 }
 
-// Due is a slot that is ours and has come.
+// Due is a slot that this node must serve now.
 type Due struct {
 	Key      owner.Key
 	Slot     time.Time // nominal; no monotonic reading
 	Late     time.Duration
-	From     string // the key is new here and this node, which may have left or died since, owned the slot before; empty: it is not
+	From     string // the owner of the previous slot if the key has just moved here, else empty; it may have left or died
 	CaughtUp bool   // it became ours after it had passed
 }
 
-// Lost is a slot of a key that was ours and is no more.
+// Lost is a slot of a key that this node no longer owns.
 type Lost struct {
 	Key   owner.Key
 	Slot  time.Time
-	Owner string // who owns it; empty: nobody
-	Slots int    // 1: the first that is not ours; it is told up to MaxLost
+	Owner string // empty if the slot has no owner
+	Slots int    // the number of consecutive lost slots, from 1 to MaxLost
 }
 
-// A Move says that a target will move to another node, which should pass it to Align. That node
-// may know the target with other labels, and so with another phase.
+// A Move announces that a target will move to another node, which should pass it to Align. That
+// node may list the target with other labels, and so with another phase.
 type Move struct {
-	Key   owner.Key // the fetch key, plus the ordinal of the target among those with that key
+	Key   owner.Key // the fetch key, plus the target's ordinal among the targets with that key
 	Slot  time.Time // the first of the new owner
 	Owner string
 }
 
-// MaxLost is for how many slots a lost key is told: so the engine can keep
-// what it remembers of it for two intervals, without a timer of its own.
+// MaxLost is the number of slots for which a lost key is reported. It lets the engine keep the
+// key's cache for two intervals without a timer.
 const MaxLost = 3

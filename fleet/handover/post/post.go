@@ -1,4 +1,4 @@
-// Package post brings what hand-overs say to other nodes.
+// Package post batches handover messages and sends them to other nodes.
 package post
 
 import (
@@ -14,35 +14,33 @@ import (
 )
 
 const (
-	// batchDelay is how long words are collected for one note: a change of the cluster
-	// moves many things at once.
+	// batchDelay is how long messages are collected for one payload. A cluster change moves many
+	// items at once.
 	batchDelay = 100 * time.Millisecond
 
-	// maxPayload is how large a note may become before another word is added: with
-	// that word it must fit into a letter.
+	// maxPayload is the size at which a payload is full. With the message that exceeds it, the
+	// payload must still fit the cluster's message size limit.
 	maxPayload = 512 << 10
 )
 
-// An Outbox sends words, those for one node together. Any number of goroutines may
-// use it.
+// An Outbox sends messages in batches per node. It is safe for concurrent use.
 type Outbox struct {
 	supervisor atomic.Pointer[supervise.Supervisor]
 	send       func(node string, payload []byte)
-	sending    sync.Mutex // held while notes are told: they keep their order
+	sending    sync.Mutex // held while sending, to keep the payloads in order
 
 	mu      sync.Mutex
 	pending map[string][]handover.Message // by node
-	timer   *time.Timer                   // until they are sent; nil: there are none
+	timer   *time.Timer                   // triggers Flush; nil if no message is pending
 }
 
-// New returns an empty outbox. tell sends a note and returns at once; nil: there is
-// nobody, and words are dropped.
+// New returns an empty outbox. send must not block. If it is nil, messages are dropped.
 func New(send func(node string, payload []byte)) *Outbox { return &Outbox{send: send} }
 
-// Attach has the panics of delayed sends reported to the component whose context ctx is.
+// Attach reports the panics of delayed sends to the component that ctx belongs to.
 func (o *Outbox) Attach(ctx context.Context) { o.supervisor.Store(supervise.FromContext(ctx)) }
 
-// Say has a word sent to a node soon.
+// Say queues a message for the next batch to a node.
 func (o *Outbox) Say(node string, m handover.Message) {
 	if o.send == nil {
 		return
@@ -58,7 +56,7 @@ func (o *Outbox) Say(node string, m handover.Message) {
 	o.pending[node] = append(o.pending[node], m)
 }
 
-// Flush sends what there is now. When it returns, nothing is being sent.
+// Flush sends the pending messages, and waits for any send in progress.
 func (o *Outbox) Flush() {
 	o.sending.Lock()
 	defer o.sending.Unlock()
@@ -93,7 +91,7 @@ func dropReplaced(messages []handover.Message) []handover.Message {
 	})
 }
 
-// countFitting returns how many words there is room for in a note.
+// countFitting returns how many of the messages fit into one payload.
 func countFitting(messages []handover.Message) (n int) {
 	for size := 0; n < len(messages) && size < maxPayload; n++ {
 		size += 32 + len(messages[n].Part) + len(messages[n].Remark) + len(messages[n].State)
@@ -106,19 +104,19 @@ func countFitting(messages []handover.Message) (n int) {
 func Decode(log *slog.Logger, from string, data []byte) []handover.Message {
 	messages, err := handover.Decode(data)
 	if err != nil {
-		log.Warn("cannot decode note from peer", "peer", from, "err", err)
+		log.Warn("cannot decode message from peer", "peer", from, "err", err)
 	}
 	return messages
 }
 
-// Peers knows which nodes notes may reach. It is for what moves at one moment: it
-// asks Reaches, which may look at all nodes each time, once about each.
+// Peers caches the reachability of nodes for one round of moves, because each call of Reaches may
+// scan all nodes.
 type Peers struct {
-	Reaches func(node string) bool // nil: no note arrives
+	Reaches func(node string) bool // nil: no node is reachable
 	cache   map[string]bool
 }
 
-// Reached returns a node's name, or "" if notes to it cannot arrive.
+// Reached returns node if it is reachable, and "" otherwise.
 func (p *Peers) Reached(node string) string {
 	if node == "" || p.Reaches == nil {
 		return ""

@@ -9,15 +9,14 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// Words that come within a moment make one note for each node, or several where
-// one would not fit into a letter.
+// A batch that exceeds the size limit is split into several payloads.
 func TestMessagesAreBatchedPerNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		got, payloads, start := map[string]int{}, map[string]int{}, time.Now()
 		o := New(func(node string, payload []byte) {
 			messages, err := handover.Decode(payload)
 			if took := time.Since(start); err != nil || len(payload) > maxNote+handover.MaxState+100 || took != delay {
-				t.Errorf("a note of %d bytes after %s: %v", len(payload), took, err)
+				t.Errorf("a payload of %d bytes after %s: %v", len(payload), took, err)
 			}
 			payloads[node]++
 			got[node] += len(messages)
@@ -32,7 +31,7 @@ func TestMessagesAreBatchedPerNode(t *testing.T) {
 		time.Sleep(delay)
 		synctest.Wait()
 		if got["many"] != 20_000 || payloads["many"] != 2 || got["large"] != 5 || payloads["large"] != 2 || payloads["one"] != 1 {
-			t.Errorf("sent %v in %v notes", got, payloads)
+			t.Errorf("sent %v in %v payloads", got, payloads)
 		}
 		o.Flush()
 		o.Say("one", handover.Message{Kind: handover.Failed})
@@ -46,15 +45,14 @@ func TestMessagesAreBatchedPerNode(t *testing.T) {
 	})
 }
 
-// A node is asked about once for all that moves at one moment.
 func TestReachabilityIsCached(t *testing.T) {
 	calls := 0
 	p := Peers{Reaches: func(node string) bool { calls++; return node == "a" }}
 	if p.Reached("a")+p.Reached("a")+p.Reached("b")+p.Reached("b")+p.Reached("") != "aa" || calls != 2 {
-		t.Errorf("asked %d times", calls)
+		t.Errorf("Reaches was called %d times", calls)
 	}
 	if new(Peers).Reached("a") != "" {
-		t.Error("a is reached without a way")
+		t.Error("a is reachable although Reaches is nil")
 	}
 }
 

@@ -3,9 +3,8 @@
 //
 //	provider=k8s label_selector="app=divvy" namespace=monitoring
 //
-// It is go-discover's provider, in a package of its own: it brings the whole
-// Kubernetes client with it, which nothing else that looks up peers needs to
-// compile.
+// It is go-discover's provider. It has its own package because it imports the whole Kubernetes
+// client, which other users of package lookup need not compile.
 //
 // Keys: namespace (default: "default"), label_selector, field_selector,
 // kubeconfig (a file; default: that in the home directory, else the service
@@ -13,15 +12,14 @@
 // the pods' hosts). The port is that of a pod's annotation
 // consul.hashicorp.com/auto-join-port, else lookup.Config.Port.
 //
-// Only pods that run and are ready are found. A divvy is ready once it takes
-// part, so nodes that are all new do not find each other in this way before
-// one of them is; a headless Service with publishNotReadyAddresses has no such
-// gap.
+// Only running, ready pods are found. A node is ready once it participates, so new nodes cannot
+// find each other this way until one of them is ready. A headless Service with
+// publishNotReadyAddresses has no such gap.
 package kube
 
 import "github.com/hashicorp/go-discover/provider/k8s"
 
-// Name is what --cluster.discover-peers calls it.
+// Name is the provider's name in --cluster.discover-peers.
 const Name = "k8s"
 
 // Provider returns the provider.

@@ -15,7 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/lookup"
 )
 
-// A newPod is what an API server tells of one, as far as it matters here.
+// newPod returns a pod with the fields that the provider reads.
 func newPod(name, ip, phase string, ready bool) map[string]any {
 	status := "False"
 	if ready {
@@ -30,8 +30,8 @@ func newPod(name, ip, phase string, ready bool) map[string]any {
 	}
 }
 
-// startAPIServer answers for the pods app=divvy of the namespace monitoring, and writes
-// down what it was asked.
+// startAPIServer serves pods for the selector app=divvy in the namespace monitoring, and records
+// the requests.
 func startAPIServer(t *testing.T, requests *[]string, pods ...map[string]any) (kubeconfig string) {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -58,7 +58,7 @@ current-context: x
 	return kubeconfig
 }
 
-// discoverPeers asks as --cluster.discover-peers does.
+// discoverPeers looks up peers as --cluster.discover-peers does.
 func discoverPeers(t *testing.T, args string) ([]string, error) {
 	c := lookup.Config{Provider: args, Port: 12345, Providers: map[string]lookup.Provider{Name: Provider()}}
 	if err := c.Validate(); err != nil {
@@ -86,7 +86,7 @@ func TestReadyPodsAreFoundByTheirLabels(t *testing.T) {
 	f(`namespace=monitoring label_selector="app=other"`)
 	f(`label_selector="app=divvy"`)
 	if want := "/api/v1/namespaces/monitoring/pods app=divvy"; requests[0] != want {
-		t.Errorf("asked %q; want %q", requests[0], want)
+		t.Errorf("requested %q; want %q", requests[0], want)
 	}
 }
 
