@@ -30,7 +30,7 @@ type client struct {
 func (c *client) SetToDefault()   { c.HTTP.SetToDefault() }
 func (c *client) Validate() error { return c.HTTP.Validate() }
 
-func TestHTTPClientNamesTheMistake(t *testing.T) {
+func TestHTTPClientErrorsNameTheArgument(t *testing.T) {
 	f := func(src, want string) {
 		t.Helper()
 		var c client
@@ -113,7 +113,7 @@ func TestNewlineAfterSecretIsDropped(t *testing.T) {
 }
 
 // Every argument reaches the library's configuration.
-func TestHTTPClientLosesNothing(t *testing.T) {
+func TestHTTPClientConvertsAllArguments(t *testing.T) {
 	var c client
 	err := decode(t, `
 		oauth2 {
@@ -190,7 +190,7 @@ func TestURLHidesItsPassword(t *testing.T) {
 }
 
 // A file of which the library would skip a part is refused with the remedy.
-func TestCertificatesThatAreNotReadWholeAreRefused(t *testing.T) {
+func TestMalformedPEMFilesAreRejected(t *testing.T) {
 	const one = "-----BEGIN CERTIFICATE-----\nMA==\n-----END CERTIFICATE-----"
 	f := func(content, want string) {
 		t.Helper()
@@ -214,7 +214,7 @@ func TestCertificatesThatAreNotReadWholeAreRefused(t *testing.T) {
 }
 
 // A secret is what people see in its file, or the file is refused.
-func TestSecretFilesAreReadAsPeopleSaveThem(t *testing.T) {
+func TestMalformedSecretFilesAreRejected(t *testing.T) {
 	f := func(content, want string) {
 		t.Helper()
 		path := filepath.Join(t.TempDir(), "token")

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestTenantsBehindOneURLAreToldApart(t *testing.T) {
+func TestTenantsBehindOneURLGetDistinctNames(t *testing.T) {
 	a, b := Endpoint{URL: "http://x/", More: "a"}, Endpoint{URL: "http://x/", More: "b"}
 	got := Names([]Endpoint{a, b, {URL: "http://y/"}, {Name: "n", URL: "http://x/"}})
 	if got[0] == "" || got[0] == got[1] || got[2] != "" || got[3] != "n" {

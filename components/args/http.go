@@ -112,7 +112,7 @@ func (c *HTTPClient) Validate() error {
 		return err
 	}
 	// What the library refuses beyond that has no better words than its own.
-	out := c.convert()
+	out := c.buildConfig()
 	return out.Validate()
 }
 
@@ -135,7 +135,7 @@ func (c *HTTPClient) validateAuth() error {
 	}
 	switch {
 	case c.BasicAuth != nil:
-		return oneOf("basic_auth", "password", c.BasicAuth.Password != "", c.BasicAuth.PasswordFile != "")
+		return checkValueOrFile("basic_auth", "password", c.BasicAuth.Password != "", c.BasicAuth.PasswordFile != "")
 	case c.Authorization != nil:
 		return c.Authorization.validate()
 	case c.OAuth2 != nil:
@@ -149,13 +149,13 @@ func (a *authorization) validate() error {
 	if strings.EqualFold(strings.TrimSpace(a.Type), "basic") {
 		return errors.New(`authorization > type must not be "basic": use the block basic_auth`)
 	}
-	return oneOf("authorization", "credentials", a.Credentials != "", a.CredentialsFile != "")
+	return checkValueOrFile("authorization", "credentials", a.Credentials != "", a.CredentialsFile != "")
 }
 
 // validate reports everything that is missing or given twice.
 func (o *oauth2) validate() error {
 	errs := []error{
-		oneOf("oauth2", "client_secret", o.ClientSecret != "", o.ClientSecretFile != ""),
+		checkValueOrFile("oauth2", "client_secret", o.ClientSecret != "", o.ClientSecretFile != ""),
 		o.Proxy.validate("oauth2 > "),
 	}
 	if o.ClientID == "" {
@@ -187,8 +187,8 @@ func (p *Proxy) validate(block string) error {
 	return nil
 }
 
-// oneOf reports name and its variant that is read from a file when both are set.
-func oneOf(block, name string, literal, file bool) error {
+// checkValueOrFile reports name and its variant that is read from a file when both are set.
+func checkValueOrFile(block, name string, literal, file bool) error {
 	if literal && file {
 		return fmt.Errorf("at most one of %s > %s and %s_file may be set", block, name, name)
 	}

@@ -11,7 +11,7 @@ import (
 // Prometheus returns c for the client of the Prometheus libraries. c must be
 // valid: see Validate. The result shares nothing with c that is written to.
 func (c *HTTPClient) Prometheus() config.HTTPClientConfig {
-	out := c.convert()
+	out := c.buildConfig()
 	// The library's Validate is what turns a bearer token into an
 	// authorization header; without it the token would not be sent.
 	if err := out.Validate(); err != nil {
@@ -20,65 +20,65 @@ func (c *HTTPClient) Prometheus() config.HTTPClientConfig {
 	return out
 }
 
-// convert returns c for the library, which has not looked at it yet.
-func (c *HTTPClient) convert() config.HTTPClientConfig {
+// buildConfig returns c for the library, which has not looked at it yet.
+func (c *HTTPClient) buildConfig() config.HTTPClientConfig {
 	out := config.HTTPClientConfig{
-		BearerToken:     unbroken(c.BearerToken),
+		BearerToken:     trimLineBreaks(c.BearerToken),
 		BearerTokenFile: c.BearerTokenFile,
 		TLSConfig:       c.TLS.Prometheus(),
-		ProxyConfig:     c.Proxy.prometheus(),
+		ProxyConfig:     c.Proxy.toPrometheus(),
 		FollowRedirects: c.FollowRedirects,
 		EnableHTTP2:     c.EnableHTTP2,
-		BasicAuth:       c.BasicAuth.prometheus(),
-		Authorization:   c.Authorization.prometheus(),
-		OAuth2:          c.OAuth2.prometheus(),
+		BasicAuth:       c.BasicAuth.toPrometheus(),
+		Authorization:   c.Authorization.toPrometheus(),
+		OAuth2:          c.OAuth2.toPrometheus(),
 	}
 	if len(c.Headers) > 0 {
 		out.HTTPHeaders = &config.Headers{Headers: map[string]config.Header{}}
 		for name, values := range c.Headers {
-			out.HTTPHeaders.Headers[name] = config.Header{Secrets: secrets(values)}
+			out.HTTPHeaders.Headers[name] = config.Header{Secrets: convertSecrets(values)}
 		}
 	}
 	return out
 }
 
-// prometheus returns a for the library; nil stays nil.
-func (a *basicAuth) prometheus() *config.BasicAuth {
+// toPrometheus returns a for the library; nil stays nil.
+func (a *basicAuth) toPrometheus() *config.BasicAuth {
 	if a == nil {
 		return nil
 	}
 	return &config.BasicAuth{
 		Username:     strings.TrimRight(a.Username, lineBreaks),
-		Password:     unbroken(a.Password),
+		Password:     trimLineBreaks(a.Password),
 		PasswordFile: a.PasswordFile,
 	}
 }
 
-// prometheus returns a for the library; nil stays nil.
-func (a *authorization) prometheus() *config.Authorization {
+// toPrometheus returns a for the library; nil stays nil.
+func (a *authorization) toPrometheus() *config.Authorization {
 	if a == nil {
 		return nil
 	}
 	return &config.Authorization{
 		Type:            a.Type,
-		Credentials:     unbroken(a.Credentials),
+		Credentials:     trimLineBreaks(a.Credentials),
 		CredentialsFile: a.CredentialsFile,
 	}
 }
 
-// prometheus returns o for the library; nil stays nil.
-func (o *oauth2) prometheus() *config.OAuth2 {
+// toPrometheus returns o for the library; nil stays nil.
+func (o *oauth2) toPrometheus() *config.OAuth2 {
 	if o == nil {
 		return nil
 	}
 	out := &config.OAuth2{
 		ClientID:         o.ClientID,
-		ClientSecret:     unbroken(o.ClientSecret),
+		ClientSecret:     trimLineBreaks(o.ClientSecret),
 		ClientSecretFile: o.ClientSecretFile,
 		Scopes:           o.Scopes,
 		TokenURL:         o.TokenURL,
 		EndpointParams:   o.EndpointParams,
-		ProxyConfig:      o.Proxy.prometheus(),
+		ProxyConfig:      o.Proxy.toPrometheus(),
 	}
 	if o.TLS != nil {
 		out.TLSConfig = o.TLS.Prometheus()
@@ -86,26 +86,26 @@ func (o *oauth2) prometheus() *config.OAuth2 {
 	return out
 }
 
-// prometheus returns p for the library.
-func (p *Proxy) prometheus() config.ProxyConfig {
+// toPrometheus returns p for the library.
+func (p *Proxy) toPrometheus() config.ProxyConfig {
 	out := config.ProxyConfig{ProxyFromEnvironment: p.FromEnvironment}
 	if p.URL != nil && *p.URL != "" {
-		out.ProxyURL, out.NoProxy = p.URL.prometheus(), p.NoProxy
+		out.ProxyURL, out.NoProxy = p.URL.toPrometheus(), p.NoProxy
 	}
 	if len(p.ConnectHeader) > 0 {
 		out.ProxyConnectHeader = config.ProxyHeader{}
 		for name, values := range p.ConnectHeader {
-			out.ProxyConnectHeader[name] = secrets(values)
+			out.ProxyConnectHeader[name] = convertSecrets(values)
 		}
 	}
 	return out
 }
 
-// secrets returns list as the library holds secrets.
-func secrets(list []alloytypes.Secret) []config.Secret {
+// convertSecrets returns list as the library holds secrets.
+func convertSecrets(list []alloytypes.Secret) []config.Secret {
 	out := make([]config.Secret, len(list))
 	for i, s := range list {
-		out[i] = unbroken(s)
+		out[i] = trimLineBreaks(s)
 	}
 	return out
 }
@@ -113,9 +113,9 @@ func secrets(list []alloytypes.Secret) []config.Secret {
 // lineBreaks are what editors and echo leave at the end of a file.
 const lineBreaks = "\r\n"
 
-// unbroken returns s without line breaks at its end. No header can carry one,
+// trimLineBreaks returns s without line breaks at its end. No header can carry one,
 // and the library drops them too where it reads the file of a secret itself.
-func unbroken(s alloytypes.Secret) config.Secret {
+func trimLineBreaks(s alloytypes.Secret) config.Secret {
 	return config.Secret(strings.TrimRight(string(s), lineBreaks))
 }
 
@@ -125,7 +125,7 @@ func unbroken(s alloytypes.Secret) config.Secret {
 func CheckHeader(name string, list ...alloytypes.Secret) error {
 	control := func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }
 	for _, s := range list {
-		switch text := string(unbroken(s)); {
+		switch text := string(trimLineBreaks(s)); {
 		case strings.ContainsAny(text, lineBreaks):
 			return fmt.Errorf("%s has a line break in the middle; HTTP headers have one line", name)
 		case strings.ContainsFunc(text, control):

@@ -41,18 +41,18 @@ func (r *Rule) Validate() error {
 	if r.Modulus > math.MaxInt64 { // the language lets a negative number wrap around
 		return errors.New("modulus must not be negative")
 	}
-	c, err := r.config()
+	c, err := r.toPrometheus()
 	if err != nil {
 		return err
 	}
 	if err := c.Validate(model.UTF8Validation); err != nil {
-		return fmt.Errorf("rule with action %q: %w%s", r.Action, err, r.remedy())
+		return fmt.Errorf("rule with action %q: %w%s", r.Action, err, r.suggestFix())
 	}
 	return nil
 }
 
-// remedy says how to complete a rule that is not valid, if that is plain.
-func (r *Rule) remedy() string {
+// suggestFix says how to complete a rule that is not valid, if that is plain.
+func (r *Rule) suggestFix() string {
 	switch a := relabel.Action(r.Action); {
 	case a == relabel.HashMod && r.Modulus == 0:
 		return ": set modulus to the number of shards"
@@ -62,10 +62,10 @@ func (r *Rule) remedy() string {
 	return ": remove the arguments that the action does not use"
 }
 
-// config returns r for the library that applies it, or why its regex does not
+// toPrometheus returns r for the library that applies it, or why its regex does not
 // compile. The default regex is the library's own, which it recognises by
 // address to skip the match.
-func (r *Rule) config() (*relabel.Config, error) {
+func (r *Rule) toPrometheus() (*relabel.Config, error) {
 	re := relabel.DefaultRelabelConfig.Regex
 	if r.Regex != defaultRegex {
 		var err error
@@ -94,7 +94,7 @@ func (r *Rule) config() (*relabel.Config, error) {
 func Rules(list []*Rule) []*relabel.Config {
 	out := make([]*relabel.Config, len(list))
 	for i, r := range list {
-		c, err := r.config()
+		c, err := r.toPrometheus()
 		if err != nil {
 			panic(fmt.Sprintf("BUG: use a rule that was not validated: %v", err))
 		}

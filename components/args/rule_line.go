@@ -19,49 +19,49 @@ import (
 //	labelmap: names =~ "__meta_label_(.+)"
 func (r *Rule) Line() string {
 	var parts []string
-	say := func(format string, a ...any) { parts = append(parts, fmt.Sprintf(format, a...)) }
+	add := func(format string, a ...any) { parts = append(parts, fmt.Sprintf(format, a...)) }
 	switch relabel.Action(r.Action) {
 	case relabel.LabelMap, relabel.LabelDrop, relabel.LabelKeep:
-		say("names =~ %s", quote(string(r.Regex)))
+		add("names =~ %s", quote(string(r.Regex)))
 	default:
-		r.sayValue(say)
+		r.describeSource(add)
 	}
 	switch relabel.Action(r.Action) {
 	case relabel.LabelMap:
 		if r.Replacement != "$1" {
-			say("→ %s", quote(r.Replacement))
+			add("→ %s", quote(r.Replacement))
 		}
 	case relabel.HashMod:
-		say("mod %d → %s", r.Modulus, r.TargetLabel)
+		add("mod %d → %s", r.Modulus, r.TargetLabel)
 	case relabel.KeepEqual, relabel.DropEqual:
-		say("== %s", r.TargetLabel)
+		add("== %s", r.TargetLabel)
 	case relabel.Lowercase, relabel.Uppercase:
-		say("→ %s", r.TargetLabel)
+		add("→ %s", r.TargetLabel)
 	case relabel.Replace:
-		say("→ %s", r.TargetLabel)
+		add("→ %s", r.TargetLabel)
 		if r.Replacement != "$1" {
-			say("= %s", quote(r.shownReplacement()))
+			add("= %s", quote(r.redactReplacement()))
 		}
 	}
 	return fmt.Sprintf("%s: %s", r.Action, strings.Join(parts, " "))
 }
 
-// sayValue says what a rule looks at: the values of labels.
-func (r *Rule) sayValue(say func(format string, a ...any)) {
+// describeSource says what a rule looks at: the values of labels.
+func (r *Rule) describeSource(add func(format string, a ...any)) {
 	if len(r.SourceLabels) > 0 || r.Regex != defaultRegex {
-		say("[%s]", strings.Join(r.SourceLabels, ", "))
+		add("[%s]", strings.Join(r.SourceLabels, ", "))
 	}
 	if r.Separator != ";" && len(r.SourceLabels) > 1 {
-		say("with %s", quote(r.Separator))
+		add("with %s", quote(r.Separator))
 	}
 	if r.Regex != defaultRegex {
-		say("=~ %s", quote(string(r.Regex)))
+		add("=~ %s", quote(string(r.Regex)))
 	}
 }
 
-// shownReplacement is what is written to the target label, as far as it may be
+// redactReplacement is what is written to the target label, as far as it may be
 // seen.
-func (r *Rule) shownReplacement() string {
+func (r *Rule) redactReplacement() string {
 	if strings.HasPrefix(r.Replacement, "$") {
 		return r.Replacement
 	}

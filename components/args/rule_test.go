@@ -11,15 +11,15 @@ import (
 	"go.yaml.in/yaml/v2"
 )
 
-// ruled is an argument struct with rules.
-type ruled struct {
+// ruleArguments is an argument struct with rules.
+type ruleArguments struct {
 	Rules []*Rule `alloy:"rule,block,optional"`
 }
 
-func TestRuleNamesTheMistakeAndTheRemedy(t *testing.T) {
+func TestRuleErrorsIncludeRemedy(t *testing.T) {
 	f := func(rule, want string) {
 		t.Helper()
-		var r ruled
+		var r ruleArguments
 		err := decode(t, "rule {\n"+rule+"\n}", &r)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s\ngives %v\nwant %q", rule, err, want)
@@ -36,7 +36,7 @@ func TestRuleNamesTheMistakeAndTheRemedy(t *testing.T) {
 }
 
 func TestActionsInAnyCase(t *testing.T) {
-	var r ruled
+	var r ruleArguments
 	if err := decode(t, "rule {\n action = \"LabelDrop\"\n regex = \"x\"\n}", &r); err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +50,7 @@ func TestRulesAgreeWithPrometheus(t *testing.T) {
 	in := labels.FromStrings("__name__", "up", "instance", "Host:9090", "job", "a", "other", "a", "tmp_x", "1")
 	f := func(ours, yml string) {
 		t.Helper()
-		var r ruled
+		var r ruleArguments
 		if err := decode(t, "rule {\n"+ours+"\n}", &r); err != nil {
 			t.Errorf("%s: %v", ours, err)
 			return
@@ -89,7 +89,7 @@ func TestRulesAgreeWithPrometheus(t *testing.T) {
 
 // Rules print as they were written.
 func TestRulePrints(t *testing.T) {
-	var r ruled
+	var r ruleArguments
 	if err := decode(t, "rule {\n regex = \"a|b\"\n action = \"KEEP\"\n}", &r); err != nil {
 		t.Fatal(err)
 	}

@@ -53,13 +53,13 @@ func ViewTargets(list []Target) []telemetry.Target {
 func FromTargets(list []telemetry.Target) []Target {
 	out := make([]Target, len(list))
 	for i, t := range list {
-		out[i] = Target{valid(t)}
+		out[i] = Target{toValidUTF8(t)}
 	}
 	return out
 }
 
-// valid returns t with labels that are UTF-8.
-func valid(t telemetry.Target) telemetry.Target {
+// toValidUTF8 returns t with labels that are UTF-8.
+func toValidUTF8(t telemetry.Target) telemetry.Target {
 	isValid := true
 	t.Range(func(l labels.Label) { isValid = isValid && utf8.ValidString(l.Name) && utf8.ValidString(l.Value) })
 	if isValid {
@@ -82,7 +82,7 @@ func (t *Target) ConvertFrom(src any) error {
 		return syntax.ErrNoConversion
 	}
 	b := labels.NewScratchBuilder(v.Len())
-	for _, key := range slices.SortedFunc(slices.Values(v.MapKeys()), byText) {
+	for _, key := range slices.SortedFunc(slices.Values(v.MapKeys()), compareKeys) {
 		text, err := labelValue(v.MapIndex(key).Interface())
 		if err != nil {
 			return fmt.Errorf("label %q of the target %w", key.String(), err)
@@ -96,8 +96,8 @@ func (t *Target) ConvertFrom(src any) error {
 	return nil
 }
 
-// byText orders map keys.
-func byText(a, b reflect.Value) int {
+// compareKeys orders map keys.
+func compareKeys(a, b reflect.Value) int {
 	switch {
 	case a.String() < b.String():
 		return -1
@@ -156,5 +156,5 @@ func (t Target) ConvertInto(dst any) error {
 
 // FromMap returns the target with these labels.
 func FromMap(m map[string]string) Target {
-	return Target{valid(labels.FromMap(maps.Clone(m)))}
+	return Target{toValidUTF8(labels.FromMap(maps.Clone(m)))}
 }

@@ -84,7 +84,7 @@ func TestTargetsReadAsObjects(t *testing.T) {
 	}
 }
 
-func TestTargetsRefuseWhatIsNoLabel(t *testing.T) {
+func TestTargetsRejectInvalidLabelValues(t *testing.T) {
 	f := func(src, want string) {
 		t.Helper()
 		var got []Target

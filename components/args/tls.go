@@ -54,11 +54,11 @@ func (v TLSVersion) MarshalText() ([]byte, error) { return []byte(v), nil }
 // Prometheus returns t for the client of the Prometheus libraries.
 func (t *TLS) Prometheus() config.TLSConfig {
 	return config.TLSConfig{
-		CA:                 wholePEM(t.CA),
+		CA:                 normalisePEM(t.CA),
 		CAFile:             t.CAFile,
-		Cert:               wholePEM(t.Cert),
+		Cert:               normalisePEM(t.Cert),
 		CertFile:           t.CertFile,
-		Key:                config.Secret(wholePEM(string(t.Key))),
+		Key:                config.Secret(normalisePEM(string(t.Key))),
 		KeyFile:            t.KeyFile,
 		ServerName:         t.ServerName,
 		InsecureSkipVerify: t.InsecureSkipVerify,
@@ -78,8 +78,8 @@ func (t TLS) FindDefects() []component.Defect {
 	return defects
 }
 
-// wholePEM returns certificates or a key in the form that the library reads whole.
-func wholePEM(content string) string {
+// normalisePEM returns certificates or a key in the form that the library reads whole.
+func normalisePEM(content string) string {
 	if content == "" || text.CheckPEM([]byte(content)) == nil {
 		return content
 	}
@@ -113,14 +113,14 @@ func (t *TLS) Validate() error { return t.validate("tls_config") }
 // validate is Validate for a block of that name.
 func (t *TLS) validate(block string) error {
 	var errs []error
-	twice := func(name string, pem, file bool) {
+	checkExclusive := func(name string, pem, file bool) {
 		if pem && file {
 			errs = append(errs, fmt.Errorf("at most one of %s > %s_pem and %s_file may be set", block, name, name))
 		}
 	}
-	twice("ca", t.CA != "", t.CAFile != "")
-	twice("cert", t.Cert != "", t.CertFile != "")
-	twice("key", t.Key != "", t.KeyFile != "")
+	checkExclusive("ca", t.CA != "", t.CAFile != "")
+	checkExclusive("cert", t.Cert != "", t.CertFile != "")
+	checkExclusive("key", t.Key != "", t.KeyFile != "")
 	errs = append(errs, checkPEMFile(block+" > ca_file", t.CAFile),
 		checkPEMFile(block+" > cert_file", t.CertFile), checkPEMFile(block+" > key_file", t.KeyFile))
 	cert, key := t.Cert != "" || t.CertFile != "", t.Key != "" || t.KeyFile != ""

@@ -53,8 +53,8 @@ func (u URL) Redacted() string {
 	return parsed.Redacted()
 }
 
-// prometheus returns u for the library.
-func (u URL) prometheus() config.URL {
+// toPrometheus returns u for the library.
+func (u URL) toPrometheus() config.URL {
 	if u == "" {
 		return config.URL{}
 	}

@@ -57,22 +57,22 @@ func listPeers(env component.Env) (names []string) {
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return !env.Reaches(name) })
 }
 
-// A peer is an Engine that works together with those of other nodes.
-type peer interface {
+// A clusteredEngine is an Engine that works together with those of other nodes.
+type clusteredEngine interface {
 	component.MessageReceiver
 	component.BacklogReceiver
 }
 
 // ReceiveMessage passes a message of another node to the engine.
-func (c Component) ReceiveMessage(from string, note []byte) {
-	if p, ok := c.Engine.(peer); ok {
-		p.ReceiveMessage(from, note)
+func (c Component) ReceiveMessage(from string, message []byte) {
+	if p, ok := c.Engine.(clusteredEngine); ok {
+		p.ReceiveMessage(from, message)
 	}
 }
 
 // ReceiveBacklog passes a request of another node to the engine.
 func (c Component) ReceiveBacklog(ctx context.Context, request []byte) error {
-	if p, ok := c.Engine.(peer); ok {
+	if p, ok := c.Engine.(clusteredEngine); ok {
 		return p.ReceiveBacklog(ctx, request)
 	}
 	return errors.New(c.ID + " takes no backlog")

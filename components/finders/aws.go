@@ -13,8 +13,8 @@ import (
 	"github.com/divvy-collector/divvy/discovery/region"
 )
 
-// amazon is what discovery in each of Amazon's services has.
-type amazon struct {
+// awsCommon is what discovery in each of Amazon's services has.
+type awsCommon struct {
 	Endpoint        string            `alloy:"endpoint,attr,optional"`
 	Region          string            `alloy:"region,attr,optional"`
 	AccessKey       string            `alloy:"access_key,attr,optional"`
@@ -26,37 +26,37 @@ type amazon struct {
 	HTTP            args.HTTPClient   `alloy:",squash"`
 }
 
-// normalAmazon has the documented defaults.
-func normalAmazon() (a amazon) {
+// defaultAWSCommon has the documented defaults.
+func defaultAWSCommon() (a awsCommon) {
 	a.RefreshInterval, a.Port = time.Minute, 80
 	a.HTTP.SetToDefault()
 	return a
 }
 
-// load reads the settings, and more that only one kind has, into c.
-func (a amazon) load(more any, c discovery.Config) (discovery.Config, error) {
-	settings := fields(reflect.ValueOf(a))
-	for name, v := range fields(reflect.ValueOf(more)) {
+// loadConfig reads the settings, and more that only one kind has, into c.
+func (a awsCommon) loadConfig(more any, c discovery.Config) (discovery.Config, error) {
+	settings := collectFields(reflect.ValueOf(a))
+	for name, v := range collectFields(reflect.ValueOf(more)) {
 		settings[name] = v
 	}
 	settings["region"] = cmp.Or(a.Region, region.Unknown) // otherwise reading it asks for the region
-	return load(settings, c, &a.HTTP)
+	return loadSettings(settings, c, &a.HTTP)
 }
 
 // EC2 finds instances of Amazon EC2.
 type EC2 struct {
-	Filters []filter `alloy:"filter,block,optional" yaml:"filters"`
-	Common  amazon   `alloy:",squash"`
+	Filters []filter  `alloy:"filter,block,optional" yaml:"filters"`
+	Common  awsCommon `alloy:",squash"`
 }
 
 // SetToDefault sets the documented defaults.
-func (a *EC2) SetToDefault() { *a = EC2{Common: normalAmazon()} }
+func (a *EC2) SetToDefault() { *a = EC2{Common: defaultAWSCommon()} }
 
 // Validate reports what is wrong.
-func (a *EC2) Validate() error { return check(*a, &a.Common.HTTP) }
+func (a *EC2) Validate() error { return validateArguments(*a, &a.Common.HTTP) }
 
-func (a EC2) config() (discovery.Config, error) {
-	c, err := a.Common.load(a, new(aws.EC2SDConfig))
+func (a EC2) buildConfig() (discovery.Config, error) {
+	c, err := a.Common.loadConfig(a, new(aws.EC2SDConfig))
 	if err != nil {
 		return nil, err
 	}
@@ -65,17 +65,17 @@ func (a EC2) config() (discovery.Config, error) {
 
 // Lightsail finds instances of Amazon Lightsail.
 type Lightsail struct {
-	Common amazon `alloy:",squash"`
+	Common awsCommon `alloy:",squash"`
 }
 
 // SetToDefault sets the documented defaults.
-func (a *Lightsail) SetToDefault() { *a = Lightsail{Common: normalAmazon()} }
+func (a *Lightsail) SetToDefault() { *a = Lightsail{Common: defaultAWSCommon()} }
 
 // Validate reports what is wrong.
-func (a *Lightsail) Validate() error { return check(*a, &a.Common.HTTP) }
+func (a *Lightsail) Validate() error { return validateArguments(*a, &a.Common.HTTP) }
 
-func (a Lightsail) config() (discovery.Config, error) {
-	c, err := a.Common.load(a, new(aws.LightsailSDConfig))
+func (a Lightsail) buildConfig() (discovery.Config, error) {
+	c, err := a.Common.loadConfig(a, new(aws.LightsailSDConfig))
 	if err != nil {
 		return nil, err
 	}
@@ -84,23 +84,23 @@ func (a Lightsail) config() (discovery.Config, error) {
 
 // AWS finds targets in the service of Amazon that its role names.
 type AWS struct {
-	Role        string   `alloy:"role,attr"` // ec2, ecs, elasticache, lightsail, msk or rds
-	ExternalID  string   `alloy:"external_id,attr,optional"`
-	Filters     []filter `alloy:"filter,block,optional" yaml:"filters"` // ec2, rds
-	Clusters    []string `alloy:"clusters,attr,optional"`               // ecs, elasticache, msk, rds
-	Concurrency int      `alloy:"request_concurrency,attr,optional"`    // but for ec2 and lightsail; 0: as many as AWS allows
-	Common      amazon   `alloy:",squash"`
+	Role        string    `alloy:"role,attr"` // ec2, ecs, elasticache, lightsail, msk or rds
+	ExternalID  string    `alloy:"external_id,attr,optional"`
+	Filters     []filter  `alloy:"filter,block,optional" yaml:"filters"` // ec2, rds
+	Clusters    []string  `alloy:"clusters,attr,optional"`               // ecs, elasticache, msk, rds
+	Concurrency int       `alloy:"request_concurrency,attr,optional"`    // but for ec2 and lightsail; 0: as many as AWS allows
+	Common      awsCommon `alloy:",squash"`
 }
 
 // SetToDefault sets the documented defaults.
-func (a *AWS) SetToDefault() { *a = AWS{Common: normalAmazon()} }
+func (a *AWS) SetToDefault() { *a = AWS{Common: defaultAWSCommon()} }
 
 // Validate reports what is wrong.
-func (a *AWS) Validate() error { return check(*a, &a.Common.HTTP) }
+func (a *AWS) Validate() error { return validateArguments(*a, &a.Common.HTTP) }
 
-func (a AWS) config() (discovery.Config, error) {
+func (a AWS) buildConfig() (discovery.Config, error) {
 	c := new(aws.SDConfig)
-	if _, err := a.Common.load(struct {
+	if _, err := a.Common.loadConfig(struct {
 		Role       string   `alloy:"role,attr"`
 		ExternalID string   `alloy:"external_id,attr"`
 		Filters    []filter `alloy:"filters,attr"`

@@ -17,11 +17,11 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-func TestAmazonsArgumentsMeanWhatPrometheusCallsThem(t *testing.T) {
-	means[EC2](t, "region = \"eu\"\naccess_key = \"a\"\nsecret_key = \"s\"\nfilter {\n name = \"tag:team\"\n values = [\"x\"]\n}\nfollow_redirects = false",
+func TestAWSArgumentsMapToPrometheusSettings(t *testing.T) {
+	checkSettings[EC2](t, "region = \"eu\"\naccess_key = \"a\"\nsecret_key = \"s\"\nfilter {\n name = \"tag:team\"\n values = [\"x\"]\n}\nfollow_redirects = false",
 		"region: eu", "access_key: a", "secret_key: <secret>", "port: 80", "refresh_interval: 1m", "filters:\n- name: tag:team\n  values:\n  - x", "follow_redirects: false")
-	means[Lightsail](t, "region = \"eu\"\nrole_arn = \"arn:r\"", "region: eu", "role_arn: arn:r")
-	means[AWS](t, "role = \"ecs\"\nregion = \"eu\"\nclusters = [\"c\"]\nexternal_id = \"e\"", "role: ecs", "region: eu", "clusters:\n- c", "external_id: e")
+	checkSettings[Lightsail](t, "region = \"eu\"\nrole_arn = \"arn:r\"", "region: eu", "role_arn: arn:r")
+	checkSettings[AWS](t, "role = \"ecs\"\nregion = \"eu\"\nclusters = [\"c\"]\nexternal_id = \"e\"", "role: ecs", "region: eu", "clusters:\n- c", "external_id: e")
 	if _, err := decode[AWS](`role = "s3"`); err == nil || !strings.Contains(err.Error(), `unknown AWS SD role "s3"`) {
 		t.Errorf("got %v", err)
 	}
@@ -30,8 +30,8 @@ func TestAmazonsArgumentsMeanWhatPrometheusCallsThem(t *testing.T) {
 	}
 }
 
-// instances answers as EC2 does: a page for each address, and first that credentials are old.
-func instances(addresses ...string) http.HandlerFunc {
+// newEC2Handler answers as EC2 does: a page for each address, and first that credentials are old.
+func newEC2Handler(addresses ...string) http.HandlerFunc {
 	expired := true
 	return func(w http.ResponseWriter, r *http.Request) {
 		if err := r.ParseForm(); err != nil || r.Form.Get("Action") != "DescribeInstances" {
@@ -70,11 +70,11 @@ func TestInstancesAreFoundInTheRegionOfTheMachine(t *testing.T) {
 	} {
 		t.Setenv(name, value)
 	}
-	srv := httptest.NewServer(instances("10.0.0.1", "10.0.0.2"))
+	srv := httptest.NewServer(newEC2Handler("10.0.0.1", "10.0.0.2"))
 	t.Cleanup(srv.Close)
 	for _, a := range []Arguments{
-		EC2{Common: normalAmazon()},
-		AWS{Role: "ec2", Common: normalAmazon()},
+		EC2{Common: defaultAWSCommon()},
+		AWS{Role: "ec2", Common: defaultAWSCommon()},
 	} {
 		t.Setenv("AWS_REGION", "")
 		switch kind := a.(type) {
@@ -98,12 +98,12 @@ func TestInstancesAreFoundInTheRegionOfTheMachine(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { p.Run(ctx); close(done) }()
-		late := time.After(20 * time.Second)
+		timeout := time.After(20 * time.Second)
 		for found := false; !found; {
 			select {
 			case list := <-lists:
 				found = len(list) == 2 && list[1].Get("__address__") == "10.0.0.2:80" && list[1].Get("__meta_ec2_region") == "of-environment"
-			case <-late:
+			case <-timeout:
 				t.Fatalf("%T finds nothing: %v", a, p.Problems())
 			}
 		}

@@ -26,8 +26,8 @@ type Azure struct {
 	SDK              *azureSDK      `alloy:"sdk_auth,block,optional"`
 	WorkloadIdentity *struct{}      `alloy:"workload_identity,block,optional"`
 
-	TLS  args.TLS `alloy:"tls_config,block,optional"`
-	HTTP client   `alloy:",squash"`
+	TLS  args.TLS           `alloy:"tls_config,block,optional"`
+	HTTP transportArguments `alloy:",squash"`
 }
 
 type azureOAuth struct {
@@ -46,19 +46,19 @@ type azureSDK struct {
 
 // SetToDefault sets the documented defaults.
 func (a *Azure) SetToDefault() {
-	*a = Azure{Environment: "AzurePublicCloud", Port: 80, RefreshInterval: 5 * time.Minute, HTTP: normalClient()}
+	*a = Azure{Environment: "AzurePublicCloud", Port: 80, RefreshInterval: 5 * time.Minute, HTTP: defaultTransportArguments()}
 }
 
 // Validate reports what is wrong.
-func (a *Azure) Validate() error { return check(*a, a.HTTP.with(a.TLS)) }
+func (a *Azure) Validate() error { return validateArguments(*a, a.HTTP.withTLS(a.TLS)) }
 
-func (a Azure) config() (discovery.Config, error) {
+func (a Azure) buildConfig() (discovery.Config, error) {
 	var settings map[string]any
-	ways := 0
+	methods := 0
 	use := func(method string, block any) {
 		if v := reflect.ValueOf(block); !v.IsNil() {
-			ways++
-			settings = fields(v.Elem())
+			methods++
+			settings = collectFields(v.Elem())
 			settings["authentication_method"] = method
 		}
 	}
@@ -66,11 +66,11 @@ func (a Azure) config() (discovery.Config, error) {
 	use("ManagedIdentity", a.ManagedIdentity)
 	use("SDK", a.SDK)
 	use("WorkloadIdentity", a.WorkloadIdentity)
-	if ways != 1 {
+	if methods != 1 {
 		return nil, errors.New("set one of the blocks oauth, managed_identity, sdk_auth and workload_identity")
 	}
 	settings["environment"], settings["port"] = a.Environment, a.Port
 	settings["subscription_id"], settings["resource_group"] = a.SubscriptionID, a.ResourceGroup
 	settings["refresh_interval"] = a.RefreshInterval.String()
-	return load(settings, new(azure.SDConfig), a.HTTP.with(a.TLS))
+	return loadSettings(settings, new(azure.SDConfig), a.HTTP.withTLS(a.TLS))
 }

@@ -20,30 +20,30 @@ import (
 
 // DigitalOcean finds droplets of DigitalOcean.
 type DigitalOcean struct {
-	RefreshInterval time.Duration     `alloy:"refresh_interval,attr,optional"`
-	Port            int               `alloy:"port,attr,optional"`
-	BearerToken     alloytypes.Secret `alloy:"bearer_token,attr,optional"`
-	BearerTokenFile string            `alloy:"bearer_token_file,attr,optional"`
-	HTTP            client            `alloy:",squash"`
+	RefreshInterval time.Duration      `alloy:"refresh_interval,attr,optional"`
+	Port            int                `alloy:"port,attr,optional"`
+	BearerToken     alloytypes.Secret  `alloy:"bearer_token,attr,optional"`
+	BearerTokenFile string             `alloy:"bearer_token_file,attr,optional"`
+	HTTP            transportArguments `alloy:",squash"`
 }
 
 // SetToDefault sets the documented defaults.
 func (a *DigitalOcean) SetToDefault() {
-	*a = DigitalOcean{RefreshInterval: time.Minute, Port: 80, HTTP: normalClient()}
+	*a = DigitalOcean{RefreshInterval: time.Minute, Port: 80, HTTP: defaultTransportArguments()}
 }
 
-// client returns how to ask.
-func (a DigitalOcean) client() *args.HTTPClient {
-	c := a.HTTP.with(args.TLS{})
+// httpClient returns how to ask.
+func (a DigitalOcean) httpClient() *args.HTTPClient {
+	c := a.HTTP.withTLS(args.TLS{})
 	c.BearerToken, c.BearerTokenFile = a.BearerToken, a.BearerTokenFile
 	return c
 }
 
 // Validate reports what is wrong.
-func (a *DigitalOcean) Validate() error { return check(*a, a.client()) }
+func (a *DigitalOcean) Validate() error { return validateArguments(*a, a.httpClient()) }
 
-func (a DigitalOcean) config() (discovery.Config, error) {
-	return read(a, new(digitalocean.SDConfig), a.client())
+func (a DigitalOcean) buildConfig() (discovery.Config, error) {
+	return convertArguments(a, new(digitalocean.SDConfig), a.httpClient())
 }
 
 // GCE finds instances of Google Compute Engine.
@@ -62,9 +62,11 @@ func (a *GCE) SetToDefault() {
 }
 
 // Validate reports what is wrong.
-func (a *GCE) Validate() error { return check(*a, new(args.HTTPClient)) }
+func (a *GCE) Validate() error { return validateArguments(*a, new(args.HTTPClient)) }
 
-func (a GCE) config() (discovery.Config, error) { return read(a, new(gce.SDConfig), nil) }
+func (a GCE) buildConfig() (discovery.Config, error) {
+	return convertArguments(a, new(gce.SDConfig), nil)
+}
 
 // Hetzner finds servers of Hetzner Cloud or Robot.
 type Hetzner struct {
@@ -81,9 +83,11 @@ func (a *Hetzner) SetToDefault() {
 }
 
 // Validate reports what is wrong.
-func (a *Hetzner) Validate() error { return check(*a, &a.HTTP) }
+func (a *Hetzner) Validate() error { return validateArguments(*a, &a.HTTP) }
 
-func (a Hetzner) config() (discovery.Config, error) { return read(a, new(hetzner.SDConfig), &a.HTTP) }
+func (a Hetzner) buildConfig() (discovery.Config, error) {
+	return convertArguments(a, new(hetzner.SDConfig), &a.HTTP)
+}
 
 // IONOS finds servers of IONOS Cloud.
 type IONOS struct {
@@ -100,9 +104,11 @@ func (a *IONOS) SetToDefault() {
 }
 
 // Validate reports what is wrong.
-func (a *IONOS) Validate() error { return check(*a, &a.HTTP) }
+func (a *IONOS) Validate() error { return validateArguments(*a, &a.HTTP) }
 
-func (a IONOS) config() (discovery.Config, error) { return read(a, new(ionos.SDConfig), &a.HTTP) }
+func (a IONOS) buildConfig() (discovery.Config, error) {
+	return convertArguments(a, new(ionos.SDConfig), &a.HTTP)
+}
 
 // Linode finds instances of Linode.
 type Linode struct {
@@ -120,9 +126,11 @@ func (a *Linode) SetToDefault() {
 }
 
 // Validate reports what is wrong.
-func (a *Linode) Validate() error { return check(*a, &a.HTTP) }
+func (a *Linode) Validate() error { return validateArguments(*a, &a.HTTP) }
 
-func (a Linode) config() (discovery.Config, error) { return read(a, new(linode.SDConfig), &a.HTTP) }
+func (a Linode) buildConfig() (discovery.Config, error) {
+	return convertArguments(a, new(linode.SDConfig), &a.HTTP)
+}
 
 // OpenStack finds instances of OpenStack Nova.
 type OpenStack struct {
@@ -152,10 +160,10 @@ func (a *OpenStack) SetToDefault() {
 }
 
 // Validate reports what is wrong.
-func (a *OpenStack) Validate() error { return check(*a, &args.HTTPClient{TLS: a.TLS}) }
+func (a *OpenStack) Validate() error { return validateArguments(*a, &args.HTTPClient{TLS: a.TLS}) }
 
-func (a OpenStack) config() (discovery.Config, error) {
-	return read(a, new(openstack.SDConfig), &args.HTTPClient{TLS: a.TLS})
+func (a OpenStack) buildConfig() (discovery.Config, error) {
+	return convertArguments(a, new(openstack.SDConfig), &args.HTTPClient{TLS: a.TLS})
 }
 
 // OVHCloud finds servers of OVHcloud.
@@ -174,37 +182,39 @@ func (a *OVHCloud) SetToDefault() {
 }
 
 // Validate reports what is wrong.
-func (a *OVHCloud) Validate() error { return check(*a, new(args.HTTPClient)) }
+func (a *OVHCloud) Validate() error { return validateArguments(*a, new(args.HTTPClient)) }
 
-func (a OVHCloud) config() (discovery.Config, error) { return read(a, new(ovhcloud.SDConfig), nil) }
+func (a OVHCloud) buildConfig() (discovery.Config, error) {
+	return convertArguments(a, new(ovhcloud.SDConfig), nil)
+}
 
 // Scaleway finds servers of Scaleway.
 type Scaleway struct {
-	ProjectID       string            `alloy:"project_id,attr"`
-	Role            string            `alloy:"role,attr"`
-	APIURL          string            `alloy:"api_url,attr,optional"`
-	Zone            string            `alloy:"zone,attr,optional"`
-	AccessKey       string            `alloy:"access_key,attr"`
-	SecretKey       alloytypes.Secret `alloy:"secret_key,attr,optional"`
-	SecretKeyFile   string            `alloy:"secret_key_file,attr,optional"`
-	NameFilter      string            `alloy:"name_filter,attr,optional"`
-	TagsFilter      []string          `alloy:"tags_filter,attr,optional"`
-	RefreshInterval time.Duration     `alloy:"refresh_interval,attr,optional"`
-	Port            int               `alloy:"port,attr,optional"`
-	TLS             args.TLS          `alloy:"tls_config,block,optional"`
-	HTTP            client            `alloy:",squash"`
+	ProjectID       string             `alloy:"project_id,attr"`
+	Role            string             `alloy:"role,attr"`
+	APIURL          string             `alloy:"api_url,attr,optional"`
+	Zone            string             `alloy:"zone,attr,optional"`
+	AccessKey       string             `alloy:"access_key,attr"`
+	SecretKey       alloytypes.Secret  `alloy:"secret_key,attr,optional"`
+	SecretKeyFile   string             `alloy:"secret_key_file,attr,optional"`
+	NameFilter      string             `alloy:"name_filter,attr,optional"`
+	TagsFilter      []string           `alloy:"tags_filter,attr,optional"`
+	RefreshInterval time.Duration      `alloy:"refresh_interval,attr,optional"`
+	Port            int                `alloy:"port,attr,optional"`
+	TLS             args.TLS           `alloy:"tls_config,block,optional"`
+	HTTP            transportArguments `alloy:",squash"`
 }
 
 // SetToDefault sets the documented defaults.
 func (a *Scaleway) SetToDefault() {
-	*a = Scaleway{APIURL: "https://api.scaleway.com", Zone: "fr-par-1", RefreshInterval: time.Minute, Port: 80, HTTP: normalClient()}
+	*a = Scaleway{APIURL: "https://api.scaleway.com", Zone: "fr-par-1", RefreshInterval: time.Minute, Port: 80, HTTP: defaultTransportArguments()}
 }
 
 // Validate reports what is wrong.
-func (a *Scaleway) Validate() error { return check(*a, a.HTTP.with(a.TLS)) }
+func (a *Scaleway) Validate() error { return validateArguments(*a, a.HTTP.withTLS(a.TLS)) }
 
-func (a Scaleway) config() (discovery.Config, error) {
-	return read(a, new(scaleway.SDConfig), a.HTTP.with(a.TLS))
+func (a Scaleway) buildConfig() (discovery.Config, error) {
+	return convertArguments(a, new(scaleway.SDConfig), a.HTTP.withTLS(a.TLS))
 }
 
 // Triton finds containers or nodes of Triton.
@@ -226,8 +236,8 @@ func (a *Triton) SetToDefault() {
 }
 
 // Validate reports what is wrong.
-func (a *Triton) Validate() error { return check(*a, &args.HTTPClient{TLS: a.TLS}) }
+func (a *Triton) Validate() error { return validateArguments(*a, &args.HTTPClient{TLS: a.TLS}) }
 
-func (a Triton) config() (discovery.Config, error) {
-	return read(a, new(triton.SDConfig), &args.HTTPClient{TLS: a.TLS})
+func (a Triton) buildConfig() (discovery.Config, error) {
+	return convertArguments(a, new(triton.SDConfig), &args.HTTPClient{TLS: a.TLS})
 }

@@ -26,25 +26,25 @@ import (
 
 // Arguments are those of one kind.
 type Arguments interface {
-	// config returns what they mean, or what is wrong with them.
-	config() (discovery.Config, error)
+	// buildConfig returns what they mean, or what is wrong with them.
+	buildConfig() (discovery.Config, error)
 }
 
 // Source returns the set-up of the discoverer for arguments that were validated.
 func Source[A Arguments](a A) discovery.Config {
-	c, err := a.config()
+	c, err := a.buildConfig()
 	if err != nil {
 		panic(fmt.Sprintf("BUG: set up discovery with arguments that were not validated: %v", err))
 	}
 	return c
 }
 
-// check is the Validate of all kinds.
-func check(a Arguments, client *args.HTTPClient) error {
+// validateArguments is the Validate of all kinds.
+func validateArguments(a Arguments, client *args.HTTPClient) error {
 	if err := client.Validate(); err != nil {
 		return err
 	}
-	if _, err := a.config(); err != nil {
+	if _, err := a.buildConfig(); err != nil {
 		return err
 	}
 	return checkRefreshInterval(a)
@@ -66,14 +66,14 @@ func checkRefreshInterval(a Arguments) error {
 	return nil
 }
 
-// read returns what a's attributes and blocks mean in Prometheus' configuration, loaded
+// convertArguments returns what a's attributes and blocks mean in Prometheus' configuration, loaded
 // into c. client may be nil.
-func read(a any, c discovery.Config, client *args.HTTPClient) (discovery.Config, error) {
-	return load(fields(reflect.ValueOf(a)), c, client)
+func convertArguments(a any, c discovery.Config, client *args.HTTPClient) (discovery.Config, error) {
+	return loadSettings(collectFields(reflect.ValueOf(a)), c, client)
 }
 
-// load reads settings into c, with their checks.
-func load(settings map[string]any, c discovery.Config, client *args.HTTPClient) (discovery.Config, error) {
+// loadSettings reads settings into c, with their checks.
+func loadSettings(settings map[string]any, c discovery.Config, client *args.HTTPClient) (discovery.Config, error) {
 	text, err := yaml.Marshal(settings)
 	if err != nil {
 		return nil, err
@@ -98,22 +98,22 @@ func load(settings map[string]any, c discovery.Config, client *args.HTTPClient) 
 	return c, nil
 }
 
-// fields returns the attributes and blocks of a struct by name, but for those of the HTTP
+// collectFields returns the attributes and blocks of a struct by name, but for those of the HTTP
 // client. A tag yaml has another name for a field, where Prometheus has one.
-func fields(s reflect.Value) map[string]any {
+func collectFields(s reflect.Value) map[string]any {
 	out := map[string]any{}
 	for field, v := range s.Fields() {
 		name, kind, _ := strings.Cut(field.Tag.Get("alloy"), ",")
 		if kind == "squash" || name == "tls_config" || v.Kind() == reflect.Slice && v.Len() == 0 || v.Kind() == reflect.Map && v.Len() == 0 {
 			continue
 		}
-		out[cmp.Or(field.Tag.Get("yaml"), name)] = plain(v)
+		out[cmp.Or(field.Tag.Get("yaml"), name)] = toYAMLValue(v)
 	}
 	return out
 }
 
-// plain returns a value as Prometheus' configuration has it.
-func plain(v reflect.Value) any {
+// toYAMLValue returns a value as Prometheus' configuration has it.
+func toYAMLValue(v reflect.Value) any {
 	switch x := v.Interface().(type) {
 	case time.Duration:
 		return x.String()
@@ -122,29 +122,31 @@ func plain(v reflect.Value) any {
 	}
 	switch v.Kind() {
 	case reflect.Struct:
-		return fields(v)
+		return collectFields(v)
 	case reflect.Slice:
 		var list []any
 		for i := range v.Len() {
-			list = append(list, plain(v.Index(i)))
+			list = append(list, toYAMLValue(v.Index(i)))
 		}
 		return list
 	}
 	return v.Interface()
 }
 
-// client is what kinds have that authenticate in their own way.
-type client struct {
+// transportArguments is what kinds have that authenticate in their own way.
+type transportArguments struct {
 	Proxy           args.Proxy                     `alloy:",squash"`
 	FollowRedirects bool                           `alloy:"follow_redirects,attr,optional"`
 	EnableHTTP2     bool                           `alloy:"enable_http2,attr,optional"`
 	Headers         map[string][]alloytypes.Secret `alloy:"http_headers,attr,optional"`
 }
 
-// normalClient follows redirects and allows HTTP/2, as the documents say.
-func normalClient() client { return client{FollowRedirects: true, EnableHTTP2: true} }
+// defaultTransportArguments follows redirects and allows HTTP/2, as the documents say.
+func defaultTransportArguments() transportArguments {
+	return transportArguments{FollowRedirects: true, EnableHTTP2: true}
+}
 
-// with returns c with settings for TLS as a whole client.
-func (c client) with(tls args.TLS) *args.HTTPClient {
+// withTLS returns c with settings for TLS as a whole client.
+func (c transportArguments) withTLS(tls args.TLS) *args.HTTPClient {
 	return &args.HTTPClient{Proxy: c.Proxy, FollowRedirects: c.FollowRedirects, EnableHTTP2: c.EnableHTTP2, Headers: c.Headers, TLS: tls}
 }

@@ -43,9 +43,11 @@ func (a *Consul) SetToDefault() {
 }
 
 // Validate reports what is wrong.
-func (a *Consul) Validate() error { return check(*a, &a.HTTP) }
+func (a *Consul) Validate() error { return validateArguments(*a, &a.HTTP) }
 
-func (a Consul) config() (discovery.Config, error) { return read(a, new(consul.SDConfig), &a.HTTP) }
+func (a Consul) buildConfig() (discovery.Config, error) {
+	return convertArguments(a, new(consul.SDConfig), &a.HTTP)
+}
 
 // Eureka finds applications that Eureka knows.
 type Eureka struct {
@@ -61,9 +63,11 @@ func (a *Eureka) SetToDefault() {
 }
 
 // Validate reports what is wrong.
-func (a *Eureka) Validate() error { return check(*a, &a.HTTP) }
+func (a *Eureka) Validate() error { return validateArguments(*a, &a.HTTP) }
 
-func (a Eureka) config() (discovery.Config, error) { return read(a, new(eureka.SDConfig), &a.HTTP) }
+func (a Eureka) buildConfig() (discovery.Config, error) {
+	return convertArguments(a, new(eureka.SDConfig), &a.HTTP)
+}
 
 // Kuma finds data planes of a Kuma mesh.
 type Kuma struct {
@@ -80,9 +84,11 @@ func (a *Kuma) SetToDefault() {
 }
 
 // Validate reports what is wrong.
-func (a *Kuma) Validate() error { return check(*a, &a.HTTP) }
+func (a *Kuma) Validate() error { return validateArguments(*a, &a.HTTP) }
 
-func (a Kuma) config() (discovery.Config, error) { return read(a, new(xds.KumaSDConfig), &a.HTTP) }
+func (a Kuma) buildConfig() (discovery.Config, error) {
+	return convertArguments(a, new(xds.KumaSDConfig), &a.HTTP)
+}
 
 // Marathon finds applications of Marathon.
 type Marathon struct {
@@ -100,9 +106,11 @@ func (a *Marathon) SetToDefault() {
 }
 
 // Validate reports what is wrong.
-func (a *Marathon) Validate() error { return check(*a, &a.HTTP) }
+func (a *Marathon) Validate() error { return validateArguments(*a, &a.HTTP) }
 
-func (a Marathon) config() (discovery.Config, error) { return read(a, new(marathon.SDConfig), &a.HTTP) }
+func (a Marathon) buildConfig() (discovery.Config, error) {
+	return convertArguments(a, new(marathon.SDConfig), &a.HTTP)
+}
 
 // Nerve finds services that AirBnB's Nerve keeps in ZooKeeper.
 type Nerve struct {
@@ -117,9 +125,11 @@ func (a *Nerve) SetToDefault() {
 }
 
 // Validate reports what is wrong.
-func (a *Nerve) Validate() error { return check(*a, new(args.HTTPClient)) }
+func (a *Nerve) Validate() error { return validateArguments(*a, new(args.HTTPClient)) }
 
-func (a Nerve) config() (discovery.Config, error) { return read(a, new(zookeeper.NerveSDConfig), nil) }
+func (a Nerve) buildConfig() (discovery.Config, error) {
+	return convertArguments(a, new(zookeeper.NerveSDConfig), nil)
+}
 
 // Nomad finds services that Nomad knows.
 type Nomad struct {
@@ -139,9 +149,11 @@ func (a *Nomad) SetToDefault() {
 }
 
 // Validate reports what is wrong.
-func (a *Nomad) Validate() error { return check(*a, &a.HTTP) }
+func (a *Nomad) Validate() error { return validateArguments(*a, &a.HTTP) }
 
-func (a Nomad) config() (discovery.Config, error) { return read(a, new(nomad.SDConfig), &a.HTTP) }
+func (a Nomad) buildConfig() (discovery.Config, error) {
+	return convertArguments(a, new(nomad.SDConfig), &a.HTTP)
+}
 
 // PuppetDB finds resources that PuppetDB knows.
 type PuppetDB struct {
@@ -160,9 +172,11 @@ func (a *PuppetDB) SetToDefault() {
 }
 
 // Validate reports what is wrong.
-func (a *PuppetDB) Validate() error { return check(*a, &a.HTTP) }
+func (a *PuppetDB) Validate() error { return validateArguments(*a, &a.HTTP) }
 
-func (a PuppetDB) config() (discovery.Config, error) { return read(a, new(puppetdb.SDConfig), &a.HTTP) }
+func (a PuppetDB) buildConfig() (discovery.Config, error) {
+	return convertArguments(a, new(puppetdb.SDConfig), &a.HTTP)
+}
 
 // Serverset finds Finagle's serversets in ZooKeeper.
 type Serverset struct {
@@ -177,32 +191,32 @@ func (a *Serverset) SetToDefault() {
 }
 
 // Validate reports what is wrong.
-func (a *Serverset) Validate() error { return check(*a, new(args.HTTPClient)) }
+func (a *Serverset) Validate() error { return validateArguments(*a, new(args.HTTPClient)) }
 
-func (a Serverset) config() (discovery.Config, error) {
-	return read(a, new(zookeeper.ServersetSDConfig), nil)
+func (a Serverset) buildConfig() (discovery.Config, error) {
+	return convertArguments(a, new(zookeeper.ServersetSDConfig), nil)
 }
 
 // Uyuni finds systems that Uyuni manages.
 type Uyuni struct {
-	Server          string            `alloy:"server,attr"`
-	Username        string            `alloy:"username,attr"`
-	Password        alloytypes.Secret `alloy:"password,attr"`
-	Entitlement     string            `alloy:"entitlement,attr,optional"`
-	Separator       string            `alloy:"separator,attr,optional"`
-	RefreshInterval time.Duration     `alloy:"refresh_interval,attr,optional"`
-	TLS             args.TLS          `alloy:"tls_config,block,optional"`
-	HTTP            client            `alloy:",squash"`
+	Server          string             `alloy:"server,attr"`
+	Username        string             `alloy:"username,attr"`
+	Password        alloytypes.Secret  `alloy:"password,attr"`
+	Entitlement     string             `alloy:"entitlement,attr,optional"`
+	Separator       string             `alloy:"separator,attr,optional"`
+	RefreshInterval time.Duration      `alloy:"refresh_interval,attr,optional"`
+	TLS             args.TLS           `alloy:"tls_config,block,optional"`
+	HTTP            transportArguments `alloy:",squash"`
 }
 
 // SetToDefault sets the documented defaults.
 func (a *Uyuni) SetToDefault() {
-	*a = Uyuni{Entitlement: "monitoring_entitled", Separator: ",", RefreshInterval: time.Minute, HTTP: normalClient()}
+	*a = Uyuni{Entitlement: "monitoring_entitled", Separator: ",", RefreshInterval: time.Minute, HTTP: defaultTransportArguments()}
 }
 
 // Validate reports what is wrong.
-func (a *Uyuni) Validate() error { return check(*a, a.HTTP.with(a.TLS)) }
+func (a *Uyuni) Validate() error { return validateArguments(*a, a.HTTP.withTLS(a.TLS)) }
 
-func (a Uyuni) config() (discovery.Config, error) {
-	return read(a, new(uyuni.SDConfig), a.HTTP.with(a.TLS))
+func (a Uyuni) buildConfig() (discovery.Config, error) {
+	return convertArguments(a, new(uyuni.SDConfig), a.HTTP.withTLS(a.TLS))
 }

@@ -35,9 +35,9 @@ func (a *Swarm) SetToDefault() {
 
 // Validate reports what is wrong.
 func (a *Swarm) Validate() error {
-	return errors.Join(dockerd.CheckHost(a.Host), check(*a, &a.HTTP))
+	return errors.Join(dockerd.CheckHost(a.Host), validateArguments(*a, &a.HTTP))
 }
 
-func (a Swarm) config() (discovery.Config, error) {
-	return read(a, new(moby.DockerSwarmSDConfig), &a.HTTP)
+func (a Swarm) buildConfig() (discovery.Config, error) {
+	return convertArguments(a, new(moby.DockerSwarmSDConfig), &a.HTTP)
 }

@@ -93,16 +93,16 @@ func (h *HTTP2) SetToDefault() {
 func (h *HTTP2) Validate() error {
 	const mb = 1 << 20
 	var errs []error
-	within := func(name string, n, least, most int64) {
+	checkRange := func(name string, n, least, most int64) {
 		if n != 0 && (n < least || n > most) {
 			errs = append(errs, fmt.Errorf("%s must be 0 or from %d to %d", name, least, most))
 		}
 	}
-	within("max_decoder_header_table_size", int64(h.MaxDecoderTable), 1, 4*mb-1)
-	within("max_encoder_header_table_size", int64(h.MaxEncoderTable), 1, 4*mb-1)
-	within("max_read_frame_size", int64(h.MaxReadFrame), 16<<10, 16*mb-1)
-	within("max_upload_buffer_per_connection", int64(h.MaxUploadPerConnection), 64<<10, 4*mb-1)
-	within("max_upload_buffer_per_stream", int64(h.MaxUploadPerStream), 1, 4*mb-1)
+	checkRange("max_decoder_header_table_size", int64(h.MaxDecoderTable), 1, 4*mb-1)
+	checkRange("max_encoder_header_table_size", int64(h.MaxEncoderTable), 1, 4*mb-1)
+	checkRange("max_read_frame_size", int64(h.MaxReadFrame), 16<<10, 16*mb-1)
+	checkRange("max_upload_buffer_per_connection", int64(h.MaxUploadPerConnection), 64<<10, 4*mb-1)
+	checkRange("max_upload_buffer_per_stream", int64(h.MaxUploadPerStream), 1, 4*mb-1)
 	return errors.Join(errs...)
 }
 
@@ -166,7 +166,7 @@ func (t *TLS) Validate() error {
 	if _, known := tlsVersions[t.MinVersion]; !known {
 		errs = append(errs, fmt.Errorf("unknown min_version %q: use VersionTLS12 or VersionTLS13", t.MinVersion))
 	}
-	_, err := t.ciphers()
+	_, err := t.parseCipherSuites()
 	return errors.Join(append(errs, err)...)
 }
 
@@ -175,7 +175,7 @@ func (t TLS) FindDefects() []component.Defect {
 	if t.Cert == "" && t.Key == "" && t.clientCA() == "" {
 		return nil
 	}
-	_, err := t.config()
+	_, err := t.loadConfig()
 	if errors.Is(err, fs.ErrNotExist) { // a missing file is a defect of its own
 		return nil
 	}
@@ -185,8 +185,8 @@ func (t TLS) FindDefects() []component.Defect {
 // clientCA returns the authorities that are given as text.
 func (t *TLS) clientCA() string { return cmp.Or(t.ClientCAPEM, t.ClientCA) }
 
-// ciphers returns the numbers of the suites that are named.
-func (t *TLS) ciphers() ([]uint16, error) {
+// parseCipherSuites returns the numbers of the suites that are named.
+func (t *TLS) parseCipherSuites() ([]uint16, error) {
 	if t.CipherSuites == "" {
 		return nil, nil
 	}
@@ -206,8 +206,8 @@ next:
 	return out, nil
 }
 
-// config reads the files and returns the configuration of a server.
-func (t *TLS) config() (*tls.Config, error) {
+// loadConfig reads the files and returns the configuration of a server.
+func (t *TLS) loadConfig() (*tls.Config, error) {
 	cert, err := pemOrFile(t.Cert, t.CertFile)
 	if err != nil {
 		return nil, fmt.Errorf("read certificate: %w", err)
@@ -220,7 +220,7 @@ func (t *TLS) config() (*tls.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("use certificate and key: %w", err)
 	}
-	suites, err := t.ciphers()
+	suites, err := t.parseCipherSuites()
 	if err != nil {
 		return nil, err
 	}

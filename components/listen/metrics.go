@@ -62,8 +62,8 @@ func NewMetrics(reg prometheus.Registerer, prefix string, routes map[string]stri
 	return m, nil
 }
 
-// connection counts the connections that are open.
-func (m *Metrics) connection(_ net.Conn, s http.ConnState) {
+// trackConnection counts the connections that are open.
+func (m *Metrics) trackConnection(_ net.Conn, s http.ConnState) {
 	switch s {
 	case http.StateNew:
 		m.open.Inc()
@@ -72,8 +72,8 @@ func (m *Metrics) connection(_ net.Conn, s http.ConnState) {
 	}
 }
 
-// observe measures the requests that next answers.
-func (m *Metrics) observe(next http.Handler) http.Handler {
+// instrumentHandler measures the requests that next answers.
+func (m *Metrics) instrumentHandler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		begin := time.Now()
 		body := &countingBody{ReadCloser: req.Body}

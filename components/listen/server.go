@@ -35,12 +35,12 @@ type Server struct {
 	handler http.Handler
 	metrics *Metrics
 	sockets *listener.Sockets
-	wanted  *cell.Cell[[]*version] // always one
+	desired *cell.Cell[[]*serverVersion] // always one
 	state   component.Condition
 }
 
-// A version is a Server with certain settings.
-type version struct {
+// A serverVersion is a Server with certain settings.
+type serverVersion struct {
 	server   *Server
 	settings Settings
 }
@@ -53,48 +53,48 @@ type Settings struct {
 
 // New returns a Server of h. It reports TLS files that cannot be used.
 func New(log *slog.Logger, s Settings, m *Metrics, h http.Handler) (*Server, error) {
-	if err := s.check(); err != nil {
+	if err := s.checkTLSFiles(); err != nil {
 		return nil, err
 	}
-	v := &Server{log: log, handler: m.observe(h), metrics: m, sockets: new(listener.Sockets)}
-	v.wanted = cell.New([]*version{{v, s}})
+	v := &Server{log: log, handler: m.instrumentHandler(h), metrics: m, sockets: new(listener.Sockets)}
+	v.desired = cell.New([]*serverVersion{{v, s}})
 	return v, nil
 }
 
-// check reports files that cannot be read or used.
-func (s Settings) check() error {
+// checkTLSFiles reports files that cannot be read or used.
+func (s Settings) checkTLSFiles() error {
 	if s.HTTP.TLS == nil {
 		return nil
 	}
-	_, err := s.HTTP.TLS.config()
+	_, err := s.HTTP.TLS.loadConfig()
 	return err
 }
 
 // Update listens anew if s differs. An error has changed nothing.
 func (v *Server) Update(s Settings) error {
-	if err := s.check(); err != nil {
+	if err := s.checkTLSFiles(); err != nil {
 		return err
 	}
-	if !reflect.DeepEqual(s, v.wanted.Load()[0].settings) {
-		v.wanted.Set([]*version{{v, s}})
+	if !reflect.DeepEqual(s, v.desired.Load()[0].settings) {
+		v.desired.Set([]*serverVersion{{v, s}})
 	}
 	return nil
 }
 
 // Run serves until ctx is done and the requests in progress are answered.
-func (v *Server) Run(ctx context.Context) { listener.Follow(ctx, v.sockets, v.wanted) }
+func (v *Server) Run(ctx context.Context) { listener.Follow(ctx, v.sockets, v.desired) }
 
 // HasStarted reports whether Run has tried to listen.
 func (v *Server) HasStarted() bool { return v.sockets.HasStarted() }
 
 // Address implements listener.Server.
-func (n *version) Address() listener.Address {
+func (n *serverVersion) Address() listener.Address {
 	h := n.settings.HTTP
 	return listener.Address{Network: "tcp", Address: net.JoinHostPort(h.ListenAddress, strconv.Itoa(h.ListenPort))}
 }
 
 // Run implements listener.Server.
-func (n *version) Run(ctx context.Context) {
+func (n *serverVersion) Run(ctx context.Context) {
 	listener.Retry(ctx, func() error { return n.serve(ctx) }, func(err error) {
 		if n.server.state.Fail(err) {
 			n.server.log.Error("cannot serve, trying again", "err", err)
@@ -102,7 +102,7 @@ func (n *version) Run(ctx context.Context) {
 	})
 }
 
-func (n *version) serve(ctx context.Context) error {
+func (n *serverVersion) serve(ctx context.Context) error {
 	v, s := n.server, n.settings
 	cfg := listener.Config{Address: n.Address(), MaxConnections: s.HTTP.ConnLimit, Memory: v.Memory}
 	if s.HTTP.TLS != nil {
@@ -117,8 +117,8 @@ func (n *version) serve(ctx context.Context) error {
 	return listener.ServeHTTP(ctx, l, s.Graceful, v.newHTTPServer(s))
 }
 
-func (n *version) loadTLS() (*tls.Config, error) {
-	cfg, err := n.settings.HTTP.TLS.config()
+func (n *serverVersion) loadTLS() (*tls.Config, error) {
+	cfg, err := n.settings.HTTP.TLS.loadConfig()
 	if err != nil {
 		n.server.log.Error("cannot use TLS files", "err", err)
 		return nil, errors.New("TLS files cannot be used")
@@ -133,7 +133,7 @@ func (v *Server) newHTTPServer(s Settings) *http.Server {
 		ReadTimeout:  s.HTTP.ReadTimeout,
 		WriteTimeout: s.HTTP.WriteTimeout,
 		IdleTimeout:  s.HTTP.IdleTimeout,
-		ConnState:    v.metrics.connection,
+		ConnState:    v.metrics.trackConnection,
 		ErrorLog:     slog.NewLogLogger(v.log.Handler(), slog.LevelDebug),
 		Protocols:    new(http.Protocols),
 		HTTP2: &http.HTTP2Config{
@@ -163,7 +163,7 @@ func (v *Server) newHTTPServer(s Settings) *http.Server {
 }
 
 // Address returns the configured host:port.
-func (v *Server) Address() string { return v.wanted.Load()[0].Address().Address }
+func (v *Server) Address() string { return v.desired.Load()[0].Address().Address }
 
 // Health says where the Server listens, or why it does not.
 func (v *Server) Health() component.Health { return v.state.Health() }
