@@ -189,7 +189,7 @@ func TestURLHidesItsPassword(t *testing.T) {
 	}
 }
 
-// A file of which the library would skip a part is refused with the remedy.
+// A file of which the library would skip a part is rejected with a remedy.
 func TestMalformedPEMFilesAreRejected(t *testing.T) {
 	const one = "-----BEGIN CERTIFICATE-----\nMA==\n-----END CERTIFICATE-----"
 	f := func(content, want string) {
@@ -213,7 +213,7 @@ func TestMalformedPEMFilesAreRejected(t *testing.T) {
 	}
 }
 
-// A secret is what people see in its file, or the file is refused.
+// A file is rejected unless the library reads the secret that an editor shows.
 func TestMalformedSecretFilesAreRejected(t *testing.T) {
 	f := func(content, want string) {
 		t.Helper()

@@ -5,20 +5,18 @@ import (
 	"hash/fnv"
 )
 
-// An Endpoint is what one endpoint of a component is told from another by.
+// An Endpoint holds the settings that distinguish the endpoints of a component.
 type Endpoint struct {
 	Name, URL string
 
-	// More is all else that says where things go, as one text: for tenants
-	// behind one URL, the header that names them.
+	// More encodes all other settings that determine the destination, such as the tenant header.
 	More string
 }
 
-// Names returns a name for each endpoint of a list, under which what it has not
-// delivered is kept. That is its own; empty: its URL says enough. Of those
-// without a name that share a URL, each gets one made of what else it has: if
-// that is changed it is another endpoint, so that nothing goes to the wrong
-// tenant. Two that are the same in all that have none, and are to be refused.
+// Names returns the name under which each endpoint's queue is stored. This is the configured name,
+// or empty if the URL identifies the endpoint. Unnamed endpoints that share a URL get a hash of URL
+// and More. A change of More thus makes a new endpoint, so that queued data never reaches the wrong
+// tenant. Identical endpoints get empty names, and the caller must reject them.
 func Names(list []Endpoint) []string {
 	shared, same := map[string]int{}, map[Endpoint]int{}
 	for _, e := range list {
@@ -38,7 +36,7 @@ func Names(list []Endpoint) []string {
 	return names
 }
 
-// Identity says as whom c authenticates, as far as that is no secret.
+// Identity returns the non-secret part of c's credentials.
 func (c *HTTPClient) Identity() string {
 	switch {
 	case c.BasicAuth != nil:

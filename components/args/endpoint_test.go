@@ -18,6 +18,6 @@ func TestTenantsBehindOneURLGetDistinctNames(t *testing.T) {
 		t.Errorf("alone the name is %q", alone[0])
 	}
 	if same := Names([]Endpoint{a, a}); same[0] != "" || same[1] != "" {
-		t.Errorf("what is the same has the names %q", same)
+		t.Errorf("identical endpoints have the names %q", same)
 	}
 }

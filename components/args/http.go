@@ -12,9 +12,8 @@ import (
 	"github.com/prometheus/common/config"
 )
 
-// HTTPClient is the arguments and blocks of everything that is an HTTP client.
-// Make it a named field with the tag `alloy:",squash"`; then call its
-// SetToDefault and Validate from those of the outer type, because the
+// HTTPClient holds the arguments and blocks of an HTTP client. Declare it as a named field with the
+// tag `alloy:",squash"`. The outer type must call its SetToDefault and Validate, because the
 // evaluator does not.
 type HTTPClient struct {
 	// At most one of these, BearerToken and BearerTokenFile may be set; with
@@ -23,7 +22,7 @@ type HTTPClient struct {
 	Authorization *authorization `alloy:"authorization,block,optional"`
 	OAuth2        *oauth2        `alloy:"oauth2,block,optional"`
 
-	// TLS is for https:// URLs; empty, the system's authorities are trusted.
+	// TLS applies to https:// URLs. By default the system's CAs are trusted.
 	TLS TLS `alloy:"tls_config,block,optional"`
 
 	// A bearer token is short for an authorization of that type. The file is
@@ -35,8 +34,7 @@ type HTTPClient struct {
 	FollowRedirects bool  `alloy:"follow_redirects,attr,optional"` // default true
 	EnableHTTP2     bool  `alloy:"enable_http2,attr,optional"`     // over TLS; default true
 
-	// Headers are added to each request. Those that the collector sets
-	// itself cannot be set.
+	// Headers are added to each request. Headers that the collector sets itself are rejected.
 	Headers map[string][]alloytypes.Secret `alloy:"http_headers,attr,optional"`
 }
 
@@ -66,31 +64,31 @@ type oauth2 struct {
 	TokenURL         string            `alloy:"token_url,attr,optional" check:"optional url"`
 	EndpointParams   map[string]string `alloy:"endpoint_params,attr,optional"` // added to the request for a token
 
-	// How the token is fetched; the requests themselves have their own.
+	// These apply only to token requests.
 	Proxy Proxy `alloy:",squash"`
 	TLS   *TLS  `alloy:"tls_config,block,optional"`
 }
 
-// Proxy says through which proxy a client connects.
+// Proxy holds the proxy settings of a client.
 type Proxy struct {
-	// URL is the proxy; nil or empty: none. An empty one is what an unset
-	// variable leaves, so that NoProxy may stand beside it.
+	// URL is the proxy; nil or empty means none. An unset environment variable yields an empty URL,
+	// so NoProxy is allowed with it.
 	URL     *URL   `alloy:"proxy_url,attr,optional"`
 	NoProxy string `alloy:"no_proxy,attr,optional"` // hosts and networks that are reached directly, comma-separated
 
-	// FromEnvironment takes HTTP_PROXY, HTTPS_PROXY and NO_PROXY instead.
+	// FromEnvironment uses HTTP_PROXY, HTTPS_PROXY and NO_PROXY instead.
 	FromEnvironment bool `alloy:"proxy_from_environment,attr,optional"`
 
-	// ConnectHeader is sent to the proxy when it is asked for a tunnel.
+	// ConnectHeader is sent to the proxy in CONNECT requests.
 	ConnectHeader map[string][]alloytypes.Secret `alloy:"proxy_connect_header,attr,optional"`
 }
 
-// SetToDefault follows redirects and allows HTTP/2, as the documents say.
+// SetToDefault enables redirects and HTTP/2.
 func (c *HTTPClient) SetToDefault() {
 	*c = HTTPClient{FollowRedirects: true, EnableHTTP2: true}
 }
 
-// Validate reports every combination of arguments that cannot be, joined.
+// Validate returns all argument errors, joined.
 func (c *HTTPClient) Validate() error {
 	errs := []error{
 		c.validateAuth(),
@@ -111,12 +109,12 @@ func (c *HTTPClient) Validate() error {
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
-	// What the library refuses beyond that has no better words than its own.
+	// Any remaining errors are reported with the library's messages.
 	out := c.buildConfig()
 	return out.Validate()
 }
 
-// validateAuth requires at most one way to authenticate, and that it is whole.
+// validateAuth allows at most one authentication method, which must be complete.
 func (c *HTTPClient) validateAuth() error {
 	var used []string
 	use := func(name string, is bool) {
@@ -152,7 +150,7 @@ func (a *authorization) validate() error {
 	return checkValueOrFile("authorization", "credentials", a.Credentials != "", a.CredentialsFile != "")
 }
 
-// validate reports everything that is missing or given twice.
+// validate reports missing and conflicting arguments.
 func (o *oauth2) validate() error {
 	errs := []error{
 		checkValueOrFile("oauth2", "client_secret", o.ClientSecret != "", o.ClientSecretFile != ""),
@@ -187,7 +185,7 @@ func (p *Proxy) validate(block string) error {
 	return nil
 }
 
-// checkValueOrFile reports name and its variant that is read from a file when both are set.
+// checkValueOrFile returns an error if both the argument name and its _file variant are set.
 func checkValueOrFile(block, name string, literal, file bool) error {
 	if literal && file {
 		return fmt.Errorf("at most one of %s > %s and %s_file may be set", block, name, name)

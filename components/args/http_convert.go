@@ -8,19 +8,19 @@ import (
 	"github.com/prometheus/common/config"
 )
 
-// Prometheus returns c for the client of the Prometheus libraries. c must be
-// valid: see Validate. The result shares nothing with c that is written to.
+// Prometheus converts c for the Prometheus libraries. c must be valid: see Validate. The result
+// shares no mutable state with c.
 func (c *HTTPClient) Prometheus() config.HTTPClientConfig {
 	out := c.buildConfig()
-	// The library's Validate is what turns a bearer token into an
-	// authorization header; without it the token would not be sent.
+	// The library's Validate turns a bearer token into an authorization header; without it the
+	// token would not be sent.
 	if err := out.Validate(); err != nil {
 		panic(fmt.Sprintf("BUG: convert an HTTP client that was not validated: %v", err))
 	}
 	return out
 }
 
-// buildConfig returns c for the library, which has not looked at it yet.
+// buildConfig converts c without the library's validation.
 func (c *HTTPClient) buildConfig() config.HTTPClientConfig {
 	out := config.HTTPClientConfig{
 		BearerToken:     trimLineBreaks(c.BearerToken),
@@ -101,7 +101,7 @@ func (p *Proxy) toPrometheus() config.ProxyConfig {
 	return out
 }
 
-// convertSecrets returns list as the library holds secrets.
+// convertSecrets converts list to the library's type and trims trailing line breaks.
 func convertSecrets(list []alloytypes.Secret) []config.Secret {
 	out := make([]config.Secret, len(list))
 	for i, s := range list {
@@ -110,18 +110,18 @@ func convertSecrets(list []alloytypes.Secret) []config.Secret {
 	return out
 }
 
-// lineBreaks are what editors and echo leave at the end of a file.
+// lineBreaks are the characters that editors and echo append to a file.
 const lineBreaks = "\r\n"
 
-// trimLineBreaks returns s without line breaks at its end. No header can carry one,
-// and the library drops them too where it reads the file of a secret itself.
+// trimLineBreaks removes trailing line breaks, which are invalid in a header. The library does the
+// same when it reads a secret from a file.
 func trimLineBreaks(s alloytypes.Secret) config.Secret {
 	return config.Secret(strings.TrimRight(string(s), lineBreaks))
 }
 
-// CheckHeader reports values of an argument with what no header can carry, but for
-// line breaks at the end, which are dropped. The library would say so at each
-// request, and not name the argument.
+// CheckHeader reports values of an argument that are invalid in an HTTP header. Trailing line
+// breaks are allowed, because they are trimmed. Without this check every request would fail, with
+// an error that does not name the argument.
 func CheckHeader(name string, list ...alloytypes.Secret) error {
 	control := func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }
 	for _, s := range list {

@@ -2,11 +2,12 @@ package args
 
 import "errors"
 
-// MatchLabels returns which labels of targets must be equal to which of what they enrich:
-// pairs, or the single pair that older arguments name. own is by default called as target.
+// MatchLabels maps each target label to the label of the enriched data that must equal it. It
+// returns pairs or, if that is empty, the single pair from the older arguments target and own. own
+// defaults to target.
 func MatchLabels(pairs map[string]string, target, own string) (map[string]string, error) {
 	if len(pairs) == 0 && target == "" {
-		return nil, errors.New("say which labels of targets must match: set target_match_label, or a map of several")
+		return nil, errors.New("no target labels to match: set target_match_label, or a map of several")
 	}
 	if len(pairs) == 0 {
 		if own == "" {

@@ -18,8 +18,8 @@ var _ syntax.Capsule = Receiver{}
 // AlloyCapsule marks the type as a capsule of the language.
 func (Receiver) AlloyCapsule() {}
 
-// Sinks returns the sink of each of list. Those without one, null in the
-// configuration, are left out.
+// Sinks returns the sinks of the receivers in list. It skips receivers that are null in the
+// configuration.
 func Sinks(list []Receiver) []telemetry.Sink {
 	out := make([]telemetry.Sink, 0, len(list))
 	for _, r := range list {

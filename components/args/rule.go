@@ -16,14 +16,14 @@ import (
 
 // A Rule is one block that rewrites, keeps or drops sets of labels.
 type Rule struct {
-	// The values of SourceLabels, joined by Separator, are what Regex is
-	// matched against; for labelmap, labeldrop and labelkeep it is the names.
+	// Regex is matched against the values of SourceLabels, joined by Separator. The actions
+	// labelmap, labeldrop and labelkeep match label names instead.
 	SourceLabels []string `alloy:"source_labels,attr,optional"`
 	Separator    string   `alloy:"separator,attr,optional"` // default ;
 	Regex        Regex    `alloy:"regex,attr,optional"`     // default (.*)
 
 	Modulus     uint64 `alloy:"modulus,attr,optional"`      // of hashmod; required there
-	TargetLabel string `alloy:"target_label,attr,optional"` // which is written or compared
+	TargetLabel string `alloy:"target_label,attr,optional"` // the label to write or compare
 	Replacement string `alloy:"replacement,attr,optional"`  // may refer to groups of Regex; default $1
 	Action      Action `alloy:"action,attr,optional"`       // default replace
 }
@@ -36,7 +36,7 @@ func (r *Rule) SetToDefault() {
 // defaultRegex matches everything, as one group.
 const defaultRegex = "(.*)"
 
-// Validate reports what the action lacks or cannot have.
+// Validate reports arguments that are missing or not allowed for the action.
 func (r *Rule) Validate() error {
 	if r.Modulus > math.MaxInt64 { // the language lets a negative number wrap around
 		return errors.New("modulus must not be negative")
@@ -51,7 +51,7 @@ func (r *Rule) Validate() error {
 	return nil
 }
 
-// suggestFix says how to complete a rule that is not valid, if that is plain.
+// suggestFix returns a remedy to append to the error of an invalid rule.
 func (r *Rule) suggestFix() string {
 	switch a := relabel.Action(r.Action); {
 	case a == relabel.HashMod && r.Modulus == 0:
@@ -62,9 +62,8 @@ func (r *Rule) suggestFix() string {
 	return ": remove the arguments that the action does not use"
 }
 
-// toPrometheus returns r for the library that applies it, or why its regex does not
-// compile. The default regex is the library's own, which it recognises by
-// address to skip the match.
+// toPrometheus converts r, and fails if its regex does not compile. The default regex is the
+// library's own, which it recognises by address to skip the match.
 func (r *Rule) toPrometheus() (*relabel.Config, error) {
 	re := relabel.DefaultRelabelConfig.Regex
 	if r.Regex != defaultRegex {
@@ -115,7 +114,7 @@ func (RuleSet) AlloyCapsule() {}
 // it is applied.
 type Regex string
 
-// UnmarshalText accepts what compiles.
+// UnmarshalText accepts any valid regular expression.
 func (r *Regex) UnmarshalText(text []byte) error {
 	if _, err := regexp.Compile(string(text)); err != nil {
 		return fmt.Errorf("compile regex %q: %w", text, err)
@@ -127,7 +126,7 @@ func (r *Regex) UnmarshalText(text []byte) error {
 // MarshalText returns the expression as it was written.
 func (r Regex) MarshalText() ([]byte, error) { return []byte(r), nil }
 
-// Action is what a rule does, in lower case.
+// Action is the name of a relabelling action, in lower case.
 type Action string
 
 // actions lists the names that Action accepts.

@@ -11,8 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// Line returns the rule in one line for people, without what it need not say
-// because it is the default, and without passwords:
+// Line formats the rule as one readable line, without defaults and passwords:
 //
 //	keep: [__meta_role] =~ "web|db"
 //	replace: [__meta_host, __meta_port] with ":" → instance
@@ -46,7 +45,7 @@ func (r *Rule) Line() string {
 	return fmt.Sprintf("%s: %s", r.Action, strings.Join(parts, " "))
 }
 
-// describeSource says what a rule looks at: the values of labels.
+// describeSource adds the source labels, separator and regex to the line.
 func (r *Rule) describeSource(add func(format string, a ...any)) {
 	if len(r.SourceLabels) > 0 || r.Regex != defaultRegex {
 		add("[%s]", strings.Join(r.SourceLabels, ", "))
@@ -59,8 +58,7 @@ func (r *Rule) describeSource(add func(format string, a ...any)) {
 	}
 }
 
-// redactReplacement is what is written to the target label, as far as it may be
-// seen.
+// redactReplacement returns the replacement with secrets hidden.
 func (r *Rule) redactReplacement() string {
 	if strings.HasPrefix(r.Replacement, "$") {
 		return r.Replacement

@@ -45,7 +45,7 @@ func TestActionsInAnyCase(t *testing.T) {
 	}
 }
 
-// A rule in our language does what the same rule does in Prometheus' YAML.
+// A rule has the same effect as its equivalent in Prometheus' YAML.
 func TestRulesAgreeWithPrometheus(t *testing.T) {
 	in := labels.FromStrings("__name__", "up", "instance", "Host:9090", "job", "a", "other", "a", "tmp_x", "1")
 	f := func(ours, yml string) {

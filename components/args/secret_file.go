@@ -8,8 +8,8 @@ import (
 	"github.com/divvy-collector/divvy/local/text"
 )
 
-// validateSecretFiles reports files of secrets that the library would read as
-// another secret than the one that people see in them.
+// validateSecretFiles reports secret files in which the library would read a different value than
+// an editor shows.
 func (c *HTTPClient) validateSecretFiles() error {
 	errs := []error{checkSecretFile("bearer_token_file", c.BearerTokenFile, true)}
 	if a := c.BasicAuth; a != nil {
@@ -24,8 +24,9 @@ func (c *HTTPClient) validateSecretFiles() error {
 	return errors.Join(errs...)
 }
 
-// checkSecretFile checks the file at path, if there is one: it may be where the
-// configuration runs. inHeader says that the secret is sent as it is.
+// checkSecretFile checks the file at path. An unreadable file is not an error, because it may exist
+// only on the machine that runs the configuration. inHeader is true if the secret is sent without
+// encoding.
 func checkSecretFile(name, path string, inHeader bool) error {
 	if path == "" {
 		return nil
@@ -40,8 +41,8 @@ func checkSecretFile(name, path string, inHeader bool) error {
 	return nil
 }
 
-// checkSecret reports what editors add to a secret. White space around it does not
-// count, for the library removes it.
+// checkSecret reports a byte-order mark, UTF-16 and extra lines. It ignores surrounding white
+// space, which the library trims.
 func checkSecret(content []byte, inHeader bool) error {
 	switch {
 	case bytes.HasPrefix(content, []byte("\xef\xbb\xbf")):

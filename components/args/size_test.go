@@ -2,7 +2,7 @@ package args
 
 import "testing"
 
-// Sizes are powers of 1024, in whatever letters people write them.
+// Units are case-insensitive powers of 1024.
 func TestSizes(t *testing.T) {
 	f := func(text string, want int64) {
 		t.Helper()

@@ -19,7 +19,7 @@ import (
 // whose values are strings, numbers or booleans, and reads as an object of
 // strings: discovery.x.y.targets[0]["__address__"].
 //
-// Its labels are UTF-8, whatever they are made of: see telemetry.Text.
+// Its labels are always valid UTF-8: see telemetry.Text.
 //
 // Targets compare with ==.
 type Target struct{ Target telemetry.Target }
@@ -74,8 +74,8 @@ func toValidUTF8(t telemetry.Target) telemetry.Target {
 // AlloyCapsule marks the type as a capsule of the language.
 func (Target) AlloyCapsule() {}
 
-// ConvertFrom sets t to the labels of an object. A null value is the absence
-// of a label. Values that are no scalars, secrets among them, are an error.
+// ConvertFrom sets t to the labels of an object. A null value omits the label. Secrets and
+// non-scalar values are errors.
 func (t *Target) ConvertFrom(src any) error {
 	v := reflect.ValueOf(src)
 	if v.Kind() != reflect.Map || v.Type().Key().Kind() != reflect.String {
@@ -91,7 +91,7 @@ func (t *Target) ConvertFrom(src any) error {
 			b.Add(telemetry.Text(key.String()), telemetry.Text(text))
 		}
 	}
-	b.Sort() // a name that was made valid may have another place
+	b.Sort() // replacing invalid UTF-8 may change the order
 	t.Target = b.Labels()
 	return nil
 }
@@ -107,7 +107,7 @@ func compareKeys(a, b reflect.Value) int {
 	return 0
 }
 
-// labelValue returns a scalar as the language spells it.
+// labelValue formats a scalar as a label value.
 func labelValue(src any) (string, error) {
 	if v, wrapped := src.(syntax.Value); wrapped {
 		src = v.Interface()

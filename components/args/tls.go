@@ -20,7 +20,7 @@ import (
 // TLS is the block tls_config of a client. Of each pair of text and file at
 // most one may be set; files are read again when they change.
 type TLS struct {
-	// Whom to trust; neither: the system's authorities.
+	// The trusted CAs; by default the system's.
 	CA     string `alloy:"ca_pem,attr,optional"`
 	CAFile string `alloy:"ca_file,attr,optional"`
 
@@ -31,7 +31,7 @@ type TLS struct {
 	KeyFile  string            `alloy:"key_file,attr,optional"`
 
 	ServerName         string     `alloy:"server_name,attr,optional"`          // in the server's certificate; empty: the host of the URL
-	InsecureSkipVerify bool       `alloy:"insecure_skip_verify,attr,optional"` // trust anybody
+	InsecureSkipVerify bool       `alloy:"insecure_skip_verify,attr,optional"` // accept any certificate
 	MinVersion         TLSVersion `alloy:"min_version,attr,optional"`
 }
 
@@ -78,20 +78,20 @@ func (t TLS) FindDefects() []component.Defect {
 	return defects
 }
 
-// normalisePEM returns certificates or a key in the form that the library reads whole.
+// normalisePEM reformats certificates or a key so that the library skips no block.
 func normalisePEM(content string) string {
 	if content == "" || text.CheckPEM([]byte(content)) == nil {
 		return content
 	}
 	b, err := text.PEM([]byte(content))
 	if err != nil || !bytes.Contains(b, []byte("-----BEGIN ")) {
-		return content // the library says what is wrong
+		return content // the library reports the error
 	}
 	return string(b)
 }
 
-// checkPEMFile reports a file of which the library would skip a part. One that is
-// not there may be where the configuration runs.
+// checkPEMFile reports a file of which the library would skip a part. An unreadable file is not an
+// error, because it may exist only on the machine that runs the configuration.
 func checkPEMFile(name, path string) error {
 	if path == "" {
 		return nil
@@ -106,8 +106,8 @@ func checkPEMFile(name, path string) error {
 	return nil
 }
 
-// Validate reports files given twice or in a form that is not read, and a
-// certificate without its key.
+// Validate reports values given both inline and as a file, malformed PEM files, and a certificate
+// without a key or vice versa.
 func (t *TLS) Validate() error { return t.validate("tls_config") }
 
 // validate is Validate for a block of that name.

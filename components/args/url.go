@@ -14,7 +14,7 @@ import (
 // URL is an address that parses. It prints without its password.
 type URL string
 
-// UnmarshalText accepts what Parse accepts.
+// UnmarshalText validates text with Parse.
 func (u *URL) UnmarshalText(text []byte) error {
 	if bytes.HasSuffix(text, []byte("\n")) {
 		return errors.New("URL ends in a line break; remove it, for example with string.trim_space(…)")

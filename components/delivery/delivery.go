@@ -1,6 +1,6 @@
-// Package delivery is what components that deliver to endpoints have in common:
-// prometheus.remote_write, pyroscope.write and loki.write. What they do not share,
-// their arguments and debug information, stands in the files of their kinds.
+// Package delivery holds the code shared by the components that deliver to endpoints:
+// prometheus.remote_write, pyroscope.write and loki.write. Their arguments and debug information
+// are in their adapters.
 package delivery
 
 import (
@@ -20,15 +20,15 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// An Engine delivers what it gets.
+// An Engine queues data and delivers it to endpoints.
 type Engine interface {
-	// Run delivers until ctx is done, then what is left as far as the drain allows.
+	// Run delivers until ctx is done, and then drains the queues until the drain timeout.
 	Run(ctx context.Context) error
 
-	// Opened reports whether what the engine gets survives a crash.
+	// Opened reports whether accepted data survives a crash.
 	Opened() bool
 
-	// Health returns why the engine does not do its work, or nil, and since when.
+	// Health returns the engine's current error, or nil, and the time when that state began.
 	Health() (since time.Time, err error)
 
 	Status() []deliver.Status
@@ -57,7 +57,7 @@ func listPeers(env component.Env) (names []string) {
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return !env.Reaches(name) })
 }
 
-// A clusteredEngine is an Engine that works together with those of other nodes.
+// A clusteredEngine is an Engine that cooperates with the engines of other nodes.
 type clusteredEngine interface {
 	component.MessageReceiver
 	component.BacklogReceiver
@@ -75,29 +75,29 @@ func (c Component) ReceiveBacklog(ctx context.Context, request []byte) error {
 	if p, ok := c.Engine.(clusteredEngine); ok {
 		return p.ReceiveBacklog(ctx, request)
 	}
-	return errors.New(c.ID + " takes no backlog")
+	return errors.New(c.ID + " does not accept a backlog")
 }
 
-// A Component answers for the engine of one component.
+// A Component implements the optional component interfaces for an Engine.
 type Component struct {
 	Engine
 	ID    string // of the component
-	Items string // what it delivers, such as "samples"
+	Items string // the unit of the data, such as "samples"
 }
 
 var _ component.Deliverer = Component{}
 
-// Primed reports whether what is received survives a crash.
+// Primed reports whether accepted data survives a crash.
 func (c Component) Primed() bool { return c.Opened() }
 
-// Health is that of the first endpoint that is not well.
+// Health reports the error of the first failing endpoint, if any.
 func (c Component) Health() component.Health {
 	since, err := c.Engine.Health()
 	if err != nil {
 		return component.Health{State: component.Unhealthy, Message: err.Error(), Since: since}
 	}
 	endpoints := c.Status()
-	if i := slices.IndexFunc(endpoints, func(s deliver.Status) bool { return !s.FailingSince.IsZero() }); i >= 0 { // a short outage is no fault
+	if i := slices.IndexFunc(endpoints, func(s deliver.Status) bool { return !s.FailingSince.IsZero() }); i >= 0 { // a short outage is not unhealthy
 		return component.Health{State: component.Healthy, Message: c.Items + " wait for a retry: " + endpoints[i].Err, Since: since}
 	}
 	if !slices.ContainsFunc(endpoints, func(s deliver.Status) bool { return s.Sent+s.HandedOver > 0 }) {

@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/discovery/region"
 )
 
-// awsCommon is what discovery in each of Amazon's services has.
+// awsCommon holds the arguments shared by discovery in all AWS services.
 type awsCommon struct {
 	Endpoint        string            `alloy:"endpoint,attr,optional"`
 	Region          string            `alloy:"region,attr,optional"`
@@ -26,20 +26,20 @@ type awsCommon struct {
 	HTTP            args.HTTPClient   `alloy:",squash"`
 }
 
-// defaultAWSCommon has the documented defaults.
+// defaultAWSCommon returns the documented defaults.
 func defaultAWSCommon() (a awsCommon) {
 	a.RefreshInterval, a.Port = time.Minute, 80
 	a.HTTP.SetToDefault()
 	return a
 }
 
-// loadConfig reads the settings, and more that only one kind has, into c.
+// loadConfig loads the common arguments and the service-specific ones in more into c.
 func (a awsCommon) loadConfig(more any, c discovery.Config) (discovery.Config, error) {
 	settings := collectFields(reflect.ValueOf(a))
 	for name, v := range collectFields(reflect.ValueOf(more)) {
 		settings[name] = v
 	}
-	settings["region"] = cmp.Or(a.Region, region.Unknown) // otherwise reading it asks for the region
+	settings["region"] = cmp.Or(a.Region, region.Unknown) // an empty region would trigger a lookup during unmarshalling
 	return loadSettings(settings, c, &a.HTTP)
 }
 
@@ -52,7 +52,7 @@ type EC2 struct {
 // SetToDefault sets the documented defaults.
 func (a *EC2) SetToDefault() { *a = EC2{Common: defaultAWSCommon()} }
 
-// Validate reports what is wrong.
+// Validate checks the arguments.
 func (a *EC2) Validate() error { return validateArguments(*a, &a.Common.HTTP) }
 
 func (a EC2) buildConfig() (discovery.Config, error) {
@@ -71,7 +71,7 @@ type Lightsail struct {
 // SetToDefault sets the documented defaults.
 func (a *Lightsail) SetToDefault() { *a = Lightsail{Common: defaultAWSCommon()} }
 
-// Validate reports what is wrong.
+// Validate checks the arguments.
 func (a *Lightsail) Validate() error { return validateArguments(*a, &a.Common.HTTP) }
 
 func (a Lightsail) buildConfig() (discovery.Config, error) {
@@ -88,14 +88,14 @@ type AWS struct {
 	ExternalID  string    `alloy:"external_id,attr,optional"`
 	Filters     []filter  `alloy:"filter,block,optional" yaml:"filters"` // ec2, rds
 	Clusters    []string  `alloy:"clusters,attr,optional"`               // ecs, elasticache, msk, rds
-	Concurrency int       `alloy:"request_concurrency,attr,optional"`    // but for ec2 and lightsail; 0: as many as AWS allows
+	Concurrency int       `alloy:"request_concurrency,attr,optional"`    // not for ec2 and lightsail; 0: as many as AWS allows
 	Common      awsCommon `alloy:",squash"`
 }
 
 // SetToDefault sets the documented defaults.
 func (a *AWS) SetToDefault() { *a = AWS{Common: defaultAWSCommon()} }
 
-// Validate reports what is wrong.
+// Validate checks the arguments.
 func (a *AWS) Validate() error { return validateArguments(*a, &a.Common.HTTP) }
 
 func (a AWS) buildConfig() (discovery.Config, error) {
@@ -108,7 +108,7 @@ func (a AWS) buildConfig() (discovery.Config, error) {
 	}{a.Role, a.ExternalID, a.Filters, a.Clusters}, c); err != nil {
 		return nil, err
 	}
-	// What it has read is in the settings of the service, too, but for two of them.
+	// Unmarshalling has copied all settings to the service's configuration, except these two.
 	for _, service := range reflect.ValueOf(c).Elem().Fields() {
 		if service.Kind() != reflect.Pointer || service.IsNil() {
 			continue

@@ -30,7 +30,8 @@ func TestAWSArgumentsMapToPrometheusSettings(t *testing.T) {
 	}
 }
 
-// newEC2Handler answers as EC2 does: a page for each address, and first that credentials are old.
+// newEC2Handler rejects the first request with expired credentials, and then serves one page per
+// address.
 func newEC2Handler(addresses ...string) http.HandlerFunc {
 	expired := true
 	return func(w http.ResponseWriter, r *http.Request) {
@@ -65,7 +66,7 @@ func newEC2Handler(addresses ...string) http.HandlerFunc {
 func TestInstancesAreFoundInTheRegionOfTheMachine(t *testing.T) {
 	none := filepath.Join(t.TempDir(), "none")
 	for name, value := range map[string]string{
-		"AWS_EC2_METADATA_DISABLED": "true", "AWS_CONFIG_FILE": none, "AWS_SHARED_CREDENTIALS_FILE": none, // nobody is asked
+		"AWS_EC2_METADATA_DISABLED": "true", "AWS_CONFIG_FILE": none, "AWS_SHARED_CREDENTIALS_FILE": none,
 		"AWS_REGION": "", "AWS_DEFAULT_REGION": "", "AWS_PROFILE": "", "AWS_CA_BUNDLE": "",
 	} {
 		t.Setenv(name, value)

@@ -20,7 +20,7 @@ type Azure struct {
 	ResourceGroup   string        `alloy:"resource_group,attr,optional"`
 	RefreshInterval time.Duration `alloy:"refresh_interval,attr,optional"`
 
-	// One of these says who asks.
+	// Exactly one authentication method must be set.
 	OAuth            *azureOAuth    `alloy:"oauth,block,optional"`
 	ManagedIdentity  *azureIdentity `alloy:"managed_identity,block,optional"`
 	SDK              *azureSDK      `alloy:"sdk_auth,block,optional"`
@@ -49,7 +49,7 @@ func (a *Azure) SetToDefault() {
 	*a = Azure{Environment: "AzurePublicCloud", Port: 80, RefreshInterval: 5 * time.Minute, HTTP: defaultTransportArguments()}
 }
 
-// Validate reports what is wrong.
+// Validate checks the arguments.
 func (a *Azure) Validate() error { return validateArguments(*a, a.HTTP.withTLS(a.TLS)) }
 
 func (a Azure) buildConfig() (discovery.Config, error) {

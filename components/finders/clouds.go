@@ -32,14 +32,14 @@ func (a *DigitalOcean) SetToDefault() {
 	*a = DigitalOcean{RefreshInterval: time.Minute, Port: 80, HTTP: defaultTransportArguments()}
 }
 
-// httpClient returns how to ask.
+// httpClient returns the client settings, including the bearer token.
 func (a DigitalOcean) httpClient() *args.HTTPClient {
 	c := a.HTTP.withTLS(args.TLS{})
 	c.BearerToken, c.BearerTokenFile = a.BearerToken, a.BearerTokenFile
 	return c
 }
 
-// Validate reports what is wrong.
+// Validate checks the arguments.
 func (a *DigitalOcean) Validate() error { return validateArguments(*a, a.httpClient()) }
 
 func (a DigitalOcean) buildConfig() (discovery.Config, error) {
@@ -61,7 +61,7 @@ func (a *GCE) SetToDefault() {
 	*a = GCE{RefreshInterval: time.Minute, Port: 80, TagSeparator: ","}
 }
 
-// Validate reports what is wrong.
+// Validate checks the arguments.
 func (a *GCE) Validate() error { return validateArguments(*a, new(args.HTTPClient)) }
 
 func (a GCE) buildConfig() (discovery.Config, error) {
@@ -82,7 +82,7 @@ func (a *Hetzner) SetToDefault() {
 	a.HTTP.SetToDefault()
 }
 
-// Validate reports what is wrong.
+// Validate checks the arguments.
 func (a *Hetzner) Validate() error { return validateArguments(*a, &a.HTTP) }
 
 func (a Hetzner) buildConfig() (discovery.Config, error) {
@@ -103,7 +103,7 @@ func (a *IONOS) SetToDefault() {
 	a.HTTP.SetToDefault()
 }
 
-// Validate reports what is wrong.
+// Validate checks the arguments.
 func (a *IONOS) Validate() error { return validateArguments(*a, &a.HTTP) }
 
 func (a IONOS) buildConfig() (discovery.Config, error) {
@@ -125,7 +125,7 @@ func (a *Linode) SetToDefault() {
 	a.HTTP.SetToDefault()
 }
 
-// Validate reports what is wrong.
+// Validate checks the arguments.
 func (a *Linode) Validate() error { return validateArguments(*a, &a.HTTP) }
 
 func (a Linode) buildConfig() (discovery.Config, error) {
@@ -159,7 +159,7 @@ func (a *OpenStack) SetToDefault() {
 	*a = OpenStack{RefreshInterval: time.Minute, Port: 80, Availability: "public"}
 }
 
-// Validate reports what is wrong.
+// Validate checks the arguments.
 func (a *OpenStack) Validate() error { return validateArguments(*a, &args.HTTPClient{TLS: a.TLS}) }
 
 func (a OpenStack) buildConfig() (discovery.Config, error) {
@@ -181,7 +181,7 @@ func (a *OVHCloud) SetToDefault() {
 	*a = OVHCloud{Endpoint: "ovh-eu", RefreshInterval: time.Minute}
 }
 
-// Validate reports what is wrong.
+// Validate checks the arguments.
 func (a *OVHCloud) Validate() error { return validateArguments(*a, new(args.HTTPClient)) }
 
 func (a OVHCloud) buildConfig() (discovery.Config, error) {
@@ -210,7 +210,7 @@ func (a *Scaleway) SetToDefault() {
 	*a = Scaleway{APIURL: "https://api.scaleway.com", Zone: "fr-par-1", RefreshInterval: time.Minute, Port: 80, HTTP: defaultTransportArguments()}
 }
 
-// Validate reports what is wrong.
+// Validate checks the arguments.
 func (a *Scaleway) Validate() error { return validateArguments(*a, a.HTTP.withTLS(a.TLS)) }
 
 func (a Scaleway) buildConfig() (discovery.Config, error) {
@@ -235,7 +235,7 @@ func (a *Triton) SetToDefault() {
 	*a = Triton{Role: "container", Port: 9163, RefreshInterval: time.Minute, Version: 1}
 }
 
-// Validate reports what is wrong.
+// Validate checks the arguments.
 func (a *Triton) Validate() error { return validateArguments(*a, &args.HTTPClient{TLS: a.TLS}) }
 
 func (a Triton) buildConfig() (discovery.Config, error) {

@@ -1,11 +1,11 @@
-// Package finders has the arguments of the ways of discovery that ask a registry or a
-// cloud: what a user writes, and what that means to Prometheus' package for it.
+// Package finders declares the arguments of the discovery components that query a service registry
+// or a cloud, and converts them to Prometheus' configuration.
 //
-// An argument has the name that the same setting has in Prometheus' configuration, so the
-// arguments are read as that: load. With them come Prometheus' own checks and messages.
+// Arguments have the same names as Prometheus' settings, so loadSettings converts them through
+// YAML. This also applies Prometheus' own checks and error messages.
 //
-// Invariant: checking arguments asks nobody. What has to be asked for, such as a region,
-// is asked for when the component runs.
+// Invariant: validation sends no requests. Values that need a lookup, such as a region, are
+// resolved when the component runs.
 package finders
 
 import (
@@ -24,13 +24,13 @@ import (
 	"github.com/divvy-collector/divvy/components/args"
 )
 
-// Arguments are those of one kind.
+// Arguments are the arguments of one component type.
 type Arguments interface {
-	// buildConfig returns what they mean, or what is wrong with them.
+	// buildConfig converts and validates the arguments.
 	buildConfig() (discovery.Config, error)
 }
 
-// Source returns the set-up of the discoverer for arguments that were validated.
+// Source returns the discoverer's configuration. The arguments must be valid.
 func Source[A Arguments](a A) discovery.Config {
 	c, err := a.buildConfig()
 	if err != nil {
@@ -39,7 +39,7 @@ func Source[A Arguments](a A) discovery.Config {
 	return c
 }
 
-// validateArguments is the Validate of all kinds.
+// validateArguments is the common implementation of Validate.
 func validateArguments(a Arguments, client *args.HTTPClient) error {
 	if err := client.Validate(); err != nil {
 		return err
@@ -51,7 +51,7 @@ func validateArguments(a Arguments, client *args.HTTPClient) error {
 }
 
 // checkRefreshInterval rejects an interval of 0, with which Prometheus' discoverers panic. Only
-// discovery.aws takes it for its default.
+// discovery.aws treats 0 as its default.
 func checkRefreshInterval(a Arguments) error {
 	if _, hasDefault := a.(AWS); hasDefault {
 		return nil
@@ -66,13 +66,12 @@ func checkRefreshInterval(a Arguments) error {
 	return nil
 }
 
-// convertArguments returns what a's attributes and blocks mean in Prometheus' configuration, loaded
-// into c. client may be nil.
+// convertArguments loads the attributes and blocks of a into c and returns c. client may be nil.
 func convertArguments(a any, c discovery.Config, client *args.HTTPClient) (discovery.Config, error) {
 	return loadSettings(collectFields(reflect.ValueOf(a)), c, client)
 }
 
-// loadSettings reads settings into c, with their checks.
+// loadSettings unmarshals settings into c, which validates them.
 func loadSettings(settings map[string]any, c discovery.Config, client *args.HTTPClient) (discovery.Config, error) {
 	text, err := yaml.Marshal(settings)
 	if err != nil {
@@ -98,8 +97,8 @@ func loadSettings(settings map[string]any, c discovery.Config, client *args.HTTP
 	return c, nil
 }
 
-// collectFields returns the attributes and blocks of a struct by name, but for those of the HTTP
-// client. A tag yaml has another name for a field, where Prometheus has one.
+// collectFields returns the attributes and blocks of a struct by name, except for the HTTP
+// client's. A yaml tag gives Prometheus' name for a field where it differs.
 func collectFields(s reflect.Value) map[string]any {
 	out := map[string]any{}
 	for field, v := range s.Fields() {
@@ -112,7 +111,7 @@ func collectFields(s reflect.Value) map[string]any {
 	return out
 }
 
-// toYAMLValue returns a value as Prometheus' configuration has it.
+// toYAMLValue converts v to its form in Prometheus' configuration.
 func toYAMLValue(v reflect.Value) any {
 	switch x := v.Interface().(type) {
 	case time.Duration:
@@ -133,7 +132,8 @@ func toYAMLValue(v reflect.Value) any {
 	return v.Interface()
 }
 
-// transportArguments is what kinds have that authenticate in their own way.
+// transportArguments are the HTTP client arguments of components that have their own
+// authentication.
 type transportArguments struct {
 	Proxy           args.Proxy                     `alloy:",squash"`
 	FollowRedirects bool                           `alloy:"follow_redirects,attr,optional"`
@@ -141,12 +141,12 @@ type transportArguments struct {
 	Headers         map[string][]alloytypes.Secret `alloy:"http_headers,attr,optional"`
 }
 
-// defaultTransportArguments follows redirects and allows HTTP/2, as the documents say.
+// defaultTransportArguments enables redirects and HTTP/2.
 func defaultTransportArguments() transportArguments {
 	return transportArguments{FollowRedirects: true, EnableHTTP2: true}
 }
 
-// withTLS returns c with settings for TLS as a whole client.
+// withTLS combines c and tls into complete client settings.
 func (c transportArguments) withTLS(tls args.TLS) *args.HTTPClient {
 	return &args.HTTPClient{Proxy: c.Proxy, FollowRedirects: c.FollowRedirects, EnableHTTP2: c.EnableHTTP2, Headers: c.Headers, TLS: tls}
 }

@@ -9,7 +9,7 @@ import (
 	"go.yaml.in/yaml/v2"
 )
 
-// decode returns what the arguments in body mean, as Prometheus' configuration.
+// decode converts the arguments in body to Prometheus' YAML.
 func decode[A Arguments](body string) (string, error) {
 	file, err := parser.ParseFile("test", []byte(body))
 	if err != nil {
@@ -24,7 +24,7 @@ func decode[A Arguments](body string) (string, error) {
 	return string(text), err
 }
 
-// checkSettings checks that the arguments mean these lines, among others.
+// checkSettings checks that the YAML for the arguments contains these lines.
 func checkSettings[A Arguments](t *testing.T, body string, lines ...string) {
 	t.Helper()
 	got, err := decode[A](body)
@@ -87,7 +87,7 @@ func TestAzureNeedsOneWayToAuthenticate(t *testing.T) {
 	}
 }
 
-// What Prometheus refuses is refused when the configuration is loaded, in its words.
+// Prometheus' own errors are reported when the configuration is loaded.
 func TestInvalidArgumentsAreRejected(t *testing.T) {
 	checkError := func(_ string, err error, want string) {
 		t.Helper()

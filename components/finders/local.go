@@ -20,7 +20,7 @@ type Process struct {
 	Labels          processLabels `alloy:"discover_config,block,optional"`
 }
 
-// processLabels is the block discover_config: what is told about a process.
+// processLabels is the discover_config block, which selects the labels of a process.
 type processLabels struct {
 	Dir         bool `alloy:"cwd,attr,optional"`
 	Executable  bool `alloy:"exe,attr,optional"`
@@ -37,7 +37,7 @@ func (a *Process) SetToDefault() {
 	a.Labels = processLabels{Dir: true, Executable: true, CommandLine: true, User: true, UID: true, Container: true}
 }
 
-// Validate reports what is wrong.
+// Validate checks the arguments.
 func (a *Process) Validate() error {
 	if a.RefreshInterval <= 0 {
 		return errors.New(`refresh_interval must be greater than 0, for instance "1m"`)
@@ -72,7 +72,7 @@ func (a *ConsulAgent) SetToDefault() {
 	*a = ConsulAgent{Server: "localhost:8500", Scheme: "http", TagSeparator: ",", RefreshInterval: 30 * time.Second}
 }
 
-// Validate reports what is wrong.
+// Validate checks the arguments.
 func (a *ConsulAgent) Validate() error {
 	errs := []error{a.TLS.Validate()}
 	if a.Scheme != "http" && a.Scheme != "https" {

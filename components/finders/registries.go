@@ -42,14 +42,14 @@ func (a *Consul) SetToDefault() {
 	a.HTTP.SetToDefault()
 }
 
-// Validate reports what is wrong.
+// Validate checks the arguments.
 func (a *Consul) Validate() error { return validateArguments(*a, &a.HTTP) }
 
 func (a Consul) buildConfig() (discovery.Config, error) {
 	return convertArguments(a, new(consul.SDConfig), &a.HTTP)
 }
 
-// Eureka finds applications that Eureka knows.
+// Eureka finds applications registered with Eureka.
 type Eureka struct {
 	Server          string          `alloy:"server,attr"`
 	RefreshInterval time.Duration   `alloy:"refresh_interval,attr,optional"`
@@ -62,7 +62,7 @@ func (a *Eureka) SetToDefault() {
 	a.HTTP.SetToDefault()
 }
 
-// Validate reports what is wrong.
+// Validate checks the arguments.
 func (a *Eureka) Validate() error { return validateArguments(*a, &a.HTTP) }
 
 func (a Eureka) buildConfig() (discovery.Config, error) {
@@ -83,7 +83,7 @@ func (a *Kuma) SetToDefault() {
 	a.HTTP.SetToDefault()
 }
 
-// Validate reports what is wrong.
+// Validate checks the arguments.
 func (a *Kuma) Validate() error { return validateArguments(*a, &a.HTTP) }
 
 func (a Kuma) buildConfig() (discovery.Config, error) {
@@ -105,7 +105,7 @@ func (a *Marathon) SetToDefault() {
 	a.HTTP.SetToDefault()
 }
 
-// Validate reports what is wrong.
+// Validate checks the arguments.
 func (a *Marathon) Validate() error { return validateArguments(*a, &a.HTTP) }
 
 func (a Marathon) buildConfig() (discovery.Config, error) {
@@ -124,14 +124,14 @@ func (a *Nerve) SetToDefault() {
 	*a = Nerve{Timeout: 10 * time.Second}
 }
 
-// Validate reports what is wrong.
+// Validate checks the arguments.
 func (a *Nerve) Validate() error { return validateArguments(*a, new(args.HTTPClient)) }
 
 func (a Nerve) buildConfig() (discovery.Config, error) {
 	return convertArguments(a, new(zookeeper.NerveSDConfig), nil)
 }
 
-// Nomad finds services that Nomad knows.
+// Nomad finds services registered with Nomad.
 type Nomad struct {
 	AllowStale      bool            `alloy:"allow_stale,attr,optional"`
 	Namespace       string          `alloy:"namespace,attr,optional"`
@@ -148,14 +148,14 @@ func (a *Nomad) SetToDefault() {
 	a.HTTP.SetToDefault()
 }
 
-// Validate reports what is wrong.
+// Validate checks the arguments.
 func (a *Nomad) Validate() error { return validateArguments(*a, &a.HTTP) }
 
 func (a Nomad) buildConfig() (discovery.Config, error) {
 	return convertArguments(a, new(nomad.SDConfig), &a.HTTP)
 }
 
-// PuppetDB finds resources that PuppetDB knows.
+// PuppetDB finds resources in PuppetDB.
 type PuppetDB struct {
 	RefreshInterval   time.Duration   `alloy:"refresh_interval,attr,optional"`
 	URL               string          `alloy:"url,attr"`
@@ -171,7 +171,7 @@ func (a *PuppetDB) SetToDefault() {
 	a.HTTP.SetToDefault()
 }
 
-// Validate reports what is wrong.
+// Validate checks the arguments.
 func (a *PuppetDB) Validate() error { return validateArguments(*a, &a.HTTP) }
 
 func (a PuppetDB) buildConfig() (discovery.Config, error) {
@@ -190,7 +190,7 @@ func (a *Serverset) SetToDefault() {
 	*a = Serverset{Timeout: 10 * time.Second}
 }
 
-// Validate reports what is wrong.
+// Validate checks the arguments.
 func (a *Serverset) Validate() error { return validateArguments(*a, new(args.HTTPClient)) }
 
 func (a Serverset) buildConfig() (discovery.Config, error) {
@@ -214,7 +214,7 @@ func (a *Uyuni) SetToDefault() {
 	*a = Uyuni{Entitlement: "monitoring_entitled", Separator: ",", RefreshInterval: time.Minute, HTTP: defaultTransportArguments()}
 }
 
-// Validate reports what is wrong.
+// Validate checks the arguments.
 func (a *Uyuni) Validate() error { return validateArguments(*a, a.HTTP.withTLS(a.TLS)) }
 
 func (a Uyuni) buildConfig() (discovery.Config, error) {

@@ -33,7 +33,7 @@ func (a *Swarm) SetToDefault() {
 	a.HTTP.SetToDefault()
 }
 
-// Validate reports what is wrong.
+// Validate checks the arguments.
 func (a *Swarm) Validate() error {
 	return errors.Join(dockerd.CheckHost(a.Host), validateArguments(*a, &a.HTTP))
 }

@@ -40,7 +40,7 @@ func (h *HTTP) SetToDefault() {
 	h.HTTP2.SetToDefault()
 }
 
-// Validate reports everything that is wrong, joined.
+// Validate returns all argument errors, joined.
 func (h *HTTP) Validate() error {
 	var errs []error
 	if h.ListenPort < 0 || h.ListenPort > 65535 {
@@ -61,13 +61,13 @@ func (h *HTTP) Validate() error {
 	return errors.Join(errs...)
 }
 
-// HTTP2 is the block http2: unencrypted HTTP/2 beside HTTP/1, for clients
-// that begin with it. Over TLS HTTP/2 is always there.
+// HTTP2 is the http2 block. It enables unencrypted HTTP/2 alongside HTTP/1, for clients with prior
+// knowledge. HTTP/2 over TLS is always enabled.
 type HTTP2 struct {
 	Enabled     bool `alloy:"enabled,attr,optional"`
-	MaxHandlers int  `alloy:"max_handlers,attr,optional"` // no effect: no server knows such a bound
+	MaxHandlers int  `alloy:"max_handlers,attr,optional"` // no effect: the server has no such limit
 
-	// Bounds; 0 is the library's. Sizes are in bytes.
+	// Limits; 0 selects the library's default. Sizes are in bytes.
 	MaxStreams             uint32 `alloy:"max_concurrent_streams,attr,optional"`
 	MaxDecoderTable        uint32 `alloy:"max_decoder_header_table_size,attr,optional"`
 	MaxEncoderTable        uint32 `alloy:"max_encoder_header_table_size,attr,optional"`
@@ -75,12 +75,12 @@ type HTTP2 struct {
 	MaxUploadPerConnection int32  `alloy:"max_upload_buffer_per_connection,attr,optional"`
 	MaxUploadPerStream     int32  `alloy:"max_upload_buffer_per_stream,attr,optional"`
 
-	PermitProhibited bool `alloy:"permit_prohibited_ciphers,attr,optional"` // of TLS; without it no effect
+	PermitProhibited bool `alloy:"permit_prohibited_ciphers,attr,optional"` // only with TLS
 
 	// Timeouts; 0 is none, for PingTimeout 15 s.
 	IdleTimeout      time.Duration `alloy:"idle_timeout,attr,optional"`       // without TLS only; 0: server_idle_timeout
-	ReadIdleTimeout  time.Duration `alloy:"read_idle_timeout,attr,optional"`  // silence before the client is pinged
-	PingTimeout      time.Duration `alloy:"ping_timeout,attr,optional"`       // silence after that
+	ReadIdleTimeout  time.Duration `alloy:"read_idle_timeout,attr,optional"`  // idle time before the client is pinged
+	PingTimeout      time.Duration `alloy:"ping_timeout,attr,optional"`       // for the response to that ping
 	WriteByteTimeout time.Duration `alloy:"write_byte_timeout,attr,optional"` // without a byte written
 }
 
@@ -89,7 +89,7 @@ func (h *HTTP2) SetToDefault() {
 	*h = HTTP2{MaxStreams: 100, MaxDecoderTable: 4096, MaxEncoderTable: 4096, PingTimeout: 15 * time.Second}
 }
 
-// Validate refuses what the library would replace by a default of its own.
+// Validate rejects values that the library would silently replace with its defaults.
 func (h *HTTP2) Validate() error {
 	const mb = 1 << 20
 	var errs []error
@@ -115,7 +115,7 @@ type TLS struct {
 	CertFile string            `alloy:"cert_file,attr,optional"`
 	KeyFile  string            `alloy:"key_file,attr,optional"`
 
-	// What is asked of clients, and who vouches for them.
+	// The policy for client certificates, and the CAs that verify them.
 	ClientAuthType string `alloy:"client_auth_type,attr,optional"` // default NoClientCert
 	ClientCAFile   string `alloy:"client_ca_file,attr,optional"`
 	ClientCAPEM    string `alloy:"client_ca_pem,attr,optional"`
@@ -148,7 +148,7 @@ var tlsVersions = map[string]uint16{
 	"TLS13":        tls.VersionTLS13,
 }
 
-// Validate reports everything that is wrong, joined.
+// Validate returns all argument errors, joined.
 func (t *TLS) Validate() error {
 	var errs []error
 	if (t.Cert == "") == (t.CertFile == "") {
@@ -185,7 +185,7 @@ func (t TLS) FindDefects() []component.Defect {
 // clientCA returns the authorities that are given as text.
 func (t *TLS) clientCA() string { return cmp.Or(t.ClientCAPEM, t.ClientCA) }
 
-// parseCipherSuites returns the numbers of the suites that are named.
+// parseCipherSuites returns the IDs of the configured cipher suites.
 func (t *TLS) parseCipherSuites() ([]uint16, error) {
 	if t.CipherSuites == "" {
 		return nil, nil
@@ -245,8 +245,8 @@ func (t *TLS) loadConfig() (*tls.Config, error) {
 	return out, nil
 }
 
-// pemOrFile returns the text, or that of the file if there is a path, in the form
-// that the library reads whole.
+// pemOrFile returns pem, or the content of the file if path is set, reformatted so that the library
+// skips no block.
 func pemOrFile(pem, path string) ([]byte, error) {
 	content := []byte(pem)
 	if path != "" {
@@ -258,8 +258,8 @@ func pemOrFile(pem, path string) ([]byte, error) {
 	return text.PEM(content)
 }
 
-// GRPC is the block grpc. It has no effect: the components that take it
-// offer nothing over gRPC, so no port is opened for it. They log that.
+// GRPC is the grpc block. It has no effect: the components that accept it have no gRPC service, so
+// they open no port and log a warning.
 type GRPC struct {
 	ListenAddress        string        `alloy:"listen_address,attr,optional"`
 	ListenPort           int           `alloy:"listen_port,attr,optional"`

@@ -10,9 +10,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Metrics are those of a component's own server.
+// Metrics holds the metrics of a component's server.
 type Metrics struct {
-	routes   map[string]string // label route by path
+	routes   map[string]string // value of the route label, by path
 	duration *prometheus.HistogramVec
 	received *prometheus.HistogramVec
 	sent     *prometheus.HistogramVec
@@ -72,7 +72,7 @@ func (m *Metrics) trackConnection(_ net.Conn, s http.ConnState) {
 	}
 }
 
-// instrumentHandler measures the requests that next answers.
+// instrumentHandler measures the requests that next serves.
 func (m *Metrics) instrumentHandler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		begin := time.Now()
@@ -99,26 +99,26 @@ func methodLabel(method string) string {
 	return "other"
 }
 
-// A countingBody counts what is read of a request.
+// A countingBody counts the bytes read from a request body.
 type countingBody struct {
 	io.ReadCloser
 	bytes int
 }
 
-// Read counts.
+// Read implements io.Reader.
 func (b *countingBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	b.bytes += n
 	return n, err
 }
 
-// A countingWriter counts what is written of an answer, and keeps its status.
+// A countingWriter records the size and status of a response.
 type countingWriter struct {
 	http.ResponseWriter
 	status, bytes int
 }
 
-// Unwrap gives http.ResponseController what is below.
+// Unwrap returns the underlying writer, for http.ResponseController.
 func (w *countingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // WriteHeader keeps the status.
@@ -127,7 +127,7 @@ func (w *countingWriter) WriteHeader(status int) {
 	w.ResponseWriter.WriteHeader(status)
 }
 
-// Write counts.
+// Write implements io.Writer.
 func (w *countingWriter) Write(p []byte) (int, error) {
 	n, err := w.ResponseWriter.Write(p)
 	w.bytes += n

@@ -1,10 +1,10 @@
-// Package listen is the HTTP server of a component that has one of its own: its
-// arguments, the server itself, which follows them, and its metrics.
+// Package listen provides the HTTP server of components that listen on their own port, with its
+// arguments and metrics.
 //
 // A change of the arguments starts a new HTTP server, on the same socket if the address is the
-// same. The old server answers the requests that it has begun.
+// same. The old server finishes its in-flight requests.
 //
-// Invariant: a Server that does not listen says why in its Health.
+// Invariant: a Server that is not listening reports the reason in its Health.
 package listen
 
 import (
@@ -45,10 +45,10 @@ type serverVersion struct {
 	settings Settings
 }
 
-// Settings is what a Server is told by the arguments.
+// Settings configures a Server.
 type Settings struct {
 	HTTP     HTTP
-	Graceful time.Duration // for requests under way when it stops
+	Graceful time.Duration // grace period for in-flight requests at shutdown
 }
 
 // New returns a Server of h. It reports TLS files that cannot be used.
@@ -70,7 +70,8 @@ func (s Settings) checkTLSFiles() error {
 	return err
 }
 
-// Update listens anew if s differs. An error has changed nothing.
+// Update restarts the server if s differs from the current settings. After an error the server is
+// unchanged.
 func (v *Server) Update(s Settings) error {
 	if err := s.checkTLSFiles(); err != nil {
 		return err
@@ -149,8 +150,7 @@ func (v *Server) newHTTPServer(s Settings) *http.Server {
 			PermitProhibitedCipherSuites:  h2.PermitProhibited,
 		},
 	}
-	// Unencrypted HTTP/2 is for clients that begin with it; there is no
-	// upgrade from HTTP/1.
+	// Unencrypted HTTP/2 requires prior knowledge; there is no upgrade from HTTP/1.
 	srv.Protocols.SetHTTP1(true)
 	srv.Protocols.SetHTTP2(s.HTTP.TLS != nil)
 	srv.Protocols.SetUnencryptedHTTP2(h2.Enabled)
@@ -165,5 +165,5 @@ func (v *Server) newHTTPServer(s Settings) *http.Server {
 // Address returns the configured host:port.
 func (v *Server) Address() string { return v.desired.Load()[0].Address().Address }
 
-// Health says where the Server listens, or why it does not.
+// Health reports the listening address, or the error that prevents listening.
 func (v *Server) Health() component.Health { return v.state.Health() }
