@@ -34,9 +34,9 @@ func SameSinks(a, b Sink) bool {
 }
 
 const (
-	patience   = time.Minute // with a sink that refuses what others have taken
-	leastPause = 100 * time.Millisecond
-	mostPause  = 10 * time.Second
+	retryTimeout = time.Minute // with a sink that refuses what others have taken
+	minBackoff   = 100 * time.Millisecond
+	maxBackoff   = 10 * time.Second
 )
 
 // Append appends to each sink in turn: each of them writes to a disk, or to another sink
@@ -46,16 +46,16 @@ func (f *fanout) Append(ctx context.Context, list []Entry) error {
 	if len(left) == len(f.sinks) {
 		return err
 	}
-	late := time.NewTimer(patience)
-	defer late.Stop()
-	for retry := (backoff.Backoff{Min: leastPause, Max: mostPause}); err != nil; {
-		left = slices.DeleteFunc(left, func(r refusal) bool { return errors.Is(r.err, ErrGone) })
+	timeout := time.NewTimer(retryTimeout)
+	defer timeout.Stop()
+	for retry := (backoff.Backoff{Min: minBackoff, Max: maxBackoff}); err != nil; {
+		left = slices.DeleteFunc(left, func(r rejectingSink) bool { return errors.Is(r.err, ErrGone) })
 		if len(left) == 0 {
 			return nil
 		}
 		select {
 		case <-time.After(retry.Next()):
-		case <-late.C:
+		case <-timeout.C:
 			return err
 		case <-ctx.Done():
 			return err
@@ -69,18 +69,18 @@ func (f *fanout) Append(ctx context.Context, list []Entry) error {
 	return nil
 }
 
-// A refusal is why a sink has not taken lines.
-type refusal struct {
+// A rejectingSink is why a sink has not taken lines.
+type rejectingSink struct {
 	Sink
 	err error
 }
 
 // appendTo appends to each of sinks, and returns those that refuse.
-func appendTo(ctx context.Context, sinks []Sink, list []Entry) (left []refusal, err error) {
+func appendTo(ctx context.Context, sinks []Sink, list []Entry) (left []rejectingSink, err error) {
 	var errs []error
 	for i, s := range sinks {
 		if err := s.Append(ctx, list); err != nil {
-			left = append(left, refusal{s, err})
+			left = append(left, rejectingSink{s, err})
 			errs = append(errs, fmt.Errorf("append to receiver %d: %w", i+1, err))
 		}
 	}

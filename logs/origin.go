@@ -21,23 +21,23 @@ type Origin struct {
 	Moves bool
 
 	mu     sync.Mutex
-	held   []hold // by position, each once; lines are mostly held in their order
+	held   []heldLine // by position, each once; lines are mostly held in their order
 	closed bool
 	behind atomic.Bool
 }
 
-// A hold says how often the line at a position is held.
-type hold struct {
+// A heldLine says how often the line at a position is held.
+type heldLine struct {
 	at    int64
-	times int
+	count int
 }
 
-// find returns where the line at a position is in held, or should be. o.mu is held.
-func (o *Origin) find(at int64) (int, bool) {
+// findHeld returns where the line at a position is in held, or should be. o.mu is held.
+func (o *Origin) findHeld(at int64) (int, bool) {
 	if n := len(o.held); n == 0 || o.held[n-1].at < at {
 		return n, false
 	}
-	return slices.BinarySearchFunc(o.held, at, func(h hold, at int64) int { return cmp.Compare(h.at, at) })
+	return slices.BinarySearchFunc(o.held, at, func(h heldLine, at int64) int { return cmp.Compare(h.at, at) })
 }
 
 // Hold notes that the line at a position is kept by somebody who has not passed it on.
@@ -47,11 +47,11 @@ func (o *Origin) Hold(at int64) {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	i, is := o.find(at)
-	if !is {
-		o.held = slices.Insert(o.held, i, hold{at: at})
+	i, found := o.findHeld(at)
+	if !found {
+		o.held = slices.Insert(o.held, i, heldLine{at: at})
 	}
-	o.held[i].times++
+	o.held[i].count++
 }
 
 // Release ends a Hold: the line was passed on, or given up.
@@ -61,11 +61,11 @@ func (o *Origin) Release(at int64) {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	i, is := o.find(at)
-	if !is {
+	i, found := o.findHeld(at)
+	if !found {
 		return
 	}
-	if o.held[i].times--; o.held[i].times == 0 {
+	if o.held[i].count--; o.held[i].count == 0 {
 		o.held = slices.Delete(o.held, i, i+1)
 	}
 }

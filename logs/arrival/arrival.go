@@ -59,13 +59,13 @@ const (
 type Table struct{ known *cache.Cache[string, Found] }
 
 // Find returns what is known of key, or what work makes of it.
-func (t *Table) Find(key []byte, work func() Found) Found {
+func (t *Table) Find(key []byte, compute func() Found) Found {
 	if t.known == nil {
 		t.known = cache.New[string, Found](tableSize, tableBytes)
 	}
 	f, known := cache.GetBytes(t.known, key)
 	if !known {
-		if f = work(); len(key) <= maxKey {
+		if f = compute(); len(key) <= maxKey {
 			t.known.Put(string(key), f, 2*len(key))
 		}
 	}
@@ -75,12 +75,12 @@ func (t *Table) Find(key []byte, work func() Found) Found {
 // Stream returns the stream that has these labels, the same one as long as the table knows
 // it. Different texts, such as two process numbers, may end as the same labels.
 func (t *Table) Stream(lset telemetry.Labels) *logs.Stream {
-	key := append([]byte(ownKey), lset.Bytes(nil)...)
+	key := append([]byte(streamKeyPrefix), lset.Bytes(nil)...)
 	return t.Find(key, func() Found { return Found{Stream: &logs.Stream{Labels: lset}} }).Stream
 }
 
-// ownKey begins the keys of Stream. Other keys must not begin with it.
-const ownKey = "\xff\xff"
+// streamKeyPrefix begins the keys of Stream. Other keys must not begin with it.
+const streamKeyPrefix = "\xff\xff"
 
 // Tables lends tables. Any number of goroutines may use it. The zero Tables is ready.
 type Tables struct {

@@ -13,14 +13,14 @@ import (
 )
 
 // Labels that are sent again are the same stream, and no others push them out.
-func TestStreamsThatGoOnAreFound(t *testing.T) {
+func TestActiveStreamsAreNotEvicted(t *testing.T) {
 	var table Table
 	made := 0
-	work := func() Found { made++; return Found{Stream: &logs.Stream{}} }
-	first := table.Find([]byte("stays"), work)
+	compute := func() Found { made++; return Found{Stream: &logs.Stream{}} }
+	first := table.Find([]byte("stays"), compute)
 	for i := range 10 * tableSize {
-		table.Find(fmt.Append(nil, i), work)
-		if table.Find([]byte("stays"), work) != first {
+		table.Find(fmt.Append(nil, i), compute)
+		if table.Find([]byte("stays"), compute) != first {
 			t.Fatal("a stream that goes on is forgotten")
 		}
 	}
@@ -28,7 +28,7 @@ func TestStreamsThatGoOnAreFound(t *testing.T) {
 		t.Errorf("made %d, %d kept", made, table.known.Len())
 	}
 	long := []byte(strings.Repeat("x", maxKey+1))
-	table.Find(long, work)
+	table.Find(long, compute)
 	if _, kept := table.known.Get(string(long)); kept {
 		t.Error("a key without end is kept")
 	}
@@ -60,7 +60,7 @@ func TestTablesAreLentToOneAtATime(t *testing.T) {
 	}
 }
 
-func TestNoTimeIsGivenTwice(t *testing.T) {
+func TestTimestampsAreUnique(t *testing.T) {
 	var c Clock
 	if a, b, d := c.Take(100, 3), c.Take(101, 1), c.Take(200, 1); a != 100 || b != 103 || d != 200 {
 		t.Errorf("got %d, %d, %d", a, b, d)
@@ -84,7 +84,7 @@ func TestNoTimeIsGivenTwice(t *testing.T) {
 	wg.Wait()
 }
 
-func TestLabelsForTheWayAreNotPassedOn(t *testing.T) {
+func TestInternalLabelsAreRemoved(t *testing.T) {
 	rule := promrelabel.DefaultRelabelConfig
 	rule.Action, rule.Regex, rule.Replacement, rule.NameValidationScheme = promrelabel.LabelMap, promrelabel.MustNewRegexp("__(a.*)"), "$1", 2
 	got, keep := Labels([]*promrelabel.Config{&rule}, labels.FromStrings("__a", "1", "__b", "2", "c", "3"))

@@ -36,7 +36,7 @@ level=INFO msg="log entry" receiver=loki.echo.a entry="␛[31mred\nnext ` + "\uF
 }
 
 // At a higher level nothing is worked out.
-func TestNothingBelowTheLevel(t *testing.T) {
+func TestDisabledLevelSkipsFormatting(t *testing.T) {
 	if err := New(slog.New(slog.DiscardHandler), "x").Append(t.Context(), make([]logs.Entry, 1)); err != nil {
 		t.Fatal(err)
 	}

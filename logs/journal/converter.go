@@ -16,22 +16,22 @@ import (
 )
 
 const (
-	maxLine    = 4 << 20  // bytes of the values in a line of JSON; the rest is cut off
-	maxStreams = 10_000   // that are remembered
-	maxKeys    = 16 << 20 // bytes of what they are remembered by
-	maxNames   = 10_000   // of fields that are remembered
-	maxShared  = 4 << 10  // bytes of a value that is remembered
+	maxLine        = 4 << 20  // bytes of the values in a line of JSON; the rest is cut off
+	maxStreams     = 10_000   // that are remembered
+	maxKeys        = 16 << 20 // bytes of what they are remembered by
+	maxNames       = 10_000   // of fields that are remembered
+	maxCachedValue = 4 << 10  // bytes of a value that is remembered
 )
 
 // An outcome says what became of an entry.
 type outcome uint8
 
 const (
-	made        outcome = iota // a line
+	converted   outcome = iota // a line
 	filtered                   // no line: the matches or the rules do not want it
 	noMessage                  // no line: the entry has no text
 	emptyLabels                // no line: the rules leave no label
-	outcomes
+	numOutcomes
 )
 
 // A converter makes lines from entries. What it works out it remembers: which fields
@@ -40,69 +40,69 @@ type converter struct {
 	json    bool
 	labels  telemetry.Labels // of every line
 	rules   []*relabel.Config
-	matches []match
+	matches []fieldMatch
 
-	reads   labelReader
-	fields  map[string]*field
-	streams map[string]*logs.Stream // by key
-	same    map[string]*logs.Stream // by labels, so that equal ones are the same
-	held    int                     // bytes of the keys in both
+	reads    labelFilter
+	fields   map[string]*field
+	streams  map[string]*logs.Stream // by key
+	byLabels map[string]*logs.Stream // by labels, so that equal ones are the same
+	keyBytes int                     // bytes of the keys in both
 
 	// Of the entry at hand.
 	key    []byte // what rules read: the label and the value of each field, both with their length
 	found  uint64 // a bit for each match that is satisfied
 	values []byte // for JSON: all values
-	parts  []part
+	parts  []jsonField
 	line   []byte // the message
 
-	damaged, cut int // fields that could not be read, or are too long, since somebody set it to 0
+	damaged, truncated int // fields that could not be read, or are too long, since somebody set it to 0
 }
 
-// A part is a field in a line of JSON.
-type part struct {
+// A jsonField is a field in a line of JSON.
+type jsonField struct {
 	*field
 	from, to int // its value in converter.values
 }
 
 // Streams that stand for none.
-var streamless = [outcomes]*logs.Stream{filtered: {}, emptyLabels: {}}
+var sentinelStreams = [numOutcomes]*logs.Stream{filtered: {}, emptyLabels: {}}
 
 // newConverter returns a converter for valid rules.
-func newConverter(lset telemetry.Labels, rules []*relabel.Config, matches []match, json bool) *converter {
-	c := &converter{json: json, labels: lset, rules: rules, matches: matches, reads: readsLabel(rules)}
+func newConverter(lset telemetry.Labels, rules []*relabel.Config, matches []fieldMatch, json bool) *converter {
+	c := &converter{json: json, labels: lset, rules: rules, matches: matches, reads: newLabelFilter(rules)}
 	c.fields = map[string]*field{}
-	c.forget()
+	c.resetStreams()
 	return c
 }
 
-// forget makes room for new streams.
-func (c *converter) forget() {
-	c.streams, c.same, c.held = map[string]*logs.Stream{}, map[string]*logs.Stream{}, 0
+// resetStreams makes room for new streams.
+func (c *converter) resetStreams() {
+	c.streams, c.byLabels, c.keyBytes = map[string]*logs.Stream{}, map[string]*logs.Stream{}, 0
 }
 
-// convert appends the line of the loaded entry of f to buf, which it returns, and where
+// convertEntry appends the line of the loaded entry of f to buf, which it returns, and where
 // there is one also its stream.
-func (c *converter) convert(f *file, known *shared, buf []byte) ([]byte, *logs.Stream, outcome) {
+func (c *converter) convertEntry(f *file, cache *dataCache, buf []byte) ([]byte, *logs.Stream, outcome) {
 	c.key, c.found, c.values, c.parts, c.line = c.key[:0], 0, c.values[:0], c.parts[:0], c.line[:0]
 	for _, offset := range f.fields {
-		d := known.get(offset)
+		d := cache.get(offset)
 		if d == nil {
-			text, cut, err := f.text(offset)
+			text, cut, err := f.readField(offset)
 			name, value, ok := bytes.Cut(text, []byte("="))
 			if err != nil || !ok {
 				c.damaged++
 				continue
 			}
-			fresh := datum{offset: offset, field: c.field(name), value: value}
-			wanted := c.wants(fresh.field)
-			if cut && wanted {
-				c.cut++
+			fresh := dataObject{offset: offset, field: c.lookUpField(name), value: value}
+			needed := c.needsValue(fresh.field)
+			if cut && needed {
+				c.truncated++
 			}
-			if d = &fresh; offset < f.before {
-				known.put(fresh, wanted)
+			if d = &fresh; offset < f.prevOffset {
+				cache.put(fresh, needed)
 			}
 		}
-		c.take(d)
+		c.addField(d)
 	}
 	if c.found != 1<<len(c.matches)-1 {
 		return buf, nil, filtered
@@ -110,25 +110,25 @@ func (c *converter) convert(f *file, known *shared, buf []byte) ([]byte, *logs.S
 	if !c.json && len(c.line) == 0 {
 		return buf, nil, noMessage
 	}
-	s := c.stream()
-	if out := slices.Index(streamless[:], s); out > 0 {
+	s := c.lookUpStream()
+	if out := slices.Index(sentinelStreams[:], s); out > 0 {
 		return buf, nil, outcome(out)
 	}
 	if c.json {
-		return c.appendJSON(buf), s, made
+		return c.appendJSON(buf), s, converted
 	}
-	return append(buf, c.line...), s, made
+	return append(buf, c.line...), s, converted
 }
 
-// wants reports whether the value of a field matters.
-func (c *converter) wants(f *field) bool {
+// needsValue reports whether the value of a field matters.
+func (c *converter) needsValue(f *field) bool {
 	return c.json || f.message || f.label != "" || f.match >= 0
 }
 
-// take notes the value of a field.
-func (c *converter) take(d *datum) {
+// addField notes the value of a field.
+func (c *converter) addField(d *dataObject) {
 	f := d.field
-	if f.match >= 0 && c.matches[f.match].has(d.value) {
+	if f.match >= 0 && c.matches[f.match].hasValue(d.value) {
 		c.found |= 1 << f.match
 	}
 	if f.label != "" {
@@ -138,23 +138,23 @@ func (c *converter) take(d *datum) {
 	if c.json {
 		n := min(len(d.value), maxLine-len(c.values))
 		if n < len(d.value) {
-			c.cut++
+			c.truncated++
 		}
 		from := len(c.values)
 		c.values = append(c.values, d.value[:n]...)
-		c.parts = append(c.parts, part{field: f, from: from, to: from + n})
+		c.parts = append(c.parts, jsonField{field: f, from: from, to: from + n})
 	} else if f.message {
 		c.line = append(c.line[:0], d.value...)
 	}
 }
 
-// field returns what is known of a field's name.
-func (c *converter) field(name []byte) *field {
+// lookUpField returns what is known of a field's name.
+func (c *converter) lookUpField(name []byte) *field {
 	if f := c.fields[string(name)]; f != nil {
 		return f
 	}
 	f := &field{name: string(name), quoted: string(appendQuoted(nil, name)), message: string(name) == "MESSAGE"}
-	f.match = slices.IndexFunc(c.matches, func(m match) bool { return m.name == f.name })
+	f.match = slices.IndexFunc(c.matches, func(m fieldMatch) bool { return m.name == f.name })
 	if label := telemetry.Text(labelOf(f.name)); c.reads(label) || f.name == "PRIORITY" && c.reads(label+"_keyword") {
 		f.label = label
 	}
@@ -164,39 +164,39 @@ func (c *converter) field(name []byte) *field {
 	return f
 }
 
-// stream returns the stream of the entry at hand, or one of streamless.
-func (c *converter) stream() *logs.Stream {
+// lookUpStream returns the stream of the entry at hand, or one of streamless.
+func (c *converter) lookUpStream() *logs.Stream {
 	if s := c.streams[string(c.key)]; s != nil {
 		return s
 	}
-	if len(c.streams) >= maxStreams || c.held > maxKeys {
-		c.forget()
+	if len(c.streams) >= maxStreams || c.keyBytes > maxKeys {
+		c.resetStreams()
 	}
-	s := c.relabel()
+	s := c.applyRules()
 	c.streams[string(c.key)] = s
-	c.held += len(c.key)
+	c.keyBytes += len(c.key)
 	return s
 }
 
-// relabel applies the rules to the labels of the entry at hand.
-func (c *converter) relabel() *logs.Stream {
+// applyRules applies the rules to the labels of the entry at hand.
+func (c *converter) applyRules() *logs.Stream {
 	b := labels.NewBuilder(c.labels)
 	key := c.key
-	take := func() string {
+	readString := func() string {
 		size, n := binary.Uvarint(key)
 		text := string(key[n:][:size])
 		key = key[n+int(size):]
 		return text
 	}
 	for len(key) > 0 {
-		label, value := take(), telemetry.Text(take())
+		label, value := readString(), telemetry.Text(readString())
 		b.Set(label, value)
 		if label == labelPrefix+"priority" {
-			b.Set(label+"_keyword", keyword(value))
+			b.Set(label+"_keyword", priorityKeyword(value))
 		}
 	}
 	if !relabel.ProcessBuilder(b, c.rules...) {
-		return streamless[filtered]
+		return sentinelStreams[filtered]
 	}
 	b.Range(func(l labels.Label) {
 		if strings.HasPrefix(l.Name, "__") {
@@ -205,22 +205,22 @@ func (c *converter) relabel() *logs.Stream {
 	})
 	lset := b.Labels()
 	if lset.IsEmpty() {
-		return streamless[emptyLabels]
+		return sentinelStreams[emptyLabels]
 	}
 	id := string(lset.Bytes(nil))
-	if s := c.same[id]; s != nil {
+	if s := c.byLabels[id]; s != nil {
 		return s
 	}
 	s := &logs.Stream{Labels: lset}
-	c.same[id] = s
-	c.held += len(id)
+	c.byLabels[id] = s
+	c.keyBytes += len(id)
 	return s
 }
 
 // appendJSON appends all fields as an object with sorted names, as Alloy does. Of a name
 // that comes twice the last value counts.
 func (c *converter) appendJSON(buf []byte) []byte {
-	slices.SortStableFunc(c.parts, func(a, b part) int { return cmp.Compare(a.name, b.name) })
+	slices.SortStableFunc(c.parts, func(a, b jsonField) int { return cmp.Compare(a.name, b.name) })
 	sep := byte('{')
 	for i, p := range c.parts {
 		if i+1 < len(c.parts) && c.parts[i+1].name == p.name {
@@ -237,4 +237,4 @@ func (c *converter) appendJSON(buf []byte) []byte {
 }
 
 // timeOf returns the time of an entry in ns.
-func timeOf(p place) int64 { return int64(min(p.time, math.MaxInt64/1000)) * 1000 }
+func timeOf(p entryCursor) int64 { return int64(min(p.time, math.MaxInt64/1000)) * 1000 }

@@ -18,8 +18,8 @@ import (
 
 func labelsOf(pairs ...string) telemetry.Labels { return labels.FromStrings(pairs...) }
 
-// rule returns a valid rule.
-func rule(t testing.TB, action relabel.Action, sources, regex, target, replacement string) *relabel.Config {
+// newRule returns a valid rule.
+func newRule(t testing.TB, action relabel.Action, sources, regex, target, replacement string) *relabel.Config {
 	t.Helper()
 	r := &relabel.Config{
 		Action: action, Regex: relabel.MustNewRegexp(regex), Separator: ";", TargetLabel: target, Replacement: replacement,
@@ -31,31 +31,31 @@ func rule(t testing.TB, action relabel.Action, sources, regex, target, replaceme
 	return r
 }
 
-// A line is one with its labels.
-type line struct{ Labels, Text string }
+// A labelledLine is one with its labels.
+type labelledLine struct{ Labels, Text string }
 
-// lines converts all entries of a sample.
-func lines(t testing.TB, name string, c *converter) (out []line, count [outcomes]int) {
+// convertSample converts all entries of a sample.
+func convertSample(t testing.TB, name string, c *converter) (out []labelledLine, count [numOutcomes]int) {
 	t.Helper()
-	f, err := openFile(bytes.NewReader(sample(t, name+".journal")))
+	f, err := openFile(bytes.NewReader(loadSample(t, name+".journal")))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer f.inflater.close()
-	var known shared
-	for f.next() {
-		text, s, result := c.convert(f, &known, nil)
-		if count[result]++; result == made {
-			out = append(out, line{s.Labels.String(), string(text)})
+	defer f.decompressor.close()
+	var cache dataCache
+	for f.nextEntry() {
+		text, s, result := c.convertEntry(f, &cache, nil)
+		if count[result]++; result == converted {
+			out = append(out, labelledLine{s.Labels.String(), string(text)})
 		}
-		f.trim()
+		f.releaseBuffers()
 	}
 	return out, count
 }
 
-// plainly makes the same lines as a converter, without remembering anything: all fields
+// convertNaively makes the same lines as a converter, without remembering anything: all fields
 // become labels, and all rules are applied to all of them.
-func plainly(records []record, lset telemetry.Labels, rules []*relabel.Config, matches []match, asJSON bool) (out []line, count [outcomes]int) {
+func convertNaively(records []record, lset telemetry.Labels, rules []*relabel.Config, matches []fieldMatch, asJSON bool) (out []labelledLine, count [numOutcomes]int) {
 	for _, r := range records {
 		fields, has := map[string]string{}, map[string]bool{}
 		b := labels.NewBuilder(lset)
@@ -68,7 +68,7 @@ func plainly(records []record, lset telemetry.Labels, rules []*relabel.Config, m
 				b.Set("__journal_priority_keyword", []string{"emerg", "alert", "crit", "error", "warning", "notice", "info", "debug"}[value[0]-'0'])
 			}
 		}
-		wanted := !slices.ContainsFunc(matches, func(m match) bool {
+		wanted := !slices.ContainsFunc(matches, func(m fieldMatch) bool {
 			return !slices.ContainsFunc(m.values, func(v string) bool { return has[m.name+"="+v] })
 		})
 		text := fields["MESSAGE"]
@@ -90,29 +90,29 @@ func plainly(records []record, lset telemetry.Labels, rules []*relabel.Config, m
 			count[emptyLabels]++
 			continue
 		}
-		count[made]++
-		out = append(out, line{labels.FromMap(kept).String(), text})
+		count[converted]++
+		out = append(out, labelledLine{labels.FromMap(kept).String(), text})
 	}
 	return out, count
 }
 
 // Remembering what rules made of a few labels changes nothing.
-func TestLinesAreThoseOfAllRulesOnAllLabels(t *testing.T) {
-	records := parseExport(t, sample(t, "compact.export"))
+func TestConverterMatchesNaiveImplementation(t *testing.T) {
+	records := parseExport(t, loadSample(t, "compact.export"))
 	for name, rules := range map[string][]*relabel.Config{
 		"none": nil,
 		"unit and level": {
-			rule(t, relabel.Replace, "__journal__systemd_unit", "(.*)", "unit", "$1"),
-			rule(t, relabel.Replace, "__journal_priority_keyword", "(.*)", "level", "$1"),
+			newRule(t, relabel.Replace, "__journal__systemd_unit", "(.*)", "unit", "$1"),
+			newRule(t, relabel.Replace, "__journal_priority_keyword", "(.*)", "level", "$1"),
 		},
-		"map":       {rule(t, relabel.LabelMap, "", "__journal__(.+)", "", "$1")},
-		"drop":      {rule(t, relabel.Drop, "__journal_message", ".*long.*", "", "")},
-		"keep":      {rule(t, relabel.Keep, "__journal__systemd_unit __journal_priority", "unit[12].service;.*", "", "")},
-		"drop job":  {rule(t, relabel.LabelDrop, "", "job", "", "")},
+		"map":       {newRule(t, relabel.LabelMap, "", "__journal__(.+)", "", "$1")},
+		"drop":      {newRule(t, relabel.Drop, "__journal_message", ".*long.*", "", "")},
+		"keep":      {newRule(t, relabel.Keep, "__journal__systemd_unit __journal_priority", "unit[12].service;.*", "", "")},
+		"drop job":  {newRule(t, relabel.LabelDrop, "", "job", "", "")},
 		"hash":      {{Action: relabel.HashMod, SourceLabels: model.LabelNames{"__journal_message"}, Modulus: 3, TargetLabel: "shard", NameValidationScheme: model.UTF8Validation}},
-		"equal":     {rule(t, relabel.DropEqual, "__journal_tag", "", "__journal_priority", "")},
-		"hidden":    {rule(t, relabel.Replace, "__journal_priority", "(.*)", "__tmp", "$1"), rule(t, relabel.Replace, "__tmp", "(.*)", "p", "$1")},
-		"tag twice": {rule(t, relabel.Replace, "__journal_tag", "(.*)", "tag", "$1")},
+		"equal":     {newRule(t, relabel.DropEqual, "__journal_tag", "", "__journal_priority", "")},
+		"hidden":    {newRule(t, relabel.Replace, "__journal_priority", "(.*)", "__tmp", "$1"), newRule(t, relabel.Replace, "__tmp", "(.*)", "p", "$1")},
+		"tag twice": {newRule(t, relabel.Replace, "__journal_tag", "(.*)", "tag", "$1")},
 	} {
 		for _, matches := range []string{"", "PRIORITY=3 PRIORITY=4 _SYSTEMD_UNIT=unit1.service", "TAG=one"} {
 			for _, asJSON := range []bool{false, true} {
@@ -121,8 +121,8 @@ func TestLinesAreThoseOfAllRulesOnAllLabels(t *testing.T) {
 					t.Fatal(err)
 				}
 				lset := labelsOf("job", "j")
-				got, counted := lines(t, "compact", newConverter(lset, rules, m, asJSON))
-				want, count := plainly(records, lset, rules, m, asJSON)
+				got, counted := convertSample(t, "compact", newConverter(lset, rules, m, asJSON))
+				want, count := convertNaively(records, lset, rules, m, asJSON)
 				if diff := cmp.Diff(want, got); diff != "" || counted != count {
 					t.Errorf("%s, matches %q, JSON %v: counted %v, want %v; plain (-) and ours (+):\n%.2000s", name, matches, asJSON, counted, count, diff)
 				}
@@ -132,15 +132,15 @@ func TestLinesAreThoseOfAllRulesOnAllLabels(t *testing.T) {
 }
 
 func TestMatchesAreFieldsWithValues(t *testing.T) {
-	f := func(text string, want []match) {
+	f := func(text string, want []fieldMatch) {
 		t.Helper()
 		got, err := parseMatches(text)
-		if (err == nil) != (want != nil) || !slices.EqualFunc(got, want, func(a, b match) bool { return a.name == b.name && slices.Equal(a.values, b.values) }) {
+		if (err == nil) != (want != nil) || !slices.EqualFunc(got, want, func(a, b fieldMatch) bool { return a.name == b.name && slices.Equal(a.values, b.values) }) {
 			t.Errorf("%q: got %v, %v; want %v", text, got, err, want)
 		}
 	}
-	f(" ", []match{})
-	f("A=1 _B=x=y  A=", []match{{"A", []string{"1", ""}}, {"_B", []string{"x=y"}}})
+	f(" ", []fieldMatch{})
+	f("A=1 _B=x=y  A=", []fieldMatch{{"A", []string{"1", ""}}, {"_B", []string{"x=y"}}})
 	f("A=1 + B=2", nil)
 	f("a=1", nil)
 	f("=1", nil)

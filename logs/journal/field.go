@@ -24,11 +24,11 @@ const labelPrefix = "__journal_"
 func labelOf(name string) string { return labelPrefix + strings.ToLower(name) }
 
 // A reader of labels reports whether the value of a label can matter.
-type labelReader func(name string) bool
+type labelFilter func(name string) bool
 
-// readsLabel returns a function that reports whether rules read a label. What they do not
+// newLabelFilter returns a function that reports whether rules read a label. What they do not
 // read cannot change what comes out, as long as its name begins with "__".
-func readsLabel(rules []*relabel.Config) labelReader {
+func newLabelFilter(rules []*relabel.Config) labelFilter {
 	names := map[string]bool{}
 	var maps []*relabel.Config
 	for _, r := range rules {
@@ -52,8 +52,8 @@ func readsLabel(rules []*relabel.Config) labelReader {
 	}
 }
 
-// keyword returns the name of a priority, as Alloy spells it.
-func keyword(priority string) string {
+// priorityKeyword returns the name of a priority, as Alloy spells it.
+func priorityKeyword(priority string) string {
 	names := [...]string{"emerg", "alert", "crit", "error", "warning", "notice", "info", "debug"}
 	if len(priority) == 1 && priority[0] >= '0' && int(priority[0]-'0') < len(names) {
 		return names[priority[0]-'0']

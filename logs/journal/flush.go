@@ -26,12 +26,12 @@ type flushState struct {
 }
 
 // classifyFile records the role of a new file in a flush.
-func (m *merge) classifyFile(f *member) {
-	if m.folder.runtime == "" {
+func (m *fileMerger) classifyFile(f *inputFile) {
+	if m.scanner.runtime == "" {
 		return
 	}
 	dir, name := filepath.Split(f.name)
-	f.runtime = strings.HasPrefix(dir, m.folder.runtime+"/")
+	f.runtime = strings.HasPrefix(dir, m.scanner.runtime+"/")
 	f.flushTarget = !f.runtime && strings.HasPrefix(name, "system")
 	f.source.machine = filepath.Base(dir)
 	f.source.persistent = f.source.persistent || !f.runtime
@@ -39,7 +39,7 @@ func (m *merge) classifyFile(f *member) {
 
 // listRuntimeSources returns the sources without files in /var. That includes stored cursors
 // without any file, because a flush deletes the files of its source.
-func (m *merge) listRuntimeSources() []*source {
+func (m *fileMerger) listRuntimeSources() []*source {
 	var list []*source
 	for _, s := range m.sources {
 		if !s.persistent {
@@ -51,20 +51,20 @@ func (m *merge) listRuntimeSources() []*source {
 
 // skipFlushedCopy reports whether the loaded entry of f is a copy of an entry that was already
 // returned. It must be called once for each entry, in order.
-func (m *merge) skipFlushedCopy(f *member) bool {
+func (m *fileMerger) skipFlushedCopy(f *inputFile) bool {
 	if !f.flushTarget {
 		return false
 	}
 	for _, s := range m.runtimeSources {
-		if (s.machine == "" || s.machine == f.source.machine) && s.skipCopy(f.place) {
+		if (s.machine == "" || s.machine == f.source.machine) && s.skipCopy(f.cursor) {
 			return true
 		}
 	}
-	return f.source.skipCopy(f.place)
+	return f.source.skipCopy(f.cursor)
 }
 
 // skipCopy reports whether p is a copy of an entry up to the cursor of s.
-func (s *source) skipCopy(p place) bool {
+func (s *source) skipCopy(p entryCursor) bool {
 	if !s.read || p.boot != s.last.boot || p.monotonic > s.last.monotonic {
 		return false
 	}
@@ -85,7 +85,7 @@ func (s *source) skipCopy(p place) bool {
 }
 
 // moveCursor records p as the last entry that was returned.
-func (s *source) moveCursor(p place) {
+func (s *source) moveCursor(p entryCursor) {
 	ties := 1
 	if p.boot == s.last.boot && p.monotonic == s.last.monotonic {
 		ties += s.flush.ties
@@ -95,11 +95,11 @@ func (s *source) moveCursor(p place) {
 
 // precedes reports whether the loaded entry of f comes before that of g. An entry of the runtime
 // journal comes before its copy.
-func (f *member) precedes(g *member) bool {
-	a, b := &f.place, &g.place
+func (f *inputFile) precedes(g *inputFile) bool {
+	a, b := &f.cursor, &g.cursor
 	if f.runtime != g.runtime && a.source != b.source && a.boot == b.boot {
 		order := cmp.Compare(a.monotonic, b.monotonic)
 		return order < 0 || order == 0 && f.runtime
 	}
-	return compare(*a, *b) < 0
+	return compareCursors(*a, *b) < 0
 }

@@ -18,27 +18,27 @@ import (
 type flushReader struct {
 	t        *testing.T
 	root     string
-	merge    *merge
+	merge    *fileMerger
 	now      time.Time
 	messages []string
 }
 
 func newFlushReader(t *testing.T, root string) *flushReader {
-	r := &flushReader{t: t, root: root, merge: newMerge(newSystemFolder(root, ""), 0, position{}), now: time.Now()}
+	r := &flushReader{t: t, root: root, merge: newFileMerger(newSystemScanner(root, ""), 0, position{}), now: time.Now()}
 	t.Cleanup(func() { r.merge.close() })
 	return r
 }
 
 // readEntries reads up to limit entries, or all if limit is negative.
 func (r *flushReader) readEntries(limit int) {
-	r.now = r.now.Add(lookAgain)
+	r.now = r.now.Add(rescanInterval)
 	for limit != 0 && r.merge.refresh(r.now) {
 		for ; limit != 0; limit-- {
-			f := r.merge.next()
+			f := r.merge.nextEntry()
 			if f == nil {
 				break
 			}
-			r.messages = append(r.messages, messagesOf([]record{f.record(r.t)})...)
+			r.messages = append(r.messages, messagesOf([]record{f.readRecord(r.t)})...)
 		}
 	}
 }
@@ -50,7 +50,7 @@ func (r *flushReader) restart() {
 		r.t.Fatal(err)
 	}
 	r.merge.close()
-	r.merge = newMerge(newSystemFolder(r.root, ""), 0, p)
+	r.merge = newFileMerger(newSystemScanner(r.root, ""), 0, p)
 }
 
 // writeEntries writes a journal file with one entry for each word. A word is the message; its
@@ -65,13 +65,13 @@ func writeEntries(t *testing.T, name string, source byte, first uint64, words st
 	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	write(t, name, export.Bytes())
-	b := read(t, name)
+	writeJournal(t, name, export.Bytes())
+	b := readFile(t, name)
 	f, err := openFile(bytes.NewReader(bytes.Clone(b)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for n := first; f.next(); n++ {
+	for n := first; f.nextEntry(); n++ {
 		binary.LittleEndian.PutUint64(b[f.offset+16:], n)
 		binary.LittleEndian.PutUint64(b[160:], n)
 	}

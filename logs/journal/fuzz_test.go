@@ -6,14 +6,14 @@ import (
 	"testing"
 )
 
-// A patched file is content with some of its words replaced, as a disk or a writer might.
-type patched struct {
+// A patchedFile file is content with some of its words replaced, as a disk or a writer might.
+type patchedFile struct {
 	content []byte
 	words   []byte // offset in words, 4 bytes, and the new word, 8 bytes, again and again
 }
 
 // ReadAt reads what the file has, patches included.
-func (p patched) ReadAt(b []byte, at int64) (int, error) {
+func (p patchedFile) ReadAt(b []byte, at int64) (int, error) {
 	n, err := bytes.NewReader(p.content).ReadAt(b, at)
 	for w := p.words; len(w) >= 12; w = w[12:] {
 		from := int64(binary.LittleEndian.Uint32(w))*8%int64(len(p.content)) - at
@@ -29,7 +29,7 @@ func (p patched) ReadAt(b []byte, at int64) (int, error) {
 // Whatever a file holds, it is read to an end, and its lines are no longer than they may
 // be.
 func FuzzFile(f *testing.F) {
-	content := map[bool][]byte{true: sample(f, "compact.journal"), false: sample(f, "regular.journal")}
+	content := map[bool][]byte{true: loadSample(f, "compact.journal"), false: loadSample(f, "regular.journal")}
 	patch := func(list ...uint64) []byte {
 		var b []byte
 		for i := 0; i < len(list); i += 2 {
@@ -40,10 +40,10 @@ func FuzzFile(f *testing.F) {
 	}
 	for _, compact := range []bool{true, false} {
 		file, err := openFile(bytes.NewReader(content[compact]))
-		if err != nil || !file.next() {
+		if err != nil || !file.nextEntry() {
 			f.Fatal(err)
 		}
-		array, entry, data := file.at, file.offset, file.fields[0]
+		array, entry, data := file.arrayOffset, file.offset, file.fields[0]
 		f.Add(compact, []byte(nil))
 		f.Add(compact, patch(96, 1<<62))             // the rest is as long as can be
 		f.Add(compact, patch(152, 1<<63, 96, 1<<61)) // and has no end of entries
@@ -56,23 +56,23 @@ func FuzzFile(f *testing.F) {
 		f.Add(compact, patch(data, 1|objectXZ<<8, data+8, 1<<19))
 	}
 	f.Fuzz(func(t *testing.T, compact bool, words []byte) {
-		file, err := openFile(patched{content[compact], words[:min(len(words), 1200)]})
+		file, err := openFile(patchedFile{content[compact], words[:min(len(words), 1200)]})
 		if err != nil {
 			return
 		}
-		defer file.inflater.close()
+		defer file.decompressor.close()
 		c := newConverter(labelsOf("job", "j"), nil, nil, len(words)%2 == 0)
-		file.seek(func(p place) bool { return p.number > uint64(len(words)) })
-		var known shared
-		for n := 0; file.next(); n++ {
+		file.seek(func(p entryCursor) bool { return p.number > uint64(len(words)) })
+		var cache dataCache
+		for n := 0; file.nextEntry(); n++ {
 			if n > len(content[compact])/entryFields {
 				t.Fatal("there are more entries than fit the file")
 			}
-			line, _, _ := c.convert(file, &known, nil)
+			line, _, _ := c.convertEntry(file, &cache, nil)
 			if len(line) > 8*maxLine {
 				t.Fatalf("a line of %d bytes", len(line))
 			}
-			file.trim()
+			file.releaseBuffers()
 		}
 	})
 }

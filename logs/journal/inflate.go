@@ -23,28 +23,28 @@ const (
 // maxLZ4 bounds how long a text in LZ4 may be, of which the beginning cannot be had alone.
 const maxLZ4 = 16 << 20
 
-// An inflater decompresses texts. It keeps its buffers: the result is good until the next
+// A decompressor decompresses texts. It keeps its buffers: the result is good until the next
 // call.
-type inflater struct {
+type decompressor struct {
 	zstd *zstd.Decoder
 	out  []byte
 }
 
-// text returns the first limit bytes of what was compressed, and whether there are more.
-func (i *inflater) text(flags byte, src []byte, limit int) ([]byte, bool, error) {
+// decompress returns the first limit bytes of what was compressed, and whether there are more.
+func (i *decompressor) decompress(flags byte, src []byte, limit int) ([]byte, bool, error) {
 	switch flags & (objectXZ | objectLZ4 | objectZstd) {
 	case objectXZ:
-		return i.xz(src, limit)
+		return i.decodeXZ(src, limit)
 	case objectLZ4:
-		return i.lz4(src, limit)
+		return i.decodeLZ4(src, limit)
 	case objectZstd:
-		return i.frame(src, limit)
+		return i.decodeZstd(src, limit)
 	}
 	return nil, false, errors.New("decompress: two ways at once")
 }
 
-// read reads up to limit bytes into the buffer.
-func (i *inflater) read(r io.Reader, limit int) ([]byte, bool, error) {
+// readLimited reads up to limit bytes into the buffer.
+func (i *decompressor) readLimited(r io.Reader, limit int) ([]byte, bool, error) {
 	b := bytes.NewBuffer(i.out[:0])
 	_, err := b.ReadFrom(io.LimitReader(r, int64(limit)+1))
 	i.out = b.Bytes()
@@ -54,10 +54,10 @@ func (i *inflater) read(r io.Reader, limit int) ([]byte, bool, error) {
 	return i.out[:min(limit, len(i.out))], len(i.out) > limit, nil
 }
 
-// xz decompresses a stream. The library gives it as much memory as the stream asks for, so
-// it has to be such a stream as journald writes: see xzBlock.
-func (i *inflater) xz(src []byte, limit int) ([]byte, bool, error) {
-	size, dictionary, ok := xzBlock(src)
+// decodeXZ decompresses a stream. The library gives it as much memory as the stream asks for, so
+// it has to be such a stream as journald writes: see parseXZBlock.
+func (i *decompressor) decodeXZ(src []byte, limit int) ([]byte, bool, error) {
+	size, dictionary, ok := parseXZBlock(src)
 	if !ok || dictionary > maxDictionary {
 		return nil, false, errors.New("decompress xz: journald does not write such a stream")
 	}
@@ -65,19 +65,19 @@ func (i *inflater) xz(src []byte, limit int) ([]byte, bool, error) {
 	if err != nil {
 		return nil, false, fmt.Errorf("decompress xz: %w", err)
 	}
-	return i.read(io.LimitReader(r, int64(min(size, math.MaxInt32))), limit)
+	return i.readLimited(io.LimitReader(r, int64(min(size, math.MaxInt32))), limit)
 }
 
 // maxDictionary bounds the memory of a decompressor in bytes. journald uses 1 MiB.
 const maxDictionary = 8 << 20
 
-// xzBlock returns how long the text of the first block is, and its dictionary. Behind the
+// parseXZBlock returns how long the text of the first block is, and its dictionary. Behind the
 // stream's header of 12 bytes a block begins with
 //
 //	| size 1 | flags 1 | compressed size | size of text | filter 0x21 | 1 | dictionary 1 |
 //
 // with both sizes as varints; flags 0xc0 say that they are there, and one filter.
-func xzBlock(src []byte) (size, dictionary uint64, ok bool) {
+func parseXZBlock(src []byte) (size, dictionary uint64, ok bool) {
 	if len(src) < 14 || src[13] != 0xc0 {
 		return 0, 0, false
 	}
@@ -96,9 +96,9 @@ func xzBlock(src []byte) (size, dictionary uint64, ok bool) {
 	return size, (2 | bits&1) << (bits/2 + 11), true
 }
 
-// frame decompresses a frame of Zstandard: at once if it says that the text is short, or
+// decodeZstd decompresses a frame of Zstandard: at once if it says that the text is short, or
 // else as far as it is wanted.
-func (i *inflater) frame(src []byte, limit int) ([]byte, bool, error) {
+func (i *decompressor) decodeZstd(src []byte, limit int) ([]byte, bool, error) {
 	if i.zstd == nil {
 		d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
 			zstd.WithDecoderMaxWindow(maxDictionary), zstd.WithDecoderMaxMemory(maxDictionary))
@@ -119,11 +119,11 @@ func (i *inflater) frame(src []byte, limit int) ([]byte, bool, error) {
 	if err := i.zstd.Reset(bytes.NewReader(src)); err != nil {
 		return nil, false, fmt.Errorf("decompress zstd: %w", err)
 	}
-	return i.read(i.zstd, limit)
+	return i.readLimited(i.zstd, limit)
 }
 
-// lz4 decompresses a block after its length.
-func (i *inflater) lz4(src []byte, limit int) ([]byte, bool, error) {
+// decodeLZ4 decompresses a block after its length.
+func (i *decompressor) decodeLZ4(src []byte, limit int) ([]byte, bool, error) {
 	if len(src) < 8 {
 		return nil, false, errors.New("decompress lz4: there is no length")
 	}
@@ -142,7 +142,7 @@ func (i *inflater) lz4(src []byte, limit int) ([]byte, bool, error) {
 }
 
 // close ends what the decoders hold.
-func (i *inflater) close() {
+func (i *decompressor) close() {
 	if i.zstd != nil {
 		i.zstd.Close()
 		i.zstd = nil

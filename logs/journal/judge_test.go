@@ -21,8 +21,8 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const (
-	writer = "/usr/lib/systemd/systemd-journal-remote" // makes journal files from export format
-	judge  = "journalctl"
+	writer     = "/usr/lib/systemd/systemd-journal-remote" // makes journal files from export format
+	journalctl = "journalctl"
 )
 
 // A record is an entry as tests compare it: its cursor, and its fields in order of name.
@@ -66,18 +66,18 @@ func parseExport(t testing.TB, text []byte) []record {
 	return out
 }
 
-// judged returns what journalctl reads from files.
-func judged(t testing.TB, files ...string) []record {
+// readWithJournalctl returns what journalctl reads from files.
+func readWithJournalctl(t testing.TB, files ...string) []record {
 	t.Helper()
-	if _, err := exec.LookPath(judge); err != nil {
-		t.Skipf("there is no %s", judge)
+	if _, err := exec.LookPath(journalctl); err != nil {
+		t.Skipf("there is no %s", journalctl)
 	}
 	args := []string{"--no-pager", "--quiet", "-o", "export"}
 	for _, f := range files {
 		args = append(args, "--file="+f)
 	}
 	var stderr bytes.Buffer
-	cmd := exec.CommandContext(t.Context(), judge, args...)
+	cmd := exec.CommandContext(t.Context(), journalctl, args...)
 	cmd.Stderr = &stderr
 	text, err := cmd.Output()
 	if err != nil {
@@ -98,8 +98,8 @@ func needWriter(t testing.TB) {
 	}
 }
 
-// write has systemd make a journal file of entries in export format.
-func write(t testing.TB, name string, export []byte, env ...string) {
+// writeJournal has systemd make a journal file of entries in export format.
+func writeJournal(t testing.TB, name string, export []byte, env ...string) {
 	t.Helper()
 	needWriter(t)
 	cmd := exec.CommandContext(t.Context(), writer, "-o", name, "-")
@@ -116,23 +116,23 @@ func write(t testing.TB, name string, export []byte, env ...string) {
 
 // A machine writes entries for tests.
 type machine struct {
-	rand  *rand.Rand
-	id    string
-	boot  string
-	now   time.Time
-	since time.Duration // its start
-	n     int
+	rand   *rand.Rand
+	id     string
+	boot   string
+	now    time.Time
+	uptime time.Duration // its start
+	n      int
 }
 
 func newMachine(seed uint64, now time.Time) *machine {
 	r := rand.New(rand.NewPCG(seed, 0))
 	name := func() string { return fmt.Sprintf("%016x%016x", r.Uint64(), r.Uint64()) }
-	return &machine{rand: r, id: name(), boot: name(), now: now, since: time.Hour}
+	return &machine{rand: r, id: name(), boot: name(), now: now, uptime: time.Hour}
 }
 
-// export returns n entries in export format: texts and bytes, long ones and lines, fields
+// exportEntries returns n entries in export format: texts and bytes, long ones and lines, fields
 // that many share, that come twice, and that are missing.
-func (m *machine) export(n int) []byte {
+func (m *machine) exportEntries(n int) []byte {
 	var b bytes.Buffer
 	add := func(name string, value string) {
 		if strings.ContainsFunc(value, func(r rune) bool { return r < ' ' }) {
@@ -143,9 +143,9 @@ func (m *machine) export(n int) []byte {
 	}
 	for range n {
 		step := time.Duration(m.rand.IntN(5000)+1) * time.Microsecond
-		m.now, m.since, m.n = m.now.Add(step), m.since+step, m.n+1
+		m.now, m.uptime, m.n = m.now.Add(step), m.uptime+step, m.n+1
 		add("__REALTIME_TIMESTAMP", strconv.FormatInt(m.now.UnixMicro(), 10))
-		add("__MONOTONIC_TIMESTAMP", strconv.FormatInt(m.since.Microseconds(), 10))
+		add("__MONOTONIC_TIMESTAMP", strconv.FormatInt(m.uptime.Microseconds(), 10))
 		add("_BOOT_ID", m.boot)
 		add("_MACHINE_ID", m.id)
 		add("_HOSTNAME", "host-"+m.id[:4])
@@ -173,8 +173,8 @@ func (m *machine) export(n int) []byte {
 	return b.Bytes()
 }
 
-// usual returns entries with the fields that a service on a server has.
-func usual(n int) []byte {
+// exportTypicalEntries returns entries with the fields that a service on a server has.
+func exportTypicalEntries(n int) []byte {
 	var b bytes.Buffer
 	for i := range n {
 		at := epoch.Add(time.Duration(i) * time.Millisecond).UnixMicro()
@@ -188,27 +188,27 @@ func usual(n int) []byte {
 	return b.Bytes()
 }
 
-// record returns the loaded entry of f.
-func (f *file) record(t testing.TB) record {
+// readRecord returns the loaded entry of f.
+func (f *file) readRecord(t testing.TB) record {
 	t.Helper()
 	var fields []string
 	for _, offset := range f.fields {
-		text, cut, err := f.text(offset)
+		text, cut, err := f.readField(offset)
 		if err != nil || cut {
-			t.Errorf("%v: field at %d: %v, cut %v", f.place, offset, err, cut)
+			t.Errorf("%v: field at %d: %v, cut %v", f.cursor, offset, err, cut)
 		}
 		fields = append(fields, string(text))
 	}
-	return newRecord(f.place.String(), fields)
+	return newRecord(f.cursor.String(), fields)
 }
 
-// records returns what a merge of the files in a folder gives out.
-func records(t testing.TB, m *merge) []record {
+// readRecords returns what a merge of the files in a folder gives out.
+func readRecords(t testing.TB, m *fileMerger) []record {
 	t.Helper()
 	var out []record
 	for m.refresh(time.Now()) {
-		for f := m.next(); f != nil; f = m.next() {
-			out = append(out, f.record(t))
+		for f := m.nextEntry(); f != nil; f = m.nextEntry() {
+			out = append(out, f.readRecord(t))
 		}
 	}
 	if m.damaged > 0 {
@@ -232,10 +232,10 @@ func TestFilesAreReadAsJournalctlDoes(t *testing.T) {
 		t.Run(strings.Join(env, " "), func(t *testing.T) {
 			dir := t.TempDir()
 			name := filepath.Join(dir, "a.journal")
-			write(t, name, newMachine(uint64(i), epoch).export(1000), env...)
-			m := newMerge(folder{roots: []string{dir}}, 0, position{})
+			writeJournal(t, name, newMachine(uint64(i), epoch).exportEntries(1000), env...)
+			m := newFileMerger(dirScanner{roots: []string{dir}}, 0, position{})
 			defer m.close()
-			if diff := cmp.Diff(judged(t, name), records(t, m)); diff != "" {
+			if diff := cmp.Diff(readWithJournalctl(t, name), readRecords(t, m)); diff != "" {
 				t.Errorf("journalctl (-) and we (+) differ:\n%.3000s", diff)
 			}
 		})
@@ -249,11 +249,11 @@ func TestMachinesAreMergedAsJournalctlDoes(t *testing.T) {
 	for i := range 5 {
 		name := filepath.Join(dir, fmt.Sprintf("%d.journal", i))
 		files = append(files, name)
-		write(t, name, newMachine(uint64(100+i), epoch.Add(time.Duration(i)*100*time.Millisecond)).export(300))
+		writeJournal(t, name, newMachine(uint64(100+i), epoch.Add(time.Duration(i)*100*time.Millisecond)).exportEntries(300))
 	}
-	m := newMerge(folder{roots: []string{dir}}, 0, position{})
+	m := newFileMerger(dirScanner{roots: []string{dir}}, 0, position{})
 	defer m.close()
-	if diff := cmp.Diff(judged(t, files...), records(t, m)); diff != "" {
+	if diff := cmp.Diff(readWithJournalctl(t, files...), readRecords(t, m)); diff != "" {
 		t.Errorf("journalctl (-) and we (+) differ:\n%.3000s", diff)
 	}
 }
@@ -265,20 +265,20 @@ func TestLongMessagesAreCut(t *testing.T) {
 	for name, s := range samples {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			write(t, filepath.Join(dir, "a.journal"), []byte(entry+text+"\n\n"+entry+"next\n\n"), s.env...)
+			writeJournal(t, filepath.Join(dir, "a.journal"), []byte(entry+text+"\n\n"+entry+"next\n\n"), s.env...)
 			recompress(t, filepath.Join(dir, "a.journal"), s.compress)
-			m := newMerge(folder{roots: []string{dir}}, 0, position{})
+			m := newFileMerger(dirScanner{roots: []string{dir}}, 0, position{})
 			defer m.close()
 			c := newConverter(labelsOf("job", "j"), nil, nil, false)
 			var got []string
 			for m.refresh(time.Now()) {
-				for f := m.next(); f != nil; f = m.next() {
-					line, _, _ := c.convert(f.file, &f.shared, nil)
+				for f := m.nextEntry(); f != nil; f = m.nextEntry() {
+					line, _, _ := c.convertEntry(f.file, &f.cache, nil)
 					got = append(got, string(line))
 				}
 			}
-			if want := text[:maxField-len("MESSAGE=")]; len(got) != 2 || got[0] != want || got[1] != "next" || c.cut != 1 || c.damaged != 0 {
-				t.Errorf("%d lines, cut %d, damaged %d", len(got), c.cut, c.damaged)
+			if want := text[:maxField-len("MESSAGE=")]; len(got) != 2 || got[0] != want || got[1] != "next" || c.truncated != 1 || c.damaged != 0 {
+				t.Errorf("%d lines, cut %d, damaged %d", len(got), c.truncated, c.damaged)
 			}
 		})
 	}

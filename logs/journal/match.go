@@ -6,14 +6,14 @@ import (
 	"strings"
 )
 
-// A match wants a field to have one of some values.
-type match struct {
+// A fieldMatch wants a field to have one of some values.
+type fieldMatch struct {
 	name   string
 	values []string
 }
 
-// has reports whether a value is one of those that m wants.
-func (m match) has(value []byte) bool {
+// hasValue reports whether a value is one of those that m wants.
+func (m fieldMatch) hasValue(value []byte) bool {
 	for _, v := range m.values {
 		if v == string(value) {
 			return true
@@ -27,17 +27,17 @@ const maxMatches = 64
 
 // parseMatches reads FIELD=value, separated by spaces. Several values of one field are
 // alternatives; an entry has to satisfy every field.
-func parseMatches(text string) ([]match, error) {
-	var list []match
+func parseMatches(text string) ([]fieldMatch, error) {
+	var list []fieldMatch
 	for _, part := range strings.Fields(text) {
 		name, value, ok := strings.Cut(part, "=")
 		if !ok || !isFieldName(name) {
 			return nil, fmt.Errorf("match %q: write FIELD=value, as in _SYSTEMD_UNIT=ssh.service", part)
 		}
-		i := slices.IndexFunc(list, func(m match) bool { return m.name == name })
+		i := slices.IndexFunc(list, func(m fieldMatch) bool { return m.name == name })
 		if i < 0 {
 			i = len(list)
-			list = append(list, match{name: name})
+			list = append(list, fieldMatch{name: name})
 		}
 		list[i].values = append(list[i].values, value)
 	}

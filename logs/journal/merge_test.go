@@ -22,13 +22,13 @@ func TestEntriesOfOneSourceComeInOrder(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer f.Close()
-		if _, err := f.Write(alternating(t, i)); err != nil {
+		if _, err := f.Write(buildAlternatingFile(t, i)); err != nil {
 			t.Fatal(err)
 		}
 		files[i] = f
 	}
-	// count has a file count n entries, of which the last one has a number.
-	count := func(f *os.File, n, last uint64) error {
+	// setCount has a file count n entries, of which the last one has a number.
+	setCount := func(f *os.File, n, last uint64) error {
 		_, err := f.WriteAt(binary.LittleEndian.AppendUint64(nil, last), 160)
 		if err == nil {
 			_, err = f.WriteAt(binary.LittleEndian.AppendUint64(nil, n), 152)
@@ -36,23 +36,23 @@ func TestEntriesOfOneSourceComeInOrder(t *testing.T) {
 		return err
 	}
 	for round := range 20 {
-		if err := errors.Join(count(files[0], 0, 0), count(files[1], 0, 0)); err != nil {
+		if err := errors.Join(setCount(files[0], 0, 0), setCount(files[1], 0, 0)); err != nil {
 			t.Fatal(err)
 		}
 		done := make(chan error, 1)
 		go func() {
 			var err error
 			for n := uint64(0); n < 120 && err == nil; n++ {
-				err = count(files[n%2], n/2+1, n+1)
+				err = setCount(files[n%2], n/2+1, n+1)
 			}
 			done <- err
 		}()
-		m := newMerge(folder{roots: []string{dir}}, 0, position{})
+		m := newFileMerger(dirScanner{roots: []string{dir}}, 0, position{})
 		var got []uint64
-		for deadline := time.Now().Add(patient); len(got) < 120 && time.Now().Before(deadline); {
+		for deadline := time.Now().Add(waitTimeout); len(got) < 120 && time.Now().Before(deadline); {
 			m.refresh(time.Now())
-			for f := m.next(); f != nil; f = m.next() {
-				got = append(got, f.place.number)
+			for f := m.nextEntry(); f != nil; f = m.nextEntry() {
+				got = append(got, f.cursor.number)
 			}
 		}
 		m.close()
@@ -65,15 +65,15 @@ func TestEntriesOfOneSourceComeInOrder(t *testing.T) {
 	}
 }
 
-// alternating returns a journal file with every second number of one source.
-func alternating(t *testing.T, which int) []byte {
+// buildAlternatingFile returns a journal file with every second number of one source.
+func buildAlternatingFile(t *testing.T, which int) []byte {
 	t.Helper()
-	b := bytes.Clone(sample(t, "regular.journal"))
-	f, err := openFile(bytes.NewReader(sample(t, "regular.journal")))
+	b := bytes.Clone(loadSample(t, "regular.journal"))
+	f, err := openFile(bytes.NewReader(loadSample(t, "regular.journal")))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for n := uint64(0); f.next(); n++ {
+	for n := uint64(0); f.nextEntry(); n++ {
 		binary.LittleEndian.PutUint64(b[f.offset+16:], 2*n+uint64(which)+1)
 	}
 	b[24] = byte(which) // of the file's ID
@@ -81,11 +81,11 @@ func alternating(t *testing.T, which int) []byte {
 }
 
 // countMessages returns how many messages m gives out until there are no more.
-func countMessages(t *testing.T, m *merge, now time.Time) (n int) {
+func countMessages(t *testing.T, m *fileMerger, now time.Time) (n int) {
 	t.Helper()
 	for m.refresh(now) {
-		for f := m.next(); f != nil; f = m.next() {
-			n += len(messagesOf([]record{f.record(t)}))
+		for f := m.nextEntry(); f != nil; f = m.nextEntry() {
+			n += len(messagesOf([]record{f.readRecord(t)}))
 		}
 	}
 	return n
@@ -93,8 +93,8 @@ func countMessages(t *testing.T, m *merge, now time.Time) (n int) {
 
 // A file is read to its end though its name was taken away, and then closed.
 func TestDeletedFilesAreReadToTheirEnd(t *testing.T) {
-	dir, want := folderWith(t, "compact", "regular")
-	m := newMerge(folder{roots: []string{dir}}, 0, position{})
+	dir, want := createSampleDir(t, "compact", "regular")
+	m := newFileMerger(dirScanner{roots: []string{dir}}, 0, position{})
 	defer m.close()
 	now := time.Now()
 	if !m.refresh(now) {
@@ -106,17 +106,17 @@ func TestDeletedFilesAreReadToTheirEnd(t *testing.T) {
 	if n := countMessages(t, m, now); n != len(want) {
 		t.Errorf("%d messages; want %d", n, len(want))
 	}
-	m.refresh(now.Add(lookAgain))
-	m.refresh(now.Add(lookAgain + forgetAfter))
-	if m.files() != 0 || len(m.members) != 0 {
-		t.Errorf("%d files are open, %d known", m.files(), len(m.members))
+	m.refresh(now.Add(rescanInterval))
+	m.refresh(now.Add(rescanInterval + missingTimeout))
+	if m.countOpenFiles() != 0 || len(m.files) != 0 {
+		t.Errorf("%d files are open, %d known", m.countOpenFiles(), len(m.files))
 	}
 }
 
 // A file that is missing for a while, short or long, is not read again.
 func TestFilesThatComeBackAreNotReadAgain(t *testing.T) {
-	dir, want := folderWith(t, "compact", "regular")
-	m := newMerge(folder{roots: []string{dir}}, 0, position{})
+	dir, want := createSampleDir(t, "compact", "regular")
+	m := newFileMerger(dirScanner{roots: []string{dir}}, 0, position{})
 	defer m.close()
 	now := time.Now()
 	if n := countMessages(t, m, now); n != len(want) {
@@ -127,7 +127,7 @@ func TestFilesThatComeBackAreNotReadAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 		for range 3 {
-			now = now.Add(max(away, lookAgain))
+			now = now.Add(max(away, rescanInterval))
 			if n := countMessages(t, m, now); n != 0 {
 				t.Errorf("%d messages of files that are away", n)
 			}
@@ -135,16 +135,16 @@ func TestFilesThatComeBackAreNotReadAgain(t *testing.T) {
 		if err := os.Rename(dir+".away", dir); err != nil {
 			t.Fatal(err)
 		}
-		now = now.Add(lookAgain)
-		if n := countMessages(t, m, now); n != 0 || m.files() != 2 {
-			t.Errorf("away for %v: %d messages again, %d files", away, n, m.files())
+		now = now.Add(rescanInterval)
+		if n := countMessages(t, m, now); n != 0 || m.countOpenFiles() != 2 {
+			t.Errorf("away for %v: %d messages again, %d files", away, n, m.countOpenFiles())
 		}
 	}
 }
 
 // Only the folders of this machine are read where they are there, and no others than those
 // of machines.
-func TestFoldersAreThoseOfTheMachine(t *testing.T) {
+func TestScannerPrefersOwnMachineDirectory(t *testing.T) {
 	own, other := strings.Repeat("a", 32), strings.Repeat("b", 32)
 	root := t.TempDir()
 	for _, name := range []string{own + "/system.journal", own + "/user-1@1.journal~", own + "/x.txt", other + "/system.journal", own + ".space/system.journal", "remote/r.journal"} {
@@ -157,8 +157,8 @@ func TestFoldersAreThoseOfTheMachine(t *testing.T) {
 	}
 	f := func(machine string, want ...string) {
 		t.Helper()
-		dir := folder{roots: []string{root, filepath.Join(root, "none")}, machine: machine}
-		got, errs := dir.list(time.Now())
+		dir := dirScanner{roots: []string{root, filepath.Join(root, "none")}, machine: machine}
+		got, errs := dir.listFiles(time.Now())
 		for i := range want {
 			want[i] = filepath.Join(root, want[i])
 		}

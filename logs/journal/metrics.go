@@ -44,8 +44,8 @@ func (j *Journal) Losses() map[string]prometheus.Collector {
 	return map[string]prometheus.Collector{"": j.metrics.errors}
 }
 
-// fail counts n errors, if there are any.
-func (m *metrics) fail(reason string, n int) {
+// countErrors counts n errors, if there are any.
+func (m *metrics) countErrors(reason string, n int) {
 	if n > 0 {
 		m.errors.WithLabelValues(reason).Add(float64(n))
 	}

@@ -26,8 +26,8 @@ func parseID(text string) (id, error) {
 	return i, nil
 }
 
-// A place says which entry is meant, and how it stands to others.
-type place struct {
+// An entryCursor says which entry is meant, and how it stands to others.
+type entryCursor struct {
 	source    id     // who counts the entries: the seqnum_id of files
 	number    uint64 // counted by source, from 1
 	boot      id
@@ -37,14 +37,14 @@ type place struct {
 }
 
 // String returns the cursor that journalctl prints and takes for the entry.
-func (p place) String() string {
+func (p entryCursor) String() string {
 	return fmt.Sprintf("s=%v;i=%x;b=%v;m=%x;t=%x;x=%x", p.source, p.number, p.boot, p.monotonic, p.time, p.hash)
 }
 
 // parseCursor reads what String and journalctl write. Parts that it does not know are
 // ignored, as systemd does.
-func parseCursor(text string) (place, error) {
-	var p place
+func parseCursor(text string) (entryCursor, error) {
+	var p entryCursor
 	var missing = map[string]bool{"s": true, "i": true, "b": true, "m": true, "t": true}
 	for part := range strings.SplitSeq(text, ";") {
 		key, value, _ := strings.Cut(part, "=")
@@ -64,19 +64,19 @@ func parseCursor(text string) (place, error) {
 			p.hash, err = strconv.ParseUint(value, 16, 64)
 		}
 		if err != nil {
-			return place{}, fmt.Errorf("read cursor %q: %w", text, err)
+			return entryCursor{}, fmt.Errorf("read cursor %q: %w", text, err)
 		}
 		delete(missing, key)
 	}
 	if len(missing) > 0 {
-		return place{}, fmt.Errorf("read cursor %q: it is not complete", text)
+		return entryCursor{}, fmt.Errorf("read cursor %q: it is not complete", text)
 	}
 	return p, nil
 }
 
-// compare orders entries as journalctl does: by number if one source counted both, by the
+// compareCursors orders entries as journalctl does: by number if one source counted both, by the
 // clock of the boot that they share, or else by the time of day. Equal are only copies.
-func compare(a, b place) int {
+func compareCursors(a, b entryCursor) int {
 	if a.source == b.source && a.number != b.number {
 		return cmp.Compare(a.number, b.number)
 	}
@@ -86,10 +86,10 @@ func compare(a, b place) int {
 	return cmp.Or(cmp.Compare(a.time, b.time), cmp.Compare(a.hash, b.hash))
 }
 
-// follows reports whether p was written after last, of the same source.
+// isAfter reports whether p was written after last, of the same source.
 //
 // After a power cut journald may have forgotten the newest numbers and give them out
 // again. They then belong to another boot and a later time.
-func (p place) follows(last place) bool {
+func (p entryCursor) isAfter(last entryCursor) bool {
 	return p.number > last.number || p.boot != last.boot && p.time > last.time
 }

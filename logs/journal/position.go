@@ -11,8 +11,8 @@ import (
 
 // A position says what of a journal was read.
 type position struct {
-	base *place  // sources that are not in read begin behind it; nil: it is not known
-	read []place // the last entry of each source, the newest at the end
+	base *entryCursor  // sources that are not in read begin behind it; nil: it is not known
+	read []entryCursor // the last entry of each source, the newest at the end
 }
 
 // equal reports whether p and q are the same.
@@ -21,14 +21,14 @@ func (p position) equal(q position) bool {
 	return same && slices.Equal(p.read, q.read)
 }
 
-// since returns p without entries before a time: sources without a position begin at that
+// dropBefore returns p without entries before a time: sources without a position begin at that
 // time, and nothing before it is read again.
-func (p position) since(oldest time.Time) position {
+func (p position) dropBefore(oldest time.Time) position {
 	from := uint64(max(0, oldest.UnixMicro()))
 	if p.base != nil && p.base.time < from {
 		p.base = nil
 	}
-	p.read = slices.DeleteFunc(slices.Clone(p.read), func(l place) bool { return l.time < from })
+	p.read = slices.DeleteFunc(slices.Clone(p.read), func(l entryCursor) bool { return l.time < from })
 	return p
 }
 
@@ -112,7 +112,7 @@ func importPosition(name, key string) (p position, err error) {
 		}
 		last, err := parseCursor(value)
 		if err == nil {
-			p = position{base: &last, read: []place{last}}
+			p = position{base: &last, read: []entryCursor{last}}
 		}
 		return err
 	})

@@ -17,12 +17,12 @@ import (
 
 const cursor = "s=b579bddddc0241c681b9a3fe6ed8f2d4;i=1;b=22222222222222222222222222222222;m=f4240;t=6467f1bb68000;x=536a749dddf7a424"
 
-// placeOf returns the place of an entry with a number, of one of some sources.
-func placeOf(source byte, number uint64) place {
-	return place{source: id{source}, number: number, boot: id{9}, monotonic: number * 10, time: 1000 + number*10}
+// newTestCursor returns the place of an entry with a number, of one of some sources.
+func newTestCursor(source byte, number uint64) entryCursor {
+	return entryCursor{source: id{source}, number: number, boot: id{9}, monotonic: number * 10, time: 1000 + number*10}
 }
 
-func TestCursorsAreThoseOfSystemd(t *testing.T) {
+func TestCursorsUseSystemdFormat(t *testing.T) {
 	p, err := parseCursor(cursor)
 	if err != nil || p.String() != cursor || p.number != 1 || p.time != 0x6467f1bb68000 {
 		t.Errorf("got %v, %v", p, err)
@@ -36,9 +36,9 @@ func TestCursorsAreThoseOfSystemd(t *testing.T) {
 
 // A file cut at any byte has the position of the last line that is whole.
 func TestPositionSurvivesACutAnywhere(t *testing.T) {
-	a := position{read: []place{placeOf(1, 5)}}
-	base := placeOf(1, 5)
-	b := position{base: &base, read: []place{placeOf(1, 7), placeOf(2, 9)}}
+	a := position{read: []entryCursor{newTestCursor(1, 5)}}
+	base := newTestCursor(1, 5)
+	b := position{base: &base, read: []entryCursor{newTestCursor(1, 7), newTestCursor(2, 9)}}
 	line := func(p position) []byte {
 		return fmt.Appendf(nil, "%08x %s\n", crc32.ChecksumIEEE(p.encode()), p.encode())
 	}
@@ -77,7 +77,7 @@ func TestPositionSurvivesCrashes(t *testing.T) {
 	defer s.close()
 	r := rand.New(rand.NewPCG(1, 2))
 	for n := range uint64(2000) {
-		p := position{read: []place{placeOf(1, n+1)}}
+		p := position{read: []entryCursor{newTestCursor(1, n+1)}}
 		if err := s.save(p); err != nil {
 			t.Fatal(err)
 		}
@@ -100,18 +100,18 @@ func TestPositionIsSavedOnceTheDiskAllows(t *testing.T) {
 	mem := vfs.NewMem()
 	s := newPositionFile(mem, "d")
 	full := errors.New("full")
-	refuse := true
+	isFull := true
 	mem.Intercept(func(vfs.Op) error {
-		if refuse {
+		if isFull {
 			return full
 		}
 		return nil
 	})
-	p := position{read: []place{placeOf(1, 1)}}
+	p := position{read: []entryCursor{newTestCursor(1, 1)}}
 	if err := s.save(p); !errors.Is(err, full) {
 		t.Errorf("got %v", err)
 	}
-	refuse = false
+	isFull = false
 	if err := s.save(p); err != nil {
 		t.Error(err)
 	}
@@ -121,7 +121,7 @@ func TestPositionIsSavedOnceTheDiskAllows(t *testing.T) {
 	}
 }
 
-func TestPositionsOfOthersAreTakenOver(t *testing.T) {
+func TestAlloyAndPromtailPositionsAreImported(t *testing.T) {
 	want, err := parseCursor(cursor)
 	if err != nil {
 		t.Fatal(err)
@@ -151,10 +151,10 @@ func TestPositionsOfOthersAreTakenOver(t *testing.T) {
 	}
 }
 
-func TestOldPositionsAreForgotten(t *testing.T) {
-	base := placeOf(1, 1)
-	p := position{base: &base, read: []place{placeOf(1, 1), placeOf(2, 50)}}.since(time.UnixMicro(1100))
-	if !p.equal(position{read: []place{placeOf(2, 50)}}) {
+func TestOldCursorsAreDropped(t *testing.T) {
+	base := newTestCursor(1, 1)
+	p := position{base: &base, read: []entryCursor{newTestCursor(1, 1), newTestCursor(2, 50)}}.dropBefore(time.UnixMicro(1100))
+	if !p.equal(position{read: []entryCursor{newTestCursor(2, 50)}}) {
 		t.Errorf("got %v", p)
 	}
 }

@@ -13,44 +13,44 @@ import (
 )
 
 const (
-	poll       = 500 * time.Millisecond // how often new entries are looked for
-	batchLines = 1000
-	batchBytes = 1 << 20
-	saveAgain  = 10 * time.Second // how often a position is saved that moves without lines
-	patience   = 5 * time.Second  // how long a sink may go on after it was replaced
+	pollInterval    = 500 * time.Millisecond // how often new entries are looked for
+	batchLines      = 1000
+	batchBytes      = 1 << 20
+	saveInterval    = 10 * time.Second // how often a position is saved that moves without lines
+	sinkGracePeriod = 5 * time.Second  // how long a sink may go on after it was replaced
 )
 
-// A reading is the work with one configuration.
-type reading struct {
+// A readSession is the work with one configuration.
+type readSession struct {
 	*Journal
-	cfg     Config
-	changed <-chan struct{} // closed when there is another configuration
-	merge   *merge
-	convert *converter
+	cfg       Config
+	changed   <-chan struct{} // closed when there is another configuration
+	merger    *fileMerger
+	converter *converter
 
 	list []logs.Entry
 	buf  []byte // the text of list
 	seen int    // entries that the last batch has read
 }
 
-// newReading returns a reading that begins at the position of j.
-func newReading(j *Journal, cfg Config, changed <-chan struct{}) *reading {
-	where := folder{roots: []string{cfg.Path}}
+// newReadSession returns a reading that begins at the position of j.
+func newReadSession(j *Journal, cfg Config, changed <-chan struct{}) *readSession {
+	scanner := dirScanner{roots: []string{cfg.Path}}
 	if cfg.Path == "" {
-		where = standard()
+		scanner = newDefaultScanner()
 	}
 	matches, _ := parseMatches(cfg.Matches) // it is valid
-	return &reading{
+	return &readSession{
 		Journal: j, cfg: cfg, changed: changed,
-		merge:   newMerge(where, cfg.MaxAge, j.pos),
-		convert: newConverter(cfg.Labels, cfg.Rules, matches, cfg.JSON),
+		merger:    newFileMerger(scanner, cfg.MaxAge, j.pos),
+		converter: newConverter(cfg.Labels, cfg.Rules, matches, cfg.JSON),
 	}
 }
 
 // run reads until ctx is done or the configuration changes.
-func (r *reading) run(ctx context.Context) {
-	defer r.merge.close()
-	ctx, stop := r.until(ctx)
+func (r *readSession) run(ctx context.Context) {
+	defer r.merger.close()
+	ctx, stop := r.newSinkContext(ctx)
 	defer stop()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -62,27 +62,27 @@ func (r *reading) run(ctx context.Context) {
 			return
 		case <-timer.C:
 		}
-		for r.merge.refresh(time.Now()) {
-			if !r.drain(ctx) {
+		for r.merger.refresh(time.Now()) {
+			if !r.forwardAvailable(ctx) {
 				return
 			}
 		}
-		r.measure(time.Time{})
-		r.report(r.problem(r.save()), r.merge.files())
-		timer.Reset(poll)
+		r.updateLag(time.Time{})
+		r.updateStatus(r.findProblem(r.savePosition()), r.merger.countOpenFiles())
+		timer.Reset(pollInterval)
 	}
 }
 
-// drain passes on what is there. It returns false if ctx is done or the configuration has
+// forwardAvailable passes on what is there. It returns false if ctx is done or the configuration has
 // changed.
-func (r *reading) drain(ctx context.Context) bool {
-	for r.batch() {
-		if len(r.list) > 0 && !r.append(ctx) {
+func (r *readSession) forwardAvailable(ctx context.Context) bool {
+	for r.readBatch() {
+		if len(r.list) > 0 && !r.forwardBatch(ctx) {
 			return false
 		}
-		r.took(r.list, r.merge.position())
-		if len(r.list) > 0 || time.Since(r.wrote) > saveAgain {
-			r.report(r.problem(r.save()), r.merge.files())
+		r.commitBatch(r.list, r.merger.position())
+		if len(r.list) > 0 || time.Since(r.lastSave) > saveInterval {
+			r.updateStatus(r.findProblem(r.savePosition()), r.merger.countOpenFiles())
 		}
 		select {
 		case <-ctx.Done():
@@ -95,49 +95,49 @@ func (r *reading) drain(ctx context.Context) bool {
 	return true
 }
 
-// batch reads the next entries, and returns false if there are none.
-func (r *reading) batch() bool {
+// readBatch reads the next entries, and returns false if there are none.
+func (r *readSession) readBatch() bool {
 	r.list, r.buf, r.seen = r.list[:0], r.buf[:0], 0
 	if cap(r.buf) > 4*batchBytes {
 		r.buf = nil
 	}
-	var count [outcomes]int
+	var count [numOutcomes]int
 	for r.seen < 10*batchLines && len(r.list) < batchLines && len(r.buf) < batchBytes {
-		f := r.merge.next()
+		f := r.merger.nextEntry()
 		if f == nil {
 			break
 		}
 		r.seen++
 		from := len(r.buf)
-		buf, stream, out := r.convert.convert(f.file, &f.shared, r.buf)
+		buf, stream, out := r.converter.convertEntry(f.file, &f.cache, r.buf)
 		count[out]++
-		if out != made {
+		if out != converted {
 			continue
 		}
 		r.buf = buf
 		r.list = append(r.list, logs.Entry{
-			Stream: stream, Time: timeOf(f.place), Line: buf[from:len(buf):len(buf)],
-			Origin: r.origins.of(f.place), At: int64(f.place.number),
+			Stream: stream, Time: timeOf(f.cursor), Line: buf[from:len(buf):len(buf)],
+			Origin: r.origins.getOrCreate(f.cursor), At: int64(f.cursor.number),
 		})
 	}
-	r.metrics.fail(errorNoMessage, count[noMessage])
-	r.metrics.fail(errorEmptyLabels, count[emptyLabels])
-	r.metrics.fail(errorDamaged, r.merge.damaged+r.convert.damaged)
-	r.metrics.fail(errorTooLong, r.convert.cut)
-	r.merge.damaged, r.convert.damaged, r.convert.cut = 0, 0, 0
+	r.metrics.countErrors(errorNoMessage, count[noMessage])
+	r.metrics.countErrors(errorEmptyLabels, count[emptyLabels])
+	r.metrics.countErrors(errorDamaged, r.merger.damaged+r.converter.damaged)
+	r.metrics.countErrors(errorTooLong, r.converter.truncated)
+	r.merger.damaged, r.converter.damaged, r.converter.truncated = 0, 0, 0
 	return r.seen > 0
 }
 
-// append gives the batch to the sinks until they take it. It returns false if ctx is done
+// forwardBatch gives the batch to the sinks until they take it. It returns false if ctx is done
 // or the configuration changes before; then the entries are read again.
-func (r *reading) append(ctx context.Context) bool {
-	r.measure(time.Unix(0, r.list[0].Time))
+func (r *readSession) forwardBatch(ctx context.Context) bool {
+	r.updateLag(time.Unix(0, r.list[0].Time))
 	return r.forwarder.ForwardUntil(ctx, r.changed, r.list) == nil
 }
 
-// until returns a context for the sinks, and a function that ends it. It ends some time after
+// newSinkContext returns a context for the sinks, and a function that ends it. It ends some time after
 // other sinks were configured: one that was replaced may never take what it waits for.
-func (r *reading) until(ctx context.Context) (context.Context, func()) {
+func (r *readSession) newSinkContext(ctx context.Context) (context.Context, func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	watcher := supervise.NewGroup(ctx)
 	watcher.Go(func() {
@@ -149,36 +149,36 @@ func (r *reading) until(ctx context.Context) (context.Context, func()) {
 			case <-changed:
 			}
 			var cfg Config
-			cfg, changed = r.wanted()
+			cfg, changed = r.loadConfig()
 			next = cfg.Next
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(patience):
+		case <-time.After(sinkGracePeriod):
 			cancel()
 		}
 	})
 	return ctx, func() { cancel(); watcher.Wait() }
 }
 
-// measure notes how far behind reading is. waiting is the time of the first entry that is to
+// updateLag notes how far behind reading is. waiting is the time of the first entry that is to
 // be passed on; zero: all were.
-func (r *reading) measure(waiting time.Time) {
+func (r *readSession) updateLag(waiting time.Time) {
 	unread := int64(0)
-	for _, f := range r.merge.members {
-		unread += f.unread()
+	for _, f := range r.merger.files {
+		unread += f.estimateUnread()
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.status.Waiting, r.status.Unread, r.status.Lines = waiting, unread, r.lines
 }
 
-// problem returns what is wrong, the worst first: err, or what cannot be read.
-func (r *reading) problem(err error) error {
+// findProblem returns what is wrong, the worst first: err, or what cannot be read.
+func (r *readSession) findProblem(err error) error {
 	if err != nil {
 		return err
 	}
-	err = errors.Join(r.merge.errs...)
+	err = errors.Join(r.merger.errs...)
 	if errors.Is(err, fs.ErrPermission) {
 		return fmt.Errorf("%w: add the user that divvy runs as to the group systemd-journal", err)
 	}

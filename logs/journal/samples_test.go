@@ -33,13 +33,13 @@ var samples = map[string]struct {
 	"xz":      {env: []string{"SYSTEMD_JOURNAL_COMPACT=0", "SYSTEMD_JOURNAL_KEYED_HASH=0", "plain"}, compress: objectXZ},
 }
 
-// unpacked has the samples by name: most of their 8 MiB are empty, and take time.
-var unpacked sync.Map
+// sampleCache has the samples by name: most of their 8 MiB are empty, and take time.
+var sampleCache sync.Map
 
-// sample returns a file of testdata, unpacked. It is not to be changed.
-func sample(t testing.TB, name string) []byte {
+// loadSample returns a file of testdata, unpacked. It is not to be changed.
+func loadSample(t testing.TB, name string) []byte {
 	t.Helper()
-	if b, ok := unpacked.Load(name); ok && !*makeSamples {
+	if b, ok := sampleCache.Load(name); ok && !*makeSamples {
 		return b.([]byte)
 	}
 	f, err := os.Open(filepath.Join("testdata", name+".gz"))
@@ -55,7 +55,7 @@ func sample(t testing.TB, name string) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	unpacked.Store(name, b)
+	sampleCache.Store(name, b)
 	return b
 }
 
@@ -66,29 +66,29 @@ func TestSamplesAreReadAsJournalctlDid(t *testing.T) {
 			dir := t.TempDir()
 			journal := filepath.Join(dir, "a.journal")
 			if *makeSamples {
-				write(t, journal, newMachine(7, epoch).export(60), s.env...)
+				writeJournal(t, journal, newMachine(7, epoch).exportEntries(60), s.env...)
 				recompress(t, journal, s.compress)
-				keep(t, name+".journal", read(t, journal))
-				text, err := exec.CommandContext(t.Context(), judge, "--quiet", "-o", "export", "--file="+journal).Output()
+				saveSample(t, name+".journal", readFile(t, journal))
+				text, err := exec.CommandContext(t.Context(), journalctl, "--quiet", "-o", "export", "--file="+journal).Output()
 				if err != nil {
 					t.Fatal(err)
 				}
-				keep(t, name+".export", text)
+				saveSample(t, name+".export", text)
 			}
-			if err := os.WriteFile(journal, sample(t, name+".journal"), 0o600); err != nil {
+			if err := os.WriteFile(journal, loadSample(t, name+".journal"), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			m := newMerge(folder{roots: []string{dir}}, 0, position{})
+			m := newFileMerger(dirScanner{roots: []string{dir}}, 0, position{})
 			defer m.close()
-			want := parseExport(t, sample(t, name+".export"))
-			if diff := cmp.Diff(want, records(t, m)); diff != "" || len(want) != 60 {
+			want := parseExport(t, loadSample(t, name+".export"))
+			if diff := cmp.Diff(want, readRecords(t, m)); diff != "" || len(want) != 60 {
 				t.Errorf("journalctl (-) and we (+) differ in %d entries:\n%.3000s", len(want), diff)
 			}
 		})
 	}
 }
 
-func read(t testing.TB, name string) []byte {
+func readFile(t testing.TB, name string) []byte {
 	t.Helper()
 	b, err := os.ReadFile(name)
 	if err != nil {
@@ -97,8 +97,8 @@ func read(t testing.TB, name string) []byte {
 	return b
 }
 
-// keep packs content into testdata.
-func keep(t testing.TB, name string, content []byte) {
+// saveSample packs content into testdata.
+func saveSample(t testing.TB, name string, content []byte) {
 	t.Helper()
 	var b bytes.Buffer
 	w, _ := gzip.NewWriterLevel(&b, gzip.BestCompression)
@@ -116,17 +116,17 @@ func recompress(t testing.TB, name string, flag byte) {
 	if flag == 0 {
 		return
 	}
-	b := read(t, name)
+	b := readFile(t, name)
 	b[12] |= map[byte]byte{objectXZ: byte(flagXZ), objectLZ4: byte(flagLZ4)}[flag]
 	end := binary.LittleEndian.Uint64(b[136:]) // the last object
 	for at := binary.LittleEndian.Uint64(b[88:]); at <= end; {
 		size := binary.LittleEndian.Uint64(b[at+8:])
 		if b[at] == typeData && size >= dataText+512 {
 			text := b[at+dataText : at+size]
-			packed := pack(t, text, flag)
-			copy(text, packed)
+			compressed := compressField(t, text, flag)
+			copy(text, compressed)
 			b[at+1] = flag
-			binary.LittleEndian.PutUint64(b[at+8:], uint64(dataText+len(packed)))
+			binary.LittleEndian.PutUint64(b[at+8:], uint64(dataText+len(compressed)))
 		}
 		at += (size + 7) / 8 * 8
 	}
@@ -135,8 +135,8 @@ func recompress(t testing.TB, name string, flag byte) {
 	}
 }
 
-// pack compresses a text as journald stores it.
-func pack(t testing.TB, text []byte, flag byte) []byte {
+// compressField compresses a text as journald stores it.
+func compressField(t testing.TB, text []byte, flag byte) []byte {
 	t.Helper()
 	if flag == objectLZ4 {
 		out := make([]byte, 8+lz4.CompressBlockBound(len(text)))

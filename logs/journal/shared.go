@@ -1,32 +1,32 @@
 package journal
 
-// A datum is one field of an entry.
-type datum struct {
+// A dataObject is one field of an entry.
+type dataObject struct {
 	offset uint64 // in the file
 	*field
 	value []byte // empty if it does not matter
 }
 
-// shared remembers data that many entries of a file refer to, so that they are read once.
+// dataCache remembers data that many entries of a file refer to, so that they are read once.
 // An offset belongs to one set, which keeps the newest of those that belong to it. The zero
 // value is empty.
-type shared struct {
-	sets [][4]datum
+type dataCache struct {
+	sets [][4]dataObject
 }
 
 const setBits = 9 // of the number of sets
 
-// set returns the set of an offset, by the upper bits of a product that mixes all bits.
-func (s *shared) set(offset uint64) *[4]datum {
+// findSet returns the set of an offset, by the upper bits of a product that mixes all bits.
+func (s *dataCache) findSet(offset uint64) *[4]dataObject {
 	return &s.sets[offset*0x9e3779b97f4a7c15>>(64-setBits)]
 }
 
 // get returns the datum at an offset, or nil. It is good until the next put.
-func (s *shared) get(offset uint64) *datum {
+func (s *dataCache) get(offset uint64) *dataObject {
 	if s.sets == nil {
 		return nil
 	}
-	set := s.set(offset)
+	set := s.findSet(offset)
 	for i := range set {
 		if set[i].offset == offset && set[i].field != nil { // a damaged entry may point to 0, as free places do
 			return &set[i]
@@ -36,18 +36,18 @@ func (s *shared) get(offset uint64) *datum {
 }
 
 // put remembers d, with its value if that is wanted.
-func (s *shared) put(d datum, wanted bool) {
-	if wanted && len(d.value) > maxShared {
+func (s *dataCache) put(d dataObject, withValue bool) {
+	if withValue && len(d.value) > maxCachedValue {
 		return
 	}
 	if s.sets == nil {
-		s.sets = make([][4]datum, 1<<setBits)
+		s.sets = make([][4]dataObject, 1<<setBits)
 	}
-	set := s.set(d.offset)
+	set := s.findSet(d.offset)
 	value := set[len(set)-1].value[:0]
-	if wanted {
+	if withValue {
 		value = append(value, d.value...)
 	}
 	copy(set[1:], set[:])
-	set[0] = datum{offset: d.offset, field: d.field, value: value}
+	set[0] = dataObject{offset: d.offset, field: d.field, value: value}
 }

@@ -65,11 +65,11 @@ type Journal struct {
 	forwarder *logsource.Forwarder
 
 	// Of Run alone.
-	pos     position // what the sinks have taken
-	origins origins
-	lines   int64  // that the sinks have taken
-	trail   []mark // of batches that have lines which are still held
-	wrote   time.Time
+	pos         position // what the sinks have taken
+	origins     originMap
+	lines       int64        // that the sinks have taken
+	checkpoints []checkpoint // of batches that have lines which are still held
+	lastSave    time.Time
 
 	mu      sync.Mutex
 	config  Config
@@ -95,7 +95,7 @@ func New(cfg Config) *Journal {
 	if cfg.FS == nil {
 		cfg.FS = vfs.OS()
 	}
-	j := &Journal{fixed: cfg, metrics: newMetrics(cfg.Registry), config: cfg, changed: make(chan struct{}), origins: origins{}}
+	j := &Journal{fixed: cfg, metrics: newMetrics(cfg.Registry), config: cfg, changed: make(chan struct{}), origins: originMap{}}
 	j.positions = newPositionFile(cfg.FS, filepath.ToSlash(cfg.Dir))
 	j.forwarder = logsource.NewForwarder(logsource.Config{Sink: j.loadSink, Log: cfg.Log, Live: cfg.Live, Flow: cfg.Flow, Lines: j.metrics.lines})
 	j.status.Since = time.Now()
@@ -125,17 +125,17 @@ func (j *Journal) Status() Status {
 // Run reads until ctx is done. It returns an error if there is a position that cannot be
 // read: to begin without it would send lines twice, or leave some out.
 func (j *Journal) Run(ctx context.Context) error {
-	pos, err := j.begin()
+	pos, err := j.loadPosition()
 	if err != nil {
 		return err
 	}
 	j.pos = pos
 	for ctx.Err() == nil {
-		cfg, changed := j.wanted()
-		newReading(j, cfg, changed).run(ctx)
+		cfg, changed := j.loadConfig()
+		newReadSession(j, cfg, changed).run(ctx)
 	}
-	if err := j.save(); err != nil {
-		j.report(err, 0)
+	if err := j.savePosition(); err != nil {
+		j.updateStatus(err, 0)
 	}
 	for _, o := range j.origins {
 		o.Close()
@@ -145,20 +145,20 @@ func (j *Journal) Run(ctx context.Context) error {
 }
 
 func (j *Journal) loadSink() logs.Sink {
-	cfg, _ := j.wanted()
+	cfg, _ := j.loadConfig()
 	return logs.Fanout(cfg.Next)
 }
 
-// wanted returns the configuration, and a channel that is closed when there is another.
-func (j *Journal) wanted() (Config, <-chan struct{}) {
+// loadConfig returns the configuration, and a channel that is closed when there is another.
+func (j *Journal) loadConfig() (Config, <-chan struct{}) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.config, j.changed
 }
 
-// begin returns the position of the last run, or that of another collector.
-func (j *Journal) begin() (position, error) {
-	cfg, _ := j.wanted()
+// loadPosition returns the position of the last run, or that of another collector.
+func (j *Journal) loadPosition() (position, error) {
+	cfg, _ := j.loadConfig()
 	pos, err := j.positions.load()
 	if errors.Is(err, fs.ErrNotExist) {
 		pos, err = importPosition(filepath.Join(j.fixed.Dir, positions.AlloyName), j.fixed.ID)
@@ -167,33 +167,33 @@ func (j *Journal) begin() (position, error) {
 		}
 	}
 	if err == nil && cfg.MaxAge > 0 {
-		pos = pos.since(time.Now().Add(-cfg.MaxAge))
+		pos = pos.dropBefore(time.Now().Add(-cfg.MaxAge))
 	}
 	return pos, err
 }
 
-// took notes that the sinks have taken list, and everything up to pos.
-func (j *Journal) took(list []logs.Entry, pos position) {
+// commitBatch notes that the sinks have taken list, and everything up to pos.
+func (j *Journal) commitBatch(list []logs.Entry, pos position) {
 	j.lines += int64(len(list))
 	if len(list) > 0 {
-		j.trail = append(j.trail, markOf(list, j.pos))
+		j.checkpoints = append(j.checkpoints, newCheckpoint(list, j.pos))
 	}
 	j.pos = pos
 }
 
-// save saves the position: behind what was taken, or before the first line that somebody
+// savePosition saves the position: behind what was taken, or before the first line that somebody
 // holds.
-func (j *Journal) save() error {
+func (j *Journal) savePosition() error {
 	pos := j.pos
-	if j.trail = settle(j.trail); len(j.trail) > 0 {
-		pos = j.trail[0].pos
+	if j.checkpoints = pruneCheckpoints(j.checkpoints); len(j.checkpoints) > 0 {
+		pos = j.checkpoints[0].pos
 	}
-	j.wrote = time.Now()
+	j.lastSave = time.Now()
 	return j.positions.save(pos)
 }
 
-// report sets the status, and logs an error that was not there before.
-func (j *Journal) report(err error, files int) {
+// updateStatus sets the status, and logs an error that was not there before.
+func (j *Journal) updateStatus(err error, files int) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	text := func(err error) string {

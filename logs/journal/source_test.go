@@ -21,31 +21,31 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// patient bounds how long something may take; a test that passes never waits it.
-const patient = 30 * time.Second
+// waitTimeout bounds how long something may take; a test that passes never waits it.
+const waitTimeout = 30 * time.Second
 
-// A keeper is a sink that keeps what it is given.
-type keeper struct {
-	mu    sync.Mutex
-	lines []string
-	names []string      // by which logs know them
-	more  chan struct{} // has a token after each batch
-	meet  func(list []logs.Entry) error
+// A recordingSink is a sink that keeps what it is given.
+type recordingSink struct {
+	mu       sync.Mutex
+	lines    []string
+	ids      []string      // by which logs know them
+	more     chan struct{} // has a token after each batch
+	onAppend func(list []logs.Entry) error
 }
 
-func newKeeper() *keeper { return &keeper{more: make(chan struct{}, 1)} }
+func newRecordingSink() *recordingSink { return &recordingSink{more: make(chan struct{}, 1)} }
 
-func (k *keeper) Append(_ context.Context, list []logs.Entry) error {
+func (k *recordingSink) Append(_ context.Context, list []logs.Entry) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.meet != nil {
-		if err := k.meet(list); err != nil {
+	if k.onAppend != nil {
+		if err := k.onAppend(list); err != nil {
 			return err
 		}
 	}
 	for _, e := range list {
 		k.lines = append(k.lines, string(e.Line))
-		k.names = append(k.names, fmt.Sprint(e.Origin.ID, e.At))
+		k.ids = append(k.ids, fmt.Sprint(e.Origin.ID, e.At))
 	}
 	select {
 	case k.more <- struct{}{}:
@@ -54,10 +54,10 @@ func (k *keeper) Append(_ context.Context, list []logs.Entry) error {
 	return nil
 }
 
-// await waits until there are n lines, and returns them.
-func (k *keeper) await(t *testing.T, n int) []string {
+// waitForLines waits until there are n lines, and returns them.
+func (k *recordingSink) waitForLines(t *testing.T, n int) []string {
 	t.Helper()
-	timeout := time.After(patient)
+	timeout := time.After(waitTimeout)
 	for {
 		k.mu.Lock()
 		lines := slices.Clone(k.lines)
@@ -73,8 +73,8 @@ func (k *keeper) await(t *testing.T, n int) []string {
 	}
 }
 
-// run runs a journal until stop is called.
-func run(t *testing.T, j *Journal) (stop func()) {
+// startJournal runs a journal until stop is called.
+func startJournal(t *testing.T, j *Journal) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
@@ -87,16 +87,16 @@ func run(t *testing.T, j *Journal) (stop func()) {
 	})
 }
 
-// folderWith returns a folder with some of the samples, and their messages.
-func folderWith(t *testing.T, names ...string) (string, []string) {
+// createSampleDir returns a folder with some of the samples, and their messages.
+func createSampleDir(t *testing.T, names ...string) (string, []string) {
 	t.Helper()
 	dir := t.TempDir()
 	var messages []string
 	for _, name := range names {
-		if err := os.WriteFile(filepath.Join(dir, name+".journal"), sample(t, name+".journal"), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, name+".journal"), loadSample(t, name+".journal"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		messages = append(messages, messagesOf(parseExport(t, sample(t, name+".export")))...)
+		messages = append(messages, messagesOf(parseExport(t, loadSample(t, name+".export")))...)
 	}
 	return dir, messages
 }
@@ -114,15 +114,15 @@ func messagesOf(records []record) []string {
 	return out
 }
 
-func TestRestartGoesOnBehindThePosition(t *testing.T) {
-	dir, want := folderWith(t, "compact")
+func TestRestartResumesAfterThePosition(t *testing.T) {
+	dir, want := createSampleDir(t, "compact")
 	state := t.TempDir()
 	cfg := Config{Path: dir, Dir: state, Labels: labelsOf("job", "j")}
-	first := newKeeper()
+	first := newRecordingSink()
 	cfg.Next = []logs.Sink{first}
 	j := New(cfg)
-	stop := run(t, j)
-	if diff := cmp.Diff(want, first.await(t, len(want))); diff != "" {
+	stop := startJournal(t, j)
+	if diff := cmp.Diff(want, first.waitForLines(t, len(want))); diff != "" {
 		t.Error(diff)
 	}
 	stop()
@@ -130,14 +130,14 @@ func TestRestartGoesOnBehindThePosition(t *testing.T) {
 		t.Errorf("status %+v", s)
 	}
 
-	more, added := folderWith(t, "regular")
+	more, added := createSampleDir(t, "regular")
 	if err := os.Rename(filepath.Join(more, "regular.journal"), filepath.Join(dir, "b.journal")); err != nil {
 		t.Fatal(err)
 	}
-	second := newKeeper()
+	second := newRecordingSink()
 	cfg.Next = []logs.Sink{second}
-	defer run(t, New(cfg))()
-	if diff := cmp.Diff(added, second.await(t, len(added))); diff != "" {
+	defer startJournal(t, New(cfg))()
+	if diff := cmp.Diff(added, second.waitForLines(t, len(added))); diff != "" {
 		t.Errorf("after a restart with another file:\n%s", diff)
 	}
 }
@@ -147,29 +147,29 @@ func TestRestartGoesOnBehindThePosition(t *testing.T) {
 func TestKillRepeatsOneBatch(t *testing.T) {
 	needWriter(t)
 	dir := t.TempDir()
-	write(t, filepath.Join(dir, "a.journal"), newMachine(3, epoch).export(4000))
-	want := messagesOf(judged(t, filepath.Join(dir, "a.journal")))
+	writeJournal(t, filepath.Join(dir, "a.journal"), newMachine(3, epoch).exportEntries(4000))
+	want := messagesOf(readWithJournalctl(t, filepath.Join(dir, "a.journal")))
 	for kill := range 4 {
 		state := t.TempDir()
 		killed, batches, before := t.TempDir(), 0, 0
-		k := newKeeper()
-		k.meet = func([]logs.Entry) error {
+		k := newRecordingSink()
+		k.onAppend = func([]logs.Entry) error {
 			if batches++; batches == kill+1 {
 				before = len(k.lines)
 				return os.CopyFS(filepath.Join(killed, "state"), os.DirFS(state)) // what the disk has at this instant
 			}
 			return nil
 		}
-		stop := run(t, New(Config{Path: dir, Dir: state, Labels: labelsOf("job", "j"), Next: []logs.Sink{k}}))
-		k.await(t, len(want))
+		stop := startJournal(t, New(Config{Path: dir, Dir: state, Labels: labelsOf("job", "j"), Next: []logs.Sink{k}}))
+		k.waitForLines(t, len(want))
 		stop()
-		again := newKeeper()
-		stop = run(t, New(Config{Path: dir, Dir: filepath.Join(killed, "state"), Labels: labelsOf("job", "j"), Next: []logs.Sink{again}}))
-		if diff := cmp.Diff(want[before:], again.await(t, len(want)-before)); diff != "" {
+		again := newRecordingSink()
+		stop = startJournal(t, New(Config{Path: dir, Dir: filepath.Join(killed, "state"), Labels: labelsOf("job", "j"), Next: []logs.Sink{again}}))
+		if diff := cmp.Diff(want[before:], again.waitForLines(t, len(want)-before)); diff != "" {
 			t.Errorf("killed in batch %d:\n%.2000s", kill+1, diff)
 		}
 		stop()
-		if diff := cmp.Diff(k.names[before:], again.names); diff != "" {
+		if diff := cmp.Diff(k.ids[before:], again.ids); diff != "" {
 			t.Errorf("killed in batch %d:\n%.2000s", kill+1, diff)
 		}
 	}
@@ -178,39 +178,39 @@ func TestKillRepeatsOneBatch(t *testing.T) {
 // Lines that a stage holds are read again after a restart, from the batch on that they
 // came with.
 func TestHeldLinesAreReadAgain(t *testing.T) {
-	dir, want := folderWith(t, "compact", "regular")
+	dir, want := createSampleDir(t, "compact", "regular")
 	state := t.TempDir()
 	cfg := Config{Path: dir, Dir: state, Labels: labelsOf("job", "j")}
-	k := newKeeper()
-	k.meet = func(list []logs.Entry) error {
+	k := newRecordingSink()
+	k.onAppend = func(list []logs.Entry) error {
 		last := list[len(list)-1]
 		last.Origin.Hold(last.At)
 		return nil
 	}
 	cfg.Next = []logs.Sink{k}
-	stop := run(t, New(cfg))
-	k.await(t, len(want))
+	stop := startJournal(t, New(cfg))
+	k.waitForLines(t, len(want))
 	stop()
-	again := newKeeper()
+	again := newRecordingSink()
 	cfg.Next = []logs.Sink{again}
-	defer run(t, New(cfg))()
-	if got := again.await(t, 1); got[0] != want[0] {
+	defer startJournal(t, New(cfg))()
+	if got := again.waitForLines(t, 1); got[0] != want[0] {
 		t.Errorf("begins with %q", got[0])
 	}
 }
 
 // A line is appended until it is taken, also if the sink that takes it is a new one.
-func TestRefusedLinesComeAgain(t *testing.T) {
-	dir, want := folderWith(t, "compact")
+func TestRejectedLinesAreRetried(t *testing.T) {
+	dir, want := createSampleDir(t, "compact")
 	cfg := Config{Path: dir, Dir: t.TempDir(), Labels: labelsOf("job", "j")}
-	refused := make(chan struct{}, 100)
-	bad, good := newKeeper(), newKeeper()
-	bad.meet = func([]logs.Entry) error { refused <- struct{}{}; return errors.New("full") }
+	rejected := make(chan struct{}, 100)
+	bad, good := newRecordingSink(), newRecordingSink()
+	bad.onAppend = func([]logs.Entry) error { rejected <- struct{}{}; return errors.New("full") }
 	cfg.Next = []logs.Sink{bad}
 	j := New(cfg)
-	defer run(t, j)()
-	<-refused
-	<-refused
+	defer startJournal(t, j)()
+	<-rejected
+	<-rejected
 	if err := j.Status().Err; err == nil || !strings.Contains(err.Error(), "full") {
 		t.Errorf("status says %v", err)
 	}
@@ -219,10 +219,10 @@ func TestRefusedLinesComeAgain(t *testing.T) {
 	}
 	cfg.Next = []logs.Sink{good}
 	j.Update(cfg)
-	if diff := cmp.Diff(want, good.await(t, len(want))); diff != "" {
+	if diff := cmp.Diff(want, good.waitForLines(t, len(want))); diff != "" {
 		t.Error(diff)
 	}
-	for end := time.Now().Add(patient); ; runtime.Gosched() {
+	for end := time.Now().Add(waitTimeout); ; runtime.Gosched() {
 		if s := j.Status(); s.Waiting.IsZero() && s.Unread == 0 && s.Lines == int64(len(want)) {
 			break
 		} else if time.Now().After(end) {
@@ -235,11 +235,11 @@ func TestRefusedLinesComeAgain(t *testing.T) {
 func TestUnreadIsAShareOfTheFile(t *testing.T) {
 	f := func(seen, entries uint64, open bool, want int64) {
 		t.Helper()
-		m := member{file: &file{header: header{objects: 1000, end: 9000, entries: entries}, seen: seen}}
+		m := inputFile{file: &file{header: header{objects: 1000, end: 9000, entries: entries}, seen: seen}}
 		if open {
-			m.disk = os.Stdin
+			m.fd = os.Stdin
 		}
-		if got := m.unread(); got != want {
+		if got := m.estimateUnread(); got != want {
 			t.Errorf("%d of %d: %d; want %d", seen, entries, got, want)
 		}
 	}
@@ -252,34 +252,34 @@ func TestUnreadIsAShareOfTheFile(t *testing.T) {
 
 func TestOldEntriesAreNotRead(t *testing.T) {
 	needWriter(t)
-	dir, _ := folderWith(t, "compact")
-	write(t, filepath.Join(dir, "now.journal"), newMachine(3, time.Now().Add(-time.Minute)).export(50))
-	want := messagesOf(judged(t, filepath.Join(dir, "now.journal")))
-	k := newKeeper()
+	dir, _ := createSampleDir(t, "compact")
+	writeJournal(t, filepath.Join(dir, "now.journal"), newMachine(3, time.Now().Add(-time.Minute)).exportEntries(50))
+	want := messagesOf(readWithJournalctl(t, filepath.Join(dir, "now.journal")))
+	k := newRecordingSink()
 	j := New(Config{Path: dir, Dir: t.TempDir(), MaxAge: time.Hour, Labels: labelsOf("job", "j"), Next: []logs.Sink{k}})
-	defer run(t, j)()
-	if diff := cmp.Diff(want, k.await(t, len(want))); diff != "" {
+	defer startJournal(t, j)()
+	if diff := cmp.Diff(want, k.waitForLines(t, len(want))); diff != "" {
 		t.Error(diff)
 	}
 }
 
 // The cursor that Alloy has saved is where reading begins, in all files.
-func TestAlloysCursorIsTheBeginning(t *testing.T) {
-	dir, _ := folderWith(t, "compact", "lz4") // of the same times, counted by two sources
+func TestReadingStartsAtAlloyCursor(t *testing.T) {
+	dir, _ := createSampleDir(t, "compact", "lz4") // of the same times, counted by two sources
 	state := t.TempDir()
-	last := parseExport(t, sample(t, "compact.export"))[59].Cursor
+	last := parseExport(t, loadSample(t, "compact.export"))[59].Cursor
 	text := fmt.Sprintf("positions:\n  ? path: cursor-loki.source.journal.a\n    labels: \"\"\n  : %q\n", last)
 	if err := os.WriteFile(filepath.Join(state, "positions.yml"), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	k := newKeeper()
+	k := newRecordingSink()
 	j := New(Config{Path: dir, Dir: state, ID: "loki.source.journal.a", Labels: labelsOf("job", "j"), Next: []logs.Sink{k}})
-	stop := run(t, j)
+	stop := startJournal(t, j)
 	defer stop()
 	name := filepath.Join(dir, "later.journal")
-	write(t, name, newMachine(8, epoch.Add(time.Hour)).export(30))
-	want := messagesOf(judged(t, name))
-	if diff := cmp.Diff(want, k.await(t, len(want))); diff != "" {
+	writeJournal(t, name, newMachine(8, epoch.Add(time.Hour)).exportEntries(30))
+	want := messagesOf(readWithJournalctl(t, name))
+	if diff := cmp.Diff(want, k.waitForLines(t, len(want))); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -288,9 +288,9 @@ func TestAlloysCursorIsTheBeginning(t *testing.T) {
 func TestJournalIsFollowedThroughRotation(t *testing.T) {
 	needWriter(t)
 	dir := t.TempDir()
-	k := newKeeper()
+	k := newRecordingSink()
 	j := New(Config{Path: dir, Dir: t.TempDir(), Labels: labelsOf("job", "j"), Next: []logs.Sink{k}})
-	defer run(t, j)()
+	defer startJournal(t, j)()
 	m := newMachine(5, epoch)
 	var want []string
 	for i := range 3 {
@@ -304,13 +304,13 @@ func TestJournalIsFollowedThroughRotation(t *testing.T) {
 			t.Fatal(err)
 		}
 		for range 3 {
-			export := m.export(50)
+			export := m.exportEntries(50)
 			want = append(want, messagesOf(parseExport(t, export))...)
 			// The writer knows that an entry is complete when it sees the next one.
 			if _, err := in.Write(export); err != nil {
 				t.Fatal(err)
 			}
-			k.await(t, len(want)-1)
+			k.waitForLines(t, len(want)-1)
 		}
 		if err := os.Rename(live, filepath.Join(dir, fmt.Sprintf("system@%d.journal", i))); err != nil {
 			t.Fatal(err)
@@ -319,14 +319,14 @@ func TestJournalIsFollowedThroughRotation(t *testing.T) {
 		if err := cmd.Wait(); err != nil {
 			t.Fatal(err)
 		}
-		k.await(t, len(want))
+		k.waitForLines(t, len(want))
 	}
-	if diff := cmp.Diff(want, k.await(t, len(want))); diff != "" {
+	if diff := cmp.Diff(want, k.waitForLines(t, len(want))); diff != "" {
 		t.Errorf("%.2000s", diff)
 	}
 }
 
-func TestStatusSaysWhatCannotBeRead(t *testing.T) {
+func TestStatusReportsReadErrors(t *testing.T) {
 	f := func(err error, files map[string][]byte, want string) {
 		t.Helper()
 		dir := t.TempDir()
@@ -335,19 +335,19 @@ func TestStatusSaysWhatCannotBeRead(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		r := newReading(New(Config{}), Config{Path: dir}, nil)
-		defer r.merge.close()
-		r.merge.refresh(time.Now())
+		r := newReadSession(New(Config{}), Config{Path: dir}, nil)
+		defer r.merger.close()
+		r.merger.refresh(time.Now())
 		if err != nil {
-			r.merge.errs = []error{err}
+			r.merger.errs = []error{err}
 		}
-		if got := fmt.Sprint(r.problem(nil)); !strings.Contains(got, want) {
+		if got := fmt.Sprint(r.findProblem(nil)); !strings.Contains(got, want) {
 			t.Errorf("got %q; want %q", got, want)
 		}
 	}
 	f(nil, nil, "there are no journal files in ")
 	f(nil, map[string][]byte{"a.journal": []byte("x")}, "a.journal: it is not a journal file")
-	future := bytes.Clone(sample(t, "compact.journal")[:4096])
+	future := bytes.Clone(loadSample(t, "compact.journal")[:4096])
 	future[12] |= 1 << 5
 	f(nil, map[string][]byte{"a.journal": future}, "newer than this version of divvy")
 	f(fmt.Errorf("read: %w", fs.ErrPermission), nil, "group systemd-journal")

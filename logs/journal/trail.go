@@ -11,10 +11,10 @@ import (
 
 // Origins are those of lines, by who counts entries, and in which boot: a number names an
 // entry for good then.
-type origins map[[2]id]*logs.Origin
+type originMap map[[2]id]*logs.Origin
 
-// of returns the origin of the entry at a place, in which it has its number.
-func (o origins) of(p place) *logs.Origin {
+// getOrCreate returns the origin of the entry at a place, in which it has its number.
+func (o originMap) getOrCreate(p entryCursor) *logs.Origin {
 	key := [2]id{p.source, p.boot}
 	if o[key] == nil {
 		o[key] = &logs.Origin{ID: xxhash.Sum64(append(p.source[:], p.boot[:]...))}
@@ -22,34 +22,34 @@ func (o origins) of(p place) *logs.Origin {
 	return o[key]
 }
 
-// A mark is the position before a batch that the sinks have taken. While a later stage holds
+// A checkpoint is the position before a batch that the sinks have taken. While a later stage holds
 // a line of it, reading begins there after a restart.
-type mark struct {
+type checkpoint struct {
 	pos  position
-	ends []end
+	ends []batchEnd
 }
 
-// An end is the last line that a batch has of an origin.
-type end struct {
+// A batchEnd is the last line that a batch has of an origin.
+type batchEnd struct {
 	origin *logs.Origin
 	at     int64
 }
 
-// markOf returns the mark of a batch.
-func markOf(list []logs.Entry, before position) mark {
-	m := mark{pos: before}
+// newCheckpoint returns the mark of a batch.
+func newCheckpoint(list []logs.Entry, before position) checkpoint {
+	m := checkpoint{pos: before}
 	for _, e := range list {
-		m.add(end{e.Origin, e.At})
+		m.addEnd(batchEnd{e.Origin, e.At})
 	}
 	return m
 }
 
-func (m *mark) add(e end) {
+func (m *checkpoint) addEnd(e batchEnd) {
 	if n := len(m.ends); n > 0 && m.ends[n-1].origin == e.origin { // as it mostly is
 		m.ends[n-1].at = max(m.ends[n-1].at, e.at)
 		return
 	}
-	i := slices.IndexFunc(m.ends, func(o end) bool { return o.origin == e.origin })
+	i := slices.IndexFunc(m.ends, func(o batchEnd) bool { return o.origin == e.origin })
 	if i < 0 {
 		m.ends = append(m.ends, e)
 		return
@@ -57,29 +57,29 @@ func (m *mark) add(e end) {
 	m.ends[i].at = max(m.ends[i].at, e.at)
 }
 
-// held reports whether somebody holds a line of the batch, or one before it.
-func (m *mark) held() bool {
-	return slices.ContainsFunc(m.ends, func(e end) bool { return e.origin.Position(math.MaxInt64) <= e.at })
+// isHeld reports whether somebody holds a line of the batch, or one before it.
+func (m *checkpoint) isHeld() bool {
+	return slices.ContainsFunc(m.ends, func(e batchEnd) bool { return e.origin.Position(math.MaxInt64) <= e.at })
 }
 
-// settle returns a trail without the batches at its beginning of which nothing is held. It
+// pruneCheckpoints returns a trail without the batches at its beginning of which nothing is held. It
 // does not grow beyond bounds: then every second mark goes, so that more is read again.
-func settle(trail []mark) []mark {
-	const most = 256
-	for len(trail) > 0 && !trail[0].held() {
-		trail = trail[1:]
+func pruneCheckpoints(checkpoints []checkpoint) []checkpoint {
+	const maxCheckpoints = 256
+	for len(checkpoints) > 0 && !checkpoints[0].isHeld() {
+		checkpoints = checkpoints[1:]
 	}
-	if len(trail) < most {
-		return trail
+	if len(checkpoints) < maxCheckpoints {
+		return checkpoints
 	}
-	kept := trail[:0:0]
-	for i, m := range trail {
+	kept := checkpoints[:0:0]
+	for i, m := range checkpoints {
 		if i%2 == 0 {
 			kept = append(kept, m)
 			continue
 		}
 		for _, e := range m.ends {
-			kept[len(kept)-1].add(e)
+			kept[len(kept)-1].addEnd(e)
 		}
 	}
 	return kept

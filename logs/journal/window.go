@@ -5,22 +5,22 @@ import (
 	"io"
 )
 
-// A window is a piece of a file in memory.
-type window struct {
+// A readWindow is a piece of a file in memory.
+type readWindow struct {
 	at  uint64 // where buf begins in the file
 	buf []byte
 }
 
 // get returns n bytes at an offset if the window has them.
-func (w *window) get(at uint64, n int) []byte {
+func (w *readWindow) get(at uint64, n int) []byte {
 	if at < w.at || at-w.at+uint64(n) > uint64(len(w.buf)) {
 		return nil
 	}
 	return w.buf[at-w.at:][:n]
 }
 
-// fill reads up to size bytes from an offset on. The file may end before.
-func (w *window) fill(src io.ReaderAt, at uint64, size int) error {
+// fillFrom reads up to size bytes from an offset on. The file may end before.
+func (w *readWindow) fillFrom(src io.ReaderAt, at uint64, size int) error {
 	if cap(w.buf) < size {
 		w.buf = make([]byte, size)
 	}
@@ -33,5 +33,5 @@ func (w *window) fill(src io.ReaderAt, at uint64, size int) error {
 	return nil
 }
 
-// forget makes the window empty: the file has changed.
-func (w *window) forget() { w.buf = w.buf[:0] }
+// reset makes the window empty: the file has changed.
+func (w *readWindow) reset() { w.buf = w.buf[:0] }

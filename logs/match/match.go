@@ -65,29 +65,29 @@ type Found struct {
 
 // Expand looks for files.
 func Expand(c Config, now time.Time) Found {
-	found, _ := search(c, now)
+	found, _ := searchFiles(c, now)
 	return found
 }
 
-// search is Expand, and also returns what the result depends on, apart from the age of files.
-func search(c Config, now time.Time) (Found, snapshot) {
+// searchFiles is Expand, and also returns what the result depends on, apart from the age of files.
+func searchFiles(c Config, now time.Time) (Found, snapshot) {
 	var out Found
-	looked := &look{dirs: map[string]bool{}, denied: map[string]bool{}}
+	search := &searchLog{dirs: map[string]bool{}, denied: map[string]bool{}}
 	for _, t := range c.Targets {
 		pattern, exclude := t.Get(Path), t.Get(Exclude)
 		if pattern == "" {
 			continue
 		}
 		b := labels.NewBuilder(t)
-		for _, path := range looked.files(pattern) {
+		for _, path := range search.findFiles(pattern) {
 			if exclude != "" && doublestar.PathMatchUnvalidated(exclude, path) || c.isOld(path, now) {
 				continue
 			}
 			out.Targets = append(out.Targets, b.Set(Path, path).Labels())
 		}
 	}
-	out.Dirs, out.Denied = slices.Sorted(maps.Keys(looked.dirs)), slices.Sorted(maps.Keys(looked.denied))
-	return out, looked.answers
+	out.Dirs, out.Denied = slices.Sorted(maps.Keys(search.dirs)), slices.Sorted(maps.Keys(search.denied))
+	return out, search.snapshot
 }
 
 // isOld reports whether a file has not changed for too long.
@@ -95,18 +95,18 @@ func (c Config) isOld(path string, now time.Time) bool {
 	if c.OlderThan <= 0 {
 		return false
 	}
-	about, err := os.Stat(path)
-	return err == nil && about.ModTime().Before(now.Add(-c.OlderThan))
+	info, err := os.Stat(path)
+	return err == nil && info.ModTime().Before(now.Add(-c.OlderThan))
 }
 
-// A look notes which directories were read, and which may not be.
-type look struct {
+// A searchLog notes which directories were read, and which may not be.
+type searchLog struct {
 	dirs, denied map[string]bool
-	answers      snapshot
+	snapshot     snapshot
 }
 
-// files returns the absolute paths of the files that match.
-func (l *look) files(pattern string) []string {
+// findFiles returns the absolute paths of the files that match.
+func (l *searchLog) findFiles(pattern string) []string {
 	if abs, err := filepath.Abs(pattern); err == nil {
 		pattern = abs
 	}
@@ -122,43 +122,43 @@ func (l *look) files(pattern string) []string {
 }
 
 // glob returns the files in f, the tree below base, that match.
-func (l *look) glob(f fs.FS, base, pattern string) []string {
-	names, _ := doublestar.Glob(seenFS{f, base, l}, pattern, doublestar.WithFilesOnly()) // what cannot be read has no files
+func (l *searchLog) glob(f fs.FS, base, pattern string) []string {
+	names, _ := doublestar.Glob(recordingFS{f, base, l}, pattern, doublestar.WithFilesOnly()) // what cannot be read has no files
 	return names
 }
 
-// A seenFS notes what happens to directories.
-type seenFS struct {
+// A recordingFS notes what happens to directories.
+type recordingFS struct {
 	fs.FS
-	base string
-	look *look
+	base   string
+	search *searchLog
 }
 
 // ReadDir reads a directory.
-func (s seenFS) ReadDir(name string) ([]fs.DirEntry, error) {
+func (s recordingFS) ReadDir(name string) ([]fs.DirEntry, error) {
 	dir := filepath.Join(s.base, name)
-	s.look.dirs[dir] = true
+	s.search.dirs[dir] = true
 	digest := digestDirectory(dir) // first, so that a change in between is noticed later
 	entries, err := fs.ReadDir(s.FS, name)
 	if err != nil {
 		digest = digestType(nil, err)
 	}
-	s.look.answers = append(s.look.answers, answer{dir, true, digest})
+	s.search.snapshot = append(s.search.snapshot, pathDigest{dir, true, digest})
 	if errors.Is(err, fs.ErrPermission) {
-		s.look.denied[dir] = true
+		s.search.denied[dir] = true
 	}
 	return entries, err
 }
 
 // Stat follows links.
-func (s seenFS) Stat(name string) (fs.FileInfo, error) {
-	about, err := fs.Stat(s.FS, name)
+func (s recordingFS) Stat(name string) (fs.FileInfo, error) {
+	info, err := fs.Stat(s.FS, name)
 	path := filepath.Join(s.base, name)
-	s.look.answers = append(s.look.answers, answer{path, false, digestType(about, err)})
+	s.search.snapshot = append(s.search.snapshot, pathDigest{path, false, digestType(info, err)})
 	if errors.Is(err, fs.ErrPermission) {
-		s.look.denied[filepath.Dir(path)] = true
+		s.search.denied[filepath.Dir(path)] = true
 	}
-	return about, err
+	return info, err
 }
 
 // A Finder finds files again and again.
@@ -168,7 +168,7 @@ type Finder struct {
 
 	mu      sync.Mutex
 	config  Config
-	notices *notice.Watcher // nil: Run does not run
+	watcher *notice.Watcher // nil: Run does not run
 	last    Found
 }
 
@@ -183,8 +183,8 @@ func (f *Finder) Update(c Config) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.config = c
-	if f.notices != nil {
-		f.notices.Wake()
+	if f.watcher != nil {
+		f.watcher.Wake()
 	}
 }
 
@@ -195,55 +195,55 @@ func (f *Finder) Found() Found {
 	return f.last
 }
 
-// keep notes what there is, and warns of directories that may not be read, once.
-func (f *Finder) keep(now Found) {
+// storeResult notes what there is, and warns of directories that may not be read, once.
+func (f *Finder) storeResult(found Found) {
 	f.mu.Lock()
 	before := f.last.Denied
-	f.last = now
+	f.last = found
 	f.mu.Unlock()
-	if len(now.Denied) > 0 && !slices.Equal(now.Denied, before) {
-		f.log.Warn("folders may not be read; files in them are missed", "folders", now.Denied)
+	if len(found.Denied) > 0 && !slices.Equal(found.Denied, before) {
+		f.log.Warn("folders may not be read; files in them are missed", "folders", found.Denied)
 	}
 }
 
-// What finding may cost: it rests for at least minRest, and for so many times as long as
+// What finding may cost: it rests for at least minDelay, and for so many times as long as
 // it took, because names may come and go all the time.
 const (
-	minRest  = 100 * time.Millisecond
-	idleness = 50
+	minDelay    = 100 * time.Millisecond
+	delayFactor = 50
 )
 
 // Run finds files until ctx is done.
 func (f *Finder) Run(ctx context.Context) {
-	notices, _ := notice.Open() // without them it looks every so often
-	defer notices.Close()
+	watcher, _ := notice.Open() // without them it looks every so often
+	defer watcher.Close()
 	f.mu.Lock()
-	f.notices = notices
+	f.watcher = watcher
 	f.mu.Unlock()
 	defer func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		f.notices = nil
+		f.watcher = nil
 	}()
-	defer context.AfterFunc(ctx, notices.Wake)()
-	watched := watched{notices: notices, ids: map[string]notice.Dir{}}
+	defer context.AfterFunc(ctx, watcher.Wake)()
+	watched := watchSet{watcher: watcher, ids: map[string]notice.Dir{}}
 	var last []telemetry.Target
 	var searched Config
 	var found Found
-	var answers snapshot
+	var observed snapshot
 	for first := true; ctx.Err() == nil; first = false {
 		f.mu.Lock()
 		c := f.config
 		f.mu.Unlock()
 		began := time.Now()
-		if max(c.OlderThan, searched.OlderThan) > 0 || !slices.EqualFunc(c.Targets, searched.Targets, labels.Equal) || !answers.isCurrent() {
-			found, answers = search(c, began)
+		if max(c.OlderThan, searched.OlderThan) > 0 || !slices.EqualFunc(c.Targets, searched.Targets, labels.Equal) || !observed.isCurrent() {
+			found, observed = searchFiles(c, began)
 		}
-		if watched.set(found.Dirs) {
-			found, answers = search(c, began) // something may have come before it was watched
+		if watched.setDirs(found.Dirs) {
+			found, observed = searchFiles(c, began) // something may have come before it was watched
 		}
 		searched = c
-		f.keep(found)
+		f.storeResult(found)
 		if first || !slices.EqualFunc(found.Targets, last, labels.Equal) {
 			f.publish(found.Targets)
 			last = found.Targets
@@ -251,31 +251,31 @@ func (f *Finder) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(max(minRest, idleness*time.Since(began))):
+		case <-time.After(max(minDelay, delayFactor*time.Since(began))):
 		}
-		watched.wait(began.Add(c.Every))
+		watched.waitForChange(began.Add(c.Every))
 	}
 }
 
-// watched are the directories in which names may appear.
-type watched struct {
-	notices *notice.Watcher
+// watchSet are the directories in which names may appear.
+type watchSet struct {
+	watcher *notice.Watcher
 	ids     map[string]notice.Dir
 }
 
-// set watches these directories and no others. It reports whether there are new ones.
-func (w *watched) set(dirs []string) (isNew bool) {
+// setDirs watches these directories and no others. It reports whether there are new ones.
+func (w *watchSet) setDirs(dirs []string) (isNew bool) {
 	for dir, id := range w.ids {
-		if _, is := slices.BinarySearch(dirs, dir); !is {
-			w.notices.Remove(id)
+		if _, ok := slices.BinarySearch(dirs, dir); !ok {
+			w.watcher.Remove(id)
 			delete(w.ids, dir)
 		}
 	}
 	for _, dir := range dirs {
-		if _, is := w.ids[dir]; is {
+		if _, ok := w.ids[dir]; ok {
 			continue
 		}
-		if id, err := w.notices.Add(dir, false); err == nil { // else it is looked at every so often
+		if id, err := w.watcher.Add(dir, false); err == nil { // else it is looked at every so often
 			w.ids[dir] = id
 			isNew = true
 		}
@@ -283,9 +283,9 @@ func (w *watched) set(dirs []string) (isNew bool) {
 	return isNew
 }
 
-// wait waits until a name has appeared or gone, or until a time.
-func (w *watched) wait(until time.Time) {
-	w.notices.Wait(until, func(e notice.Event) {
+// waitForChange waits until a name has appeared or gone, or until a time.
+func (w *watchSet) waitForChange(until time.Time) {
+	w.watcher.Wait(until, func(e notice.Event) {
 		if e.Kind != notice.Gone {
 			return
 		}

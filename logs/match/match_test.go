@@ -22,11 +22,11 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience bounds how long something may take; a test that passes never waits it.
-const patience = 20 * time.Second
+// waitTimeout bounds how long something may take; a test that passes never waits it.
+const waitTimeout = 20 * time.Second
 
-// write makes files, and their directories.
-func write(t *testing.T, dir string, names ...string) {
+// createFiles makes files, and their directories.
+func createFiles(t *testing.T, dir string, names ...string) {
 	t.Helper()
 	for _, name := range names {
 		path := filepath.Join(dir, name)
@@ -39,8 +39,8 @@ func write(t *testing.T, dir string, names ...string) {
 	}
 }
 
-// names returns the paths of targets below dir.
-func names(dir string, list []telemetry.Target) string {
+// joinPaths returns the paths of targets below dir.
+func joinPaths(dir string, list []telemetry.Target) string {
 	var out []string
 	for _, t := range list {
 		out = append(out, strings.TrimPrefix(t.Get(Path), dir+"/"))
@@ -50,7 +50,7 @@ func names(dir string, list []telemetry.Target) string {
 
 func TestPatternsFindFiles(t *testing.T) {
 	dir := t.TempDir()
-	write(t, dir, "a.log", "b.log", "b.txt", "c/a.log", "c/d/e.log", "c/d/f.txt", "pods/x_1/app/0.log")
+	createFiles(t, dir, "a.log", "b.log", "b.txt", "c/a.log", "c/d/e.log", "c/d/f.txt", "pods/x_1/app/0.log")
 	if err := os.Symlink("a.log", filepath.Join(dir, "link.log")); err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +61,7 @@ func TestPatternsFindFiles(t *testing.T) {
 			target = labels.FromStrings(Path, filepath.Join(dir, pattern), Exclude, filepath.Join(dir, exclude))
 		}
 		found := Expand(Config{Targets: []telemetry.Target{target}}, time.Now())
-		if got := names(dir, found.Targets); got != want {
+		if got := joinPaths(dir, found.Targets); got != want {
 			t.Errorf("%s without %s finds %q; want %q", pattern, exclude, got, want)
 		}
 	}
@@ -78,32 +78,32 @@ func TestPatternsFindFiles(t *testing.T) {
 
 func TestOldFilesAreLeftOut(t *testing.T) {
 	dir := t.TempDir()
-	write(t, dir, "new.log", "old.log")
+	createFiles(t, dir, "new.log", "old.log")
 	now := time.Now()
 	if err := os.Chtimes(filepath.Join(dir, "old.log"), now.Add(-2*time.Hour), now.Add(-2*time.Hour)); err != nil {
 		t.Fatal(err)
 	}
 	c := Config{Targets: []telemetry.Target{labels.FromStrings(Path, dir+"/*")}, OlderThan: time.Hour}
-	if got := names(dir, Expand(c, now).Targets); got != "new.log" {
+	if got := joinPaths(dir, Expand(c, now).Targets); got != "new.log" {
 		t.Errorf("found %q; want new.log", got)
 	}
 }
 
-// A closedFS has a directory that this user may not enter.
-type closedFS struct{ fs.FS }
+// A deniedFS has a directory that this user may not enter.
+type deniedFS struct{ fs.FS }
 
-func (c closedFS) Open(name string) (fs.File, error) {
+func (c deniedFS) Open(name string) (fs.File, error) {
 	if strings.HasPrefix(name, "closed") {
 		return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrPermission}
 	}
 	return c.FS.Open(name)
 }
 
-func TestFoldersThatMayNotBeReadAreNamed(t *testing.T) {
-	tree := closedFS{fstest.MapFS{"open/a.log": {}, "closed/b.log": {}}}
+func TestUnreadableDirectoriesAreReported(t *testing.T) {
+	tree := deniedFS{fstest.MapFS{"open/a.log": {}, "closed/b.log": {}}}
 	f := func(pattern, found, denied string) {
 		t.Helper()
-		l := look{dirs: map[string]bool{}, denied: map[string]bool{}}
+		l := searchLog{dirs: map[string]bool{}, denied: map[string]bool{}}
 		if got := strings.Join(l.glob(tree, "/var/log", pattern), " "); got != found {
 			t.Errorf("%s finds %q; want %q", pattern, got, found)
 		}
@@ -117,7 +117,7 @@ func TestFoldersThatMayNotBeReadAreNamed(t *testing.T) {
 	f("none/*.log", "", "")
 }
 
-func TestBadPatternsAreRefused(t *testing.T) {
+func TestInvalidPatternsAreRejected(t *testing.T) {
 	for _, p := range []string{"/var/log/[a", "/var/log/{a,b"} {
 		if err := (Config{Targets: []telemetry.Target{labels.FromStrings(Path, p)}}).Validate(); err == nil {
 			t.Errorf("%s is taken", p)
@@ -130,14 +130,14 @@ func TestNewFilesAreFoundAtOnce(t *testing.T) {
 	dir := t.TempDir()
 	lists := make(chan string, 100)
 	f := NewFinder(slog.New(slog.DiscardHandler), Config{Targets: []telemetry.Target{labels.FromStrings(Path, dir+"/pods/*/*.log")}, Every: time.Hour},
-		func(list []telemetry.Target) { lists <- names(dir, list) })
-	write(t, dir, "pods/a/0.log")
+		func(list []telemetry.Target) { lists <- joinPaths(dir, list) })
+	createFiles(t, dir, "pods/a/0.log")
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() { defer close(done); f.Run(ctx) }()
 	await := func(want string) {
 		t.Helper()
-		for timeout := time.After(patience); ; {
+		for timeout := time.After(waitTimeout); ; {
 			select {
 			case got := <-lists:
 				if got == want {
@@ -149,7 +149,7 @@ func TestNewFilesAreFoundAtOnce(t *testing.T) {
 		}
 	}
 	await("pods/a/0.log")
-	write(t, dir, "pods/b/0.log")
+	createFiles(t, dir, "pods/b/0.log")
 	await("pods/a/0.log pods/b/0.log")
 	if err := os.RemoveAll(filepath.Join(dir, "pods/a")); err != nil {
 		t.Fatal(err)
@@ -178,10 +178,10 @@ func BenchmarkExpand(b *testing.B) {
 // Whoever writes path instead of __path__ is told, once.
 func TestTargetsWithoutAPathAreNoted(t *testing.T) {
 	var n Note
-	f := func(news bool, want string, targets ...telemetry.Target) {
+	f := func(isNew bool, want string, targets ...telemetry.Target) {
 		t.Helper()
-		if got := n.Set(targets); got != news || n.Text != want {
-			t.Errorf("news %t: %q; want %t: %q", got, n.Text, news, want)
+		if got := n.Set(targets); got != isNew || n.Text != want {
+			t.Errorf("news %t: %q; want %t: %q", got, n.Text, isNew, want)
 		}
 	}
 	good, bad := labels.FromStrings(Path, "/a"), labels.FromStrings("path", "/b", "job", "x")

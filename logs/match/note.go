@@ -17,23 +17,23 @@ type Note struct {
 
 // Set notes which targets of list name no file. It reports whether that is news: it was not
 // so before.
-func (n *Note) Set(list []telemetry.Target) (news bool) {
-	before, lacking, like := *n, 0, ""
+func (n *Note) Set(list []telemetry.Target) (isNew bool) {
+	before, missing, hint := *n, 0, ""
 	for _, t := range list {
 		if t.Get(Path) != "" {
 			continue
 		}
-		lacking++
+		missing++
 		for _, name := range lookalikes {
-			if v := t.Get(name); v != "" && like == "" {
-				like = fmt.Sprintf("; write %s = %q instead of %s", Path, v, name)
+			if v := t.Get(name); v != "" && hint == "" {
+				hint = fmt.Sprintf("; write %s = %q instead of %s", Path, v, name)
 			}
 		}
 	}
 	*n = Note{}
-	if lacking > 0 {
-		n.All = lacking == len(list)
-		n.Text = fmt.Sprintf("%d of %d targets have no label %s, so no file is read for them%s", lacking, len(list), Path, like)
+	if missing > 0 {
+		n.All = missing == len(list)
+		n.Text = fmt.Sprintf("%d of %d targets have no label %s, so no file is read for them%s", missing, len(list), Path, hint)
 	}
-	return before.Text == "" && lacking > 0
+	return before.Text == "" && missing > 0
 }

@@ -11,9 +11,9 @@ import (
 // A snapshot has a digest of each answer of the file system that a search has used. Checking it
 // costs far less than a new search. It does not rely on modification times, which some network file
 // systems do not update.
-type snapshot []answer
+type snapshot []pathDigest
 
-type answer struct {
+type pathDigest struct {
 	path   string
 	isList bool // of a directory; otherwise the type of a file
 	digest uint64

@@ -21,7 +21,7 @@ func TestSnapshotIsCurrentUntilTheResultMayChange(t *testing.T) {
 		if err := errors.Join(os.MkdirAll("logs/a", 0o755), create("logs/a/1.log")(), os.Symlink("../../target", "logs/a/link.log")); err != nil {
 			t.Fatal(err)
 		}
-		_, s := search(Config{Targets: []telemetry.Target{labels.FromStrings(Path, pattern)}}, time.Now())
+		_, s := searchFiles(Config{Targets: []telemetry.Target{labels.FromStrings(Path, pattern)}}, time.Now())
 		before := s.isCurrent()
 		if err := change(); err != nil || !before || s.isCurrent() != want {
 			t.Errorf("%s: current before the change: %t, after it: %t; want true and %t: %v", pattern, before, s.isCurrent(), want, err)

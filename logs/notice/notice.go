@@ -38,7 +38,7 @@ type Event struct {
 
 // A Watcher watches directories.
 type Watcher struct {
-	source *source // nil: the system gives no notices
+	source *eventSource // nil: the system gives no notices
 	buf    []byte
 	wake   chan struct{} // used without a source
 
@@ -51,7 +51,7 @@ type Watcher struct {
 func Open() (*Watcher, error) {
 	w := &Watcher{wake: make(chan struct{}, 1), buf: make([]byte, 64<<10)}
 	var err error
-	w.source, err = open()
+	w.source, err = openSource()
 	return w, err
 }
 
@@ -64,7 +64,7 @@ func (w *Watcher) Close() {
 
 // Wait gives see what has changed. It returns when something has, when it is woken, and
 // at a time.
-func (w *Watcher) Wait(until time.Time, see func(Event)) {
+func (w *Watcher) Wait(until time.Time, handle func(Event)) {
 	if w.source == nil {
 		select {
 		case <-w.wake:
@@ -77,21 +77,21 @@ func (w *Watcher) Wait(until time.Time, see func(Event)) {
 	}
 	w.mu.Lock()
 	if w.woken {
-		until = past
+		until = expiredDeadline
 	}
-	w.source.deadline(until)
+	w.source.setDeadline(until)
 	w.mu.Unlock()
 	err := w.source.wait()
 	w.mu.Lock()
 	w.woken = false
 	w.mu.Unlock()
 	if err == nil {
-		w.source.read(w.buf, see)
+		w.source.readEvents(w.buf, handle)
 	}
 }
 
-// past is a deadline that has passed.
-var past = time.Unix(1, 0)
+// expiredDeadline is a deadline that has passed.
+var expiredDeadline = time.Unix(1, 0)
 
 // Wake has Wait return, the running one or else the next.
 func (w *Watcher) Wake() {
@@ -105,5 +105,5 @@ func (w *Watcher) Wake() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.woken = true
-	w.source.deadline(past)
+	w.source.setDeadline(expiredDeadline)
 }

@@ -11,54 +11,54 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A source is an inotify instance, and a bell that rings once for all that happens until it
+// An eventSource is an inotify instance, and a bell that rings once for all that happens until it
 // is heard. The bell is an epoll instance that the runtime waits for. Without it the
 // runtime would wake up for each line that a program writes, also while nobody waits.
-type source struct {
-	fd   int
-	bell *os.File // whose reads obey deadlines
+type eventSource struct {
+	fd    int
+	epoll *os.File // whose reads obey deadlines
 }
 
-// open returns a source whose bell is off.
-func open() (*source, error) {
+// openSource returns a source whose bell is off.
+func openSource() (*eventSource, error) {
 	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
 	if err != nil {
 		return nil, fmt.Errorf("open inotify: %w", err)
 	}
-	bell, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
+	epoll, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	if err != nil {
 		_ = unix.Close(fd)
 		return nil, fmt.Errorf("open epoll for inotify: %w", err)
 	}
-	err = errors.Join(unix.SetNonblock(bell, true), unix.EpollCtl(bell, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: unix.EPOLLONESHOT}))
+	err = errors.Join(unix.SetNonblock(epoll, true), unix.EpollCtl(epoll, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: unix.EPOLLONESHOT}))
 	if err != nil {
-		_, _ = unix.Close(fd), unix.Close(bell)
+		_, _ = unix.Close(fd), unix.Close(epoll)
 		return nil, fmt.Errorf("wait for inotify: %w", err)
 	}
-	return &source{fd: fd, bell: os.NewFile(uintptr(bell), "inotify")}, nil
+	return &eventSource{fd: fd, epoll: os.NewFile(uintptr(epoll), "inotify")}, nil
 }
 
 // close gives both back.
-func (s *source) close() { _, _ = s.bell.Close(), unix.Close(s.fd) }
+func (s *eventSource) close() { _, _ = s.epoll.Close(), unix.Close(s.fd) }
 
-// deadline ends the running wait, or the next one, at a time.
-func (s *source) deadline(t time.Time) { _ = s.bell.SetReadDeadline(t) } // it has deadlines: see open
+// setDeadline ends the running wait, or the next one, at a time.
+func (s *eventSource) setDeadline(t time.Time) { _ = s.epoll.SetReadDeadline(t) } // it has deadlines: see open
 
 // wait returns when something has happened, or with an error at the deadline.
-func (s *source) wait() error {
-	conn, err := s.bell.SyscallConn()
+func (s *eventSource) wait() error {
+	conn, err := s.epoll.SyscallConn()
 	if err != nil {
 		return err
 	}
 	on := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLONESHOT}
 	var inner error
-	outer := conn.Control(func(bell uintptr) { inner = unix.EpollCtl(int(bell), unix.EPOLL_CTL_MOD, s.fd, &on) })
+	outer := conn.Control(func(epoll uintptr) { inner = unix.EpollCtl(int(epoll), unix.EPOLL_CTL_MOD, s.fd, &on) })
 	if err := errors.Join(outer, inner); err != nil {
 		return err
 	}
-	return conn.Read(func(bell uintptr) bool {
-		var rung [1]unix.EpollEvent
-		n, _ := unix.EpollWait(int(bell), rung[:], 0) // an error is no ring
+	return conn.Read(func(epoll uintptr) bool {
+		var events [1]unix.EpollEvent
+		n, _ := unix.EpollWait(int(epoll), events[:], 0) // an error is no ring
 		return n > 0
 	})
 }
@@ -66,14 +66,14 @@ func (s *source) wait() error {
 // maxReads bounds how much is read at once: programs may write faster than that.
 const maxReads = 16
 
-// read gives see what there is.
-func (s *source) read(buf []byte, see func(Event)) {
+// readEvents gives see what there is.
+func (s *eventSource) readEvents(buf []byte, handle func(Event)) {
 	for range maxReads {
 		n, err := unix.Read(s.fd, buf)
 		if err != nil || n <= 0 {
 			return
 		}
-		parse(buf[:n], see)
+		parseEvents(buf[:n], handle)
 		if n < len(buf)-unix.SizeofInotifyEvent-unix.NAME_MAX-1 {
 			return // another event would have had room
 		}
@@ -81,12 +81,12 @@ func (s *source) read(buf []byte, see func(Event)) {
 }
 
 const (
-	named = unix.IN_CREATE | unix.IN_MOVED_TO | unix.IN_MOVED_FROM | unix.IN_DELETE
-	gone  = unix.IN_DELETE_SELF | unix.IN_MOVE_SELF | unix.IN_IGNORED | unix.IN_UNMOUNT
+	namedMask = unix.IN_CREATE | unix.IN_MOVED_TO | unix.IN_MOVED_FROM | unix.IN_DELETE
+	goneMask  = unix.IN_DELETE_SELF | unix.IN_MOVE_SELF | unix.IN_IGNORED | unix.IN_UNMOUNT
 )
 
-// remote are file systems whose files others change, too, without a notice.
-var remote = map[int64]bool{
+// networkFileSystems are file systems whose files others change, too, without a notice.
+var networkFileSystems = map[int64]bool{
 	unix.NFS_SUPER_MAGIC: true, unix.SMB_SUPER_MAGIC: true, unix.SMB2_SUPER_MAGIC: true, unix.CIFS_SUPER_MAGIC: true,
 	unix.V9FS_MAGIC: true, unix.FUSE_SUPER_MAGIC: true, unix.AFS_SUPER_MAGIC: true, unix.CEPH_SUPER_MAGIC: true,
 }
@@ -97,14 +97,14 @@ func (w *Watcher) Add(dir string, writes bool) (Dir, error) {
 	if w.source == nil {
 		return 0, unix.ENOSYS
 	}
-	var about unix.Statfs_t
-	if err := unix.Statfs(dir, &about); err != nil {
+	var stat unix.Statfs_t
+	if err := unix.Statfs(dir, &stat); err != nil {
 		return 0, fmt.Errorf("watch %s: %w", dir, err)
 	}
-	if remote[int64(about.Type)] {
+	if networkFileSystems[int64(stat.Type)] {
 		return 0, fmt.Errorf("watch %s: others may change it without a notice", dir)
 	}
-	mask := uint32(named | unix.IN_DELETE_SELF | unix.IN_MOVE_SELF | unix.IN_ONLYDIR)
+	mask := uint32(namedMask | unix.IN_DELETE_SELF | unix.IN_MOVE_SELF | unix.IN_ONLYDIR)
 	if writes {
 		mask |= unix.IN_MODIFY | unix.IN_ATTRIB
 	}
@@ -122,12 +122,12 @@ func (w *Watcher) Remove(dir Dir) {
 	}
 }
 
-// parse reads events, of which each is
+// parseEvents reads events, of which each is
 //
 //	| directory int32 | mask uint32 | cookie uint32 | length uint32 | name, filled up with zeros |
 //
 // in the machine's order of bytes.
-func parse(b []byte, see func(Event)) {
+func parseEvents(b []byte, handle func(Event)) {
 	for len(b) >= unix.SizeofInotifyEvent {
 		e := Event{Dir: Dir(binary.NativeEndian.Uint32(b))}
 		mask := binary.NativeEndian.Uint32(b[4:])
@@ -140,11 +140,11 @@ func parse(b []byte, see func(Event)) {
 		switch {
 		case mask&unix.IN_Q_OVERFLOW != 0:
 			e.Kind = Lost
-		case mask&gone != 0:
+		case mask&goneMask != 0:
 			e.Kind = Gone
-		case mask&named != 0:
+		case mask&namedMask != 0:
 			e.Kind = Named
 		}
-		see(e)
+		handle(e)
 	}
 }

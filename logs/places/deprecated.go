@@ -29,6 +29,6 @@ func Open[K, P comparable](disk vfs.FS, dir string, format Format[K, P], inherit
 }
 
 // ReadAlloy calls take for each position that Alloy has left in dir.
-func ReadAlloy(disk vfs.FS, dir string, take func(path, position string) error) error {
-	return positions.ImportAlloy(disk, dir, take)
+func ReadAlloy(disk vfs.FS, dir string, visit func(path, position string) error) error {
+	return positions.ImportAlloy(disk, dir, visit)
 }

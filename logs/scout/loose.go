@@ -5,31 +5,31 @@ import (
 	"unicode/utf8"
 )
 
-// loose returns a tree that matches at least what re does, and has fewer states: x{10,150}
+// relaxRepeats returns a tree that matches at least what re does, and has fewer states: x{10,150}
 // becomes x{10,}, and x{0,20} x*.
-func loose(re *syntax.Regexp) *syntax.Regexp {
+func relaxRepeats(re *syntax.Regexp) *syntax.Regexp {
 	for i, sub := range re.Sub {
-		re.Sub[i] = loose(sub)
+		re.Sub[i] = relaxRepeats(sub)
 	}
-	if re.Op == syntax.OpRepeat && re.Max > re.Min+few {
+	if re.Op == syntax.OpRepeat && re.Max > re.Min+maxRepeatRange {
 		re.Max = -1
 	}
 	return re
 }
 
-// few is how many times something may occur without being any number of times.
-const few = 5
+// maxRepeatRange is how many times something may occur without being any number of times.
+const maxRepeatRange = 5
 
-// withoutPrefix returns re without what may be missing at its beginning, and how many bytes
+// trimOptionalPrefix returns re without what may be missing at its beginning, and how many bytes
 // that may have.
-func withoutPrefix(re *syntax.Regexp) (*syntax.Regexp, int) {
+func trimOptionalPrefix(re *syntax.Regexp) (*syntax.Regexp, int) {
 	if re.Op != syntax.OpConcat {
 		return re, 0
 	}
 	bytes := 0
 	for len(re.Sub) > 1 {
 		first := re.Sub[0]
-		if first.Op != syntax.OpRepeat && first.Op != syntax.OpQuest || first.Op == syntax.OpRepeat && (first.Min > 0 || first.Max < 0) || !single(first.Sub[0]) {
+		if first.Op != syntax.OpRepeat && first.Op != syntax.OpQuest || first.Op == syntax.OpRepeat && (first.Min > 0 || first.Max < 0) || !isSingleChar(first.Sub[0]) {
 			break
 		}
 		bytes += utf8.UTFMax * max(first.Max, 1)
@@ -38,8 +38,8 @@ func withoutPrefix(re *syntax.Regexp) (*syntax.Regexp, int) {
 	return re, bytes
 }
 
-// single reports whether re is one character.
-func single(re *syntax.Regexp) bool {
+// isSingleChar reports whether re is one character.
+func isSingleChar(re *syntax.Regexp) bool {
 	switch re.Op {
 	case syntax.OpCharClass, syntax.OpAnyChar, syntax.OpAnyCharNotNL:
 		return true

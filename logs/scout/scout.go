@@ -37,37 +37,37 @@ const (
 
 // A Scout looks for one expression. Any number of goroutines may use it at the same time.
 type Scout struct {
-	always bool // it may match anywhere, even where there is nothing
-	before int  // how many bytes a match may begin before its span
+	always      bool // it may match anywhere, even where there is nothing
+	prefixBytes int  // how many bytes a match may begin before its span
 
 	class   [256]uint8 // bytes that no part of the expression tells apart have one
 	classes int
-	steps   []step   // what the expression is compiled to
-	start   []uint16 // the steps that a match begins with
-	idle    atomic.Pointer[state]
+	steps   []nfaStep // what the expression is compiled to
+	start   []uint16  // the steps that a match begins with
+	idle    atomic.Pointer[dfaState]
 
-	mu     sync.Mutex
-	states map[string]*state // by their steps
-	seen   []uint32          // by step: when it was last added to a state
-	now    uint32
+	mu         sync.Mutex
+	states     map[string]*dfaState // by their steps
+	seen       []uint32             // by step: when it was last added to a state
+	generation uint32
 }
 
-// A step takes one character of a class that it accepts and leads to others.
-type step struct {
+// A nfaStep takes one character of a class that it accepts and leads to others.
+type nfaStep struct {
 	accepts [3]uint64 // by class
 	to      []uint16
 	ends    bool // a match may end behind it
 }
 
-// A state is where all matches are that have begun.
-type state struct {
+// A dfaState is where all matches are that have begun.
+type dfaState struct {
 	steps []uint16 // that wait for the next character
 	ends  bool     // a match may end here
-	next  []atomic.Pointer[state]
+	next  []atomic.Pointer[dfaState]
 }
 
-// other is the class of all bytes beyond ASCII.
-const other = 0
+// nonASCIIClass is the class of all bytes beyond ASCII.
+const nonASCIIClass = 0
 
 // New returns the scout of an expression in the syntax of package regexp.
 func New(expr string) (*Scout, error) {
@@ -76,55 +76,55 @@ func New(expr string) (*Scout, error) {
 		return nil, err
 	}
 	s := &Scout{}
-	tree, s.before = withoutPrefix(tree)
-	prog, err := syntax.Compile(loose(tree).Simplify())
+	tree, s.prefixBytes = trimOptionalPrefix(tree)
+	prog, err := syntax.Compile(relaxRepeats(tree).Simplify())
 	if err != nil {
 		return nil, err
 	}
-	if len(prog.Inst) > maxSteps || !s.compile(prog) {
+	if len(prog.Inst) > maxSteps || !s.compileSteps(prog) {
 		return &Scout{always: true}, nil
 	}
-	s.forget()
+	s.resetStates()
 	return s, nil
 }
 
-// compile makes steps of a program, without its conditions. false: there are too many paths.
-func (s *Scout) compile(prog *syntax.Prog) bool {
+// compileSteps makes steps of a program, without its conditions. false: there are too many paths.
+func (s *Scout) compileSteps(prog *syntax.Prog) bool {
 	paths := 0
-	classes := s.classify(prog)
+	classes := s.classifyBytes(prog)
 	s.classes = len(classes)
-	s.steps = make([]step, len(prog.Inst))
+	s.steps = make([]nfaStep, len(prog.Inst))
 	s.seen = make([]uint32, len(prog.Inst))
 	for pc := range prog.Inst {
 		in := &prog.Inst[pc]
-		if !consumes(in) {
+		if !consumesChar(in) {
 			continue
 		}
 		st := &s.steps[pc]
 		for c, b := range classes {
-			if accepts(in, b) {
+			if acceptsByte(in, b) {
 				st.accepts[c/64] |= 1 << (c % 64)
 			}
 		}
-		st.to, st.ends = s.reach(prog, in.Out)
+		st.to, st.ends = s.findSuccessors(prog, in.Out)
 		if paths += len(st.to); paths > maxPaths {
 			return false
 		}
 	}
-	s.start, s.always = s.reach(prog, uint32(prog.Start))
+	s.start, s.always = s.findSuccessors(prog, uint32(prog.Start))
 	return true
 }
 
-// reach returns the steps that come next at pc, and whether the program may end there.
-func (s *Scout) reach(prog *syntax.Prog, pc uint32) (to []uint16, ends bool) {
-	s.now++
+// findSuccessors returns the steps that come next at pc, and whether the program may end there.
+func (s *Scout) findSuccessors(prog *syntax.Prog, pc uint32) (to []uint16, ends bool) {
+	s.generation++
 	todo := []uint32{pc}
 	for len(todo) > 0 {
 		pc, todo = todo[len(todo)-1], todo[:len(todo)-1]
-		if s.seen[pc] == s.now {
+		if s.seen[pc] == s.generation {
 			continue
 		}
-		s.seen[pc] = s.now
+		s.seen[pc] = s.generation
 		switch in := &prog.Inst[pc]; in.Op {
 		case syntax.InstAlt, syntax.InstAltMatch:
 			todo = append(todo, in.Out, in.Arg)
@@ -140,8 +140,8 @@ func (s *Scout) reach(prog *syntax.Prog, pc uint32) (to []uint16, ends bool) {
 	return to, ends
 }
 
-// consumes reports whether an instruction takes a character.
-func consumes(in *syntax.Inst) bool {
+// consumesChar reports whether an instruction takes a character.
+func consumesChar(in *syntax.Inst) bool {
 	switch in.Op {
 	case syntax.InstRune, syntax.InstRune1, syntax.InstRuneAny, syntax.InstRuneAnyNotNL:
 		return true
@@ -149,36 +149,36 @@ func consumes(in *syntax.Inst) bool {
 	return false
 }
 
-// beyond stands for the bytes of other.
-const beyond = utf8.RuneSelf
+// nonASCII stands for the bytes of other.
+const nonASCII = utf8.RuneSelf
 
-// accepts reports whether an instruction takes a byte of ASCII, or for beyond, some
+// acceptsByte reports whether an instruction takes a byte of ASCII, or for beyond, some
 // character that is not.
-func accepts(in *syntax.Inst, b int) bool {
-	if b < beyond {
+func acceptsByte(in *syntax.Inst, b int) bool {
+	if b < nonASCII {
 		return in.MatchRune(rune(b))
 	}
 	if in.Op == syntax.InstRuneAny || in.Op == syntax.InstRuneAnyNotNL {
 		return true
 	}
 	// k and s are also the small letters of K (Kelvin) and ſ.
-	return in.Rune[len(in.Rune)-1] >= beyond || in.MatchRune('\u212a') || in.MatchRune('\u017f')
+	return in.Rune[len(in.Rune)-1] >= nonASCII || in.MatchRune('\u212a') || in.MatchRune('\u017f')
 }
 
-// classify finds the classes of bytes, and returns a byte of each.
-func (s *Scout) classify(prog *syntax.Prog) (examples []int) {
+// classifyBytes finds the classes of bytes, and returns a byte of each.
+func (s *Scout) classifyBytes(prog *syntax.Prog) (examples []int) {
 	kinds := map[string]uint8{}
 	var ins []*syntax.Inst
 	known := map[string]bool{}
 	for pc := range prog.Inst {
 		in := &prog.Inst[pc]
-		if key := string(in.Rune) + string(rune(in.Op)) + string(rune(in.Arg)); consumes(in) && !known[key] {
+		if key := string(in.Rune) + string(rune(in.Op)) + string(rune(in.Arg)); consumesChar(in) && !known[key] {
 			known[key] = true
 			ins = append(ins, in)
 		}
 	}
-	examples = []int{beyond}
-	for b := range beyond {
+	examples = []int{nonASCII}
+	for b := range nonASCII {
 		var kind []byte
 		for _, in := range ins {
 			if in.MatchRune(rune(b)) {
@@ -198,14 +198,14 @@ func (s *Scout) classify(prog *syntax.Prog) (examples []int) {
 	return examples
 }
 
-// forget removes all states. Who is in one of them may go on from there.
-func (s *Scout) forget() {
-	s.states = map[string]*state{}
-	s.idle.Store(s.state(nil, false))
+// resetStates removes all states. Who is in one of them may go on from there.
+func (s *Scout) resetStates() {
+	s.states = map[string]*dfaState{}
+	s.idle.Store(s.internState(nil, false))
 }
 
-// state returns the state with these steps.
-func (s *Scout) state(steps []uint16, ends bool) *state {
+// internState returns the state with these steps.
+func (s *Scout) internState(steps []uint16, ends bool) *dfaState {
 	slices.Sort(steps)
 	key := make([]byte, 0, 2*len(steps)+1)
 	for _, pc := range steps {
@@ -217,24 +217,24 @@ func (s *Scout) state(steps []uint16, ends bool) *state {
 	if st := s.states[string(key)]; st != nil {
 		return st
 	}
-	st := &state{steps: slices.Clone(steps), ends: ends, next: make([]atomic.Pointer[state], s.classes)}
+	st := &dfaState{steps: slices.Clone(steps), ends: ends, next: make([]atomic.Pointer[dfaState], s.classes)}
 	s.states[string(key)] = st
 	return st
 }
 
-// follow returns what comes after a state behind a byte of a class.
-func (s *Scout) follow(from *state, class uint8) *state {
+// addTransition returns what comes after a state behind a byte of a class.
+func (s *Scout) addTransition(from *dfaState, class uint8) *dfaState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.states) >= maxStates {
-		s.forget()
+		s.resetStates()
 	}
-	s.now++
+	s.generation++
 	var to []uint16
 	ends := false
 	add := func(pc uint16) {
-		if s.seen[pc] != s.now {
-			s.seen[pc] = s.now
+		if s.seen[pc] != s.generation {
+			s.seen[pc] = s.generation
 			to = append(to, pc)
 		}
 	}
@@ -248,12 +248,12 @@ func (s *Scout) follow(from *state, class uint8) *state {
 			for _, next := range st.to {
 				add(next)
 			}
-			if class == other {
+			if class == nonASCIIClass {
 				add(pc) // more bytes of the same character may follow
 			}
 		}
 	}
-	next := s.state(to, ends)
+	next := s.internState(to, ends)
 	from.next[class].Store(next)
 	return next
 }
@@ -270,24 +270,24 @@ func (s *Scout) Spans(dst []Span, text []byte) []Span {
 	idle := s.idle.Load()
 	st, begin, found, first := idle, 0, false, len(dst)
 	add := func(to int) {
-		one := Span{max(begin-s.before-1, 0), to}
-		for one.From > 0 && !utf8.RuneStart(text[one.From]) {
-			one.From--
+		span := Span{max(begin-s.prefixBytes-1, 0), to}
+		for span.From > 0 && !utf8.RuneStart(text[span.From]) {
+			span.From--
 		}
-		for one.To < len(text) && !utf8.RuneStart(text[one.To]) {
-			one.To++
+		for span.To < len(text) && !utf8.RuneStart(text[span.To]) {
+			span.To++
 		}
-		if n := len(dst); n > first && dst[n-1].To >= one.From {
-			dst[n-1].To = one.To
+		if n := len(dst); n > first && dst[n-1].To >= span.From {
+			dst[n-1].To = span.To
 		} else {
-			dst = append(dst, one)
+			dst = append(dst, span)
 		}
 	}
 	for i, b := range text {
 		class := s.class[b]
 		next := st.next[class].Load()
 		if next == nil {
-			next = s.follow(st, class)
+			next = s.addTransition(st, class)
 		}
 		st = next
 		switch {

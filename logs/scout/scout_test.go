@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// inSpans returns the matches that package regexp finds in the spans of a text.
-func inSpans(t testing.TB, expr, text string) (out [][]int, looked int) {
+// findInSpans returns the matches that package regexp finds in the spans of a text.
+func findInSpans(t testing.TB, expr, text string) (out [][]int, scanned int) {
 	t.Helper()
 	s, err := New(expr)
 	if err != nil {
@@ -17,7 +17,7 @@ func inSpans(t testing.TB, expr, text string) (out [][]int, looked int) {
 	}
 	re := regexp.MustCompile(expr)
 	for _, span := range s.Spans(nil, []byte(text)) {
-		looked += span.To - span.From
+		scanned += span.To - span.From
 		for _, at := range re.FindAllStringSubmatchIndex(text[span.From:span.To], -1) {
 			for i := range at {
 				if at[i] >= 0 {
@@ -27,7 +27,7 @@ func inSpans(t testing.TB, expr, text string) (out [][]int, looked int) {
 			out = append(out, at)
 		}
 	}
-	return out, looked
+	return out, scanned
 }
 
 // generic is the kind of expression that scouts are for.
@@ -35,14 +35,14 @@ const generic = `(?i)[\w.-]{0,50}?(?:access|key|token)(?:[ \t\w.-]{0,20})[\s'"]{
 
 // What there is to find is in the spans, and little else.
 func TestMatchesAreInSpans(t *testing.T) {
-	f := func(expr, text string, most int) {
+	f := func(expr, text string, maxScanned int) {
 		t.Helper()
-		got, looked := inSpans(t, expr, text)
+		got, scanned := findInSpans(t, expr, text)
 		if want := regexp.MustCompile(expr).FindAllStringSubmatchIndex(text, -1); fmt.Sprint(got) != fmt.Sprint(want) {
 			t.Errorf("%s in %q: %v; want %v", expr, text, got, want)
 		}
-		if looked > most {
-			t.Errorf("%s in %q: looked at %d of %d bytes", expr, text, looked, len(text))
+		if scanned > maxScanned {
+			t.Errorf("%s in %q: looked at %d of %d bytes", expr, text, scanned, len(text))
 		}
 	}
 	quiet := strings.Repeat("nothing to see, 12 times. ", 100)
@@ -66,8 +66,8 @@ func TestMatchesAreInSpans(t *testing.T) {
 
 // What is too large for a scout is left to package regexp.
 func TestLargeExpressionsMatchAnywhere(t *testing.T) {
-	if got, looked := inSpans(t, `(((a?){10}){10}){10}b`, "xaab"); len(got) != 1 || looked != 4 {
-		t.Errorf("%v in %d bytes", got, looked)
+	if got, scanned := findInSpans(t, `(((a?){10}){10}){10}b`, "xaab"); len(got) != 1 || scanned != 4 {
+		t.Errorf("%v in %d bytes", got, scanned)
 	}
 }
 
@@ -94,7 +94,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	if len(s.states) > maxStates {
 		t.Errorf("%d states", len(s.states))
 	}
-	got, _ := inSpans(t, expr, text.String())
+	got, _ := findInSpans(t, expr, text.String())
 	if want := regexp.MustCompile(expr).FindAllStringIndex(text.String(), -1); fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("%d matches; want %d", len(got), len(want))
 	}
@@ -109,7 +109,7 @@ func FuzzMatchesAreInSpans(f *testing.F) {
 		if err != nil || len(s.steps) > 5000 || s.always || len(text) > 1000 { // package regexp is slow, too
 			return
 		}
-		got, _ := inSpans(t, expr, text)
+		got, _ := findInSpans(t, expr, text)
 		if want := regexp.MustCompile(expr).FindAllStringSubmatchIndex(text, -1); fmt.Sprint(got) != fmt.Sprint(want) {
 			t.Errorf("%q in %q: %v; want %v", expr, text, got, want)
 		}
