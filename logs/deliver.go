@@ -2,16 +2,16 @@ package logs
 
 import "context"
 
-// A Deliverer is a Sink that knows what has become of what it took.
+// A Deliverer is a Sink that tracks the delivery of the entries it has accepted.
 type Deliverer interface {
-	// Delivered returns nil once receivers have what was appended before the call, or have
-	// refused it. What waits because they refuse a tenant does not count. An error says that
-	// this cannot be, or that ctx is done.
+	// Delivered returns nil once the receivers have accepted or rejected all entries appended
+	// before the call. Entries that wait because their tenant is rejected do not count. It returns
+	// an error if delivery is impossible or ctx is done.
 	Delivered(ctx context.Context) error
 }
 
-// Delivered waits until s has delivered what was appended to it before. A sink that is no
-// Deliverer has delivered what it took.
+// Delivered waits until s has delivered all entries appended so far. For a sink that is not a
+// Deliverer, accepted entries count as delivered.
 func Delivered(ctx context.Context, s Sink) error {
 	if d, ok := s.(Deliverer); ok {
 		return d.Delivered(ctx)

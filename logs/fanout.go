@@ -10,13 +10,12 @@ import (
 	"github.com/divvy-collector/divvy/internal/backoff"
 )
 
-// ErrGone is returned by a sink that has ended for good: nobody wants lines there any more.
-var ErrGone = errors.New("the receiver was removed, or stops")
+// ErrGone is returned by a sink that has stopped permanently.
+var ErrGone = errors.New("the receiver was removed or is stopping")
 
-// Fanout returns a sink that appends to each of sinks. One that refuses does not keep the
-// others from getting the lines; it is asked again for a minute, since whoever appends them
-// again doubles them with the others. Only if all refuse there is an error at once. Without
-// any sink lines are dropped.
+// Fanout returns a sink that appends to each of sinks. If only some reject the lines, they are
+// retried for a minute, because a retry by the caller would duplicate the lines in the others. If
+// all reject them, Append fails at once. Without any sink, lines are dropped.
 func Fanout(sinks []Sink) Sink {
 	if len(sinks) == 1 {
 		return sinks[0]
@@ -26,7 +25,7 @@ func Fanout(sinks []Sink) Sink {
 
 type fanout struct{ sinks []Sink }
 
-// SameSinks reports whether what is appended to a and to b goes to the same sinks.
+// SameSinks reports whether a and b forward to the same sinks.
 func SameSinks(a, b Sink) bool {
 	f, _ := a.(*fanout)
 	g, _ := b.(*fanout)
@@ -34,7 +33,7 @@ func SameSinks(a, b Sink) bool {
 }
 
 const (
-	retryTimeout = time.Minute // with a sink that refuses what others have taken
+	retryTimeout = time.Minute // for a sink that rejects lines that others have accepted
 	minBackoff   = 100 * time.Millisecond
 	maxBackoff   = 10 * time.Second
 )
@@ -69,13 +68,13 @@ func (f *fanout) Append(ctx context.Context, list []Entry) error {
 	return nil
 }
 
-// A rejectingSink is why a sink has not taken lines.
+// A rejectingSink is a sink with the error of its last Append.
 type rejectingSink struct {
 	Sink
 	err error
 }
 
-// appendTo appends to each of sinks, and returns those that refuse.
+// appendTo appends to each of sinks, and returns the sinks that failed.
 func appendTo(ctx context.Context, sinks []Sink, list []Entry) (left []rejectingSink, err error) {
 	var errs []error
 	for i, s := range sinks {

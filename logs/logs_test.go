@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 )
 
-// A sink that counts what it has taken, after it has answered err some times.
+// A countingSink returns err a number of times, and then counts accepted lines.
 type countingSink struct {
 	n, tries int
 	err      error
@@ -22,8 +22,7 @@ func (c *countingSink) Append(_ context.Context, list []Entry) error {
 	return nil
 }
 
-// A sink that refuses while others take the lines is asked until it takes them, too, and the
-// others get them once.
+// Only the sink that rejects the lines is retried.
 func TestFanoutDeliversOnceToEachSink(t *testing.T) {
 	f := func(name string, a, b *countingSink, want error, tries, lines int) {
 		t.Run(name, func(t *testing.T) {
@@ -32,15 +31,15 @@ func TestFanoutDeliversOnceToEachSink(t *testing.T) {
 					t.Errorf("got %v; want %v", err, want)
 				}
 				if a.tries != tries || a.n != lines || b.tries != 1 {
-					t.Errorf("one was asked %d times and has %d lines, the other %d times; want %d, %d and 1", a.tries, a.n, b.tries, tries, lines)
+					t.Errorf("one was called %d times and has %d lines, the other %d times; want %d, %d and 1", a.tries, a.n, b.tries, tries, lines)
 				}
 			})
 		})
 	}
 	full := errors.New("full")
-	f("one refuses for a while", &countingSink{err: full, failures: 5}, &countingSink{}, nil, 6, 3)
-	f("one refuses for ever", &countingSink{err: full, failures: 1000}, &countingSink{}, full, 12, 0)
-	f("all refuse", &countingSink{err: full, failures: 1000}, &countingSink{err: full, failures: 1000}, full, 1, 0)
+	f("one rejects for a while", &countingSink{err: full, failures: 5}, &countingSink{}, nil, 6, 3)
+	f("one rejects for ever", &countingSink{err: full, failures: 1000}, &countingSink{}, full, 12, 0)
+	f("all reject", &countingSink{err: full, failures: 1000}, &countingSink{err: full, failures: 1000}, full, 1, 0)
 	f("one was removed", &countingSink{err: ErrGone, failures: 1000}, &countingSink{}, nil, 1, 0)
 	one := &countingSink{}
 	if Fanout([]Sink{one}) != Sink(one) {
@@ -63,7 +62,7 @@ func TestOriginIsReadAgainFromTheFirstHeldLine(t *testing.T) {
 	f("two lines are held", 20)
 	o.Release(20)
 	o.Release(40)
-	f("one is held by a second one still", 40)
+	f("one line still has a second hold", 40)
 	o.Release(40)
 	f("all were passed on", 100)
 	(*Origin)(nil).Hold(1)

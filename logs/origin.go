@@ -7,32 +7,31 @@ import (
 	"sync/atomic"
 )
 
-// An Origin is something that can be read again from a position on: a file, a journal.
-// Its reader makes it, and asks it where to begin after a restart. Any number of
-// goroutines may use it. The zero Origin is ready.
+// An Origin is an input that can be read again from a position, such as a file or a journal. Its
+// reader creates it, and saves the result of Position for the next start. It is safe for concurrent
+// use. The zero value is ready to use.
 type Origin struct {
-	// ID names the origin, and the At of an entry its line, for good: who reads them again
-	// after a restart gives them the same numbers. So a log that has the line knows it. 0:
-	// they are other ones then. It is set before the first entry.
+	// ID and Entry.At together identify a line across restarts, so that a queue can drop
+	// duplicates. 0 means that lines have no stable identity. It is set before the first entry.
 	ID uint64
 
-	// Moves says that another node may have read it before, or read it next: then lines of
-	// the same streams may wait there. It is set before the first entry.
+	// Moves is true if another node may have read the origin before or may read it next, so that
+	// lines of the same streams may be queued there. It is set before the first entry.
 	Moves bool
 
 	mu     sync.Mutex
-	held   []heldLine // by position, each once; lines are mostly held in their order
+	held   []heldLine // sorted by position, without duplicates; usually appended to
 	closed bool
 	behind atomic.Bool
 }
 
-// A heldLine says how often the line at a position is held.
+// A heldLine counts the holds on the line at a position.
 type heldLine struct {
 	at    int64
 	count int
 }
 
-// findHeld returns where the line at a position is in held, or should be. o.mu is held.
+// findHeld returns the index or insertion point of a position in held. The caller must hold mu.
 func (o *Origin) findHeld(at int64) (int, bool) {
 	if n := len(o.held); n == 0 || o.held[n-1].at < at {
 		return n, false
@@ -40,7 +39,7 @@ func (o *Origin) findHeld(at int64) (int, bool) {
 	return slices.BinarySearchFunc(o.held, at, func(h heldLine, at int64) int { return cmp.Compare(h.at, at) })
 }
 
-// Hold notes that the line at a position is kept by somebody who has not passed it on.
+// Hold records that a stage retains the line at a position and has not forwarded it.
 func (o *Origin) Hold(at int64) {
 	if o == nil {
 		return
@@ -54,7 +53,7 @@ func (o *Origin) Hold(at int64) {
 	o.held[i].count++
 }
 
-// Release ends a Hold: the line was passed on, or given up.
+// Release undoes a Hold after the line was forwarded or dropped.
 func (o *Origin) Release(at int64) {
 	if o == nil {
 		return
@@ -70,16 +69,16 @@ func (o *Origin) Release(at int64) {
 	}
 }
 
-// Close says that the reader has stopped, and has saved its position: what is held now is
-// read again when it runs the next time.
+// Close records that the reader has stopped and saved its position. Lines that are held now are
+// read again in its next run.
 func (o *Origin) Close() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.closed = true
 }
 
-// Closed reports whether what is held will be read again if nobody passes it on. Who holds
-// lines and ends leaves only those.
+// Closed reports whether held lines will be read again unless they are forwarded. A stage that
+// stops may discard held lines only in that case.
 func (o *Origin) Closed() bool {
 	if o == nil {
 		return false
@@ -89,19 +88,19 @@ func (o *Origin) Closed() bool {
 	return o.closed
 }
 
-// Lag says whether there is more to read at once, or the reader has come to the end.
+// Lag records whether more data is ready to be read.
 func (o *Origin) Lag(behind bool) {
 	if o != nil {
 		o.behind.Store(behind)
 	}
 }
 
-// Lags reports whether there is more to read. Who holds lines waits then for what belongs to
-// them, however long the reader takes.
+// Lags reports whether more data is ready to be read. A stage that holds lines then waits for their
+// continuation, however slow the reader is.
 func (o *Origin) Lags() bool { return o != nil && o.behind.Load() }
 
-// Position returns from where on the origin has to be read again, if it was read up to
-// end: from the first line that is held.
+// Position returns where to resume an origin that was read up to end: at the first held line, or
+// else at end.
 func (o *Origin) Position(end int64) int64 {
 	o.mu.Lock()
 	defer o.mu.Unlock()

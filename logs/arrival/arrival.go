@@ -1,15 +1,13 @@
-// Package arrival is what servers for logs have in common: the streams that lines from
-// others belong to, and the times at which lines arrive.
+// Package arrival assigns streams and arrival times to lines, for servers that receive logs.
 //
 //	text of labels ─► Table: was it seen before? ─► Labels: rules ─► logs.Stream
 //
-// Senders repeat their labels with each request or line. A Table finds the stream again by
-// the bytes that were sent, so labels are worked out once. Requests and connections come
-// at the same time, while a stream belongs to one goroutine: each takes a Table of its own
-// out of Tables and gives it back at its end.
+// Senders repeat their labels with each request or line. A Table caches streams by the received
+// bytes, so labels are computed once. Requests and connections are concurrent, while a stream
+// belongs to one goroutine, so each borrows its own Table from Tables and returns it when done.
 //
-// Invariant: a Table has a bound, however many labels are made up, and so has what is kept
-// of Tables.
+// Invariant: the size of a Table and the number of idle tables are bounded, however many label sets
+// arrive.
 package arrival
 
 import (
@@ -26,8 +24,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// Labels returns what rules leave of lset, without the names that begin with "__", or false
-// if they drop the lines.
+// Labels applies rules to lset and removes the names that begin with "__". It returns false if the
+// rules drop the lines.
 func Labels(rules []*promrelabel.Config, lset telemetry.Labels) (telemetry.Labels, bool) {
 	after, keep := relabel.Apply(rules, lset)
 	if !keep {
@@ -42,23 +40,24 @@ func Labels(rules []*promrelabel.Config, lset telemetry.Labels) (telemetry.Label
 	return b.Labels(), true
 }
 
-// Found is what a Table knows of labels.
+// Found is the cached result for a label set.
 type Found struct {
-	Stream *logs.Stream // nil: lines with these labels are not passed on
+	Stream *logs.Stream // nil: lines with these labels are not forwarded
 	Err    error        // why not; nil: rules drop them
 }
 
-// What a Table keeps.
+// The limits of a Table.
 const (
-	tableSize  = 2000 // label sets, about
+	tableSize  = 2000 // label sets, approximately
 	tableBytes = 4 << 20
-	maxKey     = 8 << 10 // bytes of one; longer ones are worked out each time
+	maxKey     = 8 << 10 // bytes; longer keys are not cached
 )
 
-// A Table finds streams by bytes. One goroutine at a time uses it. The zero Table is ready.
+// A Table caches streams by a byte key. It is not safe for concurrent use. The zero value is ready
+// to use.
 type Table struct{ known *cache.Cache[string, Found] }
 
-// Find returns what is known of key, or what work makes of it.
+// Find returns the cached result for key, or else calls compute.
 func (t *Table) Find(key []byte, compute func() Found) Found {
 	if t.known == nil {
 		t.known = cache.New[string, Found](tableSize, tableBytes)
@@ -72,27 +71,27 @@ func (t *Table) Find(key []byte, compute func() Found) Found {
 	return f
 }
 
-// Stream returns the stream that has these labels, the same one as long as the table knows
-// it. Different texts, such as two process numbers, may end as the same labels.
+// Stream returns the stream with these labels, which stays the same while it is cached. Different
+// inputs, such as two process IDs, may result in the same labels.
 func (t *Table) Stream(lset telemetry.Labels) *logs.Stream {
 	key := append([]byte(streamKeyPrefix), lset.Bytes(nil)...)
 	return t.Find(key, func() Found { return Found{Stream: &logs.Stream{Labels: lset}} }).Stream
 }
 
-// streamKeyPrefix begins the keys of Stream. Other keys must not begin with it.
+// streamKeyPrefix starts the keys of Stream. Other keys must not start with it.
 const streamKeyPrefix = "\xff\xff"
 
-// Tables lends tables. Any number of goroutines may use it. The zero Tables is ready.
+// Tables is a pool of tables. It is safe for concurrent use. The zero value is ready to use.
 type Tables struct {
 	mu   sync.Mutex
 	free []*Table
 }
 
-// maxFree is how many tables are kept for later.
+// maxFree limits the number of idle tables.
 const maxFree = 16
 
-// Take returns a table that nobody else has until it is given back: the one that was used
-// last, so that a single sender always meets its own streams.
+// Take returns a table for exclusive use until Give. It picks the most recently used one, so that a
+// single sender always gets the same streams.
 func (t *Tables) Take() *Table {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -105,7 +104,7 @@ func (t *Tables) Take() *Table {
 	return last
 }
 
-// Give takes a table back.
+// Give returns a table to the pool.
 func (t *Tables) Give(table *Table) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -114,12 +113,12 @@ func (t *Tables) Give(table *Table) {
 	}
 }
 
-// A Clock gives each line a time of its own. Receivers store lines only once that are equal
-// in labels, time and text. Any number of goroutines may use it. The zero Clock is ready.
+// A Clock assigns unique timestamps, because receivers deduplicate lines with equal labels, time
+// and text. It is safe for concurrent use. The zero value is ready to use.
 type Clock struct{ last atomic.Int64 }
 
-// Take returns the first of n times in a row, in Unix ns, that nobody else gets: now, or as
-// soon after it as there are so many.
+// Take reserves n consecutive timestamps and returns the first, in Unix ns: now, or the next unused
+// one.
 func (c *Clock) Take(now int64, n int) int64 {
 	for {
 		last := c.last.Load()

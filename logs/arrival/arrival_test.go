@@ -12,7 +12,6 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// Labels that are sent again are the same stream, and no others push them out.
 func TestActiveStreamsAreNotEvicted(t *testing.T) {
 	var table Table
 	made := 0
@@ -21,7 +20,7 @@ func TestActiveStreamsAreNotEvicted(t *testing.T) {
 	for i := range 10 * tableSize {
 		table.Find(fmt.Append(nil, i), compute)
 		if table.Find([]byte("stays"), compute) != first {
-			t.Fatal("a stream that goes on is forgotten")
+			t.Fatal("an active stream was evicted")
 		}
 	}
 	if made != 10*tableSize+1 || table.known.Len() > tableSize {
@@ -30,7 +29,7 @@ func TestActiveStreamsAreNotEvicted(t *testing.T) {
 	long := []byte(strings.Repeat("x", maxKey+1))
 	table.Find(long, compute)
 	if _, kept := table.known.Get(string(long)); kept {
-		t.Error("a key without end is kept")
+		t.Error("an oversized key was cached")
 	}
 }
 
@@ -46,7 +45,7 @@ func TestTablesAreLentToOneAtATime(t *testing.T) {
 	var tables Tables
 	a, b := tables.Take(), tables.Take()
 	if a == b {
-		t.Fatal("two have one table")
+		t.Fatal("two callers got the same table")
 	}
 	tables.Give(a)
 	if tables.Take() != a {

@@ -1,11 +1,9 @@
-// Package echo writes lines into divvy's own log, for people who look for a mistake in
-// their configuration.
+// Package echo writes lines to divvy's own log, for debugging a configuration.
 //
-// Each line is one message at level info, with the attributes that Alloy gives it: entry,
-// entry_timestamp, labels and structured_metadata. Whoever collects divvy's own log and
-// sends it here makes a loop.
+// Each line is one message at level info, with Alloy's attributes: entry, entry_timestamp, labels
+// and structured_metadata. Sending divvy's own log here creates a loop.
 //
-// Invariant: nothing in a line steers a terminal, whatever the format of the log.
+// Invariant: terminal control characters in a line are escaped in every log format.
 package echo
 
 import (
@@ -17,8 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// A Sink writes what it gets into a log. It is a logs.Sink; any number of goroutines may
-// use it at the same time.
+// A Sink is a logs.Sink that writes to a logger. It is safe for concurrent use.
 type Sink struct {
 	log *slog.Logger
 	id  string
@@ -27,7 +24,7 @@ type Sink struct {
 // New returns a sink for the component id that writes to log.
 func New(log *slog.Logger, id string) *Sink { return &Sink{log: log, id: id} }
 
-// Append writes list. It never fails: a log has no errors.
+// Append logs each entry. It never fails.
 func (s *Sink) Append(ctx context.Context, list []logs.Entry) error {
 	if !s.log.Enabled(ctx, slog.LevelInfo) {
 		return nil

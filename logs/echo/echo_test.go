@@ -10,7 +10,7 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// A line is one message, and what it says of itself steers no terminal.
+// Each line is one message, with control characters escaped.
 func TestEachLineIsOneMessage(t *testing.T) {
 	var out strings.Builder
 	log := slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
@@ -35,7 +35,6 @@ level=INFO msg="log entry" receiver=loki.echo.a entry="␛[31mred\nnext ` + "\uF
 	}
 }
 
-// At a higher level nothing is worked out.
 func TestDisabledLevelSkipsFormatting(t *testing.T) {
 	if err := New(slog.New(slog.DiscardHandler), "x").Append(t.Context(), make([]logs.Entry, 1)); err != nil {
 		t.Fatal(err)

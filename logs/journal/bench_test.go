@@ -12,13 +12,12 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// discardSink is a sink that drops everything.
 type discardSink struct{}
 
 func (discardSink) Append(context.Context, []logs.Entry) error { return nil }
 
-// BenchmarkEntry reads a journal of entries as a server has them, with 20 fields, from the
-// file to the sink. An operation is one entry.
+// BenchmarkEntry reads typical server entries with 20 fields, from the file to the sink. An
+// operation is one entry.
 func BenchmarkEntry(b *testing.B) {
 	dir := b.TempDir()
 	const entries = 50_000
@@ -52,8 +51,7 @@ func BenchmarkEntry(b *testing.B) {
 	}
 }
 
-// BenchmarkIdle looks for new entries where there are none: a journal does so twice a
-// second.
+// BenchmarkIdle measures a poll without new entries, which happens twice a second.
 func BenchmarkIdle(b *testing.B) {
 	dir := b.TempDir()
 	for _, name := range []string{"system", "user-1000", "user-1001"} {

@@ -17,25 +17,25 @@ import (
 
 const (
 	maxLine        = 4 << 20  // bytes of the values in a line of JSON; the rest is cut off
-	maxStreams     = 10_000   // that are remembered
-	maxKeys        = 16 << 20 // bytes of what they are remembered by
-	maxNames       = 10_000   // of fields that are remembered
-	maxCachedValue = 4 << 10  // bytes of a value that is remembered
+	maxStreams     = 10_000   // in the cache
+	maxKeys        = 16 << 20 // bytes of the keys of cached streams
+	maxNames       = 10_000   // cached field names
+	maxCachedValue = 4 << 10  // bytes
 )
 
-// An outcome says what became of an entry.
+// An outcome is the result of converting an entry.
 type outcome uint8
 
 const (
 	converted   outcome = iota // a line
-	filtered                   // no line: the matches or the rules do not want it
+	filtered                   // no line: the matches or the rules drop the entry
 	noMessage                  // no line: the entry has no text
 	emptyLabels                // no line: the rules leave no label
 	numOutcomes
 )
 
-// A converter makes lines from entries. What it works out it remembers: which fields
-// matter, by name; the stream, by the values that the rules read.
+// A converter turns entries into lines. It caches the use of each field by its name, and streams by
+// the values that the rules read.
 type converter struct {
 	json    bool
 	labels  telemetry.Labels // of every line
@@ -45,17 +45,17 @@ type converter struct {
 	reads    labelFilter
 	fields   map[string]*field
 	streams  map[string]*logs.Stream // by key
-	byLabels map[string]*logs.Stream // by labels, so that equal ones are the same
+	byLabels map[string]*logs.Stream // so that equal label sets share a stream
 	keyBytes int                     // bytes of the keys in both
 
-	// Of the entry at hand.
-	key    []byte // what rules read: the label and the value of each field, both with their length
+	// The state of the current entry.
+	key    []byte // input of the rules: the length-prefixed label and value of each field
 	found  uint64 // a bit for each match that is satisfied
 	values []byte // for JSON: all values
 	parts  []jsonField
 	line   []byte // the message
 
-	damaged, truncated int // fields that could not be read, or are too long, since somebody set it to 0
+	damaged, truncated int // unreadable and oversized fields; the caller resets the counts
 }
 
 // A jsonField is a field in a line of JSON.
@@ -64,7 +64,7 @@ type jsonField struct {
 	from, to int // its value in converter.values
 }
 
-// Streams that stand for none.
+// sentinelStreams represent the outcomes without a line in the stream cache.
 var sentinelStreams = [numOutcomes]*logs.Stream{filtered: {}, emptyLabels: {}}
 
 // newConverter returns a converter for valid rules.
@@ -75,13 +75,12 @@ func newConverter(lset telemetry.Labels, rules []*relabel.Config, matches []fiel
 	return c
 }
 
-// resetStreams makes room for new streams.
 func (c *converter) resetStreams() {
 	c.streams, c.byLabels, c.keyBytes = map[string]*logs.Stream{}, map[string]*logs.Stream{}, 0
 }
 
-// convertEntry appends the line of the loaded entry of f to buf, which it returns, and where
-// there is one also its stream.
+// convertEntry appends the line of the loaded entry of f to buf. It returns buf and, if there is a
+// line, its stream.
 func (c *converter) convertEntry(f *file, cache *dataCache, buf []byte) ([]byte, *logs.Stream, outcome) {
 	c.key, c.found, c.values, c.parts, c.line = c.key[:0], 0, c.values[:0], c.parts[:0], c.line[:0]
 	for _, offset := range f.fields {
@@ -120,12 +119,11 @@ func (c *converter) convertEntry(f *file, cache *dataCache, buf []byte) ([]byte,
 	return append(buf, c.line...), s, converted
 }
 
-// needsValue reports whether the value of a field matters.
 func (c *converter) needsValue(f *field) bool {
 	return c.json || f.message || f.label != "" || f.match >= 0
 }
 
-// addField notes the value of a field.
+// addField adds a field to the state of the current entry.
 func (c *converter) addField(d *dataObject) {
 	f := d.field
 	if f.match >= 0 && c.matches[f.match].hasValue(d.value) {
@@ -148,7 +146,7 @@ func (c *converter) addField(d *dataObject) {
 	}
 }
 
-// lookUpField returns what is known of a field's name.
+// lookUpField returns the description of a field name.
 func (c *converter) lookUpField(name []byte) *field {
 	if f := c.fields[string(name)]; f != nil {
 		return f
@@ -164,7 +162,7 @@ func (c *converter) lookUpField(name []byte) *field {
 	return f
 }
 
-// lookUpStream returns the stream of the entry at hand, or one of streamless.
+// lookUpStream returns the stream of the current entry, or one of sentinelStreams.
 func (c *converter) lookUpStream() *logs.Stream {
 	if s := c.streams[string(c.key)]; s != nil {
 		return s
@@ -178,7 +176,7 @@ func (c *converter) lookUpStream() *logs.Stream {
 	return s
 }
 
-// applyRules applies the rules to the labels of the entry at hand.
+// applyRules relabels the current entry.
 func (c *converter) applyRules() *logs.Stream {
 	b := labels.NewBuilder(c.labels)
 	key := c.key
@@ -217,8 +215,8 @@ func (c *converter) applyRules() *logs.Stream {
 	return s
 }
 
-// appendJSON appends all fields as an object with sorted names, as Alloy does. Of a name
-// that comes twice the last value counts.
+// appendJSON appends all fields as an object with sorted names, as Alloy does. For a repeated name
+// the last value wins.
 func (c *converter) appendJSON(buf []byte) []byte {
 	slices.SortStableFunc(c.parts, func(a, b jsonField) int { return cmp.Compare(a.name, b.name) })
 	sep := byte('{')

@@ -31,7 +31,6 @@ func newRule(t testing.TB, action relabel.Action, sources, regex, target, replac
 	return r
 }
 
-// A labelledLine is one with its labels.
 type labelledLine struct{ Labels, Text string }
 
 // convertSample converts all entries of a sample.
@@ -53,8 +52,8 @@ func convertSample(t testing.TB, name string, c *converter) (out []labelledLine,
 	return out, count
 }
 
-// convertNaively makes the same lines as a converter, without remembering anything: all fields
-// become labels, and all rules are applied to all of them.
+// convertNaively is a reference converter without caches: all fields become labels, and all rules
+// are applied.
 func convertNaively(records []record, lset telemetry.Labels, rules []*relabel.Config, matches []fieldMatch, asJSON bool) (out []labelledLine, count [numOutcomes]int) {
 	for _, r := range records {
 		fields, has := map[string]string{}, map[string]bool{}
@@ -96,7 +95,6 @@ func convertNaively(records []record, lset telemetry.Labels, rules []*relabel.Co
 	return out, count
 }
 
-// Remembering what rules made of a few labels changes nothing.
 func TestConverterMatchesNaiveImplementation(t *testing.T) {
 	records := parseExport(t, loadSample(t, "compact.export"))
 	for name, rules := range map[string][]*relabel.Config{

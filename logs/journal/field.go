@@ -8,13 +8,13 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 )
 
-// A field is what is known of all fields of one name.
+// A field describes how the fields of one name are used.
 type field struct {
 	name    string
 	quoted  string // name in JSON
 	label   string // its label, if a rule reads it or its keyword; "": none does
 	message bool
-	match   int // which of the matches wants a value of it; -1: none
+	match   int // index of its match; -1: none
 }
 
 // labelPrefix begins the label of each field.
@@ -23,11 +23,11 @@ const labelPrefix = "__journal_"
 // labelOf returns the label of a field.
 func labelOf(name string) string { return labelPrefix + strings.ToLower(name) }
 
-// A reader of labels reports whether the value of a label can matter.
+// A labelFilter reports whether the value of a label can affect the result.
 type labelFilter func(name string) bool
 
-// newLabelFilter returns a function that reports whether rules read a label. What they do not
-// read cannot change what comes out, as long as its name begins with "__".
+// newLabelFilter returns a function that reports whether rules read a label. An unread label with
+// the prefix "__" cannot affect the result.
 func newLabelFilter(rules []*relabel.Config) labelFilter {
 	names := map[string]bool{}
 	var maps []*relabel.Config

@@ -16,20 +16,20 @@ const (
 	farBytes  = 4 << 10
 )
 
-// A file gives out the entries of one journal file in order. Each call of next loads one
-// into the fields place and fields. It is used by one goroutine.
+// A file iterates over the entries of one journal file. Each call of nextEntry loads one into
+// cursor and fields. It is not safe for concurrent use.
 type file struct {
 	src    io.ReaderAt
 	header header
 
-	// Entries lie one after the other, each behind the data that were new with it: near
-	// has those. What many entries share lies further back.
+	// Each entry follows the data objects that it introduced, and near buffers that region. far
+	// buffers older data objects, which many entries share.
 	near, far, arrays readWindow
-	longBuf           []byte // a text that fits no window
+	longBuf           []byte // for a field that fits no window
 	decompressor      decompressor
 
-	// Where the next entry is listed: in the array at, which has so many slots, at index;
-	// seen entries come before it.
+	// The next entry is listed at index in the entry array at arrayOffset, whose capacity is slots.
+	// seen counts the entries before it.
 	arrayOffset uint64
 	slots       uint64
 	index, seen uint64
@@ -37,12 +37,12 @@ type file struct {
 	cursor     entryCursor // of the loaded entry
 	fields     []uint64    // offsets of its data
 	offset     uint64      // of the entry
-	prevOffset uint64      // offset of the entry before it: data behind that are new
+	prevOffset uint64      // of the previous entry; data after that is new
 	fieldBytes int         // bytes that were read for its fields
 
-	after func(entryCursor) bool // entries up to the first one for which it is true are passed over; nil: none
+	after func(entryCursor) bool // entries are skipped until it returns true; nil: none are
 
-	damaged int // entries that could not be read, since somebody set it to 0
+	damaged int // unreadable entries; the caller resets the count
 }
 
 // openFile reads the header of a journal file.
@@ -51,7 +51,8 @@ func openFile(src io.ReaderAt) (*file, error) {
 	return f, f.readHeader()
 }
 
-// readHeader reads the header again. What it counts is complete, and next gives it out.
+// readHeader reloads the header. The entries that it counts are complete, and available to
+// nextEntry.
 func (f *file) readHeader() error {
 	var b [headerSize]byte
 	n, err := f.src.ReadAt(b[:], 0)
@@ -75,7 +76,7 @@ func (f *file) nextEntry() bool {
 		offset := f.nextOffset()
 		if offset == 0 {
 			if f.seen == f.header.entries {
-				f.after = nil // what comes now is new, whatever its time says
+				f.after = nil // later entries are new, regardless of their time
 			}
 			return false
 		}
@@ -91,8 +92,8 @@ func (f *file) nextEntry() bool {
 	}
 }
 
-// seek moves to the first entry for which after is true. It is false for those before and
-// true for those behind, or nearly so.
+// seek moves to the first entry for which after is true. after should be roughly monotonic: false
+// for earlier entries, and true for later ones.
 func (f *file) seek(after func(entryCursor) bool) {
 	f.arrayOffset, f.slots, f.index, f.seen, f.offset = 0, 0, 0, 0, 0
 	f.after = after
@@ -141,8 +142,7 @@ func (f *file) nextOffset() uint64 {
 	return 0
 }
 
-// nextArray goes on to the next array of entries. It returns false, and stays, if there is
-// none.
+// nextArray moves to the next entry array. If there is none, it returns false without moving.
 func (f *file) nextArray() bool {
 	next := f.header.array
 	if f.arrayOffset != 0 {
@@ -171,7 +171,7 @@ func (f *file) itemSize(regular uint64) uint64 {
 	return regular
 }
 
-// readSlot returns what the current array has at an index.
+// readSlot returns the entry offset at an index of the current array.
 func (f *file) readSlot(i uint64) (uint64, bool) {
 	w := f.itemSize(8)
 	b := f.readBytes(&f.arrays, f.arrayOffset+arrayItems+i*w, int(w), farBytes)
@@ -208,7 +208,7 @@ func (f *file) loadEntry(offset uint64) bool {
 	return true
 }
 
-// readEntryHeader reads the place of the entry at an offset, and returns its size.
+// readEntryHeader reads the cursor of the entry at an offset, and returns the entry's size.
 func (f *file) readEntryHeader(offset uint64) (uint64, bool) {
 	b, size := f.readObject(f.pickWindow(offset, entryFields), offset, typeEntry, entryFields)
 	if b == nil || size > maxEntry {
@@ -222,7 +222,7 @@ func (f *file) readEntryHeader(offset uint64) (uint64, bool) {
 	return size, true
 }
 
-// pickWindow returns the window to read an offset by: near goes forward only.
+// pickWindow returns the window for an offset. near only moves forward.
 func (f *file) pickWindow(offset uint64, n int) *readWindow {
 	if len(f.near.buf) == 0 || offset >= f.near.at+uint64(len(f.near.buf)) || f.near.get(offset, n) != nil {
 		return &f.near
@@ -230,8 +230,8 @@ func (f *file) pickWindow(offset uint64, n int) *readWindow {
 	return &f.far
 }
 
-// readObject returns the first bytes of an object, and its size. Nil is returned where there
-// is no whole object of this type.
+// readObject returns the first n bytes of an object and its size, or nil if there is no complete
+// object of this type.
 func (f *file) readObject(w *readWindow, offset uint64, kind byte, n int) ([]byte, uint64) {
 	if offset%8 != 0 || offset < f.header.objects {
 		return nil, 0
@@ -251,8 +251,8 @@ func (f *file) readObject(w *readWindow, offset uint64, kind byte, n int) ([]byt
 	return b, size
 }
 
-// readBytes returns n bytes by a window, which it fills with up to fill bytes if need be. They
-// are good until the next read by the same window. Nil is returned where the file ends.
+// readBytes returns n bytes through a window, refilling it with up to fill bytes if necessary. The
+// result is valid until the next read through that window. It is nil beyond the end of the file.
 func (f *file) readBytes(w *readWindow, offset uint64, n, fill int) []byte {
 	if b := w.get(offset, n); b != nil {
 		return b
@@ -262,7 +262,7 @@ func (f *file) readBytes(w *readWindow, offset uint64, n, fill int) []byte {
 	}
 	from := offset
 	if w == &f.near && offset > f.offset && offset-f.offset < nearBytes/2 {
-		from = max(f.offset, f.header.objects) // the data of the entry lie before it
+		from = max(f.offset, f.header.objects) // the data of an entry precedes it
 	}
 	size := min(max(uint64(fill), offset-from+uint64(n)), f.header.end-from)
 	if err := w.fillFrom(f.src, from, int(size)); err != nil {
@@ -271,8 +271,8 @@ func (f *file) readBytes(w *readWindow, offset uint64, n, fill int) []byte {
 	return w.get(offset, n)
 }
 
-// readField returns the text NAME=value of the data at an offset, and whether something was cut
-// off. It is good until the next call.
+// readField returns the text NAME=value of the data object at an offset, and whether it was
+// truncated. The text is valid until the next call.
 func (f *file) readField(offset uint64) (text []byte, cut bool, err error) {
 	head := dataText
 	if f.header.compact {
@@ -281,7 +281,7 @@ func (f *file) readField(offset uint64) (text []byte, cut bool, err error) {
 	w := f.pickWindow(offset, head)
 	b, size := f.readObject(w, offset, typeData, head)
 	if b == nil {
-		return nil, false, fmt.Errorf("read field at %d: there is none", offset)
+		return nil, false, fmt.Errorf("read field at %d: no data object", offset)
 	}
 	flags := b[1] & (objectXZ | objectLZ4 | objectZstd)
 	n := size - uint64(head)
@@ -310,7 +310,7 @@ func (f *file) readField(offset uint64) (text []byte, cut bool, err error) {
 	return text, cut, err
 }
 
-// readUnbuffered reads what a window has only in part.
+// readUnbuffered reads a range that is not fully in a window.
 func (f *file) readUnbuffered(offset uint64, n int) ([]byte, error) {
 	if cap(f.longBuf) < n {
 		f.longBuf = make([]byte, n)
@@ -322,7 +322,7 @@ func (f *file) readUnbuffered(offset uint64, n int) ([]byte, error) {
 	return f.longBuf, nil
 }
 
-// releaseBuffers gives back buffers that one long text has left.
+// releaseBuffers frees buffers that a long field has enlarged.
 func (f *file) releaseBuffers() {
 	if cap(f.longBuf) > nearBytes {
 		f.longBuf = nil

@@ -129,7 +129,7 @@ func TestFlushedEntriesAreReadOnce(t *testing.T) {
 	}
 }
 
-// An entry of the same boot that appears late is no copy if it is in another journal.
+// A late entry of the same boot is not a copy if it is in another journal.
 func TestLateEntriesOfOtherJournalsAreRead(t *testing.T) {
 	f := func(first, second string) {
 		t.Helper()

@@ -12,22 +12,22 @@ import (
 )
 
 const (
-	rescanInterval  = 30 * time.Second       // after this long a folder is listed, whatever its time says
+	rescanInterval  = 30 * time.Second       // even if the modification times are unchanged
 	mtimeResolution = 100 * time.Millisecond // two changes within it may have the same time
 )
 
-// A dirScanner finds journal files: those in its roots, and those in folders named after a
-// machine in there.
+// A dirScanner finds the journal files in its roots, and in their subdirectories that are named
+// after a machine ID.
 type dirScanner struct {
 	roots   []string
 	runtime string // the root that journald flushes to another root; "": none
-	machine string // whose files are wanted; "": those of every machine
+	machine string // ID of the machine to read; "": all
 
 	scanned time.Time
-	times   map[string]time.Time // when each folder changed last, as of looked
+	times   map[string]time.Time // modification time of each directory at the last scan
 }
 
-// isScanDue reports whether files may have come, gone, or changed their names.
+// isScanDue reports whether files may have been created, deleted or renamed.
 func (f *dirScanner) isScanDue(now time.Time) bool {
 	if now.Sub(f.scanned) >= rescanInterval || now.Before(f.scanned) {
 		return true
@@ -40,7 +40,7 @@ func (f *dirScanner) isScanDue(now time.Time) bool {
 	return false
 }
 
-// readModTime returns when a folder changed last; zero if it is not there.
+// readModTime returns the modification time of a directory, or zero if it is missing.
 func readModTime(dir string) time.Time {
 	info, err := os.Stat(dir)
 	if err != nil {
@@ -49,7 +49,7 @@ func readModTime(dir string) time.Time {
 	return info.ModTime()
 }
 
-// listFiles returns the journal files by name, and an error for each folder that cannot be read.
+// listFiles returns the paths of the journal files, and an error for each unreadable directory.
 func (f *dirScanner) listFiles(now time.Time) (files []string, errs []error) {
 	f.scanned, f.times = now, map[string]time.Time{}
 	var machineDirs []string
@@ -72,7 +72,7 @@ func (f *dirScanner) listFiles(now time.Time) (files []string, errs []error) {
 	return files, errs
 }
 
-// readDir adds the journal files in dir to files, and returns the folders of machines.
+// readDir adds the journal files in dir to files, and returns the machine directories.
 func (f *dirScanner) readDir(dir string, files *[]string) ([]string, error) {
 	modTime := readModTime(dir)
 	if f.scanned.Sub(modTime) < mtimeResolution {
@@ -95,20 +95,20 @@ func (f *dirScanner) readDir(dir string, files *[]string) ([]string, error) {
 	return machineDirs, nil
 }
 
-// isJournal reports whether a file of that name is part of a journal. A "~" at the end
-// means that it was not closed properly, and that nobody writes to it any more.
+// isJournal reports whether name is that of a journal file. A trailing "~" marks a file that was
+// not closed properly and is no longer written.
 func isJournal(name string) bool {
 	return strings.HasSuffix(name, ".journal") || strings.HasSuffix(name, ".journal~")
 }
 
-// newDefaultScanner returns the folder where systemd keeps the journal of this machine. Where the
-// machine's ID cannot be read, or has no files, as in a container, those of all are read.
+// newDefaultScanner returns a scanner for the journal of this machine. If the machine ID is
+// unreadable or has no files, as in a container, the files of all machines are read.
 func newDefaultScanner() dirScanner {
 	text, _ := os.ReadFile("/etc/machine-id")
 	return newSystemScanner("/", strings.TrimSpace(string(text)))
 }
 
-// newSystemScanner returns the persistent and the runtime journal of the file system at root.
+// newSystemScanner returns a scanner for the persistent and the runtime journal below root.
 func newSystemScanner(root, machine string) dirScanner {
 	runtime := filepath.Join(root, "run/log/journal")
 	return dirScanner{roots: []string{filepath.Join(root, "var/log/journal"), runtime}, runtime: runtime, machine: machine}

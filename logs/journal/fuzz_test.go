@@ -6,13 +6,13 @@ import (
 	"testing"
 )
 
-// A patchedFile file is content with some of its words replaced, as a disk or a writer might.
+// A patchedFile is content with some 8-byte words replaced, to simulate corruption.
 type patchedFile struct {
 	content []byte
-	words   []byte // offset in words, 4 bytes, and the new word, 8 bytes, again and again
+	words   []byte // repeated: offset in words (4 bytes), new word (8 bytes)
 }
 
-// ReadAt reads what the file has, patches included.
+// ReadAt reads the patched content.
 func (p patchedFile) ReadAt(b []byte, at int64) (int, error) {
 	n, err := bytes.NewReader(p.content).ReadAt(b, at)
 	for w := p.words; len(w) >= 12; w = w[12:] {
@@ -26,8 +26,7 @@ func (p patchedFile) ReadAt(b []byte, at int64) (int, error) {
 	return n, err
 }
 
-// Whatever a file holds, it is read to an end, and its lines are no longer than they may
-// be.
+// For any file content, reading terminates and lines stay within their limit.
 func FuzzFile(f *testing.F) {
 	content := map[bool][]byte{true: loadSample(f, "compact.journal"), false: loadSample(f, "regular.journal")}
 	patch := func(list ...uint64) []byte {
@@ -45,8 +44,8 @@ func FuzzFile(f *testing.F) {
 		}
 		array, entry, data := file.arrayOffset, file.offset, file.fields[0]
 		f.Add(compact, []byte(nil))
-		f.Add(compact, patch(96, 1<<62))             // the rest is as long as can be
-		f.Add(compact, patch(152, 1<<63, 96, 1<<61)) // and has no end of entries
+		f.Add(compact, patch(96, 1<<62))             // a huge size
+		f.Add(compact, patch(152, 1<<63, 96, 1<<61)) // and a huge number of entries
 		f.Add(compact, patch(array+8, 1<<40, array+16, array))
 		f.Add(compact, patch(array+24, entry|entry<<32))
 		f.Add(compact, patch(entry+8, 1<<20))
@@ -77,7 +76,7 @@ func FuzzFile(f *testing.F) {
 	})
 }
 
-// Whatever a cursor is, it is read as itself or not at all.
+// A cursor is either rejected or survives a round trip.
 func FuzzCursor(f *testing.F) {
 	f.Add("s=b579bddddc0241c681b9a3fe6ed8f2d4;i=1;b=22222222222222222222222222222222;m=f4240;t=6467f1bb68000;x=536a749dddf7a424")
 	f.Fuzz(func(t *testing.T, text string) {

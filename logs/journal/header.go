@@ -17,7 +17,7 @@ import (
 //	24 file ID              144 count of objects      192 time of the last entry
 //	72 source               152 count of entries      200 …
 //
-// and goes on with objects, each at a multiple of 8:
+// and continues with objects, each aligned to 8 bytes:
 //
 //	| type 1 | flags 1 | 0 6 | size 8 | … |
 //
@@ -41,7 +41,7 @@ const (
 	compactText = 72
 )
 
-// What a reader has to know to read the file.
+// The incompatible flags: features that a reader must support.
 const (
 	flagXZ uint32 = 1 << iota
 	flagLZ4
@@ -52,24 +52,23 @@ const (
 	flagsKnown = flagXZ | flagLZ4 | flagKeyedHash | flagZstd | flagCompact
 )
 
-// stateArchived is the state of a file that nobody writes to any more.
+// stateArchived is the state of a file that is no longer written.
 const stateArchived = 2
 
-// A header is what the beginning of a journal file says.
+// A header is the decoded start of a journal file.
 type header struct {
 	compact  bool
 	archived bool
 	file     id
-	source   id     // who counts the entries
-	objects  uint64 // where they begin
-	end      uint64 // of what is used
-	entries  uint64 // how many there are
+	source   id     // seqnum_id
+	objects  uint64 // offset of the first object
+	end      uint64 // of the used space
+	entries  uint64 // count
 	last     uint64 // number of the last entry; it may not be complete yet
 	array    uint64 // offset of the first entry array; 0: there are no entries
 }
 
-// errNotJournal says that a file does not begin like a journal. One that was just made may
-// not do so yet.
+// errNotJournal means that a file has no valid journal header. A new file may not have one yet.
 var errNotJournal = errors.New("it is not a journal file")
 
 // parseHeader reads the first headerSize bytes of a file.

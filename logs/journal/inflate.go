@@ -13,24 +13,24 @@ import (
 	"github.com/ulikunitz/xz"
 )
 
-// How the text of a data object is compressed: its flags.
+// The compression flags of a data object.
 const (
 	objectXZ   = 1 << iota // a stream of xz
 	objectLZ4              // its length, 8 bytes, and a block of LZ4
 	objectZstd             // a frame of Zstandard
 )
 
-// maxLZ4 bounds how long a text in LZ4 may be, of which the beginning cannot be had alone.
+// maxLZ4 limits the size of an LZ4 field, which cannot be decompressed in part.
 const maxLZ4 = 16 << 20
 
-// A decompressor decompresses texts. It keeps its buffers: the result is good until the next
+// A decompressor decompresses fields. It reuses its buffers, so a result is valid until the next
 // call.
 type decompressor struct {
 	zstd *zstd.Decoder
 	out  []byte
 }
 
-// decompress returns the first limit bytes of what was compressed, and whether there are more.
+// decompress returns the first limit bytes of the content, and whether there are more.
 func (i *decompressor) decompress(flags byte, src []byte, limit int) ([]byte, bool, error) {
 	switch flags & (objectXZ | objectLZ4 | objectZstd) {
 	case objectXZ:
@@ -40,7 +40,7 @@ func (i *decompressor) decompress(flags byte, src []byte, limit int) ([]byte, bo
 	case objectZstd:
 		return i.decodeZstd(src, limit)
 	}
-	return nil, false, errors.New("decompress: two ways at once")
+	return nil, false, errors.New("decompress: more than one compression flag is set")
 }
 
 // readLimited reads up to limit bytes into the buffer.
@@ -54,8 +54,8 @@ func (i *decompressor) readLimited(r io.Reader, limit int) ([]byte, bool, error)
 	return i.out[:min(limit, len(i.out))], len(i.out) > limit, nil
 }
 
-// decodeXZ decompresses a stream. The library gives it as much memory as the stream asks for, so
-// it has to be such a stream as journald writes: see parseXZBlock.
+// decodeXZ decompresses a stream. The library allocates as much memory as the stream declares, so
+// only streams of the form that journald writes are accepted: see parseXZBlock.
 func (i *decompressor) decodeXZ(src []byte, limit int) ([]byte, bool, error) {
 	size, dictionary, ok := parseXZBlock(src)
 	if !ok || dictionary > maxDictionary {
@@ -71,12 +71,12 @@ func (i *decompressor) decodeXZ(src []byte, limit int) ([]byte, bool, error) {
 // maxDictionary bounds the memory of a decompressor in bytes. journald uses 1 MiB.
 const maxDictionary = 8 << 20
 
-// parseXZBlock returns how long the text of the first block is, and its dictionary. Behind the
-// stream's header of 12 bytes a block begins with
+// parseXZBlock returns the uncompressed size and the dictionary size of the first block. After the
+// 12-byte stream header, a block begins with
 //
 //	| size 1 | flags 1 | compressed size | size of text | filter 0x21 | 1 | dictionary 1 |
 //
-// with both sizes as varints; flags 0xc0 say that they are there, and one filter.
+// where both sizes are varints. The flags 0xc0 mean that both are present, with one filter.
 func parseXZBlock(src []byte) (size, dictionary uint64, ok bool) {
 	if len(src) < 14 || src[13] != 0xc0 {
 		return 0, 0, false
@@ -96,8 +96,8 @@ func parseXZBlock(src []byte) (size, dictionary uint64, ok bool) {
 	return size, (2 | bits&1) << (bits/2 + 11), true
 }
 
-// decodeZstd decompresses a frame of Zstandard: at once if it says that the text is short, or
-// else as far as it is wanted.
+// decodeZstd decompresses a frame: in one call if its declared size is within limit, and otherwise
+// as a stream up to limit.
 func (i *decompressor) decodeZstd(src []byte, limit int) ([]byte, bool, error) {
 	if i.zstd == nil {
 		d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
@@ -122,7 +122,7 @@ func (i *decompressor) decodeZstd(src []byte, limit int) ([]byte, bool, error) {
 	return i.readLimited(i.zstd, limit)
 }
 
-// decodeLZ4 decompresses a block after its length.
+// decodeLZ4 decompresses a length-prefixed block.
 func (i *decompressor) decodeLZ4(src []byte, limit int) ([]byte, bool, error) {
 	if len(src) < 8 {
 		return nil, false, errors.New("decompress lz4: there is no length")
@@ -141,7 +141,7 @@ func (i *decompressor) decodeLZ4(src []byte, limit int) ([]byte, bool, error) {
 	return i.out[:min(n, limit)], n > limit, nil
 }
 
-// close ends what the decoders hold.
+// close releases the decoders.
 func (i *decompressor) close() {
 	if i.zstd != nil {
 		i.zstd.Close()

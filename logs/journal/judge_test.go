@@ -66,7 +66,6 @@ func parseExport(t testing.TB, text []byte) []record {
 	return out
 }
 
-// readWithJournalctl returns what journalctl reads from files.
 func readWithJournalctl(t testing.TB, files ...string) []record {
 	t.Helper()
 	if _, err := exec.LookPath(journalctl); err != nil {
@@ -86,8 +85,7 @@ func readWithJournalctl(t testing.TB, files ...string) []record {
 	return parseExport(t, text)
 }
 
-// needWriter skips a test that cannot do without the writer, or takes longer than a short
-// run allows.
+// needWriter skips the test in short mode, or if systemd-journal-remote is missing.
 func needWriter(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
@@ -98,7 +96,7 @@ func needWriter(t testing.TB) {
 	}
 }
 
-// writeJournal has systemd make a journal file of entries in export format.
+// writeJournal uses systemd to create a journal file from entries in export format.
 func writeJournal(t testing.TB, name string, export []byte, env ...string) {
 	t.Helper()
 	needWriter(t)
@@ -120,7 +118,7 @@ type machine struct {
 	id     string
 	boot   string
 	now    time.Time
-	uptime time.Duration // its start
+	uptime time.Duration // since boot
 	n      int
 }
 
@@ -130,8 +128,8 @@ func newMachine(seed uint64, now time.Time) *machine {
 	return &machine{rand: r, id: name(), boot: name(), now: now, uptime: time.Hour}
 }
 
-// exportEntries returns n entries in export format: texts and bytes, long ones and lines, fields
-// that many share, that come twice, and that are missing.
+// exportEntries returns n entries in export format, with text, binary, long, multi-line, shared,
+// repeated and missing fields.
 func (m *machine) exportEntries(n int) []byte {
 	var b bytes.Buffer
 	add := func(name string, value string) {
@@ -202,7 +200,7 @@ func (f *file) readRecord(t testing.TB) record {
 	return newRecord(f.cursor.String(), fields)
 }
 
-// readRecords returns what a merge of the files in a folder gives out.
+// readRecords returns all remaining entries of m.
 func readRecords(t testing.TB, m *fileMerger) []record {
 	t.Helper()
 	var out []record
@@ -258,7 +256,7 @@ func TestMachinesAreMergedAsJournalctlDoes(t *testing.T) {
 	}
 }
 
-// Of a long text the beginning is a line, however it is compressed.
+// A long message is truncated, with every compression.
 func TestLongMessagesAreCut(t *testing.T) {
 	text := strings.Repeat("a stack trace without end ", 3<<20/26)
 	entry := fmt.Sprintf("__REALTIME_TIMESTAMP=%d\n__MONOTONIC_TIMESTAMP=1\n_BOOT_ID=%032x\nMESSAGE=", epoch.UnixMicro(), 1)

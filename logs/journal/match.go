@@ -6,13 +6,12 @@ import (
 	"strings"
 )
 
-// A fieldMatch wants a field to have one of some values.
+// A fieldMatch requires a field to have one of a list of values.
 type fieldMatch struct {
 	name   string
 	values []string
 }
 
-// hasValue reports whether a value is one of those that m wants.
 func (m fieldMatch) hasValue(value []byte) bool {
 	for _, v := range m.values {
 		if v == string(value) {

@@ -12,10 +12,10 @@ import (
 	"time"
 )
 
-// A source is whoever counts entries: see place.
+// A source is the read state of one sequence of entry numbers: see entryCursor.
 type source struct {
-	start   entryCursor // where reading began; it has meaning if started
-	last    entryCursor // the entry given out last; it has meaning if read
+	start   entryCursor // where reading began; valid if started
+	last    entryCursor // the last entry returned; valid if read
 	started bool
 	read    bool
 	limit   uint64 // entries up to this number are complete, in all files of the source
@@ -32,36 +32,36 @@ type inputFile struct {
 	info    os.FileInfo
 	fd      *os.File // nil: read to its end, and closed
 	source  *source
-	ready   bool      // an entry is loaded that was not given out
-	missing time.Time // since when no name leads to it; zero: one does
+	ready   bool      // the loaded entry has not been returned yet
+	missing time.Time // since when scans have not found it; zero: it exists
 	cache   dataCache
 
 	runtime     bool // the file is part of the runtime journal
 	flushTarget bool // a flush may have copied entries to the file
 }
 
-// missingTimeout is how long a file has to be missing until it is forgotten. While its name
-// changes, a list of the folder may have neither the old nor the new one.
+// missingTimeout is the time after which a missing file counts as deleted. During a rename, a
+// directory listing may have neither the old nor the new name.
 const missingTimeout = time.Minute
 
-// A fileMerger gives out the entries of many journal files in order. It is used by one
-// goroutine.
+// A fileMerger returns the entries of many journal files in order. It is not safe for concurrent
+// use.
 type fileMerger struct {
 	scanner dirScanner
-	maxAge  time.Duration // entries older than this are not read where no position is known; 0: all are
-	base    *entryCursor  // where to begin with sources that no position is known of; nil: by maxAge
+	maxAge  time.Duration // of the entries of sources without a position; 0: unlimited
+	base    *entryCursor  // start of sources without a position; nil: maxAge decides
 	sources map[id]*source
 	files   []*inputFile
 
-	runtimeSources []*source // the result of listRuntimeSources when the folder was listed
+	runtimeSources []*source // the result of listRuntimeSources at the last scan
 
-	current  *inputFile // gave out the last entry
-	runnerUp *inputFile // the one whose entry would be next if there were no current
-	errs     []error    // what could not be read when the folder was listed
-	damaged  int        // entries that could not be read, since somebody set it to 0
+	current  *inputFile // returned the last entry
+	runnerUp *inputFile // has the earliest entry among the other files
+	errs     []error    // of the last scan
+	damaged  int        // unreadable entries; the caller resets the count
 }
 
-// newFileMerger returns a merge that begins behind a position.
+// newFileMerger returns a fileMerger that starts after a position.
 func newFileMerger(f dirScanner, maxAge time.Duration, from position) *fileMerger {
 	m := &fileMerger{scanner: f, maxAge: maxAge, base: from.base, sources: map[id]*source{}}
 	for _, p := range from.read {
@@ -70,13 +70,12 @@ func newFileMerger(f dirScanner, maxAge time.Duration, from position) *fileMerge
 	return m
 }
 
-// refresh looks for new entries, and reports whether next may have some.
+// refresh checks for new entries, and reports whether nextEntry may return any.
 //
-// A journald that writes entry 100 to one file and 101 to another can be overtaken: whoever
-// has read the first file before and the second one after would give out 101 first, and
-// take 100 for known after a restart. So the numbers of the last entries are read first, in
-// all files; then the folder, where new files may be; and then the entries, which are given
-// out up to those numbers only.
+// journald may write entry 100 to one file and 101 to another. A reader that checks the first file
+// before these writes and the second after them would return 101 first, and skip 100 after a
+// restart. So refresh first reads the last number of every file, then scans for new files, and then
+// loads entries, which are returned only up to these numbers.
 func (m *fileMerger) refresh(now time.Time) bool {
 	for _, s := range m.sources {
 		s.limit = 0
@@ -86,7 +85,7 @@ func (m *fileMerger) refresh(now time.Time) bool {
 		if f.ready {
 			f.source.limit = max(f.source.limit, f.cursor.number)
 		}
-		if f.fd == nil || f.readHeader() != nil { // an error may pass, or shows when the folder is listed
+		if f.fd == nil || f.readHeader() != nil { // the error is transient, or the next scan reports it
 			continue
 		}
 		f.source.limit = max(f.source.limit, f.header.last)
@@ -101,7 +100,8 @@ func (m *fileMerger) refresh(now time.Time) bool {
 	}
 	m.current = nil
 	for _, f := range m.files {
-		// Also where an entry is loaded: the one behind it may be older than others' next.
+		// Reload the header even if an entry is loaded: its successor may precede the entries of
+		// other files.
 		if f.fd != nil && f.readHeader() == nil && !f.ready {
 			m.advanceFile(f)
 			if !f.ready && f.isFinished(now) {
@@ -114,8 +114,9 @@ func (m *fileMerger) refresh(now time.Time) bool {
 	return slices.ContainsFunc(m.files, func(f *inputFile) bool { return f.ready })
 }
 
-// nextEntry returns the file whose loaded entry is the next one, or nil. Copies of entries that were
-// already returned are skipped. The entry is valid until the next call of next or refresh.
+// nextEntry returns the file whose loaded entry is the next one, or nil. Copies of entries that
+// were already returned are skipped. The entry is valid until the next call of nextEntry or
+// refresh.
 func (m *fileMerger) nextEntry() *inputFile {
 	for {
 		f := m.loadNext()
@@ -142,7 +143,7 @@ func (m *fileMerger) loadNext() *inputFile {
 	return m.current
 }
 
-// selectEarliest finds the two files whose entries are the first ones.
+// selectEarliest finds the two files with the earliest entries.
 func (m *fileMerger) selectEarliest() {
 	m.current, m.runnerUp = nil, nil
 	for _, f := range m.files {
@@ -164,11 +165,11 @@ func (m *fileMerger) advanceFile(f *inputFile) {
 	f.damaged = 0
 }
 
-// hasEntry reports whether the entry of f may be given out.
+// hasEntry reports whether f has a loaded entry that may be returned.
 func (f *inputFile) hasEntry() bool { return f.ready && f.cursor.number <= f.source.limit }
 
-// estimateUnread returns how many bytes the entries take that were not given out, about: all are
-// taken for equally large.
+// estimateUnread returns the bytes of the unread entries, assuming that all entries have the same
+// size.
 func (f *inputFile) estimateUnread() int64 {
 	h := &f.header
 	if f.fd == nil || h.entries == 0 || f.seen >= h.entries {
@@ -177,18 +178,17 @@ func (f *inputFile) estimateUnread() int64 {
 	return int64(float64(h.end-h.objects) * float64(h.entries-f.seen) / float64(h.entries))
 }
 
-// isDeleted reports whether the file was deleted.
 func (f *inputFile) isDeleted(now time.Time) bool {
 	return !f.missing.IsZero() && now.Sub(f.missing) >= missingTimeout
 }
 
-// isFinished reports whether nobody writes to the file any more.
+// isFinished reports whether the file is no longer written.
 func (f *inputFile) isFinished(now time.Time) bool {
 	return f.header.archived || f.isDeleted(now) || strings.HasSuffix(f.name, "~")
 }
 
-// pruneDeleted forgets files that were deleted. Should all files of a source come back, as when a
-// disk was away, they are read behind what was given out.
+// pruneDeleted removes deleted files. If the files of a source reappear, as after a remount,
+// reading resumes after the last entry returned.
 func (m *fileMerger) pruneDeleted(now time.Time) {
 	n := len(m.files)
 	m.files = slices.DeleteFunc(m.files, func(f *inputFile) bool { return f.fd == nil && f.isDeleted(now) })
@@ -213,7 +213,7 @@ func (f *inputFile) close() {
 	}
 }
 
-// scanFiles lists the folder, opens the files that are new, and marks those that are gone.
+// scanFiles lists the directories, opens new files, and marks missing ones.
 func (m *fileMerger) scanFiles(now time.Time) {
 	names, errs := m.scanner.listFiles(now)
 	present := map[*inputFile]bool{}
@@ -237,13 +237,13 @@ func (m *fileMerger) scanFiles(now time.Time) {
 		}
 	}
 	if len(names) == 0 && len(errs) == 0 {
-		errs = append(errs, fmt.Errorf("there are no journal files in %s: divvy needs that folder of the machine whose journal it reads",
+		errs = append(errs, fmt.Errorf("there are no journal files in %s: divvy needs that directory of the machine whose journal it reads",
 			strings.Join(m.scanner.roots, " or ")))
 	}
 	m.errs, m.runtimeSources = errs, m.listRuntimeSources()
 }
 
-// stripPath leaves out the name of a file that an error says.
+// stripPath removes the file name from an error.
 func stripPath(err error) error {
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		return e.Err
@@ -251,8 +251,8 @@ func stripPath(err error) error {
 	return err
 }
 
-// findOrOpenFile returns the file of that name, and opens it unless it is known by this name or by
-// the one that it had before a rotation.
+// findOrOpenFile returns the file of that name. It opens the file unless it is already known,
+// possibly under its name before a rotation.
 func (m *fileMerger) findOrOpenFile(name string, now time.Time) (*inputFile, error) {
 	info, err := os.Stat(name)
 	if err != nil {
@@ -293,8 +293,8 @@ func (m *fileMerger) findOrOpenFile(name string, now time.Time) (*inputFile, err
 	return f, nil
 }
 
-// newStartFilter returns a function that tells the entries of a source that are wanted from those
-// before them.
+// newStartFilter returns a function that reports whether an entry is after the starting point of a
+// source.
 func (m *fileMerger) newStartFilter(s *source, now time.Time) func(entryCursor) bool {
 	if s.started {
 		return func(p entryCursor) bool { return p.isAfter(s.start) }
@@ -308,7 +308,7 @@ func (m *fileMerger) newStartFilter(s *source, now time.Time) func(entryCursor) 
 	}
 }
 
-// position returns what was given out.
+// position returns the position after the entries returned so far.
 func (m *fileMerger) position() position {
 	p := position{base: m.base}
 	for _, s := range m.sources {
@@ -322,7 +322,6 @@ func (m *fileMerger) position() position {
 	return p
 }
 
-// countOpenFiles returns how many files are open.
 func (m *fileMerger) countOpenFiles() int {
 	n := 0
 	for _, f := range m.files {

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// A journald that writes its entries to two files in turn is never overtaken.
+// Entries stay in order while journald writes to two files in turn.
 func TestEntriesOfOneSourceComeInOrder(t *testing.T) {
 	dir := t.TempDir()
 	var files [2]*os.File
@@ -27,7 +27,7 @@ func TestEntriesOfOneSourceComeInOrder(t *testing.T) {
 		}
 		files[i] = f
 	}
-	// setCount has a file count n entries, of which the last one has a number.
+	// setCount writes the entry count and the last number to a header.
 	setCount := func(f *os.File, n, last uint64) error {
 		_, err := f.WriteAt(binary.LittleEndian.AppendUint64(nil, last), 160)
 		if err == nil {
@@ -80,7 +80,7 @@ func buildAlternatingFile(t *testing.T, which int) []byte {
 	return b
 }
 
-// countMessages returns how many messages m gives out until there are no more.
+// countMessages reads m to its end, and returns the number of messages.
 func countMessages(t *testing.T, m *fileMerger, now time.Time) (n int) {
 	t.Helper()
 	for m.refresh(now) {
@@ -91,14 +91,14 @@ func countMessages(t *testing.T, m *fileMerger, now time.Time) (n int) {
 	return n
 }
 
-// A file is read to its end though its name was taken away, and then closed.
+// A deleted file is read to its end, and then closed.
 func TestDeletedFilesAreReadToTheirEnd(t *testing.T) {
 	dir, want := createSampleDir(t, "compact", "regular")
 	m := newFileMerger(dirScanner{roots: []string{dir}}, 0, position{})
 	defer m.close()
 	now := time.Now()
 	if !m.refresh(now) {
-		t.Fatal("there is nothing")
+		t.Fatal("no entries were found")
 	}
 	if err := os.RemoveAll(dir); err != nil {
 		t.Fatal(err)
@@ -129,7 +129,7 @@ func TestFilesThatComeBackAreNotReadAgain(t *testing.T) {
 		for range 3 {
 			now = now.Add(max(away, rescanInterval))
 			if n := countMessages(t, m, now); n != 0 {
-				t.Errorf("%d messages of files that are away", n)
+				t.Errorf("%d messages from missing files", n)
 			}
 		}
 		if err := os.Rename(dir+".away", dir); err != nil {
@@ -142,8 +142,8 @@ func TestFilesThatComeBackAreNotReadAgain(t *testing.T) {
 	}
 }
 
-// Only the folders of this machine are read where they are there, and no others than those
-// of machines.
+// Only the directory of this machine is read if it exists. Directories not named after a machine
+// are ignored.
 func TestScannerPrefersOwnMachineDirectory(t *testing.T) {
 	own, other := strings.Repeat("a", 32), strings.Repeat("b", 32)
 	root := t.TempDir()

@@ -2,13 +2,13 @@ package journal
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// metrics are those that dashboards know.
+// metrics have the names that existing dashboards use.
 type metrics struct {
 	lines  prometheus.Counter
 	errors *prometheus.CounterVec
 }
 
-// Why a line is missing, or not whole: the label error.
+// The values of the label error: why a line is missing or incomplete.
 const (
 	errorNoMessage   = "no_message"
 	errorEmptyLabels = "empty_labels"
@@ -32,19 +32,18 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 		m.errors.WithLabelValues(reason) // so that the first one is an increase
 	}
 	if registry != nil {
-		// Where another instance has put its own there, those stay.
+		// If another instance has registered these metrics, its collectors stay.
 		_ = registry.Register(m.lines)
 		_ = registry.Register(m.errors)
 	}
 	return m
 }
 
-// Losses returns the counter of lines that are missing, or not whole. Its label is the reason.
+// Losses returns the counter of missing or incomplete lines. Its label is the reason.
 func (j *Journal) Losses() map[string]prometheus.Collector {
 	return map[string]prometheus.Collector{"": j.metrics.errors}
 }
 
-// countErrors counts n errors, if there are any.
 func (m *metrics) countErrors(reason string, n int) {
 	if n > 0 {
 		m.errors.WithLabelValues(reason).Add(float64(n))

@@ -26,23 +26,22 @@ func parseID(text string) (id, error) {
 	return i, nil
 }
 
-// An entryCursor says which entry is meant, and how it stands to others.
+// An entryCursor identifies an entry and orders it relative to others.
 type entryCursor struct {
-	source    id     // who counts the entries: the seqnum_id of files
-	number    uint64 // counted by source, from 1
+	source    id     // the seqnum_id of its file
+	number    uint64 // sequence number within source, from 1
 	boot      id
 	monotonic uint64 // µs since boot
 	time      uint64 // Unix µs
 	hash      uint64 // of the fields
 }
 
-// String returns the cursor that journalctl prints and takes for the entry.
+// String returns the cursor in the format of journalctl.
 func (p entryCursor) String() string {
 	return fmt.Sprintf("s=%v;i=%x;b=%v;m=%x;t=%x;x=%x", p.source, p.number, p.boot, p.monotonic, p.time, p.hash)
 }
 
-// parseCursor reads what String and journalctl write. Parts that it does not know are
-// ignored, as systemd does.
+// parseCursor parses the output of String and journalctl. Like systemd, it ignores unknown parts.
 func parseCursor(text string) (entryCursor, error) {
 	var p entryCursor
 	var missing = map[string]bool{"s": true, "i": true, "b": true, "m": true, "t": true}
@@ -74,8 +73,8 @@ func parseCursor(text string) (entryCursor, error) {
 	return p, nil
 }
 
-// compareCursors orders entries as journalctl does: by number if one source counted both, by the
-// clock of the boot that they share, or else by the time of day. Equal are only copies.
+// compareCursors orders entries as journalctl does: by number within a source, by monotonic time
+// within a boot, and otherwise by wall-clock time. Only copies are equal.
 func compareCursors(a, b entryCursor) int {
 	if a.source == b.source && a.number != b.number {
 		return cmp.Compare(a.number, b.number)
@@ -88,8 +87,8 @@ func compareCursors(a, b entryCursor) int {
 
 // isAfter reports whether p was written after last, of the same source.
 //
-// After a power cut journald may have forgotten the newest numbers and give them out
-// again. They then belong to another boot and a later time.
+// After a power cut journald may lose the newest numbers and reuse them. They then belong to
+// another boot and a later time.
 func (p entryCursor) isAfter(last entryCursor) bool {
 	return p.number > last.number || p.boot != last.boot && p.time > last.time
 }

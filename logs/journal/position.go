@@ -9,9 +9,9 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// A position says what of a journal was read.
+// A position records how far a journal has been read.
 type position struct {
-	base *entryCursor  // sources that are not in read begin behind it; nil: it is not known
+	base *entryCursor  // sources that are not in read start after it; nil: unknown
 	read []entryCursor // the last entry of each source, the newest at the end
 }
 
@@ -21,8 +21,8 @@ func (p position) equal(q position) bool {
 	return same && slices.Equal(p.read, q.read)
 }
 
-// dropBefore returns p without entries before a time: sources without a position begin at that
-// time, and nothing before it is read again.
+// dropBefore returns p without the cursors before a time. Sources without a cursor start at that
+// time, so no older entry is read again.
 func (p position) dropBefore(oldest time.Time) position {
 	from := uint64(max(0, oldest.UnixMicro()))
 	if p.base != nil && p.base.time < from {

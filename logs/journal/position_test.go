@@ -17,7 +17,6 @@ import (
 
 const cursor = "s=b579bddddc0241c681b9a3fe6ed8f2d4;i=1;b=22222222222222222222222222222222;m=f4240;t=6467f1bb68000;x=536a749dddf7a424"
 
-// newTestCursor returns the place of an entry with a number, of one of some sources.
 func newTestCursor(source byte, number uint64) entryCursor {
 	return entryCursor{source: id{source}, number: number, boot: id{9}, monotonic: number * 10, time: 1000 + number*10}
 }
@@ -34,7 +33,7 @@ func TestCursorsUseSystemdFormat(t *testing.T) {
 	}
 }
 
-// A file cut at any byte has the position of the last line that is whole.
+// A file truncated at any byte yields the position of its last complete line.
 func TestPositionSurvivesACutAnywhere(t *testing.T) {
 	a := position{read: []entryCursor{newTestCursor(1, 5)}}
 	base := newTestCursor(1, 5)
@@ -66,8 +65,7 @@ func TestPositionSurvivesACutAnywhere(t *testing.T) {
 	}
 }
 
-// After the death of the process there is the position that was saved last; after a power
-// cut there is one that was saved.
+// A kill preserves the last saved position; a power cut preserves one of the saved positions.
 func TestPositionSurvivesCrashes(t *testing.T) {
 	mem := vfs.NewMem()
 	s := newPositionFile(mem, "d")
@@ -95,7 +93,7 @@ func TestPositionSurvivesCrashes(t *testing.T) {
 	}
 }
 
-// A disk that refuses costs nothing but the position: the next save tries again.
+// After a disk error, the next save retries.
 func TestPositionIsSavedOnceTheDiskAllows(t *testing.T) {
 	mem := vfs.NewMem()
 	s := newPositionFile(mem, "d")

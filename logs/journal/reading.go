@@ -13,14 +13,14 @@ import (
 )
 
 const (
-	pollInterval    = 500 * time.Millisecond // how often new entries are looked for
+	pollInterval    = 500 * time.Millisecond // between checks for new entries
 	batchLines      = 1000
 	batchBytes      = 1 << 20
-	saveInterval    = 10 * time.Second // how often a position is saved that moves without lines
-	sinkGracePeriod = 5 * time.Second  // how long a sink may go on after it was replaced
+	saveInterval    = 10 * time.Second // for a position that advances without producing lines
+	sinkGracePeriod = 5 * time.Second  // for an Append to a sink that was replaced
 )
 
-// A readSession is the work with one configuration.
+// A readSession reads the journal with one configuration.
 type readSession struct {
 	*Journal
 	cfg       Config
@@ -33,7 +33,7 @@ type readSession struct {
 	seen int    // entries that the last batch has read
 }
 
-// newReadSession returns a reading that begins at the position of j.
+// newReadSession returns a session that starts at the position of j.
 func newReadSession(j *Journal, cfg Config, changed <-chan struct{}) *readSession {
 	scanner := dirScanner{roots: []string{cfg.Path}}
 	if cfg.Path == "" {
@@ -73,8 +73,8 @@ func (r *readSession) run(ctx context.Context) {
 	}
 }
 
-// forwardAvailable passes on what is there. It returns false if ctx is done or the configuration has
-// changed.
+// forwardAvailable forwards all available entries. It returns false if ctx is done or the
+// configuration has changed.
 func (r *readSession) forwardAvailable(ctx context.Context) bool {
 	for r.readBatch() {
 		if len(r.list) > 0 && !r.forwardBatch(ctx) {
@@ -128,15 +128,15 @@ func (r *readSession) readBatch() bool {
 	return r.seen > 0
 }
 
-// forwardBatch gives the batch to the sinks until they take it. It returns false if ctx is done
-// or the configuration changes before; then the entries are read again.
+// forwardBatch retries until the sinks accept the batch. It returns false if ctx is done or the
+// configuration changes first; the entries are then read again.
 func (r *readSession) forwardBatch(ctx context.Context) bool {
 	r.updateLag(time.Unix(0, r.list[0].Time))
 	return r.forwarder.ForwardUntil(ctx, r.changed, r.list) == nil
 }
 
-// newSinkContext returns a context for the sinks, and a function that ends it. It ends some time after
-// other sinks were configured: one that was replaced may never take what it waits for.
+// newSinkContext returns a context for the sinks, and its cancel function. It is cancelled
+// sinkGracePeriod after the sinks are replaced, because an old sink may block for ever.
 func (r *readSession) newSinkContext(ctx context.Context) (context.Context, func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	watcher := supervise.NewGroup(ctx)
@@ -161,8 +161,8 @@ func (r *readSession) newSinkContext(ctx context.Context) (context.Context, func
 	return ctx, func() { cancel(); watcher.Wait() }
 }
 
-// updateLag notes how far behind reading is. waiting is the time of the first entry that is to
-// be passed on; zero: all were.
+// updateLag updates the lag in the status. waiting is the time of the first entry not yet
+// forwarded, or zero if there is none.
 func (r *readSession) updateLag(waiting time.Time) {
 	unread := int64(0)
 	for _, f := range r.merger.files {
@@ -173,7 +173,7 @@ func (r *readSession) updateLag(waiting time.Time) {
 	r.status.Waiting, r.status.Unread, r.status.Lines = waiting, unread, r.lines
 }
 
-// findProblem returns what is wrong, the worst first: err, or what cannot be read.
+// findProblem returns err, or else the errors of the last scan.
 func (r *readSession) findProblem(err error) error {
 	if err != nil {
 		return err

@@ -16,13 +16,13 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// The samples are made by systemd, and what they hold was read by journalctl:
+// systemd writes the samples, and journalctl exports their expected content:
 //
 //	go test ./logs/journal -run TestSamples -samples
-var makeSamples = flag.Bool("samples", false, "make the files in testdata anew")
+var makeSamples = flag.Bool("samples", false, "regenerate the files in testdata")
 
-// samples are the kinds of files, by name: how systemd is asked to write it, and how the
-// texts are compressed then, by flag, as older versions do.
+// samples describes each kind of file: systemd's environment for writing it, and the compression
+// applied afterwards to imitate older versions.
 var samples = map[string]struct {
 	env      []string
 	compress byte
@@ -33,10 +33,10 @@ var samples = map[string]struct {
 	"xz":      {env: []string{"SYSTEMD_JOURNAL_COMPACT=0", "SYSTEMD_JOURNAL_KEYED_HASH=0", "plain"}, compress: objectXZ},
 }
 
-// sampleCache has the samples by name: most of their 8 MiB are empty, and take time.
+// sampleCache holds decompressed samples by name, because their 8 MiB take time to decompress.
 var sampleCache sync.Map
 
-// loadSample returns a file of testdata, unpacked. It is not to be changed.
+// loadSample returns a decompressed file of testdata. The caller must not modify it.
 func loadSample(t testing.TB, name string) []byte {
 	t.Helper()
 	if b, ok := sampleCache.Load(name); ok && !*makeSamples {
@@ -59,7 +59,7 @@ func loadSample(t testing.TB, name string) []byte {
 	return b
 }
 
-// The samples are read as journalctl has read them, on machines without it, too.
+// The samples are compared with saved output, so journalctl need not be installed.
 func TestSamplesAreReadAsJournalctlDid(t *testing.T) {
 	for name, s := range samples {
 		t.Run(name, func(t *testing.T) {
@@ -97,7 +97,7 @@ func readFile(t testing.TB, name string) []byte {
 	return b
 }
 
-// saveSample packs content into testdata.
+// saveSample compresses content into testdata.
 func saveSample(t testing.TB, name string, content []byte) {
 	t.Helper()
 	var b bytes.Buffer

@@ -4,38 +4,37 @@ package journal
 type dataObject struct {
 	offset uint64 // in the file
 	*field
-	value []byte // empty if it does not matter
+	value []byte // empty if it is not needed
 }
 
-// dataCache remembers data that many entries of a file refer to, so that they are read once.
-// An offset belongs to one set, which keeps the newest of those that belong to it. The zero
-// value is empty.
+// A dataCache is a set-associative cache of the data objects that many entries of a file share.
+// Each set keeps its newest objects. The zero value is empty.
 type dataCache struct {
 	sets [][4]dataObject
 }
 
 const setBits = 9 // of the number of sets
 
-// findSet returns the set of an offset, by the upper bits of a product that mixes all bits.
+// findSet returns the set of an offset, by multiplicative hashing.
 func (s *dataCache) findSet(offset uint64) *[4]dataObject {
 	return &s.sets[offset*0x9e3779b97f4a7c15>>(64-setBits)]
 }
 
-// get returns the datum at an offset, or nil. It is good until the next put.
+// get returns the object at an offset, or nil. It is valid until the next put.
 func (s *dataCache) get(offset uint64) *dataObject {
 	if s.sets == nil {
 		return nil
 	}
 	set := s.findSet(offset)
 	for i := range set {
-		if set[i].offset == offset && set[i].field != nil { // a damaged entry may point to 0, as free places do
+		if set[i].offset == offset && set[i].field != nil { // a damaged entry may point to 0, the offset of unused elements
 			return &set[i]
 		}
 	}
 	return nil
 }
 
-// put remembers d, with its value if that is wanted.
+// put caches d, including its value if withValue is true.
 func (s *dataCache) put(d dataObject, withValue bool) {
 	if withValue && len(d.value) > maxCachedValue {
 		return

@@ -20,17 +20,17 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// Config says which journal is read, and what becomes of it.
+// Config selects a journal, and describes how its entries are converted and forwarded.
 type Config struct {
-	Path    string            // folder of journal files; "": where systemd keeps those of this machine
-	Matches string            // FIELD=value …: which entries are wanted; "": all
+	Path    string            // directory of journal files; "": systemd's directories for this machine
+	Matches string            // FIELD=value …, to select entries; "": all
 	MaxAge  time.Duration     // how old entries may be at the start; 0: any age
 	JSON    bool              // lines are all fields as JSON, not the message alone
 	Labels  telemetry.Labels  // of every line
 	Rules   []*relabel.Config // applied to Labels and the labels of fields; valid
 	Next    []logs.Sink       // get the lines
 
-	// What follows is for the life of the journal: Update ignores it.
+	// Update ignores the following fields.
 
 	ID       string // of the component, by which Alloy has saved its position
 	Legacy   Legacy
@@ -38,17 +38,17 @@ type Config struct {
 	FS       vfs.FS // holds Dir; nil: the disk
 	Log      *slog.Logger
 	Registry prometheus.Registerer // nil: no metrics
-	Live     *live.Feed            // is told of the lines; may be nil
+	Live     *live.Feed            // receives the lines for live debugging; may be nil
 	Flow     *live.Flow            // counts them; may be nil
 }
 
 // Legacy names where Promtail or Grafana Agent have saved their position.
 type Legacy struct {
-	File string // "": nowhere
+	File string // "": none
 	Job  string
 }
 
-// Validate reports everything that is wrong with c, joined.
+// Validate returns all errors of c, joined.
 func (c Config) Validate() error {
 	_, err := parseMatches(c.Matches)
 	if c.MaxAge < 0 {
@@ -57,18 +57,19 @@ func (c Config) Validate() error {
 	return err
 }
 
-// A Journal reads and follows a journal. Any number of goroutines may use it; one runs it.
+// A Journal reads and follows a journal. It is safe for concurrent use, but only one goroutine may
+// call Run.
 type Journal struct {
 	fixed     Config // the part that Update ignores
 	metrics   *metrics
 	positions *positionFile
 	forwarder *logsource.Forwarder
 
-	// Of Run alone.
-	pos         position // what the sinks have taken
+	// Only Run uses these fields.
+	pos         position // after the entries that the sinks have accepted
 	origins     originMap
-	lines       int64        // that the sinks have taken
-	checkpoints []checkpoint // of batches that have lines which are still held
+	lines       int64        // accepted by the sinks
+	checkpoints []checkpoint // of batches with held lines
 	lastSave    time.Time
 
 	mu      sync.Mutex
@@ -77,20 +78,20 @@ type Journal struct {
 	status  Status
 }
 
-// Status is how a Journal does.
+// Status is the state of a Journal.
 type Status struct {
-	Err    error     // what cannot be read, sent or saved; nil if all is well
-	Since  time.Time // when Err, or its absence, began
+	Err    error     // of reading, sending or saving; nil if healthy
+	Since  time.Time // when Err last changed
 	Files  int       // that are open
-	Cursor string    // of the last entry that was taken; "" if there is none
+	Cursor string    // of the last accepted entry; "" if there is none
 	Time   time.Time // of that entry
 
-	Lines   int64     // that were passed on since the start
-	Unread  int64     // bytes of journal files, about
-	Waiting time.Time // time of the first entry that is read and not passed on; zero: all are
+	Lines   int64     // forwarded since the start
+	Unread  int64     // estimated bytes of journal files
+	Waiting time.Time // time of the first entry that was read but not forwarded; zero: none
 }
 
-// New returns a journal for a valid configuration. It reads nothing yet: Run does.
+// New returns a journal for a valid configuration. Reading starts with Run.
 func New(cfg Config) *Journal {
 	if cfg.FS == nil {
 		cfg.FS = vfs.OS()
@@ -102,7 +103,7 @@ func New(cfg Config) *Journal {
 	return j
 }
 
-// Update replaces the configuration. Reading goes on behind what was taken.
+// Update replaces the configuration. Reading resumes after the last accepted entry.
 func (j *Journal) Update(cfg Config) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -111,7 +112,7 @@ func (j *Journal) Update(cfg Config) {
 	j.changed = make(chan struct{})
 }
 
-// Status returns how the journal does.
+// Status returns the current state.
 func (j *Journal) Status() Status {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -122,8 +123,8 @@ func (j *Journal) Status() Status {
 	return s
 }
 
-// Run reads until ctx is done. It returns an error if there is a position that cannot be
-// read: to begin without it would send lines twice, or leave some out.
+// Run reads until ctx is done. It returns an error if the saved position is unreadable, because
+// starting without it would duplicate or skip lines.
 func (j *Journal) Run(ctx context.Context) error {
 	pos, err := j.loadPosition()
 	if err != nil {
@@ -149,7 +150,7 @@ func (j *Journal) loadSink() logs.Sink {
 	return logs.Fanout(cfg.Next)
 }
 
-// loadConfig returns the configuration, and a channel that is closed when there is another.
+// loadConfig returns the configuration, and a channel that is closed when it is replaced.
 func (j *Journal) loadConfig() (Config, <-chan struct{}) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -172,7 +173,7 @@ func (j *Journal) loadPosition() (position, error) {
 	return pos, err
 }
 
-// commitBatch notes that the sinks have taken list, and everything up to pos.
+// commitBatch records that the sinks have accepted list, which ends at pos.
 func (j *Journal) commitBatch(list []logs.Entry, pos position) {
 	j.lines += int64(len(list))
 	if len(list) > 0 {
@@ -181,8 +182,8 @@ func (j *Journal) commitBatch(list []logs.Entry, pos position) {
 	j.pos = pos
 }
 
-// savePosition saves the position: behind what was taken, or before the first line that somebody
-// holds.
+// savePosition saves the position after the accepted lines, or before the first batch with a held
+// line.
 func (j *Journal) savePosition() error {
 	pos := j.pos
 	if j.checkpoints = pruneCheckpoints(j.checkpoints); len(j.checkpoints) > 0 {
@@ -192,7 +193,7 @@ func (j *Journal) savePosition() error {
 	return j.positions.save(pos)
 }
 
-// updateStatus sets the status, and logs an error that was not there before.
+// updateStatus sets the status, and logs a new error.
 func (j *Journal) updateStatus(err error, files int) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -205,7 +206,7 @@ func (j *Journal) updateStatus(err error, files int) {
 	if now, was := text(err), text(j.status.Err); now != was {
 		j.status.Since = time.Now()
 		if err != nil && j.fixed.Log != nil {
-			j.fixed.Log.Warn("journal is not read as it should be", "err", err)
+			j.fixed.Log.Warn("cannot read the journal or save its position", "err", err)
 		}
 	}
 	j.status.Err, j.status.Files = err, files

@@ -21,14 +21,14 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// waitTimeout bounds how long something may take; a test that passes never waits it.
+// waitTimeout limits each wait. A passing test never reaches it.
 const waitTimeout = 30 * time.Second
 
-// A recordingSink is a sink that keeps what it is given.
+// A recordingSink records the lines that it accepts.
 type recordingSink struct {
 	mu       sync.Mutex
 	lines    []string
-	ids      []string      // by which logs know them
+	ids      []string      // by which a queue deduplicates the lines
 	more     chan struct{} // has a token after each batch
 	onAppend func(list []logs.Entry) error
 }
@@ -87,7 +87,7 @@ func startJournal(t *testing.T, j *Journal) (stop func()) {
 	})
 }
 
-// createSampleDir returns a folder with some of the samples, and their messages.
+// createSampleDir returns a directory with the named samples, and their messages.
 func createSampleDir(t *testing.T, names ...string) (string, []string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -101,7 +101,7 @@ func createSampleDir(t *testing.T, names ...string) (string, []string) {
 	return dir, messages
 }
 
-// messagesOf returns the texts of those entries that have one.
+// messagesOf returns the MESSAGE fields of records.
 func messagesOf(records []record) []string {
 	var out []string
 	for _, r := range records {
@@ -142,8 +142,7 @@ func TestRestartResumesAfterThePosition(t *testing.T) {
 	}
 }
 
-// Whoever is killed while a sink takes lines repeats these and no others, under the same
-// names.
+// A kill during Append repeats only that batch, with the same IDs.
 func TestKillRepeatsOneBatch(t *testing.T) {
 	needWriter(t)
 	dir := t.TempDir()
@@ -156,7 +155,7 @@ func TestKillRepeatsOneBatch(t *testing.T) {
 		k.onAppend = func([]logs.Entry) error {
 			if batches++; batches == kill+1 {
 				before = len(k.lines)
-				return os.CopyFS(filepath.Join(killed, "state"), os.DirFS(state)) // what the disk has at this instant
+				return os.CopyFS(filepath.Join(killed, "state"), os.DirFS(state)) // the state that a kill would leave
 			}
 			return nil
 		}
@@ -175,8 +174,7 @@ func TestKillRepeatsOneBatch(t *testing.T) {
 	}
 }
 
-// Lines that a stage holds are read again after a restart, from the batch on that they
-// came with.
+// Lines that a stage holds are read again after a restart, from the start of their batch.
 func TestHeldLinesAreReadAgain(t *testing.T) {
 	dir, want := createSampleDir(t, "compact", "regular")
 	state := t.TempDir()
@@ -199,7 +197,7 @@ func TestHeldLinesAreReadAgain(t *testing.T) {
 	}
 }
 
-// A line is appended until it is taken, also if the sink that takes it is a new one.
+// A line is retried until it is accepted, even if the sink is replaced.
 func TestRejectedLinesAreRetried(t *testing.T) {
 	dir, want := createSampleDir(t, "compact")
 	cfg := Config{Path: dir, Dir: t.TempDir(), Labels: labelsOf("job", "j")}
@@ -212,10 +210,10 @@ func TestRejectedLinesAreRetried(t *testing.T) {
 	<-rejected
 	<-rejected
 	if err := j.Status().Err; err == nil || !strings.Contains(err.Error(), "full") {
-		t.Errorf("status says %v", err)
+		t.Errorf("the status error is %v", err)
 	}
 	if s := j.Status(); s.Waiting.IsZero() || s.Lines != 0 {
-		t.Errorf("while lines are refused, the status is %+v", s)
+		t.Errorf("while lines are rejected, the status is %+v", s)
 	}
 	cfg.Next = []logs.Sink{good}
 	j.Update(cfg)
@@ -226,12 +224,12 @@ func TestRejectedLinesAreRetried(t *testing.T) {
 		if s := j.Status(); s.Waiting.IsZero() && s.Unread == 0 && s.Lines == int64(len(want)) {
 			break
 		} else if time.Now().After(end) {
-			t.Fatalf("after all lines were taken, the status is %+v", s)
+			t.Fatalf("after all lines were accepted, the status is %+v", s)
 		}
 	}
 }
 
-// What is unread is the share of a file that its entries have which were not given out.
+// The unread bytes are proportional to the unread entries.
 func TestUnreadIsAShareOfTheFile(t *testing.T) {
 	f := func(seen, entries uint64, open bool, want int64) {
 		t.Helper()
@@ -284,7 +282,7 @@ func TestReadingStartsAtAlloyCursor(t *testing.T) {
 	}
 }
 
-// New entries are read while they are written, and while files get other names.
+// New entries are read while they are written, and while files are renamed.
 func TestJournalIsFollowedThroughRotation(t *testing.T) {
 	needWriter(t)
 	dir := t.TempDir()
@@ -306,7 +304,7 @@ func TestJournalIsFollowedThroughRotation(t *testing.T) {
 		for range 3 {
 			export := m.exportEntries(50)
 			want = append(want, messagesOf(parseExport(t, export))...)
-			// The writer knows that an entry is complete when it sees the next one.
+			// The writer completes an entry only when the next one starts.
 			if _, err := in.Write(export); err != nil {
 				t.Fatal(err)
 			}

@@ -9,11 +9,11 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// Origins are those of lines, by who counts entries, and in which boot: a number names an
-// entry for good then.
+// An originMap has an origin for each source and boot, within which a sequence number identifies an
+// entry permanently.
 type originMap map[[2]id]*logs.Origin
 
-// getOrCreate returns the origin of the entry at a place, in which it has its number.
+// getOrCreate returns the origin of an entry.
 func (o originMap) getOrCreate(p entryCursor) *logs.Origin {
 	key := [2]id{p.source, p.boot}
 	if o[key] == nil {
@@ -22,20 +22,19 @@ func (o originMap) getOrCreate(p entryCursor) *logs.Origin {
 	return o[key]
 }
 
-// A checkpoint is the position before a batch that the sinks have taken. While a later stage holds
-// a line of it, reading begins there after a restart.
+// A checkpoint is the position before an accepted batch. While a later stage holds a line of the
+// batch, a restart resumes there.
 type checkpoint struct {
 	pos  position
 	ends []batchEnd
 }
 
-// A batchEnd is the last line that a batch has of an origin.
+// A batchEnd is the last line of an origin in a batch.
 type batchEnd struct {
 	origin *logs.Origin
 	at     int64
 }
 
-// newCheckpoint returns the mark of a batch.
 func newCheckpoint(list []logs.Entry, before position) checkpoint {
 	m := checkpoint{pos: before}
 	for _, e := range list {
@@ -45,7 +44,7 @@ func newCheckpoint(list []logs.Entry, before position) checkpoint {
 }
 
 func (m *checkpoint) addEnd(e batchEnd) {
-	if n := len(m.ends); n > 0 && m.ends[n-1].origin == e.origin { // as it mostly is
+	if n := len(m.ends); n > 0 && m.ends[n-1].origin == e.origin { // the common case
 		m.ends[n-1].at = max(m.ends[n-1].at, e.at)
 		return
 	}
@@ -57,13 +56,13 @@ func (m *checkpoint) addEnd(e batchEnd) {
 	m.ends[i].at = max(m.ends[i].at, e.at)
 }
 
-// isHeld reports whether somebody holds a line of the batch, or one before it.
+// isHeld reports whether a stage holds a line of the batch, or an earlier line.
 func (m *checkpoint) isHeld() bool {
 	return slices.ContainsFunc(m.ends, func(e batchEnd) bool { return e.origin.Position(math.MaxInt64) <= e.at })
 }
 
-// pruneCheckpoints returns a trail without the batches at its beginning of which nothing is held. It
-// does not grow beyond bounds: then every second mark goes, so that more is read again.
+// pruneCheckpoints removes the leading checkpoints without held lines. If too many remain, it
+// merges them in pairs, so that a restart reads more lines again.
 func pruneCheckpoints(checkpoints []checkpoint) []checkpoint {
 	const maxCheckpoints = 256
 	for len(checkpoints) > 0 && !checkpoints[0].isHeld() {

@@ -5,7 +5,7 @@ import (
 	"io"
 )
 
-// A readWindow is a piece of a file in memory.
+// A readWindow buffers a range of a file.
 type readWindow struct {
 	at  uint64 // where buf begins in the file
 	buf []byte
@@ -19,7 +19,7 @@ func (w *readWindow) get(at uint64, n int) []byte {
 	return w.buf[at-w.at:][:n]
 }
 
-// fillFrom reads up to size bytes from an offset on. The file may end before.
+// fillFrom reads up to size bytes at an offset. The file may end earlier.
 func (w *readWindow) fillFrom(src io.ReaderAt, at uint64, size int) error {
 	if cap(w.buf) < size {
 		w.buf = make([]byte, size)
@@ -33,5 +33,5 @@ func (w *readWindow) fillFrom(src io.ReaderAt, at uint64, size int) error {
 	return nil
 }
 
-// reset makes the window empty: the file has changed.
+// reset empties the window after the file has changed.
 func (w *readWindow) reset() { w.buf = w.buf[:0] }

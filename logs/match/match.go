@@ -2,12 +2,12 @@
 //
 //	targets with a pattern in __path__ ─► Expand ─► a target for each file
 //	                                        ▲
-//	                  every so often, and when inotify says that a name has appeared
+//	                  periodically, and when inotify reports a new name
 //
-// Patterns are those of github.com/bmatcuk/doublestar, which Alloy takes: ** is any number
-// of directories, {a,b} one or the other. Links are followed, and directories left out.
+// Patterns use the syntax of github.com/bmatcuk/doublestar, as in Alloy: ** matches any number of
+// directories, and {a,b} either alternative. Links are followed, and directories are omitted.
 //
-// Invariant: targets come in the order of their patterns, and of one in that of their paths.
+// Invariant: targets are ordered by pattern, and then by path.
 package match
 
 import (
@@ -30,46 +30,47 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// Labels of a target that say what to find.
+// The target labels that select files.
 const (
 	Path    = "__path__"         // the pattern, and then the path of a file
 	Exclude = "__path_exclude__" // a pattern of paths that are left out
 )
 
-// Config says what to find.
+// Config selects the files to find.
 type Config struct {
 	Targets   []telemetry.Target
-	Every     time.Duration // look this often in any case; greater than 0
+	Every     time.Duration // scan interval in the absence of notifications; greater than 0
 	OlderThan time.Duration // files that have not changed for so long are left out; 0: none
 }
 
-// Validate reports patterns that mean nothing, joined.
+// Validate returns the errors of all invalid patterns, joined.
 func (c Config) Validate() error {
 	var errs []error
 	for _, t := range c.Targets {
 		for _, name := range []string{Path, Exclude} {
 			if p := t.Get(name); !doublestar.ValidatePathPattern(p) {
-				errs = append(errs, fmt.Errorf("%s %q is no pattern: a bracket or a brace is not closed", name, p))
+				errs = append(errs, fmt.Errorf("%s %q is not a valid pattern: a bracket or a brace is not closed", name, p))
 			}
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// Found is what there was at one look.
+// Found is the result of one scan.
 type Found struct {
 	Targets []telemetry.Target // one for each file
-	Dirs    []string           // that were looked into
-	Denied  []string           // directories that may not be read: files in them are missed
+	Dirs    []string           // scanned directories
+	Denied  []string           // directories without read permission, whose files are missed
 }
 
-// Expand looks for files.
+// Expand returns the files that match c.
 func Expand(c Config, now time.Time) Found {
 	found, _ := searchFiles(c, now)
 	return found
 }
 
-// searchFiles is Expand, and also returns what the result depends on, apart from the age of files.
+// searchFiles is like Expand, and also returns the file system state on which the result depends,
+// apart from the age of files.
 func searchFiles(c Config, now time.Time) (Found, snapshot) {
 	var out Found
 	search := &searchLog{dirs: map[string]bool{}, denied: map[string]bool{}}
@@ -99,7 +100,7 @@ func (c Config) isOld(path string, now time.Time) bool {
 	return err == nil && info.ModTime().Before(now.Add(-c.OlderThan))
 }
 
-// A searchLog notes which directories were read, and which may not be.
+// A searchLog records the directories that a search has read or was denied.
 type searchLog struct {
 	dirs, denied map[string]bool
 	snapshot     snapshot
@@ -123,11 +124,11 @@ func (l *searchLog) findFiles(pattern string) []string {
 
 // glob returns the files in f, the tree below base, that match.
 func (l *searchLog) glob(f fs.FS, base, pattern string) []string {
-	names, _ := doublestar.Glob(recordingFS{f, base, l}, pattern, doublestar.WithFilesOnly()) // what cannot be read has no files
+	names, _ := doublestar.Glob(recordingFS{f, base, l}, pattern, doublestar.WithFilesOnly()) // an unreadable directory has no matches
 	return names
 }
 
-// A recordingFS notes what happens to directories.
+// A recordingFS records each access in a searchLog.
 type recordingFS struct {
 	fs.FS
 	base   string
@@ -161,24 +162,24 @@ func (s recordingFS) Stat(name string) (fs.FileInfo, error) {
 	return info, err
 }
 
-// A Finder finds files again and again.
+// A Finder scans for files repeatedly.
 type Finder struct {
 	publish func([]telemetry.Target)
 	log     *slog.Logger
 
 	mu      sync.Mutex
 	config  Config
-	watcher *notice.Watcher // nil: Run does not run
+	watcher *notice.Watcher // nil outside Run
 	last    Found
 }
 
-// NewFinder returns a Finder that hands each list to publish, if it is another one than
-// before, and tells log of directories that may not be read.
+// NewFinder returns a Finder that calls publish with each changed list, and logs unreadable
+// directories.
 func NewFinder(log *slog.Logger, c Config, publish func([]telemetry.Target)) *Finder {
 	return &Finder{publish: publish, log: log, config: c}
 }
 
-// Update replaces what to find.
+// Update replaces the configuration.
 func (f *Finder) Update(c Config) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -188,26 +189,26 @@ func (f *Finder) Update(c Config) {
 	}
 }
 
-// Found returns what there was at the last look.
+// Found returns the result of the last scan.
 func (f *Finder) Found() Found {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.last
 }
 
-// storeResult notes what there is, and warns of directories that may not be read, once.
+// storeResult stores the result of a scan, and warns when the unreadable directories change.
 func (f *Finder) storeResult(found Found) {
 	f.mu.Lock()
 	before := f.last.Denied
 	f.last = found
 	f.mu.Unlock()
 	if len(found.Denied) > 0 && !slices.Equal(found.Denied, before) {
-		f.log.Warn("folders may not be read; files in them are missed", "folders", found.Denied)
+		f.log.Warn("no permission to read directories; files in them are missed", "folders", found.Denied)
 	}
 }
 
-// What finding may cost: it rests for at least minDelay, and for so many times as long as
-// it took, because names may come and go all the time.
+// The delay after a scan is delayFactor times its duration, and at least minDelay. That limits the
+// cost when files are created and deleted all the time.
 const (
 	minDelay    = 100 * time.Millisecond
 	delayFactor = 50
@@ -215,7 +216,7 @@ const (
 
 // Run finds files until ctx is done.
 func (f *Finder) Run(ctx context.Context) {
-	watcher, _ := notice.Open() // without them it looks every so often
+	watcher, _ := notice.Open() // without notifications, periodic scans remain
 	defer watcher.Close()
 	f.mu.Lock()
 	f.watcher = watcher
@@ -240,7 +241,7 @@ func (f *Finder) Run(ctx context.Context) {
 			found, observed = searchFiles(c, began)
 		}
 		if watched.setDirs(found.Dirs) {
-			found, observed = searchFiles(c, began) // something may have come before it was watched
+			found, observed = searchFiles(c, began) // a file may have appeared before its directory was watched
 		}
 		searched = c
 		f.storeResult(found)
@@ -257,7 +258,7 @@ func (f *Finder) Run(ctx context.Context) {
 	}
 }
 
-// watchSet are the directories in which names may appear.
+// A watchSet holds the directories that are watched for new names.
 type watchSet struct {
 	watcher *notice.Watcher
 	ids     map[string]notice.Dir
@@ -275,7 +276,7 @@ func (w *watchSet) setDirs(dirs []string) (isNew bool) {
 		if _, ok := w.ids[dir]; ok {
 			continue
 		}
-		if id, err := w.watcher.Add(dir, false); err == nil { // else it is looked at every so often
+		if id, err := w.watcher.Add(dir, false); err == nil { // otherwise only periodic scans cover it
 			w.ids[dir] = id
 			isNew = true
 		}
@@ -283,7 +284,7 @@ func (w *watchSet) setDirs(dirs []string) (isNew bool) {
 	return isNew
 }
 
-// waitForChange waits until a name has appeared or gone, or until a time.
+// waitForChange waits until a name appears or disappears, or until the deadline.
 func (w *watchSet) waitForChange(until time.Time) {
 	w.watcher.Wait(until, func(e notice.Event) {
 		if e.Kind != notice.Gone {

@@ -22,10 +22,10 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// waitTimeout bounds how long something may take; a test that passes never waits it.
+// waitTimeout limits each wait. A passing test never reaches it.
 const waitTimeout = 20 * time.Second
 
-// createFiles makes files, and their directories.
+// createFiles creates empty files and their directories.
 func createFiles(t *testing.T, dir string, names ...string) {
 	t.Helper()
 	for _, name := range names {
@@ -120,12 +120,12 @@ func TestUnreadableDirectoriesAreReported(t *testing.T) {
 func TestInvalidPatternsAreRejected(t *testing.T) {
 	for _, p := range []string{"/var/log/[a", "/var/log/{a,b"} {
 		if err := (Config{Targets: []telemetry.Target{labels.FromStrings(Path, p)}}).Validate(); err == nil {
-			t.Errorf("%s is taken", p)
+			t.Errorf("%s is accepted", p)
 		}
 	}
 }
 
-// A file in a directory that did not exist is found long before the next regular look.
+// A file in a new directory is found long before the next periodic scan.
 func TestNewFilesAreFoundAtOnce(t *testing.T) {
 	dir := t.TempDir()
 	lists := make(chan string, 100)
@@ -161,7 +161,7 @@ func TestNewFilesAreFoundAtOnce(t *testing.T) {
 	<-done
 }
 
-// What a look at ten thousand files costs.
+// BenchmarkExpand measures a scan of ten thousand files.
 func BenchmarkExpand(b *testing.B) {
 	dir := b.TempDir()
 	for i := range 10_000 {
@@ -175,13 +175,13 @@ func BenchmarkExpand(b *testing.B) {
 	}
 }
 
-// Whoever writes path instead of __path__ is told, once.
+// A label path instead of __path__ is reported once.
 func TestTargetsWithoutAPathAreNoted(t *testing.T) {
 	var n Note
 	f := func(isNew bool, want string, targets ...telemetry.Target) {
 		t.Helper()
 		if got := n.Set(targets); got != isNew || n.Text != want {
-			t.Errorf("news %t: %q; want %t: %q", got, n.Text, isNew, want)
+			t.Errorf("new %t: %q; want %t: %q", got, n.Text, isNew, want)
 		}
 	}
 	good, bad := labels.FromStrings(Path, "/a"), labels.FromStrings("path", "/b", "job", "x")

@@ -9,14 +9,13 @@ import (
 // lookalikes are labels that people write instead of __path__.
 var lookalikes = []string{"path", "__path", "_path_", "_path", "__filename__", "filename", "file"}
 
-// A Note says which targets name no file, to whoever wonders why nothing is read.
+// A Note is a diagnostic about targets that lack the label __path__.
 type Note struct {
-	Text string // "": all targets name a file
-	All  bool   // none does
+	Text string // empty if all targets have the label
+	All  bool   // no target has the label
 }
 
-// Set notes which targets of list name no file. It reports whether that is news: it was not
-// so before.
+// Set updates the note for list. It reports whether the problem has newly appeared.
 func (n *Note) Set(list []telemetry.Target) (isNew bool) {
 	before, missing, hint := *n, 0, ""
 	for _, t := range list {

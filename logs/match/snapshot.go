@@ -8,9 +8,9 @@ import (
 	"syscall"
 )
 
-// A snapshot has a digest of each answer of the file system that a search has used. Checking it
-// costs far less than a new search. It does not rely on modification times, which some network file
-// systems do not update.
+// A snapshot has a digest of each file system result that a search has used. Checking it costs far
+// less than a new search. It does not rely on modification times, which some network file systems
+// do not update.
 type snapshot []pathDigest
 
 type pathDigest struct {
@@ -19,7 +19,7 @@ type pathDigest struct {
 	digest uint64
 }
 
-// isCurrent reports whether the search would get the same answers again.
+// isCurrent reports whether the search would get the same results again.
 func (s snapshot) isCurrent() bool {
 	for _, a := range s {
 		if a.isList && a.digest != digestDirectory(a.path) || !a.isList && a.digest != digestType(os.Stat(a.path)) {

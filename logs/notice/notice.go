@@ -1,13 +1,12 @@
-// Package notice says at once when something in a directory has changed, where the
-// system can tell: by inotify, on Linux.
+// Package notice reports changes in directories, using inotify on Linux.
 //
-// A notice is a hint. None come from network file systems, and none where the system's
-// limit of them is reached. So whoever needs certainty looks from time to time as well.
+// Notifications are only hints. There are none on network file systems, or once the system's limit
+// of watches is reached, so callers must also poll.
 //
-//	Open ─► Add(dir) … Wait(until, see) … Wake … ─► Close
+//	Open ─► Add(dir) … Wait(until, handle) … Wake … ─► Close
 //
-// Invariant: this package starts nothing. Add, Remove and Wait are called by one
-// goroutine, Wake by any.
+// Invariant: this package starts no goroutines. One goroutine calls Add, Remove and Wait; any may
+// call Wake.
 package notice
 
 import (
@@ -15,15 +14,15 @@ import (
 	"time"
 )
 
-// Kind is what an Event is about.
+// Kind is the type of an Event.
 type Kind uint8
 
 // Kinds of events.
 const (
-	Written Kind = iota // what a file holds has changed, or who may read it
-	Named               // a name has appeared, or leads to something else, or to nothing
+	Written Kind = iota // the content or the permissions of a file have changed
+	Named               // a name was created, replaced or removed
 	Gone                // the directory is not watched any more: it was moved or deleted
-	Lost                // there were more events than the system keeps: anything may have changed
+	Lost                // the kernel's event queue overflowed, so any file may have changed
 )
 
 // A Dir is a directory that is watched.
@@ -32,13 +31,13 @@ type Dir int32
 // An Event is a change in a directory.
 type Event struct {
 	Dir  Dir    // not set if events were lost
-	Name []byte // of the file, in the directory; valid until the function that gets it returns
+	Name []byte // of the file in the directory; valid until the callback returns
 	Kind Kind
 }
 
 // A Watcher watches directories.
 type Watcher struct {
-	source *eventSource // nil: the system gives no notices
+	source *eventSource // nil: notifications are unavailable
 	buf    []byte
 	wake   chan struct{} // used without a source
 
@@ -46,8 +45,8 @@ type Watcher struct {
 	woken bool // since Wait has returned
 }
 
-// Open returns a Watcher in any case. With an error, which says why, it has no notices,
-// and Wait is only a clock.
+// Open always returns a usable Watcher. After an error it has no notifications, and Wait only
+// sleeps.
 func Open() (*Watcher, error) {
 	w := &Watcher{wake: make(chan struct{}, 1), buf: make([]byte, 64<<10)}
 	var err error
@@ -55,15 +54,14 @@ func Open() (*Watcher, error) {
 	return w, err
 }
 
-// Close ends all watching.
+// Close removes all watches.
 func (w *Watcher) Close() {
 	if w.source != nil {
 		w.source.close()
 	}
 }
 
-// Wait gives see what has changed. It returns when something has, when it is woken, and
-// at a time.
+// Wait calls handle for each change. It returns after changes, after Wake, or at the deadline.
 func (w *Watcher) Wait(until time.Time, handle func(Event)) {
 	if w.source == nil {
 		select {
@@ -73,7 +71,7 @@ func (w *Watcher) Wait(until time.Time, handle func(Event)) {
 		return
 	}
 	if soon := time.Now().Add(time.Millisecond); until.Before(soon) {
-		until = soon // what is there already is not read after the deadline
+		until = soon // an expired deadline would leave pending events unread
 	}
 	w.mu.Lock()
 	if w.woken {
@@ -90,10 +88,9 @@ func (w *Watcher) Wait(until time.Time, handle func(Event)) {
 	}
 }
 
-// expiredDeadline is a deadline that has passed.
 var expiredDeadline = time.Unix(1, 0)
 
-// Wake has Wait return, the running one or else the next.
+// Wake makes the current or else the next call of Wait return.
 func (w *Watcher) Wake() {
 	if w.source == nil {
 		select {

@@ -11,15 +11,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// An eventSource is an inotify instance, and a bell that rings once for all that happens until it
-// is heard. The bell is an epoll instance that the runtime waits for. Without it the
-// runtime would wake up for each line that a program writes, also while nobody waits.
+// An eventSource is an inotify instance behind a one-shot epoll instance. The runtime polls only
+// the latter. Otherwise it would wake up for each line that a program writes, even while no
+// goroutine waits.
 type eventSource struct {
 	fd    int
-	epoll *os.File // whose reads obey deadlines
+	epoll *os.File // supports read deadlines
 }
 
-// openSource returns a source whose bell is off.
+// openSource returns an eventSource whose epoll instance is disarmed.
 func openSource() (*eventSource, error) {
 	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
 	if err != nil {
@@ -38,13 +38,12 @@ func openSource() (*eventSource, error) {
 	return &eventSource{fd: fd, epoll: os.NewFile(uintptr(epoll), "inotify")}, nil
 }
 
-// close gives both back.
 func (s *eventSource) close() { _, _ = s.epoll.Close(), unix.Close(s.fd) }
 
-// setDeadline ends the running wait, or the next one, at a time.
-func (s *eventSource) setDeadline(t time.Time) { _ = s.epoll.SetReadDeadline(t) } // it has deadlines: see open
+// setDeadline sets the deadline of the current or next wait.
+func (s *eventSource) setDeadline(t time.Time) { _ = s.epoll.SetReadDeadline(t) } // see openSource
 
-// wait returns when something has happened, or with an error at the deadline.
+// wait returns when events are pending, or with an error at the deadline.
 func (s *eventSource) wait() error {
 	conn, err := s.epoll.SyscallConn()
 	if err != nil {
@@ -58,15 +57,15 @@ func (s *eventSource) wait() error {
 	}
 	return conn.Read(func(epoll uintptr) bool {
 		var events [1]unix.EpollEvent
-		n, _ := unix.EpollWait(int(epoll), events[:], 0) // an error is no ring
+		n, _ := unix.EpollWait(int(epoll), events[:], 0) // an error counts as no event
 		return n > 0
 	})
 }
 
-// maxReads bounds how much is read at once: programs may write faster than that.
+// maxReads limits one call of readEvents, because events may arrive faster than they are read.
 const maxReads = 16
 
-// readEvents gives see what there is.
+// readEvents calls handle for the pending events.
 func (s *eventSource) readEvents(buf []byte, handle func(Event)) {
 	for range maxReads {
 		n, err := unix.Read(s.fd, buf)
@@ -85,14 +84,14 @@ const (
 	goneMask  = unix.IN_DELETE_SELF | unix.IN_MOVE_SELF | unix.IN_IGNORED | unix.IN_UNMOUNT
 )
 
-// networkFileSystems are file systems whose files others change, too, without a notice.
+// networkFileSystems can be changed by other hosts without a notification.
 var networkFileSystems = map[int64]bool{
 	unix.NFS_SUPER_MAGIC: true, unix.SMB_SUPER_MAGIC: true, unix.SMB2_SUPER_MAGIC: true, unix.CIFS_SUPER_MAGIC: true,
 	unix.V9FS_MAGIC: true, unix.FUSE_SUPER_MAGIC: true, unix.AFS_SUPER_MAGIC: true, unix.CEPH_SUPER_MAGIC: true,
 }
 
-// Add watches a directory for names, and with writes also for what is written to its
-// files. Once more returns the same Dir.
+// Add watches a directory for changed names and, if writes is true, for writes to its files. Adding
+// it again returns the same Dir.
 func (w *Watcher) Add(dir string, writes bool) (Dir, error) {
 	if w.source == nil {
 		return 0, unix.ENOSYS
@@ -102,7 +101,7 @@ func (w *Watcher) Add(dir string, writes bool) (Dir, error) {
 		return 0, fmt.Errorf("watch %s: %w", dir, err)
 	}
 	if networkFileSystems[int64(stat.Type)] {
-		return 0, fmt.Errorf("watch %s: others may change it without a notice", dir)
+		return 0, fmt.Errorf("watch %s: a network file system does not report all changes", dir)
 	}
 	mask := uint32(namedMask | unix.IN_DELETE_SELF | unix.IN_MOVE_SELF | unix.IN_ONLYDIR)
 	if writes {
@@ -115,18 +114,18 @@ func (w *Watcher) Add(dir string, writes bool) (Dir, error) {
 	return Dir(id), nil
 }
 
-// Remove ends watching a directory.
+// Remove stops watching a directory.
 func (w *Watcher) Remove(dir Dir) {
 	if w.source != nil {
 		_, _ = unix.InotifyRmWatch(w.source.fd, uint32(dir)) // it may be gone
 	}
 }
 
-// parseEvents reads events, of which each is
+// parseEvents decodes events of the form
 //
-//	| directory int32 | mask uint32 | cookie uint32 | length uint32 | name, filled up with zeros |
+//	| directory int32 | mask uint32 | cookie uint32 | length uint32 | name, padded with zeros |
 //
-// in the machine's order of bytes.
+// in native byte order.
 func parseEvents(b []byte, handle func(Event)) {
 	for len(b) >= unix.SizeofInotifyEvent {
 		e := Event{Dir: Dir(binary.NativeEndian.Uint32(b))}

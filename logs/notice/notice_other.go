@@ -7,18 +7,18 @@ import (
 	"time"
 )
 
-// A source is what other systems lack.
-type source struct{}
+// An eventSource is not available on this system.
+type eventSource struct{}
 
-func open() (*source, error) { return nil, errors.ErrUnsupported }
+func openSource() (*eventSource, error) { return nil, errors.ErrUnsupported }
 
-func (*source) close()                   {}
-func (*source) deadline(time.Time)       {}
-func (*source) wait() error              { return errors.ErrUnsupported }
-func (*source) read([]byte, func(Event)) {}
+func (*eventSource) close()                         {}
+func (*eventSource) setDeadline(time.Time)          {}
+func (*eventSource) wait() error                    { return errors.ErrUnsupported }
+func (*eventSource) readEvents([]byte, func(Event)) {}
 
-// Add returns an error: the system gives no notices.
+// Add returns an error, because this system has no notifications.
 func (w *Watcher) Add(string, bool) (Dir, error) { return 0, errors.ErrUnsupported }
 
-// Remove does nothing.
+// Remove is a no-op.
 func (w *Watcher) Remove(Dir) {}

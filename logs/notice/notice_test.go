@@ -8,10 +8,9 @@ import (
 	"time"
 )
 
-// waitTimeout bounds how long something may take; a test that passes never waits it.
+// waitTimeout limits each wait. A passing test never reaches it.
 const waitTimeout = 20 * time.Second
 
-// open returns a watcher of a new directory.
 func watchTempDir(t *testing.T) (*Watcher, string, Dir) {
 	t.Helper()
 	w, err := Open()
@@ -29,7 +28,6 @@ func watchTempDir(t *testing.T) (*Watcher, string, Dir) {
 	return w, dir, id
 }
 
-// waitForEvent waits for an event of a kind about a name.
 func waitForEvent(t *testing.T, w *Watcher, dir Dir, kind Kind, name string) {
 	t.Helper()
 	for end, seen := time.Now().Add(waitTimeout), false; !seen; {
@@ -57,10 +55,10 @@ func TestChangesAreReportedAtOnce(t *testing.T) {
 	waitForEvent(t, w, id, Gone, "")
 }
 
-// Whoever wakes a watcher that does not wait yet wakes the next Wait.
+// A Wake before Wait makes the next Wait return.
 func TestWakeIsNotLost(t *testing.T) {
 	w, _, _ := watchTempDir(t)
-	fallback := &Watcher{wake: make(chan struct{}, 1)} // as where there are no notices
+	fallback := &Watcher{wake: make(chan struct{}, 1)} // as on a system without notifications
 	for _, w := range []*Watcher{w, fallback} {
 		for range 100 {
 			w.Wake()

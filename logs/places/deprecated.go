@@ -1,4 +1,4 @@
-// Package places stores the positions of logs that are no files.
+// Package places stores the positions of logs that are not files.
 //
 // Deprecated: divvy no longer uses this package. It only forwards to an internal one.
 package places
@@ -28,7 +28,7 @@ func Open[K, P comparable](disk vfs.FS, dir string, format Format[K, P], inherit
 	return &File[K, P]{slots}, nil
 }
 
-// ReadAlloy calls take for each position that Alloy has left in dir.
+// ReadAlloy calls visit for each position that Alloy has left in dir.
 func ReadAlloy(disk vfs.FS, dir string, visit func(path, position string) error) error {
 	return positions.ImportAlloy(disk, dir, visit)
 }

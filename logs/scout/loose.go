@@ -5,8 +5,8 @@ import (
 	"unicode/utf8"
 )
 
-// relaxRepeats returns a tree that matches at least what re does, and has fewer states: x{10,150}
-// becomes x{10,}, and x{0,20} x*.
+// relaxRepeats returns a tree that matches a superset of re with fewer states: x{10,150} becomes
+// x{10,}, and x{0,20} becomes x*.
 func relaxRepeats(re *syntax.Regexp) *syntax.Regexp {
 	for i, sub := range re.Sub {
 		re.Sub[i] = relaxRepeats(sub)
@@ -17,11 +17,12 @@ func relaxRepeats(re *syntax.Regexp) *syntax.Regexp {
 	return re
 }
 
-// maxRepeatRange is how many times something may occur without being any number of times.
+// maxRepeatRange is the largest difference between the bounds of a repetition that keeps its upper
+// bound.
 const maxRepeatRange = 5
 
-// trimOptionalPrefix returns re without what may be missing at its beginning, and how many bytes
-// that may have.
+// trimOptionalPrefix returns re without its optional leading characters, and their maximum length
+// in bytes.
 func trimOptionalPrefix(re *syntax.Regexp) (*syntax.Regexp, int) {
 	if re.Op != syntax.OpConcat {
 		return re, 0
@@ -38,7 +39,7 @@ func trimOptionalPrefix(re *syntax.Regexp) (*syntax.Regexp, int) {
 	return re, bytes
 }
 
-// isSingleChar reports whether re is one character.
+// isSingleChar reports whether re matches exactly one character.
 func isSingleChar(re *syntax.Regexp) bool {
 	switch re.Op {
 	case syntax.OpCharClass, syntax.OpAnyChar, syntax.OpAnyCharNotNL:

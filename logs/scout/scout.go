@@ -1,23 +1,22 @@
-// Package scout says where a regular expression may match, at a few ns a byte.
+// Package scout is a prefilter that finds where a regular expression may match, at a few ns per
+// byte.
 //
-// Package regexp takes from 50 ns to more than a microsecond for each byte, also where
-// there is nothing to find. A Scout reads the text once, with an automaton whose states are
-// worked out when they are first needed. It asks less than the expression does:
+// Package regexp takes from 50 ns to more than a microsecond per byte, even without a match. A
+// Scout scans the text once with a lazily built DFA, which is less strict than the expression:
 //
-//   - conditions such as \b and $ are taken to hold,
-//   - x{10,150} may be any number of x from 10 on,
-//   - a character beyond ASCII is any number of them.
+//   - assertions such as \b and $ are assumed to hold,
+//   - x{10,150} is treated as x{10,},
+//   - a non-ASCII character matches any run of them.
 //
-// So it says too often that there may be a match, and never overlooks one. Package regexp
-// then looks at these spans alone.
+// So it has false positives, but no false negatives. Package regexp then searches only the reported
+// spans.
 //
 //	… no such user, key = AbC0123456789 for 10.0.0.7 …
 //	                └────── span ─────┘
 //
-// Invariant: what package regexp finds in the spans is what it finds in the text.
-// Invariant: a text takes time in proportion to its length.
-// Invariant: memory is bounded by maxStates and maxPaths. An expression that is too large for
-// that may match anywhere.
+// Invariant: package regexp finds the same matches in the spans as in the whole text. Invariant:
+// the time is linear in the length of the text. Invariant: memory is bounded by maxStates and
+// maxPaths. For a larger expression the span is the whole text.
 package scout
 
 import (
@@ -30,43 +29,42 @@ import (
 )
 
 const (
-	maxStates = 1000      // that are remembered; beyond it all are forgotten
-	maxPaths  = 100_000   // from each step of the expression to the next ones
-	maxSteps  = 1<<16 - 1 // so that a number of one has 16 bits
+	maxStates = 1000      // cached DFA states; the cache is cleared at this size
+	maxPaths  = 100_000   // transitions between NFA steps
+	maxSteps  = 1<<16 - 1 // so that an index fits 16 bits
 )
 
-// A Scout looks for one expression. Any number of goroutines may use it at the same time.
+// A Scout is the prefilter of one expression. It is safe for concurrent use.
 type Scout struct {
-	always      bool // it may match anywhere, even where there is nothing
+	always      bool // the expression is too large, or matches the empty string
 	prefixBytes int  // how many bytes a match may begin before its span
 
-	class   [256]uint8 // bytes that no part of the expression tells apart have one
+	class   [256]uint8 // bytes that the expression does not distinguish share a class
 	classes int
-	steps   []nfaStep // what the expression is compiled to
+	steps   []nfaStep // the compiled expression
 	start   []uint16  // the steps that a match begins with
 	idle    atomic.Pointer[dfaState]
 
 	mu         sync.Mutex
 	states     map[string]*dfaState // by their steps
-	seen       []uint32             // by step: when it was last added to a state
+	seen       []uint32             // by step: the generation in which it was last visited
 	generation uint32
 }
 
-// A nfaStep takes one character of a class that it accepts and leads to others.
+// An nfaStep consumes one character of an accepted class, and leads to other steps.
 type nfaStep struct {
 	accepts [3]uint64 // by class
 	to      []uint16
-	ends    bool // a match may end behind it
+	ends    bool // a match may end after it
 }
 
-// A dfaState is where all matches are that have begun.
+// A dfaState is the set of steps that partial matches have reached.
 type dfaState struct {
 	steps []uint16 // that wait for the next character
 	ends  bool     // a match may end here
 	next  []atomic.Pointer[dfaState]
 }
 
-// nonASCIIClass is the class of all bytes beyond ASCII.
 const nonASCIIClass = 0
 
 // New returns the scout of an expression in the syntax of package regexp.
@@ -88,7 +86,8 @@ func New(expr string) (*Scout, error) {
 	return s, nil
 }
 
-// compileSteps makes steps of a program, without its conditions. false: there are too many paths.
+// compileSteps converts a program to steps, ignoring its assertions. It returns false if there are
+// too many paths.
 func (s *Scout) compileSteps(prog *syntax.Prog) bool {
 	paths := 0
 	classes := s.classifyBytes(prog)
@@ -115,7 +114,8 @@ func (s *Scout) compileSteps(prog *syntax.Prog) bool {
 	return true
 }
 
-// findSuccessors returns the steps that come next at pc, and whether the program may end there.
+// findSuccessors returns the steps reachable from pc without input, and whether a match may end
+// there.
 func (s *Scout) findSuccessors(prog *syntax.Prog, pc uint32) (to []uint16, ends bool) {
 	s.generation++
 	todo := []uint32{pc}
@@ -140,7 +140,6 @@ func (s *Scout) findSuccessors(prog *syntax.Prog, pc uint32) (to []uint16, ends 
 	return to, ends
 }
 
-// consumesChar reports whether an instruction takes a character.
 func consumesChar(in *syntax.Inst) bool {
 	switch in.Op {
 	case syntax.InstRune, syntax.InstRune1, syntax.InstRuneAny, syntax.InstRuneAnyNotNL:
@@ -149,11 +148,11 @@ func consumesChar(in *syntax.Inst) bool {
 	return false
 }
 
-// nonASCII stands for the bytes of other.
+// nonASCII represents the bytes of nonASCIIClass.
 const nonASCII = utf8.RuneSelf
 
-// acceptsByte reports whether an instruction takes a byte of ASCII, or for beyond, some
-// character that is not.
+// acceptsByte reports whether an instruction matches an ASCII byte or, for nonASCII, any other
+// character.
 func acceptsByte(in *syntax.Inst, b int) bool {
 	if b < nonASCII {
 		return in.MatchRune(rune(b))
@@ -161,7 +160,7 @@ func acceptsByte(in *syntax.Inst, b int) bool {
 	if in.Op == syntax.InstRuneAny || in.Op == syntax.InstRuneAnyNotNL {
 		return true
 	}
-	// k and s are also the small letters of K (Kelvin) and ſ.
+	// Case folding maps K (Kelvin) and ſ to k and s.
 	return in.Rune[len(in.Rune)-1] >= nonASCII || in.MatchRune('\u212a') || in.MatchRune('\u017f')
 }
 
@@ -198,13 +197,13 @@ func (s *Scout) classifyBytes(prog *syntax.Prog) (examples []int) {
 	return examples
 }
 
-// resetStates removes all states. Who is in one of them may go on from there.
+// resetStates clears the state cache. Running scans may continue from their old states.
 func (s *Scout) resetStates() {
 	s.states = map[string]*dfaState{}
 	s.idle.Store(s.internState(nil, false))
 }
 
-// internState returns the state with these steps.
+// internState returns the state with these steps, creating it if necessary.
 func (s *Scout) internState(steps []uint16, ends bool) *dfaState {
 	slices.Sort(steps)
 	key := make([]byte, 0, 2*len(steps)+1)
@@ -222,7 +221,7 @@ func (s *Scout) internState(steps []uint16, ends bool) *dfaState {
 	return st
 }
 
-// addTransition returns what comes after a state behind a byte of a class.
+// addTransition computes and caches the successor of a state for a byte class.
 func (s *Scout) addTransition(from *dfaState, class uint8) *dfaState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -258,8 +257,8 @@ func (s *Scout) addTransition(from *dfaState, class uint8) *dfaState {
 	return next
 }
 
-// A Span is a piece of a text in which there may be a match. It has a character before and
-// after what may match, if there are any, by which conditions such as \b are decided.
+// A Span is a range of a text that may contain a match. It includes one character of context on
+// each side, if present, for assertions such as \b.
 type Span struct{ From, To int }
 
 // Spans appends the spans of text to dst. They do not overlap.

@@ -33,7 +33,7 @@ func findInSpans(t testing.TB, expr, text string) (out [][]int, scanned int) {
 // generic is the kind of expression that scouts are for.
 const generic = `(?i)[\w.-]{0,50}?(?:access|key|token)(?:[ \t\w.-]{0,20})[\s'"]{0,3}(?:=|:)[\x60'"\s=]{0,5}([\w.=-]{10,150})(?:[\x60'"\s;]|\\[nrt]|$)`
 
-// What there is to find is in the spans, and little else.
+// The spans contain all matches, and little other text.
 func TestMatchesAreInSpans(t *testing.T) {
 	f := func(expr, text string, maxScanned int) {
 		t.Helper()
@@ -42,7 +42,7 @@ func TestMatchesAreInSpans(t *testing.T) {
 			t.Errorf("%s in %q: %v; want %v", expr, text, got, want)
 		}
 		if scanned > maxScanned {
-			t.Errorf("%s in %q: looked at %d of %d bytes", expr, text, scanned, len(text))
+			t.Errorf("%s in %q: scanned %d of %d bytes", expr, text, scanned, len(text))
 		}
 	}
 	quiet := strings.Repeat("nothing to see, 12 times. ", 100)
@@ -64,14 +64,14 @@ func TestMatchesAreInSpans(t *testing.T) {
 	f(`(a|ab)(c|bcd)`, "abcd abcd", 9)
 }
 
-// What is too large for a scout is left to package regexp.
+// An expression that is too large for a Scout is left to package regexp.
 func TestLargeExpressionsMatchAnywhere(t *testing.T) {
 	if got, scanned := findInSpans(t, `(((a?){10}){10}){10}b`, "xaab"); len(got) != 1 || scanned != 4 {
 		t.Errorf("%v in %d bytes", got, scanned)
 	}
 }
 
-// Whoever looks for many things at once forgets states, not matches.
+// Clearing the state cache loses no match.
 func TestMemoryIsBounded(t *testing.T) {
 	expr := `[ab][^x]{14}c`
 	s, err := New(expr)
@@ -116,7 +116,7 @@ func FuzzMatchesAreInSpans(f *testing.F) {
 	})
 }
 
-// line is one that has the words, but no secret.
+// line has the keywords, but no secret.
 const line = `{"ts":"2026-12-18T15:04:05.123Z","level":"info","msg":"request","access":"granted","path":"/api/v1/keys","user":"anna","duration":12.5,"status":200,"trace_id":"00000000000f2b51","host":"shop-7d9f"}`
 
 func BenchmarkSpans(b *testing.B) {
