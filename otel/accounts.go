@@ -46,7 +46,7 @@ type amount struct {
 	service string // of the first resource
 }
 
-func measure(data any) amount {
+func measureItems(data any) amount {
 	switch d := data.(type) {
 	case wire.Request:
 		a := amount{unit: units[d.Signal], items: d.Items}
@@ -73,8 +73,8 @@ func findService[R interface{ Resource() pcommon.Resource }](resources iter.Seq2
 	return ""
 }
 
-// A call is a request inside a component that filters. Its context carries it to the Outlet.
-type call struct {
+// A filterCall is a request inside a component that filters. Its context carries it to the Outlet.
+type filterCall struct {
 	ledger    *accounting.Ledger
 	forwarded atomic.Int64
 	watched   *watchList // nil while the component is not watched
@@ -85,9 +85,9 @@ type callKey struct{}
 // countCall passes data to a component, and counts the items that do not reach its Outlet.
 func countCall[D any, F ~func(context.Context, D) error](ctx context.Context, d *Gate, data D, choose func(*Input) F) error {
 	if d.ledger == nil {
-		return through(ctx, d, data, choose)
+		return callInput(ctx, d, data, choose)
 	}
-	in, c := measure(data), &call{ledger: d.ledger}
+	in, c := measureItems(data), &filterCall{ledger: d.ledger}
 	if d.role == Filters {
 		ctx = context.WithValue(ctx, callKey{}, c)
 		if d.feed.Watched() {
@@ -95,9 +95,9 @@ func countCall[D any, F ~func(context.Context, D) error](ctx context.Context, d 
 			c.watched.add(data, 1)
 		}
 	}
-	err := through(ctx, d, data, choose)
+	err := callInput(ctx, d, data, choose)
 	rest := int64(in.items) - c.forwarded.Load()
-	_, isDownstream := errors.AsType[downstream](err)
+	_, isDownstream := errors.AsType[downstreamError](err)
 	e := accounting.Entry{Unit: in.unit}
 	switch {
 	case rest <= 0:
@@ -132,19 +132,19 @@ func (d *Gate) isTemporary(ctx context.Context, err error) bool {
 		d.role != Filters && !consumererror.IsPermanent(err)
 }
 
-// observe notes data that is about to leave the component. The targets may change it.
-func (o *Outlet) observe(ctx context.Context, data any) amount {
-	watch(o.Live, o.Flow, data)
-	out := measure(data)
-	if c, ok := ctx.Value(callKey{}).(*call); ok && c.ledger == o.Flow.Ledger() {
+// observeOutput notes data that is about to leave the component. The targets may change it.
+func (o *Outlet) observeOutput(ctx context.Context, data any) amount {
+	reportLive(o.Live, o.Flow, data)
+	out := measureItems(data)
+	if c, ok := ctx.Value(callKey{}).(*filterCall); ok && c.ledger == o.Flow.Ledger() {
 		c.forwarded.Add(int64(out.items))
 		c.watched.add(data, -1)
 	}
 	return out
 }
 
-// count enters items for which the targets have returned err, and returns that.
-func (o *Outlet) count(out amount, err error) error {
+// countResult enters items for which the targets have returned err, and returns that.
+func (o *Outlet) countResult(out amount, err error) error {
 	n, ledger := int64(out.items), o.Flow.Ledger()
 	e := accounting.Entry{Unit: out.unit, Counts: accounting.Counts{Out: n}}
 	if err != nil {

@@ -12,11 +12,11 @@ func (d *Gate) SetAccumulators(find func() []Accumulator) { d.findAccumulators =
 
 // FindAccumulators returns the Accumulators of all targets, or nil if a target has none.
 func (o *Outlet) FindAccumulators() (all []Accumulator) {
-	for _, door := range o.targets().Metrics {
-		if door.findAccumulators == nil {
+	for _, gate := range o.targets().Metrics {
+		if gate.findAccumulators == nil {
 			return nil
 		}
-		found := (*door.findAccumulators)()
+		found := (*gate.findAccumulators)()
 		if len(found) == 0 {
 			return nil
 		}

@@ -33,8 +33,8 @@ const (
 	StoredValid          // all valid items, as Loki and Mimir do
 )
 
-// replyOf returns what the error of a component means for a request.
-func replyOf(err error) Reply {
+// convertError returns what the error of a component means for a request.
+func convertError(err error) Reply {
 	if err == nil {
 		return Reply{}
 	}
@@ -45,23 +45,23 @@ func replyOf(err error) Reply {
 	return Reply{Answer: a}
 }
 
-// barredFor is how old a request must be to be put aside because its origin is not let in.
-const barredFor = 10 * time.Minute
+// maxBarredAge is how old a request must be to be put aside because its origin is not let in.
+const maxBarredAge = 10 * time.Minute
 
-// judge says what to do with records that the receiver has not taken.
+// handleFailure says what to do with records that the receiver has not taken.
 //
 // An internal error may be an outage or the request's fault, and a refused login an outage or a
 // sender's expired token. No response tells which, so each such record is sent alone and then put
 // aside: it is kept, and others continue.
-func (b *backlog) judge(ctx context.Context, recs []queue.Record, try deliver.Try, r Reply) deliver.Answer {
-	e, _ := entryOf(recs[0])
+func (b *backlog) handleFailure(ctx context.Context, recs []queue.Record, try deliver.Try, r Reply) deliver.Answer {
+	e, _ := decodeEntry(recs[0])
 	a := r.Answer
 	switch {
 	case a.Outcome == deliver.Rejected && r.Stored == StoredValid && r.Rejected > 0:
-		b.store.tally.sent(joined(recs).Request, r)
+		b.store.counters.addSent(joinRecords(recs).Request, r)
 		a.Outcome = deliver.Stored
 	case len(recs) > 1 && a.Outcome == deliver.TooLarge:
-		b.bytes.Store(min(b.bytes.Load(), int64(len(joined(recs).Body)/2+1)))
+		b.byteLimit.Store(min(b.byteLimit.Load(), int64(len(joinRecords(recs).Body)/2+1)))
 		a.Outcome = deliver.Divide
 	case len(recs) > 1 && (a.Outcome == deliver.Rejected && b.mayRepeatParts(r.Stored) || a.Broken && try.Before > 0):
 		a.Outcome = deliver.Divide
@@ -69,8 +69,8 @@ func (b *backlog) judge(ctx context.Context, recs []queue.Record, try deliver.Tr
 		a.Outcome = deliver.Divide
 	case a.Outcome == deliver.TooLarge:
 		a.Outcome = deliver.Rejected
-	case len(recs) == 1 && b.holdsUp(recs[0], e.origin, try, a) && b.store.backlog(asideFolder).endpoint.Append(ctx, recs[0]) == nil:
-		b.asides.Add(1)
+	case len(recs) == 1 && b.shouldQuarantine(recs[0], e.origin, try, a) && b.store.ensureBacklog(quarantineDir).endpoint.Append(ctx, recs[0]) == nil:
+		b.quarantined.Add(1)
 		a.Outcome = deliver.Kept
 	}
 	return a
@@ -86,25 +86,25 @@ func (b *backlog) mayRepeatParts(stored Extent) bool {
 	return b.signal == wire.Metrics || !b.batched.Load()
 }
 
-// holdsUp reports whether a record has been in the way of others for long enough.
-func (b *backlog) holdsUp(rec queue.Record, o origin, try deliver.Try, a deliver.Answer) bool {
+// shouldQuarantine reports whether a record has been in the way of others for long enough.
+func (b *backlog) shouldQuarantine(rec queue.Record, o origin, try deliver.Try, a deliver.Answer) bool {
 	switch {
-	case b.isAside():
+	case b.isQuarantine():
 		return (a.Broken || a.Outcome == deliver.Barred) && try.Before >= 3 // it goes behind the others
 	case a.Outcome == deliver.Barred:
-		return o != "" && time.Since(time.UnixMilli(rec.MinTime)) > barredFor
+		return o != "" && time.Since(time.UnixMilli(rec.MinTime)) > maxBarredAge
 	}
-	return a.Broken && try.Before >= b.retries()
+	return a.Broken && try.Before >= b.maxRetries()
 }
 
-// retries returns how often a request is sent again after internal errors before it is put
+// maxRetries returns how often a request is sent again after internal errors before it is put
 // aside. That doubles while nothing is taken, so an outage changes the order of few metrics.
-func (b *backlog) retries() int {
-	doubled := 1<<min(b.asides.Load(), 6) - 1
+func (b *backlog) maxRetries() int {
+	doubled := 1<<min(b.quarantined.Load(), 6) - 1
 	if b.signal != wire.Metrics {
 		doubled = min(doubled, 2)
 	}
-	if b.store.aside() > 0 {
+	if b.store.countQuarantined() > 0 {
 		return doubled // the receiver is known to fail on some
 	}
 	return 4 + doubled

@@ -22,15 +22,15 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// judged runs f with a Store whose receiver answers with a to the requests that it minds.
-func judged(t *testing.T, a deliver.Answer, minds func(tenant string, names []string) bool, f func(*rig)) {
+// runWithReceiver runs f with a Store whose receiver answers with a to the requests that it minds.
+func runWithReceiver(t *testing.T, a deliver.Answer, matches func(tenant string, names []string) bool, f func(*storeFixture)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, vfs.NewMem(), nil)
+		g := startStore(t, vfs.NewMem(), nil)
 		defer g.stop()
 		g.mu.Lock()
-		g.judge = func(tenant string, names []string) deliver.Answer {
-			if time.Sleep(100 * time.Millisecond); minds != nil && minds(tenant, names) {
+		g.respond = func(tenant string, names []string) deliver.Answer {
+			if time.Sleep(100 * time.Millisecond); matches != nil && matches(tenant, names) {
 				return a
 			}
 			return deliver.Answer{}
@@ -40,16 +40,16 @@ func judged(t *testing.T, a deliver.Answer, minds func(tenant string, names []st
 	})
 }
 
-// numbered returns names that sort by their numbers.
-func numbered(prefix string, n int) (names []string) {
+// numberNames returns names that sort by their numbers.
+func numberNames(prefix string, n int) (names []string) {
 	for i := range n {
 		names = append(names, fmt.Sprintf("%s%04d", prefix, i))
 	}
 	return names
 }
 
-// has fails the test unless, after a while, exactly these have arrived, each once.
-func (g *rig) has(after time.Duration, want ...[]string) {
+// checkDelivered fails the test unless, after a while, exactly these have arrived, each once.
+func (g *storeFixture) checkDelivered(after time.Duration, want ...[]string) {
 	g.t.Helper()
 	time.Sleep(after)
 	if diff := cmp.Diff(slices.Sorted(slices.Values(slices.Concat(want...))), slices.Sorted(slices.Values(g.delivered()))); diff != "" {
@@ -57,8 +57,8 @@ func (g *rig) has(after time.Duration, want ...[]string) {
 	}
 }
 
-// spans sends one request of spans.
-func (g *rig) spans(ctx context.Context, names ...string) {
+// sendSpans sends one request of spans.
+func (g *storeFixture) sendSpans(ctx context.Context, names ...string) {
 	g.t.Helper()
 	d := ptrace.NewTraces()
 	list := d.ResourceSpans().AppendEmpty().ScopeSpans().AppendEmpty().Spans()
@@ -70,38 +70,38 @@ func (g *rig) spans(ctx context.Context, names ...string) {
 	}
 }
 
-func (g *rig) takeAll(names []string) {
+func (g *storeFixture) sendAll(names []string) {
 	g.t.Helper()
 	for _, name := range names {
-		g.take(name)
+		g.sendSpanAndMetric(name)
 	}
 }
 
-func anyBad(_ string, names []string) bool { return strings.Contains(fmt.Sprint(names), "bad") }
+func hasBadName(_ string, names []string) bool { return strings.Contains(fmt.Sprint(names), "bad") }
 
-func TestAReceiverThatHasNoMetricsGetsAllTraces(t *testing.T) {
-	judged(t, deliver.Answer{Outcome: deliver.Barred}, func(_ string, names []string) bool { return names[0][0] == 'm' }, func(g *rig) {
-		g.takeAll(numbered("", 3*maxItems))
-		g.has(time.Second, numbered("span ", 3*maxItems))
+func TestRejectedMetricsDoNotBlockTraces(t *testing.T) {
+	runWithReceiver(t, deliver.Answer{Outcome: deliver.Barred}, func(_ string, names []string) bool { return names[0][0] == 'm' }, func(g *storeFixture) {
+		g.sendAll(numberNames("", 3*maxItems))
+		g.checkDelivered(time.Second, numberNames("span ", 3*maxItems))
 	})
 }
 
 // One at a time, a thousand requests would take a hundred seconds.
-func TestMetricsKeepUpWithAFarReceiverInOrder(t *testing.T) {
-	judged(t, deliver.Answer{}, nil, func(g *rig) {
-		g.takeAll(numbered("", 1000))
+func TestMetricsKeepUpWithSlowReceiverInOrder(t *testing.T) {
+	runWithReceiver(t, deliver.Answer{}, nil, func(g *storeFixture) {
+		g.sendAll(numberNames("", 1000))
 		time.Sleep(time.Second)
-		if got := slices.DeleteFunc(g.delivered(), func(name string) bool { return name[0] == 's' }); !slices.Equal(got, numbered("metric ", 1000)) {
+		if got := slices.DeleteFunc(g.delivered(), func(name string) bool { return name[0] == 's' }); !slices.Equal(got, numberNames("metric ", 1000)) {
 			g.t.Errorf("%d of 1000 have arrived, or not in order", len(got))
 		}
 	})
 }
 
-func TestARejectedRequestTakesNoOtherAlong(t *testing.T) {
-	judged(t, deliver.Answer{Outcome: deliver.Rejected}, anyBad, func(g *rig) {
-		g.takeAll(slices.Insert(numbered("", 100), 50, "bad"))
-		g.has(time.Minute, numbered("span ", 100), numbered("metric ", 100))
-		if n := g.count("otelcol_exporter_send_failed_spans_total"); n != 1 {
+func TestOnlyRejectedRequestIsDropped(t *testing.T) {
+	runWithReceiver(t, deliver.Answer{Outcome: deliver.Rejected}, hasBadName, func(g *storeFixture) {
+		g.sendAll(slices.Insert(numberNames("", 100), 50, "bad"))
+		g.checkDelivered(time.Minute, numberNames("span ", 100), numberNames("metric ", 100))
+		if n := g.sumMetric("otelcol_exporter_send_failed_spans_total"); n != 1 {
 			g.t.Errorf("%g spans count as failed; want 1", n)
 		}
 	})
@@ -111,83 +111,83 @@ func TestARejectedRequestTakesNoOtherAlong(t *testing.T) {
 func TestRejectedRequestIsNotRepeated(t *testing.T) {
 	for _, batched := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			g := newRig(t, vfs.NewMem(), errAway)
+			g := startStore(t, vfs.NewMem(), errUnreachable)
 			defer g.stop()
-			for _, name := range slices.Insert(numbered("", 100), 50, "bad") {
+			for _, name := range slices.Insert(numberNames("", 100), 50, "bad") {
 				ctx := t.Context()
 				if batched {
 					ctx = WithBatch(ctx, Batch{Number: 1, Wait: time.Second})
 				}
-				g.spans(ctx, name)
+				g.sendSpans(ctx, name)
 			}
 			g.mu.Lock()
-			g.fail, g.judge = nil, func(_ string, names []string) deliver.Answer {
-				if !anyBad("", names) {
+			g.fail, g.respond = nil, func(_ string, names []string) deliver.Answer {
+				if !hasBadName("", names) {
 					return deliver.Answer{}
 				}
 				_ = g.export(t.Context(), slices.DeleteFunc(names, func(name string) bool { return name == "bad" }))
 				return deliver.Answer{Outcome: deliver.Rejected}
 			}
 			g.mu.Unlock()
-			g.has(time.Minute, numbered("", 100))
+			g.checkDelivered(time.Minute, numberNames("", 100))
 		})
 	}
 }
 
 // No text says that the request is too large, and one span is too large alone.
-func TestThrottledRequestIsHalvedAndBlocksNothing(t *testing.T) {
+func TestThrottledRequestIsHalvedAndDoesNotBlockOthers(t *testing.T) {
 	huge := "bad" + strings.Repeat("x", 100_000)
-	aboveBurst := func(_ string, names []string) bool { return len(names) > 30 || anyBad("", names) }
-	judged(t, deliver.Answer{Outcome: deliver.Failed, Throttled: true}, aboveBurst, func(g *rig) {
-		g.spans(g.t.Context(), append(numbered("one ", 100), huge)...)
-		g.takeAll(numbered("", 20))
-		g.has(20*time.Minute, numbered("one ", 100), numbered("span ", 20), numbered("metric ", 20))
+	aboveBurst := func(_ string, names []string) bool { return len(names) > 30 || hasBadName("", names) }
+	runWithReceiver(t, deliver.Answer{Outcome: deliver.Failed, Throttled: true}, aboveBurst, func(g *storeFixture) {
+		g.sendSpans(g.t.Context(), append(numberNames("one ", 100), huge)...)
+		g.sendAll(numberNames("", 20))
+		g.checkDelivered(20*time.Minute, numberNames("one ", 100), numberNames("span ", 20), numberNames("metric ", 20))
 	})
 }
 
 func TestHundredsOfRejectedOriginsDelayNoOther(t *testing.T) {
-	judged(t, deliver.Answer{Outcome: deliver.Barred}, func(tenant string, _ []string) bool { return tenant[0] == 'b' }, func(g *rig) {
-		for _, tenant := range append(numbered("bad", 300), numbered("good", 100)...) {
-			g.spans(from(g.t.Context(), tenant), "")
+	runWithReceiver(t, deliver.Answer{Outcome: deliver.Barred}, func(tenant string, _ []string) bool { return tenant[0] == 'b' }, func(g *storeFixture) {
+		for _, tenant := range append(numberNames("bad", 300), numberNames("good", 100)...) {
+			g.sendSpans(withTenant(g.t.Context(), tenant), "")
 		}
-		g.has(5*time.Second, numbered("good", 100))
+		g.checkDelivered(5*time.Second, numberNames("good", 100))
 	})
 }
 
-func TestWhatIsTooLargeArrivesInParts(t *testing.T) {
-	tooLarge := func(_ string, names []string) bool { return len(names) > 7 || anyBad("", names) }
-	judged(t, deliver.Answer{Outcome: deliver.TooLarge}, tooLarge, func(g *rig) {
-		g.spans(g.t.Context(), append(numbered("one ", 100), "bad")...)
-		g.takeAll(numbered("", 100))
-		g.has(time.Minute, numbered("one ", 100), numbered("span ", 100), numbered("metric ", 100))
+func TestOversizedRequestArrivesInParts(t *testing.T) {
+	tooLarge := func(_ string, names []string) bool { return len(names) > 7 || hasBadName("", names) }
+	runWithReceiver(t, deliver.Answer{Outcome: deliver.TooLarge}, tooLarge, func(g *storeFixture) {
+		g.sendSpans(g.t.Context(), append(numberNames("one ", 100), "bad")...)
+		g.sendAll(numberNames("", 100))
+		g.checkDelivered(time.Minute, numberNames("one ", 100), numberNames("span ", 100), numberNames("metric ", 100))
 	})
 }
 
 var internalError = deliver.Answer{Outcome: deliver.Failed, Broken: true}
 
-func TestAnHourOfInternalErrorsLosesNothing(t *testing.T) {
-	var well atomic.Bool
-	judged(t, internalError, func(string, []string) bool { return !well.Load() }, func(g *rig) {
-		for _, name := range numbered("", 360) {
-			g.take(name)
+func TestDataSurvivesHourOfInternalErrors(t *testing.T) {
+	var healthy atomic.Bool
+	runWithReceiver(t, internalError, func(string, []string) bool { return !healthy.Load() }, func(g *storeFixture) {
+		for _, name := range numberNames("", 360) {
+			g.sendSpanAndMetric(name)
 			time.Sleep(10 * time.Second)
 		}
-		well.Store(true)
-		g.has(time.Minute, numbered("span ", 360), numbered("metric ", 360))
+		healthy.Store(true)
+		g.checkDelivered(time.Minute, numberNames("span ", 360), numberNames("metric ", 360))
 	})
 }
 
-func TestRequestsThatMakeTheReceiverFailLetOthersPassAndGoAfterADay(t *testing.T) {
+func TestFailingRequestsAreQuarantinedAndDroppedAfterADay(t *testing.T) {
 	if testing.Short() {
 		t.Skip("simulates a day")
 	}
-	judged(t, internalError, anyBad, func(g *rig) {
-		for _, name := range numbered("", 30) {
-			g.takeAll([]string{"bad", name})
+	runWithReceiver(t, internalError, hasBadName, func(g *storeFixture) {
+		for _, name := range numberNames("", 30) {
+			g.sendAll([]string{"bad", name})
 		}
-		g.has(2*time.Minute, numbered("span ", 30), numbered("metric ", 30))
-		time.Sleep(keepFor + time.Hour)
-		g.take("good")
+		g.checkDelivered(2*time.Minute, numberNames("span ", 30), numberNames("metric ", 30))
+		time.Sleep(quarantineRetention + time.Hour)
+		g.sendSpanAndMetric("good")
 		time.Sleep(time.Second)
 		if _, err := g.Health(); err != nil || g.Status()[0].Dropped[deliver.TooOldReason] != 60 {
 			g.t.Errorf("after a day: %v, %+v", err, g.Status())
@@ -195,43 +195,43 @@ func TestRequestsThatMakeTheReceiverFailLetOthersPassAndGoAfterADay(t *testing.T
 	})
 }
 
-// from returns the context of a tenant's request.
-func from(ctx context.Context, tenant string) context.Context {
+// withTenant returns the context of a tenant's request.
+func withTenant(ctx context.Context, tenant string) context.Context {
 	return client.NewContext(ctx, client.Info{Metadata: client.NewMetadata(map[string][]string{"Tenant": {tenant}, "Cookie": {"secret"}})})
 }
 
-func TestDataKeepTheirTenantThroughAKill(t *testing.T) {
+func TestTenantOfDataSurvivesKill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, vfs.NewMem(), errAway)
-		for _, name := range numbered("", 30) {
-			g.spans(from(t.Context(), "a"), name)
-			g.spans(from(t.Context(), "b"), name)
-			g.spans(t.Context(), name)
+		g := startStore(t, vfs.NewMem(), errUnreachable)
+		for _, name := range numberNames("", 30) {
+			g.sendSpans(withTenant(t.Context(), "a"), name)
+			g.sendSpans(withTenant(t.Context(), "b"), name)
+			g.sendSpans(t.Context(), name)
 		}
 		disk := g.disk.Crash()
 		g.stop()
-		g = newRig(t, disk, nil)
+		g = startStore(t, disk, nil)
 		defer g.stop()
-		g.has(time.Second, numbered("a", 30), numbered("b", 30), numbered("", 30))
-		if o := g.settings.Load().Needs.originOf(from(t.Context(), "a")); strings.Contains(string(o), "secret") {
+		g.checkDelivered(time.Second, numberNames("a", 30), numberNames("b", 30), numberNames("", 30))
+		if o := g.settings.Load().Needs.extractOrigin(withTenant(t.Context(), "a")); strings.Contains(string(o), "secret") {
 			t.Errorf("a header is kept that nobody needs: %s", o)
 		}
 	})
 }
 
 // Whether it is over its limit or not let in, and for a moment or for an hour.
-func TestATenantThatIsRefusedHoldsNobodyUpAndLosesNothing(t *testing.T) {
+func TestRejectedTenantKeepsItsDataAndDoesNotBlockOthers(t *testing.T) {
 	f := func(outcome deliver.Outcome, d time.Duration) {
-		var well atomic.Bool
-		judged(t, deliver.Answer{Outcome: outcome}, func(tenant string, _ []string) bool { return tenant == "a" && !well.Load() }, func(g *rig) {
-			for _, name := range numbered("", 50) {
-				g.spans(from(g.t.Context(), "a"), name)
-				g.spans(from(g.t.Context(), "b"), name)
+		var healthy atomic.Bool
+		runWithReceiver(t, deliver.Answer{Outcome: outcome}, func(tenant string, _ []string) bool { return tenant == "a" && !healthy.Load() }, func(g *storeFixture) {
+			for _, name := range numberNames("", 50) {
+				g.sendSpans(withTenant(g.t.Context(), "a"), name)
+				g.sendSpans(withTenant(g.t.Context(), "b"), name)
 			}
-			g.has(time.Second, numbered("b", 50))
+			g.checkDelivered(time.Second, numberNames("b", 50))
 			time.Sleep(d)
-			well.Store(true)
-			g.has(2*time.Minute, numbered("a", 50), numbered("b", 50))
+			healthy.Store(true)
+			g.checkDelivered(2*time.Minute, numberNames("a", 50), numberNames("b", 50))
 		})
 	}
 	f(deliver.Failed, time.Hour)
@@ -239,23 +239,23 @@ func TestATenantThatIsRefusedHoldsNobodyUpAndLosesNothing(t *testing.T) {
 	f(deliver.Barred, time.Hour)
 }
 
-func TestTokensThatHaveExpiredLetNewOnesPass(t *testing.T) {
+func TestExpiredTokensDoNotBlockNewOnes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("simulates a hundred queues for ten minutes")
 	}
-	judged(t, deliver.Answer{Outcome: deliver.Barred}, func(token string, _ []string) bool { return token[0] == 'o' }, func(g *rig) {
-		for _, token := range append(numbered("old", long.Pick(150, 1000)), numbered("new", 100)...) {
-			g.spans(from(g.t.Context(), token), "")
+	runWithReceiver(t, deliver.Answer{Outcome: deliver.Barred}, func(token string, _ []string) bool { return token[0] == 'o' }, func(g *storeFixture) {
+		for _, token := range append(numberNames("old", long.Pick(150, 1000)), numberNames("new", 100)...) {
+			g.sendSpans(withTenant(g.t.Context(), token), "")
 		}
-		g.has(barredFor+2*time.Minute, numbered("new", 100))
+		g.checkDelivered(maxBarredAge+2*time.Minute, numberNames("new", 100))
 	})
 }
 
-func TestABatchWaitsOnDiskForItsLastPartOrItsTime(t *testing.T) {
-	judged(t, deliver.Answer{}, nil, func(g *rig) {
+func TestBatchWaitsOnDiskForLastPartOrTimeout(t *testing.T) {
+	runWithReceiver(t, deliver.Answer{}, nil, func(g *storeFixture) {
 		f := func(b Batch, items int, after time.Duration, want ...int) {
 			g.t.Helper()
-			g.spans(WithBatch(g.t.Context(), b), numbered("", items)...)
+			g.sendSpans(WithBatch(g.t.Context(), b), numberNames("", items)...)
 			time.Sleep(after)
 			g.mu.Lock()
 			defer g.mu.Unlock()
@@ -277,7 +277,7 @@ func TestABatchWaitsOnDiskForItsLastPartOrItsTime(t *testing.T) {
 }
 
 // The build of commit 19fe592 had one log for all signals.
-func TestTheLogOfAnOlderVersionIsDelivered(t *testing.T) {
+func TestQueueOfOlderVersionIsDelivered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
 		for _, name := range []string{"0000000001.log", "cursor"} {
@@ -293,9 +293,9 @@ func TestTheLogOfAnOlderVersionIsDelivered(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		g := newRig(t, disk, nil)
+		g := startStore(t, disk, nil)
 		defer g.stop()
-		g.has(time.Second, numbered("span ", 12), numbered("metric ", 12))
+		g.checkDelivered(time.Second, numberNames("span ", 12), numberNames("metric ", 12))
 	})
 }
 
@@ -303,12 +303,12 @@ func FuzzEntry(f *testing.F) {
 	f.Add(uint8('t'), []byte("\n\x00"))
 	f.Add(uint8('M'), []byte("\x02{}\n\x00"))
 	f.Fuzz(func(t *testing.T, kind uint8, payload []byte) {
-		e, err := entryOf(queue.Record{Kind: kind, Payload: payload})
+		e, err := decodeEntry(queue.Record{Kind: kind, Payload: payload})
 		if err != nil {
 			return
 		}
-		e.origin.restore(t.Context())
-		if again, err := entryOf(e.record(queue.Record{})); err != nil || fmt.Sprint(again) != fmt.Sprint(e) {
+		e.origin.restoreContext(t.Context())
+		if again, err := decodeEntry(e.encodeRecord(queue.Record{})); err != nil || fmt.Sprint(again) != fmt.Sprint(e) {
 			t.Errorf("%v is read as %v: %v", e, again, err)
 		}
 	})

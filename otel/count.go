@@ -17,15 +17,15 @@ import (
 // wait on disk; a Store counts what is given up.
 const failedPrefix = "otelcol_exporter_send_failed_"
 
-// A tally counts what becomes of the data of a Store.
-type tally struct {
+// A deliveryCounters counts what becomes of the data of a Store.
+type deliveryCounters struct {
 	failed  map[wire.Signal]*prometheus.CounterVec
 	counter writer.Counter // by unit
 }
 
-// newTally registers the metrics of a Store that has these backlogs.
-func newTally(reg prometheus.Registerer, backlogs func() []*backlog) *tally {
-	t := &tally{failed: map[wire.Signal]*prometheus.CounterVec{}}
+// newDeliveryCounters registers the metrics of a Store that has these backlogs.
+func newDeliveryCounters(reg prometheus.Registerer, backlogs func() []*backlog) *deliveryCounters {
+	t := &deliveryCounters{failed: map[wire.Signal]*prometheus.CounterVec{}}
 	metrics := promauto.With(reg)
 	for _, signal := range wire.Signals {
 		t.failed[signal] = metrics.NewCounterVec(prometheus.CounterOpts{
@@ -68,16 +68,16 @@ func newTally(reg prometheus.Registerer, backlogs func() []*backlog) *tally {
 	return t
 }
 
-// sent counts a request that the receiver has taken, but for some items.
-func (t *tally) sent(r wire.Request, reply Reply) {
+// addSent counts a request that the receiver has taken, but for some items.
+func (t *deliveryCounters) addSent(r wire.Request, reply Reply) {
 	if reply.Rejected > 0 {
-		t.dropped(r.Signal, reply.Rejected, cmp.Or(reply.DropReason, "partial_success"))
+		t.addDropped(r.Signal, reply.Rejected, cmp.Or(reply.DropReason, "partial_success"))
 	}
 	t.counter.AddSent(string(units[r.Signal]), r.Items-reply.Rejected, len(r.Body))
 }
 
-// dropped counts items that are given up.
-func (t *tally) dropped(signal wire.Signal, items int, reason string) {
+// addDropped counts items that are given up.
+func (t *deliveryCounters) addDropped(signal wire.Signal, items int, reason string) {
 	if c := t.failed[signal]; c != nil {
 		c.WithLabelValues(reason).Add(float64(items))
 	}

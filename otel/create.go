@@ -17,8 +17,8 @@ import (
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
-// A made component is one object for each signal, or one in all.
-type made struct {
+// An instance component is one object for each signal, or one in all.
+type instance struct {
 	parts []component.Component
 	in    Input // what it takes; a receiver takes nothing
 	err   error
@@ -36,8 +36,8 @@ type Poster interface {
 	Post(context.Context, wire.Request) Reply
 }
 
-// keep adds a part, unless the component does not have the signal.
-func (m *made) keep(part component.Component, err error) bool {
+// addPart adds a part, unless the component does not have the signal.
+func (m *instance) addPart(part component.Component, err error) bool {
 	if errors.Is(err, pipeline.ErrSignalNotSupported) {
 		return false
 	}
@@ -47,66 +47,66 @@ func (m *made) keep(part component.Component, err error) bool {
 	return err == nil
 }
 
-// create makes the component that f makes of cfg. It starts nothing. Nothing is made for
+// createInstance makes the component that f makes of cfg. It starts nothing. Nothing is made for
 // signals that next does not take.
-func create(f component.Factory, id component.ID, t component.TelemetrySettings, cfg component.Config, next Input) (m made, err error) {
-	defer caught(&err)
+func createInstance(f component.Factory, id component.ID, t component.TelemetrySettings, cfg component.Config, next Input) (m instance, err error) {
+	defer recoverAsError(&err)
 	switch f := f.(type) {
 	case receiver.Factory:
-		m.receiver(f, receiver.Settings{ID: id, TelemetrySettings: t}, cfg, next)
+		m.createReceiver(f, receiver.Settings{ID: id, TelemetrySettings: t}, cfg, next)
 	case processor.Factory:
 		if s := (processor.Settings{ID: id, TelemetrySettings: t}); f.Type().String() == "memory_limiter" {
-			m.processor(f, s, cfg, restoreRequests(next))
+			m.createProcessor(f, s, cfg, restoreRequests(next))
 			m.in = replaceRequests(m.in) // its errors are temporary, unlike those of other processors
 		} else {
-			m.processor(f, s, cfg, next)
-			m.in = Input{Metrics: final(m.in.Metrics), Logs: final(m.in.Logs), Traces: final(m.in.Traces), Validated: final(m.in.Validated)}
+			m.createProcessor(f, s, cfg, next)
+			m.in = Input{Metrics: makeErrorsPermanent(m.in.Metrics), Logs: makeErrorsPermanent(m.in.Logs), Traces: makeErrorsPermanent(m.in.Traces), Validated: makeErrorsPermanent(m.in.Validated)}
 		}
 	case connector.Factory:
-		m.connector(f, connector.Settings{ID: id, TelemetrySettings: t}, cfg, next)
+		m.createConnector(f, connector.Settings{ID: id, TelemetrySettings: t}, cfg, next)
 	case Posting:
-		if p, err := f.Create(exporter.Settings{ID: id, TelemetrySettings: t}, cfg); m.keep(p, err) {
+		if p, err := f.Create(exporter.Settings{ID: id, TelemetrySettings: t}, cfg); m.addPart(p, err) {
 			m.in.Encoded = p.Post
 		}
 	case exporter.Factory:
-		m.exporter(f, exporter.Settings{ID: id, TelemetrySettings: t}, cfg)
+		m.createExporter(f, exporter.Settings{ID: id, TelemetrySettings: t}, cfg)
 	case extension.Factory:
-		m.keep(f.Create(context.Background(), extension.Settings{ID: id, TelemetrySettings: t}, cfg))
+		m.addPart(f.Create(context.Background(), extension.Settings{ID: id, TelemetrySettings: t}, cfg))
 	default:
 		panic(fmt.Sprintf("BUG: %T makes no component that is known", f))
 	}
 	return m, m.err
 }
 
-func (m *made) receiver(f receiver.Factory, s receiver.Settings, cfg component.Config, next Input) {
+func (m *instance) createReceiver(f receiver.Factory, s receiver.Settings, cfg component.Config, next Input) {
 	ctx := context.Background()
-	metrics, logs, traces := next.consumers()
+	metrics, logs, traces := next.splitBySignal()
 	if metrics != nil {
-		m.keep(f.CreateMetrics(ctx, s, cfg, metrics))
+		m.addPart(f.CreateMetrics(ctx, s, cfg, metrics))
 	}
 	if logs != nil {
-		m.keep(f.CreateLogs(ctx, s, cfg, logs))
+		m.addPart(f.CreateLogs(ctx, s, cfg, logs))
 	}
 	if traces != nil {
-		m.keep(f.CreateTraces(ctx, s, cfg, traces))
+		m.addPart(f.CreateTraces(ctx, s, cfg, traces))
 	}
 }
 
-func (m *made) processor(f processor.Factory, s processor.Settings, cfg component.Config, next Input) {
+func (m *instance) createProcessor(f processor.Factory, s processor.Settings, cfg component.Config, next Input) {
 	ctx, parts := context.Background(), map[wire.Signal]any{}
-	metrics, logs, traces := next.consumers()
+	metrics, logs, traces := next.splitBySignal()
 	if metrics != nil {
-		if p, err := f.CreateMetrics(ctx, s, cfg, metrics); m.keep(p, err) {
+		if p, err := f.CreateMetrics(ctx, s, cfg, metrics); m.addPart(p, err) {
 			m.in.Metrics, parts[wire.Metrics] = p.ConsumeMetrics, p
 		}
 	}
 	if logs != nil {
-		if p, err := f.CreateLogs(ctx, s, cfg, logs); m.keep(p, err) {
+		if p, err := f.CreateLogs(ctx, s, cfg, logs); m.addPart(p, err) {
 			m.in.Logs, parts[wire.Logs] = p.ConsumeLogs, p
 		}
 	}
 	if traces != nil {
-		if p, err := f.CreateTraces(ctx, s, cfg, traces); m.keep(p, err) {
+		if p, err := f.CreateTraces(ctx, s, cfg, traces); m.addPart(p, err) {
 			m.in.Traces, parts[wire.Traces] = p.ConsumeTraces, p
 		}
 	}
@@ -119,70 +119,70 @@ func (m *made) processor(f processor.Factory, s processor.Settings, cfg componen
 	}
 }
 
-// connector makes a component that turns traces into logs, or whatever it can into metrics:
+// createConnector makes a component that turns traces into logs, or whatever it can into metrics:
 // those that there are make nothing else. The first kind runs without an output, too: people
 // use it so to discard traces.
-func (m *made) connector(f connector.Factory, s connector.Settings, cfg component.Config, next Input) {
+func (m *instance) createConnector(f connector.Factory, s connector.Settings, cfg component.Config, next Input) {
 	ctx := context.Background()
 	if next.Logs == nil {
 		next.Logs = func(context.Context, plog.Logs) error { return nil }
 	}
-	metrics, logs, _ := next.consumers()
-	if c, err := f.CreateTracesToLogs(ctx, s, cfg, logs); m.keep(c, err) {
+	metrics, logs, _ := next.splitBySignal()
+	if c, err := f.CreateTracesToLogs(ctx, s, cfg, logs); m.addPart(c, err) {
 		m.in.Traces = c.ConsumeTraces
 	}
 	if metrics == nil {
 		return
 	}
-	if c, err := f.CreateMetricsToMetrics(ctx, s, cfg, metrics); m.keep(c, err) {
+	if c, err := f.CreateMetricsToMetrics(ctx, s, cfg, metrics); m.addPart(c, err) {
 		m.in.Metrics = c.ConsumeMetrics
 	}
-	if c, err := f.CreateLogsToMetrics(ctx, s, cfg, metrics); m.keep(c, err) {
+	if c, err := f.CreateLogsToMetrics(ctx, s, cfg, metrics); m.addPart(c, err) {
 		m.in.Logs = c.ConsumeLogs
 	}
-	if c, err := f.CreateTracesToMetrics(ctx, s, cfg, metrics); m.keep(c, err) {
+	if c, err := f.CreateTracesToMetrics(ctx, s, cfg, metrics); m.addPart(c, err) {
 		m.in.Traces = c.ConsumeTraces
 	}
 }
 
-func (m *made) exporter(f exporter.Factory, s exporter.Settings, cfg component.Config) {
+func (m *instance) createExporter(f exporter.Factory, s exporter.Settings, cfg component.Config) {
 	ctx := context.Background()
-	if e, err := f.CreateMetrics(ctx, s, cfg); m.keep(e, err) {
+	if e, err := f.CreateMetrics(ctx, s, cfg); m.addPart(e, err) {
 		m.in.Metrics = e.ConsumeMetrics
 	}
-	if e, err := f.CreateLogs(ctx, s, cfg); m.keep(e, err) {
+	if e, err := f.CreateLogs(ctx, s, cfg); m.addPart(e, err) {
 		m.in.Logs = e.ConsumeLogs
 	}
-	if e, err := f.CreateTraces(ctx, s, cfg); m.keep(e, err) {
+	if e, err := f.CreateTraces(ctx, s, cfg); m.addPart(e, err) {
 		m.in.Traces = e.ConsumeTraces
 	}
 }
 
 // start starts all parts, or none.
-func (m made) start(ctx context.Context, host component.Host) error {
+func (m instance) start(ctx context.Context, host component.Host) error {
 	for i, part := range m.parts {
 		if err := startPart(ctx, part, host); err != nil {
-			return errors.Join(err, made{parts: m.parts[:i+1]}.stop(ctx))
+			return errors.Join(err, instance{parts: m.parts[:i+1]}.stop(ctx))
 		}
 	}
 	return nil
 }
 
 func startPart(ctx context.Context, part component.Component, host component.Host) (err error) {
-	defer caught(&err)
+	defer recoverAsError(&err)
 	return part.Start(ctx, host)
 }
 
-// caught turns a panic into an error. Some components make channels and tickers of arguments
+// recoverAsError turns a panic into an error. Some components make channels and tickers of arguments
 // that they have not checked, and a reload must not end the process.
-func caught(err *error) {
+func recoverAsError(err *error) {
 	if r := recover(); r != nil {
 		*err = fmt.Errorf("a number or a duration may be zero or negative that must not be (%v)", r)
 	}
 }
 
 // stop ends what has been started, and waits for it.
-func (m made) stop(ctx context.Context) error {
+func (m instance) stop(ctx context.Context) error {
 	var errs []error
 	for _, part := range m.parts {
 		errs = append(errs, part.Shutdown(ctx))

@@ -40,25 +40,25 @@ type Gate struct {
 	name       string                // of the component behind it
 	supervisor *supervise.Supervisor // of that component; nil: the caller's
 	ledger     *accounting.Ledger    // of that component; may be nil
-	feed       display               // the same
+	feed       liveFeed              // the same
 	role       Role
 
 	findAccumulators *func() []Accumulator // may be nil; a pointer keeps Door comparable
 
-	mu     sync.Mutex
-	room   *room         // nil: not open yet, or closed for good
-	change chan struct{} // closed when room has changed
-	closed bool
+	mu      sync.Mutex
+	current *handler      // nil: not open yet, or closed for good
+	changed chan struct{} // closed when room has changed
+	closed  bool
 }
 
-// A room is what is behind a Door for a while.
-type room struct {
+// A handler is what is behind a Door for a while.
+type handler struct {
 	Input
 	calls sync.WaitGroup // those that have entered and not left
 }
 
 // NewGate returns a Door that is not open yet.
-func NewGate(name string) *Gate { return &Gate{name: name, change: make(chan struct{})} }
+func NewGate(name string) *Gate { return &Gate{name: name, changed: make(chan struct{})} }
 
 // ReportTo has panics behind d reported to s. It must be called before d is used, and returns d.
 func (d *Gate) ReportTo(s *supervise.Supervisor) *Gate {
@@ -67,46 +67,46 @@ func (d *Gate) ReportTo(s *supervise.Supervisor) *Gate {
 }
 
 // Open lets in to in from now on. It returns when nobody is with the Input before.
-func (d *Gate) Open(in Input) { d.set(&room{Input: in}, false) }
+func (d *Gate) Open(in Input) { d.swapHandler(&handler{Input: in}, false) }
 
 // Close lets nobody in any more. It returns when nobody is inside.
-func (d *Gate) Close() { d.set(nil, true) }
+func (d *Gate) Close() { d.swapHandler(nil, true) }
 
-func (d *Gate) set(next *room, closed bool) {
+func (d *Gate) swapHandler(next *handler, closed bool) {
 	d.mu.Lock()
-	last := d.room
-	d.room, d.closed = next, closed
-	close(d.change)
-	d.change = make(chan struct{})
+	last := d.current
+	d.current, d.closed = next, closed
+	close(d.changed)
+	d.changed = make(chan struct{})
 	d.mu.Unlock()
 	if last != nil {
 		last.calls.Wait()
 	}
 }
 
-// patience is how long data wait for a component that has not started. After that the
+// startTimeout is how long data wait for a component that has not started. After that the
 // sender is told to try again.
-const patience = 5 * time.Second
+const startTimeout = 5 * time.Second
 
 var (
 	errNotStarted = errors.New("has not started")
 	errStopped    = errors.New("has stopped")
 )
 
-// enter returns what is behind the door. The caller has to leave it.
-func (d *Gate) enter(ctx context.Context) (*room, error) {
+// acquireHandler returns what is behind the door. The caller has to leave it.
+func (d *Gate) acquireHandler(ctx context.Context) (*handler, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.room == nil && !d.closed {
-		late := time.NewTimer(patience)
-		defer late.Stop()
-		for d.room == nil && !d.closed {
-			change := d.change
+	if d.current == nil && !d.closed {
+		timeout := time.NewTimer(startTimeout)
+		defer timeout.Stop()
+		for d.current == nil && !d.closed {
+			change := d.changed
 			d.mu.Unlock()
 			var err error
 			select {
 			case <-change:
-			case <-late.C:
+			case <-timeout.C:
 				err = errNotStarted
 			case <-ctx.Done():
 				err = ctx.Err()
@@ -120,8 +120,8 @@ func (d *Gate) enter(ctx context.Context) (*room, error) {
 	if d.closed {
 		return nil, fmt.Errorf("%s %w", d.name, errStopped)
 	}
-	d.room.calls.Add(1)
-	return d.room, nil
+	d.current.calls.Add(1)
+	return d.current, nil
 }
 
 // Metrics hands over metrics.
@@ -141,47 +141,47 @@ func (d *Gate) Traces(ctx context.Context, data ptrace.Traces) error {
 
 // Post hands over an encoded request.
 func (d *Gate) Post(ctx context.Context, request wire.Request) Reply {
-	r, err := d.enter(ctx)
+	r, err := d.acquireHandler(ctx)
 	if err != nil {
-		return replyOf(err)
+		return convertError(err)
 	}
 	defer r.calls.Done()
 	if r.Encoded != nil {
 		return r.Encoded(ctx, request)
 	}
-	return replyOf(r.Decode(ctx, request))
+	return convertError(r.Decode(ctx, request))
 }
 
 // Decode gives the data of a request to the function for their signal.
 func (in Input) Decode(ctx context.Context, r wire.Request) error {
 	switch r.Signal {
 	case wire.Metrics:
-		return decode(ctx, r, (&pmetric.ProtoUnmarshaler{}).UnmarshalMetrics, in.Metrics)
+		return decodeAndConsume(ctx, r, (&pmetric.ProtoUnmarshaler{}).UnmarshalMetrics, in.Metrics)
 	case wire.Logs:
-		return decode(ctx, r, (&plog.ProtoUnmarshaler{}).UnmarshalLogs, in.Logs)
+		return decodeAndConsume(ctx, r, (&plog.ProtoUnmarshaler{}).UnmarshalLogs, in.Logs)
 	}
-	return decode(ctx, r, (&ptrace.ProtoUnmarshaler{}).UnmarshalTraces, in.Traces)
+	return decodeAndConsume(ctx, r, (&ptrace.ProtoUnmarshaler{}).UnmarshalTraces, in.Traces)
 }
 
-func decode[D any](ctx context.Context, r wire.Request, read func([]byte) (D, error), take func(context.Context, D) error) error {
-	if take == nil {
+func decodeAndConsume[D any](ctx context.Context, r wire.Request, unmarshal func([]byte) (D, error), consume func(context.Context, D) error) error {
+	if consume == nil {
 		return consumererror.NewPermanent(fmt.Errorf("the exporter takes no %s", r.Signal))
 	}
-	data, err := read(r.Body)
+	data, err := unmarshal(r.Body)
 	if err != nil {
 		return consumererror.NewPermanent(fmt.Errorf("decode %s: %w", r.Signal, err))
 	}
-	return take(ctx, data)
+	return consume(ctx, data)
 }
 
-func through[D any, F ~func(context.Context, D) error](ctx context.Context, d *Gate, data D, choose func(*Input) F) (err error) {
-	r, err := d.enter(ctx)
+func callInput[D any, F ~func(context.Context, D) error](ctx context.Context, d *Gate, data D, choose func(*Input) F) (err error) {
+	r, err := d.acquireHandler(ctx)
 	if err != nil {
 		return err
 	}
 	defer r.calls.Done()
-	take := choose(&r.Input)
-	if take == nil {
+	consume := choose(&r.Input)
+	if consume == nil {
 		return consumererror.NewPermanent(fmt.Errorf("%s does not take these data, or has no output for them", d.name))
 	}
 	defer func() {
@@ -192,5 +192,5 @@ func through[D any, F ~func(context.Context, D) error](ctx context.Context, d *G
 			err = consumererror.NewPermanent(fmt.Errorf("%s: the data has caused a panic: %s", d.name, p.Value))
 		}
 	}()
-	return take(ctx, data)
+	return consume(ctx, data)
 }

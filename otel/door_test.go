@@ -11,46 +11,46 @@ import (
 	"go.opentelemetry.io/collector/pdata/ptrace"
 )
 
-// span returns traces with one span.
-func span(name string) ptrace.Traces {
+// newSpan returns traces with one span.
+func newSpan(name string) ptrace.Traces {
 	d := ptrace.NewTraces()
 	d.ResourceSpans().AppendEmpty().ScopeSpans().AppendEmpty().Spans().AppendEmpty().SetName(name)
 	return d
 }
 
-func nameOf(d ptrace.Traces) string {
+func firstSpanName(d ptrace.Traces) string {
 	return d.ResourceSpans().At(0).ScopeSpans().At(0).Spans().At(0).Name()
 }
 
-func TestWhoComesTooEarlyWaits(t *testing.T) {
+func TestCallWaitsUntilGateOpens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, got := NewGate("next"), make(chan string, 1)
 		go func() {
-			time.Sleep(patience / 2)
-			d.Open(Input{Traces: func(_ context.Context, d ptrace.Traces) error { got <- nameOf(d); return nil }})
+			time.Sleep(startTimeout / 2)
+			d.Open(Input{Traces: func(_ context.Context, d ptrace.Traces) error { got <- firstSpanName(d); return nil }})
 		}()
-		if err := d.Traces(t.Context(), span("early")); err != nil || <-got != "early" {
+		if err := d.Traces(t.Context(), newSpan("early")); err != nil || <-got != "early" {
 			t.Error(err)
 		}
-		if err := NewGate("never").Traces(t.Context(), span("a")); !errors.Is(err, errNotStarted) || consumererror.IsPermanent(err) {
+		if err := NewGate("never").Traces(t.Context(), newSpan("a")); !errors.Is(err, errNotStarted) || consumererror.IsPermanent(err) {
 			t.Errorf("got %v", err)
 		}
 	})
 }
 
 // A component is told to stop only when nobody is with it any more.
-func TestOpenReturnsWhenTheRoomBeforeIsEmpty(t *testing.T) {
+func TestOpenWaitsForCallsToPreviousInput(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, leave, left := NewGate("next"), make(chan struct{}), false
 		d.Open(Input{Traces: func(context.Context, ptrace.Traces) error { <-leave; left = true; return nil }})
-		go func() { _ = d.Traces(t.Context(), span("slow")) }()
+		go func() { _ = d.Traces(t.Context(), newSpan("slow")) }()
 		synctest.Wait()
 		go func() { time.Sleep(time.Second); close(leave) }()
 		d.Open(Input{})
 		if !left {
 			t.Error("somebody was still inside")
 		}
-		if err := d.Traces(t.Context(), span("a")); !consumererror.IsPermanent(err) {
+		if err := d.Traces(t.Context(), newSpan("a")); !consumererror.IsPermanent(err) {
 			t.Errorf("a signal that is not taken gives %v", err)
 		}
 	})
@@ -58,41 +58,41 @@ func TestOpenReturnsWhenTheRoomBeforeIsEmpty(t *testing.T) {
 
 // What one target does to the data, and how long it keeps them, is not the others' affair.
 func TestTargetsGetDataOfTheirOwn(t *testing.T) {
-	var doors []*Gate
+	var gates []*Gate
 	var got []ptrace.Traces
 	for range 3 {
 		d := NewGate("next")
 		d.Open(Input{Traces: func(_ context.Context, d ptrace.Traces) error {
 			got = append(got, d)
-			if nameOf(d) != "a" {
-				t.Errorf("the data were changed to %q", nameOf(d))
+			if firstSpanName(d) != "a" {
+				t.Errorf("the data were changed to %q", firstSpanName(d))
 			}
 			d.ResourceSpans().At(0).ScopeSpans().At(0).Spans().At(0).SetName("changed")
 			return nil
 		}})
-		doors = append(doors, d)
+		gates = append(gates, d)
 	}
 	var o Outlet
-	o.Set(Targets{Traces: doors})
-	if err := o.Traces(t.Context(), span("a")); err != nil || len(got) != 3 {
+	o.Set(Targets{Traces: gates})
+	if err := o.Traces(t.Context(), newSpan("a")); err != nil || len(got) != 3 {
 		t.Errorf("%d targets, %v", len(got), err)
 	}
 }
 
 // Data that one target refuses for good are sent again if another one only cannot take
 // them now.
-func TestOneRefusalForGoodDoesNotSpeakForAll(t *testing.T) {
+func TestErrorIsPermanentOnlyIfAllErrorsAre(t *testing.T) {
 	f := func(permanent bool, errs ...error) {
 		t.Helper()
-		var doors []*Gate
+		var gates []*Gate
 		for _, err := range errs {
 			d := NewGate("next")
 			d.Open(Input{Traces: func(context.Context, ptrace.Traces) error { return err }})
-			doors = append(doors, d)
+			gates = append(gates, d)
 		}
 		var o Outlet
-		o.Set(Targets{Traces: doors})
-		if err := o.Traces(t.Context(), span("a")); err == nil || consumererror.IsPermanent(err) != permanent {
+		o.Set(Targets{Traces: gates})
+		if err := o.Traces(t.Context(), newSpan("a")); err == nil || consumererror.IsPermanent(err) != permanent {
 			t.Errorf("%v gives %v", errs, err)
 		}
 	}

@@ -26,8 +26,8 @@ type entry struct {
 // lowerCase is the bit that the kind of a record has unless there is an origin.
 const lowerCase = 'a' - 'A'
 
-// entryOf reads a record.
-func entryOf(rec queue.Record) (entry, error) {
+// decodeEntry reads a record.
+func decodeEntry(rec queue.Record) (entry, error) {
 	e := entry{Request: wire.Request{Signal: wire.Signal(rec.Kind | lowerCase), Items: int(rec.Items), Body: rec.Payload}}
 	if !slices.Contains(wire.Signals[:], e.Signal) {
 		return e, fmt.Errorf("read a record: its kind is %d", rec.Kind)
@@ -42,14 +42,14 @@ func entryOf(rec queue.Record) (entry, error) {
 	return e, nil
 }
 
-// joined returns one entry of records that can be read, and have one kind and origin.
-func joined(recs []queue.Record) entry {
-	return joinRecords(recs, func(size int) []byte { return make([]byte, 0, size) })
+// joinRecords returns one entry of records that can be read, and have one kind and origin.
+func joinRecords(recs []queue.Record) entry {
+	return joinRecordsInto(recs, func(size int) []byte { return make([]byte, 0, size) })
 }
 
-// joinRecords is like joined, and calls allocate for the body of several records.
-func joinRecords(recs []queue.Record, allocate func(size int) []byte) entry {
-	all, _ := entryOf(recs[0])
+// joinRecordsInto is like joined, and calls allocate for the body of several records.
+func joinRecordsInto(recs []queue.Record, allocate func(size int) []byte) entry {
+	all, _ := decodeEntry(recs[0])
 	if len(recs) == 1 {
 		return all
 	}
@@ -59,14 +59,14 @@ func joinRecords(recs []queue.Record, allocate func(size int) []byte) entry {
 	}
 	all.Body, all.Items = allocate(size), 0
 	for _, rec := range recs {
-		e, _ := entryOf(rec)
+		e, _ := decodeEntry(rec)
 		all.Body, all.Items = append(all.Body, e.Body...), all.Items+e.Items
 	}
 	return all
 }
 
-// record returns e as a record with the lane and the times of head.
-func (e entry) record(head queue.Record) queue.Record {
+// encodeRecord returns e as a record with the lane and the times of head.
+func (e entry) encodeRecord(head queue.Record) queue.Record {
 	head.Kind, head.Items, head.Payload = uint8(e.Signal), uint32(e.Items), e.Body
 	if e.origin != "" {
 		head.Kind &^= lowerCase
@@ -75,18 +75,18 @@ func (e entry) record(head queue.Record) queue.Record {
 	return head
 }
 
-// records is record for e in parts that have at most so many items, and fit into the log.
-func (e entry) records(head queue.Record, items int) []queue.Record {
+// encodeRecords is record for e in parts that have at most so many items, and fit into the log.
+func (e entry) encodeRecords(head queue.Record, items int) []queue.Record {
 	if e.Items > items || len(e.Body) > maxRecord {
 		if h := e.Halve(); len(h) == 2 {
-			return append(entry{h[0], e.origin}.records(head, items), entry{h[1], e.origin}.records(head, items)...)
+			return append(entry{h[0], e.origin}.encodeRecords(head, items), entry{h[1], e.origin}.encodeRecords(head, items)...)
 		}
 	}
-	return []queue.Record{e.record(head)}
+	return []queue.Record{e.encodeRecord(head)}
 }
 
-// waitOf returns how long a record may still wait, also if the clock was set back.
-func waitOf(rec queue.Record) time.Duration {
+// remainingWait returns how long a record may still wait, also if the clock was set back.
+func remainingWait(rec queue.Record) time.Duration {
 	return time.Duration(rec.MaxTime-max(rec.MinTime, time.Now().UnixMilli())) * time.Millisecond
 }
 

@@ -118,7 +118,7 @@ func (r *fluentReceiver) serveMessage(ctx context.Context, conn net.Conn, in *fl
 	r.records.Add(ctx, int64(n))
 	end := func(ctx context.Context, _ string, n int, err error) { r.report.EndLogsOp(ctx, "fluent", n, err) }
 	consume := func(ctx context.Context, d plog.Logs) error { return r.next.ConsumeLogs(context.WithoutCancel(ctx), d) }
-	err = forward(reserved.AllowCopies(ctx), m.Logs, n, consume, r.report.StartLogsOp, end)
+	err = forwardAndCount(reserved.AllowCopies(ctx), m.Logs, n, consume, r.report.StartLogsOp, end)
 	switch {
 	case m.Chunk == "":
 		return nil

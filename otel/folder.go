@@ -9,36 +9,36 @@ import (
 
 // Folders of backlogs that are not named by their signal.
 const (
-	firstFolder = "otlp"
-	asideFolder = "failing"
+	metricsDir    = "otlp"
+	quarantineDir = "failing"
 )
 
-// folderOf returns where data wait.
-func folderOf(signal wire.Signal, o origin) string {
+// selectDir returns where data wait.
+func selectDir(signal wire.Signal, o origin) string {
 	switch {
 	case o != "":
 		return fmt.Sprintf("%s-%d", signal, o.bucket())
 	case signal == wire.Metrics:
-		return firstFolder
+		return metricsDir
 	}
 	return signal.String()
 }
 
-// signalOf is the inverse of folderOf; 0: the folder is another one.
-func signalOf(folder string) wire.Signal {
+// parseDirSignal is the inverse of selectDir; 0: the folder is another one.
+func parseDirSignal(dir string) wire.Signal {
 	for _, signal := range wire.Signals {
-		if folder == folderOf(signal, "") || strings.HasPrefix(folder, signal.String()+"-") {
+		if dir == selectDir(signal, "") || strings.HasPrefix(dir, signal.String()+"-") {
 			return signal
 		}
 	}
 	return 0
 }
 
-// folders returns all that a Store may have.
-func folders() []string {
-	list := []string{asideFolder}
+// listDirs returns all that a Store may have.
+func listDirs() []string {
+	list := []string{quarantineDir}
 	for _, signal := range wire.Signals {
-		list = append(list, folderOf(signal, ""))
+		list = append(list, selectDir(signal, ""))
 		for bucket := range buckets {
 			list = append(list, fmt.Sprintf("%s-%d", signal, bucket))
 		}

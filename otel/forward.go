@@ -40,14 +40,14 @@ func (d *Gate) Forward(ctx context.Context, r wire.Request) error {
 
 // Forward sends a request to all targets, which share its bytes.
 func (o *Outlet) Forward(ctx context.Context, r wire.Request) error {
-	out, to := o.observe(ctx, r), o.targets()
+	out, to := o.observeOutput(ctx, r), o.targets()
 	var errs []error
-	for _, door := range selectBySignal(r.Signal, to.Metrics, to.Logs, to.Traces) {
-		if err := door.Forward(ctx, r); err != nil {
+	for _, gate := range selectBySignal(r.Signal, to.Metrics, to.Logs, to.Traces) {
+		if err := gate.Forward(ctx, r); err != nil {
 			errs = append(errs, err)
 		}
 	}
-	return o.count(out, joinDownstream(errs))
+	return o.countResult(out, joinDownstream(errs))
 }
 
 func selectBySignal[T any](s wire.Signal, metrics, logs, traces T) T {
@@ -71,8 +71,8 @@ type inputConsumer struct {
 // Capabilities returns the default.
 func (*inputConsumer) Capabilities() consumer.Capabilities { return consumer.Capabilities{} }
 
-// consumers returns a consumer for each signal that in accepts, and nil for the others.
-func (in Input) consumers() (m consumer.Metrics, l consumer.Logs, t consumer.Traces) {
+// splitBySignal returns a consumer for each signal that in accepts, and nil for the others.
+func (in Input) splitBySignal() (m consumer.Metrics, l consumer.Logs, t consumer.Traces) {
 	c := &inputConsumer{in.Metrics, in.Logs, in.Traces, in.Forward}
 	if in.Metrics != nil {
 		m = c

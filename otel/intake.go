@@ -16,9 +16,9 @@ import (
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
-// An intake receives OTLP. It has the configuration and the metrics of the library's
+// An otlpReceiver receives OTLP. It has the configuration and the metrics of the library's
 // receiver, but runs on the servers of package otelserver.
-type intake struct {
+type otlpReceiver struct {
 	cfg        *otlpreceiver.Config
 	grpc, http *receiverhelper.ObsReport
 
@@ -26,32 +26,32 @@ type intake struct {
 	logs    consumer.Logs
 	traces  consumer.Traces
 
-	begin sync.Once
+	startOnce sync.Once
 	otelserver.Servers
 }
 
 // OTLP returns the factory of one receiver of OTLP.
 func OTLP() receiver.Factory {
-	in := &intake{}
-	library := otlpreceiver.NewFactory()
-	return otelserver.Overlapping{Factory: receiver.NewFactory(library.Type(), library.CreateDefaultConfig,
+	in := &otlpReceiver{}
+	upstream := otlpreceiver.NewFactory()
+	return otelserver.Overlapping{Factory: receiver.NewFactory(upstream.Type(), upstream.CreateDefaultConfig,
 		receiver.WithMetrics(func(_ context.Context, s receiver.Settings, cfg component.Config, next consumer.Metrics) (receiver.Metrics, error) {
 			in.metrics = next
-			return in, in.init(s, cfg)
-		}, library.MetricsStability()),
+			return in, in.configureOnce(s, cfg)
+		}, upstream.MetricsStability()),
 		receiver.WithLogs(func(_ context.Context, s receiver.Settings, cfg component.Config, next consumer.Logs) (receiver.Logs, error) {
 			in.logs = next
-			return in, in.init(s, cfg)
-		}, library.LogsStability()),
+			return in, in.configureOnce(s, cfg)
+		}, upstream.LogsStability()),
 		receiver.WithTraces(func(_ context.Context, s receiver.Settings, cfg component.Config, next consumer.Traces) (receiver.Traces, error) {
 			in.traces = next
-			return in, in.init(s, cfg)
-		}, library.TracesStability()),
+			return in, in.configureOnce(s, cfg)
+		}, upstream.TracesStability()),
 	)}
 }
 
-// init is called for each signal.
-func (in *intake) init(s receiver.Settings, cfg component.Config) (err error) {
+// configureOnce is called for each signal.
+func (in *otlpReceiver) configureOnce(s receiver.Settings, cfg component.Config) (err error) {
 	if in.cfg != nil {
 		return nil
 	}
@@ -64,7 +64,7 @@ func (in *intake) init(s receiver.Settings, cfg component.Config) (err error) {
 }
 
 // listSignals returns the signals that have a consumer.
-func (in *intake) listSignals() (list []wire.Signal) {
+func (in *otlpReceiver) listSignals() (list []wire.Signal) {
 	for i, used := range [...]bool{in.metrics != nil, in.logs != nil, in.traces != nil} {
 		if used {
 			list = append(list, wire.Signals[i])
@@ -74,24 +74,24 @@ func (in *intake) listSignals() (list []wire.Signal) {
 }
 
 // Start listens at all ports, or at none. It is called for each signal.
-func (in *intake) Start(ctx context.Context, h component.Host) (err error) {
-	in.begin.Do(func() {
+func (in *otlpReceiver) Start(ctx context.Context, h component.Host) (err error) {
+	in.startOnce.Do(func() {
 		in.Servers.Start(ctx, h)
 		if cfg := in.cfg.Protocols.GRPC.Get(); cfg != nil {
 			err = in.ServeGRPC(cfg, in.listMethods()...)
 		}
 		if cfg := in.cfg.Protocols.HTTP.Get(); cfg != nil && err == nil {
-			err = in.ServeHTTP(&cfg.ServerConfig, in.routes(cfg), confighttp.WithErrorHandler(refuseHTTP))
+			err = in.ServeHTTP(&cfg.ServerConfig, in.newMux(cfg), confighttp.WithErrorHandler(handleMiddlewareError))
 		}
 	})
 	return err
 }
 
 // listMethods returns the gRPC methods of the signals that have a consumer.
-func (in *intake) listMethods() (methods []otelserver.Method) {
+func (in *otlpReceiver) listMethods() (methods []otelserver.Method) {
 	for _, signal := range in.listSignals() {
 		methods = append(methods, otelserver.Method{Name: signal.Method(), Handle: func(ctx context.Context, body []byte, reserved *memory.Reservation) error {
-			return in.consume(ctx, encodedRequest{signal: signal, body: body, report: in.grpc}, reserved)
+			return in.consumeRequest(ctx, encodedRequest{signal: signal, body: body, report: in.grpc}, reserved)
 		}})
 	}
 	return methods

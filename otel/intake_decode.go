@@ -62,11 +62,11 @@ func (r encodedRequest) validate() (request wire.Request, estimate func([]byte) 
 // maxRoughBytes is the size from which a reservation is worth a second pass for a closer estimate.
 const maxRoughBytes = 16 << 20
 
-// format is what the metrics call both protobuf and JSON, as the library's do.
-const format = "protobuf"
+// formatLabel is what the metrics call both protobuf and JSON, as the library's do.
+const formatLabel = "protobuf"
 
-// consume passes a request on, and decodes it first unless it is ordinary protobuf. The error is a status.
-func (in *intake) consume(ctx context.Context, r encodedRequest, reserved *memory.Reservation) (err error) {
+// consumeRequest passes a request on, and decodes it first unless it is ordinary protobuf. The error is a status.
+func (in *otlpReceiver) consumeRequest(ctx context.Context, r encodedRequest, reserved *memory.Reservation) (err error) {
 	ctx = writer.WithRetryingSender(ctx)
 	if next, ok := selectBySignal[any](r.signal, in.metrics, in.logs, in.traces).(Forwarder); ok {
 		if request, estimate := r.validate(); estimate != nil {
@@ -75,31 +75,31 @@ func (in *intake) consume(ctx context.Context, r encodedRequest, reserved *memor
 			}
 			start := selectBySignal(r.signal, r.report.StartMetricsOp, r.report.StartLogsOp, r.report.StartTracesOp)
 			end := selectBySignal(r.signal, r.report.EndMetricsOp, r.report.EndLogsOp, r.report.EndTracesOp)
-			return otelserver.ConvertConsumerError(forward(reserved.AllowCopies(ctx), request, request.Items, next.Forward, start, end))
+			return otelserver.ConvertConsumerError(forwardAndCount(reserved.AllowCopies(ctx), request, request.Items, next.Forward, start, end))
 		}
 	}
 	switch r.signal {
 	case wire.Metrics:
 		d := pmetricotlp.NewExportRequest()
 		if err = r.decode(d, decodesize.OTLPMetrics, reserved); err == nil {
-			err = forward(reserved.AllowCopies(ctx), d.Metrics(), d.Metrics().DataPointCount(), in.metrics.ConsumeMetrics, r.report.StartMetricsOp, r.report.EndMetricsOp)
+			err = forwardAndCount(reserved.AllowCopies(ctx), d.Metrics(), d.Metrics().DataPointCount(), in.metrics.ConsumeMetrics, r.report.StartMetricsOp, r.report.EndMetricsOp)
 		}
 	case wire.Logs:
 		d := plogotlp.NewExportRequest()
 		if err = r.decode(d, decodesize.OTLPLogs, reserved); err == nil {
-			err = forward(reserved.AllowCopies(ctx), d.Logs(), d.Logs().LogRecordCount(), in.logs.ConsumeLogs, r.report.StartLogsOp, r.report.EndLogsOp)
+			err = forwardAndCount(reserved.AllowCopies(ctx), d.Logs(), d.Logs().LogRecordCount(), in.logs.ConsumeLogs, r.report.StartLogsOp, r.report.EndLogsOp)
 		}
 	default:
 		d := ptraceotlp.NewExportRequest()
 		if err = r.decode(d, decodesize.OTLPTraces, reserved); err == nil {
-			err = forward(reserved.AllowCopies(ctx), d.Traces(), d.Traces().SpanCount(), in.traces.ConsumeTraces, r.report.StartTracesOp, r.report.EndTracesOp)
+			err = forwardAndCount(reserved.AllowCopies(ctx), d.Traces(), d.Traces().SpanCount(), in.traces.ConsumeTraces, r.report.StartTracesOp, r.report.EndTracesOp)
 		}
 	}
 	return otelserver.ConvertConsumerError(err)
 }
 
-// forward passes data with the given number of items to a consumer, and counts the result.
-func forward[D any](ctx context.Context, data D, items int, consume func(context.Context, D) error,
+// forwardAndCount passes data with the given number of items to a consumer, and counts the result.
+func forwardAndCount[D any](ctx context.Context, data D, items int, consume func(context.Context, D) error,
 	start func(context.Context) context.Context, end func(context.Context, string, int, error),
 ) error {
 	if items == 0 {
@@ -107,6 +107,6 @@ func forward[D any](ctx context.Context, data D, items int, consume func(context
 	}
 	ctx = start(ctx)
 	err := consume(ctx, data)
-	end(ctx, format, items, err)
+	end(ctx, formatLabel, items, err)
 	return err
 }

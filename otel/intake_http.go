@@ -22,11 +22,11 @@ const (
 	typeJSON     = "application/json"
 )
 
-// success is the response to an accepted request, by content type. It is the same for all signals.
-var success = map[string]string{typeProtobuf: "", typeJSON: "{}"}
+// successBodies is the response to an accepted request, by content type. It is the same for all signals.
+var successBodies = map[string]string{typeProtobuf: "", typeJSON: "{}"}
 
-// routes returns the handler for the signals that have a consumer.
-func (in *intake) routes(cfg *otlpreceiver.HTTPConfig) http.Handler {
+// newMux returns the handler for the signals that have a consumer.
+func (in *otlpReceiver) newMux(cfg *otlpreceiver.HTTPConfig) http.Handler {
 	paths := map[wire.Signal]otlpreceiver.SanitizedURLPath{wire.Metrics: cfg.MetricsURLPath, wire.Logs: cfg.LogsURLPath, wire.Traces: cfg.TracesURLPath}
 	mux := http.NewServeMux()
 	for _, signal := range in.listSignals() {
@@ -36,14 +36,14 @@ func (in *intake) routes(cfg *otlpreceiver.HTTPConfig) http.Handler {
 }
 
 // newHandler returns the handler for the requests of one signal.
-func (in *intake) newHandler(signal wire.Signal) http.HandlerFunc {
+func (in *otlpReceiver) newHandler(signal wire.Signal) http.HandlerFunc {
 	var bodies memory.BufferPool
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodPost {
 			http.Error(w, "405 method not allowed, supported: [POST]", http.StatusMethodNotAllowed)
 			return
 		}
-		format := typeOf(r)
+		format := parseContentType(r)
 		if format == "" {
 			http.Error(w, "415 unsupported media type, supported: [application/json, application/x-protobuf]", http.StatusUnsupportedMediaType)
 			return
@@ -53,22 +53,22 @@ func (in *intake) newHandler(signal wire.Signal) http.HandlerFunc {
 		body, err := reserved.ReadInto(bodies.Get(0), r.Body, r.ContentLength)
 		defer bodies.Put(body)
 		if err == nil {
-			err = in.consume(r.Context(), encodedRequest{signal: signal, body: body, isJSON: format == typeJSON, report: in.http}, &reserved)
+			err = in.consumeRequest(r.Context(), encodedRequest{signal: signal, body: body, isJSON: format == typeJSON, report: in.http}, &reserved)
 		} else {
 			err = otelserver.ConvertError(err).Err()
 		}
 		if err != nil {
 			s := status.Convert(err)
-			answerHTTP(w, format, otelserver.ConvertToHTTP(s), s)
+			writeStatus(w, format, otelserver.ConvertToHTTP(s), s)
 			return
 		}
 		w.Header().Set("Content-Type", format)
-		_, _ = io.WriteString(w, success[format])
+		_, _ = io.WriteString(w, successBodies[format])
 	}
 }
 
-// typeOf returns which of the types r has, or "".
-func typeOf(r *http.Request) string {
+// parseContentType returns which of the types r has, or "".
+func parseContentType(r *http.Request) string {
 	switch t, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); t {
 	case typeProtobuf, typeJSON:
 		return t
@@ -76,8 +76,8 @@ func typeOf(r *http.Request) string {
 	return ""
 }
 
-// answerHTTP says why a request is refused, in the format that it had.
-func answerHTTP(w http.ResponseWriter, format string, code int, s *status.Status) {
+// writeStatus says why a request is refused, in the format that it had.
+func writeStatus(w http.ResponseWriter, format string, code int, s *status.Status) {
 	marshal := proto.Marshal
 	if format == typeJSON {
 		marshal = protojson.Marshal
@@ -92,9 +92,9 @@ func answerHTTP(w http.ResponseWriter, format string, code int, s *status.Status
 	_, _ = w.Write(text)
 }
 
-// refuseHTTP answers for the library, which has refused r before anybody read it: its
+// handleMiddlewareError answers for the library, which has refused r before anybody read it: its
 // password or its compression.
-func refuseHTTP(w http.ResponseWriter, r *http.Request, message string, code int) {
+func handleMiddlewareError(w http.ResponseWriter, r *http.Request, message string, code int) {
 	c := map[int]codes.Code{
 		http.StatusBadRequest: codes.InvalidArgument, http.StatusUnauthorized: codes.Unauthenticated,
 		http.StatusForbidden: codes.PermissionDenied, http.StatusTooManyRequests: codes.ResourceExhausted,
@@ -103,9 +103,9 @@ func refuseHTTP(w http.ResponseWriter, r *http.Request, message string, code int
 	if c == codes.OK {
 		c = codes.Unknown
 	}
-	format := typeOf(r)
+	format := parseContentType(r)
 	if format == "" {
 		format = typeJSON
 	}
-	answerHTTP(w, format, code, status.New(c, message))
+	writeStatus(w, format, code, status.New(c, message))
 }

@@ -23,18 +23,18 @@ import (
 	"github.com/divvy-collector/divvy/internal/testport"
 )
 
-// receive runs a receiver of OTLP over HTTP until the test ends, and returns its URL. What
+// startReceiver runs a receiver of OTLP over HTTP until the test ends, and returns its URL. What
 // it gets is refused with the error that the span is named after.
-func receive(t *testing.T, factory func() component.Factory, errs map[string]error) string {
+func startReceiver(t *testing.T, factory func() component.Factory, errs map[string]error) string {
 	t.Helper()
 	addr := testport.ReserveAddr(t)
 	cfg := factory().CreateDefaultConfig()
 	if err := confmap.NewFromStringMap(map[string]any{"protocols": map[string]any{"http": map[string]any{"endpoint": addr}}}).Unmarshal(cfg); err != nil {
 		t.Fatal(err)
 	}
-	next, door := &Outlet{}, NewGate("end")
-	door.Open(Input{Traces: func(_ context.Context, d ptrace.Traces) error { return errs[nameOf(d)] }})
-	next.Set(Targets{Traces: []*Gate{door}})
+	next, gate := &Outlet{}, NewGate("end")
+	gate.Open(Input{Traces: func(_ context.Context, d ptrace.Traces) error { return errs[firstSpanName(d)] }})
+	next.Set(Targets{Traces: []*Gate{gate}})
 	running := make(chan error, 10)
 	r := NewRunner(Config{
 		Name: "in", Factory: factory, Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry(), Next: next,
@@ -54,16 +54,16 @@ func receive(t *testing.T, factory func() component.Factory, errs map[string]err
 }
 
 // Our receiver answers as the library's does, whatever it is sent.
-func TestAnswersAreThoseOfTheLibrary(t *testing.T) {
+func TestResponsesMatchUpstreamReceiver(t *testing.T) {
 	errs := map[string]error{
 		"later": errors.New("not now"), "never": consumererror.NewPermanent(errors.New("no")),
 		"full": status.Error(codes.ResourceExhausted, "too much"), "wrong": status.Error(codes.InvalidArgument, "wrong"),
 		"barred": status.Error(codes.PermissionDenied, "you"), "late": context.DeadlineExceeded,
 	}
-	ours := receive(t, func() component.Factory { return OTLP() }, errs)
-	theirs := receive(t, func() component.Factory { return otlpreceiver.NewFactory() }, errs)
+	ours := startReceiver(t, func() component.Factory { return OTLP() }, errs)
+	theirs := startReceiver(t, func() component.Factory { return otlpreceiver.NewFactory() }, errs)
 	client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
-	ask := func(url, method, path, format, body string) string {
+	send := func(url, method, path, format, body string) string {
 		req, err := http.NewRequest(method, url+path, strings.NewReader(body))
 		if err != nil {
 			t.Fatal(err)
@@ -83,7 +83,7 @@ func TestAnswersAreThoseOfTheLibrary(t *testing.T) {
 	}
 	f := func(method, path, format, body string) {
 		t.Helper()
-		got, want := ask(ours, method, path, format, body), ask(theirs, method, path, format, body)
+		got, want := send(ours, method, path, format, body), send(theirs, method, path, format, body)
 		// The library sets an empty partial success, which OTLP forbids after a full success.
 		if strings.HasPrefix(want, "200 ") {
 			want = strings.NewReplacer(`\"partialSuccess\":{}`, "", `\x00`, "").Replace(want)
@@ -95,7 +95,7 @@ func TestAnswersAreThoseOfTheLibrary(t *testing.T) {
 	for _, name := range []string{"taken", "later", "never", "full", "wrong", "barred", "late"} {
 		text := fmt.Sprintf(`{"resourceSpans": [{"scopeSpans": [{"spans": [{"name": %q}]}]}]}`, name)
 		f("POST", "/v1/traces", "application/json", text)
-		payload, err := (&ptrace.ProtoMarshaler{}).MarshalTraces(span(name))
+		payload, err := (&ptrace.ProtoMarshaler{}).MarshalTraces(newSpan(name))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -109,7 +109,7 @@ func TestAnswersAreThoseOfTheLibrary(t *testing.T) {
 	f("POST", "/v1/logs", "application/json", "{}") // there is no output for them
 
 	// The library answers 400, after which senders drop the data instead of dividing it.
-	if got := ask(ours, "POST", "/v1/traces", "application/x-protobuf", strings.Repeat("x", 20<<20+1)); !strings.HasPrefix(got, "413 ") {
+	if got := send(ours, "POST", "/v1/traces", "application/x-protobuf", strings.Repeat("x", 20<<20+1)); !strings.HasPrefix(got, "413 ") {
 		t.Errorf("a body above the limit: %.200s; want 413", got)
 	}
 }

@@ -42,7 +42,7 @@ type Journal struct {
 	}
 
 	cfg  queue.Config
-	door *Gate // to those who send
+	gate *Gate // to those who send
 	next *Gate // to the sampler
 	hold atomic.Int64
 	log  atomic.Pointer[queue.Log] // set by Run
@@ -50,34 +50,34 @@ type Journal struct {
 
 // NewJournal returns a Journal in dir, before the sampler behind next.
 func NewJournal(dir string, log *slog.Logger, next *Gate) *Journal {
-	return &Journal{cfg: queue.Config{FS: vfs.OS(), Dir: dir, Log: log}, door: NewGate(next.name), next: next}
+	return &Journal{cfg: queue.Config{FS: vfs.OS(), Dir: dir, Log: log}, gate: NewGate(next.name), next: next}
 }
 
 // Hold says how long the sampler keeps a span at most.
 func (j *Journal) Hold(d time.Duration) { j.hold.Store(int64(d)) }
 
 // Gate leads through the Journal.
-func (j *Journal) Gate() *Gate { return j.door }
+func (j *Journal) Gate() *Gate { return j.gate }
 
 // Run takes spans until ctx is done. Then it calls end, which returns once the sampler has
 // passed on all that it had.
-func (j *Journal) Run(ctx context.Context, end func()) (err error) {
-	log := j.open(ctx)
+func (j *Journal) Run(ctx context.Context, stopSampler func()) (err error) {
+	log := j.openQueue(ctx)
 	if log == nil {
-		j.door.Close()
-		end()
+		j.gate.Close()
+		stopSampler()
 		return nil
 	}
 	defer func() { err = log.Close() }()
 	j.log.Store(log)
 	cancelled := readTombstones(log)
-	in := Input{Traces: func(ctx context.Context, d ptrace.Traces) error { return j.take(ctx, log, d) }}
-	keeping := supervise.NewGroup(ctx)
-	defer keeping.Wait()
-	keeping.Go(func() { log.Run(ctx) })
+	in := Input{Traces: func(ctx context.Context, d ptrace.Traces) error { return j.appendAndForward(ctx, log, d) }}
+	group := supervise.NewGroup(ctx)
+	defer group.Wait()
+	group.Go(func() { log.Run(ctx) })
 	uncancelled := context.WithoutCancel(ctx)
-	j.replay(uncancelled, log, in, cancelled)
-	j.door.Open(Input{Traces: func(ctx context.Context, d ptrace.Traces) error {
+	j.replaySpans(uncancelled, log, in, cancelled)
+	j.gate.Open(Input{Traces: func(ctx context.Context, d ptrace.Traces) error {
 		if j.Limiter != nil {
 			if err := j.Limiter.Admit(d, time.Duration(j.hold.Load())); err != nil {
 				return err
@@ -85,24 +85,24 @@ func (j *Journal) Run(ctx context.Context, end func()) (err error) {
 		}
 		return in.Traces(ctx, d)
 	}})
-	pending := j.expire(ctx, log)
-	j.door.Close()
-	end()
+	pending := j.expireRecords(ctx, log)
+	j.gate.Close()
+	stopSampler()
 	log.Ack(pending...)
-	for e := range rest(uncancelled, log) {
+	for e := range readRemaining(uncancelled, log) {
 		log.Ack(e.Seq)
 	}
 	return nil
 }
 
-// open opens the log, again and again while the last process holds it; nil: ctx is done.
-func (j *Journal) open(ctx context.Context) *queue.Log {
-	for told := false; ; told = true {
+// openQueue opens the log, again and again while the last process holds it; nil: ctx is done.
+func (j *Journal) openQueue(ctx context.Context) *queue.Log {
+	for logged := false; ; logged = true {
 		log, err := queue.Open(j.cfg)
 		if err == nil {
 			return log
 		}
-		if !told {
+		if !logged {
 			j.cfg.Log.Error("cannot open the log of spans, trying again", "err", err)
 		}
 		select {
@@ -113,8 +113,8 @@ func (j *Journal) open(ctx context.Context) *queue.Log {
 	}
 }
 
-// take writes spans to the log, and passes them on.
-func (j *Journal) take(ctx context.Context, log *queue.Log, d ptrace.Traces) error {
+// appendAndForward writes spans to the log, and passes them on.
+func (j *Journal) appendAndForward(ctx context.Context, log *queue.Log, d ptrace.Traces) error {
 	if d.SpanCount() == 0 {
 		return nil
 	}
@@ -127,7 +127,7 @@ func (j *Journal) take(ctx context.Context, log *queue.Log, d ptrace.Traces) err
 	if writer.HasRetryingSender(ctx) {
 		write = log.AppendToDisk
 	}
-	if err := write(e.records(queue.Record{MinTime: now, MaxTime: now + time.Duration(j.hold.Load()).Milliseconds()}, e.Items)...); err != nil {
+	if err := write(e.encodeRecords(queue.Record{MinTime: now, MaxTime: now + time.Duration(j.hold.Load()).Milliseconds()}, e.Items)...); err != nil {
 		return err
 	}
 	return j.next.Traces(ctx, d)
@@ -141,9 +141,9 @@ func (j *Journal) Cancel(spans []ptrace.Traces) {
 	}
 }
 
-// replay passes the spans of the last process to in, unless they are cancelled.
-func (j *Journal) replay(ctx context.Context, log *queue.Log, in Input, cancelled tombstones) {
-	for e := range rest(ctx, log) {
+// replaySpans passes the spans of the last process to in, unless they are cancelled.
+func (j *Journal) replaySpans(ctx context.Context, log *queue.Log, in Input, cancelled tombstones) {
+	for e := range readRemaining(ctx, log) {
 		replayed := Input{Traces: func(ctx context.Context, d ptrace.Traces) error {
 			if cancelled.removeSpans(d, e.Seq); j.Tracker != nil {
 				j.Tracker.NoteReplayed(d)
@@ -160,9 +160,9 @@ func (j *Journal) replay(ctx context.Context, log *queue.Log, in Input, cancelle
 // arrivalDelay is the time that spans may take from the queue to the sampler.
 const arrivalDelay = 500 * time.Millisecond
 
-// expire acknowledges each record after its hold, once the sampler has no undecided span that old.
+// expireRecords acknowledges each record after its hold, once the sampler has no undecided span that old.
 // When ctx is done it returns the record that it has read and not acknowledged, if any.
-func (j *Journal) expire(ctx context.Context, log *queue.Log) (pending []uint64) {
+func (j *Journal) expireRecords(ctx context.Context, log *queue.Log) (pending []uint64) {
 	var oldest time.Time
 	for {
 		e, err := log.Next(ctx)
@@ -170,7 +170,7 @@ func (j *Journal) expire(ctx context.Context, log *queue.Log) (pending []uint64)
 			return nil
 		}
 		arrival := time.UnixMilli(e.MinTime).Add(arrivalDelay)
-		for wait := waitOf(e.Record); ; wait = arrivalDelay {
+		for wait := remainingWait(e.Record); ; wait = arrivalDelay {
 			if !backoff.Sleep(ctx, wait) {
 				return []uint64{e.Seq}
 			}
@@ -185,9 +185,9 @@ func (j *Journal) expire(ctx context.Context, log *queue.Log) (pending []uint64)
 	}
 }
 
-// rest yields the records that are in the log now. An empty one marks their end, since Next
+// readRemaining yields the records that are in the log now. An empty one marks their end, since Next
 // would wait for ever if the last of them is damaged.
-func rest(ctx context.Context, log *queue.Log) iter.Seq[queue.Entry] {
+func readRemaining(ctx context.Context, log *queue.Log) iter.Seq[queue.Entry] {
 	return func(yield func(queue.Entry) bool) {
 		end := log.End()
 		for err := log.Append(queue.Record{Kind: uint8(wire.Traces)}); err == nil; {

@@ -16,14 +16,14 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-func TestAJournalRepeatsWhatASamplerMayHaveLost(t *testing.T) {
+func TestJournalReplaysHeldSpansAfterCrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		// run sends a span every ten seconds. It returns what the sampler got, and the disk
 		// as a crash before the end would have left it.
 		run := func(disk *vfs.Mem, names ...string) (got []string, crashed *vfs.Mem) {
 			sampler := NewGate("sampler")
 			sampler.Open(Input{Traces: func(_ context.Context, d ptrace.Traces) error {
-				got = append(got, nameOf(d))
+				got = append(got, firstSpanName(d))
 				return nil
 			}})
 			j := NewJournal("journal", slog.New(slog.DiscardHandler), sampler)
@@ -33,7 +33,7 @@ func TestAJournalRepeatsWhatASamplerMayHaveLost(t *testing.T) {
 			done := make(chan error)
 			go func() { done <- j.Run(ctx, sampler.Close) }()
 			for _, name := range names {
-				if err := j.Gate().Traces(ctx, span(name)); err != nil {
+				if err := j.Gate().Traces(ctx, newSpan(name)); err != nil {
 					t.Error(err)
 				}
 				time.Sleep(10 * time.Second)
@@ -67,7 +67,7 @@ type fakeTracker struct {
 
 func (f *fakeTracker) NoteReplayed(d ptrace.Traces) {
 	if d.SpanCount() > 0 {
-		f.replayed = append(f.replayed, nameOf(d))
+		f.replayed = append(f.replayed, firstSpanName(d))
 	}
 }
 
@@ -104,7 +104,7 @@ func TestJournalKeepsUndecidedSpansBeyondTheHold(t *testing.T) {
 		}
 		j, tracker, stop := start(disk)
 		defer stop()
-		if err := j.Gate().Traces(t.Context(), span("a")); err != nil {
+		if err := j.Gate().Traces(t.Context(), newSpan("a")); err != nil {
 			t.Fatal(err)
 		}
 		requireReplay("a")
@@ -132,10 +132,10 @@ func TestJournalDoesNotReplayCancelledSpans(t *testing.T) {
 				wg.Go(func() { _ = j.Run(ctx, sampler.Close) })
 				for _, step := range steps {
 					if name, ok := strings.CutPrefix(step, "-"); ok {
-						j.Cancel([]ptrace.Traces{span(name)})
+						j.Cancel([]ptrace.Traces{newSpan(name)})
 					} else if step == "wait" {
 						time.Sleep(6 * time.Second)
-					} else if err := j.Gate().Traces(ctx, span(step)); err != nil {
+					} else if err := j.Gate().Traces(ctx, newSpan(step)); err != nil {
 						t.Error(err)
 					}
 				}
@@ -158,7 +158,7 @@ func TestJournalDoesNotReplayCancelledSpans(t *testing.T) {
 
 // Versions without tombstones decode every record as a request.
 func TestTombstoneIsRequestWithoutSpans(t *testing.T) {
-	d, err := (&ptrace.ProtoUnmarshaler{}).UnmarshalTraces(encodeTombstone([]ptrace.Traces{span("a")}, 1))
+	d, err := (&ptrace.ProtoUnmarshaler{}).UnmarshalTraces(encodeTombstone([]ptrace.Traces{newSpan("a")}, 1))
 	if err != nil || d.ResourceSpans().Len() > 0 {
 		t.Errorf("it has %d spans, and the error %v", d.SpanCount(), err)
 	}

@@ -14,59 +14,61 @@ import (
 	"github.com/divvy-collector/divvy/internal/accounting"
 )
 
-// zapLogger returns a logger of the library that writes to log.
-func zapLogger(log *slog.Logger) *zap.Logger {
-	return zap.New(core{log.Handler(), rate.NewLimiter(1, 100)})
+// newZapLogger returns a logger of the library that writes to log.
+func newZapLogger(log *slog.Logger) *zap.Logger {
+	return zap.New(slogCore{log.Handler(), rate.NewLimiter(1, 100)})
 }
 
-// A core writes what the library logs with zap to a handler of slog.
-type core struct {
-	to       slog.Handler
-	problems *rate.Limiter // of warnings and errors, which a sender can cause for each line
+// A slogCore writes what the library logs with zap to a handler of slog.
+type slogCore struct {
+	handler slog.Handler
+	limiter *rate.Limiter // of warnings and errors, which a sender can cause for each line
 }
 
 var levels = map[zapcore.Level]slog.Level{
 	zapcore.DebugLevel: slog.LevelDebug, zapcore.InfoLevel: slog.LevelInfo, zapcore.WarnLevel: slog.LevelWarn,
 }
 
-// level returns what l is for slog; all that is worse than a warning is an error.
-func level(l zapcore.Level) slog.Level {
+// convertLevel returns what l is for slog; all that is worse than a warning is an error.
+func convertLevel(l zapcore.Level) slog.Level {
 	if known, ok := levels[l]; ok {
 		return known
 	}
 	return slog.LevelError
 }
 
-func (c core) Enabled(l zapcore.Level) bool { return c.to.Enabled(context.Background(), level(l)) }
-
-// With returns a core that adds fields to each entry.
-func (c core) With(fields []zapcore.Field) zapcore.Core {
-	return core{c.to.WithAttrs(attrs(fields)), c.problems}
+func (c slogCore) Enabled(l zapcore.Level) bool {
+	return c.handler.Enabled(context.Background(), convertLevel(l))
 }
 
-// retold begins what exporters log at each failed request. A Store says that once, and
+// With returns a core that adds fields to each entry.
+func (c slogCore) With(fields []zapcore.Field) zapcore.Core {
+	return slogCore{c.handler.WithAttrs(convertFields(fields)), c.limiter}
+}
+
+// exportFailedPrefix begins what exporters log at each failed request. A Store says that once, and
 // that nothing is lost.
-const retold = "Exporting failed."
+const exportFailedPrefix = "Exporting failed."
 
 // Check adds the core to an entry that it wants.
-func (c core) Check(e zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.CheckedEntry {
-	if c.Enabled(e.Level) && !strings.HasPrefix(e.Message, retold) && (e.Level < zapcore.WarnLevel || c.problems.Allow()) {
+func (c slogCore) Check(e zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.CheckedEntry {
+	if c.Enabled(e.Level) && !strings.HasPrefix(e.Message, exportFailedPrefix) && (e.Level < zapcore.WarnLevel || c.limiter.Allow()) {
 		return to.AddCore(e, c)
 	}
 	return to
 }
 
-func (c core) Write(e zapcore.Entry, fields []zapcore.Field) error {
-	r := slog.NewRecord(e.Time, level(e.Level), e.Message, 0)
-	r.AddAttrs(attrs(fields)...)
-	return c.to.Handle(context.Background(), r)
+func (c slogCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
+	r := slog.NewRecord(e.Time, convertLevel(e.Level), e.Message, 0)
+	r.AddAttrs(convertFields(fields)...)
+	return c.handler.Handle(context.Background(), r)
 }
 
 // Sync has nothing to do.
-func (core) Sync() error { return nil }
+func (slogCore) Sync() error { return nil }
 
-// attrs returns fields as slog has them.
-func attrs(fields []zapcore.Field) []slog.Attr {
+// convertFields returns fields as slog has them.
+func convertFields(fields []zapcore.Field) []slog.Attr {
 	m := zapcore.NewMapObjectEncoder()
 	for _, f := range fields {
 		f.AddTo(m)

@@ -18,16 +18,16 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// silent returns what a component may use that is not to be heard of.
-func silent() component.TelemetrySettings {
+// newNopTelemetry returns what a component may use that is not to be heard of.
+func newNopTelemetry() component.TelemetrySettings {
 	return component.TelemetrySettings{
 		Logger: zap.NewNop(), TracerProvider: notraces.NewTracerProvider(),
 		MeterProvider: nometrics.NewMeterProvider(), Resource: pcommon.NewResource(),
 	}
 }
 
-// perPeer are attributes of metrics about requests that have a value for each sender.
-var perPeer = attribute.NewDenyKeysFilter("net.sock.peer.addr", "net.sock.peer.port", "network.peer.address", "network.peer.port",
+// dropPeerAttributes are attributes of metrics about requests that have a value for each sender.
+var dropPeerAttributes = attribute.NewDenyKeysFilter("net.sock.peer.addr", "net.sock.peer.port", "network.peer.address", "network.peer.port",
 	"client.address", "client.port", "http.client_ip", "server.address", "server.port", "net.host.name", "net.host.port", "http.host")
 
 // Metrics that our exporters share with those of the library. A registry wants one description
@@ -37,12 +37,12 @@ const (
 	InFlight   = "otelcol_exporter_in_flight_requests"
 )
 
-// view returns which of a component's metrics there are, and with which attributes.
-func view(c Config) metric.View {
+// newMetricView returns which of a component's metrics there are, and with which attributes.
+func newMetricView(c Config) metric.View {
 	return func(i metric.Instrument) (metric.Stream, bool) {
 		s := metric.Stream{Name: i.Name, Description: i.Description, Unit: i.Unit}
 		if !c.Detail {
-			s.AttributeFilter = perPeer
+			s.AttributeFilter = dropPeerAttributes
 		}
 		if c.Stored && strings.HasPrefix(i.Name, failedPrefix) {
 			s.Aggregation = metric.AggregationDrop{}
@@ -56,46 +56,46 @@ func view(c Config) metric.View {
 	}
 }
 
-// telemetry returns where the component of c logs and counts. What it counted is gone from
+// newTelemetry returns where the component of c logs and counts. What it counted is gone from
 // the registry after end.
-func telemetry(c Config) (t component.TelemetrySettings, end func(), err error) {
-	t = silent()
-	t.Logger = zapLogger(c.Log)
+func newTelemetry(c Config) (t component.TelemetrySettings, unregister func(), err error) {
+	t = newNopTelemetry()
+	t.Logger = newZapLogger(c.Log)
 	if c.Next != nil {
 		t.Logger = zap.New(zapcore.NewTee(t.Logger.Core(), statementCounter{c.Next.Flow.Ledger()}))
 	}
-	p := &passage{Registerer: c.Registry}
+	p := &collectorProxy{Registerer: c.Registry}
 	reader, err := bridge.New(bridge.WithRegisterer(p), bridge.WithoutScopeInfo(), bridge.WithoutTargetInfo())
 	if err != nil {
-		return t, p.end, fmt.Errorf("register metrics: %w", err)
+		return t, p.detach, fmt.Errorf("register metrics: %w", err)
 	}
-	t.MeterProvider = metric.NewMeterProvider(metric.WithReader(reader), metric.WithResource(resource.Empty()), metric.WithView(view(c)))
-	p.to.Store(&p.registered) // the library registers its collector before that is complete
-	return t, p.end, nil
+	t.MeterProvider = metric.NewMeterProvider(metric.WithReader(reader), metric.WithResource(resource.Empty()), metric.WithView(newMetricView(c)))
+	p.active.Store(&p.registered) // the library registers its collector before that is complete
+	return t, p.detach, nil
 }
 
-// A passage stands in a registry for a collector that does not know its metrics beforehand:
+// A collectorProxy stands in a registry for a collector that does not know its metrics beforehand:
 // a registry never lets go of those.
-type passage struct {
+type collectorProxy struct {
 	prometheus.Registerer
 	registered prometheus.Collector
-	to         atomic.Pointer[prometheus.Collector]
+	active     atomic.Pointer[prometheus.Collector]
 }
 
 // Register registers the passage, which will lead to c.
-func (p *passage) Register(c prometheus.Collector) error {
+func (p *collectorProxy) Register(c prometheus.Collector) error {
 	p.registered = c
 	return p.Registerer.Register(p)
 }
 
 // Describe has nothing to say.
-func (*passage) Describe(chan<- *prometheus.Desc) {}
+func (*collectorProxy) Describe(chan<- *prometheus.Desc) {}
 
 // Collect sends what the collector has, until the end.
-func (p *passage) Collect(to chan<- prometheus.Metric) {
-	if c := p.to.Load(); c != nil {
+func (p *collectorProxy) Collect(to chan<- prometheus.Metric) {
+	if c := p.active.Load(); c != nil {
 		(*c).Collect(to)
 	}
 }
 
-func (p *passage) end() { p.to.Store(nil) }
+func (p *collectorProxy) detach() { p.active.Store(nil) }

@@ -28,18 +28,18 @@ func NeedsOf(list []*Extension) (all Needs) {
 // An origin is the values of Needs for one request: a sender in JSON, or "" if there are none.
 type origin string
 
-// A sender is a decoded origin.
-type sender struct {
+// A senderInfo is a decoded origin.
+type senderInfo struct {
 	Headers    map[string][]string `json:"headers,omitempty"`
 	Attributes map[string]any      `json:"attributes,omitempty"`
 }
 
-// originOf returns what is needed of the request that ctx belongs to.
-func (n Needs) originOf(ctx context.Context) origin {
+// extractOrigin returns what is needed of the request that ctx belongs to.
+func (n Needs) extractOrigin(ctx context.Context) origin {
 	if len(n.Headers)+len(n.Attributes) == 0 {
 		return ""
 	}
-	info, s := client.FromContext(ctx), sender{map[string][]string{}, map[string]any{}}
+	info, s := client.FromContext(ctx), senderInfo{map[string][]string{}, map[string]any{}}
 	for _, name := range n.Headers {
 		if values := info.Metadata.Get(name); len(values) > 0 {
 			s.Headers[name] = values
@@ -57,9 +57,9 @@ func (n Needs) originOf(ctx context.Context) origin {
 	return origin(text)
 }
 
-// restore returns a context that says of the sender what o does.
-func (o origin) restore(ctx context.Context) context.Context {
-	var s sender
+// restoreContext returns a context that says of the sender what o does.
+func (o origin) restoreContext(ctx context.Context) context.Context {
+	var s senderInfo
 	if o == "" || json.Unmarshal([]byte(o), &s) != nil {
 		return ctx
 	}
@@ -73,7 +73,7 @@ const buckets = 64
 func (o origin) bucket() uint64 { return xxhash.Sum64String(string(o)) % buckets }
 
 // GetAttribute returns what authentication has found out: see client.AuthData.
-func (s sender) GetAttribute(name string) any { return s.Attributes[name] }
+func (s senderInfo) GetAttribute(name string) any { return s.Attributes[name] }
 
 // GetAttributeNames returns the names that GetAttribute knows.
-func (s sender) GetAttributeNames() []string { return slices.Sorted(maps.Keys(s.Attributes)) }
+func (s senderInfo) GetAttributeNames() []string { return slices.Sorted(maps.Keys(s.Attributes)) }

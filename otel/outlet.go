@@ -35,9 +35,9 @@ func (o *Outlet) Set(t Targets) { o.to.Store(&t) }
 // targets returns where it sends to.
 func (o *Outlet) targets() Targets { return *o.to.Load() }
 
-// input returns the outlet as what a component sends to. Signals without a target are
+// asInput returns the outlet as what a component sends to. Signals without a target are
 // nil, so that nothing is made for them.
-func (o *Outlet) input() (in Input) {
+func (o *Outlet) asInput() (in Input) {
 	t := o.targets()
 	in.Validated = o.Forward
 	if len(t.Metrics) > 0 {
@@ -54,37 +54,37 @@ func (o *Outlet) input() (in Input) {
 
 // Metrics sends metrics to all targets.
 func (o *Outlet) Metrics(ctx context.Context, d pmetric.Metrics) error {
-	return o.count(o.observe(ctx, d), fan(ctx, d, pmetric.NewMetrics, o.targets().Metrics, (*Gate).Metrics))
+	return o.countResult(o.observeOutput(ctx, d), fanOut(ctx, d, pmetric.NewMetrics, o.targets().Metrics, (*Gate).Metrics))
 }
 
 // Logs sends logs to all targets.
 func (o *Outlet) Logs(ctx context.Context, d plog.Logs) error {
-	return o.count(o.observe(ctx, d), fan(ctx, d, plog.NewLogs, o.targets().Logs, (*Gate).Logs))
+	return o.countResult(o.observeOutput(ctx, d), fanOut(ctx, d, plog.NewLogs, o.targets().Logs, (*Gate).Logs))
 }
 
 // Traces sends traces to all targets.
 func (o *Outlet) Traces(ctx context.Context, d ptrace.Traces) error {
-	return o.count(o.observe(ctx, d), fan(ctx, d, ptrace.NewTraces, o.targets().Traces, (*Gate).Traces))
+	return o.countResult(o.observeOutput(ctx, d), fanOut(ctx, d, ptrace.NewTraces, o.targets().Traces, (*Gate).Traces))
 }
 
-// fan sends data to all of a list: the data themselves to the last, a copy to each of
+// fanOut sends data to all of a list: the data themselves to the last, a copy to each of
 // the others, since whoever gets them may change them.
-func fan[D interface{ CopyTo(D) }](ctx context.Context, data D, empty func() D, to []*Gate, send func(*Gate, context.Context, D) error) error {
+func fanOut[D interface{ CopyTo(D) }](ctx context.Context, data D, empty func() D, to []*Gate, send func(*Gate, context.Context, D) error) error {
 	if len(to) > 1 {
 		reserved, err := memory.ReserveCopy(ctx) // one copy exists at a time
 		if err != nil {
-			return downstream{otelserver.ConvertError(err).Err()}
+			return downstreamError{otelserver.ConvertError(err).Err()}
 		}
 		defer reserved.Release()
 	}
 	var errs []error
-	for i, door := range to {
+	for i, gate := range to {
 		part := data
 		if i < len(to)-1 {
 			part = empty()
 			data.CopyTo(part)
 		}
-		if err := send(door, ctx, part); err != nil {
+		if err := send(gate, ctx, part); err != nil {
 			errs = append(errs, err)
 		}
 	}
@@ -98,26 +98,26 @@ func joinDownstream(errs []error) error {
 	}
 	all := errors.Join(errs...)
 	if len(errs) < 2 || !slices.ContainsFunc(errs, func(err error) bool { return !consumererror.IsPermanent(err) }) {
-		return downstream{all}
+		return downstreamError{all}
 	}
-	return downstream{errors.New(all.Error())} // or one that is permanent would speak for the others
+	return downstreamError{errors.New(all.Error())} // or one that is permanent would speak for the others
 }
 
-// A downstream is the error of a target, as a component hears of it.
-type downstream struct{ error }
+// A downstreamError is the error of a target, as a component hears of it.
+type downstreamError struct{ error }
 
 // Unwrap returns what the target has said.
-func (d downstream) Unwrap() error { return d.error }
+func (d downstreamError) Unwrap() error { return d.error }
 
-// final returns a processor whose own errors are permanent: a statement that fails on some data
+// makeErrorsPermanent returns a processor whose own errors are permanent: a statement that fails on some data
 // fails on them again, and their sender would be stuck with them.
-func final[D any](process func(context.Context, D) error) func(context.Context, D) error {
+func makeErrorsPermanent[D any](process func(context.Context, D) error) func(context.Context, D) error {
 	if process == nil {
 		return nil
 	}
 	return func(ctx context.Context, data D) error {
 		err := process(ctx, data)
-		if _, passed := errors.AsType[downstream](err); err == nil || passed || otelserver.IsMemoryError(err) {
+		if _, isDownstream := errors.AsType[downstreamError](err); err == nil || isDownstream || otelserver.IsMemoryError(err) {
 			return err
 		}
 		return consumererror.NewPermanent(err)

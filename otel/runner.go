@@ -43,9 +43,9 @@ type Blueprint struct {
 
 // A Runner runs one component, and another one when its Blueprint changes.
 type Runner struct {
-	cfg    Config
-	wanted *cell.Cell[Blueprint]
-	door   *Gate
+	cfg     Config
+	desired *cell.Cell[Blueprint]
+	gate    *Gate
 
 	telemetry  component.TelemetrySettings // set by Run
 	sockets    listener.Sockets
@@ -54,73 +54,73 @@ type Runner struct {
 
 // NewRunner returns a Runner that does not run yet.
 func NewRunner(cfg Config, b Blueprint) *Runner {
-	return &Runner{cfg: cfg, wanted: cell.New(b), door: NewGate(cfg.Name)}
+	return &Runner{cfg: cfg, desired: cell.New(b), gate: NewGate(cfg.Name)}
 }
 
 // Gate leads to the component, whichever it is.
-func (r *Runner) Gate() *Gate { return r.door }
+func (r *Runner) Gate() *Gate { return r.gate }
 
 // HasStarted reports whether Run has tried to start the component.
 func (r *Runner) HasStarted() bool { return r.hasStarted.Load() }
 
 // Replace has another component run. It returns at once.
-func (r *Runner) Replace(b Blueprint) { r.wanted.Set(b) }
+func (r *Runner) Replace(b Blueprint) { r.desired.Set(b) }
 
 // Run runs what is wanted until ctx is done.
 func (r *Runner) Run(ctx context.Context) error {
-	t, end, err := telemetry(r.cfg)
-	defer end()
+	t, unregister, err := newTelemetry(r.cfg)
+	defer unregister()
 	if err != nil {
 		return err
 	}
 	r.telemetry = t
-	var now made
-	ending := supervise.NewGroup(ctx) // of those that were replaced, and still answer
+	var current instance
+	stopping := supervise.NewGroup(ctx) // of those that were replaced, and still answer
 	defer func() {
 		r.sockets.Retain(nil)
-		r.door.Close()
-		r.end(now)
-		ending.Wait()
+		r.gate.Close()
+		r.stopInstance(current)
+		stopping.Wait()
 	}()
 	f := r.cfg.Factory()
-	_, listens := f.(receiver.Factory)
+	_, isReceiver := f.(receiver.Factory)
 	_, overlaps := f.(otelserver.Overlapping)
-	said := ""
+	lastLogged := ""
 	for retry := (backoff.Backoff{Min: listener.MinBackoff, Max: listener.MaxBackoff}); ctx.Err() == nil; {
-		b, changed := r.wanted.Get()
+		b, changed := r.desired.Get()
 		r.sockets.Retain(func(listener.Address) bool { return true })
-		if listens && !overlaps {
-			r.end(now)
-			now = made{}
+		if isReceiver && !overlaps {
+			r.stopInstance(current)
+			current = instance{}
 		}
-		next, err := r.begin(ctx, b)
+		next, err := r.startInstance(ctx, b)
 		if errors.Is(err, listener.ErrOwnPort) {
-			r.end(now)
-			now = made{}
-			next, err = r.begin(ctx, b)
+			r.stopInstance(current)
+			current = instance{}
+			next, err = r.startInstance(ctx, b)
 		}
 		r.sockets.Retain(nil)
 		r.hasStarted.Store(true)
 		r.cfg.Report(err)
-		var again <-chan time.Time
+		var retryTimer <-chan time.Time
 		if err == nil {
-			r.door.Open(next.in)
-			if last := now; overlaps {
-				ending.Go(func() { r.end(last) })
+			r.gate.Open(next.in)
+			if last := current; overlaps {
+				stopping.Go(func() { r.stopInstance(last) })
 			} else {
-				r.end(last)
+				r.stopInstance(last)
 			}
-			now, said = next, ""
+			current, lastLogged = next, ""
 			retry.Reset()
 		} else {
-			if err.Error() != said && ctx.Err() == nil {
-				said = err.Error()
+			if err.Error() != lastLogged && ctx.Err() == nil {
+				lastLogged = err.Error()
 				r.cfg.Log.Error("cannot start, trying again", "err", err)
 			}
-			again = time.After(retry.Next())
+			retryTimer = time.After(retry.Next())
 		}
 		select {
-		case <-again:
+		case <-retryTimer:
 		case <-changed:
 		case <-ctx.Done():
 		}
@@ -128,29 +128,29 @@ func (r *Runner) Run(ctx context.Context) error {
 	return nil
 }
 
-// begin starts a component.
-func (r *Runner) begin(ctx context.Context, b Blueprint) (made, error) {
+// startInstance starts a component.
+func (r *Runner) startInstance(ctx context.Context, b Blueprint) (instance, error) {
 	h := host{extensions: map[component.ID]component.Component{}, report: r.cfg.Report, sockets: &r.sockets, memory: r.cfg.Memory}
 	for _, e := range b.Extensions {
-		if err := e.await(ctx); err != nil {
-			return made{}, err
+		if err := e.waitUntilStarted(ctx); err != nil {
+			return instance{}, err
 		}
-		h.extensions[e.ID] = e.made.parts[0]
+		h.extensions[e.ID] = e.instance.parts[0]
 	}
 	f := r.cfg.Factory()
-	m, err := create(f, component.NewIDWithName(f.Type(), r.cfg.Name), r.telemetry, b.Config, r.cfg.Next.input())
+	m, err := createInstance(f, component.NewIDWithName(f.Type(), r.cfg.Name), r.telemetry, b.Config, r.cfg.Next.asInput())
 	if err != nil {
-		return made{}, err
+		return instance{}, err
 	}
 	return m, m.start(context.WithoutCancel(ctx), h)
 }
 
-// endWithin is how long a component may take to pass on what it has.
-const endWithin = 20 * time.Second
+// stopTimeout is how long a component may take to pass on what it has.
+const stopTimeout = 20 * time.Second
 
-// end stops a component that nobody sends to any more.
-func (r *Runner) end(m made) {
-	ctx, cancel := context.WithTimeout(context.Background(), endWithin)
+// stopInstance stops a component that nobody sends to any more.
+func (r *Runner) stopInstance(m instance) {
+	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
 	if err := m.stop(ctx); err != nil {
 		r.cfg.Log.Warn("stopped with an error", "err", err)
@@ -190,39 +190,39 @@ type Extension struct {
 	ID    component.ID
 	Needs Needs // of exporters that use it
 
-	made    made
-	log     *slog.Logger
-	started chan struct{}
+	instance instance
+	log      *slog.Logger
+	started  chan struct{}
 }
 
 // NewExtension makes an extension that does not run yet.
 func NewExtension(f component.Factory, name string, log *slog.Logger, cfg component.Config) (*Extension, error) {
-	t := silent()
-	t.Logger = zapLogger(log)
+	t := newNopTelemetry()
+	t.Logger = newZapLogger(log)
 	e := &Extension{ID: component.NewIDWithName(f.Type(), name), log: log, started: make(chan struct{})}
 	var err error
-	e.made, err = create(f, e.ID, t, cfg, Input{})
+	e.instance, err = createInstance(f, e.ID, t, cfg, Input{})
 	return e, err
 }
 
 // Run runs the extension until ctx is done.
 func (e *Extension) Run(ctx context.Context) error {
-	if err := e.made.start(context.WithoutCancel(ctx), host{report: func(error) {}}); err != nil {
+	if err := e.instance.start(context.WithoutCancel(ctx), host{report: func(error) {}}); err != nil {
 		return err
 	}
 	close(e.started)
 	<-ctx.Done()
-	return e.made.stop(context.WithoutCancel(ctx))
+	return e.instance.stop(context.WithoutCancel(ctx))
 }
 
-// await waits until the extension can be used.
-func (e *Extension) await(ctx context.Context) error {
-	late := time.NewTimer(patience)
-	defer late.Stop()
+// waitUntilStarted waits until the extension can be used.
+func (e *Extension) waitUntilStarted(ctx context.Context) error {
+	timeout := time.NewTimer(startTimeout)
+	defer timeout.Stop()
 	select {
 	case <-e.started:
 		return nil
-	case <-late.C:
+	case <-timeout.C:
 		return fmt.Errorf("%s %w", e.ID.Name(), errNotStarted)
 	case <-ctx.Done():
 		return ctx.Err()

@@ -12,16 +12,16 @@ import (
 )
 
 // Status returns the state of the Store: people see all backlogs as one endpoint.
-func (s *Store) Status() []deliver.Status { return []deliver.Status{s.status(time.Now())} }
+func (s *Store) Status() []deliver.Status { return []deliver.Status{s.sumStatus(time.Now())} }
 
-func (s *Store) status(now time.Time) deliver.Status {
-	sum, totals := s.first.endpoint.Status(now), s.tally.counter.Totals()
-	for _, b := range s.all() {
-		if b == s.first {
+func (s *Store) sumStatus(now time.Time) deliver.Status {
+	sum, totals := s.primary.endpoint.Status(now), s.counters.counter.Totals()
+	for _, b := range s.listBacklogs() {
+		if b == s.primary {
 			continue
 		}
 		other := b.endpoint.Status(now)
-		if b.isAside() {
+		if b.isQuarantine() {
 			other.Apart, other.Backlog, other.Bytes, other.Behind = other.Apart+other.Backlog, 0, 0, 0
 			other.Err, other.FailingSince = "", time.Time{}
 		}
@@ -35,16 +35,16 @@ func (s *Store) status(now time.Time) deliver.Status {
 // failing mixes signals, so it counts items.
 func (s *Store) countSignals() (list []status.SignalCounts) {
 	byUnit := map[string]status.SignalCounts{}
-	for unit, counts := range s.tally.counter.ByTenant() {
+	for unit, counts := range s.counters.counter.ByTenant() {
 		c := status.SignalCounts{Sent: counts.Sent.Items}
 		for _, dropped := range counts.Dropped {
 			c.Dropped += dropped.Items
 		}
 		byUnit[unit] = c
 	}
-	for _, b := range s.all() {
+	for _, b := range s.listBacklogs() {
 		unit, stats := string(units[b.signal]), b.endpoint.Stats()
-		if b.isAside() {
+		if b.isQuarantine() {
 			unit = ""
 		}
 		c := byUnit[unit]
@@ -62,29 +62,29 @@ func (s *Store) countSignals() (list []status.SignalCounts) {
 
 // History returns the last hour.
 func (s *Store) History(name string) []status.Point {
-	return deliver.Endpoints{s.first.endpoint.Main()}.History(name)
+	return deliver.Endpoints{s.primary.endpoint.Main()}.History(name)
 }
 
 // Opened reports whether what is taken survives a crash, and Status knows all that waits.
 func (s *Store) Opened() bool {
-	return s.first.endpoint.IsOpen() && !slices.ContainsFunc(s.all(), func(b *backlog) bool { return !b.endpoint.IsOpen() })
+	return s.primary.endpoint.IsOpen() && !slices.ContainsFunc(s.listBacklogs(), func(b *backlog) bool { return !b.endpoint.IsOpen() })
 }
 
 // Health returns the reason why something is not delivered, or nil, and since when.
 func (s *Store) Health() (since time.Time, err error) {
-	for _, b := range s.all() {
-		why, at, side := b.endpoint.Trouble()
+	for _, b := range s.listBacklogs() {
+		reason, at, side := b.endpoint.Trouble()
 		switch {
-		case why == "" && at.After(since):
+		case reason == "" && at.After(since):
 			since = at
-		case why == "":
-		case b.folder == folderOf(b.signal, ""):
-			return at, fmt.Errorf("%s: %s", b.signal, why)
+		case reason == "":
+		case b.dir == selectDir(b.signal, ""):
+			return at, fmt.Errorf("%s: %s", b.signal, reason)
 		case !side && b.endpoint.IsOpen() && b.endpoint.Stats().Records == 0: // it may never get anything again
-		case b.isAside():
-			return at, fmt.Errorf("requests that were put aside: %s", why)
+		case b.isQuarantine():
+			return at, fmt.Errorf("requests that were put aside: %s", reason)
 		default:
-			return at, fmt.Errorf("%s of a tenant: %s", b.signal, why)
+			return at, fmt.Errorf("%s of a tenant: %s", b.signal, reason)
 		}
 	}
 	return since, nil

@@ -63,17 +63,17 @@ type StoreSettings struct {
 type Store struct {
 	cfg      StoreConfig
 	settings atomic.Pointer[StoreSettings]
-	door     *Gate // to those who send
+	gate     *Gate // to those who send
 	next     *Gate // to the exporter
-	tally    *tally
+	counters *deliveryCounters
 	traffic  map[wire.Signal]*volume.Traffic
 	quota    *writer.Quota
-	first    *backlog // otlp, which is always there; people see all backlogs under its name
+	primary  *backlog // otlp, which is always there; people see all backlogs under its name
 
-	mu       sync.Mutex
-	backlogs map[string]*backlog // by folder
-	begin    func(*backlog)      // runs one; set by Run
-	serving  bool                // Run is running, and its ctx is not done
+	mu           sync.Mutex
+	backlogs     map[string]*backlog // by folder
+	startBacklog func(*backlog)      // runs one; set by Run
+	serving      bool                // Run is running, and its ctx is not done
 }
 
 // NewStore returns a Store before the exporter behind next.
@@ -84,43 +84,43 @@ func NewStore(cfg StoreConfig, next *Gate, settings StoreSettings) *Store {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	s := &Store{cfg: cfg, door: NewGate(next.name), next: next, quota: cmp.Or(cfg.Quota, writer.NewQuota())}
+	s := &Store{cfg: cfg, gate: NewGate(next.name), next: next, quota: cmp.Or(cfg.Quota, writer.NewQuota())}
 	s.traffic = map[wire.Signal]*volume.Traffic{wire.Metrics: {}, wire.Logs: {}, wire.Traces: {}}
 	s.settings.Store(&settings)
-	s.first = newBacklog(s, firstFolder)
-	s.backlogs = map[string]*backlog{firstFolder: s.first}
-	s.tally = newTally(cfg.Registry, s.all)
+	s.primary = newBacklog(s, metricsDir)
+	s.backlogs = map[string]*backlog{metricsDir: s.primary}
+	s.counters = newDeliveryCounters(cfg.Registry, s.listBacklogs)
 	return s
 }
 
-// backlog returns the one in a folder, and runs it if it is new. Run must be running.
-func (s *Store) backlog(folder string) *backlog {
+// ensureBacklog returns the one in a folder, and runs it if it is new. Run must be running.
+func (s *Store) ensureBacklog(dir string) *backlog {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.backlogs[folder] == nil {
-		s.backlogs[folder] = newBacklog(s, folder)
-		s.begin(s.backlogs[folder])
+	if s.backlogs[dir] == nil {
+		s.backlogs[dir] = newBacklog(s, dir)
+		s.startBacklog(s.backlogs[dir])
 	}
-	return s.backlogs[folder]
+	return s.backlogs[dir]
 }
 
 // findEndpoint returns the queue of a folder for a peer, or nil. With create it makes a missing one.
-func (s *Store) findEndpoint(folder string, create bool) *writer.Endpoint {
+func (s *Store) findEndpoint(dir string, create bool) *writer.Endpoint {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.backlogs[folder] == nil && create && s.serving && slices.Contains(folders(), folder) {
-		s.backlogs[folder] = newBacklog(s, folder)
-		s.begin(s.backlogs[folder])
+	if s.backlogs[dir] == nil && create && s.serving && slices.Contains(listDirs(), dir) {
+		s.backlogs[dir] = newBacklog(s, dir)
+		s.startBacklog(s.backlogs[dir])
 	}
-	if b := s.backlogs[folder]; b != nil {
+	if b := s.backlogs[dir]; b != nil {
 		return b.endpoint
 	}
 	return nil
 }
 
 // ReceiveMessage receives a message from the Store of another node. It does not block.
-func (s *Store) ReceiveMessage(node string, note []byte) {
-	if err := writer.ReceiveMessage(node, note, s.findEndpoint); err != nil {
+func (s *Store) ReceiveMessage(node string, message []byte) {
+	if err := writer.ReceiveMessage(node, message, s.findEndpoint); err != nil {
 		s.cfg.Log.Warn("cannot decode a peer's message", "peer", node, "err", err)
 	}
 }
@@ -137,19 +137,19 @@ func (s *Store) setServing(serving bool) {
 	s.serving = serving
 }
 
-// all returns the backlogs, those of signals first.
-func (s *Store) all() []*backlog {
+// listBacklogs returns the backlogs, those of signals first.
+func (s *Store) listBacklogs() []*backlog {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.SortedFunc(maps.Values(s.backlogs), func(a, b *backlog) int {
-		return cmp.Or(cmp.Compare(b.signal, a.signal), cmp.Compare(a.folder, b.folder))
+		return cmp.Or(cmp.Compare(b.signal, a.signal), cmp.Compare(a.dir, b.dir))
 	})
 }
 
-// aside returns how many items were put aside and still wait.
-func (s *Store) aside() int64 {
+// countQuarantined returns how many items were put aside and still wait.
+func (s *Store) countQuarantined() int64 {
 	s.mu.Lock()
-	b := s.backlogs[asideFolder]
+	b := s.backlogs[quarantineDir]
 	s.mu.Unlock()
 	if b == nil {
 		return 0
@@ -160,53 +160,53 @@ func (s *Store) aside() int64 {
 // Configure replaces the settings, and ends the backoff of failed requests.
 func (s *Store) Configure(to StoreSettings) {
 	s.settings.Store(&to)
-	for _, b := range s.all() {
+	for _, b := range s.listBacklogs() {
 		b.configure(to)
 	}
 }
 
 // Gate leads into the Store.
-func (s *Store) Gate() *Gate { return s.door }
+func (s *Store) Gate() *Gate { return s.gate }
 
 // Run is the life of a Store:
 //
 //	open the logs ─► take and deliver … ctx is done ─► take nothing ─► drain ─► close the logs
 func (s *Store) Run(ctx context.Context) error {
-	beginAside, endAside := newStoppableGroup(ctx)
-	defer endAside() // last: the others put requests there while they drain
-	begin, end := newStoppableGroup(ctx)
-	defer end()
-	s.begin = func(b *backlog) {
-		if b.isAside() {
-			beginAside(b.run)
+	startQuarantine, stopQuarantine := newStoppableGroup(ctx)
+	defer stopQuarantine() // last: the others put requests there while they drain
+	start, stop := newStoppableGroup(ctx)
+	defer stop()
+	s.startBacklog = func(b *backlog) {
+		if b.isQuarantine() {
+			startQuarantine(b.run)
 		} else {
-			begin(b.run)
+			start(b.run)
 		}
 	}
-	for _, folder := range folders() {
-		if files, _ := s.cfg.FS.List(path.Join(s.cfg.Dir, folder)); len(files) > 0 {
-			s.backlog(folder)
+	for _, dir := range listDirs() {
+		if files, _ := s.cfg.FS.List(path.Join(s.cfg.Dir, dir)); len(files) > 0 {
+			s.ensureBacklog(dir)
 		}
 	}
-	s.begin(s.first)
-	s.door.Open(s.input())
-	defer s.door.Close()
+	s.startBacklog(s.primary)
+	s.gate.Open(s.newInput())
+	defer s.gate.Close()
 	s.setServing(true)
 	defer s.setServing(false)
-	writer.RecordHistory(ctx, s.first.endpoint, s.status)
+	writer.RecordHistory(ctx, s.primary.endpoint, s.sumStatus)
 	return nil
 }
 
 // newStoppableGroup returns a function that starts goroutines, and one that cancels them and waits.
 // They outlive ctx.
-func newStoppableGroup(ctx context.Context) (begin func(func(context.Context)), end func()) {
+func newStoppableGroup(ctx context.Context) (start func(func(context.Context)), stop func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	wg := supervise.NewGroup(ctx)
 	return func(f func(context.Context)) { wg.Go(func() { f(ctx) }) }, func() { cancel(); wg.Wait() }
 }
 
-// input returns the Input that writes to the queues.
-func (s *Store) input() Input {
+// newInput returns the Input that writes to the queues.
+func (s *Store) newInput() Input {
 	return Input{
 		Validated: s.appendRequest,
 		Metrics:   encodeFor(s, wire.Metrics, (&pmetric.ProtoMarshaler{}).MarshalMetrics),
@@ -224,7 +224,7 @@ func encodeFor[D any](s *Store, signal wire.Signal, marshal func(D) ([]byte, err
 		}
 		r, _, ok := wire.Validate(signal, body) // faster than a repair that finds nothing
 		if !ok {
-			r = wire.Request{Signal: signal, Items: measure(data).items, Body: body}.RepairUTF8()
+			r = wire.Request{Signal: signal, Items: measureItems(data).items, Body: body}.RepairUTF8()
 		}
 		return s.appendRequest(ctx, r)
 	}
@@ -232,11 +232,11 @@ func encodeFor[D any](s *Store, signal wire.Signal, marshal func(D) ([]byte, err
 
 // appendRequest writes a request to its queue.
 func (s *Store) appendRequest(ctx context.Context, r wire.Request) error {
-	if watch(s.cfg.Live, s.cfg.Flow, r); r.Items == 0 {
+	if reportLive(s.cfg.Live, s.cfg.Flow, r); r.Items == 0 {
 		return nil
 	}
-	o := s.settings.Load().Needs.originOf(ctx)
-	if err := s.backlog(folderOf(r.Signal, o)).take(ctx, entry{r, o}); err != nil {
+	o := s.settings.Load().Needs.extractOrigin(ctx)
+	if err := s.ensureBacklog(selectDir(r.Signal, o)).appendEntry(ctx, entry{r, o}); err != nil {
 		return err
 	}
 	s.countTraffic(r)

@@ -24,30 +24,30 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// A rig is a Store that runs, and the exporter behind it. It lives in a synctest bubble.
-type rig struct {
+// A storeFixture is a Store that runs, and the exporter behind it. It lives in a synctest bubble.
+type storeFixture struct {
 	*Store
 	t        *testing.T
 	disk     *vfs.Mem
 	registry *prometheus.Registry
 	stop     func()
 
-	mu    sync.Mutex
-	fail  error                                              // what the exporter says
-	got   []string                                           // names of what it has delivered
-	sizes []int                                              // items of each request with them
-	judge func(tenant string, names []string) deliver.Answer // nil: it takes all
+	mu      sync.Mutex
+	fail    error                                              // what the exporter says
+	got     []string                                           // names of what it has delivered
+	sizes   []int                                              // items of each request with them
+	respond func(tenant string, names []string) deliver.Answer // nil: it takes all
 }
 
 var (
-	errAway   = errors.New("connection refused")
-	errSilent = errors.New("the receiver answers nothing")
+	errUnreachable = errors.New("connection refused")
+	errNoResponse  = errors.New("the receiver answers nothing")
 )
 
-// newRig runs a Store on a disk, before an exporter that says this.
-func newRig(t *testing.T, disk *vfs.Mem, fail error) *rig {
+// startStore runs a Store on a disk, before an exporter that says this.
+func startStore(t *testing.T, disk *vfs.Mem, fail error) *storeFixture {
 	t.Helper()
-	g := &rig{t: t, disk: disk, registry: prometheus.NewRegistry(), fail: fail}
+	g := &storeFixture{t: t, disk: disk, registry: prometheus.NewRegistry(), fail: fail}
 	exporter := NewGate("exporter")
 	exporter.Open(Input{Encoded: g.post})
 	g.Store = NewStore(StoreConfig{
@@ -66,7 +66,7 @@ func newRig(t *testing.T, disk *vfs.Mem, fail error) *rig {
 }
 
 // post is what the exporter does. Names of a tenant's items begin with the tenant.
-func (g *rig) post(ctx context.Context, r wire.Request) Reply {
+func (g *storeFixture) post(ctx context.Context, r wire.Request) Reply {
 	tenant := strings.Join(client.FromContext(ctx).Metadata.Get("tenant"), "")
 	var names []string
 	err := Input{
@@ -89,21 +89,21 @@ func (g *rig) post(ctx context.Context, r wire.Request) Reply {
 		g.t.Errorf("a request of %d items has %d: %v", r.Items, len(names), err)
 	}
 	g.mu.Lock()
-	judge := g.judge
+	respond := g.respond
 	g.mu.Unlock()
-	if judge != nil {
-		if a := judge(tenant, names); a.Outcome != deliver.Taken {
+	if respond != nil {
+		if a := respond(tenant, names); a.Outcome != deliver.Taken {
 			return Reply{Answer: a}
 		}
 	}
-	return replyOf(g.export(ctx, names))
+	return convertError(g.export(ctx, names))
 }
 
 // export delivers items, unless the receiver fails.
-func (g *rig) export(ctx context.Context, names []string) error {
+func (g *storeFixture) export(ctx context.Context, names []string) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.fail == errSilent {
+	if g.fail == errNoResponse {
 		g.mu.Unlock()
 		<-ctx.Done()
 		g.mu.Lock()
@@ -115,34 +115,34 @@ func (g *rig) export(ctx context.Context, names []string) error {
 	return g.fail
 }
 
-// set changes what the exporter does.
-func (g *rig) set(fail error) {
+// setError changes what the exporter does.
+func (g *storeFixture) setError(fail error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.fail = fail
 }
 
 // delivered returns what has been delivered, in order.
-func (g *rig) delivered() []string {
+func (g *storeFixture) delivered() []string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return slices.Clone(g.got)
 }
 
-// take sends spans and a metric of that name, and fails the test if the sender has to wait.
-func (g *rig) take(name string) {
+// sendSpanAndMetric sends spans and a metric of that name, and fails the test if the sender has to wait.
+func (g *storeFixture) sendSpanAndMetric(name string) {
 	g.t.Helper()
-	begin := time.Now()
-	if err := errors.Join(g.Gate().Traces(g.t.Context(), span("span "+name)), g.Gate().Metrics(g.t.Context(), gauge("metric "+name))); err != nil {
+	start := time.Now()
+	if err := errors.Join(g.Gate().Traces(g.t.Context(), newSpan("span "+name)), g.Gate().Metrics(g.t.Context(), newGauge("metric "+name))); err != nil {
 		g.t.Fatal(err)
 	}
-	if d := time.Since(begin); d > 0 {
+	if d := time.Since(start); d > 0 {
 		g.t.Fatalf("the sender of %s waited %s", name, d)
 	}
 }
 
-// gauge returns metrics with one point.
-func gauge(name string) pmetric.Metrics {
+// newGauge returns metrics with one point.
+func newGauge(name string) pmetric.Metrics {
 	d := pmetric.NewMetrics()
 	m := d.ResourceMetrics().AppendEmpty().ScopeMetrics().AppendEmpty().Metrics().AppendEmpty()
 	m.SetName(name)
@@ -152,25 +152,25 @@ func gauge(name string) pmetric.Metrics {
 
 // The receiver is away for an hour, and the process is killed every ten minutes meanwhile.
 // No sender ever waits, and everything arrives, metrics in order.
-func TestAnHourWithoutReceiverAndKillsLoseNothing(t *testing.T) {
+func TestDataSurvivesOutageAndKills(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, vfs.NewMem(), errAway)
+		g := startStore(t, vfs.NewMem(), errUnreachable)
 		var all []string
 		for minute := range 60 {
 			for i := range 10 {
 				name := fmt.Sprintf("%02d.%d", minute, i)
 				all = append(all, name)
 				synctest.Wait()
-				g.take(name)
+				g.sendSpanAndMetric(name)
 				time.Sleep(6 * time.Second)
 			}
 			if minute%10 == 9 {
 				disk := g.disk.Crash() // as kill -9 leaves it
 				g.stop()
-				g = newRig(t, disk, []error{errAway, errSilent}[minute/10%2])
+				g = startStore(t, disk, []error{errUnreachable, errNoResponse}[minute/10%2])
 			}
 		}
-		g.set(nil)
+		g.setError(nil)
 		time.Sleep(time.Minute)
 		g.stop()
 		var metrics, spans []string
@@ -189,17 +189,17 @@ func TestAnHourWithoutReceiverAndKillsLoseNothing(t *testing.T) {
 }
 
 // A record that the disk has damaged is lost and counted; the others arrive.
-func TestDamagedRecordCostsOnlyItself(t *testing.T) {
+func TestDamagedRecordIsSkipped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, vfs.NewMem(), errAway)
+		g := startStore(t, vfs.NewMem(), errUnreachable)
 		synctest.Wait()
 		for i := range 5 {
-			g.take(fmt.Sprint(i))
+			g.sendSpanAndMetric(fmt.Sprint(i))
 		}
 		disk := g.disk.Crash()
 		g.stop()
-		flip(t, disk, "span 2")
-		g = newRig(t, disk, nil)
+		corruptText(t, disk, "span 2")
+		g = startStore(t, disk, nil)
 		time.Sleep(time.Minute)
 		g.stop()
 		got := g.delivered()
@@ -208,14 +208,14 @@ func TestDamagedRecordCostsOnlyItself(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Errorf("got %q", got)
 		}
-		if n := g.count("divvy_otel_log_damaged_records_total"); n != 1 {
+		if n := g.sumMetric("divvy_otel_log_damaged_records_total"); n != 1 {
 			t.Errorf("%g damaged records are counted", n)
 		}
 	})
 }
 
-// flip changes one byte of a text in the files of a disk.
-func flip(t *testing.T, disk *vfs.Mem, text string) {
+// corruptText changes one byte of a text in the files of a disk.
+func corruptText(t *testing.T, disk *vfs.Mem, text string) {
 	t.Helper()
 	names, err := disk.List("log/traces")
 	if err != nil {
@@ -243,8 +243,8 @@ func flip(t *testing.T, disk *vfs.Mem, text string) {
 	t.Fatalf("%q is in none of %q", text, names)
 }
 
-// count returns the sum of a metric over its series.
-func (g *rig) count(name string) (sum float64) {
+// sumMetric returns the sum of a metric over its series.
+func (g *storeFixture) sumMetric(name string) (sum float64) {
 	g.t.Helper()
 	families, err := g.registry.Gather()
 	if err != nil {
@@ -262,20 +262,20 @@ func (g *rig) count(name string) (sum float64) {
 
 // What is tried again is not counted as failed: people are woken for that. What the receiver
 // refuses is.
-func TestOnlyWhatIsGivenUpCountsAsFailed(t *testing.T) {
+func TestOnlyDroppedItemsCountAsFailed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, vfs.NewMem(), errAway)
+		g := startStore(t, vfs.NewMem(), errUnreachable)
 		synctest.Wait()
-		g.take("a")
+		g.sendSpanAndMetric("a")
 		time.Sleep(time.Minute)
-		if n := g.count("otelcol_exporter_send_failed_spans_total"); n != 0 {
+		if n := g.sumMetric("otelcol_exporter_send_failed_spans_total"); n != 0 {
 			t.Errorf("%g spans that wait count as failed", n)
 		}
-		g.set(consumererror.NewPermanent(errors.New("too long")))
+		g.setError(consumererror.NewPermanent(errors.New("too long")))
 		time.Sleep(time.Minute)
 		g.stop()
 		for _, name := range []string{"spans", "metric_points"} {
-			if n := g.count("otelcol_exporter_send_failed_" + name + "_total"); n != 1 {
+			if n := g.sumMetric("otelcol_exporter_send_failed_" + name + "_total"); n != 1 {
 				t.Errorf("%g %s count as failed; want 1", n, name)
 			}
 		}

@@ -13,7 +13,7 @@ import (
 
 func TestStoreSendsValidUTF8(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, vfs.NewMem(), nil)
+		g := startStore(t, vfs.NewMem(), nil)
 		defer g.stop()
 		synctest.Wait()
 		d := ptrace.NewTraces()
@@ -21,7 +21,7 @@ func TestStoreSendsValidUTF8(t *testing.T) {
 		for _, name := range []string{"a", "b\xfc", "c"} {
 			list.AppendEmpty().SetName(name)
 		}
-		if err := g.input().Traces(t.Context(), d); err != nil {
+		if err := g.newInput().Traces(t.Context(), d); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)

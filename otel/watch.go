@@ -16,34 +16,34 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// watch counts data in the flow and shows it in the feed.
-func watch(feed *live.Feed, flow *live.Flow, data any) {
-	if flow.Add(measure(data).items); feed.Watched() {
-		describe(data, feed.Say)
+// reportLive counts data in the flow and shows it in the feed.
+func reportLive(feed *live.Feed, flow *live.Flow, data any) {
+	if flow.Add(measureItems(data).items); feed.Watched() {
+		describeItems(data, feed.Say)
 	}
 }
 
-// describe calls say for each metric, log record or span.
-func describe(data any, say func(text func() string)) {
+// describeItems calls say for each metric, log record or span.
+func describeItems(data any, emit func(text func() string)) {
 	switch d := data.(type) {
 	case wire.Request:
 		_ = Input{ // the request is valid
-			Metrics: func(_ context.Context, d pmetric.Metrics) error { describeMetrics(d, say); return nil },
-			Logs:    func(_ context.Context, d plog.Logs) error { describeLogs(d, say); return nil },
-			Traces:  func(_ context.Context, d ptrace.Traces) error { describeTraces(d, say); return nil },
+			Metrics: func(_ context.Context, d pmetric.Metrics) error { describeMetrics(d, emit); return nil },
+			Logs:    func(_ context.Context, d plog.Logs) error { describeLogs(d, emit); return nil },
+			Traces:  func(_ context.Context, d ptrace.Traces) error { describeTraces(d, emit); return nil },
 		}.Decode(context.Background(), d)
 	case pmetric.Metrics:
-		describeMetrics(d, say)
+		describeMetrics(d, emit)
 	case plog.Logs:
-		describeLogs(d, say)
+		describeLogs(d, emit)
 	case ptrace.Traces:
-		describeTraces(d, say)
+		describeTraces(d, emit)
 	}
 }
 
-// A display is a *live.Feed. The decoder of the configuration language inspects the type of a Door,
+// A liveFeed is a *live.Feed. The decoder of the configuration language inspects the type of a Door,
 // and would overflow its stack on that recursive type.
-type display interface {
+type liveFeed interface {
 	Watched() bool
 	Say(line func() string)
 }
@@ -59,12 +59,12 @@ func (l *watchList) add(data any, n int) {
 	if l != nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		describe(data, func(text func() string) { l.texts[text()] += n })
+		describeItems(data, func(text func() string) { l.texts[text()] += n })
 	}
 }
 
 // showMissing shows the remaining items behind a prefix.
-func (l *watchList) showMissing(feed display, prefix string) {
+func (l *watchList) showMissing(feed liveFeed, prefix string) {
 	if l == nil {
 		return
 	}
@@ -77,20 +77,20 @@ func (l *watchList) showMissing(feed display, prefix string) {
 	}
 }
 
-func describeMetrics(data pmetric.Metrics, say func(text func() string)) {
+func describeMetrics(data pmetric.Metrics, emit func(text func() string)) {
 	for _, r := range data.ResourceMetrics().All() {
 		for _, s := range r.ScopeMetrics().All() {
 			for _, m := range s.Metrics().All() {
-				say(func() string {
-					return fmt.Sprintf("metric: name=%q, type=%s, unit=%q, points=%d, resource=%s", m.Name(), m.Type(), m.Unit(), points(m), attributes(r.Resource().Attributes()))
+				emit(func() string {
+					return fmt.Sprintf("metric: name=%q, type=%s, unit=%q, points=%d, resource=%s", m.Name(), m.Type(), m.Unit(), countPoints(m), formatAttributes(r.Resource().Attributes()))
 				})
 			}
 		}
 	}
 }
 
-// points returns how many data points m has.
-func points(m pmetric.Metric) int {
+// countPoints returns how many data points m has.
+func countPoints(m pmetric.Metric) int {
 	switch m.Type() {
 	case pmetric.MetricTypeGauge:
 		return m.Gauge().DataPoints().Len()
@@ -106,33 +106,33 @@ func points(m pmetric.Metric) int {
 	return 0
 }
 
-func describeLogs(data plog.Logs, say func(text func() string)) {
+func describeLogs(data plog.Logs, emit func(text func() string)) {
 	for _, r := range data.ResourceLogs().All() {
 		for _, s := range r.ScopeLogs().All() {
 			for _, l := range s.LogRecords().All() {
-				say(func() string {
-					return fmt.Sprintf("log: severity=%q, body=%q, attributes=%s, resource=%s", l.SeverityText(), l.Body().AsString(), attributes(l.Attributes()), attributes(r.Resource().Attributes()))
+				emit(func() string {
+					return fmt.Sprintf("log: severity=%q, body=%q, attributes=%s, resource=%s", l.SeverityText(), l.Body().AsString(), formatAttributes(l.Attributes()), formatAttributes(r.Resource().Attributes()))
 				})
 			}
 		}
 	}
 }
 
-func describeTraces(data ptrace.Traces, say func(text func() string)) {
+func describeTraces(data ptrace.Traces, emit func(text func() string)) {
 	for _, r := range data.ResourceSpans().All() {
 		for _, s := range r.ScopeSpans().All() {
 			for _, x := range s.Spans().All() {
-				say(func() string {
+				emit(func() string {
 					return fmt.Sprintf("span: name=%q, trace=%s, span=%s, took=%s, status=%s, attributes=%s, resource=%s", x.Name(), x.TraceID(), x.SpanID(),
-						x.EndTimestamp().AsTime().Sub(x.StartTimestamp().AsTime()), x.Status().Code(), attributes(x.Attributes()), attributes(r.Resource().Attributes()))
+						x.EndTimestamp().AsTime().Sub(x.StartTimestamp().AsTime()), x.Status().Code(), formatAttributes(x.Attributes()), formatAttributes(r.Resource().Attributes()))
 				})
 			}
 		}
 	}
 }
 
-// attributes returns m as people read it.
-func attributes(m pcommon.Map) string {
+// formatAttributes returns m as people read it.
+func formatAttributes(m pcommon.Map) string {
 	text := "{"
 	for name, value := range m.All() {
 		if len(text) > 1 {
