@@ -18,10 +18,10 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// The library's components do not report what they drop. So the Door and the Outlet of a component
+// The collector's components do not report dropped items. So the Gate and the Outlet of a component
 // count its items, and its Role explains the difference.
 
-// A Role says what has become of the items that a component has accepted without forwarding them.
+// A Role classifies the items that a component has accepted without forwarding them.
 type Role uint8
 
 // The roles.
@@ -29,7 +29,7 @@ const (
 	Filters  Role = iota // they were dropped
 	Converts             // they became part of other items, of the same or another signal
 	Holds                // they are forwarded or dropped later
-	Queues               // they are counted behind the Door
+	Queues               // they are counted behind the Gate
 )
 
 // CountIn makes d count its items, and show those that are dropped or fail.
@@ -39,7 +39,7 @@ func (d *Gate) CountIn(ledger *accounting.Ledger, feed *live.Feed, role Role) *G
 	return d
 }
 
-// An amount is the items of one request.
+// An amount describes the items of one request.
 type amount struct {
 	unit    accounting.Unit
 	items   int
@@ -105,7 +105,7 @@ func countCall[D any, F ~func(context.Context, D) error](ctx context.Context, d 
 	case d.role == Filters && (err == nil || isDownstream):
 		e.Dropped = rest
 		c.watched.showMissing(d.feed, "dropped: ")
-	case err != nil && d.role == Holds, err == nil && d.role == Queues: // the component's other Door counts them
+	case err != nil && d.role == Holds, err == nil && d.role == Queues: // the component's other Gate counts them
 		return err
 	case err != nil:
 		e.Failed, e.Failure = rest, accounting.Failure{Error: err.Error()}
@@ -132,7 +132,7 @@ func (d *Gate) isTemporary(ctx context.Context, err error) bool {
 		d.role != Filters && !consumererror.IsPermanent(err)
 }
 
-// observeOutput notes data that is about to leave the component. The targets may change it.
+// observeOutput records data before it leaves the component, because the targets may modify it.
 func (o *Outlet) observeOutput(ctx context.Context, data any) amount {
 	reportLive(o.Live, o.Flow, data)
 	out := measureItems(data)
@@ -143,7 +143,8 @@ func (o *Outlet) observeOutput(ctx context.Context, data any) amount {
 	return out
 }
 
-// countResult enters items for which the targets have returned err, and returns that.
+// countResult adds items to the ledger, as failed if the targets have returned an error. It returns
+// err.
 func (o *Outlet) countResult(out amount, err error) error {
 	n, ledger := int64(out.items), o.Flow.Ledger()
 	e := accounting.Entry{Unit: out.unit, Counts: accounting.Counts{Out: n}}

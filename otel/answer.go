@@ -12,14 +12,14 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// A Reply is what came of an encoded request. Its Outcome is Taken, Failed, Barred, TooLarge
-// or Rejected.
+// A Reply is the result of sending an encoded request. Its Outcome is Taken, Failed, Barred,
+// TooLarge or Rejected.
 type Reply struct {
 	deliver.Answer
-	Rejected   int    // items that the receiver has dropped of a request that it took
+	Rejected   int    // items that the receiver has dropped from an accepted request
 	DropReason string // of these items, as a label value; empty: "partial_success"
 
-	// Stored says what a receiver that has rejected the request has kept of it.
+	// Stored is the part of a rejected request that the receiver has kept.
 	Stored Extent
 }
 
@@ -33,7 +33,7 @@ const (
 	StoredValid          // all valid items, as Loki and Mimir do
 )
 
-// convertError returns what the error of a component means for a request.
+// convertError converts the error of a component, which may be nil, to a Reply.
 func convertError(err error) Reply {
 	if err == nil {
 		return Reply{}
@@ -45,14 +45,16 @@ func convertError(err error) Reply {
 	return Reply{Answer: a}
 }
 
-// maxBarredAge is how old a request must be to be put aside because its origin is not let in.
+// maxBarredAge is the age at which a request is quarantined if the receiver denies access to its
+// origin.
 const maxBarredAge = 10 * time.Minute
 
-// handleFailure says what to do with records that the receiver has not taken.
+// handleFailure decides whether records that the receiver has not accepted are retried, split,
+// dropped or quarantined.
 //
-// An internal error may be an outage or the request's fault, and a refused login an outage or a
-// sender's expired token. No response tells which, so each such record is sent alone and then put
-// aside: it is kept, and others continue.
+// An internal error may be caused by an outage or by the request, and an authentication failure by
+// an outage or by a sender's expired token. Responses do not distinguish these, so each such record
+// is sent alone and then quarantined: it is kept, and the other records continue.
 func (b *backlog) handleFailure(ctx context.Context, recs []queue.Record, try deliver.Try, r Reply) deliver.Answer {
 	e, _ := decodeEntry(recs[0])
 	a := r.Answer
@@ -76,9 +78,9 @@ func (b *backlog) handleFailure(ctx context.Context, recs []queue.Record, try de
 	return a
 }
 
-// mayRepeatParts reports whether the records of a rejected request are sent again one by one.
-// OTLP forbids a repetition, since the receiver may have stored the valid items. It is allowed
-// where it doubles nothing, and where divvy has joined requests that the user has not batched.
+// mayRepeatParts reports whether the records of a rejected request are sent again one by one. OTLP
+// forbids a retry, since the receiver may have stored the valid items. It is allowed where it
+// causes no duplicates, and where divvy has joined requests that the user has not batched.
 func (b *backlog) mayRepeatParts(stored Extent) bool {
 	if stored != StoredUnknown {
 		return stored == StoredNothing
@@ -86,26 +88,26 @@ func (b *backlog) mayRepeatParts(stored Extent) bool {
 	return b.signal == wire.Metrics || !b.batched.Load()
 }
 
-// shouldQuarantine reports whether a record has been in the way of others for long enough.
+// shouldQuarantine reports whether a record has blocked the queue for too long.
 func (b *backlog) shouldQuarantine(rec queue.Record, o origin, try deliver.Try, a deliver.Answer) bool {
 	switch {
 	case b.isQuarantine():
-		return (a.Broken || a.Outcome == deliver.Barred) && try.Before >= 3 // it goes behind the others
+		return (a.Broken || a.Outcome == deliver.Barred) && try.Before >= 3 // it moves to the end of the quarantine
 	case a.Outcome == deliver.Barred:
 		return o != "" && time.Since(time.UnixMilli(rec.MinTime)) > maxBarredAge
 	}
 	return a.Broken && try.Before >= b.maxRetries()
 }
 
-// maxRetries returns how often a request is sent again after internal errors before it is put
-// aside. That doubles while nothing is taken, so an outage changes the order of few metrics.
+// maxRetries returns how often a request is retried after internal errors before it is quarantined.
+// The number doubles until a request is accepted, so an outage reorders only a few metrics.
 func (b *backlog) maxRetries() int {
 	doubled := 1<<min(b.quarantined.Load(), 6) - 1
 	if b.signal != wire.Metrics {
 		doubled = min(doubled, 2)
 	}
 	if b.store.countQuarantined() > 0 {
-		return doubled // the receiver is known to fail on some
+		return doubled // the receiver is known to fail on some requests
 	}
 	return 4 + doubled
 }

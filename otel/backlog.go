@@ -18,16 +18,17 @@ import (
 )
 
 const (
-	maxFlight           = 16 << 20       // bytes that wait in the lanes of one backlog
-	maxRecord           = 32 << 20       // bytes of a record; the log takes twice as much
-	maxJoined           = 2 << 20        // bytes of a request of several records: half of what gRPC takes by default
-	maxItems            = 3000           // of such a request, unless a Batch says otherwise
-	fullRequest         = 1 << 20        // a full request, in the parts that Open counts
-	quarantineRetention = 24 * time.Hour // requests that were put aside
+	maxFlight           = 16 << 20 // bytes that wait in the lanes of one backlog
+	maxRecord           = 32 << 20 // bytes of a record; half the limit of package queue
+	maxJoined           = 2 << 20  // bytes of a request of several records; half the default limit of gRPC
+	maxItems            = 3000     // of such a request, unless a Batch sets another limit
+	fullRequest         = 1 << 20  // size of a full request, in the units that Open returns
+	quarantineRetention = 24 * time.Hour
 )
 
 // joinAbove is the number of queued requests from which spans and log records without a Batch are
-// joined. A receiver that rejects a joined request does not say which of its parts it has stored.
+// joined. A receiver that rejects a joined request does not report which of its parts it has
+// stored.
 const joinAbove = 256
 
 // A backlog is one queue of a Store, and its deliver.Signal. Metrics use one lane, since receivers
@@ -35,14 +36,14 @@ const joinAbove = 256
 type backlog struct {
 	store    *Store
 	dir      string
-	signal   wire.Signal // 0: it has the requests that were put aside
+	signal   wire.Signal // 0 for the quarantine
 	endpoint *writer.Endpoint
 	bodies   memory.BufferPool // of joined requests
 
 	laneCounter          atomic.Uint64          // picks the lane of data without a Batch
-	itemLimit, byteLimit atomic.Int64           // maximum of a request of several records
-	quarantined          atomic.Int32           // requests that were put aside since the receiver accepted one
-	batched              atomic.Bool            // a processor has asked for batches
+	itemLimit, byteLimit atomic.Int64           // of a request of several records
+	quarantined          atomic.Int32           // requests quarantined since the receiver last accepted one
+	batched              atomic.Bool            // data with a Batch has been appended
 	behind               atomic.Bool            // joinAbove was exceeded since the queue was last empty
 	origin               atomic.Pointer[origin] // of the latest accepted request, or else of the first one
 }
@@ -94,16 +95,16 @@ func (b *backlog) buildSettings(from StoreSettings) writer.Settings {
 	return s
 }
 
-// configure replaces the settings, and forgets which requests were too large.
+// configure replaces the settings, and resets the size limit learnt from oversized requests.
 func (b *backlog) configure(to StoreSettings) {
 	b.byteLimit.Store(maxJoined)
 	b.endpoint.Configure(b.buildSettings(to))
 }
 
-// run delivers until ctx is done, and then the rest.
+// run delivers until ctx is done, and then drains the queue.
 func (b *backlog) run(ctx context.Context) { b.endpoint.Run(ctx, func() bool { return true }) }
 
-// appendEntry writes an entry to the log.
+// appendEntry writes an entry to the queue.
 func (b *backlog) appendEntry(ctx context.Context, e entry) error {
 	settings, now := b.store.settings.Load(), time.Now().UnixMilli()
 	batch, batched := ctx.Value(batchKey{}).(Batch)
@@ -122,7 +123,7 @@ func (b *backlog) appendEntry(ctx context.Context, e entry) error {
 	return b.endpoint.Append(ctx, e.encodeRecords(head, batch.MaxItems)...)
 }
 
-// Open returns the part of fullRequest that a record takes: see deliver.Signal.
+// Open returns the size of a record as a share of fullRequest: see deliver.Signal.
 func (b *backlog) Open(rec queue.Record) (size int, err error) {
 	e, err := decodeEntry(rec)
 	if b.origin.Load() == nil {
@@ -146,7 +147,7 @@ func (b *backlog) mayJoin() bool {
 	return b.behind.Load()
 }
 
-// Post gives records to the exporter as one request.
+// Post sends records to the exporter as one request.
 func (b *backlog) Post(ctx context.Context, recs []queue.Record, try deliver.Try) deliver.Answer {
 	e := joinRecordsInto(recs, b.bodies.Get)
 	r := b.store.next.Post(e.origin.restoreContext(ctx), e.Request)
@@ -163,7 +164,7 @@ func (b *backlog) Post(ctx context.Context, recs []queue.Record, try deliver.Try
 	return r.Answer
 }
 
-// sendProbe gives the exporter a request without items.
+// sendProbe sends a request without items to the exporter.
 func (b *backlog) sendProbe(ctx context.Context) deliver.Answer {
 	if o := b.origin.Load(); o != nil {
 		ctx = o.restoreContext(ctx)
@@ -182,7 +183,7 @@ func (b *backlog) Cut(recs []queue.Record) (pieces []deliver.Piece, err error) {
 	return pieces, nil
 }
 
-// Join returns one record of pieces of a request.
+// Join combines pieces of a request into one record.
 func (b *backlog) Join(pieces []deliver.Piece) queue.Record {
 	recs := make([]queue.Record, len(pieces))
 	for i, p := range pieces {
@@ -191,13 +192,13 @@ func (b *backlog) Join(pieces []deliver.Piece) queue.Record {
 	return joinRecords(recs).encodeRecord(recs[0])
 }
 
-// Name says what is known of a piece without decoding it.
+// Name describes a piece without decoding it.
 func (b *backlog) Name(p deliver.Piece) string {
 	e, _ := decodeEntry(p.Of.(queue.Record))
 	return fmt.Sprintf("%s of %s, %d items", e.Signal, time.UnixMilli(p.Time).Format(time.RFC3339), e.Items)
 }
 
-// Dropped counts records that are given up.
+// Dropped counts dropped records.
 func (b *backlog) Dropped(recs []queue.Record, reason string) {
 	for _, rec := range recs {
 		e, _ := decodeEntry(rec)

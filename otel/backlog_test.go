@@ -22,7 +22,8 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// runWithReceiver runs f with a Store whose receiver answers with a to the requests that it minds.
+// runWithReceiver runs f with a Store whose receiver responds with a to matching requests, and
+// accepts the others.
 func runWithReceiver(t *testing.T, a deliver.Answer, matches func(tenant string, names []string) bool, f func(*storeFixture)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -48,12 +49,12 @@ func numberNames(prefix string, n int) (names []string) {
 	return names
 }
 
-// checkDelivered fails the test unless, after a while, exactly these have arrived, each once.
+// checkDelivered sleeps, and then checks that exactly the wanted items have arrived, each once.
 func (g *storeFixture) checkDelivered(after time.Duration, want ...[]string) {
 	g.t.Helper()
 	time.Sleep(after)
 	if diff := cmp.Diff(slices.Sorted(slices.Values(slices.Concat(want...))), slices.Sorted(slices.Values(g.delivered()))); diff != "" {
-		g.t.Errorf("missing (-) or too much (+):\n%s", diff)
+		g.t.Errorf("missing (-) or unexpected (+):\n%s", diff)
 	}
 }
 
@@ -134,7 +135,7 @@ func TestRejectedRequestIsNotRepeated(t *testing.T) {
 	}
 }
 
-// No text says that the request is too large, and one span is too large alone.
+// The response does not mention the size of the request, and one span alone is too large.
 func TestThrottledRequestIsHalvedAndDoesNotBlockOthers(t *testing.T) {
 	huge := "bad" + strings.Repeat("x", 100_000)
 	aboveBurst := func(_ string, names []string) bool { return len(names) > 30 || hasBadName("", names) }
@@ -214,12 +215,12 @@ func TestTenantOfDataSurvivesKill(t *testing.T) {
 		defer g.stop()
 		g.checkDelivered(time.Second, numberNames("a", 30), numberNames("b", 30), numberNames("", 30))
 		if o := g.settings.Load().Needs.extractOrigin(withTenant(t.Context(), "a")); strings.Contains(string(o), "secret") {
-			t.Errorf("a header is kept that nobody needs: %s", o)
+			t.Errorf("an unneeded header is stored: %s", o)
 		}
 	})
 }
 
-// Whether it is over its limit or not let in, and for a moment or for an hour.
+// The tenant is rate-limited or denied access, for a second or for an hour.
 func TestRejectedTenantKeepsItsDataAndDoesNotBlockOthers(t *testing.T) {
 	f := func(outcome deliver.Outcome, d time.Duration) {
 		var healthy atomic.Bool
@@ -271,12 +272,12 @@ func TestBatchWaitsOnDiskForLastPartOrTimeout(t *testing.T) {
 		f(Batch{Number: 3, MaxItems: 6}, 20, time.Second, 5, 5, 5, 5)
 		f(Batch{Number: 4, Wait: time.Hour}, 1, time.Second)
 		if g.stop(); !slices.Equal(g.sizes, []int{1}) {
-			g.t.Error("the end does not send what waits")
+			g.t.Error("the incomplete batch was not sent at shutdown")
 		}
 	})
 }
 
-// The build of commit 19fe592 had one log for all signals.
+// The build of commit 19fe592 had one queue for all signals.
 func TestQueueOfOlderVersionIsDelivered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()

@@ -10,8 +10,8 @@ import (
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
-// Check reports what the component would refuse when it is made of cfg for some signals, such as
-// an expression that does not parse. Without signals it is enough if it can be made for one.
+// Check returns the error of creating the component from cfg for the given signals, such as an
+// expression that does not parse. Without signals, it is enough that it can be created for any one.
 func Check(f func() component.Factory, cfg component.Config, signals ...wire.Signal) (err error) {
 	if len(signals) > 0 {
 		_, err = tryCreate(f(), cfg, signals...)
@@ -27,12 +27,13 @@ func Check(f func() component.Factory, cfg component.Config, signals ...wire.Sig
 	return err
 }
 
-// tryCreate reports whether f makes anything for these signals. A processor runs for a moment, since
-// a sampler reads its policies only then; nothing else is started.
+// tryCreate reports whether f creates a component for these signals. A processor is also started
+// and stopped, since a sampler parses its policies only at the start. Other components are not
+// started.
 func tryCreate(f component.Factory, cfg component.Config, signals ...wire.Signal) (bool, error) {
 	to, outlet := map[wire.Signal][]*Gate{}, &Outlet{}
 	for _, signal := range signals {
-		to[signal] = []*Gate{NewGate("nobody")}
+		to[signal] = []*Gate{NewGate("unused")}
 	}
 	outlet.Set(Targets{to[wire.Metrics], to[wire.Logs], to[wire.Traces]})
 	m, err := createInstance(f, component.NewID(f.Type()), newNopTelemetry(), cfg, outlet.asInput())

@@ -12,12 +12,12 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// failedPrefix begins the names of the metrics that say how much was not delivered. An
-// exporter of the library counts each attempt, which would wake people up while data
-// wait on disk; a Store counts what is given up.
+// failedPrefix is the prefix of the metrics that count undelivered items. The collector's exporters
+// count each failed attempt, which would fire alerts while the data is safe on disk. A Store counts
+// only dropped items.
 const failedPrefix = "otelcol_exporter_send_failed_"
 
-// A deliveryCounters counts what becomes of the data of a Store.
+// deliveryCounters count the sent and dropped items of a Store.
 type deliveryCounters struct {
 	failed  map[wire.Signal]*prometheus.CounterVec
 	counter writer.Counter // by unit
@@ -29,7 +29,7 @@ func newDeliveryCounters(reg prometheus.Registerer, backlogs func() []*backlog) 
 	metrics := promauto.With(reg)
 	for _, signal := range wire.Signals {
 		t.failed[signal] = metrics.NewCounterVec(prometheus.CounterOpts{
-			Name: failedPrefix + signal.Items() + "_total", Help: "Items that were given up, by reason: what the receiver answered, or unreadable.",
+			Name: failedPrefix + signal.Items() + "_total", Help: "Items that were dropped, by reason: the receiver's response, or unreadable.",
 		}, []string{"reason"})
 	}
 	sum := func(of func(queue.Stats) int64) func() float64 {
@@ -60,15 +60,15 @@ func newDeliveryCounters(reg prometheus.Registerer, backlogs func() []*backlog) 
 		return items
 	})
 	metrics.NewCounterFunc(prometheus.CounterOpts{
-		Name: "divvy_otel_log_dropped_items_total", Help: "Items lost to the cap of the log.",
+		Name: "divvy_otel_log_dropped_items_total", Help: "Items dropped because the queue reached its size limit.",
 	}, sum(func(s queue.Stats) int64 { return s.DroppedItems }))
 	metrics.NewCounterFunc(prometheus.CounterOpts{
-		Name: "divvy_otel_log_damaged_records_total", Help: "Requests in the log that were found damaged.",
+		Name: "divvy_otel_log_damaged_records_total", Help: "Damaged requests found in the queue.",
 	}, sum(func(s queue.Stats) int64 { return s.DamagedRecords }))
 	return t
 }
 
-// addSent counts a request that the receiver has taken, but for some items.
+// addSent counts an accepted request. Items that the reply rejects count as dropped.
 func (t *deliveryCounters) addSent(r wire.Request, reply Reply) {
 	if reply.Rejected > 0 {
 		t.addDropped(r.Signal, reply.Rejected, cmp.Or(reply.DropReason, "partial_success"))
@@ -76,7 +76,6 @@ func (t *deliveryCounters) addSent(r wire.Request, reply Reply) {
 	t.counter.AddSent(string(units[r.Signal]), r.Items-reply.Rejected, len(r.Body))
 }
 
-// addDropped counts items that are given up.
 func (t *deliveryCounters) addDropped(signal wire.Signal, items int, reason string) {
 	if c := t.failed[signal]; c != nil {
 		c.WithLabelValues(reason).Add(float64(items))

@@ -17,26 +17,28 @@ import (
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
-// An instance component is one object for each signal, or one in all.
+// An instance is a component of the collector with one configuration. It has one part for each
+// signal, or a single part.
 type instance struct {
 	parts []component.Component
-	in    Input // what it takes; a receiver takes nothing
+	in    Input // empty for receivers and extensions
 	err   error
 }
 
-// A Posting is the factory of an exporter that sends requests as a Store has them.
+// A Posting is the factory of an exporter that sends the requests of a Store without decoding them.
 type Posting struct {
 	component.Factory // of its configuration
 	Create            func(exporter.Settings, component.Config) (Poster, error)
 }
 
-// A Poster is such an exporter.
+// A Poster is an exporter of encoded requests.
 type Poster interface {
 	component.Component
 	Post(context.Context, wire.Request) Reply
 }
 
-// addPart adds a part, unless the component does not have the signal.
+// addPart adds a newly created part or records its error, and reports whether it was added. An
+// unsupported signal is not an error.
 func (m *instance) addPart(part component.Component, err error) bool {
 	if errors.Is(err, pipeline.ErrSignalNotSupported) {
 		return false
@@ -47,8 +49,8 @@ func (m *instance) addPart(part component.Component, err error) bool {
 	return err == nil
 }
 
-// createInstance makes the component that f makes of cfg. It starts nothing. Nothing is made for
-// signals that next does not take.
+// createInstance creates a component from cfg without starting it. It skips the signals that next
+// does not accept.
 func createInstance(f component.Factory, id component.ID, t component.TelemetrySettings, cfg component.Config, next Input) (m instance, err error) {
 	defer recoverAsError(&err)
 	switch f := f.(type) {
@@ -73,7 +75,7 @@ func createInstance(f component.Factory, id component.ID, t component.TelemetryS
 	case extension.Factory:
 		m.addPart(f.Create(context.Background(), extension.Settings{ID: id, TelemetrySettings: t}, cfg))
 	default:
-		panic(fmt.Sprintf("BUG: %T makes no component that is known", f))
+		panic(fmt.Sprintf("BUG: unknown factory type %T", f))
 	}
 	return m, m.err
 }
@@ -119,9 +121,9 @@ func (m *instance) createProcessor(f processor.Factory, s processor.Settings, cf
 	}
 }
 
-// createConnector makes a component that turns traces into logs, or whatever it can into metrics:
-// those that there are make nothing else. The first kind runs without an output, too: people
-// use it so to discard traces.
+// createConnector creates a connector from traces to logs, or from any signal to metrics; divvy has
+// no others. A connector to logs also runs without an output, which users rely on to discard
+// traces.
 func (m *instance) createConnector(f connector.Factory, s connector.Settings, cfg component.Config, next Input) {
 	ctx := context.Background()
 	if next.Logs == nil {
@@ -173,15 +175,15 @@ func startPart(ctx context.Context, part component.Component, host component.Hos
 	return part.Start(ctx, host)
 }
 
-// recoverAsError turns a panic into an error. Some components make channels and tickers of arguments
-// that they have not checked, and a reload must not end the process.
+// recoverAsError turns a panic into an error. Some components create channels and tickers from
+// unchecked arguments, and a reload must not crash the process.
 func recoverAsError(err *error) {
 	if r := recover(); r != nil {
-		*err = fmt.Errorf("a number or a duration may be zero or negative that must not be (%v)", r)
+		*err = fmt.Errorf("a number or a duration that must be positive may be zero or negative (%v)", r)
 	}
 }
 
-// stop ends what has been started, and waits for it.
+// stop shuts all parts down and waits for them.
 func (m instance) stop(ctx context.Context) error {
 	var errs []error
 	for _, part := range m.parts {

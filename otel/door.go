@@ -19,14 +19,15 @@ import (
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
-// An Input takes data of the three signals, which are its own from then on. Those
-// whose function is nil it does not take.
+// An Input accepts data of the three signals, and takes ownership of it. It rejects a signal whose
+// function is nil.
 type Input struct {
 	Metrics consumer.ConsumeMetricsFunc
 	Logs    consumer.ConsumeLogsFunc
 	Traces  consumer.ConsumeTracesFunc
 
-	// Encoded takes what a Store has on disk as it is. Nil: that is decoded for the others.
+	// Encoded accepts the requests of a Store without decoding. Nil: they are decoded for the
+	// functions above.
 	Encoded func(context.Context, wire.Request) Reply
 
 	// Validated is used instead of the first three for requests that have passed wire.Validate.
@@ -34,42 +35,42 @@ type Input struct {
 	Validated func(context.Context, wire.Request) error
 }
 
-// A Gate leads to an Input that may be replaced while data come. Any number of
-// goroutines may use it.
+// A Gate routes calls to an Input that may be replaced at any time. It is safe for concurrent use.
 type Gate struct {
 	name       string                // of the component behind it
 	supervisor *supervise.Supervisor // of that component; nil: the caller's
 	ledger     *accounting.Ledger    // of that component; may be nil
-	feed       liveFeed              // the same
+	feed       liveFeed              // of that component; may be nil
 	role       Role
 
-	findAccumulators *func() []Accumulator // may be nil; a pointer keeps Door comparable
+	findAccumulators *func() []Accumulator // may be nil; a pointer keeps Gate comparable
 
 	mu      sync.Mutex
-	current *handler      // nil: not open yet, or closed for good
-	changed chan struct{} // closed when room has changed
+	current *handler      // nil: not open yet, or closed
+	changed chan struct{} // closed when current changes
 	closed  bool
 }
 
-// A handler is what is behind a Door for a while.
+// A handler is an Input with its calls in progress.
 type handler struct {
 	Input
-	calls sync.WaitGroup // those that have entered and not left
+	calls sync.WaitGroup
 }
 
-// NewGate returns a Door that is not open yet.
+// NewGate returns a Gate that is not open yet.
 func NewGate(name string) *Gate { return &Gate{name: name, changed: make(chan struct{})} }
 
-// ReportTo has panics behind d reported to s. It must be called before d is used, and returns d.
+// ReportTo sets the supervisor for panics behind d. It must be called before d is used, and returns
+// d.
 func (d *Gate) ReportTo(s *supervise.Supervisor) *Gate {
 	d.supervisor = s
 	return d
 }
 
-// Open lets in to in from now on. It returns when nobody is with the Input before.
+// Open routes new calls to in, and waits for the calls to the previous Input.
 func (d *Gate) Open(in Input) { d.swapHandler(&handler{Input: in}, false) }
 
-// Close lets nobody in any more. It returns when nobody is inside.
+// Close rejects new calls, and waits for the calls in progress.
 func (d *Gate) Close() { d.swapHandler(nil, true) }
 
 func (d *Gate) swapHandler(next *handler, closed bool) {
@@ -84,8 +85,8 @@ func (d *Gate) swapHandler(next *handler, closed bool) {
 	}
 }
 
-// startTimeout is how long data wait for a component that has not started. After that the
-// sender is told to try again.
+// startTimeout is how long a call waits for a component that has not started. It then fails with a
+// retryable error.
 const startTimeout = 5 * time.Second
 
 var (
@@ -93,7 +94,7 @@ var (
 	errStopped    = errors.New("has stopped")
 )
 
-// acquireHandler returns what is behind the door. The caller has to leave it.
+// acquireHandler returns the current handler. The caller must call calls.Done on it.
 func (d *Gate) acquireHandler(ctx context.Context) (*handler, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -124,22 +125,22 @@ func (d *Gate) acquireHandler(ctx context.Context) (*handler, error) {
 	return d.current, nil
 }
 
-// Metrics hands over metrics.
+// Metrics passes metrics to the current Input.
 func (d *Gate) Metrics(ctx context.Context, data pmetric.Metrics) error {
 	return countCall(ctx, d, data, func(in *Input) consumer.ConsumeMetricsFunc { return in.Metrics })
 }
 
-// Logs hands over logs.
+// Logs passes logs to the current Input.
 func (d *Gate) Logs(ctx context.Context, data plog.Logs) error {
 	return countCall(ctx, d, data, func(in *Input) consumer.ConsumeLogsFunc { return in.Logs })
 }
 
-// Traces hands over traces.
+// Traces passes traces to the current Input.
 func (d *Gate) Traces(ctx context.Context, data ptrace.Traces) error {
 	return countCall(ctx, d, data, func(in *Input) consumer.ConsumeTracesFunc { return in.Traces })
 }
 
-// Post hands over an encoded request.
+// Post passes an encoded request to the current Input.
 func (d *Gate) Post(ctx context.Context, request wire.Request) Reply {
 	r, err := d.acquireHandler(ctx)
 	if err != nil {
@@ -152,7 +153,7 @@ func (d *Gate) Post(ctx context.Context, request wire.Request) Reply {
 	return convertError(r.Decode(ctx, request))
 }
 
-// Decode gives the data of a request to the function for their signal.
+// Decode decodes a request and passes it to the function for its signal.
 func (in Input) Decode(ctx context.Context, r wire.Request) error {
 	switch r.Signal {
 	case wire.Metrics:
@@ -165,7 +166,7 @@ func (in Input) Decode(ctx context.Context, r wire.Request) error {
 
 func decodeAndConsume[D any](ctx context.Context, r wire.Request, unmarshal func([]byte) (D, error), consume func(context.Context, D) error) error {
 	if consume == nil {
-		return consumererror.NewPermanent(fmt.Errorf("the exporter takes no %s", r.Signal))
+		return consumererror.NewPermanent(fmt.Errorf("the exporter does not accept %s", r.Signal))
 	}
 	data, err := unmarshal(r.Body)
 	if err != nil {
@@ -182,7 +183,7 @@ func callInput[D any, F ~func(context.Context, D) error](ctx context.Context, d 
 	defer r.calls.Done()
 	consume := choose(&r.Input)
 	if consume == nil {
-		return consumererror.NewPermanent(fmt.Errorf("%s does not take these data, or has no output for them", d.name))
+		return consumererror.NewPermanent(fmt.Errorf("%s does not accept this signal, or has no output for it", d.name))
 	}
 	defer func() {
 		// The caller may be a goroutine of a library, such as that of a gRPC request.

@@ -38,7 +38,7 @@ func TestCallWaitsUntilGateOpens(t *testing.T) {
 	})
 }
 
-// A component is told to stop only when nobody is with it any more.
+// A component is stopped only after all calls to it have returned.
 func TestOpenWaitsForCallsToPreviousInput(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, leave, left := NewGate("next"), make(chan struct{}), false
@@ -48,15 +48,15 @@ func TestOpenWaitsForCallsToPreviousInput(t *testing.T) {
 		go func() { time.Sleep(time.Second); close(leave) }()
 		d.Open(Input{})
 		if !left {
-			t.Error("somebody was still inside")
+			t.Error("Open returned while a call was in progress")
 		}
 		if err := d.Traces(t.Context(), newSpan("a")); !consumererror.IsPermanent(err) {
-			t.Errorf("a signal that is not taken gives %v", err)
+			t.Errorf("an unsupported signal returns %v", err)
 		}
 	})
 }
 
-// What one target does to the data, and how long it keeps them, is not the others' affair.
+// A target may modify and retain its data without affecting the other targets.
 func TestTargetsGetDataOfTheirOwn(t *testing.T) {
 	var gates []*Gate
 	var got []ptrace.Traces
@@ -65,7 +65,7 @@ func TestTargetsGetDataOfTheirOwn(t *testing.T) {
 		d.Open(Input{Traces: func(_ context.Context, d ptrace.Traces) error {
 			got = append(got, d)
 			if firstSpanName(d) != "a" {
-				t.Errorf("the data were changed to %q", firstSpanName(d))
+				t.Errorf("the data was changed to %q", firstSpanName(d))
 			}
 			d.ResourceSpans().At(0).ScopeSpans().At(0).Spans().At(0).SetName("changed")
 			return nil
@@ -79,8 +79,7 @@ func TestTargetsGetDataOfTheirOwn(t *testing.T) {
 	}
 }
 
-// Data that one target refuses for good are sent again if another one only cannot take
-// them now.
+// Data that one target rejects permanently is sent again if another target has failed temporarily.
 func TestErrorIsPermanentOnlyIfAllErrorsAre(t *testing.T) {
 	f := func(permanent bool, errs ...error) {
 		t.Helper()

@@ -12,25 +12,26 @@ import (
 	"github.com/divvy-collector/divvy/queue"
 )
 
-// An entry is what a record of a backlog says.
+// An entry is the content of a record in a queue:
 //
 //	kind m, l, t   | request of OTLP in protobuf |
 //	kind M, L, T   | length uvarint | origin | request of OTLP in protobuf |
 //
-// MinTime of the record is when it was written, MaxTime until when it may wait for others.
+// The record's MinTime is the time of writing. Its MaxTime is the deadline for joining it with
+// others.
 type entry struct {
 	wire.Request
 	origin origin
 }
 
-// lowerCase is the bit that the kind of a record has unless there is an origin.
+// lowerCase is the bit that is set in the kind of a record without an origin.
 const lowerCase = 'a' - 'A'
 
-// decodeEntry reads a record.
+// decodeEntry decodes a record. The entry shares its payload.
 func decodeEntry(rec queue.Record) (entry, error) {
 	e := entry{Request: wire.Request{Signal: wire.Signal(rec.Kind | lowerCase), Items: int(rec.Items), Body: rec.Payload}}
 	if !slices.Contains(wire.Signals[:], e.Signal) {
-		return e, fmt.Errorf("read a record: its kind is %d", rec.Kind)
+		return e, fmt.Errorf("read a record: unknown kind %d", rec.Kind)
 	}
 	if rec.Kind&lowerCase == 0 {
 		text, n := protowire.ConsumeBytes(rec.Payload)
@@ -42,12 +43,12 @@ func decodeEntry(rec queue.Record) (entry, error) {
 	return e, nil
 }
 
-// joinRecords returns one entry of records that can be read, and have one kind and origin.
+// joinRecords joins records into one entry. They must be valid, and have the same kind and origin.
 func joinRecords(recs []queue.Record) entry {
 	return joinRecordsInto(recs, func(size int) []byte { return make([]byte, 0, size) })
 }
 
-// joinRecordsInto is like joined, and calls allocate for the body of several records.
+// joinRecordsInto is like joinRecords, and calls allocate for the body of several records.
 func joinRecordsInto(recs []queue.Record, allocate func(size int) []byte) entry {
 	all, _ := decodeEntry(recs[0])
 	if len(recs) == 1 {
@@ -75,7 +76,8 @@ func (e entry) encodeRecord(head queue.Record) queue.Record {
 	return head
 }
 
-// encodeRecords is record for e in parts that have at most so many items, and fit into the log.
+// encodeRecords is like encodeRecord, but splits e into records of at most the given number of
+// items and maxRecord bytes.
 func (e entry) encodeRecords(head queue.Record, items int) []queue.Record {
 	if e.Items > items || len(e.Body) > maxRecord {
 		if h := e.Halve(); len(h) == 2 {
@@ -85,22 +87,23 @@ func (e entry) encodeRecords(head queue.Record, items int) []queue.Record {
 	return []queue.Record{e.encodeRecord(head)}
 }
 
-// remainingWait returns how long a record may still wait, also if the clock was set back.
+// remainingWait returns the time until the MaxTime of a record. Setting the clock back does not
+// extend it beyond the original wait.
 func remainingWait(rec queue.Record) time.Duration {
 	return time.Duration(rec.MaxTime-max(rec.MinTime, time.Now().UnixMilli())) * time.Millisecond
 }
 
-// A Batch tells a Store which data to send together. It travels in their context, so that
-// they wait for each other on disk and not in a processor.
+// A Batch identifies data that a Store sends together. It is passed in the context, so that the
+// batch fills on disk and not in a processor.
 type Batch struct {
-	Number   uint64        // the same for data that belong together
-	Wait     time.Duration // for the rest of them; 0: these are the last
+	Number   uint64        // the same for all parts of a batch
+	Wait     time.Duration // for the remaining parts; 0: this is the last
 	MaxItems int           // of a request; 0: no limit
 }
 
 type batchKey struct{}
 
-// WithBatch returns the context of data that are part of b.
+// WithBatch returns a context for data that is part of b.
 func WithBatch(ctx context.Context, b Batch) context.Context {
 	return context.WithValue(ctx, batchKey{}, b)
 }

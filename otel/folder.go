@@ -7,13 +7,13 @@ import (
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
-// Folders of backlogs that are not named by their signal.
+// Directories of the queues that are not named after their signal.
 const (
 	metricsDir    = "otlp"
 	quarantineDir = "failing"
 )
 
-// selectDir returns where data wait.
+// selectDir returns the directory of the queue for a signal and an origin.
 func selectDir(signal wire.Signal, o origin) string {
 	switch {
 	case o != "":
@@ -24,7 +24,7 @@ func selectDir(signal wire.Signal, o origin) string {
 	return signal.String()
 }
 
-// parseDirSignal is the inverse of selectDir; 0: the folder is another one.
+// parseDirSignal returns the signal of a result of selectDir, or 0 for other directories.
 func parseDirSignal(dir string) wire.Signal {
 	for _, signal := range wire.Signals {
 		if dir == selectDir(signal, "") || strings.HasPrefix(dir, signal.String()+"-") {
@@ -34,7 +34,7 @@ func parseDirSignal(dir string) wire.Signal {
 	return 0
 }
 
-// listDirs returns all that a Store may have.
+// listDirs returns all directories that a Store may have.
 func listDirs() []string {
 	list := []string{quarantineDir}
 	for _, signal := range wire.Signals {

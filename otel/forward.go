@@ -8,8 +8,8 @@ import (
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
-// A Forwarder accepts requests that have passed wire.Validate. They stay encoded until they reach
-// a component that looks inside. The consumers that a Runner gives to its component are Forwarders,
+// A Forwarder accepts requests that have passed wire.Validate. They stay encoded until they reach a
+// component that inspects them. The consumers that a Runner gives to its component are Forwarders,
 // and a processor may be one.
 type Forwarder interface {
 	Forward(context.Context, wire.Request) error

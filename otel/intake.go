@@ -16,13 +16,13 @@ import (
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
-// An otlpReceiver receives OTLP. It has the configuration and the metrics of the library's
+// An otlpReceiver receives OTLP. It has the configuration and the metrics of the collector's
 // receiver, but runs on the servers of package otelserver.
 type otlpReceiver struct {
 	cfg        *otlpreceiver.Config
 	grpc, http *receiverhelper.ObsReport
 
-	metrics consumer.Metrics // nil: not taken; the same holds for the others
+	metrics consumer.Metrics // each consumer is nil if its signal is not accepted
 	logs    consumer.Logs
 	traces  consumer.Traces
 
@@ -30,7 +30,7 @@ type otlpReceiver struct {
 	otelserver.Servers
 }
 
-// OTLP returns the factory of one receiver of OTLP.
+// OTLP returns a factory for a single OTLP receiver.
 func OTLP() receiver.Factory {
 	in := &otlpReceiver{}
 	upstream := otlpreceiver.NewFactory()
@@ -50,7 +50,7 @@ func OTLP() receiver.Factory {
 	)}
 }
 
-// configureOnce is called for each signal.
+// configureOnce is called for each signal. Only the first call has an effect.
 func (in *otlpReceiver) configureOnce(s receiver.Settings, cfg component.Config) (err error) {
 	if in.cfg != nil {
 		return nil
@@ -73,7 +73,7 @@ func (in *otlpReceiver) listSignals() (list []wire.Signal) {
 	return list
 }
 
-// Start listens at all ports, or at none. It is called for each signal.
+// Start listens on all ports, or on none. It is called for each signal.
 func (in *otlpReceiver) Start(ctx context.Context, h component.Host) (err error) {
 	in.startOnce.Do(func() {
 		in.Servers.Start(ctx, h)

@@ -15,7 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
-// An encodedRequest is a request of OTLP, from either transport.
+// An encodedRequest is an OTLP request from either transport.
 type encodedRequest struct {
 	signal wire.Signal
 	body   []byte
@@ -62,10 +62,11 @@ func (r encodedRequest) validate() (request wire.Request, estimate func([]byte) 
 // maxRoughBytes is the size from which a reservation is worth a second pass for a closer estimate.
 const maxRoughBytes = 16 << 20
 
-// formatLabel is what the metrics call both protobuf and JSON, as the library's do.
+// formatLabel is the format in metrics for both protobuf and JSON, as in the collector's receiver.
 const formatLabel = "protobuf"
 
-// consumeRequest passes a request on, and decodes it first unless it is ordinary protobuf. The error is a status.
+// consumeRequest forwards a request, and decodes it first unless it passes wire.Validate. The error
+// is a status.
 func (in *otlpReceiver) consumeRequest(ctx context.Context, r encodedRequest, reserved *memory.Reservation) (err error) {
 	ctx = writer.WithRetryingSender(ctx)
 	if next, ok := selectBySignal[any](r.signal, in.metrics, in.logs, in.traces).(Forwarder); ok {

@@ -16,13 +16,14 @@ import (
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
-// Types of bodies that OTLP over HTTP has.
+// Content types of OTLP over HTTP.
 const (
 	typeProtobuf = "application/x-protobuf"
 	typeJSON     = "application/json"
 )
 
-// successBodies is the response to an accepted request, by content type. It is the same for all signals.
+// successBodies has the response to an accepted request, by content type. It is the same for all
+// signals.
 var successBodies = map[string]string{typeProtobuf: "", typeJSON: "{}"}
 
 // newMux returns the handler for the signals that have a consumer.
@@ -67,7 +68,7 @@ func (in *otlpReceiver) newHandler(signal wire.Signal) http.HandlerFunc {
 	}
 }
 
-// parseContentType returns which of the types r has, or "".
+// parseContentType returns the content type of r, or "" if it is not supported.
 func parseContentType(r *http.Request) string {
 	switch t, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); t {
 	case typeProtobuf, typeJSON:
@@ -76,14 +77,14 @@ func parseContentType(r *http.Request) string {
 	return ""
 }
 
-// writeStatus says why a request is refused, in the format that it had.
+// writeStatus writes an error response in the format of the request.
 func writeStatus(w http.ResponseWriter, format string, code int, s *status.Status) {
 	marshal := proto.Marshal
 	if format == typeJSON {
 		marshal = protojson.Marshal
 	}
 	text, err := marshal(s.Proto())
-	if err != nil { // of a message that is no UTF-8
+	if err != nil { // the message is not valid UTF-8
 		http.Error(w, http.StatusText(code), code)
 		return
 	}
@@ -92,8 +93,8 @@ func writeStatus(w http.ResponseWriter, format string, code int, s *status.Statu
 	_, _ = w.Write(text)
 }
 
-// handleMiddlewareError answers for the library, which has refused r before anybody read it: its
-// password or its compression.
+// handleMiddlewareError responds to a request that the collector's middleware has rejected because
+// of its credentials or its compression.
 func handleMiddlewareError(w http.ResponseWriter, r *http.Request, message string, code int) {
 	c := map[int]codes.Code{
 		http.StatusBadRequest: codes.InvalidArgument, http.StatusUnauthorized: codes.Unauthenticated,

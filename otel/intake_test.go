@@ -23,8 +23,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/testport"
 )
 
-// startReceiver runs a receiver of OTLP over HTTP until the test ends, and returns its URL. What
-// it gets is refused with the error that the span is named after.
+// startReceiver runs an OTLP/HTTP receiver until the test ends, and returns its URL. The name of a
+// span selects the error in errs with which it is rejected.
 func startReceiver(t *testing.T, factory func() component.Factory, errs map[string]error) string {
 	t.Helper()
 	addr := testport.ReserveAddr(t)
@@ -53,7 +53,6 @@ func startReceiver(t *testing.T, factory func() component.Factory, errs map[stri
 	return "http://" + addr
 }
 
-// Our receiver answers as the library's does, whatever it is sent.
 func TestResponsesMatchUpstreamReceiver(t *testing.T) {
 	errs := map[string]error{
 		"later": errors.New("not now"), "never": consumererror.NewPermanent(errors.New("no")),
@@ -108,7 +107,7 @@ func TestResponsesMatchUpstreamReceiver(t *testing.T) {
 	f("GET", "/v1/traces", "", "")
 	f("POST", "/v1/logs", "application/json", "{}") // there is no output for them
 
-	// The library answers 400, after which senders drop the data instead of dividing it.
+	// The library responds with 400, after which senders drop the data instead of splitting it.
 	if got := send(ours, "POST", "/v1/traces", "application/x-protobuf", strings.Repeat("x", 20<<20+1)); !strings.HasPrefix(got, "413 ") {
 		t.Errorf("a body above the limit: %.200s; want 413", got)
 	}

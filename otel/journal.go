@@ -18,8 +18,8 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// A Journal keeps a copy on disk of the spans that a sampler has in memory. After a crash the
-// next process gives them to its sampler again.
+// A Journal keeps a copy on disk of the spans that a sampler has in memory. After a crash the next
+// process replays them to its sampler.
 //
 //	spans ─► queue ─► sampler
 //	          └──► removed after the hold, or when the sampler has stopped
@@ -27,7 +27,7 @@ import (
 // Invariant: kill -9 loses no span that arrived less than the hold ago, or that the Tracker reports
 // as undecided, unless it was cancelled.
 //
-// Limitation: spans that the sampler passed on in the seconds before a crash are passed on twice.
+// Limitation: spans that the sampler forwarded in the seconds before a crash are forwarded twice.
 type Journal struct {
 	// Limiter may reject new spans, which would stay in memory for the time hold. It is set before
 	// Run, and may be nil.
@@ -35,32 +35,32 @@ type Journal struct {
 		Admit(d ptrace.Traces, hold time.Duration) error
 	}
 
-	// Tracker knows which spans the sampler has. It is set before Run, and may be nil.
+	// Tracker tracks the spans in the sampler. It is set before Run, and may be nil.
 	Tracker interface {
-		NoteReplayed(ptrace.Traces) // precedes spans of the last process
+		NoteReplayed(ptrace.Traces) // called before spans are replayed
 		FindOldest() time.Time      // the arrival of the oldest undecided span, or the current time
 	}
 
 	cfg  queue.Config
-	gate *Gate // to those who send
+	gate *Gate // for senders
 	next *Gate // to the sampler
 	hold atomic.Int64
 	log  atomic.Pointer[queue.Log] // set by Run
 }
 
-// NewJournal returns a Journal in dir, before the sampler behind next.
+// NewJournal returns a Journal in dir that forwards to the sampler behind next.
 func NewJournal(dir string, log *slog.Logger, next *Gate) *Journal {
 	return &Journal{cfg: queue.Config{FS: vfs.OS(), Dir: dir, Log: log}, gate: NewGate(next.name), next: next}
 }
 
-// Hold says how long the sampler keeps a span at most.
+// Hold sets the maximum time for which the sampler keeps a span.
 func (j *Journal) Hold(d time.Duration) { j.hold.Store(int64(d)) }
 
-// Gate leads through the Journal.
+// Gate returns the Gate that accepts spans for the Journal.
 func (j *Journal) Gate() *Gate { return j.gate }
 
-// Run takes spans until ctx is done. Then it calls end, which returns once the sampler has
-// passed on all that it had.
+// Run accepts spans until ctx is done. Then it calls stopSampler, which must return once the
+// sampler has forwarded all its spans.
 func (j *Journal) Run(ctx context.Context, stopSampler func()) (err error) {
 	log := j.openQueue(ctx)
 	if log == nil {
@@ -95,7 +95,8 @@ func (j *Journal) Run(ctx context.Context, stopSampler func()) (err error) {
 	return nil
 }
 
-// openQueue opens the log, again and again while the last process holds it; nil: ctx is done.
+// openQueue opens the queue. It retries, because the previous process may still hold the lock, and
+// returns nil when ctx is done.
 func (j *Journal) openQueue(ctx context.Context) *queue.Log {
 	for logged := false; ; logged = true {
 		log, err := queue.Open(j.cfg)
@@ -103,7 +104,7 @@ func (j *Journal) openQueue(ctx context.Context) *queue.Log {
 			return log
 		}
 		if !logged {
-			j.cfg.Log.Error("cannot open the log of spans, trying again", "err", err)
+			j.cfg.Log.Error("cannot open the journal of spans, trying again", "err", err)
 		}
 		select {
 		case <-time.After(time.Second):
@@ -113,7 +114,7 @@ func (j *Journal) openQueue(ctx context.Context) *queue.Log {
 	}
 }
 
-// appendAndForward writes spans to the log, and passes them on.
+// appendAndForward writes spans to the queue, and forwards them to the sampler.
 func (j *Journal) appendAndForward(ctx context.Context, log *queue.Log, d ptrace.Traces) error {
 	if d.SpanCount() == 0 {
 		return nil
@@ -133,15 +134,16 @@ func (j *Journal) appendAndForward(ctx context.Context, log *queue.Log, d ptrace
 	return j.next.Traces(ctx, d)
 }
 
-// Cancel records that another node has stored spans, so that they are not replayed. If that
-// fails, a crash doubles them. It must not be called after the end function of Run has returned.
+// Cancel records that another node has stored spans, so that they are not replayed. If that fails,
+// a crash duplicates them. It must not be called after the stopSampler function of Run has
+// returned.
 func (j *Journal) Cancel(spans []ptrace.Traces) {
 	if log, now := j.log.Load(), time.Now().UnixMilli(); log != nil {
 		_ = log.Append(queue.Record{Kind: tombstoneKind, MinTime: now, MaxTime: now, Payload: encodeTombstone(spans, log.End())})
 	}
 }
 
-// replaySpans passes the spans of the last process to in, unless they are cancelled.
+// replaySpans passes the spans of the previous process to in, unless they are cancelled.
 func (j *Journal) replaySpans(ctx context.Context, log *queue.Log, in Input, cancelled tombstones) {
 	for e := range readRemaining(ctx, log) {
 		replayed := Input{Traces: func(ctx context.Context, d ptrace.Traces) error {
@@ -151,7 +153,7 @@ func (j *Journal) replaySpans(ctx context.Context, log *queue.Log, in Input, can
 			return in.Traces(ctx, d)
 		}}
 		if err := replayed.Decode(ctx, wire.Request{Signal: wire.Traces, Body: e.Payload}); err != nil {
-			j.cfg.Log.Warn("the sampler refuses spans of the last process; they are discarded", "spans", e.Items, "err", err)
+			j.cfg.Log.Warn("the sampler has rejected spans of the previous process; they are dropped", "spans", e.Items, "err", err)
 		}
 		log.Ack(e.Seq)
 	}
@@ -185,8 +187,8 @@ func (j *Journal) expireRecords(ctx context.Context, log *queue.Log) (pending []
 	}
 }
 
-// readRemaining yields the records that are in the log now. An empty one marks their end, since Next
-// would wait for ever if the last of them is damaged.
+// readRemaining yields the records that are in the queue now. It appends an empty record to mark
+// their end, since Next would block for ever if the last of them is damaged.
 func readRemaining(ctx context.Context, log *queue.Log) iter.Seq[queue.Entry] {
 	return func(yield func(queue.Entry) bool) {
 		end := log.End()

@@ -18,8 +18,8 @@ import (
 
 func TestJournalReplaysHeldSpansAfterCrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		// run sends a span every ten seconds. It returns what the sampler got, and the disk
-		// as a crash before the end would have left it.
+		// run sends a span every ten seconds. It returns the spans that the sampler received, and
+		// the disk as a crash before the shutdown would have left it.
 		run := func(disk *vfs.Mem, names ...string) (got []string, crashed *vfs.Mem) {
 			sampler := NewGate("sampler")
 			sampler.Open(Input{Traces: func(_ context.Context, d ptrace.Traces) error {
@@ -49,7 +49,7 @@ func TestJournalReplaysHeldSpansAfterCrash(t *testing.T) {
 		ended := vfs.NewMem()
 		_, crashed := run(ended, "a", "b", "c", "d")
 		if got, _ := run(ended); len(got) > 0 {
-			t.Errorf("after an end in order the sampler gets %q again", got)
+			t.Errorf("after a clean shutdown the sampler gets %q again", got)
 		}
 		_, crashed = run(crashed, "e")
 		if got, _ := run(crashed); !slices.Equal(got, []string{"c", "d", "e"}) {

@@ -14,12 +14,12 @@ import (
 	"github.com/divvy-collector/divvy/internal/accounting"
 )
 
-// newZapLogger returns a logger of the library that writes to log.
+// newZapLogger returns a logger for the collector's components that writes to log.
 func newZapLogger(log *slog.Logger) *zap.Logger {
 	return zap.New(slogCore{log.Handler(), rate.NewLimiter(1, 100)})
 }
 
-// A slogCore writes what the library logs with zap to a handler of slog.
+// A slogCore writes zap entries to a slog.Handler.
 type slogCore struct {
 	handler slog.Handler
 	limiter *rate.Limiter // of warnings and errors, which a sender can cause for each line
@@ -29,7 +29,7 @@ var levels = map[zapcore.Level]slog.Level{
 	zapcore.DebugLevel: slog.LevelDebug, zapcore.InfoLevel: slog.LevelInfo, zapcore.WarnLevel: slog.LevelWarn,
 }
 
-// convertLevel returns what l is for slog; all that is worse than a warning is an error.
+// convertLevel returns the slog level for l. All levels above warning become errors.
 func convertLevel(l zapcore.Level) slog.Level {
 	if known, ok := levels[l]; ok {
 		return known
@@ -46,11 +46,11 @@ func (c slogCore) With(fields []zapcore.Field) zapcore.Core {
 	return slogCore{c.handler.WithAttrs(convertFields(fields)), c.limiter}
 }
 
-// exportFailedPrefix begins what exporters log at each failed request. A Store says that once, and
-// that nothing is lost.
+// exportFailedPrefix starts the message that exporters log for each failed request. It is
+// suppressed, because a Store logs the failure once and keeps the data.
 const exportFailedPrefix = "Exporting failed."
 
-// Check adds the core to an entry that it wants.
+// Check adds the core to an entry that is enabled, not suppressed and within the rate limit.
 func (c slogCore) Check(e zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.CheckedEntry {
 	if c.Enabled(e.Level) && !strings.HasPrefix(e.Message, exportFailedPrefix) && (e.Level < zapcore.WarnLevel || c.limiter.Allow()) {
 		return to.AddCore(e, c)
@@ -64,10 +64,10 @@ func (c slogCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	return c.handler.Handle(context.Background(), r)
 }
 
-// Sync has nothing to do.
+// Sync is a no-op.
 func (slogCore) Sync() error { return nil }
 
-// convertFields returns fields as slog has them.
+// convertFields converts fields to slog attributes, sorted by key.
 func convertFields(fields []zapcore.Field) []slog.Attr {
 	m := zapcore.NewMapObjectEncoder()
 	for _, f := range fields {

@@ -18,7 +18,7 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// newNopTelemetry returns what a component may use that is not to be heard of.
+// newNopTelemetry returns settings that discard a component's logs, metrics and traces.
 func newNopTelemetry() component.TelemetrySettings {
 	return component.TelemetrySettings{
 		Logger: zap.NewNop(), TracerProvider: notraces.NewTracerProvider(),
@@ -26,18 +26,18 @@ func newNopTelemetry() component.TelemetrySettings {
 	}
 }
 
-// dropPeerAttributes are attributes of metrics about requests that have a value for each sender.
+// dropPeerAttributes removes the attributes of request metrics that have a value for each sender.
 var dropPeerAttributes = attribute.NewDenyKeysFilter("net.sock.peer.addr", "net.sock.peer.port", "network.peer.address", "network.peer.port",
 	"client.address", "client.port", "http.client_ip", "server.address", "server.port", "net.host.name", "net.host.port", "http.host")
 
-// Metrics that our exporters share with those of the library. A registry wants one description
-// for each name, so view gives it.
+// Metrics that divvy's exporters share with the collector's. A registry requires a single
+// description for each name, so the Runner sets it.
 const (
 	SentPrefix = "otelcol_exporter_sent_"
 	InFlight   = "otelcol_exporter_in_flight_requests"
 )
 
-// newMetricView returns which of a component's metrics there are, and with which attributes.
+// newMetricView returns the view that selects a component's metrics and their attributes.
 func newMetricView(c Config) metric.View {
 	return func(i metric.Instrument) (metric.Stream, bool) {
 		s := metric.Stream{Name: i.Name, Description: i.Description, Unit: i.Unit}
@@ -48,16 +48,16 @@ func newMetricView(c Config) metric.View {
 			s.Aggregation = metric.AggregationDrop{}
 		}
 		if strings.HasPrefix(i.Name, SentPrefix) {
-			s.Description = "Items that the receiver has taken."
+			s.Description = "Items that the receiver has accepted."
 		} else if i.Name == InFlight {
-			s.Description = "Requests that are under way."
+			s.Description = "Requests in flight."
 		}
 		return s, true
 	}
 }
 
-// newTelemetry returns where the component of c logs and counts. What it counted is gone from
-// the registry after end.
+// newTelemetry returns the logger and the meter provider of a component. unregister removes its
+// metrics from the registry.
 func newTelemetry(c Config) (t component.TelemetrySettings, unregister func(), err error) {
 	t = newNopTelemetry()
 	t.Logger = newZapLogger(c.Log)
@@ -74,24 +74,24 @@ func newTelemetry(c Config) (t component.TelemetrySettings, unregister func(), e
 	return t, p.detach, nil
 }
 
-// A collectorProxy stands in a registry for a collector that does not know its metrics beforehand:
-// a registry never lets go of those.
+// A collectorProxy is registered in place of an unchecked collector, because a registry cannot
+// unregister such a collector.
 type collectorProxy struct {
 	prometheus.Registerer
 	registered prometheus.Collector
 	active     atomic.Pointer[prometheus.Collector]
 }
 
-// Register registers the passage, which will lead to c.
+// Register registers the proxy in place of c.
 func (p *collectorProxy) Register(c prometheus.Collector) error {
 	p.registered = c
 	return p.Registerer.Register(p)
 }
 
-// Describe has nothing to say.
+// Describe sends no descriptions, which makes the collector unchecked.
 func (*collectorProxy) Describe(chan<- *prometheus.Desc) {}
 
-// Collect sends what the collector has, until the end.
+// Collect sends the metrics of the collector until detach is called.
 func (p *collectorProxy) Collect(to chan<- prometheus.Metric) {
 	if c := p.active.Load(); c != nil {
 		(*c).Collect(to)

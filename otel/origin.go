@@ -10,14 +10,14 @@ import (
 	"go.opentelemetry.io/collector/client"
 )
 
-// Needs names what an exporter must know of the sender of data, such as the header with the
-// tenant. A Store keeps that with the data, and nothing else about the sender.
+// Needs lists the metadata of a sender that an exporter requires, such as the tenant header. A
+// Store keeps only this metadata with the data.
 type Needs struct {
 	Headers    []string // of the sender's request
-	Attributes []string // that authentication has found out
+	Attributes []string // set by the authenticator
 }
 
-// NeedsOf returns all that some extensions need.
+// NeedsOf returns the combined Needs of extensions.
 func NeedsOf(list []*Extension) (all Needs) {
 	for _, e := range list {
 		all.Headers, all.Attributes = append(all.Headers, e.Needs.Headers...), append(all.Attributes, e.Needs.Attributes...)
@@ -25,7 +25,8 @@ func NeedsOf(list []*Extension) (all Needs) {
 	return all
 }
 
-// An origin is the values of Needs for one request: a sender in JSON, or "" if there are none.
+// An origin holds the values of Needs for one request: a senderInfo in JSON, or "" if there are
+// none.
 type origin string
 
 // A senderInfo is a decoded origin.
@@ -34,7 +35,7 @@ type senderInfo struct {
 	Attributes map[string]any      `json:"attributes,omitempty"`
 }
 
-// extractOrigin returns what is needed of the request that ctx belongs to.
+// extractOrigin returns the origin of the request that ctx belongs to.
 func (n Needs) extractOrigin(ctx context.Context) origin {
 	if len(n.Headers)+len(n.Attributes) == 0 {
 		return ""
@@ -53,11 +54,11 @@ func (n Needs) extractOrigin(ctx context.Context) origin {
 	if len(s.Headers)+len(s.Attributes) == 0 {
 		return ""
 	}
-	text, _ := json.Marshal(s) // the authenticators here find only texts
+	text, _ := json.Marshal(s) // divvy's authenticators set only strings
 	return origin(text)
 }
 
-// restoreContext returns a context that says of the sender what o does.
+// restoreContext returns ctx with the sender's metadata from o.
 func (o origin) restoreContext(ctx context.Context) context.Context {
 	var s senderInfo
 	if o == "" || json.Unmarshal([]byte(o), &s) != nil {
@@ -72,8 +73,8 @@ const buckets = 64
 
 func (o origin) bucket() uint64 { return xxhash.Sum64String(string(o)) % buckets }
 
-// GetAttribute returns what authentication has found out: see client.AuthData.
+// GetAttribute implements client.AuthData.
 func (s senderInfo) GetAttribute(name string) any { return s.Attributes[name] }
 
-// GetAttributeNames returns the names that GetAttribute knows.
+// GetAttributeNames implements client.AuthData.
 func (s senderInfo) GetAttributeNames() []string { return slices.Sorted(maps.Keys(s.Attributes)) }

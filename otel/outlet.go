@@ -16,14 +16,14 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// Targets are where a component sends each signal.
+// Targets are the destinations of each signal of a component.
 type Targets struct{ Metrics, Logs, Traces []*Gate }
 
-// An Outlet is where a component sends what it has. It stays the same while its
-// targets are replaced. Any number of goroutines may use it.
+// An Outlet sends the output of a component to its targets, which may be replaced at any time. It
+// is safe for concurrent use.
 type Outlet struct {
-	Live *live.Feed // told of what passes; may be nil
-	Flow *live.Flow // how much that is; may be nil
+	Live *live.Feed // shows the data for live debugging; may be nil
+	Flow *live.Flow // counts the items; may be nil
 	Role Role       // of the component
 
 	to atomic.Pointer[Targets]
@@ -32,11 +32,10 @@ type Outlet struct {
 // Set replaces the targets.
 func (o *Outlet) Set(t Targets) { o.to.Store(&t) }
 
-// targets returns where it sends to.
 func (o *Outlet) targets() Targets { return *o.to.Load() }
 
-// asInput returns the outlet as what a component sends to. Signals without a target are
-// nil, so that nothing is made for them.
+// asInput returns the functions that a component sends to. They are nil for signals without a
+// target, so that the component is not created for these signals.
 func (o *Outlet) asInput() (in Input) {
 	t := o.targets()
 	in.Validated = o.Forward
@@ -67,8 +66,8 @@ func (o *Outlet) Traces(ctx context.Context, d ptrace.Traces) error {
 	return o.countResult(o.observeOutput(ctx, d), fanOut(ctx, d, ptrace.NewTraces, o.targets().Traces, (*Gate).Traces))
 }
 
-// fanOut sends data to all of a list: the data themselves to the last, a copy to each of
-// the others, since whoever gets them may change them.
+// fanOut sends data to all targets. Targets may modify data, so the last one gets the original and
+// the others get copies.
 func fanOut[D interface{ CopyTo(D) }](ctx context.Context, data D, empty func() D, to []*Gate, send func(*Gate, context.Context, D) error) error {
 	if len(to) > 1 {
 		reserved, err := memory.ReserveCopy(ctx) // one copy exists at a time
@@ -100,17 +99,17 @@ func joinDownstream(errs []error) error {
 	if len(errs) < 2 || !slices.ContainsFunc(errs, func(err error) bool { return !consumererror.IsPermanent(err) }) {
 		return downstreamError{all}
 	}
-	return downstreamError{errors.New(all.Error())} // or one that is permanent would speak for the others
+	return downstreamError{errors.New(all.Error())} // otherwise one permanent error would make the result permanent
 }
 
-// A downstreamError is the error of a target, as a component hears of it.
+// A downstreamError is the error of a target, as returned to the sending component.
 type downstreamError struct{ error }
 
-// Unwrap returns what the target has said.
+// Unwrap returns the error of the target.
 func (d downstreamError) Unwrap() error { return d.error }
 
-// makeErrorsPermanent returns a processor whose own errors are permanent: a statement that fails on some data
-// fails on them again, and their sender would be stuck with them.
+// makeErrorsPermanent returns a processor whose own errors are permanent: a statement that fails on
+// some data fails on it again, so the sender would retry for ever.
 func makeErrorsPermanent[D any](process func(context.Context, D) error) func(context.Context, D) error {
 	if process == nil {
 		return nil

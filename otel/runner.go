@@ -22,26 +22,26 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// Config is what stays the same while a Runner runs.
+// Config holds the settings that are fixed while a Runner runs.
 type Config struct {
 	Name     string                   // of the component
-	Factory  func() component.Factory // called for each component, since factories remember what they have made
+	Factory  func() component.Factory // called for each instance, since factories cache their components
 	Log      *slog.Logger
 	Registry prometheus.Registerer
-	Detail   bool            // a series for each peer in metrics about requests
-	Stored   bool            // a Store before it counts what is given up: a failed attempt is no loss
-	Next     *Outlet         // where the component sends to
-	Report   func(error)     // told of what keeps the component from its work; nil: all is well
+	Detail   bool            // request metrics have a series for each peer
+	Stored   bool            // a Store counts dropped items, so failed attempts are not counted
+	Next     *Outlet         // the output of the component
+	Report   func(error)     // receives the component's error, or nil when it is healthy
 	Memory   *memory.Account // the component gets it from its host
 }
 
-// A Blueprint says which component to run.
+// A Blueprint is the replaceable configuration of a component.
 type Blueprint struct {
 	Config     component.Config
-	Extensions []*Extension // that Config names
+	Extensions []*Extension // referenced by Config
 }
 
-// A Runner runs one component, and another one when its Blueprint changes.
+// A Runner runs one component, and replaces it when its Blueprint changes.
 type Runner struct {
 	cfg     Config
 	desired *cell.Cell[Blueprint]
@@ -57,16 +57,16 @@ func NewRunner(cfg Config, b Blueprint) *Runner {
 	return &Runner{cfg: cfg, desired: cell.New(b), gate: NewGate(cfg.Name)}
 }
 
-// Gate leads to the component, whichever it is.
+// Gate returns the Gate of the component. It stays the same when the component is replaced.
 func (r *Runner) Gate() *Gate { return r.gate }
 
 // HasStarted reports whether Run has tried to start the component.
 func (r *Runner) HasStarted() bool { return r.hasStarted.Load() }
 
-// Replace has another component run. It returns at once.
+// Replace sets a new Blueprint. It does not wait for the new component to start.
 func (r *Runner) Replace(b Blueprint) { r.desired.Set(b) }
 
-// Run runs what is wanted until ctx is done.
+// Run runs the component of the latest Blueprint until ctx is done.
 func (r *Runner) Run(ctx context.Context) error {
 	t, unregister, err := newTelemetry(r.cfg)
 	defer unregister()
@@ -75,7 +75,7 @@ func (r *Runner) Run(ctx context.Context) error {
 	}
 	r.telemetry = t
 	var current instance
-	stopping := supervise.NewGroup(ctx) // of those that were replaced, and still answer
+	stopping := supervise.NewGroup(ctx) // replaced receivers that are finishing their requests
 	defer func() {
 		r.sockets.Retain(nil)
 		r.gate.Close()
@@ -128,7 +128,7 @@ func (r *Runner) Run(ctx context.Context) error {
 	return nil
 }
 
-// startInstance starts a component.
+// startInstance waits for the extensions of b, and then creates and starts its component.
 func (r *Runner) startInstance(ctx context.Context, b Blueprint) (instance, error) {
 	h := host{extensions: map[component.ID]component.Component{}, report: r.cfg.Report, sockets: &r.sockets, memory: r.cfg.Memory}
 	for _, e := range b.Extensions {
@@ -145,10 +145,10 @@ func (r *Runner) startInstance(ctx context.Context, b Blueprint) (instance, erro
 	return m, m.start(context.WithoutCancel(ctx), h)
 }
 
-// stopTimeout is how long a component may take to pass on what it has.
+// stopTimeout is how long a stopping component may take to flush its data.
 const stopTimeout = 20 * time.Second
 
-// stopInstance stops a component that nobody sends to any more.
+// stopInstance stops a component that no longer receives data.
 func (r *Runner) stopInstance(m instance) {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
@@ -174,7 +174,7 @@ func (h host) Sockets() *listener.Sockets { return h.sockets }
 // GetExtensions returns the extensions that the configuration names.
 func (h host) GetExtensions() map[component.ID]component.Component { return h.extensions }
 
-// Report hears of a change.
+// Report receives a change of the component's status.
 func (h host) Report(e *componentstatus.Event) {
 	switch {
 	case componentstatus.StatusIsError(e.Status()):
@@ -184,8 +184,7 @@ func (h host) Report(e *componentstatus.Event) {
 	}
 }
 
-// An Extension is a component that others use by its ID, such as one that checks
-// passwords.
+// An Extension is a component that others refer to by its ID, such as an authenticator.
 type Extension struct {
 	ID    component.ID
 	Needs Needs // of exporters that use it
@@ -195,7 +194,7 @@ type Extension struct {
 	started  chan struct{}
 }
 
-// NewExtension makes an extension that does not run yet.
+// NewExtension creates an extension without starting it.
 func NewExtension(f component.Factory, name string, log *slog.Logger, cfg component.Config) (*Extension, error) {
 	t := newNopTelemetry()
 	t.Logger = newZapLogger(log)

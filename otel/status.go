@@ -11,7 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// Status returns the state of the Store: people see all backlogs as one endpoint.
+// Status returns the state of all queues, combined into one endpoint.
 func (s *Store) Status() []deliver.Status { return []deliver.Status{s.sumStatus(time.Now())} }
 
 func (s *Store) sumStatus(now time.Time) deliver.Status {
@@ -31,8 +31,8 @@ func (s *Store) sumStatus(now time.Time) deliver.Status {
 	return sum.Plus(deliver.Status{Endpoint: status.Endpoint{Sent: totals.Sent, SentBytes: totals.SentBytes, Dropped: totals.Dropped}})
 }
 
-// countSignals returns the counts of the signals that have any. The queue of requests that keep
-// failing mixes signals, so it counts items.
+// countSignals returns the counts of the signals that have any. The quarantine mixes signals, so
+// its unit is "items".
 func (s *Store) countSignals() (list []status.SignalCounts) {
 	byUnit := map[string]status.SignalCounts{}
 	for unit, counts := range s.counters.counter.ByTenant() {
@@ -60,17 +60,18 @@ func (s *Store) countSignals() (list []status.SignalCounts) {
 	return list
 }
 
-// History returns the last hour.
+// History returns the delivery history of the last hour.
 func (s *Store) History(name string) []status.Point {
 	return deliver.Endpoints{s.primary.endpoint.Main()}.History(name)
 }
 
-// Opened reports whether what is taken survives a crash, and Status knows all that waits.
+// Opened reports whether all queues are open, so that accepted data survives a crash and Status is
+// complete.
 func (s *Store) Opened() bool {
 	return s.primary.endpoint.IsOpen() && !slices.ContainsFunc(s.listBacklogs(), func(b *backlog) bool { return !b.endpoint.IsOpen() })
 }
 
-// Health returns the reason why something is not delivered, or nil, and since when.
+// Health returns the error that blocks delivery, or nil, and the time since which that state holds.
 func (s *Store) Health() (since time.Time, err error) {
 	for _, b := range s.listBacklogs() {
 		reason, at, side := b.endpoint.Trouble()
@@ -80,9 +81,9 @@ func (s *Store) Health() (since time.Time, err error) {
 		case reason == "":
 		case b.dir == selectDir(b.signal, ""):
 			return at, fmt.Errorf("%s: %s", b.signal, reason)
-		case !side && b.endpoint.IsOpen() && b.endpoint.Stats().Records == 0: // it may never get anything again
+		case !side && b.endpoint.IsOpen() && b.endpoint.Stats().Records == 0: // an empty queue may never get a request that clears its error
 		case b.isQuarantine():
-			return at, fmt.Errorf("requests that were put aside: %s", reason)
+			return at, fmt.Errorf("quarantined requests: %s", reason)
 		default:
 			return at, fmt.Errorf("%s of a tenant: %s", b.signal, reason)
 		}

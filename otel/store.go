@@ -25,16 +25,16 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// StoreConfig says where a Store keeps what it takes.
+// StoreConfig holds the settings that are fixed while a Store runs.
 type StoreConfig struct {
-	URL      string // of the receiver, for people
+	URL      string // of the receiver, for display
 	Dir      string
 	FS       vfs.FS // nil: the disk
 	Log      *slog.Logger
 	Registry prometheus.Registerer
-	Drain    time.Duration   // how long Run delivers what is left after its ctx is done
-	Live     *live.Feed      // told of the data as they come; may be nil
-	Flow     *live.Flow      // how much they are; may be nil
+	Drain    time.Duration   // how long Run continues to deliver after its ctx is done
+	Live     *live.Feed      // shows incoming data for live debugging; may be nil
+	Flow     *live.Flow      // counts incoming items; may be nil
 	Cluster  *writer.Cluster // nil: the backlogs stay on this node
 	Quota    *writer.Quota   // shared with other Stores of the exporter; nil: one of its own
 
@@ -43,40 +43,40 @@ type StoreConfig struct {
 
 // StoreSettings may be replaced while a Store runs.
 type StoreSettings struct {
-	Lanes                  int // requests at a time, of traces and of logs
+	Lanes                  int // concurrent requests of traces and of logs
 	MinBackoff, MaxBackoff time.Duration
-	Needs                  Needs  // what the exporter must know of senders
-	MaxBytes               int64  // cap of all backlogs together on disk; 0: 10 GiB
+	Needs                  Needs  // the metadata of senders that is stored
+	MaxBytes               int64  // limit of all queues together on disk; 0: 10 GiB
 	URL                    string // replaces StoreConfig.URL
 	Destination            string // equal on nodes that may send each other's data; empty: the URL decides
 }
 
-// A Store keeps data on disk until an exporter has delivered them. Each signal has a backlog
-// of its own, and so has each tenant but for chance: what a receiver refuses of one holds up
-// no other. A backlog is opened when there is something for it.
+// A Store keeps data on disk until an exporter has delivered it. Each signal has its own queue, and
+// so has each tenant unless their hashes collide, so rejected data does not block the other queues.
+// A queue is opened when it first has data.
 //
 //	otlp/       metrics; from older versions, records of any signal
 //	logs/
 //	traces/
-//	traces-17/  those with an origin, by its bucket; the same for the others
-//	failing/    requests of any signal that were put aside: see backlog.judge
+//	traces-17/  traces with sender metadata, by its hash; likewise for the other signals
+//	failing/    the quarantine: requests of any signal that keep failing
 type Store struct {
 	cfg      StoreConfig
 	settings atomic.Pointer[StoreSettings]
-	gate     *Gate // to those who send
+	gate     *Gate // for senders
 	next     *Gate // to the exporter
 	counters *deliveryCounters
 	traffic  map[wire.Signal]*volume.Traffic
 	quota    *writer.Quota
-	primary  *backlog // otlp, which is always there; people see all backlogs under its name
+	primary  *backlog // in metricsDir; it always exists, and names the combined status
 
 	mu           sync.Mutex
-	backlogs     map[string]*backlog // by folder
-	startBacklog func(*backlog)      // runs one; set by Run
+	backlogs     map[string]*backlog // by directory
+	startBacklog func(*backlog)      // set by Run
 	serving      bool                // Run is running, and its ctx is not done
 }
 
-// NewStore returns a Store before the exporter behind next.
+// NewStore returns a Store that delivers to the exporter behind next.
 func NewStore(cfg StoreConfig, next *Gate, settings StoreSettings) *Store {
 	if cfg.FS == nil {
 		cfg.FS = vfs.OS()
@@ -93,7 +93,8 @@ func NewStore(cfg StoreConfig, next *Gate, settings StoreSettings) *Store {
 	return s
 }
 
-// ensureBacklog returns the one in a folder, and runs it if it is new. Run must be running.
+// ensureBacklog returns the backlog of a directory, and starts it if it is new. Run must be
+// running.
 func (s *Store) ensureBacklog(dir string) *backlog {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -104,7 +105,8 @@ func (s *Store) ensureBacklog(dir string) *backlog {
 	return s.backlogs[dir]
 }
 
-// findEndpoint returns the queue of a folder for a peer, or nil. With create it makes a missing one.
+// findEndpoint returns the queue of a directory for a peer, or nil. If create is set, it creates a
+// missing queue.
 func (s *Store) findEndpoint(dir string, create bool) *writer.Endpoint {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -137,7 +139,7 @@ func (s *Store) setServing(serving bool) {
 	s.serving = serving
 }
 
-// listBacklogs returns the backlogs, those of signals first.
+// listBacklogs returns the backlogs, with the quarantine last.
 func (s *Store) listBacklogs() []*backlog {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -146,7 +148,7 @@ func (s *Store) listBacklogs() []*backlog {
 	})
 }
 
-// countQuarantined returns how many items were put aside and still wait.
+// countQuarantined returns the number of items in the quarantine.
 func (s *Store) countQuarantined() int64 {
 	s.mu.Lock()
 	b := s.backlogs[quarantineDir]
@@ -165,15 +167,15 @@ func (s *Store) Configure(to StoreSettings) {
 	}
 }
 
-// Gate leads into the Store.
+// Gate returns the Gate that accepts data for the Store.
 func (s *Store) Gate() *Gate { return s.gate }
 
-// Run is the life of a Store:
+// Run accepts and delivers data until ctx is done, and then drains the queues:
 //
-//	open the logs ─► take and deliver … ctx is done ─► take nothing ─► drain ─► close the logs
+//	open the queues ─► accept and deliver … ctx is done ─► reject ─► drain ─► close the queues
 func (s *Store) Run(ctx context.Context) error {
 	startQuarantine, stopQuarantine := newStoppableGroup(ctx)
-	defer stopQuarantine() // last: the others put requests there while they drain
+	defer stopQuarantine() // last: the other queues add to it while they drain
 	start, stop := newStoppableGroup(ctx)
 	defer stop()
 	s.startBacklog = func(b *backlog) {
@@ -222,7 +224,7 @@ func encodeFor[D any](s *Store, signal wire.Signal, marshal func(D) ([]byte, err
 		if err != nil {
 			return consumererror.NewPermanent(err)
 		}
-		r, _, ok := wire.Validate(signal, body) // faster than a repair that finds nothing
+		r, _, ok := wire.Validate(signal, body) // faster than RepairUTF8 on valid data
 		if !ok {
 			r = wire.Request{Signal: signal, Items: measureItems(data).items, Body: body}.RepairUTF8()
 		}

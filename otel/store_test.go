@@ -24,7 +24,7 @@ import (
 	"github.com/divvy-collector/divvy/vfs"
 )
 
-// A storeFixture is a Store that runs, and the exporter behind it. It lives in a synctest bubble.
+// A storeFixture is a running Store with a fake exporter. It needs a synctest bubble.
 type storeFixture struct {
 	*Store
 	t        *testing.T
@@ -33,10 +33,10 @@ type storeFixture struct {
 	stop     func()
 
 	mu      sync.Mutex
-	fail    error                                              // what the exporter says
-	got     []string                                           // names of what it has delivered
-	sizes   []int                                              // items of each request with them
-	respond func(tenant string, names []string) deliver.Answer // nil: it takes all
+	fail    error                                              // returned by the exporter
+	got     []string                                           // names of the delivered items
+	sizes   []int                                              // items of each delivered request
+	respond func(tenant string, names []string) deliver.Answer // nil: all requests are accepted
 }
 
 var (
@@ -44,7 +44,7 @@ var (
 	errNoResponse  = errors.New("the receiver answers nothing")
 )
 
-// startStore runs a Store on a disk, before an exporter that says this.
+// startStore runs a Store on a disk, with an exporter that returns fail.
 func startStore(t *testing.T, disk *vfs.Mem, fail error) *storeFixture {
 	t.Helper()
 	g := &storeFixture{t: t, disk: disk, registry: prometheus.NewRegistry(), fail: fail}
@@ -65,7 +65,7 @@ func startStore(t *testing.T, disk *vfs.Mem, fail error) *storeFixture {
 	return g
 }
 
-// post is what the exporter does. Names of a tenant's items begin with the tenant.
+// post implements the exporter. It prefixes the names of items with their tenant.
 func (g *storeFixture) post(ctx context.Context, r wire.Request) Reply {
 	tenant := strings.Join(client.FromContext(ctx).Metadata.Get("tenant"), "")
 	var names []string
@@ -115,21 +115,22 @@ func (g *storeFixture) export(ctx context.Context, names []string) error {
 	return g.fail
 }
 
-// setError changes what the exporter does.
+// setError sets the error that the exporter returns.
 func (g *storeFixture) setError(fail error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.fail = fail
 }
 
-// delivered returns what has been delivered, in order.
+// delivered returns the names of the delivered items, in order.
 func (g *storeFixture) delivered() []string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return slices.Clone(g.got)
 }
 
-// sendSpanAndMetric sends spans and a metric of that name, and fails the test if the sender has to wait.
+// sendSpanAndMetric sends a span and a metric of that name, and fails the test if the sender has to
+// wait.
 func (g *storeFixture) sendSpanAndMetric(name string) {
 	g.t.Helper()
 	start := time.Now()
@@ -150,8 +151,8 @@ func newGauge(name string) pmetric.Metrics {
 	return d
 }
 
-// The receiver is away for an hour, and the process is killed every ten minutes meanwhile.
-// No sender ever waits, and everything arrives, metrics in order.
+// The receiver is down for an hour, during which the process is killed every ten minutes. Senders
+// never wait, and all data arrives, metrics in order.
 func TestDataSurvivesOutageAndKills(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := startStore(t, vfs.NewMem(), errUnreachable)
@@ -260,8 +261,7 @@ func (g *storeFixture) sumMetric(name string) (sum float64) {
 	return sum
 }
 
-// What is tried again is not counted as failed: people are woken for that. What the receiver
-// refuses is.
+// The failure counters fire alerts, so they count rejected items but not retries.
 func TestOnlyDroppedItemsCountAsFailed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := startStore(t, vfs.NewMem(), errUnreachable)

@@ -47,7 +47,7 @@ func encodeTombstone(list []ptrace.Traces, end uint64) []byte {
 // tombstones has the ends of the tombstones for each hash of a span, in order.
 type tombstones map[uint64][]uint64
 
-// readTombstones returns the tombstones of a queue that does not run yet. An invalid one cancels nothing.
+// readTombstones returns the tombstones of a queue that does not run yet. It skips invalid ones.
 func readTombstones(log *queue.Log) tombstones {
 	all := tombstones{}
 	log.Last(math.MaxInt64, func(rec queue.Record) {

@@ -23,7 +23,7 @@ func reportLive(feed *live.Feed, flow *live.Flow, data any) {
 	}
 }
 
-// describeItems calls say for each metric, log record or span.
+// describeItems calls emit for each metric, log record or span.
 func describeItems(data any, emit func(text func() string)) {
 	switch d := data.(type) {
 	case wire.Request:
@@ -41,8 +41,8 @@ func describeItems(data any, emit func(text func() string)) {
 	}
 }
 
-// A liveFeed is a *live.Feed. The decoder of the configuration language inspects the type of a Door,
-// and would overflow its stack on that recursive type.
+// A liveFeed is a *live.Feed. The decoder of the configuration language inspects the type of a
+// Gate, and would overflow its stack on that recursive type.
 type liveFeed interface {
 	Watched() bool
 	Say(line func() string)
@@ -63,7 +63,7 @@ func (l *watchList) add(data any, n int) {
 	}
 }
 
-// showMissing shows the remaining items behind a prefix.
+// showMissing shows the remaining items, each with a prefix.
 func (l *watchList) showMissing(feed liveFeed, prefix string) {
 	if l == nil {
 		return
@@ -131,7 +131,7 @@ func describeTraces(data ptrace.Traces, emit func(text func() string)) {
 	}
 }
 
-// formatAttributes returns m as people read it.
+// formatAttributes formats m as {name="value", ...}.
 func formatAttributes(m pcommon.Map) string {
 	text := "{"
 	for name, value := range m.All() {
