@@ -53,7 +53,7 @@ type Members struct {
 	Err     error                    // why they may not be the present ones
 }
 
-func (m Members) address(name string) string {
+func (m Members) resolveAddress(name string) string {
 	if m.Address == nil {
 		return name
 	}
@@ -71,34 +71,34 @@ type Settings struct {
 type Balancer struct {
 	supervisor atomic.Pointer[supervise.Supervisor] // set by Run
 	cfg        Config
-	door       *otel.Gate
-	census     *census
+	gate       *otel.Gate
+	collector  *memberCollector
 	quota      *writer.Quota // of all members
-	now        atomic.Pointer[present]
+	routes     atomic.Pointer[routingTable]
 
-	mu       sync.Mutex
-	settings Settings
-	members  map[string]*member
-	problem  error // of Members
+	mu         sync.Mutex
+	settings   Settings
+	members    map[string]*member
+	membersErr error // of Members
 }
 
-// present is what has to be known to divide data.
-type present struct {
+// routingTable is what has to be known to divide data.
+type routingTable struct {
 	keys  Keys
 	view  owner.View            // of those that have not left
-	doors map[string]*otel.Gate // into their logs
+	gates map[string]*otel.Gate // into their logs
 }
 
 // New returns a Balancer that does not run yet.
 func New(cfg Config, s Settings) *Balancer {
-	b := &Balancer{cfg: cfg, door: otel.NewGate(cfg.Name), census: &census{}, quota: writer.NewQuota(), settings: s, members: map[string]*member{}}
-	b.census.of.Store(b)
-	cfg.Registry.MustRegister(b.census)
+	b := &Balancer{cfg: cfg, gate: otel.NewGate(cfg.Name), collector: &memberCollector{}, quota: writer.NewQuota(), settings: s, members: map[string]*member{}}
+	b.collector.balancer.Store(b)
+	cfg.Registry.MustRegister(b.collector)
 	return b
 }
 
 // Gate leads into the Balancer.
-func (b *Balancer) Gate() *otel.Gate { return b.door }
+func (b *Balancer) Gate() *otel.Gate { return b.gate }
 
 // Configure replaces the settings.
 func (b *Balancer) Configure(s Settings) {
@@ -111,10 +111,10 @@ func (b *Balancer) Configure(s Settings) {
 			m.runner.Replace(s.Exporter(m.address))
 		}
 	}
-	if last := b.now.Load(); last != nil {
+	if last := b.routes.Load(); last != nil {
 		next := *last
 		next.keys = s.Keys
-		b.now.Store(&next)
+		b.routes.Store(&next)
 	}
 }
 
@@ -124,20 +124,20 @@ const checkInterval = time.Second
 // Run divides data until ctx is done, and then delivers what is left.
 func (b *Balancer) Run(ctx context.Context) error {
 	b.supervisor.Store(supervise.FromContext(ctx))
-	defer b.end()
-	b.recover()
+	defer b.drainAndStop()
+	b.restoreMembers()
 	for open := false; ; {
 		members, changed := b.cfg.Members.Get()
 		now := time.Now()
-		b.follow(members, now)
-		if !open && len(b.now.Load().doors) > 0 {
+		b.syncMembers(members, now)
+		if !open && len(b.routes.Load().gates) > 0 {
 			open = true
-			b.door.Open(b.input())
+			b.gate.Open(b.newInput())
 		}
 		// A member stops when its window ends, and a sampler does not wait long for spans sent there.
 		next := now.Add(checkInterval)
-		if dates := members.View.Dates(now, next); len(dates) > 0 {
-			next = dates[0]
+		if changes := members.View.Dates(now, next); len(changes) > 0 {
+			next = changes[0]
 		}
 		select {
 		case <-ctx.Done():
@@ -148,16 +148,16 @@ func (b *Balancer) Run(ctx context.Context) error {
 	}
 }
 
-// end takes nothing more, and has each member's log deliver what is left. Those who have left
+// drainAndStop takes nothing more, and has each member's log deliver what is left. Those who have left
 // come first and give theirs to the others: this node is one of them, if it leaves a cluster.
-func (b *Balancer) end() {
-	b.door.Close()
+func (b *Balancer) drainAndStop() {
+	b.gate.Close()
 	var all supervise.Parallel
-	if left := b.arrange(b.cfg.Members.Load(), time.Now()); len(b.now.Load().doors) > 0 {
+	if left := b.updateRoutes(b.cfg.Members.Load(), time.Now()); len(b.routes.Load().gates) > 0 {
 		for _, m := range left {
 			all.Go(func() {
-				m.lead(b.input())
-				m.end()
+				m.redirectQueue(b.newInput())
+				m.stop()
 			})
 		}
 		all.Wait()
@@ -166,56 +166,56 @@ func (b *Balancer) end() {
 	list := slices.Collect(maps.Values(b.members))
 	b.mu.Unlock()
 	for _, m := range list {
-		all.Go(m.end)
+		all.Go(m.stop)
 	}
 	all.Wait()
-	b.census.of.Store(nil)
+	b.collector.balancer.Store(nil)
 }
 
-// input takes data by writing them to the logs of their members.
-func (b *Balancer) input() otel.Input {
+// newInput takes data by writing them to the logs of their members.
+func (b *Balancer) newInput() otel.Input {
 	return otel.Input{
 		Traces: func(ctx context.Context, d ptrace.Traces) error {
-			p := b.now.Load()
-			return send(ctx, p, p.keys.traces(d, p.whose(time.Now())), (*otel.Gate).Traces)
+			p := b.routes.Load()
+			return sendParts(ctx, p, p.keys.splitTraces(d, p.newOwnerFunc(time.Now())), (*otel.Gate).Traces)
 		},
 		Logs: func(ctx context.Context, d plog.Logs) error {
-			p := b.now.Load()
-			return send(ctx, p, p.keys.logs(d, p.whose(time.Now())), (*otel.Gate).Logs)
+			p := b.routes.Load()
+			return sendParts(ctx, p, p.keys.splitLogs(d, p.newOwnerFunc(time.Now())), (*otel.Gate).Logs)
 		},
 		Metrics: func(ctx context.Context, d pmetric.Metrics) error {
-			p := b.now.Load()
-			return send(ctx, p, p.keys.metrics(d, p.whose(time.Now())), (*otel.Gate).Metrics)
+			p := b.routes.Load()
+			return sendParts(ctx, p, p.keys.splitMetrics(d, p.newOwnerFunc(time.Now())), (*otel.Gate).Metrics)
 		},
 	}
 }
 
-var errNobody = errors.New("no member is there to take it")
+var errNoMember = errors.New("no member is there to take it")
 
-// send writes each part to the log of its member.
-func send[D any](ctx context.Context, p *present, parts map[string]D, to func(*otel.Gate, context.Context, D) error) error {
+// sendParts writes each part to the log of its member.
+func sendParts[D any](ctx context.Context, p *routingTable, parts map[string]D, to func(*otel.Gate, context.Context, D) error) error {
 	for member := range parts {
-		if p.doors[member] == nil {
-			return errNobody // before anything is written, since all of it comes again
+		if p.gates[member] == nil {
+			return errNoMember // before anything is written, since all of it comes again
 		}
 	}
 	var errs []error
 	for member, part := range parts {
-		errs = append(errs, to(p.doors[member], ctx, part))
+		errs = append(errs, to(p.gates[member], ctx, part))
 	}
 	return errors.Join(errs...)
 }
 
-// memory is how old data may be that go to the owner of their time. Samplers decide about a
+// maxRoutingAge is how old data may be that go to the owner of their time. Samplers decide about a
 // trace within half a minute by default.
-const memory = 30 * time.Second
+const maxRoutingAge = 30 * time.Second
 
-// whose returns who gets data: the owner at their time.
-func (p *present) whose(now time.Time) choice {
+// newOwnerFunc returns who gets data: the owner at their time.
+func (p *routingTable) newOwnerFunc(now time.Time) ownerFunc {
 	return func(key owner.Key, at time.Time) string {
 		if at.IsZero() || at.After(now) {
 			at = now
-		} else if oldest := now.Add(-memory); at.Before(oldest) {
+		} else if oldest := now.Add(-maxRoutingAge); at.Before(oldest) {
 			at = oldest
 		}
 		m, ok := p.view.Owner(key, at)
@@ -226,17 +226,17 @@ func (p *present) whose(now time.Time) choice {
 	}
 }
 
-// follow has a log and an exporter for each member, and gives away what waits for those that
+// syncMembers has a log and an exporter for each member, and gives away what waits for those that
 // have left. Only Run calls it.
-func (b *Balancer) follow(now Members, at time.Time) {
-	left := b.arrange(now, at)
+func (b *Balancer) syncMembers(members Members, at time.Time) {
+	left := b.updateRoutes(members, at)
 	for _, m := range left {
-		m.lead(b.input()) // waits for the request under way, so without the lock
+		m.redirectQueue(b.newInput()) // waits for the request under way, so without the lock
 		if !m.isEmpty() {
 			b.endBackoff(m)
 			continue
 		}
-		m.end()
+		m.stop()
 		b.mu.Lock()
 		delete(b.members, m.name)
 		b.mu.Unlock()
@@ -253,57 +253,57 @@ func (b *Balancer) endBackoff(m *member) {
 	m.store.Configure(b.settings.Store)
 }
 
-// arrange has data go to those who serve at a time or will, and returns the others.
-func (b *Balancer) arrange(now Members, at time.Time) (left []*member) {
+// updateRoutes has data go to those who serve at a time or will, and returns the others.
+func (b *Balancer) updateRoutes(members Members, at time.Time) (left []*member) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.problem = now.Err
-	next := &present{keys: b.settings.Keys, view: now.View, doors: map[string]*otel.Gate{}}
+	b.membersErr = members.Err
+	next := &routingTable{keys: b.settings.Keys, view: members.View, gates: map[string]*otel.Gate{}}
 	var serving []owner.Member
-	for _, m := range now.View.Members() {
-		address := now.address(m.Name)
+	for _, m := range members.View.Members() {
+		address := members.resolveAddress(m.Name)
 		if address == "" || !m.Until.IsZero() && !at.Before(m.Until) {
 			continue
 		}
-		one := b.memberLocked(m.Name)
-		one.serve(address, b)
-		next.doors[m.Name] = one.store.Gate()
+		target := b.ensureMemberLocked(m.Name)
+		target.deliverTo(address, b)
+		next.gates[m.Name] = target.store.Gate()
 		serving = append(serving, m)
 	}
-	if len(serving) < len(now.View.Members()) {
-		next.view = now.View.With(serving...)
+	if len(serving) < len(members.View.Members()) {
+		next.view = members.View.With(serving...)
 	}
-	b.now.Store(next)
+	b.routes.Store(next)
 	for name, m := range b.members {
-		if next.doors[name] == nil {
+		if next.gates[name] == nil {
 			left = append(left, m)
 		}
 	}
 	return left
 }
 
-// memberLocked returns the member of a name, which begins with that.
-func (b *Balancer) memberLocked(name string) *member {
+// ensureMemberLocked returns the member of a name, which begins with that.
+func (b *Balancer) ensureMemberLocked(name string) *member {
 	if b.members[name] == nil {
-		b.members[name] = b.begin(name)
+		b.members[name] = b.startMember(name)
 	}
 	return b.members[name]
 }
 
-// folder returns the folder of a member. Names may have any characters.
-func folder(root, name string) string {
+// memberDir returns the folder of a member. Names may have any characters.
+func memberDir(root, name string) string {
 	return filepath.Join(root, strings.ReplaceAll(url.PathEscape(name), ".", "%2E"))
 }
 
-// recover begins the members that the last process had a log for. Those that are there no
+// restoreMembers begins the members that the last process had a log for. Those that are there no
 // more give away what is in it.
-func (b *Balancer) recover() {
+func (b *Balancer) restoreMembers() {
 	list, _ := os.ReadDir(b.cfg.Dir) // there is none at the first start
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, entry := range list {
 		if name, err := url.PathUnescape(entry.Name()); err == nil && name != "" && entry.IsDir() {
-			b.memberLocked(name)
+			b.ensureMemberLocked(name)
 		}
 	}
 }
@@ -317,22 +317,22 @@ func (b *Balancer) Opened() bool {
 			return false
 		}
 	}
-	return b.now.Load() != nil
+	return b.routes.Load() != nil
 }
 
 // Health returns why data do not get to members, or nil, and since when.
 func (b *Balancer) Health() (since time.Time, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.problem != nil {
-		return time.Time{}, fmt.Errorf("find members: %w", b.problem)
+	if b.membersErr != nil {
+		return time.Time{}, fmt.Errorf("find members: %w", b.membersErr)
 	}
-	if p := b.now.Load(); p != nil && len(p.doors) == 0 {
-		return time.Time{}, errNobody
+	if p := b.routes.Load(); p != nil && len(p.gates) == 0 {
+		return time.Time{}, errNoMember
 	}
 	for _, name := range slices.Sorted(maps.Keys(b.members)) {
 		m := b.members[name]
-		if p := b.now.Load(); p == nil || p.doors[name] == nil {
+		if p := b.routes.Load(); p == nil || p.gates[name] == nil {
 			continue // others get what it has
 		}
 		if err := m.failure.Load(); err != nil && *err != nil {

@@ -26,8 +26,8 @@ import (
 	"github.com/divvy-collector/divvy/otel"
 )
 
-// A site is where members take what is sent to them.
-type site struct {
+// A fakeBackends is where members take what is sent to them.
+type fakeBackends struct {
 	members *cell.Cell[Members]
 
 	mu    sync.Mutex
@@ -36,27 +36,27 @@ type site struct {
 	nodes map[uint64]map[string]bool // where the spans of a trace are
 }
 
-func newSite(list ...owner.Member) *site {
-	return &site{
+func newFakeBackends(list ...owner.Member) *fakeBackends {
+	return &fakeBackends{
 		members: cell.New(Members{View: owner.NewView(list...)}), down: map[string]bool{},
 		spans: map[uint64]int{}, nodes: map[uint64]map[string]bool{},
 	}
 }
 
-// address is the configuration of an exporter.
-type address struct{ name string }
+// exporterConfig is the configuration of an exporter.
+type exporterConfig struct{ name string }
 
-// A sender is an exporter to one member.
-type sender struct {
+// A fakeExporter is an exporter to one member.
+type fakeExporter struct {
 	component.StartFunc
 	component.ShutdownFunc
-	*site
+	*fakeBackends
 	name string
 }
 
-func (sender) Capabilities() consumer.Capabilities { return consumer.Capabilities{} }
+func (fakeExporter) Capabilities() consumer.Capabilities { return consumer.Capabilities{} }
 
-func (s sender) ConsumeTraces(_ context.Context, d ptrace.Traces) error {
+func (s fakeExporter) ConsumeTraces(_ context.Context, d ptrace.Traces) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.down[s.name] {
@@ -78,26 +78,26 @@ func (s sender) ConsumeTraces(_ context.Context, d ptrace.Traces) error {
 	return nil
 }
 
-func (s *site) factory() component.Factory {
-	return exporter.NewFactory(component.MustNewType("test"), func() component.Config { return &address{} },
+func (s *fakeBackends) newFactory() component.Factory {
+	return exporter.NewFactory(component.MustNewType("test"), func() component.Config { return &exporterConfig{} },
 		exporter.WithTraces(func(_ context.Context, _ exporter.Settings, cfg component.Config) (exporter.Traces, error) {
-			return sender{site: s, name: cfg.(*address).name}, nil
+			return fakeExporter{fakeBackends: s, name: cfg.(*exporterConfig).name}, nil
 		}, component.StabilityLevelStable))
 }
 
-// start runs a Balancer that keeps its logs in dir, until stop is called.
-func (s *site) start(t *testing.T, dir string) (b *Balancer, stop func()) {
+// startBalancer runs a Balancer that keeps its logs in dir, until stop is called.
+func (s *fakeBackends) startBalancer(t *testing.T, dir string) (b *Balancer, stop func()) {
 	return s.startNode(t, dir, nil)
 }
 
 // startNode is like start for a node of a cluster.
-func (s *site) startNode(t *testing.T, dir string, cluster *writer.Cluster) (b *Balancer, stop func()) {
+func (s *fakeBackends) startNode(t *testing.T, dir string, cluster *writer.Cluster) (b *Balancer, stop func()) {
 	b = New(Config{
-		Name: "test", Dir: dir, Cluster: cluster, Drain: time.Minute, Factory: s.factory, Members: s.members, Registry: prometheus.NewRegistry(), Log: slog.New(slog.DiscardHandler),
+		Name: "test", Dir: dir, Cluster: cluster, Drain: time.Minute, Factory: s.newFactory, Members: s.members, Registry: prometheus.NewRegistry(), Log: slog.New(slog.DiscardHandler),
 	}, Settings{
 		Keys:     Keys{Routing: ByTrace},
 		Store:    otel.StoreSettings{Lanes: 2, MinBackoff: 100 * time.Millisecond, MaxBackoff: time.Second},
-		Exporter: func(to string) otel.Blueprint { return otel.Blueprint{Config: &address{to}} },
+		Exporter: func(to string) otel.Blueprint { return otel.Blueprint{Config: &exporterConfig{to}} },
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
@@ -110,8 +110,8 @@ func (s *site) startNode(t *testing.T, dir string, cluster *writer.Cluster) (b *
 	})
 }
 
-// span returns one span that begins now.
-func span(trace, id uint64) ptrace.Traces {
+// newSpan returns one span that begins now.
+func newSpan(trace, id uint64) ptrace.Traces {
 	d := ptrace.NewTraces()
 	s := d.ResourceSpans().AppendEmpty().ScopeSpans().AppendEmpty().Spans().AppendEmpty()
 	var traceID pcommon.TraceID
@@ -126,15 +126,15 @@ func span(trace, id uint64) ptrace.Traces {
 
 // Three nodes share the spans of traces while one joins, one leaves and one dies: no span is
 // lost, and the spans of a trace meet on one node, unless a change comes between them.
-func TestNodesComeAndGoWithoutALostSpan(t *testing.T) {
+func TestMembershipChangesLoseNoSpans(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
 		at := func(seconds int) time.Time { return start.Add(time.Duration(seconds) * time.Second) }
 		a, b, c, d := owner.Member{Name: "a"}, owner.Member{Name: "b"}, owner.Member{Name: "c"}, owner.Member{Name: "d", From: at(20)}
-		s := newSite(a, b, c)
+		s := newFakeBackends(a, b, c)
 		var nodes []*Balancer
 		for i := range 3 {
-			n, stop := s.start(t, filepath.Join(t.TempDir(), fmt.Sprint(i)))
+			n, stop := s.startBalancer(t, filepath.Join(t.TempDir(), fmt.Sprint(i)))
 			defer stop()
 			nodes = append(nodes, n)
 		}
@@ -158,7 +158,7 @@ func TestNodesComeAndGoWithoutALostSpan(t *testing.T) {
 			for trace := range uint64(5) {
 				for range 3 {
 					sent++
-					if err := nodes[r.IntN(3)].Gate().Traces(t.Context(), span(uint64(second)*10+trace, sent)); err != nil {
+					if err := nodes[r.IntN(3)].Gate().Traces(t.Context(), newSpan(uint64(second)*10+trace, sent)); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -181,13 +181,13 @@ func TestNodesComeAndGoWithoutALostSpan(t *testing.T) {
 
 // What waits for a member when the process ends goes to the others if that member is gone at
 // the next start.
-func TestLogOfAGoneMemberIsGivenAway(t *testing.T) {
+func TestQueueOfFormerMemberIsRedirectedAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, dir := newSite(owner.Member{Name: "10.0.0.1:4317"}), t.TempDir()
+		s, dir := newFakeBackends(owner.Member{Name: "10.0.0.1:4317"}), t.TempDir()
 		s.down["10.0.0.1:4317"] = true
-		b, stop := s.start(t, dir)
+		b, stop := s.startBalancer(t, dir)
 		for i := range uint64(20) {
-			if err := b.Gate().Traces(t.Context(), span(i, i)); err != nil {
+			if err := b.Gate().Traces(t.Context(), newSpan(i, i)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -197,7 +197,7 @@ func TestLogOfAGoneMemberIsGivenAway(t *testing.T) {
 		}
 		stop()
 		s.members.Set(Members{View: owner.NewView(owner.Member{Name: "10.0.0.2:4317"}, owner.Member{Name: "10.0.0.3:4317"})})
-		b, stop = s.start(t, dir)
+		b, stop = s.startBalancer(t, dir)
 		defer stop()
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
@@ -211,13 +211,13 @@ func TestLogOfAGoneMemberIsGivenAway(t *testing.T) {
 }
 
 // A node stops at the date of its leave, with spans for itself that it takes no more.
-func TestANodeThatLeavesGivesAwayWhatWaitsForItself(t *testing.T) {
+func TestLeavingNodeRedirectsItsOwnQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSite(owner.Member{Name: "self", Until: time.Now().Add(500 * time.Millisecond)}, owner.Member{Name: "other"})
+		s := newFakeBackends(owner.Member{Name: "self", Until: time.Now().Add(500 * time.Millisecond)}, owner.Member{Name: "other"})
 		s.down["self"] = true
-		b, stop := s.start(t, t.TempDir())
+		b, stop := s.startBalancer(t, t.TempDir())
 		for i := range uint64(20) {
-			if err := b.Gate().Traces(t.Context(), span(i, i)); err != nil {
+			if err := b.Gate().Traces(t.Context(), newSpan(i, i)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -232,15 +232,15 @@ func TestANodeThatLeavesGivesAwayWhatWaitsForItself(t *testing.T) {
 func TestQueueIsRedirectedWhenTheWindowOfItsMemberEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		until := time.Now().Add(2100 * time.Millisecond)
-		s := newSite(owner.Member{Name: "leaving", Until: until}, owner.Member{Name: "other"})
+		s := newFakeBackends(owner.Member{Name: "leaving", Until: until}, owner.Member{Name: "other"})
 		s.down["leaving"] = true
-		b, stop := s.start(t, t.TempDir())
+		b, stop := s.startBalancer(t, t.TempDir())
 		defer stop()
 		settings := b.settings
 		settings.Store.MinBackoff, settings.Store.MaxBackoff = time.Minute, time.Minute
 		b.Configure(settings)
 		for i := range uint64(20) {
-			if err := b.Gate().Traces(t.Context(), span(i, i)); err != nil {
+			if err := b.Gate().Traces(t.Context(), newSpan(i, i)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -256,22 +256,22 @@ func TestQueueIsRedirectedWhenTheWindowOfItsMemberEnds(t *testing.T) {
 // Both members are down when a node stops. Its peer delivers the spans, each to its member.
 func TestStoppingNodeHandsItsQueuesToAPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSite(owner.Member{Name: "a"}, owner.Member{Name: "b"})
+		s := newFakeBackends(owner.Member{Name: "a"}, owner.Member{Name: "b"})
 		s.down = map[string]bool{"a": true, "b": true}
-		taker, stopTaker := s.start(t, t.TempDir())
-		defer stopTaker()
-		giver, stopGiver := s.startNode(t, t.TempDir(), &writer.Cluster{
+		peer, stopPeer := s.startBalancer(t, t.TempDir())
+		defer stopPeer()
+		leaving, stopLeaving := s.startNode(t, t.TempDir(), &writer.Cluster{
 			Self: "giver", Peers: func() []string { return []string{"taker"} }, HandoverTimeout: time.Minute,
-			Send: func(_ string, message []byte) { taker.ReceiveMessage("giver", message) },
-			Call: func(ctx context.Context, _ string, request []byte) error { return taker.ReceiveBacklog(ctx, request) },
+			Send: func(_ string, message []byte) { peer.ReceiveMessage("giver", message) },
+			Call: func(ctx context.Context, _ string, request []byte) error { return peer.ReceiveBacklog(ctx, request) },
 		})
 		const traces = 20
 		for trace := range uint64(traces) {
-			if err := errors.Join(giver.Gate().Traces(t.Context(), span(trace, 2*trace)), taker.Gate().Traces(t.Context(), span(trace, 2*trace+1))); err != nil {
+			if err := errors.Join(leaving.Gate().Traces(t.Context(), newSpan(trace, 2*trace)), peer.Gate().Traces(t.Context(), newSpan(trace, 2*trace+1))); err != nil {
 				t.Fatal(err)
 			}
 		}
-		stopGiver()
+		stopLeaving()
 		s.mu.Lock()
 		clear(s.down)
 		s.mu.Unlock()

@@ -17,28 +17,28 @@ import (
 //	data ─► store ─► gate ─► runner: the exporter     while it serves
 //	                   └───► the Balancer again       when it has left
 type member struct {
-	name, dir string
-	log       *slog.Logger
-	store     *otel.Store
-	gate      *otel.Gate
-	meters    *meters
-	registry  prometheus.Registerer // leads to meters
-	failure   atomic.Pointer[error] // of the exporter's start
-	given     bool                  // the gate leads to the Balancer; only its Run uses this
-	end       func()                // delivers what is left as far as possible, and returns when nothing runs
+	name, dir  string
+	log        *slog.Logger
+	store      *otel.Store
+	gate       *otel.Gate
+	collectors *collectorList
+	registry   prometheus.Registerer // leads to meters
+	failure    atomic.Pointer[error] // of the exporter's start
+	redirected bool                  // the gate leads to the Balancer; only its Run uses this
+	stop       func()                // delivers what is left as far as possible, and returns when nothing runs
 
-	address string       // guarded by mu of the Balancer, as is the next
-	runner  *otel.Runner // nil: it has not served yet
-	run     func(*otel.Runner)
+	address     string       // guarded by mu of the Balancer, as is the next
+	runner      *otel.Runner // nil: it has not served yet
+	startRunner func(*otel.Runner)
 }
 
-// begin starts the log of a member.
-func (b *Balancer) begin(name string) *member {
+// startMember starts the log of a member.
+func (b *Balancer) startMember(name string) *member {
 	m := &member{
-		name: name, dir: folder(b.cfg.Dir, name), log: b.cfg.Log.With("member", name), gate: otel.NewGate(name),
-		meters: &meters{},
+		name: name, dir: memberDir(b.cfg.Dir, name), log: b.cfg.Log.With("member", name), gate: otel.NewGate(name),
+		collectors: &collectorList{},
 	}
-	m.registry = prometheus.WrapRegistererWith(prometheus.Labels{"member": name}, m.meters)
+	m.registry = prometheus.WrapRegistererWith(prometheus.Labels{"member": name}, m.collectors)
 	m.store = otel.NewStore(otel.StoreConfig{
 		URL: name, Dir: m.dir, Log: m.log, Registry: m.registry, Drain: b.cfg.Drain, Live: b.cfg.Live, Flow: b.cfg.Flow,
 		Quota: b.quota, Cluster: connectMember(b.cfg.Cluster, name), Unordered: true,
@@ -46,43 +46,43 @@ func (b *Balancer) begin(name string) *member {
 
 	root := supervise.NewContext(context.Background(), b.supervisor.Load())
 	ctx, cancel := context.WithCancel(root)
-	beside, stop := context.WithCancel(root)
+	exporterCtx, cancelExporter := context.WithCancel(root)
 	store, exporter := supervise.NewGroup(root), supervise.NewGroup(root)
 	store.Go(func() { _ = m.store.Run(ctx) })
-	m.run = func(r *otel.Runner) { exporter.Go(func() { _ = r.Run(beside) }) }
-	m.end = sync.OnceFunc(func() {
+	m.startRunner = func(r *otel.Runner) { exporter.Go(func() { _ = r.Run(exporterCtx) }) }
+	m.stop = sync.OnceFunc(func() {
 		cancel()
 		store.Wait() // it needs the exporter for what is left
-		stop()
+		cancelExporter()
 		exporter.Wait()
 	})
 	return m
 }
 
-// serve has the log delivered to the member at an address.
-func (m *member) serve(address string, b *Balancer) {
-	opens := m.runner == nil || m.given
+// deliverTo has the log delivered to the member at an address.
+func (m *member) deliverTo(address string, b *Balancer) {
+	opens := m.runner == nil || m.redirected
 	if m.runner == nil {
-		nowhere := &otel.Outlet{} // an exporter sends to no component
-		nowhere.Set(otel.Targets{})
+		outlet := &otel.Outlet{} // an exporter sends to no component
+		outlet.Set(otel.Targets{})
 		m.runner = otel.NewRunner(otel.Config{
-			Name: b.cfg.Name + "/" + m.name, Factory: b.cfg.Factory, Log: m.log, Registry: m.registry, Next: nowhere, Stored: true,
+			Name: b.cfg.Name + "/" + m.name, Factory: b.cfg.Factory, Log: m.log, Registry: m.registry, Next: outlet, Stored: true,
 			Report: func(err error) { m.failure.Store(&err) },
 		}, b.settings.Exporter(address))
-		m.run(m.runner)
+		m.startRunner(m.runner)
 	} else if m.address != address {
 		m.runner.Replace(b.settings.Exporter(address))
 	}
-	m.address, m.given = address, false
+	m.address, m.redirected = address, false
 	if opens {
 		m.gate.Open(otel.Input{Encoded: m.runner.Gate().Post})
 	}
 }
 
-// lead has the log delivered to those who own now what is in it.
-func (m *member) lead(others otel.Input) {
-	if !m.given {
-		m.given = true
+// redirectQueue has the log delivered to those who own now what is in it.
+func (m *member) redirectQueue(others otel.Input) {
+	if !m.redirected {
+		m.redirected = true
 		m.gate.Open(others)
 	}
 }

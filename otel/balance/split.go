@@ -32,56 +32,56 @@ type Keys struct {
 	Attributes []string // names, for ByAttributes
 }
 
-// A choice returns the member for a key, of data from that time; zero: it does not matter.
-type choice func(key owner.Key, at time.Time) string
+// An ownerFunc returns the member for a key, of data from that time; zero: it does not matter.
+type ownerFunc func(key owner.Key, at time.Time) string
 
-// A sorter puts things into the data of their members, in resources and scopes like those
+// A partitioner puts things into the data of their members, in resources and scopes like those
 // that they were in.
-type sorter[D, R, S any] struct {
-	whole     func() D
-	resource  func(D) R // adds the present resource
-	scope     func(R) S // adds the present scope
-	wholes    map[string]D
-	resources map[string]R
-	scopes    map[string]S
+type partitioner[D, R, S any] struct {
+	newPart     func() D
+	addResource func(D) R // adds the present resource
+	addScope    func(R) S // adds the present scope
+	parts       map[string]D
+	resources   map[string]R
+	scopes      map[string]S
 }
 
-func sorting[D, R, S any](whole func() D) *sorter[D, R, S] {
-	return &sorter[D, R, S]{whole: whole, wholes: map[string]D{}, resources: map[string]R{}, scopes: map[string]S{}}
+func newPartitioner[D, R, S any](newPart func() D) *partitioner[D, R, S] {
+	return &partitioner[D, R, S]{newPart: newPart, parts: map[string]D{}, resources: map[string]R{}, scopes: map[string]S{}}
 }
 
-// inResource begins another resource, and inScope another scope in it.
-func (s *sorter[D, R, S]) inResource(add func(D) R) { clear(s.resources); s.resource = add }
-func (s *sorter[D, R, S]) inScope(add func(R) S)    { clear(s.scopes); s.scope = add }
+// startResource begins another resource, and startScope another scope in it.
+func (s *partitioner[D, R, S]) startResource(add func(D) R) { clear(s.resources); s.addResource = add }
+func (s *partitioner[D, R, S]) startScope(add func(R) S)    { clear(s.scopes); s.addScope = add }
 
-// of returns the present scope in the data of a member.
-func (s *sorter[D, R, S]) of(member string) S {
-	if _, ok := s.wholes[member]; !ok {
-		s.wholes[member] = s.whole()
+// ensureScope returns the present scope in the data of a member.
+func (s *partitioner[D, R, S]) ensureScope(member string) S {
+	if _, ok := s.parts[member]; !ok {
+		s.parts[member] = s.newPart()
 	}
 	if _, ok := s.resources[member]; !ok {
-		s.resources[member] = s.resource(s.wholes[member])
+		s.resources[member] = s.addResource(s.parts[member])
 	}
 	if _, ok := s.scopes[member]; !ok {
-		s.scopes[member] = s.scope(s.resources[member])
+		s.scopes[member] = s.addScope(s.resources[member])
 	}
 	return s.scopes[member]
 }
 
-// traces divides d by member.
-func (k Keys) traces(d ptrace.Traces, whose choice) map[string]ptrace.Traces {
-	to := sorting[ptrace.Traces, ptrace.ResourceSpans, ptrace.ScopeSpans](ptrace.NewTraces)
+// splitTraces divides d by member.
+func (k Keys) splitTraces(d ptrace.Traces, findOwner ownerFunc) map[string]ptrace.Traces {
+	to := newPartitioner[ptrace.Traces, ptrace.ResourceSpans, ptrace.ScopeSpans](ptrace.NewTraces)
 	for _, r := range d.ResourceSpans().All() {
 		resource := r.Resource().Attributes()
-		to.inResource(func(d ptrace.Traces) ptrace.ResourceSpans {
+		to.startResource(func(d ptrace.Traces) ptrace.ResourceSpans {
 			add := d.ResourceSpans().AppendEmpty()
 			r.Resource().CopyTo(add.Resource())
 			add.SetSchemaUrl(r.SchemaUrl())
 			return add
 		})
-		base := k.ofResource(resource)
+		base := k.hashResource(resource)
 		for _, s := range r.ScopeSpans().All() {
-			to.inScope(func(r ptrace.ResourceSpans) ptrace.ScopeSpans {
+			to.startScope(func(r ptrace.ResourceSpans) ptrace.ScopeSpans {
 				add := r.ScopeSpans().AppendEmpty()
 				s.Scope().CopyTo(add.Scope())
 				add.SetSchemaUrl(s.SchemaUrl())
@@ -93,28 +93,28 @@ func (k Keys) traces(d ptrace.Traces, whose choice) map[string]ptrace.Traces {
 				case ByTrace:
 					key, at = TraceKey(span.TraceID()), span.StartTimestamp().AsTime()
 				case ByAttributes:
-					key = k.ofAttributes(span, resource)
+					key = k.hashAttributes(span, resource)
 				}
-				span.MoveTo(to.of(whose(key, at)).Spans().AppendEmpty())
+				span.MoveTo(to.ensureScope(findOwner(key, at)).Spans().AppendEmpty())
 			}
 		}
 	}
-	return to.wholes
+	return to.parts
 }
 
-// logs divides d by member.
-func (k Keys) logs(d plog.Logs, whose choice) map[string]plog.Logs {
-	to := sorting[plog.Logs, plog.ResourceLogs, plog.ScopeLogs](plog.NewLogs)
+// splitLogs divides d by member.
+func (k Keys) splitLogs(d plog.Logs, findOwner ownerFunc) map[string]plog.Logs {
+	to := newPartitioner[plog.Logs, plog.ResourceLogs, plog.ScopeLogs](plog.NewLogs)
 	for _, r := range d.ResourceLogs().All() {
-		to.inResource(func(d plog.Logs) plog.ResourceLogs {
+		to.startResource(func(d plog.Logs) plog.ResourceLogs {
 			add := d.ResourceLogs().AppendEmpty()
 			r.Resource().CopyTo(add.Resource())
 			add.SetSchemaUrl(r.SchemaUrl())
 			return add
 		})
-		base := k.ofResource(r.Resource().Attributes())
+		base := k.hashResource(r.Resource().Attributes())
 		for _, s := range r.ScopeLogs().All() {
-			to.inScope(func(r plog.ResourceLogs) plog.ScopeLogs {
+			to.startScope(func(r plog.ResourceLogs) plog.ScopeLogs {
 				add := r.ScopeLogs().AppendEmpty()
 				s.Scope().CopyTo(add.Scope())
 				add.SetSchemaUrl(s.SchemaUrl())
@@ -125,26 +125,26 @@ func (k Keys) logs(d plog.Logs, whose choice) map[string]plog.Logs {
 				if id := record.TraceID(); k.Routing == ByTrace && !id.IsEmpty() {
 					key, at = TraceKey(id), record.Timestamp().AsTime()
 				}
-				record.MoveTo(to.of(whose(key, at)).LogRecords().AppendEmpty())
+				record.MoveTo(to.ensureScope(findOwner(key, at)).LogRecords().AppendEmpty())
 			}
 		}
 	}
-	return to.wholes
+	return to.parts
 }
 
-// metrics divides d by member.
-func (k Keys) metrics(d pmetric.Metrics, whose choice) map[string]pmetric.Metrics {
-	to := sorting[pmetric.Metrics, pmetric.ResourceMetrics, pmetric.ScopeMetrics](pmetric.NewMetrics)
+// splitMetrics divides d by member.
+func (k Keys) splitMetrics(d pmetric.Metrics, findOwner ownerFunc) map[string]pmetric.Metrics {
+	to := newPartitioner[pmetric.Metrics, pmetric.ResourceMetrics, pmetric.ScopeMetrics](pmetric.NewMetrics)
 	for _, r := range d.ResourceMetrics().All() {
-		to.inResource(func(d pmetric.Metrics) pmetric.ResourceMetrics {
+		to.startResource(func(d pmetric.Metrics) pmetric.ResourceMetrics {
 			add := d.ResourceMetrics().AppendEmpty()
 			r.Resource().CopyTo(add.Resource())
 			add.SetSchemaUrl(r.SchemaUrl())
 			return add
 		})
-		base := k.ofResource(r.Resource().Attributes())
+		base := k.hashResource(r.Resource().Attributes())
 		for _, s := range r.ScopeMetrics().All() {
-			to.inScope(func(r pmetric.ResourceMetrics) pmetric.ScopeMetrics {
+			to.startScope(func(r pmetric.ResourceMetrics) pmetric.ScopeMetrics {
 				add := r.ScopeMetrics().AppendEmpty()
 				s.Scope().CopyTo(add.Scope())
 				add.SetSchemaUrl(s.SchemaUrl())
@@ -153,63 +153,63 @@ func (k Keys) metrics(d pmetric.Metrics, whose choice) map[string]pmetric.Metric
 			for _, m := range s.Metrics().All() {
 				switch k.Routing {
 				case ByMetric:
-					m.MoveTo(to.of(whose(owner.StringKey(m.Name()), time.Time{})).Metrics().AppendEmpty())
+					m.MoveTo(to.ensureScope(findOwner(owner.StringKey(m.Name()), time.Time{})).Metrics().AppendEmpty())
 				case ByStream:
-					for member, part := range streams(m, base, whose) {
-						part.MoveTo(to.of(member).Metrics().AppendEmpty())
+					for member, part := range splitStreams(m, base, findOwner) {
+						part.MoveTo(to.ensureScope(member).Metrics().AppendEmpty())
 					}
 				default:
-					m.MoveTo(to.of(whose(base, time.Time{})).Metrics().AppendEmpty())
+					m.MoveTo(to.ensureScope(findOwner(base, time.Time{})).Metrics().AppendEmpty())
 				}
 			}
 		}
 	}
-	return to.wholes
+	return to.parts
 }
 
-// streams divides the data points of one metric by member.
-func streams(m pmetric.Metric, base owner.Key, whose choice) map[string]pmetric.Metric {
+// splitStreams divides the data points of one metric by member.
+func splitStreams(m pmetric.Metric, base owner.Key, findOwner ownerFunc) map[string]pmetric.Metric {
 	base ^= owner.StringKey(m.Name())
-	of := func(a pcommon.Map) string { return whose(base^mapKey(a), time.Time{}) }
+	ownerOf := func(a pcommon.Map) string { return findOwner(base^hashMap(a), time.Time{}) }
 	out := map[string]pmetric.Metric{}
-	only(m, func(a pcommon.Map) bool {
-		if _, ok := out[of(a)]; !ok {
-			out[of(a)] = pmetric.NewMetric()
+	filterPoints(m, func(a pcommon.Map) bool {
+		if _, ok := out[ownerOf(a)]; !ok {
+			out[ownerOf(a)] = pmetric.NewMetric()
 		}
 		return true
 	})
 	for member, part := range out {
 		m.CopyTo(part)
-		only(part, func(a pcommon.Map) bool { return of(a) == member })
+		filterPoints(part, func(a pcommon.Map) bool { return ownerOf(a) == member })
 	}
 	return out
 }
 
-// only keeps the data points of m whose attributes are wanted.
-func only(m pmetric.Metric, wanted func(pcommon.Map) bool) {
-	number := func(p pmetric.NumberDataPoint) bool { return !wanted(p.Attributes()) }
+// filterPoints keeps the data points of m whose attributes are wanted.
+func filterPoints(m pmetric.Metric, keep func(pcommon.Map) bool) {
+	number := func(p pmetric.NumberDataPoint) bool { return !keep(p.Attributes()) }
 	switch m.Type() {
 	case pmetric.MetricTypeGauge:
 		m.Gauge().DataPoints().RemoveIf(number)
 	case pmetric.MetricTypeSum:
 		m.Sum().DataPoints().RemoveIf(number)
 	case pmetric.MetricTypeHistogram:
-		m.Histogram().DataPoints().RemoveIf(func(p pmetric.HistogramDataPoint) bool { return !wanted(p.Attributes()) })
+		m.Histogram().DataPoints().RemoveIf(func(p pmetric.HistogramDataPoint) bool { return !keep(p.Attributes()) })
 	case pmetric.MetricTypeExponentialHistogram:
-		m.ExponentialHistogram().DataPoints().RemoveIf(func(p pmetric.ExponentialHistogramDataPoint) bool { return !wanted(p.Attributes()) })
+		m.ExponentialHistogram().DataPoints().RemoveIf(func(p pmetric.ExponentialHistogramDataPoint) bool { return !keep(p.Attributes()) })
 	case pmetric.MetricTypeSummary:
-		m.Summary().DataPoints().RemoveIf(func(p pmetric.SummaryDataPoint) bool { return !wanted(p.Attributes()) })
+		m.Summary().DataPoints().RemoveIf(func(p pmetric.SummaryDataPoint) bool { return !keep(p.Attributes()) })
 	}
 }
 
 // TraceKey returns the key whose owner gets the spans of a trace.
 func TraceKey(id pcommon.TraceID) owner.Key { return owner.Key(xxhash.Sum64(id[:])) }
 
-// ofResource returns the key of all that comes from a resource, unless the parts have keys
+// hashResource returns the key of all that comes from a resource, unless the parts have keys
 // of their own.
-func (k Keys) ofResource(resource pcommon.Map) owner.Key {
+func (k Keys) hashResource(resource pcommon.Map) owner.Key {
 	if k.Routing == ByResource || k.Routing == ByStream {
-		return mapKey(resource)
+		return hashMap(resource)
 	}
 	if v, ok := resource.Get("service.name"); ok {
 		return owner.StringKey(v.AsString())
@@ -217,9 +217,9 @@ func (k Keys) ofResource(resource pcommon.Map) owner.Key {
 	return owner.StringKey("")
 }
 
-// ofAttributes returns the key of a span by the attributes that are named. Two names mean
+// hashAttributes returns the key of a span by the attributes that are named. Two names mean
 // the span itself.
-func (k Keys) ofAttributes(span ptrace.Span, resource pcommon.Map) owner.Key {
+func (k Keys) hashAttributes(span ptrace.Span, resource pcommon.Map) owner.Key {
 	var text []byte
 	for _, name := range k.Attributes {
 		switch name {
@@ -240,8 +240,8 @@ func (k Keys) ofAttributes(span ptrace.Span, resource pcommon.Map) owner.Key {
 	return owner.Key(xxhash.Sum64(text))
 }
 
-// mapKey returns the key of attributes, in whatever order they are.
-func mapKey(m pcommon.Map) owner.Key {
+// hashMap returns the key of attributes, in whatever order they are.
+func hashMap(m pcommon.Map) owner.Key {
 	var names []string
 	for name := range m.All() {
 		names = append(names, name)

@@ -13,11 +13,11 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// each is a member for every key.
-func each(key owner.Key, _ time.Time) string { return fmt.Sprint(key) }
+// memberPerKey is a member for every key.
+func memberPerKey(key owner.Key, _ time.Time) string { return fmt.Sprint(key) }
 
 // What has one key stays together, and nothing is lost or doubled.
-func TestRoutingSaysWhatBelongsTogether(t *testing.T) {
+func TestSpansAreSplitByRoutingKey(t *testing.T) {
 	f := func(want int, k Keys) {
 		t.Helper()
 		d := ptrace.NewTraces()
@@ -31,7 +31,7 @@ func TestRoutingSaysWhatBelongsTogether(t *testing.T) {
 				s.Attributes().PutStr("zone", fmt.Sprint(i%3))
 			}
 		}
-		parts, spans := k.traces(d, each), 0
+		parts, spans := k.splitTraces(d, memberPerKey), 0
 		for _, p := range parts {
 			spans += p.SpanCount()
 		}
@@ -61,7 +61,7 @@ func TestMetricsAndLogsAreDivided(t *testing.T) {
 				}
 			}
 		}
-		parts, points := Keys{Routing: r}.metrics(d, each), 0
+		parts, points := Keys{Routing: r}.splitMetrics(d, memberPerKey), 0
 		for _, p := range parts {
 			points += p.DataPointCount()
 		}
@@ -83,7 +83,7 @@ func TestMetricsAndLogsAreDivided(t *testing.T) {
 		}
 	}
 	var sizes []int
-	for _, p := range (Keys{Routing: ByTrace}).logs(d, each) {
+	for _, p := range (Keys{Routing: ByTrace}).splitLogs(d, memberPerKey) {
 		sizes = append(sizes, p.LogRecordCount())
 	}
 	if slices.Sort(sizes); !slices.Equal(sizes, []int{1, 1, 2}) {

@@ -32,8 +32,8 @@ import (
 
 // NewFactory returns the factory of otelcol.processor.batch.
 func NewFactory() processor.Factory {
-	library, level := batchprocessor.NewFactory(), component.StabilityLevelBeta
-	return processor.NewFactory(library.Type(), library.CreateDefaultConfig,
+	upstream, level := batchprocessor.NewFactory(), component.StabilityLevelBeta
+	return processor.NewFactory(upstream.Type(), upstream.CreateDefaultConfig,
 		processor.WithMetrics(func(_ context.Context, set processor.Settings, cfg component.Config, next consumer.Metrics) (processor.Metrics, error) {
 			return newBatcher(set, cfg, otel.Input{Metrics: next.ConsumeMetrics, Validated: findForward(next)})
 		}, level),
@@ -57,11 +57,11 @@ func findForward(next any) func(context.Context, wire.Request) error {
 // A batcher says of the data of one signal which batch they belong to.
 type batcher struct {
 	component.ShutdownFunc
-	cfg    *batchprocessor.Config
-	next   otel.Input
-	log    *zap.Logger
-	rarely rate.Sometimes
-	meters *meters
+	cfg      *batchprocessor.Config
+	next     otel.Input
+	log      *zap.Logger
+	logLimit rate.Sometimes
+	metrics  *batchMetrics
 
 	supervisor *supervise.Supervisor // set by Start
 
@@ -73,13 +73,13 @@ type batcher struct {
 type batch struct {
 	number       uint64
 	items, bytes int
-	due          time.Time
+	deadline     time.Time
 	timer        *time.Timer // ends it then; nil: it is empty
 }
 
 func newBatcher(set processor.Settings, cfg component.Config, next otel.Input) (*batcher, error) {
-	m, err := newMeters(set)
-	return &batcher{cfg: cfg.(*batchprocessor.Config), next: next, log: set.Logger, rarely: rate.Sometimes{Interval: time.Minute}, meters: m}, err
+	m, err := newBatchMetrics(set)
+	return &batcher{cfg: cfg.(*batchprocessor.Config), next: next, log: set.Logger, logLimit: rate.Sometimes{Interval: time.Minute}, metrics: m}, err
 }
 
 // Start starts nothing.
@@ -93,74 +93,74 @@ func (*batcher) Capabilities() consumer.Capabilities { return consumer.Capabilit
 
 // ConsumeMetrics passes metrics on.
 func (b *batcher) ConsumeMetrics(ctx context.Context, d pmetric.Metrics) error {
-	return b.answer(b.next.Metrics(b.mark(ctx, d.DataPointCount(), (&pmetric.ProtoMarshaler{}).MetricsSize(d)), d))
+	return b.filterError(b.next.Metrics(b.attachBatch(ctx, d.DataPointCount(), (&pmetric.ProtoMarshaler{}).MetricsSize(d)), d))
 }
 
 // ConsumeLogs passes logs on.
 func (b *batcher) ConsumeLogs(ctx context.Context, d plog.Logs) error {
-	return b.answer(b.next.Logs(b.mark(ctx, d.LogRecordCount(), (&plog.ProtoMarshaler{}).LogsSize(d)), d))
+	return b.filterError(b.next.Logs(b.attachBatch(ctx, d.LogRecordCount(), (&plog.ProtoMarshaler{}).LogsSize(d)), d))
 }
 
 // ConsumeTraces passes traces on.
 func (b *batcher) ConsumeTraces(ctx context.Context, d ptrace.Traces) error {
-	return b.answer(b.next.Traces(b.mark(ctx, d.SpanCount(), (&ptrace.ProtoMarshaler{}).TracesSize(d)), d))
+	return b.filterError(b.next.Traces(b.attachBatch(ctx, d.SpanCount(), (&ptrace.ProtoMarshaler{}).TracesSize(d)), d))
 }
 
 // Forward implements otel.Forwarder.
 func (b *batcher) Forward(ctx context.Context, r wire.Request) error {
-	return b.answer(b.next.Forward(b.mark(ctx, r.Items, len(r.Body)), r))
+	return b.filterError(b.next.Forward(b.attachBatch(ctx, r.Items, len(r.Body)), r))
 }
 
-// answer returns what the sender hears of an error behind the processor: only what another
+// filterError returns what the sender hears of an error behind the processor: only what another
 // attempt can mend. Behind the collector's processor senders hear of none.
-func (b *batcher) answer(err error) error {
+func (b *batcher) filterError(err error) error {
 	if !consumererror.IsPermanent(err) {
 		return err
 	}
-	b.rarely.Do(func() { b.log.Warn("the next component refuses data; they are discarded", zap.Error(err)) })
+	b.logLimit.Do(func() { b.log.Warn("the next component refuses data; they are discarded", zap.Error(err)) })
 	return nil
 }
 
-// mark returns the context for data of a size. Of the sender it keeps only metadata_keys, as
+// attachBatch returns the context for data of a size. Of the sender it keeps only metadata_keys, as
 // the collector's processor does.
-func (b *batcher) mark(ctx context.Context, items, bytes int) context.Context {
+func (b *batcher) attachBatch(ctx context.Context, items, bytes int) context.Context {
 	headers := map[string][]string{}
 	for _, name := range b.cfg.MetadataKeys {
 		headers[name] = client.FromContext(ctx).Metadata.Get(name)
 	}
-	return otel.WithBatch(client.NewContext(ctx, client.Info{Metadata: client.NewMetadata(headers)}), b.add(items, bytes))
+	return otel.WithBatch(client.NewContext(ctx, client.Info{Metadata: client.NewMetadata(headers)}), b.addToBatch(items, bytes))
 }
 
-// add adds data to the open batch.
-func (b *batcher) add(items, bytes int) otel.Batch {
+// addToBatch adds data to the open batch.
+func (b *batcher) addToBatch(items, bytes int) otel.Batch {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	o := &b.open
 	part := otel.Batch{Number: o.number, MaxItems: int(b.cfg.SendBatchMaxSize)}
 	if o.timer == nil {
-		o.due, o.timer = time.Now().Add(b.cfg.Timeout), time.AfterFunc(b.cfg.Timeout, func() { b.expire(part.Number) })
+		o.deadline, o.timer = time.Now().Add(b.cfg.Timeout), time.AfterFunc(b.cfg.Timeout, func() { b.expireBatch(part.Number) })
 	}
 	if o.items, o.bytes = o.items+items, o.bytes+bytes; o.items >= int(b.cfg.SendBatchSize) || b.cfg.Timeout == 0 {
-		b.endLocked(b.meters.full)
+		b.closeBatchLocked(b.metrics.full)
 	} else {
-		part.Wait = max(time.Until(o.due), 0)
+		part.Wait = max(time.Until(o.deadline), 0)
 	}
 	return part
 }
 
-// expire ends a batch whose time is over, unless it was filled.
-func (b *batcher) expire(number uint64) {
+// expireBatch ends a batch whose time is over, unless it was filled.
+func (b *batcher) expireBatch(number uint64) {
 	defer b.supervisor.Recover()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.open.number == number {
-		b.endLocked(b.meters.late)
+		b.closeBatchLocked(b.metrics.timedOut)
 	}
 }
 
-// endLocked begins the next batch. It needs mu.
-func (b *batcher) endLocked(cause metric.Int64Counter) {
+// closeBatchLocked begins the next batch. It needs mu.
+func (b *batcher) closeBatchLocked(cause metric.Int64Counter) {
 	b.open.timer.Stop()
-	b.meters.count(b.open, cause)
+	b.metrics.recordBatch(b.open, cause)
 	b.open = batch{number: b.open.number + 1}
 }

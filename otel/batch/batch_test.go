@@ -14,7 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/otel"
 )
 
-func TestABatchEndsByItsSizeOrItsTime(t *testing.T) {
+func TestBatchClosesAtSizeOrTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		set := processor.Settings{TelemetrySettings: component.TelemetrySettings{Logger: zap.NewNop(), MeterProvider: noop.NewMeterProvider()}}
 		b, err := newBatcher(set, &batchprocessor.Config{Timeout: 10 * time.Second, SendBatchSize: 5, SendBatchMaxSize: 8}, otel.Input{})
@@ -24,7 +24,7 @@ func TestABatchEndsByItsSizeOrItsTime(t *testing.T) {
 		f := func(after time.Duration, items int, number uint64, wait time.Duration) {
 			t.Helper()
 			time.Sleep(after)
-			if got, want := b.add(items, 0), (otel.Batch{Number: number, Wait: wait, MaxItems: 8}); got != want {
+			if got, want := b.addToBatch(items, 0), (otel.Batch{Number: number, Wait: wait, MaxItems: 8}); got != want {
 				t.Errorf("got %+v; want %+v", got, want)
 			}
 		}

@@ -13,16 +13,16 @@ import (
 )
 
 // readAgentFile reads a file that the agent of a platform writes.
-func (p *probe) readAgentFile(path string) ([]byte, error) {
+func (p *detection) readAgentFile(path string) ([]byte, error) {
 	content, err := p.readFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("%w: %w", errElsewhere, err)
+		err = fmt.Errorf("%w: %w", errOtherPlatform, err)
 	}
 	return content, err
 }
 
 // detectBeanstalk reads the configuration of the X-Ray daemon.
-func (p *probe) detectBeanstalk(context.Context) (found, error) {
+func (p *detection) detectBeanstalk(context.Context) (attributeMap, error) {
 	content, err := p.readAgentFile("/var/elasticbeanstalk/xray/environment.conf")
 	if err != nil {
 		return nil, err
@@ -33,16 +33,16 @@ func (p *probe) detectBeanstalk(context.Context) (found, error) {
 		Version     string      `json:"version_label"`
 	}
 	err = json.Unmarshal(content, &deployment)
-	return found{
+	return attributeMap{
 		"cloud.provider": "aws", "cloud.platform": "aws_elastic_beanstalk",
 		"deployment.environment": deployment.Environment, "service.instance.id": deployment.ID.String(), "service.version": deployment.Version,
 	}, err
 }
 
 // detectDynatrace reads the key=value lines of OneAgent's enrichment file.
-func (p *probe) detectDynatrace(context.Context) (found, error) {
+func (p *detection) detectDynatrace(context.Context) (attributeMap, error) {
 	content, err := p.readAgentFile("/var/lib/dynatrace/enrichment/dt_host_metadata.properties")
-	f := found{}
+	f := attributeMap{}
 	for line := range strings.Lines(string(content)) {
 		switch key, value, _ := strings.Cut(strings.TrimSpace(line), "="); key {
 		case "dt.entity.host", "dt.smartscape.host", "host.name":
@@ -54,7 +54,7 @@ func (p *probe) detectDynatrace(context.Context) (found, error) {
 
 // detectConsul describes the node of a Consul agent. Consul's environment variables supply
 // the defaults and the TLS settings.
-func (p *probe) detectConsul(ctx context.Context) (found, error) {
+func (p *detection) detectConsul(ctx context.Context) (attributeMap, error) {
 	args, cfg := p.cfg.Consul, consul.DefaultNonPooledConfig()
 	cfg.Address, cfg.Token = cmp.Or(args.Address, cfg.Address), cmp.Or(string(args.Token), cfg.Token)
 	cfg.Datacenter, cfg.Namespace = args.Datacenter, cmp.Or(args.Namespace, cfg.Namespace)
@@ -72,7 +72,7 @@ func (p *probe) detectConsul(ctx context.Context) (found, error) {
 	if agent.Config.NodeName == "" {
 		return nil, errors.New("the agent's response has no node name")
 	}
-	f := found{"cloud.region": agent.Config.Datacenter, "host.id": agent.Config.NodeID, "host.name": agent.Config.NodeName}
+	f := attributeMap{"cloud.region": agent.Config.Datacenter, "host.id": agent.Config.NodeID, "host.name": agent.Config.NodeName}
 	for _, key := range args.Meta {
 		if value, ok := agent.Meta[key]; ok {
 			f[key] = value

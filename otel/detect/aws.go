@@ -14,16 +14,16 @@ import (
 	"go.uber.org/zap"
 )
 
-// imds returns the client of EC2's service for metadata.
-func (p *probe) imds() *imds.Client {
+// newIMDSClient returns the client of EC2's service for metadata.
+func (p *detection) newIMDSClient() *imds.Client {
 	return imds.New(imds.Options{
 		Endpoint: cmp.Or(p.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT"), p.Metadata),
 		Retryer:  retry.NewStandard(func(o *retry.StandardOptions) { o.MaxAttempts, o.MaxBackoff = p.cfg.EC2.Attempts, p.cfg.EC2.MaxBackoff }),
 	})
 }
 
-// read returns a text of that service.
-func read(ctx context.Context, c *imds.Client, path string) (string, error) {
+// readIMDS returns a text of that service.
+func readIMDS(ctx context.Context, c *imds.Client, path string) (string, error) {
 	page, err := c.GetMetadata(ctx, &imds.GetMetadataInput{Path: path})
 	if err != nil {
 		return "", err
@@ -33,17 +33,17 @@ func read(ctx context.Context, c *imds.Client, path string) (string, error) {
 	return string(text), err
 }
 
-func (p *probe) ec2(ctx context.Context) (found, error) {
-	c := p.imds()
+func (p *detection) detectEC2(ctx context.Context) (attributeMap, error) {
+	c := p.newIMDSClient()
 	id, err := c.GetInstanceIdentityDocument(ctx, nil)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errElsewhere, err)
+		return nil, fmt.Errorf("%w: %w", errOtherPlatform, err)
 	}
-	f := found{
+	f := attributeMap{
 		"cloud.provider": "aws", "cloud.platform": "aws_ec2", "cloud.region": id.Region, "cloud.availability_zone": id.AvailabilityZone,
 		"cloud.account.id": id.AccountID, "host.id": id.InstanceID, "host.image.id": id.ImageID, "host.type": id.InstanceType,
 	}
-	if f["host.name"], err = read(ctx, c, "hostname"); err != nil || len(p.cfg.EC2.Tags) == 0 {
+	if f["host.name"], err = readIMDS(ctx, c, "hostname"); err != nil || len(p.cfg.EC2.Tags) == 0 {
 		return f, err
 	}
 	for name, value := range p.readTags(ctx, c, instance{id: id.InstanceID, region: id.Region}) {
@@ -52,27 +52,27 @@ func (p *probe) ec2(ctx context.Context) (found, error) {
 	return f, nil
 }
 
-// eks knows Amazon's clusters by their version, such as v1.33.1-eks-7308294.
-func (p *probe) eks(ctx context.Context) (found, error) {
+// detectEKS knows Amazon's clusters by their version, such as v1.33.1-eks-7308294.
+func (p *detection) detectEKS(ctx context.Context) (attributeMap, error) {
 	if !p.inKubernetes() {
-		return nil, errElsewhere
+		return nil, errOtherPlatform
 	}
 	var version struct{ GitVersion string }
-	if err := p.api(ctx, Kubernetes{Auth: "serviceAccount"}, "/version", &version); err != nil || !strings.Contains(version.GitVersion, "-eks-") {
-		return nil, cmp.Or(err, errElsewhere)
+	if err := p.queryAPIServer(ctx, Kubernetes{Auth: "serviceAccount"}, "/version", &version); err != nil || !strings.Contains(version.GitVersion, "-eks-") {
+		return nil, cmp.Or(err, errOtherPlatform)
 	}
-	f := found{"cloud.provider": "aws", "cloud.platform": "aws_eks"}
+	f := attributeMap{"cloud.provider": "aws", "cloud.platform": "aws_eks"}
 	if err := p.describeEKSNode(ctx, f); err != nil {
 		p.log.Warn("cannot read the cluster name or the account of the EKS node", zap.Error(err))
 	}
 	return f, nil
 }
 
-// ecs describes the task, and the logs of its other containers.
-func (p *probe) ecs(ctx context.Context) (found, error) {
+// detectECS describes the task, and the logs of its other containers.
+func (p *detection) detectECS(ctx context.Context) (attributeMap, error) {
 	base := cmp.Or(p.Getenv("ECS_CONTAINER_METADATA_URI_V4"), p.Getenv("ECS_CONTAINER_METADATA_URI"))
 	if base == "" {
-		return nil, errElsewhere
+		return nil, errOtherPlatform
 	}
 	type container struct {
 		DockerID, Type, KnownStatus, LogDriver string
@@ -83,14 +83,14 @@ func (p *probe) ecs(ctx context.Context) (found, error) {
 		Cluster, TaskARN, Family, Revision, AvailabilityZone, LaunchType string
 		Containers                                                       []container
 	}
-	if err := cmp.Or(getJSON(ctx, direct(), base, &self), getJSON(ctx, direct(), base+"/task", &task)); err != nil {
+	if err := cmp.Or(getJSON(ctx, newDirectClient(), base, &self), getJSON(ctx, newDirectClient(), base+"/task", &task)); err != nil {
 		return nil, err
 	}
 	id, err := arn.Parse(task.TaskARN)
 	if !arn.IsARN(task.Cluster) {
 		task.Cluster = fmt.Sprintf("arn:%s:ecs:%s:%s:cluster/%s", id.Partition, id.Region, id.AccountID, task.Cluster)
 	}
-	f := found{
+	f := attributeMap{
 		"cloud.provider": "aws", "cloud.platform": "aws_ecs", "cloud.region": id.Region, "cloud.availability_zone": task.AvailabilityZone, "cloud.account.id": id.AccountID,
 		"aws.ecs.cluster.arn": task.Cluster, "aws.ecs.launchtype": strings.ToLower(task.LaunchType),
 		"aws.ecs.task.arn": task.TaskARN, "aws.ecs.task.id": path.Base(id.Resource), "aws.ecs.task.family": task.Family, "aws.ecs.task.revision": task.Revision,
@@ -98,21 +98,21 @@ func (p *probe) ecs(ctx context.Context) (found, error) {
 	for _, c := range task.Containers {
 		if o := c.LogOptions; c.DockerID != self.DockerID && c.Type == "NORMAL" && c.KnownStatus == "RUNNING" && c.LogDriver == "awslogs" {
 			group := fmt.Sprintf("arn:%s:logs:%s:%s:log-group:%s", id.Partition, o["awslogs-region"], id.AccountID, o["awslogs-group"])
-			f.list("aws.log.group.names", o["awslogs-group"])
-			f.list("aws.log.group.arns", group)
-			f.list("aws.log.stream.names", o["awslogs-stream"])
-			f.list("aws.log.stream.arns", group+":log-stream:"+o["awslogs-stream"])
+			f.appendValue("aws.log.group.names", o["awslogs-group"])
+			f.appendValue("aws.log.group.arns", group)
+			f.appendValue("aws.log.stream.names", o["awslogs-stream"])
+			f.appendValue("aws.log.stream.arns", group+":log-stream:"+o["awslogs-stream"])
 		}
 	}
 	return f, err
 }
 
-func (p *probe) lambda(context.Context) (found, error) {
+func (p *detection) detectLambda(context.Context) (attributeMap, error) {
 	v := func(name string) string { return p.Getenv("AWS_LAMBDA_" + name) }
 	if v("FUNCTION_NAME") == "" {
-		return nil, errElsewhere
+		return nil, errOtherPlatform
 	}
-	return found{
+	return attributeMap{
 		"cloud.provider": "aws", "cloud.platform": "aws_lambda", "cloud.region": p.Getenv("AWS_REGION"),
 		"faas.name": v("FUNCTION_NAME"), "faas.version": v("FUNCTION_VERSION"), "faas.instance": v("LOG_STREAM_NAME"), "faas.max_memory": v("FUNCTION_MEMORY_SIZE"),
 		"aws.log.group.names": []any{v("LOG_GROUP_NAME")}, "aws.log.stream.names": []any{v("LOG_STREAM_NAME")},

@@ -40,7 +40,7 @@ func openEC2Client(ctx context.Context, region string) (*ec2.Client, error) {
 
 // readTags returns the configured tags of the instance. They come from its metadata, or from the
 // EC2 API if the metadata has none. AWS does not allow tags in the metadata of EKS nodes.
-func (p *probe) readTags(ctx context.Context, c *imds.Client, node instance) map[string]string {
+func (p *detection) readTags(ctx context.Context, c *imds.Client, node instance) map[string]string {
 	tags, err := readMetadataTags(ctx, c, p.cfg.EC2.Tags)
 	if err != nil && !p.cfg.EC2.FromIMDS {
 		tags, err = describeTags(ctx, node)
@@ -48,21 +48,21 @@ func (p *probe) readTags(ctx context.Context, c *imds.Client, node instance) map
 	if err != nil {
 		p.log.Warn("cannot read the tags of the EC2 instance", zap.Error(err))
 	}
-	maps.DeleteFunc(tags, func(name, _ string) bool { return !matches(p.cfg.EC2.Tags, name) })
+	maps.DeleteFunc(tags, func(name, _ string) bool { return !matchesAny(p.cfg.EC2.Tags, name) })
 	return tags
 }
 
 func readMetadataTags(ctx context.Context, c *imds.Client, patterns []*regexp.Regexp) (map[string]string, error) {
-	names, err := read(ctx, c, "tags/instance")
+	names, err := readIMDS(ctx, c, "tags/instance")
 	if err != nil {
 		return nil, fmt.Errorf("list tags in the instance metadata: %w", err)
 	}
 	tags := map[string]string{}
 	for name := range strings.FieldsSeq(names) {
-		if !matches(patterns, name) {
+		if !matchesAny(patterns, name) {
 			continue
 		}
-		if tags[name], err = read(ctx, c, path.Join("tags/instance", name)); err != nil {
+		if tags[name], err = readIMDS(ctx, c, path.Join("tags/instance", name)); err != nil {
 			return tags, fmt.Errorf("read tag %s in the instance metadata: %w", name, err)
 		}
 	}
@@ -114,9 +114,9 @@ func describeInstance(ctx context.Context, node instance) (tags map[string]strin
 }
 
 // describeEKSNode adds the cluster name and the account to f, if they are enabled.
-func (p *probe) describeEKSNode(ctx context.Context, f found) error {
-	d, c := p.cfg.detectors()["eks"], p.imds()
-	wantName, wantAccount := d.wants("k8s.cluster.name"), d.wants("cloud.account.id")
+func (p *detection) describeEKSNode(ctx context.Context, f attributeMap) error {
+	d, c := p.cfg.listDetectors()["eks"], p.newIMDSClient()
+	wantName, wantAccount := d.isEnabled("k8s.cluster.name"), d.isEnabled("cloud.account.id")
 	if !wantName && !wantAccount {
 		return nil
 	}
@@ -126,7 +126,7 @@ func (p *probe) describeEKSNode(ctx context.Context, f found) error {
 	}
 	name := ""
 	if wantName && node.account != "" { // the metadata is reachable
-		name, _ = read(ctx, c, "tags/instance/aws:eks:cluster-name") // the API is the fallback
+		name, _ = readIMDS(ctx, c, "tags/instance/aws:eks:cluster-name") // the API is the fallback
 	}
 	if wantName && name == "" || node.account == "" {
 		var tags map[string]string
@@ -139,7 +139,7 @@ func (p *probe) describeEKSNode(ctx context.Context, f found) error {
 }
 
 // findEKSInstance identifies the node by its metadata or, if pods cannot reach that, by its Node.
-func (p *probe) findEKSInstance(ctx context.Context, c *imds.Client) (instance, error) {
+func (p *detection) findEKSInstance(ctx context.Context, c *imds.Client) (instance, error) {
 	name, timeout := p.Getenv(p.cfg.EKS.Node), p.cfg.Timeout
 	if name != "" {
 		timeout /= 3 // blocked metadata does not respond, and the APIs need the remaining time
@@ -154,7 +154,7 @@ func (p *probe) findEKSInstance(ctx context.Context, c *imds.Client) (instance, 
 		return instance{}, fmt.Errorf("%w: let pods reach the instance metadata, or set eks > node_from_env_var", err)
 	}
 	var node struct{ Spec struct{ ProviderID string } }
-	if err := p.api(ctx, Kubernetes{Auth: "serviceAccount"}, "/api/v1/nodes/"+url.PathEscape(name), &node); err != nil {
+	if err := p.queryAPIServer(ctx, Kubernetes{Auth: "serviceAccount"}, "/api/v1/nodes/"+url.PathEscape(name), &node); err != nil {
 		return instance{}, err
 	}
 	return parseProviderID(node.Spec.ProviderID)

@@ -12,7 +12,7 @@ import (
 
 // redirectAWS gives the SDK static credentials and sends all its requests to a test server.
 func redirectAWS(t testing.TB, endpoint string) {
-	for name, value := range (texts{
+	for name, value := range (stringMap{
 		"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "secret", "AWS_PROFILE": "", "AWS_DEFAULT_PROFILE": "", "AWS_MAX_ATTEMPTS": "1",
 		"AWS_CONFIG_FILE": os.DevNull, "AWS_SHARED_CREDENTIALS_FILE": os.DevNull, "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS": "false",
 		"AWS_ENDPOINT_URL": endpoint, "AWS_ENDPOINT_URL_EC2": endpoint, "AWS_EC2_METADATA_SERVICE_ENDPOINT": endpoint,
@@ -43,13 +43,13 @@ func serveEC2API(w http.ResponseWriter, r *http.Request) {
 func TestTagsComeFromEC2APIIfMetadataHasNone(t *testing.T) {
 	api := httptest.NewServer(http.HandlerFunc(serveEC2API))
 	defer api.Close()
-	f := func(settings string, pages texts, want string) {
+	f := func(settings string, responses stringMap, want string) {
 		t.Helper()
-		all := texts{"/version": `{"gitVersion": "v1.33.1-eks-7"}`, "/hostname": "h"}
-		maps.Copy(all, pages)
+		all := stringMap{"/version": `{"gitVersion": "v1.33.1-eks-7"}`, "/hostname": "h"}
+		maps.Copy(all, responses)
 		var got []string
-		env := texts{"KUBERNETES_SERVICE_HOST": "x", "NODE": "n1", "AWS_ENDPOINT_URL_EC2": api.URL}
-		for attribute := range strings.FieldsSeq(detected(t, settings, env, all)) {
+		env := stringMap{"KUBERNETES_SERVICE_HOST": "x", "NODE": "n1", "AWS_ENDPOINT_URL_EC2": api.URL}
+		for attribute := range strings.FieldsSeq(detectWithServer(t, settings, env, all)) {
 			if !strings.HasPrefix(attribute, "host.") && !strings.HasPrefix(attribute, "cloud.p") && !strings.HasPrefix(attribute, "cloud.region") {
 				got = append(got, attribute)
 			}
@@ -59,33 +59,33 @@ func TestTagsComeFromEC2APIIfMetadataHasNone(t *testing.T) {
 		}
 	}
 	const document = `{"accountId": "1", "region": "eu-west-1", "instanceId": "i-1"}`
-	noTags, denied := texts{"/document": document}, texts{"/document": strings.Replace(document, "i-1", "i-2", 1)}
+	noTags, denied := stringMap{"/document": document}, stringMap{"/document": strings.Replace(document, "i-1", "i-2", 1)}
 	const ec2 = "detectors: [ec2], ec2: {tags: [^te, ^kube]"
 	f(ec2+"}", noTags, "cloud.account.id:1 ec2.tag.kubernetes.io/cluster/prod:owned ec2.tag.team:shop")
-	f(ec2+"}", texts{"/document": document, "/tags/instance": "team", "/instance/team": "local"}, "cloud.account.id:1 ec2.tag.team:local")
+	f(ec2+"}", stringMap{"/document": document, "/tags/instance": "team", "/instance/team": "local"}, "cloud.account.id:1 ec2.tag.team:local")
 	f(ec2+", tags_from_imds: true}", noTags, "cloud.account.id:1")
 	f(ec2+"}", denied, "cloud.account.id:1")
 
 	const eks = "detectors: [eks], eks: {resource_attributes: {k8s.cluster.name: {enabled: true}, cloud.account.id: {enabled: true}}"
-	node := texts{"/nodes/n1": `{"spec": {"providerID": "aws:///eu-west-1b/i-1"}}`}
+	node := stringMap{"/nodes/n1": `{"spec": {"providerID": "aws:///eu-west-1b/i-1"}}`}
 	f(eks+"}", noTags, "cloud.account.id:1 k8s.cluster.name:prod")
-	f(eks+"}", texts{"/document": document, "/aws:eks:cluster-name": "local"}, "cloud.account.id:1 k8s.cluster.name:local")
+	f(eks+"}", stringMap{"/document": document, "/aws:eks:cluster-name": "local"}, "cloud.account.id:1 k8s.cluster.name:local")
 	f(eks+"}", denied, "cloud.account.id:1")
 	f(eks+", node_from_env_var: NODE}", node, "cloud.account.id:2 k8s.cluster.name:prod")
 	f(eks+"}", node, "")
 }
 
 func TestClusterNameIsFoundInEachTag(t *testing.T) {
-	f := func(tags texts, want string) {
+	f := func(tags stringMap, want string) {
 		t.Helper()
 		if got := findClusterName(tags); got != want {
 			t.Errorf("%v: got %q, want %q", tags, got, want)
 		}
 	}
-	f(texts{"aws:eks:cluster-name": "a", "eks:cluster-name": "b", "kubernetes.io/cluster/c": "owned"}, "a")
-	f(texts{"eks:cluster-name": "b", "kubernetes.io/cluster/c": "owned"}, "b")
-	f(texts{"kubernetes.io/cluster/c": "owned"}, "c")
-	f(texts{"Name": "d"}, "")
+	f(stringMap{"aws:eks:cluster-name": "a", "eks:cluster-name": "b", "kubernetes.io/cluster/c": "owned"}, "a")
+	f(stringMap{"eks:cluster-name": "b", "kubernetes.io/cluster/c": "owned"}, "b")
+	f(stringMap{"kubernetes.io/cluster/c": "owned"}, "c")
+	f(stringMap{"Name": "d"}, "")
 }
 
 func TestProviderIDHasRegionAndInstance(t *testing.T) {

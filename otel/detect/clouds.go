@@ -50,113 +50,113 @@ func getJSON(ctx context.Context, c *http.Client, url string, to any) error {
 	return json.Unmarshal(body, to)
 }
 
-// direct returns a client for services beside the machine, which no proxy reaches.
-func direct() *http.Client {
+// newDirectClient returns a client for services beside the machine, which no proxy reaches.
+func newDirectClient() *http.Client {
 	return &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: (&net.Dialer{Timeout: 2 * time.Second}).DialContext}}
 }
 
-// metadata decodes a page of the cloud's service, in JSON or YAML. All clouds have it at one
+// readMetadata decodes a page of the cloud's service, in JSON or YAML. All clouds have it at one
 // address, and only the right one has the page.
-func (p *probe) metadata(ctx context.Context, path string, header http.Header, to any) error {
-	body, err := get(ctx, direct(), p.Metadata+path, header)
+func (p *detection) readMetadata(ctx context.Context, path string, header http.Header, to any) error {
+	body, err := get(ctx, newDirectClient(), p.Metadata+path, header)
 	if err == nil && json.Unmarshal(body, to) != nil {
 		err = yaml.Unmarshal(body, to)
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %w", errElsewhere, err)
+		return fmt.Errorf("%w: %w", errOtherPlatform, err)
 	}
 	return nil
 }
 
-func (p *probe) azure(ctx context.Context) (found, error) {
+func (p *detection) detectAzure(ctx context.Context) (attributeMap, error) {
 	var vm struct {
 		Name, Location, Zone, VMID, VMSize, VMScaleSetName, SubscriptionID, ResourceGroupName string
 
 		OSProfile struct{ ComputerName string }
 		TagsList  []struct{ Name, Value string }
 	}
-	err := p.metadata(ctx, "/metadata/instance/compute?api-version=2020-09-01&format=json", http.Header{"Metadata": {"true"}}, &vm)
-	f := found{
+	err := p.readMetadata(ctx, "/metadata/instance/compute?api-version=2020-09-01&format=json", http.Header{"Metadata": {"true"}}, &vm)
+	f := attributeMap{
 		"cloud.provider": "azure", "cloud.platform": "azure.vm", "cloud.region": vm.Location, "cloud.availability_zone": vm.Zone,
 		"cloud.account.id": vm.SubscriptionID, "host.id": vm.VMID, "host.name": cmp.Or(vm.OSProfile.ComputerName, vm.Name),
 		"azure.vm.name": vm.Name, "azure.vm.size": vm.VMSize, "azure.vm.scaleset.name": vm.VMScaleSetName, "azure.resourcegroup.name": vm.ResourceGroupName,
 	}
 	for _, tag := range vm.TagsList {
-		if matches(p.cfg.Azure.Tags, tag.Name) {
+		if matchesAny(p.cfg.Azure.Tags, tag.Name) {
 			f["azure.tag."+tag.Name] = tag.Value
 		}
 	}
 	return f, err
 }
 
-// aks takes the name of the cluster from that of the nodes' group: MC_group_cluster_location.
-func (p *probe) aks(ctx context.Context) (found, error) {
+// detectAKS takes the name of the cluster from that of the nodes' group: MC_group_cluster_location.
+func (p *detection) detectAKS(ctx context.Context) (attributeMap, error) {
 	if !p.inKubernetes() {
-		return nil, errElsewhere
+		return nil, errOtherPlatform
 	}
-	vm, err := p.azure(ctx)
+	vm, err := p.detectAzure(ctx)
 	name := vm["azure.resourcegroup.name"].(string)
 	if parts := strings.Split(name, "_"); len(parts) == 4 && strings.EqualFold(parts[0], "mc") {
 		name = parts[2]
 	}
-	return found{"cloud.provider": "azure", "cloud.platform": "azure.aks", "k8s.cluster.name": name}, err
+	return attributeMap{"cloud.provider": "azure", "cloud.platform": "azure.aks", "k8s.cluster.name": name}, err
 }
 
-func (p *probe) digitalOcean(ctx context.Context) (found, error) {
+func (p *detection) detectDigitalOcean(ctx context.Context) (attributeMap, error) {
 	var droplet struct {
 		ID               json.Number `json:"droplet_id"`
 		Hostname, Region string
 	}
-	err := p.metadata(ctx, "/metadata/v1.json", nil, &droplet)
-	return found{"cloud.provider": "digitalocean", "cloud.region": droplet.Region, "host.id": droplet.ID.String(), "host.name": droplet.Hostname}, err
+	err := p.readMetadata(ctx, "/metadata/v1.json", nil, &droplet)
+	return attributeMap{"cloud.provider": "digitalocean", "cloud.region": droplet.Region, "host.id": droplet.ID.String(), "host.name": droplet.Hostname}, err
 }
 
-func (p *probe) hetzner(ctx context.Context) (found, error) {
+func (p *detection) detectHetzner(ctx context.Context) (attributeMap, error) {
 	var server struct {
 		ID               int64  `json:"instance-id"`
 		Zone             string `json:"availability-zone"`
 		Hostname, Region string
 	}
-	err := p.metadata(ctx, "/hetzner/v1/metadata", nil, &server)
-	return found{
+	err := p.readMetadata(ctx, "/hetzner/v1/metadata", nil, &server)
+	return attributeMap{
 		"cloud.provider": "hetzner", "cloud.platform": "hetzner.cloud_server", "cloud.region": server.Region, "cloud.availability_zone": server.Zone,
 		"host.id": fmt.Sprint(server.ID), "host.name": server.Hostname,
 	}, err
 }
 
-func (p *probe) heroku(context.Context) (found, error) {
+func (p *detection) detectHeroku(context.Context) (attributeMap, error) {
 	v := func(name string) string { return p.Getenv("HEROKU_" + name) }
 	if v("DYNO_ID")+v("APP_ID") == "" {
-		return nil, errElsewhere
+		return nil, errOtherPlatform
 	}
-	return found{
+	return attributeMap{
 		"cloud.provider": "heroku", "service.instance.id": v("DYNO_ID"), "service.name": v("APP_NAME"), "service.version": v("RELEASE_VERSION"),
 		"heroku.app.id": v("APP_ID"), "heroku.release.commit": v("SLUG_COMMIT"), "heroku.release.creation_timestamp": v("RELEASE_CREATED_AT"),
 	}, nil
 }
 
-// gcp tells Google's platforms apart by their variables.
-func (p *probe) gcp(ctx context.Context) (found, error) {
+// detectGCP tells Google's platforms apart by their variables.
+func (p *detection) detectGCP(ctx context.Context) (attributeMap, error) {
 	base, header := p.Metadata+"/computeMetadata/v1/", http.Header{"Metadata-Flavor": {"Google"}}
-	project, err := get(ctx, direct(), base+"project/project-id", header)
+	project, err := get(ctx, newDirectClient(), base+"project/project-id", header)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errElsewhere, err)
+		return nil, fmt.Errorf("%w: %w", errOtherPlatform, err)
 	}
 	instance := func(name string) string {
-		text, _ := get(ctx, direct(), base+"instance/"+name, header) // each platform lacks some
+		text, _ := get(ctx, newDirectClient(), base+"instance/"+name, header) // each platform lacks some
 		return string(text)
 	}
 	last := func(name string) string { // of projects/1/zones/europe-west1-b
 		_, end := path.Split(instance(name))
 		return end
 	}
-	f, v := found{"cloud.provider": "gcp", "cloud.account.id": string(project)}, p.Getenv
+	f, v := attributeMap{"cloud.provider": "gcp", "cloud.account.id": string(project)}, p.Getenv
 	serverless := func(platform, name, version string) {
-		maps.Copy(f, found{"cloud.platform": platform, "cloud.region": last("region"), "faas.name": v(name), "faas.version": v(version), "faas.instance": cmp.Or(v("GAE_INSTANCE"), instance("id"))})
+		maps.Copy(f, attributeMap{"cloud.platform": platform, "cloud.region": last("region"), "faas.name": v(name), "faas.version": v(version), "faas.instance": cmp.Or(v("GAE_INSTANCE"), instance("id"))})
 	}
 	switch location := instance("attributes/cluster-location"); {
 	case p.inKubernetes() && location != "":
-		maps.Copy(f, found{"cloud.platform": "gcp_kubernetes_engine", "k8s.cluster.name": instance("attributes/cluster-name"), "host.id": instance("id"), "host.name": instance("name")})
+		maps.Copy(f, attributeMap{"cloud.platform": "gcp_kubernetes_engine", "k8s.cluster.name": instance("attributes/cluster-name"), "host.id": instance("id"), "host.name": instance("name")})
 		if strings.Count(location, "-") == 1 {
 			f["cloud.region"] = location
 		} else {
@@ -174,7 +174,7 @@ func (p *probe) gcp(ctx context.Context) (found, error) {
 		f["cloud.availability_zone"] = last("zone")
 	default:
 		zone, name := last("zone"), instance("name")
-		maps.Copy(f, found{
+		maps.Copy(f, attributeMap{
 			"cloud.platform": "gcp_compute_engine", "cloud.availability_zone": zone, "cloud.region": zone[:max(strings.LastIndex(zone, "-"), 0)],
 			"host.id": instance("id"), "host.name": name, "host.type": instance("machine-type"), "gcp.gce.instance.name": name, "gcp.gce.instance.hostname": instance("hostname"),
 		})

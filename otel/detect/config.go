@@ -138,18 +138,18 @@ func newConfig() component.Config {
 // Validate reports all mistakes.
 func (c *Config) Validate() error {
 	var errs []error
-	among := func(argument string, known []string, written ...string) {
-		for _, name := range written {
+	checkOneOf := func(argument string, known []string, values ...string) {
+		for _, name := range values {
 			if !slices.Contains(known, name) {
 				errs = append(errs, fmt.Errorf("%s: divvy has no %q; it has %s", argument, name, strings.Join(known, ", ")))
 			}
 		}
 	}
-	logins := []string{"none", "serviceAccount", "kubeConfig"}
-	among("detectors", slices.Sorted(maps.Keys(c.detectors())), c.Detectors...)
-	among("system::hostname_sources", []string{"dns", "os", "cname", "lookup"}, c.System.Sources...)
-	among("kubeadm::auth_type", logins, c.Kubeadm.Auth)
-	among("kubernetes_node::auth_type", logins, c.Node.Auth)
+	authTypes := []string{"none", "serviceAccount", "kubeConfig"}
+	checkOneOf("detectors", slices.Sorted(maps.Keys(c.listDetectors())), c.Detectors...)
+	checkOneOf("system::hostname_sources", []string{"dns", "os", "cname", "lookup"}, c.System.Sources...)
+	checkOneOf("kubeadm::auth_type", authTypes, c.Kubeadm.Auth)
+	checkOneOf("kubernetes_node::auth_type", authTypes, c.Node.Auth)
 	if c.Timeout <= 0 {
 		errs = append(errs, errors.New("'timeout' must be positive"))
 	}
@@ -158,13 +158,13 @@ func (c *Config) Validate() error {
 
 // A detector finds attributes of one platform.
 type detector struct {
-	find func(*probe, context.Context) (found, error)
+	find func(*detection, context.Context) (attributeMap, error)
 	Block
 	on, off string // attributes that have a switch, by its default
 }
 
-// detectors returns all that there are, by name.
-func (c *Config) detectors() map[string]detector {
+// listDetectors returns all that there are, by name.
+func (c *Config) listDetectors() map[string]detector {
 	const (
 		cloud  = "cloud.provider cloud.platform "
 		region = cloud + "cloud.region "
@@ -173,53 +173,53 @@ func (c *Config) detectors() map[string]detector {
 		faas   = "faas.instance faas.name faas.version "
 		logs   = "aws.log.group.names aws.log.stream.names "
 	)
-	under := func(prefix, names string) string { return prefix + strings.ReplaceAll(names, " ", " "+prefix) + " " }
+	withPrefix := func(prefix, names string) string { return prefix + strings.ReplaceAll(names, " ", " "+prefix) + " " }
 	return map[string]detector{
-		"akamai":           {(*probe).detectAkamai, c.Akamai, host + "cloud.provider cloud.region", ""},
-		"alibaba_ecs":      {(*probe).detectAlibaba, c.Alibaba.Block, zone + host + "host.image.id host.type", ""},
-		"consul":           {(*probe).detectConsul, c.Consul.Block, host + "cloud.region", ""},
-		"dynatrace":        {find: (*probe).detectDynatrace},
-		"elasticbeanstalk": {(*probe).detectBeanstalk, c.Beanstalk, cloud + "deployment.environment service.instance.id service.version", ""},
-		"nova":             {(*probe).detectNova, c.Nova.Block, region + host + "cloud.availability_zone host.type", ""},
-		"openshift":        {(*probe).detectOpenShift, c.OpenShift.Block, region + "k8s.cluster.name", ""},
-		"oraclecloud":      {(*probe).detectOracle, c.Oracle, region + host + "cloud.availability_zone host.type k8s.cluster.name oracle_cloud.realm", ""},
-		"scaleway":         {(*probe).detectScaleway, c.Scaleway, zone + host + "host.image.id host.image.name host.type", ""},
-		"tencent_cvm":      {(*probe).detectTencent, c.Tencent.Block, zone + host + "host.image.id host.type", ""},
-		"upcloud":          {(*probe).detectUpCloud, c.UpCloud.Block, host + "cloud.provider cloud.region", ""},
-		"vultr":            {(*probe).detectVultr, c.Vultr.Block, host + "cloud.provider cloud.region", ""},
+		"akamai":           {(*detection).detectAkamai, c.Akamai, host + "cloud.provider cloud.region", ""},
+		"alibaba_ecs":      {(*detection).detectAlibaba, c.Alibaba.Block, zone + host + "host.image.id host.type", ""},
+		"consul":           {(*detection).detectConsul, c.Consul.Block, host + "cloud.region", ""},
+		"dynatrace":        {find: (*detection).detectDynatrace},
+		"elasticbeanstalk": {(*detection).detectBeanstalk, c.Beanstalk, cloud + "deployment.environment service.instance.id service.version", ""},
+		"nova":             {(*detection).detectNova, c.Nova.Block, region + host + "cloud.availability_zone host.type", ""},
+		"openshift":        {(*detection).detectOpenShift, c.OpenShift.Block, region + "k8s.cluster.name", ""},
+		"oraclecloud":      {(*detection).detectOracle, c.Oracle, region + host + "cloud.availability_zone host.type k8s.cluster.name oracle_cloud.realm", ""},
+		"scaleway":         {(*detection).detectScaleway, c.Scaleway, zone + host + "host.image.id host.image.name host.type", ""},
+		"tencent_cvm":      {(*detection).detectTencent, c.Tencent.Block, zone + host + "host.image.id host.type", ""},
+		"upcloud":          {(*detection).detectUpCloud, c.UpCloud.Block, host + "cloud.provider cloud.region", ""},
+		"vultr":            {(*detection).detectVultr, c.Vultr.Block, host + "cloud.provider cloud.region", ""},
 
-		"aks": {(*probe).aks, c.AKS, cloud, "k8s.cluster.name"},
-		"azure": {(*probe).azure, c.Azure.Block,
-			region + host + "cloud.account.id " + under("azure.", "resourcegroup.name vm.name vm.scaleset.name vm.size"), "cloud.availability_zone"},
-		"digitalocean": {(*probe).digitalOcean, c.DigitalOcean, host + "cloud.provider cloud.region", ""},
-		"docker":       {(*probe).docker, c.Docker, "host.name os.type", ""},
-		"ec2":          {(*probe).ec2, c.EC2.Block, zone + host + "host.image.id host.type", ""},
-		"ecs": {(*probe).ecs, c.ECS,
-			zone + logs + "aws.log.group.arns aws.log.stream.arns " + under("aws.ecs.", "cluster.arn launchtype task.arn task.family task.id task.revision"), ""},
-		"eks": {(*probe).eks, c.EKS.Block, cloud, "cloud.account.id k8s.cluster.name"},
-		"env": {find: (*probe).env},
-		"gcp": {(*probe).gcp, c.GCP,
-			zone + host + faas + "host.type k8s.cluster.name " + under("gcp.cloud_run.job.", "execution task_index") + under("gcp.gce.instance.group_manager.", "name region zone"),
+		"aks": {(*detection).detectAKS, c.AKS, cloud, "k8s.cluster.name"},
+		"azure": {(*detection).detectAzure, c.Azure.Block,
+			region + host + "cloud.account.id " + withPrefix("azure.", "resourcegroup.name vm.name vm.scaleset.name vm.size"), "cloud.availability_zone"},
+		"digitalocean": {(*detection).detectDigitalOcean, c.DigitalOcean, host + "cloud.provider cloud.region", ""},
+		"docker":       {(*detection).detectDocker, c.Docker, "host.name os.type", ""},
+		"ec2":          {(*detection).detectEC2, c.EC2.Block, zone + host + "host.image.id host.type", ""},
+		"ecs": {(*detection).detectECS, c.ECS,
+			zone + logs + "aws.log.group.arns aws.log.stream.arns " + withPrefix("aws.ecs.", "cluster.arn launchtype task.arn task.family task.id task.revision"), ""},
+		"eks": {(*detection).detectEKS, c.EKS.Block, cloud, "cloud.account.id k8s.cluster.name"},
+		"env": {find: (*detection).detectEnv},
+		"gcp": {(*detection).detectGCP, c.GCP,
+			zone + host + faas + "host.type k8s.cluster.name " + withPrefix("gcp.cloud_run.job.", "execution task_index") + withPrefix("gcp.gce.instance.group_manager.", "name region zone"),
 			"faas.id gcp.gce.instance.hostname gcp.gce.instance.name"},
-		"heroku": {(*probe).heroku, c.Heroku,
-			"cloud.provider " + under("heroku.", "app.id dyno.id release.commit release.creation_timestamp") + under("service.", "instance.id name version"), ""},
-		"hetzner":         {(*probe).hetzner, c.Hetzner, region + host + "cloud.availability_zone", ""},
-		"kubeadm":         {(*probe).kubeadm, c.Kubeadm.Block, "k8s.cluster.name k8s.cluster.uid", ""},
-		"kubernetes_node": {(*probe).node, c.Node.Block, "k8s.node.name k8s.node.uid", ""},
-		"lambda":          {(*probe).lambda, c.Lambda, region + faas + logs + "faas.max_memory", ""},
-		"system": {(*probe).system, c.System.Block, "host.name os.type",
-			under("host.", "arch id interface ip mac") + under("host.cpu.", "cache.l2.size family model.id model.name stepping vendor.id") + under("os.", "build.id description name version")},
+		"heroku": {(*detection).detectHeroku, c.Heroku,
+			"cloud.provider " + withPrefix("heroku.", "app.id dyno.id release.commit release.creation_timestamp") + withPrefix("service.", "instance.id name version"), ""},
+		"hetzner":         {(*detection).detectHetzner, c.Hetzner, region + host + "cloud.availability_zone", ""},
+		"kubeadm":         {(*detection).detectKubeadm, c.Kubeadm.Block, "k8s.cluster.name k8s.cluster.uid", ""},
+		"kubernetes_node": {(*detection).detectNode, c.Node.Block, "k8s.node.name k8s.node.uid", ""},
+		"lambda":          {(*detection).detectLambda, c.Lambda, region + faas + logs + "faas.max_memory", ""},
+		"system": {(*detection).detectSystem, c.System.Block, "host.name os.type",
+			withPrefix("host.", "arch id interface ip mac") + withPrefix("host.cpu.", "cache.l2.size family model.id model.name stepping vendor.id") + withPrefix("os.", "build.id description name version")},
 	}
 }
 
 // Attributes returns those of a detector that have a switch, in order.
 func Attributes(name string) []string {
-	d := new(Config).detectors()[name]
+	d := new(Config).listDetectors()[name]
 	return slices.Sorted(strings.FieldsSeq(d.on + " " + d.off))
 }
 
-// wants reports whether an attribute is switched on. Those without a switch are, such as tags.
-func (d detector) wants(attribute string) bool {
+// isEnabled reports whether an attribute is switched on. Those without a switch are, such as tags.
+func (d detector) isEnabled(attribute string) bool {
 	if s := d.Switches[attribute]; s.Enabled != nil {
 		return *s.Enabled
 	}

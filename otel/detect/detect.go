@@ -49,31 +49,31 @@ func (m Machine) readFile(path string) ([]byte, error) { return os.ReadFile(m.Ro
 
 // NewFactory returns the factory of one processor.
 func NewFactory(m Machine) processor.Factory {
-	p, level := &probe{Machine: m}, component.StabilityLevelBeta
+	p, level := &detection{Machine: m}, component.StabilityLevelBeta
 	return processor.NewFactory(component.MustNewType("resourcedetection"), newConfig,
 		processor.WithMetrics(func(ctx context.Context, set processor.Settings, cfg component.Config, next consumer.Metrics) (processor.Metrics, error) {
 			return processorhelper.NewMetrics(ctx, set, cfg, next, func(_ context.Context, d pmetric.Metrics) (pmetric.Metrics, error) {
-				addTo(d.ResourceMetrics().All(), p)
+				addAttributes(d.ResourceMetrics().All(), p)
 				return d, nil
-			}, p.atStart(set, cfg))
+			}, p.detectOnStart(set, cfg))
 		}, level),
 		processor.WithLogs(func(ctx context.Context, set processor.Settings, cfg component.Config, next consumer.Logs) (processor.Logs, error) {
 			return processorhelper.NewLogs(ctx, set, cfg, next, func(_ context.Context, d plog.Logs) (plog.Logs, error) {
-				addTo(d.ResourceLogs().All(), p)
+				addAttributes(d.ResourceLogs().All(), p)
 				return d, nil
-			}, p.atStart(set, cfg))
+			}, p.detectOnStart(set, cfg))
 		}, level),
 		processor.WithTraces(func(ctx context.Context, set processor.Settings, cfg component.Config, next consumer.Traces) (processor.Traces, error) {
 			return processorhelper.NewTraces(ctx, set, cfg, next, func(_ context.Context, d ptrace.Traces) (ptrace.Traces, error) {
-				addTo(d.ResourceSpans().All(), p)
+				addAttributes(d.ResourceSpans().All(), p)
 				return d, nil
-			}, p.atStart(set, cfg))
+			}, p.detectOnStart(set, cfg))
 		}, level),
 	)
 }
 
-// A probe runs the detectors once for all signals, and keeps what they have found.
-type probe struct {
+// A detection runs the detectors once for all signals, and keeps what they have found.
+type detection struct {
 	Machine
 	cfg        *Config
 	log        *zap.Logger
@@ -81,34 +81,34 @@ type probe struct {
 	attributes pcommon.Map
 }
 
-// found are attributes: texts, numbers and lists. Empty ones are left out.
-type found map[string]any
+// attributeMap are attributes: texts, numbers and lists. Empty ones are left out.
+type attributeMap map[string]any
 
-// errElsewhere says that divvy does not run on the platform of a detector.
-var errElsewhere = errors.New("this is another platform")
+// errOtherPlatform says that divvy does not run on the platform of a detector.
+var errOtherPlatform = errors.New("this is another platform")
 
-// atStart has the first part of the processor that starts run the detectors.
-func (p *probe) atStart(set processor.Settings, cfg component.Config) processorhelper.Option {
+// detectOnStart has the first part of the processor that starts run the detectors.
+func (p *detection) detectOnStart(set processor.Settings, cfg component.Config) processorhelper.Option {
 	p.cfg, p.log = cfg.(*Config), set.Logger
 	return processorhelper.WithStart(func(ctx context.Context, _ component.Host) (err error) {
-		p.once.Do(func() { p.attributes, err = p.detect(ctx) })
+		p.once.Do(func() { p.attributes, err = p.runDetectors(ctx) })
 		return err
 	})
 }
 
-// detect runs the detectors at the same time, so that one that hangs costs the others nothing.
-func (p *probe) detect(ctx context.Context) (pcommon.Map, error) {
+// runDetectors runs the detectors at the same time, so that one that hangs costs the others nothing.
+func (p *detection) runDetectors(ctx context.Context) (pcommon.Map, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.cfg.Timeout)
 	defer cancel()
-	all, names := p.cfg.detectors(), p.cfg.Detectors
-	results, errs := make([]found, len(names)), make([]error, len(names))
+	all, names := p.cfg.listDetectors(), p.cfg.Detectors
+	results, errs := make([]attributeMap, len(names)), make([]error, len(names))
 	var wg supervise.Parallel
 	for i, name := range names {
 		wg.Go(func() {
 			switch f, err := all[name].find(p, ctx); {
 			case err == nil:
 				results[i] = f
-			case errors.Is(err, errElsewhere) && !p.cfg.requiresMetadata(name):
+			case errors.Is(err, errOtherPlatform) && !p.cfg.requiresMetadata(name):
 				p.log.Info("a detector finds nothing", zap.String("detector", name), zap.Error(err))
 			default:
 				errs[i] = fmt.Errorf("run the detector %s: %w", name, err)
@@ -119,7 +119,7 @@ func (p *probe) detect(ctx context.Context) (pcommon.Map, error) {
 	attributes := pcommon.NewMap()
 	for i, f := range results {
 		for _, key := range slices.Sorted(maps.Keys(f)) {
-			if _, has := attributes.Get(key); !has && f[key] != "" && all[names[i]].wants(key) {
+			if _, has := attributes.Get(key); !has && f[key] != "" && all[names[i]].isEnabled(key) {
 				errs = append(errs, attributes.PutEmpty(key).FromRaw(f[key]))
 			}
 		}
@@ -127,8 +127,8 @@ func (p *probe) detect(ctx context.Context) (pcommon.Map, error) {
 	return attributes, errors.Join(errs...)
 }
 
-// addTo adds what was found to resources.
-func addTo[R interface{ Resource() pcommon.Resource }](resources iter.Seq2[int, R], p *probe) {
+// addAttributes adds what was found to resources.
+func addAttributes[R interface{ Resource() pcommon.Resource }](resources iter.Seq2[int, R], p *detection) {
 	for _, r := range resources {
 		to := r.Resource().Attributes()
 		for key, v := range p.attributes.All() {
@@ -139,13 +139,13 @@ func addTo[R interface{ Resource() pcommon.Resource }](resources iter.Seq2[int, 
 	}
 }
 
-// list adds a value to an attribute that is a list.
-func (f found) list(key, value string) {
+// appendValue adds a value to an attribute that is a list.
+func (f attributeMap) appendValue(key, value string) {
 	before, _ := f[key].([]any)
 	f[key] = append(before, value)
 }
 
-// matches reports whether a tag is wanted.
-func matches(patterns []*regexp.Regexp, tag string) bool {
+// matchesAny reports whether a tag is wanted.
+func matchesAny(patterns []*regexp.Regexp, tag string) bool {
 	return slices.ContainsFunc(patterns, func(r *regexp.Regexp) bool { return r.MatchString(tag) })
 }

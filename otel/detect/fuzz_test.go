@@ -46,7 +46,7 @@ func FuzzMetadataResponse(f *testing.F) {
 	f.Setenv("AWS_EC2_METADATA_DISABLED", "")
 	f.Setenv("DOCKER_CERT_PATH", "")
 	redirectAWS(f, server.URL)
-	env := texts{
+	env := stringMap{
 		"ECS_CONTAINER_METADATA_URI_V4": server.URL + "/ecs", "DOCKER_HOST": strings.Replace(server.URL, "http", "tcp", 1),
 		"KUBERNETES_SERVICE_HOST": "127.0.0.1", "K8S_NODE_NAME": "n",
 	}
@@ -56,12 +56,12 @@ func FuzzMetadataResponse(f *testing.F) {
 		Kubernetes: func(string) (*rest.Config, error) { return &rest.Config{Host: server.URL}, nil },
 	}
 	countAttributes := func(t testing.TB, route uint8) int {
-		p := &probe{cfg: newConfig().(*Config), log: zap.NewNop(), Machine: machine}
+		p := &detection{cfg: newConfig().(*Config), log: zap.NewNop(), Machine: machine}
 		p.cfg.Timeout, p.cfg.Detectors, p.cfg.Strict = time.Minute, strings.Fields(fuzztest.Pick(detectors, route)), true
 		p.cfg.EC2.Tags, p.cfg.EC2.Attempts = []*regexp.Regexp{regexp.MustCompile("^a$")}, 1
 		p.cfg.Nova.Labels, p.cfg.Consul.Meta = p.cfg.EC2.Tags, []string{"a"}
 		p.cfg.Consul.Address, p.cfg.OpenShift.Address, p.cfg.OpenShift.Token = server.URL, server.URL, "t"
-		attributes, err := p.detect(t.Context())
+		attributes, err := p.runDetectors(t.Context())
 		if err != nil {
 			return 0
 		}

@@ -17,9 +17,9 @@ import (
 	"go.opentelemetry.io/otel/sdk/resource"
 )
 
-// env reads OTEL_RESOURCE_ATTRIBUTES: name=value, with commas between.
-func (p *probe) env(context.Context) (found, error) {
-	f := found{}
+// detectEnv reads OTEL_RESOURCE_ATTRIBUTES: name=value, with commas between.
+func (p *detection) detectEnv(context.Context) (attributeMap, error) {
+	f := attributeMap{}
 	for pair := range strings.SplitSeq(cmp.Or(p.Getenv("OTEL_RESOURCE_ATTRIBUTES"), p.Getenv("OTEL_RESOURCE")), ",") {
 		if strings.TrimSpace(pair) == "" {
 			continue
@@ -34,10 +34,10 @@ func (p *probe) env(context.Context) (found, error) {
 	return f, nil
 }
 
-// system asks the operating system. Only the name must be known.
-func (p *probe) system(ctx context.Context) (found, error) {
-	name, err := hostname(ctx, p.cfg.System.Sources)
-	f := found{"host.name": name, "os.type": runtime.GOOS, "host.arch": runtime.GOARCH}
+// detectSystem asks the operating system. Only the name must be known.
+func (p *detection) detectSystem(ctx context.Context) (attributeMap, error) {
+	name, err := resolveHostname(ctx, p.cfg.System.Sources)
+	f := attributeMap{"host.name": name, "os.type": runtime.GOOS, "host.arch": runtime.GOARCH}
 	if len(p.cfg.System.Switches) == 0 {
 		return f, err // the others are off
 	}
@@ -49,7 +49,7 @@ func (p *probe) system(ctx context.Context) (found, error) {
 	f["os.build.id"], _ = host.KernelVersionWithContext(ctx)
 	if list, _ := cpu.InfoWithContext(ctx); len(list) > 0 {
 		c := list[0]
-		maps.Copy(f, found{
+		maps.Copy(f, attributeMap{
 			"host.cpu.vendor.id": c.VendorID, "host.cpu.family": c.Family, "host.cpu.model.id": c.Model, "host.cpu.model.name": c.ModelName,
 			"host.cpu.stepping": fmt.Sprint(c.Stepping), "host.cpu.cache.l2.size": c.CacheSize,
 		})
@@ -59,24 +59,24 @@ func (p *probe) system(ctx context.Context) (found, error) {
 }
 
 // addInterfaces adds those that are up and lead to other machines.
-func (f found) addInterfaces() {
+func (f attributeMap) addInterfaces() {
 	list, _ := net.Interfaces()
 	for _, i := range list {
 		if i.Flags&(net.FlagUp|net.FlagLoopback) != net.FlagUp {
 			continue
 		}
-		f.list("host.interface", i.Name)
-		f.list("host.mac", strings.ToUpper(strings.ReplaceAll(i.HardwareAddr.String(), ":", "-")))
+		f.appendValue("host.interface", i.Name)
+		f.appendValue("host.mac", strings.ToUpper(strings.ReplaceAll(i.HardwareAddr.String(), ":", "-")))
 		addrs, _ := i.Addrs()
 		for _, a := range addrs {
 			ip, _, _ := strings.Cut(a.String(), "/")
-			f.list("host.ip", ip)
+			f.appendValue("host.ip", ip)
 		}
 	}
 }
 
-// hostname returns the name of this machine from the first source that knows it.
-func hostname(ctx context.Context, sources []string) (string, error) {
+// resolveHostname returns the name of this machine from the first source that knows it.
+func resolveHostname(ctx context.Context, sources []string) (string, error) {
 	own, err := os.Hostname()
 	if err != nil || len(sources) == 0 {
 		return own, err
@@ -113,16 +113,16 @@ func reverseName(ctx context.Context, host string) string {
 	return ""
 }
 
-// docker asks the daemon about its machine.
-func (p *probe) docker(ctx context.Context) (found, error) {
+// detectDocker asks the daemon about its machine.
+func (p *detection) detectDocker(ctx context.Context) (attributeMap, error) {
 	c, err := client.New(client.WithTLSClientConfigFromEnv(), client.WithHost(cmp.Or(p.Getenv("DOCKER_HOST"), client.DefaultDockerHost)))
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
-	answer, err := c.Info(ctx, client.InfoOptions{})
+	response, err := c.Info(ctx, client.InfoOptions{})
 	if client.IsErrConnectionFailed(err) {
-		err = fmt.Errorf("%w: %w", errElsewhere, err)
+		err = fmt.Errorf("%w: %w", errOtherPlatform, err)
 	}
-	return found{"host.name": answer.Info.Name, "os.type": answer.Info.OSType}, err
+	return attributeMap{"host.name": response.Info.Name, "os.type": response.Info.OSType}, err
 }

@@ -10,26 +10,26 @@ import (
 
 // requestToken returns a session token of a metadata service.
 func requestToken(ctx context.Context, url, lifetimeHeader string) (string, error) {
-	token, err := sendRequest(ctx, direct(), http.MethodPut+" "+url, http.Header{lifetimeHeader: {"300"}})
+	token, err := sendRequest(ctx, newDirectClient(), http.MethodPut+" "+url, http.Header{lifetimeHeader: {"300"}})
 	if err != nil {
-		return "", fmt.Errorf("%w: %w", errElsewhere, err)
+		return "", fmt.Errorf("%w: %w", errOtherPlatform, err)
 	}
 	return strings.TrimSpace(string(token)), nil
 }
 
 // addValues reads one plain-text document for each attribute in paths.
-func (f found) addValues(ctx context.Context, base string, header http.Header, paths map[string]string) error {
+func (f attributeMap) addValues(ctx context.Context, base string, header http.Header, paths map[string]string) error {
 	for attribute, path := range paths {
-		value, err := get(ctx, direct(), base+"/latest/meta-data/"+path, header)
+		value, err := get(ctx, newDirectClient(), base+"/latest/meta-data/"+path, header)
 		if err != nil {
-			return fmt.Errorf("%w: %w", errElsewhere, err)
+			return fmt.Errorf("%w: %w", errOtherPlatform, err)
 		}
 		f[attribute] = strings.TrimSpace(string(value))
 	}
 	return nil
 }
 
-func (p *probe) detectAkamai(ctx context.Context) (found, error) {
+func (p *detection) detectAkamai(ctx context.Context) (attributeMap, error) {
 	token, err := requestToken(ctx, p.Metadata+"/v1/token", "Metadata-Token-Expiry-Seconds")
 	if err != nil {
 		return nil, err
@@ -38,53 +38,53 @@ func (p *probe) detectAkamai(ctx context.Context) (found, error) {
 		ID            int64
 		Label, Region string
 	}
-	err = p.metadata(ctx, "/v1/instance", http.Header{"Metadata-Token": {token}, "Accept": {"application/json"}}, &instance)
-	return found{"cloud.provider": "akamai_cloud", "cloud.region": instance.Region, "host.id": fmt.Sprint(instance.ID), "host.name": instance.Label}, err
+	err = p.readMetadata(ctx, "/v1/instance", http.Header{"Metadata-Token": {token}, "Accept": {"application/json"}}, &instance)
+	return attributeMap{"cloud.provider": "akamai_cloud", "cloud.region": instance.Region, "host.id": fmt.Sprint(instance.ID), "host.name": instance.Label}, err
 }
 
-func (p *probe) detectAlibaba(ctx context.Context) (found, error) {
+func (p *detection) detectAlibaba(ctx context.Context) (attributeMap, error) {
 	token, err := requestToken(ctx, p.AlibabaMetadata+"/latest/api/token", "X-Aliyun-Ecs-Metadata-Token-Ttl-Seconds")
 	if err != nil {
 		return nil, err
 	}
-	f := found{"cloud.provider": "alibaba_cloud", "cloud.platform": "alibaba_cloud_ecs"}
+	f := attributeMap{"cloud.provider": "alibaba_cloud", "cloud.platform": "alibaba_cloud_ecs"}
 	return f, f.addValues(ctx, p.AlibabaMetadata, http.Header{"X-Aliyun-Ecs-Metadata-Token": {token}}, map[string]string{
 		"cloud.account.id": "owner-account-id", "cloud.region": "region-id", "cloud.availability_zone": "zone-id",
 		"host.id": "instance-id", "host.name": "hostname", "host.image.id": "image-id", "host.type": "instance/instance-type",
 	})
 }
 
-func (p *probe) detectTencent(ctx context.Context) (found, error) {
-	f := found{"cloud.provider": "tencent_cloud", "cloud.platform": "tencent_cloud_cvm"}
+func (p *detection) detectTencent(ctx context.Context) (attributeMap, error) {
+	f := attributeMap{"cloud.provider": "tencent_cloud", "cloud.platform": "tencent_cloud_cvm"}
 	return f, f.addValues(ctx, p.TencentMetadata, nil, map[string]string{
 		"cloud.account.id": "app-id", "cloud.region": "placement/region", "cloud.availability_zone": "placement/zone",
 		"host.id": "instance-id", "host.name": "instance-name", "host.image.id": "instance/image-id", "host.type": "instance/instance-type",
 	})
 }
 
-func (p *probe) detectNova(ctx context.Context) (found, error) {
+func (p *detection) detectNova(ctx context.Context) (attributeMap, error) {
 	var server struct {
 		UUID, Hostname, Name string
 		Zone                 string `json:"availability_zone"`
 		Meta                 map[string]string
 	}
-	if err := p.metadata(ctx, "/openstack/latest/meta_data.json", nil, &server); err != nil {
+	if err := p.readMetadata(ctx, "/openstack/latest/meta_data.json", nil, &server); err != nil {
 		return nil, err
 	}
-	flavor, _ := get(ctx, direct(), p.Metadata+"/latest/meta-data/instance-type", nil) // the EC2-compatible API is optional
-	f := found{
+	flavor, _ := get(ctx, newDirectClient(), p.Metadata+"/latest/meta-data/instance-type", nil) // the EC2-compatible API is optional
+	f := attributeMap{
 		"cloud.provider": "openstack", "cloud.platform": "openstack_nova", "cloud.availability_zone": server.Zone,
 		"host.id": server.UUID, "host.name": cmp.Or(server.Hostname, server.Name), "host.type": strings.TrimSpace(string(flavor)),
 	}
 	for key, value := range server.Meta {
-		if matches(p.cfg.Nova.Labels, key) {
+		if matchesAny(p.cfg.Nova.Labels, key) {
 			f["openstack.nova.meta."+key] = value
 		}
 	}
 	return f, nil
 }
 
-func (p *probe) detectOracle(ctx context.Context) (found, error) {
+func (p *detection) detectOracle(ctx context.Context) (attributeMap, error) {
 	var instance struct {
 		ID, DisplayName, Shape, CanonicalRegionName, AvailabilityDomain string
 
@@ -94,15 +94,15 @@ func (p *probe) detectOracle(ctx context.Context) (found, error) {
 			Realm   string
 		}
 	}
-	err := p.metadata(ctx, "/opc/v2/instance/", http.Header{"Authorization": {"Bearer Oracle"}}, &instance)
-	return found{
+	err := p.readMetadata(ctx, "/opc/v2/instance/", http.Header{"Authorization": {"Bearer Oracle"}}, &instance)
+	return attributeMap{
 		"cloud.provider": "oracle_cloud", "cloud.platform": "oracle_cloud_oke", "cloud.region": instance.CanonicalRegionName, "cloud.availability_zone": instance.AvailabilityDomain,
 		"host.id": instance.ID, "host.name": instance.DisplayName, "host.type": instance.Shape,
 		"k8s.cluster.name": instance.Metadata.Cluster, "oracle_cloud.realm": cmp.Or(instance.Metadata.Realm, instance.RegionInfo.RealmKey),
 	}, err
 }
 
-func (p *probe) detectScaleway(ctx context.Context) (found, error) {
+func (p *detection) detectScaleway(ctx context.Context) (attributeMap, error) {
 	var server struct {
 		ID, Name, Organization string
 
@@ -112,39 +112,39 @@ func (p *probe) detectScaleway(ctx context.Context) (found, error) {
 			Zone string `json:"zone_id"` // such as fr-par-1
 		}
 	}
-	if err := getJSON(ctx, direct(), p.ScalewayMetadata+"/conf?format=json", &server); err != nil {
-		return nil, fmt.Errorf("%w: %w", errElsewhere, err)
+	if err := getJSON(ctx, newDirectClient(), p.ScalewayMetadata+"/conf?format=json", &server); err != nil {
+		return nil, fmt.Errorf("%w: %w", errOtherPlatform, err)
 	}
 	zone := server.Location.Zone
-	return found{
+	return attributeMap{
 		"cloud.provider": "scaleway_cloud", "cloud.platform": "scaleway_cloud_compute", "cloud.account.id": server.Organization,
 		"cloud.availability_zone": zone, "cloud.region": zone[:max(strings.LastIndex(zone, "-"), 0)],
 		"host.id": server.ID, "host.name": server.Name, "host.type": server.Type, "host.image.id": server.Image.ID, "host.image.name": server.Image.Name,
 	}, nil
 }
 
-func (p *probe) detectUpCloud(ctx context.Context) (found, error) {
+func (p *detection) detectUpCloud(ctx context.Context) (attributeMap, error) {
 	var server struct {
 		ID               string `json:"instance_id"`
 		Cloud            string `json:"cloud_name"`
 		Hostname, Region string
 	}
-	err := p.metadata(ctx, "/metadata/v1.json", nil, &server)
+	err := p.readMetadata(ctx, "/metadata/v1.json", nil, &server)
 	if err == nil && server.ID == "" { // DigitalOcean uses the same path
-		err = errElsewhere
+		err = errOtherPlatform
 	}
-	return found{"cloud.provider": server.Cloud, "cloud.region": server.Region, "host.id": server.ID, "host.name": server.Hostname}, err
+	return attributeMap{"cloud.provider": server.Cloud, "cloud.region": server.Region, "host.id": server.ID, "host.name": server.Hostname}, err
 }
 
-func (p *probe) detectVultr(ctx context.Context) (found, error) {
+func (p *detection) detectVultr(ctx context.Context) (attributeMap, error) {
 	var server struct {
 		InstanceID, Hostname string
 
 		UUID   string `json:"instance-v2-id"`
 		Region struct{ RegionCode string }
 	}
-	err := p.metadata(ctx, "/v1.json", nil, &server)
-	return found{
+	err := p.readMetadata(ctx, "/v1.json", nil, &server)
+	return attributeMap{
 		"cloud.provider": "vultr", "cloud.region": strings.ToLower(server.Region.RegionCode),
 		"host.id": cmp.Or(server.UUID, server.InstanceID), "host.name": server.Hostname,
 	}, err

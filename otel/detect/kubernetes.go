@@ -10,18 +10,18 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-func (p *probe) inKubernetes() bool { return p.Getenv("KUBERNETES_SERVICE_HOST") != "" }
+func (p *detection) inKubernetes() bool { return p.Getenv("KUBERNETES_SERVICE_HOST") != "" }
 
 // findAPIServer returns the address and the credentials that a block selects.
-func (p *probe) findAPIServer(k Kubernetes) (*rest.Config, error) {
+func (p *detection) findAPIServer(k Kubernetes) (*rest.Config, error) {
 	if k.Auth == "kubeConfig" && k.Context != "" {
 		return p.KubeconfigContext(k.Context)
 	}
 	return p.Kubernetes(k.Auth)
 }
 
-// api decodes a response of the API server.
-func (p *probe) api(ctx context.Context, k Kubernetes, path string, to any) error {
+// queryAPIServer decodes a response of the API server.
+func (p *detection) queryAPIServer(ctx context.Context, k Kubernetes, path string, to any) error {
 	cfg, err := p.findAPIServer(k)
 	if err != nil {
 		return err
@@ -33,36 +33,36 @@ func (p *probe) api(ctx context.Context, k Kubernetes, path string, to any) erro
 	return getJSON(ctx, c, strings.TrimSuffix(cfg.Host, "/")+path, to)
 }
 
-// An object is what detectors read of nodes, namespaces and ConfigMaps.
-type object struct {
+// A kubeObject is what detectors read of nodes, namespaces and ConfigMaps.
+type kubeObject struct {
 	Metadata struct{ UID string }
 	Data     map[string]string
 }
 
-func (p *probe) node(ctx context.Context) (found, error) {
+func (p *detection) detectNode(ctx context.Context) (attributeMap, error) {
 	name := p.Getenv(p.cfg.Node.Variable)
 	if name == "" {
 		return nil, fmt.Errorf("the variable %s is empty; set it to spec.nodeName of the pod", p.cfg.Node.Variable)
 	}
-	var node object
-	err := p.api(ctx, p.cfg.Node.Kubernetes, "/api/v1/nodes/"+url.PathEscape(name), &node)
-	return found{"k8s.node.name": name, "k8s.node.uid": node.Metadata.UID}, err
+	var node kubeObject
+	err := p.queryAPIServer(ctx, p.cfg.Node.Kubernetes, "/api/v1/nodes/"+url.PathEscape(name), &node)
+	return attributeMap{"k8s.node.name": name, "k8s.node.uid": node.Metadata.UID}, err
 }
 
-// kubeadm asks only for what is wanted, since each attribute takes a right of its own.
-func (p *probe) kubeadm(ctx context.Context) (f found, err error) {
+// detectKubeadm asks only for what is wanted, since each attribute takes a right of its own.
+func (p *detection) detectKubeadm(ctx context.Context) (f attributeMap, err error) {
 	const system = "/api/v1/namespaces/kube-system"
-	var namespace, settings object
+	var namespace, settings kubeObject
 	var cluster struct{ ClusterName string }
-	d := p.cfg.detectors()["kubeadm"]
-	if d.wants("k8s.cluster.uid") {
-		err = p.api(ctx, p.cfg.Kubeadm, system, &namespace)
+	d := p.cfg.listDetectors()["kubeadm"]
+	if d.isEnabled("k8s.cluster.uid") {
+		err = p.queryAPIServer(ctx, p.cfg.Kubeadm, system, &namespace)
 	}
-	if err == nil && d.wants("k8s.cluster.name") {
-		err = p.api(ctx, p.cfg.Kubeadm, system+"/configmaps/kubeadm-config", &settings)
+	if err == nil && d.isEnabled("k8s.cluster.name") {
+		err = p.queryAPIServer(ctx, p.cfg.Kubeadm, system+"/configmaps/kubeadm-config", &settings)
 	}
 	if err == nil {
 		err = yaml.Unmarshal([]byte(settings.Data["ClusterConfiguration"]), &cluster)
 	}
-	return found{"k8s.cluster.uid": namespace.Metadata.UID, "k8s.cluster.name": cluster.ClusterName}, err
+	return attributeMap{"k8s.cluster.uid": namespace.Metadata.UID, "k8s.cluster.name": cluster.ClusterName}, err
 }

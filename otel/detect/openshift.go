@@ -14,11 +14,11 @@ import (
 const serviceAccountDir = "/var/run/secrets/kubernetes.io/serviceaccount/"
 
 // detectOpenShift reads the cluster's Infrastructure object.
-func (p *probe) detectOpenShift(ctx context.Context) (found, error) {
+func (p *detection) detectOpenShift(ctx context.Context) (attributeMap, error) {
 	address := p.cfg.OpenShift.Address
 	if address == "" {
 		if !p.inKubernetes() {
-			return nil, errElsewhere
+			return nil, errOtherPlatform
 		}
 		address = "https://" + net.JoinHostPort(p.Getenv("KUBERNETES_SERVICE_HOST"), p.Getenv("KUBERNETES_SERVICE_PORT"))
 	}
@@ -28,13 +28,13 @@ func (p *probe) detectOpenShift(ctx context.Context) (found, error) {
 	}
 	body, err := get(ctx, client, strings.TrimSuffix(address, "/")+"/apis/config.openshift.io/v1/infrastructures/cluster/status", header)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errElsewhere, err)
+		return nil, fmt.Errorf("%w: %w", errOtherPlatform, err)
 	}
 	return parseInfrastructure(body)
 }
 
 // newOpenShiftClient uses the token and the CA of the pod unless the arguments have others.
-func (p *probe) newOpenShiftClient(ctx context.Context, address string) (*http.Client, http.Header, error) {
+func (p *detection) newOpenShiftClient(ctx context.Context, address string) (*http.Client, http.Header, error) {
 	settings, token := p.cfg.OpenShift.TLS, string(p.cfg.OpenShift.Token)
 	if token == "" {
 		content, err := p.readFile(serviceAccountDir + "token")
@@ -51,7 +51,7 @@ func (p *probe) newOpenShiftClient(ctx context.Context, address string) (*http.C
 	return client, http.Header{"Authorization": {"Bearer " + token}}, err
 }
 
-func parseInfrastructure(body []byte) (found, error) {
+func parseInfrastructure(body []byte) (attributeMap, error) {
 	var infrastructure struct {
 		Status struct {
 			InfrastructureName string
@@ -75,7 +75,7 @@ func parseInfrastructure(body []byte) (found, error) {
 	case "openstack":
 		region = s.OpenStack.CloudName
 	}
-	return found{
+	return attributeMap{
 		"cloud.provider": provider, "cloud.platform": platform, "cloud.region": strings.ToLower(region),
 		"k8s.cluster.name": infrastructure.Status.InfrastructureName,
 	}, err

@@ -31,14 +31,14 @@ import (
 // A reporter counts requests under the names that the collector's exporters use, and logs what
 // receivers remark.
 type reporter struct {
-	set    exporter.Settings
-	flying metric.Int64UpDownCounter
-	sent   map[wire.Signal]metric.Int64Counter
-	rarely rate.Sometimes
+	set      exporter.Settings
+	inFlight metric.Int64UpDownCounter
+	sent     map[wire.Signal]metric.Int64Counter
+	logLimit rate.Sometimes
 }
 
 func newReporter(set exporter.Settings) (*reporter, error) {
-	r := &reporter{set: set, sent: map[wire.Signal]metric.Int64Counter{}, rarely: rate.Sometimes{Interval: time.Minute}}
+	r := &reporter{set: set, sent: map[wire.Signal]metric.Int64Counter{}, logLimit: rate.Sometimes{Interval: time.Minute}}
 	meter := set.MeterProvider.Meter("divvy")
 	var err error
 	for _, s := range wire.Signals {
@@ -46,28 +46,28 @@ func newReporter(set exporter.Settings) (*reporter, error) {
 			return nil, err
 		}
 	}
-	r.flying, err = meter.Int64UpDownCounter(otel.InFlight)
+	r.inFlight, err = meter.Int64UpDownCounter(otel.InFlight)
 	return r, err
 }
 
-// report calls send, which sends a request to a place.
-func (r *reporter) report(ctx context.Context, request wire.Request, to *url.URL, send func() (deliver.Answer, remark)) otel.Reply {
+// sendAndCount calls send, which sends a request to a place.
+func (r *reporter) sendAndCount(ctx context.Context, request wire.Request, to *url.URL, send func() (deliver.Answer, partialSuccess)) otel.Reply {
 	id := attribute.String("exporter", r.set.ID.String())
 	bySignal := metric.WithAttributes(id, attribute.String("data_type", request.Signal.String()))
-	r.flying.Add(ctx, 1, bySignal)
-	answer, said := send()
-	r.flying.Add(ctx, -1, bySignal)
+	r.inFlight.Add(ctx, 1, bySignal)
+	answer, partial := send()
+	r.inFlight.Add(ctx, -1, bySignal)
 	if answer.Outcome != deliver.Taken {
 		return interpretRejection(answer, request.Items)
 	}
 	if request.Items == 0 { // a probe
 		return otel.Reply{}
 	}
-	rejected := int(min(max(said.rejected, 0), int64(request.Items)))
-	if said != (remark{}) {
-		r.rarely.Do(func() {
+	rejected := int(min(max(partial.rejected, 0), int64(request.Items)))
+	if partial != (partialSuccess{}) {
+		r.logLimit.Do(func() {
 			r.set.Logger.Warn("the receiver has taken a request with a remark",
-				zap.Stringer("signal", request.Signal), zap.Int("rejected_items", rejected), zap.String("remark", short(said.text)))
+				zap.Stringer("signal", request.Signal), zap.Int("rejected_items", rejected), zap.String("remark", truncateText(partial.text)))
 		})
 	}
 	labels := []attribute.KeyValue{id, attribute.String("server.address", to.Hostname())}
@@ -113,26 +113,28 @@ func containsAny(text string, parts ...string) bool {
 	return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(text, part) })
 }
 
-// short returns what a receiver has said as it can be logged.
-func short(text string) string { return deliver.Text([]byte(text[:min(len(text), deliver.MaxText)])) }
+// truncateText returns what a receiver has said as it can be logged.
+func truncateText(text string) string {
+	return deliver.Text([]byte(text[:min(len(text), deliver.MaxText)]))
+}
 
-// A remark is what a receiver says of a request that it has taken: a partial success.
-type remark struct {
+// A partialSuccess is what a receiver says of a request that it has taken: a partial success.
+type partialSuccess struct {
 	rejected int64 // items
 	text     string
 }
 
-// remarkOf reads an answer in protobuf, which has the same fields for all signals.
-func remarkOf(body []byte) remark {
+// parsePartialSuccess reads an answer in protobuf, which has the same fields for all signals.
+func parsePartialSuccess(body []byte) partialSuccess {
 	r := ptraceotlp.NewExportResponse()
 	if r.UnmarshalProto(body) != nil {
-		return remark{}
+		return partialSuccess{}
 	}
-	return remark{r.PartialSuccess().RejectedSpans(), r.PartialSuccess().ErrorMessage()}
+	return partialSuccess{r.PartialSuccess().RejectedSpans(), r.PartialSuccess().ErrorMessage()}
 }
 
-// remarkOfJSON reads an answer in JSON, where each signal names the number differently.
-func remarkOfJSON(body []byte) remark {
+// parsePartialSuccessJSON reads an answer in JSON, where each signal names the number differently.
+func parsePartialSuccessJSON(body []byte) partialSuccess {
 	var r struct {
 		PartialSuccess struct {
 			RejectedSpans, RejectedLogRecords, RejectedDataPoints json.Number
@@ -142,5 +144,5 @@ func remarkOfJSON(body []byte) remark {
 	_ = json.Unmarshal(body, &r) // the status has said that it is taken
 	p := r.PartialSuccess
 	n, _ := cmp.Or(p.RejectedSpans, p.RejectedLogRecords, p.RejectedDataPoints).Int64()
-	return remark{n, p.ErrorMessage}
+	return partialSuccess{n, p.ErrorMessage}
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/divvy-collector/divvy/deliver"
 )
 
-// told returns what matters of an answer.
-func told(a deliver.Answer) string {
+// formatOutcome returns what matters of an answer.
+func formatOutcome(a deliver.Answer) string {
 	text := a.Outcome.String()
 	if a.Broken {
 		text += ", broken"
@@ -28,10 +28,10 @@ func told(a deliver.Answer) string {
 	return text
 }
 
-func TestOverGRPCOnlyAWrongRequestIsGivenUp(t *testing.T) {
+func TestGRPCDropsOnlyInvalidRequests(t *testing.T) {
 	f := func(want string, s *status.Status) {
 		t.Helper()
-		if got := told(answerOfGRPC(s.Err())); got != want {
+		if got := formatOutcome(classifyGRPCError(s.Err())); got != want {
 			t.Errorf("%v: %s; want %s", s, got, want)
 		}
 	}
@@ -48,11 +48,11 @@ func TestOverGRPCOnlyAWrongRequestIsGivenUp(t *testing.T) {
 	f("rejected", status.New(codes.InvalidArgument, ""))
 }
 
-func TestOverHTTPOnlyAWrongRequestIsGivenUp(t *testing.T) {
+func TestHTTPDropsOnlyInvalidRequests(t *testing.T) {
 	f := func(want string, code int, header http.Header, body string) {
 		t.Helper()
-		if a, r := answerOfHTTP(code, header, []byte(body)); fmt.Sprint(told(a), " ", r, " ", a.Text) != want {
-			t.Errorf("%d %q: %s %v %s; want %s", code, body, told(a), r, a.Text, want)
+		if a, r := classifyHTTPResponse(code, header, []byte(body)); fmt.Sprint(formatOutcome(a), " ", r, " ", a.Text) != want {
+			t.Errorf("%d %q: %s %v %s; want %s", code, body, formatOutcome(a), r, a.Text, want)
 		}
 	}
 	f("taken {0 } ", 204, nil, "")
@@ -71,7 +71,7 @@ func FuzzAnswerOfHTTP(f *testing.F) {
 	f.Add(200, "application/json", []byte(`{"partialSuccess": {"rejectedSpans": 1e99}}`))
 	f.Add(400, "", []byte("\x12\x01\xff"))
 	f.Fuzz(func(t *testing.T, code int, typ string, body []byte) {
-		a, _ := answerOfHTTP(code, http.Header{"Content-Type": {typ}}, body)
+		a, _ := classifyHTTPResponse(code, http.Header{"Content-Type": {typ}}, body)
 		if (a.Outcome == deliver.Taken) != (code/100 == 2 && !strings.Contains(a.Text, "web page")) || !utf8.ValidString(a.Text) {
 			t.Errorf("%d is read as %+v", code, a)
 		}

@@ -25,18 +25,18 @@ import (
 func GRPC() component.Factory {
 	return otel.Posting{Factory: otlpexporter.NewFactory(), Create: func(set exporter.Settings, cfg component.Config) (otel.Poster, error) {
 		r, err := newReporter(set)
-		return &overGRPC{reporter: r, cfg: cfg.(*otlpexporter.Config)}, err
+		return &grpcExporter{reporter: r, cfg: cfg.(*otlpexporter.Config)}, err
 	}}
 }
 
-type overGRPC struct {
+type grpcExporter struct {
 	*reporter
 	cfg  *otlpexporter.Config
 	conn *grpc.ClientConn
 }
 
 // Start makes the connection, which dials with the first request.
-func (e *overGRPC) Start(ctx context.Context, host component.Host) (err error) {
+func (e *grpcExporter) Start(ctx context.Context, host component.Host) (err error) {
 	redial := backoff.DefaultConfig
 	redial.MaxDelay = 5 * time.Second // gRPC would notice the end of an outage two minutes late
 	e.conn, err = e.cfg.ClientConfig.ToClientConn(ctx, host.GetExtensions(), e.set.TelemetrySettings,
@@ -46,7 +46,7 @@ func (e *overGRPC) Start(ctx context.Context, host component.Host) (err error) {
 }
 
 // Shutdown closes the connection.
-func (e *overGRPC) Shutdown(context.Context) error {
+func (e *grpcExporter) Shutdown(context.Context) error {
 	if e.conn == nil {
 		return nil
 	}
@@ -54,27 +54,27 @@ func (e *overGRPC) Shutdown(context.Context) error {
 }
 
 // Post sends a request once.
-func (e *overGRPC) Post(ctx context.Context, r wire.Request) otel.Reply {
+func (e *grpcExporter) Post(ctx context.Context, r wire.Request) otel.Reply {
 	if timeout := e.cfg.TimeoutConfig.Timeout; timeout > 0 {
 		var cancel func()
 		ctx, cancel = context.WithTimeout(ctx, timeout)
 		defer cancel()
 	}
-	return e.report(ctx, r, &url.URL{Host: e.cfg.ClientConfig.Endpoint}, func() (deliver.Answer, remark) {
+	return e.sendAndCount(ctx, r, &url.URL{Host: e.cfg.ClientConfig.Endpoint}, func() (deliver.Answer, partialSuccess) {
 		var body []byte
-		err := e.conn.Invoke(ctx, r.Signal.Method(), r.Body, &body, grpc.ForceCodecV2(encoded{}), grpc.WaitForReady(e.cfg.ClientConfig.WaitForReady))
-		return answerOfGRPC(err), remarkOf(body)
+		err := e.conn.Invoke(ctx, r.Signal.Method(), r.Body, &body, grpc.ForceCodecV2(rawCodec{}), grpc.WaitForReady(e.cfg.ClientConfig.WaitForReady))
+		return classifyGRPCError(err), parsePartialSuccess(body)
 	})
 }
 
-// answerOfGRPC says what the error of a call means. The specification gives up more: a wrong
+// classifyGRPCError says what the error of a call means. The specification gives up more: a wrong
 // password or a rate limit says nothing about the request, so here that waits.
-func answerOfGRPC(err error) deliver.Answer {
+func classifyGRPCError(err error) deliver.Answer {
 	if err == nil {
 		return deliver.Answer{Outcome: deliver.Taken}
 	}
 	s := status.Convert(err)
-	a := deliver.Answer{Outcome: deliver.Failed, Code: "otlp_" + s.Code().String(), Text: short(deliver.Reason(0, "", err))}
+	a := deliver.Answer{Outcome: deliver.Failed, Code: "otlp_" + s.Code().String(), Text: truncateText(deliver.Reason(0, "", err))}
 	for _, detail := range s.Details() {
 		if info, ok := detail.(*errdetails.RetryInfo); ok {
 			a.RetryAfter = min(info.GetRetryDelay().AsDuration(), time.Hour)
@@ -93,7 +93,7 @@ func answerOfGRPC(err error) deliver.Answer {
 		a.Unheard = a.RetryAfter <= 0
 	}
 	switch {
-	case a.Outcome != deliver.Barred && !a.Unheard && tooLarge(s.Message()):
+	case a.Outcome != deliver.Barred && !a.Unheard && isTooLarge(s.Message()):
 		a.Outcome, a.Broken, a.Throttled = deliver.TooLarge, false, false
 	case a.Broken && isNoGRPCServer(s.Message()):
 		a.Outcome, a.Broken = deliver.Barred, false
@@ -110,8 +110,8 @@ var sizeTexts = []string{
 	"request body too large", "request entity too large", "payload too large",
 }
 
-// tooLarge reports whether a rejection is about the size of the request.
-func tooLarge(text string) bool { return containsAny(text, sizeTexts...) }
+// isTooLarge reports whether a rejection is about the size of the request.
+func isTooLarge(text string) bool { return containsAny(text, sizeTexts...) }
 
 // isNoGRPCServer reports whether an error of the gRPC client describes a web page or a plain 400.
 func isNoGRPCServer(text string) bool {
@@ -119,19 +119,19 @@ func isNoGRPCServer(text string) bool {
 		containsAny(text, `unexpected content-type "text/html`) && !containsAny(text, "received from server: 5")
 }
 
-// encoded is the codec of messages that are bytes already.
-type encoded struct{}
+// rawCodec is the codec of messages that are bytes already.
+type rawCodec struct{}
 
 // Marshal returns v, a []byte.
-func (encoded) Marshal(v any) (mem.BufferSlice, error) {
+func (rawCodec) Marshal(v any) (mem.BufferSlice, error) {
 	return mem.BufferSlice{mem.SliceBuffer(v.([]byte))}, nil
 }
 
 // Unmarshal copies data to v, a *[]byte.
-func (encoded) Unmarshal(data mem.BufferSlice, v any) error {
+func (rawCodec) Unmarshal(data mem.BufferSlice, v any) error {
 	*v.(*[]byte) = data.Materialize()
 	return nil
 }
 
 // Name is empty, so that the content type is plain application/grpc.
-func (encoded) Name() string { return "" }
+func (rawCodec) Name() string { return "" }

@@ -25,9 +25,9 @@ func (fastGzip) Name() string { return "gzip" }
 
 // Compress returns what compresses to w until it is closed. It never fails.
 func (fastGzip) Compress(w io.Writer) (io.WriteCloser, error) {
-	z, ok := writers.Get().(*writer)
+	z, ok := writers.Get().(*pooledWriter)
 	if !ok {
-		z = &writer{out: bufio.NewWriterSize(nil, 16<<10)}
+		z = &pooledWriter{out: bufio.NewWriterSize(nil, 16<<10)}
 		z.Writer, _ = gzip.NewWriterLevel(nil, gzipLevel) // the level is valid
 	}
 	z.out.Reset(w)
@@ -38,14 +38,14 @@ func (fastGzip) Compress(w io.Writer) (io.WriteCloser, error) {
 // gzipLevel takes 30 % less time than the default, for 5 to 7 % more bytes.
 const gzipLevel = 3
 
-// A writer buffers its output, because gRPC allocates memory for each small write.
-type writer struct {
+// A pooledWriter buffers its output, because gRPC allocates memory for each small write.
+type pooledWriter struct {
 	*gzip.Writer
 	out *bufio.Writer
 }
 
 // Close writes the rest.
-func (w *writer) Close() error {
+func (w *pooledWriter) Close() error {
 	defer writers.Put(w)
 	defer w.out.Reset(nil)
 	return errors.Join(w.Writer.Close(), w.out.Flush())
@@ -60,13 +60,13 @@ func (fastGzip) Decompress(r io.Reader) (io.Reader, error) {
 	if err := z.Reset(r); err != nil {
 		return nil, err
 	}
-	return &reader{z}, nil
+	return &pooledReader{z}, nil
 }
 
-type reader struct{ z *gzip.Reader } // nil: all is read
+type pooledReader struct{ z *gzip.Reader } // nil: all is read
 
 // Read gives the decompressor back at the end.
-func (r *reader) Read(p []byte) (int, error) {
+func (r *pooledReader) Read(p []byte) (int, error) {
 	if r.z == nil {
 		return 0, io.EOF
 	}
@@ -78,8 +78,8 @@ func (r *reader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// gzipped returns body compressed.
-func gzipped(body []byte) []byte {
+// compressBody returns body compressed.
+func compressBody(body []byte) []byte {
 	out := bytes.NewBuffer(make([]byte, 0, len(body)/4)) // a Buffer takes everything
 	w, _ := fastGzip{}.Compress(out)
 	_, _ = w.Write(body)

@@ -33,14 +33,14 @@ import (
 func HTTP() component.Factory {
 	return otel.Posting{Factory: otlphttpexporter.NewFactory(), Create: func(set exporter.Settings, cfg component.Config) (otel.Poster, error) {
 		r, err := newReporter(set)
-		return &overHTTP{reporter: r, cfg: cfg.(*otlphttpexporter.Config)}, err
+		return &httpExporter{reporter: r, cfg: cfg.(*otlphttpexporter.Config)}, err
 	}}
 }
 
 // renewedConnections is more than an exporter has as a rule.
 const renewedConnections = 32
 
-type overHTTP struct {
+type httpExporter struct {
 	component.ShutdownFunc
 	*reporter
 	cfg    *otlphttpexporter.Config
@@ -51,7 +51,7 @@ type overHTTP struct {
 }
 
 // Start makes the client.
-func (e *overHTTP) Start(ctx context.Context, host component.Host) (err error) {
+func (e *httpExporter) Start(ctx context.Context, host component.Host) (err error) {
 	cfg := e.cfg.ClientConfig // ToClient changes it
 	if e.client, err = cfg.ToClient(ctx, host.GetExtensions(), e.set.TelemetrySettings); err != nil {
 		return err
@@ -66,8 +66,8 @@ func (e *overHTTP) Start(ctx context.Context, host component.Host) (err error) {
 }
 
 // Post sends a request once.
-func (e *overHTTP) Post(ctx context.Context, r wire.Request) otel.Reply {
-	req, err := e.request(ctx, r)
+func (e *httpExporter) Post(ctx context.Context, r wire.Request) otel.Reply {
+	req, err := e.buildRequest(ctx, r)
 	if err != nil {
 		outcome := deliver.Barred
 		if consumererror.IsPermanent(err) {
@@ -80,26 +80,26 @@ func (e *overHTTP) Post(ctx context.Context, r wire.Request) otel.Reply {
 		e.closing.Store(renewedConnections)
 	}
 	req.Close = e.closing.Load() > 0 && e.closing.Add(-1) >= 0
-	return e.report(ctx, r, req.URL, func() (deliver.Answer, remark) {
+	return e.sendAndCount(ctx, r, req.URL, func() (deliver.Answer, partialSuccess) {
 		resp, err := e.client.Do(req)
 		if err != nil || resp.StatusCode >= http.StatusInternalServerError {
 			e.closing.Store(max(1, e.closing.Load()))
 		}
 		if err != nil {
-			return deliver.Reply{Err: err}.Answer(deliver.Failed, deliver.Unnamed), remark{}
+			return deliver.Reply{Err: err}.Answer(deliver.Failed, deliver.Unnamed), partialSuccess{}
 		}
 		defer resp.Body.Close()
 		body, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10)) // the status decides
-		answer, said := answerOfHTTP(resp.StatusCode, resp.Header, body)
+		answer, partial := classifyHTTPResponse(resp.StatusCode, resp.Header, body)
 		if resp.StatusCode == http.StatusNotFound { // the configured URL lacks the path of the signal
 			answer.Text += " (POST " + req.URL.Path + ")"
 		}
-		return answer, said
+		return answer, partial
 	})
 }
 
-// request returns r as it is sent.
-func (e *overHTTP) request(ctx context.Context, r wire.Request) (req *http.Request, err error) {
+// buildRequest returns r as it is sent.
+func (e *httpExporter) buildRequest(ctx context.Context, r wire.Request) (req *http.Request, err error) {
 	base := &e.cfg.ClientConfig
 	to := map[wire.Signal]string{wire.Metrics: e.cfg.MetricsEndpoint, wire.Logs: e.cfg.LogsEndpoint, wire.Traces: e.cfg.TracesEndpoint}[r.Signal]
 	if to == "" && base.Endpoint == "" {
@@ -109,13 +109,13 @@ func (e *overHTTP) request(ctx context.Context, r wire.Request) (req *http.Reque
 	header := http.Header{"Content-Type": {"application/x-protobuf"}, "User-Agent": {deliver.UserAgent()}}
 	if e.cfg.Encoding == otlphttpexporter.EncodingJSON {
 		header.Set("Content-Type", "application/json")
-		if r.Body, err = inJSON(ctx, r); err != nil {
+		if r.Body, err = convertToJSON(ctx, r); err != nil {
 			return nil, err
 		}
 	}
 	if base.Compression == configcompression.TypeGzip && base.CompressionParams.Level == 0 { // else the client compresses
 		header.Set("Content-Encoding", "gzip")
-		r.Body = gzipped(r.Body)
+		r.Body = compressBody(r.Body)
 	}
 	if req, err = http.NewRequestWithContext(ctx, http.MethodPost, to, bytes.NewReader(r.Body)); err == nil {
 		req.Header = header
@@ -123,8 +123,8 @@ func (e *overHTTP) request(ctx context.Context, r wire.Request) (req *http.Reque
 	return req, err
 }
 
-// inJSON returns the body of r in JSON.
-func inJSON(ctx context.Context, r wire.Request) (body []byte, err error) {
+// convertToJSON returns the body of r in JSON.
+func convertToJSON(ctx context.Context, r wire.Request) (body []byte, err error) {
 	keep := func(text []byte, err error) error {
 		body = text
 		return err
@@ -141,24 +141,24 @@ func inJSON(ctx context.Context, r wire.Request) (body []byte, err error) {
 	return body, err
 }
 
-// answerOfHTTP says what an answer means.
-func answerOfHTTP(code int, header http.Header, body []byte) (deliver.Answer, remark) {
-	r := deliver.Reply{Status: code, Text: short(string(body)), RetryAfter: deliver.RetryAfter(header.Get("Retry-After"), time.Now())}
+// classifyHTTPResponse says what an answer means.
+func classifyHTTPResponse(code int, header http.Header, body []byte) (deliver.Answer, partialSuccess) {
+	r := deliver.Reply{Status: code, Text: truncateText(string(body)), RetryAfter: deliver.RetryAfter(header.Get("Retry-After"), time.Now())}
 	if s := new(status.Status); proto.Unmarshal(body, s) == nil && s.Message != "" {
-		r.Text = short(s.Message)
+		r.Text = truncateText(s.Message)
 	}
 	outcome := r.Outcome()
 	switch {
 	case outcome == deliver.Taken && strings.HasPrefix(header.Get("Content-Type"), "application/json"):
-		return deliver.Answer{}, remarkOfJSON(body)
+		return deliver.Answer{}, parsePartialSuccessJSON(body)
 	case outcome == deliver.Taken:
-		return deliver.Answer{}, remarkOf(body)
+		return deliver.Answer{}, parsePartialSuccess(body)
 	case code == http.StatusUnsupportedMediaType: // about encoding or compression, which people can change
 		outcome = deliver.Barred
-	case (outcome == deliver.Refused || code == http.StatusInternalServerError) && tooLarge(r.Text):
+	case (outcome == deliver.Refused || code == http.StatusInternalServerError) && isTooLarge(r.Text):
 		outcome = deliver.TooLarge
 	case outcome == deliver.Refused:
 		outcome = deliver.Rejected
 	}
-	return r.Answer(outcome, deliver.Unnamed), remark{}
+	return r.Answer(outcome, deliver.Unnamed), partialSuccess{}
 }

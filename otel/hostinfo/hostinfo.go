@@ -47,12 +47,12 @@ func NewFactory() connector.Factory {
 	return connector.NewFactory(component.MustNewType(name),
 		func() component.Config { return &Config{Identifiers: []string{"host.id"}, Interval: time.Minute} },
 		connector.WithTracesToMetrics(func(_ context.Context, set connector.Settings, cfg component.Config, next consumer.Metrics) (connector.Traces, error) {
-			return &counter{cfg: cfg.(*Config), next: next, log: set.Logger, stop: make(chan struct{}), hosts: map[string]bool{}}, nil
+			return &hostCounter{cfg: cfg.(*Config), next: next, log: set.Logger, stop: make(chan struct{}), hosts: map[string]bool{}}, nil
 		}, component.StabilityLevelStable))
 }
 
-// A counter notes the hosts that spans come from.
-type counter struct {
+// A hostCounter notes the hosts that spans come from.
+type hostCounter struct {
 	cfg     *Config
 	next    consumer.Metrics
 	log     *zap.Logger
@@ -65,13 +65,13 @@ type counter struct {
 }
 
 // Capabilities says that spans stay as they are.
-func (*counter) Capabilities() consumer.Capabilities { return consumer.Capabilities{} }
+func (*hostCounter) Capabilities() consumer.Capabilities { return consumer.Capabilities{} }
 
 // hostBytes is the memory of a host and its data point, without its name.
 const hostBytes = 1024
 
 // ConsumeTraces notes hosts.
-func (c *counter) ConsumeTraces(_ context.Context, d ptrace.Traces) error {
+func (c *hostCounter) ConsumeTraces(_ context.Context, d ptrace.Traces) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, r := range d.ResourceSpans().All() {
@@ -88,7 +88,7 @@ func (c *counter) ConsumeTraces(_ context.Context, d ptrace.Traces) error {
 }
 
 // Start begins to flush after each interval.
-func (c *counter) Start(ctx context.Context, host component.Host) error {
+func (c *hostCounter) Start(ctx context.Context, host component.Host) error {
 	if p, ok := host.(memory.Provider); ok {
 		c.reserved = p.MemoryAccount().ReserveForFlush()
 	}
@@ -109,14 +109,14 @@ func (c *counter) Start(ctx context.Context, host component.Host) error {
 }
 
 // Shutdown flushes a last time.
-func (c *counter) Shutdown(ctx context.Context) error {
+func (c *hostCounter) Shutdown(ctx context.Context) error {
 	close(c.stop)
 	c.running.Wait()
 	return c.flush(ctx)
 }
 
 // flush sends a point for each host, and forgets them.
-func (c *counter) flush(ctx context.Context) error {
+func (c *hostCounter) flush(ctx context.Context) error {
 	c.mu.Lock()
 	hosts := slices.Sorted(maps.Keys(c.hosts))
 	clear(c.hosts)

@@ -11,7 +11,7 @@ import (
 
 func TestHostsBeyondTheBudgetAreNotCounted(t *testing.T) {
 	account, _ := memorytest.NewAccount(1 << 20)
-	c := &counter{cfg: &Config{Identifiers: []string{"host.id"}}, hosts: map[string]bool{}, reserved: account.ReserveForFlush()}
+	c := &hostCounter{cfg: &Config{Identifiers: []string{"host.id"}}, hosts: map[string]bool{}, reserved: account.ReserveForFlush()}
 	traces := ptrace.NewTraces()
 	for i := range 5000 {
 		traces.ResourceSpans().AppendEmpty().Resource().Attributes().PutStr("host.id", fmt.Sprint(i))

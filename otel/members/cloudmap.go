@@ -33,50 +33,50 @@ type CloudMap struct {
 
 // Run asks for the instances again and again.
 func (c CloudMap) Run(ctx context.Context, publish func([]string, error)) {
-	poll(ctx, c.Every, c.Timeout, publish, c.ask)
+	poll(ctx, c.Every, c.Timeout, publish, c.discoverAddresses)
 }
 
-// An answer is what DiscoverInstances returns.
-type answer struct {
+// A discoverResponse is what DiscoverInstances returns.
+type discoverResponse struct {
 	Instances []struct{ Attributes map[string]string }
 }
 
-func (c CloudMap) ask(ctx context.Context) ([]string, error) {
+func (c CloudMap) discoverAddresses(ctx context.Context) ([]string, error) {
 	settings, err := cloudguard.LoadAWSConfig(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("read AWS settings: %w", err)
 	}
-	body, err := c.post(ctx, settings)
+	body, err := c.sendRequest(ctx, settings)
 	if err != nil {
 		return nil, fmt.Errorf("ask AWS Cloud Map: %w", err)
 	}
-	var a answer
+	var a discoverResponse
 	if err := json.Unmarshal(body, &a); err != nil {
 		return nil, fmt.Errorf("read the answer of AWS Cloud Map: %w", err)
 	}
 	var all []string
-	for _, one := range a.Instances {
-		port := one.Attributes["AWS_INSTANCE_PORT"]
+	for _, instance := range a.Instances {
+		port := instance.Attributes["AWS_INSTANCE_PORT"]
 		if c.Port != 0 {
 			port = strconv.Itoa(c.Port)
 		}
-		if host := cmp.Or(one.Attributes["AWS_INSTANCE_IPV4"], one.Attributes["AWS_INSTANCE_IPV6"], one.Attributes["AWS_INSTANCE_CNAME"]); host != "" {
+		if host := cmp.Or(instance.Attributes["AWS_INSTANCE_IPV4"], instance.Attributes["AWS_INSTANCE_IPV6"], instance.Attributes["AWS_INSTANCE_CNAME"]); host != "" {
 			all = append(all, net.JoinHostPort(host, cmp.Or(port, DefaultPort)))
 		}
 	}
 	return all, nil
 }
 
-// maxAnswer bounds an answer, which has at most a thousand instances.
-const maxAnswer = 8 << 20
+// maxResponseBytes bounds an answer, which has at most a thousand instances.
+const maxResponseBytes = 8 << 20
 
-// post signs and sends the question.
-func (c CloudMap) post(ctx context.Context, settings aws.Config) ([]byte, error) {
-	question := map[string]any{"NamespaceName": c.Namespace, "ServiceName": c.Service, "HealthStatus": c.Health, "MaxResults": 1000}
+// sendRequest signs and sends the question.
+func (c CloudMap) sendRequest(ctx context.Context, settings aws.Config) ([]byte, error) {
+	request := map[string]any{"NamespaceName": c.Namespace, "ServiceName": c.Service, "HealthStatus": c.Health, "MaxResults": 1000}
 	if c.Owner != "" {
-		question["OwnerAccount"] = c.Owner
+		request["OwnerAccount"] = c.Owner
 	}
-	text, err := json.Marshal(question)
+	text, err := json.Marshal(request)
 	if err != nil {
 		return nil, err
 	}
@@ -100,7 +100,7 @@ func (c CloudMap) post(ctx context.Context, settings aws.Config) ([]byte, error)
 		return nil, err
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	if err == nil && resp.StatusCode != http.StatusOK {
 		err = fmt.Errorf("%s: %.200s", resp.Status, body)
 	}

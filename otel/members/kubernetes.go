@@ -26,8 +26,8 @@ type Kubernetes struct {
 	Log       *slog.Logger
 }
 
-// pause is how long changes are gathered, and how often a refusal is looked at.
-const pause = 200 * time.Millisecond
+// debounceInterval is how long changes are gathered, and how often a refusal is looked at.
+const debounceInterval = 200 * time.Millisecond
 
 // Run follows the endpoints.
 func (k Kubernetes) Run(ctx context.Context, publish func([]string, error)) {
@@ -48,31 +48,31 @@ func (k Kubernetes) Run(ctx context.Context, publish func([]string, error)) {
 	lease := set.Lease(watch.Key{Resource: "endpointslices", Namespace: k.Namespace, Label: discoveryv1.LabelServiceName + "=" + k.Service})
 	defer lease.Close()
 	changed := make(chan struct{}, 1)
-	tell := func() {
+	notify := func() {
 		select {
 		case changed <- struct{}{}:
 		default:
 		}
 	}
 	_, err = lease.AddEventHandler(cache.ResourceEventHandlerFuncs{
-		AddFunc: func(any) { tell() }, UpdateFunc: func(any, any) { tell() }, DeleteFunc: func(any) { tell() },
+		AddFunc: func(any) { notify() }, UpdateFunc: func(any, any) { notify() }, DeleteFunc: func(any) { notify() },
 	})
 	if err != nil {
 		panic(fmt.Sprintf("BUG: a watch that has just begun takes no listener: %v", err))
 	}
-	said := ""
+	lastErr := ""
 	for {
 		wait := 5 * time.Second
 		switch err := lease.Err(); {
-		case err != nil && err.Error() != said:
-			said = err.Error()
+		case err != nil && err.Error() != lastErr:
+			lastErr = err.Error()
 			publish(nil, err)
 		case err == nil && lease.Seen():
-			said = ""
-			publish(k.addresses(lease.GetStore().List()), nil)
+			lastErr = ""
+			publish(k.listAddresses(lease.GetStore().List()), nil)
 			wait = time.Hour
 		case err == nil:
-			wait = pause // the first list is under way
+			wait = debounceInterval // the first list is under way
 		}
 		select {
 		case <-ctx.Done():
@@ -84,13 +84,13 @@ func (k Kubernetes) Run(ctx context.Context, publish func([]string, error)) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(pause):
+		case <-time.After(debounceInterval):
 		}
 	}
 }
 
-// addresses returns where the ready endpoints of slices are.
-func (k Kubernetes) addresses(slices []any) (all []string) {
+// listAddresses returns where the ready endpoints of slices are.
+func (k Kubernetes) listAddresses(slices []any) (all []string) {
 	for _, item := range slices {
 		s, ok := item.(*discoveryv1.EndpointSlice)
 		if !ok {
@@ -114,5 +114,5 @@ func (k Kubernetes) addresses(slices []any) (all []string) {
 			}
 		}
 	}
-	return sorted(all)
+	return sortUnique(all)
 }

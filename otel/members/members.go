@@ -34,7 +34,7 @@ func (l List) Run(ctx context.Context, publish func([]string, error)) {
 		}
 		all = append(all, address)
 	}
-	publish(sorted(all), nil)
+	publish(sortUnique(all), nil)
 	<-ctx.Done()
 }
 
@@ -66,19 +66,19 @@ func (d DNS) Run(ctx context.Context, publish func([]string, error)) {
 }
 
 // poll publishes what ask returns, each time when it differs.
-func poll(ctx context.Context, every, timeout time.Duration, publish func([]string, error), ask func(context.Context) ([]string, error)) {
+func poll(ctx context.Context, every, timeout time.Duration, publish func([]string, error), lookup func(context.Context) ([]string, error)) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	var last []string
-	for well := false; ; {
-		question, cancel := context.WithTimeout(ctx, timeout)
-		all, err := ask(question)
+	for healthy := false; ; {
+		lookupCtx, cancel := context.WithTimeout(ctx, timeout)
+		all, err := lookup(lookupCtx)
 		cancel()
-		if all = sorted(all); err != nil {
-			well = false
+		if all = sortUnique(all); err != nil {
+			healthy = false
 			publish(nil, err)
-		} else if !well || !slices.Equal(all, last) {
-			well, last = true, all
+		} else if !healthy || !slices.Equal(all, last) {
+			healthy, last = true, all
 			publish(all, nil)
 		}
 		select {
@@ -89,5 +89,5 @@ func poll(ctx context.Context, every, timeout time.Duration, publish func([]stri
 	}
 }
 
-// sorted returns each of list once, in order.
-func sorted(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
+// sortUnique returns each of list once, in order.
+func sortUnique(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }

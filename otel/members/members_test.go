@@ -21,8 +21,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/kubefake"
 )
 
-// heard returns what a finder publishes first.
-func heard(t *testing.T, f Finder) string {
+// readFirstResult returns what a finder publishes first.
+func readFirstResult(t *testing.T, f Finder) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
@@ -37,18 +37,18 @@ func heard(t *testing.T, f Finder) string {
 }
 
 func TestListHasPorts(t *testing.T) {
-	if got, want := heard(t, List{"b", "a:1", "::1", "b:4317"}), "[[::1]:4317 a:1 b:4317] <nil>"; got != want {
+	if got, want := readFirstResult(t, List{"b", "a:1", "::1", "b:4317"}), "[[::1]:4317 a:1 b:4317] <nil>"; got != want {
 		t.Errorf("got %s; want %s", got, want)
 	}
 }
 
 // Members change with the addresses of a name. If nobody answers, those before hold.
-func TestDNSFollowsAName(t *testing.T) {
+func TestDNSPublishesChangedAddresses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		answers := [][]net.IPAddr{{{IP: net.IPv4(10, 0, 0, 2)}, {IP: net.IPv4(10, 0, 0, 1)}}, {{IP: net.IPv4(10, 0, 0, 1)}, {IP: net.IPv4(10, 0, 0, 2)}}, nil, {{IP: net.IPv4(10, 0, 0, 3)}}}
+		responses := [][]net.IPAddr{{{IP: net.IPv4(10, 0, 0, 2)}, {IP: net.IPv4(10, 0, 0, 1)}}, {{IP: net.IPv4(10, 0, 0, 1)}, {IP: net.IPv4(10, 0, 0, 2)}}, nil, {{IP: net.IPv4(10, 0, 0, 3)}}}
 		d := DNS{Name: "x", Port: "7", Every: 5 * time.Second, Timeout: time.Second, Lookup: func(context.Context, string) ([]net.IPAddr, error) {
-			next := answers[0]
-			answers = answers[min(1, len(answers)-1):]
+			next := responses[0]
+			responses = responses[min(1, len(responses)-1):]
 			return next, nil
 		}}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -71,20 +71,20 @@ func TestKubernetesFindsReadyEndpoints(t *testing.T) {
 		},
 	})
 	k := Kubernetes{API: func() (*rest.Config, error) { return s.Config(), nil }, Service: "web", Namespace: "shop", Ports: []int{1, 2}, Log: slog.New(slog.DiscardHandler)}
-	if got, want := heard(t, k), "[10.0.0.1:1 10.0.0.1:2] <nil>"; got != want {
+	if got, want := readFirstResult(t, k), "[10.0.0.1:1 10.0.0.1:2] <nil>"; got != want {
 		t.Errorf("got %s; want %s", got, want)
 	}
 	k.Hostnames = true
-	if got, want := heard(t, k), "[web-0.web.shop:1 web-0.web.shop:2] <nil>"; got != want {
+	if got, want := readFirstResult(t, k), "[web-0.web.shop:1 web-0.web.shop:2] <nil>"; got != want {
 		t.Errorf("got %s; want %s", got, want)
 	}
 	k.API = func() (*rest.Config, error) { return nil, errors.New("no pod") }
-	if got := heard(t, k); got != "[] no pod" {
+	if got := readFirstResult(t, k); got != "[] no pod" {
 		t.Errorf("got %s", got)
 	}
 }
 
-func TestCloudMapAsksForInstances(t *testing.T) {
+func TestCloudMapDiscoversInstances(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "key")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
 	t.Setenv("AWS_REGION", "eu-north-1")
@@ -99,11 +99,11 @@ func TestCloudMapAsksForInstances(t *testing.T) {
 	}))
 	defer srv.Close()
 	c := CloudMap{Namespace: "n", Service: "s", Health: "HEALTHY", Every: time.Hour, Timeout: 10 * time.Second, Endpoint: srv.URL}
-	if got, want := heard(t, c), "[10.0.0.1:9 10.0.0.2:4317] <nil>"; got != want {
+	if got, want := readFirstResult(t, c), "[10.0.0.1:9 10.0.0.2:4317] <nil>"; got != want {
 		t.Errorf("got %s; want %s", got, want)
 	}
 	c.Port = 7
-	if got, want := heard(t, c), "[10.0.0.1:7 10.0.0.2:7] <nil>"; got != want {
+	if got, want := readFirstResult(t, c), "[10.0.0.1:7 10.0.0.2:7] <nil>"; got != want {
 		t.Errorf("got %s; want %s", got, want)
 	}
 }

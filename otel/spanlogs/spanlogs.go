@@ -53,7 +53,7 @@ func NewFactory() connector.Factory {
 		func() component.Config { return &Config{Keys: Keys{"traces", "svc", "span", "status", "dur", "tid"}} },
 		connector.WithTracesToLogs(func(_ context.Context, _ connector.Settings, cfg component.Config, next consumer.Logs) (connector.Traces, error) {
 			in, err := consumer.NewTraces(func(ctx context.Context, d ptrace.Traces) error {
-				if logs := cfg.(*Config).logs(d); logs.LogRecordCount() > 0 {
+				if logs := cfg.(*Config).convertTraces(d); logs.LogRecordCount() > 0 {
 					return next.ConsumeLogs(ctx, logs)
 				}
 				return nil
@@ -62,15 +62,15 @@ func NewFactory() connector.Factory {
 		}, component.StabilityLevelStable))
 }
 
-// logs returns the lines about d.
-func (c *Config) logs(d ptrace.Traces) plog.Logs {
+// convertTraces returns the lines about d.
+func (c *Config) convertTraces(d ptrace.Traces) plog.Logs {
 	logs := plog.NewLogs()
 	to := logs.ResourceLogs().AppendEmpty().ScopeLogs().AppendEmpty().LogRecords()
 	for _, r := range d.ResourceSpans().All() {
 		for _, scope := range r.ScopeSpans().All() {
 			for i, span := range scope.Spans().All() {
 				if c.Processes && (i == 0 || scope.Spans().At(i-1).TraceID() != span.TraceID()) {
-					c.write(to, "process", c.withProcess(pcommon.NewMap(), r.Resource(), span))
+					c.writeRecord(to, "process", c.addProcessFields(pcommon.NewMap(), r.Resource(), span))
 				}
 				c.writeSpan(to, r.Resource(), span)
 			}
@@ -82,41 +82,41 @@ func (c *Config) logs(d ptrace.Traces) plog.Logs {
 // writeSpan adds the lines about one span.
 func (c *Config) writeSpan(to plog.LogRecordSlice, r pcommon.Resource, span ptrace.Span) {
 	if c.Spans {
-		c.write(to, "span", c.fields(r, span))
+		c.writeRecord(to, "span", c.buildFields(r, span))
 	}
 	if c.Roots && span.ParentSpanID().IsEmpty() {
-		c.write(to, "root", c.fields(r, span))
+		c.writeRecord(to, "root", c.buildFields(r, span))
 	}
 	if c.Events {
 		for _, event := range span.Events().All() {
-			c.write(to, "event", with(c.fields(r, span), event.Attributes(), c.EventAttributes))
+			c.writeRecord(to, "event", copyAttributes(c.buildFields(r, span), event.Attributes(), c.EventAttributes))
 		}
 	}
 }
 
-// fields returns what a line says of a span, in order.
-func (c *Config) fields(r pcommon.Resource, span ptrace.Span) pcommon.Map {
+// buildFields returns what a line says of a span, in order.
+func (c *Config) buildFields(r pcommon.Resource, span ptrace.Span) pcommon.Map {
 	m := pcommon.NewMap()
 	m.PutStr(c.Keys.Span, span.Name())
 	m.PutStr(c.Keys.Duration, fmt.Sprintf("%dns", int64(span.EndTimestamp()-span.StartTimestamp())))
 	if code := span.Status().Code(); code != ptrace.StatusCodeUnset {
 		m.PutStr(c.Keys.Status, code.String())
 	}
-	return c.withProcess(with(m, span.Attributes(), c.SpanAttributes), r, span)
+	return c.addProcessFields(copyAttributes(m, span.Attributes(), c.SpanAttributes), r, span)
 }
 
-// withProcess adds the service and the trace to m.
-func (c *Config) withProcess(m pcommon.Map, r pcommon.Resource, span ptrace.Span) pcommon.Map {
+// addProcessFields adds the service and the trace to m.
+func (c *Config) addProcessFields(m pcommon.Map, r pcommon.Resource, span ptrace.Span) pcommon.Map {
 	m.PutStr(c.Keys.Service, "")
 	if service, ok := r.Attributes().Get("service.name"); ok {
 		m.PutStr(c.Keys.Service, service.AsString())
 	}
-	with(m, r.Attributes(), c.ProcessAttributes).PutStr(c.Keys.Trace, span.TraceID().String())
+	copyAttributes(m, r.Attributes(), c.ProcessAttributes).PutStr(c.Keys.Trace, span.TraceID().String())
 	return m
 }
 
-// with adds to m those of the named attributes that are there.
-func with(m, from pcommon.Map, names []string) pcommon.Map {
+// copyAttributes adds to m those of the named attributes that are there.
+func copyAttributes(m, from pcommon.Map, names []string) pcommon.Map {
 	for _, name := range names {
 		if v, ok := from.Get(name); ok {
 			v.CopyTo(m.PutEmpty(name))
@@ -125,8 +125,8 @@ func with(m, from pcommon.Map, names []string) pcommon.Map {
 	return m
 }
 
-// write adds a record whose body is fields in logfmt.
-func (c *Config) write(to plog.LogRecordSlice, kind string, fields pcommon.Map) {
+// writeRecord adds a record whose body is fields in logfmt.
+func (c *Config) writeRecord(to plog.LogRecordSlice, kind string, fields pcommon.Map) {
 	var line strings.Builder
 	encoder := logfmt.NewEncoder(&line)
 	for key, v := range fields.All() {
@@ -136,5 +136,5 @@ func (c *Config) write(to plog.LogRecordSlice, kind string, fields pcommon.Map) 
 	record.SetObservedTimestamp(pcommon.NewTimestampFromTime(time.Now()))
 	record.Body().SetStr(line.String())
 	record.Attributes().PutStr(c.Keys.Kind, kind)
-	with(record.Attributes(), fields, c.Labels)
+	copyAttributes(record.Attributes(), fields, c.Labels)
 }

@@ -86,8 +86,8 @@ type Exemplars struct {
 
 const ms = time.Millisecond
 
-// defaults returns the documented defaults.
-func defaults() component.Config {
+// newDefaultConfig returns the documented defaults.
+func newDefaultConfig() component.Config {
 	return &Config{
 		Namespace: "traces.span.metrics", Temporality: "CUMULATIVE", Every: time.Minute, MaxResources: 1000, TimestampCache: 1000,
 		Exemplars: Exemplars{Max: 5},
@@ -131,9 +131,9 @@ func (c *Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// pattern returns a glob as a regular expression: * and ? stand for anything but a dot, **
+// compileGlob returns a glob as a regular expression: * and ? stand for anything but a dot, **
 // for anything.
-func pattern(glob string) *regexp.Regexp {
+func compileGlob(glob string) *regexp.Regexp {
 	text := regexp.QuoteMeta(glob)
 	text = strings.NewReplacer(`\*\*`, `.*`, `\*`, `[^.]*`, `\?`, `[^.]`).Replace(text)
 	return regexp.MustCompile("^" + text + "$")

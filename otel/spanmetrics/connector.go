@@ -24,19 +24,19 @@ import (
 
 // NewFactory returns what makes the connector.
 func NewFactory() connector.Factory {
-	return connector.NewFactory(component.MustNewType("spanmetrics"), defaults, connector.WithTracesToMetrics(create, component.StabilityLevelStable))
+	return connector.NewFactory(component.MustNewType("spanmetrics"), newDefaultConfig, connector.WithTracesToMetrics(newConnector, component.StabilityLevelStable))
 }
 
-func create(_ context.Context, s connector.Settings, cfg component.Config, next consumer.Metrics) (connector.Traces, error) {
-	c := &counter{cfg: cfg.(*Config), log: s.Logger, next: next, instanceID: uuid.NewString(), resources: map[string]*resource{}}
+func newConnector(_ context.Context, s connector.Settings, cfg component.Config, next consumer.Metrics) (connector.Traces, error) {
+	c := &spanCounter{cfg: cfg.(*Config), log: s.Logger, next: next, instanceID: uuid.NewString(), resources: map[string]*resourceSeries{}}
 	c.calls = newDimensions(c.cfg.Dimensions, c.cfg.CallsDimensions)
 	c.durations = newDimensions(c.cfg.Dimensions, c.cfg.Histogram.Dimensions)
 	c.events = newDimensions(c.cfg.Dimensions, c.cfg.Events.Dimensions)
 	return c, nil
 }
 
-// A counter is the connector.
-type counter struct {
+// A spanCounter is the connector.
+type spanCounter struct {
 	cfg                      *Config
 	log                      *zap.Logger
 	next                     consumer.Metrics
@@ -44,28 +44,28 @@ type counter struct {
 	calls, durations, events dimensions
 	memory                   *memory.Account
 
-	end     context.CancelFunc
+	cancel  context.CancelFunc
 	running supervise.Group
 
 	mu        sync.Mutex
-	resources map[string]*resource
+	resources map[string]*resourceSeries
 }
 
-// A resource is what is counted of one.
-type resource struct {
+// A resourceSeries is what is counted of one.
+type resourceSeries struct {
 	attributes               pcommon.Map
-	calls, durations, events table
-	seen                     time.Time
+	calls, durations, events seriesTable
+	lastSeen                 time.Time
 }
 
 // Start sends metrics until Shutdown.
-func (c *counter) Start(ctx context.Context, host component.Host) error {
+func (c *spanCounter) Start(ctx context.Context, host component.Host) error {
 	if p, ok := host.(memory.Provider); ok {
 		c.memory = p.MemoryAccount()
 	}
 	c.running.Attach(ctx)
 	ctx, cancel := context.WithCancel(context.Background())
-	c.end = cancel
+	c.cancel = cancel
 	c.running.Go(func() {
 		tick := time.NewTicker(c.cfg.Every)
 		defer tick.Stop()
@@ -82,21 +82,21 @@ func (c *counter) Start(ctx context.Context, host component.Host) error {
 }
 
 // Shutdown sends what was counted since the last time.
-func (c *counter) Shutdown(ctx context.Context) error {
-	if c.end == nil {
+func (c *spanCounter) Shutdown(ctx context.Context) error {
+	if c.cancel == nil {
 		return nil
 	}
-	c.end()
+	c.cancel()
 	c.running.Wait()
 	c.flush(ctx, time.Now())
 	return nil
 }
 
 // Capabilities says that spans stay as they are.
-func (*counter) Capabilities() consumer.Capabilities { return consumer.Capabilities{} }
+func (*spanCounter) Capabilities() consumer.Capabilities { return consumer.Capabilities{} }
 
 // ConsumeTraces counts spans of services.
-func (c *counter) ConsumeTraces(_ context.Context, d ptrace.Traces) error {
+func (c *spanCounter) ConsumeTraces(_ context.Context, d ptrace.Traces) error {
 	now := time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -104,24 +104,24 @@ func (c *counter) ConsumeTraces(_ context.Context, d ptrace.Traces) error {
 		if _, ok := r.Resource().Attributes().Get("service.name"); !ok {
 			continue
 		}
-		to := c.resourceLocked(r.Resource().Attributes(), now)
+		to := c.findResourceLocked(r.Resource().Attributes(), now)
 		if to == nil {
 			continue
 		}
 		for _, s := range r.ScopeSpans().All() {
 			for _, span := range s.Spans().All() {
-				c.count(to, origin{span, s.Scope(), r.Resource().Attributes()}, now)
+				c.countSpan(to, scopedSpan{span, s.Scope(), r.Resource().Attributes()}, now)
 			}
 		}
 	}
 	return nil
 }
 
-// resourceLocked returns what is counted of a resource. The one that is silent for the
+// findResourceLocked returns what is counted of a resource. The one that is silent for the
 // longest time makes room for another. The result is nil if there is no memory for a new one.
-func (c *counter) resourceLocked(attributes pcommon.Map, now time.Time) *resource {
+func (c *spanCounter) findResourceLocked(attributes pcommon.Map, now time.Time) *resourceSeries {
 	key := ""
-	for _, name := range names(attributes) {
+	for _, name := range sortedNames(attributes) {
 		if len(c.cfg.ResourceKey) == 0 || slices.Contains(c.cfg.ResourceKey, name) {
 			v, _ := attributes.Get(name)
 			key += name + "\x00" + v.AsString() + "\x00"
@@ -134,46 +134,46 @@ func (c *counter) resourceLocked(attributes pcommon.Map, now time.Time) *resourc
 		}
 		if len(c.resources) >= max(1, c.cfg.MaxResources) {
 			oldest := ""
-			for k, one := range c.resources {
-				if oldest == "" || one.seen.Before(c.resources[oldest].seen) {
+			for k, other := range c.resources {
+				if oldest == "" || other.lastSeen.Before(c.resources[oldest].lastSeen) {
 					oldest = k
 				}
 			}
 			delete(c.resources, oldest)
 		}
-		r = &resource{attributes: pcommon.NewMap(), calls: table{}, durations: table{}, events: table{}}
+		r = &resourceSeries{attributes: pcommon.NewMap(), calls: seriesTable{}, durations: seriesTable{}, events: seriesTable{}}
 		attributes.CopyTo(r.attributes)
 		c.resources[key] = r
 	}
-	r.seen = now
+	r.lastSeen = now
 	return r
 }
 
-// An origin is a span with what is around it.
-type origin struct {
+// A scopedSpan is a span with what is around it.
+type scopedSpan struct {
 	ptrace.Span
 	scope    pcommon.InstrumentationScope
 	resource pcommon.Map
 }
 
-// count adds a span to its series.
-func (c *counter) count(to *resource, o origin, now time.Time) {
-	took, unit := 0.0, time.Millisecond
+// countSpan adds a span to its series.
+func (c *spanCounter) countSpan(to *resourceSeries, o scopedSpan, now time.Time) {
+	duration, unit := 0.0, time.Millisecond
 	if c.cfg.Histogram.Unit == "s" {
 		unit = time.Second
 	}
 	if o.EndTimestamp() > o.StartTimestamp() {
-		took = float64(o.EndTimestamp()-o.StartTimestamp()) / float64(unit)
+		duration = float64(o.EndTimestamp()-o.StartTimestamp()) / float64(unit)
 	}
-	x := observation{value: took, weight: weight(o.TraceState().AsRaw()), now: now}
+	x := observation{value: duration, weight: parseWeight(o.TraceState().AsRaw()), now: now}
 	if c.cfg.Exemplars.Enabled && !o.TraceID().IsEmpty() {
-		x.trace, x.span, x.examples = o.TraceID(), o.SpanID(), c.cfg.Exemplars.Max
+		x.trace, x.span, x.maxExemplars = o.TraceID(), o.SpanID(), c.cfg.Exemplars.Max
 	}
-	c.findSeries(to.calls, c.attributes(o, c.calls), now).add(x)
+	c.findSeries(to.calls, c.buildAttributes(o, c.calls), now).add(x)
 	if !c.cfg.Histogram.Disable {
-		s := c.findSeries(to.durations, c.attributes(o, c.durations), now)
+		s := c.findSeries(to.durations, c.buildAttributes(o, c.durations), now)
 		if s.histogram == nil {
-			s.histogram = c.cfg.Histogram.new(unit)
+			s.histogram = c.cfg.Histogram.newHistogram(unit)
 		}
 		s.add(x)
 		s.histogram.add(x.value, x.weight)
@@ -182,12 +182,12 @@ func (c *counter) count(to *resource, o origin, now time.Time) {
 		return
 	}
 	for _, event := range o.Events().All() {
-		both := pcommon.NewMap()
-		o.resource.CopyTo(both)
+		merged := pcommon.NewMap()
+		o.resource.CopyTo(merged)
 		for name, v := range event.Attributes().All() {
-			v.CopyTo(both.PutEmpty(name))
+			v.CopyTo(merged.PutEmpty(name))
 		}
-		c.findSeries(to.events, c.attributes(origin{o.Span, o.scope, both}, c.events), now).add(x)
+		c.findSeries(to.events, c.buildAttributes(scopedSpan{o.Span, o.scope, merged}, c.events), now).add(x)
 	}
 }
 
@@ -195,7 +195,7 @@ func (c *counter) count(to *resource, o origin, now time.Time) {
 const maxPartBytes = 1 << 20
 
 // flush sends all metrics.
-func (c *counter) flush(ctx context.Context, now time.Time) {
+func (c *spanCounter) flush(ctx context.Context, now time.Time) {
 	send := func(d pmetric.Metrics) {
 		if d.MetricCount() == 0 {
 			return
@@ -209,7 +209,7 @@ func (c *counter) flush(ctx context.Context, now time.Time) {
 
 // collectMetrics sends each full part of the metrics, returns the last part, and forgets what has
 // expired. It unlocks mu while it sends, so that spans are counted meanwhile.
-func (c *counter) collectMetrics(now time.Time, send func(pmetric.Metrics)) pmetric.Metrics {
+func (c *spanCounter) collectMetrics(now time.Time, send func(pmetric.Metrics)) pmetric.Metrics {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	part, partBytes, prefix := pmetric.NewMetrics(), 0, c.cfg.Namespace
@@ -221,9 +221,9 @@ func (c *counter) collectMetrics(now time.Time, send func(pmetric.Metrics)) pmet
 		clear(c.resources)
 	}
 	for key, r := range resources {
-		var w *writer // nil: the part does not have the resource yet
-		write := func(t table, add func(table)) {
-			for some, bytes := range t.split(maxPartBytes) {
+		var w *metricWriter // nil: the part does not have the resource yet
+		write := func(t seriesTable, add func(seriesTable)) {
+			for chunk, bytes := range t.split(maxPartBytes) {
 				if partBytes+bytes > maxPartBytes {
 					c.callUnlocked(func() { send(part) })
 					part, partBytes, w = pmetric.NewMetrics(), 0, nil
@@ -232,34 +232,34 @@ func (c *counter) collectMetrics(now time.Time, send func(pmetric.Metrics)) pmet
 					w = c.addResource(part, r, now)
 					partBytes += estimateSeries(r.attributes.Len(), len(key))
 				}
-				add(some)
+				add(chunk)
 				partBytes += bytes
 			}
-			t.forget(now, c.cfg)
+			t.removeExpired(now, c.cfg)
 		}
-		write(r.calls, func(t table) { w.sum(prefix+"calls", t) })
-		write(r.durations, func(t table) { w.histograms(prefix+"duration", c.cfg.Histogram.Unit, t) })
-		write(r.events, func(t table) { w.sum(prefix+"events", t) })
-		if c.resources[key] == r && c.cfg.Expiration > 0 && now.Sub(r.seen) >= c.cfg.Expiration {
+		write(r.calls, func(t seriesTable) { w.writeSum(prefix+"calls", t) })
+		write(r.durations, func(t seriesTable) { w.writeHistograms(prefix+"duration", c.cfg.Histogram.Unit, t) })
+		write(r.events, func(t seriesTable) { w.writeSum(prefix+"events", t) })
+		if c.resources[key] == r && c.cfg.Expiration > 0 && now.Sub(r.lastSeen) >= c.cfg.Expiration {
 			delete(c.resources, key)
 		}
 	}
 	return part
 }
 
-func (c *counter) callUnlocked(f func()) {
+func (c *spanCounter) callUnlocked(f func()) {
 	c.mu.Unlock()
 	defer c.mu.Lock()
 	f()
 }
 
 // addResource returns the writer of a new resource in d.
-func (c *counter) addResource(d pmetric.Metrics, r *resource, now time.Time) *writer {
+func (c *spanCounter) addResource(d pmetric.Metrics, r *resourceSeries, now time.Time) *metricWriter {
 	out := d.ResourceMetrics().AppendEmpty()
 	r.attributes.CopyTo(out.Resource().Attributes())
 	scope := out.ScopeMetrics().AppendEmpty()
 	scope.Scope().SetName("spanmetricsconnector")
-	return &writer{now: pcommon.NewTimestampFromTime(now), isDelta: c.cfg.isDelta(), to: scope.Metrics()}
+	return &metricWriter{now: pcommon.NewTimestampFromTime(now), isDelta: c.cfg.isDelta(), to: scope.Metrics()}
 }
 
 // dimensions are the attributes that metrics have besides those of every span.
@@ -271,7 +271,7 @@ type dimensions struct {
 func newDimensions(lists ...[]Dimension) (out dimensions) {
 	for _, d := range slices.Concat(lists...) {
 		if d.Glob != "" {
-			out.globs = append(out.globs, pattern(d.Glob))
+			out.globs = append(out.globs, compileGlob(d.Glob))
 		} else {
 			out.named = append(out.named, d)
 		}
@@ -285,8 +285,8 @@ type attribute struct {
 	pcommon.Value
 }
 
-// attributes returns those that the metrics of a span have.
-func (c *counter) attributes(o origin, more dimensions) (list []attribute) {
+// buildAttributes returns those that the metrics of a span have.
+func (c *spanCounter) buildAttributes(o scopedSpan, extra dimensions) (list []attribute) {
 	put := func(name, value string) {
 		if !slices.Contains(c.cfg.Exclude, name) {
 			list = append(list, attribute{name, pcommon.NewValueStr(value)})
@@ -306,7 +306,7 @@ func (c *counter) attributes(o origin, more dimensions) (list []attribute) {
 			put("span.instrumentation.scope.version", v)
 		}
 	}
-	for _, d := range more.named {
+	for _, d := range extra.named {
 		if v, ok := o.Attributes().Get(d.Name); ok {
 			list = append(list, attribute{d.Name, v})
 		} else if v, ok := o.resource.Get(d.Name); ok {
@@ -315,13 +315,13 @@ func (c *counter) attributes(o origin, more dimensions) (list []attribute) {
 			list = append(list, attribute{d.Name, pcommon.NewValueStr(*d.Default)})
 		}
 	}
-	if len(more.globs) == 0 {
+	if len(extra.globs) == 0 {
 		return list
 	}
 	for i, m := range []pcommon.Map{o.Attributes(), o.resource} {
-		for _, name := range names(m) {
-			_, before := o.Attributes().Get(name)
-			if (i == 0 || !before) && slices.ContainsFunc(more.globs, func(g *regexp.Regexp) bool { return g.MatchString(name) }) {
+		for _, name := range sortedNames(m) {
+			_, inSpan := o.Attributes().Get(name)
+			if (i == 0 || !inSpan) && slices.ContainsFunc(extra.globs, func(g *regexp.Regexp) bool { return g.MatchString(name) }) {
 				v, _ := m.Get(name)
 				list = append(list, attribute{name, v})
 			}
@@ -330,8 +330,8 @@ func (c *counter) attributes(o origin, more dimensions) (list []attribute) {
 	return list
 }
 
-// names returns the names of attributes in order.
-func names(m pcommon.Map) []string {
+// sortedNames returns the names of attributes in order.
+func sortedNames(m pcommon.Map) []string {
 	list := make([]string, 0, m.Len())
 	for name := range m.All() {
 		list = append(list, name)

@@ -12,27 +12,27 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 )
 
-// A table has the series of one metric of one resource, by their attributes.
-type table map[string]*series
+// A seriesTable has the series of one metric of one resource, by their attributes.
+type seriesTable map[string]*series
 
 // series is one of them.
 type series struct {
-	attributes  pcommon.Map
-	start, seen time.Time
-	count, sum  float64
-	told        bool // a sample was sent
-	examples    []observation
-	histogram   *histogram // nil: a counter
+	attributes      pcommon.Map
+	start, lastSeen time.Time
+	count, sum      float64
+	sent            bool // a sample was sent
+	exemplars       []observation
+	histogram       *histogram // nil: a counter
 }
 
 // An observation is one span.
 type observation struct {
-	value    float64
-	weight   float64 // spans that it stands for
-	now      time.Time
-	trace    pcommon.TraceID
-	span     pcommon.SpanID
-	examples int // how many a series may have; 0: this is none
+	value        float64
+	weight       float64 // spans that it stands for
+	now          time.Time
+	trace        pcommon.TraceID
+	span         pcommon.SpanID
+	maxExemplars int // how many a series may have; 0: this is none
 }
 
 // overflow is the attribute of the series that all others go to once there are too many.
@@ -44,7 +44,7 @@ func estimateSeries(attributes, keyBytes int) int { return 1500 + 200*attributes
 
 // findSeries returns the series of t with these attributes. Beyond the limit of series, or of the
 // memory, it returns the overflow series.
-func (c *counter) findSeries(t table, list []attribute, now time.Time) *series {
+func (c *spanCounter) findSeries(t seriesTable, list []attribute, now time.Time) *series {
 	var key strings.Builder
 	for _, a := range list {
 		key.WriteString(a.name + "\x00" + a.AsString() + "\x00")
@@ -61,22 +61,22 @@ func (c *counter) findSeries(t table, list []attribute, now time.Time) *series {
 		}
 		t[id] = s
 	}
-	s.seen = now
+	s.lastSeen = now
 	return s
 }
 
 func (s *series) add(x observation) {
 	s.count += x.weight
 	s.sum += x.weight * x.value
-	if len(s.examples) < x.examples {
-		s.examples = append(s.examples, x)
+	if len(s.exemplars) < x.maxExemplars {
+		s.exemplars = append(s.exemplars, x)
 	}
 }
 
 // split yields the series of t in tables of about maxBytes, each with its size.
-func (t table) split(maxBytes int) iter.Seq2[table, int] {
-	return func(yield func(table, int) bool) {
-		part, bytes := table{}, 0
+func (t seriesTable) split(maxBytes int) iter.Seq2[seriesTable, int] {
+	return func(yield func(seriesTable, int) bool) {
+		part, bytes := seriesTable{}, 0
 		for key, s := range t {
 			part[key], bytes = s, bytes+estimateSeries(s.attributes.Len(), len(key))
 			if bytes < maxBytes {
@@ -85,7 +85,7 @@ func (t table) split(maxBytes int) iter.Seq2[table, int] {
 			if !yield(part, bytes) {
 				return
 			}
-			part, bytes = table{}, 0
+			part, bytes = seriesTable{}, 0
 		}
 		if len(part) > 0 {
 			yield(part, bytes)
@@ -93,19 +93,19 @@ func (t table) split(maxBytes int) iter.Seq2[table, int] {
 	}
 }
 
-// forget drops what has expired, and the examples, which were sent.
-func (t table) forget(now time.Time, c *Config) {
+// removeExpired drops what has expired, and the examples, which were sent.
+func (t seriesTable) removeExpired(now time.Time, c *Config) {
 	for key, s := range t {
-		s.examples = nil
-		if c.SeriesExpiration > 0 && now.Sub(s.seen) >= c.SeriesExpiration {
+		s.exemplars = nil
+		if c.SeriesExpiration > 0 && now.Sub(s.lastSeen) >= c.SeriesExpiration {
 			delete(t, key)
 		}
 	}
 }
 
-// weight returns how many spans one stands for whose trace was sampled. The trace state says
+// parseWeight returns how many spans one stands for whose trace was sampled. The trace state says
 // it as the threshold of the random numbers that were dropped: ot=th:8 is one half.
-func weight(state string) float64 {
+func parseWeight(state string) float64 {
 	for _, vendor := range strings.Split(state, ",") {
 		fields, ok := strings.CutPrefix(strings.TrimSpace(vendor), "ot=")
 		if !ok {
@@ -128,16 +128,16 @@ type histogram struct {
 	bounds []float64 // nil: exponential
 	counts []float64 // one more than bounds
 
-	scale   int32
-	width   int32 // most buckets
-	buckets map[int32]float64
-	zero    float64
+	scale      int32
+	maxBuckets int32 // most buckets
+	buckets    map[int32]float64
+	zero       float64
 }
 
-// new returns an empty histogram.
-func (h Histogram) new(unit time.Duration) *histogram {
+// newHistogram returns an empty histogram.
+func (h Histogram) newHistogram(unit time.Duration) *histogram {
 	if h.Exponential.HasValue() {
-		return &histogram{scale: 20, width: max(2, h.Exponential.Get().MaxSize), buckets: map[int32]float64{}}
+		return &histogram{scale: 20, maxBuckets: max(2, h.Exponential.Get().MaxSize), buckets: map[int32]float64{}}
 	}
 	explicit := h.Explicit
 	out := &histogram{bounds: []float64{}}
@@ -161,8 +161,8 @@ func (h *histogram) add(v, weight float64) {
 	}
 	h.buckets[int32(math.Ceil(math.Ldexp(math.Log2(v), int(h.scale))))-1] += weight
 	for {
-		first, last := h.span()
-		if last-first < h.width {
+		first, last := h.bucketRange()
+		if last-first < h.maxBuckets {
 			return
 		}
 		h.scale--
@@ -174,8 +174,8 @@ func (h *histogram) add(v, weight float64) {
 	}
 }
 
-// span returns the first and the last bucket.
-func (h *histogram) span() (first, last int32) {
+// bucketRange returns the first and the last bucket.
+func (h *histogram) bucketRange() (first, last int32) {
 	first, last = math.MaxInt32, math.MinInt32
 	for i := range h.buckets {
 		first, last = min(first, i), max(last, i)
@@ -183,23 +183,23 @@ func (h *histogram) span() (first, last int32) {
 	return first, last
 }
 
-// A writer makes metrics of tables.
-type writer struct {
+// A metricWriter makes metrics of tables.
+type metricWriter struct {
 	now     pcommon.Timestamp
 	isDelta bool
 	to      pmetric.MetricSlice
 }
 
-func (w writer) temporality() pmetric.AggregationTemporality {
+func (w metricWriter) temporality() pmetric.AggregationTemporality {
 	if w.isDelta {
 		return pmetric.AggregationTemporalityDelta
 	}
 	return pmetric.AggregationTemporalityCumulative
 }
 
-// sum writes the counts of a table. The first total is 0, or nobody would see that the
+// writeSum writes the counts of a table. The first total is 0, or nobody would see that the
 // counter rose.
-func (w writer) sum(name string, t table) {
+func (w metricWriter) writeSum(name string, t seriesTable) {
 	if len(t) == 0 {
 		return
 	}
@@ -209,19 +209,19 @@ func (w writer) sum(name string, t table) {
 	m.Sum().SetAggregationTemporality(w.temporality())
 	for _, s := range t {
 		p := m.Sum().DataPoints().AppendEmpty()
-		w.begin(s, p)
-		if s.told || w.isDelta {
-			p.SetIntValue(whole(s.count))
+		w.initPoint(s, p)
+		if s.sent || w.isDelta {
+			p.SetIntValue(roundCount(s.count))
 		} else {
 			p.SetIntValue(0)
 		}
-		s.told = true
-		w.exemplars(s, p.Exemplars())
+		s.sent = true
+		w.writeExemplars(s, p.Exemplars())
 	}
 }
 
-// histograms writes the durations of a table.
-func (w writer) histograms(name, unit string, t table) {
+// writeHistograms writes the durations of a table.
+func (w metricWriter) writeHistograms(name, unit string, t seriesTable) {
 	if len(t) == 0 {
 		return
 	}
@@ -230,46 +230,46 @@ func (w writer) histograms(name, unit string, t table) {
 	m.SetUnit(unit)
 	for _, s := range t {
 		if s.histogram.bounds == nil {
-			w.exponential(s, m)
+			w.writeExponential(s, m)
 			continue
 		}
 		if m.Type() != pmetric.MetricTypeHistogram {
 			m.SetEmptyHistogram().SetAggregationTemporality(w.temporality())
 		}
 		p := m.Histogram().DataPoints().AppendEmpty()
-		w.begin(s, p)
+		w.initPoint(s, p)
 		p.SetSum(s.sum)
 		p.ExplicitBounds().FromRaw(s.histogram.bounds)
 		for _, n := range s.histogram.counts {
-			p.BucketCounts().Append(uint64(whole(n)))
-			p.SetCount(p.Count() + uint64(whole(n)))
+			p.BucketCounts().Append(uint64(roundCount(n)))
+			p.SetCount(p.Count() + uint64(roundCount(n)))
 		}
-		w.exemplars(s, p.Exemplars())
+		w.writeExemplars(s, p.Exemplars())
 	}
 }
 
-func (w writer) exponential(s *series, m pmetric.Metric) {
+func (w metricWriter) writeExponential(s *series, m pmetric.Metric) {
 	if m.Type() != pmetric.MetricTypeExponentialHistogram {
 		m.SetEmptyExponentialHistogram().SetAggregationTemporality(w.temporality())
 	}
 	h, p := s.histogram, m.ExponentialHistogram().DataPoints().AppendEmpty()
-	w.begin(s, p)
+	w.initPoint(s, p)
 	p.SetSum(s.sum)
 	p.SetScale(h.scale)
-	p.SetZeroCount(uint64(whole(h.zero)))
+	p.SetZeroCount(uint64(roundCount(h.zero)))
 	p.SetCount(p.ZeroCount())
-	if first, last := h.span(); len(h.buckets) > 0 {
+	if first, last := h.bucketRange(); len(h.buckets) > 0 {
 		p.Positive().SetOffset(first)
 		for i := first; i <= last; i++ {
-			p.Positive().BucketCounts().Append(uint64(whole(h.buckets[i])))
-			p.SetCount(p.Count() + uint64(whole(h.buckets[i])))
+			p.Positive().BucketCounts().Append(uint64(roundCount(h.buckets[i])))
+			p.SetCount(p.Count() + uint64(roundCount(h.buckets[i])))
 		}
 	}
-	w.exemplars(s, p.Exemplars())
+	w.writeExemplars(s, p.Exemplars())
 }
 
-// begin sets what all data points have.
-func (w writer) begin(s *series, p interface {
+// initPoint sets what all data points have.
+func (w metricWriter) initPoint(s *series, p interface {
 	SetStartTimestamp(pcommon.Timestamp)
 	SetTimestamp(pcommon.Timestamp)
 	Attributes() pcommon.Map
@@ -279,8 +279,8 @@ func (w writer) begin(s *series, p interface {
 	s.attributes.CopyTo(p.Attributes())
 }
 
-func (w writer) exemplars(s *series, to pmetric.ExemplarSlice) {
-	for _, x := range s.examples {
+func (w metricWriter) writeExemplars(s *series, to pmetric.ExemplarSlice) {
+	for _, x := range s.exemplars {
 		e := to.AppendEmpty()
 		e.SetTraceID(x.trace)
 		e.SetSpanID(x.span)
@@ -289,5 +289,5 @@ func (w writer) exemplars(s *series, to pmetric.ExemplarSlice) {
 	}
 }
 
-// whole returns a count: sampled spans stand for a number that may have a fraction.
-func whole(n float64) int64 { return int64(math.Round(n)) }
+// roundCount returns a count: sampled spans stand for a number that may have a fraction.
+func roundCount(n float64) int64 { return int64(math.Round(n)) }

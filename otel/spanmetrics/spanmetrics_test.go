@@ -24,8 +24,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/memory/memorytest"
 )
 
-// span returns a span of the service shop that took so long.
-func span(name string, took time.Duration) ptrace.Traces {
+// newSpan returns a span of the service shop that took so long.
+func newSpan(name string, duration time.Duration) ptrace.Traces {
 	d := ptrace.NewTraces()
 	r := d.ResourceSpans().AppendEmpty()
 	r.Resource().Attributes().PutStr("service.name", "shop")
@@ -34,14 +34,14 @@ func span(name string, took time.Duration) ptrace.Traces {
 	s.SetKind(ptrace.SpanKindServer)
 	s.SetTraceID([16]byte{1})
 	s.SetStartTimestamp(1e9)
-	s.SetEndTimestamp(pcommon.Timestamp(1e9 + took))
+	s.SetEndTimestamp(pcommon.Timestamp(1e9 + duration))
 	s.Attributes().PutStr("http.route", "/a")
 	s.Events().AppendEmpty().Attributes().PutStr("what", "retry")
 	return d
 }
 
-// told returns the data points in one line each.
-func told(d pmetric.Metrics) (list []string) {
+// formatPoints returns the data points in one line each.
+func formatPoints(d pmetric.Metrics) (list []string) {
 	for _, r := range d.ResourceMetrics().All() {
 		for _, m := range r.ScopeMetrics().At(0).Metrics().All() {
 			if m.Type() == pmetric.MetricTypeHistogram {
@@ -59,19 +59,19 @@ func told(d pmetric.Metrics) (list []string) {
 	return list
 }
 
-// run runs a connector and returns what it sends each minute.
-func run(t *testing.T, change func(*Config), work func(take func(ptrace.Traces))) (got [][]string) {
-	return runOn(t, nil, change, work)
+// runConnector runs a connector and returns what it sends each minute.
+func runConnector(t *testing.T, change func(*Config), work func(consume func(ptrace.Traces))) (got [][]string) {
+	return runConnectorOn(t, nil, change, work)
 }
 
-func runOn(t *testing.T, host component.Host, change func(*Config), work func(take func(ptrace.Traces))) (got [][]string) {
+func runConnectorOn(t *testing.T, host component.Host, change func(*Config), work func(consume func(ptrace.Traces))) (got [][]string) {
 	synctest.Test(t, func(t *testing.T) {
-		cfg := defaults().(*Config)
+		cfg := newDefaultConfig().(*Config)
 		change(cfg)
 		if err := cfg.Validate(); err != nil {
 			t.Fatal(err)
 		}
-		next, _ := consumer.NewMetrics(func(_ context.Context, d pmetric.Metrics) error { got = append(got, told(d)); return nil })
+		next, _ := consumer.NewMetrics(func(_ context.Context, d pmetric.Metrics) error { got = append(got, formatPoints(d)); return nil })
 		c, err := NewFactory().CreateTracesToMetrics(t.Context(), connector.Settings{ID: component.NewID(component.MustNewType("spanmetrics")), TelemetrySettings: component.TelemetrySettings{Logger: zap.NewNop()}}, cfg, next)
 		if err != nil {
 			t.Fatal(err)
@@ -93,16 +93,16 @@ func runOn(t *testing.T, host component.Host, change func(*Config), work func(ta
 
 // Names, attributes and values are those of the Collector's connector.
 func TestSpansAreCountedAndMeasured(t *testing.T) {
-	got := run(t, func(c *Config) {
+	got := runConnector(t, func(c *Config) {
 		c.Dimensions = []Dimension{{Glob: "http.*"}}
 		c.Events = Events{Enabled: true, Dimensions: []Dimension{{Name: "what"}}}
 		c.Exemplars.Enabled = true
 		c.Histogram.Explicit = configoptional.Some(Explicit{Buckets: []time.Duration{time.Second, 10 * time.Millisecond}})
-	}, func(take func(ptrace.Traces)) {
-		take(span("GET", 10*time.Millisecond))
-		take(span("GET", 20*time.Millisecond))
+	}, func(consume func(ptrace.Traces)) {
+		consume(newSpan("GET", 10*time.Millisecond))
+		consume(newSpan("GET", 20*time.Millisecond))
 		time.Sleep(61 * time.Second)
-		take(span("GET", 2*time.Second))
+		consume(newSpan("GET", 2*time.Second))
 	})
 	all := "map[http.route:/a service.name:shop span.kind:SPAN_KIND_SERVER span.name:GET status.code:STATUS_CODE_UNSET"
 	want := [][]string{
@@ -114,16 +114,16 @@ func TestSpansAreCountedAndMeasured(t *testing.T) {
 	}
 }
 
-func TestDifferencesBeginAnew(t *testing.T) {
-	got := run(t, func(c *Config) {
+func TestDeltaSeriesAreResetAfterFlush(t *testing.T) {
+	got := runConnector(t, func(c *Config) {
 		c.Temporality, c.Histogram.Disable, c.MaxSeries = "DELTA", true, 1
 		c.Exclude = []string{"service.name", "span.kind", "status.code"}
-	}, func(take func(ptrace.Traces)) {
-		take(span("a", 0))
-		take(span("b", 0))
-		take(span("c", 0))
+	}, func(consume func(ptrace.Traces)) {
+		consume(newSpan("a", 0))
+		consume(newSpan("b", 0))
+		consume(newSpan("c", 0))
 		time.Sleep(61 * time.Second)
-		take(span("c", 0))
+		consume(newSpan("c", 0))
 	})
 	if want := "[[traces.span.metrics.callsmap[otel.metric.overflow:true] 2 0 traces.span.metrics.callsmap[span.name:a] 1 0] [traces.span.metrics.callsmap[span.name:c] 1 0]]"; fmt.Sprint(got) != want {
 		t.Errorf("got  %v\nwant %s", got, want)
@@ -132,12 +132,12 @@ func TestDifferencesBeginAnew(t *testing.T) {
 
 // Each value is in the bucket whose bounds are around it, however coarse it has become.
 func TestExponentialBucketsAdapt(t *testing.T) {
-	h := Histogram{Exponential: configoptional.Some(Exponential{MaxSize: 8})}.new(time.Millisecond)
+	h := Histogram{Exponential: configoptional.Some(Exponential{MaxSize: 8})}.newHistogram(time.Millisecond)
 	values := []float64{0, 1, 3, 900, 0.2, 17}
 	for _, v := range values {
 		h.add(v, 1)
 	}
-	first, last := h.span()
+	first, last := h.bucketRange()
 	if last-first >= 8 || h.zero != 1 {
 		t.Errorf("%d buckets, %v at 0", last-first+1, h.zero)
 	}
@@ -161,10 +161,10 @@ func TestExponentialBucketsAdapt(t *testing.T) {
 }
 
 // A span of a sampled trace stands for those that were dropped.
-func TestSampledSpansCountForMany(t *testing.T) {
+func TestSampledSpansAreWeighted(t *testing.T) {
 	f := func(state string, want float64) {
 		t.Helper()
-		if got := weight(state); got != want {
+		if got := parseWeight(state); got != want {
 			t.Errorf("%q stands for %v; want %v", state, got, want)
 		}
 	}
@@ -185,12 +185,12 @@ func (h hostWithAccount) MemoryAccount() *memory.Account { return h.account }
 
 func TestNewSeriesOverflowWhenTheMemoryIsFull(t *testing.T) {
 	account, _ := memorytest.NewAccount(1 << 20)
-	got := runOn(t, hostWithAccount{account: account}, func(c *Config) { c.Histogram.Disable = true }, func(take func(ptrace.Traces)) {
-		take(span("known", time.Second))
+	got := runConnectorOn(t, hostWithAccount{account: account}, func(c *Config) { c.Histogram.Disable = true }, func(consume func(ptrace.Traces)) {
+		consume(newSpan("known", time.Second))
 		for account.Charge(1000) == nil {
 		}
-		take(span("known", time.Second))
-		take(span("new", time.Second))
+		consume(newSpan("known", time.Second))
+		consume(newSpan("new", time.Second))
 		time.Sleep(time.Minute) // a series begins with 0
 	})
 	last := got[len(got)-1]
@@ -201,20 +201,20 @@ func TestNewSeriesOverflowWhenTheMemoryIsFull(t *testing.T) {
 }
 
 func TestLargeFlushIsSentInParts(t *testing.T) {
-	cfg := defaults().(*Config)
+	cfg := newDefaultConfig().(*Config)
 	cfg.Histogram.Explicit.GetOrInsertDefault()
 	var c connector.Traces
 	var parts int
 	var points []string
 	next, _ := consumer.NewMetrics(func(_ context.Context, d pmetric.Metrics) error {
-		parts, points = parts+1, append(points, told(d)...)
-		return c.ConsumeTraces(t.Context(), span("0", time.Second)) // it must not wait for the flush
+		parts, points = parts+1, append(points, formatPoints(d)...)
+		return c.ConsumeTraces(t.Context(), newSpan("0", time.Second)) // it must not wait for the flush
 	})
-	c, _ = create(t.Context(), connector.Settings{}, cfg, next)
+	c, _ = newConnector(t.Context(), connector.Settings{}, cfg, next)
 	for i := range 2000 {
-		c.ConsumeTraces(t.Context(), span(fmt.Sprint(i), time.Second))
+		c.ConsumeTraces(t.Context(), newSpan(fmt.Sprint(i), time.Second))
 	}
-	c.(*counter).flush(t.Context(), time.Now())
+	c.(*spanCounter).flush(t.Context(), time.Now())
 	if slices.Sort(points); parts < 4 || len(points) != 4000 || len(slices.Compact(points)) != 4000 {
 		t.Errorf("%d points in %d parts; want 4000 different ones in several", len(points), parts)
 	}
@@ -223,7 +223,7 @@ func TestLargeFlushIsSentInParts(t *testing.T) {
 func TestInstanceIDDistinguishesConnectors(t *testing.T) {
 	attribute := regexp.MustCompile(`collector\.instance\.id:[0-9a-f-]{36}`)
 	findIDs := func(exclude ...string) []string {
-		got := run(t, func(c *Config) { c.InstanceID, c.Exclude = true, exclude }, func(take func(ptrace.Traces)) { take(span("GET", time.Second)) })
+		got := runConnector(t, func(c *Config) { c.InstanceID, c.Exclude = true, exclude }, func(consume func(ptrace.Traces)) { consume(newSpan("GET", time.Second)) })
 		return attribute.FindAllString(strings.Join(got[0], " "), -1)
 	}
 	a, b := findIDs(), findIDs()

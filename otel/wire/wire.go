@@ -34,17 +34,17 @@ const (
 var Signals = [...]Signal{Metrics, Logs, Traces}
 
 // String returns the name that the signal has in paths and configurations.
-func (s Signal) String() string { return s.choose("metrics", "logs", "traces") }
+func (s Signal) String() string { return s.selectName("metrics", "logs", "traces") }
 
 // Items returns what the collector's metrics call its items.
-func (s Signal) Items() string { return s.choose("metric_points", "log_records", "spans") }
+func (s Signal) Items() string { return s.selectName("metric_points", "log_records", "spans") }
 
 // Method returns the method of gRPC that takes it.
 func (s Signal) Method() string {
-	return "/opentelemetry.proto.collector." + s.choose("metrics.v1.Metrics", "logs.v1.Logs", "trace.v1.Trace") + "Service/Export"
+	return "/opentelemetry.proto.collector." + s.selectName("metrics.v1.Metrics", "logs.v1.Logs", "trace.v1.Trace") + "Service/Export"
 }
 
-func (s Signal) choose(metrics, logs, traces string) string {
+func (s Signal) selectName(metrics, logs, traces string) string {
 	switch s {
 	case Metrics:
 		return metrics
@@ -62,33 +62,33 @@ type Request struct {
 }
 
 // findItems returns the path from a request to its items.
-func (s Signal) findItems() path {
+func (s Signal) findItems() fieldPath {
 	if s == Metrics {
-		return path{{1}, {2}, {2}, {5, 7, 9, 10, 11}, {1}}
+		return fieldPath{{1}, {2}, {2}, {5, 7, 9, 10, 11}, {1}}
 	}
-	return path{{1}, {2}, {2}}
+	return fieldPath{{1}, {2}, {2}}
 }
 
 // CountItems returns the number of items in Body.
-func (r Request) CountItems() int { return r.Signal.findItems().count(r.Body) }
+func (r Request) CountItems() int { return r.Signal.findItems().countItems(r.Body) }
 
 // Halve returns r in two parts, or r alone if it has less than two items.
 func (r Request) Halve() []Request {
-	way := r.Signal.findItems()
-	n := way.count(r.Body)
+	path := r.Signal.findItems()
+	n := path.countItems(r.Body)
 	if n < 2 {
 		return []Request{r}
 	}
-	head, tail := way.split(r.Body, n/2)
+	head, tail := path.splitMessage(r.Body, n/2)
 	return []Request{{r.Signal, n / 2, head}, {r.Signal, n - n/2, tail}}
 }
 
-// A path leads from a message to its items: at each depth, by one of some fields.
-type path [][]protowire.Number
+// A fieldPath leads from a message to its items: at each depth, by one of some fields.
+type fieldPath [][]protowire.Number
 
-// walk calls f with each field of message, as far as it is well-formed. inner is the message
+// walkFields calls f with each field of message, as far as it is well-formed. inner is the message
 // in a field of the path, else nil.
-func (p path) walk(message []byte, f func(n protowire.Number, field, inner []byte)) {
+func (p fieldPath) walkFields(message []byte, f func(n protowire.Number, field, inner []byte)) {
 	for len(message) > 0 {
 		n, typ, length := protowire.ConsumeField(message)
 		if length < 0 {
@@ -104,35 +104,35 @@ func (p path) walk(message []byte, f func(n protowire.Number, field, inner []byt
 	}
 }
 
-// count returns how many items a message has.
-func (p path) count(message []byte) (items int) {
+// countItems returns how many items a message has.
+func (p fieldPath) countItems(message []byte) (items int) {
 	if len(p) == 0 {
 		return 1
 	}
-	p.walk(message, func(_ protowire.Number, _, inner []byte) {
+	p.walkFields(message, func(_ protowire.Number, _, inner []byte) {
 		if inner != nil {
-			items += p[1:].count(inner)
+			items += p[1:].countItems(inner)
 		}
 	})
 	return items
 }
 
-// split returns a message with its first items, and with the others. Both have all fields
+// splitMessage returns a message with its first items, and with the others. Both have all fields
 // that are not on the path.
-func (p path) split(message []byte, first int) (head, tail []byte) {
-	p.walk(message, func(n protowire.Number, field, inner []byte) {
+func (p fieldPath) splitMessage(message []byte, first int) (head, tail []byte) {
+	p.walkFields(message, func(n protowire.Number, field, inner []byte) {
 		if inner == nil {
 			head, tail = append(head, field...), append(tail, field...)
 			return
 		}
-		items := p[1:].count(inner)
+		items := p[1:].countItems(inner)
 		switch {
 		case first <= 0:
 			tail = append(tail, field...)
 		case items <= first:
 			head = append(head, field...)
 		default:
-			a, b := p[1:].split(inner, first)
+			a, b := p[1:].splitMessage(inner, first)
 			head = protowire.AppendBytes(protowire.AppendTag(head, n, protowire.BytesType), a)
 			tail = protowire.AppendBytes(protowire.AppendTag(tail, n, protowire.BytesType), b)
 		}

@@ -10,10 +10,10 @@ import (
 	"go.opentelemetry.io/collector/pdata/ptrace"
 )
 
-// singles halves r until each part has one item.
-func singles(r Request) []Request {
+// splitIntoItems halves r until each part has one item.
+func splitIntoItems(r Request) []Request {
 	if halves := r.Halve(); len(halves) == 2 {
-		return append(singles(halves[0]), singles(halves[1])...)
+		return append(splitIntoItems(halves[0]), splitIntoItems(halves[1])...)
 	}
 	return []Request{r}
 }
@@ -64,7 +64,7 @@ func TestHalvesKeepEachPointWithItsResourceScopeAndMetric(t *testing.T) {
 				}
 			}
 		}
-		if got := singles(encode(all)); fmt.Sprint(got) != fmt.Sprint(want) {
+		if got := splitIntoItems(encode(all)); fmt.Sprint(got) != fmt.Sprint(want) {
 			t.Errorf("seed %d: %d parts differ from the %d points", seed, len(got), len(want))
 		}
 	}
@@ -80,7 +80,7 @@ func FuzzHalvesHaveAllSpans(f *testing.F) {
 	f.Add(slices.Repeat(body, 3))
 	f.Add(body[:len(body)-1])
 	f.Fuzz(func(t *testing.T, body []byte) {
-		singles(Request{Signal: Metrics, Body: body}) // ends, whatever the bytes are
+		splitIntoItems(Request{Signal: Metrics, Body: body}) // ends, whatever the bytes are
 		d, err := (&ptrace.ProtoUnmarshaler{}).UnmarshalTraces(body)
 		if err != nil {
 			return
