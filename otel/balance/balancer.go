@@ -31,26 +31,26 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// Config is what stays the same while a Balancer runs.
+// Config holds the settings that are fixed while a Balancer runs.
 type Config struct {
 	Name     string // of the component
-	Dir      string // has a folder for each member
+	Dir      string // has a directory for each member
 	Factory  func() component.Factory
 	Members  *cell.Cell[Members]
 	Log      *slog.Logger
 	Registry prometheus.Registerer
-	Drain    time.Duration // how long Run delivers what is left after its ctx is done
-	Live     *live.Feed    // told of the data; may be nil
-	Flow     *live.Flow    // how much they are; may be nil
+	Drain    time.Duration // how long Run continues to deliver after its ctx is done
+	Live     *live.Feed    // shows the data for live debugging; may be nil
+	Flow     *live.Flow    // counts the items; may be nil
 
 	Cluster *writer.Cluster // nil: the backlogs stay on this node
 }
 
-// Members are those who share the data.
+// Members are the destinations that share the data.
 type Members struct {
 	View    owner.View
 	Address func(name string) string // host:port of a member; nil: its name
-	Err     error                    // why they may not be the present ones
+	Err     error                    // the reason why View may be out of date
 }
 
 func (m Members) resolveAddress(name string) string {
@@ -67,7 +67,7 @@ type Settings struct {
 	Exporter func(address string) otel.Blueprint // to a member
 }
 
-// A Balancer divides data among members.
+// A Balancer distributes data among members.
 type Balancer struct {
 	supervisor atomic.Pointer[supervise.Supervisor] // set by Run
 	cfg        Config
@@ -82,11 +82,11 @@ type Balancer struct {
 	membersErr error // of Members
 }
 
-// routingTable is what has to be known to divide data.
+// A routingTable maps data to the queues of members. It is immutable.
 type routingTable struct {
 	keys  Keys
-	view  owner.View            // of those that have not left
-	gates map[string]*otel.Gate // into their logs
+	view  owner.View            // of the members that have not left
+	gates map[string]*otel.Gate // of their queues
 }
 
 // New returns a Balancer that does not run yet.
@@ -97,7 +97,7 @@ func New(cfg Config, s Settings) *Balancer {
 	return b
 }
 
-// Gate leads into the Balancer.
+// Gate returns the Gate that accepts data for the Balancer.
 func (b *Balancer) Gate() *otel.Gate { return b.gate }
 
 // Configure replaces the settings.
@@ -121,7 +121,7 @@ func (b *Balancer) Configure(s Settings) {
 // checkInterval is how often the queues of former members are checked.
 const checkInterval = time.Second
 
-// Run divides data until ctx is done, and then delivers what is left.
+// Run distributes data until ctx is done, and then drains the queues.
 func (b *Balancer) Run(ctx context.Context) error {
 	b.supervisor.Store(supervise.FromContext(ctx))
 	defer b.drainAndStop()
@@ -148,8 +148,8 @@ func (b *Balancer) Run(ctx context.Context) error {
 	}
 }
 
-// drainAndStop takes nothing more, and has each member's log deliver what is left. Those who have left
-// come first and give theirs to the others: this node is one of them, if it leaves a cluster.
+// drainAndStop rejects new data and drains all queues. The queues of former members drain first,
+// into the other queues. This node is a former member if it leaves a cluster.
 func (b *Balancer) drainAndStop() {
 	b.gate.Close()
 	var all supervise.Parallel
@@ -172,7 +172,7 @@ func (b *Balancer) drainAndStop() {
 	b.collector.balancer.Store(nil)
 }
 
-// newInput takes data by writing them to the logs of their members.
+// newInput returns the Input that writes data to the queues of its owners.
 func (b *Balancer) newInput() otel.Input {
 	return otel.Input{
 		Traces: func(ctx context.Context, d ptrace.Traces) error {
@@ -190,13 +190,13 @@ func (b *Balancer) newInput() otel.Input {
 	}
 }
 
-var errNoMember = errors.New("no member is there to take it")
+var errNoMember = errors.New("no member is available")
 
-// sendParts writes each part to the log of its member.
+// sendParts writes each part to the queue of its member.
 func sendParts[D any](ctx context.Context, p *routingTable, parts map[string]D, to func(*otel.Gate, context.Context, D) error) error {
 	for member := range parts {
 		if p.gates[member] == nil {
-			return errNoMember // before anything is written, since all of it comes again
+			return errNoMember // before any write, since the sender retries all parts
 		}
 	}
 	var errs []error
@@ -206,11 +206,11 @@ func sendParts[D any](ctx context.Context, p *routingTable, parts map[string]D, 
 	return errors.Join(errs...)
 }
 
-// maxRoutingAge is how old data may be that go to the owner of their time. Samplers decide about a
-// trace within half a minute by default.
+// maxRoutingAge limits how far in the past an owner is looked up. Samplers decide on a trace within
+// half a minute by default.
 const maxRoutingAge = 30 * time.Second
 
-// newOwnerFunc returns who gets data: the owner at their time.
+// newOwnerFunc returns a function that finds the owner of data at the time of that data.
 func (p *routingTable) newOwnerFunc(now time.Time) ownerFunc {
 	return func(key owner.Key, at time.Time) string {
 		if at.IsZero() || at.After(now) {
@@ -226,12 +226,12 @@ func (p *routingTable) newOwnerFunc(now time.Time) ownerFunc {
 	}
 }
 
-// syncMembers has a log and an exporter for each member, and gives away what waits for those that
-// have left. Only Run calls it.
+// syncMembers runs a queue and an exporter for each member. It redirects the queues of former
+// members, and removes them once they are empty. Only Run calls it.
 func (b *Balancer) syncMembers(members Members, at time.Time) {
 	left := b.updateRoutes(members, at)
 	for _, m := range left {
-		m.redirectQueue(b.newInput()) // waits for the request under way, so without the lock
+		m.redirectQueue(b.newInput()) // waits for the request in flight, so mu is not held
 		if !m.isEmpty() {
 			b.endBackoff(m)
 			continue
@@ -241,7 +241,7 @@ func (b *Balancer) syncMembers(members Members, at time.Time) {
 		delete(b.members, m.name)
 		b.mu.Unlock()
 		if err := os.RemoveAll(m.dir); err != nil {
-			b.cfg.Log.Warn("cannot remove the log of a member that has left", "member", m.name, "err", err)
+			b.cfg.Log.Warn("cannot remove the queue of a member that has left", "member", m.name, "err", err)
 		}
 	}
 }
@@ -253,7 +253,8 @@ func (b *Balancer) endBackoff(m *member) {
 	m.store.Configure(b.settings.Store)
 }
 
-// updateRoutes has data go to those who serve at a time or will, and returns the others.
+// updateRoutes routes data to the members that serve at the given time or later, and returns the
+// others.
 func (b *Balancer) updateRoutes(members Members, at time.Time) (left []*member) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -282,7 +283,7 @@ func (b *Balancer) updateRoutes(members Members, at time.Time) (left []*member) 
 	return left
 }
 
-// ensureMemberLocked returns the member of a name, which begins with that.
+// ensureMemberLocked returns the named member, and starts it if it is new. The caller must hold mu.
 func (b *Balancer) ensureMemberLocked(name string) *member {
 	if b.members[name] == nil {
 		b.members[name] = b.startMember(name)
@@ -290,15 +291,15 @@ func (b *Balancer) ensureMemberLocked(name string) *member {
 	return b.members[name]
 }
 
-// memberDir returns the folder of a member. Names may have any characters.
+// memberDir returns the directory of a member. Names may contain any characters.
 func memberDir(root, name string) string {
 	return filepath.Join(root, strings.ReplaceAll(url.PathEscape(name), ".", "%2E"))
 }
 
-// restoreMembers begins the members that the last process had a log for. Those that are there no
-// more give away what is in it.
+// restoreMembers starts the queues that the previous process has left on disk. syncMembers
+// redirects them if their members are gone.
 func (b *Balancer) restoreMembers() {
-	list, _ := os.ReadDir(b.cfg.Dir) // there is none at the first start
+	list, _ := os.ReadDir(b.cfg.Dir) // it does not exist at the first start
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, entry := range list {
@@ -308,7 +309,7 @@ func (b *Balancer) restoreMembers() {
 	}
 }
 
-// Opened reports whether what is taken survives a crash.
+// Opened reports whether accepted data survives a crash.
 func (b *Balancer) Opened() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -320,7 +321,7 @@ func (b *Balancer) Opened() bool {
 	return b.routes.Load() != nil
 }
 
-// Health returns why data do not get to members, or nil, and since when.
+// Health returns the error that blocks delivery to members, or nil, and the time when it started.
 func (b *Balancer) Health() (since time.Time, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -333,7 +334,7 @@ func (b *Balancer) Health() (since time.Time, err error) {
 	for _, name := range slices.Sorted(maps.Keys(b.members)) {
 		m := b.members[name]
 		if p := b.routes.Load(); p == nil || p.gates[name] == nil {
-			continue // others get what it has
+			continue // its queue is redirected
 		}
 		if err := m.failure.Load(); err != nil && *err != nil {
 			return time.Time{}, fmt.Errorf("%s: %w", name, *err)
@@ -359,7 +360,7 @@ func (b *Balancer) Status() (list []deliver.Status) {
 	return list
 }
 
-// History returns the last hour of a member.
+// History returns the delivery history of a member for the last hour.
 func (b *Balancer) History(name string) []status.Point {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -26,7 +26,7 @@ import (
 	"github.com/divvy-collector/divvy/otel"
 )
 
-// A fakeBackends is where members take what is sent to them.
+// fakeBackends records the spans that members receive.
 type fakeBackends struct {
 	members *cell.Cell[Members]
 
@@ -43,7 +43,6 @@ func newFakeBackends(list ...owner.Member) *fakeBackends {
 	}
 }
 
-// exporterConfig is the configuration of an exporter.
 type exporterConfig struct{ name string }
 
 // A fakeExporter is an exporter to one member.
@@ -85,12 +84,12 @@ func (s *fakeBackends) newFactory() component.Factory {
 		}, component.StabilityLevelStable))
 }
 
-// startBalancer runs a Balancer that keeps its logs in dir, until stop is called.
+// startBalancer runs a Balancer that keeps its queues in dir, until stop is called.
 func (s *fakeBackends) startBalancer(t *testing.T, dir string) (b *Balancer, stop func()) {
 	return s.startNode(t, dir, nil)
 }
 
-// startNode is like start for a node of a cluster.
+// startNode is like startBalancer for a node of a cluster.
 func (s *fakeBackends) startNode(t *testing.T, dir string, cluster *writer.Cluster) (b *Balancer, stop func()) {
 	b = New(Config{
 		Name: "test", Dir: dir, Cluster: cluster, Drain: time.Minute, Factory: s.newFactory, Members: s.members, Registry: prometheus.NewRegistry(), Log: slog.New(slog.DiscardHandler),
@@ -143,7 +142,7 @@ func TestMembershipChangesLoseNoSpans(t *testing.T) {
 		sent := uint64(0)
 		for second := range 80 {
 			switch second {
-			case 15: // is known before its date, as every change is
+			case 15: // every change is announced before its effective time
 				s.members.Set(Members{View: owner.NewView(a, b, c, d)})
 			case 35:
 				b.Until = at(40)
@@ -152,7 +151,7 @@ func TestMembershipChangesLoseNoSpans(t *testing.T) {
 				s.mu.Lock()
 				s.down[map[int]string{40: "b", 60: "c"}[second]] = true
 				s.mu.Unlock()
-			case 65: // it takes a while until a death is known
+			case 65: // detecting the failure takes a while
 				s.members.Set(Members{View: owner.NewView(a, b, d)})
 			}
 			for trace := range uint64(5) {
@@ -179,8 +178,6 @@ func TestMembershipChangesLoseNoSpans(t *testing.T) {
 	})
 }
 
-// What waits for a member when the process ends goes to the others if that member is gone at
-// the next start.
 func TestQueueOfFormerMemberIsRedirectedAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, dir := newFakeBackends(owner.Member{Name: "10.0.0.1:4317"}), t.TempDir()
@@ -193,7 +190,7 @@ func TestQueueOfFormerMemberIsRedirectedAfterRestart(t *testing.T) {
 		}
 		time.Sleep(5 * time.Minute)
 		if _, err := b.Health(); err == nil {
-			t.Error("a member that is away is well")
+			t.Error("the Balancer is healthy although a member is down")
 		}
 		stop()
 		s.members.Set(Members{View: owner.NewView(owner.Member{Name: "10.0.0.2:4317"}, owner.Member{Name: "10.0.0.3:4317"})})
@@ -210,7 +207,8 @@ func TestQueueOfFormerMemberIsRedirectedAfterRestart(t *testing.T) {
 	})
 }
 
-// A node stops at the date of its leave, with spans for itself that it takes no more.
+// A node stops at the effective time of its leave, with spans queued for itself that it no longer
+// accepts.
 func TestLeavingNodeRedirectsItsOwnQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeBackends(owner.Member{Name: "self", Until: time.Now().Add(500 * time.Millisecond)}, owner.Member{Name: "other"})

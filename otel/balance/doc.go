@@ -1,17 +1,17 @@
-// Package balance sends telemetry to one of several members, so that what belongs together
-// meets: the spans of a trace, or the data of a service.
+// Package balance distributes telemetry among members, so that related data reaches the same
+// member: the spans of a trace, or the data of a service.
 //
-//	data ─► split by routing key ─► owner.View: whose? ─► log of that member ─► exporter
+//	data ─► split by routing key ─► look up the owner ──► queue of that member ─► exporter
 //	                                      ▲                     │ the member has left
 //	                                      └─────────────────────┘
 //
-// Each member has a log on disk and an exporter of its own, so one that is slow or away
-// holds up nobody else. When a member leaves, what its log still has is asked for its owner
-// again, so nothing is lost and nothing waits for somebody who never comes back.
+// Each member has its own queue on disk and its own exporter, so a slow or unreachable member does
+// not block the others. When a member leaves, the data in its queue is routed again, so that it is
+// neither lost nor stuck.
 //
-// A span goes to the owner at the time of its start: nodes that learn of a change at
-// different moments agree. A member that has left gets no spans, not even those that began before.
-// A trace that spans a change is divided; in divvy's own cluster the tail samplers join its parts.
+// A span goes to the owner at its start time, so nodes agree even if they receive a change at
+// different moments. A member that has left gets no spans, even if they started earlier. A trace
+// that spans a change is split; in divvy's own cluster the tail samplers join its parts.
 //
-// Invariant: what was taken is in the log of a member until a member has it.
+// Invariant: accepted data stays in a queue until a member has received it.
 package balance

@@ -12,7 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/otel"
 )
 
-// A member is one of those who share the data: a log, and an exporter to it.
+// A member is the queue and the exporter for one destination.
 //
 //	data ─► store ─► gate ─► runner: the exporter     while it serves
 //	                   └───► the Balancer again       when it has left
@@ -22,17 +22,17 @@ type member struct {
 	store      *otel.Store
 	gate       *otel.Gate
 	collectors *collectorList
-	registry   prometheus.Registerer // leads to meters
+	registry   prometheus.Registerer // adds to collectors
 	failure    atomic.Pointer[error] // of the exporter's start
-	redirected bool                  // the gate leads to the Balancer; only its Run uses this
-	stop       func()                // delivers what is left as far as possible, and returns when nothing runs
+	redirected bool                  // the gate routes to the Balancer; only its Run uses this
+	stop       func()                // drains the queue as far as possible, and waits for all goroutines
 
-	address     string       // guarded by mu of the Balancer, as is the next
+	address     string       // Balancer.mu guards address and runner
 	runner      *otel.Runner // nil: it has not served yet
 	startRunner func(*otel.Runner)
 }
 
-// startMember starts the log of a member.
+// startMember starts the queue of a member.
 func (b *Balancer) startMember(name string) *member {
 	m := &member{
 		name: name, dir: memberDir(b.cfg.Dir, name), log: b.cfg.Log.With("member", name), gate: otel.NewGate(name),
@@ -52,14 +52,14 @@ func (b *Balancer) startMember(name string) *member {
 	m.startRunner = func(r *otel.Runner) { exporter.Go(func() { _ = r.Run(exporterCtx) }) }
 	m.stop = sync.OnceFunc(func() {
 		cancel()
-		store.Wait() // it needs the exporter for what is left
+		store.Wait() // draining needs the exporter
 		cancelExporter()
 		exporter.Wait()
 	})
 	return m
 }
 
-// deliverTo has the log delivered to the member at an address.
+// deliverTo connects the queue to an exporter for the address.
 func (m *member) deliverTo(address string, b *Balancer) {
 	opens := m.runner == nil || m.redirected
 	if m.runner == nil {
@@ -79,7 +79,7 @@ func (m *member) deliverTo(address string, b *Balancer) {
 	}
 }
 
-// redirectQueue has the log delivered to those who own now what is in it.
+// redirectQueue delivers the queued data to its new owners.
 func (m *member) redirectQueue(others otel.Input) {
 	if !m.redirected {
 		m.redirected = true
@@ -87,7 +87,7 @@ func (m *member) redirectQueue(others otel.Input) {
 	}
 }
 
-// isEmpty reports whether the log is open and all that was in it is delivered.
+// isEmpty reports whether the queue is open and all its data is delivered.
 func (m *member) isEmpty() bool {
 	if !m.store.Opened() {
 		return false

@@ -7,13 +7,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// A memberCollector is the metrics of all members. Those of an exporter without members have the same
-// names and one label less, which a registry refuses if it is told beforehand. So it is not.
+// A memberCollector collects the metrics of all members. Other exporters use the same names without
+// the label member, which a registry allows only for an unchecked collector.
 type memberCollector struct {
-	balancer atomic.Pointer[Balancer] // nil: it has ended; a registry never lets go of such a collector
+	balancer atomic.Pointer[Balancer] // nil after Run; a registry cannot unregister an unchecked collector
 }
 
-// Describe has nothing to say.
+// Describe sends no descriptions, which makes the collector unchecked.
 func (*memberCollector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect sends the metrics of each member.
@@ -33,7 +33,7 @@ func (c *memberCollector) Collect(to chan<- prometheus.Metric) {
 	}
 }
 
-// collectorList are what one member has registered, a registry for its parts.
+// A collectorList is the prometheus.Registerer of one member.
 type collectorList struct {
 	mu   sync.Mutex
 	list []prometheus.Collector
@@ -54,7 +54,7 @@ func (m *collectorList) MustRegister(list ...prometheus.Collector) {
 	}
 }
 
-// Unregister does nothing: what a member has registered goes with it.
+// Unregister is a no-op: the collectors are removed with their member.
 func (m *collectorList) Unregister(prometheus.Collector) bool { return false }
 
 func (m *collectorList) snapshot() []prometheus.Collector {

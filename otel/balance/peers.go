@@ -11,8 +11,8 @@ import (
 	"github.com/divvy-collector/divvy/otel"
 )
 
-// The queues of a member work together with those of the same member on other nodes. Each message
-// and each request begins with the member's name, behind its length.
+// The queues of a member cooperate with the queues of the same member on other nodes. Each message
+// and each request starts with the member's name, prefixed with its length.
 
 // connectMember returns the Cluster of one member's queues, or nil without a cluster.
 func connectMember(shared *writer.Cluster, name string) *writer.Cluster {
@@ -47,7 +47,7 @@ func (b *Balancer) findStore(data []byte) (*otel.Store, []byte, error) {
 
 // ReceiveMessage receives a message from the Balancer of another node. It does not block.
 func (b *Balancer) ReceiveMessage(node string, message []byte) {
-	// The nodes may know different members for a while, so an unknown one is no error.
+	// The members of the nodes may differ for a while, so an unknown member is not an error.
 	if store, rest, err := b.findStore(message); err == nil {
 		store.ReceiveMessage(node, rest)
 	}

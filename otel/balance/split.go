@@ -13,10 +13,10 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// A Routing says what belongs together.
+// A Routing selects the key by which data is assigned to members.
 type Routing string
 
-// The ways to route. What has no trace ID goes by service.
+// The routings. With ByTrace, data without a trace ID is routed by service.
 const (
 	ByTrace      Routing = "traceID"
 	ByService    Routing = "service"
@@ -26,21 +26,20 @@ const (
 	ByStream     Routing = "streamID" // a metric with the attributes of one data point
 )
 
-// Keys make keys of telemetry.
+// Keys computes the routing keys of telemetry.
 type Keys struct {
 	Routing    Routing
 	Attributes []string // names, for ByAttributes
 }
 
-// An ownerFunc returns the member for a key, of data from that time; zero: it does not matter.
+// An ownerFunc returns the member that owns a key at a time. The zero time means now.
 type ownerFunc func(key owner.Key, at time.Time) string
 
-// A partitioner puts things into the data of their members, in resources and scopes like those
-// that they were in.
+// A partitioner builds one part for each member, in which items keep their resources and scopes.
 type partitioner[D, R, S any] struct {
 	newPart     func() D
-	addResource func(D) R // adds the present resource
-	addScope    func(R) S // adds the present scope
+	addResource func(D) R // adds a copy of the current resource
+	addScope    func(R) S // adds a copy of the current scope
 	parts       map[string]D
 	resources   map[string]R
 	scopes      map[string]S
@@ -50,11 +49,11 @@ func newPartitioner[D, R, S any](newPart func() D) *partitioner[D, R, S] {
 	return &partitioner[D, R, S]{newPart: newPart, parts: map[string]D{}, resources: map[string]R{}, scopes: map[string]S{}}
 }
 
-// startResource begins another resource, and startScope another scope in it.
+// startResource moves on to the next resource, and startScope to the next scope in it.
 func (s *partitioner[D, R, S]) startResource(add func(D) R) { clear(s.resources); s.addResource = add }
 func (s *partitioner[D, R, S]) startScope(add func(R) S)    { clear(s.scopes); s.addScope = add }
 
-// ensureScope returns the present scope in the data of a member.
+// ensureScope returns the current scope in the part of a member, and adds it if necessary.
 func (s *partitioner[D, R, S]) ensureScope(member string) S {
 	if _, ok := s.parts[member]; !ok {
 		s.parts[member] = s.newPart()
@@ -185,7 +184,7 @@ func splitStreams(m pmetric.Metric, base owner.Key, findOwner ownerFunc) map[str
 	return out
 }
 
-// filterPoints keeps the data points of m whose attributes are wanted.
+// filterPoints keeps only the data points of m whose attributes satisfy keep.
 func filterPoints(m pmetric.Metric, keep func(pcommon.Map) bool) {
 	number := func(p pmetric.NumberDataPoint) bool { return !keep(p.Attributes()) }
 	switch m.Type() {
@@ -205,8 +204,7 @@ func filterPoints(m pmetric.Metric, keep func(pcommon.Map) bool) {
 // TraceKey returns the key whose owner gets the spans of a trace.
 func TraceKey(id pcommon.TraceID) owner.Key { return owner.Key(xxhash.Sum64(id[:])) }
 
-// hashResource returns the key of all that comes from a resource, unless the parts have keys
-// of their own.
+// hashResource returns the key for the items of a resource that have no key of their own.
 func (k Keys) hashResource(resource pcommon.Map) owner.Key {
 	if k.Routing == ByResource || k.Routing == ByStream {
 		return hashMap(resource)
@@ -217,8 +215,8 @@ func (k Keys) hashResource(resource pcommon.Map) owner.Key {
 	return owner.StringKey("")
 }
 
-// hashAttributes returns the key of a span by the attributes that are named. Two names mean
-// the span itself.
+// hashAttributes returns the key of a span from the configured attributes. span.name and span.kind
+// refer to fields of the span.
 func (k Keys) hashAttributes(span ptrace.Span, resource pcommon.Map) owner.Key {
 	var text []byte
 	for _, name := range k.Attributes {
@@ -240,7 +238,7 @@ func (k Keys) hashAttributes(span ptrace.Span, resource pcommon.Map) owner.Key {
 	return owner.Key(xxhash.Sum64(text))
 }
 
-// hashMap returns the key of attributes, in whatever order they are.
+// hashMap returns the key of attributes, regardless of their order.
 func hashMap(m pcommon.Map) owner.Key {
 	var names []string
 	for name := range m.All() {

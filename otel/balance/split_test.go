@@ -13,10 +13,10 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// memberPerKey is a member for every key.
+// memberPerKey assigns each key to its own member.
 func memberPerKey(key owner.Key, _ time.Time) string { return fmt.Sprint(key) }
 
-// What has one key stays together, and nothing is lost or doubled.
+// Spans with the same key stay together, and no span is lost or duplicated.
 func TestSpansAreSplitByRoutingKey(t *testing.T) {
 	f := func(want int, k Keys) {
 		t.Helper()

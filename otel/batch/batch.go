@@ -1,10 +1,10 @@
-// Package batch is otelcol.processor.batch without its loss. The collector's processor tells
-// a sender "taken" and then keeps the data in memory. This one passes them on at once, marked
-// with an otel.Batch, and the otel.Store of each exporter joins them on disk.
+// Package batch is otelcol.processor.batch without the risk of data loss. The collector's processor
+// acknowledges data and then keeps it in memory. This one forwards data at once, marked with an
+// otel.Batch, and the otel.Store of each exporter joins it on disk.
 //
 // Invariant: the processor holds no data.
 //
-// Limitation: components without a Store get data in the pieces in which they came.
+// Limitation: components without a Store receive the data unbatched.
 package batch
 
 import (
@@ -54,7 +54,7 @@ func findForward(next any) func(context.Context, wire.Request) error {
 	return nil
 }
 
-// A batcher says of the data of one signal which batch they belong to.
+// A batcher assigns the data of one signal to batches.
 type batcher struct {
 	component.ShutdownFunc
 	cfg      *batchprocessor.Config
@@ -69,12 +69,12 @@ type batcher struct {
 	open batch
 }
 
-// A batch is the one that is being filled.
+// A batch holds the size and the deadline of the open batch.
 type batch struct {
 	number       uint64
 	items, bytes int
 	deadline     time.Time
-	timer        *time.Timer // ends it then; nil: it is empty
+	timer        *time.Timer // fires at the deadline; nil: the batch is empty
 }
 
 func newBatcher(set processor.Settings, cfg component.Config, next otel.Input) (*batcher, error) {
@@ -82,26 +82,26 @@ func newBatcher(set processor.Settings, cfg component.Config, next otel.Input) (
 	return &batcher{cfg: cfg.(*batchprocessor.Config), next: next, log: set.Logger, logLimit: rate.Sometimes{Interval: time.Minute}, metrics: m}, err
 }
 
-// Start starts nothing.
+// Start records the supervisor for the timers.
 func (b *batcher) Start(ctx context.Context, _ component.Host) error {
 	b.supervisor = supervise.FromContext(ctx)
 	return nil
 }
 
-// Capabilities says that data stay as they are.
+// Capabilities reports that the processor does not modify data.
 func (*batcher) Capabilities() consumer.Capabilities { return consumer.Capabilities{} }
 
-// ConsumeMetrics passes metrics on.
+// ConsumeMetrics forwards metrics.
 func (b *batcher) ConsumeMetrics(ctx context.Context, d pmetric.Metrics) error {
 	return b.filterError(b.next.Metrics(b.attachBatch(ctx, d.DataPointCount(), (&pmetric.ProtoMarshaler{}).MetricsSize(d)), d))
 }
 
-// ConsumeLogs passes logs on.
+// ConsumeLogs forwards logs.
 func (b *batcher) ConsumeLogs(ctx context.Context, d plog.Logs) error {
 	return b.filterError(b.next.Logs(b.attachBatch(ctx, d.LogRecordCount(), (&plog.ProtoMarshaler{}).LogsSize(d)), d))
 }
 
-// ConsumeTraces passes traces on.
+// ConsumeTraces forwards traces.
 func (b *batcher) ConsumeTraces(ctx context.Context, d ptrace.Traces) error {
 	return b.filterError(b.next.Traces(b.attachBatch(ctx, d.SpanCount(), (&ptrace.ProtoMarshaler{}).TracesSize(d)), d))
 }
@@ -111,18 +111,18 @@ func (b *batcher) Forward(ctx context.Context, r wire.Request) error {
 	return b.filterError(b.next.Forward(b.attachBatch(ctx, r.Items, len(r.Body)), r))
 }
 
-// filterError returns what the sender hears of an error behind the processor: only what another
-// attempt can mend. Behind the collector's processor senders hear of none.
+// filterError returns a downstream error only if a retry can fix it, and logs other errors. The
+// collector's processor returns no downstream errors.
 func (b *batcher) filterError(err error) error {
 	if !consumererror.IsPermanent(err) {
 		return err
 	}
-	b.logLimit.Do(func() { b.log.Warn("the next component refuses data; they are discarded", zap.Error(err)) })
+	b.logLimit.Do(func() { b.log.Warn("the next component has rejected data; it is dropped", zap.Error(err)) })
 	return nil
 }
 
-// attachBatch returns the context for data of a size. Of the sender it keeps only metadata_keys, as
-// the collector's processor does.
+// attachBatch returns the context for data of the given size. Of the sender's metadata it keeps
+// only metadata_keys, as the collector's processor does.
 func (b *batcher) attachBatch(ctx context.Context, items, bytes int) context.Context {
 	headers := map[string][]string{}
 	for _, name := range b.cfg.MetadataKeys {
@@ -148,7 +148,7 @@ func (b *batcher) addToBatch(items, bytes int) otel.Batch {
 	return part
 }
 
-// expireBatch ends a batch whose time is over, unless it was filled.
+// expireBatch closes a batch at its deadline, unless it is already closed.
 func (b *batcher) expireBatch(number uint64) {
 	defer b.supervisor.Recover()
 	b.mu.Lock()
@@ -158,7 +158,7 @@ func (b *batcher) expireBatch(number uint64) {
 	}
 }
 
-// closeBatchLocked begins the next batch. It needs mu.
+// closeBatchLocked counts the open batch and starts the next. The caller must hold mu.
 func (b *batcher) closeBatchLocked(cause metric.Int64Counter) {
 	b.open.timer.Stop()
 	b.metrics.recordBatch(b.open, cause)

@@ -36,7 +36,7 @@ func newBatchMetrics(set processor.Settings) (*batchMetrics, error) {
 	return m, errors.Join(append(errs[:], err)...)
 }
 
-// recordBatch notes a batch that has ended.
+// recordBatch records the size of a closed batch, and the cause.
 func (m *batchMetrics) recordBatch(b batch, cause metric.Int64Counter) {
 	ctx := context.Background()
 	cause.Add(ctx, 1, m.attributes)

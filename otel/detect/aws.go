@@ -14,7 +14,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// newIMDSClient returns the client of EC2's service for metadata.
+// newIMDSClient returns a client of the EC2 instance metadata service (IMDS).
 func (p *detection) newIMDSClient() *imds.Client {
 	return imds.New(imds.Options{
 		Endpoint: cmp.Or(p.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT"), p.Metadata),
@@ -22,7 +22,7 @@ func (p *detection) newIMDSClient() *imds.Client {
 	})
 }
 
-// readIMDS returns a text of that service.
+// readIMDS returns one value of the instance metadata.
 func readIMDS(ctx context.Context, c *imds.Client, path string) (string, error) {
 	page, err := c.GetMetadata(ctx, &imds.GetMetadataInput{Path: path})
 	if err != nil {
@@ -52,7 +52,7 @@ func (p *detection) detectEC2(ctx context.Context) (attributeMap, error) {
 	return f, nil
 }
 
-// detectEKS knows Amazon's clusters by their version, such as v1.33.1-eks-7308294.
+// detectEKS recognises an EKS cluster by its version, such as v1.33.1-eks-7308294.
 func (p *detection) detectEKS(ctx context.Context) (attributeMap, error) {
 	if !p.inKubernetes() {
 		return nil, errOtherPlatform

@@ -16,7 +16,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// get returns the body of a page.
+// get sends a GET request and returns the response body.
 func get(ctx context.Context, c *http.Client, url string, header http.Header) ([]byte, error) {
 	return sendRequest(ctx, c, http.MethodGet+" "+url, header)
 }
@@ -41,7 +41,7 @@ func sendRequest(ctx context.Context, c *http.Client, request string, header htt
 	return body, err
 }
 
-// getJSON decodes a page.
+// getJSON sends a GET request and decodes the response body.
 func getJSON(ctx context.Context, c *http.Client, url string, to any) error {
 	body, err := get(ctx, c, url, nil)
 	if err != nil {
@@ -50,13 +50,14 @@ func getJSON(ctx context.Context, c *http.Client, url string, to any) error {
 	return json.Unmarshal(body, to)
 }
 
-// newDirectClient returns a client for services beside the machine, which no proxy reaches.
+// newDirectClient returns a client that uses no proxy, because a proxy cannot reach link-local
+// services.
 func newDirectClient() *http.Client {
 	return &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: (&net.Dialer{Timeout: 2 * time.Second}).DialContext}}
 }
 
-// readMetadata decodes a page of the cloud's service, in JSON or YAML. All clouds have it at one
-// address, and only the right one has the page.
+// readMetadata decodes a JSON or YAML document of the metadata service. The clouds share its
+// address, but each serves only its own paths.
 func (p *detection) readMetadata(ctx context.Context, path string, header http.Header, to any) error {
 	body, err := get(ctx, newDirectClient(), p.Metadata+path, header)
 	if err == nil && json.Unmarshal(body, to) != nil {
@@ -89,7 +90,8 @@ func (p *detection) detectAzure(ctx context.Context) (attributeMap, error) {
 	return f, err
 }
 
-// detectAKS takes the name of the cluster from that of the nodes' group: MC_group_cluster_location.
+// detectAKS derives the cluster name from the resource group of the nodes:
+// MC_group_cluster_location.
 func (p *detection) detectAKS(ctx context.Context) (attributeMap, error) {
 	if !p.inKubernetes() {
 		return nil, errOtherPlatform
@@ -135,7 +137,7 @@ func (p *detection) detectHeroku(context.Context) (attributeMap, error) {
 	}, nil
 }
 
-// detectGCP tells Google's platforms apart by their variables.
+// detectGCP distinguishes Google's platforms by their environment variables.
 func (p *detection) detectGCP(ctx context.Context) (attributeMap, error) {
 	base, header := p.Metadata+"/computeMetadata/v1/", http.Header{"Metadata-Flavor": {"Google"}}
 	project, err := get(ctx, newDirectClient(), base+"project/project-id", header)

@@ -16,12 +16,12 @@ import (
 	"go.opentelemetry.io/collector/confmap"
 )
 
-// Config says which detectors run, and has a block for each.
+// Config selects the detectors, and has a block for each.
 type Config struct {
-	Detectors []string      `mapstructure:"detectors"` // of two that find an attribute the first counts
-	Override  bool          `mapstructure:"override"`  // attributes that data have are replaced
+	Detectors []string      `mapstructure:"detectors"` // the first to detect an attribute wins
+	Override  bool          `mapstructure:"override"`  // replace existing attributes
 	Timeout   time.Duration `mapstructure:"timeout"`
-	Strict    bool          `mapstructure:"fail_on_missing_metadata"` // a platform that is not there is an error
+	Strict    bool          `mapstructure:"fail_on_missing_metadata"` // a detector fails on other platforms
 
 	AKS   Block `mapstructure:"aks"`
 	Azure struct {
@@ -110,7 +110,7 @@ func (c *Config) requiresMetadata(name string) bool {
 	}[name]
 }
 
-// A Block is what every detector is told.
+// A Block holds the settings that all detectors have.
 type Block struct {
 	Switches Switches `mapstructure:"resource_attributes"`
 }
@@ -120,7 +120,7 @@ type Switches map[string]struct {
 	Enabled *bool `mapstructure:"enabled"`
 }
 
-// Kubernetes is the block of a detector that asks an API server.
+// Kubernetes is the block of a detector that queries an API server.
 type Kubernetes struct {
 	Block   `mapstructure:",squash"`
 	Auth    string `mapstructure:"auth_type"` // none, serviceAccount or kubeConfig
@@ -135,7 +135,7 @@ func newConfig() component.Config {
 	return c
 }
 
-// Validate reports all mistakes.
+// Validate reports all errors.
 func (c *Config) Validate() error {
 	var errs []error
 	checkOneOf := func(argument string, known []string, values ...string) {
@@ -160,10 +160,10 @@ func (c *Config) Validate() error {
 type detector struct {
 	find func(*detection, context.Context) (attributeMap, error)
 	Block
-	on, off string // attributes that have a switch, by its default
+	on, off string // attributes with a switch that are enabled and disabled by default
 }
 
-// listDetectors returns all that there are, by name.
+// listDetectors returns all detectors by name.
 func (c *Config) listDetectors() map[string]detector {
 	const (
 		cloud  = "cloud.provider cloud.platform "
@@ -212,13 +212,14 @@ func (c *Config) listDetectors() map[string]detector {
 	}
 }
 
-// Attributes returns those of a detector that have a switch, in order.
+// Attributes returns the sorted attributes of a detector that have a switch.
 func Attributes(name string) []string {
 	d := new(Config).listDetectors()[name]
 	return slices.Sorted(strings.FieldsSeq(d.on + " " + d.off))
 }
 
-// isEnabled reports whether an attribute is switched on. Those without a switch are, such as tags.
+// isEnabled reports whether an attribute is enabled. Attributes without a switch, such as tags,
+// always are.
 func (d detector) isEnabled(attribute string) bool {
 	if s := d.Switches[attribute]; s.Enabled != nil {
 		return *s.Enabled

@@ -1,10 +1,10 @@
-// Package detect is otelcol.processor.resourcedetection: it finds out once where divvy runs,
-// and adds that to the resources of all data. The collector's processor links the whole
-// clients of EC2 and Compute Engine, over 40 MB; this one uses the metadata services,
-// and two operations of the EC2 API.
+// Package detect is otelcol.processor.resourcedetection: it detects once where divvy runs, and adds
+// the result to the resources of all data. The collector's processor links the whole clients of EC2
+// and Compute Engine, over 40 MB; this one uses the metadata services, and two operations of the
+// EC2 API.
 //
-// A detector finds nothing on another platform than its own. If it fails on its own, the
-// processor does not start: data without the attributes would be other series.
+// A detector adds no attributes on other platforms. If it fails on its own platform, the processor
+// does not start, because data without the attributes would form different series.
 package detect
 
 import (
@@ -72,7 +72,7 @@ func NewFactory(m Machine) processor.Factory {
 	)
 }
 
-// A detection runs the detectors once for all signals, and keeps what they have found.
+// A detection runs the detectors once for all signals, and keeps their attributes.
 type detection struct {
 	Machine
 	cfg        *Config
@@ -81,13 +81,15 @@ type detection struct {
 	attributes pcommon.Map
 }
 
-// attributeMap are attributes: texts, numbers and lists. Empty ones are left out.
+// An attributeMap holds detected attributes: strings, numbers and lists. Empty strings are omitted
+// from the result.
 type attributeMap map[string]any
 
-// errOtherPlatform says that divvy does not run on the platform of a detector.
+// errOtherPlatform means that divvy does not run on the platform of a detector.
 var errOtherPlatform = errors.New("this is another platform")
 
-// detectOnStart has the first part of the processor that starts run the detectors.
+// detectOnStart returns an option that runs the detectors when the processor of the first signal
+// starts.
 func (p *detection) detectOnStart(set processor.Settings, cfg component.Config) processorhelper.Option {
 	p.cfg, p.log = cfg.(*Config), set.Logger
 	return processorhelper.WithStart(func(ctx context.Context, _ component.Host) (err error) {
@@ -96,7 +98,8 @@ func (p *detection) detectOnStart(set processor.Settings, cfg component.Config) 
 	})
 }
 
-// runDetectors runs the detectors at the same time, so that one that hangs costs the others nothing.
+// runDetectors runs the detectors concurrently, so that a hanging one does not use up the timeout
+// of the others.
 func (p *detection) runDetectors(ctx context.Context) (pcommon.Map, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.cfg.Timeout)
 	defer cancel()
@@ -109,7 +112,7 @@ func (p *detection) runDetectors(ctx context.Context) (pcommon.Map, error) {
 			case err == nil:
 				results[i] = f
 			case errors.Is(err, errOtherPlatform) && !p.cfg.requiresMetadata(name):
-				p.log.Info("a detector finds nothing", zap.String("detector", name), zap.Error(err))
+				p.log.Info("a detector has found no attributes", zap.String("detector", name), zap.Error(err))
 			default:
 				errs[i] = fmt.Errorf("run the detector %s: %w", name, err)
 			}
@@ -127,7 +130,7 @@ func (p *detection) runDetectors(ctx context.Context) (pcommon.Map, error) {
 	return attributes, errors.Join(errs...)
 }
 
-// addAttributes adds what was found to resources.
+// addAttributes adds the detected attributes to resources.
 func addAttributes[R interface{ Resource() pcommon.Resource }](resources iter.Seq2[int, R], p *detection) {
 	for _, r := range resources {
 		to := r.Resource().Attributes()
@@ -145,7 +148,6 @@ func (f attributeMap) appendValue(key, value string) {
 	f[key] = append(before, value)
 }
 
-// matchesAny reports whether a tag is wanted.
 func matchesAny(patterns []*regexp.Regexp, tag string) bool {
 	return slices.ContainsFunc(patterns, func(r *regexp.Regexp) bool { return r.MatchString(tag) })
 }

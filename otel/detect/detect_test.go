@@ -20,8 +20,8 @@ import (
 
 type stringMap = map[string]string
 
-// detectWithServer runs detectors on a machine with these variables, whose services have these pages.
-// SERVER in a variable is their address.
+// detectWithServer runs detectors with the given environment against a test server, which selects a
+// response by the suffix of the path. SERVER in a variable stands for its address.
 func detectWithServer(t *testing.T, settings string, env, responses stringMap) string {
 	t.Helper()
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "")

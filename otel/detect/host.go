@@ -17,7 +17,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/resource"
 )
 
-// detectEnv reads OTEL_RESOURCE_ATTRIBUTES: name=value, with commas between.
+// detectEnv reads OTEL_RESOURCE_ATTRIBUTES, a comma-separated list of name=value pairs.
 func (p *detection) detectEnv(context.Context) (attributeMap, error) {
 	f := attributeMap{}
 	for pair := range strings.SplitSeq(cmp.Or(p.Getenv("OTEL_RESOURCE_ATTRIBUTES"), p.Getenv("OTEL_RESOURCE")), ",") {
@@ -34,12 +34,12 @@ func (p *detection) detectEnv(context.Context) (attributeMap, error) {
 	return f, nil
 }
 
-// detectSystem asks the operating system. Only the name must be known.
+// detectSystem queries the operating system. Only a missing host name is an error.
 func (p *detection) detectSystem(ctx context.Context) (attributeMap, error) {
 	name, err := resolveHostname(ctx, p.cfg.System.Sources)
 	f := attributeMap{"host.name": name, "os.type": runtime.GOOS, "host.arch": runtime.GOARCH}
 	if len(p.cfg.System.Switches) == 0 {
-		return f, err // the others are off
+		return f, err // the other attributes are disabled by default
 	}
 	r, _ := resource.New(ctx, resource.WithHostID(), resource.WithOSDescription())
 	for _, a := range r.Attributes() {
@@ -58,7 +58,7 @@ func (p *detection) detectSystem(ctx context.Context) (attributeMap, error) {
 	return f, err
 }
 
-// addInterfaces adds those that are up and lead to other machines.
+// addInterfaces adds the network interfaces that are up, except for loopback.
 func (f attributeMap) addInterfaces() {
 	list, _ := net.Interfaces()
 	for _, i := range list {
@@ -75,7 +75,7 @@ func (f attributeMap) addInterfaces() {
 	}
 }
 
-// resolveHostname returns the name of this machine from the first source that knows it.
+// resolveHostname returns the name of this machine from the first source that has one.
 func resolveHostname(ctx context.Context, sources []string) (string, error) {
 	own, err := os.Hostname()
 	if err != nil || len(sources) == 0 {
@@ -99,7 +99,7 @@ func resolveHostname(ctx context.Context, sources []string) (string, error) {
 			return strings.TrimSuffix(name, "."), nil
 		}
 	}
-	return "", fmt.Errorf(`resolve the name %s: none of hostname_sources knows it; add "os"`, own)
+	return "", fmt.Errorf(`resolve the name %s: all hostname_sources have failed; add "os"`, own)
 }
 
 // reverseName returns the name of an address of a host, or "".
@@ -113,7 +113,7 @@ func reverseName(ctx context.Context, host string) string {
 	return ""
 }
 
-// detectDocker asks the daemon about its machine.
+// detectDocker queries the Docker daemon for its host.
 func (p *detection) detectDocker(ctx context.Context) (attributeMap, error) {
 	c, err := client.New(client.WithTLSClientConfigFromEnv(), client.WithHost(cmp.Or(p.Getenv("DOCKER_HOST"), client.DefaultDockerHost)))
 	if err != nil {

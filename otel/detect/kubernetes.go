@@ -33,7 +33,7 @@ func (p *detection) queryAPIServer(ctx context.Context, k Kubernetes, path strin
 	return getJSON(ctx, c, strings.TrimSuffix(cfg.Host, "/")+path, to)
 }
 
-// A kubeObject is what detectors read of nodes, namespaces and ConfigMaps.
+// A kubeObject has the fields that detectors read from nodes, namespaces and ConfigMaps.
 type kubeObject struct {
 	Metadata struct{ UID string }
 	Data     map[string]string
@@ -49,7 +49,7 @@ func (p *detection) detectNode(ctx context.Context) (attributeMap, error) {
 	return attributeMap{"k8s.node.name": name, "k8s.node.uid": node.Metadata.UID}, err
 }
 
-// detectKubeadm asks only for what is wanted, since each attribute takes a right of its own.
+// detectKubeadm requests only the enabled attributes, since each needs its own permission.
 func (p *detection) detectKubeadm(ctx context.Context) (f attributeMap, err error) {
 	const system = "/api/v1/namespaces/kube-system"
 	var namespace, settings kubeObject

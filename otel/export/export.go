@@ -1,9 +1,8 @@
-// Package export sends requests of OTLP over gRPC and HTTP, and says what the answers mean.
-// Configuration, connections and authentication are those of the collector's exporters. These
-// themselves would decode and encode each request again, and give up what can be delivered
-// later or in parts.
+// Package export sends OTLP requests over gRPC and HTTP, and classifies the responses. It uses the
+// configuration, connections and authentication of the collector's exporters. These exporters would
+// decode and re-encode each request, and drop data that can be delivered later or in parts.
 //
-// An exporter makes one attempt; the otel.Store before it repeats.
+// An exporter makes one attempt; its otel.Store retries.
 package export
 
 import (
@@ -28,8 +27,8 @@ import (
 	"github.com/divvy-collector/divvy/otel/wire"
 )
 
-// A reporter counts requests under the names that the collector's exporters use, and logs what
-// receivers remark.
+// A reporter counts requests under the names that the collector's exporters use, and logs partial
+// successes.
 type reporter struct {
 	set      exporter.Settings
 	inFlight metric.Int64UpDownCounter
@@ -50,7 +49,7 @@ func newReporter(set exporter.Settings) (*reporter, error) {
 	return r, err
 }
 
-// sendAndCount calls send, which sends a request to a place.
+// sendAndCount calls send, which sends request to the given URL, and counts the result.
 func (r *reporter) sendAndCount(ctx context.Context, request wire.Request, to *url.URL, send func() (deliver.Answer, partialSuccess)) otel.Reply {
 	id := attribute.String("exporter", r.set.ID.String())
 	bySignal := metric.WithAttributes(id, attribute.String("data_type", request.Signal.String()))
@@ -66,7 +65,7 @@ func (r *reporter) sendAndCount(ctx context.Context, request wire.Request, to *u
 	rejected := int(min(max(partial.rejected, 0), int64(request.Items)))
 	if partial != (partialSuccess{}) {
 		r.logLimit.Do(func() {
-			r.set.Logger.Warn("the receiver has taken a request with a remark",
+			r.set.Logger.Warn("the receiver has reported a partial success",
 				zap.Stringer("signal", request.Signal), zap.Int("rejected_items", rejected), zap.String("remark", truncateText(partial.text)))
 		})
 	}
@@ -81,7 +80,8 @@ func (r *reporter) sendAndCount(ctx context.Context, request wire.Request, to *u
 	return otel.Reply{Rejected: rejected}
 }
 
-// Texts with which receivers reject a request of which they have stored the valid items, or nothing.
+// Error texts that show whether a receiver has stored the valid items of a rejected request, or no
+// items.
 var (
 	partialTexts = []string{
 		"total ignored", "entry too far behind", "has timestamp too", "max entry size", "structured metadata", // Loki
@@ -113,18 +113,18 @@ func containsAny(text string, parts ...string) bool {
 	return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(text, part) })
 }
 
-// truncateText returns what a receiver has said as it can be logged.
+// truncateText shortens and cleans a receiver's message for logging.
 func truncateText(text string) string {
 	return deliver.Text([]byte(text[:min(len(text), deliver.MaxText)]))
 }
 
-// A partialSuccess is what a receiver says of a request that it has taken: a partial success.
+// A partialSuccess holds the rejected items and the warning in the response to an accepted request.
 type partialSuccess struct {
 	rejected int64 // items
 	text     string
 }
 
-// parsePartialSuccess reads an answer in protobuf, which has the same fields for all signals.
+// parsePartialSuccess parses a protobuf response, which has the same fields for all signals.
 func parsePartialSuccess(body []byte) partialSuccess {
 	r := ptraceotlp.NewExportResponse()
 	if r.UnmarshalProto(body) != nil {
@@ -133,7 +133,8 @@ func parsePartialSuccess(body []byte) partialSuccess {
 	return partialSuccess{r.PartialSuccess().RejectedSpans(), r.PartialSuccess().ErrorMessage()}
 }
 
-// parsePartialSuccessJSON reads an answer in JSON, where each signal names the number differently.
+// parsePartialSuccessJSON parses a JSON response, in which each signal has its own name for the
+// count.
 func parsePartialSuccessJSON(body []byte) partialSuccess {
 	var r struct {
 		PartialSuccess struct {
@@ -141,7 +142,7 @@ func parsePartialSuccessJSON(body []byte) partialSuccess {
 			ErrorMessage                                          string
 		}
 	}
-	_ = json.Unmarshal(body, &r) // the status has said that it is taken
+	_ = json.Unmarshal(body, &r) // the status code already means success
 	p := r.PartialSuccess
 	n, _ := cmp.Or(p.RejectedSpans, p.RejectedLogRecords, p.RejectedDataPoints).Int64()
 	return partialSuccess{n, p.ErrorMessage}

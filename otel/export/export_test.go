@@ -16,7 +16,7 @@ import (
 	"github.com/divvy-collector/divvy/deliver"
 )
 
-// formatOutcome returns what matters of an answer.
+// formatOutcome formats the fields of a that the tests compare.
 func formatOutcome(a deliver.Answer) string {
 	text := a.Outcome.String()
 	if a.Broken {

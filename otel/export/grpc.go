@@ -35,7 +35,7 @@ type grpcExporter struct {
 	conn *grpc.ClientConn
 }
 
-// Start makes the connection, which dials with the first request.
+// Start creates the connection, which dials on the first request.
 func (e *grpcExporter) Start(ctx context.Context, host component.Host) (err error) {
 	redial := backoff.DefaultConfig
 	redial.MaxDelay = 5 * time.Second // gRPC would notice the end of an outage two minutes late
@@ -67,8 +67,8 @@ func (e *grpcExporter) Post(ctx context.Context, r wire.Request) otel.Reply {
 	})
 }
 
-// classifyGRPCError says what the error of a call means. The specification gives up more: a wrong
-// password or a rate limit says nothing about the request, so here that waits.
+// classifyGRPCError returns the outcome of a call. It retries more errors than the specification
+// does, because a wrong password or a rate limit does not mean that the request is invalid.
 func classifyGRPCError(err error) deliver.Answer {
 	if err == nil {
 		return deliver.Answer{Outcome: deliver.Taken}
@@ -119,7 +119,7 @@ func isNoGRPCServer(text string) bool {
 		containsAny(text, `unexpected content-type "text/html`) && !containsAny(text, "received from server: 5")
 }
 
-// rawCodec is the codec of messages that are bytes already.
+// rawCodec is the codec for messages that are already encoded.
 type rawCodec struct{}
 
 // Marshal returns v, a []byte.

@@ -12,18 +12,18 @@ import (
 	_ "google.golang.org/grpc/encoding/gzip" // registers itself before, and is replaced
 )
 
-// gRPC has one compressor for each name, which must be set before anything runs. This gzip
-// takes less time than its own, for receivers too.
+// gRPC has one compressor for each name, which must be registered during initialisation. This gzip
+// is faster than gRPC's own, and receivers use it too.
 func init() { encoding.RegisterCompressor(fastGzip{}) }
 
 type fastGzip struct{}
 
-var writers, readers sync.Pool // of *writer and *gzip.Reader
+var writers, readers sync.Pool // of *pooledWriter and *gzip.Reader
 
 // Name returns the name in the protocol.
 func (fastGzip) Name() string { return "gzip" }
 
-// Compress returns what compresses to w until it is closed. It never fails.
+// Compress returns a writer that compresses to w. It never fails.
 func (fastGzip) Compress(w io.Writer) (io.WriteCloser, error) {
 	z, ok := writers.Get().(*pooledWriter)
 	if !ok {
@@ -44,14 +44,14 @@ type pooledWriter struct {
 	out *bufio.Writer
 }
 
-// Close writes the rest.
+// Close flushes the output and returns w to the pool.
 func (w *pooledWriter) Close() error {
 	defer writers.Put(w)
 	defer w.out.Reset(nil)
 	return errors.Join(w.Writer.Close(), w.out.Flush())
 }
 
-// Decompress returns what r has.
+// Decompress returns a reader that decompresses r.
 func (fastGzip) Decompress(r io.Reader) (io.Reader, error) {
 	z, ok := readers.Get().(*gzip.Reader)
 	if !ok {
@@ -63,9 +63,9 @@ func (fastGzip) Decompress(r io.Reader) (io.Reader, error) {
 	return &pooledReader{z}, nil
 }
 
-type pooledReader struct{ z *gzip.Reader } // nil: all is read
+type pooledReader struct{ z *gzip.Reader } // nil after EOF
 
-// Read gives the decompressor back at the end.
+// Read returns the decompressor to the pool at EOF.
 func (r *pooledReader) Read(p []byte) (int, error) {
 	if r.z == nil {
 		return 0, io.EOF
@@ -78,9 +78,9 @@ func (r *pooledReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// compressBody returns body compressed.
+// compressBody compresses body with gzip.
 func compressBody(body []byte) []byte {
-	out := bytes.NewBuffer(make([]byte, 0, len(body)/4)) // a Buffer takes everything
+	out := bytes.NewBuffer(make([]byte, 0, len(body)/4)) // writes to a Buffer cannot fail
 	w, _ := fastGzip{}.Compress(out)
 	_, _ = w.Write(body)
 	_ = w.Close()

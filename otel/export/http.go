@@ -37,7 +37,8 @@ func HTTP() component.Factory {
 	}}
 }
 
-// renewedConnections is more than an exporter has as a rule.
+// renewedConnections is the number of connections that a renewal closes. An exporter usually has
+// fewer.
 const renewedConnections = 32
 
 type httpExporter struct {
@@ -50,7 +51,7 @@ type httpExporter struct {
 	closing atomic.Int32 // requests that are still to close their connections
 }
 
-// Start makes the client.
+// Start creates the client.
 func (e *httpExporter) Start(ctx context.Context, host component.Host) (err error) {
 	cfg := e.cfg.ClientConfig // ToClient changes it
 	if e.client, err = cfg.ToClient(ctx, host.GetExtensions(), e.set.TelemetrySettings); err != nil {
@@ -98,7 +99,7 @@ func (e *httpExporter) Post(ctx context.Context, r wire.Request) otel.Reply {
 	})
 }
 
-// buildRequest returns r as it is sent.
+// buildRequest encodes and compresses r as configured.
 func (e *httpExporter) buildRequest(ctx context.Context, r wire.Request) (req *http.Request, err error) {
 	base := &e.cfg.ClientConfig
 	to := map[wire.Signal]string{wire.Metrics: e.cfg.MetricsEndpoint, wire.Logs: e.cfg.LogsEndpoint, wire.Traces: e.cfg.TracesEndpoint}[r.Signal]
@@ -141,7 +142,7 @@ func convertToJSON(ctx context.Context, r wire.Request) (body []byte, err error)
 	return body, err
 }
 
-// classifyHTTPResponse says what an answer means.
+// classifyHTTPResponse returns the outcome of a request, and its partial success if there is one.
 func classifyHTTPResponse(code int, header http.Header, body []byte) (deliver.Answer, partialSuccess) {
 	r := deliver.Reply{Status: code, Text: truncateText(string(body)), RetryAfter: deliver.RetryAfter(header.Get("Retry-After"), time.Now())}
 	if s := new(status.Status); proto.Unmarshal(body, s) == nil && s.Message != "" {
@@ -153,7 +154,7 @@ func classifyHTTPResponse(code int, header http.Header, body []byte) (deliver.An
 		return deliver.Answer{}, parsePartialSuccessJSON(body)
 	case outcome == deliver.Taken:
 		return deliver.Answer{}, parsePartialSuccess(body)
-	case code == http.StatusUnsupportedMediaType: // about encoding or compression, which people can change
+	case code == http.StatusUnsupportedMediaType: // users can fix the encoding or the compression
 		outcome = deliver.Barred
 	case (outcome == deliver.Refused || code == http.StatusInternalServerError) && isTooLarge(r.Text):
 		outcome = deliver.TooLarge

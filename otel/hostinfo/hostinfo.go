@@ -22,13 +22,13 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// Config says how hosts are told apart.
+// Config configures the connector.
 type Config struct {
-	Identifiers []string      `mapstructure:"host_identifiers"` // attributes of resources; the first that is there counts
+	Identifiers []string      `mapstructure:"host_identifiers"` // resource attributes; the first one present identifies the host
 	Interval    time.Duration `mapstructure:"metrics_flush_interval"`
 }
 
-// Validate reports all mistakes.
+// Validate reports all errors.
 func (c *Config) Validate() error {
 	var errs []error
 	if len(c.Identifiers) == 0 {
@@ -51,7 +51,7 @@ func NewFactory() connector.Factory {
 		}, component.StabilityLevelStable))
 }
 
-// A hostCounter notes the hosts that spans come from.
+// A hostCounter records the hosts that spans come from.
 type hostCounter struct {
 	cfg     *Config
 	next    consumer.Metrics
@@ -64,13 +64,13 @@ type hostCounter struct {
 	reserved memory.Reservation // for them and their flush
 }
 
-// Capabilities says that spans stay as they are.
+// Capabilities reports that the connector does not modify spans.
 func (*hostCounter) Capabilities() consumer.Capabilities { return consumer.Capabilities{} }
 
 // hostBytes is the memory of a host and its data point, without its name.
 const hostBytes = 1024
 
-// ConsumeTraces notes hosts.
+// ConsumeTraces records the hosts of spans.
 func (c *hostCounter) ConsumeTraces(_ context.Context, d ptrace.Traces) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -87,7 +87,7 @@ func (c *hostCounter) ConsumeTraces(_ context.Context, d ptrace.Traces) error {
 	return nil
 }
 
-// Start begins to flush after each interval.
+// Start starts the periodic flush.
 func (c *hostCounter) Start(ctx context.Context, host component.Host) error {
 	if p, ok := host.(memory.Provider); ok {
 		c.reserved = p.MemoryAccount().ReserveForFlush()
@@ -101,7 +101,7 @@ func (c *hostCounter) Start(ctx context.Context, host component.Host) error {
 			case <-tick:
 			}
 			if err := c.flush(ctx); err != nil {
-				c.log.Warn("the next component refuses the metric of hosts", zap.Error(err))
+				c.log.Warn("the next component has rejected the host metric", zap.Error(err))
 			}
 		}
 	})
@@ -115,7 +115,7 @@ func (c *hostCounter) Shutdown(ctx context.Context) error {
 	return c.flush(ctx)
 }
 
-// flush sends a point for each host, and forgets them.
+// flush sends a point for each host, and clears the set of hosts.
 func (c *hostCounter) flush(ctx context.Context) error {
 	c.mu.Lock()
 	hosts := slices.Sorted(maps.Keys(c.hosts))

@@ -20,23 +20,23 @@ import (
 	"github.com/divvy-collector/divvy/internal/cloudguard"
 )
 
-// CloudMap finds members by the instances of a service in AWS Cloud Map. One question is all
-// that it asks there, so it does without the module for that service.
+// CloudMap finds members by the instances of a service in AWS Cloud Map. It needs only one
+// operation, so it does not use the SDK's module for that service.
 type CloudMap struct {
 	Namespace, Service string
 	Health             string // HEALTHY, UNHEALTHY, ALL or HEALTHY_OR_ELSE_ALL
-	Port               int    // 0: that of the instance
-	Owner              string // account of a namespace that others share
+	Port               int    // 0: the port of the instance
+	Owner              string // account that owns a shared namespace
 	Every, Timeout     time.Duration
-	Endpoint           string // "": Amazon's, of the region
+	Endpoint           string // "": the regional endpoint of AWS
 }
 
-// Run asks for the instances again and again.
+// Run polls the instances.
 func (c CloudMap) Run(ctx context.Context, publish func([]string, error)) {
 	poll(ctx, c.Every, c.Timeout, publish, c.discoverAddresses)
 }
 
-// A discoverResponse is what DiscoverInstances returns.
+// A discoverResponse is the response of DiscoverInstances.
 type discoverResponse struct {
 	Instances []struct{ Attributes map[string]string }
 }
@@ -48,11 +48,11 @@ func (c CloudMap) discoverAddresses(ctx context.Context) ([]string, error) {
 	}
 	body, err := c.sendRequest(ctx, settings)
 	if err != nil {
-		return nil, fmt.Errorf("ask AWS Cloud Map: %w", err)
+		return nil, fmt.Errorf("query AWS Cloud Map: %w", err)
 	}
 	var a discoverResponse
 	if err := json.Unmarshal(body, &a); err != nil {
-		return nil, fmt.Errorf("read the answer of AWS Cloud Map: %w", err)
+		return nil, fmt.Errorf("read the response of AWS Cloud Map: %w", err)
 	}
 	var all []string
 	for _, instance := range a.Instances {
@@ -67,10 +67,10 @@ func (c CloudMap) discoverAddresses(ctx context.Context) ([]string, error) {
 	return all, nil
 }
 
-// maxResponseBytes bounds an answer, which has at most a thousand instances.
+// maxResponseBytes limits a response, which has at most a thousand instances.
 const maxResponseBytes = 8 << 20
 
-// sendRequest signs and sends the question.
+// sendRequest signs and sends a DiscoverInstances request, and returns the response body.
 func (c CloudMap) sendRequest(ctx context.Context, settings aws.Config) ([]byte, error) {
 	request := map[string]any{"NamespaceName": c.Namespace, "ServiceName": c.Service, "HealthStatus": c.Health, "MaxResults": 1000}
 	if c.Owner != "" {

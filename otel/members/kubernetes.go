@@ -22,14 +22,15 @@ type Kubernetes struct {
 	Service   string
 	Namespace string
 	Ports     []int
-	Hostnames bool // names that stay when a pod of a StatefulSet gets another address
+	Hostnames bool // use host names, which stay the same when a pod of a StatefulSet gets a new address
 	Log       *slog.Logger
 }
 
-// debounceInterval is how long changes are gathered, and how often a refusal is looked at.
+// debounceInterval is how long changes are collected, and how often the initial list is checked for
+// an error.
 const debounceInterval = 200 * time.Millisecond
 
-// Run follows the endpoints.
+// Run watches the endpoints.
 func (k Kubernetes) Run(ctx context.Context, publish func([]string, error)) {
 	api, err := k.API()
 	if err != nil {
@@ -58,7 +59,7 @@ func (k Kubernetes) Run(ctx context.Context, publish func([]string, error)) {
 		AddFunc: func(any) { notify() }, UpdateFunc: func(any, any) { notify() }, DeleteFunc: func(any) { notify() },
 	})
 	if err != nil {
-		panic(fmt.Sprintf("BUG: a watch that has just begun takes no listener: %v", err))
+		panic(fmt.Sprintf("BUG: cannot add a handler to a new watch: %v", err))
 	}
 	lastErr := ""
 	for {
@@ -72,7 +73,7 @@ func (k Kubernetes) Run(ctx context.Context, publish func([]string, error)) {
 			publish(k.listAddresses(lease.GetStore().List()), nil)
 			wait = time.Hour
 		case err == nil:
-			wait = debounceInterval // the first list is under way
+			wait = debounceInterval // the initial list is in progress
 		}
 		select {
 		case <-ctx.Done():
@@ -89,7 +90,7 @@ func (k Kubernetes) Run(ctx context.Context, publish func([]string, error)) {
 	}
 }
 
-// listAddresses returns where the ready endpoints of slices are.
+// listAddresses returns the addresses of the ready endpoints in slices.
 func (k Kubernetes) listAddresses(slices []any) (all []string) {
 	for _, item := range slices {
 		s, ok := item.(*discoveryv1.EndpointSlice)

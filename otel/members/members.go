@@ -1,8 +1,8 @@
-// Package members finds those among whom telemetry is divided: by DNS, in Kubernetes or in
-// AWS Cloud Map.
+// Package members discovers the destinations of a load-balancing exporter: by DNS, in Kubernetes or
+// in AWS Cloud Map.
 //
-// Each way is a Finder. It publishes the addresses of all members, host:port, whenever it
-// has asked or heard; if that fails it publishes the error, and the members of before hold.
+// Each mechanism is a Finder. It publishes the host:port of all members whenever they change. If a
+// lookup fails it publishes the error, and the previous members remain valid.
 package members
 
 import (
@@ -14,15 +14,15 @@ import (
 	"time"
 )
 
-// A Finder publishes members until ctx is done. Who listens gets a sorted list, or an error.
+// A Finder publishes members until ctx is done. Each call of publish has a sorted list or an error.
 type Finder interface {
 	Run(ctx context.Context, publish func(addresses []string, err error))
 }
 
-// A List has always the same members.
+// A List is a static set of members.
 type List []string
 
-// DefaultPort is that of OTLP over gRPC.
+// DefaultPort is the port of OTLP over gRPC.
 const DefaultPort = "4317"
 
 // Run publishes the list once.
@@ -43,10 +43,10 @@ type DNS struct {
 	Name, Port string
 	Every      time.Duration
 	Timeout    time.Duration
-	Lookup     func(ctx context.Context, name string) ([]net.IPAddr, error) // nil: the system's
+	Lookup     func(ctx context.Context, name string) ([]net.IPAddr, error) // nil: the system's resolver
 }
 
-// Run asks for the addresses again and again.
+// Run polls the addresses.
 func (d DNS) Run(ctx context.Context, publish func([]string, error)) {
 	lookup := d.Lookup
 	if lookup == nil {
@@ -65,7 +65,7 @@ func (d DNS) Run(ctx context.Context, publish func([]string, error)) {
 	})
 }
 
-// poll publishes what ask returns, each time when it differs.
+// poll calls lookup periodically, and publishes its errors and each changed result.
 func poll(ctx context.Context, every, timeout time.Duration, publish func([]string, error), lookup func(context.Context) ([]string, error)) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
@@ -89,5 +89,5 @@ func poll(ctx context.Context, every, timeout time.Duration, publish func([]stri
 	}
 }
 
-// sortUnique returns each of list once, in order.
+// sortUnique returns a sorted copy of list without duplicates.
 func sortUnique(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }

@@ -21,7 +21,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/kubefake"
 )
 
-// readFirstResult returns what a finder publishes first.
+// readFirstResult returns the first result that a Finder publishes.
 func readFirstResult(t *testing.T, f Finder) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
@@ -42,7 +42,8 @@ func TestListHasPorts(t *testing.T) {
 	}
 }
 
-// Members change with the addresses of a name. If nobody answers, those before hold.
+// Members change with the addresses of a name. An empty response is an error, so the previous
+// members remain.
 func TestDNSPublishesChangedAddresses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		responses := [][]net.IPAddr{{{IP: net.IPv4(10, 0, 0, 2)}, {IP: net.IPv4(10, 0, 0, 1)}}, {{IP: net.IPv4(10, 0, 0, 1)}, {IP: net.IPv4(10, 0, 0, 2)}}, nil, {{IP: net.IPv4(10, 0, 0, 3)}}}

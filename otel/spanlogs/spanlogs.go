@@ -1,5 +1,5 @@
-// Package spanlogs is otelcol.connector.spanlogs: log lines about spans, by which people find
-// traces.
+// Package spanlogs is otelcol.connector.spanlogs: it writes log lines about spans, so that users
+// can find traces by searching logs.
 //
 //	span=checkout dur=1200ns status=Error svc=shop tid=7bba9f33312b3dbb8b2c2c62bb7abe2d
 package spanlogs
@@ -19,11 +19,11 @@ import (
 	"go.opentelemetry.io/collector/pdata/ptrace"
 )
 
-// Config says which lines there are, and what is in them.
+// Config selects the lines and their fields.
 type Config struct {
 	Spans             bool     `mapstructure:"spans"`
 	Roots             bool     `mapstructure:"roots"`
-	Processes         bool     `mapstructure:"processes"` // a line where the spans of another trace begin
+	Processes         bool     `mapstructure:"processes"` // a line for each run of spans with the same trace ID
 	Events            bool     `mapstructure:"events"`
 	SpanAttributes    []string `mapstructure:"span_attributes"`
 	ProcessAttributes []string `mapstructure:"process_attributes"` // of the resource
@@ -32,7 +32,7 @@ type Config struct {
 	Keys              Keys     `mapstructure:"overrides"`
 }
 
-// Keys are what the fixed parts of a line are called.
+// Keys are the names of the fixed fields of a line.
 type Keys struct {
 	Kind     string `mapstructure:"logs_instance_tag"` // an attribute: span, root, process or event
 	Service  string `mapstructure:"service_key"`
@@ -94,7 +94,7 @@ func (c *Config) writeSpan(to plog.LogRecordSlice, r pcommon.Resource, span ptra
 	}
 }
 
-// buildFields returns what a line says of a span, in order.
+// buildFields returns the fields of the line for a span, in order.
 func (c *Config) buildFields(r pcommon.Resource, span ptrace.Span) pcommon.Map {
 	m := pcommon.NewMap()
 	m.PutStr(c.Keys.Span, span.Name())
@@ -115,7 +115,7 @@ func (c *Config) addProcessFields(m pcommon.Map, r pcommon.Resource, span ptrace
 	return m
 }
 
-// copyAttributes adds to m those of the named attributes that are there.
+// copyAttributes copies the named attributes to m if they exist, and returns m.
 func copyAttributes(m, from pcommon.Map, names []string) pcommon.Map {
 	for _, name := range names {
 		if v, ok := from.Get(name); ok {

@@ -4,7 +4,7 @@
 //
 //	span ─► attributes: service, name, kind, status and more ─► series ─► metrics, each minute
 //
-// That one's module does not build with the other modules here.
+// The module of the Collector's connector does not build with divvy's other dependencies.
 package spanmetrics
 
 import (
@@ -18,7 +18,7 @@ import (
 	"go.opentelemetry.io/collector/config/configoptional"
 )
 
-// Config says what is counted.
+// Config configures the connector.
 type Config struct {
 	Dimensions      []Dimension `mapstructure:"dimensions"`       // attributes of all metrics
 	CallsDimensions []Dimension `mapstructure:"calls_dimensions"` // of the count of spans alone
@@ -53,7 +53,7 @@ type Dimension struct {
 	Glob    string  `mapstructure:"glob"` // pattern for several names, instead of Name
 }
 
-// Histogram says how durations are measured.
+// Histogram configures the histogram of durations.
 type Histogram struct {
 	Disable     bool                                 `mapstructure:"disable"`
 	Unit        string                               `mapstructure:"unit"` // ms or s
@@ -72,13 +72,13 @@ type Exponential struct {
 	MaxSize int32 `mapstructure:"max_size"`
 }
 
-// Events says whether events of spans are counted.
+// Events configures the counter of span events.
 type Events struct {
 	Enabled    bool        `mapstructure:"enabled"`
 	Dimensions []Dimension `mapstructure:"dimensions"`
 }
 
-// Exemplars says whether spans are named as examples.
+// Exemplars configures the exemplars of data points.
 type Exemplars struct {
 	Enabled bool `mapstructure:"enabled"`
 	Max     int  `mapstructure:"max_per_data_point"`
@@ -101,10 +101,10 @@ func newDefaultConfig() component.Config {
 	}
 }
 
-// isDelta reports whether metrics say differences. The long name is the Collector's.
+// isDelta reports whether the temporality is delta. It also accepts the Collector's long name.
 func (c *Config) isDelta() bool { return strings.HasSuffix(c.Temporality, "DELTA") }
 
-// Validate reports what cannot be.
+// Validate reports all errors.
 func (c *Config) Validate() error {
 	var errs []error
 	for _, list := range [][]Dimension{c.Dimensions, c.CallsDimensions, c.Histogram.Dimensions, c.Events.Dimensions} {
@@ -131,8 +131,7 @@ func (c *Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// compileGlob returns a glob as a regular expression: * and ? stand for anything but a dot, **
-// for anything.
+// compileGlob converts a glob to a regular expression. * and ? do not match dots; ** does.
 func compileGlob(glob string) *regexp.Regexp {
 	text := regexp.QuoteMeta(glob)
 	text = strings.NewReplacer(`\*\*`, `.*`, `\*`, `[^.]*`, `\?`, `[^.]`).Replace(text)

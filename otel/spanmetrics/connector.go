@@ -22,7 +22,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// NewFactory returns what makes the connector.
+// NewFactory returns the factory of the connector.
 func NewFactory() connector.Factory {
 	return connector.NewFactory(component.MustNewType("spanmetrics"), newDefaultConfig, connector.WithTracesToMetrics(newConnector, component.StabilityLevelStable))
 }
@@ -51,7 +51,7 @@ type spanCounter struct {
 	resources map[string]*resourceSeries
 }
 
-// A resourceSeries is what is counted of one.
+// A resourceSeries holds the series of one resource.
 type resourceSeries struct {
 	attributes               pcommon.Map
 	calls, durations, events seriesTable
@@ -81,7 +81,7 @@ func (c *spanCounter) Start(ctx context.Context, host component.Host) error {
 	return nil
 }
 
-// Shutdown sends what was counted since the last time.
+// Shutdown stops the periodic flush, and flushes a last time.
 func (c *spanCounter) Shutdown(ctx context.Context) error {
 	if c.cancel == nil {
 		return nil
@@ -92,10 +92,10 @@ func (c *spanCounter) Shutdown(ctx context.Context) error {
 	return nil
 }
 
-// Capabilities says that spans stay as they are.
+// Capabilities reports that the connector does not modify spans.
 func (*spanCounter) Capabilities() consumer.Capabilities { return consumer.Capabilities{} }
 
-// ConsumeTraces counts spans of services.
+// ConsumeTraces counts the spans of resources that have a service.name.
 func (c *spanCounter) ConsumeTraces(_ context.Context, d ptrace.Traces) error {
 	now := time.Now()
 	c.mu.Lock()
@@ -117,8 +117,9 @@ func (c *spanCounter) ConsumeTraces(_ context.Context, d ptrace.Traces) error {
 	return nil
 }
 
-// findResourceLocked returns what is counted of a resource. The one that is silent for the
-// longest time makes room for another. The result is nil if there is no memory for a new one.
+// findResourceLocked returns the series of a resource. At the limit, a new resource evicts the
+// least recently seen. The result is nil if there is no memory for a new one. The caller must hold
+// mu.
 func (c *spanCounter) findResourceLocked(attributes pcommon.Map, now time.Time) *resourceSeries {
 	key := ""
 	for _, name := range sortedNames(attributes) {
@@ -149,7 +150,7 @@ func (c *spanCounter) findResourceLocked(attributes pcommon.Map, now time.Time) 
 	return r
 }
 
-// A scopedSpan is a span with what is around it.
+// A scopedSpan is a span with its scope and resource.
 type scopedSpan struct {
 	ptrace.Span
 	scope    pcommon.InstrumentationScope
@@ -201,14 +202,14 @@ func (c *spanCounter) flush(ctx context.Context, now time.Time) {
 			return
 		}
 		if err := c.next.ConsumeMetrics(ctx, d); err != nil {
-			c.log.Error("metrics of spans were not taken", zap.Error(err))
+			c.log.Error("the next component has rejected span metrics", zap.Error(err))
 		}
 	}
 	send(c.collectMetrics(now, send))
 }
 
-// collectMetrics sends each full part of the metrics, returns the last part, and forgets what has
-// expired. It unlocks mu while it sends, so that spans are counted meanwhile.
+// collectMetrics sends each full part of the metrics, returns the last part, and removes expired
+// series and resources. It unlocks mu while it sends, so that spans are counted meanwhile.
 func (c *spanCounter) collectMetrics(now time.Time, send func(pmetric.Metrics)) pmetric.Metrics {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -262,7 +263,7 @@ func (c *spanCounter) addResource(d pmetric.Metrics, r *resourceSeries, now time
 	return &metricWriter{now: pcommon.NewTimestampFromTime(now), isDelta: c.cfg.isDelta(), to: scope.Metrics()}
 }
 
-// dimensions are the attributes that metrics have besides those of every span.
+// dimensions are the configured attributes that metrics have besides the default ones.
 type dimensions struct {
 	named []Dimension
 	globs []*regexp.Regexp
@@ -279,13 +280,13 @@ func newDimensions(lists ...[]Dimension) (out dimensions) {
 	return out
 }
 
-// An attribute is one of a metric.
+// An attribute is a name and a value of a series.
 type attribute struct {
 	name string
 	pcommon.Value
 }
 
-// buildAttributes returns those that the metrics of a span have.
+// buildAttributes returns the attributes of the series for a span.
 func (c *spanCounter) buildAttributes(o scopedSpan, extra dimensions) (list []attribute) {
 	put := func(name, value string) {
 		if !slices.Contains(c.cfg.Exclude, name) {
@@ -330,7 +331,6 @@ func (c *spanCounter) buildAttributes(o scopedSpan, extra dimensions) (list []at
 	return list
 }
 
-// sortedNames returns the names of attributes in order.
 func sortedNames(m pcommon.Map) []string {
 	list := make([]string, 0, m.Len())
 	for name := range m.All() {

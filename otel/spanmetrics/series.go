@@ -15,7 +15,7 @@ import (
 // A seriesTable has the series of one metric of one resource, by their attributes.
 type seriesTable map[string]*series
 
-// series is one of them.
+// A series aggregates the spans with one set of attributes.
 type series struct {
 	attributes      pcommon.Map
 	start, lastSeen time.Time
@@ -32,7 +32,7 @@ type observation struct {
 	now          time.Time
 	trace        pcommon.TraceID
 	span         pcommon.SpanID
-	maxExemplars int // how many a series may have; 0: this is none
+	maxExemplars int // of the series; 0: this span is not an exemplar
 }
 
 // overflow is the attribute of the series that all others go to once there are too many.
@@ -93,7 +93,7 @@ func (t seriesTable) split(maxBytes int) iter.Seq2[seriesTable, int] {
 	}
 }
 
-// removeExpired drops what has expired, and the examples, which were sent.
+// removeExpired removes expired series, and the exemplars, which have been sent.
 func (t seriesTable) removeExpired(now time.Time, c *Config) {
 	for key, s := range t {
 		s.exemplars = nil
@@ -103,8 +103,8 @@ func (t seriesTable) removeExpired(now time.Time, c *Config) {
 	}
 }
 
-// parseWeight returns how many spans one stands for whose trace was sampled. The trace state says
-// it as the threshold of the random numbers that were dropped: ot=th:8 is one half.
+// parseWeight returns the number of spans that a sampled span stands for. The trace state has the
+// sampler's rejection threshold: ot=th:8 means that half of the spans were dropped.
 func parseWeight(state string) float64 {
 	for _, vendor := range strings.Split(state, ",") {
 		fields, ok := strings.CutPrefix(strings.TrimSpace(vendor), "ot=")
@@ -122,14 +122,14 @@ func parseWeight(state string) float64 {
 	return 1
 }
 
-// A histogram counts values in buckets: with bounds, or those of an exponential histogram,
-// whose bucket i has the values above 2^(i/2^scale).
+// A histogram counts values in explicit or exponential buckets. Exponential bucket i has the values
+// above 2^(i/2^scale).
 type histogram struct {
 	bounds []float64 // nil: exponential
 	counts []float64 // one more than bounds
 
 	scale      int32
-	maxBuckets int32 // most buckets
+	maxBuckets int32
 	buckets    map[int32]float64
 	zero       float64
 }
@@ -183,7 +183,7 @@ func (h *histogram) bucketRange() (first, last int32) {
 	return first, last
 }
 
-// A metricWriter makes metrics of tables.
+// A metricWriter converts tables of series to metrics.
 type metricWriter struct {
 	now     pcommon.Timestamp
 	isDelta bool
@@ -197,8 +197,8 @@ func (w metricWriter) temporality() pmetric.AggregationTemporality {
 	return pmetric.AggregationTemporalityCumulative
 }
 
-// writeSum writes the counts of a table. The first total is 0, or nobody would see that the
-// counter rose.
+// writeSum writes the counts of a table. The first cumulative sample is 0, so that queries see the
+// initial increase.
 func (w metricWriter) writeSum(name string, t seriesTable) {
 	if len(t) == 0 {
 		return
@@ -268,7 +268,7 @@ func (w metricWriter) writeExponential(s *series, m pmetric.Metric) {
 	w.writeExemplars(s, p.Exemplars())
 }
 
-// initPoint sets what all data points have.
+// initPoint sets the timestamps and the attributes of a data point.
 func (w metricWriter) initPoint(s *series, p interface {
 	SetStartTimestamp(pcommon.Timestamp)
 	SetTimestamp(pcommon.Timestamp)
@@ -289,5 +289,5 @@ func (w metricWriter) writeExemplars(s *series, to pmetric.ExemplarSlice) {
 	}
 }
 
-// roundCount returns a count: sampled spans stand for a number that may have a fraction.
+// roundCount rounds a count, which may be fractional if spans are sampled.
 func roundCount(n float64) int64 { return int64(math.Round(n)) }

@@ -24,7 +24,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/memory/memorytest"
 )
 
-// newSpan returns a span of the service shop that took so long.
+// newSpan returns a span of the service shop with the given duration.
 func newSpan(name string, duration time.Duration) ptrace.Traces {
 	d := ptrace.NewTraces()
 	r := d.ResourceSpans().AppendEmpty()
@@ -59,7 +59,7 @@ func formatPoints(d pmetric.Metrics) (list []string) {
 	return list
 }
 
-// runConnector runs a connector and returns what it sends each minute.
+// runConnector runs a connector and returns the data points of each flush.
 func runConnector(t *testing.T, change func(*Config), work func(consume func(ptrace.Traces))) (got [][]string) {
 	return runConnectorOn(t, nil, change, work)
 }
@@ -91,7 +91,7 @@ func runConnectorOn(t *testing.T, host component.Host, change func(*Config), wor
 	return got
 }
 
-// Names, attributes and values are those of the Collector's connector.
+// Names, attributes and values match the Collector's connector.
 func TestSpansAreCountedAndMeasured(t *testing.T) {
 	got := runConnector(t, func(c *Config) {
 		c.Dimensions = []Dimension{{Glob: "http.*"}}
@@ -130,7 +130,7 @@ func TestDeltaSeriesAreResetAfterFlush(t *testing.T) {
 	}
 }
 
-// Each value is in the bucket whose bounds are around it, however coarse it has become.
+// Each value stays within the bounds of its bucket when the scale is reduced.
 func TestExponentialBucketsAdapt(t *testing.T) {
 	h := Histogram{Exponential: configoptional.Some(Exponential{MaxSize: 8})}.newHistogram(time.Millisecond)
 	values := []float64{0, 1, 3, 900, 0.2, 17}
@@ -160,7 +160,7 @@ func TestExponentialBucketsAdapt(t *testing.T) {
 	}
 }
 
-// A span of a sampled trace stands for those that were dropped.
+// A span of a sampled trace also stands for the dropped spans.
 func TestSampledSpansAreWeighted(t *testing.T) {
 	f := func(state string, want float64) {
 		t.Helper()

@@ -19,7 +19,7 @@ const (
 
 // Validate checks and counts a request in one pass. If ok is true, the collector's decoder accepts
 // it with the same number of items and at most decodedBytes of memory besides its text, and all
-// strings are valid UTF-8. Otherwise it is invalid or unusual, which only the decoder can tell.
+// strings are valid UTF-8. Otherwise it is invalid or unusual, which only the decoder can distinguish.
 func Validate(signal Signal, body []byte) (r Request, decodedBytes int, ok bool) {
 	var v validator
 	ok = v.checkMessage(signal.findRoot(), body, maxDepth)

@@ -1,11 +1,11 @@
-// Package wire has requests of OTLP in protobuf, and validates, halves and repairs them without
-// decoding. It is pure.
+// Package wire validates, halves and repairs OTLP requests in protobuf without decoding them. It is
+// pure.
 //
 //	request ─1─► resource ─2─► scope ─2─► span, log record
 //	                                 └2─► metric ─5, 7, 9, 10, 11─► data ─1─► data point
 //
-// The numbers are those of the fields. A request has no other field than its resources, so
-// two requests behind each other are one.
+// The numbers are field numbers. A request has no fields besides its resources, so the
+// concatenation of two requests is a request.
 //
 // Invariant: the halves of a request have its items, in order, each with its resource, scope
 // and metric.
@@ -30,16 +30,16 @@ const (
 	Traces  Signal = 't'
 )
 
-// Signals lists them.
+// Signals lists all signals.
 var Signals = [...]Signal{Metrics, Logs, Traces}
 
 // String returns the name that the signal has in paths and configurations.
 func (s Signal) String() string { return s.selectName("metrics", "logs", "traces") }
 
-// Items returns what the collector's metrics call its items.
+// Items returns the name of the signal's items in the collector's metrics.
 func (s Signal) Items() string { return s.selectName("metric_points", "log_records", "spans") }
 
-// Method returns the method of gRPC that takes it.
+// Method returns the gRPC method that accepts the signal.
 func (s Signal) Method() string {
 	return "/opentelemetry.proto.collector." + s.selectName("metrics.v1.Metrics", "logs.v1.Logs", "trace.v1.Trace") + "Service/Export"
 }
@@ -83,7 +83,7 @@ func (r Request) Halve() []Request {
 	return []Request{{r.Signal, n / 2, head}, {r.Signal, n - n/2, tail}}
 }
 
-// A fieldPath leads from a message to its items: at each depth, by one of some fields.
+// A fieldPath leads from a message to its items. It lists the possible field numbers at each depth.
 type fieldPath [][]protowire.Number
 
 // walkFields calls f with each field of message, as far as it is well-formed. inner is the message
@@ -117,8 +117,8 @@ func (p fieldPath) countItems(message []byte) (items int) {
 	return items
 }
 
-// splitMessage returns a message with its first items, and with the others. Both have all fields
-// that are not on the path.
+// splitMessage splits a message after its first items. Both parts have all fields that are not on
+// the path.
 func (p fieldPath) splitMessage(message []byte, first int) (head, tail []byte) {
 	p.walkFields(message, func(n protowire.Number, field, inner []byte) {
 		if inner == nil {

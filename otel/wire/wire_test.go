@@ -18,7 +18,7 @@ func splitIntoItems(r Request) []Request {
 	return []Request{r}
 }
 
-// addPoint adds a data point to a metric of the n-th type, which is made if it is not there.
+// addPoint adds a data point to m. An empty metric first gets the n-th type.
 func addPoint(m pmetric.Metric, n int, id int64) {
 	if m.Type() == pmetric.MetricTypeEmpty {
 		[]func(){
@@ -80,7 +80,7 @@ func FuzzHalvesHaveAllSpans(f *testing.F) {
 	f.Add(slices.Repeat(body, 3))
 	f.Add(body[:len(body)-1])
 	f.Fuzz(func(t *testing.T, body []byte) {
-		splitIntoItems(Request{Signal: Metrics, Body: body}) // ends, whatever the bytes are
+		splitIntoItems(Request{Signal: Metrics, Body: body}) // must terminate on any input
 		d, err := (&ptrace.ProtoUnmarshaler{}).UnmarshalTraces(body)
 		if err != nil {
 			return
@@ -90,7 +90,7 @@ func FuzzHalvesHaveAllSpans(f *testing.F) {
 		for _, half := range (Request{Traces, left, body}).Halve() {
 			got, err := (&ptrace.ProtoUnmarshaler{}).UnmarshalTraces(half.Body)
 			if left -= half.Items; err != nil || got.SpanCount() != half.Items {
-				t.Fatalf("a half says that it has %d spans: %v", half.Items, err)
+				t.Fatalf("a half does not decode to its %d spans: %v", half.Items, err)
 			}
 		}
 		if left != 0 {
