@@ -8,12 +8,12 @@ import (
 
 // StepAside announces that this node gives up its shared work, or returns why it may not.
 func (n *Node) StepAside(fault roster.Fault) (err error) {
-	n.decide(func(now time.Time) { err = n.roster.StepAside(now, fault) })
+	n.update(func(now time.Time) { err = n.roster.StepAside(now, fault) })
 	return err
 }
 
 // Return makes a node that stands aside join again.
-func (n *Node) Return() { n.decide(n.roster.Return) }
+func (n *Node) Return() { n.update(n.roster.Return) }
 
 // IsReady reports whether this node serves, stands aside, or returns from there.
 func (n *Node) IsReady() bool {

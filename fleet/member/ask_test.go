@@ -16,20 +16,20 @@ import (
 	"time"
 )
 
-func TestQuestionsAreAnsweredByTheNodeThatIsMeant(t *testing.T) {
+func TestQueriesReachTheirHandler(t *testing.T) {
 	if testing.Short() {
 		t.Skip("real time")
 	}
 	secret := func(c *Config) { c.Secret = []byte("a secret of sixteen bytes or more") }
-	a := startWith(t, "a", secret)
-	b := startWith(t, "b", secret, a.addr)
-	within(t, 15*time.Second, "both serve", agree(2, a, b))
+	a := startNodeWith(t, "a", secret)
+	b := startNodeWith(t, "b", secret, a.addr)
+	waitUntil(t, 15*time.Second, "both serve", agreeOnSize(2, a, b))
 	long := make([]byte, 3<<20)
 	for i, r := 0, rand.New(rand.NewPCG(1, 2)); i < len(long); i++ {
 		long[i] = byte(r.Uint32())
 	}
-	b.Answer("echo", func(_ context.Context, from string, question []byte) ([]byte, error) {
-		return append([]byte(from+" asks "), question...), nil
+	b.Answer("echo", func(_ context.Context, from string, query []byte) ([]byte, error) {
+		return append([]byte(from+" asks "), query...), nil
 	})
 	b.Answer("long", func(context.Context, string, []byte) ([]byte, error) { return long, nil })
 	b.Answer("no", func(context.Context, string, []byte) ([]byte, error) { return nil, errors.New("not today") })
@@ -38,11 +38,11 @@ func TestQuestionsAreAnsweredByTheNodeThatIsMeant(t *testing.T) {
 		return nil, ctx.Err()
 	})
 
-	f := func(node, kind, question string, want []byte, wantErr string) {
+	f := func(node, kind, query string, want []byte, wantErr string) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		got, err := a.Ask(ctx, node, kind, []byte(question))
+		got, err := a.Ask(ctx, node, kind, []byte(query))
 		switch {
 		case wantErr == "" && err != nil:
 			t.Errorf("%s of %s: %v", kind, node, err)
@@ -58,25 +58,25 @@ func TestQuestionsAreAnsweredByTheNodeThatIsMeant(t *testing.T) {
 	f("b", "no", "", nil, "not today")
 	f("b", "other", "", nil, "404")
 	f("b", "slow", "", nil, "deadline exceeded")
-	f("b", "echo", strings.Repeat("x", maxAsk+1), nil, "413")
+	f("b", "echo", strings.Repeat("x", maxQueryBytes+1), nil, "413")
 	f("c", "echo", "", nil, "not a living node")
 	f("a", "echo", "", nil, "not a living node")
 }
 
 // Where a node was, another one may live by now. It does not answer in its name.
-func TestNodeAnswersForItselfOnly(t *testing.T) {
+func TestQueryForAnotherNodeIsRejected(t *testing.T) {
 	if testing.Short() {
 		t.Skip("real time")
 	}
-	n := startWith(t, "a b", func(*Config) {})
+	n := startNodeWith(t, "a b", func(*Config) {})
 	n.Answer("echo", func(context.Context, string, []byte) ([]byte, error) { return nil, nil })
 	f := func(asked string, want int) {
 		t.Helper()
-		req, _, err := n.request(t.Context(), n.addr, askPath+"echo/c", nil)
+		req, _, err := n.newRequest(t.Context(), n.addr, queryPath+"echo/c", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		req.Header.Set(askedHeader, asked)
+		req.Header.Set(recipientHeader, asked)
 		resp, err := n.client.Do(req)
 		if err != nil {
 			t.Fatal(err)
@@ -92,11 +92,11 @@ func TestNodeAnswersForItselfOnly(t *testing.T) {
 }
 
 // Whoever does not know the secret is told nothing.
-func TestStrangersGetNoAnswer(t *testing.T) {
+func TestUnauthenticatedQueriesAreRejected(t *testing.T) {
 	if testing.Short() {
 		t.Skip("real time")
 	}
-	n := startWith(t, "a", func(c *Config) { c.Secret = []byte("a secret of sixteen bytes or more") })
+	n := startNodeWith(t, "a", func(c *Config) { c.Secret = []byte("a secret of sixteen bytes or more") })
 	n.Answer("echo", func(context.Context, string, []byte) ([]byte, error) {
 		t.Error("a stranger is answered")
 		return nil, nil
@@ -104,8 +104,8 @@ func TestStrangersGetNoAnswer(t *testing.T) {
 	f := func(cluster, secret string, want int) {
 		t.Helper()
 		stranger := &Node{cfg: n.cfg, client: n.client}
-		stranger.cfg.Cluster, stranger.seal = cluster, seal{derive([]byte(secret), routesKey)}
-		req, _, err := stranger.request(t.Context(), n.addr, askPath+"echo/b", nil)
+		stranger.cfg.Cluster, stranger.signer = cluster, signer{deriveKey([]byte(secret), routesKey)}
+		req, _, err := stranger.newRequest(t.Context(), n.addr, queryPath+"echo/b", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -124,7 +124,7 @@ func TestStrangersGetNoAnswer(t *testing.T) {
 }
 
 // What is longer than an answer may be is refused before it fills the memory.
-func TestAnswersAreBounded(t *testing.T) {
+func TestResponseSizeIsBounded(t *testing.T) {
 	if b, err := inflate(deflate(make([]byte, 5000)), 5000); err != nil || len(b) != 5000 {
 		t.Errorf("the longest answer comes as %d bytes, %v", len(b), err)
 	}
@@ -151,7 +151,7 @@ func FuzzInflate(f *testing.F) {
 
 // Evening out the load asks each node once a minute what it carries. That costs less than
 // a kilobyte, secret and all.
-func TestAQuestionAMinuteCostsLessThanAKilobyte(t *testing.T) {
+func TestLoadQueryCostsLessThanAKilobyte(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		var sent atomic.Int64
 		counted := func(c *Config) {
@@ -163,13 +163,13 @@ func TestAQuestionAMinuteCostsLessThanAKilobyte(t *testing.T) {
 			}
 		}
 		asking, asked := b.start("node-0", counted), b.start("node-1", counted)
-		b.settles(20*time.Second, "both serve", 2, asking, asked)
+		b.awaitConverged(20*time.Second, "both serve", 2, asking, asked)
 		asked.Answer("balance", func(context.Context, string, []byte) ([]byte, error) {
 			return fmt.Appendf(nil, `{"view":"16045690984503098046","config":"%x","capacity":8589934592,"load":[1234567,82304.46666666667]}`, make([]byte, 32)), nil
 		})
 		cost := int64(math.MaxInt64)
 		for range 5 {
-			b.pass(70 * time.Millisecond)
+			b.advanceTime(70 * time.Millisecond)
 			before := sent.Load()
 			if _, err := asking.Ask(b.t.Context(), "node-1", "balance", []byte(`{"want":"load"}`)); err != nil {
 				t.Fatal(err)

@@ -25,9 +25,9 @@ import (
 type bubble struct {
 	t     *testing.T
 	net   *memnet.Net
-	peers map[string]*peer
+	peers map[string]*testNode
 
-	strangers []func() // end what is no peer
+	cleanups []func() // end what is no peer
 }
 
 // inBubble runs a test in a bubble. memberlist leaves timers behind, which the
@@ -35,13 +35,13 @@ type bubble struct {
 func inBubble(t *testing.T, f func(b *bubble)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		b := &bubble{t: t, net: memnet.New(), peers: map[string]*peer{}}
+		b := &bubble{t: t, net: memnet.New(), peers: map[string]*testNode{}}
 		defer func() {
 			b.net.Cut(nil)
-			for _, p := range b.all() {
+			for _, p := range b.listNodes() {
 				b.kill(p)
 			}
-			for _, end := range b.strangers {
+			for _, end := range b.cleanups {
 				end()
 			}
 			time.Sleep(2 * time.Minute)
@@ -58,11 +58,11 @@ func hostOf(name string) string {
 }
 
 // start runs a node on its own host, which joins the others.
-func (b *bubble) start(name string, change func(*Config)) *peer {
+func (b *bubble) start(name string, change func(*Config)) *testNode {
 	return b.startAt(name, hostOf(name), change)
 }
 
-func (b *bubble) startAt(name, host string, change func(*Config)) *peer {
+func (b *bubble) startAt(name, host string, change func(*Config)) *testNode {
 	b.t.Helper()
 	var seeds []string
 	for _, p := range b.peers {
@@ -82,7 +82,7 @@ func (b *bubble) startAt(name, host string, change func(*Config)) *peer {
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	p := &peer{Node: n, addr: addr, done: make(chan struct{})}
+	p := &testNode{Node: n, addr: addr, done: make(chan struct{})}
 	p.server = &http.Server{Handler: n.Handler(), Protocols: new(http.Protocols)}
 	p.server.Protocols.SetHTTP1(true)
 	p.server.Protocols.SetHTTP2(true)
@@ -104,11 +104,11 @@ func (b *bubble) startAt(name, host string, change func(*Config)) *peer {
 	return p
 }
 
-// pass lets time pass in the bubble.
-func (b *bubble) pass(d time.Duration) { time.Sleep(d) }
+// advanceTime lets time pass in the bubble.
+func (b *bubble) advanceTime(d time.Duration) { time.Sleep(d) }
 
 // kill ends a node without a word.
-func (b *bubble) kill(p *peer) {
+func (b *bubble) kill(p *testNode) {
 	p.kill()
 	for host, q := range b.peers {
 		if p == q {
@@ -118,7 +118,7 @@ func (b *bubble) kill(p *peer) {
 }
 
 // leave ends a node gracefully.
-func (b *bubble) leave(p *peer) {
+func (b *bubble) leave(p *testNode) {
 	b.t.Helper()
 	if err := p.Leave(b.t.Context()); err != nil {
 		b.t.Error(err)
@@ -131,46 +131,46 @@ func (b *bubble) leave(p *peer) {
 	b.kill(p)
 }
 
-// all returns the nodes that run.
-func (b *bubble) all() []*peer {
-	var list []*peer
+// listNodes returns the nodes that run.
+func (b *bubble) listNodes() []*testNode {
+	var list []*testNode
 	for _, p := range b.peers {
 		list = append(list, p)
 	}
-	slices.SortFunc(list, func(x, y *peer) int { return cmp.Compare(x.addr, y.addr) })
+	slices.SortFunc(list, func(x, y *testNode) int { return cmp.Compare(x.addr, y.addr) })
 	return list
 }
 
-// settles waits until all nodes agree on n serving ones, at most d.
-func (b *bubble) settles(d time.Duration, what string, n int, peers ...*peer) {
+// awaitConverged waits until all nodes agree on n serving ones, at most d.
+func (b *bubble) awaitConverged(d time.Duration, desc string, n int, peers ...*testNode) {
 	b.t.Helper()
-	for begin := time.Now(); !agree(n, peers...)(); time.Sleep(50 * time.Millisecond) {
+	for begin := time.Now(); !agreeOnSize(n, peers...)(); time.Sleep(50 * time.Millisecond) {
 		if time.Since(begin) > d {
-			b.t.Fatalf("not within %s: %s\n%s", d, what, b.state())
+			b.t.Fatalf("not within %s: %s\n%s", d, desc, b.formatViews())
 		}
 	}
 }
 
-// exactly is settles for a planned change: all the while, each key is claimed
+// awaitExactHandover is settles for a planned change: all the while, each key is claimed
 // by one of the nodes.
-func (b *bubble) exactly(d time.Duration, what string, n int, peers ...*peer) {
+func (b *bubble) awaitExactHandover(d time.Duration, desc string, n int, peers ...*testNode) {
 	b.t.Helper()
 	for begin := time.Now(); ; time.Sleep(50 * time.Millisecond) {
-		if least, most := claims(peers...); least != 1 || most != 1 {
-			b.t.Fatalf("%s: keys are claimed by %d to %d nodes\n%s", what, least, most, b.state())
+		if least, most := countOwners(peers...); least != 1 || most != 1 {
+			b.t.Fatalf("%s: keys are claimed by %d to %d nodes\n%s", desc, least, most, b.formatViews())
 		}
 		switch {
-		case agree(n, peers...)():
+		case agreeOnSize(n, peers...)():
 			return
 		case time.Since(begin) > d:
-			b.t.Fatalf("not within %s: %s\n%s", d, what, b.state())
+			b.t.Fatalf("not within %s: %s\n%s", d, desc, b.formatViews())
 		}
 	}
 }
 
-// claims returns how many nodes serve a key at this instant, at least and at
+// countOwners returns how many nodes serve a key at this instant, at least and at
 // most.
-func claims(peers ...*peer) (least, most int) {
+func countOwners(peers ...*testNode) (least, most int) {
 	now := time.Now()
 	least = len(peers)
 	for key := range owner.Key(50) {
@@ -201,12 +201,12 @@ func TestNodesStartedTogetherServeNothingTwice(t *testing.T) {
 				b.start(fmt.Sprint("node-", i), named)
 				time.Sleep(time.Duration(rnd.IntN(1200)) * time.Millisecond)
 			}
-			for !agree(3, b.all()...)() {
-				if _, most := claims(b.all()...); most > 1 {
-					t.Fatalf("seed %d: a key is claimed by %d nodes\n%s", seed, most, b.state())
+			for !agreeOnSize(3, b.listNodes()...)() {
+				if _, most := countOwners(b.listNodes()...); most > 1 {
+					t.Fatalf("seed %d: a key is claimed by %d nodes\n%s", seed, most, b.formatViews())
 				}
 				if time.Since(begin) > 20*time.Second {
-					t.Fatalf("seed %d: no cluster\n%s", seed, b.state())
+					t.Fatalf("seed %d: no cluster\n%s", seed, b.formatViews())
 				}
 				time.Sleep(10 * time.Millisecond)
 			}
@@ -221,26 +221,26 @@ func TestTheFirstNodeDoesNotWaitForLong(t *testing.T) {
 		t.Helper()
 		inBubble(t, func(b *bubble) {
 			p := b.start("node-0", func(c *Config) { c.Peers = func(context.Context) ([]string, error) { return names, nil } })
-			b.settles(within, "serves alone", 1, p)
+			b.awaitConverged(within, "serves alone", 1, p)
 			if missing := p.Health() != nil; missing != (len(names) > 1) {
 				t.Errorf("health: %v", p.Health())
 			}
 		})
 	}
 	f(100*time.Millisecond, "10.0.0.1:80")
-	f(meetPatience+time.Second, "10.0.0.1:80", "10.0.0.2:80")
+	f(joinGracePeriod+time.Second, "10.0.0.1:80", "10.0.0.2:80")
 }
 
 // A node misses nobody while it has others, also if the one that it was told of is dead.
-func TestADeadSeedIsNotMissedAmongOthers(t *testing.T) {
+func TestDeadSeedIsNoErrorWhileOtherPeersLive(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		seed := b.start("node-0", nil)
 		rejoin := func(c *Config) { c.Rejoin = 10 * time.Second }
 		p, q := b.start("node-1", rejoin), b.start("node-2", nil)
-		b.settles(20*time.Second, "the cluster", 3, seed, p, q)
+		b.awaitConverged(20*time.Second, "the cluster", 3, seed, p, q)
 		b.kill(seed)
-		b.settles(time.Minute, "the rest", 2, p, q)
-		b.pass(time.Minute)
+		b.awaitConverged(time.Minute, "the rest", 2, p, q)
+		b.advanceTime(time.Minute)
 		if err := p.Health(); err != nil {
 			t.Errorf("health: %v", err)
 		}
@@ -248,10 +248,10 @@ func TestADeadSeedIsNotMissedAmongOthers(t *testing.T) {
 }
 
 // What a node that was stopped could not ask says nothing about its peers.
-func TestStoppedNodeDoesNotMissItsPeers(t *testing.T) {
+func TestStalledNodeReportsNoMissingPeers(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		b.start("node-0", nil)
-		b.settles(time.Second, "the cluster", 1, b.all()...)
+		b.awaitConverged(time.Second, "the cluster", 1, b.listNodes()...)
 		n, err := Open(Config{
 			Name: "node-1", Cluster: "test", Advertise: netip.MustParseAddrPort("10.0.0.2:80"), Registry: prometheus.NewRegistry(),
 			Peers: func(context.Context) ([]string, error) { return []string{"10.0.0.1:80"}, nil },
@@ -262,23 +262,23 @@ func TestStoppedNodeDoesNotMissItsPeers(t *testing.T) {
 		}
 		defer n.Close()
 		time.Sleep(n.cfg.Stall + time.Second) // it does not run: so it is stopped
-		if m := n.join(b.t.Context(), false); m != away {
-			t.Errorf("looking for peers comes to %d; want %d", m, away)
+		if m := n.joinCluster(b.t.Context(), false); m != joinStalled {
+			t.Errorf("looking for peers comes to %d; want %d", m, joinStalled)
 		}
 		if err := n.Health(); err != nil {
 			t.Errorf("health: %v", err)
 		}
 		n.lease.Renew(time.Now())
-		if m := n.join(b.t.Context(), false); m != met {
-			t.Errorf("once it runs again it comes to %d; want %d", m, met)
+		if m := n.joinCluster(b.t.Context(), false); m != joinSucceeded {
+			t.Errorf("once it runs again it comes to %d; want %d", m, joinSucceeded)
 		}
 	})
 }
 
-// state describes what every node sees.
-func (b *bubble) state() string {
+// formatViews describes what every node sees.
+func (b *bubble) formatViews() string {
 	text := ""
-	for _, p := range b.all() {
+	for _, p := range b.listNodes() {
 		text += fmt.Sprintf("%s on %s is %s, %v:", p.cfg.Name, p.addr, p.Stage(), p.Health())
 		for _, m := range p.View().Load().Members() {
 			text += fmt.Sprintf(" %s [%s %s)", m.Name, m.From.Format("05.000"), m.Until.Format("05.000"))
@@ -297,56 +297,56 @@ func TestHistoriesOfRealNodes(t *testing.T) {
 	}
 	for seed := range uint64(histories) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			inBubble(t, func(b *bubble) { b.history(seed) })
+			inBubble(t, func(b *bubble) { b.runHistory(seed) })
 		})
 	}
 }
 
-func (b *bubble) history(seed uint64) {
+func (b *bubble) runHistory(seed uint64) {
 	rnd := rand.New(rand.NewPCG(seed, 3))
 	size := 3 + rnd.IntN(8)
 	b.start("node-0", nil)
-	b.settles(time.Second, "the first", 1, b.all()...)
+	b.awaitConverged(time.Second, "the first", 1, b.listNodes()...)
 	for i := range size - 1 {
 		b.start(fmt.Sprint("node-", i+1), nil)
 		time.Sleep(time.Duration(rnd.IntN(3000)) * time.Millisecond)
 	}
-	b.exactly(20*time.Second, "start", size, b.all()...)
+	b.awaitExactHandover(20*time.Second, "start", size, b.listNodes()...)
 	for range 4 {
-		victim := b.all()[rnd.IntN(len(b.peers))]
+		victim := b.listNodes()[rnd.IntN(len(b.peers))]
 		switch name := victim.cfg.Name; rnd.IntN(5) {
 		case 0:
 			left := make(chan struct{})
-			all := b.all()
+			all := b.listNodes()
 			go func() { defer close(left); b.leave(victim) }()
-			b.exactly(6*time.Second, name+" leaves", size-1, all...)
+			b.awaitExactHandover(6*time.Second, name+" leaves", size-1, all...)
 			<-left
-			b.settles(time.Second, name+" left", size-1, b.all()...)
+			b.awaitConverged(time.Second, name+" left", size-1, b.listNodes()...)
 		case 1:
 			b.kill(victim)
-			b.settles(2*time.Second, name+" killed", size-1, b.all()...)
+			b.awaitConverged(2*time.Second, name+" killed", size-1, b.listNodes()...)
 		case 2: // the host is gone; nobody is told
 			host := hostOf(name)
 			b.net.Cut(func(from, to string) bool { return from == host || to == host })
-			rest := slices.DeleteFunc(b.all(), func(p *peer) bool { return p == victim })
-			b.settles(5*time.Second, name+" vanished", size-1, rest...)
+			rest := slices.DeleteFunc(b.listNodes(), func(p *testNode) bool { return p == victim })
+			b.awaitConverged(5*time.Second, name+" vanished", size-1, rest...)
 			b.kill(victim)
 			b.net.Cut(nil)
 		case 3:
 			part := map[string]bool{}
-			for _, p := range b.all() {
+			for _, p := range b.listNodes() {
 				part[hostOf(p.cfg.Name)] = rnd.IntN(2) == 0
 			}
 			b.net.Cut(func(from, to string) bool { return part[from] != part[to] })
 			time.Sleep(time.Duration(rnd.IntN(90)) * time.Second)
 			b.net.Cut(nil)
-			b.settles(30*time.Second, "healed", size, b.all()...)
+			b.awaitConverged(30*time.Second, "healed", size, b.listNodes()...)
 			continue
 		default:
 			b.kill(victim)
 			time.Sleep(time.Second)
 		}
 		b.start(victim.cfg.Name, nil)
-		b.exactly(15*time.Second, victim.cfg.Name+" is back", size, b.all()...)
+		b.awaitExactHandover(15*time.Second, victim.cfg.Name+" is back", size, b.listNodes()...)
 	}
 }

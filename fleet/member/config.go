@@ -73,28 +73,28 @@ const (
 	// connection is pinged meanwhile, and a node contacts another peer every few seconds.
 	idleTimeout = 5500 * time.Millisecond
 
-	// turnDelay is the time for which a large cluster collects events, because each View costs all
+	// batchDelay is the time for which a large cluster collects events, because each View costs all
 	// components some work.
-	turnDelay = 50 * time.Millisecond
+	batchDelay = 50 * time.Millisecond
 
-	tickEvery     = 250 * time.Millisecond
-	healEvery     = 5 * time.Second
-	pulseEvery    = 500 * time.Millisecond
-	letterTimeout = 5 * time.Second        // a letter and its answer
-	reachTimeout  = 500 * time.Millisecond // of a witness that tries to reach a suspect
-	dialTimeout   = time.Second
-	leaveTimeout  = time.Second // for the gossip to spread that this node left
-	lastNotes     = time.Second // for notes that wait when Run ends
-	maxSending    = 64          // letters on their way at the same time, without notes
-	maxNoting     = 16          // notes on their way at the same time
-	maxNotes      = 256         // queued messages in a small cluster; the same limit applies to retries
-	notesPerNode  = 16          // queued messages for each node of a large cluster
-	maxTries      = 5           // of a note, in some ten seconds
-	maxAnswering  = 256         // requests that are answered at the same time, without lifelines
-	minSecret     = 16          // bytes
+	tickInterval         = 250 * time.Millisecond
+	healInterval         = 5 * time.Second
+	pulseInterval        = 500 * time.Millisecond
+	messageTimeout       = 5 * time.Second        // a letter and its answer
+	witnessTimeout       = 500 * time.Millisecond // of a witness that tries to reach a suspect
+	dialTimeout          = time.Second
+	leaveTimeout         = time.Second // for the gossip to spread that this node left
+	drainTimeout         = time.Second // for notes that wait when Run ends
+	maxSending           = 64          // letters on their way at the same time, without notes
+	queueWorkers         = 16          // notes on their way at the same time
+	minQueueCapacity     = 256         // queued messages in a small cluster; the same limit applies to retries
+	queueCapacityPerNode = 16          // queued messages for each node of a large cluster
+	maxAttempts          = 5           // of a note, in some ten seconds
+	maxActiveMessages    = 256         // requests that are answered at the same time, without lifelines
+	minSecretBytes       = 16          // bytes
 )
 
-func (c Config) defaulted() Config {
+func (c Config) withDefaults() Config {
 	c.Stall = cmp.Or(c.Stall, 1500*time.Millisecond)
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
@@ -106,7 +106,7 @@ func (c Config) defaulted() Config {
 		c.Dial = (&net.Dialer{Timeout: dialTimeout}).DialContext
 	}
 	if c.TLS != nil {
-		c.TLS = presenting(c.TLS)
+		c.TLS = forceClientCert(c.TLS)
 	}
 	return c
 }
@@ -123,7 +123,7 @@ func (c *Config) Validate() error {
 	if c.PeerCAs != nil && c.TLS == nil {
 		errs = append(errs, errors.New("peers' certificates are demanded, but there is no TLS to peers"))
 	}
-	if c.Secret != nil && len(c.Secret) < minSecret {
+	if c.Secret != nil && len(c.Secret) < minSecretBytes {
 		errs = append(errs, errors.New("cluster secret is shorter than 16 bytes"))
 	}
 	return errors.Join(errs...)

@@ -18,7 +18,7 @@ func (n *Node) gossipConfig() *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.Name = n.cfg.Name
 	c.Label = n.cfg.Cluster
-	c.SecretKey = derive(n.cfg.Secret, gossipKey)
+	c.SecretKey = deriveKey(n.cfg.Secret, gossipKey)
 	c.Transport = n.transport
 	c.AdvertiseAddr, c.AdvertisePort = n.cfg.Advertise.Addr().String(), int(n.cfg.Advertise.Port())
 	c.ProbeInterval, c.ProbeTimeout = probeInterval, probeTimeout
@@ -29,14 +29,14 @@ func (n *Node) gossipConfig() *memberlist.Config {
 	c.DeadNodeReclaimTime = time.Second
 	c.DelegateProtocolVersion, c.DelegateProtocolMin, c.DelegateProtocolMax = 0, 0, 0
 	c.Delegate, c.Events, c.Ping, c.Merge, c.Conflict = delegate{n}, delegate{n}, delegate{n}, delegate{n}, delegate{n}
-	c.Logger = log.New(&logLines{log: n.log}, "", 0)
+	c.Logger = log.New(&logAdapter{log: n.log}, "", 0)
 	return c
 }
 
-// logLines passes memberlist's lines on at the level that they name. Strangers
+// logAdapter passes memberlist's lines on at the level that they name. Strangers
 // can cause them: of lines that differ only in where they come from, one is
 // worth a warning in a while.
-type logLines struct {
+type logAdapter struct {
 	log *slog.Logger
 
 	mu     sync.Mutex
@@ -44,17 +44,17 @@ type logLines struct {
 }
 
 const (
-	quietFor  = time.Minute // between two warnings of one kind
-	maxWarned = 100         // kinds that are remembered
+	warningInterval = time.Minute // between two warnings of one kind
+	maxWarned       = 100         // kinds that are remembered
 )
 
-// again reports whether text was a warning shortly before.
-func (l *logLines) again(text string) bool {
+// isRepeated reports whether text was a warning shortly before.
+func (l *logAdapter) isRepeated(text string) bool {
 	kind, _, _ := strings.Cut(text, " from=")
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if last, ok := l.warned[kind]; ok && now.Sub(last) < quietFor {
+	if last, ok := l.warned[kind]; ok && now.Sub(last) < warningInterval {
 		return true
 	}
 	if l.warned == nil || len(l.warned) >= maxWarned {
@@ -65,7 +65,7 @@ func (l *logLines) again(text string) bool {
 }
 
 // Write logs one line.
-func (l *logLines) Write(line []byte) (int, error) {
+func (l *logAdapter) Write(line []byte) (int, error) {
 	text := strings.TrimSpace(string(line))
 	level := slog.LevelDebug
 	for prefix, at := range map[string]slog.Level{"[WARN]": slog.LevelWarn, "[ERR]": slog.LevelWarn, "[INFO]": slog.LevelDebug, "[DEBUG]": slog.LevelDebug} {
@@ -73,7 +73,7 @@ func (l *logLines) Write(line []byte) (int, error) {
 			text, level = strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(rest), "memberlist:")), at
 		}
 	}
-	if level == slog.LevelWarn && l.again(text) {
+	if level == slog.LevelWarn && l.isRepeated(text) {
 		level = slog.LevelDebug
 	}
 	l.log.Log(context.Background(), level, text, "by", "gossip")
@@ -97,7 +97,7 @@ func (n *Node) renewMetadata(ctx context.Context) {
 		done := n.gossiped == string(*n.metadata.Load())
 		n.mu.Unlock()
 		if !done {
-			if !sleep(ctx, tickEvery) {
+			if !sleep(ctx, tickInterval) {
 				return
 			}
 			signal(n.renew)

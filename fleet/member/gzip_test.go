@@ -18,10 +18,10 @@ func TestResponsesOfAnySizeAreValidGzip(t *testing.T) {
 		if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, want) {
 			t.Errorf("%d bytes: the standard library reads %d bytes, error %v", size, len(got), err)
 		}
-		if _, err := inflate(encoded[:len(encoded)-1], maxReply); err == nil {
+		if _, err := inflate(encoded[:len(encoded)-1], maxResponseBytes); err == nil {
 			t.Errorf("%d bytes: a truncated response is accepted", size)
 		}
-		if got, err := inflate(encoded, maxReply); err != nil || !bytes.Equal(got, want) {
+		if got, err := inflate(encoded, maxResponseBytes); err != nil || !bytes.Equal(got, want) {
 			t.Errorf("%d bytes: inflate returns %d bytes, error %v", size, len(got), err)
 		}
 		if size > maxStored && len(encoded) > size/10 {

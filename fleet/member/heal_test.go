@@ -8,13 +8,13 @@ import (
 func TestSplitRightAfterTheJoinHeals(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		x, y := b.start("node-0", nil), b.start("node-1", nil)
-		if b.pass(time.Second); !x.Reaches("node-1") {
+		if b.advanceTime(time.Second); !x.Reaches("node-1") {
 			t.Fatal("the nodes have not met")
 		}
 		b.net.Cut(func(string, string) bool { return true })
-		b.pass(time.Minute)
-		b.settles(time.Second, "one serves", 1, x)
+		b.advanceTime(time.Minute)
+		b.awaitConverged(time.Second, "one serves", 1, x)
 		b.net.Cut(nil)
-		b.settles(2*healEvery, "two serve again", 2, x, y)
+		b.awaitConverged(2*healInterval, "two serve again", 2, x, y)
 	})
 }

@@ -35,9 +35,9 @@ func (n *Node) Peers() []Peer {
 		skew, timed := skews[e.Name]
 		list = append(list, Peer{Name: e.Name, Addr: e.Addr, State: stateOf(e, now).String(), Entry: e, Skew: skew, Timed: timed})
 	}
-	for name, k := range n.known {
-		if k.life == 0 {
-			list = append(list, Peer{Name: name, Addr: k.addr, State: n.states.Of(name).String()})
+	for name, member := range n.members {
+		if member.instance == 0 {
+			list = append(list, Peer{Name: name, Addr: member.addr, State: n.states.Of(name).String()})
 		}
 	}
 	slices.SortStableFunc(list, func(a, b Peer) int { return cmp.Compare(a.Name, b.Name) })
@@ -49,8 +49,8 @@ func (n *Node) PeerNames() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	names := n.roster.LivingNames(time.Now().Round(0))
-	for name, k := range n.known {
-		if k.life == 0 {
+	for name, member := range n.members {
+		if member.instance == 0 {
 			names = append(names, name)
 		}
 	}
@@ -82,8 +82,8 @@ func (n *Node) Health() error {
 	if skew := n.roster.Skew(now); skew.Abs() > skewWarning {
 		errs = append(errs, errWrongClock(skew))
 	}
-	if n.alone != "" {
-		errs = append(errs, fmt.Errorf("peers were expected and none was found: %s", n.alone))
+	if n.joinError != "" {
+		errs = append(errs, fmt.Errorf("peers were expected and none was found: %s", n.joinError))
 	}
 	if since, below := n.view.Load().Below(now); below {
 		errs = append(errs, fmt.Errorf("fewer than %d members since %s", n.cfg.Quorum.Size, since.Format(time.RFC3339)))

@@ -20,24 +20,24 @@ func TestTicksOfAllNodesCoincideBetweenScrapes(t *testing.T) {
 			t.Errorf("at %d ms, every %s: %s", nowMillis, period, got)
 		}
 	}
-	f(1000, pulseEvery, 125)
-	f(1125, pulseEvery, 500)
-	f(1300, pulseEvery, 325)
-	f(1300, tickEvery, 75)
+	f(1000, pulseInterval, 125)
+	f(1125, pulseInterval, 500)
+	f(1300, pulseInterval, 325)
+	f(1300, tickInterval, 75)
 }
 
 func TestWatchersKnowAChecksumWhileTheLifelineIsIntact(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		watcher, publisher := b.start("node-0", nil), b.start("node-1", nil)
-		b.settles(time.Minute, "both serve", 2, watcher, publisher)
+		b.awaitConverged(time.Minute, "both serve", 2, watcher, publisher)
 		for _, want := range []uint64{0, 7, 9} {
 			publisher.PublishChecksum(want)
-			if b.pass(time.Second); watcher.LookUpChecksum("node-1") != want {
+			if b.advanceTime(time.Second); watcher.LookUpChecksum("node-1") != want {
 				t.Errorf("the checksum is %d, want %d", watcher.LookUpChecksum("node-1"), want)
 			}
 		}
 		b.net.Cut(func(_, _ string) bool { return true })
-		if b.pass(2 * time.Second); watcher.LookUpChecksum("node-1") != 0 {
+		if b.advanceTime(2 * time.Second); watcher.LookUpChecksum("node-1") != 0 {
 			t.Error("a silent peer still has a checksum")
 		}
 	})
@@ -62,10 +62,10 @@ func TestRejoinContactsOnlyUnknownPeers(t *testing.T) {
 				return dial(ctx, network, addr)
 			}
 		})
-		b.settles(time.Minute, "all serve", 6, b.all()...)
+		b.awaitConverged(time.Minute, "all serve", 6, b.listNodes()...)
 		for round := range 6 {
 			dials.Store(0)
-			if b.pass(15 * time.Second); dials.Load() == 0 {
+			if b.advanceTime(15 * time.Second); dials.Load() == 0 {
 				t.Fatalf("round %d has not tried the unknown address", round)
 			}
 		}
@@ -77,16 +77,16 @@ func TestAlloyLearnsTheStatesOfALargeCluster(t *testing.T) {
 	if testing.Short() {
 		t.Skip("half a minute")
 	}
-	bin, size := buildForeigner(t), long.Pick(18, 30)
-	ours := []*peer{start(t, "n0")}
+	bin, size := buildCkitNode(t), long.Pick(18, 30)
+	ours := []*testNode{startNode(t, "n0")}
 	for i := 1; i < size; i++ {
-		ours = append(ours, start(t, fmt.Sprint("n", i), ours[0].addr))
+		ours = append(ours, startNode(t, fmt.Sprint("n", i), ours[0].addr))
 	}
-	within(t, time.Minute, "all serve", agree(size, ours...))
+	waitUntil(t, time.Minute, "all serve", agreeOnSize(size, ours...))
 	random, keys := rand.New(rand.NewPCG(1, 2)), make([]owner.Key, 500)
 	for i := range keys {
 		keys[i] = owner.Key(random.Uint64())
 	}
-	alloy := []*foreigner{startForeigner(t, bin, "x", ours[0].addr)}
-	t.Log(within(t, 2*time.Minute, "all agree", func() bool { return disagreement(size+1, keys, ours, alloy) == "" }))
+	alloy := []*ckitNode{startCkitNode(t, bin, "x", ours[0].addr)}
+	t.Log(waitUntil(t, 2*time.Minute, "all agree", func() bool { return diffOwners(size+1, keys, ours, alloy) == "" }))
 }

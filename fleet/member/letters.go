@@ -16,31 +16,31 @@ import (
 
 // Routes among divvy nodes, beside those of the gossip.
 const (
-	letterPath   = "/api/v1/divvy/letter"
-	lifelinePath = "/api/v1/divvy/lifeline"
-	maxLetter    = 4 << 20 // bytes
+	messagePath     = "/api/v1/divvy/letter"
+	lifelinePath    = "/api/v1/divvy/lifeline"
+	maxMessageBytes = 4 << 20 // bytes
 )
 
 var (
-	// errStale is what a node answers while it does not know yet what it
+	// errStalled is what a node answers while it does not know yet what it
 	// missed.
-	errStale = errors.New("this node was stopped and has not withdrawn yet")
-	errEnded = errors.New("this node has left the cluster")
-	errBusy  = errors.New("too many requests at the same time")
+	errStalled = errors.New("this node was stopped and has not withdrawn yet")
+	errEnded   = errors.New("this node has left the cluster")
+	errBusy    = errors.New("too many requests at the same time")
 
-	// errNoLetters is what a request comes to where nobody knows the route.
-	errNoLetters = errors.New("it answers 404: it is no node of divvy's, or has no --cluster.enabled")
+	// errNoRoute is what a request comes to where nobody knows the route.
+	errNoRoute = errors.New("it answers 404: it is no node of divvy's, or has no --cluster.enabled")
 )
 
-// A refusal is the answer of a node that takes no letters from this one.
-type refusal struct{ status, text string }
+// A rejectionError is the answer of a node that takes no letters from this one.
+type rejectionError struct{ status, text string }
 
 // Error returns what it says.
-func (r refusal) Error() string { return "it answers " + r.status + ": " + r.text }
+func (r rejectionError) Error() string { return "it answers " + r.status + ": " + r.text }
 
-// newClient returns the client of letters and lifelines: HTTP/2, with pings
+// newHTTPClient returns the client of letters and lifelines: HTTP/2, with pings
 // that find dead connections within four seconds.
-func newClient(cfg Config) *http.Client {
+func newHTTPClient(cfg Config) *http.Client {
 	t := &http.Transport{
 		DialContext:         cfg.Dial,
 		TLSClientConfig:     cfg.TLS,
@@ -54,8 +54,8 @@ func newClient(cfg Config) *http.Client {
 	return &http.Client{Transport: t, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 }
 
-// request returns a sealed request to a route of a peer, and its nonce.
-func (n *Node) request(ctx context.Context, addr, path string, body []byte) (r *http.Request, nonce string, err error) {
+// newRequest returns a sealed request to a route of a peer, and its nonce.
+func (n *Node) newRequest(ctx context.Context, addr, path string, body []byte) (r *http.Request, nonce string, err error) {
 	scheme := "http://"
 	if n.cfg.TLS != nil {
 		scheme = "https://"
@@ -64,7 +64,7 @@ func (n *Node) request(ctx context.Context, addr, path string, body []byte) (r *
 	if err != nil {
 		return nil, "", err
 	}
-	return r, n.seal.put(r, n.cfg.Cluster, body), nil
+	return r, n.signer.signRequest(r, n.cfg.Cluster, body), nil
 }
 
 // Handler answers the routes of the cluster: those of the gossip, letters and
@@ -72,21 +72,21 @@ func (n *Node) request(ctx context.Context, addr, path string, body []byte) (r *
 func (n *Node) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/", n.transport.Handler())
-	mux.HandleFunc("POST "+letterPath, n.serveLetter)
+	mux.HandleFunc("POST "+messagePath, n.serveMessage)
 	mux.HandleFunc("POST "+lifelinePath, n.serveLifeline)
-	mux.HandleFunc("POST "+askPath, n.serveAsk)
-	return n.guarded(mux)
+	mux.HandleFunc("POST "+queryPath, n.serveQuery)
+	return n.requireClientCert(mux)
 }
 
-// write sends a letter and returns the answer.
-func (n *Node) write(ctx context.Context, addr string, l roster.Letter) (roster.Letter, error) {
-	ctx, cancel := context.WithTimeout(ctx, letterTimeout)
+// roundTrip sends a letter and returns the answer.
+func (n *Node) roundTrip(ctx context.Context, addr string, msg roster.Letter) (roster.Letter, error) {
+	ctx, cancel := context.WithTimeout(ctx, messageTimeout)
 	defer cancel()
-	if n.stale() {
-		return roster.Letter{}, errStale
+	if n.isStalled() {
+		return roster.Letter{}, errStalled
 	}
-	l.Sender, l.Instance = n.cfg.Name, n.self
-	req, nonce, err := n.request(ctx, addr, letterPath, roster.EncodeLetter(l))
+	msg.Sender, msg.Instance = n.cfg.Name, n.self
+	req, nonce, err := n.newRequest(ctx, addr, messagePath, roster.EncodeLetter(msg))
 	if err != nil {
 		return roster.Letter{}, err
 	}
@@ -96,23 +96,23 @@ func (n *Node) write(ctx context.Context, addr string, l roster.Letter) (roster.
 		return roster.Letter{}, err
 	}
 	defer resp.Body.Close()
-	b, err := io.ReadAll(io.LimitReader(resp.Body, maxLetter))
+	b, err := io.ReadAll(io.LimitReader(resp.Body, maxMessageBytes))
 	if err != nil {
 		return roster.Letter{}, err
 	}
 	switch {
 	case resp.StatusCode == http.StatusNotFound:
-		return roster.Letter{}, errNoLetters
+		return roster.Letter{}, errNoRoute
 	case resp.StatusCode != http.StatusOK:
-		return roster.Letter{}, refusal{resp.Status, firstLine(b)}
+		return roster.Letter{}, rejectionError{resp.Status, firstLine(b)}
 	}
-	if err := n.seal.checkReply(resp, n.cfg.Cluster, nonce, b); err != nil {
+	if err := n.signer.verifyResponse(resp, n.cfg.Cluster, nonce, b); err != nil {
 		return roster.Letter{}, err
 	}
 	reply, err := roster.DecodeLetter(b)
 	if err == nil {
 		rtt := time.Since(sent)
-		n.decide(func(now time.Time) {
+		n.update(func(now time.Time) {
 			n.roster.Learn(now, reply.Entries...)
 			n.roster.Compare(now, reply.Sender, reply.Pulse(), rtt)
 		})
@@ -120,22 +120,22 @@ func (n *Node) write(ctx context.Context, addr string, l roster.Letter) (roster.
 	return reply, err
 }
 
-// admit checks what every request between nodes must have, and returns the
+// admitRequest checks what every request between nodes must have, and returns the
 // nonce of its seal. It answers those that it does not admit. Of a node that
-// serves no more, only letters are taken, and not every kind: see serveLetter.
-func (n *Node) admit(w http.ResponseWriter, r *http.Request, body []byte) (nonce string, ok bool) {
+// serves no more, only letters are taken, and not every kind: see serveMessage.
+func (n *Node) admitRequest(w http.ResponseWriter, r *http.Request, body []byte) (nonce string, ok bool) {
 	if cluster := r.Header.Get(clusterHeader); cluster != n.cfg.Cluster {
-		n.refuse(w, r, http.StatusConflict, fmt.Errorf("this is cluster %q, not %.100q", n.cfg.Cluster, cluster))
+		n.rejectRequest(w, r, http.StatusConflict, fmt.Errorf("this is cluster %q, not %.100q", n.cfg.Cluster, cluster))
 		return "", false
 	}
-	nonce, err := n.seal.check(r, n.cfg.Cluster, body)
+	nonce, err := n.signer.verifyRequest(r, n.cfg.Cluster, body)
 	switch {
 	case err != nil:
-		n.refuse(w, r, http.StatusUnauthorized, err)
-	case n.stale():
-		n.refuse(w, r, http.StatusServiceUnavailable, errStale)
-	case n.ended() && r.URL.Path != letterPath:
-		n.refuse(w, r, http.StatusServiceUnavailable, errEnded)
+		n.rejectRequest(w, r, http.StatusUnauthorized, err)
+	case n.isStalled():
+		n.rejectRequest(w, r, http.StatusServiceUnavailable, errStalled)
+	case n.hasEnded() && r.URL.Path != messagePath:
+		n.rejectRequest(w, r, http.StatusServiceUnavailable, errEnded)
 	default:
 		n.recordRequest()
 		return nonce, true
@@ -143,81 +143,81 @@ func (n *Node) admit(w http.ResponseWriter, r *http.Request, body []byte) (nonce
 	return "", false
 }
 
-// bodyOf reads what a request brings, and answers one that brings more than most
+// readBody reads what a request brings, and answers one that brings more than most
 // bytes, or too slowly.
-func (n *Node) bodyOf(w http.ResponseWriter, r *http.Request, most int64) (body []byte, ok bool) {
-	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(letterTimeout))
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, most))
+func (n *Node) readBody(w http.ResponseWriter, r *http.Request, limit int64) (body []byte, ok bool) {
+	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(messageTimeout))
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
 	if err != nil {
-		n.refuse(w, r, http.StatusRequestEntityTooLarge, err)
+		n.rejectRequest(w, r, http.StatusRequestEntityTooLarge, err)
 		return nil, false
 	}
 	return body, true
 }
 
-// serveLetter answers a letter. A node that has left the cluster and finishes
+// serveMessage answers a letter. A node that has left the cluster and finishes
 // its work does not take part in anything any more, but it still vouches for
 // others and takes notes for its components.
-func (n *Node) serveLetter(w http.ResponseWriter, r *http.Request) {
+func (n *Node) serveMessage(w http.ResponseWriter, r *http.Request) {
 	select {
 	case n.answering <- struct{}{}:
 		defer func() { <-n.answering }()
 	default:
-		n.refuse(w, r, http.StatusServiceUnavailable, errBusy)
+		n.rejectRequest(w, r, http.StatusServiceUnavailable, errBusy)
 		return
 	}
-	b, ok := n.bodyOf(w, r, maxLetter)
+	b, ok := n.readBody(w, r, maxMessageBytes)
 	if !ok {
 		return
 	}
-	nonce, ok := n.admit(w, r, b)
+	nonce, ok := n.admitRequest(w, r, b)
 	if !ok {
 		return
 	}
-	l, err := roster.DecodeLetter(b)
+	msg, err := roster.DecodeLetter(b)
 	if err != nil {
-		n.refuse(w, r, http.StatusBadRequest, err)
+		n.rejectRequest(w, r, http.StatusBadRequest, err)
 		return
 	}
-	if n.ended() && l.Kind != roster.Ask && l.Kind != roster.Note {
-		n.refuse(w, r, http.StatusServiceUnavailable, errEnded)
+	if n.hasEnded() && msg.Kind != roster.Ask && msg.Kind != roster.Note {
+		n.rejectRequest(w, r, http.StatusServiceUnavailable, errEnded)
 		return
 	}
-	reply := roster.EncodeLetter(n.answer(r.Context(), l))
-	n.seal.putReply(w, r, n.cfg.Cluster, nonce, reply)
+	reply := roster.EncodeLetter(n.handleMessage(r.Context(), msg))
+	n.signer.signResponse(w, r, n.cfg.Cluster, nonce, reply)
 	w.Write(reply)
 }
 
-// answer takes a letter in and returns the reply.
-func (n *Node) answer(ctx context.Context, l roster.Letter) roster.Letter {
-	reply := roster.Letter{Kind: l.Kind, Sender: n.cfg.Name, Instance: n.self}
-	switch l.Kind {
+// handleMessage takes a letter in and returns the reply.
+func (n *Node) handleMessage(ctx context.Context, msg roster.Letter) roster.Letter {
+	reply := roster.Letter{Kind: msg.Kind, Sender: n.cfg.Name, Instance: n.self}
+	switch msg.Kind {
 	case roster.Send, roster.Sync:
-		n.decide(func(now time.Time) {
-			n.roster.Heard(now, l.Sender, l.Instance)
-			n.roster.Learn(now, l.Entries...)
-			if l.Kind == roster.Sync {
+		n.update(func(now time.Time) {
+			n.roster.Heard(now, msg.Sender, msg.Instance)
+			n.roster.Learn(now, msg.Entries...)
+			if msg.Kind == roster.Sync {
 				reply.Entries = n.roster.Entries()
 			} else {
 				reply.Entries = []roster.Entry{n.roster.Self()}
 			}
 			if n.roster.IsLarge() { // the next turn builds one View for many messages
-				n.publishPulse(now)
+				n.publishPulseLocked(now)
 			} else {
-				n.publish(now)
+				n.publishLocked(now)
 			}
 		})
 	case roster.Ask:
-		reply.Suspect, reply.SuspectInstance = l.Suspect, l.SuspectInstance
-		reply.Reachable = n.reach(ctx, l.Suspect, l.SuspectInstance)
+		reply.Suspect, reply.SuspectInstance = msg.Suspect, msg.SuspectInstance
+		reply.Reachable = n.probePeer(ctx, msg.Suspect, msg.SuspectInstance)
 	case roster.Has:
-		reply.Reachable = n.cfg.Has != nil && n.cfg.Has(l.Component)
+		reply.Reachable = n.cfg.Has != nil && n.cfg.Has(msg.Component)
 	case roster.Note:
 		if n.cfg.OnMessage != nil {
-			n.cfg.OnMessage(l.Component, l.Sender, l.Note)
+			n.cfg.OnMessage(msg.Component, msg.Sender, msg.Note)
 		}
 	}
-	p := n.pulse()
+	p := n.currentPulse()
 	reply.Clock, reply.Digest = p.Clock, p.Digest
 	return reply
 }
@@ -236,7 +236,7 @@ func (n *Node) AnyHas(ctx context.Context, components []string) []string {
 				if has[i].Load() {
 					continue
 				}
-				reply, err := n.write(ctx, p.Addr, roster.Letter{Kind: roster.Has, Component: c})
+				reply, err := n.roundTrip(ctx, p.Addr, roster.Letter{Kind: roster.Has, Component: c})
 				if err == nil && reply.Reachable {
 					has[i].Store(true)
 				}
@@ -253,19 +253,19 @@ func (n *Node) AnyHas(ctx context.Context, components []string) []string {
 	return list
 }
 
-// reach reports whether that life of a node answers us.
-func (n *Node) reach(ctx context.Context, name string, instance roster.Instance) bool {
+// probePeer reports whether that life of a node answers us.
+func (n *Node) probePeer(ctx context.Context, name string, instance roster.Instance) bool {
 	if name == n.cfg.Name && instance == n.self {
 		return true
 	}
 	n.mu.Lock()
-	addr, heard := n.roster.AddrOf(name, instance), n.roster.Hears(time.Now().Round(0), name, instance)
+	addr, isIntact := n.roster.AddrOf(name, instance), n.roster.Hears(time.Now().Round(0), name, instance)
 	n.mu.Unlock()
-	if heard || addr == "" {
-		return heard
+	if isIntact || addr == "" {
+		return isIntact
 	}
-	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
+	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
 	defer cancel()
-	reply, err := n.write(ctx, addr, roster.Letter{Kind: roster.Ask, Suspect: name, SuspectInstance: instance})
+	reply, err := n.roundTrip(ctx, addr, roster.Letter{Kind: roster.Ask, Suspect: name, SuspectInstance: instance})
 	return err == nil && reply.Instance == instance
 }

@@ -17,32 +17,32 @@ import (
 //
 //	| length uint8 | pulse |
 //
-// one every pulseEvery.
+// one every pulseInterval.
 
-// errAnew is what a lifeline ends with that another life answers.
-var errAnew = errors.New("address answers as another instance")
+// errOtherInstance is what a lifeline ends with that another life answers.
+var errOtherInstance = errors.New("address answers as another instance")
 
 // serveLifeline sends pulses until the peer or this node goes.
 func (n *Node) serveLifeline(w http.ResponseWriter, r *http.Request) {
-	nonce, ok := n.admit(w, r, nil)
+	nonce, ok := n.admitRequest(w, r, nil)
 	if !ok {
 		return
 	}
-	n.seal.putReply(w, r, n.cfg.Cluster, nonce, nil)
+	n.signer.signResponse(w, r, n.cfg.Cluster, nonce, nil)
 	rc := http.NewResponseController(w)
-	timer := time.NewTimer(pulseEvery)
+	timer := time.NewTimer(pulseInterval)
 	defer timer.Stop()
 	var deadline time.Time
-	for !n.stale() {
-		b := roster.EncodePulse(n.pulse())
-		if time.Until(deadline) < letterTimeout { // a new deadline costs as much as a write
-			deadline = time.Now().Add(2 * letterTimeout)
+	for !n.isStalled() {
+		b := roster.EncodePulse(n.currentPulse())
+		if time.Until(deadline) < messageTimeout { // a new deadline costs as much as a write
+			deadline = time.Now().Add(2 * messageTimeout)
 			_ = rc.SetWriteDeadline(deadline)
 		}
 		if _, err := w.Write(append([]byte{byte(len(b))}, b...)); err != nil || rc.Flush() != nil {
 			return
 		}
-		timer.Reset(untilTick(time.Now(), pulseEvery))
+		timer.Reset(untilTick(time.Now(), pulseInterval))
 		select {
 		case <-r.Context().Done():
 			return
@@ -93,7 +93,7 @@ func (n *Node) keepLifelines(ctx context.Context) {
 // new connection is refused, the peer's process is gone; when another life
 // answers, it tells of itself.
 func (n *Node) keepLifeline(ctx context.Context, e roster.Entry) {
-	for wait := time.Duration(0); ctx.Err() == nil; wait = tickEvery {
+	for wait := time.Duration(0); ctx.Err() == nil; wait = tickInterval {
 		if !sleep(ctx, wait) {
 			return
 		}
@@ -104,10 +104,10 @@ func (n *Node) keepLifeline(ctx context.Context, e roster.Entry) {
 		switch {
 		case ctx.Err() != nil:
 			return
-		case errors.Is(err, errAnew):
-			_ = n.sync(ctx, e.Addr)
-		case errors.Is(err, syscall.ECONNREFUSED) && !n.stale():
-			n.decide(func(now time.Time) { n.roster.Doubt(now, e.Name, e.Instance) })
+		case errors.Is(err, errOtherInstance):
+			_ = n.syncEntries(ctx, e.Addr)
+		case errors.Is(err, syscall.ECONNREFUSED) && !n.isStalled():
+			n.update(func(now time.Time) { n.roster.Doubt(now, e.Name, e.Instance) })
 		}
 	}
 }
@@ -127,7 +127,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 func (n *Node) readPulses(ctx context.Context, e roster.Entry) (pulses int, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	req, nonce, err := n.request(ctx, e.Addr, lifelinePath, nil)
+	req, nonce, err := n.newRequest(ctx, e.Addr, lifelinePath, nil)
 	if err != nil {
 		return 0, err
 	}
@@ -139,7 +139,7 @@ func (n *Node) readPulses(ctx context.Context, e roster.Entry) (pulses int, err 
 	if resp.StatusCode != http.StatusOK {
 		return 0, fmt.Errorf("peer %s answers %s", e.Addr, resp.Status)
 	}
-	if err := n.seal.checkReply(resp, n.cfg.Cluster, nonce, nil); err != nil {
+	if err := n.signer.verifyResponse(resp, n.cfg.Cluster, nonce, nil); err != nil {
 		return 0, fmt.Errorf("peer %s: %w", e.Addr, err)
 	}
 	var buf [1 << 8]byte
@@ -156,8 +156,8 @@ func (n *Node) readPulses(ctx context.Context, e roster.Entry) (pulses int, err 
 		case err != nil:
 			return pulses, err
 		case p.Instance != e.Instance:
-			return pulses, errAnew
-		case !n.stale():
+			return pulses, errOtherInstance
+		case !n.isStalled():
 			n.recordPulse(e.Name, p)
 		}
 	}

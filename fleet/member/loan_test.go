@@ -14,10 +14,10 @@ func TestKeysAreLentAndGivenBack(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		for i := range 3 {
 			b.start(fmt.Sprint("node-", i), nil)
-			b.pass(time.Second)
+			b.advanceTime(time.Second)
 		}
-		b.exactly(20*time.Second, "start", 3, b.all()...)
-		b.pass(10 * time.Second)
+		b.awaitExactHandover(20*time.Second, "start", 3, b.listNodes()...)
+		b.advanceTime(10 * time.Second)
 		var keys []owner.Key
 		for key := range owner.Key(50) { // those of claims
 			keys = append(keys, key*0x9E3779B97F4A7C15)
@@ -38,8 +38,8 @@ func TestKeysAreLentAndGivenBack(t *testing.T) {
 				t.Fatal(got)
 			}
 			for range 200 {
-				b.exactly(time.Second, "lending", 3, b.all()...)
-				b.pass(50 * time.Millisecond)
+				b.awaitExactHandover(time.Second, "lending", 3, b.listNodes()...)
+				b.advanceTime(50 * time.Millisecond)
 			}
 		}
 		lend(keys, nil)
@@ -47,9 +47,9 @@ func TestKeysAreLentAndGivenBack(t *testing.T) {
 			t.Errorf("it has %d of %d keys", n, len(keys))
 		}
 		b.start("node-3", nil)
-		b.exactly(20*time.Second, "a newcomer", 4, b.all()...)
+		b.awaitExactHandover(20*time.Second, "a newcomer", 4, b.listNodes()...)
 		b.leave(b.peers[hostOf("node-3")])
-		b.settles(time.Second, "it left", 3, b.all()...)
+		b.awaitConverged(time.Second, "it left", 3, b.listNodes()...)
 		lend(nil, keys)
 		if n := owned(); n != before {
 			t.Errorf("it has %d keys and had %d", n, before)

@@ -34,7 +34,7 @@ type meters struct {
 	broadcasts prometheus.Counter
 	publishing prometheus.Histogram
 	takeover   prometheus.Histogram
-	refused    *prometheus.CounterVec // by reason
+	rejected   *prometheus.CounterVec // by reason
 	counted    []prometheus.Collector // all of the above
 
 	info, peers, lamport, protocol, health, members  *prometheus.Desc
@@ -44,7 +44,7 @@ type meters struct {
 }
 
 func newMeters(n *Node) *meters {
-	cluster := prometheus.Labels{"cluster_name": clean(n.cfg.Cluster)}
+	cluster := prometheus.Labels{"cluster_name": sanitizeLabel(n.cfg.Cluster)}
 	m := &meters{n: n, events: map[string]prometheus.Counter{}}
 	desc := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc(name, help, labels, cluster)
@@ -68,12 +68,12 @@ func newMeters(n *Node) *meters {
 	m.fenced = desc("divvy_cluster_fenced_seconds_total", "Time between withdrawing at once and serving again.")
 	m.skew = desc("divvy_cluster_clock_skew_seconds", "A peer's clock less this node's.", "peer")
 	m.expected = desc("divvy_cluster_peers_missing", "1 if peers were expected and none was found.")
-	m.count(cluster)
+	m.initCounters(cluster)
 	return m
 }
 
-// count makes the metrics that are counted where things happen.
-func (m *meters) count(cluster prometheus.Labels) {
+// initCounters makes the metrics that are counted where things happen.
+func (m *meters) initCounters(cluster prometheus.Labels) {
 	events := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "cluster_node_gossip_received_events_total", Help: "Gossip events handled, by kind.", ConstLabels: cluster}, []string{"event"})
 	for _, kind := range []string{eventState, eventUnknown, eventLocal, eventRemote, eventJoin, eventLeave, eventUpdate, eventConflict} {
@@ -88,12 +88,12 @@ func (m *meters) count(cluster prometheus.Labels) {
 		Name: "divvy_cluster_takeover_seconds", ConstLabels: cluster,
 		Help:    "From the last proof of life of a node to the first view without it.",
 		Buckets: []float64{0.25, 0.5, 1, 2, 3, 4, 5, 7.5, 10, 15, 30, 60}})
-	m.refused = prometheus.NewCounterVec(prometheus.CounterOpts{
+	m.rejected = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "divvy_cluster_refused_requests_total", Help: "Requests to the routes among nodes that were refused, by reason.", ConstLabels: cluster}, []string{"reason"})
-	m.counted = []prometheus.Collector{events, broadcasts, m.publishing, m.takeover, m.refused}
+	m.counted = []prometheus.Collector{events, broadcasts, m.publishing, m.takeover, m.rejected}
 }
 
-func (m *meters) event(kind string) { m.events[kind].Inc() }
+func (m *meters) countEvent(kind string) { m.events[kind].Inc() }
 
 // Describe sends the descriptions of all metrics.
 func (m *meters) Describe(ch chan<- *prometheus.Desc) {
@@ -135,7 +135,7 @@ func (m *meters) Collect(ch chan<- prometheus.Metric) {
 	gauge(m.updating, 0) // a view is published in one step, while mu is held
 	gauge(m.observers, 1)
 	gauge(m.minimum, float64(n.cfg.Quorum.Size))
-	gauge(m.admits, number(n.view.Load().Admits(now)))
+	gauge(m.admits, boolToFloat(n.view.Load().Admits(now)))
 	counter(m.transitions, float64(c.Transitions))
 	counter(m.deaths, float64(c.Deaths))
 	counter(m.falseDeaths, float64(c.FalseDeaths))
@@ -146,19 +146,19 @@ func (m *meters) Collect(ch chan<- prometheus.Metric) {
 	for peer, skew := range n.roster.Skews(now) {
 		gauge(m.skew, skew.Seconds(), peer)
 	}
-	gauge(m.expected, number(n.alone != ""))
+	gauge(m.expected, boolToFloat(n.joinError != ""))
 }
 
-func number(b bool) float64 {
+func boolToFloat(b bool) float64 {
 	if b {
 		return 1
 	}
 	return 0
 }
 
-// clean makes a name fit for a label: what peers call themselves may be
+// sanitizeLabel makes a name fit for a label: what peers call themselves may be
 // anything.
-func clean(name string) string { return strings.ToValidUTF8(name, "?") }
+func sanitizeLabel(name string) string { return strings.ToValidUTF8(name, "?") }
 
 // stateOf returns the state that other software is told of an entry.
 func stateOf(e roster.Entry, now time.Time) ckit.State {

@@ -19,16 +19,16 @@ import (
 	"github.com/divvy-collector/divvy/internal/long"
 )
 
-// A foreigner is a process of e2e/ckit: a node of the kind that Grafana Alloy
+// A ckitNode is a process of e2e/ckit: a node of the kind that Grafana Alloy
 // has.
-type foreigner struct {
+type ckitNode struct {
 	t    *testing.T
 	addr string
 	cmd  *exec.Cmd
 }
 
-// buildForeigner builds e2e/ckit, a module of its own.
-func buildForeigner(t *testing.T) string {
+// buildCkitNode builds e2e/ckit, a module of its own.
+func buildCkitNode(t *testing.T) string {
 	t.Helper()
 	bin := filepath.Join(t.TempDir(), "ckit")
 	cmd := exec.Command("go", "build", "-o", bin, ".")
@@ -40,7 +40,7 @@ func buildForeigner(t *testing.T) string {
 	return bin
 }
 
-func startForeigner(t *testing.T, bin, name string, join ...string) *foreigner {
+func startCkitNode(t *testing.T, bin, name string, join ...string) *ckitNode {
 	t.Helper()
 	cmd := exec.Command(bin, "-name", name, "-label", "test", "-join", strings.Join(join, ","))
 	cmd.Stderr = os.Stderr
@@ -56,11 +56,11 @@ func startForeigner(t *testing.T, bin, name string, join ...string) *foreigner {
 	if err != nil {
 		t.Fatalf("%s does not start: %v", name, err)
 	}
-	return &foreigner{t: t, addr: strings.TrimSpace(line), cmd: cmd}
+	return &ckitNode{t: t, addr: strings.TrimSpace(line), cmd: cmd}
 }
 
-// ask returns the lines that the foreigner answers.
-func (f *foreigner) ask(method, path, body string) []string {
+// sendRequest returns the lines that the foreigner answers.
+func (f *ckitNode) sendRequest(method, path, body string) []string {
 	f.t.Helper()
 	req, _ := http.NewRequest(method, "http://"+f.addr+path, strings.NewReader(body))
 	resp, err := http.DefaultClient.Do(req)
@@ -76,11 +76,11 @@ func (f *foreigner) ask(method, path, body string) []string {
 }
 
 // owners returns the owners of keys as the node sees them.
-func (p *peer) owners(keys []owner.Key) []string {
+func (p *testNode) owners(keys []owner.Key) []string {
 	var names []string
 	view, now := p.View().Load(), time.Now()
-	for _, k := range keys {
-		m, ok := view.Owner(k, now)
+	for _, member := range keys {
+		m, ok := view.Owner(member, now)
 		if !ok {
 			m.Name = "-"
 		}
@@ -89,16 +89,16 @@ func (p *peer) owners(keys []owner.Key) []string {
 	return names
 }
 
-// disagreement returns in what the nodes differ about who owns what among n
+// diffOwners returns in what the nodes differ about who owns what among n
 // nodes, or "".
-func disagreement(n int, keys []owner.Key, ours []*peer, theirs []*foreigner) string {
+func diffOwners(n int, keys []owner.Key, ours []*testNode, theirs []*ckitNode) string {
 	want := ours[0].owners(keys)
 	if all := slices.Compact(slices.Sorted(slices.Values(want))); len(all) != n {
 		return fmt.Sprintf("owners are %v", all)
 	}
 	var body strings.Builder
-	for _, k := range keys {
-		fmt.Fprintf(&body, "%x\n", uint64(k))
+	for _, member := range keys {
+		fmt.Fprintf(&body, "%x\n", uint64(member))
 	}
 	for i, c := range ours[1:] {
 		if got := c.owners(keys); !slices.Equal(got, want) {
@@ -106,8 +106,8 @@ func disagreement(n int, keys []owner.Key, ours []*peer, theirs []*foreigner) st
 		}
 	}
 	for i, f := range theirs {
-		if got := f.ask("POST", "/owners", body.String()); !slices.Equal(got, want) {
-			return fmt.Sprintf("foreigner %d sees other owners: %v", i, f.ask("GET", "/peers", ""))
+		if got := f.sendRequest("POST", "/owners", body.String()); !slices.Equal(got, want) {
+			return fmt.Sprintf("foreigner %d sees other owners: %v", i, f.sendRequest("GET", "/peers", ""))
 		}
 	}
 	return ""
@@ -124,7 +124,7 @@ func TestMixedClusterAgreesOnEveryOwner(t *testing.T) {
 	for range 500 {
 		keys = append(keys, owner.Key(rnd.Uint64()))
 	}
-	settle := func(what string, n int, ours []*peer, theirs []*foreigner) {
+	settle := func(desc string, n int, ours []*testNode, theirs []*ckitNode) {
 		t.Helper()
 		last := ""
 		defer func() {
@@ -132,25 +132,25 @@ func TestMixedClusterAgreesOnEveryOwner(t *testing.T) {
 				t.Log(last)
 			}
 		}()
-		took := within(t, 2*time.Minute, what, func() bool {
-			last = disagreement(n, keys, ours, theirs)
+		took := waitUntil(t, 2*time.Minute, desc, func() bool {
+			last = diffOwners(n, keys, ours, theirs)
 			return last == ""
 		})
-		t.Logf("%s: one view after %s", what, took.Round(100*time.Millisecond))
+		t.Logf("%s: one view after %s", desc, took.Round(100*time.Millisecond))
 	}
-	bin := buildForeigner(t)
-	x := startForeigner(t, bin, "x")
-	y := startForeigner(t, bin, "y", x.addr)
-	a := start(t, "a", x.addr)
-	settle("one of ours joins two", 3, []*peer{a}, []*foreigner{x, y})
-	b := start(t, "b", y.addr)
-	settle("another of ours joins", 4, []*peer{a, b}, []*foreigner{x, y})
+	bin := buildCkitNode(t)
+	x := startCkitNode(t, bin, "x")
+	y := startCkitNode(t, bin, "y", x.addr)
+	a := startNode(t, "a", x.addr)
+	settle("one of ours joins two", 3, []*testNode{a}, []*ckitNode{x, y})
+	b := startNode(t, "b", y.addr)
+	settle("another of ours joins", 4, []*testNode{a, b}, []*ckitNode{x, y})
 
 	tick := time.NewTicker(500 * time.Millisecond)
 	defer tick.Stop()
 	for range long.Pick(20, 120) {
 		<-tick.C
-		if d := disagreement(4, keys, []*peer{a, b}, []*foreigner{x, y}); d != "" {
+		if d := diffOwners(4, keys, []*testNode{a, b}, []*ckitNode{x, y}); d != "" {
 			t.Fatalf("nothing happens, and %s", d)
 		}
 	}
@@ -160,14 +160,14 @@ func TestMixedClusterAgreesOnEveryOwner(t *testing.T) {
 	if err := b.Leave(ctx); err != nil {
 		t.Fatal(err)
 	}
-	b.end()
-	settle("one of ours leaves", 3, []*peer{a}, []*foreigner{x, y})
-	y.ask("POST", "/leave", "")
-	settle("one of theirs leaves", 2, []*peer{a}, []*foreigner{x})
-	b = start(t, "b", x.addr)
-	settle("ours comes back", 3, []*peer{a, b}, []*foreigner{x})
+	b.stop()
+	settle("one of ours leaves", 3, []*testNode{a}, []*ckitNode{x, y})
+	y.sendRequest("POST", "/leave", "")
+	settle("one of theirs leaves", 2, []*testNode{a}, []*ckitNode{x})
+	b = startNode(t, "b", x.addr)
+	settle("ours comes back", 3, []*testNode{a, b}, []*ckitNode{x})
 	b.kill()
-	settle("one of ours dies", 2, []*peer{a}, []*foreigner{x})
+	settle("one of ours dies", 2, []*testNode{a}, []*ckitNode{x})
 	x.cmd.Process.Kill()
-	settle("one of theirs dies", 1, []*peer{a}, nil)
+	settle("one of theirs dies", 1, []*testNode{a}, nil)
 }

@@ -26,7 +26,7 @@ type Node struct {
 	cfg       Config
 	log       *slog.Logger
 	self      roster.Instance
-	seal      seal
+	signer    signer
 	transport *gossip.Transport
 	list      *memberlist.Memberlist
 	outbox    outbox // of statements for other software
@@ -43,29 +43,29 @@ type Node struct {
 	answering chan struct{} // has an item for each letter that is answered
 	leaving   sync.Once     // the gossip was left
 	metadata  atomic.Pointer[[]byte]
-	asks      asks                         // of other nodes
+	asks      queryHandlers                // of other nodes
 	pulsed    atomic.Pointer[roster.Pulse] // what is said of this node; its Clock is not set
 	lease     *schedule.Lease              // renewed by the loop
 
-	notesMu sync.Mutex // guards notes
-	notes   []note     // the queue of messages from components, oldest first
+	notesMu sync.Mutex         // guards notes
+	notes   []componentMessage // the queue of messages from components, oldest first
 
-	mu       sync.Mutex // guards the fields below
-	roster   *roster.Roster
-	states   *ckit.States
-	known    map[string]known // other members of the gossip, by name
-	gossiped string           // metadata that the gossip has
-	changes  int              // of the roster, when the view was published
-	stage    roster.Stage     // when it was last looked at
-	ends     time.Time        // its end, as it was told last; zero: it was not
-	left     bool             // departed is closed
-	wants    bool             // Ready was called
-	sought   bool             // peers were looked for once
-	alone    string           // why no peer was found although some were expected; "": as it should be
+	mu          sync.Mutex // guards the fields below
+	roster      *roster.Roster
+	states      *ckit.States
+	members     map[string]gossipMember // other members of the gossip, by name
+	gossiped    string                  // metadata that the gossip has
+	changes     int                     // of the roster, when the view was published
+	stage       roster.Stage            // when it was last looked at
+	ends        time.Time               // its end, as it was told last; zero: it was not
+	left        bool                    // departed is closed
+	isReady     bool                    // Ready was called
+	hasSearched bool                    // peers were looked for once
+	joinError   string                  // why no peer was found although some were expected; "": as it should be
 
-	aloneSince time.Time // when no peer was found first; zero: one was
-	aloneTold  time.Time // when that was last said
-	aloneAs    meeting   // what was said then
+	aloneSince time.Time  // when no peer was found first; zero: one was
+	aloneTold  time.Time  // when that was last said
+	aloneAs    joinResult // what was said then
 }
 
 // Open makes the node a viewer of its own cluster of one. It answers peers
@@ -75,12 +75,12 @@ func Open(cfg Config) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	cfg = cfg.defaulted()
+	cfg = cfg.withDefaults()
 	n := &Node{
 		cfg:       cfg,
 		log:       cfg.Log,
-		seal:      seal{derive(cfg.Secret, routesKey)},
-		client:    newClient(cfg),
+		signer:    signer{deriveKey(cfg.Secret, routesKey)},
+		client:    newHTTPClient(cfg),
 		view:      cell.New(owner.View{}),
 		watched:   cell.New[[]roster.Entry](nil),
 		kick:      make(chan struct{}, 1),
@@ -89,8 +89,8 @@ func Open(cfg Config) (*Node, error) {
 		done:      make(chan struct{}),
 		noted:     make(chan struct{}, 1),
 		sender:    newSender(),
-		answering: make(chan struct{}, maxAnswering),
-		known:     map[string]known{},
+		answering: make(chan struct{}, maxActiveMessages),
+		members:   map[string]gossipMember{},
 		lease:     schedule.NewLease(cfg.Stall, time.Now()),
 		self:      roster.NewInstance(time.Now(), uint16(rand.Uint32())),
 	}
@@ -98,20 +98,20 @@ func Open(cfg Config) (*Node, error) {
 		Name: cfg.Name, Addr: cfg.Advertise.String(), Instance: n.self,
 		Version: cfg.Version, Zone: cfg.Zone, Host: cfg.Host, Quorum: cfg.Quorum, Features: roster.NewFeatures(cfg.Locality),
 	})
-	n.sought = cfg.Peers == nil && len(n.recall()) == 0
-	var hello ckit.Statement
-	n.states, hello = ckit.NewStates(cfg.Name)
+	n.hasSearched = cfg.Peers == nil && len(n.loadPeers()) == 0
+	var initial ckit.Statement
+	n.states, initial = ckit.NewStates(cfg.Name)
 	n.meters = newMeters(n)
-	n.publish(time.Now().Round(0))
+	n.publishLocked(time.Now().Round(0))
 	n.transport = gossip.New(gossip.Config{
-		Advertise: cfg.Advertise, TLS: cfg.TLS, Dial: cfg.Dial, Stale: n.stale, Log: cfg.Log, Registry: cfg.Registry,
+		Advertise: cfg.Advertise, TLS: cfg.TLS, Dial: cfg.Dial, Stale: n.isStalled, Log: cfg.Log, Registry: cfg.Registry,
 	})
 	var err error
 	if n.list, err = memberlist.Create(n.gossipConfig()); err != nil {
 		n.transport.Shutdown()
 		return nil, fmt.Errorf("start gossip: %w", err)
 	}
-	n.broadcast(hello)
+	n.broadcast(initial)
 	cfg.Registry.MustRegister(n.meters)
 	return n, nil
 }
@@ -146,22 +146,22 @@ func (n *Node) Stage() roster.Stage {
 // SetConfig says that a configuration was loaded, and its hash, which peers
 // are told.
 func (n *Node) SetConfig(hash uint64) {
-	n.decide(func(now time.Time) { n.roster.SetConfig(now, hash) })
+	n.update(func(now time.Time) { n.roster.SetConfig(now, hash) })
 }
 
 // Ready says that this node can serve its share from now on. It takes part
 // once peers were looked for.
 func (n *Node) Ready() {
-	n.decide(func(now time.Time) {
-		n.wants = true
-		n.tryReady(now)
+	n.update(func(now time.Time) {
+		n.isReady = true
+		n.tryReadyLocked(now)
 	})
 }
 
-// tryReady tells the roster that this node is ready, if it knows whether there
+// tryReadyLocked tells the roster that this node is ready, if it knows whether there
 // are others. It needs mu.
-func (n *Node) tryReady(now time.Time) {
-	if n.wants && n.sought {
+func (n *Node) tryReadyLocked(now time.Time) {
+	if n.isReady && n.hasSearched {
 		n.roster.Ready(now)
 	}
 }
@@ -169,8 +169,8 @@ func (n *Node) tryReady(now time.Time) {
 // Leave announces that this node stops, and returns when its last slot has
 // been served, or when ctx is done.
 func (n *Node) Leave(ctx context.Context) error {
-	n.decide(func(now time.Time) {
-		n.wants = false
+	n.update(func(now time.Time) {
+		n.isReady = false
 		n.roster.Leave(now)
 	})
 	select {
@@ -183,29 +183,29 @@ func (n *Node) Leave(ctx context.Context) error {
 
 // Lend announces that from date on this node serves the keys up to some more
 // tokens, and gives others up that were lent to it.
-func (n *Node) Lend(date time.Time, take, giveUp []owner.Key) (reply roster.Reply) {
-	n.decide(func(now time.Time) { reply = n.roster.Lend(now, date, take, giveUp) })
+func (n *Node) Lend(effective time.Time, acquire, release []owner.Key) (reply roster.Reply) {
+	n.update(func(now time.Time) { reply = n.roster.Lend(now, effective, acquire, release) })
 	return reply
 }
 
 // LendTokens is like Lend, for tokens that may have a zone.
-func (n *Node) LendTokens(date time.Time, take, giveUp []owner.Token) (reply roster.Reply) {
-	n.decide(func(now time.Time) { reply = n.roster.LendTokens(now, date, take, giveUp) })
+func (n *Node) LendTokens(effective time.Time, acquire, release []owner.Token) (reply roster.Reply) {
+	n.update(func(now time.Time) { reply = n.roster.LendTokens(now, effective, acquire, release) })
 	return reply
 }
 
-// decide tells the roster something, and lets Run do what follows.
-func (n *Node) decide(f func(now time.Time)) {
+// update tells the roster something, and lets Run do what follows.
+func (n *Node) update(f func(now time.Time)) {
 	n.mu.Lock()
 	f(time.Now().Round(0))
 	n.mu.Unlock()
 	signal(n.kick)
 }
 
-// publish shows the roster's View and what is said of this node. It needs mu,
+// publishLocked shows the roster's View and what is said of this node. It needs mu,
 // or to be alone.
-func (n *Node) publish(now time.Time) {
-	n.publishPulse(now)
+func (n *Node) publishLocked(now time.Time) {
+	n.publishPulseLocked(now)
 	if c := n.roster.Changes(); c != n.changes || n.metadata.Load() == nil {
 		begin := time.Now()
 		n.changes = c
@@ -219,11 +219,11 @@ func (n *Node) publish(now time.Time) {
 	}
 }
 
-// publishPulse updates the result of pulse. It needs mu.
-func (n *Node) publishPulse(now time.Time) { n.pulsed.Store(new(n.roster.Pulse(now))) }
+// publishPulseLocked updates the result of pulse. It needs mu.
+func (n *Node) publishPulseLocked(now time.Time) { n.pulsed.Store(new(n.roster.Pulse(now))) }
 
-// pulse returns what this node says of itself now.
-func (n *Node) pulse() roster.Pulse {
+// currentPulse returns what this node says of itself now.
+func (n *Node) currentPulse() roster.Pulse {
 	p := *n.pulsed.Load()
 	p.Clock = time.Now().Round(0)
 	return p
@@ -233,13 +233,13 @@ func (n *Node) pulse() roster.Pulse {
 // stopped, until View is right again.
 func (n *Node) Lease() *schedule.Lease { return n.lease }
 
-// stale reports whether the loop has not run for too long: the process was
+// isStalled reports whether the loop has not run for too long: the process was
 // stopped or starved, or the machine slept, which only the wall clock shows.
 // What this node believes may be long out of date.
-func (n *Node) stale() bool { return n.lease.Lapsed(time.Now()) }
+func (n *Node) isStalled() bool { return n.lease.Lapsed(time.Now()) }
 
-// ended reports whether this node takes no part any more.
-func (n *Node) ended() bool {
+// hasEnded reports whether this node takes no part any more.
+func (n *Node) hasEnded() bool {
 	select {
 	case <-n.departed:
 	case <-n.done:

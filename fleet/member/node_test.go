@@ -12,8 +12,8 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// A peer is a node of a test with the server that answers for it.
-type peer struct {
+// A testNode is a node of a test with the server that answers for it.
+type testNode struct {
 	*Node
 	addr   string
 	server *http.Server
@@ -21,14 +21,14 @@ type peer struct {
 	done   chan struct{}
 }
 
-// start runs a node on loopback that joins peers.
-func start(t *testing.T, name string, join ...string) *peer {
+// startNode runs a node on loopback that joins peers.
+func startNode(t *testing.T, name string, join ...string) *testNode {
 	t.Helper()
-	return startWith(t, name, nil, join...)
+	return startNodeWith(t, name, nil, join...)
 }
 
-// startWith is start with a configuration that f, unless it is nil, has changed.
-func startWith(t *testing.T, name string, f func(*Config), join ...string) *peer {
+// startNodeWith is start with a configuration that f, unless it is nil, has changed.
+func startNodeWith(t *testing.T, name string, f func(*Config), join ...string) *testNode {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -46,7 +46,7 @@ func startWith(t *testing.T, name string, f func(*Config), join ...string) *peer
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &peer{Node: n, addr: addr, done: make(chan struct{})}
+	p := &testNode{Node: n, addr: addr, done: make(chan struct{})}
 	p.server = &http.Server{Handler: n.Handler(), Protocols: new(http.Protocols)}
 	p.server.Protocols.SetHTTP1(true)
 	p.server.Protocols.SetUnencryptedHTTP2(true)
@@ -62,8 +62,8 @@ func startWith(t *testing.T, name string, f func(*Config), join ...string) *peer
 	return p
 }
 
-// end ends the node after it has left.
-func (p *peer) end() {
+// stop ends the node after it has left.
+func (p *testNode) stop() {
 	p.cancel()
 	<-p.done
 	p.Close()
@@ -71,7 +71,7 @@ func (p *peer) end() {
 }
 
 // kill ends the node without a word.
-func (p *peer) kill() {
+func (p *testNode) kill() {
 	p.server.Close()
 	p.cancel()
 	<-p.done
@@ -79,26 +79,26 @@ func (p *peer) kill() {
 	p.client.CloseIdleConnections()
 }
 
-// within waits until cond holds.
-func within(t *testing.T, d time.Duration, what string, cond func() bool) time.Duration {
+// waitUntil waits until cond holds.
+func waitUntil(t *testing.T, d time.Duration, desc string, cond func() bool) time.Duration {
 	t.Helper()
 	begin := time.Now()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for !cond() {
 		if time.Since(begin) > d {
-			t.Fatalf("not within %s: %s", d, what)
+			t.Fatalf("not within %s: %s", d, desc)
 		}
 		<-tick.C
 	}
 	return time.Since(begin)
 }
 
-// agree reports whether all nodes see the same n serving members.
-func agree(n int, peers ...*peer) func() bool {
+// agreeOnSize reports whether all nodes see the same n serving members.
+func agreeOnSize(n int, peers ...*testNode) func() bool {
 	return func() bool {
 		for _, p := range peers {
-			if p.View().Load().Size(time.Now()) != n || p.pulse().Digest != peers[0].pulse().Digest {
+			if p.View().Load().Size(time.Now()) != n || p.currentPulse().Digest != peers[0].currentPulse().Digest {
 				return false
 			}
 			for key := range owner.Key(50) {
@@ -118,24 +118,24 @@ func TestNodesJoinLeaveAndDie(t *testing.T) {
 	if testing.Short() {
 		t.Skip("real time")
 	}
-	a := start(t, "a")
-	within(t, 2*time.Second, "a serves alone", agree(1, a))
-	b := start(t, "b", a.addr)
-	c := start(t, "c", a.addr)
-	within(t, 15*time.Second, "three serve", agree(3, a, b, c))
+	a := startNode(t, "a")
+	waitUntil(t, 2*time.Second, "a serves alone", agreeOnSize(1, a))
+	b := startNode(t, "b", a.addr)
+	c := startNode(t, "c", a.addr)
+	waitUntil(t, 15*time.Second, "three serve", agreeOnSize(3, a, b, c))
 
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	if err := b.Leave(ctx); err != nil {
 		t.Fatal(err)
 	}
-	within(t, time.Second, "two serve after b left", agree(2, a, c))
+	waitUntil(t, time.Second, "two serve after b left", agreeOnSize(2, a, c))
 	b.kill()
 
-	b = start(t, "b", a.addr)
-	within(t, 15*time.Second, "b is back", agree(3, a, b, c))
+	b = startNode(t, "b", a.addr)
+	waitUntil(t, 15*time.Second, "b is back", agreeOnSize(3, a, b, c))
 	c.kill()
-	took := within(t, 5*time.Second, "c is known dead", agree(2, a, b))
+	took := waitUntil(t, 5*time.Second, "c is known dead", agreeOnSize(2, a, b))
 	if took > 2*time.Second {
 		t.Errorf("lifelines took %s to tell a death", took)
 	}

@@ -10,81 +10,83 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 )
 
-// A note is something that a component tells the one of the same ID on another
+// A componentMessage is something that a component tells the one of the same ID on another
 // node.
-type note struct {
+type componentMessage struct {
 	node, component string
-	text            []byte
-	tries           int // in vain
+	payload         []byte
+	failures        int // in vain
 }
 
-// noteTimeout bounds one try to send a note.
-const noteTimeout = 2 * time.Second
+// attemptTimeout bounds one try to send a note.
+const attemptTimeout = 2 * time.Second
 
 // SendMessage sends a note to a component on another node, which gets it by its
 // Config.OnMessage. It returns at once and promises nothing: it is tried again for
 // some seconds, and lost if that node is dead or does not answer in that time,
 // or if too many notes wait to be sent. text is not changed any more.
-func (n *Node) SendMessage(node, component string, text []byte) {
-	n.queueNote(note{node: node, component: component, text: text})
+func (n *Node) SendMessage(node, component string, payload []byte) {
+	n.pushMessage(componentMessage{node: node, component: component, payload: payload})
 }
 
-// noteLimit returns the capacity of the queue. It grows with the cluster, because components send
+// queueCapacity returns the capacity of the queue. It grows with the cluster, because components send
 // some messages to all peers at once.
-func (n *Node) noteLimit() int { return max(maxNotes, notesPerNode*len(n.view.Load().Members())) }
+func (n *Node) queueCapacity() int {
+	return max(minQueueCapacity, queueCapacityPerNode*len(n.view.Load().Members()))
+}
 
-// queueNote appends a message to the queue, or drops it if the queue is full.
-func (n *Node) queueNote(x note) {
-	limit := n.noteLimit()
+// pushMessage appends a message to the queue, or drops it if the queue is full.
+func (n *Node) pushMessage(msg componentMessage) {
+	limit := n.queueCapacity()
 	n.notesMu.Lock()
 	hasRoom := len(n.notes) < limit
 	if hasRoom {
-		n.notes = append(n.notes, x)
+		n.notes = append(n.notes, msg)
 	}
 	n.notesMu.Unlock()
 	if !hasRoom {
-		n.log.Warn("note to a peer was lost: too many are on their way", "peer", x.node, "component", x.component)
+		n.log.Warn("note to a peer was lost: too many are on their way", "peer", msg.node, "component", msg.component)
 	}
 	signal(n.noted)
 }
 
-// popNote removes the oldest message from the queue. It wakes another sender if more remain.
-func (n *Node) popNote() (x note, ok bool) {
+// popMessage removes the oldest message from the queue. It wakes another sender if more remain.
+func (n *Node) popMessage() (msg componentMessage, ok bool) {
 	n.notesMu.Lock()
 	defer n.notesMu.Unlock()
 	if len(n.notes) == 0 {
-		return note{}, false
+		return componentMessage{}, false
 	}
-	x, n.notes[0] = n.notes[0], note{}
+	msg, n.notes[0] = n.notes[0], componentMessage{}
 	if n.notes = n.notes[1:]; len(n.notes) > 0 {
 		signal(n.noted)
 	}
-	return x, true
+	return msg, true
 }
 
-// sendNotes sends notes until ctx is done, some at the same time: a peer that
+// sendMessages sends notes until ctx is done, some at the same time: a peer that
 // does not answer must not keep the others waiting. What components told by
 // then is still sent, if that takes no more than a moment: they end before.
-func (n *Node) sendNotes(ctx context.Context) {
+func (n *Node) sendMessages(ctx context.Context) {
 	sending, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(lastNotes, cancel) })()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(drainTimeout, cancel) })()
 	var retries atomic.Int64 // messages that wait for a retry
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	for range maxNoting {
+	for range queueWorkers {
 		wg.Go(func() {
-			for x, ok := n.nextNote(ctx); ok; x, ok = n.nextNote(ctx) {
-				if n.trySend(sending, x) || x.tries == maxTries-1 || ctx.Err() != nil {
+			for msg, ok := n.awaitMessage(ctx); ok; msg, ok = n.awaitMessage(ctx) {
+				if n.trySend(sending, msg) || msg.failures == maxAttempts-1 || ctx.Err() != nil {
 					continue
 				}
-				if retries.Add(1) > int64(n.noteLimit()) {
+				if retries.Add(1) > int64(n.queueCapacity()) {
 					retries.Add(-1)
 					continue
 				}
 				wg.Go(func() {
 					defer retries.Add(-1)
-					n.sendLater(ctx, x)
+					n.retryLater(ctx, msg)
 				})
 			}
 		})
@@ -92,41 +94,41 @@ func (n *Node) sendNotes(ctx context.Context) {
 	<-ctx.Done()
 }
 
-// nextNote waits for the next message. After ctx is done, it returns only queued messages.
-func (n *Node) nextNote(ctx context.Context) (note, bool) {
+// awaitMessage waits for the next message. After ctx is done, it returns only queued messages.
+func (n *Node) awaitMessage(ctx context.Context) (componentMessage, bool) {
 	for {
-		if x, ok := n.popNote(); ok {
-			return x, true
+		if msg, ok := n.popMessage(); ok {
+			return msg, true
 		}
 		select {
 		case <-n.noted:
 		case <-ctx.Done():
-			return n.popNote()
+			return n.popMessage()
 		}
 	}
 }
 
 // trySend sends a note once. It reports whether the peer has it. One that has
 // been found dead may say yet that it lives.
-func (n *Node) trySend(ctx context.Context, x note) bool {
-	addr := n.addrOf(x.node)
+func (n *Node) trySend(ctx context.Context, msg componentMessage) bool {
+	addr := n.addrOf(msg.node)
 	if addr == "" {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, noteTimeout)
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	_, err := n.write(ctx, addr, roster.Letter{Kind: roster.Note, Component: x.component, Note: x.text})
+	_, err := n.roundTrip(ctx, addr, roster.Letter{Kind: roster.Note, Component: msg.component, Note: msg.payload})
 	if err != nil {
-		n.log.Debug("note to a peer did not arrive", "peer", x.node, "component", x.component, "tries", x.tries+1, "err", err)
+		n.log.Debug("note to a peer did not arrive", "peer", msg.node, "component", msg.component, "tries", msg.failures+1, "err", err)
 	}
 	return err == nil
 }
 
-// sendLater queues a note again after a while, which is longer each time.
-func (n *Node) sendLater(ctx context.Context, x note) {
-	if sleep(ctx, tickEvery<<x.tries) {
-		x.tries++
-		n.queueNote(x)
+// retryLater queues a note again after a while, which is longer each time.
+func (n *Node) retryLater(ctx context.Context, msg componentMessage) {
+	if sleep(ctx, tickInterval<<msg.failures) {
+		msg.failures++
+		n.pushMessage(msg)
 	}
 }
 

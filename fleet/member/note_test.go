@@ -13,41 +13,41 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// An ear remembers the notes of all nodes of a test.
-type ear struct {
-	mu    sync.Mutex
-	heard []string
+// A messageRecorder remembers the notes of all nodes of a test.
+type messageRecorder struct {
+	mu       sync.Mutex
+	received []string
 }
 
-// of lets a node listen.
-func (e *ear) of(c *Config) {
+// install lets a node listen.
+func (e *messageRecorder) install(c *Config) {
 	name := c.Name
-	c.OnMessage = func(component, from string, note []byte) {
+	c.OnMessage = func(component, from string, payload []byte) {
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		e.heard = append(e.heard, fmt.Sprintf("%s hears from %s's %s: %s", name, from, component, note))
+		e.received = append(e.received, fmt.Sprintf("%s hears from %s's %s: %s", name, from, component, payload))
 	}
 }
 
-// want fails unless that was heard since the last call, in any order.
-func (e *ear) want(t *testing.T, what string, notes ...string) {
+// wantReceived fails unless that was heard since the last call, in any order.
+func (e *messageRecorder) wantReceived(t *testing.T, desc string, want ...string) {
 	t.Helper()
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	slices.Sort(e.heard)
-	slices.Sort(notes)
-	if !slices.Equal(e.heard, notes) {
-		t.Errorf("%s: heard %.200q, want %.200q", what, e.heard, notes)
+	slices.Sort(e.received)
+	slices.Sort(want)
+	if !slices.Equal(e.received, want) {
+		t.Errorf("%s: heard %.200q, want %.200q", desc, e.received, want)
 	}
-	e.heard = nil
+	e.received = nil
 }
 
-func TestNotesReachTheNodeThatIsMeant(t *testing.T) {
+func TestMessagesReachTheirRecipient(t *testing.T) {
 	inBubble(t, func(b *bubble) {
-		var e ear
-		x, y := b.start("node-0", e.of), b.start("node-1", e.of)
+		var e messageRecorder
+		x, y := b.start("node-0", e.install), b.start("node-1", e.install)
 		z := b.start("node-2", nil) // listens to nobody
-		b.settles(15*time.Second, "three serve", 3, x, y, z)
+		b.awaitConverged(15*time.Second, "three serve", 3, x, y, z)
 		long := strings.Repeat("long", 1<<18)
 		x.SendMessage("nobody", "x", []byte("lost"))
 		x.SendMessage("node-2", "x", []byte("lost"))
@@ -55,17 +55,17 @@ func TestNotesReachTheNodeThatIsMeant(t *testing.T) {
 		y.SendMessage("node-0", "kind", []byte(long))
 		time.Sleep(time.Second)
 		synctest.Wait()
-		e.want(t, "a second later", "node-1 hears from node-0's m.i/kind.label: one", "node-0 hears from node-1's kind: "+long)
+		e.wantReceived(t, "a second later", "node-1 hears from node-0's m.i/kind.label: one", "node-0 hears from node-1's kind: "+long)
 	})
 }
 
 // A target that has died during a planned leave is told of until the process
 // of its old owner has ended.
-func TestNotesReachWhoHasLeft(t *testing.T) {
+func TestMessagesReachADepartedNode(t *testing.T) {
 	inBubble(t, func(b *bubble) {
-		var e ear
-		x, y := b.start("node-0", e.of), b.start("node-1", e.of)
-		b.settles(15*time.Second, "two serve", 2, x, y)
+		var e messageRecorder
+		x, y := b.start("node-0", e.install), b.start("node-1", e.install)
+		b.awaitConverged(15*time.Second, "two serve", 2, x, y)
 		if err := y.Leave(b.t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -73,41 +73,41 @@ func TestNotesReachWhoHasLeft(t *testing.T) {
 		x.SendMessage("node-1", "c", []byte("still there?"))
 		y.SendMessage("node-0", "c", []byte("yes"))
 		time.Sleep(time.Second)
-		e.want(t, "after its last slot", "node-1 hears from node-0's c: still there?", "node-0 hears from node-1's c: yes")
-		if err := x.sync(b.t.Context(), y.addr); err == nil {
+		e.wantReceived(t, "after its last slot", "node-1 hears from node-0's c: still there?", "node-0 hears from node-1's c: yes")
+		if err := x.syncEntries(b.t.Context(), y.addr); err == nil {
 			t.Error("who has left exchanges entries still")
 		}
 		y.SendMessage("node-0", "c", []byte("farewell"))
 		b.leave(y)
-		e.want(t, "at its end", "node-0 hears from node-1's c: farewell")
+		e.wantReceived(t, "at its end", "node-0 hears from node-1's c: farewell")
 	})
 }
 
-func TestNodesKnowWhatOthersHave(t *testing.T) {
+func TestAnyHasQueriesAllPeers(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		x, _ := b.start("node-0", nil), b.start("node-1", nil) // which says nothing
 		b.start("node-2", func(c *Config) { c.Has = func(component string) bool { return component != "b" } })
-		b.settles(15*time.Second, "three serve", 3, b.all()...)
+		b.awaitConverged(15*time.Second, "three serve", 3, b.listNodes()...)
 		if got := x.AnyHas(b.t.Context(), []string{"a", "b", "c"}); !slices.Equal(got, []string{"a", "c"}) {
 			t.Errorf("others have %v", got)
 		}
 	})
 }
 
-func TestNotesAreTriedAgain(t *testing.T) {
+func TestMessagesAreRetried(t *testing.T) {
 	inBubble(t, func(b *bubble) {
-		var e ear
-		x, y := b.start("node-0", e.of), b.start("node-1", e.of)
-		b.settles(15*time.Second, "two serve", 2, x, y)
+		var e messageRecorder
+		x, y := b.start("node-0", e.install), b.start("node-1", e.install)
+		b.awaitConverged(15*time.Second, "two serve", 2, x, y)
 		b.net.Cut(func(string, string) bool { return true })
 		x.SendMessage("node-1", "c", []byte("early"))
 		time.Sleep(1500 * time.Millisecond)
-		e.want(t, "before")
+		e.wantReceived(t, "before")
 		b.net.Cut(nil)
 		time.Sleep(8 * time.Second)
-		e.want(t, "after", "node-1 hears from node-0's c: early")
+		e.wantReceived(t, "after", "node-1 hears from node-0's c: early")
 		b.kill(y)
-		b.settles(5*time.Second, "one serves", 1, x)
+		b.awaitConverged(5*time.Second, "one serves", 1, x)
 		if x.Reaches("node-1") || x.Reaches("node-0") {
 			t.Error("the dead are reached, or this node itself")
 		}
@@ -117,9 +117,9 @@ func TestNotesAreTriedAgain(t *testing.T) {
 // One real peer receives the messages for all 499.
 func TestMessagesToAllPeersOfALargeClusterArrive(t *testing.T) {
 	inBubble(t, func(b *bubble) {
-		var e ear
-		x, y := b.start("node-0", e.of), b.start("node-1", e.of)
-		b.settles(15*time.Second, "two serve", 2, x, y)
+		var e messageRecorder
+		x, y := b.start("node-0", e.install), b.start("node-1", e.install)
+		b.awaitConverged(15*time.Second, "two serve", 2, x, y)
 		if got := x.Watched(); !slices.Equal(got, []string{"node-1"}) {
 			t.Errorf("node-0 watches %q", got)
 		}
@@ -134,7 +134,7 @@ func TestMessagesToAllPeersOfALargeClusterArrive(t *testing.T) {
 			want = append(want, fmt.Sprint("node-1 hears from node-0's c: ", i))
 		}
 		time.Sleep(5 * time.Second)
-		e.want(t, "two messages for each peer", want...)
+		e.wantReceived(t, "two messages for each peer", want...)
 	})
 }
 
@@ -142,10 +142,10 @@ func TestMessagesToAllPeersOfALargeClusterArrive(t *testing.T) {
 func TestLeavingAloneTakesNoTime(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		x, y, z := b.start("node-0", nil), b.start("node-1", nil), b.start("node-2", nil)
-		b.settles(15*time.Second, "three serve", 3, x, y, z)
+		b.awaitConverged(15*time.Second, "three serve", 3, x, y, z)
 		b.kill(y)
 		b.kill(z)
-		b.settles(5*time.Second, "one serves", 1, x)
+		b.awaitConverged(5*time.Second, "one serves", 1, x)
 		begin := time.Now()
 		b.leave(x)
 		if took := time.Since(begin); took > 500*time.Millisecond {
@@ -158,14 +158,14 @@ func TestLeavingAloneTakesNoTime(t *testing.T) {
 }
 
 // Who tells more than can be sent is not kept waiting.
-func TestTooManyNotesAreDropped(t *testing.T) {
-	n := startWith(t, "a", nil)
+func TestFullQueueDropsMessages(t *testing.T) {
+	n := startNodeWith(t, "a", nil)
 	n.cancel()
 	<-n.done // nobody sends
-	for range maxNotes + 10 {
+	for range minQueueCapacity + 10 {
 		n.SendMessage("b", "c", nil)
 	}
-	if len(n.notes) != maxNotes {
+	if len(n.notes) != minQueueCapacity {
 		t.Errorf("%d notes wait", len(n.notes))
 	}
 }

@@ -19,37 +19,37 @@ const retransmits = 4
 // of equal length for each other once it has been empty, and loses some.)
 type outbox struct {
 	mu      sync.Mutex
-	waiting []*waiting
+	waiting []*pendingStatement
 }
 
-// A waiting is one statement with the number of times that it was sent.
-type waiting struct {
-	about ckit.Statement
-	bytes []byte
-	sent  int
+// A pendingStatement is one statement with the number of times that it was sent.
+type pendingStatement struct {
+	statement ckit.Statement
+	bytes     []byte
+	sent      int
 }
 
 // put adds a statement, unless a later one about the same node waits.
 func (o *outbox) put(st ckit.Statement) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	at := slices.IndexFunc(o.waiting, func(w *waiting) bool { return w.about.Node == st.Node })
+	at := slices.IndexFunc(o.waiting, func(w *pendingStatement) bool { return w.statement.Node == st.Node })
 	if at >= 0 {
-		if o.waiting[at].about.Time > st.Time {
+		if o.waiting[at].statement.Time > st.Time {
 			return
 		}
 		o.waiting = slices.Delete(o.waiting, at, at+1)
 	}
-	o.waiting = append(o.waiting, &waiting{about: st, bytes: st.Encode()})
+	o.waiting = append(o.waiting, &pendingStatement{statement: st, bytes: st.Encode()})
 }
 
-// take returns messages to send to one of so many nodes, those first that were
+// nextBatch returns messages to send to one of so many nodes, those first that were
 // sent least. Each takes overhead more bytes than it has; together they take
 // limit at most.
-func (o *outbox) take(overhead, limit, nodes int) [][]byte {
+func (o *outbox) nextBatch(overhead, limit, nodes int) [][]byte {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	slices.SortStableFunc(o.waiting, func(a, b *waiting) int { return cmp.Compare(a.sent, b.sent) })
+	slices.SortStableFunc(o.waiting, func(a, b *pendingStatement) int { return cmp.Compare(a.sent, b.sent) })
 	var messages [][]byte
 	for _, w := range o.waiting {
 		if size := overhead + len(w.bytes); size <= limit {
@@ -58,8 +58,8 @@ func (o *outbox) take(overhead, limit, nodes int) [][]byte {
 			w.sent++
 		}
 	}
-	often := retransmits * int(math.Ceil(math.Log10(float64(nodes+1))))
-	o.waiting = slices.DeleteFunc(o.waiting, func(w *waiting) bool { return w.sent >= often })
+	maxSends := retransmits * int(math.Ceil(math.Log10(float64(nodes+1))))
+	o.waiting = slices.DeleteFunc(o.waiting, func(w *pendingStatement) bool { return w.sent >= maxSends })
 	return messages
 }
 
@@ -83,8 +83,8 @@ func (n *Node) needsStatements() bool {
 
 // hasForeignLocked reports whether the gossip has a node of other software. It needs mu.
 func (n *Node) hasForeignLocked() bool {
-	for _, k := range n.known {
-		if k.foreign() {
+	for _, member := range n.members {
+		if member.isForeign() {
 			return true
 		}
 	}

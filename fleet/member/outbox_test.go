@@ -12,41 +12,41 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member/ckit"
 )
 
-// A dumbOutbox is the outbox as one would say it: among all statements there
+// A modelOutbox is the outbox as one would say it: among all statements there
 // ever were, the last and latest of each node that was not sent often enough.
-type dumbOutbox struct{ said []dumbStatement }
+type modelOutbox struct{ history []modelStatement }
 
-type dumbStatement struct {
+type modelStatement struct {
 	ckit.Statement
 	sent, order int
-	over        bool
+	isDone      bool
 }
 
-func (d *dumbOutbox) put(st ckit.Statement) {
-	for i, s := range d.said {
-		if s.Node == st.Node && !s.over {
+func (d *modelOutbox) put(st ckit.Statement) {
+	for i, s := range d.history {
+		if s.Node == st.Node && !s.isDone {
 			if s.Time > st.Time {
 				return
 			}
-			d.said[i].over = true
+			d.history[i].isDone = true
 		}
 	}
-	d.said = append(d.said, dumbStatement{Statement: st, order: len(d.said)})
+	d.history = append(d.history, modelStatement{Statement: st, order: len(d.history)})
 }
 
-func (d *dumbOutbox) take(overhead, limit, nodes int) (list [][]byte) {
+func (d *modelOutbox) nextBatch(overhead, limit, nodes int) (list [][]byte) {
 	var waiting []int
-	for i, s := range d.said {
-		if !s.over {
+	for i, s := range d.history {
+		if !s.isDone {
 			waiting = append(waiting, i)
 		}
 	}
 	slices.SortFunc(waiting, func(a, b int) int {
-		x, y := d.said[a], d.said[b]
+		x, y := d.history[a], d.history[b]
 		return cmp.Or(cmp.Compare(x.sent, y.sent), cmp.Compare(x.order, y.order))
 	})
 	for _, i := range waiting {
-		s := &d.said[i]
+		s := &d.history[i]
 		b := s.Encode()
 		if overhead+len(b) > limit {
 			continue
@@ -55,9 +55,9 @@ func (d *dumbOutbox) take(overhead, limit, nodes int) (list [][]byte) {
 		list = append(list, b)
 		s.sent++
 	}
-	for i, s := range d.said {
+	for i, s := range d.history {
 		if s.sent >= retransmits*int(math.Ceil(math.Log10(float64(nodes+1)))) {
-			d.said[i].over = true
+			d.history[i].isDone = true
 		}
 	}
 	return list
@@ -65,21 +65,21 @@ func (d *dumbOutbox) take(overhead, limit, nodes int) (list [][]byte) {
 
 // The outbox sends the same messages as its dumb twin; those equally often sent
 // may come in another order.
-func TestOutboxSendsWhatItsTwinSends(t *testing.T) {
+func TestOutboxMatchesModel(t *testing.T) {
 	for seed := range uint64(200) {
 		rnd := rand.New(rand.NewPCG(seed, 8))
 		var o outbox
-		var twin dumbOutbox
+		var model modelOutbox
 		nodes := 1 + rnd.IntN(200)
 		for range 200 {
 			if rnd.IntN(3) == 0 {
 				st := ckit.Statement{Node: fmt.Sprint("n", rnd.IntN(6)), State: ckit.State(rnd.IntN(3)), Time: ckit.Time(rnd.IntN(20))}
 				o.put(st)
-				twin.put(st)
+				model.put(st)
 				continue
 			}
 			// Room for all, so that the order among equals does not matter.
-			got, want := o.take(2, 10_000, nodes), twin.take(2, 10_000, nodes)
+			got, want := o.nextBatch(2, 10_000, nodes), model.nextBatch(2, 10_000, nodes)
 			slices.SortFunc(got, bytes.Compare)
 			slices.SortFunc(want, bytes.Compare)
 			if !slices.EqualFunc(got, want, bytes.Equal) {
@@ -97,7 +97,7 @@ func TestOutboxKeepsToTheLimit(t *testing.T) {
 	}
 	sent := map[string]int{}
 	for range 40 * retransmits {
-		list := o.take(3, 200, 9)
+		list := o.nextBatch(3, 200, 9)
 		size := 0
 		for _, b := range list {
 			size += 3 + len(b)

@@ -9,13 +9,13 @@ import (
 // SetLocation sets the zone and the host of this node, or reports that it is too late; see
 // roster.Roster.SetLocation.
 func (n *Node) SetLocation(zone, host string) (ok bool) {
-	n.decide(func(now time.Time) { ok = n.roster.SetLocation(now, zone, host) })
+	n.update(func(now time.Time) { ok = n.roster.SetLocation(now, zone, host) })
 	return ok
 }
 
 // SetTopology sets the zones of hosts in the View.
 func (n *Node) SetTopology(t owner.Topology) {
-	n.decide(func(time.Time) { n.roster.SetTopology(t) })
+	n.update(func(time.Time) { n.roster.SetTopology(t) })
 }
 
 // SetSharing says whether the configuration shares discovery. Peers hear of a change at the next tick.
@@ -30,5 +30,5 @@ func (n *Node) SetSharing(shares bool) {
 func (n *Node) Preview() (owner.View, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.roster.Preview(time.Now().Round(0)), n.sought
+	return n.roster.Preview(time.Now().Round(0)), n.hasSearched
 }

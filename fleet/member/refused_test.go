@@ -11,17 +11,17 @@ import (
 	"time"
 )
 
-// stranger is something that is no peer, at an address of a bubble's network.
-func (b *bubble) stranger(addr string, serve func(net.Listener)) {
+// startOtherServer is something that is no peer, at an address of a bubble's network.
+func (b *bubble) startOtherServer(addr string, serve func(net.Listener)) {
 	l := b.net.Listen(addr)
 	done := make(chan struct{})
 	go func() { defer close(done); serve(l) }()
-	b.strangers = append(b.strangers, func() { l.Close(); <-done })
+	b.cleanups = append(b.cleanups, func() { l.Close(); <-done })
 }
 
 // What keeps a node from a cluster is said in one line with the reason for
 // each address, and changes nothing for those who are there.
-func TestWhatKeepsANodeOutIsSaid(t *testing.T) {
+func TestHealthExplainsAFailedJoin(t *testing.T) {
 	const peer = "10.0.0.1:80"
 	secret := func(s string) func(*Config) { return func(c *Config) { c.Secret = []byte(s) } }
 	banner := func(l net.Listener) {
@@ -32,17 +32,17 @@ func TestWhatKeepsANodeOutIsSaid(t *testing.T) {
 			}()
 		}
 	}
-	f := func(what, want string, theirs, ours func(*Config), strangers ...func(net.Listener)) {
+	f := func(desc, want string, theirs, ours func(*Config), servers ...func(net.Listener)) {
 		t.Helper()
 		inBubble(t, func(b *bubble) {
 			b.start("node-0", theirs)
-			b.settles(time.Second, "the cluster", 1, b.all()...)
-			for _, s := range strangers {
-				b.stranger("10.0.0.9:80", s)
+			b.awaitConverged(time.Second, "the cluster", 1, b.listNodes()...)
+			for _, s := range servers {
+				b.startOtherServer("10.0.0.9:80", s)
 			}
 			x := b.start("node-1", func(c *Config) {
 				c.Peers = func(context.Context) ([]string, error) {
-					if len(strangers) > 0 || ours == nil {
+					if len(servers) > 0 || ours == nil {
 						return []string{"10.0.0.9:80"}, nil
 					}
 					return []string{peer}, nil
@@ -54,11 +54,11 @@ func TestWhatKeepsANodeOutIsSaid(t *testing.T) {
 			time.Sleep(20 * time.Second)
 			synctest.Wait()
 			if err := x.Health(); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "\n") {
-				t.Errorf("%s: %v; want %q", what, err, want)
+				t.Errorf("%s: %v; want %q", desc, err, want)
 			}
-			for _, p := range b.all() {
+			for _, p := range b.listNodes() {
 				if n := p.View().Load().Size(time.Now()); n != 1 {
-					t.Errorf("%s: %s sees %d members", what, p.cfg.Name, n)
+					t.Errorf("%s: %s sees %d members", desc, p.cfg.Name, n)
 				}
 			}
 		})

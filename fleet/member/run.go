@@ -19,25 +19,25 @@ func (n *Node) Run(ctx context.Context) {
 	defer close(n.done)
 	n.lease.Renew(time.Now())
 	wg.Go(func() { n.renewMetadata(ctx) })
-	wg.Go(func() { n.seek(ctx) })
-	wg.Go(func() { n.heal(ctx) })
+	wg.Go(func() { n.keepJoining(ctx) })
+	wg.Go(func() { n.healPartitions(ctx) })
 	wg.Go(func() { n.keepLifelines(ctx) })
 	wg.Go(func() { n.warnOfSkew(ctx) })
-	wg.Go(func() { n.sendNotes(ctx) })
-	timer := time.NewTimer(untilTick(time.Now(), tickEvery))
+	wg.Go(func() { n.sendMessages(ctx) })
+	timer := time.NewTimer(untilTick(time.Now(), tickInterval))
 	defer timer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-n.kick:
-			if n.isLarge() && !sleep(ctx, turnDelay) {
+			if n.isLarge() && !sleep(ctx, batchDelay) {
 				return
 			}
 		case <-timer.C:
-			timer.Reset(untilTick(time.Now(), tickEvery))
+			timer.Reset(untilTick(time.Now(), tickInterval))
 		}
-		n.turn(ctx, &wg)
+		n.runTick(ctx, &wg)
 	}
 }
 
@@ -52,25 +52,25 @@ func (n *Node) isLarge() bool {
 // sends and receives all its pulses together: a wake-up costs more than a message. They lie between
 // the quarters of a second, on which scrapes start.
 func untilTick(now time.Time, period time.Duration) time.Duration {
-	return period - time.Duration(now.Add(-tickEvery/2).UnixNano()%int64(period))
+	return period - time.Duration(now.Add(-tickInterval/2).UnixNano()%int64(period))
 }
 
-// turn lets the roster catch up with the time and does what it wants done.
-func (n *Node) turn(ctx context.Context, wg *sync.WaitGroup) {
+// runTick lets the roster catch up with the time and does what it wants done.
+func (n *Node) runTick(ctx context.Context, wg *sync.WaitGroup) {
 	begin := time.Now() // if we are stopped in this turn, the next one sees it
-	stopped := n.lease.Lapsed(begin)
-	if stopped {
+	wasPaused := n.lease.Lapsed(begin)
+	if wasPaused {
 		n.transport.SetGate(true)
 	}
 	n.mu.Lock()
 	now := time.Now().Round(0)
-	if stopped {
+	if wasPaused {
 		n.log.Warn("this node did not run for a while, or its clock jumped; it leaves the cluster and joins again")
 		n.roster.Fence(now, n.lease.Served())
 	}
 	n.roster.Tick(now)
 	actions, deaths := n.roster.Take(), n.roster.Deaths()
-	n.publish(now)
+	n.publishLocked(now)
 	was, is, rival := n.stage, n.roster.Stage(), n.roster.Rival()
 	n.stage = is
 	ends, moved := n.roster.Self().Until, !n.ends.IsZero()
@@ -80,7 +80,7 @@ func (n *Node) turn(ctx context.Context, wg *sync.WaitGroup) {
 		n.ends = ends
 	}
 	n.mu.Unlock()
-	n.note(was, is, rival, deaths)
+	n.logChanges(was, is, rival, deaths)
 	switch {
 	case ends.IsZero():
 	case moved:
@@ -88,21 +88,21 @@ func (n *Node) turn(ctx context.Context, wg *sync.WaitGroup) {
 	default:
 		n.log.Info("others take over what this node scrapes; until then it goes on", "until", ends)
 	}
-	silent := is == roster.Displaced && rival != ""
-	if stopped && !silent {
+	isMuted := is == roster.Displaced && rival != ""
+	if wasPaused && !isMuted {
 		// Before anybody hears us again the gossip must have our new metadata,
 		// or it would answer those who hold us for dead with our old dates.
 		_ = n.list.UpdateNode(time.Millisecond)
 	}
 	n.lease.Renew(begin)
-	n.transport.SetGate(silent)
+	n.transport.SetGate(isMuted)
 	for _, a := range actions {
-		n.perform(ctx, wg, a)
+		n.performAction(ctx, wg, a)
 	}
 }
 
-// note logs what has become of this node and of others.
-func (n *Node) note(was, is roster.Stage, rival string, deaths []roster.Death) {
+// logChanges logs what has become of this node and of others.
+func (n *Node) logChanges(was, is roster.Stage, rival string, deaths []roster.Death) {
 	switch {
 	case was == is:
 	case is == roster.Displaced:
@@ -118,31 +118,31 @@ func (n *Node) note(was, is roster.Stage, rival string, deaths []roster.Death) {
 	}
 }
 
-// perform does one action, what takes time in a goroutine of its own.
-func (n *Node) perform(ctx context.Context, wg *sync.WaitGroup, a roster.Action) {
+// performAction does one action, what takes time in a goroutine of its own.
+func (n *Node) performAction(ctx context.Context, wg *sync.WaitGroup, a roster.Action) {
 	switch a.Do {
 	case roster.Announce:
 		signal(n.renew)
 	case roster.Send:
-		n.sender.send(ctx, wg, a, func() { n.tell(ctx, a) })
+		n.sender.send(ctx, wg, a, func() { n.sendEntries(ctx, a) })
 	case roster.Sync:
-		n.sender.send(ctx, wg, a, func() { _ = n.sync(ctx, a.Addr) })
+		n.sender.send(ctx, wg, a, func() { _ = n.syncEntries(ctx, a.Addr) })
 	case roster.Ask:
-		wg.Go(func() { n.ask(ctx, a) })
+		wg.Go(func() { n.requestProbe(ctx, a) })
 	case roster.Participate:
-		n.state(ckit.Participant)
+		n.announceState(ckit.Participant)
 	case roster.Withdraw:
-		n.state(ckit.Viewer)
+		n.announceState(ckit.Viewer)
 	case roster.Terminate:
-		n.state(ckit.Terminating)
+		n.announceState(ckit.Terminating)
 	case roster.Depart:
-		n.depart(wg)
+		n.markDeparted(wg)
 	}
 }
 
-// depart notes that the last slot was served. The gossip hears of the end
+// markDeparted notes that the last slot was served. The gossip hears of the end
 // while components finish their work.
-func (n *Node) depart(wg *sync.WaitGroup) {
+func (n *Node) markDeparted(wg *sync.WaitGroup) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if !n.left {
@@ -152,8 +152,8 @@ func (n *Node) depart(wg *sync.WaitGroup) {
 	}
 }
 
-// accompanied reports whether other nodes of the cluster are known to live.
-func (n *Node) accompanied() bool {
+// hasPeers reports whether other nodes of the cluster are known to live.
+func (n *Node) hasPeers() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return len(n.roster.Living(time.Now().Round(0))) > 0 || n.hasForeignLocked()
@@ -165,17 +165,17 @@ func (n *Node) accompanied() bool {
 func (n *Node) leaveGossip() {
 	n.leaving.Do(func() {
 		n.mu.Lock()
-		silent := n.roster.Stage() == roster.Displaced // it would end the rightful one
+		isMuted := n.roster.Stage() == roster.Displaced // it would end the rightful one
 		n.mu.Unlock()
-		alone := !n.accompanied()
-		patience := leaveTimeout
+		alone := !n.hasPeers()
+		timeout := leaveTimeout
 		if alone {
-			patience = time.Millisecond
+			timeout = time.Millisecond
 		}
-		if silent {
+		if isMuted {
 			return
 		}
-		if err := n.list.Leave(patience); err != nil && !alone {
+		if err := n.list.Leave(timeout); err != nil && !alone {
 			n.log.Debug("the gossip was not told in time of the end of this node", "err", err)
 		}
 	})
@@ -188,8 +188,8 @@ func signal(c chan struct{}) {
 	}
 }
 
-// state tells other software of a new state of this node.
-func (n *Node) state(to ckit.State) {
+// announceState tells other software of a new state of this node.
+func (n *Node) announceState(to ckit.State) {
 	n.mu.Lock()
 	var st ckit.Statement
 	var err error
@@ -206,12 +206,12 @@ func (n *Node) state(to ckit.State) {
 	n.broadcast(st)
 }
 
-func (n *Node) tell(ctx context.Context, a roster.Action) {
-	reply, err := n.write(ctx, a.Addr, roster.Letter{Kind: roster.Send, Entries: a.Entries})
+func (n *Node) sendEntries(ctx context.Context, a roster.Action) {
+	reply, err := n.roundTrip(ctx, a.Addr, roster.Letter{Kind: roster.Send, Entries: a.Entries})
 	if err != nil {
 		return // the roster tells again
 	}
-	n.decide(func(now time.Time) {
+	n.update(func(now time.Time) {
 		for _, e := range a.Entries {
 			if e.Instance == n.self {
 				n.roster.Acked(now, reply.Sender, reply.Instance, e.Seq)
@@ -220,18 +220,18 @@ func (n *Node) tell(ctx context.Context, a roster.Action) {
 	})
 }
 
-// sync exchanges everything that is known with a peer.
-func (n *Node) sync(ctx context.Context, addr string) error {
-	_, err := n.write(ctx, addr, roster.Letter{Kind: roster.Sync, Entries: n.Entries()})
+// syncEntries exchanges everything that is known with a peer.
+func (n *Node) syncEntries(ctx context.Context, addr string) error {
+	_, err := n.roundTrip(ctx, addr, roster.Letter{Kind: roster.Sync, Entries: n.Entries()})
 	return err
 }
 
-func (n *Node) ask(ctx context.Context, a roster.Action) {
-	reply, err := n.write(ctx, a.Addr, roster.Letter{Kind: roster.Ask, Suspect: a.Suspect, SuspectInstance: a.Instance})
+func (n *Node) requestProbe(ctx context.Context, a roster.Action) {
+	reply, err := n.roundTrip(ctx, a.Addr, roster.Letter{Kind: roster.Ask, Suspect: a.Suspect, SuspectInstance: a.Instance})
 	if err != nil {
 		return // the roster asks again, others too
 	}
-	n.decide(func(now time.Time) { n.roster.Answered(now, a.Suspect, a.Instance, reply.Reachable) })
+	n.update(func(now time.Time) { n.roster.Answered(now, a.Suspect, a.Instance, reply.Reachable) })
 }
 
 // warnOfSkew logs when this node's clock begins and ceases to differ from those of its peers.

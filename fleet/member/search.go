@@ -15,20 +15,20 @@ import (
 // the first peers that it tries may all be restarting too.
 //
 // The search ends when a participant is known, and tries each list of peers
-// for about meetPatience at most. It returns away if this node was stopped
+// for about joinGracePeriod at most. It returns away if this node was stopped
 // meanwhile, and met otherwise.
-func (n *Node) searchCluster(ctx context.Context, spare []string) meeting {
+func (n *Node) searchCluster(ctx context.Context, spare []string) joinResult {
 	if !n.needsCluster() {
-		return met
+		return joinSucceeded
 	}
-	remembered := slices.Collect(maps.Values(n.recall()))
-	remembered = slices.DeleteFunc(remembered, func(addr string) bool { return addr == n.cfg.Advertise.String() })
-	rand.Shuffle(len(remembered), func(i, j int) { remembered[i], remembered[j] = remembered[j], remembered[i] })
-	if n.meetInBatches(ctx, spare, n.meet) == away {
-		return away
+	saved := slices.Collect(maps.Values(n.loadPeers()))
+	saved = slices.DeleteFunc(saved, func(addr string) bool { return addr == n.cfg.Advertise.String() })
+	rand.Shuffle(len(saved), func(i, j int) { saved[i], saved[j] = saved[j], saved[i] })
+	if n.joinInBatches(ctx, spare, n.joinPeer) == joinStalled {
+		return joinStalled
 	}
-	if n.meetInBatches(ctx, remembered, n.meetRemembered) == away {
-		return away
+	if n.joinInBatches(ctx, saved, n.joinSavedPeer) == joinStalled {
+		return joinStalled
 	}
 	return n.resyncStartingPeers(ctx)
 }
@@ -38,7 +38,7 @@ const resyncDelay = 500 * time.Millisecond
 
 // resyncStartingPeers exchanges entries a second time if all known peers are
 // starting too, because they may have found the cluster in the meantime.
-func (n *Node) resyncStartingPeers(ctx context.Context) meeting {
+func (n *Node) resyncStartingPeers(ctx context.Context) joinResult {
 	var addrs []string
 	for _, e := range n.Entries()[1:] {
 		if !e.Down && e.Until.IsZero() {
@@ -46,29 +46,29 @@ func (n *Node) resyncStartingPeers(ctx context.Context) meeting {
 		}
 	}
 	if len(addrs) == 0 || !n.needsCluster() || !sleep(ctx, resyncDelay) {
-		return met
+		return joinSucceeded
 	}
-	return n.meetInBatches(ctx, addrs, n.sync)
+	return n.joinInBatches(ctx, addrs, n.syncEntries)
 }
 
-// meetInBatches calls meet for MaxPeers addresses at a time, as searchCluster describes.
-func (n *Node) meetInBatches(ctx context.Context, addrs []string, meet func(context.Context, string) error) meeting {
+// joinInBatches calls meet for MaxPeers addresses at a time, as searchCluster describes.
+func (n *Node) joinInBatches(ctx context.Context, addrs []string, join func(context.Context, string) error) joinResult {
 	begin := time.Now()
-	for batch := range slices.Chunk(addrs, cmp.Or(n.cfg.MaxPeers, rememberedMax)) {
-		if !n.needsCluster() || ctx.Err() != nil || time.Since(begin) >= meetPatience {
+	for batch := range slices.Chunk(addrs, cmp.Or(n.cfg.MaxPeers, maxSavedPeers)) {
+		if !n.needsCluster() || ctx.Err() != nil || time.Since(begin) >= joinGracePeriod {
 			break
 		}
-		if m, _ := meetAny(ctx, batch, meet); m == away {
-			return away
+		if m, _ := joinAny(ctx, batch, join); m == joinStalled {
+			return joinStalled
 		}
 	}
-	return met
+	return joinSucceeded
 }
 
-// meetRemembered is meet for an address that another program may use by now. It
+// joinSavedPeer is meet for an address that another program may use by now. It
 // joins the gossip only after the peer has responded as a node of this cluster.
-func (n *Node) meetRemembered(ctx context.Context, addr string) error {
-	if err := n.sync(ctx, addr); err != nil {
+func (n *Node) joinSavedPeer(ctx context.Context, addr string) error {
+	if err := n.syncEntries(ctx, addr); err != nil {
 		return err
 	}
 	_, err := n.list.Join([]string{addr})
@@ -79,15 +79,15 @@ func (n *Node) meetRemembered(ctx context.Context, addr string) error {
 func (n *Node) needsCluster() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return !n.sought && !n.roster.HasParticipants(time.Now().Round(0))
+	return !n.hasSearched && !n.roster.HasParticipants(time.Now().Round(0))
 }
 
-// rejoinRemembered searches the cluster for a node without addresses of peers,
+// rejoinSavedPeers searches the cluster for a node without addresses of peers,
 // which is usually the node that all others join.
-func (n *Node) rejoinRemembered(ctx context.Context) {
-	for n.searchCluster(ctx, nil) == away && sleep(ctx, meetRetry) {
+func (n *Node) rejoinSavedPeers(ctx context.Context) {
+	for n.searchCluster(ctx, nil) == joinStalled && sleep(ctx, joinRetry) {
 	}
 	if ctx.Err() == nil {
-		n.found(nobody, nil)
+		n.recordResult(joinNoPeers, nil)
 	}
 }

@@ -17,18 +17,18 @@ func withPeers(addrs ...string) func(*Config) {
 func TestNewNodeWaitsForAPeerThatIsTemporarilyUnavailable(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		seed, other := b.start("node-0", nil), b.start("node-1", nil)
-		b.settles(20*time.Second, "the cluster", 2, seed, other)
+		b.awaitConverged(20*time.Second, "the cluster", 2, seed, other)
 		if err := seed.Leave(b.t.Context()); err != nil {
 			b.t.Fatal(err)
 		}
 		joiner := b.start("node-2", withPeers(seed.addr))
-		b.pass(time.Second)
-		if _, most := claims(other, joiner); most > 1 {
-			b.t.Fatalf("the new node serves alone\n%s", b.state())
+		b.advanceTime(time.Second)
+		if _, most := countOwners(other, joiner); most > 1 {
+			b.t.Fatalf("the new node serves alone\n%s", b.formatViews())
 		}
 		b.leave(seed)
 		b.start("node-0", withPeers(other.addr))
-		b.exactly(15*time.Second, "the join", 3, b.all()...)
+		b.awaitExactHandover(15*time.Second, "the join", 3, b.listNodes()...)
 	})
 }
 
@@ -37,7 +37,7 @@ func TestNewNodeTriesMorePeersUntilItFindsAParticipant(t *testing.T) {
 	for range 5 { // the order of the addresses is random
 		inBubble(t, func(b *bubble) {
 			serving := b.start("node-0", nil)
-			b.settles(time.Second, "the cluster", 1, serving)
+			b.awaitConverged(time.Second, "the cluster", 1, serving)
 			addrs := []string{serving.addr}
 			for i := 1; i <= 8; i++ {
 				addrs = append(addrs, b.start(fmt.Sprint("node-", i), func(c *Config) {
@@ -45,7 +45,7 @@ func TestNewNodeTriesMorePeersUntilItFindsAParticipant(t *testing.T) {
 				}).addr)
 			}
 			joiner := b.start("node-9", func(c *Config) { withPeers(addrs...)(c); c.MaxPeers = 1 })
-			b.exactly(15*time.Second, "the join", 2, serving, joiner)
+			b.awaitExactHandover(15*time.Second, "the join", 2, serving, joiner)
 		})
 	}
 }
@@ -54,7 +54,7 @@ func TestNewNodeTriesMorePeersUntilItFindsAParticipant(t *testing.T) {
 func TestNewNodeWaitsForAPeerThatIsStillSearching(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		serving := b.start("node-0", nil)
-		b.settles(time.Second, "the cluster", 1, serving)
+		b.awaitConverged(time.Second, "the cluster", 1, serving)
 		slow := b.start("node-1", func(c *Config) {
 			c.Peers = func(ctx context.Context) ([]string, error) {
 				sleep(ctx, 300*time.Millisecond)
@@ -62,30 +62,30 @@ func TestNewNodeWaitsForAPeerThatIsStillSearching(t *testing.T) {
 			}
 		})
 		b.start("node-2", withPeers(slow.addr))
-		b.exactly(15*time.Second, "the join", 3, b.all()...)
+		b.awaitExactHandover(15*time.Second, "the join", 3, b.listNodes()...)
 	})
 }
 
 // The first node has no address of a running peer, except for those in its directory.
 func TestRestartedNodeJoinsRememberedPeersBeforeItServes(t *testing.T) {
-	f := func(what string, peers func(*Config)) {
+	f := func(desc string, peers func(*Config)) {
 		t.Helper()
 		dir := t.TempDir()
 		config := func(c *Config) { peers(c); c.Dir = dir }
 		inBubble(t, func(b *bubble) {
 			first := b.start("node-0", config)
-			b.settles(5*time.Second, what, 1, first)
+			b.awaitConverged(5*time.Second, desc, 1, first)
 			other := b.start("node-1", nil)
-			b.settles(20*time.Second, what, 2, first, other)
-			b.pass(healEvery)
+			b.awaitConverged(20*time.Second, desc, 2, first, other)
+			b.advanceTime(healInterval)
 			b.leave(first)
 
 			first = b.start("node-0", config)
-			b.exactly(15*time.Second, what, 2, first, other)
+			b.awaitExactHandover(15*time.Second, desc, 2, first, other)
 
 			b.leave(other)
 			b.leave(first)
-			b.settles(meetPatience+time.Second, what+", and no remembered peer runs", 1, b.start("node-0", config))
+			b.awaitConverged(joinGracePeriod+time.Second, desc+", and no remembered peer runs", 1, b.start("node-0", config))
 		})
 	}
 	f("no addresses", func(c *Config) { c.Peers = nil })

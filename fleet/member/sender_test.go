@@ -9,18 +9,18 @@ import (
 )
 
 func TestOnlyRetriesOfPendingMessagesAreDropped(t *testing.T) {
-	tell := func(addr string, entries ...roster.Entry) roster.Action {
+	newSend := func(addr string, entries ...roster.Entry) roster.Action {
 		return roster.Action{Do: roster.Send, Addr: addr, Entries: entries}
 	}
 	entry := roster.Entry{Instance: 1, Seq: 1}
 	messages := []roster.Action{
 		{Do: roster.Sync, Addr: "a"},
-		tell("a", entry),
-		tell("b", entry),
-		tell("a", entry, roster.Entry{Instance: 2, Seq: 1}),
-		tell("a", roster.Entry{Instance: 1, Seq: 2}),
-		tell("a", roster.Entry{Instance: 1, Seq: 1, Down: true}),
-		tell("a", roster.Entry{Instance: 1, Seq: 1, Loans: roster.Loans{Seq: 1}}),
+		newSend("a", entry),
+		newSend("b", entry),
+		newSend("a", entry, roster.Entry{Instance: 2, Seq: 1}),
+		newSend("a", roster.Entry{Instance: 1, Seq: 2}),
+		newSend("a", roster.Entry{Instance: 1, Seq: 1, Down: true}),
+		newSend("a", roster.Entry{Instance: 1, Seq: 1, Loans: roster.Loans{Seq: 1}}),
 	}
 	s := newSender()
 	for round := range 2 {

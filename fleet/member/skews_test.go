@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestWrongClockIsSaidWithItsDirection(t *testing.T) {
+func TestClockErrorNamesTheDirection(t *testing.T) {
 	f := func(skew time.Duration, want string) {
 		t.Helper()
 		if got := errWrongClock(skew).Error(); got != want {
