@@ -29,7 +29,7 @@ func (n *Node) Contact() roster.Contact {
 	return n.roster.Contact(time.Now().Round(0))
 }
 
-// recordRequest notes that a peer has connected to this node.
+// recordRequest records that a peer has connected to this node.
 func (n *Node) recordRequest() {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -12,36 +12,36 @@ import (
 	"time"
 )
 
-// Questions between nodes, apart from the membership's own: what one part of
-// the program asks the same part of it on another node.
+// A query is a request from a subsystem to the same subsystem on another node. It is not part of
+// the membership protocol.
 //
-//	POST /api/v1/divvy/ask/<kind>/<sender>      body: the question
-//	200, gzip                                   body: the answer
+//	POST /api/v1/divvy/ask/<kind>/<sender>      body: the query
+//	200, gzip                                   body: the response
 //
-// They are sealed and admitted like letters, with one difference: a node that
-// is leaving, or that was stopped and has not withdrawn yet, answers as well.
-// It only tells of itself. A node that lives where another one did, under another
-// name, answers 421: it is not the one that is meant.
+// Queries are signed and authenticated like messages. Unlike messages, they are also served by a
+// node that is leaving, or that was paused and has not withdrawn yet, because a response describes
+// only that node. A node responds with 421 to a query for another name, which may have had its
+// address before.
 const (
-	recipientHeader  = "Divvy-Asked" // the name of the node that is meant, escaped as in a path
+	recipientHeader  = "Divvy-Asked" // the name of the recipient, escaped as in a path
 	queryPath        = "/api/v1/divvy/ask/"
-	maxQueryBytes    = 1 << 20  // bytes of a question
-	maxResponseBytes = 64 << 20 // bytes of an answer, before and after compression
-	maxActiveQueries = 16       // questions that are answered at the same time
+	maxQueryBytes    = 1 << 20
+	maxResponseBytes = 64 << 20 // before and after compression
+	maxActiveQueries = 16       // queries that are served concurrently
 	queryTimeout     = 10 * time.Second
 )
 
-// An Answer is what a node answers to a question of the node from. It may be
-// called by several goroutines at the same time.
+// An Answer handles a query from the named node and returns the response. It may be called
+// concurrently.
 type Answer func(ctx context.Context, from string, query []byte) ([]byte, error)
 
-// queryHandlers is what a node can be asked.
+// queryHandlers holds the handler for each kind of query.
 type queryHandlers struct {
 	mu     sync.Mutex
-	byKind map[string]Answer // by kind
+	byKind map[string]Answer
 
 	once   sync.Once
-	active chan struct{} // has an item for each question that is answered
+	active chan struct{} // has an item for each query in progress
 }
 
 // slots returns active.
@@ -50,14 +50,14 @@ func (a *queryHandlers) slots() chan struct{} {
 	return a.active
 }
 
-// lookUp returns who answers questions of a kind, or nil.
+// lookUp returns the handler for a kind of query, or nil.
 func (a *queryHandlers) lookUp(kind string) Answer {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.byKind[kind]
 }
 
-// Answer lets f answer the questions of a kind from now on.
+// Answer sets f as the handler for a kind of query.
 func (n *Node) Answer(kind string, f Answer) {
 	n.asks.mu.Lock()
 	defer n.asks.mu.Unlock()
@@ -67,8 +67,7 @@ func (n *Node) Answer(kind string, f Answer) {
 	n.asks.byKind[kind] = f
 }
 
-// Ask asks another living node a question of a kind, and returns what its
-// Answer says, or why it said nothing.
+// Ask sends a query to another live node and returns the result of its Answer.
 func (n *Node) Ask(ctx context.Context, node, kind string, query []byte) ([]byte, error) {
 	addr := n.livingAddr(node)
 	if addr == "" {
@@ -80,7 +79,7 @@ func (n *Node) Ask(ctx context.Context, node, kind string, query []byte) ([]byte
 		return nil, err
 	}
 	req.Header.Set(recipientHeader, url.PathEscape(node))
-	req.Header.Set("Accept-Encoding", "gzip") // and the client lets it as it is: the seal is on that
+	req.Header.Set("Accept-Encoding", "gzip") // disables transparent decompression: the signature covers the compressed body
 	resp, err := n.client.Do(req)
 	if err != nil {
 		return nil, withoutURL(err)
@@ -91,7 +90,7 @@ func (n *Node) Ask(ctx context.Context, node, kind string, query []byte) ([]byte
 		return nil, err
 	}
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("answers %s: %s", resp.Status, firstLine(b))
+		return nil, fmt.Errorf("peer returned %s: %s", resp.Status, firstLine(b))
 	}
 	if err := n.signer.verifyResponse(resp, n.cfg.Cluster, nonce, b); err != nil {
 		return nil, err
@@ -99,15 +98,14 @@ func (n *Node) Ask(ctx context.Context, node, kind string, query []byte) ([]byte
 	return inflate(b, maxResponseBytes)
 }
 
-// livingAddr returns where a node answers that has not been found dead, or "".
+// livingAddr returns the address of a peer that has not departed, or "".
 func (n *Node) livingAddr(name string) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.roster.LivingAddr(time.Now().Round(0), name)
 }
 
-// withoutURL returns what the client met, without the address that people see
-// beside it anyway.
+// withoutURL unwraps a url.Error. The address is shown beside the error anyway.
 func withoutURL(err error) error {
 	if u, ok := errors.AsType[*url.Error](err); ok {
 		return u.Err
@@ -115,7 +113,7 @@ func withoutURL(err error) error {
 	return err
 }
 
-// serveQuery answers a question.
+// serveQuery passes a query to its handler.
 func (n *Node) serveQuery(w http.ResponseWriter, r *http.Request) {
 	query, ok := n.readBody(w, r, maxQueryBytes)
 	if !ok {
@@ -132,7 +130,7 @@ func (n *Node) serveQuery(w http.ResponseWriter, r *http.Request) {
 	kind, from, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, queryPath), "/")
 	f := n.asks.lookUp(kind)
 	if f == nil {
-		http.Error(w, fmt.Sprintf("this version answers no questions about %.100q", kind), http.StatusNotFound)
+		http.Error(w, fmt.Sprintf("this version does not support queries of kind %.100q", kind), http.StatusNotFound)
 		return
 	}
 	slots := n.asks.slots()
@@ -152,10 +150,10 @@ func (n *Node) serveQuery(w http.ResponseWriter, r *http.Request) {
 	body := deflate(response)
 	w.Header().Set("Content-Encoding", "gzip")
 	n.signer.signResponse(w, r, n.cfg.Cluster, nonce, body)
-	_, _ = w.Write(body) // a node that has left does not hear of it
+	_, _ = w.Write(body) // fails only if the client has gone
 }
 
-// admitQuery is admit for questions: see above.
+// admitQuery is like admitRequest, but also admits requests while this node is stalled or has left.
 func (n *Node) admitQuery(w http.ResponseWriter, r *http.Request, query []byte) (nonce string, ok bool) {
 	if cluster := r.Header.Get(clusterHeader); cluster != n.cfg.Cluster {
 		n.rejectRequest(w, r, http.StatusConflict, fmt.Errorf("this is cluster %q, not %.100q", n.cfg.Cluster, cluster))
@@ -174,7 +172,7 @@ func (n *Node) admitQuery(w http.ResponseWriter, r *http.Request, query []byte) 
 func readAtMost(r io.Reader, limit int64) ([]byte, error) {
 	b, err := io.ReadAll(io.LimitReader(r, limit+1))
 	if err == nil && int64(len(b)) > limit {
-		err = fmt.Errorf("answer is longer than %d bytes", limit)
+		err = fmt.Errorf("response is longer than %d bytes", limit)
 	}
 	return b, err
 }

@@ -63,7 +63,7 @@ func TestQueriesReachTheirHandler(t *testing.T) {
 	f("a", "echo", "", nil, "not a living node")
 }
 
-// Where a node was, another one may live by now. It does not answer in its name.
+// A node may have taken over the address of another one.
 func TestQueryForAnotherNodeIsRejected(t *testing.T) {
 	if testing.Short() {
 		t.Skip("real time")
@@ -91,14 +91,13 @@ func TestQueryForAnotherNodeIsRejected(t *testing.T) {
 	f("b", http.StatusMisdirectedRequest)
 }
 
-// Whoever does not know the secret is told nothing.
 func TestUnauthenticatedQueriesAreRejected(t *testing.T) {
 	if testing.Short() {
 		t.Skip("real time")
 	}
 	n := startNodeWith(t, "a", func(c *Config) { c.Secret = []byte("a secret of sixteen bytes or more") })
 	n.Answer("echo", func(context.Context, string, []byte) ([]byte, error) {
-		t.Error("a stranger is answered")
+		t.Error("an unauthenticated query reached the handler")
 		return nil, nil
 	})
 	f := func(cluster, secret string, want int) {
@@ -123,7 +122,7 @@ func TestUnauthenticatedQueriesAreRejected(t *testing.T) {
 	f("other", "a secret of sixteen bytes or more", http.StatusConflict)
 }
 
-// What is longer than an answer may be is refused before it fills the memory.
+// An oversized response is rejected before it fills the memory.
 func TestResponseSizeIsBounded(t *testing.T) {
 	if b, err := inflate(deflate(make([]byte, 5000)), 5000); err != nil || len(b) != 5000 {
 		t.Errorf("the longest answer comes as %d bytes, %v", len(b), err)
@@ -149,8 +148,7 @@ func FuzzInflate(f *testing.F) {
 	})
 }
 
-// Evening out the load asks each node once a minute what it carries. That costs less than
-// a kilobyte, secret and all.
+// The balancer queries the load of each node once a minute. The cost includes the signatures.
 func TestLoadQueryCostsLessThanAKilobyte(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		var sent atomic.Int64
@@ -175,16 +173,16 @@ func TestLoadQueryCostsLessThanAKilobyte(t *testing.T) {
 				t.Fatal(err)
 			}
 			synctest.Wait()
-			cost = min(cost, sent.Load()-before) // time stands still, but something else may be due now
+			cost = min(cost, sent.Load()-before) // time stands still, but other traffic may be due now
 		}
-		t.Logf("a question and its answer are %d bytes", cost)
+		t.Logf("a query and its response are %d bytes", cost)
 		if cost == 0 || cost > 1000 {
-			t.Error("that is not what it may cost")
+			t.Error("want 1 to 1000 bytes")
 		}
 	})
 }
 
-// A meteredConn counts what passes in both directions.
+// A meteredConn counts the bytes in both directions.
 type meteredConn struct {
 	net.Conn
 	bytes *atomic.Int64

@@ -27,7 +27,7 @@ type bubble struct {
 	net   *memnet.Net
 	peers map[string]*testNode
 
-	cleanups []func() // end what is no peer
+	cleanups []func() // stop the servers that are not nodes
 }
 
 // inBubble runs a test in a bubble. memberlist leaves timers behind, which the
@@ -107,7 +107,7 @@ func (b *bubble) startAt(name, host string, change func(*Config)) *testNode {
 // advanceTime lets time pass in the bubble.
 func (b *bubble) advanceTime(d time.Duration) { time.Sleep(d) }
 
-// kill ends a node without a word.
+// kill stops a node without an announcement.
 func (b *bubble) kill(p *testNode) {
 	p.kill()
 	for host, q := range b.peers {
@@ -151,8 +151,8 @@ func (b *bubble) awaitConverged(d time.Duration, desc string, n int, peers ...*t
 	}
 }
 
-// awaitExactHandover is settles for a planned change: all the while, each key is claimed
-// by one of the nodes.
+// awaitExactHandover is awaitConverged for a planned change: each key must have exactly one owner
+// throughout.
 func (b *bubble) awaitExactHandover(d time.Duration, desc string, n int, peers ...*testNode) {
 	b.t.Helper()
 	for begin := time.Now(); ; time.Sleep(50 * time.Millisecond) {
@@ -214,8 +214,8 @@ func TestNodesStartedTogetherServeNothingTwice(t *testing.T) {
 	}
 }
 
-// A node whose peers are named and not there waits for them, but not for long;
-// one that is named alone does not wait.
+// A node waits briefly for configured peers that are absent. It does not wait if its own address is
+// the only one.
 func TestTheFirstNodeDoesNotWaitForLong(t *testing.T) {
 	f := func(within time.Duration, names ...string) {
 		t.Helper()
@@ -231,7 +231,6 @@ func TestTheFirstNodeDoesNotWaitForLong(t *testing.T) {
 	f(joinGracePeriod+time.Second, "10.0.0.1:80", "10.0.0.2:80")
 }
 
-// A node misses nobody while it has others, also if the one that it was told of is dead.
 func TestDeadSeedIsNoErrorWhileOtherPeersLive(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		seed := b.start("node-0", nil)
@@ -247,7 +246,6 @@ func TestDeadSeedIsNoErrorWhileOtherPeersLive(t *testing.T) {
 	})
 }
 
-// What a node that was stopped could not ask says nothing about its peers.
 func TestStalledNodeReportsNoMissingPeers(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		b.start("node-0", nil)
@@ -261,21 +259,21 @@ func TestStalledNodeReportsNoMissingPeers(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer n.Close()
-		time.Sleep(n.cfg.Stall + time.Second) // it does not run: so it is stopped
+		time.Sleep(n.cfg.Stall + time.Second) // the node stalls, because Run was not called
 		if m := n.joinCluster(b.t.Context(), false); m != joinStalled {
-			t.Errorf("looking for peers comes to %d; want %d", m, joinStalled)
+			t.Errorf("joinCluster returns %d; want %d", m, joinStalled)
 		}
 		if err := n.Health(); err != nil {
 			t.Errorf("health: %v", err)
 		}
 		n.lease.Renew(time.Now())
 		if m := n.joinCluster(b.t.Context(), false); m != joinSucceeded {
-			t.Errorf("once it runs again it comes to %d; want %d", m, joinSucceeded)
+			t.Errorf("after the stall, joinCluster returns %d; want %d", m, joinSucceeded)
 		}
 	})
 }
 
-// formatViews describes what every node sees.
+// formatViews describes the View of every node.
 func (b *bubble) formatViews() string {
 	text := ""
 	for _, p := range b.listNodes() {
@@ -325,7 +323,7 @@ func (b *bubble) runHistory(seed uint64) {
 		case 1:
 			b.kill(victim)
 			b.awaitConverged(2*time.Second, name+" killed", size-1, b.listNodes()...)
-		case 2: // the host is gone; nobody is told
+		case 2: // the host vanishes without closing its connections
 			host := hostOf(name)
 			b.net.Cut(func(from, to string) bool { return from == host || to == host })
 			rest := slices.DeleteFunc(b.listNodes(), func(p *testNode) bool { return p == victim })

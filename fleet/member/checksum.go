@@ -2,8 +2,8 @@ package member
 
 import "time"
 
-// PublishChecksum sets a value that this node's pulses carry to its watchers. It tells them whether
-// a response that they have cached is still valid.
+// PublishChecksum sets a value that this node's pulses carry to its watchers. They use it to check
+// whether a cached response is still valid.
 func (n *Node) PublishChecksum(sum uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -16,22 +16,21 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// Config says how a Node takes part in its cluster.
+// Config configures a Node.
 type Config struct {
 	Name      string         // of this node; unique in the cluster
-	Cluster   string         // name of the cluster; nodes of another one are refused
+	Cluster   string         // name of the cluster; nodes of another cluster are rejected
 	Advertise netip.AddrPort // where peers reach this node's HTTP listener
-	Quorum    owner.Quorum   // members that are needed before anybody owns anything
+	Quorum    owner.Quorum   // members that are needed before any slot has an owner
 
-	// Peers looks up host:port of peers to join; nil or an empty answer: this
-	// node starts a cluster, unless a peer remembered in Dir responds. It is
-	// called again every Rejoin.
+	// Peers looks up host:port of peers to join. It is called again every Rejoin. If it is nil or
+	// returns no address, this node starts a cluster, unless a peer saved in Dir responds.
 	Peers    func(ctx context.Context) ([]string, error)
 	Rejoin   time.Duration // 0: never, once peers were found
 	MaxPeers int           // peers to contact at a time; 0: all
 
 	TLS     *tls.Config    // for connections to peers; nil: plain HTTP/2
-	PeerCAs *x509.CertPool // who signs the peers' certificates, which are then demanded: the listener has to ask for them
+	PeerCAs *x509.CertPool // if set, peers need a certificate from these CAs; the listener must request it
 	Secret  []byte         // shared by all nodes, 16 bytes or more; nil: none. It excludes nodes of other software
 
 	Version string // of the program
@@ -40,30 +39,31 @@ type Config struct {
 
 	Locality owner.Locality
 
-	Dir string // where peers are remembered; empty: they are not
+	Dir string // where the addresses of peers are saved; empty: they are not
 
-	// OnMessage takes what a component of another node sent to the one of the same ID
-	// here; see Tell. It returns at once. Nil: nobody listens.
-	OnMessage func(component, from string, note []byte)
+	// OnMessage receives a message that a component on another node sent to the local component
+	// with the same ID; see Node.SendMessage. It must not block. If it is nil, messages are
+	// dropped.
+	OnMessage func(component, from string, payload []byte)
 
-	// Has reports whether a component here can do its share of the work: it has
-	// targets. It returns at once. Nil: none can. See AnyHas.
+	// Has reports whether a local component can do its share of the work, that is, has targets. It
+	// must not block. Nil means that none can. See Node.AnyHas.
 	Has func(component string) bool
 
 	Log      *slog.Logger
 	Registry prometheus.Registerer
 
 	Dial  func(ctx context.Context, network, addr string) (net.Conn, error) // nil: a net.Dialer
-	Stall time.Duration                                                     // lateness that counts as having been stopped; 0: 1.5 s
+	Stall time.Duration                                                     // delay of the loop that counts as a pause; 0: 1.5 s
 
 	// Deprecated: Use OnMessage.
-	Told func(component, from string, note []byte)
+	Told func(component, from string, payload []byte)
 }
 
 // Timings and limits that are not worth a setting.
 const (
-	probeInterval = 5 * time.Second // of the gossip, as is
-	probeTimeout  = 2 * time.Second // this one
+	probeInterval = 5 * time.Second // of the gossip
+	probeTimeout  = 2 * time.Second // of the gossip
 
 	// gossipInterval is longer than Alloy's 200 ms. Each packet is an HTTP request, and divvy nodes
 	// send their changes to each other directly.
@@ -80,18 +80,18 @@ const (
 	tickInterval         = 250 * time.Millisecond
 	healInterval         = 5 * time.Second
 	pulseInterval        = 500 * time.Millisecond
-	messageTimeout       = 5 * time.Second        // a letter and its answer
-	witnessTimeout       = 500 * time.Millisecond // of a witness that tries to reach a suspect
+	messageTimeout       = 5 * time.Second        // for a request and its response
+	witnessTimeout       = 500 * time.Millisecond // for a witness's probe of a suspect
 	dialTimeout          = time.Second
 	leaveTimeout         = time.Second // for the gossip to spread that this node left
-	drainTimeout         = time.Second // for notes that wait when Run ends
-	maxSending           = 64          // letters on their way at the same time, without notes
-	queueWorkers         = 16          // notes on their way at the same time
+	drainTimeout         = time.Second // for component messages that are queued when Run ends
+	maxSending           = 64          // messages of the roster in flight
+	queueWorkers         = 16          // component messages in flight
 	minQueueCapacity     = 256         // queued messages in a small cluster; the same limit applies to retries
 	queueCapacityPerNode = 16          // queued messages for each node of a large cluster
-	maxAttempts          = 5           // of a note, in some ten seconds
-	maxActiveMessages    = 256         // requests that are answered at the same time, without lifelines
-	minSecretBytes       = 16          // bytes
+	maxAttempts          = 5           // for a component message, within about ten seconds
+	maxActiveMessages    = 256         // incoming messages that are handled concurrently
+	minSecretBytes       = 16
 )
 
 func (c Config) withDefaults() Config {
@@ -111,7 +111,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Validate reports everything that is wrong with c.
+// Validate reports all errors in c.
 func (c *Config) Validate() error {
 	var errs []error
 	if c.Name == "" {
@@ -121,7 +121,7 @@ func (c *Config) Validate() error {
 		errs = append(errs, errors.New("advertise address is not set"))
 	}
 	if c.PeerCAs != nil && c.TLS == nil {
-		errs = append(errs, errors.New("peers' certificates are demanded, but there is no TLS to peers"))
+		errs = append(errs, errors.New("peer certificates are required, but connections to peers do not use TLS"))
 	}
 	if c.Secret != nil && len(c.Secret) < minSecretBytes {
 		errs = append(errs, errors.New("cluster secret is shorter than 16 bytes"))

@@ -10,20 +10,20 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 )
 
-// A delegate is what memberlist calls. Its methods return at once.
+// A delegate implements the callbacks of memberlist. Its methods do not block.
 type delegate struct{ n *Node }
 
-// A gossipMember is what the gossip said of a member. memberlist's own values may not
-// be read outside its callbacks.
+// A gossipMember is a copy of the relevant fields of a memberlist.Node, which must not be read
+// outside the callbacks.
 type gossipMember struct {
 	addr     string
-	instance roster.Instance // 0: it is of other software
+	instance roster.Instance // 0 for a foreign node
 }
 
-// isForeign reports whether the member is of other software.
+// isForeign reports whether the member runs other software than divvy.
 func (member gossipMember) isForeign() bool { return member.instance == 0 }
 
-// decodeMember reads a member as a callback gets it.
+// decodeMember decodes the metadata of a member.
 func decodeMember(m *memberlist.Node) (gossipMember, roster.Entry) {
 	e, err := roster.DecodeMetadata(m.Meta, m.Name, m.Address())
 	if err != nil {
@@ -41,12 +41,12 @@ func (d delegate) NodeMeta(limit int) []byte {
 	return b
 }
 
-// NotifyMsg takes a broadcast of other software's kind.
+// NotifyMsg handles a ckit broadcast.
 func (d delegate) NotifyMsg(b []byte) {
 	st, err := ckit.Decode(b)
 	if err != nil {
 		d.n.meters.countEvent(eventUnknown)
-		d.n.log.Debug("gossip message not understood", "err", err)
+		d.n.log.Debug("cannot decode a gossip message", "err", err)
 		return
 	}
 	d.n.meters.countEvent(eventState)
@@ -59,7 +59,7 @@ func (d delegate) NotifyMsg(b []byte) {
 	}
 }
 
-// GetBroadcasts returns what is to be gossiped.
+// GetBroadcasts returns the pending ckit broadcasts.
 func (d delegate) GetBroadcasts(overhead, limit int) [][]byte {
 	d.n.mu.Lock()
 	nodes := len(d.n.members) + 1
@@ -67,7 +67,7 @@ func (d delegate) GetBroadcasts(overhead, limit int) [][]byte {
 	return d.n.outbox.nextBatch(overhead, limit, nodes)
 }
 
-// LocalState returns the states that a peer is told in a push/pull.
+// LocalState returns the ckit states to send in a push/pull.
 func (d delegate) LocalState(bool) []byte {
 	d.n.meters.countEvent(eventLocal)
 	d.n.mu.Lock()
@@ -75,12 +75,12 @@ func (d delegate) LocalState(bool) []byte {
 	return d.n.states.Snapshot().Encode()
 }
 
-// MergeRemoteState takes the states that a peer told in a push/pull.
+// MergeRemoteState merges the ckit states that a peer sent in a push/pull.
 func (d delegate) MergeRemoteState(b []byte, _ bool) {
 	d.n.meters.countEvent(eventRemote)
 	snapshot, err := ckit.DecodeSnapshot(b)
 	if err != nil {
-		d.n.log.Debug("states of a peer not understood", "err", err)
+		d.n.log.Debug("cannot decode the states of a peer", "err", err)
 		return
 	}
 	d.n.mu.Lock()
@@ -92,7 +92,7 @@ func (d delegate) MergeRemoteState(b []byte, _ bool) {
 	d.n.update(d.n.updateForeignLocked)
 }
 
-// NotifyJoin notes a new member.
+// NotifyJoin records a new member.
 func (d delegate) NotifyJoin(peer *memberlist.Node) {
 	d.n.meters.countEvent(eventJoin)
 	d.n.mu.Lock()
@@ -106,7 +106,7 @@ func (d delegate) NotifyJoin(peer *memberlist.Node) {
 	}
 }
 
-// NotifyUpdate notes new metadata of a member.
+// NotifyUpdate records new metadata of a member.
 func (d delegate) NotifyUpdate(peer *memberlist.Node) {
 	d.n.meters.countEvent(eventUpdate)
 	d.recordMember(peer)
@@ -129,7 +129,7 @@ func (d delegate) recordMember(peer *memberlist.Node) {
 	})
 }
 
-// NotifyLeave notes that a member left or was given up.
+// NotifyLeave records that a member left or was declared dead.
 func (d delegate) NotifyLeave(peer *memberlist.Node) {
 	d.n.meters.countEvent(eventLeave)
 	if peer.Name == d.n.cfg.Name {
@@ -147,27 +147,26 @@ func (d delegate) NotifyLeave(peer *memberlist.Node) {
 	})
 }
 
-// updateForeignLocked tells the roster which nodes of other software take part. It
-// needs mu.
+// updateForeignLocked records in the roster which foreign nodes participate. The caller must hold
+// mu.
 func (n *Node) updateForeignLocked(now time.Time) {
 	for name, member := range n.members {
 		n.roster.SetForeign(now, name, member.instance == 0 && n.states.Of(name) == ckit.Participant)
 	}
 }
 
-// AckPayload is what every answer to a ping says of this node.
+// AckPayload returns this node's pulse for the response to a ping.
 func (d delegate) AckPayload() []byte { return roster.EncodePulse(d.n.currentPulse()) }
 
-// NotifyPingComplete notes what a peer said of itself.
+// NotifyPingComplete records the pulse in a peer's response.
 func (d delegate) NotifyPingComplete(peer *memberlist.Node, rtt time.Duration, payload []byte) {
 	if p, err := roster.DecodePulse(payload); err == nil {
 		d.n.update(func(now time.Time) { d.n.roster.Compare(now, peer.Name, p, rtt) })
 	}
 }
 
-// NotifyMerge refuses to meet a cluster in which a living node at another
-// address has a name that is taken here. The gossip may take longer than we do
-// to see that a node is dead.
+// NotifyMerge rejects a merge with a cluster that has a live node with a known name at another
+// address. It consults the roster, which may detect a death sooner than the gossip.
 func (d delegate) NotifyMerge(peers []*memberlist.Node) error {
 	n, now := d.n, time.Now().Round(0)
 	n.mu.Lock()
@@ -193,7 +192,7 @@ func (d delegate) NotifyMerge(peers []*memberlist.Node) error {
 	return nil
 }
 
-// NotifyConflict notes that two addresses claim one name.
+// NotifyConflict records that two addresses claim one name.
 func (d delegate) NotifyConflict(existing, other *memberlist.Node) {
 	d.n.meters.countEvent(eventConflict)
 	a, _ := decodeMember(existing)
@@ -202,7 +201,7 @@ func (d delegate) NotifyConflict(existing, other *memberlist.Node) {
 	d.n.mu.Lock()
 	isRestart := d.n.roster.Ended(now, existing.Name, a.instance) || d.n.roster.Ended(now, other.Name, b.instance)
 	d.n.mu.Unlock()
-	if !isRestart { // else it came back at another address, which the gossip learns later
+	if !isRestart { // the gossip learns the new address of a restarted node later
 		d.n.log.Error("two nodes have one name; give each its own with --cluster.node-name",
 			"name", existing.Name, "addr", a.addr, "other", b.addr)
 	}

@@ -11,9 +11,9 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// gossipConfig is memberlist's configuration: what Grafana Alloy's nodes have,
-// but for gossipInterval, for uncompressed packets of 8 KiB and for pings over streams, which only find more
-// nodes alive.
+// gossipConfig returns the configuration of memberlist. It equals that of Grafana Alloy, except for
+// gossipInterval, uncompressed packets of 8 KiB, and pings over streams, which only find more nodes
+// alive.
 func (n *Node) gossipConfig() *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.Name = n.cfg.Name
@@ -33,9 +33,8 @@ func (n *Node) gossipConfig() *memberlist.Config {
 	return c
 }
 
-// logAdapter passes memberlist's lines on at the level that they name. Strangers
-// can cause them: of lines that differ only in where they come from, one is
-// worth a warning in a while.
+// A logAdapter forwards the log lines of memberlist to slog. Any client can cause warnings, so
+// warnings that differ only in the source address are rate-limited.
 type logAdapter struct {
 	log *slog.Logger
 
@@ -45,10 +44,11 @@ type logAdapter struct {
 
 const (
 	warningInterval = time.Minute // between two warnings of one kind
-	maxWarned       = 100         // kinds that are remembered
+	maxWarned       = 100         // distinct warnings that are tracked
 )
 
-// isRepeated reports whether text was a warning shortly before.
+// isRepeated reports whether the same warning was logged within warningInterval, and records it
+// otherwise.
 func (l *logAdapter) isRepeated(text string) bool {
 	kind, _, _ := strings.Cut(text, " from=")
 	now := time.Now()
@@ -90,8 +90,8 @@ func (n *Node) renewMetadata(ctx context.Context) {
 			return
 		case <-n.renew:
 		}
-		// It waits for peers to have it, which is no use: that it took the
-		// update shows in NotifyUpdate, at once.
+		// There is no need to wait for peers: NotifyUpdate shows at once whether memberlist
+		// accepted the update.
 		_ = n.list.UpdateNode(time.Millisecond)
 		n.mu.Lock()
 		done := n.gossiped == string(*n.metadata.Load())

@@ -56,11 +56,11 @@ func inflate(b []byte, limit int64) ([]byte, error) {
 	r := gzipReaders.Get().(*gzip.Reader)
 	defer gzipReaders.Put(r)
 	if err := r.Reset(bytes.NewReader(b)); err != nil {
-		return nil, fmt.Errorf("inflate answer: %w", err)
+		return nil, fmt.Errorf("decompress response: %w", err)
 	}
 	out, err := readAtMost(r, limit)
 	if err != nil {
-		return nil, fmt.Errorf("inflate answer: %w", err)
+		return nil, fmt.Errorf("decompress response: %w", err)
 	}
 	return out, nil
 }

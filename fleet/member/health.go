@@ -16,14 +16,13 @@ type Peer struct {
 	Addr  string       // host:port
 	State string       // viewer, participant or terminating
 	Self  bool         // it is this node
-	Entry roster.Entry // what it says of itself; no Instance: it is of other software
+	Entry roster.Entry // its latest announcement; Instance is 0 for a foreign node
 
-	Skew  time.Duration // its clock less ours, if Timed
+	Skew  time.Duration // its clock minus the local clock, if Timed
 	Timed bool          // Skew is known
 }
 
-// Peers returns the living nodes by name, this one included, of whatever
-// software.
+// Peers returns the live nodes sorted by name, including this node and foreign nodes.
 func (n *Node) Peers() []Peer {
 	now := time.Now().Round(0)
 	n.mu.Lock()
@@ -44,7 +43,7 @@ func (n *Node) Peers() []Peer {
 	return list
 }
 
-// PeerNames returns the sorted names of the other living nodes, of whatever software.
+// PeerNames returns the sorted names of the other live nodes, including foreign nodes.
 func (n *Node) PeerNames() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -65,9 +64,8 @@ func (n *Node) Self() roster.Entry {
 	return n.roster.Self()
 }
 
-// Health returns nil, or all that keeps this node from its part in the
-// cluster: a name that is taken, a clock that is off, peers that were expected
-// and not found, a withdrawal, too few members.
+// Health returns the problems that prevent this node from participating, or nil: a name conflict,
+// clock skew, missing peers, a withdrawal, or too few members.
 func (n *Node) Health() error {
 	now := time.Now().Round(0)
 	n.mu.Lock()
@@ -77,7 +75,7 @@ func (n *Node) Health() error {
 	case roster.Displaced:
 		errs = append(errs, fmt.Errorf("another node has the name %q: give each its own with --cluster.node-name (%s)", n.cfg.Name, cmp.Or(n.roster.Rival(), "address not known")))
 	case roster.Fenced:
-		errs = append(errs, errors.New("withdrawn after a stop; joining again"))
+		errs = append(errs, errors.New("withdrawn after a pause; joining again"))
 	}
 	if skew := n.roster.Skew(now); skew.Abs() > skewWarning {
 		errs = append(errs, errWrongClock(skew))
@@ -91,8 +89,8 @@ func (n *Node) Health() error {
 	return errors.Join(errs...)
 }
 
-// errWrongClock says which way this node's clock is wrong. skew is the median of
-// the peers' clocks less its own.
+// errWrongClock describes the size and direction of skew, which is the peers' median clock minus
+// the local clock.
 func errWrongClock(skew time.Duration) error {
 	way := "behind"
 	if skew < 0 {

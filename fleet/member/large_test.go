@@ -43,7 +43,7 @@ func TestWatchersKnowAChecksumWhileTheLifelineIsIntact(t *testing.T) {
 	})
 }
 
-// A node may contact one address at a time, and only one of six is that of a stranger.
+// A node may contact one address at a time, and only one of six is not yet in the cluster.
 func TestRejoinContactsOnlyUnknownPeers(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		var addrs []string

@@ -18,28 +18,27 @@ import (
 const (
 	messagePath     = "/api/v1/divvy/letter"
 	lifelinePath    = "/api/v1/divvy/lifeline"
-	maxMessageBytes = 4 << 20 // bytes
+	maxMessageBytes = 4 << 20
 )
 
 var (
-	// errStalled is what a node answers while it does not know yet what it
-	// missed.
-	errStalled = errors.New("this node was stopped and has not withdrawn yet")
+	// errStalled is the error of a node whose state is out of date after a pause.
+	errStalled = errors.New("this node was paused and has not withdrawn yet")
 	errEnded   = errors.New("this node has left the cluster")
 	errBusy    = errors.New("too many requests at the same time")
 
-	// errNoRoute is what a request comes to where nobody knows the route.
-	errNoRoute = errors.New("it answers 404: it is no node of divvy's, or has no --cluster.enabled")
+	// errNoRoute means that the server does not have the routes of divvy nodes.
+	errNoRoute = errors.New("peer returned 404: it is not a divvy node, or runs without --cluster.enabled")
 )
 
-// A rejectionError is the answer of a node that takes no letters from this one.
+// A rejectionError is the response of a peer that rejected a message.
 type rejectionError struct{ status, text string }
 
-// Error returns what it says.
-func (r rejectionError) Error() string { return "it answers " + r.status + ": " + r.text }
+// Error returns the status and the peer's reason.
+func (r rejectionError) Error() string { return "peer returned " + r.status + ": " + r.text }
 
-// newHTTPClient returns the client of letters and lifelines: HTTP/2, with pings
-// that find dead connections within four seconds.
+// newHTTPClient returns the client for requests to peers: HTTP/2, with pings that detect dead
+// connections within four seconds.
 func newHTTPClient(cfg Config) *http.Client {
 	t := &http.Transport{
 		DialContext:         cfg.Dial,
@@ -54,7 +53,7 @@ func newHTTPClient(cfg Config) *http.Client {
 	return &http.Client{Transport: t, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 }
 
-// newRequest returns a sealed request to a route of a peer, and its nonce.
+// newRequest returns a signed request to a route of a peer, and its nonce.
 func (n *Node) newRequest(ctx context.Context, addr, path string, body []byte) (r *http.Request, nonce string, err error) {
 	scheme := "http://"
 	if n.cfg.TLS != nil {
@@ -67,8 +66,7 @@ func (n *Node) newRequest(ctx context.Context, addr, path string, body []byte) (
 	return r, n.signer.signRequest(r, n.cfg.Cluster, body), nil
 }
 
-// Handler answers the routes of the cluster: those of the gossip, letters and
-// lifelines.
+// Handler serves the routes of the cluster: gossip, messages, lifelines and queries.
 func (n *Node) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/", n.transport.Handler())
@@ -78,7 +76,8 @@ func (n *Node) Handler() http.Handler {
 	return n.requireClientCert(mux)
 }
 
-// roundTrip sends a letter and returns the answer.
+// roundTrip sends a message and returns the response, after passing its entries and pulse to the
+// roster.
 func (n *Node) roundTrip(ctx context.Context, addr string, msg roster.Letter) (roster.Letter, error) {
 	ctx, cancel := context.WithTimeout(ctx, messageTimeout)
 	defer cancel()
@@ -120,9 +119,9 @@ func (n *Node) roundTrip(ctx context.Context, addr string, msg roster.Letter) (r
 	return reply, err
 }
 
-// admitRequest checks what every request between nodes must have, and returns the
-// nonce of its seal. It answers those that it does not admit. Of a node that
-// serves no more, only letters are taken, and not every kind: see serveMessage.
+// admitRequest authenticates a request and returns the nonce of its signature, or writes an error
+// response. A stalled node admits no request. A node that has left admits only messages, which
+// serveMessage restricts further.
 func (n *Node) admitRequest(w http.ResponseWriter, r *http.Request, body []byte) (nonce string, ok bool) {
 	if cluster := r.Header.Get(clusterHeader); cluster != n.cfg.Cluster {
 		n.rejectRequest(w, r, http.StatusConflict, fmt.Errorf("this is cluster %q, not %.100q", n.cfg.Cluster, cluster))
@@ -143,8 +142,8 @@ func (n *Node) admitRequest(w http.ResponseWriter, r *http.Request, body []byte)
 	return "", false
 }
 
-// readBody reads what a request brings, and answers one that brings more than most
-// bytes, or too slowly.
+// readBody reads the body of a request. It writes an error response if the body exceeds limit bytes
+// or arrives too slowly.
 func (n *Node) readBody(w http.ResponseWriter, r *http.Request, limit int64) (body []byte, ok bool) {
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(messageTimeout))
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
@@ -155,9 +154,8 @@ func (n *Node) readBody(w http.ResponseWriter, r *http.Request, limit int64) (bo
 	return body, true
 }
 
-// serveMessage answers a letter. A node that has left the cluster and finishes
-// its work does not take part in anything any more, but it still vouches for
-// others and takes notes for its components.
+// serveMessage serves the message route. A node that has left the cluster and is finishing its work
+// accepts only probes and component messages.
 func (n *Node) serveMessage(w http.ResponseWriter, r *http.Request) {
 	select {
 	case n.answering <- struct{}{}:
@@ -188,7 +186,7 @@ func (n *Node) serveMessage(w http.ResponseWriter, r *http.Request) {
 	w.Write(reply)
 }
 
-// handleMessage takes a letter in and returns the reply.
+// handleMessage processes a message and returns the response.
 func (n *Node) handleMessage(ctx context.Context, msg roster.Letter) roster.Letter {
 	reply := roster.Letter{Kind: msg.Kind, Sender: n.cfg.Name, Instance: n.self}
 	switch msg.Kind {
@@ -201,7 +199,7 @@ func (n *Node) handleMessage(ctx context.Context, msg roster.Letter) roster.Lett
 			} else {
 				reply.Entries = []roster.Entry{n.roster.Self()}
 			}
-			if n.roster.IsLarge() { // the next turn builds one View for many messages
+			if n.roster.IsLarge() { // the next tick builds one View for many messages
 				n.publishPulseLocked(now)
 			} else {
 				n.publishLocked(now)
@@ -222,8 +220,7 @@ func (n *Node) handleMessage(ctx context.Context, msg roster.Letter) roster.Lett
 	return reply
 }
 
-// AnyHas returns those of the components that can do their share of the work
-// on another node, as far as nodes answer.
+// AnyHas returns the components for which Config.Has is true on at least one peer that responds.
 func (n *Node) AnyHas(ctx context.Context, components []string) []string {
 	n.mu.Lock()
 	peers := n.roster.Living(time.Now().Round(0))
@@ -253,7 +250,7 @@ func (n *Node) AnyHas(ctx context.Context, components []string) []string {
 	return list
 }
 
-// probePeer reports whether that life of a node answers us.
+// probePeer reports whether an incarnation is reachable from this node.
 func (n *Node) probePeer(ctx context.Context, name string, instance roster.Instance) bool {
 	if name == n.cfg.Name && instance == n.self {
 		return true

@@ -13,16 +13,14 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 )
 
-// A lifeline is the body of an answer that stays open: pulses, each
+// A lifeline is a response whose body stays open. It carries one frame every pulseInterval:
 //
 //	| length uint8 | pulse |
-//
-// one every pulseInterval.
 
-// errOtherInstance is what a lifeline ends with that another life answers.
-var errOtherInstance = errors.New("address answers as another instance")
+// errOtherInstance ends a lifeline whose pulses come from another incarnation.
+var errOtherInstance = errors.New("another instance responds at this address")
 
-// serveLifeline sends pulses until the peer or this node goes.
+// serveLifeline sends pulses until the peer disconnects, or this node stalls or leaves.
 func (n *Node) serveLifeline(w http.ResponseWriter, r *http.Request) {
 	nonce, ok := n.admitRequest(w, r, nil)
 	if !ok {
@@ -89,9 +87,9 @@ func (n *Node) keepLifelines(ctx context.Context) {
 	}
 }
 
-// keepLifeline reads a peer's pulses until ctx is done. When they end and a
-// new connection is refused, the peer's process is gone; when another life
-// answers, it tells of itself.
+// keepLifeline reads a peer's pulses until ctx is done. If they end and a new connection is
+// refused, the peer becomes suspect. If another incarnation responds, the nodes exchange their
+// entries.
 func (n *Node) keepLifeline(ctx context.Context, e roster.Entry) {
 	for wait := time.Duration(0); ctx.Err() == nil; wait = tickInterval {
 		if !sleep(ctx, wait) {
@@ -99,7 +97,7 @@ func (n *Node) keepLifeline(ctx context.Context, e roster.Entry) {
 		}
 		pulses, err := n.readPulses(ctx, e)
 		if pulses > 0 && ctx.Err() == nil {
-			_, err = n.readPulses(ctx, e) // at once, for it may have been the last
+			_, err = n.readPulses(ctx, e) // redial at once, to detect a crash quickly
 		}
 		switch {
 		case ctx.Err() != nil:
@@ -122,8 +120,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// readPulses opens a lifeline and notes its pulses until it ends. It returns
-// how many there were.
+// readPulses opens a lifeline and records its pulses until it ends. It returns their number.
 func (n *Node) readPulses(ctx context.Context, e roster.Entry) (pulses int, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -137,7 +134,7 @@ func (n *Node) readPulses(ctx context.Context, e roster.Entry) (pulses int, err 
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return 0, fmt.Errorf("peer %s answers %s", e.Addr, resp.Status)
+		return 0, fmt.Errorf("peer %s returned %s", e.Addr, resp.Status)
 	}
 	if err := n.signer.verifyResponse(resp, n.cfg.Cluster, nonce, nil); err != nil {
 		return 0, fmt.Errorf("peer %s: %w", e.Addr, err)

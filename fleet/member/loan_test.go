@@ -19,7 +19,7 @@ func TestKeysAreLentAndGivenBack(t *testing.T) {
 		b.awaitExactHandover(20*time.Second, "start", 3, b.listNodes()...)
 		b.advanceTime(10 * time.Second)
 		var keys []owner.Key
-		for key := range owner.Key(50) { // those of claims
+		for key := range owner.Key(50) { // the keys of countOwners
 			keys = append(keys, key*0x9E3779B97F4A7C15)
 		}
 		borrower := b.peers[hostOf("node-1")]

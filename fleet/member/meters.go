@@ -53,20 +53,20 @@ func newMeters(n *Node) *meters {
 	m.peers = desc("cluster_node_peers", "Healthy nodes by state, this one included.", "state")
 	m.lamport = prometheus.NewDesc("cluster_node_lamport_time", "Lamport clock of the states.", nil, nil)
 	m.protocol = desc("cluster_node_gossip_proto_version", "Version of the gossip protocol.")
-	m.health = desc("cluster_node_gossip_health_score", "How unhealthy the gossip finds this node; 0: healthy.")
+	m.health = desc("cluster_node_gossip_health_score", "Health score of this node in the gossip; 0 is healthy.")
 	m.members = desc("cluster_node_gossip_alive_peers", "Living members of the gossip, this one included.")
 	m.updating = desc("cluster_node_updating", "1 while a new view is being published.")
-	m.observers = desc("cluster_node_update_observers", "Places where a new view is published.")
+	m.observers = desc("cluster_node_update_observers", "Observers of new views.")
 	m.minimum = desc("cluster_minimum_size", "Members that are needed before any of them owns anything.")
 	m.admits = desc("cluster_ready_for_traffic", "1 if there are enough members, or too few for long enough.")
-	m.transitions = desc("divvy_cluster_transitions_total", "Dates of joining and leaving nodes that came into force.")
+	m.transitions = desc("divvy_cluster_transitions_total", "Announced joins and leaves that took effect.")
 	m.deaths = desc("divvy_cluster_deaths_total", "Nodes found dead.")
-	m.falseDeaths = desc("divvy_cluster_false_deaths_total", "Times that this node was found dead while it lived, and said so.")
-	m.postponed = desc("divvy_cluster_postponed_dates_total", "Own dates that were moved because a peer had not heard of them.")
-	m.disagreements = desc("divvy_cluster_disagreements_total", "Times that a peer saw another cluster for over a second.")
-	m.disagreed = desc("divvy_cluster_unconverged_seconds", "For how long some peer has seen another cluster; 0: none does.")
+	m.falseDeaths = desc("divvy_cluster_false_deaths_total", "Times that this node refuted a false report of its death.")
+	m.postponed = desc("divvy_cluster_postponed_dates_total", "Changes of this node that were postponed because a peer had not acknowledged them.")
+	m.disagreements = desc("divvy_cluster_disagreements_total", "Times that a peer's view of the cluster differed for over a second.")
+	m.disagreed = desc("divvy_cluster_unconverged_seconds", "How long some peer's view of the cluster has differed; 0 if all agree.")
 	m.fenced = desc("divvy_cluster_fenced_seconds_total", "Time between withdrawing at once and serving again.")
-	m.skew = desc("divvy_cluster_clock_skew_seconds", "A peer's clock less this node's.", "peer")
+	m.skew = desc("divvy_cluster_clock_skew_seconds", "A peer's clock minus this node's.", "peer")
 	m.expected = desc("divvy_cluster_peers_missing", "1 if peers were expected and none was found.")
 	m.initCounters(cluster)
 	return m
@@ -89,7 +89,7 @@ func (m *meters) initCounters(cluster prometheus.Labels) {
 		Help:    "From the last proof of life of a node to the first view without it.",
 		Buckets: []float64{0.25, 0.5, 1, 2, 3, 4, 5, 7.5, 10, 15, 30, 60}})
 	m.rejected = prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "divvy_cluster_refused_requests_total", Help: "Requests to the routes among nodes that were refused, by reason.", ConstLabels: cluster}, []string{"reason"})
+		Name: "divvy_cluster_refused_requests_total", Help: "Requests to the cluster routes that were rejected, by reason.", ConstLabels: cluster}, []string{"reason"})
 	m.counted = []prometheus.Collector{events, broadcasts, m.publishing, m.takeover, m.rejected}
 }
 
@@ -156,11 +156,10 @@ func boolToFloat(b bool) float64 {
 	return 0
 }
 
-// sanitizeLabel makes a name fit for a label: what peers call themselves may be
-// anything.
+// sanitizeLabel makes a name valid as a label value.
 func sanitizeLabel(name string) string { return strings.ToValidUTF8(name, "?") }
 
-// stateOf returns the state that other software is told of an entry.
+// stateOf returns the ckit state that corresponds to an entry.
 func stateOf(e roster.Entry, now time.Time) ckit.State {
 	switch {
 	case !e.Until.IsZero() && !now.Before(e.Until):

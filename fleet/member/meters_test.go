@@ -17,14 +17,14 @@ import (
 
 var update = flag.Bool("update", false, "rewrite testdata")
 
-// Names, types and labels of all metrics are those that dashboards know.
+// Dashboards depend on the names, types and labels of the metrics.
 func TestMetricsMatchTheGoldenFile(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		registry := prometheus.NewRegistry()
 		x := b.start("node-0", func(c *Config) { c.Registry = registry })
 		b.start("node-1", nil)
 		b.awaitConverged(15*time.Second, "two serve", 2, b.listNodes()...)
-		b.start("node-2", func(c *Config) { // a stranger, for the refusals
+		b.start("node-2", func(c *Config) { // causes rejected requests
 			c.Cluster = "other"
 			c.Peers = func(context.Context) ([]string, error) { return []string{x.addr}, nil }
 		})

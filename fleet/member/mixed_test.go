@@ -59,7 +59,7 @@ func startCkitNode(t *testing.T, bin, name string, join ...string) *ckitNode {
 	return &ckitNode{t: t, addr: strings.TrimSpace(line), cmd: cmd}
 }
 
-// sendRequest returns the lines that the foreigner answers.
+// sendRequest returns the lines of the node's response.
 func (f *ckitNode) sendRequest(method, path, body string) []string {
 	f.t.Helper()
 	req, _ := http.NewRequest(method, "http://"+f.addr+path, strings.NewReader(body))
@@ -89,8 +89,8 @@ func (p *testNode) owners(keys []owner.Key) []string {
 	return names
 }
 
-// diffOwners returns in what the nodes differ about who owns what among n
-// nodes, or "".
+// diffOwners returns "" if all nodes agree on the same n owners, and otherwise describes a
+// difference.
 func diffOwners(n int, keys []owner.Key, ours []*testNode, theirs []*ckitNode) string {
 	want := ours[0].owners(keys)
 	if all := slices.Compact(slices.Sorted(slices.Values(want))); len(all) != n {
@@ -102,19 +102,19 @@ func diffOwners(n int, keys []owner.Key, ours []*testNode, theirs []*ckitNode) s
 	}
 	for i, c := range ours[1:] {
 		if got := c.owners(keys); !slices.Equal(got, want) {
-			return fmt.Sprintf("citizen %d sees other owners", i+1)
+			return fmt.Sprintf("divvy node %d sees other owners", i+1)
 		}
 	}
 	for i, f := range theirs {
 		if got := f.sendRequest("POST", "/owners", body.String()); !slices.Equal(got, want) {
-			return fmt.Sprintf("foreigner %d sees other owners: %v", i, f.sendRequest("GET", "/peers", ""))
+			return fmt.Sprintf("ckit node %d sees other owners: %v", i, f.sendRequest("GET", "/peers", ""))
 		}
 	}
 	return ""
 }
 
-// Nodes of Alloy's kind and ours are one cluster: they agree on every owner
-// once settled, whichever comes or goes, and take nobody alive for dead.
+// ckit nodes and divvy nodes form one cluster: they agree on every owner after each change, and
+// declare no live node dead.
 func TestMixedClusterAgreesOnEveryOwner(t *testing.T) {
 	if testing.Short() {
 		t.Skip("minutes")
@@ -151,7 +151,7 @@ func TestMixedClusterAgreesOnEveryOwner(t *testing.T) {
 	for range long.Pick(20, 120) {
 		<-tick.C
 		if d := diffOwners(4, keys, []*testNode{a, b}, []*ckitNode{x, y}); d != "" {
-			t.Fatalf("nothing happens, and %s", d)
+			t.Fatalf("in a stable cluster: %s", d)
 		}
 	}
 

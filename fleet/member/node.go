@@ -68,8 +68,8 @@ type Node struct {
 	aloneAs    joinResult // what was said then
 }
 
-// Open makes the node a viewer of its own cluster of one. It answers peers
-// once Handler is served, and looks for them in Run.
+// Open creates a node as the viewer of a cluster of one. The node responds to peers once Handler is
+// served, and searches for them in Run.
 func Open(cfg Config) (*Node, error) {
 	cfg.applyDeprecated()
 	if err := cfg.Validate(); err != nil {
@@ -116,11 +116,10 @@ func Open(cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// View is who serves which slot, always the latest.
+// View returns the cell with the latest assignment of slots to nodes.
 func (n *Node) View() *cell.Cell[owner.View] { return n.view }
 
-// Entries returns everything that is known of the nodes of the cluster, this
-// one first.
+// Entries returns the entries of all known incarnations, this node's first.
 func (n *Node) Entries() []roster.Entry {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -136,21 +135,20 @@ func (n *Node) Watched() []string {
 	return names
 }
 
-// Stage returns how far this node is in taking part.
+// Stage returns the stage of this node.
 func (n *Node) Stage() roster.Stage {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.roster.Stage()
 }
 
-// SetConfig says that a configuration was loaded, and its hash, which peers
-// are told.
+// SetConfig announces the hash of a newly loaded configuration to the peers.
 func (n *Node) SetConfig(hash uint64) {
 	n.update(func(now time.Time) { n.roster.SetConfig(now, hash) })
 }
 
-// Ready says that this node can serve its share from now on. It takes part
-// once peers were looked for.
+// Ready records that this node can serve its share. It joins once the first search for peers has
+// finished.
 func (n *Node) Ready() {
 	n.update(func(now time.Time) {
 		n.isReady = true
@@ -158,8 +156,8 @@ func (n *Node) Ready() {
 	})
 }
 
-// tryReadyLocked tells the roster that this node is ready, if it knows whether there
-// are others. It needs mu.
+// tryReadyLocked makes the roster join if this node is ready and has searched for peers. The caller
+// must hold mu.
 func (n *Node) tryReadyLocked(now time.Time) {
 	if n.isReady && n.hasSearched {
 		n.roster.Ready(now)
@@ -181,8 +179,8 @@ func (n *Node) Leave(ctx context.Context) error {
 	}
 }
 
-// Lend announces that from date on this node serves the keys up to some more
-// tokens, and gives others up that were lent to it.
+// Lend announces that this node acquires some loaned tokens and releases others at the effective
+// time.
 func (n *Node) Lend(effective time.Time, acquire, release []owner.Key) (reply roster.Reply) {
 	n.update(func(now time.Time) { reply = n.roster.Lend(now, effective, acquire, release) })
 	return reply
@@ -194,7 +192,7 @@ func (n *Node) LendTokens(effective time.Time, acquire, release []owner.Token) (
 	return reply
 }
 
-// update tells the roster something, and lets Run do what follows.
+// update calls f with mu held, and wakes the main loop to perform the resulting actions.
 func (n *Node) update(f func(now time.Time)) {
 	n.mu.Lock()
 	f(time.Now().Round(0))
@@ -202,8 +200,8 @@ func (n *Node) update(f func(now time.Time)) {
 	signal(n.kick)
 }
 
-// publishLocked shows the roster's View and what is said of this node. It needs mu,
-// or to be alone.
+// publishLocked publishes the roster's View, pulse, metadata and watched peers. The caller must
+// hold mu.
 func (n *Node) publishLocked(now time.Time) {
 	n.publishPulseLocked(now)
 	if c := n.roster.Changes(); c != n.changes || n.metadata.Load() == nil {
@@ -219,26 +217,26 @@ func (n *Node) publishLocked(now time.Time) {
 	}
 }
 
-// publishPulseLocked updates the result of pulse. It needs mu.
+// publishPulseLocked updates the result of currentPulse. The caller must hold mu.
 func (n *Node) publishPulseLocked(now time.Time) { n.pulsed.Store(new(n.roster.Pulse(now))) }
 
-// currentPulse returns what this node says of itself now.
+// currentPulse returns the published pulse with the current time.
 func (n *Node) currentPulse() roster.Pulse {
 	p := *n.pulsed.Load()
 	p.Clock = time.Now().Round(0)
 	return p
 }
 
-// Lease lets clocks serve the slots of View. It lapses when this process was
-// stopped, until View is right again.
+// Lease returns the lease that permits serving the slots of View. It lapses when this process is
+// paused, until View is up to date again.
 func (n *Node) Lease() *schedule.Lease { return n.lease }
 
-// isStalled reports whether the loop has not run for too long: the process was
-// stopped or starved, or the machine slept, which only the wall clock shows.
-// What this node believes may be long out of date.
+// isStalled reports whether the loop has not run for too long: the process was paused or starved,
+// or the machine was suspended, which only the wall clock shows. The roster may then be far out of
+// date.
 func (n *Node) isStalled() bool { return n.lease.Lapsed(time.Now()) }
 
-// hasEnded reports whether this node takes no part any more.
+// hasEnded reports whether this node has left the cluster or Run has returned.
 func (n *Node) hasEnded() bool {
 	select {
 	case <-n.departed:
@@ -249,7 +247,7 @@ func (n *Node) hasEnded() bool {
 	return true
 }
 
-// Close leaves the gossip and gives everything back. Run has returned.
+// Close leaves the gossip and releases all resources. Run must have returned.
 func (n *Node) Close() error {
 	n.leaveGossip()
 	err := n.list.Shutdown()

@@ -12,7 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// A testNode is a node of a test with the server that answers for it.
+// A testNode is a Node with its HTTP server.
 type testNode struct {
 	*Node
 	addr   string
@@ -27,7 +27,7 @@ func startNode(t *testing.T, name string, join ...string) *testNode {
 	return startNodeWith(t, name, nil, join...)
 }
 
-// startNodeWith is start with a configuration that f, unless it is nil, has changed.
+// startNodeWith is like startNode, but applies f to the configuration unless f is nil.
 func startNodeWith(t *testing.T, name string, f func(*Config), join ...string) *testNode {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -62,7 +62,7 @@ func startNodeWith(t *testing.T, name string, f func(*Config), join ...string) *
 	return p
 }
 
-// stop ends the node after it has left.
+// stop shuts the node down after it has left.
 func (p *testNode) stop() {
 	p.cancel()
 	<-p.done
@@ -70,7 +70,7 @@ func (p *testNode) stop() {
 	p.server.Close()
 }
 
-// kill ends the node without a word.
+// kill stops the node without an announcement.
 func (p *testNode) kill() {
 	p.server.Close()
 	p.cancel()
@@ -137,7 +137,7 @@ func TestNodesJoinLeaveAndDie(t *testing.T) {
 	c.kill()
 	took := waitUntil(t, 5*time.Second, "c is known dead", agreeOnSize(2, a, b))
 	if took > 2*time.Second {
-		t.Errorf("lifelines took %s to tell a death", took)
+		t.Errorf("lifelines took %s to detect a death", took)
 	}
 	t.Log("death known after", took)
 	if s := a.Stage(); s != roster.Serving {

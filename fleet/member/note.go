@@ -10,21 +10,21 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 )
 
-// A componentMessage is something that a component tells the one of the same ID on another
+// A componentMessage is a message from a component to the component with the same ID on another
 // node.
 type componentMessage struct {
 	node, component string
 	payload         []byte
-	failures        int // in vain
+	failures        int // attempts that have failed
 }
 
-// attemptTimeout bounds one try to send a note.
+// attemptTimeout limits one attempt to send a component message.
 const attemptTimeout = 2 * time.Second
 
-// SendMessage sends a note to a component on another node, which gets it by its
-// Config.OnMessage. It returns at once and promises nothing: it is tried again for
-// some seconds, and lost if that node is dead or does not answer in that time,
-// or if too many notes wait to be sent. text is not changed any more.
+// SendMessage sends a message to a component on another node, which receives it through
+// Config.OnMessage. It does not block, and delivery is best effort: the message is retried for some
+// seconds, and dropped if the node is dead or does not respond in that time, or if the queue is
+// full. The caller must not modify payload afterwards.
 func (n *Node) SendMessage(node, component string, payload []byte) {
 	n.pushMessage(componentMessage{node: node, component: component, payload: payload})
 }
@@ -45,7 +45,7 @@ func (n *Node) pushMessage(msg componentMessage) {
 	}
 	n.notesMu.Unlock()
 	if !hasRoom {
-		n.log.Warn("note to a peer was lost: too many are on their way", "peer", msg.node, "component", msg.component)
+		n.log.Warn("dropped a message to a peer: too many are queued", "peer", msg.node, "component", msg.component)
 	}
 	signal(n.noted)
 }
@@ -64,9 +64,9 @@ func (n *Node) popMessage() (msg componentMessage, ok bool) {
 	return msg, true
 }
 
-// sendMessages sends notes until ctx is done, some at the same time: a peer that
-// does not answer must not keep the others waiting. What components told by
-// then is still sent, if that takes no more than a moment: they end before.
+// sendMessages sends queued messages until ctx is done. It sends several concurrently, so that an
+// unresponsive peer does not delay the others. It then drains the queue for up to drainTimeout, to
+// deliver the final messages of components, which stop earlier.
 func (n *Node) sendMessages(ctx context.Context) {
 	sending, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
@@ -108,8 +108,8 @@ func (n *Node) awaitMessage(ctx context.Context) (componentMessage, bool) {
 	}
 }
 
-// trySend sends a note once. It reports whether the peer has it. One that has
-// been found dead may say yet that it lives.
+// trySend sends a message once, and reports whether the peer received it. A retry is useful even if
+// the peer was found dead, because it may refute that.
 func (n *Node) trySend(ctx context.Context, msg componentMessage) bool {
 	addr := n.addrOf(msg.node)
 	if addr == "" {
@@ -119,12 +119,12 @@ func (n *Node) trySend(ctx context.Context, msg componentMessage) bool {
 	defer cancel()
 	_, err := n.roundTrip(ctx, addr, roster.Letter{Kind: roster.Note, Component: msg.component, Note: msg.payload})
 	if err != nil {
-		n.log.Debug("note to a peer did not arrive", "peer", msg.node, "component", msg.component, "tries", msg.failures+1, "err", err)
+		n.log.Debug("cannot send a message to a peer", "peer", msg.node, "component", msg.component, "tries", msg.failures+1, "err", err)
 	}
 	return err == nil
 }
 
-// retryLater queues a note again after a while, which is longer each time.
+// retryLater queues a message again after an exponential backoff.
 func (n *Node) retryLater(ctx context.Context, msg componentMessage) {
 	if sleep(ctx, tickInterval<<msg.failures) {
 		msg.failures++
@@ -132,12 +132,12 @@ func (n *Node) retryLater(ctx context.Context, msg componentMessage) {
 	}
 }
 
-// Reaches reports whether notes to a node may arrive: it is of this software
-// and has not been found dead. One that has left takes them to its very end.
+// Reaches reports whether messages to a node can arrive: it runs divvy and has not been found dead.
+// A node that has left accepts them until it exits.
 func (n *Node) Reaches(node string) bool { return n.addrOf(node) != "" }
 
-// Host returns the address of a node without its port, or "" if Reaches would say no. This
-// node knows its own.
+// Host returns the address of this node or a peer without the port. It returns "" for a peer for
+// which Reaches is false.
 func (n *Node) Host(node string) string {
 	if node == n.cfg.Name {
 		return n.cfg.Advertise.Addr().String()
@@ -146,8 +146,8 @@ func (n *Node) Host(node string) string {
 	return host
 }
 
-// addrOf returns where the node of that name takes notes, or "": its life that
-// serves, else the one that left last.
+// addrOf returns the address for messages to a node, or "". It prefers the incarnation that has not
+// left, and otherwise uses the latest one that has.
 func (n *Node) addrOf(name string) string {
 	now, addr := time.Now(), ""
 	n.mu.Lock()

@@ -13,23 +13,23 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// A messageRecorder remembers the notes of all nodes of a test.
+// A messageRecorder records the component messages that the nodes of a test receive.
 type messageRecorder struct {
 	mu       sync.Mutex
 	received []string
 }
 
-// install lets a node listen.
+// install sets the OnMessage callback of a node.
 func (e *messageRecorder) install(c *Config) {
 	name := c.Name
 	c.OnMessage = func(component, from string, payload []byte) {
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		e.received = append(e.received, fmt.Sprintf("%s hears from %s's %s: %s", name, from, component, payload))
+		e.received = append(e.received, fmt.Sprintf("%s receives from %s's %s: %s", name, from, component, payload))
 	}
 }
 
-// wantReceived fails unless that was heard since the last call, in any order.
+// wantReceived checks the messages since the last call, in any order.
 func (e *messageRecorder) wantReceived(t *testing.T, desc string, want ...string) {
 	t.Helper()
 	e.mu.Lock()
@@ -37,7 +37,7 @@ func (e *messageRecorder) wantReceived(t *testing.T, desc string, want ...string
 	slices.Sort(e.received)
 	slices.Sort(want)
 	if !slices.Equal(e.received, want) {
-		t.Errorf("%s: heard %.200q, want %.200q", desc, e.received, want)
+		t.Errorf("%s: received %.200q, want %.200q", desc, e.received, want)
 	}
 	e.received = nil
 }
@@ -46,7 +46,7 @@ func TestMessagesReachTheirRecipient(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		var e messageRecorder
 		x, y := b.start("node-0", e.install), b.start("node-1", e.install)
-		z := b.start("node-2", nil) // listens to nobody
+		z := b.start("node-2", nil) // has no OnMessage
 		b.awaitConverged(15*time.Second, "three serve", 3, x, y, z)
 		long := strings.Repeat("long", 1<<18)
 		x.SendMessage("nobody", "x", []byte("lost"))
@@ -55,12 +55,12 @@ func TestMessagesReachTheirRecipient(t *testing.T) {
 		y.SendMessage("node-0", "kind", []byte(long))
 		time.Sleep(time.Second)
 		synctest.Wait()
-		e.wantReceived(t, "a second later", "node-1 hears from node-0's m.i/kind.label: one", "node-0 hears from node-1's kind: "+long)
+		e.wantReceived(t, "a second later", "node-1 receives from node-0's m.i/kind.label: one", "node-0 receives from node-1's kind: "+long)
 	})
 }
 
-// A target that has died during a planned leave is told of until the process
-// of its old owner has ended.
+// The previous owner of a target that dies during a planned leave must receive messages until its
+// process exits.
 func TestMessagesReachADepartedNode(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		var e messageRecorder
@@ -73,19 +73,19 @@ func TestMessagesReachADepartedNode(t *testing.T) {
 		x.SendMessage("node-1", "c", []byte("still there?"))
 		y.SendMessage("node-0", "c", []byte("yes"))
 		time.Sleep(time.Second)
-		e.wantReceived(t, "after its last slot", "node-1 hears from node-0's c: still there?", "node-0 hears from node-1's c: yes")
+		e.wantReceived(t, "after its last slot", "node-1 receives from node-0's c: still there?", "node-0 receives from node-1's c: yes")
 		if err := x.syncEntries(b.t.Context(), y.addr); err == nil {
-			t.Error("who has left exchanges entries still")
+			t.Error("a departed node still exchanges entries")
 		}
 		y.SendMessage("node-0", "c", []byte("farewell"))
 		b.leave(y)
-		e.wantReceived(t, "at its end", "node-0 hears from node-1's c: farewell")
+		e.wantReceived(t, "at its end", "node-0 receives from node-1's c: farewell")
 	})
 }
 
 func TestAnyHasQueriesAllPeers(t *testing.T) {
 	inBubble(t, func(b *bubble) {
-		x, _ := b.start("node-0", nil), b.start("node-1", nil) // which says nothing
+		x, _ := b.start("node-0", nil), b.start("node-1", nil) // without Config.Has
 		b.start("node-2", func(c *Config) { c.Has = func(component string) bool { return component != "b" } })
 		b.awaitConverged(15*time.Second, "three serve", 3, b.listNodes()...)
 		if got := x.AnyHas(b.t.Context(), []string{"a", "b", "c"}); !slices.Equal(got, []string{"a", "c"}) {
@@ -105,11 +105,11 @@ func TestMessagesAreRetried(t *testing.T) {
 		e.wantReceived(t, "before")
 		b.net.Cut(nil)
 		time.Sleep(8 * time.Second)
-		e.wantReceived(t, "after", "node-1 hears from node-0's c: early")
+		e.wantReceived(t, "after", "node-1 receives from node-0's c: early")
 		b.kill(y)
 		b.awaitConverged(5*time.Second, "one serves", 1, x)
 		if x.Reaches("node-1") || x.Reaches("node-0") {
-			t.Error("the dead are reached, or this node itself")
+			t.Error("Reaches is true for a dead node or for the node itself")
 		}
 	})
 }
@@ -131,14 +131,13 @@ func TestMessagesToAllPeersOfALargeClusterArrive(t *testing.T) {
 		var want []string
 		for i := range 2 * 499 {
 			x.SendMessage("node-1", "c", fmt.Append(nil, i))
-			want = append(want, fmt.Sprint("node-1 hears from node-0's c: ", i))
+			want = append(want, fmt.Sprint("node-1 receives from node-0's c: ", i))
 		}
 		time.Sleep(5 * time.Second)
 		e.wantReceived(t, "two messages for each peer", want...)
 	})
 }
 
-// Who leaves because everybody else is gone need not wait for anybody.
 func TestLeavingAloneTakesNoTime(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		x, y, z := b.start("node-0", nil), b.start("node-1", nil), b.start("node-2", nil)
@@ -157,15 +156,15 @@ func TestLeavingAloneTakesNoTime(t *testing.T) {
 	})
 }
 
-// Who tells more than can be sent is not kept waiting.
+// SendMessage does not block.
 func TestFullQueueDropsMessages(t *testing.T) {
 	n := startNodeWith(t, "a", nil)
 	n.cancel()
-	<-n.done // nobody sends
+	<-n.done // the queue is no longer drained
 	for range minQueueCapacity + 10 {
 		n.SendMessage("b", "c", nil)
 	}
 	if len(n.notes) != minQueueCapacity {
-		t.Errorf("%d notes wait", len(n.notes))
+		t.Errorf("%d messages are queued", len(n.notes))
 	}
 }

@@ -14,9 +14,9 @@ import (
 // of nodes.
 const retransmits = 4
 
-// An outbox holds statements for other software until they were sent often
-// enough, the latest about each node. (memberlist's own queue takes messages
-// of equal length for each other once it has been empty, and loses some.)
+// An outbox holds the latest ckit statement about each node until it has been sent often enough.
+// (Once memberlist's own queue has been empty, it confuses messages of equal length and loses
+// some.)
 type outbox struct {
 	mu      sync.Mutex
 	waiting []*pendingStatement
@@ -43,9 +43,8 @@ func (o *outbox) put(st ckit.Statement) {
 	o.waiting = append(o.waiting, &pendingStatement{statement: st, bytes: st.Encode()})
 }
 
-// nextBatch returns messages to send to one of so many nodes, those first that were
-// sent least. Each takes overhead more bytes than it has; together they take
-// limit at most.
+// nextBatch returns the messages for one packet in a cluster of that many nodes, the least often
+// sent first. Their total size, with overhead bytes for each, is at most limit.
 func (o *outbox) nextBatch(overhead, limit, nodes int) [][]byte {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -63,8 +62,7 @@ func (o *outbox) nextBatch(overhead, limit, nodes int) [][]byte {
 	return messages
 }
 
-// broadcast gossips a statement for other software. A node whose name another
-// one has by right says nothing about it.
+// broadcast gossips a statement for foreign nodes. A displaced node sends none about its own name.
 func (n *Node) broadcast(st ckit.Statement) {
 	if st.Node == n.cfg.Name && n.Stage() == roster.Displaced || !n.needsStatements() {
 		return
@@ -81,7 +79,7 @@ func (n *Node) needsStatements() bool {
 	return !n.roster.IsLarge() || n.hasForeignLocked()
 }
 
-// hasForeignLocked reports whether the gossip has a node of other software. It needs mu.
+// hasForeignLocked reports whether the gossip has a node of other software. The caller must hold mu.
 func (n *Node) hasForeignLocked() bool {
 	for _, member := range n.members {
 		if member.isForeign() {

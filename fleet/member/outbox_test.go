@@ -12,8 +12,8 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member/ckit"
 )
 
-// A modelOutbox is the outbox as one would say it: among all statements there
-// ever were, the last and latest of each node that was not sent often enough.
+// A modelOutbox is a naive outbox. It keeps all statements, and sends the latest of each node until
+// that was sent often enough.
 type modelOutbox struct{ history []modelStatement }
 
 type modelStatement struct {
@@ -63,8 +63,7 @@ func (d *modelOutbox) nextBatch(overhead, limit, nodes int) (list [][]byte) {
 	return list
 }
 
-// The outbox sends the same messages as its dumb twin; those equally often sent
-// may come in another order.
+// Messages that were sent equally often may come in a different order.
 func TestOutboxMatchesModel(t *testing.T) {
 	for seed := range uint64(200) {
 		rnd := rand.New(rand.NewPCG(seed, 8))
@@ -83,13 +82,13 @@ func TestOutboxMatchesModel(t *testing.T) {
 			slices.SortFunc(got, bytes.Compare)
 			slices.SortFunc(want, bytes.Compare)
 			if !slices.EqualFunc(got, want, bytes.Equal) {
-				t.Fatalf("seed %d: sent %q, the twin %q", seed, got, want)
+				t.Fatalf("seed %d: sent %q, the model %q", seed, got, want)
 			}
 		}
 	}
 }
 
-// What does not fit waits, and has had its turn by the time all are through.
+// Statements that do not fit are sent in later packets.
 func TestOutboxKeepsToTheLimit(t *testing.T) {
 	var o outbox
 	for i := range 40 {

@@ -18,7 +18,8 @@ func (n *Node) SetTopology(t owner.Topology) {
 	n.update(func(time.Time) { n.roster.SetTopology(t) })
 }
 
-// SetSharing says whether the configuration shares discovery. Peers hear of a change at the next tick.
+// SetSharing sets whether the configuration shares discovery. A change is sent to the peers at the
+// next tick.
 func (n *Node) SetSharing(shares bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -26,7 +27,7 @@ func (n *Node) SetSharing(shares bool) {
 }
 
 // Preview returns the View from which this node chooses the pods to watch; see
-// roster.Roster.Preview. It reports false until the node has looked for peers.
+// roster.Roster.Preview. It reports false until the node has searched for peers.
 func (n *Node) Preview() (owner.View, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

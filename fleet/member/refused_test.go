@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// startOtherServer is something that is no peer, at an address of a bubble's network.
+// startOtherServer runs a server that is not a node in the bubble's network.
 func (b *bubble) startOtherServer(addr string, serve func(net.Listener)) {
 	l := b.net.Listen(addr)
 	done := make(chan struct{})
@@ -19,8 +19,8 @@ func (b *bubble) startOtherServer(addr string, serve func(net.Listener)) {
 	b.cleanups = append(b.cleanups, func() { l.Close(); <-done })
 }
 
-// What keeps a node from a cluster is said in one line with the reason for
-// each address, and changes nothing for those who are there.
+// A failed join is reported on one line with the reason for each address, and does not affect the
+// existing cluster.
 func TestHealthExplainsAFailedJoin(t *testing.T) {
 	const peer = "10.0.0.1:80"
 	secret := func(s string) func(*Config) { return func(c *Config) { c.Secret = []byte(s) } }
@@ -64,7 +64,7 @@ func TestHealthExplainsAFailedJoin(t *testing.T) {
 		})
 	}
 	f("nobody listens", "10.0.0.9:80: dial tcp 10.0.0.9:80: connection refused", nil, nil)
-	f("a banner", "something else than HTTP/2 is spoken there", nil, nil, banner)
+	f("a banner", "it does not use HTTP/2", nil, nil, banner)
 	f("another cluster", `this is cluster "test", not "other"`, nil, func(c *Config) { c.Cluster = "other" })
 	f("another secret", "another secret than this cluster's", secret("0123456789abcdef"), secret("0123456789abcdeF"))
 	f("no secret", "this cluster has a secret", secret("0123456789abcdef"), func(*Config) {})

@@ -12,7 +12,7 @@ import (
 // skewWarning is the distance to the peers' median clock above which the node warns.
 const skewWarning = 100 * time.Millisecond
 
-// Run keeps the membership until ctx is done. Handler is served meanwhile.
+// Run maintains the membership until ctx is done. Handler must be served meanwhile.
 func (n *Node) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -55,9 +55,9 @@ func untilTick(now time.Time, period time.Duration) time.Duration {
 	return period - time.Duration(now.Add(-tickInterval/2).UnixNano()%int64(period))
 }
 
-// runTick lets the roster catch up with the time and does what it wants done.
+// runTick advances the roster to the current time and performs its actions.
 func (n *Node) runTick(ctx context.Context, wg *sync.WaitGroup) {
-	begin := time.Now() // if we are stopped in this turn, the next one sees it
+	begin := time.Now() // the next tick detects a pause during this one
 	wasPaused := n.lease.Lapsed(begin)
 	if wasPaused {
 		n.transport.SetGate(true)
@@ -84,14 +84,14 @@ func (n *Node) runTick(ctx context.Context, wg *sync.WaitGroup) {
 	switch {
 	case ends.IsZero():
 	case moved:
-		n.log.Info("the end of this node is put off: another one had not heard of it in time", "until", ends)
+		n.log.Info("leaving is postponed: a peer has not acknowledged it in time", "until", ends)
 	default:
-		n.log.Info("others take over what this node scrapes; until then it goes on", "until", ends)
+		n.log.Info("this node continues to scrape until its peers take over its targets", "until", ends)
 	}
 	isMuted := is == roster.Displaced && rival != ""
 	if wasPaused && !isMuted {
-		// Before anybody hears us again the gossip must have our new metadata,
-		// or it would answer those who hold us for dead with our old dates.
+		// The gossip needs the new metadata before the gate opens. Otherwise it would refute this
+		// node's death with the old window.
 		_ = n.list.UpdateNode(time.Millisecond)
 	}
 	n.lease.Renew(begin)
@@ -118,7 +118,7 @@ func (n *Node) logChanges(was, is roster.Stage, rival string, deaths []roster.De
 	}
 }
 
-// performAction does one action, what takes time in a goroutine of its own.
+// performAction performs one action. Requests run in goroutines of wg.
 func (n *Node) performAction(ctx context.Context, wg *sync.WaitGroup, a roster.Action) {
 	switch a.Do {
 	case roster.Announce:
@@ -140,8 +140,8 @@ func (n *Node) performAction(ctx context.Context, wg *sync.WaitGroup, a roster.A
 	}
 }
 
-// markDeparted notes that the last slot was served. The gossip hears of the end
-// while components finish their work.
+// markDeparted records that the last slot was served. The node leaves the gossip while its
+// components finish their work.
 func (n *Node) markDeparted(wg *sync.WaitGroup) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -152,20 +152,19 @@ func (n *Node) markDeparted(wg *sync.WaitGroup) {
 	}
 }
 
-// hasPeers reports whether other nodes of the cluster are known to live.
+// hasPeers reports whether any other node is alive.
 func (n *Node) hasPeers() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return len(n.roster.Living(time.Now().Round(0))) > 0 || n.hasForeignLocked()
 }
 
-// leaveGossip tells the gossip that this node leaves, and waits until that has
-// gone out, a moment at most; not at all where nobody is left to hear. It does
-// it once: a second call waits for the first.
+// leaveGossip announces in the gossip that this node leaves. If there are peers, it waits up to
+// leaveTimeout for the announcement to be sent. It runs once; a second call waits for the first.
 func (n *Node) leaveGossip() {
 	n.leaving.Do(func() {
 		n.mu.Lock()
-		isMuted := n.roster.Stage() == roster.Displaced // it would end the rightful one
+		isMuted := n.roster.Stage() == roster.Displaced // leaving would remove the owner of the name
 		n.mu.Unlock()
 		alone := !n.hasPeers()
 		timeout := leaveTimeout
@@ -176,7 +175,7 @@ func (n *Node) leaveGossip() {
 			return
 		}
 		if err := n.list.Leave(timeout); err != nil && !alone {
-			n.log.Debug("the gossip was not told in time of the end of this node", "err", err)
+			n.log.Debug("timed out leaving the gossip", "err", err)
 		}
 	})
 }
@@ -188,7 +187,7 @@ func signal(c chan struct{}) {
 	}
 }
 
-// announceState tells other software of a new state of this node.
+// announceState broadcasts a new ckit state of this node.
 func (n *Node) announceState(to ckit.State) {
 	n.mu.Lock()
 	var st ckit.Statement
@@ -209,7 +208,7 @@ func (n *Node) announceState(to ckit.State) {
 func (n *Node) sendEntries(ctx context.Context, a roster.Action) {
 	reply, err := n.roundTrip(ctx, a.Addr, roster.Letter{Kind: roster.Send, Entries: a.Entries})
 	if err != nil {
-		return // the roster tells again
+		return // the roster retries
 	}
 	n.update(func(now time.Time) {
 		for _, e := range a.Entries {
@@ -220,7 +219,7 @@ func (n *Node) sendEntries(ctx context.Context, a roster.Action) {
 	})
 }
 
-// syncEntries exchanges everything that is known with a peer.
+// syncEntries exchanges all entries with a peer.
 func (n *Node) syncEntries(ctx context.Context, addr string) error {
 	_, err := n.roundTrip(ctx, addr, roster.Letter{Kind: roster.Sync, Entries: n.Entries()})
 	return err
@@ -229,7 +228,7 @@ func (n *Node) syncEntries(ctx context.Context, addr string) error {
 func (n *Node) requestProbe(ctx context.Context, a roster.Action) {
 	reply, err := n.roundTrip(ctx, a.Addr, roster.Letter{Kind: roster.Ask, Suspect: a.Suspect, SuspectInstance: a.Instance})
 	if err != nil {
-		return // the roster asks again, others too
+		return // the roster retries, also with other witnesses
 	}
 	n.update(func(now time.Time) { n.roster.Answered(now, a.Suspect, a.Instance, reply.Reachable) })
 }

@@ -9,14 +9,14 @@ import (
 	"time"
 )
 
-// searchCluster contacts further peers before this node first takes part: the
-// spare addresses, then the peers that its previous process remembered. A node
-// that knows no participant scrapes all targets at once, and in a rolling restart
-// the first peers that it tries may all be restarting too.
+// searchCluster contacts further peers before this node first participates: the spare addresses,
+// then the peers that its previous process saved. A node that has found no participant scrapes all
+// targets at once, and in a rolling restart the first peers that it tries may all be restarting
+// too.
 //
-// The search ends when a participant is known, and tries each list of peers
-// for about joinGracePeriod at most. It returns away if this node was stopped
-// meanwhile, and met otherwise.
+// The search ends when a participant is known, and tries each list of peers for about
+// joinGracePeriod at most. It returns joinStalled if this node was paused meanwhile, and
+// joinSucceeded otherwise.
 func (n *Node) searchCluster(ctx context.Context, spare []string) joinResult {
 	if !n.needsCluster() {
 		return joinSucceeded
@@ -51,7 +51,7 @@ func (n *Node) resyncStartingPeers(ctx context.Context) joinResult {
 	return n.joinInBatches(ctx, addrs, n.syncEntries)
 }
 
-// joinInBatches calls meet for MaxPeers addresses at a time, as searchCluster describes.
+// joinInBatches calls join for MaxPeers addresses at a time, as searchCluster describes.
 func (n *Node) joinInBatches(ctx context.Context, addrs []string, join func(context.Context, string) error) joinResult {
 	begin := time.Now()
 	for batch := range slices.Chunk(addrs, cmp.Or(n.cfg.MaxPeers, maxSavedPeers)) {
@@ -65,8 +65,8 @@ func (n *Node) joinInBatches(ctx context.Context, addrs []string, join func(cont
 	return joinSucceeded
 }
 
-// joinSavedPeer is meet for an address that another program may use by now. It
-// joins the gossip only after the peer has responded as a node of this cluster.
+// joinSavedPeer is joinPeer for an address that another program may use by now. It joins the gossip
+// only after the peer has responded as a node of this cluster.
 func (n *Node) joinSavedPeer(ctx context.Context, addr string) error {
 	if err := n.syncEntries(ctx, addr); err != nil {
 		return err
@@ -75,7 +75,7 @@ func (n *Node) joinSavedPeer(ctx context.Context, addr string) error {
 	return err
 }
 
-// needsCluster reports whether this node is still starting and knows no participant.
+// needsCluster reports whether this node is still starting and has found no participant.
 func (n *Node) needsCluster() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()

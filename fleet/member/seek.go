@@ -26,28 +26,27 @@ import (
 const (
 	maxBackoff      = 15 * time.Second       // between two attempts to find peers
 	nameRetry       = time.Second            // between two attempts while the name is taken
-	joinGracePeriod = 3 * time.Second        // at the start: how long peers that are named may take to listen
+	joinGracePeriod = 3 * time.Second        // at the start: how long configured peers may take to listen
 	joinRetry       = 250 * time.Millisecond // between two attempts meanwhile
-	maxSavedPeers   = 32                     // remembered peers to try when none can be looked up
+	maxSavedPeers   = 32                     // saved peers to try if the lookup fails
 )
 
-// A joinResult is what came of looking for peers.
+// A joinResult is the outcome of an attempt to join peers.
 type joinResult uint8
 
 const (
-	joinSucceeded  joinResult = iota // somebody answered
-	joinStalled                      // this node was stopped and does not ask before it has withdrawn
-	joinNoPeers                      // there is nobody to meet yet
+	joinSucceeded  joinResult = iota // a peer accepted this node
+	joinStalled                      // this node was paused, and sends no request until it has withdrawn
+	joinNoPeers                      // the lookup returned no other address
 	joinNoResponse                   // no peer listens at its address
-	joinFailed                       // no peer can be looked up, or none takes this node in
+	joinFailed                       // the lookup failed, or no peer accepted this node
 )
 
-// keepJoining looks for peers until some are found, and again every Rejoin. While
-// another process has this node's name it tries every second.
+// keepJoining searches for peers until some are found, and again every Rejoin. While another
+// process has this node's name, it tries every second.
 //
-// Nodes that are started together do not listen at the same instant. So that
-// each does not begin a cluster of its own, one whose peers are named waits a
-// moment for one of them.
+// Nodes that are started together do not listen at the same instant. A node with configured peers
+// therefore waits for joinGracePeriod before it starts a cluster of its own.
 func (n *Node) keepJoining(ctx context.Context) {
 	if n.cfg.Peers == nil {
 		n.rejoinSavedPeers(ctx)
@@ -74,8 +73,8 @@ func (n *Node) keepJoining(ctx context.Context) {
 	}
 }
 
-// awaitNextAttempt waits until peers are to be looked for again. It returns false
-// if ctx is done before.
+// awaitNextAttempt waits until the next attempt to join is due. It returns false if ctx is done
+// first.
 func (n *Node) awaitNextAttempt(ctx context.Context, delay time.Duration, result joinResult) bool {
 	for next := time.Now().Add(delay); ; {
 		if !sleep(ctx, min(nameRetry, max(delay, joinRetry))) {
@@ -88,8 +87,8 @@ func (n *Node) awaitNextAttempt(ctx context.Context, delay time.Duration, result
 	}
 }
 
-// joinCluster contacts some of the peers that can be looked up, or else are remembered.
-// While mayWait is set, failed requests do not make this node start alone.
+// joinCluster contacts some of the peers from the lookup, or saved peers if that fails. While
+// mayWait is set, failed requests do not make this node start alone.
 func (n *Node) joinCluster(ctx context.Context, mayWait bool) joinResult {
 	peers, spare, reason := n.lookUpPeers(ctx)
 	result, reasons := joinAny(ctx, peers, n.joinPeer)
@@ -97,11 +96,11 @@ func (n *Node) joinCluster(ctx context.Context, mayWait bool) joinResult {
 		result = joinStalled
 	}
 	switch {
-	case result == joinSucceeded, n.hasPeers() && ctx.Err() == nil && result != joinStalled: // whoever is looked up may have died
+	case result == joinSucceeded, n.hasPeers() && ctx.Err() == nil && result != joinStalled: // the seed peers may have died
 		n.recordResult(joinSucceeded, nil)
 		return joinSucceeded
 	case ctx.Err() != nil, result == joinStalled:
-		return result // says nothing about the peers
+		return result // the failure is local
 	case len(peers) == 0 && reason == nil:
 		n.logAlone(joinNoPeers, "")
 		n.recordResult(joinNoPeers, nil)
@@ -117,9 +116,8 @@ func (n *Node) joinCluster(ctx context.Context, mayWait bool) joinResult {
 	return result
 }
 
-// joinAny calls meet for all peers at once. It returns met if a peer accepted this
-// node, away if this node was stopped meanwhile, silent if no peer responded,
-// and the reason for each failure.
+// joinAny calls join for all peers concurrently. It returns the combined result and the reason for
+// each failure.
 func joinAny(ctx context.Context, peers []string, join func(context.Context, string) error) (joinResult, []string) {
 	errs := make([]error, len(peers))
 	var wg sync.WaitGroup
@@ -145,8 +143,8 @@ func joinAny(ctx context.Context, peers []string, join func(context.Context, str
 	return result, reasons
 }
 
-// joinPeer exchanges entries with a peer, which tells whether this node's name is
-// taken, and joins its gossip. Nodes of other software only know the latter.
+// joinPeer exchanges entries with a peer, which reveals a name conflict, and joins its gossip.
+// Foreign nodes support only the latter.
 func (n *Node) joinPeer(ctx context.Context, addr string) error {
 	err := n.syncEntries(ctx, addr)
 	var rejection rejectionError
@@ -163,9 +161,8 @@ func (n *Node) joinPeer(ctx context.Context, addr string) error {
 	return err
 }
 
-// logAlone says that this node goes on without peers: calmly while that may
-// be because it is the first, and again only if the reason has changed or it
-// has lasted.
+// logAlone logs that this node continues without peers, at info level while it may simply be the
+// first node. It repeats the message only if the result changes or a failure persists.
 func (n *Node) logAlone(result joinResult, reason string) {
 	now := time.Now()
 	n.mu.Lock()
@@ -182,16 +179,16 @@ func (n *Node) logAlone(result joinResult, reason string) {
 	switch {
 	case !isNew:
 	case result == joinNoPeers:
-		n.log.Info("no other node is known yet; this one begins the cluster")
+		n.log.Info("no other node is known yet; this node starts the cluster")
 	case result == joinNoResponse && !lasting:
-		n.log.Info("no peer answers yet; this node runs alone and tries again", "why", reason)
+		n.log.Info("no peer responds yet; this node runs alone and tries again", "why", reason)
 	default:
 		n.log.Warn("no peer found; this node runs alone and tries again", "why", reason)
 	}
 }
 
-// formatJoinError returns an error's text without line breaks, and without the request
-// that it happened to.
+// formatJoinError returns an error's text on one line, without the URL and with a hint at the
+// likely cause.
 func formatJoinError(err error) string {
 	var urlErr *url.Error
 	if errors.As(err, &urlErr) {
@@ -200,16 +197,16 @@ func formatJoinError(err error) string {
 	text := strings.Join(strings.Fields(err.Error()), " ")
 	switch {
 	case strings.Contains(text, "http2: client connection lost"):
-		return "it takes connections and answers nothing: " + text
+		return "it accepts connections but does not respond: " + text
 	case strings.HasSuffix(text, "EOF"):
-		return "it ends the connection without an answer, as who expects TLS does: " + text
+		return "it closes the connection without a response and may expect TLS: " + text
 	case strings.Contains(text, "http2:"):
-		return "something else than HTTP/2 is spoken there: " + text
+		return "it does not use HTTP/2: " + text
 	}
 	return text
 }
 
-// recordResult notes that peers were looked for, and why none was found.
+// recordResult records that a search for peers has finished, and the reason if it failed.
 func (n *Node) recordResult(result joinResult, reason error) {
 	n.update(func(now time.Time) {
 		n.hasSearched = true
@@ -241,8 +238,8 @@ func (n *Node) lookUpPeers(ctx context.Context) (peers, spare []string, err erro
 	return peers, spare, err
 }
 
-// listJoinedAddrs returns the addresses at which there is nothing to join: this node's own, and while
-// it serves, those of the living peers that are in the gossip.
+// listJoinedAddrs returns the addresses that need no join: this node's own and, while it serves,
+// the addresses of the live peers in the gossip.
 func (n *Node) listJoinedAddrs() map[string]bool {
 	joined := map[string]bool{n.cfg.Advertise.String(): true}
 	n.mu.Lock()
@@ -257,9 +254,8 @@ func (n *Node) listJoinedAddrs() map[string]bool {
 	return joined
 }
 
-// healPartitions keeps in touch with nodes that were there once: every few seconds it
-// tries one that is missing. So the parts of a partition find each other
-// again, without DNS.
+// healPartitions contacts one missing former peer every healInterval, so that partitions merge
+// again without DNS.
 func (n *Node) healPartitions(ctx context.Context) {
 	saved := n.loadPeers()
 	for round := 0; sleep(ctx, healInterval); round++ {
@@ -274,14 +270,13 @@ func (n *Node) healPartitions(ctx context.Context) {
 		}
 		if addr := n.pickUngossiped(living, round); addr != "" {
 			if _, err := n.list.Join([]string{addr}); err != nil {
-				n.log.Debug("peer answers but does not gossip", "peer", addr, "err", err)
+				n.log.Debug("peer responds but does not gossip", "peer", addr, "err", err)
 			}
 		}
 	}
 }
 
-// addPeers notes the addresses of living peers by name. It reports whether
-// any is new.
+// addPeers adds the addresses of live peers to saved. It reports whether any is new.
 func addPeers(saved map[string]string, living []roster.Entry) (isNew bool) {
 	for _, e := range living {
 		if saved[e.Name] != e.Addr {
@@ -292,18 +287,18 @@ func addPeers(saved map[string]string, living []roster.Entry) (isNew bool) {
 	return isNew
 }
 
-// addLostPeers is like addPeers for those that have joined and were found dead between two turns of
-// heal. Without them, a split right after a join would last until the next lookup of peers. The
-// first entry is that of this node.
+// addLostPeers is like addPeers for peers that joined and were found dead between two rounds of
+// healPartitions. Without them, a split right after a join would last until the next lookup of
+// peers. The first entry is that of this node.
 func addLostPeers(saved map[string]string, entries []roster.Entry, now time.Time) bool {
-	const maxAge = 30 * time.Second // of a death; a turn with failing requests takes less
+	const maxAge = 30 * time.Second // of a death; a round with failing requests takes less
 	return addPeers(saved, slices.DeleteFunc(slices.Clone(entries), func(e roster.Entry) bool {
 		return !e.Down || e.Name == entries[0].Name || now.Sub(e.DownAt) > maxAge || saved[e.Name] != ""
 	}))
 }
 
-// pickMissing returns the address of one remembered peer that is not among the
-// living, another one each turn, or "".
+// pickMissing returns the address of a saved peer that is not alive, a different one each round, or
+// "".
 func pickMissing(saved map[string]string, living []roster.Entry, round int) string {
 	isAlive := map[string]bool{}
 	for _, e := range living {
@@ -318,8 +313,8 @@ func pickMissing(saved map[string]string, living []roster.Entry, round int) stri
 	return pickRoundRobin(list, round)
 }
 
-// pickUngossiped returns the address of one living peer that is not in the gossip
-// at that address, another one each turn, or "".
+// pickUngossiped returns the address of a live peer that is not in the gossip at that address, a
+// different one each round, or "".
 func (n *Node) pickUngossiped(living []roster.Entry, round int) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -332,7 +327,7 @@ func (n *Node) pickUngossiped(living []roster.Entry, round int) string {
 	return pickRoundRobin(list, round)
 }
 
-// pickRoundRobin returns one element of the sorted list, another one each turn, or "".
+// pickRoundRobin sorts list and returns the element for a round, or "".
 func pickRoundRobin(list []string, round int) string {
 	if len(list) == 0 {
 		return ""
@@ -343,7 +338,7 @@ func pickRoundRobin(list []string, round int) string {
 
 const peersFile = "peers.json"
 
-// loadPeers returns the addresses of peers by name, as they were last remembered.
+// loadPeers returns the saved addresses of peers by name.
 func (n *Node) loadPeers() map[string]string {
 	peers := map[string]string{}
 	if n.cfg.Dir == "" {
@@ -351,20 +346,20 @@ func (n *Node) loadPeers() map[string]string {
 	}
 	if b, err := os.ReadFile(filepath.Join(n.cfg.Dir, peersFile)); err == nil {
 		if err := json.Unmarshal(b, &peers); err != nil || peers == nil {
-			n.log.Warn("remembered peers not understood; going on without them", "err", err)
+			n.log.Warn("cannot parse the saved peers; continuing without them", "err", err)
 			return map[string]string{}
 		}
 	}
 	return peers
 }
 
-// savePeers writes the peers for the process after this one.
+// savePeers writes the addresses of peers for the next process.
 func (n *Node) savePeers(peers map[string]string) {
 	if n.cfg.Dir == "" {
 		return
 	}
 	b, _ := json.Marshal(peers)
 	if err := atomicfile.Write(vfs.OS(), filepath.Join(n.cfg.Dir, peersFile), b); err != nil {
-		n.log.Warn("peers not remembered", "err", err)
+		n.log.Warn("cannot save the addresses of peers", "err", err)
 	}
 }

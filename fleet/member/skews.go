@@ -2,8 +2,7 @@ package member
 
 import "time"
 
-// Skews returns each living peer's clock less this node's, by name, as far as
-// it was measured.
+// Skews returns each live peer's clock minus the local clock, by name, where it has been measured.
 func (n *Node) Skews() map[string]time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()

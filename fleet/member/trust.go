@@ -15,17 +15,15 @@ import (
 	"strings"
 )
 
-// What the secret is used for. The gossip is encrypted and authenticated by
-// memberlist with the first key. Letters and lifelines carry a seal made with
-// the second one:
+// Two keys are derived from the secret. memberlist encrypts and authenticates the gossip with the
+// first. Messages, lifelines and queries are signed with the second:
 //
 //	Divvy-Seal: nonce "." HMAC-SHA256(key, "request", cluster, path, nonce, body)
 //	Divvy-Seal: HMAC-SHA256(key, "reply", cluster, path, nonce, body)
 //
-// A reply is bound to its request by the nonce. The pulses of a lifeline are
-// not sealed one by one. A request that somebody recorded can be sent again,
-// for as long as the secret lasts; it changes nothing, since entries that are
-// out of date are ignored and questions have no effect.
+// The nonce binds a response to its request. The pulses of a lifeline are not signed individually.
+// A recorded request can be replayed for as long as the secret is in use. That is harmless, since
+// outdated entries are ignored and queries have no effect.
 const (
 	gossipKey = "divvy cluster gossip 1"
 	routesKey = "divvy cluster routes 1"
@@ -46,11 +44,11 @@ func deriveKey(secret []byte, purpose string) []byte {
 	return key
 }
 
-// A signer proves knowledge of the secret. Without a key it proves nothing and
-// accepts everything that is not sealed.
+// A signer signs and verifies requests and responses. Without a key it adds no signature and
+// accepts all unsigned requests.
 type signer struct{ key []byte }
 
-// computeMAC authenticates what the parts say, in this order.
+// computeMAC returns the HMAC of the parts, each prefixed with its length.
 func (s signer) computeMAC(parts ...string) string {
 	h := hmac.New(sha256.New, s.key)
 	for _, p := range parts {
@@ -62,7 +60,7 @@ func (s signer) computeMAC(parts ...string) string {
 	return base64.RawURLEncoding.EncodeToString(h.Sum(nil))
 }
 
-// signRequest seals a request and returns its nonce.
+// signRequest signs a request and returns its nonce.
 func (s signer) signRequest(r *http.Request, cluster string, body []byte) (nonce string) {
 	r.Header.Set(clusterHeader, cluster)
 	if s.key == nil {
@@ -73,45 +71,45 @@ func (s signer) signRequest(r *http.Request, cluster string, body []byte) (nonce
 	return nonce
 }
 
-// verifyRequest returns the nonce of a request that is sealed as it should be. Without
-// a key it must not be sealed: who seals would not believe the answer.
+// verifyRequest checks the signature of a request and returns its nonce. Without a key it rejects
+// signed requests, because their sender would reject the response.
 func (s signer) verifyRequest(r *http.Request, cluster string, body []byte) (nonce string, err error) {
 	switch isSigned := r.Header.Get(signatureHeader) != ""; {
 	case s.key == nil && isSigned:
-		return "", errors.New("request is sealed with a secret, and this node has none: see --cluster.secret-file")
+		return "", errors.New("request is signed with a secret, and this node has none: see --cluster.secret-file")
 	case s.key == nil:
 		return "", nil
 	case !isSigned:
-		return "", errors.New("request is not sealed, and this cluster has a secret: see --cluster.secret-file")
+		return "", errors.New("request is not signed, and this cluster has a secret: see --cluster.secret-file")
 	}
 	nonce, mac, _ := strings.Cut(r.Header.Get(signatureHeader), ".")
 	if !hmac.Equal([]byte(mac), []byte(s.computeMAC("request", cluster, r.URL.Path, nonce, string(body)))) {
-		return "", errors.New("request is sealed with another secret than this cluster's")
+		return "", errors.New("request is signed with another secret than this cluster's")
 	}
 	return nonce, nil
 }
 
-// signResponse seals a reply to the request with that nonce.
+// signResponse signs the response to the request with that nonce.
 func (s signer) signResponse(w http.ResponseWriter, r *http.Request, cluster, nonce string, body []byte) {
 	if s.key != nil {
 		w.Header().Set(signatureHeader, s.computeMAC("reply", cluster, r.URL.Path, nonce, string(body)))
 	}
 }
 
-// verifyResponse fails unless a reply is sealed as it should be.
+// verifyResponse checks the signature of a response.
 func (s signer) verifyResponse(resp *http.Response, cluster, nonce string, body []byte) error {
 	if s.key == nil {
 		return nil
 	}
 	want := s.computeMAC("reply", cluster, resp.Request.URL.Path, nonce, string(body))
 	if !hmac.Equal([]byte(resp.Header.Get(signatureHeader)), []byte(want)) {
-		return errors.New("reply is not sealed with this cluster's secret")
+		return errors.New("response is not signed with this cluster's secret")
 	}
 	return nil
 }
 
-// forceClientCert returns c such that it presents its certificate even to a
-// listener whose own authorities are others.
+// forceClientCert returns a copy of c that presents its certificate even if the server lists other
+// CAs.
 func forceClientCert(c *tls.Config) *tls.Config {
 	c = c.Clone()
 	if c.GetClientCertificate == nil && len(c.Certificates) > 0 {
@@ -120,14 +118,14 @@ func forceClientCert(c *tls.Config) *tls.Config {
 	return c
 }
 
-// verifyClientCert fails unless the peer of a request has a certificate that one of
-// the authorities signed. Without authorities everybody passes.
+// verifyClientCert checks that the client has a certificate from one of the authorities. If
+// authorities is nil, every client passes.
 func verifyClientCert(r *http.Request, authorities *x509.CertPool) error {
 	if authorities == nil {
 		return nil
 	}
 	if r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
-		return errors.New("cluster routes demand a client certificate")
+		return errors.New("cluster routes require a client certificate")
 	}
 	intermediates := x509.NewCertPool()
 	for _, c := range r.TLS.PeerCertificates[1:] {
@@ -139,7 +137,7 @@ func verifyClientCert(r *http.Request, authorities *x509.CertPool) error {
 	return err
 }
 
-// requireClientCert lets only peers through to a route. It answers everybody else why.
+// requireClientCert rejects requests that fail verifyClientCert.
 func (n *Node) requireClientCert(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := verifyClientCert(r, n.cfg.PeerCAs); err != nil {
@@ -150,14 +148,14 @@ func (n *Node) requireClientCert(next http.Handler) http.Handler {
 	})
 }
 
-// rejectRequest answers a request that is not a peer's.
+// rejectRequest writes an error response, and counts and logs it.
 func (n *Node) rejectRequest(w http.ResponseWriter, r *http.Request, status int, reason error) {
 	n.meters.rejected.WithLabelValues(http.StatusText(status)).Inc()
-	n.log.Debug("request to a cluster route refused", "from", r.RemoteAddr, "path", r.URL.Path, "err", reason)
+	n.log.Debug("request to a cluster route rejected", "from", r.RemoteAddr, "path", r.URL.Path, "err", reason)
 	http.Error(w, reason.Error(), status)
 }
 
-// firstLine cuts what a stranger sent to what a log can take.
+// firstLine returns the first line of b, at most 200 bytes.
 func firstLine(b []byte) string {
 	line, _, _ := bytes.Cut(bytes.TrimSpace(b), []byte("\n"))
 	return string(line[:min(len(line), 200)])

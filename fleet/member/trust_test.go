@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// newSignedRequest returns a request as a node with that secret makes it.
+// newSignedRequest returns a request that s has signed, and its nonce.
 func newSignedRequest(s signer, cluster, path string, body []byte) (*http.Request, string) {
 	r := httptest.NewRequest(http.MethodPost, "http://peer"+path, bytes.NewReader(body))
 	nonce := s.signRequest(r, cluster, body)
@@ -49,22 +49,22 @@ func TestRequestsNeedAValidSignature(t *testing.T) {
 
 	r, _ := newSignedRequest(ours, "c", messagePath, body)
 	if _, err := ours.verifyRequest(r, "d", body); err == nil {
-		t.Error("a seal of another cluster is accepted")
+		t.Error("a signature for another cluster is accepted")
 	}
 	if _, err := ours.verifyRequest(r, "c", []byte("letters")); err == nil {
-		t.Error("a seal of another body is accepted")
+		t.Error("a signature for another body is accepted")
 	}
 	r, _ = newSignedRequest(theirs, "c", messagePath, body)
 	if _, err := none.verifyRequest(r, "c", body); err == nil {
-		t.Error("who has no secret takes one for granted")
+		t.Error("a node without a secret accepts a signed request")
 	}
 	r, _ = newSignedRequest(none, "c", messagePath, body)
 	if _, err := none.verifyRequest(r, "c", body); err != nil {
-		t.Errorf("who has no secret asks for one: %v", err)
+		t.Errorf("a node without a secret rejects an unsigned request: %v", err)
 	}
 }
 
-// A reply is bound to its request, and is no request.
+// The signature of a response is not valid for a request either.
 func TestResponseIsBoundToItsRequest(t *testing.T) {
 	s := newTestSigner("0123456789abcdef")
 	body := []byte("reply")
@@ -77,7 +77,7 @@ func TestResponseIsBoundToItsRequest(t *testing.T) {
 		t.Error(err)
 	}
 	if s.verifyResponse(resp, "c", nonce+"x", body) == nil || s.verifyResponse(resp, "c", nonce, nil) == nil || s.verifyResponse(resp, "d", nonce, body) == nil {
-		t.Error("a reply to something else is accepted")
+		t.Error("a response to another request is accepted")
 	}
 	back := httptest.NewRequest(http.MethodPost, "http://peer"+messagePath, nil)
 	back.Header.Set(signatureHeader, nonce+"."+resp.Header.Get(signatureHeader))
@@ -124,7 +124,7 @@ func TestPeersNeedACertificateOfTheAuthority(t *testing.T) {
 		}
 	}
 	f("a good one", "<nil>", good)
-	f("none", "demand a client certificate")
+	f("none", "require a client certificate")
 	f("an expired one", "expired", expired)
 	f("a foreign one", "unknown authority", foreign)
 	if verifyClientCert(&http.Request{}, authorities) == nil || verifyClientCert(&http.Request{}, nil) != nil {
@@ -140,7 +140,7 @@ func TestEveryPurposeHasItsKey(t *testing.T) {
 	}
 }
 
-// No header that was not made for the request passes, whatever it looks like.
+// Only the header that was computed for the request passes.
 func FuzzSeal(f *testing.F) {
 	s := newTestSigner("0123456789abcdef")
 	good := "nonce." + s.computeMAC("request", "c", messagePath, "nonce", "x")
