@@ -158,7 +158,7 @@ func TestReadNumbersReadsCountersWithStartTimestamps(t *testing.T) {
 	}
 }
 
-func TestResultsEqualThoseOfPrometheus(t *testing.T) {
+func TestResultsMatchPrometheus(t *testing.T) {
 	synctest.Test(t, compareSeeds) // pages contain the current time
 }
 

@@ -18,7 +18,7 @@ func (l *Line) Labels(metric model.MetricType, b *labels.ScratchBuilder) labels.
 	b.Add(model.MetricNameLabel, unescape(text[l.name.from:l.name.to]))
 	for _, p := range l.pairs {
 		name := unescape(text[p.name.from:p.name.to])
-		b.Add(name, boundary(metric, name, unescape(text[p.value.from:p.value.to])))
+		b.Add(name, normaliseBound(metric, name, unescape(text[p.value.from:p.value.to])))
 	}
 	b.Sort()
 	return b.Labels()
@@ -32,7 +32,7 @@ func (l *Line) Label(metric model.MetricType, name string) (val string, ok bool)
 	}
 	for _, p := range l.pairs {
 		if key := l.Text[p.name.from:p.name.to]; string(key) == name || unescape(string(key)) == name {
-			return boundary(metric, name, unescape(string(l.Text[p.value.from:p.value.to]))), true
+			return normaliseBound(metric, name, unescape(string(l.Text[p.value.from:p.value.to]))), true
 		}
 	}
 	return "", false
@@ -48,9 +48,9 @@ func unescape(s string) string {
 	return escapes.Replace(s)
 }
 
-// boundary returns the value of a label, in the one way of writing it if it is
+// normaliseBound returns the value of a label, in the one way of writing it if it is
 // a boundary of a bucket or a quantile.
-func boundary(metric model.MetricType, name, val string) string {
+func normaliseBound(metric model.MetricType, name, val string) string {
 	isBucket := metric == model.MetricTypeHistogram && name == model.BucketLabel
 	isQuantile := metric == model.MetricTypeSummary && name == model.QuantileLabel
 	if !isBucket && !isQuantile {

@@ -40,25 +40,25 @@ type Line struct {
 	Metric  model.MetricType // of Type
 
 	name  span
-	pairs []pair
+	pairs []labelSpans
 }
 
 // A span is a part of the series text.
 type span struct{ from, to int }
 
-// A pair is a label: name and value, without quotes and as they are written.
-type pair struct{ name, value span }
+// A labelSpans is a label: name and value, without quotes and as they are written.
+type labelSpans struct{ name, value span }
 
-// errEnd is returned for a line that stops before it is complete.
-var errEnd = errors.New("line ends early")
+// errTruncated is returned for a line that stops before it is complete.
+var errTruncated = errors.New("line ends early")
 
 // Parse reads the line at the start of b. b ends in a newline and has no NUL
 // byte. On an error the line is not usable; the error says what was expected.
 func (l *Line) Parse(b []byte) error {
 	*l = Line{pairs: l.pairs[:0]}
-	i := blanks(b, 0)
+	i := skipBlanks(b, 0)
 	if i >= len(b) {
-		return errEnd
+		return errTruncated
 	}
 	switch b[i] {
 	case '\n':
@@ -78,13 +78,13 @@ func (l *Line) parseSeries(b []byte, i int) error {
 	l.Kind = Series
 	named := false
 	if b[i] != '{' {
-		end := word(b, i, true)
+		end := skipName(b, i, true)
 		if end == i {
-			return expected("a metric name", b[i:])
+			return newSyntaxError("a metric name", b[i:])
 		}
 		l.name, named = span{0, end}, true
 		l.Text = b[:end]
-		i = blanks(b, end)
+		i = skipBlanks(b, end)
 	}
 	if i < len(b) && b[i] == '{' {
 		end, err := l.parseLabels(b, i+1, named)
@@ -109,15 +109,15 @@ func (l *Line) parseSeries(b []byte, i int) error {
 // name of the metric; it is wanted unless named.
 func (l *Line) parseLabels(b []byte, i int, named bool) (int, error) {
 	for {
-		i = blanks(b, i)
+		i = skipBlanks(b, i)
 		if i < len(b) && b[i] == '}' {
 			break
 		}
-		name, end, err := labelName(b, i)
+		name, end, err := parseLabelName(b, i)
 		if err != nil {
 			return 0, err
 		}
-		next := blanks(b, end)
+		next := skipBlanks(b, end)
 		if b[i] == '"' && next < len(b) && (b[next] == ',' || b[next] == '}') {
 			if named {
 				return 0, errors.New("metric name is given twice")
@@ -129,12 +129,12 @@ func (l *Line) parseLabels(b []byte, i int, named bool) (int, error) {
 			}
 			continue
 		}
-		val, end, err := labelValue(b, next)
+		val, end, err := parseLabelValue(b, next)
 		if err != nil {
 			return 0, err
 		}
-		l.pairs = append(l.pairs, pair{name, val})
-		if i = blanks(b, end); i < len(b) && b[i] == ',' {
+		l.pairs = append(l.pairs, labelSpans{name, val})
+		if i = skipBlanks(b, end); i < len(b) && b[i] == ',' {
 			i++
 		}
 	}
@@ -144,28 +144,28 @@ func (l *Line) parseLabels(b []byte, i int, named bool) (int, error) {
 	return i + 1, nil
 }
 
-// labelName reads a label's name, quoted or not, at i.
-func labelName(b []byte, i int) (name span, end int, err error) {
+// parseLabelName reads a label's name, quoted or not, at i.
+func parseLabelName(b []byte, i int) (name span, end int, err error) {
 	if i < len(b) && b[i] == '"' {
-		end, err = quoted(b, i)
+		end, err = skipQuoted(b, i)
 		return span{i + 1, end - 1}, end, err
 	}
-	if end = word(b, i, false); end == i {
-		return span{}, 0, expected("a label name", b[i:])
+	if end = skipName(b, i, false); end == i {
+		return span{}, 0, newSyntaxError("a label name", b[i:])
 	}
 	return span{i, end}, end, nil
 }
 
-// labelValue reads the equals sign at i and the value behind it.
-func labelValue(b []byte, i int) (val span, end int, err error) {
+// parseLabelValue reads the equals sign at i and the value behind it.
+func parseLabelValue(b []byte, i int) (val span, end int, err error) {
 	if i >= len(b) || b[i] != '=' {
-		return span{}, 0, expected("an equals sign", b[min(i, len(b)):])
+		return span{}, 0, newSyntaxError("an equals sign", b[min(i, len(b)):])
 	}
-	i = blanks(b, i+1)
+	i = skipBlanks(b, i+1)
 	if i >= len(b) || b[i] != '"' {
-		return span{}, 0, expected("a quoted label value", b[min(i, len(b)):])
+		return span{}, 0, newSyntaxError("a quoted label value", b[min(i, len(b)):])
 	}
-	if end, err = quoted(b, i); err != nil {
+	if end, err = skipQuoted(b, i); err != nil {
 		return span{}, 0, err
 	}
 	if !utf8.Valid(b[i:end]) {
@@ -174,9 +174,9 @@ func labelValue(b []byte, i int) (val span, end int, err error) {
 	return span{i + 1, end - 1}, end, nil
 }
 
-// quoted returns the index behind the closing quote of the string that opens
+// skipQuoted returns the index behind the closing quote of the string that opens
 // at i. A string may hold newlines, but not escape one.
-func quoted(b []byte, i int) (int, error) {
+func skipQuoted(b []byte, i int) (int, error) {
 	for j := i + 1; j < len(b); j++ {
 		switch b[j] {
 		case '"':
@@ -187,7 +187,7 @@ func quoted(b []byte, i int) (int, error) {
 			}
 		}
 	}
-	return 0, errEnd
+	return 0, errTruncated
 }
 
 // NoTime is what Tail returns for the timestamp of a line that has none.
@@ -196,8 +196,8 @@ const NoTime = -1 << 63
 // Tail reads what follows a series text: a value, perhaps a timestamp in Unix
 // ms (else NoTime), and a newline. n is the length of all of it.
 func Tail(b []byte) (v float64, t int64, n int, err error) {
-	i := blanks(b, 0)
-	v, size := decimal(b[i:])
+	i := skipBlanks(b, 0)
+	v, size := parseDecimal(b[i:])
 	end := i + size
 	if size == 0 || end >= len(b) || b[end] > ' ' {
 		end = i
@@ -211,42 +211,42 @@ func Tail(b []byte) (v float64, t int64, n int, err error) {
 	if end < len(b) && b[end] == '\n' {
 		return v, NoTime, end + 1, nil
 	}
-	t, n, err = timestamp(b, end)
+	t, n, err = parseTimestamp(b, end)
 	return v, t, n, err
 }
 
-// timestamp reads the rest of a line from i, where the value ends.
-func timestamp(b []byte, i int) (t int64, n int, err error) {
-	i = blanks(b, i)
+// parseTimestamp reads the rest of a line from i, where the value ends.
+func parseTimestamp(b []byte, i int) (t int64, n int, err error) {
+	i = skipBlanks(b, i)
 	start := i
 	for i < len(b) && b[i]-'0' <= 9 {
 		i++
 	}
 	t = NoTime
 	if i > start {
-		if t, err = strconv.ParseInt(view(b[start:i]), 10, 64); err != nil {
+		if t, err = strconv.ParseInt(unsafeString(b[start:i]), 10, 64); err != nil {
 			return 0, 0, fmt.Errorf("parse timestamp: %w", err)
 		}
 	}
-	i = blanks(b, i)
+	i = skipBlanks(b, i)
 	if i >= len(b) || b[i] != '\n' {
-		return 0, 0, expected("a timestamp or a newline", b[i:])
+		return 0, 0, newSyntaxError("a timestamp or a newline", b[i:])
 	}
 	return t, i + 1, nil
 }
 
-// blanks returns the index of the first byte at or after i that is neither a
+// skipBlanks returns the index of the first byte at or after i that is neither a
 // space nor a tab.
-func blanks(b []byte, i int) int {
+func skipBlanks(b []byte, i int) int {
 	for i < len(b) && (b[i] == ' ' || b[i] == '\t') {
 		i++
 	}
 	return i
 }
 
-// word returns the index behind the name at i: letters, underscores, with
+// skipName returns the index behind the name at i: letters, underscores, with
 // colons also those, and digits but for the first. It is i if there is none.
-func word(b []byte, i int, colons bool) int {
+func skipName(b []byte, i int, colons bool) int {
 	start := i
 	for i < len(b) {
 		c := b[i]
@@ -261,16 +261,16 @@ func word(b []byte, i int, colons bool) int {
 	return i
 }
 
-// expected says what was expected where rest begins.
-func expected(what string, rest []byte) error {
+// newSyntaxError says what was expected where rest begins.
+func newSyntaxError(expected string, rest []byte) error {
 	if end := bytes.IndexByte(rest, '\n'); end >= 0 {
 		rest = rest[:end+1]
 	}
 	switch {
 	case bytes.HasPrefix(rest, []byte("\xef\xbb\xbf")):
-		return fmt.Errorf("expected %s, got a byte-order mark: the page must be UTF-8 without one", what)
+		return fmt.Errorf("expected %s, got a byte-order mark: the page must be UTF-8 without one", expected)
 	case bytes.HasPrefix(rest, []byte("\r\n")):
-		return fmt.Errorf("expected %s, got CR LF: lines must end in LF", what)
+		return fmt.Errorf("expected %s, got CR LF: lines must end in LF", expected)
 	}
-	return fmt.Errorf("expected %s, got %.40q", what, rest)
+	return fmt.Errorf("expected %s, got %.40q", expected, rest)
 }

@@ -19,26 +19,26 @@ func (l *Line) parseMeta(b []byte, i int) error {
 	l.Kind = Comment
 	end := bytes.IndexByte(b[i:], '\n')
 	if end < 0 {
-		return errEnd
+		return errTruncated
 	}
 	l.Size = i + end + 1
-	at := blanks(b, i)
+	at := skipBlanks(b, i)
 	if at == i {
 		return nil
 	}
 	switch {
-	case keyword(b[at:], "HELP"):
+	case hasKeyword(b[at:], "HELP"):
 		l.Kind = Help
-	case keyword(b[at:], "TYPE"):
+	case hasKeyword(b[at:], "TYPE"):
 		l.Kind = Type
 	default:
 		return nil
 	}
-	return l.parseFamily(b, blanks(b, at+len("HELP")))
+	return l.parseFamily(b, skipBlanks(b, at+len("HELP")))
 }
 
-// keyword reports whether b begins with word and a blank.
-func keyword(b []byte, word string) bool {
+// hasKeyword reports whether b begins with word and a blank.
+func hasKeyword(b []byte, word string) bool {
 	n := len(word)
 	return len(b) > n && string(b[:n]) == word && (b[n] == ' ' || b[n] == '\t')
 }
@@ -46,23 +46,23 @@ func keyword(b []byte, word string) bool {
 // parseFamily reads the family's name at i and the rest of the line. One byte
 // separates the two, whatever it is.
 func (l *Line) parseFamily(b []byte, i int) error {
-	end := word(b, i, true)
+	end := skipName(b, i, true)
 	l.Family = b[i:end]
 	if i < len(b) && b[i] == '"' {
 		var err error
-		if end, err = quoted(b, i); err != nil {
+		if end, err = skipQuoted(b, i); err != nil {
 			return err
 		}
 		l.Family = b[i+1 : end-1]
 	} else if end == i {
-		return expected("a metric name behind the keyword", b[i:])
+		return newSyntaxError("a metric name behind the keyword", b[i:])
 	}
 	stop := bytes.IndexByte(b[end:], '\n')
 	if stop < 0 {
-		return errEnd
+		return errTruncated
 	}
 	l.Size = end + stop + 1
-	if blanks(b, end) < end+stop { // blanks alone are no text
+	if skipBlanks(b, end) < end+stop { // blanks alone are no text
 		l.Meaning = b[end+1 : end+stop]
 	}
 	if l.Kind == Type {

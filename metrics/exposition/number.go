@@ -22,8 +22,8 @@ var pow10 = [...]float64{
 	1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18, 1e19, 1e20, 1e21, 1e22,
 }
 
-// notNumber says that b is no number, and why where that is known.
-func notNumber(b []byte) error {
+// newNumberError says that b is no number, and why where that is known.
+func newNumberError(b []byte) error {
 	hint := ""
 	switch {
 	case bytes.HasSuffix(b, []byte("\r")):
@@ -40,20 +40,20 @@ func notNumber(b []byte) error {
 // numbers and underscores. Every NaN gives the same bits, which are not those
 // of a staleness marker.
 func Number(b []byte) (float64, error) {
-	if v, n := decimal(b); n == len(b) && n > 0 {
+	if v, n := parseDecimal(b); n == len(b) && n > 0 {
 		return v, nil
 	}
-	return slowNumber(b)
+	return parseNumberSlow(b)
 }
 
-// slowNumber is Number for what decimal does not take.
-func slowNumber(b []byte) (float64, error) {
+// parseNumberSlow is Number for what decimal does not take.
+func parseNumberSlow(b []byte) (float64, error) {
 	if bytes.ContainsAny(b, "pP_") {
-		return 0, notNumber(b)
+		return 0, newNumberError(b)
 	}
-	v, err := strconv.ParseFloat(view(b), 64)
+	v, err := strconv.ParseFloat(unsafeString(b), 64)
 	if err != nil {
-		return 0, notNumber(b)
+		return 0, newNumberError(b)
 	}
 	if math.IsNaN(v) {
 		v = math.Float64frombits(value.NormalNaN)
@@ -61,36 +61,36 @@ func slowNumber(b []byte) (float64, error) {
 	return v, nil
 }
 
-// view returns the bytes of b as a string without copying them. It is for calls
+// unsafeString returns the bytes of b as a string without copying them. It is for calls
 // that keep neither the string nor a part of it; strconv copies what it puts
 // into its errors.
-func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
+func unsafeString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
-// decimal parses the number at the start of b and returns how many bytes it
+// parseDecimal parses the number at the start of b and returns how many bytes it
 // has, or 0 if it is not a plain decimal number or one that needs more than
 // one rounding. With a mantissa up to 2^53 and a power of ten up to 22, both operands
 // of the one multiplication or division are exact, so its result is the nearest
 // float64 (Clinger's fast path).
-func decimal(b []byte) (float64, int) {
+func parseDecimal(b []byte) (float64, int) {
 	i, negative := 0, false
 	if len(b) > 0 && (b[0] == '-' || b[0] == '+') {
 		negative = b[0] == '-'
 		i++
 	}
-	mantissa, exp, n := digits(b[i:])
+	mantissa, exp, n := parseMantissa(b[i:])
 	if n == 0 {
 		return 0, 0
 	}
 	i += n
 	if i < len(b) && b[i]|0x20 == 'e' {
-		e, n := exponent(b[i+1:])
+		e, n := parseExponent(b[i+1:])
 		if n == 0 {
 			return 0, 0
 		}
 		exp += e
 		i += 1 + n
 	}
-	v, ok := scale(float64(mantissa), exp)
+	v, ok := scaleByPow10(float64(mantissa), exp)
 	if !ok {
 		return 0, 0
 	}
@@ -100,10 +100,10 @@ func decimal(b []byte) (float64, int) {
 	return v, i
 }
 
-// digits parses digits with or without a point among them, as mantissa·10^exp,
+// parseMantissa parses digits with or without a point among them, as mantissa·10^exp,
 // and returns how many bytes they have. That is 0 if there is no digit, or too
 // many for the mantissa to be exact.
-func digits(b []byte) (mantissa uint64, exp, n int) {
+func parseMantissa(b []byte) (mantissa uint64, exp, n int) {
 	i, point := 0, -1
 	for ; i < len(b); i++ {
 		c := b[i] - '0'
@@ -126,9 +126,9 @@ func digits(b []byte) (mantissa uint64, exp, n int) {
 	return mantissa, exp, i
 }
 
-// exponent parses what follows the e and returns how many bytes it has, or 0
+// parseExponent parses what follows the e and returns how many bytes it has, or 0
 // if that is not up to three digits.
-func exponent(b []byte) (exp, n int) {
+func parseExponent(b []byte) (exp, n int) {
 	negative := false
 	if len(b) > 0 && (b[0] == '-' || b[0] == '+') {
 		negative = b[0] == '-'
@@ -150,8 +150,8 @@ func exponent(b []byte) (exp, n int) {
 	return exp, n
 }
 
-// scale returns v·10^exp, or false if that takes more than one rounding.
-func scale(v float64, exp int) (float64, bool) {
+// scaleByPow10 returns v·10^exp, or false if that takes more than one rounding.
+func scaleByPow10(v float64, exp int) (float64, bool) {
 	switch {
 	case exp == 0:
 		return v, true

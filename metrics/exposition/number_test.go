@@ -10,8 +10,8 @@ import (
 	"github.com/prometheus/prometheus/model/value"
 )
 
-// dumbNumber is Number in the words of Prometheus' parser.
-func dumbNumber(s string) (float64, bool) {
+// referenceNumber is Number in the words of Prometheus' parser.
+func referenceNumber(s string) (float64, bool) {
 	if strings.ContainsAny(s, "pP_") {
 		return 0, false
 	}
@@ -26,7 +26,7 @@ func dumbNumber(s string) (float64, bool) {
 func checkNumber(t *testing.T, s string) {
 	t.Helper()
 	got, err := Number([]byte(s))
-	want, ok := dumbNumber(s)
+	want, ok := referenceNumber(s)
 	if ok != (err == nil) {
 		t.Fatalf("Number(%q) fails with %v; want success: %v", s, err, ok)
 	}

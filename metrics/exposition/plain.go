@@ -17,9 +17,9 @@ func Plain(b []byte) (v float64, n int) {
 	if len(b) < plainBytes || b[0] != ' ' {
 		return 0, 0
 	}
-	mantissa, count := eight(b[1:])
+	mantissa, count := parseEightDigits(b[1:])
 	if count == 8 {
-		more, c := eight(b[9:])
+		more, c := parseEightDigits(b[9:])
 		mantissa = mantissa*tens[c] + more
 		count += c
 	}
@@ -28,20 +28,20 @@ func Plain(b []byte) (v float64, n int) {
 	}
 	n = 1 + count
 	if b[n] == '\n' {
-		return float64(mantissa), exactly(mantissa, n+1)
+		return float64(mantissa), lengthIfExact(mantissa, n+1)
 	}
-	return fraction(b, mantissa, n)
+	return parseFraction(b, mantissa, n)
 }
 
-// fraction is Plain from the byte behind the integer part.
-func fraction(b []byte, mantissa uint64, n int) (float64, int) {
+// parseFraction is Plain from the byte behind the integer part.
+func parseFraction(b []byte, mantissa uint64, n int) (float64, int) {
 	exp := 0
 	if b[n] == '.' {
 		n++
-		part, c := eight(b[n:])
+		part, c := parseEightDigits(b[n:])
 		mantissa, exp, n = mantissa*tens[c]+part, -c, n+c
 		if c == 8 {
-			part, c = eight(b[n:])
+			part, c = parseEightDigits(b[n:])
 			mantissa, exp, n = mantissa*tens[c]+part, exp-c, n+c
 		}
 		if n-2 > maxDigits {
@@ -60,15 +60,15 @@ func fraction(b []byte, mantissa uint64, n int) (float64, int) {
 		}
 		n += 4
 	}
-	v, ok := scale(float64(mantissa), exp)
+	v, ok := scaleByPow10(float64(mantissa), exp)
 	if !ok || b[n] != '\n' {
 		return 0, 0
 	}
-	return v, exactly(mantissa, n+1)
+	return v, lengthIfExact(mantissa, n+1)
 }
 
-// exactly returns n, or 0 if a float64 does not hold mantissa.
-func exactly(mantissa uint64, n int) int {
+// lengthIfExact returns n, or 0 if a float64 does not hold mantissa.
+func lengthIfExact(mantissa uint64, n int) int {
 	if mantissa > maxExact {
 		return 0
 	}
@@ -78,10 +78,10 @@ func exactly(mantissa uint64, n int) int {
 // tens holds the powers of ten up to the eighth.
 var tens = [9]uint64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8}
 
-// eight reads the digits at the start of b, of which it looks at eight bytes. The
+// parseEightDigits reads the digits at the start of b, of which it looks at eight bytes. The
 // first step finds the first byte that is no digit, and shifts what comes
 // before it to the end; the others add up neighbours: digits, pairs, fours.
-func eight(b []byte) (v uint64, count int) {
+func parseEightDigits(b []byte) (v uint64, count int) {
 	v = binary.LittleEndian.Uint64(b) ^ 0x3030303030303030
 	other := (v + 0x7676767676767676 | v) & 0x8080808080808080
 	count = bits.TrailingZeros64(other) / 8

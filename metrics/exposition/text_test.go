@@ -15,9 +15,9 @@ import (
 	"github.com/prometheus/prometheus/model/textparse"
 )
 
-// read lists the samples and metadata of a body as text, and whether it could
+// describeBody lists the samples and metadata of a body as text, and whether it could
 // be read to its end.
-func read(body []byte) (out []string, ok bool) {
+func describeBody(body []byte) (out []string, ok bool) {
 	if n := len(body); n == 0 || body[n-1] != '\n' {
 		body = append(bytes.Clone(body), '\n')
 	}
@@ -46,8 +46,8 @@ func read(body []byte) (out []string, ok bool) {
 	return out, true
 }
 
-// oracle is read in Prometheus' way.
-func oracle(body []byte) (out []string, ok bool) {
+// describeWithTextparse is read in Prometheus' way.
+func describeWithTextparse(body []byte) (out []string, ok bool) {
 	p := textparse.NewPromParser(bytes.Clone(body), labels.NewSymbolTable(), false)
 	for {
 		kind, err := p.Next()
@@ -80,8 +80,8 @@ func checkBody(t *testing.T, body []byte) {
 	if bytes.IndexByte(body, 0) >= 0 {
 		return
 	}
-	want, wantOK := oracle(body)
-	got, gotOK := read(body)
+	want, wantOK := describeWithTextparse(body)
+	got, gotOK := describeBody(body)
 	if wantOK != gotOK {
 		t.Fatalf("body %q: read to its end: %v; textparse: %v", body, gotOK, wantOK)
 	}
@@ -118,7 +118,7 @@ func TestRealPagesEqualTextparse(t *testing.T) {
 			t.Fatal(err)
 		}
 		checkBody(t, body)
-		if out, ok := read(body); !ok || len(out) < 100 {
+		if out, ok := describeBody(body); !ok || len(out) < 100 {
 			t.Errorf("%s: %d lines, read to its end: %v", name, len(out), ok)
 		}
 	}

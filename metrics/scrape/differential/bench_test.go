@@ -34,23 +34,23 @@ import (
 // benchInterval is between two scrapes of the benchmark.
 const benchInterval = 50 * time.Millisecond
 
-// A counted is what a sink or a storage that keeps nothing has seen.
-type counted struct {
+// A scrapeCounter is what a sink or a storage that keeps nothing has seen.
+type scrapeCounter struct {
 	samples atomic.Int64
 	scraped chan struct{} // one for each scrape
 }
 
-func newCounted() counted { return counted{scraped: make(chan struct{}, 1<<16)} }
+func newScrapeCounter() scrapeCounter { return scrapeCounter{scraped: make(chan struct{}, 1<<16)} }
 
-// A theirNull is a storage that keeps nothing, a nullOurs a sink.
-type theirNull struct {
-	counted
+// A nullStorage is a storage that keeps nothing, a nullOurs a sink.
+type nullStorage struct {
+	scrapeCounter
 	refs map[uint64]storage.SeriesRef
 }
 
-func (n *theirNull) Appender(context.Context) storage.Appender { return n }
-func (n *theirNull) SetOptions(*storage.AppendOptions)         {}
-func (n *theirNull) ref(ref storage.SeriesRef, lset labels.Labels) storage.SeriesRef {
+func (n *nullStorage) Appender(context.Context) storage.Appender { return n }
+func (n *nullStorage) SetOptions(*storage.AppendOptions)         {}
+func (n *nullStorage) ref(ref storage.SeriesRef, lset labels.Labels) storage.SeriesRef {
 	if ref != 0 {
 		return ref
 	}
@@ -61,58 +61,58 @@ func (n *theirNull) ref(ref storage.SeriesRef, lset labels.Labels) storage.Serie
 	return n.refs[hash]
 }
 
-func (n *theirNull) Append(ref storage.SeriesRef, lset labels.Labels, _ int64, _ float64) (storage.SeriesRef, error) {
+func (n *nullStorage) Append(ref storage.SeriesRef, lset labels.Labels, _ int64, _ float64) (storage.SeriesRef, error) {
 	n.samples.Add(1)
 	return n.ref(ref, lset), nil
 }
 
-func (n *theirNull) AppendHistogram(ref storage.SeriesRef, lset labels.Labels, _ int64, _ *histogram.Histogram, _ *histogram.FloatHistogram) (storage.SeriesRef, error) {
+func (n *nullStorage) AppendHistogram(ref storage.SeriesRef, lset labels.Labels, _ int64, _ *histogram.Histogram, _ *histogram.FloatHistogram) (storage.SeriesRef, error) {
 	n.samples.Add(1)
 	return n.ref(ref, lset), nil
 }
 
-func (n *theirNull) AppendExemplar(ref storage.SeriesRef, _ labels.Labels, _ exemplar.Exemplar) (storage.SeriesRef, error) {
+func (n *nullStorage) AppendExemplar(ref storage.SeriesRef, _ labels.Labels, _ exemplar.Exemplar) (storage.SeriesRef, error) {
 	return ref, nil
 }
 
-func (n *theirNull) AppendSTZeroSample(ref storage.SeriesRef, _ labels.Labels, _, _ int64) (storage.SeriesRef, error) {
+func (n *nullStorage) AppendSTZeroSample(ref storage.SeriesRef, _ labels.Labels, _, _ int64) (storage.SeriesRef, error) {
 	return ref, nil
 }
 
-func (n *theirNull) AppendHistogramSTZeroSample(ref storage.SeriesRef, _ labels.Labels, _, _ int64, _ *histogram.Histogram, _ *histogram.FloatHistogram) (storage.SeriesRef, error) {
+func (n *nullStorage) AppendHistogramSTZeroSample(ref storage.SeriesRef, _ labels.Labels, _, _ int64, _ *histogram.Histogram, _ *histogram.FloatHistogram) (storage.SeriesRef, error) {
 	return ref, nil
 }
 
-func (n *theirNull) UpdateMetadata(ref storage.SeriesRef, _ labels.Labels, _ metadata.Metadata) (storage.SeriesRef, error) {
+func (n *nullStorage) UpdateMetadata(ref storage.SeriesRef, _ labels.Labels, _ metadata.Metadata) (storage.SeriesRef, error) {
 	return ref, nil
 }
-func (n *theirNull) Commit() error   { n.scraped <- struct{}{}; return nil }
-func (n *theirNull) Rollback() error { return nil }
+func (n *nullStorage) Commit() error   { n.scraped <- struct{}{}; return nil }
+func (n *nullStorage) Rollback() error { return nil }
 
-type ourNull struct {
-	counted
+type nullSink struct {
+	scrapeCounter
 	refs map[uint64]telemetry.Handle
 }
 
-func (n *ourNull) Resolve(lset telemetry.Labels, _ *telemetry.Metadata) telemetry.Handle {
+func (n *nullSink) Resolve(lset telemetry.Labels, _ *telemetry.Metadata) telemetry.Handle {
 	hash := lset.Hash()
 	if n.refs[hash] == 0 {
 		n.refs[hash] = telemetry.SinkID(1).Handle(len(n.refs) + 1)
 	}
 	return n.refs[hash]
 }
-func (n *ourNull) Epoch() telemetry.Epoch { return 1 }
-func (n *ourNull) Append(b *telemetry.Batch) error {
+func (n *nullSink) Epoch() telemetry.Epoch { return 1 }
+func (n *nullSink) Append(b *telemetry.Batch) error {
 	n.samples.Add(int64(len(b.Samples) + len(b.Histograms)))
 	n.scraped <- struct{}{}
 	return nil
 }
-func (n *ourNull) Flush(context.Context) error { return nil }
-func (n *ourNull) Release([]telemetry.Handle)  {}
+func (n *nullSink) Flush(context.Context) error { return nil }
+func (n *nullSink) Release([]telemetry.Handle)  {}
 
-// run measures the processor time per sample, that of the server included, while
+// measureCPU measures the processor time per sample, that of the server included, while
 // n scrapes are made.
-func (c *counted) run(b *testing.B) {
+func (c *scrapeCounter) measureCPU(b *testing.B) {
 	for range 3 {
 		<-c.scraped
 	}
@@ -133,46 +133,46 @@ func processTime() time.Duration {
 }
 
 // benchPages are the answers of a target, one after another, by format.
-func benchPages(b *testing.B) map[string][]answer {
+func benchPages(b *testing.B) map[string][]response {
 	fleet := testbed.NewFleet(testbed.FleetConfig{Series: 4000})
-	pages := map[string][]answer{}
+	pages := map[string][]response{}
 	for k := range 4 {
 		plain := fleet.Exposition(0, uint64(10+k))
-		pages["text"] = append(pages["text"], answer{media: mediaText, body: string(plain)})
+		pages["text"] = append(pages["text"], response{media: mediaText, body: string(plain)})
 		om := bytes.ReplaceAll(plain, []byte("testbed_scrapes_total"), []byte("testbed_scrapes"))
-		pages["openmetrics"] = append(pages["openmetrics"], answer{media: mediaOM, body: typed(string(om), "") + "# EOF\n"})
+		pages["openmetrics"] = append(pages["openmetrics"], response{media: mediaOM, body: convertToOpenMetrics(string(om), "") + "# EOF\n"})
 		pages["openmetrics, exemplars"] = append(pages["openmetrics, exemplars"],
-			answer{media: mediaOM, body: typed(string(om), fmt.Sprintf(" # {trace_id=\"%016x\"} 0.%d", k*7919, k)) + "# EOF\n"})
+			response{media: mediaOM, body: convertToOpenMetrics(string(om), fmt.Sprintf(" # {trace_id=\"%016x\"} 0.%d", k*7919, k)) + "# EOF\n"})
 		var out bytes.Buffer
 		for i := range 1000 {
-			for _, f := range []*dto.MetricFamily{counter(fmt.Sprintf("c%d_total", i), float64(k)), native(fmt.Sprintf("h%d", i), 20+k, 3, false)} {
+			for _, f := range []*dto.MetricFamily{newCounter(fmt.Sprintf("c%d_total", i), float64(k)), newNativeHistogram(fmt.Sprintf("h%d", i), 20+k, 3, false)} {
 				f.Metric[0].Label = append(f.Metric[0].Label, &dto.LabelPair{Name: proto.String("route"), Value: proto.String("/api/v1/items/{id}")})
 				if _, err := protodelim.MarshalTo(&out, f); err != nil {
 					b.Fatal(err)
 				}
 			}
 		}
-		pages["protobuf, native histograms"] = append(pages["protobuf, native histograms"], answer{media: mediaProto, body: out.String()})
+		pages["protobuf, native histograms"] = append(pages["protobuf, native histograms"], response{media: mediaProto, body: out.String()})
 	}
 	return pages
 }
 
-// typed makes a page of the text format one of OpenMetrics: all families are of
+// convertToOpenMetrics makes a page of the text format one of OpenMetrics: all families are of
 // unknown type. Every second sample gets the exemplar, if there is one.
-func typed(page, example string) string {
+func convertToOpenMetrics(page, exemplarText string) string {
 	var out strings.Builder
 	for i, l := range strings.SplitAfter(page, "\n") {
 		switch {
 		case strings.HasPrefix(l, "# TYPE"):
 			name := strings.Fields(l)[2]
 			kind := "unknown"
-			if example != "" && strings.HasSuffix(name, "_total") {
+			if exemplarText != "" && strings.HasSuffix(name, "_total") {
 				kind = "counter"
 			}
 			fmt.Fprintf(&out, "# TYPE %s %s\n", strings.TrimSuffix(name, "_total"), kind)
 		case strings.HasPrefix(l, "#"):
-		case example != "" && i%2 == 0 && strings.Contains(l, "_total{"):
-			out.WriteString(strings.TrimSuffix(l, "\n") + example + "\n")
+		case exemplarText != "" && i%2 == 0 && strings.Contains(l, "_total{"):
+			out.WriteString(strings.TrimSuffix(l, "\n") + exemplarText + "\n")
 		default:
 			out.WriteString(l)
 		}
@@ -185,14 +185,14 @@ func typed(page, example string) string {
 func BenchmarkBesidePrometheus(b *testing.B) {
 	pages := benchPages(b)
 	for _, name := range []string{"text", "openmetrics", "openmetrics, exemplars", "protobuf, native histograms"} {
-		b.Run(name+"/prometheus", func(b *testing.B) { benchTheirs(b, newCycle(pages[name])) })
-		b.Run(name+"/divvy", func(b *testing.B) { benchOurs(b, newCycle(pages[name])) })
+		b.Run(name+"/prometheus", func(b *testing.B) { benchPrometheus(b, newCyclingServer(pages[name])) })
+		b.Run(name+"/divvy", func(b *testing.B) { benchDivvy(b, newCyclingServer(pages[name])) })
 	}
 }
 
-// newCycle is a server that gives its answers in turn, of any interval.
-func newCycle(script []answer) *server {
-	var all []answer
+// newCyclingServer is a server that gives its answers in turn, of any interval.
+func newCyclingServer(script []response) *server {
+	var all []response
 	for range 1000 {
 		all = append(all, script...)
 	}
@@ -201,13 +201,13 @@ func newCycle(script []answer) *server {
 	return s
 }
 
-func benchTheirs(b *testing.B, s *server) {
+func benchPrometheus(b *testing.B, s *server) {
 	ctx, cancel := context.WithCancel(b.Context())
 	opts := &promscrape.Options{
 		DiscoveryReloadInterval: model.Duration(10 * time.Millisecond),
 		HTTPClientOptions:       []httpconfig.HTTPClientOption{httpconfig.WithDialContextFunc(s.dial)},
 	}
-	sink := &theirNull{counted: newCounted(), refs: map[uint64]storage.SeriesRef{}}
+	sink := &nullStorage{scrapeCounter: newScrapeCounter(), refs: map[uint64]storage.SeriesRef{}}
 	m, err := promscrape.NewManager(opts, slog.New(slog.DiscardHandler), nil, sink, nil, prometheus.NewRegistry())
 	if err != nil {
 		b.Fatal(err)
@@ -224,7 +224,7 @@ func benchTheirs(b *testing.B, s *server) {
 	sets, done := make(chan map[string][]*targetgroup.Group), make(chan struct{})
 	go func() { defer close(done); _ = m.Run(sets) }()
 	sets <- map[string][]*targetgroup.Group{"j": {{Targets: []model.LabelSet{{"__address__": host}}}}}
-	sink.run(b)
+	sink.measureCPU(b)
 	cancel()
 	m.Stop()
 	<-done
@@ -232,7 +232,7 @@ func benchTheirs(b *testing.B, s *server) {
 	<-ctx.Done()
 }
 
-func benchOurs(b *testing.B, s *server) {
+func benchDivvy(b *testing.B, s *server) {
 	cfg := ourConfig()
 	cfg.Interval, cfg.Timeout, cfg.Dial, cfg.Compression, cfg.NativeHistograms = benchInterval, benchInterval, s.dial, false, true
 	cfg.Protocols = []scrape.Protocol{scrape.PrometheusProto, scrape.OpenMetrics100, scrape.PrometheusText004}
@@ -240,13 +240,13 @@ func benchOurs(b *testing.B, s *server) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	sink := &ourNull{counted: newCounted(), refs: map[uint64]telemetry.Handle{}}
+	sink := &nullSink{scrapeCounter: newScrapeCounter(), refs: map[uint64]telemetry.Handle{}}
 	pool.SetSink(sink)
 	pool.SetTargets([]telemetry.Target{labels.FromStrings("__address__", host)})
 	ctx, cancel := context.WithCancel(b.Context())
 	done := make(chan struct{})
 	go func() { defer close(done); _ = pool.Run(ctx) }()
-	sink.run(b)
+	sink.measureCPU(b)
 	cancel()
 	<-done
 	s.close()

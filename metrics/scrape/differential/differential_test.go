@@ -26,19 +26,19 @@ type setting struct {
 	options func(*promscrape.Options)
 }
 
-// with is a setting that Prometheus has in its configuration.
-func with(yaml string, ours func(*scrape.Config)) setting {
+// configSetting is a setting that Prometheus has in its configuration.
+func configSetting(yaml string, ours func(*scrape.Config)) setting {
 	return setting{yaml: "  " + yaml + "\n", ours: ours, options: func(*promscrape.Options) {}}
 }
 
-// optional is a setting that Prometheus has as a feature flag.
-func optional(options func(*promscrape.Options), ours func(*scrape.Config)) setting {
+// featureSetting is a setting that Prometheus has as a feature flag.
+func featureSetting(options func(*promscrape.Options), ours func(*scrape.Config)) setting {
 	return setting{ours: ours, options: options}
 }
 
-// compare lets both scrape a target that follows script, and compares what
+// compareScrapes lets both scrape a target that follows script, and compares what
 // they append, scrape by scrape.
-func compare(t *testing.T, settings []setting, script ...answer) {
+func compareScrapes(t *testing.T, settings []setting, script ...response) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		cfg, yaml, opts := ourConfig(), "", &promscrape.Options{}
@@ -49,7 +49,7 @@ func compare(t *testing.T, settings []setting, script ...answer) {
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		theirs, mine := newServer(script), newServer(script)
-		o, u := &oracle{}, newOurs()
+		o, u := &oracle{}, newRecordingSink()
 		o.start(ctx, t, yaml, opts, theirs.dial)
 		cfg.Dial = mine.dial
 		pool, err := scrape.New(cfg)
@@ -69,7 +69,7 @@ func compare(t *testing.T, settings []setting, script ...answer) {
 		mine.close()
 		time.Sleep(10 * time.Minute)
 		limit := theirs.start.UnixMilli() / 2
-		want, got := o.log.texts(limit), u.log.texts(limit)
+		want, got := o.recorder.formatBatches(limit), u.recorder.formatBatches(limit)
 		if len(want) != len(script) {
 			t.Errorf("the oracle scraped %d times; want %d", len(want), len(script))
 		}

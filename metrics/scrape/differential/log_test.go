@@ -19,84 +19,84 @@ type batch struct {
 
 // A line is one thing that was appended.
 type line struct {
-	series string
-	t      int64
-	what   string
+	series  string
+	t       int64
+	content string
 }
 
-func (b *batch) sample(series string, t int64, v float64) {
-	what := fmt.Sprint(v)
+func (b *batch) addSample(series string, t int64, v float64) {
+	content := fmt.Sprint(v)
 	switch {
 	case value.IsStaleNaN(v):
-		what = "stale"
+		content = "stale"
 	case math.IsNaN(v):
-		what = fmt.Sprintf("NaN %x", math.Float64bits(v))
+		content = fmt.Sprintf("NaN %x", math.Float64bits(v))
 	}
-	b.lines = append(b.lines, line{series, t, what})
+	b.lines = append(b.lines, line{series, t, content})
 }
 
-func (b *batch) histogram(series string, t int64, h *histogram.Histogram, fh *histogram.FloatHistogram) {
-	what := ""
+func (b *batch) addHistogram(series string, t int64, h *histogram.Histogram, fh *histogram.FloatHistogram) {
+	content := ""
 	if h != nil {
-		what = fmt.Sprintf("%d %s %v", h.Schema, h, h.CustomValues)
+		content = fmt.Sprintf("%d %s %v", h.Schema, h, h.CustomValues)
 	} else {
-		what = fmt.Sprintf("%d %s %v", fh.Schema, fh, fh.CustomValues)
+		content = fmt.Sprintf("%d %s %v", fh.Schema, fh, fh.CustomValues)
 	}
-	b.lines = append(b.lines, line{series, t, what})
+	b.lines = append(b.lines, line{series, t, content})
 }
 
-func (b *batch) exemplar(series string, e exemplar.Exemplar) {
+func (b *batch) addExemplar(series string, e exemplar.Exemplar) {
 	b.lines = append(b.lines, line{series, e.Ts, fmt.Sprintf("exemplar %s %v", e.Labels, e.Value)})
 }
 
-func (b *batch) metadata(series, typ, unit, help string) {
+func (b *batch) addMetadata(series, typ, unit, help string) {
 	b.lines = append(b.lines, line{series, -1, fmt.Sprintf("metadata %s %q %q", typ, unit, help)})
 }
 
-// text lists the lines in order. Times are written as distances from the
+// format lists the lines in order. Times are written as distances from the
 // scrape's own, which is that of up; explicit ones, which are below limit, are
 // written as they are. The duration of the scrape is left out.
-func (b *batch) text(limit int64) string {
-	var own int64
+func (b *batch) format(limit int64) string {
+	var scrapeTime int64
 	for _, l := range b.lines {
 		if strings.HasPrefix(l.series, `{__name__="up"`) && l.t > 0 {
-			own = l.t
+			scrapeTime = l.t
 		}
 	}
 	var out []string
 	for _, l := range b.lines {
-		if strings.HasPrefix(l.series, `{__name__="scrape_duration_seconds"`) && l.what != "stale" && l.t >= 0 {
-			l.what = "some"
+		if strings.HasPrefix(l.series, `{__name__="scrape_duration_seconds"`) && l.content != "stale" && l.t >= 0 {
+			l.content = "some"
 		}
-		when := fmt.Sprintf("%+d", l.t-own)
+		when := fmt.Sprintf("%+d", l.t-scrapeTime)
 		if l.t < limit {
 			when = fmt.Sprint(l.t)
 		}
-		out = append(out, fmt.Sprintf("%s %s @%s", l.series, l.what, when))
+		out = append(out, fmt.Sprintf("%s %s @%s", l.series, l.content, when))
 	}
 	slices.Sort(out)
 	return strings.Join(out, "\n")
 }
 
-// A log collects batches.
-type log struct {
+// A batchRecorder collects batches.
+type batchRecorder struct {
 	mu      sync.Mutex
 	batches []batch
 }
 
-func (l *log) add(b batch) {
+func (l *batchRecorder) add(b batch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.batches = append(l.batches, b)
 }
 
-// texts returns the batches so far.
-func (l *log) texts(limit int64) []string {
+// formatBatches returns the batches so far.
+func (l *batchRecorder) formatBatches(limit int64) []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	out := make([]string, len(l.batches))
 	for i := range l.batches {
-		out[i] = l.batches[i].text(limit)
+		out[i] = l.batches[i].format(limit)
 	}
 	return out
 }

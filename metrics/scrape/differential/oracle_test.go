@@ -25,7 +25,7 @@ import (
 // An oracle is Prometheus' scraper with a storage that behaves like that of
 // its agent: samples of a series are in order, equal exemplars are one.
 type oracle struct {
-	log log
+	recorder batchRecorder
 
 	mu    sync.Mutex
 	refs  map[string]storage.SeriesRef
@@ -95,8 +95,8 @@ type appender struct {
 
 func (a *appender) SetOptions(*storage.AppendOptions) {}
 
-// order checks the order of a series' samples.
-func (a *appender) order(ref storage.SeriesRef, lset labels.Labels, t int64) (storage.SeriesRef, error) {
+// checkOrder checks the order of a series' samples.
+func (a *appender) checkOrder(ref storage.SeriesRef, lset labels.Labels, t int64) (storage.SeriesRef, error) {
 	if name, twice := lset.HasDuplicateLabelNames(); twice {
 		return 0, fmt.Errorf("label name %q is not unique", name)
 	}
@@ -120,17 +120,17 @@ func (a *appender) order(ref storage.SeriesRef, lset labels.Labels, t int64) (st
 }
 
 func (a *appender) Append(ref storage.SeriesRef, lset labels.Labels, t int64, v float64) (storage.SeriesRef, error) {
-	ref, err := a.order(ref, lset, t)
+	ref, err := a.checkOrder(ref, lset, t)
 	if err == nil {
-		a.batch.sample(lset.String(), t, v)
+		a.batch.addSample(lset.String(), t, v)
 	}
 	return ref, err
 }
 
 func (a *appender) AppendHistogram(ref storage.SeriesRef, lset labels.Labels, t int64, h *histogram.Histogram, fh *histogram.FloatHistogram) (storage.SeriesRef, error) {
-	ref, err := a.order(ref, lset, t)
+	ref, err := a.checkOrder(ref, lset, t)
 	if err == nil {
-		a.batch.histogram(lset.String(), t, h, fh)
+		a.batch.addHistogram(lset.String(), t, h, fh)
 	}
 	return ref, err
 }
@@ -146,7 +146,7 @@ func (a *appender) AppendExemplar(ref storage.SeriesRef, lset labels.Labels, e e
 		return 0, storage.ErrOutOfOrderExemplar
 	}
 	a.lastE[ref] = e
-	a.batch.exemplar(lset.String(), e)
+	a.batch.addExemplar(lset.String(), e)
 	return ref, nil
 }
 
@@ -154,11 +154,11 @@ func (a *appender) AppendSTZeroSample(ref storage.SeriesRef, lset labels.Labels,
 	if st >= t {
 		return 0, storage.ErrSTNewerThanSample
 	}
-	ref, err := a.order(ref, lset, st)
+	ref, err := a.checkOrder(ref, lset, st)
 	if err != nil {
 		return 0, storage.ErrOutOfOrderST
 	}
-	a.batch.sample(lset.String(), st, 0)
+	a.batch.addSample(lset.String(), st, 0)
 	return ref, nil
 }
 
@@ -167,7 +167,7 @@ func (a *appender) AppendHistogramSTZeroSample(storage.SeriesRef, labels.Labels,
 }
 
 func (a *appender) UpdateMetadata(ref storage.SeriesRef, lset labels.Labels, md metadata.Metadata) (storage.SeriesRef, error) {
-	a.batch.metadata(lset.String(), string(md.Type), md.Unit, md.Help)
+	a.batch.addMetadata(lset.String(), string(md.Type), md.Unit, md.Help)
 	return ref, nil
 }
 
@@ -177,7 +177,7 @@ func (a *appender) Commit() error {
 		a.lastT[ref] = t
 	}
 	a.mu.Unlock()
-	a.log.add(a.batch)
+	a.recorder.add(a.batch)
 	return nil
 }
 

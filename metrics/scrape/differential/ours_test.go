@@ -7,10 +7,10 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// ours is a sink that collects batches like the oracle's storage.
-type ours struct {
-	log log
-	id  telemetry.SinkID
+// recordingSink is a sink that collects batches like the oracle's storage.
+type recordingSink struct {
+	recorder batchRecorder
+	id       telemetry.SinkID
 
 	mu    sync.Mutex
 	refs  map[string]int
@@ -19,14 +19,14 @@ type ours struct {
 	sent  map[int]telemetry.Metadata
 }
 
-func newOurs() *ours {
-	return &ours{
+func newRecordingSink() *recordingSink {
+	return &recordingSink{
 		id: telemetry.NewSinkID(), refs: map[string]int{}, names: []string{""},
 		md: []*telemetry.Metadata{nil}, sent: map[int]telemetry.Metadata{},
 	}
 }
 
-func (o *ours) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetry.Handle {
+func (o *recordingSink) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetry.Handle {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	text := lset.String()
@@ -40,9 +40,9 @@ func (o *ours) Resolve(lset telemetry.Labels, md *telemetry.Metadata) telemetry.
 	return o.id.Handle(i)
 }
 
-func (o *ours) Epoch() telemetry.Epoch { return 1 }
+func (o *recordingSink) Epoch() telemetry.Epoch { return 1 }
 
-func (o *ours) Append(b *telemetry.Batch) error {
+func (o *recordingSink) Append(b *telemetry.Batch) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	var out batch
@@ -50,22 +50,22 @@ func (o *ours) Append(b *telemetry.Batch) error {
 		i, _ := o.id.Index(h)
 		if md := o.md[i]; md != nil && o.sent[i] != *md {
 			o.sent[i] = *md
-			out.metadata(o.names[i], string(md.Type), md.Unit, md.Help)
+			out.addMetadata(o.names[i], string(md.Type), md.Unit, md.Help)
 		}
 		return o.names[i]
 	}
 	for _, s := range b.Samples {
-		out.sample(name(s.Handle), s.T, s.V)
+		out.addSample(name(s.Handle), s.T, s.V)
 	}
 	for _, h := range b.Histograms {
-		out.histogram(name(h.Handle), h.T, h.H, h.FH)
+		out.addHistogram(name(h.Handle), h.T, h.H, h.FH)
 	}
 	for _, e := range b.Exemplars {
-		out.exemplar(name(e.Handle), e.Exemplar)
+		out.addExemplar(name(e.Handle), e.Exemplar)
 	}
-	o.log.add(out)
+	o.recorder.add(out)
 	return nil
 }
 
-func (o *ours) Flush(context.Context) error { return nil }
-func (o *ours) Release([]telemetry.Handle)  {}
+func (o *recordingSink) Flush(context.Context) error { return nil }
+func (o *recordingSink) Release([]telemetry.Handle)  {}

@@ -19,9 +19,9 @@ const host = "a:80"
 // interval is that of the scrapes: each step of a script lasts so long.
 const interval = 10 * time.Second
 
-// An answer is what the target says at one step. The zero answer is an empty
+// A response is what the target says at one step. The zero answer is an empty
 // page without a content type.
-type answer struct {
+type response struct {
 	body   string
 	media  string
 	status int  // 0: 200
@@ -35,14 +35,14 @@ const (
 	mediaProto = "application/vnd.google.protobuf; proto=io.prometheus.client.MetricFamily; encoding=delimited"
 )
 
-// text is an answer in the text format.
-func text(lines ...string) answer {
-	return answer{media: mediaText, body: strings.Join(lines, "\n") + "\n"}
+// textPage is an answer in the text format.
+func textPage(lines ...string) response {
+	return response{media: mediaText, body: strings.Join(lines, "\n") + "\n"}
 }
 
-// om is an answer in OpenMetrics.
-func om(lines ...string) answer {
-	return answer{media: mediaOM, body: strings.Join(append(lines, "# EOF"), "\n") + "\n"}
+// omPage is an answer in OpenMetrics.
+func omPage(lines ...string) response {
+	return response{media: mediaOM, body: strings.Join(append(lines, "# EOF"), "\n") + "\n"}
 }
 
 // A server answers according to a script, one answer for each interval since
@@ -50,14 +50,14 @@ func om(lines ...string) answer {
 type server struct {
 	start  time.Time
 	step   time.Duration // how long each answer is given
-	script []answer
+	script []response
 	wg     sync.WaitGroup
 
 	mu    sync.Mutex
 	conns []net.Conn
 }
 
-func newServer(script []answer) *server {
+func newServer(script []response) *server {
 	return &server{start: time.Now(), step: interval, script: script}
 }
 

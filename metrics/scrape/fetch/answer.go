@@ -6,8 +6,8 @@ import "github.com/divvy-collector/divvy/plainhttp"
 // be a good answer all the same.
 var ErrUnusual = plainhttp.ErrUnusual
 
-// A head is what the head of an answer says.
-type head struct {
+// A responseHead is what the head of an answer says.
+type responseHead struct {
 	plainhttp.Head
 	encoding    Encoding
 	contentType string
@@ -16,13 +16,13 @@ type head struct {
 // parseHead reads the head of an answer. n is its length with the empty line,
 // or 0 if b does not have all of it yet. reuse is a content type that is likely
 // the same again.
-func parseHead(b []byte, reuse string) (h head, n int, err error) {
+func parseHead(b []byte, expectedType string) (h responseHead, n int, err error) {
 	h.Head, n, err = plainhttp.ParseHead(b, func(name, val []byte) {
 		switch {
 		case plainhttp.Is(name, "Content-Encoding"):
 			h.encoding = EncodingOf(string(val))
 		case plainhttp.Is(name, "Content-Type"):
-			if h.contentType = reuse; reuse != string(val) {
+			if h.contentType = expectedType; expectedType != string(val) {
 				h.contentType = string(val)
 			}
 		}
@@ -30,5 +30,5 @@ func parseHead(b []byte, reuse string) (h head, n int, err error) {
 	return h, n, err
 }
 
-// ok reports whether there is a page: only with status 200.
-func (h *head) ok() bool { return h.Status == "" }
+// isOK reports whether there is a page: only with status 200.
+func (h *responseHead) isOK() bool { return h.Status == "" }

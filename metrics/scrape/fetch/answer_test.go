@@ -10,33 +10,33 @@ import (
 	"testing"
 )
 
-// take reads a whole answer as a connection would that gets it in pieces of
+// parseInPieces reads a whole answer as a connection would that gets it in pieces of
 // step bytes. rest is what was left behind its end.
-func take(answer []byte, step int) (h head, body, rest []byte, err error) {
+func parseInPieces(response []byte, step int) (h responseHead, body, rest []byte, err error) {
 	c := &conn{r: &Request{Limit: 1 << 30}}
-	for len(answer) > 0 {
-		n := min(step, len(answer))
-		c.buf = append(c.buf, answer[:n]...)
-		answer = answer[n:]
-		done, err := c.take()
+	for len(response) > 0 {
+		n := min(step, len(response))
+		c.buf = append(c.buf, response[:n]...)
+		response = response[n:]
+		done, err := c.parseResponse()
 		if err != nil {
 			return c.head, nil, nil, err
 		}
 		if done {
-			return c.head, c.buf[c.body:c.end], append(c.buf[c.end:], answer...), nil
+			return c.head, c.buf[c.bodyStart:c.bodyEnd], append(c.buf[c.bodyEnd:], response...), nil
 		}
 	}
 	return c.head, nil, nil, io.ErrUnexpectedEOF
 }
 
-func TestAnswersAreReadWholeWhateverThePieces(t *testing.T) {
-	f := func(answer, body string) {
+func TestFragmentedResponsesAreParsed(t *testing.T) {
+	f := func(response, body string) {
 		t.Helper()
-		answer = strings.ReplaceAll(answer, "\n", "\r\n")
-		for step := 1; step <= len(answer); step++ {
-			h, got, rest, err := take([]byte(answer+"next"), step)
-			if err != nil || string(got) != body || string(rest) != "next" || !h.ok() || h.contentType != "text/plain" {
-				t.Fatalf("%q in pieces of %d: %+v, %q, %q, %v", answer, step, h, got, rest, err)
+		response = strings.ReplaceAll(response, "\n", "\r\n")
+		for step := 1; step <= len(response); step++ {
+			h, got, rest, err := parseInPieces([]byte(response+"next"), step)
+			if err != nil || string(got) != body || string(rest) != "next" || !h.isOK() || h.contentType != "text/plain" {
+				t.Fatalf("%q in pieces of %d: %+v, %q, %q, %v", response, step, h, got, rest, err)
 			}
 		}
 	}
@@ -46,11 +46,11 @@ func TestAnswersAreReadWholeWhateverThePieces(t *testing.T) {
 	f("HTTP/1.1 200 OK\nX-Other: a:b\nTransfer-Encoding: Chunked\nContent-Type: text/plain\n\n0\n\n", "")
 }
 
-func TestUnusualAnswersAreLeftToTheLibrary(t *testing.T) {
-	f := func(answer string) {
+func TestUnsupportedResponsesReturnErrUnusual(t *testing.T) {
+	f := func(response string) {
 		t.Helper()
-		if _, _, _, err := take([]byte(strings.ReplaceAll(answer, "\n", "\r\n")), 7); !errors.Is(err, ErrUnusual) {
-			t.Errorf("%q: %v; want ErrUnusual", answer, err)
+		if _, _, _, err := parseInPieces([]byte(strings.ReplaceAll(response, "\n", "\r\n")), 7); !errors.Is(err, ErrUnusual) {
+			t.Errorf("%q: %v; want ErrUnusual", response, err)
 		}
 	}
 	f("HTTP/1.0 200 OK\nContent-Length: 1\n\na")
@@ -80,27 +80,27 @@ func FuzzAnswersAreThoseOfTheLibrary(f *testing.F) {
 	f.Add([]byte("HTTP/1.1 503 No\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n"), uint8(1))
 	f.Add([]byte("HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Encoding: gzip\r\nContent-Length: 1\r\n\r\na"), uint8(200))
 	f.Add([]byte("HTTP/1.1 204 No Content\r\nConnection: close\r\nContent-Type: a\r\n\r\n"), uint8(9))
-	f.Fuzz(func(t *testing.T, answer []byte, step uint8) {
-		h, body, _, err := take(bytes.Clone(answer), int(step)+1)
+	f.Fuzz(func(t *testing.T, response []byte, step uint8) {
+		h, body, _, err := parseInPieces(bytes.Clone(response), int(step)+1)
 		if err != nil {
 			return
 		}
-		resp, err := http.ReadResponse(bufio.NewReader(bytes.NewReader(answer)), nil)
+		resp, err := http.ReadResponse(bufio.NewReader(bytes.NewReader(response)), nil)
 		if err != nil {
-			t.Fatalf("%q is taken; the library says %v", answer, err)
+			t.Fatalf("%q is taken; the library says %v", response, err)
 		}
 		want, err := io.ReadAll(resp.Body)
 		if err != nil || !bytes.Equal(body, want) {
-			t.Fatalf("%q gives %q; the library reads %q, %v", answer, body, want, err)
+			t.Fatalf("%q gives %q; the library reads %q, %v", response, body, want, err)
 		}
-		if h.ok() != (resp.StatusCode == 200) || h.encoding != EncodingOf(resp.Header.Get("Content-Encoding")) ||
+		if h.isOK() != (resp.StatusCode == 200) || h.encoding != EncodingOf(resp.Header.Get("Content-Encoding")) ||
 			h.contentType != resp.Header.Get("Content-Type") || resp.Close && !h.Last {
-			t.Fatalf("%q has head %+v; the library's is %+v", answer, h, resp)
+			t.Fatalf("%q has head %+v; the library's is %+v", response, h, resp)
 		}
 	})
 }
 
-func TestAnUnknownEncodingIsTakenForNone(t *testing.T) {
+func TestUnknownEncodingIsPlain(t *testing.T) {
 	f := func(field string, want Encoding) {
 		t.Helper()
 		if got := EncodingOf(field); got != want {

@@ -10,7 +10,7 @@ import (
 func (p *Buffers) ReadAll(r io.Reader, b []byte, limit int64) ([]byte, error) {
 	for {
 		if len(b) == cap(b) {
-			b = p.Grow(b, larger(b))
+			b = p.Grow(b, nextCapacity(b))
 		}
 		n, err := r.Read(b[len(b):cap(b)])
 		b = b[:len(b)+n]
@@ -25,10 +25,10 @@ func (p *Buffers) ReadAll(r io.Reader, b []byte, limit int64) ([]byte, error) {
 	}
 }
 
-// larger returns the capacity that b is to grow to. A large buffer grows by less,
+// nextCapacity returns the capacity that b is to grow to. A large buffer grows by less,
 // since it is copied once anyway.
-func larger(b []byte) int {
-	if cap(b) >= 1<<largest {
+func nextCapacity(b []byte) int {
+	if cap(b) >= 1<<maxClass {
 		return cap(b) + cap(b)/2
 	}
 	return 2 * cap(b)

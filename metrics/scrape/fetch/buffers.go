@@ -18,14 +18,14 @@ import (
 // The zero Buffers is ready; any number of goroutines may use it. Nothing of a
 // buffer may be used after Put: a large one is not mapped any more.
 type Buffers struct {
-	classes [largest + 1]sync.Pool
+	classes [maxClass + 1]sync.Pool
 
 	mu     sync.Mutex
 	mapped map[*byte][]byte // large buffers that are lent, by their first byte
 }
 
 // The least and the greatest capacity of a buffer that is kept, as classes.
-const smallest, largest = 12, 20
+const minClass, maxClass = 12, 20
 
 // Get returns an empty slice with room for size bytes at least, if the system
 // has as much. It is for what is likely to be filled: its memory is there at
@@ -34,10 +34,10 @@ func (p *Buffers) Get(size int) []byte { return p.get(size, true) }
 
 // get is Get; present says whether the memory of a large buffer is to be there
 // at once.
-func (p *Buffers) get(size int, present bool) []byte {
-	class := max(smallest, bits.Len(uint(size)))
-	if size >= 1<<largest {
-		return p.borrow(size+size/16, present) // the next body may have grown a little
+func (p *Buffers) get(size int, populate bool) []byte {
+	class := max(minClass, bits.Len(uint(size)))
+	if size >= 1<<maxClass {
+		return p.mapBuffer(size+size/16, populate) // the next body may have grown a little
 	}
 	if b, ok := p.classes[class].Get().(*[]byte); ok {
 		return (*b)[:0]
@@ -45,9 +45,9 @@ func (p *Buffers) get(size int, present bool) []byte {
 	return make([]byte, 0, 1<<class)
 }
 
-// borrow returns a large buffer; one of the heap where the system gives none.
-func (p *Buffers) borrow(size int, present bool) []byte {
-	b, err := mapBytes(size, present)
+// mapBuffer returns a large buffer; one of the heap where the system gives none.
+func (p *Buffers) mapBuffer(size int, populate bool) []byte {
+	b, err := mapBytes(size, populate)
 	if err != nil {
 		return make([]byte, 0, size)
 	}
@@ -72,16 +72,16 @@ func (p *Buffers) Grow(b []byte, size int) []byte {
 func (p *Buffers) Put(b []byte) {
 	class := bits.Len(uint(cap(b))) - 1
 	switch {
-	case cap(b) > 1<<largest:
-		p.giveBack(&b[:1][0])
-	case class >= smallest:
+	case cap(b) > 1<<maxClass:
+		p.unmapBuffer(&b[:1][0])
+	case class >= minClass:
 		p.classes[class].Put(&b)
 	}
 }
 
-// giveBack returns the large buffer that begins at first to the system, if it
+// unmapBuffer returns the large buffer that begins at first to the system, if it
 // is from there.
-func (p *Buffers) giveBack(first *byte) {
+func (p *Buffers) unmapBuffer(first *byte) {
 	p.mu.Lock()
 	b := p.mapped[first]
 	delete(p.mapped, first)

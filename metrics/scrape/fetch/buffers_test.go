@@ -9,7 +9,7 @@ import (
 )
 
 // Large buffers are about as large as asked for, and go back to the system.
-func TestLargeBuffersAreBorrowed(t *testing.T) {
+func TestLargeBuffersAreMapped(t *testing.T) {
 	var p Buffers
 	b := p.Get(12 << 20)
 	if cap(b) < 12<<20 || cap(b) > 13<<20 {

@@ -26,7 +26,7 @@ func (l *Loop) connect(r *Request) {
 		r.Done(Page{}, context.DeadlineExceeded)
 	case err != nil:
 		r.Done(Page{}, err)
-	case !l.adopt(c, r):
+	case !l.tryAddConn(c, r):
 		closeDescriptor(c.fd)
 		r.Done(Page{}, ErrUnusual)
 	}
@@ -44,7 +44,7 @@ func (l *Loop) openConn(ctx context.Context, to destination) (*conn, error) {
 	if !ok {
 		return nil, ErrUnusual
 	}
-	c := &conn{socket: socket{fd: fd, to: to, made: time.Now().UnixNano()}}
+	c := &conn{socket: socket{fd: fd, to: to, connectedAt: time.Now().UnixNano()}}
 	if to.tls != nil {
 		c.transport = &transport{Conn: nc, fd: fd}
 		if c.tls, err = tlsclient.Handshake(ctx, c.transport, to.addr, to.tls); err != nil {
@@ -63,15 +63,15 @@ func duplicateSocket(nc net.Conn) (fd int, ok bool) {
 		return 0, false
 	}
 	raw, err := sc.SyscallConn()
-	if err != nil || raw.Control(func(old uintptr) { fd, err = duplicate(old) }) != nil {
+	if err != nil || raw.Control(func(old uintptr) { fd, err = duplicateDescriptor(old) }) != nil {
 		return 0, false
 	}
 	return fd, err == nil
 }
 
-// adopt gives a new connection to run, which it starts with the first one. It
+// tryAddConn gives a new connection to run, which it starts with the first one. It
 // reports whether it could.
-func (l *Loop) adopt(c *conn, r *Request) bool {
+func (l *Loop) tryAddConn(c *conn, r *Request) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed { // only after a panic, since Close waits for the dials
@@ -84,6 +84,6 @@ func (l *Loop) adopt(c *conn, r *Request) bool {
 		l.started = true
 		l.running.Go(l.run)
 	}
-	l.sendLocked(sending{r: r, c: c})
+	l.enqueueLocked(queuedRequest{r: r, c: c})
 	return true
 }

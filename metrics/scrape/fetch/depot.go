@@ -34,19 +34,19 @@ type buffer struct {
 
 // newBuffer returns a buffer for the expected size. A small one is not worth a reservation.
 func (d *Depot) newBuffer(r *Request) buffer {
-	b := buffer{buf: d.Get(r.Size + room), reserved: r.Memory.ReserveForScrape()}
-	if cap(b.buf) > 1<<largest {
+	b := buffer{buf: d.Get(r.Size + headroomBytes), reserved: r.Memory.ReserveForScrape()}
+	if cap(b.buf) > 1<<maxClass {
 		b.reserved.Force(cap(b.buf))
 	}
 	return b
 }
 
-// enlarge gives b room for size bytes. A body that has hardly grown is always admitted.
-func (d *Depot) enlarge(b *buffer, size int, r *Request) error {
+// growBuffer gives b room for size bytes. A body that has hardly grown is always admitted.
+func (d *Depot) growBuffer(b *buffer, size int, r *Request) error {
 	if size <= cap(b.buf) {
 		return nil
 	}
-	if size <= 2*min(r.Size+room, 1<<largest) {
+	if size <= 2*min(r.Size+headroomBytes, 1<<maxClass) {
 		b.reserved.Force(size)
 	} else if err := b.reserved.Grow(size); err != nil {
 		return err
@@ -61,7 +61,7 @@ func (d *Depot) enlarge(b *buffer, size int, r *Request) error {
 func (b *buffer) chooseSize(end int64) int {
 	size := cap(b.buf)
 	if len(b.buf) == size {
-		size = larger(b.buf)
+		size = nextCapacity(b.buf)
 	}
 	if !b.large {
 		end = min(end, LargeBytes)
@@ -69,8 +69,8 @@ func (b *buffer) chooseSize(end int64) int {
 	return max(size, int(end))
 }
 
-// needsPlace reports whether b must wait for Depot.Large before it gets the given size.
-func (b *buffer) needsPlace(size int) bool {
+// needsPermit reports whether b must wait for Depot.Large before it gets the given size.
+func (b *buffer) needsPermit(size int) bool {
 	return size > LargeBytes && len(b.buf) >= LargeBytes && !b.large
 }
 
@@ -80,7 +80,7 @@ func (d *Depot) ReadPage(ctx context.Context, body io.Reader, length int64, r *R
 	b, end := d.newBuffer(r), min(length, r.Limit)+1
 	var err error
 	for more := true; more; {
-		if b.needsPlace(b.chooseSize(end)) {
+		if b.needsPermit(b.chooseSize(end)) {
 			select {
 			case d.Large <- struct{}{}:
 				b.large = true
@@ -89,7 +89,7 @@ func (d *Depot) ReadPage(ctx context.Context, body io.Reader, length int64, r *R
 				return Page{}, fmt.Errorf("wait for memory for a large page: %w", ctx.Err())
 			}
 		}
-		if err = d.enlarge(&b, b.chooseSize(end), r); err != nil {
+		if err = d.growBuffer(&b, b.chooseSize(end), r); err != nil {
 			break
 		}
 		limit := min(r.Limit, int64(cap(b.buf)))

@@ -23,12 +23,12 @@ import (
 // Where most targets take their time, the short pauses find nothing and are left
 // out. The last one is a little more than half of the time between the ticks of
 // schedule: so there is one look between two of them, and the other is theirs.
-var pauses = [...]time.Duration{gather, 22 * time.Millisecond, 130 * time.Millisecond}
+var pollDelays = [...]time.Duration{minPollDelay, 22 * time.Millisecond, 130 * time.Millisecond}
 
-const gather = 3 * time.Millisecond
+const minPollDelay = 3 * time.Millisecond
 
-// maxSlow bounds Loop.slow, so that some ten answers change its mind.
-const maxSlow = 16
+// maxSlowScore bounds Loop.slow, so that some ten answers change its mind.
+const maxSlowScore = 16
 
 // maxIdle is how long a connection may be idle before it is closed.
 const maxIdle = 5 * time.Minute
@@ -43,7 +43,7 @@ type Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 type Loop struct {
 	depot   *Depot
 	dial    Dial
-	quiet   func() // told by run that all answers have been handed over
+	onIdle  func() // told by run that all answers have been handed over
 	poll    poller
 	running supervise.Group // of run
 	dials   supervise.Group // goroutines that connect
@@ -52,55 +52,55 @@ type Loop struct {
 	started bool       // run is, or was
 	waiting bool       // run is in poll.ready, or about to be
 	closed  bool       // nothing is taken any more
-	queue   []sending
+	queue   []queuedRequest
 	retired []*tls.Config           // whose connections run has to close
 	idle    map[destination][]*conn // the one used last at the end
 
 	// Of run alone:
-	open     map[int32]*conn // by descriptor; with idle ones
-	busy     int             // connections with a request on its way
-	bulky    int             // those whose answer may be a bulky one
-	pause    int             // which of pauses comes next
-	slow     int             // up for an answer that took longer than the short pauses, down for others
-	looked   time.Time       // when something was looked for that has been read since
-	answers  int             // since quiet was called
-	stalled  []*conn         // those that wait for a place for a large body
-	deadline time.Time       // no request on its way has an earlier one
-	swept    time.Time       // when idle connections were looked at
-	scratch  []byte
+	open       map[int32]*conn // by descriptor; with idle ones
+	inFlight   int             // connections with a request on its way
+	bulky      int             // those whose answer may be a bulky one
+	delayIndex int             // which of pauses comes next
+	slowScore  int             // up for an answer that took longer than the short pauses, down for others
+	lastPoll   time.Time       // when something was looked for that has been read since
+	responses  int             // since quiet was called
+	stalled    []*conn         // those that wait for a place for a large body
+	deadline   time.Time       // no request on its way has an earlier one
+	lastSweep  time.Time       // when idle connections were looked at
+	scratch    []byte
 }
 
-// A sending is a request with the connection to write it to.
-type sending struct {
-	r    *Request
-	c    *conn
-	used bool // c has had a request before
+// A queuedRequest is a request with the connection to write it to.
+type queuedRequest struct {
+	r      *Request
+	c      *conn
+	reused bool // c has had a request before
 }
 
 // A conn is one connection. Only run uses it, but for since, while it is idle.
 type conn struct {
 	socket
-	since time.Time // when it became idle
+	idleSince time.Time // when it became idle
 
-	r      *Request  // nil: it is idle
-	sent   time.Time // when r was written
-	used   bool      // r is not its first request
-	last   bool      // it is closed after r
-	buffer           // of the answer so far: head, body, and what is not decoded yet
-	head   head
-	body   int   // where the body begins in buf; 0: the head is not complete
-	end    int   // where the body ends so far
-	came   int64 // when the last of it arrived, Unix ns; 0: unknown
-	chunk  plainhttp.Chunks
+	r          *Request  // nil: it is idle
+	sent       time.Time // when r was written
+	reused     bool      // r is not its first request
+	closeAfter bool      // it is closed after r
+	buffer               // of the answer so far: head, body, and what is not decoded yet
+	head       responseHead
+	bodyStart  int   // where the body begins in buf; 0: the head is not complete
+	bodyEnd    int   // where the body ends so far
+	arrived    int64 // when the last of it arrived, Unix ns; 0: unknown
+	chunk      plainhttp.Chunks
 }
 
 // New returns a Loop to which depot lends buffers. Its goroutine starts with
 // the first connection; it calls quiet each time that it has handed over the
 // last answer that was awaited.
-func New(depot *Depot, dial Dial, quiet func()) *Loop {
+func New(depot *Depot, dial Dial, onIdle func()) *Loop {
 	return &Loop{
-		depot: depot, dial: dial, quiet: quiet,
-		idle: map[destination][]*conn{}, open: map[int32]*conn{}, swept: time.Now(),
+		depot: depot, dial: dial, onIdle: onIdle,
+		idle: map[destination][]*conn{}, open: map[int32]*conn{}, lastSweep: time.Now(),
 	}
 }
 
@@ -120,16 +120,16 @@ func (l *Loop) Get(r *Request) {
 	}
 	to := destination{r.Addr, r.TLS}
 	list := l.idle[to]
-	if n := len(list); n > 0 && !r.again && (r.Since.IsZero() || list[n-1].made >= r.Since.UnixNano()) {
+	if n := len(list); n > 0 && !r.isRetry && (r.Since.IsZero() || list[n-1].connectedAt >= r.Since.UnixNano()) {
 		l.idle[to] = list[:n-1]
-		l.sendLocked(sending{r: r, c: list[n-1], used: true})
+		l.enqueueLocked(queuedRequest{r: r, c: list[n-1], reused: true})
 		return
 	}
 	l.dials.Go(func() { l.connect(r) })
 }
 
-// sendLocked hands something to run and wakes it.
-func (l *Loop) sendLocked(s sending) {
+// enqueueLocked hands something to run and wakes it.
+func (l *Loop) enqueueLocked(s queuedRequest) {
 	l.queue = append(l.queue, s)
 	l.wakeLocked()
 }
@@ -156,7 +156,7 @@ func (l *Loop) Close() {
 // run is the goroutine of the loop.
 func (l *Loop) run() {
 	defer l.shutDown()
-	var queue []sending
+	var queue []queuedRequest
 	for {
 		l.mu.Lock()
 		queue, l.queue = l.queue, queue[:0]
@@ -164,8 +164,8 @@ func (l *Loop) run() {
 		l.retired = nil
 		l.mu.Unlock()
 		for i := range queue {
-			l.begin(queue[i])
-			queue[i] = sending{}
+			l.startRequest(queue[i])
+			queue[i] = queuedRequest{}
 		}
 		if closed {
 			return
@@ -174,39 +174,39 @@ func (l *Loop) run() {
 			l.closeConnections(config)
 		}
 		if len(queue) > 0 {
-			l.gather()
+			l.pollAfterSend()
 		}
-		l.expire(time.Now())
-		if l.answers > 0 && l.busy == 0 {
-			l.answers = 0
-			l.quiet()
+		l.checkTimeouts(time.Now())
+		if l.responses > 0 && l.inFlight == 0 {
+			l.responses = 0
+			l.onIdle()
 		}
-		l.await()
+		l.awaitResponses()
 	}
 }
 
-// gather reads the answers to what was just sent, as far as they come at once.
-func (l *Loop) gather() {
-	if l.pause = len(pauses) - 1; l.hurries() {
-		l.looked = time.Now() // nothing has come before
-		l.poll.sleep(gather)
-		l.pause = 1
+// pollAfterSend reads the answers to what was just sent, as far as they come at once.
+func (l *Loop) pollAfterSend() {
+	if l.delayIndex = len(pollDelays) - 1; l.hasFastTargets() {
+		l.lastPoll = time.Now() // nothing has come before
+		l.poll.sleep(minPollDelay)
+		l.delayIndex = 1
 	}
-	l.receive(false)
+	l.readReadyConns(false)
 }
 
-// hurries reports whether most answers have come at once lately.
-func (l *Loop) hurries() bool { return l.slow <= maxSlow/2 }
+// hasFastTargets reports whether most answers have come at once lately.
+func (l *Loop) hasFastTargets() bool { return l.slowScore <= maxSlowScore/2 }
 
-// await waits and reads what came: until the next pause is over while small
+// awaitResponses waits and reads what came: until the next pause is over while small
 // answers are on their way, else until something comes.
-func (l *Loop) await() {
+func (l *Loop) awaitResponses() {
 	now := time.Now()
-	sleeps, until := l.busy > 0 && l.bulky == 0, time.Time{}
+	sleeps, until := l.inFlight > 0 && l.bulky == 0, time.Time{}
 	switch {
 	case len(l.stalled) > 0:
 		sleeps = true
-	case l.busy == 0:
+	case l.inFlight == 0:
 		until = now.Add(maxIdle)
 	case !sleeps:
 		until = l.deadline
@@ -220,42 +220,42 @@ func (l *Loop) await() {
 	l.poll.setDeadline(until)
 	l.mu.Unlock()
 	if sleeps {
-		l.poll.rest(min(l.nextPause(), l.deadline.Sub(now)))
+		l.poll.waitForTimer(min(l.nextPollDelay(), l.deadline.Sub(now)))
 	}
-	l.receive(!sleeps)
+	l.readReadyConns(!sleeps)
 	l.mu.Lock()
 	l.waiting = false
 	l.mu.Unlock()
 }
 
-// nextPause returns for how long to sleep now.
-func (l *Loop) nextPause() time.Duration {
+// nextPollDelay returns for how long to sleep now.
+func (l *Loop) nextPollDelay() time.Duration {
 	if len(l.stalled) > 0 {
-		return gather
+		return minPollDelay
 	}
-	d := pauses[l.pause]
-	l.pause = min(l.pause+1, len(pauses)-1)
+	d := pollDelays[l.delayIndex]
+	l.delayIndex = min(l.delayIndex+1, len(pollDelays)-1)
 	return d
 }
 
-// receive reads what has come. If wait is set it waits for something first.
-func (l *Loop) receive(wait bool) {
+// readReadyConns reads what has come. If wait is set it waits for something first.
+func (l *Loop) readReadyConns(wait bool) {
 	for ; ; wait = false {
 		events, now := l.poll.ready(wait), time.Now()
 		for _, fd := range events {
 			if c := l.open[fd]; c != nil {
-				l.read(c)
+				l.readConn(c)
 			}
 		}
-		l.looked = now // what was there then has been read
+		l.lastPoll = now // what was there then has been read
 		if len(events) < maxEvents {
 			return
 		}
 	}
 }
 
-// begin writes a request to its connection.
-func (l *Loop) begin(s sending) {
+// startRequest writes a request to its connection.
+func (l *Loop) startRequest(s queuedRequest) {
 	r, c := s.r, s.c
 	if l.open[int32(c.fd)] == nil {
 		if err := l.poll.add(c.fd); err != nil {
@@ -265,46 +265,46 @@ func (l *Loop) begin(s sending) {
 		}
 		l.open[int32(c.fd)] = c
 	}
-	c.r, c.sent, c.used = r, time.Now(), s.used
-	if l.busy == 0 || r.Deadline.Before(l.deadline) {
+	c.r, c.sent, c.reused = r, time.Now(), s.reused
+	if l.inFlight == 0 || r.Deadline.Before(l.deadline) {
 		l.deadline = r.Deadline
 	}
-	l.busy++
+	l.inFlight++
 	if r.isBulky() {
 		l.bulky++
 	}
 	l.scratch = r.appendHead(l.scratch[:0])
 	if err := c.writeRequest(l.scratch); errors.Is(err, errLongRequest) {
-		l.fail(c, ErrUnusual)
+		l.failRequest(c, ErrUnusual)
 	} else if err != nil {
 		_, _, err = c.readResponse(l.scratch) // an alert may have the cause
-		l.fail(c, broken(c, err))
+		l.failRequest(c, classifyConnError(c, err))
 	}
 }
 
-// errDead says that a connection ended before an answer began.
-var errDead = errors.New("connection was closed by the server")
+// errServerClosed says that a connection ended before an answer began.
+var errServerClosed = errors.New("connection was closed by the server")
 
-// account takes a request off the books: it is not on its way any more.
-func (l *Loop) account(r *Request) {
-	l.busy--
+// decrementInFlight takes a request off the books: it is not on its way any more.
+func (l *Loop) decrementInFlight(r *Request) {
+	l.inFlight--
 	if r.isBulky() {
 		l.bulky--
 	}
 }
 
-// drop closes a connection and returns the request that was on its way.
-func (l *Loop) drop(c *conn) *Request {
+// closeConn closes a connection and returns the request that was on its way.
+func (l *Loop) closeConn(c *conn) *Request {
 	r, s := c.r, c.socket
-	l.remove(c)
+	l.removeConn(c)
 	s.close()
 	return r
 }
 
-// remove ends the loop's use of a connection, and leaves its socket open.
-func (l *Loop) remove(c *conn) {
+// removeConn ends the loop's use of a connection, and leaves its socket open.
+func (l *Loop) removeConn(c *conn) {
 	if c.r != nil {
-		l.account(c.r)
+		l.decrementInFlight(c.r)
 	}
 	l.depot.Discard(Page{buffer: c.buffer})
 	l.poll.remove(c.fd)
@@ -312,52 +312,52 @@ func (l *Loop) remove(c *conn) {
 	*c = conn{socket: socket{fd: -1}}
 }
 
-// fail ends the request of c without a page. A request that met a connection
+// failRequest ends the request of c without a page. A request that met a connection
 // which the server had closed meanwhile is made once more.
-func (l *Loop) fail(c *conn, err error) {
-	again := errors.Is(err, errDead) && c.used && len(c.buf) == 0
-	r := l.drop(c)
-	if again {
-		r.again = true
+func (l *Loop) failRequest(c *conn, err error) {
+	retry := errors.Is(err, errServerClosed) && c.reused && len(c.buf) == 0
+	r := l.closeConn(c)
+	if retry {
+		r.isRetry = true
 		l.Get(r)
 		return
 	}
 	r.Done(Page{}, err)
 }
 
-// expire fails requests whose time is over, and closes connections that have
+// checkTimeouts fails requests whose time is over, and closes connections that have
 // been idle for long.
-func (l *Loop) expire(now time.Time) {
+func (l *Loop) checkTimeouts(now time.Time) {
 	for _, c := range l.takeStalled() {
 		if c.r != nil {
-			l.read(c)
+			l.readConn(c)
 		}
 	}
-	if l.busy > 0 && !now.Before(l.deadline) {
+	if l.inFlight > 0 && !now.Before(l.deadline) {
 		next := now.Add(time.Hour)
 		for _, c := range l.open {
 			switch {
 			case c.r == nil:
 			case !now.Before(c.r.Deadline):
-				l.overdue(c)
+				l.timeOutRequest(c)
 			case c.r.Deadline.Before(next):
 				next = c.r.Deadline
 			}
 		}
 		l.deadline = next
 	}
-	if now.Sub(l.swept) >= maxIdle/2 {
-		l.swept = now
-		l.sweep(now)
+	if now.Sub(l.lastSweep) >= maxIdle/2 {
+		l.lastSweep = now
+		l.closeExpiredConns(now)
 	}
 }
 
-// overdue fails the request of c, unless its answer has come in time: then others
+// timeOutRequest fails the request of c, unless its answer has come in time: then others
 // have kept it from being read.
-func (l *Loop) overdue(c *conn) {
+func (l *Loop) timeOutRequest(c *conn) {
 	r := c.r
-	if l.read(c); c.r == r {
-		l.fail(c, context.DeadlineExceeded)
+	if l.readConn(c); c.r == r {
+		l.failRequest(c, context.DeadlineExceeded)
 	}
 }
 
@@ -368,13 +368,13 @@ func (l *Loop) takeStalled() []*conn {
 	return list
 }
 
-// sweep closes connections that have been idle for long.
-func (l *Loop) sweep(now time.Time) {
+// closeExpiredConns closes connections that have been idle for long.
+func (l *Loop) closeExpiredConns(now time.Time) {
 	var old []*conn
 	l.mu.Lock()
 	for to, list := range l.idle {
 		n := 0
-		for n < len(list) && now.Sub(list[n].since) >= maxIdle {
+		for n < len(list) && now.Sub(list[n].idleSince) >= maxIdle {
 			n++
 		}
 		old = append(old, list[:n]...)
@@ -384,7 +384,7 @@ func (l *Loop) sweep(now time.Time) {
 	}
 	l.mu.Unlock()
 	for _, c := range old {
-		l.drop(c)
+		l.closeConn(c)
 	}
 }
 
@@ -403,23 +403,23 @@ func (l *Loop) closeConnections(config *tls.Config) {
 		if c.to.tls != config {
 			continue
 		}
-		if c.last = true; c.r == nil {
-			l.forget(c)
+		if c.closeAfter = true; c.r == nil {
+			l.closeIdleConn(c)
 		}
 	}
 }
 
-// park makes c idle.
-func (l *Loop) park(c *conn) {
+// putIdleConn makes c idle.
+func (l *Loop) putIdleConn(c *conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	*c = conn{socket: c.socket, since: time.Now()}
+	*c = conn{socket: c.socket, idleSince: time.Now()}
 	l.idle[c.to] = append(l.idle[c.to], c)
 }
 
-// forget takes an idle connection, which the server has closed, from the list.
+// closeIdleConn takes an idle connection, which the server has closed, from the list.
 // It is not there if a request has just been given to it.
-func (l *Loop) forget(c *conn) {
+func (l *Loop) closeIdleConn(c *conn) {
 	l.mu.Lock()
 	list := l.idle[c.to]
 	at := -1
@@ -433,7 +433,7 @@ func (l *Loop) forget(c *conn) {
 	}
 	l.mu.Unlock()
 	if at >= 0 {
-		l.drop(c)
+		l.closeConn(c)
 	}
 }
 
@@ -450,7 +450,7 @@ func (l *Loop) shutDown() {
 		s.r.Done(Page{}, net.ErrClosed)
 	}
 	for _, c := range l.open {
-		if r := l.drop(c); r != nil {
+		if r := l.closeConn(c); r != nil {
 			r.Done(Page{}, net.ErrClosed)
 		}
 	}

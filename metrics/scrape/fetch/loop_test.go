@@ -20,18 +20,18 @@ import (
 	"github.com/divvy-collector/divvy/internal/testcert"
 )
 
-// A rig is a loop with a server to ask.
-type rig struct {
+// A testLoop is a loop with a server to ask.
+type testLoop struct {
 	*Loop
-	addr  string
-	tls   *tls.Config
-	conns atomic.Int32 // that the server has accepted
-	quiet atomic.Int32
+	addr      string
+	tls       *tls.Config
+	conns     atomic.Int32 // that the server has accepted
+	idleCalls atomic.Int32
 }
 
-func newRig(t *testing.T, scheme string, serve http.HandlerFunc) *rig {
+func newTestLoop(t *testing.T, scheme string, serve http.HandlerFunc) *testLoop {
 	t.Helper()
-	g := new(rig)
+	g := new(testLoop)
 	srv := httptest.NewUnstartedServer(serve)
 	srv.Config.ConnState = func(_ net.Conn, s http.ConnState) {
 		if s == http.StateNew {
@@ -42,13 +42,13 @@ func newRig(t *testing.T, scheme string, serve http.HandlerFunc) *rig {
 		g.tls = cert.NewClientConfig()
 	}
 	g.addr = srv.Listener.Addr().String()
-	g.Loop = New(NewDepot(), (&net.Dialer{}).DialContext, func() { g.quiet.Add(1) })
+	g.Loop = New(NewDepot(), (&net.Dialer{}).DialContext, func() { g.idleCalls.Add(1) })
 	t.Cleanup(func() { g.Close(); srv.Close() })
 	return g
 }
 
 // get asks for uri and waits for the page.
-func (g *rig) get(uri string, timeout time.Duration, limit int64) (body string, err error) {
+func (g *testLoop) get(uri string, timeout time.Duration, limit int64) (body string, err error) {
 	done := make(chan struct{})
 	g.Get(&Request{
 		TLS: g.tls, Addr: g.addr, Host: g.addr, URI: uri, Header: "X-Test: 1\r\n", Timeout: timeout,
@@ -63,9 +63,9 @@ func (g *rig) get(uri string, timeout time.Duration, limit int64) (body string, 
 	return body, err
 }
 
-func TestPagesOfManyComeOverKeptConnections(t *testing.T) {
+func TestConcurrentRequestsReuseConnections(t *testing.T) {
 	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
-		g := newRig(t, scheme, func(w http.ResponseWriter, r *http.Request) {
+		g := newTestLoop(t, scheme, func(w http.ResponseWriter, r *http.Request) {
 			if r.Header.Get("X-Test") != "1" || r.Header.Get("X-Prometheus-Scrape-Timeout-Seconds") != "10" {
 				http.Error(w, "header is missing", http.StatusBadRequest)
 			}
@@ -92,60 +92,60 @@ func TestPagesOfManyComeOverKeptConnections(t *testing.T) {
 
 // Where answers take their time nothing looks for them at once, and it does again
 // when they come at once.
-func TestSlowTargetsAreNotLookedForAtOnce(t *testing.T) {
+func TestSlowTargetsAreNotPolledEarly(t *testing.T) {
 	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
-		var takes atomic.Int64
-		g := newRig(t, scheme, func(w http.ResponseWriter, _ *http.Request) {
-			<-time.After(time.Duration(takes.Load()))
+		var latency atomic.Int64
+		g := newTestLoop(t, scheme, func(w http.ResponseWriter, _ *http.Request) {
+			<-time.After(time.Duration(latency.Load()))
 			fmt.Fprint(w, "here")
 		})
-		ask := func(want bool) {
+		request := func(want bool) {
 			t.Helper()
-			hurries := func() bool { // as the loop itself sees it
-				answer := make(chan bool, 1)
+			pollsEarly := func() bool { // as the loop itself sees it
+				result := make(chan bool, 1)
 				g.Get(&Request{
 					TLS: g.tls, Addr: g.addr, Host: g.addr, URI: "/", Deadline: time.Now().Add(10 * time.Second), Limit: 1 << 20,
 					Done: func(pg Page, _ error) {
-						answer <- g.hurries()
+						result <- g.hasFastTargets()
 						g.depot.Discard(pg)
 					},
 				})
-				return <-answer
+				return <-result
 			}
-			for n := 0; hurries() != want; n++ {
-				if n == 10*maxSlow {
-					t.Fatalf("after %d answers that took %s: looks at once: %t", n, time.Duration(takes.Load()), !want)
+			for n := 0; pollsEarly() != want; n++ {
+				if n == 10*maxSlowScore {
+					t.Fatalf("after %d answers that took %s: looks at once: %t", n, time.Duration(latency.Load()), !want)
 				}
 			}
 		}
-		ask(true)
-		takes.Store(int64(40 * time.Millisecond))
-		ask(false)
-		takes.Store(0)
-		ask(true)
+		request(true)
+		latency.Store(int64(40 * time.Millisecond))
+		request(false)
+		latency.Store(0)
+		request(true)
 	})
 }
 
 // A kernel that does not say when answers came makes no target slow.
-func TestUnknownTimesTeachNothing(t *testing.T) {
-	f := func(came int64, want bool) {
+func TestUnknownArrivalTimesAreIgnored(t *testing.T) {
+	f := func(arrived int64, want bool) {
 		t.Helper()
 		var l Loop
-		for range maxSlow {
-			l.learn(&conn{sent: time.Now().Add(-time.Second), came: came}, 0)
+		for range maxSlowScore {
+			l.observeLatency(&conn{sent: time.Now().Add(-time.Second), arrived: arrived}, 0)
 		}
-		if got := l.hurries(); got != want {
-			t.Errorf("came at %d: looks at once: %t", came, got)
+		if got := l.hasFastTargets(); got != want {
+			t.Errorf("came at %d: looks at once: %t", arrived, got)
 		}
 	}
 	f(0, true)
 	f(1, false)
 }
 
-func TestFailuresAreToldAndTheNextRequestWorks(t *testing.T) {
+func TestRequestSucceedsAfterReportedFailure(t *testing.T) {
 	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
 		release := make(chan struct{})
-		g := newRig(t, scheme, func(w http.ResponseWriter, r *http.Request) {
+		g := newTestLoop(t, scheme, func(w http.ResponseWriter, r *http.Request) {
 			switch r.URL.Path {
 			case "/503":
 				http.Error(w, "not now", http.StatusServiceUnavailable)
@@ -189,10 +189,10 @@ func TestFailuresAreToldAndTheNextRequestWorks(t *testing.T) {
 
 // A server may close a connection while it is idle, or the moment that a
 // request is on its way. Neither fails a scrape.
-func TestConnectionsThatDiedAreMadeAnew(t *testing.T) {
+func TestClosedConnectionsAreRedialled(t *testing.T) {
 	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
 		served := make(chan net.Conn, 16)
-		g := newRig(t, scheme, func(w http.ResponseWriter, _ *http.Request) {
+		g := newTestLoop(t, scheme, func(w http.ResponseWriter, _ *http.Request) {
 			c, _, err := http.NewResponseController(w).Hijack()
 			if err != nil {
 				t.Error(err)
@@ -212,10 +212,10 @@ func TestConnectionsThatDiedAreMadeAnew(t *testing.T) {
 
 // An answer that comes while the loop sleeps is read later, and the page says how
 // much later: so the time of its arrival is known.
-func TestPagesKnowWhenTheyCame(t *testing.T) {
+func TestPagesReportWaitTime(t *testing.T) {
 	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
 		var sent atomic.Int64 // Unix ns
-		g := newRig(t, scheme, func(w http.ResponseWriter, _ *http.Request) {
+		g := newTestLoop(t, scheme, func(w http.ResponseWriter, _ *http.Request) {
 			<-time.After(5 * time.Millisecond) // so that it is not there at the first look
 			sent.Store(time.Now().UnixNano())
 			fmt.Fprint(w, "ok")
@@ -226,9 +226,9 @@ func TestPagesKnowWhenTheyCame(t *testing.T) {
 			g.Get(&Request{
 				TLS: g.tls, Addr: g.addr, Host: g.addr, URI: "/", Deadline: time.Now().Add(10 * time.Second), Limit: 1 << 20,
 				Done: func(pg Page, err error) {
-					came := time.Now().Add(-pg.Waited).UnixNano()
-					if err != nil || came < sent.Load() {
-						t.Errorf("came %s before it was sent: %v", time.Duration(sent.Load()-came), err)
+					arrived := time.Now().Add(-pg.Waited).UnixNano()
+					if err != nil || arrived < sent.Load() {
+						t.Errorf("came %s before it was sent: %v", time.Duration(sent.Load()-arrived), err)
 					}
 					waited += pg.Waited
 					g.depot.Discard(pg)
@@ -245,26 +245,26 @@ func TestPagesKnowWhenTheyCame(t *testing.T) {
 
 // An answer that came before its deadline counts, also if the loop was busy with
 // another one until after that.
-func TestAnswerInTimeCountsWhenReadLate(t *testing.T) {
+func TestTimelyResponseSucceedsWhenReadLate(t *testing.T) {
 	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
-		asked, busy, late := make(chan struct{}), make(chan struct{}), make(chan error, 1)
-		g := newRig(t, scheme, func(w http.ResponseWriter, r *http.Request) {
+		requested, busy, late := make(chan struct{}), make(chan struct{}), make(chan error, 1)
+		g := newTestLoop(t, scheme, func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/late" {
-				close(asked)
+				close(requested)
 				<-busy
 			}
-			<-asked
+			<-requested
 			fmt.Fprint(w, "ok")
 		})
 		deadline := time.Now().Add(500 * time.Millisecond)
-		ask := func(uri string, done func(error)) {
+		request := func(uri string, done func(error)) {
 			g.Get(&Request{
 				TLS: g.tls, Addr: g.addr, Host: g.addr, URI: uri, Deadline: deadline, Limit: 1 << 20, Size: 2,
 				Done: func(pg Page, err error) { g.depot.Discard(pg); done(err) },
 			})
 		}
-		ask("/late", func(err error) { late <- err })
-		ask("/busy", func(error) {
+		request("/late", func(err error) { late <- err })
+		request("/busy", func(error) {
 			close(busy)
 			<-time.After(time.Until(deadline) + time.Millisecond)
 		})
@@ -274,9 +274,9 @@ func TestAnswerInTimeCountsWhenReadLate(t *testing.T) {
 	})
 }
 
-func TestLargeBodiesTakeTurns(t *testing.T) {
+func TestLargeBodiesSharePermits(t *testing.T) {
 	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
-		g := newRig(t, scheme, func(w http.ResponseWriter, _ *http.Request) {
+		g := newTestLoop(t, scheme, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Length", fmt.Sprint(LargeBytes+LargeBytes/2))
 			page := make([]byte, 1<<16)
 			for sent := 0; sent < LargeBytes+LargeBytes/2; sent += len(page) {
@@ -298,11 +298,11 @@ func TestLargeBodiesTakeTurns(t *testing.T) {
 	})
 }
 
-func TestDialErrorsAndForeignConnections(t *testing.T) {
+func TestDialErrorsAndNonSocketConnections(t *testing.T) {
 	f := func(dial Dial, want error) {
 		t.Helper()
 		l := New(NewDepot(), dial, func() {})
-		g := &rig{Loop: l, addr: "a:1"}
+		g := &testLoop{Loop: l, addr: "a:1"}
 		if _, err := g.get("/", 10*time.Second, 1); !errors.Is(err, want) {
 			t.Errorf("%v; want %v", err, want)
 		}

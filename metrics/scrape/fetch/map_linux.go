@@ -8,9 +8,9 @@ import (
 
 // mapBytes borrows size bytes from the system. present says that they are to
 // take memory at once, else each page does when it is written.
-func mapBytes(size int, present bool) ([]byte, error) {
+func mapBytes(size int, populate bool) ([]byte, error) {
 	flags := unix.MAP_PRIVATE | unix.MAP_ANONYMOUS
-	if present {
+	if populate {
 		flags |= unix.MAP_POPULATE
 	}
 	b, err := unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE, flags)

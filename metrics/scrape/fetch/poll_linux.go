@@ -20,15 +20,15 @@ import (
 // nobody waits for, and the timer is none of its own: for those its monitor
 // thread wakes up, too, and then keeps interrupting what is done.
 type poller struct {
-	fd     int      // watches connections
-	timer  int      // descriptor of the timer
-	outer  *os.File // watches both
-	raw    syscall.RawConn
-	events [maxEvents]syscall.EpollEvent
-	list   [maxEvents]int32
-	n      int
-	call   func(uintptr) bool // look, as raw wants it
-	rung   func(uintptr) bool // the same for the timer
+	fd            int      // watches connections
+	timer         int      // descriptor of the timer
+	outer         *os.File // watches both
+	raw           syscall.RawConn
+	events        [maxEvents]syscall.EpollEvent
+	list          [maxEvents]int32
+	n             int
+	hasEvents     func(uintptr) bool // look, as raw wants it
+	hasTimerFired func(uintptr) bool // the same for the timer
 }
 
 // open makes the poller.
@@ -61,14 +61,14 @@ func (p *poller) open() (err error) {
 	if p.timer, err = unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC); err != nil {
 		return err
 	}
-	p.call = func(uintptr) bool { p.look(); return p.n > 0 }
+	p.hasEvents = func(uintptr) bool { p.pollEvents(); return p.n > 0 }
 	var count [8]byte
-	p.rung = func(uintptr) bool { n, err := read(p.timer, count[:]); return n > 0 || !errors.Is(err, errWait) }
-	return errors.Join(p.join(unix.EPOLL_CTL_ADD, p.timer, unix.EPOLLIN), p.join(unix.EPOLL_CTL_ADD, p.fd, 0))
+	p.hasTimerFired = func(uintptr) bool { n, err := read(p.timer, count[:]); return n > 0 || !errors.Is(err, errWouldBlock) }
+	return errors.Join(p.controlOuter(unix.EPOLL_CTL_ADD, p.timer, unix.EPOLLIN), p.controlOuter(unix.EPOLL_CTL_ADD, p.fd, 0))
 }
 
-// join has outer watch fd, for events.
-func (p *poller) join(op, fd int, events uint32) error {
+// controlOuter has outer watch fd, for events.
+func (p *poller) controlOuter(op, fd int, events uint32) error {
 	ev := unix.EpollEvent{Events: events, Fd: int32(fd)}
 	err := error(nil)
 	if e := p.raw.Control(func(outer uintptr) { err = unix.EpollCtl(int(outer), op, fd, &ev) }); e != nil {
@@ -92,16 +92,16 @@ func (p *poller) close() {
 // sleep waits for d.
 func (p *poller) sleep(d time.Duration) {
 	p.setDeadline(time.Time{})
-	p.rest(d)
+	p.waitForTimer(d)
 }
 
-// rest waits for d, or until an interrupt or the deadline.
-func (p *poller) rest(d time.Duration) {
+// waitForTimer waits for d, or until an interrupt or the deadline.
+func (p *poller) waitForTimer(d time.Duration) {
 	spec := unix.ItimerSpec{Value: unix.NsecToTimespec(max(1, int64(d)))}
 	if err := unix.TimerfdSettime(p.timer, 0, &spec, nil); err != nil {
 		return
 	}
-	_ = p.raw.Read(p.rung)
+	_ = p.raw.Read(p.hasTimerFired)
 }
 
 // add begins to watch fd: each time that something comes, or that it ends.
@@ -120,8 +120,8 @@ func (p *poller) remove(fd int) {
 	_ = syscall.EpollCtl(p.fd, syscall.EPOLL_CTL_DEL, fd, &syscall.EpollEvent{})
 }
 
-// look sets n and the first n of events without waiting.
-func (p *poller) look() {
+// pollEvents sets n and the first n of events without waiting.
+func (p *poller) pollEvents() {
 	n, _, errno := syscall.RawSyscall6(syscall.SYS_EPOLL_PWAIT, uintptr(p.fd),
 		uintptr(unsafe.Pointer(&p.events[0])), uintptr(len(p.events)), 0, 0, 0)
 	if p.n = int(n); errno != 0 {
@@ -134,7 +134,7 @@ func (p *poller) look() {
 // next call.
 func (p *poller) ready(wait bool) []int32 {
 	if p.n = 0; !wait {
-		p.look()
+		p.pollEvents()
 	} else if !p.wait() {
 		return nil
 	}
@@ -148,11 +148,11 @@ func (p *poller) ready(wait bool) []int32 {
 // interrupt. In between, outer has fd but watches for nothing: to add it anew,
 // the kernel would look at every connection.
 func (p *poller) wait() bool {
-	if err := p.join(unix.EPOLL_CTL_MOD, p.fd, unix.EPOLLIN); err != nil {
+	if err := p.controlOuter(unix.EPOLL_CTL_MOD, p.fd, unix.EPOLLIN); err != nil {
 		return false
 	}
-	err := p.raw.Read(p.call)
-	return p.join(unix.EPOLL_CTL_MOD, p.fd, 0) == nil && err == nil
+	err := p.raw.Read(p.hasEvents)
+	return p.controlOuter(unix.EPOLL_CTL_MOD, p.fd, 0) == nil && err == nil
 }
 
 // setDeadline sets until when ready waits; the zero time: without end.
@@ -161,8 +161,8 @@ func (p *poller) setDeadline(t time.Time) { _ = p.outer.SetReadDeadline(t) }
 // interrupt ends the wait of ready.
 func (p *poller) interrupt() { _ = p.outer.SetReadDeadline(time.Unix(1, 0)) }
 
-// errWait says that nothing has come yet.
-var errWait = errors.New("nothing to read yet")
+// errWouldBlock says that nothing has come yet.
+var errWouldBlock = errors.New("nothing to read yet")
 
 // read reads from a socket that does not block. n is 0 at its end.
 func read(fd int, b []byte) (n int, err error) {
@@ -173,16 +173,16 @@ func read(fd int, b []byte) (n int, err error) {
 			return int(r), nil
 		case syscall.EINTR:
 		case syscall.EAGAIN:
-			return 0, errWait
+			return 0, errWouldBlock
 		default:
 			return 0, errno
 		}
 	}
 }
 
-// receive reads from a connection that add has begun to watch. came is when the
+// readTimestamped reads from a connection that add has begun to watch. came is when the
 // last byte arrived, Unix ns, or 0 if the kernel does not say. n is 0 at its end.
-func receive(fd int, b []byte) (n int, came int64, err error) {
+func readTimestamped(fd int, b []byte) (n int, arrived int64, err error) {
 	var stamp struct {
 		head unix.Cmsghdr
 		at   unix.Timespec
@@ -198,12 +198,12 @@ func receive(fd int, b []byte) (n int, came int64, err error) {
 		switch errno {
 		case 0:
 			if msg.Controllen > 0 && stamp.head.Level == unix.SOL_SOCKET && stamp.head.Type == unix.SCM_TIMESTAMPNS {
-				came = stamp.at.Nano()
+				arrived = stamp.at.Nano()
 			}
-			return int(r), came, nil
+			return int(r), arrived, nil
 		case syscall.EINTR:
 		case syscall.EAGAIN:
-			return 0, 0, errWait
+			return 0, 0, errWouldBlock
 		default:
 			return 0, 0, errno
 		}
@@ -224,7 +224,7 @@ func write(fd int, b []byte) (n int, err error) {
 	}
 }
 
-// duplicate returns another descriptor of what fd is.
-func duplicate(fd uintptr) (int, error) { return unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 3) }
+// duplicateDescriptor returns another descriptor of what fd is.
+func duplicateDescriptor(fd uintptr) (int, error) { return unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 3) }
 
 func closeDescriptor(fd int) { _ = unix.Close(fd) }

@@ -10,64 +10,64 @@ import (
 	"github.com/divvy-collector/divvy/internal/tlsclient"
 )
 
-// room is how much more than the expected body a buffer has: for the head, and
+// headroomBytes is how much more than the expected body a buffer has: for the head, and
 // for a body that has grown a little.
-const room = 1 << 10
+const headroomBytes = 1 << 10
 
-// maxRefusal bounds the body of an answer with another status than 200, which
+// maxErrorBodyBytes bounds the body of an answer with another status than 200, which
 // is read for nothing but to keep the connection.
-const maxRefusal = 64 << 10
+const maxErrorBodyBytes = 64 << 10
 
-// read takes what has come for c, until nothing is left or the answer is
+// readConn takes what has come for c, until nothing is left or the answer is
 // complete.
-func (l *Loop) read(c *conn) {
+func (l *Loop) readConn(c *conn) {
 	if c.r == nil {
-		l.forget(c) // an idle connection has nothing to say but that it ends
+		l.closeIdleConn(c) // an idle connection has nothing to say but that it ends
 		return
 	}
 	for {
-		if err := l.makeRoom(c); err != nil {
+		if err := l.ensureBufferSpace(c); err != nil {
 			if !errors.Is(err, errStalled) {
-				l.fail(c, err)
+				l.failRequest(c, err)
 			}
 			return
 		}
-		n, came, err := c.readResponse(c.buf[len(c.buf):cap(c.buf)])
-		if errors.Is(err, errWait) {
-			l.pause = 0 // the rest is on its way
+		n, arrived, err := c.readResponse(c.buf[len(c.buf):cap(c.buf)])
+		if errors.Is(err, errWouldBlock) {
+			l.delayIndex = 0 // the rest is on its way
 			return
 		}
 		if err != nil || n == 0 {
-			l.fail(c, broken(c, err))
+			l.failRequest(c, classifyConnError(c, err))
 			return
 		}
-		c.buf, c.came = c.buf[:len(c.buf)+n], came
-		done, err := c.take()
-		if c.body == 0 && errors.Is(err, ErrUnusual) {
-			l.detach(c)
+		c.buf, c.arrived = c.buf[:len(c.buf)+n], arrived
+		done, err := c.parseResponse()
+		if c.bodyStart == 0 && errors.Is(err, ErrUnusual) {
+			l.detachConn(c)
 			return
 		}
 		if err != nil {
-			l.fail(c, err)
+			l.failRequest(c, err)
 			return
 		}
 		if done {
-			l.finish(c)
+			l.deliverResponse(c)
 			return
 		}
 	}
 }
 
-// broken returns the error of a connection that ended in the middle.
-func broken(c *conn, err error) error {
-	isFirst := c.tls != nil && !c.used && c.body == 0
+// classifyConnError returns the error of a connection that ended in the middle.
+func classifyConnError(c *conn, err error) error {
+	isFirst := c.tls != nil && !c.reused && c.bodyStart == 0
 	switch {
 	case isFirst && tlsclient.IsAlert(err):
 		return err
 	case isFirst && tlsclient.MayRequireHTTP2(c.tls):
 		return ErrUnusual
 	case len(c.buf) == 0:
-		return errDead
+		return errServerClosed
 	case err != nil:
 		return fmt.Errorf("read answer: %w", err)
 	}
@@ -77,16 +77,16 @@ func broken(c *conn, err error) error {
 // errStalled says that there is no place for a large body now.
 var errStalled = errors.New("large bodies wait for a place")
 
-// makeRoom sees to it that something can be read into the buffer of c.
-func (l *Loop) makeRoom(c *conn) error {
+// ensureBufferSpace sees to it that something can be read into the buffer of c.
+func (l *Loop) ensureBufferSpace(c *conn) error {
 	if c.buf == nil {
 		c.buffer = l.depot.newBuffer(c.r)
 	}
 	var end int64
-	if c.body > 0 && c.head.Length > 0 {
-		end = int64(c.body) + min(c.head.Length, c.r.Limit)
+	if c.bodyStart > 0 && c.head.Length > 0 {
+		end = int64(c.bodyStart) + min(c.head.Length, c.r.Limit)
 	}
-	if c.needsPlace(c.chooseSize(end)) {
+	if c.needsPermit(c.chooseSize(end)) {
 		select {
 		case l.depot.Large <- struct{}{}:
 			c.large = true
@@ -95,38 +95,38 @@ func (l *Loop) makeRoom(c *conn) error {
 			return errStalled
 		}
 	}
-	return l.depot.enlarge(&c.buffer, c.chooseSize(end), c.r)
+	return l.depot.growBuffer(&c.buffer, c.chooseSize(end), c.r)
 }
 
-// take reads the answer as far as it has come and reports whether it is
+// parseResponse reads the answer as far as it has come and reports whether it is
 // complete.
-func (c *conn) take() (done bool, err error) {
-	if c.body == 0 {
-		if c.head, c.body, err = parseHead(c.buf, c.r.Type); c.body == 0 {
+func (c *conn) parseResponse() (done bool, err error) {
+	if c.bodyStart == 0 {
+		if c.head, c.bodyStart, err = parseHead(c.buf, c.r.Type); c.bodyStart == 0 {
 			return false, err
 		}
 		if c.tls != nil && tlsclient.IsVersionRejected(c.head.Code) {
 			return false, ErrUnusual
 		}
-		c.end = c.body
+		c.bodyEnd = c.bodyStart
 	}
 	limit := c.r.Limit
-	if !c.head.ok() {
-		limit = maxRefusal
+	if !c.head.isOK() {
+		limit = maxErrorBodyBytes
 	}
 	if c.head.Length >= 0 {
-		c.end = min(len(c.buf), c.body+int(min(c.head.Length, limit)))
-		done = int64(c.end-c.body) == c.head.Length
+		c.bodyEnd = min(len(c.buf), c.bodyStart+int(min(c.head.Length, limit)))
+		done = int64(c.bodyEnd-c.bodyStart) == c.head.Length
 	} else {
 		from := 0
-		if c.end, from, err = c.chunk.Decode(c.buf, c.end, c.end); err != nil {
+		if c.bodyEnd, from, err = c.chunk.Decode(c.buf, c.bodyEnd, c.bodyEnd); err != nil {
 			return false, err
 		}
-		rest := copy(c.buf[c.end:], c.buf[from:]) // so that what is not decoded follows the body
-		c.buf, done = c.buf[:c.end+rest], c.chunk.Done()
+		rest := copy(c.buf[c.bodyEnd:], c.buf[from:]) // so that what is not decoded follows the body
+		c.buf, done = c.buf[:c.bodyEnd+rest], c.chunk.Done()
 	}
-	if int64(c.end-c.body) >= limit {
-		if !c.head.ok() {
+	if int64(c.bodyEnd-c.bodyStart) >= limit {
+		if !c.head.isOK() {
 			return false, StatusError(c.head.Status)
 		}
 		return false, ErrBodyLimit
@@ -134,51 +134,51 @@ func (c *conn) take() (done bool, err error) {
 	return done, nil
 }
 
-// waited returns for how long something has been here that came at the given
+// timeSinceArrival returns for how long something has been here that came at the given
 // time, Unix ns, or 0 if that is not known. It was not yet when it was looked last.
-func (l *Loop) waited(came int64) time.Duration {
-	if came == 0 {
+func (l *Loop) timeSinceArrival(arrived int64) time.Duration {
+	if arrived == 0 {
 		return 0
 	}
 	now := time.Now()
-	return min(max(0, time.Duration(now.UnixNano()-came)), now.Sub(l.looked))
+	return min(max(0, time.Duration(now.UnixNano()-arrived)), now.Sub(l.lastPoll))
 }
 
-// learn notes how long the answer of c took, which has waited to be read. Where the
+// observeLatency notes how long the answer of c took, which has waited to be read. Where the
 // kernel does not say when it came, our own pause would make every target slow.
-func (l *Loop) learn(c *conn, waited time.Duration) {
+func (l *Loop) observeLatency(c *conn, waited time.Duration) {
 	switch took := time.Since(c.sent) - waited; {
-	case c.came == 0:
-	case took > pauses[0]+pauses[1]:
-		l.slow = min(l.slow+1, maxSlow)
+	case c.arrived == 0:
+	case took > pollDelays[0]+pollDelays[1]:
+		l.slowScore = min(l.slowScore+1, maxSlowScore)
 	default:
-		l.slow = max(l.slow-1, 0)
+		l.slowScore = max(l.slowScore-1, 0)
 	}
 }
 
-// finish hands the answer over and keeps the connection if it can be used again.
-func (l *Loop) finish(c *conn) {
+// deliverResponse hands the answer over and keeps the connection if it can be used again.
+func (l *Loop) deliverResponse(c *conn) {
 	r, h := c.r, c.head
 	pg := Page{
-		Body: c.buf[c.body:c.end:c.end], Encoding: h.encoding, ContentType: h.contentType,
-		Waited: l.waited(c.came),
+		Body: c.buf[c.bodyStart:c.bodyEnd:c.bodyEnd], Encoding: h.encoding, ContentType: h.contentType,
+		Waited: l.timeSinceArrival(c.arrived),
 		buffer: c.buffer,
 	}
-	l.answers++
-	l.learn(c, pg.Waited)
-	exact := c.end == len(c.buf) && c.isDrained()
+	l.responses++
+	l.observeLatency(c, pg.Waited)
+	exact := c.bodyEnd == len(c.buf) && c.isDrained()
 	c.buffer = buffer{}
-	if exact && !h.Last && !c.last {
-		l.account(r)
-		l.park(c)
+	if exact && !h.Last && !c.closeAfter {
+		l.decrementInFlight(r)
+		l.putIdleConn(c)
 	} else {
-		l.drop(c)
+		l.closeConn(c)
 	}
 	var err error
 	switch {
 	case time.Now().Add(-pg.Waited).After(r.Deadline):
 		err = context.DeadlineExceeded
-	case !h.ok():
+	case !h.isOK():
 		err = NewStatusError(h.Status, pg.Body)
 	}
 	if err != nil {

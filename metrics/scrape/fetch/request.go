@@ -36,7 +36,7 @@ type Request struct {
 	// time, as long as the answers of others can wait.
 	Done func(Page, error)
 
-	again bool // it was written to a used connection that turned out dead
+	isRetry bool // it was written to a used connection that turned out dead
 }
 
 // bulkyBytes is what the kernel takes for a connection before anybody reads it, if

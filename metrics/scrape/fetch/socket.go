@@ -12,9 +12,9 @@ import (
 
 // A socket is the part of a connection that outlives a request. Its methods never block.
 type socket struct {
-	fd   int
-	to   destination
-	made int64 // when it was connected, Unix ns
+	fd          int
+	to          destination
+	connectedAt int64 // when it was connected, Unix ns
 
 	tls       *tls.Conn // nil for plain HTTP
 	transport *transport
@@ -41,17 +41,17 @@ func writeAll(fd int, b []byte) error {
 }
 
 // readResponse is like the function receive, and decrypts the bytes.
-func (s *socket) readResponse(b []byte) (n int, came int64, err error) {
+func (s *socket) readResponse(b []byte) (n int, arrived int64, err error) {
 	if s.tls == nil {
-		return receive(s.fd, b)
+		return readTimestamped(s.fd, b)
 	}
 	switch n, err = s.tls.Read(b); {
 	case n > 0, errors.Is(err, io.EOF): // the next call repeats an error
 		err = nil
 	case errors.Is(err, tlsclient.ErrWouldBlock):
-		err = errWait
+		err = errWouldBlock
 	}
-	return n, s.transport.came, err
+	return n, s.transport.arrived, err
 }
 
 // isDrained reports whether TLS has buffered neither data nor the end of the connection. The
@@ -77,10 +77,10 @@ func (s *socket) close() {
 type transport struct {
 	net.Conn // nil while the loop has the connection
 
-	fd     int
-	came   int64 // when the latest bytes arrived
-	paused bool  // Read leaves the socket alone
-	probe  [1]byte
+	fd      int
+	arrived int64 // when the latest bytes arrived
+	paused  bool  // Read leaves the socket alone
+	probe   [1]byte
 }
 
 // Read returns tlsclient.ErrWouldBlock if no data has arrived.
@@ -91,13 +91,13 @@ func (t *transport) Read(b []byte) (int, error) {
 	if t.paused {
 		return 0, tlsclient.ErrWouldBlock
 	}
-	n, came, err := receive(t.fd, b)
+	n, arrived, err := readTimestamped(t.fd, b)
 	switch {
 	case n > 0:
-		t.came = came
+		t.arrived = arrived
 	case err == nil:
 		err = io.EOF
-	case errors.Is(err, errWait):
+	case errors.Is(err, errWouldBlock):
 		err = tlsclient.ErrWouldBlock
 	}
 	return n, err

@@ -43,7 +43,7 @@ func TestRecordsMayArriveInPieces(t *testing.T) {
 		page := strings.Repeat("0123456789", 5000)
 		srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, page) }))
 		srv.Listener = choppingListener{srv.Listener}
-		g := &rig{Loop: New(NewDepot(), (&net.Dialer{}).DialContext, func() {}), addr: srv.Listener.Addr().String()}
+		g := &testLoop{Loop: New(NewDepot(), (&net.Dialer{}).DialContext, func() {}), addr: srv.Listener.Addr().String()}
 		g.tls = testcert.New("a").Start(srv, "https").NewClientConfig()
 		g.tls.MaxVersion = version
 		for range 3 {
@@ -59,8 +59,8 @@ func TestRecordsMayArriveInPieces(t *testing.T) {
 // The first response fills the buffer exactly, so that the second one stays inside the tls.Conn.
 func TestSurplusResponseIsNotTheNextPage(t *testing.T) {
 	const head = "HTTP/1.1 200 OK\r\nContent-Length: %4d\r\n\r\n%s"
-	page := strings.Repeat("a", 1<<smallest-len(fmt.Sprintf(head, 0, "")))
-	g := newRig(t, "https", func(w http.ResponseWriter, _ *http.Request) {
+	page := strings.Repeat("a", 1<<minClass-len(fmt.Sprintf(head, 0, "")))
+	g := newTestLoop(t, "https", func(w http.ResponseWriter, _ *http.Request) {
 		c, _, _ := http.NewResponseController(w).Hijack()
 		defer c.Close()
 		fmt.Fprintf(c, head+head, len(page), page, 5, "stale")
@@ -74,7 +74,7 @@ func TestSurplusResponseIsNotTheNextPage(t *testing.T) {
 }
 
 func TestConnectionsAreNotSharedAcrossTLSConfigurations(t *testing.T) {
-	g := newRig(t, "https", func(http.ResponseWriter, *http.Request) {})
+	g := newTestLoop(t, "https", func(http.ResponseWriter, *http.Request) {})
 	if _, err := g.get("/", time.Minute, 1); err != nil {
 		t.Fatal(err)
 	}
@@ -89,7 +89,7 @@ func TestUnusualResponsesNeedNoSecondRequest(t *testing.T) {
 		page := strings.Repeat("a 1\n", 1<<19)
 		f := func(response, want string) {
 			t.Helper()
-			g := newRig(t, scheme, func(w http.ResponseWriter, _ *http.Request) {
+			g := newTestLoop(t, scheme, func(w http.ResponseWriter, _ *http.Request) {
 				c, _, _ := http.NewResponseController(w).Hijack()
 				defer c.Close()
 				fmt.Fprint(c, response)
@@ -108,7 +108,7 @@ func TestUnusualResponsesNeedNoSecondRequest(t *testing.T) {
 
 func TestRetiredConnectionIsClosedAfterItsRequest(t *testing.T) {
 	requested, retired, closed := make(chan struct{}), make(chan struct{}), make(chan error, 1)
-	g := newRig(t, "https", func(w http.ResponseWriter, r *http.Request) {
+	g := newTestLoop(t, "https", func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/slow" {
 			return
 		}

@@ -14,11 +14,11 @@ import (
 	"github.com/divvy-collector/divvy/plainhttp"
 )
 
-// detach removes a connection with an unusual head from the loop. A goroutine reads its response
+// detachConn removes a connection with an unusual head from the loop. A goroutine reads its response
 // with the parser of net/http, so that the target is not scraped twice.
-func (l *Loop) detach(c *conn) {
+func (l *Loop) detachConn(c *conn) {
 	r, s, head := c.r, c.socket, bytes.Clone(c.buf)
-	l.remove(c)
+	l.removeConn(c)
 	l.dials.Go(func() {
 		pg, err := l.readUnusual(s, head, r)
 		if errors.Is(err, os.ErrDeadlineExceeded) {
@@ -46,7 +46,7 @@ func (l *Loop) readUnusual(s socket, head []byte, r *Request) (Page, error) {
 		return Page{}, ErrUnusual
 	}
 	if rest.N = math.MaxInt64; resp.StatusCode != http.StatusOK {
-		body, _ := io.ReadAll(io.LimitReader(resp.Body, maxRefusal))
+		body, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorBodyBytes))
 		return Page{}, NewStatusError(resp.Status, body)
 	}
 	ctx, cancel := context.WithDeadline(context.Background(), r.Deadline)

@@ -20,8 +20,8 @@ func BenchmarkGzip(b *testing.B) {
 		kube bool
 	}{{50, false}, {1000, false}, {1000, true}, {20_000, true}} {
 		n := c.n
-		text := page(n, c.kube)
-		z := zip(text, gzip.DefaultCompression)
+		text := newPage(n, c.kube)
+		z := compress(text, gzip.DefaultCompression)
 		dst := make([]byte, 0, len(text)+1<<10)
 		src := bytes.NewReader(z)
 		run := func(name string, f func() int) {
@@ -45,8 +45,8 @@ func BenchmarkGzip(b *testing.B) {
 			}
 			return len(out)
 		})
-		run("klauspost", stream(new(fast.Reader), src, z, dst))
-		run("standard", stream(new(gzip.Reader), src, z, dst))
+		run("klauspost", newStreamReadFunc(new(fast.Reader), src, z, dst))
+		run("standard", newStreamReadFunc(new(gzip.Reader), src, z, dst))
 
 		enc, _ := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest))
 		dec, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true))
@@ -62,8 +62,8 @@ func BenchmarkGzip(b *testing.B) {
 	}
 }
 
-// stream returns what reads z to its end into dst.
-func stream(r interface {
+// newStreamReadFunc returns what reads z to its end into dst.
+func newStreamReadFunc(r interface {
 	io.Reader
 	Reset(io.Reader) error
 }, src *bytes.Reader, z, dst []byte,

@@ -6,11 +6,11 @@ import "encoding/binary"
 // loads eight bytes at once, so near the end it goes on in a copy that has
 // zeros behind it; who reads on is told by ended.
 type bitReader struct {
-	src  []byte
-	in   []byte // what is loaded from: src, or tail
-	p    int    // of in: the next byte that bits does not have
-	off  int    // of in[0] in src
-	last bool   // in is tail
+	src    []byte
+	in     []byte // what is loaded from: src, or tail
+	p      int    // of in: the next byte that bits does not have
+	off    int    // of in[0] in src
+	inTail bool   // in is tail
 
 	bits uint64 // the next bits; those above the n lowest may be right or zero
 	n    uint64
@@ -19,19 +19,19 @@ type bitReader struct {
 }
 
 const (
-	// reach is how far behind p two fills in a row may load.
-	reach = 16
+	// lookaheadBytes is how far behind p two fills in a row may load.
+	lookaheadBytes = 16
 
 	// padding is how many zeros follow the input. They are enough for all that
 	// is loaded before the end is noticed.
-	padding = reach + 8
+	padding = lookaheadBytes + 8
 
-	tailBytes = reach + 8 + padding
+	tailBytes = lookaheadBytes + 8 + padding
 )
 
-// read goes on at offset at of src.
-func (r *bitReader) read(src []byte, at int) {
-	r.src, r.in, r.p, r.off, r.last = src, src, at, 0, false
+// seek goes on at offset at of src.
+func (r *bitReader) seek(src []byte, at int) {
+	r.src, r.in, r.p, r.off, r.inTail = src, src, at, 0, false
 	r.bits, r.n = 0, 0
 }
 
@@ -39,16 +39,16 @@ func (r *bitReader) read(src []byte, at int) {
 // beyond the end if more was read than there is.
 func (r *bitReader) offset() int { return r.off + r.p - int(r.n>>3) }
 
-// ended reports whether more was read than there is.
-func (r *bitReader) ended() bool { return r.offset() > len(r.src) }
+// isPastEnd reports whether more was read than there is.
+func (r *bitReader) isPastEnd() bool { return r.offset() > len(r.src) }
 
-// turn goes over to the tail if in has less than reach bytes left. It is false
+// ensureInput goes over to the tail if in has less than reach bytes left. It is false
 // if that was done before: the input has ended.
-func (r *bitReader) turn() bool {
-	if r.p <= len(r.in)-reach {
+func (r *bitReader) ensureInput() bool {
+	if r.p <= len(r.in)-lookaheadBytes {
 		return true
 	}
-	if r.last {
+	if r.inTail {
 		return false
 	}
 	r.p -= int(r.n >> 3)
@@ -56,7 +56,7 @@ func (r *bitReader) turn() bool {
 	r.bits &= 1<<r.n - 1
 	rest := copy(r.tail[:], r.src[r.p:])
 	clear(r.tail[rest:])
-	r.in, r.off, r.p, r.last = r.tail[:rest+padding], r.p, 0, true
+	r.in, r.off, r.p, r.inTail = r.tail[:rest+padding], r.p, 0, true
 	return true
 }
 
@@ -68,8 +68,8 @@ func (r *bitReader) fill() {
 	r.n |= 56
 }
 
-// take removes the next count bits, of those that fill has made available.
-func (r *bitReader) take(count uint64) int {
+// readBits removes the next count bits, of those that fill has made available.
+func (r *bitReader) readBits(count uint64) int {
 	v := r.bits & (1<<(count&63) - 1)
 	r.bits >>= count & 63
 	r.n -= count

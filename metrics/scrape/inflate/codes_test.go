@@ -15,7 +15,7 @@ type bitWriter struct {
 	n int // bits written
 }
 
-func (w *bitWriter) put(v, count int) {
+func (w *bitWriter) writeBits(v, count int) {
 	for range count {
 		if w.n%8 == 0 {
 			w.b = append(w.b, 0)
@@ -61,24 +61,24 @@ func randomCode(r *rand.Rand, count int) []int {
 func randomBlock(r *rand.Rand) []byte {
 	var w bitWriter
 	lits, dists := 257+r.IntN(32), 1+r.IntN(32)
-	w.put(1, 1)
-	w.put(2, 2)
-	w.put(lits-257, 5)
-	w.put(dists-1, 5)
-	w.put(maxCodes-4, 4)
+	w.writeBits(1, 1)
+	w.writeBits(2, 2)
+	w.writeBits(lits-257, 5)
+	w.writeBits(dists-1, 5)
+	w.writeBits(maxCodes-4, 4)
 	for _, s := range codeOrder { // the numbers 0 to 15 have four bits each
-		w.put(4-int(s)/16*4, 3)
+		w.writeBits(4-int(s)/16*4, 3)
 	}
 	for _, n := range append(randomCode(r, lits), randomCode(r, dists)...) {
-		w.put(int(bits.Reverse8(uint8(n))>>4), 4)
+		w.writeBits(int(bits.Reverse8(uint8(n))>>4), 4)
 	}
 	for range r.IntN(4000) {
-		w.put(int(r.Uint32()), 8)
+		w.writeBits(int(r.Uint32()), 8)
 	}
 	return w.b
 }
 
-func TestAnyCodeMeansTheSameAsToTheStandardLibrary(t *testing.T) {
+func TestRandomCodesMatchStandardLibrary(t *testing.T) {
 	var d Decoder
 	inflated := 0
 	for seed := range uint64(8000) {
@@ -89,8 +89,8 @@ func TestAnyCodeMeansTheSameAsToTheStandardLibrary(t *testing.T) {
 		rest := bytes.NewReader(src)
 		want, wantErr := io.ReadAll(flate.NewReader(rest))
 		d.bounds, d.out, d.w, d.start = Bounds{Bytes: maxTest}, d.out[:cap(d.out)], 0, 0
-		d.read(src, 0)
-		err := d.stream()
+		d.seek(src, 0)
+		err := d.inflateStream()
 		switch {
 		case (err == nil) != (wantErr == nil):
 			t.Fatalf("seed %d: error %v; compress/flate has %v", seed, err, wantErr)

@@ -12,17 +12,17 @@ import (
 // FuzzDeflate compares a deflate stream, without checksums that would refuse
 // nearly all that a fuzzer makes of it.
 func FuzzDeflate(f *testing.F) {
-	for _, text := range [][]byte{[]byte("up 1\n"), page(20, false), page(60, true), make([]byte, 5000)} {
+	for _, text := range [][]byte{[]byte("up 1\n"), newPage(20, false), newPage(60, true), make([]byte, 5000)} {
 		for level := gzip.HuffmanOnly; level <= gzip.BestCompression; level++ {
-			z := zip(text, level)
+			z := compress(text, level)
 			f.Add(z[10 : len(z)-8])
 		}
 	}
 	var d Decoder
 	f.Fuzz(func(t *testing.T, src []byte) {
 		d.bounds, d.out, d.w, d.start = Bounds{Bytes: 1 << 20}, nil, 0, 0
-		d.read(src, 0)
-		err := d.stream()
+		d.seek(src, 0)
+		err := d.inflateStream()
 		if errors.Is(err, ErrLimit) {
 			return
 		}
@@ -47,14 +47,14 @@ func FuzzDeflate(f *testing.F) {
 // compressed.
 func FuzzGzip(f *testing.F) {
 	for level := gzip.HuffmanOnly; level <= gzip.BestCompression; level++ {
-		z := zip(page(20, false), level)
+		z := compress(newPage(20, false), level)
 		f.Add(z)
-		f.Add(append(z, zip([]byte("up 1\n"), gzip.NoCompression)...))
+		f.Add(append(z, compress([]byte("up 1\n"), gzip.NoCompression)...))
 	}
 	var d Decoder
 	f.Fuzz(func(t *testing.T, src []byte) {
-		check(t, &d, src)
-		check(t, &d, zip(src, len(src)%10))
-		check(t, &d, fastZip(src, len(src)%10))
+		compareWithStdlib(t, &d, src)
+		compareWithStdlib(t, &d, compress(src, len(src)%10))
+		compareWithStdlib(t, &d, compressFast(src, len(src)%10))
 	})
 }

@@ -35,12 +35,12 @@ type Decoder struct {
 	w     int    // end of what was written
 	start int    // of this member: matches reach no further back
 
-	lit      [litTable]entry
-	dist     [distTable]entry
-	codes    [codeTable]entry
-	lengths  [maxLit + maxDist]uint8 // of the codes of a block
-	building builder
-	isFixed  bool // lit and dist are those of the fixed codes
+	lit     [litTable]entry
+	dist    [distTable]entry
+	codes   [codeTable]entry
+	lengths [maxLit + maxDist]uint8 // of the codes of a block
+	builder tableBuilder
+	isFixed bool // lit and dist are those of the fixed codes
 }
 
 // Gzip inflates src, which is one gzip member or several, into the memory of
@@ -48,45 +48,45 @@ type Decoder struct {
 // also with an error.
 func (d *Decoder) Gzip(dst, src []byte, b Bounds) ([]byte, error) {
 	d.bounds, d.out, d.w = b, dst[:cap(dst)], 0
-	d.reserve(src)
-	err := d.members(src)
+	d.presizeOutput(src)
+	err := d.inflateMembers(src)
 	out := d.out[:d.w]
 	d.out, d.bitReader = nil, bitReader{}
 	return out, err
 }
 
-// spread is how much larger than its input an output is believed to be before
+// maxPresizeRatio is how much larger than its input an output is believed to be before
 // it is there. Expositions shrink to a tenth or a thirtieth.
-const spread = 64
+const maxPresizeRatio = 64
 
-// reserve makes the room that src will probably need. Its last four bytes are
+// presizeOutput makes the room that src will probably need. Its last four bytes are
 // the size of the last member, which is most often the only one.
-func (d *Decoder) reserve(src []byte) {
+func (d *Decoder) presizeOutput(src []byte) {
 	if len(src) < 4 {
 		return
 	}
 	want := int(binary.LittleEndian.Uint32(src[len(src)-4:]))
-	want = min(max(want, 4*len(src)), spread*len(src), d.bounds.Bytes) + 2*slack
+	want = min(max(want, 4*len(src)), maxPresizeRatio*len(src), d.bounds.Bytes) + 2*slack
 	if len(d.out) < want {
 		d.out = make([]byte, want)
 	}
 }
 
-// members inflates one member after the other.
+// inflateMembers inflates one member after the other.
 //
 //	| header | deflate stream | crc32 uint32 | size uint32, modulo 2³² |
-func (d *Decoder) members(src []byte) error {
+func (d *Decoder) inflateMembers(src []byte) error {
 	if len(src) == 0 {
 		return io.ErrUnexpectedEOF
 	}
 	for at := 0; at < len(src); {
-		n, err := header(src[at:])
+		n, err := parseHeader(src[at:])
 		if err != nil {
 			return err
 		}
 		d.start = d.w
-		d.read(src, at+n)
-		if err := d.stream(); err != nil {
+		d.seek(src, at+n)
+		if err := d.inflateStream(); err != nil {
 			return err
 		}
 		at = d.offset()
@@ -115,10 +115,10 @@ const (
 // compress/gzip has the same limit.
 const maxText = 512
 
-// header reads the header of a member and returns its length.
+// parseHeader reads the header of a member and returns its length.
 //
 //	| 1f 8b 8 | flags | time uint32 | 2 | n uint16, extra [n] | name 0 | comment 0 | crc16 |
-func header(b []byte) (n int, err error) {
+func parseHeader(b []byte) (n int, err error) {
 	if len(b) < 10 {
 		return 0, io.ErrUnexpectedEOF
 	}

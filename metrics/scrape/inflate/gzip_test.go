@@ -19,16 +19,16 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// page is an exposition of n series, of an application or of pods.
-func page(n int, kube bool) []byte {
+// newPage is an exposition of n series, of an application or of pods.
+func newPage(n int, kube bool) []byte {
 	fleet := testbed.NewFleet(testbed.FleetConfig{Series: n, Kube: kube})
 	w := httptest.NewRecorder()
 	fleet.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/t/0/metrics", http.NoBody))
 	return w.Body.Bytes()
 }
 
-// zip returns text as one gzip member.
-func zip(text []byte, level int) []byte {
+// compress returns text as one gzip member.
+func compress(text []byte, level int) []byte {
 	var b bytes.Buffer
 	z, err := gzip.NewWriterLevel(&b, level)
 	if err != nil {
@@ -39,8 +39,8 @@ func zip(text []byte, level int) []byte {
 	return b.Bytes()
 }
 
-// fastZip is zip by another encoder.
-func fastZip(text []byte, level int) []byte {
+// compressFast is zip by another encoder.
+func compressFast(text []byte, level int) []byte {
 	var b bytes.Buffer
 	z, err := fast.NewWriterLevel(&b, level)
 	if err != nil {
@@ -54,8 +54,8 @@ func fastZip(text []byte, level int) []byte {
 // maxTest bounds the output in tests.
 const maxTest = 1 << 24
 
-// twin is what the standard library makes of src.
-func twin(src []byte) ([]byte, error) {
+// inflateWithStdlib is what the standard library makes of src.
+func inflateWithStdlib(src []byte) ([]byte, error) {
 	z, err := gzip.NewReader(bytes.NewReader(src))
 	if err != nil {
 		return nil, err
@@ -63,10 +63,10 @@ func twin(src []byte) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(z, maxTest))
 }
 
-// check compares what the decoder makes of src with what its twin does.
-func check(t *testing.T, d *Decoder, src []byte) {
+// compareWithStdlib compares what the decoder makes of src with what its twin does.
+func compareWithStdlib(t *testing.T, d *Decoder, src []byte) {
 	t.Helper()
-	want, wantErr := twin(src)
+	want, wantErr := inflateWithStdlib(src)
 	got, err := d.Gzip(nil, src, Bounds{Bytes: maxTest})
 	switch {
 	case len(want) == maxTest && errors.Is(err, ErrLimit):
@@ -77,7 +77,7 @@ func check(t *testing.T, d *Decoder, src []byte) {
 	}
 }
 
-func TestTheSameAsTheStandardLibrary(t *testing.T) {
+func TestOutputMatchesStandardLibrary(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	noise := make([]byte, 50_000)
 	for i := range noise {
@@ -93,20 +93,20 @@ func TestTheSameAsTheStandardLibrary(t *testing.T) {
 		step = 4
 	}
 	for name, text := range map[string][]byte{
-		"empty": nil, "byte": []byte("x"), "app": page(500, false), "kube": page(500, true),
+		"empty": nil, "byte": []byte("x"), "app": newPage(500, false), "kube": newPage(500, true),
 		"zeros": make([]byte, 100_000), "noise": noise, "skewed": skewed,
 	} {
 		for level := gzip.HuffmanOnly; level <= gzip.BestCompression; level += step {
 			t.Run(fmt.Sprintf("%s/%d", name, level), func(t *testing.T) {
-				for _, z := range [][]byte{zip(text, level), fastZip(text, level)} {
-					check(t, &d, z)
-					check(t, &d, append(bytes.Clone(z), z...))
-					check(t, &d, append(bytes.Clone(z), 0))
-					check(t, &d, z[:r.IntN(len(z))])
+				for _, z := range [][]byte{compress(text, level), compressFast(text, level)} {
+					compareWithStdlib(t, &d, z)
+					compareWithStdlib(t, &d, append(bytes.Clone(z), z...))
+					compareWithStdlib(t, &d, append(bytes.Clone(z), 0))
+					compareWithStdlib(t, &d, z[:r.IntN(len(z))])
 					for range 4 {
 						broken := bytes.Clone(z)
 						broken[r.IntN(len(z))] ^= 1 << r.IntN(8)
-						check(t, &d, broken)
+						compareWithStdlib(t, &d, broken)
 					}
 				}
 			})
@@ -114,19 +114,19 @@ func TestTheSameAsTheStandardLibrary(t *testing.T) {
 	}
 }
 
-func TestCutAnywhereIsRefused(t *testing.T) {
+func TestTruncatedInputIsRejected(t *testing.T) {
 	var d Decoder
-	z := zip(page(30, false), gzip.DefaultCompression)
-	z = append(z, zip([]byte("x 1\n"), gzip.NoCompression)...)
+	z := compress(newPage(30, false), gzip.DefaultCompression)
+	z = append(z, compress([]byte("x 1\n"), gzip.NoCompression)...)
 	for n := range len(z) {
-		check(t, &d, z[:n])
+		compareWithStdlib(t, &d, z[:n])
 	}
-	check(t, &d, z)
+	compareWithStdlib(t, &d, z)
 }
 
 func TestEveryHeaderIsRead(t *testing.T) {
 	var d Decoder
-	plain := zip([]byte("up 1\n"), 6)
+	plain := compress([]byte("up 1\n"), 6)
 	f := func(want string, flags byte, fields string) {
 		t.Helper()
 		head := append(bytes.Clone(plain[:10]), fields...)
@@ -135,7 +135,7 @@ func TestEveryHeaderIsRead(t *testing.T) {
 			head = binary.LittleEndian.AppendUint16(head, uint16(crc32.ChecksumIEEE(head)))
 		}
 		src := append(head, plain[10:]...)
-		check(t, &d, src)
+		compareWithStdlib(t, &d, src)
 		got, err := d.Gzip(nil, src, Bounds{Bytes: 100})
 		if err != nil {
 			got = []byte(err.Error())
@@ -157,9 +157,9 @@ func TestEveryHeaderIsRead(t *testing.T) {
 	f("unexpected EOF", hasExtra, "\xff\xff")
 }
 
-func TestTheLimitIsNotPassed(t *testing.T) {
+func TestSizeLimitIsEnforced(t *testing.T) {
 	var d Decoder
-	bomb := zip(make([]byte, 1<<20), 9)
+	bomb := compress(make([]byte, 1<<20), 9)
 	f := func(want error, limit int, src []byte) {
 		t.Helper()
 		out, err := d.Gzip(nil, src, Bounds{Bytes: limit})
@@ -174,18 +174,18 @@ func TestTheLimitIsNotPassed(t *testing.T) {
 	f(ErrLimit, 100_000, bomb)
 	f(ErrLimit, 1<<20, bomb)
 	f(nil, 1<<20+1, bomb)
-	f(ErrLimit, 5, zip([]byte("up 1\n"), 0))
-	f(nil, 6, zip([]byte("up 1\n"), 0))
-	f(ErrLimit, 9, append(zip([]byte("up 1\n"), 6), zip([]byte("up 1\n"), 0)...))
+	f(ErrLimit, 5, compress([]byte("up 1\n"), 0))
+	f(nil, 6, compress([]byte("up 1\n"), 0))
+	f(ErrLimit, 9, append(compress([]byte("up 1\n"), 6), compress([]byte("up 1\n"), 0)...))
 }
 
-func TestNothingIsInflatedBeyondTheDeadline(t *testing.T) {
+func TestDeadlineIsEnforced(t *testing.T) {
 	var d Decoder
-	bomb := zip(make([]byte, 1<<20), 9)
+	bomb := compress(make([]byte, 1<<20), 9)
 	f := func(want error, deadline time.Time) {
 		t.Helper()
 		out, err := d.Gzip(nil, bomb, Bounds{Bytes: 1 << 30, Deadline: deadline})
-		if !errors.Is(err, want) || want != nil && len(out) > stretch+stretch/2 {
+		if !errors.Is(err, want) || want != nil && len(out) > deadlineCheckBytes+deadlineCheckBytes/2 {
 			t.Errorf("%d bytes, error %v; want %v", len(out), err, want)
 		}
 	}
@@ -194,9 +194,9 @@ func TestNothingIsInflatedBeyondTheDeadline(t *testing.T) {
 	f(ErrLate, time.Now())
 }
 
-func TestWhatWasThereDoesNotMatter(t *testing.T) {
-	text := page(50, false)
-	src := append(zip(text, 6), zip(text, 1)...)
+func TestDestinationContentIsIgnored(t *testing.T) {
+	text := newPage(50, false)
+	src := append(compress(text, 6), compress(text, 1)...)
 	want := append(bytes.Clone(text), text...)
 	var d Decoder
 	for n := range 250 {
@@ -210,22 +210,22 @@ func TestWhatWasThereDoesNotMatter(t *testing.T) {
 
 // The tables of a block are not taken for those of the next, also where one made
 // no sense.
-func TestTablesAreThoseOfTheBlock(t *testing.T) {
+func TestTablesDoNotLeakBetweenBlocks(t *testing.T) {
 	r := rand.New(rand.NewPCG(4, 1))
-	bodies := [][]byte{zip([]byte("x 1\n"), 9), zip([]byte("y 22\n"), 9), zip(page(20, false), 9), zip(page(30, true), 1)}
+	bodies := [][]byte{compress([]byte("x 1\n"), 9), compress([]byte("y 22\n"), 9), compress(newPage(20, false), 9), compress(newPage(30, true), 1)}
 	var d Decoder
 	for range 2000 {
 		src := bytes.Clone(bodies[r.IntN(len(bodies))])
 		if r.IntN(3) == 0 {
 			src[10+r.IntN(min(60, len(src)-10))] ^= 1 << r.IntN(8)
 		}
-		check(t, &d, src)
+		compareWithStdlib(t, &d, src)
 	}
 }
 
-func TestNoMemoryIsTakenForTheSecondBody(t *testing.T) {
-	text := page(1000, false)
-	src := zip(text, 6)
+func TestSecondBodyDoesNotAllocate(t *testing.T) {
+	text := newPage(1000, false)
+	src := compress(text, 6)
 	var d Decoder
 	var dst []byte
 	n := testing.AllocsPerRun(10, func() {

@@ -12,8 +12,8 @@ const (
 
 	chunk = 32
 
-	// stretch is how many bytes are written between two looks at the clock.
-	stretch = 256 << 10
+	// deadlineCheckBytes is how many bytes are written between two looks at the clock.
+	deadlineCheckBytes = 256 << 10
 )
 
 // grow makes room for n more bytes.
@@ -25,39 +25,39 @@ func (d *Decoder) grow(n int) {
 	d.out = d.out[:cap(d.out)]
 }
 
-// huffman inflates the symbols of a block.
-func (d *Decoder) huffman() error {
+// inflateHuffmanBlock inflates the symbols of a block.
+func (d *Decoder) inflateHuffmanBlock() error {
 	for {
 		d.grow(2 * slack)
-		stop := min(len(d.out)-slack, d.w+stretch, d.bounds.Bytes)
-		switch d.symbols(stop) {
+		stop := min(len(d.out)-slack, d.w+deadlineCheckBytes, d.bounds.Bytes)
+		switch d.decodeSymbols(stop) {
 		case blockEnded:
 			return nil
-		case noSymbol:
+		case invalidSymbol:
 			return ErrCorrupt
 		}
 		if d.w >= d.bounds.Bytes {
 			return ErrLimit
 		}
-		if err := d.onTime(); err != nil {
+		if err := d.checkDeadline(); err != nil {
 			return err
 		}
-		if !d.turn() {
+		if !d.ensureInput() {
 			return io.ErrUnexpectedEOF
 		}
 	}
 }
 
-// An outcome is why a run of symbols is over.
-type outcome int
+// A stopReason is why a run of symbols is over.
+type stopReason int
 
 const (
-	paused     outcome = iota // stop was reached, or the place from which on turn is needed
-	blockEnded                // the symbol for it came
-	noSymbol                  // the input makes no sense
+	paused        stopReason = iota // stop was reached, or the place from which on turn is needed
+	blockEnded                      // the symbol for it came
+	invalidSymbol                   // the input makes no sense
 )
 
-// symbols inflates until the output reaches stop, unless one of the other
+// decodeSymbols inflates until the output reaches stop, unless one of the other
 // outcomes comes before. The state is in local variables, which the compiler
 // keeps in registers; the input that it takes is
 //
@@ -65,10 +65,10 @@ const (
 //
 // At most 22 bits are two literals and 20 a length, 28 a distance: a fill's 56
 // are enough for what lies before the next.
-func (d *Decoder) symbols(stop int) (end outcome) {
+func (d *Decoder) decodeSymbols(stop int) (end stopReason) {
 	in, out, lit, dist := d.in, d.out, &d.lit, &d.dist
 	p, w, bits, n := d.p, d.w, d.bits, d.n
-	for p <= len(in)-reach && w < stop {
+	for p <= len(in)-lookaheadBytes && w < stop {
 		bits |= binary.LittleEndian.Uint64(in[p:]) << (n & 63)
 		p += int((63 - n) >> 3)
 		n |= 56
@@ -80,58 +80,58 @@ func (d *Decoder) symbols(stop int) (end outcome) {
 			}
 			out[w] = byte(e >> 16)
 			w++
-			bits >>= e & takeMask
-			n -= uint64(e & takeMask)
+			bits >>= e & bitCountMask
+			n -= uint64(e & bitCountMask)
 			e = lit[bits&(1<<litBits-1)]
 		}
 		if e&link != 0 {
-			bits >>= e & takeMask
-			n -= uint64(e & takeMask)
+			bits >>= e & bitCountMask
+			n -= uint64(e & bitCountMask)
 			e = lit[uint64(e>>16)+bits&(1<<(e>>8&15)-1)]
 		}
 		taken := bits
-		bits >>= e & takeMask
-		n -= uint64(e & takeMask)
+		bits >>= e & bitCountMask
+		n -= uint64(e & bitCountMask)
 		if e&(literal|special) != 0 {
 			if e&literal != 0 {
 				out[w] = byte(e >> 16)
 				w++
 				continue
 			}
-			end = noSymbol
+			end = invalidSymbol
 			if e&endOfBlock != 0 {
 				end = blockEnded
 			}
 			break
 		}
-		length := e.value(taken)
+		length := e.matchValue(taken)
 
 		bits |= binary.LittleEndian.Uint64(in[p:]) << (n & 63)
 		p += int((63 - n) >> 3)
 		n |= 56
 		e = dist[bits&(1<<distBits-1)]
 		if e&link != 0 {
-			bits >>= e & takeMask
-			n -= uint64(e & takeMask)
+			bits >>= e & bitCountMask
+			n -= uint64(e & bitCountMask)
 			e = dist[uint64(e>>16)+bits&(1<<(e>>8&15)-1)]
 		}
-		from := w - e.value(bits)
-		bits >>= e & takeMask
-		n -= uint64(e & takeMask)
+		from := w - e.matchValue(bits)
+		bits >>= e & bitCountMask
+		n -= uint64(e & bitCountMask)
 		if e&special != 0 || from < d.start {
-			end = noSymbol
+			end = invalidSymbol
 			break
 		}
-		repeat(out, from, w, length)
+		copyMatch(out, from, w, length)
 		w += length
 	}
 	d.p, d.w, d.bits, d.n = p, w, bits, n
 	return end
 }
 
-// repeat copies length bytes from from to w. Where the two overlap, the bytes
+// copyMatch copies length bytes from from to w. Where the two overlap, the bytes
 // in between repeat. It calls nothing, so that its caller keeps its registers.
-func repeat(out []byte, from, w, length int) {
+func copyMatch(out []byte, from, w, length int) {
 	end := w + length
 	for ; w < end && w-from >= chunk; w, from = w+chunk, from+chunk {
 		move := [chunk]byte(out[from : from+chunk])

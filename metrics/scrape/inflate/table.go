@@ -17,7 +17,7 @@ import "math/bits"
 type entry uint32
 
 const (
-	takeMask = 63 // bits to take
+	bitCountMask = 63 // bits to take
 
 	literal    entry = 1 << 6
 	special    entry = 1 << 12 // neither literal nor match
@@ -25,9 +25,9 @@ const (
 	endOfBlock entry = 1 << 14
 )
 
-// value is the base of a match with the extra bits that the input has.
-func (e entry) value(bits uint64) int {
-	return int(e>>16) + int(bits&(1<<(e&takeMask)-1)>>(e>>8&15))
+// matchValue is the base of a match with the extra bits that the input has.
+func (e entry) matchValue(bits uint64) int {
+	return int(e>>16) + int(bits&(1<<(e&bitCountMask)-1)>>(e>>8&15))
 }
 
 const (
@@ -63,10 +63,10 @@ func litSymbols() (m [maxLit]entry) {
 	length := 3
 	for i := range 28 {
 		extra := max(0, i/4-1)
-		m[257+i] = match(length, extra)
+		m[257+i] = newMatchEntry(length, extra)
 		length += 1 << extra
 	}
-	m[285] = match(258, 0)
+	m[285] = newMatchEntry(258, 0)
 	m[286], m[287] = special, special
 	return m
 }
@@ -76,7 +76,7 @@ func distSymbols() (m [maxDist]entry) {
 	dist := 1
 	for i := range 30 {
 		extra := max(0, i/2-1)
-		m[i] = match(dist, extra)
+		m[i] = newMatchEntry(dist, extra)
 		dist += 1 << extra
 	}
 	m[30], m[31] = special, special
@@ -86,24 +86,24 @@ func distSymbols() (m [maxDist]entry) {
 // codeSymbols are numbers up to 18.
 func codeSymbols() (m [maxCodes]entry) {
 	for i := range m {
-		m[i] = match(i, 0)
+		m[i] = newMatchEntry(i, 0)
 	}
 	return m
 }
 
-// match is an entry for base, to which extra bits are added.
-func match(base, extra int) entry { return entry(base<<16 | extra) }
+// newMatchEntry is an entry for base, to which extra bits are added.
+func newMatchEntry(base, extra int) entry { return entry(base<<16 | extra) }
 
-// of returns e for a code of n bits.
-func (e entry) of(n int) entry {
+// withCodeLength returns e for a code of n bits.
+func (e entry) withCodeLength(n int) entry {
 	if e&(literal|special) != 0 {
 		return e + entry(n)
 	}
 	return e + entry(n<<8|n)
 }
 
-// A builder makes tables. Only its memory lives on.
-type builder struct {
+// A tableBuilder makes tables. Only its memory lives on.
+type tableBuilder struct {
 	count  [maxLength + 1]int // codes of each length
 	next   [maxLength + 1]int // where in sorted the next symbol of each length goes
 	sorted [maxLit]uint16     // symbols with a code, by length
@@ -112,12 +112,12 @@ type builder struct {
 // build fills table, indexed by size bits, for the code whose symbols have
 // lengths. It is false if these make no code. As compress/flate does, it takes
 // a code of one symbol that has one bit, and one without symbols.
-func (b *builder) build(table []entry, size int, lengths []uint8, meaning []entry) bool {
-	used, left := b.sort(lengths)
+func (b *tableBuilder) build(table []entry, size int, lengths []uint8, meaning []entry) bool {
+	used, left := b.sortSymbols(lengths)
 	symbols := b.sorted[:used]
 	switch {
 	case left == 0:
-		b.fill(table, size, symbols, meaning)
+		b.fillTable(table, size, symbols, meaning)
 		return true
 	case used > 1, used == 1 && b.count[1] == 0:
 		return false
@@ -125,16 +125,16 @@ func (b *builder) build(table []entry, size int, lengths []uint8, meaning []entr
 	for i := range table[:1<<size] {
 		table[i] = special
 		if used == 1 && i%2 == 0 {
-			table[i] = meaning[symbols[0]].of(1)
+			table[i] = meaning[symbols[0]].withCodeLength(1)
 		}
 	}
 	return true
 }
 
-// sort counts the lengths and sorts the symbols that have one. It returns how
+// sortSymbols counts the lengths and sorts the symbols that have one. It returns how
 // many these are, and how much of the space of codes they leave unused: less
 // than nothing if they are too many.
-func (b *builder) sort(lengths []uint8) (used, left int) {
+func (b *tableBuilder) sortSymbols(lengths []uint8) (used, left int) {
 	b.count = [maxLength + 1]int{}
 	for _, n := range lengths {
 		b.count[n]++
@@ -157,49 +157,49 @@ func (b *builder) sort(lengths []uint8) (used, left int) {
 	return used, left
 }
 
-// fill writes the entries of symbols, which are sorted by the length of their
+// fillTable writes the entries of symbols, which are sorted by the length of their
 // codes. Codes are read from their lowest bit, so they count up from the
 // highest: the codes up to a length are a table that repeats with each further
 // bit.
-func (b *builder) fill(table []entry, size int, symbols []uint16, meaning []entry) {
+func (b *tableBuilder) fillTable(table []entry, size int, symbols []uint16, meaning []entry) {
 	code := 0
 	for n := 1; n <= size; n++ {
 		for _, s := range symbols[:b.count[n]] {
-			table[code] = meaning[s].of(n)
-			code = following(code, n)
+			table[code] = meaning[s].withCodeLength(n)
+			code = nextCode(code, n)
 		}
 		symbols = symbols[b.count[n]:]
 		if n < size {
 			copy(table[1<<n:2<<n], table[:1<<n])
 		}
 	}
-	b.link(table, size, code, symbols, meaning)
+	b.fillLinkedTables(table, size, code, symbols, meaning)
 }
 
-// link writes the tables for the codes that are longer than size, the first of
+// fillLinkedTables writes the tables for the codes that are longer than size, the first of
 // which is code. Each gets the same room, which is enough for the longest.
-func (b *builder) link(table []entry, size, code int, symbols []uint16, meaning []entry) {
+func (b *tableBuilder) fillLinkedTables(table []entry, size, code int, symbols []uint16, meaning []entry) {
 	more := maxLength - size
-	free, front, linked := 1<<size, -1, table[:0]
+	free, prefix, linked := 1<<size, -1, table[:0]
 	for n := size + 1; n <= maxLength; n++ {
 		for _, s := range symbols[:b.count[n]] {
-			if f := code & (1<<size - 1); f != front {
-				front, linked = f, table[free:free+1<<more]
-				table[front] = entry(free<<16|more<<8|size) | special | link
+			if f := code & (1<<size - 1); f != prefix {
+				prefix, linked = f, table[free:free+1<<more]
+				table[prefix] = entry(free<<16|more<<8|size) | special | link
 				free += len(linked)
 			}
 			for i := code >> size; i < len(linked); i += 1 << (n - size) {
-				linked[i] = meaning[s].of(n - size)
+				linked[i] = meaning[s].withCodeLength(n - size)
 			}
-			code = following(code, n)
+			code = nextCode(code, n)
 		}
 		symbols = symbols[b.count[n]:]
 	}
 }
 
-// following is the code of n bits, lowest bit first, that comes after code.
+// nextCode is the code of n bits, lowest bit first, that comes after code.
 // After the last it is zero.
-func following(code, n int) int {
+func nextCode(code, n int) int {
 	free := ^code & (1<<n - 1)
 	if free == 0 {
 		return 0
