@@ -89,8 +89,8 @@ func decodeSigned(v uint64) int32 { return int32(protowire.DecodeZigZag(v & math
 
 const positiveDeltaTag = 13<<3 | protofield.Varint
 
-// appendDeltas decodes the buckets with which b begins. Those of one and two bytes alternate at
-// random, so they share a path without a branch.
+// appendDeltas decodes the bucket deltas at the start of b. One- and two-byte deltas alternate
+// unpredictably, so they share a branchless path.
 func appendDeltas(list []int64, b []byte) (_ []int64, rest []byte) {
 	for len(b) > 2 && b[0] == positiveDeltaTag {
 		more := uint64(b[1] >> 7)
@@ -160,7 +160,8 @@ func isCompact(spans []histogram.Span, deltas []int64) bool {
 	return true
 }
 
-// listNativeExemplars returns the exemplars with a timestamp; those of the classic buckets if h has no others.
+// listNativeExemplars returns the exemplars of h that have a timestamp. It falls back to the
+// classic buckets if h has no exemplars of its own.
 func listNativeExemplars(h *dto.Histogram) []*dto.Exemplar {
 	if len(h.Exemplars) == 0 {
 		for i := range h.Bucket {

@@ -29,7 +29,7 @@ var errUnusual = errors.New("the page is invalid or unusual")
 // Options select the representations of histograms.
 type Options struct {
 	Native  bool
-	Classic bool // also of those that are native
+	Classic bool // also for native histograms
 }
 
 // A Parser implements textparse.Parser. It can be reused for many pages, which it does not copy.

@@ -8,17 +8,16 @@
 //	┌──────────┴─────────┐┌────┴──────────┐
 //	name{label="value",…} 12.5 1700000000000
 //
-// Between two scrapes the series text of a line rarely changes and the tail
-// nearly always does. So Tail reads a tail alone, for a caller who has
-// recognised the series text, and Line.Parse reads a whole line, for one who
-// has not. Labels are built by Line.Labels, once per series.
+// Between two scrapes the series text of a line rarely changes, and the tail nearly always does. A
+// caller that has recognised the series text can therefore parse only the tail, with Tail.
+// Line.Parse reads a whole line, and Line.Labels builds the labels, once per series.
 //
-// The other formats (OpenMetrics, protobuf) are not read here: Prometheus'
-// textparse package does that. It is also the oracle of this package's tests.
+// OpenMetrics and protobuf are not supported. The tests use Prometheus' textparse package as their
+// reference.
 //
-// Invariant: everything here is pure; input is never changed or kept.
-// Invariant: a body that Line.Parse reads to its end gives the series, values
-// and timestamps that textparse gives, and where textparse gives an error
-// Line.Parse gives one. Bodies with a NUL byte are excepted: textparse ends
-// some of them early without an error, so callers leave those to it.
+// Invariant: all functions are pure; input is never changed or retained.
+//
+// Invariant: Line.Parse returns the same series, values and timestamps as textparse, and fails
+// where textparse fails. Bodies with a NUL byte are the exception: textparse ends some of them
+// early without an error, so callers pass such bodies to textparse.
 package exposition

@@ -8,10 +8,9 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 )
 
-// Labels returns the labels of a Series line, the metric's name among them.
-// metric is the type that the last Type line before it gave: the boundaries of
-// histograms and summaries are written in one way, whatever way the target
-// chose ("1" becomes "1.0"). b is scratch space.
+// Labels returns the labels of a Series line, including the metric name. metric is the type from
+// the preceding Type line: the le and quantile labels of histograms and summaries are normalised
+// ("1" becomes "1.0"). b is scratch space.
 func (l *Line) Labels(metric model.MetricType, b *labels.ScratchBuilder) labels.Labels {
 	text := string(l.Text) // one copy that all the strings share
 	b.Reset()
@@ -24,8 +23,8 @@ func (l *Line) Labels(metric model.MetricType, b *labels.ScratchBuilder) labels.
 	return b.Labels()
 }
 
-// Label returns the value that Labels has for the label called name, and whether
-// the line gives it one, which may be empty.
+// Label returns the value that Labels would give the label called name, and whether the line has
+// that label. The value may be empty.
 func (l *Line) Label(metric model.MetricType, name string) (val string, ok bool) {
 	if name == model.MetricNameLabel {
 		return unescape(string(l.Text[l.name.from:l.name.to])), true
@@ -48,8 +47,8 @@ func unescape(s string) string {
 	return escapes.Replace(s)
 }
 
-// normaliseBound returns the value of a label, in the one way of writing it if it is
-// a boundary of a bucket or a quantile.
+// normaliseBound returns the canonical form of a bucket bound or a quantile, and any other label
+// value unchanged.
 func normaliseBound(metric model.MetricType, name, val string) string {
 	isBucket := metric == model.MetricTypeHistogram && name == model.BucketLabel
 	isQuantile := metric == model.MetricTypeSummary && name == model.QuantileLabel
@@ -63,7 +62,7 @@ func normaliseBound(metric model.MetricType, name, val string) string {
 	return labels.FormatOpenMetricsFloat(f)
 }
 
-// suffixes are those that the series of a family add to its name.
+// suffixes lists, by type, the suffixes that series add to their family's name.
 var suffixes = map[model.MetricType][]string{
 	model.MetricTypeCounter:        {"_total"},
 	model.MetricTypeHistogram:      {"_bucket", "_sum", "_count"},
@@ -72,9 +71,8 @@ var suffixes = map[model.MetricType][]string{
 	model.MetricTypeInfo:           {"_info"},
 }
 
-// InFamily reports whether the series called name belongs to the family of
-// this name and type. Text does not say so itself: a TYPE line may be
-// followed by anything.
+// InFamily reports whether the series called name belongs to the family with this name and type.
+// The text format does not guarantee it: any series may follow a TYPE line.
 func InFamily(name, family string, metric model.MetricType) bool {
 	if metric == model.MetricTypeCounter || metric == model.MetricTypeInfo {
 		// The text format has the suffix in the family's name too.

@@ -10,33 +10,33 @@ import (
 	"github.com/prometheus/common/model"
 )
 
-// Kind is what a line holds.
+// Kind is the type of a line.
 type Kind uint8
 
 // Kinds of lines.
 const (
-	Blank   Kind = iota // nothing
-	Comment             // text that means nothing
+	Blank   Kind = iota // only whitespace
+	Comment             // a comment other than TYPE and HELP
 	Type                // the type of a family
 	Help                // the help text of a family
 	Series              // a sample of a series
 )
 
-// A Line is one line of a body. Its slices point into the body. The zero Line
-// is ready for Parse; parsing line after line into one Line allocates nothing.
+// A Line is one line of a body. Its slices point into the body. The zero Line is ready for Parse,
+// and reusing a Line avoids allocations.
 type Line struct {
 	Kind Kind
 	Size int // bytes, with the newline
 
-	// Of Series:
+	// Set for Series:
 	Text  []byte // series text: from the start of the line up to the tail
 	Value float64
 	T     int64 // Unix ms; only with HasT
 	HasT  bool
 
-	// Of Type and Help:
+	// Set for Type and Help:
 	Family  []byte
-	Meaning []byte           // help text as it is written, or the type's name
+	Meaning []byte           // raw help text, or the name of the type
 	Metric  model.MetricType // of Type
 
 	name  span
@@ -46,14 +46,13 @@ type Line struct {
 // A span is a part of the series text.
 type span struct{ from, to int }
 
-// A labelSpans is a label: name and value, without quotes and as they are written.
+// A labelSpans locates the raw name and value of a label, without quotes.
 type labelSpans struct{ name, value span }
 
-// errTruncated is returned for a line that stops before it is complete.
 var errTruncated = errors.New("line ends early")
 
-// Parse reads the line at the start of b. b ends in a newline and has no NUL
-// byte. On an error the line is not usable; the error says what was expected.
+// Parse reads the line at the start of b, which must end in a newline and contain no NUL byte.
+// After an error, l is invalid.
 func (l *Line) Parse(b []byte) error {
 	*l = Line{pairs: l.pairs[:0]}
 	i := skipBlanks(b, 0)
@@ -70,7 +69,7 @@ func (l *Line) Parse(b []byte) error {
 	return l.parseSeries(b, i)
 }
 
-// parseSeries reads the line of a series whose first mark is at i.
+// parseSeries reads a series line whose first non-blank byte is at i.
 //
 // The series text begins at the start of the line: blanks before a name belong
 // to the name, as textparse has it, and make it invalid later.
@@ -104,9 +103,8 @@ func (l *Line) parseSeries(b []byte, i int) error {
 	return nil
 }
 
-// parseLabels reads labels from i, behind the opening brace, and returns the
-// index behind the closing one. Among the labels a quoted string alone is the
-// name of the metric; it is wanted unless named.
+// parseLabels reads labels from i, after the opening brace, and returns the index after the closing
+// brace. A lone quoted string among them is the metric name, which is required unless named is set.
 func (l *Line) parseLabels(b []byte, i int, named bool) (int, error) {
 	for {
 		i = skipBlanks(b, i)
@@ -156,7 +154,7 @@ func parseLabelName(b []byte, i int) (name span, end int, err error) {
 	return span{i, end}, end, nil
 }
 
-// parseLabelValue reads the equals sign at i and the value behind it.
+// parseLabelValue reads the equals sign at i and the value after it.
 func parseLabelValue(b []byte, i int) (val span, end int, err error) {
 	if i >= len(b) || b[i] != '=' {
 		return span{}, 0, newSyntaxError("an equals sign", b[min(i, len(b)):])
@@ -174,8 +172,8 @@ func parseLabelValue(b []byte, i int) (val span, end int, err error) {
 	return span{i + 1, end - 1}, end, nil
 }
 
-// skipQuoted returns the index behind the closing quote of the string that opens
-// at i. A string may hold newlines, but not escape one.
+// skipQuoted returns the index after the string that opens at i. A string may contain newlines, but
+// not directly after a backslash.
 func skipQuoted(b []byte, i int) (int, error) {
 	for j := i + 1; j < len(b); j++ {
 		switch b[j] {
@@ -190,11 +188,11 @@ func skipQuoted(b []byte, i int) (int, error) {
 	return 0, errTruncated
 }
 
-// NoTime is what Tail returns for the timestamp of a line that has none.
+// NoTime is the timestamp that Tail returns for a line without one.
 const NoTime = -1 << 63
 
-// Tail reads what follows a series text: a value, perhaps a timestamp in Unix
-// ms (else NoTime), and a newline. n is the length of all of it.
+// Tail parses the part of a line after the series text: a value, an optional timestamp in Unix ms
+// (otherwise NoTime), and a newline. n is the number of bytes consumed.
 func Tail(b []byte) (v float64, t int64, n int, err error) {
 	i := skipBlanks(b, 0)
 	v, size := parseDecimal(b[i:])
@@ -244,8 +242,8 @@ func skipBlanks(b []byte, i int) int {
 	return i
 }
 
-// skipName returns the index behind the name at i: letters, underscores, with
-// colons also those, and digits but for the first. It is i if there is none.
+// skipName returns the index after the name at i, or i if there is none. A name consists of
+// letters, underscores, optionally colons, and non-leading digits.
 func skipName(b []byte, i int, colons bool) int {
 	start := i
 	for i < len(b) {
@@ -261,7 +259,7 @@ func skipName(b []byte, i int, colons bool) int {
 	return i
 }
 
-// newSyntaxError says what was expected where rest begins.
+// newSyntaxError returns the error for unexpected input at the start of rest.
 func newSyntaxError(expected string, rest []byte) error {
 	if end := bytes.IndexByte(rest, '\n'); end >= 0 {
 		rest = rest[:end+1]

@@ -14,7 +14,7 @@ import (
 //	# HELP name text
 //	# TYPE name type
 //
-// Everything else behind a # is a comment.
+// Any other text after a # is a comment.
 func (l *Line) parseMeta(b []byte, i int) error {
 	l.Kind = Comment
 	end := bytes.IndexByte(b[i:], '\n')
@@ -43,8 +43,8 @@ func hasKeyword(b []byte, word string) bool {
 	return len(b) > n && string(b[:n]) == word && (b[n] == ' ' || b[n] == '\t')
 }
 
-// parseFamily reads the family's name at i and the rest of the line. One byte
-// separates the two, whatever it is.
+// parseFamily reads the family's name at i and the rest of the line. Any single byte separates the
+// two.
 func (l *Line) parseFamily(b []byte, i int) error {
 	end := skipName(b, i, true)
 	l.Family = b[i:end]
@@ -55,14 +55,14 @@ func (l *Line) parseFamily(b []byte, i int) error {
 		}
 		l.Family = b[i+1 : end-1]
 	} else if end == i {
-		return newSyntaxError("a metric name behind the keyword", b[i:])
+		return newSyntaxError("a metric name after the keyword", b[i:])
 	}
 	stop := bytes.IndexByte(b[end:], '\n')
 	if stop < 0 {
 		return errTruncated
 	}
 	l.Size = end + stop + 1
-	if skipBlanks(b, end) < end+stop { // blanks alone are no text
+	if skipBlanks(b, end) < end+stop { // blanks alone count as empty
 		l.Meaning = b[end+1 : end+stop]
 	}
 	if l.Kind == Type {

@@ -22,7 +22,7 @@ var pow10 = [...]float64{
 	1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18, 1e19, 1e20, 1e21, 1e22,
 }
 
-// newNumberError says that b is no number, and why where that is known.
+// newNumberError returns the error for an invalid number, with a hint for common causes.
 func newNumberError(b []byte) error {
 	hint := ""
 	switch {
@@ -36,9 +36,8 @@ func newNumberError(b []byte) error {
 	return fmt.Errorf("%.40q is not a number%s", b, hint)
 }
 
-// Number parses a value: what strconv.ParseFloat takes, without hexadecimal
-// numbers and underscores. Every NaN gives the same bits, which are not those
-// of a staleness marker.
+// Number parses a value like strconv.ParseFloat, but rejects hexadecimal numbers and underscores.
+// Every NaN yields the same bits, which differ from a staleness marker.
 func Number(b []byte) (float64, error) {
 	if v, n := parseDecimal(b); n == len(b) && n > 0 {
 		return v, nil
@@ -46,7 +45,7 @@ func Number(b []byte) (float64, error) {
 	return parseNumberSlow(b)
 }
 
-// parseNumberSlow is Number for what decimal does not take.
+// parseNumberSlow handles the input that parseDecimal rejects.
 func parseNumberSlow(b []byte) (float64, error) {
 	if bytes.ContainsAny(b, "pP_") {
 		return 0, newNumberError(b)
@@ -61,9 +60,8 @@ func parseNumberSlow(b []byte) (float64, error) {
 	return v, nil
 }
 
-// unsafeString returns the bytes of b as a string without copying them. It is for calls
-// that keep neither the string nor a part of it; strconv copies what it puts
-// into its errors.
+// unsafeString returns b as a string without copying. The string must not be retained; strconv
+// copies the input that it puts into errors.
 func unsafeString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
 // parseDecimal parses the number at the start of b and returns how many bytes it
@@ -126,8 +124,8 @@ func parseMantissa(b []byte) (mantissa uint64, exp, n int) {
 	return mantissa, exp, i
 }
 
-// parseExponent parses what follows the e and returns how many bytes it has, or 0
-// if that is not up to three digits.
+// parseExponent parses the sign and digits after the e. n is their length, or 0 unless there are
+// one to three digits.
 func parseExponent(b []byte) (exp, n int) {
 	negative := false
 	if len(b) > 0 && (b[0] == '-' || b[0] == '+') {

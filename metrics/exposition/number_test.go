@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/prometheus/model/value"
 )
 
-// referenceNumber is Number in the words of Prometheus' parser.
+// referenceNumber parses a value as Prometheus' parser does.
 func referenceNumber(s string) (float64, bool) {
 	if strings.ContainsAny(s, "pP_") {
 		return 0, false
@@ -22,7 +22,7 @@ func referenceNumber(s string) (float64, bool) {
 	return v, err == nil
 }
 
-// checkNumber compares Number with the dumb one, bit by bit.
+// checkNumber compares Number with referenceNumber, bit by bit.
 func checkNumber(t *testing.T, s string) {
 	t.Helper()
 	got, err := Number([]byte(s))
@@ -36,7 +36,7 @@ func checkNumber(t *testing.T, s string) {
 	checkPlain(t, s, want, ok)
 }
 
-// checkPlain checks that Plain takes s for v or not at all, whatever follows.
+// checkPlain checks that Plain parses s as v or rejects it, regardless of the following bytes.
 func checkPlain(t *testing.T, s string, v float64, valid bool) {
 	t.Helper()
 	for _, next := range []string{"7777777777", "..........", "eeeeeeeeee", "\n\n\n\n\n\n\n\n\n\n", "\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff"} {
@@ -50,7 +50,7 @@ func checkPlain(t *testing.T, s string, v float64, valid bool) {
 	}
 }
 
-// The numbers that targets show are plain ones, but for signs and long fractions.
+// Plain handles typical sample values, except for signs and long fractions.
 func TestUsualNumbersArePlain(t *testing.T) {
 	for _, s := range []string{
 		"0", "1", "12345678", "123456789", "1234567890123456", "0.5", "1.", "123.456", "0.123456789", "12345678.90123456",

@@ -5,14 +5,13 @@ import (
 	"math/bits"
 )
 
-// plainBytes is how many bytes Plain looks at: a space, 16 digits, a point, eight
-// digits, an exponent and a newline, and room for reads of eight bytes.
+// plainBytes is the number of bytes that Plain may access: a space, 16 digits, a point, eight
+// digits, an exponent and a newline, plus padding for eight-byte loads.
 const plainBytes = 40
 
-// Plain reads a tail that is a space, a number without a sign and a newline, and
-// returns how long it is, or 0 for any other tail, which may be valid all the
-// same: that is for Tail. It takes eight digits in one step, whatever their
-// number, because a loop over digits ends where no processor can foresee it.
+// Plain parses a tail that consists of a space, an unsigned number and a newline. n is its length,
+// or 0 for any other tail, which Tail may still accept. Plain converts up to eight digits in one
+// step, because the CPU cannot predict the end of a loop over digits.
 func Plain(b []byte) (v float64, n int) {
 	if len(b) < plainBytes || b[0] != ' ' {
 		return 0, 0
@@ -33,7 +32,7 @@ func Plain(b []byte) (v float64, n int) {
 	return parseFraction(b, mantissa, n)
 }
 
-// parseFraction is Plain from the byte behind the integer part.
+// parseFraction continues Plain after the integer part.
 func parseFraction(b []byte, mantissa uint64, n int) (float64, int) {
 	exp := 0
 	if b[n] == '.' {
@@ -67,7 +66,7 @@ func parseFraction(b []byte, mantissa uint64, n int) (float64, int) {
 	return v, lengthIfExact(mantissa, n+1)
 }
 
-// lengthIfExact returns n, or 0 if a float64 does not hold mantissa.
+// lengthIfExact returns n, or 0 if a float64 cannot represent mantissa exactly.
 func lengthIfExact(mantissa uint64, n int) int {
 	if mantissa > maxExact {
 		return 0
@@ -78,9 +77,8 @@ func lengthIfExact(mantissa uint64, n int) int {
 // tens holds the powers of ten up to the eighth.
 var tens = [9]uint64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8}
 
-// parseEightDigits reads the digits at the start of b, of which it looks at eight bytes. The
-// first step finds the first byte that is no digit, and shifts what comes
-// before it to the end; the others add up neighbours: digits, pairs, fours.
+// parseEightDigits parses up to eight leading digits of b. It finds the first non-digit and shifts
+// the preceding bytes to the end, then combines neighbours: digits, pairs and groups of four.
 func parseEightDigits(b []byte) (v uint64, count int) {
 	v = binary.LittleEndian.Uint64(b) ^ 0x3030303030303030
 	other := (v + 0x7676767676767676 | v) & 0x8080808080808080

@@ -46,7 +46,7 @@ func describeBody(body []byte) (out []string, ok bool) {
 	return out, true
 }
 
-// describeWithTextparse is read in Prometheus' way.
+// describeWithTextparse is describeBody with Prometheus' parser.
 func describeWithTextparse(body []byte) (out []string, ok bool) {
 	p := textparse.NewPromParser(bytes.Clone(body), labels.NewSymbolTable(), false)
 	for {
@@ -90,7 +90,7 @@ func checkBody(t *testing.T, body []byte) {
 	}
 }
 
-// bodies are seeds: each shows something that the format allows or forbids.
+// bodies are fuzz seeds. Each shows a construct that the format allows or forbids.
 var bodies = []string{
 	"x 1\n", "x 1", "x{a=\"b\"} 1 1000\n", "x{a=\"b\",} 1\n", "x {a = \"b\" , c=\"d\"} 1\n", "x{a=\"b\"c=\"d\"} 1\n",
 	"{\"x\"} 1\n", "{\"x\",a=\"b\"} 1\n", "{a=\"b\",\"x\"} 1\n", "{a=\"b\"} 1\n", "x{\"y\"} 1\n", "{\"x\",\"y\"} 1\n", "{\"x\" ,\"a.b\"=\"c\"} 1\n",

@@ -31,10 +31,10 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// benchInterval is between two scrapes of the benchmark.
+// benchInterval is the scrape interval of the benchmark.
 const benchInterval = 50 * time.Millisecond
 
-// A scrapeCounter is what a sink or a storage that keeps nothing has seen.
+// A scrapeCounter counts the samples and scrapes of a nullStorage or a nullSink.
 type scrapeCounter struct {
 	samples atomic.Int64
 	scraped chan struct{} // one for each scrape
@@ -42,7 +42,7 @@ type scrapeCounter struct {
 
 func newScrapeCounter() scrapeCounter { return scrapeCounter{scraped: make(chan struct{}, 1<<16)} }
 
-// A nullStorage is a storage that keeps nothing, a nullOurs a sink.
+// A nullStorage is a Prometheus storage that discards all samples.
 type nullStorage struct {
 	scrapeCounter
 	refs map[uint64]storage.SeriesRef
@@ -110,8 +110,7 @@ func (n *nullSink) Append(b *telemetry.Batch) error {
 func (n *nullSink) Flush(context.Context) error { return nil }
 func (n *nullSink) Release([]telemetry.Handle)  {}
 
-// measureCPU measures the processor time per sample, that of the server included, while
-// n scrapes are made.
+// measureCPU reports the CPU time per sample over b.N scrapes, including the server's.
 func (c *scrapeCounter) measureCPU(b *testing.B) {
 	for range 3 {
 		<-c.scraped
@@ -123,7 +122,7 @@ func (c *scrapeCounter) measureCPU(b *testing.B) {
 	b.ReportMetric(float64(processTime()-before)/float64(c.samples.Load()-samples), "cpu-ns/sample")
 }
 
-// processTime is the processor time that the process has used.
+// processTime returns the CPU time of the process.
 func processTime() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
@@ -132,7 +131,7 @@ func processTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// benchPages are the answers of a target, one after another, by format.
+// benchPages returns the successive responses of a target, by format.
 func benchPages(b *testing.B) map[string][]response {
 	fleet := testbed.NewFleet(testbed.FleetConfig{Series: 4000})
 	pages := map[string][]response{}
@@ -157,8 +156,8 @@ func benchPages(b *testing.B) map[string][]response {
 	return pages
 }
 
-// convertToOpenMetrics makes a page of the text format one of OpenMetrics: all families are of
-// unknown type. Every second sample gets the exemplar, if there is one.
+// convertToOpenMetrics converts a page from the text format, giving its families the type unknown.
+// If exemplarText is set, counters keep their type and every second sample of them gets it.
 func convertToOpenMetrics(page, exemplarText string) string {
 	var out strings.Builder
 	for i, l := range strings.SplitAfter(page, "\n") {
@@ -180,8 +179,8 @@ func convertToOpenMetrics(page, exemplarText string) string {
 	return out.String()
 }
 
-// BenchmarkBesidePrometheus lets both scrape the same pages over connections
-// in memory into nothing.
+// BenchmarkBesidePrometheus runs both scrapers on the same pages over in-memory connections, and
+// discards the samples.
 func BenchmarkBesidePrometheus(b *testing.B) {
 	pages := benchPages(b)
 	for _, name := range []string{"text", "openmetrics", "openmetrics, exemplars", "protobuf, native histograms"} {
@@ -190,7 +189,7 @@ func BenchmarkBesidePrometheus(b *testing.B) {
 	}
 }
 
-// newCyclingServer is a server that gives its answers in turn, of any interval.
+// newCyclingServer returns a server that repeats script, one response per benchInterval.
 func newCyclingServer(script []response) *server {
 	var all []response
 	for range 1000 {

@@ -67,8 +67,8 @@ func TestTimestampsEqualPrometheus(t *testing.T) {
 	}
 	compareScrapes(t, nil, script...)
 	compareScrapes(t, []setting{configSetting("honor_timestamps: false", func(c *scrape.Config) { c.HonorTimestamps = false })}, script...)
-	// A series that comes back with a timestamp before its own marker is not
-	// told apart from a new one: its target remembers it no more.
+	// A series that returns with a timestamp before its own staleness marker is treated as new,
+	// because it is no longer cached.
 	compareScrapes(t, []setting{configSetting("track_timestamps_staleness: true", func(c *scrape.Config) { c.TrackTimestamps = true })}, script[:3]...)
 }
 

@@ -19,25 +19,24 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A setting is one choice in both configurations.
+// A setting is one option, expressed for both scrapers.
 type setting struct {
 	yaml    string
 	ours    func(*scrape.Config)
 	options func(*promscrape.Options)
 }
 
-// configSetting is a setting that Prometheus has in its configuration.
+// configSetting returns a setting that Prometheus has in its configuration file.
 func configSetting(yaml string, ours func(*scrape.Config)) setting {
 	return setting{yaml: "  " + yaml + "\n", ours: ours, options: func(*promscrape.Options) {}}
 }
 
-// featureSetting is a setting that Prometheus has as a feature flag.
+// featureSetting returns a setting that Prometheus has as a feature flag.
 func featureSetting(options func(*promscrape.Options), ours func(*scrape.Config)) setting {
 	return setting{ours: ours, options: options}
 }
 
-// compareScrapes lets both scrape a target that follows script, and compares what
-// they append, scrape by scrape.
+// compareScrapes runs both scrapers on a target that follows script, and compares their batches.
 func compareScrapes(t *testing.T, settings []setting, script ...response) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -79,7 +78,7 @@ func compareScrapes(t *testing.T, settings []setting, script ...response) {
 	})
 }
 
-// ourConfig is what Prometheus has as defaults.
+// ourConfig returns a configuration with Prometheus' defaults.
 func ourConfig() scrape.Config {
 	return scrape.Config{
 		JobName: "j", Interval: interval, Timeout: 5 * time.Second,

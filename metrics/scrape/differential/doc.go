@@ -1,5 +1,4 @@
-// Package differential holds a test and nothing else: it lets Prometheus'
-// scrape package and ours scrape the same targets and compares what they
-// append. It is apart from package scrape because Prometheus' configuration
-// is slow to compile and nothing else needs it.
+// Package differential contains only tests. They scrape the same targets with Prometheus' scrape
+// package and with ours, and compare the appended samples. The package is separate because
+// Prometheus' configuration is slow to compile and no other test needs it.
 package differential

@@ -12,12 +12,12 @@ import (
 	"github.com/prometheus/prometheus/model/value"
 )
 
-// A batch is what one scrape appended, as lines without order.
+// A batch holds the unordered output of one scrape.
 type batch struct {
 	lines []line
 }
 
-// A line is one thing that was appended.
+// A line is one appended sample, exemplar or metadata update.
 type line struct {
 	series  string
 	t       int64
@@ -53,9 +53,8 @@ func (b *batch) addMetadata(series, typ, unit, help string) {
 	b.lines = append(b.lines, line{series, -1, fmt.Sprintf("metadata %s %q %q", typ, unit, help)})
 }
 
-// format lists the lines in order. Times are written as distances from the
-// scrape's own, which is that of up; explicit ones, which are below limit, are
-// written as they are. The duration of the scrape is left out.
+// format returns the sorted lines. Timestamps are relative to that of up, except for explicit ones,
+// which are below limit. The scrape duration is masked.
 func (b *batch) format(limit int64) string {
 	var scrapeTime int64
 	for _, l := range b.lines {

@@ -22,8 +22,8 @@ import (
 	"github.com/prometheus/prometheus/storage"
 )
 
-// An oracle is Prometheus' scraper with a storage that behaves like that of
-// its agent: samples of a series are in order, equal exemplars are one.
+// An oracle is Prometheus' scraper with a storage that behaves like its agent's: it rejects
+// out-of-order samples and deduplicates exemplars.
 type oracle struct {
 	recorder batchRecorder
 
@@ -34,8 +34,8 @@ type oracle struct {
 	lastE map[storage.SeriesRef]exemplar.Exemplar
 }
 
-// start runs the scraper on host until ctx is done. settings is the part of a
-// scrape configuration, in Prometheus' language, that is not the default.
+// start scrapes host until ctx is done. settings holds the non-default part of a Prometheus scrape
+// configuration.
 func (o *oracle) start(ctx context.Context, t *testing.T, settings string, opts *scrape.Options, dial httpconfig.DialContextFunc) {
 	t.Helper()
 	o.refs, o.names = map[string]storage.SeriesRef{}, []string{""}
@@ -63,8 +63,8 @@ func (o *oracle) start(ctx context.Context, t *testing.T, settings string, opts 
 	}()
 }
 
-// setPrivate sets an unexported option: the one that keeps the scraper from
-// asking the DNS, which cannot be done in a bubble.
+// setPrivate sets an unexported option. The tests use it to prevent DNS lookups, which do not work
+// in a synctest bubble.
 func setPrivate(opts *scrape.Options, name string) {
 	f := reflect.ValueOf(opts).Elem().FieldByName(name)
 	reflect.NewAt(f.Type(), f.Addr().UnsafePointer()).Elem().SetBool(true)

@@ -7,7 +7,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// recordingSink is a sink that collects batches like the oracle's storage.
+// A recordingSink collects batches like the oracle's storage.
 type recordingSink struct {
 	recorder batchRecorder
 	id       telemetry.SinkID

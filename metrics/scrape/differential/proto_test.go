@@ -12,7 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/metrics/scrape"
 )
 
-// protobufPage is an answer in the protobuf format.
+// protobufPage returns a response in the protobuf format.
 func protobufPage(t *testing.T, families ...*dto.MetricFamily) response {
 	t.Helper()
 	var b bytes.Buffer
@@ -34,7 +34,6 @@ func newCounter(name string, v float64) *dto.MetricFamily {
 	}
 }
 
-// newExemplar is an exemplar at second seconds.
 func newExemplar(v float64, seconds int64) *dto.Exemplar {
 	return &dto.Exemplar{
 		Label:     []*dto.LabelPair{{Name: proto.String("trace"), Value: proto.String("t")}},
@@ -43,7 +42,7 @@ func newExemplar(v float64, seconds int64) *dto.Exemplar {
 	}
 }
 
-// newNativeHistogram is a histogram that has native buckets and, if classic, others too.
+// newNativeHistogram returns a native histogram, optionally with classic buckets too.
 func newNativeHistogram(name string, buckets int, schema int32, classic bool) *dto.MetricFamily {
 	h := &dto.Histogram{
 		SampleCount: proto.Uint64(uint64(buckets)), SampleSum: proto.Float64(4),

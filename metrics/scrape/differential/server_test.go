@@ -16,17 +16,16 @@ import (
 // host is the address of the target.
 const host = "a:80"
 
-// interval is that of the scrapes: each step of a script lasts so long.
+// interval is the scrape interval, and the duration of each step of a script.
 const interval = 10 * time.Second
 
-// A response is what the target says at one step. The zero answer is an empty
-// page without a content type.
+// A response is one step of a script. The zero response is an empty page without a content type.
 type response struct {
 	body   string
 	media  string
 	status int  // 0: 200
 	drop   bool // closes the connection
-	stall  bool // does not answer before the timeout
+	stall  bool // does not respond before the timeout
 }
 
 const (
@@ -35,21 +34,20 @@ const (
 	mediaProto = "application/vnd.google.protobuf; proto=io.prometheus.client.MetricFamily; encoding=delimited"
 )
 
-// textPage is an answer in the text format.
+// textPage returns a response in the text format.
 func textPage(lines ...string) response {
 	return response{media: mediaText, body: strings.Join(lines, "\n") + "\n"}
 }
 
-// omPage is an answer in OpenMetrics.
+// omPage returns a response in OpenMetrics.
 func omPage(lines ...string) response {
 	return response{media: mediaOM, body: strings.Join(append(lines, "# EOF"), "\n") + "\n"}
 }
 
-// A server answers according to a script, one answer for each interval since
-// it was made.
+// A server follows a script, with one response per interval since its creation.
 type server struct {
 	start  time.Time
-	step   time.Duration // how long each answer is given
+	step   time.Duration // how long each response is served
 	script []response
 	wg     sync.WaitGroup
 

@@ -16,8 +16,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// choices are values that labels of a discovered target may have; the first
-// is as good as none.
+// choices lists possible values for the labels of a discovered target. The empty value omits the
+// label.
 var choices = map[string][]string{
 	"__address__":         {"", "a:80", "a", "[::1]:9090", "a/b", "A:443"},
 	"__scheme__":          {"", "https", "HTTP"},
@@ -35,8 +35,7 @@ var choices = map[string][]string{
 	"__convert_classic_histograms_to_nhcb__": {"", "true", "maybe"},
 }
 
-// A target that was discovered has the labels and the URL that Prometheus
-// gives it, or is refused where Prometheus refuses it.
+// A discovered target gets the same labels and URL as in Prometheus, or is rejected by both.
 func TestTargetsEqualPrometheus(t *testing.T) {
 	full, err := config.Load("scrape_configs:\n- job_name: j\n  scrape_interval: 30s\n  params: {x: [p, q], z: [r]}\n", slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -66,7 +65,7 @@ func TestTargetsEqualPrometheus(t *testing.T) {
 	}
 }
 
-// theirTargets returns labels and URL of a target, or nothing.
+// theirTargets returns the labels and URL that Prometheus gives a target, or nil.
 func theirTargets(cfg *config.ScrapeConfig, found model.LabelSet) []string {
 	b := labels.NewBuilder(labels.EmptyLabels())
 	list, _ := promscrape.TargetsFromGroup(&targetgroup.Group{Targets: []model.LabelSet{found}}, cfg, nil, b)

@@ -2,20 +2,19 @@ package fetch
 
 import "github.com/divvy-collector/divvy/plainhttp"
 
-// ErrUnusual says that an answer is one that this package does not read. It may
-// be a good answer all the same.
+// ErrUnusual is returned for a response that this package does not support. The response may still
+// be valid.
 var ErrUnusual = plainhttp.ErrUnusual
 
-// A responseHead is what the head of an answer says.
+// A responseHead holds the parsed status line and headers of a response.
 type responseHead struct {
 	plainhttp.Head
 	encoding    Encoding
 	contentType string
 }
 
-// parseHead reads the head of an answer. n is its length with the empty line,
-// or 0 if b does not have all of it yet. reuse is a content type that is likely
-// the same again.
+// parseHead parses the head of a response. n is its length including the empty line, or 0 if b is
+// incomplete. expectedType saves an allocation if it equals the content type.
 func parseHead(b []byte, expectedType string) (h responseHead, n int, err error) {
 	h.Head, n, err = plainhttp.ParseHead(b, func(name, val []byte) {
 		switch {
@@ -30,5 +29,5 @@ func parseHead(b []byte, expectedType string) (h responseHead, n int, err error)
 	return h, n, err
 }
 
-// isOK reports whether there is a page: only with status 200.
+// isOK reports whether the status is 200.
 func (h *responseHead) isOK() bool { return h.Status == "" }

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// parseInPieces reads a whole answer as a connection would that gets it in pieces of
-// step bytes. rest is what was left behind its end.
+// parseInPieces parses a response that arrives step bytes at a time. rest is the data after its
+// end.
 func parseInPieces(response []byte, step int) (h responseHead, body, rest []byte, err error) {
 	c := &conn{r: &Request{Limit: 1 << 30}}
 	for len(response) > 0 {
@@ -74,7 +74,7 @@ func TestUnsupportedResponsesReturnErrUnusual(t *testing.T) {
 	f("SSH-2.0-x\n\n")
 }
 
-// What is read here is what net/http reads; the other way round is not wanted.
+// net/http must agree on every response that this package accepts. The converse is not required.
 func FuzzAnswersAreThoseOfTheLibrary(f *testing.F) {
 	f.Add([]byte("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nup 1\n"), uint8(3))
 	f.Add([]byte("HTTP/1.1 503 No\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n"), uint8(1))
@@ -87,7 +87,7 @@ func FuzzAnswersAreThoseOfTheLibrary(f *testing.F) {
 		}
 		resp, err := http.ReadResponse(bufio.NewReader(bytes.NewReader(response)), nil)
 		if err != nil {
-			t.Fatalf("%q is taken; the library says %v", response, err)
+			t.Fatalf("%q is accepted; net/http returns %v", response, err)
 		}
 		want, err := io.ReadAll(resp.Body)
 		if err != nil || !bytes.Equal(body, want) {
@@ -110,7 +110,7 @@ func TestUnknownEncodingIsPlain(t *testing.T) {
 	f("", Plain)
 	f("identity", Plain)
 	f("utf-8", Plain)
-	f("GZIP", Plain) // to Prometheus, too
+	f("GZIP", Plain) // as in Prometheus
 	f("gzip", Gzip)
 	f("zstd", Zstd)
 }

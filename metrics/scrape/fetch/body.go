@@ -5,8 +5,8 @@ import (
 	"io"
 )
 
-// ReadAll appends r to b, which is of p as is what it returns. At limit bytes or
-// more it gives up with ErrBodyLimit; it may be called again with a higher limit.
+// ReadAll appends the content of r to b. Both b and the result belong to p. At limit bytes or more
+// it returns ErrBodyLimit, and may be called again with a higher limit.
 func (p *Buffers) ReadAll(r io.Reader, b []byte, limit int64) ([]byte, error) {
 	for {
 		if len(b) == cap(b) {
@@ -25,8 +25,8 @@ func (p *Buffers) ReadAll(r io.Reader, b []byte, limit int64) ([]byte, error) {
 	}
 }
 
-// nextCapacity returns the capacity that b is to grow to. A large buffer grows by less,
-// since it is copied once anyway.
+// nextCapacity returns the capacity to which b should grow. A large buffer grows by less, since it
+// is copied once anyway.
 func nextCapacity(b []byte) int {
 	if cap(b) >= 1<<maxClass {
 		return cap(b) + cap(b)/2

@@ -5,35 +5,31 @@ import (
 	"sync"
 )
 
-// Buffers keeps byte slices for reuse, by size class: class i holds those with
-// a capacity of at least 2^i bytes. Bodies differ in size by orders of magnitude
-// from target to target, but hardly from scrape to scrape.
+// Buffers pools byte slices by size class: class i holds slices with a capacity of at least 2^i
+// bytes. Body sizes differ by orders of magnitude between targets, but hardly between scrapes.
 //
-// Large ones are not kept. They are needed for a moment in an interval, so they
-// are borrowed from the system, of about the size that is asked for, and given
-// back. The garbage collector does not know of them: otherwise its heap, and
-// with it the room that it leaves for garbage, would grow by the largest of all
-// bodies for good.
+// Large buffers are needed only briefly in each interval, so they are not pooled but mapped at
+// about the requested size, and unmapped after use. That keeps them off the Go heap, which would
+// otherwise grow permanently by the largest body plus the garbage collector's headroom.
 //
-// The zero Buffers is ready; any number of goroutines may use it. Nothing of a
-// buffer may be used after Put: a large one is not mapped any more.
+// The zero Buffers is ready to use, and is safe for concurrent use. A buffer must not be accessed
+// after Put, which may unmap it.
 type Buffers struct {
 	classes [maxClass + 1]sync.Pool
 
 	mu     sync.Mutex
-	mapped map[*byte][]byte // large buffers that are lent, by their first byte
+	mapped map[*byte][]byte // large buffers in use, by their first byte
 }
 
-// The least and the greatest capacity of a buffer that is kept, as classes.
+// The smallest and the largest pooled size class.
 const minClass, maxClass = 12, 20
 
-// Get returns an empty slice with room for size bytes at least, if the system
-// has as much. It is for what is likely to be filled: its memory is there at
-// once, which costs half of what a fault for each page does.
+// Get returns an empty slice with a capacity of at least size bytes. It is meant for buffers that
+// will probably be filled: their memory is populated up front, at half the cost of a fault per
+// page.
 func (p *Buffers) Get(size int) []byte { return p.get(size, true) }
 
-// get is Get; present says whether the memory of a large buffer is to be there
-// at once.
+// get implements Get. If populate is set, the pages of a large buffer are faulted in at once.
 func (p *Buffers) get(size int, populate bool) []byte {
 	class := max(minClass, bits.Len(uint(size)))
 	if size >= 1<<maxClass {
@@ -45,7 +41,7 @@ func (p *Buffers) get(size int, populate bool) []byte {
 	return make([]byte, 0, 1<<class)
 }
 
-// mapBuffer returns a large buffer; one of the heap where the system gives none.
+// mapBuffer maps a large buffer, and falls back to the heap.
 func (p *Buffers) mapBuffer(size int, populate bool) []byte {
 	b, err := mapBytes(size, populate)
 	if err != nil {
@@ -60,15 +56,15 @@ func (p *Buffers) mapBuffer(size int, populate bool) []byte {
 	return b[:0]
 }
 
-// Grow returns a buffer with the bytes of b and room for size bytes in all, and
-// takes b back. What a target has announced and not sent takes no memory.
+// Grow copies b into a buffer with a capacity of at least size bytes, and releases b. Bytes that a
+// target has announced but not sent use no memory.
 func (p *Buffers) Grow(b []byte, size int) []byte {
 	grown := append(p.get(size, false), b...)
 	p.Put(b)
 	return grown
 }
 
-// Put takes a slice back.
+// Put releases a buffer.
 func (p *Buffers) Put(b []byte) {
 	class := bits.Len(uint(cap(b))) - 1
 	switch {
@@ -79,8 +75,7 @@ func (p *Buffers) Put(b []byte) {
 	}
 }
 
-// unmapBuffer returns the large buffer that begins at first to the system, if it
-// is from there.
+// unmapBuffer unmaps the large buffer that starts at first, unless it is on the heap.
 func (p *Buffers) unmapBuffer(first *byte) {
 	p.mu.Lock()
 	b := p.mapped[first]

@@ -8,7 +8,7 @@ import (
 	"testing/iotest"
 )
 
-// Large buffers are about as large as asked for, and go back to the system.
+// Large buffers have about the requested size, and are unmapped after use.
 func TestLargeBuffersAreMapped(t *testing.T) {
 	var p Buffers
 	b := p.Get(12 << 20)
@@ -21,17 +21,16 @@ func TestLargeBuffersAreMapped(t *testing.T) {
 		t.Errorf("grown to %q", b)
 	}
 	if len(p.mapped) > 1 {
-		t.Errorf("%d buffers are lent", len(p.mapped))
+		t.Errorf("%d buffers are mapped", len(p.mapped))
 	}
 	p.Put(b)
-	p.Put(make([]byte, 0, 2<<20)) // of the heap: ignored
+	p.Put(make([]byte, 0, 2<<20)) // a heap buffer is ignored
 	if len(p.mapped) != 0 {
-		t.Errorf("%d buffers are still lent", len(p.mapped))
+		t.Errorf("%d buffers are still mapped", len(p.mapped))
 	}
 }
 
-// Whatever its size and however it comes, a body is read whole, and no buffer
-// that it outgrew is lost.
+// A body of any size is read completely, and outgrown buffers do not leak.
 func TestReadAllGrowsItsBuffer(t *testing.T) {
 	var p Buffers
 	f := func(size, expected int) {

@@ -56,7 +56,7 @@ func (l *Loop) openConn(ctx context.Context, to destination) (*conn, error) {
 	return c, nil
 }
 
-// duplicateSocket returns a second descriptor of nc, or false if nc is no socket.
+// duplicateSocket returns a second descriptor of nc, or false if nc is not a socket.
 func duplicateSocket(nc net.Conn) (fd int, ok bool) {
 	sc, isSocket := nc.(syscall.Conn)
 	if !isSocket {
@@ -69,8 +69,8 @@ func duplicateSocket(nc net.Conn) (fd int, ok bool) {
 	return fd, err == nil
 }
 
-// tryAddConn gives a new connection to run, which it starts with the first one. It
-// reports whether it could.
+// tryAddConn passes a new connection to run, and reports whether it succeeded. The first connection
+// starts run.
 func (l *Loop) tryAddConn(c *conn, r *Request) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -9,26 +9,26 @@ import (
 	"github.com/divvy-collector/divvy/internal/memory"
 )
 
-// LargeBytes is the size beyond which a body needs one of few places. So a
-// hundred targets with endless bodies take as much memory as two.
+// LargeBytes is the size above which a body needs a permit from Depot.Large. A hundred targets with
+// endless bodies thus use as much memory as two.
 const LargeBytes = 4 << 20
 
-// LargePlaces is how many large bodies there may be at one time.
+// LargePlaces is the maximum number of concurrent large bodies.
 const LargePlaces = 2
 
-// A Depot holds the buffers of pages. Any number of goroutines may use it.
+// A Depot is a pool of page buffers. It is safe for concurrent use.
 type Depot struct {
 	Buffers
-	Large chan struct{} // full: no place for another large body
+	Large chan struct{} // semaphore for large bodies
 }
 
 // NewDepot returns a depot without buffers.
 func NewDepot() *Depot { return &Depot{Large: make(chan struct{}, LargePlaces)} }
 
-// A buffer has the response to one request.
+// A buffer holds the response to one request.
 type buffer struct {
 	buf      []byte
-	large    bool // it has a place in Depot.Large
+	large    bool // holds a permit from Depot.Large
 	reserved memory.Reservation
 }
 
@@ -41,7 +41,7 @@ func (d *Depot) newBuffer(r *Request) buffer {
 	return b
 }
 
-// growBuffer gives b room for size bytes. A body that has hardly grown is always admitted.
+// growBuffer grows b to size bytes. A body that has hardly grown is always admitted.
 func (d *Depot) growBuffer(b *buffer, size int, r *Request) error {
 	if size <= cap(b.buf) {
 		return nil
@@ -106,8 +106,8 @@ func (d *Depot) ReadPage(ctx context.Context, body io.Reader, length int64, r *R
 	return Page{Body: b.buf, buffer: b}, nil
 }
 
-// NewPage returns a page that was read otherwise into buf, from the depot.
-// large says that it took a place.
+// NewPage returns a page for a body that the caller has read into buf, a buffer from the depot.
+// large indicates that it holds a permit from Depot.Large.
 func NewPage(buf []byte, large bool, encoding Encoding, contentType string) Page {
 	return Page{Body: buf, buffer: buffer{buf: buf, large: large}, Encoding: encoding, ContentType: contentType}
 }

@@ -1,18 +1,18 @@
 package fetch
 
-// An Encoding is how a body is compressed.
+// An Encoding is the compression of a body.
 type Encoding uint8
 
-// Requests ask for gzip or for nothing. For zstd nobody asks: the Go client
-// library allocates 0.7 to 9 MB for an answer in it and takes twice as long as
-// for gzip, and unpacking is no faster than what package inflate does for gzip.
+// Requests accept gzip or no compression. They never accept zstd: the Go client library allocates
+// 0.7 to 9 MB per zstd response and takes twice as long as for gzip, and decompression is no faster
+// than package inflate.
 const (
-	Plain Encoding = iota // not compressed, or the field says something unknown
+	Plain Encoding = iota // not compressed, or an unknown encoding
 	Gzip
 	Zstd
 )
 
-// EncodingOf returns what the header field Content-Encoding means.
+// EncodingOf parses the value of a Content-Encoding header.
 func EncodingOf(field string) Encoding {
 	switch field {
 	case "gzip":

@@ -12,91 +12,88 @@ import (
 	"github.com/divvy-collector/divvy/plainhttp"
 )
 
-// While requests are on their way, the loop sleeps and then reads all that has
-// come, since waking for each answer costs more than the scrape. These are the
-// times for which it sleeps after the requests, or after a part of an answer; the
-// last of them is repeated. What waits does so in the buffers of the kernel, which
-// knows when it came: see Page.Waited. Where they may be too small for an answer,
-// the target would have to wait as well; so nothing sleeps while there is a request
-// for a bulky one.
+// pollDelays are the successive sleeps after sending requests or reading part of a response; the
+// last one repeats. While requests are in flight, the loop sleeps and then reads all available
+// data, since waking for each response costs more than the scrape. Meanwhile the kernel buffers the
+// responses and records their arrival time: see Page.Waited. A response that exceeds the socket
+// buffer would block the target, so the loop does not sleep while a bulky request is in flight.
 //
-// Where most targets take their time, the short pauses find nothing and are left
-// out. The last one is a little more than half of the time between the ticks of
-// schedule: so there is one look between two of them, and the other is theirs.
+// If most targets are slow, the short delays are skipped. The last delay is slightly more than half
+// the tick interval of package schedule, so the loop polls once between two ticks and once at each
+// tick.
 var pollDelays = [...]time.Duration{minPollDelay, 22 * time.Millisecond, 130 * time.Millisecond}
 
 const minPollDelay = 3 * time.Millisecond
 
-// maxSlowScore bounds Loop.slow, so that some ten answers change its mind.
+// maxSlowScore bounds Loop.slowScore, so that about ten responses reverse hasFastTargets.
 const maxSlowScore = 16
 
 // maxIdle is how long a connection may be idle before it is closed.
 const maxIdle = 5 * time.Minute
 
-// maxEvents is how many connections are looked at in one go.
+// maxEvents is the maximum number of connections returned by one poll.
 const maxEvents = 128
 
 // Dial connects to a target, like net.Dialer.DialContext.
 type Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
-// A Loop gets pages. Any number of goroutines may call Get.
+// A Loop fetches pages. Get is safe for concurrent use.
 type Loop struct {
 	depot   *Depot
 	dial    Dial
-	onIdle  func() // told by run that all answers have been handed over
+	onIdle  func() // called by run when all responses have been delivered
 	poll    poller
 	running supervise.Group // of run
 	dials   supervise.Group // goroutines that connect
 
-	mu      sync.Mutex // guards what follows
-	started bool       // run is, or was
+	mu      sync.Mutex // guards the fields below
+	started bool       // run has been started
 	waiting bool       // run is in poll.ready, or about to be
-	closed  bool       // nothing is taken any more
+	closed  bool       // new requests are rejected
 	queue   []queuedRequest
 	retired []*tls.Config           // whose connections run has to close
-	idle    map[destination][]*conn // the one used last at the end
+	idle    map[destination][]*conn // most recently used last
 
-	// Of run alone:
-	open       map[int32]*conn // by descriptor; with idle ones
-	inFlight   int             // connections with a request on its way
-	bulky      int             // those whose answer may be a bulky one
-	delayIndex int             // which of pauses comes next
-	slowScore  int             // up for an answer that took longer than the short pauses, down for others
-	lastPoll   time.Time       // when something was looked for that has been read since
-	responses  int             // since quiet was called
-	stalled    []*conn         // those that wait for a place for a large body
-	deadline   time.Time       // no request on its way has an earlier one
-	lastSweep  time.Time       // when idle connections were looked at
+	// Used only by run:
+	open       map[int32]*conn // by descriptor; includes idle connections
+	inFlight   int             // requests awaiting a response
+	bulky      int             // requests in flight whose response may be bulky
+	delayIndex int             // next element of pollDelays
+	slowScore  int             // up for a response slower than the short delays, down for others
+	lastPoll   time.Time       // data that arrived earlier has been read
+	responses  int             // since onIdle was called
+	stalled    []*conn         // waiting for a permit from Depot.Large
+	deadline   time.Time       // no request in flight has an earlier one
+	lastSweep  time.Time       // last call of closeExpiredConns
 	scratch    []byte
 }
 
-// A queuedRequest is a request with the connection to write it to.
+// A queuedRequest is a request and the connection to write it to.
 type queuedRequest struct {
 	r      *Request
 	c      *conn
 	reused bool // c has had a request before
 }
 
-// A conn is one connection. Only run uses it, but for since, while it is idle.
+// A conn is a connection. Only run modifies it once it has been passed to the loop.
 type conn struct {
 	socket
-	idleSince time.Time // when it became idle
+	idleSince time.Time
 
 	r          *Request  // nil: it is idle
 	sent       time.Time // when r was written
 	reused     bool      // r is not its first request
 	closeAfter bool      // it is closed after r
-	buffer               // of the answer so far: head, body, and what is not decoded yet
+	buffer               // the response so far: head, body and undecoded data
 	head       responseHead
-	bodyStart  int   // where the body begins in buf; 0: the head is not complete
-	bodyEnd    int   // where the body ends so far
-	arrived    int64 // when the last of it arrived, Unix ns; 0: unknown
+	bodyStart  int   // offset in buf; 0: the head is incomplete
+	bodyEnd    int   // offset in buf of the end so far
+	arrived    int64 // time of the latest data, Unix ns; 0: unknown
 	chunk      plainhttp.Chunks
 }
 
-// New returns a Loop to which depot lends buffers. Its goroutine starts with
-// the first connection; it calls quiet each time that it has handed over the
-// last answer that was awaited.
+// New returns a Loop that uses buffers from depot. Its goroutine starts with the first connection,
+// and calls onIdle whenever it has delivered the last outstanding response.
 func New(depot *Depot, dial Dial, onIdle func()) *Loop {
 	return &Loop{
 		depot: depot, dial: dial, onIdle: onIdle,
@@ -104,13 +101,13 @@ func New(depot *Depot, dial Dial, onIdle func()) *Loop {
 	}
 }
 
-// Attach has the panics of the loop reported to the component whose context ctx is.
+// Attach reports panics of the loop to the component that owns ctx.
 func (l *Loop) Attach(ctx context.Context) {
 	l.dials.Attach(ctx)
 	l.running.Attach(ctx)
 }
 
-// Get asks for a page. It returns at once; r must not be changed any more.
+// Get requests a page without blocking. The caller must not modify r afterwards.
 func (l *Loop) Get(r *Request) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -128,13 +125,13 @@ func (l *Loop) Get(r *Request) {
 	l.dials.Go(func() { l.connect(r) })
 }
 
-// enqueueLocked hands something to run and wakes it.
+// enqueueLocked queues a request and wakes run. The caller must hold mu.
 func (l *Loop) enqueueLocked(s queuedRequest) {
 	l.queue = append(l.queue, s)
 	l.wakeLocked()
 }
 
-// wakeLocked ends the wait of run, if it waits.
+// wakeLocked wakes run if it is waiting. The caller must hold mu.
 func (l *Loop) wakeLocked() {
 	if l.waiting {
 		l.waiting = false
@@ -142,8 +139,8 @@ func (l *Loop) wakeLocked() {
 	}
 }
 
-// Close fails what is on its way, and closes everything. It must be called once;
-// Get must not be called after it.
+// Close fails the requests in flight and closes all connections. It must be called once; Get must
+// not be called after it.
 func (l *Loop) Close() {
 	l.dials.Wait()
 	l.mu.Lock()
@@ -185,21 +182,21 @@ func (l *Loop) run() {
 	}
 }
 
-// pollAfterSend reads the answers to what was just sent, as far as they come at once.
+// pollAfterSend reads the immediate responses to the requests just sent.
 func (l *Loop) pollAfterSend() {
 	if l.delayIndex = len(pollDelays) - 1; l.hasFastTargets() {
-		l.lastPoll = time.Now() // nothing has come before
+		l.lastPoll = time.Now() // no response has arrived earlier
 		l.poll.sleep(minPollDelay)
 		l.delayIndex = 1
 	}
 	l.readReadyConns(false)
 }
 
-// hasFastTargets reports whether most answers have come at once lately.
+// hasFastTargets reports whether most recent responses arrived within the short delays.
 func (l *Loop) hasFastTargets() bool { return l.slowScore <= maxSlowScore/2 }
 
-// awaitResponses waits and reads what came: until the next pause is over while small
-// answers are on their way, else until something comes.
+// awaitResponses waits and then reads the available data. It waits for the next poll delay while
+// only small responses are outstanding, and otherwise until data arrives.
 func (l *Loop) awaitResponses() {
 	now := time.Now()
 	sleeps, until := l.inFlight > 0 && l.bulky == 0, time.Time{}
@@ -228,7 +225,6 @@ func (l *Loop) awaitResponses() {
 	l.mu.Unlock()
 }
 
-// nextPollDelay returns for how long to sleep now.
 func (l *Loop) nextPollDelay() time.Duration {
 	if len(l.stalled) > 0 {
 		return minPollDelay
@@ -238,7 +234,7 @@ func (l *Loop) nextPollDelay() time.Duration {
 	return d
 }
 
-// readReadyConns reads what has come. If wait is set it waits for something first.
+// readReadyConns reads from all readable connections. If wait is set, it first waits for one.
 func (l *Loop) readReadyConns(wait bool) {
 	for ; ; wait = false {
 		events, now := l.poll.ready(wait), time.Now()
@@ -247,7 +243,7 @@ func (l *Loop) readReadyConns(wait bool) {
 				l.readConn(c)
 			}
 		}
-		l.lastPoll = now // what was there then has been read
+		l.lastPoll = now
 		if len(events) < maxEvents {
 			return
 		}
@@ -282,10 +278,9 @@ func (l *Loop) startRequest(s queuedRequest) {
 	}
 }
 
-// errServerClosed says that a connection ended before an answer began.
+// errServerClosed indicates that a connection was closed before the response started.
 var errServerClosed = errors.New("connection was closed by the server")
 
-// decrementInFlight takes a request off the books: it is not on its way any more.
 func (l *Loop) decrementInFlight(r *Request) {
 	l.inFlight--
 	if r.isBulky() {
@@ -293,7 +288,7 @@ func (l *Loop) decrementInFlight(r *Request) {
 	}
 }
 
-// closeConn closes a connection and returns the request that was on its way.
+// closeConn closes a connection and returns its request in flight, if any.
 func (l *Loop) closeConn(c *conn) *Request {
 	r, s := c.r, c.socket
 	l.removeConn(c)
@@ -312,8 +307,8 @@ func (l *Loop) removeConn(c *conn) {
 	*c = conn{socket: socket{fd: -1}}
 }
 
-// failRequest ends the request of c without a page. A request that met a connection
-// which the server had closed meanwhile is made once more.
+// failRequest fails the request of c. If the server had closed a reused connection, the request is
+// retried once instead.
 func (l *Loop) failRequest(c *conn, err error) {
 	retry := errors.Is(err, errServerClosed) && c.reused && len(c.buf) == 0
 	r := l.closeConn(c)
@@ -325,8 +320,7 @@ func (l *Loop) failRequest(c *conn, err error) {
 	r.Done(Page{}, err)
 }
 
-// checkTimeouts fails requests whose time is over, and closes connections that have
-// been idle for long.
+// checkTimeouts retries stalled reads, fails overdue requests, and closes expired idle connections.
 func (l *Loop) checkTimeouts(now time.Time) {
 	for _, c := range l.takeStalled() {
 		if c.r != nil {
@@ -352,8 +346,8 @@ func (l *Loop) checkTimeouts(now time.Time) {
 	}
 }
 
-// timeOutRequest fails the request of c, unless its answer has come in time: then others
-// have kept it from being read.
+// timeOutRequest fails the request of c, unless the response arrived in time while the loop was
+// busy.
 func (l *Loop) timeOutRequest(c *conn) {
 	r := c.r
 	if l.readConn(c); c.r == r {
@@ -361,14 +355,14 @@ func (l *Loop) timeOutRequest(c *conn) {
 	}
 }
 
-// takeStalled empties the list of those that wait for a place.
+// takeStalled returns and clears l.stalled.
 func (l *Loop) takeStalled() []*conn {
 	list := l.stalled
 	l.stalled = nil
 	return list
 }
 
-// closeExpiredConns closes connections that have been idle for long.
+// closeExpiredConns closes connections that have been idle for maxIdle.
 func (l *Loop) closeExpiredConns(now time.Time) {
 	var old []*conn
 	l.mu.Lock()
@@ -409,7 +403,7 @@ func (l *Loop) closeConnections(config *tls.Config) {
 	}
 }
 
-// putIdleConn makes c idle.
+// putIdleConn makes c available for reuse.
 func (l *Loop) putIdleConn(c *conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -417,8 +411,7 @@ func (l *Loop) putIdleConn(c *conn) {
 	l.idle[c.to] = append(l.idle[c.to], c)
 }
 
-// closeIdleConn takes an idle connection, which the server has closed, from the list.
-// It is not there if a request has just been given to it.
+// closeIdleConn closes c, unless Get has just assigned a request to it.
 func (l *Loop) closeIdleConn(c *conn) {
 	l.mu.Lock()
 	list := l.idle[c.to]
@@ -437,7 +430,7 @@ func (l *Loop) closeIdleConn(c *conn) {
 	}
 }
 
-// shutDown fails everything and gives everything back.
+// shutDown fails all requests and releases all resources.
 func (l *Loop) shutDown() {
 	l.mu.Lock()
 	queue := l.queue
@@ -454,6 +447,6 @@ func (l *Loop) shutDown() {
 			r.Done(Page{}, net.ErrClosed)
 		}
 	}
-	l.dials.Wait() // for those that fail meanwhile
+	l.dials.Wait() // for requests that fail meanwhile
 	l.poll.close()
 }

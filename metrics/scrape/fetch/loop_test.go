@@ -20,7 +20,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/testcert"
 )
 
-// A testLoop is a loop with a server to ask.
+// A testLoop is a Loop with a test server.
 type testLoop struct {
 	*Loop
 	addr      string
@@ -47,7 +47,7 @@ func newTestLoop(t *testing.T, scheme string, serve http.HandlerFunc) *testLoop 
 	return g
 }
 
-// get asks for uri and waits for the page.
+// get requests uri and waits for the page.
 func (g *testLoop) get(uri string, timeout time.Duration, limit int64) (body string, err error) {
 	done := make(chan struct{})
 	g.Get(&Request{
@@ -90,8 +90,8 @@ func TestConcurrentRequestsReuseConnections(t *testing.T) {
 	})
 }
 
-// Where answers take their time nothing looks for them at once, and it does again
-// when they come at once.
+// The loop skips the short poll delays while responses are slow, and uses them again when they are
+// fast.
 func TestSlowTargetsAreNotPolledEarly(t *testing.T) {
 	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
 		var latency atomic.Int64
@@ -101,7 +101,7 @@ func TestSlowTargetsAreNotPolledEarly(t *testing.T) {
 		})
 		request := func(want bool) {
 			t.Helper()
-			pollsEarly := func() bool { // as the loop itself sees it
+			pollsEarly := func() bool { // evaluated on the loop's goroutine
 				result := make(chan bool, 1)
 				g.Get(&Request{
 					TLS: g.tls, Addr: g.addr, Host: g.addr, URI: "/", Deadline: time.Now().Add(10 * time.Second), Limit: 1 << 20,
@@ -114,7 +114,7 @@ func TestSlowTargetsAreNotPolledEarly(t *testing.T) {
 			}
 			for n := 0; pollsEarly() != want; n++ {
 				if n == 10*maxSlowScore {
-					t.Fatalf("after %d answers that took %s: looks at once: %t", n, time.Duration(latency.Load()), !want)
+					t.Fatalf("after %d responses that took %s: polls early: %t", n, time.Duration(latency.Load()), !want)
 				}
 			}
 		}
@@ -126,7 +126,7 @@ func TestSlowTargetsAreNotPolledEarly(t *testing.T) {
 	})
 }
 
-// A kernel that does not say when answers came makes no target slow.
+// Targets do not count as slow if the kernel reports no arrival times.
 func TestUnknownArrivalTimesAreIgnored(t *testing.T) {
 	f := func(arrived int64, want bool) {
 		t.Helper()
@@ -135,7 +135,7 @@ func TestUnknownArrivalTimesAreIgnored(t *testing.T) {
 			l.observeLatency(&conn{sent: time.Now().Add(-time.Second), arrived: arrived}, 0)
 		}
 		if got := l.hasFastTargets(); got != want {
-			t.Errorf("came at %d: looks at once: %t", arrived, got)
+			t.Errorf("came at %d: polls early: %t", arrived, got)
 		}
 	}
 	f(0, true)
@@ -187,8 +187,8 @@ func TestRequestSucceedsAfterReportedFailure(t *testing.T) {
 	})
 }
 
-// A server may close a connection while it is idle, or the moment that a
-// request is on its way. Neither fails a scrape.
+// A server may close a connection while it is idle, or just as a request is sent. Neither fails a
+// scrape.
 func TestClosedConnectionsAreRedialled(t *testing.T) {
 	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
 		served := make(chan net.Conn, 16)
@@ -210,13 +210,12 @@ func TestClosedConnectionsAreRedialled(t *testing.T) {
 	})
 }
 
-// An answer that comes while the loop sleeps is read later, and the page says how
-// much later: so the time of its arrival is known.
+// A response that arrives while the loop sleeps is read later. Page.Waited reports the delay.
 func TestPagesReportWaitTime(t *testing.T) {
 	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
 		var sent atomic.Int64 // Unix ns
 		g := newTestLoop(t, scheme, func(w http.ResponseWriter, _ *http.Request) {
-			<-time.After(5 * time.Millisecond) // so that it is not there at the first look
+			<-time.After(5 * time.Millisecond) // miss the first poll
 			sent.Store(time.Now().UnixNano())
 			fmt.Fprint(w, "ok")
 		})
@@ -243,8 +242,7 @@ func TestPagesReportWaitTime(t *testing.T) {
 	})
 }
 
-// An answer that came before its deadline counts, also if the loop was busy with
-// another one until after that.
+// A response that arrived before its deadline succeeds, even if the loop was busy until after it.
 func TestTimelyResponseSucceedsWhenReadLate(t *testing.T) {
 	testcert.RunWithBothSchemes(t, func(t *testing.T, scheme string) {
 		requested, busy, late := make(chan struct{}), make(chan struct{}), make(chan error, 1)
@@ -269,7 +267,7 @@ func TestTimelyResponseSucceedsWhenReadLate(t *testing.T) {
 			<-time.After(time.Until(deadline) + time.Millisecond)
 		})
 		if err := <-late; err != nil {
-			t.Errorf("the answer that came in time: %v", err)
+			t.Errorf("the timely response: %v", err)
 		}
 	})
 }
@@ -293,7 +291,7 @@ func TestLargeBodiesSharePermits(t *testing.T) {
 		}
 		wg.Wait()
 		if len(g.depot.Large) != 0 {
-			t.Errorf("%d places are still taken", len(g.depot.Large))
+			t.Errorf("%d permits are still held", len(g.depot.Large))
 		}
 	})
 }

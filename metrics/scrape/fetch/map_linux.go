@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mapBytes borrows size bytes from the system. present says that they are to
-// take memory at once, else each page does when it is written.
+// mapBytes maps size bytes of anonymous memory. If populate is set, all pages are faulted in at
+// once instead of on first write.
 func mapBytes(size int, populate bool) ([]byte, error) {
 	flags := unix.MAP_PRIVATE | unix.MAP_ANONYMOUS
 	if populate {
@@ -20,5 +20,4 @@ func mapBytes(size int, populate bool) ([]byte, error) {
 	return b, nil
 }
 
-// unmapBytes gives them back.
 func unmapBytes(b []byte) { _ = unix.Munmap(b) }

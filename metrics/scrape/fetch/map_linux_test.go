@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A thousand targets that announce megabytes and then hang cost nothing.
+// Targets that announce megabytes and then hang must not use that memory.
 func TestAnnouncedLengthUsesNoMemory(t *testing.T) {
 	var p Buffers
 	f := func(kind string, b []byte, want bool) {
@@ -21,7 +21,7 @@ func TestAnnouncedLengthUsesNoMemory(t *testing.T) {
 	f("grown", p.Grow(append(p.Get(0), "HTTP/1.1 200 OK"...), LargeBytes), false)
 }
 
-// isResident reports whether any page in the middle of b takes memory.
+// isResident reports whether the first aligned page of b is in memory.
 func isResident(t *testing.T, b []byte) bool {
 	t.Helper()
 	const page = 1 << 16 // at least

@@ -16,9 +16,9 @@ import (
 //	connections ─► fd ─(only in ready)─► outer ─► the runtime's poller
 //	                             timer ─┘
 //
-// Waiting for any of them is waiting for outer. The runtime hears of nothing that
-// nobody waits for, and the timer is none of its own: for those its monitor
-// thread wakes up, too, and then keeps interrupting what is done.
+// All waiting happens on outer, so the runtime sees only events that the loop is waiting for. The
+// timer is a timerfd, because a runtime timer also wakes the monitor thread, which then keeps
+// preempting the loop.
 type poller struct {
 	fd            int      // watches connections
 	timer         int      // descriptor of the timer
@@ -27,11 +27,11 @@ type poller struct {
 	events        [maxEvents]syscall.EpollEvent
 	list          [maxEvents]int32
 	n             int
-	hasEvents     func(uintptr) bool // look, as raw wants it
-	hasTimerFired func(uintptr) bool // the same for the timer
+	hasEvents     func(uintptr) bool // callback for raw.Read
+	hasTimerFired func(uintptr) bool // callback for raw.Read
 }
 
-// open makes the poller.
+// open creates the descriptors.
 func (p *poller) open() (err error) {
 	p.fd, p.timer = -1, -1
 	defer func() {
@@ -67,7 +67,7 @@ func (p *poller) open() (err error) {
 	return errors.Join(p.controlOuter(unix.EPOLL_CTL_ADD, p.timer, unix.EPOLLIN), p.controlOuter(unix.EPOLL_CTL_ADD, p.fd, 0))
 }
 
-// controlOuter has outer watch fd, for events.
+// controlOuter calls epoll_ctl on outer.
 func (p *poller) controlOuter(op, fd int, events uint32) error {
 	ev := unix.EpollEvent{Events: events, Fd: int32(fd)}
 	err := error(nil)
@@ -77,7 +77,6 @@ func (p *poller) controlOuter(op, fd int, events uint32) error {
 	return err
 }
 
-// close gives the descriptors back.
 func (p *poller) close() {
 	for _, fd := range []int{p.fd, p.timer} {
 		if fd >= 0 {
@@ -104,23 +103,23 @@ func (p *poller) waitForTimer(d time.Duration) {
 	_ = p.raw.Read(p.hasTimerFired)
 }
 
-// add begins to watch fd: each time that something comes, or that it ends.
+// add watches fd, edge-triggered, for data and for the end of the connection.
 func (p *poller) add(fd int) error {
 	const edge = unix.EPOLLIN | unix.EPOLLRDHUP | unix.EPOLLET&(1<<32-1)
 	ev := syscall.EpollEvent{Events: edge, Fd: int32(fd)}
 	if err := syscall.EpollCtl(p.fd, syscall.EPOLL_CTL_ADD, fd, &ev); err != nil {
 		return fmt.Errorf("watch connection: %w", err)
 	}
-	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_TIMESTAMPNS, 1) // see receive
+	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_TIMESTAMPNS, 1) // see readTimestamped
 	return nil
 }
 
-// remove ends that.
+// remove stops watching fd.
 func (p *poller) remove(fd int) {
 	_ = syscall.EpollCtl(p.fd, syscall.EPOLL_CTL_DEL, fd, &syscall.EpollEvent{})
 }
 
-// pollEvents sets n and the first n of events without waiting.
+// pollEvents fills events[:n] without blocking.
 func (p *poller) pollEvents() {
 	n, _, errno := syscall.RawSyscall6(syscall.SYS_EPOLL_PWAIT, uintptr(p.fd),
 		uintptr(unsafe.Pointer(&p.events[0])), uintptr(len(p.events)), 0, 0, 0)
@@ -129,9 +128,8 @@ func (p *poller) pollEvents() {
 	}
 }
 
-// ready returns the descriptors for which something has come. If wait is set it
-// waits for one, until the deadline or an interrupt. The list is valid until the
-// next call.
+// ready returns the readable descriptors. If wait is set, it waits for one until the deadline or an
+// interrupt. The result is valid until the next call.
 func (p *poller) ready(wait bool) []int32 {
 	if p.n = 0; !wait {
 		p.pollEvents()
@@ -144,9 +142,9 @@ func (p *poller) ready(wait bool) []int32 {
 	return p.list[:p.n]
 }
 
-// wait waits for a connection. It returns false at the deadline, or after an
-// interrupt. In between, outer has fd but watches for nothing: to add it anew,
-// the kernel would look at every connection.
+// wait waits for a readable connection. It returns false at the deadline or after an interrupt.
+// Between calls fd stays in outer with an empty event mask, because adding it again would make the
+// kernel scan every connection.
 func (p *poller) wait() bool {
 	if err := p.controlOuter(unix.EPOLL_CTL_MOD, p.fd, unix.EPOLLIN); err != nil {
 		return false
@@ -155,16 +153,16 @@ func (p *poller) wait() bool {
 	return p.controlOuter(unix.EPOLL_CTL_MOD, p.fd, 0) == nil && err == nil
 }
 
-// setDeadline sets until when ready waits; the zero time: without end.
+// setDeadline sets the deadline of ready. The zero time means no deadline.
 func (p *poller) setDeadline(t time.Time) { _ = p.outer.SetReadDeadline(t) }
 
 // interrupt ends the wait of ready.
 func (p *poller) interrupt() { _ = p.outer.SetReadDeadline(time.Unix(1, 0)) }
 
-// errWouldBlock says that nothing has come yet.
+// errWouldBlock indicates that no data is available yet.
 var errWouldBlock = errors.New("nothing to read yet")
 
-// read reads from a socket that does not block. n is 0 at its end.
+// read reads from a non-blocking descriptor. n is 0 at EOF.
 func read(fd int, b []byte) (n int, err error) {
 	for {
 		r, _, errno := syscall.RawSyscall(syscall.SYS_READ, uintptr(fd), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)))
@@ -180,13 +178,13 @@ func read(fd int, b []byte) (n int, err error) {
 	}
 }
 
-// readTimestamped reads from a connection that add has begun to watch. came is when the
-// last byte arrived, Unix ns, or 0 if the kernel does not say. n is 0 at its end.
+// readTimestamped reads from a connection registered with add. arrived is the arrival time of the
+// last byte in Unix ns, or 0 if the kernel does not report it. n is 0 at EOF.
 func readTimestamped(fd int, b []byte) (n int, arrived int64, err error) {
 	var stamp struct {
 		head unix.Cmsghdr
 		at   unix.Timespec
-		_    [2]uint64 // for what else a kernel may have to say
+		_    [2]uint64 // space for other control messages
 	}
 	part := unix.Iovec{Base: &b[0]}
 	part.SetLen(len(b))
@@ -210,7 +208,7 @@ func readTimestamped(fd int, b []byte) (n int, arrived int64, err error) {
 	}
 }
 
-// write writes to a socket that does not block.
+// write writes to a non-blocking socket.
 func write(fd int, b []byte) (n int, err error) {
 	for {
 		r, _, errno := syscall.RawSyscall(syscall.SYS_WRITE, uintptr(fd), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)))
@@ -224,7 +222,6 @@ func write(fd int, b []byte) (n int, err error) {
 	}
 }
 
-// duplicateDescriptor returns another descriptor of what fd is.
 func duplicateDescriptor(fd uintptr) (int, error) { return unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 3) }
 
 func closeDescriptor(fd int) { _ = unix.Close(fd) }

@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// A poller cannot be had here.
+// A poller is not supported on this platform.
 type poller struct{}
 
-var errWait = errors.New("nothing to read yet")
+var errWouldBlock = errors.New("nothing to read yet")
 
 func (p *poller) open() error           { return errors.ErrUnsupported }
 func (p *poller) close()                {}
@@ -20,9 +20,9 @@ func (p *poller) ready(bool) []int32    { return nil }
 func (p *poller) setDeadline(time.Time) {}
 func (p *poller) interrupt()            {}
 
-func receive(int, []byte) (int, int64, error) { return 0, 0, errors.ErrUnsupported }
-func write(int, []byte) (int, error)          { return 0, errors.ErrUnsupported }
-func duplicate(uintptr) (int, error)          { return 0, errors.ErrUnsupported }
-func closeDescriptor(int)                     {}
-func (p *poller) sleep(time.Duration)         {}
-func (p *poller) rest(time.Duration)          {}
+func readTimestamped(int, []byte) (int, int64, error) { return 0, 0, errors.ErrUnsupported }
+func write(int, []byte) (int, error)                  { return 0, errors.ErrUnsupported }
+func duplicateDescriptor(uintptr) (int, error)        { return 0, errors.ErrUnsupported }
+func closeDescriptor(int)                             {}
+func (p *poller) sleep(time.Duration)                 {}
+func (p *poller) waitForTimer(time.Duration)          {}

@@ -10,19 +10,17 @@ import (
 	"github.com/divvy-collector/divvy/internal/tlsclient"
 )
 
-// headroomBytes is how much more than the expected body a buffer has: for the head, and
-// for a body that has grown a little.
+// headroomBytes is added to the expected body size, for the head and for slight growth.
 const headroomBytes = 1 << 10
 
-// maxErrorBodyBytes bounds the body of an answer with another status than 200, which
-// is read for nothing but to keep the connection.
+// maxErrorBodyBytes bounds the body of a non-200 response, which is read for the error message and
+// to keep the connection.
 const maxErrorBodyBytes = 64 << 10
 
-// readConn takes what has come for c, until nothing is left or the answer is
-// complete.
+// readConn reads from c until it would block or the response is complete.
 func (l *Loop) readConn(c *conn) {
 	if c.r == nil {
-		l.closeIdleConn(c) // an idle connection has nothing to say but that it ends
+		l.closeIdleConn(c) // an event on an idle connection means that it was closed
 		return
 	}
 	for {
@@ -34,7 +32,7 @@ func (l *Loop) readConn(c *conn) {
 		}
 		n, arrived, err := c.readResponse(c.buf[len(c.buf):cap(c.buf)])
 		if errors.Is(err, errWouldBlock) {
-			l.delayIndex = 0 // the rest is on its way
+			l.delayIndex = 0 // the rest will arrive soon
 			return
 		}
 		if err != nil || n == 0 {
@@ -58,7 +56,7 @@ func (l *Loop) readConn(c *conn) {
 	}
 }
 
-// classifyConnError returns the error of a connection that ended in the middle.
+// classifyConnError returns the error for a connection that ended prematurely.
 func classifyConnError(c *conn, err error) error {
 	isFirst := c.tls != nil && !c.reused && c.bodyStart == 0
 	switch {
@@ -69,15 +67,15 @@ func classifyConnError(c *conn, err error) error {
 	case len(c.buf) == 0:
 		return errServerClosed
 	case err != nil:
-		return fmt.Errorf("read answer: %w", err)
+		return fmt.Errorf("read response: %w", err)
 	}
 	return io.ErrUnexpectedEOF
 }
 
-// errStalled says that there is no place for a large body now.
-var errStalled = errors.New("large bodies wait for a place")
+// errStalled indicates that Depot.Large has no free permit.
+var errStalled = errors.New("too many concurrent large bodies")
 
-// ensureBufferSpace sees to it that something can be read into the buffer of c.
+// ensureBufferSpace allocates or grows the buffer of c for the next read.
 func (l *Loop) ensureBufferSpace(c *conn) error {
 	if c.buf == nil {
 		c.buffer = l.depot.newBuffer(c.r)
@@ -98,8 +96,7 @@ func (l *Loop) ensureBufferSpace(c *conn) error {
 	return l.depot.growBuffer(&c.buffer, c.chooseSize(end), c.r)
 }
 
-// parseResponse reads the answer as far as it has come and reports whether it is
-// complete.
+// parseResponse parses the data received so far, and reports whether the response is complete.
 func (c *conn) parseResponse() (done bool, err error) {
 	if c.bodyStart == 0 {
 		if c.head, c.bodyStart, err = parseHead(c.buf, c.r.Type); c.bodyStart == 0 {
@@ -122,7 +119,7 @@ func (c *conn) parseResponse() (done bool, err error) {
 		if c.bodyEnd, from, err = c.chunk.Decode(c.buf, c.bodyEnd, c.bodyEnd); err != nil {
 			return false, err
 		}
-		rest := copy(c.buf[c.bodyEnd:], c.buf[from:]) // so that what is not decoded follows the body
+		rest := copy(c.buf[c.bodyEnd:], c.buf[from:]) // undecoded data directly follows the body
 		c.buf, done = c.buf[:c.bodyEnd+rest], c.chunk.Done()
 	}
 	if int64(c.bodyEnd-c.bodyStart) >= limit {
@@ -134,8 +131,8 @@ func (c *conn) parseResponse() (done bool, err error) {
 	return done, nil
 }
 
-// timeSinceArrival returns for how long something has been here that came at the given
-// time, Unix ns, or 0 if that is not known. It was not yet when it was looked last.
+// timeSinceArrival returns the time since arrived (Unix ns), or 0 if that is unknown. The result is
+// at most the time since the last poll.
 func (l *Loop) timeSinceArrival(arrived int64) time.Duration {
 	if arrived == 0 {
 		return 0
@@ -144,8 +141,8 @@ func (l *Loop) timeSinceArrival(arrived int64) time.Duration {
 	return min(max(0, time.Duration(now.UnixNano()-arrived)), now.Sub(l.lastPoll))
 }
 
-// observeLatency notes how long the answer of c took, which has waited to be read. Where the
-// kernel does not say when it came, our own pause would make every target slow.
+// observeLatency updates slowScore with the response time of c, excluding waited. It ignores
+// responses without an arrival time, since the poll delay would make every target appear slow.
 func (l *Loop) observeLatency(c *conn, waited time.Duration) {
 	switch took := time.Since(c.sent) - waited; {
 	case c.arrived == 0:
@@ -156,7 +153,7 @@ func (l *Loop) observeLatency(c *conn, waited time.Duration) {
 	}
 }
 
-// deliverResponse hands the answer over and keeps the connection if it can be used again.
+// deliverResponse passes the response to Done, and keeps the connection if it is reusable.
 func (l *Loop) deliverResponse(c *conn) {
 	r, h := c.r, c.head
 	pg := Page{

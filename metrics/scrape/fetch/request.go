@@ -13,40 +13,38 @@ import (
 	"github.com/divvy-collector/divvy/internal/memory"
 )
 
-// ErrBodyLimit says that a body reached its limit.
+// ErrBodyLimit indicates that a body reached its size limit.
 var ErrBodyLimit = errors.New("body size limit exceeded")
 
-// A Request asks for one page.
+// A Request describes one page to fetch.
 type Request struct {
 	Addr     string        // host:port to connect to
-	Host     string        // as the header has it
+	Host     string        // value of the Host header
 	URI      string        // path and query, escaped
 	Header   string        // further header lines, each with its CRLF
-	Timeout  time.Duration // that the target is told
-	Deadline time.Time     // for the whole answer
-	Size     int           // bytes that are expected, 0: unknown
-	Limit    int64         // bytes at which a body is refused
-	Type     string        // content type that is expected
-	Since    time.Time     // connections that were made before are not used: the name may mean another host now
+	Timeout  time.Duration // sent in X-Prometheus-Scrape-Timeout-Seconds
+	Deadline time.Time     // for the whole response
+	Size     int           // expected body size in bytes; 0: unknown
+	Limit    int64         // body size in bytes at which the response is rejected
+	Type     string        // expected content type
+	Since    time.Time     // older connections are not reused: the name may now resolve to another host
 
 	TLS    *tls.Config     // nil: plain HTTP; only requests with the same pointer share connections
 	Memory *memory.Account // admits a body beyond Size
 
-	// Done is given the page, or the reason why there is none. It may take its
-	// time, as long as the answers of others can wait.
+	// Done receives the page or the error. It may block, but that delays other responses.
 	Done func(Page, error)
 
-	isRetry bool // it was written to a used connection that turned out dead
+	isRetry bool // the first attempt reused a connection that was already closed
 }
 
-// bulkyBytes is what the kernel takes for a connection before anybody reads it, if
-// it was not told otherwise.
+// bulkyBytes is the amount of unread data that the kernel buffers per connection by default.
 const bulkyBytes = 100 << 10
 
-// isBulky reports whether the answer may have more than that.
+// isBulky reports whether the response may exceed bulkyBytes.
 func (r *Request) isBulky() bool { return r.Size == 0 || r.Size > bulkyBytes }
 
-// appendHead appends the request as it is sent.
+// appendHead appends the request in wire format.
 func (r *Request) appendHead(b []byte) []byte {
 	b = append(append(b, "GET "...), r.URI...)
 	b = append(append(b, " HTTP/1.1\r\nHost: "...), r.Host...)
@@ -56,9 +54,9 @@ func (r *Request) appendHead(b []byte) []byte {
 	return append(b, "\r\n"...)
 }
 
-// A Page is what a target answered with status 200.
+// A Page is a response with status 200.
 type Page struct {
-	Body        []byte // as it came; part of a buffer
+	Body        []byte // as received; part of a buffer
 	Encoding    Encoding
 	ContentType string
 	Waited      time.Duration // between its arrival and its being read
@@ -67,7 +65,7 @@ type Page struct {
 	buffer
 }
 
-// A StatusError is an answer with another status than 200.
+// A StatusError is the status of a non-200 response.
 type StatusError string
 
 // NewStatusError returns a StatusError, and adds the first line of a body in plain text, because

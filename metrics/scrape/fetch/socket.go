@@ -14,7 +14,7 @@ import (
 type socket struct {
 	fd          int
 	to          destination
-	connectedAt int64 // when it was connected, Unix ns
+	connectedAt int64 // Unix ns
 
 	tls       *tls.Conn // nil for plain HTTP
 	transport *transport
@@ -40,7 +40,7 @@ func writeAll(fd int, b []byte) error {
 	return err
 }
 
-// readResponse is like the function receive, and decrypts the bytes.
+// readResponse is like readTimestamped, and decrypts the bytes.
 func (s *socket) readResponse(b []byte) (n int, arrived int64, err error) {
 	if s.tls == nil {
 		return readTimestamped(s.fd, b)
@@ -78,7 +78,7 @@ type transport struct {
 	net.Conn // nil while the loop has the connection
 
 	fd      int
-	arrived int64 // when the latest bytes arrived
+	arrived int64 // time of the latest data, Unix ns
 	paused  bool  // Read leaves the socket alone
 	probe   [1]byte
 }

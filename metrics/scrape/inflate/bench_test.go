@@ -11,9 +11,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// BenchmarkGzip inflates expositions with this decoder and with two others
-// that read a stream into the same memory. The last is what the same pages take
-// as zstd, compressed as the Go client library would.
+// BenchmarkGzip compares this decoder with two streaming decoders that write to the same buffer,
+// and with zstd at the Go client library's settings.
 func BenchmarkGzip(b *testing.B) {
 	for _, c := range []struct {
 		n    int
@@ -30,7 +29,7 @@ func BenchmarkGzip(b *testing.B) {
 				b.ReportAllocs()
 				for b.Loop() {
 					if f() != len(text) {
-						b.Fatal("another length")
+						b.Fatal("wrong length")
 					}
 				}
 				b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*n), "ns/sample")
@@ -62,7 +61,7 @@ func BenchmarkGzip(b *testing.B) {
 	}
 }
 
-// newStreamReadFunc returns what reads z to its end into dst.
+// newStreamReadFunc returns a function that decompresses z into dst with r.
 func newStreamReadFunc(r interface {
 	io.Reader
 	Reset(io.Reader) error

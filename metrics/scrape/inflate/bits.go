@@ -2,48 +2,47 @@ package inflate
 
 import "encoding/binary"
 
-// A bitReader gives the bits of a slice, the lowest of each byte first. It
-// loads eight bytes at once, so near the end it goes on in a copy that has
-// zeros behind it; who reads on is told by ended.
+// A bitReader reads the bits of a slice, least significant first. It loads eight bytes at once, so
+// near the end it switches to a zero-padded copy. isPastEnd detects reads from the padding.
 type bitReader struct {
 	src    []byte
-	in     []byte // what is loaded from: src, or tail
-	p      int    // of in: the next byte that bits does not have
+	in     []byte // current source: src or tail
+	p      int    // index in in of the next byte to load
 	off    int    // of in[0] in src
 	inTail bool   // in is tail
 
-	bits uint64 // the next bits; those above the n lowest may be right or zero
+	bits uint64 // the next n bits; higher bits are either correct or zero
 	n    uint64
 
 	tail [tailBytes]byte
 }
 
 const (
-	// lookaheadBytes is how far behind p two fills in a row may load.
+	// lookaheadBytes is how far beyond p two consecutive fills may load.
 	lookaheadBytes = 16
 
-	// padding is how many zeros follow the input. They are enough for all that
-	// is loaded before the end is noticed.
+	// padding is the number of zeros after the input. It covers all loads before the end is
+	// detected.
 	padding = lookaheadBytes + 8
 
 	tailBytes = lookaheadBytes + 8 + padding
 )
 
-// seek goes on at offset at of src.
+// seek continues reading at src[at].
 func (r *bitReader) seek(src []byte, at int) {
 	r.src, r.in, r.p, r.off, r.inTail = src, src, at, 0, false
 	r.bits, r.n = 0, 0
 }
 
-// offset is where in src the next bit is, rounded up to whole bytes. It is
-// beyond the end if more was read than there is.
+// offset returns the position of the next bit in src, rounded up to a whole byte. It may exceed
+// len(src).
 func (r *bitReader) offset() int { return r.off + r.p - int(r.n>>3) }
 
-// isPastEnd reports whether more was read than there is.
+// isPastEnd reports whether bits beyond the end of src were read.
 func (r *bitReader) isPastEnd() bool { return r.offset() > len(r.src) }
 
-// ensureInput goes over to the tail if in has less than reach bytes left. It is false
-// if that was done before: the input has ended.
+// ensureInput switches to the tail if fewer than lookaheadBytes remain. It returns false if the
+// tail is exhausted too.
 func (r *bitReader) ensureInput() bool {
 	if r.p <= len(r.in)-lookaheadBytes {
 		return true
@@ -60,15 +59,14 @@ func (r *bitReader) ensureInput() bool {
 	return true
 }
 
-// fill makes 56 bits or more available. turn must have been true within the
-// last two calls.
+// fill makes at least 56 bits available. A successful ensureInput allows two calls.
 func (r *bitReader) fill() {
 	r.bits |= binary.LittleEndian.Uint64(r.in[r.p:]) << (r.n & 63)
 	r.p += int((63 - r.n) >> 3)
 	r.n |= 56
 }
 
-// readBits removes the next count bits, of those that fill has made available.
+// readBits consumes count bits, which fill must have made available.
 func (r *bitReader) readBits(count uint64) int {
 	v := r.bits & (1<<(count&63) - 1)
 	r.bits >>= count & 63

@@ -32,7 +32,6 @@ func (d *Decoder) inflateStream() error {
 	return nil
 }
 
-// inflateBlock inflates one block of a type.
 func (d *Decoder) inflateBlock(kind int) error {
 	switch kind {
 	case 0:
@@ -79,8 +78,8 @@ func (d *Decoder) copyStoredBlock() error {
 	return nil
 }
 
-// buildFixedTables makes the tables that need no description, unless they are there: a
-// block may be ten bits long, and making them takes microseconds.
+// buildFixedTables builds the tables of the fixed Huffman codes, unless they are loaded: a block
+// may be only ten bits long, and building takes microseconds.
 func (d *Decoder) buildFixedTables() {
 	if d.isFixed {
 		return
@@ -101,13 +100,13 @@ func (d *Decoder) buildFixedTables() {
 		d.lengths[maxLit+i] = 5
 	}
 	if !d.buildTables(maxLit, maxDist) {
-		panic("BUG: the fixed codes are no codes")
+		panic("BUG: the fixed codes are invalid")
 	}
 	d.isFixed = true
 }
 
-// buildTables makes the tables of codes whose lengths are known. It is false if
-// they are no codes.
+// buildTables builds the decoding tables from d.lengths. It returns false if the lengths are
+// invalid.
 func (d *Decoder) buildTables(lits, dists int) bool {
 	b := &d.builder
 	if !b.build(d.lit[:], litBits, d.lengths[:lits], litMeaning[:]) ||
@@ -117,10 +116,10 @@ func (d *Decoder) buildTables(lits, dists int) bool {
 	return true
 }
 
-// codeOrder is the order in which the lengths of the codes for lengths come.
+// codeOrder is the order in which the lengths of the code length alphabet are stored.
 var codeOrder = [maxCodes]uint8{16, 17, 18, 0, 8, 7, 9, 6, 10, 5, 11, 4, 12, 3, 13, 2, 14, 1, 15}
 
-// readDynamicTables reads the description of a block's codes and makes the tables.
+// readDynamicTables reads the Huffman codes of a block and builds their tables.
 //
 //	| lits-257 5 | dists-1 5 | codes-4 4 | lengths of codes 3 each | lengths |
 func (d *Decoder) readDynamicTables() error {

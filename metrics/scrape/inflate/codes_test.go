@@ -26,8 +26,8 @@ func (w *bitWriter) writeBits(v, count int) {
 	}
 }
 
-// randomCode returns lengths of count symbols, of which some have a code: a
-// complete one, unless it is spoiled.
+// randomCode returns code lengths for count symbols, some of them unused. Most results are complete
+// codes; the others are invalid on purpose.
 func randomCode(r *rand.Rand, count int) []int {
 	leaves := []int{0}
 	deep := r.IntN(3) == 0
@@ -56,8 +56,7 @@ func randomCode(r *rand.Rand, count int) []int {
 	return lengths
 }
 
-// randomBlock returns a deflate stream of one block with codes at random,
-// followed by symbols at random.
+// randomBlock returns a deflate stream of one block with random codes and symbols.
 func randomBlock(r *rand.Rand) []byte {
 	var w bitWriter
 	lits, dists := 257+r.IntN(32), 1+r.IntN(32)
@@ -97,13 +96,13 @@ func TestRandomCodesMatchStandardLibrary(t *testing.T) {
 		case err == nil && d.offset() != len(src)-rest.Len():
 			t.Fatalf("seed %d: the stream ends at %d; compress/flate read %d", seed, d.offset(), len(src)-rest.Len())
 		case !bytes.HasPrefix(d.out[:d.w], want):
-			t.Fatalf("seed %d: other bytes than those of compress/flate", seed)
+			t.Fatalf("seed %d: output differs from compress/flate", seed)
 		case err == nil && len(want) > 0:
 			inflated++
 		}
 	}
 	if inflated == 0 {
-		t.Error("no code was any good")
+		t.Error("no generated code was valid")
 	}
 	t.Log(inflated, "streams were inflated")
 }

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// FuzzDeflate compares a deflate stream, without checksums that would refuse
-// nearly all that a fuzzer makes of it.
+// FuzzDeflate compares raw deflate streams, because gzip's checksums would reject nearly all fuzzed
+// input.
 func FuzzDeflate(f *testing.F) {
 	for _, text := range [][]byte{[]byte("up 1\n"), newPage(20, false), newPage(60, true), make([]byte, 5000)} {
 		for level := gzip.HuffmanOnly; level <= gzip.BestCompression; level++ {
@@ -43,8 +43,7 @@ func FuzzDeflate(f *testing.F) {
 	})
 }
 
-// FuzzGzip compares what comes of any bytes, and of a body that is those bytes
-// compressed.
+// FuzzGzip compares the results for arbitrary bytes and for their compressed form.
 func FuzzGzip(f *testing.F) {
 	for level := gzip.HuffmanOnly; level <= gzip.BestCompression; level++ {
 		z := compress(newPage(20, false), level)

@@ -9,8 +9,7 @@ import (
 	"time"
 )
 
-// What can be wrong besides input that ends too early, which is
-// io.ErrUnexpectedEOF.
+// Errors returned by Gzip. Truncated input yields io.ErrUnexpectedEOF.
 var (
 	ErrLimit    = errors.New("output reaches its limit")
 	ErrLate     = errors.New("deadline exceeded while a body was inflated")
@@ -19,20 +18,20 @@ var (
 	ErrCorrupt  = errors.New("corrupt deflate stream")
 )
 
-// Bounds are what one body may cost.
+// Bounds limit the cost of one body.
 type Bounds struct {
-	Bytes    int       // of output at which it is refused
+	Bytes    int       // output size at which the body is rejected
 	Deadline time.Time // zero: none
 }
 
-// A Decoder inflates bodies, one at a time. Its zero value is ready; it takes
-// about 24 KB, which it keeps for the next body.
+// A Decoder inflates one body at a time. The zero value is ready to use. Its tables take about 24
+// KB and are reused.
 type Decoder struct {
 	bitReader
 	bounds Bounds
 
-	out   []byte // all the room there is
-	w     int    // end of what was written
+	out   []byte // output buffer, at full capacity
+	w     int    // bytes written to out
 	start int    // of this member: matches reach no further back
 
 	lit     [litTable]entry
@@ -40,12 +39,11 @@ type Decoder struct {
 	codes   [codeTable]entry
 	lengths [maxLit + maxDist]uint8 // of the codes of a block
 	builder tableBuilder
-	isFixed bool // lit and dist are those of the fixed codes
+	isFixed bool // lit and dist hold the fixed codes
 }
 
-// Gzip inflates src, which is one gzip member or several, into the memory of
-// dst or, if that is not enough, into new one. It returns what it has written,
-// also with an error.
+// Gzip inflates the gzip members in src into dst, or into a new slice if dst is too small. It
+// returns the output so far even on error.
 func (d *Decoder) Gzip(dst, src []byte, b Bounds) ([]byte, error) {
 	d.bounds, d.out, d.w = b, dst[:cap(dst)], 0
 	d.presizeOutput(src)
@@ -55,12 +53,12 @@ func (d *Decoder) Gzip(dst, src []byte, b Bounds) ([]byte, error) {
 	return out, err
 }
 
-// maxPresizeRatio is how much larger than its input an output is believed to be before
-// it is there. Expositions shrink to a tenth or a thirtieth.
+// maxPresizeRatio bounds the initial output buffer relative to the input. Expositions compress by a
+// factor of 10 to 30.
 const maxPresizeRatio = 64
 
-// presizeOutput makes the room that src will probably need. Its last four bytes are
-// the size of the last member, which is most often the only one.
+// presizeOutput allocates the expected output size. The last four bytes of src hold the size of the
+// last member, which is usually the only one.
 func (d *Decoder) presizeOutput(src []byte) {
 	if len(src) < 4 {
 		return

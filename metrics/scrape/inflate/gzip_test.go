@@ -19,7 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/testbed"
 )
 
-// newPage is an exposition of n series, of an application or of pods.
+// newPage returns a page of n application or pod series.
 func newPage(n int, kube bool) []byte {
 	fleet := testbed.NewFleet(testbed.FleetConfig{Series: n, Kube: kube})
 	w := httptest.NewRecorder()
@@ -39,7 +39,7 @@ func compress(text []byte, level int) []byte {
 	return b.Bytes()
 }
 
-// compressFast is zip by another encoder.
+// compressFast is compress with klauspost's encoder.
 func compressFast(text []byte, level int) []byte {
 	var b bytes.Buffer
 	z, err := fast.NewWriterLevel(&b, level)
@@ -54,7 +54,6 @@ func compressFast(text []byte, level int) []byte {
 // maxTest bounds the output in tests.
 const maxTest = 1 << 24
 
-// inflateWithStdlib is what the standard library makes of src.
 func inflateWithStdlib(src []byte) ([]byte, error) {
 	z, err := gzip.NewReader(bytes.NewReader(src))
 	if err != nil {
@@ -63,7 +62,6 @@ func inflateWithStdlib(src []byte) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(z, maxTest))
 }
 
-// compareWithStdlib compares what the decoder makes of src with what its twin does.
 func compareWithStdlib(t *testing.T, d *Decoder, src []byte) {
 	t.Helper()
 	want, wantErr := inflateWithStdlib(src)
@@ -203,13 +201,12 @@ func TestDestinationContentIsIgnored(t *testing.T) {
 		dst := bytes.Repeat([]byte("*"), n*97)
 		got, err := d.Gzip(dst, src, Bounds{Bytes: maxTest})
 		if err != nil || !bytes.Equal(got, want) {
-			t.Fatalf("with %d bytes of memory: another result, error %v", cap(dst), err)
+			t.Fatalf("with %d bytes of memory: wrong result, error %v", cap(dst), err)
 		}
 	}
 }
 
-// The tables of a block are not taken for those of the next, also where one made
-// no sense.
+// A block never uses the tables of the previous one, even after a corrupt block.
 func TestTablesDoNotLeakBetweenBlocks(t *testing.T) {
 	r := rand.New(rand.NewPCG(4, 1))
 	bodies := [][]byte{compress([]byte("x 1\n"), 9), compress([]byte("y 22\n"), 9), compress(newPage(20, false), 9), compress(newPage(30, true), 1)}

@@ -6,13 +6,13 @@ import (
 )
 
 const (
-	// slack is the room that must be behind w for one round of symbols: two
-	// literals and the longest match, which is copied in whole chunks.
+	// slack is the space needed after w for one round of symbols: two literals and the longest
+	// match, which is copied in whole chunks.
 	slack = 2 + 258 + chunk
 
 	chunk = 32
 
-	// deadlineCheckBytes is how many bytes are written between two looks at the clock.
+	// deadlineCheckBytes is the amount of output between two deadline checks.
 	deadlineCheckBytes = 256 << 10
 )
 
@@ -25,7 +25,6 @@ func (d *Decoder) grow(n int) {
 	d.out = d.out[:cap(d.out)]
 }
 
-// inflateHuffmanBlock inflates the symbols of a block.
 func (d *Decoder) inflateHuffmanBlock() error {
 	for {
 		d.grow(2 * slack)
@@ -48,23 +47,22 @@ func (d *Decoder) inflateHuffmanBlock() error {
 	}
 }
 
-// A stopReason is why a run of symbols is over.
+// A stopReason is the reason why decodeSymbols returned.
 type stopReason int
 
 const (
-	paused        stopReason = iota // stop was reached, or the place from which on turn is needed
-	blockEnded                      // the symbol for it came
-	invalidSymbol                   // the input makes no sense
+	paused        stopReason = iota // stop was reached, or ensureInput is needed
+	blockEnded                      // end-of-block symbol
+	invalidSymbol                   // corrupt input
 )
 
-// decodeSymbols inflates until the output reaches stop, unless one of the other
-// outcomes comes before. The state is in local variables, which the compiler
-// keeps in registers; the input that it takes is
+// decodeSymbols inflates until the output reaches stop or another stopReason applies. Its state is
+// in local variables, which the compiler keeps in registers. One round is:
 //
 //	fill ─► literal? ─► literal? ─► literal or match ─► fill ─► distance ─► copy
 //
-// At most 22 bits are two literals and 20 a length, 28 a distance: a fill's 56
-// are enough for what lies before the next.
+// Two literals take at most 22 bits, a length 20 and a distance 28, so the 56 bits of a fill last
+// until the next one.
 func (d *Decoder) decodeSymbols(stop int) (end stopReason) {
 	in, out, lit, dist := d.in, d.out, &d.lit, &d.dist
 	p, w, bits, n := d.p, d.w, d.bits, d.n
@@ -129,8 +127,8 @@ func (d *Decoder) decodeSymbols(stop int) (end stopReason) {
 	return end
 }
 
-// copyMatch copies length bytes from from to w. Where the two overlap, the bytes
-// in between repeat. It calls nothing, so that its caller keeps its registers.
+// copyMatch copies length bytes from out[from:] to out[w:]. If the ranges overlap, the bytes in
+// between repeat. It makes no calls, so that its caller keeps its registers.
 func copyMatch(out []byte, from, w, length int) {
 	end := w + length
 	for ; w < end && w-from >= chunk; w, from = w+chunk, from+chunk {

@@ -2,7 +2,7 @@ package inflate
 
 import "math/bits"
 
-// An entry says what the code at the front of the input means.
+// An entry of a decoding table describes the code at the front of the input.
 //
 //	         31           16 15   12 11     8  7   6   5          0
 //	literal | byte          |       |        |   | 1 | bits to take |
@@ -11,13 +11,12 @@ import "math/bits"
 //	end     |               | 1 0 1 |        |   | 0 | bits to take |
 //	none    |               | 0 0 1 |        |   | 0 |              |
 //
-// A match has its extra bits behind the c bits of its code, and takes both. A
-// link leads to the table of the codes that begin alike, whose index is the
-// next i bits.
+// The extra bits of a match follow the c bits of its code, and its bit count covers both. A link
+// points to the table of the codes that share a prefix, indexed by the next i bits.
 type entry uint32
 
 const (
-	bitCountMask = 63 // bits to take
+	bitCountMask = 63 // selects the number of bits to consume
 
 	literal    entry = 1 << 6
 	special    entry = 1 << 12 // neither literal nor match
@@ -25,7 +24,7 @@ const (
 	endOfBlock entry = 1 << 14
 )
 
-// matchValue is the base of a match with the extra bits that the input has.
+// matchValue returns the base of a match plus the extra bits from the input.
 func (e entry) matchValue(bits uint64) int {
 	return int(e>>16) + int(bits&(1<<(e&bitCountMask)-1)>>(e>>8&15))
 }
@@ -33,28 +32,28 @@ func (e entry) matchValue(bits uint64) int {
 const (
 	maxLit    = 288 // literals, lengths, and two that only the fixed code has
 	maxDist   = 32
-	maxCodes  = 19 // of the lengths of codes
+	maxCodes  = 19 // symbols of the code length alphabet
 	maxLength = 15 // of a code, in bits
 
 	litBits  = 11 // that index the table
 	distBits = 9
 	codeBits = 7
 
-	// A code is complete, so that at least two codes share a linked table: half
-	// as many as there are codes are enough, of the largest size.
+	// Huffman codes are complete, so at least two codes share a linked table. One table of maximum
+	// size per two codes is therefore enough.
 	litTable  = 1<<litBits + maxLit/2<<(maxLength-litBits)
 	distTable = 1<<distBits + maxDist/2<<(maxLength-distBits)
 	codeTable = 1 << codeBits
 )
 
-// litMeaning, distMeaning and codeMeaning say what each symbol means.
+// litMeaning, distMeaning and codeMeaning map each symbol to its entry.
 var (
 	litMeaning  = litSymbols()
 	distMeaning = distSymbols()
 	codeMeaning = codeSymbols()
 )
 
-// litSymbols are the bytes, the end of a block, and lengths.
+// litSymbols returns the entries for literals, the end of a block, and lengths.
 func litSymbols() (m [maxLit]entry) {
 	for i := range 256 {
 		m[i] = entry(i)<<16 | literal
@@ -71,7 +70,7 @@ func litSymbols() (m [maxLit]entry) {
 	return m
 }
 
-// distSymbols are distances. Two have no meaning.
+// distSymbols returns the entries for distances. The last two are invalid.
 func distSymbols() (m [maxDist]entry) {
 	dist := 1
 	for i := range 30 {
@@ -83,7 +82,7 @@ func distSymbols() (m [maxDist]entry) {
 	return m
 }
 
-// codeSymbols are numbers up to 18.
+// codeSymbols returns the entries for the code length symbols 0 to 18.
 func codeSymbols() (m [maxCodes]entry) {
 	for i := range m {
 		m[i] = newMatchEntry(i, 0)
@@ -91,7 +90,7 @@ func codeSymbols() (m [maxCodes]entry) {
 	return m
 }
 
-// newMatchEntry is an entry for base, to which extra bits are added.
+// newMatchEntry returns an entry with a base value and a number of extra bits.
 func newMatchEntry(base, extra int) entry { return entry(base<<16 | extra) }
 
 // withCodeLength returns e for a code of n bits.
@@ -102,16 +101,16 @@ func (e entry) withCodeLength(n int) entry {
 	return e + entry(n<<8|n)
 }
 
-// A tableBuilder makes tables. Only its memory lives on.
+// A tableBuilder holds the scratch space for building decoding tables.
 type tableBuilder struct {
 	count  [maxLength + 1]int // codes of each length
 	next   [maxLength + 1]int // where in sorted the next symbol of each length goes
 	sorted [maxLit]uint16     // symbols with a code, by length
 }
 
-// build fills table, indexed by size bits, for the code whose symbols have
-// lengths. It is false if these make no code. As compress/flate does, it takes
-// a code of one symbol that has one bit, and one without symbols.
+// build fills table, which is indexed by size bits, from the code lengths of the symbols. It
+// returns false if they form no valid code. Like compress/flate, it accepts an empty code and a
+// single one-bit symbol.
 func (b *tableBuilder) build(table []entry, size int, lengths []uint8, meaning []entry) bool {
 	used, left := b.sortSymbols(lengths)
 	symbols := b.sorted[:used]
@@ -131,9 +130,8 @@ func (b *tableBuilder) build(table []entry, size int, lengths []uint8, meaning [
 	return true
 }
 
-// sortSymbols counts the lengths and sorts the symbols that have one. It returns how
-// many these are, and how much of the space of codes they leave unused: less
-// than nothing if they are too many.
+// sortSymbols counts the lengths and sorts the used symbols by length. It returns their number and
+// the unused code space, which is negative for an oversubscribed code.
 func (b *tableBuilder) sortSymbols(lengths []uint8) (used, left int) {
 	b.count = [maxLength + 1]int{}
 	for _, n := range lengths {
@@ -176,8 +174,8 @@ func (b *tableBuilder) fillTable(table []entry, size int, symbols []uint16, mean
 	b.fillLinkedTables(table, size, code, symbols, meaning)
 }
 
-// fillLinkedTables writes the tables for the codes that are longer than size, the first of
-// which is code. Each gets the same room, which is enough for the longest.
+// fillLinkedTables writes the tables for the codes longer than size, starting with code. Each table
+// is large enough for the longest code.
 func (b *tableBuilder) fillLinkedTables(table []entry, size, code int, symbols []uint16, meaning []entry) {
 	more := maxLength - size
 	free, prefix, linked := 1<<size, -1, table[:0]
@@ -197,8 +195,7 @@ func (b *tableBuilder) fillLinkedTables(table []entry, size, code int, symbols [
 	}
 }
 
-// nextCode is the code of n bits, lowest bit first, that comes after code.
-// After the last it is zero.
+// nextCode returns the n-bit successor of code, lowest bit first. It wraps to zero.
 func nextCode(code, n int) int {
 	free := ^code & (1<<n - 1)
 	if free == 0 {
