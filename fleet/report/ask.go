@@ -9,89 +9,89 @@ import (
 	"sync"
 )
 
-// maxAsking is how many nodes are asked at the same time.
-const maxAsking = 64
+// maxConcurrentRequests is how many nodes are asked at the same time.
+const maxConcurrentRequests = 64
 
-// A hearing is the answers of all nodes to one question.
-type hearing[T any] struct {
-	said   []said[T] // this node's first
-	silent []Silent
+// A pollResult is the answers of all nodes to one question.
+type pollResult[T any] struct {
+	responses []nodeResponse[T] // this node's first
+	silent    []Silent
 }
 
-// said is the answer of one node.
-type said[T any] struct {
-	node string
-	what T
+// nodeResponse is the answer of one node.
+type nodeResponse[T any] struct {
+	node  string
+	value T
 }
 
 // values returns the answers alone.
-func (h hearing[T]) values() []T {
-	list := make([]T, len(h.said))
-	for i, s := range h.said {
-		list[i] = s.what
+func (h pollResult[T]) values() []T {
+	list := make([]T, len(h.responses))
+	for i, s := range h.responses {
+		list[i] = s.value
 	}
 	return list
 }
 
-// ask asks all other nodes the same, and returns when all have answered or were
+// pollAll asks all other nodes the same, and returns when all have answered or were
 // waited for long enough. self is this node's own answer.
-func ask[T any](ctx context.Context, r *Reporter, req request, self func() T) hearing[T] {
-	return askThese(ctx, r, r.others(), req, self)
+func pollAll[T any](ctx context.Context, r *Reporter, req request, self func() T) pollResult[T] {
+	return pollPeers(ctx, r, r.listLivePeers(), req, self)
 }
 
-// askThese is ask for some nodes.
-func askThese[T any](ctx context.Context, r *Reporter, peers []Peer, req request, self func() T) hearing[T] {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// pollPeers is ask for some nodes.
+func pollPeers[T any](ctx context.Context, r *Reporter, peers []Peer, req request, self func() T) pollResult[T] {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	answers, errs := make([]T, len(peers)), make([]error, len(peers))
+	values, errs := make([]T, len(peers)), make([]error, len(peers))
 	var wg sync.WaitGroup
-	slots := make(chan struct{}, maxAsking)
+	semaphore := make(chan struct{}, maxConcurrentRequests)
 	for i, p := range peers {
 		wg.Go(func() {
-			slots <- struct{}{}
-			defer func() { <-slots }()
-			answers[i], errs[i] = askOne[T](ctx, r, p, req)
+			semaphore <- struct{}{}
+			defer func() { <-semaphore }()
+			values[i], errs[i] = sendRequest[T](ctx, r, p, req)
 		})
 	}
-	h := hearing[T]{said: []said[T]{{r.cfg.Self, self()}}}
+	result := pollResult[T]{responses: []nodeResponse[T]{{r.cfg.Self, self()}}}
 	wg.Wait()
 	for i, p := range peers {
 		if err := errs[i]; err != nil {
-			h.silent = append(h.silent, Silent{Name: p.Name, Addr: p.Addr, State: p.State, Reason: reason(err), Aside: p.Aside})
+			result.silent = append(result.silent, Silent{Name: p.Name, Addr: p.Addr, State: p.State, Reason: describeRequestError(err), Aside: p.Aside})
 			continue
 		}
-		h.said = append(h.said, said[T]{p.Name, answers[i]})
+		result.responses = append(result.responses, nodeResponse[T]{p.Name, values[i]})
 	}
-	return h
+	return result
 }
 
-// peers returns everybody that is known.
-func (r *Reporter) peers() []Peer {
+// listPeers returns everybody that is known.
+func (r *Reporter) listPeers() []Peer {
 	if r.cfg.Peers == nil {
 		return nil
 	}
 	return r.cfg.Peers()
 }
 
-// others returns the other nodes that live.
-func (r *Reporter) others() []Peer {
-	return slices.DeleteFunc(r.peers(), func(p Peer) bool { return p.Self || p.Gone })
+// listLivePeers returns the other nodes that live.
+func (r *Reporter) listLivePeers() []Peer {
+	return slices.DeleteFunc(r.listPeers(), func(p Peer) bool { return p.Self || p.Gone })
 }
 
-// lasting returns ctx for what is made for others, too: they wait for it even
+// detachContext returns ctx for what is made for others, too: they wait for it even
 // when the one who asked first does not.
-func lasting(ctx context.Context) context.Context { return context.WithoutCancel(ctx) }
+func detachContext(ctx context.Context) context.Context { return context.WithoutCancel(ctx) }
 
 // errForeign is why a node of other software does not answer.
 var errForeign = errors.New("it is a node of Grafana Alloy, which does not report")
 
-// askOne asks one node.
-func askOne[T any](ctx context.Context, r *Reporter, p Peer, req request) (answer T, err error) {
+// sendRequest asks one node.
+func sendRequest[T any](ctx context.Context, r *Reporter, p Peer, req request) (response T, err error) {
 	if p.Foreign {
-		return answer, errForeign
+		return response, errForeign
 	}
 	if err := ctx.Err(); err != nil {
-		return answer, err
+		return response, err
 	}
 	body, err := json.Marshal(req)
 	if err != nil {
@@ -99,18 +99,18 @@ func askOne[T any](ctx context.Context, r *Reporter, p Peer, req request) (answe
 	}
 	b, err := r.cfg.Ask(ctx, p.Name, body)
 	if err != nil {
-		return answer, err
+		return response, err
 	}
-	if err := json.Unmarshal(b, &answer); err != nil {
-		return answer, fmt.Errorf("decode answer: %w", err)
+	if err := json.Unmarshal(b, &response); err != nil {
+		return response, fmt.Errorf("decode answer: %w", err)
 	}
-	return answer, nil
+	return response, nil
 }
 
-// reason says in a few words why a node gave no answer.
-func reason(err error) string {
+// describeRequestError says in a few words why a node gave no answer.
+func describeRequestError(err error) string {
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Sprintf("no answer within %s", patience)
+		return fmt.Sprintf("no answer within %s", requestTimeout)
 	}
 	return err.Error()
 }

@@ -129,9 +129,9 @@ func mergeBacklogs(nodes []Node) []Backlog {
 // mergeStranded returns the latest report of each stranded backlog. A node that answers has none,
 // because its own report is more recent than that of any peer.
 func mergeStranded(nodes []Node) (list []Backlog) {
-	answers := make(map[string]bool, len(nodes))
+	responded := make(map[string]bool, len(nodes))
 	for i := range nodes {
-		answers[nodes[i].Name] = true
+		responded[nodes[i].Name] = true
 	}
 	index := map[[3]string]int{} // into list, by node, component and endpoint
 	for i := range nodes {
@@ -140,7 +140,7 @@ func mergeStranded(nodes []Node) (list []Backlog) {
 				b, key := newBacklog(e, stranded), [3]string{stranded.Node, e.Component, e.Name}
 				b.State = BacklogStranded
 				switch at, known := index[key]; {
-				case answers[b.Node]:
+				case responded[b.Node]:
 				case !known:
 					index[key], list = len(list), append(list, b)
 				case b.Seen.After(list[at].Seen):
@@ -181,7 +181,7 @@ const waitsForNode = " waits for node "
 const areDiscarded = "; they are discarded"
 
 // describeDelivery says what is wrong with an endpoint, or returns "". The text has no counts, so
-// that nodeProblems can merge the texts of several nodes.
+// that mergeNodeProblems can merge the texts of several nodes.
 func describeDelivery(e status.Endpoint, now time.Time) string {
 	failing := !e.FailingSince.IsZero() && now.Sub(e.FailingSince) >= maxFailing
 	behind := fmt.Sprintf("%s is %s behind in sending", e.Component, e.Lag.Round(time.Second))

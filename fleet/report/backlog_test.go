@@ -85,21 +85,21 @@ func TestBacklogsAreMergedAndSorted(t *testing.T) {
 // The death of a node is no problem after an hour, but its backlog still is.
 func TestStrandedBacklogIsOneProblemOnEveryNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, "a", "b")
+		w := newTestCluster(t, "a", "b")
 		stop := w.run()
 		defer stop()
 		report := func(node string) {
-			for _, h := range w.houses {
+			for _, h := range w.nodes {
 				h.mu.Lock()
 				h.node.Queues = []status.Endpoint{{
 					Component: "loki.write.x", URL: "http://r/push", Unit: status.Lines,
-					Stranded: []status.Backlog{{Node: node, Items: 1200, Seen: time.Now().Add(-2 * missed)}},
+					Stranded: []status.Backlog{{Node: node, Items: 1200, Seen: time.Now().Add(-2 * deathReportPeriod)}},
 				}}
 				h.mu.Unlock()
 			}
 		}
 		report("dead")
-		for name := range w.houses {
+		for name := range w.nodes {
 			got := w.problemsOf(name)
 			if len(got) != 1 || got[0].About != AboutDelivery || !got[0].IsOfLogs() ||
 				!strings.HasPrefix(got[0].Text, "node dead last reported a backlog of 1,200 lines for http://r/push (loki.write.x) at ") {
@@ -116,14 +116,14 @@ func TestStrandedBacklogIsOneProblemOnEveryNode(t *testing.T) {
 // The health of the component says that nothing is delivered, which is false for a relaying node.
 func TestRelayingAndWaitingNodesAreNotReportedAsFailing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, "a", "b", "c")
+		w := newTestCluster(t, "a", "b", "c")
 		stop := w.run()
 		defer stop()
 		for name, e := range map[string]status.Endpoint{
 			"a": {WaitsFor: "d", Lag: time.Minute}, "b": {WaitsFor: "d", Lag: time.Hour}, "c": {Via: "a"},
 		} {
 			e.Component, e.URL, e.FailingSince = "w", "U", time.Now().Add(-time.Minute)
-			h := w.houses[name]
+			h := w.nodes[name]
 			h.mu.Lock()
 			h.node.Queues = []status.Endpoint{e}
 			h.node.Problems = []string{"w is unhealthy: endpoint 1: the receiver has taken no samples since 10:00:00 UTC; they wait on disk: EOF"}

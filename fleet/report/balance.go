@@ -19,8 +19,8 @@ type Balances struct {
 // Balances returns the balances that q selects.
 func (r *Reporter) Balances(ctx context.Context, q accounting.Query) Balances {
 	q = q.Normalize(r.cfg.Now())
-	heard := ask(ctx, r, request{Want: wantBalance, Balance: q}, func() []accounting.Balance { return r.listBalances(q) })
-	return Balances{Nodes: len(heard.said), Window: q.Window, Components: accounting.Merge(heard.values()), Silent: nonNil(heard.silent)}
+	polled := pollAll(ctx, r, request{Want: wantBalance, Balance: q}, func() []accounting.Balance { return r.listBalances(q) })
+	return Balances{Nodes: len(polled.responses), Window: q.Window, Components: accounting.Merge(polled.values()), Silent: nonNil(polled.silent)}
 }
 
 func (r *Reporter) listBalances(q accounting.Query) []accounting.Balance {

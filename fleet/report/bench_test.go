@@ -13,13 +13,13 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// manyTargets makes a town, of three nodes if none are named, whose targets have labels as in real
+// newBenchCluster makes a town, of three nodes if none are named, whose targets have labels as in real
 // life.
-func manyTargets(b *testing.B, n int, names ...string) *town {
+func newBenchCluster(b *testing.B, n int, names ...string) *testCluster {
 	if len(names) == 0 {
 		names = []string{"a", "b", "c"}
 	}
-	w := newTown(&testing.T{}, names...)
+	w := newTestCluster(&testing.T{}, names...)
 	now := time.Now()
 	var list []status.Target
 	for i := range n {
@@ -32,7 +32,7 @@ func manyTargets(b *testing.B, n int, names ...string) *town {
 			Scrape: status.Scrape{Slot: now, At: now, Duration: 3 * time.Millisecond, Bytes: 60_000, Samples: 700, Kept: 650},
 		})
 	}
-	for _, h := range w.houses {
+	for _, h := range w.nodes {
 		h.targets = append([]status.Target(nil), list...)
 		for i := range h.targets {
 			if m, _ := h.view.Load().Owner(h.targets[i].Key, now); m.Name != h.name {
@@ -46,11 +46,11 @@ func manyTargets(b *testing.B, n int, names ...string) *town {
 // A page of 10,000 targets on three nodes, from nothing: all nodes are asked,
 // and all of this is done by this process, also what the others do.
 func BenchmarkPageCold(b *testing.B) {
-	w := manyTargets(b, 10_000)
-	a := w.houses["a"]
+	w := newBenchCluster(b, 10_000)
+	a := w.nodes["a"]
 	for b.Loop() {
-		for _, h := range w.houses {
-			h.own, h.rows, h.pages.known, h.parts.known = memo[inventory]{}, memo[table]{}, nil, nil
+		for _, h := range w.nodes {
+			h.inventory, h.rows, h.pages.entries, h.parts.entries = cachedValue[inventory]{}, cachedValue[targetTable]{}, nil, nil
 		}
 		p, err := a.Targets(context.Background(), Query{Text: "pod-99", Sort: "-samples"})
 		if err != nil || p.Total != 10_000 || len(p.Targets) != 50 {
@@ -64,10 +64,10 @@ func BenchmarkPageCold(b *testing.B) {
 func BenchmarkOpenPage(b *testing.B) {
 	for _, n := range []int{1000, 10_000, 100_000, 1_000_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
-			w := manyTargets(b, n, "a")
-			a := w.houses["a"]
+			w := newBenchCluster(b, n, "a")
+			a := w.nodes["a"]
 			for b.Loop() {
-				a.own, a.summarized, a.nodes, a.pages.known, a.parts.known = memo[inventory]{}, memo[inventory]{}, memo[hearing[Node]]{}, nil, nil
+				a.inventory, a.summary, a.nodes, a.pages.entries, a.parts.entries = cachedValue[inventory]{}, cachedValue[inventory]{}, cachedValue[pollResult[Node]]{}, nil, nil
 				a.Fleet(b.Context())
 				p, err := a.Targets(b.Context(), Query{Sort: "health"})
 				if err != nil || p.Total != n || len(p.Targets) != 50 {
@@ -80,12 +80,12 @@ func BenchmarkOpenPage(b *testing.B) {
 
 // A page while the answers are fresh: what filtering and sorting cost.
 func BenchmarkPageWarm(b *testing.B) {
-	w := manyTargets(b, 10_000)
-	a := w.houses["a"]
+	w := newBenchCluster(b, 10_000)
+	a := w.nodes["a"]
 	now := time.Now()
 	a.cfg.Now = func() time.Time { return now }
 	for b.Loop() {
-		a.pages.known, a.parts.known = nil, nil
+		a.pages.entries, a.parts.entries = nil, nil
 		if _, err := a.Targets(context.Background(), Query{Matchers: `{app=~"app-1.*"}`, Sort: "-duration"}); err != nil {
 			b.Fatal(err)
 		}
@@ -94,11 +94,11 @@ func BenchmarkPageWarm(b *testing.B) {
 
 // What two of three nodes answer for a page of all targets.
 func BenchmarkServed(b *testing.B) {
-	w := manyTargets(b, 10_000)
-	a := w.houses["a"]
+	w := newBenchCluster(b, 10_000)
+	a := w.nodes["a"]
 	var size int
 	for b.Loop() {
-		text, err := json.Marshal(a.served())
+		text, err := json.Marshal(a.listServed())
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -108,32 +108,32 @@ func BenchmarkServed(b *testing.B) {
 }
 
 // What a look costs a node while all is well.
-func BenchmarkLook(b *testing.B) {
-	w := manyTargets(b, 10_000)
-	a := w.houses["a"]
-	watch := watch{components: map[string]*dispute{}}
+func BenchmarkCheckFleet(b *testing.B) {
+	w := newBenchCluster(b, 10_000)
+	a := w.nodes["a"]
+	state := checkState{components: map[string]*disagreement{}}
 	for b.Loop() {
-		a.look(context.Background(), &watch)
+		a.checkFleet(context.Background(), &state)
 	}
 }
 
 // What a comparison costs when each node knows every target by another name.
-func BenchmarkDispute(b *testing.B) {
-	w := manyTargets(b, 10_000)
-	for _, h := range w.houses {
-		h.came = map[owner.Key]labels.Labels{}
+func BenchmarkCompareTargets(b *testing.B) {
+	w := newBenchCluster(b, 10_000)
+	for _, h := range w.nodes {
+		h.discoveredLabels = map[owner.Key]labels.Labels{}
 		for i := range h.targets {
 			t := &h.targets[i]
-			came := labels.NewBuilder(t.Labels).Set("host", h.name).Set("__address__", t.URL).Labels()
-			t.Key = owner.TargetKey(came)
-			h.came[t.Key] = came
+			discovered := labels.NewBuilder(t.Labels).Set("host", h.name).Set("__address__", t.URL).Labels()
+			t.Key = owner.TargetKey(discovered)
+			h.discoveredLabels[t.Key] = discovered
 		}
 	}
-	a := w.houses["a"]
-	brief := ask(context.Background(), a.Reporter, request{Want: wantBrief}, a.brief)
-	c := claimsOf(brief.said, a.view.Load(), time.Now())[component]
+	a := w.nodes["a"]
+	brief := pollAll(context.Background(), a.Reporter, request{Want: wantBrief}, a.buildBrief)
+	c := groupDigests(brief.responses, a.view.Load(), time.Now())[component]
 	for b.Loop() {
-		if j, ok := a.compare(context.Background(), c); !ok || j.Targets != 10_000 || len(j.Places) != 10_000 {
+		if j, ok := a.compareTargets(context.Background(), c); !ok || j.Targets != 10_000 || len(j.Places) != 10_000 {
 			b.Fatalf("%d targets, %d places", j.Targets, len(j.Places))
 		}
 	}

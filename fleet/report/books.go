@@ -22,14 +22,14 @@ const (
 	// same ones on all nodes.
 	maxMarks = 20_000
 
-	// maxOdd is how many odd keys of a node are asked about: what a question
+	// maxOddKeys is how many odd keys of a node are asked about: what a question
 	// may hold.
-	maxOdd = 50_000
+	maxOddKeys = 50_000
 )
 
-// book writes the book of a set as this node sees it; nil is an empty set. Each
+// buildBook writes the book of a set as this node sees it; nil is an empty set. Each
 // key is asked about at its own next slot.
-func (r *Reporter) book(s *set) coverage.Book {
+func (r *Reporter) buildBook(s *targetSet) coverage.Book {
 	if s == nil {
 		return coverage.NewBook(r.cfg.Self, false)
 	}
@@ -43,9 +43,9 @@ func (r *Reporter) book(s *set) coverage.Book {
 	return b
 }
 
-// marks returns the marks of those targets of s that wanted has, by URL. Those
+// listMarks returns the marks of those targets of s that wanted has, by URL. Those
 // that are not known any more have none.
-func (r *Reporter) marks(s *set, wanted []owner.Key) []coverage.Mark {
+func (r *Reporter) listMarks(s *targetSet, wanted []owner.Key) []coverage.Mark {
 	list := []coverage.Mark{}
 	if s == nil {
 		return list
@@ -60,19 +60,19 @@ func (r *Reporter) marks(s *set, wanted []owner.Key) []coverage.Mark {
 	}
 	for i := range s.targets {
 		t := &s.targets[i]
-		if came, ok := origins[t.Key]; ok && isWanted(t.Key) {
-			list = append(list, coverage.Mark{Key: t.Key, URL: t.URL, Labels: identity(came)})
+		if discovered, ok := origins[t.Key]; ok && isWanted(t.Key) {
+			list = append(list, coverage.Mark{Key: t.Key, URL: t.URL, Labels: dropMetaLabels(discovered)})
 		}
 	}
 	slices.SortStableFunc(list, func(a, b coverage.Mark) int { return cmp.Compare(a.URL, b.URL) })
 	return list[:min(len(list), maxMarks)]
 }
 
-// identity returns the labels that make up the key of a target that came with
+// dropMetaLabels returns the labels that make up the key of a target that came with
 // these.
-func identity(came telemetry.Labels) telemetry.Labels {
-	b := labels.NewBuilder(came)
-	came.Range(func(l labels.Label) {
+func dropMetaLabels(discovered telemetry.Labels) telemetry.Labels {
+	b := labels.NewBuilder(discovered)
+	discovered.Range(func(l labels.Label) {
 		if strings.HasPrefix(l.Name, model.MetaLabelPrefix) {
 			b.Del(l.Name)
 		}
@@ -80,28 +80,28 @@ func identity(came telemetry.Labels) telemetry.Labels {
 	return b.Labels()
 }
 
-// latest returns the set of a component as it is now. What a census has just said
+// loadLatestSet returns the set of a component as it is now. What a census has just said
 // is not to be judged by targets of a second ago.
-func (r *Reporter) latest(component string) *set {
-	return r.ownNow.get(r.cfg.Now(), freshBook, r.takeInventory).set(component)
+func (r *Reporter) loadLatestSet(component string) *targetSet {
+	return r.latestInventory.get(r.cfg.Now(), latestSetTTL, r.buildInventory).findSet(component)
 }
 
-// freshBook is how long the targets of a node are used again for books and marks:
+// latestSetTTL is how long the targets of a node are used again for books and marks:
 // all nodes may ask for them at the same time.
-const freshBook = 50 * time.Millisecond
+const latestSetTTL = 50 * time.Millisecond
 
-// compare fetches books from nodes of each opinion and judges them. It reports
+// compareTargets fetches books from nodes of each opinion and judges them. It reports
 // whether there was anything to compare.
-func (r *Reporter) compare(ctx context.Context, c *claims) (comparison, bool) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func (r *Reporter) compareTargets(ctx context.Context, c *componentDigests) (comparison, bool) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	books := r.fetchBooks(ctx, c)
 	if len(books) < 2 {
 		return comparison{}, false
 	}
-	odd, whole := coverage.Compare(books)
+	odd, consistent := coverage.Compare(books)
 	marks, isOutdated := r.fetchMarks(ctx, c.component, books, odd)
-	return comparison{coverage.Judge(books, odd, whole, marks), isOutdated}, true
+	return comparison{coverage.Judge(books, odd, consistent, marks), isOutdated}, true
 }
 
 // A comparison is the result of compare.
@@ -110,20 +110,20 @@ type comparison struct {
 	isOutdated bool // a node has replaced its targets between the requests for keys and labels
 }
 
-// An opinion is what nodes have in common that know the same targets and see
+// A bookKey is what nodes have in common that know the same targets and see
 // the same owners.
-type opinion struct {
+type bookKey struct {
 	hash, view string
 	clustered  bool
 }
 
 // fetchBooks returns a book for each opinion. Those of nodes that do not answer
 // are left out.
-func (r *Reporter) fetchBooks(ctx context.Context, c *claims) []coverage.Book {
-	var order []opinion
-	nodes := map[opinion][]string{}
+func (r *Reporter) fetchBooks(ctx context.Context, c *componentDigests) []coverage.Book {
+	var order []bookKey
+	nodes := map[bookKey][]string{}
 	for _, n := range c.nodes {
-		o := opinion{n.Hash, n.view, n.Clustered}
+		o := bookKey{n.Hash, n.view, n.Clustered}
 		if nodes[o] == nil {
 			order = append(order, o)
 		}
@@ -136,27 +136,27 @@ func (r *Reporter) fetchBooks(ctx context.Context, c *claims) []coverage.Book {
 		wg.Go(func() {
 			switch {
 			case slices.Contains(nodes[o], r.cfg.Self):
-				books[i] = r.book(r.restrictToPair(r.latest(c.component), c.partner))
+				books[i] = r.buildBook(r.restrictToPair(r.loadLatestSet(c.component), c.partner))
 			case o.hash == "":
-				books[i] = r.book(nil)
+				books[i] = r.buildBook(nil)
 			default:
 				req := request{Want: wantBook, Component: c.component}
 				if c.partner != "" {
 					req.Partner = r.cfg.Self
 				}
-				books[i], errs[i] = askOne[coverage.Book](ctx, r, Peer{Name: nodes[o][0]}, req)
+				books[i], errs[i] = sendRequest[coverage.Book](ctx, r, Peer{Name: nodes[o][0]}, req)
 			}
 			books[i].Nodes = nodes[o]
 		})
 	}
 	wg.Wait()
-	var had []coverage.Book
+	var fetched []coverage.Book
 	for i := range books {
 		if errs[i] == nil {
-			had = append(had, books[i])
+			fetched = append(fetched, books[i])
 		}
 	}
-	return had
+	return fetched
 }
 
 // fetchMarks returns the marks of the odd keys of each book. isOutdated says that a node no longer
@@ -168,7 +168,7 @@ func (r *Reporter) fetchMarks(ctx context.Context, component string, books []cov
 	for n := range books {
 		var keys []owner.Key
 		for _, key := range books[n].Keys() {
-			if odd[key] != nil && len(keys) < maxOdd {
+			if odd[key] != nil && len(keys) < maxOddKeys {
 				keys = append(keys, key)
 			}
 		}
@@ -178,9 +178,9 @@ func (r *Reporter) fetchMarks(ctx context.Context, component string, books []cov
 		wg.Go(func() {
 			var err error // without marks, the keys are still counted
 			if slices.Contains(books[n].Nodes, r.cfg.Self) {
-				marks[n] = r.marks(r.latest(component), keys)
+				marks[n] = r.listMarks(r.loadLatestSet(component), keys)
 			} else {
-				marks[n], err = askOne[[]coverage.Mark](ctx, r, Peer{Name: books[n].Nodes[0]},
+				marks[n], err = sendRequest[[]coverage.Mark](ctx, r, Peer{Name: books[n].Nodes[0]},
 					request{Want: wantMarks, Component: component, Keys: coverage.AppendKeys(nil, keys)})
 			}
 			outdated[n] = err == nil && 2*len(marks[n]) < min(len(keys), maxMarks)
@@ -190,10 +190,10 @@ func (r *Reporter) fetchMarks(ctx context.Context, component string, books []cov
 	return marks, slices.Contains(outdated, true)
 }
 
-// faultOf returns a place as people are told of it. fresh says that the values
+// newFault returns a place as people are told of it. fresh says that the values
 // of its label are others each time that they are looked at.
-func faultOf(p *coverage.Place, fresh bool) Fault {
-	f := Fault{URL: p.URL, Owners: nonNil(p.Servers), Text: p.Text(fresh)}
+func newFault(p *coverage.Place, isVolatile bool) Fault {
+	f := Fault{URL: p.URL, Owners: nonNil(p.Servers), Text: p.Text(isVolatile)}
 	if len(p.Labels) > 0 {
 		f.Label, f.Values = p.Labels[0], map[string]string{}
 		for node, values := range p.Values {

@@ -17,7 +17,7 @@ const minCachedPeers = 5
 
 // A briefCache has the briefs of one poll, of which the first is this node's.
 type briefCache struct {
-	briefs    []said[brief]
+	briefs    []nodeResponse[brief]
 	checksums []uint64
 }
 
@@ -45,19 +45,19 @@ func (c briefCache) isCurrent(peers []Peer, lookUp func(node string) uint64) boo
 }
 
 // pollWatched returns the briefs of this node and of the watched peers.
-func (r *Reporter) pollWatched(ctx context.Context, peers []Peer) hearing[brief] {
-	if c := r.cached; c.isCurrent(peers, r.cfg.LookUpChecksum) && c.checksums[0] == r.brief().computeChecksum() {
-		return hearing[brief]{said: slices.Clone(c.briefs)}
+func (r *Reporter) pollWatched(ctx context.Context, peers []Peer) pollResult[brief] {
+	if c := r.briefs; c.isCurrent(peers, r.cfg.LookUpChecksum) && c.checksums[0] == r.buildBrief().computeChecksum() {
+		return pollResult[brief]{responses: slices.Clone(c.briefs)}
 	}
-	briefs := askThese(ctx, r, peers, request{Want: wantBrief}, r.brief)
+	briefs := pollPeers(ctx, r, peers, request{Want: wantBrief}, r.buildBrief)
 	var next briefCache
 	if r.cfg.LookUpChecksum != nil && len(peers) >= minCachedPeers {
-		next.briefs = slices.Clone(briefs.said)
-		for _, s := range briefs.said {
-			next.checksums = append(next.checksums, s.what.computeChecksum())
+		next.briefs = slices.Clone(briefs.responses)
+		for _, s := range briefs.responses {
+			next.checksums = append(next.checksums, s.value.computeChecksum())
 		}
 	}
-	r.cached = next
+	r.briefs = next
 	return briefs
 }
 
@@ -70,6 +70,6 @@ func (r *Reporter) publishOverview(own brief, o overview) {
 }
 
 // rulesOutOutages reports whether the briefs of peers replace a poll of their failing targets.
-func rulesOutOutages(peers []said[brief]) bool {
-	return len(peers) >= minCachedPeers && !slices.ContainsFunc(peers, func(s said[brief]) bool { return s.what.HasOutages || s.what.Overview == nil })
+func rulesOutOutages(peers []nodeResponse[brief]) bool {
+	return len(peers) >= minCachedPeers && !slices.ContainsFunc(peers, func(s nodeResponse[brief]) bool { return s.value.HasOutages || s.value.Overview == nil })
 }

@@ -23,8 +23,8 @@ func (e *UnknownTarget) Error() string {
 	return fmt.Sprintf("no node knows a target of %q with the key %d", e.Component, uint64(e.Key))
 }
 
-// past is what one node remembers of one target.
-type past struct {
+// targetHistory is what one node remembers of one target.
+type targetHistory struct {
 	Known        bool                 `json:"known"`
 	Discovered   telemetry.Labels     `json:"discovered"`
 	Relabellings []status.Relabelling `json:"relabellings"`
@@ -44,22 +44,22 @@ func (r *Reporter) Detail(ctx context.Context, component string, key owner.Key) 
 			d.Placement = p
 		}
 	}
-	r.recall(ctx, &d)
+	r.addTargetHistory(ctx, &d)
 	return d, nil
 }
 
-// recall adds what the nodes remember that know most of a target: this one, its
+// addTargetHistory adds what the nodes remember that know most of a target: this one, its
 // owner, and the one that owned it before.
-func (r *Reporter) recall(ctx context.Context, d *Detail) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func (r *Reporter) addTargetHistory(ctx context.Context, d *Detail) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	req := request{Want: wantPast, Component: d.Component, Key: d.Key}
-	pasts := []past{r.past(req)}
+	histories := []targetHistory{r.readTargetHistory(req)}
 	nodes := []string{d.Owner}
 	if d.Clustered {
 		nodes = append(nodes, d.Previous)
 	}
-	if !pasts[0].Known && len(d.Known) > 0 {
+	if !histories[0].Known && len(d.Known) > 0 {
 		nodes = append(nodes, d.Known[0])
 	}
 	slices.Sort(nodes)
@@ -67,14 +67,14 @@ func (r *Reporter) recall(ctx context.Context, d *Detail) {
 		if node == "" || node == r.cfg.Self {
 			continue
 		}
-		if p, err := askOne[past](ctx, r, Peer{Name: node}, req); err == nil {
-			pasts = append(pasts, p)
+		if p, err := sendRequest[targetHistory](ctx, r, Peer{Name: node}, req); err == nil {
+			histories = append(histories, p)
 		}
 	}
 	if !d.Clustered && d.Owner != r.cfg.Self {
-		pasts = pasts[1:] // what this node did with its own target of that key is another story
+		histories = histories[1:] // what this node did with its own target of that key is another story
 	}
-	for _, p := range pasts {
+	for _, p := range histories {
 		if p.Known && len(d.Relabellings) == 0 {
 			d.Discovered, d.Relabellings = p.Discovered, p.Relabellings
 		}
@@ -84,9 +84,9 @@ func (r *Reporter) recall(ctx context.Context, d *Detail) {
 	d.Scrapes, d.Relabellings = nonNil(d.Scrapes), nonNil(d.Relabellings)
 }
 
-// past returns what this node remembers of a target.
-func (r *Reporter) past(req request) past {
-	var p past
+// readTargetHistory returns what this node remembers of a target.
+func (r *Reporter) readTargetHistory(req request) targetHistory {
+	var p targetHistory
 	if r.cfg.Discovered != nil {
 		p.Discovered, p.Known = r.cfg.Discovered(req.Component, req.Key)
 	}
@@ -94,7 +94,7 @@ func (r *Reporter) past(req request) past {
 		p.Scrapes = nonNil(r.cfg.Scrapes(req.Component, req.Key))
 	}
 	if p.Known && r.cfg.Explain != nil {
-		p.Relabellings = trace(p.Discovered, r.cfg.Explain)
+		p.Relabellings = traceRelabelling(p.Discovered, r.cfg.Explain)
 	}
 	p.Relabellings = nonNil(p.Relabellings)
 	return p
@@ -103,10 +103,10 @@ func (r *Reporter) past(req request) past {
 // maxRelabellings bounds how many components a target is followed through.
 const maxRelabellings = 16
 
-// trace follows a target back through the components that made it what it is,
+// traceRelabelling follows a target back through the components that made it what it is,
 // from the last one to the first.
-func trace(found telemetry.Labels, explain func(func(before, after telemetry.Labels) bool) []status.Relabelling) []status.Relabelling {
-	var way []status.Relabelling
+func traceRelabelling(found telemetry.Labels, explain func(func(before, after telemetry.Labels) bool) []status.Relabelling) []status.Relabelling {
+	var path []status.Relabelling
 	for range maxRelabellings {
 		steps := explain(func(_, after telemetry.Labels) bool {
 			return labels.Equal(after, found) || labels.Equal(status.HideLabels(after), found)
@@ -114,9 +114,9 @@ func trace(found telemetry.Labels, explain func(func(before, after telemetry.Lab
 		if len(steps) == 0 || labels.Equal(steps[0].Before, found) {
 			break
 		}
-		way = append(way, steps[0])
+		path = append(path, steps[0])
 		found = steps[0].Before
 	}
-	slices.Reverse(way)
-	return way
+	slices.Reverse(path)
+	return path
 }

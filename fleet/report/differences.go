@@ -11,8 +11,8 @@ import (
 // maxChanges is the number of differences that a Drift lists.
 const maxChanges = 20
 
-// The differences between the configurations that nodes run, by their two hashes.
-type differences struct {
+// The configDiffCache between the configurations that nodes run, by their two hashes.
+type configDiffCache struct {
 	known atomic.Pointer[map[[2]string][]configdiff.Change]
 }
 
@@ -25,14 +25,14 @@ func findHashes(d Drift, nodes []Node) (hashes [2]string) {
 	return hashes
 }
 
-func (c *differences) find(hashes [2]string) (changes []configdiff.Change, ok bool) {
+func (c *configDiffCache) find(hashes [2]string) (changes []configdiff.Change, ok bool) {
 	if known := c.known.Load(); known != nil {
 		changes, ok = (*known)[hashes]
 	}
 	return changes, ok
 }
 
-func (c *differences) addTo(f *Fleet) {
+func (c *configDiffCache) addTo(f *Fleet) {
 	for i, d := range f.Drift {
 		f.Drift[i].Changes, _ = c.find(findHashes(d, f.Nodes))
 	}
@@ -40,12 +40,12 @@ func (c *differences) addTo(f *Fleet) {
 
 // fetchDifferences requests the configurations of nodes that differ, once for each pair of them.
 func (r *Reporter) fetchDifferences(ctx context.Context, nodes []Node) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	known := map[[2]string][]configdiff.Change{}
-	for _, d := range describeDrift(r.found.Load().drift, nodes) {
+	for _, d := range describeDrift(r.lastCheck.Load().drift, nodes) {
 		hashes := findHashes(d, nodes)
-		changes, ok := r.differences.find(hashes)
+		changes, ok := r.configDiffs.find(hashes)
 		if !ok && d.ComparedWith != "" {
 			changes, ok = r.compareNodes(ctx, d.ComparedWith, d.Nodes[0])
 		}
@@ -53,14 +53,14 @@ func (r *Reporter) fetchDifferences(ctx context.Context, nodes []Node) {
 			known[hashes] = changes[:min(len(changes), maxChanges)]
 		}
 	}
-	r.differences.known.Store(&known)
+	r.configDiffs.known.Store(&known)
 }
 
 func (r *Reporter) compareNodes(ctx context.Context, a, b string) (_ []configdiff.Change, ok bool) {
-	peers := slices.DeleteFunc(r.others(), func(p Peer) bool { return p.Name != a && p.Name != b })
+	peers := slices.DeleteFunc(r.listLivePeers(), func(p Peer) bool { return p.Name != a && p.Name != b })
 	texts := map[string]*configdiff.Block{}
-	for _, s := range askThese(ctx, r, peers, request{Want: wantConfig}, r.readConfigText).said {
-		texts[s.node] = &s.what
+	for _, s := range pollPeers(ctx, r, peers, request{Want: wantConfig}, r.readConfigText).responses {
+		texts[s.node] = &s.value
 	}
 	if texts[a] == nil || texts[b] == nil {
 		return nil, false

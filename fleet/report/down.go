@@ -12,21 +12,21 @@ import (
 )
 
 const (
-	// downEvery is how often nodes tell each other which of their targets are
+	// outagePollInterval is how often nodes tell each other which of their targets are
 	// down. Where looking through all targets takes long, it is done less often.
-	downEvery = 15 * time.Second
+	outagePollInterval = 15 * time.Second
 
-	// downKept is how long the outage of another node's target is remembered
+	// outageRetention is how long the outage of another node's target is remembered
 	// without hearing of it again: long enough for its next owner to scrape it.
-	downKept = 10 * time.Minute
+	outageRetention = 10 * time.Minute
 
 	// maxOutages is how many of them a node tells of. Of more, those that have
 	// lasted longest.
 	maxOutages = 10_000
 
-	// maxDated is how many outages get an exact beginning at once. That of others
+	// maxStartLookups is how many outages get an exact beginning at once. That of others
 	// is the scrape with which they were found.
-	maxDated = 1000
+	maxStartLookups = 1000
 )
 
 // An Outage is a target whose scrapes fail. Nodes tell each other of them, so
@@ -37,21 +37,21 @@ type Outage struct {
 	Since     time.Time `json:"s"`           // the first scrape that failed
 	At        time.Time `json:"a"`           // the last one
 	Err       string    `json:"e,omitempty"` // its error
-	heard     time.Time // when this node knew of it last
+	updatedAt time.Time // when this node knew of it last
 }
 
-// outages remembers which targets are down: this node's, and those of others
+// outageTracker remembers which targets are down: this node's, and those of others
 // that it may take over. Any number of goroutines may use it.
-type outages struct {
-	mu    sync.Mutex
-	known map[rowKey]Outage
-	fresh []rowKey // of known, those whose beginning is to be looked up
-	own   []Outage // of targets that are shared out, as they were counted last
+type outageTracker struct {
+	mu         sync.Mutex
+	known      map[rowKey]Outage
+	unresolved []rowKey // of known, those whose beginning is to be looked up
+	own        []Outage // of targets that are shared out, as they were counted last
 }
 
-// ofLocked returns the outage of a target that this node owns; false if the
+// updateTargetLocked returns the outage of a target that this node owns; false if the
 // target is up. What another node saw later than this one counts. It needs mu.
-func (o *outages) ofLocked(t *status.Target, now time.Time) (Outage, bool) {
+func (o *outageTracker) updateTargetLocked(t *status.Target, now time.Time) (Outage, bool) {
 	key := rowKey{component: t.Component, key: t.Key}
 	known, ok := o.known[key]
 	switch {
@@ -64,11 +64,11 @@ func (o *outages) ofLocked(t *status.Target, now time.Time) (Outage, bool) {
 		return Outage{}, false
 	case !ok:
 		known = Outage{Component: t.Component, Key: t.Key, Since: t.At}
-		if len(o.fresh) < maxDated {
-			o.fresh = append(o.fresh, key)
+		if len(o.unresolved) < maxStartLookups {
+			o.unresolved = append(o.unresolved, key)
 		}
 	}
-	known.At, known.Err, known.heard = t.At, t.Err, now
+	known.At, known.Err, known.updatedAt = t.At, t.Err, now
 	if o.known == nil {
 		o.known = map[rowKey]Outage{}
 	}
@@ -76,9 +76,9 @@ func (o *outages) ofLocked(t *status.Target, now time.Time) (Outage, bool) {
 	return known, true
 }
 
-// count returns how many targets of a node are down, and keeps them for the
+// updateOwned returns how many targets of a node are down, and keeps them for the
 // other nodes.
-func (o *outages) count(owned []*status.Target, now time.Time) (down int) {
+func (o *outageTracker) updateOwned(owned []*status.Target, now time.Time) (down int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.own = nil
@@ -86,7 +86,7 @@ func (o *outages) count(owned []*status.Target, now time.Time) (down int) {
 		if t.Health != status.Down && len(o.known) == 0 {
 			continue
 		}
-		if out, isDown := o.ofLocked(t, now); isDown {
+		if out, isDown := o.updateTargetLocked(t, now); isDown {
 			down++
 			if t.Clustered {
 				o.own = append(o.own, out)
@@ -100,14 +100,14 @@ func (o *outages) count(owned []*status.Target, now time.Time) (down int) {
 	return down
 }
 
-// date looks up since when the targets are down that were found to be so: some of
+// resolveStartTimes looks up since when the targets are down that were found to be so: some of
 // their scrapes may have failed before anybody looked.
-func (o *outages) date(scrapes func(component string, key owner.Key) []status.Scrape) {
+func (o *outageTracker) resolveStartTimes(scrapes func(component string, key owner.Key) []status.Scrape) {
 	o.mu.Lock()
-	fresh := o.fresh
-	o.fresh = nil
+	unresolved := o.unresolved
+	o.unresolved = nil
 	o.mu.Unlock()
-	for _, key := range fresh {
+	for _, key := range unresolved {
 		since := firstFailure(scrapes(key.component, key.key))
 		o.mu.Lock()
 		if known, ok := o.known[key]; ok && !since.IsZero() && since.Before(known.Since) {
@@ -130,8 +130,8 @@ func firstFailure(scrapes []status.Scrape) (since time.Time) {
 	return since
 }
 
-// hear takes in what other nodes say, and forgets what nobody has said for long.
-func (o *outages) hear(lists [][]Outage, now time.Time) {
+// mergePeerOutages takes in what other nodes say, and forgets what nobody has said for long.
+func (o *outageTracker) mergePeerOutages(lists [][]Outage, now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.known == nil {
@@ -141,27 +141,27 @@ func (o *outages) hear(lists [][]Outage, now time.Time) {
 		for _, out := range list {
 			key := rowKey{component: out.Component, key: out.Key}
 			if known, ok := o.known[key]; !ok || out.At.After(known.At) {
-				out.heard = now
+				out.updatedAt = now
 				o.known[key] = out
 			}
 		}
 	}
 	for key, out := range o.known {
-		if now.Sub(out.heard) > downKept {
+		if now.Sub(out.updatedAt) > outageRetention {
 			delete(o.known, key)
 		}
 	}
 }
 
-// list returns the outages of this node's targets that are shared out.
-func (o *outages) list() []Outage {
+// listOwned returns the outages of this node's targets that are shared out.
+func (o *outageTracker) listOwned() []Outage {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return nonNil(slices.Clone(o.own))
 }
 
 // isEmpty reports whether list would return no outage.
-func (o *outages) isEmpty() bool {
+func (o *outageTracker) isEmpty() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return len(o.own) == 0
@@ -170,11 +170,11 @@ func (o *outages) isEmpty() bool {
 // shareOutages keeps the outages current and requests those of peers, until ctx is done.
 func (r *Reporter) shareOutages(ctx context.Context) {
 	var handover handoverState
-	every := downEvery
-	due := time.After(untilNext(r.cfg.Now(), every))
+	period := outagePollInterval
+	due := time.After(untilNext(r.cfg.Now(), period))
 	for {
 		_, changed := r.cfg.View.Get()
-		r.maybeRequestHandover(ctx, &handover, every)
+		r.maybeRequestHandover(ctx, &handover, period)
 		select {
 		case <-ctx.Done():
 			return
@@ -182,15 +182,15 @@ func (r *Reporter) shareOutages(ctx context.Context) {
 			continue
 		case <-due:
 		}
-		began := time.Now()
+		start := time.Now()
 		r.dropInventories(r.cfg.Now())
-		r.summary()
+		r.loadSummary()
 		// A little sooner than answers become too old: see paced.
-		every = max(downEvery, (pace-10)*time.Since(began).Round(time.Second))
+		period = max(outagePollInterval, (throttleFactor-10)*time.Since(start).Round(time.Second))
 		peers, _ := r.listWatched()
 		if len(peers) > 0 {
 			r.pollOutages(ctx, peers)
 		}
-		due = time.After(untilNext(r.cfg.Now(), every))
+		due = time.After(untilNext(r.cfg.Now(), period))
 	}
 }

@@ -7,48 +7,48 @@ import (
 	"time"
 )
 
-// driftPatience is how long nodes may run different configurations: a new one
+// driftGracePeriod is how long nodes may run different configurations: a new one
 // is not loaded everywhere at the same moment.
-const driftPatience = time.Minute
+const driftGracePeriod = time.Minute
 
-// drifting is since when configurations differ. It belongs to Run.
-type drifting struct {
+// driftTracker is since when configurations differ. It belongs to Run.
+type driftTracker struct {
 	since map[string]time.Time // by hash of those that are not most nodes'
 }
 
-// look compares the hashes of configurations. It returns the differences that
+// checkConfigs compares the hashes of configurations. It returns the differences that
 // last too long, without files and components.
-func (d *drifting) look(now time.Time, heard []said[brief]) []Drift {
+func (d *driftTracker) checkConfigs(now time.Time, polled []nodeResponse[brief]) []Drift {
 	nodes := map[string][]string{}
-	for _, s := range heard {
-		if s.what.Config != "" {
-			nodes[s.what.Config] = append(nodes[s.what.Config], s.node)
+	for _, s := range polled {
+		if s.value.Config != "" {
+			nodes[s.value.Config] = append(nodes[s.value.Config], s.node)
 		}
 	}
-	usual := mostCommon(nodes)
+	usual := findMostCommonConfig(nodes)
 	since := map[string]time.Time{}
 	list := []Drift{}
 	for _, config := range slices.Sorted(maps.Keys(nodes)) {
 		if config == usual {
 			continue
 		}
-		began, known := d.since[config]
+		start, known := d.since[config]
 		if !known {
-			began = now
+			start = now
 		}
-		since[config] = began
-		if now.Sub(began) > driftPatience {
+		since[config] = start
+		if now.Sub(start) > driftGracePeriod {
 			slices.Sort(nodes[config])
-			list = append(list, Drift{Since: began, Nodes: nodes[config], Files: []string{}, Components: []string{}})
+			list = append(list, Drift{Since: start, Nodes: nodes[config], Files: []string{}, Components: []string{}})
 		}
 	}
 	d.since = since
 	return list
 }
 
-// mostCommon returns the configuration of most nodes; of several, that of the
+// findMostCommonConfig returns the configuration of most nodes; of several, that of the
 // node that is the first by name.
-func mostCommon(nodes map[string][]string) (usual string) {
+func findMostCommonConfig(nodes map[string][]string) (usual string) {
 	for config, list := range nodes {
 		others := nodes[usual]
 		if usual == "" || cmp.Or(cmp.Compare(len(others), len(list)), cmp.Compare(slices.Min(list), slices.Min(others))) < 0 {
@@ -81,16 +81,16 @@ func describeDrift(list []Drift, nodes []Node) []Drift {
 	for i, d := range list {
 		if other := byName[d.Nodes[0]]; other != nil && usual != nil {
 			d.ComparedWith = usual.Name
-			d.Files = different(usual.Config.Files, other.Files)
-			d.Components = different(usual.Config.Components, other.Components)
+			d.Files = listDifferingNames(usual.Config.Files, other.Files)
+			d.Components = listDifferingNames(usual.Config.Components, other.Components)
 		}
 		out[i] = d
 	}
 	return out
 }
 
-// different returns the names whose hashes differ, or that only one has, sorted.
-func different(a, b map[string]string) []string {
+// listDifferingNames returns the names whose hashes differ, or that only one has, sorted.
+func listDifferingNames(a, b map[string]string) []string {
 	names := []string{}
 	for name := range a {
 		if a[name] != b[name] {

@@ -33,11 +33,11 @@ func (r *Reporter) FindDroppedByPeers(ctx context.Context, q DroppedQuery) (all 
 	if !r.cfg.View.Load().SharesDiscovery(r.cfg.Now()) {
 		return all
 	}
-	heard := ask(ctx, r, request{Want: wantDropped, Dropped: &q}, func() Dropped { return Dropped{} })
-	for _, d := range heard.values() {
+	polled := pollAll(ctx, r, request{Want: wantDropped, Dropped: &q}, func() Dropped { return Dropped{} })
+	for _, d := range polled.values() {
 		all.Count, all.Targets = all.Count+d.Count, append(all.Targets, d.Targets...)
 	}
-	all.Silent = heard.silent
+	all.Silent = polled.silent
 	return all
 }
 

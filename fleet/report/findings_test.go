@@ -18,7 +18,7 @@ func TestLossComesFirstAndEachCauseOnce(t *testing.T) {
 		return Node{Name: name, Findings: findings, Problems: append(describeFindings(findings), delay)}
 	}
 	var got []string
-	for _, p := range problems(&Fleet{Nodes: []Node{newNode("a", "41", 1), newNode("b", "42", 2)}}) {
+	for _, p := range listProblems(&Fleet{Nodes: []Node{newNode("a", "41", 1), newNode("b", "42", 2)}}) {
 		got = append(got, p.Text)
 	}
 	want := []string{

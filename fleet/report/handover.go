@@ -29,34 +29,34 @@ const (
 	handoverPause = 150 * time.Millisecond
 )
 
-// A process identifies one run of a node. The zero value stands for this one.
-type process struct{ name, instance string }
+// An incarnation identifies one run of a node. The zero value stands for this one.
+type incarnation struct{ name, instance string }
 
 // outageHistory keeps the lists of outages of the latest rounds. It is safe for concurrent use.
 type outageHistory struct {
 	mu     sync.Mutex
-	rounds []map[process][]Outage // the latest last
+	rounds []map[incarnation][]Outage // the latest last
 }
 
-func (h *outageHistory) addRound(lists map[process][]Outage) {
+func (h *outageHistory) addRound(lists map[incarnation][]Outage) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.rounds = append(h.rounds, lists)
 	h.rounds = slices.Delete(h.rounds, 0, max(len(h.rounds)-handoverRounds, 0))
 	if old := len(h.rounds) - 1 - recentRounds; old >= 0 {
-		maps.DeleteFunc(h.rounds[old], func(p process, _ []Outage) bool {
+		maps.DeleteFunc(h.rounds[old], func(p incarnation, _ []Outage) bool {
 			_, responds := lists[p]
-			return responds && p != process{}
+			return responds && p != incarnation{}
 		})
 	}
 }
 
 // listHandover returns this node's outages and the recent ones that may have a new owner.
 func (r *Reporter) listHandover() []Outage {
-	listLiving := sync.OnceValue(func() map[process]bool {
-		living := map[process]bool{}
-		for _, p := range r.others() {
-			living[process{p.Name, p.Instance}] = true
+	listLiving := sync.OnceValue(func() map[incarnation]bool {
+		living := map[incarnation]bool{}
+		for _, p := range r.listLivePeers() {
+			living[incarnation{p.Name, p.Instance}] = true
 		}
 		return living
 	})
@@ -68,7 +68,7 @@ func (r *Reporter) listHandover() []Outage {
 			}
 		}
 	}
-	add(r.down.list())
+	add(r.outages.listOwned())
 	r.history.mu.Lock()
 	defer r.history.mu.Unlock()
 	for _, lists := range r.history.rounds {
@@ -86,12 +86,12 @@ func (r *Reporter) pollOutages(ctx context.Context, peers []Peer) {
 	if r.peersAreUp.Load() {
 		peers = nil
 	}
-	responses := askThese(ctx, r, peers, request{Want: wantOutages}, r.down.list)
-	r.down.hear(responses.values()[1:], r.cfg.Now())
-	lists := map[process][]Outage{{}: responses.said[0].what}
-	for _, s := range responses.said[1:] {
+	responses := pollPeers(ctx, r, peers, request{Want: wantOutages}, r.outages.listOwned)
+	r.outages.mergePeerOutages(responses.values()[1:], r.cfg.Now())
+	lists := map[incarnation][]Outage{{}: responses.responses[0].value}
+	for _, s := range responses.responses[1:] {
 		i := slices.IndexFunc(peers, func(p Peer) bool { return p.Name == s.node })
-		lists[process{s.node, peers[i].Instance}] = s.what
+		lists[incarnation{s.node, peers[i].Instance}] = s.value
 	}
 	r.history.addRound(lists)
 }
@@ -105,7 +105,7 @@ type handoverState struct {
 // maybeRequestHandover requests a handover if this node has failing targets, the cluster is large,
 // its View has changed, and the last request is at least one period old.
 func (r *Reporter) maybeRequestHandover(ctx context.Context, last *handoverState, period time.Duration) {
-	if time.Since(last.at) < period || len(r.down.list()) == 0 {
+	if time.Since(last.at) < period || len(r.outages.listOwned()) == 0 {
 		return
 	}
 	view := r.cfg.View.Load().Digest(r.cfg.Now())
@@ -113,15 +113,15 @@ func (r *Reporter) maybeRequestHandover(ctx context.Context, last *handoverState
 		return
 	}
 	*last = handoverState{at: time.Now(), view: view}
-	peers := r.others()
+	peers := r.listLivePeers()
 	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for batch := range slices.Chunk(peers, len(peers)/handoverSteps+1) {
 		wg.Go(func() {
-			lists := askThese(ctx, r, batch, request{Want: wantOutages, Handover: true}, func() []Outage { return nil }).values()
-			r.down.hear(lists, r.cfg.Now())
-			r.down.backdate(lists)
+			lists := pollPeers(ctx, r, batch, request{Want: wantOutages, Handover: true}, func() []Outage { return nil }).values()
+			r.outages.mergePeerOutages(lists, r.cfg.Now())
+			r.outages.correctStartTimes(lists)
 		})
 		if !backoff.Sleep(ctx, handoverPause) {
 			return
@@ -129,8 +129,8 @@ func (r *Reporter) maybeRequestHandover(ctx context.Context, last *handoverState
 	}
 }
 
-// backdate corrects the start of outages that this node found before the handover arrived.
-func (o *outages) backdate(lists [][]Outage) {
+// correctStartTimes corrects the start of outages that this node found before the handover arrived.
+func (o *outageTracker) correctStartTimes(lists [][]Outage) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, list := range lists {

@@ -18,20 +18,20 @@ type History struct {
 // the node gives no answer.
 func (r *Reporter) Histories(ctx context.Context, node string) ([]History, error) {
 	if node == r.cfg.Self {
-		return r.histories(), nil
+		return r.listLocalHistories(), nil
 	}
-	for _, p := range r.others() {
+	for _, p := range r.listLivePeers() {
 		if p.Name == node {
-			ctx, cancel := context.WithTimeout(ctx, patience)
+			ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 			defer cancel()
-			return askOne[[]History](ctx, r, p, request{Want: wantHistory})
+			return sendRequest[[]History](ctx, r, p, request{Want: wantHistory})
 		}
 	}
 	return nil, fmt.Errorf("no node %q is in the cluster", node)
 }
 
-// histories returns the last hour of this node's endpoints.
-func (r *Reporter) histories() []History {
+// listLocalHistories returns the last hour of this node's endpoints.
+func (r *Reporter) listLocalHistories() []History {
 	if r.cfg.Histories == nil {
 		return []History{}
 	}

@@ -15,12 +15,12 @@ import (
 // An inventory is the targets of one node, by component and key. It is not
 // changed once it is taken.
 type inventory struct {
-	sets   []set // by component
-	weight Load  // of the targets; what comes from elsewhere is zero
+	sets []targetSet // by component
+	load Load        // of the targets; what comes from elsewhere is zero
 }
 
-// A set is the targets of one component.
-type set struct {
+// A targetSet is the targets of one component.
+type targetSet struct {
 	component string
 	clustered bool
 	count     int             // of the targets, also in a summary
@@ -30,11 +30,11 @@ type set struct {
 	targets   []status.Target // by key, no key twice
 }
 
-// after dates what has changed since the inventory before.
-func (inv inventory) after(before inventory, now time.Time) inventory {
+// withChangeTimes dates what has changed since the inventory before.
+func (inv inventory) withChangeTimes(before inventory, now time.Time) inventory {
 	for i := range inv.sets {
 		s := &inv.sets[i]
-		if old := before.set(s.component); old != nil && old.hash == s.hash {
+		if old := before.findSet(s.component); old != nil && old.hash == s.hash {
 			s.changed = old.changed
 		} else {
 			s.changed = now
@@ -43,8 +43,8 @@ func (inv inventory) after(before inventory, now time.Time) inventory {
 	return inv
 }
 
-// takeInventory sorts targets, which it keeps.
-func takeInventory(targets []status.Target) inventory {
+// newInventory sorts targets, which it keeps.
+func newInventory(targets []status.Target) inventory {
 	slices.SortFunc(targets, func(a, b status.Target) int {
 		return cmp.Or(cmp.Compare(a.Component, b.Component), compareBool(a.Clustered, b.Clustered), cmp.Compare(a.Key, b.Key))
 	})
@@ -57,7 +57,7 @@ func takeInventory(targets []status.Target) inventory {
 		for to < len(targets) && targets[to].Component == targets[from].Component && targets[to].Clustered == targets[from].Clustered {
 			to++
 		}
-		inv.sets = append(inv.sets, newSet(targets[from:to:to]))
+		inv.sets = append(inv.sets, newTargetSet(targets[from:to:to]))
 		from = to
 	}
 	return inv
@@ -74,10 +74,10 @@ func compareBool(a, b bool) int {
 	return 1
 }
 
-// newSet returns the set of targets, all of one component, sorted. A component that shares
+// newTargetSet returns the set of targets, all of one component, sorted. A component that shares
 // targets can have others that only this node reaches: they are a set of their own.
-func newSet(targets []status.Target) set {
-	s := set{component: targets[0].Component, clustered: targets[0].Clustered, targets: targets}
+func newTargetSet(targets []status.Target) targetSet {
+	s := targetSet{component: targets[0].Component, clustered: targets[0].Clustered, targets: targets}
 	for i := range targets {
 		s.add(&targets[i])
 	}
@@ -85,7 +85,7 @@ func newSet(targets []status.Target) set {
 }
 
 // add includes a target in the totals of s.
-func (s *set) add(t *status.Target) {
+func (s *targetSet) add(t *status.Target) {
 	s.count, s.hash = s.count+1, uint64(owner.SetDigest(s.hash).Add(t.Key))
 	if s.interval == 0 || t.Interval < s.interval {
 		s.interval = t.Interval
@@ -93,27 +93,29 @@ func (s *set) add(t *status.Target) {
 }
 
 // digest returns the set in a few bytes.
-func (s *set) digest() Digest {
+func (s *targetSet) digest() Digest {
 	return Digest{
-		Component: s.component, Count: s.count, Hash: hash(s.hash), Clustered: s.clustered,
+		Component: s.component, Count: s.count, Hash: formatHash(s.hash), Clustered: s.clustered,
 		Interval: s.interval, Changed: s.changed,
 	}
 }
 
-// digestOf returns a census in a few bytes.
-func digestOf(c status.Census) Digest {
+// censusDigest returns a census in a few bytes.
+func censusDigest(c status.Census) Digest {
 	return Digest{
-		Component: c.Component, Count: c.Count, Hash: hash(uint64(c.Digest)), Clustered: c.Clustered,
+		Component: c.Component, Count: c.Count, Hash: formatHash(uint64(c.Digest)), Clustered: c.Clustered,
 		Interval: c.Interval, Changed: c.Changed,
 	}
 }
 
-// hash returns a hash as people and JSON see it.
-func hash(sum uint64) string { return hex.EncodeToString(binary.BigEndian.AppendUint64(nil, sum)) }
+// formatHash returns a hash as people and JSON see it.
+func formatHash(sum uint64) string {
+	return hex.EncodeToString(binary.BigEndian.AppendUint64(nil, sum))
+}
 
-// set returns the set of a component, or nil; of two the one that nodes share.
-func (inv inventory) set(component string) *set {
-	i, found := slices.BinarySearchFunc(inv.sets, component, func(s set, id string) int { return cmp.Compare(s.component, id) })
+// findSet returns the set of a component, or nil; of two the one that nodes share.
+func (inv inventory) findSet(component string) *targetSet {
+	i, found := slices.BinarySearchFunc(inv.sets, component, func(s targetSet, id string) int { return cmp.Compare(s.component, id) })
 	if !found {
 		return nil
 	}
@@ -132,8 +134,8 @@ func (inv inventory) digests() []Digest {
 	return list
 }
 
-// all yields the targets of all sets.
-func (inv inventory) all(yield func(*status.Target) bool) {
+// allTargets yields the targets of all sets.
+func (inv inventory) allTargets(yield func(*status.Target) bool) {
 	for _, s := range inv.sets {
 		for i := range s.targets {
 			if !yield(&s.targets[i]) {
@@ -143,8 +145,8 @@ func (inv inventory) all(yield func(*status.Target) bool) {
 	}
 }
 
-// owns reports whether self serves the next slot of t, by view.
-func owns(t *status.Target, view owner.View, self string, now time.Time) bool {
+// isOwnedBy reports whether self serves the next slot of t, by view.
+func isOwnedBy(t *status.Target, view owner.View, self string, now time.Time) bool {
 	if !t.Clustered {
 		return true
 	}
@@ -160,25 +162,25 @@ func nextSlot(t *status.Target, now time.Time) time.Time {
 	return owner.NextSlot(t.Key, t.Interval, now)
 }
 
-// scrapedLately reports whether this node has scraped t within its last two intervals.
-func scrapedLately(t *status.Target, now time.Time) bool {
+// wasScrapedRecently reports whether this node has scraped t within its last two intervals.
+func wasScrapedRecently(t *status.Target, now time.Time) bool {
 	return !t.At.IsZero() && now.Sub(t.At) <= 2*t.Interval
 }
 
-// weigh adds up the load that targets put on this node, and updates their outages.
-func (r *Reporter) weigh(targets iter.Seq[*status.Target]) (l Load) {
-	view, now, outages := r.cfg.View.Load(), r.cfg.Now(), r.down.all()
+// measureLoad adds up the load that targets put on this node, and updates their outages.
+func (r *Reporter) measureLoad(targets iter.Seq[*status.Target]) (l Load) {
+	view, now, outages := r.cfg.View.Load(), r.cfg.Now(), r.outages.snapshot()
 	var suspects []*status.Target // the owned targets that are or were down
 	for t := range targets {
 		l.Known++
-		isOwned := owns(t, view, r.cfg.Self, now)
+		isOwned := isOwnedBy(t, view, r.cfg.Self, now)
 		if isOwned {
 			l.Owned++
 			if _, wasDown := outages[rowKey{component: t.Component, key: t.Key}]; wasDown || t.Health == status.Down {
 				suspects = append(suspects, dropFormerFailure(new(*t), view, now))
 			}
 		}
-		if !scrapedLately(t, now) || t.Interval <= 0 {
+		if !wasScrapedRecently(t, now) || t.Interval <= 0 {
 			continue
 		}
 		l.Served++
@@ -192,23 +194,23 @@ func (r *Reporter) weigh(targets iter.Seq[*status.Target]) (l Load) {
 			l.Traffic.add(view.Distance(r.cfg.Self, t.Place), float64(t.WireBytes)/t.Interval.Seconds())
 		}
 	}
-	l.Failing = r.down.count(suspects, now)
+	l.Failing = r.outages.updateOwned(suspects, now)
 	if r.cfg.Scrapes != nil {
-		r.down.date(r.cfg.Scrapes)
+		r.outages.resolveStartTimes(r.cfg.Scrapes)
 	}
 	return l
 }
 
-// carry sets what follows from the targets.
-func (inv *inventory) carry(l *Load) {
-	w := &inv.weight
+// copyLoadTo sets what follows from the targets.
+func (inv *inventory) copyLoadTo(l *Load) {
+	w := &inv.load
 	l.Known, l.Owned, l.Served, l.Down, l.Failing = w.Known, w.Owned, w.Served, w.Down, w.Failing
 	l.Series, l.SamplesPerSecond, l.BytesPerSecond, l.Traffic = w.Series, w.SamplesPerSecond, w.BytesPerSecond, w.Traffic
 }
 
 // dropFormerFailure returns t without a failure from an earlier time as its owner.
 func dropFormerFailure(t *status.Target, view owner.View, now time.Time) *status.Target {
-	if t.Health != status.Down || !t.Clustered || scrapedLately(t, now) {
+	if t.Health != status.Down || !t.Clustered || wasScrapedRecently(t, now) {
 		return t
 	}
 	if since, _ := view.ReignOf(t.Spot(), nextSlot(t, now)); !since.After(t.At) {

@@ -13,19 +13,19 @@ import (
 
 // Of a component that has targets which only its own node reaches, nodes compare those that
 // they share: the others differ on each of them.
-func TestTargetsOfOneHostAreNoPartOfWhatNodesCompare(t *testing.T) {
-	of := func(host uint64) inventory {
-		return takeInventory([]status.Target{
+func TestLocalTargetsAreNotCompared(t *testing.T) {
+	inventoryOf := func(host uint64) inventory {
+		return newInventory([]status.Target{
 			{Component: "a", Key: 7, Clustered: true, Interval: time.Minute},
 			{Component: "a", Key: 1 + owner.Key(host), Interval: time.Minute},
 			{Component: "b", Key: 9, Clustered: true, Interval: time.Minute},
 		})
 	}
-	one, two := of(100).set("a"), of(200).set("a")
+	one, two := inventoryOf(100).findSet("a"), inventoryOf(200).findSet("a")
 	if !one.clustered || one.hash != two.hash || len(one.targets) != 1 {
 		t.Errorf("shared: %+v and %+v", one, two)
 	}
-	if n := len(of(100).sets); n != 3 {
+	if n := len(inventoryOf(100).sets); n != 3 {
 		t.Errorf("%d sets", n)
 	}
 }
@@ -59,15 +59,15 @@ func TestSummaryHasTheTotalsOfTheInventory(t *testing.T) {
 		Self: "a", View: cell.New(owner.NewView(owner.Member{Name: "a"}, owner.Member{Name: "b"})), Now: func() time.Time { return at(1) },
 		Targets: func() []status.Target { return slices.Clone(targets) }, Summaries: slices.Values(targets),
 	})
-	got, want := r.summary(), r.inventory()
-	if !slices.Equal(got.digests(), want.digests()) || got.weight != want.weight || got.weight.Failing == 0 {
-		t.Errorf("got %v and %+v, want %v and %+v", got.digests(), got.weight, want.digests(), want.weight)
+	got, want := r.loadSummary(), r.loadInventory()
+	if !slices.Equal(got.digests(), want.digests()) || got.load != want.load || got.load.Failing == 0 {
+		t.Errorf("got %v and %+v, want %v and %+v", got.digests(), got.load, want.digests(), want.load)
 	}
-	if n := len(slices.Collect(got.all)); n != len(scraped) {
+	if n := len(slices.Collect(got.allTargets)); n != len(scraped) {
 		t.Errorf("the summary keeps %d targets, want %d", n, len(scraped))
 	}
 	r.dropInventories(at(3600))
-	if inv, _ := r.own.last(at(3600)); inv.sets != nil {
+	if inv, _ := r.inventory.peek(at(3600)); inv.sets != nil {
 		t.Error("an unused inventory is kept")
 	}
 }

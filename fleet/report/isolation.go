@@ -11,7 +11,7 @@ func (t *timeline) retractDeaths(self string, events []Event, peers []Peer, now 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if isAlone(peers) {
-		t.alone = now
+		t.aloneAt = now
 	}
 	var kept []Event
 	for _, e := range events {
@@ -22,7 +22,7 @@ func (t *timeline) retractDeaths(self string, events []Event, peers []Peer, now 
 		}
 		isolated := Event{At: t.events[i].At, Seen: self, Node: self, Kind: eventIsolated, Moved: -1, Text: self + " lost contact with all its peers"}
 		t.events = slices.Delete(t.events, i, i+1)
-		isSame := func(o Event) bool { return o.Kind == eventIsolated && o.At.Sub(isolated.At).Abs() < sameIsolation }
+		isSame := func(o Event) bool { return o.Kind == eventIsolated && o.At.Sub(isolated.At).Abs() < isolationWindow }
 		if !slices.ContainsFunc(t.events, isSame) && !slices.ContainsFunc(kept, isSame) {
 			kept = append(kept, isolated)
 		}
@@ -30,8 +30,8 @@ func (t *timeline) retractDeaths(self string, events []Event, peers []Peer, now 
 	return kept
 }
 
-// sameIsolation is how far apart the last proofs of life of the peers are in one isolation.
-const sameIsolation = 2 * time.Second
+// isolationWindow is how far apart the last proofs of life of the peers are in one isolation.
+const isolationWindow = 2 * time.Second
 
 // isAlone reports whether all peers have departed, and several of them were found dead.
 func isAlone(peers []Peer) bool {
@@ -54,7 +54,7 @@ func (t *timeline) findDeathInIsolation(e Event) int {
 		return -1
 	}
 	for i, o := range slices.Backward(t.events) {
-		if o.Kind == eventDied && o.Node == e.Node && !t.alone.Before(o.At) {
+		if o.Kind == eventDied && o.Node == e.Node && !t.aloneAt.Before(o.At) {
 			return i
 		} else if o.Node == e.Node {
 			break

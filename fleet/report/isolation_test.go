@@ -9,23 +9,23 @@ import (
 )
 
 func TestIsolatedNodeDoesNotBlameItsPeers(t *testing.T) {
-	f := func(want string, deadAtEachLook ...string) {
+	f := func(want string, deadAtEachUpdate ...string) {
 		t.Helper()
 		var line timeline
-		for i, dead := range slices.Concat([]string{""}, deadAtEachLook) {
+		for i, dead := range slices.Concat([]string{""}, deadAtEachUpdate) {
 			var peers []Peer
 			for _, name := range []string{"a", "b", "c"} {
 				isDead := strings.Contains(dead, name)
 				peers = append(peers, Peer{Name: name, Self: name == "a", From: at(-60), Down: isDead, Gone: isDead, DownAt: at(i / 4 * 10)})
 			}
-			line.follow("a", peers, owner.View{}, at(10*i), func() []owner.Spot { return nil })
+			line.update("a", peers, owner.View{}, at(10*i), func() []owner.Spot { return nil })
 		}
 		var got []string
-		for _, e := range line.list()[3:] {
+		for _, e := range line.listEvents()[3:] {
 			got = append(got, e.Node+" "+e.Kind)
 		}
 		if strings.Join(got, ", ") != want {
-			t.Errorf("%v: %v, want %s", deadAtEachLook, got, want)
+			t.Errorf("%v: %v, want %s", deadAtEachUpdate, got, want)
 		}
 	}
 	f("a isolated", "bc", "c", "")

@@ -10,36 +10,36 @@ import (
 	"github.com/divvy-collector/divvy/fleet/report/words"
 )
 
-// A lending identifies a loan in the past.
-type lending struct {
+// A loanKey identifies a loan in the past.
+type loanKey struct {
 	token  owner.Token
 	holder string
 	from   int64 // Unix ns
 }
 
-// rememberLoans notes the loans of view, as remember does windows, and returns all that are
+// recordLoans notes the loans of view, as remember does windows, and returns all that are
 // remembered. It needs mu.
-func (t *timeline) rememberLoans(view owner.View, now time.Time) (list []owner.Loan) {
-	past := map[lending]owner.Loan{}
-	for key, l := range t.lent {
+func (t *timeline) recordLoans(view owner.View, now time.Time) (list []owner.Loan) {
+	past := map[loanKey]owner.Loan{}
+	for key, l := range t.loans {
 		if l.Until.IsZero() || l.Until.After(now) {
 			l.Until = now
 		}
-		if now.Sub(l.Until) < maxPast && l.From.Before(l.Until) {
+		if now.Sub(l.Until) < historyRetention && l.From.Before(l.Until) {
 			past[key] = l
 		}
 	}
 	for _, l := range view.Loans() {
-		past[lending{l.Token(), l.Holder, l.From.UnixNano()}] = l
+		past[loanKey{l.Token(), l.Holder, l.From.UnixNano()}] = l
 	}
-	t.lent = past
+	t.loans = past
 	return slices.Collect(maps.Values(past))
 }
 
-// gifts returns what nodes gave each other after from and up to to, so that the load is
+// listBalanceEvents returns what nodes gave each other after from and up to to, so that the load is
 // even: an event for each node that gave something. Where a node came or went at the same
 // time, that says it all.
-func (t *timeline) gifts(view owner.View, from, to time.Time, keys func() []owner.Spot) (events []Event) {
+func (t *timeline) listBalanceEvents(view owner.View, from, to time.Time, keys func() []owner.Spot) (events []Event) {
 	var dates []time.Time
 	for _, l := range view.Loans() {
 		dates = append(dates, l.From, l.Until)
@@ -66,15 +66,15 @@ func (t *timeline) gifts(view owner.View, from, to time.Time, keys func() []owne
 			busy = t.busy(date)
 		}
 		for _, node := range slices.Sorted(maps.Keys(given)) {
-			events = append(events, gift(node, given[node], date, busy))
+			events = append(events, newBalanceEvent(node, given[node], date, busy))
 		}
 	}
 	return events
 }
 
-// gift returns what a node gave to others at a date. If it was not busy itself, it made room
+// newBalanceEvent returns what a node gave to others at a date. If it was not busy itself, it made room
 // for targets of one that was.
-func gift(node string, given map[string]int, date time.Time, busy []string) Event {
+func newBalanceEvent(node string, given map[string]int, date time.Time, busy []string) Event {
 	e := Event{At: date, Date: date, Node: node, Kind: eventBalanced}
 	for _, n := range given {
 		e.Moved += n
@@ -91,9 +91,9 @@ func gift(node string, given map[string]int, date time.Time, busy []string) Even
 	return e
 }
 
-// lent says why a key that was lent is where it is, or "" if it was not. p has Since and
+// explainLoan says why a key that was lent is where it is, or "" if it was not. p has Since and
 // Previous of history.since.
-func (h *history) lent(spot owner.Spot, p *Placement, now time.Time) string {
+func (h *ownerHistory) explainLoan(spot owner.Spot, p *Placement, now time.Time) string {
 	a, _ := h.view.Assign(spot, now)
 	lent := a.LentSince
 	i := slices.IndexFunc(h.events, func(e Event) bool {
@@ -115,8 +115,8 @@ func (h *history) lent(spot owner.Spot, p *Placement, now time.Time) string {
 	return fmt.Sprintf("here since %s, lent, because %s", words.Time(p.Since), cause)
 }
 
-// loansOf returns the loans that count at a time: of equal tokens, the youngest.
-func loansOf(view owner.View, now time.Time) (list []Loan) {
+// listActiveLoans returns the loans that count at a time: of equal tokens, the youngest.
+func listActiveLoans(view owner.View, now time.Time) (list []Loan) {
 	for _, l := range view.Loans() {
 		if l.Counts(now) {
 			list = append(list, Loan{l.At, l.Holder, l.Since, l.Zone})

@@ -13,29 +13,29 @@ import (
 
 // Targets that a busy node lends say so, and so does the timeline, once. When they are back,
 // that has a reason, too: it names the node that was busy, not the one that gave them.
-func TestTargetsThatWereLentSayWhy(t *testing.T) {
+func TestLoansAreExplained(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, "a", "b", "c")
-		w.know(func(string) []string { return hosts(60) })
+		w := newTestCluster(t, "a", "b", "c")
+		w.setTargets(func(string) []string { return newAddresses(60) })
 		w.busy = []string{"b"}
 		stop := w.run()
 		defer stop()
 		time.Sleep(7 * time.Second)
-		alone := w.houses["a"].view.Load()
+		baseView := w.nodes["a"].view.Load()
 		var loans []owner.Loan
 		date := time.Now().Add(5 * time.Second).Round(0)
-		for _, x := range w.houses["a"].list()[:30] {
-			if m, _ := alone.Owner(x.Key, date); m.Name == "b" {
+		for _, x := range w.nodes["a"].listTargets()[:30] {
+			if m, _ := baseView.Owner(x.Key, date); m.Name == "b" {
 				loans = append(loans, owner.Loan{At: x.Key, Holder: "a", From: date, Since: date})
 			}
 		}
-		// told reports what node c says: what moved at the date, and the events of that kind.
-		told := func(reason string) (moved int, events []string) {
-			for _, h := range w.houses {
-				h.view.Set(alone.WithLoans(loans))
+		// applyLoans reports what node c says: what moved at the date, and the events of that kind.
+		applyLoans := func(reason string) (moved int, events []string) {
+			for _, h := range w.nodes {
+				h.view.Set(baseView.WithLoans(loans))
 			}
 			time.Sleep(6 * time.Second)
-			page, err := w.houses["c"].Targets(t.Context(), Query{Limit: 100})
+			page, err := w.nodes["c"].Targets(t.Context(), Query{Limit: 100})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -47,25 +47,25 @@ func TestTargetsThatWereLentSayWhy(t *testing.T) {
 					}
 				}
 			}
-			for _, e := range w.houses["c"].Events(t.Context()) {
+			for _, e := range w.nodes["c"].Events(t.Context()) {
 				if e.Kind == eventBalanced && e.Date.Equal(date) {
 					events = append(events, e.Text)
 				}
 			}
 			return moved, events
 		}
-		moved, events := told("here since %s, lent, because b was busy")
+		moved, events := applyLoans("here since %s, lent, because b was busy")
 		if want := []string{fmt.Sprintf("b was busy and gave %s to a", words.Count(moved, "target"))}; moved < len(loans) || !slices.Equal(events, want) {
 			t.Errorf("%d targets moved by %d loans; it says %q", moved, len(loans), events)
 		}
-		if got := w.houses["c"].Fleet(t.Context()).Loans; len(got) != len(loans) {
+		if got := w.nodes["c"].Fleet(t.Context()).Loans; len(got) != len(loans) {
 			t.Errorf("the fleet has %d loans; want %d", len(got), len(loans))
 		}
 		date = time.Now().Add(5 * time.Second).Round(0)
 		for i := range loans {
 			loans[i].Until = date
 		}
-		if back, _ := told("here again since %s, because b was busy and a made room"); back != moved {
+		if back, _ := applyLoans("here again since %s, because b was busy and a made room"); back != moved {
 			t.Errorf("%d targets came back; want %d", back, moved)
 		}
 	})

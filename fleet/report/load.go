@@ -4,15 +4,15 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// loadMeters are the metrics of what this node carries. They are made of what
+// loadCollector are the metrics of what this node carries. They are made of what
 // components know anyway: a list of all targets would cost more than their scrapes.
-type loadMeters struct {
+type loadCollector struct {
 	r               *Reporter
 	series, samples *prometheus.Desc
 }
 
-func newLoadMeters(r *Reporter) *loadMeters {
-	return &loadMeters{
+func newLoadCollector(r *Reporter) *loadCollector {
+	return &loadCollector{
 		r: r,
 		series: prometheus.NewDesc("divvy_balance_series",
 			"Series of the targets that this node scrapes.", nil, nil),
@@ -22,20 +22,20 @@ func newLoadMeters(r *Reporter) *loadMeters {
 }
 
 // Describe sends the descriptions.
-func (m *loadMeters) Describe(ch chan<- *prometheus.Desc) {
+func (m *loadCollector) Describe(ch chan<- *prometheus.Desc) {
 	ch <- m.series
 	ch <- m.samples
 }
 
 // Collect sends what the targets cost that are this node's now.
-func (m *loadMeters) Collect(ch chan<- prometheus.Metric) {
-	series, samples := m.r.carried()
+func (m *loadCollector) Collect(ch chan<- prometheus.Metric) {
+	series, samples := m.r.sumOwnedCosts()
 	ch <- prometheus.MustNewConstMetric(m.series, prometheus.GaugeValue, float64(series))
 	ch <- prometheus.MustNewConstMetric(m.samples, prometheus.GaugeValue, samples)
 }
 
-// carried adds up the costs of this node's targets.
-func (r *Reporter) carried() (series int, samples float64) {
+// sumOwnedCosts adds up the costs of this node's targets.
+func (r *Reporter) sumOwnedCosts() (series int, samples float64) {
 	if r.cfg.Costs == nil {
 		return 0, 0
 	}

@@ -14,7 +14,7 @@ import (
 
 // A node counts what it scrapes: not what others have taken over, but what nodes do
 // not share.
-func TestANodeTellsWhatItCarries(t *testing.T) {
+func TestLoadMetricsCountOwnedTargets(t *testing.T) {
 	view := owner.NewView(owner.Member{Name: "a"}, owner.Member{Name: "b", Peer: true}).
 		WithLoans([]owner.Loan{{At: 1 << 40, Holder: "a"}, {At: 1 << 41, Holder: "b"}})
 	registry := prometheus.NewRegistry()

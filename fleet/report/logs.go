@@ -47,8 +47,8 @@ func (s *LogSum) add(o LogSum) {
 	s.Sources, s.Lines, s.Bytes, s.Lag = s.Sources+o.Sources, s.Lines+o.Lines, s.Bytes+o.Bytes, max(s.Lag, o.Lag)
 }
 
-// sumOf returns the figures of one source.
-func sumOf(s *status.Source) LogSum { return LogSum{1, s.Lines, s.Bytes, s.Lag} }
+// newLogSum returns the figures of one source.
+func newLogSum(s *status.Source) LogSum { return LogSum{1, s.Lines, s.Bytes, s.Lag} }
 
 // LogPage is what the fleet reads of logs, and the answer of /api/v0/fleet/logs. That of
 // one node has what it adds to the page.
@@ -76,29 +76,29 @@ func (r *Reporter) Logs(ctx context.Context, q LogQuery) (LogPage, error) {
 	}
 	part := q
 	part.Offset, part.Limit = 0, q.Offset+q.Limit
-	heard := ask(ctx, r, request{Want: wantLogs, Logs: &part}, func() LogPage { return r.logs(part) })
-	page := mergeLogs(heard.values())
-	page.Silent, page.Offset = nonNil(heard.silent), q.Offset
+	polled := pollAll(ctx, r, request{Want: wantLogs, Logs: &part}, func() LogPage { return r.buildLocalLogPage(part) })
+	page := mergeLogs(polled.values())
+	page.Silent, page.Offset = nonNil(polled.silent), q.Offset
 	page.Sources = page.Sources[min(q.Offset, len(page.Sources)):min(q.Offset+q.Limit, len(page.Sources))]
 	return page, nil
 }
 
-// sources returns this node's, the worst first, at most a second old unless there are very
+// listLogSources returns this node's, the worst first, at most a second old unless there are very
 // many.
-func (r *Reporter) sources() []status.Source {
-	return r.reading.paced(r.cfg.Now(), fresh, func() []status.Source {
+func (r *Reporter) listLogSources() []status.Source {
+	return r.logSources.getThrottled(r.cfg.Now(), cacheTTL, func() []status.Source {
 		if r.cfg.Sources == nil {
 			return nil
 		}
 		list := r.cfg.Sources()
-		slices.SortFunc(list, worse)
+		slices.SortFunc(list, compareSources)
 		return list
 	})
 }
 
-// worse orders sources by how much attention they need. Those that are current stay where
+// compareSources orders sources by how much attention they need. Those that are current stay where
 // they are while lines come and go.
-func worse(a, b status.Source) int {
+func compareSources(a, b status.Source) int {
 	rank := slices.Index(status.SourceStates[:], a.State())
 	if c := cmp.Compare(rank, slices.Index(status.SourceStates[:], b.State())); c != 0 {
 		return c
@@ -111,17 +111,17 @@ func worse(a, b status.Source) int {
 	return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Component, b.Component))
 }
 
-// maxUnread is how long lines may wait to be read before that is a problem: a node that
+// maxReadLag is how long lines may wait to be read before that is a problem: a node that
 // has just begun catches up for a while.
-const maxUnread = time.Minute
+const maxReadLag = time.Minute
 
-// arrears says which components are behind in reading logs. The worst sources come first.
-func arrears(sources []status.Source) (list []string) {
+// listReadLagProblems says which components are behind in reading logs. The worst sources come first.
+func listReadLagProblems(sources []status.Source) (list []string) {
 	worst, late := map[string]*status.Source{}, map[string]int{}
 	var order []string
 	for i := range sources {
 		s := &sources[i]
-		if s.Lag < maxUnread || s.Err != "" { // why it is not read is said by the component's health
+		if s.Lag < maxReadLag || s.Err != "" { // why it is not read is said by the component's health
 			continue
 		}
 		if late[s.Component]++; worst[s.Component] == nil {
@@ -139,14 +139,14 @@ func arrears(sources []status.Source) (list []string) {
 	return list
 }
 
-// logs returns this node's part of a page.
-func (r *Reporter) logs(q LogQuery) LogPage {
+// buildLocalLogPage returns this node's part of a page.
+func (r *Reporter) buildLocalLogPage(q LogQuery) LogPage {
 	var losses []status.Loss
 	if r.cfg.Losses != nil {
 		losses = r.cfg.Losses()
 	}
-	page := selectLogs(r.cfg.Self, r.sources(), losses, q)
-	page.Unread = r.peerLogs.listUnread(deathsIn(r.times.list(), r.cfg.Now()))
+	page := selectLogs(r.cfg.Self, r.listLogSources(), losses, q)
+	page.Unread = r.peerLogs.listUnread(listUnresolvedDeaths(r.timeline.listEvents(), r.cfg.Now()))
 	return page
 }
 
@@ -162,7 +162,7 @@ func selectLogs(node string, sources []status.Source, losses []status.Loss, q Lo
 			components[s.Component] = true
 			p.Components = append(p.Components, s.Component)
 		}
-		if !ours || q.Component != "" && q.Component != s.Component || text != "" && !holds(s.Name, text) {
+		if !ours || q.Component != "" && q.Component != s.Component || text != "" && !containsFold(s.Name, text) {
 			continue
 		}
 		state := s.State()
@@ -170,7 +170,7 @@ func selectLogs(node string, sources []status.Source, losses []status.Loss, q Lo
 		if q.State != "" && q.State != state {
 			continue
 		}
-		p.Sum.add(sumOf(s))
+		p.Sum.add(newLogSum(s))
 		if len(p.Sources) < q.Limit {
 			p.Sources = append(p.Sources, LogSource{*s, node, state})
 		}
@@ -201,15 +201,17 @@ func mergeLogs(parts []LogPage) LogPage {
 	page.Unread = slices.CompactFunc(page.Unread, func(a, b Unread) bool { return a.Node == b.Node })
 	slices.Sort(page.Components)
 	page.Components = slices.Compact(page.Components)
-	slices.SortStableFunc(page.Sources, func(a, b LogSource) int { return cmp.Or(worse(a.Source, b.Source), strings.Compare(a.Node, b.Node)) })
-	page.Losses = addLosses(page.Losses)
+	slices.SortStableFunc(page.Sources, func(a, b LogSource) int {
+		return cmp.Or(compareSources(a.Source, b.Source), strings.Compare(a.Node, b.Node))
+	})
+	page.Losses = sumLosses(page.Losses)
 	return page
 }
 
-// addLosses adds up what components of one ID have lost for one reason. What nobody wanted
+// sumLosses adds up what components of one ID have lost for one reason. What nobody wanted
 // comes first.
-func addLosses(list []LogLoss) []LogLoss {
-	key := func(a, b LogLoss) int {
+func sumLosses(list []LogLoss) []LogLoss {
+	compareLosses := func(a, b LogLoss) int {
 		if a.Wanted != b.Wanted {
 			if b.Wanted {
 				return -1
@@ -218,10 +220,10 @@ func addLosses(list []LogLoss) []LogLoss {
 		}
 		return cmp.Or(strings.Compare(a.Component, b.Component), strings.Compare(a.Reason, b.Reason))
 	}
-	slices.SortStableFunc(list, key)
+	slices.SortStableFunc(list, compareLosses)
 	sums := list[:0]
 	for _, l := range list {
-		if n := len(sums); n > 0 && key(sums[n-1], l) == 0 {
+		if n := len(sums); n > 0 && compareLosses(sums[n-1], l) == 0 {
 			sums[n-1].Count += l.Count
 			sums[n-1].Nodes = append(sums[n-1].Nodes, l.Nodes...)
 			continue

@@ -13,8 +13,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// read makes a node read these sources of loki.source.file.x, and lose lines.
-func (h *house) read(losses []status.Loss, sources ...status.Source) {
+// setLogSources makes a node read these sources of loki.source.file.x, and lose lines.
+func (h *testNode) setLogSources(losses []status.Loss, sources ...status.Source) {
 	for i := range sources {
 		sources[i].Component = "loki.source.file.x"
 	}
@@ -23,18 +23,18 @@ func (h *house) read(losses []status.Loss, sources ...status.Source) {
 }
 
 func TestLogsOfAllNodesAreListedTheWorstFirst(t *testing.T) {
-	w := newTown(t, "a", "b", "c")
+	w := newTestCluster(t, "a", "b", "c")
 	lost := status.Loss{Component: "loki.source.api.x", Reason: "labels", Count: 2}
 	wanted := status.Loss{Component: "loki.process.x", Reason: "stage noise", Count: 100, Wanted: true}
-	w.houses["a"].read([]status.Loss{wanted, lost},
+	w.nodes["a"].setLogSources([]status.Loss{wanted, lost},
 		status.Source{Name: "/fine", Open: true, Lines: 10}, status.Source{Name: "/gone", Lines: 5},
 		status.Source{Name: "/slow", Open: true, Lines: 1, Lag: time.Minute, Bytes: 100})
-	w.houses["b"].read([]status.Loss{lost, wanted},
+	w.nodes["b"].setLogSources([]status.Loss{lost, wanted},
 		status.Source{Name: "/slower", Open: true, Lag: time.Hour, Bytes: 7}, status.Source{Name: "/secret", Err: "permission denied"})
-	w.houses["c"].stopped.Store(true)
+	w.nodes["c"].stopped.Store(true)
 	f := func(q LogQuery, sum LogSum, want ...string) {
 		t.Helper()
-		page, err := w.houses["a"].Logs(t.Context(), q)
+		page, err := w.nodes["a"].Logs(t.Context(), q)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -58,7 +58,7 @@ func TestLogsOfAllNodesAreListedTheWorstFirst(t *testing.T) {
 	f(LogQuery{State: "current"}, LogSum{Sources: 1, Lines: 10}, "a /fine: current")
 	f(LogQuery{Component: "loki.source.file.y"}, LogSum{})
 
-	page, err := w.houses["b"].Logs(t.Context(), LogQuery{State: "closed"})
+	page, err := w.nodes["b"].Logs(t.Context(), LogQuery{State: "closed"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,20 +73,20 @@ func TestLogsOfAllNodesAreListedTheWorstFirst(t *testing.T) {
 
 // What has been behind for long is a problem of the node, which leads to the page Logs.
 func TestSourcesThatAreBehindAreAProblem(t *testing.T) {
-	w := newTown(t, "a")
-	w.houses["a"].read(nil, status.Source{Name: "/soon", Lag: maxUnread / 2}, status.Source{Name: "/slow", Lag: 2 * time.Minute},
+	w := newTestCluster(t, "a")
+	w.nodes["a"].setLogSources(nil, status.Source{Name: "/soon", Lag: maxReadLag / 2}, status.Source{Name: "/slow", Lag: 2 * time.Minute},
 		status.Source{Name: "/slower", Lag: time.Hour}, status.Source{Name: "/gone", Lag: time.Hour, Err: "permission denied"})
 	want := []Problem{{Text: "a: loki.source.file.x is 1h0m0s behind in reading /slower and 1 other", About: AboutDelivery, Component: "loki.source.file.x"}}
-	if diff := cmp.Diff(want, w.houses["a"].Fleet(t.Context()).Problems); diff != "" || !want[0].IsOfLogs() {
+	if diff := cmp.Diff(want, w.nodes["a"].Fleet(t.Context()).Problems); diff != "" || !want[0].IsOfLogs() {
 		t.Errorf("problems (-want +got):\n%s", diff)
 	}
 }
 
-func TestWrongQueriesOfLogsAreRefused(t *testing.T) {
-	w := newTown(t, "a")
+func TestInvalidLogQueriesAreRejected(t *testing.T) {
+	w := newTestCluster(t, "a")
 	f := func(q LogQuery, want string) {
 		t.Helper()
-		if _, err := w.houses["a"].Logs(t.Context(), q); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := w.nodes["a"].Logs(t.Context(), q); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: %v; want %q", q, err, want)
 		}
 	}
@@ -96,10 +96,10 @@ func TestWrongQueriesOfLogsAreRefused(t *testing.T) {
 
 // Lines that a receiver rejects are called lines.
 func TestDroppedLinesAreNotCalledSamples(t *testing.T) {
-	var r recent
+	var r lossTracker
 	now := time.Now()
 	n := Node{Queues: []status.Endpoint{{Component: "loki.write.x", Name: "e", Unit: status.Lines, Dropped: map[string]int64{}}}}
-	r.sample(now, func() Node { return n })
+	r.sampleCounters(now, func() Node { return n })
 	n.Queues[0].Dropped["too_old"] = 2
 	if got := describeFindings(r.listDiscarded(&n, now.Add(time.Minute))); len(got) != 1 || got[0] != "2 lines dropped by loki.write.x in the last 1m0s: older than the receiver takes" {
 		t.Errorf("%q", got)

@@ -6,18 +6,18 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 )
 
-// meters are the metrics of what Run finds, as they are when they are collected.
-type meters struct {
-	found *cell.Cell[findings]
+// fleetCollector are the metrics of what Run finds, as they are when they are collected.
+type fleetCollector struct {
+	lastCheck *cell.Cell[checkResult]
 
 	targets, unowned, multiple, disagreeing *prometheus.Desc // by component
 	drifting, silent                        *prometheus.Desc
 }
 
-func newMeters(found *cell.Cell[findings]) *meters {
+func newFleetCollector(lastCheck *cell.Cell[checkResult]) *fleetCollector {
 	component := []string{"component_id"}
-	return &meters{
-		found: found,
+	return &fleetCollector{
+		lastCheck: lastCheck,
 		targets: prometheus.NewDesc("divvy_fleet_targets",
 			"Targets of a component that any node of the fleet knows.", component, nil),
 		unowned: prometheus.NewDesc("divvy_fleet_targets_unowned",
@@ -34,29 +34,29 @@ func newMeters(found *cell.Cell[findings]) *meters {
 }
 
 // Describe sends the descriptions.
-func (m *meters) Describe(ch chan<- *prometheus.Desc) {
+func (m *fleetCollector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{m.targets, m.unowned, m.multiple, m.disagreeing, m.drifting, m.silent} {
 		ch <- d
 	}
 }
 
 // Collect sends the latest findings.
-func (m *meters) Collect(ch chan<- prometheus.Metric) {
-	found := m.found.Load()
+func (m *fleetCollector) Collect(ch chan<- prometheus.Metric) {
+	result := m.lastCheck.Load()
 	gauge := func(d *prometheus.Desc, v int, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(v), labels...)
 	}
-	for i := range found.coverage {
-		c := &found.coverage[i]
+	for i := range result.coverage {
+		c := &result.coverage[i]
 		gauge(m.targets, c.Targets, c.Component)
 		gauge(m.unowned, c.Unowned, c.Component)
 		gauge(m.multiple, c.Multiple, c.Component)
 		gauge(m.disagreeing, len(c.Disagree), c.Component)
 	}
 	drift := 0
-	for i := range found.drift {
-		drift += len(found.drift[i].Nodes)
+	for i := range result.drift {
+		drift += len(result.drift[i].Nodes)
 	}
 	gauge(m.drifting, drift)
-	gauge(m.silent, found.silent)
+	gauge(m.silent, result.silent)
 }

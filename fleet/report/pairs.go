@@ -31,10 +31,10 @@ type PairCoverage struct {
 	Coverage
 }
 
-// A pairing has this node's shared targets by partner.
-type pairing struct {
-	owned map[string]int             // by component
-	sets  map[string]map[string]*set // by partner and component, without the targets
+// A pairIndex has this node's shared targets by partner.
+type pairIndex struct {
+	owned map[string]int                   // by component
+	sets  map[string]map[string]*targetSet // by partner and component, without the targets
 }
 
 // findPartner returns the other node in the pair of t, or "" if this node is not in it.
@@ -51,9 +51,9 @@ func findPartner(t *status.Target, view owner.View, self string, now time.Time) 
 }
 
 // pairTargets returns the pairing, at most a second old unless there are very many targets.
-func (r *Reporter) pairTargets() pairing {
-	return r.paired.paced(r.cfg.Now(), fresh, func() pairing {
-		p := pairing{owned: map[string]int{}, sets: map[string]map[string]*set{}}
+func (r *Reporter) pairTargets() pairIndex {
+	return r.paired.getThrottled(r.cfg.Now(), cacheTTL, func() pairIndex {
+		p := pairIndex{owned: map[string]int{}, sets: map[string]map[string]*targetSet{}}
 		view, now := r.cfg.View.Load(), r.cfg.Now()
 		for t := range r.SharedTargets() {
 			partner, isOwner := findPartner(t, view, r.cfg.Self, now)
@@ -64,10 +64,10 @@ func (r *Reporter) pairTargets() pairing {
 				continue
 			}
 			if p.sets[partner] == nil {
-				p.sets[partner] = map[string]*set{}
+				p.sets[partner] = map[string]*targetSet{}
 			}
 			if p.sets[partner][t.Component] == nil {
-				p.sets[partner][t.Component] = &set{component: t.Component, clustered: true}
+				p.sets[partner][t.Component] = &targetSet{component: t.Component, clustered: true}
 			}
 			p.sets[partner][t.Component].add(t)
 		}
@@ -92,7 +92,7 @@ func (r *Reporter) markPartial(digests []Digest) []Digest {
 
 // describePair returns the brief of the targets of this node's pair with a partner.
 func (r *Reporter) describePair(partner string) brief {
-	b := brief{View: hash(r.cfg.View.Load().Digest(r.cfg.Now()))}
+	b := brief{View: formatHash(r.cfg.View.Load().Digest(r.cfg.Now()))}
 	for _, s := range r.pairTargets().sets[partner] {
 		b.Digests = append(b.Digests, s.digest())
 	}
@@ -101,12 +101,12 @@ func (r *Reporter) describePair(partner string) brief {
 }
 
 // restrictToPair returns the targets of s in this node's pair with a partner, or s if that is "".
-func (r *Reporter) restrictToPair(s *set, partner string) *set {
+func (r *Reporter) restrictToPair(s *targetSet, partner string) *targetSet {
 	if s == nil || partner == "" {
 		return s
 	}
 	view, now := r.cfg.View.Load(), r.cfg.Now()
-	return &set{component: s.component, clustered: s.clustered, targets: slices.DeleteFunc(slices.Clone(s.targets), func(t status.Target) bool {
+	return &targetSet{component: s.component, clustered: s.clustered, targets: slices.DeleteFunc(slices.Clone(s.targets), func(t status.Target) bool {
 		found, _ := findPartner(&t, view, r.cfg.Self, now)
 		return found != partner
 	})}
@@ -120,7 +120,7 @@ type pairChecks struct {
 }
 
 type pairCheck struct {
-	watch
+	checkState
 	faults   []PairCoverage // of the last comparison
 	agreed   uint64         // the checksum of this node's brief when both agreed; 0: they did not
 	polledAt time.Time
@@ -128,7 +128,7 @@ type pairCheck struct {
 
 // updatePartners adds the current partners, and forgets the others after a change of the View. Until
 // then, a pair without targets on this node may be a fault.
-func (checks *pairChecks) updatePartners(sets map[string]map[string]*set, view uint64) {
+func (checks *pairChecks) updatePartners(sets map[string]map[string]*targetSet, view uint64) {
 	if checks.byPartner == nil {
 		checks.byPartner = map[string]*pairCheck{}
 	}
@@ -137,7 +137,7 @@ func (checks *pairChecks) updatePartners(sets map[string]map[string]*set, view u
 	}
 	for partner := range sets {
 		if checks.byPartner[partner] == nil {
-			checks.byPartner[partner] = &pairCheck{watch: watch{components: map[string]*dispute{}}}
+			checks.byPartner[partner] = &pairCheck{checkState: checkState{components: map[string]*disagreement{}}}
 		}
 	}
 	checks.view = view
@@ -166,8 +166,8 @@ func (checks *pairChecks) choosePartners(now time.Time, describe func(partner st
 
 // checkPairs compares the partial components among all with some partners. It returns the
 // disagreements with any partner.
-func (r *Reporter) checkPairs(ctx context.Context, checks *pairChecks, all map[string]*claims) (faults []PairCoverage) {
-	if !slices.ContainsFunc(slices.Collect(maps.Values(all)), func(c *claims) bool { return c.isPartial }) {
+func (r *Reporter) checkPairs(ctx context.Context, checks *pairChecks, all map[string]*componentDigests) (faults []PairCoverage) {
+	if !slices.ContainsFunc(slices.Collect(maps.Values(all)), func(c *componentDigests) bool { return c.isPartial }) {
 		*checks = pairChecks{}
 		return nil
 	}
@@ -179,8 +179,8 @@ func (r *Reporter) checkPairs(ctx context.Context, checks *pairChecks, all map[s
 		check := checks.byPartner[partner]
 		check.faults, check.agreed, check.polledAt = nil, 0, now
 	}
-	heard := askThese(ctx, r, peers, request{Want: wantPair, Partner: r.cfg.Self}, func() brief { return brief{} })
-	for _, theirs := range heard.said[1:] {
+	polled := pollPeers(ctx, r, peers, request{Want: wantPair, Partner: r.cfg.Self}, func() brief { return brief{} })
+	for _, theirs := range polled.responses[1:] {
 		r.checkPair(ctx, checks.byPartner[theirs.node], theirs, all)
 	}
 	for _, partner := range slices.Sorted(maps.Keys(checks.byPartner)) {
@@ -189,19 +189,19 @@ func (r *Reporter) checkPairs(ctx context.Context, checks *pairChecks, all map[s
 	return faults
 }
 
-func (r *Reporter) checkPair(ctx context.Context, check *pairCheck, theirs said[brief], all map[string]*claims) {
-	now, ours := r.cfg.Now(), said[brief]{node: r.cfg.Self, what: r.describePair(theirs.node)}
-	pair := claimsOf([]said[brief]{ours, theirs}, r.cfg.View.Load(), now)
-	maps.DeleteFunc(pair, func(id string, _ *claims) bool { return all[id] == nil || !all[id].isPartial })
-	maps.DeleteFunc(check.components, func(id string, _ *dispute) bool { return pair[id] == nil })
+func (r *Reporter) checkPair(ctx context.Context, check *pairCheck, theirs nodeResponse[brief], all map[string]*componentDigests) {
+	now, ours := r.cfg.Now(), nodeResponse[brief]{node: r.cfg.Self, value: r.describePair(theirs.node)}
+	pair := groupDigests([]nodeResponse[brief]{ours, theirs}, r.cfg.View.Load(), now)
+	maps.DeleteFunc(pair, func(id string, _ *componentDigests) bool { return all[id] == nil || !all[id].isPartial })
+	maps.DeleteFunc(check.components, func(id string, _ *disagreement) bool { return pair[id] == nil })
 	for _, id := range slices.Sorted(maps.Keys(pair)) {
 		pair[id].partner = theirs.node
-		if c, _ := r.cover(ctx, &check.watch, pair[id], now); c.Unowned+c.Multiple+len(c.Disagree) > 0 {
+		if c, _ := r.checkCoverage(ctx, &check.checkState, pair[id], now); c.Unowned+c.Multiple+len(c.Disagree) > 0 {
 			check.faults = append(check.faults, PairCoverage{theirs.node, c})
 		}
 	}
 	if check.last = now; len(check.components)+len(check.faults) == 0 {
-		check.agreed = ours.what.computeChecksum()
+		check.agreed = ours.value.computeChecksum()
 	}
 }
 

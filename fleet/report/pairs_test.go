@@ -19,10 +19,10 @@ const sharedPods = 200
 
 func nameHost(pod int) string { return fmt.Sprint("h", pod%50) }
 
-// newSharingTown returns that many nodes with shared discovery, which list their parts of the pods.
-func newSharingTown(t *testing.T, size int) *town {
-	w := newWatchingTown(t, size)
-	for _, h := range w.houses {
+// newSharedDiscoveryCluster returns that many nodes with shared discovery, which list their parts of the pods.
+func newSharedDiscoveryCluster(t *testing.T, size int) *testCluster {
+	w := newWatchingCluster(t, size)
+	for _, h := range w.nodes {
 		members := slices.Clone(h.view.Load().Members())
 		for i := range members {
 			members[i].Sharing.From = members[i].From
@@ -35,18 +35,18 @@ func newSharingTown(t *testing.T, size int) *town {
 }
 
 // listPods makes a node list those of the pods of its hosts that isFound accepts.
-func (h *house) listPods(isFound func(pod int) bool) {
+func (h *testNode) listPods(isFound func(pod int) bool) {
 	var found []string
-	for pod, target := range hosts(sharedPods) {
+	for pod, target := range newAddresses(sharedPods) {
 		if isFound(pod) {
 			found = append(found, fmt.Sprintf("%s %s=%s", target, owner.PodHostLabel, nameHost(pod)))
 		}
 	}
-	h.know(found...)
+	h.setTargets(found...)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for i := range h.targets {
-		h.targets[i].Place = owner.PlaceOf(h.came[h.targets[i].Key])
+		h.targets[i].Place = owner.PlaceOf(h.discoveredLabels[h.targets[i].Key])
 	}
 	h.targets = slices.DeleteFunc(h.targets, func(t status.Target) bool {
 		partner, _ := findPartner(&t, h.view.Load(), h.name, time.Now())
@@ -57,12 +57,12 @@ func (h *house) listPods(isFound func(pod int) bool) {
 func TestAnyNodeReportsTheCoverageOfSharedDiscovery(t *testing.T) {
 	for _, size := range []int{5, 24} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newSharingTown(t, size)
+			w := newSharedDiscoveryCluster(t, size)
 			defer w.run()()
 			check := func(unowned int) {
 				t.Helper()
 				time.Sleep(4 * interval)
-				for _, h := range w.houses {
+				for _, h := range w.nodes {
 					f := h.Fleet(t.Context())
 					c := f.Coverage[0]
 					if c.Targets != sharedPods || c.Unowned != unowned || c.Multiple != 0 || len(c.Faults) != unowned || (len(f.Verdict) == 0) != (unowned == 0) {
@@ -71,16 +71,16 @@ func TestAnyNodeReportsTheCoverageOfSharedDiscovery(t *testing.T) {
 				}
 			}
 			check(0)
-			stale, _ := w.houses[w.names[0]].view.Load().Owner(owner.HostKey(nameHost(7)), time.Now())
-			w.houses[stale.Name].listPods(func(pod int) bool { return nameHost(pod) != nameHost(7) })
+			stale, _ := w.nodes[w.names[0]].view.Load().Owner(owner.HostKey(nameHost(7)), time.Now())
+			w.nodes[stale.Name].listPods(func(pod int) bool { return nameHost(pod) != nameHost(7) })
 			check(sharedPods / 50)
-			for _, h := range w.houses {
+			for _, h := range w.nodes {
 				page, _ := h.Targets(t.Context(), Query{URL: "http://10.0.0.7:9100/metrics"})
 				if len(page.Targets) != 1 || page.Targets[0].Why != stale.Name+" should scrape it but does not know it" {
 					t.Fatalf("%s finds %+v", h.name, page.Targets)
 				}
 			}
-			w.houses[stale.Name].listPods(func(int) bool { return true })
+			w.nodes[stale.Name].listPods(func(int) bool { return true })
 			check(0)
 		})
 	}
@@ -88,8 +88,8 @@ func TestAnyNodeReportsTheCoverageOfSharedDiscovery(t *testing.T) {
 
 func TestAnyNodeListsAllTargetsOfSharedDiscovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newSharingTown(t, 5)
-		for _, h := range w.houses {
+		w := newSharedDiscoveryCluster(t, 5)
+		for _, h := range w.nodes {
 			page, _ := h.Targets(t.Context(), Query{Limit: 1000})
 			if page.Total != sharedPods || len(page.Targets) != sharedPods {
 				t.Fatalf("%s lists %d of %d targets", h.name, len(page.Targets), page.Total)
@@ -106,18 +106,18 @@ func TestAnyNodeListsAllTargetsOfSharedDiscovery(t *testing.T) {
 
 func TestEachDroppedPodIsReportedByOneNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newSharingTown(t, 5)
-		for _, h := range w.houses {
-			h.cfg.Explain = func(wanted func(before, after telemetry.Labels) bool) (ways []status.Relabelling) {
-				for _, t := range h.list() {
-					if wanted(h.came[t.Key], labels.EmptyLabels()) {
-						ways = append(ways, status.Relabelling{Before: h.came[t.Key]})
+		w := newSharedDiscoveryCluster(t, 5)
+		for _, h := range w.nodes {
+			h.cfg.Explain = func(wanted func(before, after telemetry.Labels) bool) (relabellings []status.Relabelling) {
+				for _, t := range h.listTargets() {
+					if wanted(h.discoveredLabels[t.Key], labels.EmptyLabels()) {
+						relabellings = append(relabellings, status.Relabelling{Before: h.discoveredLabels[t.Key]})
 					}
 				}
-				return ways
+				return relabellings
 			}
 		}
-		for _, h := range w.houses {
+		for _, h := range w.nodes {
 			found := h.FindDroppedByPeers(t.Context(), DroppedQuery{Text: ":9100", Limit: 3})
 			own := h.cfg.Explain(func(before, _ telemetry.Labels) bool { return !h.IsReportedByPeer(before) })
 			if found.Count+len(own) != sharedPods || len(found.Targets) != 4*3 {
@@ -134,9 +134,9 @@ func TestThePlacementNamesTheLocality(t *testing.T) {
 			owner.Member{Name: "a", Zone: "x", Host: owner.HostKey("h"), Locality: l},
 			owner.Member{Name: "b", Zone: "y", Locality: l}, owner.Member{Name: "c", Zone: "y", Locality: l},
 		).WithLoans(loans)
-		all := table{at: noon, view: view, history: history{view: view}}
-		r := row{Target: status.Target{Key: 1, Clustered: true, Place: owner.NewPlace(at)}, owners: []string{"a"}}
-		if got := all.placement(&r).Why; got != want {
+		all := targetTable{at: noon, view: view, history: ownerHistory{view: view}}
+		r := targetRow{Target: status.Target{Key: 1, Clustered: true, Place: owner.NewPlace(at)}, owners: []string{"a"}}
+		if got := all.buildPlacement(&r).Why; got != want {
 			t.Errorf("%q; want %q", got, want)
 		}
 	}
@@ -149,12 +149,12 @@ func TestThePlacementNamesTheLocality(t *testing.T) {
 		"lent since 12:00:00 UTC, so that the load is even; the nodes in its zone, y, are overloaded")
 }
 
-func TestCoverageNamesTheHostsThatNobodyLists(t *testing.T) {
+func TestCoverageReportsUnlistedHosts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newSharingTown(t, 5)
-		w.houses["n001"].node.UnlistedHosts = []string{"x", "y"}
+		w := newSharedDiscoveryCluster(t, 5)
+		w.nodes["n001"].node.UnlistedHosts = []string{"x", "y"}
 		want := component + ": the pods of 2 hosts are scraped by nobody: at host x, n001 has not listed"
-		if f := w.houses["n000"].Fleet(t.Context()); len(f.Verdict) != 1 || !strings.HasPrefix(f.Verdict[0], want) {
+		if f := w.nodes["n000"].Fleet(t.Context()); len(f.Verdict) != 1 || !strings.HasPrefix(f.Verdict[0], want) {
 			t.Errorf("the verdict is %q", f.Verdict)
 		}
 	})
@@ -162,13 +162,13 @@ func TestCoverageNamesTheHostsThatNobodyLists(t *testing.T) {
 
 func TestEventsAddUpTheTargetsThatEachNodeHasSeenMove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newSharingTown(t, 5)
+		w := newSharedDiscoveryCluster(t, 5)
 		defer w.run()()
 		time.Sleep(time.Second)
-		owned, date := w.houses["n001"].Node().Load.Owned, time.Now().Add(5*time.Second)
-		w.change("n001", func(p *Peer) { p.Until = date }, func(m *owner.Member) { m.Until = date })
+		owned, date := w.nodes["n001"].Node().Load.Owned, time.Now().Add(5*time.Second)
+		w.changeMember("n001", func(p *Peer) { p.Until = date }, func(m *owner.Member) { m.Until = date })
 		time.Sleep(10 * time.Second)
-		events := w.houses["n000"].Events(t.Context())
+		events := w.nodes["n000"].Events(t.Context())
 		if last := events[len(events)-1]; last.Moved != owned || last.Text != fmt.Sprintf("n001 left; others took over %d targets", owned) {
 			t.Errorf("the last event is %+v; want %d targets", last, owned)
 		}

@@ -10,9 +10,9 @@ import (
 	"github.com/divvy-collector/divvy/fleet/report/words"
 )
 
-// owner returns who scrapes r: who says so, or, of a target that nobody claims,
+// findOwner returns who scrapes r: who says so, or, of a target that nobody claims,
 // the owner by this node's View, if that one could not be asked. "" is nobody.
-func (t *table) owner(r *row) string {
+func (t *targetTable) findOwner(r *targetRow) string {
 	if len(r.owners) > 0 {
 		return r.owners[0]
 	}
@@ -23,24 +23,24 @@ func (t *table) owner(r *row) string {
 	return ""
 }
 
-// placement returns all that is known of r.
-func (t *table) placement(r *row) Placement {
-	p := Placement{Target: r.Target, Owner: t.owner(r), Known: nonNil(r.known), Next: nextSlot(&r.Target, t.at), DownSince: r.downSince}
+// buildPlacement returns all that is known of r.
+func (t *targetTable) buildPlacement(r *targetRow) Placement {
+	p := Placement{Target: r.Target, Owner: t.findOwner(r), Known: nonNil(r.known), Next: nextSlot(&r.Target, t.at), DownSince: r.downSince}
 	if len(r.owners) > 1 {
 		p.Owners = r.owners
 	}
 	if r.Clustered {
-		p.Since, p.Previous = t.history.since(r.Spot(), p.Owner, t.at)
+		p.Since, p.Previous = t.history.findLastMove(r.Spot(), p.Owner, t.at)
 	}
 	location := r.Place.Location()
 	location.Zone = t.view.Topology().Zone(location)
 	p.Place, p.ByHostName = owner.NewPlace(location), r.Clustered && location.IsPod && t.view.SharesDiscovery(p.Next)
-	p.Why = t.why(r, &p)
+	p.Why = t.explainOwner(r, &p)
 	return p
 }
 
-// why says in a sentence why that node scrapes r.
-func (t *table) why(r *row, p *Placement) string {
+// explainOwner says in a sentence why that node scrapes r.
+func (t *targetTable) explainOwner(r *targetRow, p *Placement) string {
 	switch {
 	case r.Own:
 		return "it belongs to the node's own process, so no other node can scrape it"
@@ -60,10 +60,10 @@ func (t *table) why(r *row, p *Placement) string {
 		return fmt.Sprintf("%s should scrape it but does not know it", a.Owner.Name)
 	}
 	if a.IsByHost {
-		return fmt.Sprintf("%s runs on its host, %s", a.Owner.Name, r.Place.Location().Host) + t.next(r, p)
+		return fmt.Sprintf("%s runs on its host, %s", a.Owner.Name, r.Place.Location().Host) + t.describeNextOwner(r, p)
 	}
 	inZone := countInZone(t.view, a.Token.Zone, p.Next)
-	why := cmp.Or(t.history.cause(p.Since, p.Previous, p.Owner, t.at), t.history.lent(r.Spot(), p, t.at), describeRing(p, size, inZone))
+	why := cmp.Or(t.history.explainMove(p.Since, p.Previous, p.Owner, t.at), t.history.explainLoan(r.Spot(), p, t.at), describeRing(p, size, inZone))
 	switch {
 	case a.Token.Zone == "" || a.Token.Zone == a.Owner.Zone:
 	case inZone == 0:
@@ -71,7 +71,7 @@ func (t *table) why(r *row, p *Placement) string {
 	default:
 		why += "; the nodes in its zone, " + a.Token.Zone + ", are overloaded"
 	}
-	return why + t.next(r, p)
+	return why + t.describeNextOwner(r, p)
 }
 
 // describeRing says how the ring has chosen an owner among all serving nodes, or among those in the
@@ -101,9 +101,9 @@ func countInZone(view owner.View, zone string, t time.Time) (n int) {
 	return n
 }
 
-// next says who scrapes r after a change that is announced.
-func (t *table) next(r *row, p *Placement) string {
-	for _, date := range t.history.edges {
+// describeNextOwner says who scrapes r after a change that is announced.
+func (t *targetTable) describeNextOwner(r *targetRow, p *Placement) string {
+	for _, date := range t.history.changeTimes {
 		if !date.After(p.Next) {
 			continue
 		}
@@ -114,47 +114,47 @@ func (t *table) next(r *row, p *Placement) string {
 	return ""
 }
 
-// A history is who has owned what.
-type history struct {
-	view   owner.View // of all members that are remembered
-	events []Event
-	edges  []time.Time // when owners change by view, ascending
+// An ownerHistory is who has owned what.
+type ownerHistory struct {
+	view        owner.View // of all members that are remembered
+	events      []Event
+	changeTimes []time.Time // when owners change by view, ascending
 }
 
-// newHistory returns what t remembers.
-func newHistory(t *timeline) history {
-	h := history{view: t.remembered(), events: t.list()}
-	h.edges = h.view.Dates(time.Time{}, time.Now().Add(farthest))
+// newOwnerHistory returns what t remembers.
+func newOwnerHistory(t *timeline) ownerHistory {
+	h := ownerHistory{view: t.historyView(), events: t.listEvents()}
+	h.changeTimes = h.view.Dates(time.Time{}, time.Now().Add(maxLookahead))
 	return h
 }
 
-// farthest is how far ahead dates are told.
-const farthest = 24 * time.Hour
+// maxLookahead is how far ahead dates are told.
+const maxLookahead = 24 * time.Hour
 
-// since returns since when a node has owned a target, and who owned it before; ""
+// findLastMove returns since when a node has owned a target, and who owned it before; ""
 // if nobody did or it is not remembered.
-func (h *history) since(spot owner.Spot, self string, now time.Time) (since time.Time, previous string) {
-	for _, date := range slices.Backward(h.edges) {
+func (h *ownerHistory) findLastMove(spot owner.Spot, current string, now time.Time) (since time.Time, previous string) {
+	for _, date := range slices.Backward(h.changeTimes) {
 		if date.After(now) {
 			continue
 		}
-		if m, ok := h.view.OwnerOf(spot, date); !ok || m.Name != self {
+		if m, ok := h.view.OwnerOf(spot, date); !ok || m.Name != current {
 			return since, previous // there the View was another one
 		}
 		since = date
-		if m, ok := h.view.OwnerOf(spot, date.Add(-time.Millisecond)); ok && m.Name != self {
+		if m, ok := h.view.OwnerOf(spot, date.Add(-time.Millisecond)); ok && m.Name != current {
 			return since, m.Name
 		}
 	}
 	return since, ""
 }
 
-// lately is how long a change is the reason why a node owns something.
-const lately = time.Hour
+// maxCauseAge is how long a change is the reason why a node owns something.
+const maxCauseAge = time.Hour
 
-// cause says what made a node the owner of something, if that was lately.
-func (h *history) cause(since time.Time, previous, self string, now time.Time) string {
-	if since.IsZero() || previous == "" || now.Sub(since) > lately {
+// explainMove says what made a node the owner of something, if that was lately.
+func (h *ownerHistory) explainMove(since time.Time, previous, current string, now time.Time) string {
+	if since.IsZero() || previous == "" || now.Sub(since) > maxCauseAge {
 		return ""
 	}
 	for _, e := range slices.Backward(h.events) {
@@ -163,16 +163,16 @@ func (h *history) cause(since time.Time, previous, self string, now time.Time) s
 		}
 		at := words.Time(since)
 		switch {
-		case e.Node == self && happening(e.Kind) == eventJoined:
-			return fmt.Sprintf("%s joined %s and is first on the ring; %s was before", self, at, previous)
+		case e.Node == current && normalizeKind(e.Kind) == eventJoined:
+			return fmt.Sprintf("%s joined %s and is first on the ring; %s was before", current, at, previous)
 		case e.Node == previous && e.Kind == eventLeft:
-			return fmt.Sprintf("%s left %s, %s is next on the ring", previous, at, self)
+			return fmt.Sprintf("%s left %s, %s is next on the ring", previous, at, current)
 		case e.Node == previous && e.Kind == eventDied:
-			return fmt.Sprintf("%s died %s, %s is next on the ring", previous, at, self)
+			return fmt.Sprintf("%s died %s, %s is next on the ring", previous, at, current)
 		case e.Node == previous && e.Kind == eventAside:
-			return fmt.Sprintf("%s stepped aside %s, %s is next on the ring", previous, at, self)
+			return fmt.Sprintf("%s stepped aside %s, %s is next on the ring", previous, at, current)
 		case e.Node == previous && e.Kind == eventFenced:
-			return fmt.Sprintf("%s withdrew %s, %s is next on the ring", previous, at, self)
+			return fmt.Sprintf("%s withdrew %s, %s is next on the ring", previous, at, current)
 		}
 	}
 	return ""

@@ -37,7 +37,7 @@ func (q Query) compile() (matcher, error) {
 	default:
 		return matcher{}, fmt.Errorf("health %q is none of unknown, up and down", q.Health)
 	}
-	if orders[strings.TrimPrefix(q.Sort, "-")] == nil {
+	if sortOrders[strings.TrimPrefix(q.Sort, "-")] == nil {
 		return matcher{}, fmt.Errorf("sort %q is none of url, owner, health, duration and samples", q.Sort)
 	}
 	m.Offset, m.Limit, err = normalizeRange(q.Offset, q.Limit)
@@ -53,24 +53,24 @@ func normalizeRange(offset, limit int) (int, int, error) {
 	return min(offset, most), min(cmp.Or(limit, defaultLimit), most), nil
 }
 
-// matches reports whether the query selects r, whatever its health.
-func (m *matcher) matches(r *row, owner string) bool {
+// matchesRow reports whether the query selects r, whatever its health.
+func (m *matcher) matchesRow(r *targetRow, owner string) bool {
 	if m.Owner != "" && m.Owner != owner && !slices.Contains(r.owners, m.Owner) {
 		return false
 	}
-	return m.selects(&r.Target)
+	return m.matchesTarget(&r.Target)
 }
 
-// selects reports whether the query selects t, whatever its owner and health.
-func (m *matcher) selects(t *status.Target) bool {
+// matchesTarget reports whether the query selects t, whatever its owner and health.
+func (m *matcher) matchesTarget(t *status.Target) bool {
 	if m.Component != "" && m.Component != t.Component || m.URL != "" && m.URL != t.URL || m.Key != 0 && m.Key != t.Key {
 		return false
 	}
-	return m.labels.Matches(t.Labels) && (m.text == "" || m.mentions(t))
+	return m.labels.Matches(t.Labels) && (m.text == "" || m.matchesText(t))
 }
 
-// asked returns the labels that a target must have to be selected.
-func (m *matcher) asked() (names []string) {
+// requiredLabels returns the labels that a target must have to be selected.
+func (m *matcher) requiredLabels() (names []string) {
 	for _, l := range m.labels {
 		if !l.Matches("") && !slices.Contains(names, l.Name) {
 			names = append(names, l.Name)
@@ -79,19 +79,19 @@ func (m *matcher) asked() (names []string) {
 	return names
 }
 
-// without returns the names of labels that t does not have. It keeps names.
-func without(names []string, t *status.Target) []string {
+// removePresentLabels returns the names of labels that t does not have. It keeps names.
+func removePresentLabels(names []string, t *status.Target) []string {
 	if len(names) == 0 {
 		return nil
 	}
 	return slices.DeleteFunc(names, t.Labels.Has)
 }
 
-// order returns how what is found is ordered.
-func (m *matcher) order() func(a, b located) int {
+// compareFunc returns how what is found is ordered.
+func (m *matcher) compareFunc() func(a, b rowWithOwner) int {
 	name, descending := strings.CutPrefix(m.Sort, "-")
-	order := orders[name]
-	return func(a, b located) int {
+	order := sortOrders[name]
+	return func(a, b rowWithOwner) int {
 		c := order(a, b)
 		if descending {
 			c = -c
@@ -100,64 +100,64 @@ func (m *matcher) order() func(a, b located) int {
 	}
 }
 
-// mentions reports whether the text is part of a target's URL, job or labels.
-func (m *matcher) mentions(t *status.Target) bool {
-	if holds(t.URL, m.text) || holds(t.Job, m.text) {
+// matchesText reports whether the text is part of a target's URL, job or labels.
+func (m *matcher) matchesText(t *status.Target) bool {
+	if containsFold(t.URL, m.text) || containsFold(t.Job, m.text) {
 		return true
 	}
 	found := false
-	t.Labels.Range(func(l labels.Label) { found = found || holds(l.Value, m.text) })
+	t.Labels.Range(func(l labels.Label) { found = found || containsFold(l.Value, m.text) })
 	return found
 }
 
-// holds reports whether text has part, which is lower case, in it.
-func holds(text, part string) bool {
-	if len(text) < len(part) {
+// containsFold reports whether text has part, which is lower case, in it.
+func containsFold(text, substr string) bool {
+	if len(text) < len(substr) {
 		return false
 	}
-	return strings.Contains(strings.ToLower(text), part)
+	return strings.Contains(strings.ToLower(text), substr)
 }
 
-// orders compare rows with their owners, by the name of the order.
-var orders = map[string]func(a, b located) int{
-	"":         func(a, b located) int { return cmp.Compare(a.URL, b.URL) },
-	"url":      func(a, b located) int { return cmp.Compare(a.URL, b.URL) },
-	"owner":    func(a, b located) int { return cmp.Compare(a.owner, b.owner) },
-	"health":   func(a, b located) int { return cmp.Compare(ill[a.Health], ill[b.Health]) },
-	"duration": func(a, b located) int { return cmp.Compare(a.Duration, b.Duration) },
-	"samples":  func(a, b located) int { return cmp.Compare(a.Samples, b.Samples) },
+// sortOrders compare rows with their owners, by the name of the order.
+var sortOrders = map[string]func(a, b rowWithOwner) int{
+	"":         func(a, b rowWithOwner) int { return cmp.Compare(a.URL, b.URL) },
+	"url":      func(a, b rowWithOwner) int { return cmp.Compare(a.URL, b.URL) },
+	"owner":    func(a, b rowWithOwner) int { return cmp.Compare(a.owner, b.owner) },
+	"health":   func(a, b rowWithOwner) int { return cmp.Compare(healthRank[a.Health], healthRank[b.Health]) },
+	"duration": func(a, b rowWithOwner) int { return cmp.Compare(a.Duration, b.Duration) },
+	"samples":  func(a, b rowWithOwner) int { return cmp.Compare(a.Samples, b.Samples) },
 }
 
-// ill orders health: what wants attention comes first.
-var ill = map[string]int{status.Down: 0, status.Unknown: 1, status.Up: 2}
+// healthRank orders health: what wants attention comes first.
+var healthRank = map[string]int{status.Down: 0, status.Unknown: 1, status.Up: 2}
 
-// located is a row with its owner.
-type located struct {
-	*row
+// rowWithOwner is a row with its owner.
+type rowWithOwner struct {
+	*targetRow
 	owner string
 }
 
-// page returns the part of the table that the query asks for.
-func (t *table) page(m matcher) Page {
+// selectPage returns the part of the table that the query asks for.
+func (t *targetTable) selectPage(m matcher) Page {
 	p := Page{Total: len(t.rows), Offset: m.Offset, Targets: []Placement{}, Silent: t.silent}
-	first := top{size: m.Offset + m.Limit, less: m.order()}
-	p.NoLabel = m.asked()
+	first := topK{size: m.Offset + m.Limit, compare: m.compareFunc()}
+	p.NoLabel = m.requiredLabels()
 	for i := range t.rows {
 		r := &t.rows[i]
-		p.NoLabel = without(p.NoLabel, &r.Target)
-		owner := t.owner(r)
-		if !m.matches(r, owner) {
+		p.NoLabel = removePresentLabels(p.NoLabel, &r.Target)
+		owner := t.findOwner(r)
+		if !m.matchesRow(r, owner) {
 			continue
 		}
 		p.Counts.add(r.Health, 1)
-		if l := (located{r, owner}); (m.Health == "" || m.Health == r.Health) && first.admits(l) {
+		if l := (rowWithOwner{r, owner}); (m.Health == "" || m.Health == r.Health) && first.isCandidate(l) {
 			first.add(l)
 		}
 	}
-	p.Matched = p.Counts.of(m.Health)
-	found := first.list()
+	p.Matched = p.Counts.forHealth(m.Health)
+	found := first.sortedRows()
 	for _, l := range found[min(m.Offset, len(found)):] {
-		p.Targets = append(p.Targets, t.placement(l.row))
+		p.Targets = append(p.Targets, t.buildPlacement(l.targetRow))
 	}
 	return p
 }

@@ -16,13 +16,13 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// tableOf returns a table of random targets.
-func tableOf(r *rand.Rand, n int) table {
+// newRandomTable returns a table of random targets.
+func newRandomTable(r *rand.Rand, n int) targetTable {
 	now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
-	tab := table{at: now, view: owner.NewView(owner.Member{Name: "a"}, owner.Member{Name: "b"})}
+	tab := targetTable{at: now, view: owner.NewView(owner.Member{Name: "a"}, owner.Member{Name: "b"})}
 	for i := range n {
 		health := []string{status.Up, status.Down, status.Unknown}[r.IntN(3)]
-		tab.rows = append(tab.rows, row{
+		tab.rows = append(tab.rows, targetRow{
 			Target: status.Target{
 				Component: []string{"x", "y"}[r.IntN(2)], Key: owner.Key(r.Uint64()), Job: "j", URL: fmt.Sprintf("http://h:%d/", r.IntN(n)),
 				Labels: labels.FromStrings("n", fmt.Sprint(i%7)), Interval: time.Minute, Clustered: true, Health: health,
@@ -36,14 +36,14 @@ func tableOf(r *rand.Rand, n int) table {
 
 // A target is found by its URL with its secrets and as it is shown.
 func TestTargetIsFoundByItsURLWithSecrets(t *testing.T) {
-	shown := row{Target: status.Target{URL: status.HidePasswords("http://me:hunter2@h/?token=hunter2&module=a")}}
+	shown := targetRow{Target: status.Target{URL: status.HidePasswords("http://me:hunter2@h/?token=hunter2&module=a")}}
 	f := func(url string, found bool) {
 		t.Helper()
 		m, err := Query{URL: url}.compile()
 		if err != nil {
 			t.Fatal(err)
 		}
-		if m.matches(&shown, "") != found {
+		if m.matchesRow(&shown, "") != found {
 			t.Errorf("%s: found %t", url, !found)
 		}
 	}
@@ -53,22 +53,22 @@ func TestTargetIsFoundByItsURLWithSecrets(t *testing.T) {
 }
 
 // Pages of any query put together are what the query selects, in order.
-func TestPagesAreTheWholeInOrder(t *testing.T) {
+func TestPaginationReturnsAllMatchesInOrder(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	tab := tableOf(r, 100)
+	tab := newRandomTable(r, 100)
 	less := map[string]func(a, b *Placement) bool{
 		"url":      func(a, b *Placement) bool { return a.URL < b.URL },
 		"owner":    func(a, b *Placement) bool { return a.Owner < b.Owner },
 		"duration": func(a, b *Placement) bool { return a.Duration < b.Duration },
 		"samples":  func(a, b *Placement) bool { return a.Samples < b.Samples },
-		"health":   func(a, b *Placement) bool { return ill[a.Health] < ill[b.Health] },
+		"health":   func(a, b *Placement) bool { return healthRank[a.Health] < healthRank[b.Health] },
 	}
 	for name, before := range less {
 		for _, q := range []Query{{}, {Component: "x"}, {Owner: "b"}, {Health: status.Down}, {Matchers: `{n=~"[0-3]"}`}, {Text: "h:1"}} {
 			var all []Placement
 			want := 0
 			for i := range tab.rows {
-				p := tab.placement(&tab.rows[i])
+				p := tab.buildPlacement(&tab.rows[i])
 				ok := (q.Component == "" || p.Component == q.Component) && (q.Owner == "" || p.Owner == q.Owner) &&
 					(q.Health == "" || p.Health == q.Health) && (q.Matchers == "" || p.Labels.Get("n") < "4") &&
 					(q.Text == "" || strings.Contains(p.URL, q.Text))
@@ -81,7 +81,7 @@ func TestPagesAreTheWholeInOrder(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				page := tab.page(m)
+				page := tab.selectPage(m)
 				if page.Total != 100 || page.Matched != want {
 					t.Fatalf("%+v: %d of %d; want %d of 100", q, page.Matched, page.Total, want)
 				}
@@ -108,7 +108,7 @@ func TestPagesAreTheWholeInOrder(t *testing.T) {
 	}
 }
 
-func TestWrongQueriesAreExplained(t *testing.T) {
+func TestInvalidQueriesAreExplained(t *testing.T) {
 	f := func(q Query, want string) {
 		t.Helper()
 		if _, err := q.compile(); err == nil || !strings.Contains(err.Error(), want) {
@@ -122,14 +122,14 @@ func TestWrongQueriesAreExplained(t *testing.T) {
 }
 
 // Every node tells the same of who scrapes what, and it is who does.
-func TestPlacementsAreThoseOfTheView(t *testing.T) {
+func TestPlacementsMatchView(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, "a", "b", "c")
-		w.know(func(string) []string { return hosts(60) })
-		w.houses["c"].know(hosts(55)...)
-		view := w.houses["a"].view.Load()
+		w := newTestCluster(t, "a", "b", "c")
+		w.setTargets(func(string) []string { return newAddresses(60) })
+		w.nodes["c"].setTargets(newAddresses(55)...)
+		view := w.nodes["a"].view.Load()
 		for _, node := range w.names {
-			page, err := w.houses[node].Targets(t.Context(), Query{Limit: 100})
+			page, err := w.nodes[node].Targets(t.Context(), Query{Limit: 100})
 			if err != nil || page.Total != 60 {
 				t.Fatalf("%s: %d targets, %v", node, page.Total, err)
 			}
@@ -155,14 +155,14 @@ func TestPlacementsAreThoseOfTheView(t *testing.T) {
 }
 
 // Of a component that shares nothing each node has its own targets.
-func TestTargetsThatAreNotSharedAreEachNodesOwn(t *testing.T) {
+func TestUnclusteredTargetsAreListedPerNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, "a", "b")
-		for _, h := range w.houses {
-			h.shares = false
+		w := newTestCluster(t, "a", "b")
+		for _, h := range w.nodes {
+			h.clustered = false
 		}
-		w.know(func(node string) []string { return append(hosts(2), "own-"+node+":1") })
-		page, err := w.houses["b"].Targets(t.Context(), Query{Sort: "owner"})
+		w.setTargets(func(node string) []string { return append(newAddresses(2), "own-"+node+":1") })
+		page, err := w.nodes["b"].Targets(t.Context(), Query{Sort: "owner"})
 		if err != nil || page.Total != 6 {
 			t.Fatalf("%d targets, %v", page.Total, err)
 		}
@@ -176,30 +176,30 @@ func TestTargetsThatAreNotSharedAreEachNodesOwn(t *testing.T) {
 
 // A node of other software is named as the owner of what is its own, and as one
 // that does not answer.
-func TestNodesOfOtherSoftwareAreNamed(t *testing.T) {
+func TestAlloyPeersAreReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, "a", "b")
-		members := append([]owner.Member{{Name: "alloy", Peer: true}}, w.houses["a"].view.Load().Members()...)
-		for _, h := range w.houses {
+		w := newTestCluster(t, "a", "b")
+		members := append([]owner.Member{{Name: "alloy", Peer: true}}, w.nodes["a"].view.Load().Members()...)
+		for _, h := range w.nodes {
 			h.view.Set(owner.NewView(members...))
 			h.peers = append(h.peers, Peer{Name: "alloy", Addr: "alloy:1", State: "participant", Foreign: true})
 		}
-		w.know(func(string) []string { return hosts(30) })
-		page, err := w.houses["a"].Targets(t.Context(), Query{Owner: "alloy"})
+		w.setTargets(func(string) []string { return newAddresses(30) })
+		page, err := w.nodes["a"].Targets(t.Context(), Query{Owner: "alloy"})
 		if err != nil || page.Matched == 0 || page.Silent[0].Reason != errForeign.Error() {
 			t.Errorf("%d targets, silent %v, %v", page.Matched, page.Silent, err)
 		}
 		stop := w.run()
 		defer stop()
 		time.Sleep(3 * interval)
-		if f := w.houses["a"].Fleet(t.Context()); len(f.Verdict) > 0 || w.metric("a", "divvy_fleet_silent_nodes") != 0 {
+		if f := w.nodes["a"].Fleet(t.Context()); len(f.Verdict) > 0 || w.metric("a", "divvy_fleet_silent_nodes") != 0 {
 			t.Errorf("the verdict is %q", f.Verdict)
 		}
 	})
 }
 
 // A fleet of one answers without a cluster.
-func TestOneNodeIsAFleet(t *testing.T) {
+func TestSingleNodeReportsWithoutCluster(t *testing.T) {
 	r := New(Config{Self: "me", View: cell.New(owner.Alone("me")), Targets: func() []status.Target {
 		return []status.Target{{Component: "x", Key: 1, URL: "http://h/", Interval: time.Minute, Clustered: true, Health: status.Unknown}}
 	}})

@@ -17,12 +17,12 @@ type Quorum struct {
 
 // quorumOf returns the quorum of a view at a time.
 func quorumOf(view owner.View, now time.Time) Quorum {
-	asked := view.Quorum()
-	q := Quorum{Needed: asked.Size, Serving: view.Size(now), Admits: view.Admits(now)}
+	required := view.Quorum()
+	q := Quorum{Needed: required.Size, Serving: view.Size(now), Admits: view.Admits(now)}
 	if since, below := view.Below(now); below && !since.IsZero() {
 		q.Since = since
-		if asked.Patience > 0 {
-			q.Deadline = since.Add(asked.Patience)
+		if required.Patience > 0 {
+			q.Deadline = since.Add(required.Patience)
 		}
 	}
 	return q

@@ -9,12 +9,12 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-func TestAQuorumSaysHowLongItIsWaitedFor(t *testing.T) {
+func TestQuorumReportsItsDeadline(t *testing.T) {
 	start := time.Date(2026, 11, 22, 3, 0, 0, 0, time.UTC)
 	at := func(s int) time.Time { return start.Add(time.Duration(s) * time.Second) }
-	f := func(asked owner.Quorum, now int, want Quorum) {
+	f := func(required owner.Quorum, now int, want Quorum) {
 		t.Helper()
-		view := owner.NewView(owner.Member{Name: "a", From: at(0)}, owner.Member{Name: "b", From: at(10), Until: at(20)}).WithQuorum(asked)
+		view := owner.NewView(owner.Member{Name: "a", From: at(0)}, owner.Member{Name: "b", From: at(10), Until: at(20)}).WithQuorum(required)
 		if diff := cmp.Diff(want, quorumOf(view, at(now))); diff != "" {
 			t.Errorf("at %d: %s", now, diff)
 		}

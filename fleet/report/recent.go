@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	sampleEvery = time.Minute     // to add up all metrics takes milliseconds
-	recentSpan  = 5 * time.Minute // what counts as just now
+	sampleInterval = time.Minute     // to add up all metrics takes milliseconds
+	lossWindow     = 5 * time.Minute // what counts as just now
 
 	// A receiver is a problem when it has taken nothing for maxFailing, or when
 	// an endpoint is behind by maxLag: together with the time for which answers
@@ -25,40 +25,40 @@ const (
 	maxLag     = 8 * time.Second
 )
 
-// totals are the counts of a node at one moment that are to stay as they are.
-type totals struct {
+// lossCounters are the counts of a node at one moment that are to stay as they are.
+type lossCounters struct {
 	at      time.Time
 	missed  int64 // slots
-	dropped map[drop]int64
+	dropped map[dropKey]int64
 }
 
-// A drop is where and why samples are dropped.
-type drop struct{ component, endpoint, reason string }
+// A dropKey is where and why samples are dropped.
+type dropKey struct{ component, endpoint, reason string }
 
-// recent is the totals of the last minutes. Any number of goroutines may use it.
-type recent struct {
-	mu      sync.Mutex
-	list    []totals  // oldest first
-	skipped []string  // URLs of targets that were not scraped when they were due
-	named   time.Time // when skipped was found out
+// lossTracker is the totals of the last minutes. Any number of goroutines may use it.
+type lossTracker struct {
+	mu        sync.Mutex
+	samples   []lossCounters // oldest first
+	skipped   []string       // URLs of targets that were not scraped when they were due
+	skippedAt time.Time      // when skipped was found out
 }
 
-// totalsOf reads the totals of a node.
-func totalsOf(n *Node, at time.Time) totals {
-	t := totals{at: at, missed: n.Load.SlotsMissed, dropped: map[drop]int64{}}
+// readLossCounters reads the totals of a node.
+func readLossCounters(n *Node, at time.Time) lossCounters {
+	t := lossCounters{at: at, missed: n.Load.SlotsMissed, dropped: map[dropKey]int64{}}
 	for _, q := range n.Queues {
 		for reason, count := range q.Dropped {
-			t.dropped[drop{q.Component, q.Name, reason}] = count
+			t.dropped[dropKey{q.Component, q.Name, reason}] = count
 		}
 	}
 	return t
 }
 
-// sample notes the totals of a node, if the last time is long enough ago. It
+// sampleCounters notes the totals of a node, if the last time is long enough ago. It
 // returns how many scrapes were skipped since then.
-func (r *recent) sample(now time.Time, describe func() Node) (skipped int, since time.Time) {
+func (r *lossTracker) sampleCounters(now time.Time, describe func() Node) (skipped int, since time.Time) {
 	r.mu.Lock()
-	due := len(r.list) == 0 || now.Sub(r.list[len(r.list)-1].at) >= sampleEvery
+	due := len(r.samples) == 0 || now.Sub(r.samples[len(r.samples)-1].at) >= sampleInterval
 	r.mu.Unlock()
 	if !due {
 		return 0, now
@@ -66,35 +66,35 @@ func (r *recent) sample(now time.Time, describe func() Node) (skipped int, since
 	n := describe()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	latest := totalsOf(&n, now)
-	if len(r.list) > 0 {
-		before := r.list[len(r.list)-1]
+	latest := readLossCounters(&n, now)
+	if len(r.samples) > 0 {
+		before := r.samples[len(r.samples)-1]
 		skipped, since = int(latest.missed-before.missed), before.at
 	}
-	r.list = slices.DeleteFunc(append(r.list, latest), func(t totals) bool { return now.Sub(t.at) > recentSpan })
+	r.samples = slices.DeleteFunc(append(r.samples, latest), func(t lossCounters) bool { return now.Sub(t.at) > lossWindow })
 	return skipped, since
 }
 
-// name remembers which targets were skipped.
-func (r *recent) name(urls []string, now time.Time) {
+// setSkippedTargets remembers which targets were skipped.
+func (r *lossTracker) setSkippedTargets(urls []string, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.skipped, r.named = urls, now
+	r.skipped, r.skippedAt = urls, now
 }
 
-// problems reports the scrapes that a node has skipped in the last minutes.
-func (r *recent) problems(n *Node, now time.Time) (list []string) {
+// listSkipProblems reports the scrapes that a node has skipped in the last minutes.
+func (r *lossTracker) listSkipProblems(n *Node, now time.Time) (list []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.list) == 0 {
+	if len(r.samples) == 0 {
 		return nil
 	}
-	before := r.list[0]
+	before := r.samples[0]
 	span := now.Sub(before.at).Round(time.Second)
 	// One skipped scrape is a gap of an interval; the timeline names its target.
 	if d := n.Load.SlotsMissed - before.missed; d > 1 {
 		text := fmt.Sprintf("%s skipped in the last %s", words.Count(int(d), "scrape"), span)
-		if len(r.skipped) > 0 && now.Sub(r.named) <= recentSpan {
+		if len(r.skipped) > 0 && now.Sub(r.skippedAt) <= lossWindow {
 			text += ": " + words.List(r.skipped)
 		}
 		list = append(list, text)
@@ -103,19 +103,19 @@ func (r *recent) problems(n *Node, now time.Time) (list []string) {
 }
 
 // listDiscarded returns the items that a node's endpoints have dropped in the last minutes.
-func (r *recent) listDiscarded(n *Node, now time.Time) (list []accounting.Finding) {
+func (r *lossTracker) listDiscarded(n *Node, now time.Time) (list []accounting.Finding) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.list) == 0 {
+	if len(r.samples) == 0 {
 		return nil
 	}
-	before := r.list[0]
+	before := r.samples[0]
 	queues := slices.SortedFunc(slices.Values(n.Queues), func(a, b status.Endpoint) int {
 		return cmp.Or(cmp.Compare(a.Component, b.Component), cmp.Compare(a.Name, b.Name))
 	})
 	for _, q := range queues {
 		for _, reason := range slices.Sorted(maps.Keys(q.Dropped)) {
-			if d := q.Dropped[reason] - before.dropped[drop{q.Component, q.Name, reason}]; d > 0 {
+			if d := q.Dropped[reason] - before.dropped[dropKey{q.Component, q.Name, reason}]; d > 0 {
 				list = append(list, accounting.Finding{
 					Kind: accounting.Discards, Component: q.Component, Unit: accounting.Unit(q.Units()), Count: d, Span: now.Sub(before.at), Reason: q.DropReason(reason),
 				})
@@ -125,12 +125,12 @@ func (r *recent) listDiscarded(n *Node, now time.Time) (list []accounting.Findin
 	return list
 }
 
-// unrepeated returns problems without those of components that are unhealthy only because of
+// dropRedundantProblems returns problems without those of components that are unhealthy only because of
 // their receivers, which stuck says in more detail.
-func unrepeated(problems, stuck []string) []string {
+func dropRedundantProblems(problems, deliveryProblems []string) []string {
 	return slices.DeleteFunc(slices.Clone(problems), func(text string) bool {
 		id, why, unhealthy := strings.Cut(text, " is unhealthy: ")
-		return unhealthy && strings.Contains(why, ": the receiver ") && slices.ContainsFunc(stuck, func(s string) bool {
+		return unhealthy && strings.Contains(why, ": the receiver ") && slices.ContainsFunc(deliveryProblems, func(s string) bool {
 			return strings.HasPrefix(s, id+" ") || strings.HasPrefix(s, id+": ")
 		})
 	})

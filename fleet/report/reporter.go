@@ -91,54 +91,54 @@ type Peer struct {
 	Aside       string    // the reason why it stands aside; "": it does not
 	AsideAt     time.Time // the date from which it does
 
-	seen phase // by a timeline
+	lastPhase phase // by a timeline
 }
 
 const (
-	// patience is how long nodes are waited for. One that was stopped must not
+	// requestTimeout is how long nodes are waited for. One that was stopped must not
 	// keep people from seeing the others.
-	patience = 2 * time.Second
+	requestTimeout = 2 * time.Second
 
-	// fresh is how long an answer is used again, so that ten open pages are
+	// cacheTTL is how long an answer is used again, so that ten open pages are
 	// not ten times the work.
-	fresh = time.Second
+	cacheTTL = time.Second
 
-	// remembered is how old an answer may be where waiting would be worse, as
+	// maxStaleAge is how old an answer may be where waiting would be worse, as
 	// at the top of each page.
-	remembered = 6 * time.Second
+	maxStaleAge = 6 * time.Second
 )
 
 // A Reporter answers for the whole fleet from this node. Any number of
 // goroutines may use it.
 type Reporter struct {
-	cfg   Config
-	found *cell.Cell[findings] // by Run
-	times timeline
-	ills  recent
-	down  outages
-	lists lists
+	cfg       Config
+	lastCheck *cell.Cell[checkResult] // by Run
+	timeline  timeline
+	losses    lossTracker
+	outages   outageTracker
+	lists     targetListCache
 
 	overview    *cell.Cell[overview] // by Run
-	cached      briefCache           // belongs to Run
+	briefs      briefCache           // belongs to Run
 	peersAreUp  atomic.Bool          // the last briefs have ruled out failing targets
 	history     outageHistory
 	volume      volumeCache
 	peerLogs    peerLogs
-	localLogs   memo[Unread]
-	differences differences
+	localLogs   cachedValue[Unread]
+	configDiffs configDiffCache
 
-	summarized memo[inventory] // see summary
-	own        memo[inventory] // this node's targets
-	ownNow     memo[inventory] // the same, for books and marks: see latest
-	paired     memo[pairing]   // see pairs.go
-	nodes      memo[hearing[Node]]
-	rows       memo[table]
-	pages      answers[Page]         // to queries of people
-	parts      answers[part]         // to those of nodes
-	trials     answers[[]Trial]      // by target
-	told       memo[[][]Event]       // events of each node
-	reading    memo[[]status.Source] // this node's, of logs
-	stale      chan struct{}         // holds a token while Run is to ask the nodes again
+	summary         cachedValue[inventory] // see summary
+	inventory       cachedValue[inventory] // this node's targets
+	latestInventory cachedValue[inventory] // the same, for books and marks: see latest
+	paired          cachedValue[pairIndex] // see pairs.go
+	nodes           cachedValue[pollResult[Node]]
+	rows            cachedValue[targetTable]
+	pages           queryCache[Page]             // to queries of people
+	parts           queryCache[pagePart]         // to those of nodes
+	trials          queryCache[[]Trial]          // by target
+	eventLists      cachedValue[[][]Event]       // events of each node
+	logSources      cachedValue[[]status.Source] // this node's, of logs
+	refresh         chan struct{}                // holds a token while Run is to ask the nodes again
 }
 
 // New returns a Reporter. It asks nobody before a method is called.
@@ -146,32 +146,32 @@ func New(cfg Config) *Reporter {
 	if cfg.Now == nil {
 		cfg.Now = func() time.Time { return time.Now().Round(0) }
 	}
-	r := &Reporter{cfg: cfg, times: timeline{busy: cfg.Busy}, found: cell.New(findings{}), stale: make(chan struct{}, 1)}
+	r := &Reporter{cfg: cfg, timeline: timeline{busy: cfg.Busy}, lastCheck: cell.New(checkResult{}), refresh: make(chan struct{}, 1)}
 	r.overview = cell.New(overview{})
 	if cfg.Registry != nil {
-		cfg.Registry.MustRegister(newMeters(r.found), newLoadMeters(r))
+		cfg.Registry.MustRegister(newFleetCollector(r.lastCheck), newLoadCollector(r))
 	}
 	return r
 }
 
-// inventory returns this node's targets, at most a second old unless there are
+// loadInventory returns this node's targets, at most a second old unless there are
 // very many.
-func (r *Reporter) inventory() inventory {
+func (r *Reporter) loadInventory() inventory {
 	now := r.cfg.Now()
-	return r.own.paced(now, fresh, func() inventory {
-		before, _ := r.own.last(now)
-		inv := r.takeInventory().after(before, now)
-		inv.weight = r.weigh(inv.all)
+	return r.inventory.getThrottled(now, cacheTTL, func() inventory {
+		before, _ := r.inventory.peek(now)
+		inv := r.buildInventory().withChangeTimes(before, now)
+		inv.load = r.measureLoad(inv.allTargets)
 		return inv
 	})
 }
 
-// takeInventory returns this node's targets.
-func (r *Reporter) takeInventory() inventory {
+// buildInventory returns this node's targets.
+func (r *Reporter) buildInventory() inventory {
 	if r.cfg.Targets == nil {
 		return inventory{}
 	}
-	return takeInventory(r.cfg.Targets())
+	return newInventory(r.cfg.Targets())
 }
 
 // Node returns what this node says of itself.
@@ -180,13 +180,13 @@ func (r *Reporter) Node() Node {
 	if r.cfg.Describe != nil {
 		n = r.cfg.Describe()
 	}
-	inv := r.summary()
-	n.Targets, n.Pairs = r.markPartial(inv.digests()), r.found.Load().pairs
-	inv.carry(&n.Load)
-	n.Events = r.events()
-	stuck := listDeliveryProblems(&n, r.cfg.Now())
-	n.Findings = slices.Concat(n.Findings, r.ills.listDiscarded(&n, r.cfg.Now()))
-	n.Problems = nonNil(slices.Concat(describeFindings(n.Findings), unrepeated(n.Problems, stuck), r.ills.problems(&n, r.cfg.Now()), stuck, arrears(r.sources()), refusals(&n)))
+	inv := r.loadSummary()
+	n.Targets, n.Pairs = r.markPartial(inv.digests()), r.lastCheck.Load().pairs
+	inv.copyLoadTo(&n.Load)
+	n.Events = r.listRecentEvents()
+	deliveryProblems := listDeliveryProblems(&n, r.cfg.Now())
+	n.Findings = slices.Concat(n.Findings, r.losses.listDiscarded(&n, r.cfg.Now()))
+	n.Problems = nonNil(slices.Concat(describeFindings(n.Findings), dropRedundantProblems(n.Problems, deliveryProblems), r.losses.listSkipProblems(&n, r.cfg.Now()), deliveryProblems, listReadLagProblems(r.listLogSources()), listConfigProblems(&n)))
 	n.Queues = nonNil(n.Queues)
 	if n.Skew == nil {
 		n.Skew = map[string]float64{}
@@ -194,9 +194,9 @@ func (r *Reporter) Node() Node {
 	return n
 }
 
-// refusals says that the configuration which runs is not the one that was last
+// listConfigProblems says that the configuration which runs is not the one that was last
 // given to a node.
-func refusals(n *Node) []string {
+func listConfigProblems(n *Node) []string {
 	if n.Config.Err == "" {
 		return nil
 	}
@@ -206,44 +206,44 @@ func refusals(n *Node) []string {
 // Fleet returns what all nodes say of themselves and what follows from it. It
 // takes as long as the slowest node, at most two seconds.
 func (r *Reporter) Fleet(ctx context.Context) Fleet {
-	return r.judge(r.nodes.get(r.cfg.Now(), fresh, func() hearing[Node] {
-		heard := ask(lasting(ctx), r, request{Want: wantNode}, r.Node)
-		r.fetchDifferences(lasting(ctx), heard.values())
-		return heard
+	return r.buildFleet(r.nodes.get(r.cfg.Now(), cacheTTL, func() pollResult[Node] {
+		polled := pollAll(detachContext(ctx), r, request{Want: wantNode}, r.Node)
+		r.fetchDifferences(detachContext(ctx), polled.values())
+		return polled
 	}))
 }
 
 // Problems returns all that is wrong with the fleet, as the nodes told it a
 // moment ago. It waits for them only if nobody has asked them for remembered.
 func (r *Reporter) Problems(ctx context.Context) []Problem {
-	heard, age := r.nodes.last(r.cfg.Now())
-	if age >= remembered {
+	polled, age := r.nodes.peek(r.cfg.Now())
+	if age >= maxStaleAge {
 		return r.Fleet(ctx).Problems
 	}
-	if age >= fresh {
+	if age >= cacheTTL {
 		select {
-		case r.stale <- struct{}{}:
+		case r.refresh <- struct{}{}:
 		default: // Run has been told
 		}
 	}
-	return r.judge(heard).Problems
+	return r.buildFleet(polled).Problems
 }
 
-// judge puts together what the nodes said.
-func (r *Reporter) judge(heard hearing[Node]) Fleet {
-	found := r.found.Load()
+// buildFleet puts together what the nodes said.
+func (r *Reporter) buildFleet(polled pollResult[Node]) Fleet {
+	found := r.lastCheck.Load()
 	f := Fleet{
-		At: r.cfg.Now(), Asked: r.cfg.Self, Cluster: r.cfg.Cluster, Loans: loansOf(r.cfg.View.Load(), r.cfg.Now()),
-		Nodes: heard.values(), Silent: nonNil(heard.silent), Quorum: quorumOf(r.cfg.View.Load(), r.cfg.Now()),
-		Coverage: nonNil(found.coverage), Drift: describeDrift(found.drift, heard.values()), Verdict: []string{},
+		At: r.cfg.Now(), Asked: r.cfg.Self, Cluster: r.cfg.Cluster, Loans: listActiveLoans(r.cfg.View.Load(), r.cfg.Now()),
+		Nodes: polled.values(), Silent: nonNil(polled.silent), Quorum: quorumOf(r.cfg.View.Load(), r.cfg.Now()),
+		Coverage: nonNil(found.coverage), Drift: describeDrift(found.drift, polled.values()), Verdict: []string{},
 	}
 	slices.SortFunc(f.Nodes, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
 	if view := r.cfg.View.Load(); view.Size(f.At) > 0 {
 		f.Locality, f.SharesDiscovery = view.Locality(f.At), view.SharesDiscovery(f.At)
 	}
 	f.Coverage, f.Backlogs = mergePartial(f.Coverage, f.Nodes), mergeBacklogs(f.Nodes)
-	r.differences.addTo(&f)
-	f.Problems = problems(&f)
+	r.configDiffs.addTo(&f)
+	f.Problems = listProblems(&f)
 	for _, p := range f.Problems {
 		f.Verdict = append(f.Verdict, p.Text)
 	}
@@ -257,24 +257,24 @@ func (r *Reporter) Targets(ctx context.Context, q Query) (Page, error) {
 	if err != nil {
 		return Page{}, err
 	}
-	return r.pages.of(match.Query).get(r.cfg.Now(), fresh, func() Page { return r.page(lasting(ctx), match) }), nil
+	return r.pages.entryFor(match.Query).get(r.cfg.Now(), cacheTTL, func() Page { return r.buildPage(detachContext(ctx), match) }), nil
 }
 
-// shownEvents is how many events a node tells of when it describes itself.
-const shownEvents = 50
+// maxNodeEvents is how many events a node tells of when it describes itself.
+const maxNodeEvents = 50
 
-// events returns the latest events, and before them the deaths of nodes that are
+// listRecentEvents returns the latest events, and before them the deaths of nodes that are
 // still missed.
-func (r *Reporter) events() []Event {
-	list := r.times.list()
-	earlier := list[:max(len(list)-shownEvents, 0)]
-	return nonNil(append(deathsIn(earlier, r.cfg.Now()), list[len(earlier):]...))
+func (r *Reporter) listRecentEvents() []Event {
+	list := r.timeline.listEvents()
+	earlier := list[:max(len(list)-maxNodeEvents, 0)]
+	return nonNil(append(listUnresolvedDeaths(earlier, r.cfg.Now()), list[len(earlier):]...))
 }
 
 // Events returns what happened, as all nodes saw it, the latest last.
 func (r *Reporter) Events(ctx context.Context) []Event {
-	lists := r.told.get(r.cfg.Now(), fresh, func() [][]Event {
-		return ask(lasting(ctx), r, request{Want: wantEvents}, r.times.list).values()
+	lists := r.eventLists.get(r.cfg.Now(), cacheTTL, func() [][]Event {
+		return pollAll(detachContext(ctx), r, request{Want: wantEvents}, r.timeline.listEvents).values()
 	})
 	return mergeEvents(lists...)
 }
@@ -287,7 +287,7 @@ func (r *Reporter) Reloaded(err error) {
 	if err != nil {
 		e.Kind, e.Text = eventRefused, fmt.Sprintf("%s rejected a new configuration and keeps the previous one: %s", e.Node, err)
 	}
-	r.times.add(e)
+	r.timeline.addEvents(e)
 }
 
 // nonNil makes an empty list of none: in JSON it is [] and not null.

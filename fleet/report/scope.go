@@ -24,27 +24,27 @@ const (
 
 	// While nodes of a large cluster join or leave, Views differ all the time, and each node would poll
 	// all others. So Views are not compared until this node's has been the same for settleTime, and
-	// briefs are requested every churnWatch while they show no other difference.
-	settleTime = 6 * time.Second
-	churnWatch = 2 * maxWatch
+	// briefs are requested every churnCheckInterval while they show no other difference.
+	settleTime         = 6 * time.Second
+	churnCheckInterval = 2 * maxCheckInterval
 )
 
 // An overview is the part of a brief that describes other nodes.
 type overview struct {
-	Differs bool            `json:"differs,omitempty"` // the node's last comparison found a difference
-	Peaks   map[string]peak `json:"peaks,omitempty"`   // by component that is not clustered
+	Differs bool                 `json:"differs,omitempty"` // the node's last comparison found a difference
+	Peaks   map[string]peakCount `json:"peaks,omitempty"`   // by component that is not clustered
 }
 
-// A peak is the largest number of targets that any node has in a component. Nodes forward it for
+// A peakCount is the largest number of targets that any node has in a component. Nodes forward it for
 // components that are not clustered, whose targets may differ without a fault.
-type peak struct {
+type peakCount struct {
 	Count int `json:"count"`
 	Hops  int `json:"hops"` // the distance to a node that has so many
 }
 
 // listWatched returns the peers to poll at rest. In a small cluster, these are all peers.
 func (r *Reporter) listWatched() (peers []Peer, isLarge bool) {
-	peers = r.others()
+	peers = r.listLivePeers()
 	reporting := 0
 	for i := range peers {
 		if !peers[i].Foreign {
@@ -60,52 +60,52 @@ func (r *Reporter) listWatched() (peers []Peer, isLarge bool) {
 
 // collectBriefs requests the briefs that one comparison needs, and updates this node's overview.
 // It also returns the least time until the next comparison.
-func (r *Reporter) collectBriefs(ctx context.Context, isChurning bool) (briefs hearing[brief], pause time.Duration) {
+func (r *Reporter) collectBriefs(ctx context.Context, isChurning bool) (briefs pollResult[brief], pause time.Duration) {
 	peers, isLarge := r.listWatched()
 	if !isLarge {
 		briefs = r.pollWatched(ctx, peers)
-		r.publishOverview(briefs.said[0].what, overview{})
+		r.publishOverview(briefs.responses[0].value, overview{})
 		return briefs, 0
 	}
-	accept := func(polled hearing[brief]) {
+	accept := func(polled pollResult[brief]) {
 		briefs = polled
-		for i := 1; isChurning && i < len(briefs.said); i++ {
-			briefs.said[i].what.View = briefs.said[0].what.View
+		for i := 1; isChurning && i < len(briefs.responses); i++ {
+			briefs.responses[i].value.View = briefs.responses[0].value.View
 		}
 	}
 	needsAll := r.overview.Load().Differs
 	if !needsAll {
 		accept(r.pollWatched(ctx, peers))
 		view, now := r.cfg.View.Load(), r.cfg.Now()
-		needsAll = mayHideDifference(briefs.said[1:]) || hasDifference(briefs.said, view, now) || !isChurning && !mostServe(briefs, view, now)
+		needsAll = mayHideDifference(briefs.responses[1:]) || hasDifference(briefs.responses, view, now) || !isChurning && !mostServe(briefs, view, now)
 	}
 	if needsAll {
-		accept(askThese(ctx, r, r.others(), request{Want: wantBrief}, r.brief))
+		accept(pollPeers(ctx, r, r.listLivePeers(), request{Want: wantBrief}, r.buildBrief))
 	} else if isChurning {
-		pause = churnWatch
+		pause = churnCheckInterval
 	}
-	r.publishOverview(briefs.said[0].what, overview{
-		Differs: hasDifference(briefs.said, r.cfg.View.Load(), r.cfg.Now()),
-		Peaks:   mergePeaks(briefs.said),
+	r.publishOverview(briefs.responses[0].value, overview{
+		Differs: hasDifference(briefs.responses, r.cfg.View.Load(), r.cfg.Now()),
+		Peaks:   mergePeaks(briefs.responses),
 	})
 	return briefs, pause
 }
 
-// hasDateNearby reports whether a planned change takes effect within settleTime of now. Briefs from
+// hasChangeNearby reports whether a planned change takes effect within settleTime of now. Briefs from
 // before and after it have different Views.
-func hasDateNearby(view owner.View, now time.Time) bool {
+func hasChangeNearby(view owner.View, now time.Time) bool {
 	return len(view.Dates(now.Add(-settleTime), now.Add(settleTime))) > 0
 }
 
 // mayHideDifference reports whether a peer has found a difference, or runs a build that would not say so.
-func mayHideDifference(peers []said[brief]) bool {
-	return slices.ContainsFunc(peers, func(s said[brief]) bool { return s.what.Overview == nil || s.what.Overview.Differs })
+func mayHideDifference(peers []nodeResponse[brief]) bool {
+	return slices.ContainsFunc(peers, func(s nodeResponse[brief]) bool { return s.value.Overview == nil || s.value.Overview.Differs })
 }
 
 // mostServe reports whether most of the polled peers have responded and serve. Otherwise their
 // briefs do not stand for all nodes.
-func mostServe(briefs hearing[brief], view owner.View, now time.Time) bool {
-	peers, serving := briefs.said[1:], 0
+func mostServe(briefs pollResult[brief], view owner.View, now time.Time) bool {
+	peers, serving := briefs.responses[1:], 0
 	for _, s := range peers {
 		if slices.ContainsFunc(view.Members(), func(m owner.Member) bool { return m.Name == s.node && m.Serves(now) }) {
 			serving++
@@ -115,15 +115,15 @@ func mostServe(briefs hearing[brief], view owner.View, now time.Time) bool {
 }
 
 // hasDifference reports whether nodes differ in their configuration, shared targets or View.
-func hasDifference(briefs []said[brief], view owner.View, now time.Time) bool {
+func hasDifference(briefs []nodeResponse[brief], view owner.View, now time.Time) bool {
 	configs := map[string]bool{}
 	for _, s := range briefs {
-		if s.what.Config != "" {
-			configs[s.what.Config] = true
+		if s.value.Config != "" {
+			configs[s.value.Config] = true
 		}
 	}
-	for _, c := range claimsOf(briefs, view, now) {
-		if c.clustered && !c.agreed() {
+	for _, c := range groupDigests(briefs, view, now) {
+		if c.clustered && !c.isConsistent() {
 			return true
 		}
 	}
@@ -131,23 +131,23 @@ func hasDifference(briefs []said[brief], view owner.View, now time.Time) bool {
 }
 
 // mergePeaks returns the peaks that follow from briefs, of which the first is this node's.
-func mergePeaks(briefs []said[brief]) map[string]peak {
-	peaks := map[string]peak{}
-	add := func(component string, p peak) {
+func mergePeaks(briefs []nodeResponse[brief]) map[string]peakCount {
+	peaks := map[string]peakCount{}
+	add := func(component string, p peakCount) {
 		old := peaks[component]
 		if p.Hops <= maxHops && (p.Count > old.Count || p.Count == old.Count && p.Hops < old.Hops) {
 			peaks[component] = p
 		}
 	}
 	for i, s := range briefs {
-		for _, d := range s.what.Digests {
+		for _, d := range s.value.Digests {
 			if !d.Clustered {
-				add(d.Component, peak{Count: d.Count, Hops: min(i, 1)})
+				add(d.Component, peakCount{Count: d.Count, Hops: min(i, 1)})
 			}
 		}
-		if i > 0 && s.what.Overview != nil {
-			for component, p := range s.what.Overview.Peaks {
-				add(component, peak{Count: p.Count, Hops: p.Hops + 1})
+		if i > 0 && s.value.Overview != nil {
+			for component, p := range s.value.Overview.Peaks {
+				add(component, peakCount{Count: p.Count, Hops: p.Hops + 1})
 			}
 		}
 	}
@@ -155,10 +155,10 @@ func mergePeaks(briefs []said[brief]) map[string]peak {
 }
 
 // addPeaks completes the claims with the targets of nodes whose briefs were not requested.
-func addPeaks(all map[string]*claims, peaks map[string]peak) {
+func addPeaks(all map[string]*componentDigests, peaks map[string]peakCount) {
 	for component, p := range peaks {
 		if all[component] == nil {
-			all[component] = &claims{component: component, interval: forever}
+			all[component] = &componentDigests{component: component, interval: forever}
 		}
 		if c := all[component]; !c.clustered {
 			c.peak = p.Count

@@ -9,27 +9,27 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// noteSkipped notes in the timeline that this node has skipped n scrapes since a
+// recordSkippedScrapes notes in the timeline that this node has skipped n scrapes since a
 // time, and of which targets.
-func (r *Reporter) noteSkipped(n int, since time.Time) {
+func (r *Reporter) recordSkippedScrapes(n int, since time.Time) {
 	now := r.cfg.Now()
 	e := Event{At: now, Seen: r.cfg.Self, Node: r.cfg.Self, Kind: eventSkipped, Moved: -1}
 	e.Text = fmt.Sprintf("%s skipped %s", e.Node, words.Count(n, "scrape"))
-	names := r.skipped(since)
-	r.ills.name(names, now)
+	names := r.findSkippedTargets(since)
+	r.losses.setSkippedTargets(names, now)
 	if len(names) > 0 {
 		e.Text += " of " + words.List(names)
 	}
-	r.times.add(e)
+	r.timeline.addEvents(e)
 }
 
-// skipped returns the URLs of targets whose scrapes have a gap since a time, at a
+// findSkippedTargets returns the URLs of targets whose scrapes have a gap since a time, at a
 // slot that was this node's.
-func (r *Reporter) skipped(since time.Time) (urls []string) {
+func (r *Reporter) findSkippedTargets(since time.Time) (urls []string) {
 	if r.cfg.Scrapes == nil {
 		return nil
 	}
-	inv, view := r.summary(), r.cfg.View.Load()
+	inv, view := r.loadSummary(), r.cfg.View.Load()
 	for i := range inv.sets {
 		for j := range inv.sets[i].targets {
 			t := &inv.sets[i].targets[j]
@@ -49,10 +49,10 @@ func (r *Reporter) skipped(since time.Time) (urls []string) {
 
 // hasGap reports whether a slot of t since a time, one that was ours, has no
 // scrape between two others.
-func hasGap(t *status.Target, scrapes []status.Scrape, since time.Time, ours func(slot time.Time) bool) bool {
+func hasGap(t *status.Target, scrapes []status.Scrape, since time.Time, isOwned func(slot time.Time) bool) bool {
 	for i := 1; i < len(scrapes); i++ {
 		slot := owner.NextSlot(t.Key, t.Interval, scrapes[i-1].Slot)
-		if slot.After(since) && scrapes[i].Slot.Sub(slot) > t.Interval/2 && ours(slot) {
+		if slot.After(since) && scrapes[i].Slot.Sub(slot) > t.Interval/2 && isOwned(slot) {
 			return true
 		}
 	}

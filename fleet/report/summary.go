@@ -14,12 +14,12 @@ import (
 // an inventory whose sets keep only the targets that it has scraped, in any order. The complete
 // inventory is taken when a user or a peer asks for targets, and is dropped soon after.
 
-// summary returns the summary of this node's targets, at most a second old unless there are very many.
-func (r *Reporter) summary() inventory {
+// loadSummary returns the summary of this node's targets, at most a second old unless there are very many.
+func (r *Reporter) loadSummary() inventory {
 	now := r.cfg.Now()
-	return r.summarized.paced(now, fresh, func() inventory {
-		before, _ := r.summarized.last(now)
-		return r.takeSummary().after(before, now)
+	return r.summary.getThrottled(now, cacheTTL, func() inventory {
+		before, _ := r.summary.peek(now)
+		return r.buildSummary().withChangeTimes(before, now)
 	})
 }
 
@@ -27,7 +27,7 @@ func (r *Reporter) summary() inventory {
 // next one is yielded.
 func (r *Reporter) listSummaries() iter.Seq[*status.Target] {
 	if r.cfg.Summaries == nil {
-		return r.takeInventory().all
+		return r.buildInventory().allTargets
 	}
 	return func(yield func(*status.Target) bool) {
 		var t status.Target
@@ -39,16 +39,16 @@ func (r *Reporter) listSummaries() iter.Seq[*status.Target] {
 	}
 }
 
-func (r *Reporter) takeSummary() (inv inventory) {
+func (r *Reporter) buildSummary() (inv inventory) {
 	type setKey struct {
 		component string
 		clustered bool
 	}
-	sets, s := map[setKey]*set{}, (*set)(nil)
-	inv.weight = r.weigh(func(yield func(*status.Target) bool) {
+	sets, s := map[setKey]*targetSet{}, (*targetSet)(nil)
+	inv.load = r.measureLoad(func(yield func(*status.Target) bool) {
 		for t := range r.listSummaries() {
 			if key := (setKey{t.Component, t.Clustered}); s == nil || key != (setKey{s.component, s.clustered}) {
-				s = cmp.Or(sets[key], &set{component: t.Component, clustered: t.Clustered})
+				s = cmp.Or(sets[key], &targetSet{component: t.Component, clustered: t.Clustered})
 				sets[key] = s
 			}
 			if s.add(t); !t.At.IsZero() {
@@ -62,7 +62,7 @@ func (r *Reporter) takeSummary() (inv inventory) {
 	for _, s := range sets {
 		inv.sets = append(inv.sets, *s)
 	}
-	slices.SortFunc(inv.sets, func(a, b set) int {
+	slices.SortFunc(inv.sets, func(a, b targetSet) int {
 		return cmp.Or(cmp.Compare(a.component, b.component), compareBool(a.clustered, b.clustered))
 	})
 	return inv
@@ -90,11 +90,11 @@ func (r *Reporter) locateShared(view owner.View, now time.Time) (spots []owner.S
 
 // dropInventories frees the complete lists of targets that have not been used recently.
 func (r *Reporter) dropInventories(now time.Time) {
-	r.ownNow.expire(now)
+	r.latestInventory.expire(now)
 	r.rows.expire(now)
-	if r.own.expire(now) {
+	if r.inventory.expire(now) {
 		r.lists.mu.Lock()
 		defer r.lists.mu.Unlock()
-		r.lists.held = nil
+		r.lists.byKey = nil
 	}
 }

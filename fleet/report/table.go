@@ -9,66 +9,66 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// A table is the targets of the fleet at one moment, by component and key. It is
+// A targetTable is the targets of the fleet at one moment, by component and key. It is
 // not changed once it is made.
-type table struct {
+type targetTable struct {
 	at     time.Time
 	view   owner.View
-	rows   []row
+	rows   []targetRow
 	silent []Silent
 
-	history history
+	history ownerHistory
 }
 
-// A row is one target; of a component without clustering, on one node.
-type row struct {
+// A targetRow is one target; of a component without clustering, on one node.
+type targetRow struct {
 	status.Target           // as the node saw it that scraped it last
 	owners        []string  // who say that the next slot is theirs
 	downSince     time.Time // zero: it is not down
 	known         []string  // nodes that know it; shared between rows
 }
 
-// An account is what a node serves, with its targets by component.
-type account struct {
+// A nodeTargets is what a node serves, with its targets by component.
+type nodeTargets struct {
 	node string
-	served
+	servedTargets
 	lists [][]status.Target // of served.Digests, by key
 }
 
-// table returns the targets of the fleet, at most a second old. Nodes that have
+// loadTable returns the targets of the fleet, at most a second old. Nodes that have
 // just not answered are not asked.
-func (r *Reporter) table(ctx context.Context, silent ...Silent) table {
-	return r.rows.get(r.cfg.Now(), fresh, func() table {
-		ctx := lasting(ctx)
-		peers := slices.DeleteFunc(r.others(), func(p Peer) bool {
+func (r *Reporter) loadTable(ctx context.Context, silent ...Silent) targetTable {
+	return r.rows.get(r.cfg.Now(), cacheTTL, func() targetTable {
+		ctx := detachContext(ctx)
+		peers := slices.DeleteFunc(r.listLivePeers(), func(p Peer) bool {
 			return slices.ContainsFunc(silent, func(s Silent) bool { return s.Name == p.Name })
 		})
-		heard := askThese(ctx, r, peers, request{Want: wantServed}, r.served)
-		heard.silent = append(heard.silent, silent...)
-		accounts, unread := r.fetchLists(ctx, heard.said)
-		return table{
+		polled := pollPeers(ctx, r, peers, request{Want: wantServed}, r.listServed)
+		polled.silent = append(polled.silent, silent...)
+		reports, failed := r.fetchLists(ctx, polled.responses)
+		return targetTable{
 			at: r.cfg.Now(), view: r.cfg.View.Load(),
-			rows: tabulate(accounts), silent: nonNil(append(heard.silent, unread...)),
-			history: newHistory(&r.times),
+			rows: buildRows(reports), silent: nonNil(append(polled.silent, failed...)),
+			history: newOwnerHistory(&r.timeline),
 		}
 	})
 }
 
-// tabulate makes the rows out of what the nodes say.
-func tabulate(accounts []account) []row {
-	p := placer{known: map[rowKey]int{}}
-	for _, group := range p.group(accounts) {
-		p.add(group)
+// buildRows makes the rows out of what the nodes say.
+func buildRows(reports []nodeTargets) []targetRow {
+	p := rowBuilder{index: map[rowKey]int{}}
+	for _, group := range p.groupNodes(reports) {
+		p.addGroup(group)
 	}
-	for _, a := range accounts {
-		p.claim(a)
+	for _, a := range reports {
+		p.applyServed(a)
 	}
 	return dropVariants(p.rows)
 }
 
 // dropVariants removes the rows of targets that their owner scrapes with other labels.
-func dropVariants(rows []row) []row {
-	isUnowned := func(r row) bool { return r.Clustered && r.Fetch != 0 && len(r.owners) == 0 }
+func dropVariants(rows []targetRow) []targetRow {
+	isUnowned := func(r targetRow) bool { return r.Clustered && r.Fetch != 0 && len(r.owners) == 0 }
 	if !slices.ContainsFunc(rows, isUnowned) {
 		return rows
 	}
@@ -79,7 +79,7 @@ func dropVariants(rows []row) []row {
 			knownBy[key] = append(knownBy[key], r.known)
 		}
 	}
-	return slices.DeleteFunc(rows, func(r row) bool {
+	return slices.DeleteFunc(rows, func(r targetRow) bool {
 		return isUnowned(r) && slices.ContainsFunc(knownBy[rowKey{component: r.Component, key: r.Fetch}], func(nodes []string) bool {
 			return !slices.Contains(nodes, r.known[0])
 		})
@@ -93,37 +93,37 @@ type rowKey struct {
 	node      string
 }
 
-// A placer makes rows.
-type placer struct {
-	rows  []row
-	known map[rowKey]int // index into rows
+// A rowBuilder makes rows.
+type rowBuilder struct {
+	rows  []targetRow
+	index map[rowKey]int // index into rows
 }
 
-// A group is nodes whose targets of one component are the same.
-type group struct {
+// A nodeGroup is nodes whose targets of one component are the same.
+type nodeGroup struct {
 	digest Digest
 	nodes  []string
 	list   []status.Target
 }
 
-// sameness is what the components of one group have in common.
-type sameness struct {
+// groupKey is what the components of one group have in common.
+type groupKey struct {
 	listKey
 	clustered bool
 }
 
-// group sorts the components of all nodes by digest, in the order in which they
+// groupNodes sorts the components of all nodes by digest, in the order in which they
 // are first told of.
-func (p *placer) group(accounts []account) (groups []group) {
-	at := map[sameness]int{}
-	for _, a := range accounts {
+func (p *rowBuilder) groupNodes(reports []nodeTargets) (groups []nodeGroup) {
+	at := map[groupKey]int{}
+	for _, a := range reports {
 		for i, d := range a.Digests {
-			same := sameness{listKey{d.Component, d.Hash}, d.Clustered}
-			g, ok := at[same]
+			key := groupKey{listKey{d.Component, d.Hash}, d.Clustered}
+			g, ok := at[key]
 			if !ok {
 				g = len(groups)
-				at[same] = g
-				groups = append(groups, group{digest: d, list: a.lists[i]})
+				at[key] = g
+				groups = append(groups, nodeGroup{digest: d, list: a.lists[i]})
 			}
 			groups[g].nodes = append(groups[g].nodes, a.node)
 		}
@@ -134,43 +134,43 @@ func (p *placer) group(accounts []account) (groups []group) {
 	return groups
 }
 
-// add adds the targets of a group.
-func (p *placer) add(g group) {
+// addGroup adds the targets of a group.
+func (p *rowBuilder) addGroup(g nodeGroup) {
 	if !g.digest.Clustered {
 		for i, node := range g.nodes {
-			p.addFor(g, g.nodes[i:i+1], node)
+			p.addRows(g, g.nodes[i:i+1], node)
 		}
 		return
 	}
-	p.addFor(g, g.nodes, "")
+	p.addRows(g, g.nodes, "")
 }
 
-// addFor adds the targets of a group that nodes know. owner is the only one who
+// addRows adds the targets of a group that nodes know. owner is the only one who
 // scrapes them; "": they are shared out.
-func (p *placer) addFor(g group, nodes []string, owner string) {
-	joint := map[*string][]string{} // known of rows that other groups know, too, by the list of those
+func (p *rowBuilder) addRows(g nodeGroup, nodes []string, owner string) {
+	merged := map[*string][]string{} // known of rows that other groups know, too, by the list of those
 	for i := range g.list {
 		t := &g.list[i]
 		key := rowKey{g.digest.Component, t.Key, owner}
-		if at, ok := p.known[key]; ok {
+		if at, ok := p.index[key]; ok {
 			known := p.rows[at].known
-			if joint[&known[0]] == nil {
+			if merged[&known[0]] == nil {
 				all := slices.Concat(known, nodes)
 				slices.Sort(all)
-				joint[&known[0]] = slices.Compact(all)
+				merged[&known[0]] = slices.Compact(all)
 			}
-			p.rows[at].known = joint[&known[0]]
+			p.rows[at].known = merged[&known[0]]
 			continue
 		}
-		p.known[key] = len(p.rows)
-		r := row{Target: *t, known: nodes}
+		p.index[key] = len(p.rows)
+		r := targetRow{Target: *t, known: nodes}
 		r.Health, r.Scrape = status.Unknown, status.Scrape{}
 		p.rows = append(p.rows, r)
 	}
 }
 
-// claim notes what a node says that it serves.
-func (p *placer) claim(a account) {
+// applyServed notes what a node says that it serves.
+func (p *rowBuilder) applyServed(a nodeTargets) {
 	for i := range a.Targets {
 		s := &a.Targets[i]
 		if s.Set < 0 || s.Set >= len(a.Digests) {
@@ -180,7 +180,7 @@ func (p *placer) claim(a account) {
 		if !a.Digests[s.Set].Clustered {
 			key.node = a.node
 		}
-		at, ok := p.known[key]
+		at, ok := p.index[key]
 		if !ok {
 			continue // it came between two answers
 		}
@@ -188,7 +188,7 @@ func (p *placer) claim(a account) {
 		if s.Owned {
 			r.owners = append(r.owners, a.node)
 		}
-		if scrape := s.scrape(); scrape.At.After(r.At) || r.At.IsZero() {
+		if scrape := s.lastScrape(); scrape.At.After(r.At) || r.At.IsZero() {
 			r.Health, r.Scrape, r.downSince = s.Health, scrape, time.Time{}
 			if s.Since != 0 && s.Health == status.Down {
 				r.downSince = time.Unix(0, s.Since)

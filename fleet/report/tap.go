@@ -15,8 +15,8 @@ func (r *Reporter) PollTap(ctx context.Context, req tap.Request) ([]tap.Item, []
 	if err != nil {
 		return nil, nil, err
 	}
-	heard := ask(ctx, r, request{Want: wantTap, Tap: req}, func() []tap.Item { return own })
-	return slices.Concat(heard.values()...), heard.silent, nil
+	polled := pollAll(ctx, r, request{Want: wantTap, Tap: req}, func() []tap.Item { return own })
+	return slices.Concat(polled.values()...), polled.silent, nil
 }
 
 func (r *Reporter) pollTapHere(req tap.Request) ([]tap.Item, error) {

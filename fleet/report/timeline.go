@@ -31,9 +31,9 @@ const (
 )
 
 const (
-	maxEvents = 500            // that a node remembers
-	maxPast   = 24 * time.Hour // how long windows of members are remembered
-	sameTime  = 15 * time.Second
+	maxEvents        = 500            // that a node remembers
+	historyRetention = 24 * time.Hour // how long windows of members are remembered
+	eventMergeWindow = 15 * time.Second
 )
 
 // A timeline is what has happened in the cluster as this node saw it. Any
@@ -41,25 +41,25 @@ const (
 type timeline struct {
 	busy func(time.Time) []string // see Config
 
-	mu     sync.Mutex
-	events []Event                 // oldest first
-	peers  []Peer                  // when they were last looked at
-	looked time.Time               // when that was; zero: never
-	view   owner.View              // likewise
-	alone  time.Time               // when this node last saw all of several peers dead
-	past   map[window]owner.Member // windows of members, also of those that View has forgotten
-	lent   map[lending]owner.Loan  // likewise
-	memory owner.View              // made of past and lent
+	mu        sync.Mutex
+	events    []Event                    // oldest first
+	peers     []Peer                     // when they were last looked at
+	updatedAt time.Time                  // when that was; zero: never
+	view      owner.View                 // likewise
+	aloneAt   time.Time                  // when this node last saw all of several peers dead
+	members   map[memberKey]owner.Member // windows of members, also of those that View has forgotten
+	loans     map[loanKey]owner.Loan     // likewise
+	history   owner.View                 // made of past and lent
 }
 
-// A window identifies a member in the past.
-type window struct {
+// A memberKey identifies a member in the past.
+type memberKey struct {
 	name string
 	from int64 // Unix ns
 }
 
-// add adds events, and forgets the oldest.
-func (t *timeline) add(events ...Event) {
+// addEvents adds events, and forgets the oldest.
+func (t *timeline) addEvents(events ...Event) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.events = append(t.events, events...)
@@ -68,37 +68,37 @@ func (t *timeline) add(events ...Event) {
 	}
 }
 
-// list returns the events, the oldest first.
-func (t *timeline) list() []Event {
+// listEvents returns the events, the oldest first.
+func (t *timeline) listEvents() []Event {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Clone(t.events)
 }
 
-// remembered returns a View of all members whose windows are remembered.
-func (t *timeline) remembered() owner.View {
+// historyView returns a View of all members whose windows are remembered.
+func (t *timeline) historyView() owner.View {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.memory
+	return t.history
 }
 
-// follow compares the peers and the View with those of the last time, and notes
+// update compares the peers and the View with those of the last time, and notes
 // what has happened since. keys returns those by which moves are counted.
-func (t *timeline) follow(self string, peers []Peer, view owner.View, now time.Time, keys func() []owner.Spot) {
+func (t *timeline) update(self string, peers []Peer, view owner.View, now time.Time, keys func() []owner.Spot) {
 	t.mu.Lock()
-	before, was, last := t.peers, t.view, t.looked
-	t.peers, t.view, t.looked = peers, view, now
-	troubled := map[string]bool{} // nodes that died, were fenced or stood aside
+	before, was, last := t.peers, t.view, t.updatedAt
+	t.peers, t.view, t.updatedAt = peers, view, now
+	failed := map[string]bool{} // nodes that died, were fenced or stood aside
 	for _, e := range t.events {
 		if e.Kind == eventDied || e.Kind == eventFenced || e.Kind == eventAside {
-			troubled[e.Node] = true
+			failed[e.Node] = true
 		}
 	}
-	t.remember(view, now)
+	t.recordView(view, now)
 	t.mu.Unlock()
-	events := t.retractDeaths(self, compare(before, peers, now), peers, now)
+	events := t.retractDeaths(self, diffPeers(before, peers, now), peers, now)
 	if !last.IsZero() {
-		events = append(events, t.gifts(view, last, now, keys)...)
+		events = append(events, t.listBalanceEvents(view, last, now, keys)...)
 	}
 	if len(events) == 0 {
 		return
@@ -109,43 +109,43 @@ func (t *timeline) follow(self string, peers []Peer, view owner.View, now time.T
 		if e.Seen = self; e.Kind == eventBalanced || e.Kind == eventIsolated {
 			continue
 		}
-		if e.Kind == eventJoined && troubled[e.Node] {
+		if e.Kind == eventJoined && failed[e.Node] {
 			e.Kind = eventReturned
 		}
 		e.IsPartial = view.SharesDiscovery(now)
-		e.Moved = moved(e, was, view, known)
+		e.Moved = countMoved(e, was, view, known)
 		if last.IsZero() {
 			e.Moved = -1
 		}
-		e.Text = tell(e)
+		e.Text = describeEvent(e)
 	}
-	t.add(events...)
+	t.addEvents(events...)
 }
 
-// remember notes the windows of view. One that has vanished without an end ended
+// recordView notes the windows of view. One that has vanished without an end ended
 // now. It needs mu.
-func (t *timeline) remember(view owner.View, now time.Time) {
-	past := map[window]owner.Member{}
-	for key, m := range t.past {
+func (t *timeline) recordView(view owner.View, now time.Time) {
+	past := map[memberKey]owner.Member{}
+	for key, m := range t.members {
 		if m.Until.IsZero() || m.Until.After(now) {
 			m.Until = now
 		}
-		if now.Sub(m.Until) < maxPast {
+		if now.Sub(m.Until) < historyRetention {
 			past[key] = m
 		}
 	}
 	for _, m := range view.Members() {
 		m.Peer = false
-		past[window{m.Name, m.From.UnixNano()}] = m
+		past[memberKey{m.Name, m.From.UnixNano()}] = m
 	}
-	t.past = past
+	t.members = past
 	members := make([]owner.Member, 0, len(past))
 	for _, m := range past {
 		if m.Until.IsZero() || m.From.Before(m.Until) {
 			members = append(members, m)
 		}
 	}
-	t.memory = t.memory.With(members...).WithLoans(t.rememberLoans(view, now)).WithQuorum(view.Quorum()).WithTopology(view.Topology())
+	t.history = t.history.With(members...).WithLoans(t.recordLoans(view, now)).WithQuorum(view.Quorum()).WithTopology(view.Topology())
 }
 
 // phase is how far a life is in serving.
@@ -162,8 +162,8 @@ const (
 	dead
 )
 
-// phase returns how far p is at now.
-func (p *Peer) phase(now time.Time) phase {
+// phaseAt returns how far p is at now.
+func (p *Peer) phaseAt(now time.Time) phase {
 	switch {
 	case p.Down:
 		return dead
@@ -183,40 +183,40 @@ func (p *Peer) phase(now time.Time) phase {
 	return serving
 }
 
-// compare returns what has happened to the lives of nodes. Of lives that were
+// diffPeers returns what has happened to the lives of nodes. Of lives that were
 // not known before it tells what they came to.
-func compare(before, after []Peer, now time.Time) (events []Event) {
-	type life struct{ name, instance string }
-	was := map[life]*Peer{}
+func diffPeers(before, after []Peer, now time.Time) (events []Event) {
+	type peerKey struct{ name, instance string }
+	was := map[peerKey]*Peer{}
 	for i := range before {
-		was[life{before[i].Name, before[i].Instance}] = &before[i]
+		was[peerKey{before[i].Name, before[i].Instance}] = &before[i]
 	}
 	for i := range after {
 		p := &after[i]
 		if p.Foreign {
 			continue // what it does has no date
 		}
-		events = append(events, p.since(was[life{p.Name, p.Instance}], now)...)
+		events = append(events, p.listEventsSince(was[peerKey{p.Name, p.Instance}], now)...)
 	}
 	slices.SortStableFunc(events, func(a, b Event) int { return a.At.Compare(b.At) })
 	return events
 }
 
-// since returns what has happened to a life since it was as before; nil: it was
+// listEventsSince returns what has happened to a life since it was as before; nil: it was
 // not known.
-func (p *Peer) since(before *Peer, now time.Time) (events []Event) {
+func (p *Peer) listEventsSince(before *Peer, now time.Time) (events []Event) {
 	add := func(kind string, at, date time.Time) {
 		events = append(events, Event{At: at, Node: p.Name, Kind: kind, Date: date})
 	}
-	was, is := viewing, p.phase(now)
+	was, is := viewing, p.phaseAt(now)
 	if before != nil {
-		was = before.seen
+		was = before.lastPhase
 	}
-	p.seen = is
+	p.lastPhase = is
 	if p.Displaced && (before == nil || !before.Displaced) {
 		add(eventConflict, now, time.Time{})
 	}
-	began := was < serving && !p.From.IsZero()
+	started := was < serving && !p.From.IsZero()
 	switch is {
 	case viewing:
 		if was == serving || was == leaving {
@@ -231,20 +231,20 @@ func (p *Peer) since(before *Peer, now time.Time) (events []Event) {
 			events = append(events, Event{At: p.AsideAt, Node: p.Name, Kind: eventAside, Date: p.AsideAt, Text: p.Aside})
 		}
 	case serving:
-		if began || was == aside && !p.From.IsZero() {
+		if started || was == aside && !p.From.IsZero() {
 			add(eventJoined, p.From, p.From)
 		} else if was == dead {
 			add(eventReturned, now, time.Time{})
 		}
 	case leaving:
-		if began {
+		if started {
 			add(eventJoined, p.From, p.From)
 		}
 		if was != leaving || !before.Until.Equal(p.Until) {
 			add(eventLeaving, now, p.Until)
 		}
 	case left:
-		if began && p.From.Before(p.Until) {
+		if started && p.From.Before(p.Until) {
 			add(eventJoined, p.From, p.From)
 		}
 		if was != left {
@@ -258,8 +258,8 @@ func (p *Peer) since(before *Peer, now time.Time) (events []Event) {
 	return events
 }
 
-// moved counts the keys that an event moves to or from its node.
-func moved(e *Event, before, after owner.View, spots []owner.Spot) (n int) {
+// countMoved counts the keys that an event moves to or from its node.
+func countMoved(e *Event, before, after owner.View, spots []owner.Spot) (n int) {
 	from, to := after, after
 	was, is := e.Date.Add(-time.Millisecond), e.Date
 	if e.Date.IsZero() {
@@ -276,8 +276,8 @@ func moved(e *Event, before, after owner.View, spots []owner.Spot) (n int) {
 	return n
 }
 
-// tell says in a sentence what happened. The Text of an eventAside has its reason.
-func tell(e *Event) string {
+// describeEvent says in a sentence what happened. The Text of an eventAside has its reason.
+func describeEvent(e *Event) string {
 	date := words.Time(e.Date)
 	targets := "targets"
 	if e.Moved >= 0 {
@@ -317,8 +317,8 @@ func mergeEvents(lists ...[]Event) []Event {
 	seen := map[subject][]int{} // indexes into merged
 	merged := []Event{}
 	for _, e := range all {
-		about := subject{e.Node, happening(e.Kind)}
-		same := slices.IndexFunc(seen[about], func(i int) bool { return e.same(&merged[i]) })
+		about := subject{e.Node, normalizeKind(e.Kind)}
+		same := slices.IndexFunc(seen[about], func(i int) bool { return e.isDuplicateOf(&merged[i]) })
 		if same < 0 {
 			seen[about] = append(seen[about], len(merged))
 			merged = append(merged, e)
@@ -340,20 +340,20 @@ func (e *Event) merge(other Event) {
 	}
 }
 
-// happening returns the kind of an event as all nodes see it: not all of them
+// normalizeKind returns the kind of an event as all nodes see it: not all of them
 // remember that a node which joins was there before.
-func happening(kind string) string {
+func normalizeKind(kind string) string {
 	if kind == eventReturned {
 		return eventJoined
 	}
 	return kind
 }
 
-// same reports whether two events of one kind about one node are the same. Each
+// isDuplicateOf reports whether two events of one kind about one node are the same. Each
 // node dates a death by the last proof of life that it had itself.
-func (e *Event) same(other *Event) bool {
+func (e *Event) isDuplicateOf(other *Event) bool {
 	if e.Kind != eventDied && (!e.Date.IsZero() || !other.Date.IsZero()) {
 		return e.Date.Equal(other.Date)
 	}
-	return e.Seen != other.Seen && e.At.Sub(other.At).Abs() < sameTime
+	return e.Seen != other.Seen && e.At.Sub(other.At).Abs() < eventMergeWindow
 }

@@ -20,30 +20,30 @@ var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 
 func at(seconds int) time.Time { return noon.Add(time.Duration(seconds) * time.Second) }
 
-// lives compares a history of what is known of one life, each a number of
+// formatPeerEvents compares a history of what is known of one life, each a number of
 // seconds after noon, and returns the kinds of events with their dates.
-func lives(steps ...Peer) string {
+func formatPeerEvents(steps ...Peer) string {
 	var before []Peer
-	var said []string
+	var got []string
 	for i, p := range steps {
 		p.Name, p.Instance = "b", "1"
 		after := []Peer{p}
-		for _, e := range compare(before, after, at(i)) {
+		for _, e := range diffPeers(before, after, at(i)) {
 			text := e.Kind
 			if !e.Date.IsZero() {
 				text += fmt.Sprintf("@%d", int(e.Date.Sub(noon).Seconds()))
 			}
-			said = append(said, text)
+			got = append(got, text)
 		}
 		before = after
 	}
-	return strings.Join(said, " ")
+	return strings.Join(got, " ")
 }
 
-func TestLivesAreTold(t *testing.T) {
+func TestPhaseChangesProduceEvents(t *testing.T) {
 	f := func(want string, steps ...Peer) {
 		t.Helper()
-		if got := lives(steps...); got != want {
+		if got := formatPeerEvents(steps...); got != want {
 			t.Errorf("%q; want %q", got, want)
 		}
 	}
@@ -68,15 +68,15 @@ func TestLivesAreTold(t *testing.T) {
 }
 
 // What several nodes saw of one thing is one event.
-func TestWhatSeveralSawIsOneEvent(t *testing.T) {
+func TestDuplicateEventsAreMerged(t *testing.T) {
 	died := Event{At: at(1), Date: at(1), Node: "b", Kind: eventDied, Seen: "a", Moved: 3}
 	f := func(want string, lists ...[]Event) {
 		t.Helper()
-		var said []string
+		var got []string
 		for _, e := range mergeEvents(lists...) {
-			said = append(said, fmt.Sprintf("%d %s %s %s %d", int(e.At.Sub(noon).Seconds()), e.Seen, e.Kind, e.Node, e.Moved))
+			got = append(got, fmt.Sprintf("%d %s %s %s %d", int(e.At.Sub(noon).Seconds()), e.Seen, e.Kind, e.Node, e.Moved))
 		}
-		if diff := cmp.Diff(want, strings.Join(said, "; ")); diff != "" {
+		if diff := cmp.Diff(want, strings.Join(got, "; ")); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
 		}
 	}
@@ -107,17 +107,17 @@ func TestWhatSeveralSawIsOneEvent(t *testing.T) {
 // and each of its targets has a reason for its new owner; then it comes back.
 func TestMovesAreExplained(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, "a", "b", "c")
-		w.know(func(string) []string { return hosts(60) })
+		w := newTestCluster(t, "a", "b", "c")
+		w.setTargets(func(string) []string { return newAddresses(60) })
 		stop := w.run()
 		defer stop()
 		time.Sleep(7 * time.Second)
-		before := w.houses["a"].view.Load()
+		before := w.nodes["a"].view.Load()
 		died := time.Now().Add(-2 * time.Second).Truncate(time.Millisecond)
-		w.change("b", func(p *Peer) { p.Down, p.Gone, p.DownAt = true, true, died }, func(m *owner.Member) { m.Until = died })
+		w.changeMember("b", func(p *Peer) { p.Down, p.Gone, p.DownAt = true, true, died }, func(m *owner.Member) { m.Until = died })
 		time.Sleep(2 * time.Second)
 		moved := 0
-		page, err := w.houses["c"].Targets(t.Context(), Query{Limit: 100})
+		page, err := w.nodes["c"].Targets(t.Context(), Query{Limit: 100})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -135,15 +135,15 @@ func TestMovesAreExplained(t *testing.T) {
 				t.Errorf("%s: since %s, previous %q, why %q; want %s", p.URL, p.Since, p.Previous, p.Why, want)
 			}
 		}
-		events := w.houses["c"].Events(t.Context())
+		events := w.nodes["c"].Events(t.Context())
 		deaths := slices.DeleteFunc(slices.Clone(events), func(e Event) bool { return e.Kind != eventDied })
 		if len(deaths) != 1 || deaths[0].Moved != moved || !deaths[0].At.Equal(died) {
 			t.Errorf("%d targets moved, and there are %+v", moved, deaths)
 		}
 		back := time.Now().Add(5 * time.Second).Truncate(time.Millisecond)
-		w.change("b", func(p *Peer) { *p = Peer{Name: "b", Addr: p.Addr, Instance: "b2", From: back} }, func(m *owner.Member) { m.From, m.Until = back, time.Time{} })
+		w.changeMember("b", func(p *Peer) { *p = Peer{Name: "b", Addr: p.Addr, Instance: "b2", From: back} }, func(m *owner.Member) { m.From, m.Until = back, time.Time{} })
 		time.Sleep(time.Second)
-		page, _ = w.houses["a"].Targets(t.Context(), Query{Limit: 100})
+		page, _ = w.nodes["a"].Targets(t.Context(), Query{Limit: 100})
 		announced := 0
 		for _, p := range page.Targets {
 			if p.Owner == "b" || strings.HasSuffix(p.Why, "; b takes it over at "+words.Time(back)) {
@@ -151,23 +151,23 @@ func TestMovesAreExplained(t *testing.T) {
 			}
 		}
 		time.Sleep(6 * time.Second)
-		var said []string
-		for _, e := range w.houses["a"].Events(t.Context()) {
+		var got []string
+		for _, e := range w.nodes["a"].Events(t.Context()) {
 			if e.Node == "b" {
-				said = append(said, fmt.Sprint(e.Kind, " ", e.Moved))
+				got = append(got, fmt.Sprint(e.Kind, " ", e.Moved))
 			}
 		}
 		want := []string{"joined -1", fmt.Sprint("died ", moved), fmt.Sprint("joining ", moved), fmt.Sprint("returned ", moved)}
-		if announced != moved || !slices.Equal(said, want) {
-			t.Errorf("%d of %d announced; b: %q; want %q", announced, moved, said, want)
+		if announced != moved || !slices.Equal(got, want) {
+			t.Errorf("%d of %d announced; b: %q; want %q", announced, moved, got, want)
 		}
 	})
 }
 
-// change changes what all nodes know of one of them, and its window.
-func (w *town) change(name string, peer func(*Peer), member func(*owner.Member)) {
+// changeMember changes what all nodes know of one of them, and its window.
+func (w *testCluster) changeMember(name string, peer func(*Peer), member func(*owner.Member)) {
 	var view owner.View // its ring is reused
-	for _, h := range w.houses {
+	for _, h := range w.nodes {
 		h.mu.Lock()
 		for i := range h.peers {
 			if h.peers[i].Name == name {
@@ -186,16 +186,16 @@ func (w *town) change(name string, peer func(*Peer), member func(*owner.Member))
 	}
 }
 
-func TestOldEventsAreForgotten(t *testing.T) {
+func TestOldEventsAreDropped(t *testing.T) {
 	r := New(Config{Self: "a", View: cell.New(owner.Alone("a"))})
 	for i := range maxEvents + 10 {
 		r.Reloaded(errors.New(fmt.Sprint("mistake ", i)))
 	}
-	list := r.times.list()
+	list := r.timeline.listEvents()
 	if len(list) != maxEvents || !strings.HasSuffix(list[0].Text, "mistake 10") || list[0].Kind != eventRefused {
 		t.Errorf("%d events, the first: %+v", len(list), list[0])
 	}
-	if n := r.Node(); len(n.Events) != shownEvents {
+	if n := r.Node(); len(n.Events) != maxNodeEvents {
 		t.Errorf("a node tells of %d", len(n.Events))
 	}
 }

@@ -29,79 +29,79 @@ const (
 	interval  = 5 * time.Second
 )
 
-// A town is a cluster in memory: a Reporter for each node, which ask each other
+// A testCluster is a cluster in memory: a Reporter for each node, which ask each other
 // without a network.
-type town struct {
-	t      *testing.T
-	names  []string
-	houses map[string]*house
-	busy   []string // by every plan
+type testCluster struct {
+	t     *testing.T
+	names []string
+	nodes map[string]*testNode
+	busy  []string // by every plan
 }
 
-// A house is one node of a town.
-type house struct {
+// A testNode is one node of a town.
+type testNode struct {
 	*Reporter
-	town     *town
+	cluster  *testCluster
 	name     string
 	view     *cell.Cell[owner.View]
 	registry *prometheus.Registry
 
-	mu      sync.Mutex
-	targets []status.Target
-	came    map[owner.Key]telemetry.Labels // labels that targets came with
-	peers   []Peer
-	node    Node
-	config  string
-	stopped atomic.Bool // answers nothing
-	asked   int         // how often it was asked
-	shares  bool        // its targets with others
-	changed time.Time
+	mu               sync.Mutex
+	targets          []status.Target
+	discoveredLabels map[owner.Key]telemetry.Labels // labels that targets came with
+	peers            []Peer
+	node             Node
+	config           string
+	stopped          atomic.Bool // answers nothing
+	requests         int         // how often it was asked
+	clustered        bool        // its targets with others
+	changed          time.Time
 }
 
-// newTown makes nodes that serve together.
-func newTown(t *testing.T, names ...string) *town {
-	w := &town{t: t, names: names, houses: map[string]*house{}}
+// newTestCluster makes nodes that serve together.
+func newTestCluster(t *testing.T, names ...string) *testCluster {
+	w := &testCluster{t: t, names: names, nodes: map[string]*testNode{}}
 	var members []owner.Member
 	for _, name := range names {
 		members = append(members, owner.Member{Name: name, From: time.Now().Add(-time.Hour)})
 	}
 	for _, name := range names {
-		h := &house{
-			town: w, name: name, view: cell.New(owner.NewView(members...)), registry: prometheus.NewRegistry(),
-			node: Node{Name: name, State: "participant", Stage: "serving"}, config: "same", shares: true,
+		h := &testNode{
+			cluster: w, name: name, view: cell.New(owner.NewView(members...)), registry: prometheus.NewRegistry(),
+			node: Node{Name: name, State: "participant", Stage: "serving"}, config: "same", clustered: true,
 		}
 		for _, other := range names {
 			h.peers = append(h.peers, Peer{Name: other, Addr: other + ":1", State: "participant", Instance: other + "1", Self: other == name, From: time.Now().Add(-time.Hour)})
 		}
 		h.Reporter = New(Config{
 			Self: name, Cluster: "town", View: h.view, Registry: h.registry,
-			Describe: h.describe, ConfigHash: h.hash, Targets: h.list, Census: h.census, Discovered: h.discovered, Origins: h.origins,
-			Scrapes: h.scrapes, Peers: h.known, Ask: h.ask, Busy: func(time.Time) []string { return w.busy },
+			Describe: h.describe, ConfigHash: h.configHash, Targets: h.listTargets, Census: h.census, Discovered: h.discovered, Origins: h.origins,
+			Scrapes: h.scrapes, Peers: h.clonePeers, Ask: h.send, Busy: func(time.Time) []string { return w.busy },
 		})
-		w.houses[name] = h
+		w.nodes[name] = h
 	}
 	return w
 }
 
-func (h *house) describe() Node {
+func (h *testNode) describe() Node {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.node
 }
 
-func (h *house) hash() string {
+func (h *testNode) configHash() string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.config
 }
 
-func (h *house) list() []status.Target {
+func (h *testNode) listTargets() []status.Target {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return slices.Clone(h.targets)
 }
 
-func (h *house) census() []status.Census {
+func (h *testNode) census() []status.Census {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	c := status.Census{Component: component, Clustered: true, Count: len(h.targets), Interval: interval, Changed: h.changed}
@@ -111,28 +111,28 @@ func (h *house) census() []status.Census {
 	return []status.Census{c}
 }
 
-func (h *house) known() []Peer {
+func (h *testNode) clonePeers() []Peer {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return slices.Clone(h.peers)
 }
 
-func (h *house) discovered(_ string, key owner.Key) (telemetry.Labels, bool) {
+func (h *testNode) discovered(_ string, key owner.Key) (telemetry.Labels, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	found, ok := h.came[key]
+	found, ok := h.discoveredLabels[key]
 	return found, ok
 }
 
-func (h *house) origins(_ string, wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
+func (h *testNode) origins(_ string, wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	came := maps.Clone(h.came)
-	maps.DeleteFunc(came, func(key owner.Key, _ telemetry.Labels) bool { return !wanted(key) })
-	return came
+	discovered := maps.Clone(h.discoveredLabels)
+	maps.DeleteFunc(discovered, func(key owner.Key, _ telemetry.Labels) bool { return !wanted(key) })
+	return discovered
 }
 
-func (h *house) scrapes(_ string, key owner.Key) []status.Scrape {
+func (h *testNode) scrapes(_ string, key owner.Key) []status.Scrape {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, t := range h.targets {
@@ -143,15 +143,15 @@ func (h *house) scrapes(_ string, key owner.Key) []status.Scrape {
 	return nil
 }
 
-// ask is Config.Ask. A message takes a millisecond.
-func (h *house) ask(ctx context.Context, node string, body []byte) ([]byte, error) {
-	other := h.town.houses[node]
+// send is Config.Ask. A message takes a millisecond.
+func (h *testNode) send(ctx context.Context, node string, body []byte) ([]byte, error) {
+	other := h.cluster.nodes[node]
 	if other == nil {
 		return nil, errors.New("connection refused")
 	}
 	other.mu.Lock()
 	stopped := other.stopped.Load()
-	other.asked++
+	other.requests++
 	other.mu.Unlock()
 	if stopped {
 		<-ctx.Done()
@@ -161,13 +161,13 @@ func (h *house) ask(ctx context.Context, node string, body []byte) ([]byte, erro
 	return other.Answer(ctx, h.name, body)
 }
 
-// know replaces the targets of a node: each "host:port label=value …". Of those
+// setTargets replaces the targets of a node: each "host:port label=value …". Of those
 // that are its own it has made a scrape.
-func (h *house) know(targets ...string) {
+func (h *testNode) setTargets(targets ...string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.changed = time.Now()
-	h.targets, h.came = nil, map[owner.Key]telemetry.Labels{}
+	h.targets, h.discoveredLabels = nil, map[owner.Key]telemetry.Labels{}
 	for _, text := range targets {
 		words := strings.Fields(text)
 		b := labels.NewBuilder(labels.FromStrings("__address__", words[0], "__meta_node", h.name))
@@ -175,18 +175,18 @@ func (h *house) know(targets ...string) {
 			name, value, _ := strings.Cut(w, "=")
 			b.Set(name, value)
 		}
-		came := b.Labels()
-		key := owner.TargetKey(came)
-		h.came[key] = came
+		discovered := b.Labels()
+		key := owner.TargetKey(discovered)
+		h.discoveredLabels[key] = discovered
 		url := "http://" + words[0] + "/metrics"
-		if sig := came.Get("__param_sig"); sig != "" {
+		if sig := discovered.Get("__param_sig"); sig != "" {
 			url += "?sig=" + sig
 		}
 		t := status.Target{
-			Component: component, Key: key, Fetch: owner.FetchKey(came), Job: "j", URL: url, Interval: interval, Clustered: h.shares, Health: status.Unknown,
-			Labels: labels.FromStrings("instance", came.Get("instance"), "job", "j"),
+			Component: component, Key: key, Fetch: owner.FetchKey(discovered), Job: "j", URL: url, Interval: interval, Clustered: h.clustered, Health: status.Unknown,
+			Labels: labels.FromStrings("instance", discovered.Get("instance"), "job", "j"),
 		}
-		if m, ok := t.Owner(h.view.Load(), time.Now()); !h.shares || ok && m.Name == h.name {
+		if m, ok := t.Owner(h.view.Load(), time.Now()); !h.clustered || ok && m.Name == h.name {
 			t.Health = status.Up
 			t.Scrape = status.Scrape{At: time.Now(), Slot: time.Now(), Duration: time.Millisecond, Bytes: 1000, Samples: 10, Kept: 10}
 		}
@@ -194,18 +194,18 @@ func (h *house) know(targets ...string) {
 	}
 }
 
-// know replaces the targets of all nodes by what each of them makes of them.
-func (w *town) know(f func(node string) []string) {
-	for name, h := range w.houses {
-		h.know(f(name)...)
+// setTargets replaces the targets of all nodes by what each of them makes of them.
+func (w *testCluster) setTargets(f func(node string) []string) {
+	for name, h := range w.nodes {
+		h.setTargets(f(name)...)
 	}
 }
 
 // run runs all Reporters until stop is called.
-func (w *town) run() (stop func()) {
+func (w *testCluster) run() (stop func()) {
 	ctx, cancel := context.WithCancel(w.t.Context())
 	var wg sync.WaitGroup
-	for _, h := range w.houses {
+	for _, h := range w.nodes {
 		wg.Go(func() { h.Run(ctx) })
 	}
 	return func() {
@@ -215,8 +215,8 @@ func (w *town) run() (stop func()) {
 }
 
 // coverage returns what a node says of the component.
-func (w *town) coverage(node string) Coverage {
-	for _, c := range w.houses[node].found.Load().coverage {
+func (w *testCluster) coverage(node string) Coverage {
+	for _, c := range w.nodes[node].lastCheck.Load().coverage {
 		if c.Component == component {
 			return c
 		}
@@ -225,9 +225,9 @@ func (w *town) coverage(node string) Coverage {
 }
 
 // metric returns a metric of a node.
-func (w *town) metric(node, name string) float64 {
+func (w *testCluster) metric(node, name string) float64 {
 	w.t.Helper()
-	families, err := w.houses[node].registry.Gather()
+	families, err := w.nodes[node].registry.Gather()
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -240,16 +240,16 @@ func (w *town) metric(node, name string) float64 {
 	return 0
 }
 
-// hosts returns n targets.
-func hosts(n int) (list []string) {
+// newAddresses returns n targets.
+func newAddresses(n int) (list []string) {
 	for i := range n {
 		list = append(list, fmt.Sprintf("10.0.0.%d:9100", i))
 	}
 	return list
 }
 
-// each appends a label to each target.
-func each(targets []string, label string) []string {
+// withLabel appends a label to each target.
+func withLabel(targets []string, label string) []string {
 	list := make([]string, len(targets))
 	for i, t := range targets {
 		list[i] = t + " " + label

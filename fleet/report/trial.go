@@ -14,7 +14,7 @@ import (
 const (
 	maxTrials    = 3                // nodes that fetch a target for one request
 	trialTimeout = 5 * time.Second  // of one fetch, if the target's own is longer
-	trialReuse   = 30 * time.Second // spares the target while a page that shows the trials is open
+	trialTTL     = 30 * time.Second // spares the target while a page that shows the trials is open
 )
 
 // A Trial is one fetch of a target outside its schedule. It produces no samples.
@@ -35,11 +35,13 @@ func (r *Reporter) Try(ctx context.Context, component string, key owner.Key) ([]
 	if err != nil || len(page.Targets) == 0 || key == 0 || component == "" {
 		return nil, &UnknownTarget{component, key}
 	}
-	return r.trials.of(q).get(r.cfg.Now(), trialReuse, func() []Trial {
+	return r.trials.entryFor(q).get(r.cfg.Now(), trialTTL, func() []Trial {
 		trials := planTrials(&page.Targets[0])
 		var wg sync.WaitGroup
 		for i := range trials {
-			wg.Go(func() { r.runTrial(lasting(ctx), &trials[i], request{Want: wantTrial, Component: component, Key: key}) })
+			wg.Go(func() {
+				r.runTrial(detachContext(ctx), &trials[i], request{Want: wantTrial, Component: component, Key: key})
+			})
 		}
 		wg.Wait()
 		return trials
@@ -57,13 +59,13 @@ func planTrials(p *Placement) []Trial {
 }
 
 func (r *Reporter) runTrial(ctx context.Context, t *Trial, req request) {
-	ctx, cancel := context.WithTimeout(ctx, trialTimeout+patience)
+	ctx, cancel := context.WithTimeout(ctx, trialTimeout+requestTimeout)
 	defer cancel()
 	var s status.Scrape
 	var err error
 	if t.Node == r.cfg.Self {
 		s = r.tryHere(ctx, req)
-	} else if s, err = askOne[status.Scrape](ctx, r, Peer{Name: t.Node}, req); err != nil {
+	} else if s, err = sendRequest[status.Scrape](ctx, r, Peer{Name: t.Node}, req); err != nil {
 		s.Err = "the node could not be asked: " + cmp.Or(context.Cause(ctx), err).Error()
 	}
 	t.At, t.Duration, t.Bytes, t.Err = s.At, s.Duration, s.Bytes, s.Err

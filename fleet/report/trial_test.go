@@ -16,13 +16,13 @@ import (
 
 func TestTargetIsTriedFromItsOwnerAndTwoOtherNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, "a", "b", "c", "d")
-		w.know(func(string) []string { return []string{"app:1"} })
-		a := w.houses["a"]
-		target := a.list()[0]
+		w := newTestCluster(t, "a", "b", "c", "d")
+		w.setTargets(func(string) []string { return []string{"app:1"} })
+		a := w.nodes["a"]
+		target := a.listTargets()[0]
 		m, _ := target.Owner(a.view.Load(), time.Now())
 		var fetches atomic.Int32
-		for name, h := range w.houses {
+		for name, h := range w.nodes {
 			h.cfg.Try = func(ctx context.Context, _ string, _ owner.Key) status.Scrape {
 				if fetches.Add(1); name == m.Name {
 					<-ctx.Done()
@@ -44,7 +44,7 @@ func TestTargetIsTriedFromItsOwnerAndTwoOtherNodes(t *testing.T) {
 		}
 		check(3)
 		check(3)
-		time.Sleep(trialReuse)
+		time.Sleep(trialTTL)
 		check(6)
 		if _, err := a.Try(t.Context(), component, target.Key+1); !errors.As(err, new(*UnknownTarget)) {
 			t.Errorf("an unknown target: %v", err)

@@ -44,7 +44,7 @@ type knownLogs struct {
 func (r *Reporter) listLocalLogs() Unread {
 	return r.localLogs.get(r.cfg.Now(), refreshLogsEvery/2, func() Unread {
 		u := Unread{Node: r.cfg.Self}
-		for _, s := range r.sources() {
+		for _, s := range r.listLogSources() {
 			if !s.Since.IsZero() || !s.Open {
 				continue
 			}
@@ -64,8 +64,8 @@ func (r *Reporter) followPeerLogs(ctx context.Context) {
 		}
 		if r.cfg.ReadsLogs() {
 			due := r.peerLogs.takeDue(r.cfg.Watched(), r.cfg.Now())
-			peers := slices.DeleteFunc(r.others(), func(p Peer) bool { return !slices.Contains(due, p.Name) })
-			r.peerLogs.store(askThese(ctx, r, peers, request{Want: wantLocalLogs}, func() Unread { return Unread{} }).said[1:])
+			peers := slices.DeleteFunc(r.listLivePeers(), func(p Peer) bool { return !slices.Contains(due, p.Name) })
+			r.peerLogs.store(pollPeers(ctx, r, peers, request{Want: wantLocalLogs}, func() Unread { return Unread{} }).responses[1:])
 		}
 	}
 }
@@ -77,7 +77,7 @@ func (p *peerLogs) takeDue(watched []string, now time.Time) (due []string) {
 	if p.known == nil {
 		p.known = map[string]knownLogs{}
 	}
-	maps.DeleteFunc(p.known, func(_ string, k knownLogs) bool { return now.Sub(k.requested) > missed })
+	maps.DeleteFunc(p.known, func(_ string, k knownLogs) bool { return now.Sub(k.requested) > deathReportPeriod })
 	for _, name := range watched {
 		if k := p.known[name]; now.Sub(k.requested) >= refreshLogsEvery {
 			p.known[name], due = knownLogs{k.Unread, now}, append(due, name)
@@ -86,11 +86,11 @@ func (p *peerLogs) takeDue(watched []string, now time.Time) (due []string) {
 	return due
 }
 
-func (p *peerLogs) store(responses []said[Unread]) {
+func (p *peerLogs) store(responses []nodeResponse[Unread]) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, s := range responses {
-		p.known[s.node] = knownLogs{s.what, p.known[s.node].requested}
+		p.known[s.node] = knownLogs{s.value, p.known[s.node].requested}
 	}
 }
 

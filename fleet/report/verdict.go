@@ -11,20 +11,20 @@ import (
 	"github.com/divvy-collector/divvy/fleet/report/words"
 )
 
-// problems returns all that is wrong with a fleet, the worst first: targets that
+// listProblems returns all that is wrong with a fleet, the worst first: targets that
 // are not scraped once, lost data, nodes that died or do not answer, stranded backlogs,
 // targets that are down, the other problems of nodes, configurations that differ.
-func problems(f *Fleet) []Problem {
+func listProblems(f *Fleet) []Problem {
 	all := []Problem{}
 	add := func(about, text string) { all = append(all, Problem{Text: text, About: about}) }
 	for i := range f.Coverage {
 		if c := &f.Coverage[i]; c.Unowned+c.Multiple+len(c.Disagree) > 0 {
-			add(AboutCluster, c.sentence())
+			add(AboutCluster, c.describeProblem())
 		}
 	}
-	ofNodes := addFindings(nodeProblems(f.Nodes), f.Nodes)
+	ofNodes := addFindings(mergeNodeProblems(f.Nodes), f.Nodes)
 	all = append(all, slices.DeleteFunc(slices.Clone(ofNodes), func(p Problem) bool { return !p.IsLoss })...)
-	died := missing(f)
+	died := findMissingNodes(f)
 	for _, e := range died {
 		add(AboutCluster, fmt.Sprintf("node %s died at %s and has not come back", e.Node, words.Time(e.At)))
 	}
@@ -37,54 +37,54 @@ func problems(f *Fleet) []Problem {
 		}
 	}
 	all = append(all, listStrandedProblems(f.Backlogs)...)
-	if down, all := failing(f.Nodes); down > 0 {
+	if down, all := countFailingTargets(f.Nodes); down > 0 {
 		add(AboutTargets, fmt.Sprintf("%s of %s down", words.Number(down), words.Count(all, "target")))
 	}
 	all = append(all, slices.DeleteFunc(ofNodes, func(p Problem) bool { return p.IsLoss })...)
 	for i := range f.Drift {
-		add(AboutCluster, f.Drift[i].sentence())
+		add(AboutCluster, f.Drift[i].describeProblem())
 	}
 	return all
 }
 
-// failing returns how many targets are down, and how many there are.
-func failing(nodes []Node) (down, all int) {
+// countFailingTargets returns how many targets are down, and how many there are.
+func countFailingTargets(nodes []Node) (down, all int) {
 	for i := range nodes {
 		down, all = down+nodes[i].Load.Failing, all+nodes[i].Load.Owned
 	}
 	return down, all
 }
 
-// missed is how long a node that died is waited for. After that it is taken for
+// deathReportPeriod is how long a node that died is waited for. After that it is taken for
 // one that was removed.
-const missed = time.Hour
+const deathReportPeriod = time.Hour
 
-// missing returns the deaths of nodes that have not come back, the oldest first.
-func missing(f *Fleet) (deaths []Event) {
+// findMissingNodes returns the deaths of nodes that have not come back, the oldest first.
+func findMissingNodes(f *Fleet) (deaths []Event) {
 	lists := make([][]Event, len(f.Nodes))
 	for i := range f.Nodes {
 		lists[i] = f.Nodes[i].Events
 	}
-	return slices.DeleteFunc(deathsIn(mergeEvents(lists...), f.At), func(d Event) bool {
+	return slices.DeleteFunc(listUnresolvedDeaths(mergeEvents(lists...), f.At), func(d Event) bool {
 		return slices.ContainsFunc(f.Nodes, func(n Node) bool { return n.Name == d.Node })
 	})
 }
 
-// deathsIn returns the deaths among events after which the node did not come back.
-func deathsIn(events []Event, now time.Time) (deaths []Event) {
+// listUnresolvedDeaths returns the deaths among events after which the node did not come back.
+func listUnresolvedDeaths(events []Event, now time.Time) (deaths []Event) {
 	for _, e := range events {
-		if kind := happening(e.Kind); kind == eventDied || kind == eventJoined || kind == eventAside {
+		if kind := normalizeKind(e.Kind); kind == eventDied || kind == eventJoined || kind == eventAside {
 			deaths = slices.DeleteFunc(deaths, func(d Event) bool { return d.Node == e.Node })
 		}
-		if e.Kind == eventDied && now.Sub(e.At) < missed {
+		if e.Kind == eventDied && now.Sub(e.At) < deathReportPeriod {
 			deaths = append(deaths, e)
 		}
 	}
 	return deaths
 }
 
-// sentence says what is wrong with the coverage of a component.
-func (c *Coverage) sentence() string {
+// describeProblem says what is wrong with the coverage of a component.
+func (c *Coverage) describeProblem() string {
 	var parts []string
 	if c.Unowned > 0 {
 		parts = append(parts, fmt.Sprintf("%d of %s %s scraped by nobody", c.Unowned, words.Count(c.Targets, "target"), words.Verb(c.Unowned, "is", "are")))
@@ -105,8 +105,8 @@ func (c *Coverage) sentence() string {
 	return text
 }
 
-// sentence says which nodes drift, and where.
-func (d *Drift) sentence() string {
+// describeProblem says which nodes drift, and where.
+func (d *Drift) describeProblem() string {
 	text := fmt.Sprintf("node %s %s another configuration than %s since %s", words.List(d.Nodes),
 		words.Verb(len(d.Nodes), "runs", "run"), cmp.Or(d.ComparedWith, "most"), words.Time(d.Since))
 	if len(d.Changes) > 0 {
@@ -124,15 +124,15 @@ func (d *Drift) sentence() string {
 	return text
 }
 
-// moment is what differs where several nodes say the same: since when, by how much, their own port,
+// nodeSpecificText is what differs where several nodes say the same: since when, by how much, their own port,
 // and their backoff.
-var moment = regexp.MustCompile(`\bsince \d\d:\d\d:\d\d \w+|\bis \S+ behind\b|\S+:\d+->|; next attempt in \d+ s$`)
+var nodeSpecificText = regexp.MustCompile(`\bsince \d\d:\d\d:\d\d \w+|\bis \S+ behind\b|\S+:\d+->|; next attempt in \d+ s$`)
 
-// nodeProblems returns the problems of all nodes, without their findings. A problem of several nodes
+// mergeNodeProblems returns the problems of all nodes, without their findings. A problem of several nodes
 // is listed once, in the words of the first.
 // Nodes that wait for a peer come last, after the cause of their wait.
-func nodeProblems(nodes []Node) (all []Problem) {
-	who, about := map[string][]string{}, map[string]Problem{}
+func mergeNodeProblems(nodes []Node) (all []Problem) {
+	nodesByKey, problemByKey := map[string][]string{}, map[string]Problem{}
 	var order []string
 	for i := range nodes {
 		delivers := make(map[string]bool, len(nodes[i].Queues))
@@ -140,26 +140,26 @@ func nodeProblems(nodes []Node) (all []Problem) {
 			delivers[q.Component] = true
 		}
 		for _, text := range nodes[i].Problems[min(len(nodes[i].Findings), len(nodes[i].Problems)):] {
-			what := moment.ReplaceAllString(text, "")
-			if who[what] == nil {
-				order = append(order, what)
-				about[what] = newProblem(text, delivers)
+			key := nodeSpecificText.ReplaceAllString(text, "")
+			if nodesByKey[key] == nil {
+				order = append(order, key)
+				problemByKey[key] = newProblem(text, delivers)
 			}
-			if !slices.Contains(who[what], nodes[i].Name) {
-				who[what] = append(who[what], nodes[i].Name)
+			if !slices.Contains(nodesByKey[key], nodes[i].Name) {
+				nodesByKey[key] = append(nodesByKey[key], nodes[i].Name)
 			}
 		}
 	}
-	rank := func(what string) int {
-		if strings.Contains(what, waitsForNode) {
+	rank := func(key string) int {
+		if strings.Contains(key, waitsForNode) {
 			return 0
 		}
-		return len(who[what])
+		return len(nodesByKey[key])
 	}
 	slices.SortStableFunc(order, func(a, b string) int { return rank(b) - rank(a) })
-	for _, what := range order {
-		p := about[what]
-		p.Text = fmt.Sprintf("%s: %s", words.List(who[what]), p.Text)
+	for _, key := range order {
+		p := problemByKey[key]
+		p.Text = fmt.Sprintf("%s: %s", words.List(nodesByKey[key]), p.Text)
 		all = append(all, p)
 	}
 	return all
@@ -186,14 +186,14 @@ func newProblem(text string, delivers map[string]bool) Problem {
 // FindsTargets reports whether p is about a component that finds or scrapes targets:
 // some may not be in any list.
 func (p Problem) FindsTargets() bool {
-	return p.isOf("discovery.", "prometheus.scrape.", "prometheus.operator.", "pyroscope.scrape.")
+	return p.hasComponentPrefix("discovery.", "prometheus.scrape.", "prometheus.operator.", "pyroscope.scrape.")
 }
 
 // IsOfLogs reports whether p is about a component that reads or sends logs.
-func (p Problem) IsOfLogs() bool { return p.isOf("loki.", "faro.") }
+func (p Problem) IsOfLogs() bool { return p.hasComponentPrefix("loki.", "faro.") }
 
-// isOf reports whether p is about a component whose local ID begins in one of these ways.
-func (p Problem) isOf(kinds ...string) bool {
+// hasComponentPrefix reports whether p is about a component whose local ID begins in one of these ways.
+func (p Problem) hasComponentPrefix(prefixes ...string) bool {
 	local := p.Component[strings.LastIndexByte(p.Component, '/')+1:]
-	return slices.ContainsFunc(kinds, func(kind string) bool { return strings.HasPrefix(local, kind) })
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(local, prefix) })
 }

@@ -14,12 +14,12 @@ import (
 
 // scrape makes the node scrape the targets that it owns, as if all n first ones
 // were down.
-func (h *house) scrape(n int) {
+func (h *testNode) scrape(n int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for i := range h.targets {
 		t := &h.targets[i]
-		if !owns(t, h.view.Load(), h.name, time.Now()) {
+		if !isOwnedBy(t, h.view.Load(), h.name, time.Now()) {
 			continue
 		}
 		t.Health, t.Scrape = status.Up, status.Scrape{Slot: time.Now(), At: time.Now(), Duration: time.Millisecond}
@@ -50,23 +50,23 @@ func TestOutageBeginsWithTheFirstFailure(t *testing.T) {
 }
 
 // problemsOf returns what a node says is wrong, once answers are used no more.
-func (w *town) problemsOf(node string) []Problem {
-	time.Sleep(fresh + time.Millisecond)
-	return w.houses[node].Fleet(w.t.Context()).Problems
+func (w *testCluster) problemsOf(node string) []Problem {
+	time.Sleep(cacheTTL + time.Millisecond)
+	return w.nodes[node].Fleet(w.t.Context()).Problems
 }
 
 // Targets that are down are a problem until they are up. Since when one is down
 // is known to its next owner, too.
-func TestDownTargetsAreAProblemWhoeverScrapesThem(t *testing.T) {
+func TestDownTargetsAreReportedAcrossOwners(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, "a", "b", "c")
-		w.know(func(string) []string { return hosts(59) })
+		w := newTestCluster(t, "a", "b", "c")
+		w.setTargets(func(string) []string { return newAddresses(59) })
 		stop := w.run()
 		defer stop()
 		began := time.Now()
 		check := func(want ...Problem) {
 			t.Helper()
-			for _, h := range w.houses {
+			for _, h := range w.nodes {
 				if h.stopped.Load() {
 					continue
 				}
@@ -76,13 +76,13 @@ func TestDownTargetsAreAProblemWhoeverScrapesThem(t *testing.T) {
 			}
 		}
 		check()
-		for _, h := range w.houses {
+		for _, h := range w.nodes {
 			h.cfg.Scrapes = func(_ string, key owner.Key) []status.Scrape {
 				return []status.Scrape{{At: began.Add(-interval)}, {At: began, Err: "connection refused"}}
 			}
 		}
 		for range 10 {
-			for _, h := range w.houses {
+			for _, h := range w.nodes {
 				h.scrape(11)
 			}
 			time.Sleep(interval)
@@ -90,14 +90,14 @@ func TestDownTargetsAreAProblemWhoeverScrapesThem(t *testing.T) {
 		check(Problem{Text: "11 of 59 targets down", About: AboutTargets})
 
 		died := time.Now()
-		w.houses["b"].stopped.Store(true)
-		w.change("b", func(p *Peer) { p.Down, p.Gone, p.DownAt = true, true, died }, func(m *owner.Member) { m.Until = died })
+		w.nodes["b"].stopped.Store(true)
+		w.changeMember("b", func(p *Peer) { p.Down, p.Gone, p.DownAt = true, true, died }, func(m *owner.Member) { m.Until = died })
 		missing := Problem{Text: "node b died at " + words.Time(died) + " and has not come back", About: AboutCluster}
 		check(missing, Problem{Text: "11 of 59 targets down", About: AboutTargets})
-		w.houses["a"].scrape(11)
-		w.houses["c"].scrape(11)
+		w.nodes["a"].scrape(11)
+		w.nodes["c"].scrape(11)
 		time.Sleep(2 * time.Second)
-		page, err := w.houses["a"].Targets(t.Context(), Query{Health: status.Down})
+		page, err := w.nodes["a"].Targets(t.Context(), Query{Health: status.Down})
 		if err != nil || page.Matched != 11 {
 			t.Fatalf("%d targets down, %v", page.Matched, err)
 		}
@@ -106,8 +106,8 @@ func TestDownTargetsAreAProblemWhoeverScrapesThem(t *testing.T) {
 				t.Errorf("%s of %s is down since %s; want %s", p.URL, p.Owner, p.DownSince, began)
 			}
 		}
-		w.houses["a"].scrape(0)
-		w.houses["c"].scrape(0)
+		w.nodes["a"].scrape(0)
+		w.nodes["c"].scrape(0)
 		check(missing)
 		time.Sleep(50 * time.Minute)
 		check(missing)
@@ -123,7 +123,7 @@ func TestDeadNodeIsAProblemUntilItReturns(t *testing.T) {
 	back := Event{At: at, Date: at, Seen: "a", Node: "b", Kind: eventReturned}
 	f := func(want int, nodes ...Node) {
 		t.Helper()
-		if got := problems(&Fleet{At: at, Nodes: nodes}); len(got) != want {
+		if got := listProblems(&Fleet{At: at, Nodes: nodes}); len(got) != want {
 			t.Errorf("%+v; want %d", got, want)
 		}
 	}
@@ -137,13 +137,13 @@ func TestDeadNodeIsAProblemUntilItReturns(t *testing.T) {
 // Whoever looks 15 seconds after a receiver fails is told, also if nobody has
 // looked for long, or somebody just before it was known.
 func TestOutageOfAReceiverShowsWithin15Seconds(t *testing.T) {
-	f := func(want string, lookedAfter time.Duration, fail func(e *status.Endpoint, since time.Time)) {
+	f := func(want string, queriedAfter time.Duration, fail func(e *status.Endpoint, since time.Time)) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
-			w := newTown(t, "a")
+			w := newTestCluster(t, "a")
 			stop := w.run()
 			defer stop()
-			a, since := w.houses["a"], time.Now()
+			a, since := w.nodes["a"], time.Now()
 			set := func() {
 				e := status.Endpoint{Component: "prometheus.remote_write.x", URL: "http://r/push"}
 				fail(&e, since)
@@ -153,7 +153,7 @@ func TestOutageOfAReceiverShowsWithin15Seconds(t *testing.T) {
 			}
 			for time.Since(since) < 15*time.Second {
 				set()
-				if time.Since(since) == lookedAfter {
+				if time.Since(since) == queriedAfter {
 					a.Problems(t.Context())
 				}
 				time.Sleep(500 * time.Millisecond)
@@ -181,9 +181,9 @@ func TestSkippedScrapesNameTheirTargets(t *testing.T) {
 	f := func(skipped int64, wantProblem string) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
-			w := newTown(t, "a")
-			w.know(func(string) []string { return hosts(2) })
-			a := w.houses["a"]
+			w := newTestCluster(t, "a")
+			w.setTargets(func(string) []string { return newAddresses(2) })
+			a := w.nodes["a"]
 			gap := a.targets[0].Key
 			a.cfg.Scrapes = func(_ string, key owner.Key) (list []status.Scrape) {
 				slot := time.Now().Add(-10 * interval)
@@ -197,7 +197,7 @@ func TestSkippedScrapesNameTheirTargets(t *testing.T) {
 			}
 			stop := w.run()
 			defer stop()
-			time.Sleep(sampleEvery - 10*time.Second)
+			time.Sleep(sampleInterval - 10*time.Second)
 			a.mu.Lock()
 			a.node.Load.SlotsMissed = skipped
 			a.mu.Unlock()
@@ -223,11 +223,11 @@ func TestSkippedScrapesNameTheirTargets(t *testing.T) {
 // that, nor because each node has noticed it at another time.
 func TestFailingReceiverIsOneProblem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, "a", "b")
+		w := newTestCluster(t, "a", "b")
 		stop := w.run()
 		defer stop()
 		for i, name := range []string{"a", "b"} {
-			h := w.houses[name]
+			h := w.nodes[name]
 			h.mu.Lock()
 			since := time.Now().Add(time.Duration(-10-i) * time.Second)
 			h.node.Queues = []status.Endpoint{{Component: "prometheus.remote_write.x", URL: "http://r/push", FailingSince: since, Err: "404 Not Found"}}
@@ -249,10 +249,10 @@ func TestFailingReceiverIsOneProblem(t *testing.T) {
 }
 
 // An exporter in the node's own process is no matter of clustering.
-func TestOwnExporterSaysWhoCanScrapeIt(t *testing.T) {
+func TestInProcessExporterPlacementIsExplained(t *testing.T) {
 	f := func(target status.Target, want string) {
 		t.Helper()
-		if got := new(table).why(&row{Target: target}, &Placement{}); !strings.Contains(got, want) {
+		if got := new(targetTable).explainOwner(&targetRow{Target: target}, &Placement{}); !strings.Contains(got, want) {
 			t.Errorf("%q; want %q", got, want)
 		}
 	}

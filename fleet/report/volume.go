@@ -25,11 +25,11 @@ func (r *Reporter) Volume(ctx context.Context, q volume.Query) (Volume, error) {
 		return Volume{}, fmt.Errorf("read the selector: %w", err)
 	}
 	q.Limit = 0
-	heard := ask(ctx, r, request{Want: wantVolume, Volume: q}, func() volume.Report { return r.measureVolume(q) })
-	for _, part := range heard.values() {
+	polled := pollAll(ctx, r, request{Want: wantVolume, Volume: q}, func() volume.Report { return r.measureVolume(q) })
+	for _, part := range polled.values() {
 		b.AddReport(part)
 	}
-	return Volume{Report: b.Build(), Nodes: len(heard.said), Silent: nonNil(heard.silent)}, nil
+	return Volume{Report: b.Build(), Nodes: len(polled.responses), Silent: nonNil(polled.silent)}, nil
 }
 
 // A volumeCache has this node's last report, so that an open page costs little. Its lock also
@@ -57,7 +57,7 @@ func (r *Reporter) measureVolume(q volume.Query) volume.Report {
 				t.Rows[i].Labels = status.HideLabels(t.Rows[i].Labels)
 			}
 		}
-		c.until = start.Add(min(pace*time.Since(start), 30*time.Second))
+		c.until = start.Add(min(throttleFactor*time.Since(start), 30*time.Second))
 	}
 	return c.report
 }
@@ -67,9 +67,9 @@ const maxNodeSample, maxFleetSample = 20_000, 100_000
 
 // SampleSeries returns samples of the series that all nodes send.
 func (r *Reporter) SampleSeries(ctx context.Context) ([]volume.Sample, []Silent) {
-	limit := maxFleetSample / (1 + len(r.others()))
-	heard := ask(ctx, r, request{Want: wantSeries, Limit: limit}, func() []volume.Sample { return r.sampleSeriesHere(limit) })
-	return slices.Concat(heard.values()...), heard.silent
+	limit := maxFleetSample / (1 + len(r.listLivePeers()))
+	polled := pollAll(ctx, r, request{Want: wantSeries, Limit: limit}, func() []volume.Sample { return r.sampleSeriesHere(limit) })
+	return slices.Concat(polled.values()...), polled.silent
 }
 
 func (r *Reporter) sampleSeriesHere(limit int) []volume.Sample {

@@ -12,9 +12,9 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// within waits for cond to become true, and fails the test if that takes longer
+// waitFor waits for cond to become true, and fails the test if that takes longer
 // than limit. It returns how long it took.
-func within(t *testing.T, limit time.Duration, what string, cond func() bool) time.Duration {
+func waitFor(t *testing.T, limit time.Duration, what string, cond func() bool) time.Duration {
 	t.Helper()
 	begin := time.Now()
 	for !cond() {
@@ -28,21 +28,21 @@ func within(t *testing.T, limit time.Duration, what string, cond func() bool) ti
 
 // A fault is named by every node within an interval of its beginning, and the
 // time of one look.
-func TestFaultsAreNamedWithinAnInterval(t *testing.T) {
-	f := func(name, want string, spoil func(w *town)) {
+func TestFaultsAreReportedWithinAnInterval(t *testing.T) {
+	f := func(name, want string, injectFault func(w *testCluster)) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newTown(t, "a", "b", "c")
-				w.know(func(string) []string { return hosts(30) })
+				w := newTestCluster(t, "a", "b", "c")
+				w.setTargets(func(string) []string { return newAddresses(30) })
 				stop := w.run()
 				defer stop()
 				time.Sleep(17300 * time.Millisecond)
 				if c := w.coverage("a"); c.Targets != 30 || c.Unowned+c.Multiple+len(c.Disagree)+len(c.Faults) > 0 {
 					t.Fatalf("all is well, and coverage is %+v", c)
 				}
-				spoil(w)
+				injectFault(w)
 				for _, node := range w.names {
-					within(t, interval+2*time.Second, "named by "+node, func() bool {
+					waitFor(t, interval+2*time.Second, "named by "+node, func() bool {
 						c := w.coverage(node)
 						for _, f := range c.Faults {
 							if strings.Contains(f.Text, want) {
@@ -62,50 +62,50 @@ func TestFaultsAreNamedWithinAnInterval(t *testing.T) {
 				if got := w.metric("b", "divvy_fleet_nodes_disagreeing"); got != float64(len(c.Disagree)) {
 					t.Errorf("divvy_fleet_nodes_disagreeing is %v; coverage says %v", got, c.Disagree)
 				}
-				if verdict := w.houses["c"].Fleet(t.Context()).Verdict; len(verdict) == 0 || !strings.Contains(verdict[0], component) {
+				if verdict := w.nodes["c"].Fleet(t.Context()).Verdict; len(verdict) == 0 || !strings.Contains(verdict[0], component) {
 					t.Errorf("the verdict is %q", verdict)
 				}
-				w.know(func(string) []string { return hosts(30) })
-				for _, h := range w.houses {
-					h.view.Set(w.houses["a"].view.Load())
+				w.setTargets(func(string) []string { return newAddresses(30) })
+				for _, h := range w.nodes {
+					h.view.Set(w.nodes["a"].view.Load())
 				}
-				within(t, maxWatch, "mended", func() bool {
+				waitFor(t, maxCheckInterval, "mended", func() bool {
 					c := w.coverage("a")
 					return c.Unowned+c.Multiple+len(c.Disagree)+len(c.Faults) == 0
 				})
 			})
 		})
 	}
-	f("label", "label `instance` differs", func(w *town) {
-		w.know(func(node string) []string { return each(hosts(30), "instance="+node) })
+	f("label", "label `instance` differs", func(w *testCluster) {
+		w.setTargets(func(node string) []string { return withLabel(newAddresses(30), "instance="+node) })
 	})
-	f("missing", "b does not find it", func(w *town) { w.houses["b"].know(hosts(10)...) })
-	f("nothing", "b does not find it", func(w *town) { w.houses["b"].know() })
-	f("selfish", "b scrapes all targets", func(w *town) {
-		w.houses["b"].shares = false
-		w.houses["b"].know(hosts(30)...)
-		w.houses["b"].shares = true // when it knows targets again
+	f("missing", "b does not find it", func(w *testCluster) { w.nodes["b"].setTargets(newAddresses(10)...) })
+	f("nothing", "b does not find it", func(w *testCluster) { w.nodes["b"].setTargets() })
+	f("selfish", "b scrapes all targets", func(w *testCluster) {
+		w.nodes["b"].clustered = false
+		w.nodes["b"].setTargets(newAddresses(30)...)
+		w.nodes["b"].clustered = true // when it knows targets again
 	})
-	f("views", "do not agree on who is in the cluster", func(w *town) {
-		v := w.houses["b"].view
+	f("views", "do not agree on who is in the cluster", func(w *testCluster) {
+		v := w.nodes["b"].view
 		v.Set(owner.NewView(v.Load().Members()[:2]...))
 	})
 }
 
 // A label that is another one at each refresh of discovery is found, though no
 // target is known for as long as an interval.
-func TestFreshLabelsAreNamed(t *testing.T) {
+func TestVolatileLabelsAreReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, "a", "b", "c")
-		w.know(func(string) []string { return hosts(30) })
+		w := newTestCluster(t, "a", "b", "c")
+		w.setTargets(func(string) []string { return newAddresses(30) })
 		stop := w.run()
 		defer stop()
 		time.Sleep(11 * time.Second)
 		n := 0
 		refresh := func() {
-			w.know(func(node string) []string {
+			w.setTargets(func(node string) []string {
 				n++
-				return each(hosts(30), fmt.Sprintf("__param_sig=%d", n))
+				return withLabel(newAddresses(30), fmt.Sprintf("__param_sig=%d", n))
 			})
 		}
 		begin := time.Now()
@@ -127,10 +127,10 @@ func TestFreshLabelsAreNamed(t *testing.T) {
 
 func TestFaultStaysReportedIfTargetsChangeDuringAComparison(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, "a", "b", "c")
+		w := newTestCluster(t, "a", "b", "c")
 		refresh := func() {
-			w.know(func(node string) []string {
-				return each(hosts(30), fmt.Sprintf("__param_sig=%s%d", node, time.Now().Unix()))
+			w.setTargets(func(node string) []string {
+				return withLabel(newAddresses(30), fmt.Sprintf("__param_sig=%s%d", node, time.Now().Unix()))
 			})
 		}
 		refresh()
@@ -148,16 +148,16 @@ func TestFaultStaysReportedIfTargetsChangeDuringAComparison(t *testing.T) {
 
 // Discovery that reaches one node before the other is no fault, however often it
 // happens.
-func TestHonestChangesAreNoFault(t *testing.T) {
+func TestDiscoveryLagIsNotAFault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, "a", "b", "c")
-		w.know(func(string) []string { return hosts(5) })
+		w := newTestCluster(t, "a", "b", "c")
+		w.setTargets(func(string) []string { return newAddresses(5) })
 		stop := w.run()
 		defer stop()
 		for n := range 100 {
-			targets := append(hosts(5), fmt.Sprintf("10.0.1.%d:9100", n))
+			targets := append(newAddresses(5), fmt.Sprintf("10.0.1.%d:9100", n))
 			for _, node := range w.names {
-				w.houses[node].know(targets...)
+				w.nodes[node].setTargets(targets...)
 				time.Sleep(700 * time.Millisecond)
 				if c := w.coverage("a"); len(c.Faults)+c.Unowned+c.Multiple > 0 {
 					t.Fatalf("after %d changes: %+v", n, c)
@@ -168,18 +168,18 @@ func TestHonestChangesAreNoFault(t *testing.T) {
 }
 
 // A change of members that not all have heard of for a moment is no fault.
-func TestTransitionsAreNoFault(t *testing.T) {
+func TestMembershipChangesAreNotFaults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, "a", "b", "c")
-		w.know(func(string) []string { return hosts(30) })
+		w := newTestCluster(t, "a", "b", "c")
+		w.setTargets(func(string) []string { return newAddresses(30) })
 		stop := w.run()
 		defer stop()
 		for range 10 {
-			members := w.houses["a"].view.Load().Members()
+			members := w.nodes["a"].view.Load().Members()
 			leaves := append([]owner.Member{}, members...)
 			leaves[2].Until = time.Now().Add(5 * time.Second)
 			for _, view := range []owner.View{owner.NewView(leaves...), owner.NewView(members...)} {
-				for _, h := range w.houses {
+				for _, h := range w.nodes {
 					h.view.Set(view)
 					time.Sleep(300 * time.Millisecond)
 				}
@@ -195,20 +195,20 @@ func TestTransitionsAreNoFault(t *testing.T) {
 }
 
 // Too few members leave every target unscraped, and that is said.
-func TestBelowTheQuorumNothingIsCovered(t *testing.T) {
+func TestAllTargetsAreUnownedBelowQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, "a", "b")
-		for _, h := range w.houses {
+		w := newTestCluster(t, "a", "b")
+		for _, h := range w.nodes {
 			h.view.Set(h.view.Load().WithQuorum(owner.Quorum{Size: 3}))
 		}
-		w.know(func(string) []string { return hosts(30) })
+		w.setTargets(func(string) []string { return newAddresses(30) })
 		stop := w.run()
 		defer stop()
 		time.Sleep(2 * interval)
 		if c := w.coverage("a"); c.Unowned != 30 {
 			t.Errorf("%+v", c)
 		}
-		page, err := w.houses["a"].Targets(t.Context(), Query{})
+		page, err := w.nodes["a"].Targets(t.Context(), Query{})
 		if err != nil || page.Targets[0].Owner != "" || page.Targets[0].Why != "fewer than 3 nodes serve, so none scrapes" {
 			t.Errorf("%+v, %v", page.Targets[0], err)
 		}
@@ -217,28 +217,28 @@ func TestBelowTheQuorumNothingIsCovered(t *testing.T) {
 
 // A configuration that differs for longer than a minute is a drift, with files
 // and components.
-func TestDriftIsNamedAfterAMinute(t *testing.T) {
+func TestDriftIsReportedAfterAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, "a", "b", "c")
-		for _, h := range w.houses {
+		w := newTestCluster(t, "a", "b", "c")
+		for _, h := range w.nodes {
 			h.node.Config = Configuration{Files: map[string]string{"x.alloy": "1", "y.alloy": "1"}, Components: map[string]string{"k.a": "1", "k.b": "1"}}
 		}
 		stop := w.run()
 		defer stop()
 		time.Sleep(10 * time.Second)
-		b := w.houses["b"]
+		b := w.nodes["b"]
 		b.mu.Lock()
 		b.config = "other"
 		b.node.Config.Files = map[string]string{"x.alloy": "1", "y.alloy": "2"}
 		b.node.Config.Components = map[string]string{"k.a": "1", "k.b": "2", "k.c": "1"}
 		b.mu.Unlock()
 		time.Sleep(55 * time.Second)
-		if f := w.houses["c"].Fleet(t.Context()); len(f.Drift) > 0 {
+		if f := w.nodes["c"].Fleet(t.Context()); len(f.Drift) > 0 {
 			t.Errorf("after 55 s: %+v", f.Drift)
 		}
 		time.Sleep(15 * time.Second)
 		for _, node := range w.names {
-			f := w.houses[node].Fleet(t.Context())
+			f := w.nodes[node].Fleet(t.Context())
 			if len(f.Drift) != 1 || fmt.Sprint(f.Drift[0].Nodes, f.Drift[0].Files, f.Drift[0].Components) != "[b] [y.alloy] [k.b k.c]" {
 				t.Errorf("%s: %+v", node, f.Drift)
 			}
@@ -254,23 +254,23 @@ func TestDriftIsNamedAfterAMinute(t *testing.T) {
 
 // A node that is stopped delays nobody for longer than two seconds, and is
 // named; in the meantime it is not asked again by everybody who looks.
-func TestSilentNodesDelayNobody(t *testing.T) {
+func TestRequestsToSilentNodesTimeOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, "a", "b", "c")
-		w.know(func(string) []string { return hosts(30) })
-		c := w.houses["c"]
+		w := newTestCluster(t, "a", "b", "c")
+		w.setTargets(func(string) []string { return newAddresses(30) })
+		c := w.nodes["c"]
 		c.stopped.Store(true)
 		begin := time.Now()
-		f := w.houses["a"].Fleet(t.Context())
-		if took := time.Since(begin); took > patience+10*time.Millisecond {
+		f := w.nodes["a"].Fleet(t.Context())
+		if took := time.Since(begin); took > requestTimeout+10*time.Millisecond {
 			t.Errorf("status took %s", took)
 		}
 		if len(f.Nodes) != 2 || len(f.Silent) != 1 || f.Silent[0].Name != "c" || f.Silent[0].Reason != "no answer within 2s" {
 			t.Errorf("%+v", f)
 		}
 		begin = time.Now()
-		page, err := w.houses["a"].Targets(t.Context(), Query{Owner: "c", Limit: 100})
-		if took := time.Since(begin); err != nil || took > patience+10*time.Millisecond {
+		page, err := w.nodes["a"].Targets(t.Context(), Query{Owner: "c", Limit: 100})
+		if took := time.Since(begin); err != nil || took > requestTimeout+10*time.Millisecond {
 			t.Errorf("targets took %s, %v", took, err)
 		}
 		if page.Total != 30 || page.Matched == 0 || len(page.Silent) != 1 {
@@ -280,18 +280,18 @@ func TestSilentNodesDelayNobody(t *testing.T) {
 }
 
 // The top of a page says what was heard last, and that is renewed meanwhile.
-func TestVerdictWaitsForNobodyTwice(t *testing.T) {
+func TestProblemsAreRefreshedInBackground(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, "a", "b", "c")
-		w.houses["c"].stopped.Store(true)
-		a := w.houses["a"]
+		w := newTestCluster(t, "a", "b", "c")
+		w.nodes["c"].stopped.Store(true)
+		a := w.nodes["a"]
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan struct{})
 		go func() { defer close(ended); a.Run(ctx) }()
 		if first := a.Problems(t.Context()); len(first) == 0 {
 			t.Error("a silent node is no problem")
 		}
-		w.houses["c"].stopped.Store(false)
+		w.nodes["c"].stopped.Store(false)
 		for range 5 {
 			time.Sleep(3 * time.Second)
 			begin := time.Now()
@@ -309,24 +309,24 @@ func TestVerdictWaitsForNobodyTwice(t *testing.T) {
 }
 
 // Ten open pages do not ask ten times.
-func TestAnswersAreShared(t *testing.T) {
+func TestConcurrentQueriesShareOnePoll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, "a", "b", "c")
-		w.know(func(string) []string { return hosts(30) })
+		w := newTestCluster(t, "a", "b", "c")
+		w.setTargets(func(string) []string { return newAddresses(30) })
 		for range 10 {
-			go w.houses["a"].Fleet(t.Context())
-			go w.houses["a"].Targets(t.Context(), Query{})
-			go w.houses["a"].Events(t.Context())
+			go w.nodes["a"].Fleet(t.Context())
+			go w.nodes["a"].Targets(t.Context(), Query{})
+			go w.nodes["a"].Events(t.Context())
 		}
 		synctest.Wait()
 		time.Sleep(10 * time.Millisecond)
 		synctest.Wait()
-		if got := w.houses["b"].asked; got != 3 {
+		if got := w.nodes["b"].requests; got != 3 {
 			t.Errorf("b was asked %d times; want 3", got)
 		}
-		time.Sleep(fresh)
-		w.houses["a"].Fleet(t.Context())
-		if got := w.houses["b"].asked; got != 4 {
+		time.Sleep(cacheTTL)
+		w.nodes["a"].Fleet(t.Context())
+		if got := w.nodes["b"].requests; got != 4 {
 			t.Errorf("b was asked %d times after a second; want 4", got)
 		}
 	})
@@ -334,25 +334,25 @@ func TestAnswersAreShared(t *testing.T) {
 
 func TestRolloutOfALabelIsReportedWithoutUnownedTargets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, "a", "b", "c")
-		members := slices.Clone(w.houses["a"].view.Load().Members())
+		w := newTestCluster(t, "a", "b", "c")
+		members := slices.Clone(w.nodes["a"].view.Load().Members())
 		for i := range members {
 			members[i].KnowsFetchKeys = true
 		}
-		for _, h := range w.houses {
+		for _, h := range w.nodes {
 			h.view.Set(owner.NewView(members...))
 		}
-		w.know(func(string) []string { return each(hosts(30), "team=old") })
+		w.setTargets(func(string) []string { return withLabel(newAddresses(30), "team=old") })
 		defer w.run()()
 		for _, node := range []string{"a", "b"} {
-			w.houses[node].know(each(hosts(30), "team=new")...)
+			w.nodes[node].setTargets(withLabel(newAddresses(30), "team=new")...)
 			time.Sleep(3 * interval)
 			c := w.coverage("c")
 			if c.Targets != 30 || c.Unowned+c.Multiple > 0 || len(c.Faults) == 0 || !strings.Contains(c.Faults[0].Text, "expected while a change is rolled out") {
 				t.Fatalf("after the reload of %s: %+v", node, c)
 			}
-			rows := w.houses["c"].table(t.Context()).rows
-			if len(rows) != 30 || slices.ContainsFunc(rows, func(r row) bool { return len(r.owners) != 1 }) {
+			rows := w.nodes["c"].loadTable(t.Context()).rows
+			if len(rows) != 30 || slices.ContainsFunc(rows, func(r targetRow) bool { return len(r.owners) != 1 }) {
 				t.Errorf("after the reload of %s, %d targets are listed; want 30 with one owner each", node, len(rows))
 			}
 		}

@@ -86,15 +86,15 @@ const (
 	wantLocalLogs = "local-logs"
 )
 
-// served is which targets a node owns or has scraped lately, and which ones it
+// servedTargets is which targets a node owns or has scraped lately, and which ones it
 // knows, in short.
-type served struct {
-	Digests []Digest `json:"digests"`
-	Targets []serve  `json:"targets"`
+type servedTargets struct {
+	Digests []Digest       `json:"digests"`
+	Targets []servedTarget `json:"targets"`
 }
 
-// A serve is one target that a node owns or has scraped lately.
-type serve struct {
+// A servedTarget is one target that a node owns or has scraped lately.
+type servedTarget struct {
 	Set    int           `json:"s"` // index into Digests
 	Key    owner.Key     `json:"k"`
 	Owned  bool          `json:"o,omitempty"`
@@ -107,8 +107,8 @@ type serve struct {
 	Since  int64         `json:"u,omitempty"` // Unix ns; since when it is down
 }
 
-// scrape returns what is said of the last scrape.
-func (s *serve) scrape() status.Scrape {
+// lastScrape returns what is said of the last scrape.
+func (s *servedTarget) lastScrape() status.Scrape {
 	out := status.Scrape{Duration: s.Took, Bytes: s.Counts[0], Samples: s.Counts[1], Kept: s.Counts[2], Err: s.Err}
 	if s.At != 0 {
 		out.Slot, out.At = time.Unix(0, s.Slot), time.Unix(0, s.At)
@@ -116,20 +116,20 @@ func (s *serve) scrape() status.Scrape {
 	return out
 }
 
-// served returns what this node serves.
-func (r *Reporter) served() served {
-	inv, view, now, down := r.inventory(), r.cfg.View.Load(), r.cfg.Now(), r.down.all()
-	out := served{Digests: inv.digests(), Targets: []serve{}}
+// listServed returns what this node serves.
+func (r *Reporter) listServed() servedTargets {
+	inv, view, now, down := r.loadInventory(), r.cfg.View.Load(), r.cfg.Now(), r.outages.snapshot()
+	out := servedTargets{Digests: inv.digests(), Targets: []servedTarget{}}
 	for i := range inv.sets {
 		for j := range inv.sets[i].targets {
 			t := &inv.sets[i].targets[j]
-			s := serve{Set: i, Key: t.Key, Owned: owns(t, view, r.cfg.Self, now)}
-			if !s.Owned && !scrapedLately(t, now) {
+			s := servedTarget{Set: i, Key: t.Key, Owned: isOwnedBy(t, view, r.cfg.Self, now)}
+			if !s.Owned && !wasScrapedRecently(t, now) {
 				continue
 			}
-			one := row{Target: *t}
+			one := targetRow{Target: *t}
 			if out, ok := down[rowKey{component: t.Component, key: t.Key}]; ok {
-				one.fall(out)
+				one.applyOutage(out)
 			}
 			s.Health, s.Took, s.Counts, s.Err = one.Health, one.Duration, [3]int{one.Bytes, one.Samples, one.Kept}, one.Err
 			if !one.At.IsZero() {
@@ -150,20 +150,20 @@ func (r *Reporter) Answer(ctx context.Context, _ string, body []byte) ([]byte, e
 	if err := json.Unmarshal(body, &req); err != nil {
 		return nil, fmt.Errorf("decode request: %w", err)
 	}
-	answer, err := r.answer(ctx, req)
+	response, err := r.handleRequest(ctx, req)
 	if err != nil {
 		return nil, err
 	}
-	return json.Marshal(answer)
+	return json.Marshal(response)
 }
 
-// answer returns the answer to req.
-func (r *Reporter) answer(ctx context.Context, req request) (any, error) {
+// handleRequest returns the answer to req.
+func (r *Reporter) handleRequest(ctx context.Context, req request) (any, error) {
 	switch req.Want {
 	case wantNode:
 		return r.Node(), nil
 	case wantServed:
-		return r.served(), nil
+		return r.listServed(), nil
 	case wantPart:
 		if req.Query == nil {
 			return nil, errors.New("a part needs a query")
@@ -172,34 +172,34 @@ func (r *Reporter) answer(ctx context.Context, req request) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		return r.part(m), nil
+		return r.loadPagePart(m), nil
 	case wantList:
-		if s := r.inventory().set(req.Component); s != nil {
+		if s := r.loadInventory().findSet(req.Component); s != nil {
 			return s.targets, nil
 		}
 		return []status.Target{}, nil
 	case wantPast:
-		return r.past(req), nil
+		return r.readTargetHistory(req), nil
 	case wantEvents:
-		return nonNil(r.times.list()), nil
+		return nonNil(r.timeline.listEvents()), nil
 	case wantHistory:
-		return r.histories(), nil
+		return r.listLocalHistories(), nil
 	case wantOutages:
 		if req.Handover {
 			return r.listHandover(), nil
 		}
-		return r.down.list(), nil
+		return r.outages.listOwned(), nil
 	case wantLogs:
 		if req.Logs == nil {
 			return nil, errors.New("a list of logs needs a query")
 		}
-		return r.logs(*req.Logs), nil
+		return r.buildLocalLogPage(*req.Logs), nil
 	case wantTrial:
 		return r.tryHere(ctx, req), nil
 	case wantBrief:
-		return r.brief(), nil
+		return r.buildBrief(), nil
 	case wantBook:
-		return r.book(r.restrictToPair(r.latest(req.Component), req.Partner)), nil
+		return r.buildBook(r.restrictToPair(r.loadLatestSet(req.Component), req.Partner)), nil
 	case wantPair:
 		return r.describePair(req.Partner), nil
 	case wantDropped:
@@ -221,7 +221,7 @@ func (r *Reporter) answer(ctx context.Context, req request) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		return r.marks(r.latest(req.Component), wanted), nil
+		return r.listMarks(r.loadLatestSet(req.Component), wanted), nil
 	}
 	return nil, fmt.Errorf("%q is not known to this version", req.Want)
 }

@@ -24,12 +24,12 @@ func FuzzAnswer(f *testing.F) {
 		f.Add(text)
 	}
 	f.Add([]byte("{"))
-	w := newTown(&testing.T{}, "a")
-	w.know(func(string) []string { return hosts(3) })
-	f.Fuzz(func(t *testing.T, question []byte) {
-		answer, err := w.houses["a"].Answer(t.Context(), "b", question)
-		if err == nil && !json.Valid(answer) {
-			t.Errorf("%s is answered with %s", question, answer)
+	w := newTestCluster(&testing.T{}, "a")
+	w.setTargets(func(string) []string { return newAddresses(3) })
+	f.Fuzz(func(t *testing.T, body []byte) {
+		response, err := w.nodes["a"].Answer(t.Context(), "b", body)
+		if err == nil && !json.Valid(response) {
+			t.Errorf("%s is answered with %s", body, response)
 		}
 	})
 }
@@ -39,34 +39,34 @@ func FuzzServed(f *testing.F) {
 	f.Add([]byte(`{"digests":[{"component":"prometheus.scrape.x","count":3,"hash":"x","clustered":true}],"targets":[{"s":0,"k":1,"o":true,"a":5}]}`))
 	f.Add([]byte(`{"digests":[{"component":"y","count":-3}],"targets":[{"s":7},{"s":-1}]}`))
 	f.Add([]byte(`{"targets":[{"s":0,"t":-9223372036854775808,"a":9223372036854775807}]}`))
-	f.Fuzz(func(t *testing.T, answer []byte) {
-		var s served
-		if json.Unmarshal(answer, &s) != nil {
+	f.Fuzz(func(t *testing.T, response []byte) {
+		var s servedTargets
+		if json.Unmarshal(response, &s) != nil {
 			return
 		}
-		w := newTown(t, "a")
-		w.know(func(string) []string { return hosts(3) })
-		a := w.houses["a"]
-		accounts := []account{{node: "b", served: s, lists: make([][]status.Target, len(s.Digests))}, {node: "a", served: a.served()}}
-		accounts[1].lists = [][]status.Target{a.inventory().sets[0].targets}
-		tab := table{at: time.Now(), view: a.view.Load(), rows: tabulate(accounts), history: newHistory(&a.times)}
-		if p := tab.page(matcher{}); p.Total != 3 {
+		w := newTestCluster(t, "a")
+		w.setTargets(func(string) []string { return newAddresses(3) })
+		a := w.nodes["a"]
+		reports := []nodeTargets{{node: "b", servedTargets: s, lists: make([][]status.Target, len(s.Digests))}, {node: "a", servedTargets: a.listServed()}}
+		reports[1].lists = [][]status.Target{a.loadInventory().sets[0].targets}
+		tab := targetTable{at: time.Now(), view: a.view.Load(), rows: buildRows(reports), history: newOwnerHistory(&a.timeline)}
+		if p := tab.selectPage(matcher{}); p.Total != 3 {
 			t.Errorf("%d targets", p.Total)
 		}
 	})
 }
 
 // A target is followed back through all components that made it what it is.
-func TestWayOfATargetIsFound(t *testing.T) {
+func TestRelabellingIsTracedThroughComponents(t *testing.T) {
 	set := func(text string) telemetry.Labels { return labels.FromStrings("__address__", "h:1", "step", text) }
-	ways := []status.Relabelling{
+	relabellings := []status.Relabelling{
 		{Component: "second", Before: set("1"), Steps: []status.Rule{{Labels: set("2"), Kept: true}}},
 		{Component: "other", Before: set("1"), Steps: []status.Rule{{Labels: set("9"), Kept: true}}},
 		{Component: "first", Before: set("0"), Steps: []status.Rule{{Labels: set("1"), Kept: true}}},
 		{Component: "loop", Before: set("0"), Steps: []status.Rule{{Labels: set("0"), Kept: true}}},
 	}
 	explain := func(wanted func(before, after telemetry.Labels) bool) (list []status.Relabelling) {
-		for _, w := range ways {
+		for _, w := range relabellings {
 			if wanted(w.Before, w.Steps[len(w.Steps)-1].Labels) {
 				list = append(list, w)
 			}
@@ -74,7 +74,7 @@ func TestWayOfATargetIsFound(t *testing.T) {
 		return list
 	}
 	var got []string
-	for _, w := range trace(set("2"), explain) {
+	for _, w := range traceRelabelling(set("2"), explain) {
 		got = append(got, w.Component)
 	}
 	if strings.Join(got, " ") != "first second" {
@@ -84,12 +84,12 @@ func TestWayOfATargetIsFound(t *testing.T) {
 
 // All about a target is told by any node: the scrapes by its owner, the labels
 // by one that knows it.
-func TestAnyNodeKnowsAllAboutATarget(t *testing.T) {
+func TestAnyNodeReportsTargetDetails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(t, "a", "b", "c")
-		w.know(func(string) []string { return hosts(20) })
-		w.houses["c"].know()
-		page, err := w.houses["a"].Targets(t.Context(), Query{})
+		w := newTestCluster(t, "a", "b", "c")
+		w.setTargets(func(string) []string { return newAddresses(20) })
+		w.nodes["c"].setTargets()
+		page, err := w.nodes["a"].Targets(t.Context(), Query{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -98,13 +98,13 @@ func TestAnyNodeKnowsAllAboutATarget(t *testing.T) {
 				continue // c's, which does not know it
 			}
 			for _, node := range w.names {
-				d, err := w.houses[node].Detail(t.Context(), component, p.Key)
+				d, err := w.nodes[node].Detail(t.Context(), component, p.Key)
 				if err != nil || len(d.Scrapes) != 1 || d.Discovered.Get("__address__") == "" || d.Owner != p.Owner {
 					t.Fatalf("%s says of %s: %+v, %v", node, p.URL, d, err)
 				}
 			}
 		}
-		if _, err := w.houses["c"].Detail(t.Context(), component, owner.Key(1)); err == nil {
+		if _, err := w.nodes["c"].Detail(t.Context(), component, owner.Key(1)); err == nil {
 			t.Error("a target that nobody knows is told of")
 		}
 	})
