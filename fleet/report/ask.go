@@ -9,22 +9,22 @@ import (
 	"sync"
 )
 
-// maxConcurrentRequests is how many nodes are asked at the same time.
+// maxConcurrentRequests limits the requests of one poll that are in flight.
 const maxConcurrentRequests = 64
 
-// A pollResult is the answers of all nodes to one question.
+// A pollResult holds the responses of all polled nodes to one request.
 type pollResult[T any] struct {
-	responses []nodeResponse[T] // this node's first
+	responses []nodeResponse[T] // the first is this node's
 	silent    []Silent
 }
 
-// nodeResponse is the answer of one node.
+// A nodeResponse is the response of one node.
 type nodeResponse[T any] struct {
 	node  string
 	value T
 }
 
-// values returns the answers alone.
+// values returns the responses without the node names.
 func (h pollResult[T]) values() []T {
 	list := make([]T, len(h.responses))
 	for i, s := range h.responses {
@@ -33,13 +33,13 @@ func (h pollResult[T]) values() []T {
 	return list
 }
 
-// pollAll asks all other nodes the same, and returns when all have answered or were
-// waited for long enough. self is this node's own answer.
+// pollAll sends req to all live peers, and returns when each has responded or timed out. self
+// produces this node's own response.
 func pollAll[T any](ctx context.Context, r *Reporter, req request, self func() T) pollResult[T] {
 	return pollPeers(ctx, r, r.listLivePeers(), req, self)
 }
 
-// pollPeers is ask for some nodes.
+// pollPeers is like pollAll, but polls only the given peers.
 func pollPeers[T any](ctx context.Context, r *Reporter, peers []Peer, req request, self func() T) pollResult[T] {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -65,7 +65,7 @@ func pollPeers[T any](ctx context.Context, r *Reporter, peers []Peer, req reques
 	return result
 }
 
-// listPeers returns everybody that is known.
+// listPeers returns all known nodes, including this one and departed ones.
 func (r *Reporter) listPeers() []Peer {
 	if r.cfg.Peers == nil {
 		return nil
@@ -73,19 +73,19 @@ func (r *Reporter) listPeers() []Peer {
 	return r.cfg.Peers()
 }
 
-// listLivePeers returns the other nodes that live.
+// listLivePeers returns the other nodes that have not departed.
 func (r *Reporter) listLivePeers() []Peer {
 	return slices.DeleteFunc(r.listPeers(), func(p Peer) bool { return p.Self || p.Gone })
 }
 
-// detachContext returns ctx for what is made for others, too: they wait for it even
-// when the one who asked first does not.
+// detachContext returns the context for a shared computation. Other callers still wait for the
+// result after the first one has cancelled.
 func detachContext(ctx context.Context) context.Context { return context.WithoutCancel(ctx) }
 
-// errForeign is why a node of other software does not answer.
+// errForeign is the error for a peer that does not run divvy.
 var errForeign = errors.New("it is a node of Grafana Alloy, which does not report")
 
-// sendRequest asks one node.
+// sendRequest sends req to one peer and decodes the response.
 func sendRequest[T any](ctx context.Context, r *Reporter, p Peer, req request) (response T, err error) {
 	if p.Foreign {
 		return response, errForeign
@@ -102,12 +102,12 @@ func sendRequest[T any](ctx context.Context, r *Reporter, p Peer, req request) (
 		return response, err
 	}
 	if err := json.Unmarshal(b, &response); err != nil {
-		return response, fmt.Errorf("decode answer: %w", err)
+		return response, fmt.Errorf("decode response: %w", err)
 	}
 	return response, nil
 }
 
-// describeRequestError says in a few words why a node gave no answer.
+// describeRequestError returns a short reason why a node did not respond.
 func describeRequestError(err error) string {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Sprintf("no answer within %s", requestTimeout)

@@ -13,9 +13,9 @@ import (
 
 // A Backlog is undelivered data of one endpoint that its node does not simply send in order.
 type Backlog struct {
-	Node  string       `json:"node"` // that has collected the data
+	Node  string       `json:"node"` // the node that collected the data
 	State BacklogState `json:"state"`
-	Peer  string       `json:"peer,omitempty"` // that holds it, relays it, or is waited for
+	Peer  string       `json:"peer,omitempty"` // the node that holds it, relays it, or is waited for
 
 	Component string `json:"component"`
 	Endpoint  string `json:"endpoint"` // its name
@@ -28,12 +28,12 @@ type Backlog struct {
 	Seen  time.Time     `json:"seen,omitzero"` // time of the last report of a stranded backlog
 }
 
-// A BacklogState says where a Backlog is, or why it is not sent.
+// A BacklogState describes where a Backlog is, or why it is not sent.
 type BacklogState string
 
 // States of a Backlog.
 const (
-	BacklogStranded BacklogState = "stranded" // its node has stopped reporting it and does not answer
+	BacklogStranded BacklogState = "stranded" // its node has stopped reporting it and does not respond
 	BacklogHeld     BacklogState = "held"     // its node has handed it over to Peer
 	BacklogRelayed  BacklogState = "relayed"  // its node cannot reach the receiver and sends through Peer
 	BacklogWaiting  BacklogState = "waiting"  // older data of Peer must arrive first
@@ -126,7 +126,7 @@ func mergeBacklogs(nodes []Node) []Backlog {
 	return nonNil(list)
 }
 
-// mergeStranded returns the latest report of each stranded backlog. A node that answers has none,
+// mergeStranded returns the latest report of each stranded backlog. A node that responds has none,
 // because its own report is more recent than that of any peer.
 func mergeStranded(nodes []Node) (list []Backlog) {
 	responded := make(map[string]bool, len(nodes))
@@ -164,7 +164,7 @@ func listStrandedProblems(backlogs []Backlog) (list []Problem) {
 	return list
 }
 
-// listDeliveryProblems says which endpoints of a node deliver nothing, are behind, or need a relay.
+// listDeliveryProblems describes the endpoints of a node that fail, are behind, or need a relay.
 func listDeliveryProblems(n *Node, now time.Time) (list []string) {
 	for _, e := range n.Queues {
 		if text := describeDelivery(e, now); text != "" {
@@ -180,7 +180,7 @@ const waitsForNode = " waits for node "
 // areDiscarded identifies the problem of an endpoint whose receiver rejects data for good.
 const areDiscarded = "; they are discarded"
 
-// describeDelivery says what is wrong with an endpoint, or returns "". The text has no counts, so
+// describeDelivery describes the problem of an endpoint, or returns "". The text has no counts, so
 // that mergeNodeProblems can merge the texts of several nodes.
 func describeDelivery(e status.Endpoint, now time.Time) string {
 	failing := !e.FailingSince.IsZero() && now.Sub(e.FailingSince) >= maxFailing

@@ -82,7 +82,7 @@ func TestBacklogsAreMergedAndSorted(t *testing.T) {
 	}
 }
 
-// The death of a node is no problem after an hour, but its backlog still is.
+// The death of a node is no longer reported after an hour, but its backlog still is.
 func TestStrandedBacklogIsOneProblemOnEveryNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b")
@@ -108,12 +108,12 @@ func TestStrandedBacklogIsOneProblemOnEveryNode(t *testing.T) {
 		}
 		report("b")
 		if got := w.problemsOf("a"); len(got) > 0 {
-			t.Errorf("b answers, and the problems are %+v", got)
+			t.Errorf("b responds, and the problems are %+v", got)
 		}
 	})
 }
 
-// The health of the component says that nothing is delivered, which is false for a relaying node.
+// The component's health claims that no data is delivered, which is false for a relaying node.
 func TestRelayingAndWaitingNodesAreNotReportedAsFailing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")

@@ -7,10 +7,10 @@ import (
 	"github.com/divvy-collector/divvy/internal/accounting"
 )
 
-// Balances are the accounts of components on all nodes together, and the response of
+// Balances holds the item counts of components, summed over all nodes. It is the response of
 // /api/v0/fleet/balance.
 type Balances struct {
-	Nodes      int                  `json:"nodes"`  // that have responded
+	Nodes      int                  `json:"nodes"`  // number of nodes that responded
 	Window     time.Duration        `json:"window"` // of the rates
 	Components []accounting.Balance `json:"components"`
 	Silent     []Silent             `json:"silent"`

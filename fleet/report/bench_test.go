@@ -13,8 +13,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// newBenchCluster makes a town, of three nodes if none are named, whose targets have labels as in real
-// life.
+// newBenchCluster returns a cluster with n realistically labelled targets. Without names, it has
+// three nodes.
 func newBenchCluster(b *testing.B, n int, names ...string) *testCluster {
 	if len(names) == 0 {
 		names = []string{"a", "b", "c"}
@@ -43,8 +43,8 @@ func newBenchCluster(b *testing.B, n int, names ...string) *testCluster {
 	return w
 }
 
-// A page of 10,000 targets on three nodes, from nothing: all nodes are asked,
-// and all of this is done by this process, also what the others do.
+// Measures a page of 10,000 targets on three nodes with empty caches. The time includes the work of
+// the peers.
 func BenchmarkPageCold(b *testing.B) {
 	w := newBenchCluster(b, 10_000)
 	a := w.nodes["a"]
@@ -59,8 +59,7 @@ func BenchmarkPageCold(b *testing.B) {
 	}
 }
 
-// What an open page costs at each update, with as many targets on one node: all
-// that it shows is computed anew.
+// Measures one update of an open page on a single node, with empty caches.
 func BenchmarkOpenPage(b *testing.B) {
 	for _, n := range []int{1000, 10_000, 100_000, 1_000_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
@@ -78,7 +77,7 @@ func BenchmarkOpenPage(b *testing.B) {
 	}
 }
 
-// A page while the answers are fresh: what filtering and sorting cost.
+// Measures filtering and sorting with cached inventories.
 func BenchmarkPageWarm(b *testing.B) {
 	w := newBenchCluster(b, 10_000)
 	a := w.nodes["a"]
@@ -92,7 +91,7 @@ func BenchmarkPageWarm(b *testing.B) {
 	}
 }
 
-// What two of three nodes answer for a page of all targets.
+// Measures one peer's response for the table of all targets.
 func BenchmarkServed(b *testing.B) {
 	w := newBenchCluster(b, 10_000)
 	a := w.nodes["a"]
@@ -107,7 +106,7 @@ func BenchmarkServed(b *testing.B) {
 	b.ReportMetric(float64(size), "bytes")
 }
 
-// What a look costs a node while all is well.
+// Measures one check of a healthy cluster.
 func BenchmarkCheckFleet(b *testing.B) {
 	w := newBenchCluster(b, 10_000)
 	a := w.nodes["a"]
@@ -117,7 +116,7 @@ func BenchmarkCheckFleet(b *testing.B) {
 	}
 }
 
-// What a comparison costs when each node knows every target by another name.
+// Measures a comparison in which every target has different labels on each node.
 func BenchmarkCompareTargets(b *testing.B) {
 	w := newBenchCluster(b, 10_000)
 	for _, h := range w.nodes {

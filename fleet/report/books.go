@@ -17,18 +17,16 @@ import (
 )
 
 const (
-	// maxMarks is how many targets of one node are looked at to find out in
-	// what they differ from other nodes'. Of more, the first by URL are: the
-	// same ones on all nodes.
+	// maxMarks limits the targets of one node whose labels are compared. Above the limit, the first
+	// ones by URL are used, so that all nodes choose the same targets.
 	maxMarks = 20_000
 
-	// maxOddKeys is how many odd keys of a node are asked about: what a question
-	// may hold.
+	// maxOddKeys limits the keys in one request for Marks, and so the size of the request.
 	maxOddKeys = 50_000
 )
 
-// buildBook writes the book of a set as this node sees it; nil is an empty set. Each
-// key is asked about at its own next slot.
+// buildBook returns the keys of s with their owners in this node's View. Each owner is looked up at
+// the target's next slot. A nil set is empty.
 func (r *Reporter) buildBook(s *targetSet) coverage.Book {
 	if s == nil {
 		return coverage.NewBook(r.cfg.Self, false)
@@ -43,8 +41,8 @@ func (r *Reporter) buildBook(s *targetSet) coverage.Book {
 	return b
 }
 
-// listMarks returns the marks of those targets of s that wanted has, by URL. Those
-// that are not known any more have none.
+// listMarks returns the Marks of the targets in s whose keys are in wanted, sorted by URL. It omits
+// targets that no longer exist.
 func (r *Reporter) listMarks(s *targetSet, wanted []owner.Key) []coverage.Mark {
 	list := []coverage.Mark{}
 	if s == nil {
@@ -68,8 +66,7 @@ func (r *Reporter) listMarks(s *targetSet, wanted []owner.Key) []coverage.Mark {
 	return list[:min(len(list), maxMarks)]
 }
 
-// dropMetaLabels returns the labels that make up the key of a target that came with
-// these.
+// dropMetaLabels reduces the discovered labels of a target to the ones that make up its key.
 func dropMetaLabels(discovered telemetry.Labels) telemetry.Labels {
 	b := labels.NewBuilder(discovered)
 	discovered.Range(func(l labels.Label) {
@@ -80,18 +77,18 @@ func dropMetaLabels(discovered telemetry.Labels) telemetry.Labels {
 	return b.Labels()
 }
 
-// loadLatestSet returns the set of a component as it is now. What a census has just said
-// is not to be judged by targets of a second ago.
+// loadLatestSet returns the current targets of a component. The regular inventory can be a second
+// old, which is too stale to explain a difference in the latest census.
 func (r *Reporter) loadLatestSet(component string) *targetSet {
 	return r.latestInventory.get(r.cfg.Now(), latestSetTTL, r.buildInventory).findSet(component)
 }
 
-// latestSetTTL is how long the targets of a node are used again for books and marks:
-// all nodes may ask for them at the same time.
+// latestSetTTL is how long the targets are cached for Books and Marks, which all nodes may request
+// at the same time.
 const latestSetTTL = 50 * time.Millisecond
 
-// compareTargets fetches books from nodes of each opinion and judges them. It reports
-// whether there was anything to compare.
+// compareTargets fetches a Book from each group of agreeing nodes and computes the coverage. It
+// returns false if it gets fewer than two Books.
 func (r *Reporter) compareTargets(ctx context.Context, c *componentDigests) (comparison, bool) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -104,21 +101,19 @@ func (r *Reporter) compareTargets(ctx context.Context, c *componentDigests) (com
 	return comparison{coverage.Judge(books, odd, consistent, marks), isOutdated}, true
 }
 
-// A comparison is the result of compare.
+// A comparison is the result of compareTargets.
 type comparison struct {
 	coverage.Judgement
 	isOutdated bool // a node has replaced its targets between the requests for keys and labels
 }
 
-// A bookKey is what nodes have in common that know the same targets and see
-// the same owners.
+// A bookKey identifies a group of nodes with the same targets and the same View.
 type bookKey struct {
 	hash, view string
 	clustered  bool
 }
 
-// fetchBooks returns a book for each opinion. Those of nodes that do not answer
-// are left out.
+// fetchBooks returns a Book for each bookKey. It omits Books whose request fails.
 func (r *Reporter) fetchBooks(ctx context.Context, c *componentDigests) []coverage.Book {
 	var order []bookKey
 	nodes := map[bookKey][]string{}
@@ -159,7 +154,7 @@ func (r *Reporter) fetchBooks(ctx context.Context, c *componentDigests) []covera
 	return fetched
 }
 
-// fetchMarks returns the marks of the odd keys of each book. isOutdated says that a node no longer
+// fetchMarks returns the Marks of the odd keys of each Book. isOutdated is true if a node no longer
 // has most of these keys.
 func (r *Reporter) fetchMarks(ctx context.Context, component string, books []coverage.Book, odd coverage.Odd) (marks [][]coverage.Mark, isOutdated bool) {
 	marks = make([][]coverage.Mark, len(books))
@@ -190,8 +185,8 @@ func (r *Reporter) fetchMarks(ctx context.Context, component string, books []cov
 	return marks, slices.Contains(outdated, true)
 }
 
-// newFault returns a place as people are told of it. fresh says that the values
-// of its label are others each time that they are looked at.
+// newFault converts p to the form that users see. isVolatile is true if the differing label has new
+// values in each comparison.
 func newFault(p *coverage.Place, isVolatile bool) Fault {
 	f := Fault{URL: p.URL, Owners: nonNil(p.Servers), Text: p.Text(isVolatile)}
 	if len(p.Labels) > 0 {

@@ -61,7 +61,7 @@ func (r *Reporter) pollWatched(ctx context.Context, peers []Peer) pollResult[bri
 	return briefs
 }
 
-// publishOverview makes o part of this node's brief, whose other fields are those of own.
+// publishOverview makes o part of this node's brief, whose other fields come from own.
 func (r *Reporter) publishOverview(own brief, o overview) {
 	r.overview.Set(o)
 	if own.Overview = &o; r.cfg.PublishChecksum != nil {

@@ -12,18 +12,19 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// An UnknownTarget is the error about a target that no node knows.
+// An UnknownTarget is the error for a target that no node has.
 type UnknownTarget struct {
 	Component string
 	Key       owner.Key
 }
 
-// Error says so.
+// Error implements the error interface.
 func (e *UnknownTarget) Error() string {
 	return fmt.Sprintf("no node knows a target of %q with the key %d", e.Component, uint64(e.Key))
 }
 
-// targetHistory is what one node remembers of one target.
+// A targetHistory holds the discovered labels, relabelling steps and recent scrapes of one target
+// on one node.
 type targetHistory struct {
 	Known        bool                 `json:"known"`
 	Discovered   telemetry.Labels     `json:"discovered"`
@@ -31,13 +32,13 @@ type targetHistory struct {
 	Scrapes      []status.Scrape      `json:"scrapes"`
 }
 
-// Detail returns all about one target, or an *UnknownTarget.
+// Detail returns the details of one target. The error is an *UnknownTarget.
 func (r *Reporter) Detail(ctx context.Context, component string, key owner.Key) (Detail, error) {
 	page, err := r.Targets(ctx, Query{Component: component, Key: key})
 	if err != nil || len(page.Targets) == 0 || key == 0 {
 		return Detail{}, &UnknownTarget{component, key}
 	}
-	// Of a component without clustering there is a row for each node.
+	// A component without clustering has a row for each node.
 	d := Detail{Placement: page.Targets[0]}
 	for _, p := range page.Targets {
 		if p.Owner == r.cfg.Self {
@@ -48,8 +49,7 @@ func (r *Reporter) Detail(ctx context.Context, component string, key owner.Key) 
 	return d, nil
 }
 
-// addTargetHistory adds what the nodes remember that know most of a target: this one, its
-// owner, and the one that owned it before.
+// addTargetHistory completes d with the history from this node, the owner and the previous owner.
 func (r *Reporter) addTargetHistory(ctx context.Context, d *Detail) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -72,7 +72,7 @@ func (r *Reporter) addTargetHistory(ctx context.Context, d *Detail) {
 		}
 	}
 	if !d.Clustered && d.Owner != r.cfg.Self {
-		histories = histories[1:] // what this node did with its own target of that key is another story
+		histories = histories[1:] // the local target with the same key is unrelated
 	}
 	for _, p := range histories {
 		if p.Known && len(d.Relabellings) == 0 {
@@ -84,7 +84,7 @@ func (r *Reporter) addTargetHistory(ctx context.Context, d *Detail) {
 	d.Scrapes, d.Relabellings = nonNil(d.Scrapes), nonNil(d.Relabellings)
 }
 
-// readTargetHistory returns what this node remembers of a target.
+// readTargetHistory returns this node's history of the target in req.
 func (r *Reporter) readTargetHistory(req request) targetHistory {
 	var p targetHistory
 	if r.cfg.Discovered != nil {
@@ -100,11 +100,11 @@ func (r *Reporter) readTargetHistory(req request) targetHistory {
 	return p
 }
 
-// maxRelabellings bounds how many components a target is followed through.
+// maxRelabellings limits the number of components through which a target is traced.
 const maxRelabellings = 16
 
-// traceRelabelling follows a target back through the components that made it what it is,
-// from the last one to the first.
+// traceRelabelling traces a target back through the components that relabelled it. It returns their
+// steps in pipeline order.
 func traceRelabelling(found telemetry.Labels, explain func(func(before, after telemetry.Labels) bool) []status.Relabelling) []status.Relabelling {
 	var path []status.Relabelling
 	for range maxRelabellings {

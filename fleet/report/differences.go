@@ -11,7 +11,7 @@ import (
 // maxChanges is the number of differences that a Drift lists.
 const maxChanges = 20
 
-// The configDiffCache between the configurations that nodes run, by their two hashes.
+// A configDiffCache holds the differences between pairs of configurations, by their two hashes.
 type configDiffCache struct {
 	known atomic.Pointer[map[[2]string][]configdiff.Change]
 }

@@ -12,45 +12,44 @@ import (
 )
 
 const (
-	// outagePollInterval is how often nodes tell each other which of their targets are
-	// down. Where looking through all targets takes long, it is done less often.
+	// outagePollInterval is how often nodes exchange their failing targets. The interval grows if a
+	// scan of all targets is slow.
 	outagePollInterval = 15 * time.Second
 
-	// outageRetention is how long the outage of another node's target is remembered
-	// without hearing of it again: long enough for its next owner to scrape it.
+	// outageRetention is how long an outage is kept without an update. It is long enough for the
+	// next owner to scrape the target.
 	outageRetention = 10 * time.Minute
 
-	// maxOutages is how many of them a node tells of. Of more, those that have
-	// lasted longest.
+	// maxOutages limits the outages that a node reports. The oldest ones have priority.
 	maxOutages = 10_000
 
-	// maxStartLookups is how many outages get an exact beginning at once. That of others
-	// is the scrape with which they were found.
+	// maxStartLookups limits the new outages whose exact start is looked up in one pass. The others
+	// start with the scrape that revealed them.
 	maxStartLookups = 1000
 )
 
-// An Outage is a target whose scrapes fail. Nodes tell each other of them, so
-// that the next owner of a target knows since when it is down.
+// An Outage is a target whose scrapes fail. Nodes exchange outages, so that the next owner of a
+// target can report how long it has been down.
 type Outage struct {
 	Component string    `json:"c"`
 	Key       owner.Key `json:"k,string"`
 	Since     time.Time `json:"s"`           // the first scrape that failed
-	At        time.Time `json:"a"`           // the last one
+	At        time.Time `json:"a"`           // the latest scrape that failed
 	Err       string    `json:"e,omitempty"` // its error
-	updatedAt time.Time // when this node knew of it last
+	updatedAt time.Time // when this node last observed or received it
 }
 
-// outageTracker remembers which targets are down: this node's, and those of others
-// that it may take over. Any number of goroutines may use it.
+// An outageTracker records the failing targets of this node, and of peers from which it may take
+// them over. It is safe for concurrent use.
 type outageTracker struct {
 	mu         sync.Mutex
 	known      map[rowKey]Outage
-	unresolved []rowKey // of known, those whose beginning is to be looked up
-	own        []Outage // of targets that are shared out, as they were counted last
+	unresolved []rowKey // keys of known whose exact start is still to be looked up
+	own        []Outage // outages of clustered targets at the last updateOwned
 }
 
-// updateTargetLocked returns the outage of a target that this node owns; false if the
-// target is up. What another node saw later than this one counts. It needs mu.
+// updateTargetLocked updates and returns the outage of an owned target, or false if the target is
+// not down. A more recent observation by a peer takes precedence. The caller must hold mu.
 func (o *outageTracker) updateTargetLocked(t *status.Target, now time.Time) (Outage, bool) {
 	key := rowKey{component: t.Component, key: t.Key}
 	known, ok := o.known[key]
@@ -76,8 +75,8 @@ func (o *outageTracker) updateTargetLocked(t *status.Target, now time.Time) (Out
 	return known, true
 }
 
-// updateOwned returns how many targets of a node are down, and keeps them for the
-// other nodes.
+// updateOwned records the outages of the owned targets for peers to request, and returns their
+// number.
 func (o *outageTracker) updateOwned(owned []*status.Target, now time.Time) (down int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -100,8 +99,8 @@ func (o *outageTracker) updateOwned(owned []*status.Target, now time.Time) (down
 	return down
 }
 
-// resolveStartTimes looks up since when the targets are down that were found to be so: some of
-// their scrapes may have failed before anybody looked.
+// resolveStartTimes looks up the first failed scrape of each new outage. Several scrapes may have
+// failed before the outage was detected.
 func (o *outageTracker) resolveStartTimes(scrapes func(component string, key owner.Key) []status.Scrape) {
 	o.mu.Lock()
 	unresolved := o.unresolved
@@ -118,8 +117,8 @@ func (o *outageTracker) resolveStartTimes(scrapes func(component string, key own
 	}
 }
 
-// firstFailure returns when the first of the scrapes began that have failed since
-// the last that did not; zero if the last one did not fail.
+// firstFailure returns the start of the first failed scrape after the last successful one, or zero
+// if the last scrape succeeded.
 func firstFailure(scrapes []status.Scrape) (since time.Time) {
 	for _, s := range slices.Backward(scrapes) {
 		if s.Err == "" {
@@ -130,7 +129,7 @@ func firstFailure(scrapes []status.Scrape) (since time.Time) {
 	return since
 }
 
-// mergePeerOutages takes in what other nodes say, and forgets what nobody has said for long.
+// mergePeerOutages merges the outages of peers and expires old ones.
 func (o *outageTracker) mergePeerOutages(lists [][]Outage, now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -153,21 +152,21 @@ func (o *outageTracker) mergePeerOutages(lists [][]Outage, now time.Time) {
 	}
 }
 
-// listOwned returns the outages of this node's targets that are shared out.
+// listOwned returns the outages of the clustered targets that this node owns.
 func (o *outageTracker) listOwned() []Outage {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return nonNil(slices.Clone(o.own))
 }
 
-// isEmpty reports whether list would return no outage.
+// isEmpty reports whether listOwned would return no outage.
 func (o *outageTracker) isEmpty() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return len(o.own) == 0
 }
 
-// shareOutages keeps the outages current and requests those of peers, until ctx is done.
+// shareOutages updates this node's outages and polls its peers for theirs, until ctx is done.
 func (r *Reporter) shareOutages(ctx context.Context) {
 	var handover handoverState
 	period := outagePollInterval
@@ -185,7 +184,7 @@ func (r *Reporter) shareOutages(ctx context.Context) {
 		start := time.Now()
 		r.dropInventories(r.cfg.Now())
 		r.loadSummary()
-		// A little sooner than answers become too old: see paced.
+		// Run shortly before the cached summary expires: see getThrottled.
 		period = max(outagePollInterval, (throttleFactor-10)*time.Since(start).Round(time.Second))
 		peers, _ := r.listWatched()
 		if len(peers) > 0 {

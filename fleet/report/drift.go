@@ -7,17 +7,17 @@ import (
 	"time"
 )
 
-// driftGracePeriod is how long nodes may run different configurations: a new one
-// is not loaded everywhere at the same moment.
+// driftGracePeriod is how long configurations may differ, because nodes do not all reload at the
+// same moment.
 const driftGracePeriod = time.Minute
 
-// driftTracker is since when configurations differ. It belongs to Run.
+// A driftTracker records when configurations started to differ. Only Run uses it.
 type driftTracker struct {
-	since map[string]time.Time // by hash of those that are not most nodes'
+	since map[string]time.Time // by configuration hash, except the most common one
 }
 
-// checkConfigs compares the hashes of configurations. It returns the differences that
-// last too long, without files and components.
+// checkConfigs compares the configuration hashes. It returns the differences that have outlasted
+// the grace period, with Files and Components left empty.
 func (d *driftTracker) checkConfigs(now time.Time, polled []nodeResponse[brief]) []Drift {
 	nodes := map[string][]string{}
 	for _, s := range polled {
@@ -46,8 +46,8 @@ func (d *driftTracker) checkConfigs(now time.Time, polled []nodeResponse[brief])
 	return list
 }
 
-// findMostCommonConfig returns the configuration of most nodes; of several, that of the
-// node that is the first by name.
+// findMostCommonConfig returns the configuration hash that most nodes have. The lowest node name
+// breaks a tie.
 func findMostCommonConfig(nodes map[string][]string) (usual string) {
 	for config, list := range nodes {
 		others := nodes[usual]
@@ -58,8 +58,8 @@ func findMostCommonConfig(nodes map[string][]string) (usual string) {
 	return usual
 }
 
-// describeDrift fills in what differs between the configurations of nodes that
-// drift and that of one that does not.
+// describeDrift adds the files and components in which drifting nodes differ from a node with the
+// most common configuration.
 func describeDrift(list []Drift, nodes []Node) []Drift {
 	byName := map[string]*Configuration{}
 	drifts := map[string]bool{}
@@ -89,7 +89,7 @@ func describeDrift(list []Drift, nodes []Node) []Drift {
 	return out
 }
 
-// listDifferingNames returns the names whose hashes differ, or that only one has, sorted.
+// listDifferingNames returns the sorted names whose hashes differ or that are in only one map.
 func listDifferingNames(a, b map[string]string) []string {
 	names := []string{}
 	for name := range a {

@@ -10,7 +10,7 @@ import (
 )
 
 // With shared discovery, a node applies rules only to the pods of some hosts. A dropped target of
-// such a pod is reported by the owner of its host, and any other one by the node that is asked.
+// such a pod is reported by the owner of its host, and any other one by the queried node.
 
 // maxDropped is the number of dropped targets that a node sends at most.
 const maxDropped = 200
@@ -18,7 +18,7 @@ const maxDropped = 200
 // A DroppedQuery searches the targets that rules drop.
 type DroppedQuery struct {
 	Text  string `json:"text"`  // see selector.ParseSearch
-	Limit int    `json:"limit"` // of the targets from each node
+	Limit int    `json:"limit"` // maximum number of targets from each node
 }
 
 // Dropped is the result of a DroppedQuery.

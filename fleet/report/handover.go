@@ -11,10 +11,10 @@ import (
 	"github.com/divvy-collector/divvy/internal/backoff"
 )
 
-// In a large cluster, a node at rest requests outages only from the peers that it watches, and keeps
-// their lists in case they die. Targets move only when the View changes. After such a change, a
-// node with failing targets requests a handover from all peers: their own recent lists, and those of
-// departed peers.
+// In a large cluster, a node at rest requests outages only from the peers that it watches, and
+// keeps their lists in case they die. Targets move only when the View changes. After such a change,
+// a node with failing targets requests a handover from all peers: their own recent lists, and the
+// lists of departed peers.
 
 const (
 	// handoverRounds is the number of rounds for which lists are kept. The new owner needs a scrape
@@ -29,13 +29,13 @@ const (
 	handoverPause = 150 * time.Millisecond
 )
 
-// An incarnation identifies one run of a node. The zero value stands for this one.
+// An incarnation identifies one run of a node. The zero value stands for this process.
 type incarnation struct{ name, instance string }
 
 // outageHistory keeps the lists of outages of the latest rounds. It is safe for concurrent use.
 type outageHistory struct {
 	mu     sync.Mutex
-	rounds []map[incarnation][]Outage // the latest last
+	rounds []map[incarnation][]Outage // oldest first
 }
 
 func (h *outageHistory) addRound(lists map[incarnation][]Outage) {

@@ -7,15 +7,15 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// A History is the last hour of one endpoint.
+// A History holds the statistics of one endpoint for the last hour.
 type History struct {
 	Component string         `json:"component"`
 	Endpoint  string         `json:"endpoint"` // its name
 	Points    []status.Point `json:"points"`   // the oldest first
 }
 
-// Histories returns the last hour of each endpoint of a node. An error says why
-// the node gives no answer.
+// Histories returns the History of each endpoint of a node. It fails if the node is unknown or does
+// not respond.
 func (r *Reporter) Histories(ctx context.Context, node string) ([]History, error) {
 	if node == r.cfg.Self {
 		return r.listLocalHistories(), nil
@@ -30,7 +30,7 @@ func (r *Reporter) Histories(ctx context.Context, node string) ([]History, error
 	return nil, fmt.Errorf("no node %q is in the cluster", node)
 }
 
-// listLocalHistories returns the last hour of this node's endpoints.
+// listLocalHistories returns the History of each endpoint of this node.
 func (r *Reporter) listLocalHistories() []History {
 	if r.cfg.Histories == nil {
 		return []History{}

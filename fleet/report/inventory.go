@@ -12,25 +12,25 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// An inventory is the targets of one node, by component and key. It is not
-// changed once it is taken.
+// An inventory holds the targets of one node, sorted by component and key. It is immutable once
+// built.
 type inventory struct {
 	sets []targetSet // by component
-	load Load        // of the targets; what comes from elsewhere is zero
+	load Load        // only the fields that are derived from targets are set
 }
 
-// A targetSet is the targets of one component.
+// A targetSet holds the targets of one component.
 type targetSet struct {
 	component string
 	clustered bool
-	count     int             // of the targets, also in a summary
+	count     int             // number of all targets, even in a summary
 	hash      uint64          // of the keys
-	interval  time.Duration   // the shortest of the targets'
+	interval  time.Duration   // the shortest scrape interval
 	changed   time.Time       // when hash was first seen
-	targets   []status.Target // by key, no key twice
+	targets   []status.Target // sorted by key, without duplicates
 }
 
-// withChangeTimes dates what has changed since the inventory before.
+// withChangeTimes sets the change time of each set by comparing it with the previous inventory.
 func (inv inventory) withChangeTimes(before inventory, now time.Time) inventory {
 	for i := range inv.sets {
 		s := &inv.sets[i]
@@ -43,7 +43,7 @@ func (inv inventory) withChangeTimes(before inventory, now time.Time) inventory 
 	return inv
 }
 
-// newInventory sorts targets, which it keeps.
+// newInventory groups targets into sets. It sorts the slice in place and retains it.
 func newInventory(targets []status.Target) inventory {
 	slices.SortFunc(targets, func(a, b status.Target) int {
 		return cmp.Or(cmp.Compare(a.Component, b.Component), compareBool(a.Clustered, b.Clustered), cmp.Compare(a.Key, b.Key))
@@ -74,8 +74,8 @@ func compareBool(a, b bool) int {
 	return 1
 }
 
-// newTargetSet returns the set of targets, all of one component, sorted. A component that shares
-// targets can have others that only this node reaches: they are a set of their own.
+// newTargetSet returns a set of the sorted targets of one component. A clustered component can also
+// have targets that only this node reaches; they form a separate set.
 func newTargetSet(targets []status.Target) targetSet {
 	s := targetSet{component: targets[0].Component, clustered: targets[0].Clustered, targets: targets}
 	for i := range targets {
@@ -92,7 +92,7 @@ func (s *targetSet) add(t *status.Target) {
 	}
 }
 
-// digest returns the set in a few bytes.
+// digest returns the Digest of s.
 func (s *targetSet) digest() Digest {
 	return Digest{
 		Component: s.component, Count: s.count, Hash: formatHash(s.hash), Clustered: s.clustered,
@@ -100,7 +100,7 @@ func (s *targetSet) digest() Digest {
 	}
 }
 
-// censusDigest returns a census in a few bytes.
+// censusDigest converts a census to a Digest.
 func censusDigest(c status.Census) Digest {
 	return Digest{
 		Component: c.Component, Count: c.Count, Hash: formatHash(uint64(c.Digest)), Clustered: c.Clustered,
@@ -108,12 +108,12 @@ func censusDigest(c status.Census) Digest {
 	}
 }
 
-// formatHash returns a hash as people and JSON see it.
+// formatHash returns sum in hexadecimal, for display and JSON.
 func formatHash(sum uint64) string {
 	return hex.EncodeToString(binary.BigEndian.AppendUint64(nil, sum))
 }
 
-// findSet returns the set of a component, or nil; of two the one that nodes share.
+// findSet returns the set of a component, or nil. If there are two, it returns the clustered one.
 func (inv inventory) findSet(component string) *targetSet {
 	i, found := slices.BinarySearchFunc(inv.sets, component, func(s targetSet, id string) int { return cmp.Compare(s.component, id) })
 	if !found {
@@ -145,7 +145,7 @@ func (inv inventory) allTargets(yield func(*status.Target) bool) {
 	}
 }
 
-// isOwnedBy reports whether self serves the next slot of t, by view.
+// isOwnedBy reports whether the node self serves the next slot of t according to view.
 func isOwnedBy(t *status.Target, view owner.View, self string, now time.Time) bool {
 	if !t.Clustered {
 		return true
@@ -201,7 +201,7 @@ func (r *Reporter) measureLoad(targets iter.Seq[*status.Target]) (l Load) {
 	return l
 }
 
-// copyLoadTo sets what follows from the targets.
+// copyLoadTo sets the fields of l that are derived from targets.
 func (inv *inventory) copyLoadTo(l *Load) {
 	w := &inv.load
 	l.Known, l.Owned, l.Served, l.Down, l.Failing = w.Known, w.Owned, w.Served, w.Down, w.Failing

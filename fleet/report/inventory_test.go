@@ -11,8 +11,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// Of a component that has targets which only its own node reaches, nodes compare those that
-// they share: the others differ on each of them.
+// Nodes compare only the clustered targets of a component, because the local ones differ on each
+// node.
 func TestLocalTargetsAreNotCompared(t *testing.T) {
 	inventoryOf := func(host uint64) inventory {
 		return newInventory([]status.Target{

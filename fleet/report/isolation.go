@@ -48,7 +48,7 @@ func isAlone(peers []Peer) bool {
 }
 
 // findDeathInIsolation returns the index of the death that e revokes, if this node was alone after
-// that death, or -1. It needs mu.
+// that death, or -1. The caller must hold mu.
 func (t *timeline) findDeathInIsolation(e Event) int {
 	if e.Kind != eventReturned {
 		return -1

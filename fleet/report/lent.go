@@ -10,15 +10,15 @@ import (
 	"github.com/divvy-collector/divvy/fleet/report/words"
 )
 
-// A loanKey identifies a loan in the past.
+// A loanKey identifies a current or past loan.
 type loanKey struct {
 	token  owner.Token
 	holder string
 	from   int64 // Unix ns
 }
 
-// recordLoans notes the loans of view, as remember does windows, and returns all that are
-// remembered. It needs mu.
+// recordLoans records the loans of view, as recordView does its members, and returns all retained
+// loans. The caller must hold mu.
 func (t *timeline) recordLoans(view owner.View, now time.Time) (list []owner.Loan) {
 	past := map[loanKey]owner.Loan{}
 	for key, l := range t.loans {
@@ -36,9 +36,9 @@ func (t *timeline) recordLoans(view owner.View, now time.Time) (list []owner.Loa
 	return slices.Collect(maps.Values(past))
 }
 
-// listBalanceEvents returns what nodes gave each other after from and up to to, so that the load is
-// even: an event for each node that gave something. Where a node came or went at the same
-// time, that says it all.
+// listBalanceEvents returns an event for each node that gave up targets for load balancing in the
+// period (from, to]. It skips times at which a node also joined or left, because that event already
+// explains the moves.
 func (t *timeline) listBalanceEvents(view owner.View, from, to time.Time, keys func() []owner.Spot) (events []Event) {
 	var dates []time.Time
 	for _, l := range view.Loans() {
@@ -72,8 +72,8 @@ func (t *timeline) listBalanceEvents(view owner.View, from, to time.Time, keys f
 	return events
 }
 
-// newBalanceEvent returns what a node gave to others at a date. If it was not busy itself, it made room
-// for targets of one that was.
+// newBalanceEvent returns the event for a node that gave up targets; given counts them by new
+// owner. If the node was not busy itself, it made room for the targets of a busy one.
 func newBalanceEvent(node string, given map[string]int, date time.Time, busy []string) Event {
 	e := Event{At: date, Date: date, Node: node, Kind: eventBalanced}
 	for _, n := range given {
@@ -91,8 +91,8 @@ func newBalanceEvent(node string, given map[string]int, date time.Time, busy []s
 	return e
 }
 
-// explainLoan says why a key that was lent is where it is, or "" if it was not. p has Since and
-// Previous of history.since.
+// explainLoan describes the loan that determined the owner of a target, or returns "". p.Since and
+// p.Previous must be set from findLastMove.
 func (h *ownerHistory) explainLoan(spot owner.Spot, p *Placement, now time.Time) string {
 	a, _ := h.view.Assign(spot, now)
 	lent := a.LentSince
@@ -115,7 +115,7 @@ func (h *ownerHistory) explainLoan(spot owner.Spot, p *Placement, now time.Time)
 	return fmt.Sprintf("here since %s, lent, because %s", words.Time(p.Since), cause)
 }
 
-// listActiveLoans returns the loans that count at a time: of equal tokens, the youngest.
+// listActiveLoans returns the loans in effect at now, with only the newest for each token.
 func listActiveLoans(view owner.View, now time.Time) (list []Loan) {
 	for _, l := range view.Loans() {
 		if l.Counts(now) {

@@ -11,8 +11,8 @@ import (
 	"github.com/divvy-collector/divvy/fleet/report/words"
 )
 
-// Targets that a busy node lends say so, and so does the timeline, once. When they are back,
-// that has a reason, too: it names the node that was busy, not the one that gave them.
+// A loan is explained on each target, and once in the timeline. When the targets return, the reason
+// names the node that was busy, not the one that returned them.
 func TestLoansAreExplained(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
@@ -29,7 +29,8 @@ func TestLoansAreExplained(t *testing.T) {
 				loans = append(loans, owner.Loan{At: x.Key, Holder: "a", From: date, Since: date})
 			}
 		}
-		// applyLoans reports what node c says: what moved at the date, and the events of that kind.
+		// applyLoans publishes the loans, and returns the moves and balance events that node c
+		// reports for date.
 		applyLoans := func(reason string) (moved int, events []string) {
 			for _, h := range w.nodes {
 				h.view.Set(baseView.WithLoans(loans))
@@ -56,7 +57,7 @@ func TestLoansAreExplained(t *testing.T) {
 		}
 		moved, events := applyLoans("here since %s, lent, because b was busy")
 		if want := []string{fmt.Sprintf("b was busy and gave %s to a", words.Count(moved, "target"))}; moved < len(loans) || !slices.Equal(events, want) {
-			t.Errorf("%d targets moved by %d loans; it says %q", moved, len(loans), events)
+			t.Errorf("%d targets moved by %d loans; the events are %q", moved, len(loans), events)
 		}
 		if got := w.nodes["c"].Fleet(t.Context()).Loans; len(got) != len(loans) {
 			t.Errorf("the fleet has %d loans; want %d", len(got), len(loans))

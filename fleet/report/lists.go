@@ -8,25 +8,25 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// targetListCache remembers the targets of other nodes, which are asked for where they
-// differ from this node's.
+// A targetListCache holds the target lists of peers, which are fetched only if they differ from
+// this node's.
 type targetListCache struct {
 	mu    sync.Mutex
 	byKey map[listKey][]status.Target
 }
 
-// A listKey identifies a list: nodes with equal hashes have equal ones.
+// A listKey identifies a target list. Nodes with equal hashes have equal lists.
 type listKey struct{ component, hash string }
 
-// A listRequest is a list that is asked for.
+// A listRequest is a request for a target list, with its result.
 type listRequest struct {
-	node string // one of those that have it
+	node string // any node that has the list
 	list []status.Target
 	err  error
 }
 
-// fetchLists adds the lists of targets to what the nodes said. A node whose
-// list cannot be had is silent.
+// fetchLists adds the target lists to the nodes' responses. A node whose list cannot be fetched
+// counts as silent.
 func (r *Reporter) fetchLists(ctx context.Context, polled []nodeResponse[servedTargets]) (reports []nodeTargets, silent []Silent) {
 	cached := r.cachedLists()
 	fetched := map[listKey]*listRequest{}
@@ -63,7 +63,7 @@ func (r *Reporter) fetchLists(ctx context.Context, polled []nodeResponse[servedT
 	return reports, silent
 }
 
-// firstError returns the first of two errors that is one.
+// firstError returns a unless it is nil, and otherwise b.
 func firstError(a, b error) error {
 	if a != nil {
 		return a
@@ -71,7 +71,7 @@ func firstError(a, b error) error {
 	return b
 }
 
-// fetchAll asks for lists, all at the same time.
+// fetchAll sends the requests concurrently.
 func (r *Reporter) fetchAll(ctx context.Context, fetched map[listKey]*listRequest) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -84,8 +84,7 @@ func (r *Reporter) fetchAll(ctx context.Context, fetched map[listKey]*listReques
 	wg.Wait()
 }
 
-// cachedLists returns this node's targets, and those of others that are
-// remembered.
+// cachedLists returns this node's target lists and the cached lists of peers.
 func (r *Reporter) cachedLists() map[listKey][]status.Target {
 	cached := map[listKey][]status.Target{}
 	r.lists.mu.Lock()
@@ -103,7 +102,7 @@ func (r *Reporter) cachedLists() map[listKey][]status.Target {
 	return cached
 }
 
-// newSilent says that a node did not answer.
+// newSilent describes a node whose request failed with err.
 func (r *Reporter) newSilent(node string, err error) Silent {
 	s := Silent{Name: node, Reason: describeRequestError(err)}
 	for _, p := range r.listLivePeers() {

@@ -4,8 +4,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// loadCollector are the metrics of what this node carries. They are made of what
-// components know anyway: a list of all targets would cost more than their scrapes.
+// A loadCollector exports this node's load. It uses the costs that components already track,
+// because listing all targets would be more expensive than scraping them.
 type loadCollector struct {
 	r               *Reporter
 	series, samples *prometheus.Desc
@@ -21,13 +21,13 @@ func newLoadCollector(r *Reporter) *loadCollector {
 	}
 }
 
-// Describe sends the descriptions.
+// Describe implements prometheus.Collector.
 func (m *loadCollector) Describe(ch chan<- *prometheus.Desc) {
 	ch <- m.series
 	ch <- m.samples
 }
 
-// Collect sends what the targets cost that are this node's now.
+// Collect implements prometheus.Collector.
 func (m *loadCollector) Collect(ch chan<- prometheus.Metric) {
 	series, samples := m.r.sumOwnedCosts()
 	ch <- prometheus.MustNewConstMetric(m.series, prometheus.GaugeValue, float64(series))

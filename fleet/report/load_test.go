@@ -12,8 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// A node counts what it scrapes: not what others have taken over, but what nodes do
-// not share.
+// The metrics include unclustered targets, and exclude targets that a peer has taken over.
 func TestLoadMetricsCountOwnedTargets(t *testing.T) {
 	view := owner.NewView(owner.Member{Name: "a"}, owner.Member{Name: "b", Peer: true}).
 		WithLoans([]owner.Loan{{At: 1 << 40, Holder: "a"}, {At: 1 << 41, Holder: "b"}})

@@ -12,7 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// A LogQuery selects sources of logs.
+// A LogQuery selects log sources.
 type LogQuery struct {
 	Text          string // part of a source's name
 	Component     string // ID; "": all
@@ -28,13 +28,13 @@ type LogSource struct {
 	State string `json:"state"` // failing, behind, current or closed
 }
 
-// A LogLoss is what a component has not passed on, on some nodes together.
+// A LogLoss counts the lines that a component has dropped, summed over Nodes.
 type LogLoss struct {
 	status.Loss
 	Nodes []string `json:"nodes"`
 }
 
-// A LogSum is what some sources are together.
+// A LogSum holds the totals of several sources.
 type LogSum struct {
 	Sources int           `json:"sources"`
 	Lines   int64         `json:"lines"`
@@ -42,21 +42,20 @@ type LogSum struct {
 	Lag     time.Duration `json:"lag"` // the longest
 }
 
-// add adds the figures of others.
 func (s *LogSum) add(o LogSum) {
 	s.Sources, s.Lines, s.Bytes, s.Lag = s.Sources+o.Sources, s.Lines+o.Lines, s.Bytes+o.Bytes, max(s.Lag, o.Lag)
 }
 
-// newLogSum returns the figures of one source.
+// newLogSum returns the totals of a single source.
 func newLogSum(s *status.Source) LogSum { return LogSum{1, s.Lines, s.Bytes, s.Lag} }
 
-// LogPage is what the fleet reads of logs, and the answer of /api/v0/fleet/logs. That of
-// one node has what it adds to the page.
+// A LogPage is one page of the fleet's log sources, and the response of /api/v0/fleet/logs. Nodes
+// use the same type for their parts of the page.
 type LogPage struct {
-	Total      int            `json:"total"`      // sources of the fleet
-	Components []string       `json:"components"` // that have sources
-	Counts     map[string]int `json:"counts"`     // of sources by state, of what the query would select without its own
-	Sum        LogSum         `json:"sum"`        // of all that it selects
+	Total      int            `json:"total"`      // number of sources in the fleet
+	Components []string       `json:"components"` // components that have sources
+	Counts     map[string]int `json:"counts"`     // matching sources by state, ignoring LogQuery.State
+	Sum        LogSum         `json:"sum"`        // totals of all matching sources
 	Offset     int            `json:"offset"`
 	Sources    []LogSource    `json:"sources"` // the worst first
 	Losses     []LogLoss      `json:"losses"`  // of the query's component and node
@@ -64,11 +63,10 @@ type LogPage struct {
 	Unread     []Unread       `json:"unread,omitempty"` // of nodes that died in the last hour
 }
 
-// Logs returns the sources of logs that q selects, of all nodes. An error says what is
-// wrong with q.
+// Logs returns the log sources of all nodes that q selects. It fails if q is invalid.
 func (r *Reporter) Logs(ctx context.Context, q LogQuery) (LogPage, error) {
 	if q.State != "" && !slices.Contains(status.SourceStates[:], q.State) {
-		return LogPage{}, fmt.Errorf("state %q is none of %s", q.State, strings.Join(status.SourceStates[:], ", "))
+		return LogPage{}, fmt.Errorf("state %q is not one of %s", q.State, strings.Join(status.SourceStates[:], ", "))
 	}
 	var err error
 	if q.Offset, q.Limit, err = normalizeRange(q.Offset, q.Limit); err != nil {
@@ -83,8 +81,8 @@ func (r *Reporter) Logs(ctx context.Context, q LogQuery) (LogPage, error) {
 	return page, nil
 }
 
-// listLogSources returns this node's, the worst first, at most a second old unless there are very
-// many.
+// listLogSources returns this node's sources, the worst first. The result is cached for a second,
+// or longer if there are very many.
 func (r *Reporter) listLogSources() []status.Source {
 	return r.logSources.getThrottled(r.cfg.Now(), cacheTTL, func() []status.Source {
 		if r.cfg.Sources == nil {
@@ -96,8 +94,8 @@ func (r *Reporter) listLogSources() []status.Source {
 	})
 }
 
-// compareSources orders sources by how much attention they need. Those that are current stay where
-// they are while lines come and go.
+// compareSources orders sources by severity, the worst first. Current sources are ordered by name,
+// so they keep their positions as lines arrive.
 func compareSources(a, b status.Source) int {
 	rank := slices.Index(status.SourceStates[:], a.State())
 	if c := cmp.Compare(rank, slices.Index(status.SourceStates[:], b.State())); c != 0 {
@@ -111,17 +109,18 @@ func compareSources(a, b status.Source) int {
 	return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Component, b.Component))
 }
 
-// maxReadLag is how long lines may wait to be read before that is a problem: a node that
-// has just begun catches up for a while.
+// maxReadLag is the read lag that counts as a problem. It gives a node time to catch up after it
+// starts.
 const maxReadLag = time.Minute
 
-// listReadLagProblems says which components are behind in reading logs. The worst sources come first.
+// listReadLagProblems describes the components that are behind in reading logs. sources must be
+// sorted with the worst first.
 func listReadLagProblems(sources []status.Source) (list []string) {
 	worst, late := map[string]*status.Source{}, map[string]int{}
 	var order []string
 	for i := range sources {
 		s := &sources[i]
-		if s.Lag < maxReadLag || s.Err != "" { // why it is not read is said by the component's health
+		if s.Lag < maxReadLag || s.Err != "" { // the component's health reports the error
 			continue
 		}
 		if late[s.Component]++; worst[s.Component] == nil {
@@ -150,7 +149,7 @@ func (r *Reporter) buildLocalLogPage(q LogQuery) LogPage {
 	return page
 }
 
-// selectLogs returns what a node has for q. Its sources are in order.
+// selectLogs returns the sources and losses of a node that match q. sources must be sorted.
 func selectLogs(node string, sources []status.Source, losses []status.Loss, q LogQuery) LogPage {
 	p := LogPage{Total: len(sources), Counts: map[string]int{}}
 	ours := q.Node == "" || q.Node == node
@@ -183,7 +182,7 @@ func selectLogs(node string, sources []status.Source, losses []status.Loss, q Lo
 	return p
 }
 
-// mergeLogs makes one page of those of all nodes.
+// mergeLogs merges the pages of all nodes.
 func mergeLogs(parts []LogPage) LogPage {
 	page := LogPage{Components: []string{}, Counts: map[string]int{}, Sources: []LogSource{}, Losses: []LogLoss{}}
 	for _, p := range parts {
@@ -208,8 +207,7 @@ func mergeLogs(parts []LogPage) LogPage {
 	return page
 }
 
-// sumLosses adds up what components of one ID have lost for one reason. What nobody wanted
-// comes first.
+// sumLosses adds up losses by component and reason. Unintended losses come first.
 func sumLosses(list []LogLoss) []LogLoss {
 	compareLosses := func(a, b LogLoss) int {
 		if a.Wanted != b.Wanted {

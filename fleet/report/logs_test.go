@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// setLogSources makes a node read these sources of loki.source.file.x, and lose lines.
+// setLogSources sets the node's losses and its sources of loki.source.file.x.
 func (h *testNode) setLogSources(losses []status.Loss, sources ...status.Source) {
 	for i := range sources {
 		sources[i].Component = "loki.source.file.x"
@@ -71,7 +71,7 @@ func TestLogsOfAllNodesAreListedTheWorstFirst(t *testing.T) {
 	}
 }
 
-// What has been behind for long is a problem of the node, which leads to the page Logs.
+// A source with a long lag is a problem that links to the Logs page.
 func TestSourcesThatAreBehindAreAProblem(t *testing.T) {
 	w := newTestCluster(t, "a")
 	w.nodes["a"].setLogSources(nil, status.Source{Name: "/soon", Lag: maxReadLag / 2}, status.Source{Name: "/slow", Lag: 2 * time.Minute},
@@ -90,7 +90,7 @@ func TestInvalidLogQueriesAreRejected(t *testing.T) {
 			t.Errorf("%+v: %v; want %q", q, err, want)
 		}
 	}
-	f(LogQuery{State: "late"}, `state "late" is none of failing, behind, current, closed`)
+	f(LogQuery{State: "late"}, `state "late" is not one of failing, behind, current, closed`)
 	f(LogQuery{Offset: -1}, "negative")
 }
 

@@ -6,26 +6,26 @@ import (
 	"time"
 )
 
-// A cachedValue keeps a value for a while. Who asks while it is being
-// made waits for it.
+// A cachedValue caches the result of a computation. Concurrent callers wait for the computation in
+// progress.
 type cachedValue[T any] struct {
 	mu       sync.Mutex
 	value    T
-	at       time.Time     // when it was begun; zero: never
-	inFlight chan struct{} // closed when it is made; nil: nobody makes it
-	took     time.Duration // to make it, if that is measured: see paced
+	at       time.Time     // when the computation started; zero: there is no value
+	inFlight chan struct{} // closed when the running computation ends; nil: none is running
+	took     time.Duration // duration of the last computation by getThrottled
 }
 
-// throttleFactor is how many times as long as it took to make a value it is used, if it is
-// nothing but work: so an open page costs at most that part of a core.
+// throttleFactor is how long a CPU-bound result is reused, as a multiple of its computation time.
+// An open page therefore uses at most 1/throttleFactor of a core.
 const throttleFactor = 60
 
-// slowComputation is how long it takes to make a value for which nobody should wait.
+// slowComputation is the duration from which callers get the old value instead of waiting.
 const slowComputation = 100 * time.Millisecond
 
-// getThrottled is get for values that take work and no waiting. One that took long is
-// used for longer than limit, and also while the next one is made: nobody waits for
-// a node that needs seconds to look through its targets.
+// getThrottled is like get, for CPU-bound computations. The result of a slow computation is reused
+// for longer than ttl, and also while the next one runs. So callers do not wait for a node that
+// needs seconds to scan its targets.
 func (m *cachedValue[T]) getThrottled(now time.Time, ttl time.Duration, compute func() T) T {
 	m.mu.Lock()
 	ttl = max(ttl, throttleFactor*m.took)
@@ -44,7 +44,7 @@ func (m *cachedValue[T]) getThrottled(now time.Time, ttl time.Duration, compute 
 	})
 }
 
-// get returns the value, made by create if the last one is as old as limit at now.
+// get returns the cached value, or calls compute if the value is at least ttl old.
 func (m *cachedValue[T]) get(now time.Time, ttl time.Duration, compute func() T) T {
 	m.mu.Lock()
 	for m.inFlight != nil {
@@ -79,8 +79,7 @@ func (m *cachedValue[T]) expire(now time.Time) bool {
 	return true
 }
 
-// peek returns the value that was made last and its age at now; forever if
-// there is none.
+// peek returns the cached value and its age. Without a value, the age is forever.
 func (m *cachedValue[T]) peek(now time.Time) (value T, age time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

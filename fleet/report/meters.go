@@ -6,7 +6,7 @@ import (
 	"github.com/divvy-collector/divvy/cell"
 )
 
-// fleetCollector are the metrics of what Run finds, as they are when they are collected.
+// A fleetCollector exports the result of Run's latest check.
 type fleetCollector struct {
 	lastCheck *cell.Cell[checkResult]
 
@@ -29,18 +29,18 @@ func newFleetCollector(lastCheck *cell.Cell[checkResult]) *fleetCollector {
 		drifting: prometheus.NewDesc("divvy_fleet_config_drift_nodes",
 			"Nodes whose configuration differs from that of most, for longer than a minute.", nil, nil),
 		silent: prometheus.NewDesc("divvy_fleet_silent_nodes",
-			"Nodes that did not answer this one when it asked last.", nil, nil),
+			"Nodes that did not respond to this node's last poll.", nil, nil),
 	}
 }
 
-// Describe sends the descriptions.
+// Describe implements prometheus.Collector.
 func (m *fleetCollector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{m.targets, m.unowned, m.multiple, m.disagreeing, m.drifting, m.silent} {
 		ch <- d
 	}
 }
 
-// Collect sends the latest findings.
+// Collect implements prometheus.Collector.
 func (m *fleetCollector) Collect(ch chan<- prometheus.Metric) {
 	result := m.lastCheck.Load()
 	gauge := func(d *prometheus.Desc, v int, labels ...string) {

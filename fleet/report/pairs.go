@@ -12,9 +12,9 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// With shared discovery, only the owner and the heir of a target list it. These two are its pair.
-// Each node compares the targets of its pairs with its partners, as it would otherwise compare all
-// targets with all nodes. The node that answers for the fleet adds the results up.
+// With shared discovery, only the owner of a target and its successor list it. These two are its
+// pair. Each node compares the targets of its pairs with its partners, as it would otherwise
+// compare all targets with all nodes. The node that reports on the fleet adds the results up.
 
 const (
 	// maxPartners is the number of partners that a node polls at a time.
@@ -50,7 +50,7 @@ func findPartner(t *status.Target, view owner.View, self string, now time.Time) 
 	return "", false
 }
 
-// pairTargets returns the pairing, at most a second old unless there are very many targets.
+// pairTargets returns the pairIndex, at most a second old unless there are very many targets.
 func (r *Reporter) pairTargets() pairIndex {
 	return r.paired.getThrottled(r.cfg.Now(), cacheTTL, func() pairIndex {
 		p := pairIndex{owned: map[string]int{}, sets: map[string]map[string]*targetSet{}}
@@ -158,7 +158,7 @@ func (checks *pairChecks) choosePartners(now time.Time, describe func(partner st
 		case now.Sub(checks.recheckedAt) >= recheckInterval:
 			chosen, checks.recheckedAt = append(chosen, partner), now
 		default:
-			checks.byPartner[partner].last = now // a later dispute cannot have begun before
+			checks.byPartner[partner].last = now // a later disagreement cannot have started earlier
 		}
 	}
 	return chosen
@@ -205,7 +205,7 @@ func (r *Reporter) checkPair(ctx context.Context, check *pairCheck, theirs nodeR
 	}
 }
 
-// addPairs adds the faults of those pairs that belong to the component of c.
+// addPairs adds the faults of the pairs that belong to the component of c.
 func (c *Coverage) addPairs(pairs []PairCoverage) {
 	for _, p := range pairs {
 		if p.Component != c.Component {

@@ -34,7 +34,7 @@ func newSharedDiscoveryCluster(t *testing.T, size int) *testCluster {
 	return w
 }
 
-// listPods makes a node list those of the pods of its hosts that isFound accepts.
+// listPods sets the node's targets to the pods of its hosts that isFound accepts.
 func (h *testNode) listPods(isFound func(pod int) bool) {
 	var found []string
 	for pod, target := range newAddresses(sharedPods) {

@@ -11,30 +11,29 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// A pagePart is what one node adds to a page: of the targets that it scrapes, how
-// many the query selects, and the first of them in its order. So what a page
-// costs on the wire depends on its length, not on the number of targets.
+// A pagePart is one node's contribution to a Page: the number of its owned targets that match the
+// query, and the first of them in sort order. So the traffic for a page depends on its length, not
+// on the number of targets.
 //
-// Parts make up a page only if all nodes know the same targets and see the same
-// owners. Else the page is cut out of a table of all targets, which shows where
-// they disagree.
+// Parts can be merged only if all nodes have the same targets and the same View. Otherwise the page
+// is selected from a table of all targets, which shows the disagreements.
 type pagePart struct {
 	Digests []Digest  `json:"digests"`
 	View    string    `json:"view"`
 	Total   int       `json:"total"`
-	Shared  int       `json:"shared"` // of them, those that nodes share out and all list
+	Shared  int       `json:"shared"` // the clustered targets in Total that all nodes list
 	Counts  Counts    `json:"counts"`
 	NoLabel []string  `json:"noLabel,omitempty"`
 	Rows    []wireRow `json:"rows"`
 }
 
-// A wireRow is a row as nodes send it.
+// A wireRow is the encoding of a targetRow between nodes.
 type wireRow struct {
 	status.Target
 	DownSince time.Time `json:"downSince,omitzero"`
 }
 
-// Counts is how many targets there are of each health.
+// Counts holds the number of targets by health.
 type Counts struct {
 	Up      int `json:"up"`
 	Down    int `json:"down"`
@@ -53,7 +52,7 @@ func (c *Counts) add(health string, n int) {
 	}
 }
 
-// forHealth returns how many have a health; "": any.
+// forHealth returns the number of targets with the given health, or the total for "".
 func (c Counts) forHealth(health string) int {
 	switch health {
 	case "":
@@ -72,13 +71,13 @@ func (r *Reporter) loadPagePart(m matcher) pagePart {
 	return r.parts.entryFor(m.Query).getThrottled(r.cfg.Now(), cacheTTL, func() pagePart { return r.buildPagePart(m) })
 }
 
-// buildPagePart makes this node's part of a page.
+// buildPagePart computes this node's part of a page.
 func (r *Reporter) buildPagePart(m matcher) pagePart {
 	inv, now, view := r.loadInventory(), r.cfg.Now(), r.cfg.View.Load()
 	b := r.buildBrief()
 	p := pagePart{Digests: r.markPartial(inv.digests()), View: b.View}
 	down, first := r.outages.snapshot(), topK{size: m.Offset + m.Limit, compare: m.compareFunc()}
-	one := new(targetRow) // another one once this is kept
+	one := new(targetRow) // reused until first retains it
 	absent := m.requiredLabels()
 	for i := range inv.sets {
 		for j := range inv.sets[i].targets {
@@ -112,7 +111,7 @@ func (r *Reporter) buildPagePart(m matcher) pagePart {
 	return p
 }
 
-// applyOutage notes that a target is down, as its owner or the one before has seen it.
+// applyOutage updates r from an outage that the current or previous owner observed.
 func (r *targetRow) applyOutage(out Outage) {
 	if out.At.After(r.At) {
 		r.Health, r.Scrape = status.Down, status.Scrape{Slot: out.At, At: out.At, Err: out.Err}
@@ -122,27 +121,27 @@ func (r *targetRow) applyOutage(out Outage) {
 	}
 }
 
-// snapshot returns what is known to be down.
+// snapshot returns a copy of all known outages.
 func (o *outageTracker) snapshot() map[rowKey]Outage {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return maps.Clone(o.known)
 }
 
-// topK keeps the first of many in an order.
+// A topK keeps the first size rows in the order of compare.
 type topK struct {
 	size    int
 	compare func(a, b rowWithOwner) int
 	kept    []rowWithOwner
-	cutoff  *rowWithOwner // the worst that can still be among them; nil: any can
+	cutoff  *rowWithOwner // the last row that is still a candidate; nil: all rows are
 }
 
-// isCandidate reports whether l can be among the first.
+// isCandidate reports whether l can be among the first size rows.
 func (t *topK) isCandidate(l rowWithOwner) bool {
 	return t.size > 0 && (t.cutoff == nil || t.compare(l, *t.cutoff) < 0)
 }
 
-// add keeps one that may be among the first.
+// add adds a candidate.
 func (t *topK) add(l rowWithOwner) {
 	t.kept = append(t.kept, l)
 	if len(t.kept) >= 2*t.size+100 {
@@ -150,7 +149,7 @@ func (t *topK) add(l rowWithOwner) {
 	}
 }
 
-// truncate forgets those that are not among the first.
+// truncate sorts the rows and keeps the first size of them.
 func (t *topK) truncate() {
 	slices.SortStableFunc(t.kept, t.compare)
 	if len(t.kept) > t.size {
@@ -161,23 +160,22 @@ func (t *topK) truncate() {
 	}
 }
 
-// sortedRows returns the first ones in order.
+// sortedRows returns the first size rows in order.
 func (t *topK) sortedRows() []rowWithOwner {
 	t.truncate()
 	return t.kept
 }
 
-// queryCache remembers what was answered to queries, for those who ask the same at
-// the same time.
+// A queryCache caches results by query, so that concurrent identical queries share the work.
 type queryCache[T any] struct {
 	mu      sync.Mutex
 	entries map[Query]*cachedValue[T]
 }
 
-// maxCachedQueries is how many queries are remembered.
+// maxCachedQueries is the size above which a queryCache is cleared.
 const maxCachedQueries = 64
 
-// entryFor returns what is remembered of q.
+// entryFor returns the cache entry of q, and creates it if necessary.
 func (a *queryCache[T]) entryFor(q Query) *cachedValue[T] {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -190,8 +188,8 @@ func (a *queryCache[T]) entryFor(q Query) *cachedValue[T] {
 	return a.entries[q]
 }
 
-// buildPage returns the page that m asks for: made of parts if they fit together, and
-// else out of the table of all targets.
+// buildPage returns the page for m. It merges the nodes' parts if they are consistent, and
+// otherwise uses the table of all targets.
 func (r *Reporter) buildPage(ctx context.Context, m matcher) Page {
 	polled := pollAll(ctx, r, request{Want: wantPart, Query: &m.Query}, func() pagePart { return r.loadPagePart(m) })
 	if needsTable(polled, m.Query) {
@@ -220,7 +218,7 @@ func needsTable(polled pollResult[pagePart], q Query) bool {
 	return len(polled.silent) > 0 || !arePartsConsistent(polled.responses) || mayBeUnowned
 }
 
-// mergePageParts makes a page of the parts of all nodes.
+// mergePageParts merges the parts of all nodes into a page.
 func (r *Reporter) mergePageParts(polled pollResult[pagePart], m matcher) Page {
 	t := targetTable{at: r.cfg.Now(), view: r.cfg.View.Load(), silent: nonNil(polled.silent), history: newOwnerHistory(&r.timeline)}
 	var nodes []string
@@ -258,8 +256,8 @@ func (r *Reporter) mergePageParts(polled pollResult[pagePart], m matcher) Page {
 	return p
 }
 
-// arePartsConsistent reports whether nodes know the same targets, of components that share
-// them out, see the same owners, and leave none without one.
+// arePartsConsistent reports whether all nodes have the same clustered targets and the same View,
+// and leave no target unowned.
 func arePartsConsistent(polled []nodeResponse[pagePart]) bool {
 	shared := func(p *pagePart) []Digest {
 		var list []Digest

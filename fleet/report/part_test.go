@@ -13,7 +13,6 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// A page made of parts is the one that is cut out of the table of all targets.
 func TestMergedPartsEqualPageFromTable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
@@ -34,12 +33,12 @@ func TestMergedPartsEqualPageFromTable(t *testing.T) {
 			before := a.rows.at
 			got := a.buildPage(t.Context(), m)
 			if !a.rows.at.Equal(before) {
-				t.Errorf("%+v: the parts did not fit together", q)
+				t.Errorf("%+v: the parts were inconsistent", q)
 			}
 			tab := a.loadTable(t.Context())
 			want := tab.selectPage(m)
 			text := func(p Page) string {
-				for i := range p.Targets { // the two were made a moment apart
+				for i := range p.Targets { // the two pages were built a moment apart
 					p.Targets[i].Next = time.Time{}
 				}
 				b, err := json.MarshalIndent(p, "", " ")
@@ -55,7 +54,7 @@ func TestMergedPartsEqualPageFromTable(t *testing.T) {
 	})
 }
 
-// A search for a label that no target has says so: names are often mistyped.
+// A search reports labels that no target has, because names are often mistyped.
 func TestLabelsThatNoTargetHasAreNamed(t *testing.T) {
 	w := newTestCluster(t, "a", "b")
 	w.setTargets(func(string) []string { return append(withLabel(newAddresses(40), "instance=x"), newAddresses(90)...) })
@@ -71,7 +70,6 @@ func TestLabelsThatNoTargetHasAreNamed(t *testing.T) {
 	f(``)
 }
 
-// An open page does not cost more to send when there are more targets.
 func TestPartSizeIsIndependentOfTargetCount(t *testing.T) {
 	f := func(n int) int {
 		w := newTestCluster(t, "a", "b")
@@ -87,7 +85,7 @@ func TestPartSizeIsIndependentOfTargetCount(t *testing.T) {
 	}
 }
 
-// What takes long to make is made seldom, and nobody waits for the next one.
+// A slow computation runs rarely, and other callers do not wait for it.
 func TestStaleValueIsServedDuringSlowRefresh(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var m cachedValue[int]
@@ -104,17 +102,17 @@ func TestStaleValueIsServedDuringSlowRefresh(t *testing.T) {
 		get()
 		time.Sleep(throttleFactor * 2 * time.Second)
 		if n, waited := get(); n != 1 || waited != 0 {
-			t.Errorf("an answer that is good gives %d after %s", n, waited)
+			t.Errorf("with a valid cached value, got %d after %s", n, waited)
 		}
 		time.Sleep(throttleFactor * time.Second)
 		go get()
 		synctest.Wait()
 		if n, waited := get(); n != 1 || waited != 0 {
-			t.Errorf("while the next answer is made there is %d after %s", n, waited)
+			t.Errorf("during the refresh, got %d after %s", n, waited)
 		}
 		time.Sleep(4 * time.Second)
 		if n, _ := get(); n != 2 {
-			t.Errorf("the next answer is %d", n)
+			t.Errorf("after the refresh, got %d", n)
 		}
 	})
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/divvy-collector/divvy/fleet/report/words"
 )
 
-// findOwner returns who scrapes r: who says so, or, of a target that nobody claims,
-// the owner by this node's View, if that one could not be asked. "" is nobody.
+// findOwner returns the node that claims r. For an unclaimed target, it returns the owner in this
+// node's View if that owner is silent, and otherwise "".
 func (t *targetTable) findOwner(r *targetRow) string {
 	if len(r.owners) > 0 {
 		return r.owners[0]
@@ -23,7 +23,7 @@ func (t *targetTable) findOwner(r *targetRow) string {
 	return ""
 }
 
-// buildPlacement returns all that is known of r.
+// buildPlacement converts r to a Placement.
 func (t *targetTable) buildPlacement(r *targetRow) Placement {
 	p := Placement{Target: r.Target, Owner: t.findOwner(r), Known: nonNil(r.known), Next: nextSlot(&r.Target, t.at), DownSince: r.downSince}
 	if len(r.owners) > 1 {
@@ -39,7 +39,7 @@ func (t *targetTable) buildPlacement(r *targetRow) Placement {
 	return p
 }
 
-// explainOwner says in a sentence why that node scrapes r.
+// explainOwner returns the sentence for Placement.Why.
 func (t *targetTable) explainOwner(r *targetRow, p *Placement) string {
 	switch {
 	case r.Own:
@@ -74,8 +74,8 @@ func (t *targetTable) explainOwner(r *targetRow, p *Placement) string {
 	return why + t.describeNextOwner(r, p)
 }
 
-// describeRing says how the ring has chosen an owner among all serving nodes, or among those in the
-// zone of the target if there are any.
+// describeRing describes how the ring chose an owner among all serving nodes, or among the nodes in
+// the zone of the target if there are any.
 func describeRing(p *Placement, size, inZone int) string {
 	key := "its key"
 	if p.ByHostName {
@@ -101,7 +101,7 @@ func countInZone(view owner.View, zone string, t time.Time) (n int) {
 	return n
 }
 
-// describeNextOwner says who scrapes r after a change that is announced.
+// describeNextOwner returns a clause that names the owner of r after an announced change, or "".
 func (t *targetTable) describeNextOwner(r *targetRow, p *Placement) string {
 	for _, date := range t.history.changeTimes {
 		if !date.After(p.Next) {
@@ -114,32 +114,32 @@ func (t *targetTable) describeNextOwner(r *targetRow, p *Placement) string {
 	return ""
 }
 
-// An ownerHistory is who has owned what.
+// An ownerHistory holds the past and announced changes of ownership.
 type ownerHistory struct {
-	view        owner.View // of all members that are remembered
+	view        owner.View // includes past members and loans
 	events      []Event
-	changeTimes []time.Time // when owners change by view, ascending
+	changeTimes []time.Time // effective times of the changes in view, ascending
 }
 
-// newOwnerHistory returns what t remembers.
+// newOwnerHistory returns a snapshot of t.
 func newOwnerHistory(t *timeline) ownerHistory {
 	h := ownerHistory{view: t.historyView(), events: t.listEvents()}
 	h.changeTimes = h.view.Dates(time.Time{}, time.Now().Add(maxLookahead))
 	return h
 }
 
-// maxLookahead is how far ahead dates are told.
+// maxLookahead is how far ahead announced changes are reported.
 const maxLookahead = 24 * time.Hour
 
-// findLastMove returns since when a node has owned a target, and who owned it before; ""
-// if nobody did or it is not remembered.
+// findLastMove returns when current became the owner of a target, and the previous owner. previous
+// is "" if there was none or it is not recorded.
 func (h *ownerHistory) findLastMove(spot owner.Spot, current string, now time.Time) (since time.Time, previous string) {
 	for _, date := range slices.Backward(h.changeTimes) {
 		if date.After(now) {
 			continue
 		}
 		if m, ok := h.view.OwnerOf(spot, date); !ok || m.Name != current {
-			return since, previous // there the View was another one
+			return since, previous // the View was different at that time
 		}
 		since = date
 		if m, ok := h.view.OwnerOf(spot, date.Add(-time.Millisecond)); ok && m.Name != current {
@@ -149,10 +149,11 @@ func (h *ownerHistory) findLastMove(spot owner.Spot, current string, now time.Ti
 	return since, ""
 }
 
-// maxCauseAge is how long a change is the reason why a node owns something.
+// maxCauseAge is how long a membership change is given as the reason for an ownership.
 const maxCauseAge = time.Hour
 
-// explainMove says what made a node the owner of something, if that was lately.
+// explainMove describes the recent event that moved a target from previous to current, or returns
+// "".
 func (h *ownerHistory) explainMove(since time.Time, previous, current string, now time.Time) string {
 	if since.IsZero() || previous == "" || now.Sub(since) > maxCauseAge {
 		return ""

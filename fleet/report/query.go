@@ -14,20 +14,20 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// defaultLimit is the length of a page whose query does not say.
+// defaultLimit is the page length for a query without a limit.
 const defaultLimit = 50
 
-// A matcher is a query that was understood.
+// A matcher is a compiled Query.
 type matcher struct {
 	Query
 	labels selector.Selector
 	text   string // lower case
 }
 
-// compile returns what q means, or what is wrong with it.
+// compile validates q and parses its selector.
 func (q Query) compile() (matcher, error) {
 	m := matcher{Query: q, text: strings.ToLower(strings.TrimSpace(q.Text))}
-	m.URL = status.HidePasswords(q.URL) // as it is shown
+	m.URL = status.HidePasswords(q.URL) // the URLs of targets are redacted too
 	var err error
 	if m.labels, err = selector.Parse(q.Matchers); err != nil {
 		return matcher{}, err
@@ -35,10 +35,10 @@ func (q Query) compile() (matcher, error) {
 	switch q.Health {
 	case "", status.Unknown, status.Up, status.Down:
 	default:
-		return matcher{}, fmt.Errorf("health %q is none of unknown, up and down", q.Health)
+		return matcher{}, fmt.Errorf("health %q is not one of unknown, up, down", q.Health)
 	}
 	if sortOrders[strings.TrimPrefix(q.Sort, "-")] == nil {
-		return matcher{}, fmt.Errorf("sort %q is none of url, owner, health, duration and samples", q.Sort)
+		return matcher{}, fmt.Errorf("sort %q is not one of url, owner, health, duration, samples", q.Sort)
 	}
 	m.Offset, m.Limit, err = normalizeRange(q.Offset, q.Limit)
 	return m, err
@@ -53,7 +53,7 @@ func normalizeRange(offset, limit int) (int, int, error) {
 	return min(offset, most), min(cmp.Or(limit, defaultLimit), most), nil
 }
 
-// matchesRow reports whether the query selects r, whatever its health.
+// matchesRow reports whether the query selects r, ignoring its health.
 func (m *matcher) matchesRow(r *targetRow, owner string) bool {
 	if m.Owner != "" && m.Owner != owner && !slices.Contains(r.owners, m.Owner) {
 		return false
@@ -61,7 +61,7 @@ func (m *matcher) matchesRow(r *targetRow, owner string) bool {
 	return m.matchesTarget(&r.Target)
 }
 
-// matchesTarget reports whether the query selects t, whatever its owner and health.
+// matchesTarget reports whether the query selects t, ignoring its owner and health.
 func (m *matcher) matchesTarget(t *status.Target) bool {
 	if m.Component != "" && m.Component != t.Component || m.URL != "" && m.URL != t.URL || m.Key != 0 && m.Key != t.Key {
 		return false
@@ -79,7 +79,7 @@ func (m *matcher) requiredLabels() (names []string) {
 	return names
 }
 
-// removePresentLabels returns the names of labels that t does not have. It keeps names.
+// removePresentLabels removes the labels that t has from names, in place.
 func removePresentLabels(names []string, t *status.Target) []string {
 	if len(names) == 0 {
 		return nil
@@ -87,7 +87,7 @@ func removePresentLabels(names []string, t *status.Target) []string {
 	return slices.DeleteFunc(names, t.Labels.Has)
 }
 
-// compareFunc returns how what is found is ordered.
+// compareFunc returns the comparison for the query's sort order.
 func (m *matcher) compareFunc() func(a, b rowWithOwner) int {
 	name, descending := strings.CutPrefix(m.Sort, "-")
 	order := sortOrders[name]
@@ -110,7 +110,7 @@ func (m *matcher) matchesText(t *status.Target) bool {
 	return found
 }
 
-// containsFold reports whether text has part, which is lower case, in it.
+// containsFold reports whether text contains substr, ignoring case. substr must be lower case.
 func containsFold(text, substr string) bool {
 	if len(text) < len(substr) {
 		return false
@@ -118,7 +118,7 @@ func containsFold(text, substr string) bool {
 	return strings.Contains(strings.ToLower(text), substr)
 }
 
-// sortOrders compare rows with their owners, by the name of the order.
+// sortOrders has the comparison for each value of Query.Sort.
 var sortOrders = map[string]func(a, b rowWithOwner) int{
 	"":         func(a, b rowWithOwner) int { return cmp.Compare(a.URL, b.URL) },
 	"url":      func(a, b rowWithOwner) int { return cmp.Compare(a.URL, b.URL) },
@@ -128,16 +128,16 @@ var sortOrders = map[string]func(a, b rowWithOwner) int{
 	"samples":  func(a, b rowWithOwner) int { return cmp.Compare(a.Samples, b.Samples) },
 }
 
-// healthRank orders health: what wants attention comes first.
+// healthRank orders health states, the worst first.
 var healthRank = map[string]int{status.Down: 0, status.Unknown: 1, status.Up: 2}
 
-// rowWithOwner is a row with its owner.
+// A rowWithOwner is a row with the result of findOwner.
 type rowWithOwner struct {
 	*targetRow
 	owner string
 }
 
-// selectPage returns the part of the table that the query asks for.
+// selectPage returns the page of the table that the query selects.
 func (t *targetTable) selectPage(m matcher) Page {
 	p := Page{Total: len(t.rows), Offset: m.Offset, Targets: []Placement{}, Silent: t.silent}
 	first := topK{size: m.Offset + m.Limit, compare: m.compareFunc()}

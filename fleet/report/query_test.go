@@ -34,7 +34,7 @@ func newRandomTable(r *rand.Rand, n int) targetTable {
 	return tab
 }
 
-// A target is found by its URL with its secrets and as it is shown.
+// Both the original and the redacted URL match.
 func TestTargetIsFoundByItsURLWithSecrets(t *testing.T) {
 	shown := targetRow{Target: status.Target{URL: status.HidePasswords("http://me:hunter2@h/?token=hunter2&module=a")}}
 	f := func(url string, found bool) {
@@ -52,7 +52,6 @@ func TestTargetIsFoundByItsURLWithSecrets(t *testing.T) {
 	f("http://me:hunter2@h/?token=hunter2&module=b", false)
 }
 
-// Pages of any query put together are what the query selects, in order.
 func TestPaginationReturnsAllMatchesInOrder(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	tab := newRandomTable(r, 100)
@@ -121,7 +120,7 @@ func TestInvalidQueriesAreExplained(t *testing.T) {
 	f(Query{Matchers: "{"}, "closing brace")
 }
 
-// Every node tells the same of who scrapes what, and it is who does.
+// Every node reports the actual owner of each target.
 func TestPlacementsMatchView(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
@@ -139,22 +138,21 @@ func TestPlacementsMatchView(t *testing.T) {
 				switch {
 				case !known && m.Name == "c":
 					if p.Owner != "" || p.Why != "c should scrape it but does not know it" || p.Health != status.Unknown {
-						t.Errorf("%s says of %s: %+v", node, p.URL, p)
+						t.Errorf("%s reports for %s: %+v", node, p.URL, p)
 					}
 				case p.Owner != m.Name || p.Health != status.Up || p.Samples != 10:
-					t.Errorf("%s says of %s: %+v", node, p.URL, p)
+					t.Errorf("%s reports for %s: %+v", node, p.URL, p)
 				case p.Why != "first of 3 nodes clockwise from its key on the ring":
-					t.Errorf("%s says of %s: %s", node, p.URL, p.Why)
+					t.Errorf("%s reports for %s: %s", node, p.URL, p.Why)
 				}
 				if !p.Next.Equal(owner.NextSlot(p.Key, p.Interval, time.Now())) {
-					t.Errorf("%s says that the next slot of %s is %s", node, p.URL, p.Next)
+					t.Errorf("%s reports that the next slot of %s is %s", node, p.URL, p.Next)
 				}
 			}
 		}
 	})
 }
 
-// Of a component that shares nothing each node has its own targets.
 func TestUnclusteredTargetsAreListedPerNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b")
@@ -174,8 +172,7 @@ func TestUnclusteredTargetsAreListedPerNode(t *testing.T) {
 	})
 }
 
-// A node of other software is named as the owner of what is its own, and as one
-// that does not answer.
+// An Alloy peer is reported as the owner of its targets, and as silent.
 func TestAlloyPeersAreReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b")
@@ -198,7 +195,6 @@ func TestAlloyPeersAreReported(t *testing.T) {
 	})
 }
 
-// A fleet of one answers without a cluster.
 func TestSingleNodeReportsWithoutCluster(t *testing.T) {
 	r := New(Config{Self: "me", View: cell.New(owner.Alone("me")), Targets: func() []status.Target {
 		return []status.Target{{Component: "x", Key: 1, URL: "http://h/", Interval: time.Minute, Clustered: true, Health: status.Unknown}}

@@ -6,13 +6,13 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// A Quorum is whether there are as many members as are waited for.
+// A Quorum describes whether the cluster has its minimum number of members.
 type Quorum struct {
-	Needed   int       `json:"needed"`            // members, or nobody serves; 0 or 1: none are waited for
-	Serving  int       `json:"serving"`           // members
-	Admits   bool      `json:"admits"`            // they may scrape: they are enough, or were waited for long enough
+	Needed   int       `json:"needed"`            // members required for scraping; 0 or 1: no minimum
+	Serving  int       `json:"serving"`           // members that serve
+	Admits   bool      `json:"admits"`            // scraping is allowed: there are enough members, or the wait has timed out
 	Since    time.Time `json:"since,omitzero"`    // since when there are too few; zero: there are enough, or never were
-	Deadline time.Time `json:"deadline,omitzero"` // when they scrape all the same; zero: never
+	Deadline time.Time `json:"deadline,omitzero"` // when scraping starts regardless; zero: never
 }
 
 // quorumOf returns the quorum of a view at a time.

@@ -15,35 +15,34 @@ import (
 )
 
 const (
-	sampleInterval = time.Minute     // to add up all metrics takes milliseconds
-	lossWindow     = 5 * time.Minute // what counts as just now
+	sampleInterval = time.Minute     // adding up all metrics takes milliseconds
+	lossWindow     = 5 * time.Minute // how long a loss is reported
 
-	// A receiver is a problem when it has taken nothing for maxFailing, or when
-	// an endpoint is behind by maxLag: together with the time for which answers
-	// are used again, an outage shows within 15 seconds.
+	// An endpoint is a problem when its receiver has accepted no data for maxFailing, or when it is
+	// behind by maxLag. Including the time for which responses are cached, an outage shows within
+	// 15 seconds.
 	maxFailing = 3 * time.Second
 	maxLag     = 8 * time.Second
 )
 
-// lossCounters are the counts of a node at one moment that are to stay as they are.
+// lossCounters is a snapshot of the counters that do not increase on a healthy node.
 type lossCounters struct {
 	at      time.Time
 	missed  int64 // slots
 	dropped map[dropKey]int64
 }
 
-// A dropKey is where and why samples are dropped.
+// A dropKey identifies where and why items are dropped.
 type dropKey struct{ component, endpoint, reason string }
 
-// lossTracker is the totals of the last minutes. Any number of goroutines may use it.
+// A lossTracker keeps the lossCounters of the last lossWindow. It is safe for concurrent use.
 type lossTracker struct {
 	mu        sync.Mutex
 	samples   []lossCounters // oldest first
 	skipped   []string       // URLs of targets that were not scraped when they were due
-	skippedAt time.Time      // when skipped was found out
+	skippedAt time.Time      // when skipped was set
 }
 
-// readLossCounters reads the totals of a node.
 func readLossCounters(n *Node, at time.Time) lossCounters {
 	t := lossCounters{at: at, missed: n.Load.SlotsMissed, dropped: map[dropKey]int64{}}
 	for _, q := range n.Queues {
@@ -54,8 +53,8 @@ func readLossCounters(n *Node, at time.Time) lossCounters {
 	return t
 }
 
-// sampleCounters notes the totals of a node, if the last time is long enough ago. It
-// returns how many scrapes were skipped since then.
+// sampleCounters records the node's counters, at most once per sampleInterval. It returns the
+// number of scrapes skipped since the previous sample, and the time of that sample.
 func (r *lossTracker) sampleCounters(now time.Time, describe func() Node) (skipped int, since time.Time) {
 	r.mu.Lock()
 	due := len(r.samples) == 0 || now.Sub(r.samples[len(r.samples)-1].at) >= sampleInterval
@@ -75,7 +74,7 @@ func (r *lossTracker) sampleCounters(now time.Time, describe func() Node) (skipp
 	return skipped, since
 }
 
-// setSkippedTargets remembers which targets were skipped.
+// setSkippedTargets records the URLs of the targets with skipped scrapes.
 func (r *lossTracker) setSkippedTargets(urls []string, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -125,8 +124,8 @@ func (r *lossTracker) listDiscarded(n *Node, now time.Time) (list []accounting.F
 	return list
 }
 
-// dropRedundantProblems returns problems without those of components that are unhealthy only because of
-// their receivers, which stuck says in more detail.
+// dropRedundantProblems omits the problems of components that are unhealthy only because of their
+// receivers, which deliveryProblems describes in more detail.
 func dropRedundantProblems(problems, deliveryProblems []string) []string {
 	return slices.DeleteFunc(slices.Clone(problems), func(text string) bool {
 		id, why, unhealthy := strings.Cut(text, " is unhealthy: ")

@@ -21,18 +21,18 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// Config says whom a Reporter asks. The functions answer from memory and may be
-// called by any goroutine; those that are nil answer nothing.
+// Config holds the data sources of a Reporter. The functions return data from memory and must be
+// safe for concurrent use. A nil function provides no data.
 type Config struct {
 	Self    string                 // this node's name in View
 	Cluster string                 // name of the cluster
-	View    *cell.Cell[owner.View] // who serves what
+	View    *cell.Cell[owner.View] // determines the owner of each target
 
 	Describe   func() Node   // this node; Targets and Events are filled in by the Reporter
-	ConfigHash func() string // of the configuration that runs
+	ConfigHash func() string // of the running configuration
 	Targets    func() []status.Target
-	Summaries  iter.Seq[status.Target] // Targets without the job, URL and labels of those that other nodes scrape; nil: made of Targets
-	Census     func() []status.Census  // of the components that have targets; nil: made of Targets
+	Summaries  iter.Seq[status.Target] // like Targets, but without job, URL and labels if a peer scrapes the target; nil: derived from Targets
+	Census     func() []status.Census  // of the components that have targets; nil: derived from Targets
 	Costs      func() []status.Cost    // of the targets that this node has scraped
 	Scrapes    func(component string, key owner.Key) []status.Scrape
 	Discovered func(component string, key owner.Key) (telemetry.Labels, bool)
@@ -55,70 +55,69 @@ type Config struct {
 	// Try fetches a target once from this node, and discards the response.
 	Try func(ctx context.Context, component string, key owner.Key) status.Scrape
 
-	Peers func() []Peer                                                       // all lives of nodes that are known
-	Ask   func(ctx context.Context, node string, body []byte) ([]byte, error) // what Answer of another node returns
+	Peers func() []Peer                                                       // all known incarnations of nodes
+	Ask   func(ctx context.Context, node string, body []byte) ([]byte, error) // calls Answer on a peer
 
 	// Watched returns the names of the peers that this node polls at rest in a cluster of more than
 	// 16 nodes. These links must connect all nodes. If it is nil, the node polls all peers.
 	Watched func() []string
 
-	// PublishChecksum sends a value to the nodes that watch this one. LookUpChecksum returns that of a
-	// watched peer, or 0 if it is not known. If they are nil, the node also polls while nothing changes.
+	// PublishChecksum sends a value to the nodes that watch this one. LookUpChecksum returns that
+	// of a watched peer, or 0 if it is not known. If they are nil, the node also polls a cluster at
+	// rest.
 	PublishChecksum func(sum uint64)
 	LookUpChecksum  func(node string) uint64
 
-	Busy func(date time.Time) []string // for whose sake targets are lent at a date, the busiest node first; may be nil
+	Busy func(date time.Time) []string // the nodes that the loans with this effective time relieve, busiest first; may be nil
 
 	Registry prometheus.Registerer // of divvy_fleet_…; nil: there are no metrics
 	Now      func() time.Time      // wall clock; nil: time.Now
 }
 
-// A Peer is one life of a node of the cluster, of this one as well, as the
-// membership knows it.
+// A Peer is the membership state of one incarnation of a node, which may be this one.
 type Peer struct {
 	Name      string
 	Addr      string // host:port
 	State     string // viewer, participant or terminating
 	Instance  string // of its process
 	Self      bool   // it is this process
-	Foreign   bool   // of other software: it cannot be asked
+	Foreign   bool   // it does not run divvy, so it cannot be polled
 	Gone      bool   // it has departed
 	Displaced bool   // another process has its name
 
-	From, Until time.Time // when it serves, as far as that is announced
+	From, Until time.Time // the period in which it serves, as far as announced
 	Down        bool      // it was found dead
 	DownAt      time.Time // the end of its service, shortly before its last proof of life
 	Aside       string    // the reason why it stands aside; "": it does not
-	AsideAt     time.Time // the date from which it does
+	AsideAt     time.Time // the effective time of Aside
 
-	lastPhase phase // by a timeline
+	lastPhase phase // set by timeline.update
 }
 
 const (
-	// requestTimeout is how long nodes are waited for. One that was stopped must not
-	// keep people from seeing the others.
+	// requestTimeout limits the wait for a peer, so that a frozen node does not block the report on
+	// the others.
 	requestTimeout = 2 * time.Second
 
-	// cacheTTL is how long an answer is used again, so that ten open pages are
-	// not ten times the work.
+	// cacheTTL is how long a result is reused, so that ten open pages do not cause ten times the
+	// work.
 	cacheTTL = time.Second
 
-	// maxStaleAge is how old an answer may be where waiting would be worse, as
-	// at the top of each page.
+	// maxStaleAge is the age up to which a stale result is better than waiting, as in the header of
+	// each page.
 	maxStaleAge = 6 * time.Second
 )
 
-// A Reporter answers for the whole fleet from this node. Any number of
-// goroutines may use it.
+// A Reporter reports on the whole fleet from this node. It is safe for concurrent use.
 type Reporter struct {
 	cfg       Config
-	lastCheck *cell.Cell[checkResult] // by Run
+	lastCheck *cell.Cell[checkResult] // set by Run
 	timeline  timeline
 	losses    lossTracker
 	outages   outageTracker
 	lists     targetListCache
 
-	overview    *cell.Cell[overview] // by Run
+	overview    *cell.Cell[overview] // set by Run
 	briefs      briefCache           // belongs to Run
 	peersAreUp  atomic.Bool          // the last briefs have ruled out failing targets
 	history     outageHistory
@@ -127,21 +126,21 @@ type Reporter struct {
 	localLogs   cachedValue[Unread]
 	configDiffs configDiffCache
 
-	summary         cachedValue[inventory] // see summary
+	summary         cachedValue[inventory] // see loadSummary
 	inventory       cachedValue[inventory] // this node's targets
-	latestInventory cachedValue[inventory] // the same, for books and marks: see latest
+	latestInventory cachedValue[inventory] // see loadLatestSet
 	paired          cachedValue[pairIndex] // see pairs.go
 	nodes           cachedValue[pollResult[Node]]
 	rows            cachedValue[targetTable]
-	pages           queryCache[Page]             // to queries of people
-	parts           queryCache[pagePart]         // to those of nodes
+	pages           queryCache[Page]             // for users' queries
+	parts           queryCache[pagePart]         // for peers' queries
 	trials          queryCache[[]Trial]          // by target
 	eventLists      cachedValue[[][]Event]       // events of each node
-	logSources      cachedValue[[]status.Source] // this node's, of logs
-	refresh         chan struct{}                // holds a token while Run is to ask the nodes again
+	logSources      cachedValue[[]status.Source] // of this node
+	refresh         chan struct{}                // signals Run to poll the nodes again
 }
 
-// New returns a Reporter. It asks nobody before a method is called.
+// New returns a Reporter. It sends no request until a method is called.
 func New(cfg Config) *Reporter {
 	if cfg.Now == nil {
 		cfg.Now = func() time.Time { return time.Now().Round(0) }
@@ -166,7 +165,7 @@ func (r *Reporter) loadInventory() inventory {
 	})
 }
 
-// buildInventory returns this node's targets.
+// buildInventory returns this node's targets, bypassing the cache.
 func (r *Reporter) buildInventory() inventory {
 	if r.cfg.Targets == nil {
 		return inventory{}
@@ -174,7 +173,7 @@ func (r *Reporter) buildInventory() inventory {
 	return newInventory(r.cfg.Targets())
 }
 
-// Node returns what this node says of itself.
+// Node returns the status of this node.
 func (r *Reporter) Node() Node {
 	n := Node{Name: r.cfg.Self}
 	if r.cfg.Describe != nil {
@@ -194,8 +193,7 @@ func (r *Reporter) Node() Node {
 	return n
 }
 
-// listConfigProblems says that the configuration which runs is not the one that was last
-// given to a node.
+// listConfigProblems returns a problem if the node rejected its latest configuration.
 func listConfigProblems(n *Node) []string {
 	if n.Config.Err == "" {
 		return nil
@@ -203,8 +201,8 @@ func listConfigProblems(n *Node) []string {
 	return []string{"the latest configuration was rejected, and the previous one still runs: " + n.Config.Err}
 }
 
-// Fleet returns what all nodes say of themselves and what follows from it. It
-// takes as long as the slowest node, at most two seconds.
+// Fleet returns the status of all nodes and the results derived from it. It takes as long as the
+// slowest node, at most two seconds.
 func (r *Reporter) Fleet(ctx context.Context) Fleet {
 	return r.buildFleet(r.nodes.get(r.cfg.Now(), cacheTTL, func() pollResult[Node] {
 		polled := pollAll(detachContext(ctx), r, request{Want: wantNode}, r.Node)
@@ -213,8 +211,8 @@ func (r *Reporter) Fleet(ctx context.Context) Fleet {
 	}))
 }
 
-// Problems returns all that is wrong with the fleet, as the nodes told it a
-// moment ago. It waits for them only if nobody has asked them for remembered.
+// Problems returns the problems of the fleet from the last poll. It waits for a new poll only if
+// the last one is at least six seconds old.
 func (r *Reporter) Problems(ctx context.Context) []Problem {
 	polled, age := r.nodes.peek(r.cfg.Now())
 	if age >= maxStaleAge {
@@ -223,13 +221,13 @@ func (r *Reporter) Problems(ctx context.Context) []Problem {
 	if age >= cacheTTL {
 		select {
 		case r.refresh <- struct{}{}:
-		default: // Run has been told
+		default: // a refresh is already pending
 		}
 	}
 	return r.buildFleet(polled).Problems
 }
 
-// buildFleet puts together what the nodes said.
+// buildFleet merges the nodes' responses with the result of the last check.
 func (r *Reporter) buildFleet(polled pollResult[Node]) Fleet {
 	found := r.lastCheck.Load()
 	f := Fleet{
@@ -250,8 +248,8 @@ func (r *Reporter) buildFleet(polled pollResult[Node]) Fleet {
 	return f
 }
 
-// Targets returns the targets of all components of all nodes that q selects. An
-// error says what is wrong with q.
+// Targets returns the targets that q selects, across all components and nodes. It fails if q is
+// invalid.
 func (r *Reporter) Targets(ctx context.Context, q Query) (Page, error) {
 	match, err := q.compile()
 	if err != nil {
@@ -260,18 +258,18 @@ func (r *Reporter) Targets(ctx context.Context, q Query) (Page, error) {
 	return r.pages.entryFor(match.Query).get(r.cfg.Now(), cacheTTL, func() Page { return r.buildPage(detachContext(ctx), match) }), nil
 }
 
-// maxNodeEvents is how many events a node tells of when it describes itself.
+// maxNodeEvents is the number of recent events in Node.Events.
 const maxNodeEvents = 50
 
-// listRecentEvents returns the latest events, and before them the deaths of nodes that are
-// still missed.
+// listRecentEvents returns the latest events, preceded by earlier deaths that are still reported as
+// problems.
 func (r *Reporter) listRecentEvents() []Event {
 	list := r.timeline.listEvents()
 	earlier := list[:max(len(list)-maxNodeEvents, 0)]
 	return nonNil(append(listUnresolvedDeaths(earlier, r.cfg.Now()), list[len(earlier):]...))
 }
 
-// Events returns what happened, as all nodes saw it, the latest last.
+// Events returns the merged events of all nodes, oldest first.
 func (r *Reporter) Events(ctx context.Context) []Event {
 	lists := r.eventLists.get(r.cfg.Now(), cacheTTL, func() [][]Event {
 		return pollAll(detachContext(ctx), r, request{Want: wantEvents}, r.timeline.listEvents).values()
@@ -279,8 +277,8 @@ func (r *Reporter) Events(ctx context.Context) []Event {
 	return mergeEvents(lists...)
 }
 
-// Reloaded notes that this node's configuration was loaded again, or refused
-// with an error.
+// Reloaded records a configuration reload on this node. err is not nil if the configuration was
+// rejected.
 func (r *Reporter) Reloaded(err error) {
 	e := Event{At: r.cfg.Now(), Seen: r.cfg.Self, Node: r.cfg.Self, Moved: -1, Kind: eventReloaded}
 	e.Text = e.Node + " runs a new configuration"
@@ -290,7 +288,7 @@ func (r *Reporter) Reloaded(err error) {
 	r.timeline.addEvents(e)
 }
 
-// nonNil makes an empty list of none: in JSON it is [] and not null.
+// nonNil replaces a nil slice with an empty one, which JSON encodes as [] instead of null.
 func nonNil[T any](list []T) []T {
 	if list == nil {
 		return []T{}

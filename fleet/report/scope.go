@@ -22,9 +22,10 @@ const (
 	// two nodes, and makes an outdated peak expire.
 	maxHops = 16
 
-	// While nodes of a large cluster join or leave, Views differ all the time, and each node would poll
-	// all others. So Views are not compared until this node's has been the same for settleTime, and
-	// briefs are requested every churnCheckInterval while they show no other difference.
+	// While nodes of a large cluster join or leave, Views differ all the time, and each node would
+	// poll all others. So Views are not compared until this node's has been the same for
+	// settleTime, and briefs are requested every churnCheckInterval while they show no other
+	// difference.
 	settleTime         = 6 * time.Second
 	churnCheckInterval = 2 * maxCheckInterval
 )
@@ -35,8 +36,8 @@ type overview struct {
 	Peaks   map[string]peakCount `json:"peaks,omitempty"`   // by component that is not clustered
 }
 
-// A peakCount is the largest number of targets that any node has in a component. Nodes forward it for
-// components that are not clustered, whose targets may differ without a fault.
+// A peakCount is the largest number of targets that any node has in a component. Nodes forward it
+// for components that are not clustered, whose targets may differ without a fault.
 type peakCount struct {
 	Count int `json:"count"`
 	Hops  int `json:"hops"` // the distance to a node that has so many
@@ -97,7 +98,8 @@ func hasChangeNearby(view owner.View, now time.Time) bool {
 	return len(view.Dates(now.Add(-settleTime), now.Add(settleTime))) > 0
 }
 
-// mayHideDifference reports whether a peer has found a difference, or runs a build that would not say so.
+// mayHideDifference reports whether a peer has found a difference, or runs a build that would not
+// report one.
 func mayHideDifference(peers []nodeResponse[brief]) bool {
 	return slices.ContainsFunc(peers, func(s nodeResponse[brief]) bool { return s.value.Overview == nil || s.value.Overview.Differs })
 }
@@ -154,7 +156,7 @@ func mergePeaks(briefs []nodeResponse[brief]) map[string]peakCount {
 	return peaks
 }
 
-// addPeaks completes the claims with the targets of nodes whose briefs were not requested.
+// addPeaks completes the digests with the target counts of nodes whose briefs were not requested.
 func addPeaks(all map[string]*componentDigests, peaks map[string]peakCount) {
 	for component, p := range peaks {
 		if all[component] == nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// recordSkippedScrapes notes in the timeline that this node has skipped n scrapes since a
-// time, and of which targets.
+// recordSkippedScrapes adds an event for n scrapes that this node has skipped since the given time.
+// The event names their targets.
 func (r *Reporter) recordSkippedScrapes(n int, since time.Time) {
 	now := r.cfg.Now()
 	e := Event{At: now, Seen: r.cfg.Self, Node: r.cfg.Self, Kind: eventSkipped, Moved: -1}
@@ -23,8 +23,8 @@ func (r *Reporter) recordSkippedScrapes(n int, since time.Time) {
 	r.timeline.addEvents(e)
 }
 
-// findSkippedTargets returns the URLs of targets whose scrapes have a gap since a time, at a
-// slot that was this node's.
+// findSkippedTargets returns the URLs of the targets for which this node has missed an owned slot
+// since the given time.
 func (r *Reporter) findSkippedTargets(since time.Time) (urls []string) {
 	if r.cfg.Scrapes == nil {
 		return nil
@@ -47,8 +47,7 @@ func (r *Reporter) findSkippedTargets(since time.Time) (urls []string) {
 	return urls
 }
 
-// hasGap reports whether a slot of t since a time, one that was ours, has no
-// scrape between two others.
+// hasGap reports whether an owned slot of t after since is missing between two scrapes.
 func hasGap(t *status.Target, scrapes []status.Scrape, since time.Time, isOwned func(slot time.Time) bool) bool {
 	for i := 1; i < len(scrapes); i++ {
 		slot := owner.NextSlot(t.Key, t.Interval, scrapes[i-1].Slot)

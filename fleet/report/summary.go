@@ -10,9 +10,9 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// A node at rest needs only totals of the targets of other nodes. So it takes a summary, which is
+// A node at rest needs only totals of the targets of other nodes. So it builds a summary, which is
 // an inventory whose sets keep only the targets that it has scraped, in any order. The complete
-// inventory is taken when a user or a peer asks for targets, and is dropped soon after.
+// inventory is built when a user or a peer requests targets, and is dropped soon after.
 
 // loadSummary returns the summary of this node's targets, at most a second old unless there are very many.
 func (r *Reporter) loadSummary() inventory {
@@ -80,7 +80,8 @@ func (r *Reporter) SharedTargets() iter.Seq[*status.Target] {
 	}
 }
 
-// locateShared returns the spots of the shared targets, each with the one key that counts now.
+// locateShared returns the spots of the shared targets, each with the key that now determines its
+// owner.
 func (r *Reporter) locateShared(view owner.View, now time.Time) (spots []owner.Spot) {
 	for t := range r.SharedTargets() {
 		spots = append(spots, owner.Spot{Key: view.Locate(t.Spot(), now), Place: t.Place})

@@ -9,8 +9,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// A targetTable is the targets of the fleet at one moment, by component and key. It is
-// not changed once it is made.
+// A targetTable is an immutable snapshot of the fleet's targets, by component and key.
 type targetTable struct {
 	at     time.Time
 	view   owner.View
@@ -20,23 +19,23 @@ type targetTable struct {
 	history ownerHistory
 }
 
-// A targetRow is one target; of a component without clustering, on one node.
+// A targetRow is one target. A component without clustering has a row for each node.
 type targetRow struct {
-	status.Target           // as the node saw it that scraped it last
-	owners        []string  // who say that the next slot is theirs
+	status.Target           // as reported by the node that scraped it last
+	owners        []string  // nodes that claim the next slot
 	downSince     time.Time // zero: it is not down
-	known         []string  // nodes that know it; shared between rows
+	known         []string  // nodes that have discovered it; shared between rows
 }
 
-// A nodeTargets is what a node serves, with its targets by component.
+// nodeTargets holds the served targets of a node and its complete target lists.
 type nodeTargets struct {
 	node string
 	servedTargets
-	lists [][]status.Target // of served.Digests, by key
+	lists [][]status.Target // one for each element of Digests, sorted by key
 }
 
-// loadTable returns the targets of the fleet, at most a second old. Nodes that have
-// just not answered are not asked.
+// loadTable returns the targets of the fleet, at most a second old. It does not poll the given
+// silent nodes.
 func (r *Reporter) loadTable(ctx context.Context, silent ...Silent) targetTable {
 	return r.rows.get(r.cfg.Now(), cacheTTL, func() targetTable {
 		ctx := detachContext(ctx)
@@ -54,7 +53,7 @@ func (r *Reporter) loadTable(ctx context.Context, silent ...Silent) targetTable 
 	})
 }
 
-// buildRows makes the rows out of what the nodes say.
+// buildRows merges the targets of all nodes into rows.
 func buildRows(reports []nodeTargets) []targetRow {
 	p := rowBuilder{index: map[rowKey]int{}}
 	for _, group := range p.groupNodes(reports) {
@@ -86,34 +85,33 @@ func dropVariants(rows []targetRow) []targetRow {
 	})
 }
 
-// A rowKey identifies a row. node is empty for targets that are shared out.
+// A rowKey identifies a row. node is empty for clustered targets.
 type rowKey struct {
 	component string
 	key       owner.Key
 	node      string
 }
 
-// A rowBuilder makes rows.
+// A rowBuilder accumulates the rows of a targetTable.
 type rowBuilder struct {
 	rows  []targetRow
 	index map[rowKey]int // index into rows
 }
 
-// A nodeGroup is nodes whose targets of one component are the same.
+// A nodeGroup is a set of nodes with the same targets in one component.
 type nodeGroup struct {
 	digest Digest
 	nodes  []string
 	list   []status.Target
 }
 
-// groupKey is what the components of one group have in common.
+// A groupKey identifies a nodeGroup.
 type groupKey struct {
 	listKey
 	clustered bool
 }
 
-// groupNodes sorts the components of all nodes by digest, in the order in which they
-// are first told of.
+// groupNodes groups the nodes by component and digest, in order of first appearance.
 func (p *rowBuilder) groupNodes(reports []nodeTargets) (groups []nodeGroup) {
 	at := map[groupKey]int{}
 	for _, a := range reports {
@@ -145,10 +143,10 @@ func (p *rowBuilder) addGroup(g nodeGroup) {
 	p.addRows(g, g.nodes, "")
 }
 
-// addRows adds the targets of a group that nodes know. owner is the only one who
-// scrapes them; "": they are shared out.
+// addRows adds the targets of g as discovered by nodes. owner is the only node that scrapes them,
+// or "" if they are clustered.
 func (p *rowBuilder) addRows(g nodeGroup, nodes []string, owner string) {
-	merged := map[*string][]string{} // known of rows that other groups know, too, by the list of those
+	merged := map[*string][]string{} // the union of nodes and a row's known list, by that list
 	for i := range g.list {
 		t := &g.list[i]
 		key := rowKey{g.digest.Component, t.Key, owner}
@@ -169,12 +167,12 @@ func (p *rowBuilder) addRows(g nodeGroup, nodes []string, owner string) {
 	}
 }
 
-// applyServed notes what a node says that it serves.
+// applyServed updates the rows with the ownership and last scrapes that a node reports.
 func (p *rowBuilder) applyServed(a nodeTargets) {
 	for i := range a.Targets {
 		s := &a.Targets[i]
 		if s.Set < 0 || s.Set >= len(a.Digests) {
-			continue // said by a node that is not well
+			continue // invalid response
 		}
 		key := rowKey{component: a.Digests[s.Set].Component, key: s.Key}
 		if !a.Digests[s.Set].Clustered {
@@ -182,7 +180,7 @@ func (p *rowBuilder) applyServed(a nodeTargets) {
 		}
 		at, ok := p.index[key]
 		if !ok {
-			continue // it came between two answers
+			continue // the target appeared between two responses
 		}
 		r := &p.rows[at]
 		if s.Owned {

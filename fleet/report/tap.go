@@ -9,7 +9,7 @@ import (
 )
 
 // PollTap returns the new items of all nodes. If this node rejects the request, the others are not
-// polled, so a client sees nothing through a node that has live debugging off.
+// polled, so a client gets no data through a node that has live debugging off.
 func (r *Reporter) PollTap(ctx context.Context, req tap.Request) ([]tap.Item, []Silent, error) {
 	own, err := r.pollTapHere(req)
 	if err != nil {

@@ -14,51 +14,50 @@ import (
 
 // Kinds of events.
 const (
-	eventJoining  = "joining"  // announced when it will begin to serve
-	eventJoined   = "joined"   // began to serve
-	eventLeaving  = "leaving"  // announced when it will end
-	eventLeft     = "left"     // ended as announced
+	eventJoining  = "joining"  // announced when it will start to serve
+	eventJoined   = "joined"   // started to serve
+	eventLeaving  = "leaving"  // announced when it will stop
+	eventLeft     = "left"     // stopped as announced
 	eventDied     = "died"     // was found dead
 	eventFenced   = "fenced"   // withdrew at once: it was stopped, or its clock is wrong
 	eventAside    = "aside"    // gave up its targets because of a fault
 	eventReturned = "returned" // serves again after it died, was fenced or stood aside
-	eventIsolated = "isolated" // lost contact with all its peers, which lived on
-	eventConflict = "conflict" // its name is another process's
-	eventReloaded = "reloaded" // runs another configuration
-	eventRefused  = "refused"  // was given a configuration that is wrong
-	eventSkipped  = "skipped"  // did not scrape a target at a time that was its own
-	eventBalanced = "balanced" // gave some of its targets to others, so that the load is even
+	eventIsolated = "isolated" // lost contact with all its peers, which kept running
+	eventConflict = "conflict" // another process has its name
+	eventReloaded = "reloaded" // loaded a new configuration
+	eventRefused  = "refused"  // rejected an invalid configuration
+	eventSkipped  = "skipped"  // missed a slot that it owned
+	eventBalanced = "balanced" // gave up targets to balance the load
 )
 
 const (
-	maxEvents        = 500            // that a node remembers
-	historyRetention = 24 * time.Hour // how long windows of members are remembered
+	maxEvents        = 500            // retained by each node
+	historyRetention = 24 * time.Hour // for past members and loans
 	eventMergeWindow = 15 * time.Second
 )
 
-// A timeline is what has happened in the cluster as this node saw it. Any
-// number of goroutines may use it.
+// A timeline records the cluster events that this node observes. It is safe for concurrent use.
 type timeline struct {
 	busy func(time.Time) []string // see Config
 
 	mu        sync.Mutex
 	events    []Event                    // oldest first
-	peers     []Peer                     // when they were last looked at
-	updatedAt time.Time                  // when that was; zero: never
-	view      owner.View                 // likewise
+	peers     []Peer                     // at the last update
+	updatedAt time.Time                  // zero: never
+	view      owner.View                 // at the last update
 	aloneAt   time.Time                  // when this node last saw all of several peers dead
-	members   map[memberKey]owner.Member // windows of members, also of those that View has forgotten
-	loans     map[loanKey]owner.Loan     // likewise
-	history   owner.View                 // made of past and lent
+	members   map[memberKey]owner.Member // includes members that the View has dropped
+	loans     map[loanKey]owner.Loan     // includes loans that the View has dropped
+	history   owner.View                 // built from members and loans
 }
 
-// A memberKey identifies a member in the past.
+// A memberKey identifies a current or past member.
 type memberKey struct {
 	name string
 	from int64 // Unix ns
 }
 
-// addEvents adds events, and forgets the oldest.
+// addEvents appends events, and drops the oldest ones beyond maxEvents.
 func (t *timeline) addEvents(events ...Event) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -75,15 +74,15 @@ func (t *timeline) listEvents() []Event {
 	return slices.Clone(t.events)
 }
 
-// historyView returns a View of all members whose windows are remembered.
+// historyView returns a View that includes the retained past members and loans.
 func (t *timeline) historyView() owner.View {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.history
 }
 
-// update compares the peers and the View with those of the last time, and notes
-// what has happened since. keys returns those by which moves are counted.
+// update compares the peers and the View with the previous call, and records the changes as events.
+// keys returns the targets whose moves are counted.
 func (t *timeline) update(self string, peers []Peer, view owner.View, now time.Time, keys func() []owner.Spot) {
 	t.mu.Lock()
 	before, was, last := t.peers, t.view, t.updatedAt
@@ -122,8 +121,8 @@ func (t *timeline) update(self string, peers []Peer, view owner.View, now time.T
 	t.addEvents(events...)
 }
 
-// recordView notes the windows of view. One that has vanished without an end ended
-// now. It needs mu.
+// recordView adds the members and loans of view to the history. A member that has disappeared
+// without an end time ends now. The caller must hold mu.
 func (t *timeline) recordView(view owner.View, now time.Time) {
 	past := map[memberKey]owner.Member{}
 	for key, m := range t.members {
@@ -148,10 +147,10 @@ func (t *timeline) recordView(view owner.View, now time.Time) {
 	t.history = t.history.With(members...).WithLoans(t.recordLoans(view, now)).WithQuorum(view.Quorum()).WithTopology(view.Topology())
 }
 
-// phase is how far a life is in serving.
+// A phase is a stage in the life cycle of an incarnation.
 type phase uint8
 
-// Phases of a life.
+// Phases of an incarnation.
 const (
 	viewing phase = iota
 	joining
@@ -162,7 +161,7 @@ const (
 	dead
 )
 
-// phaseAt returns how far p is at now.
+// phaseAt returns the phase of p at now.
 func (p *Peer) phaseAt(now time.Time) phase {
 	switch {
 	case p.Down:
@@ -183,8 +182,8 @@ func (p *Peer) phaseAt(now time.Time) phase {
 	return serving
 }
 
-// diffPeers returns what has happened to the lives of nodes. Of lives that were
-// not known before it tells what they came to.
+// diffPeers returns the events between two states of the membership. For a new incarnation, it
+// returns the events that led to its current phase.
 func diffPeers(before, after []Peer, now time.Time) (events []Event) {
 	type peerKey struct{ name, instance string }
 	was := map[peerKey]*Peer{}
@@ -194,7 +193,7 @@ func diffPeers(before, after []Peer, now time.Time) (events []Event) {
 	for i := range after {
 		p := &after[i]
 		if p.Foreign {
-			continue // what it does has no date
+			continue // its changes have no effective times
 		}
 		events = append(events, p.listEventsSince(was[peerKey{p.Name, p.Instance}], now)...)
 	}
@@ -202,8 +201,8 @@ func diffPeers(before, after []Peer, now time.Time) (events []Event) {
 	return events
 }
 
-// listEventsSince returns what has happened to a life since it was as before; nil: it was
-// not known.
+// listEventsSince returns the events that led from before to p, and sets p.lastPhase. before is nil
+// for a new incarnation.
 func (p *Peer) listEventsSince(before *Peer, now time.Time) (events []Event) {
 	add := func(kind string, at, date time.Time) {
 		events = append(events, Event{At: at, Node: p.Name, Kind: kind, Date: date})
@@ -276,7 +275,7 @@ func countMoved(e *Event, before, after owner.View, spots []owner.Spot) (n int) 
 	return n
 }
 
-// describeEvent says in a sentence what happened. The Text of an eventAside has its reason.
+// describeEvent returns e as a sentence. For an eventAside, e.Text must hold the reason.
 func describeEvent(e *Event) string {
 	date := words.Time(e.Date)
 	targets := "targets"
@@ -306,8 +305,8 @@ func describeEvent(e *Event) string {
 	return e.Node
 }
 
-// mergeEvents makes one list of what several nodes saw, the oldest first. What
-// several saw of one thing is one event.
+// mergeEvents merges the events of several nodes, oldest first. Observations of the same change
+// become one event.
 func mergeEvents(lists ...[]Event) []Event {
 	all := slices.Concat(lists...)
 	slices.SortStableFunc(all, func(a, b Event) int {
@@ -329,7 +328,7 @@ func mergeEvents(lists ...[]Event) []Event {
 	return merged
 }
 
-// merge adds what another node has seen of the same event.
+// merge adds another node's observation of the same event.
 func (e *Event) merge(other Event) {
 	if e.IsPartial && other.IsPartial && e.Moved > 0 && other.Moved > 0 {
 		text := strings.TrimSuffix(e.Text, words.Count(e.Moved, "target"))
@@ -340,8 +339,8 @@ func (e *Event) merge(other Event) {
 	}
 }
 
-// normalizeKind returns the kind of an event as all nodes see it: not all of them
-// remember that a node which joins was there before.
+// normalizeKind maps eventReturned to eventJoined, because not all nodes have a record of the
+// earlier failure.
 func normalizeKind(kind string) string {
 	if kind == eventReturned {
 		return eventJoined
@@ -349,8 +348,8 @@ func normalizeKind(kind string) string {
 	return kind
 }
 
-// isDuplicateOf reports whether two events of one kind about one node are the same. Each
-// node dates a death by the last proof of life that it had itself.
+// isDuplicateOf reports whether two events with the same kind and node describe the same change.
+// The time of a death varies, because each observer uses the last proof of life that it received.
 func (e *Event) isDuplicateOf(other *Event) bool {
 	if e.Kind != eventDied && (!e.Date.IsZero() || !other.Date.IsZero()) {
 		return e.Date.Equal(other.Date)

@@ -20,8 +20,8 @@ var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 
 func at(seconds int) time.Time { return noon.Add(time.Duration(seconds) * time.Second) }
 
-// formatPeerEvents compares a history of what is known of one life, each a number of
-// seconds after noon, and returns the kinds of events with their dates.
+// formatPeerEvents replays the states of one incarnation, one per second from noon. It returns the
+// kinds of the resulting events with their effective times.
 func formatPeerEvents(steps ...Peer) string {
 	var before []Peer
 	var got []string
@@ -52,7 +52,7 @@ func TestPhaseChangesProduceEvents(t *testing.T) {
 	f("joining@3 joined@3", viewer, joins, joins, joins, joins)
 	f("joined@0", serves, serves)
 	f("joined@0 leaving@2 left@2", serves, Peer{From: at(0), Until: at(2)}, Peer{From: at(0), Until: at(2)}, Peer{From: at(0), Until: at(2)})
-	f("joining@3 joining@4 joined@4", joins, Peer{From: at(4)}, Peer{From: at(4)}, Peer{From: at(4)}, Peer{From: at(4)}) // the date was moved
+	f("joining@3 joining@4 joined@4", joins, Peer{From: at(4)}, Peer{From: at(4)}, Peer{From: at(4)}, Peer{From: at(4)}) // the join was postponed
 	f("joined@0 died@1", serves, serves, Peer{From: at(0), Down: true, DownAt: at(1)})
 	aside := Peer{Aside: "it flaps", AsideAt: at(2)}
 	f("joined@0 aside@2 joining@5 joined@5", serves, aside, aside, aside, Peer{From: at(5)}, Peer{From: at(5)})
@@ -62,12 +62,11 @@ func TestPhaseChangesProduceEvents(t *testing.T) {
 	f("died@1", viewer, viewer, Peer{Down: true, DownAt: at(1)})
 	f("", Peer{Down: true, DownAt: at(-9)}) // dead before it was known, and it never served
 	f("joined@0 fenced joining@5 joined@5", serves, viewer, Peer{From: at(5)}, Peer{From: at(5)}, Peer{From: at(5)}, Peer{From: at(5)})
-	f("joined@0 left@1", serves, Peer{From: at(0), Until: at(1)}, Peer{From: at(0), Until: at(1)}) // it was announced and came between two looks
+	f("joined@0 left@1", serves, Peer{From: at(0), Until: at(1)}, Peer{From: at(0), Until: at(1)}) // announced and effective between two updates
 	f("conflict", Peer{Displaced: true}, Peer{Displaced: true})
 	f("", Peer{Foreign: true, From: at(0)})
 }
 
-// What several nodes saw of one thing is one event.
 func TestDuplicateEventsAreMerged(t *testing.T) {
 	died := Event{At: at(1), Date: at(1), Node: "b", Kind: eventDied, Seen: "a", Moved: 3}
 	f := func(want string, lists ...[]Event) {
@@ -91,20 +90,20 @@ func TestDuplicateEventsAreMerged(t *testing.T) {
 	f("1 a died b 3", []Event{died}, []Event{by(died, "c", nil)})
 	f("1 a died b 3; 9 a died b 3", []Event{died, by(died, "a", func(e *Event) { e.At, e.Date = at(9), at(9) })})
 	f("1 a died b 3; 1 a died d 3", []Event{died}, []Event{by(died, "a", func(e *Event) { e.Node = "d" })})
-	// Who came later does not know what moved.
+	// A node that started later has no count of moved targets.
 	f("1 c died b 3", []Event{by(died, "c", func(e *Event) { e.Moved = -1 })}, []Event{died})
-	// Without a date it is a matter of time and of who saw it.
+	// Events without an effective time are matched by time and observer.
 	fenced := Event{At: at(1), Node: "b", Kind: eventFenced, Seen: "a", Moved: 3}
 	f("1 a fenced b 3", []Event{fenced}, []Event{by(fenced, "c", func(e *Event) { e.At = at(4) })})
 	f("1 a fenced b 3; 4 a fenced b 3", []Event{fenced, by(fenced, "a", func(e *Event) { e.At = at(4) })})
 	f("1 a fenced b 3; 40 c fenced b 3", []Event{fenced}, []Event{by(fenced, "c", func(e *Event) { e.At = at(40) })})
-	// One that was there before is back for those who remember it.
+	// Only nodes that observed the earlier failure report a join as a return.
 	joined := Event{At: at(5), Date: at(5), Node: "b", Kind: eventJoined, Seen: "a", Moved: -1}
 	f("5 a returned b 2", []Event{joined}, []Event{by(joined, "c", func(e *Event) { e.Kind, e.Moved = eventReturned, 2 })})
 }
 
-// The timeline of a town: a node dies, the others say so once, with what moved,
-// and each of its targets has a reason for its new owner; then it comes back.
+// A node dies and returns. Its death is reported once with the number of moved targets, and each of
+// these targets explains its new owner.
 func TestMovesAreExplained(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
@@ -164,7 +163,7 @@ func TestMovesAreExplained(t *testing.T) {
 	})
 }
 
-// changeMember changes what all nodes know of one of them, and its window.
+// changeMember edits the Peer and the Member of one node on all nodes.
 func (w *testCluster) changeMember(name string, peer func(*Peer), member func(*owner.Member)) {
 	var view owner.View // its ring is reused
 	for _, h := range w.nodes {
@@ -196,6 +195,6 @@ func TestOldEventsAreDropped(t *testing.T) {
 		t.Errorf("%d events, the first: %+v", len(list), list[0])
 	}
 	if n := r.Node(); len(n.Events) != maxNodeEvents {
-		t.Errorf("a node tells of %d", len(n.Events))
+		t.Errorf("the node reports %d events", len(n.Events))
 	}
 }

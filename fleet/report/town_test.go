@@ -29,16 +29,15 @@ const (
 	interval  = 5 * time.Second
 )
 
-// A testCluster is a cluster in memory: a Reporter for each node, which ask each other
-// without a network.
+// A testCluster is a set of Reporters that poll each other in memory.
 type testCluster struct {
 	t     *testing.T
 	names []string
 	nodes map[string]*testNode
-	busy  []string // by every plan
+	busy  []string // the result of Config.Busy
 }
 
-// A testNode is one node of a town.
+// A testNode is one node of a testCluster.
 type testNode struct {
 	*Reporter
 	cluster  *testCluster
@@ -48,17 +47,17 @@ type testNode struct {
 
 	mu               sync.Mutex
 	targets          []status.Target
-	discoveredLabels map[owner.Key]telemetry.Labels // labels that targets came with
+	discoveredLabels map[owner.Key]telemetry.Labels
 	peers            []Peer
 	node             Node
 	config           string
-	stopped          atomic.Bool // answers nothing
-	requests         int         // how often it was asked
-	clustered        bool        // its targets with others
+	stopped          atomic.Bool // it does not respond
+	requests         int         // number received
+	clustered        bool        // it shares its targets with its peers
 	changed          time.Time
 }
 
-// newTestCluster makes nodes that serve together.
+// newTestCluster returns a cluster in which all nodes serve.
 func newTestCluster(t *testing.T, names ...string) *testCluster {
 	w := &testCluster{t: t, names: names, nodes: map[string]*testNode{}}
 	var members []owner.Member
@@ -143,7 +142,7 @@ func (h *testNode) scrapes(_ string, key owner.Key) []status.Scrape {
 	return nil
 }
 
-// send is Config.Ask. A message takes a millisecond.
+// send implements Config.Ask. A request takes a millisecond.
 func (h *testNode) send(ctx context.Context, node string, body []byte) ([]byte, error) {
 	other := h.cluster.nodes[node]
 	if other == nil {
@@ -161,8 +160,8 @@ func (h *testNode) send(ctx context.Context, node string, body []byte) ([]byte, 
 	return other.Answer(ctx, h.name, body)
 }
 
-// setTargets replaces the targets of a node: each "host:port label=value …". Of those
-// that are its own it has made a scrape.
+// setTargets replaces the node's targets, each given as "host:port label=value …". Owned targets
+// get a successful scrape.
 func (h *testNode) setTargets(targets ...string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -194,7 +193,7 @@ func (h *testNode) setTargets(targets ...string) {
 	}
 }
 
-// setTargets replaces the targets of all nodes by what each of them makes of them.
+// setTargets replaces the targets of each node with the result of f.
 func (w *testCluster) setTargets(f func(node string) []string) {
 	for name, h := range w.nodes {
 		h.setTargets(f(name)...)
@@ -214,7 +213,7 @@ func (w *testCluster) run() (stop func()) {
 	}
 }
 
-// coverage returns what a node says of the component.
+// coverage returns the coverage of the component that a node reports.
 func (w *testCluster) coverage(node string) Coverage {
 	for _, c := range w.nodes[node].lastCheck.Load().coverage {
 		if c.Component == component {
@@ -240,7 +239,7 @@ func (w *testCluster) metric(node, name string) float64 {
 	return 0
 }
 
-// newAddresses returns n targets.
+// newAddresses returns n target addresses.
 func newAddresses(n int) (list []string) {
 	for i := range n {
 		list = append(list, fmt.Sprintf("10.0.0.%d:9100", i))

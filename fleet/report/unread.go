@@ -70,7 +70,8 @@ func (r *Reporter) followPeerLogs(ctx context.Context) {
 	}
 }
 
-// takeDue returns the peers that are to be requested now, and forgets those that are long gone.
+// takeDue returns the peers that are due for a request, and removes the entries of peers that
+// departed long ago.
 func (p *peerLogs) takeDue(watched []string, now time.Time) (due []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -11,9 +11,9 @@ import (
 	"github.com/divvy-collector/divvy/fleet/report/words"
 )
 
-// listProblems returns all that is wrong with a fleet, the worst first: targets that
-// are not scraped once, lost data, nodes that died or do not answer, stranded backlogs,
-// targets that are down, the other problems of nodes, configurations that differ.
+// listProblems returns the problems of a fleet, the worst first: targets that are not scraped
+// exactly once, lost data, dead or silent nodes, stranded backlogs, targets that are down, the
+// other problems of nodes, and configuration drift.
 func listProblems(f *Fleet) []Problem {
 	all := []Problem{}
 	add := func(about, text string) { all = append(all, Problem{Text: text, About: about}) }
@@ -47,7 +47,7 @@ func listProblems(f *Fleet) []Problem {
 	return all
 }
 
-// countFailingTargets returns how many targets are down, and how many there are.
+// countFailingTargets returns the number of targets that are down, and the total.
 func countFailingTargets(nodes []Node) (down, all int) {
 	for i := range nodes {
 		down, all = down+nodes[i].Load.Failing, all+nodes[i].Load.Owned
@@ -55,8 +55,7 @@ func countFailingTargets(nodes []Node) (down, all int) {
 	return down, all
 }
 
-// deathReportPeriod is how long a node that died is waited for. After that it is taken for
-// one that was removed.
+// deathReportPeriod is how long a dead node is reported. After that, it counts as removed.
 const deathReportPeriod = time.Hour
 
 // findMissingNodes returns the deaths of nodes that have not come back, the oldest first.
@@ -83,7 +82,7 @@ func listUnresolvedDeaths(events []Event, now time.Time) (deaths []Event) {
 	return deaths
 }
 
-// describeProblem says what is wrong with the coverage of a component.
+// describeProblem returns the verdict's sentence about the coverage of a component.
 func (c *Coverage) describeProblem() string {
 	var parts []string
 	if c.Unowned > 0 {
@@ -105,7 +104,7 @@ func (c *Coverage) describeProblem() string {
 	return text
 }
 
-// describeProblem says which nodes drift, and where.
+// describeProblem returns the verdict's sentence about the drifting nodes and their differences.
 func (d *Drift) describeProblem() string {
 	text := fmt.Sprintf("node %s %s another configuration than %s since %s", words.List(d.Nodes),
 		words.Verb(len(d.Nodes), "runs", "run"), cmp.Or(d.ComparedWith, "most"), words.Time(d.Since))
@@ -124,8 +123,8 @@ func (d *Drift) describeProblem() string {
 	return text
 }
 
-// nodeSpecificText is what differs where several nodes say the same: since when, by how much, their own port,
-// and their backoff.
+// nodeSpecificText matches the parts of a problem that vary between nodes: the start time, the lag,
+// the local port and the backoff.
 var nodeSpecificText = regexp.MustCompile(`\bsince \d\d:\d\d:\d\d \w+|\bis \S+ behind\b|\S+:\d+->|; next attempt in \d+ s$`)
 
 // mergeNodeProblems returns the problems of all nodes, without their findings. A problem of several nodes
@@ -165,8 +164,8 @@ func mergeNodeProblems(nodes []Node) (all []Problem) {
 	return all
 }
 
-// newProblem returns what a node says of itself, with what it is about. delivers has
-// the IDs of components that deliver to receivers.
+// newProblem classifies a problem that a node reports as text. delivers has the IDs of components
+// that deliver to receivers.
 func newProblem(text string, delivers map[string]bool) Problem {
 	id, rest, _ := strings.Cut(text, " ")
 	_, after, isDrop := strings.Cut(text, " dropped by ") // from an older build
@@ -183,8 +182,8 @@ func newProblem(text string, delivers map[string]bool) Problem {
 	return Problem{Text: text, About: AboutCluster}
 }
 
-// FindsTargets reports whether p is about a component that finds or scrapes targets:
-// some may not be in any list.
+// FindsTargets reports whether p is about a component that discovers or scrapes targets. If so,
+// lists of targets may be incomplete.
 func (p Problem) FindsTargets() bool {
 	return p.hasComponentPrefix("discovery.", "prometheus.scrape.", "prometheus.operator.", "pyroscope.scrape.")
 }
@@ -192,7 +191,7 @@ func (p Problem) FindsTargets() bool {
 // IsOfLogs reports whether p is about a component that reads or sends logs.
 func (p Problem) IsOfLogs() bool { return p.hasComponentPrefix("loki.", "faro.") }
 
-// hasComponentPrefix reports whether p is about a component whose local ID begins in one of these ways.
+// hasComponentPrefix reports whether the local ID of p's component has one of the prefixes.
 func (p Problem) hasComponentPrefix(prefixes ...string) bool {
 	local := p.Component[strings.LastIndexByte(p.Component, '/')+1:]
 	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(local, prefix) })

@@ -12,8 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// scrape makes the node scrape the targets that it owns, as if all n first ones
-// were down.
+// scrape simulates a scrape of the node's owned targets. The first n of all targets fail.
 func (h *testNode) scrape(n int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -29,7 +28,7 @@ func (h *testNode) scrape(n int) {
 	}
 }
 
-// Since when a target is down is the first failure after the last success.
+// An outage starts with the first failure after the last success.
 func TestOutageBeginsWithTheFirstFailure(t *testing.T) {
 	now := time.Now()
 	f := func(errs string, want int) {
@@ -49,14 +48,14 @@ func TestOutageBeginsWithTheFirstFailure(t *testing.T) {
 	f("xxx", 0)
 }
 
-// problemsOf returns what a node says is wrong, once answers are used no more.
+// problemsOf returns the problems that a node reports after its cache has expired.
 func (w *testCluster) problemsOf(node string) []Problem {
 	time.Sleep(cacheTTL + time.Millisecond)
 	return w.nodes[node].Fleet(w.t.Context()).Problems
 }
 
-// Targets that are down are a problem until they are up. Since when one is down
-// is known to its next owner, too.
+// Failing targets are a problem until they recover. The start of an outage survives a change of
+// owner.
 func TestDownTargetsAreReportedAcrossOwners(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
@@ -71,7 +70,7 @@ func TestDownTargetsAreReportedAcrossOwners(t *testing.T) {
 					continue
 				}
 				if got := w.problemsOf(h.name); !slices.Equal(got, want) {
-					t.Errorf("%s says %+v; want %+v", h.name, got, want)
+					t.Errorf("%s reports %+v; want %+v", h.name, got, want)
 				}
 			}
 		}
@@ -116,7 +115,6 @@ func TestDownTargetsAreReportedAcrossOwners(t *testing.T) {
 	})
 }
 
-// A node that comes back is no problem any more.
 func TestDeadNodeIsAProblemUntilItReturns(t *testing.T) {
 	at := time.Now()
 	died := Event{At: at.Add(-time.Minute), Date: at.Add(-time.Minute), Seen: "a", Node: "b", Kind: eventDied}
@@ -134,8 +132,8 @@ func TestDeadNodeIsAProblemUntilItReturns(t *testing.T) {
 		{At: at.Add(time.Second), Date: at.Add(time.Second), Seen: "d", Node: "b", Kind: eventDied}}})
 }
 
-// Whoever looks 15 seconds after a receiver fails is told, also if nobody has
-// looked for long, or somebody just before it was known.
+// A query 15 seconds after the failure reports it, regardless of when the previous query filled the
+// cache.
 func TestOutageOfAReceiverShowsWithin15Seconds(t *testing.T) {
 	f := func(want string, queriedAfter time.Duration, fail func(e *status.Endpoint, since time.Time)) {
 		t.Helper()
@@ -176,7 +174,8 @@ func TestOutageOfAReceiverShowsWithin15Seconds(t *testing.T) {
 	}
 }
 
-// One skipped scrape is no problem; the timeline names its target. Several are.
+// The timeline names the target of any skipped scrape, but only several skipped scrapes are a
+// problem.
 func TestSkippedScrapesNameTheirTargets(t *testing.T) {
 	f := func(skipped int64, wantProblem string) {
 		t.Helper()
@@ -219,8 +218,8 @@ func TestSkippedScrapesNameTheirTargets(t *testing.T) {
 	f(2, "2 scrapes skipped in the last")
 }
 
-// A receiver that fails is one problem: not another one because its component is unhealthy by
-// that, nor because each node has noticed it at another time.
+// A failing receiver is reported once, although it also makes its component unhealthy and each node
+// detects it at a different time.
 func TestFailingReceiverIsOneProblem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b")
@@ -248,7 +247,7 @@ func TestFailingReceiverIsOneProblem(t *testing.T) {
 	})
 }
 
-// An exporter in the node's own process is no matter of clustering.
+// Clustering does not apply to an exporter in the node's own process.
 func TestInProcessExporterPlacementIsExplained(t *testing.T) {
 	f := func(target status.Target, want string) {
 		t.Helper()

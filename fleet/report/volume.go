@@ -14,11 +14,11 @@ import (
 // Volume is the response of /api/v0/fleet/volume.
 type Volume struct {
 	volume.Report
-	Nodes  int      `json:"nodes"` // that have responded
+	Nodes  int      `json:"nodes"` // number of nodes that responded
 	Silent []Silent `json:"silent"`
 }
 
-// Volume returns the data that all nodes send. An error says what is wrong with q.
+// Volume returns the volume of data that all nodes send. It fails if q is invalid.
 func (r *Reporter) Volume(ctx context.Context, q volume.Query) (Volume, error) {
 	b, err := volume.NewBuilder(q)
 	if err != nil {

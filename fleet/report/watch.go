@@ -15,30 +15,30 @@ import (
 )
 
 const (
-	// Nodes compare what they know this often: a quarter of the shortest
-	// interval of the targets, within these bounds, and no more than a number
-	// of times per second in all.
+	// The check interval is a quarter of the shortest scrape interval, within these bounds. It is
+	// also at least checkIntervalPerNode for each polled node, which limits the request rate.
 	minCheckInterval     = time.Second
 	maxCheckInterval     = 5 * time.Second
 	checkIntervalPerNode = 50 * time.Millisecond
 	minRecheckDelay      = 100 * time.Millisecond
 
-	// minGracePeriod is how long nodes may disagree at least before that is
-	// held against them: one may have heard of a change and the other not yet.
+	// minGracePeriod is the least time for which nodes may disagree without a fault, because a
+	// change reaches them at different times.
 	minGracePeriod = time.Second
 )
 
-// A brief is what a node is asked again and again: what it knows, in short.
+// A brief holds the hashes of a node's targets, View and configuration. Peers poll it periodically
+// to detect differences.
 type brief struct {
 	Digests []Digest `json:"digests"`
-	View    string   `json:"view"`   // hash of who owns what from now on
+	View    string   `json:"view"`   // hash of the current and announced ownership
 	Config  string   `json:"config"` // hash of the configuration
 
 	Overview   *overview `json:"overview,omitempty"` // nil: the node runs an older build
 	HasOutages bool      `json:"has_outages,omitempty"`
 }
 
-// buildBrief returns this node's.
+// buildBrief returns this node's brief.
 func (r *Reporter) buildBrief() brief {
 	b := brief{View: formatHash(r.cfg.View.Load().Digest(r.cfg.Now())), Overview: new(r.overview.Load()), HasOutages: !r.outages.isEmpty()}
 	if r.cfg.Census == nil {
@@ -56,7 +56,7 @@ func (r *Reporter) buildBrief() brief {
 	return b
 }
 
-// A checkState is what is known of the fleet from look to look. It belongs to Run.
+// A checkState is the state that checkFleet keeps between calls. Only Run uses it.
 type checkState struct {
 	last       time.Time // when the briefs were last compared; zero: never
 	components map[string]*disagreement
@@ -65,26 +65,27 @@ type checkState struct {
 	changedAt  time.Time // when the View changed last
 }
 
-// A disagreement is a component about which nodes disagree.
+// A disagreement tracks a component whose targets or owners differ between nodes.
 type disagreement struct {
 	since       time.Time
-	gracePeriod time.Duration // how long that is nobody's fault
-	compared    time.Time     // when books were last compared; zero: never
-	cost        time.Duration // of that
-	signature   string        // of what they were compared of
+	gracePeriod time.Duration // how long a difference may last without being reported
+	compared    time.Time     // when Books were last compared; zero: never
+	cost        time.Duration // duration of that comparison
+	signature   string        // identifies the inputs of that comparison
 	discarded   int           // outdated comparisons in a row
 	judgement   coverage.Judgement
 	faults      map[string]*faultState // by URL
 }
 
-// A faultState is how long it has been so at a place.
+// A faultState tracks the fault at one URL across comparisons.
 type faultState struct {
 	since   time.Time
-	values  map[string][]string // of the label that differs, by node
-	changes map[string]int      // of these values, by node
+	values  map[string][]string // values of the differing label, by node
+	changes map[string]int      // how often the values have changed, by node
 }
 
-// isVolatile reports whether every node has changed the value again and again. A rollout changes it once.
+// isVolatile reports whether every node has changed the value repeatedly. A rollout changes it
+// once.
 func (s *faultState) isVolatile() bool {
 	for node := range s.values {
 		if s.changes[node] < 2 {
@@ -94,18 +95,17 @@ func (s *faultState) isVolatile() bool {
 	return len(s.values) > 0
 }
 
-// checkResult is what a watch has found.
+// A checkResult is the result of checkFleet.
 type checkResult struct {
 	at       time.Time
 	coverage []Coverage
-	silent   int // nodes of ours that did not answer
+	silent   int // number of divvy nodes that did not respond
 	drift    []Drift
 	pairs    []PairCoverage
 }
 
-// Run keeps what can be known of the fleet without anybody asking: whether each
-// target has one owner, whether nodes run the same configuration, and what
-// happened. It returns when ctx is done.
+// Run periodically checks whether each target has one owner and whether all nodes run the same
+// configuration, and records cluster events. It returns when ctx is done.
 func (r *Reporter) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { r.runRefreshLoop(ctx) })
@@ -113,7 +113,7 @@ func (r *Reporter) Run(ctx context.Context) {
 	wg.Go(func() { r.followPeerLogs(ctx) })
 	defer wg.Wait()
 	w := checkState{components: map[string]*disagreement{}}
-	var next time.Time // when to look again
+	var next time.Time // time of the next check
 	for ctx.Err() == nil {
 		view, changed := r.cfg.View.Get()
 		nextChange := r.updateTimeline(view)
@@ -140,7 +140,7 @@ func (r *Reporter) Run(ctx context.Context) {
 	}
 }
 
-// runRefreshLoop asks the nodes whenever somebody had to do with an old answer.
+// runRefreshLoop polls the nodes whenever Problems has returned a stale result, until ctx is done.
 func (r *Reporter) runRefreshLoop(ctx context.Context) {
 	for {
 		select {
@@ -152,8 +152,8 @@ func (r *Reporter) runRefreshLoop(ctx context.Context) {
 	}
 }
 
-// updateTimeline notes what has happened in the cluster. It returns the next date at
-// which something will; zero: nothing is announced.
+// updateTimeline records new cluster events. It returns the effective time of the next announced
+// change, or zero if there is none.
 func (r *Reporter) updateTimeline(view owner.View) (nextChange time.Time) {
 	peers, now := r.listPeers(), r.cfg.Now()
 	r.timeline.update(r.cfg.Self, peers, view, now, func() []owner.Spot { return r.locateShared(view, now) })
@@ -170,8 +170,8 @@ func (r *Reporter) updateTimeline(view owner.View) (nextChange time.Time) {
 	return nextChange
 }
 
-// checkFleet compares the briefs of the nodes once. It returns the findings and the
-// time until the next comparison.
+// checkFleet compares the briefs of the nodes once. It returns the result and the time until the
+// next check.
 func (r *Reporter) checkFleet(ctx context.Context, w *checkState) (result checkResult, next time.Duration) {
 	polled, pause := r.collectBriefs(ctx, time.Since(w.changedAt) < settleTime || hasChangeNearby(r.cfg.View.Load(), r.cfg.Now()))
 	r.peersAreUp.Store(rulesOutOutages(polled.responses[1:]))
@@ -209,34 +209,33 @@ func (r *Reporter) checkFleet(ctx context.Context, w *checkState) (result checkR
 	return result, min(untilNext(r.cfg.Now(), delay), max(recheck, minRecheckDelay))
 }
 
-// untilNext returns how long it is to the next multiple of every. Nodes that
-// look at the same moment take each inventory once.
+// untilNext returns the time until the next multiple of every. Aligned polls from different nodes
+// share one cached inventory.
 func untilNext(now time.Time, every time.Duration) time.Duration {
 	return every - time.Duration(now.UnixNano()%int64(every))
 }
 
-// componentDigests is what the nodes that take part say of one component.
+// componentDigests holds the digests that the serving nodes report for one component.
 type componentDigests struct {
 	component string
 	view      owner.View
 	clustered bool
 	interval  time.Duration // the shortest of any node
 	nodes     []nodeDigest  // by name
-	peak      int           // see the type peak; 0: not known
+	peak      int           // see peakCount; 0: not known
 
 	isPartial bool   // discovery is shared, so only pairs of nodes can be compared
-	partner   string // the claims are about the targets of this node's pair with it; "": about all
+	partner   string // the digests cover only this node's pair with this partner; "": all targets
 }
 
-// A nodeDigest is what one node says of a component. Of one that has no targets the
-// digest is empty.
+// A nodeDigest is one node's digest of a component. The Digest is zero if the node has no targets.
 type nodeDigest struct {
 	node, view string
 	Digest
 }
 
-// groupDigests sorts what nodes say by component. Those that do not take part have
-// no share in any target yet.
+// groupDigests groups the digests in the briefs by component. It omits nodes that do not serve,
+// because they own no targets.
 func groupDigests(polled []nodeResponse[brief], view owner.View, now time.Time) map[string]*componentDigests {
 	serving := map[string]bool{}
 	for _, m := range view.Members() {
@@ -273,7 +272,7 @@ func groupDigests(polled []nodeResponse[brief], view owner.View, now time.Time) 
 	return all
 }
 
-// signature returns what the judgement depends on.
+// signature returns a string that changes whenever the inputs of a comparison change.
 func (c *componentDigests) signature(now time.Time) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d", c.view.Size(now))
@@ -283,8 +282,7 @@ func (c *componentDigests) signature(now time.Time) string {
 	return b.String()
 }
 
-// isConsistent reports whether all nodes know the same targets and see the same
-// owners.
+// isConsistent reports whether all nodes have the same targets and the same View.
 func (c *componentDigests) isConsistent() bool {
 	for _, n := range c.nodes {
 		first := &c.nodes[0]
@@ -295,8 +293,8 @@ func (c *componentDigests) isConsistent() bool {
 	return true
 }
 
-// countTargets returns the largest number of targets that a node has. With shared discovery, it is the
-// sum of those that the nodes own.
+// countTargets returns the largest number of targets that a node has. With shared discovery, it
+// returns the sum of the nodes' owned targets.
 func (c *componentDigests) countTargets() int {
 	most, owned := c.peak, 0
 	for _, n := range c.nodes {
@@ -308,8 +306,8 @@ func (c *componentDigests) countTargets() int {
 	return most
 }
 
-// disagreementStart returns since when nodes can have disagreed: when the last of them
-// changed, but not before the last look, at which they agreed.
+// disagreementStart estimates when the nodes started to disagree: at the latest change of targets,
+// but not before the last check, at which they agreed.
 func (c *componentDigests) disagreementStart(last, now time.Time) time.Time {
 	start := last
 	for _, n := range c.nodes {
@@ -323,8 +321,8 @@ func (c *componentDigests) disagreementStart(last, now time.Time) time.Time {
 	return start
 }
 
-// listMinorityNodes returns the nodes whose targets differ from those of most; all, if
-// no targets are those of more than half of the nodes.
+// listMinorityNodes returns the nodes whose targets differ from the majority's, or all nodes if
+// there is no majority.
 func (c *componentDigests) listMinorityNodes() (nodes []string) {
 	count := map[string]int{}
 	for _, n := range c.nodes {
@@ -341,8 +339,8 @@ func (c *componentDigests) listMinorityNodes() (nodes []string) {
 	return nodes
 }
 
-// checkCoverage returns how one component is covered, and after how long there may be
-// more to say; 0: when something changes.
+// checkCoverage returns the coverage of one component, and the delay after which more faults may
+// become reportable. The delay is 0 if only a change can affect the result.
 func (r *Reporter) checkCoverage(ctx context.Context, w *checkState, c *componentDigests, now time.Time) (out Coverage, delay time.Duration) {
 	out = Coverage{Component: c.component, Clustered: c.clustered, Targets: c.countTargets(), Disagree: []string{}, Faults: []Fault{}}
 	tolerance := max(c.interval, minGracePeriod)
@@ -384,16 +382,16 @@ func (r *Reporter) checkCoverage(ctx context.Context, w *checkState, c *componen
 // would reset the age of every fault.
 const maxDiscarded = 3
 
-// compareBackoffFactor is how many times as long as comparing takes it is not done again: targets
-// that change all the time must not keep nodes busy.
+// compareBackoffFactor is the least time between comparisons, as a multiple of their duration.
+// Targets that change constantly must not keep nodes busy.
 const compareBackoffFactor = 10
 
-// isComparisonDue reports whether books may be compared.
+// isComparisonDue reports whether Books may be compared now.
 func (d *disagreement) isComparisonDue(now time.Time) bool {
 	return now.Sub(d.since) >= d.gracePeriod/2 && (d.compared.IsZero() || now.Sub(d.compared) >= compareBackoffFactor*d.cost)
 }
 
-// unownedSince returns since when nobody owns anything, or false if somebody does.
+// unownedSince returns when the cluster lost its last owner, or false if targets have owners.
 func unownedSince(view owner.View, now time.Time) (since time.Time, isUnowned bool) {
 	if view.Size(now) > 0 && view.Admits(now) {
 		return time.Time{}, false
@@ -402,13 +400,13 @@ func unownedSince(view owner.View, now time.Time) (since time.Time, isUnowned bo
 	return since, true
 }
 
-// recordComparison takes a judgement in.
+// recordComparison stores the result of a comparison and updates the state of each fault.
 func (d *disagreement) recordComparison(j coverage.Judgement, signature string, now time.Time) {
 	since := now
 	if half := now.Add(-d.gracePeriod / 2); d.compared.IsZero() {
 		since = d.since
 		if since.Before(half) {
-			since = half // what is there now may not have been all the time
+			since = half // the current faults may be newer than the disagreement
 		}
 	}
 	faults := make(map[string]*faultState, len(j.Places))
@@ -418,8 +416,8 @@ func (d *disagreement) recordComparison(j coverage.Judgement, signature string, 
 	d.judgement, d.signature, d.compared, d.faults = j, signature, now, faults
 }
 
-// afterComparison returns the standing of a place after another comparison. s is the one
-// before; nil: there was nothing wrong.
+// afterComparison returns the state of the fault at p after another comparison. s is the previous
+// state, or nil for a new fault.
 func (s *faultState) afterComparison(p *coverage.Place, since time.Time) *faultState {
 	if s == nil {
 		return &faultState{since: since, values: p.Values, changes: map[string]int{}}
@@ -432,8 +430,8 @@ func (s *faultState) afterComparison(p *coverage.Place, since time.Time) *faultS
 	return &faultState{since: s.since, values: p.Values, changes: s.changes}
 }
 
-// untilNextReport returns after how long something becomes old enough to be told; 0: all
-// is told.
+// untilNextReport returns the time until the first comparison is due or the next fault outlasts the
+// grace period. It returns 0 if all faults are already reported.
 func (d *disagreement) untilNextReport(now time.Time) time.Duration {
 	if d.compared.IsZero() {
 		return max(d.since.Add(d.gracePeriod/2).Sub(now), time.Millisecond)
@@ -447,10 +445,10 @@ func (d *disagreement) untilNextReport(now time.Time) time.Duration {
 	return next
 }
 
-// maxFaults is how many faults of a component are told in words.
+// maxFaults limits the length of Coverage.Faults.
 const maxFaults = 100
 
-// reportFaults tells what has been so for longer than an interval.
+// reportFaults adds the faults that have outlasted the grace period to out.
 func (d *disagreement) reportFaults(out *Coverage, c *componentDigests, now time.Time) {
 	if d.compared.IsZero() || now.Sub(d.since) < d.gracePeriod {
 		return

@@ -26,8 +26,7 @@ func waitFor(t *testing.T, limit time.Duration, what string, cond func() bool) t
 	return time.Since(begin)
 }
 
-// A fault is named by every node within an interval of its beginning, and the
-// time of one look.
+// Every node reports a fault within one scrape interval plus one check interval.
 func TestFaultsAreReportedWithinAnInterval(t *testing.T) {
 	f := func(name, want string, injectFault func(w *testCluster)) {
 		t.Run(name, func(t *testing.T) {
@@ -38,11 +37,11 @@ func TestFaultsAreReportedWithinAnInterval(t *testing.T) {
 				defer stop()
 				time.Sleep(17300 * time.Millisecond)
 				if c := w.coverage("a"); c.Targets != 30 || c.Unowned+c.Multiple+len(c.Disagree)+len(c.Faults) > 0 {
-					t.Fatalf("all is well, and coverage is %+v", c)
+					t.Fatalf("the coverage of a healthy cluster is %+v", c)
 				}
 				injectFault(w)
 				for _, node := range w.names {
-					waitFor(t, interval+2*time.Second, "named by "+node, func() bool {
+					waitFor(t, interval+2*time.Second, "reported by "+node, func() bool {
 						c := w.coverage(node)
 						for _, f := range c.Faults {
 							if strings.Contains(f.Text, want) {
@@ -54,13 +53,13 @@ func TestFaultsAreReportedWithinAnInterval(t *testing.T) {
 				}
 				c := w.coverage("a")
 				if got := w.metric("b", "divvy_fleet_targets_unowned"); got != float64(c.Unowned) {
-					t.Errorf("divvy_fleet_targets_unowned is %v; coverage says %d", got, c.Unowned)
+					t.Errorf("divvy_fleet_targets_unowned is %v; coverage has %d", got, c.Unowned)
 				}
 				if got := w.metric("b", "divvy_fleet_targets_multiple"); got != float64(c.Multiple) {
-					t.Errorf("divvy_fleet_targets_multiple is %v; coverage says %d", got, c.Multiple)
+					t.Errorf("divvy_fleet_targets_multiple is %v; coverage has %d", got, c.Multiple)
 				}
 				if got := w.metric("b", "divvy_fleet_nodes_disagreeing"); got != float64(len(c.Disagree)) {
-					t.Errorf("divvy_fleet_nodes_disagreeing is %v; coverage says %v", got, c.Disagree)
+					t.Errorf("divvy_fleet_nodes_disagreeing is %v; coverage has %v", got, c.Disagree)
 				}
 				if verdict := w.nodes["c"].Fleet(t.Context()).Verdict; len(verdict) == 0 || !strings.Contains(verdict[0], component) {
 					t.Errorf("the verdict is %q", verdict)
@@ -69,7 +68,7 @@ func TestFaultsAreReportedWithinAnInterval(t *testing.T) {
 				for _, h := range w.nodes {
 					h.view.Set(w.nodes["a"].view.Load())
 				}
-				waitFor(t, maxCheckInterval, "mended", func() bool {
+				waitFor(t, maxCheckInterval, "the fault is cleared", func() bool {
 					c := w.coverage("a")
 					return c.Unowned+c.Multiple+len(c.Disagree)+len(c.Faults) == 0
 				})
@@ -80,11 +79,11 @@ func TestFaultsAreReportedWithinAnInterval(t *testing.T) {
 		w.setTargets(func(node string) []string { return withLabel(newAddresses(30), "instance="+node) })
 	})
 	f("missing", "b does not find it", func(w *testCluster) { w.nodes["b"].setTargets(newAddresses(10)...) })
-	f("nothing", "b does not find it", func(w *testCluster) { w.nodes["b"].setTargets() })
-	f("selfish", "b scrapes all targets", func(w *testCluster) {
+	f("no targets", "b does not find it", func(w *testCluster) { w.nodes["b"].setTargets() })
+	f("unclustered", "b scrapes all targets", func(w *testCluster) {
 		w.nodes["b"].clustered = false
 		w.nodes["b"].setTargets(newAddresses(30)...)
-		w.nodes["b"].clustered = true // when it knows targets again
+		w.nodes["b"].clustered = true // for the next setTargets
 	})
 	f("views", "do not agree on who is in the cluster", func(w *testCluster) {
 		v := w.nodes["b"].view
@@ -92,8 +91,8 @@ func TestFaultsAreReportedWithinAnInterval(t *testing.T) {
 	})
 }
 
-// A label that is another one at each refresh of discovery is found, though no
-// target is known for as long as an interval.
+// A label that changes with each discovery refresh is reported, although no target lasts for a
+// whole interval.
 func TestVolatileLabelsAreReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
@@ -116,7 +115,7 @@ func TestVolatileLabelsAreReported(t *testing.T) {
 		for _, node := range w.names {
 			c := w.coverage(node)
 			if len(c.Faults) == 0 || c.Unowned == 0 || !strings.Contains(c.Faults[0].Text, "URL parameter `sig` has a fresh value each time") {
-				t.Errorf("%s says %+v", node, c)
+				t.Errorf("%s reports %+v", node, c)
 			}
 			if c.Targets != 30 {
 				t.Errorf("%s counts %d targets", node, c.Targets)
@@ -146,8 +145,7 @@ func TestFaultStaysReportedIfTargetsChangeDuringAComparison(t *testing.T) {
 	})
 }
 
-// Discovery that reaches one node before the other is no fault, however often it
-// happens.
+// Discovery updates may reach one node before another, however often that happens.
 func TestDiscoveryLagIsNotAFault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
@@ -167,7 +165,7 @@ func TestDiscoveryLagIsNotAFault(t *testing.T) {
 	})
 }
 
-// A change of members that not all have heard of for a moment is no fault.
+// A membership change may reach the nodes at slightly different times.
 func TestMembershipChangesAreNotFaults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
@@ -194,7 +192,6 @@ func TestMembershipChangesAreNotFaults(t *testing.T) {
 	})
 }
 
-// Too few members leave every target unscraped, and that is said.
 func TestAllTargetsAreUnownedBelowQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b")
@@ -215,8 +212,7 @@ func TestAllTargetsAreUnownedBelowQuorum(t *testing.T) {
 	})
 }
 
-// A configuration that differs for longer than a minute is a drift, with files
-// and components.
+// The report names the differing files and components.
 func TestDriftIsReportedAfterAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
@@ -252,8 +248,7 @@ func TestDriftIsReportedAfterAMinute(t *testing.T) {
 	})
 }
 
-// A node that is stopped delays nobody for longer than two seconds, and is
-// named; in the meantime it is not asked again by everybody who looks.
+// A frozen node is reported as silent, and delays a query by at most two seconds.
 func TestRequestsToSilentNodesTimeOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
@@ -279,7 +274,7 @@ func TestRequestsToSilentNodesTimeOut(t *testing.T) {
 	})
 }
 
-// The top of a page says what was heard last, and that is renewed meanwhile.
+// The page header shows the result of the last poll while the next one runs.
 func TestProblemsAreRefreshedInBackground(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
@@ -289,7 +284,7 @@ func TestProblemsAreRefreshedInBackground(t *testing.T) {
 		ended := make(chan struct{})
 		go func() { defer close(ended); a.Run(ctx) }()
 		if first := a.Problems(t.Context()); len(first) == 0 {
-			t.Error("a silent node is no problem")
+			t.Error("a silent node is not reported")
 		}
 		w.nodes["c"].stopped.Store(false)
 		for range 5 {
@@ -301,14 +296,14 @@ func TestProblemsAreRefreshedInBackground(t *testing.T) {
 			}
 		}
 		if last := a.Problems(t.Context()); len(last) != 0 {
-			t.Errorf("nobody has asked since all answer: %+v", last)
+			t.Errorf("the problems were not refreshed after all nodes responded: %+v", last)
 		}
 		cancel()
 		<-ended
 	})
 }
 
-// Ten open pages do not ask ten times.
+// Ten open pages cause only one poll.
 func TestConcurrentQueriesShareOnePoll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
@@ -322,12 +317,12 @@ func TestConcurrentQueriesShareOnePoll(t *testing.T) {
 		time.Sleep(10 * time.Millisecond)
 		synctest.Wait()
 		if got := w.nodes["b"].requests; got != 3 {
-			t.Errorf("b was asked %d times; want 3", got)
+			t.Errorf("b received %d requests; want 3", got)
 		}
 		time.Sleep(cacheTTL)
 		w.nodes["a"].Fleet(t.Context())
 		if got := w.nodes["b"].requests; got != 4 {
-			t.Errorf("b was asked %d times after a second; want 4", got)
+			t.Errorf("b received %d requests after a second; want 4", got)
 		}
 	})
 }

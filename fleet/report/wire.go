@@ -16,15 +16,15 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// What one node asks another one, and the answers, are JSON: a node skips
-// fields that it does not know, so that versions can be mixed.
+// A request is a message from one node to another. Requests and responses are JSON. A node ignores
+// unknown fields, so that versions can be mixed.
 //
-//	request                         answer
+//	request                         response
 //	{"want":"node"}                 Node
-//	{"want":"part","query":…}       part
-//	{"want":"served"}               served
+//	{"want":"part","query":…}       pagePart
+//	{"want":"served"}               servedTargets
 //	{"want":"list","component":…}   []status.Target
-//	{"want":"past","component":…}   past
+//	{"want":"past","component":…}   targetHistory
 //	{"want":"events"}               []Event
 //	{"want":"brief"}                brief
 //	{"want":"book","component":…}   coverage.Book
@@ -59,7 +59,7 @@ type request struct {
 	Limit   int              `json:"limit,omitempty"`
 }
 
-// What can be wanted.
+// Values of request.Want.
 const (
 	wantNode   = "node"
 	wantServed = "served"
@@ -86,28 +86,28 @@ const (
 	wantLocalLogs = "local-logs"
 )
 
-// servedTargets is which targets a node owns or has scraped lately, and which ones it
-// knows, in short.
+// servedTargets lists the targets that a node owns or has scraped recently, with the digests of all
+// its targets.
 type servedTargets struct {
 	Digests []Digest       `json:"digests"`
 	Targets []servedTarget `json:"targets"`
 }
 
-// A servedTarget is one target that a node owns or has scraped lately.
+// A servedTarget is a target that a node owns or has scraped recently.
 type servedTarget struct {
 	Set    int           `json:"s"` // index into Digests
 	Key    owner.Key     `json:"k"`
 	Owned  bool          `json:"o,omitempty"`
 	Health string        `json:"h,omitempty"`
-	Slot   int64         `json:"t,omitempty"` // Unix ns, as At
+	Slot   int64         `json:"t,omitempty"` // Unix ns, like At
 	At     int64         `json:"a,omitempty"`
 	Took   time.Duration `json:"d,omitempty"`
 	Counts [3]int        `json:"c"` // bytes, samples, kept
 	Err    string        `json:"e,omitempty"`
-	Since  int64         `json:"u,omitempty"` // Unix ns; since when it is down
+	Since  int64         `json:"u,omitempty"` // Unix ns; start of the outage
 }
 
-// lastScrape returns what is said of the last scrape.
+// lastScrape decodes the fields that describe the last scrape.
 func (s *servedTarget) lastScrape() status.Scrape {
 	out := status.Scrape{Duration: s.Took, Bytes: s.Counts[0], Samples: s.Counts[1], Kept: s.Counts[2], Err: s.Err}
 	if s.At != 0 {
@@ -116,7 +116,7 @@ func (s *servedTarget) lastScrape() status.Scrape {
 	return out
 }
 
-// listServed returns what this node serves.
+// listServed returns the targets that this node owns or has scraped recently.
 func (r *Reporter) listServed() servedTargets {
 	inv, view, now, down := r.loadInventory(), r.cfg.View.Load(), r.cfg.Now(), r.outages.snapshot()
 	out := servedTargets{Digests: inv.digests(), Targets: []servedTarget{}}
@@ -144,7 +144,7 @@ func (r *Reporter) listServed() servedTargets {
 	return out
 }
 
-// Answer answers what another node asks: see Config.Ask.
+// Answer handles a peer's request and returns the encoded response. See Config.Ask.
 func (r *Reporter) Answer(ctx context.Context, _ string, body []byte) ([]byte, error) {
 	var req request
 	if err := json.Unmarshal(body, &req); err != nil {
@@ -157,7 +157,7 @@ func (r *Reporter) Answer(ctx context.Context, _ string, body []byte) ([]byte, e
 	return json.Marshal(response)
 }
 
-// handleRequest returns the answer to req.
+// handleRequest returns the response to req.
 func (r *Reporter) handleRequest(ctx context.Context, req request) (any, error) {
 	switch req.Want {
 	case wantNode:

@@ -14,7 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// Whatever a node asks, it gets an answer or an error.
+// Any request produces valid JSON or an error.
 func FuzzAnswer(f *testing.F) {
 	for _, want := range []string{wantNode, wantServed, wantList, wantPast, wantEvents, wantBrief, wantBook, wantMarks, wantHistory, "x"} {
 		text, err := json.Marshal(request{Want: want, Component: component, Key: 1, Keys: []byte("12345678")})
@@ -29,12 +29,12 @@ func FuzzAnswer(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		response, err := w.nodes["a"].Answer(t.Context(), "b", body)
 		if err == nil && !json.Valid(response) {
-			t.Errorf("%s is answered with %s", body, response)
+			t.Errorf("the response to %s is %s", body, response)
 		}
 	})
 }
 
-// Whatever a node answers, the others go on.
+// No response from a peer can break the table of targets.
 func FuzzServed(f *testing.F) {
 	f.Add([]byte(`{"digests":[{"component":"prometheus.scrape.x","count":3,"hash":"x","clustered":true}],"targets":[{"s":0,"k":1,"o":true,"a":5}]}`))
 	f.Add([]byte(`{"digests":[{"component":"y","count":-3}],"targets":[{"s":7},{"s":-1}]}`))
@@ -56,7 +56,6 @@ func FuzzServed(f *testing.F) {
 	})
 }
 
-// A target is followed back through all components that made it what it is.
 func TestRelabellingIsTracedThroughComponents(t *testing.T) {
 	set := func(text string) telemetry.Labels { return labels.FromStrings("__address__", "h:1", "step", text) }
 	relabellings := []status.Relabelling{
@@ -78,12 +77,11 @@ func TestRelabellingIsTracedThroughComponents(t *testing.T) {
 		got = append(got, w.Component)
 	}
 	if strings.Join(got, " ") != "first second" {
-		t.Errorf("the way is %v", got)
+		t.Errorf("the path is %v", got)
 	}
 }
 
-// All about a target is told by any node: the scrapes by its owner, the labels
-// by one that knows it.
+// The scrapes come from the owner, and the labels from a node that has discovered the target.
 func TestAnyNodeReportsTargetDetails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t, "a", "b", "c")
@@ -95,17 +93,17 @@ func TestAnyNodeReportsTargetDetails(t *testing.T) {
 		}
 		for _, p := range page.Targets {
 			if p.Owner == "" {
-				continue // c's, which does not know it
+				continue // assigned to c, which has not discovered it
 			}
 			for _, node := range w.names {
 				d, err := w.nodes[node].Detail(t.Context(), component, p.Key)
 				if err != nil || len(d.Scrapes) != 1 || d.Discovered.Get("__address__") == "" || d.Owner != p.Owner {
-					t.Fatalf("%s says of %s: %+v, %v", node, p.URL, d, err)
+					t.Fatalf("%s reports for %s: %+v, %v", node, p.URL, d, err)
 				}
 			}
 		}
 		if _, err := w.nodes["c"].Detail(t.Context(), component, owner.Key(1)); err == nil {
-			t.Error("a target that nobody knows is told of")
+			t.Error("Detail succeeds for an unknown target")
 		}
 	})
 }
