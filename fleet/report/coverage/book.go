@@ -22,8 +22,8 @@ type Book struct {
 	names     []string    // the first is "": nobody
 }
 
-// owner returns who is to serve the i-th key.
-func (b *Book) owner(i int) string { return b.names[b.owners[i]] }
+// ownerAt returns who is to serve the i-th key.
+func (b *Book) ownerAt(i int) string { return b.names[b.owners[i]] }
 
 // NewBook returns a book of one node without keys. clustered says whether the
 // node shares its targets with others.

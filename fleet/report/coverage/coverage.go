@@ -10,8 +10,8 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// A sighting is who knows a key, and who is to serve it.
-type sighting struct {
+// A keyState is who knows a key, and who is to serve it.
+type keyState struct {
 	books   uint64   // bit n: book n has the key
 	servers []string // nodes, each once
 }
@@ -21,15 +21,15 @@ const MaxBooks = 32
 
 // Odd is the keys that not all nodes know, or that not just one node is to
 // serve.
-type Odd map[owner.Key]*sighting
+type Odd map[owner.Key]*keyState
 
 // Compare compares books, at most MaxBooks. It returns the odd keys, and how many
 // others there are.
-func Compare(books []Book) (odd Odd, whole int) {
-	answered := map[string]bool{}
+func Compare(books []Book) (odd Odd, consistent int) {
+	responded := map[string]bool{}
 	for _, b := range books {
 		for _, n := range b.Nodes {
-			answered[n] = true
+			responded[n] = true
 		}
 	}
 	all := Odd{}
@@ -38,26 +38,26 @@ func Compare(books []Book) (odd Odd, whole int) {
 		for i, key := range b.keys {
 			s := all[key]
 			if s == nil {
-				s = &sighting{}
+				s = &keyState{}
 				all[key] = s
 			}
 			s.books |= 1 << n
-			s.serve(b, i, answered)
+			s.addServers(b, i, responded)
 		}
 	}
-	everybody := uint64(1)<<len(books) - 1
+	allBooks := uint64(1)<<len(books) - 1
 	for key, s := range all {
-		if s.books == everybody && len(s.servers) == 1 {
+		if s.books == allBooks && len(s.servers) == 1 {
 			delete(all, key)
-			whole++
+			consistent++
 		}
 	}
-	return all, whole
+	return all, consistent
 }
 
-// serve notes who serves the i-th key of b. A node that did not answer, or is of
+// addServers notes who serves the i-th key of b. A node that did not answer, or is of
 // other software, is taken to serve what is its own.
-func (s *sighting) serve(b *Book, i int, answered map[string]bool) {
+func (s *keyState) addServers(b *Book, i int, responded map[string]bool) {
 	add := func(name string) {
 		if !slices.Contains(s.servers, name) {
 			s.servers = append(s.servers, name)
@@ -69,7 +69,7 @@ func (s *sighting) serve(b *Book, i int, answered map[string]bool) {
 		}
 		return
 	}
-	if name := b.owner(i); name != "" && (slices.Contains(b.Nodes, name) || !answered[name]) {
+	if name := b.ownerAt(i); name != "" && (slices.Contains(b.Nodes, name) || !responded[name]) {
 		add(name)
 	}
 }
@@ -84,34 +84,34 @@ type Judgement struct {
 
 // A Place is one URL, without parameters, at which not all is well.
 type Place struct {
-	URL      string
-	Unowned  int
-	Multiple int
-	Servers  []string            // who scrapes a target there
-	Labels   []string            // that differ between nodes
-	Values   map[string][]string // of the first of Labels, by node
-	ByURL    bool                // the cluster places targets by their URLs; set by the caller of Judge
-	lacking  []string            // nodes that know no target there that others do not know as well
-	selfish  []string            // nodes that do not share the component's targets
+	URL           string
+	Unowned       int
+	Multiple      int
+	Servers       []string            // who scrapes a target there
+	Labels        []string            // that differ between nodes
+	Values        map[string][]string // of the first of Labels, by node
+	ByURL         bool                // the cluster places targets by their URLs; set by the caller of Judge
+	missingOn     []string            // nodes that know no target there that others do not know as well
+	unclusteredOn []string            // nodes that do not share the component's targets
 }
 
 // Judge says what is wrong with odd keys. marks are those of each book.
-func Judge(books []Book, odd Odd, whole int, marks [][]Mark) Judgement {
-	j := Judgement{Targets: whole}
-	at := map[string][]odder{}
+func Judge(books []Book, odd Odd, consistent int, marks [][]Mark) Judgement {
+	j := Judgement{Targets: consistent}
+	byURL := map[string][]oddTarget{}
 	seen := map[owner.Key]bool{}
 	for _, list := range marks {
 		for _, m := range list {
 			if s := odd[m.Key]; s != nil && !seen[m.Key] {
 				seen[m.Key] = true
 				url, _, _ := strings.Cut(m.URL, "?")
-				at[url] = append(at[url], odder{m, s})
+				byURL[url] = append(byURL[url], oddTarget{m, s})
 			}
 		}
 	}
-	for url, list := range at {
-		slices.SortFunc(list, func(a, b odder) int { return cmp.Compare(a.Key, b.Key) })
-		p, targets := judgePlace(books, list)
+	for url, list := range byURL {
+		slices.SortFunc(list, func(a, b oddTarget) int { return cmp.Compare(a.Key, b.Key) })
+		p, targets := checkPlace(books, list)
 		p.URL = url
 		j.Targets += targets
 		j.Unowned += p.Unowned
@@ -134,20 +134,20 @@ func Judge(books []Book, odd Odd, whole int, marks [][]Mark) Judgement {
 	return j
 }
 
-// An odder is an odd key with its mark.
-type odder struct {
+// An oddTarget is an odd key with its mark.
+type oddTarget struct {
 	Mark
-	*sighting
+	*keyState
 }
 
-// partial reports whether not all books have the key.
-func (o *odder) partial(books []Book) bool { return o.books != uint64(1)<<len(books)-1 }
+// isPartial reports whether not all books have the key.
+func (o *oddTarget) isPartial(books []Book) bool { return o.books != uint64(1)<<len(books)-1 }
 
-// judgePlace judges the odd targets at one place. Those that are the same apart
+// checkPlace judges the odd targets at one place. Those that are the same apart
 // from the labels that differ between nodes are to be scraped as often as the
 // node has them that has most.
-func judgePlace(books []Book, list []odder) (p Place, targets int) {
-	p.Labels, p.Values = differing(books, list)
+func checkPlace(books []Book, list []oddTarget) (p Place, targets int) {
+	p.Labels, p.Values = findDifferingLabels(books, list)
 	type count struct {
 		servings int
 		byBook   [MaxBooks]int
@@ -155,7 +155,7 @@ func judgePlace(books []Book, list []odder) (p Place, targets int) {
 	counts := map[string]*count{}
 	for i := range list {
 		o := &list[i]
-		id := o.identity(p.Labels, o.partial(books))
+		id := o.groupingKey(p.Labels, o.isPartial(books))
 		c := counts[id]
 		if c == nil {
 			c = &count{}
@@ -177,13 +177,13 @@ func judgePlace(books []Book, list []odder) (p Place, targets int) {
 	}
 	slices.Sort(p.Servers)
 	p.Servers = slices.Compact(p.Servers)
-	p.lacking, p.selfish = lacking(books, list), selfish(books)
+	p.missingOn, p.unclusteredOn = findNodesMissingTargets(books, list), findUnclusteredNodes(books)
 	return p, targets
 }
 
-// identity returns what makes the target one of its own: its key, or what is
+// groupingKey returns what makes the target one of its own: its key, or what is
 // left of its labels without those that differ between nodes.
-func (o *odder) identity(without []string, partial bool) string {
+func (o *oddTarget) groupingKey(without []string, partial bool) string {
 	if !partial || len(without) == 0 {
 		return string(AppendKeys(nil, []owner.Key{o.Key}))
 	}
@@ -192,14 +192,14 @@ func (o *odder) identity(without []string, partial bool) string {
 	return b.Labels().String()
 }
 
-// differing returns the labels in which the nodes' own targets at one place
+// findDifferingLabels returns the labels in which the nodes' own targets at one place
 // differ, and the values of the first of them by node. There are none where only
 // some nodes have targets that others do not have: then those are missing.
-func differing(books []Book, list []odder) (names []string, values map[string][]string) {
+func findDifferingLabels(books []Book, list []oddTarget) (names []string, values map[string][]string) {
 	own := map[int][]labels.Labels{} // of targets that not all have, by book
 	for i := range list {
 		for n := range books {
-			if o := &list[i]; o.partial(books) && o.books&(1<<n) != 0 {
+			if o := &list[i]; o.isPartial(books) && o.books&(1<<n) != 0 {
 				own[n] = append(own[n], o.Labels)
 			}
 		}
@@ -207,12 +207,12 @@ func differing(books []Book, list []odder) (names []string, values map[string][]
 	if len(own) < 2 {
 		return nil, nil
 	}
-	for _, name := range namesOf(own) {
+	for _, name := range listLabelNames(own) {
 		byBook := map[int][]string{}
 		for n, sets := range own {
-			byBook[n] = valuesOf(name, sets)
+			byBook[n] = listLabelValues(name, sets)
 		}
-		if !differ(byBook) {
+		if !hasDifferentLists(byBook) {
 			continue
 		}
 		names = append(names, name)
@@ -228,8 +228,8 @@ func differing(books []Book, list []odder) (names []string, values map[string][]
 	return names, values
 }
 
-// namesOf returns the names of all labels, sorted.
-func namesOf(sets map[int][]labels.Labels) []string {
+// listLabelNames returns the names of all labels, sorted.
+func listLabelNames(sets map[int][]labels.Labels) []string {
 	seen := map[string]bool{}
 	for _, list := range sets {
 		for _, l := range list {
@@ -244,8 +244,8 @@ func namesOf(sets map[int][]labels.Labels) []string {
 	return names
 }
 
-// valuesOf returns the values of a label, sorted.
-func valuesOf(name string, list []labels.Labels) []string {
+// listLabelValues returns the values of a label, sorted.
+func listLabelValues(name string, list []labels.Labels) []string {
 	values := make([]string, len(list))
 	for i, l := range list {
 		values[i] = l.Get(name)
@@ -254,8 +254,8 @@ func valuesOf(name string, list []labels.Labels) []string {
 	return values
 }
 
-// differ reports whether not all lists are equal.
-func differ(lists map[int][]string) bool {
+// hasDifferentLists reports whether not all lists are equal.
+func hasDifferentLists(lists map[int][]string) bool {
 	var first []string
 	for _, l := range lists {
 		if first == nil {
@@ -267,18 +267,18 @@ func differ(lists map[int][]string) bool {
 	return false
 }
 
-// lacking returns the nodes that do not know every target that others know at a
+// findNodesMissingTargets returns the nodes that do not know every target that others know at a
 // place, and none that others do not know.
-func lacking(books []Book, list []odder) (nodes []string) {
+func findNodesMissingTargets(books []Book, list []oddTarget) (nodes []string) {
 	for n := range books {
-		misses, has := false, false
+		misses, hasExtra := false, false
 		for i := range list {
 			o := &list[i]
-			knows := o.books&(1<<n) != 0
-			misses = misses || !knows
-			has = has || knows && o.partial(books)
+			hasKey := o.books&(1<<n) != 0
+			misses = misses || !hasKey
+			hasExtra = hasExtra || hasKey && o.isPartial(books)
 		}
-		if misses && !has {
+		if misses && !hasExtra {
 			nodes = append(nodes, books[n].Nodes...)
 		}
 	}
@@ -286,9 +286,9 @@ func lacking(books []Book, list []odder) (nodes []string) {
 	return nodes
 }
 
-// selfish returns the nodes that scrape all targets of a component that others
+// findUnclusteredNodes returns the nodes that scrape all targets of a component that others
 // share out.
-func selfish(books []Book) (nodes []string) {
+func findUnclusteredNodes(books []Book) (nodes []string) {
 	shared := slices.ContainsFunc(books, func(b Book) bool { return b.clustered })
 	for _, b := range books {
 		if shared && !b.clustered && len(b.keys) > 0 {

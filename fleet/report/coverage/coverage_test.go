@@ -22,8 +22,8 @@ type node struct {
 	owner   func(owner.Key) string // nil: it does not share its targets
 }
 
-// parse returns a target's mark. Its key is that of its labels and its URL.
-func parse(target string) Mark {
+// parseMark returns a target's mark. Its key is that of its labels and its URL.
+func parseMark(target string) Mark {
 	words := strings.Fields(target)
 	b := labels.NewBuilder(labels.FromStrings("__address__", words[0]))
 	for _, w := range words[1:] {
@@ -33,12 +33,12 @@ func parse(target string) Mark {
 	return Mark{Key: owner.TargetKey(b.Labels()), URL: "http://" + words[0], Labels: b.Labels()}
 }
 
-// open returns the book of a node, and its marks.
-func (n node) open() (Book, []Mark) {
+// buildBook returns the book of a node, and its marks.
+func (n node) buildBook() (Book, []Mark) {
 	b := NewBook(n.name, n.owner != nil)
 	var marks []Mark
 	for _, t := range n.targets {
-		marks = append(marks, parse(t))
+		marks = append(marks, parseMark(t))
 	}
 	slices.SortFunc(marks, func(a, b Mark) int {
 		if a.Key < b.Key {
@@ -61,27 +61,27 @@ func judgeNodes(nodes ...node) Judgement {
 	var books []Book
 	var marks [][]Mark
 	for _, n := range nodes {
-		b, m := n.open()
+		b, m := n.buildBook()
 		books, marks = append(books, b), append(marks, m)
 	}
-	odd, whole := Compare(books)
-	return Judge(books, odd, whole, marks)
+	odd, consistent := Compare(books)
+	return Judge(books, odd, consistent, marks)
 }
 
-// always is the View in which one node owns everything.
-func always(name string) func(owner.Key) string { return func(owner.Key) string { return name } }
+// singleOwner is the View in which one node owns everything.
+func singleOwner(name string) func(owner.Key) string { return func(owner.Key) string { return name } }
 
 // byTarget is the View in which each target has the owner that is named.
 func byTarget(owners map[string]string) func(owner.Key) string {
 	keys := map[owner.Key]string{}
 	for target, name := range owners {
-		keys[parse(target).Key] = name
+		keys[parseMark(target).Key] = name
 	}
 	return func(k owner.Key) string { return keys[k] }
 }
 
-// say writes a judgement as text: counts, then a line for each place.
-func say(j Judgement) string {
+// formatJudgement writes a judgement as text: counts, then a line for each place.
+func formatJudgement(j Judgement) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d targets, %d unowned, %d multiple\n", j.Targets, j.Unowned, j.Multiple)
 	for i := range j.Places {
@@ -90,15 +90,15 @@ func say(j Judgement) string {
 	return b.String()
 }
 
-func TestFaultsHaveNames(t *testing.T) {
+func TestFaultsAreDescribed(t *testing.T) {
 	f := func(name, want string, nodes ...node) {
 		t.Helper()
 		want = strings.TrimLeft(strings.ReplaceAll(want, "\t", ""), "\n")
-		if diff := cmp.Diff(want, say(judgeNodes(nodes...))); diff != "" {
+		if diff := cmp.Diff(want, formatJudgement(judgeNodes(nodes...))); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}
-	a, b, c := always("a"), always("b"), always("c")
+	a, b, c := singleOwner("a"), singleOwner("b"), singleOwner("c")
 	const remedy = "if a change is being rolled out, this ends when the last node has it; otherwise remove what is different per node, such as constants.hostname or sys.env, from the rule or the target that sets it"
 
 	f("all agree", `
@@ -164,50 +164,50 @@ func TestFaultsHaveNames(t *testing.T) {
 
 // Where one URL has many targets, as those of a prober, those that nodes share
 // are no fault, and one that is missing is not taken for another one.
-func TestTargetsAtOnePlaceAreToldApart(t *testing.T) {
+func TestTargetsAtOneURLAreDistinguished(t *testing.T) {
 	all := []string{"h:1 __param_target=x", "h:1 __param_target=y", "h:1 __param_target=z"}
-	b := always("b")
+	b := singleOwner("b")
 	j := judgeNodes(node{"a", all, b}, node{"b", all[:2], b})
 	if j.Targets != 3 || j.Unowned != 1 || len(j.Places) != 1 || !slices.Equal(j.Places[0].lacking, []string{"b"}) {
 		t.Errorf("one that is missing: %+v", j)
 	}
-	named := func(node string) (list []string) {
+	withInstance := func(node string) (list []string) {
 		for _, t := range all {
 			list = append(list, t+" instance="+node)
 		}
 		return list
 	}
-	j = judgeNodes(node{"a", named("a"), always("a")}, node{"b", named("b"), b})
+	j = judgeNodes(node{"a", withInstance("a"), singleOwner("a")}, node{"b", withInstance("b"), b})
 	if j.Targets != 3 || j.Multiple != 3 || len(j.Places) != 1 || !slices.Equal(j.Places[0].Labels, []string{"instance"}) {
 		t.Errorf("all have another label: %+v", j)
 	}
 }
 
 // Counts are those that come out when every target is followed on its own.
-func TestCountsEqualTheDumbOnes(t *testing.T) {
+func TestCountsMatchNaiveImplementation(t *testing.T) {
 	for seed := range uint64(300) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		names := []string{"a", "b", "c", "d"}[:2+r.IntN(3)]
 		owners := map[owner.Key]string{}
 		var nodes []node
 		want := map[string]int{}
-		knows := map[string][]string{}
+		targetsByNode := map[string][]string{}
 		for i := range 20 {
 			target := fmt.Sprintf("h:%d", i)
-			owners[parse(target).Key] = names[r.IntN(len(names))]
+			owners[parseMark(target).Key] = names[r.IntN(len(names))]
 			for _, n := range names {
 				if r.IntN(5) > 0 {
-					knows[n] = append(knows[n], target)
+					targetsByNode[n] = append(targetsByNode[n], target)
 				}
 			}
 		}
 		for _, n := range names {
-			nodes = append(nodes, node{n, knows[n], func(k owner.Key) string { return owners[k] }})
-			for _, target := range knows[n] {
+			nodes = append(nodes, node{n, targetsByNode[n], func(k owner.Key) string { return owners[k] }})
+			for _, target := range targetsByNode[n] {
 				if _, ok := want[target]; !ok {
 					want[target] = 0
 				}
-				if owners[parse(target).Key] == n {
+				if owners[parseMark(target).Key] == n {
 					want[target]++
 				}
 			}
@@ -224,8 +224,8 @@ func TestCountsEqualTheDumbOnes(t *testing.T) {
 	}
 }
 
-func TestBooksTravelWhole(t *testing.T) {
-	b, _ := node{"a", []string{"h:1", "h:2", "h:3"}, byTarget(map[string]string{"h:1": "a", "h:3": "c"})}.open()
+func TestBookSurvivesJSONRoundTrip(t *testing.T) {
+	b, _ := node{"a", []string{"h:1", "h:2", "h:3"}, byTarget(map[string]string{"h:1": "a", "h:3": "c"})}.buildBook()
 	text, err := json.Marshal(b)
 	if err != nil {
 		t.Fatal(err)
@@ -241,7 +241,7 @@ func TestBooksTravelWhole(t *testing.T) {
 }
 
 func FuzzBook(f *testing.F) {
-	b, _ := node{"a", []string{"h:1", "h:2"}, always("b")}.open()
+	b, _ := node{"a", []string{"h:1", "h:2"}, singleOwner("b")}.buildBook()
 	text, err := json.Marshal(b)
 	if err != nil {
 		f.Fatal(err)
@@ -259,8 +259,8 @@ func FuzzBook(f *testing.F) {
 		other := NewBook("y", true)
 		other.Add(7, "x")
 		books := []Book{b, other}
-		odd, whole := Compare(books)
-		if j := Judge(books, odd, whole, nil); j.Targets < len(b.keys) {
+		odd, consistent := Compare(books)
+		if j := Judge(books, odd, consistent, nil); j.Targets < len(b.keys) {
 			t.Errorf("%d keys are %d targets", len(b.keys), j.Targets)
 		}
 	})
@@ -274,7 +274,7 @@ func TestNodesOfOneBookHaveTheSameValues(t *testing.T) {
 			list = append(list, odder{Mark{Labels: labels.FromStrings("id", id, "v", value)}, &sighting{books: 1 << n}})
 		}
 	}
-	if _, values := differing(books, list); spell(values) != `"new" on node a, "old" on node b, "old" on node c` {
-		t.Errorf("the values are %s", spell(values))
+	if _, values := differing(books, list); formatValues(values) != `"new" on node a, "old" on node b, "old" on node c` {
+		t.Errorf("the values are %s", formatValues(values))
 	}
 }

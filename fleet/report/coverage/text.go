@@ -12,69 +12,69 @@ import (
 
 // Text says what is wrong and how it is mended. fresh says that the values of the
 // label that differs are others each time that they are looked at.
-func (p *Place) Text(fresh bool) string {
+func (p *Place) Text(isVolatile bool) string {
 	switch {
-	case len(p.selfish) > 0:
+	case len(p.unclusteredOn) > 0:
 		return fmt.Sprintf("%s %s all targets of this component, which other nodes share out: give it the same clustering block on every node",
-			words.List(p.selfish), words.Verb(len(p.selfish), "scrapes", "scrape"))
-	case len(p.Labels) > 0 && fresh:
-		return fmt.Sprintf("%s has a fresh value each time: %s; %s", named(p.Labels[0]), p.consequence(),
+			words.List(p.unclusteredOn), words.Verb(len(p.unclusteredOn), "scrapes", "scrape"))
+	case len(p.Labels) > 0 && isVolatile:
+		return fmt.Sprintf("%s has a fresh value each time: %s; %s", describeLabel(p.Labels[0]), p.describeEffect(),
 			"leave it out of the target, or give it a value that lasts")
-	case len(p.Labels) > 0 && p.isPlacedAlike():
+	case len(p.Labels) > 0 && p.hasAgreedOwner():
 		return fmt.Sprintf("%s differs: %s; %s; this is expected while a change is rolled out; if it lasts, %s",
-			named(p.Labels[0]), spell(p.Values), p.consequence(), remedy(p.Labels))
+			describeLabel(p.Labels[0]), formatValues(p.Values), p.describeEffect(), suggestFix(p.Labels))
 	case len(p.Labels) > 0:
 		return fmt.Sprintf("%s differs: %s; %s; if a change is being rolled out, this ends when the last node has it; otherwise %s",
-			named(p.Labels[0]), spell(p.Values), p.consequence(), remedy(p.Labels))
-	case len(p.lacking) > 0:
-		return fmt.Sprintf("%s %s not find it: %s; compare what discovery says there", words.List(p.lacking),
-			words.Verb(len(p.lacking), "does", "do"), p.outcome())
+			describeLabel(p.Labels[0]), formatValues(p.Values), p.describeEffect(), suggestFix(p.Labels))
+	case len(p.missingOn) > 0:
+		return fmt.Sprintf("%s %s not find it: %s; compare what discovery says there", words.List(p.missingOn),
+			words.Verb(len(p.missingOn), "does", "do"), p.describeServers())
 	}
-	return fmt.Sprintf("%s: nodes do not agree on who is in the cluster", p.outcome())
+	return fmt.Sprintf("%s: nodes do not agree on who is in the cluster", p.describeServers())
 }
 
-// named returns a label as people know it.
-func named(label string) string {
+// describeLabel returns a label as people know it.
+func describeLabel(label string) string {
 	if parameter, ok := strings.CutPrefix(label, model.ParamLabelPrefix); ok {
 		return fmt.Sprintf("URL parameter `%s`", parameter)
 	}
 	return fmt.Sprintf("label `%s`", label)
 }
 
-// spell returns the values by node. Of many only the first few are spelled out.
-func spell(values map[string][]string) string {
+// formatValues returns the values by node. Of many only the first few are spelled out.
+func formatValues(values map[string][]string) string {
 	nodes := make([]string, 0, len(values))
 	for node := range values {
 		nodes = append(nodes, node)
 	}
 	slices.Sort(nodes)
-	const some = 4
+	const maxListed = 4
 	var parts []string
-	for _, node := range nodes[:min(len(nodes), some)] {
+	for _, node := range nodes[:min(len(nodes), maxListed)] {
 		parts = append(parts, fmt.Sprintf("%q on node %s", strings.Join(values[node], ", "), node))
 	}
-	if len(nodes) > some {
-		parts = append(parts, fmt.Sprintf("others on %d more", len(nodes)-some))
+	if len(nodes) > maxListed {
+		parts = append(parts, fmt.Sprintf("others on %d more", len(nodes)-maxListed))
 	}
 	return strings.Join(parts, ", ")
 }
 
-// isPlacedAlike reports whether the nodes agree on one owner although their labels differ.
-func (p *Place) isPlacedAlike() bool {
+// hasAgreedOwner reports whether the nodes agree on one owner although their labels differ.
+func (p *Place) hasAgreedOwner() bool {
 	isParameter := func(name string) bool { return strings.HasPrefix(name, model.ParamLabelPrefix) }
 	return p.ByURL && p.Unowned+p.Multiple == 0 && len(p.Servers) > 0 && !slices.ContainsFunc(p.Labels, isParameter)
 }
 
-// consequence describes the effect of labels that differ between nodes.
-func (p *Place) consequence() string {
-	if p.isPlacedAlike() {
+// describeEffect describes the effect of labels that differ between nodes.
+func (p *Place) describeEffect() string {
+	if p.hasAgreedOwner() {
 		return fmt.Sprintf("%s %s it in every interval, but its series change when it moves", words.List(p.Servers), words.Verb(len(p.Servers), "scrapes", "scrape"))
 	}
-	return "each node takes it for a target of its own, and " + p.outcome()
+	return "each node takes it for a target of its own, and " + p.describeServers()
 }
 
-// outcome says who scrapes what is there.
-func (p *Place) outcome() string {
+// describeServers says who scrapes what is there.
+func (p *Place) describeServers() string {
 	switch {
 	case len(p.Servers) == 0:
 		return "nobody scrapes it"
@@ -86,8 +86,8 @@ func (p *Place) outcome() string {
 	return fmt.Sprintf("only %s scrapes it now, but other nodes may start to", words.List(p.Servers))
 }
 
-// remedy says how labels become the same on all nodes.
-func remedy(labels []string) string {
+// suggestFix says how labels become the same on all nodes.
+func suggestFix(labels []string) string {
 	var others string
 	if len(labels) > 1 {
 		others = fmt.Sprintf(" (%s, too)", words.List(labels[1:]))

@@ -43,7 +43,7 @@ var operators = []struct {
 // out. A space, "and" or && may stand for the comma, == for =, and the quotes of
 // any language for those of a program. An empty selector selects everything.
 func Parse(text string) (Selector, error) {
-	list, err := parse(clean(text))
+	list, err := parse(normalizeSpace(text))
 	if err != nil {
 		return nil, fmt.Errorf("selector %s: %w", strings.TrimSpace(text), err)
 	}
@@ -53,7 +53,7 @@ func Parse(text string) (Selector, error) {
 // Like reports whether text looks like a selector rather than like text to search
 // for: it begins with a brace, or with a name and an operator.
 func Like(text string) bool {
-	text = clean(text)
+	text = normalizeSpace(text)
 	if strings.HasPrefix(text, "{") {
 		return true
 	}
@@ -65,9 +65,9 @@ func Like(text string) bool {
 	return ok
 }
 
-// clean returns text without what cannot be seen and comes along when people
+// normalizeSpace returns text without what cannot be seen and comes along when people
 // copy: white space becomes a space, and marks without width go.
-func clean(text string) string {
+func normalizeSpace(text string) string {
 	return strings.TrimSpace(strings.Map(func(r rune) rune {
 		switch {
 		case unicode.Is(unicode.Cf, r) && r != '\u200c' && r != '\u200d': // those two shape words
@@ -124,7 +124,7 @@ func parseMatcher(text string) (m *labels.Matcher, rest string, err error) {
 	if err != nil {
 		return nil, "", err
 	}
-	kind, behind, ok := parseOperator(after)
+	kind, afterOperator, ok := parseOperator(after)
 	switch {
 	case !ok && strings.HasPrefix(strings.TrimSpace(after), "!"):
 		return nil, "", fmt.Errorf("condition on %s has none of =, !=, =~ and !~", name)
@@ -133,7 +133,7 @@ func parseMatcher(text string) (m *labels.Matcher, rest string, err error) {
 	case name == "":
 		return nil, "", fmt.Errorf("%q does not begin with the name of a label", text)
 	}
-	value, rest, err := parseValue(behind, kind)
+	value, rest, err := parseValue(afterOperator, kind)
 	if err != nil {
 		return nil, "", fmt.Errorf("condition on %s: %w", name, err)
 	}
@@ -145,7 +145,7 @@ func parseMatcher(text string) (m *labels.Matcher, rest string, err error) {
 
 // parseName reads the name of a label, quoted or not, and returns what follows it.
 func parseName(text string) (name, rest string, err error) {
-	if first, _ := utf8.DecodeRuneInString(text); quoteOf(first) != 0 {
+	if first, _ := utf8.DecodeRuneInString(text); toASCIIQuote(first) != 0 {
 		return parseQuoted(text)
 	}
 	end := strings.IndexFunc(text, func(r rune) bool {
@@ -171,7 +171,7 @@ func parseOperator(text string) (kind labels.MatchType, rest string, ok bool) {
 // parseValue reads a value, quoted or not, and returns what follows it. Without
 // quotes a space or a comma ends it, and what looks like a mistake is one.
 func parseValue(text string, kind labels.MatchType) (value, rest string, err error) {
-	if first, _ := utf8.DecodeRuneInString(text); quoteOf(first) != 0 {
+	if first, _ := utf8.DecodeRuneInString(text); toASCIIQuote(first) != 0 {
 		return parseQuoted(text)
 	}
 	end := strings.IndexAny(text, ", ")
@@ -181,7 +181,7 @@ func parseValue(text string, kind labels.MatchType) (value, rest string, err err
 	value, rest = text[:end], text[end:]
 	exact := kind == labels.MatchEqual || kind == labels.MatchNotEqual
 	switch {
-	case strings.ContainsFunc(value, func(r rune) bool { return quoteOf(r) != 0 }),
+	case strings.ContainsFunc(value, func(r rune) bool { return toASCIIQuote(r) != 0 }),
 		strings.ContainsAny(value[:min(1, len(value))], "=!~"), strings.HasSuffix(value, ";"), strings.Contains(value, "&&"):
 		return "", "", fmt.Errorf(`value %s needs quotes around it: "…"`, value)
 	case strings.ContainsAny(value, "‐‑‒–—−"):
@@ -194,14 +194,14 @@ func parseValue(text string, kind labels.MatchType) (value, rest string, err err
 
 // Kinds of quotes. One kind closes what it has opened.
 const (
-	double = "\"“”„‟«»″＂"
-	single = "'‘’‚‛‹›′´"
-	raw    = "`"
+	doubleQuotes = "\"“”„‟«»″＂"
+	singleQuotes = "'‘’‚‛‹›′´"
+	rawQuotes    = "`"
 )
 
-// quoteOf returns the plain quote that r stands for; 0: it is none.
-func quoteOf(r rune) byte {
-	for _, kind := range []string{double, single, raw} {
+// toASCIIQuote returns the plain quote that r stands for; 0: it is none.
+func toASCIIQuote(r rune) byte {
+	for _, kind := range []string{doubleQuotes, singleQuotes, rawQuotes} {
 		if strings.ContainsRune(kind, r) {
 			return kind[0]
 		}
@@ -214,12 +214,12 @@ func quoteOf(r rune) byte {
 // other way round.
 func parseQuoted(text string) (value, rest string, err error) {
 	first, size := utf8.DecodeRuneInString(text)
-	end, after := closing(text, first, size)
+	end, after := findClosingQuote(text, first, size)
 	if end < 0 {
 		return "", "", fmt.Errorf("value %s has no closing quote", text)
 	}
 	inner, rest := text[size:end], text[after:]
-	switch quoteOf(first) {
+	switch toASCIIQuote(first) {
 	case '`':
 		return inner, rest, nil
 	case '\'':
@@ -233,10 +233,10 @@ func parseQuoted(text string) (value, rest string, err error) {
 	return value, rest, nil
 }
 
-// closing returns where the quote is that closes the first one of text, and where
+// findClosingQuote returns where the quote is that closes the first one of text, and where
 // it ends; -1: there is none. A plain quote is closed by the same one, a
 // typographic one by any that is typographic and of its kind.
-func closing(text string, first rune, size int) (at, after int) {
+func findClosingQuote(text string, first rune, size int) (at, after int) {
 	escaped := false
 	for i, r := range text[size:] {
 		switch {
@@ -244,7 +244,7 @@ func closing(text string, first rune, size int) (at, after int) {
 			escaped = false
 		case r == '\\' && first != '`':
 			escaped = true
-		case r == first, first > unicode.MaxASCII && r > unicode.MaxASCII && quoteOf(r) == quoteOf(first):
+		case r == first, first > unicode.MaxASCII && r > unicode.MaxASCII && toASCIIQuote(r) == toASCIIQuote(first):
 			return size + i, size + i + utf8.RuneLen(r)
 		}
 	}

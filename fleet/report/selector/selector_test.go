@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 )
 
-func TestSelectorsReadAsPromQLDoes(t *testing.T) {
+func TestParseAcceptsPromQLSyntax(t *testing.T) {
 	set := labels.FromStrings("job", "api", "env", "prod-1", "quote", `a"b`)
 	f := func(selector string, want bool) {
 		t.Helper()
@@ -40,7 +40,7 @@ func TestSelectorsReadAsPromQLDoes(t *testing.T) {
 }
 
 // What people type or paste means what they mean.
-func TestSelectorsReadAsPeopleTypeThem(t *testing.T) {
+func TestParseAcceptsInformalSyntax(t *testing.T) {
 	set := labels.FromStrings("job", "api", "env", "prod", "note", "the “best”")
 	f := func(selector string, want bool) {
 		t.Helper()
@@ -67,7 +67,7 @@ func TestSelectorsReadAsPeopleTypeThem(t *testing.T) {
 }
 
 // Text to search for is told from a selector.
-func TestLikeTellsSelectorsFromText(t *testing.T) {
+func TestLikeDistinguishesSelectorsFromText(t *testing.T) {
 	f := func(text string, want bool) {
 		t.Helper()
 		if Like(text) != want {
@@ -85,7 +85,7 @@ func TestLikeTellsSelectorsFromText(t *testing.T) {
 	f(``, false)
 }
 
-func TestWrongSelectorsAreExplained(t *testing.T) {
+func TestInvalidSelectorsAreExplained(t *testing.T) {
 	f := func(selector, want string) {
 		t.Helper()
 		if _, err := Parse(selector); err == nil || !strings.Contains(err.Error(), want) {

@@ -25,19 +25,19 @@ func List(names []string) string {
 
 // Verb returns the form of a verb that goes with n things: that of one, or that
 // of many.
-func Verb(n int, one, many string) string {
+func Verb(n int, singular, plural string) string {
 	if n == 1 {
-		return one
+		return singular
 	}
-	return many
+	return plural
 }
 
 // Count returns a number of things: "1 target", "2 targets".
-func Count(n int, thing string) string {
+func Count(n int, noun string) string {
 	if n == 1 {
-		return "1 " + thing
+		return "1 " + noun
 	}
-	return Number(n) + " " + thing + "s"
+	return Number(n) + " " + noun + "s"
 }
 
 // Number returns n with its digits in groups of three.

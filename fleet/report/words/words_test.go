@@ -2,7 +2,7 @@ package words
 
 import "testing"
 
-func TestListsReadAsSentencesDo(t *testing.T) {
+func TestListJoinsAndAbbreviatesNames(t *testing.T) {
 	f := func(want string, names ...string) {
 		t.Helper()
 		if got := List(names); got != want {
@@ -16,7 +16,7 @@ func TestListsReadAsSentencesDo(t *testing.T) {
 	f("a, b, c, d and 2 more", "a", "b", "c", "d", "e", "f")
 }
 
-func TestNumbersGoWithTheirNouns(t *testing.T) {
+func TestNounAndVerbAgreeWithNumber(t *testing.T) {
 	f := func(n int, want string) {
 		t.Helper()
 		if got := Count(n, "target") + " " + Verb(n, "is", "are"); got != want {
