@@ -11,27 +11,28 @@ import (
 	"github.com/divvy-collector/divvy/telemetry"
 )
 
-// A Book is which keys of a component some nodes know, all the same ones, and
-// who of the cluster is to serve each by their View.
+// A Book lists the target keys of one component with their owners, for a group of nodes that have
+// the same targets and the same View.
 type Book struct {
-	Nodes []string // who know these keys
+	Nodes []string // the nodes that have these keys
 
 	clustered bool
 	keys      []owner.Key // ascending
 	owners    []uint16    // of each key: index into names
-	names     []string    // the first is "": nobody
+	names     []string    // the first is "", for unowned keys
 }
 
-// ownerAt returns who is to serve the i-th key.
+// ownerAt returns the owner of the i-th key.
 func (b *Book) ownerAt(i int) string { return b.names[b.owners[i]] }
 
-// NewBook returns a book of one node without keys. clustered says whether the
-// node shares its targets with others.
+// NewBook returns an empty Book for one node. clustered is true if the node shares its targets with
+// its peers.
 func NewBook(node string, clustered bool) Book {
 	return Book{Nodes: []string{node}, clustered: clustered, names: []string{""}}
 }
 
-// Add adds a key, greater than all before, and who is to serve it; "": nobody.
+// Add adds a key with its owner, which is "" for an unowned key. Keys must be added in ascending
+// order.
 func (b *Book) Add(key owner.Key, owner string) {
 	n := slices.Index(b.names, owner)
 	if n < 0 {
@@ -44,7 +45,7 @@ func (b *Book) Add(key owner.Key, owner string) {
 // Keys returns the keys, ascending.
 func (b *Book) Keys() []owner.Key { return b.keys }
 
-// bookJSON is a book on its way. Keys are 8 bytes each, owners 2, big-endian.
+// bookJSON is the wire format of a Book. Keys are 8 bytes each and owners 2, big-endian.
 type bookJSON struct {
 	Clustered bool     `json:"clustered"`
 	Keys      []byte   `json:"keys"`
@@ -52,7 +53,7 @@ type bookJSON struct {
 	Names     []string `json:"names"`
 }
 
-// MarshalJSON encodes the book without its nodes, whom the reader knows.
+// MarshalJSON encodes b without Nodes, which the receiver fills in.
 func (b Book) MarshalJSON() ([]byte, error) {
 	out := bookJSON{Clustered: b.clustered, Names: b.names, Keys: AppendKeys(nil, b.keys)}
 	for _, n := range b.owners {
@@ -72,16 +73,16 @@ func (b *Book) UnmarshalJSON(text []byte) error {
 		return err
 	}
 	if len(in.Owners) != 2*len(keys) {
-		return errors.New("book has not one owner for each key")
+		return errors.New("the numbers of keys and owners differ")
 	}
 	if len(in.Names) == 0 || in.Names[0] != "" {
-		return errors.New("book has no name for nobody")
+		return errors.New("the list of owners does not start with the empty name")
 	}
 	owners := make([]uint16, len(keys))
 	for i := range owners {
 		owners[i] = binary.BigEndian.Uint16(in.Owners[2*i:])
 		if int(owners[i]) >= len(in.Names) {
-			return fmt.Errorf("book has no owner number %d", owners[i])
+			return fmt.Errorf("owner index %d is out of range", owners[i])
 		}
 	}
 	*b = Book{clustered: in.Clustered, keys: keys, owners: owners, names: in.Names}
@@ -96,22 +97,22 @@ func AppendKeys(b []byte, keys []owner.Key) []byte {
 	return b
 }
 
-// DecodeKeys is the inverse of AppendKeys for keys that ascend.
+// DecodeKeys is the inverse of AppendKeys. The keys must be in ascending order.
 func DecodeKeys(b []byte) ([]owner.Key, error) {
 	if len(b)%8 != 0 {
-		return nil, errors.New("keys are cut off")
+		return nil, errors.New("keys are truncated")
 	}
 	keys := make([]owner.Key, len(b)/8)
 	for i := range keys {
 		keys[i] = owner.Key(binary.BigEndian.Uint64(b[8*i:]))
 		if i > 0 && keys[i] <= keys[i-1] {
-			return nil, errors.New("keys do not ascend")
+			return nil, errors.New("keys are not in ascending order")
 		}
 	}
 	return keys, nil
 }
 
-// A Mark is what a target is known by: the labels that make up its key.
+// A Mark holds the URL of a target and the labels that make up its key.
 type Mark struct {
 	Key    owner.Key        `json:"key,string"`
 	URL    string           `json:"url"`

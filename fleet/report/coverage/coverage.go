@@ -10,21 +10,19 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// A keyState is who knows a key, and who is to serve it.
+// A keyState records the Books that have a key and the nodes that serve it.
 type keyState struct {
 	books   uint64   // bit n: book n has the key
-	servers []string // nodes, each once
+	servers []string // node names, without duplicates
 }
 
-// MaxBooks is how many different books are compared. More are as telling.
+// MaxBooks limits the number of Books in a comparison. More would add little information.
 const MaxBooks = 32
 
-// Odd is the keys that not all nodes know, or that not just one node is to
-// serve.
+// Odd is the set of keys that some nodes lack, or that are not served by exactly one node.
 type Odd map[owner.Key]*keyState
 
-// Compare compares books, at most MaxBooks. It returns the odd keys, and how many
-// others there are.
+// Compare compares at most MaxBooks books. It returns the odd keys and the number of other keys.
 func Compare(books []Book) (odd Odd, consistent int) {
 	responded := map[string]bool{}
 	for _, b := range books {
@@ -55,8 +53,8 @@ func Compare(books []Book) (odd Odd, consistent int) {
 	return all, consistent
 }
 
-// addServers notes who serves the i-th key of b. A node that did not answer, or is of
-// other software, is taken to serve what is its own.
+// addServers records the nodes that serve the i-th key of b. A node that did not respond, or runs
+// other software, is assumed to serve the keys that it owns.
 func (s *keyState) addServers(b *Book, i int, responded map[string]bool) {
 	add := func(name string) {
 		if !slices.Contains(s.servers, name) {
@@ -74,28 +72,29 @@ func (s *keyState) addServers(b *Book, i int, responded map[string]bool) {
 	}
 }
 
-// A Judgement is how a component's targets are covered.
+// A Judgement is the coverage of a component's targets.
 type Judgement struct {
-	Targets  int // that there are
-	Unowned  int // that nobody scrapes
-	Multiple int // that are scraped more than once
+	Targets  int // total number
+	Unowned  int // targets that no node scrapes
+	Multiple int // targets that are scraped more than once
 	Places   []Place
 }
 
-// A Place is one URL, without parameters, at which not all is well.
+// A Place describes the odd targets at one URL, ignoring its query parameters.
 type Place struct {
 	URL           string
 	Unowned       int
 	Multiple      int
-	Servers       []string            // who scrapes a target there
-	Labels        []string            // that differ between nodes
-	Values        map[string][]string // of the first of Labels, by node
+	Servers       []string            // nodes that scrape a target at the URL
+	Labels        []string            // labels that differ between nodes
+	Values        map[string][]string // values of Labels[0], by node
 	ByURL         bool                // the cluster places targets by their URLs; set by the caller of Judge
-	missingOn     []string            // nodes that know no target there that others do not know as well
+	missingOn     []string            // see findNodesMissingTargets
 	unclusteredOn []string            // nodes that do not share the component's targets
 }
 
-// Judge says what is wrong with odd keys. marks are those of each book.
+// Judge computes the coverage from the results of Compare. marks has the Marks of the odd keys of
+// each book.
 func Judge(books []Book, odd Odd, consistent int, marks [][]Mark) Judgement {
 	j := Judgement{Targets: consistent}
 	byURL := map[string][]oddTarget{}
@@ -140,12 +139,12 @@ type oddTarget struct {
 	*keyState
 }
 
-// isPartial reports whether not all books have the key.
+// isPartial reports whether some books lack the key.
 func (o *oddTarget) isPartial(books []Book) bool { return o.books != uint64(1)<<len(books)-1 }
 
-// checkPlace judges the odd targets at one place. Those that are the same apart
-// from the labels that differ between nodes are to be scraped as often as the
-// node has them that has most.
+// checkPlace computes the coverage of the odd targets at one URL. It groups targets that are equal
+// apart from the labels that differ between nodes. The expected number of scrapes for a group is
+// the largest number of its targets on any one node.
 func checkPlace(books []Book, list []oddTarget) (p Place, targets int) {
 	p.Labels, p.Values = findDifferingLabels(books, list)
 	type count struct {
@@ -181,8 +180,8 @@ func checkPlace(books []Book, list []oddTarget) (p Place, targets int) {
 	return p, targets
 }
 
-// groupingKey returns what makes the target one of its own: its key, or what is
-// left of its labels without those that differ between nodes.
+// groupingKey returns a string that is equal for the variants of one target: its key, or its labels
+// without the ones that differ between nodes.
 func (o *oddTarget) groupingKey(without []string, partial bool) string {
 	if !partial || len(without) == 0 {
 		return string(AppendKeys(nil, []owner.Key{o.Key}))
@@ -192,11 +191,11 @@ func (o *oddTarget) groupingKey(without []string, partial bool) string {
 	return b.Labels().String()
 }
 
-// findDifferingLabels returns the labels in which the nodes' own targets at one place
-// differ, and the values of the first of them by node. There are none where only
-// some nodes have targets that others do not have: then those are missing.
+// findDifferingLabels returns the labels in which the nodes' targets at one URL differ, and the
+// values of the first such label by node. It returns none if only one book has extra targets, which
+// are then simply missing from the others.
 func findDifferingLabels(books []Book, list []oddTarget) (names []string, values map[string][]string) {
-	own := map[int][]labels.Labels{} // of targets that not all have, by book
+	own := map[int][]labels.Labels{} // labels of the partial targets, by book
 	for i := range list {
 		for n := range books {
 			if o := &list[i]; o.isPartial(books) && o.books&(1<<n) != 0 {
@@ -254,7 +253,7 @@ func listLabelValues(name string, list []labels.Labels) []string {
 	return values
 }
 
-// hasDifferentLists reports whether not all lists are equal.
+// hasDifferentLists reports whether any two lists differ.
 func hasDifferentLists(lists map[int][]string) bool {
 	var first []string
 	for _, l := range lists {
@@ -267,8 +266,8 @@ func hasDifferentLists(lists map[int][]string) bool {
 	return false
 }
 
-// findNodesMissingTargets returns the nodes that do not know every target that others know at a
-// place, and none that others do not know.
+// findNodesMissingTargets returns the nodes that lack a target in list, and have only the targets
+// that are common to all nodes.
 func findNodesMissingTargets(books []Book, list []oddTarget) (nodes []string) {
 	for n := range books {
 		misses, hasExtra := false, false
@@ -286,8 +285,8 @@ func findNodesMissingTargets(books []Book, list []oddTarget) (nodes []string) {
 	return nodes
 }
 
-// findUnclusteredNodes returns the nodes that scrape all targets of a component that others
-// share out.
+// findUnclusteredNodes returns the nodes that scrape all targets of a component that is clustered
+// on other nodes.
 func findUnclusteredNodes(books []Book) (nodes []string) {
 	shared := slices.ContainsFunc(books, func(b Book) bool { return b.clustered })
 	for _, b := range books {

@@ -15,7 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// A node knows targets, each "url label=value …", and who owns what.
+// A node has targets, each given as "url label=value …", and a View of their owners.
 type node struct {
 	name    string
 	targets []string
@@ -56,7 +56,7 @@ func (n node) buildBook() (Book, []Mark) {
 	return b, marks
 }
 
-// judgeNodes judges what nodes know, each of another opinion.
+// judgeNodes computes the coverage with a separate Book for each node.
 func judgeNodes(nodes ...node) Judgement {
 	var books []Book
 	var marks [][]Mark
@@ -105,22 +105,22 @@ func TestFaultsAreDescribed(t *testing.T) {
 		2 targets, 0 unowned, 0 multiple
 		`, node{"a", []string{"h:1", "h:2"}, b}, node{"b", []string{"h:1", "h:2"}, b})
 
-	f("a label is another one on each node, and nobody is lucky", "\n"+
+	f("a label differs, and no node owns its variant", "\n"+
 		"1 targets, 1 unowned, 0 multiple\n"+
 		"http://h:1: label `instance` differs: \"a\" on node a, \"b\" on node b; each node takes it for a target of its own, and nobody scrapes it; "+remedy+"\n",
 		node{"a", []string{"h:1 instance=a"}, b}, node{"b", []string{"h:1 instance=b"}, a})
 
-	f("each owns what it knows", "\n"+
+	f("each node owns its variant", "\n"+
 		"1 targets, 0 unowned, 1 multiple\n"+
 		"http://h:1: label `instance` differs: \"a\" on node a, \"b\" on node b, \"c\" on node c; each node takes it for a target of its own, and a, b and c scrape it, more than once in all; "+remedy+"\n",
 		node{"a", []string{"h:1 instance=a"}, a}, node{"b", []string{"h:1 instance=b"}, b}, node{"c", []string{"h:1 instance=c"}, c})
 
-	f("by chance one does", "\n"+
+	f("exactly one node owns its variant", "\n"+
 		"1 targets, 0 unowned, 0 multiple\n"+
 		"http://h:1: label `instance` differs: \"a\" on node a, \"b\" on node b; each node takes it for a target of its own, and only a scrapes it now, but other nodes may start to; "+remedy+"\n",
 		node{"a", []string{"h:1 instance=a"}, a}, node{"b", []string{"h:1 instance=b"}, a})
 
-	f("two labels differ, others are well", "\n"+
+	f("two labels differ, other targets are consistent", "\n"+
 		"2 targets, 1 unowned, 0 multiple\n"+
 		"http://h:1: label `host` differs: \"x\" on node a, \"y\" on node b; each node takes it for a target of its own, and nobody scrapes it; "+remedy+" (zone, too)\n",
 		node{"a", []string{"h:1 host=x zone=u job=j", "h:2"}, byTarget(map[string]string{"h:1 host=x zone=u job=j": "b", "h:2": "a"})},
@@ -131,39 +131,39 @@ func TestFaultsAreDescribed(t *testing.T) {
 		"http://h:1: URL parameter `sig` differs: \"1\" on node a, \"2\" on node b; each node takes it for a target of its own, and nobody scrapes it; "+remedy+"\n",
 		node{"a", []string{"h:1 __param_sig=1"}, b}, node{"b", []string{"h:1 __param_sig=2"}, a})
 
-	f("a node does not find it, and is to serve it", `
+	f("the owner lacks the target", `
 		2 targets, 1 unowned, 0 multiple
 		http://h:1: b does not find it: nobody scrapes it; compare what discovery says there
 		`, node{"a", []string{"h:1", "h:2"}, b}, node{"b", []string{"h:2"}, b})
 
-	f("a node has nothing at all", `
+	f("a node has no targets", `
 		2 targets, 1 unowned, 0 multiple
 		http://h:1: b does not find it: nobody scrapes it; compare what discovery says there
 		http://h:2: b does not find it: only a scrapes it now, but other nodes may start to; compare what discovery says there
 		`, node{"a", []string{"h:1", "h:2"}, byTarget(map[string]string{"h:1": "b", "h:2": "a"})}, node{"b", nil, nil})
 
-	f("they do not agree on who is there", `
+	f("each node considers itself the owner", `
 		1 targets, 0 unowned, 1 multiple
 		http://h:1: a and b scrape it, more than once in all: nodes do not agree on who is in the cluster
 		`, node{"a", []string{"h:1"}, a}, node{"b", []string{"h:1"}, b})
 
-	f("each takes the other one for the owner", `
+	f("each node considers the other the owner", `
 		1 targets, 1 unowned, 0 multiple
 		http://h:1: nobody scrapes it: nodes do not agree on who is in the cluster
 		`, node{"a", []string{"h:1"}, b}, node{"b", []string{"h:1"}, a})
 
-	f("one does not share", `
+	f("one node is not clustered", `
 		1 targets, 0 unowned, 1 multiple
 		http://h:1: b scrapes all targets of this component, which other nodes share out: give it the same clustering block on every node
 		`, node{"a", []string{"h:1"}, a}, node{"b", []string{"h:1"}, nil})
 
-	f("a node of other software serves its own", `
+	f("the owner runs other software", `
 		1 targets, 0 unowned, 0 multiple
 		`, node{"a", []string{"h:1"}, c}, node{"b", []string{"h:1"}, c})
 }
 
-// Where one URL has many targets, as those of a prober, those that nodes share
-// are no fault, and one that is missing is not taken for another one.
+// One URL can have many targets, as with a prober. Targets that all nodes have are not faults, and
+// a missing target is not confused with another one.
 func TestTargetsAtOneURLAreDistinguished(t *testing.T) {
 	all := []string{"h:1 __param_target=x", "h:1 __param_target=y", "h:1 __param_target=z"}
 	b := singleOwner("b")
@@ -179,11 +179,11 @@ func TestTargetsAtOneURLAreDistinguished(t *testing.T) {
 	}
 	j = judgeNodes(node{"a", withInstance("a"), singleOwner("a")}, node{"b", withInstance("b"), b})
 	if j.Targets != 3 || j.Multiple != 3 || len(j.Places) != 1 || !slices.Equal(j.Places[0].Labels, []string{"instance"}) {
-		t.Errorf("all have another label: %+v", j)
+		t.Errorf("a label differs on all targets: %+v", j)
 	}
 }
 
-// Counts are those that come out when every target is followed on its own.
+// The reference implementation checks each target separately.
 func TestCountsMatchNaiveImplementation(t *testing.T) {
 	for seed := range uint64(300) {
 		r := rand.New(rand.NewPCG(seed, 1))

@@ -1,13 +1,13 @@
-// Package coverage judges whether each target of a component is scraped by one
-// node, out of what the nodes know. It is pure: the nodes are asked elsewhere.
+// Package coverage checks whether each target of a component is scraped by exactly one node, given
+// the target lists of the nodes. It does no I/O: the caller fetches the lists.
 //
-// It goes in two steps. First the keys alone are compared: those that all nodes
-// know, and that one node is to serve, are well. The others are odd, and their
-// labels are looked at. Targets at one place, an address and a path, that differ
-// in some labels only are one target, which nodes know under several keys.
+// The check has two steps. First, only the keys and their owners (Books) are compared. A key is
+// consistent if all nodes have it and exactly one serves it. The other keys are called odd, and the
+// second step compares their labels (Marks). Targets with the same address and path (a Place) that
+// differ only in some labels are one target, which the nodes have under different keys.
 //
-//	Books ─► Compare: odd keys ─► Marks ─► Judge: Places, and what is wrong there
+//	Books ─► Compare: odd keys ─► Marks ─► Judge: Places with their faults
 //
-// Invariant: a node that is of other software or did not answer is taken to serve
-// what is its own, so that only what is known to be wrong is held to be wrong.
+// Invariant: a node that runs other software or did not respond is assumed to serve the targets
+// that it owns, so that only proven faults are reported.
 package coverage

@@ -10,8 +10,8 @@ import (
 	"github.com/divvy-collector/divvy/fleet/report/words"
 )
 
-// Text says what is wrong and how it is mended. fresh says that the values of the
-// label that differs are others each time that they are looked at.
+// Text describes the fault and its fix. isVolatile is true if the differing label has new values in
+// each comparison.
 func (p *Place) Text(isVolatile bool) string {
 	switch {
 	case len(p.unclusteredOn) > 0:
@@ -33,7 +33,7 @@ func (p *Place) Text(isVolatile bool) string {
 	return fmt.Sprintf("%s: nodes do not agree on who is in the cluster", p.describeServers())
 }
 
-// describeLabel returns a label as people know it.
+// describeLabel names a label for users. A __param_ label is shown as a URL parameter.
 func describeLabel(label string) string {
 	if parameter, ok := strings.CutPrefix(label, model.ParamLabelPrefix); ok {
 		return fmt.Sprintf("URL parameter `%s`", parameter)
@@ -41,7 +41,7 @@ func describeLabel(label string) string {
 	return fmt.Sprintf("label `%s`", label)
 }
 
-// formatValues returns the values by node. Of many only the first few are spelled out.
+// formatValues lists the values by node, for the first few nodes.
 func formatValues(values map[string][]string) string {
 	nodes := make([]string, 0, len(values))
 	for node := range values {
@@ -73,7 +73,7 @@ func (p *Place) describeEffect() string {
 	return "each node takes it for a target of its own, and " + p.describeServers()
 }
 
-// describeServers says who scrapes what is there.
+// describeServers describes which nodes scrape the targets at the URL.
 func (p *Place) describeServers() string {
 	switch {
 	case len(p.Servers) == 0:
@@ -86,7 +86,7 @@ func (p *Place) describeServers() string {
 	return fmt.Sprintf("only %s scrapes it now, but other nodes may start to", words.List(p.Servers))
 }
 
-// suggestFix says how labels become the same on all nodes.
+// suggestFix describes how to make the labels equal on all nodes.
 func suggestFix(labels []string) string {
 	var others string
 	if len(labels) > 1 {

@@ -6,8 +6,8 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 )
 
-// ParseSearch returns the test of a search, which is a selector or some words. It returns nil for an
-// empty or invalid one.
+// ParseSearch returns the predicate for a search, which is a selector or a list of words. It
+// returns nil for an empty or invalid search.
 func ParseSearch(text string) func(labels.Labels) bool {
 	if text = strings.TrimSpace(text); text == "" {
 		return nil
@@ -22,7 +22,7 @@ func ParseSearch(text string) func(labels.Labels) bool {
 	return list.Matches
 }
 
-// Mentions reports whether each word of text is part of a label's value, in any case.
+// Mentions reports whether each word of text is part of a label's value, ignoring case.
 func Mentions(set labels.Labels, text string) bool {
 	for _, word := range strings.Fields(strings.ToLower(text)) {
 		found := false

@@ -1,8 +1,8 @@
-// Package selector reads label selectors as PromQL has them, and as people type
-// or paste them: without braces, with spaces for commas, with curly quotes.
+// Package selector parses PromQL label selectors. It also accepts the forms that users type or
+// paste: without braces, with spaces for commas, and with typographic quotes.
 //
-// Invariant: what is not understood is an error. A selector never turns into
-// another one that selects nothing.
+// Invariant: unrecognised input is an error. It is never parsed as a different selector that
+// silently has no matches.
 package selector
 
 import (
@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 )
 
-// A Selector is conditions on labels. One without any selects everything.
+// A Selector is a list of label matchers. An empty Selector matches all label sets.
 type Selector []*labels.Matcher
 
 // Matches reports whether the selector selects a set of labels.
@@ -28,7 +28,7 @@ func (s Selector) Matches(set labels.Labels) bool {
 	return true
 }
 
-// operators of a selector; one that begins like another comes before it.
+// operators lists each operator before any that is a prefix of it.
 var operators = []struct {
 	text string
 	kind labels.MatchType
@@ -37,11 +37,11 @@ var operators = []struct {
 	{"==", labels.MatchEqual}, {"=", labels.MatchEqual},
 }
 
-// Parse reads a selector, {job="a",env=~"p.*"}.
+// Parse parses a selector such as {job="a",env=~"p.*"}.
 //
-// The braces, and the quotes of a value without special characters, may be left
-// out. A space, "and" or && may stand for the comma, == for =, and the quotes of
-// any language for those of a program. An empty selector selects everything.
+// The braces, and the quotes of a value without special characters, may be omitted. A space, "and"
+// or && may replace the comma, == may replace =, and typographic quotes may replace ASCII ones. An
+// empty selector matches all label sets.
 func Parse(text string) (Selector, error) {
 	list, err := parse(normalizeSpace(text))
 	if err != nil {
@@ -65,12 +65,12 @@ func Like(text string) bool {
 	return ok
 }
 
-// normalizeSpace returns text without what cannot be seen and comes along when people
-// copy: white space becomes a space, and marks without width go.
+// normalizeSpace replaces white space with plain spaces, and removes the zero-width characters that
+// pasted text often contains.
 func normalizeSpace(text string) string {
 	return strings.TrimSpace(strings.Map(func(r rune) rune {
 		switch {
-		case unicode.Is(unicode.Cf, r) && r != '\u200c' && r != '\u200d': // those two shape words
+		case unicode.Is(unicode.Cf, r) && r != '\u200c' && r != '\u200d': // the joiner and non-joiner are part of words
 			return -1
 		case unicode.IsSpace(r):
 			return ' '
@@ -79,7 +79,7 @@ func normalizeSpace(text string) string {
 	}, text))
 }
 
-// parse reads a clean selector.
+// parse parses the result of normalizeSpace.
 func parse(rest string) (list Selector, err error) {
 	if inner, ok := strings.CutPrefix(rest, "{"); ok {
 		if inner, ok = strings.CutSuffix(inner, "}"); !ok {
@@ -100,8 +100,8 @@ func parse(rest string) (list Selector, err error) {
 	return list, nil
 }
 
-// parseSeparator skips what stands between two conditions. A comma may end the
-// last one; a word may not.
+// parseSeparator skips the separator between two matchers. Only a comma may follow the last
+// matcher.
 func parseSeparator(text string) (rest string, err error) {
 	trimmed := strings.TrimSpace(text)
 	if rest, ok := strings.CutPrefix(trimmed, ","); ok {
@@ -118,7 +118,7 @@ func parseSeparator(text string) (rest string, err error) {
 	return trimmed, nil
 }
 
-// parseMatcher reads one condition, and returns what follows it.
+// parseMatcher parses one matcher, and returns the remaining text.
 func parseMatcher(text string) (m *labels.Matcher, rest string, err error) {
 	name, after, err := parseName(text)
 	if err != nil {
@@ -143,7 +143,7 @@ func parseMatcher(text string) (m *labels.Matcher, rest string, err error) {
 	return m, rest, nil
 }
 
-// parseName reads the name of a label, quoted or not, and returns what follows it.
+// parseName parses a quoted or unquoted label name, and returns the remaining text.
 func parseName(text string) (name, rest string, err error) {
 	if first, _ := utf8.DecodeRuneInString(text); toASCIIQuote(first) != 0 {
 		return parseQuoted(text)
@@ -168,8 +168,8 @@ func parseOperator(text string) (kind labels.MatchType, rest string, ok bool) {
 	return 0, "", false
 }
 
-// parseValue reads a value, quoted or not, and returns what follows it. Without
-// quotes a space or a comma ends it, and what looks like a mistake is one.
+// parseValue parses a quoted or unquoted value, and returns the remaining text. An unquoted value
+// ends at a space or a comma, and is rejected if it looks like a typing error.
 func parseValue(text string, kind labels.MatchType) (value, rest string, err error) {
 	if first, _ := utf8.DecodeRuneInString(text); toASCIIQuote(first) != 0 {
 		return parseQuoted(text)
@@ -192,14 +192,14 @@ func parseValue(text string, kind labels.MatchType) (value, rest string, err err
 	return value, rest, nil
 }
 
-// Kinds of quotes. One kind closes what it has opened.
+// Kinds of quotes. The opening and closing quotes must be of the same kind.
 const (
 	doubleQuotes = "\"“”„‟«»″＂"
 	singleQuotes = "'‘’‚‛‹›′´"
 	rawQuotes    = "`"
 )
 
-// toASCIIQuote returns the plain quote that r stands for; 0: it is none.
+// toASCIIQuote returns the ASCII equivalent of the quote r, or 0 if r is not a quote.
 func toASCIIQuote(r rune) byte {
 	for _, kind := range []string{doubleQuotes, singleQuotes, rawQuotes} {
 		if strings.ContainsRune(kind, r) {
@@ -209,9 +209,8 @@ func toASCIIQuote(r rune) byte {
 	return 0
 }
 
-// parseQuoted reads text that begins with a quote, and returns what follows the
-// one that closes it. Between typographic quotes plain ones are text, and the
-// other way round.
+// parseQuoted parses the quoted string at the start of text, and returns the remaining text. ASCII
+// quotes are literal between typographic ones, and vice versa.
 func parseQuoted(text string) (value, rest string, err error) {
 	first, size := utf8.DecodeRuneInString(text)
 	end, after := findClosingQuote(text, first, size)
@@ -225,7 +224,7 @@ func parseQuoted(text string) (value, rest string, err error) {
 	case '\'':
 		inner = strings.ReplaceAll(inner, `\'`, `'`)
 	}
-	// What Go would take for the end is text here.
+	// Escape the double quotes, at which strconv.Unquote would end the string.
 	plain := strings.ReplaceAll(strings.ReplaceAll(inner, `\"`, `"`), `"`, `\"`)
 	if value, err = strconv.Unquote(`"` + plain + `"`); err != nil {
 		return "", "", fmt.Errorf("value %s has a wrong escape", text[:after])
@@ -233,9 +232,9 @@ func parseQuoted(text string) (value, rest string, err error) {
 	return value, rest, nil
 }
 
-// findClosingQuote returns where the quote is that closes the first one of text, and where
-// it ends; -1: there is none. A plain quote is closed by the same one, a
-// typographic one by any that is typographic and of its kind.
+// findClosingQuote returns the start and end offsets of the quote that closes the first one in
+// text, or -1. An ASCII quote is closed by the same character, and a typographic quote by any
+// typographic quote of its kind.
 func findClosingQuote(text string, first rune, size int) (at, after int) {
 	escaped := false
 	for i, r := range text[size:] {

@@ -39,7 +39,6 @@ func TestParseAcceptsPromQLSyntax(t *testing.T) {
 	f(`{"job"="api"}`, true)
 }
 
-// What people type or paste means what they mean.
 func TestParseAcceptsInformalSyntax(t *testing.T) {
 	set := labels.FromStrings("job", "api", "env", "prod", "note", "the “best”")
 	f := func(selector string, want bool) {
@@ -66,7 +65,6 @@ func TestParseAcceptsInformalSyntax(t *testing.T) {
 	f(`{job=“web”}`, false)
 }
 
-// Text to search for is told from a selector.
 func TestLikeDistinguishesSelectorsFromText(t *testing.T) {
 	f := func(text string, want bool) {
 		t.Helper()

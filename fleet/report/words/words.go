@@ -1,4 +1,4 @@
-// Package words says lists and numbers as they stand in a sentence.
+// Package words formats lists, numbers and times for use in English sentences.
 package words
 
 import (
@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// List joins names: "a, b and c". Of many it names the first few. No name is
-// "nobody".
+// List joins names as in "a, b and c". It abbreviates a long list, and returns "nobody" for an
+// empty one.
 func List(names []string) string {
 	switch n := len(names); {
 	case n == 0:
@@ -23,8 +23,7 @@ func List(names []string) string {
 	return strings.Join(names[:last], ", ") + " and " + names[last]
 }
 
-// Verb returns the form of a verb that goes with n things: that of one, or that
-// of many.
+// Verb returns the form of a verb that agrees with the number n.
 func Verb(n int, singular, plural string) string {
 	if n == 1 {
 		return singular
@@ -32,7 +31,7 @@ func Verb(n int, singular, plural string) string {
 	return plural
 }
 
-// Count returns a number of things: "1 target", "2 targets".
+// Count returns a number with its noun: "1 target", "2 targets".
 func Count(n int, noun string) string {
 	if n == 1 {
 		return "1 " + noun
@@ -49,5 +48,5 @@ func Number(n int) string {
 	return text
 }
 
-// Time returns the time of day in UTC, as in logs: nodes may be in many zones.
+// Time formats the time of day in UTC, as in logs, because nodes may be in different time zones.
 func Time(t time.Time) string { return t.UTC().Format("15:04:05 MST") }
