@@ -88,31 +88,31 @@ func (c *Clock) Observe(t Time) {
 	}
 }
 
-// maxStrangers is how many nodes that are no members statements are kept of.
+// maxNonMembers is how many nodes that are no members statements are kept of.
 // A node's statement may arrive before the news that it joined.
-const maxStrangers = 1000
+const maxNonMembers = 1000
 
 // States is a node's table of what is known of every node, itself included.
 // It is used by one goroutine at a time.
 type States struct {
 	self    string
 	clock   Clock
-	said    map[string]Statement // the latest, by node
+	latest  map[string]Statement // the latest, by node
 	members map[string]bool      // by name; always with self
 }
 
 // NewStates returns the table of a node that is a Viewer and knows nobody.
 // The statement about itself is to be broadcast once it has joined.
 func NewStates(self string) (*States, Statement) {
-	s := &States{self: self, said: map[string]Statement{}, members: map[string]bool{self: true}}
-	return s, s.state(Viewer)
+	s := &States{self: self, latest: map[string]Statement{}, members: map[string]bool{self: true}}
+	return s, s.setOwnState(Viewer)
 }
 
 // Now returns the time of the node's clock.
 func (s *States) Now() Time { return s.clock.Now() }
 
 // Of returns the last known state of node; Viewer if nothing is known.
-func (s *States) Of(node string) State { return s.said[node].State }
+func (s *States) Of(node string) State { return s.latest[node].State }
 
 // Count returns the number of members in a state, the node itself included.
 func (s *States) Count(state State) int {
@@ -131,21 +131,21 @@ func (s *States) Change(to State) (Statement, error) {
 	if from := s.Of(s.self); to != from+1 || to > Terminating {
 		return Statement{}, fmt.Errorf("change state: %s cannot follow %s", to, from)
 	}
-	return s.state(to), nil
+	return s.setOwnState(to), nil
 }
 
 // Restart makes the node a Viewer again, as if it had been started anew, and
 // returns the statement to broadcast.
-func (s *States) Restart() Statement { return s.state(Viewer) }
+func (s *States) Restart() Statement { return s.setOwnState(Viewer) }
 
 // Repeat returns the node's own state as a new statement to broadcast, for
 // peers that it met just now.
-func (s *States) Repeat() Statement { return s.state(s.Of(s.self)) }
+func (s *States) Repeat() Statement { return s.setOwnState(s.Of(s.self)) }
 
-// state records the node's own state as of now.
-func (s *States) state(as State) Statement {
-	st := Statement{Node: s.self, State: as, Time: s.clock.Tick()}
-	s.said[s.self] = st
+// setOwnState records the node's own state as of now.
+func (s *States) setOwnState(state State) Statement {
+	st := Statement{Node: s.self, State: state, Time: s.clock.Tick()}
+	s.latest[s.self] = st
 	return st
 }
 
@@ -157,7 +157,7 @@ func (s *States) Join(node string) { s.members[node] = true }
 func (s *States) Leave(node string) {
 	if node != s.self {
 		delete(s.members, node)
-		delete(s.said, node)
+		delete(s.latest, node)
 	}
 }
 
@@ -166,7 +166,7 @@ func (s *States) Leave(node string) {
 // the node itself.
 func (s *States) Hear(st Statement) (Statement, bool) {
 	s.clock.Observe(st.Time)
-	known, ok := s.said[st.Node]
+	known, ok := s.latest[st.Node]
 	switch {
 	case st.Node == s.self:
 		if st.Time < known.Time || st == known {
@@ -175,10 +175,10 @@ func (s *States) Hear(st Statement) (Statement, bool) {
 		return s.Repeat(), true
 	case ok && st.Time <= known.Time:
 		return Statement{}, false
-	case !ok && !s.members[st.Node] && len(s.said) >= len(s.members)+maxStrangers:
+	case !ok && !s.members[st.Node] && len(s.latest) >= len(s.members)+maxNonMembers:
 		return Statement{}, false
 	}
-	s.said[st.Node] = st
+	s.latest[st.Node] = st
 	return st, true
 }
 
@@ -187,16 +187,16 @@ func (s *States) Hear(st Statement) (Statement, bool) {
 // message is still to come.
 func (s *States) Merge(from Snapshot) []Statement {
 	s.clock.Observe(from.Time)
-	var say []Statement
+	var broadcasts []Statement
 	for _, st := range from.Statements {
 		if !s.members[st.Node] {
 			continue
 		}
-		if news, ok := s.Hear(st); ok {
-			say = append(say, news)
+		if broadcast, ok := s.Hear(st); ok {
+			broadcasts = append(broadcasts, broadcast)
 		}
 	}
-	return say
+	return broadcasts
 }
 
 // Snapshot returns what the node knows: a statement about each member, by
@@ -204,7 +204,7 @@ func (s *States) Merge(from Snapshot) []Statement {
 func (s *States) Snapshot() Snapshot {
 	snap := Snapshot{Time: s.clock.Now()}
 	for _, name := range slices.Sorted(maps.Keys(s.members)) {
-		st := s.said[name]
+		st := s.latest[name]
 		st.Node = name
 		snap.Statements = append(snap.Statements, st)
 	}

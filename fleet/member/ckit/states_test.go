@@ -8,16 +8,16 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestClockIsLaterThanWhatItHeard(t *testing.T) {
+func TestClockAdvancesPastObservedTimes(t *testing.T) {
 	var c Clock
-	f := func(heard Time, now, tick Time) {
+	f := func(received Time, now, tick Time) {
 		t.Helper()
-		c.Observe(heard)
+		c.Observe(received)
 		if got := c.Now(); got != now {
-			t.Errorf("heard %d: now %d, want %d", heard, got, now)
+			t.Errorf("heard %d: now %d, want %d", received, got, now)
 		}
 		if got := c.Tick(); got != tick {
-			t.Errorf("heard %d: tick %d, want %d", heard, got, tick)
+			t.Errorf("heard %d: tick %d, want %d", received, got, tick)
 		}
 	}
 	f(0, 1, 2)
@@ -66,40 +66,40 @@ func TestStatesFollowEachOther(t *testing.T) {
 	}
 }
 
-func TestWhatIsHeard(t *testing.T) {
-	f := func(heard Statement, want *Statement, now Time) {
+func TestReceivedStatementsAreRelayedOrRefuted(t *testing.T) {
+	f := func(received Statement, want *Statement, now Time) {
 		t.Helper()
 		s, _ := NewStates("self") // at 1
 		_, _ = s.Change(Participant)
 		s.Join("peer")
 		s.Hear(Statement{"peer", Participant, 5}) // now at 6
-		got, ok := s.Hear(heard)
+		got, ok := s.Hear(received)
 		if ok != (want != nil) || ok && got != *want {
-			t.Errorf("%v: broadcasts %v %v, want %v", heard, got, ok, want)
+			t.Errorf("%v: broadcasts %v %v, want %v", received, got, ok, want)
 		}
-		if ok && s.said[got.Node] != got {
-			t.Errorf("%v: keeps %v", heard, s.said[got.Node])
+		if ok && s.latest[got.Node] != got {
+			t.Errorf("%v: keeps %v", received, s.latest[got.Node])
 		}
 		if s.Now() != now || s.Of("self") != Participant {
-			t.Errorf("%v: %s at %d, want %d", heard, s.Of("self"), s.Now(), now)
+			t.Errorf("%v: %s at %d, want %d", received, s.Of("self"), s.Now(), now)
 		}
 	}
-	say := func(node string, state State, at Time) *Statement { return &Statement{node, state, at} }
+	newStatement := func(node string, state State, at Time) *Statement { return &Statement{node, state, at} }
 	f(Statement{"peer", Terminating, 4}, nil, 6)
 	f(Statement{"peer", Terminating, 5}, nil, 6)
 	f(Statement{"peer", Participant, 5}, nil, 6)
-	f(Statement{"peer", Terminating, 6}, say("peer", Terminating, 6), 7)
-	f(Statement{"peer", Viewer, 9}, say("peer", Viewer, 9), 10) // started anew
-	f(Statement{"stranger", Viewer, 0}, say("stranger", Viewer, 0), 6)
-	f(Statement{"stranger", Participant, 2}, say("stranger", Participant, 2), 6)
+	f(Statement{"peer", Terminating, 6}, newStatement("peer", Terminating, 6), 7)
+	f(Statement{"peer", Viewer, 9}, newStatement("peer", Viewer, 9), 10) // started anew
+	f(Statement{"stranger", Viewer, 0}, newStatement("stranger", Viewer, 0), 6)
+	f(Statement{"stranger", Participant, 2}, newStatement("stranger", Participant, 2), 6)
 	f(Statement{"self", Viewer, 1}, nil, 6)
 	f(Statement{"self", Participant, 2}, nil, 6)
-	f(Statement{"self", Viewer, 2}, say("self", Participant, 7), 7)
-	f(Statement{"self", Viewer, 8}, say("self", Participant, 10), 10)
-	f(Statement{"self", Participant, 8}, say("self", Participant, 10), 10)
+	f(Statement{"self", Viewer, 2}, newStatement("self", Participant, 7), 7)
+	f(Statement{"self", Viewer, 8}, newStatement("self", Participant, 10), 10)
+	f(Statement{"self", Participant, 8}, newStatement("self", Participant, 10), 10)
 }
 
-func TestSnapshotSpeaksOfMembers(t *testing.T) {
+func TestSnapshotCoversOnlyMembers(t *testing.T) {
 	s, _ := NewStates("self")
 	s.Join("b")
 	s.Join("a")
@@ -118,19 +118,19 @@ func TestSnapshotSpeaksOfMembers(t *testing.T) {
 	if diff := cmp.Diff(want, s.Snapshot()); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
-	said := s.Merge(Snapshot{20, []Statement{{"b", Participant, 9}, {"a", Participant, 9}, {"self", Terminating, 9}}})
-	if diff := cmp.Diff([]Statement{{"a", Participant, 9}, {"self", Viewer, 22}}, said); diff != "" {
+	broadcasts := s.Merge(Snapshot{20, []Statement{{"b", Participant, 9}, {"a", Participant, 9}, {"self", Terminating, 9}}})
+	if diff := cmp.Diff([]Statement{{"a", Participant, 9}, {"self", Viewer, 22}}, broadcasts); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
 }
 
-func TestStrangersAreBounded(t *testing.T) {
+func TestNonMemberStatementsAreBounded(t *testing.T) {
 	s, _ := NewStates("self")
-	for i := range 3 * maxStrangers {
+	for i := range 3 * maxNonMembers {
 		s.Hear(Statement{fmt.Sprint("stranger ", i), Participant, 1})
 	}
-	if len(s.said) > maxStrangers+1 {
-		t.Errorf("%d statements are kept", len(s.said))
+	if len(s.latest) > maxNonMembers+1 {
+		t.Errorf("%d statements are kept", len(s.latest))
 	}
 	s.Join("friend")
 	if _, ok := s.Hear(Statement{"friend", Participant, 1}); !ok {
@@ -146,49 +146,49 @@ func TestTablesConverge(t *testing.T) {
 		histories = 50
 	}
 	for seed := range uint64(histories) {
-		history(t, seed)
+		checkConvergence(t, seed)
 	}
 }
 
-func history(t *testing.T, seed uint64) {
+func checkConvergence(t *testing.T, seed uint64) {
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	n := 2 + rnd.IntN(7)
 	tables := make([]*States, n)
-	var air []Statement // broadcasts, each to be heard by anyone at any time
-	fresh := func(i int) {
+	var inFlight []Statement // broadcasts, each to be heard by anyone at any time
+	restartNode := func(i int) {
 		var first Statement
 		tables[i], first = NewStates(fmt.Sprint("node-", i))
 		for j := range n {
 			tables[i].Join(fmt.Sprint("node-", j))
 		}
-		air = append(air, first)
+		inFlight = append(inFlight, first)
 	}
 	for i := range n {
-		fresh(i)
+		restartNode(i)
 	}
 	for range 50 + rnd.IntN(200) {
 		i, j := rnd.IntN(n), rnd.IntN(n)
 		switch s := tables[i]; rnd.IntN(10) {
 		case 0:
 			if st, err := s.Change(s.Of(s.self) + 1); err == nil {
-				air = append(air, st)
+				inFlight = append(inFlight, st)
 			}
 		case 1:
 			if rnd.IntN(10) == 0 {
-				fresh(i)
+				restartNode(i)
 			} else {
-				air = append(air, s.Repeat())
+				inFlight = append(inFlight, s.Repeat())
 			}
 		case 2:
 			if rnd.IntN(10) == 0 {
-				air = append(air, s.Restart())
+				inFlight = append(inFlight, s.Restart())
 			}
 		case 3:
-			air = append(air, s.Merge(tables[j].Snapshot())...)
+			inFlight = append(inFlight, s.Merge(tables[j].Snapshot())...)
 		default:
 			before := s.Now()
-			if st, ok := s.Hear(air[rnd.IntN(len(air))]); ok {
-				air = append(air, st)
+			if st, ok := s.Hear(inFlight[rnd.IntN(len(inFlight))]); ok {
+				inFlight = append(inFlight, st)
 			}
 			if s.Now() < before {
 				t.Fatalf("seed %d: clock went back", seed)
@@ -211,8 +211,8 @@ func history(t *testing.T, seed uint64) {
 		}
 	}
 	for i := range n { // nobody has anything more to say
-		if said := tables[i].Merge(tables[rnd.IntN(n)].Snapshot()); len(said) > 0 {
-			t.Fatalf("seed %d: node-%d still says %v", seed, i, said)
+		if broadcasts := tables[i].Merge(tables[rnd.IntN(n)].Snapshot()); len(broadcasts) > 0 {
+			t.Fatalf("seed %d: node-%d still says %v", seed, i, broadcasts)
 		}
 	}
 }

@@ -49,7 +49,7 @@ type wireSnapshot struct {
 
 // Encode returns s as a user message.
 func (s Statement) Encode() []byte {
-	return append([]byte{magic0, magic1, typeState}, marshal(s.wire())...)
+	return append([]byte{magic0, magic1, typeState}, marshal(s.toWire())...)
 }
 
 // Decode decodes a user message. It fails with ErrForeign or ErrMalformed,
@@ -62,8 +62,8 @@ func Decode(b []byte) (Statement, error) {
 	if err := unmarshal(b[headerLen:], &w); err != nil {
 		return Statement{}, err
 	}
-	s := w.statement()
-	if !s.sane() {
+	s := w.toStatement()
+	if !s.isValid() {
 		return Statement{}, fmt.Errorf("%w: node %q in state %d at %d", ErrMalformed, w.NodeName, w.NewState, w.Time)
 	}
 	return s, nil
@@ -73,7 +73,7 @@ func Decode(b []byte) (Statement, error) {
 func (s Snapshot) Encode() []byte {
 	w := wireSnapshot{CurrentTime: uint64(s.Time), NodeStates: make([]wireStatement, len(s.Statements))}
 	for i, st := range s.Statements {
-		w.NodeStates[i] = st.wire()
+		w.NodeStates[i] = st.toWire()
 	}
 	return marshal(w)
 }
@@ -91,23 +91,23 @@ func DecodeSnapshot(b []byte) (Snapshot, error) {
 		return Snapshot{}, fmt.Errorf("%w: time %d", ErrMalformed, s.Time)
 	}
 	for _, ws := range w.NodeStates {
-		if st := ws.statement(); st.sane() {
+		if st := ws.toStatement(); st.isValid() {
 			s.Statements = append(s.Statements, st)
 		}
 	}
 	return s, nil
 }
 
-// sane reports whether s can be true.
-func (s Statement) sane() bool {
+// isValid reports whether s can be true.
+func (s Statement) isValid() bool {
 	return s.Node != "" && s.State >= Viewer && s.State <= Terminating && s.Time <= maxTime
 }
 
-func (s Statement) wire() wireStatement {
+func (s Statement) toWire() wireStatement {
 	return wireStatement{NodeName: s.Node, NewState: uint64(s.State), Time: uint64(s.Time)}
 }
 
-func (w wireStatement) statement() Statement {
+func (w wireStatement) toStatement() Statement {
 	return Statement{Node: w.NodeName, State: State(min(w.NewState, uint64(Terminating)+1)), Time: Time(w.Time)}
 }
 

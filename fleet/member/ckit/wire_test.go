@@ -44,8 +44,8 @@ func TestSnapshotOnTheWire(t *testing.T) {
 	}
 }
 
-// pack encodes what another version might send.
-func pack(v any) string {
+// encodeMsgpack encodes what another version might send.
+func encodeMsgpack(v any) string {
 	var b []byte
 	_ = codec.NewEncoderBytes(&b, &codec.MsgpackHandle{}).Encode(v)
 	return string(b)
@@ -66,16 +66,16 @@ func TestDecode(t *testing.T) {
 	f("\xd1\x77\x01", ErrForeign)
 	f(head, ErrMalformed)
 	f(head+"\x83\xa8NodeName", ErrMalformed)
-	f(head+pack(m{}), ErrMalformed)
-	f(head+pack(m{"NodeName": "a", "NewState": 1, "Time": 2, "Zone": m{"far": []int{1}}}), nil)
-	f(head+pack(m{"NodeName": "a", "NewState": int64(1), "Time": int64(2)}), nil)
-	f(head+pack(m{"NodeName": "a"}), nil)
-	f(head+pack(m{"NodeName": "a", "NewState": 3}), ErrMalformed)
-	f(head+pack(m{"NodeName": "a", "NewState": -1}), ErrMalformed)
-	f(head+pack(m{"NodeName": "a", "NewState": uint64(math.MaxUint64)}), ErrMalformed)
-	f(head+pack(m{"NodeName": "a", "Time": uint64(math.MaxUint64)}), ErrMalformed)
-	f(head+pack(m{"NodeName": "a", "Time": uint64(maxTime)}), nil)
-	f(head+pack(m{"NodeName": m{}}), ErrMalformed)
+	f(head+encodeMsgpack(m{}), ErrMalformed)
+	f(head+encodeMsgpack(m{"NodeName": "a", "NewState": 1, "Time": 2, "Zone": m{"far": []int{1}}}), nil)
+	f(head+encodeMsgpack(m{"NodeName": "a", "NewState": int64(1), "Time": int64(2)}), nil)
+	f(head+encodeMsgpack(m{"NodeName": "a"}), nil)
+	f(head+encodeMsgpack(m{"NodeName": "a", "NewState": 3}), ErrMalformed)
+	f(head+encodeMsgpack(m{"NodeName": "a", "NewState": -1}), ErrMalformed)
+	f(head+encodeMsgpack(m{"NodeName": "a", "NewState": uint64(math.MaxUint64)}), ErrMalformed)
+	f(head+encodeMsgpack(m{"NodeName": "a", "Time": uint64(math.MaxUint64)}), ErrMalformed)
+	f(head+encodeMsgpack(m{"NodeName": "a", "Time": uint64(maxTime)}), nil)
+	f(head+encodeMsgpack(m{"NodeName": m{}}), ErrMalformed)
 	f(head+"\xdf\xff\xff\xff\xff", ErrMalformed)
 	f(head+strings.Repeat("\x91", 100_000), ErrMalformed)
 	f(head+"\x81\xa1x"+strings.Repeat("\x91", 100_000), ErrMalformed)
@@ -98,9 +98,9 @@ func TestDecodeSnapshot(t *testing.T) {
 	}
 	type m = map[string]any
 	f("", ErrMalformed)
-	f(pack(m{}), nil)
-	f(pack(m{"CurrentTime": uint64(math.MaxUint64)}), ErrMalformed)
-	f(pack(m{"CurrentTime": 1, "Future": "x", "NodeStates": []m{
+	f(encodeMsgpack(m{}), nil)
+	f(encodeMsgpack(m{"CurrentTime": uint64(math.MaxUint64)}), ErrMalformed)
+	f(encodeMsgpack(m{"CurrentTime": 1, "Future": "x", "NodeStates": []m{
 		{"NodeName": "a"}, {"NodeName": ""}, {"NodeName": "b", "NewState": 9}, {"NodeName": "c", "Time": 3, "More": 1},
 	}}), nil, "a", "c")
 	f("\x81\xaaNodeStates\xdd\xff\xff\xff\xff", ErrMalformed)

@@ -53,7 +53,7 @@ func (t *Transport) newClient(ping, idle time.Duration) *http.Client {
 
 // dialTCP opens a connection that ends with the epoch it was opened in.
 func (t *Transport) dialTCP(ctx context.Context, network, addr string) (net.Conn, error) {
-	ep := t.enter()
+	ep := t.enterEpoch()
 	if ep == nil {
 		return nil, errGate
 	}
@@ -72,17 +72,17 @@ func (t *Transport) dialTCP(ctx context.Context, network, addr string) (net.Conn
 // An epochConn is a connection that the end of an epoch closes.
 type epochConn struct {
 	net.Conn
-	forget func() bool // makes the epoch forget it
+	unregister func() bool // makes the epoch forget it
 }
 
 // Close closes the connection.
 func (c *epochConn) Close() error {
-	c.forget()
+	c.unregister()
 	return c.Conn.Close()
 }
 
-// request returns a POST of body to a route of the peer at addr.
-func (t *Transport) request(ctx context.Context, addr, route string, body io.ReadCloser) *http.Request {
+// newRequest returns a POST of body to a route of the peer at addr.
+func (t *Transport) newRequest(ctx context.Context, addr, route string, body io.ReadCloser) *http.Request {
 	scheme := "http"
 	if t.cfg.TLS != nil {
 		scheme = "https"
@@ -97,28 +97,28 @@ func (t *Transport) request(ctx context.Context, addr, route string, body io.Rea
 	return r.WithContext(ctx)
 }
 
-// send sends packets to the peer at addr in one request. Packets that waited
+// sendPackets sends packets to the peer at addr in one request. Packets that waited
 // for longer than a send may take are out of date and fail.
-func (t *Transport) send(ctx context.Context, addr string, batch []packet) {
+func (t *Transport) sendPackets(ctx context.Context, addr string, batch []packet) {
 	fresh := batch
 	for now := time.Now(); len(fresh) > 0 && now.Sub(fresh[0].at) > sendTimeout; {
 		fresh = fresh[1:]
 	}
-	t.meters.txFailed.Add(float64(len(batch) - len(fresh)))
+	t.metrics.txFailed.Add(float64(len(batch) - len(fresh)))
 	if len(fresh) == 0 {
 		return
 	}
-	if err := t.post(ctx, addr, fresh); err != nil {
-		t.meters.txFailed.Add(float64(len(fresh)))
+	if err := t.postFrames(ctx, addr, fresh); err != nil {
+		t.metrics.txFailed.Add(float64(len(fresh)))
 		t.cfg.Log.Debug("packets not sent", "peer", addr, "packets", len(fresh), "err", err)
 		return
 	}
-	t.meters.sent(fresh)
+	t.metrics.countSent(fresh)
 }
 
-// post sends the frames of a batch, and returns nil once the peer took them.
-func (t *Transport) post(ctx context.Context, addr string, batch []packet) error {
-	if t.stale() {
+// postFrames sends the frames of a batch, and returns nil once the peer took them.
+func (t *Transport) postFrames(ctx context.Context, addr string, batch []packet) error {
+	if t.isStale() {
 		return errGate
 	}
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
@@ -130,18 +130,18 @@ func (t *Transport) post(ctx context.Context, addr string, batch []packet) error
 	frames := bytes.Join(pieces, nil)
 	body := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(frames)), nil }
 	first, _ := body()
-	r := t.request(ctx, addr, "message", first)
+	r := t.newRequest(ctx, addr, "message", first)
 	r.ContentLength, r.GetBody = int64(len(frames)), body
 	resp, err := t.packetClient.Do(r)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
-	return refusal(resp)
+	return checkResponse(resp)
 }
 
-// refusal returns nil for a reply that took the request.
-func refusal(resp *http.Response) error {
+// checkResponse returns nil for a reply that took the request.
+func checkResponse(resp *http.Response) error {
 	switch {
 	case resp.StatusCode != http.StatusOK:
 		return fmt.Errorf("peer answered %s", resp.Status)
@@ -159,21 +159,21 @@ func (t *Transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 // DialAddressTimeout opens a stream to a. The timeout bounds its whole life,
 // not only the opening. It fails if the peer is not reached or refuses.
 func (t *Transport) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
-	ep := t.enter()
+	ep := t.enterEpoch()
 	if ep == nil {
 		return nil, fmt.Errorf("open stream to %s: %w", a.Addr, errGate)
 	}
 	defer ep.work.Done()
 	ctx, cancel := context.WithTimeout(ep.ctx, timeout)
 	body, w := io.Pipe()
-	r := t.request(ctx, a.Addr, "stream", body)
+	r := t.newRequest(ctx, a.Addr, "stream", body)
 	r.GetBody = func() (io.ReadCloser, error) { // for another connection; nothing is written yet
 		body, w = io.Pipe()
 		return body, nil
 	}
 	resp, err := t.streamClient.Do(r)
 	if err == nil {
-		if err = refusal(resp); err != nil {
+		if err = checkResponse(resp); err != nil {
 			resp.Body.Close()
 		}
 	}
@@ -184,33 +184,33 @@ func (t *Transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 	}
 	out := func(frame []byte) error { _, err := w.Write(frame); return err }
 	s := t.newStream(resp.Body, out, addrOf(a.Addr))
-	ep.work.Go(func() { (&dialed{stream: s, body: resp.Body, w: w, cancel: cancel}).tend(ctx) })
+	ep.work.Go(func() { (&outboundStream{stream: s, body: resp.Body, w: w, cancel: cancel}).releaseWhenDone(ctx) })
 	return s, nil
 }
 
-// A dialed is a stream that we opened, with what it must release.
-type dialed struct {
+// An outboundStream is a stream that we opened, with what it must release.
+type outboundStream struct {
 	*stream
 	body   io.ReadCloser  // of the reply
 	w      *io.PipeWriter // into the body of the request
 	cancel context.CancelFunc
 }
 
-// tend waits for the end of the stream or of ctx and releases everything. A
+// releaseWhenDone waits for the end of the stream or of ctx and releases everything. A
 // stream that was closed while idle ends gently: the peer gets what was
 // written, and is waited for until ctx ends. Else it is torn down.
-func (d *dialed) tend(ctx context.Context) {
+func (d *outboundStream) releaseWhenDone(ctx context.Context) {
 	defer d.body.Close()
 	defer d.cancel()
 	select {
 	case <-d.done:
 	case <-ctx.Done():
 		if ctx.Err() == context.DeadlineExceeded {
-			d.end(os.ErrDeadlineExceeded)
+			d.closeWithError(os.ErrDeadlineExceeded)
 		}
-		d.end(errGate)
+		d.closeWithError(errGate)
 	}
-	if d.ended() == net.ErrClosed && d.writing.TryLock() {
+	if d.checkOpen() == net.ErrClosed && d.writing.TryLock() {
 		defer d.writing.Unlock()
 		d.w.Close()
 		if d.reading.TryLock() {

@@ -7,36 +7,36 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestDoorBoundsWhatIsOpen(t *testing.T) {
-	d := door{maxOpen: 3, maxByAddr: 2}
+func TestLimiterBoundsOpenRequests(t *testing.T) {
+	limiter := requestLimiter{maxOpen: 3, maxByAddr: 2}
 	now := time.Unix(0, 0)
-	a, b := visitorOf("10.0.0.1:1"), visitorOf("10.0.0.2:1")
-	f := func(want ...verdict) {
+	a, b := clientPrefix("10.0.0.1:1"), clientPrefix("10.0.0.2:1")
+	f := func(want ...admissionResult) {
 		t.Helper()
-		var got []verdict
+		var got []admissionResult
 		for _, from := range []string{"10.0.0.1:1", "10.0.0.1:2", "10.0.0.1:3", "10.0.0.2:1", "10.0.0.2:2"} {
-			got = append(got, d.enter(visitorOf(from), now))
+			got = append(got, limiter.acquire(clientPrefix(from), now))
 		}
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("(-want +got)\n%s", diff)
 		}
 	}
-	f(admitted, admitted, tooMany, admitted, full)
-	d.leave(a)
-	d.leave(a)
-	d.leave(b)
-	f(admitted, admitted, tooMany, admitted, full)
+	f(admitted, admitted, overAddrLimit, admitted, overTotalLimit)
+	limiter.release(a)
+	limiter.release(a)
+	limiter.release(b)
+	f(admitted, admitted, overAddrLimit, admitted, overTotalLimit)
 }
 
-func TestDoorBoundsTheRate(t *testing.T) {
-	d := door{maxOpen: 1000, maxByAddr: 1000, rate: 10}
+func TestLimiterBoundsTheRate(t *testing.T) {
+	limiter := requestLimiter{maxOpen: 1000, maxByAddr: 1000, rate: 10}
 	now := time.Unix(0, 0)
 	admittedOf := func(from string, n int) int {
 		got := 0
 		for range n {
-			if d.enter(visitorOf(from), now) == admitted {
+			if limiter.acquire(clientPrefix(from), now) == admitted {
 				got++
-				d.leave(visitorOf(from))
+				limiter.release(clientPrefix(from))
 			}
 		}
 		return got
@@ -58,23 +58,23 @@ func TestDoorBoundsTheRate(t *testing.T) {
 	f("10.0.0.1:1", 20)
 }
 
-func TestDoorForgetsTheQuiet(t *testing.T) {
-	d := door{maxOpen: 10, maxByAddr: 10, rate: 1}
+func TestLimiterEvictsIdleClients(t *testing.T) {
+	limiter := requestLimiter{maxOpen: 10, maxByAddr: 10, rate: 1}
 	now := time.Unix(0, 0)
-	stays := visitorOf("10.0.0.1:1")
-	d.enter(stays, now)
+	stays := clientPrefix("10.0.0.1:1")
+	limiter.acquire(stays, now)
 	addr := stays.Addr()
-	for range 3 * maxVisitors {
+	for range 3 * maxClients {
 		now = now.Add(time.Second)
 		addr = addr.Next()
 		from, _ := addr.Prefix(32)
-		if got := d.enter(from, now); got != admitted {
+		if got := limiter.acquire(from, now); got != admitted {
 			t.Fatalf("%s: %v", from, got)
 		}
-		d.leave(from)
+		limiter.release(from)
 	}
-	if len(d.byAddr) > maxVisitors {
-		t.Errorf("%d visitors are remembered", len(d.byAddr))
+	if len(limiter.byAddr) > maxClients {
+		t.Errorf("%d visitors are remembered", len(limiter.byAddr))
 	}
-	d.leave(stays)
+	limiter.release(stays)
 }

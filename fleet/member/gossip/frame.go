@@ -48,8 +48,8 @@ type frameReader struct {
 	max    int    // longest payload, in bytes
 	left   int    // bytes of the current frame that Read has not returned yet
 	frames uint64 // headers read
-	// claim asks for n bytes of memory; nil: any number may be had.
-	claim func(n int) bool
+	// reserve asks for n bytes of memory; nil: any number may be had.
+	reserve func(n int) bool
 }
 
 // newFrameReader returns a reader of r's frames that refuses payloads of more
@@ -58,10 +58,10 @@ func newFrameReader(r io.Reader, max int) *frameReader {
 	return &frameReader{r: bufio.NewReader(r), max: max}
 }
 
-// header reads the header of the next frame and returns the length of its
+// readHeader reads the header of the next frame and returns the length of its
 // payload. The error is io.EOF at the end of the body, io.ErrUnexpectedEOF
 // inside a header, and errFrame for what is no header.
-func (f *frameReader) header() (int, error) {
+func (f *frameReader) readHeader() (int, error) {
 	magic, err := f.r.ReadByte()
 	if err != nil {
 		return 0, err
@@ -76,7 +76,7 @@ func (f *frameReader) header() (int, error) {
 		return 0, fmt.Errorf("%w: begins with 0x%02x", errFrame, magic)
 	}
 	if _, err := io.ReadFull(f.r, size); err != nil {
-		return 0, inside(err)
+		return 0, noEOF(err)
 	}
 	n := uint64(binary.BigEndian.Uint16(size))
 	if magic == magicLong {
@@ -89,12 +89,12 @@ func (f *frameReader) header() (int, error) {
 	return int(n), nil
 }
 
-// packet reads a whole frame and returns its payload. It holds at most twice
+// readPacket reads a whole frame and returns its payload. It holds at most twice
 // the bytes that have arrived, or 4 KiB. Errors are those of header; a payload
 // that is cut short fails with io.ErrUnexpectedEOF, errMemory means that there
 // is no room for it.
-func (f *frameReader) packet() ([]byte, error) {
-	n, err := f.header()
+func (f *frameReader) readPacket() ([]byte, error) {
+	n, err := f.readHeader()
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +102,7 @@ func (f *frameReader) packet() ([]byte, error) {
 	for len(buf) < n {
 		if len(buf) == cap(buf) {
 			size := min(n, max(4096, 2*len(buf)))
-			if f.claim != nil && !f.claim(size-len(buf)) {
+			if f.reserve != nil && !f.reserve(size-len(buf)) {
 				return nil, errMemory
 			}
 			buf = append(make([]byte, 0, size), buf...)
@@ -110,7 +110,7 @@ func (f *frameReader) packet() ([]byte, error) {
 		m, err := f.r.Read(buf[len(buf):cap(buf)])
 		buf = buf[:len(buf)+m]
 		if err != nil && len(buf) < n {
-			return nil, inside(err)
+			return nil, noEOF(err)
 		}
 	}
 	return buf, nil
@@ -123,7 +123,7 @@ func (f *frameReader) Read(p []byte) (int, error) {
 		return 0, nil
 	}
 	for f.left == 0 {
-		n, err := f.header()
+		n, err := f.readHeader()
 		if err != nil {
 			return 0, err
 		}
@@ -132,7 +132,7 @@ func (f *frameReader) Read(p []byte) (int, error) {
 	n, err := f.r.Read(p[:min(len(p), f.left)])
 	f.left -= n
 	if err != nil && f.left > 0 {
-		err = inside(err)
+		err = noEOF(err)
 	}
 	if n > 0 {
 		err = nil // a lasting error comes back with the next call
@@ -140,8 +140,8 @@ func (f *frameReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// inside returns err as it reads within a frame, where no end is expected.
-func inside(err error) error {
+// noEOF returns err as it reads within a frame, where no end is expected.
+func noEOF(err error) error {
 	if err == io.EOF {
 		return io.ErrUnexpectedEOF
 	}

@@ -21,8 +21,8 @@ func TestFrameIsInItsShorterForm(t *testing.T) {
 		if diff := cmp.Diff("before"+header+string(payload), string(got)); diff != "" {
 			t.Errorf("%d bytes: (-want +got)\n%s", n, diff)
 		}
-		if p := (packet{buf: appendFrame(nil, payload)}); p.payload() != n {
-			t.Errorf("payload() = %d, want %d", p.payload(), n)
+		if p := (packet{buf: appendFrame(nil, payload)}); p.payloadSize() != n {
+			t.Errorf("payload() = %d, want %d", p.payloadSize(), n)
 		}
 	}
 	f(0, "\xcc\x00\x00")
@@ -39,7 +39,7 @@ func TestPacketsOfABody(t *testing.T) {
 			var err error
 			for err == nil {
 				var p []byte
-				if p, err = frames.packet(); err == nil {
+				if p, err = frames.readPacket(); err == nil {
 					got = append(got, string(p))
 				}
 			}
@@ -66,15 +66,15 @@ func TestPacketsOfABody(t *testing.T) {
 }
 
 // A header may claim anything; memory follows the bytes that came.
-func TestClaimedLengthCostsNothing(t *testing.T) {
+func TestDeclaredLengthIsNotPreallocated(t *testing.T) {
 	body := append([]byte("\xcd\x01\x40\x00\x00"), make([]byte, 5000)...) // claims 20 MiB
 	claimed := 0
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	for range 100 {
 		frames := newFrameReader(bytes.NewReader(body), 20<<20)
-		frames.claim = func(n int) bool { claimed += n; return true }
-		if _, err := frames.packet(); err != io.ErrUnexpectedEOF {
+		frames.reserve = func(n int) bool { claimed += n; return true }
+		if _, err := frames.readPacket(); err != io.ErrUnexpectedEOF {
 			t.Fatalf("error %v, want %v", err, io.ErrUnexpectedEOF)
 		}
 	}
@@ -87,11 +87,11 @@ func TestClaimedLengthCostsNothing(t *testing.T) {
 	}
 }
 
-func TestNoRoomForAPacket(t *testing.T) {
+func TestReadPacketRespectsMemoryLimit(t *testing.T) {
 	frames := newFrameReader(bytes.NewReader(appendFrame(nil, make([]byte, 100_000))), 20<<20)
 	room := 50_000
-	frames.claim = func(n int) bool { room -= n; return room >= 0 }
-	if _, err := frames.packet(); err != errMemory {
+	frames.reserve = func(n int) bool { room -= n; return room >= 0 }
+	if _, err := frames.readPacket(); err != errMemory {
 		t.Errorf("error %v, want %v", err, errMemory)
 	}
 }
@@ -111,7 +111,7 @@ func TestBodyCutAnywhere(t *testing.T) {
 	for cut := range len(body) + 1 {
 		frames := newFrameReader(bytes.NewReader(body[:cut]), 64)
 		for i := 0; ; i++ {
-			p, err := frames.packet()
+			p, err := frames.readPacket()
 			if err != nil {
 				if whole := err == io.EOF; whole != ends[cut] {
 					t.Errorf("cut at %d: %v", cut, err)
@@ -140,7 +140,7 @@ func FuzzFrames(f *testing.F) {
 		var err error
 		for {
 			var p []byte
-			if p, err = frames.packet(); err != nil {
+			if p, err = frames.readPacket(); err != nil {
 				break
 			}
 			again, stream = appendFrame(again, p), append(stream, p...)
@@ -153,7 +153,7 @@ func FuzzFrames(f *testing.F) {
 			t.Errorf("packets %q (%v) but stream %q (%v)", stream, err, got, err2)
 		}
 		if len(again) > 0 {
-			if p, err := newFrameReader(bytes.NewReader(again), 1<<16).packet(); err != nil {
+			if p, err := newFrameReader(bytes.NewReader(again), 1<<16).readPacket(); err != nil {
 				t.Errorf("own frame not read: %q, %v", p, err)
 			}
 		}

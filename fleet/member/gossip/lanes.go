@@ -13,10 +13,10 @@ type packet struct {
 	at   time.Time // when it was written, or arrived
 }
 
-// lanes are bounded queues of packets by peer, each with at most one worker,
+// laneSet are bounded queues of packets by peer, each with at most one worker,
 // which lives while its queue has packets. They may be used by several
 // goroutines at the same time.
-type lanes struct {
+type laneSet struct {
 	maxPackets int // in one lane; the oldest gives way
 	maxBytes   int // in all lanes; the oldest of the same lane gives way, then the new one
 	maxBatch   int // bytes that a worker takes at once, but always one packet
@@ -29,14 +29,14 @@ type lanes struct {
 
 // A lane is the queue of one peer.
 type lane struct {
-	queue  []packet
-	worked bool // has a worker
+	queue     []packet
+	hasWorker bool // has a worker
 }
 
-// put adds p to the peer's lane. It returns how many packets were dropped for
+// push adds p to the peer's lane. It returns how many packets were dropped for
 // it, p itself perhaps, and whether the caller must start a worker for peer,
 // which calls take until that returns none.
-func (ls *lanes) put(peer string, p packet) (dropped int, start bool) {
+func (ls *laneSet) push(peer string, p packet) (dropped int, start bool) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	l := ls.byPeer[peer]
@@ -60,13 +60,13 @@ func (ls *lanes) put(peer string, p packet) (dropped int, start bool) {
 	l.queue = append(l.queue, p)
 	ls.packets++
 	ls.bytes += len(p.buf)
-	start, l.worked = !l.worked, true
+	start, l.hasWorker = !l.hasWorker, true
 	return dropped, start
 }
 
-// take returns the peer's oldest packets, or none: then the lane is gone and
+// popBatch returns the peer's oldest packets, or none: then the lane is gone and
 // its worker must end.
-func (ls *lanes) take(peer string) []packet {
+func (ls *laneSet) popBatch(peer string) []packet {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	l := ls.byPeer[peer]
@@ -87,7 +87,7 @@ func (ls *lanes) take(peer string) []packet {
 
 // clear empties the lanes, which ends their workers, and returns how many
 // packets there were.
-func (ls *lanes) clear() int {
+func (ls *laneSet) clear() int {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	n := ls.packets
@@ -98,8 +98,8 @@ func (ls *lanes) clear() int {
 	return n
 }
 
-// waiting returns the number of packets in all lanes.
-func (ls *lanes) waiting() int {
+// countPackets returns the number of packets in all lanes.
+func (ls *laneSet) countPackets() int {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	return ls.packets
@@ -107,7 +107,7 @@ func (ls *lanes) waiting() int {
 
 // popLocked takes the oldest packet of l, which has one. The caller holds
 // ls.mu.
-func (ls *lanes) popLocked(l *lane) packet {
+func (ls *laneSet) popLocked(l *lane) packet {
 	p := l.queue[0]
 	l.queue[0] = packet{}
 	l.queue = l.queue[1:]
@@ -116,9 +116,9 @@ func (ls *lanes) popLocked(l *lane) packet {
 	return p
 }
 
-// payload returns the number of bytes in a packet's frame that are not its
+// payloadSize returns the number of bytes in a packet's frame that are not its
 // header.
-func (p packet) payload() int {
+func (p packet) payloadSize() int {
 	if p.buf[0] == magicShort {
 		return len(p.buf) - shortHeader
 	}

@@ -27,22 +27,22 @@ type member struct {
 	name  string
 	state []byte // its user state in push/pulls
 
-	mu      sync.Mutex
-	changed chan struct{} // closed and replaced with every change below
-	alive   map[string]bool
-	heard   []string // user messages and states of others
+	mu       sync.Mutex
+	changed  chan struct{} // closed and replaced with every change below
+	alive    map[string]bool
+	received []string // user messages and states of others
 }
 
 func (m *member) NodeMeta(int) []byte               { return nil }
 func (m *member) GetBroadcasts(int, int) [][]byte   { return nil }
 func (m *member) LocalState(bool) []byte            { return m.state }
 func (m *member) NotifyUpdate(*memberlist.Node)     {}
-func (m *member) NotifyMsg(b []byte)                { m.note(func() { m.heard = append(m.heard, string(b)) }) }
+func (m *member) NotifyMsg(b []byte)                { m.update(func() { m.received = append(m.received, string(b)) }) }
 func (m *member) MergeRemoteState(b []byte, _ bool) { m.NotifyMsg(b) }
-func (m *member) NotifyJoin(n *memberlist.Node)     { m.note(func() { m.alive[n.Name] = true }) }
-func (m *member) NotifyLeave(n *memberlist.Node)    { m.note(func() { delete(m.alive, n.Name) }) }
+func (m *member) NotifyJoin(n *memberlist.Node)     { m.update(func() { m.alive[n.Name] = true }) }
+func (m *member) NotifyLeave(n *memberlist.Node)    { m.update(func() { delete(m.alive, n.Name) }) }
 
-func (m *member) note(change func()) {
+func (m *member) update(change func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	change()
@@ -50,15 +50,15 @@ func (m *member) note(change func()) {
 	m.changed = make(chan struct{})
 }
 
-// until waits until what it knows fits. Whom gossip has missed hears everything at the next
+// waitUntil waits until what it knows fits. Whom gossip has missed hears everything at the next
 // exchange, which is due within a minute.
-func (m *member) until(t *testing.T, what string, fits func(alive map[string]bool, heard []string) bool) {
+func (m *member) waitUntil(t *testing.T, description string, condition func(alive map[string]bool, received []string) bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
 	defer cancel()
 	for {
 		m.mu.Lock()
-		ok, changed := fits(m.alive, m.heard), m.changed
+		ok, changed := condition(m.alive, m.received), m.changed
 		m.mu.Unlock()
 		if ok {
 			return
@@ -66,26 +66,26 @@ func (m *member) until(t *testing.T, what string, fits func(alive map[string]boo
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			t.Fatalf("%s: %s: knows %v, heard %.100q", m.name, what, m.alive, m.heard)
+			t.Fatalf("%s: %s: knows %v, heard %.100q", m.name, description, m.alive, m.received)
 		}
 	}
 }
 
-// knows waits until it has exactly n members.
-func (m *member) knows(t *testing.T, n int) {
+// waitForMembers waits until it has exactly n members.
+func (m *member) waitForMembers(t *testing.T, n int) {
 	t.Helper()
-	m.until(t, fmt.Sprintf("%d members", n), func(alive map[string]bool, _ []string) bool { return len(alive) == n })
+	m.waitUntil(t, fmt.Sprintf("%d members", n), func(alive map[string]bool, _ []string) bool { return len(alive) == n })
 }
 
-// hears waits until it has heard s.
-func (m *member) hears(t *testing.T, s string) {
+// waitForMessage waits until it has heard s.
+func (m *member) waitForMessage(t *testing.T, s string) {
 	t.Helper()
-	m.until(t, fmt.Sprintf("hears %.100q", s), func(_ map[string]bool, heard []string) bool { return slices.Contains(heard, s) })
+	m.waitUntil(t, fmt.Sprintf("hears %.100q", s), func(_ map[string]bool, received []string) bool { return slices.Contains(received, s) })
 }
 
-// failures returns how many packets, reads and writes failed.
-func (m *member) failures() int {
-	return metric(m.meters.rxFailed) + metric(m.meters.txFailed) + metric(m.meters.streamRxFailed) + metric(m.meters.streamTxFailed)
+// countFailures returns how many packets, reads and writes failed.
+func (m *member) countFailures() int {
+	return metricValue(m.metrics.rxFailed) + metricValue(m.metrics.txFailed) + metricValue(m.metrics.streamRxFailed) + metricValue(m.metrics.streamTxFailed)
 }
 
 // newMember starts a memberlist over tr.
@@ -111,9 +111,9 @@ func newMember(t *testing.T, name string, tr *Transport, change func(*memberlist
 	return m
 }
 
-// onLoopback returns n members on 127.0.0.1, of which each but the first has
+// startLoopbackCluster returns n members on 127.0.0.1, of which each but the first has
 // joined the first. They are patient, for the machine may be busy.
-func onLoopback(t *testing.T, n int, secure bool, change func(*memberlist.Config)) []*member {
+func startLoopbackCluster(t *testing.T, n int, secure bool, change func(*memberlist.Config)) []*member {
 	var all []*member
 	for i := range n {
 		var tr *Transport
@@ -158,13 +158,13 @@ func onLoopback(t *testing.T, n int, secure bool, change func(*memberlist.Config
 func TestMemberlistOnLoopback(t *testing.T) {
 	f := func(n int, secure bool, change func(*memberlist.Config)) {
 		t.Helper()
-		all := onLoopback(t, n, secure, change)
+		all := startLoopbackCluster(t, n, secure, change)
 		for _, m := range all {
-			m.knows(t, n)
+			m.waitForMembers(t, n)
 		}
 		first, last := all[0], all[n-1]
-		first.hears(t, "state of "+last.name) // push/pull
-		last.hears(t, "state of "+first.name)
+		first.waitForMessage(t, "state of "+last.name) // push/pull
+		last.waitForMessage(t, "state of "+first.name)
 		to := func(m *member) *memberlist.Node {
 			i := slices.IndexFunc(first.Members(), func(n *memberlist.Node) bool { return n.Name == m.name })
 			return first.Members()[i]
@@ -173,13 +173,13 @@ func TestMemberlistOnLoopback(t *testing.T) {
 		if err := cmp.Or(first.SendReliable(to(last), []byte(big)), first.SendBestEffort(to(last), []byte("small"))); err != nil {
 			t.Error(err)
 		}
-		last.hears(t, "small")
-		last.hears(t, big)
+		last.waitForMessage(t, "small")
+		last.waitForMessage(t, big)
 		if err := last.Leave(10 * time.Second); err != nil {
 			t.Error(err)
 		}
 		for _, m := range all[:n-1] {
-			m.knows(t, n-1)
+			m.waitForMembers(t, n-1)
 		}
 		for _, m := range all {
 			_ = m.Memberlist.Shutdown()
@@ -196,8 +196,8 @@ func TestMemberlistOnLoopback(t *testing.T) {
 }
 
 // A server certificate that the given roots did not sign ends in no contact.
-func TestForeignCertificateIsNotTalkedTo(t *testing.T) {
-	all := onLoopback(t, 2, true, nil)
+func TestUntrustedCertificateIsRejected(t *testing.T) {
+	all := startLoopbackCluster(t, 2, true, nil)
 	tr := New(Config{Advertise: tcpAddr(addrA).AddrPort(), TLS: &tls.Config{RootCAs: x509.NewCertPool()}})
 	stranger := newMember(t, "stranger", tr, nil)
 	if n, err := stranger.Join([]string{all[0].cfg.Advertise.String()}); err == nil || !strings.Contains(err.Error(), "certificate") {
@@ -205,12 +205,12 @@ func TestForeignCertificateIsNotTalkedTo(t *testing.T) {
 	}
 }
 
-// inBubble returns n members in a network in memory that all know each other,
+// startInMemoryCluster returns n members in a network in memory that all know each other,
 // and what stops one of them dead.
-func inBubble(t *testing.T, n int) (all []*member, kill []func()) {
+func startInMemoryCluster(t *testing.T, n int) (all []*member, kill []func()) {
 	network := newMemNet()
 	for i := range n {
-		tr, stop := network.node(t, fmt.Sprintf("10.0.0.%d:80", i+1), Config{})
+		tr, stop := network.startNode(t, fmt.Sprintf("10.0.0.%d:80", i+1), Config{})
 		m := newMember(t, fmt.Sprintf("node-%d", i), tr, func(c *memberlist.Config) { c.EnableCompression = false })
 		if i > 0 {
 			if _, err := m.Join([]string{all[0].cfg.Advertise.String()}); err != nil {
@@ -220,7 +220,7 @@ func inBubble(t *testing.T, n int) (all []*member, kill []func()) {
 		all, kill = append(all, m), append(kill, stop)
 	}
 	for _, m := range all {
-		m.knows(t, n)
+		m.waitForMembers(t, n)
 	}
 	t.Cleanup(func() {
 		for _, m := range all {
@@ -232,27 +232,27 @@ func inBubble(t *testing.T, n int) (all []*member, kill []func()) {
 }
 
 // A node that dies is found out; nobody else is.
-func TestMemberlistFindsTheDead(t *testing.T) {
+func TestMemberlistDetectsDeadNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all, kill := inBubble(t, 5)
+		all, kill := startInMemoryCluster(t, 5)
 		quiet := 5 * time.Minute
 		if testing.Short() {
 			quiet = 20 * time.Second
 		}
 		time.Sleep(quiet)
 		for _, m := range all {
-			m.knows(t, 5)
+			m.waitForMembers(t, 5)
 			if s := m.GetHealthScore(); s != 0 {
 				t.Errorf("%s: health score %d", m.name, s)
 			}
-			if f := m.failures(); f != 0 {
+			if f := m.countFailures(); f != 0 {
 				t.Errorf("%s: %d failures", m.name, f)
 			}
 		}
 		kill[4]()
 		start := time.Now()
 		for _, m := range all[:4] {
-			m.knows(t, 4)
+			m.waitForMembers(t, 4)
 		}
 		if d := time.Since(start); d > 10*time.Second {
 			t.Errorf("found out after %s", d)
@@ -263,16 +263,16 @@ func TestMemberlistFindsTheDead(t *testing.T) {
 // A node behind its gate is dead to the others, and alive again after it.
 func TestMemberlistBehindTheGate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all, _ := inBubble(t, 3)
+		all, _ := startInMemoryCluster(t, 3)
 		all[2].SetGate(true)
-		all[0].knows(t, 2)
-		all[1].knows(t, 2)
+		all[0].waitForMembers(t, 2)
+		all[1].waitForMembers(t, 2)
 		all[2].SetGate(false)
 		if _, err := all[2].Join([]string{all[0].cfg.Advertise.String()}); err != nil {
 			t.Fatal(err)
 		}
 		for _, m := range all {
-			m.knows(t, 3)
+			m.waitForMembers(t, 3)
 		}
 	})
 }

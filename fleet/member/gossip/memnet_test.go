@@ -21,9 +21,9 @@ func tcpAddr(addr string) *net.TCPAddr {
 	return net.TCPAddrFromAddrPort(netip.MustParseAddrPort(addr))
 }
 
-// swallow accepts connections at addr and never answers, like a process that
+// startBlackhole accepts connections at addr and never answers, like a process that
 // is stopped: what is written to it vanishes.
-func (n memNet) swallow(t *testing.T, addr string) {
+func (n memNet) startBlackhole(t *testing.T, addr string) {
 	l := n.Listen(addr)
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -55,9 +55,9 @@ func bothProtocols() *http.Protocols {
 	return &p
 }
 
-// node starts a Transport with a server at addr. It is shut down with the
+// startNode starts a Transport with a server at addr. It is shut down with the
 // test, or by calling stop before.
-func (n memNet) node(t *testing.T, addr string, cfg Config) (tr *Transport, stop func()) {
+func (n memNet) startNode(t *testing.T, addr string, cfg Config) (tr *Transport, stop func()) {
 	cfg.Advertise = netip.MustParseAddrPort(addr)
 	cfg.Dial = n.Dialer(cfg.Advertise.Addr().String())
 	tr = New(cfg)

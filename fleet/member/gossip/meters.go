@@ -2,10 +2,10 @@ package gossip
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// meters are the transport's own metrics, under the names that users of
+// transportMetrics are the transport's own metrics, under the names that users of
 // Alloy's dashboards know. A packet is counted once: when it was handed over,
 // or when it failed.
-type meters struct {
+type transportMetrics struct {
 	rxPackets, rxBytes, rxFailed prometheus.Counter
 	txPackets, txBytes, txFailed prometheus.Counter
 
@@ -25,10 +25,10 @@ const (
 	refusedMalformed = "malformed" // another protocol, content type or no frames
 )
 
-// newMeters makes the metrics and registers them with reg, which may be nil.
+// newTransportMetrics makes the metrics and registers them with reg, which may be nil.
 // rxQueue and txQueue return the lengths of the queues.
-func newMeters(reg prometheus.Registerer, rxQueue, txQueue func() int) *meters {
-	m := &meters{}
+func newTransportMetrics(reg prometheus.Registerer, rxQueue, txQueue func() int) *transportMetrics {
+	m := &transportMetrics{}
 	counter := func(name, help string) prometheus.Counter {
 		c := prometheus.NewCounter(prometheus.CounterOpts{Name: "cluster_transport_" + name, Help: help})
 		m.all = append(m.all, c)
@@ -68,10 +68,10 @@ func newMeters(reg prometheus.Registerer, rxQueue, txQueue func() int) *meters {
 	return m
 }
 
-// sent counts packets that a peer took.
-func (m *meters) sent(batch []packet) {
+// countSent counts packets that a peer took.
+func (m *transportMetrics) countSent(batch []packet) {
 	m.txPackets.Add(float64(len(batch)))
 	for _, p := range batch {
-		m.txBytes.Add(float64(p.payload()))
+		m.txBytes.Add(float64(p.payloadSize()))
 	}
 }

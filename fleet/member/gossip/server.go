@@ -22,81 +22,81 @@ const (
 func (t *Transport) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST "+BasePath+"message", func(w http.ResponseWriter, r *http.Request) {
-		t.serve(w, r, &t.messageDoor, t.serveMessage)
+		t.admitRequest(w, r, &t.messageLimiter, t.serveMessage)
 	})
 	mux.HandleFunc("POST "+BasePath+"stream", func(w http.ResponseWriter, r *http.Request) {
-		t.serve(w, r, &t.streamDoor, t.serveStream)
+		t.admitRequest(w, r, &t.streamLimiter, t.serveStream)
 	})
 	return mux
 }
 
-// serve refuses the request, or has next answer it within an epoch.
-func (t *Transport) serve(w http.ResponseWriter, r *http.Request, d *door, next func(context.Context, http.ResponseWriter, *http.Request)) {
-	refuse := func(status int, reason string) {
-		t.meters.refused.WithLabelValues(reason).Inc()
+// admitRequest refuses the request, or has next answer it within an epoch.
+func (t *Transport) admitRequest(w http.ResponseWriter, r *http.Request, limiter *requestLimiter, next func(context.Context, http.ResponseWriter, *http.Request)) {
+	reject := func(status int, reason string) {
+		t.metrics.refused.WithLabelValues(reason).Inc()
 		w.WriteHeader(status)
 	}
-	ep := t.enter()
+	ep := t.enterEpoch()
 	if ep == nil {
-		refuse(http.StatusServiceUnavailable, refusedClosed)
+		reject(http.StatusServiceUnavailable, refusedClosed)
 		return
 	}
 	defer ep.work.Done()
-	from := visitorOf(r.RemoteAddr)
+	from := clientPrefix(r.RemoteAddr)
 	switch {
 	case r.ProtoMajor != 2:
-		refuse(http.StatusHTTPVersionNotSupported, refusedMalformed)
+		reject(http.StatusHTTPVersionNotSupported, refusedMalformed)
 		return
 	case r.Header.Get("Content-Type") != ContentType:
-		refuse(http.StatusBadRequest, refusedMalformed)
+		reject(http.StatusBadRequest, refusedMalformed)
 		return
 	}
-	switch d.enter(from, time.Now()) {
-	case tooMany:
-		refuse(http.StatusTooManyRequests, refusedBusy)
+	switch limiter.acquire(from, time.Now()) {
+	case overAddrLimit:
+		reject(http.StatusTooManyRequests, refusedBusy)
 		return
-	case full:
-		refuse(http.StatusServiceUnavailable, refusedBusy)
+	case overTotalLimit:
+		reject(http.StatusServiceUnavailable, refusedBusy)
 		return
 	}
-	defer d.leave(from)
+	defer limiter.release(from)
 	next(ep.ctx, w, r)
 }
 
 // serveMessage queues the packets of one request.
 func (t *Transport) serveMessage(ctx context.Context, w http.ResponseWriter, r *http.Request) {
-	defer interrupt(ctx, w)()
-	from, peer := addrOf(r.RemoteAddr), visitorOf(r.RemoteAddr).String()
+	defer limitBodyReads(ctx, w)()
+	from, peer := addrOf(r.RemoteAddr), clientPrefix(r.RemoteAddr).String()
 	frames := newFrameReader(r.Body, t.cfg.MaxFrame)
 	var held int64
-	frames.claim = func(n int) bool {
+	frames.reserve = func(n int) bool {
 		held += int64(n)
 		return t.reading.Add(int64(n)) <= readingBytes
 	}
 	for {
-		payload, err := frames.packet()
+		payload, err := frames.readPacket()
 		t.reading.Add(-held)
 		held = 0
 		switch {
 		case err == io.EOF:
 			return // 200
 		case ctx.Err() != nil, err == errMemory:
-			t.meters.rxFailed.Inc()
+			t.metrics.rxFailed.Inc()
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return
 		case err != nil:
-			t.meters.rxFailed.Inc()
-			t.refuseFrames(w, r, err)
+			t.metrics.rxFailed.Inc()
+			t.rejectFrames(w, r, err)
 			return
 		case len(payload) > 0:
-			t.pass(&t.in, peer, packet{buf: payload, from: from, at: time.Now()})
+			t.enqueuePacket(&t.in, peer, packet{buf: payload, from: from, at: time.Now()})
 		}
 	}
 }
 
-// refuseFrames answers a body that ended in the middle, or is none of ours.
-func (t *Transport) refuseFrames(w http.ResponseWriter, r *http.Request, err error) {
-	t.meters.refused.WithLabelValues(refusedMalformed).Inc()
+// rejectFrames answers a body that ended in the middle, or is none of ours.
+func (t *Transport) rejectFrames(w http.ResponseWriter, r *http.Request, err error) {
+	t.metrics.refused.WithLabelValues(refusedMalformed).Inc()
 	if errors.Is(err, errFrame) {
 		t.cfg.Log.Warn("peer sent malformed packets", "peer", r.RemoteAddr, "err", err)
 	}
@@ -119,18 +119,18 @@ func (t *Transport) serveStream(ctx context.Context, w http.ResponseWriter, r *h
 	}
 	s := t.newStream(r.Body, out, addrOf(r.RemoteAddr))
 	_ = s.SetDeadline(time.Now().Add(bodyTimeout)) // memberlist sets its own
-	defer context.AfterFunc(ctx, func() { s.end(errGate) })()
+	defer context.AfterFunc(ctx, func() { s.closeWithError(errGate) })()
 	select {
 	case t.streams <- s:
 	case <-s.done:
 	}
 	<-s.done
-	s.release(rc)
+	s.abortIO(rc)
 }
 
-// release makes the reads and writes under way return, if any, and waits for
+// abortIO makes the reads and writes under way return, if any, and waits for
 // them: the bodies may not be used when the request has been answered.
-func (s *stream) release(rc *http.ResponseController) {
+func (s *stream) abortIO(rc *http.ResponseController) {
 	_ = rc.SetReadDeadline(time.Unix(1, 0))
 	if !s.writing.TryLock() {
 		_ = rc.SetWriteDeadline(time.Unix(1, 0))
@@ -141,17 +141,17 @@ func (s *stream) release(rc *http.ResponseController) {
 	defer s.reading.Unlock()
 }
 
-// interrupt makes reads of a request's body fail when ctx ends, or when they
+// limitBodyReads makes reads of a request's body fail when ctx ends, or when they
 // take too long. The caller calls release before it returns.
-func interrupt(ctx context.Context, w http.ResponseWriter) (release func()) {
+func limitBodyReads(ctx context.Context, w http.ResponseWriter) (release func()) {
 	var mu sync.Mutex
-	answered := false
+	isReleased := false
 	rc := http.NewResponseController(w)
 	_ = rc.SetReadDeadline(time.Now().Add(bodyTimeout))
 	stop := context.AfterFunc(ctx, func() {
 		mu.Lock()
 		defer mu.Unlock()
-		if !answered {
+		if !isReleased {
 			_ = rc.SetReadDeadline(time.Unix(1, 0))
 		}
 	})
@@ -159,6 +159,6 @@ func interrupt(ctx context.Context, w http.ResponseWriter) (release func()) {
 		stop()
 		mu.Lock()
 		defer mu.Unlock()
-		answered = true
+		isReleased = true
 	}
 }

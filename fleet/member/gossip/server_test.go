@@ -13,8 +13,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// loopback starts a server of tr's routes on 127.0.0.1, without TLS.
-func loopback(t *testing.T, h http.Handler) *httptest.Server {
+// startLoopbackServer starts a server of tr's routes on 127.0.0.1, without TLS.
+func startLoopbackServer(t *testing.T, h http.Handler) *httptest.Server {
 	srv := httptest.NewUnstartedServer(h)
 	srv.Config.Protocols = bothProtocols()
 	srv.Start()
@@ -22,8 +22,8 @@ func loopback(t *testing.T, h http.Handler) *httptest.Server {
 	return srv
 }
 
-// client returns a client of one protocol.
-func client(t *testing.T, http2 bool) *http.Client {
+// newTestClient returns a client of one protocol.
+func newTestClient(t *testing.T, http2 bool) *http.Client {
 	var p http.Protocols
 	p.SetHTTP1(!http2)
 	p.SetUnencryptedHTTP2(http2)
@@ -32,11 +32,11 @@ func client(t *testing.T, http2 bool) *http.Client {
 	return &http.Client{Transport: tr}
 }
 
-func TestStatusSaysWhyARequestIsRefused(t *testing.T) {
+func TestStatusCodesOfRejectedRequests(t *testing.T) {
 	tr := New(Config{MaxFrame: 1000})
 	t.Cleanup(func() { _ = tr.Shutdown() })
-	srv := loopback(t, tr.Handler())
-	h1, h2 := client(t, false), client(t, true)
+	srv := startLoopbackServer(t, tr.Handler())
+	h1, h2 := newTestClient(t, false), newTestClient(t, true)
 	f := func(c *http.Client, method, route, contentType, body string, want int) {
 		t.Helper()
 		r, _ := http.NewRequest(method, srv.URL+BasePath+route, strings.NewReader(body))
@@ -75,7 +75,7 @@ func TestStatusSaysWhyARequestIsRefused(t *testing.T) {
 	f(h2, "POST", "message", ContentType, "", 503)
 	f(h2, "POST", "stream", ContentType, "", 503)
 
-	got := []int{metric(tr.meters.refused.WithLabelValues(refusedMalformed)), metric(tr.meters.refused.WithLabelValues(refusedClosed)), metric(tr.meters.rxFailed)}
+	got := []int{metricValue(tr.metrics.refused.WithLabelValues(refusedMalformed)), metricValue(tr.metrics.refused.WithLabelValues(refusedClosed)), metricValue(tr.metrics.rxFailed)}
 	if diff := cmp.Diff([]int{2*3 + 4, 3, 5}, got); diff != "" {
 		t.Errorf("counters (-want +got)\n%s", diff)
 	}
@@ -85,7 +85,7 @@ func TestStatusSaysWhyARequestIsRefused(t *testing.T) {
 func TestRequestsOnTheWire(t *testing.T) {
 	type seen struct{ proto, method, path, contentType, body string }
 	requests := make(chan seen, 1)
-	srv := loopback(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	srv := startLoopbackServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s := seen{r.Proto, r.Method, r.URL.String(), r.Header.Get("Content-Type"), ""}
 		if strings.HasSuffix(s.path, "stream") {
 			w.WriteHeader(200)
@@ -126,14 +126,14 @@ func TestRequestsOnTheWire(t *testing.T) {
 func TestStreamOfAnotherClient(t *testing.T) {
 	tr := New(Config{})
 	t.Cleanup(func() { _ = tr.Shutdown() })
-	srv := loopback(t, tr.Handler())
-	echo(t, tr)
+	srv := startLoopbackServer(t, tr.Handler())
+	startEcho(t, tr)
 	body, w := io.Pipe()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
 	r, _ := http.NewRequestWithContext(ctx, "POST", srv.URL+BasePath+"stream", body)
 	r.Header.Set("Content-Type", ContentType)
-	resp, err := client(t, true).Do(r) // answered before anything is sent
+	resp, err := newTestClient(t, true).Do(r) // answered before anything is sent
 	if err != nil || resp.StatusCode != 200 {
 		t.Fatal(resp, err)
 	}

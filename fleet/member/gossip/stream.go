@@ -33,7 +33,7 @@ type stream struct {
 
 // newStream returns an open stream over the frames of in and out.
 func (t *Transport) newStream(in io.Reader, out func([]byte) error, remote net.Addr) *stream {
-	t.meters.streams.Inc()
+	t.metrics.streams.Inc()
 	return &stream{
 		t: t, in: newFrameReader(in, t.cfg.MaxFrame), out: out,
 		local: net.TCPAddrFromAddrPort(t.cfg.Advertise), remote: remote,
@@ -41,25 +41,25 @@ func (t *Transport) newStream(in io.Reader, out func([]byte) error, remote net.A
 	}
 }
 
-// end ends the stream with err, unless it has ended. Whoever owns the request
+// closeWithError ends the stream with err, unless it has ended. Whoever owns the request
 // waits for done and then releases the bodies.
-func (s *stream) end(err error) {
+func (s *stream) closeWithError(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.err != nil {
 		return
 	}
 	s.err = err
-	stop(s.readBy)
-	stop(s.writeBy)
-	s.t.meters.streams.Dec()
+	stopTimer(s.readBy)
+	stopTimer(s.writeBy)
+	s.t.metrics.streams.Dec()
 	close(s.done)
 }
 
-// ended returns why the stream ended, or nil while it is open.
-func (s *stream) ended() error {
-	if s.t.stale() {
-		s.end(errGate)
+// checkOpen returns why the stream ended, or nil while it is open.
+func (s *stream) checkOpen() error {
+	if s.t.isStale() {
+		s.closeWithError(errGate)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -70,20 +70,20 @@ func (s *stream) ended() error {
 // the peer has closed, net.ErrClosed after Close, os.ErrDeadlineExceeded after
 // a deadline.
 func (s *stream) Read(p []byte) (int, error) {
-	if err := s.ended(); err != nil {
+	if err := s.checkOpen(); err != nil {
 		return 0, err // does not wait for a gentle end
 	}
 	s.reading.Lock()
 	defer s.reading.Unlock()
-	if err := s.ended(); err != nil {
+	if err := s.checkOpen(); err != nil {
 		return 0, err
 	}
 	before := s.in.frames
 	n, err := s.in.Read(p)
-	if ended := s.ended(); ended != nil {
+	if ended := s.checkOpen(); ended != nil {
 		n, err = 0, ended
 	}
-	m := s.t.meters
+	m := s.t.metrics
 	m.streamRxPackets.Add(float64(s.in.frames - before))
 	m.streamRxBytes.Add(float64(n))
 	if err != nil && err != io.EOF && !errors.Is(err, net.ErrClosed) {
@@ -99,19 +99,19 @@ func (s *stream) Write(p []byte) (int, error) {
 	defer s.writing.Unlock()
 	for n := 0; n < len(p); {
 		piece := p[n:min(len(p), n+s.t.cfg.MaxFrame)]
-		err := s.ended()
+		err := s.checkOpen()
 		if err == nil {
 			err = s.out(appendFrame(nil, piece))
 		}
 		if err != nil {
-			s.t.meters.streamTxFailed.Inc()
-			if ended := s.ended(); ended != nil {
+			s.t.metrics.streamTxFailed.Inc()
+			if ended := s.checkOpen(); ended != nil {
 				err = ended
 			}
 			return n, err
 		}
-		s.t.meters.streamTxPackets.Inc()
-		s.t.meters.streamTxBytes.Add(float64(len(piece)))
+		s.t.metrics.streamTxPackets.Inc()
+		s.t.metrics.streamTxBytes.Add(float64(len(piece)))
 		n += len(piece)
 	}
 	return len(p), nil
@@ -119,7 +119,7 @@ func (s *stream) Write(p []byte) (int, error) {
 
 // Close ends the stream. It does not wait, and always returns nil.
 func (s *stream) Close() error {
-	s.end(net.ErrClosed)
+	s.closeWithError(net.ErrClosed)
 	return nil
 }
 
@@ -150,16 +150,16 @@ func (s *stream) setDeadline(timer **time.Timer, at time.Time) error {
 	if s.err != nil {
 		return s.err
 	}
-	stop(*timer)
+	stopTimer(*timer)
 	*timer = nil
 	if !at.IsZero() {
-		*timer = time.AfterFunc(time.Until(at), func() { s.end(os.ErrDeadlineExceeded) })
+		*timer = time.AfterFunc(time.Until(at), func() { s.closeWithError(os.ErrDeadlineExceeded) })
 	}
 	return nil
 }
 
-// stop stops a timer that may be nil.
-func stop(t *time.Timer) {
+// stopTimer stops a timer that may be nil.
+func stopTimer(t *time.Timer) {
 	if t != nil {
 		t.Stop()
 	}

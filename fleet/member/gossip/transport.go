@@ -80,16 +80,16 @@ func (c Config) withDefaults() Config {
 // A Transport carries the gossip of one memberlist. It is a
 // memberlist.NodeAwareTransport. All methods may be called at the same time.
 type Transport struct {
-	cfg          Config
-	meters       *meters
-	packetClient *http.Client
-	streamClient *http.Client
-	packets      chan *memberlist.Packet
-	streams      chan net.Conn
-	in, out      lanes // by address of the sender; by address of the peer
-	messageDoor  door
-	streamDoor   door
-	reading      atomic.Int64 // bytes claimed by requests with packets
+	cfg            Config
+	metrics        *transportMetrics
+	packetClient   *http.Client
+	streamClient   *http.Client
+	packets        chan *memberlist.Packet
+	streams        chan net.Conn
+	in, out        laneSet // by address of the sender; by address of the peer
+	messageLimiter requestLimiter
+	streamLimiter  requestLimiter
+	reading        atomic.Int64 // bytes claimed by requests with packets
 
 	gating sync.Mutex // held while the gate moves; taken before mu
 
@@ -118,16 +118,16 @@ func newEpoch() *epoch {
 func New(cfg Config) *Transport {
 	cfg = cfg.withDefaults()
 	t := &Transport{
-		cfg:         cfg,
-		packets:     make(chan *memberlist.Packet),
-		streams:     make(chan net.Conn),
-		in:          lanes{maxPackets: laneLen, maxBytes: laneBytes, maxBatch: 1},
-		out:         lanes{maxPackets: laneLen, maxBytes: laneBytes, maxBatch: batchBytes},
-		messageDoor: door{maxOpen: maxMessages, maxByAddr: maxSenders},
-		streamDoor:  door{maxOpen: cfg.MaxStreams, maxByAddr: cfg.MaxPeerStreams, rate: cfg.PeerStreamRate},
-		open:        newEpoch(),
+		cfg:            cfg,
+		packets:        make(chan *memberlist.Packet),
+		streams:        make(chan net.Conn),
+		in:             laneSet{maxPackets: laneLen, maxBytes: laneBytes, maxBatch: 1},
+		out:            laneSet{maxPackets: laneLen, maxBytes: laneBytes, maxBatch: batchBytes},
+		messageLimiter: requestLimiter{maxOpen: maxMessages, maxByAddr: maxSenders},
+		streamLimiter:  requestLimiter{maxOpen: cfg.MaxStreams, maxByAddr: cfg.MaxPeerStreams, rate: cfg.PeerStreamRate},
+		open:           newEpoch(),
 	}
-	t.meters = newMeters(cfg.Registry, t.in.waiting, t.out.waiting)
+	t.metrics = newTransportMetrics(cfg.Registry, t.in.countPackets, t.out.countPackets)
 	t.packetClient, t.streamClient = t.newClient(packetPing, packetIdle), t.newClient(streamPing, streamIdle)
 	return t
 }
@@ -140,21 +140,21 @@ func (t *Transport) SetGate(closed bool) {
 	t.gating.Lock()
 	defer t.gating.Unlock()
 	t.mu.Lock()
-	was := t.open
+	previous := t.open
 	switch {
 	case closed:
 		t.open = nil
-	case was == nil && !t.shutDown:
+	case previous == nil && !t.shutDown:
 		t.open = newEpoch()
 	}
 	t.mu.Unlock()
-	if !closed || was == nil {
+	if !closed || previous == nil {
 		return
 	}
-	was.cancel()
-	t.meters.rxFailed.Add(float64(t.in.clear()))
-	t.meters.txFailed.Add(float64(t.out.clear()))
-	was.work.Wait()
+	previous.cancel()
+	t.metrics.rxFailed.Add(float64(t.in.clear()))
+	t.metrics.txFailed.Add(float64(t.out.clear()))
+	previous.work.Wait()
 }
 
 // Shutdown closes the gate for good and takes the metrics out of the registry.
@@ -167,20 +167,20 @@ func (t *Transport) Shutdown() error {
 	t.packetClient.CloseIdleConnections()
 	t.streamClient.CloseIdleConnections()
 	if t.cfg.Registry != nil {
-		for _, c := range t.meters.all {
+		for _, c := range t.metrics.all {
 			t.cfg.Registry.Unregister(c)
 		}
 	}
 	return nil
 }
 
-// stale reports whether the node may not speak or listen at this moment.
-func (t *Transport) stale() bool { return t.cfg.Stale != nil && t.cfg.Stale() }
+// isStale reports whether the node may not speak or listen at this moment.
+func (t *Transport) isStale() bool { return t.cfg.Stale != nil && t.cfg.Stale() }
 
-// enter returns the current epoch with one more piece of work, whose end the
+// enterEpoch returns the current epoch with one more piece of work, whose end the
 // caller tells with work.Done; nil while nothing may pass.
-func (t *Transport) enter() *epoch {
-	if t.stale() {
+func (t *Transport) enterEpoch() *epoch {
+	if t.isStale() {
 		return nil
 	}
 	t.mu.Lock()
@@ -220,20 +220,20 @@ func (t *Transport) WriteTo(b []byte, addr string) (time.Time, error) {
 func (t *Transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
 	now := time.Now()
 	if len(b) > t.cfg.MaxFrame {
-		t.meters.txFailed.Inc()
+		t.metrics.txFailed.Inc()
 		return now, nil
 	}
-	t.pass(&t.out, a.Addr, packet{buf: appendFrame(nil, b), at: now})
+	t.enqueuePacket(&t.out, a.Addr, packet{buf: appendFrame(nil, b), at: now})
 	return now, nil
 }
 
-// pass queues p in the lane of peer, and sees to it that it has a worker.
-func (t *Transport) pass(ls *lanes, peer string, p packet) {
-	failed, deliver := t.meters.txFailed, t.send
+// enqueuePacket queues p in the lane of peer, and sees to it that it has a worker.
+func (t *Transport) enqueuePacket(ls *laneSet, peer string, p packet) {
+	failed, deliver := t.metrics.txFailed, t.sendPackets
 	if ls == &t.in {
-		failed, deliver = t.meters.rxFailed, t.hand
+		failed, deliver = t.metrics.rxFailed, t.deliverPackets
 	}
-	if t.stale() {
+	if t.isStale() {
 		failed.Inc()
 		return
 	}
@@ -243,32 +243,32 @@ func (t *Transport) pass(ls *lanes, peer string, p packet) {
 		failed.Inc()
 		return
 	}
-	dropped, start := ls.put(peer, p)
+	dropped, start := ls.push(peer, p)
 	failed.Add(float64(dropped))
 	if !start {
 		return
 	}
 	ctx := t.open.ctx
 	t.open.work.Go(func() {
-		for batch := ls.take(peer); batch != nil; batch = ls.take(peer) {
+		for batch := ls.popBatch(peer); batch != nil; batch = ls.popBatch(peer) {
 			deliver(ctx, peer, batch)
 		}
 	})
 }
 
-// hand hands packets that came in to memberlist.
-func (t *Transport) hand(ctx context.Context, _ string, batch []packet) {
+// deliverPackets hands packets that came in to memberlist.
+func (t *Transport) deliverPackets(ctx context.Context, _ string, batch []packet) {
 	for _, p := range batch {
-		if t.stale() {
-			t.meters.rxFailed.Inc()
+		if t.isStale() {
+			t.metrics.rxFailed.Inc()
 			continue
 		}
 		select {
 		case t.packets <- &memberlist.Packet{Buf: p.buf, From: p.from, Timestamp: p.at}:
-			t.meters.rxPackets.Inc()
-			t.meters.rxBytes.Add(float64(len(p.buf)))
+			t.metrics.rxPackets.Inc()
+			t.metrics.rxBytes.Add(float64(len(p.buf)))
 		case <-ctx.Done():
-			t.meters.rxFailed.Inc()
+			t.metrics.rxFailed.Inc()
 		}
 	}
 }

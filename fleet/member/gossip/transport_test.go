@@ -25,11 +25,11 @@ const (
 	addrC = "10.0.0.3:80"
 )
 
-// metric returns the value of a counter or gauge of tr.
-func metric(c prometheus.Collector) int { return int(testutil.ToFloat64(c)) }
+// metricValue returns the value of a counter or gauge of tr.
+func metricValue(c prometheus.Collector) int { return int(testutil.ToFloat64(c)) }
 
-// echo answers every stream of tr with what it reads, until tr is shut down.
-func echo(t *testing.T, tr *Transport) {
+// startEcho answers every stream of tr with what it reads, until tr is shut down.
+func startEcho(t *testing.T, tr *Transport) {
 	done := make(chan struct{})
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -55,8 +55,8 @@ func echo(t *testing.T, tr *Transport) {
 func TestPacketsArriveInOrderAndAreCountedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newMemNet()
-		a, _ := n.node(t, addrA, Config{})
-		b, _ := n.node(t, addrB, Config{})
+		a, _ := n.startNode(t, addrA, Config{})
+		b, _ := n.startNode(t, addrB, Config{})
 		want := []string{"one", strings.Repeat("2", 8<<10), strings.Repeat("3", 2<<20), "four"}
 		for _, s := range want {
 			if at, err := a.WriteTo([]byte(s), addrB); err != nil || !at.Equal(time.Now()) {
@@ -72,8 +72,8 @@ func TestPacketsArriveInOrderAndAreCountedOnce(t *testing.T) {
 			size += len(s)
 		}
 		synctest.Wait()
-		got := []int{metric(a.meters.txPackets), metric(a.meters.txBytes), metric(a.meters.txFailed),
-			metric(b.meters.rxPackets), metric(b.meters.rxBytes), metric(b.meters.rxFailed)}
+		got := []int{metricValue(a.metrics.txPackets), metricValue(a.metrics.txBytes), metricValue(a.metrics.txFailed),
+			metricValue(b.metrics.rxPackets), metricValue(b.metrics.rxBytes), metricValue(b.metrics.rxFailed)}
 		if diff := cmp.Diff([]int{4, size, 0, 4, size, 0}, got); diff != "" {
 			t.Errorf("counters (-want +got)\n%s", diff)
 		}
@@ -84,12 +84,12 @@ func TestPacketsArriveInOrderAndAreCountedOnce(t *testing.T) {
 }
 
 // A peer that accepts and says nothing costs the others no time at all.
-func TestSilentPeerDelaysNobody(t *testing.T) {
+func TestUnresponsivePeerDoesNotDelayOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newMemNet()
-		a, _ := n.node(t, addrA, Config{})
-		b, _ := n.node(t, addrB, Config{})
-		n.swallow(t, addrC)
+		a, _ := n.startNode(t, addrA, Config{})
+		b, _ := n.startNode(t, addrB, Config{})
+		n.startBlackhole(t, addrC)
 		start := time.Now()
 		for i := range 100 {
 			_, _ = a.WriteTo([]byte("lost"), addrC)
@@ -110,7 +110,7 @@ func TestSilentPeerDelaysNobody(t *testing.T) {
 			_, _ = a.WriteTo([]byte("lost"), addrC)
 		}
 		synctest.Wait()
-		if w := a.out.waiting(); w != laneLen {
+		if w := a.out.countPackets(); w != laneLen {
 			t.Errorf("%d packets wait, want %d", w, laneLen)
 		}
 		time.Sleep(2*sendTimeout + time.Second)
@@ -118,7 +118,7 @@ func TestSilentPeerDelaysNobody(t *testing.T) {
 		if len(a.out.byPeer) != 0 {
 			t.Error("the silent peer's worker lives on")
 		}
-		if tx, failed := metric(a.meters.txPackets), metric(a.meters.txFailed); tx != 100 || failed != 1101 {
+		if tx, failed := metricValue(a.metrics.txPackets), metricValue(a.metrics.txFailed); tx != 100 || failed != 1101 {
 			t.Errorf("%d sent, %d failed", tx, failed)
 		}
 	})
@@ -128,19 +128,19 @@ func TestSilentPeerDelaysNobody(t *testing.T) {
 func TestDeadPeerIsReachedWhenItReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newMemNet()
-		a, _ := n.node(t, addrA, Config{})
+		a, _ := n.startNode(t, addrA, Config{})
 		_, _ = a.WriteTo([]byte("early"), addrB)
 		synctest.Wait()
-		if f := metric(a.meters.txFailed); f != 1 {
+		if f := metricValue(a.metrics.txFailed); f != 1 {
 			t.Errorf("%d failed, want 1", f)
 		}
-		b, stop := n.node(t, addrB, Config{})
+		b, stop := n.startNode(t, addrB, Config{})
 		_, _ = a.WriteTo([]byte("hello"), addrB)
 		if p := <-b.PacketCh(); string(p.Buf) != "hello" {
 			t.Errorf("got %q", p.Buf)
 		}
 		stop()
-		b, _ = n.node(t, addrB, Config{})
+		b, _ = n.startNode(t, addrB, Config{})
 		time.Sleep(time.Second)
 		_, _ = a.WriteTo([]byte("again"), addrB)
 		if p := <-b.PacketCh(); string(p.Buf) != "again" {
@@ -150,12 +150,12 @@ func TestDeadPeerIsReachedWhenItReturns(t *testing.T) {
 }
 
 // One address that floods us pushes out its own packets only.
-func TestFloodPushesOutItsOwn(t *testing.T) {
+func TestFloodDropsOnlyTheSendersPackets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newMemNet()
-		a, _ := n.node(t, addrA, Config{})
-		b, _ := n.node(t, addrB, Config{})
-		c, _ := n.node(t, addrC, Config{})
+		a, _ := n.startNode(t, addrA, Config{})
+		b, _ := n.startNode(t, addrB, Config{})
+		c, _ := n.startNode(t, addrC, Config{})
 		for range 20 {
 			for range laneLen {
 				_, _ = a.WriteTo([]byte("flood"), addrB)
@@ -172,7 +172,7 @@ func TestFloodPushesOutItsOwn(t *testing.T) {
 				break
 			}
 		}
-		if f := metric(b.meters.rxFailed); f == 0 {
+		if f := metricValue(b.metrics.rxFailed); f == 0 {
 			t.Error("nothing was dropped")
 		}
 	})
@@ -181,9 +181,9 @@ func TestFloodPushesOutItsOwn(t *testing.T) {
 func TestStreamCarriesBytesBothWays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newMemNet()
-		a, _ := n.node(t, addrA, Config{MaxFrame: 1 << 20})
-		b, _ := n.node(t, addrB, Config{MaxFrame: 1 << 20})
-		echo(t, b)
+		a, _ := n.startNode(t, addrA, Config{MaxFrame: 1 << 20})
+		b, _ := n.startNode(t, addrB, Config{MaxFrame: 1 << 20})
+		startEcho(t, b)
 		c, err := a.DialTimeout(addrB, 2*time.Second)
 		if err != nil {
 			t.Fatal(err)
@@ -203,7 +203,7 @@ func TestStreamCarriesBytesBothWays(t *testing.T) {
 			t.Errorf("read: %v", err)
 		}
 		wg.Wait()
-		if m := metric(a.meters.streams); m != 1 {
+		if m := metricValue(a.metrics.streams); m != 1 {
 			t.Errorf("%d streams are open", m)
 		}
 		c.Close()
@@ -214,21 +214,21 @@ func TestStreamCarriesBytesBothWays(t *testing.T) {
 			t.Errorf("write after close: %v", err)
 		}
 		synctest.Wait()
-		if m, m2 := metric(a.meters.streams), metric(b.meters.streams); m != 0 || m2 != 0 {
+		if m, m2 := metricValue(a.metrics.streams), metricValue(b.metrics.streams); m != 0 || m2 != 0 {
 			t.Errorf("%d and %d streams are open", m, m2)
 		}
-		if f, bytes := metric(a.meters.streamTxPackets), metric(b.meters.streamRxBytes); f != 3 || bytes != len(want) {
+		if f, bytes := metricValue(a.metrics.streamTxPackets), metricValue(b.metrics.streamRxBytes); f != 3 || bytes != len(want) {
 			t.Errorf("%d frames sent, %d bytes received", f, bytes)
 		}
 	})
 }
 
 // What was written before Close arrives, as memberlist's user messages need.
-func TestCloseLetsThroughWhatWasWritten(t *testing.T) {
+func TestCloseDeliversWrittenData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newMemNet()
-		a, _ := n.node(t, addrA, Config{})
-		b, _ := n.node(t, addrB, Config{})
+		a, _ := n.startNode(t, addrA, Config{})
+		b, _ := n.startNode(t, addrB, Config{})
 		want := bytes.Repeat([]byte("x"), 1<<20)
 		for range 3 {
 			conn, err := a.DialTimeout(addrB, 2*time.Second)
@@ -257,8 +257,8 @@ func TestStreamEndsAtItsDeadlines(t *testing.T) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
 			n := newMemNet()
-			a, _ := n.node(t, addrA, Config{})
-			b, _ := n.node(t, addrB, Config{})
+			a, _ := n.startNode(t, addrA, Config{})
+			b, _ := n.startNode(t, addrB, Config{})
 			near, err := a.DialTimeout(addrB, 2*time.Second)
 			if err != nil {
 				t.Fatal(err)
@@ -315,15 +315,15 @@ func TestDialFailsInTime(t *testing.T) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
 			n := newMemNet()
-			a, _ := n.node(t, addrA, Config{})
-			n.swallow(t, addrC)
+			a, _ := n.startNode(t, addrA, Config{})
+			n.startBlackhole(t, addrC)
 			start := time.Now()
 			c, err := a.DialTimeout(addr, timeout)
 			if err == nil || c != nil || time.Since(start) != want {
 				t.Errorf("%s: %v, %v after %s", name, c, err, time.Since(start))
 			}
 			synctest.Wait()
-			if m := metric(a.meters.streams); m != 0 {
+			if m := metricValue(a.metrics.streams); m != 0 {
 				t.Errorf("%s: %d streams are open", name, m)
 			}
 		})
@@ -335,12 +335,12 @@ func TestDialFailsInTime(t *testing.T) {
 	f("empty", "", time.Second, 0)
 }
 
-func TestGateLetsNothingPass(t *testing.T) {
+func TestClosedGateBlocksAllTraffic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newMemNet()
-		a, _ := n.node(t, addrA, Config{})
-		b, _ := n.node(t, addrB, Config{})
-		n.swallow(t, addrC)
+		a, _ := n.startNode(t, addrA, Config{})
+		b, _ := n.startNode(t, addrB, Config{})
+		n.startBlackhole(t, addrC)
 		near, err := a.DialTimeout(addrB, time.Hour)
 		if err != nil {
 			t.Fatal(err)
@@ -377,10 +377,10 @@ func TestGateLetsNothingPass(t *testing.T) {
 			t.Errorf("packet in: %q", p.Buf)
 		default:
 		}
-		if m := metric(b.meters.rxFailed) + metric(b.meters.txFailed); m != 4 {
+		if m := metricValue(b.metrics.rxFailed) + metricValue(b.metrics.txFailed); m != 4 {
 			t.Errorf("%d packets failed at the gate, want 4", m)
 		}
-		if m := metric(b.meters.refused.WithLabelValues(refusedClosed)); m != 2 {
+		if m := metricValue(b.metrics.refused.WithLabelValues(refusedClosed)); m != 2 {
 			t.Errorf("%d requests refused, want 2", m)
 		}
 		b.SetGate(true)
@@ -394,19 +394,19 @@ func TestGateLetsNothingPass(t *testing.T) {
 		_ = b.Shutdown()
 		b.SetGate(false)
 		_, _ = b.WriteTo([]byte("late"), addrA)
-		if b.enter() != nil || metric(b.meters.streams) != 0 {
+		if b.enterEpoch() != nil || metricValue(b.metrics.streams) != 0 {
 			t.Error("the gate opens after Shutdown")
 		}
 	})
 }
 
 // A node that does not know yet that it was paused says and hears nothing.
-func TestStaleNodeIsMute(t *testing.T) {
+func TestStaleNodeBlocksAllTraffic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var stale atomic.Bool
 		n := newMemNet()
-		a, _ := n.node(t, addrA, Config{})
-		b, _ := n.node(t, addrB, Config{Stale: stale.Load})
+		a, _ := n.startNode(t, addrA, Config{})
+		b, _ := n.startNode(t, addrB, Config{Stale: stale.Load})
 		near, err := a.DialTimeout(addrB, time.Hour)
 		if err != nil {
 			t.Fatal(err)
@@ -441,8 +441,8 @@ func TestStaleNodeIsMute(t *testing.T) {
 func TestConnectionCutIsNoticed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newMemNet()
-		a, _ := n.node(t, addrA, Config{})
-		n.swallow(t, addrC)
+		a, _ := n.startNode(t, addrA, Config{})
+		n.startBlackhole(t, addrC)
 		start := time.Now()
 		_, err := a.DialTimeout(addrC, time.Hour)
 		if d := time.Since(start); err == nil || d > 5*time.Second {
@@ -459,10 +459,10 @@ func TestStreamFloodDoesNotStarveGossip(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		n := newMemNet()
-		a, _ := n.node(t, addrA, Config{})
-		b, _ := n.node(t, addrB, Config{})
-		c, _ := n.node(t, addrC, Config{})
-		echo(t, b)
+		a, _ := n.startNode(t, addrA, Config{})
+		b, _ := n.startNode(t, addrB, Config{})
+		c, _ := n.startNode(t, addrC, Config{})
+		startEcho(t, b)
 		var opened, refused atomic.Int64
 		var wg sync.WaitGroup
 		for range attempts {
@@ -522,7 +522,7 @@ func TestFinalAdvertiseAddr(t *testing.T) {
 	f("", "host", 1, `<nil> 0 read advertise address: ParseAddr("host"): unable to parse IP`)
 }
 
-func TestEveryMetricIsRegisteredAndLeaves(t *testing.T) {
+func TestMetricsAreRegisteredAndUnregistered(t *testing.T) {
 	reg := prometheus.NewPedanticRegistry()
 	for range 2 {
 		tr := New(Config{Registry: reg})
