@@ -1,26 +1,25 @@
-// Package ckit is what nodes of Grafana Alloy's kind tell each other about
-// their states, so that they and ours can be in one cluster. It is pure: it
-// has the messages, the clock and the rules, and talks to nobody.
+// Package ckit implements the protocol by which Grafana Alloy nodes exchange their states, so that
+// Alloy and divvy nodes can share a cluster. It has the messages, the clock and the merge rules,
+// and performs no I/O.
 //
 // A node goes through
 //
 //	Viewer ──► Participant ──► Terminating
 //
-// and says so in a Statement with a Lamport time. Statements are gossiped, and
-// exchanged as Snapshots in push/pulls. Of two statements about a node the
-// later one holds; of two at the same time, the one that was heard first. A
-// node has the last word about itself: it answers a later statement, or
-// another one of the same time, which an earlier life of it may have made, by
-// stating its own state anew.
+// and announces each state in a Statement with a Lamport time. Statements are gossiped, and
+// exchanged as Snapshots in push/pulls. Of two statements about a node the later one wins; on a
+// tie, the one received first. A node is authoritative for its own state: it refutes a later
+// statement, or a different one with the same time, by announcing its state again. Such a statement
+// may come from an earlier incarnation.
 //
-// States is the table of who said what. Each of its methods is a step that
-// returns the statements to broadcast. It must be told who is a member, since
-// a Snapshot speaks of members only, and nothing is kept about one that left.
+// States holds the latest statement about each node. Its methods return the statements to
+// broadcast. The caller must report joins and leaves, because a Snapshot covers only members, and
+// the statement of a node that leaves is deleted.
 //
-// Invariant: once no state changes any more and every table has heard, by
-// messages or snapshots, in whatever order and however often, what all others
-// hold, all tables agree with each node about its state.
-// Invariant: a clock never goes back, and is later than everything it heard.
+// Invariant: once no state changes and every table has received the contents of all others, all
+// tables agree with each node about its state. This holds for messages and snapshots in any order,
+// with any duplicates. Invariant: a clock never goes back, and is later than every time that it has
+// observed.
 package ckit
 
 import (
@@ -29,14 +28,14 @@ import (
 	"slices"
 )
 
-// A State says whether a node takes part. The values are those of the wire.
+// A State describes whether a node participates. The values are used on the wire.
 type State int
 
 // The states of a node, in the only order it may go through them.
 const (
-	Viewer      State = iota // sees the cluster and owns nothing
+	Viewer      State = iota // observes the cluster and owns no keys
 	Participant              // owns keys
-	Terminating              // is going away; owns nothing any more
+	Terminating              // is leaving, and no longer owns keys
 )
 
 // String returns the state's name as it is in metrics.
@@ -52,18 +51,17 @@ func (s State) String() string {
 	return fmt.Sprintf("state %d", int(s))
 }
 
-// A Time is a Lamport time: it orders what nodes say, and is no date.
+// A Time is a Lamport time. It orders statements and is unrelated to the wall clock.
 type Time uint64
 
-// A Statement says that a node was in a state at a time.
+// A Statement records that a node was in a state at a time.
 type Statement struct {
 	Node  string // its name
 	State State
-	Time  Time // 0: nobody has said anything; the state is a guess
+	Time  Time // 0: no statement was received, and State is the default
 }
 
-// A Snapshot is what one node knows: its clock, and a statement about every
-// member.
+// A Snapshot is one node's clock and its statement about every member.
 type Snapshot struct {
 	Time       Time
 	Statements []Statement
@@ -75,34 +73,34 @@ type Clock struct{ now Time }
 // Now returns the time.
 func (c *Clock) Now() Time { return c.now }
 
-// Tick moves the clock on by one and returns the time.
+// Tick increments the clock and returns the time.
 func (c *Clock) Tick() Time {
 	c.now++
 	return c.now
 }
 
-// Observe moves the clock beyond t, unless it is there.
+// Observe advances the clock beyond t, if necessary.
 func (c *Clock) Observe(t Time) {
 	if t >= c.now {
 		c.now = t + 1
 	}
 }
 
-// maxNonMembers is how many nodes that are no members statements are kept of.
-// A node's statement may arrive before the news that it joined.
+// maxNonMembers limits the stored statements about nodes that are not members. A node's statement
+// may arrive before its join is reported.
 const maxNonMembers = 1000
 
-// States is a node's table of what is known of every node, itself included.
-// It is used by one goroutine at a time.
+// States is a node's table of the states of all nodes, itself included. It is not safe for
+// concurrent use.
 type States struct {
 	self    string
 	clock   Clock
-	latest  map[string]Statement // the latest, by node
+	latest  map[string]Statement // by node
 	members map[string]bool      // by name; always with self
 }
 
-// NewStates returns the table of a node that is a Viewer and knows nobody.
-// The statement about itself is to be broadcast once it has joined.
+// NewStates returns the table of a Viewer without peers, and the statement to broadcast once it has
+// joined.
 func NewStates(self string) (*States, Statement) {
 	s := &States{self: self, latest: map[string]Statement{}, members: map[string]bool{self: true}}
 	return s, s.setOwnState(Viewer)
@@ -111,7 +109,7 @@ func NewStates(self string) (*States, Statement) {
 // Now returns the time of the node's clock.
 func (s *States) Now() Time { return s.clock.Now() }
 
-// Of returns the last known state of node; Viewer if nothing is known.
+// Of returns the last known state of node, or Viewer if there is none.
 func (s *States) Of(node string) State { return s.latest[node].State }
 
 // Count returns the number of members in a state, the node itself included.
@@ -125,8 +123,8 @@ func (s *States) Count(state State) int {
 	return n
 }
 
-// Change moves the node itself to its next state and returns the statement to
-// broadcast. It fails, and changes nothing, unless to follows its state.
+// Change moves this node to its next state and returns the statement to broadcast. It fails without
+// effect unless to directly follows the current state.
 func (s *States) Change(to State) (Statement, error) {
 	if from := s.Of(s.self); to != from+1 || to > Terminating {
 		return Statement{}, fmt.Errorf("change state: %s cannot follow %s", to, from)
@@ -134,12 +132,11 @@ func (s *States) Change(to State) (Statement, error) {
 	return s.setOwnState(to), nil
 }
 
-// Restart makes the node a Viewer again, as if it had been started anew, and
-// returns the statement to broadcast.
+// Restart makes the node a Viewer again, as after a restart, and returns the statement to
+// broadcast.
 func (s *States) Restart() Statement { return s.setOwnState(Viewer) }
 
-// Repeat returns the node's own state as a new statement to broadcast, for
-// peers that it met just now.
+// Repeat returns the node's own state as a new statement to broadcast, for newly discovered peers.
 func (s *States) Repeat() Statement { return s.setOwnState(s.Of(s.self)) }
 
 // setOwnState records the node's own state as of now.
@@ -149,11 +146,10 @@ func (s *States) setOwnState(state State) Statement {
 	return st
 }
 
-// Join notes that node is a member.
+// Join records that node is a member.
 func (s *States) Join(node string) { s.members[node] = true }
 
-// Leave notes that node is no member any more and forgets its state. The node
-// itself never leaves its own table.
+// Leave removes a member and its state. A node is never removed from its own table.
 func (s *States) Leave(node string) {
 	if node != s.self {
 		delete(s.members, node)
@@ -161,9 +157,8 @@ func (s *States) Leave(node string) {
 	}
 }
 
-// Hear takes a statement from a message. If it is news it returns, with true,
-// what to broadcast: the statement itself, or an answer to it if it is about
-// the node itself.
+// Hear handles a received statement. If it is new, Hear returns true and the statement to
+// broadcast: st itself, or a refutation if st is about this node.
 func (s *States) Hear(st Statement) (Statement, bool) {
 	s.clock.Observe(st.Time)
 	known, ok := s.latest[st.Node]
@@ -182,9 +177,8 @@ func (s *States) Hear(st Statement) (Statement, bool) {
 	return st, true
 }
 
-// Merge takes a peer's snapshot and returns what to broadcast. Statements
-// about nodes that are no members are ignored: they left, or their own
-// message is still to come.
+// Merge merges a peer's snapshot and returns the statements to broadcast. It ignores statements
+// about non-members: these have left, or their own message has yet to arrive.
 func (s *States) Merge(from Snapshot) []Statement {
 	s.clock.Observe(from.Time)
 	var broadcasts []Statement
@@ -199,8 +193,7 @@ func (s *States) Merge(from Snapshot) []Statement {
 	return broadcasts
 }
 
-// Snapshot returns what the node knows: a statement about each member, by
-// name.
+// Snapshot returns a statement about each member, sorted by name.
 func (s *States) Snapshot() Snapshot {
 	snap := Snapshot{Time: s.clock.Now()}
 	for _, name := range slices.Sorted(maps.Keys(s.members)) {

@@ -14,10 +14,10 @@ func TestClockAdvancesPastObservedTimes(t *testing.T) {
 		t.Helper()
 		c.Observe(received)
 		if got := c.Now(); got != now {
-			t.Errorf("heard %d: now %d, want %d", received, got, now)
+			t.Errorf("observed %d: now %d, want %d", received, got, now)
 		}
 		if got := c.Tick(); got != tick {
-			t.Errorf("heard %d: tick %d, want %d", received, got, tick)
+			t.Errorf("observed %d: tick %d, want %d", received, got, tick)
 		}
 	}
 	f(0, 1, 2)
@@ -89,7 +89,7 @@ func TestReceivedStatementsAreRelayedOrRefuted(t *testing.T) {
 	f(Statement{"peer", Terminating, 5}, nil, 6)
 	f(Statement{"peer", Participant, 5}, nil, 6)
 	f(Statement{"peer", Terminating, 6}, newStatement("peer", Terminating, 6), 7)
-	f(Statement{"peer", Viewer, 9}, newStatement("peer", Viewer, 9), 10) // started anew
+	f(Statement{"peer", Viewer, 9}, newStatement("peer", Viewer, 9), 10) // restarted
 	f(Statement{"stranger", Viewer, 0}, newStatement("stranger", Viewer, 0), 6)
 	f(Statement{"stranger", Participant, 2}, newStatement("stranger", Participant, 2), 6)
 	f(Statement{"self", Viewer, 1}, nil, 6)
@@ -134,12 +134,12 @@ func TestNonMemberStatementsAreBounded(t *testing.T) {
 	}
 	s.Join("friend")
 	if _, ok := s.Hear(Statement{"friend", Participant, 1}); !ok {
-		t.Error("a member is not heard")
+		t.Error("a member's statement is ignored")
 	}
 }
 
-// A history: nodes change their states and are started anew with clocks at 0,
-// messages come late, twice, or never. Then all meet, and agree.
+// Nodes change their states and restart with clocks at 0, while messages are delayed, duplicated or
+// lost. After exchanging snapshots, all nodes agree.
 func TestTablesConverge(t *testing.T) {
 	histories := 300
 	if testing.Short() {
@@ -154,7 +154,7 @@ func checkConvergence(t *testing.T, seed uint64) {
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	n := 2 + rnd.IntN(7)
 	tables := make([]*States, n)
-	var inFlight []Statement // broadcasts, each to be heard by anyone at any time
+	var inFlight []Statement // broadcasts that any node may receive at any time
 	restartNode := func(i int) {
 		var first Statement
 		tables[i], first = NewStates(fmt.Sprint("node-", i))
@@ -195,7 +195,7 @@ func checkConvergence(t *testing.T, seed uint64) {
 			}
 		}
 	}
-	for range 2 * n { // everyone meets everyone; every answer to an old life is heard
+	for range 2 * n { // all pairs exchange snapshots until every refutation has spread
 		for i := range n {
 			for j := range n {
 				tables[i].Merge(tables[j].Snapshot())
@@ -210,9 +210,9 @@ func checkConvergence(t *testing.T, seed uint64) {
 			}
 		}
 	}
-	for i := range n { // nobody has anything more to say
+	for i := range n { // no further broadcasts follow
 		if broadcasts := tables[i].Merge(tables[rnd.IntN(n)].Snapshot()); len(broadcasts) > 0 {
-			t.Fatalf("seed %d: node-%d still says %v", seed, i, broadcasts)
+			t.Fatalf("seed %d: node-%d still broadcasts %v", seed, i, broadcasts)
 		}
 	}
 }

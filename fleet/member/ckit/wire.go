@@ -21,17 +21,17 @@ const (
 	headerLen      = 3
 )
 
-// maxTime is beyond what a clock that ticks can reach. Later times are
-// refused, so that nobody can put an end to everybody's clock.
+// maxTime is a time that ticking cannot reach. Later times are rejected, so that one peer cannot
+// overflow the clocks of all nodes.
 const maxTime = Time(1) << 62
 
 var (
-	// ErrForeign is what a user message that is not a State message fails
-	// with: one of other software, or of another version.
+	// ErrForeign is returned for a user message that is not a State message, such as one from other
+	// software or another version.
 	ErrForeign = errors.New("not a state message")
 
-	// ErrMalformed is what a State message or a snapshot fails with that
-	// cannot be decoded or makes no sense.
+	// ErrMalformed is returned for a State message or snapshot that cannot be decoded or is
+	// invalid.
 	ErrMalformed = errors.New("malformed message")
 )
 
@@ -52,8 +52,7 @@ func (s Statement) Encode() []byte {
 	return append([]byte{magic0, magic1, typeState}, marshal(s.toWire())...)
 }
 
-// Decode decodes a user message. It fails with ErrForeign or ErrMalformed,
-// and keeps nothing of b.
+// Decode decodes a user message. It fails with ErrForeign or ErrMalformed, and does not retain b.
 func Decode(b []byte) (Statement, error) {
 	if len(b) < headerLen || b[0] != magic0 || b[1] != magic1 || b[2] != typeState {
 		return Statement{}, ErrForeign
@@ -78,9 +77,8 @@ func (s Snapshot) Encode() []byte {
 	return marshal(w)
 }
 
-// DecodeSnapshot decodes the user state of a push/pull. Statements that make
-// no sense, as of a state that we do not know, are left out. It fails with
-// ErrMalformed, and keeps nothing of b.
+// DecodeSnapshot decodes the user state of a push/pull. It skips invalid statements, for example
+// with an unknown state. It fails with ErrMalformed, and does not retain b.
 func DecodeSnapshot(b []byte) (Snapshot, error) {
 	var w wireSnapshot
 	if err := unmarshal(b, &w); err != nil {
@@ -98,7 +96,6 @@ func DecodeSnapshot(b []byte) (Snapshot, error) {
 	return s, nil
 }
 
-// isValid reports whether s can be true.
 func (s Statement) isValid() bool {
 	return s.Node != "" && s.State >= Viewer && s.State <= Terminating && s.Time <= maxTime
 }

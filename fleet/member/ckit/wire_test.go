@@ -44,7 +44,7 @@ func TestSnapshotOnTheWire(t *testing.T) {
 	}
 }
 
-// encodeMsgpack encodes what another version might send.
+// encodeMsgpack encodes any value, to imitate other versions.
 func encodeMsgpack(v any) string {
 	var b []byte
 	_ = codec.NewEncoderBytes(&b, &codec.MsgpackHandle{}).Encode(v)

@@ -23,9 +23,9 @@ const (
 	streamPing, streamIdle = 2 * time.Second, 3 * time.Second
 )
 
-// newClient returns a client that speaks HTTP/2 only, with connections of its
-// own. A connection whose peer does not answer a ping within two seconds is closed: otherwise one
-// that a partition has cut would linger for minutes.
+// newClient returns an HTTP/2-only client with its own connections. It closes a connection if a
+// ping gets no response within two seconds. Otherwise a connection that a partition has cut would
+// linger for minutes.
 func (t *Transport) newClient(ping, idle time.Duration) *http.Client {
 	var protocols http.Protocols
 	protocols.SetHTTP2(t.cfg.TLS != nil)
@@ -72,7 +72,7 @@ func (t *Transport) dialTCP(ctx context.Context, network, addr string) (net.Conn
 // An epochConn is a connection that the end of an epoch closes.
 type epochConn struct {
 	net.Conn
-	unregister func() bool // makes the epoch forget it
+	unregister func() bool // detaches it from the epoch
 }
 
 // Close closes the connection.
@@ -97,8 +97,8 @@ func (t *Transport) newRequest(ctx context.Context, addr, route string, body io.
 	return r.WithContext(ctx)
 }
 
-// sendPackets sends packets to the peer at addr in one request. Packets that waited
-// for longer than a send may take are out of date and fail.
+// sendPackets sends packets to the peer at addr in one request. Packets that have waited longer
+// than sendTimeout are dropped and count as failed.
 func (t *Transport) sendPackets(ctx context.Context, addr string, batch []packet) {
 	fresh := batch
 	for now := time.Now(); len(fresh) > 0 && now.Sub(fresh[0].at) > sendTimeout; {
@@ -116,7 +116,7 @@ func (t *Transport) sendPackets(ctx context.Context, addr string, batch []packet
 	t.metrics.countSent(fresh)
 }
 
-// postFrames sends the frames of a batch, and returns nil once the peer took them.
+// postFrames sends the frames of a batch, and returns nil once the peer has accepted them.
 func (t *Transport) postFrames(ctx context.Context, addr string, batch []packet) error {
 	if t.isStale() {
 		return errGate
@@ -140,7 +140,7 @@ func (t *Transport) postFrames(ctx context.Context, addr string, batch []packet)
 	return checkResponse(resp)
 }
 
-// checkResponse returns nil for a reply that took the request.
+// checkResponse returns an error unless the peer has accepted the request.
 func checkResponse(resp *http.Response) error {
 	switch {
 	case resp.StatusCode != http.StatusOK:
@@ -156,8 +156,8 @@ func (t *Transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 	return t.DialAddressTimeout(memberlist.Address{Addr: addr}, timeout)
 }
 
-// DialAddressTimeout opens a stream to a. The timeout bounds its whole life,
-// not only the opening. It fails if the peer is not reached or refuses.
+// DialAddressTimeout opens a stream to a. The timeout bounds the stream's whole lifetime, not only
+// the dial. It fails if the peer is unreachable or rejects the stream.
 func (t *Transport) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	ep := t.enterEpoch()
 	if ep == nil {
@@ -167,7 +167,7 @@ func (t *Transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 	ctx, cancel := context.WithTimeout(ep.ctx, timeout)
 	body, w := io.Pipe()
 	r := t.newRequest(ctx, a.Addr, "stream", body)
-	r.GetBody = func() (io.ReadCloser, error) { // for another connection; nothing is written yet
+	r.GetBody = func() (io.ReadCloser, error) { // for a retry on another connection; no data is written yet
 		body, w = io.Pipe()
 		return body, nil
 	}
@@ -188,17 +188,17 @@ func (t *Transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 	return s, nil
 }
 
-// An outboundStream is a stream that we opened, with what it must release.
+// An outboundStream is a stream that this node has opened, with the resources of its request.
 type outboundStream struct {
 	*stream
-	body   io.ReadCloser  // of the reply
+	body   io.ReadCloser  // of the response
 	w      *io.PipeWriter // into the body of the request
 	cancel context.CancelFunc
 }
 
-// releaseWhenDone waits for the end of the stream or of ctx and releases everything. A
-// stream that was closed while idle ends gently: the peer gets what was
-// written, and is waited for until ctx ends. Else it is torn down.
+// releaseWhenDone waits until the stream ends or ctx is done, and releases the request. A stream
+// that was closed while idle ends gracefully: the peer gets all written data, and its response is
+// drained until ctx is done. Any other stream is aborted.
 func (d *outboundStream) releaseWhenDone(ctx context.Context) {
 	defer d.body.Close()
 	defer d.cancel()

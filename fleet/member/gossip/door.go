@@ -6,39 +6,38 @@ import (
 	"time"
 )
 
-// An admissionResult says what to do with a visitor.
+// An admissionResult is the decision of a requestLimiter.
 type admissionResult int
 
 const (
 	admitted       admissionResult = iota
-	overAddrLimit                  // this address has, or opens, too many
-	overTotalLimit                 // all addresses together have too many
+	overAddrLimit                  // this address has too many open requests, or exceeds its rate
+	overTotalLimit                 // the total number of open requests or of addresses is at its limit
 )
 
-// A requestLimiter bounds what is open at the same time, by address and in all, and how
-// often one address may enter. What it refuses costs next to nothing.
+// A requestLimiter limits concurrent requests, per address and in total, and the request rate of
+// each address. A rejection is cheap.
 type requestLimiter struct {
-	maxOpen   int     // in all
+	maxOpen   int     // in total
 	maxByAddr int     // for one address
-	rate      float64 // entries a second for one address; its burst is twice that. 0: no bound
+	rate      float64 // requests per second for one address, with a burst of twice that; 0: no limit
 
 	mu     sync.Mutex
 	open   int
 	byAddr map[netip.Prefix]*clientState
 }
 
-// A clientState is what a door knows of one address.
+// A clientState holds the open requests and the token bucket of one address.
 type clientState struct {
 	open   int
-	tokens float64   // that it may make at once
-	at     time.Time // when entries was true
+	tokens float64   // one is needed for each request
+	at     time.Time // of the last refill
 }
 
-// maxClients is the number of addresses above which those that left and have
-// been quiet are forgotten.
+// maxClients is the number of tracked addresses at which idle ones are evicted.
 const maxClients = 1024
 
-// acquire asks for entry at now. Who is admitted must leave.
+// acquire decides whether to admit a request. The caller must call release for an admitted one.
 func (d *requestLimiter) acquire(from netip.Prefix, now time.Time) admissionResult {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -66,7 +65,7 @@ func (d *requestLimiter) acquire(from netip.Prefix, now time.Time) admissionResu
 	return admitted
 }
 
-// release ends one visit.
+// release ends an admitted request.
 func (d *requestLimiter) release(from netip.Prefix) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -74,7 +73,7 @@ func (d *requestLimiter) release(from netip.Prefix) {
 	d.byAddr[from].open--
 }
 
-// refillTokens adds the entries that time has earned since the last call.
+// refillTokens adds the tokens that have accrued since the last call.
 func (v *clientState) refillTokens(rate float64, now time.Time) {
 	if earned := now.Sub(v.at).Seconds() * rate; earned > 0 {
 		v.tokens = min(v.tokens+earned, 2*rate)
@@ -82,8 +81,8 @@ func (v *clientState) refillTokens(rate float64, now time.Time) {
 	v.at = now
 }
 
-// evictIdleLocked removes the visitors that left and may enter as often as a new
-// one, and reports whether there were any. The caller holds d.mu.
+// evictIdleLocked removes the clients with no open request and a refilled bucket, and reports
+// whether there were any. The caller must hold mu.
 func (d *requestLimiter) evictIdleLocked(now time.Time) bool {
 	before := len(d.byAddr)
 	for from, v := range d.byAddr {
@@ -95,8 +94,8 @@ func (d *requestLimiter) evictIdleLocked(now time.Time) bool {
 	return len(d.byAddr) < before
 }
 
-// clientPrefix returns what counts as one address: an IPv4 address, or the /64
-// of an IPv6 one. Addresses that are no IP count as one.
+// clientPrefix returns the key under which a client is limited: its IPv4 address, or the /64 of its
+// IPv6 address. All non-IP addresses share one key.
 func clientPrefix(remoteAddr string) netip.Prefix {
 	ap, err := netip.ParseAddrPort(remoteAddr)
 	if err != nil {

@@ -49,7 +49,7 @@ func TestLimiterBoundsTheRate(t *testing.T) {
 	}
 	f("[2001:db8::1]:1", 20)
 	f("[2001:db8::2]:1", 0) // the same /64
-	f("10.0.0.1:1", 20)     // somebody else
+	f("10.0.0.1:1", 20)     // another client
 	now = now.Add(time.Second)
 	f("10.0.0.1:1", 10)
 	now = now.Add(-time.Hour)
@@ -74,7 +74,7 @@ func TestLimiterEvictsIdleClients(t *testing.T) {
 		limiter.release(from)
 	}
 	if len(limiter.byAddr) > maxClients {
-		t.Errorf("%d visitors are remembered", len(limiter.byAddr))
+		t.Errorf("%d clients are tracked", len(limiter.byAddr))
 	}
 	limiter.release(stays)
 }

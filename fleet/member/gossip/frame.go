@@ -25,8 +25,8 @@ const (
 )
 
 var (
-	errFrame  = errors.New("malformed frame")                 // no frame, or one beyond the limit
-	errMemory = errors.New("too many packets are being read") // claim said no
+	errFrame  = errors.New("malformed frame")                 // not a frame, or longer than the limit
+	errMemory = errors.New("too many packets are being read") // reserve has failed
 )
 
 // appendFrame appends payload to dst as one frame in its shorter form.
@@ -48,19 +48,18 @@ type frameReader struct {
 	max    int    // longest payload, in bytes
 	left   int    // bytes of the current frame that Read has not returned yet
 	frames uint64 // headers read
-	// reserve asks for n bytes of memory; nil: any number may be had.
+	// reserve reports whether n more bytes may be allocated. If it is nil, there is no limit.
 	reserve func(n int) bool
 }
 
-// newFrameReader returns a reader of r's frames that refuses payloads of more
-// than max bytes.
+// newFrameReader returns a reader of r's frames that rejects payloads of more than max bytes.
 func newFrameReader(r io.Reader, max int) *frameReader {
 	return &frameReader{r: bufio.NewReader(r), max: max}
 }
 
-// readHeader reads the header of the next frame and returns the length of its
-// payload. The error is io.EOF at the end of the body, io.ErrUnexpectedEOF
-// inside a header, and errFrame for what is no header.
+// readHeader reads the header of the next frame and returns the length of its payload. The error is
+// io.EOF at the end of the body, io.ErrUnexpectedEOF inside a header, and errFrame for an invalid
+// header.
 func (f *frameReader) readHeader() (int, error) {
 	magic, err := f.r.ReadByte()
 	if err != nil {
@@ -89,10 +88,9 @@ func (f *frameReader) readHeader() (int, error) {
 	return int(n), nil
 }
 
-// readPacket reads a whole frame and returns its payload. It holds at most twice
-// the bytes that have arrived, or 4 KiB. Errors are those of header; a payload
-// that is cut short fails with io.ErrUnexpectedEOF, errMemory means that there
-// is no room for it.
+// readPacket reads a whole frame and returns its payload. It holds at most twice the bytes that
+// have arrived, or 4 KiB. It fails like readHeader, with io.ErrUnexpectedEOF for a truncated
+// payload, or with errMemory.
 func (f *frameReader) readPacket() ([]byte, error) {
 	n, err := f.readHeader()
 	if err != nil {
@@ -135,12 +133,12 @@ func (f *frameReader) Read(p []byte) (int, error) {
 		err = noEOF(err)
 	}
 	if n > 0 {
-		err = nil // a lasting error comes back with the next call
+		err = nil // the next call returns a persistent error again
 	}
 	return n, err
 }
 
-// noEOF returns err as it reads within a frame, where no end is expected.
+// noEOF converts io.EOF to io.ErrUnexpectedEOF, for reads within a frame.
 func noEOF(err error) error {
 	if err == io.EOF {
 		return io.ErrUnexpectedEOF

@@ -22,7 +22,7 @@ func TestFrameIsInItsShorterForm(t *testing.T) {
 			t.Errorf("%d bytes: (-want +got)\n%s", n, diff)
 		}
 		if p := (packet{buf: appendFrame(nil, payload)}); p.payloadSize() != n {
-			t.Errorf("payload() = %d, want %d", p.payloadSize(), n)
+			t.Errorf("payloadSize() = %d, want %d", p.payloadSize(), n)
 		}
 	}
 	f(0, "\xcc\x00\x00")
@@ -65,7 +65,6 @@ func TestPacketsOfABody(t *testing.T) {
 	f("\xcc\x00\x03", io.ErrUnexpectedEOF)
 }
 
-// A header may claim anything; memory follows the bytes that came.
 func TestDeclaredLengthIsNotPreallocated(t *testing.T) {
 	body := append([]byte("\xcd\x01\x40\x00\x00"), make([]byte, 5000)...) // claims 20 MiB
 	claimed := 0

@@ -9,17 +9,16 @@ import (
 // A packet waits in a lane.
 type packet struct {
 	buf  []byte    // a whole frame on the way out, a payload on the way in
-	from net.Addr  // who sent it; nil on the way out
+	from net.Addr  // the sender; nil for outgoing packets
 	at   time.Time // when it was written, or arrived
 }
 
-// laneSet are bounded queues of packets by peer, each with at most one worker,
-// which lives while its queue has packets. They may be used by several
-// goroutines at the same time.
+// A laneSet has a bounded queue of packets for each peer. A queue has at most one worker, which
+// runs while it has packets. A laneSet is safe for concurrent use.
 type laneSet struct {
-	maxPackets int // in one lane; the oldest gives way
-	maxBytes   int // in all lanes; the oldest of the same lane gives way, then the new one
-	maxBatch   int // bytes that a worker takes at once, but always one packet
+	maxPackets int // in one lane; the oldest is dropped
+	maxBytes   int // in all lanes; the oldest packets of the same lane are dropped, then the new one
+	maxBatch   int // bytes in one batch, which has at least one packet
 
 	mu      sync.Mutex
 	byPeer  map[string]*lane
@@ -30,12 +29,11 @@ type laneSet struct {
 // A lane is the queue of one peer.
 type lane struct {
 	queue     []packet
-	hasWorker bool // has a worker
+	hasWorker bool
 }
 
-// push adds p to the peer's lane. It returns how many packets were dropped for
-// it, p itself perhaps, and whether the caller must start a worker for peer,
-// which calls take until that returns none.
+// push adds p to the peer's lane. It returns the number of dropped packets, which may include p,
+// and whether the caller must start a worker. The worker calls popBatch until that returns nil.
 func (ls *laneSet) push(peer string, p packet) (dropped int, start bool) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -64,8 +62,8 @@ func (ls *laneSet) push(peer string, p packet) (dropped int, start bool) {
 	return dropped, start
 }
 
-// popBatch returns the peer's oldest packets, or none: then the lane is gone and
-// its worker must end.
+// popBatch removes and returns the peer's oldest packets. If there are none it deletes the lane and
+// returns nil, and the worker must exit.
 func (ls *laneSet) popBatch(peer string) []packet {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -105,8 +103,7 @@ func (ls *laneSet) countPackets() int {
 	return ls.packets
 }
 
-// popLocked takes the oldest packet of l, which has one. The caller holds
-// ls.mu.
+// popLocked removes the oldest packet of l, which must not be empty. The caller must hold mu.
 func (ls *laneSet) popLocked(l *lane) packet {
 	p := l.queue[0]
 	l.queue[0] = packet{}
@@ -116,8 +113,7 @@ func (ls *laneSet) popLocked(l *lane) packet {
 	return p
 }
 
-// payloadSize returns the number of bytes in a packet's frame that are not its
-// header.
+// payloadSize returns the size of an outgoing packet without its frame header.
 func (p packet) payloadSize() int {
 	if p.buf[0] == magicShort {
 		return len(p.buf) - shortHeader

@@ -36,7 +36,7 @@ func TestFullLaneDropsItsOldest(t *testing.T) {
 		t.Errorf("other lane holds %q", got)
 	}
 	if ls.popBatch("a") != nil || ls.popBatch("b") != nil || len(ls.byPeer) != 0 || ls.packets != 0 || ls.bytes != 0 {
-		t.Errorf("something is left: %+v", &ls)
+		t.Errorf("the lanes are not empty: %+v", &ls)
 	}
 }
 
@@ -50,9 +50,9 @@ func TestLanesShareTheirBytes(t *testing.T) {
 	}
 	f("a", "12345", 0)
 	f("b", "123", 0)
-	f("c", "123", 1)         // no room for a newcomer
-	f("b", "4567", 1)        // its own oldest gives way
-	f("b", "12345678901", 2) // its own, and it does not fit even so
+	f("c", "123", 1)         // no room for a new lane
+	f("b", "4567", 1)        // drops the lane's oldest packet
+	f("b", "12345678901", 2) // drops the lane's packet and the new one, which still does not fit
 	if got := joinPayloads(ls.popBatch("a")) + "," + joinPayloads(ls.popBatch("b")); got != "12345," {
 		t.Errorf("lanes hold %q", got)
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// A member is one memberlist over a Transport, with a record of what it heard.
+// A member is one memberlist over a Transport. It records the messages that it receives.
 type member struct {
 	*memberlist.Memberlist
 	*Transport
@@ -50,8 +50,8 @@ func (m *member) update(change func()) {
 	m.changed = make(chan struct{})
 }
 
-// waitUntil waits until what it knows fits. Whom gossip has missed hears everything at the next
-// exchange, which is due within a minute.
+// waitUntil waits for a condition. A member that has missed gossip catches up at the next
+// push/pull, which is due within a minute.
 func (m *member) waitUntil(t *testing.T, description string, condition func(alive map[string]bool, received []string) bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
@@ -66,7 +66,7 @@ func (m *member) waitUntil(t *testing.T, description string, condition func(aliv
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			t.Fatalf("%s: %s: knows %v, heard %.100q", m.name, description, m.alive, m.received)
+			t.Fatalf("%s: %s: members %v, received %.100q", m.name, description, m.alive, m.received)
 		}
 	}
 }
@@ -77,10 +77,10 @@ func (m *member) waitForMembers(t *testing.T, n int) {
 	m.waitUntil(t, fmt.Sprintf("%d members", n), func(alive map[string]bool, _ []string) bool { return len(alive) == n })
 }
 
-// waitForMessage waits until it has heard s.
+// waitForMessage waits until it has received s.
 func (m *member) waitForMessage(t *testing.T, s string) {
 	t.Helper()
-	m.waitUntil(t, fmt.Sprintf("hears %.100q", s), func(_ map[string]bool, received []string) bool { return slices.Contains(received, s) })
+	m.waitUntil(t, fmt.Sprintf("message %.100q", s), func(_ map[string]bool, received []string) bool { return slices.Contains(received, s) })
 }
 
 // countFailures returns how many packets, reads and writes failed.
@@ -111,8 +111,8 @@ func newMember(t *testing.T, name string, tr *Transport, change func(*memberlist
 	return m
 }
 
-// startLoopbackCluster returns n members on 127.0.0.1, of which each but the first has
-// joined the first. They are patient, for the machine may be busy.
+// startLoopbackCluster starts n members on 127.0.0.1, which all join the first. Their timeouts are
+// long, because the machine may be busy.
 func startLoopbackCluster(t *testing.T, n int, secure bool, change func(*memberlist.Config)) []*member {
 	var all []*member
 	for i := range n {
@@ -195,7 +195,6 @@ func TestMemberlistOnLoopback(t *testing.T) {
 	f(2, false, func(c *memberlist.Config) { c.SecretKey = []byte("0123456789abcdef") })
 }
 
-// A server certificate that the given roots did not sign ends in no contact.
 func TestUntrustedCertificateIsRejected(t *testing.T) {
 	all := startLoopbackCluster(t, 2, true, nil)
 	tr := New(Config{Advertise: tcpAddr(addrA).AddrPort(), TLS: &tls.Config{RootCAs: x509.NewCertPool()}})
@@ -205,8 +204,8 @@ func TestUntrustedCertificateIsRejected(t *testing.T) {
 	}
 }
 
-// startInMemoryCluster returns n members in a network in memory that all know each other,
-// and what stops one of them dead.
+// startInMemoryCluster starts a cluster of n members on an in-memory network. It also returns a
+// function for each member that kills it.
 func startInMemoryCluster(t *testing.T, n int) (all []*member, kill []func()) {
 	network := newMemNet()
 	for i := range n {
@@ -231,7 +230,7 @@ func startInMemoryCluster(t *testing.T, n int) (all []*member, kill []func()) {
 	return all, kill
 }
 
-// A node that dies is found out; nobody else is.
+// There must be no false positives.
 func TestMemberlistDetectsDeadNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all, kill := startInMemoryCluster(t, 5)
@@ -255,12 +254,12 @@ func TestMemberlistDetectsDeadNode(t *testing.T) {
 			m.waitForMembers(t, 4)
 		}
 		if d := time.Since(start); d > 10*time.Second {
-			t.Errorf("found out after %s", d)
+			t.Errorf("detected after %s", d)
 		}
 	})
 }
 
-// A node behind its gate is dead to the others, and alive again after it.
+// The other nodes consider a node dead while its gate is closed, and alive after it reopens.
 func TestMemberlistBehindTheGate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all, _ := startInMemoryCluster(t, 3)

@@ -10,8 +10,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/memnet"
 )
 
-// A memNet is a network in memory with what these tests want of it: nodes, and
-// processes that are stopped.
+// A memNet is an in-memory network that can start nodes and unresponsive peers.
 type memNet struct{ *memnet.Net }
 
 func newMemNet() memNet { return memNet{memnet.New()} }
@@ -21,8 +20,8 @@ func tcpAddr(addr string) *net.TCPAddr {
 	return net.TCPAddrFromAddrPort(netip.MustParseAddrPort(addr))
 }
 
-// startBlackhole accepts connections at addr and never answers, like a process that
-// is stopped: what is written to it vanishes.
+// startBlackhole accepts connections at addr, discards their data and never responds, like a
+// suspended process.
 func (n memNet) startBlackhole(t *testing.T, addr string) {
 	l := n.Listen(addr)
 	var wg sync.WaitGroup
@@ -46,7 +45,7 @@ func (n memNet) startBlackhole(t *testing.T, addr string) {
 	t.Cleanup(func() { l.Close(); wg.Wait() })
 }
 
-// bothProtocols are those of the listener of a node without TLS.
+// bothProtocols returns the protocols of a node's listener without TLS.
 func bothProtocols() *http.Protocols {
 	var p http.Protocols
 	p.SetHTTP1(true)

@@ -2,9 +2,8 @@ package gossip
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// transportMetrics are the transport's own metrics, under the names that users of
-// Alloy's dashboards know. A packet is counted once: when it was handed over,
-// or when it failed.
+// transportMetrics use the names that Alloy's dashboards expect. A packet is counted once, as
+// delivered or as failed.
 type transportMetrics struct {
 	rxPackets, rxBytes, rxFailed prometheus.Counter
 	txPackets, txBytes, txFailed prometheus.Counter
@@ -15,14 +14,14 @@ type transportMetrics struct {
 
 	refused *prometheus.CounterVec // by reason
 
-	all []prometheus.Collector // what was registered
+	all []prometheus.Collector // for Unregister
 }
 
-// Reasons for a refusal, the label of meters.refused.
+// Values of the reason label of transportMetrics.refused.
 const (
 	refusedBusy      = "busy"      // too many at once, or too often
 	refusedClosed    = "closed"    // shut down, or the gate is closed
-	refusedMalformed = "malformed" // another protocol, content type or no frames
+	refusedMalformed = "malformed" // wrong protocol or content type, or invalid frames
 )
 
 // newTransportMetrics makes the metrics and registers them with reg, which may be nil.
@@ -42,8 +41,8 @@ func newTransportMetrics(reg prometheus.Registerer, rxQueue, txQueue func() int)
 	m.rxPackets = counter("rx_packets_total", "Packets received and handed to the gossip.")
 	m.rxBytes = counter("rx_bytes_total", "Bytes of packets received and handed to the gossip.")
 	m.rxFailed = counter("rx_packets_failed_total", "Packets received and dropped: malformed, queue full or gate closed.")
-	m.txPackets = counter("tx_packets_total", "Packets that a peer took.")
-	m.txBytes = counter("tx_bytes_total", "Bytes of packets that a peer took.")
+	m.txPackets = counter("tx_packets_total", "Packets that a peer accepted.")
+	m.txBytes = counter("tx_bytes_total", "Bytes of packets that a peer accepted.")
 	m.txFailed = counter("tx_packets_failed_total", "Packets not sent: peer unreachable, queue full or gate closed.")
 	length("rx_packet_queue_length", "Packets received that wait for the gossip.", rxQueue)
 	length("tx_packet_queue_length", "Packets that wait to be sent, to all peers.", txQueue)
@@ -68,7 +67,7 @@ func newTransportMetrics(reg prometheus.Registerer, rxQueue, txQueue func() int)
 	return m
 }
 
-// countSent counts packets that a peer took.
+// countSent counts packets that a peer has accepted.
 func (m *transportMetrics) countSent(batch []packet) {
 	m.txPackets.Add(float64(len(batch)))
 	for _, p := range batch {

@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	// BasePath is what the routes of Handler begin with.
+	// BasePath is the prefix of the routes of Handler.
 	BasePath = "/api/v1/ckit/transport/"
 
-	// ContentType is what requests to the routes must have.
+	// ContentType is the required content type of requests.
 	ContentType = "application/x.ckit"
 )
 
@@ -30,7 +30,7 @@ func (t *Transport) Handler() http.Handler {
 	return mux
 }
 
-// admitRequest refuses the request, or has next answer it within an epoch.
+// admitRequest rejects the request, or passes it to next within the current epoch.
 func (t *Transport) admitRequest(w http.ResponseWriter, r *http.Request, limiter *requestLimiter, next func(context.Context, http.ResponseWriter, *http.Request)) {
 	reject := func(status int, reason string) {
 		t.metrics.refused.WithLabelValues(reason).Inc()
@@ -94,7 +94,7 @@ func (t *Transport) serveMessage(ctx context.Context, w http.ResponseWriter, r *
 	}
 }
 
-// rejectFrames answers a body that ended in the middle, or is none of ours.
+// rejectFrames responds to a truncated or malformed body.
 func (t *Transport) rejectFrames(w http.ResponseWriter, r *http.Request, err error) {
 	t.metrics.refused.WithLabelValues(refusedMalformed).Inc()
 	if errors.Is(err, errFrame) {
@@ -103,7 +103,7 @@ func (t *Transport) rejectFrames(w http.ResponseWriter, r *http.Request, err err
 	w.WriteHeader(http.StatusBadRequest)
 }
 
-// serveStream offers a stream to memberlist and lasts until it has ended.
+// serveStream offers a stream to memberlist and blocks until it has ended.
 func (t *Transport) serveStream(ctx context.Context, w http.ResponseWriter, r *http.Request) {
 	rc := http.NewResponseController(w)
 	w.Header().Set("Content-Type", ContentType)
@@ -128,8 +128,8 @@ func (t *Transport) serveStream(ctx context.Context, w http.ResponseWriter, r *h
 	s.abortIO(rc)
 }
 
-// abortIO makes the reads and writes under way return, if any, and waits for
-// them: the bodies may not be used when the request has been answered.
+// abortIO interrupts the reads and writes in progress and waits for them, because the bodies must
+// not be used after the handler returns.
 func (s *stream) abortIO(rc *http.ResponseController) {
 	_ = rc.SetReadDeadline(time.Unix(1, 0))
 	if !s.writing.TryLock() {

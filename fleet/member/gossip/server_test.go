@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// startLoopbackServer starts a server of tr's routes on 127.0.0.1, without TLS.
+// startLoopbackServer serves h on 127.0.0.1, without TLS.
 func startLoopbackServer(t *testing.T, h http.Handler) *httptest.Server {
 	srv := httptest.NewUnstartedServer(h)
 	srv.Config.Protocols = bothProtocols()
@@ -81,7 +81,7 @@ func TestStatusCodesOfRejectedRequests(t *testing.T) {
 	}
 }
 
-// The bytes that we send, as a peer of the other kind sees them.
+// The requests must have the bytes that an Alloy node expects.
 func TestRequestsOnTheWire(t *testing.T) {
 	type seen struct{ proto, method, path, contentType, body string }
 	requests := make(chan seen, 1)
@@ -122,7 +122,7 @@ func TestRequestsOnTheWire(t *testing.T) {
 	}
 }
 
-// A peer of the other kind answers a stream; its reader takes our frames.
+// A client that behaves like Alloy's can open a stream and read its frames.
 func TestStreamOfAnotherClient(t *testing.T) {
 	tr := New(Config{})
 	t.Cleanup(func() { _ = tr.Shutdown() })
@@ -133,7 +133,7 @@ func TestStreamOfAnotherClient(t *testing.T) {
 	defer cancel()
 	r, _ := http.NewRequestWithContext(ctx, "POST", srv.URL+BasePath+"stream", body)
 	r.Header.Set("Content-Type", ContentType)
-	resp, err := newTestClient(t, true).Do(r) // answered before anything is sent
+	resp, err := newTestClient(t, true).Do(r) // the response starts before any data is sent
 	if err != nil || resp.StatusCode != 200 {
 		t.Fatal(resp, err)
 	}

@@ -9,21 +9,19 @@ import (
 	"time"
 )
 
-// A stream is a net.Conn over the two bodies of one HTTP/2 request. Its
-// methods may be called at the same time.
+// A stream is a net.Conn over the two bodies of one HTTP/2 request. It is safe for concurrent use.
 //
 //	open ──Close, a deadline, the gate, Shutdown──► ended
 //
-// Unlike a TCP connection, a stream does not outlive a deadline that passed:
-// reads and writes, present and future ones, then fail with
-// os.ErrDeadlineExceeded. Close lets through what was written before.
+// Unlike a TCP connection, a stream ends when a deadline passes: current and future reads and
+// writes fail with os.ErrDeadlineExceeded. Data that was written before Close is still delivered.
 type stream struct {
 	t             *Transport
 	in            *frameReader
 	out           func(frame []byte) error // writes and flushes
 	local, remote net.Addr
 
-	reading, writing sync.Mutex // held by a Read or Write under way
+	reading, writing sync.Mutex // held during a Read or Write
 
 	mu              sync.Mutex
 	err             error // why it ended; nil while it is open
@@ -41,8 +39,8 @@ func (t *Transport) newStream(in io.Reader, out func([]byte) error, remote net.A
 	}
 }
 
-// closeWithError ends the stream with err, unless it has ended. Whoever owns the request
-// waits for done and then releases the bodies.
+// closeWithError ends the stream with err, unless it has already ended. The goroutine that owns the
+// request waits for done and then releases the bodies.
 func (s *stream) closeWithError(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -71,7 +69,7 @@ func (s *stream) checkOpen() error {
 // a deadline.
 func (s *stream) Read(p []byte) (int, error) {
 	if err := s.checkOpen(); err != nil {
-		return 0, err // does not wait for a gentle end
+		return 0, err // do not wait for the lock during a graceful close
 	}
 	s.reading.Lock()
 	defer s.reading.Unlock()
@@ -92,8 +90,8 @@ func (s *stream) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Write sends p as one frame, or as several if it is longer than a frame may
-// be. Errors are those of Read and of the connection.
+// Write sends p as one frame, or as several if it exceeds MaxFrame. It fails like Read, or with an
+// error of the connection.
 func (s *stream) Write(p []byte) (int, error) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -137,10 +135,10 @@ func (s *stream) SetDeadline(at time.Time) error {
 	return s.SetWriteDeadline(at)
 }
 
-// SetReadDeadline sets when the stream ends by itself; the zero time: never.
+// SetReadDeadline sets a time at which the stream ends. The zero time clears it.
 func (s *stream) SetReadDeadline(at time.Time) error { return s.setDeadline(&s.readBy, at) }
 
-// SetWriteDeadline sets when the stream ends by itself; the zero time: never.
+// SetWriteDeadline sets a time at which the stream ends. The zero time clears it.
 func (s *stream) SetWriteDeadline(at time.Time) error { return s.setDeadline(&s.writeBy, at) }
 
 // setDeadline replaces one of the two timers.

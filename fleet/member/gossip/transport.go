@@ -22,39 +22,39 @@ const (
 	laneLen      = 256      // packets that wait for one peer, or from one address
 	laneBytes    = 64 << 20 // bytes of packets that wait, in each direction
 	readingBytes = 64 << 20 // bytes of packets that are being read from requests
-	batchBytes   = 64 << 10 // packets that go in one request
+	batchBytes   = 64 << 10 // bytes of packets in one request
 	sendTimeout  = 5 * time.Second
 	dialTimeout  = 2 * time.Second  // connection and TLS handshake, each
-	bodyTimeout  = 10 * time.Second // for the frames of a message, and for memberlist to take a stream
-	maxMessages  = 1024             // requests with packets at the same time
+	bodyTimeout  = 10 * time.Second // for the frames of a message, and for memberlist to accept a stream
+	maxMessages  = 1024             // concurrent requests with packets
 	maxSenders   = 128              // the same from one address
 )
 
-// errGate is what a stream fails with while nothing may pass.
+// errGate is the error of streams while the gate is closed or the node is stale.
 var errGate = errors.New("gate is closed")
 
-// A Config says how to reach peers. The zero value talks plain HTTP/2 and
-// must be given Advertise, unless memberlist's configuration has an address.
+// Config configures a Transport. The zero value uses HTTP/2 without TLS. Advertise is required
+// unless memberlist's configuration has an address.
 type Config struct {
 	Advertise netip.AddrPort // where peers reach this node
 	TLS       *tls.Config    // of the client's side; nil: HTTP/2 without TLS
 	// Dial opens connections to peers; nil: a net.Dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
-	// Stale is asked before every packet and every read or write of a stream;
-	// while it says true they fail as if the gate were closed. A node that was
-	// paused is so kept from speaking before it has noticed. nil: never.
+	// Stale is called before every packet and every read or write of a stream. While it returns
+	// true they fail as if the gate were closed, so that a node cannot communicate before it has
+	// noticed that it was paused. It may be nil.
 	Stale func() bool
 
 	MaxFrame       int     // longest payload of a frame, in bytes; 0: 20 MiB
-	MaxStreams     int     // streams that peers hold open, in all; 0: 256
+	MaxStreams     int     // incoming streams that may be open in total; 0: 256
 	MaxPeerStreams int     // streams that one address holds open; 0: 32
 	PeerStreamRate float64 // streams a second that one address may open; 0: 100
 
 	Log      *slog.Logger          // nil: none
-	Registry prometheus.Registerer // nil: metrics are kept to ourselves
+	Registry prometheus.Registerer // nil: metrics are not registered
 }
 
-// withDefaults returns c with what zero means.
+// withDefaults returns c with defaults in its zero fields.
 func (c Config) withDefaults() Config {
 	if c.Dial == nil {
 		c.Dial = (&net.Dialer{}).DialContext
@@ -77,8 +77,8 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// A Transport carries the gossip of one memberlist. It is a
-// memberlist.NodeAwareTransport. All methods may be called at the same time.
+// A Transport carries the gossip of one memberlist. It implements memberlist.NodeAwareTransport and
+// is safe for concurrent use.
 type Transport struct {
 	cfg            Config
 	metrics        *transportMetrics
@@ -89,9 +89,9 @@ type Transport struct {
 	in, out        laneSet // by address of the sender; by address of the peer
 	messageLimiter requestLimiter
 	streamLimiter  requestLimiter
-	reading        atomic.Int64 // bytes claimed by requests with packets
+	reading        atomic.Int64 // bytes reserved by requests with packets
 
-	gating sync.Mutex // held while the gate moves; taken before mu
+	gating sync.Mutex // held during SetGate; locked before mu
 
 	mu       sync.Mutex
 	open     *epoch // nil while the gate is closed
@@ -104,7 +104,7 @@ var _ memberlist.NodeAwareTransport = (*Transport)(nil)
 type epoch struct {
 	ctx    context.Context // done when the gate closes
 	cancel context.CancelFunc
-	work   sync.WaitGroup // all that runs between; added to while Transport.mu is held
+	work   sync.WaitGroup // all work of the epoch; added to while Transport.mu is held
 }
 
 // newEpoch returns an epoch that begins now.
@@ -132,10 +132,9 @@ func New(cfg Config) *Transport {
 	return t
 }
 
-// SetGate closes or opens the gate. While it is closed, packets are dropped in
-// both directions, and streams are refused; closing it also ends the streams
-// that are open and the connections to peers, and returns when all that is
-// done. After Shutdown the gate stays closed.
+// SetGate closes or opens the gate. While it is closed, packets are dropped in both directions and
+// streams are rejected. Closing it also closes the open streams and the connections to peers, and
+// waits for that. After Shutdown the gate stays closed.
 func (t *Transport) SetGate(closed bool) {
 	t.gating.Lock()
 	defer t.gating.Unlock()
@@ -157,8 +156,8 @@ func (t *Transport) SetGate(closed bool) {
 	previous.work.Wait()
 }
 
-// Shutdown closes the gate for good and takes the metrics out of the registry.
-// It returns nil when everything has ended.
+// Shutdown closes the gate permanently and unregisters the metrics. It returns nil after all work
+// has stopped.
 func (t *Transport) Shutdown() error {
 	t.mu.Lock()
 	t.shutDown = true
@@ -174,11 +173,11 @@ func (t *Transport) Shutdown() error {
 	return nil
 }
 
-// isStale reports whether the node may not speak or listen at this moment.
+// isStale reports whether Config.Stale currently blocks all traffic.
 func (t *Transport) isStale() bool { return t.cfg.Stale != nil && t.cfg.Stale() }
 
-// enterEpoch returns the current epoch with one more piece of work, whose end the
-// caller tells with work.Done; nil while nothing may pass.
+// enterEpoch adds one unit of work to the current epoch and returns it. The caller must call
+// work.Done. The result is nil while the gate is closed or the node is stale.
 func (t *Transport) enterEpoch() *epoch {
 	if t.isStale() {
 		return nil
@@ -191,8 +190,8 @@ func (t *Transport) enterEpoch() *epoch {
 	return t.open
 }
 
-// FinalAdvertiseAddr returns Config.Advertise, or if that is not set ip and
-// port. It fails if ip is no IP address or if one is missing.
+// FinalAdvertiseAddr returns Config.Advertise if it is set, and otherwise ip and port. It fails if
+// ip is invalid, or if the address or port is missing.
 func (t *Transport) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error) {
 	addr := t.cfg.Advertise.Addr()
 	switch {
@@ -215,8 +214,8 @@ func (t *Transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	return t.WriteToAddress(b, memberlist.Address{Addr: addr})
 }
 
-// WriteToAddress queues b as a packet to a and returns the time. It never
-// waits and never fails: what becomes of the packet shows in the metrics.
+// WriteToAddress queues b as a packet to a and returns the time. It never blocks or fails; lost
+// packets are counted in the metrics.
 func (t *Transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
 	now := time.Now()
 	if len(b) > t.cfg.MaxFrame {
@@ -227,7 +226,7 @@ func (t *Transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, e
 	return now, nil
 }
 
-// enqueuePacket queues p in the lane of peer, and sees to it that it has a worker.
+// enqueuePacket adds p to the lane of peer, and starts the lane's worker if necessary.
 func (t *Transport) enqueuePacket(ls *laneSet, peer string, p packet) {
 	failed, deliver := t.metrics.txFailed, t.sendPackets
 	if ls == &t.in {
@@ -237,7 +236,7 @@ func (t *Transport) enqueuePacket(ls *laneSet, peer string, p packet) {
 		failed.Inc()
 		return
 	}
-	t.mu.Lock() // held over both, so that a lane never lacks a worker
+	t.mu.Lock() // held until the worker is started, so that a lane never lacks one
 	defer t.mu.Unlock()
 	if t.open == nil {
 		failed.Inc()
@@ -256,7 +255,7 @@ func (t *Transport) enqueuePacket(ls *laneSet, peer string, p packet) {
 	})
 }
 
-// deliverPackets hands packets that came in to memberlist.
+// deliverPackets passes received packets to memberlist.
 func (t *Transport) deliverPackets(ctx context.Context, _ string, batch []packet) {
 	for _, p := range batch {
 		if t.isStale() {
@@ -273,7 +272,7 @@ func (t *Transport) deliverPackets(ctx context.Context, _ string, batch []packet
 	}
 }
 
-// PacketCh returns the packets that came in.
+// PacketCh returns the received packets.
 func (t *Transport) PacketCh() <-chan *memberlist.Packet { return t.packets }
 
 // StreamCh returns the streams that peers opened.

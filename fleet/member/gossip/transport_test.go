@@ -25,10 +25,10 @@ const (
 	addrC = "10.0.0.3:80"
 )
 
-// metricValue returns the value of a counter or gauge of tr.
+// metricValue returns the value of a counter or gauge.
 func metricValue(c prometheus.Collector) int { return int(testutil.ToFloat64(c)) }
 
-// startEcho answers every stream of tr with what it reads, until tr is shut down.
+// startEcho echoes every stream of tr until the test ends.
 func startEcho(t *testing.T, tr *Transport) {
 	done := make(chan struct{})
 	var wg sync.WaitGroup
@@ -78,12 +78,11 @@ func TestPacketsArriveInOrderAndAreCountedOnce(t *testing.T) {
 			t.Errorf("counters (-want +got)\n%s", diff)
 		}
 		if a.out.byPeer[addrB] != nil || len(b.in.byPeer) != 0 {
-			t.Error("an idle worker lives on")
+			t.Error("an idle worker is still running")
 		}
 	})
 }
 
-// A peer that accepts and says nothing costs the others no time at all.
 func TestUnresponsivePeerDoesNotDelayOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newMemNet()
@@ -116,7 +115,7 @@ func TestUnresponsivePeerDoesNotDelayOthers(t *testing.T) {
 		time.Sleep(2*sendTimeout + time.Second)
 		synctest.Wait()
 		if len(a.out.byPeer) != 0 {
-			t.Error("the silent peer's worker lives on")
+			t.Error("the silent peer's worker is still running")
 		}
 		if tx, failed := metricValue(a.metrics.txPackets), metricValue(a.metrics.txFailed); tx != 100 || failed != 1101 {
 			t.Errorf("%d sent, %d failed", tx, failed)
@@ -149,7 +148,6 @@ func TestDeadPeerIsReachedWhenItReturns(t *testing.T) {
 	})
 }
 
-// One address that floods us pushes out its own packets only.
 func TestFloodDropsOnlyTheSendersPackets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newMemNet()
@@ -223,7 +221,7 @@ func TestStreamCarriesBytesBothWays(t *testing.T) {
 	})
 }
 
-// What was written before Close arrives, as memberlist's user messages need.
+// memberlist's user messages depend on this.
 func TestCloseDeliversWrittenData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newMemNet()
@@ -284,8 +282,8 @@ func TestStreamEndsAtItsDeadlines(t *testing.T) {
 		_, err := c.Read(make([]byte, 1))
 		return err
 	}
-	f("life of the near end", 2*time.Second, func(near, _ net.Conn) error { return read(near) })
-	f("life of the near end, writing", 2*time.Second, func(near, _ net.Conn) error { return write(near) })
+	f("lifetime of the near end", 2*time.Second, func(near, _ net.Conn) error { return read(near) })
+	f("lifetime of the near end, writing", 2*time.Second, func(near, _ net.Conn) error { return write(near) })
 	f("near reading", time.Second, func(near, _ net.Conn) error {
 		_ = near.SetReadDeadline(time.Now().Add(time.Second))
 		return read(near)
@@ -328,7 +326,7 @@ func TestDialFailsInTime(t *testing.T) {
 			}
 		})
 	}
-	f("nobody there", addrB, 2*time.Second, 0)
+	f("no listener", addrB, 2*time.Second, 0)
 	f("silent", addrC, 2*time.Second, 2*time.Second)
 	f("no time", addrC, -time.Second, 0)
 	f("malformed", "::::", time.Second, 0)
@@ -400,7 +398,7 @@ func TestClosedGateBlocksAllTraffic(t *testing.T) {
 	})
 }
 
-// A node that does not know yet that it was paused says and hears nothing.
+// A node must not communicate before it has noticed that it was paused.
 func TestStaleNodeBlocksAllTraffic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var stale atomic.Bool
@@ -451,7 +449,7 @@ func TestConnectionCutIsNoticed(t *testing.T) {
 	})
 }
 
-// Ten thousand attempts from one address leave room for everybody else.
+// Ten thousand attempts from one address leave room for other peers.
 func TestStreamFloodDoesNotStarveGossip(t *testing.T) {
 	attempts := 10_000
 	if testing.Short() {
@@ -514,7 +512,7 @@ func TestFinalAdvertiseAddr(t *testing.T) {
 		_ = tr.Shutdown()
 	}
 	f(addrA, "", 0, "10.0.0.1 80 <nil>")
-	f(addrA, "10.1.1.1", 7946, "10.0.0.1 80 <nil>") // memberlist's default port is no wish of anybody
+	f(addrA, "10.1.1.1", 7946, "10.0.0.1 80 <nil>") // memberlist's default port does not override Advertise
 	f("", "::ffff:10.1.1.1", 1, "10.1.1.1 1 <nil>")
 	f("", "fe80::1", 1, "fe80::1 1 <nil>")
 	f("", "", 1, "<nil> 0 advertise address is missing")
