@@ -42,18 +42,18 @@ const Trigger = 1.045
 
 // Others that are such multiples.
 const (
-	start = 1.035 // who has more gives, if something moves
-	until = 1.015 // down to this
-	room  = 1.04  // up to this others take
-	rocky = 0.01  // a target with more is a rock
+	shedAbove      = 1.035 // who has more gives, if something moves
+	shedTo         = 1.015 // down to this
+	receiveLimit   = 1.04  // up to this others take
+	heavyThreshold = 0.01  // a target with more is a rock
 )
 
 const (
-	looseness = 1.1  // by how much more samples may be uneven than series
-	budget    = 0.02 // part of all targets that one plan moves at most, but
-	few       = 6    // so many it always may
-	worth     = 0.2  // load that a plan must take off busy nodes, for each part of the targets that it moves
-	takers    = 8    // nodes that are considered for each piece: those with most room
+	sampleTolerance = 1.1  // by how much more samples may be uneven than series
+	moveBudget      = 0.02 // part of all targets that one plan moves at most, but
+	minMoveBudget   = 6    // so many it always may
+	minBenefit      = 0.2  // load that a plan must take off busy nodes, for each part of the targets that it moves
+	maxRecipients   = 8    // nodes that are considered for each piece: those with most room
 )
 
 // A Load is series in memory, and samples per second.
@@ -76,8 +76,8 @@ func Others(memory, cpu float64) Load { return Load{memory / seriesMemory, cpu /
 func (l Load) Plus(o Load) Load  { return Load{l[0] + o[0], l[1] + o[1]} }
 func (l Load) minus(o Load) Load { return Load{l[0] - o[0], l[1] - o[1]} }
 
-// of returns l as a multiple of a fair share: the greater one of the two.
-func (l Load) of(fair Load) float64 {
+// ratioTo returns l as a multiple of a fair share: the greater one of the two.
+func (l Load) ratioTo(fair Load) float64 {
 	return max(l[0]/max(fair[0], 1e-9), l[1]/max(fair[1], 1e-9))
 }
 
@@ -152,32 +152,32 @@ func Plan(nodes []Node) Advice {
 // planGroup is Plan for nodes of which any may serve any arc.
 func planGroup(nodes []Node) Advice {
 	p := newPlan(nodes)
-	advice := p.describe()
+	advice := p.newAdvice()
 	if len(nodes) <= 1 || advice.Worst <= Trigger {
 		return advice
 	}
-	advice.Busy = p.busy()
-	before := p.excess()
-	p.placeRocks()
-	p.shed()
-	if p.moveRocks(0.1); p.moved == 0 {
-		p.moveRocks(0.02) // only the giver can take what is in the way, once the rock has left it
+	advice.Busy = p.listBusyNodes()
+	before := p.excessLoad()
+	p.assignHeavyTargets()
+	p.shedLoad()
+	if p.moveHeavyTargets(0.1); p.moved == 0 {
+		p.moveHeavyTargets(0.02) // only the giver can take what is in the way, once the rock has left it
 	}
-	after := p.busiest(func(n *node) Load { return n.has })
-	part := float64(p.moved) / float64(p.targets)
-	relieves := before-p.excess() >= worth*part || advice.Worst-after.has.of(after.fair) >= part/2
+	after := p.findBusiest(func(n *node) Load { return n.load })
+	fraction := float64(p.moved) / float64(p.targets)
+	relieves := before-p.excessLoad() >= minBenefit*fraction || advice.Worst-after.load.ratioTo(after.fair) >= fraction/2
 	if p.moved > 0 && relieves {
-		advice.After, advice.Moves = after.has.of(after.fair), p.moves
+		advice.After, advice.Moves = after.load.ratioTo(after.fair), p.moves
 	}
 	return advice
 }
 
-// describe returns the advice of a plan in which nothing has moved.
-func (p *plan) describe() Advice {
-	advice := Advice{Giants: p.giants, Loads: p.loads, Full: p.full()}
+// newAdvice returns the advice of a plan in which nothing has moved.
+func (p *plan) newAdvice() Advice {
+	advice := Advice{Giants: p.giants, Loads: p.loads, Full: p.listFullNodes()}
 	if len(p.nodes) > 0 {
-		busiest := p.busiest(func(n *node) Load { return n.has })
-		advice.Busiest, advice.Worst = busiest.Name, busiest.has.of(busiest.fair)
+		busiest := p.findBusiest(func(n *node) Load { return n.load })
+		advice.Busiest, advice.Worst = busiest.Name, busiest.load.ratioTo(busiest.fair)
 		advice.After = advice.Worst
 	}
 	return advice
@@ -186,7 +186,7 @@ func (p *plan) describe() Advice {
 // A plan is one that is being made.
 type plan struct {
 	nodes   []*node
-	rocks   []*rock
+	heavy   []*heavyTarget
 	giants  []Giant
 	loads   []Share
 	worst   float64 // load of the busiest node at the beginning, whatever memory it has left
@@ -198,28 +198,28 @@ type plan struct {
 // A node is one in a plan.
 type node struct {
 	*Node
-	fair  Load // its share
-	has   Load // now, with what has moved so far
-	will  Load // the same as if all rocks were where they are to be
-	rocks Load // of those that are to be here
-	arcs  []*arc
-	full  bool // it is short of memory
-	gives bool // it was busy enough to begin
-	spent bool // it has nothing to give that helps
+	fair      Load // its share
+	load      Load // now, with what has moved so far
+	projected Load // the same as if all rocks were where they are to be
+	heavy     Load // of those that are to be here
+	arcs      []*arc
+	full      bool // it is short of memory
+	shedding  bool // it was busy enough to begin
+	exhausted bool // it has nothing to give that helps
 }
 
 // An arc is one in a plan.
 type arc struct {
 	runs  []Run
-	rocks []*rock
+	heavy []*heavyTarget
 	zone  string
 	held  bool
 	first int // runs before it have moved
 	last  int // from this one on runs wait for a rock to move
 }
 
-// part returns what the runs from first to end are together.
-func (a *arc) part(end int) (load Load, targets int) {
+// sumRuns returns what the runs from first to end are together.
+func (a *arc) sumRuns(end int) (load Load, targets int) {
 	for _, r := range a.runs[a.first:end] {
 		load, targets = load.Plus(r.Load), targets+r.Targets
 	}
@@ -248,107 +248,109 @@ func newPlan(nodes []Node) *plan {
 	for _, n := range p.nodes {
 		load := Load{}
 		for _, a := range n.arcs {
-			whole, _ := a.part(len(a.runs))
+			whole, _ := a.sumRuns(len(a.runs))
 			load = load.Plus(whole)
 		}
-		p.loads = append(p.loads, Share{n.Name, load.of(fairOf(total, cmp.Or(n.Capacity, 1)/capacity))})
+		p.loads = append(p.loads, Share{n.Name, load.ratioTo(fairShare(total, cmp.Or(n.Capacity, 1)/capacity))})
 	}
-	total = p.cutGiants(total, greatest/capacity)
-	mean := fairOf(total, 1/float64(len(nodes)))
+	total = p.capGiants(total, greatest/capacity)
+	mean := fairShare(total, 1/float64(len(nodes)))
 	for _, n := range p.nodes {
-		n.fair = fairOf(total, cmp.Or(n.Capacity, 1)/capacity)
+		n.fair = fairShare(total, cmp.Or(n.Capacity, 1)/capacity)
 		for _, a := range n.arcs {
 			for i, r := range a.runs {
-				n.has = n.has.Plus(r.Load)
-				if r.Targets == 1 && r.Load.of(mean) > rocky {
-					a.rocks = append(a.rocks, &rock{arc: a, run: i, load: r.Load, at: n, goal: n})
+				n.load = n.load.Plus(r.Load)
+				if r.Targets == 1 && r.Load.ratioTo(mean) > heavyThreshold {
+					a.heavy = append(a.heavy, &heavyTarget{arc: a, run: i, load: r.Load, owner: n, dest: n})
 				}
 			}
-			p.rocks = append(p.rocks, a.rocks...)
+			p.heavy = append(p.heavy, a.heavy...)
 		}
-		n.will = n.has
-		p.worst = max(p.worst, n.has.of(n.fair))
-		n.fit()
+		n.projected = n.load
+		p.worst = max(p.worst, n.load.ratioTo(n.fair))
+		n.reduceShareIfFull()
 	}
 	return p
 }
 
-// fairOf returns a part of a load as the share that is fair.
-func fairOf(total Load, part float64) Load { return Load{total[0] * part, total[1] * part * looseness} }
+// fairShare returns a part of a load as the share that is fair.
+func fairShare(total Load, fraction float64) Load {
+	return Load{total[0] * fraction, total[1] * fraction * sampleTolerance}
+}
 
-// cutGiants leaves of a target that is above the fair share of the greatest node,
+// capGiants leaves of a target that is above the fair share of the greatest node,
 // which is a part of the total, only that share. So the others are evened among
 // themselves. It returns the new total.
-func (p *plan) cutGiants(total Load, part float64) Load {
+func (p *plan) capGiants(total Load, fraction float64) Load {
 	for range 20 { // what is cut makes the shares smaller
-		fair, cut := fairOf(total, part), false
+		fair, capped := fairShare(total, fraction), false
 		for _, n := range p.nodes {
 			for _, a := range n.arcs {
 				for i := range a.runs {
 					r := &a.runs[i]
-					if r.Targets != 1 || r.Load.of(fair) <= 1.001 {
+					if r.Targets != 1 || r.Load.ratioTo(fair) <= 1.001 {
 						continue
 					}
-					p.note(n.Name, *r, r.Load.of(fair))
-					least := Load{min(r.Load[0], fair[0]), min(r.Load[1], fair[1])}
-					total, r.Load, cut = total.minus(r.Load.minus(least)), least, true
+					p.recordGiant(n.Name, *r, r.Load.ratioTo(fair))
+					limited := Load{min(r.Load[0], fair[0]), min(r.Load[1], fair[1])}
+					total, r.Load, capped = total.minus(r.Load.minus(limited)), limited, true
 				}
 			}
 		}
-		if !cut {
+		if !capped {
 			break
 		}
 	}
 	return total
 }
 
-// note remembers a giant as it was first seen.
-func (p *plan) note(name string, r Run, share float64) {
+// recordGiant remembers a giant as it was first seen.
+func (p *plan) recordGiant(name string, r Run, share float64) {
 	if !slices.ContainsFunc(p.giants, func(g Giant) bool { return g.Key == r.End }) {
 		p.giants = append(p.giants, Giant{Key: r.End, Node: name, Load: r.Load, Share: share})
 	}
 }
 
-// busiest returns the node with the greatest load, as a multiple of its share.
-func (p *plan) busiest(load func(*node) Load) *node {
-	return slices.MaxFunc(p.nodes, func(a, b *node) int { return cmp.Compare(load(a).of(a.fair), load(b).of(b.fair)) })
+// findBusiest returns the node with the greatest load, as a multiple of its share.
+func (p *plan) findBusiest(load func(*node) Load) *node {
+	return slices.MaxFunc(p.nodes, func(a, b *node) int { return cmp.Compare(load(a).ratioTo(a.fair), load(b).ratioTo(b.fair)) })
 }
 
-// busy returns the names of the nodes that have enough to give, the busiest first.
-func (p *plan) busy() (names []string) {
-	byLoad := func(a, b *node) int { return cmp.Compare(b.has.of(b.fair), a.has.of(a.fair)) }
+// listBusyNodes returns the names of the nodes that have enough to give, the busiest first.
+func (p *plan) listBusyNodes() (names []string) {
+	byLoad := func(a, b *node) int { return cmp.Compare(b.load.ratioTo(b.fair), a.load.ratioTo(a.fair)) }
 	for _, n := range slices.SortedStableFunc(slices.Values(p.nodes), byLoad) {
-		if n.has.of(n.fair) > start {
+		if n.load.ratioTo(n.fair) > shedAbove {
 			names = append(names, n.Name)
 		}
 	}
 	return names
 }
 
-// excess returns the load above what is to be, as a part of all load.
-func (p *plan) excess() (sum float64) {
+// excessLoad returns the load above what is to be, as a part of all load.
+func (p *plan) excessLoad() (sum float64) {
 	for _, n := range p.nodes {
-		sum += max(0, n.will.of(n.fair)-until)
+		sum += max(0, n.projected.ratioTo(n.fair)-shedTo)
 	}
 	return sum / float64(len(p.nodes))
 }
 
-// give moves what is left of an arc before end, with the rocks that are there.
-func (p *plan) give(from *node, a *arc, end int, to *node) {
-	load, targets := a.part(end)
-	for _, r := range a.rocks {
+// moveRuns moves what is left of an arc before end, with the rocks that are there.
+func (p *plan) moveRuns(from *node, a *arc, end int, to *node) {
+	load, targets := a.sumRuns(end)
+	for _, r := range a.heavy {
 		switch {
 		case r.run < a.first || r.run >= end:
-		case r.goes(): // it was counted where it is to be
-			from.will, to.will = from.will.Plus(r.load), to.will.minus(r.load)
-			r.at = to
+		case r.isMovePending(): // it was counted where it is to be
+			from.projected, to.projected = from.projected.Plus(r.load), to.projected.minus(r.load)
+			r.owner = to
 		default:
-			r.at, r.goal = to, to
+			r.owner, r.dest = to, to
 		}
 	}
 	p.moves = append(p.moves, Move{At: a.runs[end-1].End, From: from.Name, To: to.Name, Targets: targets, Load: load, Zone: a.zone})
 	p.moved += targets
 	a.first = end
-	from.has, to.has = from.has.minus(load), to.has.Plus(load)
-	from.will, to.will = from.will.minus(load), to.will.Plus(load)
+	from.load, to.load = from.load.minus(load), to.load.Plus(load)
+	from.projected, to.projected = from.projected.minus(load), to.projected.Plus(load)
 }

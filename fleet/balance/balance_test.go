@@ -14,15 +14,15 @@ import (
 	"github.com/divvy-collector/divvy/internal/long"
 )
 
-// A world is nodes and their targets.
-type world struct {
+// A testCluster is nodes and their targets.
+type testCluster struct {
 	now     time.Time
 	view    owner.View
 	targets []Cost
 }
 
-// sizes are how the sizes of targets are mixed: the size of the one of a rank.
-var sizes = map[string]func(rank, targets int) float64{
+// sizeDistributions are how the sizes of targets are mixed: the size of the one of a rank.
+var sizeDistributions = map[string]func(rank, targets int) float64{
 	"equal":    func(int, int) float64 { return 1000 },
 	"zipf 0.8": func(rank, _ int) float64 { return 1e6 / math.Pow(float64(rank+1), 0.8) },
 	"zipf 1.1": func(rank, _ int) float64 { return 1e6 / math.Pow(float64(rank+1), 1.1) },
@@ -34,11 +34,11 @@ var sizes = map[string]func(rank, targets int) float64{
 	},
 }
 
-// newWorld returns nodes with targets, of which none has more than a part of a fair
+// newTestCluster returns nodes with targets, of which none has more than a part of a fair
 // share.
-func newWorld(seed uint64, nodes, targets int, mix string, most float64) *world {
+func newTestCluster(seed uint64, nodes, targets int, mix string, maxShare float64) *testCluster {
 	rnd := rand.New(rand.NewPCG(seed, 7))
-	w := &world{now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
+	w := &testCluster{now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
 	var members []owner.Member
 	for i := range nodes {
 		members = append(members, owner.Member{Name: fmt.Sprintf("divvy-%03d", i)})
@@ -46,7 +46,7 @@ func newWorld(seed uint64, nodes, targets int, mix string, most float64) *world 
 	w.view = owner.NewView(members...)
 	series := make([]float64, targets)
 	for i := range series {
-		series[i] = sizes[mix](i, targets)
+		series[i] = sizeDistributions[mix](i, targets)
 	}
 	for range 20 {
 		total := 0.0
@@ -54,7 +54,7 @@ func newWorld(seed uint64, nodes, targets int, mix string, most float64) *world 
 			total += s
 		}
 		for i := range series {
-			series[i] = min(series[i], max(most*total/float64(nodes), 1))
+			series[i] = min(series[i], max(maxShare*total/float64(nodes), 1))
 		}
 		if mix == "equal" {
 			break
@@ -66,8 +66,8 @@ func newWorld(seed uint64, nodes, targets int, mix string, most float64) *world 
 	return w
 }
 
-// worst returns the load of the busiest node over the mean.
-func (w *world) worst() float64 {
+// maxLoadRatio returns the load of the busiest node over the mean.
+func (w *testCluster) maxLoadRatio() float64 {
 	load, total := map[string]float64{}, 0.0
 	for _, t := range w.targets {
 		m, _ := w.view.Owner(t.Key, w.now)
@@ -81,8 +81,8 @@ func (w *world) worst() float64 {
 	return most / total * float64(w.view.Size(w.now))
 }
 
-// seeds returns how many seeds are played of each case; BALANCE_N sets it.
-func seeds(t *testing.T) uint64 {
+// seedCount returns how many seeds are played of each case; BALANCE_N sets it.
+func seedCount(t *testing.T) uint64 {
 	if n, err := strconv.ParseUint(os.Getenv("BALANCE_N"), 10, 64); err == nil {
 		return n
 	}
@@ -95,12 +95,12 @@ func seeds(t *testing.T) uint64 {
 func TestLoadsBecomeEven(t *testing.T) {
 	f := func(nodes, targets int, mix string) {
 		t.Helper()
-		for seed := range seeds(t) {
-			w := newWorld(seed+1, nodes, targets, mix, 0.9)
-			before := w.worst()
+		for seed := range seedCount(t) {
+			w := newTestCluster(seed+1, nodes, targets, mix, 0.9)
+			before := w.maxLoadRatio()
 			o := Settle(w.view, w.now, w.targets, nil)
 			w.view, w.now = o.View, w.now.Add(time.Hour)
-			after := w.worst()
+			after := w.maxLoadRatio()
 			if after > 1.0501 || o.Most > max(targets/50, few)+1 {
 				t.Errorf("%d nodes, %d targets, %s, seed %d: from %.2f to %.3f after %d plans of up to %d targets", nodes, targets, mix, seed+1, before, after, o.Plans, o.Most)
 			}
@@ -118,8 +118,8 @@ func TestLoadsBecomeEven(t *testing.T) {
 
 // Whatever nodes own, a plan ends, moves no more than it may, and leaves no node busier
 // than the busiest one was.
-func TestAPlanNeverRaisesTheWorst(t *testing.T) {
-	for seed := range 300 * seeds(t) {
+func TestPlanNeverRaisesMaxLoad(t *testing.T) {
+	for seed := range 300 * seedCount(t) {
 		rnd := rand.New(rand.NewPCG(seed, 3))
 		nodes, targets := make([]Node, 1+rnd.IntN(8)), 0
 		load, total := map[string]Load{}, Load{}
@@ -168,7 +168,7 @@ func TestAPlanNeverRaisesTheWorst(t *testing.T) {
 func TestLogsBecomeEvenToo(t *testing.T) {
 	f := func(nodes, targets, logs int) {
 		t.Helper()
-		w := newWorld(3, nodes, targets, "zipf 0.8", 0.9)
+		w := newTestCluster(3, nodes, targets, "zipf 0.8", 0.9)
 		rnd := rand.New(rand.NewPCG(8, 9))
 		for i := range logs {
 			lines := 200 / math.Pow(float64(i+1), 0.8)
@@ -186,7 +186,7 @@ func TestLogsBecomeEvenToo(t *testing.T) {
 }
 
 func BenchmarkPlan100NodesMillionTargets(b *testing.B) {
-	w := newWorld(1, 100, 1_000_000, "zipf 0.8", 0.9)
+	w := newTestCluster(1, 100, 1_000_000, "zipf 0.8", 0.9)
 	nodes := Survey(w.view, w.now, w.now, w.targets)
 	for b.Loop() {
 		Plan(nodes)

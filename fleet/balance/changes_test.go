@@ -14,15 +14,15 @@ import (
 // the load is even again after eight plans, which take less than ten minutes.
 func TestLoadsBecomeEvenAgainAfterEachChange(t *testing.T) {
 	plans := map[int]int{}
-	for seed := range 50 * seeds(t) {
+	for seed := range 50 * seedCount(t) {
 		rnd := rand.New(rand.NewPCG(seed, 5))
 		mix := []string{"zipf 0.8", "zipf 1.1"}[seed%2]
-		w := newWorld(seed+1, 5, 300, mix, 0.5)
+		w := newTestCluster(seed+1, 5, 300, mix, 0.5)
 		for change := range 5 {
 			o := Settle(w.view, w.now, w.targets, nil)
 			w.view, w.now = o.View, w.now.Add(time.Duration(o.Plans+1)*time.Minute)
-			if plans[o.Plans]++; w.worst() > 1.05 || o.Plans > 8 {
-				t.Errorf("seed %d, %s, after %d changes: from %.2f to %.3f by %d plans", seed+1, mix, change, o.Before, w.worst(), o.Plans)
+			if plans[o.Plans]++; w.maxLoadRatio() > 1.05 || o.Plans > 8 {
+				t.Errorf("seed %d, %s, after %d changes: from %.2f to %.3f by %d plans", seed+1, mix, change, o.Before, w.maxLoadRatio(), o.Plans)
 			}
 			members := slices.Clone(w.view.Members())
 			if n := len(members); n < 5 || n == 5 && rnd.IntN(2) == 0 {

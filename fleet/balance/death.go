@@ -23,9 +23,9 @@ func Deaths(view owner.View, t time.Time, costs []Cost, names []string, capaciti
 		index[name] = i
 		capacity += cmp.Or(capacities[name], 1)
 	}
-	carried, left := make([]Load, len(names)), make([][]Load, len(names)) // left[a][b]: what b gets if a dies
-	for i := range left {
-		left[i] = make([]Load, len(names))
+	loads, inherited := make([]Load, len(names)), make([][]Load, len(names)) // left[a][b]: what b gets if a dies
+	for i := range inherited {
+		inherited[i] = make([]Load, len(names))
 	}
 	for _, c := range costs {
 		m, ok := view.OwnerOf(c.spot(), t)
@@ -33,19 +33,19 @@ func Deaths(view owner.View, t time.Time, costs []Cost, names []string, capaciti
 		if !ok || !known {
 			continue
 		}
-		total, carried[from] = total.Plus(c.Load), carried[from].Plus(c.Load)
-		if heir, ok := view.HeirOf(c.spot(), t); ok {
-			to := index[heir.Name]
-			left[from][to] = left[from][to].Plus(c.Load)
+		total, loads[from] = total.Plus(c.Load), loads[from].Plus(c.Load)
+		if successor, ok := view.HeirOf(c.spot(), t); ok {
+			to := index[successor.Name]
+			inherited[from][to] = inherited[from][to].Plus(c.Load)
 		}
 	}
 	shares, deaths := make([]Share, len(names)), make([]Death, len(names))
 	for i, name := range names {
 		own := cmp.Or(capacities[name], 1)
-		shares[i], deaths[i].Node = Share{name, carried[i].of(fairOf(total, own/capacity))}, name
+		shares[i], deaths[i].Node = Share{name, loads[i].ratioTo(fairShare(total, own/capacity))}, name
 		for j, survivor := range names {
-			fair := fairOf(total, cmp.Or(capacities[survivor], 1)/(capacity-own))
-			if load := carried[j].Plus(left[i][j]).of(fair); j != i && load >= deaths[i].Load {
+			fair := fairShare(total, cmp.Or(capacities[survivor], 1)/(capacity-own))
+			if load := loads[j].Plus(inherited[i][j]).ratioTo(fair); j != i && load >= deaths[i].Load {
 				deaths[i].Busiest, deaths[i].Load = survivor, load
 			}
 		}

@@ -8,17 +8,17 @@ import (
 
 // The keys of a node that dies fall to the next tokens, lent ones mostly to who had given
 // them. Nobody has more than 1.6 times the new mean then, whichever node it is.
-func TestADeathLeavesNobodyMuchTooMuch(t *testing.T) {
+func TestLoadAfterNodeFailureIsBounded(t *testing.T) {
 	most := 0.0
-	for seed := range 50 * seeds(t) {
-		w := newWorld(seed+1, 5, 300, "zipf 0.8", 0.5)
+	for seed := range 50 * seedCount(t) {
+		w := newTestCluster(seed+1, 5, 300, "zipf 0.8", 0.5)
 		even := Settle(w.view, w.now, w.targets, nil).View
 		w.now = w.now.Add(2 * time.Hour)
 		for i, m := range even.Members() {
 			rest := slices.Clone(even.Members())
 			rest[i].Until = w.now
 			w.view = even.With(rest...)
-			worst := w.worst()
+			worst := w.maxLoadRatio()
 			if most = max(most, worst); worst > 1.6 {
 				t.Errorf("seed %d: after the death of %s somebody has %.2f times the mean", seed+1, m.Name, worst)
 			}

@@ -6,20 +6,20 @@ const (
 	// FullAt is the part of its memory from which on a node is full.
 	FullAt = 0.8
 
-	// relief is the part of its fair share that a full node gives away at most: it may be
+	// maxShareReduction is the part of its fair share that a full node gives away at most: it may be
 	// full of something else than series.
-	relief = 0.25
+	maxShareReduction = 0.25
 )
 
-// fit makes the share of a full node so much smaller that memory is left with it.
-func (n *node) fit() {
+// reduceShareIfFull makes the share of a full node so much smaller that memory is left with it.
+func (n *node) reduceShareIfFull() {
 	if n.full = n.Memory > FullAt; n.full {
-		n.fair[0] = max(min(n.fair[0], n.has[0]*FullAt/n.Memory), n.fair[0]*(1-relief))
+		n.fair[0] = max(min(n.fair[0], n.load[0]*FullAt/n.Memory), n.fair[0]*(1-maxShareReduction))
 	}
 }
 
-// full returns the names of the nodes that are full.
-func (p *plan) full() (names []string) {
+// listFullNodes returns the names of the nodes that are full.
+func (p *plan) listFullNodes() (names []string) {
 	for _, n := range p.nodes {
 		if n.full {
 			names = append(names, n.Name)

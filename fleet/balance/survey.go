@@ -9,11 +9,11 @@ import (
 )
 
 const (
-	// held is how long what has moved stays where it is.
-	held = time.Hour
+	// holdPeriod is how long what has moved stays where it is.
+	holdPeriod = time.Hour
 
-	// grain is the part of its node's load from which on a target is a run by itself.
-	grain = 0.005
+	// ownRunThreshold is the part of its node's load from which on a target is a run by itself.
+	ownRunThreshold = 0.005
 )
 
 // A Cost is what one target costs who owns it.
@@ -26,16 +26,16 @@ type Cost struct {
 
 func (c Cost) spot() owner.Spot { return owner.Spot{Key: c.Key, Place: c.Place} }
 
-// A placed is a Cost with the token that serves it.
-type placed struct {
+// An assignedCost is a Cost with the token that serves it.
+type assignedCost struct {
 	Cost
 	token owner.Token
 	held  bool // see Arc
 }
 
-// after returns how far key is behind the token before: keys of one arc ascend by it,
+// arcPosition returns how far key is behind the token before: keys of one arc ascend by it,
 // around the end of the ring, too.
-func (p *placed) after() uint64 { return uint64(p.Key - p.token.At - 1) }
+func (p *assignedCost) arcPosition() uint64 { return uint64(p.Key - p.token.At - 1) }
 
 // Survey returns what each member that serves at t owns of these targets, by name.
 // What was lent within an hour stays, unless that was before changed, when a node last came
@@ -51,7 +51,7 @@ func Survey(view owner.View, t, changed time.Time, costs []Cost) []Node {
 			nodes[len(nodes)-1].Zone = m.Zone
 		}
 	}
-	owned, onHost := make([][]placed, len(nodes)), make([]Load, len(nodes))
+	owned, onHost := make([][]assignedCost, len(nodes)), make([]Load, len(nodes))
 	for _, c := range costs {
 		a, ok := view.Assign(c.spot(), t)
 		i, found := slices.BinarySearchFunc(nodes, a.Owner.Name, func(n Node, name string) int { return cmp.Compare(n.Name, name) })
@@ -60,11 +60,11 @@ func Survey(view owner.View, t, changed time.Time, costs []Cost) []Node {
 		case a.IsByHost:
 			onHost[i] = onHost[i].Plus(c.Load)
 		default:
-			owned[i] = append(owned[i], placed{c, a.Token, a.LentSince.After(changed) && t.Sub(a.LentSince) < held})
+			owned[i] = append(owned[i], assignedCost{c, a.Token, a.LentSince.After(changed) && t.Sub(a.LentSince) < holdPeriod})
 		}
 	}
 	for i := range nodes {
-		if nodes[i].Arcs = arcsOf(mergeKeys(owned[i])); onHost[i] != (Load{}) {
+		if nodes[i].Arcs = buildArcs(mergeKeys(owned[i])); onHost[i] != (Load{}) {
 			nodes[i].Arcs = append(nodes[i].Arcs, Fixed(onHost[i]))
 		}
 	}
@@ -72,9 +72,9 @@ func Survey(view owner.View, t, changed time.Time, costs []Cost) []Node {
 }
 
 // mergeKeys sorts targets by arc and key, and adds up those that can move only together.
-func mergeKeys(list []placed) (merged []placed) {
-	compare := func(a, b placed) int {
-		return cmp.Or(cmp.Compare(a.token.At, b.token.At), cmp.Compare(a.token.Zone, b.token.Zone), cmp.Compare(a.after(), b.after()))
+func mergeKeys(list []assignedCost) (merged []assignedCost) {
+	compare := func(a, b assignedCost) int {
+		return cmp.Or(cmp.Compare(a.token.At, b.token.At), cmp.Compare(a.token.Zone, b.token.Zone), cmp.Compare(a.arcPosition(), b.arcPosition()))
 	}
 	slices.SortFunc(list, compare)
 	merged = list[:0]
@@ -88,22 +88,22 @@ func mergeKeys(list []placed) (merged []placed) {
 	return merged
 }
 
-// arcsOf returns the arcs of a result of mergeKeys.
-func arcsOf(list []placed) (arcs []Arc) {
+// buildArcs returns the arcs of a result of mergeKeys.
+func buildArcs(list []assignedCost) (arcs []Arc) {
 	total := Load{}
 	for i := range list {
 		total = total.Plus(list[i].Load)
 	}
-	heavy := false // the run before is one target
+	needsNewRun := false // the run before is one target
 	for i, p := range list {
 		if i == 0 || p.token != list[i-1].token {
 			arcs = append(arcs, Arc{Held: p.held, Zone: p.token.Zone})
-			heavy = true
+			needsNewRun = true
 		}
 		a := &arcs[len(arcs)-1]
-		if alone := p.Load.of(total) > grain; alone || heavy {
+		if alone := p.Load.ratioTo(total) > ownRunThreshold; alone || needsNewRun {
 			a.Runs = append(a.Runs, Run{})
-			heavy = alone
+			needsNewRun = alone
 		}
 		r := &a.Runs[len(a.Runs)-1]
 		r.End, r.Targets, r.Load = p.Key, r.Targets+1, r.Load.Plus(p.Load)

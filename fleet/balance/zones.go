@@ -16,8 +16,8 @@ const (
 	returnLimit = 1.1  // up to this it takes them back
 )
 
-// crossingBudget is the part of all targets that one plan moves between zones at most.
-const crossingBudget = 0.05
+// crossZoneBudget is the part of all targets that one plan moves between zones at most.
+const crossZoneBudget = 0.05
 
 func hasLocalArcs(nodes []Node) bool {
 	isServed := map[string]bool{}
@@ -32,15 +32,15 @@ func hasLocalArcs(nodes []Node) bool {
 // planZones moves arcs between zones if that is needed, and otherwise within each zone.
 func planZones(nodes []Node) Advice {
 	p := newPlan(nodes)
-	advice, c := p.describe(), crossing{p, groupZones(p.nodes)}
-	busy := p.busy()
+	advice, c := p.newAdvice(), crossZonePlan{p, groupZones(p.nodes)}
+	busy := p.listBusyNodes()
 	c.returnArcs()
 	for _, z := range c.zones {
-		if z.load(Load{}) > Trigger {
-			c.relieve(z, until, func(a *arc) bool { return !z.isHomeOf(a) })
+		if z.loadWith(Load{}) > Trigger {
+			c.relieveZone(z, shedTo, func(a *arc) bool { return !z.isHomeOf(a) })
 		}
-		if z.load(Load{}) > overflowAt {
-			c.relieve(z, overflowTo, z.isHomeOf)
+		if z.loadWith(Load{}) > overflowAt {
+			c.relieveZone(z, overflowTo, z.isHomeOf)
 		}
 	}
 	if p.moved > 0 {
@@ -52,7 +52,7 @@ func planZones(nodes []Node) Advice {
 			advice.Busy = append(advice.Busy, z.planWithin(p)...)
 		}
 	}
-	advice.Moves, advice.After = p.moves, p.describe().Worst
+	advice.Moves, advice.After = p.moves, p.newAdvice().Worst
 	return advice
 }
 
@@ -77,23 +77,23 @@ func groupZones(nodes []*node) (zones []*zone) {
 
 func (z *zone) isHomeOf(a *arc) bool { return a.zone != "" && a.zone == z.name }
 
-// load returns the load of z with an addition, as a multiple of its fair share.
-func (z *zone) load(added Load) float64 {
+// loadWith returns the load of z with an addition, as a multiple of its fair share.
+func (z *zone) loadWith(added Load) float64 {
 	fair := Load{}
 	for _, n := range z.nodes {
-		added, fair = added.Plus(n.has), fair.Plus(n.fair)
+		added, fair = added.Plus(n.load), fair.Plus(n.fair)
 	}
-	return added.of(fair)
+	return added.ratioTo(fair)
 }
 
-// findTaker returns the least loaded node that is not short of memory, or nil.
-func (z *zone) findTaker() (taker *node) {
+// findRecipient returns the least loaded node that is not short of memory, or nil.
+func (z *zone) findRecipient() (best *node) {
 	for _, n := range z.nodes {
-		if !n.full && (taker == nil || n.has.of(n.fair) < taker.has.of(taker.fair)) {
-			taker = n
+		if !n.full && (best == nil || n.load.ratioTo(n.fair) < best.load.ratioTo(best.fair)) {
+			best = n
 		}
 	}
-	return taker
+	return best
 }
 
 // planWithin adds the moves within z to p, and returns the nodes that they relieve.
@@ -105,7 +105,7 @@ func (z *zone) planWithin(p *plan) (busy []string) {
 	advice := planGroup(nodes)
 	for _, m := range advice.Moves {
 		from, to := byName[m.From], byName[m.To]
-		from.has, to.has, p.moves = from.has.minus(m.Load), to.has.Plus(m.Load), append(p.moves, m)
+		from.load, to.load, p.moves = from.load.minus(m.Load), to.load.Plus(m.Load), append(p.moves, m)
 	}
 	if len(advice.Moves) == 0 {
 		return nil
@@ -113,62 +113,62 @@ func (z *zone) planWithin(p *plan) (busy []string) {
 	return advice.Busy
 }
 
-// A crossing is a plan of moves between zones.
-type crossing struct {
+// A crossZonePlan is a plan of moves between zones.
+type crossZonePlan struct {
 	*plan
 	zones []*zone
 }
 
 // returnArcs moves arcs back to their zones, as far as these have room.
-func (c crossing) returnArcs() {
+func (c crossZonePlan) returnArcs() {
 	for _, home := range c.zones {
 		for _, from := range c.nodes {
 			for _, a := range from.arcs {
 				if from.Zone == home.name || !home.isHomeOf(a) {
 					continue
 				}
-				to := home.findTaker()
-				if end, _ := c.findPiece(a, to, func(l Load) bool { return home.load(l) <= returnLimit }); end > 0 {
-					c.give(from, a, end, to)
+				to := home.findRecipient()
+				if end, _ := c.findPiece(a, to, func(l Load) bool { return home.loadWith(l) <= returnLimit }); end > 0 {
+					c.moveRuns(from, a, end, to)
 				}
 			}
 		}
 	}
 }
 
-// relieve moves the eligible arcs of z to the least loaded zone, until z is down to a limit.
-func (c crossing) relieve(z *zone, limit float64, isEligible func(*arc) bool) {
-	for givers := slices.Clone(z.nodes); len(givers) > 0 && z.load(Load{}) > limit; {
-		from := slices.MaxFunc(givers, func(a, b *node) int { return cmp.Compare(a.has.of(a.fair), b.has.of(b.fair)) })
-		other := slices.MinFunc(c.zones, func(a, b *zone) int { return cmp.Compare(a.load(Load{}), b.load(Load{})) })
-		helps := func(l Load) bool { return other.load(l) <= z.load(Load{}.minus(l)) }
-		best, most := offer{to: other.findTaker()}, 0.0
+// relieveZone moves the eligible arcs of z to the least loaded zone, until z is down to a limit.
+func (c crossZonePlan) relieveZone(z *zone, limit float64, isEligible func(*arc) bool) {
+	for donors := slices.Clone(z.nodes); len(donors) > 0 && z.loadWith(Load{}) > limit; {
+		from := slices.MaxFunc(donors, func(a, b *node) int { return cmp.Compare(a.load.ratioTo(a.fair), b.load.ratioTo(b.fair)) })
+		other := slices.MinFunc(c.zones, func(a, b *zone) int { return cmp.Compare(a.loadWith(Load{}), b.loadWith(Load{})) })
+		helps := func(l Load) bool { return other.loadWith(l) <= z.loadWith(Load{}.minus(l)) }
+		best, most := candidateMove{to: other.findRecipient()}, 0.0
 		for _, a := range from.arcs {
 			if !isEligible(a) {
 				continue
 			}
-			if end, load := c.findPiece(a, best.to, helps); load.of(from.fair) > most { // large pieces need few loans
-				best.arc, best.end, most = a, end, load.of(from.fair)
+			if end, load := c.findPiece(a, best.to, helps); load.ratioTo(from.fair) > most { // large pieces need few loans
+				best.arc, best.end, most = a, end, load.ratioTo(from.fair)
 			}
 		}
 		if best.arc == nil {
-			givers = slices.DeleteFunc(givers, func(n *node) bool { return n == from })
+			donors = slices.DeleteFunc(donors, func(n *node) bool { return n == from })
 			continue
 		}
-		c.give(from, best.arc, best.end, best.to)
+		c.moveRuns(from, best.arc, best.end, best.to)
 	}
 }
 
 // findPiece returns the end and the load of the longest piece of an arc that may move to a node and
 // that fits. The end is 0 if there is none.
-func (c crossing) findPiece(a *arc, to *node, fits func(Load) bool) (end int, load Load) {
+func (c crossZonePlan) findPiece(a *arc, to *node, fits func(Load) bool) (end int, load Load) {
 	if a.held || to == nil {
 		return 0, Load{}
 	}
-	left := max(few, int(crossingBudget*float64(c.targets))) - c.moved
+	left := max(minMoveBudget, int(crossZoneBudget*float64(c.targets))) - c.moved
 	for i := a.first; i < len(a.runs); i++ {
 		more := load.Plus(a.runs[i].Load)
-		if left -= a.runs[i].Targets; left < 0 || to.has.Plus(more).of(to.fair) > max(c.worst, overflowAt) || !fits(more) {
+		if left -= a.runs[i].Targets; left < 0 || to.load.Plus(more).ratioTo(to.fair) > max(c.worst, overflowAt) || !fits(more) {
 			break
 		}
 		end, load = i+1, more

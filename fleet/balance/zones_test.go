@@ -8,9 +8,9 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// newZonedWorld returns that many nodes in each zone. Target i is in zones[i mod len(zones)].
-func newZonedWorld(seed uint64, nodes []int, zones ...int) *world {
-	w := newWorld(seed, 30, 6000, "zipf 0.8", 0.5)
+// newZonedCluster returns that many nodes in each zone. Target i is in zones[i mod len(zones)].
+func newZonedCluster(seed uint64, nodes []int, zones ...int) *testCluster {
+	w := newTestCluster(seed, 30, 6000, "zipf 0.8", 0.5)
 	w.setZones(nodes)
 	for i := range w.targets {
 		w.targets[i].Place = owner.NewPlace(owner.Location{Zone: fmt.Sprint("z", zones[i%len(zones)])})
@@ -18,7 +18,7 @@ func newZonedWorld(seed uint64, nodes []int, zones ...int) *world {
 	return w
 }
 
-func (w *world) setZones(nodes []int) {
+func (w *testCluster) setZones(nodes []int) {
 	var members []owner.Member
 	for zone, n := range nodes {
 		for i := range n {
@@ -30,7 +30,7 @@ func (w *world) setZones(nodes []int) {
 
 // settleZones follows all plans. It returns the load of the busiest node and the part of all load
 // that crosses zones.
-func (w *world) settleZones(t *testing.T) (worst, across float64) {
+func (w *testCluster) settleZones(t *testing.T) (worst, across float64) {
 	t.Helper()
 	o := Settle(w.view, w.now, w.targets, nil)
 	if o.Plans == maxPlans {
@@ -54,7 +54,7 @@ func TestZonesAreBalanced(t *testing.T) {
 	f := func(nodes, zones []int, maxLoad, maxAcross float64) {
 		t.Helper()
 		for seed := range uint64(3) {
-			worst, across := newZonedWorld(seed, nodes, zones...).settleZones(t)
+			worst, across := newZonedCluster(seed, nodes, zones...).settleZones(t)
 			t.Logf("nodes %v, targets in %v: load %.2f, %.0f %% across", nodes, zones, worst, 100*across)
 			if worst > maxLoad || across > maxAcross {
 				t.Errorf("seed %d: want a load of %.2f and %.0f %% at most", seed, maxLoad, 100*maxAcross)
@@ -71,7 +71,7 @@ func TestZonesAreBalanced(t *testing.T) {
 }
 
 func TestOverflowReturnsWhenTheZoneHasRoom(t *testing.T) {
-	w := newZonedWorld(1, []int{3, 1, 1}, 0, 1, 2)
+	w := newZonedCluster(1, []int{3, 1, 1}, 0, 1, 2)
 	if _, across := w.settleZones(t); across < 0.1 {
 		t.Fatalf("only %.0f %% cross zones", 100*across)
 	}
@@ -82,7 +82,7 @@ func TestOverflowReturnsWhenTheZoneHasRoom(t *testing.T) {
 }
 
 func TestTargetsOnTheHostOfTheirOwnerStay(t *testing.T) {
-	w := newWorld(1, 3, 600, "equal", 1)
+	w := newTestCluster(1, 3, 600, "equal", 1)
 	members := []owner.Member{{Name: "a", Host: owner.HostKey("busy"), Zone: "z", Locality: owner.LocalityHost}, {Name: "b", Zone: "z", Locality: owner.LocalityHost}}
 	w.view = owner.NewView(members...)
 	for i := range w.targets {

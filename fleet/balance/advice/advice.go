@@ -76,30 +76,30 @@ type Peer struct {
 }
 
 const (
-	every    = time.Minute      // between two plans
-	patience = 5 * time.Second  // for the answers
-	ahead    = 10 * time.Second // from a plan to its date: two leads
-	soon     = 30 * time.Second // after a change for which no plan is made at least
-	horizon  = 24 * time.Hour   // up to which dates are looked for
+	planInterval   = time.Minute      // between two plans
+	requestTimeout = 5 * time.Second  // for the answers
+	planLead       = 10 * time.Second // from a plan to its date: two leads
+	minSettleTime  = 30 * time.Second // after a change for which no plan is made at least
+	horizon        = 24 * time.Hour   // up to which dates are looked for
 )
 
 // An Adviser is this node's part in evening loads out. Its methods may be called by
 // any goroutine.
 type Adviser struct {
-	cfg    Config
-	meters *meters
+	cfg     Config
+	metrics *metrics
 
 	mu    sync.Mutex
 	state *balance.State // nil: this node is not the adviser, or knows nothing yet
-	cause cause          // of the last plan
+	cause moveCause      // of the last plan
 }
 
 // New returns an Adviser that asks nobody before Run.
 func New(cfg Config) *Adviser {
 	a := &Adviser{cfg: cfg}
-	a.meters = newMeters(a)
+	a.metrics = newMetrics(a)
 	if cfg.Registry != nil {
-		cfg.Registry.MustRegister(a.meters)
+		cfg.Registry.MustRegister(a.metrics)
 	}
 	return a
 }
@@ -113,22 +113,22 @@ func (a *Adviser) State() *balance.State {
 
 // Run makes a plan each minute while this node is the adviser, until ctx is done.
 func (a *Adviser) Run(ctx context.Context) {
-	var past memory
-	for wait := every; ; {
+	var history roundHistory
+	for wait := planInterval; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(wait):
 		}
 		var state *balance.State
-		switch wait = every; {
+		switch wait = planInterval; {
 		case a.cfg.Mode == Off:
-			a.giveBack()
-		case a.leads():
-			state, wait = a.round(ctx, &past)
-			a.warn(a.State(), state)
+			a.endAllLoans()
+		case a.isAdviser():
+			state, wait = a.runRound(ctx, &history)
+			a.logNewWarnings(a.State(), state)
 		default:
-			past = memory{}
+			history = roundHistory{}
 		}
 		a.mu.Lock()
 		a.state = state
@@ -136,15 +136,15 @@ func (a *Adviser) Run(ctx context.Context) {
 	}
 }
 
-// giveBack ends the loans that this node has from a life in another mode.
-func (a *Adviser) giveBack() {
-	if held := a.held(a.cfg.View.Load()); len(held) > 0 {
-		a.lend(time.Now().Round(0).Add(ahead), nil, held)
+// endAllLoans ends the loans that this node has from a life in another mode.
+func (a *Adviser) endAllLoans() {
+	if held := a.listHeldTokens(a.cfg.View.Load()); len(held) > 0 {
+		a.changeLoans(time.Now().Round(0).Add(planLead), nil, held)
 	}
 }
 
-// lend changes the loans of this node.
-func (a *Adviser) lend(date time.Time, take, giveUp []owner.Token) roster.Reply {
+// changeLoans changes the loans of this node.
+func (a *Adviser) changeLoans(date time.Time, take, giveUp []owner.Token) roster.Reply {
 	if a.cfg.LendTokens != nil {
 		return a.cfg.LendTokens(date, take, giveUp)
 	}
@@ -156,8 +156,8 @@ func (a *Adviser) lend(date time.Time, take, giveUp []owner.Token) roster.Reply 
 	return a.cfg.Lend(date, takeKeys, giveUpKeys)
 }
 
-// held returns the tokens that are lent to this node without an end.
-func (a *Adviser) held(view owner.View) (tokens []owner.Token) {
+// listHeldTokens returns the tokens that are lent to this node without an end.
+func (a *Adviser) listHeldTokens(view owner.View) (tokens []owner.Token) {
 	for _, l := range view.Loans() {
 		if l.Holder == a.cfg.Self && l.Until.IsZero() {
 			tokens = append(tokens, l.Token())
@@ -166,8 +166,8 @@ func (a *Adviser) held(view owner.View) (tokens []owner.Token) {
 	return tokens
 }
 
-// warn logs what no placement can solve, when it begins.
-func (a *Adviser) warn(before, now *balance.State) {
+// logNewWarnings logs what no placement can solve, when it begins.
+func (a *Adviser) logNewWarnings(before, now *balance.State) {
 	before = cmp.Or(before, &balance.State{})
 	for _, g := range now.Giants {
 		if !slices.ContainsFunc(before.Giants, func(known balance.Heavy) bool { return known.URL == g.URL }) {
@@ -181,8 +181,8 @@ func (a *Adviser) warn(before, now *balance.State) {
 	}
 }
 
-// leads reports whether this node is the adviser.
-func (a *Adviser) leads() bool {
+// isAdviser reports whether this node is the adviser.
+func (a *Adviser) isAdviser() bool {
 	now := time.Now().Round(0)
 	lends := map[string]bool{}
 	for _, p := range a.cfg.Peers() {

@@ -23,9 +23,9 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// A town is nodes that see the same cluster, and targets of which each node knows what
+// A testCluster is nodes that see the same cluster, and targets of which each node knows what
 // its own cost.
-type town struct {
+type testCluster struct {
 	view     *cell.Cell[owner.View]
 	targets  []status.Cost
 	advisers map[string]*Adviser
@@ -38,8 +38,8 @@ type town struct {
 	mu sync.Mutex // held while loans or targets change
 }
 
-func newTown(nodes, targets int, mode Mode) *town {
-	w := &town{advisers: map[string]*Adviser{}, configs: map[string]string{}}
+func newTestCluster(nodes, targets int, mode Mode) *testCluster {
+	w := &testCluster{advisers: map[string]*Adviser{}, configs: map[string]string{}}
 	var members []owner.Member
 	for i := range nodes {
 		members = append(members, owner.Member{Name: fmt.Sprint("node-", i)})
@@ -51,12 +51,12 @@ func newTown(nodes, targets int, mode Mode) *town {
 		w.targets = append(w.targets, status.Cost{Key: owner.Key(rnd.Uint64()), Shared: true, Series: series, SamplesPerSecond: float64(series) / 15})
 	}
 	for _, m := range members {
-		w.advisers[m.Name] = w.adviser(m.Name, mode)
+		w.advisers[m.Name] = w.newAdviser(m.Name, mode)
 	}
 	return w
 }
 
-func (w *town) adviser(name string, mode Mode) *Adviser {
+func (w *testCluster) newAdviser(name string, mode Mode) *Adviser {
 	return New(Config{
 		Self: name, Mode: mode, View: w.view, Log: slog.New(slog.DiscardHandler),
 		Costs: func() []status.Cost {
@@ -78,20 +78,20 @@ func (w *town) adviser(name string, mode Mode) *Adviser {
 			}
 			return list
 		},
-		Ask: func(ctx context.Context, node string, question []byte) ([]byte, error) {
+		Ask: func(ctx context.Context, node string, request []byte) ([]byte, error) {
 			if node == w.silent {
 				return nil, errors.New("no answer")
 			}
-			answer, err := w.advisers[node].Answer(ctx, name, question)
-			w.bytes.Add(int64(len(question) + len(answer)))
-			return answer, err
+			response, err := w.advisers[node].Answer(ctx, name, request)
+			w.bytes.Add(int64(len(request) + len(response)))
+			return response, err
 		},
 		Lend: func(date time.Time, take, giveUp []owner.Key) roster.Reply { return w.lend(name, date, take, giveUp) },
 	})
 }
 
 // lend does what a roster does.
-func (w *town) lend(name string, date time.Time, take, giveUp []owner.Key) roster.Reply {
+func (w *testCluster) lend(name string, date time.Time, take, giveUp []owner.Key) roster.Reply {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	view := w.view.Load()
@@ -109,10 +109,10 @@ func (w *town) lend(name string, date time.Time, take, giveUp []owner.Key) roste
 }
 
 // run lets all advisers run for a while.
-func (w *town) run(t *testing.T, d time.Duration) { w.during(t, func() { time.Sleep(d) }) }
+func (w *testCluster) run(t *testing.T, d time.Duration) { w.runDuring(t, func() { time.Sleep(d) }) }
 
-// during lets all advisers run until f returns.
-func (w *town) during(t *testing.T, f func()) {
+// runDuring lets all advisers run until f returns.
+func (w *testCluster) runDuring(t *testing.T, f func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	for _, a := range w.advisers {
@@ -123,8 +123,8 @@ func (w *town) during(t *testing.T, f func()) {
 	wg.Wait()
 }
 
-// worst returns the series of the busiest node over the mean.
-func (w *town) worst() float64 {
+// maxLoadRatio returns the series of the busiest node over the mean.
+func (w *testCluster) maxLoadRatio() float64 {
 	load, total := map[string]int{}, 0
 	for _, c := range w.targets {
 		m, _ := w.view.Load().Owner(c.Key, time.Now())
@@ -140,10 +140,10 @@ func (w *town) worst() float64 {
 
 func TestLoadBecomesEvenAndThenNothingMoves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(5, 300, On)
-		before := w.worst()
+		w := newTestCluster(5, 300, On)
+		before := w.maxLoadRatio()
 		w.run(t, 10*time.Minute+time.Second)
-		if after := w.worst(); after > 1.05 {
+		if after := w.maxLoadRatio(); after > 1.05 {
 			t.Errorf("the busiest node has %.2f times the mean after ten minutes, and had %.2f", after, before)
 		}
 		loans := w.view.Load().Loans()
@@ -159,9 +159,9 @@ func TestLoadBecomesEvenAndThenNothingMoves(t *testing.T) {
 	})
 }
 
-func TestAnAdviserThatMayNotActTellsWhatItWouldDo(t *testing.T) {
+func TestAdviseModeOnlyReportsMoves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(5, 300, Advise)
+		w := newTestCluster(5, 300, Advise)
 		w.run(t, 5*time.Minute+time.Second)
 		s := w.advisers["node-0"].State()
 		if s == nil || s.Acts || s.Targets == 0 || s.After >= s.Worst || s.Paused != "" || len(s.Loads) != 5 {
@@ -173,11 +173,11 @@ func TestAnAdviserThatMayNotActTellsWhatItWouldDo(t *testing.T) {
 	})
 }
 
-func TestNothingMovesWhileSomethingIsInTheWay(t *testing.T) {
-	f := func(reason string, change func(w *town)) {
+func TestObstaclesPauseBalancing(t *testing.T) {
+	f := func(reason string, change func(w *testCluster)) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
-			w := newTown(5, 300, On)
+			w := newTestCluster(5, 300, On)
 			change(w)
 			w.run(t, 3*time.Minute+time.Second)
 			for _, a := range w.advisers {
@@ -190,24 +190,24 @@ func TestNothingMovesWhileSomethingIsInTheWay(t *testing.T) {
 			}
 		})
 	}
-	f("node-3 knows no loans", func(w *town) { w.lends = func(node string) bool { return node != "node-3" } })
-	f("node-3 knows no loans", func(w *town) { // nor the question
+	f("node-3 knows no loans", func(w *testCluster) { w.lends = func(node string) bool { return node != "node-3" } })
+	f("node-3 knows no loans", func(w *testCluster) { // nor the question
 		w.lends, w.silent = func(node string) bool { return node != "node-3" }, "node-3"
 	})
-	f("node-0 and node-2 run different configurations", func(w *town) { w.configs["node-2"] = "new" })
-	f("node-2 runs with --cluster.balance=advise", func(w *town) { w.advisers["node-2"] = w.adviser("node-2", Advise) })
-	f("are about to", func(w *town) {
+	f("node-0 and node-2 run different configurations", func(w *testCluster) { w.configs["node-2"] = "new" })
+	f("node-2 runs with --cluster.balance=advise", func(w *testCluster) { w.advisers["node-2"] = w.newAdviser("node-2", Advise) })
+	f("are about to", func(w *testCluster) {
 		members := slices.Clone(w.view.Load().Members())
 		members[4].Until = time.Now().Add(time.Hour)
 		w.view.Set(w.view.Load().With(members...))
 	})
-	f("node-1 does not say what it owns", func(w *town) { w.silent = "node-1" })
+	f("node-1 does not say what it owns", func(w *testCluster) { w.silent = "node-1" })
 }
 
 // A target that is more than a fair share is named, and the others are evened out.
-func TestAGiantIsNamed(t *testing.T) {
+func TestGiantIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(5, 300, On)
+		w := newTestCluster(5, 300, On)
 		giant := &w.targets[7]
 		for _, c := range w.targets {
 			giant.Series += c.Series / 2
@@ -228,10 +228,10 @@ func TestAGiantIsNamed(t *testing.T) {
 // Of nodes with different limits each gets its share. One that is short of memory gives
 // some of it away, and if all are, people learn how many more it takes.
 func TestSharesFollowMemory(t *testing.T) {
-	f := func(check func(w *town, s *balance.State) bool, memory ...[2]int64) {
+	f := func(check func(w *testCluster, s *balance.State) bool, memory ...[2]int64) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
-			w := newTown(4, 400, On)
+			w := newTestCluster(4, 400, On)
 			w.memory = map[string][2]int64{}
 			for i, m := range memory {
 				w.memory[fmt.Sprint("node-", i)] = m
@@ -242,13 +242,13 @@ func TestSharesFollowMemory(t *testing.T) {
 			}
 		})
 	}
-	f(func(w *town, s *balance.State) bool {
-		return w.part("node-3") > 0.38 && w.part("node-3") < 0.42 && s.Worst < 1.05 && s.Room == balance.Room{Needed: 2}
+	f(func(w *testCluster, s *balance.State) bool {
+		return w.seriesFraction("node-3") > 0.38 && w.seriesFraction("node-3") < 0.42 && s.Worst < 1.05 && s.Room == balance.Room{Needed: 2}
 	}, [2]int64{100, 30}, [2]int64{100, 30}, [2]int64{100, 30}, [2]int64{200, 60})
-	f(func(w *town, s *balance.State) bool {
-		return w.part("node-1") < 0.22 && slices.Equal(s.Full, []string{"node-1"}) && s.Room.Missing == 0
+	f(func(w *testCluster, s *balance.State) bool {
+		return w.seriesFraction("node-1") < 0.22 && slices.Equal(s.Full, []string{"node-1"}) && s.Room.Missing == 0
 	}, [2]int64{100, 60}, [2]int64{100, 95}, [2]int64{100, 60}, [2]int64{100, 60})
-	f(func(_ *town, s *balance.State) bool {
+	f(func(_ *testCluster, s *balance.State) bool {
 		return s.Targets == 0 && len(s.Full) == 4 && s.Room.Needed == 5 && s.Room.Missing == 1 && s.Room.Series > 0
 	}, [2]int64{100, 95}, [2]int64{100, 95}, [2]int64{100, 95}, [2]int64{100, 95})
 }
@@ -256,7 +256,7 @@ func TestSharesFollowMemory(t *testing.T) {
 // A log has no series. It counts as metrics that cost as much.
 func TestANodeThatIsBusyWithLogsHasFewerMetrics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(4, 400, On)
+		w := newTestCluster(4, 400, On)
 		total := 0
 		for _, c := range w.targets {
 			total += c.Series
@@ -268,14 +268,14 @@ func TestANodeThatIsBusyWithLogsHasFewerMetrics(t *testing.T) {
 			}
 		}
 		w.run(t, 20*time.Minute+time.Second)
-		if part := w.part("node-2"); part > 0.20 || part < 0.16 { // (1.1/4 - 0.1) / 1
+		if part := w.seriesFraction("node-2"); part > 0.20 || part < 0.16 { // (1.1/4 - 0.1) / 1
 			t.Errorf("it has %.2f of the series", part)
 		}
 	})
 }
 
-// part returns which part of all series a node has.
-func (w *town) part(name string) float64 {
+// seriesFraction returns which part of all series a node has.
+func (w *testCluster) seriesFraction(name string) float64 {
 	has, total := 0, 0
 	for _, c := range w.targets {
 		if m, _ := w.view.Load().Owner(c.Key, time.Now()); m.Name == name {
@@ -292,12 +292,12 @@ func FuzzHoldings(f *testing.F) {
 	f.Add([]byte(`[{"arcs":[{"r":[{"e":"7","n":-1,"l":[-900,1e300]},{"n":0,"l":[1e308,1]}]},{"h":true,"r":null}]},{"load":[1e308,1e308]}]`))
 	f.Add([]byte(`[{"capacity":5,"used":5,"load":[9,1],"arcs":[{"r":[{"e":"7","n":1,"l":[9,1]}]}]},{"capacity":9,"used":1}]`))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		var list []holding
+		var list []loadReport
 		if json.Unmarshal(text, &list) == nil {
-			advice := balance.Plan(nodesOf(list))
+			advice := balance.Plan(toPlanNodes(list))
 			advice.State(time.Time{}, func(owner.Key) (name, unit string) { return "", "" })
-			roomOf(list)
-			disagreement(list)
+			computeRoom(list)
+			describeDisagreement(list)
 		}
 	})
 }

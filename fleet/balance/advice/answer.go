@@ -13,27 +13,27 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// A holding is what a node owns.
-type holding struct {
-	Name     string          `json:"-"`
-	Mode     Mode            `json:"mode"`             // "": its version does not say
-	View     uint64          `json:"view,string"`      // digest
-	Config   string          `json:"config"`           // hash
-	Capacity int64           `json:"capacity"`         // bytes of memory; 0: there is no limit
-	Used     int64           `json:"used"`             // of them; 0: not known
-	Behind   time.Duration   `json:"behind,omitempty"` // see Config.Behind
-	Fault    string          `json:"fault,omitempty"`  // see Config.Fault
-	Lists    map[string]list `json:"lists"`            // by component; nil: its version does not say
-	Zone     string          `json:"zone,omitempty"`   // as in balance.Node
-	Load     balance.Load    `json:"load"`
-	Arcs     []balance.Arc   `json:"arcs,omitempty"`
+// A loadReport is what a node owns.
+type loadReport struct {
+	Name     string                `json:"-"`
+	Mode     Mode                  `json:"mode"`             // "": its version does not say
+	View     uint64                `json:"view,string"`      // digest
+	Config   string                `json:"config"`           // hash
+	Capacity int64                 `json:"capacity"`         // bytes of memory; 0: there is no limit
+	Used     int64                 `json:"used"`             // of them; 0: not known
+	Behind   time.Duration         `json:"behind,omitempty"` // see Config.Behind
+	Fault    string                `json:"fault,omitempty"`  // see Config.Fault
+	Lists    map[string]listDigest `json:"lists"`            // by component; nil: its version does not say
+	Zone     string                `json:"zone,omitempty"`   // as in balance.Node
+	Load     balance.Load          `json:"load"`
+	Arcs     []balance.Arc         `json:"arcs,omitempty"`
 }
 
-// full reports whether the node is short of memory.
-func (h holding) full() bool { return partOf(h.Used, h.Capacity) > balance.FullAt }
+// isFull reports whether the node is short of memory.
+func (h loadReport) isFull() bool { return memoryUsage(h.Used, h.Capacity) > balance.FullAt }
 
-// A cause is why targets move at a date.
-type cause struct {
+// A moveCause is why targets move at a date.
+type moveCause struct {
 	date time.Time
 	busy []string // see balance.Advice
 }
@@ -51,52 +51,52 @@ func (a *Adviser) Busy(date time.Time) []string {
 
 // Answer answers the adviser: see member.Answer.
 func (a *Adviser) Answer(_ context.Context, _ string, text []byte) ([]byte, error) {
-	var q question
-	if err := json.Unmarshal(text, &q); err != nil {
+	var req peerRequest
+	if err := json.Unmarshal(text, &req); err != nil {
 		return nil, fmt.Errorf("decode question: %w", err)
 	}
-	switch q.Want {
+	switch req.Want {
 	case wantLoad, wantArcs:
-		return json.Marshal(a.holding(q))
+		return json.Marshal(a.buildLoadReport(req))
 	case wantNote:
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		a.cause = cause{q.Date, q.Busy}
+		a.cause = moveCause{req.Date, req.Busy}
 		return json.Marshal("")
 	case wantLend:
 		if a.cfg.Mode != On {
 			return nil, fmt.Errorf("--cluster.balance is %s here", a.cfg.Mode)
 		}
-		take, leave := joinTokens(q.Take, q.TakeZoned), joinTokens(q.Leave, q.LeaveZoned)
-		if len(take) > 0 && partOf(a.cfg.Used(), a.cfg.Capacity()) > balance.FullAt {
+		take, leave := joinTokens(req.Take, req.TakeZoned), joinTokens(req.Leave, req.LeaveZoned)
+		if len(take) > 0 && memoryUsage(a.cfg.Used(), a.cfg.Capacity()) > balance.FullAt {
 			return json.Marshal(roster.Full.String())
 		}
-		return json.Marshal(a.lend(q.Date, take, a.givenUp(leave)).String())
+		return json.Marshal(a.changeLoans(req.Date, take, a.listLoansToEnd(leave)).String())
 	}
-	return nil, fmt.Errorf("%q is not known to this version", q.Want)
+	return nil, fmt.Errorf("%q is not known to this version", req.Want)
 }
 
-// holding returns what this node owns, arc by arc if that is wanted.
-func (a *Adviser) holding(q question) holding {
+// buildLoadReport returns what this node owns, arc by arc if that is wanted.
+func (a *Adviser) buildLoadReport(req peerRequest) loadReport {
 	now, view := time.Now().Round(0), a.cfg.View.Load()
-	h := holding{Mode: a.cfg.Mode, View: view.Digest(now), Config: a.cfg.ConfigHash(), Capacity: a.cfg.Capacity(), Used: a.cfg.Used()}
+	h := loadReport{Mode: a.cfg.Mode, View: view.Digest(now), Config: a.cfg.ConfigHash(), Capacity: a.cfg.Capacity(), Used: a.cfg.Used()}
 	if a.cfg.Behind != nil {
 		h.Behind = a.cfg.Behind()
 	}
 	a.addFitness(&h)
 	var costs []balance.Cost
-	stays := balance.Load{}
+	fixed := balance.Load{}
 	for _, c := range a.cfg.Costs() {
 		load := balance.Load{float64(c.Series), c.SamplesPerSecond}.Plus(balance.Others(c.Memory, c.CPU))
 		if c.Shared {
 			costs = append(costs, balance.Cost{Key: view.Locate(c.Spot(), now), Load: load, Place: c.Place})
 		} else {
-			stays = stays.Plus(load)
+			fixed = fixed.Plus(load)
 		}
 	}
-	for _, n := range balance.Survey(view, now, q.Date, costs) {
+	for _, n := range balance.Survey(view, now, req.Date, costs) {
 		if n.Name == a.cfg.Self {
-			h.Zone, h.Arcs = n.Zone, append(n.Arcs, balance.Fixed(stays))
+			h.Zone, h.Arcs = n.Zone, append(n.Arcs, balance.Fixed(fixed))
 		}
 	}
 	for _, arc := range h.Arcs {
@@ -104,63 +104,63 @@ func (a *Adviser) holding(q question) holding {
 			h.Load = h.Load.Plus(r.Load)
 		}
 	}
-	if q.Want != wantArcs {
+	if req.Want != wantArcs {
 		h.Arcs = nil
 	}
 	return h
 }
 
-// givenUp returns which loans of this node end when it leaves some of its keys to
+// listLoansToEnd returns which loans of this node end when it leaves some of its keys to
 // others: those that others take over, and those without which all would be the same,
 // because the arc after them is this node's, too, and stays whole. Loans with a zone also end if
 // the cluster has no locality any more.
-func (a *Adviser) givenUp(leave []owner.Token) []owner.Token {
+func (a *Adviser) listLoansToEnd(leave []owner.Token) []owner.Token {
 	now, view := time.Now().Round(0), a.cfg.View.Load()
 	assign := func(key owner.Key, zone string) owner.Assignment {
 		found, _ := view.Assign(owner.Spot{Key: key, Place: owner.NewPlace(owner.Location{Zone: zone})}, now)
 		return found
 	}
-	cut := map[owner.Token]bool{} // arcs by their tokens
+	isSplit := map[owner.Token]bool{} // arcs by their tokens
 	for _, t := range leave {
-		cut[assign(t.At, t.Zone).Token] = true
+		isSplit[assign(t.At, t.Zone).Token] = true
 	}
-	return slices.DeleteFunc(a.held(view), func(t owner.Token) bool {
+	return slices.DeleteFunc(a.listHeldTokens(view), func(t owner.Token) bool {
 		next := assign(t.At+1, t.Zone)
 		if slices.Contains(leave, t) || next.Token.Zone != t.Zone {
 			return false
 		}
-		return next.Owner.Name != a.cfg.Self || cut[next.Token]
+		return next.Owner.Name != a.cfg.Self || isSplit[next.Token]
 	})
 }
 
-// partOf returns which part of its memory a node uses; 0: that is not known.
-func partOf(used, capacity int64) float64 {
+// memoryUsage returns which part of its memory a node uses; 0: that is not known.
+func memoryUsage(used, capacity int64) float64 {
 	if capacity <= 0 {
 		return 0
 	}
 	return float64(used) / float64(capacity)
 }
 
-// roomOf returns whether there is room for what nodes carry.
-func roomOf(holdings []holding) balance.Room {
-	limits := make([]int64, len(holdings))
-	for i, h := range holdings {
+// computeRoom returns whether there is room for what nodes carry.
+func computeRoom(reports []loadReport) balance.Room {
+	limits := make([]int64, len(reports))
+	for i, h := range reports {
 		limits[i] = h.Capacity
 	}
-	return balance.RoomOf(nodesOf(holdings), limits)
+	return balance.RoomOf(toPlanNodes(reports), limits)
 }
 
-// nodesOf returns what Plan needs. Shares follow the memory that nodes may use, if all
+// toPlanNodes returns what Plan needs. Shares follow the memory that nodes may use, if all
 // of them have a limit.
-func nodesOf(holdings []holding) []balance.Node {
-	limited := !slices.ContainsFunc(holdings, func(h holding) bool { return h.Capacity <= 0 })
-	nodes := make([]balance.Node, len(holdings))
-	for i, h := range holdings {
-		if nodes[i] = (balance.Node{Name: h.Name, Memory: partOf(h.Used, h.Capacity), Zone: h.Zone, Arcs: h.Arcs}); h.Arcs == nil {
+func toPlanNodes(reports []loadReport) []balance.Node {
+	limited := !slices.ContainsFunc(reports, func(h loadReport) bool { return h.Capacity <= 0 })
+	nodes := make([]balance.Node, len(reports))
+	for i, h := range reports {
+		if nodes[i] = (balance.Node{Name: h.Name, Memory: memoryUsage(h.Used, h.Capacity), Zone: h.Zone, Arcs: h.Arcs}); h.Arcs == nil {
 			nodes[i].Arcs = []balance.Arc{balance.Fixed(h.Load)}
 		}
 		if limited {
-			nodes[i].Capacity = float64(h.Capacity) / float64(holdings[0].Capacity)
+			nodes[i].Capacity = float64(h.Capacity) / float64(reports[0].Capacity)
 		}
 	}
 	return nodes
@@ -171,8 +171,8 @@ const backlogAfter = 5 * time.Second
 
 // describeBacklog names a node with a backlog, or returns "". The new owner of a target would have
 // to wait for that backlog.
-func describeBacklog(holdings []holding) string {
-	for _, h := range holdings {
+func describeBacklog(reports []loadReport) string {
+	for _, h := range reports {
 		if h.Behind >= backlogAfter {
 			return fmt.Sprintf("%s has a backlog of %s for a receiver", h.Name, h.Behind.Round(time.Second))
 		}
@@ -180,15 +180,15 @@ func describeBacklog(holdings []holding) string {
 	return ""
 }
 
-// disagreement says in what nodes differ, or "".
-func disagreement(holdings []holding) string {
-	for _, h := range holdings {
+// describeDisagreement says in what nodes differ, or "".
+func describeDisagreement(reports []loadReport) string {
+	for _, h := range reports {
 		switch {
-		case h.View != holdings[0].View:
-			return fmt.Sprintf("%s and %s do not see the same cluster", holdings[0].Name, h.Name)
-		case h.Config != holdings[0].Config:
-			return fmt.Sprintf("%s and %s run different configurations", holdings[0].Name, h.Name)
-		case holdings[0].Mode == On && cmp.Or(h.Mode, On) != On:
+		case h.View != reports[0].View:
+			return fmt.Sprintf("%s and %s do not see the same cluster", reports[0].Name, h.Name)
+		case h.Config != reports[0].Config:
+			return fmt.Sprintf("%s and %s run different configurations", reports[0].Name, h.Name)
+		case reports[0].Mode == On && cmp.Or(h.Mode, On) != On:
 			return fmt.Sprintf("%s runs with --cluster.balance=%s", h.Name, h.Mode)
 		}
 	}

@@ -21,8 +21,8 @@ const (
 	wantNote = "note"
 )
 
-// A question is what the adviser wants of one node.
-type question struct {
+// A peerRequest is what the adviser wants of one node.
+type peerRequest struct {
 	Want  string      `json:"want"`
 	Date  time.Time   `json:"date,omitzero"`   // of the plan; for arcs, when a node last came or went
 	Take  []owner.Key `json:"take,omitempty"`  // tokens that it is to have
@@ -54,11 +54,11 @@ func joinTokens(keys []owner.Key, zoned []owner.Token) []owner.Token {
 	return zoned
 }
 
-// ask asks a node, which may be this one.
-func ask[T any](ctx context.Context, a *Adviser, node string, q question) (answer T, err error) {
-	text, err := json.Marshal(q)
+// sendRequest asks a node, which may be this one.
+func sendRequest[T any](ctx context.Context, a *Adviser, node string, req peerRequest) (response T, err error) {
+	text, err := json.Marshal(req)
 	if err != nil {
-		return answer, err
+		return response, err
 	}
 	if node == a.cfg.Self {
 		text, err = a.Answer(ctx, node, text)
@@ -66,22 +66,22 @@ func ask[T any](ctx context.Context, a *Adviser, node string, q question) (answe
 		text, err = a.cfg.Ask(ctx, node, text)
 	}
 	if err == nil {
-		err = json.Unmarshal(text, &answer)
+		err = json.Unmarshal(text, &response)
 	}
-	return answer, err
+	return response, err
 }
 
-// survey returns the holdings of the nodes that respond, in the detail that q selects. It fails if
+// pollLoads returns the holdings of the nodes that respond, in the detail that q selects. It fails if
 // the silent and the unsettled nodes together are more than a plan may leave out.
-func (a *Adviser) survey(ctx context.Context, nodes, unsettled []string, q question) ([]holding, error) {
-	holdings, errs := make([]holding, len(nodes)), make([]error, len(nodes))
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func (a *Adviser) pollLoads(ctx context.Context, nodes, unsettled []string, req peerRequest) ([]loadReport, error) {
+	reports, errs := make([]loadReport, len(nodes)), make([]error, len(nodes))
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
 	for i, node := range nodes {
 		wg.Go(func() {
-			holdings[i], errs[i] = ask[holding](ctx, a, node, q)
-			holdings[i].Name = node
+			reports[i], errs[i] = sendRequest[loadReport](ctx, a, node, req)
+			reports[i].Name = node
 		})
 	}
 	wg.Wait()
@@ -98,34 +98,34 @@ func (a *Adviser) survey(ctx context.Context, nodes, unsettled []string, q quest
 			return nil, fmt.Errorf("%s does not say what it owns: %w", nodes[i], err)
 		}
 	}
-	return excludeNodes(holdings, silent), nil
+	return excludeNodes(reports, silent), nil
 }
 
-// follow tells each node its part of a plan, and the cause.
-func (a *Adviser) follow(ctx context.Context, nodes []string, advice balance.Advice, date time.Time) {
+// applyPlan tells each node its part of a plan, and the cause.
+func (a *Adviser) applyPlan(ctx context.Context, nodes []string, advice balance.Advice, date time.Time) {
 	take, leave := map[string][]owner.Token{}, map[string][]owner.Token{}
 	for _, m := range advice.Moves {
 		take[m.To], leave[m.From] = append(take[m.To], m.Token()), append(leave[m.From], m.Token())
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, node := range nodes {
 		wg.Go(func() { // a node that misses this names no cause
-			_, _ = ask[string](ctx, a, node, question{Want: wantNote, Date: date, Busy: advice.Busy})
+			_, _ = sendRequest[string](ctx, a, node, peerRequest{Want: wantNote, Date: date, Busy: advice.Busy})
 		})
 		if len(take[node])+len(leave[node]) == 0 {
 			continue
 		}
 		wg.Go(func() {
-			q := question{Want: wantLend, Date: date}
-			q.Take, q.TakeZoned = splitTokens(take[node])
-			q.Leave, q.LeaveZoned = splitTokens(leave[node])
-			reply, err := ask[string](ctx, a, node, q)
+			req := peerRequest{Want: wantLend, Date: date}
+			req.Take, req.TakeZoned = splitTokens(take[node])
+			req.Leave, req.LeaveZoned = splitTokens(leave[node])
+			reply, err := sendRequest[string](ctx, a, node, req)
 			if err != nil || reply != roster.Taken.String() {
 				a.cfg.Log.Warn("a node takes no part in evening out the load", "node", node, "reply", reply, "err", err)
 			}
-			a.meters.count(reply, err)
+			a.metrics.countReply(reply, err)
 		})
 	}
 	wg.Wait()

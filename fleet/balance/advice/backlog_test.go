@@ -10,12 +10,12 @@ import (
 func TestNothingMovesWhileANodeHasABacklog(t *testing.T) {
 	for _, node := range []string{"node-0", "node-3"} { // the adviser, and a peer
 		synctest.Test(t, func(t *testing.T) {
-			w := newTown(5, 300, On)
+			w := newTestCluster(5, 300, On)
 			var behind atomic.Int64
 			behind.Store(int64(90 * time.Second))
 			w.advisers[node].cfg.Behind = func() time.Duration { return time.Duration(behind.Load()) }
-			w.during(t, func() {
-				time.Sleep(10*every + time.Second)
+			w.runDuring(t, func() {
+				time.Sleep(10*planInterval + time.Second)
 				s, want := w.advisers["node-0"].State(), node+" has a backlog of 1m30s for a receiver"
 				if s == nil || s.Paused != want || s.Acts || s.Targets == 0 {
 					t.Errorf("the state is %+v; want useful moves that are paused because %s", s, want)
@@ -25,7 +25,7 @@ func TestNothingMovesWhileANodeHasABacklog(t *testing.T) {
 				}
 
 				behind.Store(int64(backlogAfter - time.Millisecond)) // as in normal operation
-				time.Sleep(every)
+				time.Sleep(planInterval)
 				if s := w.advisers["node-0"].State(); s == nil || s.Paused != "" || !s.Acts || len(w.view.Load().Loans()) == 0 {
 					t.Errorf("nothing moves after the backlog of %s is delivered: %+v", node, s)
 				}

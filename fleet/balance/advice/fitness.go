@@ -12,30 +12,30 @@ import (
 // discoveryLag is how much later than its peers a healthy node may get a new list of targets.
 const discoveryLag = 15 * time.Second
 
-// A list summarises the shared targets of one component on one node.
-type list struct {
+// A listDigest summarises the shared targets of one component on one node.
+type listDigest struct {
 	Digest  owner.SetDigest `json:"digest,string"`
 	Changed time.Time       `json:"changed"`
 }
 
 // addFitness adds the facts that tell whether this node could serve the targets of others.
-func (a *Adviser) addFitness(h *holding) {
+func (a *Adviser) addFitness(h *loadReport) {
 	if a.cfg.Fault != nil {
 		h.Fault = a.cfg.Fault()
 	}
 	if a.cfg.Census != nil {
-		h.Lists = map[string]list{}
+		h.Lists = map[string]listDigest{}
 		for _, c := range a.cfg.Census() {
-			h.Lists[c.Component] = list{c.Digest, c.Changed}
+			h.Lists[c.Component] = listDigest{c.Digest, c.Changed}
 		}
 	}
 }
 
 // describeUnfit names a node that might not serve the targets that it gets, or returns "". Such a
 // node has little load, so a plan would prefer it. Lists that all change often may differ.
-func describeUnfit(holdings []holding, now time.Time) string {
-	first := holdings[0]
-	for _, h := range holdings {
+func describeUnfit(reports []loadReport, now time.Time) string {
+	first := reports[0]
+	for _, h := range reports {
 		if h.Fault != "" {
 			return fmt.Sprintf("%s cannot do its work: %s", h.Name, h.Fault)
 		}

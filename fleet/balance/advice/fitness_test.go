@@ -18,13 +18,13 @@ func TestNothingMovesWhileANodeMightNotServeIt(t *testing.T) {
 	f := func(want string, edit func(*Config)) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
-			w := newTown(5, 300, On)
+			w := newTestCluster(5, 300, On)
 			for _, a := range w.advisers {
 				a.cfg.Census = newCensus(1, time.Second)
 			}
 			edit(&w.advisers["node-3"].cfg)
-			w.during(t, func() {
-				time.Sleep(5*every + time.Second)
+			w.runDuring(t, func() {
+				time.Sleep(5*planInterval + time.Second)
 				s, loans := w.advisers["node-0"].State(), len(w.view.Load().Loans())
 				if s == nil || (loans == 0) != (want != "") || want != "" && s.Paused != want {
 					t.Errorf("%d loans, state %+v; want it paused by %q", loans, s, want)

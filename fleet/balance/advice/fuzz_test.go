@@ -12,7 +12,7 @@ func FuzzPeerRequest(f *testing.F) {
 		f.Add([]byte(`{"want":"` + want + `","date":"2026-01-02T03:04:05Z","take":[1,18446744073709551615],"leave":[7],"busy":["a"]}`))
 	}
 	f.Fuzz(func(t *testing.T, request []byte) {
-		a := newTown(2, 5, On).advisers["node-0"]
+		a := newTestCluster(2, 5, On).advisers["node-0"]
 		fuzztest.CheckAllocation(t, len(request), func() {
 			for range 2 { // the second request finds the loans of the first
 				if response, err := a.Answer(t.Context(), "node-1", request); err == nil && !json.Valid(response) {

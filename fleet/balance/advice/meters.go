@@ -7,9 +7,9 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 )
 
-// meters are the metrics of an Adviser. What is about all nodes is told by the adviser
+// metrics are the metrics of an Adviser. What is about all nodes is told by the adviser
 // alone.
-type meters struct {
+type metrics struct {
 	a            *Adviser
 	parts, plans *prometheus.CounterVec
 	moved        prometheus.Counter
@@ -17,8 +17,8 @@ type meters struct {
 	load, paused, giants, loans, full, needed *prometheus.Desc
 }
 
-func newMeters(a *Adviser) *meters {
-	return &meters{
+func newMetrics(a *Adviser) *metrics {
+	return &metrics{
 		a: a,
 		parts: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "divvy_balance_parts_total", Help: "Nodes that this one asked to even out the load, by what they said."}, []string{"reply"}),
@@ -41,16 +41,16 @@ func newMeters(a *Adviser) *meters {
 	}
 }
 
-// count notes what a node said.
-func (m *meters) count(reply string, err error) {
+// countReply notes what a node said.
+func (m *metrics) countReply(reply string, err error) {
 	if err != nil {
 		reply = roster.Refused.String()
 	}
 	m.parts.WithLabelValues(reply).Inc()
 }
 
-// plan notes what came of a plan.
-func (m *meters) plan(s *balance.State) {
+// countPlan notes what came of a plan.
+func (m *metrics) countPlan(s *balance.State) {
 	result := "even"
 	switch {
 	case s.Acts:
@@ -67,7 +67,7 @@ func (m *meters) plan(s *balance.State) {
 }
 
 // Describe sends the descriptions.
-func (m *meters) Describe(ch chan<- *prometheus.Desc) {
+func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
 	m.parts.Describe(ch)
 	m.plans.Describe(ch)
 	m.moved.Describe(ch)
@@ -77,14 +77,14 @@ func (m *meters) Describe(ch chan<- *prometheus.Desc) {
 }
 
 // Collect sends what is known.
-func (m *meters) Collect(ch chan<- prometheus.Metric) {
+func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	m.parts.Collect(ch)
 	m.plans.Collect(ch)
 	m.moved.Collect(ch)
 	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 	}
-	gauge(m.loans, float64(len(m.a.held(m.a.cfg.View.Load()))))
+	gauge(m.loans, float64(len(m.a.listHeldTokens(m.a.cfg.View.Load()))))
 	s := m.a.State()
 	if s == nil {
 		return

@@ -14,55 +14,55 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// round asks all nodes, makes a plan, and follows it if it may. It returns how long to wait
+// runRound asks all nodes, makes a plan, and follows it if it may. It returns how long to wait
 // for the next round.
-func (a *Adviser) round(ctx context.Context, past *memory) (*balance.State, time.Duration) {
+func (a *Adviser) runRound(ctx context.Context, history *roundHistory) (*balance.State, time.Duration) {
 	now, view := time.Now().Round(0), a.cfg.View.Load()
-	past.meet(view, now)
+	history.updateNodes(view, now)
 	obstacle, unsettled, wait := a.findObstacle(view, now)
-	holdings, advice, err := a.plan(ctx, past, unsettled, now)
+	reports, advice, err := a.computePlan(ctx, history, unsettled, now)
 	state := advice.State(now, a.cfg.Name)
-	defer a.meters.plan(&state)
+	defer a.metrics.countPlan(&state)
 	if err != nil {
 		state.Loads, state.Paused = []balance.Share{}, cmp.Or(obstacle, err.Error())
 		return &state, wait
 	}
-	if len(holdings) == len(past.nodes) { // a partial total would mislead an autoscaler
-		state.Room = roomOf(holdings)
+	if len(reports) == len(history.nodes) { // a partial total would mislead an autoscaler
+		state.Room = computeRoom(reports)
 	}
-	state.Paused = cmp.Or(obstacle, disagreement(holdings), describeUnfit(holdings, now), describeBacklog(holdings))
+	state.Paused = cmp.Or(obstacle, describeDisagreement(reports), describeUnfit(reports, now), describeBacklog(reports))
 	switch {
 	case a.cfg.Mode != On || state.Paused != "":
 	case advice.Worst <= balance.Trigger && len(advice.Moves) == 0:
-		past.vain = vain{}
+		history.progress = progressTracker{}
 	case len(advice.Moves) == 0:
-	case !past.vain.tries(now, advice.Worst):
+	case !history.progress.allowPlan(now, advice.Worst):
 		state.Paused = "the last plans did not help; the next one is made within an hour"
 	default:
 		state.Acts = true
-		date := time.Now().Add(ahead).Truncate(time.Millisecond) // as dates travel
+		date := time.Now().Add(planLead).Truncate(time.Millisecond) // as dates travel
 		a.cfg.Log.Info("load is evened out", "targets", state.Targets, "loans", len(advice.Moves), "busy", advice.Busy, "date", date)
-		a.follow(ctx, past.nodes, advice, date)
+		a.applyPlan(ctx, history.nodes, advice, date)
 	}
 	return &state, wait
 }
 
-// plan asks the nodes for their loads. It asks for their arcs, which are a hundred times the
+// computePlan asks the nodes for their loads. It asks for their arcs, which are a hundred times the
 // bytes, only if a node has too much or a zone overflows, and something has changed since. The
 // advice leaves the unsettled nodes out, and the holdings include them.
-func (a *Adviser) plan(ctx context.Context, past *memory, unsettled []string, now time.Time) ([]holding, balance.Advice, error) {
-	loads, err := a.survey(ctx, past.nodes, unsettled, question{Want: wantLoad})
+func (a *Adviser) computePlan(ctx context.Context, history *roundHistory, unsettled []string, now time.Time) ([]loadReport, balance.Advice, error) {
+	loads, err := a.pollLoads(ctx, history.nodes, unsettled, peerRequest{Want: wantLoad})
 	settled := excludeNodes(loads, unsettled)
-	advice := balance.Plan(nodesOf(settled))
+	advice := balance.Plan(toPlanNodes(settled))
 	if err != nil || advice.Worst <= balance.Trigger && !hasOverflow(a.cfg.View.Load(), now) {
 		return loads, advice, err
 	}
-	if past.last.holdsFor(settled, now) {
-		return loads, past.last.advice, nil
+	if history.last.isValidFor(settled, now) {
+		return loads, history.last.advice, nil
 	}
-	arcs, err := a.survey(ctx, past.nodes, unsettled, question{Want: wantArcs, Date: past.changed})
-	if advice = balance.Plan(nodesOf(excludeNodes(arcs, unsettled))); err == nil && len(arcs) == len(loads) {
-		past.last = lastPlan{now, settled, advice}
+	arcs, err := a.pollLoads(ctx, history.nodes, unsettled, peerRequest{Want: wantArcs, Date: history.changed})
+	if advice = balance.Plan(toPlanNodes(excludeNodes(arcs, unsettled))); err == nil && len(arcs) == len(loads) {
+		history.last = lastPlan{now, settled, advice}
 	}
 	return arcs, advice, err
 }
@@ -85,23 +85,23 @@ func hasOverflow(view owner.View, now time.Time) bool {
 func (a *Adviser) findObstacle(view owner.View, now time.Time) (reason string, unsettled []string, wait time.Duration) {
 	for _, p := range a.cfg.Peers() {
 		if !p.Lends {
-			return fmt.Sprintf("%s knows no loans: it runs an older version, or other software", p.Name), nil, every
+			return fmt.Sprintf("%s knows no loans: it runs an older version, or other software", p.Name), nil, planInterval
 		}
 	}
 	if !view.Admits(now) {
-		return "too few nodes serve", nil, every
+		return "too few nodes serve", nil, planInterval
 	}
-	since := now.Add(-settling(a.cfg.Costs()))
+	since := now.Add(-computeSettleTime(a.cfg.Costs()))
 	unsettled, isTolerable := findUnsettled(view, now, since, now.Add(horizon))
 	if dates := view.Dates(since, now.Add(horizon)); len(dates) > 0 && !isTolerable {
-		return "nodes or targets have just moved, or are about to", nil, min(every, dates[len(dates)-1].Sub(since)+time.Second)
+		return "nodes or targets have just moved, or are about to", nil, min(planInterval, dates[len(dates)-1].Sub(since)+time.Second)
 	}
-	return "", unsettled, every
+	return "", unsettled, planInterval
 }
 
-// settling returns how long after a change it is known what targets cost: their new owners
+// computeSettleTime returns how long after a change it is known what targets cost: their new owners
 // have scraped 99 in 100 series. So a small target with an interval of hours delays nothing.
-func settling(costs []status.Cost) time.Duration {
+func computeSettleTime(costs []status.Cost) time.Duration {
 	series, left := map[time.Duration]int{}, 0 // by interval
 	for _, c := range costs {
 		if c.Shared && c.SamplesPerSecond > 0 {
@@ -109,11 +109,11 @@ func settling(costs []status.Cost) time.Duration {
 			left += c.Series
 		}
 	}
-	few := left / 100
+	negligible := left / 100
 	for _, interval := range slices.Sorted(maps.Keys(series)) {
-		if left -= series[interval]; left <= few {
-			return max(soon, interval+5*time.Second)
+		if left -= series[interval]; left <= negligible {
+			return max(minSettleTime, interval+5*time.Second)
 		}
 	}
-	return soon
+	return minSettleTime
 }

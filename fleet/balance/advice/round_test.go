@@ -14,23 +14,23 @@ import (
 // the load is even again by the next change, also where targets are scraped once a minute.
 func TestLoadIsEvenAgainWithinTenMinutesOfEachChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, rnd := newTown(6, 300, On), rand.New(rand.NewPCG(3, 4))
+		w, rnd := newTestCluster(6, 300, On), rand.New(rand.NewPCG(3, 4))
 		for i := range w.targets {
 			w.targets[i].SamplesPerSecond /= 4
 		}
-		w.during(t, func() {
+		w.runDuring(t, func() {
 			node := 0
 			for change := range 144 {
 				time.Sleep(10 * time.Minute)
 				synctest.Wait()
-				if worst := w.worst(); worst > 1.05 {
+				if worst := w.maxLoadRatio(); worst > 1.05 {
 					t.Errorf("ten minutes after change %d the busiest node has %.2f times the mean", change, worst)
 				}
 				members := slices.Clone(w.view.Load().Members())
 				if change%2 == 0 {
 					node = rnd.IntN(len(members))
 					members[node].Until = time.Now()
-					held, _ := splitTokens(w.advisers[members[node].Name].held(w.view.Load()))
+					held, _ := splitTokens(w.advisers[members[node].Name].listHeldTokens(w.view.Load()))
 					w.lend(members[node].Name, time.Now(), nil, held)
 				} else {
 					members[node].From, members[node].Until = time.Now(), time.Time{}
@@ -42,18 +42,18 @@ func TestLoadIsEvenAgainWithinTenMinutesOfEachChange(t *testing.T) {
 }
 
 // Plans that each made the load even are not in vain, however many there are.
-func TestTargetsThatKeepGrowingKeepBeingEvenedOut(t *testing.T) {
+func TestGrowingTargetsAreRebalancedRepeatedly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(5, 1000, On)
-		w.during(t, func() {
-			for i := range 4 * maxVain {
+		w := newTestCluster(5, 1000, On)
+		w.runDuring(t, func() {
+			for i := range 4 * maxIneffectivePlans {
 				time.Sleep(10 * time.Minute)
 				synctest.Wait()
-				if worst := w.worst(); worst > 1.05 {
+				if worst := w.maxLoadRatio(); worst > 1.05 {
 					t.Errorf("after %d targets have grown the busiest node has %.2f times the mean", i, worst)
 				}
 				w.mu.Lock()
-				for c := &w.targets[500+i]; w.worst() < 1.06; c.SamplesPerSecond = float64(c.Series) / 15 {
+				for c := &w.targets[500+i]; w.maxLoadRatio() < 1.06; c.SamplesPerSecond = float64(c.Series) / 15 {
 					c.Series += 10_000
 				}
 				w.mu.Unlock()
@@ -63,14 +63,14 @@ func TestTargetsThatKeepGrowingKeepBeingEvenedOut(t *testing.T) {
 }
 
 // That holds also where the load stays uneven, because of a giant or of the mode.
-func TestAQuietClusterTalksUnderAKilobyteAMinuteForEachNode(t *testing.T) {
+func TestIdleTrafficIsUnderAKilobytePerMinuteAndNode(t *testing.T) {
 	f := func(mode Mode, giant int) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
-			w := newTown(5, 1000, mode)
+			w := newTestCluster(5, 1000, mode)
 			w.targets[0].Series *= giant
 			w.targets[0].SamplesPerSecond *= float64(giant)
-			w.during(t, func() {
+			w.runDuring(t, func() {
 				time.Sleep(3 * time.Hour)
 				w.bytes.Store(0)
 				time.Sleep(2 * time.Hour)
@@ -88,26 +88,26 @@ func TestAQuietClusterTalksUnderAKilobyteAMinuteForEachNode(t *testing.T) {
 
 func TestNodesThatAreSwitchedOffEndTheirLoans(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(5, 300, On)
-		ring := w.worst()
+		w := newTestCluster(5, 300, On)
+		ring := w.maxLoadRatio()
 		w.run(t, 10*time.Minute)
-		even := w.worst()
+		even := w.maxLoadRatio()
 		for name := range w.advisers {
-			w.advisers[name] = w.adviser(name, Off)
+			w.advisers[name] = w.newAdviser(name, Off)
 		}
-		if w.run(t, 2*time.Minute); w.worst() != ring || even == ring {
-			t.Errorf("the busiest node had %.2f by the ring, then %.2f, and has %.2f now", ring, even, w.worst())
+		if w.run(t, 2*time.Minute); w.maxLoadRatio() != ring || even == ring {
+			t.Errorf("the busiest node had %.2f by the ring, then %.2f, and has %.2f now", ring, even, w.maxLoadRatio())
 		}
 	})
 }
 
-func TestEachNodeKnowsForWhoseSakeTargetsMove(t *testing.T) {
+func TestEachNodeReportsCauseOfMoves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(5, 300, On)
-		w.run(t, every+time.Second)
+		w := newTestCluster(5, 300, On)
+		w.run(t, planInterval+time.Second)
 		want, date := w.advisers["node-0"].State().Busiest, w.view.Load().Loans()[0].From
 		for name, a := range w.advisers {
-			if busy := a.Busy(date); len(busy) == 0 || busy[0] != want || a.Busy(date.Add(every)) != nil {
+			if busy := a.Busy(date); len(busy) == 0 || busy[0] != want || a.Busy(date.Add(planInterval)) != nil {
 				t.Errorf("%s says %q; want %s first", name, busy, want)
 			}
 		}
@@ -121,12 +121,12 @@ func TestPlansWaitForMostSeriesToBeScraped(t *testing.T) {
 		for interval, n := range seriesByInterval {
 			costs = append(costs, status.Cost{Shared: true, Series: n, SamplesPerSecond: float64(n) / interval.Seconds()})
 		}
-		if got := settling(costs); got != want {
+		if got := computeSettleTime(costs); got != want {
 			t.Errorf("%v: %s; want %s", seriesByInterval, got, want)
 		}
 	}
-	f(soon, nil)
-	f(soon, map[time.Duration]int{5 * time.Second: 1000})
+	f(minSettleTime, nil)
+	f(minSettleTime, map[time.Duration]int{5 * time.Second: 1000})
 	f(65*time.Second, map[time.Duration]int{time.Minute: 1000, time.Hour: 9})
 	f(305*time.Second, map[time.Duration]int{time.Minute: 1000, 5 * time.Minute: 200})
 }

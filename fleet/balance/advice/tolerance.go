@@ -43,8 +43,8 @@ func findUnsettled(view owner.View, now, from, to time.Time) (names []string, is
 }
 
 // excludeNodes returns a copy of holdings without the named nodes.
-func excludeNodes(holdings []holding, names []string) []holding {
-	return slices.DeleteFunc(slices.Clone(holdings), func(h holding) bool { return slices.Contains(names, h.Name) })
+func excludeNodes(reports []loadReport, names []string) []loadReport {
+	return slices.DeleteFunc(slices.Clone(reports), func(h loadReport) bool { return slices.Contains(names, h.Name) })
 }
 
 // countChanges returns the number of names that only one of two sorted lists has.

@@ -15,7 +15,7 @@ import (
 )
 
 // silence makes the adviser's requests to these nodes fail.
-func (w *town) silence(nodes ...string) {
+func (w *testCluster) silence(nodes ...string) {
 	cfg := &w.advisers["node-0"].cfg
 	ask := cfg.Ask
 	cfg.Ask = func(ctx context.Context, node string, request []byte) ([]byte, error) {
@@ -27,7 +27,7 @@ func (w *town) silence(nodes ...string) {
 }
 
 // changeMember applies f to a member of the View.
-func (w *town) changeMember(name string, f func(*owner.Member)) {
+func (w *testCluster) changeMember(name string, f func(*owner.Member)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	view := w.view.Load()
@@ -37,7 +37,7 @@ func (w *town) changeMember(name string, f func(*owner.Member)) {
 }
 
 // listOwned returns the keys of the targets that a node owns.
-func (w *town) listOwned(node string) (keys []owner.Key) {
+func (w *testCluster) listOwned(node string) (keys []owner.Key) {
 	for _, c := range w.advisers[node].cfg.Costs() {
 		keys = append(keys, c.Key)
 	}
@@ -46,13 +46,13 @@ func (w *town) listOwned(node string) (keys []owner.Key) {
 
 func TestLargeClusterIsBalancedWhileNodesAreJoiningAndSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(20, 1000, On)
+		w := newTestCluster(20, 1000, On)
 		for i := range w.targets {
 			w.targets[i].Series, w.targets[i].SamplesPerSecond = 150, 10
 		}
 		w.silence("node-7")
-		before, silent, joining := w.worst(), w.listOwned("node-7"), w.listOwned("node-9")
-		w.during(t, func() {
+		before, silent, joining := w.maxLoadRatio(), w.listOwned("node-7"), w.listOwned("node-9")
+		w.runDuring(t, func() {
 			for range 60 {
 				w.changeMember("node-9", func(m *owner.Member) { m.From = time.Now() })
 				time.Sleep(20*time.Second + time.Millisecond)
@@ -73,7 +73,7 @@ func TestNothingMovesIfTooManyNodesAreExcluded(t *testing.T) {
 	f := func(size int, reason string, silent, leaving []string) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
-			w := newTown(size, 500, On)
+			w := newTestCluster(size, 500, On)
 			w.silence(silent...)
 			for _, name := range leaving {
 				w.changeMember(name, func(m *owner.Member) { m.Until = time.Now().Add(time.Hour) })
@@ -94,7 +94,7 @@ func TestNothingMovesIfTooManyNodesAreExcluded(t *testing.T) {
 // An autoscaler would remove nodes if the load of a silent node were missing from the total.
 func TestNeededNodesAreUnknownWhileANodeIsSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTown(20, 500, Advise)
+		w := newTestCluster(20, 500, Advise)
 		w.memory = map[string][2]int64{}
 		for name := range w.advisers {
 			w.memory[name] = [2]int64{100, 70}
@@ -108,7 +108,7 @@ func TestNeededNodesAreUnknownWhileANodeIsSilent(t *testing.T) {
 }
 
 func TestMovedTargetsStayUntilATenthOfALargeClusterHasChanged(t *testing.T) {
-	var past memory
+	var history roundHistory
 	start := time.Now()
 	f := func(size int, wantReset bool) {
 		t.Helper()
@@ -117,8 +117,8 @@ func TestMovedTargetsStayUntilATenthOfALargeClusterHasChanged(t *testing.T) {
 			members = append(members, owner.Member{Name: fmt.Sprint("node-", i)})
 		}
 		now := start.Add(time.Duration(size) * time.Minute)
-		if past.meet(owner.NewView(members...), now); past.changed.Equal(now) != wantReset || len(past.nodes) != size {
-			t.Errorf("%d nodes: %+v", size, past)
+		if history.updateNodes(owner.NewView(members...), now); history.changed.Equal(now) != wantReset || len(history.nodes) != size {
+			t.Errorf("%d nodes: %+v", size, history)
 		}
 	}
 	f(15, true)
