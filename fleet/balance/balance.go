@@ -1,32 +1,31 @@
-// Package balance decides which keys nodes lend each other, so that each carries
-// its fair share of the load and not just of the number of targets.
+// Package balance decides which keys nodes lend each other, so that each node has its fair share of
+// the load and not just of the number of targets.
 //
-// Each node says what it owns, arc by arc: the keys that one of its tokens serves.
-// Plan answers with Moves, each of which is one owner.Loan: a token for another
-// node at the end of some runs of an arc, which takes them over from the arc's
-// beginning on.
+// Each node reports its load by arc, the range of keys that one of its ring tokens serves. Plan
+// returns Moves, each of which becomes one owner.Loan: a token for another node at the end of a run
+// of keys. That node takes over the arc from its start up to the new token.
 //
-//	token ├──── run ────┼ rock ┼── run ──┤ token
+//	token ├──── run ────┼ heavy target ┼── run ──┤ token
 //	                    ▲ a loan here moves the first run, and no other
 //
-// Two loads count, the series that a node holds in memory and the samples that it
-// takes in each second. The first is the strict one, because memory kills. Logs and
-// profiles have neither, so they count as the metrics that would cost the same memory
-// and the same CPU time: see Others. A rock
-// is a target so heavy that it is placed by itself. Plan first finds out where the
-// rocks are to be. Then the busiest nodes give away what relieves them most for each
-// target that moves, also to make room for rocks. At last rocks move where there is
-// room by now; others wait for another plan, which comes to the same places again,
-// since nothing is remembered from one to the next.
+// Load has two dimensions: series in memory, and samples per second. The limit on series is
+// stricter, because a node that runs out of memory is killed. Logs and profiles have neither, so
+// they count as the metrics that would use the same memory and CPU time: see Others.
 //
-// Fair shares follow the capacity of nodes. One that is short of memory all the same,
-// takes nothing and gives some of its own, whatever the others have.
+// A heavy target is large enough to be placed individually. Plan first assigns a destination to
+// each heavy target. Then the busiest nodes shed the runs with the most benefit per moved target,
+// which also makes room for heavy targets. Finally, heavy targets move if their destination has
+// room. The others wait for a later plan, which computes the same destinations, because plans keep
+// no state.
 //
-// With a locality, the nodes of each zone get a plan of their own; zones.go decides what
-// moves between zones.
+// Fair shares are proportional to the capacity of nodes. A node that is still short of memory
+// receives no targets and sheds some of its own, regardless of the load of the others.
 //
-// Invariant: a plan never leaves any node busier than the busiest one was, or than room; with
-// zones, or than overflowAt.
+// With a locality, each zone gets a separate plan; zones.go plans the moves between zones.
+//
+// Invariant: a plan never leaves a node busier than both the previous maximum and receiveLimit
+// (with zones, overflowAt).
+//
 // Invariant: equal arguments give equal plans.
 package balance
 
@@ -37,63 +36,61 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// Trigger is the load, as a multiple of a fair share, up to which nothing moves.
+// Trigger is the load, as a multiple of a fair share, above which targets are moved.
 const Trigger = 1.045
 
-// Others that are such multiples.
+// Further thresholds, as multiples of a fair share.
 const (
-	shedAbove      = 1.035 // who has more gives, if something moves
-	shedTo         = 1.015 // down to this
-	receiveLimit   = 1.04  // up to this others take
-	heavyThreshold = 0.01  // a target with more is a rock
+	shedAbove      = 1.035 // once a plan is triggered, a node with more load sheds targets
+	shedTo         = 1.015 // it sheds down to this load
+	receiveLimit   = 1.04  // other nodes receive targets up to this load
+	heavyThreshold = 0.01  // a target with more load is a heavy target
 )
 
 const (
-	sampleTolerance = 1.1  // by how much more samples may be uneven than series
-	moveBudget      = 0.02 // part of all targets that one plan moves at most, but
-	minMoveBudget   = 6    // so many it always may
-	minBenefit      = 0.2  // load that a plan must take off busy nodes, for each part of the targets that it moves
-	maxRecipients   = 8    // nodes that are considered for each piece: those with most room
+	sampleTolerance = 1.1  // factor by which samples may be more uneven than series
+	moveBudget      = 0.02 // largest fraction of all targets that one plan moves
+	minMoveBudget   = 6    // number of targets that a plan may always move
+	minBenefit      = 0.2  // least ratio of the excess load removed to the fraction of targets moved
+	maxRecipients   = 8    // number of least loaded nodes that are considered for each move
 )
 
 // A Load is series in memory, and samples per second.
 type Load [2]float64
 
-// What metrics cost, as measured: docs/benchmarks.md has the figures of scenarios million
-// and rw1.
+// Measured costs of metrics: see the scenarios million and rw1 in docs/benchmarks.md.
 const (
 	seriesMemory = 100    // bytes
 	sampleCPU    = 0.7e-6 // seconds
 )
 
-// Others returns the load of what has no series: of logs and profiles that take so many
-// bytes of memory and so many seconds of CPU time per second. These are constants times
-// lines or bytes, not what the machine shows: all nodes agree on them, and a busy
-// neighbour moves nothing.
+// Others returns the load of logs and profiles, given their memory in bytes and their CPU time in
+// seconds per second. Both are estimated from line or byte counts and not measured, so all nodes
+// agree on them, and a noisy neighbour causes no moves.
 func Others(memory, cpu float64) Load { return Load{memory / seriesMemory, cpu / sampleCPU} }
 
 // Plus returns the sum of two loads.
 func (l Load) Plus(o Load) Load  { return Load{l[0] + o[0], l[1] + o[1]} }
 func (l Load) minus(o Load) Load { return Load{l[0] - o[0], l[1] - o[1]} }
 
-// ratioTo returns l as a multiple of a fair share: the greater one of the two.
+// ratioTo returns l as a multiple of a fair share, in the dimension where that is greater.
 func (l Load) ratioTo(fair Load) float64 {
 	return max(l[0]/max(fair[0], 1e-9), l[1]/max(fair[1], 1e-9))
 }
 
-// A Node is one that takes part, with what it owns.
+// A Node is a serving node with the arcs that it owns.
 type Node struct {
 	Name     string
-	Capacity float64 // of its fair share, as a multiple of the others'; 0: 1
-	Memory   float64 // part of what it may use that is in use; 0: not known
-	Zone     string  // "": it has none, or zones do not count
+	Capacity float64 // relative weight of its fair share; 0 means 1
+	Memory   float64 // fraction of its memory limit in use; 0: not known
+	Zone     string  // "": it has none, or zones are ignored
 	Arcs     []Arc
 }
 
-// An Arc is the keys that one token serves, clockwise.
+// An Arc is the range of keys that one token serves, clockwise.
 type Arc struct {
 	Runs []Run `json:"r"`
-	Held bool  `json:"h,omitempty"` // it moved lately, and stays for now
+	Held bool  `json:"h,omitempty"` // it moved recently, and must not move again yet
 
 	Zone string `json:"z,omitempty"` // of its targets, as in owner.Token
 }
@@ -101,14 +98,14 @@ type Arc struct {
 // Fixed returns an arc that stands for a load that cannot move.
 func Fixed(l Load) Arc { return Arc{Held: true, Runs: []Run{{Load: l}}} }
 
-// A Run is keys that follow each other.
+// A Run is a sequence of adjacent keys.
 type Run struct {
-	End     owner.Key `json:"e,string"` // the last of them
+	End     owner.Key `json:"e,string"` // the last key
 	Targets int       `json:"n"`
 	Load    Load      `json:"l"`
 }
 
-// A Move is keys that another node is to serve: those up to At.
+// A Move transfers the keys of an arc up to At to another node.
 type Move struct {
 	At       owner.Key `json:"at,string"`
 	From, To string
@@ -120,28 +117,28 @@ type Move struct {
 // Token returns the token that To gets.
 func (m Move) Token() owner.Token { return owner.Token{At: m.At, Zone: m.Zone} }
 
-// A Giant is a target that is more than any node's fair share. No placement helps.
+// A Giant is a target whose load exceeds the fair share of every node, so no placement balances it.
 type Giant struct {
 	Key   owner.Key
 	Node  string
 	Load  Load
-	Share float64 // as a multiple of the fair share of the greatest node
+	Share float64 // as a multiple of the largest fair share
 }
 
-// An Advice is what Plan comes to.
+// An Advice is the result of Plan.
 type Advice struct {
 	Busiest string
-	Worst   float64 // load of the busiest node, as a multiple of its fair share; of a Giant only what is fair counts
+	Worst   float64 // load of the busiest node, as a multiple of its fair share; Giants are capped at a fair share
 	After   float64 // the same after the moves
-	Loads   []Share // of each node now, a Giant's whole load included
+	Loads   []Share // current load of each node, including the whole load of Giants
 	Moves   []Move
 	Giants  []Giant
-	Busy    []string // nodes for whose sake the moves are made, the busiest first; others give only to make room
+	Busy    []string // nodes that the moves relieve, busiest first; other nodes shed only to make room
 	Full    []string // nodes that are short of memory
 }
 
-// Plan returns what brings the nodes closer to their fair shares. It has no moves
-// if they are close enough, or if none is worth it.
+// Plan computes moves that bring the nodes closer to their fair shares. It returns no moves if the
+// nodes are close enough, or if the benefit is too small.
 func Plan(nodes []Node) Advice {
 	if hasLocalArcs(nodes) {
 		return planZones(nodes)
@@ -161,7 +158,7 @@ func planGroup(nodes []Node) Advice {
 	p.assignHeavyTargets()
 	p.shedLoad()
 	if p.moveHeavyTargets(0.1); p.moved == 0 {
-		p.moveHeavyTargets(0.02) // only the giver can take what is in the way, once the rock has left it
+		p.moveHeavyTargets(0.02) // the destination can shed only to the donor, once the heavy target has left it
 	}
 	after := p.findBusiest(func(n *node) Load { return n.load })
 	fraction := float64(p.moved) / float64(p.targets)
@@ -172,7 +169,7 @@ func planGroup(nodes []Node) Advice {
 	return advice
 }
 
-// newAdvice returns the advice of a plan in which nothing has moved.
+// newAdvice returns an Advice with the current loads of p and no moves.
 func (p *plan) newAdvice() Advice {
 	advice := Advice{Giants: p.giants, Loads: p.loads, Full: p.listFullNodes()}
 	if len(p.nodes) > 0 {
@@ -183,42 +180,42 @@ func (p *plan) newAdvice() Advice {
 	return advice
 }
 
-// A plan is one that is being made.
+// A plan is the working state of Plan.
 type plan struct {
 	nodes   []*node
 	heavy   []*heavyTarget
 	giants  []Giant
 	loads   []Share
-	worst   float64 // load of the busiest node at the beginning, whatever memory it has left
-	targets int     // of all nodes
-	moved   int     // of them, so far
+	worst   float64 // initial load of the busiest node, ignoring its free memory
+	targets int     // total over all nodes
+	moved   int     // targets moved so far
 	moves   []Move
 }
 
-// A node is one in a plan.
+// A node is the state of a Node during planning.
 type node struct {
 	*Node
-	fair      Load // its share
-	load      Load // now, with what has moved so far
-	projected Load // the same as if all rocks were where they are to be
-	heavy     Load // of those that are to be here
+	fair      Load // its fair share
+	load      Load // including the moves so far
+	projected Load // load as if all heavy targets were at their destinations
+	heavy     Load // load of the heavy targets whose destination it is
 	arcs      []*arc
 	full      bool // it is short of memory
-	shedding  bool // it was busy enough to begin
-	exhausted bool // it has nothing to give that helps
+	shedding  bool // it has exceeded shedAbove
+	exhausted bool // it has no useful move left
 }
 
-// An arc is one in a plan.
+// An arc is the state of an Arc during planning.
 type arc struct {
 	runs  []Run
 	heavy []*heavyTarget
 	zone  string
 	held  bool
-	first int // runs before it have moved
-	last  int // from this one on runs wait for a rock to move
+	first int // the runs before this index have moved
+	last  int // the runs from this index on wait for a heavy target to move
 }
 
-// sumRuns returns what the runs from first to end are together.
+// sumRuns returns the totals of a.runs[a.first:end].
 func (a *arc) sumRuns(end int) (load Load, targets int) {
 	for _, r := range a.runs[a.first:end] {
 		load, targets = load.Plus(r.Load), targets+r.Targets
@@ -226,7 +223,7 @@ func (a *arc) sumRuns(end int) (load Load, targets int) {
 	return load, targets
 }
 
-// newPlan returns a plan in which nothing moves.
+// newPlan returns a plan without moves.
 func newPlan(nodes []Node) *plan {
 	p := &plan{}
 	total, capacity, greatest := Load{}, 0.0, 0.0
@@ -273,16 +270,15 @@ func newPlan(nodes []Node) *plan {
 	return p
 }
 
-// fairShare returns a part of a load as the share that is fair.
+// fairShare returns a fraction of the total load, with the tolerance for samples applied.
 func fairShare(total Load, fraction float64) Load {
 	return Load{total[0] * fraction, total[1] * fraction * sampleTolerance}
 }
 
-// capGiants leaves of a target that is above the fair share of the greatest node,
-// which is a part of the total, only that share. So the others are evened among
-// themselves. It returns the new total.
+// capGiants caps the load of each target at the largest fair share, which is the given fraction of
+// the total. So the remaining load is balanced among the other nodes. It returns the new total.
 func (p *plan) capGiants(total Load, fraction float64) Load {
-	for range 20 { // what is cut makes the shares smaller
+	for range 20 { // capping reduces the total, and so the shares
 		fair, capped := fairShare(total, fraction), false
 		for _, n := range p.nodes {
 			for _, a := range n.arcs {
@@ -304,7 +300,7 @@ func (p *plan) capGiants(total Load, fraction float64) Load {
 	return total
 }
 
-// recordGiant remembers a giant as it was first seen.
+// recordGiant records a Giant once, with its load before capping.
 func (p *plan) recordGiant(name string, r Run, share float64) {
 	if !slices.ContainsFunc(p.giants, func(g Giant) bool { return g.Key == r.End }) {
 		p.giants = append(p.giants, Giant{Key: r.End, Node: name, Load: r.Load, Share: share})
@@ -316,7 +312,7 @@ func (p *plan) findBusiest(load func(*node) Load) *node {
 	return slices.MaxFunc(p.nodes, func(a, b *node) int { return cmp.Compare(load(a).ratioTo(a.fair), load(b).ratioTo(b.fair)) })
 }
 
-// listBusyNodes returns the names of the nodes that have enough to give, the busiest first.
+// listBusyNodes returns the names of the nodes above shedAbove, the busiest first.
 func (p *plan) listBusyNodes() (names []string) {
 	byLoad := func(a, b *node) int { return cmp.Compare(b.load.ratioTo(b.fair), a.load.ratioTo(a.fair)) }
 	for _, n := range slices.SortedStableFunc(slices.Values(p.nodes), byLoad) {
@@ -327,7 +323,7 @@ func (p *plan) listBusyNodes() (names []string) {
 	return names
 }
 
-// excessLoad returns the load above what is to be, as a part of all load.
+// excessLoad returns the projected load above shedTo, as a fraction of all load.
 func (p *plan) excessLoad() (sum float64) {
 	for _, n := range p.nodes {
 		sum += max(0, n.projected.ratioTo(n.fair)-shedTo)
@@ -335,13 +331,13 @@ func (p *plan) excessLoad() (sum float64) {
 	return sum / float64(len(p.nodes))
 }
 
-// moveRuns moves what is left of an arc before end, with the rocks that are there.
+// moveRuns moves the remaining runs of an arc before end, including their heavy targets.
 func (p *plan) moveRuns(from *node, a *arc, end int, to *node) {
 	load, targets := a.sumRuns(end)
 	for _, r := range a.heavy {
 		switch {
 		case r.run < a.first || r.run >= end:
-		case r.isMovePending(): // it was counted where it is to be
+		case r.isMovePending(): // projected already counts it at its destination
 			from.projected, to.projected = from.projected.Plus(r.load), to.projected.minus(r.load)
 			r.owner = to
 		default:

@@ -14,28 +14,27 @@ import (
 	"github.com/divvy-collector/divvy/internal/long"
 )
 
-// A testCluster is nodes and their targets.
+// A testCluster holds nodes and their targets.
 type testCluster struct {
 	now     time.Time
 	view    owner.View
 	targets []Cost
 }
 
-// sizeDistributions are how the sizes of targets are mixed: the size of the one of a rank.
+// sizeDistributions has functions that return the size of a target from its rank.
 var sizeDistributions = map[string]func(rank, targets int) float64{
 	"equal":    func(int, int) float64 { return 1000 },
 	"zipf 0.8": func(rank, _ int) float64 { return 1e6 / math.Pow(float64(rank+1), 0.8) },
 	"zipf 1.1": func(rank, _ int) float64 { return 1e6 / math.Pow(float64(rank+1), 1.1) },
 	"giant": func(rank, targets int) float64 {
 		if rank == 0 {
-			return 1000 * float64(targets) // is cut to what a target may have
+			return 1000 * float64(targets) // newTestCluster caps it
 		}
 		return 1000
 	},
 }
 
-// newTestCluster returns nodes with targets, of which none has more than a part of a fair
-// share.
+// newTestCluster returns a cluster in which no target exceeds maxShare times a fair share.
 func newTestCluster(seed uint64, nodes, targets int, mix string, maxShare float64) *testCluster {
 	rnd := rand.New(rand.NewPCG(seed, 7))
 	w := &testCluster{now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
@@ -66,7 +65,7 @@ func newTestCluster(seed uint64, nodes, targets int, mix string, maxShare float6
 	return w
 }
 
-// maxLoadRatio returns the load of the busiest node over the mean.
+// maxLoadRatio returns the load of the busiest node divided by the mean.
 func (w *testCluster) maxLoadRatio() float64 {
 	load, total := map[string]float64{}, 0.0
 	for _, t := range w.targets {
@@ -81,7 +80,7 @@ func (w *testCluster) maxLoadRatio() float64 {
 	return most / total * float64(w.view.Size(w.now))
 }
 
-// seedCount returns how many seeds are played of each case; BALANCE_N sets it.
+// seedCount returns the number of seeds for each case. BALANCE_N overrides it.
 func seedCount(t *testing.T) uint64 {
 	if n, err := strconv.ParseUint(os.Getenv("BALANCE_N"), 10, 64); err == nil {
 		return n
@@ -116,8 +115,7 @@ func TestLoadsBecomeEven(t *testing.T) {
 	}
 }
 
-// Whatever nodes own, a plan ends, moves no more than it may, and leaves no node busier
-// than the busiest one was.
+// For any input, a plan terminates, stays within its budget, and does not raise the maximum load.
 func TestPlanNeverRaisesMaxLoad(t *testing.T) {
 	for seed := range 300 * seedCount(t) {
 		rnd := rand.New(rand.NewPCG(seed, 3))
@@ -163,8 +161,8 @@ func TestPlanNeverRaisesMaxLoad(t *testing.T) {
 	}
 }
 
-// Each log takes the same memory, whatever is written to it. Both that and the lines become
-// even, beside metrics and without them.
+// Each log uses the same memory regardless of its line rate. Both memory and lines are balanced,
+// with and without metrics.
 func TestLogsBecomeEvenToo(t *testing.T) {
 	f := func(nodes, targets, logs int) {
 		t.Helper()

@@ -10,7 +10,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// Nodes join and leave soon after each other, so much has moved within the hour. Each time
+// Nodes join and leave in quick succession, so many targets have moved within the hour. Each time,
 // the load is even again after eight plans, which take less than ten minutes.
 func TestLoadsBecomeEvenAgainAfterEachChange(t *testing.T) {
 	plans := map[int]int{}
@@ -34,5 +34,5 @@ func TestLoadsBecomeEvenAgainAfterEachChange(t *testing.T) {
 			w.view = w.view.With(members...)
 		}
 	}
-	t.Logf("how often it took how many plans: %v", plans)
+	t.Logf("changes by number of plans needed: %v", plans)
 }

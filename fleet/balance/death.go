@@ -7,23 +7,22 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// A Death is what would come of it if a node died: its keys fall to the next tokens.
+// A Death predicts the effect of a node's failure, after which its keys pass to the next tokens.
 type Death struct {
 	Node    string
-	Busiest string  // of the survivors; "": there is none
-	Load    float64 // of that one, as a multiple of its new fair share
+	Busiest string  // the busiest surviving node; "": there is none
+	Load    float64 // its load, as a multiple of its new fair share
 }
 
-// Deaths returns what each node carries that owns any of these targets at t, as a multiple
-// of its fair share, and what the death of each would do. names are those of all nodes;
-// capacities are those of Node, by name.
+// Deaths returns the load of each node at t, as a multiple of its fair share, and the effect of
+// each node's failure. names lists all nodes, and capacities has their Node.Capacity.
 func Deaths(view owner.View, t time.Time, costs []Cost, names []string, capacities map[string]float64) ([]Share, []Death) {
 	index, total, capacity := map[string]int{}, Load{}, 0.0
 	for i, name := range names {
 		index[name] = i
 		capacity += cmp.Or(capacities[name], 1)
 	}
-	loads, inherited := make([]Load, len(names)), make([][]Load, len(names)) // left[a][b]: what b gets if a dies
+	loads, inherited := make([]Load, len(names)), make([][]Load, len(names)) // inherited[a][b] is the load that b gets if a dies
 	for i := range inherited {
 		inherited[i] = make([]Load, len(names))
 	}

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// The keys of a node that dies fall to the next tokens, lent ones mostly to who had given
-// them. Nobody has more than 1.6 times the new mean then, whichever node it is.
+// The keys of a dead node pass to the next tokens, lent keys mostly to their previous owners. After
+// any single failure, no node has more than 1.6 times the new mean.
 func TestLoadAfterNodeFailureIsBounded(t *testing.T) {
 	most := 0.0
 	for seed := range 50 * seedCount(t) {
@@ -20,9 +20,9 @@ func TestLoadAfterNodeFailureIsBounded(t *testing.T) {
 			w.view = even.With(rest...)
 			worst := w.maxLoadRatio()
 			if most = max(most, worst); worst > 1.6 {
-				t.Errorf("seed %d: after the death of %s somebody has %.2f times the mean", seed+1, m.Name, worst)
+				t.Errorf("seed %d: after the death of %s a node has %.2f times the mean", seed+1, m.Name, worst)
 			}
 		}
 	}
-	t.Logf("the most is %.2f", most)
+	t.Logf("the maximum is %.2f", most)
 }

@@ -3,15 +3,15 @@ package balance
 import "math"
 
 const (
-	// FullAt is the part of its memory from which on a node is full.
+	// FullAt is the fraction of its memory limit above which a node is full.
 	FullAt = 0.8
 
-	// maxShareReduction is the part of its fair share that a full node gives away at most: it may be
-	// full of something else than series.
+	// maxShareReduction is the largest fraction of its fair share that a full node sheds, because
+	// series may not be the cause of its memory use.
 	maxShareReduction = 0.25
 )
 
-// reduceShareIfFull makes the share of a full node so much smaller that memory is left with it.
+// reduceShareIfFull lowers the fair share of a full node, to bring its memory use down to FullAt.
 func (n *node) reduceShareIfFull() {
 	if n.full = n.Memory > FullAt; n.full {
 		n.fair[0] = max(min(n.fair[0], n.load[0]*FullAt/n.Memory), n.fair[0]*(1-maxShareReduction))
@@ -28,15 +28,15 @@ func (p *plan) listFullNodes() (names []string) {
 	return names
 }
 
-// A Room is the memory of all nodes.
+// A Room describes whether the cluster has enough memory.
 type Room struct {
-	Needed  int `json:"needed"`  // nodes like these that would hold everything without being full; 0: not known
-	Missing int `json:"missing"` // of them, that are not there
-	Series  int `json:"series"`  // for which there is no room
+	Needed  int `json:"needed"`  // nodes of average size that would hold the load without being full; 0: not known
+	Missing int `json:"missing"` // number of nodes to add
+	Series  int `json:"series"`  // series that do not fit
 }
 
-// RoomOf returns whether nodes have room for what they carry. Without the limits of all of
-// them, in bytes, it is not known.
+// RoomOf computes whether the nodes have enough memory for their load. limits has their memory
+// limits in bytes. The result is zero unless the limit and usage of every node are known.
 func RoomOf(nodes []Node, limits []int64) Room {
 	total, used, series := 0.0, 0.0, 0.0
 	for i, n := range nodes {

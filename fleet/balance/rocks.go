@@ -5,26 +5,26 @@ import (
 	"slices"
 )
 
-// A heavyTarget is a heavy target in a plan.
+// A heavyTarget is a target that a plan places individually.
 type heavyTarget struct {
 	arc         *arc
-	run         int // of the arc
+	run         int // index into arc.runs
 	load        Load
-	owner, dest *node // who has it, and who is to have it
+	owner, dest *node // current owner and planned destination
 }
 
-// isMovePending reports whether the rock is still to move.
+// isMovePending reports whether the target has yet to move to its destination.
 func (r *heavyTarget) isMovePending() bool { return r.owner != r.dest }
 
-// isMovable reports whether this plan may move the rock.
+// isMovable reports whether this plan may move the target.
 func (r *heavyTarget) isMovable() bool { return !r.arc.held && r.run >= r.arc.first }
 
-// maxSwapCandidates is up to how many rocks exchanges are looked for: they take long.
+// maxSwapCandidates is the number of heavy targets up to which the slow search for swaps runs.
 const maxSwapCandidates = 3000
 
-// assignHeavyTargets gives rocks goals, so that no node has more than its share in rocks
-// alone: nothing else that it could give would help then. Each step is the move or
-// the exchange that helps the worst node most.
+// assignHeavyTargets chooses destinations so that no node exceeds its share with heavy targets
+// alone, which shedding other targets could not fix. Each step is the move or swap that helps the
+// busiest node most.
 func (p *plan) assignHeavyTargets() {
 	for _, r := range p.heavy {
 		r.owner.heavy = r.owner.heavy.Plus(r.load)
@@ -54,14 +54,15 @@ func (p *plan) assignHeavyTargets() {
 	}
 }
 
-// setDestination gives the rock another goal.
+// setDestination changes the destination, and updates the heavy load of both nodes.
 func (r *heavyTarget) setDestination(to *node) {
 	r.dest.heavy, to.heavy = r.dest.heavy.minus(r.load), to.heavy.Plus(r.load)
 	r.dest = to
 }
 
-// findBestSwap returns which rock is to leave a node, where to, and which one comes
-// back, if any, so that the busier of the two nodes has least: less than limit.
+// findBestSwap returns the heavy target that should leave from, its destination, and the target
+// that moves back in exchange, if any. It minimises the load of the busier of the two nodes, which
+// must end below limit.
 func (p *plan) findBestSwap(from *node, limit float64) (best *heavyTarget, to *node, back *heavyTarget) {
 	for _, r := range p.heavy {
 		if r.dest != from || !r.isMovable() {
@@ -92,9 +93,9 @@ func (p *plan) findBestSwap(from *node, limit float64) (best *heavyTarget, to *n
 	return best, to, back
 }
 
-// moveHeavyTargets moves rocks where they are to be, if there is room by now, or if two
-// nodes can exchange theirs. Those of the busiest nodes come first. A node has room
-// if it then has less, by margin, than the giver has now.
+// moveHeavyTargets moves heavy targets to their destinations, if these have room or two nodes can
+// swap targets. It starts with the busiest owners. A node has room if its new load is at least
+// margin below the current load of the donor.
 func (p *plan) moveHeavyTargets(margin float64) {
 	slices.SortStableFunc(p.heavy, func(a, b *heavyTarget) int {
 		return cmp.Compare(b.owner.load.ratioTo(b.owner.fair), a.owner.load.ratioTo(a.owner.fair))
@@ -123,7 +124,7 @@ func (p *plan) moveHeavyTargets(margin float64) {
 	}
 }
 
-// canMove reports whether a rock can move now, while another one comes back.
+// canMove reports whether r can move now, in exchange for back unless that is nil.
 func (p *plan) canMove(r, back *heavyTarget, margin float64) bool {
 	load, targets := r.arc.sumRuns(r.run + 1)
 	returned, more := Load{}, 0

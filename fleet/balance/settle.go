@@ -7,21 +7,21 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// An Outcome is what plans come to that follow each other.
+// An Outcome is the result of a sequence of plans.
 type Outcome struct {
 	View   owner.View // with the loans
 	Plans  int
-	Moved  int     // targets, each as often as it moved
-	Most   int     // of them, by one plan
-	Before float64 // load of the busiest node, as in Advice
-	Worst  float64 // the same when nothing moves any more
+	Moved  int     // total number of target moves
+	Most   int     // most targets moved by one plan
+	Before float64 // initial load of the busiest node, as in Advice
+	Worst  float64 // the same after the last plan
 }
 
-// maxPlans is how many plans Settle makes at most: an hour's.
+// maxPlans limits Settle to one hour of plans.
 const maxPlans = 60
 
-// Settle follows plans, one a minute from a change of nodes at t on, until nothing moves any more.
-// capacities are those of Node, by name.
+// Settle simulates one plan per minute after a membership change at t, until a plan has no moves.
+// capacities has the Node.Capacity of each node.
 func Settle(view owner.View, t time.Time, costs []Cost, capacities map[string]float64) Outcome {
 	o, changed := Outcome{View: view}, t
 	for {

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// loadPenalty is how bad a load is. It rises steeply above a fair share.
+// loadPenalty is the cost function that shedding minimises. It rises steeply above a fair share.
 func loadPenalty(load, fair Load) float64 {
 	return raiseTo32(load[0]/max(fair[0], 1e-9)) + raiseTo32(load[1]/max(fair[1], 1e-9))
 }
@@ -18,14 +18,14 @@ func raiseTo32(x float64) float64 {
 	return x
 }
 
-// A candidateMove is a piece of an arc, and who takes it.
+// A candidateMove is a piece of an arc with its recipient.
 type candidateMove struct {
 	arc *arc
-	end int // the piece is what is left of the arc before this run
+	end int // the piece is arc.runs[arc.first:end]
 	to  *node
 }
 
-// shedLoad lets the busiest nodes give away what relieves them, while the budget lasts.
+// shedLoad moves runs away from the busiest nodes while the budget lasts.
 func (p *plan) shedLoad() {
 	for {
 		from := p.pickDonor(func(n *node) Load { return n.projected })
@@ -40,8 +40,8 @@ func (p *plan) shedLoad() {
 	}
 }
 
-// pickDonor returns the node that is to give something because it has most of a load, or
-// nil.
+// pickDonor returns the busiest node that should shed load, and marks it as shedding. It returns
+// nil if there is none.
 func (p *plan) pickDonor(load func(*node) Load) (from *node) {
 	most := 0.0
 	for _, n := range p.nodes {
@@ -64,12 +64,12 @@ func (p *plan) remainingBudget() int {
 	return max(minMoveBudget, int(moveBudget*float64(p.targets))) - p.moved
 }
 
-// findBestMove returns what lowers the pressure most for each target that moves. It has
-// no taker if nothing does.
+// findBestMove returns the move that lowers the total penalty most per moved target. Its recipient
+// is nil if no move lowers the penalty.
 func (p *plan) findBestMove(from *node) (best candidateMove) {
 	recipients := p.listRecipients(from)
 	maxLoad := 2 * (from.projected.ratioTo(from.fair) - shedTo)
-	loanCost := 0.002 * float64(p.targets) / float64(len(p.nodes)) // a loan has a price, too
+	loanCost := 0.002 * float64(p.targets) / float64(len(p.nodes)) // the overhead of a loan, in moved targets
 	penalty, most := loadPenalty(from.projected, from.fair), 0.0
 	for _, a := range from.arcs {
 		if a.held {
@@ -83,7 +83,7 @@ func (p *plan) findBestMove(from *node) (best candidateMove) {
 			}
 			relief := penalty - loadPenalty(from.projected.minus(load), from.fair)
 			if relief/(float64(targets)+loanCost) <= most {
-				continue // even if it burdened nobody
+				continue // no better even without a penalty for the recipient
 			}
 			for _, to := range recipients {
 				if to.load.Plus(load).ratioTo(to.fair) > max(receiveLimit, p.worst-0.02) {
@@ -99,13 +99,13 @@ func (p *plan) findBestMove(from *node) (best candidateMove) {
 	return best
 }
 
-// A recipient is a node with room, and its pressure.
+// A recipient is a node that can receive targets, with its loadPenalty.
 type recipient struct {
 	*node
 	penalty float64
 }
 
-// listRecipients returns the takers with least pressure, but for one node.
+// listRecipients returns the nodes with the lowest penalty, excluding the donor and full nodes.
 func (p *plan) listRecipients(donor *node) []recipient {
 	list := make([]recipient, 0, len(p.nodes))
 	for _, n := range p.nodes {

@@ -8,36 +8,36 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// A State is how evenly the load is shared out, and what would make it more so.
+// A State describes the load distribution and the moves that would improve it.
 type State struct {
 	At      time.Time `json:"at"`
-	Busiest string    `json:"busiest"` // the node with the greatest load over its fair share
+	Busiest string    `json:"busiest"` // the node with the highest load relative to its fair share
 	Worst   float64   `json:"worst"`   // that load; 1 is its fair share
-	After   float64   `json:"after"`   // the greatest after the moves
-	Targets int       `json:"targets"` // that move
+	After   float64   `json:"after"`   // the highest load after the moves
+	Targets int       `json:"targets"` // number of targets that move
 	Moves   []Pair    `json:"moves"`   // the largest first
-	Giants  []Heavy   `json:"giants"`  // what no placement can solve
+	Giants  []Heavy   `json:"giants"`  // targets that no placement can balance
 	Paused  string    `json:"paused,omitempty"`
-	Acts    bool      `json:"acts"` // the moves are made; else they are only told
+	Acts    bool      `json:"acts"` // the moves are applied, not only reported
 	Loads   []Share   `json:"loads"`
 	Full    []string  `json:"full,omitempty"` // nodes that use over 80 % of their memory
 	Room    Room      `json:"room"`
 }
 
-// A Pair is targets that go from a node to another one.
+// A Pair counts the targets that move from one node to another.
 type Pair struct {
 	From    string `json:"from"`
 	To      string `json:"to"`
 	Targets int    `json:"targets"`
 }
 
-// A Heavy is a target or a log that is more than any node's fair share.
+// A Heavy describes a Giant for users: a target or a log that exceeds every node's fair share.
 type Heavy struct {
 	URL    string  `json:"url"`
-	Unit   string  `json:"unit,omitempty"` // of what it gives; "": samples
+	Unit   string  `json:"unit,omitempty"` // unit of its data; "": samples
 	Node   string  `json:"node"`
-	Series int     `json:"series"` // 0 unless it gives samples
-	Share  float64 `json:"share"`  // of the greatest node's fair share
+	Series int     `json:"series"` // 0 unless the unit is samples
+	Share  float64 `json:"share"`  // as a multiple of the largest fair share
 }
 
 // A Share is the load of a node; 1 is its fair share.
@@ -46,8 +46,8 @@ type Share struct {
 	Load float64 `json:"load"`
 }
 
-// State returns the advice as it is told to people. nameOf says what a target is called,
-// and in what unit people count what it gives; "": samples.
+// State converts the advice to the form that users see. nameOf returns the name of a target and the
+// unit of its data, which is "" for samples.
 func (a Advice) State(at time.Time, nameOf func(owner.Key) (name, unit string)) State {
 	s := State{
 		At: at, Busiest: a.Busiest, Worst: a.Worst, After: a.After,

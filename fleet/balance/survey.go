@@ -9,14 +9,14 @@ import (
 )
 
 const (
-	// holdPeriod is how long what has moved stays where it is.
+	// holdPeriod is how long a moved target stays with its new owner.
 	holdPeriod = time.Hour
 
-	// ownRunThreshold is the part of its node's load from which on a target is a run by itself.
+	// ownRunThreshold is the fraction of its node's load above which a target gets its own run.
 	ownRunThreshold = 0.005
 )
 
-// A Cost is what one target costs who owns it.
+// A Cost is the load that a target puts on its owner.
 type Cost struct {
 	Key  owner.Key
 	Load Load
@@ -33,14 +33,16 @@ type assignedCost struct {
 	held  bool // see Arc
 }
 
-// arcPosition returns how far key is behind the token before: keys of one arc ascend by it,
-// around the end of the ring, too.
+// arcPosition returns a sort key that ascends along an arc, even if the arc wraps around the end of
+// the ring.
 func (p *assignedCost) arcPosition() uint64 { return uint64(p.Key - p.token.At - 1) }
 
-// Survey returns what each member that serves at t owns of these targets, by name.
-// What was lent within an hour stays, unless that was before changed, when a node last came
-// or went: it was placed for another cluster. Targets on the host of their owner cannot move.
-// Targets with one key, such as the pods of a host with shared discovery, count as one.
+// Survey returns the arcs of each member that serves at t, sorted by name.
+//
+// Arcs that were lent within the last hour are held, unless the loan predates changed, the time of
+// the last membership change, and so was planned for different nodes. Targets on the host of their
+// owner cannot move. Targets with the same key, such as the pods of a host with shared discovery,
+// count as one.
 func Survey(view owner.View, t, changed time.Time, costs []Cost) []Node {
 	var nodes []Node
 	for _, m := range view.Members() {
@@ -71,7 +73,7 @@ func Survey(view owner.View, t, changed time.Time, costs []Cost) []Node {
 	return nodes
 }
 
-// mergeKeys sorts targets by arc and key, and adds up those that can move only together.
+// mergeKeys sorts targets by arc and key, and adds up the ones that can move only together.
 func mergeKeys(list []assignedCost) (merged []assignedCost) {
 	compare := func(a, b assignedCost) int {
 		return cmp.Or(cmp.Compare(a.token.At, b.token.At), cmp.Compare(a.token.Zone, b.token.Zone), cmp.Compare(a.arcPosition(), b.arcPosition()))
@@ -94,7 +96,7 @@ func buildArcs(list []assignedCost) (arcs []Arc) {
 	for i := range list {
 		total = total.Plus(list[i].Load)
 	}
-	needsNewRun := false // the run before is one target
+	needsNewRun := false // the arc is empty, or the previous target has its own run
 	for i, p := range list {
 		if i == 0 || p.token != list[i-1].token {
 			arcs = append(arcs, Arc{Held: p.held, Zone: p.token.Zone})

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// What is said of deaths ahead is what comes of them, with loans and without.
+// The prediction holds with and without loans.
 func TestDeathsPredictsLoadAfterFailure(t *testing.T) {
 	w := newTestCluster(4, 6, 500, "zipf 0.8", 0.9)
 	var names []string
@@ -27,7 +27,7 @@ func TestDeathsPredictsLoadAfterFailure(t *testing.T) {
 			rest[i].Until = w.now
 			w.view = whole.With(rest...)
 			if d.Node != names[i] || d.Busiest == d.Node || math.Abs(d.Load-w.maxLoadRatio()) > 1e-6 {
-				t.Errorf("by the death of %s it is %s with %f; want %f", d.Node, d.Busiest, d.Load, w.maxLoadRatio())
+				t.Errorf("after the death of %s, the busiest node is %s with %f; want %f", d.Node, d.Busiest, d.Load, w.maxLoadRatio())
 			}
 		}
 		w.view = whole

@@ -16,7 +16,7 @@ const (
 	returnLimit = 1.1  // up to this it takes them back
 )
 
-// crossZoneBudget is the part of all targets that one plan moves between zones at most.
+// crossZoneBudget is the largest fraction of all targets that one plan moves between zones.
 const crossZoneBudget = 0.05
 
 func hasLocalArcs(nodes []Node) bool {

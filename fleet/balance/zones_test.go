@@ -28,8 +28,8 @@ func (w *testCluster) setZones(nodes []int) {
 	w.view = w.view.With(members...)
 }
 
-// settleZones follows all plans. It returns the load of the busiest node and the part of all load
-// that crosses zones.
+// settleZones applies all plans. It returns the load of the busiest node and the fraction of all
+// load that crosses zones.
 func (w *testCluster) settleZones(t *testing.T) (worst, across float64) {
 	t.Helper()
 	o := Settle(w.view, w.now, w.targets, nil)

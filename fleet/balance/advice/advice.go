@@ -1,19 +1,19 @@
-// Package advice lets the nodes of a cluster even their load out. One of them is the
-// adviser: the first by name that serves and knows loans. Each minute it asks all
-// others what they own, makes a plan of it, and tells it to people; or, if it may,
-// also to the nodes, each of which announces its part by itself.
+// Package advice balances the load between the nodes of a cluster. One node is the adviser: the
+// first by name that serves and supports loans. Each minute it polls all nodes for their load,
+// computes a plan, and reports it to users. In mode On, it also sends the plan to the nodes, each
+// of which announces its own part. The requests and their responses are:
 //
-//	{"want":"load"}                              what the node carries: a holding
-//	{"want":"arcs","date":…}                     the same, arc by arc; only if somebody has too much
-//	{"want":"lend","date":…,"take":…,"leave":…}  what the node says to that: a roster.Reply
-//	{"want":"note","date":…,"busy":…}            nothing: the node can now tell people why targets moved
+//	{"want":"load"}                              a loadReport
+//	{"want":"arcs","date":…}                     the same with arcs; only if a node is overloaded
+//	{"want":"lend","date":…,"take":…,"leave":…}  a roster.Reply
+//	{"want":"note","date":…,"busy":…}            empty; the node records why targets move
 //
-// The adviser is no coordinator: it keeps nothing that matters, half a plan is a valid
-// state, and two advisers at once cost some moves and no slot.
+// The adviser is not a coordinator: it keeps no essential state, a partly applied plan is valid,
+// and two concurrent advisers cause extra moves but no missed slot.
 //
-// Invariant: nothing moves while anything else changes, or has within a minute, or
-// while nodes see different clusters or run different configurations. Beyond 16 nodes, a
-// tenth of them may be joining, leaving or silent, and the plan leaves these out.
+// Invariant: no target moves during another change or within a minute of one, or while nodes have
+// different Views or configurations. Beyond 16 nodes, a tenth of them may be joining, leaving or
+// silent, and the plan leaves these out.
 package advice
 
 import (
@@ -34,17 +34,18 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// A Mode is what an Adviser may do.
+// A Mode determines whether an Adviser computes and applies plans.
 type Mode string
 
 // Modes.
 const (
-	Off    Mode = "off"    // it makes no plans, and ends its own loans
-	Advise Mode = "advise" // it tells people what it would do
-	On     Mode = "on"     // it does it
+	Off    Mode = "off"    // compute no plans, and end this node's loans
+	Advise Mode = "advise" // only report plans
+	On     Mode = "on"     // apply plans
 )
 
-// Config says whom an Adviser asks. The functions may be called by any goroutine.
+// Config holds the settings and data sources of an Adviser. The functions must be safe for
+// concurrent use.
 type Config struct {
 	Self       string // this node's name in View
 	Mode       Mode
@@ -55,11 +56,11 @@ type Config struct {
 	Census     func() []status.Census              // of the components that share targets or logs; may be nil
 	Capacity   func() int64                        // bytes of memory that this node may use; 0: there is no limit
 	Used       func() int64                        // bytes of memory that it uses; 0: not known
-	ConfigHash func() string                       // of the configuration that runs
+	ConfigHash func() string                       // of the running configuration
 	Name       func(owner.Key) (name, unit string) // of a target or a log: see balance.Advice
 
-	Peers func() []Peer // living nodes, this one included
-	Ask   func(ctx context.Context, node string, question []byte) ([]byte, error)
+	Peers func() []Peer // live nodes, including this one
+	Ask   func(ctx context.Context, node string, body []byte) ([]byte, error)
 	Lend  func(date time.Time, take, giveUp []owner.Key) roster.Reply
 
 	// LendTokens replaces Lend if it is set. A cluster with a locality needs it.
@@ -69,32 +70,31 @@ type Config struct {
 	Registry prometheus.Registerer
 }
 
-// A Peer is a living node.
+// A Peer is a live node.
 type Peer struct {
 	Name  string
-	Lends bool // its build knows loans
+	Lends bool // its build supports loans
 }
 
 const (
-	planInterval   = time.Minute      // between two plans
-	requestTimeout = 5 * time.Second  // for the answers
-	planLead       = 10 * time.Second // from a plan to its date: two leads
-	minSettleTime  = 30 * time.Second // after a change for which no plan is made at least
-	horizon        = 24 * time.Hour   // up to which dates are looked for
+	planInterval   = time.Minute
+	requestTimeout = 5 * time.Second
+	planLead       = 10 * time.Second // from a plan to its effective time: twice the roster's lead
+	minSettleTime  = 30 * time.Second // least time between a change and the next plan
+	horizon        = 24 * time.Hour   // how far ahead announced changes are considered
 )
 
-// An Adviser is this node's part in evening loads out. Its methods may be called by
-// any goroutine.
+// An Adviser runs this node's part of load balancing. It is safe for concurrent use.
 type Adviser struct {
 	cfg     Config
 	metrics *metrics
 
 	mu    sync.Mutex
-	state *balance.State // nil: this node is not the adviser, or knows nothing yet
+	state *balance.State // nil: this node is not the adviser, or has no plan yet
 	cause moveCause      // of the last plan
 }
 
-// New returns an Adviser that asks nobody before Run.
+// New returns an Adviser. It sends no request before Run.
 func New(cfg Config) *Adviser {
 	a := &Adviser{cfg: cfg}
 	a.metrics = newMetrics(a)
@@ -104,7 +104,7 @@ func New(cfg Config) *Adviser {
 	return a
 }
 
-// State returns what this node found out as the adviser; nil: another node is it.
+// State returns the result of the last round, or nil if this node is not the adviser.
 func (a *Adviser) State() *balance.State {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -136,7 +136,7 @@ func (a *Adviser) Run(ctx context.Context) {
 	}
 }
 
-// endAllLoans ends the loans that this node has from a life in another mode.
+// endAllLoans ends the loans that this node has kept from an incarnation in another mode.
 func (a *Adviser) endAllLoans() {
 	if held := a.listHeldTokens(a.cfg.View.Load()); len(held) > 0 {
 		a.changeLoans(time.Now().Round(0).Add(planLead), nil, held)
@@ -156,7 +156,7 @@ func (a *Adviser) changeLoans(date time.Time, take, giveUp []owner.Token) roster
 	return a.cfg.Lend(date, takeKeys, giveUpKeys)
 }
 
-// listHeldTokens returns the tokens that are lent to this node without an end.
+// listHeldTokens returns the tokens that are lent to this node without an end time.
 func (a *Adviser) listHeldTokens(view owner.View) (tokens []owner.Token) {
 	for _, l := range view.Loans() {
 		if l.Holder == a.cfg.Self && l.Until.IsZero() {
@@ -166,7 +166,7 @@ func (a *Adviser) listHeldTokens(view owner.View) (tokens []owner.Token) {
 	return tokens
 }
 
-// logNewWarnings logs what no placement can solve, when it begins.
+// logNewWarnings logs each problem that no placement can solve, when it first appears.
 func (a *Adviser) logNewWarnings(before, now *balance.State) {
 	before = cmp.Or(before, &balance.State{})
 	for _, g := range now.Giants {

@@ -23,17 +23,17 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// A testCluster is nodes that see the same cluster, and targets of which each node knows what
-// its own cost.
+// A testCluster has nodes that share one View. Each node reports the costs of the targets that it
+// owns.
 type testCluster struct {
 	view     *cell.Cell[owner.View]
 	targets  []status.Cost
 	advisers map[string]*Adviser
 	lends    func(node string) bool // nil: all do
 	configs  map[string]string
-	memory   map[string][2]int64 // that a node may use, and uses
-	silent   string              // a node that answers nobody
-	bytes    atomic.Int64        // of questions and answers
+	memory   map[string][2]int64 // limit and usage by node
+	silent   string              // a node that does not respond
+	bytes    atomic.Int64        // total size of requests and responses
 
 	mu sync.Mutex // held while loans or targets change
 }
@@ -90,7 +90,7 @@ func (w *testCluster) newAdviser(name string, mode Mode) *Adviser {
 	})
 }
 
-// lend does what a roster does.
+// lend changes the loans of a node as the roster would.
 func (w *testCluster) lend(name string, date time.Time, take, giveUp []owner.Key) roster.Reply {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -108,10 +108,10 @@ func (w *testCluster) lend(name string, date time.Time, take, giveUp []owner.Key
 	return roster.Taken
 }
 
-// run lets all advisers run for a while.
+// run runs all advisers for d.
 func (w *testCluster) run(t *testing.T, d time.Duration) { w.runDuring(t, func() { time.Sleep(d) }) }
 
-// runDuring lets all advisers run until f returns.
+// runDuring runs all advisers until f returns.
 func (w *testCluster) runDuring(t *testing.T, f func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
@@ -123,7 +123,7 @@ func (w *testCluster) runDuring(t *testing.T, f func()) {
 	wg.Wait()
 }
 
-// maxLoadRatio returns the series of the busiest node over the mean.
+// maxLoadRatio returns the series of the busiest node divided by the mean.
 func (w *testCluster) maxLoadRatio() float64 {
 	load, total := map[string]int{}, 0
 	for _, c := range w.targets {
@@ -149,7 +149,7 @@ func TestLoadBecomesEvenAndThenNothingMoves(t *testing.T) {
 		loans := w.view.Load().Loans()
 		w.run(t, time.Hour)
 		if !slices.Equal(loans, w.view.Load().Loans()) {
-			t.Error("something moves although the load is even")
+			t.Error("targets move although the load is even")
 		}
 		for name, a := range w.advisers {
 			if s := a.State(); (s != nil) != (name == "node-0") {
@@ -165,7 +165,7 @@ func TestAdviseModeOnlyReportsMoves(t *testing.T) {
 		w.run(t, 5*time.Minute+time.Second)
 		s := w.advisers["node-0"].State()
 		if s == nil || s.Acts || s.Targets == 0 || s.After >= s.Worst || s.Paused != "" || len(s.Loads) != 5 {
-			t.Errorf("it says %+v", s)
+			t.Errorf("the state is %+v", s)
 		}
 		if len(w.view.Load().Loans()) > 0 {
 			t.Error("it moves targets")
@@ -182,7 +182,7 @@ func TestObstaclesPauseBalancing(t *testing.T) {
 			w.run(t, 3*time.Minute+time.Second)
 			for _, a := range w.advisers {
 				if s := a.State(); s != nil && !strings.Contains(s.Paused, reason) {
-					t.Errorf("it says %q, which has no %q", s.Paused, reason)
+					t.Errorf("Paused is %q; want it to contain %q", s.Paused, reason)
 				}
 			}
 			if len(w.view.Load().Loans()) > 0 {
@@ -190,8 +190,8 @@ func TestObstaclesPauseBalancing(t *testing.T) {
 			}
 		})
 	}
-	f("node-3 knows no loans", func(w *testCluster) { w.lends = func(node string) bool { return node != "node-3" } })
-	f("node-3 knows no loans", func(w *testCluster) { // nor the question
+	f("node-3 does not support loans", func(w *testCluster) { w.lends = func(node string) bool { return node != "node-3" } })
+	f("node-3 does not support loans", func(w *testCluster) { // it does not support the request either
 		w.lends, w.silent = func(node string) bool { return node != "node-3" }, "node-3"
 	})
 	f("node-0 and node-2 run different configurations", func(w *testCluster) { w.configs["node-2"] = "new" })
@@ -201,10 +201,10 @@ func TestObstaclesPauseBalancing(t *testing.T) {
 		members[4].Until = time.Now().Add(time.Hour)
 		w.view.Set(w.view.Load().With(members...))
 	})
-	f("node-1 does not say what it owns", func(w *testCluster) { w.silent = "node-1" })
+	f("node-1 did not report its load", func(w *testCluster) { w.silent = "node-1" })
 }
 
-// A target that is more than a fair share is named, and the others are evened out.
+// A target above a fair share is reported, and the other targets are balanced.
 func TestGiantIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(5, 300, On)
@@ -225,8 +225,8 @@ func TestGiantIsReported(t *testing.T) {
 	})
 }
 
-// Of nodes with different limits each gets its share. One that is short of memory gives
-// some of it away, and if all are, people learn how many more it takes.
+// Shares are proportional to memory limits. A node that is short of memory sheds targets. If all
+// nodes are, the state reports how many more are needed.
 func TestSharesFollowMemory(t *testing.T) {
 	f := func(check func(w *testCluster, s *balance.State) bool, memory ...[2]int64) {
 		t.Helper()
@@ -238,7 +238,7 @@ func TestSharesFollowMemory(t *testing.T) {
 			}
 			w.run(t, 20*time.Minute+time.Second)
 			if s := w.advisers["node-0"].State(); s == nil || !check(w, s) {
-				t.Errorf("with %v it says %+v", memory, s)
+				t.Errorf("with %v the state is %+v", memory, s)
 			}
 		})
 	}
@@ -274,7 +274,7 @@ func TestANodeThatIsBusyWithLogsHasFewerMetrics(t *testing.T) {
 	})
 }
 
-// seriesFraction returns which part of all series a node has.
+// seriesFraction returns the fraction of all series that a node owns.
 func (w *testCluster) seriesFraction(name string) float64 {
 	has, total := 0, 0
 	for _, c := range w.targets {
@@ -286,7 +286,7 @@ func (w *testCluster) seriesFraction(name string) float64 {
 	return float64(has) / float64(total)
 }
 
-// Whatever nodes say that they own, a plan ends.
+// Planning terminates for any load reports.
 func FuzzHoldings(f *testing.F) {
 	f.Add([]byte(`[{"capacity":5,"arcs":[{"r":[{"e":"7","n":1,"l":[900,9]},{"e":"9","n":40,"l":[50,5]}]}]},{"capacity":1,"load":[3,1]}]`))
 	f.Add([]byte(`[{"arcs":[{"r":[{"e":"7","n":-1,"l":[-900,1e300]},{"n":0,"l":[1e308,1]}]},{"h":true,"r":null}]},{"load":[1e308,1e308]}]`))

@@ -13,17 +13,17 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// A loadReport is what a node owns.
+// A loadReport is a node's response to a request for its load.
 type loadReport struct {
 	Name     string                `json:"-"`
-	Mode     Mode                  `json:"mode"`             // "": its version does not say
+	Mode     Mode                  `json:"mode"`             // "": an older build
 	View     uint64                `json:"view,string"`      // digest
 	Config   string                `json:"config"`           // hash
 	Capacity int64                 `json:"capacity"`         // bytes of memory; 0: there is no limit
-	Used     int64                 `json:"used"`             // of them; 0: not known
+	Used     int64                 `json:"used"`             // bytes of memory in use; 0: not known
 	Behind   time.Duration         `json:"behind,omitempty"` // see Config.Behind
 	Fault    string                `json:"fault,omitempty"`  // see Config.Fault
-	Lists    map[string]listDigest `json:"lists"`            // by component; nil: its version does not say
+	Lists    map[string]listDigest `json:"lists"`            // by component; nil: an older build
 	Zone     string                `json:"zone,omitempty"`   // as in balance.Node
 	Load     balance.Load          `json:"load"`
 	Arcs     []balance.Arc         `json:"arcs,omitempty"`
@@ -32,14 +32,14 @@ type loadReport struct {
 // isFull reports whether the node is short of memory.
 func (h loadReport) isFull() bool { return memoryUsage(h.Used, h.Capacity) > balance.FullAt }
 
-// A moveCause is why targets move at a date.
+// A moveCause is the reason for the moves with one effective time.
 type moveCause struct {
 	date time.Time
 	busy []string // see balance.Advice
 }
 
-// Busy returns for whose sake targets move at a date, the busiest node first; nothing unless
-// that is the date of the last plan.
+// Busy returns the nodes that the moves at date relieve, the busiest first. It returns nil unless
+// date is the effective time of the last plan.
 func (a *Adviser) Busy(date time.Time) []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -49,11 +49,11 @@ func (a *Adviser) Busy(date time.Time) []string {
 	return a.cause.busy
 }
 
-// Answer answers the adviser: see member.Answer.
+// Answer handles a request from the adviser. See member.Answer.
 func (a *Adviser) Answer(_ context.Context, _ string, text []byte) ([]byte, error) {
 	var req peerRequest
 	if err := json.Unmarshal(text, &req); err != nil {
-		return nil, fmt.Errorf("decode question: %w", err)
+		return nil, fmt.Errorf("decode request: %w", err)
 	}
 	switch req.Want {
 	case wantLoad, wantArcs:
@@ -76,7 +76,7 @@ func (a *Adviser) Answer(_ context.Context, _ string, text []byte) ([]byte, erro
 	return nil, fmt.Errorf("%q is not known to this version", req.Want)
 }
 
-// buildLoadReport returns what this node owns, arc by arc if that is wanted.
+// buildLoadReport returns this node's load, with its arcs if they are requested.
 func (a *Adviser) buildLoadReport(req peerRequest) loadReport {
 	now, view := time.Now().Round(0), a.cfg.View.Load()
 	h := loadReport{Mode: a.cfg.Mode, View: view.Digest(now), Config: a.cfg.ConfigHash(), Capacity: a.cfg.Capacity(), Used: a.cfg.Used()}
@@ -110,10 +110,9 @@ func (a *Adviser) buildLoadReport(req peerRequest) loadReport {
 	return h
 }
 
-// listLoansToEnd returns which loans of this node end when it leaves some of its keys to
-// others: those that others take over, and those without which all would be the same,
-// because the arc after them is this node's, too, and stays whole. Loans with a zone also end if
-// the cluster has no locality any more.
+// listLoansToEnd returns the loans of this node that end when it gives up the keys in leave. These
+// are the loans that other nodes take over, and the loans that are redundant because this node also
+// keeps the whole next arc. Loans with a zone also end if the cluster no longer has a locality.
 func (a *Adviser) listLoansToEnd(leave []owner.Token) []owner.Token {
 	now, view := time.Now().Round(0), a.cfg.View.Load()
 	assign := func(key owner.Key, zone string) owner.Assignment {
@@ -133,7 +132,7 @@ func (a *Adviser) listLoansToEnd(leave []owner.Token) []owner.Token {
 	})
 }
 
-// memoryUsage returns which part of its memory a node uses; 0: that is not known.
+// memoryUsage returns the fraction of the memory limit in use, or 0 if it is not known.
 func memoryUsage(used, capacity int64) float64 {
 	if capacity <= 0 {
 		return 0
@@ -141,7 +140,7 @@ func memoryUsage(used, capacity int64) float64 {
 	return float64(used) / float64(capacity)
 }
 
-// computeRoom returns whether there is room for what nodes carry.
+// computeRoom computes whether the nodes have enough memory for their load.
 func computeRoom(reports []loadReport) balance.Room {
 	limits := make([]int64, len(reports))
 	for i, h := range reports {
@@ -150,8 +149,8 @@ func computeRoom(reports []loadReport) balance.Room {
 	return balance.RoomOf(toPlanNodes(reports), limits)
 }
 
-// toPlanNodes returns what Plan needs. Shares follow the memory that nodes may use, if all
-// of them have a limit.
+// toPlanNodes converts reports to the input of balance.Plan. Shares are proportional to the memory
+// limits if all nodes have one.
 func toPlanNodes(reports []loadReport) []balance.Node {
 	limited := !slices.ContainsFunc(reports, func(h loadReport) bool { return h.Capacity <= 0 })
 	nodes := make([]balance.Node, len(reports))
@@ -180,7 +179,8 @@ func describeBacklog(reports []loadReport) string {
 	return ""
 }
 
-// describeDisagreement says in what nodes differ, or "".
+// describeDisagreement describes a difference in the nodes' View, configuration or mode, or returns
+// "".
 func describeDisagreement(reports []loadReport) string {
 	for _, h := range reports {
 		switch {

@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// What an adviser wants.
+// Values of peerRequest.Want.
 const (
 	wantLoad = "load"
 	wantArcs = "arcs"
@@ -21,15 +21,15 @@ const (
 	wantNote = "note"
 )
 
-// A peerRequest is what the adviser wants of one node.
+// A peerRequest is a request from the adviser to one node.
 type peerRequest struct {
 	Want  string      `json:"want"`
-	Date  time.Time   `json:"date,omitzero"`   // of the plan; for arcs, when a node last came or went
-	Take  []owner.Key `json:"take,omitempty"`  // tokens that it is to have
-	Leave []owner.Key `json:"leave,omitempty"` // up to which others are to have its keys
+	Date  time.Time   `json:"date,omitzero"`   // effective time of the plan; for arcs, the time of the last membership change
+	Take  []owner.Key `json:"take,omitempty"`  // tokens that the node receives
+	Leave []owner.Key `json:"leave,omitempty"` // tokens that other nodes receive within its arcs
 	Busy  []string    `json:"busy,omitempty"`  // see balance.Advice
 
-	// The tokens with a zone, which older builds do not know.
+	// The tokens with a zone, which older builds do not support.
 	TakeZoned  []owner.Token `json:"takeZoned,omitempty"`
 	LeaveZoned []owner.Token `json:"leaveZoned,omitempty"`
 }
@@ -54,7 +54,7 @@ func joinTokens(keys []owner.Key, zoned []owner.Token) []owner.Token {
 	return zoned
 }
 
-// sendRequest asks a node, which may be this one.
+// sendRequest sends req to a node, which may be this one, and decodes the response.
 func sendRequest[T any](ctx context.Context, a *Adviser, node string, req peerRequest) (response T, err error) {
 	text, err := json.Marshal(req)
 	if err != nil {
@@ -71,8 +71,8 @@ func sendRequest[T any](ctx context.Context, a *Adviser, node string, req peerRe
 	return response, err
 }
 
-// pollLoads returns the holdings of the nodes that respond, in the detail that q selects. It fails if
-// the silent and the unsettled nodes together are more than a plan may leave out.
+// pollLoads returns the reports of the nodes that respond, in the detail that req selects. It fails
+// if the silent and the unsettled nodes together are more than a plan may leave out.
 func (a *Adviser) pollLoads(ctx context.Context, nodes, unsettled []string, req peerRequest) ([]loadReport, error) {
 	reports, errs := make([]loadReport, len(nodes)), make([]error, len(nodes))
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -95,13 +95,13 @@ func (a *Adviser) pollLoads(ctx context.Context, nodes, unsettled []string, req 
 			excluded++
 		}
 		if excluded > maxExcluded(len(nodes)) {
-			return nil, fmt.Errorf("%s does not say what it owns: %w", nodes[i], err)
+			return nil, fmt.Errorf("%s did not report its load: %w", nodes[i], err)
 		}
 	}
 	return excludeNodes(reports, silent), nil
 }
 
-// applyPlan tells each node its part of a plan, and the cause.
+// applyPlan sends each node its part of a plan, and the cause of the moves.
 func (a *Adviser) applyPlan(ctx context.Context, nodes []string, advice balance.Advice, date time.Time) {
 	take, leave := map[string][]owner.Token{}, map[string][]owner.Token{}
 	for _, m := range advice.Moves {
@@ -111,7 +111,7 @@ func (a *Adviser) applyPlan(ctx context.Context, nodes []string, advice balance.
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, node := range nodes {
-		wg.Go(func() { // a node that misses this names no cause
+		wg.Go(func() { // if this request fails, the node reports the moves without a cause
 			_, _ = sendRequest[string](ctx, a, node, peerRequest{Want: wantNote, Date: date, Busy: advice.Busy})
 		})
 		if len(take[node])+len(leave[node]) == 0 {
@@ -123,7 +123,7 @@ func (a *Adviser) applyPlan(ctx context.Context, nodes []string, advice balance.
 			req.Leave, req.LeaveZoned = splitTokens(leave[node])
 			reply, err := sendRequest[string](ctx, a, node, req)
 			if err != nil || reply != roster.Taken.String() {
-				a.cfg.Log.Warn("a node takes no part in evening out the load", "node", node, "reply", reply, "err", err)
+				a.cfg.Log.Warn("a node did not apply its part of the load balancing plan", "node", node, "reply", reply, "err", err)
 			}
 			a.metrics.countReply(reply, err)
 		})

@@ -18,7 +18,7 @@ type listDigest struct {
 	Changed time.Time       `json:"changed"`
 }
 
-// addFitness adds the facts that tell whether this node could serve the targets of others.
+// addFitness adds the fields that show whether this node could serve the targets of others.
 func (a *Adviser) addFitness(h *loadReport) {
 	if a.cfg.Fault != nil {
 		h.Fault = a.cfg.Fault()

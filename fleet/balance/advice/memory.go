@@ -10,24 +10,24 @@ import (
 )
 
 const (
-	minGain             = 0.02      // by which some plans in a row must lower the worst load
-	maxIneffectivePlans = 10        // plans in a row that do not
-	planBackoff         = time.Hour // after them; also how long a plan holds while nothing changes
-	loadTolerance       = 0.01      // part by which a load may differ and count as unchanged
+	minGain             = 0.02      // least reduction of the highest load that counts as progress
+	maxIneffectivePlans = 10        // consecutive plans without progress
+	planBackoff         = time.Hour // the wait after them; also how long a plan is reused for unchanged loads
+	loadTolerance       = 0.01      // relative difference up to which a load counts as unchanged
 )
 
-// A roundHistory is what the adviser keeps from one round to the next. Losing it costs some
-// questions and moves, never a slot.
+// A roundHistory is the state that the adviser keeps between rounds. Losing it causes extra
+// requests and moves, but never a missed slot.
 type roundHistory struct {
-	nodes    []string  // that serve, by name
+	nodes    []string  // the serving nodes, sorted
 	initial  []string  // the nodes at the last reset
 	changed  time.Time // the time of that reset
 	last     lastPlan
 	progress progressTracker
 }
 
-// updateNodes records the serving nodes. It resets the memory once more of them have changed than a plan
-// may leave out.
+// updateNodes records the serving nodes. It resets the history once more of them have changed than
+// a plan may leave out.
 func (m *roundHistory) updateNodes(view owner.View, now time.Time) {
 	var nodes []string
 	for _, member := range view.Members() {
@@ -41,14 +41,14 @@ func (m *roundHistory) updateNodes(view owner.View, now time.Time) {
 	m.nodes = nodes
 }
 
-// A lastPlan is the last one that was made of arcs.
+// A lastPlan is the latest plan that was computed from arcs.
 type lastPlan struct {
 	at     time.Time
 	loads  []loadReport // at that time
 	advice balance.Advice
 }
 
-// isValidFor reports whether another plan would come to the same.
+// isValidFor reports whether a new plan for these loads would have the same result.
 func (p lastPlan) isValidFor(loads []loadReport, now time.Time) bool {
 	near := func(a, b float64) bool { return math.Abs(a-b) <= loadTolerance*a }
 	return now.Sub(p.at) < planBackoff && slices.EqualFunc(p.loads, loads, func(a, b loadReport) bool {
@@ -57,14 +57,14 @@ func (p lastPlan) isValidFor(loads []loadReport, now time.Time) bool {
 	})
 }
 
-// A progressTracker counts plans that did not help.
+// A progressTracker counts consecutive plans without progress.
 type progressTracker struct {
-	baseline float64 // the worst load when counting began
+	baseline float64 // the highest load when counting started
 	count    int
-	until    time.Time // no plan is made before
+	until    time.Time // end of the backoff
 }
 
-// allowPlan reports whether a plan is to be made although the worst load is still so high.
+// allowPlan counts a plan and reports whether it may be applied. worst is the current highest load.
 func (v *progressTracker) allowPlan(now time.Time, worst float64) bool {
 	if now.Before(v.until) {
 		return false

@@ -7,8 +7,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 )
 
-// metrics are the metrics of an Adviser. What is about all nodes is told by the adviser
-// alone.
+// metrics holds the metrics of an Adviser. Only the adviser exports the cluster-wide ones.
 type metrics struct {
 	a            *Adviser
 	parts, plans *prometheus.CounterVec
@@ -21,27 +20,27 @@ func newMetrics(a *Adviser) *metrics {
 	return &metrics{
 		a: a,
 		parts: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "divvy_balance_parts_total", Help: "Nodes that this one asked to even out the load, by what they said."}, []string{"reply"}),
+			Name: "divvy_balance_parts_total", Help: "Requests that this node sent to apply load balancing plans, by reply."}, []string{"reply"}),
 		plans: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "divvy_balance_plans_total", Help: "Plans that this node made for the cluster, by result: even, moved, advised, paused or stuck."}, []string{"result"}),
 		moved: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "divvy_balance_moved_targets_total", Help: "Targets and logs that the plans of this node moved."}),
 		load: prometheus.NewDesc("divvy_balance_load_ratio",
-			"Load of a node; 1 is its fair share. One node tells it for all.", []string{"node"}, nil),
+			"Load of a node; 1 is its fair share. One node exports it for the cluster.", []string{"node"}, nil),
 		paused: prometheus.NewDesc("divvy_balance_paused",
-			"1 while something is in the way of evening out the load. One node tells it for all.", nil, nil),
+			"1 while load balancing is paused. One node exports it for the cluster.", nil, nil),
 		giants: prometheus.NewDesc("divvy_balance_giant_targets",
-			"Targets that are more than any node's fair share. One node tells it for all.", nil, nil),
+			"Targets that are more than any node's fair share. One node exports it for the cluster.", nil, nil),
 		full: prometheus.NewDesc("divvy_balance_full_nodes",
-			"Nodes that use more than 80 % of their memory. One node tells it for all.", nil, nil),
+			"Nodes that use more than 80 % of their memory. One node exports it for the cluster.", nil, nil),
 		needed: prometheus.NewDesc("divvy_balance_needed_nodes",
-			"Nodes like the present ones that would hold all series in 80 % of their memory. One node tells it for all, if all have a memory limit.", nil, nil),
+			"Nodes like the present ones that would hold all series in 80 % of their memory. One node exports it for the cluster, if all nodes have a memory limit.", nil, nil),
 		loans: prometheus.NewDesc("divvy_balance_loans",
 			"Tokens that were lent to this node.", nil, nil),
 	}
 }
 
-// countReply notes what a node said.
+// countReply counts a node's reply to its part of a plan.
 func (m *metrics) countReply(reply string, err error) {
 	if err != nil {
 		reply = roster.Refused.String()
@@ -49,7 +48,7 @@ func (m *metrics) countReply(reply string, err error) {
 	m.parts.WithLabelValues(reply).Inc()
 }
 
-// countPlan notes what came of a plan.
+// countPlan counts a plan by its result.
 func (m *metrics) countPlan(s *balance.State) {
 	result := "even"
 	switch {
@@ -66,7 +65,7 @@ func (m *metrics) countPlan(s *balance.State) {
 	m.plans.WithLabelValues(result).Inc()
 }
 
-// Describe sends the descriptions.
+// Describe implements prometheus.Collector.
 func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
 	m.parts.Describe(ch)
 	m.plans.Describe(ch)
@@ -76,7 +75,7 @@ func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
 	}
 }
 
-// Collect sends what is known.
+// Collect implements prometheus.Collector.
 func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	m.parts.Collect(ch)
 	m.plans.Collect(ch)

@@ -14,8 +14,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// runRound asks all nodes, makes a plan, and follows it if it may. It returns how long to wait
-// for the next round.
+// runRound polls all nodes, computes a plan, and applies it if that is allowed. It returns the new
+// state and the time until the next round.
 func (a *Adviser) runRound(ctx context.Context, history *roundHistory) (*balance.State, time.Duration) {
 	now, view := time.Now().Round(0), a.cfg.View.Load()
 	history.updateNodes(view, now)
@@ -40,16 +40,16 @@ func (a *Adviser) runRound(ctx context.Context, history *roundHistory) (*balance
 		state.Paused = "the last plans did not help; the next one is made within an hour"
 	default:
 		state.Acts = true
-		date := time.Now().Add(planLead).Truncate(time.Millisecond) // as dates travel
-		a.cfg.Log.Info("load is evened out", "targets", state.Targets, "loans", len(advice.Moves), "busy", advice.Busy, "date", date)
+		date := time.Now().Add(planLead).Truncate(time.Millisecond) // the precision of times on the wire
+		a.cfg.Log.Info("moving targets to balance the load", "targets", state.Targets, "loans", len(advice.Moves), "busy", advice.Busy, "date", date)
 		a.applyPlan(ctx, history.nodes, advice, date)
 	}
 	return &state, wait
 }
 
-// computePlan asks the nodes for their loads. It asks for their arcs, which are a hundred times the
-// bytes, only if a node has too much or a zone overflows, and something has changed since. The
-// advice leaves the unsettled nodes out, and the holdings include them.
+// computePlan polls the nodes for their loads and computes a plan. It requests their arcs, which
+// are a hundred times larger, only if a node is overloaded or a zone overflows, and the last plan
+// is out of date. The advice leaves the unsettled nodes out, and the reports include them.
 func (a *Adviser) computePlan(ctx context.Context, history *roundHistory, unsettled []string, now time.Time) ([]loadReport, balance.Advice, error) {
 	loads, err := a.pollLoads(ctx, history.nodes, unsettled, peerRequest{Want: wantLoad})
 	settled := excludeNodes(loads, unsettled)
@@ -80,12 +80,12 @@ func hasOverflow(view owner.View, now time.Time) bool {
 	})
 }
 
-// findObstacle returns the reason why nothing may move, or "" and the nodes that a plan must leave
-// out. wait is the time until the next round.
+// findObstacle returns the reason why no target may move, or "" and the nodes that a plan must
+// leave out. wait is the time until the next round.
 func (a *Adviser) findObstacle(view owner.View, now time.Time) (reason string, unsettled []string, wait time.Duration) {
 	for _, p := range a.cfg.Peers() {
 		if !p.Lends {
-			return fmt.Sprintf("%s knows no loans: it runs an older version, or other software", p.Name), nil, planInterval
+			return fmt.Sprintf("%s does not support loans: it runs an older version, or other software", p.Name), nil, planInterval
 		}
 	}
 	if !view.Admits(now) {
@@ -99,8 +99,9 @@ func (a *Adviser) findObstacle(view owner.View, now time.Time) (reason string, u
 	return "", unsettled, planInterval
 }
 
-// computeSettleTime returns how long after a change it is known what targets cost: their new owners
-// have scraped 99 in 100 series. So a small target with an interval of hours delays nothing.
+// computeSettleTime returns how long after a change the costs of targets are known, which is when
+// the new owners have scraped 99 % of the series. So a small target with an interval of hours
+// causes no delay.
 func computeSettleTime(costs []status.Cost) time.Duration {
 	series, left := map[time.Duration]int{}, 0 // by interval
 	for _, c := range costs {

@@ -41,7 +41,7 @@ func TestLoadIsEvenAgainWithinTenMinutesOfEachChange(t *testing.T) {
 	})
 }
 
-// Plans that each made the load even are not in vain, however many there are.
+// Successful plans never trigger the backoff, however many there are.
 func TestGrowingTargetsAreRebalancedRepeatedly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(5, 1000, On)
@@ -62,7 +62,7 @@ func TestGrowingTargetsAreRebalancedRepeatedly(t *testing.T) {
 	})
 }
 
-// That holds also where the load stays uneven, because of a giant or of the mode.
+// The limit also holds if the load stays uneven because of a Giant or the mode.
 func TestIdleTrafficIsUnderAKilobytePerMinuteAndNode(t *testing.T) {
 	f := func(mode Mode, giant int) {
 		t.Helper()
@@ -108,7 +108,7 @@ func TestEachNodeReportsCauseOfMoves(t *testing.T) {
 		want, date := w.advisers["node-0"].State().Busiest, w.view.Load().Loans()[0].From
 		for name, a := range w.advisers {
 			if busy := a.Busy(date); len(busy) == 0 || busy[0] != want || a.Busy(date.Add(planInterval)) != nil {
-				t.Errorf("%s says %q; want %s first", name, busy, want)
+				t.Errorf("%s reports %q; want %s first", name, busy, want)
 			}
 		}
 	})

@@ -42,7 +42,7 @@ func findUnsettled(view owner.View, now, from, to time.Time) (names []string, is
 	return names, true
 }
 
-// excludeNodes returns a copy of holdings without the named nodes.
+// excludeNodes returns a copy of reports without the named nodes.
 func excludeNodes(reports []loadReport, names []string) []loadReport {
 	return slices.DeleteFunc(slices.Clone(reports), func(h loadReport) bool { return slices.Contains(names, h.Name) })
 }

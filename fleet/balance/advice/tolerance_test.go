@@ -84,11 +84,11 @@ func TestNothingMovesIfTooManyNodesAreExcluded(t *testing.T) {
 			}
 		})
 	}
-	f(16, "does not say", []string{"node-1"}, nil)
+	f(16, "did not report", []string{"node-1"}, nil)
 	f(16, "are about to", nil, []string{"node-1"})
-	f(20, "does not say", []string{"node-1", "node-2", "node-3"}, nil)
+	f(20, "did not report", []string{"node-1", "node-2", "node-3"}, nil)
 	f(20, "are about to", nil, []string{"node-1", "node-2", "node-3"})
-	f(20, "does not say", []string{"node-1"}, []string{"node-2", "node-3"})
+	f(20, "did not report", []string{"node-1"}, []string{"node-2", "node-3"})
 }
 
 // An autoscaler would remove nodes if the load of a silent node were missing from the total.
