@@ -22,17 +22,17 @@ func at(seconds float64) time.Time {
 	return epoch.Add(time.Duration(seconds*1000+0.5) * time.Millisecond)
 }
 
-// A reign says that a node owns all items from a second on.
-type reign struct {
+// An ownerPeriod says that a node owns all items from a second on.
+type ownerPeriod struct {
 	node string
 	from float64
 }
 
 // buildView returns a View in which only one member serves at a time. A node with several reigns
 // is one process that stands aside between them.
-func buildView(reigns ...reign) owner.View {
-	members := make([]owner.Member, len(reigns))
-	for i, r := range reigns {
+func buildView(periods ...ownerPeriod) owner.View {
+	members := make([]owner.Member, len(periods))
+	for i, r := range periods {
 		members[i] = owner.Member{Name: r.node, From: at(r.from)}
 		if i > 0 {
 			members[i-1].Until = members[i].From
@@ -96,11 +96,11 @@ func (c *cluster) startNode(name string) {
 	})
 	cfg.Reaches = func(to string) bool { return !c.nodes[to].isDead }
 	n.Table, c.nodes[name] = NewTable(cfg, LogPolicy()), n
-	c.list(name, key)
+	c.setKeys(name, key)
 }
 
-// list sets the keys by which a node knows the item: one or none.
-func (c *cluster) list(name string, keys ...owner.Key) {
+// setKeys sets the keys by which a node knows the item: one or none.
+func (c *cluster) setKeys(name string, keys ...owner.Key) {
 	var entries []Entry
 	for _, k := range keys {
 		entries = append(entries, Entry{ID: id, Spot: owner.Spot{Key: k}})

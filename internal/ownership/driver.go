@@ -40,13 +40,13 @@ type Driver[T, S any] struct {
 	now      time.Time
 	view     owner.View
 	peers    post.Peers
-	waits    []wait[T]
+	waits    []pendingWait[T]
 	arrivals []arrival[T]
 	isClosed bool
 }
 
-// A wait is an item whose former owner has not sent its state.
-type wait[T any] struct {
+// A pendingWait is an item whose former owner has not sent its state.
+type pendingWait[T any] struct {
 	item     T
 	term     handover.Term
 	former   string
@@ -86,9 +86,9 @@ func (d *Driver[T, S]) findSuccessor(it Item[S], from time.Time) (peer string, s
 	if peer != "" {
 		return peer, d.findMoveTime(it, from)
 	}
-	for _, date := range d.view.Dates(from, from.Add(horizon)) {
-		if peer, _ = d.findOwner(it, date); peer != "" {
-			return peer, date
+	for _, effectiveTime := range d.view.Dates(from, from.Add(horizon)) {
+		if peer, _ = d.findOwner(it, effectiveTime); peer != "" {
+			return peer, effectiveTime
 		}
 	}
 	return "", from
@@ -111,22 +111,22 @@ func (d *Driver[T, S]) Acquire(x T, slot time.Time, former string) bool {
 	c := d.describe(x).Custody
 	s := c.Due(slot, d.Reachable(former))
 	if s.Do == handover.Wait {
-		d.waits = append(d.waits, wait[T]{item: x, term: c.Term(), former: former, deadline: d.now.Add(d.cfg.Timeout)})
+		d.waits = append(d.waits, pendingWait[T]{item: x, term: c.Term(), former: former, deadline: d.now.Add(d.cfg.Timeout)})
 	}
 	d.Apply(x, s)
 	return s.Do == handover.Serve || s.Do == handover.Wait
 }
 
 // Release records a slot that heir owns, or no node if heir is "". See Custody.Lose for isLast.
-func (d *Driver[T, S]) Release(x T, slot time.Time, heir string, isLast bool) {
-	d.Apply(x, d.describe(x).Custody.Lose(slot, d.Reachable(heir), isLast))
+func (d *Driver[T, S]) Release(x T, slot time.Time, successor string, isLast bool) {
+	d.Apply(x, d.describe(x).Custody.Lose(slot, d.Reachable(successor), isLast))
 }
 
 // Finish sends the state of a released item, on which the engine has stopped working.
 func (d *Driver[T, S]) Finish(x T) { d.Apply(x, d.describe(x).Custody.Finished()) }
 
 // Apply performs a step of the custody of x.
-func (d *Driver[T, S]) Apply(x T, s handover.Step[S]) { d.perform(x, s, 0) }
+func (d *Driver[T, S]) Apply(x T, s handover.Step[S]) { d.performStep(x, s, 0) }
 
 // Advance ends the waits that have timed out or whose former owner is unreachable, and returns
 // their number. It also forwards the states that this node will not use.
@@ -172,11 +172,11 @@ func (d *Driver[T, S]) Leave(x T) bool {
 	if it.Interval > 0 {
 		from = d.findHandoverSlot(it)
 	}
-	heir, slot := d.findSuccessor(it, from)
-	if heir != "" && it.Custody.Ours() {
-		d.Release(x, slot, heir, false)
+	successor, slot := d.findSuccessor(it, from)
+	if successor != "" && it.Custody.Ours() {
+		d.Release(x, slot, successor, false)
 	}
-	return heir != ""
+	return successor != ""
 }
 
 // findHandoverSlot returns the first slot of the next owner of an item. That slot may have passed

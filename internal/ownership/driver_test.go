@@ -19,7 +19,7 @@ type slotEngine struct {
 	sent    []string
 }
 
-func newSlotEngine(t *testing.T, hasState bool, reigns ...reign) *slotEngine {
+func newSlotEngine(t *testing.T, hasState bool, periods ...ownerPeriod) *slotEngine {
 	e := &slotEngine{t: t}
 	cfg := buildConfig("b", func(to string, m handover.Message) {
 		e.sent = append(e.sent, fmt.Sprintf("%s: %q for %v, hops %d", to, m.State, m.Slot.Sub(epoch), m.Hops))
@@ -34,7 +34,7 @@ func newSlotEngine(t *testing.T, hasState bool, reigns ...reign) *slotEngine {
 			e.Finish(x)
 		}
 	})
-	e.Observe(at(11), buildView(reigns...))
+	e.Observe(at(11), buildView(periods...))
 	return e
 }
 
@@ -56,7 +56,7 @@ func (e *slotEngine) expect(second float64, want ...string) {
 }
 
 func TestStateForTheSlotOfAPeerIsForwardedAtOnce(t *testing.T) {
-	e := newSlotEngine(t, true, reign{"a", 0}, reign{"c", 15})
+	e := newSlotEngine(t, true, ownerPeriod{"a", 0}, ownerPeriod{"c", 15})
 	e.receive(20, 1)
 	e.receive(20, handover.MaxHops)
 	e.expect(11, `c: "x" for 20s, hops 2`)
@@ -65,9 +65,9 @@ func TestStateForTheSlotOfAPeerIsForwardedAtOnce(t *testing.T) {
 func TestStateIsForwardedAfterItsSlotHasMoved(t *testing.T) {
 	f := func(hasState bool, want ...string) {
 		t.Helper()
-		e := newSlotEngine(t, hasState, reign{"a", 0}, reign{"b", 12})
+		e := newSlotEngine(t, hasState, ownerPeriod{"a", 0}, ownerPeriod{"b", 12})
 		e.receive(20, 0)
-		e.Observe(at(13), buildView(reign{"a", 0}, reign{"b", 12}, reign{"c", 18}))
+		e.Observe(at(13), buildView(ownerPeriod{"a", 0}, ownerPeriod{"b", 12}, ownerPeriod{"c", 18}))
 		e.expect(20)
 		if hasState && !e.Next().Equal(at(20.1)) {
 			t.Errorf("Next is %v", e.Next())
@@ -79,14 +79,14 @@ func TestStateIsForwardedAfterItsSlotHasMoved(t *testing.T) {
 }
 
 func TestClosedDriverForwardsTheStateOfASlotThatItWillNotServe(t *testing.T) {
-	e := newSlotEngine(t, true, reign{"a", 0}, reign{"b", 12}, reign{"c", 21})
+	e := newSlotEngine(t, true, ownerPeriod{"a", 0}, ownerPeriod{"b", 12}, ownerPeriod{"c", 21})
 	e.Close()
 	e.receive(20, 0)
 	e.expect(11, `c: "x" for 30s, hops 1`)
 }
 
 func TestLeaveSendsTheStateForTheNextSlot(t *testing.T) {
-	e := newSlotEngine(t, true, reign{"b", 0}, reign{"c", 11})
+	e := newSlotEngine(t, true, ownerPeriod{"b", 0}, ownerPeriod{"c", 11})
 	e.Acquire(0, at(10), "")
 	e.custody.Put(e.custody.Term(), "own")
 	e.Leave(0)
@@ -95,7 +95,7 @@ func TestLeaveSendsTheStateForTheNextSlot(t *testing.T) {
 
 // The new owner rejects a message for its second slot, and would wait until its timeout.
 func TestLateLeaveNamesTheFirstSlotOfTheNewOwner(t *testing.T) {
-	e := newSlotEngine(t, false, reign{"b", 0}, reign{"c", 19})
+	e := newSlotEngine(t, false, ownerPeriod{"b", 0}, ownerPeriod{"c", 19})
 	e.Acquire(0, at(10), "")
 	e.Observe(at(20.5), e.view)
 	e.Leave(0)
@@ -103,7 +103,7 @@ func TestLateLeaveNamesTheFirstSlotOfTheNewOwner(t *testing.T) {
 }
 
 func TestWaitOfAnEarlierTermDoesNotEndALaterOne(t *testing.T) {
-	e := newSlotEngine(t, false, reign{"b", 0})
+	e := newSlotEngine(t, false, ownerPeriod{"b", 0})
 	e.Acquire(0, at(10), "a")
 	e.Observe(at(14), e.view)
 	e.Acquire(0, at(14), "c")
@@ -118,7 +118,7 @@ func TestWaitOfAnEarlierTermDoesNotEndALaterOne(t *testing.T) {
 func TestValidateChecksAgeAndSender(t *testing.T) {
 	f := func(hasState bool, from string, kind handover.Kind, slot float64, want bool) {
 		t.Helper()
-		e := newSlotEngine(t, hasState, reign{"a", 0}, reign{"b", 15}, reign{"c", 25})
+		e := newSlotEngine(t, hasState, ownerPeriod{"a", 0}, ownerPeriod{"b", 15}, ownerPeriod{"c", 25})
 		if got := e.Validate(0, from, handover.Message{Kind: kind, Slot: at(slot)}); got != want {
 			t.Errorf("got %t", got)
 		}
@@ -133,7 +133,7 @@ func TestValidateChecksAgeAndSender(t *testing.T) {
 }
 
 func TestInvalidStateIsRejected(t *testing.T) {
-	e := newSlotEngine(t, true, reign{"b", 0})
+	e := newSlotEngine(t, true, ownerPeriod{"b", 0})
 	e.cfg.Decode = func(handover.Message) (string, error) { return "", errors.New("invalid") }
 	e.Acquire(0, at(10), "a")
 	if _, err := e.Receive(0, handover.Message{Kind: handover.Given, Slot: at(10)}); err == nil || e.custody.Stage() != handover.Waiting {
@@ -142,7 +142,7 @@ func TestInvalidStateIsRejected(t *testing.T) {
 }
 
 func TestSlotWithoutAMoveAllocatesNothing(t *testing.T) {
-	e := newSlotEngine(t, false, reign{"b", 0})
+	e := newSlotEngine(t, false, ownerPeriod{"b", 0})
 	if n := testing.AllocsPerRun(100, func() {
 		e.Observe(at(10), e.view)
 		e.Acquire(0, at(10), "")

@@ -72,8 +72,8 @@ func (t *Table[S]) sendCheckpoint(x *row[S]) {
 		return
 	}
 	d := t.driver
-	if heir, _ := d.view.HeirOf(x.Spot, d.now); d.Reachable(heir.Name) != "" {
+	if successor, _ := d.view.HeirOf(x.Spot, d.now); d.Reachable(successor.Name) != "" {
 		x.isCopied = true
-		d.cfg.Send(heir.Name, handover.Message{Kind: handover.Copied, Key: x.Spot.Key, Part: x.part, Slot: d.now, State: x.checkpoint})
+		d.cfg.Send(successor.Name, handover.Message{Kind: handover.Copied, Key: x.Spot.Key, Part: x.part, Slot: d.now, State: x.checkpoint})
 	}
 }

@@ -27,14 +27,14 @@ func (d *Driver[T, S]) Announce(moves []schedule.Move) {
 	}
 }
 
-// perform sends the message of a step and passes the step to the engine.
-func (d *Driver[T, S]) perform(x T, s handover.Step[S], hops int) {
+// performStep sends the message of a step and passes the step to the engine.
+func (d *Driver[T, S]) performStep(x T, s handover.Step[S], hops int) {
 	switch s.Do {
 	case handover.Nothing:
 		return
 	case handover.Send:
 		it := d.describe(x)
-		d.redirect(it, &s)
+		d.redirectState(it, &s)
 		m := d.buildMessage(it, handover.Given, s.At, s.State)
 		m.Hops = hops
 		d.cfg.Send(s.Peer, m)
@@ -54,9 +54,9 @@ func (d *Driver[T, S]) buildMessage(it Item[S], kind handover.Kind, slot time.Ti
 	return m
 }
 
-// redirect addresses the state of an item without slots to a later owner, if the item has moved
+// redirectState addresses the state of an item without slots to a later owner, if the item has moved
 // again or is about to. The owner in between may stop before the message arrives.
-func (d *Driver[T, S]) redirect(it Item[S], s *handover.Step[S]) {
+func (d *Driver[T, S]) redirectState(it Item[S], s *handover.Step[S]) {
 	if it.Interval > 0 {
 		return
 	}
@@ -110,7 +110,7 @@ func (d *Driver[T, S]) Receive(x T, m handover.Message) (accepted bool, err erro
 		return false, nil
 	}
 	s := it.Custody.Receive(m.Slot, state)
-	d.perform(x, s, m.Hops)
+	d.performStep(x, s, m.Hops)
 	if s.Do == handover.Keep && hasState && m.Hops < handover.MaxHops {
 		a := arrival[T]{item: x, slot: m.Slot, due: m.Slot.Add(slotMargin), hops: m.Hops + 1}
 		if it.Interval == 0 {
@@ -129,15 +129,15 @@ func (d *Driver[T, S]) forwardArrivals() {
 	d.arrivals = nil
 	for _, a := range arrivals {
 		if d.isClosed || !d.now.Before(a.due) {
-			d.forward(a)
+			d.forwardState(a)
 		} else {
 			d.arrivals = append(d.arrivals, a)
 		}
 	}
 }
 
-// forward sends an unused state to the node that needs it.
-func (d *Driver[T, S]) forward(a arrival[T]) {
+// forwardState sends an unused state to the node that needs it.
+func (d *Driver[T, S]) forwardState(a arrival[T]) {
 	it, at := d.describe(a.item), a.slot
 	if it.Interval == 0 {
 		at = latest(d.now, at)
@@ -149,8 +149,8 @@ func (d *Driver[T, S]) forward(a arrival[T]) {
 	if isSelf {
 		at = at.Add(it.Interval) // this node will not serve the slot
 	}
-	heir, slot := d.findSuccessor(it, at)
-	if d.Reachable(heir) != "" && it.Custody.Lose(latest(slot, a.slot), heir, false).Do == handover.Finish {
-		d.perform(a.item, it.Custody.Finished(), a.hops)
+	successor, slot := d.findSuccessor(it, at)
+	if d.Reachable(successor) != "" && it.Custody.Lose(latest(slot, a.slot), successor, false).Do == handover.Finish {
+		d.performStep(a.item, it.Custody.Finished(), a.hops)
 	}
 }

@@ -19,22 +19,22 @@ type listing struct {
 	since int64 // Unix ns of the first Turn after it was added; 0: there has been none
 }
 
-// listings has all entries of a Table. No two have the same ID or key.
-type listings struct {
+// listingIndex has all entries of a Table. No two have the same ID or key.
+type listingIndex struct {
 	all   []listing
 	byID  keyindex.Index[uint64]
 	byKey keyindex.Index[owner.Key]
 }
 
 // reset returns empty listings for n entries in the memory of l and byKey.
-func (l listings) reset(n int, byKey keyindex.Index[owner.Key]) listings {
+func (l listingIndex) reset(n int, byKey keyindex.Index[owner.Key]) listingIndex {
 	l.all, l.byKey = targetlist.ResetBuffer(l.all, n), byKey
 	l.byID.Reset(n)
 	l.byKey.Reset(n)
 	return l
 }
 
-func (l listings) find(id uint64) *listing {
+func (l listingIndex) find(id uint64) *listing {
 	if at, ok := l.byID.Find(id); ok {
 		return &l.all[at]
 	}
@@ -43,7 +43,7 @@ func (l listings) find(id uint64) *listing {
 
 // findNext is like find. It looks at *position first, and advances that past the result, which saves
 // most lookups if the entries keep their order.
-func (l listings) findNext(position *int, id uint64) *listing {
+func (l listingIndex) findNext(position *int, id uint64) *listing {
 	at, ok := *position, true
 	if at >= len(l.all) || l.all[at].ID != id {
 		if at, ok = l.byID.Find(id); !ok {
@@ -73,7 +73,7 @@ type row[S any] struct {
 	isCopied   bool   // the heir has the checkpoint
 }
 
-func (x *row[S]) describe() Item[S] { return Item[S]{Custody: &x.custody, Spot: x.Spot, Part: x.part} }
+func (x *row[S]) toItem() Item[S] { return Item[S]{Custody: &x.custody, Spot: x.Spot, Part: x.part} }
 
 // Set replaces the entries; of those with one ID or key the first counts. The next Turn finds the owners of new and changed ones.
 func (t *Table[S]) Set(now time.Time, entries []Entry) {
@@ -146,7 +146,7 @@ func (t *Table[S]) updateRow(x *row[S], e Entry) {
 	case !x.graceEnd.IsZero() && !x.isOwned:
 		x.listed = time.Time{}
 	case x.Spot != e.Spot && x.former == "":
-		x.former, _ = t.driver.findOwner(x.describe(), t.driver.now)
+		x.former, _ = t.driver.findOwner(x.toItem(), t.driver.now)
 	}
 	x.Entry, x.graceEnd = e, time.Time{}
 }
@@ -180,7 +180,7 @@ func (t *Table[S]) dropRemoved(now time.Time) {
 		}
 		if x.graceEnd = earliest(x.graceEnd, now.Add(t.policy.Grace)); x.isOwned && now.Before(x.graceEnd) {
 			t.dropAt = earliest(t.dropAt, x.graceEnd)
-		} else if t.release(x, now, ""); !x.isRunning {
+		} else if t.releaseItem(x, now, ""); !x.isRunning {
 			delete(t.rows, x.ID)
 		}
 	}

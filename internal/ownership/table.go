@@ -50,8 +50,8 @@ type Table[S any] struct {
 
 	policy    Policy
 	driver    *Driver[*row[S], S]
-	listings  listings
-	spare     listings           // the previous ones, whose memory the next Set reuses
+	listings  listingIndex
+	spare     listingIndex       // the previous ones, whose memory the next Set reuses
 	added     []uint64           // entries without a row that the next Turn examines
 	rows      map[uint64]*row[S] // of the items that this node has owned, or has got messages about
 	dropAt    time.Time          // the first end of a grace period; zero: there is none
@@ -65,20 +65,20 @@ type Table[S any] struct {
 func NewTable[S any](cfg Config[S], policy Policy) *Table[S] {
 	t := &Table[S]{policy: policy, rows: map[uint64]*row[S]{}, early: map[earlyKey]handover.Message{}}
 	cfg.Timeout = policy.Timeout
-	t.driver = NewDriver(cfg, (*row[S]).describe, t.apply)
+	t.driver = NewDriver(cfg, (*row[S]).toItem, t.applyStep)
 	return t
 }
 
 // Turn does the work that is due. isNewView says that view is not the View of the previous Turn.
 func (t *Table[S]) Turn(now time.Time, view owner.View, isNewView bool) {
 	d := t.driver
-	dates := view.Dates(d.now, now)
-	mayMove := isNewView || len(dates) > 0 || now.Before(d.now)
+	effectiveTimes := view.Dates(d.now, now)
+	mayMove := isNewView || len(effectiveTimes) > 0 || now.Before(d.now)
 	d.Observe(now, view)
 	if mayMove || t.isChanged {
 		t.addOwnedRows(now, mayMove)
 		for _, x := range t.sortRows() {
-			t.updateOwner(x, dates)
+			t.updateOwner(x, effectiveTimes)
 			x.isCopied = x.isCopied && !mayMove // the heir may be another process
 		}
 		t.isChanged, t.copyAt = false, earliest(t.copyAt, now.Add(t.policy.CopyDelay))
@@ -100,30 +100,30 @@ func isDue(at, now time.Time) bool { return !at.IsZero() && !now.Before(at) }
 
 // updateOwner releases or acquires x. dates are the changes of the View since the last Turn. If a
 // peer has owned x only between them, x is released and acquired again, because that peer waits.
-func (t *Table[S]) updateOwner(x *row[S], dates []time.Time) {
-	d, it := t.driver, x.describe()
+func (t *Table[S]) updateOwner(x *row[S], effectiveTimes []time.Time) {
+	d, it := t.driver, x.toItem()
 	if x.listed.IsZero() {
 		x.listed = d.now
 	}
 	releaseAt := func(at time.Time) bool {
-		heir, isSelf := d.findOwner(it, at)
+		successor, isSelf := d.findOwner(it, at)
 		if !isSelf && x.isOwned {
-			t.release(x, d.findMoveTime(it, at), heir)
+			t.releaseItem(x, d.findMoveTime(it, at), successor)
 		}
 		return !isSelf
 	}
-	for i := 0; x.isOwned && i < len(dates); i++ {
-		releaseAt(dates[i].Add(-1))
+	for i := 0; x.isOwned && i < len(effectiveTimes); i++ {
+		releaseAt(effectiveTimes[i].Add(-1))
 	}
 	if !releaseAt(d.now) && !x.isOwned && t.isListed(x) {
 		x.isOwned = true
-		t.acquire(x)
+		t.acquireItem(x)
 	}
 	x.former = ""
 }
 
-// acquire begins a term of an owned item, unless its previous run has not stopped.
-func (t *Table[S]) acquire(x *row[S]) {
+// acquireItem begins a term of an owned item, unless its previous run has not stopped.
+func (t *Table[S]) acquireItem(x *row[S]) {
 	if x.isRunning {
 		return
 	}
@@ -139,18 +139,18 @@ func (t *Table[S]) acquire(x *row[S]) {
 	t.driver.Acquire(x, latest(since, known), former)
 }
 
-func (t *Table[S]) release(x *row[S], at time.Time, heir string) {
+func (t *Table[S]) releaseItem(x *row[S], at time.Time, successor string) {
 	if x.isOwned {
 		x.isOwned = false
-		t.driver.Release(x, at, heir, false)
+		t.driver.Release(x, at, successor, false)
 	}
 }
 
-// apply turns the steps of a custody into actions.
-func (t *Table[S]) apply(x *row[S], s handover.Step[S]) {
+// applyStep turns the steps of a custody into actions.
+func (t *Table[S]) applyStep(x *row[S], s handover.Step[S]) {
 	switch {
 	case s.Do == handover.Serve || s.Do == handover.Start:
-		t.start(x)
+		t.startItem(x)
 	case s.Do == handover.Finish && x.isRunning:
 		t.actions = append(t.actions, Action[S]{ID: x.ID, IsStop: true, Since: s.At, Heir: s.Peer})
 	case s.Do == handover.Finish:
@@ -158,7 +158,7 @@ func (t *Table[S]) apply(x *row[S], s handover.Step[S]) {
 	}
 }
 
-func (t *Table[S]) start(x *row[S]) {
+func (t *Table[S]) startItem(x *row[S]) {
 	x.isRunning, x.term, x.checkpoint = true, x.custody.Term(), nil
 	state, _ := x.custody.Take(x.term)
 	t.actions = append(t.actions, Action[S]{ID: x.ID, Since: x.since, State: state})
@@ -177,7 +177,7 @@ func (t *Table[S]) Stopped(id uint64, state S) {
 	if !x.isOwned && !t.isListed(x) {
 		delete(t.rows, id)
 	} else if x.isOwned && !x.custody.Ours() {
-		t.acquire(x)
+		t.acquireItem(x)
 	}
 }
 
@@ -185,7 +185,7 @@ func (t *Table[S]) Stopped(id uint64, state S) {
 func (t *Table[S]) Resume() {
 	for _, x := range t.sortRows() {
 		if !x.isRunning && x.custody.Stage() == handover.Serving {
-			t.start(x)
+			t.startItem(x)
 		}
 	}
 }
@@ -198,7 +198,7 @@ func (t *Table[S]) Close(now time.Time) {
 		if x.isOwned && t.driver.Leave(x) {
 			x.isOwned = false
 		}
-		t.release(x, now, "")
+		t.releaseItem(x, now, "")
 	}
 }
 
@@ -213,8 +213,8 @@ func (t *Table[S]) TakeActions() []Action[S] {
 func (t *Table[S]) Next() time.Time {
 	d := t.driver
 	at := earliest(d.Next(), earliest(t.copyAt, t.dropAt))
-	if dates := d.view.Dates(d.now, d.now.Add(horizon)); len(dates) > 0 {
-		return earliest(at, dates[0])
+	if effectiveTimes := d.view.Dates(d.now, d.now.Add(horizon)); len(effectiveTimes) > 0 {
+		return earliest(at, effectiveTimes[0])
 	}
 	return at
 }

@@ -11,49 +11,49 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// begin returns a cluster in which a runs the item, until the first of some reigns.
-func begin(t *testing.T, reigns ...reign) *cluster {
+// startCluster returns a cluster in which a runs the item, until the first of some reigns.
+func startCluster(t *testing.T, periods ...ownerPeriod) *cluster {
 	t.Helper()
-	c := newCluster(t, buildView(append([]reign{{"a", 0}}, reigns...)...))
+	c := newCluster(t, buildView(append([]ownerPeriod{{"a", 0}}, periods...)...))
 	c.expect(1, "0.0 a starts after ")
 	return c
 }
 
 func TestNodeThatStandsAsideHandsOverAndTakesBack(t *testing.T) {
-	c := begin(t, reign{"b", 10})
+	c := startCluster(t, ownerPeriod{"b", 10})
 	c.expect(170, "10.0 a stops", "10.1 b starts after a")
-	c.setView(buildView(reign{"a", 0}, reign{"b", 10}, reign{"a", 180}))
+	c.setView(buildView(ownerPeriod{"a", 0}, ownerPeriod{"b", 10}, ownerPeriod{"a", 180}))
 	c.expect(220, "180.0 b stops", "180.1 a starts after ab")
 }
 
 func TestStateSkipsAnOwnerThatIsAboutToLeave(t *testing.T) {
-	c := begin(t, reign{"b", 10}, reign{"c", 10.5})
+	c := startCluster(t, ownerPeriod{"b", 10}, ownerPeriod{"c", 10.5})
 	c.nodes["b"].isMuted = true
 	c.expect(40, "10.0 a stops", "10.5 c starts after a")
 }
 
 func TestItemThatReturnsStartsAfterItsPreviousRun(t *testing.T) {
-	c := begin(t, reign{"b", 10}, reign{"a", 12})
+	c := startCluster(t, ownerPeriod{"b", 10}, ownerPeriod{"a", 12})
 	c.stopTime = 5 * time.Second
 	c.expect(40, "10.0 a stops", "15.2 a starts after a")
 }
 
-func TestReignOfAPeerBetweenTwoTurnsIsNoticed(t *testing.T) {
-	c := begin(t, reign{"b", 10}, reign{"a", 12})
+func TestPeerOwnershipBetweenTwoTurnsIsNoticed(t *testing.T) {
+	c := startCluster(t, ownerPeriod{"b", 10}, ownerPeriod{"a", 12})
 	c.nodes["a"].busyUntil = at(13)
 	c.expect(40, "13.0 a stops", "13.2 a starts after a")
 }
 
 func TestUnusedStateIsForwarded(t *testing.T) {
-	c := begin(t)
-	c.setView(buildView(reign{"a", 0}, reign{"c", 10}))
-	c.nodes["a"].view = buildView(reign{"a", 0}, reign{"b", 10})
+	c := startCluster(t)
+	c.setView(buildView(ownerPeriod{"a", 0}, ownerPeriod{"c", 10}))
+	c.nodes["a"].view = buildView(ownerPeriod{"a", 0}, ownerPeriod{"b", 10})
 	c.expect(40, "10.0 a stops", "11.1 c starts after a")
 }
 
 func TestForwardingEndsWhenNodesDisagree(t *testing.T) {
-	c := begin(t, reign{"b", 10})
-	c.nodes["b"].view = buildView(reign{"a", 0})
+	c := startCluster(t, ownerPeriod{"b", 10})
+	c.nodes["b"].view = buildView(ownerPeriod{"a", 0})
 	c.expect(60, "10.0 a stops")
 	if len(c.sent) != 1+handover.MaxHops {
 		t.Errorf("sent %+v", c.sent)
@@ -61,7 +61,7 @@ func TestForwardingEndsWhenNodesDisagree(t *testing.T) {
 }
 
 func TestWaitEndsAtTheTimeoutOrWhenTheFormerOwnerDies(t *testing.T) {
-	c := begin(t, reign{"b", 10}, reign{"c", 30})
+	c := startCluster(t, ownerPeriod{"b", 10}, ownerPeriod{"c", 30})
 	c.nodes["a"].isMuted, c.nodes["b"].isMuted = true, true
 	c.expect(32, "10.0 a stops", "25.0 b starts after ", "30.0 b stops")
 	c.nodes["b"].isDead, c.nodes["c"].isNewView = true, true
@@ -69,7 +69,7 @@ func TestWaitEndsAtTheTimeoutOrWhenTheFormerOwnerDies(t *testing.T) {
 }
 
 func TestClosedTableSendsStatesToTheNextOwner(t *testing.T) {
-	c := begin(t, reign{"b", 10}, reign{"c", 12})
+	c := startCluster(t, ownerPeriod{"b", 10}, ownerPeriod{"c", 12})
 	c.nodes["a"].Close(c.now)
 	c.expect(2, "1.0 a stops")
 	c.nodes["b"].Close(c.now) // it has received the state, and has not used it
@@ -80,13 +80,13 @@ func TestClosedTableSendsStatesToTheNextOwner(t *testing.T) {
 func TestMessageAboutAnUnknownItemIsKeptForAMinute(t *testing.T) {
 	f := func(listed float64, want string) {
 		t.Helper()
-		c := begin(t, reign{"b", 10})
-		c.list("b")
+		c := startCluster(t, ownerPeriod{"b", 10})
+		c.setKeys("b")
 		for second := 11.0; second <= listed; second++ {
 			c.runUntil(second)
 			c.nodes["b"].isNewView = true
 		}
-		c.list("b", key+1) // with other labels
+		c.setKeys("b", key+1) // with other labels
 		c.expect(listed+1, "10.0 a stops", want)
 	}
 	f(11, "11.0 b starts after a")
@@ -105,18 +105,18 @@ func TestMessagesAboutUnknownItemsAreBounded(t *testing.T) {
 }
 
 func TestLabelsDoNotIdentifyAnItem(t *testing.T) {
-	c := begin(t, reign{"b", 10})
-	c.list("a", key+1)
+	c := startCluster(t, ownerPeriod{"b", 10})
+	c.setKeys("a", key+1)
 	c.expect(40, "10.0 a stops", "10.1 b starts after a")
 }
 
 func TestRemovedItemRunsForTheGracePeriod(t *testing.T) {
-	c := begin(t)
-	c.list("a")
+	c := startCluster(t)
+	c.setKeys("a")
 	c.runUntil(4)
-	c.list("a", key)
+	c.setKeys("a", key)
 	c.expect(10)
-	c.list("a")
+	c.setKeys("a")
 	if a := c.nodes["a"]; a.Owns(id) || !a.Contains(id) {
 		t.Error("the item is not in its grace period")
 	}
@@ -126,7 +126,7 @@ func TestRemovedItemRunsForTheGracePeriod(t *testing.T) {
 }
 
 func TestItemThatStopsByItselfWaitsForResume(t *testing.T) {
-	c := begin(t)
+	c := startCluster(t)
 	c.nodes["a"].Stopped(id, "end")
 	c.nodes["a"].isNewView = true
 	c.expect(10)
@@ -137,12 +137,12 @@ func TestItemThatStopsByItselfWaitsForResume(t *testing.T) {
 func TestStoredStateCountsUnlessACopyIsNewer(t *testing.T) {
 	f := func(copied float64, want string) {
 		t.Helper()
-		c := newCluster(t, buildView(reign{"a", 0}))
-		c.list("a")
+		c := newCluster(t, buildView(ownerPeriod{"a", 0}))
+		c.setKeys("a")
 		a := c.nodes["a"]
 		a.Load = func(uint64) (string, time.Time, bool) { return "disk", epoch.Add(-time.Minute), true }
 		a.Receive(handover.Message{Kind: handover.Copied, Key: key, Slot: at(copied), State: []byte("copy")})
-		c.list("a", key)
+		c.setKeys("a", key)
 		c.expect(1, want)
 	}
 	f(-90, "0.0 a starts after disk")
@@ -150,10 +150,10 @@ func TestStoredStateCountsUnlessACopyIsNewer(t *testing.T) {
 }
 
 // The item is lent to a, and an older loan makes either other node the heir.
-func TestCheckpointReachesTheHeirByLoanAlsoAfterItsRestart(t *testing.T) {
-	for _, heir := range []string{"b", "c"} {
+func TestCheckpointReachesSuccessorByLoanAfterRestart(t *testing.T) {
+	for _, successor := range []string{"b", "c"} {
 		view := owner.NewView(owner.Member{Name: "a"}, owner.Member{Name: "b"}, owner.Member{Name: "c"}).
-			WithLoans([]owner.Loan{{At: key, Holder: "a", Since: at(1)}, {At: key, Holder: heir}})
+			WithLoans([]owner.Loan{{At: key, Holder: "a", Since: at(1)}, {At: key, Holder: successor}})
 		c := newCluster(t, view)
 		c.expect(1, "0.0 a starts after ")
 		for range 2 {
@@ -163,12 +163,12 @@ func TestCheckpointReachesTheHeirByLoanAlsoAfterItsRestart(t *testing.T) {
 		if len(c.sent) != 1 {
 			t.Errorf("sent %+v", c.sent)
 		}
-		c.startNode(heir)
+		c.startNode(successor)
 		c.setView(view)
 		c.runUntil(10)
 		c.nodes["a"].isDead = true
 		c.setView(view.With(owner.Member{Name: "a", Until: at(9)}, owner.Member{Name: "b"}, owner.Member{Name: "c"}))
-		c.expect(20, "10.0 "+heir+" starts after checkpoint")
+		c.expect(20, "10.0 "+successor+" starts after checkpoint")
 	}
 }
 
@@ -176,12 +176,12 @@ func TestCheckpointReachesTheHeirByLoanAlsoAfterItsRestart(t *testing.T) {
 func TestEachRunContinuesThePreviousOne(t *testing.T) {
 	for seed := range uint64(200) {
 		rnd := rand.New(rand.NewPCG(seed, 0))
-		reigns, end := []reign{{"a", 0}}, 1.0
+		periods, end := []ownerPeriod{{"a", 0}}, 1.0
 		for range 8 {
 			end += float64(1+rnd.IntN([]int{10, 150, 800}[rnd.IntN(3)])) / 100
-			reigns = append(reigns, reign{string(rune('a' + rnd.IntN(3))), end})
+			periods = append(periods, ownerPeriod{string(rune('a' + rnd.IntN(3))), end})
 		}
-		c := newCluster(t, buildView(reigns...))
+		c := newCluster(t, buildView(periods...))
 		c.stopTime = time.Duration(rnd.IntN(1500)) * time.Millisecond
 		c.delay = func() time.Duration { return time.Duration(rnd.IntN(400)) * time.Millisecond }
 		for second := 1.0; second < end; second += 0.5 {
@@ -194,14 +194,14 @@ func TestEachRunContinuesThePreviousOne(t *testing.T) {
 			name := strings.Fields(event)[1]
 			_, from, isStart := strings.Cut(event, " after ")
 			if isStart && (from != state || running != "") {
-				t.Fatalf("seed %d: %v: %q", seed, reigns, c.events)
+				t.Fatalf("seed %d: %v: %q", seed, periods, c.events)
 			}
 			if running = ""; isStart {
 				state, running = state+name, name
 			}
 		}
-		if running != reigns[len(reigns)-1].node {
-			t.Fatalf("seed %d: %q runs in the end: %v: %q", seed, running, reigns, c.events)
+		if running != periods[len(periods)-1].node {
+			t.Fatalf("seed %d: %q runs in the end: %v: %q", seed, running, periods, c.events)
 		}
 	}
 }
