@@ -22,13 +22,13 @@ func at(seconds float64) time.Time {
 	return epoch.Add(time.Duration(seconds*1000+0.5) * time.Millisecond)
 }
 
-// An ownerPeriod says that a node owns all items from a second on.
+// An ownerPeriod makes a node the owner of all items from a second on.
 type ownerPeriod struct {
 	node string
 	from float64
 }
 
-// buildView returns a View in which only one member serves at a time. A node with several reigns
+// buildView returns a View in which only one member serves at a time. A node with several periods
 // is one process that stands aside between them.
 func buildView(periods ...ownerPeriod) owner.View {
 	members := make([]owner.Member, len(periods))

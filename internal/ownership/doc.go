@@ -20,6 +20,6 @@
 //
 // Invariant: a Driver or Table is used by one goroutine at a time, and calls the functions of its
 // engine in that goroutine.
-// Invariant: a Driver stores nothing about an item that is not moving.
+// Invariant: a Driver stores no data about an item that is not moving.
 // Invariant: a Table starts an item only after its previous run on this node has stopped.
 package ownership

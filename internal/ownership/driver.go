@@ -97,7 +97,8 @@ func (d *Driver[T, S]) findSuccessor(it Item[S], from time.Time) (peer string, s
 // horizon is how far ahead changes of the View are considered.
 const horizon = 24 * time.Hour
 
-// findMoveTime returns when an item moved to its owner of time at, or at if the View does not say.
+// findMoveTime returns when an item moved to its owner of time at, or at if the View has no such
+// change.
 func (d *Driver[T, S]) findMoveTime(it Item[S], at time.Time) time.Time {
 	if since, _ := d.view.ReignOf(it.Spot, at); !since.IsZero() {
 		return since
@@ -117,7 +118,7 @@ func (d *Driver[T, S]) Acquire(x T, slot time.Time, former string) bool {
 	return s.Do == handover.Serve || s.Do == handover.Wait
 }
 
-// Release records a slot that heir owns, or no node if heir is "". See Custody.Lose for isLast.
+// Release records a slot that successor owns; "" means no owner. See Custody.Lose for isLast.
 func (d *Driver[T, S]) Release(x T, slot time.Time, successor string, isLast bool) {
 	d.Apply(x, d.describe(x).Custody.Lose(slot, d.Reachable(successor), isLast))
 }
@@ -158,14 +159,14 @@ func (d *Driver[T, S]) Next() (at time.Time) {
 	return at
 }
 
-// Close forwards the states that this node has received and not used, and from now on those that
-// arrive. The engine acquires nothing afterwards, and calls Leave for each item.
+// Close forwards all unused states, including any that arrive later. Afterwards the engine must not
+// call Acquire, and must call Leave for each item.
 func (d *Driver[T, S]) Close() {
 	d.isClosed = true
 	d.forwardArrivals()
 }
 
-// Leave releases an item to its next owner. It does nothing and returns false if no peer is known
+// Leave releases an item to its next owner. It returns false, without effect, if no peer is known
 // to own the item next.
 func (d *Driver[T, S]) Leave(x T) bool {
 	it, from := d.describe(x), d.now
@@ -193,7 +194,7 @@ func (d *Driver[T, S]) findHandoverSlot(it Item[S]) time.Time {
 	return slot
 }
 
-// earliest returns the earlier of two times, of which a zero one does not count.
+// earliest returns the earlier of two times, ignoring a zero time.
 func earliest(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b

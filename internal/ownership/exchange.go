@@ -52,8 +52,8 @@ func (t *Table[S]) replayEarly() {
 	}
 }
 
-// Checkpoint records the state from which the heir of a running item continues if this node dies.
-// It reports whether Next has changed.
+// Checkpoint records the state from which a successor resumes a running item if this node dies. It
+// reports whether Next has changed.
 func (t *Table[S]) Checkpoint(id uint64, state S) bool {
 	x := t.rows[id]
 	encoded, _ := t.driver.cfg.Encode(state)
@@ -66,7 +66,7 @@ func (t *Table[S]) Checkpoint(id uint64, state S) bool {
 	return !t.copyAt.Equal(before)
 }
 
-// sendCheckpoint sends the checkpoint of x to its heir, unless that node has it.
+// sendCheckpoint sends the checkpoint of x to its successor, unless that node has it.
 func (t *Table[S]) sendCheckpoint(x *row[S]) {
 	if x.isCopied || x.checkpoint == nil || x.custody.Stage() != handover.Serving {
 		return

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	slotMargin = 100 * time.Millisecond // after a slot, until the clock has surely reported it
-	moveMargin = time.Second            // after a move, until all nodes have surely noticed it
+	slotMargin = 100 * time.Millisecond // the time after a slot by which the clock has reported it
+	moveMargin = time.Second            // the time after a move by which all nodes have noticed it
 )
 
 // An arrival is a state that was received before this node acquired its item.

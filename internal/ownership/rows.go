@@ -19,14 +19,14 @@ type listing struct {
 	since int64 // Unix ns of the first Turn after it was added; 0: there has been none
 }
 
-// listingIndex has all entries of a Table. No two have the same ID or key.
+// A listingIndex has all entries of a Table. No two have the same ID or key.
 type listingIndex struct {
 	all   []listing
 	byID  keyindex.Index[uint64]
 	byKey keyindex.Index[owner.Key]
 }
 
-// reset returns empty listings for n entries in the memory of l and byKey.
+// reset returns an empty index for n entries that reuses the memory of l and byKey.
 func (l listingIndex) reset(n int, byKey keyindex.Index[owner.Key]) listingIndex {
 	l.all, l.byKey = targetlist.ResetBuffer(l.all, n), byKey
 	l.byID.Reset(n)
@@ -70,17 +70,18 @@ type row[S any] struct {
 	graceEnd time.Time // of a removed item; zero: it is listed
 
 	checkpoint []byte // encoded; nil: there is none
-	isCopied   bool   // the heir has the checkpoint
+	isCopied   bool   // the successor has the checkpoint
 }
 
 func (x *row[S]) toItem() Item[S] { return Item[S]{Custody: &x.custody, Spot: x.Spot, Part: x.part} }
 
-// Set replaces the entries; of those with one ID or key the first counts. The next Turn finds the owners of new and changed ones.
+// Set replaces the entries. Of entries with the same ID or key, the first wins. The next Turn finds
+// the owners of new and changed ones.
 func (t *Table[S]) Set(now time.Time, entries []Entry) {
 	t.SetEach(now, len(entries), func(i int) Entry { return entries[i] })
 }
 
-// SetEach is like Set for n entries, and spares a long list the garbage of a slice.
+// SetEach is like Set for n entries, but the caller need not allocate a slice.
 func (t *Table[S]) SetEach(now time.Time, n int, entry func(i int) Entry) {
 	before := t.listings
 	t.listings, t.spare, t.isChanged = t.spare.reset(n, before.byKey), before, true

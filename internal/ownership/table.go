@@ -56,7 +56,7 @@ type Table[S any] struct {
 	rows      map[uint64]*row[S] // of the items that this node has owned, or has got messages about
 	dropAt    time.Time          // the first end of a grace period; zero: there is none
 	isChanged bool               // Set was called after the last Turn
-	copyAt    time.Time          // when checkpoints are sent; zero: the heirs have all of them
+	copyAt    time.Time          // when checkpoints are sent; zero: the successors have all of them
 	early     map[earlyKey]handover.Message
 	actions   []Action[S]
 }
@@ -69,7 +69,8 @@ func NewTable[S any](cfg Config[S], policy Policy) *Table[S] {
 	return t
 }
 
-// Turn does the work that is due. isNewView says that view is not the View of the previous Turn.
+// Turn does the work that is due. isNewView must be true if view differs from the View of the
+// previous Turn.
 func (t *Table[S]) Turn(now time.Time, view owner.View, isNewView bool) {
 	d := t.driver
 	effectiveTimes := view.Dates(d.now, now)
@@ -79,7 +80,7 @@ func (t *Table[S]) Turn(now time.Time, view owner.View, isNewView bool) {
 		t.addOwnedRows(now, mayMove)
 		for _, x := range t.sortRows() {
 			t.updateOwner(x, effectiveTimes)
-			x.isCopied = x.isCopied && !mayMove // the heir may be another process
+			x.isCopied = x.isCopied && !mayMove // the successor may be another process
 		}
 		t.isChanged, t.copyAt = false, earliest(t.copyAt, now.Add(t.policy.CopyDelay))
 	}
@@ -98,8 +99,9 @@ func (t *Table[S]) Turn(now time.Time, view owner.View, isNewView bool) {
 
 func isDue(at, now time.Time) bool { return !at.IsZero() && !now.Before(at) }
 
-// updateOwner releases or acquires x. dates are the changes of the View since the last Turn. If a
-// peer has owned x only between them, x is released and acquired again, because that peer waits.
+// updateOwner releases or acquires x. effectiveTimes are the changes of the View since the last
+// Turn. If a peer has owned x only between them, x is released and acquired again, because that
+// peer waits.
 func (t *Table[S]) updateOwner(x *row[S], effectiveTimes []time.Time) {
 	d, it := t.driver, x.toItem()
 	if x.listed.IsZero() {

@@ -11,7 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// startCluster returns a cluster in which a runs the item, until the first of some reigns.
+// startCluster returns a cluster in which a runs the item until the first of periods.
 func startCluster(t *testing.T, periods ...ownerPeriod) *cluster {
 	t.Helper()
 	c := newCluster(t, buildView(append([]ownerPeriod{{"a", 0}}, periods...)...))
@@ -149,7 +149,7 @@ func TestStoredStateCountsUnlessACopyIsNewer(t *testing.T) {
 	f(-30, "0.0 a starts after copy")
 }
 
-// The item is lent to a, and an older loan makes either other node the heir.
+// The item is lent to a, and an older loan makes either other node the successor.
 func TestCheckpointReachesSuccessorByLoanAfterRestart(t *testing.T) {
 	for _, successor := range []string{"b", "c"} {
 		view := owner.NewView(owner.Member{Name: "a"}, owner.Member{Name: "b"}, owner.Member{Name: "c"}).
@@ -172,7 +172,7 @@ func TestCheckpointReachesSuccessorByLoanAfterRestart(t *testing.T) {
 	}
 }
 
-// Reigns last from 10 ms to 8 s, nodes notice them late, and messages overtake each other.
+// Periods last from 10 ms to 8 s, nodes notice them late, and messages overtake each other.
 func TestEachRunContinuesThePreviousOne(t *testing.T) {
 	for seed := range uint64(200) {
 		rnd := rand.New(rand.NewPCG(seed, 0))
