@@ -46,9 +46,9 @@ type Death struct {
 	OfMean  float64 `json:"ofMean"`  // of that one
 }
 
-// balance fills in what plans make of the division, and what deaths do before and
+// simulateBalancing fills in what plans make of the division, and what deaths do before and
 // after. The shares are by name, as nodes are.
-func (d *Division) balance(view owner.View, nodes []Node, targets []Target) {
+func (d *Division) simulateBalancing(view owner.View, nodes []Node, targets []Target) {
 	names, capacities := make([]string, len(nodes)), map[string]float64{}
 	for i, n := range nodes {
 		names[i], capacities[n.Name] = n.Name, n.Capacity
@@ -85,8 +85,8 @@ type Share struct {
 	Outlook
 }
 
-// divide returns how nodes share out the targets.
-func divide(view owner.View, nodes []Node, targets []Target, owners []string) Division {
+// newDivision returns how nodes share out the targets.
+func newDivision(view owner.View, nodes []Node, targets []Target, owners []string) Division {
 	d := Division{Targets: len(targets), Shares: make([]Share, len(nodes))}
 	nodes = slices.SortedFunc(slices.Values(nodes), func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
 	index := map[string]int{}
@@ -106,14 +106,14 @@ func divide(view owner.View, nodes []Node, targets []Target, owners []string) Di
 		s.SamplesPerSecond += t.Samples / t.Interval.Seconds()
 	}
 	if len(nodes) > 0 {
-		d.compare()
-		d.balance(view, nodes, targets)
+		d.computeStatistics()
+		d.simulateBalancing(view, nodes, targets)
 	}
 	return d
 }
 
-// compare fills in what follows from the shares, of which there is at least one.
-func (d *Division) compare() {
+// computeStatistics fills in what follows from the shares, of which there is at least one.
+func (d *Division) computeStatistics() {
 	var slots, samples, capacity float64
 	for _, s := range d.Shares {
 		slots += s.SlotsPerSecond

@@ -36,7 +36,7 @@ func ParseNodes(text string) ([]Node, error) {
 		}
 		nodes := make([]Node, n)
 		for i := range nodes {
-			nodes[i].Name = nameOf(i)
+			nodes[i].Name = nodeName(i)
 		}
 		return nodes, nil
 	}
@@ -51,13 +51,13 @@ func ParseNodes(text string) ([]Node, error) {
 	return nodes, nil
 }
 
-// nameOf returns a, b, …, z, aa, ab, …
-func nameOf(i int) string {
+// nodeName returns a, b, …, z, aa, ab, …
+func nodeName(i int) string {
 	name := string(rune('a' + i%26))
 	if i < 26 {
 		return name
 	}
-	return nameOf(i/26-1) + name
+	return nodeName(i/26-1) + name
 }
 
 // parseNode reads NAME[@CAPACITY][#ZONE].
@@ -97,7 +97,7 @@ func ParseEvents(text string) ([]Event, error) {
 
 // parseEvent reads one event; a restart is two.
 func parseEvent(text string) ([]Event, error) {
-	when, what, ok := strings.Cut(text, ":")
+	when, rest, ok := strings.Cut(text, ":")
 	if !ok {
 		return nil, errors.New("does not say when")
 	}
@@ -105,15 +105,15 @@ func parseEvent(text string) ([]Event, error) {
 	if err != nil || at < 0 {
 		return nil, fmt.Errorf("comes at %q, which is no time since the start", when)
 	}
-	deed, who, ok := strings.Cut(strings.Replace(what, ":", " ", 1), " ")
+	action, node, ok := strings.Cut(strings.Replace(rest, ":", " ", 1), " ")
 	if !ok {
 		return nil, errors.New("names no node")
 	}
-	n, err := parseNode(strings.TrimSpace(who))
+	n, err := parseNode(strings.TrimSpace(node))
 	if err != nil {
 		return nil, err
 	}
-	e := Event{At: at, Do: Action(deed), Node: n.Name, Capacity: n.Capacity, Zone: n.Zone}
+	e := Event{At: at, Do: Action(action), Node: n.Name, Capacity: n.Capacity, Zone: n.Zone}
 	switch e.Do {
 	case Join, Leave, Kill, Vanish:
 		return []Event{e}, nil
@@ -121,18 +121,18 @@ func parseEvent(text string) ([]Event, error) {
 		e.Do = Leave
 		return []Event{e, {At: at + restartAfter, Do: Join, Node: n.Name, Capacity: n.Capacity, Zone: n.Zone}}, nil
 	}
-	return nil, fmt.Errorf("does %q, which is none of join, leave, kill, vanish, restart", deed)
+	return nil, fmt.Errorf("does %q, which is none of join, leave, kill, vanish, restart", action)
 }
 
 // Targets returns n targets that are alike but for their names.
-func Targets(n int, each Target) ([]Target, error) {
+func Targets(n int, defaults Target) ([]Target, error) {
 	if n < 0 || n > maxTargets {
 		return nil, fmt.Errorf("%d targets are none of 0 to %d", n, maxTargets)
 	}
 	list := make([]Target, n)
 	for i := range list {
 		address := fmt.Sprintf("target-%05d:9100", i+1)
-		t := each
+		t := defaults
 		t.Name = "http://" + address + "/metrics"
 		t.Key = owner.TargetKey(labels.FromStrings(model.AddressLabel, address))
 		list[i] = t
@@ -148,7 +148,7 @@ func Targets(n int, each Target) ([]Target, error) {
 // Keys are those of targets that go from discovery to the scrape as they are:
 // rules between the two change keys, and with them who owns which target, but
 // not how many.
-func ParseTargets(text []byte, each Target) ([]Target, error) {
+func ParseTargets(text []byte, defaults Target) ([]Target, error) {
 	var found []labels.Labels
 	var err error
 	if trimmed := bytes.TrimSpace(text); len(trimmed) > 0 && trimmed[0] == '[' {
@@ -165,7 +165,7 @@ func ParseTargets(text []byte, each Target) ([]Target, error) {
 	seen := map[owner.Key]bool{}
 	var list []Target
 	for _, lb := range found {
-		t, err := targetOf(lb, each)
+		t, err := newTarget(lb, defaults)
 		if err != nil {
 			return nil, err
 		}
@@ -238,9 +238,9 @@ func parseTarget(text string) (labels.Labels, error) {
 	return lb.Labels(), nil
 }
 
-// targetOf returns the target that labels describe.
-func targetOf(lb labels.Labels, each Target) (Target, error) {
-	t := each
+// newTarget returns the target that labels describe.
+func newTarget(lb labels.Labels, defaults Target) (Target, error) {
+	t := defaults
 	t.Key, t.Fetch = owner.TargetKey(lb), owner.FetchKey(lb)
 	u := url.URL{Scheme: "http", Host: lb.Get(model.AddressLabel), Path: "/metrics"}
 	if scheme := lb.Get(model.SchemeLabel); scheme != "" {
@@ -250,10 +250,10 @@ func targetOf(lb labels.Labels, each Target) (Target, error) {
 		u.Path = path
 	}
 	t.Name = u.String()
-	if every := lb.Get(model.ScrapeIntervalLabel); every != "" {
-		d, err := model.ParseDuration(every)
+	if interval := lb.Get(model.ScrapeIntervalLabel); interval != "" {
+		d, err := model.ParseDuration(interval)
 		if err != nil || d <= 0 {
-			return Target{}, fmt.Errorf("target %s: %s %q is no interval", t.Name, model.ScrapeIntervalLabel, every)
+			return Target{}, fmt.Errorf("target %s: %s %q is no interval", t.Name, model.ScrapeIntervalLabel, interval)
 		}
 		t.Interval = time.Duration(d)
 	}

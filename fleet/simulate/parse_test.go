@@ -11,8 +11,8 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// refused fails the test unless err holds want.
-func refused(t *testing.T, text string, err error, want string) {
+// checkError fails the test unless err holds want.
+func checkError(t *testing.T, text string, err error, want string) {
 	t.Helper()
 	if err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("%q: error is %v; want %s", text, err, want)
@@ -34,7 +34,7 @@ func TestNodesAreANumberOrNames(t *testing.T) {
 	bad := func(text, want string) {
 		t.Helper()
 		_, err := ParseNodes(text)
-		refused(t, text, err, want)
+		checkError(t, text, err, want)
 	}
 	bad("0", "none of 1 to")
 	bad("", "has no name")
@@ -44,7 +44,7 @@ func TestNodesAreANumberOrNames(t *testing.T) {
 	bad("a@many", "no positive number")
 }
 
-func TestEventsSayWhenWhatAndWho(t *testing.T) {
+func TestEventsHaveTimeActionAndNode(t *testing.T) {
 	f := func(text string, want ...Event) {
 		t.Helper()
 		if got, err := ParseEvents(text); err != nil || !slices.Equal(got, want) {
@@ -59,7 +59,7 @@ func TestEventsSayWhenWhatAndWho(t *testing.T) {
 	bad := func(text, want string) {
 		t.Helper()
 		_, err := ParseEvents(text)
-		refused(t, text, err, want)
+		checkError(t, text, err, want)
 	}
 	bad("join d", "does not say when")
 	bad("soon:join d", `comes at "soon"`)
@@ -70,10 +70,10 @@ func TestEventsSayWhenWhatAndWho(t *testing.T) {
 }
 
 func TestTargetsAreGroupsOrLines(t *testing.T) {
-	each := Target{Interval: 15 * time.Second, Samples: 7}
+	defaults := Target{Interval: 15 * time.Second, Samples: 7}
 	f := func(text string, want ...string) {
 		t.Helper()
-		got, err := ParseTargets([]byte(text), each)
+		got, err := ParseTargets([]byte(text), defaults)
 		names := make([]string, len(got))
 		for i := range got {
 			names[i] = got[i].Name
@@ -87,8 +87,8 @@ func TestTargetsAreGroupsOrLines(t *testing.T) {
 	f("# all of them\nhttp://a:1/metrics\na:1   # again\n\nhttps://b:1/m?x=1\n", "http://a:1/metrics", "https://b:1/m")
 	bad := func(text, want string) {
 		t.Helper()
-		_, err := ParseTargets([]byte(text), each)
-		refused(t, text, err, want)
+		_, err := ParseTargets([]byte(text), defaults)
+		checkError(t, text, err, want)
 	}
 	bad("", "no targets")
 	bad("[]", "no targets")

@@ -64,7 +64,7 @@ type Timings struct {
 	Vanished time.Duration // until a host that is gone is; 3.5 s
 }
 
-func (t Timings) defaulted() Timings {
+func (t Timings) withDefaults() Timings {
 	return Timings{
 		Lead:     cmp.Or(t.Lead, 5*time.Second),
 		Proof:    cmp.Or(t.Proof, 500*time.Millisecond),
@@ -129,13 +129,13 @@ type Move struct {
 
 // Run plays the events. It returns everything that is wrong with cfg.
 func Run(cfg Config) (Result, error) {
-	cfg.Timings = cfg.Timings.defaulted()
+	cfg.Timings = cfg.Timings.withDefaults()
 	cfg.Events = slices.Clone(cfg.Events)
 	slices.SortStableFunc(cfg.Events, func(a, b Event) int { return cmp.Compare(a.At, b.At) })
 	if err := cfg.validate(); err != nil {
 		return Result{}, err
 	}
-	w, err := newWorld(&cfg)
+	w, err := newSimulation(&cfg)
 	if err != nil {
 		return Result{}, err
 	}
@@ -144,17 +144,17 @@ func Run(cfg Config) (Result, error) {
 	for _, n := range nodes {
 		capacity[n.Name] = n.Capacity
 	}
-	view := cfg.viewOf(nodes)
-	owners := ownersOf(view, cfg.Targets)
-	result := Result{Start: divide(view, nodes, cfg.Targets, owners)}
+	view := cfg.newStableView(nodes)
+	owners := listOwners(view, cfg.Targets)
+	result := Result{Start: newDivision(view, nodes, cfg.Targets, owners)}
 	for i, e := range cfg.Events {
 		capacity[e.Node] = cmp.Or(e.Capacity, capacity[e.Node])
-		nodes = cfg.apply(nodes, e, capacity)
+		nodes = cfg.listNodesAfter(nodes, e, capacity)
 		before := owners
-		view = cfg.viewOf(nodes)
-		owners = ownersOf(view, cfg.Targets)
-		step := Step{Event: e, Settled: w.settled[i].Sub(start), After: divide(view, nodes, cfg.Targets, owners)}
-		step.Moves = movesOf(before, owners)
+		view = cfg.newStableView(nodes)
+		owners = listOwners(view, cfg.Targets)
+		step := Step{Event: e, Settled: w.settled[i].Sub(start), After: newDivision(view, nodes, cfg.Targets, owners)}
+		step.Moves = countMoves(before, owners)
 		for _, m := range step.Moves {
 			step.Moved += m.Targets
 		}
@@ -196,8 +196,8 @@ func (c *Config) validate() error {
 	return errors.Join(errs...)
 }
 
-// apply returns the nodes that take part once e is over.
-func (c *Config) apply(nodes []Node, e Event, capacity map[string]float64) []Node {
+// listNodesAfter returns the nodes that take part once e is over.
+func (c *Config) listNodesAfter(nodes []Node, e Event, capacity map[string]float64) []Node {
 	rest := slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return n.Name == e.Node })
 	if e.Do == Join {
 		n := c.findNode(e.Node)
@@ -207,8 +207,8 @@ func (c *Config) apply(nodes []Node, e Event, capacity map[string]float64) []Nod
 	return rest
 }
 
-// viewOf returns the View of nodes when nothing changes.
-func (c *Config) viewOf(nodes []Node) owner.View {
+// newStableView returns the View of nodes when nothing changes.
+func (c *Config) newStableView(nodes []Node) owner.View {
 	members := make([]owner.Member, len(nodes))
 	for i, n := range nodes {
 		members[i] = c.newMember(n, time.Time{})
@@ -216,8 +216,8 @@ func (c *Config) viewOf(nodes []Node) owner.View {
 	return owner.NewView(members...).WithLoans(c.Loans)
 }
 
-// ownersOf returns the owner of each target; "" where there is none.
-func ownersOf(view owner.View, targets []Target) []string {
+// listOwners returns the owner of each target; "" where there is none.
+func listOwners(view owner.View, targets []Target) []string {
 	owners := make([]string, len(targets))
 	for i, t := range targets {
 		m, _ := view.OwnerOf(t.spot(), start)
@@ -226,8 +226,8 @@ func ownersOf(view owner.View, targets []Target) []string {
 	return owners
 }
 
-// movesOf returns who took how many targets over from whom.
-func movesOf(before, after []string) []Move {
+// countMoves returns who took how many targets over from whom.
+func countMoves(before, after []string) []Move {
 	counts := map[[2]string]int{}
 	for i := range before {
 		if before[i] != after[i] {

@@ -12,10 +12,10 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// play runs a simulation of n targets and fails the test if it is refused.
-func play(t *testing.T, nodes string, n int, events string) Result {
+// mustRun runs a simulation of n targets and fails the test if it is refused.
+func mustRun(t *testing.T, nodes string, n int, events string) Result {
 	t.Helper()
-	cfg := config(t, nodes, n, events)
+	cfg := newConfig(t, nodes, n, events)
 	r, err := Run(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -23,7 +23,7 @@ func play(t *testing.T, nodes string, n int, events string) Result {
 	return r
 }
 
-func config(t *testing.T, nodes string, n int, events string) Config {
+func newConfig(t *testing.T, nodes string, n int, events string) Config {
 	t.Helper()
 	var cfg Config
 	var err error
@@ -40,7 +40,7 @@ func config(t *testing.T, nodes string, n int, events string) Config {
 }
 
 func TestPlannedChangesCostNoSlot(t *testing.T) {
-	r := play(t, "3", 2000, "10s:join d,12s:join e,60s:leave a,61s:restart b,100s:leave c,101s:leave d,102s:leave e")
+	r := mustRun(t, "3", 2000, "10s:join d,12s:join e,60s:leave a,61s:restart b,100s:leave c,101s:leave d,102s:leave e")
 	for _, s := range r.Steps {
 		if s.Late+s.Missed+s.Doubled > 0 {
 			t.Errorf("%s %s at %s: %d late, %d missed, %d doubled", s.Do, s.Node, s.At, s.Late, s.Missed, s.Doubled)
@@ -49,7 +49,7 @@ func TestPlannedChangesCostNoSlot(t *testing.T) {
 }
 
 func TestJoinMovesOnlyToNewcomerAndLeaveOnlyFromLeaver(t *testing.T) {
-	r := play(t, "5", 2000, "10s:join x,60s:leave x,90s:kill a")
+	r := mustRun(t, "5", 2000, "10s:join x,60s:leave x,90s:kill a")
 	f := func(step int, from, to string) {
 		t.Helper()
 		s := r.Steps[step]
@@ -75,27 +75,27 @@ func TestJoinMovesOnlyToNewcomerAndLeaveOnlyFromLeaver(t *testing.T) {
 // A crash costs no more than a slot of each target of the dead node, when the
 // interval is longer than it takes to be noticed.
 func TestCrashCostsOneSlotOfTheDeadNodesTargets(t *testing.T) {
-	f := func(deed Action, dark time.Duration) {
+	f := func(action Action, detectionTime time.Duration) {
 		t.Helper()
-		r := play(t, "3", 3000, fmt.Sprintf("20.1s:%s b", deed))
+		r := mustRun(t, "3", 3000, fmt.Sprintf("20.1s:%s b", action))
 		s := r.Steps[0]
 		if bad := s.Late + s.Missed + s.Doubled; bad == 0 || bad > s.Moved {
-			t.Errorf("%s: %d slots went wrong of %d targets", deed, bad, s.Moved)
+			t.Errorf("%s: %d slots went wrong of %d targets", action, bad, s.Moved)
 		}
-		due := float64(s.Moved) * dark.Seconds() / 15
+		due := float64(s.Moved) * detectionTime.Seconds() / 15
 		if got := float64(s.Late + s.Missed); got < due*0.6 || got > due*1.4 {
-			t.Errorf("%s: %.0f slots late or missed; %.0f are due while nobody knows", deed, got, due)
+			t.Errorf("%s: %.0f slots late or missed; %.0f are due while nobody knows", action, got, due)
 		}
 		if s.Missed > s.Late/3 {
-			t.Errorf("%s: %d missed, %d late: heirs catch up", deed, s.Missed, s.Late)
+			t.Errorf("%s: %d missed, %d late: heirs catch up", action, s.Missed, s.Late)
 		}
 	}
 	f(Kill, time.Second)
 	f(Vanish, 3500*time.Millisecond)
 }
 
-func TestNobodyIsLeft(t *testing.T) {
-	r := play(t, "1", 100, "10s:kill a,40s:join b")
+func TestSlotsAreMissedWhileNoNodeServes(t *testing.T) {
+	r := mustRun(t, "1", 100, "10s:kill a,40s:join b")
 	if s := r.Steps[0]; s.After.Unowned != 100 || s.Missed < 180 || s.Missed > 220 || s.Late > 0 {
 		t.Errorf("%d unowned, %d missed, %d late; want 100, about 200 in 30 s, 0", s.After.Unowned, s.Missed, s.Late)
 	}
@@ -105,7 +105,7 @@ func TestNobodyIsLeft(t *testing.T) {
 }
 
 func TestDivisionAddsUp(t *testing.T) {
-	d := play(t, "a@2,b,c", 3000, "").Start
+	d := mustRun(t, "a@2,b,c", 3000, "").Start
 	targets, samples, ofMean := 0, 0.0, 0.0
 	for _, s := range d.Shares {
 		targets += s.Targets
@@ -127,10 +127,10 @@ func TestDivisionAddsUp(t *testing.T) {
 	}
 }
 
-func TestEventsThatCannotHappenAreRefused(t *testing.T) {
+func TestImpossibleEventsAreRejected(t *testing.T) {
 	f := func(events, want string) {
 		t.Helper()
-		if _, err := Run(config(t, "3", 1, events)); err == nil || err.Error() != want {
+		if _, err := Run(newConfig(t, "3", 1, events)); err == nil || err.Error() != want {
 			t.Errorf("%s: error is %v; want %s", events, err, want)
 		}
 	}
@@ -148,20 +148,20 @@ func TestEventsThatCannotHappenAreRefused(t *testing.T) {
 // An actor of the dumb twin is one process. It does what a node's clock does,
 // slot by slot, with whatever it knows.
 type actor struct {
-	*life
+	*incarnation
 	view owner.View
 }
 
-// dumbCounts plays all slots of all targets from the start to the end, with
+// countSlotsNaively plays all slots of all targets from the start to the end, with
 // every node as an actor of its own, and counts how often each was served.
-func dumbCounts(w *world, until time.Duration) (late, missed, doubled int) {
+func countSlotsNaively(w *simulation, until time.Duration) (late, missed, doubled int) {
 	type slotID struct {
 		target int
 		at     time.Time
 	}
 	served, caught, due := map[slotID]int{}, map[slotID]bool{}, []slotID{}
 	moments := []time.Time{}
-	for _, e := range w.editions {
+	for _, e := range w.views {
 		moments = append(moments, e.at)
 	}
 	for i, target := range w.cfg.Targets {
@@ -173,24 +173,24 @@ func dumbCounts(w *world, until time.Duration) (late, missed, doubled int) {
 	slices.SortFunc(moments, time.Time.Compare)
 	moments = slices.CompactFunc(moments, time.Time.Equal)
 	var actors []*actor
-	for _, l := range w.lives {
-		actors = append(actors, &actor{life: l})
+	for _, l := range w.incarnations {
+		actors = append(actors, &actor{incarnation: l})
 	}
 	isSelf := func(a *actor, m owner.Member) bool { return m.Name == a.Name && m.From.Equal(a.From) }
 	for _, now := range moments {
 		for _, a := range actors {
-			if !a.alive(now) {
+			if !a.isAlive(now) {
 				continue
 			}
-			before, news := a.view, false
-			for _, e := range w.editions {
+			before, viewChanged := a.view, false
+			for _, e := range w.views {
 				if e.at.Equal(now) || e.at.Before(now) && len(before.Members()) == 0 {
-					a.view, news = e.view, true
+					a.view, viewChanged = e.view, true
 				}
 			}
 			for i, target := range w.cfg.Targets {
 				slot := owner.Slot(target.Key, target.Interval, now)
-				if !news && !slot.Equal(now) {
+				if !viewChanged && !slot.Equal(now) {
 					continue
 				}
 				m, ok := a.view.Owner(target.Key, slot)
@@ -222,28 +222,28 @@ func dumbCounts(w *world, until time.Duration) (late, missed, doubled int) {
 	return late, missed, doubled
 }
 
-func TestSlotsEqualTheDumbOnes(t *testing.T) {
+func TestSlotCountsMatchNaiveImplementation(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 4))
 	rounds := 30
 	if testing.Short() {
 		rounds = 10
 	}
 	for round := range rounds {
-		cfg := config(t, "4", 20, "")
+		cfg := newConfig(t, "4", 20, "")
 		for i := range cfg.Targets {
 			cfg.Targets[i].Interval = time.Duration(1+rnd.IntN(20)) * time.Second
 		}
-		cfg.Timings = cfg.Timings.defaulted()
+		cfg.Timings = cfg.Timings.withDefaults()
 		const last = 60
 		for at := time.Duration(2); at < last; at += time.Duration(1 + rnd.IntN(8)) {
-			e := Event{At: at * time.Second, Do: []Action{Join, Leave, Kill, Vanish}[rnd.IntN(4)], Node: nameOf(rnd.IntN(6))}
-			if _, err := newWorld(&Config{Nodes: cfg.Nodes, Events: append(slices.Clone(cfg.Events), e), Timings: cfg.Timings}); err == nil {
+			e := Event{At: at * time.Second, Do: []Action{Join, Leave, Kill, Vanish}[rnd.IntN(4)], Node: nodeName(rnd.IntN(6))}
+			if _, err := newSimulation(&Config{Nodes: cfg.Nodes, Events: append(slices.Clone(cfg.Events), e), Timings: cfg.Timings}); err == nil {
 				cfg.Events = append(cfg.Events, e)
 			}
 		}
 		// At last somebody comes, so that what is missed while nobody is there ends.
 		cfg.Events = append(cfg.Events, Event{At: last * time.Second, Do: Join, Node: "last"})
-		w, err := newWorld(&cfg)
+		w, err := newSimulation(&cfg)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -255,7 +255,7 @@ func TestSlotsEqualTheDumbOnes(t *testing.T) {
 			got[1] += s.Missed
 			got[2] += s.Doubled
 		}
-		late, missed, doubled := dumbCounts(w, 100*time.Second)
+		late, missed, doubled := countSlotsNaively(w, 100*time.Second)
 		if want := [3]int{late, missed, doubled}; got != want {
 			t.Errorf("round %d: late, missed, doubled are %v; want %v\n%+v", round, got, want, cfg.Events)
 		}

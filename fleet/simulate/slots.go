@@ -6,8 +6,8 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// An outcome is what became of one slot.
-type outcome struct {
+// A slotOutcome is what became of one slot.
+type slotOutcome struct {
 	served int  // how often
 	late   bool // by an heir
 	cause  int  // index of the event by which it went wrong; -1: there was nobody from the start
@@ -15,12 +15,12 @@ type outcome struct {
 
 // countSlots counts the slots that went wrong at the steps that they went wrong
 // by.
-func (w *world) countSlots(steps []Step) {
-	for _, s := range w.spans() {
+func (w *simulation) countSlots(steps []Step) {
+	for _, s := range w.listAffectedRanges() {
 		for i := range w.cfg.Targets {
 			t := &w.cfg.Targets[i]
 			for slot := owner.NextSlot(t.Key, t.Interval, s.from.Add(-1)); !slot.After(s.to); slot = slot.Add(t.Interval) {
-				o := w.outcome(t, slot)
+				o := w.simulateSlot(t, slot)
 				if o.cause < 0 {
 					continue
 				}
@@ -37,42 +37,42 @@ func (w *world) countSlots(steps []Step) {
 	}
 }
 
-// outcome returns what becomes of a slot: whether its owner serves it when it
+// simulateSlot returns what becomes of a slot: whether its owner serves it when it
 // comes, and whether an heir does when a death becomes known.
-func (w *world) outcome(t *Target, slot time.Time) outcome {
-	i := w.edition(slot)
-	former, owned := w.editions[i].view.OwnerOf(t.spot(), slot)
-	o := outcome{cause: w.latest(slot)}
+func (w *simulation) simulateSlot(t *Target, slot time.Time) slotOutcome {
+	i := w.findViewIndex(slot)
+	former, owned := w.views[i].view.OwnerOf(t.spot(), slot)
+	o := slotOutcome{cause: w.findLastEvent(slot)}
 	if owned {
-		l := w.find(former)
-		if l.alive(slot) {
+		l := w.findIncarnation(former)
+		if l.isAlive(slot) {
 			o.served++
 		}
-		if !l.gone.IsZero() {
+		if !l.diedAt.IsZero() {
 			o.cause = l.cause
 		}
 	}
 	// Only the latest slot is caught up, so a death counts until the next one.
 	next := slot.Add(t.Interval)
-	for i++; i < len(w.editions) && w.editions[i].at.Before(next); i++ {
-		e := w.editions[i]
-		heir, ok := e.view.OwnerOf(t.spot(), slot)
-		if inherits := ok && !same(heir, former, owned); inherits && w.find(heir).alive(e.at) && next.Sub(e.at) >= minGap {
+	for i++; i < len(w.views) && w.views[i].at.Before(next); i++ {
+		e := w.views[i]
+		successor, ok := e.view.OwnerOf(t.spot(), slot)
+		if inherits := ok && !isSameOwner(successor, former, owned); inherits && w.findIncarnation(successor).isAlive(e.at) && next.Sub(e.at) >= minGap {
 			o.served++
 			o.late = true
 		}
-		former, owned = heir, ok
+		former, owned = successor, ok
 	}
 	return o
 }
 
-// same reports whether the heir of a slot is the one who owned it before.
-func same(heir, former owner.Member, owned bool) bool {
-	return owned && heir.Name == former.Name && heir.From.Equal(former.From)
+// isSameOwner reports whether the heir of a slot is the one who owned it before.
+func isSameOwner(successor, former owner.Member, owned bool) bool {
+	return owned && successor.Name == former.Name && successor.From.Equal(former.From)
 }
 
-// latest returns the index of the last event before a slot, or -1.
-func (w *world) latest(slot time.Time) int {
+// findLastEvent returns the index of the last event before a slot, or -1.
+func (w *simulation) findLastEvent(slot time.Time) int {
 	for i := len(w.cfg.Events) - 1; i >= 0; i-- {
 		if !start.Add(w.cfg.Events[i].At).After(slot) {
 			return i
