@@ -9,13 +9,13 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// A Division is how the work is shared out while nothing changes.
+// A Division is the distribution of work in a stable cluster.
 type Division struct {
 	Shares  []Share `json:"shares"`  // by name
-	Targets int     `json:"targets"` // of all nodes
-	Unowned int     `json:"unowned"` // of them, served by nobody
+	Targets int     `json:"targets"` // total number
+	Unowned int     `json:"unowned"` // targets that no node serves
 
-	// Of the nodes' targets.
+	// Statistics of the number of targets per node.
 	Min  int     `json:"min"`
 	Mean float64 `json:"mean"`
 	Max  int     `json:"max"`
@@ -23,31 +23,31 @@ type Division struct {
 	Busiest string  `json:"busiest"` // the node with the greatest OfMean
 	OfMean  float64 `json:"ofMean"`  // of the busiest
 
-	Balanced Balanced `json:"balanced"` // what comes of it when nodes lend each other keys
+	Balanced Balanced `json:"balanced"` // the result of load balancing
 }
 
-// Balanced is how the work is shared out after plans that even it out.
+// Balanced is the distribution of work after load balancing.
 type Balanced struct {
-	OfMean float64 `json:"ofMean"` // of the busiest node; of a target above a fair share only that counts
+	OfMean float64 `json:"ofMean"` // of the busiest node; each target is capped at a fair share
 	Plans  int     `json:"plans"`  // one a minute
-	Moved  int     `json:"moved"`  // targets, each as often as it moved
+	Moved  int     `json:"moved"`  // total number of target moves
 }
 
-// An Outlook is what becomes of a node's share.
+// An Outlook predicts the effects of load balancing and of failure for one node.
 type Outlook struct {
-	Death         Death   `json:"death"`         // of the node, as things are
-	Balanced      float64 `json:"balanced"`      // OfMean of the node when the work is evened out
-	BalancedDeath Death   `json:"balancedDeath"` // of the node then
+	Death         Death   `json:"death"`         // effect of its failure before balancing
+	Balanced      float64 `json:"balanced"`      // its OfMean after balancing
+	BalancedDeath Death   `json:"balancedDeath"` // effect of its failure after balancing
 }
 
-// A Death is what a node's death would do.
+// A Death is the predicted effect of a node's failure.
 type Death struct {
-	Busiest string  `json:"busiest"` // of the survivors; "": nobody survives
-	OfMean  float64 `json:"ofMean"`  // of that one
+	Busiest string  `json:"busiest"` // the busiest surviving node; "": there is none
+	OfMean  float64 `json:"ofMean"`  // of that node
 }
 
-// simulateBalancing fills in what plans make of the division, and what deaths do before and
-// after. The shares are by name, as nodes are.
+// simulateBalancing sets d.Balanced and the Outlook of each share. d.Shares and nodes must both be
+// sorted by name.
 func (d *Division) simulateBalancing(view owner.View, nodes []Node, targets []Target) {
 	names, capacities := make([]string, len(nodes)), map[string]float64{}
 	for i, n := range nodes {
@@ -78,14 +78,14 @@ type Share struct {
 	SlotsPerSecond   float64 `json:"slotsPerSecond"`
 	SamplesPerSecond float64 `json:"samplesPerSecond"` // 0: not known
 
-	// OfMean is the node's load over its fair part of all load: 1 is just right.
-	// Load is samples per second, or slots per second where samples are not known.
+	// OfMean is the node's load as a multiple of its fair share. Load is samples per second, or
+	// slots per second if samples are not known.
 	OfMean float64 `json:"ofMean"`
 
 	Outlook
 }
 
-// newDivision returns how nodes share out the targets.
+// newDivision returns the distribution of the targets over the nodes.
 func newDivision(view owner.View, nodes []Node, targets []Target, owners []string) Division {
 	d := Division{Targets: len(targets), Shares: make([]Share, len(nodes))}
 	nodes = slices.SortedFunc(slices.Values(nodes), func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
@@ -112,7 +112,7 @@ func newDivision(view owner.View, nodes []Node, targets []Target, owners []strin
 	return d
 }
 
-// computeStatistics fills in what follows from the shares, of which there is at least one.
+// computeStatistics sets the fields that are derived from d.Shares, which must not be empty.
 func (d *Division) computeStatistics() {
 	var slots, samples, capacity float64
 	for _, s := range d.Shares {
@@ -138,5 +138,5 @@ func (d *Division) computeStatistics() {
 	d.Mean = float64(d.Targets-d.Unowned) / float64(len(d.Shares))
 }
 
-// capacity returns the node's capacity, filled in.
+// capacity returns the node's capacity, which defaults to 1.
 func (s *Share) capacity() float64 { return cmp.Or(s.Capacity, 1) }

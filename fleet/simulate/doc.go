@@ -1,23 +1,22 @@
-// Package simulate tells what becomes of targets when nodes come and go,
-// before anybody lets them. It plays a list of events on a list of nodes and
-// targets, with the arithmetic by which nodes really share targets out and
-// with the dates that they would give.
+// Package simulate predicts the effect of membership changes on targets. It applies a list of
+// events to a list of nodes and targets, with the same placement algorithm and effective times as a
+// real cluster.
 //
-//	join d      d announces that it serves from a lead later; its share moves
-//	leave a     a announces that it serves until a lead later; its share moves
-//	kill b      b's process dies; its slots wait until its peers know
-//	vanish b    b's host is cut off or loses power; that takes longer to know
+//	join d      d announces that it starts to serve after the lead time; its share moves
+//	leave a     a announces that it stops serving after the lead time; its share moves
+//	kill b      b's process dies; its slots wait until its peers detect that
+//	vanish b    b's host is cut off or loses power; detection takes longer
 //	restart a   a leaves, and joins again under its name
 //
-// For each event it counts which targets go from whom to whom, how the work
-// is divided once the event is over, and which slots went wrong: late, served
-// by an heir after the death was known; missed, served by nobody; doubled,
-// served by the dead node after its last proof of life, and by the heir again.
+// For each event, it reports the targets that move between each pair of nodes, the resulting
+// distribution of work, and the affected slots. A slot is late if a successor serves it after the
+// death is detected, and missed if no node serves it. It is doubled if the dead node served it
+// after its last proof of life and the successor serves it again.
 //
-// Announcements are taken to arrive before their date, as they do. What a death
-// costs is the worst case of Timings, so that a real one costs less.
+// Announcements are assumed to arrive before their effective time, as they do in a real cluster. A
+// death is simulated with the worst case of Timings, so a real one has less effect.
 //
-// Invariant: equal arguments give equal results. Nothing here reads a clock or
-// a file, or draws a random number.
-// Invariant: who owns a key is asked of owner.View and decided nowhere else.
+// Invariant: equal arguments give equal results. The package uses no clock, file or random number.
+//
+// Invariant: only owner.View determines the owner of a key.
 package simulate

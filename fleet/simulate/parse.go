@@ -17,7 +17,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// Bounds on what is asked for, so that a slip of the hand ends with an error.
+// Limits on the input, so that a mistyped number causes an error.
 const (
 	maxNodes   = 10_000
 	maxTargets = 10_000_000
@@ -27,12 +27,12 @@ const (
 // start, and to be ready to serve.
 const restartAfter = 7 * time.Second
 
-// ParseNodes reads a number of nodes, which are then called a, b, c, …, or their
-// names: a,b,c@2, where what follows the @ is a capacity. #ZONE may follow each.
+// ParseNodes parses a number of nodes, which are then named a, b, c, …, or a list such as a,b,c@2.
+// Each element has the form NAME[@CAPACITY][#ZONE].
 func ParseNodes(text string) ([]Node, error) {
 	if n, err := strconv.Atoi(text); err == nil {
 		if n < 1 || n > maxNodes {
-			return nil, fmt.Errorf("%d nodes are none of 1 to %d", n, maxNodes)
+			return nil, fmt.Errorf("number of nodes %d is not between 1 and %d", n, maxNodes)
 		}
 		nodes := make([]Node, n)
 		for i := range nodes {
@@ -71,7 +71,7 @@ func parseNode(text string) (Node, error) {
 	if limited {
 		c, err := strconv.ParseFloat(capacity, 64)
 		if err != nil || !(c > 0) || math.IsInf(c, 1) {
-			return Node{}, fmt.Errorf("node %q: capacity %q is no positive number", name, capacity)
+			return Node{}, fmt.Errorf("node %q: capacity %q is not a positive number", name, capacity)
 		}
 		n.Capacity = c
 	}
@@ -99,11 +99,11 @@ func ParseEvents(text string) ([]Event, error) {
 func parseEvent(text string) ([]Event, error) {
 	when, rest, ok := strings.Cut(text, ":")
 	if !ok {
-		return nil, errors.New("does not say when")
+		return nil, errors.New("has no time")
 	}
 	at, err := time.ParseDuration(when)
 	if err != nil || at < 0 {
-		return nil, fmt.Errorf("comes at %q, which is no time since the start", when)
+		return nil, fmt.Errorf("has the time %q, which is not a duration since the start", when)
 	}
 	action, node, ok := strings.Cut(strings.Replace(rest, ":", " ", 1), " ")
 	if !ok {
@@ -121,13 +121,13 @@ func parseEvent(text string) ([]Event, error) {
 		e.Do = Leave
 		return []Event{e, {At: at + restartAfter, Do: Join, Node: n.Name, Capacity: n.Capacity, Zone: n.Zone}}, nil
 	}
-	return nil, fmt.Errorf("does %q, which is none of join, leave, kill, vanish, restart", action)
+	return nil, fmt.Errorf("has the action %q, which is not one of join, leave, kill, vanish, restart", action)
 }
 
-// Targets returns n targets that are alike but for their names.
+// Targets returns n copies of defaults with distinct names and keys.
 func Targets(n int, defaults Target) ([]Target, error) {
 	if n < 0 || n > maxTargets {
-		return nil, fmt.Errorf("%d targets are none of 0 to %d", n, maxTargets)
+		return nil, fmt.Errorf("number of targets %d is not between 0 and %d", n, maxTargets)
 	}
 	list := make([]Target, n)
 	for i := range list {
@@ -140,14 +140,12 @@ func Targets(n int, defaults Target) ([]Target, error) {
 	return list, nil
 }
 
-// ParseTargets reads targets: groups as HTTP service discovery and files give
-// them, [{"targets": ["host:port"], "labels": {}}], or one URL or host:port on
-// each line, where # begins a comment. Targets with one key are one. What a
-// target does not say of itself is each's.
+// ParseTargets parses target groups in the format of HTTP and file service discovery, [{"targets":
+// ["host:port"], "labels": {}}], or one URL or host:port on each line, where # starts a comment. It
+// drops targets with duplicate keys. Fields that a target does not specify come from defaults.
 //
-// Keys are those of targets that go from discovery to the scrape as they are:
-// rules between the two change keys, and with them who owns which target, but
-// not how many.
+// The keys assume that there is no relabelling between discovery and the scrape. Relabelling
+// changes keys, and so the owners of individual targets, but not the number of targets per node.
 func ParseTargets(text []byte, defaults Target) ([]Target, error) {
 	var found []labels.Labels
 	var err error
@@ -215,8 +213,8 @@ func parseLines(text string) ([]labels.Labels, error) {
 	return found, nil
 }
 
-// parseTarget returns the labels of a target at a URL. What is usual is left
-// out, as discovery does.
+// parseTarget returns the labels of a target at a URL. Like discovery, it omits the default scheme
+// and path.
 func parseTarget(text string) (labels.Labels, error) {
 	if !strings.Contains(text, "://") {
 		text = "http://" + text
@@ -253,7 +251,7 @@ func newTarget(lb labels.Labels, defaults Target) (Target, error) {
 	if interval := lb.Get(model.ScrapeIntervalLabel); interval != "" {
 		d, err := model.ParseDuration(interval)
 		if err != nil || d <= 0 {
-			return Target{}, fmt.Errorf("target %s: %s %q is no interval", t.Name, model.ScrapeIntervalLabel, interval)
+			return Target{}, fmt.Errorf("target %s: %s %q is not a valid interval", t.Name, model.ScrapeIntervalLabel, interval)
 		}
 		t.Interval = time.Duration(d)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// checkError fails the test unless err holds want.
+// checkError fails the test unless err contains want.
 func checkError(t *testing.T, text string, err error, want string) {
 	t.Helper()
 	if err == nil || !strings.Contains(err.Error(), want) {
@@ -36,12 +36,12 @@ func TestNodesAreANumberOrNames(t *testing.T) {
 		_, err := ParseNodes(text)
 		checkError(t, text, err, want)
 	}
-	bad("0", "none of 1 to")
+	bad("0", "not between 1 and")
 	bad("", "has no name")
 	bad("a,,b", "has no name")
-	bad("a@0", "no positive number")
-	bad("a@inf", "no positive number")
-	bad("a@many", "no positive number")
+	bad("a@0", "not a positive number")
+	bad("a@inf", "not a positive number")
+	bad("a@many", "not a positive number")
 }
 
 func TestEventsHaveTimeActionAndNode(t *testing.T) {
@@ -61,12 +61,12 @@ func TestEventsHaveTimeActionAndNode(t *testing.T) {
 		_, err := ParseEvents(text)
 		checkError(t, text, err, want)
 	}
-	bad("join d", "does not say when")
-	bad("soon:join d", `comes at "soon"`)
-	bad("-1s:join d", `comes at "-1s"`)
+	bad("join d", "has no time")
+	bad("soon:join d", `has the time "soon"`)
+	bad("-1s:join d", `has the time "-1s"`)
 	bad("1s:join", "names no node")
 	bad("1s:join @2", "has no name")
-	bad("1s:explode a", `does "explode"`)
+	bad("1s:explode a", `has the action "explode"`)
 }
 
 func TestTargetsAreGroupsOrLines(t *testing.T) {
@@ -94,10 +94,10 @@ func TestTargetsAreGroupsOrLines(t *testing.T) {
 	bad("[]", "no targets")
 	bad("[{]", "read target groups")
 	bad("a:1\nhttp://\n", "line 2: ")
-	bad(`[{"targets":["a:1"],"labels":{"__scrape_interval__":"often"}}]`, `"often" is no interval`)
+	bad(`[{"targets":["a:1"],"labels":{"__scrape_interval__":"often"}}]`, `"often" is not a valid interval`)
 }
 
-// Keys are those of discovered targets, and what a target says of itself counts.
+// Keys match the keys of discovered targets, and a target's labels override the defaults.
 func TestTargetsHaveTheKeysOfDiscovery(t *testing.T) {
 	got, err := ParseTargets([]byte(`[{"targets":["a:1"],"labels":{"job":"x","__meta_zone":"z","__scrape_interval__":"1m"}}]`), Target{Samples: 7})
 	if err != nil {
@@ -113,8 +113,7 @@ func TestTargetsHaveTheKeysOfDiscovery(t *testing.T) {
 	}
 }
 
-// Whatever a file holds, its targets are distinct and can be played, or it is
-// refused.
+// Any input is either rejected or yields distinct targets that can be simulated.
 func FuzzTargetsCanBePlayed(f *testing.F) {
 	f.Add([]byte(`[{"targets":["a:1","b:1"],"labels":{"__scrape_interval__":"1m"}}]`))
 	f.Add([]byte("http://a:1/metrics\nb:1 # c\n"))

@@ -10,19 +10,19 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// A Node takes part at the start, or comes by an event.
+// A Node is a member that serves from the start or joins in an event.
 type Node struct {
 	Name string `json:"name"`
 
-	// Capacity is the node's fair share of the load, as a multiple of the
-	// others'; 0 is 1. Shares of work are judged by it; only balancing moves targets for it.
+	// Capacity is the relative weight of the node's fair share; 0 means 1. It affects Share.OfMean
+	// and load balancing, but not the initial placement.
 	Capacity float64 `json:"capacity,omitempty"`
 
 	Zone string `json:"zone,omitempty"`
 	Host string `json:"host,omitempty"`
 }
 
-// A Target is what is shared out.
+// A Target is a scrape target to distribute.
 type Target struct {
 	Name     string
 	Key      owner.Key
@@ -34,10 +34,10 @@ type Target struct {
 
 func (t *Target) spot() owner.Spot { return owner.Spot{Key: cmp.Or(t.Fetch, t.Key), Place: t.Place} }
 
-// An Action is what happens to a node.
+// An Action is the type of an Event.
 type Action string
 
-// Deeds. A restart is a Leave and a Join.
+// Actions. A restart is a Leave and a Join.
 const (
 	Join   Action = "join"
 	Leave  Action = "leave"
@@ -45,23 +45,23 @@ const (
 	Vanish Action = "vanish"
 )
 
-// An Event is what happens when, since the start.
+// An Event applies an Action to a node. At is relative to the start of the simulation.
 type Event struct {
 	At   time.Duration `json:"at"`
 	Do   Action        `json:"do"`
 	Node string        `json:"node"`
 
-	Capacity float64 `json:"capacity,omitempty"` // of a node that joins; 0: what it was, or 1
+	Capacity float64 `json:"capacity,omitempty"` // of a node that joins; 0: its previous capacity, or 1
 	Zone     string  `json:"zone,omitempty"`     // of a node that joins for the first time
 }
 
-// Timings are how fast nodes are. Zero durations take the defaults, which are
-// those of the roster and the lifelines.
+// Timings holds the delays of the membership protocol. A zero duration selects the default of the
+// roster or the lifelines.
 type Timings struct {
-	Lead     time.Duration // between an announcement and its date; 5 s
+	Lead     time.Duration // between an announcement and its effective time; 5 s
 	Proof    time.Duration // age of a dead node's last proof of life; 500 ms
-	Killed   time.Duration // until a process that was killed is known to be dead; 1 s
-	Vanished time.Duration // until a host that is gone is; 3.5 s
+	Killed   time.Duration // time to detect a killed process; 1 s
+	Vanished time.Duration // time to detect an unreachable host; 3.5 s
 }
 
 func (t Timings) withDefaults() Timings {
@@ -73,10 +73,10 @@ func (t Timings) withDefaults() Timings {
 	}
 }
 
-// Config is what is played.
+// Config is the input of a simulation.
 type Config struct {
-	Nodes   []Node       // that serve at the start
-	Loans   []owner.Loan // that they have then, without dates; each counts while its holder serves
+	Nodes   []Node       // the nodes that serve at the start
+	Loans   []owner.Loan // their loans, without times; each is in effect while its holder serves
 	Targets []Target
 	Events  []Event // in any order
 	Timings Timings
@@ -84,7 +84,7 @@ type Config struct {
 	Locality owner.Locality // of all nodes
 }
 
-// findNode returns the node of a name. One that comes by an event has no host.
+// findNode returns the node with the given name. A node that only appears in events has no host.
 func (c *Config) findNode(name string) Node {
 	if i := slices.IndexFunc(c.Nodes, func(n Node) bool { return n.Name == name }); i >= 0 {
 		return c.Nodes[i]
@@ -102,32 +102,32 @@ func (c *Config) newMember(n Node, from time.Time) owner.Member {
 	return owner.Member{Name: n.Name, From: from, Zone: n.Zone, Host: owner.HostKey(n.Host), Locality: c.Locality}
 }
 
-// A Result is how the work is divided at the start, and what each event does.
+// A Result holds the initial distribution of work and the effect of each event.
 type Result struct {
 	Start Division `json:"start"`
 	Steps []Step   `json:"steps"`
 }
 
-// A Step is what one event does.
+// A Step is the effect of one event.
 type Step struct {
 	Event
-	Settled time.Duration `json:"settled"` // when it is over: the announced date, or when the death is known
-	Moved   int           `json:"moved"`   // targets that changed hands
+	Settled time.Duration `json:"settled"` // when it is complete: the effective time, or when the death is detected
+	Moved   int           `json:"moved"`   // targets that changed owner
 	Moves   []Move        `json:"moves"`   // the largest first
-	Late    int           `json:"late"`    // slots, as are those below
+	Late    int           `json:"late"`    // number of slots, like Missed and Doubled
 	Missed  int           `json:"missed"`
 	Doubled int           `json:"doubled"`
 	After   Division      `json:"after"`
 }
 
-// A Move is targets that go from a node to another. An empty name is nobody.
+// A Move counts the targets that move from one node to another. An empty name means unowned.
 type Move struct {
 	From    string `json:"from"`
 	To      string `json:"to"`
 	Targets int    `json:"targets"`
 }
 
-// Run plays the events. It returns everything that is wrong with cfg.
+// Run simulates the events. If cfg is invalid, the error lists all its problems.
 func Run(cfg Config) (Result, error) {
 	cfg.Timings = cfg.Timings.withDefaults()
 	cfg.Events = slices.Clone(cfg.Events)
@@ -164,7 +164,7 @@ func Run(cfg Config) (Result, error) {
 	return result, nil
 }
 
-// validate returns everything that is wrong with the nodes and targets.
+// validate returns all errors in the nodes and targets.
 func (c *Config) validate() error {
 	var errs []error
 	seen := map[string]bool{}
@@ -173,7 +173,7 @@ func (c *Config) validate() error {
 		case n.Name == "":
 			errs = append(errs, errors.New("a node has no name"))
 		case seen[n.Name]:
-			errs = append(errs, fmt.Errorf("node %s is there twice", n.Name))
+			errs = append(errs, fmt.Errorf("node %s is listed twice", n.Name))
 		}
 		if n.Capacity < 0 {
 			errs = append(errs, fmt.Errorf("capacity of node %s is negative", n.Name))
@@ -196,7 +196,7 @@ func (c *Config) validate() error {
 	return errors.Join(errs...)
 }
 
-// listNodesAfter returns the nodes that take part once e is over.
+// listNodesAfter returns the nodes that serve once e is complete.
 func (c *Config) listNodesAfter(nodes []Node, e Event, capacity map[string]float64) []Node {
 	rest := slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return n.Name == e.Node })
 	if e.Do == Join {
@@ -207,7 +207,7 @@ func (c *Config) listNodesAfter(nodes []Node, e Event, capacity map[string]float
 	return rest
 }
 
-// newStableView returns the View of nodes when nothing changes.
+// newStableView returns a View of nodes without pending changes.
 func (c *Config) newStableView(nodes []Node) owner.View {
 	members := make([]owner.Member, len(nodes))
 	for i, n := range nodes {
@@ -226,7 +226,7 @@ func listOwners(view owner.View, targets []Target) []string {
 	return owners
 }
 
-// countMoves returns who took how many targets over from whom.
+// countMoves counts the moved targets by previous and new owner.
 func countMoves(before, after []string) []Move {
 	counts := map[[2]string]int{}
 	for i := range before {

@@ -12,7 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// mustRun runs a simulation of n targets and fails the test if it is refused.
+// mustRun runs a simulation of n targets and fails the test on an error.
 func mustRun(t *testing.T, nodes string, n int, events string) Result {
 	t.Helper()
 	cfg := newConfig(t, nodes, n, events)
@@ -68,12 +68,12 @@ func TestJoinMovesOnlyToNewcomerAndLeaveOnlyFromLeaver(t *testing.T) {
 	f(1, "x", "")
 	f(2, "a", "")
 	if diff := cmp.Diff(r.Start, r.Steps[1].After); diff != "" {
-		t.Errorf("who joined and left again has changed the division (-before +after)\n%s", diff)
+		t.Errorf("a node that joined and left again has changed the division (-before +after)\n%s", diff)
 	}
 }
 
-// A crash costs no more than a slot of each target of the dead node, when the
-// interval is longer than it takes to be noticed.
+// A crash affects at most one slot of each target of the dead node, if the interval is longer than
+// the detection time.
 func TestCrashCostsOneSlotOfTheDeadNodesTargets(t *testing.T) {
 	f := func(action Action, detectionTime time.Duration) {
 		t.Helper()
@@ -84,10 +84,10 @@ func TestCrashCostsOneSlotOfTheDeadNodesTargets(t *testing.T) {
 		}
 		due := float64(s.Moved) * detectionTime.Seconds() / 15
 		if got := float64(s.Late + s.Missed); got < due*0.6 || got > due*1.4 {
-			t.Errorf("%s: %.0f slots late or missed; %.0f are due while nobody knows", action, got, due)
+			t.Errorf("%s: %.0f slots late or missed; %.0f are due before the death is detected", action, got, due)
 		}
 		if s.Missed > s.Late/3 {
-			t.Errorf("%s: %d missed, %d late: heirs catch up", action, s.Missed, s.Late)
+			t.Errorf("%s: %d missed, %d late: successors should catch up", action, s.Missed, s.Late)
 		}
 	}
 	f(Kill, time.Second)
@@ -140,20 +140,20 @@ func TestImpossibleEventsAreRejected(t *testing.T) {
 	f("1s:leave a,2s:leave a", `event "2s:leave a": a is leaving already`)
 	f("1s:leave a,2s:join a,3s:join b", "event \"2s:join a\": a is there already\nevent \"3s:join b\": b is there already")
 	if _, err := Run(Config{Nodes: []Node{{Name: "a"}, {Name: "a"}}, Targets: []Target{{Name: "x"}}}); err == nil ||
-		err.Error() != "node a is there twice\ninterval of target x is not positive" {
+		err.Error() != "node a is listed twice\ninterval of target x is not positive" {
 		t.Errorf("error is %v", err)
 	}
 }
 
-// An actor of the dumb twin is one process. It does what a node's clock does,
-// slot by slot, with whatever it knows.
+// An actor is one process in the reference implementation. Like a node's scheduler, it serves slot
+// after slot according to its own View.
 type actor struct {
 	*incarnation
 	view owner.View
 }
 
-// countSlotsNaively plays all slots of all targets from the start to the end, with
-// every node as an actor of its own, and counts how often each was served.
+// countSlotsNaively simulates every slot of every target with an actor for each node, and counts
+// how often each slot is served.
 func countSlotsNaively(w *simulation, until time.Duration) (late, missed, doubled int) {
 	type slotID struct {
 		target int
@@ -241,7 +241,7 @@ func TestSlotCountsMatchNaiveImplementation(t *testing.T) {
 				cfg.Events = append(cfg.Events, e)
 			}
 		}
-		// At last somebody comes, so that what is missed while nobody is there ends.
+		// A final join ends any period in which no node serves.
 		cfg.Events = append(cfg.Events, Event{At: last * time.Second, Do: Join, Node: "last"})
 		w, err := newSimulation(&cfg)
 		if err != nil {
@@ -262,7 +262,7 @@ func TestSlotCountsMatchNaiveImplementation(t *testing.T) {
 	}
 }
 
-// A fleet that has evened out its load is played as it is, and a restart gives the loans back.
+// The simulation starts with the fleet's loans, and a node gets its loans back after a restart.
 func TestLoansOfTheFleetCountWhileTheirHolderServes(t *testing.T) {
 	cfg := Config{Nodes: []Node{{Name: "a"}, {Name: "b"}}, Events: []Event{{Do: Leave, Node: "b"}, {At: time.Minute, Do: Join, Node: "b"}}}
 	cfg.Targets, _ = Targets(20, Target{Interval: time.Second})

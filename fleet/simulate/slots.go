@@ -6,15 +6,14 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// A slotOutcome is what became of one slot.
+// A slotOutcome is the result of simulating one slot.
 type slotOutcome struct {
-	served int  // how often
-	late   bool // by an heir
-	cause  int  // index of the event by which it went wrong; -1: there was nobody from the start
+	served int  // number of times
+	late   bool // a successor caught it up
+	cause  int  // index of the responsible event; -1: the slot precedes all events
 }
 
-// countSlots counts the slots that went wrong at the steps that they went wrong
-// by.
+// countSlots adds each late, missed or doubled slot to the step that caused it.
 func (w *simulation) countSlots(steps []Step) {
 	for _, s := range w.listAffectedRanges() {
 		for i := range w.cfg.Targets {
@@ -37,8 +36,8 @@ func (w *simulation) countSlots(steps []Step) {
 	}
 }
 
-// simulateSlot returns what becomes of a slot: whether its owner serves it when it
-// comes, and whether an heir does when a death becomes known.
+// simulateSlot determines whether the owner serves a slot on time, and whether a successor serves
+// it after a death is detected.
 func (w *simulation) simulateSlot(t *Target, slot time.Time) slotOutcome {
 	i := w.findViewIndex(slot)
 	former, owned := w.views[i].view.OwnerOf(t.spot(), slot)
@@ -66,7 +65,7 @@ func (w *simulation) simulateSlot(t *Target, slot time.Time) slotOutcome {
 	return o
 }
 
-// isSameOwner reports whether the heir of a slot is the one who owned it before.
+// isSameOwner reports whether the successor for a slot is the incarnation that already owned it.
 func isSameOwner(successor, former owner.Member, owned bool) bool {
 	return owned && successor.Name == former.Name && successor.From.Equal(former.From)
 }

@@ -9,52 +9,51 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// start is when a simulation begins. Slots are instants of the wall clock, so it
-// has to be some time; which one decides what slots fall next to an event.
+// start is the wall-clock time at which every simulation starts. The value is arbitrary, but
+// determines which slots fall near an event.
 var start = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// minGap is how far the next slot must be for an heir to catch up the one
-// before it.
+// minGap is the least time to the next slot for a successor to catch up the previous one.
 const minGap = 250 * time.Millisecond
 
-// maxEventTime is how late an event may be.
+// maxEventTime limits Event.At.
 const maxEventTime = 24 * time.Hour
 
-// A simulation is the lives of nodes and what is known of them when.
+// A simulation holds the incarnations of the nodes and the sequence of Views.
 //
-//	editions   |── view 0 ──|── view 1 ──|── view 2 ──►
-//	           start        announcement, or a death is known
+//	views      |── view 0 ──|── view 1 ──|── view 2 ──►
+//	           start        announcement, or a death is detected
 //
-// Every living node has the edition of the moment: announcements arrive well
-// before their dates, and a death is known to all at about the same time.
+// All live nodes have the same View at any time: announcements arrive well before their effective
+// times, and all nodes detect a death at about the same time.
 type simulation struct {
 	cfg          *Config
 	incarnations []*incarnation
 	views        []viewVersion
-	settled      []time.Time // when each event is over
+	settled      []time.Time // when each event is complete
 }
 
-// An incarnation is a node from a join to its end.
+// An incarnation is a node from a join until it leaves or dies.
 type incarnation struct {
 	owner.Member           // as announced
-	diedAt       time.Time // when it died; zero: it did not
-	cause        int       // index of the event that it died by
+	diedAt       time.Time // zero: it did not die
+	cause        int       // index of the event that killed it
 }
 
-// A viewVersion is what every node knows from some time on.
+// A viewVersion is the View that all nodes have from a given time.
 type viewVersion struct {
 	at   time.Time
 	view owner.View
 }
 
-// A memberUpdate is a member's window, and when everybody knows it.
+// A memberUpdate is a member's new serving period, with the time at which it reaches all nodes.
 type memberUpdate struct {
 	at          time.Time
 	incarnation *incarnation
 	window      owner.Member
 }
 
-// newSimulation plays the events. It refuses those that cannot happen.
+// newSimulation applies the events. It fails if any of them is impossible.
 func newSimulation(cfg *Config) (*simulation, error) {
 	w := &simulation{cfg: cfg}
 	var updates []memberUpdate
@@ -79,15 +78,15 @@ func newSimulation(cfg *Config) (*simulation, error) {
 	return w, nil
 }
 
-// applyEvent does one event and returns what becomes known by it.
+// applyEvent applies the i-th event and returns the resulting update.
 func (w *simulation) applyEvent(i int, e Event) (memberUpdate, error) {
 	at := start.Add(e.At)
 	l := w.findLiveNode(e.Node, at)
 	switch {
 	case e.At < 0:
-		return memberUpdate{}, errors.New("lies before the start")
+		return memberUpdate{}, errors.New("occurs before the start")
 	case e.At > maxEventTime:
-		return memberUpdate{}, fmt.Errorf("lies more than %s after the start", maxEventTime)
+		return memberUpdate{}, fmt.Errorf("occurs more than %s after the start", maxEventTime)
 	case e.Do == Join && l != nil:
 		return memberUpdate{}, fmt.Errorf("%s is there already", e.Node)
 	case e.Do != Join && l == nil:
@@ -103,7 +102,7 @@ func (w *simulation) applyEvent(i int, e Event) (memberUpdate, error) {
 		return w.recordSettled(l.From, memberUpdate{at, l, l.Member}), nil
 	case Leave:
 		if l.Until = at.Add(w.leadTime(l, at)); l.From.After(at) {
-			l.Until = l.From // it has not begun, and will not
+			l.Until = l.From // it leaves before it starts to serve
 		}
 		return w.recordSettled(l.Until, memberUpdate{at, l, l.Member}), nil
 	case Kill:
@@ -111,11 +110,11 @@ func (w *simulation) applyEvent(i int, e Event) (memberUpdate, error) {
 	case Vanish:
 		return w.applyDeath(l, i, at, t.Vanished), nil
 	}
-	return memberUpdate{}, fmt.Errorf("%q is none of join, leave, kill, vanish, restart", e.Do)
+	return memberUpdate{}, fmt.Errorf("%q is not one of join, leave, kill, vanish, restart", e.Do)
 }
 
-// applyDeath ends a life at once. Others know after a while, and then take the last
-// proof of life for its end.
+// applyDeath ends an incarnation immediately. Its peers detect the death after delay, and then use
+// its last proof of life as its end time.
 func (w *simulation) applyDeath(l *incarnation, event int, at time.Time, delay time.Duration) memberUpdate {
 	l.diedAt, l.cause = at, event
 	window := l.Member
@@ -125,14 +124,13 @@ func (w *simulation) applyDeath(l *incarnation, event int, at time.Time, delay t
 	return w.recordSettled(at.Add(delay), memberUpdate{at.Add(delay), l, window})
 }
 
-// recordSettled notes when the event that led to f is over.
+// recordSettled records when the current event is complete, and returns update.
 func (w *simulation) recordSettled(at time.Time, update memberUpdate) memberUpdate {
 	w.settled = append(w.settled, at)
 	return update
 }
 
-// leadTime returns how far ahead self announces a date at at: not at all if nobody
-// else takes part.
+// leadTime returns how far ahead self announces a change. It is 0 for a node without peers.
 func (w *simulation) leadTime(self *incarnation, at time.Time) time.Duration {
 	if w.hasLivePeers(self, at) {
 		return w.cfg.Timings.Lead
@@ -140,12 +138,12 @@ func (w *simulation) leadTime(self *incarnation, at time.Time) time.Duration {
 	return 0
 }
 
-// hasLivePeers reports whether anybody lives at at, but for self.
+// hasLivePeers reports whether any incarnation other than self is alive at the given time.
 func (w *simulation) hasLivePeers(self *incarnation, at time.Time) bool {
 	return slices.ContainsFunc(w.incarnations, func(l *incarnation) bool { return l != self && l.isAlive(at) })
 }
 
-// findLiveNode returns the life that a node leads at at, or nil.
+// findLiveNode returns the incarnation of a node that is alive at the given time, or nil.
 func (w *simulation) findLiveNode(name string, at time.Time) *incarnation {
 	for _, l := range w.incarnations {
 		if l.Name == name && l.isAlive(at) {
@@ -155,12 +153,12 @@ func (w *simulation) findLiveNode(name string, at time.Time) *incarnation {
 	return nil
 }
 
-// isAlive reports whether the life's process is there at at.
+// isAlive reports whether the process has neither died nor left by the given time.
 func (l *incarnation) isAlive(at time.Time) bool {
 	return (l.diedAt.IsZero() || at.Before(l.diedAt)) && (l.Until.IsZero() || at.Before(l.Until))
 }
 
-// buildViews makes the editions of what becomes known.
+// buildViews builds the sequence of Views from the updates.
 func (w *simulation) buildViews(updates []memberUpdate) {
 	slices.SortStableFunc(updates, func(a, b memberUpdate) int { return a.at.Compare(b.at) })
 	var view owner.View
@@ -181,16 +179,16 @@ func (w *simulation) buildViews(updates []memberUpdate) {
 	}
 }
 
-// findIncarnation returns the life of a member of a View.
+// findIncarnation returns the incarnation of a member of a View.
 func (w *simulation) findIncarnation(m owner.Member) *incarnation {
 	i := slices.IndexFunc(w.incarnations, func(l *incarnation) bool { return l.Name == m.Name && l.From.Equal(m.From) })
 	if i < 0 {
-		panic("BUG: a View has a member that never lived")
+		panic("BUG: a View has a member without an incarnation")
 	}
 	return w.incarnations[i]
 }
 
-// findViewIndex returns the index of the edition of a moment.
+// findViewIndex returns the index of the View in effect at the given time.
 func (w *simulation) findViewIndex(at time.Time) int {
 	i, found := slices.BinarySearchFunc(w.views, at, func(e viewVersion, at time.Time) int { return e.at.Compare(at) })
 	if !found {
@@ -199,11 +197,11 @@ func (w *simulation) findViewIndex(at time.Time) int {
 	return max(i, 0)
 }
 
-// A timeRange is a stretch of time in which slots can go wrong.
+// A timeRange is a period that includes both of its ends.
 type timeRange struct{ from, to time.Time }
 
-// listAffectedRanges returns when slots can go wrong, in order and apart from each other:
-// around each event, and while nobody serves.
+// listAffectedRanges returns the sorted, disjoint periods in which slots can be late, missed or
+// doubled: around each event, and while no node serves.
 func (w *simulation) listAffectedRanges() []timeRange {
 	var list []timeRange
 	for i, e := range w.cfg.Events {
@@ -224,8 +222,8 @@ func (w *simulation) listAffectedRanges() []timeRange {
 	return merged
 }
 
-// nextServedTime returns the first time from at on at which anybody serves; at itself
-// if nobody ever does.
+// nextServedTime returns the first time, not before at, at which any node serves. It returns at if
+// there is none.
 func (w *simulation) nextServedTime(at time.Time) time.Time {
 	var next time.Time
 	for _, l := range w.incarnations {
