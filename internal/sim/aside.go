@@ -26,8 +26,8 @@ type scrapeResult struct {
 	failed bool
 }
 
-// discover gives the node the targets that its discovery returns now.
-func (n *Node) discover() {
+// discoverTargets gives the node the targets that its discovery returns now.
+func (n *Node) discoverTargets() {
 	entries := n.w.listEntries(n.version)[:n.w.faults.countTargets(n.Host, len(n.w.keys))]
 	n.agenda.Set(n.clock(), entries)
 	list := aside.List{Count: len(entries), Changed: n.clock()}
@@ -39,8 +39,8 @@ func (n *Node) discover() {
 	}
 }
 
-// scrape records a slot of a target. It reports whether the node has reached the target.
-func (m *monitor) scrape(target int) bool {
+// recordScrape records a slot of a target. It reports whether the node has reached the target.
+func (m *monitor) recordScrape(target int) bool {
 	isReached := m.node.w.canReach(m.node.Host)
 	if m.scrapes != nil {
 		m.scrapes[target] = scrapeResult{m.node.clock(), !isReached}
@@ -50,7 +50,7 @@ func (m *monitor) scrape(target int) bool {
 
 func (m *monitor) start() {
 	m.scrapes = map[int]scrapeResult{}
-	m.node.every(aside.Period, m.tick)
+	m.node.runEvery(aside.Period, m.tick)
 }
 
 func (m *monitor) tick() {
@@ -91,7 +91,7 @@ func (m *monitor) runCheck(c aside.Check, addrs map[string]string) {
 	finish := func() {
 		if !isDone {
 			isDone, m.isBusy = true, false
-			n.deliver(func() {
+			n.deliverInput(func() {
 				m.detector.Record(n.clock(), c, own, reports)
 				m.applyDecision()
 			})
@@ -104,7 +104,7 @@ func (m *monitor) runCheck(c aside.Check, addrs map[string]string) {
 		if i >= c.Probers {
 			probe = nil
 		}
-		n.w.request(n, to, func() {
+		n.w.sendRequest(n, to, func() {
 			if to.old {
 				return
 			}

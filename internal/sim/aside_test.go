@@ -11,10 +11,10 @@ import (
 // takeover is the time in which the targets of a sick node get an owner that works.
 const takeover = 90 * time.Second
 
-// An illness makes one host sick, and leaves all targets in existence.
-type illness struct {
+// A faultType makes one host sick, and leaves all targets in existence.
+type faultType struct {
 	name   string
-	infect func(w *World, hosts ...string)
+	inject func(w *World, hosts ...string)
 }
 
 func forEachHost(f func(w *World, host string)) func(*World, ...string) {
@@ -25,7 +25,7 @@ func forEachHost(f func(w *World, host string)) func(*World, ...string) {
 	}
 }
 
-var illnesses = []illness{
+var faultTypes = []faultType{
 	{"stale discovery", func(w *World, hosts ...string) {
 		w.SetTargetCount(len(w.keys) / 2)
 		w.Run(10 * time.Second)
@@ -41,14 +41,14 @@ var illnesses = []illness{
 
 // newWatchedWorld returns a settled cluster of 3 to 6 nodes that may stand aside.
 func newWatchedWorld(seed uint64, adjust func(c *Config, nodes int)) (*World, *rand.Rand) {
-	rnd, c := rand.New(rand.NewPCG(seed, 30)), calm(seed)
+	rnd, c := rand.New(rand.NewPCG(seed, 30)), healthyConfig(seed)
 	c.StandAside, c.FetchKeys, c.Keys = true, true, 40
 	nodes := 3 + rnd.IntN(4)
 	if adjust != nil {
 		adjust(&c, nodes)
 	}
 	w := New(c)
-	w.begin(nodes)
+	w.startCluster(nodes)
 	w.Run(time.Duration(rnd.Int64N(int64(5 * time.Second))))
 	return w, rnd
 }
@@ -81,24 +81,24 @@ func (w *World) checkRecovery(from, wait time.Duration) string {
 	if aside := w.ListAside(); len(aside) > 0 {
 		return fmt.Sprintf("%v still stand aside", aside)
 	}
-	return w.flawless(from)
+	return w.checkExactlyOnce(from)
 }
 
-func TestASickNodeStandsAsideUntilItIsWell(t *testing.T) {
+func TestAFaultyNodeStandsAsideUntilItRecovers(t *testing.T) {
 	t.Parallel()
-	for _, ill := range illnesses {
-		t.Run(ill.name, func(t *testing.T) {
-			each(t, 10, func(seed uint64) string {
+	for _, fault := range faultTypes {
+		t.Run(fault.name, func(t *testing.T) {
+			forEachSeed(t, 10, func(seed uint64) string {
 				w, rnd := newWatchedWorld(seed, nil)
-				sick := name(rnd.IntN(len(w.nodes)))
-				ill.infect(w, sick)
+				faulty := nodeName(rnd.IntN(len(w.nodes)))
+				fault.inject(w, faulty)
 				w.Run(takeover - w.cfg.Interval)
 				from, deaths := w.Now(), w.countFalseDeaths()
 				w.Run(70 * time.Second)
 				switch {
-				case !slices.Equal(w.ListAside(), []string{sick}) || w.countSteps() != 1:
-					return fmt.Sprintf("%s is sick; %v stand aside after %d steps", sick, w.ListAside(), w.countSteps())
-				case !w.Node(sick).roster.IsReady():
+				case !slices.Equal(w.ListAside(), []string{faulty}) || w.countSteps() != 1:
+					return fmt.Sprintf("%s is sick; %v stand aside after %d steps", faulty, w.ListAside(), w.countSteps())
+				case !w.Node(faulty).roster.IsReady():
 					return "the sick node is not ready"
 				case w.countFalseDeaths() > deaths:
 					return "the sick node is still found dead"
@@ -110,40 +110,40 @@ func TestASickNodeStandsAsideUntilItIsWell(t *testing.T) {
 }
 
 func TestSlotsAreLostWithoutStandingAside(t *testing.T) {
-	for _, ill := range illnesses[:3] {
+	for _, fault := range faultTypes[:3] {
 		w, _ := newWatchedWorld(1, func(c *Config, _ int) { c.StandAside = false })
-		ill.infect(w, name(0))
+		fault.inject(w, nodeName(0))
 		w.Run(2 * takeover)
 		if got := w.Tally(w.Now()-takeover, w.Now()-w.cfg.Interval); got.Missed == 0 {
-			t.Errorf("%s costs nothing: %s", ill.name, got)
+			t.Errorf("%s costs nothing: %s", fault.name, got)
 		}
 	}
 }
 
 // The first two flaps cost slots. Later ones cost nothing, nor does the return.
 func TestAFlappingNodeStandsAside(t *testing.T) {
-	each(t, 20, func(seed uint64) string {
+	forEachSeed(t, 20, func(seed uint64) string {
 		w, rnd := newWatchedWorld(seed, nil)
-		sick, from := name(rnd.IntN(len(w.nodes))), time.Duration(0)
+		faulty, from := nodeName(rnd.IntN(len(w.nodes))), time.Duration(0)
 		for flap := range 5 {
 			if flap == 2 {
 				from = w.Now()
 			}
-			w.Disconnect(time.Duration(5+rnd.IntN(10))*time.Second, sick)
+			w.Disconnect(time.Duration(5+rnd.IntN(10))*time.Second, faulty)
 			w.Run(time.Duration(22+rnd.IntN(15)) * time.Second)
 		}
-		if !slices.Equal(w.ListAside(), []string{sick}) || w.countSteps() != 1 {
-			return fmt.Sprintf("%s flaps; %v stand aside after %d steps", sick, w.ListAside(), w.countSteps())
+		if !slices.Equal(w.ListAside(), []string{faulty}) || w.countSteps() != 1 {
+			return fmt.Sprintf("%s flaps; %v stand aside after %d steps", faulty, w.ListAside(), w.countSteps())
 		}
 		return w.checkRecovery(from, 70*time.Second)
 	})
 }
 
 func TestAFaultOfAllNodesMovesNothing(t *testing.T) {
-	each(t, 20, func(seed uint64) string {
+	forEachSeed(t, 20, func(seed uint64) string {
 		w, rnd := newWatchedWorld(seed, nil)
 		if i := rnd.IntN(4); i < 3 {
-			illnesses[i].infect(w, w.listHosts()...)
+			faultTypes[i].inject(w, w.listHosts()...)
 			w.Run(2 * takeover)
 		} else {
 			for range 4 {
@@ -156,12 +156,12 @@ func TestAFaultOfAllNodesMovesNothing(t *testing.T) {
 		if w.countSteps() > 0 {
 			return fmt.Sprintf("%d steps aside", w.countSteps())
 		}
-		return w.flawless(w.Now() - 30*time.Second)
+		return w.checkExactlyOnce(w.Now() - 30*time.Second)
 	})
 }
 
 func TestTargetsThatFailAtRandomMoveNothing(t *testing.T) {
-	each(t, 10, func(seed uint64) string {
+	forEachSeed(t, 10, func(seed uint64) string {
 		w, _ := newWatchedWorld(seed, nil)
 		for _, host := range w.listHosts() {
 			w.BlockTargets(host, 0.5)
@@ -175,12 +175,12 @@ func TestTargetsThatFailAtRandomMoveNothing(t *testing.T) {
 
 // Several nodes fall ill at the same instant, so their announcements cross.
 func TestAtMostAThirdStandAsideAndTheQuorumHolds(t *testing.T) {
-	each(t, 20, func(seed uint64) string {
+	forEachSeed(t, 20, func(seed uint64) string {
 		w, rnd := newWatchedWorld(seed, func(c *Config, nodes int) { c.Quorum.Size = nodes - int(seed%3) })
 		hosts := w.listHosts()
-		sick := hosts[:len(hosts)/2+rnd.IntN(2)]
-		illnesses[2].infect(w, sick...)
-		want := min(len(hosts)/3, len(hosts)-w.cfg.Quorum.Size, len(sick))
+		faulty := hosts[:len(hosts)/2+rnd.IntN(2)]
+		faultTypes[2].inject(w, faulty...)
+		want := min(len(hosts)/3, len(hosts)-w.cfg.Quorum.Size, len(faulty))
 		for range 2 * takeover / time.Second {
 			if w.Run(time.Second); len(w.ListAside()) > want {
 				return fmt.Sprintf("%v of %d nodes stand aside, with a quorum of %d", w.ListAside(), len(hosts), w.cfg.Quorum.Size)
@@ -193,12 +193,12 @@ func TestAtMostAThirdStandAsideAndTheQuorumHolds(t *testing.T) {
 	})
 }
 
-func TestChangesWhileANodeIsSickCostNoMoreThanWithoutIt(t *testing.T) {
-	each(t, 30, func(seed uint64) string {
+func TestChangesWhileANodeIsFaultyCostNoExtraSlots(t *testing.T) {
+	forEachSeed(t, 30, func(seed uint64) string {
 		w, rnd := newWatchedWorld(seed, nil)
 		hosts := w.listHosts()
 		rnd.Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] })
-		illnesses[rnd.IntN(len(illnesses))].infect(w, hosts[0])
+		faultTypes[rnd.IntN(len(faultTypes))].inject(w, hosts[0])
 		w.Run(takeover)
 		from := w.Now()
 		switch rnd.IntN(4) {
@@ -226,7 +226,7 @@ func TestChangesWhileANodeIsSickCostNoMoreThanWithoutIt(t *testing.T) {
 		case 2:
 			w.Node(hosts[rnd.IntN(len(hosts))]).Kill()
 			w.Run(40 * time.Second)
-			return w.survived(from, detection)
+			return w.checkCrashBounds(from, detectionTime)
 		case 3: // the node is well but has not returned yet, and all others leave
 			w.Repair()
 			w.Run(2 * time.Second)
@@ -235,13 +235,13 @@ func TestChangesWhileANodeIsSickCostNoMoreThanWithoutIt(t *testing.T) {
 			}
 			w.Run(30 * time.Second)
 		}
-		return w.flawless(from)
+		return w.checkExactlyOnce(from)
 	})
 }
 
 // Illnesses, flaps, pauses, splits, crashes and planned changes follow each other in any order.
 func TestClusterRecoversFromAnyMixOfFaults(t *testing.T) {
-	each(t, 15, func(seed uint64) string {
+	forEachSeed(t, 15, func(seed uint64) string {
 		w, rnd := newWatchedWorld(seed, nil)
 		for range 3 + rnd.IntN(8) {
 			w.causeRandomFault(rnd)
@@ -249,12 +249,12 @@ func TestClusterRecoversFromAnyMixOfFaults(t *testing.T) {
 		}
 		w.Cut(nil)
 		w.Repair()
-		w.Run(settling)
+		w.Run(settleTime)
 		from := w.Now()
 		w.Run(time.Minute) // a flap counts for that long
 		for end := from + 10*time.Minute; len(w.ListAside()) > 0 && w.Now() < end; w.Run(10 * time.Second) {
 			if 3*len(w.ListAside()) > len(w.Alive()) {
-				return fmt.Sprintf("too many stand aside: %s", w.stages())
+				return fmt.Sprintf("too many stand aside: %s", w.describeStages())
 			}
 		}
 		return w.checkRecovery(from, 20*time.Second)
@@ -266,7 +266,7 @@ func (w *World) causeRandomFault(rnd *rand.Rand) {
 	host, seconds := hosts[rnd.IntN(len(hosts))], time.Duration(2+rnd.IntN(10))*time.Second
 	switch n := w.Node(host); rnd.IntN(9) {
 	case 0, 1, 2:
-		illnesses[rnd.IntN(len(illnesses))].infect(w, host)
+		faultTypes[rnd.IntN(len(faultTypes))].inject(w, host)
 	case 3:
 		w.Disconnect(seconds, host)
 		w.Run(seconds)
@@ -283,10 +283,10 @@ func (w *World) causeRandomFault(rnd *rand.Rand) {
 		w.Run(seconds)
 		w.Start(host)
 	case 7:
-		if len(w.serving()) > 2 {
+		if len(w.listServing()) > 2 {
 			n.Leave()
 		}
 	case 8:
-		w.Start(name(len(w.nodes)))
+		w.Start(nodeName(len(w.nodes)))
 	}
 }

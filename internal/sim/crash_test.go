@@ -11,9 +11,9 @@ import (
 )
 
 func TestACrashLeavesAHoleOfIntervalAndFiveSeconds(t *testing.T) {
-	each(t, 80, func(seed uint64) string {
-		w := New(calm(seed))
-		settled := w.begin(3+int(seed%8)) - 5*time.Second
+	forEachSeed(t, 80, func(seed uint64) string {
+		w := New(healthyConfig(seed))
+		settled := w.startCluster(3+int(seed%8)) - 5*time.Second
 		w.Run(time.Duration(seed%50) * 100 * time.Millisecond)
 		if victim := w.Node("node-1"); seed%2 == 0 {
 			victim.Kill()
@@ -21,7 +21,7 @@ func TestACrashLeavesAHoleOfIntervalAndFiveSeconds(t *testing.T) {
 			victim.Vanish()
 		}
 		w.Run(30 * time.Second)
-		return w.survived(settled, 5*time.Second)
+		return w.checkCrashBounds(settled, 5*time.Second)
 	})
 }
 
@@ -31,14 +31,14 @@ func TestACrashInALargeClusterLeavesAHoleOfIntervalAndTenSeconds(t *testing.T) {
 		t.Skip("takes seconds")
 	}
 	t.Parallel()
-	c := calm(1)
+	c := healthyConfig(1)
 	c.Keys = 300
 	w := New(c)
 	nodes := long.Pick(200, 1000)
 	w.Settled(nodes)
 	w.Run(6 * time.Second)
 	before := w.Owners()
-	killed, dead := w.Now(), w.Node(name(nodes/2))
+	killed, dead := w.Now(), w.Node(nodeName(nodes/2))
 	for i := range before {
 		if before[i] == dead.Name {
 			killed += time.Nanosecond // it has something to lose
@@ -63,75 +63,75 @@ func TestACrashInALargeClusterLeavesAHoleOfIntervalAndTenSeconds(t *testing.T) {
 // A node that starts again one second after kill -9 takes its own keys back by
 // a dated join; nobody else's keys move.
 func TestARestartInPlaceIsADeathAndAJoin(t *testing.T) {
-	each(t, 50, func(seed uint64) string {
-		w := New(calm(seed))
-		settled := w.begin(3)
+	forEachSeed(t, 50, func(seed uint64) string {
+		w := New(healthyConfig(seed))
+		settled := w.startCluster(3)
 		w.Node("node-1").Kill()
 		w.Run(time.Second)
 		w.Start("node-1")
 		w.Run(40 * time.Second)
-		if wrong := w.flawless(settled + 15*time.Second); wrong != "" {
-			return "after the restart: " + wrong
+		if failure := w.checkExactlyOnce(settled + 15*time.Second); failure != "" {
+			return "after the restart: " + failure
 		}
-		return w.survived(settled-5*time.Second, 5*time.Second)
+		return w.checkCrashBounds(settled-5*time.Second, 5*time.Second)
 	})
 }
 
 // A joiner that dies before its From was never there.
 func TestAJoinerThatDiesBeforeItsFromChangesNothing(t *testing.T) {
-	each(t, 50, func(seed uint64) string {
-		w := New(calm(seed))
-		settled := w.begin(3)
+	forEachSeed(t, 50, func(seed uint64) string {
+		w := New(healthyConfig(seed))
+		settled := w.startCluster(3)
 		joiner := w.Start("node-3")
 		w.Run(3 * time.Second)
 		joiner.Kill()
 		w.Run(40 * time.Second)
-		return w.flawless(settled)
+		return w.checkExactlyOnce(settled)
 	})
 }
 
 // A joiner that dies at any moment of its lead time, without a connection being
 // reset, leaves at most the hole of a crash.
 func TestAJoinerThatVanishesInItsLeadTimeIsACrash(t *testing.T) {
-	each(t, 70, func(seed uint64) string {
-		w := New(calm(seed))
-		settled := w.begin(3)
+	forEachSeed(t, 70, func(seed uint64) string {
+		w := New(healthyConfig(seed))
+		settled := w.startCluster(3)
 		joiner := w.Start("node-3")
 		w.Run(time.Duration(seed%70) * 100 * time.Millisecond)
 		joiner.Vanish()
 		w.Run(40 * time.Second)
-		return w.survived(settled-5*time.Second, 5*time.Second)
+		return w.checkCrashBounds(settled-5*time.Second, 5*time.Second)
 	})
 }
 
 // Whoever dies in the lead time of a leaving, be it the leaver: it is a crash.
-func TestACrashDuringALeadTimeHasHeirs(t *testing.T) {
-	each(t, 120, func(seed uint64) string {
-		w := New(calm(seed))
-		settled := w.begin(4)
+func TestACrashDuringALeadTimeHasSuccessors(t *testing.T) {
+	forEachSeed(t, 120, func(seed uint64) string {
+		w := New(healthyConfig(seed))
+		settled := w.startCluster(4)
 		w.Node("node-1").Leave()
 		w.Run(time.Duration(seed%60) * 100 * time.Millisecond)
-		if victim := w.Node(name(1 + int(seed%2))); victim.alive {
+		if victim := w.Node(nodeName(1 + int(seed%2))); victim.alive {
 			victim.Kill()
 		}
 		w.Run(40 * time.Second)
-		return w.survived(settled-5*time.Second, 5*time.Second)
+		return w.checkCrashBounds(settled-5*time.Second, 5*time.Second)
 	})
 }
 
 // A second process with a node's name serves nothing, and changes nothing for
 // the others, until the first one is gone.
 func TestTheSecondOfTwoNodesWithOneNameServesNothing(t *testing.T) {
-	each(t, 50, func(seed uint64) string {
-		w := New(calm(seed))
-		settled := w.begin(3)
+	forEachSeed(t, 50, func(seed uint64) string {
+		w := New(healthyConfig(seed))
+		settled := w.startCluster(3)
 		second := w.StartAs("node-1", "elsewhere")
 		w.Run(40 * time.Second)
 		if s := second.roster.Stage(); s != roster.Displaced {
 			return fmt.Sprintf("the second is %s", s)
 		}
-		if wrong := w.flawless(settled); wrong != "" {
-			return wrong
+		if failure := w.checkExactlyOnce(settled); failure != "" {
+			return failure
 		}
 		settled = w.Now()
 		w.Node("node-1").Leave()
@@ -139,15 +139,15 @@ func TestTheSecondOfTwoNodesWithOneNameServesNothing(t *testing.T) {
 		if s := second.roster.Stage(); s != roster.Serving {
 			return fmt.Sprintf("the second is %s after the first has gone", s)
 		}
-		return w.flawless(settled)
+		return w.checkExactlyOnce(settled)
 	})
 }
 
 // A node whose clock is 30 s off sees the cluster and serves nothing.
 func TestANodeWithAWrongClockServesNothing(t *testing.T) {
-	each(t, 30, func(seed uint64) string {
-		w := New(calm(seed))
-		settled := w.begin(3)
+	forEachSeed(t, 30, func(seed uint64) string {
+		w := New(healthyConfig(seed))
+		settled := w.startCluster(3)
 		skew := 30 * time.Second
 		if seed%2 == 0 {
 			skew = -skew
@@ -157,7 +157,7 @@ func TestANodeWithAWrongClockServesNothing(t *testing.T) {
 		if off.roster.Stage() == roster.Serving {
 			return fmt.Sprintf("a node whose clock is %s off serves", off.skew)
 		}
-		return w.flawless(settled)
+		return w.checkExactlyOnce(settled)
 	})
 }
 
@@ -165,74 +165,74 @@ func TestANodeWithAWrongClockServesNothing(t *testing.T) {
 // leave, or while another one does; one of them, or two. What the woken ones
 // had served before is not served again but by who could not know, what they
 // had not served has heirs, and they serve nothing of before they woke.
-func TestAPauseOfAnyLengthIsExcusedSlotBySlot(t *testing.T) {
-	each(t, 250, func(seed uint64) string {
+func TestAPauseOfAnyLengthStaysWithinTolerances(t *testing.T) {
+	forEachSeed(t, 250, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 4))
-		w := New(calm(seed))
+		w := New(healthyConfig(seed))
 		size := 3 + rnd.IntN(4)
-		settled := w.begin(size)
-		some := func(ms int) time.Duration { return time.Duration(rnd.IntN(ms)) * time.Millisecond }
-		w.Run(some(12_000))
+		settled := w.startCluster(size)
+		randomMillis := func(ms int) time.Duration { return time.Duration(rnd.IntN(ms)) * time.Millisecond }
+		w.Run(randomMillis(12_000))
 		switch rnd.IntN(4) { // what else is going on
 		case 0:
 			w.Start("joiner")
-			w.Run(some(7000))
+			w.Run(randomMillis(7000))
 		case 1:
 			w.Node("node-0").Leave()
-			w.Run(some(6000))
+			w.Run(randomMillis(6000))
 			size--
 		}
 		longest, alive := time.Duration(0), w.Alive()
 		for range 1 + rnd.IntN(2) {
 			n := alive[rnd.IntN(len(alive))]
-			if !n.running() || size < 3 {
+			if !n.isRunning() || size < 3 {
 				continue
 			}
-			d := pauseOf(rnd)
+			d := drawPause(rnd)
 			n.Pause(d)
 			longest = max(longest, d)
-			w.Run(some(4000))
+			w.Run(randomMillis(4000))
 		}
 		w.Run(longest + 40*time.Second)
-		if wrong := w.Stale(0); wrong != "" {
-			return wrong
+		if failure := w.Stale(0); failure != "" {
+			return failure
 		}
-		if wrong := w.Blame(settled, w.Now()-5*time.Second); wrong != "" {
-			return wrong
+		if failure := w.Blame(settled, w.Now()-5*time.Second); failure != "" {
+			return failure
 		}
-		return w.disagreement()
+		return w.checkAgreement()
 	})
 }
 
 // One node is stopped: the hole is that of a crash.
 func TestAPauseLeavesAHoleOfIntervalAndFiveSeconds(t *testing.T) {
-	each(t, 100, func(seed uint64) string {
+	forEachSeed(t, 100, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 5))
-		w := New(calm(seed))
-		settled := w.begin(3 + int(seed%3))
+		w := New(healthyConfig(seed))
+		settled := w.startCluster(3 + int(seed%3))
 		w.Run(time.Duration(rnd.IntN(5000)) * time.Millisecond)
-		d := pauseOf(rnd)
+		d := drawPause(rnd)
 		w.Node("node-1").Pause(d)
 		w.Run(d + 30*time.Second)
-		return w.survived(settled-5*time.Second, 5*time.Second)
+		return w.checkCrashBounds(settled-5*time.Second, 5*time.Second)
 	})
 }
 
 // The samples of a node's last scrapes end with its process, even if a pulse has followed them.
-func TestHeirsRepeatTheScrapesThatWereNotStored(t *testing.T) {
-	each(t, 20, func(seed uint64) string {
-		c := calm(seed)
+func TestSuccessorsRepeatUnstoredScrapes(t *testing.T) {
+	forEachSeed(t, 20, func(seed uint64) string {
+		c := healthyConfig(seed)
 		c.Keys, c.Skew = 300, 0
 		w := New(c)
-		w.begin(3)
+		w.startCluster(3)
 		w.Run(time.Duration(seed) * 53 * time.Millisecond)
 		killed, victim := w.Now(), w.Node("node-1")
 		victim.Kill()
 		w.Run(10 * time.Second)
 		for i := range w.keys {
-			for slot := range w.slots(i, killed-commitTime+time.Millisecond, killed) {
-				if got := w.at(i, slot); got.count == 1 && got.by[0] == victim {
-					return w.describe(i, slot)
+			for slot := range w.slotsBetween(i, killed-commitTime+time.Millisecond, killed) {
+				if got := w.findSlotRecord(i, slot); got.count == 1 && got.by[0] == victim {
+					return w.describeSlot(i, slot)
 				}
 			}
 		}

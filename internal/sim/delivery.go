@@ -118,25 +118,25 @@ func (r response) toProbeResult() order.ProbeResult {
 	return order.ProbeUnknown
 }
 
-// post sends samples to the receiver, and passes the response to done.
-func (d *Delivery) post(from *writer, samples []*sample, timeout time.Duration, done func(response)) {
+// postSamples sends samples to the receiver, and passes the response to done.
+func (d *Delivery) postSamples(from *writer, samples []*sample, timeout time.Duration, done func(response)) {
 	w := d.w
 	if d.blocked[from.node.Host] {
 		from.after(timeout, func() { done(response{}) })
 		return
 	}
-	w.after(w.delay()/4, func() {
-		r, wait := response{answered: d.outage != Refusing}, w.delay()/4
+	w.after(w.drawDelay()/4, func() {
+		r, wait := response{answered: d.outage != Refusing}, w.drawDelay()/4
 		r.internalError = r.answered && (d.outage == Broken || d.failing[from.node.Host])
 		if r.ok = !r.internalError && (d.outage == NoOutage || d.outage == FailsSamples && len(samples) == 0); r.ok {
-			wait += d.ingest(samples)
+			wait += d.ingestSamples(samples)
 		}
 		from.after(wait, func() { done(r) })
 	})
 }
 
-// ingest stores or rejects samples, and returns the time that the receiver needs for that.
-func (d *Delivery) ingest(samples []*sample) time.Duration {
+// ingestSamples stores or rejects samples, and returns the time that the receiver needs for that.
+func (d *Delivery) ingestSamples(samples []*sample) time.Duration {
 	w := d.w
 	for _, s := range samples {
 		if s.arrived.IsZero() {
@@ -187,8 +187,8 @@ func (d *Delivery) findMissing(present func(*sample) bool) string {
 
 // tracef adds a line to the trace of the World, if it has one.
 func (d *Delivery) tracef(format string, args ...any) {
-	if d.w.note != nil {
-		d.w.note(fmt.Sprintf(format, args...))
+	if d.w.trace != nil {
+		d.w.trace(fmt.Sprintf(format, args...))
 	}
 }
 

@@ -26,7 +26,7 @@ const deliveryHosts = 6
 // With SIM_SEED and -v it prints a trace.
 func newDeliveryRun(seed uint64, edit func(*DeliveryConfig)) *deliveryRun {
 	r := &deliveryRun{random: rand.New(rand.NewPCG(seed, 27))}
-	c := calm(seed)
+	c := healthyConfig(seed)
 	c.Keys, c.Interval = 24, []time.Duration{2 * time.Second, 5 * time.Second, 15 * time.Second}[seed%3]
 	cfg := DeliveryConfig{Policy: order.ForSamples(time.Hour), Speedup: 8 + r.random.IntN(16)}
 	if edit != nil {
@@ -34,12 +34,12 @@ func newDeliveryRun(seed uint64, edit func(*DeliveryConfig)) *deliveryRun {
 	}
 	r.World = New(c)
 	if options.single && testing.Verbose() {
-		r.note = func(text string) { fmt.Println(r.formatTime(r.now), text) }
+		r.trace = func(text string) { fmt.Println(r.formatTime(r.now), text) }
 	}
 	r.Delivery = r.Deliver(cfg)
 	r.Settled(3 + r.random.IntN(2))
 	r.Run(10 * time.Second)
-	r.runSome(r.random, 80*time.Second) // the barriers of the start may or may not have ended
+	r.runUpTo(r.random, 80*time.Second) // the barriers of the start may or may not have ended
 	return r
 }
 
@@ -53,7 +53,7 @@ func (r *deliveryRun) beginOutage() {
 
 // pickServing returns a random node that serves, or nil if fewer than two would remain without it.
 func (r *deliveryRun) pickServing() *Node {
-	serving := r.serving()
+	serving := r.listServing()
 	if len(serving) < 3 {
 		return nil
 	}
@@ -63,9 +63,9 @@ func (r *deliveryRun) pickServing() *Node {
 // changeCluster makes one planned change: a join, a leave, a restart, or loans.
 func (r *deliveryRun) changeCluster() {
 	kind, n := r.random.IntN(5), r.pickServing()
-	switch host := name(r.random.IntN(deliveryHosts)); {
-	case kind == 0 && len(r.serving()) > 0:
-		r.lend(r.random)
+	switch host := nodeName(r.random.IntN(deliveryHosts)); {
+	case kind == 0 && len(r.listServing()) > 0:
+		r.changeLoans(r.random)
 	case kind == 1 || n == nil:
 		if !r.HasProcess(host) && !slices.Contains(r.crashed, host) {
 			r.Start(host)
@@ -119,7 +119,7 @@ func (r *deliveryRun) catchUp(changes time.Duration) { r.Run(max(time.Minute, ch
 func (r *deliveryRun) playOutage() {
 	r.beginOutage()
 	for range 1 + r.random.IntN(10) {
-		r.runSome(r.random, 15*time.Second)
+		r.runUpTo(r.random, 15*time.Second)
 		if r.random.IntN(4) == 0 {
 			r.crashOrRestart()
 		} else {
@@ -127,11 +127,11 @@ func (r *deliveryRun) playOutage() {
 		}
 	}
 	if len(r.crashed) > 0 {
-		r.runSome(r.random, 15*time.Second)
+		r.runUpTo(r.random, 15*time.Second)
 		r.restartCrashed()
 		r.Run(2 * time.Second) // the peers learn of the restarted node's backlog
 	}
-	r.runSome(r.random, 20*time.Second)
+	r.runUpTo(r.random, 20*time.Second)
 	r.SetOutage(NoOutage)
 	r.Run(time.Minute)
 }
@@ -150,7 +150,7 @@ func TestSteppingAsideDuringAnOutageLosesNoSample(t *testing.T) {
 		r := newDeliveryRun(seed, nil)
 		r.beginOutage()
 		for range 2 + r.random.IntN(6) {
-			r.runSome(r.random, 15*time.Second)
+			r.runUpTo(r.random, 15*time.Second)
 			switch alive := r.Alive(); r.random.IntN(3) {
 			case 0:
 				r.changeCluster()
@@ -159,10 +159,10 @@ func TestSteppingAsideDuringAnOutageLosesNoSample(t *testing.T) {
 				if n.roster.StepAside(n.clock(), roster.StaleDiscovery) != nil {
 					n.roster.Return(n.clock())
 				}
-				n.act()
+				n.performActions()
 			}
 		}
-		r.runSome(r.random, 20*time.Second)
+		r.runUpTo(r.random, 20*time.Second)
 		r.SetOutage(NoOutage)
 		r.Run(time.Minute)
 		return r.FindLoss()
@@ -178,7 +178,7 @@ func TestMostHoldsAreShortDuringAnOutage(t *testing.T) {
 		r := newDeliveryRun(seed+1, nil)
 		r.beginOutage()
 		r.Run(15 * time.Second)
-		r.Start(name(deliveryHosts))
+		r.Start(nodeName(deliveryHosts))
 		begin := r.now
 		r.Run(40 * time.Second)
 		for _, s := range r.samples {
@@ -222,7 +222,7 @@ func TestPlannedChangesAroundOutagesLoseNoSample(t *testing.T) {
 			default:
 				r.SetOutage(NoOutage)
 			}
-			r.runSome(r.random, 12*time.Second)
+			r.runUpTo(r.random, 12*time.Second)
 		}
 		r.SetOutage(NoOutage)
 		r.catchUp(r.now.Sub(begin))
@@ -235,7 +235,7 @@ func TestNoQueueWaitsWithAHealthyReceiver(t *testing.T) {
 		r := newDeliveryRun(seed, nil)
 		for range 12 {
 			r.changeCluster()
-			r.runSome(r.random, 12*time.Second)
+			r.runUpTo(r.random, 12*time.Second)
 		}
 		r.Run(20 * time.Second)
 		if wait := r.FindLongestWait(); wait > 0 {
@@ -245,45 +245,45 @@ func TestNoQueueWaitsWithAHealthyReceiver(t *testing.T) {
 	})
 }
 
-// playSickNode ends an outage in which a node with a backlog has got a lasting fault. It returns
+// playFaultyNode ends an outage in which a node with a backlog has got a lasting fault. It returns
 // the time that the other nodes need to catch up, and the first sample that is lost without excuse.
-func playSickNode(seed uint64, fault string) (catchUp time.Duration, loss string) {
+func playFaultyNode(seed uint64, fault string) (catchUp time.Duration, loss string) {
 	r := newDeliveryRun(seed, nil)
-	sick := r.pickServing()
+	faulty := r.pickServing()
 	r.beginOutage()
 	r.Run(15 * time.Second)
-	r.Start(name(deliveryHosts))
-	r.runSome(r.random, 20*time.Second)
+	r.Start(nodeName(deliveryHosts))
+	r.runUpTo(r.random, 20*time.Second)
 	switch fault {
 	case "frozen":
-		sick.Pause(time.Hour)
+		faulty.Pause(time.Hour)
 	case "killed":
-		sick.Kill()
+		faulty.Kill()
 	case "vanished":
-		sick.Vanish()
+		faulty.Vanish()
 	case "blocked":
-		r.SetBlocked(sick.Host, true)
+		r.SetBlocked(faulty.Host, true)
 	case "failing":
-		r.SetFailing(sick.Host, true)
+		r.SetFailing(faulty.Host, true)
 	}
-	r.runSome(r.random, 20*time.Second)
+	r.runUpTo(r.random, 20*time.Second)
 	r.SetOutage(NoOutage)
 	end := r.now
 	r.Run(time.Minute)
 	for _, s := range r.samples {
-		if s.node != sick && s.scraped.Before(end) {
+		if s.node != faulty && s.scraped.Before(end) {
 			catchUp = max(catchUp, s.arrived.Sub(end))
 		}
 	}
-	return catchUp, r.findMissing(func(s *sample) bool { return r.stored[s.sampleID] || s.node == sick && !sick.running() })
+	return catchUp, r.findMissing(func(s *sample) bool { return r.stored[s.sampleID] || s.node == faulty && !faulty.isRunning() })
 }
 
 // The delay is measured against the same history without the fault.
-func TestOneSickNodeDelaysTheOthersBy30SecondsAtMost(t *testing.T) {
+func TestOneFaultyNodeDelaysTheOthersBy30SecondsAtMost(t *testing.T) {
 	playSeeds(t, budget{seeds: 4, divisor: 16}, func(seed uint64) string {
-		normal, _ := playSickNode(seed, "none")
+		normal, _ := playFaultyNode(seed, "none")
 		for _, fault := range []string{"frozen", "killed", "vanished", "blocked", "failing"} {
-			if catchUp, loss := playSickNode(seed, fault); loss != "" || catchUp > normal+30*time.Second {
+			if catchUp, loss := playFaultyNode(seed, fault); loss != "" || catchUp > normal+30*time.Second {
 				return fmt.Sprintf("with a %s node the others catch up in %s instead of %s; %s", fault, catchUp, normal, loss)
 			}
 		}
@@ -295,20 +295,20 @@ func TestOneSickNodeDelaysTheOthersBy30SecondsAtMost(t *testing.T) {
 func TestABlockedNodeRelaysAndLosesNoSample(t *testing.T) {
 	playSeeds(t, budget{seeds: 10, divisor: 4}, func(seed uint64) string {
 		r := newDeliveryRun(seed, nil)
-		sick := r.pickServing()
-		r.SetBlocked(sick.Host, true)
+		faulty := r.pickServing()
+		r.SetBlocked(faulty.Host, true)
 		for range 8 {
-			r.lend(r.random)
-			r.runSome(r.random, 15*time.Second)
+			r.changeLoans(r.random)
+			r.runUpTo(r.random, 15*time.Second)
 		}
 		r.Run(45 * time.Second)
 		loss := r.FindLoss()
-		r.SetBlocked(sick.Host, false)
+		r.SetBlocked(faulty.Host, false)
 		r.Run(20 * time.Second)
 		handedOver := r.HandedOver
 		r.Run(20 * time.Second)
 		for _, s := range r.samples {
-			if delay := s.arrived.Sub(s.scraped); s.node != sick && delay > 30*time.Second {
+			if delay := s.arrived.Sub(s.scraped); s.node != faulty && delay > 30*time.Second {
 				return fmt.Sprintf("%s has arrived after %s", r.describeSample(s), delay)
 			}
 		}
@@ -339,15 +339,15 @@ func TestAllQueuesDrainAfterAnyFaults(t *testing.T) {
 				r.Cut(nil)
 				n.Leave()
 			}
-			r.runSome(r.random, 10*time.Second)
+			r.runUpTo(r.random, 10*time.Second)
 		}
 		r.Cut(nil)
 		clear(r.blocked)
 		r.SetOutage(NoOutage)
 		r.Run(20 * time.Second)
 		for i := range deliveryHosts {
-			if r.Node(name(i)) != nil && !r.HasProcess(name(i)) {
-				r.Start(name(i)) // its disk may hold a backlog
+			if r.Node(nodeName(i)) != nil && !r.HasProcess(nodeName(i)) {
+				r.Start(nodeName(i)) // its disk may hold a backlog
 			}
 		}
 		r.Run(2 * time.Minute)

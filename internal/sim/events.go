@@ -9,20 +9,20 @@ type event struct {
 	do     func()
 }
 
-func (e event) before(f event) bool {
+func (e event) isBefore(f event) bool {
 	return e.at < f.at || e.at == f.at && e.serial < f.serial
 }
 
-// events is a heap with the earliest event on top. It does what container/heap
+// eventHeap is a heap with the earliest event on top. It does what container/heap
 // does without an allocation per event.
-type events []event
+type eventHeap []event
 
-func (h *events) push(e event) {
+func (h *eventHeap) push(e event) {
 	*h = append(*h, e)
 	list := *h
 	for i := len(list) - 1; i > 0; {
 		parent := (i - 1) / 2
-		if !list[i].before(list[parent]) {
+		if !list[i].isBefore(list[parent]) {
 			return
 		}
 		list[i], list[parent] = list[parent], list[i]
@@ -31,7 +31,7 @@ func (h *events) push(e event) {
 }
 
 // pop takes the earliest event of a heap that has one.
-func (h *events) pop() event {
+func (h *eventHeap) pop() event {
 	list := *h
 	top, last := list[0], len(list)-1
 	list[0] = list[last]
@@ -40,10 +40,10 @@ func (h *events) pop() event {
 	*h = list
 	for i := 0; ; {
 		child := 2*i + 1
-		if child+1 < last && list[child+1].before(list[child]) {
+		if child+1 < last && list[child+1].isBefore(list[child]) {
 			child++
 		}
-		if child >= last || !list[child].before(list[i]) {
+		if child >= last || !list[child].isBefore(list[i]) {
 			return top
 		}
 		list[i], list[child] = list[child], list[i]

@@ -2,20 +2,20 @@ package sim
 
 import "time"
 
-// faults has the defects of hosts whose processes keep running.
-type faults struct {
+// hostFaults has the defects of hosts whose processes keep running.
+type hostFaults struct {
 	undiscovered int                // targets, at the end of the list, that do not exist yet
 	frozen       map[string]int     // the number of targets that a host's discovery keeps returning
 	failureRate  map[string]float64 // of a host's connections to targets
 	firewalled   map[string]bool    // the host accepts no connections from peers
 }
 
-func newFaults() faults {
-	return faults{frozen: map[string]int{}, failureRate: map[string]float64{}, firewalled: map[string]bool{}}
+func newFaults() hostFaults {
+	return hostFaults{frozen: map[string]int{}, failureRate: map[string]float64{}, firewalled: map[string]bool{}}
 }
 
 // countTargets returns how many of all targets the discovery of a host returns.
-func (f *faults) countTargets(host string, all int) int {
+func (f *hostFaults) countTargets(host string, all int) int {
 	if n, ok := f.frozen[host]; ok {
 		return n
 	}
@@ -44,8 +44,8 @@ func (w *World) FreezeDiscovery(host string, n int) {
 func (w *World) refreshDiscovery() {
 	for _, n := range w.Alive() {
 		w.after(time.Duration(w.rnd.Int64N(int64(time.Second))), func() {
-			n.discover()
-			n.turn()
+			n.discoverTargets()
+			n.serveRound()
 		})
 	}
 }
@@ -59,11 +59,11 @@ func (w *World) BlockInbound(host string) { w.faults.firewalled[host] = true }
 // Disconnect takes the whole network of the hosts away, and lets d pass.
 func (w *World) Disconnect(d time.Duration, hosts ...string) {
 	for _, host := range hosts {
-		w.dark[host], w.faults.failureRate[host] = true, 1
+		w.offline[host], w.faults.failureRate[host] = true, 1
 	}
 	w.Run(d)
 	for _, host := range hosts {
-		delete(w.dark, host)
+		delete(w.offline, host)
 		delete(w.faults.failureRate, host)
 	}
 }

@@ -14,13 +14,13 @@ func playOrShrink(h History) string {
 	if Play(h) == nil {
 		return ""
 	}
-	least := Shrink(h, func(h History) bool { return Play(h) != nil })
-	return fmt.Sprintf("%s\n%s", Play(least), least)
+	minimal := Shrink(h, func(h History) bool { return Play(h) != nil })
+	return fmt.Sprintf("%s\n%s", Play(minimal), minimal)
 }
 
-func TestLawsHoldInRandomHistories(t *testing.T) {
-	each(t, 150, func(seed uint64) string {
-		c := calm(seed)
+func TestPropertiesHoldInRandomHistories(t *testing.T) {
+	forEachSeed(t, 150, func(seed uint64) string {
+		c := healthyConfig(seed)
 		c.Keys = 40
 		return playOrShrink(RandomHistory(c, 3+int(seed%5), 12))
 	}, 1571, 1981) // shrunk in testdata/slept.txt and testdata/gap.txt
@@ -28,9 +28,9 @@ func TestLawsHoldInRandomHistories(t *testing.T) {
 
 // Beyond the weather in which nothing is lost, false deaths heal and dates are
 // moved; two views do not last.
-func TestStormsHeal(t *testing.T) {
-	each(t, 40, func(seed uint64) string {
-		c := calm(seed)
+func TestDegradedNetworkConverges(t *testing.T) {
+	forEachSeed(t, 40, func(seed uint64) string {
+		c := healthyConfig(seed)
 		c.Keys, c.Delay, c.Loss = 40, 2*time.Second, 0.05
 		h := RandomHistory(c, 3+int(seed%5), 8)
 		h.Steps = slices.DeleteFunc(h.Steps, func(s Step) bool { return s.Do == Cut || s.Do == Mute })
@@ -52,7 +52,7 @@ func TestStoredHistories(t *testing.T) {
 }
 
 func TestAHistoryIsReadBack(t *testing.T) {
-	h := RandomHistory(calm(7), 5, 20)
+	h := RandomHistory(healthyConfig(7), 5, 20)
 	got, err := ParseHistory("# a comment\n" + h.String())
 	if err != nil || got.String() != h.String() {
 		t.Errorf("%v: read\n%s, want\n%s", err, got, h)
@@ -65,9 +65,9 @@ func TestAHistoryIsReadBack(t *testing.T) {
 }
 
 // A history is shrunk to what fails.
-func TestShrinkKeepsWhatFails(t *testing.T) {
-	h := RandomHistory(calm(3), 4, 30)
-	guilty := func(h History) bool {
+func TestShrinkKeepsFailingSteps(t *testing.T) {
+	h := RandomHistory(healthyConfig(3), 4, 30)
+	fails := func(h History) bool {
 		kills := 0
 		for _, s := range h.Steps {
 			if s.Do == Kill {
@@ -77,8 +77,8 @@ func TestShrinkKeepsWhatFails(t *testing.T) {
 		return kills >= 2
 	}
 	h.Steps = append(h.Steps, Step{Do: Kill, Node: "node-1"}, Step{Do: Kill, Node: "node-2"})
-	least := Shrink(h, guilty)
-	if len(least.Steps) != 2 || !guilty(least) {
-		t.Errorf("shrunk to\n%s", least)
+	minimal := Shrink(h, fails)
+	if len(minimal.Steps) != 2 || !fails(minimal) {
+		t.Errorf("shrunk to\n%s", minimal)
 	}
 }

@@ -43,8 +43,8 @@ const (
 	Settle Action = "settle" // cuts end, and time passes until the laws of a settled cluster hold
 )
 
-// settling is how long a cluster may take to see itself as one again.
-const settling = 40 * time.Second
+// settleTime is how long a cluster may take to see itself as one again.
+const settleTime = 40 * time.Second
 
 // String returns the history as text that ParseHistory reads.
 func (h History) String() string {
@@ -74,7 +74,7 @@ func (s Step) String() string {
 // fetchKeysLine is the text of Config.FetchKeys.
 const fetchKeysLine = "fetch-keys"
 
-var deeds = []Action{Start, Usurp, Leave, Kill, Vanish, Pause, Cut, Mute, Heal, Wait, Settle}
+var allActions = []Action{Start, Usurp, Leave, Kill, Vanish, Pause, Cut, Mute, Heal, Wait, Settle}
 
 // ParseHistory reads the text of a History. Lines that begin with # are
 // comments.
@@ -111,7 +111,7 @@ func ParseHistory(text string) (History, error) {
 				s.Node = word
 			}
 		}
-		if !slices.Contains(deeds, s.Do) {
+		if !slices.Contains(allActions, s.Do) {
 			return History{}, fmt.Errorf("read %q: no such deed", line)
 		}
 		h.Steps = append(h.Steps, s)
@@ -133,7 +133,7 @@ func RandomHistory(c Config, nodes, steps int) History {
 			s := Step{Do: drawAction(rnd), Node: node()}
 			switch s.Do {
 			case Pause:
-				s.For = pauseOf(rnd)
+				s.For = drawPause(rnd)
 			case Cut, Mute:
 				for range rnd.IntN(nodes) {
 					s.Node += "," + node()
@@ -146,9 +146,9 @@ func RandomHistory(c Config, nodes, steps int) History {
 	return h
 }
 
-// pauseOf draws the length of a pause, up to two minutes: mostly about as long
+// drawPause draws the length of a pause, up to two minutes: mostly about as long
 // as a process may be stopped unnoticed, by itself or by others.
-func pauseOf(rnd *rand.Rand) time.Duration {
+func drawPause(rnd *rand.Rand) time.Duration {
 	switch rnd.IntN(4) {
 	case 0:
 		return time.Duration(500+rnd.IntN(1500)) * time.Millisecond

@@ -8,22 +8,22 @@ import (
 // lineEvery is the time between two lines of a log or task.
 const lineEvery = 250 * time.Millisecond
 
-// A ledger counts how often receivers have each line of each log or task.
-type ledger struct {
+// A lineCounter counts how often receivers have each line of each log or task.
+type lineCounter struct {
 	w       *World
 	lag     time.Duration // that a line may take to arrive
 	arrived [][]int       // by the index of the key, then line
 }
 
-func (w *World) newLedger(lag time.Duration) ledger {
-	return ledger{w: w, lag: lag, arrived: make([][]int, len(w.keys))}
+func (w *World) newLineCounter(lag time.Duration) lineCounter {
+	return lineCounter{w: w, lag: lag, arrived: make([][]int, len(w.keys))}
 }
 
-// lines returns how many lines each source has.
-func (l *ledger) lines() int { return int(l.w.now.Sub(l.w.start) / lineEvery) }
+// countLines returns how many lines each source has.
+func (l *lineCounter) countLines() int { return int(l.w.now.Sub(l.w.start) / lineEvery) }
 
-// record counts the arrival of the lines of a key from one number up to before another.
-func (l *ledger) record(key, from, to int) {
+// recordArrivals counts the arrival of the lines of a key from one number up to before another.
+func (l *lineCounter) recordArrivals(key, from, to int) {
 	for len(l.arrived[key]) < to {
 		l.arrived[key] = append(l.arrived[key], 0)
 	}
@@ -34,8 +34,8 @@ func (l *ledger) record(key, from, to int) {
 
 // Wrong returns the first line that has not arrived, or more than so many times; ""
 // if there is none. The latest lines do not count.
-func (l *ledger) Wrong(most int) string {
-	end := l.lines() - int(l.lag/lineEvery)
+func (l *lineCounter) Wrong(most int) string {
+	end := l.countLines() - int(l.lag/lineEvery)
 	for i, lines := range l.arrived {
 		for line := range end {
 			if line >= len(lines) || lines[line] == 0 || lines[line] > most {
@@ -48,7 +48,7 @@ func (l *ledger) Wrong(most int) string {
 }
 
 // Doubled returns how many lines of one log have arrived more than once, at most.
-func (l *ledger) Doubled() (most int) {
+func (l *lineCounter) Doubled() (most int) {
 	for _, lines := range l.arrived {
 		doubled := 0
 		for _, times := range lines {

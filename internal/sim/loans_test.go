@@ -11,13 +11,13 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// lend lets some nodes take loans of keys that there are, and give some up, as soon as
+// changeLoans lets some nodes take loans of keys that there are, and give some up, as soon as
 // they may. It returns how many of them did.
-func (w *World) lend(rnd *rand.Rand) (lending int) { return w.lendIn(rnd, 5*time.Second) }
+func (w *World) changeLoans(rnd *rand.Rand) (lending int) { return w.changeLoansIn(rnd, 5*time.Second) }
 
-// lendIn is lend with another time until that counts.
-func (w *World) lendIn(rnd *rand.Rand, ahead time.Duration) (lending int) {
-	serving := w.serving()
+// changeLoansIn is lend with another time until that counts.
+func (w *World) changeLoansIn(rnd *rand.Rand, ahead time.Duration) (lending int) {
+	serving := w.listServing()
 	for range 1 + rnd.IntN(len(serving)) {
 		n := serving[rnd.IntN(len(serving))]
 		if w.old[n.Name] {
@@ -35,18 +35,18 @@ func (w *World) lendIn(rnd *rand.Rand, ahead time.Duration) (lending int) {
 		if n.roster.Lend(n.clock(), n.clock().Add(ahead), take, giveUp) == roster.Taken {
 			lending++
 		}
-		n.act()
+		n.performActions()
 	}
 	return lending
 }
 
-// serving returns the nodes that serve and do not leave.
-func (w *World) serving() []*Node {
+// listServing returns the nodes that serve and do not leave.
+func (w *World) listServing() []*Node {
 	return slices.DeleteFunc(w.Alive(), func(n *Node) bool { return n.roster.Stage() != roster.Serving })
 }
 
-// lent returns how many loans living nodes have or will have.
-func (w *World) lent() (count int) {
+// countLoans returns how many loans living nodes have or will have.
+func (w *World) countLoans() (count int) {
 	for _, n := range w.Alive() {
 		for _, l := range n.roster.Self().Loans.List {
 			if l.Until.IsZero() {
@@ -57,21 +57,21 @@ func (w *World) lent() (count int) {
 	return count
 }
 
-func (w *World) runSome(rnd *rand.Rand, most time.Duration) {
+func (w *World) runUpTo(rnd *rand.Rand, most time.Duration) {
 	w.Run(time.Duration(rnd.Int64N(int64(most))))
 }
 
 func TestLoansMissAndDoubleNothing(t *testing.T) {
 	playSeeds(t, budget{seeds: 16, divisor: 4}, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 9))
-		w := New(calm(seed))
-		settled, lending := w.begin(5), 0
+		w := New(healthyConfig(seed))
+		settled, lending := w.startCluster(5), 0
 		for i := range 30 {
-			lending += w.lend(rnd)
-			w.runSome(rnd, 7*time.Second)
-			switch serving := w.serving(); rnd.IntN(8) {
+			lending += w.changeLoans(rnd)
+			w.runUpTo(rnd, 7*time.Second)
+			switch serving := w.listServing(); rnd.IntN(8) {
 			case 0:
-				w.Start(name(5 + i))
+				w.Start(nodeName(5 + i))
 			case 1:
 				if len(serving) > 3 {
 					serving[rnd.IntN(len(serving))].Leave()
@@ -82,23 +82,23 @@ func TestLoansMissAndDoubleNothing(t *testing.T) {
 		if lending == 0 {
 			return "nobody lent anything"
 		}
-		return w.flawless(settled)
+		return w.checkExactlyOnce(settled)
 	})
 }
 
 func TestOnlyKeysOfTheChangedNodeMoveBesideLoans(t *testing.T) {
 	playSeeds(t, budget{seeds: 12, divisor: 4}, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 9))
-		w := New(calm(seed))
-		w.begin(5)
-		w.lend(rnd)
+		w := New(healthyConfig(seed))
+		w.startCluster(5)
+		w.changeLoans(rnd)
 		w.Run(10 * time.Second)
 		for i := range 6 {
 			before, alive := w.Owners(), w.Alive()
 			n := alive[rnd.IntN(len(alive))]
 			switch {
 			case len(alive) < 4 || rnd.IntN(2) == 0:
-				n = w.Start(name(5 + i))
+				n = w.Start(nodeName(5 + i))
 			case rnd.IntN(2) == 0:
 				n.Kill()
 			default:
@@ -107,7 +107,7 @@ func TestOnlyKeysOfTheChangedNodeMoveBesideLoans(t *testing.T) {
 			w.Run(90 * time.Second) // those that are gone are forgotten meanwhile
 			after := w.Owners()
 			if before == nil || after == nil {
-				return w.disagreement()
+				return w.checkAgreement()
 			}
 			for key := range after {
 				if before[key] != after[key] && before[key] != n.Name && after[key] != n.Name {
@@ -120,60 +120,60 @@ func TestOnlyKeysOfTheChangedNodeMoveBesideLoans(t *testing.T) {
 }
 
 func TestACrashWhileLoansChangeIsACrash(t *testing.T) {
-	each(t, 40, func(seed uint64) string {
+	forEachSeed(t, 40, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 9))
-		w := New(calm(seed))
-		settled := w.begin(5)
+		w := New(healthyConfig(seed))
+		settled := w.startCluster(5)
 		for range 5 {
-			w.lend(rnd)
-			w.runSome(rnd, 7*time.Second)
+			w.changeLoans(rnd)
+			w.runUpTo(rnd, 7*time.Second)
 		}
 		w.Alive()[rnd.IntN(5)].Kill()
-		w.runSome(rnd, 3*time.Second)
-		w.lend(rnd)
+		w.runUpTo(rnd, 3*time.Second)
+		w.changeLoans(rnd)
 		w.Run(30 * time.Second)
-		return w.survived(settled, 5*time.Second)
+		return w.checkCrashBounds(settled, 5*time.Second)
 	})
 }
 
 func TestPartsOfAPartitionLendAndFindOneViewAgain(t *testing.T) {
-	each(t, 20, func(seed uint64) string {
+	forEachSeed(t, 20, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 9))
-		w := New(calm(seed))
-		w.begin(5)
-		w.lend(rnd)
+		w := New(healthyConfig(seed))
+		w.startCluster(5)
+		w.changeLoans(rnd)
 		w.Run(10 * time.Second)
 		left := func(s string) bool { return s == "node-0" || s == "node-1" }
 		w.Cut(func(a, b string) bool { return left(a) != left(b) })
 		for range 9 {
 			w.Run(10 * time.Second)
-			w.lend(rnd)
+			w.changeLoans(rnd)
 		}
 		w.Run(6 * time.Second)
-		return w.heals()
+		return w.checkHealing()
 	})
 }
 
 // A node joins whose build knows no loans, and leaves or dies. It tells others of
 // others. No loan counts while it serves, and none comes back when it is forgotten.
-func TestANodeThatKnowsNoLoansEndsThem(t *testing.T) {
-	each(t, 30, func(seed uint64) string {
+func TestANodeWithoutLoanSupportEndsLoans(t *testing.T) {
+	forEachSeed(t, 30, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 9))
-		w := New(calm(seed))
+		w := New(healthyConfig(seed))
 		w.old = map[string]bool{"old": true}
-		settled := w.begin(4)
+		settled := w.startCluster(4)
 		for range 4 {
-			w.lend(rnd)
-			w.runSome(rnd, 4*time.Second)
+			w.changeLoans(rnd)
+			w.runUpTo(rnd, 4*time.Second)
 		}
 		w.Start("old")
-		w.runSome(rnd, 12*time.Second)
+		w.runUpTo(rnd, 12*time.Second)
 		w.Start("new") // beside it, so that some hear of one by the other
 		for range 5 {
 			w.Run(3 * time.Second)
-			w.lend(rnd)
+			w.changeLoans(rnd)
 		}
-		if n := w.lent(); n > 0 {
+		if n := w.countLoans(); n > 0 {
 			return fmt.Sprintf("%d loans beside a node that knows none", n)
 		}
 		kill := seed%2 == 0
@@ -183,44 +183,44 @@ func TestANodeThatKnowsNoLoansEndsThem(t *testing.T) {
 			w.Node("old").Leave()
 		}
 		w.Run(100 * time.Second)
-		if w.lent() > 0 || w.lend(rnd)+w.lend(rnd) == 0 {
+		if w.countLoans() > 0 || w.changeLoans(rnd)+w.changeLoans(rnd) == 0 {
 			return "loans do not begin anew"
 		}
 		w.Run(20 * time.Second)
 		if kill {
-			return w.survived(settled, 5*time.Second)
+			return w.checkCrashBounds(settled, 5*time.Second)
 		}
-		return w.flawless(settled)
+		return w.checkExactlyOnce(settled)
 	})
 }
 
 // Two nodes cannot talk to each other, so that each hears of the other's loans by the
 // one between them, who may know none and passes on none. Loans have the date that the
 // adviser gives them.
-func TestTwoThatCannotTalkMissAndDoubleNothing(t *testing.T) {
+func TestIndirectlyConnectedNodesMissAndDoubleNothing(t *testing.T) {
 	for _, old := range []bool{false, true} {
 		t.Run(fmt.Sprintf("the one between them is old: %t", old), func(t *testing.T) {
-			each(t, 40, func(seed uint64) string {
+			forEachSeed(t, 40, func(seed uint64) string {
 				rnd := rand.New(rand.NewPCG(seed, 9))
-				w := New(calm(seed))
+				w := New(healthyConfig(seed))
 				w.old = map[string]bool{"node-1": old}
-				settled := w.begin(3)
+				settled := w.startCluster(3)
 				w.Cut(func(a, b string) bool { return a != "node-1" && b != "node-1" && a != b })
 				for range 6 {
-					w.lendIn(rnd, 10*time.Second)
-					w.runSome(rnd, 20*time.Second)
+					w.changeLoansIn(rnd, 10*time.Second)
+					w.runUpTo(rnd, 20*time.Second)
 				}
 				w.Run(11 * time.Second)
-				if wrong := w.flawless(settled); wrong != "" {
-					return "while they cannot talk: " + wrong
+				if failure := w.checkExactlyOnce(settled); failure != "" {
+					return "while they cannot talk: " + failure
 				}
 				w.Cut(nil)
 				w.Run(20 * time.Second)
-				if lending := w.lend(rnd) + w.lend(rnd); !old && lending == 0 {
+				if lending := w.changeLoans(rnd) + w.changeLoans(rnd); !old && lending == 0 {
 					return "nobody lends when all can talk again"
 				}
 				w.Run(10 * time.Second)
-				return w.flawless(settled)
+				return w.checkExactlyOnce(settled)
 			})
 		})
 	}
@@ -231,53 +231,53 @@ func TestTwoThatCannotTalkMissAndDoubleNothing(t *testing.T) {
 func TestARollingUpgradeToLoansMissesAndDoublesNothing(t *testing.T) {
 	playSeeds(t, budget{seeds: 15, divisor: 2}, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 9))
-		w := New(calm(seed))
+		w := New(healthyConfig(seed))
 		w.old = map[string]bool{}
 		for i := range 4 {
-			w.old[name(i)] = true
+			w.old[nodeName(i)] = true
 		}
-		settled := w.begin(4)
+		settled := w.startCluster(4)
 		for i := range 4 {
-			w.Node(name(i)).Leave()
+			w.Node(nodeName(i)).Leave()
 			w.Run(15 * time.Second)
 			w.Start(fmt.Sprint("new-", i))
-			w.lend(rnd)
+			w.changeLoans(rnd)
 			w.Run(15 * time.Second)
 		}
 		lending := 0
 		for range 20 {
-			lending += w.lend(rnd)
-			w.runSome(rnd, 12*time.Second)
+			lending += w.changeLoans(rnd)
+			w.runUpTo(rnd, 12*time.Second)
 		}
 		if lending == 0 {
 			return "nobody lends after the upgrade"
 		}
 		w.Run(20 * time.Second)
-		return w.flawless(settled)
+		return w.checkExactlyOnce(settled)
 	})
 }
 
 func TestARollingRestartGivesEveryKeyBack(t *testing.T) {
 	playSeeds(t, budget{seeds: 12, divisor: 2}, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 9))
-		w := New(calm(seed))
-		settled := w.begin(5)
+		w := New(healthyConfig(seed))
+		settled := w.startCluster(5)
 		for range 5 {
-			w.lend(rnd)
+			w.changeLoans(rnd)
 			w.Run(7 * time.Second)
 		}
-		before, lent := w.Owners(), w.lent()
+		before, lent := w.Owners(), w.countLoans()
 		w.rollingRestart(5)
 		after := w.Owners()
-		if w.lent() != lent || before == nil || after == nil {
-			return fmt.Sprintf("%d loans before, %d after; %s", lent, w.lent(), w.disagreement())
+		if w.countLoans() != lent || before == nil || after == nil {
+			return fmt.Sprintf("%d loans before, %d after; %s", lent, w.countLoans(), w.checkAgreement())
 		}
 		for key := range before {
 			if before[key] != after[key] {
 				return fmt.Sprintf("key %d was with %s and is with %s", key, before[key], after[key])
 			}
 		}
-		return w.flawless(settled)
+		return w.checkExactlyOnce(settled)
 	})
 }
 
@@ -285,15 +285,15 @@ func TestARollingRestartGivesEveryKeyBack(t *testing.T) {
 // may be what it dies of.
 func TestLoansComeBackAfterACrashOnce(t *testing.T) {
 	playSeeds(t, budget{seeds: 5, divisor: 4}, func(seed uint64) string {
-		c := calm(seed)
+		c := healthyConfig(seed)
 		c.Loss = 0 // see takeBack in package roster
 		w := New(c)
-		w.begin(3)
+		w.startCluster(3)
 		n := w.Node("node-1")
 		n.roster.Lend(n.clock(), n.clock().Add(5*time.Second), w.keys[:5], nil)
-		n.act()
+		n.performActions()
 		w.Run(11 * time.Minute)
-		if got := w.lent(); got != 5 {
+		if got := w.countLoans(); got != 5 {
 			return fmt.Sprintf("%d loans before any crash", got)
 		}
 		for _, want := range []int{5, 0} {
@@ -301,49 +301,49 @@ func TestLoansComeBackAfterACrashOnce(t *testing.T) {
 			w.Run(10 * time.Second)
 			w.Start("node-1")
 			w.Run(30 * time.Second)
-			if got := w.lent(); got != want {
+			if got := w.countLoans(); got != want {
 				return fmt.Sprintf("%d loans after a crash; want %d", got, want)
 			}
 		}
-		return w.disagreement()
+		return w.checkAgreement()
 	})
 }
 
-func TestLoansInAStormEndInOneView(t *testing.T) {
+func TestLoansConvergeOnDegradedNetwork(t *testing.T) {
 	playSeeds(t, budget{seeds: 15, divisor: 2}, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 9))
-		c := calm(seed)
+		c := healthyConfig(seed)
 		c.Delay, c.Loss = 2*time.Second, 0.05
 		w := New(c)
-		w.begin(5)
+		w.startCluster(5)
 		w.Run(30 * time.Second)
 		for range 10 {
-			w.lend(rnd)
+			w.changeLoans(rnd)
 			w.Run(10 * time.Second)
 		}
 		for end := w.Now() + maxSplit; !w.Agreed() && w.Now() < end; {
 			w.Run(tickEvery)
 		}
-		return w.disagreement()
+		return w.checkAgreement()
 	})
 }
 
 // Messages are up to two seconds late, and one in twenty is lost. Loans have the date that the
 // adviser gives them.
-func TestLoansInAStormMissAndDoubleNothing(t *testing.T) {
+func TestLoansOnDegradedNetworkMissAndDoubleNothing(t *testing.T) {
 	playSeeds(t, budget{seeds: 15, divisor: 2}, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 9))
-		c := calm(seed)
+		c := healthyConfig(seed)
 		c.Delay, c.Loss = 2*time.Second, 0.05
 		w := New(c)
-		w.begin(5)
+		w.startCluster(5)
 		w.Run(30 * time.Second)
 		settled := w.Now()
 		for range 10 {
-			w.lendIn(rnd, 10*time.Second)
+			w.changeLoansIn(rnd, 10*time.Second)
 			w.Run(12 * time.Second)
 		}
 		w.Run(20 * time.Second)
-		return w.flawless(settled)
+		return w.checkExactlyOnce(settled)
 	})
 }

@@ -22,7 +22,7 @@ const (
 // lines. A cursor is the number of the next line. As in logs/kube, an ownership.Table makes all
 // decisions; only readers, disks and the network are modelled.
 type Logs struct {
-	ledger
+	lineCounter
 	sources map[*Node]*logSource
 }
 
@@ -44,7 +44,7 @@ type savedCursor struct {
 
 // ReadLogs begins to read.
 func (w *World) ReadLogs() *Logs {
-	w.logs = &Logs{ledger: w.newLedger(3 * w.cfg.Interval), sources: map[*Node]*logSource{}}
+	w.logs = &Logs{lineCounter: w.newLineCounter(3 * w.cfg.Interval), sources: map[*Node]*logSource{}}
 	return w.logs
 }
 
@@ -63,8 +63,8 @@ func (l *Logs) openSource(n *Node) *logSource {
 		}
 	}
 	s.table = ownership.NewTable(ownership.Config[int]{
-		Self: n.Name, Reaches: func(node string) bool { return l.w.reached(n, node) != "" }, Send: s.send,
-		Encode: func(cursor int) ([]byte, string) { return state(cursor), "" },
+		Self: n.Name, Reaches: func(node string) bool { return l.w.reachableName(n, node) != "" }, Send: s.sendMessage,
+		Encode: func(cursor int) ([]byte, string) { return encodeCursor(cursor), "" },
 		Decode: func(m handover.Message) (int, error) { return int(binary.LittleEndian.Uint64(m.State)), nil },
 	}, ownership.LogPolicy())
 	s.table.Load = func(id uint64) (int, time.Time, bool) {
@@ -73,8 +73,8 @@ func (l *Logs) openSource(n *Node) *logSource {
 	}
 	l.sources[n] = s
 	s.listLogs()
-	n.every(readEvery, s.readAll)
-	n.every(ownership.LogCheckpointInterval, s.checkpoint)
+	n.runEvery(readEvery, s.readAll)
+	n.runEvery(ownership.LogCheckpointInterval, s.saveCheckpoints)
 	return s
 }
 
@@ -88,25 +88,25 @@ func (s *logSource) listLogs() {
 	s.next = s.node.clock()
 }
 
-// turn runs the table of a node if the View has changed or work is due. Logs have no slots.
-func (l *Logs) turn(n *Node, _ schedule.Round) {
+// advanceTable runs the table of a node if the View has changed or work is due. Logs have no slots.
+func (l *Logs) advanceTable(n *Node, _ schedule.Round) {
 	s := l.openSource(n)
 	if s.changes != n.changes || !s.next.IsZero() && !s.next.After(n.clock()) {
 		s.table.Turn(n.clock(), n.view, s.changes != n.changes)
 		s.changes = n.changes
-		s.perform()
+		s.performActions()
 	}
 }
 
-// leave hands over the logs of a node that stops.
-func (l *Logs) leave(n *Node) {
+// closeSource hands over the logs of a node that stops.
+func (l *Logs) closeSource(n *Node) {
 	s := l.openSource(n)
 	s.table.Close(n.clock())
-	s.perform()
+	s.performActions()
 }
 
-// perform starts and stops readers, and plans the next turn.
-func (s *logSource) perform() {
+// performActions starts and stops readers, and plans the next turn.
+func (s *logSource) performActions() {
 	for _, a := range s.table.TakeActions() {
 		if a.IsStop {
 			s.stopReader(a.ID)
@@ -116,20 +116,20 @@ func (s *logSource) perform() {
 	}
 	if at := s.table.Next(); !at.Equal(s.next) {
 		if s.next = at; !at.IsZero() {
-			s.w.after(max(at.Sub(s.node.clock()), 0), s.node.turn)
+			s.w.after(max(at.Sub(s.node.clock()), 0), s.node.serveRound)
 		}
 	}
 }
 
 // stopReader reads a log to its present end. The table gets the cursor once the lines are on disk.
 func (s *logSource) stopReader(id uint64) {
-	s.read(id)
+	s.readLogs(id)
 	cursor := s.cursors[id]
 	delete(s.cursors, id)
 	s.saved[id] = savedCursor{cursor, s.node.clock()}
 	s.after(writeTime, func() {
 		s.table.Stopped(id, cursor)
-		s.perform()
+		s.performActions()
 	})
 }
 
@@ -142,47 +142,47 @@ func (s *logSource) after(d time.Duration, f func()) {
 	})
 }
 
-func (s *logSource) readAll() { s.read(slices.Collect(maps.Keys(s.cursors))...) }
+func (s *logSource) readAll() { s.readLogs(slices.Collect(maps.Keys(s.cursors))...) }
 
-// read reads logs to their present ends. The lines arrive at the receivers later.
-func (s *logSource) read(ids ...uint64) {
-	from, to := make([]int, len(ids)), s.lines()
+// readLogs reads logs to their present ends. The lines arrive at the receivers later.
+func (s *logSource) readLogs(ids ...uint64) {
+	from, to := make([]int, len(ids)), s.countLines()
 	for i, id := range ids {
 		from[i], s.cursors[id] = s.cursors[id], to
 	}
 	s.after(ackTime, func() {
 		for i, id := range ids {
-			s.record(int(id), from[i], to)
+			s.recordArrivals(int(id), from[i], to)
 		}
 	})
 }
 
-// checkpoint passes the cursors to the table once the receivers have the lines before them.
-func (s *logSource) checkpoint() {
+// saveCheckpoints passes the cursors to the table once the receivers have the lines before them.
+func (s *logSource) saveCheckpoints() {
 	cursors := maps.Clone(s.cursors)
 	s.after(ackTime, func() {
 		for id, cursor := range cursors {
 			s.table.Checkpoint(id, cursor)
 		}
-		s.perform()
+		s.performActions()
 	})
 }
 
-// send delivers a message twice, or not at all. A process that has stopped receives none.
-func (s *logSource) send(node string, m handover.Message) {
+// sendMessage delivers a message twice, or not at all. A process that has stopped receives none.
+func (s *logSource) sendMessage(node string, m handover.Message) {
 	to, data := s.w.Node(node), handover.Encode([]handover.Message{m})
 	for range 2 {
 		s.w.send(s.node, to, func() {
 			messages, _ := handover.Decode(data)
 			receiver := s.openSource(to)
 			receiver.table.Receive(messages[0])
-			receiver.perform()
+			receiver.performActions()
 		})
 	}
 }
 
-// reached returns a node's name, or "" if that node is known to be dead.
-func (w *World) reached(n *Node, node string) string {
+// reachableName returns a node's name, or "" if that node is known to be dead.
+func (w *World) reachableName(n *Node, node string) string {
 	for _, e := range n.roster.Entries() {
 		if e.Name == node && !e.Down {
 			return node

@@ -10,14 +10,14 @@ import (
 	"github.com/divvy-collector/divvy/internal/ownership"
 )
 
-// change has nodes come and go at random, as stop says.
-func (w *World) change(rnd *rand.Rand, times int, stop func(*Node)) {
+// churnNodes has nodes come and go at random, as stop says.
+func (w *World) churnNodes(rnd *rand.Rand, times int, stop func(*Node)) {
 	for range times {
-		host := name(rnd.IntN(5))
+		host := nodeName(rnd.IntN(5))
 		switch n := w.Node(host); {
 		case n == nil || !n.alive:
 			w.Start(host)
-		case n.roster.Stage() == roster.Serving && w.staying() > 1:
+		case n.roster.Stage() == roster.Serving && w.countServing() > 1:
 			stop(n)
 		}
 		w.Run(time.Duration(rnd.IntN(12_000)) * time.Millisecond)
@@ -25,8 +25,8 @@ func (w *World) change(rnd *rand.Rand, times int, stop func(*Node)) {
 	w.Run(40 * time.Second)
 }
 
-// staying returns how many nodes serve and are not about to leave.
-func (w *World) staying() (count int) {
+// countServing returns how many nodes serve and are not about to leave.
+func (w *World) countServing() (count int) {
 	for _, n := range w.Alive() {
 		if n.roster.Stage() == roster.Serving {
 			count++
@@ -37,13 +37,13 @@ func (w *World) staying() (count int) {
 
 // Each line of a log arrives once, whoever reads it while nodes come and go.
 func TestPlannedChangesLoseAndDoubleNoLine(t *testing.T) {
-	each(t, 30, func(seed uint64) string {
-		c := calm(seed)
+	forEachSeed(t, 30, func(seed uint64) string {
+		c := healthyConfig(seed)
 		c.Loss = 0 // or a new node may find nobody, and read as the only one
 		w := New(c)
 		logs := w.ReadLogs()
-		w.begin(3)
-		w.change(rand.New(rand.NewPCG(seed, 3)), 10, (*Node).Leave)
+		w.startCluster(3)
+		w.churnNodes(rand.New(rand.NewPCG(seed, 3)), 10, (*Node).Leave)
 		return logs.Wrong(1)
 	})
 }
@@ -51,15 +51,15 @@ func TestPlannedChangesLoseAndDoubleNoLine(t *testing.T) {
 // The heirs of a killed node lose no line that the source still has. They read again
 // what was sent since the last copy of the cursor.
 func TestAKilledNodeLosesNoLine(t *testing.T) {
-	each(t, 30, func(seed uint64) string {
-		c := calm(seed)
+	forEachSeed(t, 30, func(seed uint64) string {
+		c := healthyConfig(seed)
 		c.Loss = 0
 		w := New(c)
 		logs := w.ReadLogs()
-		w.begin(5)
+		w.startCluster(5)
 		rnd := rand.New(rand.NewPCG(seed, 4))
 		w.Run(time.Duration(rnd.IntN(20_000)) * time.Millisecond)
-		w.Node(name(rnd.IntN(5))).Kill()
+		w.Node(nodeName(rnd.IntN(5))).Kill()
 		w.Run(60 * time.Second)
 		again := ownership.LogCheckpointInterval + readEvery + c.Delay + lineEvery
 		if n := logs.Doubled(); n > int(again/lineEvery) {
@@ -72,16 +72,16 @@ func TestAKilledNodeLosesNoLine(t *testing.T) {
 // Up to three nodes change within a second, so logs move again before their cursors arrive.
 func TestBurstsOfChangesLoseAndDoubleNoLine(t *testing.T) {
 	playSeeds(t, budget{seeds: 12, divisor: 4}, func(seed uint64) string {
-		c := calm(seed)
+		c := healthyConfig(seed)
 		c.Loss = 0
 		w, rnd := New(c), rand.New(rand.NewPCG(seed, 5))
 		logs := w.ReadLogs()
-		w.begin(4)
+		w.startCluster(4)
 		for range 4 {
 			for _, i := range rnd.Perm(6)[:3] {
-				if n := w.Node(name(i)); n == nil || !n.alive {
-					w.Start(name(i))
-				} else if w.staying() > 1 {
+				if n := w.Node(nodeName(i)); n == nil || !n.alive {
+					w.Start(nodeName(i))
+				} else if w.countServing() > 1 {
 					n.Leave()
 				}
 				w.Run(time.Duration(rnd.IntN(500)) * time.Millisecond)

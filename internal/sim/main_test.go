@@ -74,10 +74,10 @@ func (o seedOptions) listSeeds(b budget, short bool, regressions []uint64) []uin
 	return seeds
 }
 
-// each plays a law with n seeds, SIM_N seeds, or only SIM_SEED; play returns an error
+// forEachSeed plays a law with n seeds, SIM_N seeds, or only SIM_SEED; play returns an error
 // text, or "". The regression seeds have failed before and are played in every run
 // without SIM_SEED.
-func each(t *testing.T, n int, play func(seed uint64) string, regressions ...uint64) {
+func forEachSeed(t *testing.T, n int, play func(seed uint64) string, regressions ...uint64) {
 	t.Helper()
 	playSeeds(t, budget{seeds: n, divisor: 1}, play, regressions...)
 }
@@ -87,8 +87,8 @@ func playSeeds(t *testing.T, b budget, play func(seed uint64) string, regression
 	t.Helper()
 	t.Parallel()
 	for _, seed := range options.listSeeds(b, testing.Short(), regressions) {
-		if wrong := play(seed); wrong != "" {
-			t.Errorf("seed %d: %s", seed, wrong)
+		if failure := play(seed); failure != "" {
+			t.Errorf("seed %d: %s", seed, failure)
 		}
 	}
 }
@@ -114,51 +114,51 @@ func TestSeedsFollowTheEnvironment(t *testing.T) {
 	f("", "-1", false, `SIM_SEED is "-1"; want an unsigned integer`)
 }
 
-// calm is the weather in which planned changes lose nothing.
-func calm(seed uint64) Config {
+// healthyConfig is the weather in which planned changes lose nothing.
+func healthyConfig(seed uint64) Config {
 	return Config{
 		Seed: seed, Delay: 200 * time.Millisecond, Loss: 0.01, Skew: 50 * time.Millisecond,
 		Keys: 60, Interval: 5 * time.Second,
 	}
 }
 
-// begin starts n nodes and returns when they are settled.
-func (w *World) begin(n int) (settled time.Duration) {
+// startCluster starts n nodes and returns when they are settled.
+func (w *World) startCluster(n int) (settled time.Duration) {
 	for i := range n {
-		w.Start(name(i))
+		w.Start(nodeName(i))
 		w.Run(time.Second)
 	}
 	w.Run(15 * time.Second)
 	return w.Now()
 }
 
-func name(i int) string { return fmt.Sprintf("node-%d", i) }
+func nodeName(i int) string { return fmt.Sprintf("node-%d", i) }
 
-// flawless returns what is wrong with the slots between a time and the last
+// checkExactlyOnce returns what is wrong with the slots between a time and the last
 // interval, each of which is to be served once, and with what nodes see.
-func (w *World) flawless(from time.Duration) string {
+func (w *World) checkExactlyOnce(from time.Duration) string {
 	if got := w.Tally(from, w.Now()-w.cfg.Interval); got.Missed+got.Doubled > 0 || got.Slots == 0 {
 		return got.String()
 	}
-	return w.disagreement()
+	return w.checkAgreement()
 }
 
-func (w *World) disagreement() string {
+func (w *World) checkAgreement() string {
 	if w.Agreed() {
 		return ""
 	}
-	return "no agreement: " + w.stages()
+	return "no agreement: " + w.describeStages()
 }
 
-// survived returns what is wrong after ends without notice: slots without an
+// checkCrashBounds returns what is wrong after ends without notice: slots without an
 // excuse, and holes of more than the interval and what is allowed besides.
-func (w *World) survived(from, hole time.Duration) string {
+func (w *World) checkCrashBounds(from, extraGap time.Duration) string {
 	end := w.Now() - w.cfg.Interval
-	if wrong := w.Blame(from, end); wrong != "" {
-		return wrong
+	if failure := w.Blame(from, end); failure != "" {
+		return failure
 	}
-	if got := w.Tally(from, end); got.Hole > w.cfg.Interval+hole+2*w.cfg.Skew {
+	if got := w.Tally(from, end); got.Hole > w.cfg.Interval+extraGap+2*w.cfg.Skew {
 		return got.String()
 	}
-	return w.disagreement()
+	return w.checkAgreement()
 }

@@ -11,13 +11,13 @@ import (
 )
 
 const (
-	tickEvery  = 250 * time.Millisecond
-	pulseEvery = 500 * time.Millisecond
-	healEvery  = 5 * time.Second
-	stall      = 1500 * time.Millisecond // a pause that a process notices
-	askTimeout = 500 * time.Millisecond  // of a witness that tries to reach a suspect
-	redialTime = 20 * time.Millisecond
-	never      = 1000 * time.Hour
+	tickEvery      = 250 * time.Millisecond
+	pulseEvery     = 500 * time.Millisecond
+	healEvery      = 5 * time.Second
+	leaseTimeout   = 1500 * time.Millisecond // a pause that a process notices
+	witnessTimeout = 500 * time.Millisecond  // of a witness that tries to reach a suspect
+	redialTime     = 20 * time.Millisecond
+	never          = 1000 * time.Hour
 )
 
 // A Node is one life of a node: a process on a host.
@@ -68,67 +68,67 @@ func (w *World) StartAs(name, host string) *Node {
 }
 
 func (w *World) startWith(name, host string, skew time.Duration) *Node {
-	n := w.place(name, host, skew)
+	n := w.addNode(name, host, skew)
 	w.after(300*time.Millisecond+4*w.cfg.Delay, func() { // its seeds have responded
-		n.deliver(n.becomeReady)
+		n.deliverInput(n.becomeReady)
 	})
 	for _, s := range w.Alive() {
 		if s != n {
 			n.seeds = append(n.seeds, s.Host)
-			n.sync(s)
+			n.syncRoster(s)
 		}
 	}
 	return n
 }
 
-// place puts a process there that knows nobody.
-func (w *World) place(name, host string, skew time.Duration) *Node {
+// addNode puts a process there that knows nobody.
+func (w *World) addNode(name, host string, skew time.Duration) *Node {
 	n := &Node{
 		Name: name, Host: host, w: w, alive: true, skew: skew,
 		agenda: schedule.NewAgenda(name), peers: map[string]string{}, watching: map[roster.Instance]bool{},
 	}
-	n.lease = schedule.NewLease(stall, n.clock())
+	n.lease = schedule.NewLease(leaseTimeout, n.clock())
 	n.version, n.monitor.node = w.rollout.version, n
-	n.discover()
+	n.discoverTargets()
 	n.instance = roster.NewInstance(n.clock(), uint16(w.rnd.Uint32()))
-	for w.lifeOf(n.instance) != nil { // Settled starts hundreds of nodes in one millisecond
+	for w.findIncarnation(n.instance) != nil { // Settled starts hundreds of nodes in one millisecond
 		n.instance++
 	}
 	cfg := roster.Config{Name: name, Addr: addrOf(host), Instance: n.instance, Quorum: w.cfg.Quorum}
 	if n.old = w.old[name]; w.cfg.FetchKeys && !n.old {
 		cfg.Features = roster.FetchKeys
 	}
-	n.roster = roster.New(w.locate(cfg, n.old))
+	n.roster = roster.New(w.assignLocation(cfg, n.old))
 	n.startWatching()
 	w.nodes = append(w.nodes, n)
 	w.byAddr[addrOf(host)] = n
-	n.turn()
-	n.every(tickEvery, n.tick)
-	n.every(pulseEvery, n.pulse)
-	n.every(healEvery, n.heal)
+	n.serveRound()
+	n.runEvery(tickEvery, n.tick)
+	n.runEvery(pulseEvery, n.sendPulses)
+	n.runEvery(healEvery, n.reconnectPeer)
 	if w.cfg.StandAside && !n.old {
 		n.monitor.start()
 	}
 	return n
 }
 
-// running reports whether the node's code runs.
-func (n *Node) running() bool { return n.alive && !n.paused }
+// isRunning reports whether the node's code runs.
+func (n *Node) isRunning() bool { return n.alive && !n.paused }
 
 // clock is the node's own clock.
 func (n *Node) clock() time.Time { return n.w.now.Add(n.skew) }
 
-// every does f again and again while the process exists. Ticks of different
+// runEvery does f again and again while the process exists. Ticks of different
 // nodes fall at different times.
-func (n *Node) every(d time.Duration, f func()) {
+func (n *Node) runEvery(d time.Duration, f func()) {
 	var again func()
 	again = func() {
 		if !n.alive {
 			return
 		}
-		if n.running() {
+		if n.isRunning() {
 			f()
-			n.act()
+			n.performActions()
 		}
 		n.w.after(d, again)
 	}
@@ -163,7 +163,7 @@ func (n *Node) keepLifelines() {
 			n.watching[e.Instance] = true
 			n.w.watchers[e.Instance] = append(n.w.watchers[e.Instance], n)
 			if to := n.w.byAddr[e.Addr]; to == nil || !to.alive || to.instance != e.Instance {
-				n.w.after(redialTime, func() { n.redial(e) })
+				n.w.after(redialTime, func() { n.redialPeer(e) })
 			}
 		}
 	}
@@ -176,59 +176,59 @@ func (n *Node) keepLifelines() {
 
 // Leave asks the node to stop gracefully.
 func (n *Node) Leave() {
-	if n.running() {
+	if n.isRunning() {
 		n.roster.Leave(n.clock())
-		n.act()
+		n.performActions()
 	}
 }
 
 // Kill ends the process without a word. Peers see their lifelines break.
 func (n *Node) Kill() {
 	n.alive = false
-	n.w.ends = append(n.w.ends, end{n, n.w.now, n.w.now.Add(never)})
+	n.w.interruptions = append(n.w.interruptions, interruption{n, n.w.now, n.w.now.Add(never)})
 	e := n.roster.Self()
 	for _, p := range n.w.watchers[n.instance] {
-		if p.watching[n.instance] && !n.w.deaf(n.Host, p.Host) {
-			n.w.after(n.w.delay()+redialTime, func() { p.redial(e) })
+		if p.watching[n.instance] && !n.w.isBlocked(n.Host, p.Host) {
+			n.w.after(n.w.drawDelay()+redialTime, func() { p.redialPeer(e) })
 		}
 	}
 }
 
 // Vanish ends the process with its host: nothing answers.
 func (n *Node) Vanish() {
-	n.w.dark[n.Host] = true
+	n.w.offline[n.Host] = true
 	n.Kill()
 }
 
-// redial tries to reach a peer whose lifeline broke.
-func (n *Node) redial(e roster.Entry) {
-	if host := e.Addr[:len(e.Addr)-2]; !n.running() || n.w.parted(n.Host, host) || n.w.faults.firewalled[host] {
+// redialPeer tries to reach a peer whose lifeline broke.
+func (n *Node) redialPeer(e roster.Entry) {
+	if host := e.Addr[:len(e.Addr)-2]; !n.isRunning() || n.w.isPartitioned(n.Host, host) || n.w.faults.firewalled[host] {
 		return
 	}
 	switch to := n.w.byAddr[e.Addr]; {
 	case to == nil || !to.alive: // refused
 		n.roster.Doubt(n.clock(), e.Name, e.Instance)
 	case to.instance != e.Instance:
-		n.sync(to)
+		n.syncRoster(to)
 	}
-	n.act()
+	n.performActions()
 }
 
 // Pause stops the process for d, as SIGSTOP does. When it wakes, its loop and
 // its clock run in any order.
 func (n *Node) Pause(d time.Duration) {
 	n.paused = true
-	n.w.ends = append(n.w.ends, end{n, n.w.now, n.w.now.Add(d)})
+	n.w.interruptions = append(n.w.interruptions, interruption{n, n.w.now, n.w.now.Add(d)})
 	n.w.after(d, func() {
 		if n.paused = false; !n.alive {
 			return
 		}
 		if n.w.rnd.IntN(2) == 0 {
-			n.turn()
+			n.serveRound()
 		}
 		n.tick()
-		n.act()
-		n.turn()
+		n.performActions()
+		n.serveRound()
 	})
 }
 
@@ -241,25 +241,25 @@ func (n *Node) Starve(d time.Duration) {
 		input := n.buffered
 		n.starved, n.buffered = false, nil
 		for _, f := range input {
-			n.deliver(f)
+			n.deliverInput(f)
 		}
 	})
 }
 
-// deliver runs f in the process and performs the resulting actions. A starved
+// deliverInput runs f in the process and performs the resulting actions. A starved
 // process runs f later; a paused or dead one never does.
-func (n *Node) deliver(f func()) {
+func (n *Node) deliverInput(f func()) {
 	switch {
-	case n.running():
+	case n.isRunning():
 		f()
-		n.act()
+		n.performActions()
 	case n.starved:
 		n.buffered = append(n.buffered, f)
 	}
 }
 
-// pulse sends a pulse along every lifeline that others keep to n.
-func (n *Node) pulse() {
+// sendPulses sends a pulse along every lifeline that others keep to n.
+func (n *Node) sendPulses() {
 	p := n.roster.Pulse(n.clock())
 	list := n.w.watchers[n.instance]
 	kept := list[:0]
@@ -268,7 +268,7 @@ func (n *Node) pulse() {
 			continue
 		}
 		kept = append(kept, to)
-		if !n.w.parted(n.Host, to.Host) && !n.w.faults.firewalled[n.Host] { // acknowledgements must get through too
+		if !n.w.isPartitioned(n.Host, to.Host) && !n.w.faults.firewalled[n.Host] { // acknowledgements must get through too
 			n.roster.RecordRequest(n.clock()) // stands for the peer's regular requests
 			n.w.send(n, to, func() { to.roster.Compare(to.clock(), n.Name, p, -1) })
 		}
@@ -276,9 +276,9 @@ func (n *Node) pulse() {
 	n.w.watchers[n.instance] = kept
 }
 
-// heal exchanges entries with one remembered peer that is missing, or with a
+// reconnectPeer exchanges entries with one remembered peer that is missing, or with a
 // seed while nobody is there.
-func (n *Node) heal() {
+func (n *Node) reconnectPeer() {
 	list := n.roster.Living(n.clock())
 	living := make(map[string]bool, len(list))
 	for _, e := range list {
@@ -294,22 +294,22 @@ func (n *Node) heal() {
 		}
 	}
 	if len(missing) > 0 {
-		n.sync(missing[n.round%len(missing)])
+		n.syncRoster(missing[n.round%len(missing)])
 	}
 }
 
-// sync exchanges everything that is known, both ways.
-func (n *Node) sync(to *Node) {
-	mine, asked := n.roster.Entries(), n.w.now
-	n.w.request(n, to, func() {
+// syncRoster exchanges everything that is known, both ways.
+func (n *Node) syncRoster(to *Node) {
+	mine, sent := n.roster.Entries(), n.w.now
+	n.w.sendRequest(n, to, func() {
 		if !to.alive {
 			return
 		}
-		to.learn(n, mine...)
+		to.mergeEntries(n, mine...)
 		theirs, p := to.roster.Entries(), to.roster.Pulse(to.clock())
 		n.w.send(to, n, func() {
-			n.learn(to, theirs...)
-			n.roster.Compare(n.clock(), to.Name, p, n.w.now.Sub(asked))
+			n.mergeEntries(to, theirs...)
+			n.roster.Compare(n.clock(), to.Name, p, n.w.now.Sub(sent))
 		})
 	})
 }
@@ -319,7 +319,7 @@ func (w *World) Settled(n int) {
 	var entries []roster.Entry
 	for i := range n {
 		name := fmt.Sprintf("node-%d", i)
-		w.place(name, name, 0).roster.Ready(w.now.Add(-time.Hour))
+		w.addNode(name, name, 0).roster.Ready(w.now.Add(-time.Hour))
 		entries = append(entries, w.nodes[i].roster.Self())
 	}
 	for _, p := range w.nodes {

@@ -8,24 +8,24 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// lookEvery is the time between two looks at who does what.
-const lookEvery = 25 * time.Millisecond
+// pollEvery is the time between two looks at who does what.
+const pollEvery = 25 * time.Millisecond
 
 // Duties lets the nodes of a World do a task for each of its keys: to pass on numbered
 // items of a source that keeps them, as fast as a log has lines. The state of a task is the
 // number of the next item.
 type Duties struct {
-	ledger
-	workers map[*Node]*worker
-	killed  map[*Node]bool
-	disks   map[string]map[owner.Key]int // what a host remembers of its own work
-	unsent  map[string][]func()          // of that, what arrives only if the host runs again
-	idle    int                          // looks at which a task was nobody's
-	twice   int                          // or of several nodes
+	lineCounter
+	workers       map[*Node]*taskWorker
+	killed        map[*Node]bool
+	disks         map[string]map[owner.Key]int // what a host remembers of its own work
+	unsent        map[string][]func()          // of that, what arrives only if the host runs again
+	unowned       int                          // looks at which a task was nobody's
+	multiplyOwned int                          // or of several nodes
 }
 
-// A worker is one node's part.
-type worker struct {
+// A taskWorker is one node's part.
+type taskWorker struct {
 	agenda  *once.Agenda
 	changes int                // of the roster, at the last turn
 	runs    map[owner.Key]bool // and is not ending
@@ -34,20 +34,20 @@ type worker struct {
 // Work has the tasks done from now on.
 func (w *World) Work() *Duties {
 	d := &Duties{
-		ledger: w.newLedger(20 * time.Second), workers: map[*Node]*worker{}, killed: map[*Node]bool{},
+		lineCounter: w.newLineCounter(20 * time.Second), workers: map[*Node]*taskWorker{}, killed: map[*Node]bool{},
 		disks: map[string]map[owner.Key]int{}, unsent: map[string][]func(){},
 	}
-	var look func()
-	look = func() {
+	var poll func()
+	poll = func() {
 		for _, n := range w.nodes {
 			if !n.paused && !d.killed[n] {
-				d.look(n)
+				d.pollNode(n)
 			}
 		}
-		d.count()
-		w.after(lookEvery, look)
+		d.countOwners()
+		w.after(pollEvery, poll)
 	}
-	w.after(0, look)
+	w.after(0, poll)
 	return d
 }
 
@@ -57,11 +57,11 @@ func (d *Duties) Kill(n *Node) {
 	n.Kill()
 }
 
-// look is a turn of a node. One that has left goes on until it has handed over.
-func (d *Duties) look(n *Node) {
+// pollNode is a turn of a node. One that has left goes on until it has handed over.
+func (d *Duties) pollNode(n *Node) {
 	k := d.workers[n]
 	if k == nil {
-		k = &worker{agenda: once.NewAgenda(n.Name, func(node string) bool { return d.w.reached(n, node) != "" }), changes: -1, runs: map[owner.Key]bool{}}
+		k = &taskWorker{agenda: once.NewAgenda(n.Name, func(node string) bool { return d.w.reachableName(n, node) != "" }), changes: -1, runs: map[owner.Key]bool{}}
 		d.workers[n] = k
 		k.agenda.Set(d.w.keys)
 		if d.disks[n.Host] == nil {
@@ -80,17 +80,17 @@ func (d *Duties) look(n *Node) {
 	changed := k.changes != n.roster.Changes()
 	if at, ok := k.agenda.Next(); changed || ok && !at.After(n.clock()) {
 		k.changes = n.roster.Changes()
-		d.perform(n, k.agenda.Turn(n.clock(), d.w.viewOf(n.roster), changed))
+		d.performActs(n, k.agenda.Turn(n.clock(), d.w.viewOf(n.roster), changed))
 	}
 	for _, key := range d.w.keys { // in order, for the sake of repeatability
 		if k.runs[key] {
-			d.pass(n, key)
+			d.forwardItems(n, key)
 		}
 	}
 }
 
-// perform does what an agenda wants.
-func (d *Duties) perform(n *Node, acts []once.Act) {
+// performActs does what an agenda wants.
+func (d *Duties) performActs(n *Node, acts []once.Act) {
 	k := d.workers[n]
 	for _, a := range acts {
 		switch a.Do {
@@ -100,15 +100,15 @@ func (d *Duties) perform(n *Node, acts []once.Act) {
 				d.disks[n.Host][a.Key] = max(d.disks[n.Host][a.Key], int(binary.LittleEndian.Uint64(a.State)))
 			}
 		case once.End:
-			d.pass(n, a.Key)
+			d.forwardItems(n, a.Key)
 			delete(k.runs, a.Key)
-			d.end(n, a.Key)
+			d.finishTask(n, a.Key)
 		case once.Send:
 			for range 2 { // notes may come twice
 				to := d.w.Node(a.Peer)
 				d.w.send(n, to, func() {
 					if d.workers[to] != nil {
-						d.perform(to, d.workers[to].agenda.ReceiveMessage(a.Word))
+						d.performActs(to, d.workers[to].agenda.ReceiveMessage(a.Word))
 					}
 				})
 			}
@@ -116,41 +116,41 @@ func (d *Duties) perform(n *Node, acts []once.Act) {
 	}
 }
 
-// end tells the agenda that a task has stopped, once that is written and the process runs.
-func (d *Duties) end(n *Node, key owner.Key) {
+// finishTask tells the agenda that a task has stopped, once that is written and the process runs.
+func (d *Duties) finishTask(n *Node, key owner.Key) {
 	d.w.after(writeTime, func() {
 		switch {
 		case d.killed[n]:
 		case n.paused:
-			d.end(n, key)
+			d.finishTask(n, key)
 		default:
-			d.perform(n, d.workers[n].agenda.Ended(key, state(d.disks[n.Host][key])))
+			d.performActs(n, d.workers[n].agenda.Ended(key, encodeCursor(d.disks[n.Host][key])))
 		}
 	})
 }
 
-func state(next int) []byte { return binary.LittleEndian.AppendUint64(nil, uint64(next)) }
+func encodeCursor(next int) []byte { return binary.LittleEndian.AppendUint64(nil, uint64(next)) }
 
-// pass passes on the items that there are.
-func (d *Duties) pass(n *Node, key owner.Key) {
-	from, to := d.disks[n.Host][key], d.lines()
+// forwardItems passes on the items that there are.
+func (d *Duties) forwardItems(n *Node, key owner.Key) {
+	from, to := d.disks[n.Host][key], d.countLines()
 	if from >= to {
 		return
 	}
 	d.disks[n.Host][key] = to
-	arrive := func() { d.record(d.w.index[key], from, to) }
+	arrive := func() { d.recordArrivals(d.w.index[key], from, to) }
 	d.w.after(ackTime, func() {
 		if d.killed[n] && d.workers[n].agenda.Ours(key) { // what it had handed over its next process sends
 			d.unsent[n.Host] = append(d.unsent[n.Host], arrive)
 			return
 		}
 		arrive()
-		d.workers[n].agenda.Copy(key, state(to))
+		d.workers[n].agenda.Copy(key, encodeCursor(to))
 	})
 }
 
-// count counts tasks that are not one node's.
-func (d *Duties) count() {
+// countOwners counts tasks that are not one node's.
+func (d *Duties) countOwners() {
 	for _, key := range d.w.keys {
 		owners := 0
 		for n, k := range d.workers {
@@ -159,9 +159,9 @@ func (d *Duties) count() {
 			}
 		}
 		if owners == 0 {
-			d.idle++
+			d.unowned++
 		} else if owners > 1 {
-			d.twice++
+			d.multiplyOwned++
 		}
 	}
 }

@@ -11,57 +11,57 @@ import (
 // its items is passed on once.
 func TestPlannedChangesLeaveEachTaskToOneNode(t *testing.T) {
 	playSeeds(t, budget{seeds: 10, divisor: 2}, func(seed uint64) string {
-		c := calm(seed)
+		c := healthyConfig(seed)
 		c.Keys, c.Loss, c.Skew = 20, 0, 0
 		w := New(c)
-		w.begin(3)
-		duties := w.Work()
-		w.change(rand.New(rand.NewPCG(seed, 7)), 10, (*Node).Leave)
-		if wrong := duties.Shared(); wrong != "" {
-			return wrong
+		w.startCluster(3)
+		tasks := w.Work()
+		w.churnNodes(rand.New(rand.NewPCG(seed, 7)), 10, (*Node).Leave)
+		if failure := tasks.Shared(); failure != "" {
+			return failure
 		}
-		return duties.Wrong(1)
+		return tasks.Wrong(1)
 	}, 787, 952) // the heir leaves a moment later
 }
 
 // Nodes are killed and stopped while others come and go. Settled, each task is one
 // node's; no item is lost, and what was passed on shortly before an end comes again at most.
-func TestTasksOfKilledAndStoppedNodesGoOn(t *testing.T) {
+func TestTasksOfKilledAndPausedNodesResume(t *testing.T) {
 	playSeeds(t, budget{seeds: 12, divisor: 2}, func(seed uint64) string {
-		c := calm(seed)
+		c := healthyConfig(seed)
 		c.Keys, c.Loss = 20, 0
 		w := New(c)
-		w.begin(3)
-		duties := w.Work()
+		w.startCluster(3)
+		tasks := w.Work()
 		rnd := rand.New(rand.NewPCG(seed, 8))
-		w.change(rnd, 10, func(n *Node) {
+		w.churnNodes(rnd, 10, func(n *Node) {
 			switch rnd.IntN(3) {
 			case 0:
 				n.Leave()
 			case 1:
-				duties.Kill(n)
+				tasks.Kill(n)
 			default:
 				if n.paused {
 					return
 				}
-				n.Pause(pauseOf(rnd) / 4)
+				n.Pause(drawPause(rnd) / 4)
 			}
 		})
-		duties.Shared()
+		tasks.Shared()
 		w.Run(20 * time.Second)
-		if wrong := duties.Shared(); wrong != "" {
-			return "settled, and " + wrong
+		if failure := tasks.Shared(); failure != "" {
+			return "settled, and " + failure
 		}
-		return duties.Wrong(10)
+		return tasks.Wrong(10)
 	}, 412, 543)
 }
 
 // Shared returns how often tasks were not one node's since it was last asked; "": never.
 func (d *Duties) Shared() string {
-	idle, twice := d.idle, d.twice
-	d.idle, d.twice = 0, 0
-	if idle+twice == 0 {
+	unowned, multiplyOwned := d.unowned, d.multiplyOwned
+	d.unowned, d.multiplyOwned = 0, 0
+	if unowned+multiplyOwned == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%d times a task was nobody's, %d times several nodes had it", idle, twice)
+	return fmt.Sprintf("%d times a task was nobody's, %d times several nodes had it", unowned, multiplyOwned)
 }

@@ -22,8 +22,8 @@ const (
 	linger   = 25 * time.Second
 )
 
-// places has the hosts of a World, and the settings of the processes that start next.
-type places struct {
+// hostLayout has the hosts of a World, and the settings of the processes that start next.
+type hostLayout struct {
 	hosts    []string
 	topology owner.Topology
 	locality owner.Locality
@@ -51,8 +51,8 @@ func (w *World) placeTargets() {
 	}
 }
 
-// locate gives a new process its zone, host and locality.
-func (w *World) locate(cfg roster.Config, isOld bool) roster.Config {
+// assignLocation gives a new process its zone, host and locality.
+func (w *World) assignLocation(cfg roster.Config, isOld bool) roster.Config {
 	if w.cfg.Hosts == 0 || isOld {
 		return cfg
 	}
@@ -83,7 +83,7 @@ func (n *Node) becomeReady() {
 		return
 	}
 	isReady := false
-	n.every(tickEvery, func() {
+	n.runEvery(tickEvery, func() {
 		n.chooseHosts()
 		if !isReady && !slices.ContainsFunc(slices.Collect(maps.Values(n.pods.listed)), n.w.now.Before) {
 			isReady = true
@@ -115,8 +115,8 @@ func (n *Node) chooseHosts() {
 	n.pods.listed = listed
 }
 
-// lists reports whether the node has discovered a target.
-func (n *Node) lists(target int) bool {
+// hasDiscovered reports whether the node has discovered a target.
+func (n *Node) hasDiscovered(target int) bool {
 	if n.w.cfg.Hosts == 0 {
 		return true
 	}

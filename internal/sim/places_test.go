@@ -17,11 +17,11 @@ import (
 
 // newPlacedWorld returns six settled nodes, and the time since which they are.
 func newPlacedWorld(seed uint64, l owner.Locality, shares bool) (*World, time.Duration) {
-	c := calm(seed)
+	c := healthyConfig(seed)
 	c.Hosts = 12
 	w := New(c)
 	w.places.locality, w.places.shares = l, shares
-	w.begin(6)
+	w.startCluster(6)
 	w.Run(linger + listAll)
 	return w, w.Now()
 }
@@ -50,7 +50,7 @@ func (w *World) countFarTargets(limit owner.Distance) (far int) {
 // checkWatchers returns an error text unless each host has that many watchers.
 func (w *World) checkWatchers(want int) string {
 	for i, host := range w.places.hosts {
-		if got := slices.DeleteFunc(w.Alive(), func(n *Node) bool { return !n.lists(i) }); len(got) != want {
+		if got := slices.DeleteFunc(w.Alive(), func(n *Node) bool { return !n.hasDiscovered(i) }); len(got) != want {
 			return fmt.Sprintf("%s has %d watchers; want %d", host, len(got), want)
 		}
 	}
@@ -68,20 +68,20 @@ func TestRolloutsOfALocalityMissAndDoubleNothing(t *testing.T) {
 				return fmt.Sprintf("locality %s: %d targets across zones, %d off their hosts", l, across, offHost)
 			}
 		}
-		return w.flawless(settled)
+		return w.checkExactlyOnce(settled)
 	})
 }
 
 func TestTheLossOfAZoneIsACrash(t *testing.T) {
 	playSeeds(t, budget{seeds: 8, divisor: 8}, func(seed uint64) string {
 		w, settled := newPlacedWorld(seed, owner.Locality(1+seed%2), false)
-		w.Node(name(1)).Vanish()
-		w.Node(name(4)).Vanish()
+		w.Node(nodeName(1)).Vanish()
+		w.Node(nodeName(4)).Vanish()
 		w.Run(30 * time.Second)
 		if across := w.countFarTargets(owner.SameZone); across != w.cfg.Keys/3 {
 			return fmt.Sprintf("%d targets cross zones", across)
 		}
-		return w.survived(settled, 5*time.Second)
+		return w.checkCrashBounds(settled, 5*time.Second)
 	})
 }
 
@@ -90,9 +90,9 @@ func TestSharedDiscoveryMissesNothingInPlannedChanges(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 9))
 		w, settled := newPlacedWorld(seed, owner.Locality(seed%3), true)
 		for i := range 20 {
-			switch serving := w.serving(); random.IntN(3) {
+			switch serving := w.listServing(); random.IntN(3) {
 			case 0:
-				w.Start(name(6 + i))
+				w.Start(nodeName(6 + i))
 			case 1:
 				for range min(2, len(serving)-4) {
 					serving[random.IntN(len(serving))].Leave()
@@ -103,10 +103,10 @@ func TestSharedDiscoveryMissesNothingInPlannedChanges(t *testing.T) {
 				token := owner.Token{At: owner.HostKey(w.places.hosts[host]), Zone: []string{"", nameZone(host)}[min(seed%3, 1)]}
 				n.roster.LendTokens(n.clock(), n.clock().Add(10*time.Second), []owner.Token{token}, nil)
 			}
-			w.runSome(random, 12*time.Second)
+			w.runUpTo(random, 12*time.Second)
 		}
 		w.Run(time.Minute)
-		return cmp.Or(w.flawless(settled), w.checkWatchers(2))
+		return cmp.Or(w.checkExactlyOnce(settled), w.checkWatchers(2))
 	})
 }
 
@@ -117,14 +117,14 @@ func TestSharedDiscoveryIsSwitchedByReloadsWithoutAGap(t *testing.T) {
 		for _, watchers := range []int{2, 6, 2} {
 			for _, n := range w.Alive() {
 				n.SetSharing(watchers == 2)
-				w.runSome(random, 4*time.Second)
+				w.runUpTo(random, 4*time.Second)
 			}
 			w.Run(2 * time.Minute)
-			if wrong := w.checkWatchers(watchers); wrong != "" {
-				return wrong
+			if failure := w.checkWatchers(watchers); failure != "" {
+				return failure
 			}
 		}
-		return w.flawless(settled)
+		return w.checkExactlyOnce(settled)
 	})
 }
 
@@ -139,7 +139,7 @@ func TestSharedDiscoveryIsRolledBackWithoutAGap(t *testing.T) {
 		w.restartAll()
 		w.old, w.places.shares = nil, true
 		w.restartAll()
-		return cmp.Or(w.flawless(settled), w.checkWatchers(2))
+		return cmp.Or(w.checkExactlyOnce(settled), w.checkWatchers(2))
 	})
 }
 
@@ -151,7 +151,7 @@ func TestSharedDiscoverySurvivesCrashes(t *testing.T) {
 			w.Run(15 * time.Second)
 		}
 		w.Run(linger)
-		return cmp.Or(w.survived(settled, 5*time.Second), w.checkWatchers(2))
+		return cmp.Or(w.checkCrashBounds(settled, 5*time.Second), w.checkWatchers(2))
 	})
 }
 
@@ -163,7 +163,7 @@ func TestAMillionTargetsAreDividedAmongThreeHundredNodes(t *testing.T) {
 	var members []owner.Member
 	for i := range nodes {
 		from := now.Add(-time.Hour)
-		members = append(members, owner.Member{Name: name(i), From: from, Zone: nameZone(i), Locality: owner.LocalityZone, Sharing: owner.Period{From: from}})
+		members = append(members, owner.Member{Name: nodeName(i), From: from, Zone: nameZone(i), Locality: owner.LocalityZone, Sharing: owner.Period{From: from}})
 	}
 	random, costs, onHost := rand.New(rand.NewPCG(1, 1)), make([]balance.Cost, targets), map[string]int{}
 	for i := range costs {

@@ -97,7 +97,7 @@ func (wr *writer) sendNext(q *queue) {
 	samples, n := q.buildRequest()
 	q.inFlight, q.sent, q.attempts = true, wr.node.w.now, q.attempts+1
 	attempt := q.attempts
-	wr.d.post(wr, samples, requestTimeout, func(r response) {
+	wr.d.postSamples(wr, samples, requestTimeout, func(r response) {
 		if q.attempts != attempt {
 			return // a handover has cancelled the request
 		}
@@ -107,7 +107,7 @@ func (wr *writer) sendNext(q *queue) {
 			return
 		}
 		wr.contact.NoteAccepted(wr.node.clock())
-		if wr.node.w.note != nil {
+		if wr.node.w.trace != nil {
 			wr.d.tracef("%s has delivered %s to %s, behind the barrier %s", wr.node.Name,
 				wr.d.formatTime(q.findHead()), wr.d.formatTime(q.records[n-1].written), wr.d.formatTime(q.findBarrier()))
 		}

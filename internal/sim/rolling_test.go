@@ -43,10 +43,10 @@ func (w *World) restartTwenty(step func()) string {
 	for first := 0; first < 20; first += 5 {
 		var hosts []string
 		for i := range 5 {
-			hosts = append(hosts, name(first+i))
+			hosts = append(hosts, nodeName(first+i))
 		}
 		if !w.restartBatch(hosts, step) {
-			return fmt.Sprintf("restart of %v does not end: %s", hosts, w.stages())
+			return fmt.Sprintf("restart of %v does not end: %s", hosts, w.describeStages())
 		}
 	}
 	w.Run(2 * w.cfg.Interval)
@@ -56,7 +56,7 @@ func (w *World) restartTwenty(step func()) string {
 // newTwenty returns a settled cluster of 20 nodes with 200 targets, and the time
 // at which it was settled.
 func newTwenty(seed uint64) (*World, time.Duration) {
-	c := calm(seed)
+	c := healthyConfig(seed)
 	c.Keys, c.Interval = 200, 15*time.Second
 	w := New(c)
 	w.Settled(20)
@@ -71,23 +71,23 @@ func TestRestartingFiveOfTwentyAtATimeMissesAndDoublesNothing(t *testing.T) {
 		w, settled := newTwenty(seed)
 		step := func() {}
 		if seed%2 == 0 {
-			for w.lent() == 0 && w.Now() < time.Minute {
-				w.lend(rnd)
+			for w.countLoans() == 0 && w.Now() < time.Minute {
+				w.changeLoans(rnd)
 				w.Run(6 * time.Second)
 			}
-			if w.lent() == 0 {
+			if w.countLoans() == 0 {
 				return "no node holds a loan"
 			}
 			step = func() {
 				if rnd.IntN(100) == 0 {
-					w.lendIn(rnd, 10*time.Second)
+					w.changeLoansIn(rnd, 10*time.Second)
 				}
 			}
 		}
-		if wrong := w.restartTwenty(step); wrong != "" {
-			return wrong
+		if failure := w.restartTwenty(step); failure != "" {
+			return failure
 		}
-		return w.flawless(settled)
+		return w.checkExactlyOnce(settled)
 	})
 }
 
@@ -98,25 +98,25 @@ func TestShortStarvationDuringARestartMissesAndDoublesNothing(t *testing.T) {
 		w, settled := newTwenty(seed)
 		starve := func() {
 			alive := w.Alive()
-			if n := alive[rnd.IntN(len(alive))]; rnd.IntN(10) == 0 && n.running() {
+			if n := alive[rnd.IntN(len(alive))]; rnd.IntN(10) == 0 && n.isRunning() {
 				n.Starve(time.Duration(500+rnd.IntN(700)) * time.Millisecond)
 			}
 		}
-		if wrong := w.restartTwenty(starve); wrong != "" {
-			return wrong
+		if failure := w.restartTwenty(starve); failure != "" {
+			return failure
 		}
-		return w.flawless(settled)
+		return w.checkExactlyOnce(settled)
 	})
 }
 
 // All nodes leave at once. Their replacements start shortly before or after that.
 func TestReplacingAllNodesLeavesNoSlotWithoutAnOwner(t *testing.T) {
-	each(t, 60, func(seed uint64) string {
+	forEachSeed(t, 60, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 11))
-		c := calm(seed)
+		c := healthyConfig(seed)
 		c.Loss = 0 // a lost message may delay a join until the old nodes have stopped
 		w := New(c)
-		settled := w.begin(2 + rnd.IntN(2))
+		settled := w.startCluster(2 + rnd.IntN(2))
 		for _, n := range w.Alive() {
 			w.after(5*time.Second, n.Leave)
 		}
@@ -124,6 +124,6 @@ func TestReplacingAllNodesLeavesNoSlotWithoutAnOwner(t *testing.T) {
 			w.after(time.Duration(rnd.IntN(7500))*time.Millisecond, func() { w.Start(fmt.Sprint("new-", i)) })
 		}
 		w.Run(30 * time.Second)
-		return w.flawless(settled)
+		return w.checkExactlyOnce(settled)
 	})
 }

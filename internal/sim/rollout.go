@@ -17,7 +17,7 @@ type rollout struct {
 	silent  bool                // nodes do not announce moves
 }
 
-func (r *rollout) record(target int, slot time.Time) {
+func (r *rollout) recordSlot(target int, slot time.Time) {
 	if r.slots != nil {
 		r.slots[target] = append(r.slots[target], slot)
 	}
@@ -45,13 +45,13 @@ func (w *World) ChangeLabels() {
 
 // Reload gives the node the latest labels.
 func (n *Node) Reload() {
-	n.w.noted(n.Name + " reloads")
+	n.w.traceEvent(n.Name + " reloads")
 	n.version = n.w.rollout.version
-	n.discover()
+	n.discoverTargets()
 	if n.w.logs != nil {
 		n.w.logs.openSource(n).listLogs()
 	}
-	n.turn()
+	n.serveRound()
 }
 
 // announceMoves sends each new owner one message, which is delayed, but not lost or overtaken.
@@ -66,14 +66,14 @@ func (n *Node) announceMoves(moves []schedule.Move) {
 				slots[m.Key] = m.Slot
 			}
 		}
-		if len(slots) > 0 && !n.w.deaf(n.Host, to.Host) {
-			if due := n.w.now.Add(n.w.delay()); due.After(n.announced) {
+		if len(slots) > 0 && !n.w.isBlocked(n.Host, to.Host) {
+			if due := n.w.now.Add(n.w.drawDelay()); due.After(n.announced) {
 				n.announced = due
 			}
 			n.w.after(n.announced.Sub(n.w.now), func() {
-				to.deliver(func() {
+				to.deliverInput(func() {
 					to.agenda.Align(to.clock(), slots)
-					to.turn()
+					to.serveRound()
 				})
 			})
 		}

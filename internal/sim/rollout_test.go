@@ -10,7 +10,7 @@ import (
 )
 
 func withFetchKeys(seed uint64) Config {
-	c := calm(seed)
+	c := healthyConfig(seed)
 	c.FetchKeys, c.Keys = true, 40
 	c.Interval = []time.Duration{2 * time.Second, 5 * time.Second, 15 * time.Second, time.Minute}[seed%4]
 	return c
@@ -21,7 +21,7 @@ func withFetchKeys(seed uint64) Config {
 func (w *World) rollOutLabels(nodes int) {
 	random := rand.New(rand.NewPCG(w.cfg.Seed, 3))
 	wait := func(atLeast time.Duration) { w.Run(atLeast + time.Duration(random.IntN(100))*100*time.Millisecond) }
-	w.begin(nodes)
+	w.startCluster(nodes)
 	w.Run(w.cfg.Interval)
 	for range 2 {
 		w.ChangeLabels()
@@ -29,16 +29,16 @@ func (w *World) rollOutLabels(nodes int) {
 		for _, i := range random.Perm(nodes) {
 			switch random.IntN(5) {
 			case 0:
-				w.Start(name(nodes))
+				w.Start(nodeName(nodes))
 				nodes++
 				fallthrough
 			case 1, 2:
 				wait(0)
-				w.Node(name(i)).Reload()
+				w.Node(nodeName(i)).Reload()
 			default:
-				w.Node(name(i)).Leave()
+				w.Node(nodeName(i)).Leave()
 				wait(12 * time.Second)
-				w.Start(name(i))
+				w.Start(nodeName(i))
 				wait(12 * time.Second)
 			}
 		}
@@ -47,7 +47,7 @@ func (w *World) rollOutLabels(nodes int) {
 }
 
 func TestRolloutsOfLabelsKeepOneSlotInEachInterval(t *testing.T) {
-	each(t, 60, func(seed uint64) string {
+	forEachSeed(t, 60, func(seed uint64) string {
 		w := New(withFetchKeys(seed))
 		w.rollOutLabels(3 + int(seed%3))
 		if shortest, longest := w.MeasureGaps(); shortest < w.cfg.Interval*3/4 || longest > w.cfg.Interval*5/4+w.cfg.Skew {
@@ -61,7 +61,7 @@ func TestRolloutsOfLabelsKeepOneSlotInEachInterval(t *testing.T) {
 				return fmt.Sprintf("target %d is off the phase of its key long after %s", i, end)
 			}
 		}
-		return w.disagreement()
+		return w.checkAgreement()
 	})
 }
 
@@ -82,31 +82,31 @@ func TestRolloutsOfLabelsLeaveGapsWithoutFetchKeysOrAnnouncements(t *testing.T) 
 }
 
 func TestUpgradeAndRollbackMissAndDoubleNothing(t *testing.T) {
-	each(t, 24, func(seed uint64) string {
+	forEachSeed(t, 24, func(seed uint64) string {
 		w, nodes := New(withFetchKeys(seed)), 3+int(seed%3)
 		w.old = map[string]bool{}
 		for i := range nodes {
-			w.old[name(i)] = true
+			w.old[nodeName(i)] = true
 		}
-		settled := w.begin(nodes)
+		settled := w.startCluster(nodes)
 		for _, old := range []bool{false, true} {
 			for i := range nodes {
-				w.old[name(i)] = old
+				w.old[nodeName(i)] = old
 			}
 			w.rollingRestart(nodes)
 			for _, n := range w.Alive() {
-				if n.running() && n.roster.View().UsesFetchKeys(n.clock()) == old {
+				if n.isRunning() && n.roster.View().UsesFetchKeys(n.clock()) == old {
 					return fmt.Sprintf("%s uses the wrong keys; old builds: %t", n.Name, old)
 				}
 			}
 		}
-		return w.flawless(settled)
+		return w.checkExactlyOnce(settled)
 	})
 }
 
-func TestLawsHoldWithFetchKeys(t *testing.T) {
-	each(t, 50, func(seed uint64) string {
-		c := calm(seed)
+func TestPropertiesHoldWithFetchKeys(t *testing.T) {
+	forEachSeed(t, 50, func(seed uint64) string {
+		c := healthyConfig(seed)
 		c.Keys, c.FetchKeys = 40, true
 		return playOrShrink(RandomHistory(c, 3+int(seed%5), 12))
 	})

@@ -17,7 +17,7 @@ import (
 
 // newSettledWorld returns a cluster whose lifelines are all open.
 func newSettledWorld(seed uint64, nodes int) *World {
-	c := calm(seed)
+	c := healthyConfig(seed)
 	c.Keys = 1
 	w := New(c)
 	w.Settled(nodes)
@@ -44,7 +44,7 @@ func checkDetection(t *testing.T, w *World, victims []*Node, limit time.Duration
 	for _, n := range victims {
 		n.Vanish()
 	}
-	start, letters, survivors := w.Now(), w.letters, w.Alive()
+	start, requests, survivors := w.Now(), w.requests, w.Alive()
 	isBehind := func(n *Node) bool { return len(n.roster.Living(n.clock())) != len(survivors)-1 }
 	for slices.ContainsFunc(survivors, isBehind) {
 		if w.Now()-start >= limit {
@@ -55,7 +55,7 @@ func checkDetection(t *testing.T, w *World, victims []*Node, limit time.Duration
 	}
 	took := w.Now() - start
 	w.Run(5 * time.Second)
-	t.Logf("seed %d: %d deaths known after %s, with %d letters", w.cfg.Seed, len(victims), took, w.letters-letters)
+	t.Logf("seed %d: %d deaths known after %s, with %d letters", w.cfg.Seed, len(victims), took, w.requests-requests)
 	for _, n := range survivors {
 		if c := n.roster.Counts(n.clock()); c.Deaths != len(victims) || c.FalseDeaths > 0 {
 			return fmt.Sprintf("%s counts %+v after %d deaths", n.Name, c, len(victims))
@@ -64,7 +64,7 @@ func checkDetection(t *testing.T, w *World, victims []*Node, limit time.Duration
 			return n.Name + " found no witness"
 		}
 	}
-	return w.disagreement()
+	return w.checkAgreement()
 }
 
 func TestVanishedThirdIsDetectedWithinFiveSeconds(t *testing.T) {
@@ -87,8 +87,8 @@ func TestVanishedThirdWithAdjacentHashesIsDetectedWithinFiveSeconds(t *testing.T
 	playSeeds(t, budget{seeds: long.Pick(2, 1), divisor: 1000}, func(seed uint64) string {
 		w := newSettledWorld(seed, long.Pick(120, 500))
 		byHash := func(a, b *Node) int { return cmp.Compare(xxhash.Sum64String(a.Name), xxhash.Sum64String(b.Name)) }
-		if wrong := checkDetection(t, w, selectThird(w, byHash), 5*time.Second); wrong != "" {
-			return wrong
+		if failure := checkDetection(t, w, selectThird(w, byHash), 5*time.Second); failure != "" {
+			return failure
 		}
 		w.Run(10 * time.Second)
 		if n := countMostLifelines(w); n > 15 {
@@ -108,19 +108,19 @@ func countMostLifelines(w *World) (most int) {
 
 func TestIdleTrafficOfANodeDoesNotGrowBeyondSixteenNodes(t *testing.T) {
 	t.Parallel()
-	measure := func(nodes int) (lifelines int, letters float64) {
+	measure := func(nodes int) (lifelines int, requests float64) {
 		w := newSettledWorld(1, nodes)
-		before := w.letters
+		before := w.requests
 		w.Run(20 * time.Second)
-		return countMostLifelines(w), float64(w.letters-before) / float64(nodes)
+		return countMostLifelines(w), float64(w.requests-before) / float64(nodes)
 	}
-	maxLifelines, maxLetters := measure(16)
+	maxLifelines, maxRequests := measure(16)
 	if maxLifelines != 15 {
 		t.Errorf("16 nodes: %d lifelines; want one to each peer", maxLifelines)
 	}
 	for _, nodes := range []int{17, 32, 100} {
-		if lifelines, letters := measure(nodes); lifelines > maxLifelines || letters > maxLetters {
-			t.Errorf("%d nodes: %d lifelines and %g letters each; 16 nodes: %d and %g", nodes, lifelines, letters, maxLifelines, maxLetters)
+		if lifelines, requests := measure(nodes); lifelines > maxLifelines || requests > maxRequests {
+			t.Errorf("%d nodes: %d lifelines and %g letters each; 16 nodes: %d and %g", nodes, lifelines, requests, maxLifelines, maxRequests)
 		}
 	}
 }
@@ -129,7 +129,7 @@ func TestIdleTrafficOfANodeDoesNotGrowBeyondSixteenNodes(t *testing.T) {
 // end. Other nodes fall silent for good. The receiver needs an eighth of the outage for the backlog.
 func TestBacklogsDrainInOrderWhileSomeNodeIsAlwaysJoiningOrSilent(t *testing.T) {
 	playSeeds(t, budget{seeds: 1, divisor: 1000}, func(seed uint64) string {
-		nodes, c := long.Pick(24, 200), calm(seed)
+		nodes, c := long.Pick(24, 200), healthyConfig(seed)
 		c.Keys, c.Interval = 4*nodes, 15*time.Second
 		r := &deliveryRun{World: New(c), random: rand.New(rand.NewPCG(seed, 31))}
 		r.Delivery = r.Deliver(DeliveryConfig{Policy: order.ForSamples(time.Hour), Speedup: 8})
@@ -140,7 +140,7 @@ func TestBacklogsDrainInOrderWhileSomeNodeIsAlwaysJoiningOrSilent(t *testing.T) 
 			if round == 6 {
 				r.SetOutage(NoOutage)
 			}
-			serving := slices.DeleteFunc(r.serving(), func(n *Node) bool { return n.paused })
+			serving := slices.DeleteFunc(r.listServing(), func(n *Node) bool { return n.paused })
 			r.random.Shuffle(len(serving), func(i, j int) { serving[i], serving[j] = serving[j], serving[i] })
 			serving[0].Leave()
 			r.restartAfterExit(serving[0], true)

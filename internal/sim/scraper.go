@@ -33,12 +33,12 @@ type scraper struct {
 	uncommitted []*sample
 }
 
-// observe returns the driver, with the present time and View.
-func (s *scraper) observe() *ownership.Driver[int, struct{}] {
+// currentDriver returns the driver, with the present time and View.
+func (s *scraper) currentDriver() *ownership.Driver[int, struct{}] {
 	n, w := s.node, s.node.w
 	if s.driver == nil {
 		s.driver = ownership.NewDriver(ownership.Config[struct{}]{
-			Self: n.Name, Reaches: func(node string) bool { return w.reached(n, node) != "" }, Send: s.send, Timeout: holdTime,
+			Self: n.Name, Reaches: func(node string) bool { return w.reachableName(n, node) != "" }, Send: s.sendHandover, Timeout: holdTime,
 		}, func(i int) ownership.Item[struct{}] {
 			spot := owner.Spot{Key: w.keys[i], Fetch: w.entries[i].Fetch}
 			return ownership.Item[struct{}]{Custody: &s.targets[i].custody, Spot: spot, Interval: w.cfg.Interval}
@@ -50,7 +50,7 @@ func (s *scraper) observe() *ownership.Driver[int, struct{}] {
 
 // scrapeRound scrapes the slots that are due, and releases the targets that have moved.
 func (s *scraper) scrapeRound(round schedule.Round) {
-	w, d := s.node.w, s.observe()
+	w, d := s.node.w, s.currentDriver()
 	for _, due := range round.Due {
 		d.Acquire(w.index[due.Key], due.Slot, due.From)
 		s.scrapeTarget(w.index[due.Key], due.Slot)
@@ -61,9 +61,9 @@ func (s *scraper) scrapeRound(round schedule.Round) {
 	d.Advance()
 }
 
-func (s *scraper) send(node string, m handover.Message) {
+func (s *scraper) sendHandover(node string, m handover.Message) {
 	s.sendMessage(node, 0, func(to *writer) {
-		if d, i := to.scraper.observe(), s.node.w.index[m.Key]; d.Validate(i, s.node.Name, m) {
+		if d, i := to.scraper.currentDriver(), s.node.w.index[m.Key]; d.Validate(i, s.node.Name, m) {
 			_, _ = d.Receive(i, m)
 		}
 	})
@@ -85,7 +85,7 @@ func (s *scraper) scrapeTarget(i int, slot time.Time) {
 		if x.held = t.isHeld; x.held {
 			t.held, x.ended = append(t.held, x), w.now
 		} else {
-			s.commit(x)
+			s.commitSample(x)
 		}
 	})
 }
@@ -95,8 +95,8 @@ func (s *scraper) isIdle() bool {
 	return !slices.ContainsFunc(s.targets, func(t target) bool { return t.last != nil && !t.last.committed })
 }
 
-// commit adds a sample to the next record.
-func (s *scraper) commit(x *sample) {
+// commitSample adds a sample to the next record.
+func (s *scraper) commitSample(x *sample) {
 	if s.uncommitted = append(s.uncommitted, x); len(s.uncommitted) == 1 {
 		s.after(commitTime, func() {
 			s.appendRecord(s.uncommitted)
@@ -109,7 +109,7 @@ func (s *scraper) endHold(i int) {
 	t := &s.targets[i]
 	for _, x := range t.held {
 		x.released = s.node.w.now
-		s.commit(x)
+		s.commitSample(x)
 	}
 	t.isHeld, t.held = false, nil
 }
@@ -125,7 +125,7 @@ func (s *scraper) applyStep(i int, step handover.Step[struct{}]) {
 		s.awaitDelivery(i, s.node.w.now.Add(holdTime))
 	case step.Do == handover.Wait:
 		s.targets[i].isHeld = true
-		s.after(holdTime, func() { s.observe().Advance() })
+		s.after(holdTime, func() { s.currentDriver().Advance() })
 	}
 }
 
@@ -136,7 +136,7 @@ func (s *scraper) awaitDelivery(i int, deadline time.Time) {
 	case s.transfer != nil: // a sample that a peer has stored is not delivered yet
 	case t.last == nil, t.last.committed && !s.disk.main.contains(t.last),
 		t.last.committed && s.barriers.IsOrdered(t.last.written, s.disk.main.findHead(), s.node.clock()):
-		s.observe().Finish(i)
+		s.currentDriver().Finish(i)
 	case s.node.w.now.Before(deadline):
 		s.after(100*time.Millisecond, func() { s.awaitDelivery(i, deadline) })
 	}
@@ -144,7 +144,7 @@ func (s *scraper) awaitDelivery(i int, deadline time.Time) {
 
 // releaseTargets ends all holds, and gives up all targets of a node that has left.
 func (s *scraper) releaseTargets() {
-	d := s.observe()
+	d := s.currentDriver()
 	for i := range s.targets {
 		d.Apply(i, s.targets[i].custody.Expire())
 		d.Leave(i)

@@ -9,9 +9,9 @@ import (
 // A network that falls into two parts: each serves everything; mended, they see
 // one cluster within 30 s.
 func TestPartsOfAPartitionServeEverythingAndFindOneViewAgain(t *testing.T) {
-	each(t, 30, func(seed uint64) string {
-		w := New(calm(seed))
-		w.begin(5)
+	forEachSeed(t, 30, func(seed uint64) string {
+		w := New(healthyConfig(seed))
+		w.startCluster(5)
 		left := func(s string) bool { return s == "node-0" || s == "node-1" }
 		w.Cut(func(a, b string) bool { return left(a) != left(b) })
 		w.Run(90 * time.Second)
@@ -21,49 +21,49 @@ func TestPartsOfAPartitionServeEverythingAndFindOneViewAgain(t *testing.T) {
 				return "one side: " + got.String()
 			}
 		}
-		return w.heals()
+		return w.checkHealing()
 	})
 }
 
-// heals mends the network. It returns what is wrong unless all agree within
+// checkHealing mends the network. It returns what is wrong unless all agree within
 // 30 s, no slot is missed meanwhile, and all is well from then on.
-func (w *World) heals() string {
-	mended := w.Now()
+func (w *World) checkHealing() string {
+	reconnected := w.Now()
 	w.Cut(nil)
 	w.Run(30 * time.Second)
-	if wrong := w.disagreement(); wrong != "" {
-		return "30 s after healing: " + wrong
+	if failure := w.checkAgreement(); failure != "" {
+		return "30 s after healing: " + failure
 	}
 	healed := w.Now()
 	w.Run(20 * time.Second)
-	if got := w.Tally(mended, w.Now()-5*time.Second); got.Missed > 0 {
+	if got := w.Tally(reconnected, w.Now()-5*time.Second); got.Missed > 0 {
 		return "while healing: " + got.String()
 	}
-	return w.flawless(healed)
+	return w.checkExactlyOnce(healed)
 }
 
 // Any node may not hear any other, one way or both: every slot is served by
 // somebody, from soon after the cut on, and mended, all is well again.
 func TestAPartitionOfAnyShapeMissesNothingAndHeals(t *testing.T) {
-	each(t, 60, func(seed uint64) string {
+	forEachSeed(t, 60, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 6))
-		w := New(calm(seed))
-		w.begin(3 + rnd.IntN(4))
+		w := New(healthyConfig(seed))
+		w.startCluster(3 + rnd.IntN(4))
 		for range 1 + rnd.IntN(3) { // one shape after another
 			part := rnd.Float64()
-			deaf := map[[2]string]bool{}
+			blocked := map[[2]string]bool{}
 			for _, a := range w.Alive() {
 				for _, b := range w.Alive() {
-					deaf[[2]string{a.Host, b.Host}] = a != b && rnd.Float64() < part
+					blocked[[2]string{a.Host, b.Host}] = a != b && rnd.Float64() < part
 				}
 			}
-			w.Cut(func(a, b string) bool { return deaf[[2]string{a, b}] })
+			w.Cut(func(a, b string) bool { return blocked[[2]string{a, b}] })
 			cut := w.Now()
 			w.Run(time.Duration(20+rnd.IntN(70)) * time.Second)
 			if got := w.Tally(cut+10*time.Second, w.Now()-5*time.Second); got.Missed > 0 {
 				return "while cut: " + got.String()
 			}
 		}
-		return w.heals()
+		return w.checkHealing()
 	})
 }

@@ -29,9 +29,9 @@ func (w *World) TallyOf(from, to time.Duration, ok func(*Node) bool) Tally {
 	var t Tally
 	for i := range w.keys {
 		last := w.start.Add(from)
-		for s := range w.slots(i, from, to) {
-			got := w.at(i, s).of(ok)
-			t.enter(s, got, tickEvery+w.cfg.Skew)
+		for s := range w.slotsBetween(i, from, to) {
+			got := w.findSlotRecord(i, s).filterNodes(ok)
+			t.addSlot(s, got, tickEvery+w.cfg.Skew)
 			if got.count > 0 && got.at[0].After(last) {
 				t.Hole = max(t.Hole, got.at[0].Sub(last))
 				last = got.at[0]
@@ -42,7 +42,7 @@ func (w *World) TallyOf(from, to time.Duration, ok func(*Node) bool) Tally {
 	return t
 }
 
-func (t *Tally) enter(slot time.Time, got serves, tolerance time.Duration) {
+func (t *Tally) addSlot(slot time.Time, got slotRecord, tolerance time.Duration) {
 	t.Slots++
 	switch {
 	case got.count == 0:
@@ -56,8 +56,8 @@ func (t *Tally) enter(slot time.Time, got serves, tolerance time.Duration) {
 	}
 }
 
-// slots returns the slots of a key between two times since the start.
-func (w *World) slots(key int, from, to time.Duration) iter.Seq[time.Time] {
+// slotsBetween returns the slots of a key between two times since the start.
+func (w *World) slotsBetween(key int, from, to time.Duration) iter.Seq[time.Time] {
 	return func(yield func(time.Time) bool) {
 		end := w.start.Add(to)
 		for s := owner.NextSlot(w.keys[key], w.cfg.Interval, w.start.Add(from)); s.Before(end) && yield(s); {
@@ -66,12 +66,12 @@ func (w *World) slots(key int, from, to time.Duration) iter.Seq[time.Time] {
 	}
 }
 
-// at returns who served a slot of a key.
-func (w *World) at(key int, slot time.Time) *serves {
-	if n := w.slot(slot); n < len(w.served[key]) {
+// findSlotRecord returns who served a slot of a key.
+func (w *World) findSlotRecord(key int, slot time.Time) *slotRecord {
+	if n := w.slotIndex(slot); n < len(w.served[key]) {
 		return &w.served[key][n]
 	}
-	return &serves{}
+	return &slotRecord{}
 }
 
 // Agreed reports whether every running node names the same owner of every key,
@@ -84,12 +84,12 @@ func (w *World) Owners() []string {
 	var owners []string
 	serving := map[string]bool{}
 	for _, n := range w.nodes {
-		if n.running() && n.roster.Stage() == roster.Serving {
+		if n.isRunning() && n.roster.Stage() == roster.Serving {
 			serving[n.Name] = true
 		}
 	}
 	for _, n := range w.nodes {
-		if !n.running() {
+		if !n.isRunning() {
 			continue
 		}
 		view := w.viewOf(n.roster)

@@ -16,12 +16,12 @@ const (
 // A transfer moves the records of a process to peers. Its queues send nothing meanwhile.
 type transfer struct {
 	relays  bool
-	taker   string            // the peer that has stored records last
-	streams map[*queue]stream // by source
+	taker   string                    // the peer that has stored records last
+	streams map[*queue]transferStream // by source
 }
 
-// A stream leads from one queue to one guest queue.
-type stream struct {
+// A transferStream leads from one queue to one guest queue.
+type transferStream struct {
 	taker *writer
 	guest *queue
 }
@@ -33,10 +33,10 @@ func (wr *writer) shutDown() {
 	wr.await(wr.scraper.isIdle, func() {
 		wr.stopping = true
 		deadline := w.now.Add(drainTime)
-		wr.await(func() bool { return wr.transfer == nil && (wr.observe().Head.IsZero() || w.now.After(deadline)) }, func() {
-			wr.suspend(false, func() {
-				wr.export(wr.tracker.RankTakers(wr.listPeers()), func(bool) {
-					wr.announce(wr.tracker.Finish(wr.observe(), wr.node.clock()))
+		wr.await(func() bool { return wr.transfer == nil && (wr.localState().Head.IsZero() || w.now.After(deadline)) }, func() {
+			wr.suspendQueues(false, func() {
+				wr.exportRecords(wr.tracker.RankTakers(wr.listPeers()), func(bool) {
+					wr.sendOrderMessage(wr.tracker.Finish(wr.localState(), wr.node.clock()))
 					wr.after(tickEvery, func() { wr.closed = true })
 				})
 			})
@@ -53,10 +53,10 @@ func (wr *writer) await(condition func() bool, then func()) {
 	}
 }
 
-// suspend begins a transfer, and runs then when no request is in flight.
-func (wr *writer) suspend(relays bool, then func()) {
+// suspendQueues begins a transfer, and runs then when no request is in flight.
+func (wr *writer) suspendQueues(relays bool, then func()) {
 	w := wr.node.w
-	wr.transfer = &transfer{relays: relays, streams: map[*queue]stream{}}
+	wr.transfer = &transfer{relays: relays, streams: map[*queue]transferStream{}}
 	isBusy := func(q *queue) bool { return q.inFlight && w.now.Sub(q.sent) < suspendGrace }
 	wr.await(func() bool { return !slices.ContainsFunc(wr.listQueues(), isBusy) }, func() {
 		for _, q := range wr.listQueues() {
@@ -69,39 +69,39 @@ func (wr *writer) suspend(relays bool, then func()) {
 // startRelay begins to send through a peer if the plan says so.
 func (wr *writer) startRelay() {
 	if len(wr.takers) > 0 && wr.transfer == nil && !wr.stopping && wr.node.w.now.After(wr.relayAfter) {
-		wr.suspend(true, wr.relay)
+		wr.suspendQueues(true, wr.relayRecords)
 	}
 }
 
-// relay exports all records periodically, until the plan has no takers or none accepts them.
-func (wr *writer) relay() {
+// relayRecords exports all records periodically, until the plan has no takers or none accepts them.
+func (wr *writer) relayRecords() {
 	if len(wr.takers) == 0 || wr.stopping {
-		wr.resume()
+		wr.resumeQueues()
 		return
 	}
 	takers := wr.takers
 	if i := slices.Index(takers, wr.transfer.taker); i > 0 {
 		takers = slices.Concat(takers[i:], takers[:i])
 	}
-	wr.export(takers, func(ok bool) {
+	wr.exportRecords(takers, func(ok bool) {
 		if ok {
-			wr.after(relayEvery, wr.relay)
+			wr.after(relayEvery, wr.relayRecords)
 		} else {
 			wr.relayAfter = wr.node.w.now.Add(relayBackoff)
-			wr.resume()
+			wr.resumeQueues()
 		}
 	})
 }
 
-func (wr *writer) resume() {
+func (wr *writer) resumeQueues() {
 	wr.transfer = nil
 	for _, q := range wr.listQueues() {
 		wr.sendNext(q)
 	}
 }
 
-// export moves all records to the first of takers that stores them, the oldest queue first.
-func (wr *writer) export(takers []string, done func(ok bool)) {
+// exportRecords moves all records to the first of takers that stores them, the oldest queue first.
+func (wr *writer) exportRecords(takers []string, done func(ok bool)) {
 	queues := wr.listQueues()
 	slices.SortStableFunc(queues, func(a, b *queue) int { return a.findHead().Compare(b.findHead()) })
 	wr.exportQueues(queues, takers, done)
@@ -117,13 +117,13 @@ func (wr *writer) exportQueues(queues []*queue, takers []string, done func(ok bo
 	}
 	w, q := wr.node.w, queues[0]
 	batch := slices.Clone(q.records[:min(len(q.records), batchRecords)])
-	w.after(w.delay(), func() {
-		taker := wr.connect(takers[0])
+	w.after(w.drawDelay(), func() {
+		taker := wr.connectPeer(takers[0])
 		stored := taker != nil && !taker.stopping
 		if stored {
 			wr.storeBatch(q, taker, batch)
 		}
-		wr.after(w.delay(), func() {
+		wr.after(w.drawDelay(), func() {
 			if stored && taker.exists() {
 				q.records, q.adjacent = q.records[len(batch):], false
 				wr.transfer.taker = takers[0]
@@ -140,7 +140,7 @@ func (wr *writer) exportQueues(queues []*queue, takers []string, done func(ok bo
 func (wr *writer) storeBatch(q *queue, taker *writer, batch []record) {
 	s := wr.transfer.streams[q]
 	if s.taker != taker {
-		s = stream{taker, &queue{}}
+		s = transferStream{taker, &queue{}}
 		wr.transfer.streams[q], taker.disk.guests = s, append(taker.disk.guests, s.guest)
 	}
 	s.guest.records = append(s.guest.records, batch...)
@@ -148,5 +148,5 @@ func (wr *writer) storeBatch(q *queue, taker *writer, batch []record) {
 		wr.d.HandedOver += len(r.samples)
 	}
 	wr.d.tracef("%s hands %d records to %s", wr.node.Name, len(batch), taker.node.Name)
-	taker.update()
+	taker.updatePlan()
 }

@@ -16,7 +16,7 @@
 //	planned changes miss and double nothing        TestPlannedChanges…, TestARollingRestart…, TestScaling…
 //	  five of 20 at a time, also short of CPU      TestRestartingFiveOfTwenty…, TestShortStarvation…
 //	  all nodes at once                            TestReplacingAllNodes…
-//	  in storms two views last 10 s at most        TestStormsHeal
+//	  in storms two views last 10 s at most        TestDegradedNetworkConverges
 //	a crash: interval + 5 s, its own keys          TestACrashLeaves…
 //	  among 1,000: + 10 s                          TestACrashAmongAThousand…
 //	a third of 500 vanishes: known in 5 s          TestVanishedThird…
@@ -30,7 +30,7 @@
 //	a restart one second after kill -9             TestARestartInPlace…
 //	two nodes with one name                        TestTheSecondOfTwoNodesWithOneName…
 //	a clock 30 s off                               TestANodeWithAWrongClock…
-//	any of these, one after the other              TestLawsHoldInRandomHistories
+//	any of these, one after the other              TestPropertiesHoldInRandomHistories
 //	two that cannot talk, and one between them     TestTwoThatCannotTalk…
 //	loans: all of the above while keys are lent    Test…Loan…
 //	  and beside nodes that know none
@@ -91,60 +91,60 @@ type Config struct {
 
 // A World is a cluster in virtual time.
 type World struct {
-	cfg     Config
-	rnd     *rand.Rand
-	start   time.Time
-	now     time.Time
-	events  events
-	serial  int
-	letters int                    // requests that nodes have sent
-	nodes   []*Node                // every life that there was
-	byAddr  map[string]*Node       // the youngest life at an address
-	cut     func(a, b string) bool // whether b does not hear a
-	dark    map[string]bool        // hosts that are gone
-	keys    []owner.Key
-	index   map[owner.Key]int // of keys
-	entries []schedule.Entry
-	served  [][]serves // by key, then slot
-	rollout rollout
-	faults  faults
-	places  places
-	logs    *Logs // nil: there are none
+	cfg      Config
+	rnd      *rand.Rand
+	start    time.Time
+	now      time.Time
+	events   eventHeap
+	serial   int
+	requests int                    // requests that nodes have sent
+	nodes    []*Node                // every life that there was
+	byAddr   map[string]*Node       // the youngest life at an address
+	cut      func(a, b string) bool // whether b does not hear a
+	offline  map[string]bool        // hosts that are gone
+	keys     []owner.Key
+	index    map[owner.Key]int // of keys
+	entries  []schedule.Entry
+	served   [][]slotRecord // by key, then slot
+	rollout  rollout
+	faults   hostFaults
+	places   hostLayout
+	logs     *Logs // nil: there are none
 
 	delivery *Delivery // nil: there is none
 
-	ends     []end                       // of processes, without notice
-	watchers map[roster.Instance][]*Node // who keeps a lifeline to a life
-	rings    map[uint64]owner.View       // one View for each set of names
+	interruptions []interruption              // of processes, without notice
+	watchers      map[roster.Instance][]*Node // who keeps a lifeline to a life
+	rings         map[uint64]owner.View       // one View for each set of names
 
-	old  map[string]bool // names of nodes whose build knows no loans
-	note func(string)    // takes what happens; nil: nobody listens
+	old   map[string]bool // names of nodes whose build knows no loans
+	trace func(string)    // takes what happens; nil: nobody listens
 
 	agreed time.Time     // when all nodes had the same digest
 	split  time.Duration // longest time that they had not
 }
 
-// An end is when a process was stopped or killed.
-type end struct {
+// An interruption is when a process was stopped or killed.
+type interruption struct {
 	node     *Node
 	at, woke time.Time // woke is far away if it never did
 }
 
-// serves is how often a slot was served, and by whom the first few times, and
+// slotRecord is how often a slot was served, and by whom the first few times, and
 // when.
-type serves struct {
+type slotRecord struct {
 	count int
 	by    [4]*Node
 	at    [4]time.Time
 }
 
-// noted returns how many of the serves are known in full.
-func (s *serves) noted() int { return min(s.count, len(s.by)) }
+// countDetailed returns how many of the serves are known in full.
+func (s *slotRecord) countDetailed() int { return min(s.count, len(s.by)) }
 
-// of returns those by nodes that ok accepts.
-func (s *serves) of(ok func(*Node) bool) serves {
-	var some serves
-	for i, n := range s.by[:s.noted()] {
+// filterNodes returns those by nodes that ok accepts.
+func (s *slotRecord) filterNodes(ok func(*Node) bool) slotRecord {
+	var some slotRecord
+	for i, n := range s.by[:s.countDetailed()] {
 		if ok(n) {
 			some.by[some.count], some.at[some.count] = n, s.at[i]
 			some.count++
@@ -159,7 +159,7 @@ func New(cfg Config) *World {
 		cfg: cfg, rnd: rand.New(rand.NewPCG(cfg.Seed, 1)),
 		start:    time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC),
 		byAddr:   map[string]*Node{},
-		dark:     map[string]bool{},
+		offline:  map[string]bool{},
 		faults:   newFaults(),
 		cut:      func(a, b string) bool { return false },
 		watchers: map[roster.Instance][]*Node{},
@@ -177,15 +177,15 @@ func New(cfg Config) *World {
 		}
 	}
 	w.placeTargets()
-	w.served = make([][]serves, len(w.keys))
-	w.compare()
+	w.served = make([][]slotRecord, len(w.keys))
+	w.compareDigests()
 	return w
 }
 
-// noted tells what happens to who listens.
-func (w *World) noted(text string) {
-	if w.note != nil {
-		w.note(text)
+// traceEvent tells what happens to who listens.
+func (w *World) traceEvent(text string) {
+	if w.trace != nil {
+		w.trace(text)
 	}
 }
 
@@ -194,15 +194,15 @@ func (w *World) Now() time.Duration { return w.now.Sub(w.start) }
 
 // send does f at node to unless the message is lost on the way from node from.
 func (w *World) send(from, to *Node, f func()) {
-	if to == nil || w.deaf(from.Host, to.Host) || w.rnd.Float64() < w.cfg.Loss {
+	if to == nil || w.isBlocked(from.Host, to.Host) || w.rnd.Float64() < w.cfg.Loss {
 		return
 	}
-	w.after(w.delay(), func() { to.deliver(f) })
+	w.after(w.drawDelay(), func() { to.deliverInput(f) })
 }
 
-// request is send over a connection that from opens. A response uses send.
-func (w *World) request(from, to *Node, f func()) {
-	w.letters++
+// sendRequest is send over a connection that from opens. A response uses send.
+func (w *World) sendRequest(from, to *Node, f func()) {
+	w.requests++
 	if to == nil || w.faults.firewalled[to.Host] {
 		return
 	}
@@ -212,13 +212,13 @@ func (w *World) request(from, to *Node, f func()) {
 	})
 }
 
-// deaf reports whether host b does not hear host a.
-func (w *World) deaf(a, b string) bool { return w.dark[a] || w.dark[b] || w.cut(a, b) }
+// isBlocked reports whether host b does not hear host a.
+func (w *World) isBlocked(a, b string) bool { return w.offline[a] || w.offline[b] || w.cut(a, b) }
 
-// parted reports whether no connection between two hosts can work.
-func (w *World) parted(a, b string) bool { return w.deaf(a, b) || w.deaf(b, a) }
+// isPartitioned reports whether no connection between two hosts can work.
+func (w *World) isPartitioned(a, b string) bool { return w.isBlocked(a, b) || w.isBlocked(b, a) }
 
-func (w *World) delay() time.Duration {
+func (w *World) drawDelay() time.Duration {
 	if w.cfg.Delay <= 0 {
 		return 0
 	}
@@ -269,18 +269,18 @@ func (w *World) ringOf(members []owner.Member) owner.View {
 	return ring.With(members...).WithQuorum(w.cfg.Quorum)
 }
 
-// slot returns the number of the slot that a time is, counted from the start.
-func (w *World) slot(s time.Time) int { return int(s.Sub(w.start) / w.cfg.Interval) }
+// slotIndex returns the number of the slot that a time is, counted from the start.
+func (w *World) slotIndex(s time.Time) int { return int(s.Sub(w.start) / w.cfg.Interval) }
 
-// serve notes that n serves a slot now.
-func (w *World) serve(n *Node, d schedule.Due) {
-	if d.Slot.Before(w.start) || !n.lists(w.index[d.Key]) || !n.monitor.scrape(w.index[d.Key]) {
+// recordServed notes that n serves a slot now.
+func (w *World) recordServed(n *Node, d schedule.Due) {
+	if d.Slot.Before(w.start) || !n.hasDiscovered(w.index[d.Key]) || !n.monitor.recordScrape(w.index[d.Key]) {
 		return
 	}
-	at, key := w.slot(d.Slot), w.index[d.Key]
-	w.rollout.record(key, d.Slot)
+	at, key := w.slotIndex(d.Slot), w.index[d.Key]
+	w.rollout.recordSlot(key, d.Slot)
 	for len(w.served[key]) <= at {
-		w.served[key] = append(w.served[key], serves{})
+		w.served[key] = append(w.served[key], slotRecord{})
 	}
 	slot := &w.served[key][at]
 	if slot.count < len(slot.by) {
@@ -289,11 +289,11 @@ func (w *World) serve(n *Node, d schedule.Due) {
 	slot.count++
 }
 
-// compare notes now and then whether all nodes that run see the same cluster.
-func (w *World) compare() {
+// compareDigests notes now and then whether all nodes that run see the same cluster.
+func (w *World) compareDigests() {
 	var first *Node
 	same := !slices.ContainsFunc(w.nodes, func(n *Node) bool {
-		if !n.running() {
+		if !n.isRunning() {
 			return false
 		}
 		if first == nil {
@@ -305,7 +305,7 @@ func (w *World) compare() {
 		w.agreed = w.now
 	}
 	w.split = max(w.split, w.now.Sub(w.agreed))
-	w.after(tickEvery, w.compare)
+	w.after(tickEvery, w.compareDigests)
 }
 
 // Split returns the longest time, since it was last asked, in which not all

@@ -43,8 +43,8 @@ type writer struct {
 	waited       time.Duration
 }
 
-// turn passes the slots that have come at a node to its scraper.
-func (d *Delivery) turn(n *Node, round schedule.Round) {
+// handleRound passes the slots that have come at a node to its scraper.
+func (d *Delivery) handleRound(n *Node, round schedule.Round) {
 	if d.writers[n] == nil {
 		d.openWriter(n)
 	}
@@ -64,7 +64,7 @@ func (d *Delivery) openWriter(n *Node) {
 		q.sender = sender{}
 	}
 	d.writers[n] = wr
-	wr.update()
+	wr.updatePlan()
 }
 
 // exists reports whether the process has not ended.
@@ -137,8 +137,8 @@ func (wr *writer) appendRecord(samples []*sample) {
 	wr.sendNext(wr.disk.main)
 }
 
-// observe returns the state of the queues.
-func (wr *writer) observe() order.Local {
+// localState returns the state of the queues.
+func (wr *writer) localState() order.Local {
 	l := order.Local{Policy: wr.d.cfg.Policy, Peers: wr.listPeers(), MayRelay: true, Contact: wr.contact}
 	for _, q := range wr.listQueues() {
 		l.Items, l.Bytes = l.Items+int64(len(q.records)), l.Bytes+int64(len(q.records))
@@ -154,10 +154,10 @@ func (wr *writer) observe() order.Local {
 // isOlder compares two heads. The zero time is that of an empty queue.
 func isOlder(a, b time.Time) bool { return !a.IsZero() && (b.IsZero() || a.Before(b)) }
 
-// update makes a plan and carries it out.
-func (wr *writer) update() {
+// updatePlan makes a plan and carries it out.
+func (wr *writer) updatePlan() {
 	wr.followView()
-	local, queues := wr.observe(), wr.listQueues()
+	local, queues := wr.localState(), wr.listQueues()
 	plan := wr.tracker.Update(local, wr.node.clock())
 	for _, q := range queues {
 		oldest := plan.Head
@@ -174,9 +174,9 @@ func (wr *writer) update() {
 	for _, q := range queues {
 		wr.sendNext(q)
 	}
-	wr.announce(plan.Message, plan.SendTo)
+	wr.sendOrderMessage(plan.Message, plan.SendTo)
 	if plan.Probe {
-		wr.probe()
+		wr.sendProbe()
 	}
 	wr.takers = plan.Relay
 	wr.startRelay()
@@ -187,7 +187,7 @@ func (wr *writer) update() {
 	}
 	wr.after(next, func() {
 		if timer == wr.timer {
-			wr.update()
+			wr.updatePlan()
 		}
 	})
 }
@@ -208,12 +208,12 @@ func (wr *writer) measureWait() {
 	}
 }
 
-// announce sends an order message to some nodes.
-func (wr *writer) announce(m order.Message, nodes []string) {
+// sendOrderMessage sends an order message to some nodes.
+func (wr *writer) sendOrderMessage(m order.Message, nodes []string) {
 	if len(nodes) == 0 {
 		return
 	}
-	if wr.node.w.note != nil {
+	if wr.node.w.trace != nil {
 		wr.d.tracef("%s to %s: head %s, waits for %q, taker %q, stalled %t, failing %t, query %t",
 			wr.node.Name, nodes, wr.d.formatTime(m.Head), m.WaitsFor, m.Taker, m.Stalled, m.Failing, m.Query)
 	}
@@ -228,7 +228,7 @@ func (wr *writer) announce(m order.Message, nodes []string) {
 				panic("BUG: " + err.Error())
 			}
 			to.tracker.Receive(wr.node.Name, received, to.node.clock())
-			to.wake()
+			to.scheduleUpdate()
 		})
 	}
 }
@@ -237,16 +237,16 @@ func (wr *writer) announce(m order.Message, nodes []string) {
 // A real coordinator also combines those that arrive during an update.
 const manyNodes = 17
 
-// wake updates the plan after a message.
-func (wr *writer) wake() {
+// scheduleUpdate updates the plan after a message.
+func (wr *writer) scheduleUpdate() {
 	switch {
 	case len(wr.node.view.Members()) < manyNodes:
-		wr.update()
+		wr.updatePlan()
 	case !wr.isWoken:
 		wr.isWoken = true
 		wr.after(busyUpdateEvery, func() {
 			wr.isWoken = false
-			wr.update()
+			wr.updatePlan()
 		})
 	}
 }
@@ -255,8 +255,8 @@ func (wr *writer) wake() {
 // backoff, so messages may overtake each other.
 func (wr *writer) sendMessage(node string, attempt int, receive func(to *writer)) {
 	w := wr.node.w
-	w.after(w.delay(), func() {
-		if to := wr.connect(node); to != nil && w.rnd.Float64() >= w.cfg.Loss {
+	w.after(w.drawDelay(), func() {
+		if to := wr.connectPeer(node); to != nil && w.rnd.Float64() >= w.cfg.Loss {
 			receive(to)
 		} else if attempt+1 < messageAttempts {
 			wr.after(tickEvery<<attempt, func() { wr.sendMessage(node, attempt+1, receive) })
@@ -264,26 +264,26 @@ func (wr *writer) sendMessage(node string, attempt int, receive func(to *writer)
 	})
 }
 
-// connect returns the writer of a node, or nil if that cannot respond.
-func (wr *writer) connect(node string) *writer {
+// connectPeer returns the writer of a node, or nil if that cannot respond.
+func (wr *writer) connectPeer(node string) *writer {
 	w := wr.node.w
 	to := wr.d.writers[w.Node(node)]
-	if to == nil || !to.exists() || to.node.paused || w.parted(wr.node.Host, to.node.Host) {
+	if to == nil || !to.exists() || to.node.paused || w.isPartitioned(wr.node.Host, to.node.Host) {
 		return nil
 	}
 	return to
 }
 
-// probe sends an empty request, unless one is in progress.
-func (wr *writer) probe() {
+// sendProbe sends an empty request, unless one is in progress.
+func (wr *writer) sendProbe() {
 	if wr.probing {
 		return
 	}
 	wr.probing = true
 	begin := wr.node.clock()
-	wr.d.post(wr, nil, probeTimeout, func(r response) {
+	wr.d.postSamples(wr, nil, probeTimeout, func(r response) {
 		wr.probing = false
 		wr.contact.NoteProbe(r.toProbeResult(), begin, wr.node.clock())
-		wr.update()
+		wr.updatePlan()
 	})
 }
