@@ -7,7 +7,7 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// performActions does what the roster wants done, and looks at the new View.
+// performActions performs the roster's pending actions, and runs a round if the View has changed.
 func (n *Node) performActions() {
 	for _, a := range n.roster.Take() {
 		n.performAction(a)
@@ -36,8 +36,8 @@ func (n *Node) performAction(a roster.Action) {
 			return
 		}
 		self := n.roster.Self()
-		self.Loans = roster.Loans{Seq: 1} // as EncodeMetadata has it
-		for _, p := range n.w.nodes {     // gossip: everybody hears, later
+		self.Loans = roster.Loans{Seq: 1} // as in EncodeMetadata
+		for _, p := range n.w.nodes {     // gossip reaches all nodes, with a delay
 			if p != n && p.alive && !n.w.faults.firewalled[p.Host] {
 				n.w.send(n, p, func() { p.mergeEntries(n, self) })
 			}
@@ -54,8 +54,8 @@ func (n *Node) performAction(a roster.Action) {
 	}
 }
 
-// mergeEntries takes in what another node tells. To a build that knows no loans nothing is
-// said of them, and it says nothing, of other nodes either.
+// mergeEntries merges the entries that another node has sent. An old build neither receives nor
+// forwards loans and other newer fields.
 func (n *Node) mergeEntries(from *Node, entries ...roster.Entry) {
 	if n.old || from.old {
 		entries = slices.Clone(entries)
@@ -85,7 +85,8 @@ func (n *Node) sendEntries(to *Node, a roster.Action) {
 	})
 }
 
-// requestProbe lets a peer try to reach a suspect: it knows, or it sends a letter.
+// requestProbe makes a peer check a suspect. The peer responds at once if it has recent contact,
+// and otherwise probes the suspect.
 func (n *Node) requestProbe(to *Node, a roster.Action) {
 	respond := func(reachable bool) {
 		n.w.send(to, n, func() {
@@ -125,7 +126,7 @@ func (w *World) findIncarnation(instance roster.Instance) *Node {
 	return nil
 }
 
-// serveRound lets the clock pass what has come, unless the lease has lapsed.
+// serveRound serves the slots that are due, unless the lease has lapsed.
 func (n *Node) serveRound() {
 	if !n.isRunning() || !n.lease.Use(n.clock()) {
 		return

@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// takeover is the time in which the targets of a sick node get an owner that works.
+// takeover is the time within which the targets of a faulty node get a working owner.
 const takeover = 90 * time.Second
 
-// A faultType makes one host sick, and leaves all targets in existence.
+// A faultType breaks hosts, while all targets continue to exist.
 type faultType struct {
 	name   string
 	inject func(w *World, hosts ...string)
@@ -97,11 +97,11 @@ func TestAFaultyNodeStandsAsideUntilItRecovers(t *testing.T) {
 				w.Run(70 * time.Second)
 				switch {
 				case !slices.Equal(w.ListAside(), []string{faulty}) || w.countSteps() != 1:
-					return fmt.Sprintf("%s is sick; %v stand aside after %d steps", faulty, w.ListAside(), w.countSteps())
+					return fmt.Sprintf("%s is faulty; %v stand aside after %d steps", faulty, w.ListAside(), w.countSteps())
 				case !w.Node(faulty).roster.IsReady():
-					return "the sick node is not ready"
+					return "the faulty node is not ready"
 				case w.countFalseDeaths() > deaths:
-					return "the sick node is still found dead"
+					return "the faulty node is still found dead"
 				}
 				return w.checkRecovery(from, 45*time.Second)
 			})
@@ -115,12 +115,12 @@ func TestSlotsAreLostWithoutStandingAside(t *testing.T) {
 		fault.inject(w, nodeName(0))
 		w.Run(2 * takeover)
 		if got := w.Tally(w.Now()-takeover, w.Now()-w.cfg.Interval); got.Missed == 0 {
-			t.Errorf("%s costs nothing: %s", fault.name, got)
+			t.Errorf("%s causes no missed slot: %s", fault.name, got)
 		}
 	}
 }
 
-// The first two flaps cost slots. Later ones cost nothing, nor does the return.
+// Only the first two flaps cost slots; later ones and the return do not.
 func TestAFlappingNodeStandsAside(t *testing.T) {
 	forEachSeed(t, 20, func(seed uint64) string {
 		w, rnd := newWatchedWorld(seed, nil)
@@ -173,7 +173,7 @@ func TestTargetsThatFailAtRandomMoveNothing(t *testing.T) {
 	})
 }
 
-// Several nodes fall ill at the same instant, so their announcements cross.
+// Several nodes fail at the same instant, so their announcements cross.
 func TestAtMostAThirdStandAsideAndTheQuorumHolds(t *testing.T) {
 	forEachSeed(t, 20, func(seed uint64) string {
 		w, rnd := newWatchedWorld(seed, func(c *Config, nodes int) { c.Quorum.Size = nodes - int(seed%3) })
@@ -202,7 +202,7 @@ func TestChangesWhileANodeIsFaultyCostNoExtraSlots(t *testing.T) {
 		w.Run(takeover)
 		from := w.Now()
 		switch rnd.IntN(4) {
-		case 0: // a rolling restart, which ends with the sick node
+		case 0: // a rolling restart, which ends with the faulty node
 			for _, host := range slices.Backward(hosts) {
 				w.Node(host).Leave()
 				w.Run(12 * time.Second)
@@ -227,7 +227,7 @@ func TestChangesWhileANodeIsFaultyCostNoExtraSlots(t *testing.T) {
 			w.Node(hosts[rnd.IntN(len(hosts))]).Kill()
 			w.Run(40 * time.Second)
 			return w.checkCrashBounds(from, detectionTime)
-		case 3: // the node is well but has not returned yet, and all others leave
+		case 3: // the node has recovered but not yet returned, and all others leave
 			w.Repair()
 			w.Run(2 * time.Second)
 			for _, host := range hosts[1:] {
@@ -239,7 +239,8 @@ func TestChangesWhileANodeIsFaultyCostNoExtraSlots(t *testing.T) {
 	})
 }
 
-// Illnesses, flaps, pauses, splits, crashes and planned changes follow each other in any order.
+// Host faults, flaps, pauses, partitions, crashes and planned changes follow each other in any
+// order.
 func TestClusterRecoversFromAnyMixOfFaults(t *testing.T) {
 	forEachSeed(t, 15, func(seed uint64) string {
 		w, rnd := newWatchedWorld(seed, nil)

@@ -5,32 +5,29 @@ import (
 	"time"
 )
 
-// What a process that ends without notice, or is stopped, may cost.
+// Bounds on the effects of a crash or pause.
 const (
-	// maxUnreported is how long before its end a node may have served slots and not
-	// have given a sign of life since: who finds it dead serves them again.
-	// Pulses come every 500 ms, and some are lost.
+	// maxUnreported is how long a node may have served slots after its last received pulse. Its
+	// successors serve these slots again. Pulses are sent every 500 ms, and some are lost.
 	maxUnreported = 2 * time.Second
 
-	// maxUndetectedPause is how long a process may be stopped without being found dead:
-	// what it served is not served again then.
+	// maxUndetectedPause is how long a process may be paused without being declared dead. Such a
+	// pause must not duplicate slots.
 	maxUndetectedPause = 2 * time.Second
 
-	// detectionTime is how long nobody may serve what was its share.
+	// detectionTime is how long the targets of a failed node may go unserved.
 	detectionTime = 5 * time.Second
 )
 
-// Blame returns the first slot between two times since the start that was
-// missed or doubled without an excuse, and why there is none; "" if there is
-// none such.
+// Blame describes the first missed or duplicated slot that no crash or pause explains, or returns
+// "". from and to are times since the start.
 //
-// A slot may be doubled if the first who served it was stopped or killed at
-// most unsaid after it, for long enough to be found dead, and the second is an
-// heir that did not know. It may be missed if its owner was stopped or killed
-// at most detection before it, and then only one of a key.
+// A slot may be duplicated by a successor if the first node to serve it was paused or killed within
+// maxUnreported, for long enough to be declared dead. A slot may be missed if a node was paused or
+// killed at most detectionTime before it, but only once per key and interruption.
 func (w *World) Blame(from, to time.Duration) string {
 	for i := range w.keys {
-		used := map[int]bool{} // ends that excused a missed slot of this key
+		used := map[int]bool{} // interruptions that already explain a missed slot of this key
 		for s := range w.slotsBetween(i, from, to) {
 			got := w.findSlotRecord(i, s)
 			switch {
@@ -42,7 +39,7 @@ func (w *World) Blame(from, to time.Duration) string {
 	return ""
 }
 
-// describeSlot says who served a slot of a key, and how long after its time.
+// describeSlot lists the nodes that served a slot of a key, with their delays.
 func (w *World) describeSlot(key int, slot time.Time) string {
 	got := w.findSlotRecord(key, slot)
 	text := fmt.Sprintf("slot %s of key %d was served %d times", slot.Sub(w.start), key, got.count)
@@ -76,8 +73,8 @@ func (w *World) allowMiss(s time.Time, used map[int]bool) bool {
 	return false
 }
 
-// Stale returns the first slot that a process served when it had been stopped
-// at its time, for long enough to notice, since a time; "" if there is none.
+// Stale describes the first slot that a process served after a pause although it was due earlier,
+// or returns "". It checks the pauses from since on that were long enough to notice.
 func (w *World) Stale(since time.Duration) string {
 	for _, e := range w.interruptions {
 		if e.woke.Sub(e.at) <= leaseTimeout+tickEvery || e.at.Sub(w.start) < since {

@@ -41,7 +41,7 @@ func TestACrashInALargeClusterLeavesAHoleOfIntervalAndTenSeconds(t *testing.T) {
 	killed, dead := w.Now(), w.Node(nodeName(nodes/2))
 	for i := range before {
 		if before[i] == dead.Name {
-			killed += time.Nanosecond // it has something to lose
+			killed += time.Nanosecond // the node owns a key
 		}
 	}
 	dead.Kill()
@@ -60,8 +60,8 @@ func TestACrashInALargeClusterLeavesAHoleOfIntervalAndTenSeconds(t *testing.T) {
 	}
 }
 
-// A node that starts again one second after kill -9 takes its own keys back by
-// a dated join; nobody else's keys move.
+// A node that restarts one second after kill -9 regains its keys by a planned join. No other keys
+// move.
 func TestARestartInPlaceIsADeathAndAJoin(t *testing.T) {
 	forEachSeed(t, 50, func(seed uint64) string {
 		w := New(healthyConfig(seed))
@@ -77,7 +77,6 @@ func TestARestartInPlaceIsADeathAndAJoin(t *testing.T) {
 	})
 }
 
-// A joiner that dies before its From was never there.
 func TestAJoinerThatDiesBeforeItsFromChangesNothing(t *testing.T) {
 	forEachSeed(t, 50, func(seed uint64) string {
 		w := New(healthyConfig(seed))
@@ -104,7 +103,7 @@ func TestAJoinerThatVanishesInItsLeadTimeIsACrash(t *testing.T) {
 	})
 }
 
-// Whoever dies in the lead time of a leaving, be it the leaver: it is a crash.
+// A death during the lead time of a leave is an ordinary crash, even if the leaving node dies.
 func TestACrashDuringALeadTimeHasSuccessors(t *testing.T) {
 	forEachSeed(t, 120, func(seed uint64) string {
 		w := New(healthyConfig(seed))
@@ -119,8 +118,8 @@ func TestACrashDuringALeadTimeHasSuccessors(t *testing.T) {
 	})
 }
 
-// A second process with a node's name serves nothing, and changes nothing for
-// the others, until the first one is gone.
+// A second process with a node's name serves no slots and does not affect the others until the
+// first one is gone.
 func TestTheSecondOfTwoNodesWithOneNameServesNothing(t *testing.T) {
 	forEachSeed(t, 50, func(seed uint64) string {
 		w := New(healthyConfig(seed))
@@ -143,7 +142,7 @@ func TestTheSecondOfTwoNodesWithOneNameServesNothing(t *testing.T) {
 	})
 }
 
-// A node whose clock is 30 s off sees the cluster and serves nothing.
+// A node whose clock is 30 s off sees the cluster but serves no slots.
 func TestANodeWithAWrongClockServesNothing(t *testing.T) {
 	forEachSeed(t, 30, func(seed uint64) string {
 		w := New(healthyConfig(seed))
@@ -161,10 +160,9 @@ func TestANodeWithAWrongClockServesNothing(t *testing.T) {
 	})
 }
 
-// Nodes are stopped for any time at any moment: while they serve, join or
-// leave, or while another one does; one of them, or two. What the woken ones
-// had served before is not served again but by who could not know, what they
-// had not served has heirs, and they serve nothing of before they woke.
+// One or two nodes are paused for a random time while they or other nodes serve, join or leave.
+// Successors take over their slots and repeat only unreported ones. A resumed node serves no slot
+// from before it resumed.
 func TestAPauseOfAnyLengthStaysWithinTolerances(t *testing.T) {
 	forEachSeed(t, 250, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 4))
@@ -173,7 +171,7 @@ func TestAPauseOfAnyLengthStaysWithinTolerances(t *testing.T) {
 		settled := w.startCluster(size)
 		randomMillis := func(ms int) time.Duration { return time.Duration(rnd.IntN(ms)) * time.Millisecond }
 		w.Run(randomMillis(12_000))
-		switch rnd.IntN(4) { // what else is going on
+		switch rnd.IntN(4) { // a concurrent change
 		case 0:
 			w.Start("joiner")
 			w.Run(randomMillis(7000))
@@ -204,7 +202,7 @@ func TestAPauseOfAnyLengthStaysWithinTolerances(t *testing.T) {
 	})
 }
 
-// One node is stopped: the hole is that of a crash.
+// A pause of one node leaves the same gap as a crash.
 func TestAPauseLeavesAHoleOfIntervalAndFiveSeconds(t *testing.T) {
 	forEachSeed(t, 100, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 5))

@@ -29,9 +29,9 @@ const (
 	Broken              // all requests get an internal error
 )
 
-// A Delivery makes the nodes of a World scrape one series for each key and deliver the samples
-// to a strict receiver. The decisions are those of packages order and handover. The code that
-// carries them out is modelled:
+// A Delivery makes the nodes of a World scrape one series for each key and deliver the samples to a
+// strict receiver. Packages order and handover make the decisions. The code that carries them out
+// is modelled:
 //
 //	scraper.go   metrics/scrape: scrapes, holds and commits
 //	queue.go     deliver: positions, the gate, requests and backoff

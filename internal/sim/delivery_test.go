@@ -144,7 +144,8 @@ func TestChangesDuringAnOutageLoseNoSample(t *testing.T) {
 	}, 99, 240)
 }
 
-// A node that stands aside keeps its backlog, which has to stay in order with those of its peers.
+// A node that stands aside keeps its backlog, which must stay in order with the backlogs of its
+// peers.
 func TestSteppingAsideDuringAnOutageLosesNoSample(t *testing.T) {
 	playSeeds(t, budget{seeds: 20, divisor: 2}, func(seed uint64) string {
 		r := newDeliveryRun(seed, nil)
@@ -245,8 +246,9 @@ func TestNoQueueWaitsWithAHealthyReceiver(t *testing.T) {
 	})
 }
 
-// playFaultyNode ends an outage in which a node with a backlog has got a lasting fault. It returns
-// the time that the other nodes need to catch up, and the first sample that is lost without excuse.
+// playFaultyNode ends an outage in which a node with a backlog has developed a lasting fault. It
+// returns the time that the other nodes need to catch up, and the first loss that the fault does
+// not explain.
 func playFaultyNode(seed uint64, fault string) (catchUp time.Duration, loss string) {
 	r := newDeliveryRun(seed, nil)
 	faulty := r.pickServing()

@@ -2,7 +2,7 @@ package sim
 
 import "time"
 
-// An event is something that happens at a time.
+// An event is a function that is scheduled for a virtual time.
 type event struct {
 	at     int64 // Unix ns
 	serial int   // keeps events of one instant in order
@@ -13,8 +13,8 @@ func (e event) isBefore(f event) bool {
 	return e.at < f.at || e.at == f.at && e.serial < f.serial
 }
 
-// eventHeap is a heap with the earliest event on top. It does what container/heap
-// does without an allocation per event.
+// An eventHeap has the earliest event on top. Unlike container/heap, it does not allocate per
+// event.
 type eventHeap []event
 
 func (h *eventHeap) push(e event) {
@@ -30,7 +30,7 @@ func (h *eventHeap) push(e event) {
 	}
 }
 
-// pop takes the earliest event of a heap that has one.
+// pop removes the earliest event. The heap must not be empty.
 func (h *eventHeap) pop() event {
 	list := *h
 	top, last := list[0], len(list)-1
@@ -51,13 +51,13 @@ func (h *eventHeap) pop() event {
 	}
 }
 
-// after does f in d.
+// after schedules f to run after d.
 func (w *World) after(d time.Duration, f func()) {
 	w.serial++
 	w.events.push(event{at: w.now.Add(max(d, 0)).UnixNano(), serial: w.serial, do: f})
 }
 
-// Run lets d pass.
+// Run advances the virtual time by d.
 func (w *World) Run(d time.Duration) {
 	end := w.now.Add(d)
 	for len(w.events) > 0 && w.events[0].at <= end.UnixNano() {

@@ -50,13 +50,14 @@ func (w *World) refreshDiscovery() {
 	}
 }
 
-// BlockTargets makes that part of a host's connections to targets fail.
+// BlockTargets makes a fraction of a host's connections to targets fail.
 func (w *World) BlockTargets(host string, rate float64) { w.faults.failureRate[host] = rate }
 
-// BlockInbound makes all connections from peers to a host fail. Those that it opens work.
+// BlockInbound makes all connections from peers to a host fail. Its outbound connections still
+// work.
 func (w *World) BlockInbound(host string) { w.faults.firewalled[host] = true }
 
-// Disconnect takes the whole network of the hosts away, and lets d pass.
+// Disconnect cuts the hosts off the network, runs for d, and reconnects them.
 func (w *World) Disconnect(d time.Duration, hosts ...string) {
 	for _, host := range hosts {
 		w.offline[host], w.faults.failureRate[host] = true, 1

@@ -9,7 +9,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/script"
 )
 
-// playOrShrink plays h. One that breaks a law is shrunk and described.
+// playOrShrink plays h. If h violates a property, it returns the shrunk history with its error.
 func playOrShrink(h History) string {
 	if Play(h) == nil {
 		return ""
@@ -26,8 +26,8 @@ func TestPropertiesHoldInRandomHistories(t *testing.T) {
 	}, 1571, 1981) // shrunk in testdata/slept.txt and testdata/gap.txt
 }
 
-// Beyond the weather in which nothing is lost, false deaths heal and dates are
-// moved; two views do not last.
+// With high delay and loss, false deaths are corrected, effective times are postponed, and the
+// Views converge.
 func TestDegradedNetworkConverges(t *testing.T) {
 	forEachSeed(t, 40, func(seed uint64) string {
 		c := healthyConfig(seed)
@@ -38,7 +38,7 @@ func TestDegradedNetworkConverges(t *testing.T) {
 	})
 }
 
-// What becomes of some histories, slot by slot.
+// The transcripts in testdata list the result slot by slot.
 func TestStoredHistories(t *testing.T) {
 	script.Run(t, "testdata/*.txt", func(t *testing.T) func(script.Command) string {
 		return func(c script.Command) string {
@@ -64,7 +64,6 @@ func TestAHistoryIsReadBack(t *testing.T) {
 	}
 }
 
-// A history is shrunk to what fails.
 func TestShrinkKeepsFailingSteps(t *testing.T) {
 	h := RandomHistory(healthyConfig(3), 4, 30)
 	fails := func(h History) bool {

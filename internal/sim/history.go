@@ -9,41 +9,40 @@ import (
 	"time"
 )
 
-// A History is weather and what happens in it. Steps that make no sense where
-// they stand, such as killing who does not run, do nothing; so any part of a
-// History is one too.
+// A History is a network configuration and a sequence of steps. A step that does not apply, such as
+// killing a stopped node, is ignored, so any subsequence is also a valid History.
 type History struct {
 	Config Config
-	Nodes  int // that run and are settled when it begins
+	Nodes  int // the size of the initial, settled cluster
 	Steps  []Step
 }
 
-// A Step is one thing that happens.
+// A Step is one event of a History.
 type Step struct {
 	Do   Action
 	Node string        // host: start, usurp, leave, kill, vanish, pause; several, with commas: cut, mute
 	For  time.Duration // wait, pause
 }
 
-// An Action says what happens in a Step.
+// An Action is the type of a Step.
 type Action string
 
-// Deeds.
+// Actions.
 const (
 	Start  Action = "start"  // a node joins, or comes back after it was stopped
 	Usurp  Action = "usurp"  // a process on another host takes the node's name
 	Leave  Action = "leave"  // SIGTERM
 	Kill   Action = "kill"   // SIGKILL; its connections are reset
-	Vanish Action = "vanish" // the host is gone; nothing answers
+	Vanish Action = "vanish" // the host disappears; connections time out
 	Pause  Action = "pause"  // SIGSTOP, and SIGCONT later
-	Cut    Action = "cut"    // the nodes and all others do not hear each other
-	Mute   Action = "mute"   // the others do not hear the nodes
+	Cut    Action = "cut"    // the nodes are partitioned from all others
+	Mute   Action = "mute"   // messages from the nodes to the others are lost
 	Heal   Action = "heal"   // ends cuts
 	Wait   Action = "wait"   // time passes
-	Settle Action = "settle" // cuts end, and time passes until the laws of a settled cluster hold
+	Settle Action = "settle" // cuts end, and time passes until the cluster must have settled
 )
 
-// settleTime is how long a cluster may take to see itself as one again.
+// settleTime is how long a cluster may take to converge.
 const settleTime = 40 * time.Second
 
 // String returns the history as text that ParseHistory reads.
@@ -112,7 +111,7 @@ func ParseHistory(text string) (History, error) {
 			}
 		}
 		if !slices.Contains(allActions, s.Do) {
-			return History{}, fmt.Errorf("read %q: no such deed", line)
+			return History{}, fmt.Errorf("read %q: unknown action", line)
 		}
 		h.Steps = append(h.Steps, s)
 	}
@@ -122,8 +121,8 @@ func ParseHistory(text string) (History, error) {
 	return h, nil
 }
 
-// RandomHistory draws a history of n nodes and some steps. In between it
-// settles.
+// RandomHistory returns a random history of at least the given number of steps. The cluster settles
+// after every few steps.
 func RandomHistory(c Config, nodes, steps int) History {
 	rnd := rand.New(rand.NewPCG(c.Seed, 2))
 	h := History{Config: c, Nodes: nodes}
@@ -146,8 +145,8 @@ func RandomHistory(c Config, nodes, steps int) History {
 	return h
 }
 
-// drawPause draws the length of a pause, up to two minutes: mostly about as long
-// as a process may be stopped unnoticed, by itself or by others.
+// drawPause returns a random pause of up to two minutes. Most are near the thresholds at which the
+// process or its peers notice a pause.
 func drawPause(rnd *rand.Rand) time.Duration {
 	switch rnd.IntN(4) {
 	case 0:
@@ -159,14 +158,13 @@ func drawPause(rnd *rand.Rand) time.Duration {
 	}
 }
 
-// drawAction draws what happens: mostly what happens mostly.
+// drawAction returns a random action, weighted towards the common ones.
 func drawAction(rnd *rand.Rand) Action {
 	list := []Action{Start, Start, Start, Leave, Leave, Leave, Kill, Kill, Vanish, Pause, Cut, Mute, Usurp}
 	return list[rnd.IntN(len(list))]
 }
 
-// Shrink returns a part of h that still fails, from which no single step can
-// be taken away.
+// Shrink returns a subsequence of h that still fails, and from which no single step can be removed.
 func Shrink(h History, fails func(History) bool) History {
 	for at := 0; at < len(h.Steps); {
 		less := h

@@ -22,7 +22,7 @@ func (w *World) newLineCounter(lag time.Duration) lineCounter {
 // countLines returns how many lines each source has.
 func (l *lineCounter) countLines() int { return int(l.w.now.Sub(l.w.start) / lineEvery) }
 
-// recordArrivals counts the arrival of the lines of a key from one number up to before another.
+// recordArrivals counts the arrival of a key's lines in [from, to).
 func (l *lineCounter) recordArrivals(key, from, to int) {
 	for len(l.arrived[key]) < to {
 		l.arrived[key] = append(l.arrived[key], 0)
@@ -32,14 +32,14 @@ func (l *lineCounter) recordArrivals(key, from, to int) {
 	}
 }
 
-// Wrong returns the first line that has not arrived, or more than so many times; ""
-// if there is none. The latest lines do not count.
+// Wrong describes the first line that is missing or has arrived more than most times, or returns
+// "". It ignores the lines that may still be in transit.
 func (l *lineCounter) Wrong(most int) string {
 	end := l.countLines() - int(l.lag/lineEvery)
 	for i, lines := range l.arrived {
 		for line := range end {
 			if line >= len(lines) || lines[line] == 0 || lines[line] > most {
-				return fmt.Sprintf("line %d of key %d, of %s, has not arrived as it should: %v", line, i,
+				return fmt.Sprintf("line %d of key %d, of %s, is missing or duplicated: %v", line, i,
 					time.Duration(line)*lineEvery, lines[max(min(line, len(lines))-4, 0):min(line+12, len(lines))])
 			}
 		}
@@ -47,7 +47,7 @@ func (l *lineCounter) Wrong(most int) string {
 	return ""
 }
 
-// Doubled returns how many lines of one log have arrived more than once, at most.
+// Doubled returns the largest number of duplicated lines in one log.
 func (l *lineCounter) Doubled() (most int) {
 	for _, lines := range l.arrived {
 		doubled := 0

@@ -11,11 +11,11 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// changeLoans lets some nodes take loans of keys that there are, and give some up, as soon as
-// they may. It returns how many of them did.
+// changeLoans makes random nodes acquire and release loans, with the shortest lead time. It returns
+// the number of accepted changes.
 func (w *World) changeLoans(rnd *rand.Rand) (lending int) { return w.changeLoansIn(rnd, 5*time.Second) }
 
-// changeLoansIn is lend with another time until that counts.
+// changeLoansIn is like changeLoans with the given lead time.
 func (w *World) changeLoansIn(rnd *rand.Rand, ahead time.Duration) (lending int) {
 	serving := w.listServing()
 	for range 1 + rnd.IntN(len(serving)) {
@@ -80,7 +80,7 @@ func TestLoansMissAndDoubleNothing(t *testing.T) {
 		}
 		w.Run(20 * time.Second)
 		if lending == 0 {
-			return "nobody lent anything"
+			return "no loan was accepted"
 		}
 		return w.checkExactlyOnce(settled)
 	})
@@ -104,7 +104,7 @@ func TestOnlyKeysOfTheChangedNodeMoveBesideLoans(t *testing.T) {
 			default:
 				n.Leave()
 			}
-			w.Run(90 * time.Second) // those that are gone are forgotten meanwhile
+			w.Run(90 * time.Second) // departed nodes expire meanwhile
 			after := w.Owners()
 			if before == nil || after == nil {
 				return w.checkAgreement()
@@ -154,8 +154,8 @@ func TestPartsOfAPartitionLendAndFindOneViewAgain(t *testing.T) {
 	})
 }
 
-// A node joins whose build knows no loans, and leaves or dies. It tells others of
-// others. No loan counts while it serves, and none comes back when it is forgotten.
+// A node without loan support joins, forwards entries of other nodes, and leaves or dies. No loan
+// applies while it serves, and none returns when its entry expires.
 func TestANodeWithoutLoanSupportEndsLoans(t *testing.T) {
 	forEachSeed(t, 30, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 9))
@@ -168,13 +168,13 @@ func TestANodeWithoutLoanSupportEndsLoans(t *testing.T) {
 		}
 		w.Start("old")
 		w.runUpTo(rnd, 12*time.Second)
-		w.Start("new") // beside it, so that some hear of one by the other
+		w.Start("new") // so that some nodes learn of one through the other
 		for range 5 {
 			w.Run(3 * time.Second)
 			w.changeLoans(rnd)
 		}
 		if n := w.countLoans(); n > 0 {
-			return fmt.Sprintf("%d loans beside a node that knows none", n)
+			return fmt.Sprintf("%d loans although a node does not support them", n)
 		}
 		kill := seed%2 == 0
 		if kill {
@@ -184,7 +184,7 @@ func TestANodeWithoutLoanSupportEndsLoans(t *testing.T) {
 		}
 		w.Run(100 * time.Second)
 		if w.countLoans() > 0 || w.changeLoans(rnd)+w.changeLoans(rnd) == 0 {
-			return "loans do not begin anew"
+			return "old loans have returned, or new ones are rejected"
 		}
 		w.Run(20 * time.Second)
 		if kill {
@@ -194,12 +194,11 @@ func TestANodeWithoutLoanSupportEndsLoans(t *testing.T) {
 	})
 }
 
-// Two nodes cannot talk to each other, so that each hears of the other's loans by the
-// one between them, who may know none and passes on none. Loans have the date that the
-// adviser gives them.
+// Two nodes receive each other's loans only through a third, which drops them if it has an old
+// build. Loans have the adviser's lead time.
 func TestIndirectlyConnectedNodesMissAndDoubleNothing(t *testing.T) {
 	for _, old := range []bool{false, true} {
-		t.Run(fmt.Sprintf("the one between them is old: %t", old), func(t *testing.T) {
+		t.Run(fmt.Sprintf("the third node is old: %t", old), func(t *testing.T) {
 			forEachSeed(t, 40, func(seed uint64) string {
 				rnd := rand.New(rand.NewPCG(seed, 9))
 				w := New(healthyConfig(seed))
@@ -212,12 +211,12 @@ func TestIndirectlyConnectedNodesMissAndDoubleNothing(t *testing.T) {
 				}
 				w.Run(11 * time.Second)
 				if failure := w.checkExactlyOnce(settled); failure != "" {
-					return "while they cannot talk: " + failure
+					return "during the partition: " + failure
 				}
 				w.Cut(nil)
 				w.Run(20 * time.Second)
 				if lending := w.changeLoans(rnd) + w.changeLoans(rnd); !old && lending == 0 {
-					return "nobody lends when all can talk again"
+					return "no loan was accepted after the partition"
 				}
 				w.Run(10 * time.Second)
 				return w.checkExactlyOnce(settled)
@@ -226,8 +225,7 @@ func TestIndirectlyConnectedNodesMissAndDoubleNothing(t *testing.T) {
 	}
 }
 
-// Nodes are upgraded one by one from a build that knows no loans, and lend as soon
-// as they may.
+// Nodes are upgraded one by one from a build without loans, and acquire loans as soon as possible.
 func TestARollingUpgradeToLoansMissesAndDoublesNothing(t *testing.T) {
 	playSeeds(t, budget{seeds: 15, divisor: 2}, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 9))
@@ -250,7 +248,7 @@ func TestARollingUpgradeToLoansMissesAndDoublesNothing(t *testing.T) {
 			w.runUpTo(rnd, 12*time.Second)
 		}
 		if lending == 0 {
-			return "nobody lends after the upgrade"
+			return "no loan was accepted after the upgrade"
 		}
 		w.Run(20 * time.Second)
 		return w.checkExactlyOnce(settled)
@@ -281,12 +279,12 @@ func TestARollingRestartGivesEveryKeyBack(t *testing.T) {
 	})
 }
 
-// What a node had when it died it takes again, but not after a short life: its loans
-// may be what it dies of.
+// A node regains its loans after a crash, unless it ran only briefly: the loans may be the cause of
+// the crash.
 func TestLoansComeBackAfterACrashOnce(t *testing.T) {
 	playSeeds(t, budget{seeds: 5, divisor: 4}, func(seed uint64) string {
 		c := healthyConfig(seed)
-		c.Loss = 0 // see takeBack in package roster
+		c.Loss = 0 // a lost message may keep the roster from restoring the loans
 		w := New(c)
 		w.startCluster(3)
 		n := w.Node("node-1")
@@ -328,8 +326,8 @@ func TestLoansConvergeOnDegradedNetwork(t *testing.T) {
 	})
 }
 
-// Messages are up to two seconds late, and one in twenty is lost. Loans have the date that the
-// adviser gives them.
+// Messages are up to two seconds late, and one in twenty is lost. Loans have the adviser's lead
+// time.
 func TestLoansOnDegradedNetworkMissAndDoubleNothing(t *testing.T) {
 	playSeeds(t, budget{seeds: 15, divisor: 2}, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 9))

@@ -168,7 +168,8 @@ func (s *logSource) saveCheckpoints() {
 	})
 }
 
-// sendMessage delivers a message twice, or not at all. A process that has stopped receives none.
+// sendMessage sends a message twice; either copy may be lost. A process that has stopped receives
+// none.
 func (s *logSource) sendMessage(node string, m handover.Message) {
 	to, data := s.w.Node(node), handover.Encode([]handover.Message{m})
 	for range 2 {

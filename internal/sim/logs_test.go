@@ -10,7 +10,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/ownership"
 )
 
-// churnNodes has nodes come and go at random, as stop says.
+// churnNodes starts random nodes, and stops others by calling stop.
 func (w *World) churnNodes(rnd *rand.Rand, times int, stop func(*Node)) {
 	for range times {
 		host := nodeName(rnd.IntN(5))
@@ -35,11 +35,11 @@ func (w *World) countServing() (count int) {
 	return count
 }
 
-// Each line of a log arrives once, whoever reads it while nodes come and go.
+// Each line of a log arrives exactly once while nodes join and leave.
 func TestPlannedChangesLoseAndDoubleNoLine(t *testing.T) {
 	forEachSeed(t, 30, func(seed uint64) string {
 		c := healthyConfig(seed)
-		c.Loss = 0 // or a new node may find nobody, and read as the only one
+		c.Loss = 0 // otherwise a new node may find no peer, and read all logs
 		w := New(c)
 		logs := w.ReadLogs()
 		w.startCluster(3)
@@ -48,8 +48,8 @@ func TestPlannedChangesLoseAndDoubleNoLine(t *testing.T) {
 	})
 }
 
-// The heirs of a killed node lose no line that the source still has. They read again
-// what was sent since the last copy of the cursor.
+// The successors of a killed node lose no line that the source still has. They repeat the lines
+// since the last checkpoint.
 func TestAKilledNodeLosesNoLine(t *testing.T) {
 	forEachSeed(t, 30, func(seed uint64) string {
 		c := healthyConfig(seed)

@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// seedOptions selects the seeds that the laws play.
+// seedOptions selects the seeds that the property tests play.
 type seedOptions struct {
-	count  int    // SIM_N; 0: each law's default
+	count  int    // SIM_N; 0: each test's default
 	only   uint64 // SIM_SEED
 	single bool   // SIM_SEED is set
 }
@@ -45,13 +45,13 @@ func parseSeedOptions(count, seed string) (o seedOptions, err error) {
 	return o, nil
 }
 
-// A budget is the number of seeds of one law.
+// A budget is the number of seeds of one property test.
 type budget struct {
 	seeds   int // without SIM_N; a tenth of them with -short
-	divisor int // of SIM_N; above 1 for expensive laws, so that SIM_N=2000 takes under 30 CPU minutes in all
+	divisor int // of SIM_N; above 1 for expensive tests, so that SIM_N=2000 takes under 30 CPU minutes in all
 }
 
-// listSeeds returns the seeds of a law: 1 to n, then the regression seeds above n.
+// listSeeds returns the seeds of a test: 1 to n, then the regression seeds above n.
 func (o seedOptions) listSeeds(b budget, short bool, regressions []uint64) []uint64 {
 	n := b.seeds
 	switch {
@@ -74,15 +74,14 @@ func (o seedOptions) listSeeds(b budget, short bool, regressions []uint64) []uin
 	return seeds
 }
 
-// forEachSeed plays a law with n seeds, SIM_N seeds, or only SIM_SEED; play returns an error
-// text, or "". The regression seeds have failed before and are played in every run
-// without SIM_SEED.
+// forEachSeed calls play with n seeds, SIM_N seeds, or only SIM_SEED; play returns an error text,
+// or "". The regression seeds have failed before and are played in every run without SIM_SEED.
 func forEachSeed(t *testing.T, n int, play func(seed uint64) string, regressions ...uint64) {
 	t.Helper()
 	playSeeds(t, budget{seeds: n, divisor: 1}, play, regressions...)
 }
 
-// playSeeds is each for an expensive law, which plays only a part of SIM_N.
+// playSeeds is like forEachSeed for an expensive test, which plays only a part of SIM_N.
 func playSeeds(t *testing.T, b budget, play func(seed uint64) string, regressions ...uint64) {
 	t.Helper()
 	t.Parallel()
@@ -114,7 +113,7 @@ func TestSeedsFollowTheEnvironment(t *testing.T) {
 	f("", "-1", false, `SIM_SEED is "-1"; want an unsigned integer`)
 }
 
-// healthyConfig is the weather in which planned changes lose nothing.
+// healthyConfig returns a network on which planned changes must be lossless.
 func healthyConfig(seed uint64) Config {
 	return Config{
 		Seed: seed, Delay: 200 * time.Millisecond, Loss: 0.01, Skew: 50 * time.Millisecond,
@@ -134,8 +133,8 @@ func (w *World) startCluster(n int) (settled time.Duration) {
 
 func nodeName(i int) string { return fmt.Sprintf("node-%d", i) }
 
-// checkExactlyOnce returns what is wrong with the slots between a time and the last
-// interval, each of which is to be served once, and with what nodes see.
+// checkExactlyOnce returns an error text unless the nodes agree, and every slot between from and
+// the last interval was served exactly once.
 func (w *World) checkExactlyOnce(from time.Duration) string {
 	if got := w.Tally(from, w.Now()-w.cfg.Interval); got.Missed+got.Doubled > 0 || got.Slots == 0 {
 		return got.String()
@@ -150,8 +149,8 @@ func (w *World) checkAgreement() string {
 	return "no agreement: " + w.describeStages()
 }
 
-// checkCrashBounds returns what is wrong after ends without notice: slots without an
-// excuse, and holes of more than the interval and what is allowed besides.
+// checkCrashBounds returns an error text if the nodes disagree, a missed or duplicated slot is
+// unexplained, or a gap exceeds the interval plus extraGap.
 func (w *World) checkCrashBounds(from, extraGap time.Duration) string {
 	end := w.Now() - w.cfg.Interval
 	if failure := w.Blame(from, end); failure != "" {

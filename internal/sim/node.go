@@ -14,13 +14,13 @@ const (
 	tickEvery      = 250 * time.Millisecond
 	pulseEvery     = 500 * time.Millisecond
 	healEvery      = 5 * time.Second
-	leaseTimeout   = 1500 * time.Millisecond // a pause that a process notices
+	leaseTimeout   = 1500 * time.Millisecond // a process notices a longer pause
 	witnessTimeout = 500 * time.Millisecond  // of a witness that tries to reach a suspect
 	redialTime     = 20 * time.Millisecond
 	never          = 1000 * time.Hour
 )
 
-// A Node is one life of a node: a process on a host.
+// A Node is one incarnation of a node: a process on a host.
 type Node struct {
 	Name, Host string
 
@@ -28,25 +28,25 @@ type Node struct {
 	roster    *roster.Roster
 	instance  roster.Instance
 	skew      time.Duration
-	old       bool     // its build knows neither loans nor fetch keys
+	old       bool     // its build supports neither loans nor fetch keys
 	alive     bool     // the process exists
-	departed  bool     // it has ended as it should
+	departed  bool     // it has left gracefully
 	paused    bool     // it is stopped by a signal
 	starved   bool     // it is paused, and its input is buffered
 	buffered  []func() // input that arrived while it was starved
 	view      owner.View
 	agenda    *schedule.Agenda
 	lease     *schedule.Lease
-	changes   int               // of the roster, when the agenda was last asked
-	stage     roster.Stage      // when it was last looked at
-	alarm     int               // number of the wake-up that counts
+	changes   int               // of the roster, at the agenda's last turn
+	stage     roster.Stage      // at the last check
+	alarm     int               // sequence number of the current wake-up
 	peers     map[string]string // name -> address, remembered on disk
 	seeds     []string          // hosts to join
 	watching  map[roster.Instance]bool
-	linked    int       // changes of the roster, when lifelines were looked after
-	linkedAt  time.Time // when that was
+	linked    int       // changes of the roster at the last update of the lifelines
+	linkedAt  time.Time // the time of that update
 	announced time.Time // when its last announcement of moves arrives
-	round     int       // of healing
+	round     int       // calls of reconnectPeer
 	version   int       // of its labels
 	monitor   monitor
 	pods      podWatches
@@ -54,11 +54,11 @@ type Node struct {
 
 func addrOf(host string) string { return host + ":1" }
 
-// Start begins a life of the node that is called like its host. It knows the
-// addresses of running nodes and joins once it is ready.
+// Start starts a node that is named after its host. It uses the running nodes as seeds and joins
+// once it is ready.
 func (w *World) Start(host string) *Node { return w.StartAs(host, host) }
 
-// StartAs begins a life of the node called name.
+// StartAs is like Start for a node with the given name.
 func (w *World) StartAs(name, host string) *Node {
 	skew := time.Duration(0)
 	if w.cfg.Skew > 0 {
@@ -81,7 +81,7 @@ func (w *World) startWith(name, host string, skew time.Duration) *Node {
 	return n
 }
 
-// addNode puts a process there that knows nobody.
+// addNode creates a process that has no peers yet.
 func (w *World) addNode(name, host string, skew time.Duration) *Node {
 	n := &Node{
 		Name: name, Host: host, w: w, alive: true, skew: skew,
@@ -118,8 +118,7 @@ func (n *Node) isRunning() bool { return n.alive && !n.paused }
 // clock is the node's own clock.
 func (n *Node) clock() time.Time { return n.w.now.Add(n.skew) }
 
-// runEvery does f again and again while the process exists. Ticks of different
-// nodes fall at different times.
+// runEvery calls f periodically while the process runs. Each timer has a random phase.
 func (n *Node) runEvery(d time.Duration, f func()) {
 	var again func()
 	again = func() {
@@ -137,8 +136,8 @@ func (n *Node) runEvery(d time.Duration, f func()) {
 
 const lifelinesEvery = time.Second
 
-// tick is a turn of the membership's loop: it withdraws if it was stopped, lets
-// the roster act, and keeps the lifelines that it wants.
+// tick is one iteration of the membership loop. It fences the node after a pause, ticks the roster
+// and updates the lifelines.
 func (n *Node) tick() {
 	if n.lease.Lapsed(n.clock()) {
 		n.roster.Fence(n.clock(), n.lease.Served())
@@ -151,7 +150,7 @@ func (n *Node) tick() {
 	}
 }
 
-// keepLifelines opens and drops lifelines as the roster wants.
+// keepLifelines opens and closes lifelines to match the peers that the roster watches.
 func (n *Node) keepLifelines() {
 	want := map[roster.Instance]bool{}
 	for _, e := range n.roster.Watched() {
@@ -174,7 +173,7 @@ func (n *Node) keepLifelines() {
 	}
 }
 
-// Leave asks the node to stop gracefully.
+// Leave starts a graceful shutdown.
 func (n *Node) Leave() {
 	if n.isRunning() {
 		n.roster.Leave(n.clock())
@@ -182,7 +181,7 @@ func (n *Node) Leave() {
 	}
 }
 
-// Kill ends the process without a word. Peers see their lifelines break.
+// Kill ends the process abruptly. Peers see their lifelines break.
 func (n *Node) Kill() {
 	n.alive = false
 	n.w.interruptions = append(n.w.interruptions, interruption{n, n.w.now, n.w.now.Add(never)})
@@ -194,7 +193,7 @@ func (n *Node) Kill() {
 	}
 }
 
-// Vanish ends the process with its host: nothing answers.
+// Vanish ends the process together with its host, so connections are not reset.
 func (n *Node) Vanish() {
 	n.w.offline[n.Host] = true
 	n.Kill()
@@ -276,8 +275,8 @@ func (n *Node) sendPulses() {
 	n.w.watchers[n.instance] = kept
 }
 
-// reconnectPeer exchanges entries with one remembered peer that is missing, or with a
-// seed while nobody is there.
+// reconnectPeer syncs with one remembered peer that is missing, or with a seed if the node has no
+// live peers.
 func (n *Node) reconnectPeer() {
 	list := n.roster.Living(n.clock())
 	living := make(map[string]bool, len(list))
@@ -286,7 +285,7 @@ func (n *Node) reconnectPeer() {
 	}
 	n.round++
 	var missing []*Node
-	for _, to := range n.w.nodes { // in order, for the sake of repeatability
+	for _, to := range n.w.nodes { // in a deterministic order
 		addr := addrOf(to.Host)
 		remembered := n.peers[to.Name] == addr || len(living) == 0 && slices.Contains(n.seeds, to.Host)
 		if remembered && !living[addr] && n.w.byAddr[addr] == to {
@@ -298,7 +297,7 @@ func (n *Node) reconnectPeer() {
 	}
 }
 
-// syncRoster exchanges everything that is known, both ways.
+// syncRoster exchanges all roster entries in both directions.
 func (n *Node) syncRoster(to *Node) {
 	mine, sent := n.roster.Entries(), n.w.now
 	n.w.sendRequest(n, to, func() {
@@ -314,7 +313,7 @@ func (n *Node) syncRoster(to *Node) {
 	})
 }
 
-// Settled places n nodes that have known each other for long.
+// Settled starts n nodes as a cluster that converged long ago.
 func (w *World) Settled(n int) {
 	var entries []roster.Entry
 	for i := range n {

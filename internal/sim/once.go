@@ -8,30 +8,30 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// pollEvery is the time between two looks at who does what.
+// pollEvery is the time between two checks of task ownership.
 const pollEvery = 25 * time.Millisecond
 
-// Duties lets the nodes of a World do a task for each of its keys: to pass on numbered
-// items of a source that keeps them, as fast as a log has lines. The state of a task is the
-// number of the next item.
+// Duties makes the nodes of a World run a task for each of its keys. A task forwards numbered
+// items, one per lineEvery, from a source that retains them. Its state is the number of the next
+// item.
 type Duties struct {
 	lineCounter
 	workers       map[*Node]*taskWorker
 	killed        map[*Node]bool
-	disks         map[string]map[owner.Key]int // what a host remembers of its own work
-	unsent        map[string][]func()          // of that, what arrives only if the host runs again
-	unowned       int                          // looks at which a task was nobody's
-	multiplyOwned int                          // or of several nodes
+	disks         map[string]map[owner.Key]int // the cursors that each host has stored
+	unsent        map[string][]func()          // queued deliveries, which complete only if the host restarts
+	unowned       int                          // polls at which a task had no owner
+	multiplyOwned int                          // polls at which a task had several owners
 }
 
-// A taskWorker is one node's part.
+// A taskWorker runs the tasks of one node.
 type taskWorker struct {
 	agenda  *once.Agenda
 	changes int                // of the roster, at the last turn
-	runs    map[owner.Key]bool // and is not ending
+	runs    map[owner.Key]bool // tasks that are running and not stopping
 }
 
-// Work has the tasks done from now on.
+// Work starts running the tasks.
 func (w *World) Work() *Duties {
 	d := &Duties{
 		lineCounter: w.newLineCounter(20 * time.Second), workers: map[*Node]*taskWorker{}, killed: map[*Node]bool{},
@@ -51,13 +51,14 @@ func (w *World) Work() *Duties {
 	return d
 }
 
-// Kill ends a process without a word.
+// Kill ends a process abruptly.
 func (d *Duties) Kill(n *Node) {
 	d.killed[n] = true
 	n.Kill()
 }
 
-// pollNode is a turn of a node. One that has left goes on until it has handed over.
+// pollNode advances the tasks of a node. A node that has left continues until it has handed them
+// over.
 func (d *Duties) pollNode(n *Node) {
 	k := d.workers[n]
 	if k == nil {
@@ -82,14 +83,14 @@ func (d *Duties) pollNode(n *Node) {
 		k.changes = n.roster.Changes()
 		d.performActs(n, k.agenda.Turn(n.clock(), d.w.viewOf(n.roster), changed))
 	}
-	for _, key := range d.w.keys { // in order, for the sake of repeatability
+	for _, key := range d.w.keys { // in a deterministic order
 		if k.runs[key] {
 			d.forwardItems(n, key)
 		}
 	}
 }
 
-// performActs does what an agenda wants.
+// performActs performs the actions of a node's agenda.
 func (d *Duties) performActs(n *Node, acts []once.Act) {
 	k := d.workers[n]
 	for _, a := range acts {
@@ -104,7 +105,7 @@ func (d *Duties) performActs(n *Node, acts []once.Act) {
 			delete(k.runs, a.Key)
 			d.finishTask(n, a.Key)
 		case once.Send:
-			for range 2 { // notes may come twice
+			for range 2 { // messages may be duplicated
 				to := d.w.Node(a.Peer)
 				d.w.send(n, to, func() {
 					if d.workers[to] != nil {
@@ -116,7 +117,8 @@ func (d *Duties) performActs(n *Node, acts []once.Act) {
 	}
 }
 
-// finishTask tells the agenda that a task has stopped, once that is written and the process runs.
+// finishTask reports the end of a task to the agenda, once its items are written and the process is
+// running.
 func (d *Duties) finishTask(n *Node, key owner.Key) {
 	d.w.after(writeTime, func() {
 		switch {
@@ -131,7 +133,7 @@ func (d *Duties) finishTask(n *Node, key owner.Key) {
 
 func encodeCursor(next int) []byte { return binary.LittleEndian.AppendUint64(nil, uint64(next)) }
 
-// forwardItems passes on the items that there are.
+// forwardItems forwards the available items of a task.
 func (d *Duties) forwardItems(n *Node, key owner.Key) {
 	from, to := d.disks[n.Host][key], d.countLines()
 	if from >= to {
@@ -140,7 +142,7 @@ func (d *Duties) forwardItems(n *Node, key owner.Key) {
 	d.disks[n.Host][key] = to
 	arrive := func() { d.recordArrivals(d.w.index[key], from, to) }
 	d.w.after(ackTime, func() {
-		if d.killed[n] && d.workers[n].agenda.Ours(key) { // what it had handed over its next process sends
+		if d.killed[n] && d.workers[n].agenda.Ours(key) { // the host's next process sends the queued items
 			d.unsent[n.Host] = append(d.unsent[n.Host], arrive)
 			return
 		}
@@ -149,7 +151,7 @@ func (d *Duties) forwardItems(n *Node, key owner.Key) {
 	})
 }
 
-// countOwners counts tasks that are not one node's.
+// countOwners counts the tasks that do not have exactly one owner.
 func (d *Duties) countOwners() {
 	for _, key := range d.w.keys {
 		owners := 0

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// While nodes come and go as planned, a task is one node's at every instant, and each of
-// its items is passed on once.
+// During planned changes a task has one owner at every instant, and each of its items is forwarded
+// once.
 func TestPlannedChangesLeaveEachTaskToOneNode(t *testing.T) {
 	playSeeds(t, budget{seeds: 10, divisor: 2}, func(seed uint64) string {
 		c := healthyConfig(seed)
@@ -21,11 +21,11 @@ func TestPlannedChangesLeaveEachTaskToOneNode(t *testing.T) {
 			return failure
 		}
 		return tasks.Wrong(1)
-	}, 787, 952) // the heir leaves a moment later
+	}, 787, 952) // the successor leaves a moment later
 }
 
-// Nodes are killed and stopped while others come and go. Settled, each task is one
-// node's; no item is lost, and what was passed on shortly before an end comes again at most.
+// Nodes are killed and paused while others join and leave. Once settled, each task has one owner.
+// No item is lost, but items forwarded shortly before an interruption may be repeated.
 func TestTasksOfKilledAndPausedNodesResume(t *testing.T) {
 	playSeeds(t, budget{seeds: 12, divisor: 2}, func(seed uint64) string {
 		c := healthyConfig(seed)
@@ -56,12 +56,12 @@ func TestTasksOfKilledAndPausedNodesResume(t *testing.T) {
 	}, 412, 543)
 }
 
-// Shared returns how often tasks were not one node's since it was last asked; "": never.
+// Shared returns an error text unless each task has had exactly one owner since the previous call.
 func (d *Duties) Shared() string {
 	unowned, multiplyOwned := d.unowned, d.multiplyOwned
 	d.unowned, d.multiplyOwned = 0, 0
 	if unowned+multiplyOwned == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%d times a task was nobody's, %d times several nodes had it", unowned, multiplyOwned)
+	return fmt.Sprintf("%d times a task had no owner, %d times several nodes had it", unowned, multiplyOwned)
 }

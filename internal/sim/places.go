@@ -76,7 +76,7 @@ func (n *Node) startWatching() {
 	n.SetSharing(n.w.places.shares && !n.old)
 }
 
-// becomeReady tells the roster that the node is ready, once it has listed the pods that it watches.
+// becomeReady marks the node ready once it has listed the pods that it watches.
 func (n *Node) becomeReady() {
 	if n.w.cfg.Hosts == 0 {
 		n.roster.Ready(n.clock())

@@ -15,7 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/long"
 )
 
-// newPlacedWorld returns six settled nodes, and the time since which they are.
+// newPlacedWorld returns six settled nodes, and the time at which they settled.
 func newPlacedWorld(seed uint64, l owner.Locality, shares bool) (*World, time.Duration) {
 	c := healthyConfig(seed)
 	c.Hosts = 12
@@ -128,7 +128,8 @@ func TestSharedDiscoveryIsSwitchedByReloadsWithoutAGap(t *testing.T) {
 	})
 }
 
-// The nodes are replaced by those of an older build, or of one without shared discovery, and back.
+// The nodes are rolled back to an older build, or to a configuration without shared discovery, and
+// forward again.
 func TestSharedDiscoveryIsRolledBackWithoutAGap(t *testing.T) {
 	playSeeds(t, budget{seeds: 4, divisor: 20}, func(seed uint64) string {
 		w, settled := newPlacedWorld(seed, owner.LocalityZone, true)

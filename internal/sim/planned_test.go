@@ -61,8 +61,7 @@ func TestScalingUpAndDownMissesAndDoublesNothing(t *testing.T) {
 	})
 }
 
-// A quorum of all nodes but one costs nothing while they are restarted one by
-// one.
+// The nodes are restarted one by one, so the quorum always holds.
 func TestPlannedChangesWithAQuorumOfAllButOneMissAndDoubleNothing(t *testing.T) {
 	forEachSeed(t, 24, func(seed uint64) string {
 		c := healthyConfig(seed)
@@ -78,7 +77,7 @@ func TestPlannedChangesWithAQuorumOfAllButOneMissAndDoubleNothing(t *testing.T) 
 	})
 }
 
-// Below the quorum nobody serves before the deadline, on which all agree.
+// All nodes must agree on the deadline.
 func TestNoSlotIsServedBelowTheQuorumBeforeTheDeadline(t *testing.T) {
 	forEachSeed(t, 30, func(seed uint64) string {
 		c := healthyConfig(seed)

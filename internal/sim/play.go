@@ -10,30 +10,30 @@ import (
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 )
 
-// A historyRun is a History on its way.
+// A historyRun is a History in progress.
 type historyRun struct {
 	*World
 	settled time.Duration   // when the cluster was last settled
 	woken   time.Duration   // when the last pause ends
-	owners  []string        // of each key, then
-	changed map[string]bool // nodes to which something happened since
-	actions map[Action]bool // that were done since
+	owners  []string        // of each key when the cluster was last settled
+	changed map[string]bool // nodes that a step has affected since
+	actions map[Action]bool // performed since
 }
 
-// Play plays h and returns the first law that it breaks, or nil:
+// Play plays h and returns an error for the first property that it violates:
 //
 //   - settled: all nodes name the same owner of each key, which serves each
-//     slot once, in storms but for false deaths, which heal;
-//   - only starts and leaves, in calm weather: no slot missed, none doubled;
-//   - crashes and pauses, in calm weather: none but those that Blame excuses,
-//     and a woken node serves nothing of before it woke;
-//   - one crash: no hole longer than the interval and five seconds;
-//   - no partition or pause: not seen as two clusters for over ten seconds;
-//   - only keys of or to nodes to which something happened move.
+//     slot once, except for temporary false deaths on a degraded network;
+//   - only starts and leaves, on a healthy network: no slot missed, none doubled;
+//   - crashes and pauses, on a healthy network: only the slots that Blame allows,
+//     and a resumed node serves no slot from before it resumed;
+//   - one crash: no gap longer than the interval and five seconds;
+//   - no partition or pause: Views differ for ten seconds at most;
+//   - keys move only from or to nodes that a step has affected.
 func Play(h History) error { return playInto(h, nil) }
 
-// Transcript returns what becomes of h: its steps, the stages of the nodes, and
-// at the end the slots that were not served once and in time.
+// Transcript plays h and returns its steps, the stages of the nodes, and the slots that were not
+// served exactly once and on time.
 func Transcript(h History) string {
 	var b strings.Builder
 	b.WriteString(strings.SplitAfterN(h.String(), "\n", 2)[0])
@@ -43,7 +43,7 @@ func Transcript(h History) string {
 	return b.String()
 }
 
-// playInto plays h and writes it down if there is a transcript.
+// playInto plays h, and writes to transcript unless that is nil.
 func playInto(h History, transcript *strings.Builder) error {
 	p := &historyRun{World: New(h.Config)}
 	for i := range h.Nodes {
@@ -72,8 +72,8 @@ func playInto(h History, transcript *strings.Builder) error {
 	return nil
 }
 
-// listSlots notes every slot that was not served once and in time since the
-// cluster was settled.
+// listSlots traces every slot that was not served exactly once and on time since the cluster was
+// settled.
 func (p *historyRun) listSlots() {
 	if p.trace == nil {
 		return
@@ -89,17 +89,16 @@ func (p *historyRun) listSlots() {
 	p.trace(p.Tally(p.settled, end).String())
 }
 
-// maxSplit is how long a cluster may be seen as two.
+// maxSplit is how long the nodes' Views may differ.
 const maxSplit = 10 * time.Second
 
-// markSettled takes note of a settled cluster.
+// markSettled starts a new period for checkProperties.
 func (p *historyRun) markSettled() {
 	p.settled = p.Now() - p.cfg.Interval
 	p.changed, p.actions = map[string]bool{}, map[Action]bool{}
 	p.Split()
 }
 
-// applyStep lets s happen.
 func (p *historyRun) applyStep(s Step) {
 	n := p.Node(s.Node)
 	runs := n != nil && n.isRunning()
@@ -139,7 +138,7 @@ func (p *historyRun) applyStep(s Step) {
 	p.changed[s.Node] = true
 }
 
-// stopNode stops n in the way that s says.
+// stopNode applies a Leave, Kill, Vanish or Pause step to n.
 func (p *historyRun) stopNode(s Step, n *Node) {
 	switch s.Do {
 	case Leave:
@@ -154,7 +153,7 @@ func (p *historyRun) stopNode(s Step, n *Node) {
 	}
 }
 
-// partitionNetwork cuts the network. Everybody may be touched by it.
+// partitionNetwork applies a Cut or Mute step, which may affect any node.
 func (p *historyRun) partitionNetwork(s Step) {
 	some := map[string]bool{}
 	for _, host := range strings.Split(s.Node, ",") {
@@ -174,8 +173,8 @@ func (p *historyRun) countRunning() int {
 	return count
 }
 
-// awaitOwners returns Owners. In a storm nodes are found dead by mistake at any
-// moment, the present one too: then it lets the time pass that healing may take.
+// awaitOwners returns Owners. On a degraded network a node may be falsely declared dead at any
+// moment, so it then waits up to maxSplit for agreement.
 func (p *historyRun) awaitOwners() []string {
 	owners := p.Owners()
 	for end := p.Now() + maxSplit; owners == nil && !p.isNetworkHealthy() && p.Now() < end; owners = p.Owners() {
@@ -184,7 +183,7 @@ func (p *historyRun) awaitOwners() []string {
 	return owners
 }
 
-// checkProperties checks the laws since the cluster was last settled.
+// checkProperties checks the period since the cluster was last settled.
 func (p *historyRun) checkProperties() error {
 	before, owners := p.owners, p.awaitOwners()
 	if owners == nil {
@@ -207,7 +206,7 @@ func (p *historyRun) checkProperties() error {
 	case p.isNetworkHealthy() && crash && len(p.changed) == 1 && all.Hole > p.cfg.Interval+5*time.Second+2*p.cfg.Skew:
 		return fmt.Errorf("one crash, and: %s", all)
 	case (planned || crash) && split > maxSplit:
-		return fmt.Errorf("seen as two clusters for %s", split)
+		return fmt.Errorf("the Views differed for %s", split)
 	case violation != "":
 		return errors.New(violation)
 	case moved != "":
@@ -217,7 +216,7 @@ func (p *historyRun) checkProperties() error {
 	return nil
 }
 
-// findNeedlessMove names keys that moved between nodes to which nothing happened.
+// findNeedlessMove describes a key that moved between two unaffected nodes, or returns "".
 func (p *historyRun) findNeedlessMove(before, after []string) string {
 	for i := range before {
 		if before[i] != after[i] && !p.changed[before[i]] && !p.changed[after[i]] {
@@ -236,12 +235,13 @@ func (p *historyRun) hasAnyAction(actions ...Action) bool {
 	return false
 }
 
-// isNetworkHealthy reports whether the weather is such that planned changes lose nothing.
+// isNetworkHealthy reports whether delay, loss and skew are low enough for planned changes to be
+// lossless.
 func (p *historyRun) isNetworkHealthy() bool {
 	return p.cfg.Delay <= 200*time.Millisecond && p.cfg.Loss <= 0.01 && p.cfg.Skew <= 50*time.Millisecond
 }
 
-// describeStages returns how far each running node is.
+// describeStages lists the stage and digest of each live node.
 func (w *World) describeStages() string {
 	var list []string
 	for _, n := range w.Alive() {

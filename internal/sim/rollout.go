@@ -9,8 +9,8 @@ import (
 	"github.com/divvy-collector/divvy/fleet/schedule"
 )
 
-// A rollout has the version of the labels that new processes get, and the served slots whatever
-// their labels were.
+// A rollout has the version of the labels that new processes get, and the served slots across all
+// versions.
 type rollout struct {
 	version int
 	slots   map[int][]time.Time // by target

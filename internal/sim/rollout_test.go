@@ -65,7 +65,7 @@ func TestRolloutsOfLabelsKeepOneSlotInEachInterval(t *testing.T) {
 	})
 }
 
-// The law above needs both the fetch keys and the announcement of moves.
+// The property above needs both the fetch keys and the announcement of moves.
 func TestRolloutsOfLabelsLeaveGapsWithoutFetchKeysOrAnnouncements(t *testing.T) {
 	t.Parallel()
 	for _, fetchKeys := range []bool{false, true} {

@@ -55,7 +55,7 @@ func checkDetection(t *testing.T, w *World, victims []*Node, limit time.Duration
 	}
 	took := w.Now() - start
 	w.Run(5 * time.Second)
-	t.Logf("seed %d: %d deaths known after %s, with %d letters", w.cfg.Seed, len(victims), took, w.requests-requests)
+	t.Logf("seed %d: %d deaths known after %s, with %d requests", w.cfg.Seed, len(victims), took, w.requests-requests)
 	for _, n := range survivors {
 		if c := n.roster.Counts(n.clock()); c.Deaths != len(victims) || c.FalseDeaths > 0 {
 			return fmt.Sprintf("%s counts %+v after %d deaths", n.Name, c, len(victims))
@@ -120,7 +120,7 @@ func TestIdleTrafficOfANodeDoesNotGrowBeyondSixteenNodes(t *testing.T) {
 	}
 	for _, nodes := range []int{17, 32, 100} {
 		if lifelines, requests := measure(nodes); lifelines > maxLifelines || requests > maxRequests {
-			t.Errorf("%d nodes: %d lifelines and %g letters each; 16 nodes: %d and %g", nodes, lifelines, requests, maxLifelines, maxRequests)
+			t.Errorf("%d nodes: %d lifelines and %g requests each; 16 nodes: %d and %g", nodes, lifelines, requests, maxLifelines, maxRequests)
 		}
 	}
 }

@@ -29,7 +29,7 @@ type target struct {
 type scraper struct {
 	*writer
 	targets     []target
-	driver      *ownership.Driver[int, struct{}] // its items are indexes of targets; see observe
+	driver      *ownership.Driver[int, struct{}] // its items are indexes of targets; see currentDriver
 	uncommitted []*sample
 }
 
@@ -142,7 +142,7 @@ func (s *scraper) awaitDelivery(i int, deadline time.Time) {
 	}
 }
 
-// releaseTargets ends all holds, and gives up all targets of a node that has left.
+// releaseTargets ends all holds, and releases all targets of a node that has left.
 func (s *scraper) releaseTargets() {
 	d := s.currentDriver()
 	for i := range s.targets {

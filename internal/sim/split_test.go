@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// A network that falls into two parts: each serves everything; mended, they see
-// one cluster within 30 s.
+// Each side of a partition serves all targets. After healing, the sides converge within 30 s.
 func TestPartsOfAPartitionServeEverythingAndFindOneViewAgain(t *testing.T) {
 	forEachSeed(t, 30, func(seed uint64) string {
 		w := New(healthyConfig(seed))
@@ -25,8 +24,8 @@ func TestPartsOfAPartitionServeEverythingAndFindOneViewAgain(t *testing.T) {
 	})
 }
 
-// checkHealing mends the network. It returns what is wrong unless all agree within
-// 30 s, no slot is missed meanwhile, and all is well from then on.
+// checkHealing ends the partition. It returns an error text unless all nodes agree within 30 s, no
+// slot is missed meanwhile, and later slots are served exactly once.
 func (w *World) checkHealing() string {
 	reconnected := w.Now()
 	w.Cut(nil)
@@ -42,8 +41,8 @@ func (w *World) checkHealing() string {
 	return w.checkExactlyOnce(healed)
 }
 
-// Any node may not hear any other, one way or both: every slot is served by
-// somebody, from soon after the cut on, and mended, all is well again.
+// Any link may fail in one or both directions. From shortly after the cut, every slot is served at
+// least once, and the cluster recovers after healing.
 func TestAPartitionOfAnyShapeMissesNothingAndHeals(t *testing.T) {
 	forEachSeed(t, 60, func(seed uint64) string {
 		rnd := rand.New(rand.NewPCG(seed, 6))

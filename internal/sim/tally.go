@@ -9,10 +9,10 @@ import (
 	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
-// A Tally is what became of the slots of a stretch of time.
+// A Tally summarises the slots of a period.
 type Tally struct {
 	Slots, Missed, Doubled, Late int
-	Hole                         time.Duration // longest time between two serves of a key
+	Hole                         time.Duration // longest gap between two served slots of a key
 }
 
 func (t Tally) String() string {
@@ -24,7 +24,7 @@ func (w *World) Tally(from, to time.Duration) Tally {
 	return w.TallyOf(from, to, func(*Node) bool { return true })
 }
 
-// TallyOf counts the slots as the nodes that ok accepts served them.
+// TallyOf is like Tally, but considers only the nodes for which ok returns true.
 func (w *World) TallyOf(from, to time.Duration, ok func(*Node) bool) Tally {
 	var t Tally
 	for i := range w.keys {
@@ -66,7 +66,7 @@ func (w *World) slotsBetween(key int, from, to time.Duration) iter.Seq[time.Time
 	}
 }
 
-// findSlotRecord returns who served a slot of a key.
+// findSlotRecord returns the record of a slot of a key, which is empty if the slot was not served.
 func (w *World) findSlotRecord(key int, slot time.Time) *slotRecord {
 	if n := w.slotIndex(slot); n < len(w.served[key]) {
 		return &w.served[key][n]
@@ -74,12 +74,11 @@ func (w *World) findSlotRecord(key int, slot time.Time) *slotRecord {
 	return &slotRecord{}
 }
 
-// Agreed reports whether every running node names the same owner of every key,
-// who serves.
+// Agreed reports whether all running nodes name the same serving owner for every key.
 func (w *World) Agreed() bool { return w.Owners() != nil }
 
-// Owners returns the name of every key's owner, or nil if nodes disagree or
-// somebody does not serve what it owns.
+// Owners returns the name of every key's owner, or nil if nodes disagree or an owner is not
+// serving.
 func (w *World) Owners() []string {
 	var owners []string
 	serving := map[string]bool{}

@@ -13,7 +13,7 @@ const (
 	batchRecords = 25 // of one call to a taker
 )
 
-// A transfer moves the records of a process to peers. Its queues send nothing meanwhile.
+// A transfer moves the records of a process to peers. Its queues are suspended meanwhile.
 type transfer struct {
 	relays  bool
 	taker   string                    // the peer that has stored records last
@@ -66,7 +66,7 @@ func (wr *writer) suspendQueues(relays bool, then func()) {
 	})
 }
 
-// startRelay begins to send through a peer if the plan says so.
+// startRelay starts sending through a peer if the plan requires it.
 func (wr *writer) startRelay() {
 	if len(wr.takers) > 0 && wr.transfer == nil && !wr.stopping && wr.node.w.now.After(wr.relayAfter) {
 		wr.suspendQueues(true, wr.relayRecords)

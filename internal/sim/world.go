@@ -1,29 +1,28 @@
-// Package sim plays histories of a cluster: many nodes, each with a real
-// roster.Roster and real owner arithmetic, over a modelled network with delays,
-// losses, partitions and skewed clocks, in virtual time. Everything is drawn
-// from one seed, so a failure is repeated by its seed.
+// Package sim simulates a cluster in virtual time. Each node has a real roster.Roster and uses the
+// real package owner, over a modelled network with delays, losses, partitions and skewed clocks.
+// All randomness comes from one seed, so the seed reproduces a failure.
 //
-// What is modelled: delivery of messages, and lifelines and what they tell of a
-// failure. Gossip is left out but for announcements, which it loses as it likes.
-// What is real: every decision, of the roster as of the clock of slots.
+// Message delivery, lifelines and their failure detection are modelled. Of gossip, only
+// announcements are modelled, and they may be lost. All decisions are made by the real roster and
+// slot scheduler.
 //
-// A History is a Config and a list of Steps. Its text can be read back, so one
-// that fails is shrunk, printed and kept as a file of testdata.
+// A History is a Config and a list of Steps. It has a text form, so a failing one can be shrunk,
+// printed and stored in testdata.
 //
-// The promises about slots, and what proves each:
+// The properties, and the tests that check them:
 //
-//	settled: one owner of each key, who serves     Play: Owners, after every settle
-//	planned changes miss and double nothing        TestPlannedChanges…, TestARollingRestart…, TestScaling…
+//	settled: each key has one serving owner       Play: Owners, after every settle
+//	planned changes miss and double no slot        TestPlannedChanges…, TestARollingRestart…, TestScaling…
 //	  five of 20 at a time, also short of CPU      TestRestartingFiveOfTwenty…, TestShortStarvation…
 //	  all nodes at once                            TestReplacingAllNodes…
 //	  in storms two views last 10 s at most        TestDegradedNetworkConverges
 //	a crash: interval + 5 s, its own keys          TestACrashLeaves…
-//	  among 1,000: + 10 s                          TestACrashAmongAThousand…
+//	  among 1,000: + 10 s                          TestACrashInALargeCluster…
 //	a third of 500 vanishes: known in 5 s          TestVanishedThird…
 //	idle traffic is constant beyond 16 nodes       TestIdleTraffic…
-//	only keys of or to a changed node move         Play: moved; TestACrashAmongAThousand…
+//	only keys of or to a changed node move         Play: findNeedlessMove; TestACrashInALargeCluster…
 //	partitions: all is served, one view in 30 s    TestPartsOfAPartition…, TestAPartitionOfAnyShape…
-//	pauses: heirs, nothing stale                   TestAPause…, and Blame says what may be doubled
+//	pauses: successors take over, no stale slot    TestAPause…; Blame bounds the duplicates
 //	wait-for-size                                  TestNoSlotIsServedBelowTheQuorum…, TestPlannedChangesWithAQuorum…
 //	a crash in a lead time                         TestACrashDuringALeadTime…
 //	a joiner that dies before its From             TestAJoinerThat…
@@ -31,18 +30,18 @@
 //	two nodes with one name                        TestTheSecondOfTwoNodesWithOneName…
 //	a clock 30 s off                               TestANodeWithAWrongClock…
 //	any of these, one after the other              TestPropertiesHoldInRandomHistories
-//	two that cannot talk, and one between them     TestTwoThatCannotTalk…
+//	two nodes connected only through a third       TestIndirectlyConnectedNodes…
 //	loans: all of the above while keys are lent    Test…Loan…
-//	  and beside nodes that know none
+//	  and with nodes that do not support loans
 //	rollouts of labels: one slot in each interval  TestRolloutsOfLabels…
 //	  upgrades and rollbacks keep every slot       TestUpgradeAndRollback…
 //	zones and hosts: rollouts and crashes          TestRolloutsOfALocality…, TestTheLossOfAZone…
 //	shared discovery: the same, two watchers       TestSharedDiscovery…, TestAMillionTargets…
-//	a sick node: a working owner within 90 s       TestASickNode…, TestAFlappingNode…
-//	  a shared fault moves nothing                 TestAFaultOfAllNodes…, TestTargetsThatFailAtRandom…
+//	a faulty node: a working owner within 90 s     TestAFaultyNode…, TestAFlappingNode…
+//	  a shared fault moves no target               TestAFaultOfAllNodes…, TestTargetsThatFailAtRandom…
 //	  a third at most, and never the quorum        TestAtMostAThird…
 //	  any mix of faults: all return                TestClusterRecoversFromAnyMixOfFaults
-//	  restarts, rollouts and crashes meanwhile     TestChangesWhileANodeIsSick…
+//	  restarts, rollouts and crashes meanwhile     TestChangesWhileANodeIsFaulty…
 //	logs: planned changes lose and double no line  TestPlannedChangesLoseAndDoubleNoLine
 //	  nor do bursts of changes, or rollouts        TestBurstsOfChanges…, TestRolloutsOfLabelsLose…
 //	  a crash doubles seconds and loses none       TestAKilledNodeLosesNoLine
@@ -52,12 +51,12 @@
 //	  but they do without barriers                 TestSamplesAreLostWithoutBarriers
 //	  large clusters drain during restarts         TestBacklogsDrainInOrder…
 //	  a healthy receiver: no queue waits           TestNoQueueWaitsWithAHealthyReceiver
-//	  one sick node: 30 s of delay at most         TestOneSickNode…
+//	  one faulty node: 30 s of delay at most       TestOneFaultyNode…
 //	  a node that is cut from the receiver relays  TestABlockedNode…
 //	  any faults: no deadlock                      TestAllQueuesDrainAfterAnyFaults
 //
-// Staleness markers are not modelled: that moves and partitions mark nothing is
-// proven in metrics/scrape and by real processes (e2e).
+// Staleness markers are not modelled. Tests in metrics/scrape and e2e check that moves and
+// partitions produce none.
 package sim
 
 import (
@@ -73,17 +72,17 @@ import (
 	"github.com/divvy-collector/divvy/fleet/schedule"
 )
 
-// Config describes the weather of a World and the work that is shared out.
+// Config describes the network and the targets of a World.
 type Config struct {
 	Seed     uint64
 	Delay    time.Duration // greatest delay of a message; each draws its own
-	Loss     float64       // part of the messages that is lost
+	Loss     float64       // fraction of the messages that is lost
 	Skew     time.Duration // greatest offset of a node's clock
 	Keys     int           // targets
 	Interval time.Duration // between two slots of a target
 	Quorum   owner.Quorum
 
-	FetchKeys  bool // targets have fetch keys, which all but the old nodes know
+	FetchKeys  bool // targets have fetch keys, which all but the old nodes support
 	StandAside bool // all but the old nodes look for their own faults
 
 	Hosts int // the Kubernetes nodes that the targets run on, in three zones; 0: targets have no place
@@ -97,11 +96,11 @@ type World struct {
 	now      time.Time
 	events   eventHeap
 	serial   int
-	requests int                    // requests that nodes have sent
-	nodes    []*Node                // every life that there was
-	byAddr   map[string]*Node       // the youngest life at an address
-	cut      func(a, b string) bool // whether b does not hear a
-	offline  map[string]bool        // hosts that are gone
+	requests int                    // the number that nodes have sent
+	nodes    []*Node                // all incarnations, including ended ones
+	byAddr   map[string]*Node       // the latest incarnation at an address
+	cut      func(a, b string) bool // reports whether messages from a to b are lost
+	offline  map[string]bool        // hosts that have vanished or are disconnected
 	keys     []owner.Key
 	index    map[owner.Key]int // of keys
 	entries  []schedule.Entry
@@ -113,35 +112,34 @@ type World struct {
 
 	delivery *Delivery // nil: there is none
 
-	interruptions []interruption              // of processes, without notice
-	watchers      map[roster.Instance][]*Node // who keeps a lifeline to a life
+	interruptions []interruption              // crashes and pauses
+	watchers      map[roster.Instance][]*Node // the nodes that keep a lifeline to an incarnation
 	rings         map[uint64]owner.View       // one View for each set of names
 
-	old   map[string]bool // names of nodes whose build knows no loans
-	trace func(string)    // takes what happens; nil: nobody listens
+	old   map[string]bool // names of nodes whose build does not support loans
+	trace func(string)    // receives the trace; may be nil
 
 	agreed time.Time     // when all nodes had the same digest
-	split  time.Duration // longest time that they had not
+	split  time.Duration // longest time for which the digests differed
 }
 
-// An interruption is when a process was stopped or killed.
+// An interruption is a pause or crash of a process.
 type interruption struct {
 	node     *Node
-	at, woke time.Time // woke is far away if it never did
+	at, woke time.Time // woke is in the far future after a crash
 }
 
-// slotRecord is how often a slot was served, and by whom the first few times, and
-// when.
+// A slotRecord counts how often a slot was served, with the first few nodes and times.
 type slotRecord struct {
 	count int
 	by    [4]*Node
 	at    [4]time.Time
 }
 
-// countDetailed returns how many of the serves are known in full.
+// countDetailed returns the number of valid elements in by and at.
 func (s *slotRecord) countDetailed() int { return min(s.count, len(s.by)) }
 
-// filterNodes returns those by nodes that ok accepts.
+// filterNodes returns the record restricted to the nodes for which ok returns true.
 func (s *slotRecord) filterNodes(ok func(*Node) bool) slotRecord {
 	var some slotRecord
 	for i, n := range s.by[:s.countDetailed()] {
@@ -182,7 +180,7 @@ func New(cfg Config) *World {
 	return w
 }
 
-// traceEvent tells what happens to who listens.
+// traceEvent adds a line to the trace, if there is one.
 func (w *World) traceEvent(text string) {
 	if w.trace != nil {
 		w.trace(text)
@@ -192,7 +190,7 @@ func (w *World) traceEvent(text string) {
 // Now returns the world's time since its start.
 func (w *World) Now() time.Duration { return w.now.Sub(w.start) }
 
-// send does f at node to unless the message is lost on the way from node from.
+// send runs f on the receiving node after a delay, unless the message is lost.
 func (w *World) send(from, to *Node, f func()) {
 	if to == nil || w.isBlocked(from.Host, to.Host) || w.rnd.Float64() < w.cfg.Loss {
 		return
@@ -212,7 +210,7 @@ func (w *World) sendRequest(from, to *Node, f func()) {
 	})
 }
 
-// isBlocked reports whether host b does not hear host a.
+// isBlocked reports whether messages from host a to host b are lost.
 func (w *World) isBlocked(a, b string) bool { return w.offline[a] || w.offline[b] || w.cut(a, b) }
 
 // isPartitioned reports whether no connection between two hosts can work.
@@ -234,7 +232,7 @@ func (w *World) Cut(f func(a, b string) bool) {
 	w.cut = f
 }
 
-// Node returns the youngest life at a host, or nil.
+// Node returns the latest incarnation on a host, or nil.
 func (w *World) Node(host string) *Node { return w.byAddr[addrOf(host)] }
 
 // Alive returns the nodes whose process exists, in the order of their start.
@@ -248,8 +246,7 @@ func (w *World) Alive() []*Node {
 	return list
 }
 
-// viewOf returns the View of a node. Views with the same names share a ring, but
-// for its loans.
+// viewOf returns the View of a node. Views with the same names share a ring, except for loans.
 func (w *World) viewOf(r *roster.Roster) owner.View {
 	return w.ringOf(r.Members()).WithLoans(r.Loans()).WithTopology(w.places.topology)
 }
@@ -269,10 +266,10 @@ func (w *World) ringOf(members []owner.Member) owner.View {
 	return ring.With(members...).WithQuorum(w.cfg.Quorum)
 }
 
-// slotIndex returns the number of the slot that a time is, counted from the start.
+// slotIndex returns the number of intervals from the start to s.
 func (w *World) slotIndex(s time.Time) int { return int(s.Sub(w.start) / w.cfg.Interval) }
 
-// recordServed notes that n serves a slot now.
+// recordServed records that n serves a slot now.
 func (w *World) recordServed(n *Node, d schedule.Due) {
 	if d.Slot.Before(w.start) || !n.hasDiscovered(w.index[d.Key]) || !n.monitor.recordScrape(w.index[d.Key]) {
 		return
@@ -289,7 +286,7 @@ func (w *World) recordServed(n *Node, d schedule.Due) {
 	slot.count++
 }
 
-// compareDigests notes now and then whether all nodes that run see the same cluster.
+// compareDigests periodically checks whether all running nodes have the same digest.
 func (w *World) compareDigests() {
 	var first *Node
 	same := !slices.ContainsFunc(w.nodes, func(n *Node) bool {
@@ -308,8 +305,8 @@ func (w *World) compareDigests() {
 	w.after(tickEvery, w.compareDigests)
 }
 
-// Split returns the longest time, since it was last asked, in which not all
-// running nodes saw the same cluster.
+// Split returns the longest time for which the digests of running nodes differed, since its
+// previous call.
 func (w *World) Split() time.Duration {
 	d := w.split
 	w.agreed, w.split = w.now, 0

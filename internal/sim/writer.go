@@ -29,7 +29,7 @@ type writer struct {
 	tracker     *order.Tracker
 	contact     order.Contact
 	probing     bool
-	timer       int // number of the update timer that counts
+	timer       int // sequence number of the current update timer
 
 	living   map[string]bool // the nodes that are not known to be dead
 	livingAt int             // the changes of the roster for which that holds
@@ -43,7 +43,7 @@ type writer struct {
 	waited       time.Duration
 }
 
-// handleRound passes the slots that have come at a node to its scraper.
+// handleRound passes a node's round to its scraper.
 func (d *Delivery) handleRound(n *Node, round schedule.Round) {
 	if d.writers[n] == nil {
 		d.openWriter(n)
@@ -234,7 +234,7 @@ func (wr *writer) sendOrderMessage(m order.Message, nodes []string) {
 }
 
 // manyNodes is the size of a cluster from which one update covers the messages of busyUpdateEvery.
-// A real coordinator also combines those that arrive during an update.
+// A real coordinator also combines the messages that arrive during an update.
 const manyNodes = 17
 
 // scheduleUpdate updates the plan after a message.
