@@ -45,7 +45,7 @@ func (a *Process) Validate() error {
 	return nil
 }
 
-func (a Process) config() (sd.Config, error) {
+func (a Process) buildConfig() (sd.Config, error) {
 	return &process.Config{
 		Every: a.RefreshInterval, Join: args.Targets(a.Join), Dir: a.Labels.Dir, Executable: a.Labels.Executable,
 		CommandLine: a.Labels.CommandLine, User: a.Labels.User, UID: a.Labels.UID, Container: a.Labels.Container, CGroup: a.Labels.CGroup,
@@ -87,7 +87,7 @@ func (a *ConsulAgent) Validate() error {
 	return errors.Join(errs...)
 }
 
-func (a ConsulAgent) config() (sd.Config, error) {
+func (a ConsulAgent) buildConfig() (sd.Config, error) {
 	client := config.HTTPClientConfig{FollowRedirects: true, EnableHTTP2: true, TLSConfig: a.TLS.Prometheus()}
 	if a.Username != "" {
 		client.BasicAuth = &config.BasicAuth{Username: a.Username, Password: config.Secret(a.Password)}
