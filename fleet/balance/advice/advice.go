@@ -11,9 +11,9 @@
 // The adviser is not a coordinator: it keeps no essential state, a partly applied plan is valid,
 // and two concurrent advisers cause extra moves but no missed slot.
 //
-// Invariant: no target moves during another change or within a minute of one, or while nodes have
-// different Views or configurations. Beyond 16 nodes, a tenth of them may be joining, leaving or
-// silent, and the plan leaves these out.
+// Invariant: no target moves during another change or before it has settled, which takes at least
+// 30 seconds, or while nodes have different Views or configurations. Beyond 16 nodes, a tenth of
+// them may be joining, leaving or silent, and the plan leaves these out.
 package advice
 
 import (
