@@ -30,7 +30,8 @@
 //   - logs/kube and fleet/once set AtLeastOnce, and send checkpoints to their successors as Copied.
 //
 // Invariant: a state is handed to one node at a time. Without AtLeastOnce, no node resumes from a
-// state that another node may have used. Invariant: work that started before a handover cannot
-// change the state after it; Term enforces this. Invariant: a Custody is used by one goroutine at a
-// time.
+// state that another node may have used.
+// Invariant: work that started before a handover cannot change the state after it; Term enforces
+// this.
+// Invariant: a Custody is used by one goroutine at a time.
 package handover

@@ -23,8 +23,9 @@
 //	}})
 //
 // Invariant: while the nodes agree, a task has one owner, and a node runs one instance of it at a
-// time. Invariant: a node that was suspended detects the loss of a task before it acts, provided
-// that it calls Turn.Mine.
+// time.
+// Invariant: a node that was suspended detects the loss of a task before it acts, provided that it
+// calls Turn.Mine.
 //
 // A state can be out of date after a crash or a lost message, so a task must tolerate repeating
 // some work.

@@ -17,7 +17,7 @@ const loanFlag = 1 << 31
 // are lent. It is immutable.
 //
 //	tokens   0x0028… 0x018f… 0x0a17… … 0xffa7…      ascending
-//	names        2       0  loan 5 …       1      the token's holder
+//	names          2       0  loan 5 …       1      the token's holder
 //	first    index of the first token in each of 2^(64-shift) equal buckets
 //
 // The successor of a key is the first token at or after it, around the end of

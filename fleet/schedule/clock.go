@@ -17,12 +17,15 @@
 // makes the decisions without reading a clock, and Clock sleeps between them.
 //
 // Invariant: a slot of a key is served at most once, and never one at or before the last one
-// served, even if the wall clock steps. Invariant: there is no burst. After a delay or a step of
-// the wall clock a key is served for its latest slot at most, and after a step only from its next
-// slot on. The slots of a dead node are spread over a second. Invariant: a slot from before its
-// target was set, under this key or a replaced one, is never served. Invariant: no slot is served
-// without the Lease. A process that was suspended waits for the corrected View, in which its window
-// has ended. Invariant: Serve is called by one goroutine, and never after Run returns.
+// served, even if the wall clock steps.
+// Invariant: there is no burst. After a delay or a step of the wall clock a key is served for its
+// latest slot at most, and after a step only from its next slot on. The slots of a dead node are
+// spread over a second.
+// Invariant: a slot from before its target was set, under this key or a replaced one, is never
+// served.
+// Invariant: no slot is served without the Lease. A process that was suspended waits for the
+// corrected View, in which its window has ended.
+// Invariant: Serve is called by one goroutine, and never after Run returns.
 package schedule
 
 import (

@@ -18,8 +18,8 @@
 //
 // Invariant: once no state changes and every table has received the contents of all others, all
 // tables agree with each node about its state. This holds for messages and snapshots in any order,
-// with any duplicates. Invariant: a clock never goes back, and is later than every time that it has
-// observed.
+// with any duplicates.
+// Invariant: a clock never goes back, and is later than every time that it has observed.
 package ckit
 
 import (

@@ -20,8 +20,9 @@
 //
 // The gate fences a node off: while it is closed, no traffic passes in either direction.
 //
-// Invariant: every packet is counted once, as delivered or as failed. Invariant: when SetGate(true)
-// or Shutdown returns, no earlier packet, stream I/O or goroutine is in progress on this node.
+// Invariant: every packet is counted once, as delivered or as failed.
+// Invariant: when SetGate(true) or Shutdown returns, no earlier packet, stream I/O or goroutine is
+// in progress on this node.
 // Invariant: memory is reserved for bytes that have arrived, never for the length in a header.
 //
 // New starts no goroutine. A Transport lives until memberlist calls Shutdown. The package does not
