@@ -284,7 +284,7 @@ func TestARollingRestartGivesEveryKeyBack(t *testing.T) {
 func TestLoansComeBackAfterACrashOnce(t *testing.T) {
 	playSeeds(t, budget{seeds: 5, divisor: 4}, func(seed uint64) string {
 		c := healthyConfig(seed)
-		c.Loss = 0 // a lost message may keep the roster from restoring the loans
+		c.Loss = 0 // see inheritLoans in package roster
 		w := New(c)
 		w.startCluster(3)
 		n := w.Node("node-1")
