@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/cespare/xxhash/v2"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/divvy-collector/divvy/logs"
 )
@@ -17,7 +17,8 @@ type batch struct {
 	entries []logs.Entry
 	parts   []batchPart
 	full    bool
-	held    map[*file]bool // files with delivered lines that a stage still holds
+
+	cutLines prometheus.Counter
 }
 
 // A batchPart describes the lines that a batch has from one file.
@@ -26,6 +27,14 @@ type batchPart struct {
 	lines int
 	at    int64 // Unix ns, before which the file had no further bytes; 0: unknown
 	more  bool  // the file has further lines
+}
+
+// resetBuffer prepares the buffer for the next batch.
+func (b *batch) resetBuffer() {
+	if cap(b.buf) != bufferBytes && !b.full || b.buf == nil {
+		b.buf = make([]byte, bufferBytes) // a long line no longer needs the large one
+	}
+	b.used, b.full = 0, false
 }
 
 // growBuffer makes room for a line that is longer than the rest of the buffer. It returns true.
@@ -73,72 +82,44 @@ func (b *batch) detachFile(f *file) {
 	}
 }
 
-// saveNewPositions saves the positions of files whose first lines are in the batch. If the process
-// is killed before the commit, the next one gives these lines the same Origin.ID.
-func (t *Tailer) saveNewPositions() {
-	isNew := false
-	for _, part := range t.batch.parts {
-		if f := part.f; f.pos.off == 0 {
-			if f.compressed == nil && f.pos.extendHead(f.src, f.off) {
-				t.store.markChanged(f.pos)
-			}
-			isNew = isNew || f.pos.unsaved
+// splitLines adds the lines of data, which begins at f.off, to the batch. It returns their bytes
+// and their number.
+func (b *batch) splitLines(f *file, data []byte, atEnd bool, now time.Time) (size, lines int) {
+	c := &f.chars
+	at := 0
+	if f.off == 0 {
+		at = min(c.bomBytes, len(data))
+	} else if !bytes.HasSuffix(f.before, c.newline) { // the previous line was sent without its newline
+		if rest := bytes.TrimPrefix(data, []byte("\r")); bytes.HasPrefix(rest, c.newline) {
+			at = len(data) - len(rest) + len(c.newline)
 		}
 	}
-	if isNew {
-		t.reportSave(t.store.save())
+	first := len(b.entries)
+	e, most := logs.Entry{Origin: f.origin, At: f.off + int64(at)}, max(maxEntries-first, 1)
+	if c.decoder == nil {
+		b.entries, size = appendLines(b.entries, data[at:], e, most)
+	} else {
+		b.entries, size = c.appendLines(b.entries, data[at:], e, most, &b.text)
 	}
+	size += at
+	rest := data[size:]
+	isLast := atEnd && (f.closePolicy == closeAtEOF || f.compressed != nil && f.compressed.complete || now.Sub(f.changed) > lastLineTimeout)
+	if len(rest) > 0 && (isLast || len(rest) > maxLine) && c.indexNewline(rest) < 0 {
+		size += b.addFragment(f, rest[:c.findSplitPoint(rest, maxLine)], f.off+int64(size))
+	}
+	lines = len(b.entries) - first
+	b.assignStreams(f.log, first, now)
+	return size, lines
 }
 
-// commitBatch moves the positions past the delivered lines.
-func (t *Tailer) commitBatch(now time.Time) {
-	b := &t.batch
-	for _, part := range b.parts {
-		f, l := part.f, part.f.log
-		f.inBatch, f.sent, f.size = false, f.off, max(f.size, f.off)
-		f.origin.Lag(part.more)
-		f.pos.at = max(f.pos.at, part.at)
-		if !t.updatePosition(f) {
-			b.held[f] = true
-		}
-		l.state.lines.Add(int64(part.lines))
-		l.updateProgress(now)
+// addFragment adds a line without a newline: the last one, or a part of one that is too long. A
+// fragment of zeros is skipped.
+func (b *batch) addFragment(f *file, line []byte, at int64) int {
+	if text := f.chars.decodeLine(line, &b.text); len(text) > 0 {
+		b.entries = append(b.entries, logs.Entry{Line: text, Origin: f.origin, At: at})
 	}
-	t.reportSave(t.store.save())
-	clear(b.entries)
-	b.entries, b.parts, b.text = b.entries[:0], b.parts[:0], b.text[:0]
-}
-
-// updatePosition moves the position of f to its first line that is undelivered or held. It returns
-// false if a stage holds one.
-func (t *Tailer) updatePosition(f *file) bool {
-	p, off := f.pos, f.origin.Position(f.sent)
-	if off == p.off {
-		return off == f.sent
+	if len(line) >= maxLine-8 {
+		b.cutLines.Inc()
 	}
-	before, err := f.before, error(nil)
-	if off != f.off && f.compressed == nil {
-		before, err = readBefore(f.src, off)
-	}
-	if err == nil { // otherwise the file has just been truncated
-		if p.off, p.tail = off, xxhash.Sum64(before); f.compressed == nil {
-			p.extendHead(f.src, off)
-		}
-		t.store.markChanged(p)
-	}
-	return off == f.sent
-}
-
-// releaseHeldFiles saves the positions of files with held lines, and reports whether any remain.
-func (t *Tailer) releaseHeldFiles() bool {
-	held := t.batch.held
-	for f := range held {
-		if f.closed || f.pos == nil || t.updatePosition(f) {
-			if delete(held, f); !f.closed {
-				t.enqueue(f.log)
-			}
-		}
-	}
-	t.reportSave(t.store.save())
-	return len(held) > 0
+	return len(line)
 }

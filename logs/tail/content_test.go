@@ -92,8 +92,8 @@ func TestCompressedFilesAreReadOnce(t *testing.T) {
 		r.write("plain.log", lines(5001, 5003))
 		r.advance(10 * time.Second)
 		r.expectLines(upTo(5003)...)
-		if len(r.open) != 1 {
-			t.Errorf("%d files are open; want only the plain one", len(r.open))
+		if len(r.files.byInode) != 1 {
+			t.Errorf("%d files are open; want only the plain one", len(r.files.byInode))
 		}
 	}
 	r := newFixture(t, Settings{Format: "bz2"}, "a.log.bz2")
@@ -159,8 +159,8 @@ func TestLongLinesAreCutAndMemoryIsBounded(t *testing.T) {
 			t.Errorf("a piece has %d bytes", len(piece))
 		}
 	}
-	if cap(r.batch.buf) > 2*maxLine {
-		t.Errorf("the buffer has %d bytes", cap(r.batch.buf))
+	if cap(r.reader.batch.buf) > 2*maxLine {
+		t.Errorf("the buffer has %d bytes", cap(r.reader.batch.buf))
 	}
 }
 
@@ -201,7 +201,7 @@ func TestLastLineWithoutNewline(t *testing.T) {
 	r.advance(time.Second)
 	r.advance(time.Second)
 	r.expectLines(upTo(4)...)
-	if len(r.open) != 0 {
+	if len(r.files.byInode) != 0 {
 		t.Error("the deleted file is still open")
 	}
 }
@@ -209,7 +209,7 @@ func TestLastLineWithoutNewline(t *testing.T) {
 // Deleted files stay open until they are read, up to a limit of disk space.
 func TestDeletedFilesHaveALimit(t *testing.T) {
 	r := newFixture(t, Settings{}, "a.log", "b.log", "c.log")
-	r.maxDeletedBytes = 100_000
+	r.checker.maxDeletedBytes = 100_000
 	for i, name := range []string{"a.log", "b.log", "c.log"} {
 		r.write(name, strings.Repeat(fmt.Sprintf("%s %d\n", name, i), 5000+i*1000))
 	}

@@ -1,6 +1,6 @@
 // Package tail reads lines from files while programs write and rotate them.
 //
-//	targets ─► poll: stat, inotify, open ─► queue of logs ─► step: read, split into lines
+//	targets ─► poll: stat, inotify, open ─► queue of logs ─► read, split into lines
 //	             ▲                                             │
 //	             │                                             ▼
 //	           store ◄──── save the position ◄──────────── Sink.Append
@@ -13,7 +13,16 @@
 // It belongs to the content and not to the inode, so it follows a rename, a copy that precedes a
 // truncation, a compression, and a replacement by the same content. Names only narrow the search
 // for that content: identify.go has the rules for selected files, and rotation.go and moved.go
-// those for the others.
+// the rules for unselected ones.
+//
+// A Tailer holds the lock and runs both goroutines. The state and the rules are in its parts, none
+// of which calls a part in a higher row:
+//
+//	fileChecker, batchReader                     detect changes; read and commit lines
+//	contentTracker                               matches content with positions
+//	rotationSearch, startPolicy, circleMember    find rotated files and initial offsets
+//	fileTable, fileOpener, batch                 open files and their lines
+//	logSet, targetSet, positionStore, inbox      logs, watches, positions and pending updates
 //
 // Invariant: an unselected file is read only if it is the file of a position or has its content,
 // and never if it is excluded.

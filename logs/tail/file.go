@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"math"
 	"os"
 	"path/filepath"
 	"time"
@@ -119,56 +118,6 @@ type file struct {
 	isRewritten     bool // it has been empty for longer than an editor takes
 	closePolicy     closePolicy
 	closed          bool
-}
-
-// openFile opens a file for a log. It does not add it to t.open.
-func (t *Tailer) openFile(path string, l *log, now time.Time) (*file, error) {
-	fd, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0) // a pipe would block
-	if err != nil {
-		return nil, err
-	}
-	f := &file{descriptor: descriptor{fd: fd, path: path}, log: l, opened: now, limit: math.MaxInt64}
-	if f.fileInfo, err = statFile(fd); err == nil {
-		err = f.checkType()
-	}
-	if err != nil {
-		_ = fd.Close() // it was not read
-		return nil, err
-	}
-	f.birthTime, f.changed = t.findBirthTime(fd), minTime(now, time.Unix(0, f.modified))
-	t.detectFormat(f)
-	return f, nil
-}
-
-// inspectFile returns the result of check for the file at path, or false if it cannot be opened.
-func (t *Tailer) inspectFile(path string, now time.Time, check func(*file) bool) bool {
-	f, err := t.openFile(path, nil, now)
-	if err != nil {
-		return false
-	}
-	defer f.fd.Close()
-	return check(f)
-}
-
-// detectFormat finds the compression and the encoding of f.
-func (t *Tailer) detectFormat(f *file) {
-	f.src, f.compressed = f.fd, nil
-	if format := detectCompression(f.fd, t.settings.Format); format != "" {
-		f.compressed = &decompressor{fd: f.fd, format: format}
-		f.src = f.compressed
-	}
-	f.chars = t.chars.detectFrom(f.src)
-}
-
-func (t *Tailer) closeFile(f *file) {
-	f.closed = true
-	f.origin.Lag(false)
-	_ = f.fd.Close() // it was only read
-	removeFrom(t.open, f.id, f)
-	delete(t.detached, f)
-	f.log.removeFile(f)
-	f.log.updateProgress(t.now())
-	t.retireLog(f.log)
 }
 
 // setInfo records a new result of stat, and reports whether the file has changed.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -119,8 +120,8 @@ func (r *fixture) path(name string) string { return filepath.Join(r.dir, name) }
 func (r *fixture) restart() {
 	r.t.Helper()
 	if r.Tailer != nil {
-		r.circle.leave(r.Tailer)
-		for _, files := range r.open {
+		r.circle.leave(r.member)
+		for _, files := range r.files.byInode {
 			for _, f := range files {
 				f.fd.Close()
 			}
@@ -133,25 +134,25 @@ func (r *fixture) restart() {
 	if r.config.MinPoll == 0 {
 		r.config.MinPoll, r.config.MaxPoll = 250*time.Millisecond, 250*time.Millisecond
 	}
-	var err error
-	r.Tailer, err = New(Config{Dir: "data", FS: r.disk, Log: slog.New(slog.DiscardHandler), Circle: r.circle}, r.config)
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	r.findBirthTime = func(f *os.File) int64 {
+	r.must(r.config.Validate())
+	cfg := Config{Dir: "data", FS: r.disk, Log: slog.New(slog.DiscardHandler), Circle: r.circle}
+	r.Tailer = newTailer(cfg, r.config, func() time.Time { return r.clock })
+	r.opener.findBirthTime = func(f *os.File) int64 {
 		info, _ := statFile(f)
 		return r.birthTimes[info.id]
 	}
-	r.now = func() time.Time { return r.clock }
-	if r.store, err = openStore(r.disk, "data"); err != nil && !strings.Contains(err.Error(), "damaged") {
+	if err := r.store.open(r.disk, "data"); err != nil && !strings.Contains(err.Error(), "damaged") {
 		r.t.Fatal(err)
 	}
-	r.watcher = &notice.Watcher{} // no notifications: only the clock triggers checks
-	r.started = r.clock
-	r.circle.join(r.Tailer)
+	r.setWatcher(&notice.Watcher{}) // no notifications: only the clock triggers checks
+	r.policy.started = r.clock
+	r.circle.join(r.member)
 	r.SetTargets(r.targets)
 	r.SetSink(r.sink)
 }
+
+// logTo redirects the logger that all parts share, until the next restart.
+func (r *fixture) logTo(w io.Writer) { *r.cfg.Log = *slog.New(slog.NewTextHandler(w, nil)) }
 
 // killAt kills the process after a number of disk changes and torn bytes of the next write.
 func (r *fixture) killAt(changes, torn int) {

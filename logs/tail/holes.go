@@ -78,7 +78,7 @@ func findDataEnd(r io.ReaderAt, from, to int64) int64 {
 
 // matchBefore reports whether current, the bytes before f.off, are unchanged since they were read.
 // Skipped zeros may have been filled in since.
-func (t *Tailer) matchBefore(f *file, current []byte) bool {
+func (c *contentTracker) matchBefore(f *file, current []byte) bool {
 	if len(current) < len(f.before) {
 		return false
 	}
@@ -90,11 +90,11 @@ func (t *Tailer) matchBefore(f *file, current []byte) bool {
 			return false
 		}
 	}
-	t.cfg.Log.Warn("zeros in a file were filled in after they had been skipped; those lines are not read", "path", f.path, "timeout", holeTimeout)
+	c.logger.Warn("zeros in a file were filled in after they had been skipped; those lines are not read", "path", f.path, "timeout", holeTimeout)
 	copy(f.before, current)
 	if before, err := readBefore(f.src, f.pos.off); err == nil {
 		f.pos.tail = xxhash.Sum64(before)
-		t.store.markChanged(f.pos)
+		c.store.markChanged(f.pos)
 	}
 	return true
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"compress/gzip"
 	"fmt"
-	"log/slog"
 	"os"
 	"strings"
 	"testing"
@@ -117,7 +116,7 @@ func TestUnseenRotatedFileIsReportedAndNotRead(t *testing.T) {
 	r.write("app.log", lines(4, 6))
 	r.restart()
 	var log bytes.Buffer
-	r.cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
+	r.logTo(&log)
 	if r.expectFiles(map[string]int{"app.log": 4}); strings.Count(log.String(), "level=WARN") != 1 || !strings.Contains(log.String(), r.path("app.log.1")) {
 		t.Errorf("the log is %q", &log)
 	}
@@ -161,7 +160,7 @@ func TestPreallocatedFileIsFollowed(t *testing.T) {
 	for _, fromEnd := range []bool{false, true} {
 		r := newFixture(t, Settings{FromEnd: fromEnd})
 		r.write("app.log", "line 0\n"+strings.Repeat("\x00", 3<<20))
-		r.started = r.clock.Add(time.Second)
+		r.policy.started = r.clock.Add(time.Second)
 		for n := 1; n < 6; n++ {
 			r.advance(time.Hour)
 			r.writeAt("app.log", len(lines(0, n)), lines(n, n+1))
@@ -231,7 +230,7 @@ func TestUnsupportedArchiveIsReported(t *testing.T) {
 	r.write("app.log", lines(110, 115))
 	r.restart()
 	var logged bytes.Buffer
-	r.cfg.Log = slog.New(slog.NewTextHandler(&logged, nil))
+	r.logTo(&logged)
 	if r.advance(tick); !strings.Contains(logged.String(), "compression is not supported") {
 		t.Errorf("the log is %q", logged.String())
 	}

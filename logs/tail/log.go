@@ -2,9 +2,6 @@ package tail
 
 import (
 	"cmp"
-	"context"
-	"errors"
-	"log/slog"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
@@ -27,7 +24,7 @@ type log struct {
 	polled     int64     // Unix ns, when the path last led to a file
 	searched   int64     // Unix ns, of the last search for rotated files
 	selected   bool
-	queued     bool // it is in Tailer.queue
+	queued     bool // it is in logSet.queue
 	inRound    bool // its files are being read up to their until
 	state      progress
 }
@@ -53,21 +50,6 @@ type progress struct {
 type problem struct {
 	text     string
 	intended bool
-}
-
-// reportProblem records why a file of l is not read, and logs a new reason. nil clears it.
-func (t *Tailer) reportProblem(l *log, path string, err error) {
-	if err == nil {
-		l.state.problem.Store(nil)
-		return
-	}
-	p, level := &problem{text: explainError(err), intended: errors.Is(err, errCompressed)}, slog.LevelWarn
-	if p.intended {
-		level = slog.LevelInfo
-	}
-	if last := l.state.problem.Swap(p); last == nil || last.text != p.text {
-		t.cfg.Log.Log(context.Background(), level, "cannot read file", "path", path, "err", p.text)
-	}
 }
 
 // setSelection replaces the labels and exclusions. It keeps the streams whose labels stay.
@@ -127,19 +109,4 @@ func (l *log) removeFile(f *file) {
 func (l *log) addFile(f *file) {
 	f.log, l.inRound, l.files = l, false, append(slices.Clone(l.files), f)
 	slices.SortFunc(l.files, func(a, b *file) int { return cmp.Compare(a.pos.key, b.pos.key) })
-}
-
-// retireLog forgets a log that is neither selected nor has files.
-func (t *Tailer) retireLog(l *log) {
-	if !l.selected && len(l.files) == 0 && t.logs[l.path] == l {
-		delete(t.logs, l.path)
-		t.logsChanged = true
-	}
-}
-
-// enqueue makes the reader examine l.
-func (t *Tailer) enqueue(l *log) {
-	if !l.queued {
-		l.queued, t.queue = true, append(t.queue, l)
-	}
 }

@@ -1,7 +1,6 @@
 package tail
 
 import (
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -12,13 +11,12 @@ import (
 // metrics collects the metrics of a Tailer. The first four descriptors below have Alloy's names and
 // types, so that its dashboards work.
 type metrics struct {
-	t            *Tailer
+	logs         *logSet
+	now          func() time.Time
 	cutLines     prometheus.Counter
 	rejections   prometheus.Counter
 	droppedBytes prometheus.Counter
 	deletedBytes prometheus.Gauge
-
-	unsaved atomic.Pointer[string] // why positions cannot be written
 }
 
 const prefix = "loki_source_file_"
@@ -32,12 +30,13 @@ var (
 	behindSeconds = prometheus.NewDesc(prefix+"behind_seconds", "How long the log has had undelivered bytes.", []string{"path"}, nil)
 )
 
-func newMetrics(t *Tailer) *metrics {
+func newMetrics(set *logSet, now func() time.Time) *metrics {
 	counter := func(name, help string) prometheus.Counter {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: prefix + name, Help: help})
 	}
 	return &metrics{
-		t:            t,
+		logs:         set,
+		now:          now,
 		cutLines:     counter("cut_lines_total", "Pieces of lines that were longer than a mebibyte."),
 		rejections:   counter("refused_appends_total", "Number of batches that a receiver rejected. They are retried."),
 		droppedBytes: counter("given_up_bytes_total", "Bytes of deleted files that were not read, because the files used too much disk space."),
@@ -69,7 +68,7 @@ func (m *metrics) Describe(out chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector. It does not block on file I/O.
 func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	active := 0
-	for _, s := range m.t.Status() {
+	for _, s := range m.logs.listStatus(m.now()) {
 		path := telemetry.Text(s.Path)
 		if s.Running {
 			active++
@@ -107,62 +106,17 @@ type Status struct {
 }
 
 // Status returns the progress of each log, sorted by path. It does not block on file I/O.
-func (t *Tailer) Status() []Status {
-	published := t.published.Load()
-	if published == nil {
-		return nil
-	}
-	now := t.now()
-	list := make([]Status, 0, len(*published))
-	for _, l := range *published {
-		p := &l.state
-		s := Status{
-			Path: l.path, Running: p.running.Load(), Offset: p.read.Load(), Size: p.size.Load(),
-			Lines: p.lines.Load(), Behind: p.behind.Load(),
-		}
-		if labels := p.labels.Load(); labels != nil {
-			s.Labels = *labels
-		}
-		if since := p.since.Load(); since != 0 {
-			s.BehindFor = max(0, now.Sub(time.Unix(0, since)))
-		}
-		if problem := p.problem.Load(); problem != nil {
-			s.Problem, s.OnPurpose = problem.text, problem.intended
-		}
-		list = append(list, s)
-	}
-	return list
-}
+func (t *Tailer) Status() []Status { return t.logs.listStatus(t.now()) }
 
 // ListProblems returns the unintended problems of files, each prefixed with its path, and the
 // number of all files. Unlike Status it does not allocate for healthy files.
-func (t *Tailer) ListProblems() (problems []string, files int) {
-	published := t.published.Load()
-	if published == nil {
-		return nil, 0
-	}
-	for _, l := range *published {
-		if p := l.state.problem.Load(); p != nil && p.text != "" && !p.intended {
-			problems = append(problems, l.path+": "+p.text)
-		}
-	}
-	return problems, len(*published)
-}
+func (t *Tailer) ListProblems() (problems []string, files int) { return t.logs.listProblems() }
 
 // Trouble returns the problem of all files: the sink rejects lines, or positions cannot be
 // written. It is empty if there is none.
 func (t *Tailer) Trouble() string {
-	if text := t.metrics.unsaved.Load(); text != nil && t.forwarder.Problem() == "" {
+	if text := t.reader.saveError.Load(); text != nil && t.forwarder.Problem() == "" {
 		return "positions cannot be written, so lines may be sent twice after a restart: " + *text
 	}
 	return t.forwarder.Problem()
-}
-
-// reportSave records the result of writing positions, and logs the first error.
-func (t *Tailer) reportSave(err error) {
-	if err == nil {
-		t.metrics.unsaved.Store(nil)
-	} else if t.metrics.unsaved.Swap(new(err.Error())) == nil {
-		t.cfg.Log.Error("cannot write positions of files", "err", err)
-	}
 }

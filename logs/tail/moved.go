@@ -16,19 +16,19 @@ const maxSearchedFiles = 20000
 // findMovedFile resumes a position whose content has left the rotated names of its log, by a copy
 // or while divvy was stopped. It searches beside the log, beside the destination of its link, and in their
 // subdirectories. It warns if the content seems to be in an unreadable archive.
-func (t *Tailer) findMovedFile(l *log, p *position, now time.Time) {
-	isMissing := func() bool { return t.findReader(p) == nil && !p.final }
+func (c *contentTracker) findMovedFile(l *log, p *position, now time.Time) {
+	isMissing := func() bool { return c.files.findReader(p) == nil && !p.final }
 	isRecent := func(path string) bool {
 		info, err := statPath(path)
 		return err == nil && info.modified >= p.at-int64(clockStep) && !l.excludes(path)
 	}
 	var archives []string
-	for _, name := range slices.Compact([]string{t.resolvePath(l), l.path}) {
-		dir := t.dirs.searchDirectory(filepath.Dir(name), now)
+	for _, name := range slices.Compact([]string{c.targets.resolvePath(l), l.path}) {
+		dir := c.search.dirs.searchDirectory(filepath.Dir(name), now)
 		if path := dir.findInode(p.id); path != "" && isMissing() && !resolvesTo(l.path, p.id) && !l.excludes(path) {
 			// The target of another name continues the position itself, unless it is that of a link.
-			if t.targets.byPath[path] == nil || canRotateTo(name, path) || t.isSecondName(l) {
-				t.resumeRotated(p, path, (*file).isFileOf, now)
+			if c.targets.byPath[path] == nil || canRotateTo(name, path) || c.targets.isSecondName(l) {
+				c.resumeRotated(p, path, (*file).isFileOf, now)
 			}
 		}
 		for _, path := range dir.rotated[filepath.Base(name)] {
@@ -37,13 +37,13 @@ func (t *Tailer) findMovedFile(l *log, p *position, now time.Time) {
 			case trimUnsupportedCompression(path) != path:
 				archives = append(archives, path)
 			case filepath.Dir(path) == filepath.Dir(name): // findRotatedFiles has tried it
-			case isMissing() && t.mayBeCopy(l, p, path, now):
-				t.resumeRotated(p, path, (*file).isCopyOf, now)
+			case isMissing() && c.mayBeCopy(l, p, path, now):
+				c.resumeRotated(p, path, (*file).isCopyOf, now)
 			}
 		}
 	}
 	if len(archives) > 0 && l.searched == 0 && isMissing() {
-		t.cfg.Log.Warn("a rotated log may have unread lines, but its compression is not supported; use gzip or delaycompress", "path", archives[0], "log", l.path)
+		c.logger.Warn("a rotated log may have unread lines, but its compression is not supported; use gzip or delaycompress", "path", archives[0], "log", l.path)
 	}
 }
 
@@ -136,13 +136,13 @@ func (s *positionStore) isRotatedWithoutLog(path string) bool {
 
 // verifyEmptyOriginals reads the first bytes of open files that were empty, and may have been
 // copied to f since.
-func (t *Tailer) verifyEmptyOriginals(f *file, now time.Time) {
-	if !t.store.isRotatedWithoutLog(f.path) {
+func (c *contentTracker) verifyEmptyOriginals(f *file, now time.Time) {
+	if !c.store.isRotatedWithoutLog(f.path) {
 		return
 	}
-	for _, p := range slices.Collect(maps.Keys(t.store.byName[findLogName(f.path)])) {
-		if p.isEmpty() && canRotateTo(p.path, f.path) && t.findReader(p) != nil {
-			t.verifyContent(t.findReader(p), now)
+	for _, p := range slices.Collect(maps.Keys(c.store.byName[findLogName(f.path)])) {
+		if p.isEmpty() && canRotateTo(p.path, f.path) && c.files.findReader(p) != nil {
+			c.verifyContent(c.files.findReader(p), now)
 		}
 	}
 }

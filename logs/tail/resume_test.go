@@ -82,18 +82,18 @@ func TestTailFromEnd(t *testing.T) {
 	r := newFixture(t, Settings{FromEnd: true}, "app.log", "new.log")
 	r.write("app.log", "line x\nline y\nli")
 	r.clock = r.clock.Add(time.Minute) // so the file is older than the process
-	r.started = r.clock
+	r.policy.started = r.clock
 	r.advance(tick)
 	r.write("app.log", "ne 0\n")
 	r.advance(tick)
 	r.expectLines(upTo(1)...)
-	r.started = time.Now().Add(-time.Minute)
+	r.policy.started = time.Now().Add(-time.Minute)
 	r.write("new.log", "line 1\n")
 	r.advance(tick)
 	r.expectLines(upTo(2)...)
 	r.rename("app.log", "app.log.1")
 	r.write("app.log", "line 2\n")
-	r.started = r.clock
+	r.policy.started = r.clock
 	r.advance(tick)
 	r.expectLines(upTo(3)...)
 }
@@ -141,8 +141,8 @@ func TestRestoredTargetResumesAtItsPosition(t *testing.T) {
 	r.write("app.log", lines(2, 3))
 	r.advance(tick)
 	r.expectLines(upTo(2)...)
-	if len(r.open)+len(r.logs) != 0 {
-		t.Errorf("%d files are open, %d logs are known", len(r.open), len(r.logs))
+	if len(r.files.byInode)+len(r.logs.byPath) != 0 {
+		t.Errorf("%d files are open, %d logs are known", len(r.files.byInode), len(r.logs.byPath))
 	}
 	r.selectFiles("app.log")
 	r.advance(tick)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"compress/gzip"
 	"fmt"
-	"log/slog"
 	"os"
 	"strings"
 	"testing"
@@ -203,7 +202,7 @@ func TestMissingFilesAreLoggedOnce(t *testing.T) {
 	}
 	r := newFixture(t, Settings{}, names...)
 	var logged bytes.Buffer
-	r.cfg.Log = slog.New(slog.NewTextHandler(&logged, nil))
+	r.logTo(&logged)
 	checks := 0
 	for range 240 { // a minute
 		r.clock = r.clock.Add(tick)
@@ -227,7 +226,7 @@ func TestDestinationOfADanglingLinkIsReadAtOnce(t *testing.T) {
 	r := newFixture(t, Settings{}, "link.log")
 	watcher, _ := notice.Open() // without them every target is polled
 	defer watcher.Close()
-	r.watcher = watcher
+	r.setWatcher(watcher)
 	r.must(os.Symlink("0.log", r.path("link.log")))
 	r.advance(2 * time.Second)
 	r.write("0.log", lines(0, 10))

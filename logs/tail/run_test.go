@@ -113,7 +113,7 @@ func TestRotationsWhileTheSinkBlocks(t *testing.T) {
 		defer tick.Stop()
 		for end := time.Now().Add(waitTimeout); ; <-tick.C {
 			tailer.filesMu.Lock()
-			open := len(tailer.open)
+			open := len(tailer.files.byInode)
 			tailer.filesMu.Unlock()
 			if open == n {
 				return

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"errors"
 	"io/fs"
+	"log/slog"
 	"path/filepath"
 	"strconv"
+	"time"
 
 	"github.com/divvy-collector/divvy/internal/positions"
 	"github.com/divvy-collector/divvy/vfs"
@@ -15,21 +17,31 @@ import (
 // to paths that divvy has never read.
 type importedPositions map[string]map[string]string
 
+// A startPolicy decides where reading starts in content that has no position.
+type startPolicy struct {
+	logger   *slog.Logger
+	settings *Settings
+	store    *positionStore
+
+	started  time.Time // of Run
+	imported importedPositions
+}
+
 // importPositions reads Alloy's file in the directory of this component, or else the legacy file.
 // That one is copied to the directory, so that it counts once. It stays, because other components
 // may need it.
-func (t *Tailer) importPositions() importedPositions {
-	own := filepath.Join(t.cfg.Dir, positions.AlloyName)
+func (s *startPolicy) importPositions(dir string) {
+	own := filepath.Join(dir, positions.AlloyName)
 	name := own
 	entries, err := positions.ReadAlloy(vfs.OS(), own)
-	if errors.Is(err, fs.ErrNotExist) && t.settings.Legacy != "" {
-		name = t.settings.Legacy
+	if errors.Is(err, fs.ErrNotExist) && s.settings.Legacy != "" {
+		name = s.settings.Legacy
 		if entries, err = positions.ReadAlloy(vfs.OS(), name); err == nil {
 			err = positions.WriteAlloy(vfs.OS(), own, entries)
 		}
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		t.cfg.Log.Warn("cannot import positions; files may be read from their beginning", "path", name, "err", err)
+		s.logger.Warn("cannot import positions; files may be read from their beginning", "path", name, "err", err)
 	}
 	imported := importedPositions{}
 	for _, e := range entries {
@@ -38,7 +50,7 @@ func (t *Tailer) importPositions() importedPositions {
 		}
 		imported[e.Path][e.Labels] = e.Value
 	}
-	return imported
+	s.imported = imported
 }
 
 // findValue returns the value for a path with the same labels or without any. If the labels have
@@ -61,24 +73,24 @@ func (imported importedPositions) findValue(path, labels string) (value string, 
 var errPosition = errors.New("its position in " + positions.AlloyName + " is not a number, and on_positions_file_error is " + Skip)
 
 // findFirstLine returns the offset at which new content is first read.
-func (t *Tailer) findFirstLine(f *file) (int64, error) {
+func (s *startPolicy) findFirstLine(f *file) (int64, error) {
 	base := trimRotation(f.path)
-	isRotatedUnseen := canRotateTo(base, f.path) && t.store.findLatest(base) != nil && f.modified >= t.store.findReadTime(base)
-	if f.isRestarted || t.store.wasRead(f.path) {
+	isRotatedUnseen := canRotateTo(base, f.path) && s.store.findLatest(base) != nil && f.modified >= s.store.findReadTime(base)
+	if f.isRestarted || s.store.wasRead(f.path) {
 		return 0, nil
 	}
-	fromEnd := t.settings.FromEnd && f.birthTime < t.started.UnixNano() && !isRotatedUnseen
-	if value, ok := t.imported.findValue(f.path, f.log.labels); ok {
+	fromEnd := s.settings.FromEnd && f.birthTime < s.started.UnixNano() && !isRotatedUnseen
+	if value, ok := s.imported.findValue(f.path, f.log.labels); ok {
 		off, err := strconv.ParseInt(value, 10, 64)
 		switch {
 		case err == nil && (f.compressed != nil || off > 0 && off <= f.size && f.endsLine(off)):
 			return max(off, 0), nil
 		case err == nil: // the file has been replaced
 			return 0, nil
-		case t.settings.BadPosition == Skip:
+		case s.settings.BadPosition == Skip:
 			return 0, errPosition
 		}
-		fromEnd = t.settings.BadPosition == RestartFromEnd
+		fromEnd = s.settings.BadPosition == RestartFromEnd
 	}
 	if !fromEnd || f.compressed != nil {
 		return 0, nil

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/divvy-collector/divvy/internal/positions"
 	"github.com/divvy-collector/divvy/vfs"
 )
@@ -35,10 +37,10 @@ type positionStore struct {
 	buf              []byte
 }
 
-// openStore reads the positions in dir, and rewrites them. After an error the store is usable, but
+// open reads the positions in dir, and rewrites them. After an error the store is usable, but
 // may lack some.
-func openStore(disk vfs.FS, dir string) (*positionStore, error) {
-	s := &positionStore{
+func (s *positionStore) open(disk vfs.FS, dir string) error {
+	*s = positionStore{
 		log: positions.NewFileLog(disk, dir), byKey: map[uint64]*position{}, byID: map[inode][]*position{},
 		byBase: map[string][]*position{}, byName: map[string]map[*position]bool{},
 	}
@@ -46,7 +48,7 @@ func openStore(disk vfs.FS, dir string) (*positionStore, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	} else if err != nil && !errors.Is(err, positions.ErrDamaged) {
-		return s, err
+		return err
 	}
 	if slices.ContainsFunc(records, func(record []byte) bool { return !decodeRecord(record, s.byKey) }) {
 		err = positions.ErrDamaged
@@ -54,7 +56,7 @@ func openStore(disk vfs.FS, dir string) (*positionStore, error) {
 	for _, s.lastKey = range slices.Sorted(maps.Keys(s.byKey)) {
 		s.addToIndexes(s.byKey[s.lastKey])
 	}
-	return s, errors.Join(err, s.rewrite())
+	return errors.Join(err, s.rewrite())
 }
 
 func (s *positionStore) addToIndexes(p *position) {
@@ -230,3 +232,37 @@ func (s *positionStore) closeOrigins() {
 }
 
 func (s *positionStore) close() error { return errors.Join(s.save(), s.log.Close()) }
+
+func (s *positionStore) assignPosition(p *position, f *file) {
+	if p.id != f.id || p.at < f.birthTime {
+		p.at = max(p.at, f.birthTime)
+		s.setInode(p, f.id)
+	}
+}
+
+// releasePosition records that the file of p no longer has its content.
+func (s *positionStore) releasePosition(p *position) {
+	if s.setInode(p, inode{}); p.isEmpty() {
+		s.drop(p)
+	}
+}
+
+// updatePosition moves the position of f to its first line that is undelivered or held. It returns
+// false if a stage holds one.
+func (s *positionStore) updatePosition(f *file) bool {
+	p, off := f.pos, f.origin.Position(f.sent)
+	if off == p.off {
+		return off == f.sent
+	}
+	before, err := f.before, error(nil)
+	if off != f.off && f.compressed == nil {
+		before, err = readBefore(f.src, off)
+	}
+	if err == nil { // otherwise the file has just been truncated
+		if p.off, p.tail = off, xxhash.Sum64(before); f.compressed == nil {
+			p.extendHead(f.src, off)
+		}
+		s.markChanged(p)
+	}
+	return off == f.sent
+}

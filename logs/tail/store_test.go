@@ -30,6 +30,11 @@ func TestTrimRotation(t *testing.T) {
 	f("syslog", "syslog", "syslog.1", "syslog.7.gz")
 }
 
+func openStore(disk vfs.FS, dir string) (*positionStore, error) {
+	s := &positionStore{}
+	return s, s.open(disk, dir)
+}
+
 var errDead = errors.New("the process is dead")
 
 // failAfter lets a number of disk changes succeed, tears the next write, and fails all later

@@ -1,22 +1,15 @@
 package tail
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/divvy-collector/divvy/internal/backoff"
-	"github.com/divvy-collector/divvy/internal/listener"
 	"github.com/divvy-collector/divvy/internal/logsource"
-	"github.com/divvy-collector/divvy/internal/supervise"
 	"github.com/divvy-collector/divvy/logs"
 	"github.com/divvy-collector/divvy/logs/notice"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -105,45 +98,25 @@ func (s Settings) Validate() error {
 // A Tailer follows files.
 type Tailer struct {
 	cfg       Config
-	watcher   *notice.Watcher
-	work      chan struct{} // has an element if the queue may have logs
+	now       func() time.Time
+	inbox     *inbox
+	watcher   *notice.Watcher // nil outside Run
 	forwarder *logsource.Forwarder
 	metrics   *metrics
-	published atomic.Pointer[[]*log] // for status and metrics
-	started   time.Time
+	member    *circleMember
 
-	// Tests replace these.
-	now             func() time.Time
-	findBirthTime   func(*os.File) int64
-	maxDeletedBytes int64
-
-	mu      sync.Mutex
-	desired desiredState
-
-	// filesMu is held while files are polled or read, but not during Append.
-	filesMu         sync.Mutex
-	settings        Settings
-	chars           charset
-	store           *positionStore
-	imported        importedPositions
-	targets         *targetSet
-	logs            map[string]*log // by path
-	logsChanged     bool            // since publishLogs
-	open            map[inode][]*file
-	detached        map[*file]bool // open files without a target
-	waiting         map[*file]bool // open files that cannot be identified yet
-	queue           []*log         // that may have unread lines
-	batch           batch
-	dirs            dirCache
-	retried, pruned time.Time
-}
-
-// A desiredState holds the latest targets, settings and sink. The next poll applies it.
-type desiredState struct {
-	targets  []telemetry.Target
-	settings Settings
-	sink     logs.Sink
-	isNew    bool
+	// filesMu guards the parts below. It is held while files are polled or read, but not during Append.
+	filesMu  sync.Mutex
+	settings *Settings // shared with the parts; only applyUpdates changes it
+	opener   *fileOpener
+	store    *positionStore
+	targets  *targetSet
+	logs     *logSet
+	files    *fileTable
+	policy   *startPolicy
+	checker  *fileChecker
+	reader   *batchReader
+	pruned   time.Time // when the store was last pruned
 }
 
 // New returns a Tailer without targets.
@@ -154,13 +127,7 @@ func New(cfg Config, s Settings) (*Tailer, error) {
 	if cfg.FS == nil {
 		cfg.FS = vfs.OS()
 	}
-	t := &Tailer{
-		cfg: cfg, work: make(chan struct{}, 1), now: time.Now, findBirthTime: findBirthTime, maxDeletedBytes: maxDeletedBytes,
-		targets: newTargetSet(), logs: map[string]*log{}, open: map[inode][]*file{}, detached: map[*file]bool{}, waiting: map[*file]bool{},
-		batch: batch{held: map[*file]bool{}}, desired: desiredState{settings: s, sink: logs.Fanout(nil), isNew: true},
-	}
-	t.metrics = newMetrics(t)
-	t.forwarder = logsource.NewForwarder(logsource.Config{Sink: t.loadSink, Log: cfg.Log, Live: cfg.Live, Flow: cfg.Flow, Rejections: t.metrics.rejections})
+	t := newTailer(cfg, s, time.Now)
 	if cfg.Registry != nil {
 		if err := cfg.Registry.Register(t.metrics); err != nil {
 			return nil, fmt.Errorf("register metrics: %w", err)
@@ -169,105 +136,51 @@ func New(cfg Config, s Settings) (*Tailer, error) {
 	return t, nil
 }
 
+// newTailer connects the parts. Each depends only on parts that are created before it.
+func newTailer(cfg Config, s Settings, now func() time.Time) *Tailer {
+	t := &Tailer{
+		cfg: cfg, now: now, inbox: &inbox{desired: desiredState{settings: s, sink: logs.Fanout(nil), isNew: true}},
+		settings: &Settings{}, store: &positionStore{}, targets: newTargetSet(), logs: newLogSet(cfg.Log),
+	}
+	t.metrics = newMetrics(t.logs, now)
+	t.forwarder = logsource.NewForwarder(logsource.Config{Sink: t.inbox.loadSink, Log: cfg.Log, Live: cfg.Live, Flow: cfg.Flow, Rejections: t.metrics.rejections})
+	t.opener = &fileOpener{settings: t.settings, findBirthTime: findBirthTime}
+	t.files = newFileTable(t.logs, now)
+	t.policy = &startPolicy{logger: cfg.Log, settings: t.settings, store: t.store}
+	t.member = &circleMember{
+		circle: cfg.Circle, inbox: t.inbox, filesMu: &t.filesMu,
+		opener: t.opener, store: t.store, targets: t.targets, logs: t.logs, files: t.files, policy: t.policy,
+	}
+	b := &batch{cutLines: t.metrics.cutLines}
+	search := &rotationSearch{logger: cfg.Log, opener: t.opener, store: t.store, targets: t.targets}
+	tracker := &contentTracker{
+		logger: cfg.Log, now: now, settings: t.settings, opener: t.opener, store: t.store, targets: t.targets,
+		logs: t.logs, files: t.files, batch: b, search: search, policy: t.policy, member: t.member, waiting: map[*file]bool{},
+	}
+	t.checker = &fileChecker{
+		logger: cfg.Log, metrics: t.metrics, settings: t.settings, opener: t.opener, targets: t.targets,
+		logs: t.logs, files: t.files, batch: b, tracker: tracker, maxDeletedBytes: maxDeletedBytes,
+	}
+	t.reader = &batchReader{
+		logger: cfg.Log, now: now, store: t.store, logs: t.logs, files: t.files, tracker: tracker, batch: b, held: map[*file]bool{},
+	}
+	return t
+}
+
 // SetTargets replaces the targets. The label __path__ names a file, which need not exist, and
 // __path_exclude__ the files that are never read. Labels without "__" are sent with the lines.
 func (t *Tailer) SetTargets(list []telemetry.Target) {
-	t.changeDesired(func(u *desiredState) { u.targets = list })
+	t.inbox.changeDesired(func(u *desiredState) { u.targets = list })
 }
 
 // SetSink replaces the receiver of the lines.
-func (t *Tailer) SetSink(s logs.Sink) { t.changeDesired(func(u *desiredState) { u.sink = s }) }
+func (t *Tailer) SetSink(s logs.Sink) { t.inbox.changeDesired(func(u *desiredState) { u.sink = s }) }
 
 // Update replaces the settings. Open files continue at their positions.
 func (t *Tailer) Update(s Settings) error {
 	if err := s.Validate(); err != nil {
 		return err
 	}
-	t.changeDesired(func(u *desiredState) { u.settings = s })
+	t.inbox.changeDesired(func(u *desiredState) { u.settings = s })
 	return nil
-}
-
-func (t *Tailer) changeDesired(change func(*desiredState)) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	change(&t.desired)
-	if t.desired.isNew = true; t.watcher != nil {
-		t.watcher.Wake()
-	}
-}
-
-func (t *Tailer) loadSink() logs.Sink {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.desired.sink
-}
-
-// Run follows files until ctx is done. Then it delivers its last batch, and saves the positions.
-func (t *Tailer) Run(ctx context.Context) error {
-	t.start()
-	defer t.stop()
-	work, cancel := listener.WithGrace(ctx, t.cfg.Drain)
-	defer cancel()
-	poller := supervise.NewGroup(ctx)
-	defer poller.Wait()
-	poller.Go(func() {
-		for ctx.Err() == nil {
-			if next := t.poll(t.now()); backoff.Sleep(ctx, minPollInterval) {
-				t.watcher.Wait(next, t.targets.handleEvent)
-			}
-		}
-	})
-	for ctx.Err() == nil {
-		if more, _ := t.forwardBatch(work, ctx.Done()); !more { // an error means that ctx is done
-			select {
-			case <-ctx.Done():
-			case <-t.work:
-			}
-		}
-	}
-	t.watcher.Wake()
-	return nil
-}
-
-// start opens the positions and the notifications.
-func (t *Tailer) start() {
-	var err error
-	t.filesMu.Lock()
-	defer t.filesMu.Unlock()
-	if t.store, err = openStore(t.cfg.FS, filepath.ToSlash(t.cfg.Dir)); err != nil {
-		t.cfg.Log.Warn("cannot read or write the positions of files; lines may be sent twice", "err", err)
-	}
-	watcher, err := notice.Open()
-	if err != nil {
-		t.cfg.Log.Info("the system has no notifications of changed files; polling them instead", "err", err)
-	}
-	t.mu.Lock()
-	t.watcher = watcher
-	t.mu.Unlock()
-	t.started = t.now()
-	t.cfg.Circle.join(t)
-}
-
-// stop saves the positions and closes all files.
-func (t *Tailer) stop() {
-	t.cfg.Circle.leave(t)
-	t.filesMu.Lock()
-	defer t.filesMu.Unlock()
-	t.releaseHeldFiles()
-	if err := t.store.close(); err != nil {
-		t.cfg.Log.Error("cannot save the positions of files; lines may be sent twice after the next start", "err", err)
-	}
-	for _, files := range t.open {
-		for _, f := range files {
-			if f.origin != nil {
-				f.origin.Close()
-			}
-			_ = f.fd.Close() // it was only read
-		}
-	}
-	t.store.closeOrigins()
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.watcher.Close()
-	t.watcher = nil
 }

@@ -2,8 +2,6 @@ package tail
 
 import (
 	"cmp"
-	"maps"
-	"math"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -178,50 +176,16 @@ func buildLabels(target telemetry.Target, path string) (sent telemetry.Labels, a
 	return b.Set(labelFile, telemetry.Text(path)).Labels(), alloyLabels
 }
 
-// replaceTargets selects these paths, and no others.
-func (t *Tailer) replaceTargets(list []selection, now time.Time) {
-	s, removed := t.targets, maps.Clone(t.targets.byPath)
-	s.list = nil
-	for _, selected := range list {
-		path := selected.path
-		if t.logs[path] == nil {
-			t.logs[path] = &log{path: path}
-		}
-		if s.byPath[path] == nil {
-			s.byPath[path] = &target{path: path, log: t.logs[path]}
-		}
-		delete(removed, path)
-		t.logs[path].setSelection(selected)
-		s.list = append(s.list, s.byPath[path])
+func (s *targetSet) resolvePath(l *log) string {
+	if target := s.byPath[l.path]; target != nil && len(target.names) > 0 {
+		return target.names[len(target.names)-1]
 	}
-	for _, p := range removed {
-		p.log.selected = false
-		s.remove(p, t.watcher)
-		// A file that was deleted or renamed is read to its end; any other is left as it is.
-		if f := p.file; f != nil {
-			if t.detachFile(p, now); resolvesTo(p.path, f.id) {
-				f.closePolicy = closeAtEOL
-			}
-		}
-		t.retireLog(p.log)
-	}
-	t.logsChanged = true
+	return l.path
 }
 
-// attachFile records that a target leads to f.
-func (t *Tailer) attachFile(p *target, f *file) {
-	p.file, f.target, f.path, f.closePolicy, f.limit = f, p, p.path, keepOpen, math.MaxInt64
-	delete(t.detached, f)
-}
-
-// detachFile records that a target no longer leads to its file.
-func (t *Tailer) detachFile(p *target, now time.Time) {
-	f := p.file
-	if p.file = nil; f == nil {
-		return
-	}
-	if f.target = nil; !f.closed {
-		t.detached[f], f.changed = true, now
-		t.enqueue(f.log)
-	}
+// isSecondName reports whether the path of a log is a link to another selected path. Its readers
+// and positions stay with it when their files are renamed.
+func (s *targetSet) isSecondName(l *log) bool {
+	destination := s.resolvePath(l)
+	return destination != l.path && s.byPath[destination] != nil
 }
