@@ -1,8 +1,8 @@
 // Package journal reads the journal of systemd, without its library and without
 // journalctl, and follows it.
 //
-//	dirScanner ─► files ─► fileMerger  ─► converter ─► logs.Sink
-//	                                                └─► position, on disk
+//	dirScanner ─► files ─► fileMerger ─► converter ─► logs.Sink
+//	                                                    └─► position, on disk
 //
 // A journal consists of many files: the active system file, one for each user, rotated files, and
 // files of other machines. Each entry has a cursor, which holds a sequence number and timestamps. A
