@@ -14,6 +14,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/divvy-collector/divvy/components/internal/componenttest"
 	"github.com/divvy-collector/divvy/internal/testport"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -26,7 +27,7 @@ func toSources(config string) map[string][]byte {
 // runConfig runs a configuration until stop is called or the test ends.
 func runConfig(t *testing.T, dir, config string) (p *pipeline.Pipeline, stop func()) {
 	t.Helper()
-	p = pipeline.New(pipeline.Config{Kinds: All(), ShutdownDeadline: patience, Env: component.Env{Dir: dir, Registry: prometheus.NewRegistry(), Drain: time.Second}})
+	p = pipeline.New(pipeline.Config{Kinds: All(), ShutdownDeadline: componenttest.Timeout, Env: component.Env{Dir: dir, Registry: prometheus.NewRegistry(), Drain: time.Second}})
 	if err := p.Load(toSources(config)); err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +41,7 @@ func runConfig(t *testing.T, dir, config string) (p *pipeline.Pipeline, stop fun
 
 func waitUntil(t *testing.T, what string, done func() bool) {
 	t.Helper()
-	for tick, end := time.Tick(10*time.Millisecond), time.Now().Add(3*patience); !done(); <-tick {
+	for tick, end := time.Tick(10*time.Millisecond), time.Now().Add(3*componenttest.Timeout); !done(); <-tick {
 		if time.Now().After(end) {
 			t.Fatalf("timeout while waiting for %s", what)
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
+	"github.com/divvy-collector/divvy/components/internal/componenttest"
 	"github.com/divvy-collector/divvy/internal/testport"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -130,7 +131,7 @@ func TestAcceptedItemsSurviveAPanicAndAReloadDuringAnOutage(t *testing.T) {
 	server := httptest.NewServer(receiver)
 	defer server.Close()
 	registry := prometheus.NewRegistry()
-	p := pipeline.New(pipeline.Config{Kinds: All(), ShutdownDeadline: patience, Env: component.Env{
+	p := pipeline.New(pipeline.Config{Kinds: All(), ShutdownDeadline: componenttest.Timeout, Env: component.Env{
 		Log: slog.New(panickingLog{panicked: new(sync.Map)}), Dir: t.TempDir(), Registry: registry, Drain: time.Second,
 	}})
 	load := func(version string) {
@@ -150,7 +151,7 @@ func TestAcceptedItemsSurviveAPanicAndAReloadDuringAnOutage(t *testing.T) {
 	var accepted []string
 	sendUntil := func(what string, done func() bool) {
 		t.Helper()
-		for tick, end := time.Tick(5*time.Millisecond), time.Now().Add(3*patience); !done(); <-tick {
+		for tick, end := time.Tick(5*time.Millisecond), time.Now().Add(3*componenttest.Timeout); !done(); <-tick {
 			if time.Now().After(end) {
 				t.Fatalf("timeout while waiting for %s", what)
 			}
@@ -170,7 +171,7 @@ func TestAcceptedItemsSurviveAPanicAndAReloadDuringAnOutage(t *testing.T) {
 	enough := len(accepted) + 100
 	sendUntil("more items", func() bool { return len(accepted) >= enough })
 	receiver.up.Store(true)
-	for tick, end := time.Tick(10*time.Millisecond), time.Now().Add(3*patience); !receiver.hasAll(accepted) && time.Now().Before(end); {
+	for tick, end := time.Tick(10*time.Millisecond), time.Now().Add(3*componenttest.Timeout); !receiver.hasAll(accepted) && time.Now().Before(end); {
 		<-tick
 	}
 	cancel()

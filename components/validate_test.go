@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/divvy-collector/divvy/components/internal/componenttest"
 	"github.com/divvy-collector/divvy/exporters/mongodb"
 	"github.com/divvy-collector/divvy/pipeline"
 	"github.com/divvy-collector/divvy/pipeline/component"
@@ -26,7 +27,7 @@ func kindOf(t *testing.T, name string) component.Kind {
 func TestInvalidArgumentsAreRejected(t *testing.T) {
 	f := func(kind, body, want string) {
 		t.Helper()
-		err := evaluate(t, body, reflect.New(kindOf(t, kind).Arguments()).Interface(), nil)
+		err := componenttest.Evaluate(t, body, reflect.New(kindOf(t, kind).Arguments()).Interface(), nil)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s {\n%s\n}\ngives %v\nwant %q", kind, body, err, want)
 		}
@@ -79,26 +80,6 @@ func TestInvalidArgumentsAreRejected(t *testing.T) {
 	h2 := func(inner string) string { return "forward_to = [sink]\nhttp {\n http2 {\n" + inner + "\n}\n}" }
 	f("prometheus.receive_http", h2(`max_read_frame_size = 100`), "max_read_frame_size must be 0 or from 16384 to 16777215")
 	f("prometheus.receive_http", h2(`max_upload_buffer_per_connection = 5`), "max_upload_buffer_per_connection must be 0 or from")
-}
-
-// The client CA may also be given under the name in Alloy's documentation.
-func TestClientAuthoritiesHaveTwoNames(t *testing.T) {
-	for _, name := range []string{"client_ca_pem", "client_ca"} {
-		var a receiveArguments
-		err := evaluate(t, "forward_to = [sink]\nhttp {\n tls {\n cert_file = \"a\"\n key_file = \"b\"\n "+name+" = \"x\"\n}\n}", &a, nil)
-		if err != nil {
-			t.Errorf("%s: %v", name, err)
-		}
-	}
-}
-
-// A secret cannot be assigned to a plain string argument.
-func TestSecretsStaySecret(t *testing.T) {
-	var a fileSDArguments
-	err := evaluate(t, `files = [secret]`, &a, map[string]any{"secret": secretText})
-	if err == nil || strings.Contains(err.Error(), string(secretText)) {
-		t.Errorf("a secret as a file name gives %v", err)
-	}
 }
 
 func TestValidateReportsMachineIndependentErrors(t *testing.T) {

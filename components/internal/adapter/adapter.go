@@ -1,0 +1,21 @@
+// Package adapter holds the arguments, exports and live debugging code that the
+// adapters of several namespaces share.
+package adapter
+
+import (
+	"fmt"
+	"time"
+)
+
+// CheckPositive validates an interval, frequency or timeout.
+func CheckPositive(name string, d time.Duration) error {
+	if d <= 0 {
+		return fmt.Errorf("%s must be greater than 0, for instance \"30s\"", name)
+	}
+	return nil
+}
+
+// Clustering is the block clustering.
+type Clustering struct {
+	Enabled bool `alloy:"enabled,attr"`
+}

@@ -1,0 +1,93 @@
+package prometheus
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"sync"
+
+	"github.com/divvy-collector/divvy/components/args"
+	"github.com/divvy-collector/divvy/metrics/relabel"
+	"github.com/divvy-collector/divvy/pipeline/component"
+	"github.com/divvy-collector/divvy/telemetry"
+	"github.com/divvy-collector/divvy/telemetry/enrich"
+	"github.com/divvy-collector/divvy/telemetry/live"
+)
+
+// Enrich returns the component type prometheus.enrich.
+func Enrich() component.Kind {
+	return component.Of[enrichArguments, enrichExports]("prometheus.enrich", newEnrich).At(component.Experimental).Shows(live.Metrics)
+}
+
+// enrichArguments are the arguments of prometheus.enrich.
+type enrichArguments struct {
+	Targets   []args.Target   `alloy:"targets,attr"`
+	ForwardTo []args.Receiver `alloy:"forward_to,attr"`
+	Copy      []string        `alloy:"labels_to_copy,attr,optional"` // empty: all labels without the prefix __
+
+	// Match maps each target label to the series label that must equal it. The two older arguments
+	// name a single pair, and are ignored if Match is set.
+	Match        map[string]string `alloy:"target_to_metric_match,attr,optional"`
+	TargetLabel  string            `alloy:"target_match_label,attr,optional"`
+	MetricsLabel string            `alloy:"metrics_match_label,attr,optional"` // default: TargetLabel
+}
+
+// Validate requires at least one pair of labels to match, with non-empty names.
+func (a *enrichArguments) Validate() error {
+	_, err := args.MatchLabels(a.Match, a.TargetLabel, a.MetricsLabel)
+	return err
+}
+
+// enrichExports are the exports of prometheus.enrich.
+type enrichExports struct {
+	Receiver args.Receiver `alloy:"receiver,attr"`
+}
+
+// prometheusEnrich is one prometheus.enrich. Labels are added once per series.
+type prometheusEnrich struct {
+	env   component.Env
+	rules *relabel.Rules
+
+	mu        sync.Mutex
+	forwardTo []telemetry.Sink
+	next      telemetry.Sink
+	config    enrich.Config // of index
+	index     *enrich.Index
+}
+
+// newEnrich exports a receiver that remains valid across updates.
+func newEnrich(env component.Env, a enrichArguments) (component.Instance[enrichArguments], error) {
+	c := &prometheusEnrich{env: env}
+	cfg := c.updateConfig(a)
+	cfg.Registry, cfg.Live, cfg.Flow = env.Registry, env.Live, env.Flow
+	c.rules = relabel.New(cfg)
+	env.Export(enrichExports{Receiver: args.Receiver{Sink: c.rules}})
+	return c, nil
+}
+
+// updateConfig returns the engine's configuration for a. It reuses an unchanged index and sink, so
+// that series need not be resolved again.
+func (c *prometheusEnrich) updateConfig(a enrichArguments) relabel.Config {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if sinks := args.Sinks(a.ForwardTo); c.next == nil || !slices.Equal(sinks, c.forwardTo) {
+		c.forwardTo, c.next = sinks, telemetry.Fanout(sinks)
+	}
+	match, _ := args.MatchLabels(a.Match, a.TargetLabel, a.MetricsLabel) // was validated
+	if cfg := (enrich.Config{Targets: args.Targets(a.Targets), Match: match, Copy: a.Copy, Visible: true}); c.index == nil || !reflect.DeepEqual(cfg, c.config) {
+		c.config, c.index = cfg, enrich.New(cfg)
+	}
+	return relabel.Config{Labels: c.index, Next: c.next}
+}
+
+// Run blocks until ctx is done. Samples are forwarded in the goroutine that appends them.
+func (c *prometheusEnrich) Run(ctx context.Context) error {
+	<-ctx.Done()
+	return nil
+}
+
+// Update replaces targets and receivers.
+func (c *prometheusEnrich) Update(a enrichArguments) error {
+	c.rules.Update(c.updateConfig(a))
+	return nil
+}
