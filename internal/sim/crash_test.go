@@ -38,17 +38,15 @@ func TestACrashInALargeClusterLeavesAHoleOfIntervalAndTenSeconds(t *testing.T) {
 	w.Settled(nodes)
 	w.Run(6 * time.Second)
 	before := w.Owners()
-	killed, dead := w.Now(), w.Node(nodeName(nodes/2))
-	for i := range before {
-		if before[i] == dead.Name {
-			killed += time.Nanosecond // the node owns a key
-		}
+	if before == nil {
+		t.Fatal("the nodes disagree before the crash")
 	}
+	killed, dead := w.Now(), w.Node(before[0])
 	dead.Kill()
 	w.Run(21 * time.Second)
 	after := w.Owners()
-	if before == nil || after == nil {
-		t.Fatalf("agreed before: %t, after: %t", before != nil, after != nil)
+	if after == nil {
+		t.Fatal("the nodes disagree after the crash")
 	}
 	for i := range before {
 		if before[i] != after[i] && before[i] != dead.Name {

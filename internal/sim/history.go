@@ -89,8 +89,11 @@ func ParseHistory(text string) (History, error) {
 			if _, err := fmt.Sscanf(line, "seed %d nodes %d delay %s loss %g skew %s keys %d interval %s", &c.Seed, &h.Nodes, &delay, &c.Loss, &skew, &c.Keys, &interval); err != nil {
 				return History{}, fmt.Errorf("read %q: %w", line, err)
 			}
-			for text, d := range map[string]*time.Duration{delay: &c.Delay, skew: &c.Skew, interval: &c.Interval} {
-				*d, _ = time.ParseDuration(text)
+			for d, text := range map[*time.Duration]string{&c.Delay: delay, &c.Skew: skew, &c.Interval: interval} {
+				var err error
+				if *d, err = time.ParseDuration(text); err != nil {
+					return History{}, fmt.Errorf("read %q: %w", line, err)
+				}
 			}
 			continue
 		}
