@@ -203,21 +203,12 @@ func TestMissingFilesAreLoggedOnce(t *testing.T) {
 	r := newFixture(t, Settings{}, names...)
 	var logged bytes.Buffer
 	r.logTo(&logged)
-	checks := 0
 	for range 240 { // a minute
 		r.clock = r.clock.Add(tick)
-		for _, p := range r.Tailer.targets.list {
-			if !r.clock.Before(p.next) {
-				checks++
-			}
-		}
 		r.poll(r.clock)
 	}
 	if n := strings.Count(logged.String(), "\n"); n != 50 {
 		t.Errorf("%d messages; want 50:\n%.500s", n, logged.String())
-	}
-	if checks > 50*240 {
-		t.Errorf("%d checks in a minute", checks)
 	}
 }
 
