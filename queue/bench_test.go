@@ -65,8 +65,8 @@ func BenchmarkAppendNextAck(b *testing.B) {
 		}
 		l.Ack(seqs...)
 		if n++; n%100 == 0 {
-			l.persist() // as Run does each second
-			l.trim()
+			l.cursor.persistWatermark() // as Run does each second
+			l.writer.trimSegments()
 		}
 	}
 	reportPerSample(b, start)
@@ -154,7 +154,7 @@ func BenchmarkReadBacklog(b *testing.B) {
 			}
 			l.Ack(e.Seq)
 		}
-		l.trim()
+		l.writer.trimSegments()
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/groupSamples/40, "ns/sample")
 	if err := l.Close(); err != nil {

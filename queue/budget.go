@@ -17,12 +17,12 @@ type Budget struct {
 	mu    sync.Mutex
 	limit int64
 	used  int64 // the sum of sizes
-	sizes map[*Log]int64
+	sizes map[*retention]int64
 }
 
 // NewBudget returns a Budget of maxBytes, or of 10 GiB if that is 0.
 func NewBudget(maxBytes int64) *Budget {
-	b := &Budget{sizes: map[*Log]int64{}}
+	b := &Budget{sizes: map[*retention]int64{}}
 	b.SetLimit(maxBytes)
 	return b
 }
@@ -47,12 +47,12 @@ type sizeLimits struct {
 	tight          bool // the budget is nearly used up
 }
 
-// reserveBytes records that l needs size bytes, and returns its limits.
-func (b *Budget) reserveBytes(l *Log, size int64) sizeLimits {
+// reserveBytes records that the Log of r needs size bytes, and returns its limits.
+func (b *Budget) reserveBytes(r *retention, size int64) sizeLimits {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.used += size - b.sizes[l]
-	b.sizes[l] = size
+	b.used += size - b.sizes[r]
+	b.sizes[r] = size
 	// Open segments cannot be dropped, so together they get an eighth of the cap.
 	lim := sizeLimits{total: b.limit, segment: b.limit / 8 / int64(len(b.sizes)), tight: b.used > b.limit-b.limit/8}
 	if b.used > b.limit {
@@ -62,11 +62,11 @@ func (b *Budget) reserveBytes(l *Log, size int64) sizeLimits {
 }
 
 // removeQueue removes a closed Log.
-func (b *Budget) removeQueue(l *Log) {
+func (b *Budget) removeQueue(r *retention) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.used -= b.sizes[l]
-	delete(b.sizes, l)
+	b.used -= b.sizes[r]
+	delete(b.sizes, r)
 }
 
 // computeFairShare returns the largest cap per size with which the ascending sizes fit into limit.
@@ -79,29 +79,4 @@ func computeFairShare(sizes []int64, limit int64) int64 {
 		left -= size
 	}
 	return limit
-}
-
-// reserve tells the budget that n more bytes are about to be written, and returns the limits.
-func (l *Log) reserve(n int64) sizeLimits {
-	own := sizeLimits{total: l.cfg.MaxBytes, segment: l.cfg.SegmentBytes}
-	if l.cfg.Budget == nil {
-		return own
-	}
-	l.mu.Lock()
-	size := l.diskBytesLocked()
-	l.mu.Unlock()
-	shared := l.cfg.Budget.reserveBytes(l, size+n)
-	return sizeLimits{min(own.total, shared.total), min(own.segment, shared.segment), shared.tight}
-}
-
-// enforceBudget frees space for the other Logs of the budget. The caller holds l.writing.
-func (l *Log) enforceBudget() {
-	if l.cfg.Budget == nil {
-		return
-	}
-	lim := l.reserve(0)
-	if s := l.w.seg; lim.tight && s != nil && s.size > lim.segment {
-		l.endSegment() // it was begun when the budget had fewer Logs, or a higher cap
-	}
-	l.dropOldest(0, lim.total)
 }

@@ -73,7 +73,7 @@ func TestDeletedSegmentsAreLostUnlessOpen(t *testing.T) {
 	disk := newFilledDisk(t, 40)
 	cfg, out := newLoggingConfig(disk)
 	l := openQueue(t, cfg)
-	second := l.segs[1].first
+	second := l.index.segs[1].first
 	e, _ := l.TryNext()
 	l.Ack(e.Seq)
 	for _, name := range segmentFiles(t, disk) {

@@ -13,6 +13,20 @@
 //	cursor           the watermark, in two slots
 //	lock             held (flock) while a Log is open
 //
+// # Structure
+//
+// A Log coordinates these parts:
+//
+//	recovery         reads the directory during Open
+//	index            tracks all records in memory; shared by the parts below
+//	writer           numbers records and serialises changes to segments
+//	  dirLock        locks the directory
+//	  segmentWriter  creates and appends to segment files
+//	  retention      deletes and quarantines segment files
+//	syncer           calls fsync without blocking the writer
+//	reader           returns records from memory or from files
+//	cursorFile       stores the watermark
+//
 // # Format
 //
 // All numbers are little-endian and all checksums are CRC-32C. A segment starts with
@@ -50,13 +64,15 @@
 //
 // Invariant: Next returns only complete records that were passed to Append, in that order.
 // Invariant: once Append has returned nil, the records survive kill -9, unless Stats.Degraded is
-// set. Invariant: kill -9 repeats only records in flight, and acked records that follow one in
-// flight. Invariant: unacked records are deleted only to enforce MaxBytes and Budget. Damaged files
-// are never deleted and never make Open fail. Invariant: a damaged record is skipped; the rest of
-// its segment is delivered. Invariant: apart from the cursor, a Log writes only to files that it
-// created: each Open starts a new segment. Invariant: if the files of an open Log are deleted, it
-// detects that within four SyncEvery periods, counts the lost records, and stores later records in
-// new files.
+// set.
+// Invariant: kill -9 repeats only records in flight, and acked records that follow one in flight.
+// Invariant: unacked records are deleted only to enforce MaxBytes and Budget. Damaged files are
+// never deleted and never make Open fail.
+// Invariant: a damaged record is skipped; the rest of its segment is delivered.
+// Invariant: apart from the cursor, a Log writes only to files that it created: each Open starts a
+// new segment.
+// Invariant: if the files of an open Log are deleted, it detects that within four SyncEvery
+// periods, counts the lost records, and stores later records in new files.
 //
 // # Assumptions and limitations
 //

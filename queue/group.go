@@ -3,36 +3,47 @@ package queue
 import "slices"
 
 const (
-	maxCachedBytes = 4 << 20  // of groups on disk that are kept for Next
-	idlePoolSize   = 2        // buffers kept for use again, also while nothing comes
-	maxPoolSize    = 64       // the same while they are used again within a second
-	maxPooledBytes = 1 << 20  // larger buffers are not kept
-	bufferQuantum  = 16 << 10 // large buffers are a multiple of it
-	minBufferBytes = 1 << 10  // smaller ones double from here
-	readAheadBytes = 256 << 10
+	idlePoolSize   = 2        // buffers that the pool keeps even if they are unused
+	maxPoolSize    = 64       // buffers that it keeps while they are reused within a second
+	maxPooledBytes = 1 << 20  // larger buffers are not pooled
+	bufferQuantum  = 16 << 10 // large capacities are a multiple of it
+	minBufferBytes = 1 << 10  // small capacities double from here
 )
 
-// A recordGroup is a run of encoded records in memory: what one Append was given, or
-// what was read from a file at a time. Log.mu guards all but the content of
-// buf, which does not change while anybody holds the group.
+// A recordGroup is a run of encoded records in memory, from one Append or one read of a file.
+// index.mu guards all but the content of buf, which is constant while the group is referenced.
 type recordGroup struct {
 	buf         []byte
-	refs        int      // holders: the tail, the reader, each record in flight
-	first, last uint64   // sequence numbers; only of groups that were appended
-	queued      bool     // is in the tail
-	seg         *segment // where it is on disk; nil: it waits for the disk
-	off         int64    // where in seg
+	refs        int      // from the tail, the reader and each record in flight
+	first, last uint64   // sequence numbers; set only by Append
+	queued      bool     // the group is in the tail
+	seg         *segment // nil: the group is pending, that is, not yet on disk
+	off         int64    // offset in seg
 }
 
-// fetchGroup returns an empty group with room for n bytes, held once.
-func (l *Log) fetchGroup(n int) *recordGroup {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for i, g := range l.spare {
+// sumRecords sums the encoded records in buf.
+func sumRecords(buf []byte) (sum recordTotals) {
+	for len(buf) > 0 {
+		h := parseHeader(buf)
+		sum.addRecord(h)
+		buf = buf[h.size():]
+	}
+	return sum
+}
+
+// A groupPool reuses the buffers of unreferenced groups. It is not safe for concurrent use.
+type groupPool struct {
+	spare  []*recordGroup
+	unused int // minimum length of spare since the last freeIdle
+}
+
+// acquire returns an empty group with one reference and room for n bytes.
+func (p *groupPool) acquire(n int) *recordGroup {
+	for i, g := range p.spare {
 		if cap(g.buf) >= n {
-			l.spare[i] = l.spare[len(l.spare)-1]
-			l.spare = l.spare[:len(l.spare)-1]
-			l.unused = min(l.unused, len(l.spare))
+			p.spare[i] = p.spare[len(p.spare)-1]
+			p.spare = p.spare[:len(p.spare)-1]
+			p.unused = min(p.unused, len(p.spare))
 			*g = recordGroup{buf: g.buf[:0], refs: 1}
 			return g
 		}
@@ -40,9 +51,32 @@ func (l *Log) fetchGroup(n int) *recordGroup {
 	return &recordGroup{buf: make([]byte, 0, roundUpCapacity(n)), refs: 1}
 }
 
-// roundUpCapacity returns the capacity of a new buffer for n bytes. What is appended
-// alone may stay in memory for as long as its receiver is away, so it must not
-// take much more than it needs.
+// release drops one reference to g.
+func (p *groupPool) release(g *recordGroup) {
+	g.refs--
+	switch {
+	case g.refs < 0:
+		panic("BUG: group released too often")
+	case g.refs > 0 || cap(g.buf) > maxPooledBytes:
+		return
+	case len(p.spare) == maxPoolSize: // the newest replaces the oldest, which may be too small
+		copy(p.spare, p.spare[1:])
+		p.spare[maxPoolSize-1] = g
+	default:
+		p.spare = append(p.spare, g)
+	}
+}
+
+// freeIdle frees all but a few of the buffers that were unused since the last call.
+func (p *groupPool) freeIdle() {
+	if n := p.unused - idlePoolSize; n > 0 {
+		p.spare = slices.Delete(p.spare, 0, n)
+	}
+	p.unused = len(p.spare)
+}
+
+// roundUpCapacity returns the capacity of a new buffer for n bytes. A small group may stay in
+// memory for as long as the receiver is down, so it must not waste much.
 func roundUpCapacity(n int) int {
 	if n > bufferQuantum/2 {
 		return (n + bufferQuantum - 1) / bufferQuantum * bufferQuantum
@@ -52,77 +86,4 @@ func roundUpCapacity(n int) int {
 		size *= 2
 	}
 	return size
-}
-
-// dropLocked gives up one hold on g; l.mu is held.
-func (l *Log) dropLocked(g *recordGroup) {
-	g.refs--
-	switch {
-	case g.refs < 0:
-		panic("BUG: group dropped too often")
-	case g.refs > 0 || cap(g.buf) > maxPooledBytes:
-		return
-	case len(l.spare) == maxPoolSize: // the newest replaces the oldest, which may be too small
-		copy(l.spare, l.spare[1:])
-		l.spare[maxPoolSize-1] = g
-	default:
-		l.spare = append(l.spare, g)
-	}
-}
-
-// shed forgets the spare buffers that nobody has needed since the last call, but for a few.
-func (l *Log) shed() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if n := l.unused - idlePoolSize; n > 0 {
-		l.spare = slices.Delete(l.spare, 0, n)
-	}
-	l.unused = len(l.spare)
-}
-
-// drop gives up one hold on g.
-func (l *Log) drop(g *recordGroup) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.dropLocked(g)
-}
-
-// pushLocked puts g at the end of the tail, which takes over a hold.
-func (l *Log) pushLocked(g *recordGroup) {
-	g.queued = true
-	l.tail = append(l.tail, g)
-	l.accountLocked(g, 1)
-	l.trimTailLocked()
-}
-
-// accountLocked adds g to, or with a sign of -1 takes it from, the memory that
-// the tail uses.
-func (l *Log) accountLocked(g *recordGroup, sign int64) {
-	n := sign * int64(len(g.buf))
-	if g.seg != nil {
-		l.freshBytes += n
-	} else {
-		l.waitingBytes += n
-	}
-}
-
-// trimTailLocked drops from the front of the tail what nobody needs in memory:
-// what was acked, and, of that which is on disk, what was handed out and what
-// goes beyond freshBytes.
-func (l *Log) trimTailLocked() {
-	low, n := l.watermarkLocked(), 0
-	for _, g := range l.tail {
-		if g.last >= low && !(g.seg != nil && (g.last < l.next || l.freshBytes > maxCachedBytes)) {
-			break
-		}
-		l.accountLocked(g, -1)
-		g.queued = false
-		l.dropLocked(g)
-		n++
-	}
-	if n > 0 {
-		m := copy(l.tail, l.tail[n:])
-		clear(l.tail[m:])
-		l.tail = l.tail[:m]
-	}
 }

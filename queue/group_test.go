@@ -14,20 +14,20 @@ func TestBuffersFit(t *testing.T) {
 
 // The buffers of a burst are reused while it lasts and freed afterwards.
 func TestIdleBuffersAreFreed(t *testing.T) {
-	l := &Log{}
+	var p groupPool
 	burst := func() {
 		var list []*recordGroup
 		for range 40 {
-			list = append(list, l.fetchGroup(1000))
+			list = append(list, p.acquire(1000))
 		}
 		for _, g := range list {
-			l.drop(g)
+			p.release(g)
 		}
 	}
 	f := func(want int) {
 		t.Helper()
-		if l.shed(); len(l.spare) != want {
-			t.Errorf("%d buffers are kept; want %d", len(l.spare), want)
+		if p.freeIdle(); len(p.spare) != want {
+			t.Errorf("%d buffers are kept; want %d", len(p.spare), want)
 		}
 	}
 	burst()

@@ -4,11 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"math"
-	"path"
-	"sort"
-	"sync"
 	"time"
 
 	"github.com/divvy-collector/divvy/vfs"
@@ -24,42 +19,8 @@ var ErrLocked = vfs.ErrLocked
 // ErrClosed is returned after Close.
 var ErrClosed = errors.New("queue is closed")
 
-// Config holds the location and limits of a Log.
-type Config struct {
-	FS             vfs.FS        // the disk
-	Dir            string        // used only by this Log; created if missing
-	MaxBytes       int64         // cap on segments on disk; beyond it the oldest are dropped and counted; 0: 10 GiB
-	Budget         *Budget       // cap that is shared with other Logs; with it, a MaxBytes of 0 is no cap
-	SegmentBytes   int64         // size at which a new segment is started; 0: 64 MiB; at most an eighth of MaxBytes
-	SyncEvery      time.Duration // period of fsync; 0: 1 s; negative: never
-	MaxMemoryBytes int64         // cap on records buffered in memory while writes fail; 0: 32 MiB
-	Log            *slog.Logger  // nil: no logging
-}
-
-// withDefaults returns c with defaults in place of zero values.
-func (c Config) withDefaults() Config {
-	switch {
-	case c.MaxBytes != 0:
-	case c.Budget != nil:
-		c.MaxBytes = math.MaxInt64
-	default:
-		c.MaxBytes = defaultMaxBytes
-	}
-	if c.SegmentBytes == 0 {
-		c.SegmentBytes = 64 << 20
-	}
-	c.SegmentBytes = min(c.SegmentBytes, c.MaxBytes/8)
-	if c.SyncEvery == 0 {
-		c.SyncEvery = time.Second
-	}
-	if c.MaxMemoryBytes == 0 {
-		c.MaxMemoryBytes = 32 << 20
-	}
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
-	return c
-}
+// ErrDisk is returned when AppendToDisk cannot write its records. None of them is kept.
+var ErrDisk = errors.New("cannot write to the disk")
 
 // A Record is one block to be delivered.
 type Record struct {
@@ -86,134 +47,84 @@ type Entry struct {
 	Record
 }
 
-// A Log is a first-in, first-out queue on disk. Append, Ack and Stats may be
-// called by any number of goroutines at the same time, Next and Run by one
-// each; Close is the last call.
+// A Log is a first-in, first-out queue on disk. Append, Ack and Stats are safe for concurrent use.
+// Next and Run may each be called by one goroutine. Close must be the last call.
 type Log struct {
 	cfg  Config
-	wake chan struct{} // something for Next to look at
+	dir  *directory
+	wake chan struct{} // signals Next that a record may be available
 
-	// writing is the turn to change files. It is held while the disk works, so
-	// that groups reach it in the order of their numbers, and it is taken
-	// before mu. It guards w.
-	writing sync.Mutex
-	w       writer
-	r       reader // Next's alone
+	// The parts are listed in the order in which their mutexes are acquired.
+	syncer *syncer
+	writer *writer
+	cursor *cursorFile
+	index  *index
 
-	cursor cursorFile
-
-	syncing sync.Mutex // held from heal to the end of sync; taken before writing
-	syncErr error      // of the last failed sync; guarded by syncing
-
-	mu           sync.Mutex     // guards what follows; never held while the disk works
-	segs         []*segment     // oldest first; last and first rise
-	tail         []*recordGroup // newest records, in order: first those on disk, then those waiting for it
-	freshBytes   int64          // in tail, on disk
-	waitingBytes int64          // in tail, not on disk
-	spare        []*recordGroup // to be used again
-	unused       int            // the fewest there were in spare since the last shed
-	flights      inflightList   // handed out
-	next         uint64         // lowest sequence number to be handed out
-	handedTime   int64          // MinTime of the record handed out last, Unix ms
-	backlog      recordTotals   // not acked
-	lost         Stats          // its counts of what went wrong
-	follow       follower
-	faults       diskFaults
+	reader *reader // used only by Next
 }
 
-// Open recovers the log in cfg.Dir and makes it ready. Damage is stepped over
-// when it is read, files that are no segments are left alone, and a disk that
-// cannot be written gives a Log that is Degraded. The only error is ErrLocked.
+// Open recovers the queue in cfg.Dir. Damaged records are skipped when they are read, files that
+// are not segments are left alone, and an unwritable disk results in a Log that is Degraded. The
+// only error is ErrLocked.
 func Open(cfg Config) (*Log, error) {
-	l := &Log{cfg: cfg.withDefaults(), wake: make(chan struct{}, 1)}
-	l.cursor.synced = true // what the file holds, or nothing
-	if err := l.claim(); errors.Is(err, ErrLocked) {
-		return nil, fmt.Errorf("open queue in %s: %w", l.cfg.Dir, err)
+	cfg = cfg.withDefaults()
+	x := &index{}
+	dir := newDirectory(cfg, x.setFault)
+	lock := &dirLock{dir: dir}
+	if err := lock.acquire(); errors.Is(err, ErrLocked) {
+		return nil, fmt.Errorf("open queue in %s: %w", cfg.Dir, err)
 	}
-	l.recover()
-	if l.claim() == nil {
-		l.persist()
+	found, err := recoverDirectory(dir)
+	if err != nil {
+		lock.disable(err)
 	}
-	l.reserve(0)
+	x.loadRecovered(found)
+	w := newWriter(cfg, lock, x, found)
+	l := &Log{
+		cfg: cfg, dir: dir, wake: make(chan struct{}, 1), index: x, writer: w,
+		syncer: &syncer{dir: dir, index: x, writer: w},
+		cursor: newCursorFile(dir, x, found),
+		reader: &reader{dir: dir, index: x},
+	}
+	if lock.acquire() == nil {
+		l.cursor.persistWatermark()
+	}
+	w.retention.reserveBytes(0)
 	return l, nil
 }
 
-// claim makes and locks the directory, unless that is done. The caller has the
-// turn to write, or is Open.
-func (l *Log) claim() error {
-	if l.w.blind != nil || l.w.lock != nil {
-		return l.w.blind
+// Append adds records, all or none, in one write. Once it returns nil they survive kill -9, unless
+// the write failed. In that case they are buffered in memory, are still returned by Next, and are
+// written when the disk recovers. Append returns ErrFull if the buffer is full too, ErrClosed
+// after Close, and an error for an oversized Payload.
+func (l *Log) Append(recs ...Record) error { return l.appendRecords(recs, true) }
+
+// AppendToDisk is like Append, but returns ErrDisk instead of buffering records in memory.
+func (l *Log) AppendToDisk(recs ...Record) error { return l.appendRecords(recs, false) }
+
+func (l *Log) appendRecords(recs []Record, mayBuffer bool) error {
+	n, err := encodedBytes(recs)
+	if n == 0 || err != nil {
+		return err
 	}
-	err := l.cfg.FS.MkdirAll(l.cfg.Dir)
-	if err == nil {
-		l.w.lock, err = l.cfg.FS.Lock(l.path("lock"))
+	g := l.index.acquireGroup(n)
+	for _, r := range recs {
+		g.buf = appendRecord(g.buf, r)
 	}
-	l.report(opDir, err)
-	return err
+	if err := l.writer.appendGroup(g, mayBuffer); err != nil {
+		l.index.releaseGroup(g)
+		return err
+	}
+	l.wakeReader()
+	return nil
 }
 
-// path returns the path of a file of this log.
-func (l *Log) path(name string) string { return path.Join(l.cfg.Dir, name) }
+// End returns the sequence number that the next record will have.
+func (l *Log) End() uint64 { return l.writer.endSeq() }
 
-// signal makes Next look again.
-func (l *Log) signal() {
-	select {
-	case l.wake <- struct{}{}:
-	default:
-	}
-}
-
-// Ack says that the records named seqs need not be handed out again, and that
-// their Payloads are not used any more. Names that are not in flight are
-// ignored. If this moves the watermark, it is written to the cursor, once for
-// all seqs: whoever has a request acknowledged should ack its records together.
-func (l *Log) Ack(seqs ...uint64) {
-	acked, behind := l.ack(seqs)
-	if acked {
-		l.signal()
-	}
-	if behind {
-		l.advance()
-	}
-}
-
-// ack reports whether any of seqs was in flight, and whether the cursor is now
-// to be written.
-func (l *Log) ack(seqs []uint64) (acked, behind bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, seq := range seqs {
-		acked = l.ackLocked(seq) || acked
-	}
-	if acked {
-		l.trimTailLocked()
-	}
-	return acked, acked && l.behindLocked()
-}
-
-// ackLocked notes that seq was acked, if it was in flight.
-func (l *Log) ackLocked(seq uint64) bool {
-	x := l.flights.findUnacked(seq)
-	if x == nil {
-		return false
-	}
-	l.backlog.removeRecord(x.h)
-	if i := l.segmentLocked(seq); i < len(l.segs) && l.segs[i].first <= seq {
-		l.segs[i].unacked.removeRecord(x.h)
-	}
-	l.dropLocked(x.g)
-	l.flights.markAcked(x)
-	return true
-}
-
-// segmentLocked returns the index of the first segment that reaches seq.
-func (l *Log) segmentLocked(seq uint64) int {
-	return sort.Search(len(l.segs), func(i int) bool { return l.segs[i].last >= seq })
-}
-
-// Next returns the next record that was not handed out since Open, in order.
-// It waits until there is one, and, where the number of lanes changes, until
-// all before are acked. The error is that of ctx.
+// Next returns the oldest record that it has not returned since Open. It waits until there is one
+// and, where the number of lanes changes, until all earlier records are acked. The only error is
+// that of ctx.
 func (l *Log) Next(ctx context.Context) (Entry, error) {
 	for {
 		if err := ctx.Err(); err != nil {
@@ -227,4 +138,100 @@ func (l *Log) Next(ctx context.Context) (Entry, error) {
 		case <-l.wake:
 		}
 	}
+}
+
+// TryNext is like Next, but returns false instead of waiting.
+func (l *Log) TryNext() (Entry, bool) { return l.reader.tryNext() }
+
+func (l *Log) wakeReader() {
+	select {
+	case l.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Ack acknowledges records, so that they are not delivered again. The caller must not use their
+// Payloads afterwards. Sequence numbers that are not in flight are ignored. If the watermark
+// moves, the cursor is written once for all seqs, so ack the records of one request together.
+func (l *Log) Ack(seqs ...uint64) {
+	acked, cursorBehind := l.index.ackRecords(seqs)
+	if acked {
+		l.wakeReader()
+	}
+	if cursorBehind {
+		l.cursor.advanceWatermark()
+	}
+}
+
+// Last calls f, in order, with the records that start in the last maxBytes of the queue's files,
+// whether or not they are acked. It does not affect Next. To read the records of the previous
+// process, call it before Run, which deletes acked segments. The record's Payload is valid until f
+// returns.
+func (l *Log) Last(maxBytes int64, f func(Record)) {
+	for _, s := range l.index.copyNewestSegments(maxBytes) {
+		replaySegment(l.dir, s, f)
+	}
+}
+
+// Stats returns a snapshot.
+func (l *Log) Stats() Stats { return l.index.snapshotStats() }
+
+// Sync returns nil once all previously appended records survive a power cut. It never does after
+// a sync has failed, because the kernel may have discarded the data.
+func (l *Log) Sync() error { return l.syncer.ensureDurable() }
+
+// deletionCheckRounds is the number of maintenance rounds per check for deleted files. The check
+// costs as much as the rest of a round.
+const deletionCheckRounds = 4
+
+// Run maintains the queue until ctx is done. Every SyncEvery it writes the records that are
+// buffered in memory, syncs the segments, persists the cursor and deletes fully acked segments.
+func (l *Log) Run(ctx context.Context) {
+	every := l.cfg.SyncEvery
+	if every < 0 {
+		every = time.Second
+	}
+	tick := time.NewTicker(every)
+	defer tick.Stop()
+	for round := 1; ; round++ {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		if round%deletionCheckRounds == 0 {
+			l.repairAndMaintain()
+		} else {
+			l.runMaintenance()
+		}
+	}
+}
+
+// repairAndMaintain replaces externally deleted files and runs a maintenance round.
+func (l *Log) repairAndMaintain() {
+	l.writer.replaceDeleted(l.cursor)
+	l.runMaintenance()
+}
+
+// runMaintenance runs one round. The order matters: the cursor may pass damage only after the file
+// is quarantined. Deletions follow the cursor but do not depend on its success: a disk that is too
+// full for the cursor needs them, and a cursor that points into a deleted segment is harmless.
+func (l *Log) runMaintenance() {
+	l.index.shrinkPool()
+	if !l.syncer.trySync() {
+		return
+	}
+	l.cursor.persistWatermark()
+	l.writer.trimSegments()
+}
+
+// Close runs a final maintenance round and unlocks the directory. Next and Run must have returned.
+// The error reports any records that are lost because they are not on disk.
+func (l *Log) Close() error {
+	l.repairAndMaintain()
+	err := l.writer.close(func() error { return errors.Join(l.cursor.close(), l.reader.close()) })
+	if err != nil {
+		return fmt.Errorf("close queue in %s: %w", l.cfg.Dir, err)
+	}
+	return nil
 }

@@ -261,8 +261,8 @@ func TestReaderFallsBackToFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if l.freshBytes > maxCachedBytes {
-		t.Errorf("%d bytes kept in memory", l.freshBytes)
+	if l.index.tail.cachedBytes > maxCachedBytes {
+		t.Errorf("%d bytes kept in memory", l.index.tail.cachedBytes)
 	}
 	for i := range 60 {
 		e, ok := l.TryNext()
@@ -271,8 +271,8 @@ func TestReaderFallsBackToFiles(t *testing.T) {
 		}
 		l.Ack(e.Seq)
 	}
-	if len(l.tail) != 0 || l.freshBytes != 0 {
-		t.Errorf("all records were read, but %d groups are kept", len(l.tail))
+	if len(l.index.tail.groups) != 0 || l.index.tail.cachedBytes != 0 {
+		t.Errorf("all records were read, but %d groups are kept", len(l.index.tail.groups))
 	}
 	l.close()
 }

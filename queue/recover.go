@@ -9,180 +9,184 @@ import (
 	"slices"
 )
 
-// unreadSeqs is left out of the sequence when something could not be read. If it
-// can be the next time, its numbers must not be those of newer records, which
-// would then pass for copies.
+// unreadSeqs is the number of sequence numbers to skip if some data was unreadable. Should it
+// become readable later, newer records with the same numbers would be mistaken for duplicates.
 const unreadSeqs = 1 << 32
 
-// A foundSegment is a file that Open finds under the name of a segment.
-type foundSegment struct {
-	seg   *segment
-	kin   headerStatus
-	first uint64 // as its header has it; only of ours
-	err   error  // why it cannot be read
+// A recovery is the state of a queue as read from its directory.
+type recovery struct {
+	dir *directory
+
+	cursor        cursor
+	cursorDamaged bool
+	watermark     uint64 // delivery resumes here
+	segs          segmentList
+	backlog       recordTotals
+	lost          Stats  // only the damage counters are used
+	nextSeq       uint64 // of the next record to append
+	nextID        uint64 // of the next segment to create
 }
 
-// recover finds out what the directory holds. It changes nothing on disk.
-func (l *Log) recover() {
-	l.next, l.w.nextSeq, l.w.nextID = 1, 1, 1
-	names, err := l.cfg.FS.List(l.cfg.Dir)
+// A foundSegment is a file that has the name of a segment.
+type foundSegment struct {
+	seg    *segment
+	status headerStatus
+	first  uint64 // from the header, if it is valid
+	err    error  // why the file cannot be read
+}
+
+// recoverDirectory reads dir without modifying it. If dir cannot be listed, it returns an empty
+// queue and an error, and dir must not be written.
+func recoverDirectory(dir *directory) (*recovery, error) {
+	r := &recovery{dir: dir, watermark: 1, nextSeq: 1, nextID: 1}
+	names, err := dir.fs.List(dir.name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return
+		return r, nil
 	}
 	if err != nil {
-		l.w.blind = fmt.Errorf("list queue directory (using only memory until the queue is reopened): %w", err)
-		l.report(opDir, l.w.blind)
-		return
+		return r, fmt.Errorf("list queue directory (using only memory until the queue is reopened): %w", err)
 	}
-	l.readCursor(names)
-	l.next = max(l.cursor.cur.watermark, 1)
-	l.adopt(l.relics(names))
-	l.follow.held = slices.ContainsFunc(l.segs, (*segment).needsQuarantine)
-	l.w.nextSeq = l.next
-	if n := len(l.segs); n > 0 {
-		l.w.nextSeq = max(l.next, l.segs[n-1].last+1)
+	if slices.Contains(names, "cursor") {
+		r.readCursor()
 	}
-	if l.lost.SetAside+int(l.lost.DamagedRecords) > 0 {
-		l.w.nextSeq += unreadSeqs
+	r.watermark = max(r.cursor.watermark, 1)
+	r.loadSegments(r.findSegments(names))
+	r.nextSeq = r.watermark
+	if n := len(r.segs); n > 0 {
+		r.nextSeq = max(r.watermark, r.segs[n-1].last+1)
 	}
+	if r.lost.SetAside+int(r.lost.DamagedRecords) > 0 {
+		r.nextSeq += unreadSeqs
+	}
+	return r, nil
 }
 
-// readCursor reads the watermark, if there is one.
-func (l *Log) readCursor(names []string) {
-	if !slices.Contains(names, "cursor") {
-		return
-	}
+func (r *recovery) readCursor() {
 	var b []byte
-	f, err := l.cfg.FS.Open(l.path("cursor"))
+	f, err := r.dir.openFile("cursor")
 	if err == nil {
 		b = make([]byte, slotStride+slotBytes)
 		readPages(f, b, 0)
 		_ = f.Close() // it was only read
 	}
 	var ok bool
-	if l.cursor.cur, ok = decodeCursor(b); !ok {
-		l.cursor.bad = true
-		l.cfg.Log.Error("the queue cursor is damaged; delivery starts at the oldest record",
-			"dir", l.cfg.Dir, "err", err)
+	if r.cursor, ok = decodeCursor(b); !ok {
+		r.cursorDamaged = true
+		r.dir.log.Error("the queue cursor is damaged; delivery starts at the oldest record",
+			"dir", r.dir.name, "err", err)
 	}
 }
 
-// relics reads the headers of the files that are named like segments, oldest
-// first, and counts those with names that nobody here gives.
-func (l *Log) relics(names []string) []foundSegment {
+// findSegments returns the files that are named like segments, oldest first, and reports files
+// with unknown names.
+func (r *recovery) findSegments(names []string) []foundSegment {
 	var list []foundSegment
 	for _, name := range names {
 		id, damaged, ok := parseSegmentName(name)
 		switch {
 		case ok:
-			list = append(list, l.relic(&segment{id: id, quarantined: damaged, damaged: damaged}))
-			l.w.nextID = max(l.w.nextID, id+1)
+			list = append(list, r.readSegmentHeader(&segment{id: id, quarantined: damaged, damaged: damaged}))
+			r.nextID = max(r.nextID, id+1)
 		case !slices.Contains([]string{"cursor", "cursor.damaged", "lock"}, name):
-			l.setAside(name, errors.New("not a queue file"))
+			r.reportSkipped(name, errors.New("not a queue file"))
 		}
 	}
 	slices.SortStableFunc(list, func(a, b foundSegment) int { return cmp.Compare(a.seg.id, b.seg.id) })
 	return list
 }
 
-// relic reads the header of s.
-func (l *Log) relic(s *segment) foundSegment {
-	r := foundSegment{seg: s}
-	f, err := l.cfg.FS.Open(l.path(s.fileName()))
+func (r *recovery) readSegmentHeader(s *segment) foundSegment {
+	f, err := r.dir.openFile(s.fileName())
 	if err != nil {
-		r.err = err
-		return r
+		return foundSegment{seg: s, err: err}
 	}
 	defer f.Close()
 	if s.size, err = f.Size(); err != nil {
-		r.err = err
-		return r
+		return foundSegment{seg: s, err: err}
 	}
 	b := make([]byte, segmentHeaderBytes)
 	n, err := f.ReadAt(b, 0)
 	if err != nil && err != io.EOF {
-		r.err = err
-		return r
+		return foundSegment{seg: s, err: err}
 	}
-	r.first, r.kin = decodeSegmentHeader(b[:n], s.id)
-	if r.kin == headerValid {
+	first, status := decodeSegmentHeader(b[:n], s.id)
+	if status == headerValid {
 		s.start = segmentHeaderBytes
 	}
-	return r
+	return foundSegment{seg: s, status: status, first: first}
 }
 
-// adopt makes the log of what was found.
-func (l *Log) adopt(list []foundSegment) {
+// loadSegments fills segs and backlog from the files in list.
+func (r *recovery) loadSegments(list []foundSegment) {
 	last := uint64(0)
-	for i, r := range list {
-		r.seg.first, r.seg.last = last+1, last
-		done := i+1 < len(list) && r.kin == headerValid && list[i+1].kin == headerValid && list[i+1].first <= l.next
-		if done { // all of it was acked: no need to read
-			r.seg.last = max(last, list[i+1].first-1)
+	for i, f := range list {
+		f.seg.first, f.seg.last = last+1, last
+		allAcked := i+1 < len(list) && f.status == headerValid &&
+			list[i+1].status == headerValid && list[i+1].first <= r.watermark
+		if allAcked {
+			f.seg.last = max(last, list[i+1].first-1)
 		}
-		if l.adoptOne(r, done) {
-			l.segs = append(l.segs, r.seg)
-			l.backlog.addTotals(r.seg.unacked)
-			last = r.seg.last
+		if r.inspectSegment(f, allAcked) {
+			r.segs = append(r.segs, f.seg)
+			r.backlog.addTotals(f.seg.unacked)
+			last = f.seg.last
 		}
 	}
 }
 
-// adoptOne looks into the file, unless it is done with, and reports whether it
-// becomes part of the log.
-func (l *Log) adoptOne(r foundSegment, done bool) bool {
-	s := r.seg
+// inspectSegment scans f unless it is fully acked, and reports whether it belongs in the queue.
+func (r *recovery) inspectSegment(f foundSegment, allAcked bool) bool {
+	s := f.seg
 	switch {
-	case r.err != nil: // kept, under another name, so that nobody takes it for acked
+	case f.err != nil: // quarantine it, so that it is never deleted as acked
 		s.damaged = true
-		l.setAside(s.fileName(), r.err)
+		r.reportSkipped(s.fileName(), f.err)
 		return true
-	case r.kin == headerOtherVersion:
-		l.setAside(s.fileName(), errors.New("segment of another version"))
+	case f.status == headerOtherVersion:
+		r.reportSkipped(s.fileName(), errors.New("segment of another version"))
 		return false
-	case done || r.kin == headerTruncated:
+	case allAcked || f.status == headerTruncated:
 		return !s.quarantined
 	}
 	before := s.last
-	err := l.scan(s)
+	err := r.scanSegment(s)
 	switch {
-	case r.kin == headerInvalid && s.last == before:
-		l.setAside(s.fileName(), errors.New("not a segment"))
+	case f.status == headerInvalid && s.last == before:
+		r.reportSkipped(s.fileName(), errors.New("not a segment"))
 		return false
-	case s.quarantined && s.unacked.records == 0: // known already
+	case s.quarantined && s.unacked.records == 0: // already reported and delivered
 		return false
-	case len(s.gaps) > 0 || err != nil || r.kin == headerInvalid:
-		l.harmed(s, err)
+	case len(s.gaps) > 0 || err != nil || f.status == headerInvalid:
+		r.reportDamage(s, err)
 	}
 	return true
 }
 
-// harmed counts and logs the damage that was found in s.
-func (l *Log) harmed(s *segment, err error) {
+func (r *recovery) scanSegment(s *segment) error {
+	f, err := r.dir.openFile(s.fileName())
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	s.scanHeaders(f, r.watermark)
+	return nil
+}
+
+// reportDamage marks s as damaged, and counts and logs its gaps.
+func (r *recovery) reportDamage(s *segment, err error) {
 	s.damaged = true
 	bytes := int64(0)
 	for _, g := range s.gaps {
 		bytes += g.to - g.from
 	}
-	l.lost.DamagedRecords += int64(len(s.gaps))
-	l.lost.DamagedBytes += bytes
-	l.cfg.Log.Error("the queue is damaged; the file is kept",
-		"dir", l.cfg.Dir, "file", s.fileName(), "bytes", bytes, "err", err)
+	r.lost.DamagedRecords += int64(len(s.gaps))
+	r.lost.DamagedBytes += bytes
+	r.dir.log.Error("the queue is damaged; the file is kept",
+		"dir", r.dir.name, "file", s.fileName(), "bytes", bytes, "err", err)
 }
 
-// scan reads the headers of the records of s.
-func (l *Log) scan(s *segment) error {
-	f, err := l.cfg.FS.Open(l.path(s.fileName()))
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	s.scanHeaders(f, l.next)
-	return nil
-}
-
-// setAside counts and logs a file that is left alone.
-func (l *Log) setAside(name string, why error) {
-	l.lost.SetAside++
-	l.cfg.Log.Error("skipping a file in the queue directory", "dir", l.cfg.Dir, "file", name, "err", why)
+// reportSkipped counts and logs a file that cannot be read as a segment.
+func (r *recovery) reportSkipped(name string, reason error) {
+	r.lost.SetAside++
+	r.dir.log.Error("skipping a file in the queue directory", "dir", r.dir.name, "file", name, "err", reason)
 }

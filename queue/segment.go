@@ -4,7 +4,9 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 
@@ -46,7 +48,8 @@ func (a *recordTotals) addTotals(b recordTotals) {
 	a.bytes += b.bytes
 }
 
-// A segment is a file of records. Log.mu guards all fields except id, which is constant.
+// A segment is a file of records. index.mu guards all fields except id and gaps, which are
+// constant after Open, and readOffset.
 type segment struct {
 	id          uint64
 	start       int64  // offset of the first record
@@ -166,4 +169,32 @@ func (s *segment) countRecord(h recordHeader, watermark uint64) {
 		s.oldest = h.minTime
 	}
 	s.unacked.addRecord(h)
+}
+
+// A segmentSource provides the bytes of a segment: an open file or a cachedSuffix.
+type segmentSource interface {
+	io.ReaderAt
+	io.Closer
+}
+
+// A segmentList holds segments from oldest to newest, with ascending sequence numbers.
+type segmentList []*segment
+
+// findSegment returns the first segment that ends at or after seq, or nil.
+func (l segmentList) findSegment(seq uint64) *segment {
+	if i := sort.Search(len(l), func(i int) bool { return l[i].last >= seq }); i < len(l) {
+		return l[i]
+	}
+	return nil
+}
+
+func (l segmentList) totalBytes() (sum int64) {
+	for _, s := range l {
+		sum += s.size
+	}
+	return sum
+}
+
+func (l *segmentList) remove(s *segment) {
+	*l = slices.DeleteFunc(*l, func(other *segment) bool { return other == s })
 }
