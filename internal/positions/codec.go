@@ -10,7 +10,7 @@ import (
 
 // A codec frames the records of a Log.
 type codec interface {
-	header() string
+	fileHeader() string
 	appendRecord(b, record []byte) []byte
 	// splitRecords returns the valid records of a file, and whether the whole file is valid.
 	splitRecords(content []byte) (records [][]byte, complete bool)
@@ -25,7 +25,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // Records depend on earlier ones, so the first invalid one ends the file.
 type binaryCodec struct{}
 
-func (binaryCodec) header() string { return "divvy positions of files 1\n" }
+func (binaryCodec) fileHeader() string { return "divvy positions of files 1\n" }
 
 func (binaryCodec) appendRecord(b, record []byte) []byte {
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(record)))
@@ -34,7 +34,7 @@ func (binaryCodec) appendRecord(b, record []byte) []byte {
 }
 
 func (c binaryCodec) splitRecords(content []byte) (records [][]byte, complete bool) {
-	rest, valid := bytes.CutPrefix(content, []byte(c.header()))
+	rest, valid := bytes.CutPrefix(content, []byte(c.fileHeader()))
 	for valid && len(rest) >= 8 {
 		size, sum := int64(binary.LittleEndian.Uint32(rest)), binary.LittleEndian.Uint32(rest[4:])
 		if size == 0 || size > int64(len(rest)-8) || crc32.Checksum(rest[8:8+size], castagnoli) != sum {
@@ -52,7 +52,7 @@ func (c binaryCodec) splitRecords(content []byte) (records [][]byte, complete bo
 // Each record is a snapshot, so invalid lines are skipped.
 type lineCodec struct{}
 
-func (lineCodec) header() string { return "" }
+func (lineCodec) fileHeader() string { return "" }
 
 func (lineCodec) appendRecord(b, record []byte) []byte {
 	return fmt.Appendf(b, "%08x %s\n", crc32.ChecksumIEEE(record), record)

@@ -77,7 +77,7 @@ func (l *Log) Append(record []byte) error {
 
 // Rewrite replaces the file by one that has only the snapshot, which may be empty.
 func (l *Log) Rewrite(snapshot []byte) error {
-	content := []byte(l.codec.header())
+	content := []byte(l.codec.fileHeader())
 	if len(snapshot) > 0 {
 		content = l.codec.appendRecord(content, snapshot)
 	}
