@@ -81,7 +81,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	}
 }
 
-// runCheck returns the report of this node and those of the peers that respond.
+// runCheck returns the reports of this node and of the peers that respond.
 func (m *Monitor) runCheck(ctx context.Context, c Check) (own Report, peers map[string]Report) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup

@@ -1,5 +1,5 @@
 // Package positions stores how far the sources of logs have read. A source supplies only the
-// encoding of its cursor. The formats are those of the released builds:
+// encoding of its cursor. The formats match the released builds:
 //
 //	type   file            source
 //	Log    positions       loki.source.file
