@@ -237,7 +237,7 @@ func (l *Loop) nextPollDelay() time.Duration {
 // readReadyConns reads from all readable connections. If wait is set, it first waits for one.
 func (l *Loop) readReadyConns(wait bool) {
 	for ; ; wait = false {
-		events, now := l.poll.ready(wait), time.Now()
+		events, now := l.poll.listReady(wait), time.Now()
 		for _, fd := range events {
 			if c := l.open[fd]; c != nil {
 				l.readConn(c)
@@ -254,7 +254,7 @@ func (l *Loop) readReadyConns(wait bool) {
 func (l *Loop) startRequest(s queuedRequest) {
 	r, c := s.r, s.c
 	if l.open[int32(c.fd)] == nil {
-		if err := l.poll.add(c.fd); err != nil {
+		if err := l.poll.addDescriptor(c.fd); err != nil {
 			closeDescriptor(c.fd)
 			r.Done(Page{}, err)
 			return
@@ -302,7 +302,7 @@ func (l *Loop) removeConn(c *conn) {
 		l.decrementInFlight(c.r)
 	}
 	l.depot.Discard(Page{buffer: c.buffer})
-	l.poll.remove(c.fd)
+	l.poll.removeDescriptor(c.fd)
 	delete(l.open, int32(c.fd))
 	*c = conn{socket: socket{fd: -1}}
 }

@@ -63,7 +63,10 @@ func (p *poller) open() (err error) {
 	}
 	p.hasEvents = func(uintptr) bool { p.pollEvents(); return p.n > 0 }
 	var count [8]byte
-	p.hasTimerFired = func(uintptr) bool { n, err := read(p.timer, count[:]); return n > 0 || !errors.Is(err, errWouldBlock) }
+	p.hasTimerFired = func(uintptr) bool {
+		n, err := readRaw(p.timer, count[:])
+		return n > 0 || !errors.Is(err, errWouldBlock)
+	}
 	return errors.Join(p.controlOuter(unix.EPOLL_CTL_ADD, p.timer, unix.EPOLLIN), p.controlOuter(unix.EPOLL_CTL_ADD, p.fd, 0))
 }
 
@@ -103,8 +106,8 @@ func (p *poller) waitForTimer(d time.Duration) {
 	_ = p.raw.Read(p.hasTimerFired)
 }
 
-// add watches fd, edge-triggered, for data and for the end of the connection.
-func (p *poller) add(fd int) error {
+// addDescriptor watches fd, edge-triggered, for data and for the end of the connection.
+func (p *poller) addDescriptor(fd int) error {
 	const edge = unix.EPOLLIN | unix.EPOLLRDHUP | unix.EPOLLET&(1<<32-1)
 	ev := syscall.EpollEvent{Events: edge, Fd: int32(fd)}
 	if err := syscall.EpollCtl(p.fd, syscall.EPOLL_CTL_ADD, fd, &ev); err != nil {
@@ -114,8 +117,8 @@ func (p *poller) add(fd int) error {
 	return nil
 }
 
-// remove stops watching fd.
-func (p *poller) remove(fd int) {
+// removeDescriptor stops watching fd.
+func (p *poller) removeDescriptor(fd int) {
 	_ = syscall.EpollCtl(p.fd, syscall.EPOLL_CTL_DEL, fd, &syscall.EpollEvent{})
 }
 
@@ -128,12 +131,12 @@ func (p *poller) pollEvents() {
 	}
 }
 
-// ready returns the readable descriptors. If wait is set, it waits for one until the deadline or an
+// listReady returns the readable descriptors. If wait is set, it waits for one until the deadline or an
 // interrupt. The result is valid until the next call.
-func (p *poller) ready(wait bool) []int32 {
+func (p *poller) listReady(wait bool) []int32 {
 	if p.n = 0; !wait {
 		p.pollEvents()
-	} else if !p.wait() {
+	} else if !p.waitForEvents() {
 		return nil
 	}
 	for i := range p.n {
@@ -142,10 +145,10 @@ func (p *poller) ready(wait bool) []int32 {
 	return p.list[:p.n]
 }
 
-// wait waits for a readable connection. It returns false at the deadline or after an interrupt.
+// waitForEvents waits for a readable connection. It returns false at the deadline or after an interrupt.
 // Between calls fd stays in outer with an empty event mask, because adding it again would make the
 // kernel scan every connection.
-func (p *poller) wait() bool {
+func (p *poller) waitForEvents() bool {
 	if err := p.controlOuter(unix.EPOLL_CTL_MOD, p.fd, unix.EPOLLIN); err != nil {
 		return false
 	}
@@ -162,8 +165,8 @@ func (p *poller) interrupt() { _ = p.outer.SetReadDeadline(time.Unix(1, 0)) }
 // errWouldBlock indicates that no data is available yet.
 var errWouldBlock = errors.New("nothing to read yet")
 
-// read reads from a non-blocking descriptor. n is 0 at EOF.
-func read(fd int, b []byte) (n int, err error) {
+// readRaw reads from a non-blocking descriptor. n is 0 at EOF.
+func readRaw(fd int, b []byte) (n int, err error) {
 	for {
 		r, _, errno := syscall.RawSyscall(syscall.SYS_READ, uintptr(fd), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)))
 		switch errno {
@@ -208,8 +211,8 @@ func readTimestamped(fd int, b []byte) (n int, arrived int64, err error) {
 	}
 }
 
-// write writes to a non-blocking socket.
-func write(fd int, b []byte) (n int, err error) {
+// writeRaw writes to a non-blocking socket.
+func writeRaw(fd int, b []byte) (n int, err error) {
 	for {
 		r, _, errno := syscall.RawSyscall(syscall.SYS_WRITE, uintptr(fd), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)))
 		switch errno {

@@ -33,7 +33,7 @@ func (s *socket) writeRequest(b []byte) (err error) {
 var errLongRequest = errors.New("request is too long for one write")
 
 func writeAll(fd int, b []byte) error {
-	n, err := write(fd, b)
+	n, err := writeRaw(fd, b)
 	if err == nil && n < len(b) || errors.Is(err, tlsclient.ErrWouldBlock) {
 		return errLongRequest
 	}
