@@ -48,7 +48,7 @@ type Loop struct {
 
 	mu      sync.Mutex // guards the fields below
 	started bool       // run has been started
-	waiting bool       // run is in poll.ready, or about to be
+	waiting bool       // run is in poll.listReady, or about to be
 	closed  bool       // new requests are rejected
 	queue   []queuedRequest
 	retired []*tls.Config           // whose connections run has to close

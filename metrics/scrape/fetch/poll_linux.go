@@ -13,7 +13,7 @@ import (
 
 // A poller watches descriptors, and a timer:
 //
-//	connections ─► fd ─(only in ready)─► outer ─► the runtime's poller
+//	connections ─► fd ─(while waiting)─► outer ─► the runtime's poller
 //	                             timer ─┘
 //
 // All waiting happens on outer, so the runtime sees only events that the loop is waiting for. The
@@ -156,10 +156,10 @@ func (p *poller) waitForEvents() bool {
 	return p.controlOuter(unix.EPOLL_CTL_MOD, p.fd, 0) == nil && err == nil
 }
 
-// setDeadline sets the deadline of ready. The zero time means no deadline.
+// setDeadline sets the deadline of listReady. The zero time means no deadline.
 func (p *poller) setDeadline(t time.Time) { _ = p.outer.SetReadDeadline(t) }
 
-// interrupt ends the wait of ready.
+// interrupt ends the wait of listReady.
 func (p *poller) interrupt() { _ = p.outer.SetReadDeadline(time.Unix(1, 0)) }
 
 // errWouldBlock indicates that no data is available yet.
@@ -181,7 +181,7 @@ func readRaw(fd int, b []byte) (n int, err error) {
 	}
 }
 
-// readTimestamped reads from a connection registered with add. arrived is the arrival time of the
+// readTimestamped reads from a connection registered with addDescriptor. arrived is the arrival time of the
 // last byte in Unix ns, or 0 if the kernel does not report it. n is 0 at EOF.
 func readTimestamped(fd int, b []byte) (n int, arrived int64, err error) {
 	var stamp struct {
