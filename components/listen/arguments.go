@@ -47,7 +47,7 @@ func (h *HTTP) Validate() error {
 		errs = append(errs, fmt.Errorf("listen_port %d must be from 0 to 65535", h.ListenPort))
 	}
 	if h.ConnLimit < 0 {
-		errs = append(errs, errors.New("conn_limit must not be negative; 0 is no limit"))
+		errs = append(errs, errors.New("conn_limit must not be negative; 0 selects the default of 10,000"))
 	}
 	for name, d := range map[string]time.Duration{
 		"server_read_timeout":  h.ReadTimeout,

@@ -50,7 +50,7 @@ func NewMetrics(reg prometheus.Registerer, prefix string, routes map[string]stri
 		}),
 		limit: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name:        prefix + "_tcp_connections_limit",
-			Help:        "The maximum number of TCP connections that can be accepted (0 means no limit).",
+			Help:        "The maximum number of TCP connections that can be accepted (0 means the default of 10,000).",
 			ConstLabels: prometheus.Labels{"protocol": "http"},
 		}),
 	}
