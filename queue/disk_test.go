@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -411,4 +412,35 @@ func checkAppendAndReopen(t *testing.T, disk *vfs.Mem) {
 		t.Fatalf("%d of 30 records came out; files %s", len(seen), listFiles(t, disk))
 	}
 	l.close()
+}
+
+// A failed write can leave complete records in the file. They may be delivered after a restart,
+// but must not displace accepted records.
+func TestRecordsAfterAPartialWriteAreDelivered(t *testing.T) {
+	for written := 0; written < 260; written += 13 {
+		for _, restarts := range []bool{false, true} {
+			disk := vfs.NewMem()
+			l := openQueue(t, smallConfig(disk))
+			l.appendRange(0, 1)
+			disk.Intercept(failWhile(newToggle(true), vfs.Short{N: written, Err: syscall.ENOSPC}, isSegmentWrite))
+			if err := l.AppendToDisk(makeRecords(1, 2)...); !errors.Is(err, ErrDisk) {
+				t.Fatalf("got %v; want ErrDisk", err)
+			}
+			disk.Intercept(nil)
+			l.appendRange(10, 12)
+			if restarts {
+				l.close()
+				l = openQueue(t, smallConfig(disk))
+			}
+			got, tickets := l.drain()
+			got = slices.DeleteFunc(got, func(n int) bool { return restarts && (n == 1 || n == 2) })
+			for _, ticket := range tickets {
+				l.Ack(ticket)
+			}
+			if !slices.Equal(got, []int{0, 10, 11}) || l.Stats().Watermark != l.End() {
+				t.Errorf("%d bytes written, restart %t: got %v and %+v; want [0 10 11], all acked", written, restarts, got, l.Stats())
+			}
+			l.close()
+		}
+	}
 }

@@ -119,7 +119,8 @@ func (l *Log) appendRecords(recs []Record, mayBuffer bool) error {
 	return nil
 }
 
-// End returns the sequence number that the next record will have.
+// End returns the sequence number after the last record. The next record has this number, or a
+// higher one if a write has failed.
 func (l *Log) End() uint64 { return l.writer.endSeq() }
 
 // Next returns the oldest record that it has not returned since Open. It waits until there is one

@@ -23,6 +23,7 @@ type writer struct {
 	segments    segmentWriter
 	retention   retention
 	nextSeq     uint64
+	minSeq      uint64    // lower numbers may be on disk, in records of a failed write
 	lastAttempt time.Time // of a write
 	closed      bool
 }
@@ -36,7 +37,7 @@ func newWriter(cfg Config, lock *dirLock, x *index, found *recovery) *writer {
 	}
 }
 
-// endSeq returns the sequence number that the next record will have.
+// endSeq returns the sequence number that follows the last accepted record.
 func (w *writer) endSeq() uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -51,9 +52,13 @@ func (w *writer) appendGroup(g *recordGroup, mayBuffer bool) error {
 	if w.closed {
 		return ErrClosed
 	}
-	next := assignSeqs(g.buf, w.nextSeq)
-	g.first, g.last = w.nextSeq, next-1
-	if w.index.hasPending() || w.writeGroupLocked(g) != nil {
+	g.first = max(w.nextSeq, w.minSeq)
+	next := assignSeqs(g.buf, g.first)
+	g.last = next - 1
+	if hasPending := w.index.hasPending(); hasPending || w.writeGroupLocked(g) != nil {
+		if !hasPending {
+			w.minSeq = next // Open would skip later records with the same numbers as duplicates
+		}
 		if !mayBuffer {
 			return ErrDisk
 		}
