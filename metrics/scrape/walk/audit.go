@@ -3,7 +3,6 @@ package walk
 import (
 	"bytes"
 	"errors"
-	"math/bits"
 
 	"github.com/divvy-collector/divvy/metrics/exposition"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -12,16 +11,13 @@ import (
 // A corrupt scrape cache would silently attribute samples to the wrong series. Two checks detect
 // corruption:
 //
-//   - Each entry bears a seal, a checksum of itself. It is checked whenever the
-//     entry is used, so an entry that anything but the walk has changed is not
-//     used: its line is learnt anew, in the same scrape. Its handle is not
-//     released, for it may be another series'.
-//   - A few lines of each scrape are audited: resolved once more from their
-//     text, as if they were new, and compared with what the memory says. The
-//     audit goes round the lines of a target. It notices what no seal can: that
-//     two texts have the same hash and length, or that the memory or the sink was
-//     filled wrongly. Then nothing of the memory is trusted, and the scrape
-//     is read again without.
+//   - Each entry has a checksum, which is verified on every use. The line of a corrupt entry is
+//     resolved again in the same scrape. Its handle is not released, because it may belong to
+//     another series.
+//   - A few lines of each scrape are audited, in rotation: they are resolved again from their
+//     text and compared with the cache. That detects errors that a checksum cannot: two texts
+//     with the same hash and length, or a handle that was wrong from the start. The page is then
+//     read again without the cache.
 
 // auditEvery is the number of lines read per audited line. Each line of a target whose lines keep
 // their order is therefore audited once in that many scrapes. An audit costs about as much as
@@ -34,12 +30,13 @@ var errCorruptCache = errors.New("the scrape cache of the target is corrupt")
 // An auditor selects the lines of a scrape to audit, and records the results.
 type auditor struct {
 	every     int  // lines read per audited line
+	lines     int  // in the cache
 	due       int  // cache index of the next line to audit, or -1
 	remaining int  // audits left in this scrape
 	unaudited int  // lines read that count towards the next audit
 	resumeAt  int  // cache index at which the next scrape continues
 	failed    bool // an audit has failed
-	one       [1]telemetry.Handle
+	damaged   int  // corrupt entries found in this scrape
 }
 
 // planAudits selects the audits of a scrape. key identifies the target.
@@ -49,13 +46,13 @@ func (a *auditor) planAudits(m *Memory, key uint64) {
 		unaudited = int(key % uint64(a.every)) // staggers the audits of different targets
 	}
 	a.remaining, a.unaudited = unaudited/a.every, unaudited%a.every
-	a.failed = false
-	a.scheduleLine(len(m.entries), int(m.auditPos))
+	a.lines, a.failed, a.damaged = len(m.entries), false, 0
+	a.scheduleLine(int(m.auditPos))
 }
 
-// scheduleLine makes line i the next one to audit, wrapping around at lines.
-func (a *auditor) scheduleLine(lines, i int) {
-	if i >= lines {
+// scheduleLine makes line i the next one to audit, wrapping around at the end.
+func (a *auditor) scheduleLine(i int) {
+	if i >= a.lines {
 		i = 0
 	}
 	a.due, a.resumeAt = -1, i
@@ -73,14 +70,29 @@ func (a *auditor) saveProgress(m *Memory) {
 	m.unaudited, m.auditPos = int32(a.unaudited), int32(a.resumeAt)
 }
 
+// advanceAudit schedules the next line. A scrape stops auditing when the position wraps around.
+func (a *auditor) advanceAudit() {
+	a.remaining--
+	a.scheduleLine(a.due + 1)
+	if a.resumeAt == 0 {
+		a.due = -1
+	}
+}
+
+// recordMismatch records a failed audit and returns false.
+func (a *auditor) recordMismatch() bool {
+	a.failed = true
+	a.damaged++
+	return false
+}
+
 // auditSeries resolves lset, the labels of a line that matched e, and reports whether e has the
 // same handle.
 func (w *Walk) auditSeries(e *entry, lset telemetry.Labels) bool {
-	w.advanceAudit()
-	h := w.sink.Resolve(addTargetLabels(lset, w.target.Labels, w.rules.HonorLabels), nil)
-	w.one[0] = h
-	w.sink.Release(w.one[:])
-	return h == e.handle || e.flags&limited != 0 || w.sink.Epoch() != w.epoch || w.recordMismatch()
+	w.auditor.advanceAudit()
+	h := w.visit.Sink.Resolve(addTargetLabels(lset, w.visit.Target.Labels, w.visit.Rules.HonorLabels), nil)
+	w.matcher.releaseHandle(w.visit.Sink, h)
+	return h == e.handle || e.flags&limited != 0 || w.visit.Sink.Epoch() != w.epoch || w.auditor.recordMismatch()
 }
 
 // auditLine audits the line at the start of body, which matched e.
@@ -89,49 +101,15 @@ func (w *Walk) auditLine(e *entry, body []byte) bool {
 	err := l.Parse(body)
 	if e.flags&meta == 0 {
 		if err != nil || l.Kind != exposition.Series || len(l.Text) != int(e.size) {
-			return w.recordMismatch()
+			return w.auditor.recordMismatch()
 		}
 		return w.auditSeries(e, l.Labels(w.family.metricType(), &w.builder))
 	}
-	w.advanceAudit()
+	w.auditor.advanceAudit()
 	if err != nil { // OpenMetrics-only metadata, or the end of the page
 		if l.Size = bytes.IndexByte(body, '\n') + 1; l.Size == 0 {
 			l.Size = len(body)
 		}
 	}
-	return l.Kind != exposition.Series && l.Size == int(e.size) || w.recordMismatch()
-}
-
-// advanceAudit schedules the next line. A scrape stops auditing when the position wraps around.
-func (w *Walk) advanceAudit() {
-	w.remaining--
-	w.scheduleLine(len(w.old), w.due+1)
-	if w.resumeAt == 0 {
-		w.due = -1
-	}
-}
-
-// recordMismatch records a failed audit and returns false.
-func (w *Walk) recordMismatch() bool {
-	w.failed = true
-	w.damaged++
-	return false
-}
-
-// computeChecksum returns the checksum of e, which is not zero for a zeroed entry. It runs for
-// every entry in every scrape, so it uses a single multiplication: a bit flip anywhere changes the
-// upper 16 bits of the product.
-func (e *entry) computeChecksum() uint16 {
-	const odd = 0x9E3779B97F4A7C15 // 2^64 divided by the golden ratio
-	x := e.hash ^ bits.RotateLeft64(uint64(e.handle), 40) ^ uint64(e.size)<<20 ^ uint64(e.flags)<<52
-	return ^uint16(x * odd >> 48)
-}
-
-// isIntact reports whether e matches its checksum.
-func (e *entry) isIntact() bool { return e.checksum == e.computeChecksum() }
-
-// setFlags replaces the flags and updates the checksum.
-func (e *entry) setFlags(f entryFlags) {
-	e.flags = f
-	e.checksum = e.computeChecksum()
+	return l.Kind != exposition.Series && l.Size == int(e.size) || w.auditor.recordMismatch()
 }

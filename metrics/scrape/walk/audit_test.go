@@ -59,20 +59,20 @@ func TestCollisionIsFoundWithinARound(t *testing.T) {
 		t.Helper()
 		r, sink := rand.New(rand.NewPCG(uint64(at), 1)), newRecorder()
 		w := newTestWalk(defaultRules(), sink)
-		w.every = every
+		w.auditor.every = every
 		series := seriesTexts(40)
 		for range 3 {
-			if _, live := scrapeAndCommit(w, sink, formatPage(series, media, r), media); len(live) != len(series) || w.damaged != 0 {
-				t.Fatalf("%d series, %d wrong", len(live), w.damaged)
+			if _, live := scrapeAndCommit(w, sink, formatPage(series, media, r), media); len(live) != len(series) || w.auditor.damaged != 0 {
+				t.Fatalf("%d series, %d wrong", len(live), w.auditor.damaged)
 			}
 		}
 		before := series[at]
 		series[at] = strings.Replace(before, "i=", "j=", 1)
-		for i := range w.memory.entries {
+		for i := range w.visit.Memory.entries {
 			// Simulate a collision of the old and the new text.
-			e := &w.memory.entries[i]
-			if e.hash == w.hashText([]byte(before)) {
-				e.hash = w.hashText([]byte(series[at]))
+			e := &w.visit.Memory.entries[i]
+			if e.hash == w.matcher.hashText([]byte(before)) {
+				e.hash = w.matcher.hashText([]byte(series[at]))
 				e.checksum = e.computeChecksum()
 			}
 		}
@@ -80,7 +80,7 @@ func TestCollisionIsFoundWithinARound(t *testing.T) {
 			body := formatPage(series, media, r)
 			got, _ := scrapeAndCommit(w, sink, body, media)
 			slices.Sort(got)
-			if w.damaged > 0 {
+			if w.auditor.damaged > 0 {
 				if diff := cmp.Diff(scrapeUncached(body, media, before), got); diff != "" {
 					t.Errorf("scrape %d finds it and appends (-want +got):\n%s", n, diff)
 				}
@@ -108,10 +108,10 @@ func checkNextScrape(t *testing.T, w *testWalk, sink *recorder, body, media stri
 	t.Helper()
 	got, _ := scrapeAndCommit(w, sink, body, media)
 	slices.Sort(got)
-	if diff := cmp.Diff(scrapeUncached(body, media), got); diff != "" || w.damaged != 0 || len(sink.faults) > 0 {
-		t.Errorf("later: %d wrong, faults %v, (-want +got):\n%s", w.damaged, sink.faults, diff)
+	if diff := cmp.Diff(scrapeUncached(body, media), got); diff != "" || w.auditor.damaged != 0 || len(sink.faults) > 0 {
+		t.Errorf("later: %d wrong, faults %v, (-want +got):\n%s", w.auditor.damaged, sink.faults, diff)
 	}
-	w.memory.Forget()
+	w.visit.Memory.Forget()
 }
 
 // With a constant hash all texts of equal length collide, so moved lines match the wrong entries.
@@ -121,7 +121,7 @@ func TestAuditDetectsCollisionsOfConstantHash(t *testing.T) {
 	for _, media := range []string{mediaText, mediaOpenMetrics} {
 		r, sink := rand.New(rand.NewPCG(3, 1)), newRecorder()
 		w := newTestWalk(defaultRules(), sink)
-		w.every, w.mask = 1, 0
+		w.auditor.every, w.matcher.mask = 1, 0
 		series := seriesTexts(40)
 		for round := range 50 {
 			series = append(series[1:], fmt.Sprintf("new{k=\"%02d\"}", round))
@@ -134,7 +134,7 @@ func TestAuditDetectsCollisionsOfConstantHash(t *testing.T) {
 				if diff == "" {
 					break
 				}
-				if n > len(w.memory.entries) {
+				if n > len(w.visit.Memory.entries) {
 					t.Fatalf("%s, round %d (-want +got):\n%s", media, round, diff)
 				}
 			}
@@ -159,10 +159,10 @@ func TestCorruptEntryIsNotUsed(t *testing.T) {
 			media := []string{mediaText, mediaOpenMetrics}[round%2]
 			sink := newRecorder()
 			w := newTestWalk(defaultRules(), sink)
-			w.every = math.MaxInt
+			w.auditor.every = math.MaxInt
 			series := seriesTexts(40)
 			scrapeAndCommit(w, sink, formatPage(series, media, r), media)
-			list := w.memory.entries
+			list := w.visit.Memory.entries
 			one, other := &list[r.IntN(len(list))], &list[r.IntN(len(list))]
 			was, otherWas := *one, *other
 			f(one, other, r)
@@ -178,8 +178,8 @@ func TestCorruptEntryIsNotUsed(t *testing.T) {
 			body := formatPage(series, media, r)
 			got, _ := scrapeAndCommit(w, sink, body, media)
 			slices.Sort(got)
-			if diff := cmp.Diff(scrapeUncached(body, media), got); diff != "" || w.damaged == 0 {
-				t.Errorf("corruption %d: %d noticed, (-want +got):\n%s", i, w.damaged, diff)
+			if diff := cmp.Diff(scrapeUncached(body, media), got); diff != "" || w.auditor.damaged == 0 {
+				t.Errorf("corruption %d: %d noticed, (-want +got):\n%s", i, w.auditor.damaged, diff)
 			}
 			checkNextScrape(t, w, sink, formatPage(series, media, r), media)
 		}
@@ -219,12 +219,12 @@ func TestCorruptEntryIsNotReleased(t *testing.T) {
 	sink := newRecorder()
 	w := newTestWalk(defaultRules(), sink)
 	scrapeAndCommit(w, sink, "x 1\ny 2\nz 3\n", mediaText)
-	w.memory.entries[1].handle = sink.id.Handle(77)
+	w.visit.Memory.entries[1].handle = sink.id.Handle(77)
 	got, _ := scrapeAndCommit(w, sink, "{", mediaText)
 	if want := []string{`{__name__="x", instance="a:80", job="j"} stale`, `{__name__="z", instance="a:80", job="j"} stale`}; !slices.Equal(got, want) {
 		t.Errorf("markers: %v", got)
 	}
-	w.memory.Forget()
+	w.visit.Memory.Forget()
 	if len(sink.faults) > 0 || len(sink.heldSeries()) != 1 {
 		t.Errorf("faults %v, held %v", sink.faults, sink.heldSeries())
 	}
@@ -236,17 +236,17 @@ func TestCorruptCacheIsNotUsedAfterFailedScrape(t *testing.T) {
 	for _, media := range []string{mediaText, mediaOpenMetrics} {
 		r, sink := rand.New(rand.NewPCG(9, 1)), newRecorder()
 		w := newTestWalk(defaultRules(), sink)
-		w.every = 1
+		w.auditor.every = 1
 		series := seriesTexts(40)
 		scrapeAndCommit(w, sink, formatPage(series, media, r), media)
-		one, other := &w.memory.entries[5], &w.memory.entries[6]
+		one, other := &w.visit.Memory.entries[5], &w.visit.Memory.entries[6]
 		one.handle, other.handle = other.handle, one.handle
 		one.setFlags(one.flags)
 		other.setFlags(other.flags)
-		if scrapeAndCommit(w, sink, formatPage(series, media, r)+"{", media); w.damaged == 0 {
+		if scrapeAndCommit(w, sink, formatPage(series, media, r)+"{", media); w.auditor.damaged == 0 {
 			t.Fatalf("%s: not found", media)
 		}
-		w.every = math.MaxInt
+		w.auditor.every = math.MaxInt
 		checkNextScrape(t, w, sink, formatPage(series, media, r), media)
 	}
 }
@@ -257,11 +257,11 @@ func TestAuditAcceptsMissingNewline(t *testing.T) {
 		t.Helper()
 		sink := newRecorder()
 		w := newTestWalk(defaultRules(), sink)
-		w.every = 1
+		w.auditor.every = 1
 		for i, body := range bodies {
 			got, _ := scrapeAndCommit(w, sink, body, media)
-			if diff := cmp.Diff(scrapeUncached(body, media), got); diff != "" || w.damaged != 0 {
-				t.Errorf("body %d: %d damaged, (-want +got):\n%s", i, w.damaged, diff)
+			if diff := cmp.Diff(scrapeUncached(body, media), got); diff != "" || w.auditor.damaged != 0 {
+				t.Errorf("body %d: %d damaged, (-want +got):\n%s", i, w.auditor.damaged, diff)
 			}
 		}
 	}
@@ -273,13 +273,27 @@ func TestAuditAcceptsMissingNewline(t *testing.T) {
 func TestAuditAcceptsRuleChange(t *testing.T) {
 	sink := newRecorder()
 	w := newTestWalk(defaultRules(), sink)
-	w.every = 1
+	w.auditor.every = 1
 	scrapeAndCommit(w, sink, "x 1\ny 2\n", mediaText)
 	w.t += 10_000
 	w.now = w.t
 	w.startScrape(w.t)
 	sink.changeRules()
-	if err := w.readPage([]byte("x 1\ny 2\n"), mediaText); err != nil || w.damaged != 0 {
-		t.Errorf("%v, %d damaged", err, w.damaged)
+	if err := w.readPage([]byte("x 1\ny 2\n"), mediaText); err != nil || w.auditor.damaged != 0 {
+		t.Errorf("%v, %d damaged", err, w.auditor.damaged)
+	}
+}
+
+func TestAuditorRotatesThroughAllLines(t *testing.T) {
+	a, m := auditor{every: 2}, &Memory{entries: make([]entry, 4)}
+	var got []int
+	for range 3 {
+		for a.planAudits(m, 0); a.due >= 0; a.advanceAudit() {
+			got = append(got, a.due)
+		}
+		a.saveProgress(m)
+	}
+	if want := []int{0, 1, 2, 3, 0, 1}; !slices.Equal(got, want) {
+		t.Errorf("audited %v; want %v", got, want)
 	}
 }

@@ -45,9 +45,8 @@ type testWalk struct {
 
 func newTestWalk(rules Rules, sink telemetry.Sink) *testWalk {
 	w := New(maphash.MakeSeed())
-	w.rules, w.memory, w.sink = &rules, &Memory{}, sink
-	w.visit = &Visit{Check: func() error { return nil }}
-	w.target = &Target{Labels: labels.FromStrings("instance", "a:80", "job", "j"), Interval: 10 * time.Second}
+	w.visit = &Visit{Rules: &rules, Memory: &Memory{}, Sink: sink, Check: func() error { return nil }}
+	w.visit.Target = &Target{Labels: labels.FromStrings("instance", "a:80", "job", "j"), Interval: 10 * time.Second}
 	return &testWalk{Walk: w}
 }
 
@@ -128,7 +127,7 @@ func BenchmarkWalk(b *testing.B) {
 			if err := w.scrape(body, "text/plain"); err != nil {
 				b.Fatal(err)
 			}
-			w.finishPage()
+			w.matcher.finishPage(&w.batch, w.now)
 			w.commit(false)
 		}
 		perSample(b)

@@ -49,60 +49,46 @@ type newSeries struct {
 	examples []telemetry.Labels
 }
 
-func (w *Walk) findSeriesLimit() int {
-	return cmp.Or(int(min(w.rules.Limits.Series, math.MaxInt32)), math.MaxInt32)
+// maxSeries returns the effective series limit.
+func (l *Limits) maxSeries() int {
+	return cmp.Or(int(min(l.Series, math.MaxInt32)), math.MaxInt32)
 }
 
 // isOverLimit reports whether the limit was lowered below the known series. Then all count as new.
-func (w *Walk) isOverLimit() bool { return int(w.memory.series) > w.findSeriesLimit() }
+func (c *cardinality) isOverLimit(l *Limits) bool { return int(c.series) > l.maxSeries() }
 
 // admitSeries counts a new series and reports whether it may be forwarded.
-func (w *Walk) admitSeries(lset telemetry.Labels) bool {
-	isKnown := w.replaced >= 0 && w.old[w.replaced].handle != telemetry.Dropped && !w.isOverLimit()
-	if isKnown || len(w.old) == 0 && w.rules.Limits.Series == 0 {
-		return true
+func (l *seriesLimiter) admitSeries(lset telemetry.Labels) bool {
+	name := lset.Get(model.MetricNameLabel)
+	if l.byMetric == nil {
+		l.byMetric = map[string]*newSeries{}
 	}
-	a, name := &w.limiter, lset.Get(model.MetricNameLabel)
-	if a.byMetric == nil {
-		a.byMetric = map[string]*newSeries{}
-	}
-	n := a.byMetric[name]
+	n := l.byMetric[name]
 	if n == nil {
 		n = &newSeries{}
-		a.byMetric[name] = n
+		l.byMetric[name] = n
 	}
 	if n.count++; len(n.examples) < maxExamples {
 		n.examples = append(n.examples, lset)
 	}
 	switch {
-	case a.admitted >= a.quota, n.count-1 > a.perMetric, n.count > a.perMetric && a.extra == 0:
+	case l.admitted >= l.quota, n.count-1 > l.perMetric, n.count > l.perMetric && l.extra == 0:
 		return false
-	case n.count > a.perMetric:
-		a.extra--
+	case n.count > l.perMetric:
+		l.extra--
 	}
-	a.admitted++
+	l.admitted++
 	return true
 }
 
-// applySeriesQuota reads the page again if new series compete for the quota. Small metrics get all
-// their series, so a target keeps them even when a node with an empty cache takes it over.
-func (w *Walk) applySeriesQuota(body []byte, contentType string) error {
-	if w.Limited == 0 || w.Added >= w.findSeriesLimit() && w.limiter.admitted == 0 {
-		return nil
-	}
-	readAgain := func(a seriesLimiter) error {
-		w.resolveAll, w.limiter = true, a
-		w.restartUnfiltered()
-		return w.readFormat(body, contentType)
-	}
-	if err := readAgain(seriesLimiter{}); err != nil { // it counts the known and the new series
-		return err
-	}
-	var demands []int
-	for _, n := range w.limiter.byMetric {
+func (l *seriesLimiter) discardPass() { l.admitted, l.byMetric = 0, nil }
+
+// listDemands returns the number of new series of each metric.
+func (l *seriesLimiter) listDemands() (demands []int) {
+	for _, n := range l.byMetric {
 		demands = append(demands, n.count)
 	}
-	return readAgain(divideQuota(max(w.findSeriesLimit()-w.Added, 0), demands))
+	return demands
 }
 
 // divideQuota returns a limiter that meets small demands and cuts the others equally.
@@ -119,10 +105,9 @@ func divideQuota(quota int, demands []int) seriesLimiter {
 }
 
 // commitCardinality records the size of a successful scrape, and describes any excess in r.
-func (w *Walk) commitCardinality(r *Result) {
-	c := &w.memory.cardinality
-	if c.series = int32(r.Added); r.Total <= int(c.baseline) || w.now-c.baselineSince > growthSpan.Milliseconds() {
-		c.baseline, c.baselineSince = int32(r.Total), w.now
+func (c *cardinality) commitCardinality(r *Result, now int64, byMetric map[string]*newSeries) {
+	if c.series = int32(r.Added); r.Total <= int(c.baseline) || now-c.baselineSince > growthSpan.Milliseconds() {
+		c.baseline, c.baselineSince = int32(r.Total), now
 	}
 	if before := int(c.baseline); r.Added >= max(before+minGrowth, before*growthFactor) {
 		r.GrownFrom = max(before, 1)
@@ -131,7 +116,7 @@ func (w *Walk) commitCardinality(r *Result) {
 		return
 	}
 	if c.cause == "" {
-		c.cause, c.baselineSince = describeNewSeries(w.limiter.byMetric), w.now
+		c.cause, c.baselineSince = describeNewSeries(byMetric), now
 	}
 	r.GrowthCause = c.cause
 }

@@ -32,7 +32,7 @@ func newScraper(sink telemetry.Sink, limit uint, contentType string) *scraper {
 		Rules: &rules, Memory: &Memory{}, Sink: sink, Time: time.Unix(1e9, 0), Page: fetch.Page{ContentType: contentType},
 		Target: &Target{Labels: labels.FromStrings("job", "j")}, Check: func() error { return nil },
 	}}
-	s.walk.every = 2
+	s.walk.auditor.every = 2
 	return s
 }
 
@@ -90,7 +90,7 @@ func TestSeriesLimitKeepsKnownSeries(t *testing.T) {
 
 func TestSuddenGrowthIsReportedForAnHour(t *testing.T) {
 	s, small := newScraper(&nullSink{}, 0, mediaText), formatSeries("small", 0, 61)
-	s.walk.every = auditEvery
+	s.walk.auditor.every = auditEvery
 	s.scrapePage(t, small)
 	for minute := range 63 {
 		r := s.scrapePage(t, small+formatSeries("big", 0, 5000))
@@ -139,4 +139,20 @@ func TestDroppedSamplesCountInEachComponent(t *testing.T) {
 	rules.Update(relabel.Config{Rules: newDropRules("none", "a|e|scrape_.*"), Next: branches})
 	s.scrapePage(t, page)
 	f(first, "3351-3012 1117-0 1117-1004 ")
+}
+
+func TestSeriesLimiterFavoursSmallMetrics(t *testing.T) {
+	admit := func(l *seriesLimiter) (admitted string) {
+		for name := range strings.SplitSeq("aaaaabbbbbc", "") {
+			if l.admitSeries(labels.FromStrings(model.MetricNameLabel, name)) {
+				admitted += name
+			}
+		}
+		return admitted
+	}
+	var counting seriesLimiter
+	admit(&counting)
+	if got := admit(new(divideQuota(6, counting.listDemands()))); got != "aaabbc" {
+		t.Errorf("admitted %q; want aaabbc", got)
+	}
 }

@@ -1,40 +1,46 @@
-// Package walk turns expositions into batches for a sink, with the help of what
-// is remembered of each target.
+// Package walk converts scraped pages to batches for a sink, using a scrape cache per target.
 //
 //	page ─► inflate ─► by line (text), by comparison (OpenMetrics), ─► Batch ─► Sink.Append
 //	                   protopage, or Prometheus' parser                  │
 //	                        ▲                                            ▼
 //	                        └──────────────── Memory ◄────────────────commit
 //
-// What makes it cheap is the Memory of each target: one entry per line of its
-// last exposition, in order, with the hash of the line's series text and the
-// handle of the series in the sink. The next exposition is walked beside it;
-// lines that are still the same cost a hash and the parsing of a number.
-// Labels are built, checked and resolved once per series.
+// The cache (Memory) has one entry per line of the target's last page, in order, with the hash of
+// the series text and the handle of the series in the sink. The next page is compared with it line
+// by line, so an unchanged line costs one hash and the parsing of a number. Labels are built,
+// validated and resolved once per series.
 //
-// A memory that is wrong would give samples to the wrong series, so it is
-// checked (audit.go). An entry that was changed by anything but the walk, by a
-// single bit or by a swap of two handles, is noticed by the next scrape, but for
-// one time in 65,536, and its line is learnt anew. A collision of hashes, or a
-// handle that was wrong from the beginning, is noticed within auditEvery
-// scrapes of a target whose lines keep their order; the scrape that notices it is
-// right, and the end of the former series is marked. Both are counted and logged.
+// A Walk reads the page and coordinates these parts, none of which refers back to it:
 //
-// The semantics are those of Prometheus' scrape loop. Where they differ:
+//	inflater          decompresses the body
+//	matcher           finds lines in the cache, and builds the new entries
+//	auditor           selects the cached lines to verify
+//	revisionFilter    finds the series that a change of the sink's rules affects
+//	seriesLimiter     enforces Limits.Series
+//	growthMeter       charges new lines to the memory budget
+//	timestampChecker  detects out-of-order and future samples
+//	exemplarFilter    drops repeated and out-of-order exemplars
 //
-//   - A scrape that fails half-way ends every series of the target, also those
-//     that were read before the fault.
-//   - Once a scrape is beyond its sample limit, further series are counted but
-//     not resolved, so scrape_samples_post_metric_relabeling counts them all.
-//   - A body without a configured limit may have as much as Limits.Room.
-//   - A zero sample at the start timestamp of a series is written only if no
-//     earlier scrape can have written a later one.
-//   - When the sink's rules change, a series that goes on gets no marker, even
-//     if it has other labels behind those rules from then on.
+// A corrupt cache would attribute samples to the wrong series, so it is verified (audit.go). The
+// next scrape detects a flipped bit or swapped handles, except once in 65,536 times, and resolves
+// the line again. A hash collision, or a handle that was wrong from the start, is detected within
+// auditEvery scrapes if the target's lines keep their order. The scrape that detects it is correct,
+// and marks the previous series stale. Both cases are counted and logged.
 //
-// Invariant: a scrape is one batch, appended whole or not at all, with its
-// report series. The memory changes only after the batch was taken.
-// Invariant: an entry of the memory holds its handle exactly once; a handle is
-// released when its entry goes.
-// Invariant: a Walk starts no goroutine and waits for nothing but the sink.
+// The semantics follow Prometheus' scrape loop, with these differences:
+//
+//   - A scrape that fails partway ends every series of the target, including the series read
+//     before the error.
+//   - Beyond the sample limit, series are counted but not resolved, so
+//     scrape_samples_post_metric_relabeling includes all of them.
+//   - Without a configured limit, the body size is bounded by Limits.Room.
+//   - A zero sample at the start timestamp of a series is written only if no earlier scrape can
+//     have written a later sample.
+//   - When the sink's rules change, a series that continues gets no staleness marker, even if
+//     the new rules give it different labels.
+//
+// Invariant: a scrape is one batch, including its report series, and is appended completely or not
+// at all. The cached entries change only after the sink has accepted the batch.
+// Invariant: an entry holds exactly one reference to its handle, released when the entry is removed.
+// Invariant: a Walk starts no goroutines and blocks only on the sink.
 package walk

@@ -51,11 +51,11 @@ func (t dropTable) countEntries(entries []entry) {
 }
 
 // countDrops counts the samples of a committed scrape that the sink has dropped.
-func (w *Walk) countDrops(r *Result) {
+func (t dropTable) countDrops(r *Result) {
 	if !r.Ended {
 		r.Dropped = r.Total - r.Added - r.Limited
 	}
-	for _, row := range w.memory.drops {
+	for _, row := range t {
 		n := row.reports
 		if !r.Ended {
 			n, r.Dropped = n+row.series, r.Dropped-row.series
@@ -64,5 +64,19 @@ func (w *Walk) countDrops(r *Result) {
 			row.drop.Count(n)
 			r.DroppedLater += n
 		}
+	}
+}
+
+// addReport counts a report series that sink has dropped.
+func (t *dropTable) addReport(sink telemetry.Sink, lset telemetry.Labels) {
+	if row := t.findRow(sink, lset); row > 0 {
+		(*t)[row-1].reports++
+	}
+}
+
+// resetReports undoes all calls of addReport.
+func (t dropTable) resetReports() {
+	for i := range t {
+		t[i].reports = 0
 	}
 }

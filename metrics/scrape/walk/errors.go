@@ -16,13 +16,13 @@ import (
 
 // annotateLineError adds to err the number of the line at which rest, a suffix of body, starts. It
 // also adds the series text if that was parsed.
-func (w *Walk) annotateLineError(body, rest []byte, err error) error {
+func annotateLineError(l *exposition.Line, body, rest []byte, err error) error {
 	if errors.Is(err, errCorruptCache) || errors.Is(err, errNULByte) {
 		return err
 	}
 	line := 1 + bytes.Count(body[:len(body)-len(rest)], []byte("\n"))
-	text := w.line.Text
-	if w.line.Kind != exposition.Series || len(text) == 0 {
+	text := l.Text
+	if l.Kind != exposition.Series || len(text) == 0 {
 		return fmt.Errorf("line %d: %w", line, err)
 	}
 	return fmt.Errorf("line %d: %.200s: %w", line, text, err)
@@ -33,8 +33,8 @@ var quotedPart = regexp.MustCompile(`while parsing: ("(?:[^"\\]|\\.)*")$`)
 
 // annotateParserError adds a line number to an error from Prometheus' parser, or to an error about
 // the series that it read last, whose text is last. Protobuf has no lines.
-func (w *Walk) annotateParserError(body, last []byte, err error) error {
-	if errors.Is(err, errCorruptCache) || parseMediaType(w.visit.Page.ContentType, w.rules.DefaultType) == mediaProtobuf {
+func (v *Visit) annotateParserError(body, last []byte, err error) error {
+	if errors.Is(err, errCorruptCache) || v.isProtobuf() {
 		return err
 	}
 	part := last
@@ -79,23 +79,23 @@ func (l *Limits) bodyLimitError() error {
 }
 
 // recordRejected keeps the series text of the first rejected sample.
-func (w *Walk) recordRejected(text []byte) {
-	if w.needsExample() {
-		w.Refused = string(text)
+func (t *Tally) recordRejected(text []byte) {
+	if t.needsExample() {
+		t.Refused = string(text)
 	}
 }
 
 // recordRejectedEntry is recordRejected for a parser's current sample. Protobuf has no readable
 // series text.
-func (w *Walk) recordRejectedEntry(p textparse.Parser, text []byte) {
-	if w.needsExample() && parseMediaType(w.visit.Page.ContentType, w.rules.DefaultType) == mediaProtobuf {
+func (t *Tally) recordRejectedEntry(v *Visit, p textparse.Parser, text []byte) {
+	if t.needsExample() && v.isProtobuf() {
 		var lset telemetry.Labels
 		p.Labels(&lset)
 		text = []byte(lset.String())
 	}
-	w.recordRejected(text)
+	t.recordRejected(text)
 }
 
-func (w *Walk) needsExample() bool {
-	return w.Refused == "" && w.Duplicates+w.OutOfOrder+w.OutOfBounds > 0
+func (t *Tally) needsExample() bool {
+	return t.Refused == "" && t.Duplicates+t.OutOfOrder+t.OutOfBounds > 0
 }

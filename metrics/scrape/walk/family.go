@@ -2,6 +2,7 @@ package walk
 
 import (
 	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/textparse"
 
 	"github.com/divvy-collector/divvy/metrics/exposition"
 	"github.com/divvy-collector/divvy/telemetry"
@@ -53,13 +54,10 @@ func (f *family) metricType() model.MetricType {
 }
 
 // findMetadata returns the metadata of the series called name, or nil.
-func (w *Walk) findMetadata(name string) *telemetry.Metadata {
-	if !w.rules.HonorMetadata {
-		return nil
-	}
-	md := w.family.parsed
+func (f *family) findMetadata(name string) *telemetry.Metadata {
+	md := f.parsed
 	if md == nil {
-		md = w.family.parseLines()
+		md = f.parseLines()
 	}
 	if md.Family == "" || !exposition.InFamily(name, md.Family, md.Type) {
 		return nil
@@ -85,4 +83,23 @@ func (f *family) parseLines() *telemetry.Metadata {
 		md.Help = help.HelpText()
 	}
 	return md
+}
+
+// observeEntry records a metadata entry from a parser. The type, help and unit of a family arrive
+// separately, and accumulate until another family starts.
+func (f *family) observeEntry(kind textparse.Entry, name, text []byte, metric model.MetricType) {
+	md := *f.parsed
+	if string(name) != md.Family {
+		md = telemetry.Metadata{Family: string(name), Type: model.MetricTypeUnknown}
+		f.changed = ""
+	}
+	switch kind {
+	case textparse.EntryType:
+		md.Type = metric
+	case textparse.EntryHelp:
+		md.Help = string(text)
+	default:
+		md.Unit = string(text)
+	}
+	f.parsed = &md
 }

@@ -35,12 +35,12 @@ func BenchmarkFleet(b *testing.B) {
 	run := func(name string, every int, sink telemetry.Sink, change func(page []byte) []byte) {
 		b.Run(name, func(b *testing.B) {
 			w := newTestWalk(defaultRules(), sink)
-			w.every = every
+			w.auditor.every = every
 			memories, pages := make([]Memory, targets), make([][]byte, targets)
 			visit := func(i int) {
-				w.memory = &memories[i%targets]
-				if err := w.scrape(pages[i%targets], mediaText); err != nil || w.Total != series || w.damaged > 0 {
-					b.Fatal(err, w.Total, w.damaged)
+				w.visit.Memory = &memories[i%targets]
+				if err := w.scrape(pages[i%targets], mediaText); err != nil || w.Total != series || w.auditor.damaged > 0 {
+					b.Fatal(err, w.Total, w.auditor.damaged)
 				}
 				w.commit(false)
 			}
@@ -78,9 +78,9 @@ func BenchmarkShuffled(b *testing.B) {
 	var memories [20]Memory
 	began, n := processTime(), 0
 	for b.Loop() {
-		w.memory = &memories[n%20]
-		if err := w.scrape(pages[n/20%10][n%20], mediaText); err != nil || w.Total != series || w.damaged > 0 {
-			b.Fatal(err, w.Total, w.damaged)
+		w.visit.Memory = &memories[n%20]
+		if err := w.scrape(pages[n/20%10][n%20], mediaText); err != nil || w.Total != series || w.auditor.damaged > 0 {
+			b.Fatal(err, w.Total, w.auditor.damaged)
 		}
 		w.commit(false)
 		n++

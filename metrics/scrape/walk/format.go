@@ -70,14 +70,14 @@ func (w *Walk) readPage(body []byte, contentType string) error {
 	if err != nil {
 		return fmt.Errorf("read exposition: %w", err)
 	}
-	if limit := int(w.rules.Limits.Samples); limit > 0 && w.Appended > limit {
+	if limit := int(w.visit.Rules.Limits.Samples); limit > 0 && w.Appended > limit {
 		w.SampleLimit = true
 		return fmt.Errorf("sample_limit exceeded (limit: %d)", limit)
 	}
 	if w.BucketLimit {
-		return fmt.Errorf("native_histogram_bucket_limit exceeded (limit: %d)", w.rules.Limits.Buckets)
+		return fmt.Errorf("native_histogram_bucket_limit exceeded (limit: %d)", w.visit.Rules.Limits.Buckets)
 	}
-	w.finishPage()
+	w.auditor.damaged += w.matcher.finishPage(&w.batch, w.now)
 	return nil
 }
 
@@ -90,25 +90,44 @@ func (w *Walk) readFormat(body []byte, contentType string) (err error) {
 			err = fmt.Errorf("the page has caused a panic: %v", cause)
 		}
 	}()
-	media := parseMediaType(contentType, w.rules.DefaultType)
-	byLine := !w.target.NHCB && !w.rules.TypeAndUnitLabels
+	media := parseMediaType(contentType, w.visit.Rules.DefaultType)
+	byLine := !w.visit.Target.NHCB && !w.visit.Rules.TypeAndUnitLabels
 	switch {
 	case media == mediaText && byLine:
 		if err := w.readText(withFinalNewline(body)); !errors.Is(err, errNULByte) {
 			return err
 		}
 		w.restartUnfiltered()
-	case media == mediaOpenMetrics && byLine && !w.rules.StartTimestamps:
+	case media == mediaOpenMetrics && byLine && !w.visit.Rules.StartTimestamps:
 		if w.tryReadUnchanged(body) {
 			return nil
 		}
 		w.restartUnfiltered()
 		w.cursor = lineCursor{rest: body}
-	case media == mediaProtobuf && byLine && !w.memory.isUnusual:
+	case media == mediaProtobuf && byLine && !w.visit.Memory.isUnusual:
 		w.restartUnfiltered()
 		return w.readProtobuf(body, contentType)
-	case w.revision != nil:
+	case w.filter.isActive():
 		w.restartUnfiltered()
 	}
 	return w.readWithParser(body, contentType)
+}
+
+// applySeriesQuota reads the page again if new series compete for the quota. Small metrics get all
+// their series, so a target keeps them even when a node with an empty cache takes it over.
+func (w *Walk) applySeriesQuota(body []byte, contentType string) error {
+	limit := w.visit.Rules.Limits.maxSeries()
+	if w.Limited == 0 || w.Added >= limit && w.limiter.admitted == 0 {
+		return nil
+	}
+	readAgain := func(l seriesLimiter) error {
+		w.limiter = l
+		w.matcher.invalidateHandles()
+		w.restartUnfiltered()
+		return w.readFormat(body, contentType)
+	}
+	if err := readAgain(seriesLimiter{}); err != nil { // it counts the known and the new series
+		return err
+	}
+	return readAgain(divideQuota(max(limit-w.Added, 0), w.limiter.listDemands()))
 }

@@ -23,77 +23,71 @@ const (
 // A growthMeter measures the memory that one scrape adds to its target, and charges it to the
 // budget.
 type growthMeter struct {
+	budget             *memory.Account // may be nil
 	page               []byte
 	pageLines          int // 0: not counted yet
+	oldLines, oldBytes int // of the target's last page
 	newLines, newBytes int // of the lines that are not cached
-	charged            int
+	charged            int // bytes, over all passes
 	rejected           bool
-	reserved           memory.Reservation // for the decompressed page
 }
 
+// setBaseline makes the page cached in m the base of the measurement.
+func (g *growthMeter) setBaseline(m *Memory) {
+	g.oldLines, g.oldBytes = len(m.entries), int(m.pageBytes)
+}
+
+// discardPass resets the count of new lines. The next pass is not charged for them again.
+func (g *growthMeter) discardPass() { g.newLines, g.newBytes = 0, 0 }
+
 // hasPageGrown reports whether the page is clearly larger than the last one that was charged.
-func (w *Walk) hasPageGrown() bool {
-	last := int(w.memory.pageBytes)
-	return len(w.page) > last+last/8
+func (g *growthMeter) hasPageGrown() bool {
+	return len(g.page) > g.oldBytes+g.oldBytes/8
 }
 
 // addLine counts a line that was not cached. size is the length of its series text.
-func (w *Walk) addLine(size int, h telemetry.Handle) {
-	if w.replaced >= 0 {
-		return
-	}
-	if w.newLines, w.newBytes = w.newLines+1, w.newBytes+lineBytes; h != telemetry.Dropped {
-		w.newBytes += seriesBytes + size
+func (g *growthMeter) addLine(size int, h telemetry.Handle) {
+	if g.newLines, g.newBytes = g.newLines+1, g.newBytes+lineBytes; h != telemetry.Dropped {
+		g.newBytes += seriesBytes + size
 	}
 }
 
-// chargeGrowth charges the growth so far, and returns a *memory.Error if the page does not fit.
-func (w *Walk) chargeGrowth() error {
-	due := w.newBytes
-	if due > 0 && !w.hasPageGrown() { // as many new lines as have vanished are free
-		due = w.newBytes / w.newLines * min(len(w.next)-len(w.old), w.newLines)
+// chargeBudget charges the growth so far, and returns a *memory.Error if the page does not fit.
+// lines is the number of lines read, and samplesLeft the remainder of the sample limit.
+func (g *growthMeter) chargeBudget(lines, samplesLeft int) error {
+	due := g.newBytes
+	if due > 0 && !g.hasPageGrown() { // as many new lines as have vanished are free
+		due = g.newBytes / g.newLines * min(lines-g.oldLines, g.newLines)
 	}
-	if due <= w.charged {
+	if due <= g.charged {
 		return nil
 	}
-	err := w.visit.Budget.ChargeTarget(due-w.charged, len(w.page))
+	err := g.budget.ChargeTarget(due-g.charged, len(g.page))
 	if err == nil {
-		if w.charged = due; w.newLines%forecastEvery != 0 {
+		if g.charged = due; g.newLines%forecastEvery != 0 {
 			return nil
 		}
-		err = w.visit.Budget.Check(min(w.forecastRest(), forecastFactor*due))
+		err = g.budget.Check(min(g.forecastRest(samplesLeft), forecastFactor*due))
 	}
 	if e, ok := errors.AsType[*memory.Error](err); ok {
-		w.rejected = true
-		return &memory.Error{Needed: int64(due + w.forecastRest()), Free: e.Free + int64(w.charged)}
+		g.rejected = true
+		return &memory.Error{Needed: int64(due + g.forecastRest(samplesLeft)), Free: e.Free + int64(g.charged)}
 	}
 	return nil
 }
 
 // forecastRest returns the bytes that the new lines in the rest of the page will probably take.
-func (w *Walk) forecastRest() int {
-	if w.pageLines == 0 {
-		w.pageLines = 1 + bytes.Count(w.page, []byte{'\n'})
+func (g *growthMeter) forecastRest(samplesLeft int) int {
+	if g.pageLines == 0 {
+		g.pageLines = 1 + bytes.Count(g.page, []byte{'\n'})
 	}
-	rest := w.pageLines - len(w.old) - w.newLines
-	if limit := int(w.rules.Limits.Samples); limit > 0 {
-		rest = min(rest, limit-w.Appended)
-	}
-	return max(rest, 0) * (w.newBytes / w.newLines)
+	rest := min(g.pageLines-g.oldLines-g.newLines, samplesLeft)
+	return max(rest, 0) * (g.newBytes / g.newLines)
 }
 
-// commitGrowth records the size of an accepted page.
-func (w *Walk) commitGrowth() {
-	if size := len(w.page); size < int(w.memory.pageBytes) || w.hasPageGrown() {
-		w.memory.pageBytes = uint32(min(size, 1<<31))
+// commit records the size of an accepted page.
+func (g *growthMeter) commit(m *Memory) {
+	if size := len(g.page); size < g.oldBytes || g.hasPageGrown() {
+		m.pageBytes = uint32(min(size, 1<<31))
 	}
-}
-
-// releaseGrowth ends the scrape. After a rejection it also frees the scratch space.
-func (w *Walk) releaseGrowth() {
-	if w.reserved.Release(); w.rejected {
-		w.next, w.resolved, w.inflated = nil, nil, nil
-		w.batch, w.handles = telemetry.Batch{}, map[telemetry.Handle]bool{}
-	}
-	w.growthMeter, w.limiter = growthMeter{}, seriesLimiter{}
 }

@@ -5,9 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"time"
 
-	"github.com/divvy-collector/divvy/internal/protopage"
+	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
 	"github.com/divvy-collector/divvy/metrics/scrape/inflate"
 )
@@ -15,62 +14,73 @@ import (
 // errZstd is clearer than the parse error that such a body would cause.
 var errZstd = errors.New("target responded with zstd, which was not requested")
 
-// inflateBody decompresses body into the walk's scratch space. The limit on the size
-// holds for what comes out, so a bomb is not unpacked further than that; and
-// the deadline stops one that unpacks slowly.
-func (w *Walk) inflateBody(deadline time.Time, body []byte) ([]byte, error) {
-	if w.decoder == nil {
-		w.decoder = new(inflate.Decoder)
-	}
-	w.reserved = w.visit.Budget.ReserveForScrape()
-	limit := int(min(w.rules.Limits.MaxBody(), math.MaxInt))
-	last := int(w.memory.pageBytes)
-	size := min(limit, max(last+last/4, smallPageBytes))
-	if last > smallPageBytes && size > cap(w.inflated) {
-		w.reserved.Force(size)
-	}
-	b, err := w.decoder.Gzip(w.inflated, body, inflate.Bounds{Bytes: size, Deadline: deadline})
-	for errors.Is(err, inflate.ErrLimit) && size < limit {
-		// The last four bytes have the size, unless the body has several members.
-		size = min(limit, max(2*size, 1+int(binary.LittleEndian.Uint32(body[len(body)-4:]))))
-		w.reserved.Release()
-		if err := w.reserved.Grow(size + size/2); err != nil { // a buffer that grows is there twice
-			w.rejected = true
-			return nil, err
-		}
-		b, err = w.decoder.Gzip(b, body, inflate.Bounds{Bytes: size, Deadline: deadline})
-	}
-	w.inflated = b
-	switch {
-	case errors.Is(err, inflate.ErrLimit):
-		return nil, fetch.ErrBodyLimit
-	case errors.Is(err, inflate.ErrLate):
-		return nil, fmt.Errorf("%w (scrape_timeout: %s)", err, w.target.Timeout)
-	case err != nil:
-		return nil, fmt.Errorf("inflate body: %w", err)
-	}
-	return b, nil
-}
-
 // smallPageBytes is the size up to which a page is decompressed without a memory reservation.
 const smallPageBytes = 1 << 20
 
 // maxRetainedBytes is the size up to which scratch buffers are kept between scrapes.
 const maxRetainedBytes = 16 << 20
 
-// A scratch is the reusable memory for decoding pages.
-type scratch struct {
-	decoder  *inflate.Decoder // nil: no body was compressed yet
-	inflated []byte
-	protobuf *protopage.Parser // nil: no body was in protobuf yet
+// An inflater decompresses bodies into a reusable buffer, within the memory budget.
+type inflater struct {
+	decoder  *inflate.Decoder // nil until the first compressed body
+	buf      []byte
+	reserved memory.Reservation // for buf, until release
+	rejected bool               // the budget has rejected the current body
 }
 
-// shrink gives up a buffer that an unusually large body has left.
-func (s *scratch) shrink(pageBytes int) {
-	if pageBytes >= smallPageBytes/2 { // the parser points into the page, whose buffer may be unmapped
-		s.protobuf = nil
+// decodeBody returns the uncompressed body of v, which is valid until release.
+func (z *inflater) decodeBody(v *Visit) ([]byte, error) {
+	switch v.Page.Encoding {
+	case fetch.Gzip:
+		return z.inflateBody(v)
+	case fetch.Zstd:
+		return v.Page.Body, errZstd
 	}
-	if cap(s.inflated) > maxRetainedBytes {
-		s.inflated = nil
+	return v.Page.Body, nil
+}
+
+// inflateBody decompresses a gzip body. The size limit applies to the output, which bounds a
+// decompression bomb, and the scrape timeout bounds the time.
+func (z *inflater) inflateBody(v *Visit) ([]byte, error) {
+	body, deadline := v.Page.Body, v.Start.Add(v.Target.Timeout+v.Page.Waited)
+	if z.decoder == nil {
+		z.decoder = new(inflate.Decoder)
 	}
+	z.reserved = v.Budget.ReserveForScrape()
+	limit := int(min(v.Rules.Limits.MaxBody(), math.MaxInt))
+	last := int(v.Memory.pageBytes)
+	size := min(limit, max(last+last/4, smallPageBytes))
+	if last > smallPageBytes && size > cap(z.buf) {
+		z.reserved.Force(size)
+	}
+	b, err := z.decoder.Gzip(z.buf, body, inflate.Bounds{Bytes: size, Deadline: deadline})
+	for errors.Is(err, inflate.ErrLimit) && size < limit {
+		// The last four bytes have the size, unless the body has several members.
+		size = min(limit, max(2*size, 1+int(binary.LittleEndian.Uint32(body[len(body)-4:]))))
+		z.reserved.Release()
+		if err := z.reserved.Grow(size + size/2); err != nil { // the old and the new buffer coexist
+			z.rejected = true
+			return nil, err
+		}
+		b, err = z.decoder.Gzip(b, body, inflate.Bounds{Bytes: size, Deadline: deadline})
+	}
+	z.buf = b
+	switch {
+	case errors.Is(err, inflate.ErrLimit):
+		return nil, fetch.ErrBodyLimit
+	case errors.Is(err, inflate.ErrLate):
+		return nil, fmt.Errorf("%w (scrape_timeout: %s)", err, v.Target.Timeout)
+	case err != nil:
+		return nil, fmt.Errorf("inflate body: %w", err)
+	}
+	return b, nil
+}
+
+// release ends the reservation. It frees the buffer if that is oversized or freeBuffer is set.
+func (z *inflater) release(freeBuffer bool) {
+	if freeBuffer || cap(z.buf) > maxRetainedBytes {
+		z.buf = nil
+	}
+	z.reserved.Release()
+	z.reserved, z.rejected = memory.Reservation{}, false
 }

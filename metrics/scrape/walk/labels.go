@@ -15,21 +15,16 @@ var errNoName = errors.New("metric name is missing")
 
 // completeLabels adds the target's labels to lset and validates the result. An error fails the
 // whole scrape, because a partial result would hide that the target is faulty.
-func (w *Walk) completeLabels(lset telemetry.Labels) (telemetry.Labels, error) {
-	cfg := w.rules
-	lset = addTargetLabels(lset, w.target.Labels, cfg.HonorLabels)
+func (r *Rules) completeLabels(lset, target telemetry.Labels) (telemetry.Labels, error) {
+	lset = addTargetLabels(lset, target, r.HonorLabels)
 	if !lset.Has(model.MetricNameLabel) {
 		return lset, errNoName
 	}
-	if !lset.IsValid(cfg.ValidationScheme) {
+	if !lset.IsValid(r.ValidationScheme) {
 		return lset, fmt.Errorf("metric name or label name is invalid: %s", lset)
 	}
 	if name, twice := lset.HasDuplicateLabelNames(); twice {
 		return lset, fmt.Errorf("label %q is given twice: %s", name, lset)
-	}
-	if err := cfg.Limits.checkLabels(lset); err != nil {
-		w.LabelLimit = true
-		return lset, err
 	}
 	return lset, nil
 }

@@ -10,14 +10,14 @@ import (
 
 // publishLive sends a scrape to the live debugging feed: a summary line, and one line per sample.
 // The cache holds no labels, so the body is parsed again with Prometheus' parser.
-func (w *Walk) publishLive(body []byte, contentType string, r *Result) {
-	feed := w.visit.Live
+func (v *Visit) publishLive(body []byte, r *Result) {
+	feed := v.Live
 	if !feed.Watched() {
 		return
 	}
 	feed.Say(func() string {
 		line := fmt.Sprintf("scrape: target=%s, samples=%d, kept=%d, bytes=%d, took=%s",
-			w.target.Shown, r.Total, r.Added, r.Bytes, r.Took)
+			v.Target.Shown, r.Total, r.Added, r.Bytes, r.Took)
 		if r.Err != nil {
 			line += fmt.Sprintf(", err=%q", r.Err)
 		}
@@ -26,23 +26,23 @@ func (w *Walk) publishLive(body []byte, contentType string, r *Result) {
 	if r.Err != nil || len(body) == 0 {
 		return
 	}
-	p, _ := textparse.New(withFinalNewline(body), contentType, nil, w.parserOptions())
+	p, _ := textparse.New(withFinalNewline(body), v.Page.ContentType, nil, v.parserOptions())
 	for p != nil {
 		kind, err := p.Next()
 		switch {
 		case err != nil:
 			return
 		case kind == textparse.EntrySeries || kind == textparse.EntryHistogram:
-			feed.Say(func() string { return w.formatSample(p, kind) })
+			feed.Say(func() string { return v.formatSample(p, kind) })
 		}
 	}
 }
 
 // formatSample describes the parser's current sample.
-func (w *Walk) formatSample(p textparse.Parser, kind textparse.Entry) string {
+func (v *Visit) formatSample(p textparse.Parser, kind textparse.Entry) string {
 	var lset telemetry.Labels
 	p.Labels(&lset)
-	lset = addTargetLabels(lset, w.target.Labels, w.rules.HonorLabels)
+	lset = addTargetLabels(lset, v.Target.Labels, v.Rules.HonorLabels)
 	var t *int64
 	var value any
 	switch kind {
@@ -54,8 +54,8 @@ func (w *Walk) formatSample(p textparse.Parser, kind textparse.Entry) string {
 			value = fh
 		}
 	}
-	if t == nil || !w.rules.HonorTimestamps {
-		t = &w.now
+	if t == nil || !v.Rules.HonorTimestamps {
+		t = new(v.Time.UnixMilli())
 	}
 	return fmt.Sprintf("sample: ts=%d, labels=%s, value=%v", *t, lset, value)
 }

@@ -3,39 +3,9 @@ package walk
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/divvy-collector/divvy/telemetry"
-)
-
-// An entry caches one line of a target's last page. It contains no pointers, so the garbage
-// collector does not scan entries.
-type entry struct {
-	hash     uint64           // of the series text, or of the whole line if meta
-	handle   telemetry.Handle // of the series in the sink; one reference
-	size     uint32           // bytes that were hashed
-	checksum uint16           // see computeChecksum
-	flags    entryFlags
-	drop     uint8 // see dropTable; not covered by the checksum
-}
-
-type entryFlags uint8
-
-const (
-	// meta marks a line without a sample: a comment, TYPE, HELP or blank line.
-	meta entryFlags = 1 << iota
-	isType
-	isHelp
-	isEnd // "# EOF"
-
-	// tracked marks a series that gets a staleness marker when it ends: its
-	// last sample was appended and had no timestamp of its own.
-	tracked
-
-	// alias marks a duplicate series: an earlier entry has the same handle.
-	alias
-
-	// limited marks a series beyond Limits.Series. Its handle is Dropped.
-	limited
 )
 
 // A Memory is the scrape cache of one target. The zero Memory represents a target that was never
@@ -47,12 +17,7 @@ type Memory struct {
 	entries    []entry         // in the order of the last exposition
 	lastT      int64           // timestamp of the last scrape; 0: none
 
-	// The report series have their own epoch and generation, because they are
-	// appended also when the scrape fails and the entries stay as they were.
-	reports          []telemetry.Handle // in the order of the report series
-	oldReports       []oldReport        // those before the rules changed; released with the next commit
-	reportEpoch      telemetry.Epoch
-	reportGeneration uint64
+	reports reportCache
 
 	pageBytes uint32 // of the last page, decompressed; see growthMeter
 	drops     dropTable
@@ -68,13 +33,6 @@ type Memory struct {
 	exemplars  map[telemetry.Handle]exemplarID // latest exemplar, by series
 }
 
-// An oldReport is the handle that a report series had under previous rules.
-type oldReport struct {
-	handle telemetry.Handle
-	index  int             // in reports
-	epoch  telemetry.Epoch // in which it was resolved
-}
-
 // Forget releases all handles and empties the cache, without writing staleness markers.
 func (m *Memory) Forget() {
 	if m.sink != nil {
@@ -85,8 +43,8 @@ func (m *Memory) Forget() {
 
 // Holds lists the handles that m holds, once per reference.
 func (m *Memory) Holds() []telemetry.Handle {
-	list := slices.Clone(m.reports)
-	for _, r := range m.oldReports {
+	list := slices.Clone(m.reports.handles)
+	for _, r := range m.reports.old {
 		list = append(list, r.handle)
 	}
 	for _, e := range m.entries {
@@ -152,4 +110,16 @@ func (m *Memory) storeLatest(timestamps map[telemetry.Handle]int64, exemplars ma
 func (m *Memory) deleteLatest(h telemetry.Handle) {
 	delete(m.timestamps, h)
 	delete(m.exemplars, h)
+}
+
+// findLastWrite returns the latest time at which the series h may have been written: its last
+// explicit timestamp, or else the target's last scrape, or else one interval ago.
+func (m *Memory) findLastWrite(h telemetry.Handle, now int64, interval time.Duration) int64 {
+	if last, ok := m.timestamps[h]; ok {
+		return last
+	}
+	if m.lastT != 0 {
+		return m.lastT
+	}
+	return now - interval.Milliseconds()
 }

@@ -111,7 +111,7 @@ func compareWithUncached(t *testing.T, s *pageGenerator, media string) {
 		body := s.nextPage()
 		uncached := newTestWalk(cfg, uncachedSink)
 		uncached.t = cached.t
-		cached.every = 1 + s.pages%3
+		cached.auditor.every = 1 + s.pages%3
 		want, tracked := scrapeAndCommit(uncached, uncachedSink, body, media)
 		for series := range live {
 			if !tracked[series] {
@@ -122,8 +122,8 @@ func compareWithUncached(t *testing.T, s *pageGenerator, media string) {
 			cachedSink.changeRules()
 		}
 		got, _ := scrapeAndCommit(cached, cachedSink, body, media)
-		if cached.damaged > 0 {
-			t.Fatalf("body:\n%s: %d intact entries were reported as corrupt", body, cached.damaged)
+		if cached.auditor.damaged > 0 {
+			t.Fatalf("body:\n%s: %d intact entries were reported as corrupt", body, cached.auditor.damaged)
 		}
 		live = tracked
 		slices.Sort(want)
@@ -132,7 +132,7 @@ func compareWithUncached(t *testing.T, s *pageGenerator, media string) {
 			t.Fatalf("body:\n%s(-without cache +with):\n%s", body, diff)
 		}
 	}
-	cached.memory.Forget()
+	cached.visit.Memory.Forget()
 	if held := cachedSink.heldSeries(); len(held) > 0 || len(cachedSink.faults) > 0 {
 		t.Fatalf("held %v, faults %v", held, cachedSink.faults)
 	}
@@ -145,7 +145,7 @@ func scrapeAndCommit(w *testWalk, r *recorder, body, media string) (lines []stri
 	if err != nil || body == "" {
 		w.failScrape()
 	}
-	if appendErr := w.sendBatch(new(Result)); appendErr != nil {
+	if appendErr := w.visit.sendBatch(&w.batch, w.epoch, new(Result)); appendErr != nil {
 		return []string{appendErr.Error()}, nil
 	}
 	w.commit(err != nil || body == "")
@@ -156,7 +156,7 @@ func scrapeAndCommit(w *testWalk, r *recorder, body, media string) (lines []stri
 		lines = append(lines, l)
 	}
 	live = map[string]bool{}
-	w.memory.forEachTracked(func(h telemetry.Handle) { live[r.seriesName(h)] = true })
+	w.visit.Memory.forEachTracked(func(h telemetry.Handle) { live[r.seriesName(h)] = true })
 	return lines, live
 }
 
@@ -175,11 +175,11 @@ func FuzzMemory(f *testing.F) {
 		}
 		cachedSink, uncachedSink := newRecorder(), newRecorder()
 		cached, uncached := newTestWalk(defaultRules(), cachedSink), newTestWalk(defaultRules(), uncachedSink)
-		cached.every = 1
+		cached.auditor.every = 1
 		_, before := scrapeAndCommit(cached, cachedSink, string(first), media)
 		uncached.t = cached.t
 		want, after := scrapeAndCommit(uncached, uncachedSink, string(second), media)
-		if len(cached.memory.timestamps)+len(uncached.memory.timestamps) > 0 {
+		if len(cached.visit.Memory.timestamps)+len(uncached.visit.Memory.timestamps) > 0 {
 			return // cached timestamps are meant to change the result
 		}
 		for series := range before {
@@ -188,8 +188,8 @@ func FuzzMemory(f *testing.F) {
 			}
 		}
 		got, _ := scrapeAndCommit(cached, cachedSink, string(second), media)
-		if cached.damaged > 0 {
-			t.Fatalf("first:\n%s\nsecond:\n%s: %d intact entries were reported as corrupt", first, second, cached.damaged)
+		if cached.auditor.damaged > 0 {
+			t.Fatalf("first:\n%s\nsecond:\n%s: %d intact entries were reported as corrupt", first, second, cached.auditor.damaged)
 		}
 		slices.Sort(want)
 		slices.Sort(got)

@@ -10,21 +10,21 @@ import "bytes"
 // tryReadUnchanged reads an OpenMetrics page that has the cached lines in the same order, with
 // plain values. For any other page it returns false, and the caller must restart the pass.
 func (w *Walk) tryReadUnchanged(body []byte) bool {
-	if w.resolveAll || len(w.old) == 0 {
+	if w.matcher.resolveAll || len(w.matcher.old) == 0 {
 		return false
 	}
 	for len(body) > 0 {
-		if body = w.readKnownLines(body); len(body) == 0 || w.pos == len(w.old) {
+		if body = w.readKnownLines(body); len(body) == 0 || w.matcher.pos == len(w.matcher.old) {
 			return false // a page must end with "# EOF"
 		}
-		e := &w.old[w.pos]
+		e := &w.matcher.old[w.matcher.pos]
 		n := w.readExpectedLine(e, body)
 		if n == 0 || e.flags&meta == 0 && !isPlainTail(body[e.size:n]) {
 			return false
 		}
 		body = body[n:]
 	}
-	return w.pos == len(w.old) && w.old[w.pos-1].flags&isEnd != 0
+	return w.matcher.pos == len(w.matcher.old) && w.matcher.old[w.matcher.pos-1].flags&isEnd != 0
 }
 
 // isPlainTail reports whether tail is valid OpenMetrics without a timestamp: a space, a value and a
@@ -58,7 +58,7 @@ func (w *Walk) cacheLinesBefore(text []byte) {
 		if isSample {
 			return
 		}
-		if known := w.cacheMetaLine(line, classifyMetaLine(line)); !known && w.rules.HonorMetadata {
+		if known := w.cacheMetaLine(line, classifyMetaLine(line)); !known && w.visit.Rules.HonorMetadata {
 			w.family.changed = w.family.parsed.Family
 		}
 	}

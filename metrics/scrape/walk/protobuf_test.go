@@ -57,7 +57,7 @@ func TestBothProtobufParsersGiveTheSameSamplesAndMarkers(t *testing.T) {
 		rules.HonorMetadata = seed%2 == 0
 		ownSink, librarySink := newRecorder(), newRecorder()
 		own, library := newTestWalk(rules, ownSink), newTestWalk(rules, librarySink)
-		own.every, library.memory.sink, library.memory.isUnusual = 7, librarySink, true
+		own.auditor.every, library.visit.Memory.sink, library.visit.Memory.isUnusual = 7, librarySink, true
 		for scrape := range 30 {
 			page := string(encodeRandomPage(t, r, own.t+15_000, scrape == unusualScrape))
 			got, _ := scrapeAndCommit(own, ownSink, page, mediaProtobuf)
@@ -65,11 +65,11 @@ func TestBothProtobufParsersGiveTheSameSamplesAndMarkers(t *testing.T) {
 			slices.Sort(got)
 			slices.Sort(want)
 			own.Refused, library.Refused = "", ""
-			if diff := cmp.Diff(want, got); diff != "" || len(got) == 0 || own.Tally != library.Tally || own.damaged > 0 {
+			if diff := cmp.Diff(want, got); diff != "" || len(got) == 0 || own.Tally != library.Tally || own.auditor.damaged > 0 {
 				t.Fatalf("seed %d, scrape %d: %+v, want %+v (-Prometheus +ours):\n%s", seed, scrape, own.Tally, library.Tally, diff)
 			}
-			if own.memory.isUnusual != (scrape >= unusualScrape) {
-				t.Fatalf("seed %d, scrape %d: isUnusual is %t", seed, scrape, own.memory.isUnusual)
+			if own.visit.Memory.isUnusual != (scrape >= unusualScrape) {
+				t.Fatalf("seed %d, scrape %d: isUnusual is %t", seed, scrape, own.visit.Memory.isUnusual)
 			}
 		}
 	}

@@ -30,87 +30,89 @@ var reportSeries = [...]struct{ name, unit, help string }{
 
 // appendReports appends the report series. bytes is the size of the body.
 func (w *Walk) appendReports(up bool, took time.Duration, bytes int) {
-	w.resolveReports()
+	m := w.visit.Memory
+	m.reports.resolveReports(w.visit, w.epoch, &m.drops)
 	health := 0.0
 	if up {
 		health = 1
 	}
 	values := [len(reportSeries)]float64{
 		health, took.Seconds(), float64(w.Total), float64(w.Added), float64(w.SeriesAdded),
-		w.target.Timeout.Seconds(), float64(w.rules.Limits.Samples), float64(bytes),
+		w.visit.Target.Timeout.Seconds(), float64(w.visit.Rules.Limits.Samples), float64(bytes),
 	}
-	for i, h := range w.memory.reports {
-		if h != telemetry.Dropped {
-			w.batch.Samples = append(w.batch.Samples, telemetry.Sample{Handle: h, T: w.now, V: values[i]})
-		}
-	}
-	for _, r := range w.memory.oldReports {
-		if w.memory.lastT != 0 && w.hasEnded(r) {
-			w.appendStale(r.handle, w.now)
-		}
-	}
+	m.reports.appendSamples(&w.batch, values[:], w.now, m.lastT != 0)
 }
 
-// hasEnded reports whether a report series from previous rules has no successor. As with other
-// series, a handle from an earlier sink epoch may denote a series that now has another handle.
-func (w *Walk) hasEnded(r oldReport) bool {
-	reports := w.memory.reports
-	if r.handle == telemetry.Dropped || slices.Contains(reports, r.handle) {
-		return false
-	}
-	continues := r.index < len(reports) && reports[r.index] != telemetry.Dropped
-	return !continues || r.epoch == w.epoch
+// A reportCache holds the handles of a target's report series. It has its own epoch and generation,
+// because these series are also appended when the scrape fails and the entries stay unchanged.
+type reportCache struct {
+	handles    []telemetry.Handle // in the order of reportSeries
+	old        []oldReport        // from previous rules; released by the next commit
+	epoch      telemetry.Epoch
+	generation uint64
+}
+
+// An oldReport is the handle that a report series had under previous rules.
+type oldReport struct {
+	handle telemetry.Handle
+	index  int             // in reportSeries
+	epoch  telemetry.Epoch // in which it was resolved
 }
 
 // resolveReports resolves the report series, unless their handles are up to date.
-func (w *Walk) resolveReports() {
-	m := w.memory
-	if m.reports != nil && m.reportEpoch == w.epoch && m.reportGeneration == w.visit.Generation {
+func (c *reportCache) resolveReports(v *Visit, epoch telemetry.Epoch, drops *dropTable) {
+	if c.handles != nil && c.epoch == epoch && c.generation == v.Generation {
 		return
 	}
-	for i, h := range m.reports {
-		m.oldReports = append(m.oldReports, oldReport{handle: h, index: i, epoch: m.reportEpoch})
+	for i, h := range c.handles {
+		c.old = append(c.old, oldReport{handle: h, index: i, epoch: c.epoch})
 	}
-	for i := range m.drops {
-		m.drops[i].reports = 0
-	}
-	m.reports = make([]telemetry.Handle, 0, len(reportSeries))
+	drops.resetReports()
+	c.handles = make([]telemetry.Handle, 0, len(reportSeries))
 	for i, r := range reportSeries {
-		if i >= basicReports && !w.rules.ExtraMetrics {
+		if i >= basicReports && !v.Rules.ExtraMetrics {
 			break
 		}
-		lb := labels.NewBuilder(w.target.Labels)
+		lb := labels.NewBuilder(v.Target.Labels)
 		lb.Set(model.MetricNameLabel, r.name)
-		m.reports = append(m.reports, w.sink.Resolve(lb.Labels(), w.reportMetadata(i)))
-		if m.reports[i] != telemetry.Dropped {
-			continue
-		}
-		if row := m.drops.findRow(w.sink, lb.Labels()); row > 0 {
-			m.drops[row-1].reports++
+		c.handles = append(c.handles, v.Sink.Resolve(lb.Labels(), reportMetadata(v.Rules, i)))
+		if c.handles[i] == telemetry.Dropped {
+			drops.addReport(v.Sink, lb.Labels())
 		}
 	}
-	m.reportEpoch, m.reportGeneration = w.epoch, w.visit.Generation
+	c.epoch, c.generation = epoch, v.Generation
 }
 
-// reportMetadata describes report series i, if metadata is wanted at all.
-func (w *Walk) reportMetadata(i int) *telemetry.Metadata {
-	if !w.rules.HonorMetadata {
+// reportMetadata returns the metadata of report series i, or nil if metadata is disabled.
+func reportMetadata(rules *Rules, i int) *telemetry.Metadata {
+	if !rules.HonorMetadata {
 		return nil
 	}
 	r := &reportSeries[i]
 	return &telemetry.Metadata{Family: r.name, Type: model.MetricTypeGauge, Unit: r.unit, Help: r.help}
 }
 
-// appendFinalMarkers appends staleness markers for the series that e selects.
-func (w *Walk) appendFinalMarkers(e Ending) {
-	end := func(h telemetry.Handle) {
-		kept := e.GoesOn[h] || !e.Reports && slices.Contains(w.memory.reports, h)
-		if h != telemetry.Dropped && !kept {
-			w.appendStale(h, e.At)
+// appendSamples appends one value per report series. If the target was scraped before, it also
+// appends staleness markers for the report series that a rule change has ended.
+func (c *reportCache) appendSamples(b *batchBuilder, values []float64, now int64, wasScraped bool) {
+	for i, h := range c.handles {
+		if h != telemetry.Dropped {
+			b.Samples = append(b.Samples, telemetry.Sample{Handle: h, T: now, V: values[i]})
 		}
 	}
-	w.memory.forEachTracked(end)
-	for _, h := range w.memory.reports {
-		end(h)
+	for _, r := range c.old {
+		if wasScraped && c.hasEnded(r) {
+			b.appendStale(r.handle, now)
+		}
 	}
+}
+
+// hasEnded reports whether a report series from previous rules has no successor. As with other
+// series, a handle from an earlier sink epoch may denote a series that now has another handle.
+func (c *reportCache) hasEnded(r oldReport) bool {
+	if r.handle == telemetry.Dropped || slices.Contains(c.handles, r.handle) {
+		return false
+	}
+	continues := r.index < len(c.handles) && c.handles[r.index] != telemetry.Dropped
+	return !continues || r.epoch == c.epoch
 }

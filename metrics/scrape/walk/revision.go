@@ -16,39 +16,37 @@ import (
 
 // A revisionFilter finds the lines that a change of the sink's rules affects.
 type revisionFilter struct {
-	revision   *telemetry.Revision // nil: the filter is inactive
-	byNameOnly bool                // the revision depends only on the metric name
-	values     []byte
-	hasResult  bool   // last and unchanged are from this scrape
-	last       []byte // values checked last; consecutive lines often share them
-	unchanged  bool   // the result for last
+	revision    *telemetry.Revision // nil: the filter is inactive
+	byNameOnly  bool                // the revision depends only on the metric name
+	target      telemetry.Labels
+	honorLabels bool
+	values      []byte
+	hasResult   bool   // last and unchanged are from this scrape
+	last        []byte // values checked last; consecutive lines often share them
+	unchanged   bool   // the result for last
 }
 
 // loadRevision activates the filter for the changes of the sink's rules since an epoch. If it
 // returns false, every series must be resolved again.
-func (w *Walk) loadRevision(since telemetry.Epoch) bool {
-	w.revision = telemetry.Revise(w.sink, since)
-	if w.revision == nil {
+func (r *revisionFilter) loadRevision(v *Visit, since telemetry.Epoch) bool {
+	r.revision = telemetry.Revise(v.Sink, since)
+	if r.revision == nil {
 		return false
 	}
-	for _, name := range w.revision.Names {
+	for _, name := range r.revision.Names {
 		if strings.HasPrefix(name, model.ExportedLabelPrefix) {
-			w.revision = nil // a line does not show which label will get that name
+			r.revision = nil // a line does not show which label will get that name
 			return false
 		}
 	}
-	w.hasResult = false
-	w.byNameOnly = len(w.revision.Names) == 1 && w.revision.Names[0] == model.MetricNameLabel
+	r.target, r.honorLabels, r.hasResult = v.Target.Labels, v.Rules.HonorLabels, false
+	r.byNameOnly = len(r.revision.Names) == 1 && r.revision.Names[0] == model.MetricNameLabel
 	return true
 }
 
-// restartUnfiltered restarts the pass for a parser, which provides no lines to the revision filter.
-// If the filter was active, all series are resolved again.
-func (w *Walk) restartUnfiltered() {
-	w.resolveAll = w.resolveAll || w.revision != nil
-	w.revision = nil
-	w.startPass()
-}
+func (r *revisionFilter) isActive() bool { return r.revision != nil }
+
+func (r *revisionFilter) deactivate() { r.revision, r.target = nil, telemetry.Labels{} }
 
 // affectsValues reports whether a series with r.values is affected.
 func (r *revisionFilter) affectsValues() bool {
@@ -60,44 +58,44 @@ func (r *revisionFilter) affectsValues() bool {
 }
 
 // affectsText reports whether the series whose text is body[:size] must be resolved again.
-func (w *Walk) affectsText(body []byte, size int) bool {
-	if w.revision == nil {
+func (r *revisionFilter) affectsText(body []byte, size int, scratch *exposition.Line, f *family) bool {
+	if r.revision == nil {
 		return false
 	}
-	if w.byNameOnly {
+	if r.byNameOnly {
 		end := bytes.IndexByte(body[:size], '{')
 		if end < 0 {
 			end = size
 		}
 		if end > 0 && body[end-1] > ' ' {
-			w.values = append(append(w.values[:0], body[:end]...), telemetry.EndOfValue)
-			return w.affectsValues()
+			r.values = append(append(r.values[:0], body[:end]...), telemetry.EndOfValue)
+			return r.affectsValues()
 		}
 	}
-	return w.line.Parse(body) != nil || w.affectsLine(&w.line)
+	return scratch.Parse(body) != nil || r.affectsLine(scratch, f)
 }
 
 // affectsLine is affectsText for a parsed line.
-func (w *Walk) affectsLine(l *exposition.Line) bool {
-	if w.revision == nil {
+func (r *revisionFilter) affectsLine(l *exposition.Line, f *family) bool {
+	if r.revision == nil {
 		return false
 	}
-	w.values = w.values[:0]
-	for _, name := range w.revision.Names {
-		w.values = append(append(w.values, w.labelValue(l, name)...), telemetry.EndOfValue)
+	r.values = r.values[:0]
+	for _, name := range r.revision.Names {
+		r.values = append(append(r.values, r.labelValue(l, f, name)...), telemetry.EndOfValue)
 	}
-	return w.affectsValues()
+	return r.affectsValues()
 }
 
 // labelValue returns the value that a label of the line has after addTargetLabels.
-func (w *Walk) labelValue(l *exposition.Line, name string) string {
-	targetValue := w.target.Labels.Get(name)
-	if targetValue != "" && !w.rules.HonorLabels {
+func (r *revisionFilter) labelValue(l *exposition.Line, f *family, name string) string {
+	targetValue := r.target.Get(name)
+	if targetValue != "" && !r.honorLabels {
 		return targetValue
 	}
 	metric := model.MetricType("")
 	if name == model.BucketLabel || name == model.QuantileLabel {
-		metric = w.family.metricType()
+		metric = f.metricType()
 	}
 	if val, ok := l.Label(metric, name); ok {
 		return val

@@ -8,8 +8,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
 	promrelabel "github.com/prometheus/prometheus/model/relabel"
 
+	"github.com/divvy-collector/divvy/metrics/exposition"
 	"github.com/divvy-collector/divvy/metrics/relabel"
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -45,13 +47,13 @@ func TestRuleChangeResolvesOnlyAffectedSeries(t *testing.T) {
 		cachedSink := newRecorder()
 		rules := relabel.New(relabel.Config{Next: cachedSink})
 		cached, live := newTestWalk(defaultRules(), cachedSink), map[string]bool{}
-		cached.sink = rules
+		cached.visit.Sink = rules
 		for range 20 {
 			body, list := s.nextPage(), randomDropRules(s.r)
 			rules.Update(relabel.Config{Next: cachedSink, Rules: list})
 			uncachedSink := newRecorder()
 			uncached := newTestWalk(defaultRules(), uncachedSink)
-			uncached.sink, uncached.t = relabel.New(relabel.Config{Next: uncachedSink, Rules: list}), cached.t
+			uncached.visit.Sink, uncached.t = relabel.New(relabel.Config{Next: uncachedSink, Rules: list}), cached.t
 			want, tracked := scrapeAndCommit(uncached, uncachedSink, body, media)
 			for series := range live {
 				if !tracked[series] {
@@ -67,7 +69,7 @@ func TestRuleChangeResolvesOnlyAffectedSeries(t *testing.T) {
 				t.Fatalf("seed %d, %s, rules %v, body:\n%s(-without cache +with):\n%s", seed, media, formatRules(list), body, diff)
 			}
 		}
-		cached.memory.Forget()
+		cached.visit.Memory.Forget()
 		if held := cachedSink.heldSeries(); len(held) > 0 || len(cachedSink.faults) > 0 {
 			t.Fatalf("seed %d: held %v, faults %v", seed, held, cachedSink.faults)
 		}
@@ -85,3 +87,17 @@ func formatRules(rules []*promrelabel.Config) (list []string) {
 }
 
 var _ telemetry.Reviser = (*relabel.Rules)(nil)
+
+func TestRevisionFilterAppliesTargetLabels(t *testing.T) {
+	revision := &telemetry.Revision{Names: []string{"job"}, Same: func(values []byte) bool { return values[0] != 'a' }}
+	f := func(text string, honorLabels, want bool) {
+		t.Helper()
+		r := revisionFilter{revision: revision, target: labels.FromStrings("job", "a"), honorLabels: honorLabels}
+		if got := r.affectsText([]byte(text+" 1\n"), len(text), &exposition.Line{}, &family{}); got != want {
+			t.Errorf("%s, honorLabels %t: affected is %t", text, honorLabels, got)
+		}
+	}
+	f(`x`, true, true)
+	f(`x{job="b"}`, false, true)
+	f(`x{job="b"}`, true, false)
+}

@@ -2,11 +2,9 @@ package walk
 
 import (
 	"cmp"
-	"math"
 	"time"
 
 	"github.com/prometheus/common/model"
-	"github.com/prometheus/prometheus/model/histogram"
 
 	"github.com/divvy-collector/divvy/telemetry"
 )
@@ -56,16 +54,6 @@ func (l *Limits) MaxBody() int64 {
 		return l.BodyBytes
 	}
 	return cmp.Or(l.Room, defaultMaxBodyBytes)
-}
-
-// maxSchema returns the finest native histogram schema that satisfies BucketFactor: buckets of
-// schema s grow by 2^(2^-s).
-func (l *Limits) maxSchema() int32 {
-	if l.BucketFactor <= 1 {
-		return histogram.ExponentialSchemaMax
-	}
-	s := math.Floor(-math.Log2(math.Log2(l.BucketFactor)))
-	return int32(min(max(s, float64(histogram.ExponentialSchemaMin)), float64(histogram.ExponentialSchemaMax)))
 }
 
 // A Target describes the source of a page.

@@ -21,12 +21,12 @@ func (w *Walk) readText(body []byte) error {
 		if len(body) == 0 {
 			break
 		}
-		if w.pos < len(w.old) {
-			if n := w.readExpectedLine(&w.old[w.pos], body); n > 0 {
+		if w.matcher.pos < len(w.matcher.old) {
+			if n := w.readExpectedLine(&w.matcher.old[w.matcher.pos], body); n > 0 {
 				body = body[n:]
 				continue
 			}
-			if w.failed && !w.resolveAll {
+			if w.auditor.failed && !w.matcher.resolveAll {
 				return errCorruptCache
 			}
 		}
@@ -36,7 +36,7 @@ func (w *Walk) readText(body []byte) error {
 		checked = true
 		n, err := w.readUnexpectedLine(body)
 		if err != nil {
-			return w.annotateLineError(whole, body, err)
+			return annotateLineError(&w.line, whole, body, err)
 		}
 		body = body[n:]
 	}
@@ -46,11 +46,11 @@ func (w *Walk) readText(body []byte) error {
 // readKnownLines reads lines as long as each is the expected one and has a plain value, and returns
 // the rest of body. Nearly every line takes this path, so its state is in local variables.
 func (w *Walk) readKnownLines(body []byte) []byte {
-	if w.rebuilding || w.family.changed != "" || w.revision != nil {
+	if w.matcher.rebuilding || w.family.changed != "" || w.filter.isActive() {
 		return body
 	}
-	old, at, due, kept := w.old, w.pos, w.due, len(w.batch.Samples)
-	samples, seed, mask, now := w.batch.Samples, w.seed, w.mask, w.now
+	old, at, due, kept := w.matcher.old, w.matcher.pos, w.auditor.due, len(w.batch.Samples)
+	samples, seed, mask, now := w.batch.Samples, w.matcher.seed, w.matcher.mask, w.now
 	for at < len(old) && at != due {
 		e := &old[at]
 		size := int(e.size)
@@ -71,21 +71,21 @@ func (w *Walk) readKnownLines(body []byte) []byte {
 	}
 	kept = len(samples) - kept
 	w.batch.Samples = samples
-	w.Total += at - w.pos
+	w.Total += at - w.matcher.pos
 	w.Added += kept
 	w.Appended += kept
-	w.pos = at
+	w.matcher.pos = at
 	return body
 }
 
 // readExpectedLine reads the first line of body if it matches the expected entry e. It returns the
 // length of the line, or 0.
 func (w *Walk) readExpectedLine(e *entry, body []byte) int {
-	if w.rebuilding && w.seen[w.pos] {
+	if w.matcher.isExpectedEntryUsed() {
 		return 0
 	}
 	n := int(e.size)
-	if n >= len(body) && (n > len(body) || e.flags&meta == 0) || w.hashText(body[:n]) != e.hash {
+	if n >= len(body) && (n > len(body) || e.flags&meta == 0) || w.matcher.hashText(body[:n]) != e.hash {
 		return 0
 	}
 	if !e.isIntact() {
@@ -95,11 +95,11 @@ func (w *Walk) readExpectedLine(e *entry, body []byte) int {
 		if n < len(body) && body[n-1] != '\n' {
 			return 0 // the cached line ended the body, but this one continues
 		}
-		if w.pos == w.due && !w.auditLine(e, body) {
+		if w.matcher.pos == w.auditor.due && !w.auditLine(e, body) {
 			return 0
 		}
 		w.family.observeLine(e.flags, body[:n])
-		w.keepEntry(e)
+		w.matcher.keepEntry(e)
 		return n
 	}
 	// A name without braces must not be the prefix of a longer name. The series of a family with
@@ -111,11 +111,11 @@ func (w *Walk) readExpectedLine(e *entry, body []byte) int {
 	if err != nil {
 		return 0
 	}
-	if w.affectsText(body, n) || w.pos == w.due && !w.auditLine(e, body) {
+	if w.filter.affectsText(body, n, &w.line, &w.family) || w.matcher.pos == w.auditor.due && !w.auditLine(e, body) {
 		return 0
 	}
 	w.Total++
-	if !w.tryAppendFloat(w.keepEntry(e), v, t) {
+	if !w.tryAppendFloat(w.matcher.keepEntry(e), v, t) {
 		w.recordRejected(body[:n])
 	}
 	return n + tail
@@ -169,18 +169,20 @@ func (w *Walk) readMetaLine(line []byte) {
 		f |= isHelp
 	}
 	w.family.observeLine(f, line)
-	if known := w.cacheMetaLine(line, f); !known && f != meta && w.rules.HonorMetadata {
+	if known := w.cacheMetaLine(line, f); !known && f != meta && w.visit.Rules.HonorMetadata {
 		w.family.changed = string(w.line.Family)
 	}
 }
 
 // cacheMetaLine caches a line without a sample, and reports whether it was known.
 func (w *Walk) cacheMetaLine(line []byte, f entryFlags) (known bool) {
-	hash := w.hashText(line)
-	e, known := w.findEntry(hash, len(line), false)
+	hash := w.matcher.hashText(line)
+	e, known := w.matcher.findEntry(hash, len(line), false, w.family.changed != "")
 	if e == nil {
-		w.addEntry(entry{hash: hash, size: uint32(len(line)), flags: f})
-		w.addLine(0, telemetry.Dropped)
+		w.matcher.addEntry(entry{hash: hash, size: uint32(len(line)), flags: f})
+	}
+	if !known {
+		w.growth.addLine(0, telemetry.Dropped)
 	}
 	return known
 }

@@ -2,8 +2,9 @@ package walk
 
 import (
 	"errors"
-	"fmt"
 	"time"
+
+	"github.com/prometheus/prometheus/model/textparse"
 
 	"github.com/divvy-collector/divvy/internal/memory"
 	"github.com/divvy-collector/divvy/metrics/scrape/fetch"
@@ -74,107 +75,47 @@ type Tally struct {
 	LabelLimit, SampleLimit, BucketLimit bool
 }
 
-var errRulesKeepChanging = errors.New("the receivers' rules kept changing")
-
-// maxAttempts bounds the attempts to append a scrape while the sink's rules keep changing.
-const maxAttempts = 5
-
-// Take converts a page, or a fetch error, into one batch that includes the report series, and
-// appends it. It retries if the sink's rules change meanwhile.
-func (w *Walk) Take(v *Visit) Result {
-	w.visit, w.rules, w.target, w.memory, w.sink = v, v.Rules, v.Target, v.Memory, v.Sink
-	w.now = v.Time.UnixMilli()
-	defer w.detachTarget()
-	r := Result{Err: v.Err}
-	body := v.Page.Body
-	switch {
-	case r.Err != nil:
-	case v.Page.Encoding == fetch.Gzip:
-		body, r.Err = w.inflateBody(v.Start.Add(w.target.Timeout+v.Page.Waited), body)
-	case v.Page.Encoding == fetch.Zstd:
-		r.Err = errZstd
+func (v *Visit) parserOptions() textparse.ParserOptions {
+	cfg := v.Rules
+	return textparse.ParserOptions{
+		EnableTypeAndUnitLabels:                 cfg.TypeAndUnitLabels,
+		IgnoreNativeHistograms:                  !v.Target.Native,
+		ConvertClassicHistogramsToNHCB:          v.Target.NHCB,
+		KeepClassicOnClassicAndNativeHistograms: v.Target.Classic,
+		OpenMetricsSkipSTSeries:                 cfg.StartTimestamps,
+		FallbackContentType:                     cfg.DefaultType,
 	}
-	switch {
-	case r.Err == nil:
-		r.Bytes = len(body)
-	case errors.Is(r.Err, fetch.ErrBodyLimit):
-		r.Bytes, r.Err = -1, w.rules.Limits.bodyLimitError()
-	}
-	w.page = body
-	reason := r.Err
-	for range maxAttempts {
-		r.Err = reason
-		if retry := w.attemptScrape(body, &r); !retry {
-			return r
-		}
-	}
-	r.Lost = errRulesKeepChanging
-	return r
 }
 
-// attemptScrape reads body and appends the batch. It returns true if the sink's rules changed
-// meanwhile.
-func (w *Walk) attemptScrape(body []byte, r *Result) (retry bool) {
-	v := w.visit
-	w.startScrape(time.Now().UnixMilli())
-	if r.Err == nil {
-		r.Err = w.readPage(body, v.Page.ContentType)
-	}
-	// An empty body also ends every series, but is not a failure.
-	r.Ended = r.Err != nil || len(body) == 0
-	if r.Ended {
-		w.failScrape()
-	}
-	r.Took, r.Tally, r.Damaged = time.Since(v.Start)-v.Page.Waited, w.Tally, w.damaged
-	w.appendReports(r.Err == nil, r.Took, r.Bytes)
-	if err := v.Check(); err != nil {
-		w.discardPass()
-		r.Err = err
-		return false
-	}
-	err := w.sendBatch(r)
-	if err != nil {
-		w.discardPass()
-		if errors.Is(err, telemetry.ErrEpoch) {
-			return true
-		}
-		r.Lost = err
-		return false
-	}
-	w.commit(r.Ended)
-	if w.countDrops(r); !r.Ended {
-		w.commitCardinality(r)
-	}
-	r.Kept, r.Lost = true, w.lost
-	w.publishLive(body, v.Page.ContentType, r)
-	return false
+func (v *Visit) isProtobuf() bool {
+	return parseMediaType(v.Page.ContentType, v.Rules.DefaultType) == mediaProtobuf
 }
 
 // sendBatch passes the batch to the sink or the Hold. It does not flush: the sink commits
 // concurrent scrapes together, and a flush per scrape would cost more than the scrape.
-func (w *Walk) sendBatch(r *Result) error {
-	w.batch.Epoch, w.batch.Key, w.batch.Scope = w.epoch, w.target.Key, w.target.Scope
-	w.batch.Discovery = w.target.Discovery
+func (v *Visit) sendBatch(b *batchBuilder, epoch telemetry.Epoch, r *Result) error {
+	b.Epoch = epoch
+	b.setTarget(v.Target)
 	var err error
-	if hold := w.visit.Hold; hold != nil {
-		hold.delayAppend(w.sink, &w.batch)
+	if hold := v.Hold; hold != nil {
+		hold.delayAppend(v.Sink, &b.Batch)
 	} else {
 		start := time.Now()
-		err = w.sink.Append(&w.batch)
+		err = v.Sink.Append(&b.Batch)
 		r.Latency = time.Since(start)
 	}
 	if err == nil {
-		r.Forwarded = len(w.batch.Samples) + len(w.batch.Histograms)
+		r.Forwarded = len(b.Samples) + len(b.Histograms)
 	}
 	return err
 }
 
 // releaseHandles releases handles, after any delayed batches.
-func (w *Walk) releaseHandles(handles []telemetry.Handle) {
-	if hold := w.visit.Hold; hold != nil {
-		hold.delayRelease(w.sink, handles)
+func (v *Visit) releaseHandles(handles []telemetry.Handle) {
+	if hold := v.Hold; hold != nil {
+		hold.delayRelease(v.Sink, handles)
 	} else {
-		w.sink.Release(handles)
+		v.Sink.Release(handles)
 	}
 }
 
@@ -188,39 +129,4 @@ func appendInCurrentEpoch(sink telemetry.Sink, b *telemetry.Batch) (err error) {
 		}
 	}
 	return err
-}
-
-// detachTarget drops all references to the target, and frees oversized buffers.
-func (w *Walk) detachTarget() {
-	w.shrink(cap(w.page))
-	w.releaseGrowth()
-	w.visit, w.rules, w.target, w.memory, w.sink, w.old = nil, nil, nil, nil, nil, nil
-	w.family, w.cursor, w.lost = family{}, lineCursor{}, nil
-	w.batch.Reset()
-}
-
-// An Ending selects the series of a target to mark stale.
-type Ending struct {
-	Target  *Target
-	At      int64                     // timestamp of the markers, Unix ms
-	Reports bool                      // include the report series
-	GoesOn  map[telemetry.Handle]bool // series to exclude
-}
-
-// End marks the series in m stale and empties m. It returns the number of staleness markers
-// appended.
-func (w *Walk) End(m *Memory, e Ending) (n int, err error) {
-	if m.sink == nil {
-		return 0, nil
-	}
-	defer w.detachTarget()
-	defer m.Forget()
-	w.memory = m
-	w.batch.Reset()
-	w.appendFinalMarkers(e)
-	w.batch.Key, w.batch.Scope, w.batch.Discovery = e.Target.Key, e.Target.Scope, e.Target.Discovery
-	if err := appendInCurrentEpoch(m.sink, &w.batch); err != nil {
-		return 0, fmt.Errorf("append the markers: %w", err)
-	}
-	return len(w.batch.Samples), nil
 }
