@@ -32,15 +32,15 @@ func guardCredentials(next http.Handler, list []target, usesCredentials func(url
 	})
 }
 
-// login matches text of a probe that seems to log in.
-var login = regexp.MustCompile(`(?i)pass|pwd|auth|login|token|secret|key`)
+// loginPattern matches text of a probe that seems to log in.
+var loginPattern = regexp.MustCompile(`(?i)pass|pwd|auth|login|token|secret|key`)
 
 func hasBlackboxCredentials(m blackbox.Module) bool {
 	c := m.HTTP.HTTPClientConfig
 	hasCertificate := func(t config.TLSConfig) bool { return t.Cert != "" || t.CertFile != "" }
 	return c.BasicAuth != nil || c.Authorization != nil || c.OAuth2 != nil || c.BearerToken != "" || c.BearerTokenFile != "" || c.HTTPHeaders != nil ||
-		redact.HasCredentials(m.HTTP.Headers) || login.MatchString(m.HTTP.Body) || m.HTTP.BodyFile != "" ||
-		slices.ContainsFunc(m.TCP.QueryResponse, func(q blackbox.QueryResponse) bool { return login.MatchString(q.Send) }) ||
+		redact.HasCredentials(m.HTTP.Headers) || loginPattern.MatchString(m.HTTP.Body) || m.HTTP.BodyFile != "" ||
+		slices.ContainsFunc(m.TCP.QueryResponse, func(q blackbox.QueryResponse) bool { return loginPattern.MatchString(q.Send) }) ||
 		slices.ContainsFunc([]config.TLSConfig{c.TLSConfig, m.TCP.TLSConfig, m.GRPC.TLSConfig, m.DNS.TLSConfig}, hasCertificate)
 }
 

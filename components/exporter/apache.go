@@ -14,7 +14,7 @@ import (
 )
 
 // Apache is the kind prometheus.exporter.apache.
-func Apache() component.Kind { return kind("apache", openApache) }
+func Apache() component.Kind { return newKind("apache", openApache) }
 
 type apacheArguments struct {
 	URL          string `alloy:"scrape_uri,attr,optional" check:"url"`
@@ -27,8 +27,8 @@ func (a *apacheArguments) SetToDefault() {
 	*a = apacheArguments{URL: "http://localhost/server-status?auto"}
 }
 
-// hostOf returns the host and the port of the URL in an argument.
-func hostOf(argument, address string) (string, error) {
+// parseURLHost returns the host and the port of the URL in an argument.
+func parseURLHost(argument, address string) (string, error) {
 	if err := component.CheckURL(address); err != nil {
 		return "", fmt.Errorf("%s: %w", argument, err)
 	}
@@ -37,16 +37,16 @@ func hostOf(argument, address string) (string, error) {
 }
 
 func openApache(env component.Env, a apacheArguments) (*source, error) {
-	host, err := hostOf("scrape_uri", a.URL)
+	host, err := parseURLHost("scrape_uri", a.URL)
 	if err != nil {
 		return nil, err
 	}
-	e := collector.NewExporter(kitLogger(env.Log), &collector.Config{ScrapeURI: a.URL, HostOverride: a.HostOverride, Insecure: a.Insecure})
-	return &source{instance: host, metrics: metrics("apache_exporter", e, version.NewCollector("apache_http"))}, nil
+	e := collector.NewExporter(newKitLogger(env.Log), &collector.Config{ScrapeURI: a.URL, HostOverride: a.HostOverride, Insecure: a.Insecure})
+	return &source{instance: host, metrics: newMetricsHandler("apache_exporter", e, version.NewCollector("apache_http"))}, nil
 }
 
-// kitLogger returns a logger of the kind that older exporters want.
-func kitLogger(to *slog.Logger) log.Logger {
+// newKitLogger returns a logger of the kind that older exporters want.
+func newKitLogger(logger *slog.Logger) log.Logger {
 	return log.LoggerFunc(func(pairs ...any) error {
 		level, message, rest := slog.LevelError, "exporter failed", []any{}
 		for i := 0; i+1 < len(pairs); i += 2 {
@@ -59,7 +59,7 @@ func kitLogger(to *slog.Logger) log.Logger {
 				rest = append(rest, name, pairs[i+1])
 			}
 		}
-		to.Log(context.Background(), level, message, rest...)
+		logger.Log(context.Background(), level, message, rest...)
 		return nil
 	})
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // Azure is the kind prometheus.exporter.azure.
-func Azure() component.Kind { return kind("azure", openAzure) }
+func Azure() component.Kind { return newKind("azure", openAzure) }
 
 // The order of the fields is that of Alloy's configuration: instance is the hash of its text.
 type azureArguments struct {
@@ -70,9 +70,9 @@ func (a *azureArguments) Validate() error {
 	if _, ok := azureClouds[strings.ToLower(a.Cloud)]; !ok {
 		errs = append(errs, fmt.Errorf("azure_cloud_environment is %q: use azurecloud, azurechinacloud or azuregovernmentcloud", a.Cloud))
 	}
-	timespan, err := isoDuration(a.Timespan)
-	interval, wrong := isoDuration(a.Interval)
-	if err != nil || wrong != nil {
+	timespan, err := parseISODuration(a.Timespan)
+	interval, intervalErr := parseISODuration(a.Interval)
+	if err != nil || intervalErr != nil {
 		errs = append(errs, errors.New("timespan and interval must be durations such as PT5M, PT1H or P1D"))
 	} else if timespan < interval {
 		errs = append(errs, errors.New("timespan must not be shorter than interval"))
@@ -80,8 +80,8 @@ func (a *azureArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// isoDuration reads days, hours, minutes and seconds in ISO 8601.
-func isoDuration(text string) (time.Duration, error) {
+// parseISODuration reads days, hours, minutes and seconds in ISO 8601.
+func parseISODuration(text string) (time.Duration, error) {
 	rest, ok := strings.CutPrefix(text, "P")
 	date, clock, hasClock := strings.Cut(rest, "T")
 	if !ok || rest == "" || hasClock && clock == "" {
@@ -100,8 +100,8 @@ func isoDuration(text string) (time.Duration, error) {
 	if !hasClock {
 		return d, nil
 	}
-	more, err := time.ParseDuration(strings.ToLower(clock))
-	return d + more, err
+	clockDuration, err := time.ParseDuration(strings.ToLower(clock))
+	return d + clockDuration, err
 }
 
 func openAzure(env component.Env, a azureArguments) (*source, error) {
@@ -109,18 +109,18 @@ func openAzure(env component.Env, a azureArguments) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
-	where := azureClouds[strings.ToLower(a.Cloud)]
-	login, err := azure.Login(where)
+	cloudConfig := azureClouds[strings.ToLower(a.Cloud)]
+	credential, err := azure.Login(cloudConfig)
 	if err != nil {
 		return nil, err
 	}
 	client, err := azure.New(azure.Settings{
-		Cloud: where, Subscriptions: a.Subscriptions, Regions: a.Regions, Filter: a.Filter, Type: a.Type, Namespace: a.Namespace,
+		Cloud: cloudConfig, Subscriptions: a.Subscriptions, Regions: a.Regions, Filter: a.Filter, Type: a.Type, Namespace: a.Namespace,
 		Metrics: a.Metrics, Aggregations: a.Aggregations, Dimensions: a.Dimensions, ValidateDimensions: a.Validated,
 		Timespan: a.Timespan, Interval: a.Interval, Tags: a.Tags, Name: a.Name, Help: a.Help,
-	}, login, azcore.ClientOptions{}, env.Log)
+	}, credential, azcore.ClientOptions{}, env.Log)
 	if err != nil {
 		return nil, err
 	}
-	return &source{instance: fmt.Sprintf("%x", md5.Sum(text)), metrics: asked(client.Ask)}, nil
+	return &source{instance: fmt.Sprintf("%x", md5.Sum(text)), metrics: newFetchHandler(client.Ask)}, nil
 }

@@ -21,7 +21,7 @@ import (
 )
 
 // Blackbox is the kind prometheus.exporter.blackbox.
-func Blackbox() component.Kind { return kind("blackbox", openBlackbox) }
+func Blackbox() component.Kind { return newKind("blackbox", openBlackbox) }
 
 type blackboxArguments struct {
 	// The modules, in blackbox_exporter's format. A file is read when arguments change.
@@ -45,20 +45,20 @@ func (a *blackboxArguments) SetToDefault() { *a = blackboxArguments{Offset: time
 
 // Validate reports modules and targets that cannot be.
 func (a *blackboxArguments) Validate() error {
-	_, wrong := a.targets()
-	errs := []error{wrong}
+	_, targetsErr := a.buildTargets()
+	errs := []error{targetsErr}
 	if (a.ConfigFile == "") == (a.Config.Value == "") {
 		errs = append(errs, errors.New("set exactly one of config and config_file"))
 	}
 	if a.Config.Value != "" {
-		_, err := blackboxModules(a.Config.Value)
+		_, err := parseBlackboxModules(a.Config.Value)
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
 }
 
-func (a *blackboxArguments) targets() ([]target, error) {
-	list, err := listed(a.Targets, "module")
+func (a *blackboxArguments) buildTargets() ([]target, error) {
+	list, err := parseTargets(a.Targets, "module")
 	if len(a.Targets) > 0 && len(a.Blocks) > 0 {
 		err = errors.New("use targets or blocks target, not both")
 	}
@@ -68,8 +68,8 @@ func (a *blackboxArguments) targets() ([]target, error) {
 	return list, err
 }
 
-// blackboxModules reads modules as blackbox_exporter does.
-func blackboxModules(text string) (*config.Config, error) {
+// parseBlackboxModules reads modules as blackbox_exporter does.
+func parseBlackboxModules(text string) (*config.Config, error) {
 	c, d := new(config.Config), yaml.NewDecoder(strings.NewReader(text))
 	d.KnownFields(true)
 	if err := d.Decode(c); err != nil {
@@ -87,11 +87,11 @@ func openBlackbox(env component.Env, a blackboxArguments) (*source, error) {
 		}
 		text = string(b)
 	}
-	modules, err := blackboxModules(text)
+	modules, err := parseBlackboxModules(text)
 	if err != nil {
 		return nil, err
 	}
-	targets, err := a.targets()
+	targets, err := a.buildTargets()
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // Cadvisor is the kind prometheus.exporter.cadvisor.
-func Cadvisor() component.Kind { return kind("cadvisor", openCadvisor) }
+func Cadvisor() component.Kind { return newKind("cadvisor", openCadvisor) }
 
 type cadvisorArguments struct {
 	DockerHost          string `alloy:"docker_host,attr,optional"`
@@ -51,7 +51,7 @@ var cadvisorOffByDefault = []string{
 	"advtcp", "cpu_topology", "cpuset", "hugetlb", "memory_numa", "process", "referenced_memory", "resctrl", "sched", "tcp", "udp",
 }
 
-func (a *cadvisorArguments) kinds() (cadvisor.Kinds, error) {
+func (a *cadvisorArguments) parseMetricKinds() (cadvisor.Kinds, error) {
 	disabled := a.DisabledMetrics
 	if disabled == nil {
 		disabled = cadvisorOffByDefault
@@ -61,24 +61,24 @@ func (a *cadvisorArguments) kinds() (cadvisor.Kinds, error) {
 
 // Validate reports kinds of metrics that do not exist.
 func (a *cadvisorArguments) Validate() error {
-	_, err := a.kinds()
+	_, err := a.parseMetricKinds()
 	return err
 }
 
 func openCadvisor(env component.Env, a cadvisorArguments) (*source, error) {
-	kinds, err := a.kinds()
+	kinds, err := a.parseMetricKinds()
 	if err != nil {
 		return nil, err
 	}
-	answer := newLater()
-	return &source{metrics: answer, run: func(ctx context.Context) {
+	handler := newLazyHandler()
+	return &source{metrics: handler, run: func(ctx context.Context) {
 		err := cadvisor.Run(ctx, cadvisor.Settings{
 			DockerHost: a.DockerHost, DockerTLS: a.DockerTLS, DockerCert: a.DockerCert, DockerKey: a.DockerKey, DockerCA: a.DockerCA,
 			ContainerdHost: a.ContainerdHost, ContainerdNamespace: a.ContainerdNamespace,
 			DockerOnly: a.DockerOnly, WithoutRoot: a.DisableRoot, CgroupPrefixes: a.CgroupPrefixes,
 			AllLabels: a.StoreLabels, Labels: a.AllowLabels, EnvPrefixes: a.EnvPrefixes,
 			Kinds: kinds, Storage: a.StorageDuration, PerfEvents: a.PerfEvents, ResctrlInterval: a.ResctrlInterval,
-		}, func(c ...prometheus.Collector) { answer.with(metrics("cadvisor", c...)) })
+		}, func(c ...prometheus.Collector) { handler.setHandler(newMetricsHandler("cadvisor", c...)) })
 		if err != nil {
 			env.Log.Error("cannot collect about containers", "err", err)
 		}

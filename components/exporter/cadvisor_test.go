@@ -6,14 +6,14 @@ import (
 )
 
 // What one component leaves behind does not keep the next from telling about the machine.
-func TestCadvisorTellsAboutCgroups(t *testing.T) {
+func TestCadvisorExportsCgroupMetrics(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("cAdvisor wants to be root")
 	}
 	const noRuntimes = `docker_host = "unix:///none"
 		containerd_host = "/none"
 		`
-	p := start(t, Cadvisor(), noRuntimes)
+	p := startExporter(t, Cadvisor(), noRuntimes)
 	p.scrape("", "machine_cpu_cores{", `container_cpu_usage_seconds_total{`, "container_memory_usage_bytes{")
 	p.update(noRuntimes + `enabled_metrics = ["memory"]`)
 	p.scrape("", "container_memory_usage_bytes{")

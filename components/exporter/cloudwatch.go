@@ -16,7 +16,7 @@ import (
 
 // Cloudwatch is the kind prometheus.exporter.cloudwatch.
 func Cloudwatch() component.Kind {
-	k := kind("cloudwatch", openCloudwatch)
+	k := newKind("cloudwatch", openCloudwatch)
 	k.IsMissing = cloudwatch.ErrMissing != nil
 	return k
 }
@@ -40,7 +40,7 @@ type cloudwatchArguments struct {
 
 // An awsDiscovery asks for metrics of all resources of a service.
 type awsDiscovery struct {
-	Where          awsWhere          `alloy:",squash"`
+	Where          awsScope          `alloy:",squash"`
 	CustomTags     map[string]string `alloy:"custom_tags,attr,optional"`
 	SearchTags     map[string]string `alloy:"search_tags,attr,optional"`
 	Type           string            `alloy:"type,attr"`
@@ -57,7 +57,7 @@ type awsDiscovery struct {
 // An awsStatic asks for metrics of one resource.
 type awsStatic struct {
 	Name       string            `alloy:",label"`
-	Where      awsWhere          `alloy:",squash"`
+	Where      awsScope          `alloy:",squash"`
 	CustomTags map[string]string `alloy:"custom_tags,attr,optional"`
 	Namespace  string            `alloy:"namespace,attr"`
 	Dimensions map[string]string `alloy:"dimensions,attr"`
@@ -72,7 +72,7 @@ type awsStatic struct {
 
 // An awsCustom asks for metrics that programs of the user have sent.
 type awsCustom struct {
-	Where          awsWhere          `alloy:",squash"`
+	Where          awsScope          `alloy:",squash"`
 	Name           string            `alloy:",label"`
 	CustomTags     map[string]string `alloy:"custom_tags,attr,optional"`
 	Dimensions     []string          `alloy:"dimension_name_requirements,attr,optional"`
@@ -86,7 +86,7 @@ type awsCustom struct {
 	NilToZero      *bool             `alloy:"nil_to_zero,attr,optional"`
 }
 
-type awsWhere struct {
+type awsScope struct {
 	Regions []string  `alloy:"regions,attr"`
 	Roles   []awsRole `alloy:"role,block,optional"` // none: that of the environment
 }
@@ -119,12 +119,12 @@ func (a *cloudwatchArguments) Validate() error {
 	if a.Decoupled.Interval <= 0 {
 		return errors.New("scrape_interval must be more than 0")
 	}
-	return cloudwatch.Check(a.settings().Jobs)
+	return cloudwatch.Check(a.buildSettings().Jobs)
 }
 
-// named returns the arguments with the names of services that CloudWatch knows, and with
+// normalise returns the arguments with the names of services that CloudWatch knows, and with
 // what static metrics get from their job: so Alloy has them when it makes the hash.
-func (a cloudwatchArguments) named() cloudwatchArguments {
+func (a cloudwatchArguments) normalise() cloudwatchArguments {
 	a.Discovery, a.Static = slices.Clone(a.Discovery), slices.Clone(a.Static)
 	for i := range a.Discovery {
 		a.Discovery[i].Type = cloudwatch.Namespace(a.Discovery[i].Type)
@@ -134,7 +134,7 @@ func (a cloudwatchArguments) named() cloudwatchArguments {
 		s.Namespace, s.Metrics = cloudwatch.Namespace(s.Namespace), slices.Clone(s.Metrics)
 		for j := range s.Metrics {
 			if s.Metrics[j].NilToZero == nil {
-				s.Metrics[j].NilToZero = orTrue(s.NilToZero)
+				s.Metrics[j].NilToZero = defaultToTrue(s.NilToZero)
 			}
 		}
 	}
@@ -148,7 +148,7 @@ func (a cloudwatchArguments) named() cloudwatchArguments {
 	return a
 }
 
-func orTrue(b *bool) *bool {
+func defaultToTrue(b *bool) *bool {
 	if b == nil {
 		return new(true)
 	}
@@ -156,21 +156,21 @@ func orTrue(b *bool) *bool {
 }
 
 func openCloudwatch(env component.Env, a cloudwatchArguments) (*source, error) {
-	text, err := syntax.Marshal(a.named())
+	text, err := syntax.Marshal(a.normalise())
 	if err != nil {
 		return nil, err
 	}
-	client, err := cloudwatch.Open(a.settings(), env.Log)
+	client, err := cloudwatch.Open(a.buildSettings(), env.Log)
 	if err != nil {
 		return nil, err
 	}
 	s := &source{instance: fmt.Sprintf("%x", md5.Sum(text))}
-	ask := client.Ask
+	fetchResult := client.Ask
 	if a.Decoupled.Enabled {
-		l := &latest{ask: client.Ask}
-		ask = l.get
-		s.run = func(ctx context.Context) { l.run(ctx, a.Decoupled.Interval, env.Log) }
+		p := &poller{fetch: client.Ask}
+		fetchResult = p.getLatest
+		s.run = func(ctx context.Context) { p.run(ctx, a.Decoupled.Interval, env.Log) }
 	}
-	s.metrics = asked(ask)
+	s.metrics = newFetchHandler(fetchResult)
 	return s, nil
 }

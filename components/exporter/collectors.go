@@ -14,34 +14,34 @@ type collectorLists struct {
 	Set     []string `alloy:"set_collectors,attr,optional"` // empty: those that are on by default
 }
 
-// on returns the names of those that are to run, sorted.
-func (l collectorLists) on(byDefault string) []string {
+// listEnabled returns the names of those that are to run, sorted.
+func (l collectorLists) listEnabled(defaults string) []string {
 	list := l.Set
 	if len(list) == 0 {
-		list = strings.Fields(byDefault)
+		list = strings.Fields(defaults)
 	}
 	list = slices.Concat(list, l.Enable)
 	slices.Sort(list)
 	return slices.DeleteFunc(slices.Compact(list), func(name string) bool { return slices.Contains(l.Disable, name) })
 }
 
-// each calls f with every field of a struct and of its blocks.
-func each(s reflect.Value, block string, f func(block string, field reflect.StructField, v reflect.Value)) {
+// forEachField calls f with every field of a struct and of its blocks.
+func forEachField(s reflect.Value, block string, f func(block string, field reflect.StructField, v reflect.Value)) {
 	for field, v := range s.Fields() {
 		if v.Kind() == reflect.Struct {
 			name, _, _ := strings.Cut(field.Tag.Get("alloy"), ",")
-			each(v, name, f)
+			forEachField(v, name, f)
 			continue
 		}
 		f(block, field, v)
 	}
 }
 
-// flagsOf returns the flags of an exporter that the fields of a struct and of its blocks
+// extractFlags returns the flags of an exporter that the fields of a struct and of its blocks
 // say they are. A list is one value if the tag says joined.
-func flagsOf(s reflect.Value) map[string][]string {
+func extractFlags(s reflect.Value) map[string][]string {
 	out := map[string][]string{}
-	each(s, "", func(_ string, field reflect.StructField, v reflect.Value) {
+	forEachField(s, "", func(_ string, field reflect.StructField, v reflect.Value) {
 		flag, form, _ := strings.Cut(field.Tag.Get("flag"), ",")
 		list, isList := v.Interface().([]string)
 		switch {

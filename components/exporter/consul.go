@@ -14,7 +14,7 @@ import (
 )
 
 // Consul is the kind prometheus.exporter.consul.
-func Consul() component.Kind { return kind("consul", openConsul) }
+func Consul() component.Kind { return newKind("consul", openConsul) }
 
 type consulArguments struct {
 	Server   string        `alloy:"server,attr,optional"`
@@ -47,8 +47,8 @@ func (a *consulArguments) Validate() error {
 	return nil
 }
 
-// completeServer returns the URL of the server. Its scheme is optional, as in Alloy.
-func (a consulArguments) completeServer() string {
+// serverURL returns the URL of the server. Its scheme is optional, as in Alloy.
+func (a consulArguments) serverURL() string {
 	if a.Server == "" || strings.Contains(a.Server, "://") {
 		return a.Server
 	}
@@ -57,12 +57,12 @@ func (a consulArguments) completeServer() string {
 
 // FindDefects implements component.DefectFinder.
 func (a consulArguments) FindDefects() []component.Defect {
-	return append(component.ListDefect(component.CheckURL(a.completeServer()), "server"),
+	return append(component.ListDefect(component.CheckURL(a.serverURL()), "server"),
 		component.ListDefect(checkKeyPair(a.CertFile, a.KeyFile), "cert_file")...)
 }
 
 func openConsul(env component.Env, a consulArguments) (*source, error) {
-	host, err := hostOf("server", a.completeServer())
+	host, err := parseURLHost("server", a.serverURL())
 	if err != nil {
 		return nil, err
 	}
@@ -74,5 +74,5 @@ func openConsul(env component.Env, a consulArguments) (*source, error) {
 		return nil, err
 	}
 	consulguard.Install(e)
-	return &source{instance: host, metrics: metrics("consul_exporter", e)}, nil
+	return &source{instance: host, metrics: newMetricsHandler("consul_exporter", e)}, nil
 }

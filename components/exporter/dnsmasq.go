@@ -8,7 +8,7 @@ import (
 )
 
 // Dnsmasq is the kind prometheus.exporter.dnsmasq.
-func Dnsmasq() component.Kind { return kind("dnsmasq", openDnsmasq) }
+func Dnsmasq() component.Kind { return newKind("dnsmasq", openDnsmasq) }
 
 type dnsmasqArguments struct {
 	Address      string `alloy:"address,attr,optional"`
@@ -25,5 +25,5 @@ func openDnsmasq(_ component.Env, a dnsmasqArguments) (*source, error) {
 	c := collector.New(collector.Config{
 		DnsClient: new(dns.Client), DnsmasqAddr: a.Address, LeasesPath: a.LeasesFile, ExposeLeases: a.ExposeLeases,
 	})
-	return &source{instance: a.Address, metrics: metrics("dnsmasq_exporter", c)}, nil
+	return &source{instance: a.Address, metrics: newMetricsHandler("dnsmasq_exporter", c)}, nil
 }

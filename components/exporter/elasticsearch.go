@@ -18,7 +18,7 @@ import (
 )
 
 // Elasticsearch is the kind prometheus.exporter.elasticsearch.
-func Elasticsearch() component.Kind { return kind("elasticsearch", openElasticsearch) }
+func Elasticsearch() component.Kind { return newKind("elasticsearch", openElasticsearch) }
 
 type elasticsearchArguments struct {
 	Address   string        `alloy:"address,attr,optional" check:"url"`
@@ -71,13 +71,13 @@ func checkKeyPair(certFile, keyFile string) error {
 	return nil
 }
 
-// client returns what asks the server.
-func (a *elasticsearchArguments) client() (*http.Client, error) {
-	secure, err := config.NewTLSConfig(&config.TLSConfig{CAFile: a.CAFile, CertFile: a.CertFile, KeyFile: a.KeyFile, InsecureSkipVerify: a.SkipVerify})
+// newClient returns what asks the server.
+func (a *elasticsearchArguments) newClient() (*http.Client, error) {
+	tlsConfig, err := config.NewTLSConfig(&config.TLSConfig{CAFile: a.CAFile, CertFile: a.CertFile, KeyFile: a.KeyFile, InsecureSkipVerify: a.SkipVerify})
 	if err != nil {
 		return nil, err
 	}
-	var t http.RoundTripper = &http.Transport{TLSClientConfig: secure, Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute}
+	var t http.RoundTripper = &http.Transport{TLSClientConfig: tlsConfig, Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute}
 	if b := a.BasicAuth; b != nil {
 		var password config.SecretReader = config.NewInlineSecret(string(b.Password))
 		if b.PasswordFile != "" {
@@ -89,61 +89,61 @@ func (a *elasticsearchArguments) client() (*http.Client, error) {
 }
 
 func openElasticsearch(env component.Env, a elasticsearchArguments) (*source, error) {
-	host, err := hostOf("address", a.Address)
+	host, err := parseURLHost("address", a.Address)
 	if err != nil {
 		return nil, err
 	}
 	address, _ := url.Parse(a.Address)
-	client, err := a.client()
+	client, err := a.newClient()
 	if err != nil {
 		return nil, err
 	}
-	list, err := a.collectors(env, address, client)
+	list, err := a.newCollectors(env, address, client)
 	if err != nil {
 		return nil, err
 	}
-	answer := newLater()
-	return &source{instance: host, metrics: answer, run: func(ctx context.Context) {
+	handler := newLazyHandler()
+	return &source{instance: host, metrics: handler, run: func(ctx context.Context) {
 		defer client.CloseIdleConnections()
 		info := clusterinfo.New(env.Log, client, address, a.InfoInterval)
 		list = append(list, info)
-		names := clusterNames{updates: make(chan *clusterinfo.Response, 4)}
+		fanout := clusterInfoFanout{updates: make(chan *clusterinfo.Response, 4)}
 		if a.Indices || a.Shards {
 			indices := collector.NewIndices(env.Log, client, address, a.Shards, a.Aliases)
 			shards := collector.NewShards(env.Log, client, address)
 			list = append(list, indices, shards)
-			names.to = []chan *clusterinfo.Response{*indices.ClusterLabelUpdates(), *shards.ClusterLabelUpdates()}
-			_ = info.RegisterConsumer(&names) // the only one
+			fanout.consumers = []chan *clusterinfo.Response{*indices.ClusterLabelUpdates(), *shards.ClusterLabelUpdates()}
+			_ = info.RegisterConsumer(&fanout) // the only one
 		}
-		asking := supervise.NewGroup(ctx)
-		asking.Go(func() {
+		group := supervise.NewGroup(ctx)
+		group.Go(func() {
 			_ = info.Run(ctx) // until the server has answered, or for ten seconds
-			answer.with(gathered(maskLabel(newRegistry("elasticsearch_exporter", list...), "url", a)))
+			handler.setHandler(newGathererHandler(maskLabel(newRegistry("elasticsearch_exporter", list...), "url", a)))
 		})
-		names.passOn(ctx)
-		asking.Wait()
+		fanout.forwardUpdates(ctx)
+		group.Wait()
 	}}, nil
 }
 
-// collectors returns those that start nothing when they are made.
-func (a *elasticsearchArguments) collectors(env component.Env, address *url.URL, client *http.Client) ([]prometheus.Collector, error) {
+// newCollectors returns those that start nothing when they are made.
+func (a *elasticsearchArguments) newCollectors(env component.Env, address *url.URL, client *http.Client) ([]prometheus.Collector, error) {
 	// It makes each collector once in a process, for whoever is first: they are replaced.
-	some, err := collector.NewElasticsearchCollector(env.Log, nil, collector.WithElasticsearchURL(address), collector.WithHTTPClient(client))
+	combined, err := collector.NewElasticsearchCollector(env.Log, nil, collector.WithElasticsearchURL(address), collector.WithHTTPClient(client))
 	if err != nil {
 		return nil, err
 	}
-	some.Collectors = map[string]collector.Collector{}
-	if some.Collectors["cluster-info"], err = collector.NewClusterInfo(env.Log, address, client); err != nil {
+	combined.Collectors = map[string]collector.Collector{}
+	if combined.Collectors["cluster-info"], err = collector.NewClusterInfo(env.Log, address, client); err != nil {
 		return nil, err
 	}
 	if a.ClusterSettings {
-		some.Collectors["clustersettings"], err = collector.NewClusterSettings(env.Log, address, client)
+		combined.Collectors["clustersettings"], err = collector.NewClusterSettings(env.Log, address, client)
 	}
 	if a.Snapshots && err == nil {
-		some.Collectors["snapshots"], err = collector.NewSnapshots(env.Log, address, client)
+		combined.Collectors["snapshots"], err = collector.NewSnapshots(env.Log, address, client)
 	}
 	if a.SLM && err == nil {
-		some.Collectors["slm"], err = collector.NewSLM(env.Log, address, client)
+		combined.Collectors["slm"], err = collector.NewSLM(env.Log, address, client)
 	}
 	if err != nil {
 		return nil, err
@@ -153,7 +153,7 @@ func (a *elasticsearchArguments) collectors(env component.Env, address *url.URL,
 		node = "_local"
 	}
 	list := []prometheus.Collector{
-		some,
+		combined,
 		newStatusCollector("cluster_health", client, func(c *http.Client) prometheus.Collector {
 			return collector.NewClusterHealth(env.Log, c, address)
 		}),
@@ -170,28 +170,28 @@ func (a *elasticsearchArguments) collectors(env component.Env, address *url.URL,
 	return list, nil
 }
 
-// clusterNames passes on the name of the cluster to collectors, and ends them.
-type clusterNames struct {
-	updates chan *clusterinfo.Response
-	to      []chan *clusterinfo.Response
+// clusterInfoFanout passes on the name of the cluster to collectors, and ends them.
+type clusterInfoFanout struct {
+	updates   chan *clusterinfo.Response
+	consumers []chan *clusterinfo.Response
 }
 
 // ClusterLabelUpdates returns where updates go to.
-func (c *clusterNames) ClusterLabelUpdates() *chan *clusterinfo.Response { return &c.updates }
+func (c *clusterInfoFanout) ClusterLabelUpdates() *chan *clusterinfo.Response { return &c.updates }
 
 // String returns a name for the log.
-func (c *clusterNames) String() string { return "collectors" }
+func (c *clusterInfoFanout) String() string { return "collectors" }
 
-// passOn passes on updates until ctx is done.
-func (c *clusterNames) passOn(ctx context.Context) {
+// forwardUpdates passes on updates until ctx is done.
+func (c *clusterInfoFanout) forwardUpdates(ctx context.Context) {
 	for {
 		select {
 		case x := <-c.updates:
-			for _, ch := range c.to {
+			for _, ch := range c.consumers {
 				ch <- x
 			}
 		case <-ctx.Done():
-			for _, ch := range c.to {
+			for _, ch := range c.consumers {
 				close(ch)
 			}
 			return

@@ -11,7 +11,7 @@
 //	                          └─► runs, from when the one before has ended
 //
 // Invariant: a source is ended when the scrapes that it has begun to answer are over.
-// Invariant: what hangs costs a scrape its answer, and no more than mostHanging goroutines.
+// Invariant: what hangs costs a scrape its answer, and no more than maxInFlightScrapes goroutines.
 package exporter
 
 import (
@@ -38,16 +38,16 @@ type source struct {
 	run func(context.Context)
 
 	scrapes  sync.WaitGroup // that are being answered
-	busy     atomic.Int32   // calls of metrics that have not come back
+	inFlight atomic.Int32   // calls of metrics that have not come back
 	replaced chan struct{}  // closed when there is a next one
 	next     *source
 }
 
-// mostHanging is how many calls of metrics may hang until no more are begun.
-const mostHanging = 3
+// maxInFlightScrapes is how many calls of metrics may hang until no more are begun.
+const maxInFlightScrapes = 3
 
-// kind describes prometheus.exporter.NAME.
-func kind[A any](name string, open func(component.Env, A) (*source, error)) component.Kind {
+// newKind describes prometheus.exporter.NAME.
+func newKind[A any](name string, open func(component.Env, A) (*source, error)) component.Kind {
 	return component.Of[A, Exports]("prometheus.exporter."+name, func(env component.Env, a A) (component.Instance[A], error) {
 		e := &adapter[A]{env: env, name: name, open: open}
 		e.env.Log = slog.New(errorRecorder{env.Log.Handler(), &e.outcome})
@@ -79,14 +79,14 @@ func (e *adapter[A]) Update(a A) error {
 	}
 	s.replaced = make(chan struct{})
 	e.mu.Lock()
-	before := e.latest
+	previous := e.latest
 	e.latest = s
 	e.mu.Unlock()
-	if before != nil {
-		before.next = s
-		close(before.replaced)
+	if previous != nil {
+		previous.next = s
+		close(previous.replaced)
 	}
-	export(e.env, e.name, s.instance, s.targets)
+	exportTargets(e.env, e.name, s.instance, s.targets)
 	return nil
 }
 
@@ -113,9 +113,9 @@ func (e *adapter[A]) Run(ctx context.Context) error {
 	return nil
 }
 
-// begin returns the source that answers a scrape, until done is called; nil if the
+// acquireSource returns the source that answers a scrape, until done is called; nil if the
 // component has ended.
-func (e *adapter[A]) begin() (s *source, done func()) {
+func (e *adapter[A]) acquireSource() (s *source, done func()) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.latest == nil {
@@ -129,7 +129,7 @@ func (e *adapter[A]) begin() (s *source, done func()) {
 func (e *adapter[A]) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/metrics", func(w http.ResponseWriter, r *http.Request) {
-		s, done := e.begin()
+		s, done := e.acquireSource()
 		defer done()
 		if s == nil {
 			http.Error(w, "the exporter has ended", http.StatusServiceUnavailable)
@@ -139,24 +139,24 @@ func (e *adapter[A]) Handler() http.Handler {
 			r = r.WithContext(context.WithValue(r.Context(), outcomeKey{}, &e.outcome))
 			defer e.outcome.commit(e.env.Flow.Ledger())
 		}
-		timeout := timeToAnswer(r) * 19 / 20
-		http.TimeoutHandler(http.HandlerFunc(s.answer), timeout, "the exporter has no answer after "+timeout.String()).ServeHTTP(w, r)
+		timeout := parseScrapeTimeout(r) * 19 / 20
+		http.TimeoutHandler(http.HandlerFunc(s.serveScrape), timeout, "the exporter has no answer after "+timeout.String()).ServeHTTP(w, r)
 	})
 	return mux
 }
 
-// answer answers a scrape unless too many hang.
-func (s *source) answer(w http.ResponseWriter, r *http.Request) {
-	defer s.busy.Add(-1)
-	if s.busy.Add(1) > mostHanging {
+// serveScrape answers a scrape unless too many hang.
+func (s *source) serveScrape(w http.ResponseWriter, r *http.Request) {
+	defer s.inFlight.Add(-1)
+	if s.inFlight.Add(1) > maxInFlightScrapes {
 		http.Error(w, "earlier scrapes still wait for an answer", http.StatusServiceUnavailable)
 		return
 	}
 	s.metrics.ServeHTTP(w, r)
 }
 
-// timeToAnswer is how long the scrape may take.
-func timeToAnswer(r *http.Request) time.Duration {
+// parseScrapeTimeout is how long the scrape may take.
+func parseScrapeTimeout(r *http.Request) time.Duration {
 	seconds, err := strconv.ParseFloat(r.Header.Get("X-Prometheus-Scrape-Timeout-Seconds"), 64)
 	if err != nil || seconds <= 0 || seconds > 3600 {
 		seconds = 10
@@ -164,26 +164,26 @@ func timeToAnswer(r *http.Request) time.Duration {
 	return time.Duration(seconds * float64(time.Second))
 }
 
-// A later answers scrapes as soon as it is told how: sources whose constructors connect or
+// A lazyHandler answers scrapes as soon as it is told how: sources whose constructors connect or
 // start something are made when they run.
-type later struct {
-	known  chan struct{}
-	answer http.Handler
+type lazyHandler struct {
+	ready   chan struct{}
+	handler http.Handler
 }
 
-func newLater() *later { return &later{known: make(chan struct{})} }
+func newLazyHandler() *lazyHandler { return &lazyHandler{ready: make(chan struct{})} }
 
-// with makes h answer, from now on and for good.
-func (l *later) with(h http.Handler) {
-	l.answer = h
-	close(l.known)
+// setHandler makes h answer, from now on and for good.
+func (l *lazyHandler) setHandler(h http.Handler) {
+	l.handler = h
+	close(l.ready)
 }
 
 // ServeHTTP waits until it is known how to answer.
-func (l *later) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (l *lazyHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	select {
-	case <-l.known:
-		l.answer.ServeHTTP(w, r)
+	case <-l.ready:
+		l.handler.ServeHTTP(w, r)
 	case <-r.Context().Done():
 	}
 }

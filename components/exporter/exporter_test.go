@@ -20,7 +20,7 @@ import (
 )
 
 // An exporter is a target at an address in memory, with the labels that dashboards know.
-func TestExporterIsATarget(t *testing.T) {
+func TestExporterExportsOneTarget(t *testing.T) {
 	t.Setenv("HOSTNAME", "here")
 	want := map[string]string{
 		"__address__":           "divvy.internal:12345",
@@ -31,14 +31,14 @@ func TestExporterIsATarget(t *testing.T) {
 		"job":                   "integrations/self",
 		"instance":              "here",
 	}
-	if diff := cmp.Diff([]map[string]string{want}, start(t, Self(), ``).targets); diff != "" {
+	if diff := cmp.Diff([]map[string]string{want}, startExporter(t, Self(), ``).targets); diff != "" {
 		t.Error(diff)
 	}
 }
 
 // One exporter can be several targets. Labels of the user replace none of its own.
-func TestExporterIsSeveralTargets(t *testing.T) {
-	p := start(t, kind("many", func(env component.Env, _ component.None) (*source, error) {
+func TestExporterExportsSeveralTargets(t *testing.T) {
+	p := startExporter(t, newKind("many", func(env component.Env, _ component.None) (*source, error) {
 		return &source{instance: env.ID, targets: []target{{
 			name:   "one",
 			labels: map[string]string{"job": "mine", "team": "a"},
@@ -55,7 +55,7 @@ func TestExporterIsSeveralTargets(t *testing.T) {
 	}
 }
 
-type numbered struct {
+type numberedArguments struct {
 	N int `alloy:"n,attr"`
 }
 
@@ -63,25 +63,25 @@ type numbered struct {
 func TestSourcesRunOneAfterTheOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
-		var story []string
-		say := func(format string, a ...any) {
+		var events []string
+		record := func(format string, a ...any) {
 			mu.Lock()
 			defer mu.Unlock()
-			story = append(story, fmt.Sprintf(format, a...))
+			events = append(events, fmt.Sprintf(format, a...))
 		}
-		hold := make(chan struct{})
-		p := start(t, kind("test", func(_ component.Env, a numbered) (*source, error) {
+		release := make(chan struct{})
+		p := startExporter(t, newKind("test", func(_ component.Env, a numberedArguments) (*source, error) {
 			return &source{
 				metrics: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
 					if a.N == 1 {
-						<-hold
+						<-release
 					}
-					say("%d answers", a.N)
+					record("%d answers", a.N)
 				}),
 				run: func(ctx context.Context) {
-					say("%d starts", a.N)
+					record("%d starts", a.N)
 					<-ctx.Done()
-					say("%d ends", a.N)
+					record("%d ends", a.N)
 				},
 			}, nil
 		}), `n = 1`)
@@ -92,26 +92,26 @@ func TestSourcesRunOneAfterTheOther(t *testing.T) {
 		p.update(`n = 3`)
 		p.get("")
 		synctest.Wait()
-		close(hold)
+		close(release)
 		synctest.Wait()
 		mu.Lock()
 		defer mu.Unlock()
 		want := []string{"1 starts", "3 answers", "1 answers", "1 ends", "2 starts", "2 ends", "3 starts"}
-		if !slices.Equal(story, want) {
-			t.Errorf("got %q\nwant %q", story, want)
+		if !slices.Equal(events, want) {
+			t.Errorf("got %q\nwant %q", events, want)
 		}
 	})
 }
 
 // A source that hangs costs its scrapes, in time, and a bounded number of goroutines.
-func TestHangingSourceIsLeftAlone(t *testing.T) {
+func TestHungSourceTimesOutAndBoundsGoroutines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var begun atomic.Int32
-		hold := make(chan struct{})
-		p := start(t, kind("test", func(component.Env, component.None) (*source, error) {
+		var calls atomic.Int32
+		release := make(chan struct{})
+		p := startExporter(t, newKind("test", func(component.Env, component.None) (*source, error) {
 			return &source{metrics: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
-				begun.Add(1)
-				<-hold
+				calls.Add(1)
+				<-release
 			})}, nil
 		}), ``)
 		for range 10 {
@@ -119,10 +119,10 @@ func TestHangingSourceIsLeftAlone(t *testing.T) {
 				t.Errorf("status %d", w.Code)
 			}
 		}
-		if begun.Load() != mostHanging {
-			t.Errorf("%d goroutines hang; want %d", begun.Load(), mostHanging)
+		if calls.Load() != maxInFlightScrapes {
+			t.Errorf("%d goroutines hang; want %d", calls.Load(), maxInFlightScrapes)
 		}
-		close(hold)
+		close(release)
 	})
 }
 
@@ -131,7 +131,7 @@ func TestUnixServesTextFiles(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "a.prom"), []byte("backup_done 1\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	p := start(t, Unix(), fmt.Sprintf("set_collectors = [\"textfile\"]\ntextfile {\n directory = %q\n}", dir))
+	p := startExporter(t, Unix(), fmt.Sprintf("set_collectors = [\"textfile\"]\ntextfile {\n directory = %q\n}", dir))
 	if job := p.targets[0]["job"]; job != "integrations/unix" {
 		t.Errorf("job %q", job)
 	}
@@ -139,13 +139,13 @@ func TestUnixServesTextFiles(t *testing.T) {
 }
 
 func TestUnixCountsProcessesByDefault(t *testing.T) {
-	start(t, Unix(), "").scrape("", "node_processes_pids ", "node_processes_threads ", "node_processes_state{")
+	startExporter(t, Unix(), "").scrape("", "node_processes_pids ", "node_processes_threads ", "node_processes_state{")
 }
 
 func TestReplacedSourcesAreFreed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var sources []weak.Pointer[source]
-		p := start(t, kind("test", func(component.Env, struct{}) (*source, error) {
+		p := startExporter(t, newKind("test", func(component.Env, struct{}) (*source, error) {
 			s := &source{}
 			sources = append(sources, weak.Make(s))
 			return s, nil

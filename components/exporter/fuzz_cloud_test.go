@@ -21,7 +21,7 @@ import (
 
 // newFuzzedGitHub returns the GitHub exporter behind a proxy that adds the rate limits.
 func newFuzzedGitHub(t testing.TB) component.Kind {
-	return kind("github", func(env component.Env, a githubArguments) (*source, error) {
+	return newKind("github", func(env component.Env, a githubArguments) (*source, error) {
 		server, err := url.Parse(a.URL)
 		if err != nil {
 			return nil, err
@@ -61,15 +61,15 @@ func (s fixedServer) RoundTrip(req *http.Request) (*http.Response, error) {
 // newFuzzedGCP returns an exporter with new collectors for each scrape, because a collector keeps
 // every delta series that it has seen.
 func newFuzzedGCP() component.Kind {
-	return kind("gcp", func(env component.Env, s fixedServer) (*source, error) {
+	return newKind("gcp", func(env component.Env, s fixedServer) (*source, error) {
 		a := gcpArguments{Projects: []string{"p"}, Prefixes: []string{"a"}, IngestDelay: true}
 		return &source{metrics: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			list, err := a.collectors(r.Context(), env, &http.Client{Transport: s}, option.WithEndpoint(s.URL))
+			list, err := a.newCollectors(r.Context(), env, &http.Client{Transport: s}, option.WithEndpoint(s.URL))
 			if err != nil {
 				http.Error(w, err.Error(), http.StatusInternalServerError)
 				return
 			}
-			metrics("", list...).ServeHTTP(w, r)
+			newMetricsHandler("", list...).ServeHTTP(w, r)
 		})}, nil
 	})
 }
@@ -88,7 +88,7 @@ func (fixedToken) GetToken(context.Context, policy.TokenRequestOptions) (azcore.
 // newFuzzedAzure returns an exporter with a new client for each scrape, because a client requests
 // the name of a subscription only once.
 func newFuzzedAzure() component.Kind {
-	return kind("azure", func(env component.Env, s fixedServer) (*source, error) {
+	return newKind("azure", func(env component.Env, s fixedServer) (*source, error) {
 		const endpoint = "https://azure.invalid"
 		settings := azure.Settings{
 			Cloud:         cloud.Configuration{Services: map[cloud.ServiceName]cloud.ServiceConfiguration{cloud.ResourceManager: {Audience: endpoint, Endpoint: endpoint}}},
@@ -101,7 +101,7 @@ func newFuzzedAzure() component.Kind {
 				http.Error(w, err.Error(), http.StatusInternalServerError)
 				return
 			}
-			asked(client.Ask).ServeHTTP(w, r)
+			newFetchHandler(client.Ask).ServeHTTP(w, r)
 		})}, nil
 	})
 }

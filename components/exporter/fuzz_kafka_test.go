@@ -123,7 +123,7 @@ func startKafkaScript(t testing.TB, script fuzztest.Script, change func(*kafkaAr
 		defer c.Close()
 		for range supervise.Iterate(c.Collect) { // unlike a handler, it does not recover from a panic
 		}
-		return readPage(metrics("", c)) // the second scrape estimates the lag
+		return readPage(newMetricsHandler("", c)) // the second scrape estimates the lag
 	}}
 }
 

@@ -38,7 +38,7 @@ func startScriptedMSSQL(t testing.TB) scriptedExporter {
 		db := sql.OpenDB(connector)
 		defer db.Close()
 		replace()
-		return readPage(metrics("", &queries.Collector{DB: db, Set: set, Timeout: time.Minute, Log: discardLog}))
+		return readPage(newMetricsHandler("", &queries.Collector{DB: db, Set: set, Timeout: time.Minute, Log: discardLog}))
 	}
 	return scriptedExporter{server: server, want: `m{d="0.07",k="a"`, scrape: scrape}
 }

@@ -12,9 +12,9 @@ import (
 
 // A fuzzedExporter is a running exporter and its server.
 type fuzzedExporter struct {
-	part   *part
-	server *fuzztest.Server
-	want   string // the start of a line in a scrape with valid responses
+	exporter *testExporter
+	server   *fuzztest.Server
+	want     string // the start of a line in a scrape with valid responses
 }
 
 // startFuzzedExporter runs an exporter for arguments in which URL and HOST stand for the server.
@@ -26,7 +26,7 @@ func startFuzzedExporter(f *testing.F, kind component.Kind, arguments, want stri
 	}
 	server := fuzztest.StartServer(f, list...)
 	arguments = strings.NewReplacer("URL", fmt.Sprintf("%q", server.URL), "HOST", fmt.Sprintf("%q", strings.TrimPrefix(server.URL, "http://")), "; ", "\n").Replace(arguments)
-	p := startWithLog(f, kind, arguments, slog.New(slog.DiscardHandler))
+	p := startExporterWithLog(f, kind, arguments, slog.New(slog.DiscardHandler))
 	p.scrape("", want)
 	return fuzzedExporter{p, server, want}
 }
@@ -85,9 +85,9 @@ func FuzzServerResponse(f *testing.F) {
 	f.Fuzz(func(t *testing.T, exporter, route uint8, body []byte) {
 		e := fuzztest.Pick(exporters, exporter)
 		restore := e.server.Replace(route, body)
-		fuzztest.CheckAllocation(t, len(body), func() { e.part.get("") })
+		fuzztest.CheckAllocation(t, len(body), func() { e.exporter.get("") })
 		restore()
-		if w := e.part.get(""); !strings.Contains(w.Body.String(), "\n"+e.want) {
+		if w := e.exporter.get(""); !strings.Contains(w.Body.String(), "\n"+e.want) {
 			t.Errorf("the next scrape has the status %d and no line %s", w.Code, e.want)
 		}
 	})

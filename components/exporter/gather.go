@@ -13,10 +13,10 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// metrics serves the metrics of collectors, and the version of this program under the name by
+// newMetricsHandler serves the metrics of collectors, and the version of this program under the name by
 // which dashboards find the exporter, such as postgres_exporter.
-func metrics(name string, collectors ...prometheus.Collector) http.Handler {
-	return gathered(newRegistry(name, collectors...))
+func newMetricsHandler(name string, collectors ...prometheus.Collector) http.Handler {
+	return newGathererHandler(newRegistry(name, collectors...))
 }
 
 func newRegistry(name string, collectors ...prometheus.Collector) *prometheus.Registry {
@@ -39,8 +39,8 @@ func (c guardedCollector) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// gathered serves the metrics that g can gather.
-func gathered(g prometheus.Gatherer) http.Handler {
+// newGathererHandler serves the metrics that g can gather.
+func newGathererHandler(g prometheus.Gatherer) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		promhttp.HandlerFor(reportPanics(r.Context(), g), promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError}).ServeHTTP(w, r)
 	})

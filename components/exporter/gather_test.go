@@ -21,7 +21,7 @@ func TestPanicOfACollectorIsReportedAndTheOthersAreServed(t *testing.T) {
 	bad := prometheus.NewGauge(prometheus.GaugeOpts{Name: "bad", Help: "."})
 	good := prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "good", Help: "."}, func() float64 { return 1 })
 	w := httptest.NewRecorder()
-	s.Handle(metrics("", brokenCollector{bad}, good)).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+	s.Handle(newMetricsHandler("", brokenCollector{bad}, good)).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	if strings.Join(reported, " ") != "broken" || !strings.Contains(w.Body.String(), "\ngood 1\n") {
 		t.Errorf("reports: %q; page: %s", reported, w.Body)
 	}

@@ -21,7 +21,7 @@ import (
 )
 
 // GCP is the kind prometheus.exporter.gcp.
-func GCP() component.Kind { return kind("gcp", openGCP) }
+func GCP() component.Kind { return newKind("gcp", openGCP) }
 
 // gcpArguments are the arguments of prometheus.exporter.gcp. Their YAML is what Alloy's label
 // instance is a hash of, so it must stay as it is.
@@ -48,24 +48,24 @@ func (a *gcpArguments) Validate() error {
 		errs = append(errs, errors.New("project_ids and metrics_prefixes must not be empty"))
 	}
 	for _, f := range a.Filters {
-		wanted, _, ok := strings.Cut(f, ":")
+		filterPrefix, _, ok := strings.Cut(f, ":")
 		if !ok {
 			errs = append(errs, fmt.Errorf("extra_filters: %q must be PREFIX:FILTER", f))
 			continue
 		}
 		used := false
 		for _, prefix := range a.Prefixes {
-			used = used || strings.HasPrefix(prefix, wanted)
+			used = used || strings.HasPrefix(prefix, filterPrefix)
 		}
 		if !used {
-			errs = append(errs, fmt.Errorf("extra_filters: %q has no effect: no metrics_prefixes begin with %s", f, wanted))
+			errs = append(errs, fmt.Errorf("extra_filters: %q has no effect: no metrics_prefixes begin with %s", f, filterPrefix))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// hashOf returns the label instance of exporters that have no address.
-func hashOf(arguments any) string {
+// hashArguments returns the label instance of exporters that have no address.
+func hashArguments(arguments any) string {
 	text, err := yaml.Marshal(arguments)
 	if err != nil {
 		panic(fmt.Sprintf("BUG: arguments are no YAML: %v", err))
@@ -74,31 +74,31 @@ func hashOf(arguments any) string {
 }
 
 func openGCP(env component.Env, a gcpArguments) (*source, error) {
-	answer := newLater()
-	return &source{instance: hashOf(a), metrics: answer, run: func(ctx context.Context) {
+	handler := newLazyHandler()
+	return &source{instance: hashArguments(a), metrics: handler, run: func(ctx context.Context) {
 		client, err := google.DefaultClient(ctx, monitoring.MonitoringReadScope)
 		if err != nil {
 			env.Log.Error("cannot log in to Google Cloud", "err", err)
 			return
 		}
 		client.Timeout = a.Timeout
-		list, err := a.collectors(ctx, env, client)
+		list, err := a.newCollectors(ctx, env, client)
 		if err != nil {
 			env.Log.Error("cannot ask Google Cloud", "err", err)
 			return
 		}
-		answer.with(metrics("gcp_exporter", list...))
+		handler.setHandler(newMetricsHandler("gcp_exporter", list...))
 		<-ctx.Done()
 		client.CloseIdleConnections()
 	}}, nil
 }
 
-// collectors returns one for each project. Labels that some series of a metric lack are
+// newCollectors returns one for each project. Labels that some series of a metric lack are
 // empty, and changes are added up to counters.
-func (a *gcpArguments) collectors(ctx context.Context, env component.Env, client *http.Client, how ...option.ClientOption) ([]prometheus.Collector, error) {
+func (a *gcpArguments) newCollectors(ctx context.Context, env component.Env, client *http.Client, options ...option.ClientOption) ([]prometheus.Collector, error) {
 	guarded := *client
 	guarded.Transport = gcpTransport{client.Transport}
-	service, err := monitoring.NewService(ctx, append(how, option.WithHTTPClient(&guarded))...)
+	service, err := monitoring.NewService(ctx, append(options, option.WithHTTPClient(&guarded))...)
 	if err != nil {
 		return nil, err
 	}
@@ -110,11 +110,11 @@ func (a *gcpArguments) collectors(ctx context.Context, env component.Env, client
 		prefix, query, _ := strings.Cut(f, ":")
 		o.ExtraFilters = append(o.ExtraFilters, collectors.MetricFilter{TargetedMetricPrefix: prefix, FilterQuery: query})
 	}
-	const forget = 30 * time.Minute
+	const deltaTTL = 30 * time.Minute
 	var list []prometheus.Collector
 	for _, project := range a.Projects {
 		c, err := collectors.NewMonitoringCollector(project, service, o, env.Log,
-			delta.NewInMemoryCounterStore(env.Log, forget), delta.NewInMemoryHistogramStore(env.Log, forget))
+			delta.NewInMemoryCounterStore(env.Log, deltaTTL), delta.NewInMemoryHistogramStore(env.Log, deltaTTL))
 		if err != nil {
 			return nil, err
 		}

@@ -16,7 +16,7 @@ import (
 )
 
 // GitHub is the kind prometheus.exporter.github.
-func GitHub() component.Kind { return kind("github", openGitHub) }
+func GitHub() component.Kind { return newKind("github", openGitHub) }
 
 type githubArguments struct {
 	URL           string   `alloy:"api_url,attr,optional" check:"url"`
@@ -52,7 +52,7 @@ func (a *githubArguments) Validate() error {
 }
 
 func openGitHub(env component.Env, a githubArguments) (*source, error) {
-	host, err := hostOf("api_url", a.URL)
+	host, err := parseURLHost("api_url", a.URL)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +61,7 @@ func openGitHub(env component.Env, a githubArguments) (*source, error) {
 		return nil, err
 	}
 	client := github.NewClient(config, env.Log)
-	return &source{instance: host, metrics: asked(func(ctx context.Context) (prometheus.Gatherer, error) {
+	return &source{instance: host, metrics: newFetchHandler(func(ctx context.Context) (prometheus.Gatherer, error) {
 		series, err := client.Scrape(ctx)
 		if err != nil {
 			env.Log.Error("cannot read from GitHub", "err", err)

@@ -22,7 +22,7 @@ import (
 )
 
 // Kafka is the kind prometheus.exporter.kafka.
-func Kafka() component.Kind { return kind("kafka", openKafka) }
+func Kafka() component.Kind { return newKind("kafka", openKafka) }
 
 type kafkaArguments struct {
 	Brokers     []string `alloy:"kafka_uris,attr"`        // HOST:PORT
@@ -168,14 +168,14 @@ func openKafka(env component.Env, a kafkaArguments) (*source, error) {
 	if len(a.Brokers) == 1 {
 		instance = a.Brokers[0]
 	}
-	handler := newLater()
+	handler := newLazyHandler()
 	return &source{instance: instance, metrics: handler, run: func(ctx context.Context) {
 		c := a.connect(ctx, env.Log)
 		if c == nil {
 			return
 		}
 		defer c.Close()
-		handler.with(metrics("kafka_exporter", prometheus.WrapCollectorWith(a.parseLabels(), c)))
+		handler.setHandler(newMetricsHandler("kafka_exporter", prometheus.WrapCollectorWith(a.parseLabels(), c)))
 		<-ctx.Done()
 	}}, nil
 }

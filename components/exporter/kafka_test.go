@@ -29,7 +29,7 @@ func TestKafkaExportsTopics(t *testing.T) {
 		"ListGroupsRequest":     sarama.NewMockListGroupsResponse(t),
 		"DescribeGroupsRequest": sarama.NewMockDescribeGroupsResponse(t),
 	})
-	p := start(t, Kafka(), fmt.Sprintf("kafka_uris = [%q]\nkafka_cluster_name = \"cluster=shop\"", broker.Addr()))
+	p := startExporter(t, Kafka(), fmt.Sprintf("kafka_uris = [%q]\nkafka_cluster_name = \"cluster=shop\"", broker.Addr()))
 	if got := p.targets[0]["instance"]; got != broker.Addr() {
 		t.Errorf("instance %q", got)
 	}
@@ -58,7 +58,7 @@ func TestKafkaGuardAcceptsValidResponses(t *testing.T) {
 			"OffsetFetchRequest": sarama.NewMockOffsetFetchResponse(t).SetOffset("shop", "orders", 0, 40, "", sarama.ErrNoError),
 		})
 		t.Run(version, func(t *testing.T) {
-			p := start(t, Kafka(), fmt.Sprintf("kafka_uris = [%q]\nkafka_version = %q\nuse_tls = true\ninsecure_skip_verify = true", broker.Addr(), version))
+			p := startExporter(t, Kafka(), fmt.Sprintf("kafka_uris = [%q]\nkafka_version = %q\nuse_tls = true\ninsecure_skip_verify = true", broker.Addr(), version))
 			p.scrape("", `kafka_topic_partition_current_offset{partition="0",topic="orders"} 42`,
 				`kafka_consumergroup_current_offset{consumergroup="shop",partition="0",topic="orders"} 40`)
 		})

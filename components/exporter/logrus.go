@@ -7,8 +7,8 @@ import (
 	"github.com/sirupsen/logrus"
 )
 
-// logrusOnce disables the process-wide logger of logrus, which only libraries use.
-var logrusOnce = sync.OnceFunc(func() {
+// disableLogrus disables the process-wide logger of logrus, which only libraries use.
+var disableLogrus = sync.OnceFunc(func() {
 	logrus.SetOutput(io.Discard)
 	logrus.SetLevel(logrus.ErrorLevel)
 })

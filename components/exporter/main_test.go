@@ -40,19 +40,19 @@ func TestMain(m *testing.M) {
 	)...)
 }
 
-// patience bounds how long something may take; a test that passes never waits it.
-const patience = time.Minute
+// testTimeout bounds how long something may take; a test that passes never waits it.
+const testTimeout = time.Minute
 
-// A part is a running component under test.
-type part struct {
+// A testExporter is a running component under test.
+type testExporter struct {
 	component.Running
 	t       testing.TB
 	kind    component.Kind
 	targets []map[string]string // exported last
 }
 
-// decode returns the arguments in the body of a block.
-func decode(t testing.TB, kind component.Kind, body string) (any, error) {
+// decodeArguments returns the arguments in the body of a block.
+func decodeArguments(t testing.TB, kind component.Kind, body string) (any, error) {
 	t.Helper()
 	file, err := parser.ParseFile(t.Name(), []byte(body))
 	if err != nil {
@@ -63,8 +63,8 @@ func decode(t testing.TB, kind component.Kind, body string) (any, error) {
 	return v.Elem().Interface(), err
 }
 
-// testEnv returns what an instance is lent.
-func testEnv(t testing.TB) component.Env {
+// newTestEnv returns what an instance is lent.
+func newTestEnv(t testing.TB) component.Env {
 	return component.Env{
 		Log:        slog.New(slog.NewTextHandler(t.Output(), nil)),
 		Dir:        t.TempDir(),
@@ -74,20 +74,20 @@ func testEnv(t testing.TB) component.Env {
 	}
 }
 
-// start builds a component and runs it until the test ends; then it must stop.
-func start(t testing.TB, kind component.Kind, body string) *part {
+// startExporter builds a component and runs it until the test ends; then it must stop.
+func startExporter(t testing.TB, kind component.Kind, body string) *testExporter {
 	t.Helper()
-	return startWithLog(t, kind, body, slog.New(slog.NewTextHandler(t.Output(), nil)))
+	return startExporterWithLog(t, kind, body, slog.New(slog.NewTextHandler(t.Output(), nil)))
 }
 
-func startWithLog(t testing.TB, kind component.Kind, body string, log *slog.Logger) *part {
+func startExporterWithLog(t testing.TB, kind component.Kind, body string, log *slog.Logger) *testExporter {
 	t.Helper()
-	a, err := decode(t, kind, body)
+	a, err := decodeArguments(t, kind, body)
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &part{t: t, kind: kind}
-	env := testEnv(t)
+	p := &testExporter{t: t, kind: kind}
+	env := newTestEnv(t)
 	env.Log = log
 	env.ID, env.HTTPPath = kind.Name+".a", "/api/v0/component/"+kind.Name+".a/"
 	env.Export = func(x any) {
@@ -109,7 +109,7 @@ func startWithLog(t testing.TB, kind component.Kind, body string, log *slog.Logg
 			if err != nil {
 				t.Error(err)
 			}
-		case <-time.After(patience):
+		case <-time.After(testTimeout):
 			t.Error("Run does not return when its context is cancelled")
 		}
 	})
@@ -117,9 +117,9 @@ func startWithLog(t testing.TB, kind component.Kind, body string, log *slog.Logg
 }
 
 // update changes the arguments.
-func (p *part) update(body string) {
+func (p *testExporter) update(body string) {
 	p.t.Helper()
-	a, err := decode(p.t, p.kind, body)
+	a, err := decodeArguments(p.t, p.kind, body)
 	if err == nil {
 		err = p.Update(a)
 	}
@@ -129,17 +129,17 @@ func (p *part) update(body string) {
 }
 
 // get returns the answer to a scrape with these parameters.
-func (p *part) get(query string) *httptest.ResponseRecorder {
+func (p *testExporter) get(query string) *httptest.ResponseRecorder {
 	w := httptest.NewRecorder()
 	r := httptest.NewRequest(http.MethodGet, "/metrics"+query, nil)
-	r.Header.Set("X-Prometheus-Scrape-Timeout-Seconds", fmt.Sprint(patience.Seconds()))
+	r.Header.Set("X-Prometheus-Scrape-Timeout-Seconds", fmt.Sprint(testTimeout.Seconds()))
 	p.Handler().ServeHTTP(w, r)
 	return w
 }
 
 // scrape returns a page, which must have all of the lines; "name " stands for any line
 // that begins so.
-func (p *part) scrape(query string, lines ...string) string {
+func (p *testExporter) scrape(query string, lines ...string) string {
 	p.t.Helper()
 	w := p.get(query)
 	page := "\n" + w.Body.String()

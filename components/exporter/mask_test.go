@@ -31,7 +31,7 @@ func TestInstanceHasNoCredentials(t *testing.T) {
 }
 
 func TestErrorInModulesQuotesNoValue(t *testing.T) {
-	_, err := blackboxModules("modules: {m: {prober: http, http: {basic_auth: hunter2}}}")
+	_, err := parseBlackboxModules("modules: {m: {prober: http, http: {basic_auth: hunter2}}}")
 	if err == nil || strings.Contains(err.Error(), "hunter2") || !strings.Contains(err.Error(), "line 1") {
 		t.Errorf("got %v; want the line without the value", err)
 	}

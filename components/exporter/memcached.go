@@ -18,7 +18,7 @@ import (
 )
 
 // Memcached is the kind prometheus.exporter.memcached.
-func Memcached() component.Kind { return kind("memcached", openMemcached) }
+func Memcached() component.Kind { return newKind("memcached", openMemcached) }
 
 type memcachedArguments struct {
 	Address string        `alloy:"address,attr,optional"`
@@ -32,13 +32,13 @@ func (a *memcachedArguments) SetToDefault() {
 }
 
 func openMemcached(env component.Env, a memcachedArguments) (*source, error) {
-	var secure *tls.Config
+	var tlsConfig *tls.Config
 	if a.TLS != nil {
 		settings := a.TLS.Prometheus()
 		host, _, _ := net.SplitHostPort(a.Address)
 		settings.ServerName = cmp.Or(settings.ServerName, host)
 		var err error
-		if secure, err = config.NewTLSConfig(&settings); err != nil {
+		if tlsConfig, err = config.NewTLSConfig(&settings); err != nil {
 			return nil, err
 		}
 	}
@@ -47,11 +47,11 @@ func openMemcached(env component.Env, a memcachedArguments) (*source, error) {
 		if strings.Contains(a.Address, "/") {
 			network = "unix"
 		}
-		return relay.Dial(ctx, network, a.Address, secure)
+		return relay.Dial(ctx, network, a.Address, tlsConfig)
 	}
 	timeout := cmp.Or(a.Timeout, 100*time.Millisecond) // the default of the client
 	// The exporter connects for each scrape and never closes, so a relay lasts for one scrape.
-	return &source{instance: a.Address, metrics: asked(func(ctx context.Context) (prometheus.Gatherer, error) {
+	return &source{instance: a.Address, metrics: newFetchHandler(func(ctx context.Context) (prometheus.Gatherer, error) {
 		address, err := relay.StartMemcached(ctx, dial, timeout)
 		if err != nil {
 			return nil, err

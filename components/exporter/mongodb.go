@@ -14,7 +14,7 @@ import (
 
 // MongoDB is the kind prometheus.exporter.mongodb.
 func MongoDB() component.Kind {
-	k := kind("mongodb", openMongoDB)
+	k := newKind("mongodb", openMongoDB)
 	k.IsMissing = mongodb.ErrMissing != nil
 	return k
 }
@@ -53,15 +53,15 @@ func (a *mongodbArguments) SetToDefault() {
 
 // Validate reports a URI that is none, and a build that cannot ask MongoDB.
 func (a *mongodbArguments) Validate() error {
-	if _, err := a.host(); err != nil {
+	if _, err := a.parseHosts(); err != nil {
 		return err
 	}
 	return mongodb.ErrMissing
 }
 
-// host returns the servers of the URI with their ports. There may be several with commas,
+// parseHosts returns the servers of the URI with their ports. There may be several with commas,
 // which no URL has.
-func (a *mongodbArguments) host() (string, error) {
+func (a *mongodbArguments) parseHosts() (string, error) {
 	_, rest, ok := strings.Cut(string(a.URI), "://")
 	if i := strings.IndexAny(rest, "/?"); i >= 0 {
 		rest = rest[:i]
@@ -74,16 +74,16 @@ func (a *mongodbArguments) host() (string, error) {
 }
 
 func openMongoDB(env component.Env, a mongodbArguments) (*source, error) {
-	host, err := a.host()
+	host, err := a.parseHosts()
 	if err != nil {
 		return nil, err
 	}
-	on := map[string]bool{}
-	each(reflect.ValueOf(a.Collectors), "", func(_ string, field reflect.StructField, v reflect.Value) {
+	enabled := map[string]bool{}
+	forEachField(reflect.ValueOf(a.Collectors), "", func(_ string, field reflect.StructField, v reflect.Value) {
 		name, _, _ := strings.Cut(field.Tag.Get("alloy"), ",")
-		on[name] = a.All || v.Bool()
+		enabled[name] = a.All || v.Bool()
 	})
 	return &source{instance: host, metrics: mongodb.New(mongodb.Settings{
-		URI: string(a.URI), Direct: a.Direct, Discover: a.Discover || a.All, Compatible: a.Compatible, Collectors: on, SlowOperation: a.SlowTime,
+		URI: string(a.URI), Direct: a.Direct, Discover: a.Discover || a.All, Compatible: a.Compatible, Collectors: enabled, SlowOperation: a.SlowTime,
 	}, env.Log)}, nil
 }

@@ -14,7 +14,7 @@ func TestMongoDBNeedsATag(t *testing.T) {
 	if mongodb.ErrMissing == nil {
 		t.Skip("built with the tag mongodb")
 	}
-	if _, err := decode(t, MongoDB(), `mongodb_uri = "mongodb://db:27017"`); err == nil || !strings.Contains(err.Error(), "with the tag mongodb") {
+	if _, err := decodeArguments(t, MongoDB(), `mongodb_uri = "mongodb://db:27017"`); err == nil || !strings.Contains(err.Error(), "with the tag mongodb") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -23,7 +23,7 @@ func TestMongoDBNeedsATag(t *testing.T) {
 func TestInstanceOfMongoDBIsItsHosts(t *testing.T) {
 	f := func(uri alloytypes.Secret, want string) {
 		t.Helper()
-		if got, err := (&mongodbArguments{URI: uri}).host(); got != want || (err == nil) != (want != "") {
+		if got, err := (&mongodbArguments{URI: uri}).parseHosts(); got != want || (err == nil) != (want != "") {
 			t.Errorf("%s: %q, %v; want %q", uri, got, err, want)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 )
 
 // MSSQL is the kind prometheus.exporter.mssql.
-func MSSQL() component.Kind { return kind("mssql", openMSSQL) }
+func MSSQL() component.Kind { return newKind("mssql", openMSSQL) }
 
 type mssqlArguments struct {
 	Connection alloytypes.Secret         `alloy:"connection_string,attr"`
@@ -36,7 +36,7 @@ func (a *mssqlArguments) SetToDefault() {
 
 // Validate reports a URL that is none, limits that allow nothing, and mistakes in queries.
 func (a *mssqlArguments) Validate() error {
-	_, err := a.host()
+	_, err := a.parseHost()
 	errs := []error{err}
 	if a.Timeout <= 0 || a.Lifetime < 0 {
 		errs = append(errs, errors.New("timeout must be more than 0, and max_connection_lifetime not less than 0"))
@@ -44,13 +44,13 @@ func (a *mssqlArguments) Validate() error {
 	if a.MaxIdle < 1 || a.MaxOpen < 1 {
 		errs = append(errs, errors.New("max_idle_connections and max_open_connections must be at least 1"))
 	}
-	_, err = a.queries()
+	_, err = a.parseQueries()
 	return errors.Join(append(errs, err)...)
 }
 
-// host returns the server with its port as the URL has it. Errors do not show the URL, which
+// parseHost returns the server with its port as the URL has it. Errors do not show the URL, which
 // has a password.
-func (a *mssqlArguments) host() (string, error) {
+func (a *mssqlArguments) parseHost() (string, error) {
 	u, err := url.Parse(string(a.Connection))
 	if err != nil || u.Scheme != "sqlserver" || u.Host == "" {
 		return "", errors.New("connection_string must be a URL such as sqlserver://USER:PASSWORD@HOST:1433, with special characters escaped")
@@ -64,7 +64,7 @@ func (a *mssqlArguments) host() (string, error) {
 //go:embed mssql.yaml
 var mssqlQueries string
 
-func (a *mssqlArguments) queries() (*queries.Set, error) {
+func (a *mssqlArguments) parseQueries() (*queries.Set, error) {
 	if a.Queries.Value != "" {
 		return queries.Parse(a.Queries.Value)
 	}
@@ -72,11 +72,11 @@ func (a *mssqlArguments) queries() (*queries.Set, error) {
 }
 
 func openMSSQL(env component.Env, a mssqlArguments) (*source, error) {
-	host, err := a.host()
+	host, err := a.parseHost()
 	if err != nil {
 		return nil, err
 	}
-	set, err := a.queries()
+	set, err := a.parseQueries()
 	if err != nil {
 		return nil, err
 	}
@@ -84,14 +84,14 @@ func openMSSQL(env component.Env, a mssqlArguments) (*source, error) {
 	if err != nil {
 		return nil, errors.New("connection_string has a parameter that SQL Server does not know")
 	}
-	answer := newLater()
-	return &source{instance: host, metrics: answer, run: func(ctx context.Context) {
+	handler := newLazyHandler()
+	return &source{instance: host, metrics: handler, run: func(ctx context.Context) {
 		db := sql.OpenDB(tdsguard.NewConnector(config, nil)) // connects at the first scrape
 		defer db.Close()
 		db.SetMaxIdleConns(a.MaxIdle)
 		db.SetMaxOpenConns(a.MaxOpen)
 		db.SetConnMaxLifetime(a.Lifetime)
-		answer.with(metrics("mssql", &queries.Collector{DB: db, Set: set, Timeout: a.Timeout, Target: a.Name, Log: env.Log}))
+		handler.setHandler(newMetricsHandler("mssql", &queries.Collector{DB: db, Set: set, Timeout: a.Timeout, Target: a.Name, Log: env.Log}))
 		<-ctx.Done()
 	}}, nil
 }

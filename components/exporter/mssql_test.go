@@ -8,9 +8,9 @@ import (
 	"github.com/divvy-collector/divvy/internal/testport"
 )
 
-func TestMSSQLThatIsAwayIsDown(t *testing.T) {
+func TestUnreachableMSSQLIsDown(t *testing.T) {
 	address := "127.0.0.1:" + strconv.Itoa(testport.Reserve(t))
-	p := start(t, MSSQL(), `connection_string = "sqlserver://me:hush@`+address+`?dial+timeout=1"
+	p := startExporter(t, MSSQL(), `connection_string = "sqlserver://me:hush@`+address+`?dial+timeout=1"
 		connection_name = "shop"`)
 	if got := p.targets[0]["instance"]; got != address {
 		t.Errorf("instance %q; want %q", got, address)
@@ -19,9 +19,9 @@ func TestMSSQLThatIsAwayIsDown(t *testing.T) {
 }
 
 // Errors about the connection do not show its password.
-func TestMSSQLKeepsPasswords(t *testing.T) {
+func TestMSSQLErrorsOmitPasswords(t *testing.T) {
 	for _, text := range []string{"sqlserver://me:hu%sh@db", "postgres://me:hush@db", "server=db;password=hush", "sqlserver://me:hush@db?fedauth=x"} {
-		_, err := decode(t, MSSQL(), `connection_string = "`+text+`"`)
+		_, err := decodeArguments(t, MSSQL(), `connection_string = "`+text+`"`)
 		if err == nil || strings.Contains(err.Error(), "sh@") || strings.Contains(err.Error(), "hush") {
 			t.Errorf("%s: %v", text, err)
 		}

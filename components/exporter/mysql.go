@@ -19,7 +19,7 @@ import (
 )
 
 // MySQL is the kind prometheus.exporter.mysql.
-func MySQL() component.Kind { return kind("mysql", openMySQL) }
+func MySQL() component.Kind { return newKind("mysql", openMySQL) }
 
 // mysqlArguments are the arguments of prometheus.exporter.mysql. Those of a collector say
 // with which flag mysqld_exporter takes them.
@@ -92,13 +92,13 @@ func (a *mysqlArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// flags returns the settings of those collectors that are on. The fewer there are, the
+// buildFlags returns the settings of those collectors that are on. The fewer there are, the
 // fewer exporters wait for each other.
-func (a mysqlArguments) flags(on []string) map[string][]string {
+func (a mysqlArguments) buildFlags(enabled []string) map[string][]string {
 	out := map[string][]string{}
 	for field, block := range reflect.ValueOf(a).Fields() {
-		if slices.Contains(on, field.Tag.Get("collector")) {
-			maps.Copy(out, flagsOf(block))
+		if slices.Contains(enabled, field.Tag.Get("collector")) {
+			maps.Copy(out, extractFlags(block))
 		}
 	}
 	return out
@@ -107,14 +107,14 @@ func (a mysqlArguments) flags(on []string) map[string][]string {
 // openMySQL opens a source. Where the arguments name no server, the environment does.
 func openMySQL(env component.Env, a mysqlArguments) (*source, error) {
 	const variable = "MYSQLD_EXPORTER_DATA_SOURCE_NAME"
-	s := mysql.Settings{Source: cmp.Or(string(a.Source), os.Getenv(variable)), Collectors: a.Collectors.on(mysqlOnByDefault), SlowLogFilter: a.LogSlowFilter, WithoutSchemas: a.Statements.ExcludeSchemas}
+	s := mysql.Settings{Source: cmp.Or(string(a.Source), os.Getenv(variable)), Collectors: a.Collectors.listEnabled(mysqlOnByDefault), SlowLogFilter: a.LogSlowFilter, WithoutSchemas: a.Statements.ExcludeSchemas}
 	if s.Source == "" {
 		return nil, errors.New("data_source_name is empty, and " + variable + " is not set")
 	}
 	if a.LimitLockWait {
 		s.LockWait = time.Duration(a.LockWaitTimeout) * time.Second
 	}
-	s.Flags = a.flags(s.Collectors)
+	s.Flags = a.buildFlags(s.Collectors)
 	instance, err := mysql.Instance(s.Source)
 	if err != nil {
 		return nil, err
@@ -126,7 +126,7 @@ func openMySQL(env component.Env, a mysqlArguments) (*source, error) {
 	return &source{
 		instance: instance,
 		metrics: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			metrics("mysqld_exporter", e.Within(r.Context(), timeToAnswer(r)*9/10)).ServeHTTP(w, r)
+			newMetricsHandler("mysqld_exporter", e.Within(r.Context(), parseScrapeTimeout(r)*9/10)).ServeHTTP(w, r)
 		}),
 	}, nil
 }

@@ -16,31 +16,31 @@ func startMySQL(t *testing.T, flags ...string) string {
 	if testing.Short() {
 		t.Skip("a real MariaDB takes seconds to start")
 	}
-	install, server := program(t, "mariadb-install-db", "mariadb-server-core"), program(t, "mariadbd", "mariadb-server-core")
+	install, server := findProgram(t, "mariadb-install-db", "mariadb-server-core"), findProgram(t, "mariadbd", "mariadb-server-core")
 	dir := t.TempDir()
 	data := "--datadir=" + filepath.Join(dir, "data")
 	tmp := "--tmpdir=" + dir // a starting server deletes the temporary tables that it finds there
 	init := exec.Command(install, "--no-defaults", data, tmp, "--auth-root-authentication-method=normal", "--skip-test-db")
-	as(t, init, dir)
+	dropPrivileges(t, init, dir)
 	if out, err := init.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	port := strconv.Itoa(testport.Reserve(t))
 	cmd := exec.Command(server, "--no-defaults", data, tmp, "--port="+port, "--bind-address=127.0.0.1", "--socket="+filepath.Join(dir, "s"), "--performance-schema=ON")
 	cmd.Args = append(cmd.Args, flags...)
-	as(t, cmd, dir)
-	serve(t, cmd, accepts("tcp", "127.0.0.1:"+port))
+	dropPrivileges(t, cmd, dir)
+	startServer(t, cmd, newDialCheck("tcp", "127.0.0.1:"+port))
 	return "127.0.0.1:" + port
 }
 
-func TestMySQLTellsAboutServer(t *testing.T) {
+func TestMySQLExportsServerMetrics(t *testing.T) {
 	t.Parallel()
 	address := startMySQL(t)
 	source := "root@tcp(" + address + ")/mysql"
-	ask(t, "mysql", source, "CREATE DATABASE shop", "CREATE DATABASE secret", "CREATE TABLE shop.orders (id INT AUTO_INCREMENT PRIMARY KEY)",
+	execStatements(t, "mysql", source, "CREATE DATABASE shop", "CREATE DATABASE secret", "CREATE TABLE shop.orders (id INT AUTO_INCREMENT PRIMARY KEY)",
 		"CREATE TABLE secret.a (id INT PRIMARY KEY)")
 
-	normal := start(t, MySQL(), `data_source_name = "`+source+`"`)
+	normal := startExporter(t, MySQL(), `data_source_name = "`+source+`"`)
 	if got, want := normal.targets[0]["instance"], "tcp("+address+")/mysql"; got != want {
 		t.Errorf("instance %q; want %q", got, want)
 	}
@@ -48,9 +48,9 @@ func TestMySQLTellsAboutServer(t *testing.T) {
 		`mysql_exporter_collector_success{collector="collect.slave_status"} 1`)
 
 	// Components with other settings for one collector, at once.
-	all := start(t, MySQL(), `data_source_name = "`+source+`"
+	all := startExporter(t, MySQL(), `data_source_name = "`+source+`"
 		set_collectors = ["info_schema.tables"]`)
-	one := start(t, MySQL(), `data_source_name = "`+source+`"
+	one := startExporter(t, MySQL(), `data_source_name = "`+source+`"
 		set_collectors    = ["info_schema.tables", "global_status"]
 		enable_collectors = ["perf_schema.eventsstatements", "mysql.user"]
 		disable_collectors = ["global_status"]
@@ -70,6 +70,6 @@ func TestMySQLTellsAboutServer(t *testing.T) {
 	}
 }
 
-func TestMySQLThatIsAwayIsDown(t *testing.T) {
-	start(t, MySQL(), `data_source_name = "u:p@tcp(127.0.0.1:`+strconv.Itoa(testport.Reserve(t))+`)/"`).scrape("", "mysql_up 0")
+func TestUnreachableMySQLIsDown(t *testing.T) {
+	startExporter(t, MySQL(), `data_source_name = "u:p@tcp(127.0.0.1:`+strconv.Itoa(testport.Reserve(t))+`)/"`).scrape("", "mysql_up 0")
 }

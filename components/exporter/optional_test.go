@@ -20,7 +20,7 @@ import (
 func TestDataSourceComesFromEnvironment(t *testing.T) {
 	address := "127.0.0.1:" + strconv.Itoa(testport.Reserve(t))
 	t.Setenv("MYSQLD_EXPORTER_DATA_SOURCE_NAME", "u:p@tcp("+address+")/")
-	p := start(t, MySQL(), ``)
+	p := startExporter(t, MySQL(), ``)
 	if instance := p.targets[0]["instance"]; !strings.Contains(instance, address) {
 		t.Errorf("the instance is %q; want the address %s", instance, address)
 	}
@@ -32,7 +32,7 @@ func TestDataSourceComesFromEnvironment(t *testing.T) {
 	}
 	defer log.Close()
 	t.Setenv("POSTGRES_EXPORTER_DATA_SOURCE_NAME", "postgres://u:p@"+address+"/first,postgres://u:p@"+address+"/second")
-	startWithLog(t, Postgres(), ``, slog.New(slog.NewTextHandler(log, nil))).scrape("", "pg_up 0")
+	startExporterWithLog(t, Postgres(), ``, slog.New(slog.NewTextHandler(log, nil))).scrape("", "pg_up 0")
 	if got, _ := os.ReadFile(log.Name()); !bytes.Contains(got, []byte("/first?")) || !bytes.Contains(got, []byte("/second?")) {
 		t.Errorf("the log lacks a connection attempt for each source:\n%s", got)
 	}
@@ -40,10 +40,10 @@ func TestDataSourceComesFromEnvironment(t *testing.T) {
 
 func TestRedisCountsScrapesOnlyOnRequest(t *testing.T) {
 	address := `redis_addr = "127.0.0.1:` + strconv.Itoa(testport.Reserve(t)) + `"`
-	if page := start(t, Redis(), address).scrape("", "redis_up 0"); strings.Contains(page, "promhttp_") {
+	if page := startExporter(t, Redis(), address).scrape("", "redis_up 0"); strings.Contains(page, "promhttp_") {
 		t.Errorf("scrapes are counted by default:%s", page)
 	}
-	p := start(t, Redis(), address+"\ninclude_exporter_metrics = true")
+	p := startExporter(t, Redis(), address+"\ninclude_exporter_metrics = true")
 	p.scrape("", "redis_up 0", "promhttp_metric_handler_requests_in_flight 1")
 	p.scrape("", `promhttp_metric_handler_requests_total{code="200"} 1`)
 }
@@ -79,7 +79,7 @@ func startAsymmetricDevice(t *testing.T) (address string) {
 
 func TestUnconnectedSocketAcceptsResponseFromOtherPort(t *testing.T) {
 	const modules = "{auths: {public_v2: {version: 2}}, modules: {m: {get: [1.3.6.1.0], metrics: [{name: value, oid: 1.3.6.1, type: gauge, help: h}]}}}"
-	p := start(t, SNMP(), fmt.Sprintf(`config = %q
+	p := startExporter(t, SNMP(), fmt.Sprintf(`config = %q
 		walk_param "connected" {
 			retries = 0
 			timeout = "200ms"
@@ -94,7 +94,7 @@ func TestUnconnectedSocketAcceptsResponseFromOtherPort(t *testing.T) {
 
 func TestStaticJobIgnoresItsPeriodLengthAndDelay(t *testing.T) {
 	encodeJobs := func(arguments string) []byte {
-		a, err := decode(t, Cloudwatch(), `sts_region = "us-east-1"
+		a, err := decodeArguments(t, Cloudwatch(), `sts_region = "us-east-1"
 			static "a" {
 				regions = ["us-east-1"]
 				namespace = "AWS/EC2"
@@ -107,7 +107,7 @@ func TestStaticJobIgnoresItsPeriodLengthAndDelay(t *testing.T) {
 		if err != nil && !strings.Contains(err.Error(), "build divvy with the tag") { // this check follows the decoding
 			t.Fatal(err)
 		}
-		return a.(cloudwatchArguments).settings().Jobs
+		return a.(cloudwatchArguments).buildSettings().Jobs
 	}
 	if got, want := encodeJobs("period = \"1m\"\nlength = \"2m\"\ndelay = \"3m\""), encodeJobs(""); !bytes.Equal(got, want) || !bytes.Contains(got, []byte("CPUUtilization")) {
 		t.Errorf("got\n%s\nwant\n%s", got, want)

@@ -17,16 +17,16 @@ import (
 // An outcome collects the signs that an exporter's scrape has failed. Exporters respond with
 // status 200 while their server is down: they set a metric such as pg_up, and log the cause.
 type outcome struct {
-	mu     sync.Mutex
-	sign   string // the metric that shows the outage
-	logged string // the first error since the last scrape
-	cause  string // of the current outage
+	mu      sync.Mutex
+	symptom string // the metric that shows the outage
+	logged  string // the first error since the last scrape
+	cause   string // of the current outage
 }
 
 type outcomeKey struct{}
 
-// noticeSpan is how long an outage is reported after the last scrape, which may have moved to another node.
-const noticeSpan = 5 * time.Minute
+// noticeDuration is how long an outage is reported after the last scrape, which may have moved to another node.
+const noticeDuration = 5 * time.Minute
 
 var upMetric = regexp.MustCompile(`^([a-z]+_)?up$`)
 
@@ -45,7 +45,7 @@ func inspectFamilies(ctx context.Context, families []*dto.MetricFamily, err erro
 		isUp := upMetric.MatchString(f.GetName())
 		for _, m := range f.GetMetric() {
 			if isUp && m.GetGauge().GetValue()+m.GetUntyped().GetValue() == 0 {
-				o.sign = f.GetName() + " is 0"
+				o.symptom = f.GetName() + " is 0"
 			}
 			if f.GetName() == "redis_exporter_last_scrape_error" && len(m.GetLabel()) == 1 {
 				o.logged = cmp.Or(o.logged, m.GetLabel()[0].GetValue())
@@ -57,18 +57,18 @@ func inspectFamilies(ctx context.Context, families []*dto.MetricFamily, err erro
 // commit enters a scrape in the ledger.
 func (o *outcome) commit(ledger *accounting.Ledger) {
 	o.mu.Lock()
-	sign, logged := o.sign, o.logged
+	symptom, logged := o.symptom, o.logged
 	cause := ""
-	if sign != "" {
-		cause = cmp.Or(logged, o.cause, sign)
+	if symptom != "" {
+		cause = cmp.Or(logged, o.cause, symptom)
 	}
-	o.sign, o.logged, o.cause = "", "", cause
+	o.symptom, o.logged, o.cause = "", "", cause
 	o.mu.Unlock()
 
-	e, span := accounting.Entry{Unit: accounting.Scrapes, Failure: accounting.Failure{Error: cmp.Or(cause, logged), Example: sign}}, time.Duration(0)
+	e, span := accounting.Entry{Unit: accounting.Scrapes, Failure: accounting.Failure{Error: cmp.Or(cause, logged), Example: symptom}}, time.Duration(0)
 	switch {
 	case cause != "":
-		e.Failed, span = 1, noticeSpan
+		e.Failed, span = 1, noticeDuration
 	case logged != "":
 		e.Out, e.Errors = 1, 1
 	default:

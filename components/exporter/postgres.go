@@ -16,7 +16,7 @@ import (
 )
 
 // Postgres is the kind prometheus.exporter.postgres.
-func Postgres() component.Kind { return kind("postgres", openPostgres) }
+func Postgres() component.Kind { return newKind("postgres", openPostgres) }
 
 type postgresArguments struct {
 	// Sources are URLs or "key=value …". Collectors that can be enabled see the first only.
@@ -89,8 +89,8 @@ func openPostgres(env component.Env, a postgresArguments) (*source, error) {
 		s.Sources = append(s.Sources, string(source))
 	}
 	const variable = "POSTGRES_EXPORTER_DATA_SOURCE_NAME"
-	if named := os.Getenv(variable); len(s.Sources) == 0 && named != "" {
-		s.Sources = strings.Split(named, ",")
+	if fromEnv := os.Getenv(variable); len(s.Sources) == 0 && fromEnv != "" {
+		s.Sources = strings.Split(fromEnv, ",")
 	}
 	if len(s.Sources) == 0 {
 		return nil, errors.New("data_source_names is empty, and " + variable + " is not set")
@@ -109,7 +109,7 @@ func openPostgres(env component.Env, a postgresArguments) (*source, error) {
 	return &source{
 		instance: instance,
 		metrics: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			metrics("postgres_exporter", e.Within(timeToAnswer(r)*9/10)...).ServeHTTP(w, r)
+			newMetricsHandler("postgres_exporter", e.Within(parseScrapeTimeout(r)*9/10)...).ServeHTTP(w, r)
 		}),
 		run: func(ctx context.Context) {
 			<-ctx.Done()

@@ -19,11 +19,11 @@ func startPostgres(t *testing.T, flags ...string) string {
 	if testing.Short() {
 		t.Skip("a real PostgreSQL takes seconds to start")
 	}
-	initdb, server := program(t, "initdb", "postgresql"), program(t, "postgres", "postgresql")
+	initdb, server := findProgram(t, "initdb", "postgresql"), findProgram(t, "postgres", "postgresql")
 	dir := t.TempDir()
 	data := filepath.Join(dir, "data")
 	init := exec.Command(initdb, "--pgdata="+data, "--username=admin", "--auth=trust", "--encoding=UTF8", "--no-sync", "--no-instructions")
-	as(t, init, dir)
+	dropPrivileges(t, init, dir)
 	if out, err := init.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
@@ -31,18 +31,18 @@ func startPostgres(t *testing.T, flags ...string) string {
 	cmd := exec.Command(server, "-D", data, "-p", port, "-F", "-c", "listen_addresses=127.0.0.1", "-c", "unix_socket_directories=",
 		"-c", "shared_preload_libraries=pg_stat_statements")
 	cmd.Args = append(cmd.Args, flags...)
-	as(t, cmd, dir)
+	dropPrivileges(t, cmd, dir)
 	db, err := sql.Open("postgres", "postgres://admin@127.0.0.1:"+port+"/postgres?sslmode=disable")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	serve(t, cmd, db.Ping)
+	startServer(t, cmd, db.Ping)
 	return port
 }
 
-// ask sends statements to a database.
-func ask(t *testing.T, driver, source string, statements ...string) {
+// execStatements sends statements to a database.
+func execStatements(t *testing.T, driver, source string, statements ...string) {
 	t.Helper()
 	db, err := sql.Open(driver, source)
 	if err != nil {
@@ -56,13 +56,13 @@ func ask(t *testing.T, driver, source string, statements ...string) {
 	}
 }
 
-func TestPostgresTellsAboutServer(t *testing.T) {
+func TestPostgresExportsServerMetrics(t *testing.T) {
 	t.Parallel()
 	port := startPostgres(t)
 	source := "postgresql://admin:se%2Fcret@127.0.0.1:" + port + "/postgres?sslmode=disable"
-	ask(t, "postgres", source, "CREATE DATABASE shop", "CREATE EXTENSION pg_stat_statements")
+	execStatements(t, "postgres", source, "CREATE DATABASE shop", "CREATE EXTENSION pg_stat_statements")
 
-	p := start(t, Postgres(), fmt.Sprintf("data_source_names = [%q]", source))
+	p := startExporter(t, Postgres(), fmt.Sprintf("data_source_names = [%q]", source))
 	if got, want := p.targets[0]["instance"], "postgresql://127.0.0.1:"+port+"/postgres"; got != want {
 		t.Errorf("instance %q; want %q", got, want)
 	}
@@ -74,7 +74,7 @@ func TestPostgresTellsAboutServer(t *testing.T) {
 	}
 
 	// Two components with other settings at once.
-	full := start(t, Postgres(), fmt.Sprintf(`data_source_names = [%q]
+	full := startExporter(t, Postgres(), fmt.Sprintf(`data_source_names = [%q]
 		enabled_collectors = ["stat_statements", "database"]
 		disable_settings_metrics = true
 		stat_statements {
@@ -107,7 +107,7 @@ func testPostgresCollectors(t *testing.T, port string) {
 	names := "buffercache_summary database_wraparound locks long_running_transactions postmaster process_idle replication replication_slot roles" +
 		" stat_activity_autovacuum stat_bgwriter stat_checkpointer stat_database stat_progress_vacuum stat_user_tables stat_wal_receiver" +
 		" statio_user_indexes statio_user_tables wal xlog_location"
-	p := start(t, Postgres(), fmt.Sprintf(`data_source_names = ["host=127.0.0.1 port=%s user=admin dbname=postgres sslmode=disable"]
+	p := startExporter(t, Postgres(), fmt.Sprintf(`data_source_names = ["host=127.0.0.1 port=%s user=admin dbname=postgres sslmode=disable"]
 		enabled_collectors = ["%s"]`, port, strings.ReplaceAll(names, " ", `","`)))
 	page := p.scrape("", "pg_up 1")
 	for name := range strings.FieldsSeq(names) {
@@ -117,7 +117,7 @@ func testPostgresCollectors(t *testing.T, port string) {
 	}
 }
 
-func TestPostgresThatIsAwayIsDown(t *testing.T) {
-	p := start(t, Postgres(), `data_source_names = ["postgres://u:p@127.0.0.1:`+strconv.Itoa(testport.Reserve(t))+`/x?sslmode=disable"]`)
+func TestUnreachablePostgresIsDown(t *testing.T) {
+	p := startExporter(t, Postgres(), `data_source_names = ["postgres://u:p@127.0.0.1:`+strconv.Itoa(testport.Reserve(t))+`/x?sslmode=disable"]`)
 	p.scrape("", "pg_up 0")
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// query returns the parameters that a scrape sends, as the target's labels say.
-func query(target map[string]string) string {
+// buildQuery returns the parameters that a scrape sends, as the target's labels say.
+func buildQuery(target map[string]string) string {
 	q := url.Values{}
 	for name, value := range target {
 		if param, ok := strings.CutPrefix(name, "__param_"); ok {
@@ -35,7 +35,7 @@ func TestBlackboxProbesTargets(t *testing.T) {
 		}
 	}))
 	defer site.Close()
-	p := start(t, Blackbox(), fmt.Sprintf(`config = "{modules: {http_2xx: {prober: http}, ping: {prober: tcp, timeout: 5s}}}"
+	p := startExporter(t, Blackbox(), fmt.Sprintf(`config = "{modules: {http_2xx: {prober: http}, ping: {prober: tcp, timeout: 5s}}}"
 		target {
 			name    = "up"
 			address = %[1]q
@@ -63,15 +63,15 @@ func TestBlackboxProbesTargets(t *testing.T) {
 	if diff := cmp.Diff(want, p.targets[0]); diff != "" {
 		t.Error(diff)
 	}
-	p.scrape(query(p.targets[0]), "probe_success 1", "probe_http_status_code 200")
-	p.scrape(query(p.targets[1]), "probe_success 0", "probe_http_status_code 404")
+	p.scrape(buildQuery(p.targets[0]), "probe_success 1", "probe_http_status_code 200")
+	p.scrape(buildQuery(p.targets[1]), "probe_success 0", "probe_http_status_code 404")
 
 	p.update(fmt.Sprintf(`config = "{modules: {ping: {prober: tcp}}}"
 		targets = [{name = "a", address = %q, module = "ping", team = "b"}, {name = "c", __address__ = "x:1"}]`, site.Listener.Addr()))
 	if len(p.targets) != 2 || p.targets[0]["team"] != "b" || p.targets[1]["__param_target"] != "x:1" || p.targets[0]["name"] != "" {
 		t.Errorf("targets %v", p.targets)
 	}
-	p.scrape(query(p.targets[0]), "probe_success 1")
+	p.scrape(buildQuery(p.targets[0]), "probe_success 1")
 	p.update(`config = "modules: {}"`)
 	if p.targets != nil {
 		t.Errorf("targets without any: %v", p.targets)
@@ -79,14 +79,14 @@ func TestBlackboxProbesTargets(t *testing.T) {
 }
 
 func TestSNMPTargetsFromAListHaveAlloysLabels(t *testing.T) {
-	got := start(t, SNMP(), `targets = [{name = "a", address = "127.0.0.1:1", target = "x", site = "b"}]`).targets[0]
+	got := startExporter(t, SNMP(), `targets = [{name = "a", address = "127.0.0.1:1", target = "x", site = "b"}]`).targets[0]
 	if got["__param_name"] != "a" || got["target"] != "" || got["site"] != "b" {
 		t.Errorf("target %v", got)
 	}
 }
 
-func TestSNMPAsksDevices(t *testing.T) {
-	server := program(t, "snmpd", "snmpd")
+func TestSNMPQueriesDevices(t *testing.T) {
+	server := findProgram(t, "snmpd", "snmpd")
 	dir := t.TempDir()
 	settings := filepath.Join(dir, "snmpd.conf")
 	if err := os.WriteFile(settings, []byte("rocommunity public 127.0.0.1\nrocommunity hush 127.0.0.1\nsysLocation here\n"), 0o644); err != nil {
@@ -99,7 +99,7 @@ func TestSNMPAsksDevices(t *testing.T) {
 	address := c.LocalAddr().String()
 	c.Close()
 
-	p := start(t, SNMP(), fmt.Sprintf(`config = "{auths: {own: {community: hush, version: 2}}}"
+	p := startExporter(t, SNMP(), fmt.Sprintf(`config = "{auths: {own: {community: hush, version: 2}}}"
 		config_merge_strategy = "merge"
 		target "device" {
 			address     = %[1]q
@@ -120,19 +120,19 @@ func TestSNMPAsksDevices(t *testing.T) {
 	if device["job"] != "integrations/snmp/device" || device["__param_target"] != address || device["site"] != "a" || device["__param_walk_params"] != "quick" {
 		t.Errorf("target %v", device)
 	}
-	if w := p.get(query(device)); w.Code != http.StatusInternalServerError {
+	if w := p.get(buildQuery(device)); w.Code != http.StatusInternalServerError {
 		t.Errorf("a device that is away gives status %d", w.Code)
 	}
-	began := time.Now()
+	started := time.Now()
 	cmd := exec.Command(server, "-f", "-C", "-c", settings, "-Lo", "-I", "system_mib,ifTable,ifXTable", "udp:"+address)
 	cmd.Env = append(os.Environ(), "SNMP_PERSISTENT_DIR="+dir)
-	serve(t, cmd, func() error {
-		if w := p.get(query(p.targets[1])); w.Code != http.StatusOK {
-			return fmt.Errorf("status %d after %s: %s", w.Code, time.Since(began), w.Body)
+	startServer(t, cmd, func() error {
+		if w := p.get(buildQuery(p.targets[1])); w.Code != http.StatusOK {
+			return fmt.Errorf("status %d after %s: %s", w.Code, time.Since(started), w.Body)
 		}
 		return nil
 	})
-	p.scrape(query(device), "sysUpTime ", `snmp_collection_duration_seconds_count{module="system"} 1`, "snmp_packets_total ", "snmp_packet_retries_total 0",
+	p.scrape(buildQuery(device), "sysUpTime ", `snmp_collection_duration_seconds_count{module="system"} 1`, "snmp_packets_total ", "snmp_packet_retries_total 0",
 		`snmp_packet_duration_seconds_bucket{le="0.0001"}`, "snmp_request_in_flight 0", "snmp_unexpected_pdu_type_total 0",
 		`ifHCInOctets{ifAlias="",ifDescr="lo",ifIndex="1",ifName="lo"}`)
 	if w := p.get("?target=x&module=none"); w.Code != http.StatusBadRequest {

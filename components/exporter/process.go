@@ -10,7 +10,7 @@ import (
 )
 
 // Process is the kind prometheus.exporter.process.
-func Process() component.Kind { return kind("process", openProcess) }
+func Process() component.Kind { return newKind("process", openProcess) }
 
 type processArguments struct {
 	ProcFSPath        string           `alloy:"procfs_path,attr,optional"`
@@ -40,11 +40,11 @@ func (m *processMatcher) SetToDefault() { *m = processMatcher{Name: "{{.ExeBase}
 
 // Validate reports matchers that match nothing, and wrong patterns and templates.
 func (a *processArguments) Validate() error {
-	_, err := a.groups().ToConfig()
+	_, err := a.buildMatcherRules().ToConfig()
 	return err
 }
 
-func (a *processArguments) groups() (list config.MatcherRules) {
+func (a *processArguments) buildMatcherRules() (list config.MatcherRules) {
 	for _, m := range a.Matchers {
 		list = append(list, config.MatcherGroup{Name: m.Name, CommRules: m.Comm, ExeRules: m.Exe, CmdlineRules: m.Cmdline})
 	}
@@ -56,14 +56,14 @@ func openProcess(env component.Env, a processArguments) (*source, error) {
 		env.Log.Warn("there is no block matcher, so no process is told about")
 	}
 	c, err := process.New(process.Settings{
-		ProcFS: a.ProcFSPath, Groups: a.groups(), Children: a.Children, Threads: a.Threads,
+		ProcFS: a.ProcFSPath, Groups: a.buildMatcherRules(), Children: a.Children, Threads: a.Threads,
 		Smaps: a.Smaps, Recheck: a.Recheck, RemoveEmptyGroups: a.RemoveEmptyGroups,
 	}, env.Log)
 	if err != nil {
 		return nil, err
 	}
 	return &source{
-		metrics: metrics("process_exporter", c),
+		metrics: newMetricsHandler("process_exporter", c),
 		run: func(ctx context.Context) {
 			c.Begin()
 			<-ctx.Done()

@@ -8,8 +8,8 @@ import (
 )
 
 // Processes are told about in groups, also if their name is no UTF-8.
-func TestProcessTellsAboutGroups(t *testing.T) {
-	sleep := program(t, "sleep", "coreutils")
+func TestProcessExportsGroupMetrics(t *testing.T) {
+	sleep := findProgram(t, "sleep", "coreutils")
 	dir := t.TempDir()
 	for _, name := range []string{"nap", "gr\xfc\xdfe"} {
 		path := filepath.Join(dir, name)
@@ -23,7 +23,7 @@ func TestProcessTellsAboutGroups(t *testing.T) {
 		defer cmd.Wait()
 		defer cmd.Process.Kill()
 	}
-	p := start(t, Process(), `gather_smaps = false
+	p := startExporter(t, Process(), `gather_smaps = false
 	matcher {
 		exe = ["nap"]
 	}

@@ -26,7 +26,7 @@ import (
 )
 
 // Redis is the kind prometheus.exporter.redis.
-func Redis() component.Kind { return kind("redis", openRedis) }
+func Redis() component.Kind { return newKind("redis", openRedis) }
 
 type redisArguments struct {
 	Address           string        `alloy:"redis_addr,attr"`
@@ -96,8 +96,8 @@ func (a redisArguments) FindDefects() []component.Defect {
 	return component.ListDefect(err, "redis_addr")
 }
 
-// options returns what redis_exporter is told.
-func (a *redisArguments) options() (exporter.Options, error) {
+// loadOptions returns what redis_exporter is told.
+func (a *redisArguments) loadOptions() (exporter.Options, error) {
 	o := exporter.Options{
 		User: a.User, Password: string(a.Password),
 		Namespace: a.Namespace, ConfigCommandName: a.ConfigCommand, RedisMetricsOnly: a.RedisMetricsOnly,
@@ -151,7 +151,7 @@ func (a *redisArguments) options() (exporter.Options, error) {
 }
 
 func openRedis(env component.Env, a redisArguments) (*source, error) {
-	options, err := a.options()
+	options, err := a.loadOptions()
 	if err != nil {
 		return nil, err
 	}
@@ -159,7 +159,7 @@ func openRedis(env component.Env, a redisArguments) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
-	logrusOnce() // its errors are on the page, too
+	disableLogrus() // its errors are on the page, too
 	// This exporter validates the options and loads the certificates. It never connects.
 	unconnected, err := exporter.NewRedisExporter("", options)
 	if err != nil {
@@ -177,8 +177,8 @@ func openRedis(env component.Env, a redisArguments) (*source, error) {
 		}
 	}
 	a.Password = alloytypes.Secret(options.Password) // may be from a file
-	answer := newLater()
-	return &source{instance: instance, metrics: answer, run: func(ctx context.Context) {
+	handler := newLazyHandler()
+	return &source{instance: instance, metrics: handler, run: func(ctx context.Context) {
 		r, err := relay.StartRedis(ctx, config)
 		defer r.Wait()
 		var g prometheus.Gatherer
@@ -186,17 +186,17 @@ func openRedis(env component.Env, a redisArguments) (*source, error) {
 			g, err = a.newGatherer(r, options, env.Log)
 		}
 		if err == nil && a.ExporterMetrics {
-			answer.with(countScrapes(g))
+			handler.setHandler(countScrapes(g))
 			return
 		}
-		answer.with(asked(func(context.Context) (prometheus.Gatherer, error) { return g, err }))
+		handler.setHandler(newFetchHandler(func(context.Context) (prometheus.Gatherer, error) { return g, err }))
 	}}, nil
 }
 
 // countScrapes serves the metrics of g and the number of scrapes.
 func countScrapes(g prometheus.Gatherer) http.Handler {
 	own := prometheus.NewRegistry()
-	return promhttp.InstrumentMetricHandler(own, gathered(prometheus.Gatherers{g, own}))
+	return promhttp.InstrumentMetricHandler(own, newGathererHandler(prometheus.Gatherers{g, own}))
 }
 
 // newGatherer returns an exporter that connects to the relay.
@@ -213,21 +213,21 @@ func (a *redisArguments) newGatherer(r *relay.Redis, o exporter.Options, log *sl
 	if a.RedisMetricsOnly {
 		name = ""
 	}
-	return maskLabel(newRegistry(name, redisErrors{e, log, a.Namespace + "_exporter_last_scrape_error"}), "err", *a), nil
+	return maskLabel(newRegistry(name, redisErrorLogger{e, log, a.Namespace + "_exporter_last_scrape_error"}), "err", *a), nil
 }
 
-// redisErrors logs the error that a scrape tells as a label.
-type redisErrors struct {
+// redisErrorLogger logs the error that a scrape tells as a label.
+type redisErrorLogger struct {
 	prometheus.Collector
 	log  *slog.Logger
 	name string
 }
 
-func (c redisErrors) Collect(ch chan<- prometheus.Metric) {
+func (c redisErrorLogger) Collect(ch chan<- prometheus.Metric) {
 	for m := range supervise.Iterate(c.Collector.Collect) {
-		var told dto.Metric
-		if strings.Contains(m.Desc().String(), `"`+c.name+`"`) && m.Write(&told) == nil && told.GetGauge().GetValue() != 0 {
-			c.log.Error("scrape failed", "err", cmp.Or(told.GetLabel()[0].GetValue(), "unknown"))
+		var sample dto.Metric
+		if strings.Contains(m.Desc().String(), `"`+c.name+`"`) && m.Write(&sample) == nil && sample.GetGauge().GetValue() != 0 {
+			c.log.Error("scrape failed", "err", cmp.Or(sample.GetLabel()[0].GetValue(), "unknown"))
 		}
 		ch <- m
 	}

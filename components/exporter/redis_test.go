@@ -19,7 +19,7 @@ func startRedis(t *testing.T, flags ...string) string {
 	t.Helper()
 	port := strconv.Itoa(testport.Reserve(t))
 	flags = append([]string{"--port", port, "--bind", "127.0.0.1", "--save", "", "--dir", t.TempDir()}, flags...)
-	serve(t, exec.Command(program(t, "redis-server", "redis-server"), flags...), accepts("tcp", "127.0.0.1:"+port))
+	startServer(t, exec.Command(findProgram(t, "redis-server", "redis-server"), flags...), newDialCheck("tcp", "127.0.0.1:"+port))
 	return "127.0.0.1:" + port
 }
 
@@ -27,7 +27,7 @@ func startRedis(t *testing.T, flags ...string) string {
 func runRedisCommands(t *testing.T, url string, commands ...string) (output string) {
 	t.Helper()
 	for _, command := range commands {
-		out, err := exec.Command(program(t, "redis-cli", "redis-tools"), append([]string{"-c", "-e", "-u", "redis://" + url}, strings.Fields(command)...)...).CombinedOutput()
+		out, err := exec.Command(findProgram(t, "redis-cli", "redis-tools"), append([]string{"-c", "-e", "-u", "redis://" + url}, strings.Fields(command)...)...).CombinedOutput()
 		if err != nil {
 			t.Fatalf("%s: %v: %s", command, err, out)
 		}
@@ -36,7 +36,7 @@ func runRedisCommands(t *testing.T, url string, commands ...string) (output stri
 	return output
 }
 
-func TestRedisReportsItsServer(t *testing.T) {
+func TestRedisExportsServerMetrics(t *testing.T) {
 	address := startRedis(t, "--requirepass", "hush")
 	runRedisCommands(t, "default:hush@"+address, "SET orders:1 7", "SET a,b 1", "XADD log * a 1")
 	dir := t.TempDir()
@@ -46,7 +46,7 @@ func TestRedisReportsItsServer(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	p := start(t, Redis(), `redis_addr = "`+address+`"
+	p := startExporter(t, Redis(), `redis_addr = "`+address+`"
 		redis_password_file  = "`+password+`"
 		check_keys           = ["orders:*"]
 		check_single_streams = ["log"]
@@ -95,15 +95,15 @@ func TestRedisAcceptsEachFormOfAddressAndLogin(t *testing.T) {
 		`redis_addr = "ADDRESS"`:                                                     `redis_exporter_last_scrape_error{err="NOAUTH `,
 		`redis_addr = "unix://SOCKET.none"`:                                          `redis_exporter_last_scrape_error{err="dial unix SOCKET.none`,
 	} {
-		t.Run(arguments, func(t *testing.T) { start(t, Redis(), expand(arguments)).scrape("", expand(want)) })
+		t.Run(arguments, func(t *testing.T) { startExporter(t, Redis(), expand(arguments)).scrape("", expand(want)) })
 	}
 }
 
 func TestRedisReportsWhyAReplyIsRejected(t *testing.T) {
 	server := fuzztest.StartStreamServer(t, newScript(nil, "", "HTTP/1.1 400 Bad Request\r\n"))
-	start(t, Redis(), `redis_addr = "`+server.Address+`"`).scrape("", `redis_exporter_last_scrape_error{err="a response that begins with \"HTTP/1.1`)
+	startExporter(t, Redis(), `redis_addr = "`+server.Address+`"`).scrape("", `redis_exporter_last_scrape_error{err="a response that begins with \"HTTP/1.1`)
 	silent := fuzztest.StartStreamServer(t, newScript(nil, "never", ""))
-	start(t, Redis(), `redis_addr = "`+silent.Address+"\"\nconnection_timeout = \"500ms\"").scrape("", "redis_up 0",
+	startExporter(t, Redis(), `redis_addr = "`+silent.Address+"\"\nconnection_timeout = \"500ms\"").scrape("", "redis_up 0",
 		`redis_exporter_last_scrape_error{err="read tcp `+silent.Address+`: i/o timeout"}`)
 }
 
@@ -121,7 +121,7 @@ func TestRedisReadsKeysFromAllNodesOfACluster(t *testing.T) {
 	isReady := func(node string) bool {
 		return strings.Contains(runRedisCommands(t, login+node, "CLUSTER INFO"), "cluster_state:ok")
 	}
-	for tick, timeout := time.Tick(50*time.Millisecond), time.After(patience); !isReady(a) || !isReady(b); {
+	for tick, timeout := time.Tick(50*time.Millisecond), time.After(testTimeout); !isReady(a) || !isReady(b); {
 		select {
 		case <-tick:
 		case <-timeout:
@@ -129,7 +129,7 @@ func TestRedisReadsKeysFromAllNodesOfACluster(t *testing.T) {
 		}
 	}
 	runRedisCommands(t, login+a, "SET b 1", "SET a 2") // in the slots 3300 and 15495
-	p := start(t, Redis(), `redis_addr = "`+a+`"
+	p := startExporter(t, Redis(), `redis_addr = "`+a+`"
 		redis_password    = "hush"
 		is_cluster        = true
 		check_single_keys = ["a", "b"]`)
@@ -138,21 +138,21 @@ func TestRedisReadsKeysFromAllNodesOfACluster(t *testing.T) {
 	}
 }
 
-func TestMemcachedTellsAboutServer(t *testing.T) {
-	server := program(t, "memcached", "memcached")
+func TestMemcachedExportsServerMetrics(t *testing.T) {
+	server := findProgram(t, "memcached", "memcached")
 	port := strconv.Itoa(testport.Reserve(t))
-	serve(t, exec.Command(server, "-p", port, "-l", "127.0.0.1", "-u", "nobody"), accepts("tcp", "127.0.0.1:"+port))
-	p := start(t, Memcached(), `address = "127.0.0.1:`+port+`"`)
+	startServer(t, exec.Command(server, "-p", port, "-l", "127.0.0.1", "-u", "nobody"), newDialCheck("tcp", "127.0.0.1:"+port))
+	p := startExporter(t, Memcached(), `address = "127.0.0.1:`+port+`"`)
 	if got := p.targets[0]["instance"]; got != "127.0.0.1:"+port {
 		t.Errorf("instance %q", got)
 	}
 	p.scrape("", "memcached_exporter_build_info", "memcached_up 1", "memcached_current_connections ")
 }
 
-func TestStaticTellsItsText(t *testing.T) {
-	p := start(t, Static(), `text = "# TYPE a gauge\na{b=\"c\"} 1"`)
+func TestStaticServesItsText(t *testing.T) {
+	p := startExporter(t, Static(), `text = "# TYPE a gauge\na{b=\"c\"} 1"`)
 	p.scrape("", `a{b="c"} 1`+"\n")
-	if _, err := decode(t, Static(), `text = "a b c"`); err == nil {
+	if _, err := decodeArguments(t, Static(), `text = "a b c"`); err == nil {
 		t.Error("text that is no metrics is accepted")
 	}
 }

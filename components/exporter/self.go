@@ -6,7 +6,7 @@ import (
 
 // Self is the kind prometheus.exporter.self: the collector's own metrics.
 func Self() component.Kind {
-	return kind("self", func(env component.Env, _ component.None) (*source, error) {
-		return &source{metrics: gathered(env.Gatherer)}, nil
+	return newKind("self", func(env component.Env, _ component.None) (*source, error) {
+		return &source{metrics: newGathererHandler(env.Gatherer)}, nil
 	})
 }

@@ -12,26 +12,26 @@ import (
 	"time"
 )
 
-// program returns the path of a server's program, which Debian may keep where no shell
+// findProgram returns the path of a server's program, which Debian may keep where no shell
 // looks. The test is skipped if there is none.
-func program(t *testing.T, name, debian string) string {
+func findProgram(t *testing.T, name, debianPackage string) string {
 	t.Helper()
 	if path, err := exec.LookPath(name); err == nil {
 		return path
 	}
-	places, _ := filepath.Glob("/usr/lib/postgresql/*/bin/" + name)
-	for _, path := range append(places, "/usr/sbin/"+name, "/usr/bin/"+name) {
+	candidates, _ := filepath.Glob("/usr/lib/postgresql/*/bin/" + name)
+	for _, path := range append(candidates, "/usr/sbin/"+name, "/usr/bin/"+name) {
 		if _, err := os.Stat(path); err == nil {
 			return path
 		}
 	}
-	t.Skipf("there is no %s on this machine: install %s", name, debian)
+	t.Skipf("there is no %s on this machine: install %s", name, debianPackage)
 	return ""
 }
 
-// as makes a command run as a user who is not root, to whom the folder belongs then. Some
+// dropPrivileges makes a command run as a user who is not root, to whom the folder belongs then. Some
 // servers insist on that.
-func as(t *testing.T, cmd *exec.Cmd, dir string) {
+func dropPrivileges(t *testing.T, cmd *exec.Cmd, dir string) {
 	t.Helper()
 	if os.Getuid() != 0 {
 		return
@@ -51,8 +51,8 @@ func as(t *testing.T, cmd *exec.Cmd, dir string) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}}
 }
 
-// accepts returns a function that succeeds if somebody listens at the address.
-func accepts(network, address string) func() error {
+// newDialCheck returns a function that succeeds if somebody listens at the address.
+func newDialCheck(network, address string) func() error {
 	return func() error {
 		c, err := net.Dial(network, address)
 		if err == nil {
@@ -62,31 +62,31 @@ func accepts(network, address string) func() error {
 	}
 }
 
-// serve runs a server until the test ends, and returns when it is ready.
-func serve(t *testing.T, cmd *exec.Cmd, ready func() error) {
+// startServer runs a server until the test ends, and returns when it is ready.
+func startServer(t *testing.T, cmd *exec.Cmd, ready func() error) {
 	t.Helper()
 	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
+	exited := make(chan error, 1)
+	go func() { exited <- cmd.Wait() }()
 	t.Cleanup(func() {
 		cmd.Process.Signal(syscall.SIGTERM)
 		select {
-		case <-ended:
-		case <-time.After(patience):
+		case <-exited:
+		case <-time.After(testTimeout):
 			cmd.Process.Kill()
-			<-ended
+			<-exited
 		}
 	})
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
-	timeout := time.After(patience)
+	timeout := time.After(testTimeout)
 	for {
 		select {
-		case err := <-ended:
-			ended <- err
+		case err := <-exited:
+			exited <- err
 			t.Fatalf("%s has ended: %v", cmd.Path, err)
 		case <-timeout:
 			t.Fatalf("%s does not get ready: %v", cmd.Path, ready())

@@ -18,7 +18,7 @@ import (
 )
 
 // SNMP is the kind prometheus.exporter.snmp.
-func SNMP() component.Kind { return kind("snmp", openSNMP) }
+func SNMP() component.Kind { return newKind("snmp", openSNMP) }
 
 type snmpArguments struct {
 	// Modules and auths, in snmp_exporter's format; without any it has its own. A file is
@@ -62,8 +62,8 @@ func (w *snmpWalk) SetToDefault() {
 
 // Validate reports modules and targets that cannot be.
 func (a *snmpArguments) Validate() error {
-	_, wrong := a.targets()
-	errs := []error{wrong}
+	_, targetsErr := a.buildTargets()
+	errs := []error{targetsErr}
 	if a.ConfigFile != "" && a.Config.Value != "" {
 		errs = append(errs, errors.New("config and config_file: set one of them"))
 	}
@@ -74,8 +74,8 @@ func (a *snmpArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-func (a *snmpArguments) targets() ([]target, error) {
-	list, err := listed(a.Targets, "module", "auth", "walk_params", "snmp_context")
+func (a *snmpArguments) buildTargets() ([]target, error) {
+	list, err := parseTargets(a.Targets, "module", "auth", "walk_params", "snmp_context")
 	for _, t := range list {
 		t.params["name"] = t.name
 		delete(t.labels, "target") // as in Alloy
@@ -91,8 +91,8 @@ func (a *snmpArguments) targets() ([]target, error) {
 	return list, err
 }
 
-// config returns the modules and auths that there are.
-func (a *snmpArguments) config() (*config.Config, error) {
+// loadConfig returns the modules and auths that there are.
+func (a *snmpArguments) loadConfig() (*config.Config, error) {
 	text := []byte(a.Config.Value)
 	if a.ConfigFile != "" {
 		var err error
@@ -103,18 +103,18 @@ func (a *snmpArguments) config() (*config.Config, error) {
 	if len(text) == 0 {
 		return snmp.Known(), nil
 	}
-	own := new(config.Config)
-	if err := yaml.UnmarshalStrict(text, own); err != nil {
+	custom := new(config.Config)
+	if err := yaml.UnmarshalStrict(text, custom); err != nil {
 		return nil, explainModulesError(err)
 	}
 	if a.Merge == "merge" {
-		return snmp.Merge(snmp.Known(), own), nil
+		return snmp.Merge(snmp.Known(), custom), nil
 	}
-	return own, nil
+	return custom, nil
 }
 
 func openSNMP(env component.Env, a snmpArguments) (*source, error) {
-	targets, err := a.targets()
+	targets, err := a.buildTargets()
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +125,7 @@ func openSNMP(env component.Env, a snmpArguments) (*source, error) {
 		}
 	}
 	delete(e.Walks, "")
-	if e.Config, err = a.config(); err != nil {
+	if e.Config, err = a.loadConfig(); err != nil {
 		return nil, err
 	}
 	for _, t := range targets {

@@ -14,7 +14,7 @@ import (
 )
 
 // Squid is the kind prometheus.exporter.squid.
-func Squid() component.Kind { return kind("squid", openSquid) }
+func Squid() component.Kind { return newKind("squid", openSquid) }
 
 type squidArguments struct {
 	Address  string            `alloy:"address,attr"`
@@ -24,14 +24,14 @@ type squidArguments struct {
 
 // Validate reports an address that is none.
 func (a *squidArguments) Validate() error {
-	_, _, err := a.hostAndPort()
+	_, _, err := a.parseAddress()
 	return err
 }
 
-func (a *squidArguments) hostAndPort() (string, int, error) {
+func (a *squidArguments) parseAddress() (string, int, error) {
 	host, port, err := net.SplitHostPort(a.Address)
-	n, wrong := strconv.ParseUint(port, 10, 16)
-	if err != nil || wrong != nil || host == "" {
+	n, portErr := strconv.ParseUint(port, 10, 16)
+	if err != nil || portErr != nil || host == "" {
 		return "", 0, fmt.Errorf("address must be HOST:PORT, not %q", a.Address)
 	}
 	return host, int(n), nil
@@ -41,11 +41,11 @@ func (a *squidArguments) hostAndPort() (string, int, error) {
 var enableSquidServiceTimes = sync.OnceFunc(func() { collector.ExtractServiceTimes = true })
 
 func openSquid(_ component.Env, a squidArguments) (*source, error) {
-	host, port, err := a.hostAndPort()
+	host, port, err := a.parseAddress()
 	if err != nil {
 		return nil, err
 	}
 	enableSquidServiceTimes()
 	e := collector.New(&collector.CollectorConfig{Hostname: host, Port: port, Login: a.Username, Password: string(a.Password)})
-	return &source{instance: a.Address, metrics: metrics("squid_exporter", e, version.NewCollector("squid"))}, nil
+	return &source{instance: a.Address, metrics: newMetricsHandler("squid_exporter", e, version.NewCollector("squid"))}, nil
 }

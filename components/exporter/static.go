@@ -12,7 +12,7 @@ import (
 )
 
 // Static is the kind prometheus.exporter.static: metrics as the configuration has them.
-func Static() component.Kind { return kind("static", openStatic).At(component.Experimental) }
+func Static() component.Kind { return newKind("static", openStatic).At(component.Experimental) }
 
 type staticArguments struct {
 	Text string `alloy:"text,attr"` // in Prometheus' text format
@@ -21,18 +21,18 @@ type staticArguments struct {
 // Validate reports text that is no metrics.
 func (a *staticArguments) Validate() error {
 	p := expfmt.NewTextParser(model.UTF8Validation)
-	if _, err := p.TextToMetricFamilies(strings.NewReader(a.page())); err != nil {
+	if _, err := p.TextToMetricFamilies(strings.NewReader(a.responseBody())); err != nil {
 		return fmt.Errorf("text: %w", err)
 	}
 	return nil
 }
 
-// page returns the text with a newline at its end, as the format has it.
-func (a *staticArguments) page() string { return strings.TrimSuffix(a.Text, "\n") + "\n" }
+// responseBody returns the text with a newline at its end, as the format has it.
+func (a *staticArguments) responseBody() string { return strings.TrimSuffix(a.Text, "\n") + "\n" }
 
 func openStatic(env component.Env, a staticArguments) (*source, error) {
 	return &source{instance: env.ID, metrics: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", string(expfmt.NewFormat(expfmt.TypeTextPlain)))
-		_, _ = w.Write([]byte(a.page()))
+		_, _ = w.Write([]byte(a.responseBody()))
 	})}, nil
 }

@@ -82,7 +82,7 @@ func (a *statsdArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-func (a *statsdArguments) settings() (statsd.Settings, error) {
+func (a *statsdArguments) loadSettings() (statsd.Settings, error) {
 	s := statsd.Settings{
 		ReadBuffer: a.ReadBuffer, Queue: a.QueueSize, CacheSize: a.CacheSize, CacheByUse: a.CacheType == "lru",
 		DogStatsD: a.DogStatsD, InfluxDB: a.InfluxDB, Librato: a.Librato, SignalFX: a.SignalFX,
@@ -110,19 +110,19 @@ func (a *statsdArguments) settings() (statsd.Settings, error) {
 
 // A statsdExporter has one receiver for all of its arguments.
 type statsdExporter struct {
-	receiver *statsd.Receiver
-	about    *prometheus.Registry
-	memory   *memory.Account
+	receiver  *statsd.Receiver
+	buildInfo *prometheus.Registry
+	memory    *memory.Account
 }
 
 func newStatsd(env component.Env, a statsdArguments) (component.Instance[statsdArguments], error) {
-	e := &statsdExporter{receiver: statsd.New(env.Log), about: prometheus.NewRegistry(), memory: env.Memory}
+	e := &statsdExporter{receiver: statsd.New(env.Log), buildInfo: prometheus.NewRegistry(), memory: env.Memory}
 	e.receiver.Ledger = env.Flow.Ledger()
-	e.about.MustRegister(version.NewCollector("statsd_exporter"))
+	e.buildInfo.MustRegister(version.NewCollector("statsd_exporter"))
 	if err := e.Update(a); err != nil {
 		return nil, err
 	}
-	export(env, "statsd", env.ID, nil)
+	exportTargets(env, "statsd", env.ID, nil)
 	return e, nil
 }
 
@@ -137,7 +137,7 @@ func (e *statsdExporter) Run(ctx context.Context) error {
 
 // Update goes on with other settings.
 func (e *statsdExporter) Update(a statsdArguments) error {
-	s, err := a.settings()
+	s, err := a.loadSettings()
 	if err != nil {
 		return err
 	}
@@ -157,6 +157,6 @@ func (e *statsdExporter) Health() component.Health {
 // Handler answers under /metrics.
 func (e *statsdExporter) Handler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("/metrics", gathered(prometheus.Gatherers{e.about, e.receiver}))
+	mux.Handle("/metrics", newGathererHandler(prometheus.Gatherers{e.buildInfo, e.receiver}))
 	return mux
 }

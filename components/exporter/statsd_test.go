@@ -14,12 +14,12 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// await asks for the page until a line of it begins so. Each look costs a millisecond.
-func (p *part) await(line string) {
+// waitForLine asks for the page until a line of it begins so. Each look costs a millisecond.
+func (p *testExporter) waitForLine(line string) {
 	p.t.Helper()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(testTimeout)
 	for range tick.C {
 		page := "\n" + p.get("").Body.String()
 		if strings.Contains(page, "\n"+line) {
@@ -31,12 +31,12 @@ func (p *part) await(line string) {
 	}
 }
 
-// dial connects to a server that may not listen yet.
-func dial(t *testing.T, network, address string) net.Conn {
+// dialWithRetry connects to a server that may not listen yet.
+func dialWithRetry(t *testing.T, network, address string) net.Conn {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for deadline := time.Now().Add(patience); ; <-tick.C {
+	for deadline := time.Now().Add(testTimeout); ; <-tick.C {
 		c, err := net.Dial(network, address)
 		if err == nil {
 			t.Cleanup(func() { c.Close() })
@@ -49,7 +49,7 @@ func dial(t *testing.T, network, address string) net.Conn {
 }
 
 // A hundred reloads while lines arrive lose none of them, over any socket.
-func TestStatsdLosesNothingAtReloads(t *testing.T) {
+func TestStatsdLosesNoLinesDuringReloads(t *testing.T) {
 	port, dir := strconv.Itoa(testport.Reserve(t)), t.TempDir()
 	mapping, socket := filepath.Join(dir, "mapping.yaml"), filepath.Join(dir, "s")
 	if err := os.WriteFile(mapping, []byte("mappings:\n- match: web.*.hits\n  name: hits\n  labels: {site: $1}\n"), 0o644); err != nil {
@@ -59,11 +59,11 @@ func TestStatsdLosesNothingAtReloads(t *testing.T) {
 		return fmt.Sprintf("listen_udp = \"127.0.0.1:%s\"\nlisten_tcp = \"127.0.0.1:%[1]s\"\nlisten_unixgram = %q\nmapping_config_path = %q\ncache_size = %d",
 			port, socket, mapping, i%3)
 	}
-	p := start(t, Statsd(), arguments(0))
+	p := startExporter(t, Statsd(), arguments(0))
 	if got := p.targets[0]["instance"]; got != "prometheus.exporter.statsd.a" {
 		t.Errorf("instance %q", got)
 	}
-	conns := []net.Conn{dial(t, "tcp", "127.0.0.1:"+port), dial(t, "unixgram", socket), dial(t, "udp", "127.0.0.1:"+port)}
+	conns := []net.Conn{dialWithRetry(t, "tcp", "127.0.0.1:"+port), dialWithRetry(t, "unixgram", socket), dialWithRetry(t, "udp", "127.0.0.1:"+port)}
 	sent := 0
 	send := func() {
 		for _, c := range conns {
@@ -77,22 +77,22 @@ func TestStatsdLosesNothingAtReloads(t *testing.T) {
 		send()
 		p.update(arguments(i))
 		send()
-		p.await(fmt.Sprintf("hits{site=%q} %d\n", "a", sent))
+		p.waitForLine(fmt.Sprintf("hits{site=%q} %d\n", "a", sent))
 	}
 	p.scrape("", "statsd_exporter_build_info", fmt.Sprintf("statsd_exporter_lines_total %d", sent))
 }
 
 // A port that is taken is tried until it is free, and another one can replace it.
 func TestStatsdWaitsForItsPort(t *testing.T) {
-	taken, err := net.ListenPacket("udp", "127.0.0.1:0")
+	occupied, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	address := taken.LocalAddr().String()
-	p := start(t, Statsd(), fmt.Sprintf("listen_udp = %q\nlisten_tcp = \"\"", address))
+	address := occupied.LocalAddr().String()
+	p := startExporter(t, Statsd(), fmt.Sprintf("listen_udp = %q\nlisten_tcp = \"\"", address))
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for deadline := time.Now().Add(patience); ; <-tick.C {
+	for deadline := time.Now().Add(testTimeout); ; <-tick.C {
 		if h, _ := p.Health(); h.State == component.Unhealthy && strings.Contains(h.Message, address) {
 			break
 		}
@@ -100,8 +100,8 @@ func TestStatsdWaitsForItsPort(t *testing.T) {
 			t.Fatal("nobody says that the port is taken")
 		}
 	}
-	taken.Close()
-	for deadline := time.Now().Add(patience); ; <-tick.C {
+	occupied.Close()
+	for deadline := time.Now().Add(testTimeout); ; <-tick.C {
 		if h, _ := p.Health(); h.State == component.Healthy {
 			break
 		}
@@ -109,11 +109,11 @@ func TestStatsdWaitsForItsPort(t *testing.T) {
 			t.Fatal("the port is never listened at")
 		}
 	}
-	c := dial(t, "udp", address)
+	c := dialWithRetry(t, "udp", address)
 	if _, err := c.Write([]byte("a:1|c|#team:x\nb:2|g\r\n")); err != nil {
 		t.Fatal(err)
 	}
-	p.await(`a{team="x"} 1`)
+	p.waitForLine(`a{team="x"} 1`)
 	p.scrape("", "b 2")
 }
 
@@ -125,11 +125,11 @@ func TestStatsdRelaysLines(t *testing.T) {
 	}
 	defer next.Close()
 	port := strconv.Itoa(testport.Reserve(t))
-	start(t, Statsd(), fmt.Sprintf("listen_udp = \"\"\nlisten_tcp = \"127.0.0.1:%s\"\nrelay_addr = %q", port, next.LocalAddr()))
-	if _, err := dial(t, "tcp", "127.0.0.1:"+port).Write([]byte("a:1|c\nb:2|g\n")); err != nil {
+	startExporter(t, Statsd(), fmt.Sprintf("listen_udp = \"\"\nlisten_tcp = \"127.0.0.1:%s\"\nrelay_addr = %q", port, next.LocalAddr()))
+	if _, err := dialWithRetry(t, "tcp", "127.0.0.1:"+port).Write([]byte("a:1|c\nb:2|g\n")); err != nil {
 		t.Fatal(err)
 	}
-	if err := next.SetReadDeadline(time.Now().Add(patience)); err != nil {
+	if err := next.SetReadDeadline(time.Now().Add(testTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	got, buf := "", make([]byte, 100)
@@ -143,18 +143,18 @@ func TestStatsdRelaysLines(t *testing.T) {
 
 func TestStatsdCountsPacketsAndErrorsByTransport(t *testing.T) {
 	socket, address := filepath.Join(t.TempDir(), "s"), "127.0.0.1:"+strconv.Itoa(testport.Reserve(t))
-	p := start(t, Statsd(), fmt.Sprintf("listen_udp = \"\"\nlisten_tcp = %q\nlisten_unixgram = %q", address, socket))
-	fmt.Fprint(dial(t, "unixgram", socket), "a:1|c")
-	p.await("a 1")
+	p := startExporter(t, Statsd(), fmt.Sprintf("listen_udp = \"\"\nlisten_tcp = %q\nlisten_unixgram = %q", address, socket))
+	fmt.Fprint(dialWithRetry(t, "unixgram", socket), "a:1|c")
+	p.waitForLine("a 1")
 	p.scrape("", "statsd_exporter_unixgram_packets_total 1", "statsd_exporter_udp_packets_total 0", "statsd_exporter_tcp_connection_errors_total 0",
 		"statsd_exporter_udp_packet_drops_total 0", "statsd_exporter_event_queue_flushed_total 1")
 
-	c := dial(t, "tcp", address).(*net.TCPConn)
+	c := dialWithRetry(t, "tcp", address).(*net.TCPConn)
 	fmt.Fprintln(c, "b:1|c")
-	p.await("b 1")
+	p.waitForLine("b 1")
 	if err := c.SetLinger(0); err != nil { // Close then resets the connection
 		t.Fatal(err)
 	}
 	c.Close()
-	p.await("statsd_exporter_tcp_connection_errors_total 1")
+	p.waitForLine("statsd_exporter_tcp_connection_errors_total 1")
 }

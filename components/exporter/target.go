@@ -22,9 +22,9 @@ type target struct {
 	params map[string]string // of the request; empty ones are left out
 }
 
-// export exports the targets of an exporter, which is one if list is nil: this process, at
+// exportTargets exports the targets of an exporter, which is one if list is nil: this process, at
 // the address that only its own components can dial.
-func export(env component.Env, name, instance string, list []target) {
+func exportTargets(env component.Env, name, instance string, list []target) {
 	common := map[string]string{
 		"__address__":           env.MemoryAddr,
 		"__scheme__":            "http",
@@ -32,7 +32,7 @@ func export(env component.Env, name, instance string, list []target) {
 		"__meta_component_name": "prometheus.exporter." + name,
 		"__meta_component_id":   env.ID,
 		"job":                   "integrations/" + name,
-		"instance":              hideCredentials(cmp.Or(instance, host())),
+		"instance":              hideCredentials(cmp.Or(instance, getHostname())),
 	}
 	if list == nil {
 		env.Export(Exports{Targets: []args.Target{args.FromMap(common)}})
@@ -54,33 +54,33 @@ func export(env component.Env, name, instance string, list []target) {
 	env.Export(Exports{Targets: out})
 }
 
-// host is the name of this machine as exporters tell it.
-func host() string {
+// getHostname is the name of this machine as exporters tell it.
+func getHostname() string {
 	name, _ := os.Hostname()
 	return cmp.Or(os.Getenv("HOSTNAME"), name, "unknown")
 }
 
-// listed returns the targets of an argument targets, whose labels say what to ask them
+// parseTargets returns the targets of an argument targets, whose labels say what to ask them
 // for. Labels that no parameter is made of stay labels.
-func listed(list []args.Target, params ...string) ([]target, error) {
+func parseTargets(list []args.Target, params ...string) ([]target, error) {
 	out := []target{}
 	for i, labels := range list {
 		rest := labels.Target.Map()
-		take := func(name string) string {
+		popLabel := func(name string) string {
 			value := rest[name]
 			delete(rest, name)
 			return value
 		}
-		t := target{name: take("name"), labels: rest, params: map[string]string{}}
-		found := take("__address__")
-		if t.params["target"] = take("address"); t.params["target"] == "" {
-			t.params["target"] = found
+		t := target{name: popLabel("name"), labels: rest, params: map[string]string{}}
+		discoveredAddress := popLabel("__address__")
+		if t.params["target"] = popLabel("address"); t.params["target"] == "" {
+			t.params["target"] = discoveredAddress
 		}
 		if t.name == "" || t.params["target"] == "" {
 			return nil, fmt.Errorf("targets[%d] needs the labels name and address", i)
 		}
 		for _, name := range params {
-			t.params[name] = take(name)
+			t.params[name] = popLabel(name)
 		}
 		out = append(out, t)
 	}

@@ -45,7 +45,7 @@ func writeCertificate(t *testing.T) (path string) {
 	if err := os.WriteFile(path, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	as(t, new(exec.Cmd), path)
+	dropPrivileges(t, new(exec.Cmd), path)
 	return path
 }
 
@@ -163,18 +163,18 @@ func TestRedisWorksWithClientCertificates(t *testing.T) {
 	certificate, port := writeCertificate(t), strconv.Itoa(testport.Reserve(t))
 	startRedis(t, "--tls-port", port, "--tls-cert-file", certificate, "--tls-key-file", certificate, "--tls-ca-cert-file", certificate)
 	client := fmt.Sprintf("redis_addr = \"rediss://127.0.0.1:%s\"\ntls_client_cert_file = %q\ntls_client_key_file = %[2]q\n", port, certificate)
-	start(t, Redis(), client+fmt.Sprintf("tls_ca_cert_file = %q", certificate)).scrape("", "redis_up 1")
-	start(t, Redis(), client).scrape("", "redis_up 0", `redis_exporter_last_scrape_error{err="tls: failed to verify certificate`)
+	startExporter(t, Redis(), client+fmt.Sprintf("tls_ca_cert_file = %q", certificate)).scrape("", "redis_up 1")
+	startExporter(t, Redis(), client).scrape("", "redis_up 0", `redis_exporter_last_scrape_error{err="tls: failed to verify certificate`)
 }
 
 func TestMemcachedWorksWithTLS(t *testing.T) {
 	t.Parallel()
 	certificate, port := writeCertificate(t), strconv.Itoa(testport.Reserve(t))
-	serve(t, exec.Command(program(t, "memcached", "memcached"), "-p", port, "-l", "127.0.0.1", "-u", "nobody",
-		"-Z", "-o", "ssl_chain_cert="+certificate+",ssl_key="+certificate), accepts("tcp", "127.0.0.1:"+port))
+	startServer(t, exec.Command(findProgram(t, "memcached", "memcached"), "-p", port, "-l", "127.0.0.1", "-u", "nobody",
+		"-Z", "-o", "ssl_chain_cert="+certificate+",ssl_key="+certificate), newDialCheck("tcp", "127.0.0.1:"+port))
 	arguments := "address = \"127.0.0.1:" + port + "\"\ntimeout = \"30s\"\ntls_config { ca_file = %q }"
-	start(t, Memcached(), fmt.Sprintf(arguments, certificate)).scrape("", "memcached_up 1")
-	start(t, Memcached(), fmt.Sprintf(arguments, writeCertificate(t))).scrape("", "memcached_up 0")
+	startExporter(t, Memcached(), fmt.Sprintf(arguments, certificate)).scrape("", "memcached_up 1")
+	startExporter(t, Memcached(), fmt.Sprintf(arguments, writeCertificate(t))).scrape("", "memcached_up 0")
 }
 
 // queryText returns the only value in the result of a query, or the text of the error.

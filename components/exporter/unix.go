@@ -25,45 +25,45 @@ func Unix() component.Kind {
 	return component.Of[unixArguments, Exports]("prometheus.exporter.unix", newUnix)
 }
 
-// A unix serves what node_exporter knows about the machine as a target. It has
+// A unixExporter serves what node_exporter knows about the machine as a target. It has
 // a collector textfile of its own, which takes files as people save them.
-type unix struct {
+type unixExporter struct {
 	component.Condition // of the text files at the last scrape
 
-	env    component.Env
-	own    *prometheus.Registry // metrics about the exporter
-	source atomic.Pointer[unixSource]
-	odd    sync.Map // text files that were logged because node_exporter would refuse them
+	env         component.Env
+	selfMetrics *prometheus.Registry // metrics about the exporter
+	source      atomic.Pointer[unixSource]
+	loggedFiles sync.Map // text files that were logged because node_exporter would refuse them
 }
 
 // A unixSource is what there is to serve.
 type unixSource struct {
-	node  *node.Node
-	files textfile.Directory // "": none
-	about bool               // whether scrapes of the exporter are counted
+	node         *node.Node
+	files        textfile.Directory // "": none
+	countScrapes bool               // whether scrapes of the exporter are counted
 }
 
 func newUnix(env component.Env, a unixArguments) (component.Instance[unixArguments], error) {
-	e := &unix{env: env, own: prometheus.NewRegistry()}
-	e.own.MustRegister(version.NewCollector("node_exporter"))
+	e := &unixExporter{env: env, selfMetrics: prometheus.NewRegistry()}
+	e.selfMetrics.MustRegister(version.NewCollector("node_exporter"))
 	e.Set(component.Healthy, "started")
 	if err := e.Update(a); err != nil {
 		return nil, err
 	}
-	export(env, "unix", "", nil)
+	exportTargets(env, "unix", "", nil)
 	return e, nil
 }
 
 // Run has nothing to do: everything is read when it is asked for.
-func (e *unix) Run(ctx context.Context) error {
+func (e *unixExporter) Run(ctx context.Context) error {
 	<-ctx.Done()
 	return nil
 }
 
 // Update serves with other settings from now on.
-func (e *unix) Update(a unixArguments) error {
-	s := a.settings()
-	next := &unixSource{about: a.IncludeExporterMetrics}
+func (e *unixExporter) Update(a unixArguments) error {
+	s := a.buildSettings()
+	next := &unixSource{countScrapes: a.IncludeExporterMetrics}
 	if i := slices.Index(s.Collectors, "textfile"); i >= 0 && a.Textfile.Directory != "" {
 		next.files = textfile.Directory(a.Textfile.Directory)
 		s.Collectors = slices.Delete(s.Collectors, i, i+1)
@@ -73,58 +73,58 @@ func (e *unix) Update(a unixArguments) error {
 		return err
 	}
 	e.source.Store(next)
-	e.warn(a)
+	e.warnAboutArguments(a)
 	return nil
 }
 
-// warn logs what has no effect, or not the one that was meant.
-func (e *unix) warn(a unixArguments) {
-	on := a.collectors()
+// warnAboutArguments logs what has no effect, or not the one that was meant.
+func (e *unixExporter) warnAboutArguments(a unixArguments) {
+	enabled := a.listCollectors()
 	for _, name := range slices.Concat(a.Collectors.Set, a.Collectors.Enable, a.Collectors.Disable) {
 		if !node.Has(name) {
 			e.env.Log.Warn("there is no such collector on this system", "collector", name)
 		}
 	}
-	var normal unixArguments
-	normal.SetToDefault()
-	now, before := reflect.ValueOf(a), reflect.ValueOf(normal)
-	for i := range now.NumField() {
-		name := now.Type().Field(i).Tag.Get("collector")
-		if name != "" && !slices.Contains(on, name) && !reflect.DeepEqual(now.Field(i).Interface(), before.Field(i).Interface()) {
+	var defaults unixArguments
+	defaults.SetToDefault()
+	actualFields, defaultFields := reflect.ValueOf(a), reflect.ValueOf(defaults)
+	for i := range actualFields.NumField() {
+		name := actualFields.Type().Field(i).Tag.Get("collector")
+		if name != "" && !slices.Contains(enabled, name) && !reflect.DeepEqual(actualFields.Field(i).Interface(), defaultFields.Field(i).Interface()) {
 			e.env.Log.Warn("settings have no effect: the collector is off; add it to enable_collectors", "collector", name)
 		}
 	}
-	if a.ProcFSPath != normal.ProcFSPath && a.RootFSPath == normal.RootFSPath && slices.Contains(on, "filesystem") {
+	if a.ProcFSPath != defaults.ProcFSPath && a.RootFSPath == defaults.RootFSPath && slices.Contains(enabled, "filesystem") {
 		e.env.Log.Warn("procfs_path is set and rootfs_path is not: the host's file systems are looked for in this container")
 	}
 }
 
 // Handler answers under /metrics.
-func (e *unix) Handler() http.Handler {
+func (e *unixExporter) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/metrics", func(w http.ResponseWriter, r *http.Request) {
 		source := e.source.Load()
 		machine := prometheus.NewRegistry()
-		machine.MustRegister(guardedCollector{source.node.Within(timeToAnswer(r) * 4 / 5)})
-		all := prometheus.Gatherers{e.own, machine}
+		machine.MustRegister(guardedCollector{source.node.Within(parseScrapeTimeout(r) * 4 / 5)})
+		all := prometheus.Gatherers{e.selfMetrics, machine}
 		if source.files != "" {
-			all = append(all, prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) { return e.read(source.files) }))
+			all = append(all, prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) { return e.readTextFiles(source.files) }))
 		}
-		h := promhttp.HandlerFor(reportPanics(r.Context(), all), promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, Registry: e.own})
-		if source.about {
-			h = promhttp.InstrumentMetricHandler(e.own, h)
+		h := promhttp.HandlerFor(reportPanics(r.Context(), all), promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, Registry: e.selfMetrics})
+		if source.countScrapes {
+			h = promhttp.InstrumentMetricHandler(e.selfMetrics, h)
 		}
 		h.ServeHTTP(w, r)
 	})
 	return mux
 }
 
-// read returns what is in the text files, and logs what is wrong with them, once.
-func (e *unix) read(files textfile.Directory) ([]*dto.MetricFamily, error) {
-	began := time.Now()
-	families, err := files.Gather(func(file, why string) {
-		if _, told := e.odd.LoadOrStore(file, why); !told {
-			e.env.Log.Info("read a file that node_exporter would refuse", "file", file, "because", why)
+// readTextFiles returns what is in the text files, and logs what is wrong with them, once.
+func (e *unixExporter) readTextFiles(files textfile.Directory) ([]*dto.MetricFamily, error) {
+	started := time.Now()
+	families, err := files.Gather(func(file, reason string) {
+		if _, logged := e.loggedFiles.LoadOrStore(file, reason); !logged {
+			e.env.Log.Info("read a file that node_exporter would refuse", "file", file, "because", reason)
 		}
 	})
 	switch {
@@ -133,8 +133,8 @@ func (e *unix) read(files textfile.Directory) ([]*dto.MetricFamily, error) {
 	case e.Fail(fmt.Errorf("some metrics are left out: %w", err)):
 		e.env.Log.Warn("some metrics are left out", "err", err)
 	}
-	how := prometheus.NewRegistry()
-	how.MustRegister(node.Took{Name: "textfile", Duration: time.Since(began), Failed: err != nil})
-	more, err := how.Gather()
-	return append(families, more...), err
+	stats := prometheus.NewRegistry()
+	stats.MustRegister(node.Took{Name: "textfile", Duration: time.Since(started), Failed: err != nil})
+	statsFamilies, err := stats.Gather()
+	return append(families, statsFamilies...), err
 }

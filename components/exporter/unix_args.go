@@ -122,9 +122,9 @@ type unixArguments struct {
 	} `alloy:"vmstat,block,optional" collector:"vmstat"`
 }
 
-// onByDefault are the collectors that run unless set_collectors names others. Alloy's fork of
+// unixOnByDefault are the collectors that run unless set_collectors names others. Alloy's fork of
 // node_exporter enables processes, although its documentation does not say so.
-const onByDefault = "arp bcache bonding btrfs conntrack cpu cpufreq diskstats dmi edac entropy fibrechannel" +
+const unixOnByDefault = "arp bcache bonding btrfs conntrack cpu cpufreq diskstats dmi edac entropy fibrechannel" +
 	" filefd filesystem hwmon infiniband ipvs loadavg mdadm meminfo netclass netdev netstat nfs nfsd nvme os" +
 	" powersupplyclass pressure processes rapl schedstat selinux sockstat softnet stat tapestats textfile thermal_zone" +
 	" time timex udp_queues uname vmstat watchdog xfs zfs"
@@ -157,7 +157,7 @@ func (a *unixArguments) SetToDefault() {
 // Validate reports patterns that are none, and pairs of which only one may be set.
 func (a *unixArguments) Validate() error {
 	var errs []error
-	a.flags(func(block, name string, v reflect.Value) {
+	a.forEachFlag(func(block, name string, v reflect.Value) {
 		if v.Kind() != reflect.String || !strings.HasSuffix(name, "clude") && !strings.HasPrefix(name, "ignored_") && name != "fields" {
 			return
 		}
@@ -187,9 +187,9 @@ func (a unixArguments) FindDefects() []component.Defect {
 	return nil
 }
 
-// flags calls f with each argument that is a flag of node_exporter, or a part of one.
-func (a *unixArguments) flags(f func(block, name string, v reflect.Value)) {
-	each(reflect.ValueOf(a).Elem(), "", func(block string, field reflect.StructField, v reflect.Value) {
+// forEachFlag calls f with each argument that is a flag of node_exporter, or a part of one.
+func (a *unixArguments) forEachFlag(f func(block, name string, v reflect.Value)) {
+	forEachField(reflect.ValueOf(a).Elem(), "", func(block string, field reflect.StructField, v reflect.Value) {
 		if field.Tag.Get("flag") != "" {
 			name, _, _ := strings.Cut(field.Tag.Get("alloy"), ",")
 			f(block, name, v)
@@ -197,9 +197,9 @@ func (a *unixArguments) flags(f func(block, name string, v reflect.Value)) {
 	})
 }
 
-// settings returns what the engine is to do.
-func (a *unixArguments) settings() node.Settings {
-	s := node.Settings{Collectors: a.collectors(), Flags: flagsOf(reflect.ValueOf(*a))}
+// buildSettings returns what the engine is to do.
+func (a *unixArguments) buildSettings() node.Settings {
+	s := node.Settings{Collectors: a.listCollectors(), Flags: extractFlags(reflect.ValueOf(*a))}
 	s.Flags["collector.netdev.netlink"] = []string{"false"}
 	if a.Disk.DeviceInclude != "" {
 		s.Flags["collector.diskstats.device-exclude"] = []string{""}
@@ -207,5 +207,5 @@ func (a *unixArguments) settings() node.Settings {
 	return s
 }
 
-// collectors returns the names of those that are to run.
-func (a *unixArguments) collectors() []string { return a.Collectors.on(onByDefault) }
+// listCollectors returns the names of those that are to run.
+func (a *unixArguments) listCollectors() []string { return a.Collectors.listEnabled(unixOnByDefault) }

@@ -26,21 +26,21 @@ var notInUnix = []string{
 
 // The metrics of this machine have the names, types and labels that Debian's node_exporter
 // gives them. Newer metrics and labels are more.
-func TestUnixTellsWhatNodeExporterTells(t *testing.T) {
-	server, address := program(t, "prometheus-node-exporter", "prometheus-node-exporter"), "127.0.0.1:"+strconv.Itoa(testport.Reserve(t))
+func TestUnixMatchesNodeExporter(t *testing.T) {
+	server, address := findProgram(t, "prometheus-node-exporter", "prometheus-node-exporter"), "127.0.0.1:"+strconv.Itoa(testport.Reserve(t))
 	var a unixArguments
 	a.SetToDefault()
-	flags := a.settings().Flags
+	flags := a.buildSettings().Flags
 	// Debian leaves out more file systems and interfaces than others.
-	serve(t, exec.Command(server, "--web.listen-address="+address, "--no-collector.systemd", "--collector.netdev.device-exclude=",
+	startServer(t, exec.Command(server, "--web.listen-address="+address, "--no-collector.systemd", "--collector.netdev.device-exclude=",
 		"--collector.filesystem.mount-points-exclude="+flags["collector.filesystem.mount-points-exclude"][0],
-		"--collector.filesystem.fs-types-exclude="+flags["collector.filesystem.fs-types-exclude"][0]), accepts("tcp", address))
+		"--collector.filesystem.fs-types-exclude="+flags["collector.filesystem.fs-types-exclude"][0]), newDialCheck("tcp", address))
 
 	// Other tests make interfaces and mounts meanwhile: what counts is there before and after.
-	p := start(t, Unix(), "")
-	before := read(t, strings.NewReader(p.scrape("")))
-	first, second := fetch(t, address), read(t, strings.NewReader(p.scrape("")))
-	last := fetch(t, address)
+	p := startExporter(t, Unix(), "")
+	before := parseFamilies(t, strings.NewReader(p.scrape("")))
+	first, second := fetchFamilies(t, address), parseFamilies(t, strings.NewReader(p.scrape("")))
+	last := fetchFamilies(t, address)
 	for name, theirs := range first {
 		if slices.ContainsFunc(notInUnix, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) || last[name] == nil {
 			continue
@@ -53,32 +53,32 @@ func TestUnixTellsWhatNodeExporterTells(t *testing.T) {
 		if name == "node_exporter_build_info" {
 			continue
 		}
-		labels := labelsOf(theirs)
-		have, want := seriesOf(ours, labels), seriesOf(theirs, labels)
+		labels := collectLabelNames(theirs)
+		have, want := collectSeries(ours, labels), collectSeries(theirs, labels)
 		for s := range want {
-			if !have[s] && seriesOf(last[name], labels)[s] {
+			if !have[s] && collectSeries(last[name], labels)[s] {
 				t.Errorf("no %s%s", name, s)
 			}
 		}
 		for s := range have {
-			if !want[s] && seriesOf(before[name], labels)[s] && !strings.HasPrefix(name, "node_scrape_collector_") {
+			if !want[s] && collectSeries(before[name], labels)[s] && !strings.HasPrefix(name, "node_scrape_collector_") {
 				t.Errorf("only divvy has %s%s", name, s)
 			}
 		}
 	}
 }
 
-func fetch(t *testing.T, address string) map[string]*dto.MetricFamily {
+func fetchFamilies(t *testing.T, address string) map[string]*dto.MetricFamily {
 	t.Helper()
-	answer, err := http.Get("http://" + address + "/metrics")
+	response, err := http.Get("http://" + address + "/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer answer.Body.Close()
-	return read(t, answer.Body)
+	defer response.Body.Close()
+	return parseFamilies(t, response.Body)
 }
 
-func read(t *testing.T, page io.Reader) map[string]*dto.MetricFamily {
+func parseFamilies(t *testing.T, page io.Reader) map[string]*dto.MetricFamily {
 	t.Helper()
 	parser := expfmt.NewTextParser(model.UTF8Validation)
 	families, err := parser.TextToMetricFamilies(page)
@@ -88,7 +88,7 @@ func read(t *testing.T, page io.Reader) map[string]*dto.MetricFamily {
 	return families
 }
 
-func labelsOf(f *dto.MetricFamily) map[string]bool {
+func collectLabelNames(f *dto.MetricFamily) map[string]bool {
 	out := map[string]bool{}
 	for _, m := range f.GetMetric() {
 		for _, l := range m.GetLabel() {
@@ -98,8 +98,8 @@ func labelsOf(f *dto.MetricFamily) map[string]bool {
 	return out
 }
 
-// seriesOf returns the series of a metric with these labels alone.
-func seriesOf(f *dto.MetricFamily, labels map[string]bool) map[string]bool {
+// collectSeries returns the series of a metric with these labels alone.
+func collectSeries(f *dto.MetricFamily, labels map[string]bool) map[string]bool {
 	out := map[string]bool{}
 	for _, m := range f.GetMetric() {
 		var text []string

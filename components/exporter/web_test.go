@@ -14,8 +14,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/testport"
 )
 
-// write writes a file of settings into a new folder.
-func write(t *testing.T, text string) (dir, file string) {
+// writeConfigFile writes a file of settings into a new folder.
+func writeConfigFile(t *testing.T, text string) (dir, file string) {
 	t.Helper()
 	dir = t.TempDir()
 	file = filepath.Join(dir, "conf")
@@ -25,9 +25,9 @@ func write(t *testing.T, text string) (dir, file string) {
 	return dir, file
 }
 
-func TestApacheTellsAboutServer(t *testing.T) {
-	server, port := program(t, "apache2", "apache2-bin"), strconv.Itoa(testport.Reserve(t))
-	_, file := write(t, `
+func TestApacheExportsServerMetrics(t *testing.T) {
+	server, port := findProgram(t, "apache2", "apache2-bin"), strconv.Itoa(testport.Reserve(t))
+	_, file := writeConfigFile(t, `
 ServerName here
 Listen 127.0.0.1:`+port+`
 PidFile DIR/pid
@@ -43,30 +43,30 @@ ExtendedStatus On
 SetHandler server-status
 </Location>
 `)
-	serve(t, exec.Command(server, "-D", "FOREGROUND", "-f", file), accepts("tcp", "127.0.0.1:"+port))
-	p := start(t, Apache(), `scrape_uri = "http://127.0.0.1:`+port+`/server-status?auto"`)
+	startServer(t, exec.Command(server, "-D", "FOREGROUND", "-f", file), newDialCheck("tcp", "127.0.0.1:"+port))
+	p := startExporter(t, Apache(), `scrape_uri = "http://127.0.0.1:`+port+`/server-status?auto"`)
 	if got := p.targets[0]["instance"]; got != "127.0.0.1:"+port {
 		t.Errorf("instance %q", got)
 	}
 	p.scrape("", "apache_exporter_build_info", "apache_http_build_info", "apache_up 1", `apache_workers{state="busy"}`)
 }
 
-func TestDnsmasqTellsAboutServer(t *testing.T) {
-	server, port := program(t, "dnsmasq", "dnsmasq-base"), strconv.Itoa(testport.Reserve(t))
-	dir, leases := write(t, "1700000000 aa:bb:cc:dd:ee:ff 10.0.0.7 printer *\n")
-	p := start(t, Dnsmasq(), fmt.Sprintf("address = %q\nleases_file = %q\nexpose_leases = true", "127.0.0.1:"+port, leases))
+func TestDnsmasqExportsServerMetrics(t *testing.T) {
+	server, port := findProgram(t, "dnsmasq", "dnsmasq-base"), strconv.Itoa(testport.Reserve(t))
+	dir, leases := writeConfigFile(t, "1700000000 aa:bb:cc:dd:ee:ff 10.0.0.7 printer *\n")
+	p := startExporter(t, Dnsmasq(), fmt.Sprintf("address = %q\nleases_file = %q\nexpose_leases = true", "127.0.0.1:"+port, leases))
 	cmd := exec.Command(server, "--keep-in-foreground", "--port="+port, "--listen-address=127.0.0.1", "--bind-interfaces", "--no-resolv", "--no-hosts",
 		"--conf-file=/dev/null", "--log-facility=-", "--pid-file="+filepath.Join(dir, "pid"), "--user=nobody")
-	serve(t, cmd, accepts("tcp", "127.0.0.1:"+port))
+	startServer(t, cmd, newDialCheck("tcp", "127.0.0.1:"+port))
 	if got := p.targets[0]["instance"]; got != "127.0.0.1:"+port {
 		t.Errorf("instance %q", got)
 	}
 	p.scrape("", "dnsmasq_exporter_build_info", "dnsmasq_cachesize 150", "dnsmasq_leases 1", `dnsmasq_lease_expiry{client_id="*",computer_name="printer"`)
 }
 
-func TestSquidTellsAboutServer(t *testing.T) {
-	server, port := program(t, "squid", "squid"), strconv.Itoa(testport.Reserve(t))
-	_, file := write(t, `
+func TestSquidExportsServerMetrics(t *testing.T) {
+	server, port := findProgram(t, "squid", "squid"), strconv.Itoa(testport.Reserve(t))
+	_, file := writeConfigFile(t, `
 http_port 127.0.0.1:`+port+`
 visible_hostname here
 pid_filename none
@@ -80,13 +80,13 @@ shutdown_lifetime 0 seconds
 http_access allow localhost manager
 http_access deny all
 `)
-	serve(t, exec.Command(server, "-N", "-f", file), accepts("tcp", "127.0.0.1:"+port))
-	start(t, Squid(), `address = "127.0.0.1:`+port+`"`).scrape("", "squid_exporter_build_info", `squid_up{host="127.0.0.1"} 1`, "squid_client_http_requests_total",
+	startServer(t, exec.Command(server, "-N", "-f", file), newDialCheck("tcp", "127.0.0.1:"+port))
+	startExporter(t, Squid(), `address = "127.0.0.1:`+port+`"`).scrape("", "squid_exporter_build_info", `squid_up{host="127.0.0.1"} 1`, "squid_client_http_requests_total",
 		"squid_build_info", "squid_HTTP_Requests_All_50 ")
 }
 
-// answers serves texts by path; "{}" for all others.
-func answers(t *testing.T, texts map[string]string) *httptest.Server {
+// startJSONServer serves texts by path; "{}" for all others.
+func startJSONServer(t *testing.T, texts map[string]string) *httptest.Server {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		text, ok := texts[r.URL.Path]
 		if !ok {
@@ -99,14 +99,14 @@ func answers(t *testing.T, texts map[string]string) *httptest.Server {
 	return s
 }
 
-func TestConsulTellsAboutServer(t *testing.T) {
-	s := answers(t, map[string]string{
+func TestConsulExportsServerMetrics(t *testing.T) {
+	s := startJSONServer(t, map[string]string{
 		"/v1/status/peers": `["10.0.0.1:8300"]`, "/v1/status/leader": `"10.0.0.1:8300"`, "/v1/catalog/nodes": `[{"Node": "a"}]`,
 		"/v1/agent/members": `[]`, "/v1/catalog/services": `{"web": []}`, "/v1/health/state/any": `[]`,
 		"/v1/health/service/web": `[{"Node": {"Node": "a"}, "Service": {"ID": "web1", "Service": "web", "Tags": ["x"]}, "Checks": []}]`,
 		"/v1/kv/conf":            `[{"Key": "conf/n", "Value": "Nw=="}]`,
 	})
-	p := start(t, Consul(), fmt.Sprintf("server = %q\nkv_prefix = \"conf\"\ntimeout = \"10s\"", s.URL))
+	p := startExporter(t, Consul(), fmt.Sprintf("server = %q\nkv_prefix = \"conf\"\ntimeout = \"10s\"", s.URL))
 	if got, want := p.targets[0]["instance"], s.Listener.Addr().String(); got != want {
 		t.Errorf("instance %q; want %q", got, want)
 	}
@@ -114,17 +114,17 @@ func TestConsulTellsAboutServer(t *testing.T) {
 }
 
 // The name of the cluster is known before the first answer.
-func TestElasticsearchTellsAboutServer(t *testing.T) {
+func TestElasticsearchExportsServerMetrics(t *testing.T) {
 	if underRace {
 		t.Skip("elasticsearch_exporter writes the cluster's name, a pointer, while it is read")
 	}
-	s := answers(t, map[string]string{
+	s := startJSONServer(t, map[string]string{
 		"/":                `{"name": "n", "cluster_name": "logs", "version": {"number": "8.1.0", "lucene_version": "9.0.0"}}`,
 		"/_cluster/health": `{"cluster_name": "logs", "status": "green", "number_of_nodes": 1}`,
 		"/_all/_stats":     `{"indices": {"web": {"primaries": {"docs": {"count": 7}}}}}`,
 		"/_cat/shards":     `[{"index": "web", "shard": "0", "state": "STARTED", "node": "n"}]`,
 	})
-	p := start(t, Elasticsearch(), fmt.Sprintf("address = %q\nindices = true\nsnapshots = true\nslm = true\ncluster_settings = true", s.URL))
+	p := startExporter(t, Elasticsearch(), fmt.Sprintf("address = %q\nindices = true\nsnapshots = true\nslm = true\ncluster_settings = true", s.URL))
 	p.scrape("", "elasticsearch_exporter_build_info", `elasticsearch_cluster_health_number_of_nodes{cluster="logs"} 1`,
 		`elasticsearch_indices_docs_primary{cluster="logs",index="web"} 7`, `elasticsearch_version{`)
 	p.update(fmt.Sprintf("address = %q", s.URL))
@@ -137,7 +137,7 @@ func TestElasticsearchReportsTheStatusOfEachEndpoint(t *testing.T) {
 	if underRace {
 		t.Skip("elasticsearch_exporter writes the cluster's name, a pointer, while it is read")
 	}
-	s := answers(t, map[string]string{
+	s := startJSONServer(t, map[string]string{
 		"/":                    `{"name": "n", "cluster_name": "logs", "version": {"number": "8.1.0", "lucene_version": "9.0.0"}}`,
 		"/_cluster/health":     `{"cluster_name": "logs", "status": "green"}`,
 		"/_nodes/_local/stats": `{"nodes":`,
@@ -145,14 +145,14 @@ func TestElasticsearchReportsTheStatusOfEachEndpoint(t *testing.T) {
 		"/_alias":              `{"web": {"aliases": {"current": {}}}}`,
 		"/_cat/shards":         `[]`,
 	})
-	p := start(t, Elasticsearch(), fmt.Sprintf("address = %q\nindices = true", s.URL))
+	p := startExporter(t, Elasticsearch(), fmt.Sprintf("address = %q\nindices = true", s.URL))
 	p.scrape("", "elasticsearch_cluster_health_up 1", "elasticsearch_cluster_health_json_parse_failures 0",
 		"elasticsearch_node_stats_up 0", "elasticsearch_node_stats_json_parse_failures 1", `elasticsearch_indices_aliases{alias="current"`)
 	s.Close()
 	p.scrape("", "elasticsearch_cluster_health_up 0", "elasticsearch_cluster_health_json_parse_failures 0", "elasticsearch_cluster_health_total_scrapes 2")
 }
 
-func TestGitHubTellsAboutRepositories(t *testing.T) {
+func TestGitHubExportsRepositoryMetrics(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		for _, name := range []string{"Limit", "Remaining", "Reset"} {
 			w.Header().Set("X-RateLimit-"+name, "60")
@@ -167,6 +167,6 @@ func TestGitHubTellsAboutRepositories(t *testing.T) {
 		}
 	}))
 	defer s.Close()
-	p := start(t, GitHub(), fmt.Sprintf("api_url = %q\nrepositories = [\"me/it\"]\napi_token = \"hush\"", s.URL))
+	p := startExporter(t, GitHub(), fmt.Sprintf("api_url = %q\nrepositories = [\"me/it\"]\napi_token = \"hush\"", s.URL))
 	p.scrape("", `github_repo_stars{`, "github_rate_remaining 60", "github_exporter_build_info")
 }
