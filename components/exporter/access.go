@@ -32,7 +32,7 @@ func guardCredentials(next http.Handler, list []target, usesCredentials func(url
 	})
 }
 
-// loginPattern matches text of a probe that seems to log in.
+// loginPattern matches probe payloads that appear to contain credentials.
 var loginPattern = regexp.MustCompile(`(?i)pass|pwd|auth|login|token|secret|key`)
 
 func hasBlackboxCredentials(m blackbox.Module) bool {
@@ -44,7 +44,7 @@ func hasBlackboxCredentials(m blackbox.Module) bool {
 		slices.ContainsFunc([]config.TLSConfig{c.TLSConfig, m.TCP.TLSConfig, m.GRPC.TLSConfig, m.DNS.TLSConfig}, hasCertificate)
 }
 
-// hasSNMPCredentials reports whether a has more than the community that everybody knows.
+// hasSNMPCredentials reports whether a has credentials other than the default community "public".
 func hasSNMPCredentials(a *snmp.Auth) bool {
 	return a != nil && (a.Community != "public" || a.Username != "" || a.Password != "" || a.PrivPassword != "")
 }

@@ -13,12 +13,12 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// Apache is the kind prometheus.exporter.apache.
+// Apache returns the component type prometheus.exporter.apache.
 func Apache() component.Kind { return newKind("apache", openApache) }
 
 type apacheArguments struct {
 	URL          string `alloy:"scrape_uri,attr,optional" check:"url"`
-	HostOverride string `alloy:"host_override,attr,optional"` // header Host
+	HostOverride string `alloy:"host_override,attr,optional"` // the Host header
 	Insecure     bool   `alloy:"insecure,attr,optional"`      // trust any certificate
 }
 
@@ -27,7 +27,7 @@ func (a *apacheArguments) SetToDefault() {
 	*a = apacheArguments{URL: "http://localhost/server-status?auto"}
 }
 
-// parseURLHost returns the host and the port of the URL in an argument.
+// parseURLHost returns the host and port of the URL in the named argument.
 func parseURLHost(argument, address string) (string, error) {
 	if err := component.CheckURL(address); err != nil {
 		return "", fmt.Errorf("%s: %w", argument, err)
@@ -45,7 +45,7 @@ func openApache(env component.Env, a apacheArguments) (*source, error) {
 	return &source{instance: host, metrics: newMetricsHandler("apache_exporter", e, version.NewCollector("apache_http"))}, nil
 }
 
-// newKitLogger returns a logger of the kind that older exporters want.
+// newKitLogger adapts logger to the go-kit interface that older exporters use.
 func newKitLogger(logger *slog.Logger) log.Logger {
 	return log.LoggerFunc(func(pairs ...any) error {
 		level, message, rest := slog.LevelError, "exporter failed", []any{}

@@ -11,7 +11,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// newFetchHandler serves the answer to a question that each scrape asks; 503 if there is none.
+// newFetchHandler returns a handler that calls fetchResult for each scrape and serves the result.
+// It responds with status 503 if the call fails.
 func newFetchHandler(fetchResult func(context.Context) (prometheus.Gatherer, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		g, err := fetchResult(r.Context())
@@ -23,7 +24,8 @@ func newFetchHandler(fetchResult func(context.Context) (prometheus.Gatherer, err
 	})
 }
 
-// poller has the answer to a question that is asked at intervals, not by scrapes.
+// A poller fetches metrics at intervals, independently of scrapes, and caches the latest successful
+// result.
 type poller struct {
 	fetch  func(context.Context) (prometheus.Gatherer, error)
 	result atomic.Pointer[prometheus.Gatherer]
@@ -33,7 +35,7 @@ func (l *poller) getLatest(context.Context) (prometheus.Gatherer, error) {
 	if g := l.result.Load(); g != nil {
 		return *g, nil
 	}
-	return nil, errors.New("there is no answer yet")
+	return nil, errors.New("no metrics have been fetched yet")
 }
 
 func (l *poller) run(ctx context.Context, interval time.Duration, log *slog.Logger) {
@@ -43,7 +45,7 @@ func (l *poller) run(ctx context.Context, interval time.Duration, log *slog.Logg
 		if g, err := l.fetch(ctx); err == nil {
 			l.result.Store(&g)
 		} else if ctx.Err() == nil {
-			log.Error("cannot ask; the last answer stays", "err", err)
+			log.Error("cannot fetch metrics; keeping the last result", "err", err)
 		}
 		select {
 		case <-tick.C:

@@ -17,17 +17,17 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// Azure is the kind prometheus.exporter.azure.
+// Azure returns the component type prometheus.exporter.azure.
 func Azure() component.Kind { return newKind("azure", openAzure) }
 
-// The order of the fields is that of Alloy's configuration: instance is the hash of its text.
+// The fields must stay in Alloy's order, because the instance label is a hash of their YAML.
 type azureArguments struct {
 	Subscriptions []string `alloy:"subscriptions,attr" yaml:"subscriptions"`
 	Filter        string   `alloy:"resource_graph_query_filter,attr,optional" yaml:"resource_graph_query_filter"`
-	Regions       []string `alloy:"regions,attr,optional" yaml:"regions"` // instead of Filter; fewer requests
+	Regions       []string `alloy:"regions,attr,optional" yaml:"regions"` // an alternative to Filter that needs fewer requests
 	Type          string   `alloy:"resource_type,attr" yaml:"resource_type"`
 	Metrics       []string `alloy:"metrics,attr" yaml:"metrics"`
-	Aggregations  []string `alloy:"metric_aggregations,attr,optional" yaml:"metric_aggregations"` // none: what a metric has by default
+	Aggregations  []string `alloy:"metric_aggregations,attr,optional" yaml:"metric_aggregations"` // empty: the default aggregation of each metric
 	Timespan      string   `alloy:"timespan,attr,optional" yaml:"timespan"`                       // durations in ISO 8601
 	Interval      string   `alloy:"interval,attr,optional" yaml:"interval"`
 	Dimensions    []string `alloy:"included_dimensions,attr,optional" yaml:"included_dimensions"`
@@ -53,14 +53,14 @@ var azureClouds = map[string]cloud.Configuration{
 	"azurechinacloud": cloud.AzureChina, "azuregovernmentcloud": cloud.AzureGovernment, "azureusgovernmentcloud": cloud.AzureGovernment,
 }
 
-// Validate reports all that Azure would refuse.
+// Validate reports all arguments that Azure would reject.
 func (a *azureArguments) Validate() error {
 	var errs []error
 	if len(a.Subscriptions) == 0 || a.Type == "" || len(a.Metrics) == 0 {
 		errs = append(errs, errors.New("subscriptions, resource_type and metrics must not be empty"))
 	}
 	if len(a.Regions) > 0 && a.Filter != "" {
-		errs = append(errs, errors.New("regions and resource_graph_query_filter exclude each other: write the regions into the filter"))
+		errs = append(errs, errors.New("regions and resource_graph_query_filter are mutually exclusive: put the regions in the filter"))
 	}
 	for _, name := range a.Aggregations {
 		if !slices.Contains([]string{"minimum", "maximum", "average", "total", "count"}, strings.ToLower(name)) {
@@ -80,12 +80,12 @@ func (a *azureArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// parseISODuration reads days, hours, minutes and seconds in ISO 8601.
+// parseISODuration parses an ISO 8601 duration of days, hours, minutes and seconds.
 func parseISODuration(text string) (time.Duration, error) {
 	rest, ok := strings.CutPrefix(text, "P")
 	date, clock, hasClock := strings.Cut(rest, "T")
 	if !ok || rest == "" || hasClock && clock == "" {
-		return 0, fmt.Errorf("%q is no duration", text)
+		return 0, fmt.Errorf("%q is not a duration", text)
 	}
 	var d time.Duration
 	if days, ok := strings.CutSuffix(date, "D"); ok {
@@ -95,7 +95,7 @@ func parseISODuration(text string) (time.Duration, error) {
 		}
 		d = time.Duration(n) * 24 * time.Hour
 	} else if date != "" {
-		return 0, fmt.Errorf("%q is no duration of days", text)
+		return 0, fmt.Errorf("%q is not a duration in days", text)
 	}
 	if !hasClock {
 		return d, nil

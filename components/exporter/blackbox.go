@@ -20,15 +20,15 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// Blackbox is the kind prometheus.exporter.blackbox.
+// Blackbox returns the component type prometheus.exporter.blackbox.
 func Blackbox() component.Kind { return newKind("blackbox", openBlackbox) }
 
 type blackboxArguments struct {
-	// The modules, in blackbox_exporter's format. A file is read when arguments change.
+	// The modules, in blackbox_exporter's format. The file is read when the arguments change.
 	Config     alloytypes.OptionalSecret `alloy:"config,attr,optional"`
 	ConfigFile string                    `alloy:"config_file,attr,optional"`
 
-	Offset  time.Duration    `alloy:"probe_timeout_offset,attr,optional"` // how much earlier than the scrape a probe ends
+	Offset  time.Duration    `alloy:"probe_timeout_offset,attr,optional"` // subtracted from the scrape timeout
 	Targets []args.Target    `alloy:"targets,attr,optional"`
 	Blocks  []blackboxTarget `alloy:"target,block,optional"`
 }
@@ -43,7 +43,7 @@ type blackboxTarget struct {
 // SetToDefault sets the documented default.
 func (a *blackboxArguments) SetToDefault() { *a = blackboxArguments{Offset: time.Second / 2} }
 
-// Validate reports modules and targets that cannot be.
+// Validate reports invalid modules and targets.
 func (a *blackboxArguments) Validate() error {
 	_, targetsErr := a.buildTargets()
 	errs := []error{targetsErr}
@@ -60,7 +60,7 @@ func (a *blackboxArguments) Validate() error {
 func (a *blackboxArguments) buildTargets() ([]target, error) {
 	list, err := parseTargets(a.Targets, "module")
 	if len(a.Targets) > 0 && len(a.Blocks) > 0 {
-		err = errors.New("use targets or blocks target, not both")
+		err = errors.New("use targets or target blocks, not both")
 	}
 	for _, b := range a.Blocks {
 		list = append(list, target{name: b.Name, labels: b.Labels, params: map[string]string{"target": b.Address, "module": b.Module}})
@@ -68,7 +68,7 @@ func (a *blackboxArguments) buildTargets() ([]target, error) {
 	return list, err
 }
 
-// parseBlackboxModules reads modules as blackbox_exporter does.
+// parseBlackboxModules parses modules as blackbox_exporter does.
 func parseBlackboxModules(text string) (*config.Config, error) {
 	c, d := new(config.Config), yaml.NewDecoder(strings.NewReader(text))
 	d.KnownFields(true)
@@ -100,7 +100,7 @@ func openBlackbox(env component.Env, a blackboxArguments) (*source, error) {
 			env.Log.Warn("there is no such module: the target cannot be probed", "module", name, "target", t.name)
 		}
 	}
-	level := promslog.NewLevel() // of what each probe says
+	level := promslog.NewLevel() // the log level of probes
 	if err := level.Set("debug"); err != nil {
 		return nil, err
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// Cadvisor is the kind prometheus.exporter.cadvisor.
+// Cadvisor returns the component type prometheus.exporter.cadvisor.
 func Cadvisor() component.Kind { return newKind("cadvisor", openCadvisor) }
 
 type cadvisorArguments struct {
@@ -26,10 +26,10 @@ type cadvisorArguments struct {
 	DisableRoot    bool     `alloy:"disable_root_cgroup_stats,attr,optional"`
 	CgroupPrefixes []string `alloy:"raw_cgroup_prefix_allowlist,attr,optional"`
 	StoreLabels    bool     `alloy:"store_container_labels,attr,optional"`
-	AllowLabels    []string `alloy:"allowlisted_container_labels,attr,optional"` // without StoreLabels
+	AllowLabels    []string `alloy:"allowlisted_container_labels,attr,optional"` // applies if StoreLabels is false
 	EnvPrefixes    []string `alloy:"env_metadata_allowlist,attr,optional"`
 
-	EnabledMetrics  []string      `alloy:"enabled_metrics,attr,optional"` // instead of all but the disabled ones
+	EnabledMetrics  []string      `alloy:"enabled_metrics,attr,optional"` // overrides DisabledMetrics
 	DisabledMetrics []string      `alloy:"disabled_metrics,attr,optional"`
 	StorageDuration time.Duration `alloy:"storage_duration,attr,optional"`
 	PerfEvents      string        `alloy:"perf_events_config,attr,optional"`
@@ -45,8 +45,7 @@ func (a *cadvisorArguments) SetToDefault() {
 	}
 }
 
-// cadvisorOffByDefault are the kinds of metrics that are left out unless the arguments say
-// which.
+// cadvisorOffByDefault is the default value of disabled_metrics.
 var cadvisorOffByDefault = []string{
 	"advtcp", "cpu_topology", "cpuset", "hugetlb", "memory_numa", "process", "referenced_memory", "resctrl", "sched", "tcp", "udp",
 }
@@ -80,7 +79,7 @@ func openCadvisor(env component.Env, a cadvisorArguments) (*source, error) {
 			Kinds: kinds, Storage: a.StorageDuration, PerfEvents: a.PerfEvents, ResctrlInterval: a.ResctrlInterval,
 		}, func(c ...prometheus.Collector) { handler.setHandler(newMetricsHandler("cadvisor", c...)) })
 		if err != nil {
-			env.Log.Error("cannot collect about containers", "err", err)
+			env.Log.Error("cannot collect container metrics", "err", err)
 		}
 	}}, nil
 }

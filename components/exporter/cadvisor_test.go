@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// What one component leaves behind does not keep the next from telling about the machine.
+// The state that one cAdvisor instance leaves behind does not break the next.
 func TestCadvisorExportsCgroupMetrics(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("cAdvisor wants to be root")

@@ -14,14 +14,14 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// Cloudwatch is the kind prometheus.exporter.cloudwatch.
+// Cloudwatch returns the component type prometheus.exporter.cloudwatch.
 func Cloudwatch() component.Kind {
 	k := newKind("cloudwatch", openCloudwatch)
 	k.IsMissing = cloudwatch.ErrMissing != nil
 	return k
 }
 
-// The order of the fields is that of Alloy: instance is the hash of their text.
+// The fields must stay in Alloy's order, because the instance label is a hash of their text.
 type cloudwatchArguments struct {
 	STSRegion    string              `alloy:"sts_region,attr"`
 	FIPSDisabled bool                `alloy:"fips_disabled,attr,optional"`
@@ -35,10 +35,10 @@ type cloudwatchArguments struct {
 		Interval time.Duration `alloy:"scrape_interval,attr,optional"`
 	} `alloy:"decoupled_scraping,block,optional"`
 	SnakeCase bool `alloy:"labels_snake_case,attr,optional"`
-	SDK2      bool `alloy:"aws_sdk_version_v2,attr,optional"` // has no effect: it is always used
+	SDK2      bool `alloy:"aws_sdk_version_v2,attr,optional"` // has no effect: version 2 is always used
 }
 
-// An awsDiscovery asks for metrics of all resources of a service.
+// An awsDiscovery is a job that collects the metrics of all resources of a service.
 type awsDiscovery struct {
 	Where          awsScope          `alloy:",squash"`
 	CustomTags     map[string]string `alloy:"custom_tags,attr,optional"`
@@ -54,7 +54,7 @@ type awsDiscovery struct {
 	NilToZero      *bool             `alloy:"nil_to_zero,attr,optional"`
 }
 
-// An awsStatic asks for metrics of one resource.
+// An awsStatic is a job that collects the metrics of one resource.
 type awsStatic struct {
 	Name       string            `alloy:",label"`
 	Where      awsScope          `alloy:",squash"`
@@ -70,7 +70,7 @@ type awsStatic struct {
 	Delay  time.Duration `alloy:"delay,attr,optional"`
 }
 
-// An awsCustom asks for metrics that programs of the user have sent.
+// An awsCustom is a job that collects the metrics of a custom namespace.
 type awsCustom struct {
 	Where          awsScope          `alloy:",squash"`
 	Name           string            `alloy:",label"`
@@ -88,7 +88,7 @@ type awsCustom struct {
 
 type awsScope struct {
 	Regions []string  `alloy:"regions,attr"`
-	Roles   []awsRole `alloy:"role,block,optional"` // none: that of the environment
+	Roles   []awsRole `alloy:"role,block,optional"` // empty: the credentials of the environment
 }
 
 type awsRole struct {
@@ -111,7 +111,7 @@ func (a *cloudwatchArguments) SetToDefault() {
 	a.Decoupled.Interval = 5 * time.Minute
 }
 
-// Validate reports a build that cannot ask CloudWatch, and jobs that it refuses.
+// Validate reports invalid jobs, and a build without CloudWatch support.
 func (a *cloudwatchArguments) Validate() error {
 	if cloudwatch.ErrMissing != nil {
 		return cloudwatch.ErrMissing
@@ -122,8 +122,8 @@ func (a *cloudwatchArguments) Validate() error {
 	return cloudwatch.Check(a.buildSettings().Jobs)
 }
 
-// normalise returns the arguments with the names of services that CloudWatch knows, and with
-// what static metrics get from their job: so Alloy has them when it makes the hash.
+// normalise returns the arguments with service aliases replaced by CloudWatch namespaces, and with
+// static metrics inheriting nil_to_zero from their job. Alloy hashes the arguments in this form.
 func (a cloudwatchArguments) normalise() cloudwatchArguments {
 	a.Discovery, a.Static = slices.Clone(a.Discovery), slices.Clone(a.Static)
 	for i := range a.Discovery {

@@ -11,7 +11,7 @@ import (
 	"github.com/divvy-collector/divvy/exporters/cloudwatch"
 )
 
-// buildSettings writes the arguments as YACE's configuration file has them.
+// buildSettings converts the arguments, encoding the jobs in YACE's configuration format.
 func (a cloudwatchArguments) buildSettings() cloudwatch.Settings {
 	a = a.normalise()
 	type object = map[string]any
@@ -50,7 +50,7 @@ func (a cloudwatchArguments) buildSettings() cloudwatch.Settings {
 	}
 	text, err := yaml.Marshal(file)
 	if err != nil {
-		panic(fmt.Sprintf("BUG: jobs are no YAML: %v", err))
+		panic(fmt.Sprintf("BUG: cannot encode the jobs as YAML: %v", err))
 	}
 	return cloudwatch.Settings{Jobs: text, FIPS: !a.FIPSDisabled, Debug: a.Debug, SnakeCase: a.SnakeCase}
 }
@@ -70,7 +70,7 @@ func (w awsScope) toMap() map[string]any {
 	return map[string]any{"regions": w.Regions, "roles": roles}
 }
 
-// toSortedPairs writes a map as a list, in order.
+// toSortedPairs converts a map to a list of pairs, sorted by key.
 func toSortedPairs(m map[string]string, key string) []map[string]string {
 	out := []map[string]string{}
 	for _, k := range slices.Sorted(maps.Keys(m)) {
@@ -79,8 +79,8 @@ func toSortedPairs(m map[string]string, key string) []map[string]string {
 	return out
 }
 
-// convertAWSMetrics writes metrics. Those without a period and a length have those of their job. The
-// length is a period unless it is set, so that there is one value.
+// convertAWSMetrics converts metrics to YACE's format. The period and length default to the job's.
+// If the job has no length either, the length is one period, which yields one value.
 func convertAWSMetrics(list []awsMetric, period, length time.Duration) []map[string]any {
 	var out []map[string]any
 	for _, m := range list {

@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// collectorLists choose among the collectors of an exporter.
+// collectorLists are the arguments that select the collectors of an exporter.
 type collectorLists struct {
 	Enable  []string `alloy:"enable_collectors,attr,optional"`
 	Disable []string `alloy:"disable_collectors,attr,optional"`
-	Set     []string `alloy:"set_collectors,attr,optional"` // empty: those that are on by default
+	Set     []string `alloy:"set_collectors,attr,optional"` // empty: the default collectors
 }
 
-// listEnabled returns the names of those that are to run, sorted.
+// listEnabled returns the sorted names of the enabled collectors.
 func (l collectorLists) listEnabled(defaults string) []string {
 	list := l.Set
 	if len(list) == 0 {
@@ -37,8 +37,8 @@ func forEachField(s reflect.Value, block string, f func(block string, field refl
 	}
 }
 
-// extractFlags returns the flags of an exporter that the fields of a struct and of its blocks
-// say they are. A list is one value if the tag says joined.
+// extractFlags maps the "flag" tags of a struct and its blocks to the values of their fields. With
+// the tag option "joined", a list becomes one comma-separated value.
 func extractFlags(s reflect.Value) map[string][]string {
 	out := map[string][]string{}
 	forEachField(s, "", func(_ string, field reflect.StructField, v reflect.Value) {

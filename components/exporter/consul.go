@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// Consul is the kind prometheus.exporter.consul.
+// Consul returns the component type prometheus.exporter.consul.
 func Consul() component.Kind { return newKind("consul", openConsul) }
 
 type consulArguments struct {
@@ -29,7 +29,7 @@ type consulArguments struct {
 
 	AllowStale        bool   `alloy:"allow_stale,attr,optional"`
 	RequireConsistent bool   `alloy:"require_consistent,attr,optional"`
-	KVPrefix          string `alloy:"kv_prefix,attr,optional"` // of keys whose values are told; empty: none
+	KVPrefix          string `alloy:"kv_prefix,attr,optional"` // selects the keys to export; empty: none
 	KVFilter          string `alloy:"kv_filter,attr,optional"`
 	HealthSummary     bool   `alloy:"generate_health_summary,attr,optional"`
 }
@@ -39,7 +39,7 @@ func (a *consulArguments) SetToDefault() {
 	*a = consulArguments{Server: "http://localhost:8500", Timeout: 500 * time.Millisecond, AllowStale: true, KVFilter: ".*", HealthSummary: true}
 }
 
-// Validate reports a server and a pattern that are none.
+// Validate reports an invalid kv_filter.
 func (a *consulArguments) Validate() error {
 	if _, err := regexp.Compile(a.KVFilter); err != nil {
 		return fmt.Errorf("kv_filter: %w", err)

@@ -7,7 +7,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// Dnsmasq is the kind prometheus.exporter.dnsmasq.
+// Dnsmasq returns the component type prometheus.exporter.dnsmasq.
 func Dnsmasq() component.Kind { return newKind("dnsmasq", openDnsmasq) }
 
 type dnsmasqArguments struct {

@@ -17,7 +17,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// Elasticsearch is the kind prometheus.exporter.elasticsearch.
+// Elasticsearch returns the component type prometheus.exporter.elasticsearch.
 func Elasticsearch() component.Kind { return newKind("elasticsearch", openElasticsearch) }
 
 type elasticsearchArguments struct {
@@ -34,16 +34,16 @@ type elasticsearchArguments struct {
 	SkipVerify bool   `alloy:"ssl_skip_verify,attr,optional"`
 
 	AllNodes        bool          `alloy:"all,attr,optional"`
-	Node            string        `alloy:"node,attr,optional"` // empty: the one that answers
+	Node            string        `alloy:"node,attr,optional"` // empty: the node at Address
 	Indices         bool          `alloy:"indices,attr,optional"`
 	IndicesSettings bool          `alloy:"indices_settings,attr,optional"`
 	Aliases         bool          `alloy:"aliases,attr,optional"`
-	Shards          bool          `alloy:"shards,attr,optional"` // with the indices
+	Shards          bool          `alloy:"shards,attr,optional"` // implies Indices
 	ClusterSettings bool          `alloy:"cluster_settings,attr,optional"`
 	DataStream      bool          `alloy:"data_stream,attr,optional"`
 	Snapshots       bool          `alloy:"snapshots,attr,optional"`
 	SLM             bool          `alloy:"slm,attr,optional"`
-	InfoInterval    time.Duration `alloy:"clusterinfo_interval,attr,optional"` // between questions for the cluster's name
+	InfoInterval    time.Duration `alloy:"clusterinfo_interval,attr,optional"` // between requests for the cluster name
 }
 
 // SetToDefault sets the documented defaults.
@@ -51,7 +51,7 @@ func (a *elasticsearchArguments) SetToDefault() {
 	*a = elasticsearchArguments{Address: "http://localhost:9200", Timeout: 5 * time.Second, InfoInterval: 5 * time.Minute, Aliases: true}
 }
 
-// Validate reports an address that is none, and passwords given twice.
+// Validate reports a password together with a password file.
 func (a *elasticsearchArguments) Validate() error {
 	if b := a.BasicAuth; b != nil && b.Password != "" && b.PasswordFile != "" {
 		return errors.New("basic_auth: set one of password and password_file")
@@ -71,7 +71,6 @@ func checkKeyPair(certFile, keyFile string) error {
 	return nil
 }
 
-// newClient returns what asks the server.
 func (a *elasticsearchArguments) newClient() (*http.Client, error) {
 	tlsConfig, err := config.NewTLSConfig(&config.TLSConfig{CAFile: a.CAFile, CertFile: a.CertFile, KeyFile: a.KeyFile, InsecureSkipVerify: a.SkipVerify})
 	if err != nil {
@@ -113,11 +112,11 @@ func openElasticsearch(env component.Env, a elasticsearchArguments) (*source, er
 			shards := collector.NewShards(env.Log, client, address)
 			list = append(list, indices, shards)
 			fanout.consumers = []chan *clusterinfo.Response{*indices.ClusterLabelUpdates(), *shards.ClusterLabelUpdates()}
-			_ = info.RegisterConsumer(&fanout) // the only one
+			_ = info.RegisterConsumer(&fanout) // cannot fail for the first consumer
 		}
 		group := supervise.NewGroup(ctx)
 		group.Go(func() {
-			_ = info.Run(ctx) // until the server has answered, or for ten seconds
+			_ = info.Run(ctx) // blocks until the first response, for at most ten seconds
 			handler.setHandler(newGathererHandler(maskLabel(newRegistry("elasticsearch_exporter", list...), "url", a)))
 		})
 		fanout.forwardUpdates(ctx)
@@ -125,9 +124,10 @@ func openElasticsearch(env component.Env, a elasticsearchArguments) (*source, er
 	}}, nil
 }
 
-// newCollectors returns those that start nothing when they are made.
+// newCollectors returns the collectors whose constructors start no goroutines.
 func (a *elasticsearchArguments) newCollectors(env component.Env, address *url.URL, client *http.Client) ([]prometheus.Collector, error) {
-	// It makes each collector once in a process, for whoever is first: they are replaced.
+	// The library creates each collector once per process, with the URL and client of the first
+	// caller, so its collectors are replaced here.
 	combined, err := collector.NewElasticsearchCollector(env.Log, nil, collector.WithElasticsearchURL(address), collector.WithHTTPClient(client))
 	if err != nil {
 		return nil, err
@@ -170,19 +170,20 @@ func (a *elasticsearchArguments) newCollectors(env component.Env, address *url.U
 	return list, nil
 }
 
-// clusterInfoFanout passes on the name of the cluster to collectors, and ends them.
+// A clusterInfoFanout forwards updates of the cluster name to collectors.
 type clusterInfoFanout struct {
 	updates   chan *clusterinfo.Response
 	consumers []chan *clusterinfo.Response
 }
 
-// ClusterLabelUpdates returns where updates go to.
+// ClusterLabelUpdates returns the channel that receives the updates.
 func (c *clusterInfoFanout) ClusterLabelUpdates() *chan *clusterinfo.Response { return &c.updates }
 
 // String returns a name for the log.
 func (c *clusterInfoFanout) String() string { return "collectors" }
 
-// forwardUpdates passes on updates until ctx is done.
+// forwardUpdates forwards updates until ctx is done. It then closes the channels of the consumers,
+// which stops their goroutines.
 func (c *clusterInfoFanout) forwardUpdates(ctx context.Context) {
 	for {
 		select {

@@ -1,17 +1,17 @@
-// Package exporter has the prometheus.exporter kinds: what this machine, a database or
-// another system tells about itself, as targets at an address that only this process can
-// dial.
+// Package exporter implements the prometheus.exporter components. They expose the metrics of this
+// machine, a database or another system as targets at an address that only this process can dial.
 //
-// Most kinds are one file: their arguments, and a function that opens a source for them.
-// It may check files but asks nobody and starts nothing. The component around it is the
-// same for all:
+// Most component types consist of one file, with their arguments and a function that opens a
+// source. That function may read files, but sends no requests and starts no goroutines. A shared
+// adapter turns the sources into a component:
 //
 //	Update ─► open ─► source ─┬─► targets
-//	                          ├─► answers /metrics
-//	                          └─► runs, from when the one before has ended
+//	                          ├─► serves /metrics
+//	                          └─► runs after the previous source has stopped
 //
-// Invariant: a source is ended when the scrapes that it has begun to answer are over.
-// Invariant: what hangs costs a scrape its answer, and no more than maxInFlightScrapes goroutines.
+// Invariant: a source is stopped only after its scrapes in progress have finished.
+//
+// Invariant: a hung source fails its scrapes and blocks at most maxInFlightScrapes goroutines.
 package exporter
 
 import (
@@ -27,26 +27,27 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// A source is what an exporter has to say with certain arguments.
+// A source is an exporter configured with one set of arguments.
 type source struct {
-	instance string       // label of its targets; empty: this host
-	targets  []target     // nil: one, without labels of its own
-	metrics  http.Handler // answers scrapes
+	instance string       // the instance label; empty: the host name
+	targets  []target     // nil: one target without extra labels
+	metrics  http.Handler // serves scrapes
 
-	// run is what goes on between scrapes. It returns when its context is done and
-	// nothing of the source is left. Nil: nothing goes on.
+	// run, if not nil, does the background work. It returns when its context is done and the
+	// resources of the source are released.
 	run func(context.Context)
 
-	scrapes  sync.WaitGroup // that are being answered
-	inFlight atomic.Int32   // calls of metrics that have not come back
-	replaced chan struct{}  // closed when there is a next one
+	scrapes  sync.WaitGroup // scrapes in progress
+	inFlight atomic.Int32   // calls of metrics that have not returned
+	replaced chan struct{}  // closed when next is set
 	next     *source
 }
 
-// maxInFlightScrapes is how many calls of metrics may hang until no more are begun.
+// maxInFlightScrapes limits the concurrent calls of a source's handler, including the calls that
+// have timed out but not returned.
 const maxInFlightScrapes = 3
 
-// newKind describes prometheus.exporter.NAME.
+// newKind returns the component type prometheus.exporter.NAME.
 func newKind[A any](name string, open func(component.Env, A) (*source, error)) component.Kind {
 	return component.Of[A, Exports]("prometheus.exporter."+name, func(env component.Env, a A) (component.Instance[A], error) {
 		e := &adapter[A]{env: env, name: name, open: open}
@@ -59,7 +60,7 @@ func newKind[A any](name string, open func(component.Env, A) (*source, error)) c
 	})
 }
 
-// An adapter is an instance of any kind that is made of sources.
+// An adapter is a component instance that opens a source for each set of arguments.
 type adapter[A any] struct {
 	env     component.Env
 	name    string
@@ -68,10 +69,10 @@ type adapter[A any] struct {
 	outcome outcome
 
 	mu     sync.Mutex
-	latest *source // answers; nil: the component has ended
+	latest *source // serves new scrapes; nil after the component has stopped
 }
 
-// Update answers with a new source from now on.
+// Update opens a new source and routes later scrapes to it.
 func (e *adapter[A]) Update(a A) error {
 	s, err := e.open(e.env, a)
 	if err != nil {
@@ -113,8 +114,8 @@ func (e *adapter[A]) Run(ctx context.Context) error {
 	return nil
 }
 
-// acquireSource returns the source that answers a scrape, until done is called; nil if the
-// component has ended.
+// acquireSource returns the current source, which is not stopped until done is called. It returns
+// nil if the component has stopped.
 func (e *adapter[A]) acquireSource() (s *source, done func()) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -125,14 +126,14 @@ func (e *adapter[A]) acquireSource() (s *source, done func()) {
 	return e.latest, e.latest.scrapes.Done
 }
 
-// Handler answers under /metrics.
+// Handler serves /metrics.
 func (e *adapter[A]) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/metrics", func(w http.ResponseWriter, r *http.Request) {
 		s, done := e.acquireSource()
 		defer done()
 		if s == nil {
-			http.Error(w, "the exporter has ended", http.StatusServiceUnavailable)
+			http.Error(w, "the exporter has stopped", http.StatusServiceUnavailable)
 			return
 		}
 		if s.targets == nil { // a failed probe of one of several targets is a result
@@ -140,22 +141,23 @@ func (e *adapter[A]) Handler() http.Handler {
 			defer e.outcome.commit(e.env.Flow.Ledger())
 		}
 		timeout := parseScrapeTimeout(r) * 19 / 20
-		http.TimeoutHandler(http.HandlerFunc(s.serveScrape), timeout, "the exporter has no answer after "+timeout.String()).ServeHTTP(w, r)
+		http.TimeoutHandler(http.HandlerFunc(s.serveScrape), timeout, "the exporter timed out after "+timeout.String()).ServeHTTP(w, r)
 	})
 	return mux
 }
 
-// serveScrape answers a scrape unless too many hang.
+// serveScrape serves a scrape, or rejects it if too many are in flight.
 func (s *source) serveScrape(w http.ResponseWriter, r *http.Request) {
 	defer s.inFlight.Add(-1)
 	if s.inFlight.Add(1) > maxInFlightScrapes {
-		http.Error(w, "earlier scrapes still wait for an answer", http.StatusServiceUnavailable)
+		http.Error(w, "too many earlier scrapes are still in progress", http.StatusServiceUnavailable)
 		return
 	}
 	s.metrics.ServeHTTP(w, r)
 }
 
-// parseScrapeTimeout is how long the scrape may take.
+// parseScrapeTimeout returns the scrape timeout in the header of r, or 10 seconds if it is missing
+// or invalid.
 func parseScrapeTimeout(r *http.Request) time.Duration {
 	seconds, err := strconv.ParseFloat(r.Header.Get("X-Prometheus-Scrape-Timeout-Seconds"), 64)
 	if err != nil || seconds <= 0 || seconds > 3600 {
@@ -164,8 +166,8 @@ func parseScrapeTimeout(r *http.Request) time.Duration {
 	return time.Duration(seconds * float64(time.Second))
 }
 
-// A lazyHandler answers scrapes as soon as it is told how: sources whose constructors connect or
-// start something are made when they run.
+// A lazyHandler blocks scrapes until its handler is set. It allows a source to defer constructors
+// that connect or start goroutines until the source runs.
 type lazyHandler struct {
 	ready   chan struct{}
 	handler http.Handler
@@ -173,13 +175,13 @@ type lazyHandler struct {
 
 func newLazyHandler() *lazyHandler { return &lazyHandler{ready: make(chan struct{})} }
 
-// setHandler makes h answer, from now on and for good.
+// setHandler sets the handler and unblocks the scrapes. It must be called at most once.
 func (l *lazyHandler) setHandler(h http.Handler) {
 	l.handler = h
 	close(l.ready)
 }
 
-// ServeHTTP waits until it is known how to answer.
+// ServeHTTP waits for the handler and calls it, unless the request is cancelled first.
 func (l *lazyHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	select {
 	case <-l.ready:

@@ -19,7 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// An exporter is a target at an address in memory, with the labels that dashboards know.
+// The target has an in-memory address and the labels that dashboards expect.
 func TestExporterExportsOneTarget(t *testing.T) {
 	t.Setenv("HOSTNAME", "here")
 	want := map[string]string{
@@ -36,7 +36,7 @@ func TestExporterExportsOneTarget(t *testing.T) {
 	}
 }
 
-// One exporter can be several targets. Labels of the user replace none of its own.
+// The user's labels do not override the exporter's.
 func TestExporterExportsSeveralTargets(t *testing.T) {
 	p := startExporter(t, newKind("many", func(env component.Env, _ component.None) (*source, error) {
 		return &source{instance: env.ID, targets: []target{{
@@ -59,7 +59,7 @@ type numberedArguments struct {
 	N int `alloy:"n,attr"`
 }
 
-// A source runs only when the one before has ended, which answers its scrapes first.
+// A source runs only after the previous one has finished its scrapes and stopped.
 func TestSourcesRunOneAfterTheOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
@@ -103,7 +103,6 @@ func TestSourcesRunOneAfterTheOther(t *testing.T) {
 	})
 }
 
-// A source that hangs costs its scrapes, in time, and a bounded number of goroutines.
 func TestHungSourceTimesOutAndBoundsGoroutines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var calls atomic.Int32
@@ -155,7 +154,7 @@ func TestReplacedSourcesAreFreed(t *testing.T) {
 		synctest.Wait()
 		runtime.GC()
 		if sources[0].Value() != nil || sources[1].Value() != nil || sources[2].Value() == nil {
-			t.Error("not exactly the latest source is alive")
+			t.Error("want only the latest source to survive garbage collection")
 		}
 	})
 }

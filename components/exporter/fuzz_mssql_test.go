@@ -43,7 +43,7 @@ func startScriptedMSSQL(t testing.TB) scriptedExporter {
 	return scriptedExporter{server: server, want: `m{d="0.07",k="a"`, scrape: scrape}
 }
 
-// startScriptedMSSQL builds its own connector, so this test covers that of the component.
+// startScriptedMSSQL builds its own connector, so this test covers the component's connector.
 func TestMSSQLRejectsFalseLength(t *testing.T) {
 	server := fuzztest.StartStreamServer(t, newMSSQLScript())
 	e := startScriptedExporter(t, server, MSSQL(), `connection_string = "sqlserver://me:hush@ADDRESS"; connection_name = "shop"`, "", `up{target="shop"} 1`)

@@ -13,8 +13,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/supervise"
 )
 
-// newMetricsHandler serves the metrics of collectors, and the version of this program under the name by
-// which dashboards find the exporter, such as postgres_exporter.
+// newMetricsHandler returns a handler for the metrics of collectors. It adds the metric
+// NAME_build_info, by which dashboards find an exporter such as postgres_exporter.
 func newMetricsHandler(name string, collectors ...prometheus.Collector) http.Handler {
 	return newGathererHandler(newRegistry(name, collectors...))
 }
@@ -39,7 +39,7 @@ func (c guardedCollector) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// newGathererHandler serves the metrics that g can gather.
+// newGathererHandler returns a handler that serves the metrics of g, even if some collectors fail.
 func newGathererHandler(g prometheus.Gatherer) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		promhttp.HandlerFor(reportPanics(r.Context(), g), promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError}).ServeHTTP(w, r)

@@ -20,11 +20,11 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// GCP is the kind prometheus.exporter.gcp.
+// GCP returns the component type prometheus.exporter.gcp.
 func GCP() component.Kind { return newKind("gcp", openGCP) }
 
-// gcpArguments are the arguments of prometheus.exporter.gcp. Their YAML is what Alloy's label
-// instance is a hash of, so it must stay as it is.
+// gcpArguments are the arguments of prometheus.exporter.gcp. Their YAML must not change, because
+// the instance label is its hash, as in Alloy.
 type gcpArguments struct {
 	Projects      []string      `alloy:"project_ids,attr" yaml:"project_ids"`
 	Prefixes      []string      `alloy:"metrics_prefixes,attr" yaml:"metrics_prefixes"`
@@ -41,7 +41,7 @@ func (a *gcpArguments) SetToDefault() {
 	*a = gcpArguments{Interval: 5 * time.Minute, Timeout: 15 * time.Second}
 }
 
-// Validate reports empty lists, and filters for metrics that are not asked for.
+// Validate reports empty lists, and filters that match no requested metrics.
 func (a *gcpArguments) Validate() error {
 	var errs []error
 	if len(a.Projects) == 0 || len(a.Prefixes) == 0 {
@@ -64,11 +64,11 @@ func (a *gcpArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// hashArguments returns the label instance of exporters that have no address.
+// hashArguments returns the instance label of an exporter that has no address.
 func hashArguments(arguments any) string {
 	text, err := yaml.Marshal(arguments)
 	if err != nil {
-		panic(fmt.Sprintf("BUG: arguments are no YAML: %v", err))
+		panic(fmt.Sprintf("BUG: cannot encode the arguments as YAML: %v", err))
 	}
 	return fmt.Sprintf("%x", md5.Sum(text))
 }
@@ -84,7 +84,7 @@ func openGCP(env component.Env, a gcpArguments) (*source, error) {
 		client.Timeout = a.Timeout
 		list, err := a.newCollectors(ctx, env, client)
 		if err != nil {
-			env.Log.Error("cannot ask Google Cloud", "err", err)
+			env.Log.Error("cannot create the collectors for Google Cloud", "err", err)
 			return
 		}
 		handler.setHandler(newMetricsHandler("gcp_exporter", list...))
@@ -93,8 +93,8 @@ func openGCP(env component.Env, a gcpArguments) (*source, error) {
 	}}, nil
 }
 
-// newCollectors returns one for each project. Labels that some series of a metric lack are
-// empty, and changes are added up to counters.
+// newCollectors returns one collector per project. The collectors fill missing labels with empty
+// values and aggregate deltas into counters.
 func (a *gcpArguments) newCollectors(ctx context.Context, env component.Env, client *http.Client, options ...option.ClientOption) ([]prometheus.Collector, error) {
 	guarded := *client
 	guarded.Transport = gcpTransport{client.Transport}

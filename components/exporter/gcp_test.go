@@ -11,7 +11,7 @@ import (
 	"google.golang.org/api/option"
 )
 
-// What Google Cloud's monitoring answers becomes a metric with its labels.
+// A Cloud Monitoring time series becomes a metric with the same labels.
 func TestGCPExportsProjectMetrics(t *testing.T) {
 	now := time.Now().UTC().Format(time.RFC3339)
 	s := startJSONServer(t, map[string]string{
@@ -38,7 +38,7 @@ func TestGCPExportsProjectMetrics(t *testing.T) {
 	}
 }
 
-// The label instance is the hash of what Alloy's exporter has in its configuration.
+// The instance label is the hash of the configuration as Alloy encodes it.
 func TestInstanceOfGCPIsAHash(t *testing.T) {
 	a := gcpArguments{Projects: []string{"p"}, Prefixes: []string{"x"}, Interval: 5 * time.Minute, Timeout: 15 * time.Second}
 	text := "project_ids:\n- p\nmetrics_prefixes:\n- x\nextra_filters: []\nrequest_interval: 5m0s\nrequest_offset: 0s\n" +

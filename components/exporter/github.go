@@ -15,7 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// GitHub is the kind prometheus.exporter.github.
+// GitHub returns the component type prometheus.exporter.github.
 func GitHub() component.Kind { return newKind("github", openGitHub) }
 
 type githubArguments struct {

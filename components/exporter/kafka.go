@@ -21,12 +21,12 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// Kafka is the kind prometheus.exporter.kafka.
+// Kafka returns the component type prometheus.exporter.kafka.
 func Kafka() component.Kind { return newKind("kafka", openKafka) }
 
 type kafkaArguments struct {
 	Brokers     []string `alloy:"kafka_uris,attr"`        // HOST:PORT
-	Instance    string   `alloy:"instance,attr,optional"` // label; needed with several brokers
+	Instance    string   `alloy:"instance,attr,optional"` // the instance label; required with several brokers
 	Version     string   `alloy:"kafka_version,attr,optional"`
 	ClusterName string   `alloy:"kafka_cluster_name,attr,optional"` // labels for all metrics: "name=value,…"
 
@@ -54,7 +54,7 @@ type kafkaArguments struct {
 	Zookeepers   []string `alloy:"zookeeper_uris,attr,optional"`
 
 	RefreshInterval time.Duration `alloy:"metadata_refresh_interval,attr,optional"`
-	OffsetShowAll   bool          `alloy:"offset_show_all,attr,optional"` // also of partitions that are not assigned
+	OffsetShowAll   bool          `alloy:"offset_show_all,attr,optional"` // include unassigned partitions
 	TopicWorkers    int           `alloy:"topic_workers,attr,optional"`
 	Concurrent      bool          `alloy:"allow_concurrency,attr,optional"` // concurrent scrapes do not share a result
 	CreateTopics    bool          `alloy:"allow_auto_topic_creation,attr,optional"`

@@ -17,7 +17,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/kafkastats"
 )
 
-// Every metric has the labels of the component, whatever other components have.
+// Every metric has the labels of its own component, regardless of other components.
 func TestKafkaExportsTopics(t *testing.T) {
 	broker := sarama.NewMockBroker(t, 1)
 	defer broker.Close()

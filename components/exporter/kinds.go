@@ -2,7 +2,7 @@ package exporter
 
 import "github.com/divvy-collector/divvy/pipeline/component"
 
-// Kinds lists the kinds in the order of the manual.
+// Kinds returns the component types of this package, in the order of the manual.
 func Kinds() []component.Kind {
 	return []component.Kind{
 		Apache(),

@@ -29,10 +29,10 @@ func TestMain(m *testing.M) {
 	}
 	goleak.VerifyTestMain(m, append(whileFuzzing,
 		goleak.IgnoreAnyFunction("github.com/rcrowley/go-metrics.(*meterArbiter).tick"),
-		// Exporters of others leave connections open until they are idle for too long.
+		// Third-party exporters leave connections open until their idle timeout.
 		goleak.IgnoreAnyFunction("net/http.(*persistConn).readLoop"),
 		goleak.IgnoreAnyFunction("net/http.(*persistConn).writeLoop"),
-		// What cAdvisor leaves behind.
+		// cAdvisor leaks these goroutines.
 		goleak.IgnoreAnyFunction("github.com/google/cadvisor/utils/oomparser.(*OomParser).StreamOoms"),
 		goleak.IgnoreAnyFunction("github.com/google/cadvisor/manager.(*manager).watchForNewOoms.func1"),
 		goleak.IgnoreAnyFunction("github.com/euank/go-kmsg-parser/kmsgparser.(*parser).Parse.func1"),
@@ -40,7 +40,7 @@ func TestMain(m *testing.M) {
 	)...)
 }
 
-// testTimeout bounds how long something may take; a test that passes never waits it.
+// testTimeout bounds every wait; a passing test never reaches it.
 const testTimeout = time.Minute
 
 // A testExporter is a running component under test.
@@ -48,7 +48,7 @@ type testExporter struct {
 	component.Running
 	t       testing.TB
 	kind    component.Kind
-	targets []map[string]string // exported last
+	targets []map[string]string // the latest export
 }
 
 // decodeArguments returns the arguments in the body of a block.
@@ -63,7 +63,6 @@ func decodeArguments(t testing.TB, kind component.Kind, body string) (any, error
 	return v.Elem().Interface(), err
 }
 
-// newTestEnv returns what an instance is lent.
 func newTestEnv(t testing.TB) component.Env {
 	return component.Env{
 		Log:        slog.New(slog.NewTextHandler(t.Output(), nil)),
@@ -128,7 +127,7 @@ func (p *testExporter) update(body string) {
 	}
 }
 
-// get returns the answer to a scrape with these parameters.
+// get returns the response to a scrape with the given query string.
 func (p *testExporter) get(query string) *httptest.ResponseRecorder {
 	w := httptest.NewRecorder()
 	r := httptest.NewRequest(http.MethodGet, "/metrics"+query, nil)
@@ -137,8 +136,7 @@ func (p *testExporter) get(query string) *httptest.ResponseRecorder {
 	return w
 }
 
-// scrape returns a page, which must have all of the lines; "name " stands for any line
-// that begins so.
+// scrape returns the response body, and checks that each of lines is the prefix of a line in it.
 func (p *testExporter) scrape(query string, lines ...string) string {
 	p.t.Helper()
 	w := p.get(query)

@@ -34,7 +34,7 @@ func maskLabel(g prometheus.Gatherer, name string, arguments any) prometheus.Gat
 	})
 }
 
-// hideCredentials returns the value of the label instance for an address.
+// hideCredentials masks the credentials in an address, for use as the instance label.
 func hideCredentials(address string) string {
 	return status.HideLabels(labels.FromStrings("instance", address)).Get("instance")
 }
@@ -42,7 +42,7 @@ func hideCredentials(address string) string {
 // quotedValue matches the part of the document that an error of the YAML decoder quotes.
 var quotedValue = regexp.MustCompile(" `[^`]*`")
 
-// explainModulesError returns the error for modules, which may contain credentials.
+// explainModulesError returns err without the quoted values, which may contain credentials.
 func explainModulesError(err error) error {
 	return fmt.Errorf("read the modules: %s", quotedValue.ReplaceAllString(err.Error(), ""))
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// Memcached is the kind prometheus.exporter.memcached.
+// Memcached returns the component type prometheus.exporter.memcached.
 func Memcached() component.Kind { return newKind("memcached", openMemcached) }
 
 type memcachedArguments struct {

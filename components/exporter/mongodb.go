@@ -12,7 +12,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// MongoDB is the kind prometheus.exporter.mongodb.
+// MongoDB returns the component type prometheus.exporter.mongodb.
 func MongoDB() component.Kind {
 	k := newKind("mongodb", openMongoDB)
 	k.IsMissing = mongodb.ErrMissing != nil
@@ -21,12 +21,12 @@ func MongoDB() component.Kind {
 
 type mongodbArguments struct {
 	URI        alloytypes.Secret `alloy:"mongodb_uri,attr"`
-	Direct     bool              `alloy:"direct_connect,attr,optional"`   // ask this member, not the primary
+	Direct     bool              `alloy:"direct_connect,attr,optional"`   // query this member, not the primary
 	Discover   bool              `alloy:"discovering_mode,attr,optional"` // find all collections
-	Compatible bool              `alloy:"compatible_mode,attr,optional"`  // also metrics with the names of old versions
+	Compatible bool              `alloy:"compatible_mode,attr,optional"`  // also export the metric names of old versions
 	SlowTime   time.Duration     `alloy:"currentop_slow_time,attr,optional"`
 
-	All        bool              `alloy:"collect_all,attr,optional"` // whatever Collectors say
+	All        bool              `alloy:"collect_all,attr,optional"` // overrides Collectors
 	Collectors mongodbCollectors `alloy:",squash"`
 }
 
@@ -42,7 +42,7 @@ type mongodbCollectors struct {
 	CollStats     bool `alloy:"enable_coll_stats,attr,optional"`
 	Profile       bool `alloy:"enable_profile,attr,optional"`
 	Shards        bool `alloy:"enable_shards,attr,optional"`
-	FCV           bool `alloy:"enable_fcv,attr,optional"` // the version whose features are on
+	FCV           bool `alloy:"enable_fcv,attr,optional"` // feature compatibility version
 	PBM           bool `alloy:"enable_pbm_metrics,attr,optional"`
 }
 
@@ -51,7 +51,7 @@ func (a *mongodbArguments) SetToDefault() {
 	*a = mongodbArguments{Compatible: true, All: true, SlowTime: time.Minute}
 }
 
-// Validate reports a URI that is none, and a build that cannot ask MongoDB.
+// Validate reports an invalid URI, and a build without MongoDB support.
 func (a *mongodbArguments) Validate() error {
 	if _, err := a.parseHosts(); err != nil {
 		return err
@@ -59,8 +59,8 @@ func (a *mongodbArguments) Validate() error {
 	return mongodb.ErrMissing
 }
 
-// parseHosts returns the servers of the URI with their ports. There may be several with commas,
-// which no URL has.
+// parseHosts returns the hosts and ports of the URI. Unlike a URL, the URI may have several,
+// separated by commas.
 func (a *mongodbArguments) parseHosts() (string, error) {
 	_, rest, ok := strings.Cut(string(a.URI), "://")
 	if i := strings.IndexAny(rest, "/?"); i >= 0 {

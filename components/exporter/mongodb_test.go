@@ -9,7 +9,7 @@ import (
 	"github.com/divvy-collector/divvy/exporters/mongodb"
 )
 
-// A build without the tag says which one brings the exporter.
+// In a build without MongoDB support, the error names the required build tag.
 func TestMongoDBNeedsATag(t *testing.T) {
 	if mongodb.ErrMissing == nil {
 		t.Skip("built with the tag mongodb")
@@ -19,7 +19,7 @@ func TestMongoDBNeedsATag(t *testing.T) {
 	}
 }
 
-// The label instance is all hosts of the URI, without user and password.
+// The instance label lists all hosts of the URI, without user and password.
 func TestInstanceOfMongoDBIsItsHosts(t *testing.T) {
 	f := func(uri alloytypes.Secret, want string) {
 		t.Helper()

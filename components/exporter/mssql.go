@@ -16,17 +16,17 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// MSSQL is the kind prometheus.exporter.mssql.
+// MSSQL returns the component type prometheus.exporter.mssql.
 func MSSQL() component.Kind { return newKind("mssql", openMSSQL) }
 
 type mssqlArguments struct {
 	Connection alloytypes.Secret         `alloy:"connection_string,attr"`
-	Name       string                    `alloy:"connection_name,attr,optional"` // of the server in the metric up; empty: there is none
+	Name       string                    `alloy:"connection_name,attr,optional"` // the target label of the metric up; empty: up is omitted
 	Queries    alloytypes.OptionalSecret `alloy:"query_config,attr,optional"`    // instead of mssql.yaml
 	Timeout    time.Duration             `alloy:"timeout,attr,optional"`
 	MaxIdle    int                       `alloy:"max_idle_connections,attr,optional"`
 	MaxOpen    int                       `alloy:"max_open_connections,attr,optional"`
-	Lifetime   time.Duration             `alloy:"max_connection_lifetime,attr,optional"` // of a connection; 0: for ever
+	Lifetime   time.Duration             `alloy:"max_connection_lifetime,attr,optional"` // 0: unlimited
 }
 
 // SetToDefault sets the documented defaults.
@@ -34,7 +34,7 @@ func (a *mssqlArguments) SetToDefault() {
 	*a = mssqlArguments{Timeout: 10 * time.Second, MaxIdle: 3, MaxOpen: 3}
 }
 
-// Validate reports a URL that is none, limits that allow nothing, and mistakes in queries.
+// Validate reports an invalid URL, invalid limits and errors in the queries.
 func (a *mssqlArguments) Validate() error {
 	_, err := a.parseHost()
 	errs := []error{err}
@@ -48,8 +48,7 @@ func (a *mssqlArguments) Validate() error {
 	return errors.Join(append(errs, err)...)
 }
 
-// parseHost returns the server with its port as the URL has it. Errors do not show the URL, which
-// has a password.
+// parseHost returns the host and port of the URL. Errors omit the URL, which contains a password.
 func (a *mssqlArguments) parseHost() (string, error) {
 	u, err := url.Parse(string(a.Connection))
 	if err != nil || u.Scheme != "sqlserver" || u.Host == "" {
@@ -82,7 +81,7 @@ func openMSSQL(env component.Env, a mssqlArguments) (*source, error) {
 	}
 	config, err := msdsn.Parse(string(a.Connection))
 	if err != nil {
-		return nil, errors.New("connection_string has a parameter that SQL Server does not know")
+		return nil, errors.New("connection_string has a parameter that is not valid for SQL Server")
 	}
 	handler := newLazyHandler()
 	return &source{instance: host, metrics: handler, run: func(ctx context.Context) {

@@ -18,7 +18,6 @@ func TestUnreachableMSSQLIsDown(t *testing.T) {
 	p.scrape("", "mssql_build_info{", `up{target="shop"} 0`)
 }
 
-// Errors about the connection do not show its password.
 func TestMSSQLErrorsOmitPasswords(t *testing.T) {
 	for _, text := range []string{"sqlserver://me:hu%sh@db", "postgres://me:hush@db", "server=db;password=hush", "sqlserver://me:hush@db?fedauth=x"} {
 		_, err := decodeArguments(t, MSSQL(), `connection_string = "`+text+`"`)

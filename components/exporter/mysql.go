@@ -18,11 +18,11 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// MySQL is the kind prometheus.exporter.mysql.
+// MySQL returns the component type prometheus.exporter.mysql.
 func MySQL() component.Kind { return newKind("mysql", openMySQL) }
 
-// mysqlArguments are the arguments of prometheus.exporter.mysql. Those of a collector say
-// with which flag mysqld_exporter takes them.
+// mysqlArguments are the arguments of prometheus.exporter.mysql. A "flag" tag names the
+// corresponding flag of mysqld_exporter.
 type mysqlArguments struct {
 	Source     alloytypes.Secret `alloy:"data_source_name,attr,optional"`
 	Collectors collectorLists    `alloy:",squash"`
@@ -76,7 +76,7 @@ func (a *mysqlArguments) SetToDefault() {
 	a.MemoryEvents.RemovePrefix = "memory/"
 }
 
-// Validate reports a source that is none, and collectors that do not exist.
+// Validate reports an invalid data source name and unknown collectors.
 func (a *mysqlArguments) Validate() error {
 	var errs []error
 	if a.Source != "" {
@@ -92,8 +92,8 @@ func (a *mysqlArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// buildFlags returns the settings of those collectors that are on. The fewer there are, the
-// fewer exporters wait for each other.
+// buildFlags returns the flags of the enabled collectors only. Flags are process-wide, so with
+// fewer of them exporters block each other less often.
 func (a mysqlArguments) buildFlags(enabled []string) map[string][]string {
 	out := map[string][]string{}
 	for field, block := range reflect.ValueOf(a).Fields() {
@@ -104,7 +104,7 @@ func (a mysqlArguments) buildFlags(enabled []string) map[string][]string {
 	return out
 }
 
-// openMySQL opens a source. Where the arguments name no server, the environment does.
+// openMySQL opens a source. The data source name defaults to an environment variable.
 func openMySQL(env component.Env, a mysqlArguments) (*source, error) {
 	const variable = "MYSQLD_EXPORTER_DATA_SOURCE_NAME"
 	s := mysql.Settings{Source: cmp.Or(string(a.Source), os.Getenv(variable)), Collectors: a.Collectors.listEnabled(mysqlOnByDefault), SlowLogFilter: a.LogSlowFilter, WithoutSchemas: a.Statements.ExcludeSchemas}

@@ -47,7 +47,7 @@ func TestMySQLExportsServerMetrics(t *testing.T) {
 	normal.scrape("", "mysqld_exporter_build_info", "mysql_up 1", "mysql_global_status_uptime ", "mysql_global_variables_max_connections ",
 		`mysql_exporter_collector_success{collector="collect.slave_status"} 1`)
 
-	// Components with other settings for one collector, at once.
+	// Two components use different settings for the same collector at the same time.
 	all := startExporter(t, MySQL(), `data_source_name = "`+source+`"
 		set_collectors = ["info_schema.tables"]`)
 	one := startExporter(t, MySQL(), `data_source_name = "`+source+`"
@@ -65,7 +65,7 @@ func TestMySQLExportsServerMetrics(t *testing.T) {
 		all.scrape("", `mysql_info_schema_table_rows{schema="secret",table="a"}`)
 		page := one.scrape("", `mysql_info_schema_table_rows{schema="shop",table="orders"}`, "mysql_mysql_max_user_connections")
 		if strings.Contains(page, `schema="secret",table`) || strings.Contains(page, "global_status") || strings.Contains(page, `digest_text="CREATE`) {
-			t.Error("what was left out is there")
+			t.Error("excluded metrics are exported")
 		}
 	}
 }

@@ -2,5 +2,5 @@
 
 package exporter
 
-// underRace says that the race detector is on.
+// underRace reports whether the race detector is enabled.
 const underRace = false

@@ -14,13 +14,13 @@ import (
 	"github.com/divvy-collector/divvy/internal/accounting"
 )
 
-// An outcome collects the signs that an exporter's scrape has failed. Exporters respond with
+// An outcome collects the evidence that an exporter's scrape has failed. Exporters respond with
 // status 200 while their server is down: they set a metric such as pg_up, and log the cause.
 type outcome struct {
 	mu      sync.Mutex
 	symptom string // the metric that shows the outage
 	logged  string // the first error since the last scrape
-	cause   string // of the current outage
+	cause   string // the cause of the current outage
 }
 
 type outcomeKey struct{}
@@ -54,7 +54,7 @@ func inspectFamilies(ctx context.Context, families []*dto.MetricFamily, err erro
 	}
 }
 
-// commit enters a scrape in the ledger.
+// commit records a scrape in the ledger.
 func (o *outcome) commit(ledger *accounting.Ledger) {
 	o.mu.Lock()
 	symptom, logged := o.symptom, o.logged

@@ -15,13 +15,13 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// Postgres is the kind prometheus.exporter.postgres.
+// Postgres returns the component type prometheus.exporter.postgres.
 func Postgres() component.Kind { return newKind("postgres", openPostgres) }
 
 type postgresArguments struct {
-	// Sources are URLs or "key=value …". Collectors that can be enabled see the first only.
+	// Sources are URLs or "key=value …". The collectors in Collectors query only the first source.
 	Sources    []alloytypes.Secret `alloy:"data_source_names,attr,optional"`
-	Collectors []string            `alloy:"enabled_collectors,attr,optional"` // empty: those that are on by default
+	Collectors []string            `alloy:"enabled_collectors,attr,optional"` // empty: the default collectors
 	Queries    string              `alloy:"custom_queries_config_path,attr,optional"`
 
 	DisableDefaults bool `alloy:"disable_default_metrics,attr,optional"`
@@ -48,7 +48,7 @@ func (a *postgresArguments) SetToDefault() {
 	a.Statements.Length, a.Statements.Limit = 120, 100
 }
 
-// Validate reports sources that are none, and settings that exclude each other.
+// Validate reports invalid sources, unknown collectors and conflicting settings.
 func (a *postgresArguments) Validate() error {
 	var errs []error
 	for i, source := range a.Sources {
@@ -62,7 +62,7 @@ func (a *postgresArguments) Validate() error {
 		}
 	}
 	if a.DisableDefaults && a.Queries == "" {
-		errs = append(errs, errors.New("disable_default_metrics leaves nothing to tell without custom_queries_config_path"))
+		errs = append(errs, errors.New("disable_default_metrics leaves no metrics to export without custom_queries_config_path"))
 	}
 	if a.DisableDefaults && len(a.Collectors) > 0 {
 		errs = append(errs, errors.New("enabled_collectors has no effect with disable_default_metrics: set one of them"))
@@ -70,7 +70,7 @@ func (a *postgresArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// openPostgres opens a source. Where the arguments name no server, the environment does.
+// openPostgres opens a source. The data source names default to an environment variable.
 func openPostgres(env component.Env, a postgresArguments) (*source, error) {
 	s := postgres.Settings{
 		Collectors:      a.Collectors,

@@ -41,7 +41,6 @@ func startPostgres(t *testing.T, flags ...string) string {
 	return port
 }
 
-// execStatements sends statements to a database.
 func execStatements(t *testing.T, driver, source string, statements ...string) {
 	t.Helper()
 	db, err := sql.Open(driver, source)
@@ -70,10 +69,10 @@ func TestPostgresExportsServerMetrics(t *testing.T) {
 	normal := p.scrape("", "postgres_exporter_build_info", "pg_up 1", `pg_database_size_bytes{datname="shop"}`, "pg_settings_max_connections",
 		`pg_stat_activity_count{`, `pg_scrape_collector_success{collector="wal"} 1`, "pg_exporter_last_scrape_error 0")
 	if strings.Contains(normal, "pg_stat_statements_calls") {
-		t.Error("a collector is on that was not asked for")
+		t.Error("stat_statements is enabled by default")
 	}
 
-	// Two components with other settings at once.
+	// Two components use different settings at the same time.
 	full := startExporter(t, Postgres(), fmt.Sprintf(`data_source_names = [%q]
 		enabled_collectors = ["stat_statements", "database"]
 		disable_settings_metrics = true
@@ -87,7 +86,7 @@ func TestPostgresExportsServerMetrics(t *testing.T) {
 		}`, source))
 	page := full.scrape("", "pg_up 1", `pg_stat_statements_query_id{query="CREATE DAT"`, `pg_database_size_bytes{datname="postgres"}`)
 	if strings.Contains(page, "pg_settings") || strings.Contains(page, `{datname="shop"`) || strings.Contains(page, "pg_wal_") {
-		t.Error("what was left out is there")
+		t.Error("excluded metrics are exported")
 	}
 	if again := p.scrape(""); !strings.Contains(again, `{datname="shop"`) || strings.Contains(again, "pg_stat_statements_calls") {
 		t.Error("one component has the settings of the other")
@@ -101,8 +100,8 @@ func TestPostgresExportsServerMetrics(t *testing.T) {
 	p.scrape("", `shop_orders{server="127.0.0.1:`+port+`"} 7`)
 }
 
-// Every collector that can be named can be made and finds its logger, also one that
-// has nothing to say about this version.
+// testPostgresCollectors checks that every collector can be created and has a logger, even if it
+// has no metrics for this server version.
 func testPostgresCollectors(t *testing.T, port string) {
 	names := "buffercache_summary database_wraparound locks long_running_transactions postmaster process_idle replication replication_slot roles" +
 		" stat_activity_autovacuum stat_bgwriter stat_checkpointer stat_database stat_progress_vacuum stat_user_tables stat_wal_receiver" +
@@ -112,7 +111,7 @@ func testPostgresCollectors(t *testing.T, port string) {
 	page := p.scrape("", "pg_up 1")
 	for name := range strings.FieldsSeq(names) {
 		if !strings.Contains(page, `pg_scrape_collector_success{collector="`+name+`"}`) {
-			t.Errorf("collector %s is silent", name)
+			t.Errorf("collector %s has no success metric", name)
 		}
 	}
 }

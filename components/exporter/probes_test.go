@@ -16,7 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// buildQuery returns the parameters that a scrape sends, as the target's labels say.
+// buildQuery returns the query string for the __param_ labels of a target.
 func buildQuery(target map[string]string) string {
 	q := url.Values{}
 	for name, value := range target {
@@ -27,7 +27,7 @@ func buildQuery(target map[string]string) string {
 	return "?" + q.Encode()
 }
 
-// Each target is one of the exporter's, with what to probe as parameters.
+// Each configured target is exported, with its address and module as parameters.
 func TestBlackboxProbesTargets(t *testing.T) {
 	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/" {
@@ -74,7 +74,7 @@ func TestBlackboxProbesTargets(t *testing.T) {
 	p.scrape(buildQuery(p.targets[0]), "probe_success 1")
 	p.update(`config = "modules: {}"`)
 	if p.targets != nil {
-		t.Errorf("targets without any: %v", p.targets)
+		t.Errorf("got targets %v; want none", p.targets)
 	}
 }
 
@@ -121,7 +121,7 @@ func TestSNMPQueriesDevices(t *testing.T) {
 		t.Errorf("target %v", device)
 	}
 	if w := p.get(buildQuery(device)); w.Code != http.StatusInternalServerError {
-		t.Errorf("a device that is away gives status %d", w.Code)
+		t.Errorf("an unreachable device gives status %d", w.Code)
 	}
 	started := time.Now()
 	cmd := exec.Command(server, "-f", "-C", "-c", settings, "-Lo", "-I", "system_mib,ifTable,ifXTable", "udp:"+address)
@@ -136,6 +136,6 @@ func TestSNMPQueriesDevices(t *testing.T) {
 		`snmp_packet_duration_seconds_bucket{le="0.0001"}`, "snmp_request_in_flight 0", "snmp_unexpected_pdu_type_total 0",
 		`ifHCInOctets{ifAlias="",ifDescr="lo",ifIndex="1",ifName="lo"}`)
 	if w := p.get("?target=x&module=none"); w.Code != http.StatusBadRequest {
-		t.Errorf("a module that is not there gives status %d", w.Code)
+		t.Errorf("an unknown module gives status %d", w.Code)
 	}
 }

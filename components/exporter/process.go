@@ -9,7 +9,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// Process is the kind prometheus.exporter.process.
+// Process returns the component type prometheus.exporter.process.
 func Process() component.Kind { return newKind("process", openProcess) }
 
 type processArguments struct {
@@ -22,7 +22,7 @@ type processArguments struct {
 	Matchers          []processMatcher `alloy:"matcher,block,optional"`
 }
 
-// A processMatcher puts processes into a group. They must fulfil each list that is there.
+// A processMatcher assigns processes to a group. A process must match every list that is set.
 type processMatcher struct {
 	Name    string   `alloy:"name,attr,optional"`    // template of the group's name
 	Comm    []string `alloy:"comm,attr,optional"`    // one of these names
@@ -38,7 +38,7 @@ func (a *processArguments) SetToDefault() {
 // SetToDefault sets the documented default.
 func (m *processMatcher) SetToDefault() { *m = processMatcher{Name: "{{.ExeBase}}"} }
 
-// Validate reports matchers that match nothing, and wrong patterns and templates.
+// Validate reports invalid matchers, patterns and templates.
 func (a *processArguments) Validate() error {
 	_, err := a.buildMatcherRules().ToConfig()
 	return err
@@ -53,7 +53,7 @@ func (a *processArguments) buildMatcherRules() (list config.MatcherRules) {
 
 func openProcess(env component.Env, a processArguments) (*source, error) {
 	if len(a.Matchers) == 0 {
-		env.Log.Warn("there is no block matcher, so no process is told about")
+		env.Log.Warn("there is no matcher block, so no process is reported")
 	}
 	c, err := process.New(process.Settings{
 		ProcFS: a.ProcFSPath, Groups: a.buildMatcherRules(), Children: a.Children, Threads: a.Threads,

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Processes are told about in groups, also if their name is no UTF-8.
+// Processes are reported in groups, even if their name is not valid UTF-8.
 func TestProcessExportsGroupMetrics(t *testing.T) {
 	sleep := findProgram(t, "sleep", "coreutils")
 	dir := t.TempDir()

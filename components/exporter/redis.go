@@ -25,12 +25,12 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// Redis is the kind prometheus.exporter.redis.
+// Redis returns the component type prometheus.exporter.redis.
 func Redis() component.Kind { return newKind("redis", openRedis) }
 
 type redisArguments struct {
 	Address           string        `alloy:"redis_addr,attr"`
-	ConnectionTimeout time.Duration `alloy:"connection_timeout,attr,optional"` // of reads and writes too
+	ConnectionTimeout time.Duration `alloy:"connection_timeout,attr,optional"` // also applies to reads and writes
 	PingOnConnect     bool          `alloy:"ping_on_connect,attr,optional"`
 	SetClientName     bool          `alloy:"set_client_name,attr,optional"`
 	IsCluster         bool          `alloy:"is_cluster,attr,optional"`
@@ -39,15 +39,15 @@ type redisArguments struct {
 	// Files are read when the arguments change.
 	User            string            `alloy:"redis_user,attr,optional"`
 	Password        alloytypes.Secret `alloy:"redis_password,attr,optional"`
-	PasswordFile    string            `alloy:"redis_password_file,attr,optional"`     // wins over Password
+	PasswordFile    string            `alloy:"redis_password_file,attr,optional"`     // overrides Password
 	PasswordMapFile string            `alloy:"redis_password_map_file,attr,optional"` // JSON, from addresses to passwords
 	CertFile        string            `alloy:"tls_client_cert_file,attr,optional"`
 	KeyFile         string            `alloy:"tls_client_key_file,attr,optional"`
 	CAFile          string            `alloy:"tls_ca_cert_file,attr,optional"`
 	SkipTLSCheck    bool              `alloy:"skip_tls_verification,attr,optional"`
 
-	Namespace        string `alloy:"namespace,attr,optional"`      // begins the metrics' names
-	ConfigCommand    string `alloy:"config_command,attr,optional"` // CONFIG under another name; "-": not asked
+	Namespace        string `alloy:"namespace,attr,optional"`      // the prefix of metric names
+	ConfigCommand    string `alloy:"config_command,attr,optional"` // the name of the CONFIG command; "-": do not send it
 	RedisMetricsOnly bool   `alloy:"redis_metrics_only,attr,optional"`
 	ExporterMetrics  bool   `alloy:"include_exporter_metrics,attr,optional"` // counts the scrapes of this exporter
 	SystemMetrics    bool   `alloy:"incl_system_metrics,attr,optional"`
@@ -60,10 +60,10 @@ type redisArguments struct {
 	CheckStreams       []string `alloy:"check_streams,attr,optional"`
 	CheckSingleStreams []string `alloy:"check_single_streams,attr,optional"`
 	CountKeys          []string `alloy:"count_keys,attr,optional"`
-	KeyGroups          []string `alloy:"check_key_groups,attr,optional"` // regular expressions of Lua
+	KeyGroups          []string `alloy:"check_key_groups,attr,optional"` // Lua patterns
 	BatchSize          int64    `alloy:"check_key_groups_batch_size,attr,optional"`
 	MaxKeyGroups       int64    `alloy:"max_distinct_key_groups,attr,optional"`
-	ScriptPath         string   `alloy:"script_path,attr,optional"` // several with commas
+	ScriptPath         string   `alloy:"script_path,attr,optional"` // comma-separated
 	ScriptPaths        []string `alloy:"script_paths,attr,optional"`
 }
 
@@ -75,14 +75,14 @@ func (a *redisArguments) SetToDefault() {
 	}
 }
 
-// Validate reports arguments that exclude each other.
+// Validate reports conflicting arguments.
 func (a *redisArguments) Validate() error {
 	var errs []error
 	if a.PasswordFile != "" && a.PasswordMapFile != "" {
 		errs = append(errs, errors.New("redis_password_file and redis_password_map_file: set one of them"))
 	}
 	if (a.CertFile == "") != (a.KeyFile == "") {
-		errs = append(errs, errors.New("tls_client_cert_file and tls_client_key_file need each other"))
+		errs = append(errs, errors.New("tls_client_cert_file and tls_client_key_file must be set together"))
 	}
 	if a.ScriptPath != "" && len(a.ScriptPaths) > 0 {
 		errs = append(errs, errors.New("script_path and script_paths: set one of them"))
@@ -96,7 +96,7 @@ func (a redisArguments) FindDefects() []component.Defect {
 	return component.ListDefect(err, "redis_addr")
 }
 
-// loadOptions returns what redis_exporter is told.
+// loadOptions returns the options of redis_exporter. It reads the password and script files.
 func (a *redisArguments) loadOptions() (exporter.Options, error) {
 	o := exporter.Options{
 		User: a.User, Password: string(a.Password),
@@ -159,7 +159,7 @@ func openRedis(env component.Env, a redisArguments) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
-	disableLogrus() // its errors are on the page, too
+	disableLogrus() // the errors also appear in the metrics
 	// This exporter validates the options and loads the certificates. It never connects.
 	unconnected, err := exporter.NewRedisExporter("", options)
 	if err != nil {
@@ -216,7 +216,7 @@ func (a *redisArguments) newGatherer(r *relay.Redis, o exporter.Options, log *sl
 	return maskLabel(newRegistry(name, redisErrorLogger{e, log, a.Namespace + "_exporter_last_scrape_error"}), "err", *a), nil
 }
 
-// redisErrorLogger logs the error that a scrape tells as a label.
+// A redisErrorLogger logs the error that redis_exporter reports in a label.
 type redisErrorLogger struct {
 	prometheus.Collector
 	log  *slog.Logger

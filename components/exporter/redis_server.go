@@ -15,7 +15,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/relay"
 )
 
-// A redisServer is the meaning of redis_addr.
+// A redisServer is a parsed redis_addr.
 type redisServer struct {
 	network, address string
 	useTLS           bool
@@ -46,8 +46,8 @@ func parseRedisAddress(text string) (redisServer, error) {
 	return s, nil
 }
 
-// listLoginCommands returns AUTH and SELECT, where needed. Credentials in the URL win over those
-// of the password map, which win over the arguments.
+// listLoginCommands returns AUTH and SELECT, where needed. Credentials in the URL override the
+// password map, which overrides the arguments.
 func (s redisServer) listLoginCommands(o exporter.Options) (commands [][]string) {
 	key := *s.url
 	if o.User != "" {

@@ -153,6 +153,6 @@ func TestStaticServesItsText(t *testing.T) {
 	p := startExporter(t, Static(), `text = "# TYPE a gauge\na{b=\"c\"} 1"`)
 	p.scrape("", `a{b="c"} 1`+"\n")
 	if _, err := decodeArguments(t, Static(), `text = "a b c"`); err == nil {
-		t.Error("text that is no metrics is accepted")
+		t.Error("invalid text is accepted")
 	}
 }

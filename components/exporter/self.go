@@ -4,7 +4,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// Self is the kind prometheus.exporter.self: the collector's own metrics.
+// Self returns the component type prometheus.exporter.self, which exposes divvy's own metrics.
 func Self() component.Kind {
 	return newKind("self", func(env component.Env, _ component.None) (*source, error) {
 		return &source{metrics: newGathererHandler(env.Gatherer)}, nil

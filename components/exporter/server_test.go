@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// findProgram returns the path of a server's program, which Debian may keep where no shell
-// looks. The test is skipped if there is none.
+// findProgram returns the path of an executable, which Debian may install outside PATH. It skips
+// the test if there is none.
 func findProgram(t *testing.T, name, debianPackage string) string {
 	t.Helper()
 	if path, err := exec.LookPath(name); err == nil {
@@ -29,8 +29,8 @@ func findProgram(t *testing.T, name, debianPackage string) string {
 	return ""
 }
 
-// dropPrivileges makes a command run as a user who is not root, to whom the folder belongs then. Some
-// servers insist on that.
+// dropPrivileges makes cmd run as an unprivileged user and makes that user the owner of dir. Some
+// servers do not run as root.
 func dropPrivileges(t *testing.T, cmd *exec.Cmd, dir string) {
 	t.Helper()
 	if os.Getuid() != 0 {
@@ -51,7 +51,7 @@ func dropPrivileges(t *testing.T, cmd *exec.Cmd, dir string) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}}
 }
 
-// newDialCheck returns a function that succeeds if somebody listens at the address.
+// newDialCheck returns a function that succeeds if the address accepts connections.
 func newDialCheck(network, address string) func() error {
 	return func() error {
 		c, err := net.Dial(network, address)
@@ -87,9 +87,9 @@ func startServer(t *testing.T, cmd *exec.Cmd, ready func() error) {
 		select {
 		case err := <-exited:
 			exited <- err
-			t.Fatalf("%s has ended: %v", cmd.Path, err)
+			t.Fatalf("%s has exited: %v", cmd.Path, err)
 		case <-timeout:
-			t.Fatalf("%s does not get ready: %v", cmd.Path, ready())
+			t.Fatalf("%s did not become ready: %v", cmd.Path, ready())
 		case <-tick.C:
 			if ready() == nil {
 				return

@@ -17,12 +17,12 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// SNMP is the kind prometheus.exporter.snmp.
+// SNMP returns the component type prometheus.exporter.snmp.
 func SNMP() component.Kind { return newKind("snmp", openSNMP) }
 
 type snmpArguments struct {
-	// Modules and auths, in snmp_exporter's format; without any it has its own. A file is
-	// read when arguments change.
+	// Modules and auths, in snmp_exporter's format; if neither field is set, the built-in ones
+	// apply. The file is read when the arguments change.
 	Config     alloytypes.OptionalSecret `alloy:"config,attr,optional"`
 	ConfigFile string                    `alloy:"config_file,attr,optional"`
 	Merge      string                    `alloy:"config_merge_strategy,attr,optional"` // replace or merge
@@ -36,7 +36,7 @@ type snmpArguments struct {
 type snmpTarget struct {
 	Name    string            `alloy:",label"`
 	Address string            `alloy:"address,attr"`
-	Module  string            `alloy:"module,attr,optional"` // several with commas
+	Module  string            `alloy:"module,attr,optional"` // comma-separated
 	Auth    string            `alloy:"auth,attr,optional"`
 	Walk    string            `alloy:"walk_params,attr,optional"`
 	Context string            `alloy:"snmp_context,attr,optional"`
@@ -60,7 +60,7 @@ func (w *snmpWalk) SetToDefault() {
 	*w = snmpWalk{MaxRepetitions: 25, Retries: 3, Timeout: 5 * time.Second}
 }
 
-// Validate reports modules and targets that cannot be.
+// Validate reports invalid modules and targets.
 func (a *snmpArguments) Validate() error {
 	_, targetsErr := a.buildTargets()
 	errs := []error{targetsErr}
@@ -81,7 +81,7 @@ func (a *snmpArguments) buildTargets() ([]target, error) {
 		delete(t.labels, "target") // as in Alloy
 	}
 	if len(a.Targets) > 0 && len(a.Blocks) > 0 {
-		err = errors.New("use targets or blocks target, not both")
+		err = errors.New("use targets or target blocks, not both")
 	}
 	for _, b := range a.Blocks {
 		list = append(list, target{name: b.Name, labels: b.Labels, params: map[string]string{
@@ -91,7 +91,7 @@ func (a *snmpArguments) buildTargets() ([]target, error) {
 	return list, err
 }
 
-// loadConfig returns the modules and auths that there are.
+// loadConfig returns the effective modules and auths.
 func (a *snmpArguments) loadConfig() (*config.Config, error) {
 	text := []byte(a.Config.Value)
 	if a.ConfigFile != "" {
@@ -130,7 +130,7 @@ func openSNMP(env component.Env, a snmpArguments) (*source, error) {
 	}
 	for _, t := range targets {
 		if _, ok := e.Walks[t.params["walk_params"]]; !ok && t.params["walk_params"] != "" {
-			env.Log.Warn("there is no such block walk_param: the target is asked as its module says", "walk_param", t.params["walk_params"], "target", t.name)
+			env.Log.Warn("there is no such walk_param block: using the walk parameters of the target's module", "walk_param", t.params["walk_params"], "target", t.name)
 		}
 	}
 	usesCredentials := func(q url.Values) bool { return hasSNMPCredentials(e.Config.Auths[cmp.Or(q.Get("auth"), "public_v2")]) }

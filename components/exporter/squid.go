@@ -13,7 +13,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// Squid is the kind prometheus.exporter.squid.
+// Squid returns the component type prometheus.exporter.squid.
 func Squid() component.Kind { return newKind("squid", openSquid) }
 
 type squidArguments struct {
@@ -22,7 +22,7 @@ type squidArguments struct {
 	Password alloytypes.Secret `alloy:"password,attr,optional"`
 }
 
-// Validate reports an address that is none.
+// Validate reports an invalid address.
 func (a *squidArguments) Validate() error {
 	_, _, err := a.parseAddress()
 	return err

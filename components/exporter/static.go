@@ -11,14 +11,15 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// Static is the kind prometheus.exporter.static: metrics as the configuration has them.
+// Static returns the component type prometheus.exporter.static, which serves metrics written in the
+// configuration.
 func Static() component.Kind { return newKind("static", openStatic).At(component.Experimental) }
 
 type staticArguments struct {
 	Text string `alloy:"text,attr"` // in Prometheus' text format
 }
 
-// Validate reports text that is no metrics.
+// Validate reports text that is not in the Prometheus text format.
 func (a *staticArguments) Validate() error {
 	p := expfmt.NewTextParser(model.UTF8Validation)
 	if _, err := p.TextToMetricFamilies(strings.NewReader(a.responseBody())); err != nil {
@@ -27,7 +28,7 @@ func (a *staticArguments) Validate() error {
 	return nil
 }
 
-// responseBody returns the text with a newline at its end, as the format has it.
+// responseBody returns the text with the final newline that the format requires.
 func (a *staticArguments) responseBody() string { return strings.TrimSuffix(a.Text, "\n") + "\n" }
 
 func openStatic(env component.Env, a staticArguments) (*source, error) {

@@ -19,7 +19,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// Statsd is the kind prometheus.exporter.statsd.
+// Statsd returns the component type prometheus.exporter.statsd.
 func Statsd() component.Kind {
 	return component.Of[statsdArguments, Exports]("prometheus.exporter.statsd", newStatsd)
 }
@@ -36,8 +36,8 @@ type statsdArguments struct {
 	CacheType   string `alloy:"cache_type,attr,optional"`
 
 	QueueSize      int           `alloy:"event_queue_size,attr,optional"`      // in packets
-	FlushThreshold int           `alloy:"event_flush_threshold,attr,optional"` // no effect: lines count at once
-	FlushInterval  time.Duration `alloy:"event_flush_interval,attr,optional"`  // no effect either
+	FlushThreshold int           `alloy:"event_flush_threshold,attr,optional"` // no effect: lines are applied immediately
+	FlushInterval  time.Duration `alloy:"event_flush_interval,attr,optional"`  // no effect
 
 	DogStatsD bool `alloy:"parse_dogstatsd_tags,attr,optional"`
 	InfluxDB  bool `alloy:"parse_influxdb_tags,attr,optional"`
@@ -57,7 +57,7 @@ func (a *statsdArguments) SetToDefault() {
 	}
 }
 
-// Validate reports addresses and other values that cannot be.
+// Validate reports all invalid arguments.
 func (a *statsdArguments) Validate() error {
 	var errs []error
 	for name, address := range map[string]string{"listen_udp": a.ListenUDP, "listen_tcp": a.ListenTCP, "relay_addr": a.RelayAddress} {
@@ -108,7 +108,7 @@ func (a *statsdArguments) loadSettings() (statsd.Settings, error) {
 	return s, nil
 }
 
-// A statsdExporter has one receiver for all of its arguments.
+// A statsdExporter keeps the same receiver across updates of its arguments.
 type statsdExporter struct {
 	receiver  *statsd.Receiver
 	buildInfo *prometheus.Registry
@@ -135,7 +135,7 @@ func (e *statsdExporter) Run(ctx context.Context) error {
 	return nil
 }
 
-// Update goes on with other settings.
+// Update applies new settings to the receiver.
 func (e *statsdExporter) Update(a statsdArguments) error {
 	s, err := a.loadSettings()
 	if err != nil {
@@ -145,16 +145,16 @@ func (e *statsdExporter) Update(a statsdArguments) error {
 	return e.receiver.Set(s)
 }
 
-// Health says where it cannot listen.
+// Health reports the addresses on which the receiver cannot listen.
 func (e *statsdExporter) Health() component.Health {
 	since, err := e.receiver.Problem()
 	if err != nil {
 		return component.Health{State: component.Unhealthy, Message: err.Error(), Since: since}
 	}
-	return component.Health{State: component.Healthy, Message: "receives lines", Since: since}
+	return component.Health{State: component.Healthy, Message: "receiving lines", Since: since}
 }
 
-// Handler answers under /metrics.
+// Handler serves /metrics.
 func (e *statsdExporter) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/metrics", newGathererHandler(prometheus.Gatherers{e.buildInfo, e.receiver}))

@@ -14,7 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// waitForLine asks for the page until a line of it begins so. Each look costs a millisecond.
+// waitForLine scrapes every millisecond until a line has the given prefix.
 func (p *testExporter) waitForLine(line string) {
 	p.t.Helper()
 	tick := time.NewTicker(time.Millisecond)
@@ -82,7 +82,7 @@ func TestStatsdLosesNoLinesDuringReloads(t *testing.T) {
 	p.scrape("", "statsd_exporter_build_info", fmt.Sprintf("statsd_exporter_lines_total %d", sent))
 }
 
-// A port that is taken is tried until it is free, and another one can replace it.
+// A port that is in use is retried until it is free.
 func TestStatsdWaitsForItsPort(t *testing.T) {
 	occupied, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
@@ -97,7 +97,7 @@ func TestStatsdWaitsForItsPort(t *testing.T) {
 			break
 		}
 		if time.Now().After(deadline) {
-			t.Fatal("nobody says that the port is taken")
+			t.Fatal("the health does not report that the port is in use")
 		}
 	}
 	occupied.Close()
@@ -106,7 +106,7 @@ func TestStatsdWaitsForItsPort(t *testing.T) {
 			break
 		}
 		if time.Now().After(deadline) {
-			t.Fatal("the port is never listened at")
+			t.Fatal("the exporter does not listen on the freed port")
 		}
 	}
 	c := dialWithRetry(t, "udp", address)
@@ -117,7 +117,7 @@ func TestStatsdWaitsForItsPort(t *testing.T) {
 	p.scrape("", "b 2")
 }
 
-// Lines are sent on as they came.
+// Lines are relayed unchanged.
 func TestStatsdRelaysLines(t *testing.T) {
 	next, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {

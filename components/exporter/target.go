@@ -10,20 +10,20 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// Exports are the targets that an exporter is.
+// Exports are the scrape targets of an exporter.
 type Exports struct {
 	Targets []args.Target `alloy:"targets,attr"`
 }
 
-// A target is one of several that an exporter with one address is.
+// A target is one target of a multi-target exporter.
 type target struct {
-	name   string            // ends its job
-	labels map[string]string // of the user; those below replace them
-	params map[string]string // of the request; empty ones are left out
+	name   string            // the suffix of the job label
+	labels map[string]string // set by the user; the exporter's labels override them
+	params map[string]string // URL parameters of the scrape; empty ones are omitted
 }
 
-// exportTargets exports the targets of an exporter, which is one if list is nil: this process, at
-// the address that only its own components can dial.
+// exportTargets exports the targets in list, or a single target if list is nil. All have the
+// in-memory address that only the components of this process can dial.
 func exportTargets(env component.Env, name, instance string, list []target) {
 	common := map[string]string{
 		"__address__":           env.MemoryAddr,
@@ -54,14 +54,14 @@ func exportTargets(env component.Env, name, instance string, list []target) {
 	env.Export(Exports{Targets: out})
 }
 
-// getHostname is the name of this machine as exporters tell it.
+// getHostname returns the name of this machine, which is the default instance label.
 func getHostname() string {
 	name, _ := os.Hostname()
 	return cmp.Or(os.Getenv("HOSTNAME"), name, "unknown")
 }
 
-// parseTargets returns the targets of an argument targets, whose labels say what to ask them
-// for. Labels that no parameter is made of stay labels.
+// parseTargets converts a targets argument. The address and the labels named in params become URL
+// parameters; all other labels except name are kept.
 func parseTargets(list []args.Target, params ...string) ([]target, error) {
 	out := []target{}
 	for i, labels := range list {

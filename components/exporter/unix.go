@@ -20,23 +20,24 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// Unix is the kind prometheus.exporter.unix: the machine, as node_exporter tells it.
+// Unix returns the component type prometheus.exporter.unix, which exposes the host metrics of
+// node_exporter.
 func Unix() component.Kind {
 	return component.Of[unixArguments, Exports]("prometheus.exporter.unix", newUnix)
 }
 
-// A unixExporter serves what node_exporter knows about the machine as a target. It has
-// a collector textfile of its own, which takes files as people save them.
+// A unixExporter serves the metrics of node_exporter. It has its own textfile collector, which is
+// more tolerant of hand-edited files.
 type unixExporter struct {
-	component.Condition // of the text files at the last scrape
+	component.Condition // the state of the text files at the last scrape
 
 	env         component.Env
 	selfMetrics *prometheus.Registry // metrics about the exporter
 	source      atomic.Pointer[unixSource]
-	loggedFiles sync.Map // text files that were logged because node_exporter would refuse them
+	loggedFiles sync.Map // text files already logged because node_exporter would reject them
 }
 
-// A unixSource is what there is to serve.
+// A unixSource holds the collectors for one set of arguments.
 type unixSource struct {
 	node         *node.Node
 	files        textfile.Directory // "": none
@@ -54,13 +55,13 @@ func newUnix(env component.Env, a unixArguments) (component.Instance[unixArgumen
 	return e, nil
 }
 
-// Run has nothing to do: everything is read when it is asked for.
+// Run only waits for ctx, because metrics are collected during scrapes.
 func (e *unixExporter) Run(ctx context.Context) error {
 	<-ctx.Done()
 	return nil
 }
 
-// Update serves with other settings from now on.
+// Update applies new settings to later scrapes.
 func (e *unixExporter) Update(a unixArguments) error {
 	s := a.buildSettings()
 	next := &unixSource{countScrapes: a.IncludeExporterMetrics}
@@ -77,7 +78,7 @@ func (e *unixExporter) Update(a unixArguments) error {
 	return nil
 }
 
-// warnAboutArguments logs what has no effect, or not the one that was meant.
+// warnAboutArguments logs arguments that have no effect or probably an unintended one.
 func (e *unixExporter) warnAboutArguments(a unixArguments) {
 	enabled := a.listCollectors()
 	for _, name := range slices.Concat(a.Collectors.Set, a.Collectors.Enable, a.Collectors.Disable) {
@@ -99,7 +100,7 @@ func (e *unixExporter) warnAboutArguments(a unixArguments) {
 	}
 }
 
-// Handler answers under /metrics.
+// Handler serves /metrics.
 func (e *unixExporter) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/metrics", func(w http.ResponseWriter, r *http.Request) {
@@ -119,12 +120,12 @@ func (e *unixExporter) Handler() http.Handler {
 	return mux
 }
 
-// readTextFiles returns what is in the text files, and logs what is wrong with them, once.
+// readTextFiles returns the metrics in the text files, and logs each problem once.
 func (e *unixExporter) readTextFiles(files textfile.Directory) ([]*dto.MetricFamily, error) {
 	started := time.Now()
 	families, err := files.Gather(func(file, reason string) {
 		if _, logged := e.loggedFiles.LoadOrStore(file, reason); !logged {
-			e.env.Log.Info("read a file that node_exporter would refuse", "file", file, "because", reason)
+			e.env.Log.Info("read a file that node_exporter would reject", "file", file, "because", reason)
 		}
 	})
 	switch {

@@ -15,8 +15,8 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// unixArguments are the arguments of prometheus.exporter.unix. Those that
-// node_exporter has too say with which flag it takes them.
+// unixArguments are the arguments of prometheus.exporter.unix. A "flag" tag names the corresponding
+// flag of node_exporter.
 type unixArguments struct {
 	IncludeExporterMetrics bool   `alloy:"include_exporter_metrics,attr,optional"`
 	ProcFSPath             string `alloy:"procfs_path,attr,optional" flag:"path.procfs"`
@@ -129,7 +129,7 @@ const unixOnByDefault = "arp bcache bonding btrfs conntrack cpu cpufreq diskstat
 	" powersupplyclass pressure processes rapl schedstat selinux sockstat softnet stat tapestats textfile thermal_zone" +
 	" time timex udp_queues uname vmstat watchdog xfs zfs"
 
-// SetToDefault sets the documented defaults, which are older than those of node_exporter.
+// SetToDefault sets the documented defaults, which predate node_exporter's current ones.
 func (a *unixArguments) SetToDefault() {
 	*a = unixArguments{ProcFSPath: "/proc", SysFSPath: "/sys", RootFSPath: "/", UdevDataPath: "/run/udev/data"}
 	a.Disk.DeviceExclude = `^(ram|loop|fd|(h|s|v|xv)d[a-z]|nvme\d+n\d+p)\d+$`
@@ -154,7 +154,7 @@ func (a *unixArguments) SetToDefault() {
 	a.VMStat.Fields = "^(oom_kill|pgpg|pswp|pg.*fault).*"
 }
 
-// Validate reports patterns that are none, and pairs of which only one may be set.
+// Validate reports invalid patterns and mutually exclusive arguments.
 func (a *unixArguments) Validate() error {
 	var errs []error
 	a.forEachFlag(func(block, name string, v reflect.Value) {
@@ -197,7 +197,7 @@ func (a *unixArguments) forEachFlag(f func(block, name string, v reflect.Value))
 	})
 }
 
-// buildSettings returns what the engine is to do.
+// buildSettings converts the arguments to collectors and flags of node_exporter.
 func (a *unixArguments) buildSettings() node.Settings {
 	s := node.Settings{Collectors: a.listCollectors(), Flags: extractFlags(reflect.ValueOf(*a))}
 	s.Flags["collector.netdev.netlink"] = []string{"false"}
@@ -207,5 +207,5 @@ func (a *unixArguments) buildSettings() node.Settings {
 	return s
 }
 
-// listCollectors returns the names of those that are to run.
+// listCollectors returns the names of the enabled collectors.
 func (a *unixArguments) listCollectors() []string { return a.Collectors.listEnabled(unixOnByDefault) }

@@ -24,19 +24,20 @@ var notInUnix = []string{
 	"node_netstat_TcpExt_TCPOFOQueue", "node_netstat_TcpExt_TCPRcvQDrop",
 }
 
-// The metrics of this machine have the names, types and labels that Debian's node_exporter
-// gives them. Newer metrics and labels are more.
+// The metrics of this machine have the same names, types and labels as in Debian's node_exporter.
+// Additional, newer metrics and labels are allowed.
 func TestUnixMatchesNodeExporter(t *testing.T) {
 	server, address := findProgram(t, "prometheus-node-exporter", "prometheus-node-exporter"), "127.0.0.1:"+strconv.Itoa(testport.Reserve(t))
 	var a unixArguments
 	a.SetToDefault()
 	flags := a.buildSettings().Flags
-	// Debian leaves out more file systems and interfaces than others.
+	// Debian's build excludes more file systems and interfaces than upstream.
 	startServer(t, exec.Command(server, "--web.listen-address="+address, "--no-collector.systemd", "--collector.netdev.device-exclude=",
 		"--collector.filesystem.mount-points-exclude="+flags["collector.filesystem.mount-points-exclude"][0],
 		"--collector.filesystem.fs-types-exclude="+flags["collector.filesystem.fs-types-exclude"][0]), newDialCheck("tcp", address))
 
-	// Other tests make interfaces and mounts meanwhile: what counts is there before and after.
+	// Other tests create interfaces and mounts concurrently, so only the series that exist both
+	// before and after are compared.
 	p := startExporter(t, Unix(), "")
 	before := parseFamilies(t, strings.NewReader(p.scrape("")))
 	first, second := fetchFamilies(t, address), parseFamilies(t, strings.NewReader(p.scrape("")))
@@ -98,7 +99,7 @@ func collectLabelNames(f *dto.MetricFamily) map[string]bool {
 	return out
 }
 
-// collectSeries returns the series of a metric with these labels alone.
+// collectSeries returns the series of a metric, reduced to the given labels.
 func collectSeries(f *dto.MetricFamily, labels map[string]bool) map[string]bool {
 	out := map[string]bool{}
 	for _, m := range f.GetMetric() {

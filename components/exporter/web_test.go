@@ -14,7 +14,7 @@ import (
 	"github.com/divvy-collector/divvy/internal/testport"
 )
 
-// writeConfigFile writes a file of settings into a new folder.
+// writeConfigFile writes text to a file in a new directory, replacing DIR with that directory.
 func writeConfigFile(t *testing.T, text string) (dir, file string) {
 	t.Helper()
 	dir = t.TempDir()
@@ -85,7 +85,7 @@ http_access deny all
 		"squid_build_info", "squid_HTTP_Requests_All_50 ")
 }
 
-// startJSONServer serves texts by path; "{}" for all others.
+// startJSONServer serves texts by path, and "{}" for all other paths.
 func startJSONServer(t *testing.T, texts map[string]string) *httptest.Server {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		text, ok := texts[r.URL.Path]
@@ -113,7 +113,7 @@ func TestConsulExportsServerMetrics(t *testing.T) {
 	p.scrape("", "consul_up 1", "consul_raft_peers 1", `consul_catalog_service_node_healthy{node="a",service_id="web1",service_name="web"} 1`, `consul_catalog_kv{key="conf/n"} 7`)
 }
 
-// The name of the cluster is known before the first answer.
+// The first scrape already has the cluster name.
 func TestElasticsearchExportsServerMetrics(t *testing.T) {
 	if underRace {
 		t.Skip("elasticsearch_exporter writes the cluster's name, a pointer, while it is read")
@@ -129,7 +129,7 @@ func TestElasticsearchExportsServerMetrics(t *testing.T) {
 		`elasticsearch_indices_docs_primary{cluster="logs",index="web"} 7`, `elasticsearch_version{`)
 	p.update(fmt.Sprintf("address = %q", s.URL))
 	if page := p.scrape("", "elasticsearch_cluster_health_status"); strings.Contains(page, "elasticsearch_indices_docs") {
-		t.Error("indices are told about that were not asked for")
+		t.Error("index metrics are exported although they are disabled")
 	}
 }
 

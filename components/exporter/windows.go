@@ -7,8 +7,8 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// Windows is the kind prometheus.exporter.windows. It exports no targets, and exists so that one
-// file can serve divvy on Linux and Alloy on Windows.
+// Windows returns the component type prometheus.exporter.windows. It exports no targets, and exists
+// so that one file can serve divvy on Linux and Alloy on Windows.
 func Windows() component.Kind {
 	return component.Of[windowsArguments, Exports]("prometheus.exporter.windows",
 		func(env component.Env, _ windowsArguments) (component.Instance[windowsArguments], error) {
