@@ -24,17 +24,17 @@ func (c *Collector) newAdviser() *advice.Adviser {
 		Self:       c.cfg.Cluster.Node.Name,
 		Mode:       c.cfg.Cluster.Balance,
 		View:       c.node.View(),
-		Costs:      c.costs,
+		Costs:      c.listCosts,
 		Behind:     c.measureBacklog,
 		Fault:      c.describeFault,
 		Census:     c.listSharedCensuses,
 		Capacity:   containerMemory,
 		ConfigHash: c.configHash,
 		Used:       usedMemory,
-		Name:       c.nameOf,
-		Peers:      c.lenders,
-		Ask: func(ctx context.Context, node string, question []byte) ([]byte, error) {
-			return c.node.Ask(ctx, node, balanceKind, question)
+		Name:       c.describeKey,
+		Peers:      c.listBalancePeers,
+		Ask: func(ctx context.Context, node string, request []byte) ([]byte, error) {
+			return c.node.Ask(ctx, node, balanceKind, request)
 		},
 		LendTokens: c.node.LendTokens,
 		Log:        c.log,
@@ -46,29 +46,29 @@ func (c *Collector) newAdviser() *advice.Adviser {
 
 // measureBacklog returns how long the oldest undelivered item of this node has been queued.
 func (c *Collector) measureBacklog() (behind time.Duration) {
-	for _, e := range c.endpoints() {
+	for _, e := range c.listEndpoints() {
 		behind = max(behind, e.Behind)
 	}
 	return behind
 }
 
-// lenders returns the living nodes, and whether they know loans.
-func (c *Collector) lenders() (list []advice.Peer) {
+// listBalancePeers returns the living nodes, and whether they know loans.
+func (c *Collector) listBalancePeers() (list []advice.Peer) {
 	for _, p := range c.node.Peers() {
 		list = append(list, advice.Peer{Name: p.Name, Lends: p.Entry.Loans.Seq > 0})
 	}
 	return list
 }
 
-// nameOf returns the URL of a target or the container of a log, and the unit of what it
+// describeKey returns the URL of a target or the container of a log, and the unit of what it
 // gives.
-func (c *Collector) nameOf(key owner.Key) (name, unit string) {
+func (c *Collector) describeKey(key owner.Key) (name, unit string) {
 	for _, n := range pipeline.Powers[component.Namer](c.pipeline) {
 		if name := n.NameOf(key); name != "" {
 			return "the log of " + name, status.Lines
 		}
 	}
-	for _, t := range c.targets() {
+	for _, t := range c.listTargets() {
 		switch {
 		case owner.HostKey(t.Place.Location().Host) == key:
 			return "the set of pods on " + t.Place.Location().Host, ""

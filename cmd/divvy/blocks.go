@@ -9,11 +9,11 @@ import (
 	"github.com/divvy-collector/divvy/web"
 )
 
-// blocks returns the blocks that set up the collector itself. applyLogging,
+// newConfigBlocks returns the blocks that set up the collector itself. applyLogging,
 // applyHTTP, applyLive, applyTracing and applyRemote put them into force: with the defaults where a
 // configuration does not have the block, so that a reload which removes it also
 // undoes it.
-func blocks(
+func newConfigBlocks(
 	applyLogging func(LoggingArguments) error,
 	applyHTTP func(web.Options) error,
 	applyLive func(LiveDebuggingArguments) error,
@@ -29,9 +29,9 @@ func blocks(
 	}
 }
 
-// idleBlocks returns the same blocks without an effect.
-func idleBlocks() []pipeline.Block {
-	return blocks(
+// newNopBlocks returns the same blocks without an effect.
+func newNopBlocks() []pipeline.Block {
+	return newConfigBlocks(
 		func(LoggingArguments) error { return nil },
 		func(web.Options) error { return nil },
 		func(LiveDebuggingArguments) error { return nil },
@@ -51,7 +51,7 @@ type LiveDebuggingArguments struct {
 // name. They tell which text of a configuration is secret: an argument of a secret type is,
 // and so is everything in a block that is not in the map.
 func secretTypes() map[string]reflect.Type {
-	kinds, blocks := components.All(), idleBlocks()
+	kinds, blocks := components.All(), newNopBlocks()
 	types := make(map[string]reflect.Type, len(kinds)+len(blocks))
 	for _, k := range slices.Concat(kinds, pipeline.Imports(kinds)) {
 		types[k.Name] = k.Arguments()

@@ -41,9 +41,9 @@ var chain = []struct{ kind, refs string }{
 	{"pyroscope.write", ``},
 }
 
-// usual are the values of arguments of which only some are valid, by name. The
+// validValues are the values of arguments of which only some are valid, by name. The
 // first is the one that is always there, where an argument has to be.
-var usual = map[string][]string{
+var validValues = map[string][]string{
 	"url":                           {`"http://SERVER/"`},
 	"token_url":                     {`"http://SERVER/token"`},
 	"proxy_url":                     {`"http://SERVER"`, `""`},
@@ -64,25 +64,25 @@ var usual = map[string][]string{
 	"protobuf_message":              {`"prometheus.WriteRequest"`, `"io.prometheus.write.v2.Request"`},
 }
 
-// always are optional parts that are written all the same. Without client_id and
+// alwaysWritten are optional parts that are written all the same. Without client_id and
 // token_url their block is never valid, without an endpoint nothing is sent, and
 // with the usual detector inotify stops the test's time.
-var always = []string{"client_id", "token_url", "endpoint", "detector"}
+var alwaysWritten = []string{"client_id", "token_url", "endpoint", "detector"}
 
-// never are blocks that ask others than the test's servers.
-var never = []string{"sigv4", "azuread", "google_iam"}
+// neverWritten are blocks that ask others than the test's servers.
+var neverWritten = []string{"sigv4", "azuread", "google_iam"}
 
-// A composer writes a configuration of valid pieces: known arguments, each with
+// A configGenerator writes a configuration of valid pieces: known arguments, each with
 // a value of its type. Which ones is up to choices; when these are used up, it
 // is what has to be there, and no more.
-type composer struct {
+type configGenerator struct {
 	choices []byte
 	server  string // host:port
 	text    strings.Builder
 }
 
 // choose returns a number from 0 below n.
-func (c *composer) choose(n int) int {
+func (c *configGenerator) choose(n int) int {
 	if len(c.choices) == 0 {
 		return 0
 	}
@@ -91,59 +91,59 @@ func (c *composer) choose(n int) int {
 	return choice
 }
 
-// configuration writes all of chain. A component that is refused is replaced by
+// generateConfig writes all of chain. A component that is refused is replaced by
 // the plainest one, so that the others get further than to validate.
-func (c *composer) configuration(cfg pipeline.Config) []byte {
+func (c *configGenerator) generateConfig(cfg pipeline.Config) []byte {
 	texts := make([]string, len(chain))
 	for i := range chain {
-		texts[i] = (&composer{server: c.server}).component(i, cfg.Kinds)
+		texts[i] = (&configGenerator{server: c.server}).generateComponent(i, cfg.Kinds)
 	}
-	for i, plain := range texts {
-		texts[i] = c.component(i, cfg.Kinds)
+	for i, minimal := range texts {
+		texts[i] = c.generateComponent(i, cfg.Kinds)
 		if err := pipeline.Validate(cfg, map[string][]byte{"a": []byte(strings.Join(texts, ""))}); err != nil {
-			texts[i] = plain
+			texts[i] = minimal
 		}
 	}
 	return []byte(strings.Join(texts, ""))
 }
 
-// component writes the component of chain[i].
-func (c *composer) component(i int, kinds []component.Kind) string {
+// generateComponent writes the component of chain[i].
+func (c *configGenerator) generateComponent(i int, kinds []component.Kind) string {
 	c.text.Reset()
 	at := slices.IndexFunc(kinds, func(k component.Kind) bool { return k.Name == chain[i].kind })
 	fmt.Fprintf(&c.text, "%s \"x\" {\n%s\n", chain[i].kind, chain[i].refs)
-	c.body(kinds[at].Arguments())
+	c.writeBody(kinds[at].Arguments())
 	c.text.WriteString("}\n")
 	return strings.ReplaceAll(c.text.String(), "SERVER", c.server)
 }
 
-// body writes what a struct of type t has to have, and some of what it may.
-func (c *composer) body(t reflect.Type) {
+// writeBody writes what a struct of type t has to have, and some of what it may.
+func (c *configGenerator) writeBody(t reflect.Type) {
 	var optional []reflect.StructField
-	for _, f := range fields(t) {
+	for _, f := range listFields(t) {
 		name, flags, _ := strings.Cut(f.Tag.Get("alloy"), ",")
 		switch {
-		case name == "targets" || name == "forward_to" || slices.Contains(never, name):
-		case strings.HasSuffix(flags, "optional") && !slices.Contains(always, name):
+		case name == "targets" || name == "forward_to" || slices.Contains(neverWritten, name):
+		case strings.HasSuffix(flags, "optional") && !slices.Contains(alwaysWritten, name):
 			optional = append(optional, f)
 		default:
-			c.part(name, f.Type)
+			c.writeField(name, f.Type)
 		}
 	}
 	for range min(c.choose(5), len(optional)) {
 		i := c.choose(len(optional))
 		name, _, _ := strings.Cut(optional[i].Tag.Get("alloy"), ",")
-		c.part(name, optional[i].Type)
+		c.writeField(name, optional[i].Type)
 		optional = slices.Delete(optional, i, i+1)
 	}
 }
 
-// fields returns the arguments and blocks of a struct.
-func fields(t reflect.Type) (all []reflect.StructField) {
+// listFields returns the arguments and blocks of a struct.
+func listFields(t reflect.Type) (all []reflect.StructField) {
 	for f := range t.Fields() {
 		switch _, flags, _ := strings.Cut(f.Tag.Get("alloy"), ","); {
 		case flags == "squash":
-			all = append(all, fields(f.Type)...)
+			all = append(all, listFields(f.Type)...)
 		case strings.HasPrefix(flags, "attr"), strings.HasPrefix(flags, "block"):
 			all = append(all, f)
 		}
@@ -151,8 +151,8 @@ func fields(t reflect.Type) (all []reflect.StructField) {
 	return all
 }
 
-// part writes an argument or a block.
-func (c *composer) part(name string, t reflect.Type) {
+// writeField writes an argument or a block.
+func (c *configGenerator) writeField(name string, t reflect.Type) {
 	for inner := t; ; inner = inner.Elem() {
 		if inner.Kind() == reflect.Struct {
 			label := ""
@@ -162,7 +162,7 @@ func (c *composer) part(name string, t reflect.Type) {
 				}
 			}
 			fmt.Fprintf(&c.text, "%s%s {\n", name, label)
-			c.body(inner)
+			c.writeBody(inner)
 			c.text.WriteString("}\n")
 			return
 		}
@@ -170,22 +170,22 @@ func (c *composer) part(name string, t reflect.Type) {
 			break
 		}
 	}
-	fmt.Fprintf(&c.text, "%s = %s\n", name, c.value(name, t))
+	fmt.Fprintf(&c.text, "%s = %s\n", name, c.chooseValue(name, t))
 }
 
-// value returns a value for an argument.
-func (c *composer) value(name string, t reflect.Type) string {
-	list := usual[name]
+// chooseValue returns a value for an argument.
+func (c *configGenerator) chooseValue(name string, t reflect.Type) string {
+	list := validValues[name]
 	switch {
 	case list != nil:
 	case t == reflect.TypeFor[time.Duration]():
 		list = []string{`"10s"`, `"500ms"`, `"1s"`, `"1m"`, `"1h"`, `"0s"`}
 	case t.Kind() == reflect.Pointer:
-		return c.value("", t.Elem())
+		return c.chooseValue("", t.Elem())
 	case t.Kind() == reflect.Slice:
-		return "[" + strings.Repeat(c.value("", t.Elem())+", ", c.choose(3)) + "]"
+		return "[" + strings.Repeat(c.chooseValue("", t.Elem())+", ", c.choose(3)) + "]"
 	case t.Kind() == reflect.Map:
-		return "{" + c.value("", t.Key()) + " = " + c.value("", t.Elem()) + "}"
+		return "{" + c.chooseValue("", t.Key()) + " = " + c.chooseValue("", t.Elem()) + "}"
 	case t.Kind() == reflect.Bool:
 		list = []string{"true", "false"}
 	case t.Kind() == reflect.String, t.Kind() == reflect.Struct, t.Kind() == reflect.Interface:
@@ -223,14 +223,14 @@ func FuzzConfigurationsOfValidPieces(f *testing.F) {
 	server.Start()
 	f.Cleanup(server.Close)
 	f.Fuzz(func(t *testing.T, choices []byte) {
-		c := &composer{choices: choices, server: server.Listener.Addr().String()}
+		c := &configGenerator{choices: choices, server: server.Listener.Addr().String()}
 		synctest.Test(t, func(t *testing.T) { runChain(t, c, len(choices) == 0) })
 	})
 }
 
 // runChain loads two configurations, one after the other. If they are the
 // plainest, targets have to be scraped, and samples to arrive.
-func runChain(t *testing.T, c *composer, plain bool) {
+func runChain(t *testing.T, c *configGenerator, minimal bool) {
 	net := memnet.New()
 	var scrapes, writes atomic.Int64
 	target := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -259,10 +259,10 @@ func runChain(t *testing.T, c *composer, plain bool) {
 	done := make(chan error)
 	go func() { done <- p.Run(ctx) }()
 	for range 2 {
-		text := c.configuration(cfg)
+		text := c.generateConfig(cfg)
 		sources := map[string][]byte{filepath.Join("conf", "main.alloy"): text}
 		invalid, err := pipeline.Validate(cfg, sources), p.Load(sources)
-		if plain && err != nil || invalid != nil && err == nil {
+		if minimal && err != nil || invalid != nil && err == nil {
 			t.Errorf("%s\nis loaded with: %v\nand valid with: %v", text, err, invalid)
 		}
 		time.Sleep(2 * time.Minute)
@@ -274,7 +274,7 @@ func runChain(t *testing.T, c *composer, plain bool) {
 	if err := <-done; err != nil {
 		t.Error(err)
 	}
-	if plain && (scrapes.Load() == 0 || writes.Load() == 0) {
+	if minimal && (scrapes.Load() == 0 || writes.Load() == 0) {
 		t.Errorf("%d scrapes, %d writes", scrapes.Load(), writes.Load())
 	}
 }

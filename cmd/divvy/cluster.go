@@ -75,7 +75,7 @@ func defaultClusterConfig() ClusterConfig {
 	}
 }
 
-func (c *ClusterConfig) flags(fs *pflag.FlagSet) {
+func (c *ClusterConfig) registerFlags(fs *pflag.FlagSet) {
 	fs.BoolVar(&c.Enabled, "cluster.enabled", c.Enabled, "join a cluster, or start one")
 	fs.StringVar(&c.Node.Name, "cluster.node-name", c.Node.Name, "`name` of this node, unique in the cluster")
 	fs.StringVar(&c.Self.Address, "cluster.advertise-address", c.Self.Address,
@@ -104,10 +104,10 @@ func (c *ClusterConfig) flags(fs *pflag.FlagSet) {
 		"whether undelivered data moves to a peer when this node stops or cannot reach a receiver, and from peers to this node: on or off")
 	fs.StringVar(&c.SecretFile, "cluster.secret-file", c.SecretFile,
 		"`file` with a secret that all nodes share; nodes without it are refused, and so is other software")
-	c.TLS.flags(fs)
+	c.TLS.registerFlags(fs)
 }
 
-func (c *ClusterTLS) flags(fs *pflag.FlagSet) {
+func (c *ClusterTLS) registerFlags(fs *pflag.FlagSet) {
 	fs.BoolVar(&c.Enabled, "cluster.enable-tls", c.Enabled, "use TLS between peers")
 	fs.StringVar(&c.CAPath, "cluster.tls-ca-path", c.CAPath, "PEM `file` with the authorities that sign peers' certificates")
 	fs.StringVar(&c.CertPath, "cluster.tls-cert-path", c.CertPath, "PEM `file` with this node's certificate")
@@ -115,16 +115,16 @@ func (c *ClusterTLS) flags(fs *pflag.FlagSet) {
 	fs.StringVar(&c.ServerName, "cluster.tls-server-name", c.ServerName, "`name` expected in peers' certificates")
 }
 
-// settle gives an empty flag the meaning of one that is left out, since that is
+// applyDefaults gives an empty flag the meaning of one that is left out, since that is
 // what variables leave that are not set: a node without a name is called after
 // the host, and empty items of lists do not count.
-func (c *ClusterConfig) settle() {
+func (c *ClusterConfig) applyDefaults() {
 	c.Node.Name = cmp.Or(c.Node.Name, hostName())
 	c.Node.Host = cmp.Or(c.Node.Host, os.Getenv("K8S_NODE_NAME"))
 	c.Balance, c.ShareBacklog = cmp.Or(c.Balance, advice.On), cmp.Or(c.ShareBacklog, "on")
 	c.StandAside = cmp.Or(c.StandAside, aside.On)
-	c.Peers.Join = items(c.Peers.Join)
-	if c.Self.Interfaces = items(c.Self.Interfaces); len(c.Self.Interfaces) == 0 {
+	c.Peers.Join = trimItems(c.Peers.Join)
+	if c.Self.Interfaces = trimItems(c.Self.Interfaces); len(c.Self.Interfaces) == 0 {
 		c.Self.Interfaces = defaultInterfaces()
 	}
 }
@@ -132,8 +132,8 @@ func (c *ClusterConfig) settle() {
 // defaultInterfaces are the usual names of the first network interface.
 func defaultInterfaces() []string { return []string{"eth0", "en0"} }
 
-// items returns those of list that are not blank, without the space around them.
-func items(list []string) []string {
+// trimItems returns those of list that are not blank, without the space around them.
+func trimItems(list []string) []string {
 	var out []string
 	for _, item := range list {
 		if item = strings.TrimSpace(item); item != "" {
@@ -148,42 +148,42 @@ func items(list []string) []string {
 // not wait for the day it is; the TLS files are read only if they are used.
 func (c *ClusterConfig) Validate() error {
 	var errs []error
-	refuse := func(wrong bool, format string, args ...any) {
+	rejectIf := func(wrong bool, format string, args ...any) {
 		if wrong {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	refuse(len(c.Peers.Join) > 0 && c.Peers.Provider != "",
+	rejectIf(len(c.Peers.Join) > 0 && c.Peers.Provider != "",
 		"--cluster.join-addresses and --cluster.discover-peers cannot be used together; leave one out")
-	errs = append(errs, c.validateTexts()...)
-	refuse(c.Node.Rejoin < 0, "--cluster.rejoin-interval %s is negative", c.Node.Rejoin)
-	refuse(c.Node.MaxPeers < 0, "--cluster.max-join-peers %d is negative", c.Node.MaxPeers)
-	refuse(c.Node.Quorum.Size < 0, "--cluster.wait-for-size %d is negative", c.Node.Quorum.Size)
-	refuse(c.Node.Quorum.Patience < 0, "--cluster.wait-timeout %s is negative", c.Node.Quorum.Patience)
-	refuse(!slices.Contains([]advice.Mode{advice.Off, advice.Advise, advice.On}, c.Balance),
+	errs = append(errs, c.validateNames()...)
+	rejectIf(c.Node.Rejoin < 0, "--cluster.rejoin-interval %s is negative", c.Node.Rejoin)
+	rejectIf(c.Node.MaxPeers < 0, "--cluster.max-join-peers %d is negative", c.Node.MaxPeers)
+	rejectIf(c.Node.Quorum.Size < 0, "--cluster.wait-for-size %d is negative", c.Node.Quorum.Size)
+	rejectIf(c.Node.Quorum.Patience < 0, "--cluster.wait-timeout %s is negative", c.Node.Quorum.Patience)
+	rejectIf(!slices.Contains([]advice.Mode{advice.Off, advice.Advise, advice.On}, c.Balance),
 		"--cluster.balance %q is none of off, advise and on", c.Balance)
-	refuse(!slices.Contains([]aside.Mode{"", aside.Off, aside.Advise, aside.On}, c.StandAside),
+	rejectIf(!slices.Contains([]aside.Mode{"", aside.Off, aside.Advise, aside.On}, c.StandAside),
 		"--cluster.stand-aside %q is none of off, advise and on", c.StandAside)
-	refuse(!slices.Contains([]string{"", "on", "off"}, c.ShareBacklog), "--cluster.share-backlog %q is neither on nor off", c.ShareBacklog)
-	refuse(!validAdvertise(c.Self.Address),
+	rejectIf(!slices.Contains([]string{"", "on", "off"}, c.ShareBacklog), "--cluster.share-backlog %q is neither on nor off", c.ShareBacklog)
+	rejectIf(!isValidAdvertiseAddr(c.Self.Address),
 		"--cluster.advertise-address %q is not host or host:port", c.Self.Address)
 	errs = append(errs, c.validatePeers()...)
 	if c.Enabled && c.TLS.Enabled {
 		errs = append(errs, c.TLS.validate())
 	}
 	if c.Enabled {
-		_, err := c.secret()
+		_, err := c.readSecret()
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
 }
 
-// validateTexts returns what is too long for the messages among nodes, in bytes, or
+// validateNames returns what is too long for the messages among nodes, in bytes, or
 // cannot be shown. A name that was cut there would be another node's.
-func (c *ClusterConfig) validateTexts() (errs []error) {
+func (c *ClusterConfig) validateNames() (errs []error) {
 	for _, f := range []struct {
 		flag, text string
-		most       int
+		maxBytes   int
 	}{
 		{"node-name", c.Node.Name, roster.MaxName},
 		{"name", c.Node.Cluster, maxClusterName},
@@ -191,20 +191,20 @@ func (c *ClusterConfig) validateTexts() (errs []error) {
 		{"host", c.Node.Host, maxHostName},
 		{"advertise-address", c.Self.Address, roster.MaxName},
 	} {
-		if n := len(f.text); n > f.most {
-			errs = append(errs, fmt.Errorf("--cluster.%s has %d bytes; at most %d are allowed", f.flag, n, f.most))
+		if n := len(f.text); n > f.maxBytes {
+			errs = append(errs, fmt.Errorf("--cluster.%s has %d bytes; at most %d are allowed", f.flag, n, f.maxBytes))
 		}
-		if !printable(f.text) {
+		if !isPrintable(f.text) {
 			errs = append(errs, fmt.Errorf("--cluster.%s %q has spaces around it or characters that cannot be printed", f.flag, f.text))
 		}
 	}
 	return errs
 }
 
-// printable reports whether people and pages can show a text as it is.
-func printable(text string) bool {
-	odd := func(r rune) bool { return !unicode.IsPrint(r) }
-	return utf8.ValidString(text) && !strings.ContainsFunc(text, odd) && strings.TrimSpace(text) == text
+// isPrintable reports whether people and pages can show a text as it is.
+func isPrintable(text string) bool {
+	isUnprintable := func(r rune) bool { return !unicode.IsPrint(r) }
+	return utf8.ValidString(text) && !strings.ContainsFunc(text, isUnprintable) && strings.TrimSpace(text) == text
 }
 
 // maxHostName is the length of the longest name in DNS and in Kubernetes, in bytes.
@@ -223,19 +223,19 @@ func (c *ClusterConfig) validatePeers() []error {
 	}
 	var errs []error
 	if err := c.Peers.Validate(); err != nil {
-		for _, e := range flatten(err) {
+		for _, e := range flattenErrors(err) {
 			errs = append(errs, fmt.Errorf("--cluster.%s: %w", flag, e))
 		}
 	}
 	return errs
 }
 
-// minSecret is the length below which a secret can be guessed, in bytes.
-const minSecret = 16
+// minSecretBytes is the length below which a secret can be guessed, in bytes.
+const minSecretBytes = 16
 
-// secret reads the secret of the cluster; nil if there is none. Space around it
+// readSecret reads the secret of the cluster; nil if there is none. Space around it
 // does not count: editors add it.
-func (c *ClusterConfig) secret() ([]byte, error) {
+func (c *ClusterConfig) readSecret() ([]byte, error) {
 	if c.SecretFile == "" {
 		return nil, nil
 	}
@@ -244,17 +244,17 @@ func (c *ClusterConfig) secret() ([]byte, error) {
 		return nil, fmt.Errorf("read --cluster.secret-file: %w", err)
 	}
 	secret := bytes.TrimSpace(text)
-	if len(secret) < minSecret {
+	if len(secret) < minSecretBytes {
 		return nil, fmt.Errorf("--cluster.secret-file %s holds %d bytes; a secret needs %d, such as: head -c 32 /dev/urandom | base64",
-			c.SecretFile, len(secret), minSecret)
+			c.SecretFile, len(secret), minSecretBytes)
 	}
 	return secret, nil
 }
 
-// validAdvertise looks at the form only: what the address leads to is not known
+// isValidAdvertiseAddr looks at the form only: what the address leads to is not known
 // before peers use it. It reports whether addr is empty, or an IP address or host name
 // with an optional port.
-func validAdvertise(addr string) bool {
+func isValidAdvertiseAddr(addr string) bool {
 	if addr == "" || net.ParseIP(addr) != nil {
 		return true
 	}
@@ -292,10 +292,10 @@ func (c *ClusterTLS) validate() error {
 	return errors.Join(errs...)
 }
 
-// client returns how this node connects to peers, and the authorities that sign
+// loadClientConfig returns how this node connects to peers, and the authorities that sign
 // their certificates in PEM. This node's certificate is read at every handshake,
 // so it can be renewed in place; the authorities are read once.
-func (c *ClusterTLS) client() (*tls.Config, []byte, error) {
+func (c *ClusterTLS) loadClientConfig() (*tls.Config, []byte, error) {
 	authorities, err := os.ReadFile(c.CAPath)
 	if err != nil {
 		return nil, nil, fmt.Errorf("read --cluster.tls-ca-path: %w", err)

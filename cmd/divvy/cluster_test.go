@@ -21,12 +21,12 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// eventually bounds how long something may take that a test waits for; a test
+// waitTimeout bounds how long something may take that a test waits for; a test
 // that passes waits much less.
-const eventually = 30 * time.Second
+const waitTimeout = 30 * time.Second
 
-// within waits until cond holds.
-func within(t *testing.T, limit time.Duration, what string, cond func() bool) {
+// waitFor waits until cond holds.
+func waitFor(t *testing.T, limit time.Duration, description string, cond func() bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
@@ -35,7 +35,7 @@ func within(t *testing.T, limit time.Duration, what string, cond func() bool) {
 	for !cond() {
 		select {
 		case <-ctx.Done():
-			t.Fatalf("not within %s: %s", limit, what)
+			t.Fatalf("not within %s: %s", limit, description)
 		case <-tick.C:
 		}
 	}
@@ -51,13 +51,13 @@ func asNode(name string, peers ...string) func(*Config) {
 	}
 }
 
-func (c *testCollector) ready() bool {
+func (c *testCollector) isReady() bool {
 	status, _ := c.get("/-/ready")
 	return status == 200
 }
 
-// peers returns "name state" of every node that c shows, its own with a star.
-func (c *testCollector) peers() []string {
+// listPeers returns "name state" of every node that c shows, its own with a star.
+func (c *testCollector) listPeers() []string {
 	c.t.Helper()
 	var list []struct {
 		Name, Addr, State string
@@ -82,10 +82,10 @@ func (c *testCollector) peers() []string {
 
 // A node that is alone serves at once and stops at once; its page says what it
 // is.
-func TestLoneNodeWaitsForNobody(t *testing.T) {
+func TestSingleNodeStartsAndStopsImmediately(t *testing.T) {
 	c := startCollector(t, "", asNode("lone"))
-	within(t, 3*time.Second, "it serves", c.ready)
-	if diff := cmp.Diff([]string{"lone* participant"}, c.peers()); diff != "" {
+	waitFor(t, 3*time.Second, "it serves", c.isReady)
+	if diff := cmp.Diff([]string{"lone* participant"}, c.listPeers()); diff != "" {
 		t.Errorf("peers (-want +got):\n%s", diff)
 	}
 	if _, page := c.get("/clustering"); !strings.Contains(page, `<strong>lone</strong> <span class="dim">this node</span>`) {
@@ -121,21 +121,21 @@ prometheus.scrape "f" {
 	}
 }
 `, file), asNode("a"))
-	within(t, eventually, "it is known why it is not ready", func() bool {
+	waitFor(t, waitTimeout, "it is known why it is not ready", func() bool {
 		status, body := c.get("/-/ready")
 		return status == 503 && strings.Contains(body, "Its state in the cluster is viewing.")
 	})
-	if diff := cmp.Diff([]string{"a* viewer"}, c.peers()); diff != "" {
+	if diff := cmp.Diff([]string{"a* viewer"}, c.listPeers()); diff != "" {
 		t.Errorf("peers (-want +got):\n%s", diff)
 	}
 	if err := os.WriteFile(file, []byte(`[{"targets": ["127.0.0.1:1"]}]`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	within(t, eventually, "it serves", c.ready)
+	waitFor(t, waitTimeout, "it serves", c.isReady)
 }
 
 // Components that never get ready delay a node by a minute, and are named.
-func TestPatienceWithComponentsEnds(t *testing.T) {
+func TestAwaitPrimedTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
 		calls := 0
@@ -144,12 +144,12 @@ func TestPatienceWithComponentsEnds(t *testing.T) {
 				return nil
 			}
 			return []string{"slow"}
-		}); got != nil || time.Since(start) != 8*primedEvery+primedEvery {
+		}); got != nil || time.Since(start) != 8*primePollInterval+primePollInterval {
 			t.Errorf("returned %v after %s", got, time.Since(start))
 		}
 		start = time.Now()
 		stuck := func() []string { return []string{"stuck"} }
-		if got := awaitPrimed(t.Context(), stuck); !slices.Equal(got, []string{"stuck"}) || time.Since(start) != joinPatience {
+		if got := awaitPrimed(t.Context(), stuck); !slices.Equal(got, []string{"stuck"}) || time.Since(start) != primeTimeout {
 			t.Errorf("returned %v after %s", got, time.Since(start))
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -182,10 +182,10 @@ func tlsBlock(cert, key, more string) string {
 
 // Users need the password and what the http block asks of them. Peers need a
 // certificate of the cluster's authority and no password.
-func TestPeersAndUsersAreToldApart(t *testing.T) {
+func TestPeersAndUsersAuthenticateSeparately(t *testing.T) {
 	dir := t.TempDir()
-	clusterCA, userCA := newAuthority(t), newAuthority(t)
-	cert, key := clusterCA.issue(dir, "node")
+	clusterCA, userCA := newTestCA(t), newTestCA(t)
+	cert, key := clusterCA.issueCert(dir, "node")
 	ca := filepath.Join(dir, "ca.pem")
 	if err := os.WriteFile(ca, []byte(clusterCA.pem), 0o600); err != nil {
 		t.Fatal(err)
@@ -197,8 +197,8 @@ func TestPeersAndUsersAreToldApart(t *testing.T) {
 		}
 		return []tls.Certificate{pair}
 	}
-	userCert, userKey := userCA.issue(dir, "user")
-	anonymous, peer, user := clusterCA.client(), clusterCA.client(load(cert, key)...), clusterCA.client(load(userCert, userKey)...)
+	userCert, userKey := userCA.issueCert(dir, "user")
+	anonymous, peer, user := clusterCA.newClient(), clusterCA.newClient(load(cert, key)...), clusterCA.newClient(load(userCert, userKey)...)
 	f := func(more string, want map[string]int) {
 		t.Helper()
 		c := startCollector(t, tlsBlock(cert, key, more), func(cfg *Config) {
@@ -206,8 +206,8 @@ func TestPeersAndUsersAreToldApart(t *testing.T) {
 			cfg.Cluster.TLS = ClusterTLS{Enabled: true, CAPath: ca, CertPath: cert, KeyPath: key}
 		})
 		for name, status := range want {
-			who, path, _ := strings.Cut(name, " ")
-			client := map[string]*http.Client{"anonymous": anonymous, "peer": peer, "user": user}[who]
+			role, path, _ := strings.Cut(name, " ")
+			client := map[string]*http.Client{"anonymous": anonymous, "peer": peer, "user": user}[role]
 			if got := post(client, "https://"+c.Addr()+path); got != status {
 				t.Errorf("%s: %s gets %d, want %d", more, name, got, status)
 			}
@@ -216,11 +216,11 @@ func TestPeersAndUsersAreToldApart(t *testing.T) {
 			client.CloseIdleConnections()
 		}
 	}
-	const gossip, letter = " /api/v1/ckit/transport/message", " /api/v1/divvy/letter"
+	const gossip, message = " /api/v1/ckit/transport/message", " /api/v1/divvy/letter"
 	const metrics = " /metrics"
 	f("", map[string]int{
-		"anonymous" + gossip: 403, "anonymous" + letter: 403, "user" + gossip: 403, "user" + letter: 403,
-		"peer" + gossip: 400, "peer" + letter: 409,
+		"anonymous" + gossip: 403, "anonymous" + message: 403, "user" + gossip: 403, "user" + message: 403,
+		"peer" + gossip: 400, "peer" + message: 409,
 		"anonymous" + metrics: 200, "peer" + metrics: 200, "user" + metrics: 200,
 	})
 	quoted := "client_ca_pem = " + fmt.Sprintf("%q", userCA.pem) + "\n"
@@ -255,8 +255,8 @@ func post(client *http.Client, url string) int {
 // Peers connect over TLS, so a server without it is refused.
 func TestClusterTLSNeedsTLSBlock(t *testing.T) {
 	dir := t.TempDir()
-	a := newAuthority(t)
-	cert, key := a.issue(dir, "node")
+	a := newTestCA(t)
+	cert, key := a.issueCert(dir, "node")
 	ca := filepath.Join(dir, "ca.pem")
 	path := filepath.Join(dir, "a.alloy")
 	for name, text := range map[string]string{ca: a.pem, path: ""} {
@@ -278,12 +278,12 @@ func TestClusterTLSNeedsTLSBlock(t *testing.T) {
 }
 
 // Two nodes meet over TLS although users need a password, and with a secret.
-func TestNodesMeetBehindAuthentication(t *testing.T) {
+func TestNodesJoinBehindAuthentication(t *testing.T) {
 	if testing.Short() {
 		t.Skip("real time")
 	}
 	dir := t.TempDir()
-	a := newAuthority(t)
+	a := newTestCA(t)
 	ca, secret := filepath.Join(dir, "ca.pem"), filepath.Join(dir, "secret")
 	for name, text := range map[string]string{ca: a.pem, secret: "a secret of some length\n"} {
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
@@ -294,11 +294,11 @@ func TestNodesMeetBehindAuthentication(t *testing.T) {
 		t.Helper()
 		one := startCollector(t, text, asNode("one"), set)
 		two := startCollector(t, text, asNode("two", one.Addr()), set)
-		within(t, eventually, what+": both serve", func() bool {
+		waitFor(t, waitTimeout, what+": both serve", func() bool {
 			return one.node.View().Load().Size(time.Now()) == 2 && two.node.View().Load().Size(time.Now()) == 2
 		})
 	}
-	cert, key := a.issue(dir, "node")
+	cert, key := a.issueCert(dir, "node")
 	f("TLS", tlsBlock(cert, key, ""), func(cfg *Config) {
 		cfg.Cluster.TLS = ClusterTLS{Enabled: true, CAPath: ca, CertPath: cert, KeyPath: key}
 	})
@@ -307,7 +307,7 @@ func TestNodesMeetBehindAuthentication(t *testing.T) {
 	})
 }
 
-func TestNamesCanBeShown(t *testing.T) {
+func TestNodeNameValidation(t *testing.T) {
 	f := func(name string, want bool) {
 		t.Helper()
 		cfg := defaultClusterConfig()
@@ -328,14 +328,14 @@ func TestNamesCanBeShown(t *testing.T) {
 }
 
 // An empty flag, which an unset variable leaves, is a flag that is left out.
-func TestEmptyFlagsOfTheClusterAreLeftOut(t *testing.T) {
+func TestEmptyClusterFlagsUseDefaults(t *testing.T) {
 	cfg := DefaultConfig()
 	fs := pflag.NewFlagSet("", pflag.ContinueOnError)
 	cfg.Flags(fs)
 	err := fs.Parse([]string{
 		"--cluster.enabled", "--cluster.node-name=", "--cluster.join-addresses=a:1, b:2,", "--cluster.advertise-interfaces=",
 	})
-	cfg.Cluster.settle()
+	cfg.Cluster.applyDefaults()
 	if err := errors.Join(err, cfg.Validate()); err != nil {
 		t.Fatal(err)
 	}

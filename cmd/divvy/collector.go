@@ -32,27 +32,27 @@ import (
 // it, and the storage path that is its own. Load may be called by any goroutine
 // at any time between Open and Close; Run is called once.
 type Collector struct {
-	cfg      Config
-	path     string       // of the configuration: a file or a directory
-	log      *slog.Logger // root of all loggers; ends in output
-	output   *logOutput   // settings of the logging block
-	lock     *storageLock // nothing is locked where the path cannot be written
-	listener *web.Listener
-	pipeline *pipeline.Pipeline
-	server   *web.Server
-	registry *prometheus.Registry // of this Collector only: several fit into one process
-	node     *member.Node         // in the cluster; nil without one
-	left     sync.Once            // node is closed
-	reporter *report.Reporter     // answers for the fleet
-	adviser  *advice.Adviser      // evens out the load; nil without a cluster
-	monitor  *aside.Monitor       // makes the node stand aside; nil without a cluster
-	topology *topology.Watcher    // finds zones; nil without a cluster
-	started  time.Time
-	loads    loads
-	usage    usage
-	throttle throttle
+	cfg           Config
+	path          string       // of the configuration: a file or a directory
+	log           *slog.Logger // root of all loggers; ends in output
+	output        *logOutput   // settings of the logging block
+	lock          *storageLock // nothing is locked where the path cannot be written
+	listener      *web.Listener
+	pipeline      *pipeline.Pipeline
+	server        *web.Server
+	registry      *prometheus.Registry // of this Collector only: several fit into one process
+	node          *member.Node         // in the cluster; nil without one
+	closeNodeOnce sync.Once            // node is closed
+	reporter      *report.Reporter     // answers for the fleet
+	adviser       *advice.Adviser      // evens out the load; nil without a cluster
+	monitor       *aside.Monitor       // makes the node stand aside; nil without a cluster
+	topology      *topology.Watcher    // finds zones; nil without a cluster
+	started       time.Time
+	loads         loadStatus
+	usage         usageMeter
+	procs         procsTuner
 
-	intervals intervals
+	intervals intervalCache
 
 	remote *remotecfg.Follower // of the remotecfg block's server
 
@@ -64,8 +64,8 @@ type Collector struct {
 // Open checks cfg, takes the storage path and binds the HTTP address. Nothing is
 // answered and no component exists before Load and Run. Logs go to stderr.
 func Open(cfg Config, path string, stderr io.Writer) (*Collector, error) {
-	cfg.Cluster.settle()
-	cfg.settleStorage()
+	cfg.Cluster.applyDefaults()
+	cfg.resolveStoragePath()
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
@@ -73,35 +73,35 @@ func Open(cfg Config, path string, stderr io.Writer) (*Collector, error) {
 	c.log = c.output.Logger()
 	var err error
 	if c.lock, err = lockStorage(cfg.StoragePath, cfg.StorageRequired, c.log); err != nil {
-		c.output.settle()
+		c.output.stopBuffering()
 		return nil, err
 	}
 	if c.listener, err = web.Listen(cfg.HTTP.ListenAddr, cfg.HTTP.MemoryAddr); err != nil {
-		c.output.settle()
+		c.output.stopBuffering()
 		return nil, errors.Join(err, c.lock.Close())
 	}
 	if err = c.openNode(); err != nil {
-		c.output.settle()
+		c.output.stopBuffering()
 		return nil, errors.Join(err, c.Close())
 	}
-	c.assemble()
+	c.buildPipelineAndServer()
 	return c, nil
 }
 
-// assemble makes the pipeline and the server and connects them. It starts
+// buildPipelineAndServer makes the pipeline and the server and connects them. It starts
 // nothing. The listener comes before both, because components dial it and the
 // server answers on it; the pipeline comes before the server, which shows it.
-func (c *Collector) assemble() {
+func (c *Collector) buildPipelineAndServer() {
 	c.registry.MustRegister(
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		currentBuild().metric(),
+		currentBuild().newMetric(),
 		web.Resources(),
 	)
 	self, view := c.cfg.Cluster.Node.Name, c.view()
 	c.remote = remotecfg.New(c.cfg.remoteStore(), c.loadRemote, c.log)
 	c.registry.MustRegister(c.remote)
-	kinds, blocks := components.All(), blocks(c.output.Apply, c.listener.Apply, c.applyLive, explainTracing(c.log), c.applyRemote)
+	kinds, blocks := components.All(), newConfigBlocks(c.output.Apply, c.listener.Apply, c.applyLiveDebugging, warnAboutTracing(c.log), c.applyRemote)
 	c.pipeline = pipeline.New(pipeline.Config{
 		Kinds:  kinds,
 		Blocks: blocks,
@@ -116,9 +116,9 @@ func (c *Collector) assemble() {
 			Dial:       c.dial,
 			MemoryAddr: c.cfg.HTTP.MemoryAddr,
 			Gatherer:   addAlloyNames(c.registry),
-			Drain:      c.cfg.drain(),
-			Reaches:    c.reaches(),
-			Host:       c.host(),
+			Drain:      c.cfg.drainTimeout(),
+			Reaches:    c.reachesFunc(),
+			Host:       c.hostFunc(),
 			Sharing:    c.newSharing(),
 
 			MinInterval:     c.intervals.loadMin,
@@ -126,7 +126,7 @@ func (c *Collector) assemble() {
 		},
 		Memory:           newMemoryBudget(),
 		Secrets:          c.output.secrets,
-		SendMessage:      c.tell(),
+		SendMessage:      c.sendMessageFunc(),
 		HandOver:         c.shareBacklogs(),
 		Path:             configDir(c.path),
 		ClusterName:      c.cfg.Cluster.Node.Cluster,
@@ -156,10 +156,10 @@ func (c *Collector) assemble() {
 
 		Bundle: web.BundleConfig{
 			Refused: c.cfg.HTTP.BundleRefused,
-			Build:   currentBuild().fields(),
+			Build:   currentBuild().bundleFields(),
 			Flags:   c.cfg.flagValues(),
 			Types:   secretTypes,
-			Sources: c.loaded,
+			Sources: c.loadedSources,
 			TeeLog:  c.output.Tee,
 		},
 	})
@@ -173,20 +173,20 @@ func (c *Collector) dial(ctx context.Context, network, addr string) (net.Conn, e
 	return c.listener.Dial(ctx, network, addr)
 }
 
-// applyLive opens or closes the view on what passes through components.
-func (c *Collector) applyLive(a LiveDebuggingArguments) error {
+// applyLiveDebugging opens or closes the view on what passes through components.
+func (c *Collector) applyLiveDebugging(a LiveDebuggingArguments) error {
 	c.pipeline.ShowLive(a.Enabled)
 	return nil
 }
 
-// longestDrain bounds drain. What is not delivered in that time is on disk and is
+// maxDrainTimeout bounds drain. What is not delivered in that time is on disk and is
 // delivered after the next start, so nothing is gained by waiting for a receiver
 // that hangs, and a restart is delayed by it.
-const longestDrain = 30 * time.Second
+const maxDrainTimeout = 30 * time.Second
 
-// drain is how long components may deliver what is left: most of the shutdown
+// drainTimeout is how long components may deliver what is left: most of the shutdown
 // deadline, so that they can still say what they could not deliver.
-func (c *Config) drain() time.Duration { return min(c.ShutdownDeadline/10*9, longestDrain) }
+func (c *Config) drainTimeout() time.Duration { return min(c.ShutdownDeadline/10*9, maxDrainTimeout) }
 
 // configDir returns the directory of the configuration at path.
 func configDir(path string) string {
@@ -204,12 +204,12 @@ func (c *Collector) Addr() string { return c.listener.Addr() }
 func (c *Collector) Load() (err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	defer func() { c.loads.note(time.Now(), err) }()
-	sources, from, err := c.cfg.read(c.path)
+	defer func() { c.loads.recordLoad(time.Now(), err) }()
+	sources, from, err := c.cfg.readConfig(c.path)
 	if err != nil {
-		c.output.giveUp()
-		if diagnostics(err) != nil {
-			return explained{err: err, text: explain(nil, err)}
+		c.output.flushWarnings()
+		if extractDiagnostics(err) != nil {
+			return renderedError{err: err, text: renderErrors(nil, err)}
 		}
 		return err
 	}
@@ -219,12 +219,12 @@ func (c *Collector) Load() (err error) {
 		}
 	}
 	if err := c.loadWithRemote(sources); err != nil {
-		err = from.locate(err)
-		c.output.giveUp()
-		return explained{err: err, text: string(c.output.secrets.Mask([]byte(explain(sources, err)))) + manuals(sources, err)}
+		err = from.mapErrorPositions(err)
+		c.output.flushWarnings()
+		return renderedError{err: err, text: string(c.output.secrets.Mask([]byte(renderErrors(sources, err)))) + formatDocHints(sources, err)}
 	}
 	c.sources = sources
-	c.tellConfig(sources)
+	c.publishConfigHash(sources)
 	for _, r := range pipeline.Powers[component.Renewer](c.pipeline) {
 		r.Renew()
 	}
@@ -236,45 +236,45 @@ func (c *Collector) Load() (err error) {
 	return nil
 }
 
-// explained is an error whose text shows the lines that it is about.
-type explained struct {
+// renderedError is an error whose text shows the lines that it is about.
+type renderedError struct {
 	err  error
 	text string
 }
 
 // Error returns the text.
-func (e explained) Error() string { return e.text }
+func (e renderedError) Error() string { return e.text }
 
 // Unwrap returns the error that is explained.
-func (e explained) Unwrap() error { return e.err }
+func (e renderedError) Unwrap() error { return e.err }
 
 // reload is Load with a line in the log.
 func (c *Collector) reload() error {
-	c.throttle.useAll()
+	c.procs.useAll()
 	err := c.Load()
 	if err != nil {
 		c.log.Error("configuration not reloaded; the previous one goes on", "path", c.path,
-			"err", string(web.HidePasswords([]byte(oneLine(err)))))
-		return c.veil(err)
+			"err", string(web.HidePasswords([]byte(formatOneLine(err)))))
+		return c.redactLoadError(err)
 	}
 	c.log.Info("configuration reloaded", "path", c.path)
 	return nil
 }
 
-// veil returns err, of a load, for whoever may ask for a reload: the lines of
+// redactLoadError returns err, of a load, for whoever may ask for a reload: the lines of
 // the configuration that it shows are without secrets.
-func (c *Collector) veil(err error) error {
+func (c *Collector) redactLoadError(err error) error {
 	var problems *pipeline.Problems
 	if !errors.As(err, &problems) {
 		return err
 	}
 	shown := *problems
 	shown.Sources = web.Veil(secretTypes(), problems.Sources)
-	return explained{err: &shown, text: string(web.HidePasswords([]byte(explain(nil, &shown))))}
+	return renderedError{err: &shown, text: string(web.HidePasswords([]byte(renderErrors(nil, &shown))))}
 }
 
-// loaded returns the files of the configuration that runs.
-func (c *Collector) loaded() map[string][]byte {
+// loadedSources returns the files of the configuration that runs.
+func (c *Collector) loadedSources() map[string][]byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return maps.Clone(c.sources)
@@ -286,7 +286,7 @@ func (c *Collector) loaded() map[string][]byte {
 //
 // Each ends only after the one above: all of them go on while they are left.
 //
-//	ctx ─► takePart ─► pipeline ─► gossip ─► server
+//	ctx ─► joinAndLeave ─► pipeline ─► gossip ─► server
 func (c *Collector) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -304,28 +304,28 @@ func (c *Collector) Run(ctx context.Context) error {
 		served <- c.server.Run(serve)
 		cancel()
 	}()
-	var gossiping, taking sync.WaitGroup
-	gossiping.Go(func() { c.pipeline.RecordBalances(gossip) })
+	var background, workers sync.WaitGroup
+	background.Go(func() { c.pipeline.RecordBalances(gossip) })
 	if c.node != nil {
-		gossiping.Go(func() { c.node.Run(gossip) })
-		gossiping.Go(func() { c.adviser.Run(gossip) })
-		gossiping.Go(func() { c.monitor.Run(ctx) })
-		gossiping.Go(func() { c.topology.Run(work) })
-		gossiping.Go(func() { c.followSharing(ctx) })
-		gossiping.Go(func() { c.intervals.follow(work, c.census) })
+		background.Go(func() { c.node.Run(gossip) })
+		background.Go(func() { c.adviser.Run(gossip) })
+		background.Go(func() { c.monitor.Run(ctx) })
+		background.Go(func() { c.topology.Run(work) })
+		background.Go(func() { c.publishSharing(ctx) })
+		background.Go(func() { c.intervals.run(work, c.listCensuses) })
 	}
-	gossiping.Go(func() { c.reporter.Run(gossip) })
-	taking.Go(func() {
-		c.takePart(ctx)
+	background.Go(func() { c.reporter.Run(gossip) })
+	workers.Go(func() {
+		c.joinAndLeave(ctx)
 		stopWork()
 	})
-	taking.Go(func() { c.output.own.Run(work) })
-	taking.Go(func() { c.remote.Run(ctx) })
+	workers.Go(func() { c.output.forwarder.Run(work) })
+	workers.Go(func() { c.remote.Run(ctx) })
 	c.log.Info("divvy is running", "addr", c.Addr(), "path", c.path)
 	err := c.pipeline.Run(work)
-	taking.Wait()
+	workers.Wait()
 	stopGossip()
-	gossiping.Wait()
+	background.Wait()
 	err = errors.Join(err, c.closeNode())
 	stopServing()
 	err = errors.Join(err, <-served)
@@ -335,7 +335,7 @@ func (c *Collector) Run(ctx context.Context) error {
 
 // closeNode ends this node's part in the cluster, if it has one still.
 func (c *Collector) closeNode() (err error) {
-	c.left.Do(func() {
+	c.closeNodeOnce.Do(func() {
 		if c.node == nil {
 			return
 		}

@@ -61,9 +61,9 @@ func startCollector(t *testing.T, text string, set ...func(*Config)) *testCollec
 		f(&cfg)
 	}
 	c := &testCollector{t: t, dir: dir, log: &safeBuffer{}, ended: make(chan error, 1)}
-	c.write(text)
+	c.writeConfig(text)
 	var err error
-	if c.Collector, err = Open(cfg, c.file(), c.log); err != nil {
+	if c.Collector, err = Open(cfg, c.configPath(), c.log); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.Load(); err != nil {
@@ -87,12 +87,12 @@ func startCollector(t *testing.T, text string, set ...func(*Config)) *testCollec
 	return c
 }
 
-func (c *testCollector) file() string { return filepath.Join(c.dir, "config.alloy") }
+func (c *testCollector) configPath() string { return filepath.Join(c.dir, "config.alloy") }
 
-// write replaces the text of the configuration.
-func (c *testCollector) write(text string) {
+// writeConfig replaces the text of the configuration.
+func (c *testCollector) writeConfig(text string) {
 	c.t.Helper()
-	if err := os.WriteFile(c.file(), []byte(text), 0o600); err != nil {
+	if err := os.WriteFile(c.configPath(), []byte(text), 0o600); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -119,7 +119,7 @@ func get(t *testing.T, client *http.Client, url string) (int, string) {
 }
 
 // What operators ask a collector first is answered.
-func TestEndpointsAnswer(t *testing.T) {
+func TestEndpointsRespond(t *testing.T) {
 	c := startCollector(t, "prometheus.exporter.self \"me\" { }\n")
 	f := func(path string, status int, parts ...string) {
 		t.Helper()
@@ -156,7 +156,7 @@ func TestEndpointsAnswer(t *testing.T) {
 }
 
 // Configurations written for Alloy name its address in memory.
-func TestBothMemoryAddressesLeadHere(t *testing.T) {
+func TestBothMemoryAddressesReachTheServer(t *testing.T) {
 	c := startCollector(t, "")
 	for _, addr := range []string{"divvy.internal:12345", "alloy.internal:12345"} {
 		transport := &http.Transport{DialContext: c.dial}
@@ -193,9 +193,9 @@ func TestPathPrefix(t *testing.T) {
 
 // A configuration that does not load is explained to who asked, and changes
 // nothing.
-func TestFailedReloadKeepsWhatRuns(t *testing.T) {
+func TestFailedReloadKeepsRunningConfig(t *testing.T) {
 	c := startCollector(t, "prometheus.exporter.self \"a\" { }\n")
-	c.write("prometheus.exporter.self \"b\" {\n  nonsense = 1\n}\n")
+	c.writeConfig("prometheus.exporter.self \"b\" {\n  nonsense = 1\n}\n")
 	status, body := c.get("/-/reload")
 	if status != 400 || !strings.Contains(body, "config.alloy:2:3") || !strings.Contains(body, "nonsense = 1\n") {
 		t.Errorf("status %d: %s", status, body)
@@ -209,7 +209,7 @@ func TestFailedReloadKeepsWhatRuns(t *testing.T) {
 	if status, _ := c.get("/-/ready"); status != 200 {
 		t.Errorf("not ready after a failed reload: %d", status)
 	}
-	c.write("prometheus.exporter.self \"b\" { }\n")
+	c.writeConfig("prometheus.exporter.self \"b\" { }\n")
 	if status, body := c.get("/-/reload"); status != 200 {
 		t.Errorf("status %d: %s", status, body)
 	}
@@ -220,9 +220,9 @@ func TestFailedReloadKeepsWhatRuns(t *testing.T) {
 
 // What a reload says is read by others than who wrote the configuration: it
 // shows the lines that are wrong, but not the secrets in them.
-func TestFailedReloadKeepsSecrets(t *testing.T) {
+func TestFailedReloadMasksSecrets(t *testing.T) {
 	c := startCollector(t, "")
-	c.write(`prometheus.remote_write "a" {
+	c.writeConfig(`prometheus.remote_write "a" {
 	endpoint {
 		url = "http://user:hunter2@host/" + 1 + nowhere
 		basic_auth { passwordd = "hunter2" }
@@ -272,13 +272,13 @@ func TestLoggingFollowsItsBlock(t *testing.T) {
 		t.Errorf("first line is %s", first)
 	}
 	before := len(c.log.String())
-	c.write("logging {\n  level = \"error\"\n}\n")
+	c.writeConfig("logging {\n  level = \"error\"\n}\n")
 	c.get("/-/reload")
 	c.get("/-/reload")
 	if more := c.log.String()[before:]; strings.Contains(more, "configuration reloaded") {
 		t.Errorf("logged below its level: %s", more)
 	}
-	c.write("")
+	c.writeConfig("")
 	c.get("/-/reload")
 	if more := c.log.String()[before:]; !strings.Contains(more, `level=info msg="configuration reloaded"`) {
 		t.Errorf("without a block, not logfmt at info: %s", more)
@@ -289,7 +289,7 @@ func TestLoggingFollowsItsBlock(t *testing.T) {
 func TestStoragePathHasOneOwner(t *testing.T) {
 	c := startCollector(t, "")
 	cfg := c.cfg
-	_, err := Open(cfg, c.file(), io.Discard)
+	_, err := Open(cfg, c.configPath(), io.Discard)
 	if !errors.Is(err, errStorageInUse) {
 		t.Errorf("second Open: %v", err)
 	}
@@ -299,12 +299,12 @@ func TestStoragePathHasOneOwner(t *testing.T) {
 	if err := c.Close(); err != nil {
 		t.Error(err)
 	}
-	again, err := Open(cfg, c.file(), io.Discard)
+	again, err := Open(cfg, c.configPath(), io.Discard)
 	if err != nil {
 		t.Fatal(err)
 	}
 	again.Close()
-	c.Collector, err = Open(testConfig(t.TempDir()), c.file(), io.Discard)
+	c.Collector, err = Open(testConfig(t.TempDir()), c.configPath(), io.Discard)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -331,7 +331,7 @@ func TestPortInUseIsExplained(t *testing.T) {
 	c := startCollector(t, "")
 	cfg := testConfig(t.TempDir())
 	cfg.HTTP.ListenAddr = c.Addr()
-	_, err := Open(cfg, c.file(), io.Discard)
+	_, err := Open(cfg, c.configPath(), io.Discard)
 	if err == nil || !strings.Contains(err.Error(), "in use") || !strings.Contains(err.Error(), "--server.http.listen-addr") {
 		t.Errorf("got %v", err)
 	}

@@ -24,7 +24,7 @@ type Config struct {
 	Stability        component.Stability // least stable components admitted
 	ShutdownDeadline time.Duration       // how long components may take to stop and drain
 
-	unsupported unsupported
+	compat compatFlags
 }
 
 // HTTPConfig says how divvy answers HTTP.
@@ -57,8 +57,8 @@ func DefaultConfig() Config {
 
 // Flags binds c to fs. It is the only place that names these flags.
 func (c *Config) Flags(fs *pflag.FlagSet) {
-	c.HTTP.flags(fs)
-	c.Cluster.flags(fs)
+	c.HTTP.registerFlags(fs)
+	c.Cluster.registerFlags(fs)
 	fs.StringVar(&c.StoragePath, "storage.path", c.StoragePath, "`directory` where queues are kept")
 	fs.BoolVar(&c.StorageRequired, "storage.required", c.StorageRequired,
 		"do not start if the storage path cannot be written; a full or read-only disk is no reason")
@@ -66,11 +66,11 @@ func (c *Config) Flags(fs *pflag.FlagSet) {
 		"least stable components to allow: experimental, public-preview or generally-available")
 	fs.DurationVar(&c.ShutdownDeadline, "feature.component-shutdown-deadline", c.ShutdownDeadline,
 		"how long components may take to stop; for up to 30s of that time they send what is still queued")
-	c.unsupported.flags(fs)
+	c.compat.registerFlags(fs)
 	acceptWithoutEffect(fs)
 }
 
-func (c *HTTPConfig) flags(fs *pflag.FlagSet) {
+func (c *HTTPConfig) registerFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&c.ListenAddr, "server.http.listen-addr", c.ListenAddr, "`host:port` to answer HTTP on")
 	fs.StringVar(&c.MemoryAddr, "server.http.memory-addr", c.MemoryAddr,
 		"`host:port` at which components reach this divvy without using the network")
@@ -85,7 +85,7 @@ func (c *HTTPConfig) flags(fs *pflag.FlagSet) {
 // Validate returns everything that is wrong with c, or nil. Each error names the
 // flag as it is typed, and says what would be right.
 func (c *Config) Validate() error {
-	errs := []error{c.HTTP.validate(), c.Cluster.Validate(), c.unsupported.validate()}
+	errs := []error{c.HTTP.validate(), c.Cluster.Validate(), c.compat.validate()}
 	if c.StoragePath == "" {
 		errs = append(errs, errors.New("--storage.path is empty; name a directory"))
 	}

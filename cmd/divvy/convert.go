@@ -43,7 +43,7 @@ func newConvertCommand(con console) *cobra.Command {
 			if !cmd.Flags().Changed("source-format") {
 				format = "" // the file tells
 			}
-			return convertFile(source{format: format, name: append(args, "-")[0], bypass: bypass}, output, report, con)
+			return convertFile(sourceFile{format: format, name: append(args, "-")[0], bypass: bypass}, output, report, con)
 		},
 	}
 	cmd.Flags().StringVarP(&format, "source-format", "f", "prometheus", "format of the file: prometheus, promtail or otelcol; without the flag it is detected")
@@ -68,21 +68,21 @@ func checkFormat(format string) error {
 	return nil
 }
 
-// A source is a file that is to be converted.
-type source struct {
+// A sourceFile is a file that is to be converted.
+type sourceFile struct {
 	format, name string
 	bypass       bool // go on in spite of mistakes
 }
 
-// A foreign configuration has been converted. The nil one is divvy's own.
-type foreign struct {
+// A convertedConfig configuration has been converted. The nil one is divvy's own.
+type convertedConfig struct {
 	convert.Result
 	name  string
 	texts map[string][]byte // the file as it was, and those that it names, by their names
 }
 
 // convertFile converts a file ("-" for con.in) into the file output, or onto con.out.
-func convertFile(from source, output, report string, con console) error {
+func convertFile(from sourceFile, output, report string, con console) error {
 	read := func() ([]byte, error) { return os.ReadFile(from.name) }
 	if from.name == "-" {
 		read = func() ([]byte, error) { return io.ReadAll(con.in) }
@@ -100,12 +100,12 @@ func convertFile(from source, output, report string, con console) error {
 		if report != "" {
 			_ = os.WriteFile(report, []byte(err.Error()+"\n"), 0o600) // the command fails in any case
 		}
-		return reportMistakes(con, from.name, nil, err)
+		return reportErrors(con, from.name, nil, err)
 	}
-	f.tell(con.err)
+	f.writeNotes(con.err)
 	if report != "" {
 		var notes bytes.Buffer
-		f.tell(&notes)
+		f.writeNotes(&notes)
 		if err := os.WriteFile(report, notes.Bytes(), 0o600); err != nil {
 			return err
 		}
@@ -129,15 +129,15 @@ func isSameFile(a, b string) bool {
 	return err1 == nil && err2 == nil && first.Mode().IsRegular() && os.SameFile(first, second)
 }
 
-// tell writes what the converted configuration lacks.
-func (f *foreign) tell(w io.Writer) {
+// writeNotes writes what the converted configuration lacks.
+func (f *convertedConfig) writeNotes(w io.Writer) {
 	for _, n := range f.Notes {
 		fmt.Fprintf(w, "%s, %s\n", f.name, n)
 	}
 }
 
 // convert converts a file as editors save it. Mistakes in it are an error.
-func (s source) convert(encoded []byte) (*foreign, error) {
+func (s sourceFile) convert(encoded []byte) (*convertedConfig, error) {
 	plain, err := text.Decode(encoded)
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", s.name, err)
@@ -146,44 +146,44 @@ func (s source) convert(encoded []byte) (*foreign, error) {
 	if err != nil {
 		return nil, fmt.Errorf("find what relative paths in %s start from: %w", s.name, err)
 	}
-	f := &foreign{name: s.name, texts: map[string][]byte{s.name: plain}}
-	from := convert.Source{Text: plain, Name: s.name, Dir: dir, Files: f.files}
+	f := &convertedConfig{name: s.name, texts: map[string][]byte{s.name: plain}}
+	from := convert.Source{Text: plain, Name: s.name, Dir: dir, Files: f.readGlob}
 	var original diag.Diagnostics
 	for tries := 0; ; tries++ { // what is left out may leave a rest that is wrong
 		f.Result, err = converters[s.format](from, components.All())
-		mistakes := diagnostics(err)
+		diags := extractDiagnostics(err)
 		switch {
 		case err == nil:
-			mistakes = f.mistakes()
-		case mistakes == nil:
+			diags = f.findErrors()
+		case diags == nil:
 			return nil, fmt.Errorf("convert %s: %w", s.name, err)
 		}
-		if len(mistakes) == 0 {
+		if len(diags) == 0 {
 			return f, nil
 		}
 		if tries == 0 {
-			original = mistakes
+			original = diags
 		}
 		if err != nil || !s.bypass || tries == 100 {
 			return nil, &pipeline.Problems{Diagnostics: original, Sources: f.texts}
 		}
-		from.Omit(mistakes)
+		from.Omit(diags)
 	}
 }
 
-// mistakes returns those for which the program that the configuration is for refuses it, or
+// findErrors returns those for which the program that the configuration is for refuses it, or
 // else those that divvy's components find.
-func (f *foreign) mistakes() diag.Diagnostics {
+func (f *convertedConfig) findErrors() diag.Diagnostics {
 	if len(f.Mistakes) > 0 {
 		return f.Mistakes
 	}
-	cfg := pipeline.Config{Kinds: components.All(), Blocks: idleBlocks(), Level: component.Experimental}
+	cfg := pipeline.Config{Kinds: components.All(), Blocks: newNopBlocks(), Level: component.Experimental}
 	_, err := pipeline.Check(cfg, map[string][]byte{f.name: f.Text})
-	return f.Locate(diagnostics(err))
+	return f.Locate(extractDiagnostics(err))
 }
 
-// files returns the files that match a pattern, and keeps their texts.
-func (f *foreign) files(pattern string) (all []convert.File) {
+// readGlob returns the files that match a pattern, and keeps their texts.
+func (f *convertedConfig) readGlob(pattern string) (all []convert.File) {
 	names, err := filepath.Glob(pattern)
 	if err != nil {
 		return []convert.File{{Name: pattern, Err: fmt.Errorf("read %s: %w", pattern, err)}}
@@ -202,17 +202,17 @@ func (f *foreign) files(pattern string) (all []convert.File) {
 	return all
 }
 
-// read returns the configuration at path and, if it was converted, from what.
-func (c *Config) read(path string) (map[string][]byte, *foreign, error) {
-	if c.unsupported.foreign() {
-		return source{format: c.unsupported.format, name: path, bypass: c.unsupported.bypass}.read()
+// readConfig returns the configuration at path and, if it was converted, from what.
+func (c *Config) readConfig(path string) (map[string][]byte, *convertedConfig, error) {
+	if c.compat.needsConversion() {
+		return sourceFile{format: c.compat.format, name: path, bypass: c.compat.bypass}.readAndConvert()
 	}
 	sources, err := readSources(path)
 	return sources, nil, err
 }
 
-// read converts the file.
-func (s source) read() (map[string][]byte, *foreign, error) {
+// readAndConvert converts the file.
+func (s sourceFile) readAndConvert() (map[string][]byte, *convertedConfig, error) {
 	if stat, err := statSource(s.name); err != nil {
 		return nil, nil, err
 	} else if stat.IsDir() {
@@ -229,10 +229,10 @@ func (s source) read() (map[string][]byte, *foreign, error) {
 	return map[string][]byte{s.name: f.Text}, f, nil
 }
 
-// locate returns err, about the converted text, with the places in the file that its author
+// mapErrorPositions returns err, about the converted text, with the places in the file that its author
 // knows.
-func (f *foreign) locate(err error) error {
-	ds := diagnostics(err)
+func (f *convertedConfig) mapErrorPositions(err error) error {
+	ds := extractDiagnostics(err)
 	if f == nil || ds == nil {
 		return err
 	}

@@ -29,7 +29,7 @@ func newDemoCommand(con console) *cobra.Command {
 			if cfg.Divvy, err = os.Executable(); err != nil {
 				return fmt.Errorf("find the program of the nodes: %w", err)
 			}
-			ctx, stop := untilSignal(cmd.Context())
+			ctx, stop := cancelOnSignal(cmd.Context())
 			defer stop()
 			return demo.Run(ctx, cfg, con.in, con.out)
 		},

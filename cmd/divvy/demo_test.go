@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// divvy returns divvy with args as a process that ends with the test.
-func divvy(t *testing.T, args ...string) *exec.Cmd {
+// newDivvyCmd returns divvy with args as a process that ends with the test.
+func newDivvyCmd(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), os.Args[0], args...)
 	cmd.Env = append(os.Environ(), asDivvy+"=1")
@@ -25,7 +25,7 @@ func TestDemoReceiverDownLosesNothing(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
-	out, err := divvy(t, "demo", "--nodes=1", "--duration=5s", "--script=0s:receiver,1s:kill,1s:stop", "--targets=5", "--series=20", "--interval=500ms").CombinedOutput()
+	out, err := newDivvyCmd(t, "demo", "--nodes=1", "--duration=5s", "--script=0s:receiver,1s:kill,1s:stop", "--targets=5", "--series=20", "--interval=500ms").CombinedOutput()
 	text := string(out)
 	if err != nil {
 		t.Fatalf("%v\n%s", err, text)
@@ -41,18 +41,18 @@ func TestDemoReceiverDownLosesNothing(t *testing.T) {
 }
 
 // A demo whose node fails says which one and why, and ends.
-func TestDemoSaysWhyANodeHasFailed(t *testing.T) {
+func TestDemoReportsNodeFailure(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes")
 	}
 	dir := t.TempDir()
 	var out safeBuffer
-	cmd := demoBelow(dir, &out, divvy(t, "demo", "--nodes=1"))
+	cmd := redirectDemo(dir, &out, newDivvyCmd(t, "demo", "--nodes=1"))
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	within(t, eventually, "the node runs", func() bool { return strings.Contains(out.String(), "node1    serves its share") })
-	id, err := strconv.Atoi(nodesBelow(t, dir)[0])
+	waitFor(t, waitTimeout, "the node runs", func() bool { return strings.Contains(out.String(), "node1    serves its share") })
+	id, err := strconv.Atoi(findNodePIDs(t, dir)[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,36 +64,36 @@ func TestDemoSaysWhyANodeHasFailed(t *testing.T) {
 	}
 }
 
-// demoBelow makes cmd write its files below dir, and what it says to out.
-func demoBelow(dir string, out *safeBuffer, cmd *exec.Cmd) *exec.Cmd {
+// redirectDemo makes cmd write its files below dir, and what it says to out.
+func redirectDemo(dir string, out *safeBuffer, cmd *exec.Cmd) *exec.Cmd {
 	cmd.Env = append(cmd.Env, "TMPDIR="+dir)
 	cmd.Stdout, cmd.Stderr = out, out
 	return cmd
 }
 
 // However a demo ends, its nodes end with it, and nothing is left behind.
-func TestDemoTakesItsNodesWithIt(t *testing.T) {
+func TestDemoExitStopsNodes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes")
 	}
-	f := func(sig syscall.Signal, tidy bool) {
+	f := func(sig syscall.Signal, isGraceful bool) {
 		t.Helper()
 		dir := t.TempDir()
 		var out safeBuffer
-		cmd := demoBelow(dir, &out, divvy(t, "demo", "--nodes=2"))
+		cmd := redirectDemo(dir, &out, newDivvyCmd(t, "demo", "--nodes=2"))
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}
-		within(t, eventually, "two nodes run", func() bool { return len(nodesBelow(t, dir)) == 2 })
+		waitFor(t, waitTimeout, "two nodes run", func() bool { return len(findNodePIDs(t, dir)) == 2 })
 		if err := cmd.Process.Signal(sig); err != nil {
 			t.Fatal(err)
 		}
-		if err := cmd.Wait(); (err == nil) != tidy {
+		if err := cmd.Wait(); (err == nil) != isGraceful {
 			t.Errorf("after %s: %v\n%s", sig, err, out.String())
 		}
-		within(t, 5*time.Second, "no node runs after "+sig.String(), func() bool { return len(nodesBelow(t, dir)) == 0 })
+		waitFor(t, 5*time.Second, "no node runs after "+sig.String(), func() bool { return len(findNodePIDs(t, dir)) == 0 })
 		left, err := os.ReadDir(dir)
-		if err != nil || tidy && len(left) > 0 {
+		if err != nil || isGraceful && len(left) > 0 {
 			t.Errorf("%d files are left, %v", len(left), err)
 		}
 	}
@@ -101,8 +101,8 @@ func TestDemoTakesItsNodesWithIt(t *testing.T) {
 	f(syscall.SIGKILL, false)
 }
 
-// nodesBelow returns the processes that store something below dir.
-func nodesBelow(t *testing.T, dir string) (ids []string) {
+// findNodePIDs returns the processes that store something below dir.
+func findNodePIDs(t *testing.T, dir string) (ids []string) {
 	t.Helper()
 	entries, err := os.ReadDir("/proc")
 	if err != nil {

@@ -15,21 +15,21 @@ import (
 	"github.com/divvy-collector/divvy/web"
 )
 
-// explain returns what is wrong with a configuration for people: every mistake
+// renderErrors returns what is wrong with a configuration for people: every mistake
 // with the line that it is about, in which secrets are stars: logs and journals keep
 // the text. It ends in a newline. sources are the files, for errors that do not carry
 // them.
-func explain(sources map[string][]byte, err error) string {
+func renderErrors(sources map[string][]byte, err error) string {
 	var out strings.Builder
 	var problems *pipeline.Problems
 	renderErr := errors.New("nothing to render")
-	switch mistakes := diagnostics(err); {
+	switch diags := extractDiagnostics(err); {
 	case errors.As(err, &problems):
 		shown := *problems
-		shown.Sources = withoutSecrets(problems.Sources)
+		shown.Sources = redactSources(problems.Sources)
 		renderErr = pipeline.Render(&out, &shown)
-	case len(mistakes) > 0:
-		renderErr = graph.Render(&out, withoutSecrets(sources), mistakes)
+	case len(diags) > 0:
+		renderErr = graph.Render(&out, redactSources(sources), diags)
 	}
 	if renderErr != nil {
 		return fmt.Sprintf("Error: %s\n", err)
@@ -37,12 +37,12 @@ func explain(sources map[string][]byte, err error) string {
 	return strings.TrimSuffix(out.String(), "\n") + "\n"
 }
 
-// withoutSecrets returns configuration files with stars for the secrets. Of a file that does
+// redactSources returns configuration files with stars for the secrets. Of a file that does
 // not parse only those are known that are in a URL, or in a line with a name such as password.
-func withoutSecrets(sources map[string][]byte) map[string][]byte {
-	veiled := web.Veil(secretTypes(), sources)
+func redactSources(sources map[string][]byte) map[string][]byte {
+	redacted := web.Veil(secretTypes(), sources)
 	for name, text := range sources {
-		if veiled[name] != nil {
+		if redacted[name] != nil {
 			continue
 		}
 		text = bytes.Clone(text)
@@ -54,26 +54,26 @@ func withoutSecrets(sources map[string][]byte) map[string][]byte {
 				copy(text[at[4]:at[5]], strings.Repeat("*", at[5]-at[4]))
 			}
 		}
-		veiled[name] = text
+		redacted[name] = text
 	}
-	return veiled
+	return redacted
 }
 
 // assignment matches a name and the text after its equals sign or colon, which may lack its last quote.
 var assignment = regexp.MustCompile(`([\w-]+)"?[ \t]*[=:]+[ \t]*\[?["']((?:[^"\\\n]|\\.)*)`)
 
-// reportMistakes shows what is wrong with the configuration at path, and how
+// reportErrors shows what is wrong with the configuration at path, and how
 // much it is.
-func reportMistakes(con console, path string, sources map[string][]byte, err error) error {
-	if len(diagnostics(err)) == 0 {
+func reportErrors(con console, path string, sources map[string][]byte, err error) error {
+	if len(extractDiagnostics(err)) == 0 {
 		return err
 	}
-	fmt.Fprintf(con.err, "%s\n%s%s has %s.\n", explain(sources, err), manuals(sources, err), path, countMistakes(err))
+	fmt.Fprintf(con.err, "%s\n%s%s has %s.\n", renderErrors(sources, err), formatDocHints(sources, err), path, formatErrorCount(err))
 	return errReported
 }
 
-// diagnostics returns the mistakes that err consists of, if it does.
-func diagnostics(err error) diag.Diagnostics {
+// extractDiagnostics returns the mistakes that err consists of, if it does.
+func extractDiagnostics(err error) diag.Diagnostics {
 	var all diag.Diagnostics
 	if errors.As(err, &all) {
 		return all
@@ -85,22 +85,22 @@ func diagnostics(err error) diag.Diagnostics {
 	return nil
 }
 
-// countMistakes returns "1 mistake" or "3 mistakes" of what err reports.
-func countMistakes(err error) string {
-	if n := len(diagnostics(err)); n > 1 {
+// formatErrorCount returns "1 mistake" or "3 mistakes" of what err reports.
+func formatErrorCount(err error) string {
+	if n := len(extractDiagnostics(err)); n > 1 {
 		return fmt.Sprintf("%d mistakes", n)
 	}
 	return "1 mistake"
 }
 
-// oneLine returns what is wrong for a log: every mistake with its place.
-func oneLine(err error) string {
-	mistakes := diagnostics(err)
-	if len(mistakes) == 0 {
+// formatOneLine returns what is wrong for a log: every mistake with its place.
+func formatOneLine(err error) string {
+	diags := extractDiagnostics(err)
+	if len(diags) == 0 {
 		return err.Error()
 	}
-	texts := make([]string, len(mistakes))
-	for i, d := range mistakes {
+	texts := make([]string, len(diags))
+	for i, d := range diags {
 		texts[i] = d.Error()
 	}
 	return strings.Join(texts, "; ")

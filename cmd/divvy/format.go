@@ -59,7 +59,7 @@ func formatFile(name string, write, test bool, con console) error {
 		if name == "-" {
 			title = "standard input"
 		}
-		return reportMistakes(con, title, map[string][]byte{name: text}, err)
+		return reportErrors(con, title, map[string][]byte{name: text}, err)
 	}
 	switch {
 	case test && bytes.Equal(text, formatted):
@@ -98,8 +98,8 @@ func readFormatInput(name string, stdin io.Reader) ([]byte, error) {
 // as a list that was on two lines and is now on one, so its result is formatted
 // until it stays as it is.
 func format(name string, text []byte) ([]byte, error) {
-	const most = 10 // two are enough, as far as anyone has seen
-	for range most {
+	const maxPasses = 10 // two are enough, as far as anyone has seen
+	for range maxPasses {
 		next, err := formatOnce(name, text)
 		if err != nil || bytes.Equal(next, text) {
 			return next, err

@@ -3,11 +3,11 @@ package main
 import "testing"
 
 // Memory is saved unless that costs much, and the choice does not change back and forth.
-func TestGarbageIsCollectedLaterWhereThatIsDear(t *testing.T) {
-	f := func(now int, busy, share float64, want int) {
+func TestGCPercentRisesWhenGCIsExpensive(t *testing.T) {
+	f := func(current int, busy, share float64, want int) {
 		t.Helper()
-		if got := nextPercent(now, busy, share); got != want {
-			t.Errorf("%d, %g processors, %g of the time: %d; want %d", now, busy, share, got, want)
+		if got := nextPercent(current, busy, share); got != want {
+			t.Errorf("%d, %g processors, %g of the time: %d; want %d", current, busy, share, got, want)
 		}
 	}
 	f(20, 0.4, 0.06, 20)   // scrapes
@@ -45,21 +45,21 @@ func TestManyPeersDelayTheCollectionOfASmallHeap(t *testing.T) {
 	f(6, 500, 400<<20, 6)
 }
 
-func TestPausesBetweenBurstsDoNotCountAsRest(t *testing.T) {
-	f := func(burst uint64, everyChecks, wantChecksAtRest int) {
+func TestPausesBetweenBurstsDoNotCountAsIdle(t *testing.T) {
+	f := func(burst uint64, everyChecks, wantIdleChecks int) {
 		t.Helper()
-		excess, atRest := uint64(0), 0
+		excess, idleChecks := uint64(0), 0
 		for i := range 100 {
 			var allocated uint64
 			if i%everyChecks == 0 {
 				allocated = burst
 			}
 			if excess = addExcess(excess, allocated, 24e6); excess == 0 {
-				atRest++
+				idleChecks++
 			}
 		}
-		if atRest != wantChecksAtRest {
-			t.Errorf("%d bytes in %d checks: %d at rest, want %d", burst, everyChecks, atRest, wantChecksAtRest)
+		if idleChecks != wantIdleChecks {
+			t.Errorf("%d bytes in %d checks: %d at rest, want %d", burst, everyChecks, idleChecks, wantIdleChecks)
 		}
 	}
 	f(200e3, 1, 100)

@@ -19,16 +19,16 @@ import (
 	"time"
 )
 
-// An authority signs certificates for a test.
-type authority struct {
+// A testCA signs certificates for a test.
+type testCA struct {
 	t    *testing.T
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 	pem  string
 }
 
-func newAuthority(t *testing.T) *authority {
-	a := &authority{t: t}
+func newTestCA(t *testing.T) *testCA {
+	a := &testCA{t: t}
 	var der []byte
 	der, a.key = a.sign(&x509.Certificate{
 		Subject: pkix.Name{CommonName: "authority"}, IsCA: true, BasicConstraintsValid: true,
@@ -40,7 +40,7 @@ func newAuthority(t *testing.T) *authority {
 }
 
 // sign returns a certificate like template and its key.
-func (a *authority) sign(template *x509.Certificate) ([]byte, *ecdsa.PrivateKey) {
+func (a *testCA) sign(template *x509.Certificate) ([]byte, *ecdsa.PrivateKey) {
 	a.t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -59,8 +59,8 @@ func (a *authority) sign(template *x509.Certificate) ([]byte, *ecdsa.PrivateKey)
 	return der, key
 }
 
-// issue writes a certificate for name and its key into dir.
-func (a *authority) issue(dir, name string) (certFile, keyFile string) {
+// issueCert writes a certificate for name and its key into dir.
+func (a *testCA) issueCert(dir, name string) (certFile, keyFile string) {
 	a.t.Helper()
 	der, key := a.sign(&x509.Certificate{
 		Subject:     pkix.Name{CommonName: name},
@@ -83,8 +83,8 @@ func (a *authority) issue(dir, name string) (certFile, keyFile string) {
 	return certFile, keyFile
 }
 
-// client returns a client that trusts a and presents certs.
-func (a *authority) client(certs ...tls.Certificate) *http.Client {
+// newClient returns a client that trusts a and presents certs.
+func (a *testCA) newClient(certs ...tls.Certificate) *http.Client {
 	pool := x509.NewCertPool()
 	pool.AddCert(a.cert)
 	transport := &http.Transport{
@@ -99,10 +99,10 @@ func (a *authority) client(certs ...tls.Certificate) *http.Client {
 // off again; what cannot be used fails the reload and changes nothing.
 func TestTLSIsReloaded(t *testing.T) {
 	c := startCollector(t, "")
-	a := newAuthority(t)
-	cert, key := a.issue(c.dir, "server")
-	secure := a.client()
-	c.write(fmt.Sprintf("http {\n  tls {\n    cert_file = %q\n    key_file = %q\n  }\n}\n", cert, key))
+	a := newTestCA(t)
+	cert, key := a.issueCert(c.dir, "server")
+	secure := a.newClient()
+	c.writeConfig(fmt.Sprintf("http {\n  tls {\n    cert_file = %q\n    key_file = %q\n  }\n}\n", cert, key))
 	if status, body := c.get("/-/reload"); status != 200 {
 		t.Fatalf("status %d: %s", status, body)
 	}
@@ -123,7 +123,7 @@ func TestTLSIsReloaded(t *testing.T) {
 		}
 	}
 
-	renewed, renewedKey := a.issue(c.dir, "renewed")
+	renewed, renewedKey := a.issueCert(c.dir, "renewed")
 	for from, to := range map[string]string{renewed: cert, renewedKey: key} {
 		if err := os.Rename(from, to); err != nil {
 			t.Fatal(err)
@@ -151,7 +151,7 @@ func TestTLSIsReloaded(t *testing.T) {
 		t.Errorf("the certificate before is not served any more: %d", status)
 	}
 
-	c.write("")
+	c.writeConfig("")
 	if status, body := get(t, secure, url+"/-/reload"); status != 200 {
 		t.Errorf("status %d: %s", status, body)
 	}
@@ -163,8 +163,8 @@ func TestTLSIsReloaded(t *testing.T) {
 // Who has no certificate of the authority is not let in.
 func TestClientCertificatesAreRequired(t *testing.T) {
 	dir := t.TempDir()
-	a := newAuthority(t)
-	cert, key := a.issue(dir, "server")
+	a := newTestCA(t)
+	cert, key := a.issueCert(dir, "server")
 	c := startCollector(t, fmt.Sprintf(`http {
 	tls {
 		cert_file        = %q
@@ -175,15 +175,15 @@ func TestClientCertificatesAreRequired(t *testing.T) {
 	}
 }
 `, cert, key, a.pem))
-	if res, err := a.client().Get("https://" + c.Addr() + "/-/ready"); err == nil {
+	if res, err := a.newClient().Get("https://" + c.Addr() + "/-/ready"); err == nil {
 		res.Body.Close()
 		t.Error("let in without a certificate")
 	}
-	pair, err := tls.LoadX509KeyPair(a.issue(dir, "client"))
+	pair, err := tls.LoadX509KeyPair(a.issueCert(dir, "client"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if status, body := get(t, a.client(pair), "https://"+c.Addr()+"/-/ready"); status != 200 {
+	if status, body := get(t, a.newClient(pair), "https://"+c.Addr()+"/-/ready"); status != 200 {
 		t.Errorf("status %d: %s", status, body)
 	}
 }
@@ -211,7 +211,7 @@ func TestBasicAuthAndFilter(t *testing.T) {
 	transport := &http.Transport{}
 	defer transport.CloseIdleConnections()
 	client := &http.Client{Transport: transport}
-	ask := func(path, user, password string) int {
+	request := func(path, user, password string) int {
 		t.Helper()
 		req, err := http.NewRequest(http.MethodGet, "http://"+c.Addr()+path, nil)
 		if err != nil {
@@ -229,14 +229,14 @@ func TestBasicAuthAndFilter(t *testing.T) {
 	}
 	f := func(path, user, password string, want int) {
 		t.Helper()
-		if got := ask(path, user, password); got != want {
+		if got := request(path, user, password); got != want {
 			t.Errorf("%s as %s:%s: %d, want %d", path, user, password, got, want)
 		}
 	}
 	load := func(filter string) {
 		t.Helper()
-		c.write("http {\n auth {\n  basic {\n   username = \"a\"\n   password = \"b\"\n  }\n" + filter + " }\n}\n")
-		if got := ask("/-/reload", "a", "b"); got != 200 {
+		c.writeConfig("http {\n auth {\n  basic {\n   username = \"a\"\n   password = \"b\"\n  }\n" + filter + " }\n}\n")
+		if got := request("/-/reload", "a", "b"); got != 200 {
 			t.Fatalf("reload: %d\n%s", got, c.log)
 		}
 	}

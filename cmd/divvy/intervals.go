@@ -9,14 +9,14 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// intervals caches the shortest interval of the shared targets, so that a writer can read it
+// intervalCache caches the shortest interval of the shared targets, so that a writer can read it
 // without the locks of the components that call it.
-type intervals struct{ shortest atomic.Int64 }
+type intervalCache struct{ shortest atomic.Int64 }
 
-func (i *intervals) loadMin() time.Duration { return time.Duration(i.shortest.Load()) }
+func (i *intervalCache) loadMin() time.Duration { return time.Duration(i.shortest.Load()) }
 
-// follow updates the cache until ctx is done.
-func (i *intervals) follow(ctx context.Context, listCensuses func() []status.Census) {
+// run updates the cache until ctx is done.
+func (i *intervalCache) run(ctx context.Context, listCensuses func() []status.Census) {
 	for backoff.Sleep(ctx, 5*time.Second) {
 		var shortest time.Duration
 		for _, c := range listCensuses() {

@@ -9,7 +9,7 @@ import (
 
 // Live data follow the block livedebugging: a reload without it ends streams, and
 // begins none.
-func TestLiveDataFollowTheirBlock(t *testing.T) {
+func TestReloadDisablesLiveDebugging(t *testing.T) {
 	if testing.Short() {
 		t.Skip("streams are written once a second")
 	}
@@ -26,7 +26,7 @@ func TestLiveDataFollowTheirBlock(t *testing.T) {
 	if got, err := stream.ReadString('|'); err != nil || got != want {
 		t.Errorf("stream begins with %q, %v", got, err)
 	}
-	c.write(rest)
+	c.writeConfig(rest)
 	if code, body := c.get("/-/reload"); code != http.StatusOK {
 		t.Fatalf("reload: %d %s", code, body)
 	}

@@ -22,7 +22,7 @@ type LoggingArguments struct {
 	Level       string          `alloy:"level,attr,optional"`       // error, warn, info or debug
 	Format      string          `alloy:"format,attr,optional"`      // logfmt or json
 	Destination string          `alloy:"destination,attr,optional"` // stderr is the only one
-	WriteTo     []loki.Receiver `alloy:"write_to,attr,optional"`    // they get the log, too: see ownLog
+	WriteTo     []loki.Receiver `alloy:"write_to,attr,optional"`    // they get the log, too: see logForwarder
 }
 
 // SetToDefault resets a to what an empty block means.
@@ -72,12 +72,12 @@ const maxPending = 1000
 //	                       ├─ level, format ─► w, own
 //	                       └─ tee, every level ─► support bundle
 type logOutput struct {
-	level   slog.LevelVar
-	json    atomic.Bool
-	settled atomic.Bool
-	tee     atomic.Pointer[io.Writer] // gets every record, debug too, while a support bundle is made
-	own     *ownLog                   // gets what w gets
-	secrets *redact.Set               // are masked in every line
+	level      slog.LevelVar
+	json       atomic.Bool
+	unbuffered atomic.Bool
+	tee        atomic.Pointer[io.Writer] // gets every record, debug too, while a support bundle is made
+	forwarder  *logForwarder             // gets what w gets
+	secrets    *redact.Set               // are masked in every line
 
 	mu      sync.Mutex // guards w and pending
 	w       io.Writer
@@ -86,17 +86,17 @@ type logOutput struct {
 
 // newLogOutput returns an output that will write to w.
 func newLogOutput(w io.Writer) *logOutput {
-	return &logOutput{w: w, own: newOwnLog(), secrets: redact.NewSet()}
+	return &logOutput{w: w, forwarder: newLogForwarder(), secrets: redact.NewSet()}
 }
 
 // Logger returns the root of all loggers that end in o.
 func (o *logOutput) Logger() *slog.Logger {
-	opts := &slog.HandlerOptions{Level: slog.LevelDebug, ReplaceAttr: nameAttr}
-	to := func(w io.Writer) formats {
+	opts := &slog.HandlerOptions{Level: slog.LevelDebug, ReplaceAttr: formatAttr}
+	to := func(w io.Writer) formatHandlers {
 		masked := maskingWriter{w, o.secrets}
-		return formats{slog.NewTextHandler(masked, opts), slog.NewJSONHandler(masked, opts)}
+		return formatHandlers{slog.NewTextHandler(masked, opts), slog.NewJSONHandler(masked, opts)}
 	}
-	return slog.New(&logHandler{out: o, plain: to(o), both: to(ownWriter{o}), tee: to(teeWriter{o}).logfmt})
+	return slog.New(&logHandler{out: o, plain: to(o), forwarding: to(forwardingWriter{o}), tee: to(teeWriter{o}).logfmt})
 }
 
 // A maskingWriter removes secrets from the lines of the log. Each call has one whole line.
@@ -118,40 +118,40 @@ func (o *logOutput) Apply(args LoggingArguments) error {
 	}
 	o.level.Set(level)
 	o.json.Store(args.Format == "json")
-	o.own.use(loki.Sinks(args.WriteTo))
-	o.settle()
+	o.forwarder.setSinks(loki.Sinks(args.WriteTo))
+	o.stopBuffering()
 	return nil
 }
 
-// settle writes what was kept back; from now on records are written at once.
-func (o *logOutput) settle() {
+// stopBuffering writes what was kept back; from now on records are written at once.
+func (o *logOutput) stopBuffering() {
 	o.mu.Lock()
 	pending := o.pending
 	o.pending = nil
-	o.settled.Store(true)
+	o.unbuffered.Store(true)
 	o.mu.Unlock()
 	for _, write := range pending {
 		write()
 	}
 }
 
-// giveUp settles o for a Collector that has loaded nothing and will end: of what
+// flushWarnings settles o for a Collector that has loaded nothing and will end: of what
 // was kept back, it writes warnings and errors.
-func (o *logOutput) giveUp() {
-	if !o.settled.Load() {
+func (o *logOutput) flushWarnings() {
+	if !o.unbuffered.Load() {
 		o.level.Set(slog.LevelWarn)
-		o.settle()
+		o.stopBuffering()
 	}
 }
 
-// keep holds write back until o is settled. It returns false if o is settled.
-func (o *logOutput) keep(write func()) bool {
-	if o.settled.Load() {
+// bufferRecord holds write back until o is settled. It returns false if o is settled.
+func (o *logOutput) bufferRecord(write func()) bool {
+	if o.unbuffered.Load() {
 		return false
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.settled.Load() {
+	if o.unbuffered.Load() {
 		return false
 	}
 	if len(o.pending) < maxPending {
@@ -188,15 +188,15 @@ func (t teeWriter) Write(line []byte) (int, error) {
 // moment. It carries the same attributes in all formats: a logger that was made
 // before a reload follows it.
 type logHandler struct {
-	out   *logOutput
-	plain formats // write to out
-	both  formats // … and to out.own
-	tee   slog.Handler
+	out        *logOutput
+	plain      formatHandlers // write to out
+	forwarding formatHandlers // … and to out.own
+	tee        slog.Handler
 }
 
 // Enabled reports whether a record of this level would be written anywhere.
 func (h *logHandler) Enabled(_ context.Context, level slog.Level) bool {
-	return level >= h.out.level.Level() || !h.out.settled.Load() || h.out.tee.Load() != nil
+	return level >= h.out.level.Level() || !h.out.unbuffered.Load() || h.out.tee.Load() != nil
 }
 
 // Handle writes r, or keeps it until the output is settled.
@@ -206,7 +206,7 @@ func (h *logHandler) Handle(ctx context.Context, r slog.Record) error {
 			return err
 		}
 	}
-	if h.out.keep(func() { _ = h.write(context.WithoutCancel(ctx), r) }) {
+	if h.out.bufferRecord(func() { _ = h.write(context.WithoutCancel(ctx), r) }) {
 		return nil
 	}
 	return h.write(ctx, r)
@@ -217,8 +217,8 @@ func (h *logHandler) write(ctx context.Context, r slog.Record) error {
 		return nil
 	}
 	to := h.plain
-	if h.out.own.wants(ctx) {
-		to = h.both
+	if h.out.forwarder.shouldForward(ctx) {
+		to = h.forwarding
 	}
 	if h.out.json.Load() {
 		return to.json.Handle(ctx, r)
@@ -228,22 +228,22 @@ func (h *logHandler) write(ctx context.Context, r slog.Record) error {
 
 // WithAttrs returns h with attrs on every record.
 func (h *logHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return h.with(func(h slog.Handler) slog.Handler { return h.WithAttrs(attrs) })
+	return h.mapHandlers(func(h slog.Handler) slog.Handler { return h.WithAttrs(attrs) })
 }
 
 // WithGroup returns h with further attributes under name.
 func (h *logHandler) WithGroup(name string) slog.Handler {
-	return h.with(func(h slog.Handler) slog.Handler { return h.WithGroup(name) })
+	return h.mapHandlers(func(h slog.Handler) slog.Handler { return h.WithGroup(name) })
 }
 
-// with returns h with what f makes of its handlers.
-func (h *logHandler) with(f func(slog.Handler) slog.Handler) *logHandler {
-	return &logHandler{h.out, h.plain.with(f), h.both.with(f), f(h.tee)}
+// mapHandlers returns h with what f makes of its handlers.
+func (h *logHandler) mapHandlers(f func(slog.Handler) slog.Handler) *logHandler {
+	return &logHandler{h.out, h.plain.mapHandlers(f), h.forwarding.mapHandlers(f), f(h.tee)}
 }
 
-// nameAttr spells the attributes that every record has as operators expect
+// formatAttr spells the attributes that every record has as operators expect
 // them: ts in UTC, and levels in lower case.
-func nameAttr(groups []string, a slog.Attr) slog.Attr {
+func formatAttr(groups []string, a slog.Attr) slog.Attr {
 	if len(groups) > 0 {
 		return a
 	}

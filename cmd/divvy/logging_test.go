@@ -64,7 +64,7 @@ func TestTeeSeesEveryLevel(t *testing.T) {
 }
 
 // Each mistake in a logging block is named, with what would be right.
-func TestLoggingArgumentsNameMistakes(t *testing.T) {
+func TestLoggingArgumentsValidation(t *testing.T) {
 	f := func(text, want string) {
 		t.Helper()
 		var args LoggingArguments

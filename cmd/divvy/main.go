@@ -39,21 +39,21 @@ func execute(args []string, con console) int {
 	if err == nil || errors.Is(err, errReported) {
 		return code
 	}
-	for _, e := range flatten(err) {
+	for _, e := range flattenErrors(err) {
 		fmt.Fprintf(con.err, "Error: %s\n", strings.TrimSuffix(e.Error(), "\n"))
 	}
 	return code
 }
 
-// flatten returns the errors that err joins, or err itself.
-func flatten(err error) []error {
+// flattenErrors returns the errors that err joins, or err itself.
+func flattenErrors(err error) []error {
 	joined, ok := err.(interface{ Unwrap() []error })
 	if !ok {
 		return []error{err}
 	}
 	var all []error
 	for _, e := range joined.Unwrap() {
-		all = append(all, flatten(e)...)
+		all = append(all, flattenErrors(e)...)
 	}
 	return all
 }
@@ -112,8 +112,8 @@ func completeConfig(*cobra.Command, []string, string) ([]string, cobra.ShellComp
 	return []string{"alloy"}, cobra.ShellCompDirectiveFilterFileExt
 }
 
-// onePath accepts exactly one argument, and says which one is meant.
-func onePath(cmd *cobra.Command, args []string) error {
+// requireOnePath accepts exactly one argument, and says which one is meant.
+func requireOnePath(cmd *cobra.Command, args []string) error {
 	if len(args) == 1 {
 		return nil
 	}

@@ -33,12 +33,12 @@ func TestMain(m *testing.M) {
 func TestSessions(t *testing.T) {
 	script.Run(t, "testdata/script/*.txt", func(t *testing.T) func(script.Command) string {
 		t.Chdir(t.TempDir())
-		return func(c script.Command) string { return session(t, c) }
+		return func(c script.Command) string { return runScriptCommand(t, c) }
 	})
 }
 
-// session runs one command of a session and returns what it shows.
-func session(t *testing.T, c script.Command) string {
+// runScriptCommand runs one command of a session and returns what it shows.
+func runScriptCommand(t *testing.T, c script.Command) string {
 	t.Helper()
 	must := func(err error) {
 		if err != nil {

@@ -54,22 +54,22 @@ func manPage(cmd *cobra.Command) string {
 	}
 	cmd.InitDefaultHelpFlag()
 	name := manName(cmd)
-	fmt.Fprintf(&b, ".TH %s 1 \"\" \"divvy %s\" \"divvy\"\n", strings.ToUpper(name), roff(currentBuild().Version))
-	section("NAME", roff(name)+` \- `+roff(cmd.Short))
-	section("SYNOPSIS", `.B `+roff(cmd.UseLine()))
-	section("DESCRIPTION", roff(cmd.Long))
+	fmt.Fprintf(&b, ".TH %s 1 \"\" \"divvy %s\" \"divvy\"\n", strings.ToUpper(name), escapeRoff(currentBuild().Version))
+	section("NAME", escapeRoff(name)+` \- `+escapeRoff(cmd.Short))
+	section("SYNOPSIS", `.B `+escapeRoff(cmd.UseLine()))
+	section("DESCRIPTION", escapeRoff(cmd.Long))
 	section("OPTIONS", manOptions(cmd.LocalFlags()))
 	section("OPTIONS OF ALL ITS COMMANDS", manOptions(cmd.InheritedFlags()))
 	if cmd.Example != "" {
-		section("EXAMPLES", ".nf\n"+roff(cmd.Example)+"\n.fi")
+		section("EXAMPLES", ".nf\n"+escapeRoff(cmd.Example)+"\n.fi")
 	}
 	var others []string
 	if cmd.HasParent() {
-		others = append(others, fmt.Sprintf(".BR %s (1)", roff(manName(cmd.Parent()))))
+		others = append(others, fmt.Sprintf(".BR %s (1)", escapeRoff(manName(cmd.Parent()))))
 	}
 	for _, sub := range cmd.Commands() {
 		if sub.IsAvailableCommand() {
-			others = append(others, fmt.Sprintf(".BR %s (1)", roff(manName(sub))))
+			others = append(others, fmt.Sprintf(".BR %s (1)", escapeRoff(manName(sub))))
 		}
 	}
 	section("SEE ALSO", strings.Join(others, ",\n"))
@@ -88,25 +88,25 @@ func manOptions(flags *pflag.FlagSet) string {
 		if f.Shorthand != "" {
 			fmt.Fprintf(&b, `\fB\-%s\fR, `, f.Shorthand)
 		}
-		fmt.Fprintf(&b, `\fB%s\fR`, roff("--"+f.Name))
+		fmt.Fprintf(&b, `\fB%s\fR`, escapeRoff("--"+f.Name))
 		if value != "" {
-			fmt.Fprintf(&b, `=\fI%s\fR`, roff(value))
+			fmt.Fprintf(&b, `=\fI%s\fR`, escapeRoff(value))
 		}
-		fmt.Fprintf(&b, "\n%s", roff(usage))
+		fmt.Fprintf(&b, "\n%s", escapeRoff(usage))
 		switch f.DefValue {
 		case "", "false", "0", "0s", "[]":
 		case hostName(): // of the machine that makes the page
 			b.WriteString(" (default: the name of the host)")
 		default:
-			fmt.Fprintf(&b, " (default: %s)", roff(f.DefValue))
+			fmt.Fprintf(&b, " (default: %s)", escapeRoff(f.DefValue))
 		}
 		b.WriteByte('\n')
 	})
 	return b.String()
 }
 
-// roff returns text such that it is shown as it is.
-func roff(text string) string {
+// escapeRoff returns text such that it is shown as it is.
+func escapeRoff(text string) string {
 	text = strings.NewReplacer(`\`, `\e`, `-`, `\-`).Replace(text)
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {

@@ -10,7 +10,7 @@ import (
 
 // Each command has a page that names all its flags, and nothing of the machine
 // that has made it.
-func TestManualOfEachCommand(t *testing.T) {
+func TestEachCommandHasManPage(t *testing.T) {
 	dir := t.TempDir()
 	if code := execute([]string{"man", dir}, console{in: strings.NewReader(""), out: io.Discard, err: io.Discard}); code != 0 {
 		t.Fatalf("exit code %d", code)
@@ -40,8 +40,8 @@ func TestManualOfEachCommand(t *testing.T) {
 }
 
 // What looks like a macro of the page is text.
-func TestTextOfManualIsNoMacro(t *testing.T) {
-	if got, want := roff("a-b\n.alloy\n'x\\"), "a\\-b\n\\&.alloy\n\\&'x\\e"; got != want {
+func TestRoffMacrosAreEscaped(t *testing.T) {
+	if got, want := escapeRoff("a-b\n.alloy\n'x\\"), "a\\-b\n\\&.alloy\n\\&'x\\e"; got != want {
 		t.Errorf("got %q; want %q", got, want)
 	}
 }

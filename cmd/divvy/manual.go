@@ -10,21 +10,21 @@ import (
 	"github.com/divvy-collector/divvy/components"
 )
 
-// manuals returns a line for each kind of component that err finds a mistake in: where its
+// formatDocHints returns a line for each kind of component that err finds a mistake in: where its
 // arguments are explained.
-func manuals(sources map[string][]byte, err error) string {
-	mistakes := diagnostics(err)
-	if len(mistakes) == 0 {
+func formatDocHints(sources map[string][]byte, err error) string {
+	diags := extractDiagnostics(err)
+	if len(diags) == 0 {
 		return ""
 	}
-	untold := map[string]bool{} // kinds without a line so far
+	needsHint := map[string]bool{} // kinds without a line so far
 	for _, k := range components.All() {
-		untold[k.Name] = true
+		needsHint[k.Name] = true
 	}
 	files := map[string]ast.Body{}
 	var out strings.Builder
-	for _, mistake := range mistakes {
-		name := mistake.StartPos.Filename
+	for _, d := range diags {
+		name := d.StartPos.Filename
 		body, parsed := files[name]
 		if !parsed {
 			if file, _ := parser.ParseFile(name, sources[name]); file != nil {
@@ -32,9 +32,9 @@ func manuals(sources map[string][]byte, err error) string {
 			}
 			files[name] = body
 		}
-		kind := blockAt(body, mistake.StartPos.Line)
-		if untold[kind] {
-			untold[kind] = false
+		kind := blockAt(body, d.StartPos.Line)
+		if needsHint[kind] {
+			needsHint[kind] = false
 			fmt.Fprintf(&out, "Arguments of %s: run divvy doc %s\n", kind, kind)
 		}
 	}

@@ -67,9 +67,9 @@ func cgroupLimit(read func(name string) ([]byte, error)) int64 {
 		switch {
 		case len(part) != 3:
 		case part[1] == "":
-			climb("/sys/fs/cgroup", part[2], func(dir string) { consider(dir + "/memory.max") })
+			walkAncestors("/sys/fs/cgroup", part[2], func(dir string) { consider(dir + "/memory.max") })
 		case strings.Contains(","+part[1]+",", ",memory,"):
-			climb("/sys/fs/cgroup/memory", part[2], func(dir string) { consider(dir + "/memory.limit_in_bytes") })
+			walkAncestors("/sys/fs/cgroup/memory", part[2], func(dir string) { consider(dir + "/memory.limit_in_bytes") })
 		}
 	}
 	// Version 1 spells "no limit" as a number near the largest one.
@@ -79,8 +79,8 @@ func cgroupLimit(read func(name string) ([]byte, error)) int64 {
 	return limit
 }
 
-// climb calls visit for root+path and every directory above it up to root.
-func climb(root, path string, visit func(dir string)) {
+// walkAncestors calls visit for root+path and every directory above it up to root.
+func walkAncestors(root, path string, visit func(dir string)) {
 	for path = strings.TrimSuffix(path, "/"); path != ""; path = path[:strings.LastIndex(path, "/")] {
 		visit(root + path)
 	}

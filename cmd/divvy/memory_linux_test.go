@@ -7,7 +7,7 @@ import (
 )
 
 // The tightest limit on the way up counts, in either version of cgroups.
-func TestCgroupLimitIsTheTightestOnTheWayUp(t *testing.T) {
+func TestCgroupLimitIsMinimumOfAncestors(t *testing.T) {
 	f := func(want int64, files ...string) {
 		t.Helper()
 		read := func(name string) ([]byte, error) {

@@ -18,18 +18,18 @@ import (
 )
 
 const (
-	// joinPatience is how long a node waits for its components before it asks
+	// primeTimeout is how long a node waits for its components before it asks
 	// whether others have more: a discovery that finds nothing anywhere must not
 	// keep the others from their targets.
-	joinPatience = time.Minute
+	primeTimeout = time.Minute
 
-	// primedEvery is how often components are asked whether they can do their
+	// primePollInterval is how often components are asked whether they can do their
 	// share.
-	primedEvery = 250 * time.Millisecond
+	primePollInterval = 250 * time.Millisecond
 
-	// leavePatience bounds how long a node waits for the date at which others
+	// leaveTimeout bounds how long a node waits for the date at which others
 	// take over: a lead, moved once by another one, and something for the way.
-	leavePatience = 15 * time.Second
+	leaveTimeout = 15 * time.Second
 )
 
 // openNode makes c a node of its cluster; without --cluster.enabled it does
@@ -49,12 +49,12 @@ func (c *Collector) openNode() error {
 	if node.Advertise, err = self.Find(context.Background()); err != nil {
 		return err
 	}
-	if node.Secret, err = cfg.secret(); err != nil {
+	if node.Secret, err = cfg.readSecret(); err != nil {
 		return err
 	}
 	if cfg.TLS.Enabled {
 		var authorities []byte
-		if node.TLS, authorities, err = cfg.TLS.client(); err != nil {
+		if node.TLS, authorities, err = cfg.TLS.loadClientConfig(); err != nil {
 			return err
 		}
 		node.PeerCAs = node.TLS.RootCAs
@@ -67,7 +67,7 @@ func (c *Collector) openNode() error {
 	node.Version, node.Dir = currentBuild().Version, filepath.Join(c.cfg.StoragePath, "cluster")
 	node.Log, node.Registry = c.log, c.registry
 	// The node answers nobody before there is a pipeline.
-	node.OnMessage = func(component, from string, note []byte) { c.pipeline.ReceiveMessage(component, from, note) }
+	node.OnMessage = func(component, from string, message []byte) { c.pipeline.ReceiveMessage(component, from, message) }
 	node.Has = c.isPrimed
 	if c.node, err = member.Open(node); err != nil {
 		return fmt.Errorf("open node: %w", err)
@@ -81,9 +81,9 @@ func (c *Collector) openNode() error {
 	return nil
 }
 
-// tellConfig tells the cluster, if there is one, which configuration was
+// publishConfigHash tells the cluster, if there is one, which configuration was
 // loaded.
-func (c *Collector) tellConfig(sources map[string][]byte) {
+func (c *Collector) publishConfigHash(sources map[string][]byte) {
 	if c.node != nil {
 		sum := pipeline.Hash(sources)
 		c.node.SetConfig(binary.BigEndian.Uint64(sum[:]))
@@ -106,54 +106,54 @@ func (c *Collector) lease() *schedule.Lease {
 	return c.node.Lease()
 }
 
-// tell returns how components send notes to other nodes, or nil.
-func (c *Collector) tell() func(node, component string, note []byte) {
+// sendMessageFunc returns how components send notes to other nodes, or nil.
+func (c *Collector) sendMessageFunc() func(node, component string, message []byte) {
 	if c.node == nil {
 		return nil
 	}
 	return c.node.SendMessage
 }
 
-// reaches returns how components ask whether their notes may arrive, or nil.
-func (c *Collector) reaches() func(node string) bool {
+// reachesFunc returns how components ask whether their notes may arrive, or nil.
+func (c *Collector) reachesFunc() func(node string) bool {
 	if c.node == nil {
 		return nil
 	}
 	return c.node.Reaches
 }
 
-// host returns how components learn where another node is, or nil.
-func (c *Collector) host() func(node string) string {
+// hostFunc returns how components learn where another node is, or nil.
+func (c *Collector) hostFunc() func(node string) string {
 	if c.node == nil {
 		return nil
 	}
 	return c.node.Host
 }
 
-// takePart takes part in the cluster, if there is one, from when the components
+// joinAndLeave takes part in the cluster, if there is one, from when the components
 // can do their share until ctx is done, and then until others have taken over.
-func (c *Collector) takePart(ctx context.Context) {
+func (c *Collector) joinAndLeave(ctx context.Context) {
 	if c.node == nil {
 		<-ctx.Done()
 		return
 	}
-	c.awaitShare(ctx)
+	c.awaitReadyToJoin(ctx)
 	if ctx.Err() == nil {
 		c.node.SetSharing(c.pipeline.SharesDiscovery())
 		c.node.Ready()
 	}
 	<-ctx.Done()
-	patience, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(leavePatience, c.cfg.ShutdownDeadline))
+	leaveCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(leaveTimeout, c.cfg.ShutdownDeadline))
 	defer cancel()
-	if err := c.node.Leave(patience); err != nil {
+	if err := c.node.Leave(leaveCtx); err != nil {
 		c.log.Warn("left the cluster before the peers confirmed that they take over; they notice it by themselves", "err", err)
 	}
 }
 
-// awaitShare returns when all components can do their share, when those that
+// awaitReadyToJoin returns when all components can do their share, when those that
 // cannot after some time can nowhere else either, or when ctx is done. Taking
 // part with less than others have would leave targets to nobody.
-func (c *Collector) awaitShare(ctx context.Context) {
+func (c *Collector) awaitReadyToJoin(ctx context.Context) {
 	for {
 		missing := awaitPrimed(ctx, c.listUnprimed)
 		if len(missing) == 0 {
@@ -162,21 +162,21 @@ func (c *Collector) awaitShare(ctx context.Context) {
 		elsewhere := c.node.AnyHas(ctx, missing)
 		if len(elsewhere) == 0 {
 			c.log.Warn("joining the cluster although some components are not ready: no other node has them either",
-				"waited", joinPatience, "components", strings.Join(missing, ", "))
+				"waited", primeTimeout, "components", strings.Join(missing, ", "))
 			return
 		}
 		c.log.Warn("waiting to join the cluster: some components are not ready here, but run on other nodes",
-			"waited", joinPatience, "components", strings.Join(elsewhere, ", "))
+			"waited", primeTimeout, "components", strings.Join(elsewhere, ", "))
 	}
 }
 
 // awaitPrimed returns when unprimed has nothing to name any more, when ctx is
 // done, or when patience is at its end; then it returns what was named last.
 func awaitPrimed(ctx context.Context, unprimed func() []string) []string {
-	ticker := time.NewTicker(primedEvery)
+	ticker := time.NewTicker(primePollInterval)
 	defer ticker.Stop()
-	late := time.NewTimer(joinPatience)
-	defer late.Stop()
+	timeout := time.NewTimer(primeTimeout)
+	defer timeout.Stop()
 	for {
 		missing := unprimed()
 		if len(missing) == 0 {
@@ -185,7 +185,7 @@ func awaitPrimed(ctx context.Context, unprimed func() []string) []string {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-late.C:
+		case <-timeout.C:
 			return slices.Clone(missing)
 		case <-ticker.C:
 		}

@@ -29,7 +29,7 @@ loki.process "own" {
 loki.echo "own" { }
 `)
 	c.Collector.log.Warn("once")
-	within(t, eventually, "the line comes back", func() bool { return strings.Contains(c.log.String(), `msg=once"`) })
+	waitFor(t, waitTimeout, "the line comes back", func() bool { return strings.Contains(c.log.String(), `msg=once"`) })
 	log := c.log.String()
 	if !strings.Contains(log, `labels="{component=\"alloy\", level=\"warn\"}"`) {
 		t.Errorf("no label:\n%s", log)
@@ -41,15 +41,15 @@ loki.echo "own" { }
 
 // A slow receiver costs memory only up to a bound, and what is missing is counted.
 func TestOwnLogIsBounded(t *testing.T) {
-	o := newOwnLog()
+	f := newLogForwarder()
 	for range 3 {
-		o.add([]byte(strings.Repeat("x", maxOwnBytes/2) + "\n"))
+		f.add([]byte(strings.Repeat("x", maxForwardBytes/2) + "\n"))
 	}
-	if got := o.take(); len(got) != 3 || !strings.HasSuffix(string(got[2].Line), "lines=1") {
+	if got := f.drainLines(); len(got) != 3 || !strings.HasSuffix(string(got[2].Line), "lines=1") {
 		t.Errorf("%d lines; the last one is %.200s", len(got), got[len(got)-1].Line)
 	}
-	o.use([]logs.Sink{logs.Fanout(nil)})
-	if !o.wants(t.Context()) || o.wants(context.WithValue(t.Context(), passing{}, true)) {
+	f.setSinks([]logs.Sink{logs.Fanout(nil)})
+	if !f.shouldForward(t.Context()) || f.shouldForward(context.WithValue(t.Context(), forwardingKey{}, true)) {
 		t.Error("wants what is said while lines are passed on")
 	}
 }

@@ -83,7 +83,7 @@ const minLinger = 15 * time.Second
 
 func (c *Collector) computeLinger() time.Duration {
 	var longest time.Duration
-	for _, census := range c.census() {
+	for _, census := range c.listCensuses() {
 		if c.hasPartialTargets(census.Component) {
 			longest = max(longest, census.Interval)
 		}
@@ -97,9 +97,9 @@ func (c *Collector) hasPartialTargets(id string) bool {
 	return ok && sharer.SharesDiscovery() || c.pipeline.HasPartialTargets(id)
 }
 
-// followSharing tells the cluster whether discovery is shared, until ctx is done. Exports and
+// publishSharing tells the cluster whether discovery is shared, until ctx is done. Exports and
 // modules can change that without a reload.
-func (c *Collector) followSharing(ctx context.Context) {
+func (c *Collector) publishSharing(ctx context.Context) {
 	for backoff.Sleep(ctx, time.Second) {
 		c.node.SetSharing(c.pipeline.SharesDiscovery())
 	}

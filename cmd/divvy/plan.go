@@ -27,7 +27,7 @@ func parseMasked(sources map[string][]byte, secrets *redact.Set) (text configdif
 }
 
 func (c *Collector) readConfigText() configdiff.Block {
-	return parseMasked(c.loaded(), c.output.secrets)
+	return parseMasked(c.loadedSources(), c.output.secrets)
 }
 
 // sampleSeries returns about limit series of each component that sends some.

@@ -15,75 +15,75 @@ import (
 // processors the same scrapes cost half as much again as on one. So the
 // scheduler has only as many as the load needs.
 const (
-	lookEvery = 2 * time.Second
-	calmLooks = 5    // as many in a row before there are fewer processors
-	fullShare = 0.7  // of the processors in use: all that there are, at once
-	fairShare = 0.45 // of the processors in use, when there are fewer
+	loadCheckInterval = 2 * time.Second
+	lowLoadChecks     = 5    // as many in a row before there are fewer processors
+	maxUtilisation    = 0.7  // of the processors in use: all that there are, at once
+	targetUtilisation = 0.45 // of the processors in use, when there are fewer
 )
 
-// processors decides how many processors the scheduler uses. It begins with all.
-type processors struct {
-	most, now int
-	calm      int // looks in a row at which fewer would have done
+// procsPolicy decides how many processors the scheduler uses. It begins with all.
+type procsPolicy struct {
+	limit, current int
+	lowChecks      int // looks in a row at which fewer would have done
 }
 
-// next returns how many processors are to be used after a time in which busy
+// chooseCount returns how many processors are to be used after a time in which busy
 // of them were.
-func (p *processors) next(busy float64) int {
-	want := max(1, min(int(math.Ceil(busy/fairShare)), p.most))
+func (p *procsPolicy) chooseCount(busy float64) int {
+	want := max(1, min(int(math.Ceil(busy/targetUtilisation)), p.limit))
 	switch {
-	case busy > fullShare*float64(p.now):
-		p.now, p.calm = p.most, 0
-	case want >= p.now:
-		p.calm = 0
+	case busy > maxUtilisation*float64(p.current):
+		p.current, p.lowChecks = p.limit, 0
+	case want >= p.current:
+		p.lowChecks = 0
 	default:
-		if p.calm++; p.calm == calmLooks {
-			p.now, p.calm = want, 0
+		if p.lowChecks++; p.lowChecks == lowLoadChecks {
+			p.current, p.lowChecks = want, 0
 		}
 	}
-	return p.now
+	return p.current
 }
 
-// A throttle has the scheduler do what processors decides. The zero throttle
+// A procsTuner has the scheduler do what processors decides. The zero throttle
 // leaves it alone until follow is called.
-type throttle struct {
+type procsTuner struct {
 	mu sync.Mutex
-	processors
+	procsPolicy
 }
 
-// follow has the scheduler use as many processors as there is work for, until
+// run has the scheduler use as many processors as there is work for, until
 // ctx is done, unless GOMAXPROCS is set.
-func (t *throttle) follow(ctx context.Context, env func(string) string) {
+func (t *procsTuner) run(ctx context.Context, env func(string) string) {
 	if runtime.GOMAXPROCS(0) == 1 || env("GOMAXPROCS") != "" {
 		return
 	}
 	t.mu.Lock()
-	t.most = runtime.GOMAXPROCS(0)
-	t.now = t.most
+	t.limit = runtime.GOMAXPROCS(0)
+	t.current = t.limit
 	t.mu.Unlock()
-	look := time.NewTicker(lookEvery)
-	defer look.Stop()
+	ticker := time.NewTicker(loadCheckInterval)
+	defer ticker.Stop()
 	used, at := processorTime(), time.Now()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-look.C:
+		case <-ticker.C:
 		}
 		u, now := processorTime(), time.Now()
-		t.adapt(float64(u-used) / float64(now.Sub(at)))
+		t.adaptToLoad(float64(u-used) / float64(now.Sub(at)))
 		used, at = u, now
 	}
 }
 
-// adapt has the scheduler follow a load that kept busy processors busy.
-func (t *throttle) adapt(busy float64) {
+// adaptToLoad has the scheduler follow a load that kept busy processors busy.
+func (t *procsTuner) adaptToLoad(busy float64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	switch before := t.now; {
-	case t.next(busy) == before:
-	case t.now < t.most:
-		runtime.GOMAXPROCS(t.now)
+	switch before := t.current; {
+	case t.chooseCount(busy) == before:
+	case t.current < t.limit:
+		runtime.GOMAXPROCS(t.current)
 	default:
 		t.useAllLocked()
 	}
@@ -92,21 +92,21 @@ func (t *throttle) adapt(busy float64) {
 // useAll has the scheduler use all processors for the next seconds at least. It
 // is for the time in which a configuration is loaded: that is work, and
 // components ask how many processors there are and keep to the answer.
-func (t *throttle) useAll() {
+func (t *procsTuner) useAll() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.calm = 0
-	if t.now < t.most {
+	t.lowChecks = 0
+	if t.current < t.limit {
 		t.useAllLocked()
 	}
 }
 
 // useAllLocked has the scheduler use all processors. What the container may use
 // can have changed meanwhile. It needs mu.
-func (t *throttle) useAllLocked() {
+func (t *procsTuner) useAllLocked() {
 	runtime.SetDefaultGOMAXPROCS()
-	t.most = runtime.GOMAXPROCS(0)
-	t.now = t.most
+	t.limit = runtime.GOMAXPROCS(0)
+	t.current = t.limit
 }
 
 // processorTime returns the time that all processors have spent for this

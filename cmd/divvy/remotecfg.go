@@ -27,8 +27,8 @@ type RemoteConfigArguments struct {
 	HTTP       args.HTTPClient   `alloy:",squash"`
 }
 
-// leastPoll is how often a server is asked at most.
-const leastPoll = 10 * time.Second
+// minPollInterval is how often a server is asked at most.
+const minPollInterval = 10 * time.Second
 
 // SetToDefault sets the documented defaults.
 func (a *RemoteConfigArguments) SetToDefault() {
@@ -42,8 +42,8 @@ func (a *RemoteConfigArguments) Validate() error {
 	if u, err := url.Parse(a.URL); a.URL != "" && (err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https") {
 		errs = append(errs, errors.New("url must begin with http:// or https:// and name a host"))
 	}
-	if a.Every < leastPoll {
-		errs = append(errs, fmt.Errorf("poll_frequency %s must be at least %s", a.Every, leastPoll))
+	if a.Every < minPollInterval {
+		errs = append(errs, fmt.Errorf("poll_frequency %s must be at least %s", a.Every, minPollInterval))
 	}
 	for name := range a.Attributes {
 		if strings.HasPrefix(name, "collector.") {
@@ -105,10 +105,10 @@ func (c *Collector) loadRemote(text string) error {
 	}
 	sources := map[string][]byte{remoteName: []byte(text)}
 	if _, ds := graph.ParseFile(remoteName, sources[remoteName]); len(ds) > 0 { // or it could end the module
-		return c.veil(&pipeline.Problems{Diagnostics: ds, Sources: sources})
+		return c.redactLoadError(&pipeline.Problems{Diagnostics: ds, Sources: sources})
 	}
 	if err := c.pipeline.Load(withRemote(c.sources, text)); err != nil {
-		return c.veil(err)
+		return c.redactLoadError(err)
 	}
 	c.remoteText = text
 	return nil
@@ -121,10 +121,10 @@ func (c *Collector) loadWithRemote(sources map[string][]byte) error {
 	if err == nil || c.remoteText == "" {
 		return err
 	}
-	if alone := c.pipeline.Load(sources); alone != nil {
-		return alone
+	if localErr := c.pipeline.Load(sources); localErr != nil {
+		return localErr
 	}
 	c.remoteText = ""
-	c.log.Error("the configuration from the remotecfg server does not go with the new one, and has ended", "err", c.veil(err))
+	c.log.Error("the configuration from the remotecfg server does not go with the new one, and has ended", "err", c.redactLoadError(err))
 	return nil
 }

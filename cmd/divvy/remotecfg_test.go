@@ -37,10 +37,10 @@ func serveRemote(t *testing.T, text string) (block string, server *httptest.Serv
 	return "remotecfg {\n  url = \"" + server.URL + "\"\n}\n", server
 }
 
-// runs waits until the page of components names some of them, and none that begins with "!".
-func (c *testCollector) runs(names ...string) {
+// awaitComponents waits until the page of components names some of them, and none that begins with "!".
+func (c *testCollector) awaitComponents(names ...string) {
 	c.t.Helper()
-	c.until(func() bool {
+	c.waitUntil(func() bool {
 		_, page := c.get("/api/v0/web/components")
 		return !slices.ContainsFunc(names, func(name string) bool {
 			name, not := strings.CutPrefix(name, "!")
@@ -49,36 +49,36 @@ func (c *testCollector) runs(names ...string) {
 	}, "it runs %q", names)
 }
 
-// until waits for what ok says.
-func (c *testCollector) until(ok func() bool, what string, args ...any) {
+// waitUntil waits for what ok says.
+func (c *testCollector) waitUntil(ok func() bool, description string, args ...any) {
 	c.t.Helper()
-	look, late := time.NewTicker(10*time.Millisecond), time.After(20*time.Second)
-	defer look.Stop()
+	ticker, timeout := time.NewTicker(10*time.Millisecond), time.After(20*time.Second)
+	defer ticker.Stop()
 	for !ok() {
 		select {
-		case <-look.C:
-		case <-late:
-			c.t.Fatalf("waited in vain until "+what+":\n%s", append(args, c.log)...)
+		case <-ticker.C:
+		case <-timeout:
+			c.t.Fatalf("waited in vain until "+description+":\n%s", append(args, c.log)...)
 		}
 	}
 }
 
 // What a server sends runs beside the collector's own configuration, through reloads of that and
 // when the server is away at the next start, and ends with the block.
-func TestRemoteConfigurationRunsBesideTheOwn(t *testing.T) {
+func TestRemoteConfigRunsAlongsideLocal(t *testing.T) {
 	const own, other = "prometheus.exporter.self \"own\" { }\n", "prometheus.exporter.self \"other\" { }\n"
 	block, server := serveRemote(t, "prometheus.exporter.self \"own\" { }\nprometheus.exporter.self \"remote\" { }")
 	c := startCollector(t, block+own)
-	c.runs("loaded_by.remotecfg", "prometheus.exporter.self.own")
+	c.awaitComponents("loaded_by.remotecfg", "prometheus.exporter.self.own")
 	if status, _ := c.get("/api/v0/component/loaded_by.remotecfg/prometheus.exporter.self.remote/metrics"); status != 200 {
 		t.Errorf("the remote exporter answers %d", status)
 	}
-	c.write(block + other)
+	c.writeConfig(block + other)
 	if status, body := c.get("/-/reload"); status != 200 {
 		t.Errorf("status %d: %s", status, body)
 	}
-	c.runs("loaded_by.remotecfg", "prometheus.exporter.self.other")
-	c.until(func() bool {
+	c.awaitComponents("loaded_by.remotecfg", "prometheus.exporter.self.other")
+	c.waitUntil(func() bool {
 		kept, err := filepath.Glob(c.dir + "/data/remotecfg/*.json")
 		return err == nil && len(kept) == 1
 	}, "the text is kept")
@@ -89,22 +89,22 @@ func TestRemoteConfigurationRunsBesideTheOwn(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	again.runs("loaded_by.remotecfg")
-	again.write(own)
+	again.awaitComponents("loaded_by.remotecfg")
+	again.writeConfig(own)
 	if status, body := again.get("/-/reload"); status != 200 {
 		t.Errorf("status %d: %s", status, body)
 	}
-	again.runs("!loaded_by.remotecfg", "prometheus.exporter.self.own")
+	again.awaitComponents("!loaded_by.remotecfg", "prometheus.exporter.self.own")
 }
 
 // A text that is wrong, or would end the module that it is in, changes nothing.
-func TestWrongRemoteConfigurationChangesNothing(t *testing.T) {
+func TestInvalidRemoteConfigIsRejected(t *testing.T) {
 	for _, text := range []string{"}\nprometheus.exporter.self \"x\" { }\ndeclare \"y\" {", "logging { }", "nonsense \"a\" { }"} {
 		block, _ := serveRemote(t, text)
 		c := startCollector(t, block+"prometheus.exporter.self \"own\" { }\n")
-		c.until(func() bool {
+		c.waitUntil(func() bool {
 			return strings.Contains(c.log.String(), "the configuration from the remotecfg server is wrong")
 		}, "%q is refused", text)
-		c.runs("prometheus.exporter.self.own", "!loaded_by")
+		c.awaitComponents("prometheus.exporter.self.own", "!loaded_by")
 	}
 }

@@ -31,19 +31,19 @@ func (c *Collector) newReporter() *report.Reporter {
 		Cluster: c.cfg.Cluster.Node.Cluster,
 		View:    c.view(),
 
-		Describe:     c.describe,
+		Describe:     c.describeNode,
 		ConfigHash:   c.configHash,
-		Targets:      c.targets,
+		Targets:      c.listTargets,
 		Summaries:    c.yieldSummaries,
-		Census:       c.census,
-		Costs:        c.costs,
-		Scrapes:      c.scrapes,
-		Discovered:   c.discovered,
-		Origins:      c.origins,
-		Explain:      c.explain,
-		Histories:    c.histories,
-		Sources:      c.readers,
-		Losses:       c.losses,
+		Census:       c.listCensuses,
+		Costs:        c.listCosts,
+		Scrapes:      c.listScrapes,
+		Discovered:   c.findDiscoveredLabels,
+		Origins:      c.listOrigins,
+		Explain:      c.explainRelabelling,
+		Histories:    c.listHistories,
+		Sources:      c.listLogSources,
+		Losses:       c.listLosses,
 		Balances:     c.pipeline.ListBalances,
 		AddVolume:    c.addVolume,
 		Taps:         tap.NewHub(c.cfg.Cluster.Node.Name, c.pipeline.FindFeed),
@@ -57,14 +57,14 @@ func (c *Collector) newReporter() *report.Reporter {
 	}
 	if c.node != nil {
 		cfg.Busy = c.adviser.Busy
-		cfg.Peers = func() []report.Peer { return peersOf(c.node) }
+		cfg.Peers = func() []report.Peer { return listPeers(c.node) }
 		cfg.Watched, cfg.PublishChecksum, cfg.LookUpChecksum = c.node.Watched, c.node.PublishChecksum, c.node.LookUpChecksum
-		cfg.Ask = func(ctx context.Context, node string, question []byte) ([]byte, error) {
-			return c.node.Ask(ctx, node, reportKind, question)
+		cfg.Ask = func(ctx context.Context, node string, request []byte) ([]byte, error) {
+			return c.node.Ask(ctx, node, reportKind, request)
 		}
 	}
 	r := report.New(cfg)
-	c.loads.tell = r.Reloaded
+	c.loads.onReload = r.Reloaded
 	if c.node != nil {
 		c.node.Answer(reportKind, func(ctx context.Context, from string, request []byte) ([]byte, error) {
 			response, err := r.Answer(ctx, from, request)
@@ -77,15 +77,15 @@ func (c *Collector) newReporter() *report.Reporter {
 // reportKind is the kind of the questions that reporters ask each other.
 const reportKind = "report"
 
-// describe returns what this node says of itself.
-func (c *Collector) describe() report.Node {
+// describeNode returns what this node says of itself.
+func (c *Collector) describeNode() report.Node {
 	n := report.Node{
 		Name: c.cfg.Cluster.Node.Name, Addr: c.listener.Addr(), Version: currentBuild().Version,
 		State: "participant", Stage: "serving", Started: c.started, From: c.started,
-		Config:   c.configuration(),
-		Problems: c.problems(),
+		Config:   c.describeConfig(),
+		Problems: c.listProblems(),
 		Findings: c.pipeline.Diagnose(),
-		Queues:   c.endpoints(),
+		Queues:   c.listEndpoints(),
 	}
 	n.Load.CPU, n.Load.RSS = c.usage.read(time.Now())
 	n.Load.Capacity, n.Load.Anonymous = containerMemory(), usedMemory()
@@ -117,27 +117,27 @@ func (c *Collector) describeMember(n *report.Node) {
 // countSlots adds up the slots of all components. Their metrics have the same, but those of
 // all components take long where there are thousands of files.
 func (c *Collector) countSlots(l *report.Load) {
-	for _, census := range c.census() {
+	for _, census := range c.listCensuses() {
 		l.SlotsServed += census.SlotsServed
 		l.SlotsMissed += census.SlotsMissed
 	}
 }
 
-// peersOf returns all lives of nodes that are known in a cluster.
-func peersOf(n *member.Node) []report.Peer {
+// listPeers returns all lives of nodes that are known in a cluster.
+func listPeers(n *member.Node) []report.Peer {
 	peers, entries := n.Peers(), n.Entries()
-	list, living := make([]report.Peer, 0, len(entries)), make(map[roster.Instance]bool, len(peers))
+	list, alive := make([]report.Peer, 0, len(entries)), make(map[roster.Instance]bool, len(peers))
 	for _, p := range peers {
-		peer := peerOf(p.Entry)
+		peer := convertEntry(p.Entry)
 		peer.Name, peer.Addr, peer.State = p.Name, p.Addr, p.State
 		peer.Self, peer.Foreign = p.Self, p.Entry.Instance == 0
 		peer.Displaced = p.Self && n.Stage() == roster.Displaced
 		list = append(list, peer)
-		living[p.Entry.Instance] = true
+		alive[p.Entry.Instance] = true
 	}
 	for _, e := range entries {
-		if !living[e.Instance] {
-			peer := peerOf(e)
+		if !alive[e.Instance] {
+			peer := convertEntry(e)
 			peer.Gone = true
 			list = append(list, peer)
 		}
@@ -145,8 +145,8 @@ func peersOf(n *member.Node) []report.Peer {
 	return list
 }
 
-// peerOf returns what a node says of itself.
-func peerOf(e roster.Entry) report.Peer {
+// convertEntry returns what a node says of itself.
+func convertEntry(e roster.Entry) report.Peer {
 	return report.Peer{
 		Name: e.Name, Addr: e.Addr, Instance: fmt.Sprintf("%016x", uint64(e.Instance)),
 		From: e.From, Until: e.Until, Down: e.Down, DownAt: e.DownAt,
@@ -154,21 +154,21 @@ func peerOf(e roster.Entry) report.Peer {
 	}
 }
 
-// problems returns all that is wrong with this node, one sentence each.
-func (c *Collector) problems() []string {
+// listProblems returns all that is wrong with this node, one sentence each.
+func (c *Collector) listProblems() []string {
 	var list []string
 	if c.node != nil {
-		list = sentences(c.node.Health())
+		list = splitErrorMessages(c.node.Health())
 		if problem := c.monitor.Problem(); problem != "" {
 			list = append(list, problem)
 		}
 		if c.topology.IsSettled() || c.node.Stage() != roster.Viewing {
-			list = append(list, sentences(c.topology.Problem())...)
+			list = append(list, splitErrorMessages(c.topology.Problem())...)
 		}
 	}
 	for _, s := range c.pipeline.Components() {
 		if s.Health.State == component.Unhealthy || s.Health.State == component.Exited && s.Health.Message != pipeline.Stopped {
-			list = append(list, s.ID+" is "+s.Health.State.String()+": "+oneLine(errorText(s.Health.Message)))
+			list = append(list, s.ID+" is "+s.Health.State.String()+": "+formatOneLine(errorText(s.Health.Message)))
 		}
 	}
 	return list
@@ -180,23 +180,23 @@ type errorText string
 // Error returns the text.
 func (e errorText) Error() string { return string(e) }
 
-// sentences returns the errors that err joins, one sentence each.
-func sentences(err error) []string {
+// splitErrorMessages returns the errors that err joins, one sentence each.
+func splitErrorMessages(err error) []string {
 	if err == nil {
 		return nil
 	}
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		var list []string
 		for _, e := range joined.Unwrap() {
-			list = append(list, sentences(e)...)
+			list = append(list, splitErrorMessages(e)...)
 		}
 		return list
 	}
 	return []string{err.Error()}
 }
 
-// targets returns the targets of all components.
-func (c *Collector) targets() []status.Target {
+// listTargets returns the targets of all components.
+func (c *Collector) listTargets() []status.Target {
 	var list []status.Target
 	for id, s := range pipeline.Powers[component.Scraper](c.pipeline) {
 		from := len(list)
@@ -225,8 +225,8 @@ func (c *Collector) yieldSummaries(yield func(status.Target) bool) {
 	}
 }
 
-// census returns which targets the components have, in short.
-func (c *Collector) census() []status.Census {
+// listCensuses returns which targets the components have, in short.
+func (c *Collector) listCensuses() []status.Census {
 	var list []status.Census
 	for id, s := range pipeline.Powers[component.Scraper](c.pipeline) {
 		census := s.Census()
@@ -236,8 +236,8 @@ func (c *Collector) census() []status.Census {
 	return list
 }
 
-// costs returns what the targets of all components cost.
-func (c *Collector) costs() []status.Cost {
+// listCosts returns what the targets of all components cost.
+func (c *Collector) listCosts() []status.Cost {
 	var list []status.Cost
 	for _, w := range pipeline.Powers[component.Weigher](c.pipeline) {
 		list = append(list, w.Costs()...)
@@ -245,8 +245,8 @@ func (c *Collector) costs() []status.Cost {
 	return list
 }
 
-// scrapes returns the recent scrapes of a target by this node.
-func (c *Collector) scrapes(id string, key owner.Key) []status.Scrape {
+// listScrapes returns the recent scrapes of a target by this node.
+func (c *Collector) listScrapes(id string, key owner.Key) []status.Scrape {
 	s, ok := pipeline.PowerOf[component.Scraper](c.pipeline, id)
 	if !ok {
 		return nil
@@ -254,8 +254,8 @@ func (c *Collector) scrapes(id string, key owner.Key) []status.Scrape {
 	return s.Scrapes(key)
 }
 
-// discovered returns the labels that a target came with.
-func (c *Collector) discovered(id string, key owner.Key) (telemetry.Labels, bool) {
+// findDiscoveredLabels returns the labels that a target came with.
+func (c *Collector) findDiscoveredLabels(id string, key owner.Key) (telemetry.Labels, bool) {
 	s, ok := pipeline.PowerOf[component.Scraper](c.pipeline, id)
 	if !ok {
 		return telemetry.Labels{}, false
@@ -263,8 +263,8 @@ func (c *Collector) discovered(id string, key owner.Key) (telemetry.Labels, bool
 	return s.Discovered(key)
 }
 
-// origins returns the labels that wanted targets came with.
-func (c *Collector) origins(id string, wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
+// listOrigins returns the labels that wanted targets came with.
+func (c *Collector) listOrigins(id string, wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
 	s, ok := pipeline.PowerOf[component.Scraper](c.pipeline, id)
 	if !ok {
 		return nil
@@ -272,8 +272,8 @@ func (c *Collector) origins(id string, wanted func(owner.Key) bool) map[owner.Ke
 	return s.Origins(wanted)
 }
 
-// explain returns the ways of targets through the rules of all components.
-func (c *Collector) explain(wanted func(before, after telemetry.Labels) bool) []status.Relabelling {
+// explainRelabelling returns the ways of targets through the rules of all components.
+func (c *Collector) explainRelabelling(wanted func(before, after telemetry.Labels) bool) []status.Relabelling {
 	var list []status.Relabelling
 	for _, r := range pipeline.Powers[component.Relabeller](c.pipeline) {
 		list = append(list, r.Explain(wanted)...)
@@ -281,8 +281,8 @@ func (c *Collector) explain(wanted func(before, after telemetry.Labels) bool) []
 	return list
 }
 
-// readers returns what all components read of logs.
-func (c *Collector) readers() []status.Source {
+// listLogSources returns what all components read of logs.
+func (c *Collector) listLogSources() []status.Source {
 	var list []status.Source
 	for id, r := range pipeline.Powers[component.Reader](c.pipeline) {
 		from := len(list)
@@ -301,8 +301,8 @@ func (c *Collector) readsLogs() bool {
 	return false
 }
 
-// losses returns which lines of logs all components have not passed on.
-func (c *Collector) losses() []status.Loss {
+// listLosses returns which lines of logs all components have not passed on.
+func (c *Collector) listLosses() []status.Loss {
 	var list []status.Loss
 	for id, l := range pipeline.Powers[component.Loser](c.pipeline) {
 		for _, loss := range l.Losses() {
@@ -322,8 +322,8 @@ func (c *Collector) addVolume(b *volume.Builder, only string) {
 	}
 }
 
-// endpoints returns where all components deliver to.
-func (c *Collector) endpoints() []status.Endpoint {
+// listEndpoints returns where all components deliver to.
+func (c *Collector) listEndpoints() []status.Endpoint {
 	list := []status.Endpoint{}
 	for id, d := range pipeline.Powers[component.Deliverer](c.pipeline) {
 		for _, e := range d.Endpoints() {
@@ -334,8 +334,8 @@ func (c *Collector) endpoints() []status.Endpoint {
 	return list
 }
 
-// histories returns the last hour of all endpoints.
-func (c *Collector) histories() []report.History {
+// listHistories returns the last hour of all endpoints.
+func (c *Collector) listHistories() []report.History {
 	list := []report.History{}
 	for id, d := range pipeline.Powers[component.Deliverer](c.pipeline) {
 		for _, e := range d.Endpoints() {
@@ -345,53 +345,53 @@ func (c *Collector) histories() []report.History {
 	return list
 }
 
-// loads remembers how the configuration was loaded. It may be used by any
+// loadStatus remembers how the configuration was loaded. It may be used by any
 // goroutine.
-type loads struct {
-	mu   sync.Mutex
-	tell func(error) // of loads after the first
-	last time.Time   // of the load whose configuration runs; zero: there was none
-	err  string      // of the last load, on one line; "": it succeeded
+type loadStatus struct {
+	mu       sync.Mutex
+	onReload func(error) // of loads after the first
+	last     time.Time   // of the load whose configuration runs; zero: there was none
+	err      string      // of the last load, on one line; "": it succeeded
 }
 
-// note notes a load.
-func (l *loads) note(now time.Time, err error) {
+// recordLoad notes a load.
+func (l *loadStatus) recordLoad(now time.Time, err error) {
 	if err != nil {
-		err = errorText(web.HidePasswords([]byte(oneLine(err))))
+		err = errorText(web.HidePasswords([]byte(formatOneLine(err))))
 	}
 	l.mu.Lock()
-	again := !l.last.IsZero()
+	isReload := !l.last.IsZero()
 	if l.err = ""; err != nil {
 		l.err = err.Error()
 	} else {
 		l.last = now
 	}
 	l.mu.Unlock()
-	if again {
-		l.tell(err)
+	if isReload {
+		l.onReload(err)
 	}
 }
 
 // configHash returns the hash of the configuration that runs.
 func (c *Collector) configHash() string {
-	sum := pipeline.Hash(c.loaded())
+	sum := pipeline.Hash(c.loadedSources())
 	return hex.EncodeToString(sum[:])
 }
 
-// configuration returns the configuration that runs.
-func (c *Collector) configuration() report.Configuration {
+// describeConfig returns the configuration that runs.
+func (c *Collector) describeConfig() report.Configuration {
 	out := report.Configuration{Hash: c.configHash(), Files: map[string]string{}, Components: c.pipeline.Fingerprints()}
-	out.Loaded, out.Err = c.loads.latest()
-	for name, text := range c.loaded() {
+	out.Loaded, out.Err = c.loads.lastResult()
+	for name, text := range c.loadedSources() {
 		sum := pipeline.Hash(map[string][]byte{name: text})
 		out.Files[filepath.Base(name)] = hex.EncodeToString(sum[:8])
 	}
 	return out
 }
 
-// latest returns when the configuration that runs was loaded, and what was
+// lastResult returns when the configuration that runs was loaded, and what was
 // wrong with the last load, if it was refused.
-func (l *loads) latest() (at time.Time, err string) {
+func (l *loadStatus) lastResult() (at time.Time, err string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.last, l.err

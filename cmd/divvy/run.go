@@ -23,7 +23,7 @@ func newRunCommand(con console) *cobra.Command {
 		Short: "Run a configuration",
 		Long: "Run the configuration in PATH: a file, or a directory whose *.alloy files are read together.\n" +
 			"SIGHUP reads it again. SIGINT and SIGTERM stop; a second one stops at once.",
-		Args:              onePath,
+		Args:              requireOnePath,
 		ValidArgsFunction: completeConfig,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return run(cmd.Context(), cfg, args[0], con)
@@ -38,7 +38,7 @@ func run(ctx context.Context, cfg Config, path string, con console) error {
 	profileContention(os.Getenv)
 	// From here on a signal is an orderly end, even while the first load waits
 	// for a slow disk.
-	ctx, stop := untilSignal(ctx)
+	ctx, stop := cancelOnSignal(ctx)
 	defer stop()
 	// A hangup that comes while the first load is made would end the process: it
 	// waits, and reloads.
@@ -61,28 +61,28 @@ func run(ctx context.Context, cfg Config, path string, con console) error {
 		}
 		defer restore()
 	}
-	collectGarbage(os.Getenv)
-	c.announce(memoryLimit)
+	setInitialGCPercent(os.Getenv)
+	c.logStartup(memoryLimit)
 	if err := c.Load(); err != nil {
 		// What cannot be read is one error; what is read and wrong is shown
 		// line by line.
-		if len(diagnostics(err)) == 0 {
+		if len(extractDiagnostics(err)) == 0 {
 			return err
 		}
-		fmt.Fprintf(con.err, "%s\ndivvy has not started: %s has %s.\n", err, path, countMistakes(err))
+		fmt.Fprintf(con.err, "%s\ndivvy has not started: %s has %s.\n", err, path, formatErrorCount(err))
 		return errReported
 	}
-	var following sync.WaitGroup
-	defer following.Wait()
+	var background sync.WaitGroup
+	defer background.Wait()
 	defer stop()
-	following.Go(func() { c.reloadOnHangup(ctx, hangups) })
-	following.Go(func() { c.throttle.follow(ctx, os.Getenv) })
-	following.Go(func() { weighGarbage(ctx, os.Getenv, c.watchPeers) })
+	background.Go(func() { c.reloadOnHangup(ctx, hangups) })
+	background.Go(func() { c.procs.run(ctx, os.Getenv) })
+	background.Go(func() { tuneGC(ctx, os.Getenv, c.watchPeers) })
 	return c.Run(ctx)
 }
 
-// announce says in the log what is about to run.
-func (c *Collector) announce(memoryLimit int64) {
+// logStartup says in the log what is about to run.
+func (c *Collector) logStartup(memoryLimit int64) {
 	b := currentBuild()
 	c.log.Info("divvy is starting", "version", b.Version, "commit", b.Commit,
 		"storage", c.cfg.StoragePath, "cpus", runtime.GOMAXPROCS(0))
@@ -105,9 +105,9 @@ func (c *Collector) reloadOnHangup(ctx context.Context, hangups <-chan os.Signal
 	}
 }
 
-// untilSignal returns a context that ends with the first SIGINT or SIGTERM. The
+// cancelOnSignal returns a context that ends with the first SIGINT or SIGTERM. The
 // second one then ends the process at once, as if nobody had listened.
-func untilSignal(ctx context.Context) (context.Context, context.CancelFunc) {
+func cancelOnSignal(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)

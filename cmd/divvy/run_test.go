@@ -20,8 +20,8 @@ func (l lineWaiter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// await reads lines until one has part.
-func (l lineWaiter) await(part string) string {
+// awaitLine reads lines until one has part.
+func (l lineWaiter) awaitLine(part string) string {
 	for line := range l.lines {
 		if strings.Contains(line, part) {
 			return line
@@ -48,31 +48,31 @@ func TestSignalsReloadAndStop(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	log.await("divvy is running")
+	log.awaitLine("divvy is running")
 	send(syscall.SIGHUP)
-	log.await("configuration reloaded")
+	log.awaitLine("configuration reloaded")
 	if err := os.WriteFile(path, []byte("nonsense {"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	send(syscall.SIGHUP)
-	if line := log.await("not reloaded"); !strings.Contains(line, "a.alloy:") {
+	if line := log.awaitLine("not reloaded"); !strings.Contains(line, "a.alloy:") {
 		t.Errorf("logged %s", line)
 	}
 	send(syscall.SIGTERM)
-	log.await("divvy has stopped")
+	log.awaitLine("divvy has stopped")
 	if got := <-code; got != 0 {
 		t.Errorf("exit code %d", got)
 	}
 }
 
-// A hurriedLog sends a signal with the first line, which is written by the first
+// A signallingLog sends a signal with the first line, which is written by the first
 // load.
-type hurriedLog struct {
+type signallingLog struct {
 	lineWaiter
 	send func()
 }
 
-func (l hurriedLog) Write(p []byte) (int, error) {
+func (l signallingLog) Write(p []byte) (int, error) {
 	l.send()
 	return l.lineWaiter.Write(p)
 }
@@ -89,22 +89,22 @@ func TestEarlyHangupReloads(t *testing.T) {
 		}
 	}
 	log := lineWaiter{make(chan string, 100)}
-	hurried := hurriedLog{log, sync.OnceFunc(func() { send(syscall.SIGHUP) })}
+	signalling := signallingLog{log, sync.OnceFunc(func() { send(syscall.SIGHUP) })}
 	code := make(chan int, 1)
 	go func() {
 		code <- execute([]string{"run", "--server.http.listen-addr=127.0.0.1:0", "--storage.path=" + dir, dir},
-			console{in: strings.NewReader(""), out: log, err: hurried})
+			console{in: strings.NewReader(""), out: log, err: signalling})
 	}()
-	log.await("configuration reloaded")
+	log.awaitLine("configuration reloaded")
 	send(syscall.SIGTERM)
-	log.await("divvy has stopped")
+	log.awaitLine("divvy has stopped")
 	if got := <-code; got != 0 {
 		t.Errorf("exit code %d", got)
 	}
 }
 
 // What the binary was made from can be told in a bug report.
-func TestVersionSaysWhatThisIs(t *testing.T) {
+func TestVersionDescribesBuild(t *testing.T) {
 	var out bytes.Buffer
 	if code := execute([]string{"--version"}, console{out: &out, err: &out}); code != 0 {
 		t.Errorf("exit code %d", code)
@@ -122,7 +122,7 @@ func TestDrainIsBounded(t *testing.T) {
 	f := func(deadline, want time.Duration) {
 		t.Helper()
 		c := Config{ShutdownDeadline: deadline}
-		if got := c.drain(); got != want {
+		if got := c.drainTimeout(); got != want {
 			t.Errorf("with a deadline of %s, drain is %s; want %s", deadline, got, want)
 		}
 	}

@@ -67,7 +67,7 @@ func TestNoOutputShowsASecret(t *testing.T) {
 	}))
 	t.Cleanup(server.Close)
 	c := startCollector(t, strings.ReplaceAll(leakyConfig, "SERVER", server.Listener.Addr().String()), func(c *Config) { c.ShutdownDeadline = 10 * time.Second })
-	c.until(func() bool {
+	c.waitUntil(func() bool {
 		_, targets := c.get("/api/v0/fleet/targets")
 		return strings.Contains(c.log.String(), "echo ") && strings.Count(targets, `"health"`) >= 3 && !strings.Contains(targets, `"health":"unknown"`)
 	}, "the errors have not come")
@@ -79,14 +79,14 @@ func TestNoOutputShowsASecret(t *testing.T) {
 	for _, one := range components {
 		paths = append(paths, "/component/"+one.LocalID, "/api/v0/web/components/"+one.LocalID)
 	}
-	outputs := c.bundle()
+	outputs := c.fetchBundle()
 	for _, path := range paths {
 		var code int
 		if code, outputs[path] = c.get(path); code != http.StatusOK {
 			t.Errorf("%s: status %d", path, code)
 		}
 	}
-	c.write("remote.http \"a\" {\n  password = \"hushsyntax\n}\n")
+	c.writeConfig("remote.http \"a\" {\n  password = \"hushsyntax\n}\n")
 	_, outputs["reload"] = c.get("/-/reload")
 	outputs["log"], outputs["load"] = c.log.String(), c.Load().Error()
 	leak := regexp.MustCompile(`.{0,80}hush.{0,20}`)
@@ -118,9 +118,9 @@ prometheus.scrape "own" {
 }
 `
 
-func TestCredentialsOfProbesGoOnlyWhereTheyMay(t *testing.T) {
+func TestProbeCredentialsGoOnlyToAllowedTargets(t *testing.T) {
 	const blackbox = "/api/v0/component/prometheus.exporter.blackbox.a/metrics?"
-	f := func(name, user, httpBlock string, anyTarget bool, wantForStrangers int) {
+	f := func(name, user, httpBlock string, anyTarget bool, wantForOtherTargets int) {
 		t.Run(name, func(t *testing.T) {
 			var ownProbes atomic.Int64
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -136,7 +136,7 @@ func TestCredentialsOfProbesGoOnlyWhereTheyMay(t *testing.T) {
 			t.Cleanup(server.Close)
 			addr := server.Listener.Addr().String()
 			c := startCollector(t, httpBlock+strings.ReplaceAll(probesConfig, "SERVER", addr), func(c *Config) { c.HTTP.AnyProbeTarget = anyTarget })
-			ask := func(path string, want int) string {
+			request := func(path string, want int) string {
 				t.Helper()
 				code, body := get(t, c.client, "http://"+user+c.Addr()+path)
 				if code != want {
@@ -145,17 +145,17 @@ func TestCredentialsOfProbesGoOnlyWhereTheyMay(t *testing.T) {
 				return body
 			}
 			other := "&target=" + url.QueryEscape(addr+"/other")
-			ask(blackbox+"module=open"+other, http.StatusOK)
-			ask(blackbox+"module=login&target="+url.QueryEscape(addr+"/configured"), http.StatusOK)
-			ask(blackbox+"module=login"+other, wantForStrangers)
-			ask(blackbox+"module=referer"+other, wantForStrangers)
-			ask(blackbox+"module=login&hostname=other&target="+url.QueryEscape(addr+"/configured"), wantForStrangers)
-			ask(blackbox+"module=login&debug=true&target="+url.QueryEscape(addr+"/configured"), wantForStrangers)
-			if wantForStrangers == http.StatusForbidden {
-				ask("/api/v0/component/prometheus.exporter.snmp.a/metrics?auth=private&target=127.0.0.1:1", http.StatusForbidden)
+			request(blackbox+"module=open"+other, http.StatusOK)
+			request(blackbox+"module=login&target="+url.QueryEscape(addr+"/configured"), http.StatusOK)
+			request(blackbox+"module=login"+other, wantForOtherTargets)
+			request(blackbox+"module=referer"+other, wantForOtherTargets)
+			request(blackbox+"module=login&hostname=other&target="+url.QueryEscape(addr+"/configured"), wantForOtherTargets)
+			request(blackbox+"module=login&debug=true&target="+url.QueryEscape(addr+"/configured"), wantForOtherTargets)
+			if wantForOtherTargets == http.StatusForbidden {
+				request("/api/v0/component/prometheus.exporter.snmp.a/metrics?auth=private&target=127.0.0.1:1", http.StatusForbidden)
 			}
-			c.until(func() bool {
-				return ownProbes.Load() > 0 && strings.Contains(ask("/api/v0/fleet/targets", http.StatusOK), "in-memory address")
+			c.waitUntil(func() bool {
+				return ownProbes.Load() > 0 && strings.Contains(request("/api/v0/fleet/targets", http.StatusOK), "in-memory address")
 			}, "the own scrapes have not happened")
 		})
 	}

@@ -30,8 +30,8 @@ func storageDir(path, wd string, exists func(dir string) bool) string {
 	return filepath.Join(systemStorage, filepath.Join(wd, path))
 }
 
-// settleStorage makes StoragePath the directory that it means.
-func (c *Config) settleStorage() {
+// resolveStoragePath makes StoragePath the directory that it means.
+func (c *Config) resolveStoragePath() {
 	if c.StoragePath == "" {
 		return // Validate refuses it
 	}
@@ -57,7 +57,7 @@ const lockName = "lock"
 // the disk has a fault, and divvy goes on with what memory holds.
 func lockStorage(dir string, required bool, log *slog.Logger) (*storageLock, error) {
 	degraded := func(err error) (*storageLock, error) {
-		if required && !diskFault(dir, err) {
+		if required && !isDiskFault(dir, err) {
 			return nil, fmt.Errorf("open storage path: %w; name a directory that user %d can write with --storage.path, "+
 				"or start without one with --storage.required=false", err, os.Getuid())
 		}
@@ -93,9 +93,9 @@ func lockStorage(dir string, required bool, log *slog.Logger) (*storageLock, err
 	return &storageLock{file}, nil
 }
 
-// diskFault reports whether dir cannot be written because its disk is full, broken
+// isDiskFault reports whether dir cannot be written because its disk is full, broken
 // or read-only. A read-only disk without dir is a wrong choice of dir instead.
-func diskFault(dir string, err error) bool {
+func isDiskFault(dir string, err error) bool {
 	if errors.Is(err, syscall.EROFS) {
 		info, err := os.Stat(dir)
 		return err == nil && info.IsDir()

@@ -13,9 +13,9 @@ import (
 
 // A relative storage path never begins at /, where services and containers start.
 func TestRelativeStoragePathIsNotBelowRoot(t *testing.T) {
-	f := func(path, wd, left, want string) {
+	f := func(path, wd, legacyDir, want string) {
 		t.Helper()
-		if got := storageDir(path, wd, func(dir string) bool { return dir == left }); got != want {
+		if got := storageDir(path, wd, func(dir string) bool { return dir == legacyDir }); got != want {
 			t.Errorf("storageDir(%q) in %s = %q; want %q", path, wd, got, want)
 		}
 	}
@@ -46,20 +46,20 @@ func TestStoragePathThatCannotBeMadeStopsTheStart(t *testing.T) {
 }
 
 // A disk with a fault is no mistake of whoever started divvy.
-func TestDiskFaultIsNoMistake(t *testing.T) {
-	there := t.TempDir()
-	missing := filepath.Join(there, "missing")
+func TestDiskFaultDiffersFromMisconfiguration(t *testing.T) {
+	existing := t.TempDir()
+	missing := filepath.Join(existing, "missing")
 	f := func(dir string, err error, want bool) {
 		t.Helper()
-		if got := diskFault(dir, &os.PathError{Op: "open", Path: dir, Err: err}); got != want {
-			t.Errorf("%v, directory there: %v: got %v", err, dir == there, got)
+		if got := isDiskFault(dir, &os.PathError{Op: "open", Path: dir, Err: err}); got != want {
+			t.Errorf("%v, directory there: %v: got %v", err, dir == existing, got)
 		}
 	}
-	f(there, syscall.ENOSPC, true)
+	f(existing, syscall.ENOSPC, true)
 	f(missing, syscall.ENOSPC, true)
-	f(there, syscall.EROFS, true)
+	f(existing, syscall.EROFS, true)
 	f(missing, syscall.EROFS, false) // as in a container with a read-only root
-	f(there, syscall.EACCES, false)
+	f(existing, syscall.EACCES, false)
 	f(missing, syscall.ENOTDIR, false)
 }
 

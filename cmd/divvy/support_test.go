@@ -95,7 +95,7 @@ func TestSupportBundleHoldsNoSecret(t *testing.T) {
 	c := startCollector(t, fmt.Sprintf(secretConfig, secret), func(cfg *Config) {
 		cfg.Cluster.Peers.Provider = "provider=linode api_token=hunter2"
 	})
-	files := c.bundle()
+	files := c.fetchBundle()
 	for name, text := range files {
 		for _, form := range []string{"hunter2", base64.StdEncoding.EncodeToString([]byte("someone:hunter2"))} {
 			if strings.Contains(text, form) {
@@ -122,8 +122,8 @@ func TestSupportBundleHoldsNoSecret(t *testing.T) {
 	f("pprof/cpu.pprof", "\x1f\x8b")
 }
 
-// bundle returns the files of a support bundle by name.
-func (c *testCollector) bundle() map[string]string {
+// fetchBundle returns the files of a support bundle by name.
+func (c *testCollector) fetchBundle() map[string]string {
 	c.t.Helper()
 	status, body := c.get("/-/support?duration=1")
 	if status != http.StatusOK {

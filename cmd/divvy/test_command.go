@@ -17,8 +17,8 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/live"
 )
 
-// A tester runs test files and counts the results.
-type tester struct {
+// A testRunner runs test files and counts the results.
+type testRunner struct {
 	con    console
 	cfg    Config
 	update bool
@@ -28,7 +28,7 @@ type tester struct {
 
 // newTestCommand returns divvy test.
 func newTestCommand(con console) *cobra.Command {
-	t := tester{con: con, cfg: DefaultConfig()}
+	t := testRunner{con: con, cfg: DefaultConfig()}
 	cmd := &cobra.Command{
 		Use:   "test [flags] [PATH...]",
 		Short: "Compare the output of components with test files",
@@ -49,7 +49,7 @@ func newTestCommand(con console) *cobra.Command {
 	return cmd
 }
 
-func (t *tester) runAll(ctx context.Context, paths []string) error {
+func (t *testRunner) runAll(ctx context.Context, paths []string) error {
 	for _, path := range paths {
 		files, err := findSuites(path)
 		if err != nil {
@@ -72,7 +72,7 @@ func (t *tester) runAll(ctx context.Context, paths []string) error {
 	return nil
 }
 
-func (t *tester) print(format string, args ...any) {
+func (t *testRunner) print(format string, args ...any) {
 	fmt.Fprintln(t.con.out, live.Visible(fmt.Sprintf(format, args...)))
 }
 
@@ -115,7 +115,7 @@ func findConfig(file string, suite *sandbox.Suite) string {
 	return filepath.Join(filepath.Dir(file), suite.Config)
 }
 
-func (t *tester) runFile(ctx context.Context, file string) error {
+func (t *testRunner) runFile(ctx context.Context, file string) error {
 	content, err := text.ReadFile(file)
 	if err != nil {
 		return err
@@ -143,8 +143,8 @@ func (t *tester) runFile(ctx context.Context, file string) error {
 	return atomicfile.Edit(file, content)
 }
 
-func (t *tester) runTest(ctx context.Context, file string, config offlineConfig, test *sandbox.Test) {
-	place := fmt.Sprintf("%s:%d: %s", file, test.Line(), test.Name)
+func (t *testRunner) runTest(ctx context.Context, file string, config offlineConfig, test *sandbox.Test) {
+	location := fmt.Sprintf("%s:%d: %s", file, test.Line(), test.Name)
 	got, err := config.Run(ctx, test.BuildInput())
 	for i, line := range got {
 		got[i] = string(config.secrets.Mask([]byte(line)))
@@ -152,16 +152,16 @@ func (t *tester) runTest(ctx context.Context, file string, config offlineConfig,
 	switch diff := test.Compare(got); {
 	case err != nil:
 		t.failed++
-		t.print("FAIL %s\n    %v", place, err)
+		t.print("FAIL %s\n    %v", location, err)
 	case len(diff) == 0:
 		t.passed++
-		t.print("ok   %s", place)
+		t.print("ok   %s", location)
 	case t.update:
 		t.updated++
 		test.SetOutput(got)
-		t.print("new  %s", place)
+		t.print("new  %s", location)
 	default:
 		t.failed++
-		t.print("FAIL %s (- expected, + actual)\n    %s", place, strings.Join(diff, "\n    "))
+		t.print("FAIL %s (- expected, + actual)\n    %s", location, strings.Join(diff, "\n    "))
 	}
 }

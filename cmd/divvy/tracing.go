@@ -18,7 +18,7 @@ type TracingArguments struct {
 	Traceparent bool            `alloy:"send_traceparent,attr,optional"`
 	Sampler     *tracingSampler `alloy:"sampler,block,optional"`
 
-	given bool // by the configuration
+	isPresent bool // by the configuration
 }
 
 type tracingSampler struct {
@@ -41,7 +41,7 @@ func (s *jaegerSampler) SetToDefault() {
 
 // Validate returns everything that is wrong, joined. It is called for blocks that are there.
 func (a *TracingArguments) Validate() error {
-	a.given = true
+	a.isPresent = true
 	for _, to := range a.WriteTo {
 		if _, ok := to.(syntax.Capsule); !ok {
 			return fmt.Errorf("write_to must be a list of inputs of otelcol components, not %v", to)
@@ -62,10 +62,10 @@ func (s *jaegerSampler) Validate() error {
 	return errors.Join(errs...)
 }
 
-// explainTracing says that the block has no effect.
-func explainTracing(log *slog.Logger) func(TracingArguments) error {
+// warnAboutTracing says that the block has no effect.
+func warnAboutTracing(log *slog.Logger) func(TracingArguments) error {
 	return func(a TracingArguments) error {
-		if a.given {
+		if a.isPresent {
 			log.Warn("divvy makes no traces of its own work: the tracing block is accepted, and nothing is sent")
 		}
 		return nil

@@ -96,18 +96,18 @@ type offlineConfig struct {
 
 // loadOffline reports the errors of the configuration as divvy validate does.
 func loadOffline(con console, cfg Config, path string, fetched map[string]sandbox.Fetched) (c offlineConfig, err error) {
-	if err := cfg.unsupported.validate(); err != nil {
+	if err := cfg.compat.validate(); err != nil {
 		return c, err
 	}
-	sources, from, err := cfg.read(path)
+	sources, from, err := cfg.readConfig(path)
 	if err != nil {
-		return c, reportMistakes(con, path, nil, err)
+		return c, reportErrors(con, path, nil, err)
 	}
 	language := describeLanguage(path, cfg)
 	language.Secrets = redact.NewSet()
 	config, err := sandbox.Load(language, sources, fetched)
 	if err != nil {
-		return c, reportMistakes(con, path, sources, from.locate(err))
+		return c, reportErrors(con, path, sources, from.mapErrorPositions(err))
 	}
 	for _, found := range config.Components {
 		if fetched == nil && strings.HasPrefix(found.Kind.Name, "remote.") {

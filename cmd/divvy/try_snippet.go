@@ -115,7 +115,7 @@ func trySnippet(ctx context.Context, r snippet.Request) (string, error) {
 		return "", err
 	}
 	config, err := sandbox.Load(describeLanguage(".", DefaultConfig()), map[string][]byte{"rules": []byte(text)}, nil)
-	if found := diagnostics(err); len(found) > 0 {
+	if found := extractDiagnostics(err); len(found) > 0 {
 		return "", fmt.Errorf("line %d: %s", found[0].StartPos.Line, found[0].Message)
 	}
 	lset, _ := rules.Labels(r.Labels) // the page reports the error

@@ -8,10 +8,10 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// unsupported holds flags that other collectors of this configuration language
+// compatFlags holds flags that other collectors of this configuration language
 // know and that cannot work here. They are accepted at their default, so that a
 // command line which spells it out keeps working, and refused otherwise.
-type unsupported struct {
+type compatFlags struct {
 	format            string
 	bypass            bool // run a converted configuration in spite of mistakes
 	extraArgs         string
@@ -20,7 +20,7 @@ type unsupported struct {
 	priority          string
 }
 
-func (u *unsupported) flags(fs *pflag.FlagSet) {
+func (u *compatFlags) registerFlags(fs *pflag.FlagSet) {
 	const only = "accepted at its default only: "
 	fs.StringVar(&u.format, "config.format", "alloy", "format of PATH: alloy, prometheus, promtail or otelcol")
 	fs.BoolVar(&u.bypass, "config.bypass-conversion-errors", false, "run a converted configuration with mistakes, too, without what they are about")
@@ -30,26 +30,26 @@ func (u *unsupported) flags(fs *pflag.FlagSet) {
 	fs.StringVar(&u.priority, "windows.priority", "normal", only+"priority is set by the system that starts divvy")
 }
 
-// foreign reports whether the configuration has to be converted.
-func (u *unsupported) foreign() bool { return converters[u.format] != nil }
+// needsConversion reports whether the configuration has to be converted.
+func (u *compatFlags) needsConversion() bool { return converters[u.format] != nil }
 
 // expandEnv matches the extra arguments that do not change a conversion.
 var expandEnv = regexp.MustCompile(`^\s*(--?config\.expand-env(=true)?)?\s*$`)
 
 // validate returns an error for each flag that asks for what is not there.
-func (u *unsupported) validate() error {
+func (u *compatFlags) validate() error {
 	var errs []error
-	refuse := func(set bool, flag, remedy string) {
+	rejectIf := func(set bool, flag, remedy string) {
 		if set {
 			errs = append(errs, fmt.Errorf("--%s cannot work: %s", flag, remedy))
 		}
 	}
-	refuse(u.format != "alloy" && u.format != "" && !u.foreign(), "config.format="+u.format,
+	rejectIf(u.format != "alloy" && u.format != "" && !u.needsConversion(), "config.format="+u.format,
 		"divvy reads the formats alloy, prometheus, promtail and otelcol; convert the file first")
-	refuse(u.foreign() && !expandEnv.MatchString(u.extraArgs), "config.extra-args="+u.extraArgs, "only -config.expand-env is supported; put other settings into the file")
-	refuse(u.graphQL, "server.http.enable-graphql", "divvy has no GraphQL API; use /api/v0/web")
-	refuse(u.graphQLPlayground, "server.http.enable-graphql-playground", "divvy has no GraphQL API; use /api/v0/web")
-	refuse(u.priority != "normal" && u.priority != "", "windows.priority="+u.priority,
+	rejectIf(u.needsConversion() && !expandEnv.MatchString(u.extraArgs), "config.extra-args="+u.extraArgs, "only -config.expand-env is supported; put other settings into the file")
+	rejectIf(u.graphQL, "server.http.enable-graphql", "divvy has no GraphQL API; use /api/v0/web")
+	rejectIf(u.graphQLPlayground, "server.http.enable-graphql-playground", "divvy has no GraphQL API; use /api/v0/web")
+	rejectIf(u.priority != "normal" && u.priority != "", "windows.priority="+u.priority,
 		"divvy does not set its own priority; set it where divvy is started")
 	return errors.Join(errs...)
 }

@@ -20,10 +20,10 @@ func newValidateCommand(con console) *cobra.Command {
 			"Every mistake is shown with the line that it is in; the exit code is then 1.\n" +
 			"Files, modules and environment variables that are missing here may exist where divvy runs;\n" +
 			"they cause warnings, and the exit code stays 0.",
-		Args:              onePath,
+		Args:              requireOnePath,
 		ValidArgsFunction: completeConfig,
 		RunE: func(_ *cobra.Command, args []string) error {
-			if err := cfg.unsupported.validate(); err != nil {
+			if err := cfg.compat.validate(); err != nil {
 				return err
 			}
 			return validate(args[0], cfg, con)
@@ -47,24 +47,24 @@ func addLanguageFlags(cmd *cobra.Command, cfg *Config) {
 
 // describeLanguage returns the settings for evaluating the configuration at path without running it.
 func describeLanguage(path string, cfg Config) pipeline.Config {
-	return pipeline.Config{Kinds: components.All(), Blocks: idleBlocks(), Level: cfg.Stability, Path: configDir(path)}
+	return pipeline.Config{Kinds: components.All(), Blocks: newNopBlocks(), Level: cfg.Stability, Path: configDir(path)}
 }
 
 // validate checks the configuration at path.
 func validate(path string, cfg Config, con console) error {
-	sources, from, err := cfg.read(path)
+	sources, from, err := cfg.readConfig(path)
 	if err != nil {
-		return reportMistakes(con, path, nil, err)
+		return reportErrors(con, path, nil, err)
 	}
 	if from != nil {
-		from.tell(con.err)
+		from.writeNotes(con.err)
 	}
-	doubts, err := pipeline.Check(describeLanguage(path, cfg), sources)
+	warnings, err := pipeline.Check(describeLanguage(path, cfg), sources)
 	if err != nil {
-		return reportMistakes(con, path, sources, from.locate(err))
+		return reportErrors(con, path, sources, from.mapErrorPositions(err))
 	}
-	if doubts != nil {
-		fmt.Fprintln(con.err, explain(sources, from.locate(doubts)))
+	if warnings != nil {
+		fmt.Fprintln(con.err, renderErrors(sources, from.mapErrorPositions(warnings)))
 		fmt.Fprintf(con.out, "%s is valid. The warnings above say what cannot be checked here, or is probably wrong.\n", path)
 		return nil
 	}

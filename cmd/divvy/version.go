@@ -37,28 +37,28 @@ func init() {
 	constants["version"] = "v" + strings.TrimPrefix(b.Version, "v")
 }
 
-// A build says what this binary was made from.
-type build struct {
+// A buildInfo says what this binary was made from.
+type buildInfo struct {
 	Version, Commit, Date, Go, Platform string
 }
 
 // currentBuild returns what the linker said, else what the Go toolchain wrote
 // into the binary.
-func currentBuild() build {
-	b := build{Version: version, Commit: commit, Date: date}
+func currentBuild() buildInfo {
+	b := buildInfo{Version: version, Commit: commit, Date: date}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		info = &debug.BuildInfo{}
 	}
-	return b.complete(info)
+	return b.fillFrom(info)
 }
 
-// untagged is the version that Go gives to a commit without a tag, such as
+// pseudoVersion is the version that Go gives to a commit without a tag, such as
 // v0.0.0-20060102150405-abcdef012345, with its time and the start of its hash.
-var untagged = regexp.MustCompile(`[-.](\d{14})-([0-9a-f]{12})(\+|$)`)
+var pseudoVersion = regexp.MustCompile(`[-.](\d{14})-([0-9a-f]{12})(\+|$)`)
 
-// complete returns b with what it lacks taken from info.
-func (b build) complete(info *debug.BuildInfo) build {
+// fillFrom returns b with what it lacks taken from info.
+func (b buildInfo) fillFrom(info *debug.BuildInfo) buildInfo {
 	fill := func(s *string, values ...string) { *s = cmp.Or(append([]string{*s}, values...)...) }
 	if info.Main.Version != "(devel)" {
 		fill(&b.Version, info.Main.Version)
@@ -71,7 +71,7 @@ func (b build) complete(info *debug.BuildInfo) build {
 			fill(&b.Date, s.Value)
 		}
 	}
-	if part := untagged.FindStringSubmatch(info.Main.Version); part != nil {
+	if part := pseudoVersion.FindStringSubmatch(info.Main.Version); part != nil {
 		fill(&b.Commit, part[2])
 		if t, err := time.Parse("20060102150405", part[1]); err == nil {
 			fill(&b.Date, t.Format(time.RFC3339))
@@ -85,13 +85,13 @@ func (b build) complete(info *debug.BuildInfo) build {
 }
 
 // String returns the text of divvy --version.
-func (b build) String() string {
+func (b buildInfo) String() string {
 	return fmt.Sprintf("divvy, version %s (commit: %s)\n  build date:  %s\n  go version:  %s\n  platform:    %s",
 		b.Version, b.Commit, b.Date, b.Go, b.Platform)
 }
 
-// metric returns divvy_build_info.
-func (b build) metric() prometheus.Collector {
+// newMetric returns divvy_build_info.
+func (b buildInfo) newMetric() prometheus.Collector {
 	g := prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "divvy_build_info",
 		Help: "Always 1; the labels say what this divvy was built from.",
@@ -107,8 +107,8 @@ func (b build) metric() prometheus.Collector {
 	return g
 }
 
-// fields returns b by the names that a support bundle uses.
-func (b build) fields() map[string]string {
+// bundleFields returns b by the names that a support bundle uses.
+func (b buildInfo) bundleFields() map[string]string {
 	return map[string]string{
 		"version": b.Version, "commit": b.Commit, "date": b.Date, "go": b.Go, "platform": b.Platform,
 	}

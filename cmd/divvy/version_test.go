@@ -14,20 +14,20 @@ import (
 // The version is the linker's, else that of the build information, which go
 // install and go build write.
 func TestVersionComesFromTheBuild(t *testing.T) {
-	f := func(linked build, module, want string, settings ...debug.BuildSetting) {
+	f := func(linked buildInfo, module, want string, settings ...debug.BuildSetting) {
 		t.Helper()
-		b := linked.complete(&debug.BuildInfo{Main: debug.Module{Version: module}, Settings: settings})
+		b := linked.fillFrom(&debug.BuildInfo{Main: debug.Module{Version: module}, Settings: settings})
 		if got := b.Version + " " + b.Commit + " " + b.Date; got != want {
 			t.Errorf("got %s; want %s", got, want)
 		}
 	}
-	f(build{}, "v1.2.3", "v1.2.3 unknown unknown")
-	f(build{}, "v0.0.0-20261218184900-99abb2c7ddb0", "v0.0.0-20261218184900-99abb2c7ddb0 99abb2c7ddb0 2026-12-18T18:49:00Z")
-	f(build{}, "v1.2.4-0.20261218184900-99abb2c7ddb0+dirty", "v1.2.4-0.20261218184900-99abb2c7ddb0+dirty 99abb2c7ddb0abcd 2026-12-18T18:49:00Z",
+	f(buildInfo{}, "v1.2.3", "v1.2.3 unknown unknown")
+	f(buildInfo{}, "v0.0.0-20261218184900-99abb2c7ddb0", "v0.0.0-20261218184900-99abb2c7ddb0 99abb2c7ddb0 2026-12-18T18:49:00Z")
+	f(buildInfo{}, "v1.2.4-0.20261218184900-99abb2c7ddb0+dirty", "v1.2.4-0.20261218184900-99abb2c7ddb0+dirty 99abb2c7ddb0abcd 2026-12-18T18:49:00Z",
 		debug.BuildSetting{Key: "vcs.revision", Value: "99abb2c7ddb0abcd"})
-	f(build{Version: "v1.2.3", Commit: "99abb2c"}, "v0.0.0-20261218184900-99abb2c7ddb0", "v1.2.3 99abb2c 2026-12-18T18:49:00Z")
-	f(build{}, "(devel)", "v0.0.0-dev unknown unknown")
-	f(build{}, "", "v0.0.0-dev unknown unknown")
+	f(buildInfo{Version: "v1.2.3", Commit: "99abb2c"}, "v0.0.0-20261218184900-99abb2c7ddb0", "v1.2.3 99abb2c 2026-12-18T18:49:00Z")
+	f(buildInfo{}, "(devel)", "v0.0.0-dev unknown unknown")
+	f(buildInfo{}, "", "v0.0.0-dev unknown unknown")
 }
 
 // Requests and configurations name the version that divvy --version shows.
