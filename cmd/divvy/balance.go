@@ -12,10 +12,10 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// balanceKind is the kind of the questions that advisers ask.
+// balanceKind is the kind of the requests between advisers.
 const balanceKind = "balance"
 
-// newAdviser returns what evens out the load of the cluster; nil: there is none.
+// newAdviser returns the adviser that balances the load of the cluster, or nil without a cluster.
 func (c *Collector) newAdviser() *advice.Adviser {
 	if c.node == nil {
 		return nil
@@ -52,7 +52,7 @@ func (c *Collector) measureBacklog() (behind time.Duration) {
 	return behind
 }
 
-// listBalancePeers returns the living nodes, and whether they know loans.
+// listBalancePeers returns the live nodes, and whether each supports loans.
 func (c *Collector) listBalancePeers() (list []advice.Peer) {
 	for _, p := range c.node.Peers() {
 		list = append(list, advice.Peer{Name: p.Name, Lends: p.Entry.Loans.Seq > 0})
@@ -60,8 +60,8 @@ func (c *Collector) listBalancePeers() (list []advice.Peer) {
 	return list
 }
 
-// describeKey returns the URL of a target or the container of a log, and the unit of what it
-// gives.
+// describeKey returns a display name for the target, log or host with the given key, and the unit
+// of its data.
 func (c *Collector) describeKey(key owner.Key) (name, unit string) {
 	for _, n := range pipeline.Powers[component.Namer](c.pipeline) {
 		if name := n.NameOf(key); name != "" {

@@ -9,10 +9,9 @@ import (
 	"github.com/divvy-collector/divvy/web"
 )
 
-// newConfigBlocks returns the blocks that set up the collector itself. applyLogging,
-// applyHTTP, applyLive, applyTracing and applyRemote put them into force: with the defaults where a
-// configuration does not have the block, so that a reload which removes it also
-// undoes it.
+// newConfigBlocks returns the blocks that configure the collector itself. The apply functions
+// receive the defaults if a configuration lacks their block, so a reload that removes a block also
+// reverts its settings.
 func newConfigBlocks(
 	applyLogging func(LoggingArguments) error,
 	applyHTTP func(web.Options) error,
@@ -29,7 +28,7 @@ func newConfigBlocks(
 	}
 }
 
-// newNopBlocks returns the same blocks without an effect.
+// newNopBlocks returns the same blocks without any effect, for validation.
 func newNopBlocks() []pipeline.Block {
 	return newConfigBlocks(
 		func(LoggingArguments) error { return nil },
@@ -40,16 +39,15 @@ func newNopBlocks() []pipeline.Block {
 	)
 }
 
-// LiveDebuggingArguments say whether what passes through components may be
-// watched. It may hold what is secret in the telemetry, so it may not unless
-// somebody says so.
+// LiveDebuggingArguments control whether users may watch the data that passes through components.
+// It is off by default, because telemetry can contain secrets.
 type LiveDebuggingArguments struct {
 	Enabled bool `alloy:"enabled,attr,optional"`
 }
 
-// secretTypes returns the argument types of all components, import blocks and blocks, by
-// name. They tell which text of a configuration is secret: an argument of a secret type is,
-// and so is everything in a block that is not in the map.
+// secretTypes returns the argument types of all components, import blocks and configuration blocks,
+// by name. They determine which parts of a configuration are masked: arguments of a secret type,
+// and the whole content of any block that is not in the map.
 func secretTypes() map[string]reflect.Type {
 	kinds, blocks := components.All(), newNopBlocks()
 	types := make(map[string]reflect.Type, len(kinds)+len(blocks))

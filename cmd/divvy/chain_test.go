@@ -26,8 +26,8 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// chain are the components of each configuration, from texts and targets to
-// receivers, with what they refer to. All have the label x.
+// chain lists the components of each generated configuration, from sources to receivers, with their
+// references. All have the label x.
 var chain = []struct{ kind, refs string }{
 	{"local.file", ``},
 	{"remote.http", ``},
@@ -41,8 +41,8 @@ var chain = []struct{ kind, refs string }{
 	{"pyroscope.write", ``},
 }
 
-// validValues are the values of arguments of which only some are valid, by name. The
-// first is the one that is always there, where an argument has to be.
+// validValues lists values for the arguments that accept only certain ones, by name. The minimal
+// configuration uses the first.
 var validValues = map[string][]string{
 	"url":                           {`"http://SERVER/"`},
 	"token_url":                     {`"http://SERVER/token"`},
@@ -64,24 +64,23 @@ var validValues = map[string][]string{
 	"protobuf_message":              {`"prometheus.WriteRequest"`, `"io.prometheus.write.v2.Request"`},
 }
 
-// alwaysWritten are optional parts that are written all the same. Without client_id and
-// token_url their block is never valid, without an endpoint nothing is sent, and
-// with the usual detector inotify stops the test's time.
+// alwaysWritten lists optional fields that are always set. A block without client_id and token_url
+// is invalid, no data is sent without an endpoint, and the default detector uses inotify, which
+// blocks the fake clock.
 var alwaysWritten = []string{"client_id", "token_url", "endpoint", "detector"}
 
-// neverWritten are blocks that ask others than the test's servers.
+// neverWritten lists blocks that would contact external servers.
 var neverWritten = []string{"sigv4", "azuread", "google_iam"}
 
-// A configGenerator writes a configuration of valid pieces: known arguments, each with
-// a value of its type. Which ones is up to choices; when these are used up, it
-// is what has to be there, and no more.
+// A configGenerator builds a configuration from known arguments with values of the right type,
+// selected by choices. When choices is exhausted, it writes only required arguments.
 type configGenerator struct {
 	choices []byte
 	server  string // host:port
 	text    strings.Builder
 }
 
-// choose returns a number from 0 below n.
+// choose returns a number in [0, n).
 func (c *configGenerator) choose(n int) int {
 	if len(c.choices) == 0 {
 		return 0
@@ -91,8 +90,8 @@ func (c *configGenerator) choose(n int) int {
 	return choice
 }
 
-// generateConfig writes all of chain. A component that is refused is replaced by
-// the plainest one, so that the others get further than to validate.
+// generateConfig returns all components of chain. An invalid component is replaced by its minimal
+// form, so that the others get past validation.
 func (c *configGenerator) generateConfig(cfg pipeline.Config) []byte {
 	texts := make([]string, len(chain))
 	for i := range chain {
@@ -107,7 +106,7 @@ func (c *configGenerator) generateConfig(cfg pipeline.Config) []byte {
 	return []byte(strings.Join(texts, ""))
 }
 
-// generateComponent writes the component of chain[i].
+// generateComponent returns the text of chain[i].
 func (c *configGenerator) generateComponent(i int, kinds []component.Kind) string {
 	c.text.Reset()
 	at := slices.IndexFunc(kinds, func(k component.Kind) bool { return k.Name == chain[i].kind })
@@ -117,7 +116,7 @@ func (c *configGenerator) generateComponent(i int, kinds []component.Kind) strin
 	return strings.ReplaceAll(c.text.String(), "SERVER", c.server)
 }
 
-// writeBody writes what a struct of type t has to have, and some of what it may.
+// writeBody writes the required fields of the struct type t, and some optional ones.
 func (c *configGenerator) writeBody(t reflect.Type) {
 	var optional []reflect.StructField
 	for _, f := range listFields(t) {
@@ -196,8 +195,8 @@ func (c *configGenerator) chooseValue(name string, t reflect.Type) string {
 	return list[c.choose(len(list))]
 }
 
-// Whatever is made of valid pieces loads, reloads, scrapes and stops, or is
-// refused; it does not end the process.
+// A generated configuration is either rejected, or loads, reloads, scrapes and stops. It never
+// crashes the process.
 func FuzzConfigurationsOfValidPieces(f *testing.F) {
 	f.Add([]byte{})
 	random := rand.New(rand.NewPCG(1, 2))
@@ -212,8 +211,8 @@ func FuzzConfigurationsOfValidPieces(f *testing.F) {
 	if err := os.WriteFile("text", []byte("Z\xfcrich\n"), 0o600); err != nil {
 		f.Fatal(err)
 	}
-	// Discovery dials by itself, so its server is outside of the bubble, where an
-	// idle connection would stop the time; so the server ends these.
+	// Discovery uses its own dialer, so its server is outside the synctest bubble. An idle
+	// connection would block the fake clock, so the server closes connections.
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Connection", "close")
 		w.Header().Set("Content-Type", "application/json")
@@ -228,8 +227,8 @@ func FuzzConfigurationsOfValidPieces(f *testing.F) {
 	})
 }
 
-// runChain loads two configurations, one after the other. If they are the
-// plainest, targets have to be scraped, and samples to arrive.
+// runChain loads two configurations in turn. If they are minimal, targets must be scraped and
+// samples must arrive.
 func runChain(t *testing.T, c *configGenerator, minimal bool) {
 	net := memnet.New()
 	var scrapes, writes atomic.Int64
@@ -263,11 +262,11 @@ func runChain(t *testing.T, c *configGenerator, minimal bool) {
 		sources := map[string][]byte{filepath.Join("conf", "main.alloy"): text}
 		invalid, err := pipeline.Validate(cfg, sources), p.Load(sources)
 		if minimal && err != nil || invalid != nil && err == nil {
-			t.Errorf("%s\nis loaded with: %v\nand valid with: %v", text, err, invalid)
+			t.Errorf("%s\nLoad: %v\nValidate: %v", text, err, invalid)
 		}
 		time.Sleep(2 * time.Minute)
 		if _, err := registry.Gather(); err != nil {
-			t.Errorf("%s\ngives metrics with: %v", text, err)
+			t.Errorf("%s\nGather: %v", text, err)
 		}
 	}
 	cancel()

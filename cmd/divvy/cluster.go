@@ -26,13 +26,12 @@ import (
 	"github.com/divvy-collector/divvy/internal/aside"
 )
 
-// ClusterConfig says how this node takes part in a cluster. The zero value is a
-// cluster of one. Flags write into the configurations of those who use them;
-// what flags do not say is filled in when the node is opened.
+// ClusterConfig holds the cluster settings of this node. The zero value is a single-node cluster.
+// Flags write directly into the nested configurations; the other fields are set when the node is
+// opened.
 //
-// Peers are named in one of two ways, never both: Peers.Join lists them or their
-// DNS names, Peers.Provider says whom to ask. Neither means that this node waits
-// to be found.
+// Peers.Join lists peers or their DNS names, and Peers.Provider names a discovery provider. At most
+// one of them may be set. With neither, this node waits for peers to contact it.
 type ClusterConfig struct {
 	Enabled      bool
 	Node         member.Config // flags set Name, Cluster, Zone, Host, Locality, Quorum, Rejoin and MaxPeers
@@ -42,18 +41,17 @@ type ClusterConfig struct {
 	Balance      advice.Mode
 	StandAside   aside.Mode
 	ShareBacklog string // "on" or "off"
-	SecretFile   string // holds what all nodes of the cluster know and nobody else; empty: they know nothing
+	SecretFile   string // file with the secret that all nodes share; empty: no secret
 }
 
-// ClusterTLS is how this node presents itself to peers.
+// ClusterTLS holds the TLS settings for connections between peers.
 type ClusterTLS struct {
 	Enabled                   bool
 	CAPath, CertPath, KeyPath string // PEM files
 	ServerName                string // expected in peers' certificates; empty: their address
 }
 
-// hostName returns the name of this host, by which a node is called that has no
-// other name.
+// hostName returns the name of this host, which is the default node name.
 func hostName() string {
 	host, err := os.Hostname()
 	if err != nil {
@@ -86,9 +84,9 @@ func (c *ClusterConfig) registerFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&c.Peers.Provider, "cluster.discover-peers", c.Peers.Provider,
 		"how to look up peers, as `key=value pairs`; not together with --cluster.join-addresses")
 	fs.DurationVar(&c.Node.Rejoin, "cluster.rejoin-interval", c.Node.Rejoin,
-		"how often to look for peers again; 0 never")
-	fs.IntVar(&c.Node.MaxPeers, "cluster.max-join-peers", c.Node.MaxPeers, "`number` of peers to contact when joining; 0 all")
-	fs.StringVar(&c.Node.Cluster, "cluster.name", c.Node.Cluster, "`name` of the cluster; nodes with another one are refused")
+		"how often to look for peers again; 0 means never")
+	fs.IntVar(&c.Node.MaxPeers, "cluster.max-join-peers", c.Node.MaxPeers, "`number` of peers to contact when joining; 0 means all")
+	fs.StringVar(&c.Node.Cluster, "cluster.name", c.Node.Cluster, "`name` of the cluster; nodes with another name are rejected")
 	fs.IntVar(&c.Node.Quorum.Size, "cluster.wait-for-size", c.Node.Quorum.Size, "scrape no shared targets until the cluster has `n` nodes")
 	fs.DurationVar(&c.Node.Quorum.Patience, "cluster.wait-timeout", c.Node.Quorum.Patience,
 		"scrape shared targets after this long even if the cluster is smaller; 0 waits forever")
@@ -97,13 +95,13 @@ func (c *ClusterConfig) registerFlags(fs *pflag.FlagSet) {
 	fs.TextVar(&c.Node.Locality, "cluster.locality", c.Node.Locality,
 		"`scope` from which a target is scraped whenever a node serves there: off (anywhere), zone or host")
 	fs.StringVar((*string)(&c.Balance), "cluster.balance", string(c.Balance),
-		"whether nodes even out their load by lending each other targets: off, advise (only say what would move) or on")
+		"whether nodes balance their load by lending each other targets: off, advise (only report the proposed moves) or on")
 	fs.StringVar((*string)(&c.StandAside), "cluster.stand-aside", string(c.StandAside),
 		"whether this node leaves its targets to its peers while it has a fault that they do not have: off, advise (only report the fault) or on")
 	fs.StringVar(&c.ShareBacklog, "cluster.share-backlog", c.ShareBacklog,
 		"whether undelivered data moves to a peer when this node stops or cannot reach a receiver, and from peers to this node: on or off")
 	fs.StringVar(&c.SecretFile, "cluster.secret-file", c.SecretFile,
-		"`file` with a secret that all nodes share; nodes without it are refused, and so is other software")
+		"`file` with a secret that all nodes share; nodes without it are rejected, and so is other software")
 	c.TLS.registerFlags(fs)
 }
 
@@ -115,9 +113,8 @@ func (c *ClusterTLS) registerFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&c.ServerName, "cluster.tls-server-name", c.ServerName, "`name` expected in peers' certificates")
 }
 
-// applyDefaults gives an empty flag the meaning of one that is left out, since that is
-// what variables leave that are not set: a node without a name is called after
-// the host, and empty items of lists do not count.
+// applyDefaults treats empty flags as omitted, because unset environment variables expand to empty
+// values. The node name defaults to the host name, and empty list items are ignored.
 func (c *ClusterConfig) applyDefaults() {
 	c.Node.Name = cmp.Or(c.Node.Name, hostName())
 	c.Node.Host = cmp.Or(c.Node.Host, os.Getenv("K8S_NODE_NAME"))
@@ -132,7 +129,7 @@ func (c *ClusterConfig) applyDefaults() {
 // defaultInterfaces are the usual names of the first network interface.
 func defaultInterfaces() []string { return []string{"eth0", "en0"} }
 
-// trimItems returns those of list that are not blank, without the space around them.
+// trimItems trims the white space around each item and removes blank items.
 func trimItems(list []string) []string {
 	var out []string
 	for _, item := range list {
@@ -143,9 +140,8 @@ func trimItems(list []string) []string {
 	return out
 }
 
-// Validate returns everything that is wrong with c, or nil. What is wrong by
-// itself is refused even if the cluster is not enabled, so that a mistake does
-// not wait for the day it is; the TLS files are read only if they are used.
+// Validate returns all errors in c, joined. Invalid values are rejected even if clustering is
+// disabled, so that they are found early. The TLS files are read only if they are used.
 func (c *ClusterConfig) Validate() error {
 	var errs []error
 	rejectIf := func(wrong bool, format string, args ...any) {
@@ -178,8 +174,8 @@ func (c *ClusterConfig) Validate() error {
 	return errors.Join(errs...)
 }
 
-// validateNames returns what is too long for the messages among nodes, in bytes, or
-// cannot be shown. A name that was cut there would be another node's.
+// validateNames rejects names that are unprintable or too long for cluster messages. A truncated
+// name could collide with that of another node.
 func (c *ClusterConfig) validateNames() (errs []error) {
 	for _, f := range []struct {
 		flag, text string
@@ -201,7 +197,7 @@ func (c *ClusterConfig) validateNames() (errs []error) {
 	return errs
 }
 
-// isPrintable reports whether people and pages can show a text as it is.
+// isPrintable reports whether text is printable UTF-8 without surrounding white space.
 func isPrintable(text string) bool {
 	isUnprintable := func(r rune) bool { return !unicode.IsPrint(r) }
 	return utf8.ValidString(text) && !strings.ContainsFunc(text, isUnprintable) && strings.TrimSpace(text) == text
@@ -210,16 +206,16 @@ func isPrintable(text string) bool {
 // maxHostName is the length of the longest name in DNS and in Kubernetes, in bytes.
 const maxHostName = 253
 
-// maxClusterName is the most that the gossip writes before each packet, in bytes.
+// maxClusterName is the maximum length of the label that precedes each gossip packet, in bytes.
 const maxClusterName = 255
 
-// validatePeers returns what is wrong with where to look for peers.
+// validatePeers checks the peer discovery flags.
 func (c *ClusterConfig) validatePeers() []error {
 	flag := "join-addresses"
 	if len(c.Peers.Join) == 0 {
 		flag = "discover-peers"
 	} else if c.Peers.Provider != "" {
-		return nil // said already
+		return nil // Validate reports this conflict
 	}
 	var errs []error
 	if err := c.Peers.Validate(); err != nil {
@@ -230,11 +226,11 @@ func (c *ClusterConfig) validatePeers() []error {
 	return errs
 }
 
-// minSecretBytes is the length below which a secret can be guessed, in bytes.
+// minSecretBytes is the minimum length of the cluster secret. A shorter one could be guessed.
 const minSecretBytes = 16
 
-// readSecret reads the secret of the cluster; nil if there is none. Space around it
-// does not count: editors add it.
+// readSecret returns the cluster secret, or nil if there is none. It trims surrounding white space,
+// which editors add.
 func (c *ClusterConfig) readSecret() ([]byte, error) {
 	if c.SecretFile == "" {
 		return nil, nil
@@ -251,9 +247,8 @@ func (c *ClusterConfig) readSecret() ([]byte, error) {
 	return secret, nil
 }
 
-// isValidAdvertiseAddr looks at the form only: what the address leads to is not known
-// before peers use it. It reports whether addr is empty, or an IP address or host name
-// with an optional port.
+// isValidAdvertiseAddr reports whether addr is empty, or an IP address or host name with an
+// optional port. It checks only the syntax: reachability is unknown until peers connect.
 func isValidAdvertiseAddr(addr string) bool {
 	if addr == "" || net.ParseIP(addr) != nil {
 		return true
@@ -292,9 +287,9 @@ func (c *ClusterTLS) validate() error {
 	return errors.Join(errs...)
 }
 
-// loadClientConfig returns how this node connects to peers, and the authorities that sign
-// their certificates in PEM. This node's certificate is read at every handshake,
-// so it can be renewed in place; the authorities are read once.
+// loadClientConfig returns the TLS configuration for connecting to peers, and the CA certificates
+// in PEM. This node's certificate is read at every handshake, so it can be renewed in place; the CA
+// certificates are read once.
 func (c *ClusterTLS) loadClientConfig() (*tls.Config, []byte, error) {
 	authorities, err := os.ReadFile(c.CAPath)
 	if err != nil {

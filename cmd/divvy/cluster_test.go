@@ -21,8 +21,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// waitTimeout bounds how long something may take that a test waits for; a test
-// that passes waits much less.
+// waitTimeout limits each wait in a test. A passing test waits much less.
 const waitTimeout = 30 * time.Second
 
 // waitFor waits until cond holds.
@@ -41,7 +40,7 @@ func waitFor(t *testing.T, limit time.Duration, description string, cond func() 
 	}
 }
 
-// asNode makes a collector the node name of a cluster with peers.
+// asNode configures a collector as the cluster node called name that joins peers.
 func asNode(name string, peers ...string) func(*Config) {
 	return func(cfg *Config) {
 		cfg.Cluster.Enabled = true
@@ -80,8 +79,7 @@ func (c *testCollector) listPeers() []string {
 	return out
 }
 
-// A node that is alone serves at once and stops at once; its page says what it
-// is.
+// A single node serves and stops without delay, and its pages show its state.
 func TestSingleNodeStartsAndStopsImmediately(t *testing.T) {
 	c := startCollector(t, "", asNode("lone"))
 	waitFor(t, 3*time.Second, "it serves", c.isReady)
@@ -103,7 +101,7 @@ func TestSingleNodeStartsAndStopsImmediately(t *testing.T) {
 	}
 }
 
-// A node takes part once it knows what there is to share, not before.
+// A node participates only after it has discovered its targets.
 func TestNodeIsReadyWithItsFirstTargets(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "targets.json")
 	c := startCollector(t, fmt.Sprintf(`
@@ -161,8 +159,7 @@ func TestAwaitPrimedTimesOut(t *testing.T) {
 	})
 }
 
-// tlsBlock is an http block with TLS and a password; more stands in its tls
-// block.
+// tlsBlock returns an http block with TLS and a password. more is added to its tls block.
 func tlsBlock(cert, key, more string) string {
 	return fmt.Sprintf(`http {
 	tls {
@@ -180,8 +177,8 @@ func tlsBlock(cert, key, more string) string {
 `, cert, key, more)
 }
 
-// Users need the password and what the http block asks of them. Peers need a
-// certificate of the cluster's authority and no password.
+// Users need the password and any certificate that the http block requires. Peers need a
+// certificate from the cluster's CA and no password.
 func TestPeersAndUsersAuthenticateSeparately(t *testing.T) {
 	dir := t.TempDir()
 	clusterCA, userCA := newTestCA(t), newTestCA(t)
@@ -234,8 +231,7 @@ func TestPeersAndUsersAuthenticateSeparately(t *testing.T) {
 	})
 }
 
-// post sends nothing, as a user would, and returns the status; 0 if there is no
-// answer.
+// post sends an invalid body and returns the status code, or 0 if the request fails.
 func post(client *http.Client, url string) int {
 	req, err := http.NewRequest(http.MethodPost, url, bytes.NewReader([]byte("nonsense")))
 	if err != nil {
@@ -252,7 +248,7 @@ func post(client *http.Client, url string) int {
 	return res.StatusCode
 }
 
-// Peers connect over TLS, so a server without it is refused.
+// Peers connect over TLS, so a server configuration without it is rejected.
 func TestClusterTLSNeedsTLSBlock(t *testing.T) {
 	dir := t.TempDir()
 	a := newTestCA(t)
@@ -277,7 +273,7 @@ func TestClusterTLSNeedsTLSBlock(t *testing.T) {
 	}
 }
 
-// Two nodes meet over TLS although users need a password, and with a secret.
+// Two nodes join although users need a password, both over TLS and with a shared secret.
 func TestNodesJoinBehindAuthentication(t *testing.T) {
 	if testing.Short() {
 		t.Skip("real time")
@@ -327,7 +323,7 @@ func TestNodeNameValidation(t *testing.T) {
 	f("\xff", false)
 }
 
-// An empty flag, which an unset variable leaves, is a flag that is left out.
+// An empty flag, as produced by an unset variable, counts as omitted.
 func TestEmptyClusterFlagsUseDefaults(t *testing.T) {
 	cfg := DefaultConfig()
 	fs := pflag.NewFlagSet("", pflag.ContinueOnError)

@@ -28,25 +28,24 @@ import (
 	"github.com/divvy-collector/divvy/web"
 )
 
-// A Collector is one divvy: a pipeline of components, the HTTP server that shows
-// it, and the storage path that is its own. Load may be called by any goroutine
-// at any time between Open and Close; Run is called once.
+// A Collector is one divvy instance: a pipeline of components, its HTTP server and its storage
+// path. Load may be called by any goroutine at any time between Open and Close; Run is called once.
 type Collector struct {
 	cfg           Config
 	path          string       // of the configuration: a file or a directory
-	log           *slog.Logger // root of all loggers; ends in output
+	log           *slog.Logger // root logger; writes to output
 	output        *logOutput   // settings of the logging block
-	lock          *storageLock // nothing is locked where the path cannot be written
+	lock          *storageLock // may hold no lock if the path is not writable
 	listener      *web.Listener
 	pipeline      *pipeline.Pipeline
 	server        *web.Server
-	registry      *prometheus.Registry // of this Collector only: several fit into one process
-	node          *member.Node         // in the cluster; nil without one
-	closeNodeOnce sync.Once            // node is closed
-	reporter      *report.Reporter     // answers for the fleet
-	adviser       *advice.Adviser      // evens out the load; nil without a cluster
-	monitor       *aside.Monitor       // makes the node stand aside; nil without a cluster
-	topology      *topology.Watcher    // finds zones; nil without a cluster
+	registry      *prometheus.Registry // not global, so that a process can hold several Collectors
+	node          *member.Node         // nil without a cluster
+	closeNodeOnce sync.Once
+	reporter      *report.Reporter  // serves the fleet API
+	adviser       *advice.Adviser   // balances the load; nil without a cluster
+	monitor       *aside.Monitor    // makes the node stand aside; nil without a cluster
+	topology      *topology.Watcher // finds zones; nil without a cluster
 	started       time.Time
 	loads         loadStatus
 	usage         usageMeter
@@ -54,15 +53,15 @@ type Collector struct {
 
 	intervals intervalCache
 
-	remote *remotecfg.Follower // of the remotecfg block's server
+	remote *remotecfg.Follower // polls the remotecfg server
 
-	mu         sync.Mutex        // guards the fields below, and makes loads one after the other
-	sources    map[string][]byte // as loaded last
-	remoteText string            // what a server has this collector run besides
+	mu         sync.Mutex        // guards the fields below and serialises loads
+	sources    map[string][]byte // files of the running configuration
+	remoteText string            // running configuration from the remotecfg server
 }
 
-// Open checks cfg, takes the storage path and binds the HTTP address. Nothing is
-// answered and no component exists before Load and Run. Logs go to stderr.
+// Open validates cfg, locks the storage path and binds the HTTP address. No component exists and no
+// request is served before Load and Run. Logs go to stderr.
 func Open(cfg Config, path string, stderr io.Writer) (*Collector, error) {
 	cfg.Cluster.applyDefaults()
 	cfg.resolveStoragePath()
@@ -88,9 +87,8 @@ func Open(cfg Config, path string, stderr io.Writer) (*Collector, error) {
 	return c, nil
 }
 
-// buildPipelineAndServer makes the pipeline and the server and connects them. It starts
-// nothing. The listener comes before both, because components dial it and the
-// server answers on it; the pipeline comes before the server, which shows it.
+// buildPipelineAndServer creates and connects the pipeline and the server without starting them.
+// The listener must already exist, because components dial it and the server accepts from it.
 func (c *Collector) buildPipelineAndServer() {
 	c.registry.MustRegister(
 		collectors.NewGoCollector(),
@@ -173,19 +171,18 @@ func (c *Collector) dial(ctx context.Context, network, addr string) (net.Conn, e
 	return c.listener.Dial(ctx, network, addr)
 }
 
-// applyLiveDebugging opens or closes the view on what passes through components.
+// applyLiveDebugging applies the livedebugging block.
 func (c *Collector) applyLiveDebugging(a LiveDebuggingArguments) error {
 	c.pipeline.ShowLive(a.Enabled)
 	return nil
 }
 
-// maxDrainTimeout bounds drain. What is not delivered in that time is on disk and is
-// delivered after the next start, so nothing is gained by waiting for a receiver
-// that hangs, and a restart is delayed by it.
+// maxDrainTimeout limits drainTimeout. Undelivered data stays on disk and is delivered after the
+// next start, so waiting longer for an unresponsive receiver would only delay a restart.
 const maxDrainTimeout = 30 * time.Second
 
-// drainTimeout is how long components may deliver what is left: most of the shutdown
-// deadline, so that they can still say what they could not deliver.
+// drainTimeout returns how long components may deliver queued data at shutdown. It leaves them part
+// of the shutdown deadline to report undelivered data.
 func (c *Config) drainTimeout() time.Duration { return min(c.ShutdownDeadline/10*9, maxDrainTimeout) }
 
 // configDir returns the directory of the configuration at path.
@@ -199,8 +196,8 @@ func configDir(path string) string {
 // Addr returns host:port of the HTTP server.
 func (c *Collector) Addr() string { return c.listener.Addr() }
 
-// Load reads the configuration and makes it the running one, or returns an
-// error that explains to people what is wrong with it and changes nothing.
+// Load reads and applies the configuration. If it is invalid, Load returns a human-readable error
+// and keeps the running configuration.
 func (c *Collector) Load() (err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -231,12 +228,12 @@ func (c *Collector) Load() (err error) {
 	// An http block that has not changed is not applied again, but the files that
 	// it names may have: certificates are renewed in place.
 	if err := c.listener.Refresh(); err != nil {
-		return fmt.Errorf("renew the http block's TLS; the rest was loaded, and the certificate before stays: %w", err)
+		return fmt.Errorf("renew the http block's TLS; the rest was loaded, and the previous certificate stays in use: %w", err)
 	}
 	return nil
 }
 
-// renderedError is an error whose text shows the lines that it is about.
+// A renderedError is a configuration error whose text quotes the offending lines.
 type renderedError struct {
 	err  error
 	text string
@@ -245,15 +242,15 @@ type renderedError struct {
 // Error returns the text.
 func (e renderedError) Error() string { return e.text }
 
-// Unwrap returns the error that is explained.
+// Unwrap returns the original error.
 func (e renderedError) Unwrap() error { return e.err }
 
-// reload is Load with a line in the log.
+// reload calls Load and logs the result.
 func (c *Collector) reload() error {
 	c.procs.useAll()
 	err := c.Load()
 	if err != nil {
-		c.log.Error("configuration not reloaded; the previous one goes on", "path", c.path,
+		c.log.Error("configuration not reloaded; the previous one keeps running", "path", c.path,
 			"err", string(web.HidePasswords([]byte(formatOneLine(err)))))
 		return c.redactLoadError(err)
 	}
@@ -261,8 +258,8 @@ func (c *Collector) reload() error {
 	return nil
 }
 
-// redactLoadError returns err, of a load, for whoever may ask for a reload: the lines of
-// the configuration that it shows are without secrets.
+// redactLoadError masks the secrets in the configuration lines that err quotes, so that it can be
+// returned to any client that requests a reload.
 func (c *Collector) redactLoadError(err error) error {
 	var problems *pipeline.Problems
 	if !errors.As(err, &problems) {
@@ -273,18 +270,18 @@ func (c *Collector) redactLoadError(err error) error {
 	return renderedError{err: &shown, text: string(web.HidePasswords([]byte(renderErrors(nil, &shown))))}
 }
 
-// loadedSources returns the files of the configuration that runs.
+// loadedSources returns the files of the running configuration.
 func (c *Collector) loadedSources() map[string][]byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return maps.Clone(c.sources)
 }
 
-// Run serves and runs the components until ctx is cancelled. Then other nodes
-// take over, the components stop and deliver what is left, this node's part in
-// the cluster ends, and then the server. An error says what ended it before.
+// Run serves HTTP and runs the components until ctx is cancelled. Then peers take over, the
+// components stop and drain their queues, the node leaves the cluster, and the server stops. If Run
+// ends early, the error gives the cause.
 //
-// Each ends only after the one above: all of them go on while they are left.
+// Each part keeps running until the previous one has stopped:
 //
 //	ctx ─► joinAndLeave ─► pipeline ─► gossip ─► server
 func (c *Collector) Run(ctx context.Context) error {
@@ -297,8 +294,7 @@ func (c *Collector) Run(ctx context.Context) error {
 	// The server outlives the components: they may scrape it.
 	serve, stopServing := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopServing()
-	// A server that ends by itself takes everything with it: a collector that
-	// nobody can ask is not left running.
+	// If the server fails, stop the collector rather than leave it running unreachable.
 	served := make(chan error, 1)
 	go func() {
 		served <- c.server.Run(serve)
@@ -333,7 +329,7 @@ func (c *Collector) Run(ctx context.Context) error {
 	return err
 }
 
-// closeNode ends this node's part in the cluster, if it has one still.
+// closeNode closes the cluster node, if there is one. It is idempotent.
 func (c *Collector) closeNode() (err error) {
 	c.closeNodeOnce.Do(func() {
 		if c.node == nil {
@@ -346,7 +342,7 @@ func (c *Collector) closeNode() (err error) {
 	return err
 }
 
-// Close gives back what Open took. Run, if it was called, has returned.
+// Close releases the resources that Open acquired. Run, if it was called, must have returned.
 func (c *Collector) Close() error {
 	err := c.listener.Close()
 	if err != nil {

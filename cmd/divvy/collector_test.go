@@ -118,7 +118,6 @@ func get(t *testing.T, client *http.Client, url string) (int, string) {
 	return res.StatusCode, string(body)
 }
 
-// What operators ask a collector first is answered.
 func TestEndpointsRespond(t *testing.T) {
 	c := startCollector(t, "prometheus.exporter.self \"me\" { }\n")
 	f := func(path string, status int, parts ...string) {
@@ -155,7 +154,7 @@ func TestEndpointsRespond(t *testing.T) {
 	f("/api/v1/divvy/letter", 404, "clustering is disabled")
 }
 
-// Configurations written for Alloy name its address in memory.
+// Configurations written for Alloy use its in-memory address.
 func TestBothMemoryAddressesReachTheServer(t *testing.T) {
 	c := startCollector(t, "")
 	for _, addr := range []string{"divvy.internal:12345", "alloy.internal:12345"} {
@@ -191,8 +190,7 @@ func TestPathPrefix(t *testing.T) {
 	f("/-/support", 403)
 }
 
-// A configuration that does not load is explained to who asked, and changes
-// nothing.
+// A failed reload returns the error to the client and keeps the running configuration.
 func TestFailedReloadKeepsRunningConfig(t *testing.T) {
 	c := startCollector(t, "prometheus.exporter.self \"a\" { }\n")
 	c.writeConfig("prometheus.exporter.self \"b\" {\n  nonsense = 1\n}\n")
@@ -218,8 +216,8 @@ func TestFailedReloadKeepsRunningConfig(t *testing.T) {
 	}
 }
 
-// What a reload says is read by others than who wrote the configuration: it
-// shows the lines that are wrong, but not the secrets in them.
+// The client that reloads may not be the author of the configuration, so the error quotes the
+// invalid lines without their secrets.
 func TestFailedReloadMasksSecrets(t *testing.T) {
 	c := startCollector(t, "")
 	c.writeConfig(`prometheus.remote_write "a" {
@@ -245,7 +243,7 @@ import.string "d" {
 		t.Errorf("%d\n%s", status, body)
 	}
 	if strings.Contains(body+c.log.String(), "hunter2") {
-		t.Errorf("a secret is told:\n%s\n%s", body, c.log)
+		t.Errorf("a secret has leaked:\n%s\n%s", body, c.log)
 	}
 }
 
@@ -262,8 +260,7 @@ func TestHeadDoesNotReload(t *testing.T) {
 	}
 }
 
-// The logging block decides over every line, the first one too, and a reload
-// changes it.
+// The logging block applies to every line, including the first, and a reload changes it.
 func TestLoggingFollowsItsBlock(t *testing.T) {
 	c := startCollector(t, "logging {\n  format = \"json\"\n}\n")
 	c.get("/-/reload")
@@ -285,7 +282,7 @@ func TestLoggingFollowsItsBlock(t *testing.T) {
 	}
 }
 
-// Two processes never share a storage path; one that is gone gives it up.
+// Two collectors never share a storage path; closing one releases it.
 func TestStoragePathHasOneOwner(t *testing.T) {
 	c := startCollector(t, "")
 	cfg := c.cfg
@@ -310,8 +307,7 @@ func TestStoragePathHasOneOwner(t *testing.T) {
 	}
 }
 
-// A storage path that cannot be written is a warning where none is required:
-// divvy goes on.
+// An unwritable storage path causes only a warning if storage is not required.
 func TestStoragePathThatIsNotRequiredIsAWarning(t *testing.T) {
 	c := startCollector(t, "", func(cfg *Config) {
 		cfg.StorageRequired = false
@@ -326,7 +322,7 @@ func TestStoragePathThatIsNotRequiredIsAWarning(t *testing.T) {
 	}
 }
 
-// A port that is taken is named, with the flag that chooses another.
+// The error for a port in use names the flag that selects another.
 func TestPortInUseIsExplained(t *testing.T) {
 	c := startCollector(t, "")
 	cfg := testConfig(t.TempDir())

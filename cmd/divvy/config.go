@@ -12,33 +12,32 @@ import (
 	"github.com/divvy-collector/divvy/pipeline/component"
 )
 
-// Config is what the flags of divvy run say. The zero value is not usable:
-// start from DefaultConfig. It is read once, when a Collector is opened; what a
-// reload may change is in the configuration file instead.
+// Config holds the flags of divvy run. The zero value is not usable: start from DefaultConfig. It
+// is read once, when a Collector is opened; reloadable settings are in the configuration file.
 type Config struct {
 	HTTP    HTTPConfig
 	Cluster ClusterConfig
 
-	StoragePath      string              // where queues live; made if missing
+	StoragePath      string              // directory of the queues; created if missing
 	StorageRequired  bool                // do not start if StoragePath cannot be written
-	Stability        component.Stability // least stable components admitted
+	Stability        component.Stability // minimum stability of components
 	ShutdownDeadline time.Duration       // how long components may take to stop and drain
 
 	compat compatFlags
 }
 
-// HTTPConfig says how divvy answers HTTP.
+// HTTPConfig holds the settings of the HTTP server.
 type HTTPConfig struct {
-	ListenAddr    string // host:port; port 0 takes a free one
+	ListenAddr    string // host:port; port 0 selects a free one
 	MemoryAddr    string // host:port by which components reach divvy without a network
 	PathPrefix    string // of the UI and of /api/v0/web
 	Pprof         bool   // serve /debug/pprof
-	BundleRefused bool   // /-/support answers 403
+	BundleRefused bool   // /-/support responds with 403
 
 	AnyProbeTarget bool // anonymous clients may choose where blackbox and snmp send credentials
 }
 
-// DefaultConfig returns what divvy run does without flags.
+// DefaultConfig returns the defaults of the flags of divvy run.
 func DefaultConfig() Config {
 	return Config{
 		HTTP: HTTPConfig{
@@ -61,17 +60,17 @@ func (c *Config) Flags(fs *pflag.FlagSet) {
 	c.Cluster.registerFlags(fs)
 	fs.StringVar(&c.StoragePath, "storage.path", c.StoragePath, "`directory` where queues are kept")
 	fs.BoolVar(&c.StorageRequired, "storage.required", c.StorageRequired,
-		"do not start if the storage path cannot be written; a full or read-only disk is no reason")
+		"do not start if the storage path cannot be written; a full or read-only disk only causes a warning")
 	fs.Var((*stabilityFlag)(&c.Stability), "stability.level",
 		"least stable components to allow: experimental, public-preview or generally-available")
 	fs.DurationVar(&c.ShutdownDeadline, "feature.component-shutdown-deadline", c.ShutdownDeadline,
-		"how long components may take to stop; for up to 30s of that time they send what is still queued")
+		"how long components may take to stop; for up to 30s of that time they send queued data")
 	c.compat.registerFlags(fs)
 	acceptWithoutEffect(fs)
 }
 
 func (c *HTTPConfig) registerFlags(fs *pflag.FlagSet) {
-	fs.StringVar(&c.ListenAddr, "server.http.listen-addr", c.ListenAddr, "`host:port` to answer HTTP on")
+	fs.StringVar(&c.ListenAddr, "server.http.listen-addr", c.ListenAddr, "`host:port` to serve HTTP on")
 	fs.StringVar(&c.MemoryAddr, "server.http.memory-addr", c.MemoryAddr,
 		"`host:port` at which components reach this divvy without using the network")
 	fs.StringVar(&c.PathPrefix, "server.http.ui-path-prefix", c.PathPrefix, "`path` under which the UI is served")
@@ -82,8 +81,7 @@ func (c *HTTPConfig) registerFlags(fs *pflag.FlagSet) {
 		"do not serve the support bundle under /-/support")
 }
 
-// Validate returns everything that is wrong with c, or nil. Each error names the
-// flag as it is typed, and says what would be right.
+// Validate returns all errors in c, joined. Each error names the flag and its valid values.
 func (c *Config) Validate() error {
 	errs := []error{c.HTTP.validate(), c.Cluster.Validate(), c.compat.validate()}
 	if c.StoragePath == "" {
@@ -120,7 +118,7 @@ func (s *stabilityFlag) String() string { return component.Stability(*s).String(
 // Type names the kind of value in the help text.
 func (s *stabilityFlag) Type() string { return "level" }
 
-// Set takes the level that text names.
+// Set parses a stability level.
 func (s *stabilityFlag) Set(text string) error {
 	levels := []component.Stability{component.Experimental, component.PublicPreview, component.GenerallyAvailable}
 	for _, level := range levels {

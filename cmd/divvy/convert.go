@@ -28,8 +28,8 @@ func newConvertCommand(con console) *cobra.Command {
 		Long: "Write a configuration of Prometheus, its agent, Promtail or the OpenTelemetry Collector\n" +
 			"in divvy's language to standard output.\n" +
 			"Without a file, or with -, it reads standard input.\n" +
-			"What has no counterpart is listed on standard error, with the line that it is in.\n" +
-			"A configuration that Prometheus or divvy's components would refuse is refused, with every mistake.",
+			"Settings without an equivalent are listed on standard error, with their line numbers.\n" +
+			"If Prometheus or divvy's components would reject the configuration, the command fails and lists all errors.",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 1 {
 				return fmt.Errorf("divvy convert takes one FILE, got %d; see divvy convert --help", len(args))
@@ -41,7 +41,7 @@ func newConvertCommand(con console) *cobra.Command {
 				return err
 			}
 			if !cmd.Flags().Changed("source-format") {
-				format = "" // the file tells
+				format = "" // detect it from the file
 			}
 			return convertFile(sourceFile{format: format, name: append(args, "-")[0], bypass: bypass}, output, report, con)
 		},
@@ -49,18 +49,18 @@ func newConvertCommand(con console) *cobra.Command {
 	cmd.Flags().StringVarP(&format, "source-format", "f", "prometheus", "format of the file: prometheus, promtail or otelcol; without the flag it is detected")
 	cmd.Flags().StringVarP(&output, "output", "o", "", "write the result into this file")
 	cmd.Flags().StringVarP(&report, "report", "r", "", "also write the list of differences into this file")
-	cmd.Flags().BoolVarP(&bypass, "bypass-errors", "b", false, "convert a configuration with mistakes, too, without the rules and blocks that they are in")
+	cmd.Flags().BoolVarP(&bypass, "bypass-errors", "b", false, "convert despite errors, omitting the invalid rules and blocks")
 	return cmd
 }
 
-// converters read what the language of divvy is not, by the name of the format.
+// converters maps the name of each supported format to its converter.
 var converters = map[string]func(convert.Source, []component.Kind) (convert.Result, error){
 	"otelcol":    convert.Collector,
 	"prometheus": convert.Prometheus,
 	"promtail":   convert.Promtail,
 }
 
-// checkFormat refuses what cannot be converted.
+// checkFormat rejects formats that have no converter.
 func checkFormat(format string) error {
 	if converters[format] == nil {
 		return fmt.Errorf("divvy converts configurations in the formats prometheus, promtail and otelcol, not %q: use alloy convert for others", format)
@@ -68,17 +68,18 @@ func checkFormat(format string) error {
 	return nil
 }
 
-// A sourceFile is a file that is to be converted.
+// A sourceFile is a file to convert.
 type sourceFile struct {
 	format, name string
-	bypass       bool // go on in spite of mistakes
+	bypass       bool // continue despite errors
 }
 
-// A convertedConfig configuration has been converted. The nil one is divvy's own.
+// A convertedConfig is the result of a conversion. It is nil for a configuration in divvy's own
+// format.
 type convertedConfig struct {
 	convert.Result
 	name  string
-	texts map[string][]byte // the file as it was, and those that it names, by their names
+	texts map[string][]byte // the original file and the files that it includes, by name
 }
 
 // convertFile converts a file ("-" for con.in) into the file output, or onto con.out.
@@ -117,7 +118,7 @@ func convertFile(from sourceFile, output, report string, con console) error {
 	if info, err := os.Stat(output); err == nil && info.Mode().IsRegular() && info.Size() > 0 {
 		fmt.Fprintf(con.err, "Replacing the existing file %s.\n", output)
 	}
-	return os.WriteFile(output, f.Text, 0o600) // it may have passwords
+	return os.WriteFile(output, f.Text, 0o600) // it may contain passwords
 }
 
 func isSameFile(a, b string) bool {
@@ -129,14 +130,15 @@ func isSameFile(a, b string) bool {
 	return err1 == nil && err2 == nil && first.Mode().IsRegular() && os.SameFile(first, second)
 }
 
-// writeNotes writes what the converted configuration lacks.
+// writeNotes lists the differences between the original and the converted configuration.
 func (f *convertedConfig) writeNotes(w io.Writer) {
 	for _, n := range f.Notes {
 		fmt.Fprintf(w, "%s, %s\n", f.name, n)
 	}
 }
 
-// convert converts a file as editors save it. Mistakes in it are an error.
+// convert decodes and converts the content of the file. An invalid configuration is an error,
+// unless s.bypass allows omitting the invalid parts.
 func (s sourceFile) convert(encoded []byte) (*convertedConfig, error) {
 	plain, err := text.Decode(encoded)
 	if err != nil {
@@ -144,12 +146,12 @@ func (s sourceFile) convert(encoded []byte) (*convertedConfig, error) {
 	}
 	dir, err := os.Getwd()
 	if err != nil {
-		return nil, fmt.Errorf("find what relative paths in %s start from: %w", s.name, err)
+		return nil, fmt.Errorf("find the base directory for relative paths in %s: %w", s.name, err)
 	}
 	f := &convertedConfig{name: s.name, texts: map[string][]byte{s.name: plain}}
 	from := convert.Source{Text: plain, Name: s.name, Dir: dir, Files: f.readGlob}
 	var original diag.Diagnostics
-	for tries := 0; ; tries++ { // what is left out may leave a rest that is wrong
+	for tries := 0; ; tries++ { // omitting one part can invalidate another
 		f.Result, err = converters[s.format](from, components.All())
 		diags := extractDiagnostics(err)
 		switch {
@@ -171,8 +173,8 @@ func (s sourceFile) convert(encoded []byte) (*convertedConfig, error) {
 	}
 }
 
-// findErrors returns those for which the program that the configuration is for refuses it, or
-// else those that divvy's components find.
+// findErrors returns the errors for which the original program would reject the configuration or,
+// if there are none, the errors that divvy's components find.
 func (f *convertedConfig) findErrors() diag.Diagnostics {
 	if len(f.Mistakes) > 0 {
 		return f.Mistakes
@@ -182,7 +184,7 @@ func (f *convertedConfig) findErrors() diag.Diagnostics {
 	return f.Locate(extractDiagnostics(err))
 }
 
-// readGlob returns the files that match a pattern, and keeps their texts.
+// readGlob reads the files that match a pattern, and records their content in texts.
 func (f *convertedConfig) readGlob(pattern string) (all []convert.File) {
 	names, err := filepath.Glob(pattern)
 	if err != nil {
@@ -202,7 +204,8 @@ func (f *convertedConfig) readGlob(pattern string) (all []convert.File) {
 	return all
 }
 
-// readConfig returns the configuration at path and, if it was converted, from what.
+// readConfig returns the files of the configuration at path, and the conversion result if it is in
+// another format.
 func (c *Config) readConfig(path string) (map[string][]byte, *convertedConfig, error) {
 	if c.compat.needsConversion() {
 		return sourceFile{format: c.compat.format, name: path, bypass: c.compat.bypass}.readAndConvert()
@@ -211,7 +214,6 @@ func (c *Config) readConfig(path string) (map[string][]byte, *convertedConfig, e
 	return sources, nil, err
 }
 
-// readAndConvert converts the file.
 func (s sourceFile) readAndConvert() (map[string][]byte, *convertedConfig, error) {
 	if stat, err := statSource(s.name); err != nil {
 		return nil, nil, err
@@ -229,8 +231,7 @@ func (s sourceFile) readAndConvert() (map[string][]byte, *convertedConfig, error
 	return map[string][]byte{s.name: f.Text}, f, nil
 }
 
-// mapErrorPositions returns err, about the converted text, with the places in the file that its author
-// knows.
+// mapErrorPositions translates the positions in err from the converted text to the original file.
 func (f *convertedConfig) mapErrorPositions(err error) error {
 	ds := extractDiagnostics(err)
 	if f == nil || ds == nil {

@@ -15,19 +15,19 @@ func newDemoCommand(con console) *cobra.Command {
 	cfg := demo.Config{Nodes: 3, Targets: 60, Series: 200, Interval: 2 * time.Second}
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "Watch a cluster share targets while nodes come, go and are killed",
-		Long: "Start targets, a receiver and a cluster of divvy nodes on this machine, and show what happens.\n" +
-			"Nodes are added, stopped and killed by a key or by a script. Every scrape and every line of a log\n" +
-			"carries a number, and every target knows when it is due, so the demo sees if one is lost, missed\n" +
-			"or made twice.\n" +
-			"It needs nothing else and leaves nothing behind.",
+		Short: "Watch a cluster share targets while nodes join, leave and are killed",
+		Long: "Start targets, a receiver and a cluster of divvy nodes on this machine, and show their state.\n" +
+			"Nodes are added, stopped and killed by a key or by a script. Every scrape and every log line\n" +
+			"is numbered, and every target checks its schedule, so the demo detects lost, missed\n" +
+			"and duplicate data.\n" +
+			"The demo needs no other software and removes its files on exit.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if err := cfg.Validate(); err != nil {
 				return err
 			}
 			if cfg.Divvy, err = os.Executable(); err != nil {
-				return fmt.Errorf("find the program of the nodes: %w", err)
+				return fmt.Errorf("find the divvy executable: %w", err)
 			}
 			ctx, stop := cancelOnSignal(cmd.Context())
 			defer stop()
@@ -35,7 +35,7 @@ func newDemoCommand(con console) *cobra.Command {
 		},
 	}
 	fs := cmd.Flags()
-	fs.IntVar(&cfg.Nodes, "nodes", cfg.Nodes, "`number` of nodes to begin with")
+	fs.IntVar(&cfg.Nodes, "nodes", cfg.Nodes, "`number` of nodes to start with")
 	fs.IntVar(&cfg.Targets, "targets", cfg.Targets, "`number` of targets")
 	fs.IntVar(&cfg.Series, "series", cfg.Series, "`number` of series of each target")
 	fs.DurationVar(&cfg.Interval, "interval", cfg.Interval, "time between two scrapes of a target")

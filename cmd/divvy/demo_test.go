@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// newDivvyCmd returns divvy with args as a process that ends with the test.
+// newDivvyCmd returns a command that runs divvy with args and is killed when the test ends.
 func newDivvyCmd(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), os.Args[0], args...)
@@ -19,8 +19,8 @@ func newDivvyCmd(t *testing.T, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// What was scraped while the receiver was down arrives when it is back, at the
-// latest when the demo ends.
+// Samples scraped while the receiver was down arrive when it is back, at the latest when the demo
+// ends.
 func TestDemoReceiverDownLosesNothing(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
@@ -40,7 +40,7 @@ func TestDemoReceiverDownLosesNothing(t *testing.T) {
 	}
 }
 
-// A demo whose node fails says which one and why, and ends.
+// If a node fails, the demo names it and the cause, and exits.
 func TestDemoReportsNodeFailure(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes")
@@ -64,14 +64,14 @@ func TestDemoReportsNodeFailure(t *testing.T) {
 	}
 }
 
-// redirectDemo makes cmd write its files below dir, and what it says to out.
+// redirectDemo makes cmd write its files below dir and its output to out.
 func redirectDemo(dir string, out *safeBuffer, cmd *exec.Cmd) *exec.Cmd {
 	cmd.Env = append(cmd.Env, "TMPDIR="+dir)
 	cmd.Stdout, cmd.Stderr = out, out
 	return cmd
 }
 
-// However a demo ends, its nodes end with it, and nothing is left behind.
+// However a demo exits, its nodes stop. A graceful exit also removes its files.
 func TestDemoExitStopsNodes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes")
@@ -101,7 +101,7 @@ func TestDemoExitStopsNodes(t *testing.T) {
 	f(syscall.SIGKILL, false)
 }
 
-// findNodePIDs returns the processes that store something below dir.
+// findNodePIDs returns the IDs of the processes whose storage path is below dir.
 func findNodePIDs(t *testing.T, dir string) (ids []string) {
 	t.Helper()
 	entries, err := os.ReadDir("/proc")

@@ -15,10 +15,9 @@ import (
 	"github.com/divvy-collector/divvy/web"
 )
 
-// renderErrors returns what is wrong with a configuration for people: every mistake
-// with the line that it is about, in which secrets are stars: logs and journals keep
-// the text. It ends in a newline. sources are the files, for errors that do not carry
-// them.
+// renderErrors formats each configuration error with its source line. Secrets are masked, because
+// the text ends up in logs and journals. The result ends in a newline. sources is used for errors
+// that do not carry their files.
 func renderErrors(sources map[string][]byte, err error) string {
 	var out strings.Builder
 	var problems *pipeline.Problems
@@ -37,8 +36,8 @@ func renderErrors(sources map[string][]byte, err error) string {
 	return strings.TrimSuffix(out.String(), "\n") + "\n"
 }
 
-// redactSources returns configuration files with stars for the secrets. Of a file that does
-// not parse only those are known that are in a URL, or in a line with a name such as password.
+// redactSources replaces the secrets in configuration files with asterisks. In a file that does not
+// parse, it finds only secrets in URLs and the values of names such as password.
 func redactSources(sources map[string][]byte) map[string][]byte {
 	redacted := web.Veil(secretTypes(), sources)
 	for name, text := range sources {
@@ -62,8 +61,8 @@ func redactSources(sources map[string][]byte) map[string][]byte {
 // assignment matches a name and the text after its equals sign or colon, which may lack its last quote.
 var assignment = regexp.MustCompile(`([\w-]+)"?[ \t]*[=:]+[ \t]*\[?["']((?:[^"\\\n]|\\.)*)`)
 
-// reportErrors shows what is wrong with the configuration at path, and how
-// much it is.
+// reportErrors prints the errors of the configuration at path, and their number. An error without
+// diagnostics is returned unchanged.
 func reportErrors(con console, path string, sources map[string][]byte, err error) error {
 	if len(extractDiagnostics(err)) == 0 {
 		return err
@@ -72,7 +71,7 @@ func reportErrors(con console, path string, sources map[string][]byte, err error
 	return errReported
 }
 
-// extractDiagnostics returns the mistakes that err consists of, if it does.
+// extractDiagnostics returns the diagnostics in err, or nil.
 func extractDiagnostics(err error) diag.Diagnostics {
 	var all diag.Diagnostics
 	if errors.As(err, &all) {
@@ -85,15 +84,15 @@ func extractDiagnostics(err error) diag.Diagnostics {
 	return nil
 }
 
-// formatErrorCount returns "1 mistake" or "3 mistakes" of what err reports.
+// formatErrorCount returns the number of errors in err, such as "1 error" or "3 errors".
 func formatErrorCount(err error) string {
 	if n := len(extractDiagnostics(err)); n > 1 {
-		return fmt.Sprintf("%d mistakes", n)
+		return fmt.Sprintf("%d errors", n)
 	}
-	return "1 mistake"
+	return "1 error"
 }
 
-// formatOneLine returns what is wrong for a log: every mistake with its place.
+// formatOneLine joins all errors, with their positions, into one line for the log.
 func formatOneLine(err error) string {
 	diags := extractDiagnostics(err)
 	if len(diags) == 0 {

@@ -38,13 +38,13 @@ func newFormatCommand(con console) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVarP(&write, "write", "w", false, "write the result into the file")
-	cmd.Flags().BoolVarP(&test, "test", "t", false, "write nothing; fail if the file is not in its canonical form")
+	cmd.Flags().BoolVarP(&test, "test", "t", false, "only check; fail if the file is not in its canonical form")
 	return cmd
 }
 
-// formatFile formats the file called name ("-" for con.in) onto con.out, or into
-// the file, or only compares. A file that is in its canonical form already is not
-// written, so its time of change stays.
+// formatFile formats the named file ("-" for con.in). It prints the result, writes it to the file,
+// or only compares. A file that is already in canonical form is not written, so it keeps its
+// modification time.
 func formatFile(name string, write, test bool, con console) error {
 	if name == "-" && write {
 		return errors.New("-w cannot write into standard input; leave it out, or name a file")
@@ -93,12 +93,10 @@ func readFormatInput(name string, stdin io.Reader) ([]byte, error) {
 	return os.ReadFile(name)
 }
 
-// format returns text in its canonical form. Formatting that again changes
-// nothing: what the library makes of a text may be formatted in another way, such
-// as a list that was on two lines and is now on one, so its result is formatted
-// until it stays as it is.
+// format returns text in its canonical form, and is idempotent. The library's printer is not, for
+// example after it has joined a two-line list, so it is applied until the text no longer changes.
 func format(name string, text []byte) ([]byte, error) {
-	const maxPasses = 10 // two are enough, as far as anyone has seen
+	const maxPasses = 10 // no known input needs more than two
 	for range maxPasses {
 		next, err := formatOnce(name, text)
 		if err != nil || bytes.Equal(next, text) {
@@ -109,7 +107,7 @@ func format(name string, text []byte) ([]byte, error) {
 	return text, nil
 }
 
-// formatOnce returns what the library makes of text.
+// formatOnce applies the library's printer to text.
 func formatOnce(name string, text []byte) ([]byte, error) {
 	file, ds := graph.ParseFile(name, text)
 	if len(ds) > 0 {

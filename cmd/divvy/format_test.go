@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// What is formatted stays as it is when it is formatted again, whatever it was.
+// Formatting is idempotent for any input.
 func FuzzFormat(f *testing.F) {
 	for _, text := range []string{
 		"a \"b\" {\n\tx = [\n\t]\n\tlonger_name = 1\n}\n",

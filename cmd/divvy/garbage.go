@@ -7,38 +7,37 @@ import (
 	"time"
 )
 
-// How much garbage may pile up before it is collected, as a part of what lives, in
-// percent. With scrapes what lives is small and has few pointers, so collecting is cheap:
-// 20 instead of Go's 100 costs 5 % of the processor time under load and saves a third of
-// the memory. Where requests of OpenTelemetry are decoded, it would be half of the time.
+// GC percentages, as in GOGC. With scrapes, the live heap is small and has few pointers, so
+// collection is cheap: 20 instead of Go's 100 costs 5 % of the CPU time under load and saves a
+// third of the memory. When decoding OpenTelemetry requests, it would cost half of the CPU time.
 const (
 	lowMemoryPercent = 20
 	lowCPUPercent    = 100
 
 	// A large heap of a quiet process consists of labels of targets, which are cheap to mark.
 	idlePercent = 6
-	quietCores  = 0.1 // processors
+	quietCores  = 0.1
 	largeHeap   = 128 << 20
 
-	// Messages between nodes make garbage, and with a small heap most of their cost would be its
-	// collection. So each peer raises the garbage that may pile up.
+	// Messages between nodes create garbage, and with a small heap its collection would be most of
+	// their cost. So each peer raises the garbage allowance.
 	garbagePerPeer = 512 << 10
 	maxPeerGarbage = 24 << 20
 	maxPeerPercent = 300
 )
 
 const (
-	allocCheckInterval = 2 * time.Second  // the rate of allocations
-	cpuCheckInterval   = 10 * time.Second // the CPU time
+	allocCheckInterval = 2 * time.Second
+	cpuCheckInterval   = 10 * time.Second
 	releaseInterval    = time.Minute
 	startPeriod        = 20 * time.Second // bursts in this period do not count as regular
-	highGCShare        = 0.25             // of the time, for collecting with lowMemoryPercent: too much
-	lowGCShare         = 0.04             // with lowCPUPercent: lowMemoryPercent will do
-	minBusyCores       = 0.05             // processors: with less, memory counts
+	highGCShare        = 0.25             // GC share of the CPU time above which lowCPUPercent applies
+	lowGCShare         = 0.04             // GC share below which lowMemoryPercent applies
+	minBusyCores       = 0.05             // below this load, memory matters more than CPU
 )
 
-// nextPercent returns how much garbage may pile up after a time in which the program kept
-// so many processors busy, and the collector took a share of that.
+// nextPercent returns the GC percentage after a period in which the process used busy cores and
+// spent the given share of that time on GC.
 func nextPercent(current int, busy, share float64) int {
 	switch {
 	case busy < minBusyCores, share < lowGCShare:
@@ -49,7 +48,7 @@ func nextPercent(current int, busy, share float64) int {
 	return current
 }
 
-// limitPercent lowers the result of nextPercent for a quiet process with so many live bytes.
+// limitPercent lowers the result of nextPercent for a quiet process with a large live heap.
 func limitPercent(percent int, busy float64, live uint64) int {
 	if busy < quietCores && live >= largeHeap {
 		return idlePercent
@@ -59,27 +58,27 @@ func limitPercent(percent int, busy float64, live uint64) int {
 
 // addExcess returns the allocated bytes beyond the rate at which idlePercent means one collection
 // in ten seconds. excess is the result of the previous check. It is carried for up to a minute, so
-// the pauses between regular bursts do not count as rest.
+// the pauses between regular bursts do not count as idle.
 func addExcess(excess, allocated, live uint64) uint64 {
 	allowed := live * idlePercent / 100 / uint64(10*time.Second/allocCheckInterval)
 	return min(max(excess+allocated, allowed)-allowed, allowed*uint64(time.Minute/allocCheckInterval))
 }
 
-// raisePercent raises the result of limitPercent for a node with so many peers and live bytes.
+// raisePercent raises the result of limitPercent according to the number of peers and live bytes.
 func raisePercent(percent, peers int, live uint64) int {
 	garbage := uint64(min(peers*garbagePerPeer, maxPeerGarbage))
 	return max(percent, int(min(100*garbage/max(live, 1), maxPeerPercent)))
 }
 
-// setInitialGCPercent sets lowMemoryPercent unless GOGC says otherwise.
+// setInitialGCPercent applies lowMemoryPercent unless GOGC is set.
 func setInitialGCPercent(env func(string) string) {
 	if env("GOGC") == "" {
 		debug.SetGCPercent(lowMemoryPercent)
 	}
 }
 
-// tuneGC has the collector follow nextPercent until ctx is done, unless GOGC is set.
-// watchPeers returns the number of peers, and a channel that is closed when that may have changed.
+// tuneGC adjusts the GC percentage until ctx is done, unless GOGC is set. watchPeers returns the
+// number of peers, and a channel that is closed when that may have changed.
 func tuneGC(ctx context.Context, env func(string) string, watchPeers func() (int, <-chan struct{})) {
 	if env("GOGC") != "" {
 		return
@@ -106,17 +105,17 @@ func tuneGC(ctx context.Context, env func(string) string, watchPeers func() (int
 	}
 }
 
-// A gcTuner has the readings and decisions of tuneGC.
+// A gcTuner holds the readings and decisions of tuneGC.
 type gcTuner struct {
 	started, cpuChecked, released time.Time
-	userSeconds, gcSeconds        float64 // of readCPUSeconds, when it was weighed
-	busy                          float64 // processors until then
+	userSeconds, gcSeconds        float64 // from readCPUSeconds, at cpuChecked
+	busy                          float64 // cores used in the period before cpuChecked
 	allocated                     uint64  // until the last check
 	excess                        uint64  // see addExcess
 	kept                          uint64  // live bytes after the last release
-	hadBurst                      bool    // own was above idlePercent since the last release
+	hadBurst                      bool    // byHeap was above idlePercent since the last release
 
-	byTime, byHeap, applied int // the percent by CPU time, also by the heap, and also by the peers
+	byTime, byHeap, applied int // the percentage chosen by CPU time, then adjusted for the heap, then for the peers
 }
 
 func (t *gcTuner) choosePercent(now time.Time) {
@@ -155,9 +154,8 @@ func (t *gcTuner) releaseMemory(now time.Time) {
 	}
 }
 
-// readCPUSeconds returns the seconds that the program has worked, and those that went into
-// collecting garbage, also on processors that had nothing else to do: where divvy has one
-// processor, most of it is done there.
+// readCPUSeconds returns the CPU time of user code and of the garbage collector. The latter
+// includes idle-time GC, which does most of the work if divvy has one processor.
 func readCPUSeconds() (user, gc float64) {
 	s := []metrics.Sample{{Name: "/cpu/classes/user:cpu-seconds"}, {Name: "/cpu/classes/gc/total:cpu-seconds"}}
 	metrics.Read(s)

@@ -2,7 +2,7 @@ package main
 
 import "testing"
 
-// Memory is saved unless that costs much, and the choice does not change back and forth.
+// The tuner saves memory unless that costs too much CPU, and does not oscillate.
 func TestGCPercentRisesWhenGCIsExpensive(t *testing.T) {
 	f := func(current int, busy, share float64, want int) {
 		t.Helper()
@@ -11,8 +11,8 @@ func TestGCPercentRisesWhenGCIsExpensive(t *testing.T) {
 		}
 	}
 	f(20, 0.4, 0.06, 20)   // scrapes
-	f(20, 0.4, 0.5, 100)   // requests of OpenTelemetry
-	f(100, 0.2, 0.15, 100) // the same then
+	f(20, 0.4, 0.5, 100)   // OpenTelemetry requests
+	f(100, 0.2, 0.15, 100) // the same load after the change
 	f(100, 0.4, 0.013, 20)
 	f(100, 0.01, 0.5, 20)
 	f(20, 0, 0, 20)
@@ -59,7 +59,7 @@ func TestPausesBetweenBurstsDoNotCountAsIdle(t *testing.T) {
 			}
 		}
 		if idleChecks != wantIdleChecks {
-			t.Errorf("%d bytes in %d checks: %d at rest, want %d", burst, everyChecks, idleChecks, wantIdleChecks)
+			t.Errorf("%d bytes in %d checks: %d idle, want %d", burst, everyChecks, idleChecks, wantIdleChecks)
 		}
 	}
 	f(200e3, 1, 100)

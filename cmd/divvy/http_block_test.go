@@ -95,8 +95,8 @@ func (a *testCA) newClient(certs ...tls.Certificate) *http.Client {
 	return &http.Client{Transport: transport}
 }
 
-// A reload turns TLS on for new connections without closing the listener, and
-// off again; what cannot be used fails the reload and changes nothing.
+// A reload turns TLS on and off for new connections without closing the listener. An invalid
+// certificate fails the reload, and the previous one stays in use.
 func TestTLSIsReloaded(t *testing.T) {
 	c := startCollector(t, "")
 	a := newTestCA(t)
@@ -119,7 +119,7 @@ func TestTLSIsReloaded(t *testing.T) {
 	}
 	if res, err := c.client.Get("http://" + c.Addr() + "/-/ready"); err == nil {
 		if res.Body.Close(); res.StatusCode == 200 {
-			t.Error("plain HTTP is answered still")
+			t.Error("plain HTTP is still served")
 		}
 	}
 
@@ -148,7 +148,7 @@ func TestTLSIsReloaded(t *testing.T) {
 		t.Errorf("status %d: %s", status, body)
 	}
 	if status, _ := get(t, secure, url+"/-/ready"); status != 200 {
-		t.Errorf("the certificate before is not served any more: %d", status)
+		t.Errorf("the previous certificate is no longer served: %d", status)
 	}
 
 	c.writeConfig("")
@@ -160,7 +160,7 @@ func TestTLSIsReloaded(t *testing.T) {
 	}
 }
 
-// Who has no certificate of the authority is not let in.
+// A client without a certificate from the CA is rejected.
 func TestClientCertificatesAreRequired(t *testing.T) {
 	dir := t.TempDir()
 	a := newTestCA(t)
@@ -177,7 +177,7 @@ func TestClientCertificatesAreRequired(t *testing.T) {
 `, cert, key, a.pem))
 	if res, err := a.newClient().Get("https://" + c.Addr() + "/-/ready"); err == nil {
 		res.Body.Close()
-		t.Error("let in without a certificate")
+		t.Error("accepted without a certificate")
 	}
 	pair, err := tls.LoadX509KeyPair(a.issueCert(dir, "client"))
 	if err != nil {
@@ -188,7 +188,7 @@ func TestClientCertificatesAreRequired(t *testing.T) {
 	}
 }
 
-// Plain HTTP/2 is spoken to who knows beforehand.
+// Unencrypted HTTP/2 works with prior knowledge.
 func TestUnencryptedHTTP2(t *testing.T) {
 	c := startCollector(t, "")
 	protocols := new(http.Protocols)
@@ -205,7 +205,7 @@ func TestUnencryptedHTTP2(t *testing.T) {
 	}
 }
 
-// The filter says which paths ask for the password; a reload changes it.
+// The filter selects the paths that require the password; a reload changes it.
 func TestBasicAuthAndFilter(t *testing.T) {
 	c := startCollector(t, "")
 	transport := &http.Transport{}

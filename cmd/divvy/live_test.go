@@ -7,8 +7,7 @@ import (
 	"testing"
 )
 
-// Live data follow the block livedebugging: a reload without it ends streams, and
-// begins none.
+// A reload that removes the livedebugging block closes open streams and rejects new ones.
 func TestReloadDisablesLiveDebugging(t *testing.T) {
 	if testing.Short() {
 		t.Skip("streams are written once a second")

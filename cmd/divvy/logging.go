@@ -16,21 +16,20 @@ import (
 	"github.com/divvy-collector/divvy/telemetry/status"
 )
 
-// LoggingArguments are those of the logging block. It says how much is logged
-// and how; a reload changes it while divvy runs.
+// LoggingArguments are the arguments of the logging block. A reload can change them.
 type LoggingArguments struct {
 	Level       string          `alloy:"level,attr,optional"`       // error, warn, info or debug
 	Format      string          `alloy:"format,attr,optional"`      // logfmt or json
 	Destination string          `alloy:"destination,attr,optional"` // stderr is the only one
-	WriteTo     []loki.Receiver `alloy:"write_to,attr,optional"`    // they get the log, too: see logForwarder
+	WriteTo     []loki.Receiver `alloy:"write_to,attr,optional"`    // also receive the log; see logForwarder
 }
 
-// SetToDefault resets a to what an empty block means.
+// SetToDefault sets the documented defaults.
 func (a *LoggingArguments) SetToDefault() {
 	*a = LoggingArguments{Level: "info", Format: "logfmt", Destination: "stderr"}
 }
 
-// Validate returns everything that is wrong with a, or nil.
+// Validate returns all errors in a, joined.
 func (a *LoggingArguments) Validate() error {
 	var errs []error
 	if _, err := parseLevel(a.Level); err != nil {
@@ -45,7 +44,7 @@ func (a *LoggingArguments) Validate() error {
 	return errors.Join(errs...)
 }
 
-// parseLevel returns the level that the logging block calls name.
+// parseLevel parses the level argument of the logging block.
 func parseLevel(name string) (slog.Level, error) {
 	switch name {
 	case "error":
@@ -63,20 +62,19 @@ func parseLevel(name string) (slog.Level, error) {
 // maxPending bounds the records that wait for the first logging block.
 const maxPending = 1000
 
-// A logOutput is where every logger of one Collector ends. Until it is settled
-// it keeps records back, so that the first line already has the format that the
-// configuration asks for: who reads logs as JSON cannot read one line of logfmt.
-// Any number of goroutines may use it.
+// A logOutput is the destination of all loggers of one Collector. It buffers records until the
+// logging block is applied, so that even the first line has the configured format: a JSON consumer
+// cannot parse a logfmt line. It is safe for concurrent use.
 //
-//	loggers ─► logHandler ─┬─ not settled ─► pending
-//	                       ├─ level, format ─► w, own
+//	loggers ─► logHandler ─┬─ buffering ─► pending
+//	                       ├─ level, format ─► w, forwarder
 //	                       └─ tee, every level ─► support bundle
 type logOutput struct {
 	level      slog.LevelVar
 	json       atomic.Bool
 	unbuffered atomic.Bool
-	tee        atomic.Pointer[io.Writer] // gets every record, debug too, while a support bundle is made
-	forwarder  *logForwarder             // gets what w gets
+	tee        atomic.Pointer[io.Writer] // receives records of all levels while a support bundle is created
+	forwarder  *logForwarder             // receives the same lines as w
 	secrets    *redact.Set               // are masked in every line
 
 	mu      sync.Mutex // guards w and pending
@@ -89,7 +87,7 @@ func newLogOutput(w io.Writer) *logOutput {
 	return &logOutput{w: w, forwarder: newLogForwarder(), secrets: redact.NewSet()}
 }
 
-// Logger returns the root of all loggers that end in o.
+// Logger returns a root logger that writes to o.
 func (o *logOutput) Logger() *slog.Logger {
 	opts := &slog.HandlerOptions{Level: slog.LevelDebug, ReplaceAttr: formatAttr}
 	to := func(w io.Writer) formatHandlers {
@@ -110,7 +108,7 @@ func (m maskingWriter) Write(line []byte) (int, error) {
 	return len(line), err
 }
 
-// Apply makes args, which are valid, the settings from now on, and settles o.
+// Apply applies args, which must be valid, and stops buffering.
 func (o *logOutput) Apply(args LoggingArguments) error {
 	level, err := parseLevel(args.Level)
 	if err != nil {
@@ -123,7 +121,7 @@ func (o *logOutput) Apply(args LoggingArguments) error {
 	return nil
 }
 
-// stopBuffering writes what was kept back; from now on records are written at once.
+// stopBuffering writes the buffered records. Later records are written immediately.
 func (o *logOutput) stopBuffering() {
 	o.mu.Lock()
 	pending := o.pending
@@ -135,8 +133,8 @@ func (o *logOutput) stopBuffering() {
 	}
 }
 
-// flushWarnings settles o for a Collector that has loaded nothing and will end: of what
-// was kept back, it writes warnings and errors.
+// flushWarnings stops buffering after the first load has failed. It writes only the buffered
+// warnings and errors.
 func (o *logOutput) flushWarnings() {
 	if !o.unbuffered.Load() {
 		o.level.Set(slog.LevelWarn)
@@ -144,7 +142,7 @@ func (o *logOutput) flushWarnings() {
 	}
 }
 
-// bufferRecord holds write back until o is settled. It returns false if o is settled.
+// bufferRecord defers write until stopBuffering. It returns false if buffering has already stopped.
 func (o *logOutput) bufferRecord(write func()) bool {
 	if o.unbuffered.Load() {
 		return false
@@ -160,7 +158,7 @@ func (o *logOutput) bufferRecord(write func()) bool {
 	return true
 }
 
-// Write writes one line. It is what the slog handlers of o write to.
+// Write writes one line. The slog handlers of o call it.
 func (o *logOutput) Write(line []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -184,13 +182,12 @@ func (t teeWriter) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// A logHandler renders records in the format that its output is set to at that
-// moment. It carries the same attributes in all formats: a logger that was made
-// before a reload follows it.
+// A logHandler renders records in the current format of its output. It keeps its attributes for
+// every format, so that a reload also affects existing loggers.
 type logHandler struct {
 	out        *logOutput
 	plain      formatHandlers // write to out
-	forwarding formatHandlers // … and to out.own
+	forwarding formatHandlers // write to out and out.forwarder
 	tee        slog.Handler
 }
 
@@ -199,7 +196,7 @@ func (h *logHandler) Enabled(_ context.Context, level slog.Level) bool {
 	return level >= h.out.level.Level() || !h.out.unbuffered.Load() || h.out.tee.Load() != nil
 }
 
-// Handle writes r, or keeps it until the output is settled.
+// Handle writes or buffers r.
 func (h *logHandler) Handle(ctx context.Context, r slog.Record) error {
 	if h.out.tee.Load() != nil {
 		if err := h.tee.Handle(ctx, r); err != nil {
@@ -236,13 +233,12 @@ func (h *logHandler) WithGroup(name string) slog.Handler {
 	return h.mapHandlers(func(h slog.Handler) slog.Handler { return h.WithGroup(name) })
 }
 
-// mapHandlers returns h with what f makes of its handlers.
+// mapHandlers returns a copy of h with f applied to each of its handlers.
 func (h *logHandler) mapHandlers(f func(slog.Handler) slog.Handler) *logHandler {
 	return &logHandler{h.out, h.plain.mapHandlers(f), h.forwarding.mapHandlers(f), f(h.tee)}
 }
 
-// formatAttr spells the attributes that every record has as operators expect
-// them: ts in UTC, and levels in lower case.
+// formatAttr writes the time as ts in UTC, the level in lower case, and durations as text.
 func formatAttr(groups []string, a slog.Attr) slog.Attr {
 	if len(groups) > 0 {
 		return a

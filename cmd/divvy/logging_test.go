@@ -9,8 +9,8 @@ import (
 	"github.com/grafana/alloy/syntax"
 )
 
-// Nothing is written before the output is settled; then everything that the
-// level admits, in order and in the format that was asked for.
+// Records are buffered until Apply. Then they are filtered by level and written in order, in the
+// configured format.
 func TestLogWaitsForItsSettings(t *testing.T) {
 	f := func(args LoggingArguments, want ...string) {
 		t.Helper()
@@ -43,7 +43,7 @@ func TestLogWaitsForItsSettings(t *testing.T) {
 		`"level":"warn","msg":"two","component":"c"}`, `"level":"error","msg":"three","component":"c"}`)
 }
 
-// While a support bundle is made it sees everything; the log stays as it is.
+// A support bundle receives records of all levels, without affecting the log.
 func TestTeeSeesEveryLevel(t *testing.T) {
 	var buf, tee bytes.Buffer
 	out := newLogOutput(&buf)
@@ -63,7 +63,7 @@ func TestTeeSeesEveryLevel(t *testing.T) {
 	}
 }
 
-// Each mistake in a logging block is named, with what would be right.
+// Each error in a logging block names the valid values.
 func TestLoggingArgumentsValidation(t *testing.T) {
 	f := func(text, want string) {
 		t.Helper()

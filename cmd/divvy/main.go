@@ -16,15 +16,14 @@ func main() {
 	os.Exit(execute(os.Args[1:], console{in: os.Stdin, out: os.Stdout, err: os.Stderr}))
 }
 
-// A console is where a command reads and writes.
+// A console holds the standard streams of a command.
 type console struct {
 	in       io.Reader
 	out, err io.Writer
 }
 
-// execute runs one command line and returns the exit code: 0, or 1 when the
-// command did not do what it was asked to, unless the command tells more cases
-// apart. The reason is then on con.err.
+// execute runs one command line and returns the exit code: 0 on success and 1 on failure, unless
+// the command defines further codes. Errors are written to con.err.
 func execute(args []string, con console) int {
 	root := newRoot(con)
 	root.SetArgs(args)
@@ -58,10 +57,10 @@ func flattenErrors(err error) []error {
 	return all
 }
 
-// errReported ends a command whose output has already said what is wrong.
+// errReported is returned by a command that has already printed its errors.
 var errReported = errors.New("already reported")
 
-// newRoot returns the command line of divvy.
+// newRoot returns the root command.
 func newRoot(con console) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "divvy",
@@ -112,7 +111,7 @@ func completeConfig(*cobra.Command, []string, string) ([]string, cobra.ShellComp
 	return []string{"alloy"}, cobra.ShellCompDirectiveFilterFileExt
 }
 
-// requireOnePath accepts exactly one argument, and says which one is meant.
+// requireOnePath accepts exactly one argument, and names it in the error.
 func requireOnePath(cmd *cobra.Command, args []string) error {
 	if len(args) == 1 {
 		return nil

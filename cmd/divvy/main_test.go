@@ -13,8 +13,8 @@ import (
 	"github.com/divvy-collector/divvy/internal/script"
 )
 
-// asDivvy is the environment variable that makes the test's program be divvy: the
-// nodes of a demo are processes.
+// asDivvy is the environment variable that makes the test binary run as divvy. The demo needs it to
+// start its nodes.
 const asDivvy = "DIVVY_TEST_AS_DIVVY"
 
 func TestMain(m *testing.M) {
@@ -24,8 +24,8 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// Each file in testdata/script is a session of someone at a shell, in an empty
-// directory. Besides divvy itself a session knows:
+// Each file in testdata/script is a shell session in an empty directory. Besides divvy, it can use
+// these commands:
 //
 //	file NAME     write the text below into a file
 //	cat NAME      show it
@@ -37,7 +37,7 @@ func TestSessions(t *testing.T) {
 	})
 }
 
-// runScriptCommand runs one command of a session and returns what it shows.
+// runScriptCommand runs one command of a session and returns its output.
 func runScriptCommand(t *testing.T, c script.Command) string {
 	t.Helper()
 	must := func(err error) {
@@ -69,7 +69,7 @@ func runScriptCommand(t *testing.T, c script.Command) string {
 	return ""
 }
 
-// What is formatted stays as it is when it is formatted again.
+// Formatting the examples is idempotent.
 func TestFormatIsStable(t *testing.T) {
 	files, err := filepath.Glob("../../examples/*.alloy")
 	if err != nil || len(files) == 0 {

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// newManCommand returns divvy man, by which packages get their manual pages. It is
-// hidden: people read them with man.
+// newManCommand returns divvy man, which generates the manual pages. It is hidden because only
+// packaging needs it.
 func newManCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:    "man DIR",
@@ -24,7 +24,7 @@ func newManCommand() *cobra.Command {
 	}
 }
 
-// writeManPages writes the pages of cmd and all below it into dir.
+// writeManPages writes the pages of cmd and its subcommands into dir.
 func writeManPages(cmd *cobra.Command, dir string) error {
 	if err := os.WriteFile(filepath.Join(dir, manName(cmd)+".1"), []byte(manPage(cmd)), 0o644); err != nil {
 		return err
@@ -59,7 +59,7 @@ func manPage(cmd *cobra.Command) string {
 	section("SYNOPSIS", `.B `+escapeRoff(cmd.UseLine()))
 	section("DESCRIPTION", escapeRoff(cmd.Long))
 	section("OPTIONS", manOptions(cmd.LocalFlags()))
-	section("OPTIONS OF ALL ITS COMMANDS", manOptions(cmd.InheritedFlags()))
+	section("INHERITED OPTIONS", manOptions(cmd.InheritedFlags()))
 	if cmd.Example != "" {
 		section("EXAMPLES", ".nf\n"+escapeRoff(cmd.Example)+"\n.fi")
 	}
@@ -95,7 +95,7 @@ func manOptions(flags *pflag.FlagSet) string {
 		fmt.Fprintf(&b, "\n%s", escapeRoff(usage))
 		switch f.DefValue {
 		case "", "false", "0", "0s", "[]":
-		case hostName(): // of the machine that makes the page
+		case hostName(): // of the build machine
 			b.WriteString(" (default: the name of the host)")
 		default:
 			fmt.Fprintf(&b, " (default: %s)", escapeRoff(f.DefValue))
@@ -105,7 +105,7 @@ func manOptions(flags *pflag.FlagSet) string {
 	return b.String()
 }
 
-// escapeRoff returns text such that it is shown as it is.
+// escapeRoff escapes text so that roff prints it literally.
 func escapeRoff(text string) string {
 	text = strings.NewReplacer(`\`, `\e`, `-`, `\-`).Replace(text)
 	lines := strings.Split(text, "\n")

@@ -8,8 +8,7 @@ import (
 	"testing"
 )
 
-// Each command has a page that names all its flags, and nothing of the machine
-// that has made it.
+// Each command has a page that lists its flags and does not depend on the build machine.
 func TestEachCommandHasManPage(t *testing.T) {
 	dir := t.TempDir()
 	if code := execute([]string{"man", dir}, console{in: strings.NewReader(""), out: io.Discard, err: io.Discard}); code != 0 {
@@ -33,13 +32,12 @@ func TestEachCommandHasManPage(t *testing.T) {
 	}
 	f("divvy.1", ".TH DIVVY 1", ".BR divvy\\-run (1)")
 	f("divvy-run.1", "Run a configuration", `\fB\-\-storage.path\fR=\fIdirectory\fR`, "(default: data\\-divvy/)", "the name of the host")
-	f("divvy-fleet-status.1", "OPTIONS OF ALL ITS COMMANDS", `\-\-addr`)
+	f("divvy-fleet-status.1", "INHERITED OPTIONS", `\-\-addr`)
 	if strings.Contains(page("divvy-run.1"), hostName()+")") {
 		t.Error("a page names this host")
 	}
 }
 
-// What looks like a macro of the page is text.
 func TestRoffMacrosAreEscaped(t *testing.T) {
 	if got, want := escapeRoff("a-b\n.alloy\n'x\\"), "a\\-b\n\\&.alloy\n\\&'x\\e"; got != want {
 		t.Errorf("got %q; want %q", got, want)

@@ -10,14 +10,14 @@ import (
 	"github.com/divvy-collector/divvy/components"
 )
 
-// formatDocHints returns a line for each kind of component that err finds a mistake in: where its
-// arguments are explained.
+// formatDocHints returns one line for each component type with an error in err. The line refers to
+// the documentation of its arguments.
 func formatDocHints(sources map[string][]byte, err error) string {
 	diags := extractDiagnostics(err)
 	if len(diags) == 0 {
 		return ""
 	}
-	needsHint := map[string]bool{} // kinds without a line so far
+	needsHint := map[string]bool{} // component types without a line so far
 	for _, k := range components.All() {
 		needsHint[k.Name] = true
 	}
@@ -41,7 +41,7 @@ func formatDocHints(sources map[string][]byte, err error) string {
 	return out.String()
 }
 
-// blockAt names the block of body that has a line; "": none has.
+// blockAt returns the name of the block of body that contains line, or "".
 func blockAt(body ast.Body, line int) string {
 	for _, stmt := range body {
 		block, ok := stmt.(*ast.BlockStmt)

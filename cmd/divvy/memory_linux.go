@@ -8,10 +8,9 @@ import (
 	"strings"
 )
 
-// limitMemory sets the soft memory limit to nine tenths of what the container
-// may use, or to the part that AUTOMEMLIMIT names, so that the garbage collector
-// works harder before the kernel kills the process. GOMEMLIMIT takes precedence.
-// It returns the limit set, or 0.
+// limitMemory sets the soft memory limit to 90 % of the container's limit, or to the fraction in
+// AUTOMEMLIMIT, so that the garbage collector works harder before the kernel kills the process.
+// GOMEMLIMIT takes precedence. It returns the limit set, or 0.
 func limitMemory() int64 {
 	share := memoryShare(os.Getenv)
 	limit := int64(share * float64(containerMemory()))
@@ -24,8 +23,8 @@ func limitMemory() int64 {
 // containerMemory returns how many bytes the container may use; 0: there is no limit.
 func containerMemory() int64 { return cgroupLimit(os.ReadFile) }
 
-// memoryShare returns which part of the container's memory the environment
-// allows: 0 sets no limit.
+// memoryShare returns the fraction of the container's memory that the environment allows; 0 means
+// no limit.
 func memoryShare(env func(string) string) float64 {
 	if env("GOMEMLIMIT") != "" {
 		return 0
@@ -44,8 +43,8 @@ func memoryShare(env func(string) string) float64 {
 	}
 }
 
-// cgroupLimit returns the smallest memory limit of this process's cgroup and
-// those above it, or 0 if there is none.
+// cgroupLimit returns the smallest memory limit of this process's cgroup and its ancestors, or 0 if
+// there is none.
 func cgroupLimit(read func(name string) ([]byte, error)) int64 {
 	limit := int64(math.MaxInt64)
 	consider := func(name string) {
@@ -72,7 +71,7 @@ func cgroupLimit(read func(name string) ([]byte, error)) int64 {
 			walkAncestors("/sys/fs/cgroup/memory", part[2], func(dir string) { consider(dir + "/memory.limit_in_bytes") })
 		}
 	}
-	// Version 1 spells "no limit" as a number near the largest one.
+	// Version 1 represents "no limit" as a number close to MaxInt64.
 	if limit > math.MaxInt64/2 {
 		return 0
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// The tightest limit on the way up counts, in either version of cgroups.
+// The smallest limit in the hierarchy applies, in both versions of cgroups.
 func TestCgroupLimitIsMinimumOfAncestors(t *testing.T) {
 	f := func(want int64, files ...string) {
 		t.Helper()

@@ -2,8 +2,8 @@
 
 package main
 
-// limitMemory knows no container limits here.
+// limitMemory returns 0: container limits are detected only on Linux.
 func limitMemory() int64 { return 0 }
 
-// containerMemory knows none either.
+// containerMemory returns 0, which means no limit.
 func containerMemory() int64 { return 0 }

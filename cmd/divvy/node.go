@@ -18,22 +18,22 @@ import (
 )
 
 const (
-	// primeTimeout is how long a node waits for its components before it asks
-	// whether others have more: a discovery that finds nothing anywhere must not
-	// keep the others from their targets.
+	// primeTimeout is how long a node waits for its components before it checks whether they are
+	// primed on any peer. A discovery that finds no targets on any node must not block the other
+	// components.
 	primeTimeout = time.Minute
 
-	// primePollInterval is how often components are asked whether they can do their
-	// share.
+	// primePollInterval is how often components are checked for being primed, that is, ready for
+	// their share of the work.
 	primePollInterval = 250 * time.Millisecond
 
-	// leaveTimeout bounds how long a node waits for the date at which others
-	// take over: a lead, moved once by another one, and something for the way.
+	// leaveTimeout limits the wait for the effective time at which peers take over. It covers one
+	// lead time, one postponement by another, and network delay.
 	leaveTimeout = 15 * time.Second
 )
 
-// openNode makes c a node of its cluster; without --cluster.enabled it does
-// nothing, and c is a cluster of one. Nobody is contacted before Run.
+// openNode creates the cluster node. Without --cluster.enabled it is a no-op, and c is a
+// single-node cluster. No peer is contacted before Run.
 func (c *Collector) openNode() error {
 	cfg := &c.cfg.Cluster
 	if !cfg.Enabled {
@@ -66,7 +66,7 @@ func (c *Collector) openNode() error {
 	}
 	node.Version, node.Dir = currentBuild().Version, filepath.Join(c.cfg.StoragePath, "cluster")
 	node.Log, node.Registry = c.log, c.registry
-	// The node answers nobody before there is a pipeline.
+	// The node receives no messages before the pipeline exists.
 	node.OnMessage = func(component, from string, message []byte) { c.pipeline.ReceiveMessage(component, from, message) }
 	node.Has = c.isPrimed
 	if c.node, err = member.Open(node); err != nil {
@@ -81,8 +81,7 @@ func (c *Collector) openNode() error {
 	return nil
 }
 
-// publishConfigHash tells the cluster, if there is one, which configuration was
-// loaded.
+// publishConfigHash announces the hash of the loaded configuration to the cluster, if there is one.
 func (c *Collector) publishConfigHash(sources map[string][]byte) {
 	if c.node != nil {
 		sum := pipeline.Hash(sources)
@@ -90,7 +89,7 @@ func (c *Collector) publishConfigHash(sources map[string][]byte) {
 	}
 }
 
-// view returns who serves what: the cluster's view, or that of a cluster of one.
+// view returns the View of the cluster, or that of a single node.
 func (c *Collector) view() *cell.Cell[owner.View] {
 	if c.node == nil {
 		return cell.New(owner.Alone(c.cfg.Cluster.Node.Name))
@@ -98,7 +97,7 @@ func (c *Collector) view() *cell.Cell[owner.View] {
 	return c.node.View()
 }
 
-// lease returns how long the view may be acted upon; nil: always.
+// lease returns the lease that limits how long the View is valid; nil means no limit.
 func (c *Collector) lease() *schedule.Lease {
 	if c.node == nil {
 		return nil
@@ -106,7 +105,8 @@ func (c *Collector) lease() *schedule.Lease {
 	return c.node.Lease()
 }
 
-// sendMessageFunc returns how components send notes to other nodes, or nil.
+// sendMessageFunc returns the function that sends a component's message to a peer, or nil without a
+// cluster.
 func (c *Collector) sendMessageFunc() func(node, component string, message []byte) {
 	if c.node == nil {
 		return nil
@@ -114,7 +114,8 @@ func (c *Collector) sendMessageFunc() func(node, component string, message []byt
 	return c.node.SendMessage
 }
 
-// reachesFunc returns how components ask whether their notes may arrive, or nil.
+// reachesFunc returns the function that reports whether a peer is reachable, or nil without a
+// cluster.
 func (c *Collector) reachesFunc() func(node string) bool {
 	if c.node == nil {
 		return nil
@@ -122,7 +123,7 @@ func (c *Collector) reachesFunc() func(node string) bool {
 	return c.node.Reaches
 }
 
-// hostFunc returns how components learn where another node is, or nil.
+// hostFunc returns the function that looks up the host of a peer, or nil without a cluster.
 func (c *Collector) hostFunc() func(node string) string {
 	if c.node == nil {
 		return nil
@@ -130,8 +131,8 @@ func (c *Collector) hostFunc() func(node string) string {
 	return c.node.Host
 }
 
-// joinAndLeave takes part in the cluster, if there is one, from when the components
-// can do their share until ctx is done, and then until others have taken over.
+// joinAndLeave makes the node a participant once its components are primed. When ctx is done, it
+// leaves the cluster and waits for peers to take over. Without a cluster it only waits for ctx.
 func (c *Collector) joinAndLeave(ctx context.Context) {
 	if c.node == nil {
 		<-ctx.Done()
@@ -146,13 +147,13 @@ func (c *Collector) joinAndLeave(ctx context.Context) {
 	leaveCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(leaveTimeout, c.cfg.ShutdownDeadline))
 	defer cancel()
 	if err := c.node.Leave(leaveCtx); err != nil {
-		c.log.Warn("left the cluster before the peers confirmed that they take over; they notice it by themselves", "err", err)
+		c.log.Warn("left the cluster before the peers confirmed that they take over; they will detect the departure", "err", err)
 	}
 }
 
-// awaitReadyToJoin returns when all components can do their share, when those that
-// cannot after some time can nowhere else either, or when ctx is done. Taking
-// part with less than others have would leave targets to nobody.
+// awaitReadyToJoin returns when all components are primed, when the remaining ones are not primed
+// on any peer after primeTimeout, or when ctx is done. Joining with fewer components than the peers
+// would leave targets unscraped.
 func (c *Collector) awaitReadyToJoin(ctx context.Context) {
 	for {
 		missing := awaitPrimed(ctx, c.listUnprimed)
@@ -170,8 +171,8 @@ func (c *Collector) awaitReadyToJoin(ctx context.Context) {
 	}
 }
 
-// awaitPrimed returns when unprimed has nothing to name any more, when ctx is
-// done, or when patience is at its end; then it returns what was named last.
+// awaitPrimed returns nil when unprimed returns no IDs or ctx is done. After primeTimeout it
+// returns the remaining IDs.
 func awaitPrimed(ctx context.Context, unprimed func() []string) []string {
 	ticker := time.NewTicker(primePollInterval)
 	defer ticker.Stop()
@@ -192,7 +193,7 @@ func awaitPrimed(ctx context.Context, unprimed func() []string) []string {
 	}
 }
 
-// watchPeers returns the number of other living nodes, and a channel that is closed with the next View.
+// watchPeers returns the number of live peers, and a channel that is closed with the next View.
 func (c *Collector) watchPeers() (int, <-chan struct{}) {
 	if c.node == nil {
 		return 0, nil

@@ -14,14 +14,15 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// A logForwarder passes divvy's own log on to the receivers that write_to of the logging block
-// names. Whoever logs does not wait for them: lines are collected and passed on once a
-// second. What has no room is counted, and said in a line of its own; stderr has it all.
+// A logForwarder forwards divvy's own log to the receivers in write_to of the logging block.
+// Logging never waits for them: lines are buffered and forwarded once a second. Lines that do not
+// fit are dropped, and an extra line reports their number; stderr still has them.
 //
-// What a receiver logs while it takes these lines is not passed on: it would never end.
+// Records that a receiver logs while it processes these lines are not forwarded, to avoid an
+// endless loop.
 type logForwarder struct {
-	sink atomic.Pointer[logs.Sink] // nil: nobody wants the log
-	wake chan struct{}             // has a token if there is something to pass on
+	sink atomic.Pointer[logs.Sink] // nil: forwarding is off
+	wake chan struct{}             // signals that lines are buffered
 
 	mu      sync.Mutex
 	lines   []logs.Entry
@@ -29,18 +30,18 @@ type logForwarder struct {
 	dropped int
 }
 
-// What is kept until it is passed on, at most.
+// Limits on the size of the buffer and on the time that lines stay in it.
 const (
 	maxForwardBytes = 1 << 20
 	forwardInterval = time.Second
 )
 
-// ownStream has the label that configurations know this log by.
+// ownStream has the label by which configurations select this log.
 var ownStream = &logs.Stream{Labels: labels.FromStrings("component", "alloy")}
 
 func newLogForwarder() *logForwarder { return &logForwarder{wake: make(chan struct{}, 1)} }
 
-// setSinks makes sinks those who get the log; none: it is passed on to nobody.
+// setSinks sets the receivers of the log. An empty list turns forwarding off.
 func (o *logForwarder) setSinks(sinks []logs.Sink) {
 	if len(sinks) == 0 {
 		o.sink.Store(nil)
@@ -50,15 +51,15 @@ func (o *logForwarder) setSinks(sinks []logs.Sink) {
 	o.sink.Store(&to)
 }
 
-// forwardingKey marks the context in which lines are passed on.
+// forwardingKey marks the context in which lines are forwarded.
 type forwardingKey struct{}
 
-// shouldForward reports whether a record of ctx is to be passed on.
+// shouldForward reports whether a record logged with ctx is forwarded.
 func (o *logForwarder) shouldForward(ctx context.Context) bool {
 	return o.sink.Load() != nil && ctx.Value(forwardingKey{}) == nil
 }
 
-// add keeps a line, with the line feed at its end, to be passed on.
+// add buffers a line without its trailing line feed.
 func (o *logForwarder) add(line []byte) {
 	line = bytes.TrimSuffix(line, []byte("\n"))
 	o.mu.Lock()
@@ -75,20 +76,20 @@ func (o *logForwarder) add(line []byte) {
 	}
 }
 
-// drainLines returns what was kept.
+// drainLines empties the buffer and returns its lines.
 func (o *logForwarder) drainLines() []logs.Entry {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	out := o.lines
 	if o.dropped > 0 {
-		text := fmt.Appendf(nil, "level=%s msg=%q lines=%d", "warn", "lines of this log came too fast to be passed on to write_to", o.dropped)
+		text := fmt.Appendf(nil, "level=%s msg=%q lines=%d", "warn", "log lines were not forwarded to write_to because the buffer was full", o.dropped)
 		out = append(out, logs.Entry{Stream: ownStream, Time: time.Now().UnixNano(), Line: text})
 	}
 	o.lines, o.bytes, o.dropped = nil, 0, 0
 	return out
 }
 
-// Run passes lines on until ctx is done.
+// Run forwards lines until ctx is done.
 func (o *logForwarder) Run(ctx context.Context) {
 	forwardCtx := context.WithValue(ctx, forwardingKey{}, true)
 	for {
@@ -98,7 +99,7 @@ func (o *logForwarder) Run(ctx context.Context) {
 			return
 		}
 		if to := o.sink.Load(); to != nil {
-			// A receiver that refuses them says so itself; they are not sent again.
+			// A receiver that rejects the lines reports that itself. They are not retried.
 			_ = (*to).Append(forwardCtx, o.drainLines())
 		}
 		select {
@@ -109,15 +110,15 @@ func (o *logForwarder) Run(ctx context.Context) {
 	}
 }
 
-// formatHandlers are a handler for each format of the log.
+// formatHandlers holds one handler for each log format.
 type formatHandlers struct{ logfmt, json slog.Handler }
 
-// mapHandlers returns what f makes of both.
+// mapHandlers applies f to both handlers.
 func (s formatHandlers) mapHandlers(f func(slog.Handler) slog.Handler) formatHandlers {
 	return formatHandlers{f(s.logfmt), f(s.json)}
 }
 
-// A forwardingWriter writes a line into the log, and gives it to those whom write_to names.
+// A forwardingWriter writes each line to the log and to the logForwarder.
 type forwardingWriter struct{ out *logOutput }
 
 // Write writes one line.

@@ -8,8 +8,7 @@ import (
 	"github.com/divvy-collector/divvy/logs"
 )
 
-// The receivers that write_to names get the log, too, without an end: what comes of it is
-// not passed on again.
+// The receivers in write_to get the log. Lines that they log in turn are not forwarded again.
 func TestOwnLogGoesToComponents(t *testing.T) {
 	c := startCollector(t, `
 logging {
@@ -35,11 +34,11 @@ loki.echo "own" { }
 		t.Errorf("no label:\n%s", log)
 	}
 	if strings.Contains(log, `entry="ts=`) && strings.Contains(log, `entry=\"ts=`) {
-		t.Errorf("what was passed on is passed on again:\n%s", log)
+		t.Errorf("a forwarded line was forwarded again:\n%s", log)
 	}
 }
 
-// A slow receiver costs memory only up to a bound, and what is missing is counted.
+// A slow receiver costs bounded memory, and dropped lines are counted.
 func TestOwnLogIsBounded(t *testing.T) {
 	f := newLogForwarder()
 	for range 3 {
@@ -50,6 +49,6 @@ func TestOwnLogIsBounded(t *testing.T) {
 	}
 	f.setSinks([]logs.Sink{logs.Fanout(nil)})
 	if !f.shouldForward(t.Context()) || f.shouldForward(context.WithValue(t.Context(), forwardingKey{}, true)) {
-		t.Error("wants what is said while lines are passed on")
+		t.Error("shouldForward must be false only during forwarding")
 	}
 }

@@ -45,7 +45,8 @@ func (c *Collector) findKubernetes() (api kube.Config, ok bool) {
 	return api, ok || os.Getenv("KUBERNETES_SERVICE_HOST") != ""
 }
 
-// listUnprimed returns what this node lacks to do its share.
+// listUnprimed returns the IDs of the components that are not ready for their share of the work,
+// and topologyID until the zones are known.
 func (c *Collector) listUnprimed() []string {
 	ids := c.pipeline.Unprimed()
 	if !c.topology.IsSettled() {
@@ -54,7 +55,7 @@ func (c *Collector) listUnprimed() []string {
 	return ids
 }
 
-// isPrimed reports whether this node has something that listUnprimed has returned on a peer.
+// isPrimed reports whether an ID from a peer's listUnprimed is primed on this node.
 func (c *Collector) isPrimed(id string) bool {
 	if id == topologyID {
 		return c.cfg.Cluster.Node.Locality != owner.LocalityOff && c.topology.IsSettled()
@@ -97,8 +98,8 @@ func (c *Collector) hasPartialTargets(id string) bool {
 	return ok && sharer.SharesDiscovery() || c.pipeline.HasPartialTargets(id)
 }
 
-// publishSharing tells the cluster whether discovery is shared, until ctx is done. Exports and
-// modules can change that without a reload.
+// publishSharing announces to the cluster whether discovery is shared, until ctx is done. Exports
+// and modules can change that without a reload.
 func (c *Collector) publishSharing(ctx context.Context) {
 	for backoff.Sleep(ctx, time.Second) {
 		c.node.SetSharing(c.pipeline.SharesDiscovery())

@@ -9,26 +9,24 @@ import (
 	"time"
 )
 
-// Go hands every goroutine that becomes ready to an idle processor, if there is
-// one, and wakes a thread for it. A collector that works for a few
-// milliseconds and sleeps again has its caches on the wrong core then: on two
-// processors the same scrapes cost half as much again as on one. So the
-// scheduler has only as many as the load needs.
+// Go hands every runnable goroutine to an idle processor, if there is one, and wakes a thread for
+// it. A collector that works in bursts of a few milliseconds then runs with cold CPU caches: the
+// same scrapes cost 50 % more on two processors than on one. So GOMAXPROCS is only as high as the
+// load needs.
 const (
 	loadCheckInterval = 2 * time.Second
-	lowLoadChecks     = 5    // as many in a row before there are fewer processors
-	maxUtilisation    = 0.7  // of the processors in use: all that there are, at once
-	targetUtilisation = 0.45 // of the processors in use, when there are fewer
+	lowLoadChecks     = 5    // consecutive checks with low load before GOMAXPROCS is lowered
+	maxUtilisation    = 0.7  // above this, all processors are enabled immediately
+	targetUtilisation = 0.45 // the goal when GOMAXPROCS is lowered
 )
 
-// procsPolicy decides how many processors the scheduler uses. It begins with all.
+// A procsPolicy decides how many processors the scheduler uses. It starts with all.
 type procsPolicy struct {
 	limit, current int
-	lowChecks      int // looks in a row at which fewer would have done
+	lowChecks      int // consecutive checks at which fewer processors were enough
 }
 
-// chooseCount returns how many processors are to be used after a time in which busy
-// of them were.
+// chooseCount returns the number of processors to use after a period with a load of busy cores.
 func (p *procsPolicy) chooseCount(busy float64) int {
 	want := max(1, min(int(math.Ceil(busy/targetUtilisation)), p.limit))
 	switch {
@@ -44,15 +42,14 @@ func (p *procsPolicy) chooseCount(busy float64) int {
 	return p.current
 }
 
-// A procsTuner has the scheduler do what processors decides. The zero throttle
-// leaves it alone until follow is called.
+// A procsTuner sets GOMAXPROCS according to its procsPolicy. The zero value has no effect until run
+// is called.
 type procsTuner struct {
 	mu sync.Mutex
 	procsPolicy
 }
 
-// run has the scheduler use as many processors as there is work for, until
-// ctx is done, unless GOMAXPROCS is set.
+// run adapts GOMAXPROCS to the load until ctx is done, unless the environment sets it.
 func (t *procsTuner) run(ctx context.Context, env func(string) string) {
 	if runtime.GOMAXPROCS(0) == 1 || env("GOMAXPROCS") != "" {
 		return
@@ -76,7 +73,7 @@ func (t *procsTuner) run(ctx context.Context, env func(string) string) {
 	}
 }
 
-// adaptToLoad has the scheduler follow a load that kept busy processors busy.
+// adaptToLoad sets GOMAXPROCS for a load of busy cores.
 func (t *procsTuner) adaptToLoad(busy float64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -89,9 +86,8 @@ func (t *procsTuner) adaptToLoad(busy float64) {
 	}
 }
 
-// useAll has the scheduler use all processors for the next seconds at least. It
-// is for the time in which a configuration is loaded: that is work, and
-// components ask how many processors there are and keep to the answer.
+// useAll enables all processors for at least the next few seconds. A reload calls it, because
+// loading is CPU-intensive and components size themselves by GOMAXPROCS when they are created.
 func (t *procsTuner) useAll() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -101,16 +97,15 @@ func (t *procsTuner) useAll() {
 	}
 }
 
-// useAllLocked has the scheduler use all processors. What the container may use
-// can have changed meanwhile. It needs mu.
+// useAllLocked enables all processors. The container's CPU limit may have changed in the meantime.
+// The caller must hold mu.
 func (t *procsTuner) useAllLocked() {
 	runtime.SetDefaultGOMAXPROCS()
 	t.limit = runtime.GOMAXPROCS(0)
 	t.current = t.limit
 }
 
-// processorTime returns the time that all processors have spent for this
-// process, 0 if it cannot be found out.
+// processorTime returns the CPU time of this process, or 0 if it is unavailable.
 func processorTime() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {

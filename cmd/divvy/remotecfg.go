@@ -17,17 +17,17 @@ import (
 	"github.com/divvy-collector/divvy/remotecfg"
 )
 
-// RemoteConfigArguments are the block remotecfg: a server that gives the collector more to run.
+// RemoteConfigArguments are the arguments of the remotecfg block, which fetches additional
+// configuration from a server.
 type RemoteConfigArguments struct {
 	URL        string            `alloy:"url,attr,optional"` // "": there is no server
-	ID         string            `alloy:"id,attr,optional"`  // "": one that is kept in the storage path
+	ID         string            `alloy:"id,attr,optional"`  // "": a generated ID, stored in the storage path
 	Name       string            `alloy:"name,attr,optional"`
 	Attributes map[string]string `alloy:"attributes,attr,optional"`
 	Every      time.Duration     `alloy:"poll_frequency,attr,optional"`
 	HTTP       args.HTTPClient   `alloy:",squash"`
 }
 
-// minPollInterval is how often a server is asked at most.
 const minPollInterval = 10 * time.Second
 
 // SetToDefault sets the documented defaults.
@@ -36,7 +36,7 @@ func (a *RemoteConfigArguments) SetToDefault() {
 	a.HTTP.SetToDefault()
 }
 
-// Validate returns everything that is wrong, joined.
+// Validate returns all errors in a, joined.
 func (a *RemoteConfigArguments) Validate() error {
 	errs := []error{a.HTTP.Validate()}
 	if u, err := url.Parse(a.URL); a.URL != "" && (err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https") {
@@ -47,13 +47,13 @@ func (a *RemoteConfigArguments) Validate() error {
 	}
 	for name := range a.Attributes {
 		if strings.HasPrefix(name, "collector.") {
-			errs = append(errs, fmt.Errorf("attributes > %q: names that begin with \"collector.\" are given by divvy; choose another one", name))
+			errs = append(errs, fmt.Errorf("attributes > %q: names that begin with \"collector.\" are reserved for divvy; choose another one", name))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// applyRemote has the server of the block followed.
+// applyRemote sets the server to poll, or stops polling if the block has no URL.
 func (c *Collector) applyRemote(a RemoteConfigArguments) error {
 	if a.URL == "" {
 		c.remote.Set(nil)
@@ -65,7 +65,7 @@ func (c *Collector) applyRemote(a RemoteConfigArguments) error {
 	}
 	if a.ID == "" {
 		if a.ID, err = remotecfg.ID(c.cfg.StoragePath); err != nil {
-			c.log.Warn("the remotecfg server will know this collector by another name after a restart", "err", err)
+			c.log.Warn("the remotecfg server will see this collector under a new ID after a restart", "err", err)
 		}
 	}
 	c.remote.Set(&remotecfg.Server{
@@ -75,16 +75,16 @@ func (c *Collector) applyRemote(a RemoteConfigArguments) error {
 	return nil
 }
 
-// remoteStore returns where the texts of servers are kept.
+// remoteStore returns the on-disk cache of remote configurations.
 func (c *Config) remoteStore() remotecfg.Store {
 	return remotecfg.OpenStore(filepath.Join(c.StoragePath, "remotecfg"))
 }
 
-// remoteName is what messages call the text of a server. No file is called that.
+// remoteName is the file name of the remote configuration in messages. No real file has this name.
 const remoteName = "<remotecfg>"
 
-// withRemote returns the collector's own configuration with the text of a server as a module:
-// neither can refer to the other's components, and those of the text have IDs that begin with
+// withRemote returns the local configuration with the remote one added as a module. Neither can
+// refer to the other's components, and the IDs of remote components begin with
 // loaded_by.remotecfg/.
 func withRemote(sources map[string][]byte, text string) map[string][]byte {
 	if text == "" {
@@ -95,8 +95,8 @@ func withRemote(sources map[string][]byte, text string) map[string][]byte {
 	return all
 }
 
-// loadRemote runs the text of a server beside the collector's own configuration, or returns
-// what is wrong with it and changes nothing.
+// loadRemote runs a remote configuration alongside the local one. On error, the running
+// configuration is unchanged.
 func (c *Collector) loadRemote(text string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -104,7 +104,7 @@ func (c *Collector) loadRemote(text string) error {
 		return nil
 	}
 	sources := map[string][]byte{remoteName: []byte(text)}
-	if _, ds := graph.ParseFile(remoteName, sources[remoteName]); len(ds) > 0 { // or it could end the module
+	if _, ds := graph.ParseFile(remoteName, sources[remoteName]); len(ds) > 0 { // an unbalanced brace could close the module
 		return c.redactLoadError(&pipeline.Problems{Diagnostics: ds, Sources: sources})
 	}
 	if err := c.pipeline.Load(withRemote(c.sources, text)); err != nil {
@@ -114,8 +114,8 @@ func (c *Collector) loadRemote(text string) error {
 	return nil
 }
 
-// loadWithRemote loads the collector's own configuration, with what a server has it run. If both
-// do not go together, the own one does alone.
+// loadWithRemote loads the local configuration together with the remote one. If they conflict, it
+// loads only the local one.
 func (c *Collector) loadWithRemote(sources map[string][]byte) error {
 	err := c.pipeline.Load(withRemote(sources, c.remoteText))
 	if err == nil || c.remoteText == "" {
@@ -125,6 +125,6 @@ func (c *Collector) loadWithRemote(sources map[string][]byte) error {
 		return localErr
 	}
 	c.remoteText = ""
-	c.log.Error("the configuration from the remotecfg server does not go with the new one, and has ended", "err", c.redactLoadError(err))
+	c.log.Error("the configuration from the remotecfg server conflicts with the new local one and was stopped", "err", c.redactLoadError(err))
 	return nil
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/grafana/alloy-remote-config/api/gen/proto/go/collector/v1/collectorv1connect"
 )
 
-// A remoteServer has every collector run one text.
+// A remoteServer serves the same configuration to every collector.
 type remoteServer struct {
 	collectorv1connect.UnimplementedCollectorServiceHandler
 	text string
@@ -37,7 +37,8 @@ func serveRemote(t *testing.T, text string) (block string, server *httptest.Serv
 	return "remotecfg {\n  url = \"" + server.URL + "\"\n}\n", server
 }
 
-// awaitComponents waits until the page of components names some of them, and none that begins with "!".
+// awaitComponents waits until the list of components contains each name. A name with the prefix "!"
+// must be absent.
 func (c *testCollector) awaitComponents(names ...string) {
 	c.t.Helper()
 	c.waitUntil(func() bool {
@@ -49,7 +50,7 @@ func (c *testCollector) awaitComponents(names ...string) {
 	}, "it runs %q", names)
 }
 
-// waitUntil waits for what ok says.
+// waitUntil waits until ok returns true.
 func (c *testCollector) waitUntil(ok func() bool, description string, args ...any) {
 	c.t.Helper()
 	ticker, timeout := time.NewTicker(10*time.Millisecond), time.After(20*time.Second)
@@ -58,13 +59,13 @@ func (c *testCollector) waitUntil(ok func() bool, description string, args ...an
 		select {
 		case <-ticker.C:
 		case <-timeout:
-			c.t.Fatalf("waited in vain until "+description+":\n%s", append(args, c.log)...)
+			c.t.Fatalf("timed out waiting until "+description+":\n%s", append(args, c.log)...)
 		}
 	}
 }
 
-// What a server sends runs beside the collector's own configuration, through reloads of that and
-// when the server is away at the next start, and ends with the block.
+// The remote configuration survives local reloads and a restart while the server is down. It stops
+// when the block is removed.
 func TestRemoteConfigRunsAlongsideLocal(t *testing.T) {
 	const own, other = "prometheus.exporter.self \"own\" { }\n", "prometheus.exporter.self \"other\" { }\n"
 	block, server := serveRemote(t, "prometheus.exporter.self \"own\" { }\nprometheus.exporter.self \"remote\" { }")
@@ -97,14 +98,14 @@ func TestRemoteConfigRunsAlongsideLocal(t *testing.T) {
 	again.awaitComponents("!loaded_by.remotecfg", "prometheus.exporter.self.own")
 }
 
-// A text that is wrong, or would end the module that it is in, changes nothing.
+// A remote configuration that is invalid, or would close its enclosing module, has no effect.
 func TestInvalidRemoteConfigIsRejected(t *testing.T) {
 	for _, text := range []string{"}\nprometheus.exporter.self \"x\" { }\ndeclare \"y\" {", "logging { }", "nonsense \"a\" { }"} {
 		block, _ := serveRemote(t, text)
 		c := startCollector(t, block+"prometheus.exporter.self \"own\" { }\n")
 		c.waitUntil(func() bool {
 			return strings.Contains(c.log.String(), "the configuration from the remotecfg server is wrong")
-		}, "%q is refused", text)
+		}, "%q is rejected", text)
 		c.awaitComponents("prometheus.exporter.self.own", "!loaded_by")
 	}
 }

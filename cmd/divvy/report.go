@@ -24,7 +24,7 @@ import (
 	"github.com/divvy-collector/divvy/web"
 )
 
-// newReporter returns what answers for the fleet from here.
+// newReporter returns the reporter that serves the fleet API on this node.
 func (c *Collector) newReporter() *report.Reporter {
 	cfg := report.Config{
 		Self:    c.cfg.Cluster.Node.Name,
@@ -74,10 +74,10 @@ func (c *Collector) newReporter() *report.Reporter {
 	return r
 }
 
-// reportKind is the kind of the questions that reporters ask each other.
+// reportKind is the kind of the requests between reporters.
 const reportKind = "report"
 
-// describeNode returns what this node says of itself.
+// describeNode returns the status report of this node.
 func (c *Collector) describeNode() report.Node {
 	n := report.Node{
 		Name: c.cfg.Cluster.Node.Name, Addr: c.listener.Addr(), Version: currentBuild().Version,
@@ -96,7 +96,7 @@ func (c *Collector) describeNode() report.Node {
 	return n
 }
 
-// describeMember adds what a node of a cluster says of itself.
+// describeMember adds the cluster state of this node to n.
 func (c *Collector) describeMember(n *report.Node) {
 	location := c.topology.Location()
 	n.Stage, n.Zone, n.Host, n.Locality = c.node.Stage().String(), location.Zone, location.Host, c.cfg.Cluster.Node.Locality
@@ -114,8 +114,8 @@ func (c *Collector) describeMember(n *report.Node) {
 	}
 }
 
-// countSlots adds up the slots of all components. Their metrics have the same, but those of
-// all components take long where there are thousands of files.
+// countSlots sums the slots of all components. Their metrics have the same counts, but gathering
+// all metrics is slow with thousands of files.
 func (c *Collector) countSlots(l *report.Load) {
 	for _, census := range c.listCensuses() {
 		l.SlotsServed += census.SlotsServed
@@ -123,7 +123,7 @@ func (c *Collector) countSlots(l *report.Load) {
 	}
 }
 
-// listPeers returns all lives of nodes that are known in a cluster.
+// listPeers returns all known incarnations of the cluster's nodes, including departed ones.
 func listPeers(n *member.Node) []report.Peer {
 	peers, entries := n.Peers(), n.Entries()
 	list, alive := make([]report.Peer, 0, len(entries)), make(map[roster.Instance]bool, len(peers))
@@ -145,7 +145,7 @@ func listPeers(n *member.Node) []report.Peer {
 	return list
 }
 
-// convertEntry returns what a node says of itself.
+// convertEntry converts a roster entry for reports.
 func convertEntry(e roster.Entry) report.Peer {
 	return report.Peer{
 		Name: e.Name, Addr: e.Addr, Instance: fmt.Sprintf("%016x", uint64(e.Instance)),
@@ -154,7 +154,7 @@ func convertEntry(e roster.Entry) report.Peer {
 	}
 }
 
-// listProblems returns all that is wrong with this node, one sentence each.
+// listProblems returns the problems of this node, one sentence each.
 func (c *Collector) listProblems() []string {
 	var list []string
 	if c.node != nil {
@@ -180,7 +180,7 @@ type errorText string
 // Error returns the text.
 func (e errorText) Error() string { return string(e) }
 
-// splitErrorMessages returns the errors that err joins, one sentence each.
+// splitErrorMessages returns the message of each error that err joins.
 func splitErrorMessages(err error) []string {
 	if err == nil {
 		return nil
@@ -225,7 +225,7 @@ func (c *Collector) yieldSummaries(yield func(status.Target) bool) {
 	}
 }
 
-// listCensuses returns which targets the components have, in short.
+// listCensuses returns a summary of the targets of each component.
 func (c *Collector) listCensuses() []status.Census {
 	var list []status.Census
 	for id, s := range pipeline.Powers[component.Scraper](c.pipeline) {
@@ -236,7 +236,7 @@ func (c *Collector) listCensuses() []status.Census {
 	return list
 }
 
-// listCosts returns what the targets of all components cost.
+// listCosts returns the costs of the targets of all components.
 func (c *Collector) listCosts() []status.Cost {
 	var list []status.Cost
 	for _, w := range pipeline.Powers[component.Weigher](c.pipeline) {
@@ -254,7 +254,7 @@ func (c *Collector) listScrapes(id string, key owner.Key) []status.Scrape {
 	return s.Scrapes(key)
 }
 
-// findDiscoveredLabels returns the labels that a target came with.
+// findDiscoveredLabels returns the labels with which a target was discovered.
 func (c *Collector) findDiscoveredLabels(id string, key owner.Key) (telemetry.Labels, bool) {
 	s, ok := pipeline.PowerOf[component.Scraper](c.pipeline, id)
 	if !ok {
@@ -263,7 +263,7 @@ func (c *Collector) findDiscoveredLabels(id string, key owner.Key) (telemetry.La
 	return s.Discovered(key)
 }
 
-// listOrigins returns the labels that wanted targets came with.
+// listOrigins returns the discovered labels of the targets that wanted selects.
 func (c *Collector) listOrigins(id string, wanted func(owner.Key) bool) map[owner.Key]telemetry.Labels {
 	s, ok := pipeline.PowerOf[component.Scraper](c.pipeline, id)
 	if !ok {
@@ -272,7 +272,7 @@ func (c *Collector) listOrigins(id string, wanted func(owner.Key) bool) map[owne
 	return s.Origins(wanted)
 }
 
-// explainRelabelling returns the ways of targets through the rules of all components.
+// explainRelabelling traces the selected targets through the relabelling rules of all components.
 func (c *Collector) explainRelabelling(wanted func(before, after telemetry.Labels) bool) []status.Relabelling {
 	var list []status.Relabelling
 	for _, r := range pipeline.Powers[component.Relabeller](c.pipeline) {
@@ -281,7 +281,7 @@ func (c *Collector) explainRelabelling(wanted func(before, after telemetry.Label
 	return list
 }
 
-// listLogSources returns what all components read of logs.
+// listLogSources returns the log sources of all components.
 func (c *Collector) listLogSources() []status.Source {
 	var list []status.Source
 	for id, r := range pipeline.Powers[component.Reader](c.pipeline) {
@@ -301,7 +301,7 @@ func (c *Collector) readsLogs() bool {
 	return false
 }
 
-// listLosses returns which lines of logs all components have not passed on.
+// listLosses returns the counts of dropped log lines of all components.
 func (c *Collector) listLosses() []status.Loss {
 	var list []status.Loss
 	for id, l := range pipeline.Powers[component.Loser](c.pipeline) {
@@ -322,7 +322,7 @@ func (c *Collector) addVolume(b *volume.Builder, only string) {
 	}
 }
 
-// listEndpoints returns where all components deliver to.
+// listEndpoints returns the delivery endpoints of all components.
 func (c *Collector) listEndpoints() []status.Endpoint {
 	list := []status.Endpoint{}
 	for id, d := range pipeline.Powers[component.Deliverer](c.pipeline) {
@@ -345,16 +345,14 @@ func (c *Collector) listHistories() []report.History {
 	return list
 }
 
-// loadStatus remembers how the configuration was loaded. It may be used by any
-// goroutine.
+// A loadStatus records the results of configuration loads. It is safe for concurrent use.
 type loadStatus struct {
 	mu       sync.Mutex
-	onReload func(error) // of loads after the first
-	last     time.Time   // of the load whose configuration runs; zero: there was none
-	err      string      // of the last load, on one line; "": it succeeded
+	onReload func(error) // called for each load after the first successful one
+	last     time.Time   // time of the last successful load; zero if there was none
+	err      string      // error of the last load, on one line; "" on success
 }
 
-// recordLoad notes a load.
 func (l *loadStatus) recordLoad(now time.Time, err error) {
 	if err != nil {
 		err = errorText(web.HidePasswords([]byte(formatOneLine(err))))
@@ -372,13 +370,13 @@ func (l *loadStatus) recordLoad(now time.Time, err error) {
 	}
 }
 
-// configHash returns the hash of the configuration that runs.
+// configHash returns the hash of the running configuration.
 func (c *Collector) configHash() string {
 	sum := pipeline.Hash(c.loadedSources())
 	return hex.EncodeToString(sum[:])
 }
 
-// describeConfig returns the configuration that runs.
+// describeConfig returns the hashes and load status of the running configuration.
 func (c *Collector) describeConfig() report.Configuration {
 	out := report.Configuration{Hash: c.configHash(), Files: map[string]string{}, Components: c.pipeline.Fingerprints()}
 	out.Loaded, out.Err = c.loads.lastResult()
@@ -389,8 +387,8 @@ func (c *Collector) describeConfig() report.Configuration {
 	return out
 }
 
-// lastResult returns when the configuration that runs was loaded, and what was
-// wrong with the last load, if it was refused.
+// lastResult returns when the running configuration was loaded, and the error of the last load if
+// it failed.
 func (l *loadStatus) lastResult() (at time.Time, err string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -8,8 +8,8 @@ import (
 	"github.com/prometheus/procfs"
 )
 
-// usedMemory returns how many bytes of memory this process uses, without what it has read
-// of files and the kernel can drop; 0: that cannot be read.
+// usedMemory returns the anonymous resident memory of this process in bytes, or 0 if it is
+// unavailable. It excludes file pages, which the kernel can reclaim.
 func usedMemory() int64 {
 	proc, err := procfs.NewProc(os.Getpid())
 	if err != nil {
@@ -22,7 +22,7 @@ func usedMemory() int64 {
 	return int64(s.RssAnon)
 }
 
-// usageMeter measures what this process uses. Any number of goroutines may use it.
+// A usageMeter measures the CPU and memory usage of this process. It is safe for concurrent use.
 type usageMeter struct {
 	mu    sync.Mutex
 	at    time.Time // of the last reading; zero: there was none
@@ -34,9 +34,8 @@ type usageMeter struct {
 // hundredths of a second.
 const minUsageWindow = 500 * time.Millisecond
 
-// read returns how many cores have been in use since the reading before, or
-// since the start, and how much memory is resident, in bytes. What cannot be
-// read is 0.
+// read returns the cores used since the previous reading, or since the start, and the resident
+// memory in bytes. Unavailable values are 0.
 func (u *usageMeter) read(now time.Time) (cores float64, rss int64) {
 	proc, err := procfs.NewProc(os.Getpid())
 	if err != nil {

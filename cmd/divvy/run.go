@@ -36,12 +36,12 @@ func newRunCommand(con console) *cobra.Command {
 // run runs the configuration at path until a signal stops it.
 func run(ctx context.Context, cfg Config, path string, con console) error {
 	profileContention(os.Getenv)
-	// From here on a signal is an orderly end, even while the first load waits
-	// for a slow disk.
+	// From here on a signal causes a graceful shutdown, even while the first load waits for a slow
+	// disk.
 	ctx, stop := cancelOnSignal(ctx)
 	defer stop()
-	// A hangup that comes while the first load is made would end the process: it
-	// waits, and reloads.
+	// An unhandled SIGHUP during the first load would kill the process. Buffer it and reload
+	// afterwards.
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
 	defer signal.Stop(hangups)
@@ -51,8 +51,7 @@ func run(ctx context.Context, cfg Config, path string, con console) error {
 		return err
 	}
 	defer c.Close()
-	// The Kubernetes client logs by itself what its watches meet, with one
-	// logger for the process.
+	// The Kubernetes client logs watch errors itself, through a global logger.
 	klog.SetSlogLogger(c.log.With("component", "kubernetes"))
 	if con.err == os.Stderr {
 		restore, err := captureStderr(c.log.With("component", "library"))
@@ -64,8 +63,7 @@ func run(ctx context.Context, cfg Config, path string, con console) error {
 	setInitialGCPercent(os.Getenv)
 	c.logStartup(memoryLimit)
 	if err := c.Load(); err != nil {
-		// What cannot be read is one error; what is read and wrong is shown
-		// line by line.
+		// A read failure is a plain error; errors in the configuration are shown with their lines.
 		if len(extractDiagnostics(err)) == 0 {
 			return err
 		}
@@ -81,7 +79,7 @@ func run(ctx context.Context, cfg Config, path string, con console) error {
 	return c.Run(ctx)
 }
 
-// logStartup says in the log what is about to run.
+// logStartup logs the version and the resources of this process.
 func (c *Collector) logStartup(memoryLimit int64) {
 	b := currentBuild()
 	c.log.Info("divvy is starting", "version", b.Version, "commit", b.Commit,
@@ -99,14 +97,14 @@ func (c *Collector) reloadOnHangup(ctx context.Context, hangups <-chan os.Signal
 			c.log.Info("divvy is stopping; a second signal ends it at once", "deadline", c.cfg.ShutdownDeadline)
 			return
 		case <-hangups:
-			// The reason of a failure is in the log, and the old configuration runs.
+			// reload logs any error, and the previous configuration keeps running.
 			_ = c.reload()
 		}
 	}
 }
 
-// cancelOnSignal returns a context that ends with the first SIGINT or SIGTERM. The
-// second one then ends the process at once, as if nobody had listened.
+// cancelOnSignal returns a context that is cancelled by the first SIGINT or SIGTERM. A second
+// signal terminates the process immediately.
 func cancelOnSignal(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	signals := make(chan os.Signal, 1)
@@ -116,15 +114,15 @@ func cancelOnSignal(ctx context.Context) (context.Context, context.CancelFunc) {
 		case <-signals:
 		case <-ctx.Done():
 		}
-		// Nobody listens any more: the next signal has its default effect.
+		// Restore the default action for the next signal.
 		signal.Stop(signals)
 		cancel()
 	}()
 	return ctx, cancel
 }
 
-// profileContention turns on the mutex and block profiles that the environment
-// asks for. They cost time at every lock, so they are off otherwise.
+// profileContention enables the mutex and block profiles if their environment variables are set.
+// They slow down every lock, so they are off by default.
 func profileContention(env func(string) string) {
 	if percent, err := strconv.Atoi(env("PPROF_MUTEX_PROFILING_PERCENT")); err == nil && percent > 0 {
 		runtime.SetMutexProfileFraction(max(1, 100/percent))

@@ -30,7 +30,7 @@ func (l lineWaiter) awaitLine(part string) string {
 	return ""
 }
 
-// SIGHUP reloads, SIGTERM stops in order with exit code 0.
+// SIGHUP reloads; SIGTERM stops gracefully with exit code 0.
 func TestSignalsReloadAndStop(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "a.alloy")
@@ -77,7 +77,7 @@ func (l signallingLog) Write(p []byte) (int, error) {
 	return l.lineWaiter.Write(p)
 }
 
-// A hangup while the first load is made does not end the process.
+// A SIGHUP during the first load does not kill the process.
 func TestEarlyHangupReloads(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "a.alloy"), nil, 0o600); err != nil {
@@ -103,7 +103,7 @@ func TestEarlyHangupReloads(t *testing.T) {
 	}
 }
 
-// What the binary was made from can be told in a bug report.
+// The version output has the details that a bug report needs.
 func TestVersionDescribesBuild(t *testing.T) {
 	var out bytes.Buffer
 	if code := execute([]string{"--version"}, console{out: &out, err: &out}); code != 0 {
@@ -116,8 +116,8 @@ func TestVersionDescribesBuild(t *testing.T) {
 	}
 }
 
-// A receiver that hangs delays the end by half a minute at most, whatever the
-// shutdown deadline is; and draining leaves time to say what is left.
+// An unresponsive receiver delays shutdown by at most 30 seconds, regardless of the deadline.
+// Draining leaves time to report undelivered data.
 func TestDrainIsBounded(t *testing.T) {
 	f := func(deadline, want time.Duration) {
 		t.Helper()

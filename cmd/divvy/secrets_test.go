@@ -70,7 +70,7 @@ func TestNoOutputShowsASecret(t *testing.T) {
 	c.waitUntil(func() bool {
 		_, targets := c.get("/api/v0/fleet/targets")
 		return strings.Contains(c.log.String(), "echo ") && strings.Count(targets, `"health"`) >= 3 && !strings.Contains(targets, `"health":"unknown"`)
-	}, "the errors have not come")
+	}, "the errors are reported")
 	var components []struct{ LocalID string }
 	if _, list := c.get("/api/v0/web/components"); json.Unmarshal([]byte(list), &components) != nil || len(components) < 10 {
 		t.Fatalf("the components are %s", list)
@@ -156,7 +156,7 @@ func TestProbeCredentialsGoOnlyToAllowedTargets(t *testing.T) {
 			}
 			c.waitUntil(func() bool {
 				return ownProbes.Load() > 0 && strings.Contains(request("/api/v0/fleet/targets", http.StatusOK), "in-memory address")
-			}, "the own scrapes have not happened")
+			}, "the collector has scraped its own exporter")
 		})
 	}
 	f("anonymous", "", "", false, http.StatusForbidden)

@@ -31,7 +31,7 @@ func readSources(path string) (map[string][]byte, error) {
 	return readFiles(names)
 }
 
-// statSource returns what is at path, or says that nothing is.
+// statSource is os.Stat with errors that refer to the configuration.
 func statSource(path string) (fs.FileInfo, error) {
 	stat, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -9,20 +9,19 @@ import (
 	"syscall"
 )
 
-// A storageLock keeps other processes from using the same storage path. It
-// vanishes with the process, however that ends.
+// A storageLock keeps other processes from using the same storage path. It is released when the
+// process exits for any reason.
 type storageLock struct{ file *os.File }
 
-// errStorageInUse says that another process holds the lock.
+// errStorageInUse means that another process holds the lock.
 var errStorageInUse = errors.New("another divvy uses it")
 
-// systemStorage is where relative storage paths begin for a service or a container
-// that starts in /.
+// systemStorage is the base of relative storage paths for a service or container that starts in /.
 const systemStorage = "/var/lib/divvy"
 
-// storageDir returns the directory that path means in the working directory wd:
-// never one below / by accident, unless exists says that an earlier build has
-// left its storage there.
+// storageDir resolves path for the working directory wd. If wd is /, a relative path is placed
+// below systemStorage, unless exists reports that an earlier build left its storage directly below
+// /.
 func storageDir(path, wd string, exists func(dir string) bool) string {
 	if filepath.IsAbs(path) || wd != "/" || exists(filepath.Join(wd, path)) {
 		return path
@@ -30,14 +29,14 @@ func storageDir(path, wd string, exists func(dir string) bool) string {
 	return filepath.Join(systemStorage, filepath.Join(wd, path))
 }
 
-// resolveStoragePath makes StoragePath the directory that it means.
+// resolveStoragePath applies storageDir to StoragePath.
 func (c *Config) resolveStoragePath() {
 	if c.StoragePath == "" {
-		return // Validate refuses it
+		return // Validate rejects it
 	}
 	wd, err := os.Getwd()
 	if err != nil {
-		return // what is wrong with it shows when the storage is opened
+		return // opening the storage reports the error
 	}
 	c.StoragePath = storageDir(c.StoragePath, wd, func(dir string) bool {
 		_, err := os.Stat(filepath.Join(dir, lockName))
@@ -45,35 +44,34 @@ func (c *Config) resolveStoragePath() {
 	})
 }
 
-// lockName is the file in the storage path that the lock is on.
+// lockName is the name of the lock file in the storage path.
 const lockName = "lock"
 
-// lockStorage makes dir and locks it. Another process that uses dir is an error,
-// and so is a dir that cannot be made or that this user may not write: it is a
-// mistake in the command line or in its rights. If required is false, it is a
-// warning.
+// lockStorage creates and locks dir. It fails if another process uses dir. It also fails if dir
+// cannot be created or this user may not write it, which indicates a wrong flag or wrong
+// permissions; if required is false, that is only a warning.
 //
-// A dir that is there on a full or read-only disk gives a warning and no lock:
-// the disk has a fault, and divvy goes on with what memory holds.
+// An existing dir on a full or read-only disk causes a warning and may stay unlocked. This is a
+// disk fault, so divvy continues with queues in memory.
 func lockStorage(dir string, required bool, log *slog.Logger) (*storageLock, error) {
 	degraded := func(err error) (*storageLock, error) {
 		if required && !isDiskFault(dir, err) {
 			return nil, fmt.Errorf("open storage path: %w; name a directory that user %d can write with --storage.path, "+
 				"or start without one with --storage.required=false", err, os.Getuid())
 		}
-		log.Warn("storage path cannot be written; what is not sent yet is lost when divvy stops",
+		log.Warn("storage path cannot be written; unsent data is lost when divvy stops",
 			"path", dir, "err", err)
 		return &storageLock{}, nil
 	}
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return degraded(err)
 	}
-	// The lock is advisory and belongs to the open file: it ends with the process,
-	// also with kill -9, and leaves nothing to clean up.
+	// The lock is advisory and belongs to the open file. It is released when the process exits,
+	// even after kill -9, and needs no cleanup.
 	name := filepath.Join(dir, lockName)
 	file, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o640)
 	if errors.Is(err, syscall.EROFS) || errors.Is(err, os.ErrPermission) {
-		// A lock on a file that is only read excludes others just as well.
+		// A lock on a read-only file excludes other processes too.
 		if file, readErr := os.Open(name); readErr == nil {
 			if lockErr := flock(file, dir); lockErr != nil {
 				return nil, lockErr
@@ -103,7 +101,7 @@ func isDiskFault(dir string, err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EIO)
 }
 
-// flock locks file, or closes it and says who has it.
+// flock locks file. On failure it closes the file.
 func flock(file *os.File, dir string) error {
 	err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 	if err == nil {
@@ -116,8 +114,8 @@ func flock(file *os.File, dir string) error {
 	return fmt.Errorf("lock storage path %s: %w", dir, errors.Join(err, closeErr))
 }
 
-// Close gives the lock back. The file stays: removing it would race with a
-// process that has just opened it.
+// Close releases the lock. The file stays: removing it would race with a process that has just
+// opened it.
 func (l *storageLock) Close() error {
 	if l.file == nil {
 		return nil

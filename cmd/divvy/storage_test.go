@@ -26,7 +26,7 @@ func TestRelativeStoragePathIsNotBelowRoot(t *testing.T) {
 	f("data-divvy/", "/", "/data-divvy", "data-divvy/") // of an earlier build; it may hold samples
 }
 
-// A storage path that is a mistake stops the start, and the error names the remedies.
+// A misconfigured storage path prevents the start, and the error names the remedies.
 func TestStoragePathThatCannotBeMadeStopsTheStart(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
@@ -45,7 +45,6 @@ func TestStoragePathThatCannotBeMadeStopsTheStart(t *testing.T) {
 	}
 }
 
-// A disk with a fault is no mistake of whoever started divvy.
 func TestDiskFaultDiffersFromMisconfiguration(t *testing.T) {
 	existing := t.TempDir()
 	missing := filepath.Join(existing, "missing")

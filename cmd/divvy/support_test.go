@@ -13,8 +13,8 @@ import (
 	"testing"
 )
 
-// secretConfig has the same secret in every place that a secret has. It is
-// formatted with the path of a file that holds it.
+// secretConfig has the same secret in every place where a secret can occur. It is formatted with
+// the path of a file that holds it.
 const secretConfig = `
 // password = "hunter2"
 logging { level = "warn" }
@@ -85,7 +85,6 @@ import.string "module" {
 }
 `
 
-// Nothing secret leaves in a support bundle, wherever it stood.
 func TestSupportBundleHoldsNoSecret(t *testing.T) {
 	t.Setenv("DIVVY_TEST_SECRET", "hunter2")
 	secret := filepath.Join(t.TempDir(), "secret")

@@ -10,15 +10,15 @@ import (
 	"github.com/grafana/alloy/syntax"
 )
 
-// TracingArguments are the block tracing: about traces of the collector's own work.
-// divvy makes none, so the block is checked and has no effect.
+// TracingArguments are the arguments of the tracing block, which configures traces of the collector
+// itself. divvy produces none, so the block is validated and has no effect.
 type TracingArguments struct {
 	Fraction    float64         `alloy:"sampling_fraction,attr,optional"`
 	WriteTo     []any           `alloy:"write_to,attr,optional"` // inputs of otelcol components
 	Traceparent bool            `alloy:"send_traceparent,attr,optional"`
 	Sampler     *tracingSampler `alloy:"sampler,block,optional"`
 
-	isPresent bool // by the configuration
+	isPresent bool // the configuration has the block
 }
 
 type tracingSampler struct {
@@ -39,7 +39,7 @@ func (s *jaegerSampler) SetToDefault() {
 	*s = jaegerSampler{URL: "http://127.0.0.1:5778/sampling", MaxOperations: 256, Refresh: time.Minute}
 }
 
-// Validate returns everything that is wrong, joined. It is called for blocks that are there.
+// Validate checks write_to. It is called only if the block is present.
 func (a *TracingArguments) Validate() error {
 	a.isPresent = true
 	for _, to := range a.WriteTo {
@@ -50,7 +50,7 @@ func (a *TracingArguments) Validate() error {
 	return nil
 }
 
-// Validate returns everything that is wrong, joined.
+// Validate returns all errors in s, joined.
 func (s *jaegerSampler) Validate() error {
 	var errs []error
 	if u, err := url.Parse(s.URL); err != nil || u.Host == "" {
@@ -62,7 +62,7 @@ func (s *jaegerSampler) Validate() error {
 	return errors.Join(errs...)
 }
 
-// warnAboutTracing says that the block has no effect.
+// warnAboutTracing returns an apply function that warns that the block has no effect.
 func warnAboutTracing(log *slog.Logger) func(TracingArguments) error {
 	return func(a TracingArguments) error {
 		if a.isPresent {

@@ -69,7 +69,7 @@ func readInput(r io.Reader) (string, error) {
 	return strings.TrimPrefix(string(data), "\uFEFF"), err
 }
 
-// tryInput returns the steps, if they are wanted, and the output.
+// tryInput returns the output of the component, preceded by the steps if withSteps is set.
 func tryInput(ctx context.Context, c *sandbox.Config, in sandbox.Input, withSteps bool) (string, error) {
 	lines, err := c.Run(ctx, in)
 	if err != nil {

@@ -8,12 +8,12 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// compatFlags holds flags that other collectors of this configuration language
-// know and that cannot work here. They are accepted at their default, so that a
-// command line which spells it out keeps working, and refused otherwise.
+// compatFlags holds flags that exist for compatibility with Alloy. The flags of unsupported
+// features are accepted only at their default, so that a command line that spells out the default
+// keeps working.
 type compatFlags struct {
 	format            string
-	bypass            bool // run a converted configuration in spite of mistakes
+	bypass            bool // run a converted configuration despite errors
 	extraArgs         string
 	graphQL           bool
 	graphQLPlayground bool
@@ -23,7 +23,7 @@ type compatFlags struct {
 func (u *compatFlags) registerFlags(fs *pflag.FlagSet) {
 	const only = "accepted at its default only: "
 	fs.StringVar(&u.format, "config.format", "alloy", "format of PATH: alloy, prometheus, promtail or otelcol")
-	fs.BoolVar(&u.bypass, "config.bypass-conversion-errors", false, "run a converted configuration with mistakes, too, without what they are about")
+	fs.BoolVar(&u.bypass, "config.bypass-conversion-errors", false, "run a converted configuration despite errors, omitting the invalid parts")
 	fs.StringVar(&u.extraArgs, "config.extra-args", "", "ignored for the format alloy; promtail accepts -config.expand-env, which always applies")
 	fs.BoolVar(&u.graphQL, "server.http.enable-graphql", false, only+"there is no GraphQL API")
 	fs.BoolVar(&u.graphQLPlayground, "server.http.enable-graphql-playground", false, only+"there is no GraphQL API")
@@ -36,7 +36,7 @@ func (u *compatFlags) needsConversion() bool { return converters[u.format] != ni
 // expandEnv matches the extra arguments that do not change a conversion.
 var expandEnv = regexp.MustCompile(`^\s*(--?config\.expand-env(=true)?)?\s*$`)
 
-// validate returns an error for each flag that asks for what is not there.
+// validate returns an error for each flag that requests an unsupported feature.
 func (u *compatFlags) validate() error {
 	var errs []error
 	rejectIf := func(set bool, flag, remedy string) {
@@ -54,10 +54,9 @@ func (u *compatFlags) validate() error {
 	return errors.Join(errs...)
 }
 
-// acceptWithoutEffect adds the flags that change nothing here, so that command
-// lines which carry them keep working: divvy reports no usage statistics, a
-// fan-out is always direct, and the other two are deprecated where they come
-// from.
+// acceptWithoutEffect adds flags that have no effect, so that existing command lines keep working.
+// divvy reports no usage statistics, always fans out directly and has no community components; the
+// other two flags are deprecated in Alloy.
 func acceptWithoutEffect(fs *pflag.FlagSet) {
 	fs.Bool("disable-reporting", false, "accepted; divvy reports no usage statistics")
 	fs.Bool("feature.prometheus.direct-fanout.enabled", false, "accepted; a fan-out is always direct")

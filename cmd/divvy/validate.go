@@ -15,9 +15,9 @@ func newValidateCommand(con console) *cobra.Command {
 	cfg := DefaultConfig()
 	cmd := &cobra.Command{
 		Use:   "validate [flags] PATH",
-		Short: "Say what is wrong with a configuration",
+		Short: "Check a configuration for errors",
 		Long: "Check the configuration in PATH, a file or a directory of *.alloy files, without running it.\n" +
-			"Every mistake is shown with the line that it is in; the exit code is then 1.\n" +
+			"Every error is shown with its line; the exit code is then 1.\n" +
 			"Files, modules and environment variables that are missing here may exist where divvy runs;\n" +
 			"they cause warnings, and the exit code stays 0.",
 		Args:              requireOnePath,
@@ -33,7 +33,7 @@ func newValidateCommand(con console) *cobra.Command {
 	return cmd
 }
 
-// addLanguageFlags adds the flags of divvy run that decide what a configuration may hold.
+// addLanguageFlags adds the flags of divvy run that determine which configurations are valid.
 func addLanguageFlags(cmd *cobra.Command, cfg *Config) {
 	all := pflag.NewFlagSet("", pflag.ContinueOnError)
 	cfg.Flags(all)

@@ -22,28 +22,28 @@ var (
 	date    string
 )
 
-// constants are those of configurations: constants.version and others. Their
-// package is internal to the language, and has no other way to be told a version.
-// Were the variable renamed, it would be nil here, and every test would say so.
+// constants holds constants.version and the other constants of the configuration language. Its
+// package is internal and offers no other way to set the version. If the variable were renamed
+// upstream, it would be nil here and every test would fail.
 //
 //go:linkname constants github.com/grafana/alloy/syntax/internal/stdlib.constants
 var constants map[string]string
 
-// After go install nothing was linked in, but requests name a version too, and so
-// may configurations, where it begins with v.
+// init sets the version for User-Agent headers and for configurations, where it begins with v.
+// After go install, the linker has set neither.
 func init() {
 	b := currentBuild()
 	library.Version = b.Version
 	constants["version"] = "v" + strings.TrimPrefix(b.Version, "v")
 }
 
-// A buildInfo says what this binary was made from.
+// A buildInfo describes the source and toolchain of this binary.
 type buildInfo struct {
 	Version, Commit, Date, Go, Platform string
 }
 
-// currentBuild returns what the linker said, else what the Go toolchain wrote
-// into the binary.
+// currentBuild returns the values set by the linker, falling back to the build information of the
+// Go toolchain.
 func currentBuild() buildInfo {
 	b := buildInfo{Version: version, Commit: commit, Date: date}
 	info, ok := debug.ReadBuildInfo()
@@ -53,11 +53,11 @@ func currentBuild() buildInfo {
 	return b.fillFrom(info)
 }
 
-// pseudoVersion is the version that Go gives to a commit without a tag, such as
-// v0.0.0-20060102150405-abcdef012345, with its time and the start of its hash.
+// pseudoVersion matches the version of an untagged commit, such as
+// v0.0.0-20060102150405-abcdef012345. Its groups are the time and the hash prefix.
 var pseudoVersion = regexp.MustCompile(`[-.](\d{14})-([0-9a-f]{12})(\+|$)`)
 
-// fillFrom returns b with what it lacks taken from info.
+// fillFrom returns b with its empty fields filled from info.
 func (b buildInfo) fillFrom(info *debug.BuildInfo) buildInfo {
 	fill := func(s *string, values ...string) { *s = cmp.Or(append([]string{*s}, values...)...) }
 	if info.Main.Version != "(devel)" {
@@ -94,7 +94,7 @@ func (b buildInfo) String() string {
 func (b buildInfo) newMetric() prometheus.Collector {
 	g := prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "divvy_build_info",
-		Help: "Always 1; the labels say what this divvy was built from.",
+		Help: "Always 1; the labels describe the build of divvy.",
 		ConstLabels: prometheus.Labels{
 			"version":   b.Version,
 			"revision":  b.Commit,
