@@ -45,17 +45,7 @@ type Death struct {
 }
 
 // Take removes and returns the pending actions.
-func (r *Roster) Take() []Action {
-	list := r.actions
-	r.actions = nil
-	return list
-}
+func (r *Roster) Take() []Action { return r.outbox.drainActions() }
 
 // Deaths returns the deaths that became known since the last call.
-func (r *Roster) Deaths() []Death {
-	list := r.deaths
-	r.deaths = nil
-	return list
-}
-
-func (r *Roster) queueAction(a Action) { r.actions = append(r.actions, a) }
+func (r *Roster) Deaths() []Death { return r.deaths.drainRecent() }

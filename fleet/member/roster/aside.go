@@ -60,78 +60,79 @@ func (a *Entry) AsideAt() time.Time {
 
 // StepAside announces that this node stops serving a lead from now, or returns why it may not.
 func (r *Roster) StepAside(now time.Time, fault Fault) error {
-	if r.stage != Serving {
-		return ErrNotServing
-	}
-	effective := truncateMillis(now.Add(r.cfg.Lead))
-	if err := r.checkRoomAside(now, effective, r.countNodes(r.listAlive(now))); err != nil {
-		return err
-	}
-	r.self.closeWindow(effective)
-	r.self.Aside = fault
-	r.stage, r.isPostponed = SteppingAside, false
-	r.announce(now)
-	return nil
+	return r.lifecycle.stepAside(now, fault)
 }
 
 // Return makes a node that stands aside join again. It cancels a pending step if enough time
 // remains to notify all peers.
-func (r *Roster) Return(now time.Time) {
-	switch {
-	case r.stage == SteppingAside && r.self.AsideAt().Sub(now) >= r.cfg.Lead*2/5:
-		r.reopenWindow()
-		r.stage = Serving
-		r.announce(now)
-	case r.stage == Aside:
-		r.isReturning = true
-		r.tryJoin(now)
-	}
-}
+func (r *Roster) Return(now time.Time) { r.lifecycle.startReturning(now) }
 
 // IsReady reports whether this node has begun to serve, and has since neither withdrawn nor begun
 // to leave. A node that stands aside or returns is ready.
 func (r *Roster) IsReady() bool {
-	return r.stage == Serving || r.stage == SteppingAside || r.stage == Aside || r.stage == Joining && r.isReturning
+	stage := r.lifecycle.stage
+	return stage == Serving || stage == SteppingAside || stage == Aside || stage == Joining && r.lifecycle.isReturning
 }
 
-// reopenWindow undoes the changes of StepAside to the entry.
-func (r *Roster) reopenWindow() {
-	e := &r.self
-	e.From, e.Aside = e.Former[0].From, NoFault
-	copy(e.Former[:], e.Former[1:])
-	e.Former[maxFormer-1] = Window{}
+// stepAside implements [Roster.StepAside].
+func (lc *lifecycle) stepAside(now time.Time, fault Fault) error {
+	if lc.stage != Serving {
+		return ErrNotServing
+	}
+	effective := truncateMillis(now.Add(lc.cfg.Lead))
+	if err := lc.table.checkRoomAside(now, effective, lc.table.countNodes(lc.table.peers.listAlive(now))); err != nil {
+		return err
+	}
+	lc.table.self.closeWindow(effective)
+	lc.table.self.Aside = fault
+	lc.stage, lc.isPostponed = SteppingAside, false
+	lc.outbox.announce(now)
+	return nil
+}
+
+// startReturning implements [Roster.Return].
+func (lc *lifecycle) startReturning(now time.Time) {
+	switch {
+	case lc.stage == SteppingAside && lc.table.self.AsideAt().Sub(now) >= lc.cfg.Lead*2/5:
+		lc.table.self.reopenWindow()
+		lc.stage = Serving
+		lc.outbox.announce(now)
+	case lc.stage == Aside:
+		lc.isReturning = true
+		lc.tryJoin(now)
+	}
 }
 
 // returnIfNeeded ends the time aside if the cluster cannot spare this node. Nodes that have
 // departed recently still count for the third, so that a rolling restart causes no return.
-func (r *Roster) returnIfNeeded(now time.Time) {
-	if r.self.Aside == NoFault {
+func (lc *lifecycle) returnIfNeeded(now time.Time) {
+	if lc.table.self.Aside == NoFault {
 		return
 	}
-	isIsolated := len(r.listAlive(now)) == 0 && now.Sub(r.contact.isolatedAt) < isolationTimeout
-	if r.self.Aside == Flapping && isIsolated {
+	isIsolated := len(lc.table.peers.listAlive(now)) == 0 && now.Sub(lc.contact.isolatedAt) < isolationTimeout
+	if lc.table.self.Aside == Flapping && isIsolated {
 		return
 	}
-	if r.checkRoomAside(now, r.self.AsideAt(), r.countNodes(r.peers)) != nil {
-		r.Return(now)
+	if lc.table.checkRoomAside(now, lc.table.self.AsideAt(), lc.table.countNodes(lc.table.peers)) != nil {
+		lc.startReturning(now)
 	}
 }
 
 // checkRoomAside returns an error if this node may not stand aside from the effective time on, in a
 // cluster of that many nodes. A peer that steps aside later counts as serving, because that peer
 // has to yield.
-func (r *Roster) checkRoomAside(now, effective time.Time, nodes int) error {
+func (t *table) checkRoomAside(now, effective time.Time, nodes int) error {
 	aside, staying := 1, 0
-	for _, l := range r.peers {
+	for _, p := range t.peers {
 		switch {
-		case !l.claimsName():
-		case l.Aside != NoFault && cmp.Or(l.AsideAt().Compare(effective), cmp.Compare(l.Name, r.cfg.Name)) < 0:
+		case !p.claimsName():
+		case p.Aside != NoFault && cmp.Or(p.AsideAt().Compare(effective), cmp.Compare(p.Name, t.cfg.Name)) < 0:
 			aside++
-		case l.Aside != NoFault, !l.From.IsZero() && !now.Before(l.From):
+		case p.Aside != NoFault, !p.From.IsZero() && !now.Before(p.From):
 			staying++
 		}
 	}
-	for _, m := range r.foreign {
+	for _, m := range t.foreign {
 		if m.Until.IsZero() {
 			staying++
 		}
@@ -139,17 +140,17 @@ func (r *Roster) checkRoomAside(now, effective time.Time, nodes int) error {
 	switch {
 	case 3*aside > nodes:
 		return errTooManyAside
-	case staying < max(r.cfg.Quorum.Size, 1):
+	case staying < max(t.cfg.Quorum.Size, 1):
 		return errTooFewLeft
 	}
 	return nil
 }
 
 // countNodes returns the number of names among peers, which are sorted, the foreign nodes and this node.
-func (r *Roster) countNodes(peers []*peerState) int {
-	count := 1 + len(r.foreign)
-	for i, l := range peers {
-		if l.Name != r.cfg.Name && (i == 0 || l.Name != peers[i-1].Name) {
+func (t *table) countNodes(peers []*peerState) int {
+	count := 1 + len(t.foreign)
+	for i, p := range peers {
+		if p.Name != t.cfg.Name && (i == 0 || p.Name != peers[i-1].Name) {
 			count++
 		}
 	}
@@ -157,12 +158,12 @@ func (r *Roster) countNodes(peers []*peerState) int {
 }
 
 // limitReturn returns from, or the earlier time at which a leaving peer would break the quorum.
-func (r *Roster) limitReturn(now, from time.Time) time.Time {
-	view := r.View()
+func (t *table) limitReturn(now, from time.Time) time.Time {
+	view := t.currentView()
 	dates := view.Dates(now, from)
-	i := slices.IndexFunc(dates, func(effective time.Time) bool { return view.Size(effective) < r.cfg.Quorum.Size })
+	i := slices.IndexFunc(dates, func(effective time.Time) bool { return view.Size(effective) < t.cfg.Quorum.Size })
 	if i < 0 {
 		return from
 	}
-	return maxTime(dates[i], truncateMillis(now.Add(r.cfg.Lead/5)))
+	return maxTime(dates[i], truncateMillis(now.Add(t.cfg.Lead/5)))
 }

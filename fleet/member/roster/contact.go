@@ -81,12 +81,12 @@ func (r *Roster) RecordRequest(now time.Time) { r.contact.requestAt = now }
 // sendHeartbeats replaces the lifelines that peers cannot open to this node. Each message is a
 // proof of life, also for older builds, and its response carries the peer's changes.
 func (r *Roster) sendHeartbeats(now time.Time) {
-	if !r.contact.awaitsRequest() || r.stage == Left {
+	if !r.contact.awaitsRequest() || r.lifecycle.stage == Left {
 		return
 	}
-	for _, l := range r.listWatchers(now) {
-		if now.Sub(l.sentAt) >= r.cfg.Resend {
-			r.sendSelf(l, now)
+	for _, p := range r.watch.listWatchers(now) {
+		if now.Sub(p.sentAt) >= r.cfg.Resend {
+			r.outbox.sendSelf(p, now)
 		}
 	}
 }

@@ -14,50 +14,88 @@ const reportInterval = 200 * time.Millisecond
 // and slots follow the same clock, so a pulse is usually sent while scrapes are running.
 const storeLag = 250 * time.Millisecond
 
+// A deathLog marks peers down, and reports their deaths to the cluster and to the caller of the roster.
+type deathLog struct {
+	cfg    *Config
+	table  *table
+	outbox *outbox
+
+	unreported []*peerState // found dead by this node, and waiting for the next batch
+	reportedAt time.Time    // when the last batch was sent
+	recent     []Death      // since the last drainRecent
+	total      int
+}
+
 // markDown records a death and reports it: at once in a small cluster, otherwise with the next
 // batch. The dead node receives the report too, so that it can refute it if it is alive.
-func (r *Roster) markDown(now time.Time, l *peerState) {
-	peers := r.listAlive(now)
-	l.Down, l.DownAt = true, truncateMillis(l.lastClock.Add(-storeLag))
-	r.changes++
-	r.recordDeath(now, l, truncateMillis(l.lastClock))
+func (d *deathLog) markDown(now time.Time, peer *peerState) {
+	peers := d.table.peers.listAlive(now)
+	peer.Down, peer.DownAt = true, truncateMillis(peer.lastClock.Add(-storeLag))
+	d.table.changes++
+	d.recordDeath(now, peer, truncateMillis(peer.lastClock))
 	if len(peers) > maxSmallPeers {
-		r.unreported = append(r.unreported, l)
+		d.unreported = append(d.unreported, peer)
 		return
 	}
 	for _, p := range peers {
-		r.sendEntries(p, []Entry{l.Entry})
+		d.outbox.sendEntries(p, []Entry{peer.Entry})
+	}
+}
+
+// markReplacedDown marks the previous incarnations of a node down if it has restarted at the same
+// address, which two processes cannot share.
+func (d *deathLog) markReplacedDown(now time.Time, name string) {
+	namesakes := d.table.peers.listNamed(name)
+	for _, old := range namesakes {
+		hasOwnAddr := name == d.cfg.Name && old.Addr == d.cfg.Addr
+		isRestarted := slices.ContainsFunc(namesakes, func(p *peerState) bool {
+			return !p.Down && p.Addr == old.Addr && p.Instance > old.Instance
+		})
+		if !old.hasDeparted(now) && (hasOwnAddr || isRestarted) && !d.table.peers.lacksProof(now, old) {
+			d.markDown(now, old)
+		}
+	}
+}
+
+// recordDeath records a death for metrics and for the choice of watched peers.
+func (d *deathLog) recordDeath(now time.Time, p *peerState, proof time.Time) {
+	p.diedAt = now
+	d.total++
+	if !p.From.IsZero() && !now.Before(p.From) {
+		d.recent = append(d.recent, Death{Name: p.Name, Instance: p.Instance, Proof: proof, Known: now})
 	}
 }
 
 // reportDeaths sends all unreported deaths in one message to each peer that is not suspected.
 // A suspected peer that is alive gets them through the comparison of digests.
-func (r *Roster) reportDeaths(now time.Time) {
-	if len(r.unreported) == 0 || now.Sub(r.reportedAt).Abs() < reportInterval {
+func (d *deathLog) reportDeaths(now time.Time) {
+	if len(d.unreported) == 0 || now.Sub(d.reportedAt).Abs() < reportInterval {
 		return
 	}
-	dead := slices.DeleteFunc(r.unreported, func(l *peerState) bool { return !l.Down })
-	if r.unreported = nil; len(dead) == 0 {
+	dead := slices.DeleteFunc(d.unreported, func(peer *peerState) bool { return !peer.Down })
+	if d.unreported = nil; len(dead) == 0 {
 		return
 	}
-	r.reportedAt = now
+	d.reportedAt = now
 	entries := make([]Entry, len(dead))
-	for i, l := range dead {
-		entries[i] = l.Entry
+	for i, peer := range dead {
+		entries[i] = peer.Entry
 	}
 	// A message to a vanished host delays later messages until it times out. Each sender
 	// therefore starts after its own name, and the dead nodes come last.
-	for _, p := range r.orderByName(r.listAlive(now)) {
+	for _, p := range orderByName(d.cfg.Name, d.table.peers.listAlive(now)) {
 		if p.suspicion.since.IsZero() {
-			r.sendEntries(p, entries)
+			d.outbox.sendEntries(p, entries)
 		}
 	}
-	for _, l := range dead {
-		r.sendEntries(l, []Entry{l.Entry})
+	for _, peer := range dead {
+		d.outbox.sendEntries(peer, []Entry{peer.Entry})
 	}
 }
 
-// sendEntries sends entries to a peer once. Several actions may share the slice.
-func (r *Roster) sendEntries(to *peerState, entries []Entry) {
-	r.queueAction(Action{Do: Send, Peer: to.Name, Addr: to.Addr, Entries: entries})
+// drainRecent implements [Roster.Deaths].
+func (d *deathLog) drainRecent() []Death {
+	list := d.recent
+	d.recent = nil
+	return list
 }

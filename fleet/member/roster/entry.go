@@ -166,3 +166,13 @@ func (a *Entry) hasPriorityOver(b *Entry) bool {
 	}
 	return cmp.Or(a.From.Compare(b.From), cmp.Compare(a.Instance, b.Instance)) < 0
 }
+
+// reopenWindow undoes the changes of StepAside to the entry.
+func (a *Entry) reopenWindow() {
+	a.From, a.Aside = a.Former[0].From, NoFault
+	copy(a.Former[:], a.Former[1:])
+	a.Former[maxFormer-1] = Window{}
+}
+
+// hasJoined reports whether the incarnation has ever announced a window.
+func (a *Entry) hasJoined() bool { return !a.From.IsZero() || !a.Former[0].From.IsZero() }

@@ -42,7 +42,7 @@ func TestPeersAgreeOnTheWindowOfAFencedNode(t *testing.T) {
 	f := func(stage Stage, fence, served float64, want string) {
 		t.Helper()
 		r, other := newTestRoster("a"), newTestRoster("a")
-		other.cfg.Name, other.self.Name = "other", "other"
+		other.cfg.Name, other.table.self.Name = "other", "other"
 		r.receivePulses(at(0), "a")
 		r.Ready(at(0))
 		each := func(now time.Time) { r.receiveAcks(now, "a"); r.receivePulses(now, "a") }

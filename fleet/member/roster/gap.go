@@ -17,21 +17,21 @@ import (
 // findServiceEnd returns the time at which the last of the peers that serve now
 // stops. The result is now if no peer serves, and zero if a serving peer has
 // announced no end. Joining peers do not count, since they may postpone.
-func (r *Roster) findServiceEnd(now time.Time) time.Time {
-	for _, m := range r.foreign {
+func (t *table) findServiceEnd(now time.Time) time.Time {
+	for _, m := range t.foreign {
 		if m.Until.IsZero() {
 			return time.Time{}
 		}
 	}
 	end := truncateMillis(now)
-	for _, l := range r.peers {
-		if l.From.IsZero() || l.From.After(now) || l.hasDeparted(now) {
+	for _, p := range t.peers {
+		if p.From.IsZero() || p.From.After(now) || p.hasDeparted(now) {
 			continue
 		}
-		if l.Until.IsZero() {
+		if p.Until.IsZero() {
 			return time.Time{}
 		}
-		end = maxTime(end, l.Until)
+		end = maxTime(end, p.Until)
 	}
 	return end
 }
@@ -40,26 +40,26 @@ func (r *Roster) findServiceEnd(now time.Time) time.Time {
 // Other joining nodes need a fifth of a lead to learn the result, so a gap that
 // is closer is only shortened. A gap that has already begun keeps the full lead:
 // it follows a crash or a pause, after which the peers' state is uncertain.
-func (r *Roster) limitFrom(now, from time.Time) time.Time {
-	end := r.findServiceEnd(now)
+func (t *table) limitFrom(now, from time.Time) time.Time {
+	end := t.findServiceEnd(now)
 	if !end.After(now) || !end.Before(from) {
 		return from
 	}
-	startsInTime := func(l *peerState) bool { return l.claimsName() && !l.From.IsZero() && !l.From.After(end) }
-	if slices.ContainsFunc(r.peers, startsInTime) {
+	startsInTime := func(p *peerState) bool { return p.claimsName() && !p.From.IsZero() && !p.From.After(end) }
+	if slices.ContainsFunc(t.peers, startsInTime) {
 		return from
 	}
-	return minNonZeroTime(from, maxTime(end, truncateMillis(now.Add(r.cfg.Lead/5))))
+	return minNonZeroTime(from, maxTime(end, truncateMillis(now.Add(t.cfg.Lead/5))))
 }
 
 // closeGap moves an announced From forward if a gap has appeared before it.
-func (r *Roster) closeGap(now time.Time) {
-	if r.stage != Joining {
+func (lc *lifecycle) closeGap(now time.Time) {
+	if lc.stage != Joining {
 		return
 	}
-	if from := r.limitFrom(now, r.self.From); from.Before(r.self.From) {
-		r.self.closeWindow(r.self.From)
-		r.self.From = from
-		r.announce(now)
+	if from := lc.table.limitFrom(now, lc.table.self.From); from.Before(lc.table.self.From) {
+		lc.table.self.closeWindow(lc.table.self.From)
+		lc.table.self.From = from
+		lc.outbox.announce(now)
 	}
 }

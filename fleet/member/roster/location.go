@@ -15,55 +15,47 @@ const unshareLeads = 6
 // SetLocation sets the zone of this node, and its host if it has none. It reports false if the node
 // has joined with a locality, because the change would then move targets without an effective time.
 func (r *Roster) SetLocation(now time.Time, zone, host string) bool {
-	hostKey := cmp.Or(r.self.Host, owner.HostKey(host))
-	if zone == r.self.Zone && hostKey == r.self.Host {
+	hostKey := cmp.Or(r.table.self.Host, owner.HostKey(host))
+	if zone == r.table.self.Zone && hostKey == r.table.self.Host {
 		return true
 	}
-	if r.hasJoined() && r.self.Features.locality() != owner.LocalityOff {
+	if r.table.self.hasJoined() && r.table.self.Features.locality() != owner.LocalityOff {
 		return false
 	}
-	r.self.Zone, r.self.Host = zone, hostKey
-	r.announceChange(now)
+	r.table.self.Zone, r.table.self.Host = zone, hostKey
+	r.lifecycle.announceChange(now)
 	return true
 }
 
-// hasJoined reports whether this node has ever announced a window.
-func (r *Roster) hasJoined() bool { return !r.self.From.IsZero() || !r.self.Former[0].From.IsZero() }
-
 // SetTopology sets the zones of hosts in the View.
-func (r *Roster) SetTopology(t owner.Topology) {
-	if !t.Equal(r.view.Topology()) {
-		r.view = r.view.WithTopology(t)
-		r.changes++
-	}
-}
+func (r *Roster) SetTopology(topology owner.Topology) { r.table.setTopology(topology) }
 
 // SetSharing sets whether the configuration shares discovery. Once the node has joined, a change
 // takes effect at an announced time.
 func (r *Roster) SetSharing(now time.Time, shares bool) {
-	r.wantsSharing = shares
-	r.updateSharing(now)
+	r.lifecycle.wantsSharing = shares
+	r.lifecycle.updateSharing(now)
 }
 
 // updateSharing announces the change that SetSharing has requested. An entry has room for one
 // period, so a new one waits until no slot of the last one can be served any more.
-func (r *Roster) updateSharing(now time.Time) {
-	period, lead := r.self.Sharing, r.cfg.Lead
-	if !r.hasJoined() {
+func (lc *lifecycle) updateSharing(now time.Time) {
+	period, lead := lc.table.self.Sharing, lc.cfg.Lead
+	if !lc.table.self.hasJoined() {
 		lead = 0
 	}
 	isOpen := !period.From.IsZero() && period.Until.IsZero()
 	switch {
-	case r.wantsSharing == isOpen:
+	case lc.wantsSharing == isOpen:
 		return
 	case isOpen:
-		r.self.Sharing.Until = truncateMillis(now.Add(unshareLeads * lead))
-	case period.From.IsZero() || now.Sub(period.Until) > r.cfg.Retain || lead == 0 && truncateMillis(now).After(period.From):
-		r.self.Sharing = owner.Period{From: truncateMillis(now.Add(lead))}
+		lc.table.self.Sharing.Until = truncateMillis(now.Add(unshareLeads * lead))
+	case period.From.IsZero() || now.Sub(period.Until) > lc.cfg.Retain || lead == 0 && truncateMillis(now).After(period.From):
+		lc.table.self.Sharing = owner.Period{From: truncateMillis(now.Add(lead))}
 	default:
 		return
 	}
-	r.announceChange(now)
+	lc.announceChange(now)
 }
 
 // latestPeriod returns the later of two announcements of sharing.
@@ -75,11 +67,11 @@ func latestPeriod(a, b owner.Period) owner.Period {
 }
 
 // chooseJoinLead returns the interval between the announcement of a join and its effective time.
-func (r *Roster) chooseJoinLead(now time.Time) time.Duration {
-	if view := r.View(); !r.wantsSharing && view.Size(now) > 0 && view.SharesDiscovery(now) {
-		return unshareLeads * r.cfg.Lead
+func (lc *lifecycle) chooseJoinLead(now time.Time) time.Duration {
+	if view := lc.table.currentView(); !lc.wantsSharing && view.Size(now) > 0 && view.SharesDiscovery(now) {
+		return unshareLeads * lc.cfg.Lead
 	}
-	return r.cfg.Lead
+	return lc.cfg.Lead
 }
 
 // Preview returns the View from which this node chooses the pods to watch. If the node does not
@@ -88,20 +80,20 @@ func (r *Roster) chooseJoinLead(now time.Time) time.Duration {
 // A living node of an older build is a member too, because it joins with an ordinary lead, which
 // is too short for listing all pods.
 func (r *Roster) Preview(now time.Time) owner.View {
-	view := r.View()
+	view := r.table.currentView()
 	var added []owner.Member
 	var inherited []owner.Loan
-	if r.stage == Viewing || r.stage == Fenced || r.stage == Aside || r.stage == SteppingAside {
-		self := r.self.toMember(truncateMillis(now), time.Time{})
+	if r.lifecycle.stage == Viewing || r.lifecycle.stage == Fenced || r.lifecycle.stage == Aside || r.lifecycle.stage == SteppingAside {
+		self := r.table.self.toMember(truncateMillis(now), time.Time{})
 		self.Sharing = owner.Period{From: self.From}
 		added = append(added, self)
-		for _, l := range r.listInherited(self.From) {
+		for _, l := range r.table.listInherited(self.From) {
 			inherited = append(inherited, owner.Loan{At: l.At, Holder: r.cfg.Name, From: l.From, Since: l.Since, Zone: l.Zone})
 		}
 	}
-	for _, l := range r.peers {
-		if l.Features&Places == 0 && l.From.IsZero() && !l.hasDeparted(now) {
-			added = append(added, owner.Member{Name: l.Name, From: truncateMillis(now), Peer: true})
+	for _, p := range r.table.peers {
+		if p.Features&Places == 0 && p.From.IsZero() && !p.hasDeparted(now) {
+			added = append(added, owner.Member{Name: p.Name, From: truncateMillis(now), Peer: true})
 		}
 	}
 	if len(added) == 0 {

@@ -21,8 +21,8 @@ func newRosterWithTombstone(t *testing.T, hasSuccessor bool, end func(*Entry)) *
 		newer.Addr, newer.Instance, newer.From = "elsewhere:1", NewInstance(at(1), 0), at(6)
 		r.Learn(at(1), newer)
 	}
-	r.run(1.25, 90, func(now time.Time) { r.markSeen(r.findPeer("b", idOf("b")), now) })
-	if r.findPeer("a", idOf("a")) != nil {
+	r.run(1.25, 90, func(now time.Time) { r.Heard(now, "b", idOf("b")) })
+	if r.table.peers.findPeer("a", idOf("a")) != nil {
 		t.Fatal("the entry has not expired")
 	}
 	return r
@@ -40,7 +40,7 @@ func TestTombstonePreventsRevival(t *testing.T) {
 		r.wantMembers(t, want)
 		ended := newServingEntry("a")
 		end(&ended)
-		if diff := cmp.Diff(ended, r.findPeer("a", idOf("a")).Entry); diff != "" {
+		if diff := cmp.Diff(ended, r.table.peers.findPeer("a", idOf("a")).Entry); diff != "" {
 			t.Errorf("the entry differs from the tombstone:\n%s", diff)
 		}
 	}
@@ -62,27 +62,27 @@ func TestHigherSeqOverridesTombstone(t *testing.T) {
 	newer.Seq, newer.From = 4, at(100)
 	r.Learn(at(90), newer)
 	r.wantMembers(t, "a 100, b -3600")
-	if len(r.tombstones) != 0 {
+	if len(r.table.tombstones) != 0 {
 		t.Error("a live node has a tombstone")
 	}
 }
 
 func TestTombstonesAreBoundedInNumberAndAge(t *testing.T) {
-	r := newTestRoster()
+	var list tombstoneList
 	for i := range maxTombstones + 10 {
 		e := newServingEntry(fmt.Sprint(i))
 		markLeft(&e)
-		r.addTombstones(at(float64(i)), []*peerState{{Entry: e}})
+		list.addAndExpire(at(float64(i)), []*peerState{{Entry: e}})
 	}
-	if len(r.tombstones) != maxTombstones || r.tombstones[0].Name != "10" {
-		t.Errorf("%d tombstones, the first is %s's", len(r.tombstones), r.tombstones[0].Name)
+	if len(list) != maxTombstones || list[0].Name != "10" {
+		t.Errorf("%d tombstones, the first is %s's", len(list), list[0].Name)
 	}
-	r.addTombstones(at(10+tombstoneRetention.Seconds()+0.5), nil)
-	if len(r.tombstones) != maxTombstones-1 {
-		t.Errorf("%d tombstones after a day", len(r.tombstones))
+	list.addAndExpire(at(10+tombstoneRetention.Seconds()+0.5), nil)
+	if len(list) != maxTombstones-1 {
+		t.Errorf("%d tombstones after a day", len(list))
 	}
-	r.addTombstones(at(2*tombstoneRetention.Seconds()), nil)
-	if len(r.tombstones) != 0 {
-		t.Errorf("%d tombstones after two days", len(r.tombstones))
+	list.addAndExpire(at(2*tombstoneRetention.Seconds()), nil)
+	if len(list) != 0 {
+		t.Errorf("%d tombstones after two days", len(list))
 	}
 }

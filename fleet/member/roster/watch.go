@@ -38,71 +38,63 @@ const (
 // hashName returns the position of a name in the watch order. All builds must agree on it.
 func hashName(name string) uint64 { return xxhash.Sum64String(name) }
 
-// IsLarge reports whether the cluster had more than 16 nodes at the last Tick.
-func (r *Roster) IsLarge() bool { return len(r.successors) > 0 }
+// A watchList chooses the peers to which this node keeps a lifeline.
+//
+// Invariant: a peer in the table is in watched if and only if its watchedSince is set.
+type watchList struct {
+	cfg     *Config
+	table   *table
+	contact *contactLog
 
-// Watched returns the peers to which this node must keep a lifeline, sorted by name.
-func (r *Roster) Watched() []Entry {
-	list := make([]Entry, 0, len(r.watched))
-	for _, l := range r.watched {
-		list = append(list, l.Entry)
-	}
-	return list
+	watched    []*peerState // sorted by name
+	selection  validity     // of watched
+	successors []*peerState // by hash; empty in a small cluster
+	silencedAt time.Time    // when the successors were last all silent
 }
 
-// Watches reports whether Watched would return these processes at these addresses.
-func (r *Roster) Watches(entries []Entry) bool {
-	if len(entries) != len(r.watched) {
-		return false
-	}
-	for i, l := range r.watched {
-		if l.Instance != entries[i].Instance || l.Addr != entries[i].Addr {
-			return false
-		}
-	}
-	return true
-}
+// isLarge implements [Roster.IsLarge].
+func (w *watchList) isLarge() bool { return len(w.successors) > 0 }
 
 // updateWatched chooses the watched peers again if the membership has changed.
-func (r *Roster) updateWatched(now time.Time) {
-	if r.selection.isValid(r.changes, now) {
+func (w *watchList) updateWatched(now time.Time) {
+	if w.selection.isValid(w.table.changes, now) {
 		return
 	}
-	peers, wideUntil := r.listAlive(now), r.findWideWatchEnd(now)
-	if r.successors = nil; len(peers) > maxSmallPeers {
-		r.successors = r.orderByHash(peers)[:hashSuccessors]
+	peers, wideUntil := w.table.peers.listAlive(now), w.findWideWatchEnd(now)
+	if w.successors = nil; len(peers) > maxSmallPeers {
+		w.successors = orderByHash(w.cfg.Name, peers)[:hashSuccessors]
 	}
-	r.selection, r.watched = validity{changes: r.changes, until: wideUntil}, nil
-	selected := r.selectWatched(peers, !wideUntil.IsZero())
-	for _, l := range peers {
-		r.selection.until = minNonZeroTime(r.selection.until, l.Until)
+	w.selection, w.watched = validity{changes: w.table.changes, until: wideUntil}, nil
+	selected := w.selectWatched(peers, !wideUntil.IsZero())
+	for _, p := range peers {
+		w.selection.until = minNonZeroTime(w.selection.until, p.Until)
 	}
-	for _, l := range r.peers {
-		if !selected[l] {
-			l.watchedSince = time.Time{}
+	for _, p := range w.table.peers {
+		if !selected[p] {
+			p.watchedSince = time.Time{}
 			continue
 		}
-		if l.watchedSince.IsZero() {
-			l.watchedSince, l.isProbed = now, true
+		if p.watchedSince.IsZero() {
+			p.watchedSince, p.isProbed = now, true
 		}
-		l.isProbed = l.isProbed && !wideUntil.IsZero()
-		r.watched = append(r.watched, l)
+		p.isProbed = p.isProbed && !wideUntil.IsZero()
+		w.watched = append(w.watched, p)
 	}
 }
 
 // selectWatched returns the set of peers to watch. A wide watch covers a third of the cluster.
-func (r *Roster) selectWatched(peers []*peerState, isWide bool) map[*peerState]bool {
+func (w *watchList) selectWatched(peers []*peerState, isWide bool) map[*peerState]bool {
 	count, nextName := hashSuccessors, ""
 	if isWide {
 		count += len(peers) / 3
 	}
-	if byName := r.orderByName(peers); len(byName) > 0 {
+	if byName := orderByName(w.cfg.Name, peers); len(byName) > 0 {
 		nextName = byName[0].Name
 	}
 	selected := map[*peerState]bool{}
-	for i, l := range r.orderByHash(peers) {
-		if len(peers) <= maxSmallPeers || i < count || l.Name == nextName || l.Name == r.cfg.Name {
-			selected[l] = true
+	for i, p := range orderByHash(w.cfg.Name, peers) {
+		if len(peers) <= maxSmallPeers || i < count || p.Name == nextName || p.Name == w.cfg.Name {
+			selected[p] = true
 		}
 	}
 	return selected
@@ -113,65 +105,71 @@ func (r *Roster) selectWatched(peers []*peerState, isWide bool) map[*peerState]b
 // If all successors by hash are silent or have just died, the nodes after them may have died too,
 // and have no watcher left. An isolated node does not widen its watch: it would declare healthy peers dead
 // even faster.
-func (r *Roster) findWideWatchEnd(now time.Time) (end time.Time) {
-	if now.Sub(r.contact.isolatedAt) < wideWatchDuration {
+func (w *watchList) findWideWatchEnd(now time.Time) (end time.Time) {
+	if now.Sub(w.contact.isolatedAt) < wideWatchDuration {
 		return time.Time{}
 	}
-	if end := r.silencedAt.Add(wideWatchDuration); now.Before(end) {
+	if end := w.silencedAt.Add(wideWatchDuration); now.Before(end) {
 		return end
 	}
-	recent := r.orderByHash(slices.DeleteFunc(slices.Clone(r.peers), func(l *peerState) bool {
-		return l.hasDeparted(now) && now.Sub(l.diedAt) >= wideWatchDuration
+	recent := orderByHash(w.cfg.Name, slices.DeleteFunc(slices.Clone(w.table.peers), func(p *peerState) bool {
+		return p.hasDeparted(now) && now.Sub(p.diedAt) >= wideWatchDuration
 	}))
 	if len(recent) < hashSuccessors {
 		return time.Time{}
 	}
-	for _, l := range recent[:hashSuccessors] {
-		if !l.Down {
+	for _, p := range recent[:hashSuccessors] {
+		if !p.Down {
 			return time.Time{}
 		}
-		end = minNonZeroTime(end, l.diedAt.Add(wideWatchDuration))
+		end = minNonZeroTime(end, p.diedAt.Add(wideWatchDuration))
 	}
 	return end
 }
 
 // detectSilence starts a wide watch if all successors by hash are silent. Waiting for their deaths
-// would double the time until those of the nodes after them are known.
-func (r *Roster) detectSilence(now time.Time) {
-	isResponsive := func(l *peerState) bool { return now.Sub(maxTime(l.seenAt, l.watchedSince)) <= wideWatchSilence }
-	if len(r.successors) > 0 && now.Sub(r.silencedAt) >= wideWatchDuration && !slices.ContainsFunc(r.successors, isResponsive) {
-		r.silencedAt, r.selection = now, validity{changes: -1}
-		r.updateWatched(now)
+// would double the time until the nodes after them are found dead.
+func (w *watchList) detectSilence(now time.Time) {
+	isResponsive := func(p *peerState) bool { return now.Sub(maxTime(p.seenAt, p.watchedSince)) <= wideWatchSilence }
+	if len(w.successors) > 0 && now.Sub(w.silencedAt) >= wideWatchDuration && !slices.ContainsFunc(w.successors, isResponsive) {
+		w.silencedAt, w.selection = now, validity{changes: -1}
+		w.updateWatched(now)
 	}
 }
 
 // isSilent reports whether a watched peer has been silent for too long. A peer that a wide watch
 // has added has a shorter timeout for its first pulse, but only once another peer has responded,
 // because this node may be the one that is cut off.
-func (r *Roster) isSilent(now time.Time, l *peerState) bool {
-	if !l.isProbed || l.seenAt.After(l.watchedSince) {
-		return now.Sub(maxTime(l.seenAt, l.watchedSince)) > r.cfg.Silence
+func (w *watchList) isSilent(now time.Time, p *peerState) bool {
+	if !p.isProbed || p.seenAt.After(p.watchedSince) {
+		return now.Sub(maxTime(p.seenAt, p.watchedSince)) > w.cfg.Silence
 	}
-	return now.Sub(l.watchedSince) > wideWatchSilence && slices.ContainsFunc(r.watched, func(o *peerState) bool { return o.seenAt.After(l.watchedSince) })
+	return now.Sub(p.watchedSince) > wideWatchSilence &&
+		slices.ContainsFunc(w.watched, func(o *peerState) bool { return o.seenAt.After(p.watchedSince) })
+}
+
+// hasIntactLifeline reports whether the peer is watched, is not suspected and was seen recently.
+func (w *watchList) hasIntactLifeline(p *peerState, now time.Time) bool {
+	return !p.watchedSince.IsZero() && p.suspicion.since.IsZero() && now.Sub(p.seenAt) < w.cfg.Silence/2
 }
 
 // listWatchers returns the peers that watch this node if they run this build or a released one,
 // sorted by name. It leaves wide watches out.
-func (r *Roster) listWatchers(now time.Time) []*peerState {
-	peers := r.listAlive(now)
+func (w *watchList) listWatchers(now time.Time) []*peerState {
+	peers := w.table.peers.listAlive(now)
 	if len(peers) <= legacyMaxPeers {
 		return peers
 	}
-	byHash := r.orderByHash(peers)[len(peers)-hashSuccessors:]
-	byName := r.orderByName(peers)[len(peers)-legacySuccessors:]
+	byHash := orderByHash(w.cfg.Name, peers)[len(peers)-hashSuccessors:]
+	byName := orderByName(w.cfg.Name, peers)[len(peers)-legacySuccessors:]
 	// The processes with this node's name watch it too.
-	watchers := slices.Concat(byHash, byName, r.listNamed(r.cfg.Name))
-	return slices.DeleteFunc(peers, func(l *peerState) bool { return !slices.Contains(watchers, l) })
+	watchers := slices.Concat(byHash, byName, w.table.peers.listNamed(w.cfg.Name))
+	return slices.DeleteFunc(peers, func(p *peerState) bool { return !slices.Contains(watchers, p) })
 }
 
-// orderByHash returns a copy of peers in the cyclic order of hashes that starts after this node.
-func (r *Roster) orderByHash(peers []*peerState) []*peerState {
-	list, first := slices.Clone(peers), hashName(r.cfg.Name)+1
+// orderByHash returns a copy of peers in the cyclic order of hashes that starts after the name self.
+func orderByHash(self string, peers []*peerState) []*peerState {
+	list, first := slices.Clone(peers), hashName(self)+1
 	slices.SortFunc(list, func(a, b *peerState) int {
 		if a.hash != b.hash {
 			return cmp.Compare(a.hash-first, b.hash-first) // the subtraction wraps around
@@ -182,8 +180,8 @@ func (r *Roster) orderByHash(peers []*peerState) []*peerState {
 }
 
 // orderByName returns a copy of peers, which are sorted by name, in the cyclic order that starts
-// after this node.
-func (r *Roster) orderByName(peers []*peerState) []*peerState {
-	first := max(slices.IndexFunc(peers, func(l *peerState) bool { return l.Name > r.cfg.Name }), 0)
+// after the name self.
+func orderByName(self string, peers []*peerState) []*peerState {
+	first := max(slices.IndexFunc(peers, func(p *peerState) bool { return p.Name > self }), 0)
 	return slices.Concat(peers[first:], peers[:first])
 }

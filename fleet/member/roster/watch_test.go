@@ -77,11 +77,11 @@ func TestMixedClusterWatchesEveryNodeAndHeartbeatsReachAllWatchers(t *testing.T)
 		watched := listWatchedByNode(names)
 		for j, name := range names {
 			r, isCovered := newMemberOf(name, names), false
-			recipients := r.listWatchers(at(0))
+			recipients := r.watch.listWatchers(at(0))
 			for i, peer := range names {
 				byOld, byNew := isWatchedByReleasedBuild(i, j, n), slices.Contains(watched[peer], name)
 				isCovered = isCovered || byOld && byNew
-				if got := slices.Contains(recipients, r.findPeer(peer, idOf(peer))); got != (byOld || byNew) {
+				if got := slices.Contains(recipients, r.table.peers.findPeer(peer, idOf(peer))); got != (byOld || byNew) {
 					t.Errorf("%d nodes: heartbeat from %s to %s: %t", n, name, peer, got)
 				}
 			}
@@ -108,8 +108,8 @@ func TestWatchWidensForAWhileAfterAllSuccessorsDied(t *testing.T) {
 		t.Helper()
 		names := makeNames(100)
 		r := newMemberOf("n000", names)
-		for _, l := range r.orderByHash(r.peers)[:deaths] {
-			r.markDown(at(1), l)
+		for _, l := range orderByHash("n000", r.table.peers)[:deaths] {
+			r.deaths.markDown(at(1), l)
 		}
 		if isIsolated {
 			r.contact.isolatedAt = at(1)
@@ -131,7 +131,7 @@ func TestWatchWidensForAWhileAfterAllSuccessorsDied(t *testing.T) {
 
 // findUnwatched returns the name of a peer that r does not watch.
 func (r *Roster) findUnwatched() string {
-	return r.peers[slices.IndexFunc(r.peers, func(l *peerState) bool { return l.watchedSince.IsZero() })].Name
+	return r.table.peers[slices.IndexFunc(r.table.peers, func(l *peerState) bool { return l.watchedSince.IsZero() })].Name
 }
 
 // countActions returns the number of pending actions of one kind for each peer.
@@ -163,13 +163,12 @@ func TestLargeClusterSyncsWithOneWatchedPeerAtATime(t *testing.T) {
 	f := func(stage Stage, seconds float64) {
 		t.Helper()
 		r := newMemberOf("n000", makeNames(30))
-		r.stage = stage
 		watched := r.Watched()
 		for _, name := range makeNames(30)[1:] {
 			r.Compare(at(0), name, Pulse{Instance: idOf(name), Clock: at(0), Digest: 2}, -1)
 		}
 		for now := 0.25; now <= seconds*float64(len(watched))+0.25; now += 0.25 {
-			r.compareDigests(at(now))
+			r.digests.compareDigests(at(now), stage == Joining, r.IsLarge())
 		}
 		got := r.countActions(Sync)
 		if len(got) != len(watched) || slices.ContainsFunc(watched, func(e Entry) bool { return got[e.Name] != 1 }) {

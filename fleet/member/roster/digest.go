@@ -1,0 +1,110 @@
+package roster
+
+import (
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+)
+
+// A cachedDigest is a digest with the limits of its validity.
+type cachedDigest struct {
+	sum     uint64
+	changes int       // the change count at which sum was computed
+	until   time.Time // when the next entry departs; zero: none will
+}
+
+// currentDigest implements [Roster.Digest].
+func (t *table) currentDigest(now time.Time) uint64 {
+	d := &t.digest
+	if d.sum == 0 || d.changes != t.changes || !d.until.IsZero() && !now.Before(d.until) {
+		*d = t.makeDigest(now)
+	}
+	return d.sum
+}
+
+func (t *table) makeDigest(now time.Time) cachedDigest {
+	d := cachedDigest{changes: t.changes}
+	var sum xxhash.Digest
+	sum.Reset()
+	// Older builds hash Seq alone, so this node does the same while one is alive.
+	hasOlderBuild := slices.ContainsFunc(t.peers, func(p *peerState) bool { return !p.supportsLoans() && !p.hasDeparted(now) })
+	var buf [64]byte
+	add := func(e *Entry) {
+		if e.hasDeparted(now) {
+			return
+		}
+		if !e.Until.IsZero() && (d.until.IsZero() || e.Until.Before(d.until)) {
+			d.until = e.Until
+		}
+		b := append(buf[:0], e.Name...)
+		b = append(b, 0xFF)
+		b = binary.BigEndian.AppendUint64(b, uint64(e.Instance))
+		b = binary.BigEndian.AppendUint32(b, e.Seq)
+		if !hasOlderBuild {
+			b = binary.BigEndian.AppendUint32(b, e.Loans.Seq)
+		}
+		sum.Write(b)
+	}
+	at, _ := t.peers.findIndex(t.cfg.Name, t.cfg.Instance)
+	for _, p := range t.peers[:at] {
+		add(&p.Entry)
+	}
+	add(&t.self)
+	for _, p := range t.peers[at:] {
+		add(&p.Entry)
+	}
+	d.sum = sum.Sum64() | 1 // never 0, which means none
+	return d
+}
+
+// A digestSync repairs lost updates: it exchanges all entries with peers whose digest differs.
+type digestSync struct {
+	table  *table
+	outbox *outbox
+
+	agreedAt  time.Time // when no digest was last known to differ; zero: never
+	exchanges int       // started so far
+}
+
+// compareDigests exchanges entries with watched peers whose digest has differed for too long. A
+// joining node waits only half as long. The digest of another peer comes from a single response,
+// and would cause an exchange between all pairs of nodes after a batch of changes.
+//
+// In a large cluster, a node starts one exchange in each such period, and the peers take turns.
+// Digests differ all the time while many nodes change, and more exchanges would only slow them down.
+func (s *digestSync) compareDigests(now time.Time, isJoining, isLarge bool) {
+	timeout, allAgree := maxDigestMismatch, true
+	if isJoining {
+		timeout /= 2
+	}
+	var due []*peerState
+	var lastSync time.Time
+	for _, p := range s.table.peers {
+		lastSync = maxTime(lastSync, p.syncedAt)
+		if p.watchedSince.IsZero() {
+			p.differsSince = time.Time{}
+		}
+		if p.differsSince.IsZero() || p.hasDeparted(now) {
+			continue
+		}
+		if allAgree = false; now.Sub(maxTime(p.differsSince, p.syncedAt)) > timeout {
+			due = append(due, p)
+		}
+	}
+	if allAgree || s.agreedAt.IsZero() {
+		s.agreedAt = now
+	}
+	if isLarge && len(due) > 0 {
+		if now.Sub(lastSync) < timeout {
+			return
+		}
+		due = []*peerState{slices.MinFunc(due, func(a, b *peerState) int { return a.syncedAt.Compare(b.syncedAt) })}
+	}
+	for _, p := range due {
+		p.syncedAt = now
+		s.exchanges++
+		s.outbox.queueAction(Action{Do: Sync, Peer: p.Name, Addr: p.Addr})
+	}
+}

@@ -1,0 +1,104 @@
+package roster
+
+import "time"
+
+// Tick performs the work that has become due. Call it about four times a second.
+func (r *Roster) Tick(now time.Time) {
+	r.transitions.countTransitions(r.table, r.detector.tickedAt, now)
+	r.watch.updateWatched(now)
+	r.detector.suspectSilentPeers(now)
+	r.outbox.resendUnacked(now)
+	r.sendHeartbeats(now)
+	r.lifecycle.postponeIfNeeded(now)
+	r.lifecycle.closeGap(now)
+	if r.lifecycle.stage != Joining {
+		r.lender.cancelUnackedLoans(now)
+	}
+	r.lender.endVoidLoans(now)
+	r.lifecycle.updateSharing(now)
+	r.lifecycle.advanceStage(now)
+	r.detector.checkSuspects(now)
+	r.deaths.reportDeaths(now)
+	r.digests.compareDigests(now, r.lifecycle.stage == Joining, r.watch.isLarge())
+	r.table.expireDeparted(now)
+	r.lifecycle.returnIfNeeded(now)
+	r.lifecycle.reclaimName(now)
+	r.lifecycle.tryJoin(now)
+	if (r.lifecycle.stage == Serving || r.lifecycle.stage == Joining) && r.table.peers.isSkewed(now, r.cfg.MaxSkew) {
+		r.Fence(now, now)
+	}
+}
+
+// Ready records that this node can serve. It announces From: a lead from now, sooner if all serving
+// nodes leave before that, or now if no other node participates.
+func (r *Roster) Ready(now time.Time) { r.lifecycle.markReady(now) }
+
+// Leave starts a graceful departure. It announces Until: a lead from now, or now if no other node
+// could take over. If From is still ahead, Until equals From, or is a lead later if too little time
+// remains to notify the peers. A node that is stepping aside keeps that effective time. The Depart
+// action marks the end.
+func (r *Roster) Leave(now time.Time) { r.lifecycle.startLeaving(now) }
+
+// Fence withdraws this node at once: its process was paused or starved, or its clock is wrong, and
+// peers may have taken over its targets. It joins again automatically, unless it was leaving. Its
+// state is out of date, so it restarts all silence timeouts and synchronises with some peers.
+//
+// served is the time of the last slot that the node has served. The entry records it, so that the
+// new owners resume after it. A node without peers continues to serve.
+func (r *Roster) Fence(now, served time.Time) {
+	for i, p := range r.table.peers.listAlive(now) {
+		p.markSeen(now)
+		if i < maxWitnesses {
+			r.outbox.queueAction(Action{Do: Sync, Peer: p.Name, Addr: p.Addr})
+		}
+	}
+	r.contact.recordPause(now)
+	r.lifecycle.withdrawNow(now, served)
+}
+
+// SetConfig sets the hash of the running configuration and announces it. From and Until do not
+// change.
+func (r *Roster) SetConfig(now time.Time, hash uint64) {
+	if r.table.self.Config == hash {
+		return
+	}
+	r.table.self.Config = hash
+	r.lifecycle.announceChange(now)
+}
+
+// SetForeign records whether a foreign node, which has no divvy metadata, participates.
+func (r *Roster) SetForeign(now time.Time, name string, takesPart bool) {
+	r.table.setForeign(now, name, takesPart)
+}
+
+// Acked records that an incarnation has acknowledged this node's entry at seq.
+func (r *Roster) Acked(now time.Time, name string, instance Instance, seq uint32) {
+	r.outbox.recordAck(now, name, instance, seq)
+}
+
+// Heard records a proof of life: the incarnation has responded to a ping or sent a message.
+func (r *Roster) Heard(now time.Time, name string, instance Instance) {
+	if p := r.table.peers.findPeer(name, instance); p != nil {
+		p.markSeen(now)
+	}
+}
+
+// Doubt marks an incarnation as suspect, because its lifeline broke and redialling was refused. It
+// is marked down when another peer cannot reach it either, or if there is no other peer.
+func (r *Roster) Doubt(now time.Time, name string, instance Instance) {
+	r.detector.suspectPeer(now, name, instance)
+}
+
+// GivenUp records that the gossip has declared an incarnation dead. The incarnation becomes suspect
+// unless the lifeline to it is intact.
+func (r *Roster) GivenUp(now time.Time, name string, instance Instance) {
+	if p := r.table.peers.findPeer(name, instance); p != nil && !r.watch.hasIntactLifeline(p, now) {
+		r.detector.suspectPeer(now, name, instance)
+	}
+}
+
+// Answered records the result of a witness's probe. A suspect counts as alive while any witness
+// reaches it.
+func (r *Roster) Answered(now time.Time, name string, instance Instance, reachable bool) {
+	r.detector.recordProbe(now, name, instance, reachable)
+}

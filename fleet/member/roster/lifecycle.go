@@ -1,0 +1,255 @@
+package roster
+
+import (
+	"slices"
+	"time"
+)
+
+// A Stage is the state of this node's participation in the cluster.
+type Stage uint8
+
+// Stages of a node.
+const (
+	Viewing       Stage = iota // follows the cluster without serving
+	Joining                    // has announced From, which is still ahead
+	Serving                    // between From and Until
+	Leaving                    // has announced Until, which is still ahead
+	Left                       // Until has passed
+	Fenced                     // withdrew at once; joins again when it may
+	Displaced                  // another process has this node's name; waits for its end
+	SteppingAside              // has announced the end of its window, which is still ahead
+	Aside                      // does not serve because of a Fault, but stays a member
+)
+
+// String returns the name of the stage.
+func (s Stage) String() string {
+	return [...]string{"viewing", "joining", "serving", "leaving", "left", "fenced", "displaced", "stepping-aside", "aside"}[s]
+}
+
+// MarshalText returns the name: JSON would show the number.
+func (s Stage) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
+
+// A lifecycle is the state machine of this node's participation. It chooses and announces the
+// effective times in the node's entry, and enters the next Stage when they are reached.
+//
+// Invariant: table.isDisplaced is set if and only if stage is Displaced.
+type lifecycle struct {
+	cfg       *Config
+	table     *table
+	outbox    *outbox
+	contact   *contactLog
+	isStarved func(now time.Time) bool // reports whether the node lacks the CPU time to join
+
+	stage        Stage
+	readyAt      time.Time // since when the node can serve; zero: it cannot, or is leaving
+	rejectedAt   time.Time // when the gossip last rejected the node's name
+	fencedAt     time.Time // when the node was fenced; zero once it serves again
+	isPostponed  bool      // the pending change has been postponed
+	isReturning  bool      // the node joins, or is about to, after standing aside
+	wantsSharing bool      // the configuration shares discovery
+
+	postponements int
+	fencedFor     time.Duration // in total, without the time since fencedAt
+}
+
+// markReady implements [Roster.Ready].
+func (lc *lifecycle) markReady(now time.Time) {
+	if lc.readyAt.IsZero() && lc.stage != Leaving && lc.stage != Left {
+		lc.readyAt = now
+	}
+	lc.tryJoin(now)
+}
+
+// tryJoin announces From if all conditions for joining are met.
+func (lc *lifecycle) tryJoin(now time.Time) {
+	mayJoin := lc.stage == Viewing || lc.stage == Fenced || lc.stage == Aside && lc.isReturning
+	if lc.readyAt.IsZero() || !mayJoin || !lc.areClocksMeasured(now) || lc.table.peers.isSkewed(now, lc.cfg.MaxSkew) || lc.isOverloaded(now) {
+		return
+	}
+	if lc.isNameTaken(now) {
+		lc.yieldName(now)
+		return
+	}
+	from := truncateMillis(now)
+	if lc.table.hasParticipants(now) {
+		from = lc.table.limitFrom(now, truncateMillis(now.Add(lc.chooseJoinLead(now))))
+	}
+	if lc.isReturning {
+		from = lc.table.limitReturn(now, from)
+	}
+	lc.table.self.From, lc.table.self.Until, lc.table.self.Aside = from, time.Time{}, NoFault
+	lc.stage, lc.isPostponed = Joining, false
+	lc.table.inheritLoans()
+	lc.outbox.announce(now)
+	lc.advanceStage(now)
+}
+
+// A node that lacks CPU time would soon withdraw again, and in a large cluster the messages about
+// that can starve further nodes. So it joins only after its ticks have been on time for recoveryTime.
+const (
+	recoveryTime    = 2 * time.Second
+	maxRecoveryWait = 30 * time.Second
+)
+
+// isOverloaded reports whether this node should delay its join. It does not if no other node serves.
+func (lc *lifecycle) isOverloaded(now time.Time) bool {
+	return lc.isStarved(now) && now.Sub(maxTime(lc.readyAt, lc.fencedAt)) < maxRecoveryWait &&
+		lc.table.findServiceEnd(now).IsZero()
+}
+
+// areClocksMeasured reports whether the skew of every peer is known, or the wait for it has timed
+// out.
+func (lc *lifecycle) areClocksMeasured(now time.Time) bool {
+	return now.Sub(lc.readyAt) >= lc.cfg.Measure ||
+		!slices.ContainsFunc(lc.table.peers.listAlive(now), func(p *peerState) bool { return p.measuredAt.IsZero() })
+}
+
+// startLeaving implements [Roster.Leave].
+func (lc *lifecycle) startLeaving(now time.Time) {
+	lc.readyAt = time.Time{}
+	lc.advanceStage(now)
+	switch lc.stage {
+	case Left, Leaving:
+		return
+	case Joining:
+		lc.table.self.Until = lc.table.self.From
+		if lc.table.self.From.Sub(now) < lc.cfg.Lead*2/5 {
+			lc.table.self.Until = lc.table.self.From.Add(lc.cfg.Lead)
+		}
+	case Serving:
+		lc.table.self.Until = truncateMillis(now)
+		if lc.table.hasParticipants(now) {
+			lc.table.self.Until = truncateMillis(now.Add(lc.cfg.Lead))
+		}
+	case SteppingAside:
+		lc.table.self.Until = lc.table.self.AsideAt()
+		lc.table.self.reopenWindow()
+	case Aside:
+		lc.table.self.Until, lc.table.self.Aside = truncateMillis(now), NoFault
+	default:
+		lc.stage, lc.table.isDisplaced = Left, false
+		lc.outbox.queueAction(Action{Do: Depart})
+		return
+	}
+	lc.stage, lc.isPostponed = Leaving, false
+	lc.outbox.announce(now)
+	lc.advanceStage(now)
+}
+
+// withdrawNow ends this node's window after the slot at served, without a lead. See [Roster.Fence].
+func (lc *lifecycle) withdrawNow(now, served time.Time) {
+	end := truncateMillis(served).Add(time.Millisecond)
+	if end.After(now) {
+		end = truncateMillis(now) // the clock went back; peers serve the slots after now again
+	}
+	switch {
+	case lc.stage == SteppingAside:
+		lc.stage = Aside
+		lc.table.self.Former[0].Until = minNonZeroTime(lc.table.self.AsideAt(), maxTime(end, lc.table.self.Former[0].From))
+		lc.outbox.queueAction(Action{Do: Withdraw})
+	case lc.stage == Leaving:
+		lc.stage = Left
+		if end.Before(lc.table.self.Until) {
+			lc.table.self.Until = end
+		}
+		lc.outbox.queueAction(Action{Do: Terminate})
+		lc.outbox.queueAction(Action{Do: Depart})
+	case (lc.stage == Joining || lc.stage == Serving) && len(lc.table.peers.listAlive(now))+len(lc.table.foreign) > 0:
+		lc.stage, lc.isReturning = Fenced, false
+		lc.table.self.closeWindow(end)
+		if lc.fencedAt.IsZero() {
+			lc.fencedAt = now
+		}
+		lc.outbox.queueAction(Action{Do: Withdraw})
+	default:
+		return
+	}
+	lc.outbox.announce(now)
+}
+
+// announceChange announces a change that does not affect the window.
+func (lc *lifecycle) announceChange(now time.Time) {
+	switch lc.stage {
+	case Left:
+	case Displaced:
+		lc.table.self.Seq++ // not gossiped: the gossip identifies nodes by name, and another process has this name
+		lc.outbox.resendUnacked(now)
+	default:
+		lc.outbox.announce(now)
+	}
+}
+
+// postponeIfNeeded postpones an imminent change by a lead, once, if a live peer has not
+// acknowledged it, or if a peer's digest differs before a join. The rest of the lead is needed to
+// distribute the new time. The change is not postponed if too little of it remains, or for a newly
+// discovered peer.
+//
+// From never moves past the end of the last serving node, and does not move for a returning node
+// that the quorum needs, because slots would have no owner.
+func (lc *lifecycle) postponeIfNeeded(now time.Time) {
+	effective := lc.pendingTime()
+	if effective == nil || lc.isPostponed || !lc.outbox.isImminent(*effective, now) {
+		return
+	}
+	late := slices.ContainsFunc(lc.table.peers, func(p *peerState) bool {
+		last := effective.Sub(now) <= lc.cfg.Lead/5
+		differs := lc.stage == Joining && !p.watchedSince.IsZero() && !p.differsSince.IsZero() && (last || now.Sub(p.differsSince) > maxDigestMismatch)
+		return (lc.outbox.isAckOverdue(p, lc.table.self.Seq, now) || differs) && p.suspicion.since.IsZero() && !p.hasDeparted(now)
+	})
+	if !late {
+		return
+	}
+	next := effective.Add(lc.cfg.Lead)
+	if lc.stage == Joining {
+		isNeeded := lc.isReturning && lc.table.currentView().Size(*effective) <= lc.cfg.Quorum.Size
+		if next = minNonZeroTime(next, lc.table.findServiceEnd(now)); !next.After(*effective) || isNeeded {
+			return
+		}
+		lc.table.self.closeWindow(*effective)
+	}
+	lc.isPostponed = true
+	lc.postponements++
+	*effective = next
+	lc.outbox.announce(now)
+}
+
+// pendingTime returns the field with the effective time of this node's pending change, or nil.
+func (lc *lifecycle) pendingTime() *time.Time {
+	switch {
+	case lc.stage == Joining:
+		return &lc.table.self.From
+	case lc.stage == Leaving && lc.table.self.Until.After(lc.table.self.From):
+		return &lc.table.self.Until
+	case lc.stage == SteppingAside:
+		return &lc.table.self.Former[0].Until
+	}
+	return nil
+}
+
+// advanceStage enters the next stage if its effective time has been reached.
+func (lc *lifecycle) advanceStage(now time.Time) {
+	switch {
+	case lc.stage == Joining && !now.Before(lc.table.self.From):
+		lc.stage, lc.isReturning, lc.contact.hasServed = Serving, false, true
+		if !lc.fencedAt.IsZero() {
+			lc.fencedFor += now.Sub(lc.fencedAt)
+			lc.fencedAt = time.Time{}
+		}
+		lc.outbox.queueAction(Action{Do: Participate})
+	case lc.stage == SteppingAside && !now.Before(lc.table.self.AsideAt()):
+		lc.stage = Aside
+		lc.outbox.queueAction(Action{Do: Withdraw})
+	case lc.stage == Leaving && !now.Before(lc.table.self.Until):
+		lc.stage = Left
+		lc.outbox.queueAction(Action{Do: Terminate})
+		lc.outbox.queueAction(Action{Do: Depart})
+	}
+}
+
+// totalFenced returns the time that this node has spent between being fenced and serving again.
+func (lc *lifecycle) totalFenced(now time.Time) time.Duration {
+	if lc.fencedAt.IsZero() {
+		return lc.fencedFor
+	}
+	return lc.fencedFor + max(now.Sub(lc.fencedAt), 0)
+}

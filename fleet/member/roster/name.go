@@ -1,0 +1,59 @@
+package roster
+
+import "time"
+
+// nameRejectionTimeout is how long a rejection prevents this node from joining.
+const nameRejectionTimeout = 3 * time.Second
+
+// Rival returns the address of the process that keeps this node out because it
+// has the same name; "" if there is none or its address is not known.
+func (r *Roster) Rival() string {
+	if p := r.table.findRival(); p != nil {
+		return p.Addr
+	}
+	return ""
+}
+
+// Refused records that the gossip has rejected this node because its name is in use. The rejection
+// expires unless it is repeated.
+func (r *Roster) Refused(now time.Time) { r.lifecycle.recordRejection(now) }
+
+// recordRejection implements [Roster.Refused].
+func (lc *lifecycle) recordRejection(now time.Time) {
+	lc.rejectedAt = now
+	if lc.stage != Left && lc.stage != Displaced {
+		lc.yieldName(now)
+	}
+}
+
+// resolveNameConflict withdraws this node if another process has priority for its name.
+func (lc *lifecycle) resolveNameConflict(now time.Time) {
+	if lc.stage != Left && lc.stage != Displaced && lc.table.findRival() != nil {
+		lc.yieldName(now)
+	}
+}
+
+// isNameTaken reports whether another process has this node's name.
+func (lc *lifecycle) isNameTaken(now time.Time) bool {
+	return lc.table.findRival() != nil || !lc.rejectedAt.IsZero() && now.Sub(lc.rejectedAt) < nameRejectionTimeout
+}
+
+// yieldName withdraws this node in favour of another process with its name. Peers are notified
+// directly, because the gossip identifies nodes by name.
+func (lc *lifecycle) yieldName(now time.Time) {
+	lc.stage, lc.table.isDisplaced = Displaced, true
+	lc.table.changes++
+	lc.table.self.From, lc.table.self.Until, lc.table.self.Aside = time.Time{}, time.Time{}, NoFault
+	lc.isReturning = false
+	lc.table.self.Seq++
+	lc.table.self.Loans = Loans{Seq: lc.table.self.Seq}
+	lc.outbox.resendUnacked(now)
+}
+
+// reclaimName ends the Displaced stage once the name is free.
+func (lc *lifecycle) reclaimName(now time.Time) {
+	if lc.stage == Displaced && !lc.isNameTaken(now) {
+		lc.stage, lc.table.isDisplaced = Viewing, false
+		lc.table.changes++
+	}
+}

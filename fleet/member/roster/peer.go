@@ -1,0 +1,126 @@
+package roster
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// A peerState is the entry of another incarnation, with this node's own observations of it.
+type peerState struct {
+	Entry
+	hash         uint64    // of Name; the position in the watch order
+	diedAt       time.Time // when its latest death became known here; zero: never
+	discoveredAt time.Time // when its entry first arrived
+	seenAt       time.Time // the last proof of life, by the local clock
+	lastClock    time.Time // the same by its own clock; it has processed the slots until then
+	watchedSince time.Time // zero: this node keeps no lifeline to it
+	ackedSeq     uint32    // the latest Seq of this node that it has acknowledged
+	sentAt       time.Time // when this node's entry was last sent to it
+
+	isProbed bool // the current wide watch has added it
+
+	pulsedAt time.Time // of the last pulse on its lifeline
+	checksum uint64    // in that pulse
+
+	suspicion    suspicion
+	skew         time.Duration // its clock minus the local clock
+	rtt          time.Duration // of the request that measured skew
+	measuredAt   time.Time     // when skew was measured; zero: never
+	differsSince time.Time     // since when its digest differs from the local one; zero: they are equal
+	syncedAt     time.Time     // when a differing digest last caused an exchange of entries
+}
+
+// A suspicion tracks the indirect probes of a peer that may be dead.
+type suspicion struct {
+	since     time.Time // zero: the peer is not suspected
+	probedAt  time.Time // the start of the latest round; zero: none yet
+	reachedAt time.Time // when a witness last reached the peer
+	witnesses int       // in this round
+	failures  int       // witnesses in this round that did not reach the peer
+	isRetry   bool      // the previous round failed after a long series of successes
+}
+
+// markSeen records a proof of life, which ends any suspicion.
+func (p *peerState) markSeen(now time.Time) { p.seenAt, p.suspicion = now, suspicion{} }
+
+// A peerList holds incarnations sorted by name, then by instance.
+type peerList []*peerState
+
+// findIndex returns the index at which an incarnation is or would be inserted, and whether it is
+// there.
+func (ps peerList) findIndex(name string, instance Instance) (int, bool) {
+	return slices.BinarySearchFunc(ps, instance, func(p *peerState, instance Instance) int {
+		return cmp.Or(cmp.Compare(p.Name, name), cmp.Compare(p.Instance, instance))
+	})
+}
+
+// findPeer returns the state of an incarnation, or nil.
+func (ps peerList) findPeer(name string, instance Instance) *peerState {
+	if i, ok := ps.findIndex(name, instance); ok {
+		return ps[i]
+	}
+	return nil
+}
+
+// listNamed returns the incarnations with a name, the oldest first.
+func (ps peerList) listNamed(name string) []*peerState {
+	from, _ := ps.findIndex(name, 0)
+	to := from
+	for to < len(ps) && ps[to].Name == name {
+		to++
+	}
+	return ps[from:to]
+}
+
+// listAlive returns a new list of the peers that have not departed.
+func (ps peerList) listAlive(now time.Time) []*peerState {
+	list := make([]*peerState, 0, len(ps))
+	for _, p := range ps {
+		if !p.hasDeparted(now) {
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
+// hasSuspects reports whether a live peer is suspected. Other nodes would have to relay a change to
+// it, which takes as long as a lead.
+func (ps peerList) hasSuspects(now time.Time) bool {
+	return slices.ContainsFunc(ps.listAlive(now), func(p *peerState) bool { return !p.suspicion.since.IsZero() })
+}
+
+// newPeerGracePeriod is how long this node leaves it to others to declare a newly discovered peer
+// dead.
+const newPeerGracePeriod = 5 * time.Second
+
+// lacksProof reports whether a peer was just discovered and has sent this node no pulse, so that
+// another node can determine its time of death more accurately.
+func (ps peerList) lacksProof(now time.Time, p *peerState) bool {
+	return p.lastClock.Equal(p.Instance.Started()) && now.Sub(p.discoveredAt) < newPeerGracePeriod &&
+		slices.ContainsFunc(ps, func(o *peerState) bool { return o.Name != p.Name && !o.hasDeparted(now) })
+}
+
+// isSkewed reports whether the local clock is too far off to serve, however asymmetric the round
+// trips were.
+func (ps peerList) isSkewed(now time.Time, limit time.Duration) bool {
+	lowerBound := func(p *peerState) time.Duration {
+		if p.skew < 0 {
+			return min(p.skew+p.rtt/2, 0)
+		}
+		return max(p.skew-p.rtt/2, 0)
+	}
+	isFar := func(p *peerState) bool { return p.skew.Abs() > limit } // avoids the median in most ticks
+	return slices.ContainsFunc(ps, isFar) && ps.medianSkew(now, lowerBound).Abs() > limit
+}
+
+func (ps peerList) medianSkew(now time.Time, skew func(*peerState) time.Duration) time.Duration {
+	list := []time.Duration{0}
+	for _, p := range ps {
+		if !p.measuredAt.IsZero() && !p.hasDeparted(now) {
+			list = append(list, skew(p))
+		}
+	}
+	slices.Sort(list)
+	return list[(len(list)-1)/2]
+}
