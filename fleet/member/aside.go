@@ -8,30 +8,21 @@ import (
 
 // StepAside announces that this node gives up its shared work, or returns why it may not.
 func (n *Node) StepAside(fault roster.Fault) (err error) {
-	n.update(func(now time.Time) { err = n.roster.StepAside(now, fault) })
+	n.state.update(func(r *roster.Roster, now time.Time) { err = r.StepAside(now, fault) })
 	return err
 }
 
 // Return makes a node that stands aside join again.
-func (n *Node) Return() { n.update(n.roster.Return) }
+func (n *Node) Return() { n.state.update((*roster.Roster).Return) }
 
 // IsReady reports whether this node serves, stands aside, or returns from there.
-func (n *Node) IsReady() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.roster.IsReady()
+func (n *Node) IsReady() (isReady bool) {
+	n.state.withRoster(func(r *roster.Roster, _ time.Time) { isReady = r.IsReady() })
+	return isReady
 }
 
 // Contact returns the quality of this node's connection to the cluster.
-func (n *Node) Contact() roster.Contact {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.roster.Contact(time.Now().Round(0))
-}
-
-// recordRequest records that a peer has connected to this node.
-func (n *Node) recordRequest() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.roster.RecordRequest(time.Now().Round(0))
+func (n *Node) Contact() (contact roster.Contact) {
+	n.state.withRoster(func(r *roster.Roster, now time.Time) { contact = r.Contact(now) })
+	return contact
 }

@@ -137,24 +137,6 @@ func verifyClientCert(r *http.Request, authorities *x509.CertPool) error {
 	return err
 }
 
-// requireClientCert rejects requests that fail verifyClientCert.
-func (n *Node) requireClientCert(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := verifyClientCert(r, n.cfg.PeerCAs); err != nil {
-			n.rejectRequest(w, r, http.StatusForbidden, err)
-			return
-		}
-		next.ServeHTTP(w, r)
-	})
-}
-
-// rejectRequest writes an error response, and counts and logs it.
-func (n *Node) rejectRequest(w http.ResponseWriter, r *http.Request, status int, reason error) {
-	n.meters.rejected.WithLabelValues(http.StatusText(status)).Inc()
-	n.log.Debug("request to a cluster route rejected", "from", r.RemoteAddr, "path", r.URL.Path, "err", reason)
-	http.Error(w, reason.Error(), status)
-}
-
 // firstLine returns the first line of b, at most 200 bytes.
 func firstLine(b []byte) string {
 	line, _, _ := bytes.Cut(bytes.TrimSpace(b), []byte("\n"))

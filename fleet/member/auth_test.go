@@ -132,7 +132,7 @@ func TestPeersNeedACertificateOfTheAuthority(t *testing.T) {
 	}
 }
 
-// The two keys, and those of two secrets, differ.
+// The gossip and the routes use different keys.
 func TestEveryPurposeHasItsKey(t *testing.T) {
 	a, b := deriveKey([]byte("0123456789abcdef"), routesKey), deriveKey([]byte("0123456789abcdef"), gossipKey)
 	if bytes.Equal(a, b) || len(a) != 32 || len(b) != 32 || deriveKey(nil, routesKey) != nil {

@@ -260,14 +260,14 @@ func TestStalledNodeReportsNoMissingPeers(t *testing.T) {
 		}
 		defer n.Close()
 		time.Sleep(n.cfg.Stall + time.Second) // the node stalls, because Run was not called
-		if m := n.joinCluster(b.t.Context(), false); m != joinStalled {
+		if m := n.joiner.joinCluster(b.t.Context(), false); m != joinStalled {
 			t.Errorf("joinCluster returns %d; want %d", m, joinStalled)
 		}
 		if err := n.Health(); err != nil {
 			t.Errorf("health: %v", err)
 		}
-		n.lease.Renew(time.Now())
-		if m := n.joinCluster(b.t.Context(), false); m != joinSucceeded {
+		n.Lease().Renew(time.Now())
+		if m := n.joiner.joinCluster(b.t.Context(), false); m != joinSucceeded {
 			t.Errorf("after the stall, joinCluster returns %d; want %d", m, joinSucceeded)
 		}
 	})

@@ -2,25 +2,63 @@ package member
 
 import (
 	"context"
+	"fmt"
 	"log"
-	"log/slog"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/divvy-collector/divvy/fleet/member/ckit"
+	"github.com/divvy-collector/divvy/fleet/member/gossip"
+	"github.com/divvy-collector/divvy/fleet/member/roster"
 )
+
+// A gossiper runs memberlist. It distributes this node's metadata and ckit state, and records the
+// events of the gossip in the clusterState.
+type gossiper struct {
+	cfg      *Config
+	state    *clusterState
+	liveness *liveness
+	counters *counters
+
+	transport *gossip.Transport
+	list      *memberlist.Memberlist
+	outbox    outbox
+	renew     chan struct{} // capacity 1; signals that the metadata has changed
+	leaving   sync.Once
+}
+
+// openGossiper starts memberlist. The caller must call close.
+func openGossiper(cfg *Config, state *clusterState, live *liveness, c *counters) (*gossiper, error) {
+	g := &gossiper{cfg: cfg, state: state, liveness: live, counters: c, renew: make(chan struct{}, 1)}
+	g.transport = gossip.New(gossip.Config{
+		Advertise: cfg.Advertise, TLS: cfg.TLS, Dial: cfg.Dial, Stale: live.isStalled, Log: cfg.Log, Registry: cfg.Registry,
+	})
+	var err error
+	if g.list, err = memberlist.Create(g.gossipConfig()); err != nil {
+		g.transport.Shutdown()
+		return nil, fmt.Errorf("start gossip: %w", err)
+	}
+	return g, nil
+}
+
+// close leaves the gossip and stops memberlist.
+func (g *gossiper) close() error {
+	g.leaveGossip()
+	return g.list.Shutdown()
+}
 
 // gossipConfig returns the configuration of memberlist. It equals that of Grafana Alloy, except for
 // gossipInterval, uncompressed packets of 8 KiB, and pings over streams, which only find more nodes
 // alive.
-func (n *Node) gossipConfig() *memberlist.Config {
+func (g *gossiper) gossipConfig() *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
-	c.Name = n.cfg.Name
-	c.Label = n.cfg.Cluster
-	c.SecretKey = deriveKey(n.cfg.Secret, gossipKey)
-	c.Transport = n.transport
-	c.AdvertiseAddr, c.AdvertisePort = n.cfg.Advertise.Addr().String(), int(n.cfg.Advertise.Port())
+	c.Name = g.cfg.Name
+	c.Label = g.cfg.Cluster
+	c.SecretKey = deriveKey(g.cfg.Secret, gossipKey)
+	c.Transport = g.transport
+	c.AdvertiseAddr, c.AdvertisePort = g.cfg.Advertise.Addr().String(), int(g.cfg.Advertise.Port())
 	c.ProbeInterval, c.ProbeTimeout = probeInterval, probeTimeout
 	c.GossipInterval = gossipInterval
 	c.TCPTimeout = 2 * time.Second
@@ -28,79 +66,75 @@ func (n *Node) gossipConfig() *memberlist.Config {
 	c.UDPBufferSize = 8 << 10
 	c.DeadNodeReclaimTime = time.Second
 	c.DelegateProtocolVersion, c.DelegateProtocolMin, c.DelegateProtocolMax = 0, 0, 0
-	c.Delegate, c.Events, c.Ping, c.Merge, c.Conflict = delegate{n}, delegate{n}, delegate{n}, delegate{n}, delegate{n}
-	c.Logger = log.New(&logAdapter{log: n.log}, "", 0)
+	c.Delegate, c.Events, c.Ping, c.Merge, c.Conflict = delegate{g}, delegate{g}, delegate{g}, delegate{g}, delegate{g}
+	c.Logger = log.New(&logAdapter{log: g.cfg.Log}, "", 0)
 	return c
-}
-
-// A logAdapter forwards the log lines of memberlist to slog. Any client can cause warnings, so
-// warnings that differ only in the source address are rate-limited.
-type logAdapter struct {
-	log *slog.Logger
-
-	mu     sync.Mutex
-	warned map[string]time.Time // by the text without the address
-}
-
-const (
-	warningInterval = time.Minute // between two warnings of one kind
-	maxWarned       = 100         // distinct warnings that are tracked
-)
-
-// isRepeated reports whether the same warning was logged within warningInterval, and records it
-// otherwise.
-func (l *logAdapter) isRepeated(text string) bool {
-	kind, _, _ := strings.Cut(text, " from=")
-	now := time.Now()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if last, ok := l.warned[kind]; ok && now.Sub(last) < warningInterval {
-		return true
-	}
-	if l.warned == nil || len(l.warned) >= maxWarned {
-		l.warned = map[string]time.Time{}
-	}
-	l.warned[kind] = now
-	return false
-}
-
-// Write logs one line.
-func (l *logAdapter) Write(line []byte) (int, error) {
-	text := strings.TrimSpace(string(line))
-	level := slog.LevelDebug
-	for prefix, at := range map[string]slog.Level{"[WARN]": slog.LevelWarn, "[ERR]": slog.LevelWarn, "[INFO]": slog.LevelDebug, "[DEBUG]": slog.LevelDebug} {
-		if rest, ok := strings.CutPrefix(text, prefix); ok {
-			text, level = strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(rest), "memberlist:")), at
-		}
-	}
-	if level == slog.LevelWarn && l.isRepeated(text) {
-		level = slog.LevelDebug
-	}
-	l.log.Log(context.Background(), level, text, "by", "gossip")
-	return len(line), nil
 }
 
 // renewMetadata gossips the metadata after each change. memberlist may drop an
 // update that races with a refutation of its own, so it is done again until
 // the gossip has it.
-func (n *Node) renewMetadata(ctx context.Context) {
+func (g *gossiper) renewMetadata(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-n.renew:
+		case <-g.renew:
 		}
 		// There is no need to wait for peers: NotifyUpdate shows at once whether memberlist
 		// accepted the update.
-		_ = n.list.UpdateNode(time.Millisecond)
-		n.mu.Lock()
-		done := n.gossiped == string(*n.metadata.Load())
-		n.mu.Unlock()
-		if !done {
+		_ = g.list.UpdateNode(time.Millisecond)
+		if !g.state.isMetadataGossiped() {
 			if !sleep(ctx, tickInterval) {
 				return
 			}
-			signal(n.renew)
+			signal(g.renew)
 		}
 	}
+}
+
+// announceState broadcasts a new ckit state of this node.
+func (g *gossiper) announceState(to ckit.State) {
+	var st ckit.Statement
+	var err error
+	g.state.withStates(func(s *ckit.States) {
+		if to == ckit.Viewer {
+			st = s.Restart()
+		} else {
+			st, err = s.Change(to)
+		}
+	})
+	if err != nil {
+		g.cfg.Log.Debug("state not announced", "err", err)
+		return
+	}
+	g.broadcast(st)
+}
+
+// broadcast gossips a statement for foreign nodes. A displaced node sends none about its own name.
+func (g *gossiper) broadcast(st ckit.Statement) {
+	if st.Node == g.cfg.Name && g.state.currentStage() == roster.Displaced || !g.state.needsStatements() {
+		return
+	}
+	g.counters.broadcasts.Inc()
+	g.outbox.put(st)
+}
+
+// leaveGossip announces in the gossip that this node leaves. If there are peers, it waits up to
+// leaveTimeout for the announcement to be sent. It runs once; a second call waits for the first.
+func (g *gossiper) leaveGossip() {
+	g.leaving.Do(func() {
+		isMuted := g.state.currentStage() == roster.Displaced // leaving would remove the owner of the name
+		alone := !g.state.hasPeers()
+		timeout := leaveTimeout
+		if alone {
+			timeout = time.Millisecond
+		}
+		if isMuted {
+			return
+		}
+		if err := g.list.Leave(timeout); err != nil && !alone {
+			g.cfg.Log.Debug("timed out leaving the gossip", "err", err)
+		}
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/divvy-collector/divvy/fleet/member/ckit"
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 )
 
@@ -23,32 +24,42 @@ type Peer struct {
 }
 
 // Peers returns the live nodes sorted by name, including this node and foreign nodes.
-func (n *Node) Peers() []Peer {
+func (n *Node) Peers() []Peer { return n.state.listPeers() }
+
+// PeerNames returns the sorted names of the other live nodes, including foreign nodes.
+func (n *Node) PeerNames() []string { return n.state.listPeerNames() }
+
+// Health returns the problems that prevent this node from participating, or nil: a name conflict,
+// clock skew, missing peers, a withdrawal, or too few members.
+func (n *Node) Health() error { return n.state.checkHealth() }
+
+// listPeers implements [Node.Peers].
+func (s *clusterState) listPeers() []Peer {
 	now := time.Now().Round(0)
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	self := n.roster.Self()
-	skews, living := n.roster.Skews(now), n.roster.Living(now)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	self := s.roster.Self()
+	skews, living := s.roster.Skews(now), s.roster.Living(now)
 	list := append(make([]Peer, 0, len(living)+1), Peer{Name: self.Name, Addr: self.Addr, State: stateOf(self, now).String(), Self: true, Entry: self})
 	for _, e := range living {
 		skew, timed := skews[e.Name]
 		list = append(list, Peer{Name: e.Name, Addr: e.Addr, State: stateOf(e, now).String(), Entry: e, Skew: skew, Timed: timed})
 	}
-	for name, member := range n.members {
+	for name, member := range s.members {
 		if member.instance == 0 {
-			list = append(list, Peer{Name: name, Addr: member.addr, State: n.states.Of(name).String()})
+			list = append(list, Peer{Name: name, Addr: member.addr, State: s.states.Of(name).String()})
 		}
 	}
 	slices.SortStableFunc(list, func(a, b Peer) int { return cmp.Compare(a.Name, b.Name) })
 	return list
 }
 
-// PeerNames returns the sorted names of the other live nodes, including foreign nodes.
-func (n *Node) PeerNames() []string {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	names := n.roster.LivingNames(time.Now().Round(0))
-	for name, member := range n.members {
+// listPeerNames implements [Node.PeerNames].
+func (s *clusterState) listPeerNames() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	names := s.roster.LivingNames(time.Now().Round(0))
+	for name, member := range s.members {
 		if member.instance == 0 {
 			names = append(names, name)
 		}
@@ -57,34 +68,26 @@ func (n *Node) PeerNames() []string {
 	return names
 }
 
-// Self returns the entry of this node.
-func (n *Node) Self() roster.Entry {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.roster.Self()
-}
-
-// Health returns the problems that prevent this node from participating, or nil: a name conflict,
-// clock skew, missing peers, a withdrawal, or too few members.
-func (n *Node) Health() error {
+// checkHealth implements [Node.Health].
+func (s *clusterState) checkHealth() error {
 	now := time.Now().Round(0)
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	var errs []error
-	switch n.roster.Stage() {
+	switch s.roster.Stage() {
 	case roster.Displaced:
-		errs = append(errs, fmt.Errorf("another node has the name %q: give each its own with --cluster.node-name (%s)", n.cfg.Name, cmp.Or(n.roster.Rival(), "address not known")))
+		errs = append(errs, fmt.Errorf("another node has the name %q: give each its own with --cluster.node-name (%s)", s.cfg.Name, cmp.Or(s.roster.Rival(), "address not known")))
 	case roster.Fenced:
 		errs = append(errs, errors.New("withdrawn after a pause; joining again"))
 	}
-	if skew := n.roster.Skew(now); skew.Abs() > skewWarning {
+	if skew := s.roster.Skew(now); skew.Abs() > skewWarning {
 		errs = append(errs, errWrongClock(skew))
 	}
-	if n.joinError != "" {
-		errs = append(errs, fmt.Errorf("peers were expected and none was found: %s", n.joinError))
+	if s.joinError != "" {
+		errs = append(errs, fmt.Errorf("peers were expected and none was found: %s", s.joinError))
 	}
-	if since, below := n.view.Load().Below(now); below {
-		errs = append(errs, fmt.Errorf("fewer than %d members since %s", n.cfg.Quorum.Size, since.Format(time.RFC3339)))
+	if since, below := s.view.Load().Below(now); below {
+		errs = append(errs, fmt.Errorf("fewer than %d members since %s", s.cfg.Quorum.Size, since.Format(time.RFC3339)))
 	}
 	return errors.Join(errs...)
 }
@@ -97,4 +100,17 @@ func errWrongClock(skew time.Duration) error {
 		way = "ahead of"
 	}
 	return fmt.Errorf("clock is %s %s the median of the peers'", skew.Abs().Round(time.Millisecond), way)
+}
+
+// stateOf returns the ckit state that corresponds to an entry.
+func stateOf(e roster.Entry, now time.Time) ckit.State {
+	switch {
+	case !e.Until.IsZero() && !now.Before(e.Until):
+		return ckit.Terminating
+	case now.Before(e.AsideAt()):
+		return ckit.Participant
+	case e.From.IsZero() || now.Before(e.From):
+		return ckit.Viewer
+	}
+	return ckit.Participant
 }

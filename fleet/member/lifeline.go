@@ -21,18 +21,18 @@ import (
 var errOtherInstance = errors.New("another instance responds at this address")
 
 // serveLifeline sends pulses until the peer disconnects, or this node stalls or leaves.
-func (n *Node) serveLifeline(w http.ResponseWriter, r *http.Request) {
-	nonce, ok := n.admitRequest(w, r, nil)
+func (s *peerServer) serveLifeline(w http.ResponseWriter, r *http.Request) {
+	nonce, ok := s.admitRequest(w, r, nil)
 	if !ok {
 		return
 	}
-	n.signer.signResponse(w, r, n.cfg.Cluster, nonce, nil)
+	s.signer.signResponse(w, r, s.cfg.Cluster, nonce, nil)
 	rc := http.NewResponseController(w)
 	timer := time.NewTimer(pulseInterval)
 	defer timer.Stop()
 	var deadline time.Time
-	for !n.isStalled() {
-		b := roster.EncodePulse(n.currentPulse())
+	for !s.liveness.isStalled() {
+		b := roster.EncodePulse(s.state.currentPulse())
 		if time.Until(deadline) < messageTimeout { // a new deadline costs as much as a write
 			deadline = time.Now().Add(2 * messageTimeout)
 			_ = rc.SetWriteDeadline(deadline)
@@ -44,9 +44,9 @@ func (n *Node) serveLifeline(w http.ResponseWriter, r *http.Request) {
 		select {
 		case <-r.Context().Done():
 			return
-		case <-n.departed:
+		case <-s.liveness.departed:
 			return
-		case <-n.done:
+		case <-s.liveness.done:
 			return
 		case <-timer.C:
 		}
@@ -54,12 +54,12 @@ func (n *Node) serveLifeline(w http.ResponseWriter, r *http.Request) {
 }
 
 // keepLifelines keeps a lifeline to each peer that the roster watches.
-func (n *Node) keepLifelines(ctx context.Context) {
+func (c *peerClient) keepLifelines(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	held := map[roster.Instance]context.CancelFunc{}
 	for ctx.Err() == nil {
-		watched, changed := n.watched.Get()
+		watched, changed := c.state.watched.Get()
 		want := map[roster.Instance]roster.Entry{}
 		for _, e := range watched {
 			want[e.Instance] = e
@@ -74,7 +74,7 @@ func (n *Node) keepLifelines(ctx context.Context) {
 			if held[instance] == nil {
 				hold, cancel := context.WithCancel(ctx)
 				held[instance] = cancel
-				wg.Go(func() { n.keepLifeline(hold, e) })
+				wg.Go(func() { c.keepLifeline(hold, e) })
 			}
 		}
 		select {
@@ -90,22 +90,22 @@ func (n *Node) keepLifelines(ctx context.Context) {
 // keepLifeline reads a peer's pulses until ctx is done. If they end and a new connection is
 // refused, the peer becomes suspect. If another incarnation responds, the nodes exchange their
 // entries.
-func (n *Node) keepLifeline(ctx context.Context, e roster.Entry) {
+func (c *peerClient) keepLifeline(ctx context.Context, e roster.Entry) {
 	for wait := time.Duration(0); ctx.Err() == nil; wait = tickInterval {
 		if !sleep(ctx, wait) {
 			return
 		}
-		pulses, err := n.readPulses(ctx, e)
+		pulses, err := c.readPulses(ctx, e)
 		if pulses > 0 && ctx.Err() == nil {
-			_, err = n.readPulses(ctx, e) // redial at once, to detect a crash quickly
+			_, err = c.readPulses(ctx, e) // redial at once, to detect a crash quickly
 		}
 		switch {
 		case ctx.Err() != nil:
 			return
 		case errors.Is(err, errOtherInstance):
-			_ = n.syncEntries(ctx, e.Addr)
-		case errors.Is(err, syscall.ECONNREFUSED) && !n.isStalled():
-			n.update(func(now time.Time) { n.roster.Doubt(now, e.Name, e.Instance) })
+			_ = c.syncEntries(ctx, e.Addr)
+		case errors.Is(err, syscall.ECONNREFUSED) && !c.liveness.isStalled():
+			c.state.update(func(r *roster.Roster, now time.Time) { r.Doubt(now, e.Name, e.Instance) })
 		}
 	}
 }
@@ -121,14 +121,14 @@ func sleep(ctx context.Context, d time.Duration) bool {
 }
 
 // readPulses opens a lifeline and records its pulses until it ends. It returns their number.
-func (n *Node) readPulses(ctx context.Context, e roster.Entry) (pulses int, err error) {
+func (c *peerClient) readPulses(ctx context.Context, e roster.Entry) (pulses int, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	req, nonce, err := n.newRequest(ctx, e.Addr, lifelinePath, nil)
+	req, nonce, err := c.newRequest(ctx, e.Addr, lifelinePath, nil)
 	if err != nil {
 		return 0, err
 	}
-	resp, err := n.client.Do(req)
+	resp, err := c.http.Do(req)
 	if err != nil {
 		return 0, err
 	}
@@ -136,7 +136,7 @@ func (n *Node) readPulses(ctx context.Context, e roster.Entry) (pulses int, err 
 	if resp.StatusCode != http.StatusOK {
 		return 0, fmt.Errorf("peer %s returned %s", e.Addr, resp.Status)
 	}
-	if err := n.signer.verifyResponse(resp, n.cfg.Cluster, nonce, nil); err != nil {
+	if err := c.signer.verifyResponse(resp, c.cfg.Cluster, nonce, nil); err != nil {
 		return 0, fmt.Errorf("peer %s: %w", e.Addr, err)
 	}
 	var buf [1 << 8]byte
@@ -154,15 +154,13 @@ func (n *Node) readPulses(ctx context.Context, e roster.Entry) (pulses int, err 
 			return pulses, err
 		case p.Instance != e.Instance:
 			return pulses, errOtherInstance
-		case !n.isStalled():
-			n.recordPulse(e.Name, p)
+		case !c.liveness.isStalled():
+			c.recordPulse(e.Name, p)
 		}
 	}
 }
 
 // recordPulse passes a pulse to the roster. Its consequences can wait for the next tick.
-func (n *Node) recordPulse(name string, p roster.Pulse) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.roster.Compare(time.Now().Round(0), name, p, -1)
+func (c *peerClient) recordPulse(name string, p roster.Pulse) {
+	c.state.withRoster(func(r *roster.Roster, now time.Time) { r.Compare(now, name, p, -1) })
 }

@@ -4,13 +4,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hashicorp/memberlist"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/divvy-collector/divvy/fleet/member/ckit"
-	"github.com/divvy-collector/divvy/fleet/member/roster"
 )
 
-// Kinds of gossip events, the label of meters.events.
+// Kinds of gossip events, the label of counters.events.
 const (
 	eventState    = "state_change_message"
 	eventUnknown  = "unknown_message"
@@ -25,17 +25,47 @@ const (
 // gossipVersion is the version of memberlist's protocol.
 const gossipVersion = 2
 
-// meters are the node's own metrics: those that users of Alloy's dashboards
-// know, by their names, and ours, which begin with divvy_cluster_. What can be
-// asked is asked when they are collected.
-type meters struct {
-	n          *Node
+// counters holds the metrics that are updated when an event occurs.
+type counters struct {
 	events     map[string]prometheus.Counter
 	broadcasts prometheus.Counter
 	publishing prometheus.Histogram
 	takeover   prometheus.Histogram
 	rejected   *prometheus.CounterVec // by reason
-	counted    []prometheus.Collector // all of the above
+	all        []prometheus.Collector
+}
+
+func newCounters(clusterName string) *counters {
+	cluster := prometheus.Labels{"cluster_name": sanitizeLabel(clusterName)}
+	c := &counters{events: map[string]prometheus.Counter{}}
+	events := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "cluster_node_gossip_received_events_total", Help: "Gossip events handled, by kind.", ConstLabels: cluster}, []string{"event"})
+	for _, kind := range []string{eventState, eventUnknown, eventLocal, eventRemote, eventJoin, eventLeave, eventUpdate, eventConflict} {
+		c.events[kind] = events.WithLabelValues(kind)
+	}
+	broadcasts := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "cluster_node_gossip_broadcasts_total", Help: "Messages given to the gossip, by kind.", ConstLabels: cluster}, []string{"event"})
+	c.broadcasts = broadcasts.WithLabelValues(eventState)
+	c.publishing = prometheus.NewHistogram(prometheus.HistogramOpts{
+		Name: "cluster_node_update_duration_seconds", Help: "Time to publish a new view.", ConstLabels: cluster})
+	c.takeover = prometheus.NewHistogram(prometheus.HistogramOpts{
+		Name: "divvy_cluster_takeover_seconds", ConstLabels: cluster,
+		Help:    "From the last proof of life of a node to the first view without it.",
+		Buckets: []float64{0.25, 0.5, 1, 2, 3, 4, 5, 7.5, 10, 15, 30, 60}})
+	c.rejected = prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "divvy_cluster_refused_requests_total", Help: "Requests to the cluster routes that were rejected, by reason.", ConstLabels: cluster}, []string{"reason"})
+	c.all = []prometheus.Collector{events, broadcasts, c.publishing, c.takeover, c.rejected}
+	return c
+}
+
+func (c *counters) countEvent(kind string) { c.events[kind].Inc() }
+
+// A collector exports the node's metrics: Alloy's under their original names, and divvy's own with
+// the prefix divvy_cluster_. It reads most values from the clusterState during collection.
+type collector struct {
+	state   *clusterState
+	list    *memberlist.Memberlist
+	counted []prometheus.Collector
 
 	info, peers, lamport, protocol, health, members  *prometheus.Desc
 	updating, observers, minimum, admits             *prometheus.Desc
@@ -43,9 +73,9 @@ type meters struct {
 	disagreements, disagreed, fenced, skew, expected *prometheus.Desc
 }
 
-func newMeters(n *Node) *meters {
-	cluster := prometheus.Labels{"cluster_name": sanitizeLabel(n.cfg.Cluster)}
-	m := &meters{n: n, events: map[string]prometheus.Counter{}}
+func newCollector(state *clusterState, list *memberlist.Memberlist, c *counters) *collector {
+	cluster := prometheus.Labels{"cluster_name": sanitizeLabel(state.cfg.Cluster)}
+	m := &collector{state: state, list: list, counted: c.all}
 	desc := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc(name, help, labels, cluster)
 	}
@@ -68,35 +98,11 @@ func newMeters(n *Node) *meters {
 	m.fenced = desc("divvy_cluster_fenced_seconds_total", "Time between withdrawing at once and serving again.")
 	m.skew = desc("divvy_cluster_clock_skew_seconds", "A peer's clock minus this node's.", "peer")
 	m.expected = desc("divvy_cluster_peers_missing", "1 if peers were expected and none was found.")
-	m.initCounters(cluster)
 	return m
 }
 
-// initCounters makes the metrics that are counted where things happen.
-func (m *meters) initCounters(cluster prometheus.Labels) {
-	events := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "cluster_node_gossip_received_events_total", Help: "Gossip events handled, by kind.", ConstLabels: cluster}, []string{"event"})
-	for _, kind := range []string{eventState, eventUnknown, eventLocal, eventRemote, eventJoin, eventLeave, eventUpdate, eventConflict} {
-		m.events[kind] = events.WithLabelValues(kind)
-	}
-	broadcasts := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "cluster_node_gossip_broadcasts_total", Help: "Messages given to the gossip, by kind.", ConstLabels: cluster}, []string{"event"})
-	m.broadcasts = broadcasts.WithLabelValues(eventState)
-	m.publishing = prometheus.NewHistogram(prometheus.HistogramOpts{
-		Name: "cluster_node_update_duration_seconds", Help: "Time to publish a new view.", ConstLabels: cluster})
-	m.takeover = prometheus.NewHistogram(prometheus.HistogramOpts{
-		Name: "divvy_cluster_takeover_seconds", ConstLabels: cluster,
-		Help:    "From the last proof of life of a node to the first view without it.",
-		Buckets: []float64{0.25, 0.5, 1, 2, 3, 4, 5, 7.5, 10, 15, 30, 60}})
-	m.rejected = prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "divvy_cluster_refused_requests_total", Help: "Requests to the cluster routes that were rejected, by reason.", ConstLabels: cluster}, []string{"reason"})
-	m.counted = []prometheus.Collector{events, broadcasts, m.publishing, m.takeover, m.rejected}
-}
-
-func (m *meters) countEvent(kind string) { m.events[kind].Inc() }
-
 // Describe sends the descriptions of all metrics.
-func (m *meters) Describe(ch chan<- *prometheus.Desc) {
+func (m *collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, c := range m.counted {
 		c.Describe(ch)
 	}
@@ -109,7 +115,7 @@ func (m *meters) Describe(ch chan<- *prometheus.Desc) {
 }
 
 // Collect sends all metrics as they are now.
-func (m *meters) Collect(ch chan<- prometheus.Metric) {
+func (m *collector) Collect(ch chan<- prometheus.Metric) {
 	for _, c := range m.counted {
 		c.Collect(ch)
 	}
@@ -119,34 +125,34 @@ func (m *meters) Collect(ch chan<- prometheus.Metric) {
 	counter := func(d *prometheus.Desc, v float64) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, v)
 	}
-	n, now := m.n, time.Now().Round(0)
-	members, health := n.list.NumMembers(), n.list.GetHealthScore()
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	c := n.roster.Counts(now)
-	gauge(m.info, 1, n.states.Of(n.cfg.Name).String())
-	for _, s := range []ckit.State{ckit.Viewer, ckit.Participant, ckit.Terminating} {
-		gauge(m.peers, float64(n.states.Count(s)), s.String())
+	s, now := m.state, time.Now().Round(0)
+	members, health := m.list.NumMembers(), m.list.GetHealthScore()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c := s.roster.Counts(now)
+	gauge(m.info, 1, s.states.Of(s.cfg.Name).String())
+	for _, state := range []ckit.State{ckit.Viewer, ckit.Participant, ckit.Terminating} {
+		gauge(m.peers, float64(s.states.Count(state)), state.String())
 	}
-	gauge(m.lamport, float64(n.states.Now()))
+	gauge(m.lamport, float64(s.states.Now()))
 	gauge(m.protocol, gossipVersion)
 	gauge(m.health, float64(health))
 	gauge(m.members, float64(members))
 	gauge(m.updating, 0) // a view is published in one step, while mu is held
 	gauge(m.observers, 1)
-	gauge(m.minimum, float64(n.cfg.Quorum.Size))
-	gauge(m.admits, boolToFloat(n.view.Load().Admits(now)))
+	gauge(m.minimum, float64(s.cfg.Quorum.Size))
+	gauge(m.admits, boolToFloat(s.view.Load().Admits(now)))
 	counter(m.transitions, float64(c.Transitions))
 	counter(m.deaths, float64(c.Deaths))
 	counter(m.falseDeaths, float64(c.FalseDeaths))
 	counter(m.postponed, float64(c.Postponed))
 	counter(m.disagreements, float64(c.Disagreement))
-	gauge(m.disagreed, n.roster.Disagreed(now).Seconds())
+	gauge(m.disagreed, s.roster.Disagreed(now).Seconds())
 	counter(m.fenced, c.Fenced.Seconds())
-	for peer, skew := range n.roster.Skews(now) {
+	for peer, skew := range s.roster.Skews(now) {
 		gauge(m.skew, skew.Seconds(), peer)
 	}
-	gauge(m.expected, boolToFloat(n.joinError != ""))
+	gauge(m.expected, boolToFloat(s.joinError != ""))
 }
 
 func boolToFloat(b bool) float64 {
@@ -158,16 +164,3 @@ func boolToFloat(b bool) float64 {
 
 // sanitizeLabel makes a name valid as a label value.
 func sanitizeLabel(name string) string { return strings.ToValidUTF8(name, "?") }
-
-// stateOf returns the ckit state that corresponds to an entry.
-func stateOf(e roster.Entry, now time.Time) ckit.State {
-	switch {
-	case !e.Until.IsZero() && !now.Before(e.Until):
-		return ckit.Terminating
-	case now.Before(e.AsideAt()):
-		return ckit.Participant
-	case e.From.IsZero() || now.Before(e.From):
-		return ckit.Viewer
-	}
-	return ckit.Participant
-}

@@ -75,8 +75,8 @@ func (p *testNode) kill() {
 	p.server.Close()
 	p.cancel()
 	<-p.done
-	p.list.Shutdown()
-	p.client.CloseIdleConnections()
+	p.gossip.list.Shutdown()
+	p.client.http.CloseIdleConnections()
 }
 
 // waitUntil waits until cond holds.
@@ -98,7 +98,7 @@ func waitUntil(t *testing.T, d time.Duration, desc string, cond func() bool) tim
 func agreeOnSize(n int, peers ...*testNode) func() bool {
 	return func() bool {
 		for _, p := range peers {
-			if p.View().Load().Size(time.Now()) != n || p.currentPulse().Digest != peers[0].currentPulse().Digest {
+			if p.View().Load().Size(time.Now()) != n || p.state.currentPulse().Digest != peers[0].state.currentPulse().Digest {
 				return false
 			}
 			for key := range owner.Key(50) {

@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"github.com/divvy-collector/divvy/fleet/member/ckit"
-	"github.com/divvy-collector/divvy/fleet/member/roster"
 )
 
 // retransmits is how often a statement is sent, times the digits of the number
@@ -60,31 +59,4 @@ func (o *outbox) nextBatch(overhead, limit, nodes int) [][]byte {
 	maxSends := retransmits * int(math.Ceil(math.Log10(float64(nodes+1))))
 	o.waiting = slices.DeleteFunc(o.waiting, func(w *pendingStatement) bool { return w.sent >= maxSends })
 	return messages
-}
-
-// broadcast gossips a statement for foreign nodes. A displaced node sends none about its own name.
-func (n *Node) broadcast(st ckit.Statement) {
-	if st.Node == n.cfg.Name && n.Stage() == roster.Displaced || !n.needsStatements() {
-		return
-	}
-	n.meters.broadcasts.Inc()
-	n.outbox.put(st)
-}
-
-// needsStatements returns false in a large cluster without nodes of other software. When one joins,
-// each node repeats its state.
-func (n *Node) needsStatements() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return !n.roster.IsLarge() || n.hasForeignLocked()
-}
-
-// hasForeignLocked reports whether the gossip has a node of other software. The caller must hold mu.
-func (n *Node) hasForeignLocked() bool {
-	for _, member := range n.members {
-		if member.isForeign() {
-			return true
-		}
-	}
-	return false
 }

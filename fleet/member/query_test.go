@@ -72,12 +72,12 @@ func TestQueryForAnotherNodeIsRejected(t *testing.T) {
 	n.Answer("echo", func(context.Context, string, []byte) ([]byte, error) { return nil, nil })
 	f := func(asked string, want int) {
 		t.Helper()
-		req, _, err := n.newRequest(t.Context(), n.addr, queryPath+"echo/c", nil)
+		req, _, err := n.client.newRequest(t.Context(), n.addr, queryPath+"echo/c", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		req.Header.Set(recipientHeader, asked)
-		resp, err := n.client.Do(req)
+		resp, err := n.client.http.Do(req)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -102,13 +102,12 @@ func TestUnauthenticatedQueriesAreRejected(t *testing.T) {
 	})
 	f := func(cluster, secret string, want int) {
 		t.Helper()
-		stranger := &Node{cfg: n.cfg, client: n.client}
-		stranger.cfg.Cluster, stranger.signer = cluster, signer{deriveKey([]byte(secret), routesKey)}
-		req, _, err := stranger.newRequest(t.Context(), n.addr, queryPath+"echo/b", nil)
+		client := newPeerClient(&Config{Cluster: cluster, Secret: []byte(secret)}, nil, nil)
+		req, _, err := client.newRequest(t.Context(), n.addr, queryPath+"echo/b", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		resp, err := n.client.Do(req)
+		resp, err := n.client.http.Do(req)
 		if err != nil {
 			t.Fatal(err)
 		}

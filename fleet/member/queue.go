@@ -2,12 +2,13 @@ package member
 
 import (
 	"context"
-	"net"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/divvy-collector/divvy/fleet/member/roster"
+	"github.com/divvy-collector/divvy/cell"
+	"github.com/divvy-collector/divvy/fleet/owner"
 )
 
 // A componentMessage is a message from a component to the component with the same ID on another
@@ -18,56 +19,61 @@ type componentMessage struct {
 	failures        int // attempts that have failed
 }
 
-// attemptTimeout limits one attempt to send a component message.
-const attemptTimeout = 2 * time.Second
+// A messageQueue buffers component messages and sends them with retries. It drops new messages
+// while it is full.
+type messageQueue struct {
+	log  *slog.Logger
+	view *cell.Cell[owner.View]                       // determines the capacity
+	send func(context.Context, componentMessage) bool // makes one attempt and reports its success
+	wake chan struct{}                                // capacity 1; signals that there may be messages
 
-// SendMessage sends a message to a component on another node, which receives it through
-// Config.OnMessage. It does not block, and delivery is best effort: the message is retried for some
-// seconds, and dropped if the node is dead or does not respond in that time, or if the queue is
-// full. The caller must not modify payload afterwards.
-func (n *Node) SendMessage(node, component string, payload []byte) {
-	n.pushMessage(componentMessage{node: node, component: component, payload: payload})
+	mu       sync.Mutex         // guards messages
+	messages []componentMessage // oldest first
 }
 
-// queueCapacity returns the capacity of the queue. It grows with the cluster, because components send
+func newMessageQueue(log *slog.Logger, view *cell.Cell[owner.View], send func(context.Context, componentMessage) bool) *messageQueue {
+	return &messageQueue{log: log, view: view, send: send, wake: make(chan struct{}, 1)}
+}
+
+// capacity returns the capacity of the queue. It grows with the cluster, because components send
 // some messages to all peers at once.
-func (n *Node) queueCapacity() int {
-	return max(minQueueCapacity, queueCapacityPerNode*len(n.view.Load().Members()))
+func (q *messageQueue) capacity() int {
+	return max(minQueueCapacity, queueCapacityPerNode*len(q.view.Load().Members()))
 }
 
 // pushMessage appends a message to the queue, or drops it if the queue is full.
-func (n *Node) pushMessage(msg componentMessage) {
-	limit := n.queueCapacity()
-	n.notesMu.Lock()
-	hasRoom := len(n.notes) < limit
+func (q *messageQueue) pushMessage(msg componentMessage) {
+	limit := q.capacity()
+	q.mu.Lock()
+	hasRoom := len(q.messages) < limit
 	if hasRoom {
-		n.notes = append(n.notes, msg)
+		q.messages = append(q.messages, msg)
 	}
-	n.notesMu.Unlock()
+	q.mu.Unlock()
 	if !hasRoom {
-		n.log.Warn("dropped a message to a peer: too many are queued", "peer", msg.node, "component", msg.component)
+		q.log.Warn("dropped a message to a peer: too many are queued", "peer", msg.node, "component", msg.component)
 	}
-	signal(n.noted)
+	signal(q.wake)
 }
 
 // popMessage removes the oldest message from the queue. It wakes another sender if more remain.
-func (n *Node) popMessage() (msg componentMessage, ok bool) {
-	n.notesMu.Lock()
-	defer n.notesMu.Unlock()
-	if len(n.notes) == 0 {
+func (q *messageQueue) popMessage() (msg componentMessage, ok bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.messages) == 0 {
 		return componentMessage{}, false
 	}
-	msg, n.notes[0] = n.notes[0], componentMessage{}
-	if n.notes = n.notes[1:]; len(n.notes) > 0 {
-		signal(n.noted)
+	msg, q.messages[0] = q.messages[0], componentMessage{}
+	if q.messages = q.messages[1:]; len(q.messages) > 0 {
+		signal(q.wake)
 	}
 	return msg, true
 }
 
-// sendMessages sends queued messages until ctx is done. It sends several concurrently, so that an
+// run sends queued messages until ctx is done. It sends several concurrently, so that an
 // unresponsive peer does not delay the others. It then drains the queue for up to drainTimeout, to
 // deliver the final messages of components, which stop earlier.
-func (n *Node) sendMessages(ctx context.Context) {
+func (q *messageQueue) run(ctx context.Context) {
 	sending, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(drainTimeout, cancel) })()
@@ -76,17 +82,17 @@ func (n *Node) sendMessages(ctx context.Context) {
 	defer wg.Wait()
 	for range queueWorkers {
 		wg.Go(func() {
-			for msg, ok := n.awaitMessage(ctx); ok; msg, ok = n.awaitMessage(ctx) {
-				if n.trySend(sending, msg) || msg.failures == maxAttempts-1 || ctx.Err() != nil {
+			for msg, ok := q.awaitMessage(ctx); ok; msg, ok = q.awaitMessage(ctx) {
+				if q.send(sending, msg) || msg.failures == maxAttempts-1 || ctx.Err() != nil {
 					continue
 				}
-				if retries.Add(1) > int64(n.queueCapacity()) {
+				if retries.Add(1) > int64(q.capacity()) {
 					retries.Add(-1)
 					continue
 				}
 				wg.Go(func() {
 					defer retries.Add(-1)
-					n.retryLater(ctx, msg)
+					q.retryLater(ctx, msg)
 				})
 			}
 		})
@@ -95,71 +101,23 @@ func (n *Node) sendMessages(ctx context.Context) {
 }
 
 // awaitMessage waits for the next message. After ctx is done, it returns only queued messages.
-func (n *Node) awaitMessage(ctx context.Context) (componentMessage, bool) {
+func (q *messageQueue) awaitMessage(ctx context.Context) (componentMessage, bool) {
 	for {
-		if msg, ok := n.popMessage(); ok {
+		if msg, ok := q.popMessage(); ok {
 			return msg, true
 		}
 		select {
-		case <-n.noted:
+		case <-q.wake:
 		case <-ctx.Done():
-			return n.popMessage()
+			return q.popMessage()
 		}
 	}
-}
-
-// trySend sends a message once, and reports whether the peer received it. A retry is useful even if
-// the peer was found dead, because it may refute that.
-func (n *Node) trySend(ctx context.Context, msg componentMessage) bool {
-	addr := n.addrOf(msg.node)
-	if addr == "" {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
-	defer cancel()
-	_, err := n.roundTrip(ctx, addr, roster.Letter{Kind: roster.Note, Component: msg.component, Note: msg.payload})
-	if err != nil {
-		n.log.Debug("cannot send a message to a peer", "peer", msg.node, "component", msg.component, "tries", msg.failures+1, "err", err)
-	}
-	return err == nil
 }
 
 // retryLater queues a message again after an exponential backoff.
-func (n *Node) retryLater(ctx context.Context, msg componentMessage) {
+func (q *messageQueue) retryLater(ctx context.Context, msg componentMessage) {
 	if sleep(ctx, tickInterval<<msg.failures) {
 		msg.failures++
-		n.pushMessage(msg)
+		q.pushMessage(msg)
 	}
-}
-
-// Reaches reports whether messages to a node can arrive: it runs divvy and has not been found dead.
-// A node that has left accepts them until it exits.
-func (n *Node) Reaches(node string) bool { return n.addrOf(node) != "" }
-
-// Host returns the address of this node or a peer without the port. It returns "" for a peer for
-// which Reaches is false.
-func (n *Node) Host(node string) string {
-	if node == n.cfg.Name {
-		return n.cfg.Advertise.Addr().String()
-	}
-	host, _, _ := net.SplitHostPort(n.addrOf(node))
-	return host
-}
-
-// addrOf returns the address for messages to a node, or "". It prefers the incarnation that has not
-// left, and otherwise uses the latest one that has.
-func (n *Node) addrOf(name string) string {
-	now, addr := time.Now(), ""
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for _, e := range n.roster.Named(name) {
-		if e.Down {
-			continue
-		}
-		addr = e.Addr
-		if e.Until.IsZero() || now.Before(e.Until) {
-			break
-		}
-	}
-	return addr
 }

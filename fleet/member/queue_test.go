@@ -74,7 +74,7 @@ func TestMessagesReachADepartedNode(t *testing.T) {
 		y.SendMessage("node-0", "c", []byte("yes"))
 		time.Sleep(time.Second)
 		e.wantReceived(t, "after its last slot", "node-1 receives from node-0's c: still there?", "node-0 receives from node-1's c: yes")
-		if err := x.syncEntries(b.t.Context(), y.addr); err == nil {
+		if err := x.client.syncEntries(b.t.Context(), y.addr); err == nil {
 			t.Error("a departed node still exchanges entries")
 		}
 		y.SendMessage("node-0", "c", []byte("farewell"))
@@ -127,7 +127,7 @@ func TestMessagesToAllPeersOfALargeClusterArrive(t *testing.T) {
 		for i := range 500 {
 			members = append(members, owner.Member{Name: fmt.Sprint("node-", i)})
 		}
-		x.view.Set(owner.NewView(members...))
+		x.View().Set(owner.NewView(members...))
 		var want []string
 		for i := range 2 * 499 {
 			x.SendMessage("node-1", "c", fmt.Append(nil, i))
@@ -164,7 +164,7 @@ func TestFullQueueDropsMessages(t *testing.T) {
 	for range minQueueCapacity + 10 {
 		n.SendMessage("b", "c", nil)
 	}
-	if len(n.notes) != minQueueCapacity {
-		t.Errorf("%d messages are queued", len(n.notes))
+	if len(n.queue.messages) != minQueueCapacity {
+		t.Errorf("%d messages are queued", len(n.queue.messages))
 	}
 }

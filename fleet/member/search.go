@@ -17,20 +17,20 @@ import (
 // The search ends when a participant is known, and tries each list of peers for about
 // joinGracePeriod at most. It returns joinStalled if this node was paused meanwhile, and
 // joinSucceeded otherwise.
-func (n *Node) searchCluster(ctx context.Context, spare []string) joinResult {
-	if !n.needsCluster() {
+func (j *joiner) searchCluster(ctx context.Context, spare []string) joinResult {
+	if !j.state.needsCluster() {
 		return joinSucceeded
 	}
-	saved := slices.Collect(maps.Values(n.loadPeers()))
-	saved = slices.DeleteFunc(saved, func(addr string) bool { return addr == n.cfg.Advertise.String() })
+	saved := slices.Collect(maps.Values(j.file.loadPeers()))
+	saved = slices.DeleteFunc(saved, func(addr string) bool { return addr == j.cfg.Advertise.String() })
 	rand.Shuffle(len(saved), func(i, j int) { saved[i], saved[j] = saved[j], saved[i] })
-	if n.joinInBatches(ctx, spare, n.joinPeer) == joinStalled {
+	if j.joinInBatches(ctx, spare, j.joinPeer) == joinStalled {
 		return joinStalled
 	}
-	if n.joinInBatches(ctx, saved, n.joinSavedPeer) == joinStalled {
+	if j.joinInBatches(ctx, saved, j.joinSavedPeer) == joinStalled {
 		return joinStalled
 	}
-	return n.resyncStartingPeers(ctx)
+	return j.resyncStartingPeers(ctx)
 }
 
 // resyncDelay is the time that a starting peer gets to find the cluster.
@@ -38,24 +38,24 @@ const resyncDelay = 500 * time.Millisecond
 
 // resyncStartingPeers exchanges entries a second time if all known peers are
 // starting too, because they may have found the cluster in the meantime.
-func (n *Node) resyncStartingPeers(ctx context.Context) joinResult {
+func (j *joiner) resyncStartingPeers(ctx context.Context) joinResult {
 	var addrs []string
-	for _, e := range n.Entries()[1:] {
+	for _, e := range j.state.listEntries()[1:] {
 		if !e.Down && e.Until.IsZero() {
 			addrs = append(addrs, e.Addr)
 		}
 	}
-	if len(addrs) == 0 || !n.needsCluster() || !sleep(ctx, resyncDelay) {
+	if len(addrs) == 0 || !j.state.needsCluster() || !sleep(ctx, resyncDelay) {
 		return joinSucceeded
 	}
-	return n.joinInBatches(ctx, addrs, n.syncEntries)
+	return j.joinInBatches(ctx, addrs, j.client.syncEntries)
 }
 
 // joinInBatches calls join for MaxPeers addresses at a time, as searchCluster describes.
-func (n *Node) joinInBatches(ctx context.Context, addrs []string, join func(context.Context, string) error) joinResult {
+func (j *joiner) joinInBatches(ctx context.Context, addrs []string, join func(context.Context, string) error) joinResult {
 	begin := time.Now()
-	for batch := range slices.Chunk(addrs, cmp.Or(n.cfg.MaxPeers, maxSavedPeers)) {
-		if !n.needsCluster() || ctx.Err() != nil || time.Since(begin) >= joinGracePeriod {
+	for batch := range slices.Chunk(addrs, cmp.Or(j.cfg.MaxPeers, maxSavedPeers)) {
+		if !j.state.needsCluster() || ctx.Err() != nil || time.Since(begin) >= joinGracePeriod {
 			break
 		}
 		if m, _ := joinAny(ctx, batch, join); m == joinStalled {
@@ -67,27 +67,20 @@ func (n *Node) joinInBatches(ctx context.Context, addrs []string, join func(cont
 
 // joinSavedPeer is joinPeer for an address that another program may use by now. It joins the gossip
 // only after the peer has responded as a node of this cluster.
-func (n *Node) joinSavedPeer(ctx context.Context, addr string) error {
-	if err := n.syncEntries(ctx, addr); err != nil {
+func (j *joiner) joinSavedPeer(ctx context.Context, addr string) error {
+	if err := j.client.syncEntries(ctx, addr); err != nil {
 		return err
 	}
-	_, err := n.list.Join([]string{addr})
+	_, err := j.joinGossip([]string{addr})
 	return err
-}
-
-// needsCluster reports whether this node is still starting and has found no participant.
-func (n *Node) needsCluster() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return !n.hasSearched && !n.roster.HasParticipants(time.Now().Round(0))
 }
 
 // rejoinSavedPeers searches the cluster for a node without addresses of peers,
 // which is usually the node that all others join.
-func (n *Node) rejoinSavedPeers(ctx context.Context) {
-	for n.searchCluster(ctx, nil) == joinStalled && sleep(ctx, joinRetry) {
+func (j *joiner) rejoinSavedPeers(ctx context.Context) {
+	for j.searchCluster(ctx, nil) == joinStalled && sleep(ctx, joinRetry) {
 	}
 	if ctx.Err() == nil {
-		n.recordResult(joinNoPeers, nil)
+		j.recordResult(joinNoPeers, nil)
 	}
 }

@@ -66,7 +66,7 @@ func TestNewNodeWaitsForAPeerThatIsStillSearching(t *testing.T) {
 	})
 }
 
-// The first node has no address of a running peer, except for those in its directory.
+// The first node has no address of a running peer, except in its directory.
 func TestRestartedNodeJoinsRememberedPeersBeforeItServes(t *testing.T) {
 	f := func(desc string, peers func(*Config)) {
 		t.Helper()

@@ -1,20 +1,17 @@
 package member
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/divvy-collector/divvy/fleet/member/roster"
 )
 
-// Routes among divvy nodes, beside those of the gossip.
+// Routes between divvy nodes. The gossip has its own.
 const (
 	messagePath     = "/api/v1/divvy/letter"
 	lifelinePath    = "/api/v1/divvy/lifeline"
@@ -31,112 +28,74 @@ var (
 	errNoRoute = errors.New("peer returned 404: it is not a divvy node, or runs without --cluster.enabled")
 )
 
-// A rejectionError is the response of a peer that rejected a message.
-type rejectionError struct{ status, text string }
+// A peerServer authenticates and serves the requests of peers.
+type peerServer struct {
+	cfg      *Config
+	state    *clusterState
+	liveness *liveness
+	counters *counters
+	client   *peerClient // for probes on behalf of peers
 
-// Error returns the status and the peer's reason.
-func (r rejectionError) Error() string { return "peer returned " + r.status + ": " + r.text }
-
-// newHTTPClient returns the client for requests to peers: HTTP/2, with pings that detect dead
-// connections within four seconds.
-func newHTTPClient(cfg Config) *http.Client {
-	t := &http.Transport{
-		DialContext:         cfg.Dial,
-		TLSClientConfig:     cfg.TLS,
-		TLSHandshakeTimeout: dialTimeout,
-		IdleConnTimeout:     idleTimeout,
-		Protocols:           new(http.Protocols),
-		HTTP2:               &http.HTTP2Config{SendPingTimeout: 2 * time.Second, PingTimeout: 2 * time.Second},
-	}
-	t.Protocols.SetHTTP2(true)
-	t.Protocols.SetUnencryptedHTTP2(cfg.TLS == nil)
-	return &http.Client{Transport: t, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	signer       signer
+	queries      queryHandlers
+	messageSlots chan struct{} // has an item for each message in progress
+	querySlots   chan struct{} // has an item for each query in progress
 }
 
-// newRequest returns a signed request to a route of a peer, and its nonce.
-func (n *Node) newRequest(ctx context.Context, addr, path string, body []byte) (r *http.Request, nonce string, err error) {
-	scheme := "http://"
-	if n.cfg.TLS != nil {
-		scheme = "https://"
+// newPeerServer returns a server with the same configuration, state and key as client.
+func newPeerServer(client *peerClient, c *counters) *peerServer {
+	return &peerServer{
+		cfg: client.cfg, state: client.state, liveness: client.liveness, counters: c, client: client, signer: client.signer,
+		messageSlots: make(chan struct{}, maxActiveMessages), querySlots: make(chan struct{}, maxActiveQueries),
 	}
-	r, err = http.NewRequestWithContext(ctx, http.MethodPost, scheme+addr+path, bytes.NewReader(body))
-	if err != nil {
-		return nil, "", err
-	}
-	return r, n.signer.signRequest(r, n.cfg.Cluster, body), nil
 }
 
-// Handler serves the routes of the cluster: gossip, messages, lifelines and queries.
-func (n *Node) Handler() http.Handler {
+// newHandler implements [Node.Handler].
+func (s *peerServer) newHandler(gossipRoutes http.Handler) http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("/", n.transport.Handler())
-	mux.HandleFunc("POST "+messagePath, n.serveMessage)
-	mux.HandleFunc("POST "+lifelinePath, n.serveLifeline)
-	mux.HandleFunc("POST "+queryPath, n.serveQuery)
-	return n.requireClientCert(mux)
+	mux.Handle("/", gossipRoutes)
+	mux.HandleFunc("POST "+messagePath, s.serveMessage)
+	mux.HandleFunc("POST "+lifelinePath, s.serveLifeline)
+	mux.HandleFunc("POST "+queryPath, s.serveQuery)
+	return s.requireClientCert(mux)
 }
 
-// roundTrip sends a message and returns the response, after passing its entries and pulse to the
-// roster.
-func (n *Node) roundTrip(ctx context.Context, addr string, msg roster.Letter) (roster.Letter, error) {
-	ctx, cancel := context.WithTimeout(ctx, messageTimeout)
-	defer cancel()
-	if n.isStalled() {
-		return roster.Letter{}, errStalled
-	}
-	msg.Sender, msg.Instance = n.cfg.Name, n.self
-	req, nonce, err := n.newRequest(ctx, addr, messagePath, roster.EncodeLetter(msg))
-	if err != nil {
-		return roster.Letter{}, err
-	}
-	sent := time.Now()
-	resp, err := n.client.Do(req)
-	if err != nil {
-		return roster.Letter{}, err
-	}
-	defer resp.Body.Close()
-	b, err := io.ReadAll(io.LimitReader(resp.Body, maxMessageBytes))
-	if err != nil {
-		return roster.Letter{}, err
-	}
-	switch {
-	case resp.StatusCode == http.StatusNotFound:
-		return roster.Letter{}, errNoRoute
-	case resp.StatusCode != http.StatusOK:
-		return roster.Letter{}, rejectionError{resp.Status, firstLine(b)}
-	}
-	if err := n.signer.verifyResponse(resp, n.cfg.Cluster, nonce, b); err != nil {
-		return roster.Letter{}, err
-	}
-	reply, err := roster.DecodeLetter(b)
-	if err == nil {
-		rtt := time.Since(sent)
-		n.update(func(now time.Time) {
-			n.roster.Learn(now, reply.Entries...)
-			n.roster.Compare(now, reply.Sender, reply.Pulse(), rtt)
-		})
-	}
-	return reply, err
+// requireClientCert rejects requests that fail verifyClientCert.
+func (s *peerServer) requireClientCert(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if err := verifyClientCert(r, s.cfg.PeerCAs); err != nil {
+			s.rejectRequest(w, r, http.StatusForbidden, err)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// rejectRequest writes an error response, and counts and logs it.
+func (s *peerServer) rejectRequest(w http.ResponseWriter, r *http.Request, status int, reason error) {
+	s.counters.rejected.WithLabelValues(http.StatusText(status)).Inc()
+	s.cfg.Log.Debug("request to a cluster route rejected", "from", r.RemoteAddr, "path", r.URL.Path, "err", reason)
+	http.Error(w, reason.Error(), status)
 }
 
 // admitRequest authenticates a request and returns the nonce of its signature, or writes an error
 // response. A stalled node admits no request. A node that has left admits only messages, which
 // serveMessage restricts further.
-func (n *Node) admitRequest(w http.ResponseWriter, r *http.Request, body []byte) (nonce string, ok bool) {
-	if cluster := r.Header.Get(clusterHeader); cluster != n.cfg.Cluster {
-		n.rejectRequest(w, r, http.StatusConflict, fmt.Errorf("this is cluster %q, not %.100q", n.cfg.Cluster, cluster))
+func (s *peerServer) admitRequest(w http.ResponseWriter, r *http.Request, body []byte) (nonce string, ok bool) {
+	if cluster := r.Header.Get(clusterHeader); cluster != s.cfg.Cluster {
+		s.rejectRequest(w, r, http.StatusConflict, fmt.Errorf("this is cluster %q, not %.100q", s.cfg.Cluster, cluster))
 		return "", false
 	}
-	nonce, err := n.signer.verifyRequest(r, n.cfg.Cluster, body)
+	nonce, err := s.signer.verifyRequest(r, s.cfg.Cluster, body)
 	switch {
 	case err != nil:
-		n.rejectRequest(w, r, http.StatusUnauthorized, err)
-	case n.isStalled():
-		n.rejectRequest(w, r, http.StatusServiceUnavailable, errStalled)
-	case n.hasEnded() && r.URL.Path != messagePath:
-		n.rejectRequest(w, r, http.StatusServiceUnavailable, errEnded)
+		s.rejectRequest(w, r, http.StatusUnauthorized, err)
+	case s.liveness.isStalled():
+		s.rejectRequest(w, r, http.StatusServiceUnavailable, errStalled)
+	case s.liveness.hasEnded() && r.URL.Path != messagePath:
+		s.rejectRequest(w, r, http.StatusServiceUnavailable, errEnded)
 	default:
-		n.recordRequest()
+		s.state.recordRequest()
 		return nonce, true
 	}
 	return "", false
@@ -144,11 +103,11 @@ func (n *Node) admitRequest(w http.ResponseWriter, r *http.Request, body []byte)
 
 // readBody reads the body of a request. It writes an error response if the body exceeds limit bytes
 // or arrives too slowly.
-func (n *Node) readBody(w http.ResponseWriter, r *http.Request, limit int64) (body []byte, ok bool) {
+func (s *peerServer) readBody(w http.ResponseWriter, r *http.Request, limit int64) (body []byte, ok bool) {
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(messageTimeout))
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
 	if err != nil {
-		n.rejectRequest(w, r, http.StatusRequestEntityTooLarge, err)
+		s.rejectRequest(w, r, http.StatusRequestEntityTooLarge, err)
 		return nil, false
 	}
 	return body, true
@@ -156,113 +115,53 @@ func (n *Node) readBody(w http.ResponseWriter, r *http.Request, limit int64) (bo
 
 // serveMessage serves the message route. A node that has left the cluster and is finishing its work
 // accepts only probes and component messages.
-func (n *Node) serveMessage(w http.ResponseWriter, r *http.Request) {
+func (s *peerServer) serveMessage(w http.ResponseWriter, r *http.Request) {
 	select {
-	case n.answering <- struct{}{}:
-		defer func() { <-n.answering }()
+	case s.messageSlots <- struct{}{}:
+		defer func() { <-s.messageSlots }()
 	default:
-		n.rejectRequest(w, r, http.StatusServiceUnavailable, errBusy)
+		s.rejectRequest(w, r, http.StatusServiceUnavailable, errBusy)
 		return
 	}
-	b, ok := n.readBody(w, r, maxMessageBytes)
+	b, ok := s.readBody(w, r, maxMessageBytes)
 	if !ok {
 		return
 	}
-	nonce, ok := n.admitRequest(w, r, b)
+	nonce, ok := s.admitRequest(w, r, b)
 	if !ok {
 		return
 	}
 	msg, err := roster.DecodeLetter(b)
 	if err != nil {
-		n.rejectRequest(w, r, http.StatusBadRequest, err)
+		s.rejectRequest(w, r, http.StatusBadRequest, err)
 		return
 	}
-	if n.hasEnded() && msg.Kind != roster.Ask && msg.Kind != roster.Note {
-		n.rejectRequest(w, r, http.StatusServiceUnavailable, errEnded)
+	if s.liveness.hasEnded() && msg.Kind != roster.Ask && msg.Kind != roster.Note {
+		s.rejectRequest(w, r, http.StatusServiceUnavailable, errEnded)
 		return
 	}
-	reply := roster.EncodeLetter(n.handleMessage(r.Context(), msg))
-	n.signer.signResponse(w, r, n.cfg.Cluster, nonce, reply)
+	reply := roster.EncodeLetter(s.handleMessage(r.Context(), msg))
+	s.signer.signResponse(w, r, s.cfg.Cluster, nonce, reply)
 	w.Write(reply)
 }
 
 // handleMessage processes a message and returns the response.
-func (n *Node) handleMessage(ctx context.Context, msg roster.Letter) roster.Letter {
-	reply := roster.Letter{Kind: msg.Kind, Sender: n.cfg.Name, Instance: n.self}
+func (s *peerServer) handleMessage(ctx context.Context, msg roster.Letter) roster.Letter {
+	reply := roster.Letter{Kind: msg.Kind, Sender: s.cfg.Name, Instance: s.state.self}
 	switch msg.Kind {
 	case roster.Send, roster.Sync:
-		n.update(func(now time.Time) {
-			n.roster.Heard(now, msg.Sender, msg.Instance)
-			n.roster.Learn(now, msg.Entries...)
-			if msg.Kind == roster.Sync {
-				reply.Entries = n.roster.Entries()
-			} else {
-				reply.Entries = []roster.Entry{n.roster.Self()}
-			}
-			if n.roster.IsLarge() { // the next tick builds one View for many messages
-				n.publishPulseLocked(now)
-			} else {
-				n.publishLocked(now)
-			}
-		})
+		reply.Entries = s.state.mergeEntries(msg)
 	case roster.Ask:
 		reply.Suspect, reply.SuspectInstance = msg.Suspect, msg.SuspectInstance
-		reply.Reachable = n.probePeer(ctx, msg.Suspect, msg.SuspectInstance)
+		reply.Reachable = s.client.probePeer(ctx, msg.Suspect, msg.SuspectInstance)
 	case roster.Has:
-		reply.Reachable = n.cfg.Has != nil && n.cfg.Has(msg.Component)
+		reply.Reachable = s.cfg.Has != nil && s.cfg.Has(msg.Component)
 	case roster.Note:
-		if n.cfg.OnMessage != nil {
-			n.cfg.OnMessage(msg.Component, msg.Sender, msg.Note)
+		if s.cfg.OnMessage != nil {
+			s.cfg.OnMessage(msg.Component, msg.Sender, msg.Note)
 		}
 	}
-	p := n.currentPulse()
+	p := s.state.currentPulse()
 	reply.Clock, reply.Digest = p.Clock, p.Digest
 	return reply
-}
-
-// AnyHas returns the components for which Config.Has is true on at least one peer that responds.
-func (n *Node) AnyHas(ctx context.Context, components []string) []string {
-	n.mu.Lock()
-	peers := n.roster.Living(time.Now().Round(0))
-	n.mu.Unlock()
-	has := make([]atomic.Bool, len(components))
-	var wg sync.WaitGroup
-	for _, p := range peers {
-		wg.Go(func() {
-			for i, c := range components {
-				if has[i].Load() {
-					continue
-				}
-				reply, err := n.roundTrip(ctx, p.Addr, roster.Letter{Kind: roster.Has, Component: c})
-				if err == nil && reply.Reachable {
-					has[i].Store(true)
-				}
-			}
-		})
-	}
-	wg.Wait()
-	var list []string
-	for i, c := range components {
-		if has[i].Load() {
-			list = append(list, c)
-		}
-	}
-	return list
-}
-
-// probePeer reports whether an incarnation is reachable from this node.
-func (n *Node) probePeer(ctx context.Context, name string, instance roster.Instance) bool {
-	if name == n.cfg.Name && instance == n.self {
-		return true
-	}
-	n.mu.Lock()
-	addr, isIntact := n.roster.AddrOf(name, instance), n.roster.Hears(time.Now().Round(0), name, instance)
-	n.mu.Unlock()
-	if isIntact || addr == "" {
-		return isIntact
-	}
-	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
-	defer cancel()
-	reply, err := n.roundTrip(ctx, addr, roster.Letter{Kind: roster.Ask, Suspect: name, SuspectInstance: instance})
-	return err == nil && reply.Instance == instance
 }

@@ -1,0 +1,200 @@
+package member
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/member/roster"
+)
+
+// A peerClient sends signed requests to peers, and records their responses in the clusterState.
+type peerClient struct {
+	cfg      *Config
+	state    *clusterState
+	liveness *liveness
+
+	http   *http.Client
+	signer signer
+}
+
+func newPeerClient(cfg *Config, state *clusterState, live *liveness) *peerClient {
+	return &peerClient{cfg: cfg, state: state, liveness: live, http: newHTTPClient(cfg), signer: signer{deriveKey(cfg.Secret, routesKey)}}
+}
+
+// newHTTPClient returns the client for requests to peers: HTTP/2, with pings that detect dead
+// connections within four seconds.
+func newHTTPClient(cfg *Config) *http.Client {
+	t := &http.Transport{
+		DialContext:         cfg.Dial,
+		TLSClientConfig:     cfg.TLS,
+		TLSHandshakeTimeout: dialTimeout,
+		IdleConnTimeout:     idleTimeout,
+		Protocols:           new(http.Protocols),
+		HTTP2:               &http.HTTP2Config{SendPingTimeout: 2 * time.Second, PingTimeout: 2 * time.Second},
+	}
+	t.Protocols.SetHTTP2(true)
+	t.Protocols.SetUnencryptedHTTP2(cfg.TLS == nil)
+	return &http.Client{Transport: t, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+}
+
+// A rejectionError is the response of a peer that rejected a message.
+type rejectionError struct{ status, text string }
+
+// Error returns the status and the peer's reason.
+func (r rejectionError) Error() string { return "peer returned " + r.status + ": " + r.text }
+
+// newRequest returns a signed request to a route of a peer, and its nonce.
+func (c *peerClient) newRequest(ctx context.Context, addr, path string, body []byte) (r *http.Request, nonce string, err error) {
+	scheme := "http://"
+	if c.cfg.TLS != nil {
+		scheme = "https://"
+	}
+	r, err = http.NewRequestWithContext(ctx, http.MethodPost, scheme+addr+path, bytes.NewReader(body))
+	if err != nil {
+		return nil, "", err
+	}
+	return r, c.signer.signRequest(r, c.cfg.Cluster, body), nil
+}
+
+// roundTrip sends a message and returns the response, after passing its entries and pulse to the
+// roster.
+func (c *peerClient) roundTrip(ctx context.Context, addr string, msg roster.Letter) (roster.Letter, error) {
+	ctx, cancel := context.WithTimeout(ctx, messageTimeout)
+	defer cancel()
+	if c.liveness.isStalled() {
+		return roster.Letter{}, errStalled
+	}
+	msg.Sender, msg.Instance = c.cfg.Name, c.state.self
+	req, nonce, err := c.newRequest(ctx, addr, messagePath, roster.EncodeLetter(msg))
+	if err != nil {
+		return roster.Letter{}, err
+	}
+	sent := time.Now()
+	resp, err := c.http.Do(req)
+	if err != nil {
+		return roster.Letter{}, err
+	}
+	defer resp.Body.Close()
+	b, err := io.ReadAll(io.LimitReader(resp.Body, maxMessageBytes))
+	if err != nil {
+		return roster.Letter{}, err
+	}
+	switch {
+	case resp.StatusCode == http.StatusNotFound:
+		return roster.Letter{}, errNoRoute
+	case resp.StatusCode != http.StatusOK:
+		return roster.Letter{}, rejectionError{resp.Status, firstLine(b)}
+	}
+	if err := c.signer.verifyResponse(resp, c.cfg.Cluster, nonce, b); err != nil {
+		return roster.Letter{}, err
+	}
+	reply, err := roster.DecodeLetter(b)
+	if err == nil {
+		rtt := time.Since(sent)
+		c.state.update(func(r *roster.Roster, now time.Time) {
+			r.Learn(now, reply.Entries...)
+			r.Compare(now, reply.Sender, reply.Pulse(), rtt)
+		})
+	}
+	return reply, err
+}
+
+// sendEntries performs a Send action and records the acknowledgement.
+func (c *peerClient) sendEntries(ctx context.Context, a roster.Action) {
+	reply, err := c.roundTrip(ctx, a.Addr, roster.Letter{Kind: roster.Send, Entries: a.Entries})
+	if err != nil {
+		return // the roster retries
+	}
+	c.state.update(func(r *roster.Roster, now time.Time) {
+		for _, e := range a.Entries {
+			if e.Instance == c.state.self {
+				r.Acked(now, reply.Sender, reply.Instance, e.Seq)
+			}
+		}
+	})
+}
+
+// syncEntries exchanges all entries with a peer.
+func (c *peerClient) syncEntries(ctx context.Context, addr string) error {
+	_, err := c.roundTrip(ctx, addr, roster.Letter{Kind: roster.Sync, Entries: c.state.listEntries()})
+	return err
+}
+
+// requestProbe performs an Ask action and records the witness's result.
+func (c *peerClient) requestProbe(ctx context.Context, a roster.Action) {
+	reply, err := c.roundTrip(ctx, a.Addr, roster.Letter{Kind: roster.Ask, Suspect: a.Suspect, SuspectInstance: a.Instance})
+	if err != nil {
+		return // the roster retries, also with other witnesses
+	}
+	c.state.update(func(r *roster.Roster, now time.Time) { r.Answered(now, a.Suspect, a.Instance, reply.Reachable) })
+}
+
+// probePeer reports whether an incarnation is reachable from this node.
+func (c *peerClient) probePeer(ctx context.Context, name string, instance roster.Instance) bool {
+	if name == c.cfg.Name && instance == c.state.self {
+		return true
+	}
+	addr, isIntact := "", false
+	c.state.withRoster(func(r *roster.Roster, now time.Time) {
+		addr, isIntact = r.AddrOf(name, instance), r.Hears(now, name, instance)
+	})
+	if isIntact || addr == "" {
+		return isIntact
+	}
+	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
+	defer cancel()
+	reply, err := c.roundTrip(ctx, addr, roster.Letter{Kind: roster.Ask, Suspect: name, SuspectInstance: instance})
+	return err == nil && reply.Instance == instance
+}
+
+// anyHas implements [Node.AnyHas].
+func (c *peerClient) anyHas(ctx context.Context, components []string) []string {
+	peers := c.state.listLiving()
+	has := make([]atomic.Bool, len(components))
+	var wg sync.WaitGroup
+	for _, p := range peers {
+		wg.Go(func() {
+			for i, id := range components {
+				if has[i].Load() {
+					continue
+				}
+				reply, err := c.roundTrip(ctx, p.Addr, roster.Letter{Kind: roster.Has, Component: id})
+				if err == nil && reply.Reachable {
+					has[i].Store(true)
+				}
+			}
+		})
+	}
+	wg.Wait()
+	var list []string
+	for i, id := range components {
+		if has[i].Load() {
+			list = append(list, id)
+		}
+	}
+	return list
+}
+
+// attemptTimeout limits one attempt to send a component message.
+const attemptTimeout = 2 * time.Second
+
+// trySend sends a message once, and reports whether the peer received it. A retry is useful even if
+// the peer was found dead, because it may refute that.
+func (c *peerClient) trySend(ctx context.Context, msg componentMessage) bool {
+	addr := c.state.addrOf(msg.node)
+	if addr == "" {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	defer cancel()
+	_, err := c.roundTrip(ctx, addr, roster.Letter{Kind: roster.Note, Component: msg.component, Note: msg.payload})
+	if err != nil {
+		c.cfg.Log.Debug("cannot send a message to a peer", "peer", msg.node, "component", msg.component, "tries", msg.failures+1, "err", err)
+	}
+	return err == nil
+}

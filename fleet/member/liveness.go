@@ -1,0 +1,46 @@
+package member
+
+import (
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/schedule"
+)
+
+// A liveness tracks whether this node is running, stalled or finished.
+type liveness struct {
+	lease    *schedule.Lease // renewed by the main loop
+	departed chan struct{}   // closed when the last slot was served
+	done     chan struct{}   // closed when Run returns
+}
+
+func newLiveness(stall time.Duration) *liveness {
+	return &liveness{lease: schedule.NewLease(stall, time.Now()), departed: make(chan struct{}), done: make(chan struct{})}
+}
+
+// markDeparted records that the last slot was served, and reports whether this is the first call.
+// Only the main loop may call it.
+func (l *liveness) markDeparted() bool {
+	select {
+	case <-l.departed:
+		return false
+	default:
+		close(l.departed)
+		return true
+	}
+}
+
+// isStalled reports whether the loop has not run for too long: the process was paused or starved,
+// or the machine was suspended, which only the wall clock shows. The roster may then be far out of
+// date.
+func (l *liveness) isStalled() bool { return l.lease.Lapsed(time.Now()) }
+
+// hasEnded reports whether this node has left the cluster or Run has returned.
+func (l *liveness) hasEnded() bool {
+	select {
+	case <-l.departed:
+	case <-l.done:
+	default:
+		return false
+	}
+	return true
+}

@@ -1,0 +1,75 @@
+package member
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/divvy-collector/divvy/fleet/member/roster"
+)
+
+// A stageLog logs the changes of this node's stage and of its announced end.
+type stageLog struct {
+	cfg   *Config
+	stage roster.Stage // at the previous tick
+	until time.Time    // the end that was last logged, or zero
+}
+
+// logTick logs the deaths in a tick and the changes since the previous one.
+func (l *stageLog) logTick(tick tickResult) {
+	switch tick.stage {
+	case l.stage:
+	case roster.Displaced:
+		l.cfg.Log.Error("another node has this node's name; this one serves nothing until that one is gone: give each its own with --cluster.node-name",
+			"name", l.cfg.Name, "other", tick.rival)
+	default:
+		l.cfg.Log.Info("cluster stage", "stage", tick.stage, "before", l.stage)
+	}
+	l.stage = tick.stage
+	for _, d := range tick.deaths {
+		l.cfg.Log.Warn("a node is dead; the others scrape its targets", "node", d.Name, "after", d.Known.Sub(d.Proof))
+	}
+	if tick.stage != roster.Leaving || tick.until.Equal(l.until) {
+		return
+	}
+	if l.until.IsZero() {
+		l.cfg.Log.Info("this node continues to scrape until its peers take over its targets", "until", tick.until)
+	} else {
+		l.cfg.Log.Info("leaving is postponed: a peer has not acknowledged it in time", "until", tick.until)
+	}
+	l.until = tick.until
+}
+
+// An aloneLog limits the log messages about failed attempts to join.
+type aloneLog struct {
+	cfg      *Config
+	since    time.Time  // of the first failure; zero after a success
+	loggedAt time.Time  // of the last message
+	logged   joinResult // the subject of that message
+}
+
+// reset records a successful attempt.
+func (a *aloneLog) reset() { a.since, a.loggedAt = time.Time{}, time.Time{} }
+
+// logAlone logs that this node continues without peers, at info level while it may simply be the
+// first node. It repeats the message only if the result changes or a failure persists.
+func (a *aloneLog) logAlone(result joinResult, reason string) {
+	now := time.Now()
+	if a.since.IsZero() {
+		a.since = now
+	}
+	long := cmp.Or(a.cfg.Rejoin, time.Minute)
+	lasting := result != joinNoPeers && now.Sub(a.since) >= long
+	isNew := a.loggedAt.IsZero() || result != a.logged || lasting && now.Sub(a.loggedAt) >= long
+	if isNew {
+		a.loggedAt, a.logged = now, result
+	}
+	switch {
+	case !isNew:
+	case result == joinNoPeers:
+		a.cfg.Log.Info("no other node is known yet; this node starts the cluster")
+	case result == joinNoResponse && !lasting:
+		a.cfg.Log.Info("no peer responds yet; this node runs alone and tries again", "why", reason)
+	default:
+		a.cfg.Log.Warn("no peer found; this node runs alone and tries again", "why", reason)
+	}
+}
